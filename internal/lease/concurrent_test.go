@@ -159,7 +159,7 @@ func TestMemoryIsBounded(t *testing.T) {
 	if got := runtime.NumGoroutine(); got > goroutines {
 		t.Errorf("%d goroutines, %d before", got, goroutines)
 	}
-	if got := len(l.leases); got > remembered+live {
+	if got := len(l.leases) + l.ended.count; got > remembered+live {
 		t.Errorf("%d leases kept, want at most %d", got, remembered+live)
 	}
 	if got := l.cooling.Len(); got > cooldowns+f.fleet.Len() { // one for all targets per proxy comes on top
@@ -178,7 +178,7 @@ func TestMemoryIsBounded(t *testing.T) {
 	if got := l.Live(); got != 0 {
 		t.Errorf("%d live after an idle hour", got)
 	}
-	if n := len(l.leases) + l.ended.Len() + l.cooling.Len() + l.strays.Len() + len(l.keys) + len(l.targets); n != 0 {
+	if n := len(l.leases) + len(l.ended.generations) + l.cooling.Len() + l.strays.Len() + len(l.keys) + len(l.targets); n != 0 {
 		t.Errorf("%d leases, cooldowns, strays and keys after an idle hour, want 0", n)
 	}
 	if fleetSize := f.fleet.Len(); len(l.accounts) > fleetSize || len(l.seats) != fleetSize || len(l.known) != fleetSize {

@@ -58,7 +58,7 @@ func (l *Ledger) Release(id, principal string) error {
 	if !l.o.MayGrant() {
 		return ErrMayNotGrant
 	}
-	if r := l.leases[id]; r != nil && r.principal == principal && r.ended == endNone {
+	if r := l.leases[id]; r != nil && r.principal == principal {
 		l.end(r, endReleased, now)
 		l.serve(now)
 	}
@@ -67,18 +67,14 @@ func (l *Ledger) Release(id, principal string) error {
 
 // find returns the live lease id of principal and its proxy as the fleet has it. l.mu is held.
 func (l *Ledger) find(id, principal string, now time.Time) (*record, *fleet.Proxy, error) {
-	r := l.leases[id]
-	if r == nil || r.principal != principal {
-		return nil, nil, ErrUnknownLease
-	}
-	if r.ended == endNone {
+	if r := l.leases[id]; r != nil && r.principal == principal {
 		p := l.o.Fleet.Get(r.proxy)
 		if p != nil && p.LeaseKey() == r.account.key {
 			return r, p, nil
 		}
 		l.end(r, endGone, now)
 	}
-	switch r.ended {
+	switch _, left := l.ended.find(id, principal, now); left.how {
 	case endExpired:
 		return nil, nil, ErrExpired
 	case endGone:
@@ -102,12 +98,6 @@ func (l *Ledger) bury(r *record, how ending, at time.Time) {
 		delete(l.keys, r.key)
 	}
 	l.tally.end(how)
-	r.term = nil
-	r.ended, r.forget = how, at.Add(l.o.CooldownWindow)
-	l.ended.push(r)
-	for l.ended.Len() > l.o.MaxRemembered {
-		oldest, _ := l.ended.first()
-		l.ended.remove(oldest)
-		delete(l.leases, oldest.id)
-	}
+	delete(l.leases, r.id)
+	l.ended.add(r, how, at.Add(l.o.CooldownWindow))
 }

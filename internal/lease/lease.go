@@ -102,27 +102,16 @@ const (
 	endGone
 )
 
-// record is one lease inside the ledger, live or remembered: what late reports need, for there may be a hundred remembered
-// leases for each live one. The ledger's mutex guards it.
+// record is one live lease inside the ledger, whose mutex guards it.
 type record struct {
 	id        string
 	principal string
 	target    string
 	account   *account
-	// term is nil once the lease has ended.
-	*term
-	// forget is when an ended lease is forgotten; inEnded is its position in the queue of those.
-	forget  time.Time
-	inEnded int
-	ended   ending
-}
-
-// term is what is known of a lease as long as it lives.
-type term struct {
-	proxy   types.NamespacedName
-	start   time.Time
-	expires time.Time
-	ttl     time.Duration
+	proxy     types.NamespacedName
+	start     time.Time
+	expires   time.Time
+	ttl       time.Duration
 	// key is set where the request had one; body goes with it.
 	key  keyName
 	body [32]byte

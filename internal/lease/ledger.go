@@ -90,9 +90,9 @@ type Ledger struct {
 	queue   waiters
 	keys    map[keyName]*record
 	tally   tally
+	ended   tombstones
 
 	live    queue[*record]
-	ended   queue[*record]
 	cooling queue[*cooldown]
 	strays  queue[*account]
 }
@@ -124,11 +124,11 @@ func New(o Options) (*Ledger, error) {
 		targets:  map[string]map[*account]struct{}{},
 		keys:     map[keyName]*record{},
 		hold:     hold{lasts: o.StartupHold},
+		ended:    tombstones{most: o.MaxRemembered, base: o.Clock.Now()},
 		queue:    newWaiters(),
 		tally:    tally{reports: map[Result]uint64{}},
 	}
 	l.live.at, l.live.place = func(r *record) time.Time { return r.expires }, func(r *record) *int { return &r.inLive }
-	l.ended.at, l.ended.place = func(r *record) time.Time { return r.forget }, func(r *record) *int { return &r.inEnded }
 	l.cooling.at, l.cooling.place = func(c *cooldown) time.Time { return c.until }, func(c *cooldown) *int { return &c.place }
 	l.strays.at, l.strays.place = func(a *account) time.Time { return a.strayUntil }, func(a *account) *int { return &a.inStrays }
 	return l, nil

@@ -31,23 +31,32 @@ func (l *Ledger) report(id, principal string, result Result, target string) (*Co
 	if !l.o.MayGrant() {
 		return nil, ErrMayNotGrant
 	}
-	r := l.leases[id]
-	if r == nil || r.principal != principal {
+	a, leasedFor := l.reportable(id, principal, now)
+	if a == nil {
 		return nil, ErrUnknownLease
 	}
 	l.tally.reports[result]++
-	if result == ResultOK || l.accounts[r.account.key] != r.account {
+	if result == ResultOK || l.accounts[a.key] != a {
 		return nil, nil
 	}
 	if target == "" {
-		target = r.target
+		target = leasedFor
 	}
 	until := now.Add(l.o.CooldownWindow)
-	l.cool(r.account, target, until, now)
-	if r.account.seat == nil {
+	l.cool(a, target, until, now)
+	if a.seat == nil {
 		return nil, nil
 	}
-	return &Cooldown{Proxy: r.account.seat.proxy.Key, Principal: principal, Result: result, Target: target, Until: until}, nil
+	return &Cooldown{Proxy: a.seat.proxy.Key, Principal: principal, Result: result, Target: target, Until: until}, nil
+}
+
+// reportable returns account and target of principal's lease id, live or remembered; nil for any other. l.mu is held.
+func (l *Ledger) reportable(id, principal string, now time.Time) (_ *account, target string) {
+	if r := l.leases[id]; r != nil && r.principal == principal {
+		return r.account, r.target
+	}
+	a, left := l.ended.find(id, principal, now)
+	return a, left.target
 }
 
 // ClearCooldowns ends the rest of key for target; with an empty target it ends every rest of key. A rest for every

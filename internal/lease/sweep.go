@@ -76,9 +76,7 @@ func (l *Ledger) begin() time.Time {
 	for r, ok := l.live.due(now); ok; r, ok = l.live.due(now) {
 		l.bury(r, endExpired, r.expires)
 	}
-	for r, ok := l.ended.due(now); ok; r, ok = l.ended.due(now) {
-		delete(l.leases, r.id)
-	}
+	l.ended.expire(now)
 	for c, ok := l.cooling.due(now); ok; c, ok = l.cooling.due(now) {
 		l.warmed(c)
 	}

@@ -275,7 +275,7 @@ func (l *Ledger) giveUp(w *waiter, because error) error {
 	l.queue.leave(w)
 	select {
 	case got := <-w.done:
-		if r := l.leases[got.lease.ID]; got.err == nil && w.req.Key == "" && r != nil && r.ended == endNone {
+		if r := l.leases[got.lease.ID]; got.err == nil && w.req.Key == "" && r != nil {
 			l.end(r, endReleased, now)
 			l.serve(now)
 		}
