@@ -219,7 +219,7 @@ func (a *app) assemble(ctx context.Context, file providersFile) error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(a.serveMetrics(ctx), a.serveProbes(ctx)); err != nil {
+	if err := errors.Join(a.serveMetrics(ctx, m.Handler(ctrlmetrics.Registry)), a.serveProbes(ctx)); err != nil {
 		return err
 	}
 	if err := a.gauges(engine, api, principals); err != nil {

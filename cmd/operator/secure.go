@@ -10,12 +10,10 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus/promhttp"
 	authenticationv1 "k8s.io/client-go/kubernetes/typed/authentication/v1"
 	authorizationv1 "k8s.io/client-go/kubernetes/typed/authorization/v1"
 	certutil "k8s.io/client-go/util/cert"
 	"sigs.k8s.io/controller-runtime/pkg/certwatcher"
-	ctrlmetrics "sigs.k8s.io/controller-runtime/pkg/metrics"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/scrapeauth"
 )
@@ -26,15 +24,11 @@ import (
 // +kubebuilder:rbac:groups=authorization.k8s.io,resources=subjectaccessreviews,verbs=create
 
 // serveMetrics has metrics served to whom the cluster lets get them, or over HTTP to everybody.
-func (a *app) serveMetrics(ctx context.Context) error {
+func (a *app) serveMetrics(ctx context.Context, handler http.Handler) error {
 	o := a.o
 	if o.metricsAddress == "0" {
 		return nil
 	}
-	handler := promhttp.HandlerFor(ctrlmetrics.Registry, promhttp.HandlerOpts{
-		ErrorHandling: promhttp.HTTPErrorOnError, MaxRequestsInFlight: maxScrapes,
-		DisableCompression: true, // a compressor takes a megabyte for each scrape, of a few dozen that there are to spare
-	})
 	if !o.metricsSecure {
 		return servePort(ctx, a.mgr, "metrics-bind-address", o.metricsAddress, nil, metricsOnly(handler))
 	}
@@ -55,9 +49,6 @@ func (a *app) serveMetrics(ctx context.Context) error {
 	})
 	return servePort(ctx, a.mgr, "metrics-bind-address", o.metricsAddress, secure, gate.Wrap(metricsOnly(handler)))
 }
-
-// maxScrapes bounds how many scrapes are answered at one time: each builds the whole answer in memory.
-const maxScrapes = 4
 
 // metricsOnly serves handler at /metrics.
 func metricsOnly(handler http.Handler) http.Handler {

@@ -30,6 +30,7 @@ type Metrics struct {
 }
 
 // New registers with r all metrics that are fed, and those about the fleet and its leases. stats is asked at every scrape.
+// The series of single proxies are shown by Handler alone.
 func New(r prometheus.Registerer, store *fleet.Store, stats func() lease.Stats) (*Metrics, error) {
 	s := &set{r: r}
 	m := &Metrics{

@@ -62,10 +62,7 @@ func newFixture(t *testing.T) *fixture {
 // scrape returns the lines of a scrape without comments.
 func (f *fixture) scrape(t *testing.T) []string {
 	t.Helper()
-	families, err := f.registry.Gather()
-	if err != nil {
-		t.Fatal(err)
-	}
+	families := f.gather(t)
 	var text bytes.Buffer
 	for _, family := range families {
 		if !strings.HasPrefix(family.GetName(), "proxy_operator_") || family.GetHelp() == "" {

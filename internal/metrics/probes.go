@@ -5,9 +5,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
-	dto "github.com/prometheus/client_model/go"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/utils/ptr"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/health"
 )
@@ -40,7 +38,7 @@ func newProbes(s *set) *Probes {
 		}),
 	}
 	p.of = map[types.NamespacedName]*probed{}
-	s.add(p.duration, p.shared, each{p})
+	s.add(p.duration, p.shared)
 	return p
 }
 
@@ -81,76 +79,6 @@ func (p *Probes) Forget(namespace, name string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	delete(p.of, types.NamespacedName{Namespace: namespace, Name: name})
-}
-
-// each shows the probes of every proxy.
-type each struct{ *Probes }
-
-func lastDesc() *prometheus.Desc {
-	return described("healthcheck_last_duration_seconds", "Duration of the last probe of a proxy.", "namespace", "proxy")
-}
-
-func failuresDesc() *prometheus.Desc {
-	return described("healthcheck_failures_total", "Failed probes of a proxy.", "namespace", "proxy")
-}
-
-func refusalsDesc() *prometheus.Desc {
-	return described("healthcheck_target_refusals_total", "Probes of a proxy whose target answered 401, 403 or 429 through it.", "namespace", "proxy")
-}
-
-// Describe implements prometheus.Collector.
-func (each) Describe(out chan<- *prometheus.Desc) {
-	out <- lastDesc()
-	out <- failuresDesc()
-	out <- refusalsDesc()
-}
-
-// Collect implements prometheus.Collector. Probes go on meanwhile: whoever takes the metrics may be slow.
-func (e each) Collect(out chan<- prometheus.Metric) {
-	e.mu.Lock()
-	all := make([]shown, 0, len(e.of))
-	for key, one := range e.of {
-		all = append(all, shown{key, *one})
-	}
-	e.mu.Unlock()
-	last, failures, refusals := lastDesc(), failuresDesc(), refusalsDesc()
-	for _, one := range all {
-		if one.last > 0 {
-			out <- &ofProxy{last, one.key, one.last.Seconds(), false}
-			out <- &ofProxy{failures, one.key, float64(one.failures), true}
-		}
-		if one.refusals > 0 {
-			out <- &ofProxy{refusals, one.key, float64(one.refusals), true}
-		}
-	}
-}
-
-type shown struct {
-	key types.NamespacedName
-	probed
-}
-
-// ofProxy is one series of a proxy. Unlike a constant metric of the library it makes its labels when it is written, so that a
-// scrape of a large fleet does not hold them all at once.
-type ofProxy struct {
-	desc    *prometheus.Desc
-	key     types.NamespacedName
-	value   float64
-	counter bool
-}
-
-// Desc implements prometheus.Metric.
-func (m *ofProxy) Desc() *prometheus.Desc { return m.desc }
-
-// Write implements prometheus.Metric. Labels are in the order of their names.
-func (m *ofProxy) Write(out *dto.Metric) error {
-	out.Label = []*dto.LabelPair{{Name: ptr.To("namespace"), Value: &m.key.Namespace}, {Name: ptr.To("proxy"), Value: &m.key.Name}}
-	if m.counter {
-		out.Counter = &dto.Counter{Value: &m.value}
-	} else {
-		out.Gauge = &dto.Gauge{Value: &m.value}
-	}
-	return nil
 }
 
 // Engine is what is looked up of the health engine.

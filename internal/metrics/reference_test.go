@@ -73,10 +73,7 @@ func TestMetricsReference(t *testing.T) {
 	checks.TargetChecked("cloud", "project", true, time.Second, time.Unix(200, 0))
 	f.store.Apply(&fleet.Proxy{Key: types.NamespacedName{Namespace: "ns", Name: "a"}, UID: "a", Mode: v1alpha1.ModeManaged})
 
-	families, err := f.registry.Gather()
-	if err != nil {
-		t.Fatal(err)
-	}
+	families := f.gather(t)
 	var b bytes.Buffer
 	b.WriteString(preface)
 	shown := map[string]bool{}
