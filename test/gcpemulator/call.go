@@ -41,6 +41,9 @@ func (e *Emulator) serve(w http.ResponseWriter, r *http.Request, name string, ha
 		c.fault.write(w, r)
 		return
 	}
+	if out.err == nil {
+		out.message, out.err = c.partial(out.message)
+	}
 	write(w, out)
 }
 

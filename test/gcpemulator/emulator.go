@@ -46,6 +46,7 @@ type project struct {
 	gone       []*instance                   // what a lagging list still shows
 	goneDisks  []*disk                       // likewise
 	unreached  map[string]Unreachable        // by zone
+	forgetAt   time.Time                     // nothing is to be forgotten before
 }
 
 type event struct {

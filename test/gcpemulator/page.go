@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"google.golang.org/protobuf/proto"
 )
@@ -30,6 +31,9 @@ func (c *call) cut(items []item) (page, error) {
 	match, err := parseFilter(c.query.Get("filter"))
 	if err != nil {
 		return page{}, err
+	}
+	for i := range items {
+		items[i].resource = sync.OnceValue(items[i].resource) // for the filter and for the answer
 	}
 	matching := func(i item) bool { return match(fieldsOf(i.resource())) }
 	newestFirst := false
@@ -78,7 +82,9 @@ func (c *call) cut(items []item) (page, error) {
 	if c.looping {
 		p.next = token(strconv.Itoa(c.empty), "loop")
 	}
-	p.items = slices.DeleteFunc(slices.Clone(p.items), func(i item) bool { return !matching(i) })
+	if !c.opts.DensePages {
+		p.items = slices.DeleteFunc(slices.Clone(p.items), func(i item) bool { return !matching(i) })
+	}
 	return p, nil
 }
 

@@ -1,6 +1,7 @@
 package gcpemulator
 
 import (
+	"maps"
 	"time"
 
 	"github.com/google/uuid"
@@ -50,14 +51,18 @@ func (c *call) remember(body proto.Message, op *operation) {
 
 // forget drops requests and ended operations whose time has passed.
 func (p *project) forget(now time.Time, opts Options) {
-	for token, r := range p.requests {
-		if now.Sub(r.first) >= opts.RequestMemory {
-			delete(p.requests, token)
-		}
+	if now.Before(p.forgetAt) {
+		return
 	}
-	for name, op := range p.operations {
-		if !op.ended.IsZero() && now.Sub(op.ended) >= opts.OperationMemory {
-			delete(p.operations, name)
+	p.forgetAt = now.Add(min(opts.RequestMemory, opts.OperationMemory)) // for what is yet to come
+	over := func(end time.Time) bool {
+		if end.After(now) && end.Before(p.forgetAt) {
+			p.forgetAt = end
 		}
+		return !end.After(now)
 	}
+	maps.DeleteFunc(p.requests, func(_ string, r *request) bool { return over(r.first.Add(opts.RequestMemory)) })
+	maps.DeleteFunc(p.operations, func(_ string, op *operation) bool {
+		return !op.ended.IsZero() && over(op.ended.Add(opts.OperationMemory))
+	})
 }

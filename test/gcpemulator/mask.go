@@ -1,0 +1,87 @@
+package gcpemulator
+
+import (
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+)
+
+// mask is what the parameter fields selects of an answer: members by their names in JSON, "*" for all keys of a map. An empty one
+// selects everything.
+type mask map[string]mask
+
+// partial returns what the call asks for of m, which is not changed and shares its values with the result.
+func (c *call) partial(m proto.Message) (proto.Message, error) {
+	text := c.query.Get("fields")
+	if text == "" {
+		return m, nil
+	}
+	selected := mask{}
+	if rest := selected.parse(text); rest != "" || strings.Count(text, "(") != strings.Count(text, ")") || !selected.fits(m.ProtoReflect().Descriptor()) {
+		return nil, errInvalid("fields", text, "Invalid field selection.")
+	}
+	return selected.of(m.ProtoReflect()).Interface(), nil
+}
+
+// parse adds a list like a,b/c,d(e,f) and returns what follows it.
+func (m mask) parse(text string) (rest string) {
+	for at := m; ; text = text[1:] {
+		end := strings.IndexAny(text+",", ",/()")
+		name := text[:end]
+		if at[name] == nil {
+			at[name] = mask{}
+		}
+		at, text = at[name], text[end:]
+		if strings.HasPrefix(text, "(") {
+			text = strings.TrimPrefix(at.parse(text[1:]), ")")
+		}
+		if strings.HasPrefix(text, ",") {
+			at = m
+		} else if !strings.HasPrefix(text, "/") {
+			return text
+		}
+	}
+}
+
+// fits reports whether all that is selected exists; d is nil for what has no members.
+func (m mask) fits(d protoreflect.MessageDescriptor) bool {
+	for name, below := range m {
+		if d == nil {
+			return false
+		}
+		if d.IsMapEntry() && name == "*" {
+			name = "value"
+		}
+		if field := d.Fields().ByJSONName(name); field == nil || !below.fits(field.Message()) {
+			return false
+		}
+	}
+	return true
+}
+
+func (m mask) of(in protoreflect.Message) protoreflect.Message {
+	if len(m) == 0 {
+		return in
+	}
+	out := in.New()
+	for name, below := range m {
+		field := in.Descriptor().Fields().ByJSONName(name)
+		switch value := in.Get(field); {
+		case !in.Has(field):
+		case len(below) == 0 || field.IsMap() && len(below["*"]) == 0:
+			out.Set(field, value)
+		case field.IsMap():
+			for key, one := range value.Map().Range {
+				out.Mutable(field).Map().Set(key, protoreflect.ValueOfMessage(below["*"].of(one.Message())))
+			}
+		case field.IsList():
+			for i := range value.List().Len() {
+				out.Mutable(field).List().Append(protoreflect.ValueOfMessage(below.of(value.List().Get(i).Message())))
+			}
+		default:
+			out.Set(field, protoreflect.ValueOfMessage(below.of(value.Message())))
+		}
+	}
+	return out
+}
