@@ -104,7 +104,7 @@ func newManager(cfg *rest.Config, o *options, lead *fence) (ctrl.Manager, error)
 		// The manager's client never caches Secrets: those with the operator's labels have caches of their own.
 		Client: client.Options{Cache: &client.CacheOptions{DisableFor: []client.Object{&corev1.Secret{}}}},
 	}
-	opts.Cache.DefaultTransform = fleet.Compact
+	opts.Cache.DefaultTransform = fleet.Compact()
 	if o.leaderElect {
 		opts.LeaderElectionResourceLockInterface = lead
 	}
@@ -296,7 +296,7 @@ func (a *app) controller(ctx context.Context, engine proxy.Health, seen proxy.Ob
 func (a *app) secrets(label string) (cache.Cache, error) {
 	opts := cache.Options{
 		HTTPClient: a.mgr.GetHTTPClient(), Scheme: a.mgr.GetScheme(), Mapper: a.mgr.GetRESTMapper(),
-		DefaultTransform: cache.TransformStripManagedFields(),
+		DefaultTransform: fleet.Compact(),
 		ByObject: map[client.Object]cache.ByObject{
 			&corev1.Secret{}: {Label: labels.SelectorFromSet(labels.Set{label: v1alpha1.LabelValueTrue})},
 		},

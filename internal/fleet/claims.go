@@ -1,7 +1,10 @@
 package fleet
 
 import (
+	"slices"
 	"time"
+
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 )
@@ -10,13 +13,13 @@ import (
 // are older knowledge. s.mu is held.
 func (s *Store) settleClaims(e Endpoint) {
 	var winner *Proxy
-	for key := range s.byAddr[e] {
+	for _, key := range s.byAddr[e] {
 		p := s.proxies[key]
 		if winner == nil || claimsBefore(winner, p) {
 			winner = p
 		}
 	}
-	for key := range s.byAddr[e] {
+	for _, key := range s.byAddr[e] {
 		p := s.proxies[key]
 		if lost := p != winner; lost != p.AddressLost {
 			next := *p
@@ -24,6 +27,15 @@ func (s *Store) settleClaims(e Endpoint) {
 			s.proxies[key] = &next
 			s.notify(key)
 		}
+	}
+}
+
+// unclaim takes p's claim back, if it has one. s.mu is held.
+func (s *Store) unclaim(p *Proxy) {
+	if rest := slices.DeleteFunc(s.byAddr[p.Endpoint], func(key types.NamespacedName) bool { return key == p.Key }); len(rest) > 0 {
+		s.byAddr[p.Endpoint] = rest
+	} else {
+		delete(s.byAddr, p.Endpoint)
 	}
 }
 
@@ -46,7 +58,7 @@ func claimsBefore(a, b *Proxy) bool {
 // which they were written, so this one is the latest. s.mu is held.
 func (s *Store) latestClaim(p *Proxy) time.Time {
 	at := p.ObservedAt
-	for key := range s.byAddr[p.Endpoint] {
+	for _, key := range s.byAddr[p.Endpoint] {
 		if other := s.proxies[key]; key != p.Key && !other.ObservedAt.Before(at) {
 			at = other.ObservedAt.Add(1)
 		}

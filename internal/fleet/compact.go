@@ -1,71 +1,81 @@
 package fleet
 
 import (
+	"crypto/sha256"
+	"encoding/json"
+	"slices"
 	"unique"
 
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/cache"
+	"k8s.io/utils/lru"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 )
 
-// Compact is a cache.TransformFunc that makes what informers keep small: who wrote which field is a third of an object, and nobody
-// asks for it; what the Proxies of a fleet have in common is kept once for all of them. Nothing else about an object changes. It
-// does not block.
-func Compact(in any) (any, error) {
-	if object, ok := in.(metav1.Object); ok {
-		object.SetManagedFields(nil)
+// Compact returns a transform that makes what informers keep small. It drops managed fields and kubectl's copy of the manifest,
+// which are half of an object and which nobody here reads, and keeps once what the Proxies of a fleet have in common. So a cached
+// object may be written back by a patch alone, and changed only in a deep copy. The transform is safe for concurrent use.
+func Compact() cache.TransformFunc {
+	parts := lru.New(maxAlike)
+	return func(in any) (any, error) {
+		if object, ok := in.(metav1.Object); ok {
+			object.SetManagedFields(nil)
+			// An object may come a second time, when its map is shared already, and to delete what is not there is a write.
+			if _, ok := object.GetAnnotations()[corev1.LastAppliedConfigAnnotation]; ok {
+				delete(object.GetAnnotations(), corev1.LastAppliedConfigAnnotation)
+			}
+		}
+		if p, ok := in.(*v1alpha1.Proxy); ok {
+			compact(parts, p)
+		}
+		return in, nil
 	}
-	if p, ok := in.(*v1alpha1.Proxy); ok {
-		share(p)
-	}
-	return in, nil
 }
 
-// share exchanges the strings that many Proxies have alike for one copy of each, which goes when nobody has it any more.
-func share(p *v1alpha1.Proxy) {
+// maxAlike bounds the parts that are remembered for sharing; to forget one only costs memory.
+const maxAlike = 1024
+
+func compact(parts *lru.Cache, p *v1alpha1.Proxy) {
 	s := &p.Spec
-	one(&p.Namespace)
-	for i := range p.Finalizers {
-		one(&p.Finalizers[i])
-	}
-	one(&s.Mode)
-	one(&s.Provider)
-	if place := s.Placement; place != nil {
-		one(&place.Region)
-		one(&place.Zone)
-		one(&place.MachineType)
-		one(&place.Image)
-	}
-	if c := s.CloudInit; c != nil {
-		one(&c.Inline)
-	}
-	if c := s.HealthCheck; c != nil {
-		one(&c.URL)
-	}
-	if s.Attributes != nil {
-		shared := make(map[string]v1alpha1.AttributeValue, len(s.Attributes))
-		for name, value := range s.Attributes {
-			one(&name)
-			one(&value)
-			shared[name] = value
-		}
-		s.Attributes = shared
-	}
-	one(&p.Status.Phase)
+	share(parts, &p.Labels)
+	share(parts, &p.Annotations)
+	share(parts, &p.Finalizers)
+	share(parts, &p.OwnerReferences)
+	share(parts, &s.Placement)
+	share(parts, &s.CloudInit)
+	share(parts, &s.HealthCheck)
+	share(parts, &s.Attributes)
+	intern(&p.APIVersion, &p.Kind, &p.Namespace, &s.Provider, (*string)(&s.Mode), (*string)(&p.Status.Phase))
+	p.Status.Conditions = slices.Clone(p.Status.Conditions) // the decoder has left room for more
 	for i := range p.Status.Conditions {
 		c := &p.Status.Conditions[i]
-		one(&c.Type)
-		one(&c.Status)
-		one(&c.Reason)
-		one(&c.Message)
+		intern(&c.Type, (*string)(&c.Status), &c.Reason, &c.Message)
 	}
 }
 
-func one[T ~string](s *T) {
-	if *s != "" {
+// likeness is the same for equal parts of one type.
+type likeness[T any] [sha256.Size]byte
+
+// share exchanges a part for an equal one that was seen before. Nobody may change it afterwards.
+func share[T any](parts *lru.Cache, part *T) {
+	text, err := json.Marshal(part)
+	if err != nil || string(text) == "null" {
+		return
+	}
+	key := likeness[T](sha256.Sum256(text))
+	seen, _ := parts.Get(key)
+	if equal, ok := seen.(T); ok {
+		*part = equal
+		return
+	}
+	parts.Add(key, *part)
+}
+
+// intern exchanges strings for one copy of each; one more after each garbage collection, since no handle is kept.
+func intern(all ...*string) {
+	for _, s := range all {
 		*s = unique.Make(*s).Value()
 	}
 }
-
-var _ cache.TransformFunc = Compact

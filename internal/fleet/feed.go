@@ -3,15 +3,13 @@ package fleet
 import (
 	"context"
 	"fmt"
-	"maps"
-	"slices"
-	"strings"
 	"sync"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/types"
 	toolscache "k8s.io/client-go/tools/cache"
+	"k8s.io/utils/lru"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -38,33 +36,13 @@ type Feed struct {
 	synced chan struct{}
 	// mu makes reading the caches and applying what was read one step, see refresh.
 	mu sync.Mutex
-	// alike are the attributes of snapshots, of which a fleet has few sets: each is kept once. mu guards it.
-	alike map[string]map[string]string
-}
-
-// maxAlike bounds the sets of attributes that are remembered; beyond it all are forgotten, which only costs memory.
-const maxAlike = 4096
-
-// shared returns the one copy of a set of attributes. The caller holds f.mu, and nobody changes what is returned.
-func (f *Feed) shared(attributes map[string]string) map[string]string {
-	var b strings.Builder
-	for _, name := range slices.Sorted(maps.Keys(attributes)) {
-		fmt.Fprintf(&b, "%s=%s,", name, attributes[name]) // neither sign is in a name or a value
-	}
-	key := b.String()
-	if known := f.alike[key]; known != nil {
-		return known
-	}
-	if f.alike == nil || len(f.alike) >= maxAlike {
-		f.alike = map[string]map[string]string{}
-	}
-	f.alike[key] = attributes
-	return attributes
+	// alike are the attributes of snapshots, of which a fleet has few sets: each is kept once.
+	alike *lru.Cache
 }
 
 // NewFeed returns a feed that is not started yet. See the fields of Feed for the arguments.
 func NewFeed(store *Store, proxies, secrets cache.Cache, authIndex string) *Feed {
-	return &Feed{Store: store, Proxies: proxies, Secrets: secrets, AuthIndex: authIndex, synced: make(chan struct{})}
+	return &Feed{Store: store, Proxies: proxies, Secrets: secrets, AuthIndex: authIndex, synced: make(chan struct{}), alike: lru.New(maxAlike)}
 }
 
 // Synced is closed once the store holds every Proxy that existed at the start.
@@ -130,11 +108,12 @@ func (f *Feed) refresh(ctx context.Context, key types.NamespacedName) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	p := &v1alpha1.Proxy{}
-	err := f.Proxies.Get(ctx, key, p)
+	// It is only read, and with a copy each snapshot would hold a CA bundle of its own.
+	err := f.Proxies.Get(ctx, key, p, client.UnsafeDisableDeepCopy)
 	switch {
 	case err == nil:
 		next := FromObject(p, f.credentials(ctx, p))
-		next.Attributes = f.shared(next.Attributes)
+		share(f.alike, &next.Attributes)
 		f.Store.Apply(next)
 	case apierrors.IsNotFound(err):
 		if old := f.Store.Get(key); old != nil {
@@ -147,7 +126,7 @@ func (f *Feed) refresh(ctx context.Context, key types.NamespacedName) {
 
 func (f *Feed) secretChanged(ctx context.Context, secret types.NamespacedName) {
 	var list v1alpha1.ProxyList
-	if err := f.Proxies.List(ctx, &list, client.InNamespace(secret.Namespace), client.MatchingFields{f.AuthIndex: secret.Name}); err != nil {
+	if err := f.Proxies.List(ctx, &list, client.InNamespace(secret.Namespace), client.MatchingFields{f.AuthIndex: secret.Name}, client.UnsafeDisableDeepCopy); err != nil {
 		if ctx.Err() == nil {
 			ctrl.LoggerFrom(ctx).Error(err, "listing the Proxies of a credentials Secret", "namespace", secret.Namespace, "secret", secret.Name)
 		}

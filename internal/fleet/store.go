@@ -16,7 +16,7 @@ type Store struct {
 	proxies  map[types.NamespacedName]*Proxy
 	sorted   *btree.BTreeG[types.NamespacedName] // the keys of proxies, by namespace and name
 	byAttr   map[attribute]map[types.NamespacedName]struct{}
-	byAddr   map[Endpoint]map[types.NamespacedName]struct{}
+	byAddr   map[Endpoint][]types.NamespacedName
 	counts   map[string]Count
 	watchers []*Watcher
 }
@@ -32,7 +32,7 @@ func NewStore() *Store {
 		proxies: map[types.NamespacedName]*Proxy{},
 		sorted:  btree.NewG(degree, func(a, b types.NamespacedName) bool { return compareKeys(a, b) < 0 }),
 		byAttr:  map[attribute]map[types.NamespacedName]struct{}{},
-		byAddr:  map[Endpoint]map[types.NamespacedName]struct{}{},
+		byAddr:  map[Endpoint][]types.NamespacedName{},
 		counts:  map[string]Count{},
 	}
 }
@@ -138,7 +138,7 @@ func (s *Store) put(old, next *Proxy) {
 				drop(s.byAttr, attribute{k, v}, old.Key)
 			}
 		}
-		drop(s.byAddr, old.Endpoint, old.Key)
+		s.unclaim(old)
 	}
 	if next == nil {
 		delete(s.proxies, old.Key)
@@ -154,7 +154,7 @@ func (s *Store) put(old, next *Proxy) {
 			}
 		}
 		if next.claims() {
-			add(s.byAddr, next.Endpoint, next.Key)
+			s.byAddr[next.Endpoint] = append(s.byAddr[next.Endpoint], next.Key)
 		}
 	}
 	s.notify(keyOf(old, next))

@@ -49,7 +49,9 @@ func (w *Watcher) Take() []types.NamespacedName {
 	for key := range w.changed {
 		out = append(out, key)
 	}
-	clear(w.changed)
+	if clear(w.changed); len(out) > 256 {
+		w.changed = map[types.NamespacedName]struct{}{} // a map never shrinks, and walking it costs what it once held
+	}
 	return out
 }
 

@@ -255,11 +255,11 @@ func (j *judge) hold(by rules, at time.Time, fell bool) (report bool) {
 	case j.verdict.Held:
 		return false
 	case j.verdict.Health == fleet.Unhealthy && fell:
-		j.verdict = j.before
+		j.verdict = *j.before
 	case j.verdict.Health == fleet.Unhealthy || j.fails < by.failureThreshold:
 		return false
 	default:
-		j.before = j.verdict
+		j.before = new(j.verdict)
 	}
 	j.verdict.Held, j.verdict.Reason, j.verdict.Message, j.verdict.At = true, v1alpha1.ReasonSharedCauseSuspected, messageHeld, at
 	return true
@@ -271,7 +271,7 @@ func (j *judge) resume(at time.Time) (report bool) {
 		return false
 	}
 	j.fails = 0
-	j.verdict = j.before
+	j.verdict = *j.before
 	j.verdict.At = at
 	return true
 }

@@ -27,6 +27,7 @@ const (
 // exchange is one probe over one connection to the proxy. Everything in it ends with the connection's deadline.
 type exchange struct {
 	conn   net.Conn
+	answer *bufio.Reader // for that of the target
 	aim    aim
 	target Target
 	roots  *rootsCache
@@ -81,7 +82,8 @@ func (x *exchange) get(rw io.ReadWriter, uri, authorization string) (status int,
 		return 0, responseFailure(stageRequest, err)
 	}
 	limited := &budget{r: rw, left: maxHeaderBytes}
-	resp, err := readResponse(bufio.NewReader(limited)) //nolint:bodyclose // would read the rest of the body; the connection is closed instead
+	x.answer.Reset(limited)
+	resp, err := readResponse(x.answer) //nolint:bodyclose // would read the rest of the body; the connection is closed instead
 	if err != nil {
 		return 0, responseFailure(stageAnswer, limited.cause(err))
 	}

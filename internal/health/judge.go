@@ -47,8 +47,8 @@ type judge struct {
 	oks, fails int
 	// moved counts the latest probes in a row that were much slower than the verdict says; below 0, faster.
 	moved int
-	// before is the verdict that the present one came after, where that is held or Unhealthy.
-	before fleet.Verdict
+	// before is the verdict that the present one came after, where that is held or Unhealthy; most of a fleet have none.
+	before *fleet.Verdict
 	// seeded: the verdict was taken over and no result has agreed with it yet.
 	seeded bool
 }
@@ -60,7 +60,10 @@ func newJudge(subject fleet.Subject) judge {
 
 // seededJudge takes v over, whose Health is not Unknown, with all counts at zero.
 func seededJudge(v fleet.Verdict) judge {
-	j := judge{verdict: v, before: v, seeded: true}
+	j := judge{verdict: v, seeded: true}
+	if v.Held || v.Health == fleet.Unhealthy {
+		j.before = new(v)
+	}
 	if v.Held {
 		j.before.Held, j.before.Reason, j.before.Message = false, v1alpha1.ReasonProbeSucceeded, ""
 	}
@@ -97,7 +100,9 @@ func (j *judge) observe(r Result, at time.Time, by rules) (report bool) {
 			return false
 		}
 	case changes:
-		j.before = j.verdict
+		if j.before = nil; health == fleet.Unhealthy {
+			j.before = new(j.verdict)
+		}
 	case !j.refreshes(r, at, by):
 		return false
 	}

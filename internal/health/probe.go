@@ -1,9 +1,11 @@
 package health
 
 import (
+	"bufio"
 	"context"
 	"net"
 	"net/netip"
+	"sync"
 	"time"
 
 	"k8s.io/apimachinery/pkg/types"
@@ -78,6 +80,7 @@ type TunnelProber struct {
 	resolver *net.Resolver
 	clock    clock.PassiveClock
 	roots    rootsCache
+	readers  sync.Pool // of *bufio.Reader: one is half of what a plain probe allocates
 }
 
 var _ Prober = (*TunnelProber)(nil)
@@ -132,7 +135,12 @@ func (p *TunnelProber) probe(parent context.Context, t Target) (status int, fail
 	}
 	defer interruptWith(parent, conn)()
 
-	x := &exchange{conn: conn, aim: a, target: t, roots: &p.roots, now: p.clock.Now}
+	reader, ok := p.readers.Get().(*bufio.Reader)
+	if !ok {
+		reader = bufio.NewReader(nil)
+	}
+	defer func() { reader.Reset(nil); p.readers.Put(reader) }()
+	x := &exchange{conn: conn, answer: reader, aim: a, target: t, roots: &p.roots, now: p.clock.Now}
 	status, failed = x.run()
 	if failed != nil && parent.Err() != nil {
 		return 0, interrupted()

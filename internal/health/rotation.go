@@ -55,7 +55,9 @@ func (e *Engine) rotate(st *state, j *job, r Result, rotated bool) bool {
 			return false
 		}
 		st.judge.verdict = v
-		st.judge.before.Subject = v.Subject
+		if st.judge.before != nil {
+			st.judge.before.Subject = v.Subject
+		}
 		promoted := *st.proxy
 		promoted.Credentials, promoted.Next = next, nil
 		st.proxy = &promoted

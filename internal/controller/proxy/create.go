@@ -146,7 +146,7 @@ func (ps *pass) entryFull(ctx context.Context) error {
 		return nil
 	}
 	var list v1alpha1.ProxyList
-	if err := ps.r.Client.List(ctx, &list, client.MatchingFields{IndexProvider: ps.handle.Name}); err != nil {
+	if err := ps.r.Client.List(ctx, &list, client.MatchingFields{IndexProvider: ps.handle.Name}, client.UnsafeDisableDeepCopy); err != nil {
 		return err
 	}
 	var recorded []types.NamespacedName

@@ -105,6 +105,15 @@ func (m *memory) forget(key types.NamespacedName) {
 	delete(m.entries, key)
 }
 
+// tidy forgets an External Proxy of which only the last write is known: that matters for a backend's progress alone.
+func (m *memory) tidy(key types.NamespacedName) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if e := m.entries[key]; e != nil && *e == (entry{uid: e.uid, written: e.written}) {
+		delete(m.entries, key)
+	}
+}
+
 // answer records that the creation {attempt, requestedAt} was answered.
 func (m *memory) answer(key types.NamespacedName, attempt int64, requestedAt time.Time) {
 	m.with(key, func(e *entry) { e.answeredAttempt, e.answeredAt = attempt, requestedAt })

@@ -100,7 +100,7 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, w Wakers, workers int) e
 func (r *Reconciler) proxiesOf(index string) handler.TypedEventHandler[*corev1.Secret, reconcile.Request] {
 	return handler.TypedEnqueueRequestsFromMapFunc(func(ctx context.Context, s *corev1.Secret) []reconcile.Request {
 		var list v1alpha1.ProxyList
-		if err := r.Client.List(ctx, &list, client.InNamespace(s.Namespace), client.MatchingFields{index: s.Name}); err != nil {
+		if err := r.Client.List(ctx, &list, client.InNamespace(s.Namespace), client.MatchingFields{index: s.Name}, client.UnsafeDisableDeepCopy); err != nil {
 			ctrl.LoggerFrom(ctx).Error(err, "listing the Proxies of a Secret", "secret", s.Name)
 			return nil
 		}
