@@ -99,7 +99,7 @@ func newManager(cfg *rest.Config, o *options, lead *fence) (ctrl.Manager, error)
 		LeaderElectionReleaseOnCancel: true,
 		LeaseDuration:                 ptr.To(o.leaseDuration),
 		RenewDeadline:                 ptr.To(o.leaseDuration * 2 / 3),
-		RetryPeriod:                   ptr.To(o.leaseDuration / 6),
+		RetryPeriod:                   ptr.To(min(o.leaseDuration/6, time.Second)), // a standby loses up to 4.4 of them
 		GracefulShutdownTimeout:       ptr.To(stopTimeout),
 		// The manager's client never caches Secrets: those with the operator's labels have caches of their own.
 		Client: client.Options{Cache: &client.CacheOptions{DisableFor: []client.Object{&corev1.Secret{}}}},
@@ -188,7 +188,9 @@ func (a *app) assemble(ctx context.Context, file providersFile) error {
 	api, err := discovery.New(discovery.Options{
 		TLS:         https,
 		BindAddress: o.discoveryAddress, Token: o.discoveryToken, Tokens: principals.tokens(), RequireAuth: o.requireAuth, Fleet: a.store, Ledger: ledger,
-		Leading: a.leading, Metrics: m, Log: a.mgr.GetLogger().WithName("discovery"), Clock: a.clock,
+		// Before that every proxy would seem absent or unhealthy, which is an answer that clients take as final.
+		Leading: func() bool { return a.leading() && engine.Synced() },
+		Metrics: m, Log: a.mgr.GetLogger().WithName("discovery"), Clock: a.clock,
 		TTL: o.defaultLeaseTTL, MaxTTL: o.maxLeaseTTL, Prefer: lease.Prefer(o.leasePrefer), MaxConnections: o.maxConnections,
 	})
 	if err != nil {
@@ -219,7 +221,7 @@ func (a *app) assemble(ctx context.Context, file providersFile) error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(a.serveMetrics(ctx, m.Handler(ctrlmetrics.Registry)), a.serveProbes(ctx)); err != nil {
+	if err := errors.Join(a.serveMetrics(ctx, m.Handler(ctrlmetrics.Registry)), a.serveProbes(ctx, feed.Synced())); err != nil {
 		return err
 	}
 	if err := a.gauges(engine, api, principals); err != nil {

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -21,6 +22,7 @@ import (
 type door struct {
 	mu       sync.Mutex
 	requests []*passage
+	detain   atomic.Pointer[func(*http.Request)] // may keep a request waiting
 }
 
 type passage struct {
@@ -54,6 +56,9 @@ func newDoor(t *testing.T) (d *door, kubeconfig string) {
 			p.ended = time.Now()
 			d.mu.Unlock()
 		}()
+		if detain := d.detain.Load(); detain != nil {
+			(*detain)(r)
+		}
 		next.ServeHTTP(w, r)
 	}))
 	t.Cleanup(func() {

@@ -92,15 +92,23 @@ func (a *app) follow(use string, w *certwatcher.CertWatcher) error {
 	return a.mgr.Add(w)
 }
 
-// serveProbes answers the kubelet.
-func (a *app) serveProbes(ctx context.Context) error {
+// serveProbes answers the kubelet. Ready is a replica that could lead: a roll-out must not end a leader for one that cannot read the
+// fleet.
+func (a *app) serveProbes(ctx context.Context, synced <-chan struct{}) error {
 	if a.o.probesAddress == "0" {
 		return nil
 	}
 	mux := http.NewServeMux()
 	ok := func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "ok") }
 	mux.HandleFunc("GET /healthz", ok)
-	mux.HandleFunc("GET /readyz", ok)
+	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) {
+		select {
+		case <-synced:
+			ok(w, r)
+		default:
+			http.Error(w, "Proxies and their credentials have not been read yet", http.StatusServiceUnavailable)
+		}
+	})
 	return servePort(ctx, a.mgr, "health-probe-bind-address", a.o.probesAddress, nil, mux)
 }
 

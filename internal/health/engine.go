@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"k8s.io/apimachinery/pkg/types"
@@ -20,15 +21,15 @@ type Engine struct {
 	// wake ends the wait of the loop early.
 	wake chan struct{}
 	jobs sync.WaitGroup
+	// synced: the fleet as it was at the start has been taken in.
+	synced atomic.Bool
 
 	mu      sync.Mutex
 	started bool
-	// synced: the fleet as it was at the start has been taken in.
-	synced bool
-	states map[types.NamespacedName]*state
-	due    [laneCount]*queue
-	lapses *queue
-	lanes  *lanes
+	states  map[types.NamespacedName]*state
+	due     [laneCount]*queue
+	lapses  *queue
+	lanes   *lanes
 	// causes are the probe URLs of those that have had a result.
 	causes  map[causeKey]*cause
 	referee *referee
@@ -95,6 +96,9 @@ func (e *Engine) Start(ctx context.Context) error {
 	}
 }
 
+// Synced reports whether the verdicts that were on record at the start are in the store. It does not block.
+func (e *Engine) Synced() bool { return e.synced.Load() }
+
 // Verdict returns what the engine says of the Proxy under key. It is false until the fleet has been taken in after the
 // start: the status then still says the latest that is known. Afterwards a Proxy that is not being probed is answered
 // with NotProbed about the empty subject. Callers must compare the subject with the one they speak of; while credentials
@@ -102,7 +106,7 @@ func (e *Engine) Start(ctx context.Context) error {
 func (e *Engine) Verdict(key types.NamespacedName) (fleet.Verdict, bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if !e.synced {
+	if !e.Synced() {
 		return fleet.Verdict{}, false
 	}
 	if st := e.states[key]; st != nil {

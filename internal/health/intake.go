@@ -49,7 +49,7 @@ func (e *Engine) takeIn(keys []types.NamespacedName, atStart bool) {
 			told = append(told, key)
 		}
 	}
-	e.synced = true
+	e.synced.Store(true)
 	e.lapses.compact(len(e.states))
 	for _, q := range e.due {
 		q.compact(len(e.states))
