@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
@@ -32,6 +33,9 @@ const (
 	maxNamespaces = 100
 	maxAttributes = 32
 )
+
+// settle is how long a content has to stay before it counts: an entry that is cut off before its namespaces would see everything.
+const settle = time.Second
 
 // entry is one principal as the file has it.
 type entry struct {
@@ -59,8 +63,11 @@ func parse(data []byte) (byHash, error) {
 		}
 		return nil, errors.New("it is not valid")
 	}
-	if len(file.Tokens) == 0 || len(file.Tokens) > maxEntries {
-		return nil, fmt.Errorf("tokens: %d entries, want 1 to %d", len(file.Tokens), maxEntries)
+	if file.Tokens == nil { // as in a file that was cut short; "tokens: []" is somebody's word
+		return nil, errors.New(`tokens: 0 entries; to have none, write "tokens: []"`)
+	}
+	if len(file.Tokens) > maxEntries {
+		return nil, fmt.Errorf("tokens: %d entries, want at most %d", len(file.Tokens), maxEntries)
 	}
 	out, names := byHash{}, map[string]discovery.Principal{discovery.DefaultPrincipal: {}}
 	var errs []error
@@ -110,6 +117,9 @@ func (e *entry) check() error {
 	if strings.ContainsFunc(e.Token, func(c rune) bool { return c <= ' ' || c > '~' }) {
 		return errors.New("token: want visible ASCII characters alone")
 	}
+	if e.Namespaces != nil && len(e.Namespaces) == 0 { // to take away the last one must not give all
+		return errors.New("namespaces: the list is empty; leave it out for all namespaces, or take the entry out for none")
+	}
 	if len(e.Namespaces) > maxNamespaces {
 		return fmt.Errorf("namespaces: %d, want at most %d", len(e.Namespaces), maxNamespaces)
 	}
@@ -149,7 +159,7 @@ func Load(path string, c clock.WithTicker, log logr.Logger) (*Tokens, error) {
 	}
 	t := &Tokens{log: log}
 	t.now.Store(&set)
-	t.watcher = filewatch.Watcher{Path: path, Limit: maxBytes, Clock: c, Known: data, Changed: t.changed}
+	t.watcher = filewatch.Watcher{Path: path, Limit: maxBytes, Clock: c, Settle: settle, Known: data, Changed: t.changed}
 	return t, nil
 }
 

@@ -36,7 +36,8 @@ func TestParse(t *testing.T) {
 		"two tokens of one":    {"tokens:\n- {name: a, token: " + secret + "}\n- {name: a, token: " + secret + "-next}\n", ""},
 		"as JSON":              {`{"tokens":[{"name":"a","token":"` + secret + `"}]}`, ""},
 		"empty":                {"", "0 entries"},
-		"no entries":           {"tokens: []\n", "0 entries"},
+		"no entries":           {"tokens:\n", "0 entries"},
+		"no namespaces":        {"tokens:\n- {name: a, token: " + secret + ", namespaces: []}\n", "tokens[0].namespaces"},
 		"null":                 {"null\n", "0 entries"},
 		"too many":             {many, "1001 entries"},
 		"not YAML":             {"tokens: [" + secret, "not valid YAML"},
@@ -205,5 +206,17 @@ func TestLoadFailsClearly(t *testing.T) {
 	must(t, os.WriteFile(path, nil, 0o600))
 	if _, err := Load(path, clock.RealClock{}, logr.Discard()); err == nil || !strings.Contains(err.Error(), "0 entries") {
 		t.Errorf("an empty file: %v", err)
+	}
+}
+
+func TestTheLastTokenCanBeRevoked(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "tokens.yaml")
+	must(t, os.WriteFile(path, content(secret), 0o600))
+	r := start(t, path)
+	written := time.Now()
+	must(t, os.WriteFile(path, []byte("tokens: []\n"), 0o600))
+	r.until("revoked", func() bool { return !r.knows(secret) && r.set.Accepted() })
+	if took := time.Since(written); took < settle {
+		t.Errorf("the content counted after %s: so would half of a file that is being written", took)
 	}
 }
