@@ -12,7 +12,7 @@ image:
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
-# More than one stand by: one of them leads within the 15 s of the election lease.
+# More than one stand by: one of them leads once the 15 s of the election lease have run out.
 replicas: 1
 
 providers:
@@ -76,8 +76,9 @@ monitoring:
 # Who reaches the operator's ports, where the network plugin enforces policies: namespaces with these labels.
 networkPolicy:
   enabled: false
-  crawlers: {crawl.example.com/crawlers: "true"}
-  monitoring: {crawl.example.com/monitoring: "true"}
+  # The defaults are in the template: Helm would add them to your labels.
+  crawlers: {} # crawl.example.com/crawlers: "true" when empty
+  monitoring: {} # crawl.example.com/monitoring: "true" when empty
 
 podDisruptionBudget:
   enabled: false

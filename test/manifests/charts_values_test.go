@@ -18,6 +18,8 @@ func TestBadValuesGiveOneClearError(t *testing.T) {
 	const pods = "providers: {kubernetes: {enabled: true}, entries: [{name: pods, type: kubernetes, kubernetes: {}}]}\n"
 	for values, says := range map[string]string{
 		"replicaCount: 2":                                                "additional properties 'replicaCount' not allowed",
+		"discovery: {requireAuth: null}":                                 "at '/discovery': missing property 'requireAuth'",
+		"podLabels: {app.kubernetes.io/name: x}":                         "podLabels: app.kubernetes.io/name is what",
 		"replicas: two":                                                  "at '/replicas': got string, want integer",
 		"replicas: 11":                                                   "at '/replicas': maximum: got 11, want 10",
 		"image: {tag: 'a b'}":                                            "at '/image/tag': 'a b' does not match pattern",
@@ -181,5 +183,24 @@ networkPolicy: {enabled: true, crawlers: {team: crawl}, monitoring: {team: watch
 	}
 	if got := env(t, template(t, "goMemLimit: 1GiB").container(t), "GOMEMLIMIT"); got != "1GiB" {
 		t.Errorf("GOMEMLIMIT %s", got)
+	}
+}
+
+// TestValuesDoNotMeanMoreThanTheySay: Helm merges maps with their defaults, drops what is null, and YAML takes digits for a number.
+func TestValuesDoNotMeanMoreThanTheySay(t *testing.T) {
+	for _, c := range []struct{ values, has, hasNot string }{
+		{"networkPolicy: {enabled: true, crawlers: {team: crawl}}", "team: crawl", "crawl.example.com/crawlers"},
+		{"networkPolicy: {enabled: true, crawlers: null}", `crawl.example.com/crawlers: "true"`, " null\n"},
+		{"{flags: {metrics-secure: false}, monitoring: {podMonitor: {enabled: true}}}", "kind: PodMonitor", "scheme: https"},
+		{"{replicas: 0, podDisruptionBudget: {enabled: true}}", "kind: PodDisruptionBudget", "replicas: 1"},
+		{"providers: {kubernetes: {enabled: true, createNamespaces: true, namespaces: ['2024']}}", `name: "2024"`, ": 2024\n"},
+	} {
+		out, said, err := helm(t, "template", name, operatorChart, "--values", valuesFile(t, c.values))
+		if err != nil || !strings.Contains(out, c.has) || strings.Contains(out, c.hasNot) {
+			t.Errorf("%s: want %q and no %q: %v %s\n%s", c.values, c.has, c.hasNot, err, said, out)
+		}
+	}
+	if _, said, err := helm(t, "template", "a.b", operatorChart); err == nil || !strings.Contains(said, "none that a Service may have") {
+		t.Errorf("a release with a dot: %v: %s", err, said)
 	}
 }

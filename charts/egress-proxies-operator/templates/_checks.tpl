@@ -4,6 +4,14 @@
 {{- if gt (len $fullname) 46 -}}
 {{- fail (printf "the name %q of the objects is %d characters long, at most 46 leave room for what is appended: choose a shorter release name, or set fullnameOverride" $fullname (len $fullname)) -}}
 {{- end -}}
+{{- if not (regexMatch "^[a-z][a-z0-9-]*$" $fullname) -}}
+{{- fail (printf "the name %q of the objects is none that a Service may have: choose a release name that begins with a letter and has no dots, or set fullnameOverride" $fullname) -}}
+{{- end -}}
+{{- range list "app.kubernetes.io/name" "app.kubernetes.io/instance" "crawl.example.com/leader" -}}
+{{- if hasKey (default dict $.Values.podLabels) . -}}
+{{- fail (printf "podLabels: %s is what the Deployment or the Service selects by" .) -}}
+{{- end -}}
+{{- end -}}
 {{- $seen := dict -}}
 {{- range $i, $entry := .Values.providers.entries -}}
 {{- if hasKey $seen $entry.name -}}
@@ -37,7 +45,7 @@
 {{- if and (not .Values.discovery.requireAuth) .Values.discovery.namedTokens.existingSecret -}}
 {{- fail "discovery.namedTokens.existingSecret: discovery.requireAuth is off, which opens the API to whoever reaches it" -}}
 {{- end -}}
-{{- if and .Values.podDisruptionBudget.enabled (gt (int .Values.podDisruptionBudget.maxUnavailable) (int .Values.replicas)) -}}
+{{- if and .Values.podDisruptionBudget.enabled (int .Values.replicas) (gt (int .Values.podDisruptionBudget.maxUnavailable) (int .Values.replicas)) -}}
 {{- fail (printf "podDisruptionBudget.maxUnavailable: %d, but there are %d replicas" (int .Values.podDisruptionBudget.maxUnavailable) (int .Values.replicas)) -}}
 {{- end -}}
 {{- end -}}

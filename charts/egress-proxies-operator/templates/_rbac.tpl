@@ -24,5 +24,5 @@
 subjects:
 - kind: ServiceAccount
   name: {{ include "operator.fullname" . }}
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ .Release.Namespace | quote }}
 {{- end -}}

@@ -4,7 +4,7 @@ apiVersion: v1
 kind: ConfigMap
 metadata:
   name: {{ include "operator.prefix" . }}-dashboard
-  namespace: {{ default .Release.Namespace .Values.monitoring.dashboard.namespace }}
+  namespace: {{ default .Release.Namespace .Values.monitoring.dashboard.namespace | quote }}
   labels:
     {{- include "operator.labels" . | nindent 4 }}
     {{- toYaml .Values.monitoring.dashboard.labels | nindent 4 }}

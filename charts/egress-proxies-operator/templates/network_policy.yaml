@@ -3,7 +3,7 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   name: {{ include "operator.fullname" . }}
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ .Release.Namespace | quote }}
   labels:
     {{- include "operator.labels" . | nindent 4 }}
 spec:
@@ -17,13 +17,13 @@ spec:
   - from:
     - namespaceSelector:
         matchLabels:
-          {{- toYaml .Values.networkPolicy.crawlers | nindent 10 }}
+          {{- .Values.networkPolicy.crawlers | default (dict "crawl.example.com/crawlers" "true") | toYaml | nindent 10 }}
     ports:
     - {port: discovery, protocol: TCP}
   - from:
     - namespaceSelector:
         matchLabels:
-          {{- toYaml .Values.networkPolicy.monitoring | nindent 10 }}
+          {{- .Values.networkPolicy.monitoring | default (dict "crawl.example.com/monitoring" "true") | toYaml | nindent 10 }}
     ports:
     - {port: metrics, protocol: TCP}
 {{- end }}

@@ -6,7 +6,7 @@ apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: {{ $name }}
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ .Release.Namespace | quote }}
   labels:
     {{- include "operator.labels" . | nindent 4 }}
 automountServiceAccountToken: false
@@ -16,7 +16,7 @@ kind: Secret
 type: kubernetes.io/service-account-token
 metadata:
   name: {{ $name }}
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ .Release.Namespace | quote }}
   labels:
     {{- include "operator.labels" . | nindent 4 }}
   annotations:
@@ -35,14 +35,14 @@ roleRef:
 subjects:
 - kind: ServiceAccount
   name: {{ $name }}
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ .Release.Namespace | quote }}
 ---
 # Every replica, not only the leader that the Service leads to: who leads is one of the things to know.
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
   name: {{ include "operator.fullname" . }}
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ .Release.Namespace | quote }}
   labels:
     {{- include "operator.labels" . | nindent 4 }}
     {{- with .Values.monitoring.podMonitor.labels }}
@@ -55,6 +55,7 @@ spec:
   podMetricsEndpoints:
   - port: metrics
     path: /metrics
+    {{- if ne (toString (get (default dict .Values.flags) "metrics-secure")) "false" }}
     # The operator asks the API server whether who scrapes may get /metrics. Its certificate signs itself, unless
     # flags.metrics-cert-dir has another.
     scheme: https
@@ -62,6 +63,7 @@ spec:
       credentials: {name: {{ $name }}, key: token}
     tlsConfig:
       insecureSkipVerify: true
+    {{- end }}
     interval: {{ .Values.monitoring.podMonitor.interval }}
     # The label namespace of a series about a Proxy is the Proxy's, not the Pod's.
     honorLabels: true

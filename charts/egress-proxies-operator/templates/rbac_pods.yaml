@@ -9,7 +9,7 @@
 apiVersion: v1
 kind: Namespace
 metadata:
-  name: {{ . }}
+  name: {{ . | quote }}
   labels:
     {{- include "operator.labels" $ | nindent 4 }}
     pod-security.kubernetes.io/enforce: restricted
@@ -23,7 +23,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: {{ $name }}
-  namespace: {{ . }}
+  namespace: {{ . | quote }}
   labels:
     {{- include "operator.labels" $ | nindent 4 }}
 roleRef:
