@@ -14,8 +14,8 @@ jobs:
     timeout-minutes: 60
     env:
       VERSION: ${{ github.ref_name }}
-      IMAGE: ghcr.io/${{ github.repository_owner }}/egress-proxies-operator
     steps:
+    - run: echo "IMAGE=ghcr.io/${GITHUB_REPOSITORY_OWNER,,}/egress-proxies-operator" >>"$GITHUB_ENV" # registries take no capitals
     - uses: actions/checkout@v5
       with:
         fetch-depth: 0
@@ -47,8 +47,8 @@ jobs:
       attestations: write
     env:
       VERSION: ${{ github.ref_name }}
-      IMAGE: ghcr.io/${{ github.repository_owner }}/egress-proxies-operator
     steps:
+    - run: echo "IMAGE=ghcr.io/${GITHUB_REPOSITORY_OWNER,,}/egress-proxies-operator" >>"$GITHUB_ENV" # registries take no capitals
     - uses: actions/checkout@v5
       with:
         persist-credentials: false
@@ -79,7 +79,8 @@ jobs:
         subject-name: ${{ env.IMAGE }}
         subject-digest: ${{ steps.image.outputs.digest }}
         push-to-registry: true
-    - run: gh release create "$VERSION" --verify-tag --title "$VERSION" --notes "See CHANGELOG.md." dist/release/*
+    - run: gh release create "$VERSION" --verify-tag --prerelease="$PRERELEASE" --title "$VERSION" --notes "See CHANGELOG.md." dist/release/*
       env:
+        PRERELEASE: ${{ contains(github.ref_name, '-') }}
         GH_TOKEN: ${{ github.token }}
         GH_REPO: ${{ github.repository }}
