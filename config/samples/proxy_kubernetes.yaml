@@ -41,7 +41,8 @@ spec:
     secretRef:
       name: sample-kubernetes-credentials
 ---
-# Squid refuses private destinations by itself. This stands behind it, where the network plugin enforces policies.
+# Squid refuses private destinations by itself. This stands behind it, where the network plugin enforces policies. It belongs
+# into the namespace of the Pods, which is another one than the Proxy's where the entry names one.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

@@ -12,6 +12,7 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -51,6 +52,8 @@ func TestTheWaysOfThePage(t *testing.T) {
 			if len(proxies.Items) != 1 {
 				t.Errorf("%d Proxies", len(proxies.Items))
 			}
+			// Where the Pods are, or it would guard nothing.
+			must(t, c.Get(t.Context(), client.ObjectKey{Namespace: "egress-proxies-pods", Name: "sample-kubernetes-egress"}, &networkingv1.NetworkPolicy{}))
 			ns := &corev1.Namespace{}
 			must(t, c.Get(t.Context(), client.ObjectKey{Name: system}, ns))
 			if ns.Labels["pod-security.kubernetes.io/enforce"] != "restricted" {
@@ -142,7 +145,7 @@ func TestThePageHasEveryValue(t *testing.T) {
 	var walk func(path string, v any)
 	walk = func(path string, v any) {
 		m, ok := v.(map[string]any)
-		if !ok || len(m) == 0 || path == "resources" || path == "nodeSelector" || strings.HasSuffix(path, ".labels") || path == "networkPolicy.crawlers" || path == "networkPolicy.monitoring" {
+		if !ok || len(m) == 0 || path == "resources" || path == "nodeSelector" || strings.HasSuffix(path, ".labels") {
 			want[path] = true
 			return
 		}
