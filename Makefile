@@ -79,11 +79,11 @@ test: controlplane ## Run all tests with the race detector, against a real contr
 	@# Compiled before, so that its minutes do not count as those of a test.
 	$(GO) tool -modfile=hack/tools/helm/go.mod -n helm >/dev/null
 	$(GO) run ./hack/controlplane -kubectl >/dev/null
-	$(GO) test $(TESTFLAGS) $(PKG)
+	$(GO) test -timeout 30m $(TESTFLAGS) $(PKG)
 	$(MAKE) --no-print-directory test-crash test-scale PLAINFLAGS='$(filter -json,$(TESTFLAGS))'
 
 # What the race detector slows down too much to see all of: the same tests again, whole and without it.
-PLAIN = $(GO) test -count=1 $(or $(PLAINFLAGS),-v)
+PLAIN = $(GO) test -count=1 -timeout 30m $(or $(PLAINFLAGS),-v)
 QUIET = $(if $(PLAINFLAGS),,| grep -vE '^ *(---|===) (PASS|RUN|PAUSE|CONT|NAME)')
 
 .PHONY: test-crash
@@ -183,8 +183,8 @@ bench: ## Run the benchmarks; prints `bench <name> <value>`.
 	$(GO) run ./hack/bench
 
 .PHONY: bench-fleet
-bench-fleet: controlplane ## Measure the operator with FLEET (10000) Proxies within its memory limit; root on Linux for the limit, 20 minutes.
-	$(GO) run ./hack/bench/fleet -n $(or $(FLEET),10000)
+bench-fleet: controlplane ## Measure the operator with FLEET (10000) Proxies within its memory limit; root on Linux for the limit, 25 minutes.
+	$(GO) run ./hack/bench/fleet -n $(or $(FLEET),10000) $(FLEETFLAGS)
 
 .PHONY: lint
 lint: ## Run the linters of .golangci.yml, and that of .github/workflows.

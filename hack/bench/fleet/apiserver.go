@@ -5,7 +5,6 @@ import (
 	"context"
 	"slices"
 	"strings"
-	"time"
 
 	dto "github.com/prometheus/client_model/go"
 	"github.com/prometheus/common/expfmt"
@@ -13,12 +12,22 @@ import (
 	"k8s.io/client-go/kubernetes"
 )
 
-// tally is how often what was written.
+// tally is how often what was written, by verb, resource and status code.
 type tally map[string]int
 
 func (t tally) total() (n int) {
 	for _, one := range t {
 		n += one
+	}
+	return n
+}
+
+// accepted counts those that the server has taken: a write that was refused is none that a bare client would have to make.
+func (t tally) accepted(resource string) (n int) {
+	for what, one := range t {
+		if strings.Contains(what, " "+resource) && strings.Contains(what, " 20") {
+			n += one
+		}
 	}
 	return n
 }
@@ -34,7 +43,8 @@ func (t tally) less(before tally) tally {
 	return out
 }
 
-// writes is what has been written to the API server so far, but for leases of elections, by its own count.
+// writes is what has been written of Proxies and Events so far, by the API server's own count. The election's Lease and ProviderHealth
+// objects are heartbeats, whatever the size of the fleet.
 func (w *world) writes(ctx context.Context) (n tally, err error) {
 	c, err := kubernetes.NewForConfig(w.config)
 	if err != nil {
@@ -51,9 +61,8 @@ func (w *world) writes(ctx context.Context) (n tally, err error) {
 	n = tally{}
 	for _, m := range families["apiserver_request_total"].GetMetric() {
 		l := labels(m)
-		if slices.Contains([]string{"POST", "PUT", "PATCH", "DELETE", "APPLY"}, l["verb"]) && l["resource"] != "leases" && l["group"] != "authentication.k8s.io" &&
-			l["group"] != "authorization.k8s.io" {
-			n[strings.Trim(l["verb"]+" "+l["resource"]+"/"+l["subresource"], "/")] += int(m.GetCounter().GetValue())
+		if slices.Contains([]string{"POST", "PUT", "PATCH", "DELETE", "APPLY"}, l["verb"]) && (l["resource"] == "proxies" || l["resource"] == "events") {
+			n[strings.Trim(l["verb"]+" "+l["resource"]+"/"+l["subresource"], "/")+" "+l["code"]] += int(m.GetCounter().GetValue())
 		}
 	}
 	return n, nil
@@ -70,24 +79,4 @@ func labels(m *dto.Metric) map[string]string {
 		out[l.GetName()] = l.GetValue()
 	}
 	return out
-}
-
-// quiet waits until nothing has been written for 20 s, and returns what has been.
-func (w *world) quiet(ctx context.Context) (n tally, err error) {
-	last := -1
-	since := time.Now()
-	for deadline := time.Now().Add(5 * time.Minute); ; {
-		if n, err = w.writes(ctx); err != nil {
-			return nil, err
-		}
-		if n.total() != last {
-			last, since = n.total(), time.Now()
-		}
-		if time.Since(since) > 20*time.Second || time.Now().After(deadline) {
-			return n, nil
-		}
-		if err := wait(ctx, time.Second); err != nil {
-			return nil, err
-		}
-	}
 }

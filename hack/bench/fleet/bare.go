@@ -2,21 +2,35 @@ package main
 
 import (
 	"context"
-	"fmt"
+	"errors"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+	eventsv1 "k8s.io/api/events/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 )
 
-// sample is how many objects the bare client writes with each number of workers; as many as it takes for the rate to settle.
-const sample = 1000
+// maxSample is how many objects the bare client writes with each number of workers; enough for the rate to settle.
+const maxSample = 1000
 
-// bare returns how many writes a second a client makes that does nothing else: the ones that the operator makes until a Proxy is
-// Ready, with the best of 1, 10 and 100 workers.
-func (w *world) bare(ctx context.Context) (best float64, err error) {
+// bare returns how many writes to Proxies a second a client makes that does nothing else: the ones that the operator makes until a Proxy is
+// Ready, and so many Events for each Proxy besides, with the best of 1, 10 and 100 workers.
+func (w *world) bare(ctx context.Context, events float64) (best float64, err error) {
+	var lives [2][]write // of a Managed and an External Proxy
+	for i := range lives {
+		ready := w.object(fleetNamespace, i)
+		if err := w.client.Get(ctx, client.ObjectKeyFromObject(ready), ready); err != nil {
+			return 0, err
+		}
+		if ready.Status.Phase != v1alpha1.PhaseReady {
+			return 0, errors.New(ready.Name + " is not Ready any more")
+		}
+		lives[i] = lifeOf(ready)
+	}
+	sample := min(maxSample, w.n/2)
 	for i, workers := range []int{1, 10, 100} {
 		objects := make([]*v1alpha1.Proxy, sample)
 		err := each(sample, 32, func(j int) error {
@@ -27,34 +41,72 @@ func (w *world) bare(ctx context.Context) (best float64, err error) {
 			return 0, err
 		}
 		began := time.Now()
-		if err := each(sample, workers, func(j int) error { return w.live(ctx, objects[j]) }); err != nil {
+		err = each(sample, workers, func(j int) error {
+			due := int(float64(j+1)*events) - int(float64(j)*events)
+			return errors.Join(w.live(ctx, objects[j], lives[j%2]), w.announce(ctx, objects[j], due))
+		})
+		if err != nil {
 			return 0, err
 		}
-		rate := float64(sample*len(stages())) / time.Since(began).Seconds()
+		rate := float64(sample/2*(len(lives[0])+len(lives[1]))) / time.Since(began).Seconds()
 		note("%d workers: %.0f writes a second", workers, rate)
 		best = max(best, rate)
 	}
 	return best, nil
 }
 
-// stages are what a status says one after the other, in sizes like the operator's.
-func stages() []string { return []string{"Provisioning", "Created", "Ready"} }
+// write is one of finalizers, or else of a status.
+type write struct {
+	finalizers []string
+	status     *v1alpha1.ProxyStatus
+}
 
-// live writes what a Proxy's life writes.
-func (w *world) live(ctx context.Context, p *v1alpha1.Proxy) error {
-	for i, stage := range stages() {
-		before := p.DeepCopy()
-		now := metav1.NewTime(time.Now())
-		p.Status.ObservedGeneration, p.Status.Phase = p.Generation, v1alpha1.PhaseProvisioning
-		p.Status.ProviderID = "zones/us-central1-a/instances/proxy-0123456789abcdef"
-		p.Status.Conditions = nil
-		for _, kind := range []string{v1alpha1.ConditionProvisioned, v1alpha1.ConditionHealthy, v1alpha1.ConditionReady} {
-			p.Status.Conditions = append(p.Status.Conditions, metav1.Condition{
-				Type: kind, Status: metav1.ConditionFalse, Reason: stage, LastTransitionTime: now, ObservedGeneration: p.Generation,
-				Message: fmt.Sprintf("attempt 1 is requested (%d)", i),
-			})
+// lifeOf returns the writes that have led to ready: finalizer, intent, address and health, of an External Proxy the last alone.
+// What the API server spends on a write depends on the fields that it has.
+func lifeOf(ready *v1alpha1.Proxy) []write {
+	if !ready.Managed() {
+		return []write{{status: &ready.Status}}
+	}
+	running := ready.Status.DeepCopy()
+	running.Phase, running.LatencyMillis, running.LastHealthCheckTime = v1alpha1.PhaseProvisioning, nil, nil
+	intent := running.DeepCopy()
+	intent.IP, intent.Port, intent.ExitAddress, intent.Instance.Ran = "", 0, "", false
+	for i := range running.Conditions {
+		intent.Conditions[i].Status, intent.Conditions[i].Reason = metav1.ConditionFalse, v1alpha1.ReasonProvisioning
+		if c := &running.Conditions[i]; c.Type != v1alpha1.ConditionProvisioned {
+			c.Status, c.Reason = metav1.ConditionUnknown, v1alpha1.ReasonNotProbed
 		}
-		if err := w.client.Status().Patch(ctx, p, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{})); err != nil {
+	}
+	return []write{{finalizers: ready.Finalizers}, {status: intent}, {status: running}, {status: &ready.Status}}
+}
+
+// live makes the writes, each checked by its resourceVersion.
+func (w *world) live(ctx context.Context, p *v1alpha1.Proxy, life []write) (err error) {
+	for _, one := range life {
+		patch := client.MergeFromWithOptions(p.DeepCopy(), client.MergeFromWithOptimisticLock{})
+		if one.status == nil {
+			p.Finalizers = append(p.Finalizers, one.finalizers...)
+			err = w.client.Patch(ctx, p, patch)
+		} else {
+			one.status.DeepCopyInto(&p.Status)
+			err = w.client.Status().Patch(ctx, p, patch)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// announce writes n Events about p.
+func (w *world) announce(ctx context.Context, p *v1alpha1.Proxy, n int) error {
+	for range n {
+		err := w.client.Create(ctx, &eventsv1.Event{
+			ObjectMeta: metav1.ObjectMeta{Namespace: p.Namespace, GenerateName: p.Name}, EventTime: metav1.NowMicro(),
+			Regarding: corev1.ObjectReference{Kind: "Proxy", Namespace: p.Namespace, Name: p.Name, UID: p.UID},
+			Type:      corev1.EventTypeNormal, Reason: v1alpha1.ReasonReady, Action: "Probe", ReportingController: "bare", ReportingInstance: "bare",
+		})
+		if err != nil {
 			return err
 		}
 	}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"math"
 	"net/http"
 	"os"
 	"slices"
@@ -31,12 +32,13 @@ func bounds() []bound {
 	return []bound{
 		{"fleet_peak_mib", 128, bounded, "peak of what the operator is charged in a cgroup of 128 MiB, with GOMEMLIMIT=" + memoryLimit},
 		{"fleet_gc_cpu_percent", 10, bounded, "garbage collection's share of its CPU"},
-		{"fleet_writes_per_proxy", 4, bounded, "writes to the API server until all are Ready, Events included, per Proxy"},
+		{"fleet_writes_per_proxy", 4, bounded, "writes to the API server until the fleet has settled, Events and refused ones included, per Proxy"},
 		{"fleet_idle_writes_per_minute", 0, bounded, "writes once nothing changes"},
 		{"fleet_ready_ratio", 1.5, bounded, "time to all Ready ÷ a bare client's for as many writes and one creation"},
 		{"fleet_restart_ratio", 3, bounded, "clean stop and restart to the first lease ÷ a bare client's list of the fleet"},
-		{"fleet_rss_mib", 0, told, "peak of its resident memory, the program's text included"},
-		{"fleet_heap_mib", 0, told, "heap in use at the end, without lists and scrapes"},
+		{"fleet_rss_mib", 0, told, "peak of its resident memory, with pages of the program that the kernel can take back"},
+		{"fleet_load_cores", 0, told, "cores that probes, leases, lists and scrapes take at both of their ends, and that a bare client has for itself"},
+		{"fleet_heap_mib", 0, told, "live heap at the end"},
 		{"fleet_ready_seconds", 0, told, "time from the start to all Ready"},
 		{"fleet_bare_writes_per_second", 0, told, "writes of the bare client, the best of 1, 10 and 100 workers"},
 		{"fleet_restart_seconds", 0, told, "clean stop and restart to the first lease"},
@@ -47,18 +49,24 @@ func bounds() []bound {
 	}
 }
 
-// print writes the figures and reports whether all are within their bounds.
-func (f figures) print() (within bool) {
+// print writes the figures of a fleet of n and reports whether all are within their bounds. Those are about the full fleet:
+// in a small one, starting a process and the first burst of Events outweigh the rest.
+func (f figures) print(n int) (within bool) {
 	within = true
 	for _, b := range bounds() {
 		value, ok := f[b.name]
 		limit := ""
-		if b.kind == bounded {
+		held := b.kind == bounded && n >= fullFleet
+		if held {
 			limit = fmt.Sprintf(", at most %g", b.most)
 		}
 		fmt.Fprintf(os.Stderr, "# %s: %s%s\n", b.name, b.what, limit)
-		fmt.Printf("bench %s %s\n", b.name, strconv.FormatFloat(value, 'g', 4, 64))
-		if !ok || b.kind == bounded && value > b.most {
+		name := b.name
+		if n != fullFleet { // nobody shall take it for that of the full fleet
+			name += fmt.Sprint("_of_", n)
+		}
+		fmt.Printf("bench %s %s\n", name, strconv.FormatFloat(value, 'g', 4, 64))
+		if !ok || math.IsNaN(value) || held && value > b.most {
 			fmt.Fprintf(os.Stderr, "# %s is out of its bounds\n", b.name)
 			within = false
 		}
@@ -66,19 +74,16 @@ func (f figures) print() (within bool) {
 	return within
 }
 
-// report notes how crawlers fared.
-func (l *load) report(f figures) {
+// report notes how crawlers fared. It fails when the operator has not borne the load that the figures are said to be about.
+func (l *load) report(f figures) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	note("answers to requests for a lease by status: %v; scrapes and lists: %d, of which %d failed", l.status, l.gets, l.failed)
 	slices.Sort(l.took)
-	if len(l.took) == 0 {
-		return
+	if asked := time.Since(l.began).Seconds() * leaseRate; float64(len(l.took)) < 0.8*asked || l.failed > l.gets/5 {
+		return fmt.Errorf("%d of %.0f leases were granted, %d of %d scrapes and lists failed", len(l.took), asked, l.failed, l.gets)
 	}
 	f["fleet_lease_p99_millis"] = float64(l.took[len(l.took)*99/100]) / float64(time.Millisecond)
-	total := 0
-	for _, n := range l.status {
-		total += n
-	}
-	f["fleet_leases_per_second"] = leaseRate * float64(l.status[http.StatusCreated]) / float64(total)
+	f["fleet_leases_per_second"] = float64(l.status[http.StatusCreated]) / time.Since(l.began).Seconds()
+	return nil
 }

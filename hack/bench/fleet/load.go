@@ -1,12 +1,15 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
+	"fmt"
 	"io"
 	"net/http"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -22,6 +25,9 @@ type load struct {
 	all    sync.WaitGroup
 	http   *http.Client
 	base   string
+	began  time.Time
+	// ready is how many Proxies the last scrape has shown as Ready.
+	ready atomic.Int64
 
 	mu     sync.Mutex
 	took   []time.Duration
@@ -33,11 +39,23 @@ type load struct {
 func (w *world) load(ctx context.Context, o *operator) *load {
 	ctx, cancel := context.WithCancel(ctx)
 	l := &load{
-		cancel: cancel, base: "http://" + o.api, status: map[int]int{},
+		cancel: cancel, began: time.Now(), base: "http://" + o.api, status: map[int]int{},
 		http: &http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{MaxIdleConnsPerHost: 64, MaxConnsPerHost: 512}},
 	}
-	l.every(ctx, time.Second/leaseRate, func() { l.all.Go(func() { l.lease(ctx) }) })
-	l.every(ctx, scrapeEvery, func() { l.asked(ctx, "http://"+o.metrics+"/metrics") })
+	asked := 0
+	l.every(ctx, time.Second/leaseRate, func() {
+		// By the clock: a ticker drops ticks when the machine is busy, which is when the load matters.
+		for ; asked < int(time.Since(l.began).Seconds()*leaseRate); asked++ {
+			l.all.Go(func() { l.lease(ctx) })
+		}
+	})
+	l.every(ctx, scrapeEvery, func() {
+		_, rest, _ := bytes.Cut(l.asked(ctx, "http://"+o.metrics+"/metrics"), []byte(`proxy_operator_proxies{phase="Ready"}`))
+		var ready float64
+		if _, err := fmt.Fscan(bytes.NewReader(rest), &ready); err == nil {
+			l.ready.Store(int64(ready))
+		}
+	})
 	l.every(ctx, listEvery, func() { l.asked(ctx, l.base+"/v1/proxies?healthy=true&limit=500") })
 	return l
 }
@@ -59,14 +77,15 @@ func (l *load) every(ctx context.Context, d time.Duration, f func()) {
 
 // asked reads what is read now and then. That it fails while the operator starts is no surprise; later it would make the load
 // another one, so it is told.
-func (l *load) asked(ctx context.Context, url string) {
-	_, err := get(ctx, url)
+func (l *load) asked(ctx context.Context, url string) []byte {
+	body, err := get(ctx, url)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.gets++
 	if err != nil && ctx.Err() == nil {
 		l.failed++
 	}
+	return body
 }
 
 // lease acquires and releases.

@@ -3,10 +3,10 @@
 // through a real egress-proxy at a loopback address of its own. Meanwhile metrics are scraped, proxies listed, orphans looked
 // for, and 200 leases granted a second.
 //
-//	go run ./hack/bench/fleet [-n 10000] [-v] [-profile FILE]
+//	go run ./hack/bench/fleet [-n 10000] [-settle 11m] [-idle 2m] [-v] [-profile FILE]
 //
 // It prints `bench <name> <value>` for each figure and ends with 1 when a figure is out of its bounds or the fleet does not
-// come up. It takes about twenty minutes on two cores.
+// come up. It takes about 25 minutes on two cores. docs/capacity.md says what the figures mean.
 package main
 
 import (
@@ -25,14 +25,32 @@ import (
 	ctrl "sigs.k8s.io/controller-runtime"
 )
 
+// fullFleet is the size that the bounds are about.
+const fullFleet = 10_000
+
+// settleTime outlasts two things that take ten minutes: ended leases pile up for the cooldown window, and a latency that was measured
+// while the machine was busy is corrected after ten times --min-report-interval, with the next probe.
+const settleTime = 11 * time.Minute
+
+// options are the flags.
+type options struct {
+	n            int
+	settle, idle time.Duration
+	verbose      bool
+	profile      string
+}
+
 func main() {
-	n := flag.Int("n", 10_000, "Proxies, a multiple of 40")
-	verbose := flag.Bool("v", false, "show the operator's log")
-	profile := flag.String("profile", "", "write profiles of the operator's heap to FILE.ready and FILE.idle, and set it no memory limit")
+	var o options
+	flag.IntVar(&o.n, "n", fullFleet, "Proxies, a multiple of 40")
+	flag.DurationVar(&o.settle, "settle", settleTime, "how long the fleet is left to settle once it is Ready")
+	flag.DurationVar(&o.idle, "idle", 2*time.Minute, "how long it is watched after that")
+	flag.BoolVar(&o.verbose, "v", false, "show the operator's log")
+	flag.StringVar(&o.profile, "profile", "", "write profiles of the operator's heap to FILE.ready and FILE.idle, and run it outside of a cgroup")
 	flag.Parse()
 	ctrl.SetLogger(logr.Discard())
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	err := run(ctx, *n, *verbose, *profile)
+	err := run(ctx, o)
 	stop()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "fleet:", err)
@@ -42,98 +60,33 @@ func main() {
 
 var errOutOfBounds = errors.New("a figure is out of its bounds")
 
-func run(ctx context.Context, n int, verbose bool, profile string) (err error) {
-	if n <= 0 || n%(2*projects) != 0 {
-		return fmt.Errorf("-n=%d: want a multiple of %d", n, 2*projects)
+func run(ctx context.Context, o options) (err error) {
+	if o.n <= 0 || o.n%(2*projects) != 0 {
+		return fmt.Errorf("-n=%d: want a multiple of %d", o.n, 2*projects)
+	}
+	if o.idle <= 0 {
+		return fmt.Errorf("-idle=%s: want more than 0", o.idle)
 	}
 	dir, err := os.MkdirTemp("", "fleet-")
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	w, err := newWorld(ctx, dir, n)
+	w, err := newWorld(ctx, dir, o)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, w.close()) }()
-	if w.profile = profile; profile == "" {
+	if o.profile == "" {
 		w.cage = newCage()
 	}
 	f := figures{}
-	if err := measure(ctx, w, f, verbose); err != nil {
+	if err := measure(ctx, w, f); err != nil {
 		return err
 	}
-	if !f.print() {
+	if !f.print(o.n) {
 		return errOutOfBounds
 	}
-	return nil
-}
-
-// measure takes the fleet through its life.
-func measure(ctx context.Context, w *world, f figures, verbose bool) error {
-	note("%d Proxies on record", w.n)
-	if err := w.create(ctx); err != nil {
-		return err
-	}
-	before, err := w.writes(ctx)
-	if err != nil {
-		return err
-	}
-	op, err := w.operator(ctx, verbose)
-	if err != nil {
-		return err
-	}
-	defer op.kill()
-	load := w.load(ctx, op)
-	defer load.end()
-	ready, err := op.untilReady(ctx, w.reachable())
-	if err != nil {
-		return err
-	}
-	note("%d Ready after %.1f s", w.reachable(), ready.Seconds())
-	if err := op.heap(ctx, w.profile, ".ready"); err != nil {
-		return err
-	}
-	settled, err := w.quiet(ctx)
-	if err != nil {
-		return err
-	}
-	written := settled.less(before)
-	note("written until then: %v", written)
-	f["fleet_writes_per_proxy"] = float64(written.total()) / float64(w.n)
-	f["fleet_ready_seconds"] = ready.Seconds()
-
-	note("idle for %s", idleTime)
-	if err := wait(ctx, idleTime); err != nil {
-		return err
-	}
-	idle, err := w.writes(ctx)
-	if err != nil {
-		return err
-	}
-	if more := idle.less(settled); len(more) > 0 {
-		note("written meanwhile: %v", more)
-	}
-	f["fleet_idle_writes_per_minute"] = float64(idle.less(settled).total()) / idleTime.Minutes()
-	if err := op.heap(ctx, w.profile, ".idle"); err != nil {
-		return err
-	}
-	if err := op.account(ctx, w.cage, f); err != nil {
-		return err
-	}
-	load.end()
-	load.report(f)
-	note("a restart")
-	if err := w.restarts(ctx, op, f, verbose); err != nil {
-		return err
-	}
-	note("a bare client")
-	rate, err := w.bare(ctx)
-	if err != nil {
-		return err
-	}
-	f["fleet_bare_writes_per_second"] = rate
-	f["fleet_ready_ratio"] = ready.Seconds() / (float64(written.total())/rate + creation.Seconds())
 	return nil
 }
 

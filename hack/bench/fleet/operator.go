@@ -5,10 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"net/http"
 	"os"
 	"os/exec"
-	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -26,12 +26,12 @@ type operator struct {
 	api, metrics string
 	pprof        string // with -profile
 	began        time.Time
-	log          *os.File
+	cage         *cage
 }
 
 // operator starts it on the whole fleet.
-func (w *world) operator(ctx context.Context, verbose bool) (*operator, error) {
-	o := &operator{ended: make(chan error, 1)}
+func (w *world) operator(ctx context.Context) (*operator, error) {
+	o := &operator{ended: make(chan error, 1), cage: w.cage}
 	for _, a := range []*string{&o.api, &o.metrics, &o.pprof} {
 		address, err := freePort(ctx)
 		if err != nil {
@@ -41,17 +41,14 @@ func (w *world) operator(ctx context.Context, verbose bool) (*operator, error) {
 	}
 	o.cmd = exec.CommandContext(ctx, w.file("operator"), "--providers-config", w.file("providers.yaml"), "--discovery-bind-address", o.api,
 		"--metrics-bind-address", o.metrics, "--metrics-secure=false", "--health-probe-bind-address", "0", "--external-allow-cidrs", "127.0.0.0/8",
-		"--gc-interval", "30s", "--leader-elect", "--leader-election-namespace", fleetNamespace)
+		"--gc-interval", gcInterval.String(), "--leader-elect", "--leader-election-namespace", fleetNamespace)
 	o.cmd.Env = append(os.Environ(), "KUBECONFIG="+w.file("kubeconfig"), "DISCOVERY_TOKEN="+token, "GOMEMLIMIT="+memoryLimit)
 	if w.profile != "" {
 		o.cmd.Args = append(o.cmd.Args, "--pprof-bind-address", o.pprof)
 	}
-	var err error
-	if o.log, err = os.OpenFile(w.file("operator.log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600); err != nil {
-		return nil, err
-	}
-	o.cmd.Stdout, o.cmd.Stderr = o.log, o.log
-	if verbose {
+	// Through a pipe, as in a container: the pages of a file would be charged to the operator.
+	o.cmd.Stdout, o.cmd.Stderr = io.Discard, io.Discard
+	if w.verbose {
 		o.cmd.Stdout, o.cmd.Stderr = os.Stderr, os.Stderr
 	}
 	o.began = time.Now()
@@ -64,7 +61,6 @@ func (w *world) operator(ctx context.Context, verbose bool) (*operator, error) {
 
 func (o *operator) kill() {
 	_ = o.cmd.Process.Kill()
-	_ = o.log.Close()
 }
 
 // stop ends it in order.
@@ -85,7 +81,7 @@ func (o *operator) heap(ctx context.Context, file, suffix string) error {
 	if file == "" {
 		return nil
 	}
-	profile, err := get(ctx, "http://"+o.pprof+"/debug/pprof/heap")
+	profile, err := get(ctx, "http://"+o.pprof+"/debug/pprof/heap?gc=1")
 	if err != nil {
 		return err
 	}
@@ -121,69 +117,49 @@ func get(ctx context.Context, url string) ([]byte, error) {
 	return body, err
 }
 
-// readyPoll is how exactly the time to all Ready is known.
-const readyPoll = 5 * time.Second
-
-// untilReady waits until n Proxies are Ready and returns how long that took since the start.
-func (o *operator) untilReady(ctx context.Context, n int) (time.Duration, error) {
-	for deadline := time.Now().Add(20 * time.Minute); time.Now().Before(deadline); {
-		select {
-		case err := <-o.ended:
-			return 0, fmt.Errorf("the operator has ended: %w", err)
-		default:
-		}
-		families, err := o.scrape(ctx)
-		if err == nil && int(value(families["proxy_operator_proxies"], "phase", "Ready")) >= n {
-			return time.Since(o.began), nil
-		}
-		// Not more often: each look is a scrape, which would be a quarter of all that the operator allocates.
-		if err := wait(ctx, readyPoll); err != nil {
-			return 0, err
-		}
+// value is that of a family's first series.
+func value(f *dto.MetricFamily) float64 {
+	if m := f.GetMetric(); len(m) > 0 {
+		return m[0].GetGauge().GetValue() + m[0].GetCounter().GetValue()
 	}
-	return 0, fmt.Errorf("no %d Proxies are Ready within 20 minutes", n)
+	return math.NaN()
 }
 
-// value is that of the first series with the label; of the first at all without one.
-func value(f *dto.MetricFamily, label, is string) float64 {
-	for _, m := range f.GetMetric() {
-		if label == "" || labels(m)[label] == is {
-			return m.GetGauge().GetValue() + m.GetCounter().GetValue()
-		}
-	}
-	return 0
-}
-
-// account notes what the process has used so far.
-func (o *operator) account(ctx context.Context, c *cage, f figures) error {
+// peak notes the most memory that operators have had so far. Without a cage it is all that was resident, which is more.
+func (o *operator) peak(f figures) error {
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", o.cmd.Process.Pid))
 	if err != nil {
 		return err
 	}
-	for line := range strings.Lines(string(status)) {
-		if rest, ok := strings.CutPrefix(line, "VmHWM:"); ok {
-			kib, err := strconv.ParseFloat(strings.TrimSpace(strings.TrimSuffix(strings.TrimSpace(rest), "kB")), 64)
-			if err != nil {
-				return err
-			}
-			f["fleet_rss_mib"] = kib / 1024
-		}
+	_, rest, _ := strings.Cut(string(status), "VmHWM:")
+	var kib float64
+	if _, err := fmt.Sscan(rest, &kib); err != nil {
+		return fmt.Errorf("reading the operator's VmHWM: %w", err)
 	}
-	if f["fleet_peak_mib"] = f["fleet_rss_mib"]; c != nil {
-		if f["fleet_peak_mib"], err = c.peakMiB(); err != nil {
-			return err
-		}
+	f["fleet_rss_mib"] = max(f["fleet_rss_mib"], kib/1024)
+	if f["fleet_peak_mib"] = f["fleet_rss_mib"]; o.cage != nil {
+		f["fleet_peak_mib"], err = o.cage.peakMiB()
 	}
+	return err
+}
+
+// account notes what the process has used so far.
+func (o *operator) account(ctx context.Context, f figures) error {
 	families, err := o.scrape(ctx)
 	if err != nil {
 		return err
 	}
-	f["fleet_heap_mib"] = value(families["go_memstats_heap_inuse_bytes"], "", "") / (1 << 20)
-	f["fleet_cpu_seconds"] = value(families["process_cpu_seconds_total"], "", "")
-	// Go's own account, which is not comparable to the kernel's. Marking with processors that have nothing else to do takes
-	// nothing from anybody.
-	class := func(name string) float64 { return value(families["go_cpu_classes_"+name+"_cpu_seconds_total"], "", "") }
-	busy := class("total") - class("idle") - class("gc_mark_idle")
-	f["fleet_gc_cpu_percent"] = 100 * (class("gc_mark_assist") + class("gc_mark_dedicated") + class("gc_pause")) / busy
+	if err := o.peak(f); err != nil {
+		return err
+	}
+	f["fleet_heap_mib"] = value(families["go_gc_heap_live_bytes"]) / (1 << 20)
+	f["fleet_cpu_seconds"] = value(families["process_cpu_seconds_total"])
+	// Go's own account, whose parts are comparable to each other and not to the kernel's.
+	class := func(name string) float64 { return value(families["go_cpu_classes_"+name+"_cpu_seconds_total"]) }
+	busy := class("total") - class("idle")
+	f["fleet_gc_cpu_percent"] = 100 * class("gc_total") / busy
+	note("peak %.0f MiB, live heap %.0f MiB, allocated %.0f MiB, CPU %.1f s; %.0f collections took %.1f of %.1f s by Go's account, %.1f s of them on idle cores",
+		f["fleet_peak_mib"], f["fleet_heap_mib"], value(families["go_gc_heap_allocs_bytes_total"])/(1<<20), f["fleet_cpu_seconds"],
+		value(families["go_gc_cycles_total_gc_cycles_total"]), class("gc_total"), busy, class("gc_mark_idle"))
 	return nil
 }

@@ -15,11 +15,14 @@ import (
 // rounds is how often a restart is measured, each time beside a list of the bare client.
 const rounds = 3
 
+// settling is how long an operator that has started is left alone, for each Proxy.
+const settling = time.Millisecond
+
 // restarts measures the time from a clean stop to the first lease, in proportion to a bare client's list of the same objects.
-func (w *world) restarts(ctx context.Context, old *operator, f figures, verbose bool) error {
+func (w *world) restarts(ctx context.Context, old *operator, f figures) error {
 	var ratios, restarts, lists []float64
 	for range rounds {
-		listed, err := w.list(ctx)
+		listed, err := w.list(ctx, func(*v1alpha1.Proxy) {})
 		if err != nil {
 			return err
 		}
@@ -28,7 +31,7 @@ func (w *world) restarts(ctx context.Context, old *operator, f figures, verbose 
 			return err
 		}
 		stopped := time.Since(began)
-		if old, err = w.operator(ctx, verbose); err != nil {
+		if old, err = w.operator(ctx); err != nil {
 			return err
 		}
 		defer old.kill()
@@ -37,6 +40,10 @@ func (w *world) restarts(ctx context.Context, old *operator, f figures, verbose 
 			return err
 		}
 		note("stopped in %.2f s, first lease after another %.2f s, listed in %.2f s", stopped.Seconds(), leased.Seconds(), listed.Seconds())
+		// A list beside the first passes over the whole fleet would be slow, and their memory counts.
+		if err := errors.Join(old.lives(ctx, time.Duration(w.n)*settling), old.peak(f)); err != nil {
+			return err
+		}
 		took := stopped + leased
 		restarts, lists = append(restarts, took.Seconds()), append(lists, listed.Seconds())
 		ratios = append(ratios, took.Seconds()/listed.Seconds())
@@ -51,7 +58,7 @@ func median(v []float64) float64 {
 }
 
 // list takes as long as a new client takes for reading the fleet in pages of 500, as informers do.
-func (w *world) list(ctx context.Context) (time.Duration, error) {
+func (w *world) list(ctx context.Context, see func(*v1alpha1.Proxy)) (time.Duration, error) {
 	began := time.Now()
 	c, err := client.New(w.config, client.Options{Scheme: w.client.Scheme()})
 	if err != nil {
@@ -64,6 +71,9 @@ func (w *world) list(ctx context.Context) (time.Duration, error) {
 			return 0, err
 		}
 		n += len(l.Items)
+		for i := range l.Items {
+			see(&l.Items[i])
+		}
 		if more = l.Continue; more == "" {
 			break
 		}

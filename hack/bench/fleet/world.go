@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	eventsv1 "k8s.io/api/events/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/rest"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -27,16 +28,16 @@ const (
 	projects = 20
 	// creation is how long a VM takes from the request until it runs.
 	creation = 2 * time.Second
+	// gcInterval is a fifth of the default, so that sweeps fall into every phase.
+	gcInterval = 2 * time.Minute
 	// probeInterval is that of every Proxy, the API's default.
 	probeInterval = 30 * time.Second
-	// idleTime is how long the fleet is watched once it has settled.
-	idleTime = 3 * time.Minute
-	token    = "token-of-the-bench"
+	token         = "token-of-the-bench"
 )
 
 // world is all that the operator works with.
 type world struct {
-	n        int
+	options
 	dir      string
 	env      *envtest.Environment
 	config   *rest.Config
@@ -47,11 +48,10 @@ type world struct {
 	url      string // the origin's
 	port     int32  // the proxy's
 	cage     *cage
-	profile  string // file for profiles
 }
 
-func newWorld(ctx context.Context, dir string, n int) (w *world, err error) {
-	w = &world{n: n, dir: dir}
+func newWorld(ctx context.Context, dir string, o options) (w *world, err error) {
+	w = &world{options: o, dir: dir}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, w.close())
@@ -73,7 +73,7 @@ func newWorld(ctx context.Context, dir string, n int) (w *world, err error) {
 		return w, err
 	}
 	scheme := runtime.NewScheme()
-	if err := v1alpha1.AddToScheme(scheme); err != nil {
+	if err := errors.Join(v1alpha1.AddToScheme(scheme), eventsv1.AddToScheme(scheme)); err != nil {
 		return w, err
 	}
 	if w.client, err = client.New(w.config, client.Options{Scheme: scheme}); err != nil {
