@@ -17,9 +17,11 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [verify, lint, test, supply, demo, demo-gcp, bench]
+        target: [verify, lint, test, supply, demo, demo-gcp, bench, bench-fleet]
     env:
       DEMO: once
+      FLEET: 400
+      FLEETFLAGS: -settle 0s -idle 20s
     steps:
     - uses: actions/checkout@v5
       with:

@@ -137,7 +137,7 @@ func TestWorkflowsRunWhatCIRuns(t *testing.T) {
 	ci := read(t, ".ci/run")
 	var want []string
 	for line := range strings.Lines(ci) {
-		if !strings.HasPrefix(strings.TrimSpace(line), "#") && !strings.Contains(line, "CI_FUZZ") && !strings.Contains(line, "CI_FLEET") {
+		if !strings.HasPrefix(strings.TrimSpace(line), "#") && !strings.Contains(line, "CI_FUZZ") {
 			want = append(want, targets(line)...)
 		}
 	}
