@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"maps"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -83,7 +84,7 @@ func (x *stage) kvm() *backend {
 		}
 		return &v1alpha1.Placement{Zone: zone, MachineType: "small", Image: "debian"}
 	}
-	given := map[string]bool{}
+	given, address := map[string]bool{}, x.guestAddress()
 	b.tend = func() {
 		for _, d := range daemons {
 			for _, dom := range d.Domains() {
@@ -91,9 +92,8 @@ func (x *stage) kvm() *backend {
 					continue
 				}
 				given[dom.MAC] = true
-				// It leads nowhere: no guest is at an address of this host's loopback.
 				d.Lease(libvirt.NetworkDhcpLease{
-					Iface: "virbr0", Expirytime: time.Now().Add(time.Hour).Unix(), Mac: libvirt.OptString{dom.MAC}, Ipaddr: fmt.Sprintf("192.0.2.%d", len(given)), Prefix: 24,
+					Iface: "virbr0", Expirytime: time.Now().Add(time.Hour).Unix(), Mac: libvirt.OptString{dom.MAC}, Ipaddr: address, Prefix: 24,
 				})
 			}
 		}
@@ -109,4 +109,18 @@ func (x *stage) kvm() *backend {
 		}
 	}
 	return b
+}
+
+// guestAddress is one whose probes do not leave this machine. The provider takes none of the loopback for a guest's, so it is the
+// machine's own; a machine that has none has no way out either.
+func (x *stage) guestAddress() string {
+	x.t.Helper()
+	all, err := net.InterfaceAddrs()
+	fatal(x.t, err)
+	for _, a := range all {
+		if n, ok := a.(*net.IPNet); ok && n.IP.To4() != nil && n.IP.IsGlobalUnicast() {
+			return n.IP.String()
+		}
+	}
+	return "192.0.2.1"
 }

@@ -5,10 +5,11 @@ import (
 	"slices"
 )
 
-// Where addresses come from if nobody says so: the subnets of auto mode networks, and a range set aside for benchmarks.
+// Where addresses come from if nobody says so: the subnets of auto mode networks, and loopback, because an operator
+// probes whatever it is given.
 var (
 	insides  = netip.MustParseAddr("10.128.0.1").As4()
-	outsides = netip.MustParseAddr("198.18.0.0").As4()
+	outsides = netip.MustParseAddr("127.18.0.0").As4()
 )
 
 func offset(start [4]byte, n uint64) string {

@@ -39,7 +39,7 @@ type Options struct {
 	// may be empty although there are more.
 	DensePages bool
 	// Addresses are the external addresses to give to instances, one each, in this order; used up, creations fail.
-	// Default is a large pool that leads nowhere.
+	// Default is a large pool on loopback, where nobody listens.
 	Addresses []string
 	// OnRunning is called when an instance begins to run, OnGone when that instance has stopped running for whatever
 	// reason. Calls are made one at a time, in order, without a lock held, by whatever call let time pass; with the real
