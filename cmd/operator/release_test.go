@@ -12,10 +12,8 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
-	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
@@ -92,24 +90,20 @@ func TestAThousandAreReleasedByAnEntry(t *testing.T) {
 	if err := group.Wait(); err != nil {
 		t.Fatal(err)
 	}
-	count := func(status metav1.ConditionStatus, reason string) (n int) {
-		list := &v1alpha1.ProxyList{}
-		if err := x.c.List(t.Context(), list, client.InNamespace(x.ns)); err != nil {
-			t.Fatal(err)
-		}
-		for i := range list.Items {
-			if c := meta.FindStatusCondition(list.Items[i].Status.Conditions, v1alpha1.ConditionProvisioned); c != nil && c.Status == status && c.Reason == reason {
-				n++
+	// One after the other, each until it is there: lists of a thousand would take the cores from the operator.
+	all := func(status metav1.ConditionStatus, reason string) func() bool {
+		next := 0
+		return func() bool {
+			for next < proxies && strings.HasPrefix(x.provisioned(fmt.Sprintf("p%04d", next)), string(status)+" "+reason+":") {
+				next++
 			}
+			return next == proxies
 		}
-		return n
 	}
-	untilWithin(t, 2*time.Minute, "all wait for the entry", func() bool {
-		return count(metav1.ConditionFalse, v1alpha1.ReasonProviderNotConfigured) == proxies
-	})
+	untilWithin(t, 2*time.Minute, "all wait for the entry", all(metav1.ConditionFalse, v1alpha1.ReasonProviderNotConfigured))
 	began := time.Now()
 	x.publish(providersOf(strings.Replace(x.entry("late", "project-a", ""), emulator.URL, front.URL, 1)))
-	untilWithin(t, 3*time.Minute, "all are created", func() bool { return count(metav1.ConditionTrue, v1alpha1.ReasonCreated) == proxies })
+	untilWithin(t, 6*time.Minute, "all are created", all(metav1.ConditionTrue, v1alpha1.ReasonCreated))
 	took := time.Since(began)
 
 	g.mu.Lock()

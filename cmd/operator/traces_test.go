@@ -273,7 +273,8 @@ func (x *stage) onlyRequests(all *tree) {
 	}
 	shown := map[string]int{}
 	for _, s := range all.all {
-		if u, err := url.Parse(value(s, "url.full")); err == nil && u.Path != "" {
+		// One that the operator's end has cut off may never have arrived.
+		if u, err := url.Parse(value(s, "url.full")); err == nil && u.Path != "" && value(s, "http.response.status_code") != "" {
 			shown[value(s, "http.request.method")+" "+u.Host+u.Path]++
 		}
 	}
