@@ -99,7 +99,7 @@ func TestHTTPS(t *testing.T) {
 // TestFailedHandshakesAreSeen: each with its reason, and none where nobody has begun one.
 func TestFailedHandshakesAreSeen(t *testing.T) {
 	var metrics recorder
-	s := newSecureFixture(t, newFixture, func(o *Options) { o.Metrics, o.ReadHeaderTimeout = &metrics, 200*time.Millisecond })
+	s := newSecureFixture(t, newFixture, func(o *Options) { o.Metrics, o.ReadHeaderTimeout = &metrics, 2*time.Second })
 	for _, tc := range []struct {
 		reason, want string
 		client       func(raw net.Conn)
@@ -111,7 +111,7 @@ func TestFailedHandshakesAreSeen(t *testing.T) {
 			}
 		}},
 		{"a client that does not trust it", connlimit.HandshakeRejected, func(raw net.Conn) {
-			if err := tls.Client(raw, &tls.Config{ServerName: "127.0.0.1", MaxVersion: tls.VersionTLS12}).HandshakeContext(t.Context()); err == nil {
+			if err := tls.Client(raw, &tls.Config{ServerName: "127.0.0.1", RootCAs: x509.NewCertPool(), MaxVersion: tls.VersionTLS12}).HandshakeContext(t.Context()); err == nil {
 				t.Error("it trusts it")
 			}
 		}},

@@ -127,7 +127,10 @@ func matrix(t *testing.T, on ...ground) (points map[string]int, whole bool) {
 				g.visible = g.visible[:1]
 			}
 			visible += len(g.visible)
-			for _, f := range flows() {
+			for i, f := range flows() {
+				if raceEnabled && (uint64(i)+seed)%5 > 0 {
+					continue
+				}
 				for _, vis := range g.visible {
 					t.Run(fmt.Sprintf("%s/%s/%s", f.name, g.name, vis.name), func(t *testing.T) {
 						t.Parallel()

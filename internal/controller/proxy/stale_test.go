@@ -123,20 +123,20 @@ func TestACrashAtEachCallConverges(t *testing.T) {
 					}()
 					x.pass(key)
 				}
-				for i := range 300 {
-					if i == 20 {
+				for i := range 60 {
+					if i == 4 {
 						if p := x.get(key); p != nil && p.Status.ProviderID != "" {
 							x.backend.Stop(p.Status.ProviderID, "")
 						}
 					}
-					if i == 150 {
+					if i == 30 {
 						if got := x.instances(); got != 1 {
 							t.Fatalf("crash at call %d (applied %t): %d instances for a living Proxy", at, applied, got)
 						}
 						x.delete(key)
 					}
 					pass()
-					x.step(time.Second)
+					x.step(5 * time.Second)
 				}
 				if x.get(key) != nil || x.instances() != 0 {
 					t.Fatalf("crash at call %d (applied %t): object gone %t, %d instances left", at, applied, x.get(key) == nil, x.instances())
