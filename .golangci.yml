@@ -1,7 +1,7 @@
 # Every linter is here for a reason, stated beside it. What has none is off.
 version: "2"
 run:
-  timeout: 10m
+  timeout: 45m # in CI it gets what the lanes leave of two cores
 linters:
   default: none
   enable:

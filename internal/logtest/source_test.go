@@ -1,6 +1,7 @@
 package logtest_test
 
 import (
+	"fmt"
 	"go/ast"
 	"go/parser"
 	"go/token"
@@ -136,6 +137,7 @@ func TestWhatPeopleShouldKnowIsDocumented(t *testing.T) {
 				}
 				said := ""
 				switch {
+				case fmt.Sprint(s.X) == "http": // an answer, not a line of the log
 				case s.Sel.Name == "Error" && len(call.Args) >= 2:
 					said = beginning(call.Args[1])
 				case s.Sel.Name == "Info" && len(call.Args) > 0 && strings.HasPrefix(beginning(call.Args[0]), "WARNING: "):
