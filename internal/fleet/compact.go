@@ -23,7 +23,7 @@ func Compact() cache.TransformFunc {
 		if object, ok := in.(metav1.Object); ok {
 			object.SetManagedFields(nil)
 			// An object may come a second time, when its map is shared already, and to delete what is not there is a write.
-			if _, ok := object.GetAnnotations()[corev1.LastAppliedConfigAnnotation]; ok {
+			if _, ok := object.GetAnnotations()[corev1.LastAppliedConfigAnnotation]; ok { //nolint:staticcheck // needed, as said above
 				delete(object.GetAnnotations(), corev1.LastAppliedConfigAnnotation)
 			}
 		}
