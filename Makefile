@@ -17,6 +17,8 @@ STAMP = -version '$(VERSION)' -revision '$(REVISION)' -date '$(DATE)'
 # Tests run with the race detector, which needs cgo; what is shipped is static.
 TESTFLAGS ?= -race
 PKG ?= ./...
+# What make test ends with; CI runs it beside other things instead.
+TEST_THEN ?= test-crash test-scale
 
 .PHONY: help
 help: ## List the targets.
@@ -80,7 +82,7 @@ test: controlplane ## Run all tests with the race detector, against a real contr
 	$(GO) tool -modfile=hack/tools/helm/go.mod -n helm >/dev/null
 	$(GO) run ./hack/controlplane -kubectl >/dev/null
 	$(GO) test -timeout 30m $(TESTFLAGS) $(PKG)
-	$(MAKE) --no-print-directory test-crash test-scale PLAINFLAGS='$(filter -json,$(TESTFLAGS))'
+	$(if $(TEST_THEN),$(MAKE) --no-print-directory $(TEST_THEN) PLAINFLAGS='$(filter -json,$(TESTFLAGS))')
 
 # What the race detector slows down too much to see all of: the same tests again, whole and without it.
 PLAIN = $(GO) test -count=1 -timeout 30m $(or $(PLAINFLAGS),-v)

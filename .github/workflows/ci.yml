@@ -17,9 +17,10 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [verify, lint, test, supply, demo, demo-gcp, bench, bench-fleet]
+        target: [verify, lint, test, test-crash, test-scale, supply, demo, demo-gcp, bench, bench-fleet]
     env:
       DEMO: once
+      TEST_THEN: ''
       FLEET: 400
       FLEETFLAGS: -settle 0s -idle 20s
     steps:
