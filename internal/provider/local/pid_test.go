@@ -68,6 +68,10 @@ func TestAProxyOfAnotherRecordIsNeverKilled(t *testing.T) {
 		must(t, err)
 		return held
 	})
+	// It ends as soon as it sees that its path is another file, and looks right after it has the lock.
+	must(t, cmd.Process.Signal(syscall.SIGSTOP))
+	_, err := syscall.Wait4(cmd.Process.Pid, nil, syscall.WUNTRACED, nil)
+	must(t, err)
 	must(t, os.Rename(away, w.file(ref.ID, ".json")))
 	must(t, os.WriteFile(away, nil, 0o600))
 	inst, err := p.Get(context.Background(), ref)
@@ -76,7 +80,10 @@ func TestAProxyOfAnotherRecordIsNeverKilled(t *testing.T) {
 	}
 	expectClass(t, p.Delete(context.Background(), ref), provider.ErrTransient)
 	// The record's lock has to be free before it can be deleted; the proxy ends since its own path is another file.
-	_ = cmd.Wait()
+	must(t, cmd.Process.Signal(syscall.SIGCONT))
+	if err := cmd.Wait(); !cmd.ProcessState.Exited() {
+		t.Errorf("the proxy did not end by itself: %v", err)
+	}
 	w.deleted(p, ref)
 	must(t, os.Remove(away))
 	w.nothingLeft("in the end")
