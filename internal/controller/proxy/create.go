@@ -78,7 +78,7 @@ func (ps *pass) create(ctx context.Context, attempt int64, recordedID string) (c
 	if recordedID != "" && id != recordedID {
 		return ps.wait(ctx)
 	}
-	if res, ok, err := ps.reserve(ctx, id); !ok {
+	if res, ok, err := ps.reserve(ctx, id, attempt); !ok {
 		return res, err
 	}
 	st := &ps.p.Status

@@ -45,8 +45,11 @@ func (ps *pass) news() bool {
 
 // reserve takes the place at the target in which an instance is going to be created, before the intent is put on record:
 // an intent whose Create is then refused would have to be written again. ok is false when the pass has ended instead.
-func (ps *pass) reserve(ctx context.Context, id string) (res ctrl.Result, ok bool, err error) {
-	err = instrument.Reserve(ctx, ps.handle.Provider, provider.Ref{ID: id, UID: string(ps.p.UID)})
+func (ps *pass) reserve(ctx context.Context, id string, attempt int64) (res ctrl.Result, ok bool, err error) {
+	ref := provider.Ref{ID: id, UID: string(ps.p.UID), Attempt: attempt, RequestedAt: ps.now().Time}
+	if err = instrument.Reserve(ctx, ps.handle.Provider, ref); err == nil && instrument.Silent(ps.handle.Provider, ref) {
+		err = ps.canary(ctx, ref)
+	}
 	switch {
 	case err == nil:
 		return ctrl.Result{}, true, nil
@@ -57,4 +60,15 @@ func (ps *pass) reserve(ctx context.Context, id string) (res ctrl.Result, ok boo
 	ps.provisioned(metav1.ConditionFalse, v1alpha1.ReasonReplacing, "the instance is gone; a new one is about to be created")
 	res, err = ps.queue(ctx)
 	return res, false, err
+}
+
+// canary tries a silent target with a read, and returns an error while it stays silent; what it answers is of no account. A Create
+// would cost two writes each time and put an attempt on record whose absence has to be proven.
+func (ps *pass) canary(ctx context.Context, ref provider.Ref) error {
+	ctx, cancel := context.WithTimeout(ctx, ps.r.CallTimeout)
+	defer cancel()
+	if _, err := ps.handle.Provider.Get(ctx, ref); instrument.IsShut(err) {
+		return err
+	}
+	return nil
 }

@@ -137,9 +137,9 @@ func TestAnUnreachableTargetIsToldOnceAndLeftAlone(t *testing.T) {
 	x.guarded()
 	settled, fresh := x.managed("settled"), x.managed("fresh")
 	x.untilRunning(settled)
-	down := true
+	down, calls := true, 0
 	x.backend.OnCall(func(string, provider.Ref) (f providertest.Fault) {
-		if down {
+		if calls++; down {
 			f.Err = provider.Wrap(provider.ErrTransient, "get", x.entry, "", errors.New("no route to host")).WithReason(provider.ReasonUnreachable)
 		}
 		return f
@@ -163,6 +163,14 @@ func TestAnUnreachableTargetIsToldOnceAndLeftAlone(t *testing.T) {
 	}
 	if c := provisioned(x.get(fresh)); c.Reason != v1alpha1.ReasonProviderUnavailable || !strings.Contains(c.Message, "did not answer") {
 		t.Errorf("the fresh one: %+v", c)
+	}
+	waiting, before := x.get(fresh), calls
+	for range 3 {
+		x.step(10 * time.Minute)
+		x.pass(fresh)
+	}
+	if got, n := x.get(fresh), calls-before; got.ResourceVersion != waiting.ResourceVersion || n != 3 {
+		t.Errorf("three turns as the canary took %d calls, want 3 and no write: %+v", n, got.Status)
 	}
 	down = false
 	x.untilRunning(fresh)

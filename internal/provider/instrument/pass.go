@@ -34,6 +34,19 @@ func (g *guarded) reserve(ctx context.Context, ref provider.Ref) error {
 	return err
 }
 
+// Silent reports whether the gate of ref's target is shut because the target does not answer: a pass that has a place there is its
+// canary. It does not block, and is false without a guard.
+func Silent(p provider.Provider, ref provider.Ref) bool {
+	g := guardOf(p)
+	if g == nil {
+		return false
+	}
+	name := g.targetOf(ref)
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.target(name).gate.shut == shutSilent
+}
+
 type passKey struct{}
 
 type place struct {
