@@ -7,13 +7,14 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 )
 
 // managed is the pass over a living Managed Proxy.
 func (ps *pass) managed(ctx context.Context) (ctrl.Result, error) {
-	if ps.p.Status.Instance == nil {
+	if ps.p.Status.Instance == nil && !ps.untouched() {
 		// "No attempt" decides between creating and not, so it must not come from a cache.
 		if err := ps.refresh(ctx); err != nil {
 			return ctrl.Result{}, err
@@ -35,6 +36,13 @@ func (ps *pass) managed(ctx context.Context) (ctrl.Result, error) {
 	}
 	ps.observe(ctx)
 	return ps.act(ctx)
+}
+
+// untouched reports whether an old object from the cache can do no harm: the finalizer has to be written before any act, which
+// goes through only for the newest object, and there is no place under maxInstances that the pass would give back.
+func (ps *pass) untouched() (yes bool) {
+	ps.r.memory.with(ps.key, func(e *entry) { yes = e.reserved == "" })
+	return yes && !controllerutil.ContainsFinalizer(ps.p, v1alpha1.FinalizerInstance)
 }
 
 // act does what the table says about what was seen.

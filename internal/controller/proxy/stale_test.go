@@ -145,3 +145,26 @@ func TestACrashAtEachCallConverges(t *testing.T) {
 		}
 	})
 }
+
+// frozenList is a cache whose lists show nothing yet.
+type frozenList struct{ client.Client }
+
+func (frozenList) List(context.Context, client.ObjectList, ...client.ListOption) error { return nil }
+
+func TestAStaleCacheGivesNoPlaceAway(t *testing.T) {
+	t.Parallel()
+	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
+	h := x.entries[x.entry]
+	h.MaxInstances = 1
+	x.entries[x.entry] = h
+	first, second := x.managed("first"), x.managed("second")
+	cache := &stale{Client: frozenList{x.r.Client}, old: x.get(first)}
+	x.r.Client = cache
+	x.pass(first)
+	x.pass(first)
+	cache.old = nil
+	x.pass(second)
+	if got := x.get(second); reason(got) != v1alpha1.ReasonQuotaExceeded {
+		t.Errorf("%+v", got.Status)
+	}
+}
