@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
@@ -15,8 +16,8 @@ const (
 const (
 	// minLatencyChange is the smallest change of latency worth a report.
 	minLatencyChange = 20 * time.Millisecond
-	// latencyRun is for how many probes in a row a latency has to differ, to the same side: a machine that is busy for a moment
-	// makes thousands of probes slow once.
+	// latencyRun is how many more probes have to differ from a latency, to the same side, than to agree with it: a machine that is
+	// busy for a moment makes thousands of probes slow once.
 	latencyRun = 3
 	// latencyReports is by how much longer than other reports those wait that tell of nothing but another latency.
 	latencyReports = 10
@@ -45,12 +46,16 @@ type judge struct {
 	verdict fleet.Verdict
 	// oks and fails count the results since the last of the other kind; one of them is 0.
 	oks, fails int
-	// moved counts the latest probes in a row that were much slower than the verdict says; below 0, faster.
+	// moved counts the probes that were much slower than the verdict says, below 0 faster, up to twice latencyRun. One that
+	// agrees takes one off, so that a stall at the wrong moment does not undo the count.
 	moved int
 	// before is the verdict that the present one came after, where that is held or Unhealthy; most of a fleet have none.
 	before *fleet.Verdict
 	// seeded: the verdict was taken over and no result has agreed with it yet.
 	seeded bool
+	// stood: nothing spoke against the latency when it could have been reported anew; that takes twice the change and run now.
+	// Without this hysteresis those of a fleet that lie at the threshold cross it by chance, one after the other, for hours.
+	stood bool
 }
 
 // newJudge starts without an opinion.
@@ -104,28 +109,51 @@ func (j *judge) observe(r Result, at time.Time, by rules) (report bool) {
 			j.before = new(j.verdict)
 		}
 	case !j.refreshes(r, at, by):
+		j.stood = j.stood || j.oks >= latencyRun && !j.hasMoved() && at.Sub(j.verdict.At) >= latencyReports*by.minReport
 		return false
 	}
 	j.seeded, j.verdict.Held = false, false
 	j.verdict.Health, j.verdict.Reason, j.verdict.Message, j.verdict.At = health, r.Reason, r.Message, at
-	j.moved = 0
+	j.moved, j.stood = 0, false
 	if r.OK {
 		j.verdict.Latency = r.Latency
 	}
 	return true
 }
 
-// weigh compares the latency of r with that of the verdict.
+// weigh counts r for or against the latency of the verdict.
 func (j *judge) weigh(r Result) {
-	change := r.Latency - j.verdict.Latency
-	switch {
-	case !r.OK || change.Abs() <= max(minLatencyChange, j.verdict.Latency/2):
+	switch side := j.side(r); {
+	case !r.OK:
 		j.moved = 0
-	case change > 0:
-		j.moved = max(j.moved, 0) + 1
+	case side > 0:
+		j.moved = min(max(j.moved, 0)+1, 2*latencyRun)
+	case side < 0:
+		j.moved = max(min(j.moved, 0)-1, -2*latencyRun)
 	default:
-		j.moved = min(j.moved, 0) - 1
+		j.moved -= cmp.Compare(j.moved, 0)
 	}
+}
+
+// side is 1 where r was much slower than the verdict says, -1 where much faster, else 0.
+func (j *judge) side(r Result) int {
+	change, least := r.Latency-j.verdict.Latency, minLatencyChange
+	if j.stood {
+		least *= 2
+	}
+	if change.Abs() <= max(least, j.verdict.Latency/2) {
+		return 0
+	}
+	return cmp.Compare(change, 0)
+}
+
+// hasMoved reports whether enough probes speak against the latency of the verdict.
+func (j *judge) hasMoved() bool {
+	run := latencyRun
+	if j.stood {
+		run *= 2
+	}
+	return max(j.moved, -j.moved) >= run
 }
 
 // refreshes reports whether r, which changes nothing about the health, makes the last report too stale to stand: the
@@ -137,7 +165,7 @@ func (j *judge) refreshes(r Result, at time.Time, by rules) bool {
 	}
 	switch {
 	case j.verdict.Health == fleet.Healthy && r.OK:
-		return max(j.moved, -j.moved) >= latencyRun && (since < 0 || since >= latencyReports*by.minReport)
+		return j.hasMoved() && j.side(r) != 0 && (since < 0 || since >= latencyReports*by.minReport)
 	case j.verdict.Health == fleet.Unhealthy && !r.OK:
 		return r.Reason != j.verdict.Reason
 	}

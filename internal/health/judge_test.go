@@ -34,7 +34,7 @@ func modelHealth(seed fleet.Health, history []observation, by rules) fleet.Healt
 }
 
 // modelReports says whether the last observation is worth a report, given the last report and what was observed since.
-func modelReports(last fleet.Verdict, next fleet.Health, since []observation, by rules) bool {
+func modelReports(last fleet.Verdict, next fleet.Health, history, since []observation, by rules) bool {
 	o := since[len(since)-1]
 	if next != last.Health {
 		return true
@@ -43,13 +43,25 @@ func modelReports(last fleet.Verdict, next fleet.Health, since []observation, by
 		return false
 	}
 	if next == fleet.Healthy && o.OK {
-		lower, upper := last.Latency-20*time.Millisecond, last.Latency+20*time.Millisecond
-		lower, upper = min(lower, last.Latency/2), max(upper, last.Latency+last.Latency/2)
-		slower, faster := len(since) >= 3, len(since) >= 3
-		for _, o := range since[max(0, len(since)-3):] {
-			slower, faster = slower && o.OK && o.Latency > upper, faster && o.OK && o.Latency < lower
+		least, run, slower, faster, differs := 20*time.Millisecond, 3, 0, 0, false
+		for i := len(history) - len(since); i < len(history); i++ {
+			o := history[i]
+			lower, upper := min(last.Latency-least, last.Latency/2), max(last.Latency+least, last.Latency+last.Latency/2)
+			switch differs = o.Latency < lower || o.Latency > upper; {
+			case !o.OK:
+				slower, faster = 0, 0
+			case !differs:
+				slower, faster = max(slower-1, 0), max(faster-1, 0)
+			case o.Latency > upper:
+				slower, faster = min(slower+1, 6), 0
+			default:
+				slower, faster = 0, min(faster+1, 6)
+			}
+			if i >= 2 && o.OK && history[i-1].OK && history[i-2].OK && slower+faster < run && o.at.Sub(last.At) >= 10*by.minReport {
+				least, run = 40*time.Millisecond, 6
+			}
 		}
-		return (slower || faster) && o.at.Sub(last.At) >= 10*by.minReport
+		return differs && slower+faster >= run && o.at.Sub(last.At) >= 10*by.minReport
 	}
 	return next == fleet.Unhealthy && !o.OK && o.Reason != last.Reason
 }
@@ -86,7 +98,7 @@ func TestJudgeFollowsModel(t *testing.T) {
 
 			want := modelHealth(seed, history, by)
 			confirmed = confirmed || o.OK == (last.Health == fleet.Healthy) || want != last.Health
-			wantReport := modelReports(last, want, since, by)
+			wantReport := modelReports(last, want, history, since, by)
 			if got := j.observe(o.Result, now, by); got != wantReport {
 				t.Fatalf("report is %v, want %v, after %+v", got, wantReport, history)
 			}
@@ -109,6 +121,26 @@ func TestJudgeFollowsModel(t *testing.T) {
 			t.Fatalf("lapse says %v, confirmed %v, verdict %+v", lapsed, confirmed, j.verdict)
 		}
 	})
+}
+
+func TestALatencyAtTheThresholdComesToRest(t *testing.T) {
+	by := rules{successThreshold: 1, failureThreshold: 3, minReport: time.Minute}
+	j, now := newJudge(fleet.Subject{}), time.Unix(1_800_000_000, 0)
+	for _, run := range []struct{ millis, probes, reports int }{
+		{23, 1, 1}, {4, 20, 0}, {2, 100, 0}, // it has stood
+		{64, 5, 0}, {64, 1, 1}, // a change for good
+		{30, 19, 0}, {60, 1, 0}, {30, 1, 1}, // a stall when the correction falls due
+	} {
+		reports := 0
+		for range run.probes {
+			if now = now.Add(30 * time.Second); j.observe(Result{OK: true, Latency: time.Duration(run.millis) * time.Millisecond}, now, by) {
+				reports++
+			}
+		}
+		if reports != run.reports {
+			t.Fatalf("%d reports, want %+v", reports, run)
+		}
+	}
 }
 
 func TestBackoff(t *testing.T) {
