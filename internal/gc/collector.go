@@ -10,6 +10,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
+	"github.com/egress-proxies/egress-proxies-operator/internal/stagger"
 	"github.com/egress-proxies/egress-proxies-operator/internal/tracing"
 )
 
@@ -134,7 +135,9 @@ type listing struct {
 // list asks all providers at once, so that a slow one delays no other's call.
 func (c *Collector) list(ctx context.Context, handles []registry.Handle) []listing {
 	answers := make([]listing, len(handles))
+	line := stagger.New()
 	each(handles, func(i int, h registry.Handle) {
+		defer line.Wait(ctx)()
 		ctx, cancel := context.WithTimeout(ctx, c.o.CallTimeout)
 		defer cancel()
 		answers[i].Listing, answers[i].err = h.Provider.ListByTag(ctx)

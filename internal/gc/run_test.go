@@ -18,6 +18,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
+	"github.com/egress-proxies/egress-proxies-operator/internal/stagger"
 )
 
 // The tests here are about time alone and run in a bubble with its own; the API server cannot be in one, so a reader
@@ -124,7 +125,7 @@ func TestASlowProviderHoldsUpNoOther(t *testing.T) {
 		slow.ListFunc = hang
 		asked := time.Now()
 		quick.ListFunc = func(ctxT) (provider.Listing, error) {
-			if d := time.Since(asked); d != 0 {
+			if d := time.Since(asked); d > stagger.Lead {
 				t.Errorf("asked after %s", d)
 			}
 			return provider.Listing{}, nil

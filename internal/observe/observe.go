@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"time"
+	"unique"
 
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/clock"
@@ -18,6 +19,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
+	"github.com/egress-proxies/egress-proxies-operator/internal/stagger"
 )
 
 // Providers lists the configured provider entries.
@@ -96,8 +98,8 @@ func (o *Observer) Nudge() {
 // NeedLeaderElection lets only the leader ask the backends.
 func (o *Observer) NeedLeaderElection() bool { return true }
 
-// Start lists every provider at once and then at every interval, each on its own, so that a slow one delays no other, and
-// watches those that can be watched. It blocks until ctx ends and every list and watch has returned.
+// Start lists every provider at once and then at every interval, staggered, so that a slow one delays the others by a
+// moment at most, and watches those that can be watched. It blocks until ctx ends and every list and watch has returned.
 func (o *Observer) Start(ctx context.Context) error {
 	var lists sync.WaitGroup
 	defer lists.Wait()
@@ -109,6 +111,7 @@ func (o *Observer) Start(ctx context.Context) error {
 	for all := true; ; {
 		handles := o.o.Providers.All()
 		fresh := o.follow(ctx, w, handles)
+		line := stagger.New()
 		for _, h := range handles {
 			_, isFresh := fresh[h.Name]
 			if !all && !isFresh {
@@ -126,6 +129,7 @@ func (o *Observer) Start(ctx context.Context) error {
 			}
 			lists.Go(func() {
 				defer func() { <-free }()
+				defer line.Wait(ctx)()
 				o.look(ctx, h)
 			})
 		}
@@ -153,6 +157,10 @@ func (o *Observer) look(ctx context.Context, h registry.Handle) {
 	}
 	byUID := make(map[string][]provider.Instance, len(listing.Instances))
 	for _, inst := range listing.Instances {
+		// A list is kept until the next, and these are alike in most of it.
+		for _, s := range []*string{&inst.Marks.Namespace, &inst.Marks.Installation, &inst.Marks.Cluster, &inst.Marks.Spec} {
+			*s = unique.Make(*s).Value()
+		}
 		byUID[inst.Marks.UID] = append(byUID[inst.Marks.UID], inst)
 	}
 	o.mu.Lock()
