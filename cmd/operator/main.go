@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"runtime"
 
 	"github.com/go-logr/logr"
 	"github.com/go-logr/zapr"
@@ -38,6 +39,9 @@ func run(ctx context.Context, args []string, env func(string) (string, bool), st
 	case o.version:
 		fmt.Fprintln(stdout, version.Line("operator"))
 		return 0
+	}
+	if o.pprofAddress == "0" {
+		runtime.MemProfileRate = 0 // samples that nobody can read take a MiB
 	}
 	z, err := newLogger(o)
 	if err != nil {
@@ -93,22 +97,4 @@ func ownTemporaryFiles(log logr.Logger) (remove func()) {
 			_ = folder.Close() // the next process removes what stays
 		}
 	}
-}
-
-func newLogger(o *options) (*zap.Logger, error) {
-	c := zap.NewProductionConfig()
-	c.EncoderConfig.EncodeTime = zapcore.ISO8601TimeEncoder
-	c.EncoderConfig.EncodeLevel = encodeLevel
-	c.DisableStacktrace, c.DisableCaller, c.Sampling = true, true, nil
-	if o.logFormat == "console" {
-		c.Encoding = "console"
-	}
-	c.Level = zap.NewAtomicLevelAt(zapcore.Level(-o.logLevel)) //nolint:gosec // 0 to 5
-	return c.Build()
-}
-
-// encodeLevel calls every V(n) debug: zap would write Level(-2), which nobody who collects logs takes for a level. The key v
-// has the number.
-func encodeLevel(l zapcore.Level, e zapcore.PrimitiveArrayEncoder) {
-	zapcore.LowercaseLevelEncoder(max(l, zapcore.DebugLevel), e)
 }

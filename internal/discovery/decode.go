@@ -1,8 +1,8 @@
 package discovery
 
 import (
+	"bytes"
 	"errors"
-	"io"
 	"net/http"
 	"strings"
 
@@ -12,9 +12,12 @@ import (
 
 // read returns the whole body; whatever follows the JSON counts towards its size.
 func read(r *http.Request) ([]byte, *apiError) {
-	body, err := io.ReadAll(r.Body)
+	b, _ := buffers.Get().(*bytes.Buffer)
+	defer recycle(b)
+	b.Reset()
+	_, err := b.ReadFrom(r.Body)
 	if err == nil {
-		return body, nil
+		return bytes.Clone(b.Bytes()), nil
 	}
 	if tooBig := (*http.MaxBytesError)(nil); errors.As(err, &tooBig) {
 		return nil, tooLarge()

@@ -7,11 +7,14 @@ import (
 	"strconv"
 	"sync"
 	"time"
+
+	"github.com/go-logr/logr"
 )
 
 // exchange is one request's answer and what the middlewares know of it.
 type exchange struct {
 	http.ResponseWriter
+	log logr.Logger
 	// status is 0 until the header is written.
 	status int
 	// route is the pattern that matched, empty when none did.
@@ -84,6 +87,10 @@ func (x *exchange) json(status int, body any) {
 	b.Reset()
 	encode(b, body)
 	x.encoded(status, b.Bytes())
+	recycle(b)
+}
+
+func recycle(b *bytes.Buffer) {
 	if b.Cap() <= maxPooled {
 		buffers.Put(b)
 	}

@@ -7,8 +7,6 @@ import (
 	"runtime/debug"
 	"slices"
 
-	logf "sigs.k8s.io/controller-runtime/pkg/log"
-
 	"github.com/egress-proxies/egress-proxies-operator/internal/connlimit"
 )
 
@@ -20,7 +18,7 @@ const (
 // recovered turns a panic into 500 without telling the client why, or cuts the connection when an answer has begun.
 func (s *Server) recovered(next handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		x := &exchange{ResponseWriter: w}
+		x := &exchange{ResponseWriter: w, log: s.o.Log}
 		defer func() {
 			v := recover()
 			if v == nil {
@@ -50,7 +48,7 @@ func panicText(v any) string {
 // logged writes one line per request, without path, query and headers: those are the client's.
 func (s *Server) logged(next handler) handler {
 	return func(x *exchange, r *http.Request) {
-		log := logf.FromContext(r.Context()).V(1)
+		log := x.log.V(1)
 		if !log.Enabled() {
 			next(x, r)
 			return

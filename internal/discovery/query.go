@@ -19,6 +19,9 @@ const (
 // parameters reads a query string in which every name is in known or begins with prefix (when that is not empty), and
 // none repeats.
 func parameters(raw, prefix string, known ...string) (map[string]string, *apiError) {
+	if raw == "" {
+		return nil, nil
+	}
 	values, err := url.ParseQuery(raw)
 	if err != nil {
 		return nil, invalid("the query string is malformed")

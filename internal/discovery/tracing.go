@@ -18,16 +18,17 @@ import (
 func (s *Server) traced(next handler) handler {
 	var w3c propagation.TraceContext
 	return func(x *exchange, r *http.Request) {
-		ctx := logf.IntoContext(r.Context(), s.o.Log)
-		if r.URL.Path == healthzPath {
-			next(x, r.WithContext(ctx))
+		if r.URL.Path == healthzPath || tracing.Off(r.Context()) {
+			next(x, r)
 			return
 		}
+		ctx := logf.IntoContext(r.Context(), x.log)
 		method := knownMethod(r.Method)
 		ctx, span := tracing.StartSpan(w3c.Extract(ctx, propagation.HeaderCarrier(r.Header)), method,
 			trace.WithSpanKind(trace.SpanKindServer), trace.WithAttributes(attribute.String("http.request.method", method)))
 		defer span.End()
 		if span.IsRecording() {
+			x.log = logf.FromContext(ctx)
 			defer func() { describe(span, method, x) }()
 		}
 		next(x, r.WithContext(ctx))

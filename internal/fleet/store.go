@@ -186,6 +186,9 @@ func (s *Store) Select(namespace string, selector map[string]string) []*Proxy {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	var out []*Proxy
+	if namespace == "" && len(selector) == 0 {
+		out = slices.Grow(out, len(s.proxies))
+	}
 	for p := range s.candidates(selector) {
 		if (namespace == "" || p.Key.Namespace == namespace) && p.Matches(selector) {
 			out = append(out, p)

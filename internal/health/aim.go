@@ -12,6 +12,7 @@ var errAim = errors.New("not an http or https URL with a host")
 
 // aim is a probe URL, taken apart.
 type aim struct {
+	raw   string
 	https bool
 	// host is the bare name or address, in ASCII.
 	host string
@@ -22,6 +23,18 @@ type aim struct {
 	// path is what an origin is asked for, absolute what a proxy is.
 	path     string
 	absolute string
+}
+
+// aimAt is parseAim that remembers the last URL, which most of a fleet share.
+func (p *TunnelProber) aimAt(raw string) (aim, error) {
+	if last := p.lastAim.Load(); last != nil && last.raw == raw {
+		return *last, nil
+	}
+	a, err := parseAim(raw)
+	if a.raw = raw; err == nil {
+		p.lastAim.Store(new(a))
+	}
+	return a, err
 }
 
 func parseAim(raw string) (aim, error) {

@@ -5,11 +5,11 @@ import (
 	"crypto/tls"
 	"encoding/base64"
 	"errors"
+	"fmt"
 	"io"
 	"math"
 	"net"
 	"net/http"
-	"strings"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
@@ -73,12 +73,9 @@ func (x *exchange) tlsConfig() (*tls.Config, error) {
 // get asks for uri over rw and judges the answer. authorization is empty inside a tunnel.
 func (x *exchange) get(rw io.ReadWriter, uri, authorization string) (status int, failed *failure) {
 	inTunnel := x.aim.https
-	var b strings.Builder
-	b.WriteString("GET " + uri + " HTTP/1.1\r\nHost: " + x.aim.hostHeader + "\r\n")
-	b.WriteString("User-Agent: " + userAgent + "\r\nAccept: */*\r\nAccept-Encoding: identity\r\n")
-	b.WriteString(authorization)
-	b.WriteString("Connection: close\r\n\r\n")
-	if _, err := io.WriteString(rw, b.String()); err != nil {
+	_, err := fmt.Fprintf(rw, "GET %s HTTP/1.1\r\nHost: %s\r\nUser-Agent: %s\r\nAccept: */*\r\nAccept-Encoding: identity\r\n%sConnection: close\r\n\r\n",
+		uri, x.aim.hostHeader, userAgent, authorization)
+	if err != nil {
 		return 0, responseFailure(stageRequest, err)
 	}
 	limited := &budget{r: rw, left: maxHeaderBytes}

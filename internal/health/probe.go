@@ -6,7 +6,9 @@ import (
 	"net"
 	"net/netip"
 	"sync"
+	"sync/atomic"
 	"time"
+	"unique"
 
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/clock"
@@ -80,6 +82,7 @@ type TunnelProber struct {
 	resolver *net.Resolver
 	clock    clock.PassiveClock
 	roots    rootsCache
+	lastAim  atomic.Pointer[aim]
 	readers  sync.Pool // of *bufio.Reader: one is half of what a plain probe allocates
 }
 
@@ -106,13 +109,13 @@ func (p *TunnelProber) Probe(ctx context.Context, t Target) Result {
 			Inconclusive:  failed.inconclusive,
 		}
 	}
-	r.Message = clean(r.Message)
+	r.Message = unique.Make(clean(r.Message)).Value() // verdicts keep it, and most have the same
 	r.Latency = p.clock.Since(begin)
 	return r
 }
 
 func (p *TunnelProber) probe(parent context.Context, t Target) (status int, failed *failure) {
-	a, err := parseAim(t.Probe.URL)
+	a, err := p.aimAt(t.Probe.URL)
 	if err != nil {
 		// Not wrapped: the URL's query may hold a token.
 		return 0, &failure{reason: v1alpha1.ReasonBadResponse, message: "the health check's url cannot be used"}

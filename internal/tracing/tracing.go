@@ -17,6 +17,14 @@ import (
 // scope names what made a span.
 const scope = "github.com/egress-proxies/egress-proxies-operator/internal/tracing"
 
+// uninstalled is otel's global provider as long as nobody has installed one.
+var uninstalled = otel.GetTracerProvider()
+
+// Off reports whether no span that is started with ctx can be recorded, so that a hot path need not prepare one.
+func Off(ctx context.Context) bool {
+	return otel.GetTracerProvider() == uninstalled && !trace.SpanContextFromContext(ctx).IsValid()
+}
+
 // Start starts an internal span with attributes; see StartSpan.
 func Start(ctx context.Context, name string, attrs ...attribute.KeyValue) (context.Context, trace.Span) {
 	return StartSpan(ctx, name, trace.WithAttributes(attrs...))
@@ -28,6 +36,9 @@ func Start(ctx context.Context, name string, attrs ...attribute.KeyValue) (conte
 // The context returned carries the span and, if the span is recorded, ctx's logger with the keys traceID and spanID on
 // every line; those of a span further up are replaced. What is not recorded cannot be looked up, so it gets no keys.
 func StartSpan(ctx context.Context, name string, opts ...trace.SpanStartOption) (context.Context, trace.Span) {
+	if Off(ctx) {
+		return ctx, trace.SpanFromContext(ctx)
+	}
 	ctx, span := tracerOf(ctx).Start(ctx, name, opts...)
 	if span.IsRecording() {
 		ctx = withIDs(ctx, span.SpanContext())

@@ -64,6 +64,7 @@ func (r *Reconciler) newPass(p *v1alpha1.Proxy) *pass {
 
 // reset starts over from p, which becomes the pass's own.
 func (ps *pass) reset(p *v1alpha1.Proxy) {
+	p.ManagedFields = nil // half of an answer, and in no patch
 	ps.base, ps.p = p.DeepCopy(), p
 }
 

@@ -110,18 +110,33 @@ func (ps *pass) patchStatus(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), apiTimeout)
 	defer cancel()
 	before := ps.base
-	patch := client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{})
-	_, err := inSpan(ctx, spanStatus, func(ctx context.Context) (struct{}, error) {
+	patch, err := difference(statusOf(before), statusOf(ps.p))
+	if err != nil {
+		return err
+	}
+	_, err = inSpan(ctx, spanStatus, func(ctx context.Context) (struct{}, error) {
 		return struct{}{}, ps.r.Client.Status().Patch(ctx, ps.p, patch)
 	})
 	if err != nil {
 		return fmt.Errorf("writing the status: %w", err)
 	}
 	ps.r.memory.with(ps.key, func(e *entry) { e.written = ps.r.Clock.Now() })
-	ps.base = ps.p.DeepCopy()
+	ps.reset(ps.p)
 	ps.count(before, ps.p)
 	ps.announce(ctx, before, ps.p)
 	return nil
+}
+
+// statusOf returns what of p bears on a patch of its status: making one copies, encodes and decodes both objects whole.
+func statusOf(p *v1alpha1.Proxy) *v1alpha1.Proxy {
+	return &v1alpha1.Proxy{ObjectMeta: metav1.ObjectMeta{ResourceVersion: p.ResourceVersion}, Status: p.Status}
+}
+
+// difference returns the resourceVersion-checked patch from before to after.
+func difference(before, after *v1alpha1.Proxy) (client.Patch, error) {
+	patch := client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{})
+	data, err := patch.Data(after)
+	return client.RawPatch(patch.Type(), data), err
 }
 
 // patchMeta writes finalizers, resourceVersion-checked.
@@ -136,7 +151,7 @@ func (ps *pass) patchMeta(ctx context.Context, change func(*v1alpha1.Proxy)) err
 		return fmt.Errorf("writing the finalizer: %w", err)
 	}
 	staged := ps.p.Status
-	ps.base, ps.p = target.DeepCopy(), target
+	ps.reset(target)
 	ps.p.Status = staged
 	return nil
 }
