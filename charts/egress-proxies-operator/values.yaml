@@ -93,7 +93,7 @@ resources:
   # No limit for CPU: a throttled prober would take proxies for slow.
   requests: {cpu: 50m, memory: 128Mi}
   limits: {memory: 128Mi}
-# When Go's collector works harder, so that the kernel need not kill: 90 % of the memory limit when empty.
+# When Go's collector works harder, so that the kernel need not kill: 92 % of the memory limit when empty.
 goMemLimit: ""
 
 podAnnotations: {}

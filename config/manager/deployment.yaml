@@ -50,10 +50,10 @@ spec:
         # The token of crawlers. There is no default: without the Secret the Pod does not start.
         - name: DISCOVERY_TOKEN
           valueFrom: {secretKeyRef: {name: egress-proxies-discovery, key: token}}
-        # 90 % of the memory limit: the collector works harder before the kernel kills. The rest is for what Go does not
+        # 92 % of the memory limit: the collector works harder before the kernel kills. The rest is for what Go does not
         # count, such as the program itself.
         - name: GOMEMLIMIT
-          value: 115MiB
+          value: 118MiB
         ports:
         - name: discovery
           containerPort: 8090

@@ -163,7 +163,7 @@ networkPolicy: {enabled: true, crawlers: {team: crawl}, monitoring: {team: watch
 	text := string(all)
 	for _, want := range []string{
 		"image: registry.example.com/a/operator@sha256:aaa", "imagePullPolicy: Always", "- name: pull\n", "iam.example.com/account: x", "project: p\n",
-		"name: mine\n", "type: LoadBalancer", "port: 80\n", `lb.example.com/internal: "true"`, "memory: 2Gi", "value: 1843MiB", "a: b\n", "c: d\n", "pool: system",
+		"name: mine\n", "type: LoadBalancer", "port: 80\n", `lb.example.com/internal: "true"`, "memory: 2Gi", "value: 1884MiB", "a: b\n", "c: d\n", "pool: system",
 		"operator: Exists", "podAntiAffinity: {}", "maxSkew: 2", "priorityClassName: high", "value: http://proxy", "mountPath: /etc/ca", "interval: 15s",
 		"release: prometheus", "role: alerts", "folder: egress", "namespace: grafana", "team: crawl", "team: watch",
 		"--leader-election-id=another-operator", "crawl.example.com/leader: another-operator",

@@ -16,8 +16,8 @@ import (
 	dto "github.com/prometheus/client_model/go"
 )
 
-// memoryLimit is what the manifests set, 90 % of the container's limit.
-const memoryLimit = "115MiB"
+// memoryLimit is what the manifests set, 92 % of the container's limit.
+const memoryLimit = "118MiB"
 
 // operator is the process under test.
 type operator struct {
