@@ -13,12 +13,12 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 )
 
-// maxSample is how many objects the bare client writes with each number of workers; enough for the rate to settle.
-const maxSample = 1000
+// maxSample is how many objects the bare client writes to find its best number of workers.
+const maxSample = 500
 
 // bare returns how many writes to Proxies a second a client makes that does nothing else: the ones that the operator makes until a Proxy is
-// Ready, and so many Events for each Proxy besides, with the best of 1, 10 and 100 workers.
-func (w *world) bare(ctx context.Context, events float64) (best float64, err error) {
+// Ready, and so many Events for each Proxy besides, for a whole fleet, with the best of 1, 10 and 100 workers.
+func (w *world) bare(ctx context.Context, events float64) (float64, error) {
 	var lives [2][]write // of a Managed and an External Proxy
 	for i := range lives {
 		ready := w.object(fleetNamespace, i)
@@ -30,29 +30,38 @@ func (w *world) bare(ctx context.Context, events float64) (best float64, err err
 		}
 		lives[i] = lifeOf(ready)
 	}
-	sample := min(maxSample, w.n/2)
-	for i, workers := range []int{1, 10, 100} {
-		objects := make([]*v1alpha1.Proxy, sample)
-		err := each(sample, 32, func(j int) error {
-			objects[j] = w.object(bareNamespace, i*sample+j)
-			return w.client.Create(ctx, objects[j])
+	made := 0
+	rate := func(n, workers int) (float64, error) {
+		objects := make([]*v1alpha1.Proxy, n)
+		err := each(n, 32, func(i int) error {
+			objects[i] = w.object(bareNamespace, made+i)
+			// Another field manager than the writer, as for the operator: each one makes a write dearer.
+			return w.client.Create(ctx, objects[i], client.FieldOwner("author"))
 		})
 		if err != nil {
 			return 0, err
 		}
+		made += n
 		began := time.Now()
-		err = each(sample, workers, func(j int) error {
-			due := int(float64(j+1)*events) - int(float64(j)*events)
-			return errors.Join(w.live(ctx, objects[j], lives[j%2]), w.announce(ctx, objects[j], due))
+		err = each(n, workers, func(i int) error {
+			due := int(float64(i+1)*events) - int(float64(i)*events)
+			return errors.Join(w.live(ctx, objects[i], lives[i%2]), w.announce(ctx, objects[i], due))
 		})
+		got := float64(n/2*(len(lives[0])+len(lives[1]))) / time.Since(began).Seconds()
+		note("%d Proxies, %d workers: %.0f writes a second", n, workers, got)
+		return got, err
+	}
+	best, most := 0, 0.0
+	for _, workers := range []int{1, 10, 100} {
+		got, err := rate(min(maxSample, w.n/4), workers)
 		if err != nil {
 			return 0, err
 		}
-		rate := float64(sample/2*(len(lives[0])+len(lives[1]))) / time.Since(began).Seconds()
-		note("%d workers: %.0f writes a second", workers, rate)
-		best = max(best, rate)
+		if got > most {
+			best, most = workers, got
+		}
 	}
-	return best, nil
+	return rate(w.n, best)
 }
 
 // write is one of finalizers, or else of a status.

@@ -83,6 +83,9 @@ func (l *load) report(f figures) error {
 	if asked := time.Since(l.began).Seconds() * leaseRate; float64(len(l.took)) < 0.8*asked || l.failed > l.gets/5 {
 		return fmt.Errorf("%d of %.0f leases were granted, %d of %d scrapes and lists failed", len(l.took), asked, l.failed, l.gets)
 	}
+	if l.kept > len(l.took)/100 {
+		return fmt.Errorf("%d of %d leases could not be released", l.kept, len(l.took))
+	}
 	f["fleet_lease_p99_millis"] = float64(l.took[len(l.took)*99/100]) / float64(time.Millisecond)
 	f["fleet_leases_per_second"] = float64(l.status[http.StatusCreated]) / time.Since(l.began).Seconds()
 	return nil

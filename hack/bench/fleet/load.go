@@ -3,18 +3,17 @@ package main
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"fmt"
-	"io"
 	"net/http"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 )
 
 const (
-	leaseRate   = 200 // a second
+	leaseRate   = 200                   // a second
+	leaseEvery  = 50 * time.Millisecond // so ten are asked for at once
+	crawlers    = 64
 	scrapeEvery = 15 * time.Second
 	listEvery   = 10 * time.Second
 )
@@ -23,8 +22,6 @@ const (
 type load struct {
 	cancel context.CancelFunc
 	all    sync.WaitGroup
-	http   *http.Client
-	base   string
 	began  time.Time
 	// ready is how many Proxies the last scrape has shown as Ready.
 	ready atomic.Int64
@@ -32,21 +29,27 @@ type load struct {
 	mu     sync.Mutex
 	took   []time.Duration
 	status map[int]int
+	// kept counts releases that failed.
+	kept int
 	// gets and failed count scrapes and lists.
 	gets, failed int
 }
 
 func (w *world) load(ctx context.Context, o *operator) *load {
 	ctx, cancel := context.WithCancel(ctx)
-	l := &load{
-		cancel: cancel, began: time.Now(), base: "http://" + o.api, status: map[int]int{},
-		http: &http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{MaxIdleConnsPerHost: 64, MaxConnsPerHost: 512}},
+	l := &load{cancel: cancel, began: time.Now(), status: map[int]int{}}
+	due := make(chan time.Time, 10*leaseRate)
+	for range crawlers {
+		l.all.Go(func() { l.crawl(ctx, &crawler{address: o.api}, due) })
 	}
 	asked := 0
-	l.every(ctx, time.Second/leaseRate, func() {
+	l.every(ctx, leaseEvery, func() {
 		// By the clock: a ticker drops ticks when the machine is busy, which is when the load matters.
-		for ; asked < int(time.Since(l.began).Seconds()*leaseRate); asked++ {
-			l.all.Go(func() { l.lease(ctx) })
+		for now := time.Now(); asked < int(now.Sub(l.began).Seconds()*leaseRate); asked++ {
+			select {
+			case due <- now:
+			default: // the rate of leases shows it
+			}
 		}
 	})
 	l.every(ctx, scrapeEvery, func() {
@@ -56,7 +59,7 @@ func (w *world) load(ctx context.Context, o *operator) *load {
 			l.ready.Store(int64(ready))
 		}
 	})
-	l.every(ctx, listEvery, func() { l.asked(ctx, l.base+"/v1/proxies?healthy=true&limit=500") })
+	l.every(ctx, listEvery, func() { l.asked(ctx, "http://"+o.api+"/v1/proxies?healthy=true&limit=500") })
 	return l
 }
 
@@ -88,55 +91,31 @@ func (l *load) asked(ctx context.Context, url string) []byte {
 	return body
 }
 
-// lease acquires and releases.
-func (l *load) lease(ctx context.Context) {
-	began := time.Now()
-	id, status := l.acquire(ctx)
-	l.mu.Lock()
-	l.status[status]++
-	if status == http.StatusCreated {
-		l.took = append(l.took, time.Since(began))
+// crawl acquires and releases a lease for each time that it takes from due. A wait for a free crawler counts as latency.
+func (l *load) crawl(ctx context.Context, c *crawler, due <-chan time.Time) {
+	defer c.hangUp()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case began := <-due:
+			id, status := c.acquire()
+			took := time.Since(began)
+			kept := status == http.StatusCreated && c.release(id) != http.StatusNoContent
+			l.mu.Lock()
+			l.status[status]++
+			if status == http.StatusCreated {
+				l.took = append(l.took, took)
+			}
+			if kept {
+				l.kept++
+			}
+			l.mu.Unlock()
+		}
 	}
-	l.mu.Unlock()
-	if id == "" {
-		return
-	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodDelete, l.base+"/v1/leases/"+id, http.NoBody)
-	if err != nil {
-		return
-	}
-	_, _ = l.do(req)
-}
-
-// acquire returns the status, 0 when there was no answer.
-func (l *load) acquire(ctx context.Context) (id string, status int) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, l.base+"/v1/leases", strings.NewReader(`{"selector":{"country":"de"},"target":"shop.example","ttlSeconds":60}`))
-	if err != nil {
-		return "", 0
-	}
-	body, status := l.do(req)
-	var got struct{ LeaseID string }
-	if json.Unmarshal(body, &got) != nil {
-		return "", status
-	}
-	return got.LeaseID, status
-}
-
-func (l *load) do(req *http.Request) (body []byte, status int) {
-	req.Header.Set("Authorization", "Bearer "+token)
-	res, err := l.http.Do(req)
-	if err != nil {
-		return nil, 0
-	}
-	defer func() { _ = res.Body.Close() }()
-	if body, err = io.ReadAll(res.Body); err != nil {
-		return nil, 0
-	}
-	return body, res.StatusCode
 }
 
 func (l *load) end() {
 	l.cancel()
 	l.all.Wait()
-	l.http.CloseIdleConnections()
 }

@@ -3,10 +3,10 @@
 // through a real egress-proxy at a loopback address of its own. Meanwhile metrics are scraped, proxies listed, orphans looked
 // for, and 200 leases granted a second.
 //
-//	go run ./hack/bench/fleet [-n 10000] [-settle 11m] [-idle 2m] [-v] [-profile FILE]
+//	go run ./hack/bench/fleet [-n 10000] [-settle 12m] [-idle 2m] [-v] [-profile FILE]
 //
 // It prints `bench <name> <value>` for each figure and ends with 1 when a figure is out of its bounds or the fleet does not
-// come up. It takes about 25 minutes on two cores. docs/capacity.md says what the figures mean.
+// come up. It takes about 30 minutes on two cores. docs/capacity.md says what the figures mean.
 package main
 
 import (
@@ -29,8 +29,8 @@ import (
 const fullFleet = 10_000
 
 // settleTime outlasts two things that take ten minutes: ended leases pile up for the cooldown window, and a latency that was measured
-// while the machine was busy is corrected after ten times --min-report-interval, with the next probe.
-const settleTime = 11 * time.Minute
+// while the machine was busy is corrected after ten times --min-report-interval, within the next few probes.
+const settleTime = 12 * time.Minute
 
 // options are the flags.
 type options struct {

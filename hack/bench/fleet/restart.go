@@ -86,9 +86,10 @@ func (w *world) list(ctx context.Context, see func(*v1alpha1.Proxy)) (time.Durat
 
 // firstLease asks until one is granted and returns how long that took since the start.
 func (o *operator) firstLease(ctx context.Context) (time.Duration, error) {
-	l := &load{base: "http://" + o.api, http: &http.Client{Timeout: time.Second}}
+	c := &crawler{address: o.api}
+	defer c.hangUp()
 	for deadline := time.Now().Add(2 * time.Minute); time.Now().Before(deadline); {
-		if _, status := l.acquire(ctx); status == http.StatusCreated {
+		if _, status := c.acquire(); status == http.StatusCreated {
 			return time.Since(o.began), nil
 		}
 		if err := wait(ctx, 10*time.Millisecond); err != nil {

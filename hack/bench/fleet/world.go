@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -44,7 +43,7 @@ type world struct {
 	client   client.Client
 	emulator *gcpemulator.Server
 	proxy    *exec.Cmd
-	origin   *http.Server
+	origin   net.Listener
 	url      string // the origin's
 	port     int32  // the proxy's
 	cage     *cage
@@ -97,8 +96,8 @@ func (w *world) serveOrigin(ctx context.Context) error {
 		return err
 	}
 	w.url = "http://" + l.Addr().String() + "/"
-	w.origin = &http.Server{ReadHeaderTimeout: time.Minute, Handler: http.HandlerFunc(func(rw http.ResponseWriter, _ *http.Request) { rw.WriteHeader(http.StatusNoContent) })}
-	go func() { _ = w.origin.Serve(l) }()
+	w.origin = l
+	go serveProbes(l)
 	return nil
 }
 
