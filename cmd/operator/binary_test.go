@@ -112,7 +112,7 @@ func startOperatorOn(t *testing.T, kubeconfig, providers string, args ...string)
 		"--providers-config", file, "--discovery-bind-address", p.api, "--health-probe-bind-address", p.probes, "--metrics-bind-address", "0", "--metrics-secure=false",
 	}, args...)
 	p.Cmd = exec.Command(filepath.Join(binaries, "operator"), args...)
-	p.Env = append(os.Environ(), "KUBECONFIG="+kubeconfig, "DISCOVERY_TOKEN=t0ken-of-the-test")
+	p.Env = append(os.Environ(), "KUBECONFIG="+kubeconfig, "DISCOVERY_TOKEN=t0ken-of-the-test", "GOGC=100") // its memory is measured
 	p.Stdout, p.Stderr = p.log, p.log
 	if err := p.Start(); err != nil {
 		t.Fatal(err)
