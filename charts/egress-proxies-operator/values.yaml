@@ -12,7 +12,7 @@ image:
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
-# More than one stand by: one of them leads once the 15 s of the election lease have run out.
+# More than one stand by: one of them leads within the 15 s of the election lease.
 replicas: 1
 
 providers:

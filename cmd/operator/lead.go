@@ -14,15 +14,15 @@ import (
 )
 
 // fence is an election lock that knows until when this process may act as the leader: from the start of its last
-// successful renewal for as long as the election lease lasts. The manager's own word comes too late: a process that was
+// successful renewal for the term that it has put on record. The manager's own word comes too late: a process that was
 // paused (a VM frozen, a machine swapping) believes to lead until its next renewal fails, and another one leads by then.
 type fence struct {
 	resourcelock.Interface
-	now      func() time.Time
-	duration time.Duration
+	now func() time.Time
 
-	mu    sync.Mutex
-	since time.Time // start of the last successful renewal; zero when there is none
+	mu       sync.Mutex
+	until    time.Time // end of the term of the last successful renewal; zero when there is none
+	followed bool      // the lock was another one's when it was last read
 }
 
 // What the manifests have to grant, in the operator's own namespace. What is to be created has no name yet that RBAC could
@@ -53,7 +53,22 @@ func newFence(cfg *rest.Config, o *options) (*fence, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &fence{Interface: lock, now: time.Now, duration: o.leaseDuration}, nil
+	return &fence{Interface: lock, now: time.Now}, nil
+}
+
+// Get reads the lock. A standby counts the term from when the bytes last changed, and client-go has the time of renewal in them in whole
+// seconds: it would miss a renewal within the same second, and lead before the leader's fence has closed.
+func (f *fence) Get(ctx context.Context) (*resourcelock.LeaderElectionRecord, []byte, error) {
+	r, raw, err := f.Interface.Get(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.followed = r.HolderIdentity != f.Identity(); f.followed {
+		f.until = time.Time{}
+	}
+	return r, r.RenewTime.AppendFormat(raw, time.RFC3339Nano), nil
 }
 
 // Create takes a lock that nobody has.
@@ -69,28 +84,36 @@ func (f *fence) Update(ctx context.Context, r resourcelock.LeaderElectionRecord)
 func (f *fence) renew(r resourcelock.LeaderElectionRecord, write func() error) error {
 	start := f.now() // before the call: the lease runs from when the server stored it at the earliest
 	if r.HolderIdentity != f.Identity() {
-		f.set(time.Time{}) // given up, before anybody else can know
-		return write()
+		return f.giveUp(write)
 	}
-	err := write()
-	if err == nil {
-		f.set(start)
+	if err := write(); err != nil {
+		return err
 	}
-	return err
-}
-
-func (f *fence) set(t time.Time) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.since = t
+	f.until, f.followed = start.Add(time.Duration(r.LeaseDurationSeconds)*time.Second), false
+	return nil
+}
+
+// giveUp closes the fence before anybody else can know. client-go gives up what it last believed to hold, whoever has it by then:
+// a third replica would lead beside the successor.
+func (f *fence) giveUp(write func() error) error {
+	f.mu.Lock()
+	f.until = time.Time{}
+	followed := f.followed
+	f.mu.Unlock()
+	if followed {
+		return nil
+	}
+	return write()
 }
 
 // holds reports whether the election lease can still be this process's. It does not block.
 func (f *fence) holds() bool {
 	f.mu.Lock()
-	since := f.since
+	until := f.until
 	f.mu.Unlock()
 	now := f.now()
 	// Both clocks have to agree: the monotonic one stands still while a machine is suspended, the wall clock can be set.
-	return !since.IsZero() && now.Sub(since) < f.duration && now.Round(0).Sub(since.Round(0)) < f.duration
+	return now.Before(until) && now.Round(0).Before(until.Round(0))
 }

@@ -26,9 +26,9 @@ func TestTheFenceClosesWithTheElectionLease(t *testing.T) {
 	now := time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 	var slow time.Duration
 	var failure error
-	f := &fence{duration: 15 * time.Second, now: func() time.Time { return now }}
+	f := &fence{now: func() time.Time { return now }}
 	f.Interface = lock{write: func() error { now = now.Add(slow); return failure }}
-	mine := resourcelock.LeaderElectionRecord{HolderIdentity: "me"}
+	mine := resourcelock.LeaderElectionRecord{HolderIdentity: "me", LeaseDurationSeconds: 15}
 	is := func(want bool, why string) {
 		t.Helper()
 		if f.holds() != want {

@@ -89,6 +89,7 @@ func newManager(cfg *rest.Config, o *options, lead *fence) (ctrl.Manager, error)
 	if err := errors.Join(clientgoscheme.AddToScheme(scheme), v1alpha1.AddToScheme(scheme)); err != nil {
 		return nil, err
 	}
+	times := electionWithin(o.leaseDuration)
 	opts := ctrl.Options{
 		Scheme: scheme,
 		// Metrics and probes have servers of our own, whose bounds strangers cannot wear out.
@@ -97,9 +98,9 @@ func newManager(cfg *rest.Config, o *options, lead *fence) (ctrl.Manager, error)
 		PprofBindAddress:              o.pprofAddress,
 		LeaderElection:                o.leaderElect,
 		LeaderElectionReleaseOnCancel: true,
-		LeaseDuration:                 ptr.To(o.leaseDuration),
-		RenewDeadline:                 ptr.To(o.leaseDuration * 2 / 3),
-		RetryPeriod:                   ptr.To(min(o.leaseDuration/6, time.Second)), // a standby loses up to 4.4 of them
+		LeaseDuration:                 &times.term,
+		RenewDeadline:                 &times.renewDeadline,
+		RetryPeriod:                   &times.retry,
 		GracefulShutdownTimeout:       ptr.To(stopTimeout),
 		// The manager's client never caches Secrets: those with the operator's labels have caches of their own.
 		Client: client.Options{Cache: &client.CacheOptions{DisableFor: []client.Object{&corev1.Secret{}}}},

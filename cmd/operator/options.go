@@ -103,7 +103,7 @@ func (o *options) flags(out io.Writer) *flag.FlagSet {
 	f.StringVar(&o.leaderNS, "leader-election-namespace", "", "`namespace` of the election lease; the operator's own when empty. The derived installation ID follows from it")
 	f.StringVar(&o.podName, "pod-name", "", "`name` of the Pod this runs in: while it leads it carries the label crawl.example.com/leader: <leader-election-id>, for a Service to select; no label when empty. Needs list and patch on Pods in pod-namespace")
 	f.StringVar(&o.podNS, "pod-namespace", "", "`namespace` of the Pod this runs in; that of its service account when empty, and leader-election-namespace where there is none")
-	f.DurationVar(&o.leaseDuration, "leader-election-lease-duration", 15*time.Second, "how long the election lease lasts without renewal (5s to 5m)")
+	f.DurationVar(&o.leaseDuration, "leader-election-lease-duration", 15*time.Second, "within how long of the leader's last renewal a standby leads (5s to 5m); the leader may act for four fifths of it")
 	f.StringVar(&o.metricsAddress, "metrics-bind-address", ":8443", "`address` of the metrics server; 0 turns it off")
 	f.BoolVar(&o.metricsSecure, "metrics-secure", true, "serve metrics over HTTPS, to whom the cluster lets get /metrics; else over HTTP, to everybody who reaches the address")
 	f.StringVar(&o.metricsCerts, "metrics-cert-dir", "", "`folder` with tls.crt and tls.key for the metrics server, read again when they change; a self-signed certificate when empty")

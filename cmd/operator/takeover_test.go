@@ -12,12 +12,15 @@ import (
 	"testing"
 	"time"
 
+	coordinationv1 "k8s.io/api/coordination/v1"
+	"k8s.io/apimachinery/pkg/types"
+
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
 )
 
-// electionLease is that of the replicas of these tests, the shortest that there may be.
-const electionLease = 5 * time.Second
+// electionLease is that of the replicas of these tests, the default.
+const electionLease = 15 * time.Second
 
 // replicas are operators of one installation, with a Pod each, behind a Service.
 type replicas struct {
@@ -75,7 +78,7 @@ func (r *replicas) fresh(body string) int {
 }
 
 // TestTheStandbyTakesOverWithinTheElectionLease: the leader is killed, or stopped, while it creates instances. Another one
-// grants leases soon after the election lease has run out, and each Proxy gets exactly one instance, of its first attempt.
+// leads within the election lease and then grants leases, and each Proxy gets exactly one instance, of its first attempt.
 func TestTheStandbyTakesOverWithinTheElectionLease(t *testing.T) {
 	t.Parallel()
 	for i, c := range []struct {
@@ -107,11 +110,14 @@ func TestTheStandbyTakesOverWithinTheElectionLease(t *testing.T) {
 
 			until(t, "a lease of the second", func() bool { return r.fresh(leaseRequest) == http.StatusCreated })
 			took := time.Since(began)
-			// The last renewal may be as old as nothing; a follower looks once in a sixth of the lease, give or take a fifth.
-			if limit := electionLease + electionLease/6*6/5 + 3*time.Second; took > limit {
-				t.Errorf("a lease came %s after the signal, want at most %s", took, limit)
+			var lock coordinationv1.Lease
+			fatal(t, r.c.Get(t.Context(), types.NamespacedName{Namespace: r.ns, Name: "egress-proxies-operator"}, &lock))
+			led := lock.Spec.AcquireTime.Sub(began)
+			// Until the first lease it has to start its parts and to label its Pod, beside all other tests.
+			if led <= 0 || led > electionLease || took > electionLease+3*time.Second {
+				t.Errorf("the second led %s after the signal and granted after %s, want it to lead within %s", led, took, electionLease)
 			}
-			t.Logf("%s: a lease %s after the signal, with an election lease of %s", c.name, took, electionLease)
+			t.Logf("%s: leads %s and grants %s after the signal, with an election lease of %s", c.name, led, took, electionLease)
 			<-before.Done()
 			if err := before.Err(); !errors.Is(err, client.ErrExpired) && !errors.Is(err, client.ErrEpochChanged) && !errors.Is(err, client.ErrUnknownLease) {
 				t.Errorf("the lease of before ended with %v", err)

@@ -5,7 +5,7 @@ metadata:
   labels: &labels
     app.kubernetes.io/name: egress-proxies-operator
 spec:
-  # More replicas stand by: one of them leads once the 15 s of the election lease have run out.
+  # More replicas stand by: one of them leads within the 15 s of the election lease.
   replicas: 1
   selector:
     matchLabels: *labels
