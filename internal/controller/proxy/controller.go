@@ -98,10 +98,20 @@ type Reconciler struct {
 	Random func() float64
 
 	memory memory
+	echoes echoes
+	// triggers are those of SetupWithManager, without which no event comes.
+	triggers *Triggers
 }
 
 // Reconcile runs one pass over one Proxy. It blocks for at most a few backend calls.
 func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
+	var own []string
+	r.echoes.begin(req.NamespacedName)
+	defer func() {
+		if r.echoes.end(req.NamespacedName, own) {
+			r.triggers.Wake(req.NamespacedName)
+		}
+	}()
 	p := &v1alpha1.Proxy{}
 	if err := r.Client.Get(ctx, req.NamespacedName, p); err != nil {
 		if apierrors.IsNotFound(err) {
@@ -113,6 +123,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 	defer end()
 	ps := r.newPass(p)
 	res, err := ps.run(ctx)
+	own = ps.needNoPass(res, err)
 	if ps.p.Status.Instance == nil {
 		// Nothing came of it and nothing is on record: the place under maxInstances is for somebody else.
 		r.memory.unreserve(ps.key)

@@ -23,6 +23,8 @@ type pass struct {
 	key types.NamespacedName
 	// base is the object as read; p is changed in memory and written against base.
 	base, p *v1alpha1.Proxy
+	// wrote are the resourceVersions that its writes have led to, oldest first.
+	wrote []string
 
 	handle     registry.Handle
 	configured bool

@@ -9,10 +9,13 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/util/workqueue"
 	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller"
+	"sigs.k8s.io/controller-runtime/pkg/event"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
+	"sigs.k8s.io/controller-runtime/pkg/predicate"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 	"sigs.k8s.io/controller-runtime/pkg/source"
 
@@ -82,9 +85,13 @@ type Wakers struct {
 
 // SetupWithManager registers the controller. workers bounds the passes that run side by side.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, w Wakers, workers int) error {
+	r.triggers = w.Triggers
+	news := predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
+		return r.echoes.news(client.ObjectKeyFromObject(e.ObjectNew), e.ObjectNew.GetResourceVersion())
+	}}
 	return ctrl.NewControllerManagedBy(mgr).
 		Named("proxy").
-		For(&v1alpha1.Proxy{}).
+		For(&v1alpha1.Proxy{}, builder.WithPredicates(news)).
 		WatchesRawSource(source.Kind(w.CloudInit, &corev1.Secret{}, r.proxiesOf(IndexCloudInitSecret))).
 		WatchesRawSource(source.Kind(w.Auth, &corev1.Secret{}, r.proxiesOf(IndexAuthSecret))).
 		WatchesRawSource(w.Triggers).

@@ -121,10 +121,18 @@ func (ps *pass) patchStatus(ctx context.Context) error {
 		return fmt.Errorf("writing the status: %w", err)
 	}
 	ps.r.memory.with(ps.key, func(e *entry) { e.written = ps.r.Clock.Now() })
-	ps.reset(ps.p)
+	ps.written(ps.p)
 	ps.count(before, ps.p)
 	ps.announce(ctx, before, ps.p)
 	return nil
+}
+
+// written goes on from the answer to a write.
+func (ps *pass) written(p *v1alpha1.Proxy) {
+	if p.ResourceVersion != ps.base.ResourceVersion { // else it has changed nothing, and has no event
+		ps.wrote = append(ps.wrote, p.ResourceVersion)
+	}
+	ps.reset(p)
 }
 
 // statusOf returns what of p bears on a patch of its status: making one copies, encodes and decodes both objects whole.
@@ -151,7 +159,7 @@ func (ps *pass) patchMeta(ctx context.Context, change func(*v1alpha1.Proxy)) err
 		return fmt.Errorf("writing the finalizer: %w", err)
 	}
 	staged := ps.p.Status
-	ps.reset(target)
+	ps.written(target)
 	ps.p.Status = staged
 	return nil
 }

@@ -1,0 +1,83 @@
+package proxy
+
+import (
+	"slices"
+	"strconv"
+	"testing"
+
+	"k8s.io/apimachinery/pkg/types"
+	"pgregory.net/rapid"
+)
+
+// However passes, others' writes and a late watch interleave: when all is quiet, the last pass has read the newest object or
+// brought it to rest, and nothing is remembered.
+func TestNoNewsIsTakenForAnEcho(t *testing.T) {
+	t.Parallel()
+	rapid.Check(t, func(t *rapid.T) {
+		var (
+			e                    echoes
+			key                  types.NamespacedName
+			stored, cached, base int // versions: of the server, the cache, and the last pass
+			events               []int
+			wrote                []string
+			queued, running      bool
+			owed                 bool // the last pass needs another
+		)
+		fill := func() {
+			if cached < stored {
+				cached = rapid.IntRange(cached+1, stored).Draw(t, "cached") // a new list skips versions
+				events = append(events, cached)
+			}
+		}
+		deliver := func() {
+			if len(events) > 0 {
+				queued = e.news(key, strconv.Itoa(events[0])) || queued
+				events = events[1:]
+			}
+		}
+		turn := func() {
+			if running {
+				if owed = len(wrote) > 0 && rapid.Bool().Draw(t, "a step on a way"); owed {
+					wrote = wrote[:len(wrote)-1]
+				}
+				queued, running = e.end(key, wrote) || queued, false
+			} else if queued {
+				e.begin(key)
+				queued, running, base, wrote = false, true, cached, nil
+			}
+		}
+		write := func() {
+			if running && base == stored {
+				stored++
+				base, wrote = stored, append(wrote, strconv.Itoa(stored))
+			}
+		}
+		wake := func() { queued = true }
+		moves := []func(){turn, write, wake, fill, deliver, func() { stored++ }}
+		for _, i := range rapid.SliceOfN(rapid.IntRange(0, len(moves)-1), 10, 30).Draw(t, "moves") {
+			moves[i]()
+		}
+		for cached < stored || len(events) > 0 || queued || running {
+			turn()
+			fill()
+			deliver()
+		}
+		if base != stored || owed || len(e.heard)+len(e.awaited) > 0 {
+			t.Fatalf("version %d of %d was seen; a pass is owed: %t; remembered: %v, %v", base, stored, owed, e.heard, e.awaited)
+		}
+	})
+}
+
+func TestAnEchoAsksForNoPassWheneverItComes(t *testing.T) {
+	t.Parallel()
+	own := []string{"7", "9"}
+	for during := range len(own) + 1 {
+		var e echoes
+		var key types.NamespacedName
+		news := func(version string) bool { return e.news(key, version) }
+		e.begin(key)
+		if slices.ContainsFunc(own[:during], news) || e.end(key, own) || slices.ContainsFunc(own[during:], news) {
+			t.Errorf("with %d events during the pass another is asked for", during)
+		}
+	}
+}
