@@ -141,6 +141,19 @@ func TestASlowProviderHoldsUpNoOther(t *testing.T) {
 	})
 }
 
+// The answers of all entries at once would set the peak of the operator's memory.
+func TestListsBeginOneAfterTheOther(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, b := fake("a"), fake("b")
+		a.ListFunc, b.ListFunc = hang, hang
+		began := time.Now()
+		bubble(t, gc.Options{CallTimeout: time.Minute}, map[string]*providertest.Fake{"a": a, "b": b}).Sweep(t.Context())
+		if d := time.Since(began); d != time.Minute+stagger.Lead {
+			t.Errorf("the sweep took %s", d)
+		}
+	})
+}
+
 // orphans makes the fake list n orphans beside the instance of the one Proxy.
 func orphans(f *providertest.Fake, n int) {
 	f.ListFunc = func(ctxT) (l provider.Listing, err error) {

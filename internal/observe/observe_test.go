@@ -16,6 +16,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/observe"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
+	"github.com/egress-proxies/egress-proxies-operator/internal/stagger"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
 )
 
@@ -113,6 +114,23 @@ func TestAnAnswerIsAsOldAsItsQuestion(t *testing.T) {
 		x.pass(interval)
 		if _, ok := x.observer.Seen("cloud", p.UID, p.ProviderID); !ok {
 			t.Error("the next answer does not count")
+		}
+	})
+}
+
+// The answers of all entries at once would set the peak of the operator's memory.
+func TestListsBeginOneAfterTheOther(t *testing.T) {
+	observing(t, callTimeout, func(t *testing.T, x *rig) {
+		x.entry("other", providertest.BackendOptions{})
+		for _, b := range x.backends {
+			b.OnCall(func(string, provider.Ref) providertest.Fault { return providertest.Fault{Hold: make(chan struct{})} })
+		}
+		x.start()
+		for want := 1; want <= 2; want++ {
+			if got := x.lists("cloud") + x.lists("other"); got != want {
+				t.Errorf("%d lists have begun, want %d", got, want)
+			}
+			x.pass(stagger.Lead)
 		}
 	})
 }
