@@ -22,7 +22,7 @@ jobs:
       DEMO: once
       TEST_THEN: ''
       FLEET: 400
-      FLEETFLAGS: -settle 0s -idle 20s
+      FLEETFLAGS: -starts 2 -settle 0s -idle 20s
     steps:
     - uses: actions/checkout@v5
       with:

@@ -3,10 +3,10 @@
 // through a real egress-proxy at a loopback address of its own. Meanwhile metrics are scraped, proxies listed, orphans looked
 // for, and 200 leases granted a second.
 //
-//	go run ./hack/bench/fleet [-n 10000] [-settle 12m] [-idle 2m] [-v] [-profile FILE]
+//	go run ./hack/bench/fleet [-n 10000] [-starts 3] [-settle 12m] [-idle 2m] [-v] [-profile FILE]
 //
 // It prints `bench <name> <value>` for each figure and ends with 1 when a figure is out of its bounds or the fleet does not
-// come up. It takes about 30 minutes on two cores. docs/capacity.md says what the figures mean.
+// come up. It takes about 35 minutes on two cores. docs/capacity.md says what the figures mean.
 package main
 
 import (
@@ -34,7 +34,7 @@ const settleTime = 12 * time.Minute
 
 // options are the flags.
 type options struct {
-	n            int
+	n, starts    int
 	settle, idle time.Duration
 	verbose      bool
 	profile      string
@@ -43,6 +43,7 @@ type options struct {
 func main() {
 	var o options
 	flag.IntVar(&o.n, "n", fullFleet, "Proxies, a multiple of 40")
+	flag.IntVar(&o.starts, "starts", 3, "how often a new fleet is brought up, at least 2; the last one lives on")
 	flag.DurationVar(&o.settle, "settle", settleTime, "how long the fleet is left to settle once it is Ready")
 	flag.DurationVar(&o.idle, "idle", 2*time.Minute, "how long it is watched after that")
 	flag.BoolVar(&o.verbose, "v", false, "show the operator's log")
@@ -67,21 +68,19 @@ func run(ctx context.Context, o options) (err error) {
 	if o.idle <= 0 {
 		return fmt.Errorf("-idle=%s: want more than 0", o.idle)
 	}
+	if o.starts < 2 {
+		return fmt.Errorf("-starts=%d: want at least 2", o.starts)
+	}
 	dir, err := os.MkdirTemp("", "fleet-")
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	w, err := newWorld(ctx, dir, o)
-	if err != nil {
+	if err := build(ctx, dir); err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, w.close()) }()
-	if o.profile == "" {
-		w.cage = newCage()
-	}
-	f := figures{}
-	if err := measure(ctx, w, f); err != nil {
+	f, err := measure(ctx, dir, o)
+	if err != nil {
 		return err
 	}
 	if !f.print(o.n) {

@@ -5,60 +5,79 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
+	"time"
 )
 
-// measure takes the fleet through its life.
-func measure(ctx context.Context, w *world, f figures) error {
+// measure brings up one fleet after the other, each in a world of its own, and takes the last through its life. Shared cores change
+// their speed within minutes, so each start is held against the bare client next to it: the one that follows, and for the last start
+// the one before.
+func measure(ctx context.Context, dir string, o options) (figures, error) {
+	f := figures{}
+	var seconds, rates, ratios []float64
+	for i := range o.starts {
+		w, err := newWorld(ctx, dir, o)
+		if err != nil {
+			return nil, err
+		}
+		last := i == o.starts-1
+		ready, up, err := w.start(ctx, f, last)
+		if err == nil && !last {
+			var rate float64
+			rate, err = w.bare(ctx, float64(up.accepted("events"))/float64(w.n))
+			rates = append(rates, rate)
+		}
+		if err := errors.Join(err, w.close()); err != nil {
+			return nil, err
+		}
+		bare := float64(up.accepted("proxies"))/rates[len(rates)-1] + creation.Seconds()
+		seconds, ratios = append(seconds, ready.Seconds()), append(ratios, ready.Seconds()/bare)
+		note("start %d of %d: %.1f s against %.1f s, a ratio of %.2f", i+1, o.starts, seconds[i], bare, ratios[i])
+	}
+	f["fleet_ready_seconds"], f["fleet_bare_writes_per_second"] = median(seconds), median(rates)
+	f["fleet_ready_ratio"], f["fleet_ready_ratio_worst"] = median(ratios), slices.Max(ratios)
+	return f, nil
+}
+
+// start brings the fleet up under load, and returns how long that took and what was written for it. One that lives on then rests and
+// sees restarts. No operator runs afterwards.
+func (w *world) start(ctx context.Context, f figures, livesOn bool) (ready time.Duration, up tally, err error) {
 	note("%d Proxies on record", w.n)
 	if err := w.create(ctx); err != nil {
-		return err
+		return 0, nil, err
 	}
 	before, err := w.writes(ctx)
 	if err != nil {
-		return err
+		return 0, nil, err
 	}
 	op, err := w.operator(ctx)
 	if err != nil {
-		return err
+		return 0, nil, err
 	}
 	defer op.kill()
 	load := w.load(ctx, op)
 	defer load.end()
-	ready, err := w.untilReady(ctx, op, load)
-	if err != nil {
-		return err
+	if ready, err = w.untilReady(ctx, op, load); err != nil {
+		return 0, nil, err
 	}
-	up, err := w.writes(ctx)
-	if err != nil {
-		return err
+	if up, err = w.writes(ctx); err != nil {
+		return 0, nil, err
 	}
 	up = up.less(before)
 	note("%d Ready after %.1f s; written: %v", w.reachable(), ready.Seconds(), up)
-	f["fleet_ready_seconds"] = ready.Seconds()
-	if err := errors.Join(op.account(ctx, f), op.heap(ctx, w.profile, ".ready")); err != nil {
-		return err
-	}
-	if err := w.rest(ctx, op, before, f); err != nil {
-		return err
+	err = errors.Join(op.account(ctx, f), op.heap(ctx, w.profile, ".ready"))
+	if err == nil && livesOn {
+		err = w.rest(ctx, op, before, f)
 	}
 	load.end()
-	if err := load.report(f); err != nil {
-		return err
+	if err := errors.Join(err, load.report(f)); err != nil {
+		return 0, nil, err
 	}
-	note("a restart")
-	if err := w.restarts(ctx, op, f); err != nil {
-		return err
+	if livesOn {
+		return ready, up, w.restarts(ctx, op, f)
 	}
-	note("a bare client")
-	writes, events := up.accepted("proxies"), up.accepted("events")
-	rate, err := w.bare(ctx, float64(events)/float64(w.n))
-	if err != nil {
-		return err
-	}
-	f["fleet_bare_writes_per_second"] = rate
-	f["fleet_ready_ratio"] = ready.Seconds() / (float64(writes)/rate + creation.Seconds())
-	return nil
+	return ready, up, op.stop()
 }
 
 // rest lets the fleet settle, and then watches it do nothing. before is what had been written when the operator started.

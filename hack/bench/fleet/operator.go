@@ -137,9 +137,11 @@ func (o *operator) peak(f figures) error {
 		return fmt.Errorf("reading the operator's VmHWM: %w", err)
 	}
 	f["fleet_rss_mib"] = max(f["fleet_rss_mib"], kib/1024)
-	if f["fleet_peak_mib"] = f["fleet_rss_mib"]; o.cage != nil {
-		f["fleet_peak_mib"], err = o.cage.peakMiB()
+	peak := kib / 1024
+	if o.cage != nil {
+		peak, err = o.cage.peakMiB()
 	}
+	f["fleet_peak_mib"] = max(f["fleet_peak_mib"], peak)
 	return err
 }
 

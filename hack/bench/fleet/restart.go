@@ -54,7 +54,7 @@ func (w *world) restarts(ctx context.Context, old *operator, f figures) error {
 
 func median(v []float64) float64 {
 	slices.Sort(v)
-	return v[len(v)/2]
+	return (v[(len(v)-1)/2] + v[len(v)/2]) / 2
 }
 
 // list takes as long as a new client takes for reading the fleet in pages of 500, as informers do.

@@ -49,6 +49,16 @@ type world struct {
 	cage     *cage
 }
 
+// build puts the programs into dir, as they are shipped.
+func build(ctx context.Context, dir string) error {
+	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-ldflags", "-s -w", "-o", dir+"/", "./cmd/operator", "./cmd/egress-proxy")
+	cmd.Dir, cmd.Env, cmd.Stderr = repository(), append(os.Environ(), "CGO_ENABLED=0"), os.Stderr
+	if err := cmd.Run(); err != nil {
+		return fmt.Errorf("building: %w", err)
+	}
+	return nil
+}
+
 func newWorld(ctx context.Context, dir string, o options) (w *world, err error) {
 	w = &world{options: o, dir: dir}
 	defer func() {
@@ -56,10 +66,8 @@ func newWorld(ctx context.Context, dir string, o options) (w *world, err error) 
 			err = errors.Join(err, w.close())
 		}
 	}()
-	build := exec.CommandContext(ctx, "go", "build", "-trimpath", "-ldflags", "-s -w", "-o", dir+"/", "./cmd/operator", "./cmd/egress-proxy")
-	build.Dir, build.Env, build.Stderr = repository(), append(os.Environ(), "CGO_ENABLED=0"), os.Stderr
-	if err := build.Run(); err != nil {
-		return w, fmt.Errorf("building: %w", err)
+	if o.profile == "" {
+		w.cage = newCage()
 	}
 	if w.env, err = controlplane.New(ctx); err != nil {
 		return w, err
