@@ -66,13 +66,30 @@ func TestARelease(t *testing.T) {
 	for _, u := range o {
 		now := u.DeepCopy()
 		err := c.Get(t.Context(), client.ObjectKeyFromObject(u), now)
-		if kept := u.GetKind() == "Secret"; kept != (err == nil) || err != nil && !apierrors.IsNotFound(err) {
+		if !apierrors.IsNotFound(err) {
 			t.Errorf("%s %s after the end of the release: %v", u.GetKind(), u.GetName(), err)
 		}
 	}
 	mustHelm(t, "install", name, operatorChart)
 	if tokenOf(t, c) != made {
 		t.Error("another installation has made another token")
+	}
+}
+
+// TestARollbackBringsNoRevokedTokenBack rotates it as the page says.
+func TestARollbackBringsNoRevokedTokenBack(t *testing.T) {
+	c := newClient(t, config)
+	release(t, c)
+	revoked := tokenOf(t, c)
+	newReader(t, adminKubeconfig(t)).follow(commands(t, "The token"))
+	rotated := tokenOf(t, c)
+	if rotated == revoked || len(rotated) < 32 {
+		t.Fatalf("after the rotation the token is %q", rotated)
+	}
+	mustHelm(t, "upgrade", name, operatorChart)
+	mustHelm(t, "rollback", name, "1", "--force-conflicts")
+	if tokenOf(t, c) != rotated {
+		t.Error("the rollback has changed the token")
 	}
 }
 

@@ -1,20 +1,7 @@
-{{- $mine := and .Values.discovery.requireAuth (not .Values.discovery.token.existingSecret) -}}
+{{- if and .Values.discovery.requireAuth (not .Values.discovery.token.existingSecret) -}}
 {{- $name := include "operator.tokenSecret" . -}}
-{{- $there := dict -}}
-{{- if $mine -}}
-{{- $there = lookup "v1" "Secret" .Release.Namespace $name -}}
-{{- if $there -}}
-{{- if not (index (default dict $there.data) "token") -}}
-{{- fail (printf "the Secret %s/%s has no key token: add it, or delete the Secret and have one made" .Release.Namespace $name) -}}
-{{- end -}}
-{{- /* One that somebody else made is used, and left alone. */ -}}
-{{- $owner := index (default dict $there.metadata.annotations) "meta.helm.sh/release-name" -}}
-{{- if ne (default "" $owner) .Release.Name -}}
-{{- $mine = false -}}
-{{- end -}}
-{{- end -}}
-{{- end -}}
-{{- if $mine -}}
+{{- $there := lookup "v1" "Secret" .Release.Namespace $name -}}
+{{- if not $there -}}
 apiVersion: v1
 kind: Secret
 metadata:
@@ -23,8 +10,11 @@ metadata:
   labels:
     {{- include "operator.labels" . | nindent 4 }}
   annotations:
-    # Crawlers have it: an upgrade keeps it, and so does whoever installs the release again.
-    helm.sh/resource-policy: keep
+    # No part of the release, whose rollback would bring a revoked token back, and whose end would take it from crawlers.
+    helm.sh/hook: pre-install,pre-upgrade
 data:
-  token: {{ empty $there | ternary (randAlphaNum 40 | b64enc) (dig "data" "token" "" $there) }}
+  token: {{ randAlphaNum 40 | b64enc }}
+{{- else if not (index (default dict $there.data) "token") -}}
+{{- fail (printf "the Secret %s/%s has no key token: add it, or delete the Secret and have one made" .Release.Namespace $name) -}}
+{{- end -}}
 {{- end }}
