@@ -58,7 +58,7 @@ func (e *Engine) takeIn(keys []types.NamespacedName, atStart bool) {
 	e.tell(told)
 }
 
-// takeInOne returns whether the status shows a verdict that does not stand.
+// takeInOne returns whether the status may show another verdict than the one that stands.
 func (e *Engine) takeInOne(key types.NamespacedName, atStart bool) (tell bool) {
 	p := e.opts.Store.Get(key)
 	st := e.states[key]
@@ -72,8 +72,10 @@ func (e *Engine) takeInOne(key types.NamespacedName, atStart bool) (tell bool) {
 	}
 	// The store knowing another health than the engine means that it has seen another subject in between and come back.
 	if st != nil && st.judge.verdict.Subject == p.Subject() && st.judge.verdict.Health == p.Verdict.Health {
+		// A pass that has read a changed Secret before the engine found no verdict about that subject.
+		before := st.subject()
 		e.refresh(st, p)
-		return false
+		return st.subject() != before
 	}
 	if st != nil {
 		e.retire(st)

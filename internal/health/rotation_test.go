@@ -88,6 +88,23 @@ func TestARotationTakesNothingOffOffer(t *testing.T) {
 	})
 }
 
+// The reconciler may have read the Secret before the engine, and then has found no verdict about what it knew.
+func TestAVerdictThatGoesOverToOtherCredentialsIsTold(t *testing.T) {
+	underRotation(t, func(o *rotating) {
+		for _, c := range []struct {
+			revision string
+			told     int
+		}{{"new", 1}, {"new", 0}, {"old", 1}} {
+			o.heard()
+			o.secret(c.revision)
+			o.pass(time.Second)
+			if got := o.heard(); len(got) != c.told {
+				t.Errorf("with %s: told %q, want %d", c.revision, got, c.told)
+			}
+		}
+	})
+}
+
 func TestNewCredentialsThatWorkAreTakenSoon(t *testing.T) {
 	underRotation(t, func(o *rotating) {
 		o.takes.Store("new")
