@@ -122,7 +122,7 @@ func (ps *pass) settle(ctx context.Context) (ctrl.Result, error) {
 	if err := ps.write(ctx); err != nil {
 		return ctrl.Result{}, err
 	}
-	return ps.rotate(ctx)
+	return ps.rotate(ctx, ps.removeStrays, func(f failure) ctrl.Result { return ps.retry(f, ps.failed()) })
 }
 
 func (ps *pass) takeAddress() {

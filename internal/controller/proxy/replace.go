@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 	ctrl "sigs.k8s.io/controller-runtime"
@@ -114,11 +115,23 @@ func (ps *pass) why() string {
 	return "the spec changed"
 }
 
-// keepServing leaves the instance as it is and says why.
+// keepServing leaves the instance in place and says why. Changed credentials reach it all the same: a password that has leaked must
+// not last for as long as a roll-out is stuck.
 func (ps *pass) keepServing(ctx context.Context, why string, next func() ctrl.Result) (ctrl.Result, error) {
+	if ps.blocked == nil && ps.handoverFailed() {
+		why = meta.FindStatusCondition(ps.base.Status.Conditions, v1alpha1.ConditionProvisioned).Message
+	}
 	ps.provisioned(metav1.ConditionTrue, v1alpha1.ReasonUpdateBlocked, why)
 	ps.health()
-	return ps.record(ctx, next)
+	if err := ps.write(ctx); err != nil {
+		return ctrl.Result{}, err
+	}
+	return ps.rotate(ctx, func(context.Context) (ctrl.Result, error) { return next(), nil }, func(f failure) ctrl.Result {
+		if f.asked {
+			return ps.retry(f, 0)
+		}
+		return next() // a longer wait would put off the replacement, which brings them, too
+	})
 }
 
 // nextTurn asks for another pass when a place may have become free.

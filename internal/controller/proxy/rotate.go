@@ -3,6 +3,7 @@ package proxy
 import (
 	"context"
 	"strings"
+	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -24,12 +25,13 @@ func (ps *pass) handoverFailed() bool {
 }
 
 // rotate hands changed credentials to a running instance whose provider can take them. What this process handed over it
-// remembers; after a restart it does so once more, for the call is idempotent and nothing on record tells.
-func (ps *pass) rotate(ctx context.Context) (ctrl.Result, error) {
+// remembers; after a restart it does so once more, for the call is idempotent and nothing on record tells. The pass goes on with then,
+// or ends as failed says.
+func (ps *pass) rotate(ctx context.Context, then func(context.Context) (ctrl.Result, error), failed func(failure) ctrl.Result) (ctrl.Result, error) {
 	ref, ok := ps.ref()
 	updater, can := instrument.As[provider.CredentialUpdater](ps.handle.Provider)
 	if !ok || !can || ps.creds == nil || ps.blocked != nil || ps.r.memory.handed(ps.key, ref.Attempt) == ps.creds.Revision {
-		return ps.removeStrays(ctx)
+		return then(ctx)
 	}
 	if err := ps.writeToAct(ctx); err != nil {
 		return ctrl.Result{}, err
@@ -44,8 +46,11 @@ func (ps *pass) rotate(ctx context.Context) (ctrl.Result, error) {
 		if err := ps.write(ctx); err != nil {
 			return ctrl.Result{}, err
 		}
-		return ps.retry(f, ps.failed()), nil
+		return failed(f), nil
+	}
+	if ps.handoverFailed() {
+		ps.soon(time.Second) // for the status to stop saying so
 	}
 	ps.r.memory.hand(ps.key, ref.Attempt, ps.creds.Revision)
-	return ps.removeStrays(ctx)
+	return then(ctx)
 }

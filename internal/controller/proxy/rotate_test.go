@@ -1,6 +1,7 @@
 package proxy_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -84,9 +85,48 @@ func TestCredentialsThatCannotBeHandedOverAreTriedAgain(t *testing.T) {
 		t.Fatalf("the next try is in %s", res.RequeueAfter)
 	}
 	x.backend.OnCall(nil)
-	x.pass(key)
+	for res := x.pass(key); res.RequeueAfter > 0; res = x.pass(key) {
+		x.step(res.RequeueAfter)
+	}
+	if message := provisioned(x.get(key)).Message; strings.Contains(message, "failed") {
+		t.Errorf("no more pass is asked for, and the status says %q", message)
+	}
 	if x.backend.CredentialRevision(p.Status.ProviderID) == before {
 		t.Fatal("not tried again")
+	}
+}
+
+func TestChangedCredentialsReachAnInstanceThatWaitsForItsTurn(t *testing.T) {
+	t.Parallel()
+	x, key := withCredentials(t, true)
+	x.share = "1"
+	x.restart()
+	stuck := x.managed("stuck")
+	x.untilRunning(stuck)
+	id := x.untilRunning(key).Status.ProviderID
+	before := x.backend.CredentialRevision(id)
+	for _, k := range []types.NamespacedName{stuck, key} {
+		x.edit(k, setPort(8080))
+		x.pass(k)
+	}
+	x.changePassword()
+	x.backend.OnCall(func(op string, _ provider.Ref) (f providertest.Fault) {
+		if op == providertest.OpUpdate {
+			f.Err = provider.ErrPermanent
+		}
+		return f
+	})
+	x.pass(key)
+	told := x.get(key)
+	x.step(2 * time.Minute)
+	if res := x.pass(key); res.RequeueAfter > time.Minute || x.get(key).ResourceVersion != told.ResourceVersion || !strings.Contains(provisioned(told).Message, "failed") {
+		t.Errorf("while they are refused: the next pass in %s, %+v after %+v", res.RequeueAfter, provisioned(x.get(key)), provisioned(told))
+	}
+	x.backend.OnCall(nil)
+	x.step(x.pass(key).RequeueAfter)
+	x.pass(key)
+	if c := provisioned(x.get(key)); x.backend.CredentialRevision(id) == before || !strings.Contains(c.Message, "waits for its turn") {
+		t.Errorf("revision %q after %q, %+v", x.backend.CredentialRevision(id), before, c)
 	}
 }
 
