@@ -20,8 +20,9 @@ import (
 
 // electionObject is one Lease with optimistic concurrency, for elections in simulated time.
 type electionObject struct {
-	mu    sync.Mutex
-	lease coordinationv1.Lease
+	mu      sync.Mutex
+	lease   coordinationv1.Lease
+	deleted atomic.Bool
 }
 
 // candidate is client-go's elector and lock within a fence, on a line to the object that can be cut.
@@ -43,7 +44,18 @@ func (c *candidate) Get(context.Context, string, metav1.GetOptions) (*coordinati
 	if c.cut.Load() {
 		return nil, errCut
 	}
+	if c.object.deleted.Load() {
+		return nil, apierrors.NewNotFound(coordinationv1.Resource("leases"), "")
+	}
 	return c.object.lease.DeepCopy(), nil
+}
+
+func (c *candidate) Create(_ context.Context, l *coordinationv1.Lease, _ metav1.CreateOptions) (*coordinationv1.Lease, error) {
+	c.object.mu.Lock()
+	defer c.object.mu.Unlock()
+	c.object.deleted.Store(false)
+	l.DeepCopyInto(&c.object.lease)
+	return l, nil
 }
 
 func (c *candidate) Update(_ context.Context, l *coordinationv1.Lease, _ metav1.UpdateOptions) (*coordinationv1.Lease, error) {
@@ -110,6 +122,25 @@ func TestAFormerLeaderDoesNotGiveUpItsSuccessorsLease(t *testing.T) {
 		synctest.Wait()
 		if holder := *o.lease.Spec.HolderIdentity; holder != "second" || first.fence.holds() {
 			t.Errorf("the holder is %q; the first may act: %t", holder, first.fence.holds())
+		}
+	})
+}
+
+func TestDeletingTheLeaseMakesNoSecondLeader(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const lease = 15 * time.Second
+		var o electionObject
+		first := o.stand(t.Context(), "first", electionWithin(lease))
+		<-first.elected
+		second := o.stand(t.Context(), "second", electionWithin(lease))
+		time.Sleep(3200 * time.Millisecond)
+		first.cut.Store(true)
+		o.deleted.Store(true)
+		began := time.Now()
+		<-second.elected
+		if took := time.Since(began); first.fence.holds() || took > lease {
+			t.Errorf("followed after %s; the first may act: %t", took, first.fence.holds())
 		}
 	})
 }

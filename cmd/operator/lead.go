@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"os"
 	"sync"
 	"time"
@@ -20,9 +21,11 @@ type fence struct {
 	resourcelock.Interface
 	now func() time.Time
 
-	mu       sync.Mutex
-	until    time.Time // end of the term of the last successful renewal; zero when there is none
-	followed bool      // the lock was another one's when it was last read
+	mu    sync.Mutex
+	until time.Time // end of the term of the last successful renewal; zero when there is none
+	// others is the term of another one that had the lock when it was last read, else 0; missed is since when the lock is gone after that.
+	others time.Duration
+	missed time.Time
 }
 
 // What the manifests have to grant, in the operator's own namespace. What is to be created has no name yet that RBAC could
@@ -65,14 +68,28 @@ func (f *fence) Get(ctx context.Context) (*resourcelock.LeaderElectionRecord, []
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.followed = r.HolderIdentity != f.Identity(); f.followed {
-		f.until = time.Time{}
+	f.others, f.missed = 0, time.Time{}
+	if r.HolderIdentity != f.Identity() {
+		f.until, f.others = time.Time{}, max(term(r), time.Second)
 	}
 	return r, r.RenewTime.AppendFormat(raw, time.RFC3339Nano), nil
 }
 
-// Create takes a lock that nobody has.
+func term(r *resourcelock.LeaderElectionRecord) time.Duration {
+	return time.Duration(r.LeaseDurationSeconds) * time.Second
+}
+
+// Create takes a lock that does not exist. One that was deleted under another holder is left to that one for its term.
 func (f *fence) Create(ctx context.Context, r resourcelock.LeaderElectionRecord) error {
+	f.mu.Lock()
+	if f.missed.IsZero() {
+		f.missed = f.now()
+	}
+	early := f.now().Sub(f.missed) < f.others
+	f.mu.Unlock()
+	if early {
+		return errors.New("the Lease was deleted, and the term of its holder is not over")
+	}
 	return f.renew(r, func() error { return f.Interface.Create(ctx, r) })
 }
 
@@ -91,7 +108,7 @@ func (f *fence) renew(r resourcelock.LeaderElectionRecord, write func() error) e
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.until, f.followed = start.Add(time.Duration(r.LeaseDurationSeconds)*time.Second), false
+	f.until, f.others = start.Add(term(&r)), 0
 	return nil
 }
 
@@ -100,7 +117,7 @@ func (f *fence) renew(r resourcelock.LeaderElectionRecord, write func() error) e
 func (f *fence) giveUp(write func() error) error {
 	f.mu.Lock()
 	f.until = time.Time{}
-	followed := f.followed
+	followed := f.others > 0
 	f.mu.Unlock()
 	if followed {
 		return nil

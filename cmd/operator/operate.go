@@ -292,6 +292,9 @@ func (a *app) controller(ctx context.Context, engine proxy.Health, seen proxy.Ob
 			Provisioning: a.o.provisioningTimeout, Drain: a.o.drainTimeout,
 		},
 	}
+	if a.o.leaderElect {
+		r.Leading = a.fence.holds
+	}
 	return r.SetupWithManager(a.mgr, proxy.Wakers{CloudInit: cloudInit, Auth: auth, Triggers: a.triggers}, a.o.workers)
 }
 

@@ -72,7 +72,7 @@ type Intervals struct {
 	Drain time.Duration
 }
 
-// Reconciler reconciles Proxies. All fields but Metrics and Random are required.
+// Reconciler reconciles Proxies. All fields but Metrics, Leading and Random are required.
 type Reconciler struct {
 	// Client reads from the cache and writes; Live reads from the API server.
 	Client client.Client
@@ -94,6 +94,8 @@ type Reconciler struct {
 	Intervals   Intervals
 	// MaxReplacing bounds the instances of one provider that are replaced at one time.
 	MaxReplacing Share
+	// Leading reports whether no other process can have taken over yet; nil where there is no election. It must not block.
+	Leading func() bool
 	// Random returns numbers in [0,1) that spread waits; rand.Float64 when nil.
 	Random func() float64
 
@@ -118,6 +120,11 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 			r.memory.forget(req.NamespacedName)
 		}
 		return ctrl.Result{}, client.IgnoreNotFound(err)
+	}
+	if r.Leading != nil && !r.Leading() {
+		// A former leader runs on for some seconds, and would take an instance for drained whose leases are in its successor's ledger.
+		// Asked after the read, so that a pause in between shows.
+		return after(time.Second), nil
 	}
 	ctx, end := instrument.WithPass(ctx)
 	defer end()

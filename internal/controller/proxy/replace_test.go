@@ -66,6 +66,23 @@ func TestADriftedInstanceIsDrainedAndReplaced(t *testing.T) {
 	})
 }
 
+// Its ledger is empty, and knows nothing of the leases that its successor has granted.
+func TestAFormerLeaderTakesNothingForDrained(t *testing.T) {
+	t.Parallel()
+	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
+	keys := fleetOf(x, 2)
+	x.edit(keys[0], setPort(8080))
+	x.delete(keys[1])
+	x.r.Leading = func() bool { return false }
+	for _, key := range keys {
+		if res := x.pass(key); res.RequeueAfter <= 0 || x.backend.Calls(providertest.OpDelete) > 0 {
+			t.Errorf("%s: %d deletions, the next pass in %s", key.Name, x.backend.Calls(providertest.OpDelete), res.RequeueAfter)
+		}
+	}
+	x.r.Leading = func() bool { return true } // it was only late with a renewal
+	x.until(keys[0], "attempt 2", atAttempt(2))
+}
+
 func TestLeasesHoldAReplacementOnlyUntilTheDrainTimeout(t *testing.T) {
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
 	key := x.managed("a")
