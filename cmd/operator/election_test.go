@@ -93,7 +93,7 @@ func TestATakeoverIsNeitherLateNorEarly(t *testing.T) {
 				first := o.stand(t.Context(), "first", electionWithin(lease))
 				<-first.elected
 				second := o.stand(t.Context(), "second", electionWithin(lease))
-				time.Sleep(at)
+				<-time.After(at)
 				first.cut.Store(true)
 				began := time.Now()
 				<-second.elected
@@ -134,7 +134,7 @@ func TestDeletingTheLeaseMakesNoSecondLeader(t *testing.T) {
 		first := o.stand(t.Context(), "first", electionWithin(lease))
 		<-first.elected
 		second := o.stand(t.Context(), "second", electionWithin(lease))
-		time.Sleep(3200 * time.Millisecond)
+		<-time.After(3200 * time.Millisecond)
 		first.cut.Store(true)
 		o.deleted.Store(true)
 		began := time.Now()

@@ -16,8 +16,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/observe"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
-	"github.com/egress-proxies/egress-proxies-operator/internal/stagger"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
+	"github.com/egress-proxies/egress-proxies-operator/internal/stagger"
 )
 
 // everyOp are the steps of every call but a list.
