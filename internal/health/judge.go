@@ -47,8 +47,10 @@ type judge struct {
 	// oks and fails count the results since the last of the other kind; one of them is 0.
 	oks, fails int
 	// moved counts the probes that were much slower than the verdict says, below 0 faster, up to twice latencyRun. One that
-	// agrees takes one off, so that a stall at the wrong moment does not undo the count.
+	// agrees or errs to the other side takes one off, so that a stall at the wrong moment does not undo the count.
 	moved int
+	// took is the latency of the last probe.
+	took time.Duration
 	// before is the verdict that the present one came after, where that is held or Unhealthy; most of a fleet have none.
 	before *fleet.Verdict
 	// seeded: the verdict was taken over and no result has agreed with it yet.
@@ -77,7 +79,8 @@ func seededJudge(v fleet.Verdict) judge {
 
 // observe takes in the result of a probe that ended at the given time and says whether the verdict is to be reported.
 func (j *judge) observe(r Result, at time.Time, by rules) (report bool) {
-	health := j.verdict.Health
+	health, tookBefore := j.verdict.Health, j.took
+	j.took = r.Latency
 	j.weigh(r)
 	if r.OK {
 		j.oks, j.fails = j.oks+1, 0
@@ -111,6 +114,8 @@ func (j *judge) observe(r Result, at time.Time, by rules) (report bool) {
 	case !j.refreshes(r, at, by):
 		j.stood = j.stood || j.oks >= latencyRun && !j.hasMoved() && at.Sub(j.verdict.At) >= latencyReports*by.minReport
 		return false
+	case j.moved < 0:
+		r.Latency = min(r.Latency, tookBefore) // a correction to a probe that has stalled would take another
 	}
 	j.seeded, j.verdict.Held = false, false
 	j.verdict.Health, j.verdict.Reason, j.verdict.Message, j.verdict.At = health, r.Reason, r.Message, at
@@ -126,10 +131,8 @@ func (j *judge) weigh(r Result) {
 	switch side := j.side(r); {
 	case !r.OK:
 		j.moved = 0
-	case side > 0:
-		j.moved = min(max(j.moved, 0)+1, 2*latencyRun)
-	case side < 0:
-		j.moved = max(min(j.moved, 0)-1, -2*latencyRun)
+	case side != 0:
+		j.moved = min(max(j.moved+side, -2*latencyRun), 2*latencyRun)
 	default:
 		j.moved -= cmp.Compare(j.moved, 0)
 	}
@@ -165,7 +168,7 @@ func (j *judge) refreshes(r Result, at time.Time, by rules) bool {
 	}
 	switch {
 	case j.verdict.Health == fleet.Healthy && r.OK:
-		return j.hasMoved() && j.side(r) != 0 && (since < 0 || since >= latencyReports*by.minReport)
+		return j.hasMoved() && j.side(r)*j.moved > 0 && (since < 0 || since >= latencyReports*by.minReport)
 	case j.verdict.Health == fleet.Unhealthy && !r.OK:
 		return r.Reason != j.verdict.Reason
 	}

@@ -52,10 +52,14 @@ func modelReports(last fleet.Verdict, next fleet.Health, history, since []observ
 				slower, faster = 0, 0
 			case !differs:
 				slower, faster = max(slower-1, 0), max(faster-1, 0)
+			case o.Latency > upper && faster > 0:
+				faster, differs = faster-1, false
 			case o.Latency > upper:
-				slower, faster = min(slower+1, 6), 0
+				slower = min(slower+1, 6)
+			case slower > 0:
+				slower, differs = slower-1, false
 			default:
-				slower, faster = 0, min(faster+1, 6)
+				faster = min(faster+1, 6)
 			}
 			if i >= 2 && o.OK && history[i-1].OK && history[i-2].OK && slower+faster < run && o.at.Sub(last.At) >= 10*by.minReport {
 				least, run = 40*time.Millisecond, 6
@@ -106,6 +110,9 @@ func TestJudgeFollowsModel(t *testing.T) {
 				t.Fatalf("verdict %+v, want health %v, after %+v", j.verdict, want, history)
 			}
 			if wantReport {
+				if o.OK && want == last.Health && o.Latency < last.Latency { // a correction downward
+					o.Latency = min(o.Latency, history[len(history)-2].Latency)
+				}
 				if j.verdict.At != now || j.verdict.Reason != o.Reason || (o.OK && j.verdict.Latency != o.Latency) {
 					t.Fatalf("reported %+v of %+v", j.verdict, o)
 				}
@@ -130,6 +137,7 @@ func TestALatencyAtTheThresholdComesToRest(t *testing.T) {
 		{23, 1, 1}, {4, 20, 0}, {2, 100, 0}, // it has stood
 		{64, 5, 0}, {64, 1, 1}, // a change for good
 		{30, 19, 0}, {60, 1, 0}, {30, 1, 1}, // a stall when the correction falls due
+		{1, 19, 0}, {90, 1, 0}, {1, 1, 1}, // and one to the other side
 	} {
 		reports := 0
 		for range run.probes {

@@ -27,7 +27,7 @@ func (e *Engine) probe(ctx context.Context, j *job) (r Result, rotated bool) {
 		return e.opts.Prober.Probe(ctx, t), false
 	}
 	old := make(chan Result, 1)
-	go func() { old <- e.opts.Prober.Probe(ctx, t) }()
+	go func(t Target) { old <- e.opts.Prober.Probe(ctx, t) }(t) // captured, it would be on the heap for every probe
 	next := t
 	next.Credentials = j.proxy.Next
 	r = e.opts.Prober.Probe(ctx, next)
