@@ -8,7 +8,8 @@ import (
 )
 
 // tombstones remember ended leases for late reports. There are many: 200 leases a second leave 120,000 within the default cooldown
-// window. So they are kept by value, about 50 bytes each, in generations that are filled one after the other and dropped whole,
+// window. So they are kept by value, about 35 bytes each and no pointer for the garbage collector to follow,
+// in generations that are filled one after the other and dropped whole,
 // which needs neither a queue of deadlines nor a map that never shrinks. The ledger's mutex guards them.
 type tombstones struct {
 	// most bounds how many are kept; beyond it the oldest generation goes early.
@@ -18,6 +19,8 @@ type tombstones struct {
 	// generations begin with the oldest.
 	generations []generation
 	count       int
+	// fates finds those of the newest generation.
+	fates map[fate]uint16
 }
 
 // generationSize fills a map of 4,096 slots as far as it goes without growing. A million tombstones are then 300 generations, and
@@ -25,9 +28,11 @@ type tombstones struct {
 const generationSize = 3300
 
 type generation struct {
-	byID map[digest]tombstone
-	// forget is the latest of its tombstones'.
-	forget time.Duration
+	byID  map[digest]tombstone
+	fates []fate
+	// forgets are the times from which its tombstones do not count, forget the latest of them.
+	forgets []time.Duration
+	forget  time.Duration
 }
 
 // digest stands for a lease's ID, which clients may have made up.
@@ -38,11 +43,13 @@ func digestOf(id string) digest {
 	return digest(sum[:])
 }
 
-// tombstone is what is left of a lease.
-type tombstone struct {
+// tombstone is what is left of a lease, as indices into its generation's fates and forgets.
+type tombstone struct{ fate, forget uint16 }
+
+// fate is what leases of one proxy have alike.
+type fate struct {
 	account *account
 	epitaph unique.Handle[epitaph]
-	forget  time.Duration
 }
 
 // epitaph is what many leases have alike.
@@ -57,11 +64,19 @@ func (t *tombstones) add(r *record, how ending, until time.Time) {
 	if t.count >= t.most {
 		t.dropOldest()
 	}
-	if n := len(t.generations); n == 0 || len(t.generations[n-1].byID) >= size {
-		t.generations = append(t.generations, generation{byID: make(map[digest]tombstone, size)})
+	if n := len(t.generations); n == 0 || len(t.generations[n-1].forgets) >= size {
+		t.generations = append(t.generations, generation{byID: make(map[digest]tombstone, size), forgets: make([]time.Duration, 0, size)})
+		t.fates = map[fate]uint16{}
 	}
 	g, forget := &t.generations[len(t.generations)-1], until.Sub(t.base)
-	g.byID[digestOf(r.id)] = tombstone{r.account, unique.Make(epitaph{r.principal, r.target, how}), forget}
+	f := fate{r.account, unique.Make(epitaph{r.principal, r.target, how})}
+	i, ok := t.fates[f]
+	if !ok {
+		i = uint16(len(g.fates)) //nolint:gosec // below generationSize
+		t.fates[f], g.fates = i, append(g.fates, f)
+	}
+	g.byID[digestOf(r.id)] = tombstone{fate: i, forget: uint16(len(g.forgets))} //nolint:gosec // below generationSize
+	g.forgets = append(g.forgets, forget)
 	g.forget = max(g.forget, forget)
 	t.count++
 }
@@ -70,8 +85,10 @@ func (t *tombstones) add(r *record, how ending, until time.Time) {
 func (t *tombstones) find(id, principal string, now time.Time) (*account, epitaph) {
 	key := digestOf(id)
 	for _, g := range slices.Backward(t.generations) {
-		if s, ok := g.byID[key]; ok && now.Sub(t.base) < s.forget && s.epitaph.Value().principal == principal {
-			return s.account, s.epitaph.Value()
+		if s, ok := g.byID[key]; ok && now.Sub(t.base) < g.forgets[s.forget] {
+			if f := g.fates[s.fate]; f.epitaph.Value().principal == principal {
+				return f.account, f.epitaph.Value()
+			}
 		}
 	}
 	return nil, epitaph{}
@@ -85,6 +102,9 @@ func (t *tombstones) expire(now time.Time) {
 }
 
 func (t *tombstones) dropOldest() {
-	t.count -= len(t.generations[0].byID)
+	t.count -= len(t.generations[0].forgets)
 	t.generations = slices.Delete(t.generations, 0, 1)
+	if len(t.generations) == 0 {
+		t.fates = nil
+	}
 }
