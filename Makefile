@@ -185,7 +185,7 @@ bench: ## Run the benchmarks; prints `bench <name> <value>`.
 	$(GO) run ./hack/bench
 
 .PHONY: bench-fleet
-bench-fleet: controlplane ## Measure the operator with FLEET (10000) Proxies within its memory limit; root on Linux for the limit, 35 minutes.
+bench-fleet: controlplane ## Measure the operator with FLEET (10000) Proxies within its memory limit; root on Linux for the limit, 40 minutes.
 	$(GO) run ./hack/bench/fleet -n $(or $(FLEET),10000) $(FLEETFLAGS)
 
 .PHONY: lint
