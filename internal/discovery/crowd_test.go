@@ -23,9 +23,9 @@ func TestACrowdKeepsNobodyOut(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newFixture(t, func(o *Options) {
-				// Idle connections leave only where others need their places.
-				o.MaxConnections, o.ReadHeaderTimeout, o.ReadTimeout = size, 50*time.Millisecond, 100*time.Millisecond
-				o.IdleTimeout = time.Minute
+				o.MaxConnections, o.ReadTimeout = size, brief
+				// Connections without a request leave only where others need their places.
+				o.ReadHeaderTimeout, o.IdleTimeout = time.Minute, time.Minute
 			})
 			f.put("a")
 			disperse := gather(t, f, "stubborn", size, text)

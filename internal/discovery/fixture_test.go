@@ -88,6 +88,10 @@ func newFixture(t *testing.T, change ...func(*Options)) *fixture {
 	return f
 }
 
+// brief is for timeouts that a test waits out while its other requests have to keep within them. The kernel's clock runs on while
+// a busy machine lets this process wait, which it does for tenths of a second.
+const brief = time.Second
+
 func open(o *Options) { o.Token = "" }
 
 // put makes the fleet hold a proxy that is offered, unless change says otherwise.

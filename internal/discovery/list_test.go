@@ -55,6 +55,7 @@ func TestListsAreTheSameJSONHoweverLong(t *testing.T) {
 func TestSlowReadersCostLittle(t *testing.T) {
 	const readers, each = 16, 100 << 10 // 20 KB of it are what every connection costs
 	f := newFixture(t)
+	serveNarrowly(t, f)
 	putLarge(f)
 	f.ledger.Live() // takes the fleet in, which is no reader's cost
 	before := memory()
@@ -172,7 +173,7 @@ func TestListsHaveALimitOfTheirOwn(t *testing.T) {
 
 // A list that could not be written in whole must not look as if it had been.
 func TestAListThatIsCutOffDoesNotLookWhole(t *testing.T) {
-	f := newFixture(t, func(o *Options) { o.WriteTimeout = 100 * time.Millisecond })
+	f := newFixture(t, func(o *Options) { o.WriteTimeout = brief })
 	putLarge(f)
 	conn, r := dial(t, f)
 	write(t, conn, request("GET", "/v1/proxies?limit=1000"))

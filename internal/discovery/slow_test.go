@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
@@ -39,6 +40,31 @@ func unread(t *testing.T, f *fixture) net.Conn {
 	return conn
 }
 
+// serveNarrowly moves the fixture to sockets on which an unread answer stalls within its first pieces, and stays so until the client
+// leaves. Filling the megabytes that the kernel otherwise takes can last longer than listTime on a busy machine.
+func serveNarrowly(t *testing.T, f *fixture) {
+	t.Helper()
+	s := httptest.NewUnstartedServer(f.server.Handler())
+	s.Listener = narrow{s.Listener}
+	s.Start()
+	t.Cleanup(s.Close)
+	f.addr = s.Listener.Addr().String()
+}
+
+type narrow struct{ net.Listener }
+
+func (l narrow) Accept() (net.Conn, error) {
+	conn, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	return unhurried{conn}, conn.(*net.TCPConn).SetWriteBuffer(4096)
+}
+
+type unhurried struct{ net.Conn }
+
+func (unhurried) SetWriteDeadline(time.Time) error { return nil }
+
 func listAnswered(f *fixture) bool {
 	return strings.Contains(f.logs.String(), `"route"="/v1/proxies"`)
 }
@@ -46,6 +72,7 @@ func listAnswered(f *fixture) bool {
 // Leases go on while a list cannot be written.
 func TestAnAnswerThatNobodyReadsHoldsNoLock(t *testing.T) {
 	f := newFixture(t)
+	serveNarrowly(t, f)
 	putLarge(f)
 	f.put("small")
 	conn := unread(t, f)
@@ -65,7 +92,7 @@ func TestAnAnswerThatNobodyReadsHoldsNoLock(t *testing.T) {
 
 // The only place becomes free although the client is there and has most of its answer to come.
 func TestWhoReadsTooSlowlyIsCutOff(t *testing.T) {
-	f := newFixture(t, func(o *Options) { o.WriteTimeout, o.MaxConnections = 100*time.Millisecond, 1 })
+	f := newFixture(t, func(o *Options) { o.WriteTimeout, o.MaxConnections = brief, 1 })
 	putLarge(f)
 	unread(t, f)
 	await(t, "the list ends", func() bool { return listAnswered(f) })

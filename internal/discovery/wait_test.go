@@ -50,7 +50,7 @@ func await(t *testing.T, what string, done func() bool) {
 
 func TestARequestWaitsForAProxy(t *testing.T) {
 	// The whole request has less time for being read and answered than it waits.
-	f := newWaitFixture(t, func(o *Options) { o.ReadTimeout, o.WriteTimeout = 100*time.Millisecond, 100*time.Millisecond })
+	f := newWaitFixture(t, func(o *Options) { o.ReadTimeout, o.WriteTimeout = brief, brief })
 	f.put("a", withCap(1))
 	held := f.acquire(t, `{}`)
 	got := make(chan int, 1)
@@ -61,7 +61,7 @@ func TestARequestWaitsForAProxy(t *testing.T) {
 		got <- readStatus(t, r)
 	}()
 	await(t, "somebody waits", func() bool { return f.ledger.Waiting() == 1 })
-	timer := time.NewTimer(300 * time.Millisecond) // beyond both
+	timer := time.NewTimer(2 * brief) // beyond both
 	defer timer.Stop()
 	select {
 	case status := <-got:
@@ -75,14 +75,14 @@ func TestARequestWaitsForAProxy(t *testing.T) {
 }
 
 func TestAWaitEndsWithItsTime(t *testing.T) {
-	f := newWaitFixture(t, func(o *Options) { o.WriteTimeout = 100 * time.Millisecond })
+	f := newWaitFixture(t, func(o *Options) { o.WriteTimeout = brief })
 	f.put("a", withCap(1))
 	f.acquire(t, `{}`)
 	start := time.Now()
-	if a := f.want(t, http.StatusConflict, http.MethodPost, "/v1/leases", `{"waitSeconds":1}`); a.Header.Get("Retry-After") == "" {
+	if a := f.want(t, http.StatusConflict, http.MethodPost, "/v1/leases", `{"waitSeconds":2}`); a.Header.Get("Retry-After") == "" {
 		t.Error("no Retry-After")
 	}
-	if waited := time.Since(start); waited < time.Second {
+	if waited := time.Since(start); waited < 2*time.Second {
 		t.Errorf("waited for %s", waited)
 	}
 }

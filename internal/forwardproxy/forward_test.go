@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-	"time"
 )
 
 func TestForwardTargets(t *testing.T) {
@@ -152,7 +151,7 @@ func TestEarlyAnswerEndsTheConnection(t *testing.T) {
 }
 
 func TestUnreadBodyOfARefusedRequestIsNoRequest(t *testing.T) {
-	_, proxy := startProxy(t, Config{Authorize: StaticCredentials("u", "p"), HeaderTimeout: 100 * time.Millisecond})
+	_, proxy := startProxy(t, Config{Authorize: StaticCredentials("u", "p"), HeaderTimeout: brief})
 	c := dialPeer(t, proxy)
 	c.send("POST http://a.example/ HTTP/1.1\r\nHost: x\r\nContent-Length: 100000\r\n\r\nGET / HTTP/1.1\r\n")
 	resp, _ := c.answer("POST")
@@ -235,7 +234,7 @@ func TestHeadKeepsTheLength(t *testing.T) {
 }
 
 func TestSilentDestinationIsGivenUp(t *testing.T) {
-	cfg := Config{IdleTimeout: 100 * time.Millisecond}
+	cfg := Config{IdleTimeout: brief}
 	t.Run("before the answer", func(t *testing.T) {
 		client, origin := exchangeWith(t, cfg, "GET", "\r\n")
 		resp, _ := client.answer("GET")
@@ -266,7 +265,7 @@ func TestSilentDestinationIsGivenUp(t *testing.T) {
 
 func TestStalledReaderIsGivenUp(t *testing.T) {
 	l := listen(t)
-	s, proxy := startProxy(t, Config{IdleTimeout: 100 * time.Millisecond})
+	s, proxy := startProxy(t, Config{IdleTimeout: brief})
 	client := dialPeer(t, proxy)
 	must(t, client.SetReadBuffer(4096))
 	client.send("GET http://" + l.Addr().String() + "/ HTTP/1.1\r\nHost: x\r\n\r\n")

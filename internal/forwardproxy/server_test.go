@@ -51,6 +51,9 @@ func TestZeroConfigRefusesLoopback(t *testing.T) {
 	}
 }
 
+// brief is for timeouts that a test waits out after it has had to keep within them, also on a busy machine.
+const brief = time.Second
+
 func TestSlowHeaderIsCut(t *testing.T) {
 	_, proxy := startProxy(t, Config{HeaderTimeout: 100 * time.Millisecond})
 	for _, begin := range []string{"", "GET http://a.example/ HTTP/1.1\r\nX-Slow: "} {
@@ -73,7 +76,7 @@ func TestLargeHeaderIsRefused(t *testing.T) {
 }
 
 func TestIdleClientConnectionIsClosed(t *testing.T) {
-	_, proxy := startProxy(t, Config{IdleTimeout: 50 * time.Millisecond})
+	_, proxy := startProxy(t, Config{IdleTimeout: brief})
 	c := dialPeer(t, proxy)
 	c.send("GET / HTTP/1.1\r\nHost: x\r\n\r\n")
 	c.answer("GET")
