@@ -8,9 +8,9 @@ import (
 )
 
 // tombstones remember ended leases for late reports. There are many: 200 leases a second leave 120,000 within the default cooldown
-// window. So they are kept by value, about 35 bytes each and no pointer for the garbage collector to follow,
-// in generations that are filled one after the other and dropped whole,
-// which needs neither a queue of deadlines nor a map that never shrinks. The ledger's mutex guards them.
+// window. So they are kept by value, about 35 bytes each and no pointer for the garbage collector to follow, in generations that are
+// filled one after the other and dropped whole, which needs neither a queue of deadlines nor a map that never shrinks.
+// The ledger's mutex guards them.
 type tombstones struct {
 	// most bounds how many are kept; beyond it the oldest generation goes early.
 	most int

@@ -116,7 +116,7 @@ func (ps *pass) why() string {
 }
 
 // keepServing leaves the instance in place and says why. Changed credentials reach it all the same: a password that has leaked must
-// not last for as long as a roll-out is stuck.
+// not last for as long as a roll-out is stuck. Only ps.blocked holds them back, as it does every update.
 func (ps *pass) keepServing(ctx context.Context, why string, next func() ctrl.Result) (ctrl.Result, error) {
 	if ps.blocked == nil && ps.handoverFailed() {
 		why = meta.FindStatusCondition(ps.base.Status.Conditions, v1alpha1.ConditionProvisioned).Message
