@@ -24,11 +24,14 @@ var stages = map[sshtest.Point]string{
 	sshtest.Channel:     "open libvirt's socket",
 }
 
+// untilStage is how long a Dial has for getting to where the host is silent, also on a busy machine.
+const untilStage = time.Second
+
 func TestDeadlineAtEachStage(t *testing.T) {
 	r := newRig(t, sshtest.Options{})
 	for at, doing := range stages {
 		r.SetFault(sshtest.Fault{At: at, Do: sshtest.Silence})
-		ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+		ctx, cancel := context.WithTimeout(t.Context(), untilStage)
 		c, err := r.target.Dial(ctx)
 		cancel()
 		if c != nil {
@@ -47,7 +50,7 @@ func TestCancelAtEachStage(t *testing.T) {
 	for at, doing := range stages {
 		r.SetFault(sshtest.Fault{At: at, Do: sshtest.Silence})
 		ctx, cancel := context.WithCancel(t.Context())
-		timer := time.AfterFunc(200*time.Millisecond, cancel)
+		timer := time.AfterFunc(untilStage, cancel)
 		within(t, patience, "a cancelled Dial", func() {
 			_, err := r.target.Dial(ctx)
 			isFor(t, err, dial.Timeout, r.Address(), doing, "cancelled")

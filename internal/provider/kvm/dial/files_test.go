@@ -89,7 +89,9 @@ func TestSizesThatAreStillRead(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		write(t, file, append(data, bytes.Repeat([]byte("\n"), size-len(data))...))
+		// Comments, for millions of empty lines take the race detector longer than a Dial has.
+		comment := append(bytes.Repeat([]byte("#"), 1023), '\n')
+		write(t, file, append(data, bytes.Repeat(comment, size/len(comment))...)[:size])
 	}
 	pad(r.target.KeyFile, 1<<20)
 	pad(r.target.KnownHostsFile, 4<<20)
