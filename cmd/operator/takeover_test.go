@@ -149,6 +149,30 @@ func TestTheStandbyTakesOverWithinTheElectionLease(t *testing.T) {
 	}
 }
 
+// TestAFormerLeaderCutsNoDrainShort: one that was stopped awakes to a Proxy that is being deleted, and finds no lease on it, for that
+// is in its successor's ledger.
+func TestAFormerLeaderCutsNoDrainShort(t *testing.T) {
+	t.Parallel()
+	r := newReplicas(t, 119)
+	first := r.replica("--drain-timeout=10m")
+	r.create("leased", "cloud")
+	untilWithin(t, 2*time.Minute, "Ready", func() bool { return r.ready("leased") })
+	second := r.replica("--drain-timeout=10m")
+	fatal(t, first.Process.Signal(syscall.SIGSTOP))
+	untilWithin(t, time.Minute, "a lease of the second", func() bool { return r.fresh(`{"ttlSeconds":600}`) == http.StatusCreated })
+	r.remove("leased")
+	until(t, "it drains", func() bool { return strings.Contains(r.provisioned("leased"), "waiting for its leases") })
+
+	fatal(t, first.Process.Signal(syscall.SIGCONT))
+	if err := first.wait(t, time.Minute); err == nil {
+		t.Error("the former leader ended as if nothing had happened")
+	}
+	if n := r.emulator.Calls("instances.delete"); n != 0 {
+		t.Errorf("%d calls to delete the leased VM", n)
+	}
+	fatal(t, second.stop(t))
+}
+
 // traffic is crawlers that lease and release all the time.
 type traffic struct {
 	stop func()

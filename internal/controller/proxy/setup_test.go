@@ -173,3 +173,33 @@ func TestATriggerWakesAProxyAndALifeUnderTheManagerEndsClean(t *testing.T) {
 		t.Fatalf("left: %+v", x.backend.Instances())
 	}
 }
+
+// fickle is a provider that pushes changes, and whose instances change as soon as they have been seen running.
+type fickle struct {
+	provider.Provider
+	backend *providertest.Backend
+}
+
+func (fickle) Watch(ctx context.Context, _ func(provider.Change)) { <-ctx.Done() }
+
+func (f fickle) Get(ctx context.Context, ref provider.Ref) (*provider.Instance, error) {
+	in, err := f.Provider.Get(ctx, ref)
+	if err == nil && in.State == provider.StateRunning {
+		f.backend.Confuse(in.ID)
+	}
+	return in, err
+}
+
+// What is pushed before the status says that the instance runs wakes nobody, and is not pushed again.
+//
+//nolint:paralleltest // one manager at a time keeps the log readable
+func TestAChangeBetweenLookAndWriteIsSeen(t *testing.T) {
+	x := realTime(t)
+	h := x.entries[x.entry]
+	h.Provider = fickle{h.Provider, x.backend}
+	x.entries[x.entry] = h
+	manage(t, x)
+	x.eventually(x.managed("a"), "looked at once more", func(p *v1alpha1.Proxy) bool {
+		return reason(p) != "" && strings.Contains(provisioned(p).Message, "left alone")
+	})
+}
