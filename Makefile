@@ -109,7 +109,9 @@ ifdef KUBECONFIG
 else
 	$(GO) run ./hack/cluster -check
 	@# Compiled before, for the cluster's network leads nowhere.
-	$(GO) test -c -tags e2e -o /dev/null ./internal/provider/kubernetes ./test/e2e/kubernetes
+	$(GO) test -c -tags e2e -o /dev/null ./internal/provider/kubernetes ./test/e2e/kubernetes ./test/docs/walk
+	$(GO) tool -modfile=hack/tools/helm/go.mod -n helm >/dev/null
+	$(GO) run ./hack/controlplane -kubectl >/dev/null
 	$(GO) tool -modfile=$(TOOLS) kustomize version >/dev/null
 	for image in squid target; do $(GO) run ./hack/image $$image -o $(E2E)/$$image.tar; done
 	$(GO) run ./hack/image operator -version e2e -o $(E2E)/operator.tar

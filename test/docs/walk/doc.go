@@ -10,4 +10,6 @@
 // In a block of language console, lines that begin with "$ " are commands and the others what they print; "…" stands for
 // anything on a line, a line of it alone for any number of lines, and runs of blanks are equal. A block of language sh is one
 // command, and a block of language text that is followed by one is what it prints.
+//
+// The ways of docs/install.md take nodes: make e2e-kubernetes follows them, with all their blocks, in the cluster that it makes.
 package walk

@@ -29,6 +29,14 @@ func TestParse(t *testing.T) {
 	}
 }
 
+func TestAHereDocumentBelongsToItsCommand(t *testing.T) {
+	got, err := console([]string{"$ cat <<'END'", "", "$ a", "END", "out"}, 1)
+	want := []step{{line: 1, command: "cat <<'END'\n\n$ a\nEND", want: []string{"out"}}}
+	if err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v, %v", got, err)
+	}
+}
+
 func TestParseRefuses(t *testing.T) {
 	for name, text := range map[string]string{
 		"no block":       "<!-- walk -->\n\n```sh\na\n```",

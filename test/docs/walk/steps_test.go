@@ -20,6 +20,7 @@ type step struct {
 var (
 	marker = regexp.MustCompile(`^<!-- walk(?:: (.*))? -->$`)
 	stays  = regexp.MustCompile(`^stays until "([^"]+)"$`)
+	here   = regexp.MustCompile(`<<'(\w+)'$`)
 	fence  = regexp.MustCompile("^```([a-z]*)$")
 )
 
@@ -30,6 +31,26 @@ func stepsOf(path string) ([]step, error) {
 		return nil, err
 	}
 	return parse(strings.Split(string(data), "\n"))
+}
+
+// stepsUnder reads all blocks of language console in the part of a page that has this heading of the second level.
+func stepsUnder(path, heading string) ([]step, error) {
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	lines, within := strings.Split(string(data), "\n"), false
+	for i, l := range lines {
+		if strings.HasPrefix(l, "## ") {
+			within = l == "## "+heading
+		}
+		if !within {
+			lines[i] = ""
+		} else if l == "```console" {
+			lines[i-1] = "<!-- walk -->"
+		}
+	}
+	return parse(lines)
 }
 
 func parse(lines []string) (steps []step, err error) {
@@ -99,10 +120,11 @@ func add(steps []step, language, how string, block []string, line int) ([]step, 
 	return nil, fmt.Errorf("line %d: a block of language %q cannot be followed: want console, sh or text", line, language)
 }
 
-// console splits commands from what they print. A command goes on while its lines end with a backslash.
+// console splits commands from what they print. A command goes on while its lines end with a backslash, and to the end of its
+// here document.
 func console(block []string, line int) ([]step, error) {
 	var out []step
-	goesOn := false
+	goesOn, until := false, ""
 	for i, l := range block {
 		switch {
 		case goesOn:
@@ -115,7 +137,12 @@ func console(block []string, line int) ([]step, error) {
 			out[len(out)-1].want = append(out[len(out)-1].want, l)
 			continue
 		}
-		goesOn = strings.HasSuffix(l, `\`)
+		if m := here.FindStringSubmatch(l); m != nil && until == "" {
+			until = m[1]
+		} else if l == until {
+			until = ""
+		}
+		goesOn = until != "" || strings.HasSuffix(l, `\`)
 	}
 	return out, nil
 }

@@ -1,0 +1,164 @@
+//go:build e2e
+
+package walk
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/egress-proxies/egress-proxies-operator/hack/controlplane/assets"
+)
+
+// TestTheWaysToInstall follows each way of docs/install.md on a real node, from an empty cluster to a request through a leased proxy
+// and back. The cluster reaches neither registry nor internet, so the images are there beforehand under the page's names, and the
+// sample is probed through a website on the node, which its entry allows.
+func TestTheWaysToInstall(t *testing.T) {
+	const page = "docs/install.md"
+	if os.Getenv("E2E_CLUSTER_CONTROL") == "" {
+		t.Skip("the page deletes all Proxies: it is followed only in the cluster of hack/cluster")
+	}
+	root, err := filepath.Abs("../../..")
+	must(t, err)
+	for image, name := range map[string]string{
+		"E2E_OPERATOR_IMAGE": "registry.example.com/egress-proxies-operator:v0.1.0",
+		"E2E_SQUID_IMAGE":    "docker.io/ubuntu/squid:6.6-24.04_beta",
+	} {
+		output(t, root, "ctr", "--namespace", "k8s.io", "images", "tag", "--force", "docker.io/library/"+os.Getenv(image), name)
+	}
+	site, env := newWebsite(t, os.Getenv("E2E_NODE_IP")), installerEnvironment(t, root)
+	for _, way := range []string{"With Helm", "With kustomize"} {
+		ok := t.Run(way, func(t *testing.T) {
+			steps, err := stepsUnder(filepath.Join(root, page), way)
+			must(t, err)
+			sh, leased := newShell(t, site.clone(t, root), env), false
+			for _, st := range steps {
+				got := typeIn(t, sh, site.allowedIn(st.command))
+				if strings.HasSuffix(st.command, "/v1/leases") {
+					site.visit(t, sh, got)
+					leased = true
+				}
+			}
+			if !leased {
+				t.Fatalf("none of %d commands leases a proxy", len(steps))
+			}
+			left := typeIn(t, sh, "kubectl get namespaces,crds,clusterroles,clusterrolebindings -o name")
+			if ours := regexp.MustCompile(`(?m)^\S+/\S*(egress-proxies|crawl\.example\.com)\S*$`).FindAllString(left, -1); ours != nil {
+				t.Fatalf("left behind: %q", ours)
+			}
+			fmt.Printf("proved: %d commands of %s, %q: installed, a request through a leased Pod, removed\n", len(steps), page, way)
+		})
+		if !ok {
+			return // the cluster is not empty
+		}
+	}
+}
+
+// installerEnvironment is that of a reader with kubectl, Helm and the cluster.
+func installerEnvironment(t *testing.T, root string) []string {
+	t.Helper()
+	kubectl, err := assets.EnsureKubectl(t.Context(), os.Stderr)
+	must(t, err)
+	helm := t.TempDir()
+	must(t, os.Symlink(output(t, root, "go", "tool", "-modfile=hack/tools/helm/go.mod", "-n", "helm"), filepath.Join(helm, "helm")))
+	return append(environment(kubectl+string(os.PathListSeparator)+helm), "KUBECONFIG="+os.Getenv("KUBECONFIG"), "KUBECACHEDIR="+t.TempDir(),
+		"HELM_CACHE_HOME="+helm, "HELM_CONFIG_HOME="+helm, "HELM_DATA_HOME="+helm)
+}
+
+// website stands for the internet. It answers with the address of whoever asks.
+type website struct{ ip, url string }
+
+func newWebsite(t *testing.T, ip string) website {
+	t.Helper()
+	l, err := net.Listen("tcp", net.JoinHostPort(ip, "8080"))
+	must(t, err)
+	s := &httptest.Server{Listener: l, Config: &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		_, _ = io.WriteString(w, "asked by "+r.RemoteAddr)
+	})}}
+	s.Start()
+	t.Cleanup(s.Close)
+	return website{ip, s.URL}
+}
+
+// allowedIn lets the entries in text get to the website.
+func (w website) allowedIn(text string) string {
+	return regexp.MustCompile(`(?m)^( +)machineTypes:$`).ReplaceAllString(text, "${1}allowDestinations: ["+w.ip+"/32]\n$0")
+}
+
+// clone returns a copy of what the page needs of the repository, with samples that use the website.
+func (w website) clone(t *testing.T, root string) string {
+	t.Helper()
+	dir := t.TempDir()
+	output(t, root, "cp", "-r", "Makefile", "charts", "config", dir)
+	for _, sample := range []string{"proxy_kubernetes.yaml", "overlay-one-namespace/providers.yaml"} {
+		path := filepath.Join(dir, "config", "samples", sample)
+		data, err := os.ReadFile(path)
+		must(t, err)
+		text := strings.Replace(string(data), "\n  provider: pods\n", "\n  provider: pods\n  healthCheck: {url: '"+w.url+"'}\n", 1)
+		must(t, os.WriteFile(path, []byte(w.allowedIn(text)), 0o600))
+	}
+	return dir
+}
+
+// visit goes to the website through the lease that curl has printed, and releases it so that the Proxy need not drain.
+func (w website) visit(t *testing.T, sh *shell, printed string) {
+	t.Helper()
+	var lease struct {
+		LeaseID string
+		Proxy   struct {
+			URL  string
+			Auth struct{ Username, Password string }
+		}
+	}
+	// Around it are curl's progress and what port-forward says. A refusal that was tried again is JSON, too.
+	if err := json.Unmarshal([]byte(regexp.MustCompile(`\{"leaseID".*\}`).FindString(printed)), &lease); err != nil {
+		t.Fatalf("no lease: %v\n%s", err, printed)
+	}
+	proxy, err := url.Parse(lease.Proxy.URL)
+	must(t, err)
+	got := typeIn(t, sh, fmt.Sprintf("curl -fsS -x %s -U %s:%s %s", proxy, lease.Proxy.Auth.Username, lease.Proxy.Auth.Password, w.url))
+	if !strings.Contains(got, "asked by "+proxy.Hostname()+":") {
+		t.Fatalf("through %s the website says %q", proxy, got)
+	}
+	typeIn(t, sh, `curl -fsS -X DELETE -H "Authorization: Bearer $TOKEN" http://127.0.0.1:8090/v1/leases/`+lease.LeaseID)
+}
+
+// typeIn returns what a command prints in the shell; it has to succeed.
+func typeIn(t *testing.T, sh *shell, command string) string {
+	t.Helper()
+	lines, err := sh.run(t.Context(), command)
+	got := strings.Join(lines, "\n")
+	if err != nil {
+		t.Fatalf("$ %s\n%s\n%v", command, got, err)
+	}
+	return got
+}
+
+// output returns what a program prints in dir; it has to succeed.
+func output(t *testing.T, dir, program string, args ...string) string {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), program, args...)
+	cmd.Dir, cmd.Stderr = dir, os.Stderr
+	out, err := cmd.Output()
+	if err != nil {
+		t.Fatalf("%s: %v", cmd, err)
+	}
+	return strings.TrimSpace(string(out))
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
