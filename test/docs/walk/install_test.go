@@ -52,8 +52,8 @@ func TestTheWaysToInstall(t *testing.T) {
 			if !leased {
 				t.Fatalf("none of %d commands leases a proxy", len(steps))
 			}
-			left := typeIn(t, sh, "kubectl get namespaces,crds,clusterroles,clusterrolebindings -o name")
-			if ours := regexp.MustCompile(`(?m)^\S+/\S*(egress-proxies|crawl\.example\.com)\S*$`).FindAllString(left, -1); ours != nil {
+			left := typeIn(t, sh, "kubectl get namespaces,crds,clusterroles,clusterrolebindings,secrets,networkpolicies -A -o name")
+			if ours := regexp.MustCompile(`(?m)^\S+/\S*(egress-proxies|sample|crawl\.example\.com)\S*$`).FindAllString(left, -1); ours != nil {
 				t.Fatalf("left behind: %q", ours)
 			}
 			fmt.Printf("proved: %d commands of %s, %q: installed, a request through a leased Pod, removed\n", len(steps), page, way)
@@ -62,6 +62,26 @@ func TestTheWaysToInstall(t *testing.T) {
 			return // the cluster is not empty
 		}
 	}
+}
+
+// stepsUnder reads all blocks of language console in the part of a page that has this heading of the second level.
+func stepsUnder(path, heading string) ([]step, error) {
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	lines, within := strings.Split(string(data), "\n"), false
+	for i, l := range lines {
+		if strings.HasPrefix(l, "## ") {
+			within = l == "## "+heading
+		}
+		if !within {
+			lines[i] = ""
+		} else if l == "```console" {
+			lines[i-1] = "<!-- walk -->"
+		}
+	}
+	return parse(lines)
 }
 
 // installerEnvironment is that of a reader with kubectl, Helm and the cluster.

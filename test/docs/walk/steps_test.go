@@ -33,26 +33,6 @@ func stepsOf(path string) ([]step, error) {
 	return parse(strings.Split(string(data), "\n"))
 }
 
-// stepsUnder reads all blocks of language console in the part of a page that has this heading of the second level.
-func stepsUnder(path, heading string) ([]step, error) {
-	data, err := os.ReadFile(path)
-	if err != nil {
-		return nil, err
-	}
-	lines, within := strings.Split(string(data), "\n"), false
-	for i, l := range lines {
-		if strings.HasPrefix(l, "## ") {
-			within = l == "## "+heading
-		}
-		if !within {
-			lines[i] = ""
-		} else if l == "```console" {
-			lines[i-1] = "<!-- walk -->"
-		}
-	}
-	return parse(lines)
-}
-
 func parse(lines []string) (steps []step, err error) {
 	for i := 0; i < len(lines); i++ {
 		m := marker.FindStringSubmatch(lines[i])
