@@ -23,7 +23,7 @@ func (ps *pass) health() {
 	before := fleet.FromObject(ps.base, ps.creds)
 	unprobed := ok && v.Subject == (fleet.Subject{}) // the engine knows the Proxy and has nothing to say of it
 	if last == nil || now.Endpoint.Host == "" || before.Subject() != subject || unprobed {
-		message := "no probe of this instance has ended yet"
+		message := "there is no verdict on this instance yet"
 		if now.Endpoint.Host == "" {
 			message = "there is no address to probe"
 		}
