@@ -35,6 +35,7 @@ stringData:
   username: crawler
   password: change-me
 ---
+# Add the public addresses of your hypervisors and guests to "acl inside" and to inside.nft: they are reached otherwise.
 # One template for any number of Proxies. A change of it replaces them all, some at a time.
 apiVersion: v1
 kind: Secret
