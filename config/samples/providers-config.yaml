@@ -6,11 +6,11 @@ providers:
   # namespaces: [crawling]
   local:
     stateDir: /var/lib/egress-proxies/laptop
-    # Every instance takes one address of the pool, as listen and as exit address.
+    # Every instance takes one slot: an address to listen on, and one of this host's to leave by, which no other slot has.
+    # Without exit it leaves by the one that it listens on, and from loopback it gets to this host alone.
     pool:
     - listen: 127.0.81.1
-    - listen: 127.0.81.2
-    - listen: 127.0.81.3
+      exit: 192.0.2.10
     # A host with a network of its own: clients are restricted, or every Proxy needs spec.auth.
     # - listen: 192.0.2.32/27
     # allowClients: [198.51.100.0/24]
