@@ -52,6 +52,8 @@ func TestConformsOnARealCluster(t *testing.T) {
 		env := w.conformance()
 		env.Limit = 30 * time.Second
 		env.Wait = w.letRun
+		// Within milliseconds a kubelet may take a Pod's first Ready back until its next sync, with nothing wrong with the container.
+		env.Steady = 6
 		env.HoldBoot = w.cordon
 		// A status written by hand is overwritten, unless it is final.
 		env.Confuse = nil

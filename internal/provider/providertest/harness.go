@@ -33,6 +33,9 @@ type Env struct {
 	// polls, at most Polls times (default 600) for one expectation.
 	Wait  func(ctx context.Context) error
 	Polls int
+	// Steady is for how many further polls in a row an instance has to be Running before a rule builds on that, for a backend that
+	// may take its first word back; default 0.
+	Steady int
 	// Leftovers is the leak probe: one line, beginning with the ID, for everything on the backend that a creation
 	// made or the harness placed and that is not gone, as found without the provider's help.
 	Leftovers func(ctx context.Context) ([]string, error)

@@ -170,13 +170,20 @@ func (s *suite) poll(what string, f func() (complaint string)) {
 func (s *suite) reach(ref provider.Ref, states ...provider.State) *provider.Instance {
 	s.Helper()
 	var found *provider.Instance
+	streak := 0
 	s.poll(fmt.Sprintf("%s being %v", ref.ID, states), func() string {
+		before := streak
+		streak = 0
 		inst, err := s.p.Get(s.ctx, ref)
 		if err != nil {
 			return "Get: " + err.Error()
 		}
 		if !slices.Contains(states, inst.State) {
 			return fmt.Sprintf("it is %s (%s)", inst.State, inst.Message)
+		}
+		if inst.State == provider.StateRunning && before < s.env.Steady {
+			streak = before + 1
+			return fmt.Sprintf("it has been Running for only %d polls", streak)
 		}
 		found = inst
 		return ""
