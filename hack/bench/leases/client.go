@@ -23,8 +23,10 @@ const (
 // conn is one connection of a client. It sends bytes made beforehand, so that the generator costs little.
 type conn struct {
 	net.Conn
-	in   *bufio.Reader
-	body bytes.Buffer
+	in *bufio.Reader
+	// status and body are those of the last answer; status is 0 when there was none.
+	status int
+	body   bytes.Buffer
 }
 
 func dial(ctx context.Context, addr string) (*conn, error) {
@@ -47,6 +49,7 @@ func request(method, path, body string) []byte {
 
 // call sends a request and reads the answer, which stays in c.body until the next.
 func (c *conn) call(request []byte, want int) error {
+	c.status = 0
 	if err := c.SetDeadline(time.Now().Add(20 * time.Second)); err != nil {
 		return err
 	}
@@ -62,7 +65,7 @@ func (c *conn) call(request []byte, want int) error {
 	if err := errors.Join(err, resp.Body.Close()); err != nil {
 		return err
 	}
-	if resp.StatusCode != want {
+	if c.status = resp.StatusCode; c.status != want {
 		return fmt.Errorf("status %d, want %d: %.300s", resp.StatusCode, want, c.body.String())
 	}
 	return nil

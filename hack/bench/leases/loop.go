@@ -60,7 +60,7 @@ func (l *loop) work(ctx context.Context, c *conn) error {
 		if l.Count > 0 && i >= l.Count || l.Rate > 0 && i >= int64(len(l.due)) {
 			return nil
 		}
-		if err := w.operate(l.arrival(i), i); err != nil {
+		if err := w.operate(ctx, l.arrival(i), i); err != nil {
 			return fmt.Errorf("%s: %w", l.Op, err)
 		}
 	}
@@ -100,13 +100,13 @@ var (
 )
 
 // operate does one operation; the first call counts since from.
-func (w *worker) operate(from time.Time, i int64) error {
+func (w *worker) operate(ctx context.Context, from time.Time, i int64) error {
 	var err error
 	switch w.Op {
 	case opPair, opTwice, opAcquire:
 		err = w.call(acquireLarge, http.StatusCreated)
 	case opHold:
-		err = w.call(acquireHeld, http.StatusCreated)
+		err = w.hold(ctx)
 	case opRefused:
 		err = w.call(acquireSmall, http.StatusConflict)
 	case opList:
@@ -136,6 +136,17 @@ func (w *worker) operate(from time.Time, i int64) error {
 		return w.release(id)
 	}
 	return nil
+}
+
+// hold takes a lease of the small pool, and asks again while it is refused and ctx lasts: the last proxy with room may be
+// the one that judge has just made unhealthy.
+func (w *worker) hold(ctx context.Context) error {
+	for {
+		err := w.call(acquireHeld, http.StatusCreated)
+		if w.status != http.StatusConflict || ctx.Err() != nil {
+			return err
+		}
+	}
 }
 
 func (w *worker) release(id string) error {
