@@ -73,7 +73,7 @@ release: ## Write a release of VERSION, the tag of this commit, to dist/release;
 	SNAPSHOT=$(SNAPSHOT) IMAGE='$(IMAGE)' hack/release '$(if $(SNAPSHOT),v0.0.0-snapshot,$(VERSION))' '$(REVISION)' '$(DATE)'
 
 .PHONY: controlplane
-controlplane: ## Prepare etcd and kube-apiserver for tests and demo (once; about five minutes when built).
+controlplane: ## Prepare etcd and kube-apiserver for tests and demo (once; five to fifteen minutes when built).
 	@$(GO) run ./hack/controlplane >/dev/null
 
 .PHONY: test

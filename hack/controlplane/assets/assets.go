@@ -15,8 +15,8 @@ import (
 const EnvDir = "KUBEBUILDER_ASSETS"
 
 // Ensure returns a folder that holds etcd and kube-apiserver. In order: the folder named by KUBEBUILDER_ASSETS; this
-// user's cache; a ready-made download; a build from the Go modules pinned in hack/controlplane/build, which takes about
-// five minutes on two cores, once. Progress in words goes to progress. It blocks until the binaries are there; several
+// user's cache; a ready-made download; a build from the Go modules pinned in hack/controlplane/build, which takes five to
+// fifteen minutes on two cores, once. Progress in words goes to progress. It blocks until the binaries are there; several
 // processes may call it at the same time and one does the work.
 func Ensure(ctx context.Context, progress io.Writer) (string, error) {
 	if dir := os.Getenv(EnvDir); dir != "" {
@@ -42,7 +42,7 @@ func Ensure(ctx context.Context, progress io.Writer) (string, error) {
 
 // EnsureNode returns a folder that holds kubelet, kube-controller-manager, kube-scheduler and kube-proxy, of the version of
 // Ensure's kube-apiserver. They come from this user's cache or from Go modules alone: setup-envtest has none of them. On two
-// cores and after Ensure has built, they take about five minutes, once. Otherwise as Ensure.
+// cores and after Ensure has built, they take five to ten minutes, once. Otherwise as Ensure.
 func EnsureNode(ctx context.Context, progress io.Writer) (string, error) {
 	m, err := findBuildModule(ctx)
 	if err != nil {
