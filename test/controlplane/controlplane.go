@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"runtime"
 	"testing"
 	"time"
 
@@ -38,9 +37,13 @@ func New(ctx context.Context) (*envtest.Environment, error) {
 	if err != nil {
 		return nil, err
 	}
+	root, err := assets.Repository(ctx)
+	if err != nil {
+		return nil, err
+	}
 	return &envtest.Environment{
 		BinaryAssetsDirectory: dir,
-		CRDDirectoryPaths:     []string{filepath.Join(repoRoot(), "config", "crd")},
+		CRDDirectoryPaths:     []string{filepath.Join(root, "config", "crd")},
 		ErrorIfCRDPathMissing: true,
 		// The defaults of 20 s and 10 s are too short on two cores that others use, too.
 		ControlPlaneStartTimeout: 2 * time.Minute,
@@ -67,9 +70,4 @@ func runMain(m *testing.M, run func(*rest.Config)) int {
 		return 1
 	}
 	return code
-}
-
-func repoRoot() string {
-	_, file, _, _ := runtime.Caller(0)
-	return filepath.Join(filepath.Dir(file), "..", "..")
 }

@@ -18,6 +18,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/envtest"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/hack/controlplane/assets"
 	"github.com/egress-proxies/egress-proxies-operator/test/controlplane"
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
 )
@@ -51,8 +52,12 @@ type world struct {
 
 // build puts the programs into dir, as they are shipped.
 func build(ctx context.Context, dir string) error {
+	root, err := assets.Repository(ctx)
+	if err != nil {
+		return err
+	}
 	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-ldflags", "-s -w", "-o", dir+"/", "./cmd/operator", "./cmd/egress-proxy")
-	cmd.Dir, cmd.Env, cmd.Stderr = repository(), append(os.Environ(), "CGO_ENABLED=0"), os.Stderr
+	cmd.Dir, cmd.Env, cmd.Stderr = root, append(os.Environ(), "CGO_ENABLED=0"), os.Stderr
 	if err := cmd.Run(); err != nil {
 		return fmt.Errorf("building: %w", err)
 	}

@@ -17,11 +17,10 @@ type buildModule struct {
 }
 
 func findBuildModule(ctx context.Context) (buildModule, error) {
-	gomod, err := goOutput(ctx, "", "env", "GOMOD")
+	repo, err := Repository(ctx)
 	if err != nil {
 		return buildModule{}, err
 	}
-	repo := filepath.Dir(gomod)
 	m := buildModule{dir: filepath.Join(repo, "hack", "controlplane", "build"), repo: repo}
 	out, err := goOutput(ctx, m.dir, "list", "-m", "-f", "{{.Version}}", kubernetesModule, etcdModule)
 	if err != nil {

@@ -6,8 +6,22 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 )
+
+// Repository returns the root of this repository, and an error when the working folder is outside of every Go module. It asks
+// the go command: programs that are built with -trimpath do not know where their sources are.
+func Repository(ctx context.Context) (string, error) {
+	gomod, err := goOutput(ctx, "", "env", "GOMOD")
+	if err != nil {
+		return "", err
+	}
+	if gomod == "" || gomod == os.DevNull {
+		return "", errors.New("the working folder is outside of the repository")
+	}
+	return filepath.Dir(gomod), nil
+}
 
 // goCommand returns a go command that runs in dir with the caller's environment.
 func goCommand(ctx context.Context, dir string, args ...string) *exec.Cmd {
