@@ -14,7 +14,11 @@ DATE ?= $(shell TZ=UTC git log -1 --date=iso-strict-local --format=%cd 2>/dev/nu
 LDFLAGS := -s -w $(foreach v,version=$(VERSION) revision=$(REVISION) date=$(DATE),-X $(MODULE)/internal/version.$(v))
 STAMP = -version '$(VERSION)' -revision '$(REVISION)' -date '$(DATE)'
 
-# Tests run with the race detector, which needs cgo; what is shipped is static.
+# Programs, tools, vet and linter are all compiled as what is shipped: static, and without the names of folders. Each other way
+# would compile Kubernetes' libraries once more, for minutes; this one is also shared by every clone on a machine.
+export CGO_ENABLED := 0
+export GOFLAGS := $(filter-out -trimpath,$(shell $(GO) env GOFLAGS 2>/dev/null)) -trimpath
+
 TESTFLAGS ?= -race
 PKG ?= ./...
 # What make test ends with; CI runs it beside other things instead.
@@ -26,7 +30,7 @@ help: ## List the targets.
 
 .PHONY: build
 build: ## Build operator and egress-proxy into bin/.
-	CGO_ENABLED=0 $(GO) build -trimpath -ldflags '$(LDFLAGS)' -o bin/ ./cmd/operator ./cmd/egress-proxy
+	$(GO) build -ldflags '$(LDFLAGS)' -o bin/ ./cmd/operator ./cmd/egress-proxy
 
 .PHONY: image
 image: ## Write the operator's image to dist/operator-image.tar, without a container engine; ARCH=arm64 for another platform.
@@ -81,7 +85,8 @@ test: controlplane ## Run all tests with the race detector, against a real contr
 	@# Compiled before, so that its minutes do not count as those of a test.
 	$(GO) tool -modfile=hack/tools/helm/go.mod -n helm >/dev/null
 	$(GO) run ./hack/controlplane -kubectl >/dev/null
-	$(GO) test -timeout 30m $(TESTFLAGS) $(PKG)
+	@# The race detector needs cgo; the programs that tests build do not. Go's cache of results does not see these.
+	CGO_ENABLED=1 $(GO) test -exec 'env CGO_ENABLED=0' -count=1 -timeout 30m $(TESTFLAGS) $(PKG)
 	$(if $(TEST_THEN),$(MAKE) --no-print-directory $(TEST_THEN) PLAINFLAGS='$(filter -json,$(TESTFLAGS))')
 
 # What the race detector slows down too much to see all of: the same tests again, whole and without it.
@@ -124,7 +129,7 @@ e2e-kvm: ## Prove the provider kvm: on a real libvirt made for it, with guests t
 	$(GO) run ./hack/hypervisor -check
 	@# Compiled before, for the hypervisor's network leads nowhere.
 	$(GO) test -c -tags e2e -o /dev/null ./internal/provider/kvm ./test/crash ./test/e2e/kvm
-	CGO_ENABLED=0 $(GO) build -trimpath -o dist/e2e-kvm/operator ./cmd/operator
+	$(GO) build -o dist/e2e-kvm/operator ./cmd/operator
 	image=$$($(GO) run ./hack/hypervisor/image) && assets=$$($(GO) run ./hack/controlplane) && \
 	  E2E_OPERATOR=$(CURDIR)/dist/e2e-kvm/operator KUBEBUILDER_ASSETS=$$assets \
 	  $(GO) run ./hack/hypervisor -logs dist/e2e-kvm/logs -hosts 2 -image "$$image" -- test/e2e/kvm/run
