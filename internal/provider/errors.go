@@ -38,6 +38,8 @@ const (
 	// ReasonBusy, with ErrTransient: the call was not made because too many are in flight. It says nothing of the
 	// backend, is no failure, and is worth another try soon.
 	ReasonBusy = "Busy"
+	// ReasonCreatedWithoutCredentials, with ErrPermanent from UpdateCredentials: only another instance can ask for any.
+	ReasonCreatedWithoutCredentials = "CreatedWithoutCredentials"
 )
 
 // Error is an error of one provider call. Its text never holds cloud-init or credentials.

@@ -43,7 +43,8 @@ type Provider interface {
 // rotation does not change the spec mark, hence replaces nothing.
 type CredentialUpdater interface {
 	// UpdateCredentials makes creds the only ones the named attempt accepts. It is idempotent and returns once the
-	// backend has them; the instance follows within 30 s.
+	// backend has them; the instance follows within 30 s. After an error it may have the old ones or creds. An instance that was
+	// created without any and cannot take them gives ErrPermanent with ReasonCreatedWithoutCredentials.
 	UpdateCredentials(ctx context.Context, ref Ref, creds Credentials) error
 }
 

@@ -130,7 +130,9 @@ func (ps *pass) keepServing(ctx context.Context, why string, next func() ctrl.Re
 		if f.asked {
 			return ps.retry(f, 0)
 		}
-		return next() // a longer wait would put off the replacement, which brings them, too
+		// No backoff, which would put off the replacement that brings them, too; nor that of a Plan that fails, which is hours.
+		ps.soon(turnPoll)
+		return next()
 	})
 }
 

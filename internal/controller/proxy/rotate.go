@@ -38,9 +38,14 @@ func (ps *pass) rotate(ctx context.Context, then func(context.Context) (ctrl.Res
 	}
 	cctx, cancel := context.WithTimeout(ctx, ps.r.CallTimeout)
 	defer cancel()
-	if err := updater.UpdateCredentials(cctx, ref, *ps.creds); busy(err) {
+	// A call that fails may have had its effect: if the Secret is changed back then, that has to be handed over, too.
+	ps.r.memory.hand(ps.key, ref.Attempt, "")
+	switch err := updater.UpdateCredentials(cctx, ref, *ps.creds); {
+	case busy(err):
 		return ps.queue(ctx)
-	} else if err != nil {
+	case ps.seen == sightDrifted && provider.Reason(err) == provider.ReasonCreatedWithoutCredentials:
+		// spec.auth is new, which is what the instance waits to be replaced for.
+	case err != nil:
 		f := ps.failureOf(err)
 		ps.keepProvisioned(f.reason, handoverFailed+f.message)
 		if err := ps.write(ctx); err != nil {

@@ -30,12 +30,39 @@ func withCredentials(t *testing.T, rotates bool) (x *rig, key types.NamespacedNa
 	return x, x.managed("a", func(p *v1alpha1.Proxy) { p.Spec.Auth = &v1alpha1.Auth{SecretRef: v1alpha1.SecretRef{Name: "creds"}} })
 }
 
-func (x *rig) changePassword() {
+func (x *rig) changePassword() { x.setPassword("second") }
+
+func (x *rig) setPassword(password string) {
 	x.t.Helper()
 	var s corev1.Secret
 	must(x.t, x.client.Get(x.t.Context(), types.NamespacedName{Namespace: x.ns, Name: "creds"}, &s))
-	s.Data["password"] = []byte("second")
+	s.Data["password"] = []byte(password)
 	must(x.t, x.client.Update(x.t.Context(), &s))
+}
+
+// failUpdates lets every hand-over of credentials end with f.
+func (x *rig) failUpdates(f providertest.Fault) {
+	x.backend.OnCall(func(op string, _ provider.Ref) providertest.Fault {
+		if op == providertest.OpUpdate {
+			return f
+		}
+		return providertest.Fault{}
+	})
+}
+
+// waitsBehindAnother takes the one place for replacements, so that the Proxy of key, once it is edited, has to wait for its turn.
+func (x *rig) waitsBehindAnother(key types.NamespacedName, edit func(*v1alpha1.Proxy)) (providerID string) {
+	x.t.Helper()
+	x.share = "1"
+	x.restart()
+	stuck := x.managed("stuck")
+	x.untilRunning(stuck)
+	providerID = x.untilRunning(key).Status.ProviderID
+	x.edit(stuck, setPort(8080))
+	x.pass(stuck)
+	x.edit(key, edit)
+	x.pass(key)
+	return providerID
 }
 
 func TestChangedCredentialsReachTheRunningInstance(t *testing.T) {
@@ -75,12 +102,7 @@ func TestCredentialsThatCannotBeHandedOverAreTriedAgain(t *testing.T) {
 	p := x.untilRunning(key)
 	before := x.backend.CredentialRevision(p.Status.ProviderID)
 	x.changePassword()
-	x.backend.OnCall(func(op string, _ provider.Ref) providertest.Fault {
-		if op == providertest.OpUpdate {
-			return providertest.Fault{Err: provider.ErrTransient}
-		}
-		return providertest.Fault{}
-	})
+	x.failUpdates(providertest.Fault{Err: provider.ErrTransient})
 	if res := x.pass(key); res.RequeueAfter <= 0 || res.RequeueAfter > time.Minute {
 		t.Fatalf("the next try is in %s", res.RequeueAfter)
 	}
@@ -99,23 +121,10 @@ func TestCredentialsThatCannotBeHandedOverAreTriedAgain(t *testing.T) {
 func TestChangedCredentialsReachAnInstanceThatWaitsForItsTurn(t *testing.T) {
 	t.Parallel()
 	x, key := withCredentials(t, true)
-	x.share = "1"
-	x.restart()
-	stuck := x.managed("stuck")
-	x.untilRunning(stuck)
-	id := x.untilRunning(key).Status.ProviderID
+	id := x.waitsBehindAnother(key, setPort(8080))
 	before := x.backend.CredentialRevision(id)
-	for _, k := range []types.NamespacedName{stuck, key} {
-		x.edit(k, setPort(8080))
-		x.pass(k)
-	}
 	x.changePassword()
-	x.backend.OnCall(func(op string, _ provider.Ref) (f providertest.Fault) {
-		if op == providertest.OpUpdate {
-			f.Err = provider.ErrPermanent
-		}
-		return f
-	})
+	x.failUpdates(providertest.Fault{Err: provider.ErrPermanent})
 	x.pass(key)
 	told := x.get(key)
 	x.step(2 * time.Minute)
@@ -127,6 +136,58 @@ func TestChangedCredentialsReachAnInstanceThatWaitsForItsTurn(t *testing.T) {
 	x.pass(key)
 	if c := provisioned(x.get(key)); x.backend.CredentialRevision(id) == before || !strings.Contains(c.Message, "waits for its turn") {
 		t.Errorf("revision %q after %q, %+v", x.backend.CredentialRevision(id), before, c)
+	}
+}
+
+func TestAChangeOfCredentialsIsTakenBackAlsoWhenItsAnswerWasLost(t *testing.T) {
+	t.Parallel()
+	x, key := withCredentials(t, true)
+	id := x.untilRunning(key).Status.ProviderID
+	first := x.backend.CredentialRevision(id)
+	x.changePassword()
+	x.failUpdates(providertest.Fault{Err: provider.ErrTransient, Applied: true})
+	x.pass(key)
+	if x.backend.CredentialRevision(id) == first {
+		t.Fatal("the call had no effect")
+	}
+	x.backend.OnCall(nil)
+	x.setPassword("first")
+	x.pass(key)
+	if got := x.backend.CredentialRevision(id); got != first {
+		t.Errorf("the instance has revision %q, the Secret %q", got, first)
+	}
+}
+
+func TestCredentialsDoNotWaitForAPlanThatFails(t *testing.T) {
+	t.Parallel()
+	x, key := withCredentials(t, true)
+	x.untilRunning(key)
+	x.edit(key, func(p *v1alpha1.Proxy) { p.Spec.Placement = &v1alpha1.Placement{Zone: "nowhere"} })
+	if res := x.pass(key); res.RequeueAfter < 5*time.Minute {
+		t.Fatalf("planned again in %s: %+v", res.RequeueAfter, provisioned(x.get(key)))
+	}
+	x.changePassword()
+	x.failUpdates(providertest.Fault{Err: provider.ErrTransient})
+	for range 3 {
+		res := x.pass(key)
+		if res.RequeueAfter <= 0 || res.RequeueAfter > 20*time.Second {
+			t.Fatalf("the next try is in %s", res.RequeueAfter)
+		}
+		x.step(res.RequeueAfter)
+	}
+}
+
+func TestAnInstanceWithoutCredentialsJustWaitsForItsTurn(t *testing.T) {
+	t.Parallel()
+	x, _ := withCredentials(t, true)
+	key := x.managed("open")
+	x.failUpdates(providertest.Fault{Err: provider.Wrap(provider.ErrPermanent, "", "", "", nil).WithReason(provider.ReasonCreatedWithoutCredentials)})
+	x.waitsBehindAnother(key, func(p *v1alpha1.Proxy) { p.Spec.Auth = &v1alpha1.Auth{SecretRef: v1alpha1.SecretRef{Name: "creds"}} })
+	for range 10 {
+		x.step(x.pass(key).RequeueAfter)
+	}
+	if c, n := provisioned(x.get(key)), x.backend.Calls(providertest.OpUpdate); n != 1 || !strings.HasPrefix(c.Message, "waits for its turn") {
+		t.Errorf("%d hand-overs, %+v", n, c)
 	}
 }
 

@@ -112,7 +112,8 @@ func TestClientsInsteadOfCredentials(t *testing.T) {
 	if conf := w.pod(ref.ID).Spec.Containers[0].Env[0].Value; !strings.Contains(conf, "http_access deny !clients") || strings.Contains(conf, "auth_param") {
 		t.Errorf("the configuration is\n%s", conf)
 	}
-	expect(t, "UpdateCredentials", p.UpdateCredentials(t.Context(), ref, provider.Credentials{Username: "u", Password: "p", Revision: "r"}), provider.ErrPermanent, "")
+	expect(t, "UpdateCredentials", p.UpdateCredentials(t.Context(), ref, provider.Credentials{Username: "u", Password: "p", Revision: "r"}), provider.ErrPermanent,
+		provider.ReasonCreatedWithoutCredentials)
 }
 
 // TestOwnerOnlyWhereItCanBeFound: Kubernetes collects at once what an absent owner owns.

@@ -46,7 +46,8 @@ func (p *Provider) UpdateCredentials(ctx context.Context, ref provider.Ref, cred
 		return err
 	}
 	if !found.Authenticated {
-		return provider.Wrap(provider.ErrPermanent, op, p.name, ref.ID, errors.New("the instance was created without credentials"))
+		return provider.Wrap(provider.ErrPermanent, op, p.name, ref.ID, errors.New("the instance was created without credentials")).
+			WithReason(provider.ReasonCreatedWithoutCredentials)
 	}
 	if err := p.writeAuth(name, creds); err != nil {
 		return p.fail(op, ref.ID, err)

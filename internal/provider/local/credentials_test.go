@@ -135,6 +135,10 @@ func TestUpdateCredentialsWhereThereIsNothingToUpdate(t *testing.T) {
 	expectClass(t, p.UpdateCredentials(context.Background(), absent, creds), provider.ErrTransient)
 	expectClass(t, p.UpdateCredentials(context.Background(), w.old(absent), creds), provider.ErrNotFound)
 	open, _ := w.created(p, w.request())
-	expectClass(t, p.UpdateCredentials(context.Background(), open, creds), provider.ErrPermanent)
+	refused := p.UpdateCredentials(context.Background(), open, creds)
+	expectClass(t, refused, provider.ErrPermanent)
+	if got := provider.Reason(refused); got != provider.ReasonCreatedWithoutCredentials {
+		t.Errorf("reason %q", got)
+	}
 	w.deleted(p, open)
 }
