@@ -144,3 +144,30 @@ func TestDeletingTheLeaseMakesNoSecondLeader(t *testing.T) {
 		}
 	})
 }
+
+// Its ledger knows nothing of what was granted in between, and its --lease-startup-hold is over.
+func TestAFormerLeaderDoesNotLeadAgain(t *testing.T) {
+	t.Parallel()
+	for name, meanwhile := range map[string]func(o *electionObject){
+		"its successor has given the Lease up": func(o *electionObject) { *o.lease.Spec.HolderIdentity = ""; o.lease.Generation++ },
+		"the Lease is gone":                    func(o *electionObject) { o.deleted.Store(true); o.lease.Generation++ },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var o electionObject
+			first := o.stand(t.Context(), "first", electionWithin(15*time.Second))
+			synctest.Wait()
+			// It was frozen between two renewals for longer than its term.
+			first.fence.mu.Lock()
+			first.fence.until = time.Now()
+			first.fence.mu.Unlock()
+			o.mu.Lock()
+			meanwhile(&o)
+			o.mu.Unlock()
+			for range 150 {
+				if <-time.After(100 * time.Millisecond); first.fence.holds() {
+					t.Fatalf("%s: it may act again", name)
+				}
+			}
+		})
+	}
+}

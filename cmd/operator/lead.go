@@ -26,6 +26,9 @@ type fence struct {
 	// others is the term of another one that had the lock when it was last read, else 0; missed is since when the lock is gone after that.
 	others time.Duration
 	missed time.Time
+	// deposed: this process has led, and another one has or may have since. client-go would let it go on with a Lease that is
+	// free again, and so with a ledger that knows nothing of the other's leases and is past its --lease-startup-hold.
+	deposed bool
 }
 
 // What the manifests have to grant, in the operator's own namespace. What is to be created has no name yet that RBAC could
@@ -70,6 +73,7 @@ func (f *fence) Get(ctx context.Context) (*resourcelock.LeaderElectionRecord, []
 	defer f.mu.Unlock()
 	f.others, f.missed = 0, time.Time{}
 	if r.HolderIdentity != f.Identity() {
+		f.deposed = f.deposed || !f.until.IsZero()
 		f.until, f.others = time.Time{}, max(term(r), time.Second)
 	}
 	return r, r.RenewTime.AppendFormat(raw, time.RFC3339Nano), nil
@@ -79,13 +83,15 @@ func term(r *resourcelock.LeaderElectionRecord) time.Duration {
 	return time.Duration(r.LeaseDurationSeconds) * time.Second
 }
 
-// Create takes a lock that does not exist. One that was deleted under another holder is left to that one for its term.
+// Create takes a lock that does not exist. One that was deleted under another holder is left to that one for its term. A leader
+// whose term is over cannot tell who had it last.
 func (f *fence) Create(ctx context.Context, r resourcelock.LeaderElectionRecord) error {
 	f.mu.Lock()
 	if f.missed.IsZero() {
 		f.missed = f.now()
 	}
 	early := f.now().Sub(f.missed) < f.others
+	f.deposed = f.deposed || !f.until.IsZero() && !before(f.now(), f.until)
 	f.mu.Unlock()
 	if early {
 		return errors.New("the Lease was deleted, and the term of its holder is not over")
@@ -102,6 +108,12 @@ func (f *fence) renew(r resourcelock.LeaderElectionRecord, write func() error) e
 	start := f.now() // before the call: the lease runs from when the server stored it at the earliest
 	if r.HolderIdentity != f.Identity() {
 		return f.giveUp(write)
+	}
+	f.mu.Lock()
+	deposed := f.deposed
+	f.mu.Unlock()
+	if deposed {
+		return errors.New("another replica may have led in between")
 	}
 	if err := write(); err != nil {
 		return err
@@ -130,7 +142,10 @@ func (f *fence) holds() bool {
 	f.mu.Lock()
 	until := f.until
 	f.mu.Unlock()
-	now := f.now()
-	// Both clocks have to agree: the monotonic one stands still while a machine is suspended, the wall clock can be set.
+	return before(f.now(), until)
+}
+
+// before asks both clocks: the monotonic one stands still while a machine is suspended, the wall clock can be set.
+func before(now, until time.Time) bool {
 	return now.Before(until) && now.Round(0).Before(until.Round(0))
 }
