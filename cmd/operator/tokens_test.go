@@ -1,13 +1,22 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 )
 
 const (
@@ -106,6 +115,42 @@ func TestTheTokenFileIsFollowed(t *testing.T) {
 		if strings.Contains(p.log.String(), token) {
 			t.Errorf("%s is in the log", token)
 		}
+	}
+}
+
+func TestATokenIsHeldToItsSelector(t *testing.T) {
+	t.Parallel()
+	c := cluster(t)
+	ns, through := newNamespace(t, c), startForwardProxy(t)
+	for _, country := range []string{"de", "fr"} {
+		createExternal(t, c, ns, country, through)
+		fatal(t, c.Patch(t.Context(), &v1alpha1.Proxy{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: country}},
+			client.RawPatch(types.MergePatchType, []byte(`{"spec":{"attributes":{"country":"`+country+`"}}}`))))
+	}
+	path := filepath.Join(t.TempDir(), "tokens.yaml")
+	fatal(t, os.WriteFile(path, []byte("tokens:\n- {name: a, token: "+tokenOfA+", selector: {country: de}}\n"), 0o600))
+	p := startOperator(t, noProviders, "--namespace", ns, "--token-file", path, loopbackAllowed)
+	a, everything := p.crawler(t, tokenOfA), p.crawler(t, "t0ken-of-the-test")
+	until(t, "both are offered", func() bool { return len(everything.get("/v1/proxies?healthy=true").Proxies) == 2 })
+	if got := a.get("/v1/proxies").Proxies; !slices.Equal(got, []named{{ns, "de"}}) {
+		t.Errorf("it sees %v", got)
+	}
+	if got := a.lease("", `{"selector":{"country":"fr"}}`); got.status != http.StatusConflict || got.Considered != 0 {
+		t.Errorf("it asks for another country: %+v", got)
+	}
+}
+
+func TestWithoutATokenRequireAuthEndsTheStart(t *testing.T) {
+	t.Parallel()
+	file := filepath.Join(t.TempDir(), "providers.yaml")
+	fatal(t, os.WriteFile(file, []byte(noProviders), 0o600))
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, filepath.Join(binaries, "operator"), "--require-auth", "--providers-config", file,
+		"--namespace", newNamespace(t, cluster(t)), "--discovery-bind-address", freeAddress(t), "--health-probe-bind-address", "0", "--metrics-bind-address", "0")
+	cmd.Env = append(os.Environ(), "KUBECONFIG="+kubeconfig, "DISCOVERY_TOKEN=")
+	if out, err := cmd.CombinedOutput(); ctx.Err() != nil || err == nil || !strings.Contains(string(out), "no token is set") {
+		t.Errorf("%v: %s", err, out)
 	}
 }
 

@@ -39,6 +39,9 @@ func TestThePodIsConfined(t *testing.T) {
 	if s := c.SecurityContext; s.ReadOnlyRootFilesystem == nil || !*s.ReadOnlyRootFilesystem {
 		t.Error("the root file system can be written to")
 	}
+	if !slices.Contains(c.Args, "--require-auth") {
+		t.Errorf("without a token the API would be open: %q", c.Args)
+	}
 	tmp := slices.IndexFunc(spec.Volumes, func(v corev1.Volume) bool { return v.Name == "tmp" })
 	if tmp < 0 || spec.Volumes[tmp].EmptyDir.SizeLimit.String() != "64Mi" || spec.Volumes[tmp].EmptyDir.Medium != "" {
 		t.Errorf("/tmp: %+v", spec.Volumes)
