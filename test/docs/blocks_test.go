@@ -46,9 +46,6 @@ func TestJSON(t *testing.T) {
 // TestYAML: blocks of YAML can be read, and are what they seem: a configuration of providers can be built, a file of tokens be
 // loaded, and a manifest be applied to a real API server.
 func TestYAML(t *testing.T) {
-	factories := map[string]registry.Factory{
-		gcp.Type: gcp.Settings{}.New, kubernetes.Type: kubernetes.New, kvm.Type: kvm.New, local.Type: local.New,
-	}
 	configs, tokens, manifests := 0, 0, 0
 	for _, p := range pages(t) {
 		for _, b := range yamlOf(p) {
@@ -56,7 +53,7 @@ func TestYAML(t *testing.T) {
 				switch {
 				case doc["providers"] != nil:
 					configs++
-					if err := build(t, b.text, factories); err != nil {
+					if err := build(t, b.text); err != nil {
 						t.Errorf("%s: %v", p.at(b.line), err)
 					}
 				case doc["tokens"] != nil:
@@ -123,8 +120,12 @@ func documents(t *testing.T, at, text string) []map[string]any {
 // stateDir is the one key whose value is made when it is missing.
 var stateDir = regexp.MustCompile(`(stateDir: ).*`)
 
+func factories() map[string]registry.Factory {
+	return map[string]registry.Factory{gcp.Type: gcp.Settings{}.New, kubernetes.Type: kubernetes.New, kvm.Type: kvm.New, local.Type: local.New}
+}
+
 // build makes the providers of a configuration, which dials nothing.
-func build(t *testing.T, text string, factories map[string]registry.Factory) error {
+func build(t *testing.T, text string) error {
 	t.Helper()
 	dir := t.TempDir()
 	binary := filepath.Join(dir, "egress-proxy")
@@ -134,11 +135,11 @@ func build(t *testing.T, text string, factories map[string]registry.Factory) err
 	t.Setenv("PATH", dir+string(os.PathListSeparator)+os.Getenv("PATH"))
 	t.Setenv("KUBECONFIG", kubeconfig)
 	text = stateDir.ReplaceAllString(text, "${1}"+filepath.Join(dir, "state"))
-	entries, err := registry.Parse([]byte(text), registry.Types(factories))
+	entries, err := registry.Parse([]byte(text), registry.Types(factories()))
 	if err != nil {
 		return err
 	}
-	r, err := registry.Build(t.Context(), entries, factories, registry.BuildOptions{
+	r, err := registry.Build(t.Context(), entries, factories(), registry.BuildOptions{
 		Owner:  provider.Owner{Installation: "docs", Cluster: "docs"},
 		Window: provider.Window{Clock: clock.RealClock{}, CallTimeout: 30 * time.Second, Skew: 5 * time.Second},
 	})

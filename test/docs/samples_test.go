@@ -1,0 +1,41 @@
+package docs
+
+import (
+	"maps"
+	"regexp"
+	"slices"
+	"testing"
+)
+
+func TestEveryTypeHasASampleThatIsAdmitted(t *testing.T) {
+	for _, name := range append(slices.Collect(maps.Keys(factories())), "external") {
+		file, proxies := "config/samples/proxy_"+name+".yaml", 0
+		for _, doc := range documents(t, file, read(t, file)) {
+			if doc["kind"] == "Proxy" {
+				proxies++
+			}
+			if err := dryRun(t, doc); err != nil {
+				t.Errorf("%s: %v", file, err)
+			}
+		}
+		if proxies == 0 {
+			t.Errorf("%s has no Proxy", file)
+		}
+	}
+}
+
+// The sample of a providers file works as it is, and with the comment signs taken from its entries.
+func TestEveryTypeHasASampleEntry(t *testing.T) {
+	sample := read(t, "config/samples/providers-config.yaml")
+	all := regexp.MustCompile(`(?m)^# (- name:|  )`).ReplaceAllString(sample, "$1")
+	for name := range factories() {
+		if !regexp.MustCompile(`(?m)^  type: ` + name + `$`).MatchString(all) {
+			t.Errorf("no entry of type %s", name)
+		}
+	}
+	for _, text := range []string{sample, all} {
+		if err := build(t, text); err != nil {
+			t.Error(err)
+		}
+	}
+}
