@@ -14,33 +14,43 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/egress-proxies/egress-proxies-operator/hack/controlplane/assets"
 )
 
-// TestTheWaysToInstall follows each way of docs/install.md on a real node, from an empty cluster to a request through a leased proxy
-// and back. The cluster reaches neither registry nor internet, so the images are there beforehand under the page's names, and the
-// sample is probed through a website on the node, which its entry allows.
+// TestTheWaysToInstall follows each way of docs/install.md and that of the quickstart with kind on a real node, from an empty cluster to
+// a request through a leased proxy and back. The cluster reaches neither registry nor internet, so the images are there beforehand under
+// the pages' names, and the sample is probed through a website on the node, which its entry allows.
 func TestTheWaysToInstall(t *testing.T) {
-	const page = "docs/install.md"
 	if os.Getenv("E2E_CLUSTER_CONTROL") == "" {
-		t.Skip("the page deletes all Proxies: it is followed only in the cluster of hack/cluster")
+		t.Skip("the pages delete all Proxies: they are followed only in the cluster of hack/cluster")
 	}
 	root, err := filepath.Abs("../../..")
 	must(t, err)
-	for image, name := range map[string]string{
-		"E2E_OPERATOR_IMAGE": "registry.example.com/egress-proxies-operator:v0.1.0",
-		"E2E_SQUID_IMAGE":    "docker.io/ubuntu/squid:6.6-24.04_beta",
+	for name, image := range map[string]string{
+		"registry.example.com/egress-proxies-operator:v0.1.0": "E2E_OPERATOR_IMAGE",
+		"docker.io/library/egress-proxies-operator:v0.1.0":    "E2E_OPERATOR_IMAGE",
+		"docker.io/ubuntu/squid:6.6-24.04_beta":               "E2E_SQUID_IMAGE",
 	} {
 		output(t, root, "ctr", "--namespace", "k8s.io", "images", "tag", "--force", "docker.io/library/"+os.Getenv(image), name)
 	}
 	site, env := newWebsite(t, os.Getenv("E2E_NODE_IP")), installerEnvironment(t, root)
-	for _, way := range []string{"With Helm", "With kustomize"} {
-		ok := t.Run(way, func(t *testing.T) {
-			steps, err := stepsUnder(filepath.Join(root, page), way)
+	for _, way := range []struct {
+		page, heading string
+		// undo stands for `kind delete cluster`.
+		undo string
+	}{
+		{"docs/install.md", "With Helm", ""},
+		{"docs/install.md", "With kustomize", ""},
+		{"docs/quickstart.md", "With kind", "kubectl delete -f config/samples/proxy_kubernetes.yaml && kubectl delete -k config/samples/mine"},
+	} {
+		ok := t.Run(way.heading, func(t *testing.T) {
+			steps, err := stepsUnder(filepath.Join(root, way.page), way.heading)
 			must(t, err)
+			steps = slices.DeleteFunc(steps, func(st step) bool { return makesTheCluster.MatchString(st.command) })
 			sh, leased := newShell(t, site.clone(t, root), env), false
 			for _, st := range steps {
 				got := typeIn(t, sh, site.allowedIn(st.command))
@@ -52,17 +62,23 @@ func TestTheWaysToInstall(t *testing.T) {
 			if !leased {
 				t.Fatalf("none of %d commands leases a proxy", len(steps))
 			}
+			if way.undo != "" {
+				typeIn(t, sh, way.undo)
+			}
 			left := typeIn(t, sh, "kubectl get namespaces,crds,clusterroles,clusterrolebindings,secrets,networkpolicies -A -o name")
 			if ours := regexp.MustCompile(`(?m)^\S+/\S*(egress-proxies|sample|crawl\.example\.com)\S*$`).FindAllString(left, -1); ours != nil {
 				t.Fatalf("left behind: %q", ours)
 			}
-			fmt.Printf("proved: %d commands of %s, %q: installed, a request through a leased Pod, removed\n", len(steps), page, way)
+			fmt.Printf("proved: %d commands of %s, %q, on this cluster: installed, a request through a leased Pod, removed\n", len(steps), way.page, way.heading)
 		})
 		if !ok {
 			return // the cluster is not empty
 		}
 	}
 }
+
+// makesTheCluster matches the commands that hack/cluster stands in for.
+var makesTheCluster = regexp.MustCompile(`^(kind|make image) `)
 
 // stepsUnder reads all blocks of language console in the part of a page that has this heading of the second level.
 func stepsUnder(path, heading string) ([]step, error) {
@@ -120,7 +136,7 @@ func (w website) clone(t *testing.T, root string) string {
 	t.Helper()
 	dir := t.TempDir()
 	output(t, root, "cp", "-r", "Makefile", "charts", "config", dir)
-	for _, sample := range []string{"proxy_kubernetes.yaml", "overlay-one-namespace/providers.yaml"} {
+	for _, sample := range []string{"proxy_kubernetes.yaml", "overlay/providers.yaml", "overlay-one-namespace/providers.yaml"} {
 		path := filepath.Join(dir, "config", "samples", sample)
 		data, err := os.ReadFile(path)
 		must(t, err)
@@ -150,7 +166,7 @@ func (w website) visit(t *testing.T, sh *shell, printed string) {
 	if !strings.Contains(got, "asked by "+proxy.Hostname()+":") {
 		t.Fatalf("through %s the website says %q", proxy, got)
 	}
-	typeIn(t, sh, `curl -fsS -X DELETE -H "Authorization: Bearer $TOKEN" http://127.0.0.1:8090/v1/leases/`+lease.LeaseID)
+	typeIn(t, sh, `curl -fsS -X DELETE -H "Authorization: Bearer ${TOKEN:-$DISCOVERY_TOKEN}" http://127.0.0.1:8090/v1/leases/`+lease.LeaseID)
 }
 
 // typeIn returns what a command prints in the shell; it has to succeed.
