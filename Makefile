@@ -49,17 +49,18 @@ reproducible: ## Make the images twice in different folders and compare them; CO
 	COLD=$(COLD) hack/reproducible '$(VERSION)' '$(REVISION)' '$(DATE)'
 
 # The programs of the image with what describes them, for each architecture.
-PROGRAMS = for arch in amd64 arm64; do $(GO) run ./hack/image programs $(STAMP) -arch $$arch -o dist/linux_$$arch || exit; done
+.PHONY: programs
+programs:
+	for arch in amd64 arm64; do $(GO) run ./hack/image programs $(STAMP) -arch $$arch -o dist/linux_$$arch; done
+
 SUPPLY := $(GO) -C hack/supply run .
 
 .PHONY: sbom
-sbom: ## Write the bills of materials to dist/linux_<arch>/sbom.cdx.json, in CycloneDX, and check them against the programs.
-	$(PROGRAMS)
+sbom: programs ## Write the bills of materials to dist/linux_<arch>/sbom.cdx.json, in CycloneDX, and check them against the programs.
 	for arch in amd64 arm64; do at=$(CURDIR)/dist/linux_$$arch; $(SUPPLY) verify -sbom $$at/sbom.cdx.json $$at/operator $$at/egress-proxy; done
 
 .PHONY: licences
-licences: ## Print the licence of each module in the programs; fail when one does not fit Apache-2.0.
-	$(PROGRAMS)
+licences: programs ## Print the licence of each module in the programs; fail when one does not fit Apache-2.0.
 	for arch in amd64 arm64; do $(SUPPLY) licences $(CURDIR)/dist/linux_$$arch/operator $(CURDIR)/dist/linux_$$arch/egress-proxy; done
 
 .PHONY: vulncheck
@@ -67,14 +68,19 @@ vulncheck: ## Look for known vulnerabilities in what the code calls; REQUIRED=1 
 	$(SUPPLY) vulncheck -root $(CURDIR) $(if $(REQUIRED),-required) ./cmd/... ./pkg/... ./api/...
 
 .PHONY: supply
-supply: ## All about the supply chain: images twice, bills of materials, licences, vulnerabilities, and the tests of the tools for it.
+supply: ## All about the supply chain: images twice, bills of materials, licences, vulnerabilities, a release, and the tests of the tools for it.
 	$(GO) -C hack/supply vet ./...
 	$(GO) -C hack/supply test ./...
-	$(MAKE) --no-print-directory reproducible sbom licences vulncheck
+	$(MAKE) --no-print-directory reproducible sbom licences vulncheck test-release
 
 .PHONY: release
 release: ## Write a release of VERSION, the tag of this commit, to dist/release; SNAPSHOT=1 for a look at one.
 	SNAPSHOT=$(SNAPSHOT) IMAGE='$(IMAGE)' hack/release '$(if $(SNAPSHOT),v0.0.0-snapshot,$(VERSION))' '$(REVISION)' '$(DATE)'
+
+.PHONY: test-release
+test-release: ## Make a snapshot of a release, push its image to a registry on loopback and look at what is pulled.
+	$(MAKE) --no-print-directory release SNAPSHOT=1
+	SNAPSHOT=1 $(GO) test -count=1 -timeout 30m -run '^TestASnapshotCanBePublished$$' ./test/forge
 
 .PHONY: controlplane
 controlplane: ## Prepare etcd and kube-apiserver for tests and demo (once; five to fifteen minutes when built).

@@ -1,0 +1,93 @@
+package forge
+
+import (
+	"archive/tar"
+	"bytes"
+	"debug/elf"
+	"errors"
+	"io"
+	"log"
+	"maps"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/google/go-containerregistry/pkg/registry"
+)
+
+// TestASnapshotCanBePublished does to the files of `make release SNAPSHOT=1` what the workflow does to a release, with a registry on
+// loopback, and looks at what a node would pull.
+func TestASnapshotCanBePublished(t *testing.T) {
+	if os.Getenv("SNAPSHOT") != "1" {
+		t.Skip("SNAPSHOT is not 1: make test-release makes one and runs this")
+	}
+	const version = "v0.0.0-snapshot"
+	run(t, root+"/dist/release", "sha256sum", "--check", "--strict", "SHA256SUMS")
+	if !strings.Contains(read(t, "dist/release/install.yaml"), "/egress-proxies-operator:"+version+"\n") {
+		t.Error("install.yaml does not name the image of the release")
+	}
+
+	server := httptest.NewServer(registry.New(registry.Logger(log.New(io.Discard, "", 0))))
+	defer server.Close()
+	pushed := run(t, root, "hack/push", "dist/release/egress-proxies-operator_"+version+"_image.oci.tar", server.Listener.Addr().String()+"/operator:"+version)
+	if !strings.Contains(pushed, "/operator@sha256:") {
+		t.Fatalf("the workflow takes the digest from %q", pushed)
+	}
+	for arch, machine := range map[string]elf.Machine{"amd64": elf.EM_X86_64, "arm64": elf.EM_AARCH64} {
+		pulled := filepath.Join(t.TempDir(), "root.tar")
+		run(t, root, "go", "tool", "-modfile=hack/tools/crane/go.mod", "crane", "export", "--platform", "linux/"+arch, pushed, pulled)
+		files := filesOf(t, pulled)
+		if got, want := slices.Sorted(maps.Keys(files)), []string{
+			"/etc/group", "/etc/nsswitch.conf", "/etc/passwd", "/etc/ssl/certs/ca-certificates.crt", "/usr/local/bin/egress-proxy", "/usr/local/bin/operator",
+			"/usr/share/doc/egress-proxies-operator/LICENSE", "/usr/share/doc/egress-proxies-operator/THIRD-PARTY-NOTICES",
+			"/usr/share/doc/egress-proxies-operator/sbom.cdx.json",
+		}; !slices.Equal(got, want) {
+			t.Fatalf("%s has %q, want %q", arch, got, want)
+		}
+		for _, program := range []string{"operator", "egress-proxy"} {
+			f, err := elf.NewFile(bytes.NewReader(files["/usr/local/bin/"+program]))
+			must(t, err)
+			if dynamic := f.Section(".interp") != nil; f.Machine != machine || dynamic {
+				t.Errorf("%s of %s is for %s; it needs a loader: %t", program, arch, f.Machine, dynamic)
+			}
+		}
+	}
+}
+
+// run returns what a program prints in dir; it has to succeed.
+func run(t *testing.T, dir, program string, args ...string) string {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), program, args...)
+	var said strings.Builder
+	cmd.Dir, cmd.Stderr = dir, &said
+	out, err := cmd.Output()
+	if err != nil {
+		t.Fatalf("%s: %v\n%s%s", cmd, err, out, &said)
+	}
+	return strings.TrimSpace(string(out))
+}
+
+// filesOf returns all of a tar archive that is no folder, by absolute path.
+func filesOf(t *testing.T, archive string) map[string][]byte {
+	t.Helper()
+	r, err := os.Open(archive)
+	must(t, err)
+	defer r.Close()
+	files := map[string][]byte{}
+	for in := tar.NewReader(r); ; {
+		h, err := in.Next()
+		if errors.Is(err, io.EOF) {
+			return files
+		}
+		must(t, err)
+		if h.Typeflag != tar.TypeDir {
+			files[path.Join("/", h.Name)], err = io.ReadAll(in)
+			must(t, err)
+		}
+	}
+}
