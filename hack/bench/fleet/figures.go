@@ -24,15 +24,17 @@ type bound struct {
 type kind int
 
 const (
+	// bounded holds for the full fleet: a small one is not given the time to settle, and starting a process outweighs the rest.
 	bounded kind = iota
+	boundedAtAnySize
 	told
 )
 
 func bounds() []bound {
 	return []bound{
-		{"fleet_peak_mib", 128, bounded, "peak of what the operator is charged in a cgroup of 128 MiB, with GOMEMLIMIT=" + memoryLimit},
+		{"fleet_peak_mib", 128, boundedAtAnySize, "peak of what the operator is charged in a cgroup of 128 MiB, with GOMEMLIMIT=" + memoryLimit},
 		{"fleet_gc_cpu_percent", 10, bounded, "garbage collection's share of its CPU"},
-		{"fleet_writes_per_proxy", 4, bounded, "writes to the API server until the fleet has settled, Events and refused ones included, per Proxy"},
+		{"fleet_writes_per_proxy", 4, boundedAtAnySize, "writes to the API server until the fleet has settled, Events and refused ones included, per Proxy"},
 		{"fleet_idle_writes_per_minute", 0, bounded, "writes once nothing changes"},
 		{"fleet_ready_ratio", 1.5, bounded, "time to all Ready ÷ a bare client's for as many writes and one creation, the median of the starts"},
 		{"fleet_restart_ratio", 3, bounded, "clean stop and restart to the first lease ÷ a bare client's list of the fleet"},
@@ -50,14 +52,13 @@ func bounds() []bound {
 	}
 }
 
-// print writes the figures of a fleet of n and reports whether all are within their bounds. Those are about the full fleet:
-// in a small one, starting a process and the first burst of Events outweigh the rest.
+// print writes the figures of a fleet of n and reports whether all are within their bounds.
 func (f figures) print(n int) (within bool) {
 	within = true
 	for _, b := range bounds() {
 		value, ok := f[b.name]
 		limit := ""
-		held := b.kind == bounded && n >= fullFleet
+		held := b.kind == boundedAtAnySize || b.kind == bounded && n >= fullFleet
 		if held {
 			limit = fmt.Sprintf(", at most %g", b.most)
 		}
@@ -75,13 +76,14 @@ func (f figures) print(n int) (within bool) {
 	return within
 }
 
-// report notes how crawlers fared. It fails when the operator has not borne the load that the figures are said to be about.
-func (l *load) report(f figures) error {
+// report notes how crawlers fared. It fails when the operator has not borne the load that the figures are said to be about: all but
+// the share slack of it, which is for the time in which it starts and no proxy is Ready.
+func (l *load) report(f figures, slack float64) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	note("answers to requests for a lease by status: %v; scrapes and lists: %d, of which %d failed", l.status, l.gets, l.failed)
 	slices.Sort(l.took)
-	if asked := time.Since(l.began).Seconds() * leaseRate; float64(len(l.took)) < 0.8*asked || l.failed > l.gets/5 {
+	if asked := time.Since(l.began).Seconds() * leaseRate; float64(len(l.took)) < (1-slack)*asked || float64(l.failed) > slack*float64(l.gets) {
 		return fmt.Errorf("%d of %.0f leases were granted, %d of %d scrapes and lists failed", len(l.took), asked, l.failed, l.gets)
 	}
 	if l.kept > len(l.took)/100 {

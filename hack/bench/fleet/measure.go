@@ -71,7 +71,11 @@ func (w *world) start(ctx context.Context, f figures, livesOn bool) (ready time.
 		err = w.rest(ctx, op, before, f)
 	}
 	load.end()
-	if err := errors.Join(err, load.report(f)); err != nil {
+	slack := 0.2
+	if livesOn && w.settle >= settleTime {
+		slack = 0.02 // 20 s of a quarter of an hour
+	}
+	if err := errors.Join(err, load.report(f, slack)); err != nil {
 		return 0, nil, err
 	}
 	if livesOn {
@@ -106,7 +110,7 @@ func (w *world) rest(ctx context.Context, op *operator, before tally, f figures)
 	f["fleet_idle_writes_per_minute"] = float64(idle.less(settled).total()) / w.idle.Minutes()
 	f["fleet_load_cores"] = (to - from) / w.idle.Seconds()
 	_, err = w.lastReady(ctx)
-	return errors.Join(err, op.account(ctx, f), op.heap(ctx, w.profile, ".idle"))
+	return errors.Join(err, op.swept(ctx), op.account(ctx, f), op.heap(ctx, w.profile, ".idle"))
 }
 
 // cpuSeconds is what the processes have used together: utime and stime of proc_pid_stat(5), which are in hundredths.

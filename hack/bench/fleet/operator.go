@@ -41,7 +41,7 @@ func (w *world) operator(ctx context.Context) (*operator, error) {
 	}
 	o.cmd = exec.CommandContext(ctx, w.file("operator"), "--providers-config", w.file("providers.yaml"), "--discovery-bind-address", o.api,
 		"--metrics-bind-address", o.metrics, "--metrics-secure=false", "--health-probe-bind-address", "0", "--external-allow-cidrs", "127.0.0.0/8",
-		"--gc-interval", gcInterval.String(), "--leader-elect", "--leader-election-namespace", fleetNamespace)
+		"--gc-interval", w.gcInterval().String(), "--leader-elect", "--leader-election-namespace", fleetNamespace)
 	o.cmd.Env = append(os.Environ(), "KUBECONFIG="+w.file("kubeconfig"), "DISCOVERY_TOKEN="+token, "GOMEMLIMIT="+memoryLimit)
 	if w.profile != "" {
 		o.cmd.Args = append(o.cmd.Args, "--pprof-bind-address", o.pprof)
@@ -123,6 +123,18 @@ func value(f *dto.MetricFamily) float64 {
 		return m[0].GetGauge().GetValue() + m[0].GetCounter().GetValue()
 	}
 	return math.NaN()
+}
+
+// swept fails unless the orphan collector has ended a sweep, which the figures are said to include.
+func (o *operator) swept(ctx context.Context) error {
+	families, err := o.scrape(ctx)
+	if err != nil {
+		return err
+	}
+	if at := value(families["proxy_operator_gc_last_sweep_timestamp_seconds"]); math.IsNaN(at) || at < float64(o.began.Unix()) {
+		return errors.New("the orphan collector has not swept")
+	}
+	return nil
 }
 
 // peak notes the most memory that operators have had so far. Without a cage it is all that was resident, which is more.

@@ -28,8 +28,6 @@ const (
 	projects = 20
 	// creation is how long a VM takes from the request until it runs.
 	creation = 2 * time.Second
-	// gcInterval is a fifth of the default, so that sweeps fall into every phase.
-	gcInterval = 2 * time.Minute
 	// probeInterval is that of every Proxy, the API's default.
 	probeInterval = 30 * time.Second
 	token         = "token-of-the-bench"
@@ -48,6 +46,11 @@ type world struct {
 	url      string // the origin's
 	port     int32  // the proxy's
 	cage     *cage
+}
+
+// gcInterval lets sweeps fall into every phase: a fifth of the default for the full fleet, and down to the flag's least for a small one.
+func (o options) gcInterval() time.Duration {
+	return max(2*time.Minute*time.Duration(o.n)/fullFleet, 10*time.Second)
 }
 
 // build puts the programs into dir, as they are shipped.

@@ -1,0 +1,23 @@
+# Ten thousand Proxies take too long for every change: docs/capacity.md.
+name: fleet
+on:
+  schedule:
+  - cron: '43 3 * * 1'
+  workflow_dispatch:
+permissions:
+  contents: read
+jobs:
+  bench-fleet:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    steps:
+    - uses: actions/checkout@v5
+      with:
+        persist-credentials: false
+    - uses: actions/setup-go@v6
+      with:
+        go-version: 1.26.x
+        check-latest: true
+        cache-dependency-path: '**/go.sum'
+    # Root for the memory limit; the bounds are about two cores.
+    - run: sudo --preserve-env=PATH,HOME env "PATH=$PATH" taskset --cpu-list 0,1 make bench-fleet
