@@ -20,6 +20,7 @@ jobs:
         target: [verify, lint, test, test-crash, test-scale, supply, demo, demo-gcp, bench, bench-fleet]
     env:
       DEMO: once
+      REQUIRE_PROMTOOL: 1
       TEST_THEN: ''
       FLEET: 400
       FLEETFLAGS: -starts 2 -settle 0s -idle 20s
@@ -33,6 +34,8 @@ jobs:
         go-version: 1.26.x
         check-latest: true
         cache-dependency-path: '**/go.sum'
+    - if: matrix.target == 'test' # those of a real Squid and of the alerts are skipped without
+      run: sudo hack/install cluster monitoring
     - run: make controlplane
     - run: make ${{ matrix.target }}
 
