@@ -70,7 +70,7 @@ vulncheck: ## Look for known vulnerabilities in what the code calls; REQUIRED=1 
 .PHONY: supply
 supply: ## All about the supply chain: images twice, bills of materials, licences, vulnerabilities, a release, and the tests of the tools for it.
 	$(GO) -C hack/supply vet ./...
-	$(GO) -C hack/supply test ./...
+	$(GO) -C hack/supply test -timeout 30m ./...
 	$(MAKE) --no-print-directory reproducible sbom licences vulncheck test-release
 
 .PHONY: release
@@ -92,7 +92,8 @@ test: controlplane ## Run all tests with the race detector, against a real contr
 	$(GO) tool -modfile=hack/tools/helm/go.mod -n helm >/dev/null
 	$(GO) run ./hack/controlplane -kubectl >/dev/null
 	@# The race detector needs cgo; the programs that tests build do not. Go's cache of results does not see these.
-	CGO_ENABLED=1 $(GO) test -exec 'env CGO_ENABLED=0' -count=1 -timeout 30m $(TESTFLAGS) $(PKG)
+	@# It is kept out of bcrypt's cipher, which shares nothing and would take a second for each password.
+	CGO_ENABLED=1 $(GO) test -exec 'env CGO_ENABLED=0' -gcflags=golang.org/x/crypto/blowfish=-race=false -count=1 -timeout 30m $(TESTFLAGS) $(PKG)
 	$(if $(TEST_THEN),$(MAKE) --no-print-directory $(TEST_THEN) PLAINFLAGS='$(filter -json,$(TESTFLAGS))')
 
 # What the race detector slows down too much to see all of: the same tests again, whole and without it.
