@@ -39,10 +39,23 @@ const settle = time.Second
 
 // entry is one principal as the file has it.
 type entry struct {
-	Name       string            `json:"name"`
-	Token      string            `json:"token"`
-	Namespaces []string          `json:"namespaces"`
-	Selector   map[string]string `json:"selector"`
+	Name       string                         `json:"name"`
+	Token      string                         `json:"token"`
+	Namespaces restriction[[]string]          `json:"namespaces"`
+	Selector   restriction[map[string]string] `json:"selector"`
+}
+
+// restriction is a member that narrows what a principal sees. One that is given and empty, or null as in YAML when its last line is
+// commented out, is refused: to take away the last namespace must not give all.
+type restriction[T any] struct {
+	given bool
+	value T
+}
+
+// UnmarshalJSONFrom is called for null, too.
+func (r *restriction[T]) UnmarshalJSONFrom(d *jsontext.Decoder) error {
+	r.given = true
+	return json.UnmarshalDecode(d, &r.value)
 }
 
 type byHash map[[sha256.Size]byte]discovery.Principal
@@ -74,7 +87,7 @@ func parse(data []byte) (byHash, error) {
 	for i, e := range file.Tokens {
 		hash := sha256.Sum256([]byte(e.Token))
 		err := e.check()
-		p := discovery.Principal{Name: e.Name, Namespaces: e.Namespaces, Selector: e.Selector}
+		p := discovery.Principal{Name: e.Name, Namespaces: e.Namespaces.value, Selector: e.Selector.value}
 		namesake, taken := names[e.Name]
 		switch _, twice := out[hash]; {
 		case err == nil && taken && !reflect.DeepEqual(namesake, p):
@@ -117,21 +130,24 @@ func (e *entry) check() error {
 	if strings.ContainsFunc(e.Token, func(c rune) bool { return c <= ' ' || c > '~' }) {
 		return errors.New("token: want visible ASCII characters alone")
 	}
-	if e.Namespaces != nil && len(e.Namespaces) == 0 { // to take away the last one must not give all
+	if e.Namespaces.given && len(e.Namespaces.value) == 0 {
 		return errors.New("namespaces: the list is empty; leave it out for all namespaces, or take the entry out for none")
 	}
-	if len(e.Namespaces) > maxNamespaces {
-		return fmt.Errorf("namespaces: %d, want at most %d", len(e.Namespaces), maxNamespaces)
+	if len(e.Namespaces.value) > maxNamespaces {
+		return fmt.Errorf("namespaces: %d, want at most %d", len(e.Namespaces.value), maxNamespaces)
 	}
-	for i, ns := range e.Namespaces {
+	for i, ns := range e.Namespaces.value {
 		if len(validation.IsDNS1123Label(ns)) > 0 {
 			return fmt.Errorf("namespaces[%d] is no name of a namespace", i)
 		}
 	}
-	if len(e.Selector) > maxAttributes {
-		return fmt.Errorf("selector: %d attributes, want at most %d", len(e.Selector), maxAttributes)
+	if e.Selector.given && len(e.Selector.value) == 0 {
+		return errors.New("selector: it is empty; leave it out for all proxies, or take the entry out for none")
 	}
-	for k, v := range e.Selector {
+	if len(e.Selector.value) > maxAttributes {
+		return fmt.Errorf("selector: %d attributes, want at most %d", len(e.Selector.value), maxAttributes)
+	}
+	for k, v := range e.Selector.value {
 		if len(validation.IsQualifiedName(k)) > 0 || len(validation.IsValidLabelValue(v)) > 0 {
 			return errors.New("selector: a key or value is not shaped like that of a label")
 		}
