@@ -63,6 +63,11 @@ type ProxyStatus struct {
 	// +kubebuilder:validation:Pattern=`^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}([.][0-9]{1,9})?Z$`
 	// +optional
 	LastHealthCheckTime *metav1.Time `json:"lastHealthCheckTime,omitempty"`
+	// credentialRevision stands for the credentials that the condition Healthy speaks of, and tells nothing about them. It
+	// changes when rotated ones are first seen to work.
+	// +kubebuilder:validation:MaxLength=64
+	// +optional
+	CredentialRevision string `json:"credentialRevision,omitempty"`
 	// drainingSince is when the instance was withdrawn in order to be replaced.
 	// +kubebuilder:validation:Type=string
 	// +kubebuilder:validation:Format=date-time

@@ -64,6 +64,8 @@ func (p *Proxy) fromManaged(o *v1alpha1.Proxy, provisioned *metav1.Condition) {
 
 func reported(p *v1alpha1.Proxy, out *Proxy) Verdict {
 	v := Verdict{Subject: out.Subject()}
+	// The Secret may have been changed since, or the proxy may not have taken the change yet.
+	v.Subject.CredentialRevision = p.Status.CredentialRevision
 	if st := p.Status; out.Mode == v1alpha1.ModeExternal && st.IP != "" {
 		// The spec may have been changed since the status was written, which then speaks of another endpoint.
 		v.Subject.Endpoint.Host, v.Subject.Endpoint.Port = st.IP, st.Port

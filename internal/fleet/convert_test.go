@@ -116,7 +116,11 @@ func TestFromObject(t *testing.T) {
 		{name: "cordoned", reason: "probed, but offered to nobody new",
 			change: []func(*object){func(p *object) { p.Spec.Cordoned = true }},
 			want:   func(p *fleet.Proxy) bool { return p.Cordoned && p.Probeable() }},
-		{name: "credentials", reason: "their revision is part of the subject", change: []func(*object){auth}, creds: creds,
+		{name: "other credentials", reason: "the status speaks of those that were probed", creds: creds,
+			change: []func(*object){auth, func(p *object) { p.Status.CredentialRevision = "r0" }},
+			want:   func(p *fleet.Proxy) bool { return p.Reported.Subject.CredentialRevision == "r0" }},
+		{name: "credentials", reason: "their revision is part of the subject", creds: creds,
+			change: []func(*object){auth, func(p *object) { p.Status.CredentialRevision = "r1" }},
 			want: func(p *fleet.Proxy) bool {
 				return p.Credentials == creds && !p.CredentialsMissing && p.Subject().CredentialRevision == "r1" && p.Reported.Subject == p.Subject()
 			}},

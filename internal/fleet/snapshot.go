@@ -66,6 +66,9 @@ type Verdict struct {
 	Latency time.Duration
 	// At is when the probe that led to this report ended.
 	At time.Time
+	// StandIn is the revision of the credentials from before a rotation, where the verdict is about these and stands in for
+	// one about those of Subject; else "".
+	StandIn string
 }
 
 // Withheld says why a proxy is offered to nobody.

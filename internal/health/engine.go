@@ -102,7 +102,7 @@ func (e *Engine) Synced() bool { return e.synced.Load() }
 // Verdict returns what the engine says of the Proxy under key. It is false until the fleet has been taken in after the
 // start: the status then still says the latest that is known. Afterwards a Proxy that is not being probed is answered
 // with NotProbed about the empty subject. Callers must compare the subject with the one they speak of; while credentials
-// are rotated, a verdict about the old ones is the one about the Proxy as its spec now is.
+// are rotated, a verdict about the old ones is the one about the Proxy as its spec now is, and names them in StandIn.
 func (e *Engine) Verdict(key types.NamespacedName) (fleet.Verdict, bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -111,7 +111,9 @@ func (e *Engine) Verdict(key types.NamespacedName) (fleet.Verdict, bool) {
 	}
 	if st := e.states[key]; st != nil {
 		v := st.judge.verdict
-		v.Subject = st.subject()
+		if st.proxy.Next != nil {
+			v.Subject, v.StandIn = st.subject(), v.Subject.CredentialRevision
+		}
 		return v, true
 	}
 	return fleet.Verdict{Reason: v1alpha1.ReasonNotProbed, Message: messageNotProbed}, true

@@ -36,7 +36,9 @@ func (e *Engine) land(ctx context.Context, j *job, r Result, rotated bool) {
 			e.opts.Logger.V(1).Info("Probe inconclusive", "namespace", j.proxy.Key.Namespace, "proxy", j.proxy.Key.Name, "message", r.Message)
 			e.schedule(st, max(e.now(), st.began+e.delay(st)))
 		} else if e.rotate(st, j, r, rotated) {
-			told = e.record(st, r)
+			if told = e.record(st, r); rotated {
+				told = append(told, j.proxy.Key) // the status says which credentials the verdict is about
+			}
 			e.schedule(st, max(e.now(), st.began+e.delay(st)))
 		} else {
 			e.schedule(st, e.now()+e.opts.Tick)

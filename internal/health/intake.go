@@ -113,10 +113,6 @@ func (e *Engine) seed(st *state) {
 		// Otherwise the last to be probed would lapse before they are.
 		span /= 2
 	}
-	if st.proxy.Credentials != nil {
-		// The status does not say which ones the verdict was about.
-		span = min(span, seededSpan)
-	}
 	e.schedule(st, st.seededAt+e.fraction(span))
 }
 

@@ -74,11 +74,18 @@ func TestARotationTakesNothingOffOffer(t *testing.T) {
 		if got := o.over(time.Minute); got != `["old"]` {
 			t.Errorf("before the proxy takes the new ones it is offered with %s", got)
 		}
+		if v, _ := o.engine.Verdict(keyOf("a")); v.Subject.CredentialRevision != "new" || v.StandIn != "old" {
+			t.Errorf("meanwhile the verdict is %+v", v)
+		}
+		o.heard()
 		o.takes.Store("new")
 		if got := o.over(12 * time.Second); got != `["old" "new"]` {
 			t.Errorf("then with %s", got)
 		}
-		if v, _ := o.engine.Verdict(keyOf("a")); v.Health != fleet.Healthy || v.Subject.CredentialRevision != "new" {
+		if len(o.heard()) == 0 {
+			t.Error("nobody is told that the new ones work")
+		}
+		if v, _ := o.engine.Verdict(keyOf("a")); v.Health != fleet.Healthy || v.Subject.CredentialRevision != "new" || v.StandIn != "" {
 			t.Errorf("the verdict is %+v", v)
 		}
 		o.secret("new") // the informer's next event

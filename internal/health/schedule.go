@@ -15,8 +15,6 @@ const (
 	maxBackoff = 4
 	// jitter is the share by which each interval is made longer or shorter, lest probes fall into step.
 	jitter = 0.1
-	// seededSpan is over how much time seeded verdicts are probed whose credentials may have changed meanwhile.
-	seededSpan = 30 * time.Second
 	// looksPerTick bounds how often the loop looks: nearby probes begin together.
 	looksPerTick = 20
 )

@@ -440,6 +440,12 @@ spec:
                 x-kubernetes-validations:
                 - message: lastTransitionTime must be a time in the form 2006-01-02T15:04:05Z
                   rule: self.all(c, c.lastTransitionTime >= timestamp('0001-01-01T00:00:00Z'))
+              credentialRevision:
+                description: |-
+                  credentialRevision stands for the credentials that the condition Healthy speaks of, and tells nothing about them. It
+                  changes when rotated ones are first seen to work.
+                maxLength: 64
+                type: string
               drainingSince:
                 description: drainingSince is when the instance was withdrawn in order
                   to be replaced.

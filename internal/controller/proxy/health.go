@@ -1,6 +1,8 @@
 package proxy
 
 import (
+	"cmp"
+
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
@@ -52,7 +54,10 @@ func (ps *pass) verdict(v fleet.Verdict) {
 	}
 	ps.condition(v1alpha1.ConditionHealthy, status, reason, v.Message)
 	st := &ps.p.Status
-	st.LatencyMillis, st.LastHealthCheckTime = nil, nil
+	st.LatencyMillis, st.LastHealthCheckTime, st.CredentialRevision = nil, nil, ""
+	if v.Health != fleet.HealthUnknown {
+		st.CredentialRevision = cmp.Or(v.StandIn, v.Subject.CredentialRevision)
+	}
 	if v.Health == fleet.Healthy {
 		if st.ReplacingSince != nil && st.DrainingSince == nil {
 			st.ReplacingSince = nil // the new one works: the place is free for the next

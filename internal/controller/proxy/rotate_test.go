@@ -9,6 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
 )
@@ -188,6 +189,25 @@ func TestAnInstanceWithoutCredentialsJustWaitsForItsTurn(t *testing.T) {
 	}
 	if c, n := provisioned(x.get(key)), x.backend.Calls(providertest.OpUpdate); n != 1 || !strings.HasPrefix(c.Message, "waits for its turn") {
 		t.Errorf("%d hand-overs, %+v", n, c)
+	}
+}
+
+// A successor, which has the Secret's credentials alone, must not take a verdict about the old ones for one about these.
+func TestTheStatusNamesTheCredentialsThatWereProbed(t *testing.T) {
+	t.Parallel()
+	x, key := withCredentials(t, true)
+	p := x.untilRunning(key)
+	v := fleet.Verdict{Subject: fleet.FromObject(p, nil).Subject(), Health: fleet.Healthy, Reason: v1alpha1.ReasonProbeSucceeded}
+	v.Subject.CredentialRevision = x.backend.CredentialRevision(p.Status.ProviderID)
+	for standIn, want := range map[string]string{"former": "former", "": v.Subject.CredentialRevision} {
+		v.StandIn = standIn
+		x.health.mu.Lock()
+		x.health.m = map[types.NamespacedName]fleet.Verdict{key: v}
+		x.health.mu.Unlock()
+		x.pass(key)
+		if p := x.get(key); !ready(p) || p.Status.CredentialRevision != want {
+			t.Errorf("want Ready with %q: %+v", want, p.Status)
+		}
 	}
 }
 
