@@ -33,6 +33,7 @@ func TestTheWaysOfThePage(t *testing.T) {
 			t.Cleanup(func() { must(t, env.Stop()) })
 			c := newClient(t, cfg)
 			finalize(t, c)
+			defer controlplane.HurryDefinitions(t.Context(), c)()
 			all := commands(t, way)
 			end := slices.IndexFunc(all, func(c string) bool { return strings.HasPrefix(c, "kubectl delete proxies ") })
 			if end < 0 {
@@ -59,8 +60,8 @@ func TestTheWaysOfThePage(t *testing.T) {
 			if ns.Labels["pod-security.kubernetes.io/enforce"] != "restricted" {
 				t.Errorf("the namespace is labelled %v", ns.Labels)
 			}
+			defer empty(t, c) // also after a command that waits in vain: for what?
 			r.follow(all[end:])
-			empty(t, c)
 		})
 	}
 	t.Run("the rest", func(t *testing.T) {

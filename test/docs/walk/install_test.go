@@ -18,7 +18,11 @@ import (
 	"strings"
 	"testing"
 
+	"k8s.io/client-go/tools/clientcmd"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
 	"github.com/egress-proxies/egress-proxies-operator/hack/controlplane/assets"
+	"github.com/egress-proxies/egress-proxies-operator/test/controlplane"
 )
 
 // TestTheWaysToInstall follows each way of docs/install.md and that of the quickstart with kind on a real node, from an empty cluster to
@@ -37,6 +41,11 @@ func TestTheWaysToInstall(t *testing.T) {
 	} {
 		output(t, root, "ctr", "--namespace", "k8s.io", "images", "tag", "--force", "docker.io/library/"+os.Getenv(image), name)
 	}
+	cfg, err := clientcmd.BuildConfigFromFlags("", os.Getenv("KUBECONFIG"))
+	must(t, err)
+	c, err := client.New(cfg, client.Options{})
+	must(t, err)
+	defer controlplane.HurryDefinitions(t.Context(), c)()
 	site, env := newWebsite(t, os.Getenv("E2E_NODE_IP")), installerEnvironment(t, root)
 	for _, way := range []struct {
 		page, heading string
