@@ -32,6 +32,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
 	"github.com/egress-proxies/egress-proxies-operator/test/controlplane"
+	"github.com/egress-proxies/egress-proxies-operator/test/jitter"
 )
 
 var config *rest.Config
@@ -110,7 +111,7 @@ func (s *server) reconciler(recorder events.EventRecorder, hooks interceptor.Fun
 	must(s.t, err)
 	return &proxy.Reconciler{
 		Client: interceptor.NewClient(s.c, hooks), Live: s.c, CloudInit: s.c, Auth: s.c, Providers: bare{}, Health: bare{}, Observations: bare{}, Fleet: bare{},
-		Leases: bare{}, MaxReplacing: share, Events: recorder, Clock: clock.RealClock{}, CallTimeout: 10 * time.Second,
+		Leases: bare{}, MaxReplacing: share, Events: recorder, Clock: clock.RealClock{}, CallTimeout: 10 * time.Second, Random: jitter.For(s.t),
 		Intervals: proxy.Intervals{
 			ProvisioningPoll: time.Second, DeletionPoll: time.Second, DriftPoll: time.Second, QuotaRetry: time.Second,
 			Provisioning: time.Minute, Drain: time.Second,

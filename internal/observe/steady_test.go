@@ -21,6 +21,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/proxy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
+	"github.com/egress-proxies/egress-proxies-operator/test/jitter"
 )
 
 // api is as much of an API server as the reconciler needs, for far more objects than a real one takes in a unit test.
@@ -95,7 +96,7 @@ func newOperating(x *rig) *operating {
 	x.must(err)
 	o.r = &proxy.Reconciler{
 		Client: a, Live: a, CloudInit: a, Auth: a, Providers: o, Health: o, Observations: x.observer, Fleet: x.store,
-		Leases: o, Events: o, Clock: clock.RealClock{}, CallTimeout: callTimeout, MaxReplacing: share,
+		Leases: o, Events: o, Clock: clock.RealClock{}, CallTimeout: callTimeout, MaxReplacing: share, Random: jitter.For(x.t),
 		Intervals: proxy.Intervals{
 			ProvisioningPoll: 10 * time.Second, DeletionPoll: 10 * time.Second, DriftPoll: interval, QuotaRetry: 5 * time.Minute,
 			Provisioning: 15 * time.Minute, Drain: 2 * time.Minute,

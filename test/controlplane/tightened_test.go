@@ -32,6 +32,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
 	"github.com/egress-proxies/egress-proxies-operator/test/controlplane"
+	"github.com/egress-proxies/egress-proxies-operator/test/jitter"
 )
 
 const (
@@ -192,7 +193,7 @@ func newOperator(t *testing.T, kube client.Client) *operator {
 	return &operator{kube: kube, clock: clk, backend: backend, r: &proxy.Reconciler{
 		Client: kube, Live: kube, CloudInit: kube, Auth: kube, Providers: one{registry.Handle{Name: entry, Revision: "1", Provider: p}},
 		Health: blind{}, Observations: blind{}, Fleet: blind{}, Leases: blind{}, Events: events.NewFakeRecorder(1000), Clock: clk,
-		CallTimeout: callTimeout, MaxReplacing: share,
+		CallTimeout: callTimeout, MaxReplacing: share, Random: jitter.For(t),
 		Intervals: proxy.Intervals{
 			ProvisioningPoll: 10 * time.Second, DeletionPoll: 10 * time.Second, DriftPoll: time.Minute, QuotaRetry: 5 * time.Minute,
 			Provisioning: 15 * time.Minute, Drain: 2 * time.Minute,

@@ -15,6 +15,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/proxy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/test/jitter"
 )
 
 // wakes keeps who was woken and when.
@@ -54,7 +55,7 @@ func releasing(t *testing.T, n int, f func(t *testing.T, r *proxy.Releaser, w *w
 		}
 		store.Apply(&fleet.Proxy{Key: types.NamespacedName{Name: "other"}, UID: "o", Mode: v1alpha1.ModeManaged, Provider: "other"})
 		store.Apply(&fleet.Proxy{Key: types.NamespacedName{Name: "external"}, UID: "e", Mode: v1alpha1.ModeExternal})
-		r := proxy.NewReleaser(proxy.ReleaserOptions{Store: store, Clock: clock.RealClock{}, Wake: w.wake})
+		r := proxy.NewReleaser(proxy.ReleaserOptions{Store: store, Clock: clock.RealClock{}, Wake: w.wake, Random: jitter.For(t)})
 		ctx, cancel := context.WithCancel(t.Context())
 		var wg sync.WaitGroup
 		wg.Go(func() {
@@ -172,7 +173,7 @@ func TestASecondReleaseLosesNobody(t *testing.T) {
 func TestAReleaseWaitsForTheStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store, w := fleet.NewStore(), &wakes{}
-		r := proxy.NewReleaser(proxy.ReleaserOptions{Store: store, Clock: clock.RealClock{}, Wake: w.wake})
+		r := proxy.NewReleaser(proxy.ReleaserOptions{Store: store, Clock: clock.RealClock{}, Wake: w.wake, Random: jitter.For(t)})
 		if !r.NeedLeaderElection() {
 			t.Error("standbys would release")
 		}

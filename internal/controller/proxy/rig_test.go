@@ -26,6 +26,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
 	"github.com/egress-proxies/egress-proxies-operator/test/controlplane"
+	"github.com/egress-proxies/egress-proxies-operator/test/jitter"
 )
 
 var config *rest.Config
@@ -54,6 +55,7 @@ type rig struct {
 	r       *proxy.Reconciler
 	health  *verdicts
 	events  *recorder
+	random  func() float64
 
 	entries map[string]registry.Handle
 	seen    map[string]provider.Instance
@@ -77,6 +79,7 @@ func newRig(t *testing.T, kind providertest.Kind, opts providertest.BackendOptio
 	x := &rig{
 		t: t, ns: ns.Name, entry: "cloud-" + ns.Name, client: c, clock: clk, backend: providertest.NewBackend(kind, clk, opts),
 		health: &verdicts{}, events: &recorder{}, seen: map[string]provider.Instance{}, leases: &leases{}, share: "10%",
+		random: jitter.For(t),
 	}
 	x.configure(registry.Handle{Revision: "1"})
 	x.restart()
@@ -102,7 +105,7 @@ func (x *rig) restart() {
 			ProvisioningPoll: 10 * time.Second, DeletionPoll: 10 * time.Second, DriftPoll: time.Minute, QuotaRetry: 5 * time.Minute,
 			Provisioning: 15 * time.Minute, Drain: 2 * time.Minute,
 		},
-		MaxReplacing: share,
+		MaxReplacing: share, Random: x.random,
 	}
 }
 

@@ -23,6 +23,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/health"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
+	"github.com/egress-proxies/egress-proxies-operator/test/jitter"
 )
 
 // TestWritesToAProxy counts at the API server what a Proxy costs: at most four writes until it is Ready and none in the
@@ -38,7 +39,7 @@ func TestWritesToAProxy(t *testing.T) {
 	x.entries[x.entry] = h
 
 	store := fleet.NewStore()
-	probes := &jittery{}
+	probes := &jittery{random: jitter.For(t)}
 	woken := make(chan types.NamespacedName, 1000)
 	engine, err := health.New(health.Options{
 		Store: store, Prober: probes, Clock: x.clock, Metrics: probes, Rand: rand.New(rand.NewPCG(1, 2)),
@@ -122,10 +123,13 @@ func (w wordy) Get(ctx context.Context, ref provider.Ref) (*provider.Instance, e
 }
 
 // jittery is a prober whose latency jitters between 40 and 60 ms, and the recorder that counts its probes.
-type jittery struct{ n atomic.Int64 }
+type jittery struct {
+	n      atomic.Int64
+	random func() float64
+}
 
 func (j *jittery) Probe(context.Context, health.Target) health.Result {
-	return health.Result{OK: true, Reason: v1alpha1.ReasonProbeSucceeded, Latency: time.Duration(40+rand.IntN(21)) * time.Millisecond}
+	return health.Result{OK: true, Reason: v1alpha1.ReasonProbeSucceeded, Latency: time.Duration(40+21*j.random()) * time.Millisecond}
 }
 
 func (j *jittery) ObserveProbe(string, string, time.Duration, bool, string) { j.n.Add(1) }
