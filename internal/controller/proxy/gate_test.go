@@ -3,6 +3,7 @@ package proxy_test
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -143,8 +144,17 @@ func TestProxiesWaitAtAShutGate(t *testing.T) {
 			for _, key := range all {
 				x.pass(key) // the releaser wakes them
 			}
-			if n := len(x.backend.Instances()); n < 1+len(waiting) {
-				t.Errorf("%d instances right after the gate has opened", n)
+			// All go on at once but the last canary, if that was a creation so recent that it may yet turn up.
+			var late []string
+			for _, key := range waiting {
+				p := x.get(key)
+				if slices.ContainsFunc(x.backend.Instances(), func(l providertest.Leftover) bool { return l.Marks.UID == string(p.UID) }) {
+					continue
+				}
+				late = append(late, key.Name)
+				if rec := p.Status.Instance; len(late) > 1 || rec == nil || x.clock.Since(rec.RequestedAt.Time) > window {
+					t.Errorf("%q without an instance right after the gate has opened: %+v, %+v", late, rec, provisioned(p))
+				}
 			}
 			x.runAll(10*time.Minute, all...)
 			for _, key := range append(waiting, running) {
