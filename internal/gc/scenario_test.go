@@ -105,7 +105,7 @@ func TestMarksThatNobodyWroteAreNotCollected(t *testing.T) {
 		ids = append(ids, x.place("zone-a", m))
 	}
 	newer := x.dead("newer")
-	newer.Spec = "v2-whatever-a-newer-operator-writes"
+	newer.Spec = "v99-whatever-a-newer-operator-writes"
 	x.place("zone-a", newer)
 	if r := x.twice(); r.Verdicts[gc.Foreign] != len(ids) || len(r.Deleted) != 1 {
 		t.Errorf("report: %+v", r)

@@ -10,7 +10,7 @@ import (
 )
 
 // SpecVersion is the version in which new spec marks are written.
-const SpecVersion = "v1"
+const SpecVersion = "v2"
 
 // SpecInput is what an instance's behaviour depends on, as far as the Proxy decides it. Provider configuration is not
 // part of it: editing a catalogue replaces nothing.
@@ -18,17 +18,19 @@ type SpecInput struct {
 	UID       string
 	Placement Placement
 	Port      int32
-	// Template is the cloud-init before its variables are filled in; Values are those it uses, by name.
+	// Template is the cloud-init before its variables are filled in.
 	Template string
-	Values   map[string]string
+	// Values are the variables that it uses, by name. Only marks of version v1 depend on them.
+	Values map[string]string
 	// CredentialRevision is empty without credentials, and the same for all credentials where the provider implements
-	// CredentialUpdater.
+	// CredentialUpdater and the template uses none.
 	CredentialRevision string
 }
 
 // SpecMark returns the mark of in: the version and 16 hex digits of a hash keyed with the UID, so that equal marks of
-// two Proxies say nothing about their contents.
-func SpecMark(in SpecInput) string { return specMarkV1(in) }
+// two Proxies say nothing about their contents. The key is no secret, so credentials go in by their revision alone:
+// else whoever sees a mark could try passwords against it.
+func SpecMark(in SpecInput) string { return specMark(SpecVersion, in, nil) }
 
 var specMarkForm = regexp.MustCompile(`^v[0-9]+-.+$`)
 
@@ -43,13 +45,16 @@ func SameSpec(mark string, in SpecInput) bool {
 	if !ok {
 		return false
 	}
-	if version == "v1" {
-		return hmac.Equal([]byte(mark), []byte(specMarkV1(in)))
+	switch version {
+	case "v1":
+		return mark == specMark(version, in, in.Values)
+	case "v2":
+		return mark == specMark(version, in, nil)
 	}
 	return true
 }
 
-func specMarkV1(in SpecInput) string {
+func specMark(version string, in SpecInput, values map[string]string) string {
 	h := hmac.New(sha256.New, []byte(in.UID))
 	// Lengths go in front, so that no two inputs run together into the same bytes.
 	put := func(s string) { fmt.Fprintf(h, "%d:%s", len(s), s) }
@@ -59,10 +64,10 @@ func specMarkV1(in SpecInput) string {
 	put(in.Placement.Image)
 	put(fmt.Sprint(in.Port))
 	put(in.Template)
-	for _, name := range sortedKeys(in.Values) {
+	for _, name := range sortedKeys(values) {
 		put(name)
-		put(in.Values[name])
+		put(values[name])
 	}
 	put(in.CredentialRevision)
-	return "v1-" + hex.EncodeToString(h.Sum(nil)[:8])
+	return version + "-" + hex.EncodeToString(h.Sum(nil)[:8])
 }

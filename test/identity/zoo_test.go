@@ -86,7 +86,7 @@ func TestMarksThatNobodyWroteAreNotCollected(t *testing.T) {
 		control, newer := "zones/zone-a/instances/"+provider.NameFromUID(whole.UID), "zones/zone-b/instances/"+provider.NameFromUID(whole.UID)
 		w.backend.Place(control, whole.ToMap(), 3128)
 		later := whole
-		later.Spec = "v2-whatever-a-newer-operator-writes"
+		later.Spec = "v99-whatever-a-newer-operator-writes"
 		w.backend.Place(newer, later.ToMap(), 3128)
 		for name, change := range map[string]func(*provider.Marks){
 			"no-namespace":  func(m *provider.Marks) { m.Namespace = "" },

@@ -84,7 +84,8 @@ func (ps *pass) resolveDesired(ctx context.Context) error {
 	}
 	if ps.configured && ps.creds != nil {
 		in.CredentialRevision = ps.creds.Revision
-		if _, rotates := instrument.As[provider.CredentialUpdater](ps.handle.Provider); rotates {
+		filledIn := used[varUsername] != "" || used[varPassword] != ""
+		if _, rotates := instrument.As[provider.CredentialUpdater](ps.handle.Provider); rotates && !filledIn {
 			// Other credentials go to the running instance; whether there are any at all is decided at its creation.
 			in.CredentialRevision = "rotating"
 		}

@@ -219,6 +219,42 @@ func TestAProviderThatCannotTakeCredentialsGetsANewInstance(t *testing.T) {
 	x.until(key, "attempt 2", atAttempt(2))
 }
 
+const usesPassword = "#cloud-config\n# ${PROXY_USERNAME}:${PROXY_PASSWORD}\n"
+
+func withPasswordInCloudInit(p *v1alpha1.Proxy) {
+	p.Spec.CloudInit = &v1alpha1.CloudInit{Inline: usesPassword}
+}
+
+func TestAnotherPasswordInCloudInitTakesANewInstance(t *testing.T) {
+	t.Parallel()
+	for _, rotates := range []bool{false, true} {
+		x, key := withCredentials(t, rotates)
+		x.edit(key, withPasswordInCloudInit)
+		x.untilRunning(key)
+		x.changePassword()
+		x.until(key, "attempt 2", atAttempt(2))
+	}
+}
+
+// Whoever may read a Proxy sees mark and revision. If the mark follows from that alone, no guess can be tried against it.
+func TestTheStatusConfirmsNoGuessOfAPassword(t *testing.T) {
+	t.Parallel()
+	x, key := withCredentials(t, false)
+	x.edit(key, withPasswordInCloudInit)
+	x.failWith(provider.ErrQuotaExceeded, providertest.OpCreate)
+	p := x.until(key, "it is refused", func(p *v1alpha1.Proxy) bool { return p.Status.Latch != nil })
+	_, revision, _ := strings.Cut(p.Status.Latch.Revision, ".")
+	for _, guess := range []string{"first", "wrong"} {
+		mark := provider.SpecMark(provider.SpecInput{
+			UID: string(p.UID), Port: p.Spec.ListenPort(), Template: usesPassword, CredentialRevision: revision,
+			Values: map[string]string{"PROXY_USERNAME": "u", "PROXY_PASSWORD": guess},
+		})
+		if mark != p.Status.Latch.SpecMark {
+			t.Errorf("the mark tells that the password is not %q", guess)
+		}
+	}
+}
+
 // Credentials that the provider refuses are mended by changing them, although they are not in the spec mark.
 func TestOtherCredentialsReleaseALatch(t *testing.T) {
 	t.Parallel()
