@@ -23,8 +23,10 @@ func (ps *pass) health() {
 	}
 	last := meta.FindStatusCondition(ps.p.Status.Conditions, v1alpha1.ConditionHealthy)
 	before := fleet.FromObject(ps.base, ps.creds)
+	// Of an External proxy both subjects are the spec's; only the status tells which endpoint its verdict is about.
+	moved := before.Subject() != subject || before.Reported.Subject.Endpoint != subject.Endpoint
 	unprobed := ok && v.Subject == (fleet.Subject{}) // the engine knows the Proxy and has nothing to say of it
-	if last == nil || now.Endpoint.Host == "" || before.Subject() != subject || unprobed {
+	if last == nil || now.Endpoint.Host == "" || moved || unprobed {
 		message := "there is no verdict on this instance yet"
 		if now.Endpoint.Host == "" {
 			message = "there is no address to probe"

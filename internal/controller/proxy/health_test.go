@@ -28,6 +28,27 @@ func TestAVerdictAboutAnotherAddressMakesNothingReady(t *testing.T) {
 	x.until(key, "Ready again", ready)
 }
 
+// The status would join the new endpoint to the old verdict, and the next leader would take that over.
+func TestAVerdictAboutAnotherEndpointMakesNothingReady(t *testing.T) {
+	t.Parallel()
+	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
+	key := x.managed("a", func(p *v1alpha1.Proxy) {
+		p.Spec = v1alpha1.ProxySpec{Mode: v1alpha1.ModeExternal, Endpoint: &v1alpha1.Endpoint{Host: "192.0.2.1", Port: 3128}}
+	})
+	for _, move := range []func(*v1alpha1.Proxy){
+		func(p *v1alpha1.Proxy) { p.Spec.Endpoint.Host = "192.0.2.2" },
+		func(p *v1alpha1.Proxy) { p.Spec.Endpoint.Port = 8080 },
+	} {
+		x.health.say(x.get(key), fleet.Healthy, v1alpha1.ReasonProbeSucceeded, time.Millisecond)
+		x.until(key, "Ready", ready)
+		x.edit(key, move)
+		x.pass(key)
+		if p := x.get(key); ready(p) || p.Status.LatencyMillis != nil {
+			t.Errorf("Ready on a verdict about the endpoint before: %+v", p.Status)
+		}
+	}
+}
+
 func ready(p *v1alpha1.Proxy) bool {
 	return meta.IsStatusConditionTrue(p.Status.Conditions, v1alpha1.ConditionReady)
 }
