@@ -2,10 +2,12 @@
 package tokenfile
 
 import (
+	"bytes"
 	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"io"
 	"reflect"
 	"slices"
 	"strconv"
@@ -16,6 +18,7 @@ import (
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 	"github.com/go-logr/logr"
+	goyaml "go.yaml.in/yaml/v3"
 	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/utils/clock"
 	"sigs.k8s.io/yaml"
@@ -66,6 +69,9 @@ func parse(data []byte) (byHash, error) {
 	if err != nil {
 		return nil, errors.New("it is not valid YAML, or a key appears twice") // the text of err may quote a token
 	}
+	if err := oneDocument(data); err != nil {
+		return nil, err
+	}
 	var file struct {
 		Tokens []entry `json:"tokens"`
 	}
@@ -103,6 +109,23 @@ func parse(data []byte) (byHash, error) {
 		names[e.Name], out[hash] = p, p
 	}
 	return out, errors.Join(errs...)
+}
+
+// oneDocument refuses what follows the first document: nobody would read it, although it may be meant to take rights away.
+func oneDocument(data []byte) error {
+	dec := goyaml.NewDecoder(bytes.NewReader(data))
+	var doc goyaml.Node
+	err := dec.Decode(&doc)
+	if err == nil {
+		err = dec.Decode(&doc)
+	}
+	switch {
+	case err == nil:
+		return fmt.Errorf("line %d: a second document starts here; only one is allowed", doc.Line)
+	case errors.Is(err, io.EOF):
+		return nil
+	}
+	return errors.New("it is not valid YAML")
 }
 
 // place says where in the file something is wrong, as far as the names on the way are known ones: an unknown one may be a
