@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -25,6 +24,7 @@ import (
 	ctrl "sigs.k8s.io/controller-runtime"
 
 	"github.com/egress-proxies/egress-proxies-operator/test/controlplane"
+	"github.com/egress-proxies/egress-proxies-operator/test/ports"
 )
 
 var (
@@ -107,7 +107,7 @@ func startOperatorOn(t *testing.T, kubeconfig, providers string, args ...string)
 	if err := os.WriteFile(file, []byte(providers), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	p := &operatorProcess{api: freeAddress(t), probes: freeAddress(t), log: &lockedBuffer{}, ended: make(chan error, 1)}
+	p := &operatorProcess{api: ports.Address(t), probes: ports.Address(t), log: &lockedBuffer{}, ended: make(chan error, 1)}
 	args = append([]string{
 		"--providers-config", file, "--discovery-bind-address", p.api, "--health-probe-bind-address", p.probes, "--metrics-bind-address", "0", "--metrics-secure=false",
 	}, args...)
@@ -126,16 +126,6 @@ func startOperatorOn(t *testing.T, kubeconfig, providers string, args ...string)
 		}
 	})
 	return p
-}
-
-func freeAddress(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().String()
 }
 
 // status asks the API; 0 means that it did not answer.

@@ -24,6 +24,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/test/ports"
 )
 
 // fleetOnHost is a fleet of real proxies of a real operator on the real control plane.
@@ -47,7 +48,7 @@ func newFleetOnHost(t *testing.T, subnet int) *fleetOnHost {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, port, err := net.SplitHostPort(freeAddress(t))
+	_, port, err := net.SplitHostPort(ports.Address(t))
 	if err != nil {
 		t.Fatal(err)
 	}

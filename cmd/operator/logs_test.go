@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/logtest"
+	"github.com/egress-proxies/egress-proxies-operator/test/ports"
 )
 
 // lines returns what the operator has logged so far, and what is wrong with it. A process that cannot work says so at last in
@@ -35,7 +36,7 @@ func TestAFleetAtRestLogsNothing(t *testing.T) {
 	t.Parallel()
 	x := newCloudOnHost(t, 88)
 	x.publish(providersOf(x.entry("cloud", "project-a", "")))
-	metrics := freeAddress(t)
+	metrics := ports.Address(t)
 	p := x.start("--gc-interval=10s", "--gc-allow-namespaced", "--provider-check-interval=1s", "--provider-health-report-interval=1s",
 		"--min-report-interval=1s", "--leader-elect", "--leader-election-lease-duration=30s", "--metrics-bind-address", metrics, loopbackAllowed)
 	names := []string{"one", "two", "three"}

@@ -3,6 +3,8 @@ package main
 import (
 	"strings"
 	"testing"
+
+	"github.com/egress-proxies/egress-proxies-operator/test/ports"
 )
 
 // Of two operators the leader alone checks providers, and the other one once it leads.
@@ -16,7 +18,7 @@ func TestTheLeaderAloneChecksProviders(t *testing.T) {
 		return strings.Contains(scrape(t, metrics[i]), `proxy_operator_provider_check_timestamp_seconds{provider="`+x.named("cloud")+`"`)
 	}
 	for i := range replicas {
-		metrics[i] = freeAddress(t)
+		metrics[i] = ports.Address(t)
 		replicas[i] = x.start("--leader-elect", "--leader-election-lease-duration=5s", "--provider-check-interval=1s", "--metrics-bind-address", metrics[i])
 		if i == 0 {
 			until(t, "the leader checks", func() bool { return checks(0) })

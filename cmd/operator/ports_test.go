@@ -13,6 +13,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/test/ports"
 )
 
 // resident is what the process has in memory, in KiB.
@@ -35,7 +37,7 @@ func (p *operatorProcess) files(t *testing.T) int {
 
 // TestStrangersAtMetricsAndProbes neither take the operator's memory nor its descriptors, nor keep the kubelet out.
 func TestStrangersAtMetricsAndProbes(t *testing.T) {
-	metrics := freeAddress(t)
+	metrics := ports.Address(t)
 	p := startOperator(t, "providers: []\n", "--metrics-bind-address", metrics)
 	healthy := func() error {
 		c := http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}

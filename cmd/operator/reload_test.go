@@ -11,6 +11,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
+	"github.com/egress-proxies/egress-proxies-operator/test/ports"
 )
 
 // TestTheProvidersFileIsFollowed edits it under a running operator.
@@ -19,7 +20,7 @@ func TestTheProvidersFileIsFollowed(t *testing.T) {
 	x := newCloudOnHost(t, 91)
 	cloud, spare := x.entry("cloud", "project-a", ""), x.entry("spare", "project-b", "")
 	x.publish(providersOf(cloud, spare))
-	metrics := freeAddress(t)
+	metrics := ports.Address(t)
 	p := x.start("--gc-interval=10s", "--gc-min-age=1m", "--gc-allow-namespaced", "--metrics-bind-address", metrics, "--provider-check-interval=1h")
 	x.create("used", "cloud")
 	x.create("waiting", "late")

@@ -19,6 +19,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/tracing/otlptest"
+	"github.com/egress-proxies/egress-proxies-operator/test/ports"
 )
 
 // planted is an operator among parties that repeat what they are told, with a word of its own in each place where a secret can
@@ -40,7 +41,7 @@ func newPlanted(t *testing.T) *planted {
 	s.is("DISCOVERY_TOKEN", "t0ken-of-the-test")
 	x := &planted{
 		s: s, cloudOnHost: &cloudOnHost{t: t, c: cluster(t), folder: t.TempDir()}, indiscreet: &indiscreet{t: t, s: s, folder: t.TempDir()},
-		spans: otlptest.New(t), metrics: freeAddress(t),
+		spans: otlptest.New(t), metrics: ports.Address(t),
 	}
 	x.ns = newNamespace(t, x.c)
 	x.witness = watchAll(t, x.ns)

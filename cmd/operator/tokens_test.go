@@ -17,6 +17,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/test/ports"
 )
 
 const (
@@ -147,7 +148,7 @@ func TestWithoutATokenRequireAuthEndsTheStart(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, filepath.Join(binaries, "operator"), "--require-auth", "--providers-config", file,
-		"--namespace", newNamespace(t, cluster(t)), "--discovery-bind-address", freeAddress(t), "--health-probe-bind-address", "0", "--metrics-bind-address", "0")
+		"--namespace", newNamespace(t, cluster(t)), "--discovery-bind-address", ports.Address(t), "--health-probe-bind-address", "0", "--metrics-bind-address", "0")
 	cmd.Env = append(os.Environ(), "KUBECONFIG="+kubeconfig, "DISCOVERY_TOKEN=")
 	if out, err := cmd.CombinedOutput(); ctx.Err() != nil || err == nil || !strings.Contains(string(out), "no token is set") {
 		t.Errorf("%v: %s", err, out)

@@ -10,18 +10,14 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/test/ports"
 )
 
 func TestProbeCannotConnect(t *testing.T) {
 	broken := &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
 		return nil, errors.New("sentinel-pass")
 	}}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	refusing := endpointOf(t, l.Addr().String())
-	_ = l.Close()
+	refusing := endpointOf(t, ports.Address(t))
 	named := func(host string) fleet.Endpoint {
 		return fleet.Endpoint{Scheme: "http", Host: host, Port: refusing.Port}
 	}

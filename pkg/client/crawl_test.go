@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/test/ports"
 )
 
 var schemes = []string{"http://", "https://"}
@@ -87,7 +88,7 @@ func TestADeadProxyIsReplacedOnce(t *testing.T) {
 	for _, scheme := range schemes {
 		for _, method := range []string{http.MethodGet, http.MethodPost} {
 			w := newWeb(t)
-			w.at("a", nowhere(t), unlimited)
+			w.at("a", ports.Address(t), unlimited)
 			w.proxy("b", "127.0.0.3", unlimited)
 			var got atomic.Pointer[string]
 			w.origin(func(_ http.ResponseWriter, r *http.Request) {
@@ -127,7 +128,7 @@ func TestAProxyThatIsOfNoUse(t *testing.T) {
 		}
 		// A body that cannot be rewound is not sent twice.
 		w2 := newWeb(t)
-		w2.at("a", nowhere(t))
+		w2.at("a", ports.Address(t))
 		w2.proxy("b", "127.0.0.3")
 		_, err = w2.send(w2.transport(TransportOptions{}), http.MethodPost, scheme+"shop.example/", io.MultiReader(strings.NewReader("x")))
 		if err == nil || len(w2.seen()) != 0 || strings.Contains(err.Error(), testPassword) {

@@ -125,15 +125,6 @@ func (w *web) at(name, address string, change ...func(*fleet.Proxy)) {
 	}}, change...)...)
 }
 
-// nowhere is an address at which nobody listens.
-func nowhere(t testing.TB) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	must(t, err)
-	defer l.Close()
-	return l.Addr().String()
-}
-
 func (w *web) origin(f http.HandlerFunc) { w.answer.Store(&f) }
 
 // get returns status and body; url is without scheme for "http".

@@ -25,6 +25,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
+	"github.com/egress-proxies/egress-proxies-operator/test/ports"
 )
 
 // earlier is a clock that is behind, so that what is made by it is old enough for the collector.
@@ -154,7 +155,7 @@ func (l *lives) live(o objects) {
 		Mode: v1alpha1.ModeManaged, Provider: l.ns + "-cloud", HealthCheck: probe,
 		Placement: &v1alpha1.Placement{Zone: "us-central1-a", MachineType: "e2-micro", Image: "projects/debian-cloud/global/images/family/debian-12"},
 	}
-	onHost := l.create("host", v1alpha1.ProxySpec{Mode: v1alpha1.ModeManaged, Provider: l.ns + "-host", Port: ptr.To(freePort(t)), Auth: auth, HealthCheck: probe})
+	onHost := l.create("host", v1alpha1.ProxySpec{Mode: v1alpha1.ModeManaged, Provider: l.ns + "-host", Port: ptr.To(int32(ports.Reserve(t))), Auth: auth, HealthCheck: probe})
 	inPod := l.create("pod", v1alpha1.ProxySpec{Mode: v1alpha1.ModeManaged, Provider: l.ns + "-pods", Auth: auth, HealthCheck: probe})
 	left := l.create("left", vm)
 	inCloud := l.create("cloud", vm)

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -23,6 +22,8 @@ import (
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/egress-proxies/egress-proxies-operator/test/ports"
 )
 
 const token = "t0ken-of-the-test"
@@ -66,7 +67,7 @@ func start(t *testing.T, c client.Client, o objects, providers string, further .
 	writeKubeconfig(t, c, filepath.Join(dir, "kubeconfig"))
 
 	op := &operator{
-		api: freeAddress(t), metrics: freeAddress(t), scraper: scraper(t, c), providers: filepath.Join(dir, "providers.yaml"),
+		api: ports.Address(t), metrics: ports.Address(t), scraper: scraper(t, c), providers: filepath.Join(dir, "providers.yaml"),
 		log: &lockedBuffer{}, ended: make(chan error, 1), pod: client.ObjectKeyFromObject(pod),
 	}
 	replaced := append(mounted(t, c, pod), "$(POD_NAME)", pod.Name, "$(POD_NAMESPACE)", pod.Namespace)
@@ -175,12 +176,4 @@ func writeKubeconfig(t *testing.T, c client.Client, file string) {
 	k.Contexts["it"] = &clientcmdapi.Context{Cluster: "it", AuthInfo: "it"}
 	k.CurrentContext = "it"
 	must(t, clientcmd.WriteToFile(*k, file))
-}
-
-func freeAddress(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	must(t, err)
-	defer l.Close()
-	return l.Addr().String()
 }

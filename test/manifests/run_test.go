@@ -2,11 +2,9 @@ package manifests
 
 import (
 	"fmt"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -21,6 +19,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/test/ports"
 )
 
 // TestTheOperatorWorksWithTheRightsOfTheBase takes a Proxy of the provider local through its whole life, and expects that
@@ -44,7 +43,7 @@ func TestTheOperatorWorksWithTheRightsOfTheBase(t *testing.T) {
 
 	must(t, c.Create(t.Context(), credentials(ns)))
 	p := proxy(ns, "here")
-	p.Spec.Port, p.Spec.HealthCheck = ptr.To(freePort(t)), &v1alpha1.HealthCheck{
+	p.Spec.Port, p.Spec.HealthCheck = ptr.To(int32(ports.Reserve(t))), &v1alpha1.HealthCheck{
 		URL: origin.URL, ExpectedStatus: ptr.To[int32](http.StatusNoContent), Interval: v1alpha1.NewDuration(time.Second),
 	}
 	must(t, c.Create(t.Context(), p))
@@ -165,13 +164,4 @@ func gone(t *testing.T, c client.Client, p *v1alpha1.Proxy) func() bool {
 		}
 		return err != nil
 	}
-}
-
-func freePort(t *testing.T) int32 {
-	t.Helper()
-	_, port, err := net.SplitHostPort(freeAddress(t))
-	must(t, err)
-	n, err := strconv.ParseInt(port, 10, 32)
-	must(t, err)
-	return int32(n)
 }

@@ -20,6 +20,8 @@ import (
 	"time"
 
 	"golang.org/x/crypto/bcrypt"
+
+	"github.com/egress-proxies/egress-proxies-operator/test/ports"
 )
 
 // TestSquidRunsFromItsImageAlone starts the shell and Squid with the image as their whole file system, and sends requests
@@ -43,7 +45,7 @@ func TestSquidRunsFromItsImageAlone(t *testing.T) {
 	for file, text := range map[string]string{"dev/null": "", "dev/stdout": "", "etc/hosts": "127.0.0.1 localhost\n", "etc/egress-proxy/htpasswd": "user:" + string(hash) + "\n"} {
 		must(t, os.WriteFile(filepath.Join(root, file), []byte(text), 0o666))
 	}
-	port := freePort(t)
+	port := ports.Reserve(t)
 	start(t, root, config(t, img).Env, port)
 
 	origin := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "from the origin") }))
@@ -123,12 +125,4 @@ func get(t *testing.T, proxy *url.URL, target string) (code int, body string) {
 	_, err = b.ReadFrom(r.Body)
 	must(t, err)
 	return r.StatusCode, b.String()
-}
-
-func freePort(t *testing.T) int {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	must(t, err)
-	defer l.Close()
-	return l.Addr().(*net.TCPAddr).Port
 }

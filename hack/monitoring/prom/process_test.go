@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/hack/monitoring/prom"
+	"github.com/egress-proxies/egress-proxies-operator/test/ports"
 )
 
 func TestWithoutPrometheusThereIsNoProcess(t *testing.T) {
@@ -35,13 +36,9 @@ func TestARealOne(t *testing.T) {
 	}
 	var asked []*http.Request
 	target := client(t, http.StatusOK, "a_metric{namespace=\"of-the-series\"} 7\n", &asked)
-	free, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_ = free.Close()
+	address := ports.Address(t)
 	p, err := prom.Start(prom.Options{
-		Dir: t.TempDir(), Address: free.Addr().String(), Job: "j", Rules: []string{rules},
+		Dir: t.TempDir(), Address: address, Job: "j", Rules: []string{rules},
 		Targets: []prom.Target{{Address: strings.TrimPrefix(target.Base, "http://"), Labels: map[string]string{"namespace": "of-the-target", "instance": "i"}}},
 	})
 	if err != nil {
@@ -51,7 +48,7 @@ func TestARealOne(t *testing.T) {
 		if err := p.Stop(); err != nil {
 			t.Error(err)
 		}
-		if _, err := net.DialTimeout("tcp", free.Addr().String(), time.Second); err == nil {
+		if _, err := net.DialTimeout("tcp", address, time.Second); err == nil {
 			t.Error("it still listens")
 		}
 	}()

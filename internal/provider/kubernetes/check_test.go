@@ -3,7 +3,6 @@ package kubernetes_test
 import (
 	"context"
 	"fmt"
-	"net"
 	"net/http"
 	"reflect"
 	"regexp"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/kubernetes"
+	"github.com/egress-proxies/egress-proxies-operator/test/ports"
 )
 
 // checked makes the check twice and returns what both say.
@@ -104,10 +104,7 @@ func TestCheckTellsNoSecrets(t *testing.T) {
 
 func TestCheckOfAServerThatIsNotThere(t *testing.T) {
 	w := newT(t)
-	l, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
-	must(t0(t), err)
-	w.config = &rest.Config{Host: "http://" + l.Addr().String()}
-	must(t0(t), l.Close())
+	w.config = &rest.Config{Host: "http://" + ports.Address(t)}
 	s := checked(t.Context(), t, w.provider())
 	if s.Reason != provider.CheckUnreachable || !strings.Contains(s.Message, "refused") {
 		t.Errorf("the check says %+v", s)

@@ -22,6 +22,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/test/ports"
 )
 
 // squidProcess is the real Squid with the provider's own configuration and command, as the user that a Pod runs it as.
@@ -67,7 +68,7 @@ func startSquid(t *testing.T, settings squidSettings, creds *provider.Credential
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	s := &squidProcess{t: t, dir: dir, port: freePort(t), exited: make(chan struct{})}
+	s := &squidProcess{t: t, dir: dir, port: int32(ports.Reserve(t)), exited: make(chan struct{})}
 	settings.port, settings.runDir, settings.authFile, settings.auth = s.port, dir, filepath.Join(dir, authFile), creds != nil
 	if creds != nil {
 		s.accept(*creds, time.Now().Add(-time.Minute))
@@ -204,16 +205,6 @@ func (s *squidProcess) raw(line string, headers ...string) int {
 	}
 	_ = resp.Body.Close()
 	return resp.StatusCode
-}
-
-func freePort(t *testing.T) int32 {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return int32(l.Addr().(*net.TCPAddr).Port)
 }
 
 // origin is a server on an address of its own.

@@ -2,7 +2,6 @@ package export_test
 
 import (
 	"bytes"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/tracing/export"
 	"github.com/egress-proxies/egress-proxies-operator/internal/tracing/otlptest"
+	"github.com/egress-proxies/egress-proxies-operator/test/ports"
 )
 
 // TestEverySpanIsAccountedFor: it is sent, refused or dropped, and why is said once, in no words of the collector's.
@@ -23,12 +23,7 @@ func TestEverySpanIsAccountedFor(t *testing.T) {
 		t.Cleanup(s.Close)
 		return s.Listener.Addr().String()
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	nobody := l.Addr().String()
-	_ = l.Close()
+	nobody := ports.Address(t)
 	secure := httptest.NewTLSServer(http.NotFoundHandler())
 	t.Cleanup(secure.Close)
 	stuck := make(chan struct{})

@@ -22,6 +22,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/tracing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/tracing/export"
 	"github.com/egress-proxies/egress-proxies-operator/internal/tracing/otlptest"
+	"github.com/egress-proxies/egress-proxies-operator/test/ports"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -170,12 +171,7 @@ func TestCollectorsThatDoNotAnswer(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = silent.Close() }()
-	gone, err := c.Listen(t.Context(), "tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	nobody := gone.Addr().String()
-	_ = gone.Close()
+	nobody := ports.Address(t)
 	password := base64.RawURLEncoding.EncodeToString([]byte("sentinel"))
 	for _, tc := range []struct{ reason, protocol, address string }{
 		{"silent, by gRPC", export.GRPC, silent.Addr().String()}, {"nobody, by HTTP", export.Protobuf, nobody},

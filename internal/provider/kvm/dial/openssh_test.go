@@ -14,6 +14,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/kvm/dial"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/kvm/dial/sshtest"
+	"github.com/egress-proxies/egress-proxies-operator/test/ports"
 )
 
 // openssh starts OpenSSH's server with a line of configuration, and returns where it listens.
@@ -26,12 +27,7 @@ func openssh(t *testing.T, hostKey []byte, authorized ssh.PublicKey, extra strin
 	dir := t.TempDir()
 	write(t, filepath.Join(dir, "host"), hostKey)
 	write(t, filepath.Join(dir, "authorized"), append([]byte("restrict,port-forwarding "), ssh.MarshalAuthorizedKey(authorized)...))
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	address := l.Addr().(*net.TCPAddr)
-	_ = l.Close()
+	address := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: ports.Reserve(t)}
 	write(t, filepath.Join(dir, "config"), fmt.Appendf(nil,
 		"ListenAddress %s\nHostKey %s\nAuthorizedKeysFile %s\nStrictModes no\nUsePAM no\nPidFile none\nPermitRootLogin yes\n%s\n",
 		address, filepath.Join(dir, "host"), filepath.Join(dir, "authorized"), extra))

@@ -1,0 +1,30 @@
+// Package ports reserves ports on 127.0.0.1 for tests: for a program that is to listen there later, or as an address at which
+// nobody does.
+//
+// A port that is merely found free and closed again is given to the next listener or connection of any process, and tests
+// open thousands of them side by side.
+package ports
+
+import (
+	"net"
+	"strconv"
+	"testing"
+)
+
+// Reserve returns a port of 127.0.0.1 at which connections are refused until somebody listens there, by its number and with
+// SO_REUSEADDR, as Go, Squid and sshd do. On Linux nobody is given it by chance until the test ends; elsewhere it was just free.
+func Reserve(t testing.TB) int {
+	t.Helper()
+	port, release, err := reserve()
+	if err != nil {
+		t.Fatalf("reserving a port: %v", err)
+	}
+	t.Cleanup(release)
+	return port
+}
+
+// Address is Reserve, as host:port.
+func Address(t testing.TB) string {
+	t.Helper()
+	return net.JoinHostPort("127.0.0.1", strconv.Itoa(Reserve(t)))
+}

@@ -1,0 +1,18 @@
+//go:build !linux
+
+package ports
+
+import (
+	"context"
+	"net"
+	"net/netip"
+)
+
+// reserve holds nothing: here a bound socket would keep the listener away, too.
+func reserve() (port int, release func(), err error) {
+	l, err := (&net.ListenConfig{}).Listen(context.Background(), "tcp", "127.0.0.1:0")
+	if err != nil {
+		return 0, nil, err
+	}
+	return int(netip.MustParseAddrPort(l.Addr().String()).Port()), func() {}, l.Close()
+}
