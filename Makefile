@@ -4,8 +4,6 @@ SHELL := /usr/bin/env bash
 .DEFAULT_GOAL := help
 
 GO ?= go
-TOOLS := hack/tools/go.mod
-LINT := hack/tools/lint/go.mod
 MODULE := github.com/egress-proxies/egress-proxies-operator
 VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo unknown)
 REVISION ?= $(shell git rev-parse HEAD 2>/dev/null || echo unknown)
@@ -15,9 +13,11 @@ LDFLAGS := -s -w $(foreach v,version=$(VERSION) revision=$(REVISION) date=$(DATE
 STAMP = -version '$(VERSION)' -revision '$(REVISION)' -date '$(DATE)'
 
 # Programs, tools, vet and linter are all compiled as what is shipped: static, and without the names of folders. Each other way
-# would compile Kubernetes' libraries once more, for minutes; this one is also shared by every clone on a machine.
+# would compile Kubernetes' libraries once more, for minutes; this one is also shared by every clone on a machine. Debug
+# information is a fifth of the compiler's work, and the linker leaves it out of all of them.
+COMPILE := -trimpath -gcflags=all=-dwarf=false
 export CGO_ENABLED := 0
-export GOFLAGS := $(filter-out -trimpath,$(shell $(GO) env GOFLAGS 2>/dev/null)) -trimpath
+export GOFLAGS := $(filter-out $(COMPILE),$(shell $(GO) env GOFLAGS 2>/dev/null)) $(COMPILE)
 
 TESTFLAGS ?= -race
 PKG ?= ./...
@@ -89,7 +89,7 @@ controlplane: ## Prepare etcd and kube-apiserver for tests and demo (once; five 
 .PHONY: test
 test: controlplane ## Run all tests with the race detector, against a real control plane, then test-crash and test-scale.
 	@# Compiled before, so that its minutes do not count as those of a test.
-	$(GO) tool -modfile=hack/tools/helm/go.mod -n helm >/dev/null
+	hack/tool -n helm >/dev/null
 	$(GO) run ./hack/controlplane -kubectl >/dev/null
 	@# The race detector needs cgo; the programs that tests build do not. Go's cache of results does not see these.
 	@# It is kept out of bcrypt's cipher, which shares nothing and would take a second for each password.
@@ -122,9 +122,9 @@ else
 	$(GO) run ./hack/cluster -check
 	@# Compiled before, for the cluster's network leads nowhere.
 	$(GO) test -c -tags e2e -o /dev/null ./internal/provider/kubernetes ./test/e2e/kubernetes ./test/docs/walk
-	$(GO) tool -modfile=hack/tools/helm/go.mod -n helm >/dev/null
+	hack/tool -n helm >/dev/null
 	$(GO) run ./hack/controlplane -kubectl >/dev/null
-	$(GO) tool -modfile=$(TOOLS) kustomize version >/dev/null
+	hack/tool -n kustomize >/dev/null
 	for image in squid target; do $(GO) run ./hack/image $$image -o $(E2E)/$$image.tar; done
 	$(GO) run ./hack/image operator -version e2e -o $(E2E)/operator.tar
 	E2E_OPERATOR_IMAGE=egress-proxies-operator:e2e E2E_SQUID_IMAGE=egress-proxies-squid:e2e E2E_TARGET_IMAGE=egress-proxies-target:e2e E2E_DIRECT=1 \
@@ -156,7 +156,7 @@ kvm-ssh-secret: ## Put KEY=… and KNOWN_HOSTS=…, two files, into the Secret k
 	  --from-file=known_hosts='$(KNOWN_HOSTS)' --dry-run=client -o yaml | kubectl apply --server-side --force-conflicts -f -
 
 DIST := dist
-HELM := $(GO) tool -modfile=hack/tools/helm/go.mod helm
+HELM := hack/tool helm
 
 .PHONY: charts
 charts: ## Lint the Helm charts and package them into dist/, as VERSION (a semantic version; 0.0.0 when it is none).
@@ -204,17 +204,17 @@ bench-fleet: controlplane ## Measure the operator with FLEET (10000) Proxies wit
 
 .PHONY: lint
 lint: ## Run the linters of .golangci.yml, and that of .github/workflows.
-	$(GO) tool -modfile=$(LINT) golangci-lint run $(PKG)
-	cd hack/supply && $(GO) tool -modfile=../tools/lint/go.mod golangci-lint run
-	$(GO) tool -modfile=hack/tools/actionlint/go.mod actionlint
+	hack/tool golangci-lint run $(PKG)
+	cd hack/supply && ../tool golangci-lint run
+	hack/tool actionlint
 
 .PHONY: generate
 generate: ## Generate deep copies, CRDs, RBAC and the references of objects, flags, metrics and configuration.
-	$(GO) tool -modfile=$(TOOLS) controller-gen object crd paths=./api/... output:crd:dir=config/crd
-	$(GO) tool -modfile=$(TOOLS) controller-gen rbac:roleName=egress-proxies-operator paths=./cmd/operator paths=./internal/controller/... paths=./internal/fleet \
+	hack/tool controller-gen object crd paths=./api/... output:crd:dir=config/crd
+	hack/tool controller-gen rbac:roleName=egress-proxies-operator paths=./cmd/operator paths=./internal/controller/... paths=./internal/fleet \
 	  paths=./internal/gc paths=./internal/leaderlabel paths=./internal/providerhealth output:rbac:dir=config/rbac
 	@# Apart, because whoever runs no proxies as Pods has no need for it.
-	$(GO) tool -modfile=$(TOOLS) controller-gen rbac:roleName=egress-proxies-operator-pods paths=./internal/provider/kubernetes \
+	hack/tool controller-gen rbac:roleName=egress-proxies-operator-pods paths=./internal/provider/kubernetes \
 	  output:rbac:dir=config/components/provider-kubernetes
 	@# Helm reads no files beside a chart.
 	rm -rf charts/*/files && mkdir -p charts/egress-proxies-crds/files charts/egress-proxies-operator/files/rules

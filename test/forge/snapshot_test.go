@@ -40,7 +40,7 @@ func TestASnapshotCanBePublished(t *testing.T) {
 	}
 	for arch, machine := range map[string]elf.Machine{"amd64": elf.EM_X86_64, "arm64": elf.EM_AARCH64} {
 		pulled := filepath.Join(t.TempDir(), "root.tar")
-		run(t, root, "go", "tool", "-modfile=hack/tools/crane/go.mod", "crane", "export", "--platform", "linux/"+arch, pushed, pulled)
+		run(t, root, "hack/tool", "crane", "export", "--platform", "linux/"+arch, pushed, pulled)
 		files := filesOf(t, pulled)
 		if got, want := slices.Sorted(maps.Keys(files)), []string{
 			"/etc/group", "/etc/nsswitch.conf", "/etc/passwd", "/etc/ssl/certs/ca-certificates.crt", "/usr/local/bin/egress-proxy", "/usr/local/bin/operator",

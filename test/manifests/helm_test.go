@@ -22,7 +22,7 @@ const (
 
 // helmProgram is where Helm is, built once from the module that pins it.
 var helmProgram = sync.OnceValues(func() (string, error) {
-	cmd := exec.Command("go", "tool", "-modfile=hack/tools/helm/go.mod", "-n", "helm")
+	cmd := exec.Command("hack/tool", "-n", "helm")
 	cmd.Dir = root
 	out, err := cmd.Output()
 	return strings.TrimSpace(string(out)), err

@@ -49,7 +49,7 @@ func kustomizeWith(t *testing.T, components ...string) objects {
 
 func build(t *testing.T, dir string) objects {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), "go", "tool", "-modfile=hack/tools/go.mod", "kustomize", "build", dir)
+	cmd := exec.CommandContext(t.Context(), "hack/tool", "kustomize", "build", dir)
 	cmd.Dir = root
 	var said bytes.Buffer
 	cmd.Stderr = &said

@@ -115,7 +115,7 @@ func installerEnvironment(t *testing.T, root string) []string {
 	kubectl, err := assets.EnsureKubectl(t.Context(), os.Stderr)
 	must(t, err)
 	helm := t.TempDir()
-	must(t, os.Symlink(output(t, root, "go", "tool", "-modfile=hack/tools/helm/go.mod", "-n", "helm"), filepath.Join(helm, "helm")))
+	must(t, os.Symlink(output(t, root, "hack/tool", "-n", "helm"), filepath.Join(helm, "helm")))
 	return append(environment(kubectl+string(os.PathListSeparator)+helm), "KUBECONFIG="+os.Getenv("KUBECONFIG"), "KUBECACHEDIR="+t.TempDir(),
 		"HELM_CACHE_HOME="+helm, "HELM_CONFIG_HOME="+helm, "HELM_DATA_HOME="+helm)
 }

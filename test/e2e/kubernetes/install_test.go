@@ -154,7 +154,7 @@ func (c *cluster) manifests(ctx context.Context) ([]*unstructured.Unstructured, 
 	); err != nil {
 		return nil, err
 	}
-	cmd := exec.CommandContext(ctx, "go", "tool", "-modfile=hack/tools/go.mod", "kustomize", "build", dir)
+	cmd := exec.CommandContext(ctx, "hack/tool", "kustomize", "build", dir)
 	cmd.Dir = repo
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr

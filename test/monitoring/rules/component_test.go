@@ -87,7 +87,7 @@ func build(t *testing.T) map[string][]*unstructured.Unstructured {
 	overlay := "resources: [" + up + "/config/default]\ncomponents: [" + up + "/config/components/monitoring]\n"
 	must(t, os.WriteFile(filepath.Join(dir, "kustomization.yaml"), []byte(overlay), 0o600))
 
-	cmd := exec.CommandContext(t.Context(), "go", "tool", "-modfile=hack/tools/go.mod", "kustomize", "build", dir)
+	cmd := exec.CommandContext(t.Context(), "hack/tool", "kustomize", "build", dir)
 	cmd.Dir = root
 	var said bytes.Buffer
 	cmd.Stderr = &said
