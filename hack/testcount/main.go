@@ -69,7 +69,7 @@ func main() {
 				passed++
 			case "skip":
 				skipped++
-				say("skip   %s %s\n%s", e.Package, e.Test, text)
+				say("skip   %s %s: %s\n", e.Package, e.Test, lastWords(text))
 			case "fail":
 				failed++
 				say("%s", text)
@@ -84,4 +84,14 @@ func main() {
 	if failed > 0 || passed == 0 {
 		os.Exit(1)
 	}
+}
+
+// lastWords returns the last line that a test has said itself, which of a skip is the reason.
+func lastWords(output string) (last string) {
+	for line := range strings.Lines(output) {
+		if line = strings.TrimSpace(line); !strings.HasPrefix(line, "=== ") && !strings.HasPrefix(line, "--- ") {
+			last = line
+		}
+	}
+	return last
 }
