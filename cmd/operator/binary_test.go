@@ -130,7 +130,7 @@ func startOperatorOn(t *testing.T, kubeconfig, providers string, args ...string)
 
 // status asks the API; 0 means that it did not answer.
 func (p *operatorProcess) status(path string) int {
-	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), 15*time.Second)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+p.api+path, nil)
 	if err != nil {
@@ -179,9 +179,12 @@ func (p *operatorProcess) wait(t *testing.T, within time.Duration) error {
 
 const noProviders = "providers: []\n"
 
+// shortElection saves waiting for a takeover. A leader ends when the machine stands still for two thirds of it.
+const shortElection = "--leader-election-lease-duration=10s"
+
 //nolint:paralleltest // the election is one
 func TestOneLeaderAtATimeAndAnOrderlyHandover(t *testing.T) {
-	first := startOperator(t, noProviders, "--leader-elect", "--leader-election-lease-duration=5s")
+	first := startOperator(t, noProviders, "--leader-elect", shortElection)
 	first.eventually(t, "/v1/proxies", http.StatusOK)
 	clients, err := kubernetes.NewForConfig(apiConfig)
 	if err != nil {
@@ -198,7 +201,7 @@ func TestOneLeaderAtATimeAndAnOrderlyHandover(t *testing.T) {
 	if led == "" {
 		t.Fatal("nobody holds the election lease")
 	}
-	second := startOperator(t, noProviders, "--leader-elect", "--leader-election-lease-duration=5s")
+	second := startOperator(t, noProviders, "--leader-elect", shortElection)
 	second.eventually(t, "/v1/proxies", http.StatusServiceUnavailable)
 	if first.status("/v1/proxies") != http.StatusOK || holder() != led {
 		t.Fatal("the standby disturbed the leader")

@@ -215,3 +215,18 @@ func sample(metrics, series string) string {
 	}
 	return ""
 }
+
+// sweeps returns a condition that holds whenever the collector has ended a sweep since it was last looked at, or made.
+func sweeps(t *testing.T, metrics string) func() bool {
+	t.Helper()
+	last := func() string { return sample(scrape(t, metrics), "proxy_operator_gc_last_sweep_timestamp_seconds") }
+	swept := last()
+	return func() bool {
+		now := last()
+		if now == "" || now == "0" || now == swept {
+			return false
+		}
+		swept = now
+		return true
+	}
+}

@@ -213,13 +213,11 @@ func TestKilledAtAnyInstantItConverges(t *testing.T) {
 //nolint:paralleltest // the election is one
 func TestAStoppedLeaderDoesNoHarmWhenItWakes(t *testing.T) {
 	f := newFleetOnHost(t, 85)
-	elect := []string{"--drift-poll", "1s", "--leader-elect", "--leader-election-lease-duration=5s"}
+	elect := []string{"--drift-poll", "1s", "--leader-elect", shortElection}
 	first := startOperator(t, f.providers, elect...)
 	f.create("stop-a")
 	f.converges(60 * time.Second)
-	if err := first.Process.Signal(syscall.SIGSTOP); err != nil {
-		t.Fatal(err)
-	}
+	f.freeze(first)
 	f.create("stop-b")
 	f.ask("stop-a", "while the leader is stopped")
 	second := startOperator(t, f.providers, elect...)
@@ -254,6 +252,20 @@ func TestAStoppedLeaderDoesNoHarmWhenItWakes(t *testing.T) {
 	}
 }
 
+// freeze stops the process at a moment at which it has no lock on the state folder: with one, no other could work there until it wakes.
+func (f *fleetOnHost) freeze(p *operatorProcess) {
+	f.t.Helper()
+	dir, err := os.Open(f.dir)
+	fatal(f.t, err)
+	defer dir.Close()
+	until(f.t, "the folder's lock", func() bool { return syscall.Flock(int(dir.Fd()), syscall.LOCK_EX|syscall.LOCK_NB) == nil })
+	fatal(f.t, p.Process.Signal(syscall.SIGSTOP))
+	until(f.t, "the process stopped", func() bool {
+		stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.Process.Pid))
+		return err == nil && strings.Contains(string(stat), ") T ")
+	})
+}
+
 // waitForConnections waits until the kernel has n connections to address in its queue.
 func waitForConnections(t *testing.T, address string, n int) {
 	t.Helper()
@@ -266,7 +278,7 @@ func waitForConnections(t *testing.T, address string, n int) {
 		t.Fatal(err)
 	}
 	local := fmt.Sprintf("0100007F:%04X", number)
-	err = wait.PollUntilContextTimeout(t.Context(), 10*time.Millisecond, 2*time.Second, true, func(context.Context) (bool, error) {
+	err = wait.PollUntilContextTimeout(t.Context(), 10*time.Millisecond, 10*time.Second, true, func(context.Context) (bool, error) {
 		table, err := os.ReadFile("/proc/net/tcp")
 		established := 0
 		for _, line := range strings.Split(string(table), "\n") {

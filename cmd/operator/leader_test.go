@@ -66,7 +66,7 @@ func TestTheServiceFindsTheLeader(t *testing.T) {
 	elections.create("first", "")               // a namesake
 	elections.create("stale-elsewhere", "mine") // none of this operator's business
 	start := func(pod string) *operatorProcess {
-		return startOperator(t, noProviders, "--leader-elect", "--leader-election-lease-duration=5s", "--namespace", own.namespace,
+		return startOperator(t, noProviders, "--leader-elect", shortElection, "--namespace", own.namespace,
 			"--leader-election-id=mine", "--leader-election-namespace", elections.namespace, "--pod-name", pod, "--pod-namespace", own.namespace)
 	}
 	first := start("first")

@@ -47,13 +47,7 @@ func TestAFleetAtRestLogsNothing(t *testing.T) {
 	for _, name := range append(names, "external") {
 		until(t, name+" Ready", func() bool { return x.ready(name) })
 	}
-	swept := ""
-	sweep := func() bool {
-		now := sample(scrape(t, metrics), "proxy_operator_gc_last_sweep_timestamp_seconds")
-		fresh := now != "" && now != swept
-		swept = now
-		return fresh
-	}
+	sweep := sweeps(t, metrics)
 	until(t, "a sweep", sweep)
 	until(t, "the last word about it", func() bool {
 		return strings.Contains(p.log.String(), "targets are ready") || strings.Contains(p.log.String(), "target is ready")

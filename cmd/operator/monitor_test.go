@@ -19,7 +19,7 @@ func TestTheLeaderAloneChecksProviders(t *testing.T) {
 	}
 	for i := range replicas {
 		metrics[i] = ports.Address(t)
-		replicas[i] = x.start("--leader-elect", "--leader-election-lease-duration=5s", "--provider-check-interval=1s", "--metrics-bind-address", metrics[i])
+		replicas[i] = x.start("--leader-elect", shortElection, "--provider-check-interval=1s", "--metrics-bind-address", metrics[i])
 		if i == 0 {
 			until(t, "the leader checks", func() bool { return checks(0) })
 		}

@@ -101,14 +101,9 @@ func TestTheProvidersFileIsFollowed(t *testing.T) {
 		err := x.c.Get(t.Context(), client.ObjectKey{Name: x.named("cloud")}, &v1alpha1.ProviderHealth{})
 		return client.IgnoreNotFound(err) == nil && err != nil
 	})
-	swept := sample(scrape(t, metrics), "proxy_operator_gc_last_sweep_timestamp_seconds")
+	sweep := sweeps(t, metrics)
 	for range 2 {
-		until(t, "another sweep", func() bool {
-			now := sample(scrape(t, metrics), "proxy_operator_gc_last_sweep_timestamp_seconds")
-			fresh := now != swept
-			swept = now
-			return fresh
-		})
+		until(t, "another sweep", sweep)
 	}
 	serves("unmanaged")
 	if got := x.calls(); got != calls {
@@ -116,9 +111,10 @@ func TestTheProvidersFileIsFollowed(t *testing.T) {
 	}
 
 	// Back with another project it would disown what is there; as it was, it goes on.
+	said := len(p.log.String())
 	x.publish(providersOf(x.entry("cloud", "project-b", ""), x.entry("spare", "project-a", "")))
 	until(t, "the refusal in the log", func() bool {
-		return strings.Contains(p.log.String(), `"provider":"`+x.named("cloud")+`","reason":"InUse"`) && strings.Contains(x.provisioned("used"), "unmanaged")
+		return strings.Contains(p.log.String()[said:], `"provider":"`+x.named("cloud")+`","reason":"InUse"`) && strings.Contains(x.provisioned("used"), "unmanaged")
 	})
 	x.publish(providersOf(cloud, x.entry("spare", "project-a", ""), x.entry("late", "project-a", "")))
 	untilWithin(t, 80*time.Second, "the Proxy managed again", func() bool { return !strings.Contains(x.provisioned("used"), "unmanaged") })

@@ -96,7 +96,7 @@ func TestTheElectionsTimeoutIsItsOwn(t *testing.T) {
 	c := cluster(t)
 	ns := newNamespace(t, c)
 	d, through := newDoor(t)
-	const duration = 5 * time.Second
+	const duration = 9 * time.Second
 	p := startOperatorOn(t, through, noProviders, "--leader-elect", "--leader-election-lease-duration="+duration.String(),
 		"--namespace", ns, "--leader-election-namespace", ns)
 	p.eventually(t, "/v1/proxies", http.StatusOK)

@@ -16,7 +16,7 @@ func TestLeasesAndKeysEndWithTheirLedger(t *testing.T) {
 	ns := newNamespace(t, c)
 	createExternal(t, c, ns, "one", startForwardProxy(t))
 	args := []string{
-		"--namespace", ns, "--leader-elect", "--leader-election-lease-duration=5s", "--leader-election-namespace", ns, loopbackAllowed,
+		"--namespace", ns, "--leader-elect", shortElection, "--leader-election-namespace", ns, loopbackAllowed,
 	}
 	start := func(more ...string) (*operatorProcess, crawler) {
 		p := startOperator(t, noProviders, append(slices.Clone(args), more...)...)

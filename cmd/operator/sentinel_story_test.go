@@ -36,7 +36,8 @@ func TestNoSecretIsShown(t *testing.T) {
 	x.lent(leader)
 	x.misread(leader, entries)
 	x.ill()
-	// Orphans: one among the living, and all that one entry has.
+	// Orphans: one among the living, and all that one entry has. Between two sweeps, for the breaker holds only if one sees them all.
+	untilWithin(t, patience, "a sweep", sweeps(t, x.metrics))
 	for _, name := range []string{"orphan", "spare-1", "spare-2", "spare-3"} {
 		x.annotate(name, v1alpha1.AnnotationSkipCleanup, v1alpha1.LabelValueTrue)
 		x.remove(name)

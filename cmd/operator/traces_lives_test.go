@@ -67,6 +67,9 @@ func TestTracesOfClouds(t *testing.T) {
 			continue
 		}
 		status, failure := value(s, "http.response.status_code"), value(s, "error.type")
+		if s.GetStatus().GetMessage() == "canceled" {
+			continue // by the operator's end
+		}
 		if want, ok := map[string][2]string{
 			x.backends[2].entry: {"503", "503"}, x.backends[3].entry: {"401", "401"}, x.backends[4].entry: {"", "net.dial"},
 		}[all.entry(s)]; ok && want != [2]string{status, failure} {

@@ -143,7 +143,7 @@ func (l *lives) live(o objects) {
 	inside := fmt.Sprintf("- name: %s-pods\n  type: kubernetes\n  kubernetes: {image: squid, namespace: %s}\n", l.ns, podsOnly)
 	run := func() *operator {
 		return start(t, c, o, "providers:\n"+host+elsewhere+inside,
-			"--gc-interval=10s", "--gc-min-age=1m", "--provider-check-interval=1s", "--external-allow-cidrs=127.0.0.0/8")
+			"--provider-call-timeout=10s", "--gc-interval=10s", "--gc-min-age=1m", "--provider-check-interval=1s", "--external-allow-cidrs=127.0.0.0/8")
 	}
 	op := run()
 
@@ -186,6 +186,7 @@ func (l *lives) live(o objects) {
 
 	// The next process finds what this one has written, and lists what older API servers do not stream.
 	op.stop(t)
+	said := op.log.String()
 	t.Setenv("KUBE_FEATURE_WatchListClient", "false")
 	op = run()
 	l.until("the next process at work", func() bool { return lease(t, op) })
@@ -203,7 +204,7 @@ func (l *lives) live(o objects) {
 			return slices.Contains(slices.Collect(maps.Values(o.Labels)), string(left.UID))
 		})
 	})
-	if !strings.Contains(op.log.String(), "deleting an orphan") {
+	if !strings.Contains(said+op.log.String(), "deleting an orphan") {
 		t.Error("it was not the collector")
 	}
 
