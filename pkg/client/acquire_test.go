@@ -101,18 +101,13 @@ func TestWaitIsSentInSlices(t *testing.T) {
 		got <- l
 	}()
 	r.steps(time.Second, "second slice", func() bool { return bodies.Load() >= 2 })
+	eventually(t, "it to wait", func() bool { return r.ledger.Waiting() == 1 })
 	// Longer than the TTL: counted from when the slice was asked for, the lease would be over at once.
 	r.clock.Step(10 * time.Second)
 	must(t, held.Release(t.Context()))
-	var l *Lease
-	r.steps(250*time.Millisecond, "the lease", func() bool {
-		select {
-		case l = <-got:
-			return true
-		default:
-			return false
-		}
-	})
+	r.steps(250*time.Millisecond, "the grant", func() bool { return r.ledger.Waiting() == 0 })
+	eventually(t, "the lease", func() bool { return len(got) == 1 })
+	l := <-got
 	// Granted at an unknown moment of the wait, it is renewed before it is given out, so its expiry is known.
 	if l == nil || l.left() <= 0 {
 		t.Fatalf("%v has %v left", l, l.left())

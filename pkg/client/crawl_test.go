@@ -35,7 +35,8 @@ func TestRequestsGoThroughOneLeasePerHost(t *testing.T) {
 		}
 		w.wantLive(2)
 		// Both are given back when nobody has asked for long, with one report each.
-		w.steps(10*time.Second, "release", func() bool { return w.ledger.Live() == 0 })
+		w.step(time.Minute+time.Second, 4) // each waits for its renewal and for being idle
+		w.wantLive(0)
 		w.mu.Lock()
 		reports := 0
 		for _, r := range w.rig.requests {

@@ -34,6 +34,7 @@ func TestRetryAfterIsHonoured(t *testing.T) {
 		}
 		done <- l
 	}()
+	r.step(0, 1) // time passes once it pauses, not while it asks
 	r.steps(100*time.Millisecond, "the second try", func() bool { return len(done) == 1 })
 	if waited := r.clock.Now().Sub(start); waited < 7*time.Second || tries.Load() != 2 {
 		t.Errorf("came back after %v, want 7s; %d tries", waited, tries.Load())

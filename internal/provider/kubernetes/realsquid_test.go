@@ -140,7 +140,7 @@ func TestRealSquidRefusesDestinations(t *testing.T) {
 	}
 	for _, host := range []string{"8.8.8.8", "1.1.1.1", "223.255.255.254", "[2606:4700::1111]", "[64:ff9b::808:808]"} {
 		address := host + ":9"
-		if got := s.raw("CONNECT "+address+" HTTP/1.1", "Host: "+address); got == http.StatusForbidden {
+		if got := s.rawWithin(2*time.Second, "CONNECT "+address+" HTTP/1.1", "Host: "+address); got == http.StatusForbidden {
 			t.Errorf("%s is refused", host)
 		}
 	}

@@ -170,11 +170,14 @@ func (s *squidProcess) address() string {
 	return net.JoinHostPort("127.0.0.1", strconv.Itoa(int(s.port)))
 }
 
+// answerTime is for an answer that has to come.
+const answerTime = 30 * time.Second
+
 // get asks for a URL through Squid and returns the status, and what Squid calls its own error.
 func (s *squidProcess) get(target string, user *url.Userinfo) (status int, why string) {
 	proxy := &url.URL{Scheme: "http", Host: s.address(), User: user}
 	tr := &http.Transport{Proxy: http.ProxyURL(proxy), DisableKeepAlives: true}
-	ctx, cancel := context.WithTimeout(s.t.Context(), 2*time.Second)
+	ctx, cancel := context.WithTimeout(s.t.Context(), answerTime)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, target, nil)
 	if err != nil {
@@ -192,12 +195,18 @@ func (s *squidProcess) get(target string, user *url.Userinfo) (status int, why s
 // raw sends a request head as it is and returns the status.
 func (s *squidProcess) raw(line string, headers ...string) int {
 	s.t.Helper()
+	return s.rawWithin(answerTime, line, headers...)
+}
+
+// rawWithin is raw, and 0 when there is no answer within d.
+func (s *squidProcess) rawWithin(d time.Duration, line string, headers ...string) int {
+	s.t.Helper()
 	c, err := net.Dial("tcp", s.address())
 	if err != nil {
 		s.t.Fatal(err)
 	}
 	defer c.Close()
-	_ = c.SetDeadline(time.Now().Add(2 * time.Second))
+	_ = c.SetDeadline(time.Now().Add(d))
 	fmt.Fprintf(c, "%s\r\n%s\r\n\r\n", line, strings.Join(headers, "\r\n"))
 	resp, err := http.ReadResponse(bufio.NewReader(c), nil)
 	if err != nil {

@@ -48,7 +48,9 @@ func TestAProcessThatDoesNotComeUpLeavesNothing(t *testing.T) {
 			t.Parallel()
 			w := newWorld(providertest.Go(t))
 			w.pretends(name)
-			w.window.CallTimeout = 2 * time.Second
+			if name == "hangs" { // the others need their time to start
+				w.window.CallTimeout = 2 * time.Second
+			}
 			p := w.provider()
 			began := time.Now()
 			req := w.request()
