@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	traces "go.opentelemetry.io/proto/otlp/trace/v1"
 
@@ -157,8 +158,10 @@ func (t *tree) checkHTTP(s otlptest.Span) (wrong []string) {
 	if answered, failed := value(s, "http.response.status_code") != "", value(s, "error.type") != ""; !answered && !failed {
 		wrong = append(wrong, "it has neither a status code nor a type of error")
 	}
-	// What outlives the work that it is for is no request of that work.
-	if above := t.byID[string(s.GetParentSpanId())]; above.Span != nil && s.GetEndTimeUnixNano() > above.GetEndTimeUnixNano() {
+	// What outlives the work that it is for is no request of that work. An end is the span's own start by the wall clock plus its
+	// duration by the monotonic one, and a busy machine reads the two milliseconds apart.
+	const blur = uint64(time.Second / 2)
+	if above := t.byID[string(s.GetParentSpanId())]; above.Span != nil && s.GetEndTimeUnixNano() > above.GetEndTimeUnixNano()+blur {
 		wrong = append(wrong, "it ends after the span above it")
 	}
 	return wrong
