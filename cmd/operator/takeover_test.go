@@ -113,10 +113,8 @@ func TestTheStandbyTakesOverWithinTheElectionLease(t *testing.T) {
 			var lock coordinationv1.Lease
 			fatal(t, r.c.Get(t.Context(), types.NamespacedName{Namespace: r.ns, Name: "egress-proxies-operator"}, &lock))
 			led := lock.Spec.AcquireTime.Sub(began)
-			// TestATakeoverIsNeitherLateNorEarly holds the election to its bound exactly, in simulated time. Here it runs beside all other
-			// tests, and until the first lease the second has to start its parts and to label its Pod.
-			const stall = 3 * time.Second
-			if led <= 0 || led > electionLease+stall || took > electionLease+3*stall {
+			// Until the first lease it has to start its parts and to label its Pod, beside all other tests.
+			if led <= 0 || led > electionLease || took > electionLease+3*time.Second {
 				t.Errorf("the second led %s after the signal and granted after %s, want it to lead within %s", led, took, electionLease)
 			}
 			t.Logf("%s: leads %s and grants %s after the signal, with an election lease of %s", c.name, led, took, electionLease)

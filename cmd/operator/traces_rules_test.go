@@ -160,7 +160,7 @@ func (t *tree) checkHTTP(s otlptest.Span) (wrong []string) {
 	}
 	// What outlives the work that it is for is no request of that work. An end is the span's own start by the wall clock plus its
 	// duration by the monotonic one, and a busy machine reads the two milliseconds apart.
-	const blur = uint64(time.Second / 2)
+	const blur = uint64(100 * time.Millisecond)
 	if above := t.byID[string(s.GetParentSpanId())]; above.Span != nil && s.GetEndTimeUnixNano() > above.GetEndTimeUnixNano()+blur {
 		wrong = append(wrong, "it ends after the span above it")
 	}

@@ -47,7 +47,7 @@ func TestACollectorDoesNotHoldUpTheEnd(t *testing.T) {
 	t.Parallel()
 	const (
 		limit = 5 * time.Second
-		slack = 10 * time.Second // for a machine that is busy; without the limit it takes a minute
+		slack = 2 * time.Second // for a machine that is busy
 	)
 	x := &stage{t: t, ears: newEars(), c: cluster(t)}
 	x.ns = newNamespace(t, x.c)

@@ -26,15 +26,10 @@ func TestASuddenCrowdIsServed(t *testing.T) {
 	manyFiles(t, size+200)
 	f := newFixture(t)
 	f.put("a")
-	// A machine that stands still for a second makes honest clients late once; too little time for them does so always.
-	var served []int
-	for range 3 {
-		disperse := gather(t, f, "sudden", size, request("GET", "/v1/proxies/ns/a"))
-		if served = append(served, disperse()); served[len(served)-1] == size {
-			return
-		}
+	disperse := gather(t, f, "sudden", size, request("GET", "/v1/proxies/ns/a"))
+	if served := disperse(); served != size {
+		t.Errorf("%d of %d were served", served, size)
 	}
-	t.Errorf("%d of %d were served", served, size)
 }
 
 // More connections than there are places for, with and without a token: they cost no more than is known beforehand,

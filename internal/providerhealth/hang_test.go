@@ -20,8 +20,6 @@ import (
 func TestFiftyTargetsOfWhichTwentyHang(t *testing.T) {
 	t.Parallel()
 	x := newRig(t)
-	// The Checker has a fifth of it to answer once its context has ended.
-	x.restart(func(_ *rig, o *providerhealth.Options) { o.Timeout = 10 * time.Second })
 	b := &backend{}
 	b.does(func(ctx context.Context) (out []provider.TargetStatus) {
 		<-ctx.Done() // the twenty
@@ -35,8 +33,12 @@ func TestFiftyTargetsOfWhichTwentyHang(t *testing.T) {
 		return out
 	})
 	x.entry("kvm", "1", b)
+	began := time.Now()
 	x.start(t.Context())
 	obj := x.shows("kvm", "False Timeout 30/50")
+	if took := time.Since(began); took > timeout+time.Second {
+		t.Errorf("the round took %s, its timeout is %s", took, timeout)
+	}
 	want := "20 of 50 targets are not ready: Timeout (20): host-000, host-001, host-002, host-003, host-004 and 15 more"
 	if c := condition(t, obj, v1alpha1.ConditionReady); c.Message != want {
 		t.Errorf("message: %q", c.Message)
@@ -65,8 +67,8 @@ func TestFiftyEntriesOfWhichTwentyHang(t *testing.T) { // not parallel, for it c
 		b.does(func(context.Context) []provider.TargetStatus { <-release; return nil })
 	}
 	began := time.Now()
-	x.round()                                         // waits for all 50
-	if took := time.Since(began); took > 10*timeout { // one after the other they would take twenty
+	x.round() // waits for all 50
+	if took := time.Since(began); took > timeout+2*time.Second {
 		t.Errorf("the round took %s, its timeout is %s", took, timeout)
 	}
 	for i := range backends {

@@ -24,10 +24,9 @@ func TestAShortLeaseLivesAsLongAsItIsHeld(t *testing.T) {
 	r := newRig(t)
 	r.put("a")
 	c := r.client()
-	// Not shorter: each renewal has a quarter of it, in real time.
-	l := r.acquire(c, Request{TTL: time.Minute})
+	l := r.acquire(c, Request{TTL: time.Second})
 	start := r.clock.Now()
-	for r.clock.Now().Sub(start) < time.Hour {
+	for r.clock.Now().Sub(start) < time.Minute {
 		before := l.ExpiresAt()
 		r.step(l.left()/2+time.Millisecond, 1)
 		eventually(t, "renewal", func() bool { return l.ExpiresAt().After(before) || closed(l.Done()) })
@@ -50,19 +49,11 @@ func TestALeaseInRealTimeOutlivesItsTTL(t *testing.T) {
 	r := newRig(t)
 	r.put("a")
 	c := r.client(realTime)
-	// A machine that stands still for half a second loses one; a client that does not renew loses all.
-	var err error
-	for range 5 {
-		l := r.acquire(c, Request{TTL: time.Second})
-		first := l.ExpiresAt()
-		// The server's clock stands still; the client's must renew all the same.
-		eventually(t, "three renewals", func() bool { return l.ExpiresAt().Sub(first) > 1200*time.Millisecond || closed(l.Done()) })
-		if err = l.Err(); !errors.Is(err, ErrExpired) {
-			break
-		}
-		r.clock.Step(time.Minute) // so that the server lets go of it, too
-	}
-	must(t, err)
+	l := r.acquire(c, Request{TTL: time.Second})
+	first := l.ExpiresAt()
+	// The server's clock stands still; the client's must renew all the same.
+	eventually(t, "three renewals", func() bool { return l.ExpiresAt().Sub(first) > 1200*time.Millisecond })
+	must(t, l.Err())
 }
 
 func TestRenewalSurvivesTrouble(t *testing.T) {

@@ -126,18 +126,14 @@ func TestCheckEndsWithItsContext(t *testing.T) {
 		for _, bound := range []string{"deadline", "cancellation", "call timeout"} {
 			t.Run(tc.name+" by "+bound, func(t *testing.T) {
 				w := newT(t)
-				limit := time.Second
-				if tc.reason == provider.CheckReachable {
-					limit = 5 * time.Second // all the other requests have to be answered within it
-				}
 				ctx, cancel := context.WithCancel(t.Context())
 				defer cancel()
 				switch bound {
 				case "deadline":
-					ctx, cancel = context.WithTimeout(ctx, limit)
+					ctx, cancel = context.WithTimeout(ctx, time.Second)
 					defer cancel()
 				case "call timeout":
-					w.window.CallTimeout = limit
+					w.window.CallTimeout = time.Second
 				}
 				w.wire.add(&fault{match: tc.match, do: func(r *http.Request, _ http.RoundTripper) (*http.Response, error) {
 					if bound == "cancellation" {
@@ -148,7 +144,7 @@ func TestCheckEndsWithItsContext(t *testing.T) {
 				}})
 				began := time.Now()
 				got := w.provider().Check(ctx)
-				if d := time.Since(began); d > limit+10*time.Second {
+				if d := time.Since(began); d > 5*time.Second {
 					t.Errorf("it took %s", d)
 				}
 				if len(got) != 1 || got[0].Reason != tc.reason || got[0].Ready != (tc.reason == provider.CheckReachable) {

@@ -198,14 +198,16 @@ func TestKeepaliveEndsReads(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const every = 2 * time.Second // which is also the time for an answer
+	const every = 100 * time.Millisecond
 	c, err := dial.NewConn(tcp, ssh.NewClient(transport, channels, requests), dial.DefaultSocket, every)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	<-time.After(2*every + every/10)
-	roundTrip(t, c, "a host that answers keeps its connection")
+	for range 3 {
+		<-time.After(every)
+		roundTrip(t, c, "a host that answers keeps its connection")
+	}
 	r.SilenceAll()
 	within(t, patience, "a read", func() {
 		if _, err := c.Read(make([]byte, 1)); err == nil {
