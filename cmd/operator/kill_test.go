@@ -48,14 +48,10 @@ func newFleetOnHost(t *testing.T, subnet int) *fleetOnHost {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, port, err := net.SplitHostPort(ports.Address(t))
-	if err != nil {
-		t.Fatal(err)
-	}
 	origin := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) }))
 	t.Cleanup(origin.Close)
 	f := &fleetOnHost{t: t, c: c, dir: filepath.Join(t.TempDir(), "state"), origin: origin.URL}
-	f.port, _ = strconv.Atoi(port)
+	f.port = ports.Reserve(t)
 	f.providers = fmt.Sprintf("providers:\n- name: host\n  type: local\n  local:\n    stateDir: %s\n    allowDestinations: [127.0.0.0/8]\n    pool:\n", f.dir)
 	for i := range 8 {
 		f.providers += fmt.Sprintf("    - listen: 127.0.%d.%d\n", subnet, i+1)

@@ -21,6 +21,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
+	"github.com/egress-proxies/egress-proxies-operator/test/ports"
 )
 
 // local runs real proxies on addresses of the loopback.
@@ -127,7 +128,7 @@ func (x *stage) denied() *backend {
 }
 
 // refusing is one where nobody listens.
-func (x *stage) refusing() *backend { return x.gcpEntry("refusing", "http://"+ownAddress(x.t)) }
+func (x *stage) refusing() *backend { return x.gcpEntry("refusing", "http://"+ports.Address(x.t)) }
 
 // userData is what a request to make a VM holds of it.
 var userData = regexp.MustCompile(`#cloud-config[^"]*`)

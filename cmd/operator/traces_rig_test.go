@@ -3,7 +3,6 @@ package main
 import (
 	"encoding/pem"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -20,19 +19,9 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
-)
 
-// ownAddress is a free one that stays so: nobody's outgoing connections come from a loopback address as random as this.
-func ownAddress(t *testing.T) string {
-	t.Helper()
-	ip := fmt.Sprintf("127.%d.%d.%d", 64+rand.IntN(128), rand.IntN(256), 1+rand.IntN(254))
-	l, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", ip+":0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = l.Close() }()
-	return l.Addr().String()
-}
+	"github.com/egress-proxies/egress-proxies-operator/test/ports"
+)
 
 // startWith runs the binary with these variables and none of OpenTelemetry's but those; what is not given gets free ports.
 func startWith(t *testing.T, env map[string]string, kubeconfig, providers string, args ...string) *operatorProcess {
@@ -41,7 +30,7 @@ func startWith(t *testing.T, env map[string]string, kubeconfig, providers string
 	if err := os.WriteFile(file, []byte(providers), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	p := &operatorProcess{api: ownAddress(t), probes: ownAddress(t), log: &lockedBuffer{}, ended: make(chan error, 1)}
+	p := &operatorProcess{api: ports.Address(t), probes: ports.Address(t), log: &lockedBuffer{}, ended: make(chan error, 1)}
 	args = append([]string{
 		"--providers-config", file, "--discovery-bind-address", p.api, "--health-probe-bind-address", p.probes, "--metrics-bind-address", "0",
 	}, args...)

@@ -18,6 +18,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/tracing/otlptest"
+	"github.com/egress-proxies/egress-proxies-operator/test/ports"
 )
 
 // What must not show. All have the word sentinel in them.
@@ -69,7 +70,7 @@ func newStage(t *testing.T) *stage {
 	s := httptest.NewServer(x.at("the probes' target", http.HandlerFunc(noContent)))
 	t.Cleanup(s.Close)
 	x.origin = s.URL
-	_, port, err := net.SplitHostPort(ownAddress(t))
+	_, port, err := net.SplitHostPort(ports.Address(t))
 	if err != nil {
 		t.Fatal(err)
 	}

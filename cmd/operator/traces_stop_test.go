@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/test/ports"
 )
 
 // silentCollector starts one that takes connections and says nothing. heard tells whether one has come.
@@ -80,8 +82,8 @@ func TestACollectorDoesNotHoldUpTheEnd(t *testing.T) {
 		reason, protocol, address string
 		heard                     <-chan struct{}
 	}{
-		{"nobody listens, HTTP", "http/protobuf", ownAddress(t), nil},
-		{"nobody listens, gRPC", "grpc", ownAddress(t), nil},
+		{"nobody listens, HTTP", "http/protobuf", ports.Address(t), nil},
+		{"nobody listens, gRPC", "grpc", ports.Address(t), nil},
 		{"no answer, HTTP", "http/protobuf", hanging, heard},
 		{"no answer, gRPC", "grpc", hangingToo, heardToo},
 	} {
