@@ -1,6 +1,7 @@
 package dial_test
 
 import (
+	"bytes"
 	"fmt"
 	"net"
 	"os"
@@ -22,7 +23,7 @@ func openssh(t *testing.T, hostKey []byte, authorized ssh.PublicKey, extra strin
 	t.Helper()
 	path := "/usr/sbin/sshd"
 	if _, err := os.Stat(path); err != nil {
-		t.Skip("no sshd")
+		t.Skip("sshd is not installed (Debian and Ubuntu: apt-get install openssh-server)")
 	}
 	dir := t.TempDir()
 	write(t, filepath.Join(dir, "host"), hostKey)
@@ -31,9 +32,20 @@ func openssh(t *testing.T, hostKey []byte, authorized ssh.PublicKey, extra strin
 	write(t, filepath.Join(dir, "config"), fmt.Appendf(nil,
 		"ListenAddress %s\nHostKey %s\nAuthorizedKeysFile %s\nStrictModes no\nUsePAM no\nPidFile none\nPermitRootLogin yes\n%s\n",
 		address, filepath.Join(dir, "host"), filepath.Join(dir, "authorized"), extra))
-	cmd := exec.Command(path, "-D", "-e", "-f", filepath.Join(dir, "config"))
+	args := []string{path, "-D", "-e", "-f", filepath.Join(dir, "config")}
+	if _, err := os.Stat("/run/sshd"); err != nil && os.Geteuid() == 0 {
+		// Root's sshd wants that folder, which only its service makes: it gets a /run of its own.
+		own := []string{"unshare", "--mount", "sh", "-c", `mount -t tmpfs -o mode=755 none /run && mkdir -m 755 /run/sshd && exec "$@"`, "-"}
+		if out, err := exec.Command(own[0], append(own[1:], "true")...).CombinedOutput(); err != nil {
+			t.Skipf("there is no /run/sshd, and no mount namespace to make one in: %v: %s", err, out)
+		}
+		args = append(own, args...)
+	}
+	var said bytes.Buffer
+	cmd := exec.Command(args[0], args[1:]...)
+	cmd.Stderr, cmd.WaitDelay = &said, time.Second // its sessions may outlive it
 	if err := cmd.Start(); err != nil {
-		t.Skip(err)
+		t.Fatal(err)
 	}
 	ended := make(chan struct{})
 	go func() {
@@ -51,18 +63,18 @@ func openssh(t *testing.T, hostKey []byte, authorized ssh.PublicKey, extra strin
 		}
 		select {
 		case <-ended:
-			t.Skip("sshd does not run here")
+			t.Fatalf("sshd has ended: %s", &said)
 		case <-time.After(20 * time.Millisecond):
 		}
 	}
-	t.Skip("sshd does not listen")
+	t.Fatal("sshd does not listen")
 	return ""
 }
 
 func TestOpenSSH(t *testing.T) {
 	me, err := user.Current()
 	if err != nil {
-		t.Skip(err)
+		t.Skipf("there is no user to log in as: %v", err)
 	}
 	for _, kind := range sshtest.Kinds() {
 		t.Run(string(kind), func(t *testing.T) {
