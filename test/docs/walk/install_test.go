@@ -3,6 +3,7 @@
 package walk
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -29,11 +30,7 @@ import (
 // a request through a leased proxy and back. The cluster reaches neither registry nor internet, so the images are there beforehand under
 // the pages' names, and the sample is probed through a website on the node, which its entry allows.
 func TestTheWaysToInstall(t *testing.T) {
-	if os.Getenv("E2E_CLUSTER_CONTROL") == "" {
-		t.Skip("the pages delete all Proxies: they are followed only in the cluster of hack/cluster")
-	}
-	root, err := filepath.Abs("../../..")
-	must(t, err)
+	root := onTheNode(t)
 	for name, image := range map[string]string{
 		"registry.example.com/egress-proxies-operator:v0.1.0": "E2E_OPERATOR_IMAGE",
 		"docker.io/library/egress-proxies-operator:v0.1.0":    "E2E_OPERATOR_IMAGE",
@@ -64,7 +61,7 @@ func TestTheWaysToInstall(t *testing.T) {
 			for _, st := range steps {
 				got := typeIn(t, sh, site.allowedIn(st.command))
 				if strings.HasSuffix(st.command, "/v1/leases") {
-					site.visit(t, sh, got)
+					site.visit(t, sh, got, "")
 					leased = true
 				}
 			}
@@ -84,6 +81,17 @@ func TestTheWaysToInstall(t *testing.T) {
 			return // the cluster is not empty
 		}
 	}
+}
+
+// onTheNode skips a test that does not run in a cluster made for it, and returns the repository's root.
+func onTheNode(t *testing.T) string {
+	t.Helper()
+	if os.Getenv("E2E_CLUSTER_CONTROL") == "" {
+		t.Skip("the pages delete all Proxies: they are followed only in the cluster of hack/cluster")
+	}
+	root, err := filepath.Abs("../../..")
+	must(t, err)
+	return root
 }
 
 // makesTheCluster matches the commands that hack/cluster stands in for.
@@ -137,7 +145,7 @@ func newWebsite(t *testing.T, ip string) website {
 
 // allowedIn lets the entries in text get to the website.
 func (w website) allowedIn(text string) string {
-	return regexp.MustCompile(`(?m)^( +)machineTypes:$`).ReplaceAllString(text, "${1}allowDestinations: ["+w.ip+"/32]\n$0")
+	return regexp.MustCompile(`(?m)^( +)(machineTypes|pool):$`).ReplaceAllString(text, "${1}allowDestinations: ["+w.ip+"/32]\n$0")
 }
 
 // clone returns a copy of what the page needs of the repository, with samples that use the website.
@@ -145,24 +153,30 @@ func (w website) clone(t *testing.T, root string) string {
 	t.Helper()
 	dir := t.TempDir()
 	output(t, root, "cp", "-r", "Makefile", "charts", "config", dir)
-	for _, sample := range []string{"proxy_kubernetes.yaml", "overlay/providers.yaml", "overlay-one-namespace/providers.yaml"} {
+	for _, sample := range []string{
+		"proxy_kubernetes.yaml", "overlay/providers.yaml", "overlay-one-namespace/providers.yaml", "proxy_local.yaml", "providers-config.yaml",
+	} {
 		path := filepath.Join(dir, "config", "samples", sample)
 		data, err := os.ReadFile(path)
 		must(t, err)
-		text := strings.Replace(string(data), "\n  provider: pods\n", "\n  provider: pods\n  healthCheck: {url: '"+w.url+"'}\n", 1)
+		text := strings.NewReplacer(
+			"\n  provider: pods\n", "\n  provider: pods\n  healthCheck: {url: '"+w.url+"'}\n",
+			"\n  healthCheck:\n", "\n  healthCheck:\n    url: '"+w.url+"'\n",
+		).Replace(string(data))
 		must(t, os.WriteFile(path, []byte(w.allowedIn(text)), 0o600))
 	}
 	return dir
 }
 
 // visit goes to the website through the lease that curl has printed, and releases it so that the Proxy need not drain.
-func (w website) visit(t *testing.T, sh *shell, printed string) {
+// The request has to come from exit, or where that is "" from the address that the proxy listens on.
+func (w website) visit(t *testing.T, sh *shell, printed, exit string) {
 	t.Helper()
 	var lease struct {
 		LeaseID string
 		Proxy   struct {
 			URL  string
-			Auth struct{ Username, Password string }
+			Auth *struct{ Username, Password string }
 		}
 	}
 	// Around it are curl's progress and what port-forward says. A refusal that was tried again is JSON, too.
@@ -171,8 +185,11 @@ func (w website) visit(t *testing.T, sh *shell, printed string) {
 	}
 	proxy, err := url.Parse(lease.Proxy.URL)
 	must(t, err)
-	got := typeIn(t, sh, fmt.Sprintf("curl -fsS -x %s -U %s:%s %s", proxy, lease.Proxy.Auth.Username, lease.Proxy.Auth.Password, w.url))
-	if !strings.Contains(got, "asked by "+proxy.Hostname()+":") {
+	command := fmt.Sprintf("curl -fsS -x %s %s", proxy, w.url)
+	if auth := lease.Proxy.Auth; auth != nil {
+		command += fmt.Sprintf(" -U %s:%s", auth.Username, auth.Password)
+	}
+	if got := typeIn(t, sh, command); !strings.Contains(got, "asked by "+cmp.Or(exit, proxy.Hostname())+":") {
 		t.Fatalf("through %s the website says %q", proxy, got)
 	}
 	typeIn(t, sh, `curl -fsS -X DELETE -H "Authorization: Bearer ${TOKEN:-$DISCOVERY_TOKEN}" http://127.0.0.1:8090/v1/leases/`+lease.LeaseID)
