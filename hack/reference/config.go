@@ -142,7 +142,7 @@ func named(comment string, keys map[string]string) string {
 
 // plain are types whose name says nothing to who writes YAML.
 var plain = map[string]string{
-	"string": "string", "bool": "boolean", "int": "integer", "int32": "integer", "int64": "integer", "Network": "network", "netip.Prefix": "network",
+	"string": "string", "bool": "boolean", "int": "integer", "int32": "integer", "int64": "integer", "netip.Prefix": "network",
 	"netip.Addr": "address", "corev1.ResourceList": "map of quantities", "corev1.Toleration": "toleration",
 	"corev1.UnsatisfiableConstraintAction": "string",
 }

@@ -1,6 +1,7 @@
 package gcp
 
 import (
+	"net/netip"
 	"path/filepath"
 	"regexp"
 
@@ -78,10 +79,10 @@ type Firewall struct {
 	// Manage has the operator keep a rule that lets SourceRanges in to VMs with the network tag.
 	Manage bool `json:"manage"`
 	// SourceRanges are the IPv4 networks of crawlers and of the operator itself, which probes. With Manage.
-	SourceRanges []Network `json:"sourceRanges"`
+	SourceRanges []netip.Prefix `json:"sourceRanges"`
 	// ExistingSourceRanges are the IPv4 networks to which rules that are not the operator's restrict clients. That is taken
 	// on trust, and makes Proxies without credentials possible. Without Manage.
-	ExistingSourceRanges []Network `json:"existingSourceRanges"`
+	ExistingSourceRanges []netip.Prefix `json:"existingSourceRanges"`
 }
 
 var (

@@ -1,9 +1,7 @@
 package gcp
 
 import (
-	"fmt"
 	"maps"
-	"net/netip"
 	"regexp"
 	"slices"
 
@@ -16,30 +14,6 @@ var (
 	networkForm    = regexp.MustCompile(`^(https://[^/]+/compute/[a-z0-9]+/)?(projects/[^/]+/)?global/networks/([^/]+)$`)
 	subnetworkForm = regexp.MustCompile(`^(https://[^/]+/compute/[a-z0-9]+/)?(projects/[^/]+/)?regions/([^/]+)/subnetworks/([^/]+)$`)
 )
-
-// Network is an IP network as it is written in a configuration.
-type Network struct{ netip.Prefix }
-
-// UnmarshalText takes CIDR notation.
-func (n *Network) UnmarshalText(text []byte) error {
-	p, err := netip.ParsePrefix(string(text))
-	if err == nil {
-		n.Prefix = p
-		return nil
-	}
-	if a, err := netip.ParseAddr(string(text)); err == nil && a.Zone() == "" {
-		return fmt.Errorf("%q is an address; want a network such as 192.0.2.0/24, for one address %q", text, netip.PrefixFrom(a, a.BitLen()))
-	}
-	return fmt.Errorf("%.64q: want a network such as 192.0.2.0/24", text)
-}
-
-func prefixes(networks []Network) []netip.Prefix {
-	out := make([]netip.Prefix, len(networks))
-	for i, n := range networks {
-		out[i] = n.Prefix
-	}
-	return out
-}
 
 func checkNetwork(block provider.Block, c Config) error {
 	if err := checkNetworkURL(block, c.Network); err != nil {

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"net/netip"
 	"reflect"
 	"slices"
 	"strconv"
@@ -42,6 +43,9 @@ func (d *decoder) value(n *yaml.Node, v reflect.Value, path string) {
 	switch target := v.Addr().Interface().(type) {
 	case *node:
 		target.Node = n
+		return
+	case *netip.Prefix:
+		*target = d.network(n, path)
 		return
 	case json.Unmarshaler:
 		if data, err := toJSON(n); err != nil {
@@ -176,6 +180,25 @@ func (d *decoder) text(n *yaml.Node, path string) (string, bool) {
 		return "", false
 	}
 	return n.Value, true
+}
+
+// network reads CIDR notation. What netip says of anything else names its own function, and not what is wanted.
+func (d *decoder) network(n *yaml.Node, path string) netip.Prefix {
+	const want = "want a network such as 192.0.2.0/24"
+	text, ok := d.text(n, path)
+	network, err := netip.ParsePrefix(text)
+	if !ok || err == nil {
+		return network
+	}
+	switch a, err := netip.ParseAddr(text); {
+	case text == "":
+		d.fail(n, path, "it is empty: %s", want)
+	case err == nil && a.Zone() == "":
+		d.fail(n, path, "%q is an address; %s, for one address %q", text, want, netip.PrefixFrom(a, a.BitLen()))
+	default:
+		d.fail(n, path, "%.64q: %s", text, want)
+	}
+	return netip.Prefix{}
 }
 
 // number returns the digits of n, or something that does not parse: 010 and 0x10 would mean different things to

@@ -120,6 +120,26 @@ Code: x
 	}
 }
 
+func TestDecodeSaysHowANetworkIsWritten(t *testing.T) {
+	const want = "want a network such as 192.0.2.0/24"
+	for text, said := range map[string]string{
+		"10.0.0.5":               `"10.0.0.5" is an address; ` + want + `, for one address "10.0.0.5/32"`,
+		"2001:db8::1":            `"2001:db8::1" is an address; ` + want + `, for one address "2001:db8::1/128"`,
+		"fe80::1%eth0":           `"fe80::1%eth0": ` + want,
+		"10.0.0.0/33":            `"10.0.0.0/33": ` + want,
+		"":                       "it is empty: " + want,
+		strings.Repeat("x", 500): `"` + strings.Repeat("x", 64) + `": ` + want,
+	} {
+		var into struct {
+			Networks []netip.Prefix `json:"networks"`
+		}
+		err := parseBlock(t, "networks: [192.0.2.0/24, '"+text+"']").Decode(&into)
+		if said = `line 1: provider "test": local.networks[1]: ` + said; err == nil || err.Error() != said {
+			t.Errorf("got  %v\nwant %s", err, said)
+		}
+	}
+}
+
 func TestDecodeWantsAStruct(t *testing.T) {
 	b := parseBlock(t, "{}")
 	for _, into := range []any{nil, config{}, new(string), (*config)(nil)} {
