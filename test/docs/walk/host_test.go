@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 )
 
@@ -16,17 +15,13 @@ import (
 // without the internet.
 func TestTheWayOnAHost(t *testing.T) {
 	root := onTheNode(t)
-	readme := filepath.Join(root, "README.md")
-	start, err := stepsUnder(readme, "Run the operator")
+	steps, err := stepsUnder(filepath.Join(root, "README.md"), "Run the operator")
 	must(t, err)
-	use, err := stepsUnder(readme, "A proxy, from object to request")
-	must(t, err)
-	built := slices.IndexFunc(start, func(st step) bool { return st.command == "make build" })
-	leases := slices.IndexFunc(use, func(st step) bool { return strings.HasSuffix(st.command, "/v1/leases") })
-	if built < 0 || leases < 0 {
-		t.Fatal("the README does not build the programs, or leases no proxy")
+	built := slices.IndexFunc(steps, func(st step) bool { return st.command == "make build" })
+	if built < 0 {
+		t.Fatal("the README does not build the programs")
 	}
-	steps := slices.Concat(start[built+1:], use[:leases+1])
+	steps = steps[built+1:]
 
 	site := newWebsite(t, os.Getenv("E2E_NODE_IP"))
 	dir := site.clone(t, root)
@@ -38,17 +33,7 @@ func TestTheWayOnAHost(t *testing.T) {
 			t.Logf("the operator's log:\n%s", log)
 		}
 	})
-	var printed string
-	for _, st := range steps {
-		if strings.HasPrefix(st.command, "bin/operator ") {
-			st.command += " >operator.log 2>&1 &"
-		}
-		printed = typeIn(t, sh, st.command)
-	}
-	site.visit(t, sh, printed, site.ip)
-
-	typeIn(t, sh, "kubectl delete -f config/samples/proxy_local.yaml")
-	typeIn(t, sh, "kill $! && wait $!")
+	site.follow(t, sh, steps, site.ip)
 	typeIn(t, sh, "kubectl delete -k config/crd")
-	fmt.Printf("proved: %d commands of README.md, on a host: the operator beside the cluster, a request through a leased process\n", len(steps))
+	fmt.Printf("proved: %d commands of README.md, on a host: the operator beside the cluster, a request through a leased process, removed\n", len(steps))
 }

@@ -57,17 +57,8 @@ func TestTheWaysToInstall(t *testing.T) {
 			steps, err := stepsUnder(filepath.Join(root, way.page), way.heading)
 			must(t, err)
 			steps = slices.DeleteFunc(steps, func(st step) bool { return makesTheCluster.MatchString(st.command) })
-			sh, leased := newShell(t, site.clone(t, root), env), false
-			for _, st := range steps {
-				got := typeIn(t, sh, site.allowedIn(st.command))
-				if strings.HasSuffix(st.command, "/v1/leases") {
-					site.visit(t, sh, got, "")
-					leased = true
-				}
-			}
-			if !leased {
-				t.Fatalf("none of %d commands leases a proxy", len(steps))
-			}
+			sh := newShell(t, site.clone(t, root), env)
+			site.follow(t, sh, steps, "")
 			if way.undo != "" {
 				typeIn(t, sh, way.undo)
 			}
@@ -166,6 +157,22 @@ func (w website) clone(t *testing.T, root string) string {
 		must(t, os.WriteFile(path, []byte(w.allowedIn(text)), 0o600))
 	}
 	return dir
+}
+
+// follow types the steps, and visits the website through each lease that one of them prints. There has to be one.
+func (w website) follow(t *testing.T, sh *shell, steps []step, exit string) {
+	t.Helper()
+	leased := false
+	for _, st := range steps {
+		got := typeIn(t, sh, w.allowedIn(st.command))
+		if strings.HasSuffix(st.command, "/v1/leases") {
+			w.visit(t, sh, got, exit)
+			leased = true
+		}
+	}
+	if !leased {
+		t.Fatalf("none of %d commands leases a proxy", len(steps))
+	}
 }
 
 // visit goes to the website through the lease that curl has printed, and releases it so that the Proxy need not drain.
