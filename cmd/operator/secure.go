@@ -47,7 +47,8 @@ func (a *app) serveMetrics(ctx context.Context, handler http.Handler) error {
 	gate := scrapeauth.New(scrapeauth.Options{
 		Authentication: authentication, Authorization: authorization, Clock: a.clock, Log: a.mgr.GetLogger().WithName("metrics"),
 	})
-	return servePort(ctx, a.mgr, "metrics-bind-address", o.metricsAddress, secure, gate.Wrap(metricsOnly(handler)))
+	// The gate hears of no other path: every account may get some, and enough of those would push a scraper out of its memory.
+	return servePort(ctx, a.mgr, "metrics-bind-address", o.metricsAddress, secure, metricsOnly(gate.Wrap(handler)))
 }
 
 // metricsOnly serves handler at /metrics.

@@ -44,9 +44,14 @@ func scraper(t *testing.T, c client.Client) string {
 // scrape asks for metrics with a token, or without one when it is empty. The certificate is the operator's own.
 func scrape(t *testing.T, address, token string) (code int, body string) {
 	t.Helper()
+	return getSecurely(t, "https://"+address+"/metrics", token)
+}
+
+func getSecurely(t *testing.T, url, token string) (code int, body string) {
+	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+address+"/metrics", nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	must(t, err)
 	if token != "" {
 		req.Header.Set("Authorization", "Bearer "+token)
@@ -78,6 +83,14 @@ func TestMetricsAreForThoseWhoMaySeeThem(t *testing.T) {
 		}
 		if code, body := scrape(t, op.metrics, presented); code != want || len(body) > 200 {
 			t.Errorf("%s: %d %.200s, want %d", who, code, body, want)
+		}
+	}
+	// Every account may get /apis/*. If that were asked about, each such path would be remembered as let in, and push a scraper out.
+	for _, path := range []string{"/apis/any", "/debug/pprof", "/metrics/more"} {
+		for _, presented := range []string{"", op.scraper + "x", accountWith(t, c)} {
+			if code, _ := getSecurely(t, "https://"+op.metrics+path, presented); code != http.StatusNotFound {
+				t.Errorf("%s: %d, want 404 whoever asks", path, code)
+			}
 		}
 	}
 	if code, body := get(t, "http://"+op.metrics+"/metrics"); code == http.StatusOK {
