@@ -262,7 +262,7 @@ func (a *app) principals() (p principals, err error) {
 	if a.o.tokenFile == "" {
 		return p, nil
 	}
-	if p.file, err = tokenfile.Load(a.o.tokenFile, a.clock, a.mgr.GetLogger().WithName("tokens")); err != nil {
+	if p.file, err = tokenfile.Load(a.o.tokenFile, a.o.discoveryToken, a.clock, a.mgr.GetLogger().WithName("tokens")); err != nil {
 		return p, fmt.Errorf("--token-file: %w", err)
 	}
 	return p, nil

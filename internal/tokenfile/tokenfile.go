@@ -63,14 +63,15 @@ func (r *restriction[T]) UnmarshalJSONFrom(d *jsontext.Decoder) error {
 
 type byHash map[[sha256.Size]byte]discovery.Principal
 
-// parse reads the file's content. Errors name entries and members, never a token.
-func parse(data []byte) (byHash, error) {
+// parse reads the file's content. Errors name entries and members, never a token. defaultToken is the hash of the one that no
+// entry may have.
+func parse(data []byte, defaultToken [sha256.Size]byte) (byHash, error) {
+	if err := plainDocument(data); err != nil {
+		return nil, err
+	}
 	raw, err := yaml.YAMLToJSONStrict(data)
 	if err != nil {
 		return nil, errors.New("it is not valid YAML, or a key appears twice") // the text of err may quote a token
-	}
-	if err := oneDocument(data); err != nil {
-		return nil, err
 	}
 	var file struct {
 		Tokens []entry `json:"tokens"`
@@ -101,6 +102,8 @@ func parse(data []byte) (byHash, error) {
 			err = fmt.Errorf("name: %q is taken by a principal with other namespaces or another selector", e.Name)
 		case err == nil && twice:
 			err = errors.New("token: another entry has the same")
+		case err == nil && hash == defaultToken:
+			err = errors.New("token: it is DISCOVERY_TOKEN, which sees every proxy whatever an entry says")
 		}
 		if err != nil {
 			errs = append(errs, fmt.Errorf("tokens[%d].%w", i, err))
@@ -111,12 +114,16 @@ func parse(data []byte) (byHash, error) {
 	return out, errors.Join(errs...)
 }
 
-// oneDocument refuses what follows the first document: nobody would read it, although it may be meant to take rights away.
-func oneDocument(data []byte) error {
+// plainDocument refuses what follows the first document: nobody would read it, although it may be meant to take rights away. And it
+// refuses aliases before anything expands them: 60 KiB of them take more memory than the operator has.
+func plainDocument(data []byte) error {
 	dec := goyaml.NewDecoder(bytes.NewReader(data))
 	var doc goyaml.Node
 	err := dec.Decode(&doc)
 	if err == nil {
+		if alias := firstAlias(&doc); alias != nil {
+			return fmt.Errorf("line %d: aliases are not supported", alias.Line)
+		}
 		err = dec.Decode(&doc)
 	}
 	switch {
@@ -126,6 +133,18 @@ func oneDocument(data []byte) error {
 		return nil
 	}
 	return errors.New("it is not valid YAML")
+}
+
+func firstAlias(n *goyaml.Node) *goyaml.Node {
+	if n.Kind == goyaml.AliasNode {
+		return n
+	}
+	for _, below := range n.Content {
+		if alias := firstAlias(below); alias != nil {
+			return alias
+		}
+	}
+	return nil
 }
 
 // place says where in the file something is wrong, as far as the names on the way are known ones: an unknown one may be a
@@ -180,23 +199,24 @@ func (e *entry) check() error {
 
 // Tokens are the principals of a file. It is safe for concurrent use.
 type Tokens struct {
-	watcher filewatch.Watcher
-	log     logr.Logger
-	now     atomic.Pointer[byHash]
-	refused atomic.Bool
+	watcher      filewatch.Watcher
+	log          logr.Logger
+	defaultToken [sha256.Size]byte
+	now          atomic.Pointer[byHash]
+	refused      atomic.Bool
 }
 
-// Load reads the file, which must be right.
-func Load(path string, c clock.WithTicker, log logr.Logger) (*Tokens, error) {
+// Load reads the file, which must be right. defaultToken is DISCOVERY_TOKEN, or empty: an entry that has it is wrong, now and later.
+func Load(path, defaultToken string, c clock.WithTicker, log logr.Logger) (*Tokens, error) {
 	data, err := filewatch.Read(path, maxBytes)
 	if err != nil {
 		return nil, err
 	}
-	set, err := parse(data)
+	t := &Tokens{log: log, defaultToken: sha256.Sum256([]byte(defaultToken))}
+	set, err := parse(data, t.defaultToken)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
-	t := &Tokens{log: log}
 	t.now.Store(&set)
 	t.watcher = filewatch.Watcher{Path: path, Limit: maxBytes, Clock: c, Settle: settle, Known: data, Changed: t.changed}
 	return t, nil
@@ -220,7 +240,7 @@ func (t *Tokens) NeedLeaderElection() bool { return false }
 func (t *Tokens) changed(data []byte, err error) {
 	var set byHash
 	if err == nil {
-		set, err = parse(data)
+		set, err = parse(data, t.defaultToken)
 	}
 	t.refused.Store(err != nil)
 	if err != nil {

@@ -63,11 +63,13 @@ func TestParse(t *testing.T) {
 		"number as token":      {"tokens:\n- {name: a, token: 12345678901234567}\n", "/tokens/0/token"},
 		"same token":           {"tokens:\n- {name: a, token: " + secret + "}\n- {name: b, token: " + secret + "}\n", "tokens[1].token"},
 		"same name elsewhere":  {"tokens:\n- {name: a, token: " + secret + "}\n- {name: a, token: " + secret + "-b, namespaces: [x]}\n", "tokens[1].name"},
+		"the default token":    {"tokens:\n- {name: a, token: " + secret + "-default, namespaces: [x]}\n", "tokens[0].token: it is DISCOVERY_TOKEN"},
+		"an alias":             {"tokens:\n- {name: &n a, token: " + secret + "}\n- {name: *n, token: " + secret + "-b}\n", "line 3: aliases"},
 		"odd namespace":        {"tokens:\n- {name: a, token: " + secret + ", namespaces: [\"*\"]}\n", "namespaces[0]"},
 		"odd selector":         {"tokens:\n- {name: a, token: " + secret + ", selector: {\"a b\": c}}\n", "selector"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			set, err := parse([]byte(tc.text))
+			set, err := parse([]byte(tc.text), sha256.Sum256([]byte(secret+"-default")))
 			switch {
 			case tc.wants == "" && (err != nil || len(set) == 0):
 				t.Errorf("%v, %d principals", err, len(set))
@@ -130,7 +132,7 @@ func must(t *testing.T, err error) {
 func start(t *testing.T, path string) *rotation {
 	t.Helper()
 	r := &rotation{t: t, path: path}
-	set, err := Load(path, clock.RealClock{}, funcr.New(func(_, args string) { r.Write(args) }, funcr.Options{}))
+	set, err := Load(path, "", clock.RealClock{}, funcr.New(func(_, args string) { r.Write(args) }, funcr.Options{}))
 	must(t, err)
 	r.set = set
 	ctx, cancel := context.WithCancel(t.Context())
@@ -206,11 +208,11 @@ func TestASecretVolumeIsFollowed(t *testing.T) {
 
 func TestLoadFailsClearly(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "tokens.yaml")
-	if _, err := Load(path, clock.RealClock{}, logr.Discard()); err == nil || !strings.Contains(err.Error(), path) {
+	if _, err := Load(path, "", clock.RealClock{}, logr.Discard()); err == nil || !strings.Contains(err.Error(), path) {
 		t.Errorf("no file: %v", err)
 	}
 	must(t, os.WriteFile(path, nil, 0o600))
-	if _, err := Load(path, clock.RealClock{}, logr.Discard()); err == nil || !strings.Contains(err.Error(), "0 entries") {
+	if _, err := Load(path, "", clock.RealClock{}, logr.Discard()); err == nil || !strings.Contains(err.Error(), "0 entries") {
 		t.Errorf("an empty file: %v", err)
 	}
 }

@@ -155,6 +155,6 @@ func loadTokens(t *testing.T, text string) error {
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	_, err := tokenfile.Load(path, clock.RealClock{}, logr.Discard())
+	_, err := tokenfile.Load(path, "", clock.RealClock{}, logr.Discard())
 	return err
 }
