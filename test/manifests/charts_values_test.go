@@ -20,6 +20,9 @@ func TestBadValuesGiveOneClearError(t *testing.T) {
 		"replicaCount: 2":                                                "additional properties 'replicaCount' not allowed",
 		"discovery: {requireAuth: null}":                                 "at '/discovery': missing property 'requireAuth'",
 		"podLabels: {app.kubernetes.io/name: x}":                         "podLabels: app.kubernetes.io/name is what",
+		"providers: {kubernetes: {enabled: true, namespaces: null}}":     "at '/providers/kubernetes': missing property 'namespaces'",
+		"resources: {limits: {memory: 64Mi}}":                            "resources.requests.memory: 128Mi is more than resources.limits.memory, 64Mi",
+		"resources: {requests: {memory: 1Gi}}":                           "resources.requests.memory: 1Gi is more than resources.limits.memory, 128Mi",
 		"replicas: two":                                                  "at '/replicas': got string, want integer",
 		"replicas: 11":                                                   "at '/replicas': maximum: got 11, want 10",
 		"image: {tag: 'a b'}":                                            "at '/image/tag': 'a b' does not match pattern",
@@ -202,5 +205,75 @@ func TestValuesDoNotMeanMoreThanTheySay(t *testing.T) {
 	}
 	if _, said, err := helm(t, "template", "a.b", operatorChart); err == nil || !strings.Contains(said, "none that a Service may have") {
 		t.Errorf("a release with a dot: %v: %s", err, said)
+	}
+}
+
+// allParts switches on whatever has a template.
+const allParts = `
+providers: {kubernetes: {enabled: true}, kvm: {enabled: true}, gcp: {enabled: true}}
+monitoring: {podMonitor: {enabled: true}, rules: {enabled: true}, dashboard: {enabled: true}}
+networkPolicy: {enabled: true}
+podDisruptionBudget: {enabled: true}
+`
+
+// TestNullIsRefusedOrMeansTheDefault: Helm takes null, which is also what a key with its last line commented out has, for "no such
+// key", and does not put the default back.
+func TestNullIsRefusedOrMeansTheDefault(t *testing.T) {
+	// Here it is how one gets rid of a default.
+	removable := regexp.MustCompile(`^(nodeSelector|resources\.requests|monitoring\.dashboard\.labels\.)`)
+	random := regexp.MustCompile(`(?m)^  token: .*$`)
+	parts := valuesFile(t, allParts)
+	render := func(path []string, value any) (out, said string, err error) {
+		for _, key := range slices.Backward(path) {
+			value = map[string]any{key: value}
+		}
+		text, err := json.Marshal(value)
+		must(t, err)
+		out, said, err = helm(t, "template", name, operatorChart, "--values", parts, "--values", valuesFile(t, string(text)))
+		return random.ReplaceAllString(out, ""), said, err
+	}
+	var try func(path []string, values map[string]any)
+	try = func(path []string, values map[string]any) {
+		for key, standard := range values {
+			at := append(slices.Clone(path), key)
+			dotted := strings.Join(at, ".")
+			if removable.MatchString(dotted) {
+				continue
+			}
+			if got, said, err := render(at, nil); err != nil {
+				if !strings.Contains(said, "missing property '"+key+"'") {
+					t.Errorf("%s: null is refused with %s", dotted, said)
+				}
+			} else if want, _, _ := render(at, standard); got != want {
+				t.Errorf("%s: null is taken, and is not the default", dotted)
+			}
+			if below, ok := standard.(map[string]any); ok {
+				try(at, below)
+			}
+		}
+	}
+	data, err := os.ReadFile(filepath.Join(root, operatorChart, "values.yaml"))
+	must(t, err)
+	var defaults map[string]any
+	must(t, yaml.Unmarshal(data, &defaults))
+	try(nil, defaults)
+}
+
+// TestNamesStayText although YAML would take them for numbers, truth values or null.
+func TestNamesStayText(t *testing.T) {
+	names := valuesFile(t, `
+fullnameOverride: 'off'
+priorityClassName: '1001'
+providers: {kvm: {existingSecret: '1002'}, gcp: {existingSecret: '1003'}}
+discovery: {token: {existingSecret: '1004'}, namedTokens: {existingSecret: '1005'}, tls: {existingSecret: '1006'}}
+`)
+	out := mustHelm(t, "template", name, operatorChart, "--values", valuesFile(t, allParts), "--values", names)
+	if bare := regexp.MustCompile(`(?m)^.*[:-] (off|100\d)(,.*|\}.*)?$`).FindAllString(out, -1); bare != nil {
+		t.Errorf("not in quotes: %q", bare)
+	}
+	for _, want := range []string{"off", "1001", "1002", "1003", "1004", "1005", "1006"} {
+		if !strings.Contains(out, `"`+want+`"`) {
+			t.Errorf("no %q", want)
+		}
 	}
 }

@@ -45,6 +45,12 @@
 {{- if and (not .Values.discovery.requireAuth) .Values.discovery.namedTokens.existingSecret -}}
 {{- fail "discovery.namedTokens.existingSecret: discovery.requireAuth is off, which opens the API to whoever reaches it" -}}
 {{- end -}}
+{{- with (default dict .Values.resources.requests).memory -}}
+{{- $limit := $.Values.resources.limits.memory -}}
+{{- if and (regexMatch "^[0-9]+[MG]i$" .) (gt (include "operator.mebibytes" . | int) (include "operator.mebibytes" $limit | int)) -}}
+{{- fail (printf "resources.requests.memory: %s is more than resources.limits.memory, %s" . $limit) -}}
+{{- end -}}
+{{- end -}}
 {{- if and .Values.podDisruptionBudget.enabled (int .Values.replicas) (gt (int .Values.podDisruptionBudget.maxUnavailable) (int .Values.replicas)) -}}
 {{- fail (printf "podDisruptionBudget.maxUnavailable: %d, but there are %d replicas" (int .Values.podDisruptionBudget.maxUnavailable) (int .Values.replicas)) -}}
 {{- end -}}

@@ -40,14 +40,16 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" | 
 {{ default (printf "%s-discovery" (include "operator.prefix" .)) .Values.discovery.token.existingSecret }}
 {{- end -}}
 
+{{- /* The MiB of a whole number of Mi or Gi. */ -}}
+{{- define "operator.mebibytes" -}}
+{{ mul (regexFind "^[0-9]+" . | atoi) (hasSuffix "Gi" . | ternary 1024 1) }}
+{{- end -}}
+
 {{- /* 92 % of the memory limit, rounded, as Go writes it. The schema lets in no other units. */ -}}
 {{- define "operator.goMemLimit" -}}
-{{- $limit := .Values.resources.limits.memory -}}
 {{- if .Values.goMemLimit -}}
 {{ .Values.goMemLimit }}
-{{- else if hasSuffix "Gi" $limit -}}
-{{ div (mul (trimSuffix "Gi" $limit | int) 1024 92 | add 50) 100 }}MiB
 {{- else -}}
-{{ div (mul (trimSuffix "Mi" $limit | int) 92 | add 50) 100 }}MiB
+{{ div (mul (include "operator.mebibytes" .Values.resources.limits.memory | int) 92 | add 50) 100 }}MiB
 {{- end -}}
 {{- end -}}

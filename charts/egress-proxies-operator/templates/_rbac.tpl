@@ -23,6 +23,6 @@
 {{- define "operator.subjects" -}}
 subjects:
 - kind: ServiceAccount
-  name: {{ include "operator.fullname" . }}
+  name: {{ include "operator.fullname" . | quote }}
   namespace: {{ .Release.Namespace | quote }}
 {{- end -}}

@@ -4,7 +4,7 @@
 apiVersion: apps/v1
 kind: Deployment
 metadata:
-  name: {{ $fullname }}
+  name: {{ $fullname | quote }}
   namespace: {{ .Release.Namespace | quote }}
   labels:
     {{- include "operator.labels" . | nindent 4 }}
@@ -31,7 +31,7 @@ spec:
         {{- toYaml . | nindent 8 }}
         {{- end }}
     spec:
-      serviceAccountName: {{ $fullname }}
+      serviceAccountName: {{ $fullname | quote }}
       automountServiceAccountToken: true
       enableServiceLinks: false
       # An orderly stop takes up to 25 s: passes, probes and requests in flight, and giving up the lease.
@@ -65,7 +65,7 @@ spec:
             {{- include "operator.selectorLabels" . | nindent 12 }}
       {{- end }}
       {{- with .Values.priorityClassName }}
-      priorityClassName: {{ . }}
+      priorityClassName: {{ . | quote }}
       {{- end }}
       securityContext:
         runAsNonRoot: true
@@ -109,7 +109,7 @@ spec:
         {{- if .Values.discovery.requireAuth }}
         # Read once: another token takes a restart.
         - name: DISCOVERY_TOKEN
-          valueFrom: {secretKeyRef: {name: {{ include "operator.tokenSecret" . }}, key: token}}
+          valueFrom: {secretKeyRef: {name: {{ include "operator.tokenSecret" . | quote }}, key: token}}
         {{- end }}
         - name: GOMEMLIMIT
           value: {{ include "operator.goMemLimit" . }}
@@ -160,7 +160,7 @@ spec:
       {{- range include "operator.secretVolumes" . | fromYamlArray }}
       - name: {{ .name }}
         secret:
-          secretName: {{ .secret }}
+          secretName: {{ .secret | quote }}
           {{- if .optional }}
           optional: true
           {{- end }}

@@ -8,27 +8,27 @@ label. Guard its namespace accordingly. */ -}}
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
-  name: {{ $fullname }}
+  name: {{ $fullname | quote }}
   labels:
     {{- include "operator.labels" . | nindent 4 }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
-  name: {{ $fullname }}
+  name: {{ $fullname | quote }}
 {{ include "operator.subjects" . }}
 ---
 # The election lease and the label of the leader's Pod, in the operator's own namespace.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
-  name: {{ $fullname }}
+  name: {{ $fullname | quote }}
   namespace: {{ .Release.Namespace | quote }}
   labels:
     {{- include "operator.labels" . | nindent 4 }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
-  name: {{ $fullname }}
+  name: {{ $fullname | quote }}
 {{ include "operator.subjects" . }}
 ---
 # Whoever scrapes: bind it to the service account of Prometheus. The operator asks the API server for each request.

@@ -15,7 +15,7 @@ spec:
   {{- end }}
   # The leader alone grants leases, and alone carries this label.
   selector:
-    crawl.example.com/leader: {{ include "operator.fullname" . }}
+    crawl.example.com/leader: {{ include "operator.fullname" . | quote }}
   ports:
   - name: {{ .Values.discovery.tls.existingSecret | empty | ternary "http" "https" }}
     port: {{ .Values.discovery.service.port }}
