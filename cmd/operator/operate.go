@@ -76,7 +76,7 @@ func operate(ctx context.Context, o *options, spans *export.Counts) error {
 	if err != nil {
 		return err
 	}
-	a := &app{o: o, mgr: mgr, fence: lead, owner: who, clock: clock.RealClock{}, store: fleet.NewStore(), triggers: proxy.NewTriggers(), certificates: map[string]func() time.Time{}, spans: spans}
+	a := &app{o: o, mgr: mgr, fence: lead, owner: who, clock: clock.RealClock{}, store: fleet.NewStore(), triggers: proxy.NewTriggers(), certificates: map[string]metrics.Certificate{}, spans: spans}
 	if err := a.assemble(ctx, file); err != nil {
 		return err
 	}
@@ -126,8 +126,8 @@ type app struct {
 	triggers  *proxy.Triggers
 	providers *registry.Registry
 	events    *eventlimit.Recorder // of all parts: they share its limits
-	// certificates tells when each one that is followed ends, by what it is for.
-	certificates map[string]func() time.Time
+	// certificates are those that are followed, by what they are for.
+	certificates map[string]metrics.Certificate
 	spans        *export.Counts
 }
 

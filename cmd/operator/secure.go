@@ -8,13 +8,12 @@ import (
 	"net"
 	"net/http"
 	"path/filepath"
-	"time"
 
 	authenticationv1 "k8s.io/client-go/kubernetes/typed/authentication/v1"
 	authorizationv1 "k8s.io/client-go/kubernetes/typed/authorization/v1"
 	certutil "k8s.io/client-go/util/cert"
-	"sigs.k8s.io/controller-runtime/pkg/certwatcher"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/certfile"
 	"github.com/egress-proxies/egress-proxies-operator/internal/scrapeauth"
 )
 
@@ -71,26 +70,21 @@ func (a *app) metricsTLS() (*tls.Config, error) {
 		}
 		return &tls.Config{Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS12}, nil
 	}
-	w, err := certwatcher.New(filepath.Join(a.o.metricsCerts, "tls.crt"), filepath.Join(a.o.metricsCerts, "tls.key"))
+	secure, err := a.follow("metrics", filepath.Join(a.o.metricsCerts, "tls.crt"), filepath.Join(a.o.metricsCerts, "tls.key"))
 	if err != nil {
 		return nil, fmt.Errorf("--metrics-cert-dir=%s: %w", a.o.metricsCerts, err)
 	}
-	if err := a.follow("metrics", w); err != nil {
-		return nil, err
-	}
-	return &tls.Config{GetCertificate: w.GetCertificate, MinVersion: tls.VersionTLS12}, nil
+	return secure, nil
 }
 
-// follow has the certificate read again when its files change, and shown in metrics when it ends.
-func (a *app) follow(use string, w *certwatcher.CertWatcher) error {
-	a.certificates[use] = func() time.Time {
-		pair, err := w.GetCertificate(nil)
-		if err != nil || pair == nil || pair.Leaf == nil {
-			return time.Time{}
-		}
-		return pair.Leaf.NotAfter
+// follow returns TLS with the certificate of the files, which is read again when they change and shown in metrics.
+func (a *app) follow(use, chain, key string) (*tls.Config, error) {
+	pair, err := certfile.Load(chain, key, a.clock, a.mgr.GetLogger().WithName("certificates"))
+	if err != nil {
+		return nil, err
 	}
-	return a.mgr.Add(w)
+	a.certificates[use] = pair
+	return &tls.Config{GetCertificate: pair.GetCertificate, MinVersion: tls.VersionTLS12}, a.mgr.Add(pair)
 }
 
 // serveProbes answers the kubelet. Ready is a replica that could lead: a roll-out must not end a leader for one that cannot read the
@@ -119,12 +113,9 @@ func (a *app) discoveryTLS() (*tls.Config, error) {
 	if o.discoveryCert == "" {
 		return nil, nil //nolint:nilnil // no TLS is no error
 	}
-	w, err := certwatcher.New(o.discoveryCert, o.discoveryKey)
+	secure, err := a.follow("discovery", o.discoveryCert, o.discoveryKey)
 	if err != nil {
 		return nil, fmt.Errorf("--discovery-tls-cert-file=%s, --discovery-tls-key-file=%s: %w", o.discoveryCert, o.discoveryKey, err)
 	}
-	if err := a.follow("discovery", w); err != nil {
-		return nil, err
-	}
-	return &tls.Config{GetCertificate: w.GetCertificate, MinVersion: tls.VersionTLS12}, nil
+	return secure, nil
 }

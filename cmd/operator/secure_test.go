@@ -14,6 +14,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -57,14 +58,17 @@ func TestTheAPISpeaksHTTPS(t *testing.T) {
 	dir := t.TempDir()
 	first := writeCertificate(t, dir)
 	p := startOperator(t, "providers: []\n", "--discovery-tls-cert-file", filepath.Join(dir, "tls.crt"), "--discovery-tls-key-file", filepath.Join(dir, "tls.key"))
-	shown := func() []byte {
+	shown := func() (chain []byte) {
 		d := &tls.Dialer{Config: &tls.Config{InsecureSkipVerify: true}}
 		conn, err := d.DialContext(t.Context(), "tcp", p.api)
 		if err != nil {
 			return nil
 		}
 		defer conn.Close()
-		return conn.(*tls.Conn).ConnectionState().PeerCertificates[0].Raw
+		for _, c := range conn.(*tls.Conn).ConnectionState().PeerCertificates {
+			chain = append(chain, c.Raw...)
+		}
+		return chain
 	}
 	until(t, "the first certificate", func() bool { return bytes.Equal(shown(), first.Raw) })
 	roots := x509.NewCertPool()
@@ -83,12 +87,18 @@ func TestTheAPISpeaksHTTPS(t *testing.T) {
 	})
 	second := writeCertificate(t, dir)
 	until(t, "the second certificate", func() bool { return bytes.Equal(shown(), second.Raw) })
+	// The same leaf and key with an issuer behind them, as when a chain is mended.
+	chain := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: second.Raw})
+	chain = append(chain, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: first.Raw})...)
+	fatal(t, os.WriteFile(filepath.Join(dir, "tls.crt"), chain, 0o600))
+	mended := slices.Concat(second.Raw, first.Raw)
+	until(t, "the longer chain", func() bool { return bytes.Equal(shown(), mended) })
 	// What cannot be used leaves the one before in force.
 	fatal(t, os.WriteFile(filepath.Join(dir, "tls.crt"), []byte("no certificate"), 0o600))
 	until(t, "a word about it", func() bool {
 		return strings.Contains(p.log.String(), "certificate") && strings.Contains(p.log.String(), `"level":"error"`)
 	})
-	if !bytes.Equal(shown(), second.Raw) {
+	if !bytes.Equal(shown(), mended) {
 		t.Error("a certificate that cannot be used is in force")
 	}
 	if err := p.stop(t); err != nil {

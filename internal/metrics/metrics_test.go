@@ -267,15 +267,21 @@ func (f *fixture) gauges(t *testing.T, l lanes) {
 		metrics.RegisterProcess(f.noting, metrics.Build{Version: "v1.2.3", Revision: "abc"}, func() bool { return true }),
 		metrics.RegisterSpans(f.noting, spans{}),
 		metrics.RegisterTokens(f.noting, func() bool { return false }),
-		metrics.RegisterCertificates(f.noting, map[string]func() time.Time{
-			"metrics": func() time.Time { return time.Unix(300, 0) }, "discovery": func() time.Time { return time.Time{} },
-		}),
+		metrics.RegisterCertificates(f.noting, map[string]metrics.Certificate{"metrics": certificate{time.Unix(300, 0), true}, "discovery": certificate{}}),
 	} {
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
 }
+
+type certificate struct {
+	notAfter time.Time
+	accepted bool
+}
+
+func (c certificate) NotAfter() time.Time { return c.notAfter }
+func (c certificate) Accepted() bool      { return c.accepted }
 
 func TestWhatIsLookedUp(t *testing.T) {
 	f := newFixture(t)
@@ -285,8 +291,8 @@ func TestWhatIsLookedUp(t *testing.T) {
 		`healthcheck_delay_seconds{lane="fast"} 1.5`, `healthcheck_judge_up 1`,
 		`provider_calls_in_flight{provider="cloud"} 0`, `provider_gates_shut{cause="denied",provider="cloud"} 0`, `provider_gates_shut{cause="unreachable",provider="cloud"} 0`,
 		`discovery_connections 12`, `leader 1`, `token_file_last_reload_successful 0`, `trace_spans_total{result="sent"} 7`, `trace_spans_total{result="refused"} 8`, `trace_spans_total{result="dropped"} 9`,
-		`certificate_expiry_timestamp_seconds{use="metrics"} 300`)
-	if lines := strings.Join(f.scrape(t), "\n"); strings.Contains(lines, `"bare"`) || strings.Contains(lines, `use="discovery"`) || !strings.Contains(lines, `revision="abc",version="v1.2.3"} 1`) {
+		`certificate_expiry_timestamp_seconds{use="metrics"} 300`, `certificate_last_reload_successful{use="metrics"} 1`, `certificate_last_reload_successful{use="discovery"} 0`)
+	if lines := strings.Join(f.scrape(t), "\n"); strings.Contains(lines, `"bare"`) || strings.Contains(lines, `seconds{use="discovery"`) || !strings.Contains(lines, `revision="abc",version="v1.2.3"} 1`) {
 		t.Errorf("an entry without a guard shows, or a certificate that there is not, or what was built does not:\n%s", lines)
 	}
 	down, none := newFixture(t), newFixture(t)

@@ -36,30 +36,49 @@ func RegisterTokens(r prometheus.Registerer, accepted func() bool) error {
 	return s.err()
 }
 
-// RegisterCertificates registers with r when each certificate that is in force ends, by what it is for. ends is asked at every
-// scrape and not changed.
-func RegisterCertificates(r prometheus.Registerer, ends map[string]func() time.Time) error {
+// Certificate is one that a server shows and that follows files. Its methods do not block.
+type Certificate interface {
+	// NotAfter is when the one in force ends; zero where that is not known.
+	NotAfter() time.Time
+	// Accepted reports whether what the files had last is in force.
+	Accepted() bool
+}
+
+// RegisterCertificates registers with r the state of each certificate, by what it is for. byUse is asked at every scrape and not changed.
+func RegisterCertificates(r prometheus.Registerer, byUse map[string]Certificate) error {
 	s := &set{r: r}
-	s.add(certificates(ends))
+	s.add(certificates(byUse))
 	return s.err()
 }
 
-type certificates map[string]func() time.Time
+type certificates map[string]Certificate
 
-func certificateDesc() *prometheus.Desc {
-	return described("certificate_expiry_timestamp_seconds",
+func certificateDescs() (expiry, reload *prometheus.Desc) {
+	expiry = described("certificate_expiry_timestamp_seconds",
 		"When the certificate ends that a server shows; of the servers that follow files, by what they are for: discovery or metrics.", "use")
+	reload = described("certificate_last_reload_successful", "1 while a server shows the certificate that its files have, else 0; absent without files.", "use")
+	return expiry, reload
 }
 
 // Describe implements prometheus.Collector.
-func (certificates) Describe(ch chan<- *prometheus.Desc) { ch <- certificateDesc() }
+func (certificates) Describe(ch chan<- *prometheus.Desc) {
+	expiry, reload := certificateDescs()
+	ch <- expiry
+	ch <- reload
+}
 
 // Collect implements prometheus.Collector.
 func (c certificates) Collect(ch chan<- prometheus.Metric) {
-	for use, end := range c {
-		if at := end(); !at.IsZero() {
-			ch <- prometheus.MustNewConstMetric(certificateDesc(), prometheus.GaugeValue, float64(at.Unix()), use)
+	expiry, reload := certificateDescs()
+	for use, certificate := range c {
+		if at := certificate.NotAfter(); !at.IsZero() {
+			ch <- prometheus.MustNewConstMetric(expiry, prometheus.GaugeValue, float64(at.Unix()), use)
 		}
+		accepted := 0.0
+		if certificate.Accepted() {
+			accepted = 1
+		}
+		ch <- prometheus.MustNewConstMetric(reload, prometheus.GaugeValue, accepted, use)
 	}
 }
 

@@ -48,7 +48,8 @@ spec:
         description: Prometheus sees no replica at all, so none of the other alerts can tell anything.
         runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressOperatorAbsent.md
     - alert: EgressCertificateRefused
-      expr: sum by (job) (increase(certwatcher_read_certificate_errors_total[15m]) and on (job, instance) proxy_operator_build_info) > 0
+      expr: min by (job, use) (proxy_operator_certificate_last_reload_successful) == 0
+      for: 5m
       labels:
         severity: warning
       annotations:

@@ -6,7 +6,8 @@ func configuration() Row {
 		wide(one("Reloads of the providers' file, by result", "ops", `sum by (result) (rate(proxy_operator_provider_config_reloads_total{@}[r]))`, "{{result}}",
 			"Every replica reads the file, so each counts.").stacked().read("configuration.md")),
 		wide(one("Last reload was good", "short", `min by (instance) (proxy_operator_provider_config_last_reload_successful{@})`, "providers {{instance}}",
-			"0: the file as it is now is not in force; the entries before serve on. The token file is there with --token-file alone.").
+			"0: the file as it is now is not in force; the entries before serve on. Tokens and certificates are there where they come from files.").
+			also(`min by (instance, use) (proxy_operator_certificate_last_reload_successful{@})`, "certificate of {{use}} {{instance}}").
 			also(`min by (instance) (proxy_operator_token_file_last_reload_successful{@})`, "tokens {{instance}}").read("runbooks/EgressProviderConfigRefused.md")),
 		wide(one("Entries refused", "short", `max by (instance) (proxy_operator_provider_config_refused_entries{@})`, "{{instance}}",
 			"Entries of the file that are not in force, because they are in use or cannot be built.").read("configuration.md")),

@@ -68,17 +68,17 @@ tests:
 - name: EgressCertificateRefused
   interval: 1m
   input_series:
-  - {series: 'proxy_operator_build_info{job="bad", instance="a", version="v1"}', values: '1x60'}
-  - {series: 'certwatcher_read_certificate_errors_total{job="bad", instance="a"}', values: '0x10 1x50'}
-  - {series: 'proxy_operator_build_info{job="near", instance="a", version="v1"}', values: '1x60'}
-  - {series: 'certwatcher_read_certificate_errors_total{job="near", instance="a"}', values: '3x60'}
-  - {series: 'certwatcher_read_certificate_errors_total{job="near-another-program", instance="a"}', values: '0+1x60'}
+  - {series: 'proxy_operator_certificate_last_reload_successful{job="bad", instance="a", use="discovery"}', values: '1x40'}
+  - {series: 'proxy_operator_certificate_last_reload_successful{job="bad", instance="b", use="discovery"}', values: '0x15 1x30'}
+  - {series: 'proxy_operator_certificate_last_reload_successful{job="bad", instance="b", use="metrics"}', values: '1x40'}
+  - {series: 'proxy_operator_certificate_last_reload_successful{job="near", instance="a", use="discovery"}', values: '1x40'}
+  - {series: 'proxy_operator_certificate_last_reload_successful{job="near-short", instance="a", use="metrics"}', values: '0x4 1x40'}
   alert_rule_test:
-  - {alertname: EgressCertificateRefused, eval_time: 9m}
+  - {alertname: EgressCertificateRefused, eval_time: 3m}
   - alertname: EgressCertificateRefused
-    eval_time: 15m
+    eval_time: 10m
     exp_alerts:
-    - exp_labels: {severity: warning, job: bad}
+    - exp_labels: {severity: warning, job: bad, use: discovery}
   - {alertname: EgressCertificateRefused, eval_time: 30m}
 - name: EgressCertificateExpires
   interval: 1m
