@@ -86,8 +86,12 @@ func TestAChainChangesWhileItsLeafStays(t *testing.T) {
 	x := follow(t, c.leaf, c.key)
 	x.write("tls.crt", slices.Concat(c.leaf, c.issuer))
 	x.comesTo("with its issuer", slices.Concat(c.leaf, c.issuer), c.key, true)
+	written := time.Now()
 	x.write("tls.crt", c.leaf)
 	x.comesTo("without again", c.leaf, c.key, true)
+	if took := time.Since(written); took < time.Second {
+		t.Errorf("the leaf alone counted after %s: so would a chain that is being written", took)
+	}
 }
 
 func TestFilesAreExchangedOneAfterTheOther(t *testing.T) {
