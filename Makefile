@@ -9,7 +9,7 @@ VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo unkn
 REVISION ?= $(shell git rev-parse HEAD 2>/dev/null || echo unknown)
 # Of the commit, not of now: the same sources give the same binary.
 DATE ?= $(shell TZ=UTC git log -1 --date=iso-strict-local --format=%cd 2>/dev/null | sed s/+00:00/Z/)
-LDFLAGS := -s -w $(foreach v,version=$(VERSION) revision=$(REVISION) date=$(DATE),-X $(MODULE)/internal/version.$(v))
+LDFLAGS := -s -w $(foreach v,version=$(VERSION) revision=$(REVISION) date=$(DATE),-X $(MODULE)/internal/platform/version.$(v))
 STAMP = -version '$(VERSION)' -revision '$(REVISION)' -date '$(DATE)'
 
 # Programs, tools, vet and linter are all compiled as what is shipped: static, and without the names of folders. Each other way
@@ -121,7 +121,7 @@ ifdef KUBECONFIG
 else
 	$(GO) run ./hack/cluster -check
 	@# Compiled before, for the cluster's network leads nowhere.
-	$(GO) test -c -tags e2e -o /dev/null ./internal/provider/kubernetes ./test/e2e/kubernetes ./test/docs/walk
+	$(GO) test -c -tags e2e -o /dev/null ./internal/providers/kubernetes ./test/e2e/kubernetes ./test/docs/walk
 	hack/tool -n helm >/dev/null
 	$(GO) run ./hack/controlplane -kubectl >/dev/null
 	hack/tool -n kustomize >/dev/null
@@ -135,7 +135,7 @@ endif
 e2e-kvm: ## Prove the provider kvm: on a real libvirt made for it, with guests that boot (Linux, root, see hack/hypervisor/install).
 	$(GO) run ./hack/hypervisor -check
 	@# Compiled before, for the hypervisor's network leads nowhere.
-	$(GO) test -c -tags e2e -o /dev/null ./internal/provider/kvm ./test/crash ./test/e2e/kvm
+	$(GO) test -c -tags e2e -o /dev/null ./internal/providers/kvm ./test/crash ./test/e2e/kvm
 	$(GO) build -o dist/e2e-kvm/operator ./cmd/operator
 	image=$$($(GO) run ./hack/hypervisor/image) && assets=$$($(GO) run ./hack/controlplane) && \
 	  E2E_OPERATOR=$(CURDIR)/dist/e2e-kvm/operator KUBEBUILDER_ASSETS=$$assets \
@@ -212,9 +212,9 @@ lint: ## Run the linters of .golangci.yml, and that of .github/workflows.
 generate: ## Generate deep copies, CRDs, RBAC and the references of objects, flags, metrics and configuration.
 	hack/tool controller-gen object crd paths=./api/... output:crd:dir=config/crd
 	hack/tool controller-gen rbac:roleName=egress-proxies-operator paths=./cmd/operator paths=./internal/controller/... paths=./internal/fleet \
-	  paths=./internal/gc paths=./internal/leaderlabel paths=./internal/providerhealth output:rbac:dir=config/rbac
+	  paths=./internal/controller/gc paths=./internal/operator/leaderlabel paths=./internal/controller/providerhealth output:rbac:dir=config/rbac
 	@# Apart, because whoever runs no proxies as Pods has no need for it.
-	hack/tool controller-gen rbac:roleName=egress-proxies-operator-pods paths=./internal/provider/kubernetes \
+	hack/tool controller-gen rbac:roleName=egress-proxies-operator-pods paths=./internal/providers/kubernetes \
 	  output:rbac:dir=config/components/provider-kubernetes
 	@# Helm reads no files beside a chart.
 	rm -rf charts/*/files && mkdir -p charts/egress-proxies-crds/files charts/egress-proxies-operator/files/rules
@@ -223,7 +223,7 @@ generate: ## Generate deep copies, CRDs, RBAC and the references of objects, fla
 	cp config/components/provider-kubernetes/role.yaml charts/egress-proxies-operator/files/role-pods.yaml
 	cp $$(grep -l '^kind: PrometheusRule$$' config/components/monitoring/*.yaml) charts/egress-proxies-operator/files/rules/
 	$(GO) test ./cmd/operator -run TestFlagsReference -update
-	$(GO) test ./internal/metrics -run TestMetricsReference -update
+	$(GO) test ./internal/telemetry/metrics -run TestMetricsReference -update
 	$(GO) run ./hack/reference
 	KUBEBUILDER_ASSETS=$$($(GO) run ./hack/controlplane) $(GO) test ./internal/controller/proxy -run TestStateTableReference -update
 

@@ -20,7 +20,7 @@ import (
 	"github.com/go-logr/logr"
 	"github.com/go-logr/logr/funcr"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/version"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/version"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/forwardproxy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
 )
 
 const maxShutdownGrace = 10 * time.Minute

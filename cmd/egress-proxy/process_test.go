@@ -20,7 +20,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/provider/local/instancelock"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/instancelock"
 )
 
 const patience = 30 * time.Second

@@ -10,7 +10,7 @@ import (
 	"github.com/go-logr/logr"
 	"k8s.io/utils/clock"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/provider/local/instancelock"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/instancelock"
 )
 
 // stateCheck is how often the record's presence is looked at.

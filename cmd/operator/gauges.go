@@ -5,14 +5,14 @@ import (
 
 	ctrlmetrics "sigs.k8s.io/controller-runtime/pkg/metrics"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/discovery"
 	"github.com/egress-proxies/egress-proxies-operator/internal/health"
-	"github.com/egress-proxies/egress-proxies-operator/internal/metrics"
-	"github.com/egress-proxies/egress-proxies-operator/internal/version"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/version"
+	"github.com/egress-proxies/egress-proxies-operator/internal/server"
+	"github.com/egress-proxies/egress-proxies-operator/internal/telemetry/metrics"
 )
 
 // gauges registers what is looked up when metrics are scraped.
-func (a *app) gauges(engine *health.Engine, api *discovery.Server, p principals) error {
+func (a *app) gauges(engine *health.Engine, api *server.Server, p principals) error {
 	r := ctrlmetrics.Registry
 	errs := []error{
 		metrics.RegisterEngine(r, engine),

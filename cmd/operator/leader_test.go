@@ -8,7 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/leaderlabel"
+	"github.com/egress-proxies/egress-proxies-operator/internal/operator/leaderlabel"
 )
 
 // pods are Pods of one namespace, as far as the leader's label is concerned.

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/logtest"
-	"github.com/egress-proxies/egress-proxies-operator/test/ports"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/logtest"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
 )
 
 // lines returns what the operator has logged so far, and what is wrong with it. A process that cannot work says so at last in

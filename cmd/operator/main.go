@@ -19,9 +19,9 @@ import (
 	"k8s.io/klog/v2"
 	ctrl "sigs.k8s.io/controller-runtime"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/scratch"
-	"github.com/egress-proxies/egress-proxies-operator/internal/tracing/export"
-	"github.com/egress-proxies/egress-proxies-operator/internal/version"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/scratch"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/version"
+	"github.com/egress-proxies/egress-proxies-operator/internal/telemetry/tracing/export"
 )
 
 func main() {

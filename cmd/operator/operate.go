@@ -21,26 +21,26 @@ import (
 	metricsserver "sigs.k8s.io/controller-runtime/pkg/metrics/server"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/controller/gc"
+	"github.com/egress-proxies/egress-proxies-operator/internal/controller/observe"
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/proxy"
-	"github.com/egress-proxies/egress-proxies-operator/internal/discovery"
-	"github.com/egress-proxies/egress-proxies-operator/internal/eventlimit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
-	"github.com/egress-proxies/egress-proxies-operator/internal/gc"
 	"github.com/egress-proxies/egress-proxies-operator/internal/health"
-	"github.com/egress-proxies/egress-proxies-operator/internal/leaderlabel"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
-	"github.com/egress-proxies/egress-proxies-operator/internal/metrics"
-	"github.com/egress-proxies/egress-proxies-operator/internal/observe"
+	"github.com/egress-proxies/egress-proxies-operator/internal/operator/leaderlabel"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/version"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
-	"github.com/egress-proxies/egress-proxies-operator/internal/provider/gcp"
-	"github.com/egress-proxies/egress-proxies-operator/internal/provider/kubernetes"
-	"github.com/egress-proxies/egress-proxies-operator/internal/provider/kvm"
-	"github.com/egress-proxies/egress-proxies-operator/internal/provider/local"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
-	"github.com/egress-proxies/egress-proxies-operator/internal/tokenfile"
-	"github.com/egress-proxies/egress-proxies-operator/internal/tracing"
-	"github.com/egress-proxies/egress-proxies-operator/internal/tracing/export"
-	"github.com/egress-proxies/egress-proxies-operator/internal/version"
+	"github.com/egress-proxies/egress-proxies-operator/internal/providers/gcp"
+	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kubernetes"
+	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm"
+	"github.com/egress-proxies/egress-proxies-operator/internal/providers/local"
+	"github.com/egress-proxies/egress-proxies-operator/internal/server"
+	"github.com/egress-proxies/egress-proxies-operator/internal/server/tokenfile"
+	"github.com/egress-proxies/egress-proxies-operator/internal/telemetry/eventlimit"
+	"github.com/egress-proxies/egress-proxies-operator/internal/telemetry/metrics"
+	"github.com/egress-proxies/egress-proxies-operator/internal/telemetry/tracing"
+	"github.com/egress-proxies/egress-proxies-operator/internal/telemetry/tracing/export"
 )
 
 // stopTimeout bounds an orderly stop: passes in flight, probes and requests end within it.
@@ -186,7 +186,7 @@ func (a *app) assemble(ctx context.Context, file providersFile) error {
 	if err != nil {
 		return err
 	}
-	api, err := discovery.New(discovery.Options{
+	api, err := server.New(server.Options{
 		TLS:         https,
 		BindAddress: o.discoveryAddress, Token: o.discoveryToken, Tokens: principals.tokens(), RequireAuth: o.requireAuth, Fleet: a.store, Ledger: ledger,
 		// Before that every proxy would seem absent or unhealthy, which is an answer that clients take as final.
@@ -268,7 +268,7 @@ func (a *app) principals() (p principals, err error) {
 	return p, nil
 }
 
-func (p principals) tokens() discovery.Tokens {
+func (p principals) tokens() server.Tokens {
 	if p.file == nil {
 		return nil // not a nil *tokenfile.Tokens, which would be there
 	}

@@ -15,7 +15,7 @@ import (
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/connlimit"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/connlimit"
 )
 
 // What strangers may take of the ports for metrics and probes. controller-runtime's own servers let each of any number of

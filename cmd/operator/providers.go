@@ -7,14 +7,14 @@ import (
 
 	ctrlmetrics "sigs.k8s.io/controller-runtime/pkg/metrics"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/controller/observe"
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/proxy"
-	"github.com/egress-proxies/egress-proxies-operator/internal/filewatch"
-	"github.com/egress-proxies/egress-proxies-operator/internal/metrics"
-	"github.com/egress-proxies/egress-proxies-operator/internal/observe"
+	"github.com/egress-proxies/egress-proxies-operator/internal/operator/reload"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/filewatch"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/instrument"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
-	"github.com/egress-proxies/egress-proxies-operator/internal/reload"
+	"github.com/egress-proxies/egress-proxies-operator/internal/telemetry/metrics"
 )
 
 // providersFile is the providers' configuration as it was at the start.

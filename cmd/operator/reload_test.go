@@ -10,8 +10,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
-	"github.com/egress-proxies/egress-proxies-operator/test/ports"
 )
 
 // TestTheProvidersFileIsFollowed edits it under a running operator.

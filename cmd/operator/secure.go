@@ -13,8 +13,8 @@ import (
 	authorizationv1 "k8s.io/client-go/kubernetes/typed/authorization/v1"
 	certutil "k8s.io/client-go/util/cert"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/certfile"
-	"github.com/egress-proxies/egress-proxies-operator/internal/scrapeauth"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/certfile"
+	"github.com/egress-proxies/egress-proxies-operator/internal/telemetry/scrapeauth"
 )
 
 // What the manifests have to grant for asking the cluster who may see metrics.

@@ -25,9 +25,9 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/provider/kvm/dial/sshtest"
-	"github.com/egress-proxies/egress-proxies-operator/internal/provider/kvm/libvirttest"
-	"github.com/egress-proxies/egress-proxies-operator/internal/provider/kvm/session/wiretest"
+	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/dial/sshtest"
+	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/libvirttest"
+	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/session/wiretest"
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
 )
 

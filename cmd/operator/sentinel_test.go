@@ -18,8 +18,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
-	"github.com/egress-proxies/egress-proxies-operator/internal/tracing/otlptest"
-	"github.com/egress-proxies/egress-proxies-operator/test/ports"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/otlptest"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
 )
 
 // planted is an operator among parties that repeat what they are told, with a word of its own in each place where a secret can

@@ -11,7 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/leaderlabel"
+	"github.com/egress-proxies/egress-proxies-operator/internal/operator/leaderlabel"
 )
 
 // service is what the Service of the manifests is in a cluster: it passes each new connection on to the Pod with the leader's

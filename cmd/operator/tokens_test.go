@@ -17,7 +17,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
-	"github.com/egress-proxies/egress-proxies-operator/test/ports"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
 )
 
 const (

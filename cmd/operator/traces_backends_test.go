@@ -20,8 +20,8 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
-	"github.com/egress-proxies/egress-proxies-operator/test/ports"
 )
 
 // local runs real proxies on addresses of the loopback.

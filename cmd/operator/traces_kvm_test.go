@@ -22,9 +22,9 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
-	"github.com/egress-proxies/egress-proxies-operator/internal/provider/kvm/dial/sshtest"
-	"github.com/egress-proxies/egress-proxies-operator/internal/provider/kvm/libvirttest"
-	"github.com/egress-proxies/egress-proxies-operator/internal/provider/kvm/session/wiretest"
+	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/dial/sshtest"
+	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/libvirttest"
+	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/session/wiretest"
 )
 
 // kvmEntry is one with these hosts, each with how it is reached, and an image whose URL is a secret.

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/tracing/otlptest"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/otlptest"
 )
 
 // usual listens where collectors do on this host, and tells how many have come. What somebody else listens at is left out.

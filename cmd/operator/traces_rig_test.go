@@ -20,7 +20,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
-	"github.com/egress-proxies/egress-proxies-operator/test/ports"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
 )
 
 // startWith runs the binary with these variables and none of OpenTelemetry's but those; what is not given gets free ports.

@@ -11,7 +11,7 @@ import (
 
 	traces "go.opentelemetry.io/proto/otlp/trace/v1"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/tracing/otlptest"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/otlptest"
 )
 
 // below is what may stand below a call of a provider of each type.

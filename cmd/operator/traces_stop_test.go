@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/test/ports"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
 )
 
 // silentCollector starts one that takes connections and says nothing. heard tells whether one has come.

@@ -9,7 +9,7 @@ import (
 	common "go.opentelemetry.io/proto/otlp/common/v1"
 	traces "go.opentelemetry.io/proto/otlp/trace/v1"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/tracing/otlptest"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/otlptest"
 )
 
 // tree finds spans by where they stand.

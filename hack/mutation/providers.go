@@ -2,11 +2,11 @@ package main
 
 const (
 	entries   = "./internal/provider/registry"
-	gcpTests  = "./internal/provider/gcp"
-	kvmTests  = "./internal/provider/kvm"
-	kvmWire   = "./internal/provider/kvm/session"
+	gcpTests  = "./internal/providers/gcp"
+	kvmTests  = "./internal/providers/kvm"
+	kvmWire   = "./internal/providers/kvm/session"
 	registryD = "internal/provider/registry/"
-	kvmDir    = "internal/provider/kvm/"
+	kvmDir    = "internal/providers/kvm/"
 )
 
 // providerMutants are the rules about the file of entries, and those that a kind of provider keeps in a way of its own.
@@ -25,7 +25,7 @@ func providerMutants() []mutant {
 		{rule: "R35", what: "an entry that comes back disowns", file: registryD + "reload.go",
 			from: "	if refused := r.disowns(ctx, before.was, next, inUse); refused != nil {\n		return refused\n	}\n	return r.put(next)", to: "	return r.put(next)",
 			pkg: entries, test: "TestARemovedEntryThatComesBackMustNotDisownEither"},
-		{rule: "R23", what: "an open VM on Compute Engine", file: "internal/provider/gcp/plan.go",
+		{rule: "R23", what: "an open VM on Compute Engine", file: "internal/providers/gcp/plan.go",
 			from: "	case req.Credentials == nil:\n", to: "	case req.Port == 0:\n", pkg: gcpTests, test: "TestOpenProxiesAreRefused"},
 		{rule: "R23", what: "clients that are everybody in two halves", file: "internal/provider/clients.go",
 			from: "	case network.Bits() < widest:", to: "	case network.Bits() < 1:", pkg: kvmTests, test: "TestConfigurationsThatAreRefused"},

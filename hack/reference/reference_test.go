@@ -59,7 +59,7 @@ func TestEveryMemberSaysSomething(t *testing.T) {
 // TestTheGuidesNameEveryKey: a key that a provider's configuration has is explained in its guide.
 func TestTheGuidesNameEveryKey(t *testing.T) {
 	for _, bl := range blocks {
-		structs, err := structsOf(filepath.Join(root, "internal", "provider", bl.typ))
+		structs, err := structsOf(filepath.Join(root, "internal", "providers", bl.typ))
 		if err != nil {
 			t.Fatal(err)
 		}

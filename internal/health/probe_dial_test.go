@@ -10,7 +10,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
-	"github.com/egress-proxies/egress-proxies-operator/test/ports"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
 )
 
 func TestProbeCannotConnect(t *testing.T) {

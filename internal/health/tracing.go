@@ -7,7 +7,7 @@ import (
 	"go.opentelemetry.io/otel/codes"
 	"go.opentelemetry.io/otel/trace"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/tracing"
+	"github.com/egress-proxies/egress-proxies-operator/internal/telemetry/tracing"
 )
 
 // Traced returns next with a trace of its own, the one span health.probe, for each probe. It names the proxy and what the

@@ -15,10 +15,10 @@ import (
 	clocktesting "k8s.io/utils/clock/testing"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
-	"github.com/egress-proxies/egress-proxies-operator/internal/discovery"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/server"
 )
 
 const (
@@ -76,13 +76,13 @@ func (r *rig) newLedger(change ...func(*lease.Options)) *lease.Ledger {
 // serve starts a server over ledger and returns where it is.
 func (r *rig) serve(ledger *lease.Ledger) string {
 	r.t.Helper()
-	server, err := discovery.New(discovery.Options{
+	api, err := server.New(server.Options{
 		BindAddress: "127.0.0.1:0", Token: testToken, Fleet: r.fleet, Ledger: ledger, Clock: r.clock.FakeClock, Leading: r.leading.Load,
 		ShutdownTimeout: time.Second,
 	})
 	must(r.t, err)
-	r.background(server.Start)
-	addr, err := server.Addr(r.t.Context())
+	r.background(api.Start)
+	addr, err := api.Addr(r.t.Context())
 	must(r.t, err)
 	return "http://" + addr.String()
 }

@@ -15,8 +15,8 @@ import (
 
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
-	"github.com/egress-proxies/egress-proxies-operator/internal/forwardproxy"
 )
 
 // web is a rig with real forward proxies, each with an exit address of its own, and an origin that every host name leads

@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
-	"github.com/egress-proxies/egress-proxies-operator/internal/provider/kvm"
-	"github.com/egress-proxies/egress-proxies-operator/internal/provider/kvm/libvirttest"
-	"github.com/egress-proxies/egress-proxies-operator/internal/provider/kvm/session"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
+	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm"
+	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/libvirttest"
+	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/session"
 )
 
 // mutating are the calls that are effects. Flows know the first of a creation and of a deletion as those.

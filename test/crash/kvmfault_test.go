@@ -9,8 +9,8 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
-	"github.com/egress-proxies/egress-proxies-operator/internal/provider/kvm/session"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
+	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/session"
 )
 
 // refusalOf is how a daemon answers where a fault says so.

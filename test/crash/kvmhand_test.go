@@ -11,8 +11,8 @@ import (
 	"github.com/digitalocean/go-libvirt"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
-	"github.com/egress-proxies/egress-proxies-operator/internal/provider/kvm/libvirttest"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
+	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/libvirttest"
 )
 
 const partDomain = "domain"

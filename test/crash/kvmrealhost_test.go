@@ -16,9 +16,9 @@ import (
 	"github.com/google/uuid"
 	"libvirt.org/go/libvirtxml"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/provider/kvm/dial"
-	"github.com/egress-proxies/egress-proxies-operator/internal/provider/kvm/libvirttest"
-	"github.com/egress-proxies/egress-proxies-operator/internal/provider/kvm/session"
+	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/dial"
+	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/libvirttest"
+	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/session"
 )
 
 // realHost is a host with a real libvirt.

@@ -16,12 +16,12 @@ import (
 	"k8s.io/utils/clock"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
-	"github.com/egress-proxies/egress-proxies-operator/internal/provider/gcp"
-	"github.com/egress-proxies/egress-proxies-operator/internal/provider/kubernetes"
-	"github.com/egress-proxies/egress-proxies-operator/internal/provider/kvm"
-	"github.com/egress-proxies/egress-proxies-operator/internal/provider/local"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
-	"github.com/egress-proxies/egress-proxies-operator/internal/tokenfile"
+	"github.com/egress-proxies/egress-proxies-operator/internal/providers/gcp"
+	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kubernetes"
+	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm"
+	"github.com/egress-proxies/egress-proxies-operator/internal/providers/local"
+	"github.com/egress-proxies/egress-proxies-operator/internal/server/tokenfile"
 )
 
 // TestJSON: blocks of JSON are JSON.

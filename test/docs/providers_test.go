@@ -7,10 +7,10 @@ import (
 	"testing"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
-	"github.com/egress-proxies/egress-proxies-operator/internal/provider/gcp"
-	"github.com/egress-proxies/egress-proxies-operator/internal/provider/kubernetes"
-	"github.com/egress-proxies/egress-proxies-operator/internal/provider/kvm"
-	"github.com/egress-proxies/egress-proxies-operator/internal/provider/local"
+	"github.com/egress-proxies/egress-proxies-operator/internal/providers/gcp"
+	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kubernetes"
+	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm"
+	"github.com/egress-proxies/egress-proxies-operator/internal/providers/local"
 )
 
 // TestTheFeatureMatrix: what docs/providers.md says each provider can do is what its type can do, as far as that shows there.

@@ -20,10 +20,10 @@ import (
 
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/instancelock"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
-	"github.com/egress-proxies/egress-proxies-operator/internal/provider/local"
-	"github.com/egress-proxies/egress-proxies-operator/internal/provider/local/instancelock"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
+	"github.com/egress-proxies/egress-proxies-operator/internal/providers/local"
 )
 
 // built is where binary builds; empty until it does.

@@ -12,11 +12,11 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/provider/gcp"
-	"github.com/egress-proxies/egress-proxies-operator/internal/provider/kubernetes"
-	"github.com/egress-proxies/egress-proxies-operator/internal/provider/kvm"
-	"github.com/egress-proxies/egress-proxies-operator/internal/provider/local"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
+	"github.com/egress-proxies/egress-proxies-operator/internal/providers/gcp"
+	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kubernetes"
+	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm"
+	"github.com/egress-proxies/egress-proxies-operator/internal/providers/local"
 )
 
 // kustomizations are all folders of config that can be built; components are the others, which come with them.

@@ -24,8 +24,8 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
-	"github.com/egress-proxies/egress-proxies-operator/test/ports"
 )
 
 // earlier is a clock that is behind, so that what is made by it is old enough for the collector.

@@ -17,7 +17,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/hack/controlplane/assets"
-	"github.com/egress-proxies/egress-proxies-operator/test/controlplane"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/controlplane"
 )
 
 const (

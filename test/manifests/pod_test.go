@@ -16,7 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/leaderlabel"
+	"github.com/egress-proxies/egress-proxies-operator/internal/operator/leaderlabel"
 )
 
 func TestThePodKeepsToTheRestrictedPodSecurityStandard(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/health"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
-	"github.com/egress-proxies/egress-proxies-operator/internal/metrics"
+	"github.com/egress-proxies/egress-proxies-operator/internal/telemetry/metrics"
 )
 
 // longestPause is the longest time from the beginning of one probe of a live target to when the next is due: the

@@ -3,7 +3,7 @@
 // standard error what it means. Figures are medians of runs, and each ratio is of one run; lateness is a 99th percentile
 // of thousands of probes and is measured once, as it takes its minutes whatever the machine.
 //
-// It runs itself in other roles: an https origin, a forward proxy (internal/forwardproxy) that answers on every address
+// It runs itself in other roles: an https origin, a forward proxy (internal/dataplane/forwardproxy) that answers on every address
 // of 127.0.0.0/8 and of which a part goes dark when told, one process that probes through it with internal/health and
 // one with the frozen reference (reference.go), an engine whose probes do nothing, engines under a clock that the
 // benchmark moves, and one that probes a fleet for real. All of them keep to two cores' worth of threads.

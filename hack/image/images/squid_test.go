@@ -21,7 +21,7 @@ import (
 
 	"golang.org/x/crypto/bcrypt"
 
-	"github.com/egress-proxies/egress-proxies-operator/test/ports"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
 )
 
 // TestSquidRunsFromItsImageAlone starts the shell and Squid with the image as their whole file system, and sends requests

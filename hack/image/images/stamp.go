@@ -43,7 +43,7 @@ func (s Stamp) created() (time.Time, error) {
 func (s Stamp) ldflags() (out string) {
 	for _, v := range [][2]string{{"version", s.Version}, {"revision", s.Revision}, {"date", s.Date}} {
 		if v[1] != "" {
-			out += " -X " + path.Join(module, "internal/version") + "." + v[0] + "=" + v[1]
+			out += " -X " + path.Join(module, "internal/platform/version") + "." + v[0] + "=" + v[1]
 		}
 	}
 	return out

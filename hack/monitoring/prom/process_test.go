@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/hack/monitoring/prom"
-	"github.com/egress-proxies/egress-proxies-operator/test/ports"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
 )
 
 func TestWithoutPrometheusThereIsNoProcess(t *testing.T) {

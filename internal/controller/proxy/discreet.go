@@ -10,7 +10,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/instrument"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/message"
-	"github.com/egress-proxies/egress-proxies-operator/internal/tracing"
+	"github.com/egress-proxies/egress-proxies-operator/internal/telemetry/tracing"
 )
 
 // discreet returns ctx for the rest of a pass that knows what the instance is made from. Backends quote what they do not like:

@@ -15,7 +15,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/proxy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
-	"github.com/egress-proxies/egress-proxies-operator/test/jitter"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/jitter"
 )
 
 // wakes keeps who was woken and when.

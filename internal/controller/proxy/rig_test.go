@@ -25,8 +25,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
-	"github.com/egress-proxies/egress-proxies-operator/test/controlplane"
-	"github.com/egress-proxies/egress-proxies-operator/test/jitter"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/controlplane"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/jitter"
 )
 
 var config *rest.Config

@@ -23,7 +23,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/health"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
-	"github.com/egress-proxies/egress-proxies-operator/test/jitter"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/jitter"
 )
 
 // TestWritesToAProxy counts at the API server what a Proxy costs: at most four writes until it is Ready and none in the

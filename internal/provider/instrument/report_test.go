@@ -9,8 +9,8 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/instrument"
-	"github.com/egress-proxies/egress-proxies-operator/internal/provider/kvm"
-	"github.com/egress-proxies/egress-proxies-operator/internal/provider/kvm/dial"
+	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm"
+	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/dial"
 )
 
 // statuses returns the results of a check: targets and reasons in turn, where no reason stands for Ready.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/message"
-	"github.com/egress-proxies/egress-proxies-operator/internal/tracing"
+	"github.com/egress-proxies/egress-proxies-operator/internal/telemetry/tracing"
 )
 
 // Attributes of a call's span.

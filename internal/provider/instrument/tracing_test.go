@@ -18,7 +18,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/instrument"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/message"
-	"github.com/egress-proxies/egress-proxies-operator/internal/tracing"
+	"github.com/egress-proxies/egress-proxies-operator/internal/telemetry/tracing"
 )
 
 // recording returns a context with a span in it, and what ends of those below.

@@ -23,7 +23,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/hack/controlplane/assets"
-	"github.com/egress-proxies/egress-proxies-operator/test/controlplane"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/controlplane"
 )
 
 // TestTheWaysToInstall follows each way of docs/install.md and that of the quickstart with kind on a real node, from an empty cluster to
