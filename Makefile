@@ -211,8 +211,8 @@ lint: ## Run the linters of .golangci.yml, and that of .github/workflows.
 .PHONY: generate
 generate: ## Generate deep copies, CRDs, RBAC and the references of objects, flags, metrics and configuration.
 	hack/tool controller-gen object crd paths=./api/... output:crd:dir=config/crd
-	hack/tool controller-gen rbac:roleName=egress-proxies-operator paths=./cmd/operator paths=./internal/controller/... paths=./internal/fleet \
-	  paths=./internal/controller/gc paths=./internal/operator/leaderlabel paths=./internal/controller/providerhealth output:rbac:dir=config/rbac
+	hack/tool controller-gen rbac:roleName=egress-proxies-operator paths=./internal/operator/... paths=./internal/controller/... paths=./internal/fleet \
+	  output:rbac:dir=config/rbac
 	@# Apart, because whoever runs no proxies as Pods has no need for it.
 	hack/tool controller-gen rbac:roleName=egress-proxies-operator-pods paths=./internal/providers/kubernetes \
 	  output:rbac:dir=config/components/provider-kubernetes
@@ -222,7 +222,7 @@ generate: ## Generate deep copies, CRDs, RBAC and the references of objects, fla
 	cp config/rbac/role.yaml config/monitoring/dashboard/egress-proxies.json charts/egress-proxies-operator/files/
 	cp config/components/provider-kubernetes/role.yaml charts/egress-proxies-operator/files/role-pods.yaml
 	cp $$(grep -l '^kind: PrometheusRule$$' config/components/monitoring/*.yaml) charts/egress-proxies-operator/files/rules/
-	$(GO) test ./cmd/operator -run TestFlagsReference -update
+	$(GO) test ./internal/operator -run TestFlagsReference -update
 	$(GO) test ./internal/telemetry/metrics -run TestMetricsReference -update
 	$(GO) run ./hack/reference
 	KUBEBUILDER_ASSETS=$$($(GO) run ./hack/controlplane) $(GO) test ./internal/controller/proxy -run TestStateTableReference -update

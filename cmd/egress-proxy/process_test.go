@@ -23,6 +23,14 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/instancelock"
 )
 
+// The documented exit codes.
+const (
+	exitOK      = 0
+	exitFailure = 1
+	exitUsage   = 2
+	exitState   = 3
+)
+
 const patience = 30 * time.Second
 
 func TestMain(m *testing.M) {
@@ -340,6 +348,24 @@ func eventually(t *testing.T, what string, condition func() bool) {
 func must(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func write(t *testing.T, path, content string, mode os.FileMode) {
+	t.Helper()
+	if err := os.WriteFile(path, []byte(content), mode); err != nil {
+		t.Fatal(err)
+	}
+	// WriteFile obeys the umask and keeps an existing file's mode.
+	if err := os.Chmod(path, mode); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func rename(t *testing.T, from, to string) {
+	t.Helper()
+	if err := os.Rename(from, to); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -36,6 +36,9 @@ func (p *operatorProcess) files(t *testing.T) int {
 }
 
 // TestStrangersAtMetricsAndProbes neither take the operator's memory nor its descriptors, nor keep the kubelet out.
+// portConnections is the documented limit on connections to the metrics and probe ports.
+const portConnections = 128
+
 func TestStrangersAtMetricsAndProbes(t *testing.T) {
 	metrics := ports.Address(t)
 	p := startOperator(t, "providers: []\n", "--metrics-bind-address", metrics)

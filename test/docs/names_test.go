@@ -142,7 +142,7 @@ func ownFlags(t *testing.T) map[string]bool {
 	if len(flags) < 30 {
 		t.Fatalf("docs/flags.md has only %d flags", len(flags))
 	}
-	const proxy = "cmd/egress-proxy"
+	const proxy = "internal/dataplane/egressproxy"
 	own := len(flags)
 	walk(t, func(p string) {
 		if path.Dir(p) == proxy && !strings.HasSuffix(p, "_test.go") {

@@ -1,4 +1,4 @@
-package main
+package operator
 
 import (
 	"errors"
@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"os"
 	"regexp"
 	"strconv"
 	"strings"
@@ -300,5 +299,3 @@ func (o *options) validate() error {
 	}
 	return errors.Join(errs...)
 }
-
-func environment(name string) (string, bool) { return os.LookupEnv(name) }

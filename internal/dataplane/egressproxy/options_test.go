@@ -1,4 +1,4 @@
-package main
+package egressproxy
 
 import (
 	"bytes"
@@ -43,7 +43,7 @@ func TestFlagErrorsNameFlagAndValue(t *testing.T) {
 	for _, tc := range cases {
 		t.Run(strings.Join(tc.args, " "), func(t *testing.T) {
 			var stdout, stderr bytes.Buffer
-			if code := run(tc.args, &stdout, &stderr); code != exitUsage {
+			if code := Run(tc.args, &stdout, &stderr); code != exitUsage {
 				t.Fatalf("%s: exit code %d, %s", tc.reason, code, stderr.String())
 			}
 			if strings.Count(stderr.String(), "\n") != 1 {
@@ -78,10 +78,10 @@ func TestListeningBeyondLoopback(t *testing.T) {
 
 func TestVersionAndHelp(t *testing.T) {
 	var stdout, stderr bytes.Buffer
-	if code := run([]string{"--version"}, &stdout, &stderr); code != exitOK || !regexp.MustCompile(`^egress-proxy \S+, commit \S+ of \S+, go\S+ \w+/\w+\n$`).MatchString(stdout.String()) {
+	if code := Run([]string{"--version"}, &stdout, &stderr); code != exitOK || !regexp.MustCompile(`^egress-proxy \S+, commit \S+ of \S+, go\S+ \w+/\w+\n$`).MatchString(stdout.String()) {
 		t.Errorf("exit code %d, %q", code, stdout.String())
 	}
-	if code := run([]string{"--help"}, &stdout, &stderr); code != exitOK || !strings.Contains(stderr.String(), "-state-file") {
+	if code := Run([]string{"--help"}, &stdout, &stderr); code != exitOK || !strings.Contains(stderr.String(), "-state-file") {
 		t.Errorf("exit code %d, %q", code, stderr.String())
 	}
 }

@@ -1,4 +1,4 @@
-package main
+package operator
 
 import (
 	ctrlmetrics "sigs.k8s.io/controller-runtime/pkg/metrics"

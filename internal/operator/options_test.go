@@ -1,4 +1,4 @@
-package main
+package operator
 
 import (
 	"bytes"
@@ -115,7 +115,7 @@ func TestTheFlagWinsOverTheEnvironment(t *testing.T) {
 
 func TestWrongUsageEndsWithTwoAndNamesTheFault(t *testing.T) {
 	var stderr bytes.Buffer
-	code := run(t.Context(), []string{"--health-workers=-1"}, func(string) (string, bool) { return "", false }, io.Discard, &stderr)
+	code := Run(t.Context(), []string{"--health-workers=-1"}, func(string) (string, bool) { return "", false }, io.Discard, &stderr)
 	if code != 2 || !strings.Contains(stderr.String(), "--health-workers=-1") {
 		t.Fatalf("code %d, %q", code, stderr.String())
 	}
