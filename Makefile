@@ -109,7 +109,7 @@ test-scale: ## Take a thousand Proxies through roll-outs and outages in simulate
 	$(PLAIN) ./test/scale $(QUIET)
 
 .PHONY: test-mutation
-test-mutation: ## Break each numbered rule of docs/guarantees.md in turn and expect its test to go red.
+test-mutation: ## Break each numbered rule of docs/reference/guarantees.md in turn and expect its test to go red.
 	$(GO) run ./hack/mutation
 
 E2E := dist/e2e-kubernetes

@@ -1,4 +1,4 @@
-# Ten thousand Proxies take too long for every change: docs/capacity.md.
+# Ten thousand Proxies take too long for every change: docs/operations/capacity.md.
 name: fleet
 on:
   schedule:

@@ -1,4 +1,4 @@
-# docs/releases.md says what comes before the tag.
+# docs/development/releases.md says what comes before the tag.
 name: release
 on:
   push:

@@ -16,7 +16,7 @@ imagePullSecrets: []
 replicas: 1
 
 providers:
-  # What the operator follows as its providers file, docs/configuration.md. Without any it probes and leases External proxies.
+  # What the operator follows as its providers file, docs/operations/configuration.md. Without any it probes and leases External proxies.
   entries: []
   # What entries of a type need. They run no proxies in the operator's own Pod, so there is none of type local.
   kubernetes:
@@ -43,7 +43,7 @@ discovery:
     # A Secret of your own, with the key `token`. Without one the chart makes a token once and keeps it from then on.
     # It cannot where it does not see the cluster, as with Argo CD or `helm template`: there, name one.
     existingSecret: ""
-  # Tokens of crawlers' own, docs/api.md#tokens: a Secret with the key tokens.yaml.
+  # Tokens of crawlers' own, docs/reference/api.md#tokens: a Secret with the key tokens.yaml.
   namedTokens:
     existingSecret: ""
   # The API over HTTPS: a Secret with tls.crt and tls.key, as cert-manager writes them. Followed when it changes.
@@ -54,12 +54,12 @@ discovery:
     port: 8090
     annotations: {}
 
-# Flags of the operator, docs/flags.md, without the dashes, such as `drain-timeout: 5m`. Those that the chart sets by itself
+# Flags of the operator, docs/reference/flags.md, without the dashes, such as `drain-timeout: 5m`. Those that the chart sets by itself
 # are not among them.
 flags: {}
 
 monitoring:
-  # For the Prometheus operator, whose kinds have to be there. docs/monitoring.md.
+  # For the Prometheus operator, whose kinds have to be there. docs/operations/monitoring.md.
   podMonitor:
     enabled: false
     interval: 30s

@@ -16,7 +16,7 @@ providers:
     # allowClients: [198.51.100.0/24]
     # Destinations that proxies refuse otherwise: loopback, private, link-local and the like.
     # allowDestinations: [10.20.0.0/16]
-# A Pod with Squid for each Proxy: docs/kubernetes-provider.md.
+# A Pod with Squid for each Proxy: docs/providers/kubernetes.md.
 # - name: pods
 #   type: kubernetes
 #   kubernetes:
@@ -29,7 +29,7 @@ providers:
 #     # allowClients: [10.0.0.0/8]
 #     # What is inside of the cluster although its addresses are public ones: proxies refuse to go there.
 #     # clusterCIDRs: [198.51.100.0/24]
-# A virtual machine of a hypervisor of your own for each Proxy: docs/kvm-provider.md.
+# A virtual machine of a hypervisor of your own for each Proxy: docs/providers/kvm.md.
 # - name: hypervisors
 #   type: kvm
 #   kvm:
@@ -55,7 +55,7 @@ providers:
 #     # With a bridge there are no leases: ask the guests' agents, or the host's neighbours.
 #     # addressSources: [agent, arp]
 #     # installGuestAgent: true
-# A VM of Compute Engine for each Proxy: docs/gcp-provider.md.
+# A VM of Compute Engine for each Proxy: docs/providers/gcp.md.
 # - name: cloud
 #   type: gcp
 #   maxInstances: 20 # VMs cost money

@@ -1,5 +1,5 @@
 # A proxy on a VM of Compute Engine, with Squid that cloud-init installs on Ubuntu. It needs an entry in the operator's
-# configuration, and a firewall rule (docs/gcp-provider.md):
+# configuration, and a firewall rule (docs/providers/gcp.md):
 #
 #   providers:
 #   - name: cloud

@@ -1,5 +1,5 @@
 # A proxy on a virtual machine of a hypervisor of your own, with Squid that cloud-init installs on Debian. It needs an entry in
-# the operator's configuration (docs/kvm-provider.md):
+# the operator's configuration (docs/providers/kvm.md):
 #
 #   providers:
 #   - name: hypervisors

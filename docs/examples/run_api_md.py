@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Run the examples of docs/api.md as they stand, against a running API (make demo prints what to set):
+"""Run the examples of docs/reference/api.md as they stand, against a running API (make demo prints what to set):
 
     $ EGRESS_API=http://127.0.0.1:… DISCOVERY_TOKEN=… /usr/bin/python3 docs/examples/run_api_md.py [bash] [python] [go]
 

@@ -39,7 +39,7 @@ Or, instead of the four exports: . %[7]s
   metrics         %[5]s
   operator's log  %[6]s
 
-The examples of docs/api.md run in that terminal as they stand. For pkg/client it is
+The examples of docs/reference/api.md run in that terminal as they stand. For pkg/client it is
 client.Options{BaseURL: os.Getenv("EGRESS_API"), Token: os.Getenv("DISCOVERY_TOKEN")}.
 `, d.kubeconfig, d.apiURL, d.token, d.originURL, d.metricsURL, d.operatorTo, d.envFile())
 	<-ctx.Done()

@@ -1,4 +1,4 @@
-// Command mutation breaks each numbered rule of docs/guarantees.md in turn, in a copy of the repository, and expects the
+// Command mutation breaks each numbered rule of docs/reference/guarantees.md in turn, in a copy of the repository, and expects the
 // named test to go red. A rule without a mutant, a mutant without a rule, a patch that no longer applies and a mutant that
 // survives all fail it.
 //
@@ -60,7 +60,7 @@ func run(ctx context.Context, only string) error {
 
 // complete holds the rules on the page against the mutants.
 func complete() error {
-	page, err := os.ReadFile("docs/guarantees.md")
+	page, err := os.ReadFile("docs/reference/guarantees.md")
 	if err != nil {
 		return err
 	}
@@ -71,7 +71,7 @@ func complete() error {
 	var errs []error
 	for _, m := range mutants() {
 		if _, ok := rules[m.rule]; !ok {
-			errs = append(errs, fmt.Errorf("a mutant breaks %s, which docs/guarantees.md does not have", m.rule))
+			errs = append(errs, fmt.Errorf("a mutant breaks %s, which docs/reference/guarantees.md does not have", m.rule))
 		}
 		rules[m.rule] = true
 	}

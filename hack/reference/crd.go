@@ -16,10 +16,10 @@ import (
 type subject struct{ crd, page, more string }
 
 var objects = []subject{
-	{"crawl.example.com_proxies.yaml", "proxy.md", `How a Proxy lives is in [concepts.md](../concepts.md), what its conditions say in
-[troubleshooting.md](../troubleshooting.md#what-the-conditions-say). Samples: [config/samples](../../config/samples).`},
+	{"crawl.example.com_proxies.yaml", "proxy.md", `How a Proxy lives is in [concepts.md](../getting-started/concepts.md), what its conditions say in
+[troubleshooting.md](../operations/troubleshooting.md#what-the-conditions-say). Samples: [config/samples](../../config/samples).`},
 	{"crawl.example.com_providerhealths.yaml", "providerhealth.md", `The operator writes these objects, one for each entry of the providers' configuration; they are for reading. What
-they say is in [provider-health.md](../provider-health.md).`},
+they say is in [provider-health.md](../providers/health.md).`},
 }
 
 var scopes = map[apiextensionsv1.ResourceScope]string{

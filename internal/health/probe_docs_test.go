@@ -24,9 +24,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-const docsPath = "../../docs/unhealthy.md"
+const docsPath = "../../docs/operations/health-checks.md"
 
-// docs is docs/unhealthy.md: its text, and the messages that its tables list in the section of each reason.
+// docs is docs/operations/health-checks.md: its text, and the messages that its tables list in the section of each reason.
 type docs struct {
 	text     string
 	messages map[string][]listed

@@ -131,7 +131,7 @@ func TestProbe(t *testing.T) {
 					t.Errorf("latency %v", r.Latency)
 				}
 				if !r.OK && !documented.has(r.Reason, r.Message) {
-					t.Errorf("docs/unhealthy.md does not list %q under %s", r.Message, r.Reason)
+					t.Errorf("docs/operations/health-checks.md does not list %q under %s", r.Message, r.Reason)
 				}
 			}
 		})

@@ -11,9 +11,9 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6"
 )
 
-// docs/api.md has a section for each operation, names each code and member, and shows only bodies that the contract allows.
+// docs/reference/api.md has a section for each operation, names each code and member, and shows only bodies that the contract allows.
 func TestDocumentationKeepsUpWithTheContract(t *testing.T) {
-	page, err := os.ReadFile("../../docs/api.md")
+	page, err := os.ReadFile("../../docs/reference/api.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -21,7 +21,7 @@ func TestDocumentationKeepsUpWithTheContract(t *testing.T) {
 	for name, o := range c.operations {
 		_, section, ok := strings.Cut(text, "\n### `"+name+"`\n")
 		if !ok {
-			t.Errorf("docs/api.md has no section %s", name)
+			t.Errorf("docs/reference/api.md has no section %s", name)
 		}
 		section, _, _ = strings.Cut(section, "\n##")
 		for _, block := range regexp.MustCompile("(?s)```json\n(.*?)```").FindAllStringSubmatch(section, -1) {
@@ -34,20 +34,20 @@ func TestDocumentationKeepsUpWithTheContract(t *testing.T) {
 				continue // said once for all operations; bodies that end too early
 			}
 			if !strings.Contains(section, strconv.Itoa(status)) {
-				t.Errorf("docs/api.md does not say what the status %d of %s means", status, name)
+				t.Errorf("docs/reference/api.md does not say what the status %d of %s means", status, name)
 			}
 		}
 	}
 	for code := range codesInSource(t) {
 		if !strings.Contains(text, "\n| `"+code+"` | ") {
-			t.Errorf("docs/api.md does not list the code %s", code)
+			t.Errorf("docs/reference/api.md does not list the code %s", code)
 		}
 	}
 	for name, v := range c.doc["components"].(map[string]any)["schemas"].(map[string]any) {
 		properties, _ := v.(map[string]any)["properties"].(map[string]any)
 		for member := range properties {
 			if !strings.Contains(text, "`"+member+"`") {
-				t.Errorf("docs/api.md does not mention %s of %s", member, name)
+				t.Errorf("docs/reference/api.md does not mention %s of %s", member, name)
 			}
 		}
 	}

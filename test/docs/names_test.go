@@ -49,7 +49,7 @@ func vocabulary(t *testing.T) (words map[string]bool, text map[string]string) {
 func TestNames(t *testing.T) {
 	words, _ := vocabulary(t)
 	// The names of these are made of the flags'.
-	for _, name := range regexp.MustCompile("EPX_[A-Z_]+").FindAllString(read(t, "docs/flags.md"), -1) {
+	for _, name := range regexp.MustCompile("EPX_[A-Z_]+").FindAllString(read(t, "docs/reference/flags.md"), -1) {
 		words[name] = true
 	}
 	checked := 0
@@ -132,15 +132,15 @@ func TestFlags(t *testing.T) {
 	}
 }
 
-// ownFlags are those of docs/flags.md, which is generated, and those in the source of egress-proxy.
+// ownFlags are those of docs/reference/flags.md, which is generated, and those in the source of egress-proxy.
 func ownFlags(t *testing.T) map[string]bool {
 	t.Helper()
 	flags := map[string]bool{}
-	for _, m := range regexp.MustCompile("(?m)^\\| `(--[a-z-]+)`").FindAllStringSubmatch(read(t, "docs/flags.md"), -1) {
+	for _, m := range regexp.MustCompile("(?m)^\\| `(--[a-z-]+)`").FindAllStringSubmatch(read(t, "docs/reference/flags.md"), -1) {
 		flags[m[1]] = true
 	}
 	if len(flags) < 30 {
-		t.Fatalf("docs/flags.md has only %d flags", len(flags))
+		t.Fatalf("docs/reference/flags.md has only %d flags", len(flags))
 	}
 	const proxy = "internal/dataplane/egressproxy"
 	own := len(flags)
@@ -157,10 +157,10 @@ func ownFlags(t *testing.T) map[string]bool {
 	return flags
 }
 
-// TestMetrics: metrics are in docs/metrics.md, which is generated, or are made of them by a recording rule.
+// TestMetrics: metrics are in docs/reference/metrics.md, which is generated, or are made of them by a recording rule.
 func TestMetrics(t *testing.T) {
 	known := map[string]bool{}
-	for _, m := range metricName.FindAllString(read(t, "docs/metrics.md"), -1) {
+	for _, m := range metricName.FindAllString(read(t, "docs/reference/metrics.md"), -1) {
 		for _, suffix := range []string{"", "_bucket", "_sum", "_count"} {
 			known[m+suffix] = true
 		}

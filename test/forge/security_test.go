@@ -38,8 +38,8 @@ func allTests(t *testing.T) map[string][]string {
 
 // TestWhatIsPromisedIsThere holds the two pages on which people decide whether to trust a release to the repository.
 func TestWhatIsPromisedIsThere(t *testing.T) {
-	tests, flags, rules, makefile := allTests(t), read(t, "docs/flags.md"), read(t, "docs/guarantees.md"), read(t, "Makefile")
-	for _, page := range []string{"SECURITY.md", "docs/releases.md"} {
+	tests, flags, rules, makefile := allTests(t), read(t, "docs/reference/flags.md"), read(t, "docs/reference/guarantees.md"), read(t, "Makefile")
+	for _, page := range []string{"SECURITY.md", "docs/development/releases.md"} {
 		text := read(t, page)
 		each := func(what *regexp.Regexp, is func(string) bool) {
 			t.Helper()

@@ -12,7 +12,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// release installs the operator's chart into the cluster as whoever follows docs/install.md does.
+// release installs the operator's chart into the cluster as whoever follows docs/getting-started/install.md does.
 func release(t *testing.T, c client.Client, args ...string) {
 	t.Helper()
 	must(t, client.IgnoreAlreadyExists(c.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: system}})))

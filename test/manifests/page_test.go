@@ -15,10 +15,10 @@ import (
 // needNodes are the commands of the page that take more than an API server.
 var needNodes = []string{" rollout status ", "kubectl wait ", " port-forward ", "TOKEN=", "curl "}
 
-// page is docs/install.md.
+// page is docs/getting-started/install.md.
 func page(t *testing.T) string {
 	t.Helper()
-	data, err := os.ReadFile(filepath.Join(root, "docs", "install.md"))
+	data, err := os.ReadFile(filepath.Join(root, "docs", "getting-started", "install.md"))
 	must(t, err)
 	return string(data)
 }

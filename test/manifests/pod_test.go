@@ -119,7 +119,7 @@ func env(t *testing.T, c *corev1.Container, name string) string {
 // flagDefaults reads the generated reference: flags with their defaults, "" where there is none.
 func flagDefaults(t *testing.T) map[string]*string {
 	t.Helper()
-	data, err := os.ReadFile(filepath.Join(root, "docs", "flags.md"))
+	data, err := os.ReadFile(filepath.Join(root, "docs", "reference", "flags.md"))
 	must(t, err)
 	out := map[string]*string{}
 	for _, row := range regexp.MustCompile("(?m)^\\| `(--[a-z-]+)` \\| `[A-Z_]+` \\| (?:`([^`]*)`|–) \\|").FindAllStringSubmatch(string(data), -1) {

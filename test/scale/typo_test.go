@@ -91,7 +91,7 @@ func created(p *v1alpha1.Proxy) bool {
 }
 
 // TestTypoFailingAtCreation rolls out a machine type of which only the creation finds out: a tenth is lost, and there it
-// stops. A replacement that failed for good keeps its place on purpose (docs/guarantees.md).
+// stops. A replacement that failed for good keeps its place on purpose (docs/reference/guarantees.md).
 func TestTypoFailingAtCreation(t *testing.T) {
 	t.Parallel()
 	simulate(t, setting{}, func(t *testing.T, w *world) {

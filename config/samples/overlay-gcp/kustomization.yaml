@@ -1,4 +1,4 @@
-# As ../overlay, with proxies as VMs of Compute Engine: docs/gcp-provider.md.
+# As ../overlay, with proxies as VMs of Compute Engine: docs/providers/gcp.md.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: egress-proxies-system

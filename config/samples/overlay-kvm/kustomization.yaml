@@ -1,4 +1,4 @@
-# As ../overlay, with proxies as virtual machines on hypervisors of your own: docs/kvm-provider.md.
+# As ../overlay, with proxies as virtual machines on hypervisors of your own: docs/providers/kvm.md.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: egress-proxies-system

@@ -9,7 +9,7 @@ providers:
       user: egress-proxies
       keyFile: /etc/kvm-ssh/key
       knownHostsFile: /etc/kvm-ssh/known_hosts
-      pool: egress # docs/kvm-provider.md, "Prepare a hypervisor"
+      pool: egress # docs/providers/kvm.md, "Prepare a hypervisor"
       # A network whose guests the operator and the crawlers reach, and that gives each an exit of its own.
       network: egress
     images:

@@ -17,7 +17,7 @@ components:
 # - ../../components/discovery-tls
 # - ../../components/named-tokens
 # - ../../components/network-policy
-# Where the Prometheus operator is: scraping, alerts, and the dashboard for Grafana's sidecar. docs/monitoring.md.
+# Where the Prometheus operator is: scraping, alerts, and the dashboard for Grafana's sidecar. docs/operations/monitoring.md.
 # - ../../components/monitoring
 # - ../../monitoring/dashboard
 # `make image` makes it, as egress-proxies-operator:<version>.

@@ -1,4 +1,4 @@
-// Package boxes is the worked example of docs/provider-authors-guide.md: a whole provider for a service that does not exist.
+// Package boxes is the worked example of docs/development/writing-a-provider.md: a whole provider for a service that does not exist.
 // It rents out boxes, each of which runs a forward proxy, in racks; its API is in api.go. The provider is not in the operator's
 // list of types.
 //

@@ -6,7 +6,7 @@
 //	go run ./hack/bench/fleet [-n 10000] [-starts 3] [-settle 12m] [-idle 2m] [-v] [-profile FILE]
 //
 // It prints `bench <name> <value>` for each figure and ends with 1 when a figure is out of its bounds or the fleet does not
-// come up. It takes about 40 minutes on two cores. docs/capacity.md says what the figures mean.
+// come up. It takes about 40 minutes on two cores. docs/operations/capacity.md says what the figures mean.
 package main
 
 import (

@@ -40,9 +40,9 @@ func Build(rows []Row) Document {
 		Description: "egress-proxies-operator: why crawlers get no lease, and what stands behind it.",
 		Editable:    true, GraphTooltip: 1, Refresh: "30s", SchemaVersion: 39, Tags: []string{"egress-proxies-operator"},
 		Links: []Link{
-			page("From symptom to cause", "operations.md"),
+			page("From symptom to cause", "operations/symptoms.md"),
 			page("Runbooks", "runbooks"),
-			page("What the metrics mean", "metrics.md"),
+			page("What the metrics mean", "reference/metrics.md"),
 		},
 		Templating: Templating{List: variables()},
 		Time:       Span{From: "now-1h", To: "now"}, Timezone: "browser", Title: "Egress proxies", UID: "egress-proxies-operator", Version: 1,

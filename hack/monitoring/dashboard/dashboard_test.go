@@ -130,7 +130,7 @@ func TestTwoReplicasAreNotCountedTwice(t *testing.T) {
 
 func TestEveryMetricOfTheOperatorIsShown(t *testing.T) {
 	t.Parallel()
-	reference, err := os.ReadFile(filepath.Join(root, "docs", "metrics.md"))
+	reference, err := os.ReadFile(filepath.Join(root, "docs", "reference/metrics.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -143,7 +143,7 @@ func TestEveryMetricOfTheOperatorIsShown(t *testing.T) {
 	shown := sources.Names(exprs.String())
 	all := sources.Names(string(reference))
 	if len(all) < 50 {
-		t.Fatalf("docs/metrics.md names %d metrics: it is not read right", len(all))
+		t.Fatalf("docs/reference/metrics.md names %d metrics: it is not read right", len(all))
 	}
 	for _, name := range all {
 		if !slices.Contains(shown, name) {
@@ -152,7 +152,7 @@ func TestEveryMetricOfTheOperatorIsShown(t *testing.T) {
 	}
 	for _, name := range shown {
 		if !slices.Contains(all, name) {
-			t.Errorf("%s is shown, but it is none of docs/metrics.md", name)
+			t.Errorf("%s is shown, but it is none of docs/reference/metrics.md", name)
 		}
 	}
 }

@@ -19,7 +19,7 @@ func fleet() Row {
 func bans() Row {
 	return Row{Title: "Bans", Panels: []Panel{
 		one("Reports, by result", "ops", `sum by (result) (rate(proxy_operator_lease_reports_total{@}[r]))`, "{{result}}",
-			"What crawlers said of their leases.").stacked().read("api.md"),
+			"What crawlers said of their leases.").stacked().read("reference/api.md"),
 		one("Share of bans and rate limits among reports", "percentunit",
 			`sum(rate(proxy_operator_lease_reports_total{@,result=~"banned|rate_limited"}[r])) / sum(rate(proxy_operator_lease_reports_total{@}[r]))`, "banned or limited",
 			"A wave of bans shows here before the pool runs dry. It needs crawlers that report ok as well.").read("runbooks/EgressBanWave.md"),

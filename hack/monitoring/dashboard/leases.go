@@ -3,7 +3,7 @@ package dashboard
 func leases() Row {
 	return Row{Title: "Leases", Panels: []Panel{
 		one("Requests for a lease, by outcome", "reqps", `sum by (outcome) (rate(proxy_operator_lease_requests_total{@}[r]))`, "{{outcome}}",
-			"no_match is a 409. not_leader is answered by a standby: harmless while clients try again, as pkg/client does.").stacked().read("api.md"),
+			"no_match is a 409. not_leader is answered by a standby: harmless while clients try again, as pkg/client does.").stacked().read("reference/api.md"),
 		one("Requests without a match, by cause", "reqps", `sum by (cause) (rate(proxy_operator_lease_no_match_total{@}[r]))`, "{{cause}}",
 			"What kept most proxies back: no_proxy: nothing matches namespace and selector; unavailable: unhealthy, cordoned, not there yet; at_capacity: every lease is taken; cooldown: they rest for the target.").stacked().read("runbooks/EgressPoolStarved.md"),
 		one("Leases held", "short", `max(proxy_operator_leases_active{@} and on (job, instance) proxy_operator_leader{@} == 1)`, "held", "Leases that live at this moment. They begin anew with another leader."),

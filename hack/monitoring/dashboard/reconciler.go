@@ -5,7 +5,7 @@ func reconciler() Row {
 		one("Passes, by result", "ops", `sum by (result) (rate(proxy_operator_reconcile_passes_total{@}[r]))`, "{{result}}",
 			"dropped: somebody wrote in between, the pass comes again; error: the API server, or a fault of the operator.").stacked().read("runbooks/EgressReconcileErrors.md"),
 		one("Passes, by what they saw", "ops", `sum by (seen) (rate(proxy_operator_reconcile_passes_total{@}[r]))`, "{{seen}}",
-			"The row of the state table (docs/guarantees.md) that each pass took.").stacked().read("guarantees.md"),
+			"The row of the state table (docs/reference/guarantees.md) that each pass took.").stacked().read("reference/guarantees.md"),
 		one("Failures at backends, by reason", "ops", `sum by (provider, reason) (rate(proxy_operator_reconcile_failures_total{@p}[r]))`, "{{provider}} {{reason}}",
 			"Failures that passes met, by the reason that the Proxy's condition shows.").stacked().read("runbooks/EgressBackendFailures.md"),
 		one("Replacements since the start, by cause", "short", `sum by (provider, cause) (proxy_operator_replacements_total{@p})`, "{{provider}} {{cause}}",
@@ -15,7 +15,7 @@ func reconciler() Row {
 			"Passes that are due. Steady state has a low priority: it may queue while everything else must not.").stacked().read("runbooks/EgressQueueStarved.md"),
 		quantiles("Wait in the queue", "workqueue_queue_duration_seconds", `@,controller="proxy"`, "From when a pass is due until it begins.").read("runbooks/EgressQueueSlow.md"),
 		one("Workers", "short", `sum(controller_runtime_active_workers{@,controller="proxy"})`, "busy", "Passes at one time, and --max-concurrent-reconciles.").
-			also(`max(controller_runtime_max_concurrent_reconciles{@,controller="proxy"})`, "limit").read("flags.md"),
+			also(`max(controller_runtime_max_concurrent_reconciles{@,controller="proxy"})`, "limit").read("reference/flags.md"),
 		one("Requests to the API server, by status", "reqps", `sum by (code) (rate(rest_client_requests_total{@}[r]))`, "{{code}}", "409 is a write that met another one, 429 an API server that asks for patience.").stacked(),
 	}}
 }

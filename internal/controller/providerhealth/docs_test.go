@@ -14,7 +14,7 @@ import (
 
 const (
 	root = "../../.."
-	page = root + "/docs/provider-health.md"
+	page = root + "/docs/providers/health.md"
 )
 
 // constants returns the values of string constants in the files that match, by name, where wanted says so.

@@ -11,11 +11,11 @@ import (
 var update = flag.Bool("update", false, "write the generated table instead of comparing it")
 
 const (
-	guarantees           = "../../../docs/guarantees.md"
+	guarantees           = "../../../docs/reference/guarantees.md"
 	tableBegin, tableEnd = "<!-- table -->\n", "<!-- /table -->"
 )
 
-// TestStateTableReference keeps the table in docs/guarantees.md what the code's is.
+// TestStateTableReference keeps the table in docs/reference/guarantees.md what the code's is.
 func TestStateTableReference(t *testing.T) {
 	var table bytes.Buffer
 	fmt.Fprint(&table, "| seen | living | being deleted |\n|---|---|---|\n")

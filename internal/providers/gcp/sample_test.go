@@ -82,7 +82,7 @@ func filled(template string) string {
 // TestConfigExamplesDecode: what the page and the sample of a configuration show can be taken over, and the page names every
 // key.
 func TestConfigExamplesDecode(t *testing.T) {
-	page := textOf(t, "../../../docs/gcp-provider.md")
+	page := textOf(t, "../../../docs/providers/gcp.md")
 	examples := 0
 	for _, block := range regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(page, -1) {
 		if strings.HasPrefix(block[1], "providers:") {

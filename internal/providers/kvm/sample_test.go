@@ -192,7 +192,7 @@ func sampleProxy(t *testing.T, file string) (p v1alpha1.Proxy, template string) 
 
 // What the page shows of configurations can be taken over, and its table names every key.
 func TestConfigExamplesDecode(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/kvm-provider.md")
+	page, err := os.ReadFile("../../../docs/providers/kvm.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -72,14 +72,14 @@ func integer(e ast.Expr, named map[string]int) (v int, ok bool) {
 
 func documentation(t *testing.T) string {
 	t.Helper()
-	data, err := os.ReadFile(filepath.Join(root, "docs", "logs.md"))
+	data, err := os.ReadFile(filepath.Join(root, "docs", "reference", "logs.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	return string(data)
 }
 
-// TestEveryLevelIsDocumented: the code uses the levels of docs/logs.md, all of them and no others.
+// TestEveryLevelIsDocumented: the code uses the levels of docs/reference/logs.md, all of them and no others.
 func TestEveryLevelIsDocumented(t *testing.T) {
 	t.Parallel()
 	documented, used := map[int]bool{}, map[int]bool{}
@@ -103,7 +103,7 @@ func TestEveryLevelIsDocumented(t *testing.T) {
 				}
 				v, ok := integer(call.Args[0], named)
 				if used[v] = true; !ok || !documented[v] {
-					t.Errorf("%s: V(%d), constant %t, is in no row of docs/logs.md", dir, v, ok)
+					t.Errorf("%s: V(%d), constant %t, is in no row of docs/reference/logs.md", dir, v, ok)
 				}
 				return true
 			})
@@ -112,7 +112,7 @@ func TestEveryLevelIsDocumented(t *testing.T) {
 	used[0] = true // Info without V
 	for v := range documented {
 		if !used[v] {
-			t.Errorf("docs/logs.md has level %d, the code has not", v)
+			t.Errorf("docs/reference/logs.md has level %d, the code has not", v)
 		}
 	}
 }
@@ -152,7 +152,7 @@ func TestWhatPeopleShouldKnowIsDocumented(t *testing.T) {
 					said = strings.TrimSpace(part[0])
 				}
 				if !strings.Contains(text, said) {
-					t.Errorf("%s: docs/logs.md does not have %q", dir, said)
+					t.Errorf("%s: docs/reference/logs.md does not have %q", dir, said)
 				}
 				return true
 			})

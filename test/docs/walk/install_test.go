@@ -26,7 +26,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/controlplane"
 )
 
-// TestTheWaysToInstall follows each way of docs/install.md and that of the quickstart with kind on a real node, from an empty cluster to
+// TestTheWaysToInstall follows each way of docs/getting-started/install.md and that of the quickstart with kind on a real node, from an empty cluster to
 // a request through a leased proxy and back. The cluster reaches neither registry nor internet, so the images are there beforehand under
 // the pages' names, and the sample is probed through a website on the node, which its entry allows.
 func TestTheWaysToInstall(t *testing.T) {
@@ -49,9 +49,9 @@ func TestTheWaysToInstall(t *testing.T) {
 		// undo stands for `kind delete cluster`.
 		undo string
 	}{
-		{"docs/install.md", "With Helm", ""},
-		{"docs/install.md", "With kustomize", ""},
-		{"docs/quickstart.md", "With kind", "kubectl delete -f config/samples/proxy_kubernetes.yaml && kubectl delete -k config/samples/mine"},
+		{"docs/getting-started/install.md", "With Helm", ""},
+		{"docs/getting-started/install.md", "With kustomize", ""},
+		{"docs/getting-started/quickstart.md", "With kind", "kubectl delete -f config/samples/proxy_kubernetes.yaml && kubectl delete -k config/samples/mine"},
 	} {
 		ok := t.Run(way.heading, func(t *testing.T) {
 			steps, err := stepsUnder(filepath.Join(root, way.page), way.heading)

@@ -22,12 +22,12 @@ var pages = []struct {
 	also  []string
 }{
 	{
-		"docs/quickstart.md",
+		"docs/getting-started/quickstart.md",
 		[]string{"curl", "jq", python, "/usr/lib/python3/dist-packages/requests/__init__.py"},
 		[]string{python + " docs/examples/run_api_md.py bash python go"},
 	},
 	{
-		"docs/tutorial-scrapy.md",
+		"docs/guides/scrapy.md",
 		[]string{"curl", "jq", "scrapy", python},
 		[]string{"cd ../..", python + " docs/examples/scrapy/try_alone.py", python + " docs/examples/scrapy/try_demo.py"},
 	},

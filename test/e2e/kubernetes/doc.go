@@ -5,6 +5,6 @@
 //
 //	KUBECONFIG=... E2E_OPERATOR_IMAGE=... E2E_SQUID_IMAGE=... E2E_TARGET_IMAGE=... go test -tags e2e -v ./test/e2e/kubernetes
 //
-// The nodes must have the three images, see docs/kubernetes-provider.md. What was proven is printed in lines that begin with
+// The nodes must have the three images, see docs/providers/kubernetes.md. What was proven is printed in lines that begin with
 // "proved:".
 package kubernetes

@@ -12,7 +12,7 @@ import (
 func TestNothingSpeaksOfAMetricThatThereIsNot(t *testing.T) {
 	t.Parallel()
 	name := regexp.MustCompile(`[\w:]*\b(?:proxy_operator|controller_runtime|workqueue|leader_election|rest_client)_[\w:]+`)
-	known := name.FindAllString(string(read(t, root+"/docs/metrics.md")), -1)
+	known := name.FindAllString(string(read(t, root+"/docs/reference/metrics.md")), -1)
 	// controller-runtime's, of which the reference shows a selection.
 	known = append(known, "controller_runtime_active_workers", "controller_runtime_max_concurrent_reconciles")
 
@@ -26,7 +26,7 @@ func TestNothingSpeaksOfAMetricThatThereIsNot(t *testing.T) {
 			}
 		}
 	}
-	for _, path := range append(glob(t, runbooks, "*.md"), root+"/docs/operations.md") {
+	for _, path := range append(glob(t, runbooks, "*.md"), root+"/docs/operations/symptoms.md") {
 		texts[path] = string(read(t, path))
 	}
 	of := regexp.MustCompile(`_(bucket|sum|count)$`)

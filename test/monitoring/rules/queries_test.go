@@ -14,7 +14,7 @@ func TestQueriesOfThePagesAreValid(t *testing.T) {
 	block := regexp.MustCompile("(?s)```promql\n(.*?)```")
 	placeholder := regexp.MustCompile(`<[a-z -]+>`)
 	f := file{name: "queries.yaml"}
-	for _, path := range append(glob(t, runbooks, "*.md"), root+"/docs/operations.md") {
+	for _, path := range append(glob(t, runbooks, "*.md"), root+"/docs/operations/symptoms.md") {
 		g := group{Name: filepath.Base(path)}
 		for _, m := range block.FindAllStringSubmatch(string(read(t, path)), -1) {
 			for query := range strings.Lines(m[1]) {

@@ -66,7 +66,7 @@ func TestEveryRunbookIsOfAnAlertAndComplete(t *testing.T) {
 func TestLinksLeadSomewhere(t *testing.T) {
 	t.Parallel()
 	link := regexp.MustCompile(`\]\(([^)\s]+)\)`)
-	for _, path := range append(glob(t, runbooks, "*.md"), root+"/docs/operations.md") {
+	for _, path := range append(glob(t, runbooks, "*.md"), root+"/docs/operations/symptoms.md") {
 		for _, m := range link.FindAllStringSubmatch(string(read(t, path)), -1) {
 			to, anchor, _ := strings.Cut(m[1], "#")
 			if strings.Contains(to, "://") {
