@@ -21,7 +21,7 @@ const namespaceFile = "/var/run/secrets/kubernetes.io/serviceaccount/namespace"
 
 // ownNamespace returns the operator's namespace: the election's if set, else that of its Pod, else "default". Nothing else
 // may come in: the derived installation ID follows from it, and another ID makes every instance foreign.
-func ownNamespace(o *options) string {
+func ownNamespace(o *Options) string {
 	if o.leaderNS != "" {
 		return o.leaderNS
 	}
@@ -33,7 +33,7 @@ func ownNamespace(o *options) string {
 
 // podNamespace returns where the Pod is that --pod-name names: what --pod-namespace says, else what file says, which the
 // kubelet wrote for the Pod itself, else the operator's namespace. The election may be elsewhere.
-func podNamespace(o *options, file string) string {
+func podNamespace(o *Options, file string) string {
 	if o.podNS != "" {
 		return o.podNS
 	}
@@ -61,7 +61,7 @@ const startTimeout = 30 * time.Second
 
 // owner derives the marks of this installation. The cluster's identity is the UID of kube-system, which nobody can set:
 // a cluster cloned with its UIDs cannot be told apart from its original.
-func owner(ctx context.Context, c client.Reader, o *options) (provider.Owner, error) {
+func owner(ctx context.Context, c client.Reader, o *Options) (provider.Owner, error) {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout) // a server that hangs is for whoever restarts the operator
 	defer cancel()
 	var system corev1.Namespace

@@ -38,7 +38,7 @@ type fence struct {
 // +kubebuilder:rbac:groups=coordination.k8s.io,resources=leases,resourceNames=egress-proxies-operator,verbs=get;update,namespace=egress-proxies-system
 
 // newFence returns the election lock for o. It does not dial.
-func newFence(cfg *rest.Config, o *options) (*fence, error) {
+func newFence(cfg *rest.Config, o *Options) (*fence, error) {
 	host, err := os.Hostname()
 	if err != nil {
 		return nil, err

@@ -7,7 +7,7 @@ import (
 )
 
 // externalNetworks parses --external-allow-cidrs.
-func (o *options) externalNetworks() ([]netip.Prefix, error) {
+func (o *Options) externalNetworks() ([]netip.Prefix, error) {
 	if o.externalAllow == "" {
 		return nil, nil
 	}

@@ -21,11 +21,7 @@ import (
 	metricsserver "sigs.k8s.io/controller-runtime/pkg/metrics/server"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
-	"github.com/egress-proxies/egress-proxies-operator/internal/controller/gc"
-	"github.com/egress-proxies/egress-proxies-operator/internal/controller/observe"
-	"github.com/egress-proxies/egress-proxies-operator/internal/controller/proxy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
-	"github.com/egress-proxies/egress-proxies-operator/internal/health"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
 	"github.com/egress-proxies/egress-proxies-operator/internal/operator/leaderlabel"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/version"
@@ -47,13 +43,13 @@ import (
 const stopTimeout = 25 * time.Second
 
 // factories are the provider types that this binary knows.
-func (o *options) factories() map[string]registry.Factory {
+func (o *Options) factories() map[string]registry.Factory {
 	cloud := gcp.Settings{LogPayloads: o.gcpPayloads}
 	return map[string]registry.Factory{gcp.Type: cloud.New, kubernetes.Type: kubernetes.New, kvm.Type: kvm.New, local.Type: local.New}
 }
 
 // operate wires everything together and runs until ctx ends.
-func operate(ctx context.Context, o *options, spans *export.Counts) error {
+func operate(ctx context.Context, o *Options, spans *export.Counts) error {
 	// The configuration is read before anything is dialled: what is wrong in it should be the first thing said.
 	file, err := readProviders(o.providersConfig, registry.Types(o.factories()))
 	if err != nil {
@@ -76,7 +72,7 @@ func operate(ctx context.Context, o *options, spans *export.Counts) error {
 	if err != nil {
 		return err
 	}
-	a := &app{o: o, mgr: mgr, fence: lead, owner: who, clock: clock.RealClock{}, store: fleet.NewStore(), triggers: proxy.NewTriggers(), certificates: map[string]metrics.Certificate{}, spans: spans}
+	a := &app{o: o, mgr: mgr, fence: lead, owner: who, clock: clock.RealClock{}, store: fleet.NewStore(), certificates: map[string]metrics.Certificate{}, spans: spans}
 	if err := a.assemble(ctx, file); err != nil {
 		return err
 	}
@@ -84,7 +80,7 @@ func operate(ctx context.Context, o *options, spans *export.Counts) error {
 	return errors.Join(mgr.Start(ctx), a.providers.Close())
 }
 
-func newManager(cfg *rest.Config, o *options, lead *fence) (ctrl.Manager, error) {
+func newManager(cfg *rest.Config, o *Options, lead *fence) (ctrl.Manager, error) {
 	scheme := runtime.NewScheme()
 	if err := errors.Join(clientgoscheme.AddToScheme(scheme), v1alpha1.AddToScheme(scheme)); err != nil {
 		return nil, err
@@ -117,13 +113,13 @@ func newManager(cfg *rest.Config, o *options, lead *fence) (ctrl.Manager, error)
 
 // app holds what the parts share.
 type app struct {
-	o         *options
+	o         *Options
 	mgr       ctrl.Manager
 	fence     *fence
 	owner     provider.Owner
 	clock     clock.RealClock
 	store     *fleet.Store
-	triggers  *proxy.Triggers
+	core      *Core
 	providers *registry.Registry
 	events    *eventlimit.Recorder // of all parts: they share its limits
 	// certificates are those that are followed, by what they are for.
@@ -132,52 +128,69 @@ type app struct {
 }
 
 func (a *app) assemble(ctx context.Context, file providersFile) error {
-	o := a.o
-	ledger, err := lease.New(lease.Options{
-		Fleet: a.store, Clock: a.clock, CooldownWindow: o.cooldownWindow, MaxLifetime: o.maxLeaseLife, MayGrant: a.leading,
-		StartupHold: o.startupHold,
-		OnCooldown:  a.rests,
-		// Each holds a connection, and those who do not wait need some, too.
-		MaxWaiting: max(1, o.maxConnections/2),
-	})
-	if err != nil {
-		return err
-	}
-	m, err := metrics.New(ctrlmetrics.Registry, a.store, ledger.Stats)
+	// The metrics and the providers are needed to build the core, and use it only once it runs.
+	m, err := metrics.New(ctrlmetrics.Registry, a.store, func() lease.Stats { return a.core.Ledger.Stats() })
 	if err != nil {
 		return err
 	}
 	a.events = eventlimit.New(a.mgr.GetEventRecorder("egress-proxies-operator"), eventlimit.Options{Clock: a.clock, Metrics: m})
-	releaser := proxy.NewReleaser(proxy.ReleaserOptions{Store: a.store, Clock: a.clock, Wake: a.triggers.Wake})
 	var refresh func()
-	if err := a.build(ctx, file, m, releaser, &refresh); err != nil {
+	if err := a.build(ctx, file, m, &refresh); err != nil {
 		return err
 	}
-	cloudInit, err := a.secrets(v1alpha1.LabelCloudInit)
+	synced, err := a.addCore(ctx, m)
 	if err != nil {
 		return err
+	}
+	reloading, err := a.reloader(file, m)
+	if err != nil {
+		return err
+	}
+	monitor, err := a.monitor(reloading.Problem)
+	if err != nil {
+		return err
+	}
+	reloading.refresh, refresh = monitor.Refresh, monitor.Refresh
+	if err := a.serveAPI(m); err != nil {
+		return err
+	}
+	if err := errors.Join(a.serveMetrics(ctx, m.Handler(ctrlmetrics.Registry)), a.serveProbes(ctx, synced)); err != nil {
+		return err
+	}
+	runnables := []manager.Runnable{monitor, reloading}
+	if o := a.o; o.podName != "" {
+		runnables = append(runnables, &leaderlabel.Labeler{
+			Reader: a.mgr.GetAPIReader(), Writer: a.mgr.GetClient(), Namespace: podNamespace(o, namespaceFile), Pod: o.podName, ID: o.leaderID, Clock: a.clock,
+			Leading: a.leading,
+		})
+	}
+	return add(a.mgr, runnables...)
+}
+
+// addCore builds the core on the cluster and registers it. The channel is closed once the fleet has been read.
+func (a *app) addCore(ctx context.Context, m *metrics.Metrics) (synced <-chan struct{}, err error) {
+	cloudInit, err := a.secrets(v1alpha1.LabelCloudInit)
+	if err != nil {
+		return nil, err
 	}
 	auth, err := a.secrets(v1alpha1.LabelProxyAuth)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	feed := fleet.NewFeed(a.store, a.mgr.GetCache(), auth, proxy.IndexAuthSecret)
-	external, err := o.externalNetworks()
-	if err != nil {
-		return err
-	}
-	var prober health.Prober = health.NewProber(health.ProberOptions{DialPolicy: health.RefuseInternal(external)})
-	if o.traceProbes {
-		prober = health.Traced(prober)
-	}
-	engine, err := health.New(health.Options{
-		Store: a.store, Prober: prober, Clock: a.clock,
-		Workers: o.healthWorkers, Tick: o.healthTick, MinReportInterval: o.minReportInterval, Metrics: m,
-		Logger: a.mgr.GetLogger().WithName("health"), OnTransition: a.triggers.Wake, JudgeURL: o.judgeURL,
+	a.core, err = NewCore(a.o, Environment{
+		Client: a.mgr.GetClient(), Live: a.mgr.GetAPIReader(), CloudInit: cloudInit, Auth: auth,
+		Store: a.store, Providers: a.providers, Owner: a.owner, Clock: a.clock, Events: a.events,
+		Metrics: m, Log: a.mgr.GetLogger(), Leading: a.leading,
 	})
 	if err != nil {
-		return err
+		return nil, err
 	}
+	return a.core.AddTo(ctx, a.mgr, cloudInit, auth)
+}
+
+// serveAPI registers the HTTP API, its token file and the gauges that read from them.
+func (a *app) serveAPI(m *metrics.Metrics) error {
+	o := a.o
 	principals, err := a.principals()
 	if err != nil {
 		return err
@@ -188,71 +201,21 @@ func (a *app) assemble(ctx context.Context, file providersFile) error {
 	}
 	api, err := server.New(server.Options{
 		TLS:         https,
-		BindAddress: o.discoveryAddress, Token: o.discoveryToken, Tokens: principals.tokens(), RequireAuth: o.requireAuth, Fleet: a.store, Ledger: ledger,
-		// Before that every proxy would seem absent or unhealthy, which is an answer that clients take as final.
-		Leading: func() bool { return a.leading() && engine.Synced() },
+		BindAddress: o.discoveryAddress, Token: o.discoveryToken, Tokens: principals.tokens(), RequireAuth: o.requireAuth, Fleet: a.store, Ledger: a.core.Ledger,
+		// Until the engine has synced, every proxy would seem absent or unhealthy, and clients take that response as final.
+		Leading: func() bool { return a.leading() && a.core.Engine.Synced() },
 		Metrics: m, Log: a.mgr.GetLogger().WithName("discovery"), Clock: a.clock,
 		TTL: o.defaultLeaseTTL, MaxTTL: o.maxLeaseTTL, Prefer: lease.Prefer(o.leasePrefer), MaxConnections: o.maxConnections,
 	})
 	if err != nil {
 		return err
 	}
-	observer := observe.New(observe.Options{
-		Providers: a.providers, Store: a.store, Clock: a.clock, Interval: o.driftPoll, CallTimeout: o.callTimeout, Wake: a.triggers.Wake,
-		Metrics: m,
-	})
-	reloading, err := a.reloader(file, m, observer, releaser)
-	if err != nil {
-		return err
-	}
-	monitor, err := a.monitor(reloading.Problem)
-	if err != nil {
-		return err
-	}
-	reloading.refresh, refresh = monitor.Refresh, monitor.Refresh
-	if err := a.controller(ctx, engine, observer, ledger, cloudInit, auth, m); err != nil {
-		return err
-	}
-	collector, err := gc.New(gc.Options{
-		Providers: a.providers, Live: a.mgr.GetAPIReader(), Clock: a.clock, Owner: a.owner,
-		Interval: o.gcInterval, MinAge: o.gcMinAge, CallTimeout: o.callTimeout, DryRun: o.gcDryRun,
-		Namespace: o.namespace, AllowNamespaced: o.gcAllowNamespaced, Approve: o.gcApprove,
-		Metrics: m, Events: a.events,
-	})
-	if err != nil {
-		return err
-	}
-	if err := errors.Join(a.serveMetrics(ctx, m.Handler(ctrlmetrics.Registry)), a.serveProbes(ctx, feed.Synced())); err != nil {
-		return err
-	}
-	if err := a.gauges(engine, api, principals); err != nil {
-		return err
-	}
-	// The engine takes over the verdicts on record of the Proxies it finds at its start, so they have to be there first.
-	probing := &after{ready: feed.Synced(), then: engine}
-	observing := &after{ready: feed.Synced(), then: observer}
-	releasing := &after{ready: feed.Synced(), then: releaser}
-	var errs []error
-	for _, r := range []manager.Runnable{early{cloudInit}, early{auth}, feed, ledger, api, probing, observing, releasing, collector, monitor, reloading} {
-		errs = append(errs, a.mgr.Add(r))
-	}
 	if principals.file != nil {
-		errs = append(errs, a.mgr.Add(principals.file))
+		if err := a.mgr.Add(principals.file); err != nil {
+			return err
+		}
 	}
-	if o.podName != "" {
-		errs = append(errs, a.mgr.Add(&leaderlabel.Labeler{
-			Reader: a.mgr.GetAPIReader(), Writer: a.mgr.GetClient(), Namespace: podNamespace(o, namespaceFile), Pod: o.podName, ID: o.leaderID, Clock: a.clock,
-			Leading: a.leading,
-		}))
-	}
-	return errors.Join(errs...)
-}
-
-// rests has it in the log which proxy is kept from whom, and by whose word: nothing else shows it, for in metrics it would be a
-// series for each proxy and target.
-func (a *app) rests(c lease.Cooldown) {
-	a.mgr.GetLogger().WithName("lease").V(1).Info("a proxy rests", "namespace", c.Proxy.Namespace, "proxy", c.Proxy.Name,
-		"principal", c.Principal, "result", string(c.Result), "target", c.Target, "until", c.Until)
+	return errors.Join(a.gauges(a.core.Engine, api, principals), a.mgr.Add(api))
 }
 
 // principals are those of the token file, if there is one.
@@ -275,29 +238,6 @@ func (p principals) tokens() server.Tokens {
 	return p.file
 }
 
-func (a *app) controller(ctx context.Context, engine proxy.Health, seen proxy.Observations, leases proxy.Leases, cloudInit, auth cache.Cache, m proxy.Recorder) error {
-	share, err := proxy.ParseShare(a.o.maxReplacing)
-	if err != nil {
-		return fmt.Errorf("--max-replacing: %w", err)
-	}
-	if err := proxy.AddIndices(ctx, a.mgr.GetFieldIndexer()); err != nil {
-		return err
-	}
-	r := &proxy.Reconciler{
-		Client: a.mgr.GetClient(), Live: a.mgr.GetAPIReader(), CloudInit: cloudInit, Auth: auth,
-		Providers: a.providers, Health: engine, Observations: seen, Fleet: a.store, Leases: leases, MaxReplacing: share,
-		Events: a.events, Metrics: m, Clock: a.clock, CallTimeout: a.o.callTimeout,
-		Intervals: proxy.Intervals{
-			ProvisioningPoll: a.o.provisioningPoll, DeletionPoll: a.o.deletionPoll, DriftPoll: a.o.driftPoll, QuotaRetry: a.o.quotaRetry,
-			Provisioning: a.o.provisioningTimeout, Drain: a.o.drainTimeout,
-		},
-	}
-	if a.o.leaderElect {
-		r.Leading = a.fence.holds
-	}
-	return r.SetupWithManager(a.mgr, proxy.Wakers{CloudInit: cloudInit, Auth: auth, Triggers: a.triggers}, a.o.workers)
-}
-
 // secrets returns a cache of the Secrets that carry the label, and of nothing else.
 func (a *app) secrets(label string) (cache.Cache, error) {
 	opts := cache.Options{
@@ -313,12 +253,6 @@ func (a *app) secrets(label string) (cache.Cache, error) {
 	return cache.New(a.mgr.GetConfig(), opts)
 }
 
-// early is a cache that the manager starts before everything else, on every replica.
-type early struct{ cache.Cache }
-
-// GetCache is how the manager tells a cache from other parts.
-func (e early) GetCache() cache.Cache { return e.Cache }
-
 // leading reports whether this process is the leader and cannot have been followed by another yet. It does not block.
 func (a *app) leading() bool {
 	select {
@@ -328,28 +262,3 @@ func (a *app) leading() bool {
 		return false
 	}
 }
-
-// leaderRunnable is a part that runs on the leader alone.
-type leaderRunnable interface {
-	manager.Runnable
-	manager.LeaderElectionRunnable
-}
-
-// after starts a part once something is ready.
-type after struct {
-	ready <-chan struct{}
-	then  leaderRunnable
-}
-
-// Start waits and then runs the part.
-func (a *after) Start(ctx context.Context) error {
-	select {
-	case <-ctx.Done():
-		return nil
-	case <-a.ready:
-	}
-	return a.then.Start(ctx)
-}
-
-// NeedLeaderElection is the part's own answer.
-func (a *after) NeedLeaderElection() bool { return a.then.NeedLeaderElection() }

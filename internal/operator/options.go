@@ -17,8 +17,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/health"
 )
 
-// options are the operator's settings. Each is a flag and an environment variable EPX_<FLAG>; the flag wins.
-type options struct {
+// Options are the operator's settings. Each is a flag and an environment variable EPX_<FLAG>; the flag wins.
+type Options struct {
 	providersConfig string
 	namespace       string
 	installationID  string
@@ -86,7 +86,7 @@ type options struct {
 // envPrefix starts the name of every setting's environment variable.
 const envPrefix = "EPX_"
 
-func (o *options) flags(out io.Writer) *flag.FlagSet {
+func (o *Options) flags(out io.Writer) *flag.FlagSet {
 	f := flag.NewFlagSet("operator", flag.ContinueOnError)
 	f.SetOutput(out)
 	f.Usage = func() {
@@ -158,8 +158,8 @@ func (o *options) flags(out io.Writer) *flag.FlagSet {
 }
 
 // parse reads flags and environment. Errors name the flag and the value; help goes to out.
-func parse(args []string, env func(string) (string, bool), out io.Writer) (*options, error) {
-	o := &options{}
+func parse(args []string, env func(string) (string, bool), out io.Writer) (*Options, error) {
+	o := &Options{}
 	f := o.flags(out)
 	var errs []error
 	f.VisitAll(func(fl *flag.Flag) {
@@ -183,6 +183,11 @@ func parse(args []string, env func(string) (string, bool), out io.Writer) (*opti
 	return o, o.validate()
 }
 
+// ParseFlags returns the options for a command line and ignores the environment.
+func ParseFlags(args ...string) (*Options, error) {
+	return parse(args, func(string) (string, bool) { return "", false }, io.Discard)
+}
+
 func envName(flagName string) string {
 	return envPrefix + strings.ToUpper(strings.ReplaceAll(flagName, "-", "_"))
 }
@@ -193,7 +198,7 @@ var (
 	installation = regexp.MustCompile(`^[a-z0-9-]{1,63}$`)
 )
 
-func (o *options) validate() error {
+func (o *Options) validate() error {
 	var errs []error
 	bad := func(name string, value any, want string) {
 		errs = append(errs, fmt.Errorf("--%s=%v: want %s", name, value, want))

@@ -7,8 +7,6 @@ import (
 
 	ctrlmetrics "sigs.k8s.io/controller-runtime/pkg/metrics"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/controller/observe"
-	"github.com/egress-proxies/egress-proxies-operator/internal/controller/proxy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/operator/reload"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/filewatch"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
@@ -35,8 +33,8 @@ func readProviders(path string, types []string) (f providersFile, err error) {
 
 // build constructs the providers of the file. *turned is called when a call shuts a gate, or one opens: what is shown of the
 // provider is old then. It is set before anything runs.
-func (a *app) build(ctx context.Context, file providersFile, m *metrics.Metrics, releaser *proxy.Releaser, turned *func()) (err error) {
-	opened := instrument.OnOpen(func(name, _ string) { releaser.Release(name); (*turned)() })
+func (a *app) build(ctx context.Context, file providersFile, m *metrics.Metrics, turned *func()) (err error) {
+	opened := instrument.OnOpen(func(name, _ string) { a.core.Releaser.Release(name); (*turned)() })
 	shut := instrument.OnShut(func(string) { (*turned)() })
 	refused := instrument.OnRefusal(m)
 	a.providers, err = registry.Build(ctx, file.entries, a.o.factories(), registry.BuildOptions{
@@ -45,10 +43,7 @@ func (a *app) build(ctx context.Context, file providersFile, m *metrics.Metrics,
 		Timers: a.clock,
 		Gone:   m.ProviderGone, // once more: a pass that was under way has counted what came of it
 		Decorate: func(name string, p provider.Provider) provider.Provider {
-			// The guard is outermost: a call that it refuses is none, neither counted nor traced. Spans are around the
-			// metrics, so that whatever comes to be observed of a call is observed inside of its span.
-			traced := instrument.WithTracing(instrument.WithMetrics(p, name, a.clock, m), name)
-			return instrument.WithGuard(traced, name, a.clock, opened, shut, refused)
+			return Decorate(name, p, a.clock, m, opened, shut, refused)
 		},
 	})
 	if err != nil {
@@ -64,7 +59,7 @@ type reloading struct {
 	refresh func()
 }
 
-func (a *app) reloader(file providersFile, m *metrics.Metrics, observer *observe.Observer, releaser *proxy.Releaser) (*reloading, error) {
+func (a *app) reloader(file providersFile, m *metrics.Metrics) (*reloading, error) {
 	recorder, err := metrics.NewReloads(ctrlmetrics.Registry, a.clock.Now())
 	if err != nil {
 		return nil, err
@@ -75,9 +70,9 @@ func (a *app) reloader(file providersFile, m *metrics.Metrics, observer *observe
 		Path: a.o.providersConfig, Known: file.data, Types: registry.Types(a.o.factories()), Registry: a.providers, InUse: use.IDs,
 		Clock: a.clock, Log: a.mgr.GetLogger().WithName("providers"), Metrics: recorder,
 		OnReload: func(c reload.Changes) {
-			observer.Nudge() // before anything is woken: it shows the rebuilt ones' instances
+			a.core.Observer.Nudge() // before anything is woken: it shows the rebuilt ones' instances
 			for _, name := range slices.Concat(c.Added, c.Changed, c.Removed) {
-				releaser.Release(name)
+				a.core.Releaser.Release(name)
 			}
 			for _, name := range c.Removed {
 				m.ProviderGone(name)

@@ -7,14 +7,12 @@ import (
 	"time"
 
 	"github.com/go-logr/logr"
-	"k8s.io/client-go/tools/events"
 	ctrl "sigs.k8s.io/controller-runtime"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/proxy"
-	"github.com/egress-proxies/egress-proxies-operator/internal/provider/instrument"
+	wiring "github.com/egress-proxies/egress-proxies-operator/internal/operator"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
-	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
 )
 
 // Where an operator is parked: before each access to what it shares with the other one. A place behind an access would
@@ -136,18 +134,9 @@ func (op *operator) learn(answer ...any) {
 
 func (op *operator) reconciler() *proxy.Reconciler {
 	c, p := &parkingClient{op.d.api, op}, &parkingProvider{op.d.cloud.Provider(entry, owner, op.d.window()), op}
-	share, err := proxy.ParseShare("100%")
-	op.d.must(err)
-	return &proxy.Reconciler{
+	return op.d.wire(p, noHealth{}, wiring.Environment{
 		Client: c, Live: liveReader{op.d.api, op}, CloudInit: c, Auth: c,
-		Health: noHealth{}, Observations: observer{op.d.world, p}, Fleet: noFleet{}, Leases: noLeases{},
-		Providers: lookup{registry.Handle{Name: entry, Revision: "1", Provider: instrument.WithMetrics(p, entry, op.d.clock, noMetrics{})}},
-		Events:    &events.FakeRecorder{}, Clock: op.d.clock, CallTimeout: callTimeout, MaxReplacing: share,
 		// No jitter: waits must not depend on how often somebody asked for a random number.
 		Random: func() float64 { return 0.5 },
-		Intervals: proxy.Intervals{
-			ProvisioningPoll: 10 * time.Second, DeletionPoll: 10 * time.Second, DriftPoll: time.Minute, QuotaRetry: 5 * time.Minute,
-			Provisioning: 15 * time.Minute, Drain: 2 * time.Minute,
-		},
-	}
+	})
 }

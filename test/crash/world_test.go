@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"sync"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -19,6 +20,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/proxy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	wiring "github.com/egress-proxies/egress-proxies-operator/internal/operator"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/instrument"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
@@ -179,19 +181,27 @@ func (w *world) restart() {
 	c := &mortalClient{Client: w.api, w: w}
 	p := w.backend.provider(w)
 	w.p = p
-	share, err := proxy.ParseShare("100%")
+	w.r = w.wire(p, w.health, wiring.Environment{Client: c, Live: c, CloudInit: w.secrets, Auth: c, Random: w.random.Float64})
+}
+
+var options = sync.OnceValues(func() (*wiring.Options, error) { return wiring.ParseFlags("--max-replacing=100%") })
+
+// wire returns the operator's reconciler for env and p. The suite runs one reconcile at a time, so it stands in for the components
+// that would run beside the reconciler.
+func (w *world) wire(p provider.Provider, health proxy.Health, env wiring.Environment) *proxy.Reconciler {
+	o, err := options()
 	if err != nil {
 		panic(err)
 	}
-	w.r = &proxy.Reconciler{
-		Client: c, Live: c, CloudInit: w.secrets, Auth: c, Health: w.health, Observations: observer{w, p}, Fleet: noFleet{}, Leases: noLeases{},
-		Providers: lookup{registry.Handle{Name: entry, Revision: "1", Provider: instrument.WithMetrics(p, entry, w.clock, noMetrics{})}},
-		Events:    events.NewFakeRecorder(10_000), Clock: w.clock, CallTimeout: callTimeout, MaxReplacing: share, Random: w.random.Float64,
-		Intervals: proxy.Intervals{
-			ProvisioningPoll: 10 * time.Second, DeletionPoll: 10 * time.Second, DriftPoll: time.Minute, QuotaRetry: 5 * time.Minute,
-			Provisioning: 15 * time.Minute, Drain: 2 * time.Minute,
-		},
+	env.Providers = lookup{registry.Handle{Name: entry, Revision: "1", Provider: instrument.WithMetrics(p, entry, w.clock, noMetrics{})}}
+	env.Store, env.Owner, env.Clock, env.Events = fleet.NewStore(), owner, w.clock, &events.FakeRecorder{}
+	core, err := wiring.NewCore(o, env)
+	if err != nil {
+		panic(err)
 	}
+	r := core.Reconciler
+	r.Health, r.Observations, r.Fleet, r.Leases = health, observer{w, p}, noFleet{}, noLeases{}
+	return r
 }
 
 // follow lets another operator take over in the middle of a call of this one and work for a while: not as long as the
@@ -347,6 +357,7 @@ func (noMetrics) ProviderRequest(string, string, string, time.Duration) {}
 type lookup struct{ h registry.Handle }
 
 func (l lookup) Lookup(string) (registry.Handle, bool) { return l.h, true }
+func (l lookup) All() []registry.Handle                { return []registry.Handle{l.h} }
 
 // observer lists at every question: the freshest list there can be.
 type observer struct {

@@ -2,17 +2,17 @@ package identity
 
 import (
 	"context"
-	"time"
+	"fmt"
 
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/util/workqueue"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/gc"
-	"github.com/egress-proxies/egress-proxies-operator/internal/controller/observe"
-	"github.com/egress-proxies/egress-proxies-operator/internal/controller/proxy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	wiring "github.com/egress-proxies/egress-proxies-operator/internal/operator"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/instrument"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
@@ -30,20 +30,17 @@ type settings struct {
 	provider func(provider.Owner) provider.Provider
 }
 
-// operator is a whole operator, wired as cmd/operator does it.
+// operator is a whole operator, wired by internal/operator.
 type operator struct {
 	settings
 	w    *world
 	down bool
 	api  client.Client
 
-	entries   entries
-	store     *fleet.Store
-	r         *proxy.Reconciler
-	observer  *observe.Observer
-	collector *gc.Collector
+	entries entries
+	store   *fleet.Store
+	core    *wiring.Core
 
-	woken map[types.NamespacedName]struct{}
 	// collected are the orphans deleted so far, over all restarts.
 	collected []gc.Orphan
 }
@@ -72,27 +69,15 @@ func (o *operator) start() {
 	p := instrument.WithMetrics(o.provider(o.owner), entry, o.w.clock, unmeasured{})
 	o.entries = entries{registry.Handle{Name: entry, Revision: "1", Provider: p}}
 	o.store = fleet.NewStore()
-	o.woken = map[types.NamespacedName]struct{}{}
-	o.observer = observe.New(observe.Options{
-		Providers: once{o}, Store: o.store, Clock: o.w.clock, Interval: time.Minute, CallTimeout: callTimeout,
-		Wake: func(key types.NamespacedName) { o.woken[key] = struct{}{} },
-	})
-	share, err := proxy.ParseShare("100%")
+	options, err := wiring.ParseFlags("--max-replacing=100%", "--gc-interval=1m", "--gc-min-age="+minAge.String(),
+		"--namespace="+o.namespace, fmt.Sprint("--gc-allow-namespaced=", o.collects))
 	must(o.w.t, err)
-	o.r = &proxy.Reconciler{
-		Client: o.api, Live: o.api, CloudInit: o.api, Auth: o.api, Providers: o.entries, Health: answering{o}, Observations: o.observer,
-		Fleet: o.store, Leases: unleased{}, Events: silent{}, Clock: o.w.clock, CallTimeout: callTimeout, MaxReplacing: share,
-		Intervals: proxy.Intervals{
-			ProvisioningPoll: 10 * time.Second, DeletionPoll: 10 * time.Second, DriftPoll: time.Minute, QuotaRetry: 5 * time.Minute,
-			Provisioning: 15 * time.Minute, Drain: 2 * time.Minute,
-		},
-		Random: func() float64 { return 0.5 },
-	}
-	o.collector, err = gc.New(gc.Options{
-		Providers: o.entries, Live: o.api, Clock: o.w.clock, Owner: o.owner, Interval: time.Minute, MinAge: minAge, CallTimeout: callTimeout,
-		Namespace: o.namespace, AllowNamespaced: o.collects,
+	o.core, err = wiring.NewCore(options, wiring.Environment{
+		Client: o.api, Live: o.api, CloudInit: o.api, Auth: o.api,
+		Store: o.store, Providers: once{o.entries}, Owner: o.owner, Clock: o.w.clock, Events: silent{}, Random: func() float64 { return 0.5 },
 	})
 	must(o.w.t, err)
+	o.core.Reconciler.Health = answering{o} // rounds set the verdicts themselves
 	o.feed()
 	o.seed()
 }
@@ -117,34 +102,40 @@ func (o *operator) round() {
 		o.pass(client.ObjectKeyFromObject(&p))
 	}
 	o.feed()
-	o.observe()
-	for key := range o.woken {
+	for _, key := range o.observe() {
 		o.pass(key)
 	}
-	clear(o.woken)
 	o.feed()
 	o.sweep()
 }
 
 func (o *operator) pass(key types.NamespacedName) {
 	o.w.t.Helper()
-	if _, err := o.r.Reconcile(o.w.t.Context(), ctrl.Request{NamespacedName: key}); err != nil {
+	if _, err := o.core.Reconciler.Reconcile(o.w.t.Context(), ctrl.Request{NamespacedName: key}); err != nil {
 		o.w.t.Errorf("%s: pass over %s: %v", o.name, key, err)
 	}
 }
 
-// observe lets the observer list once. Its loop ends by itself, for the list ends its context.
-func (o *operator) observe() {
+// observe lets the observer list once and returns the Proxies that it woke. Its loop ends by itself, for the list ends its context.
+func (o *operator) observe() (woken []types.NamespacedName) {
 	o.w.t.Helper()
 	ctx, cancel := context.WithCancel(o.w.t.Context())
 	defer cancel()
-	must(o.w.t, o.observer.Start(context.WithValue(ctx, stopKey{}, cancel)))
+	queue := workqueue.NewTypedRateLimitingQueue(workqueue.DefaultTypedControllerRateLimiter[ctrl.Request]())
+	defer queue.ShutDown()
+	must(o.w.t, o.core.Triggers.Start(ctx, queue))
+	must(o.w.t, o.core.Observer.Start(context.WithValue(ctx, stopKey{}, cancel)))
+	for queue.Len() > 0 {
+		req, _ := queue.Get()
+		woken = append(woken, req.NamespacedName)
+	}
+	return woken
 }
 
 // sweep lets the collector sweep once. A breaker that holds would make every survival worthless.
 func (o *operator) sweep() {
 	o.w.t.Helper()
-	r := o.collector.Sweep(o.w.t.Context())
+	r := o.core.Collector.Sweep(o.w.t.Context())
 	if restricted := o.namespace != "" && !o.collects; restricted != (r.Skipped == gc.SkipRestricted) || !restricted && r.Skipped != "" {
 		o.w.t.Errorf("%s: the sweep was skipped: %q", o.name, r.Skipped)
 	}

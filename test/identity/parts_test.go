@@ -31,10 +31,10 @@ type stopKey struct{}
 
 // once are an operator's entries whose first list ends the context that it was asked with. It makes the observer's loop
 // a call: it returns when that list is taken in, with no goroutine left and no time passed.
-type once struct{ o *operator }
+type once struct{ entries }
 
 func (e once) All() []registry.Handle {
-	h := e.o.entries[0]
+	h := e.entries[0]
 	h.Provider = lastList{h.Provider}
 	return []registry.Handle{h}
 }

@@ -30,6 +30,9 @@ func (m *stubManager) GetClient() client.Client { return m.client }
 // GetCache implements ctrl.Manager.
 func (m *stubManager) GetCache() cache.Cache { return m.cache }
 
+// GetFieldIndexer implements ctrl.Manager.
+func (m *stubManager) GetFieldIndexer() client.FieldIndexer { return m.cache }
+
 // GetLogger implements ctrl.Manager.
 func (m *stubManager) GetLogger() logr.Logger { return logr.Discard() }
 

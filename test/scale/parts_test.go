@@ -1,7 +1,6 @@
 package scale
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -12,26 +11,9 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/runtime"
-	"sigs.k8s.io/controller-runtime/pkg/manager"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
 )
-
-// after starts a part once something is ready.
-type after struct {
-	ready <-chan struct{}
-	then  manager.Runnable
-}
-
-// Start implements manager.Runnable.
-func (a after) Start(ctx context.Context) error {
-	select {
-	case <-ctx.Done():
-		return nil
-	case <-a.ready:
-	}
-	return a.then.Start(ctx)
-}
 
 // entries are the configured providers.
 type entries struct {

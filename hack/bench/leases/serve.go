@@ -20,7 +20,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
-	"github.com/egress-proxies/egress-proxies-operator/internal/server"
+	apiserver "github.com/egress-proxies/egress-proxies-operator/internal/server"
 )
 
 const (
@@ -114,13 +114,13 @@ func listen(ctx context.Context, mode string, store *fleet.Store, list reference
 	if err != nil {
 		return "", err
 	}
-	o := server.Options{
+	o := apiserver.Options{
 		BindAddress: "127.0.0.1:0", Token: benchToken, RequireAuth: true, Fleet: store, Ledger: ledger, Clock: clock.RealClock{},
 	}
 	if mode == "besieged" {
 		o.ReadHeaderTimeout, o.ReadTimeout, o.WriteTimeout, o.IdleTimeout = headerLimit, readLimit, writeLimit, idleLimit
 	}
-	api, err := server.New(o)
+	api, err := apiserver.New(o)
 	if err != nil {
 		return "", err
 	}

@@ -1,0 +1,177 @@
+package operator
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+
+	"github.com/go-logr/logr"
+	"k8s.io/client-go/tools/events"
+	"k8s.io/utils/clock"
+	"sigs.k8s.io/controller-runtime/pkg/cache"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/manager"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/controller/gc"
+	"github.com/egress-proxies/egress-proxies-operator/internal/controller/observe"
+	"github.com/egress-proxies/egress-proxies-operator/internal/controller/proxy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/health"
+	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider/instrument"
+)
+
+// Providers are the configured providers.
+type Providers interface {
+	proxy.Providers
+	observe.Providers
+}
+
+// Metrics records what the components of the core do.
+type Metrics interface {
+	proxy.Recorder
+	health.Recorder
+	observe.Recorder
+	gc.Recorder
+}
+
+// Environment is what the core depends on. The operator passes a cluster and real backends; test suites pass simulations.
+type Environment struct {
+	// Client may read from a cache. Live reads from the API server. CloudInit and Auth read the Secrets with those labels.
+	Client                client.Client
+	Live, CloudInit, Auth client.Reader
+
+	Store     *fleet.Store
+	Providers Providers
+	Owner     provider.Owner
+	Clock     clock.WithTicker
+	Events    events.EventRecorder
+
+	// The remaining fields are optional.
+
+	Metrics Metrics
+	Log     logr.Logger
+	// Leading reports whether this process may act now. Nil means always.
+	Leading func() bool
+	// Prober and Fetch replace the probes through proxies and the request to --judge-url.
+	Prober health.Prober
+	Fetch  func(ctx context.Context, url string) error
+	// Random replaces the source of jitter. It returns a number in [0, 1) and is called concurrently.
+	Random func() float64
+	// ProbeRand replaces the source that spreads probes over their interval.
+	ProbeRand *rand.Rand
+}
+
+// Core is the part of the operator that manages the fleet: everything except servers, the election and configuration reloads.
+type Core struct {
+	Reconciler *proxy.Reconciler
+	Observer   *observe.Observer
+	Collector  *gc.Collector
+	Engine     *health.Engine
+	Ledger     *lease.Ledger
+	Releaser   *proxy.Releaser
+	Triggers   *proxy.Triggers
+
+	store   *fleet.Store
+	workers int
+}
+
+// NewCore builds the components and connects them. It starts nothing and makes no request.
+func NewCore(o *Options, env Environment) (c *Core, err error) {
+	share, err := proxy.ParseShare(o.maxReplacing)
+	if err != nil {
+		return nil, fmt.Errorf("--max-replacing: %w", err)
+	}
+	if env.Prober == nil {
+		if env.Prober, err = o.prober(); err != nil {
+			return nil, err
+		}
+	}
+	c = &Core{Triggers: proxy.NewTriggers(), store: env.Store, workers: o.workers}
+	c.Releaser = proxy.NewReleaser(proxy.ReleaserOptions{Store: env.Store, Clock: env.Clock, Wake: c.Triggers.Wake, Random: env.Random})
+	c.Ledger, err = lease.New(lease.Options{
+		Fleet: env.Store, Clock: env.Clock, CooldownWindow: o.cooldownWindow, MaxLifetime: o.maxLeaseLife, MayGrant: env.Leading,
+		StartupHold: o.startupHold, OnCooldown: logCooldown(env.Log),
+		// Each waiting request holds a connection, and the other requests need some too.
+		MaxWaiting: max(1, o.maxConnections/2),
+	})
+	if err != nil {
+		return nil, err
+	}
+	c.Engine, err = health.New(health.Options{
+		Store: env.Store, Prober: env.Prober, Clock: env.Clock, Rand: env.ProbeRand,
+		Workers: o.healthWorkers, Tick: o.healthTick, MinReportInterval: o.minReportInterval, Metrics: env.Metrics,
+		Logger: env.Log.WithName("health"), OnTransition: c.Triggers.Wake, JudgeURL: o.judgeURL, Fetch: env.Fetch,
+	})
+	if err != nil {
+		return nil, err
+	}
+	c.Observer = observe.New(observe.Options{
+		Providers: env.Providers, Store: env.Store, Clock: env.Clock, Interval: o.driftPoll, CallTimeout: o.callTimeout,
+		Wake: c.Triggers.Wake, Metrics: env.Metrics,
+	})
+	c.Collector, err = gc.New(gc.Options{
+		Providers: env.Providers, Live: env.Live, Clock: env.Clock, Owner: env.Owner,
+		Interval: o.gcInterval, MinAge: o.gcMinAge, CallTimeout: o.callTimeout, DryRun: o.gcDryRun,
+		Namespace: o.namespace, AllowNamespaced: o.gcAllowNamespaced, Approve: o.gcApprove,
+		Metrics: env.Metrics, Events: env.Events,
+	})
+	if err != nil {
+		return nil, err
+	}
+	c.Reconciler = &proxy.Reconciler{
+		Client: env.Client, Live: env.Live, CloudInit: env.CloudInit, Auth: env.Auth,
+		Providers: env.Providers, Health: c.Engine, Observations: c.Observer, Fleet: env.Store, Leases: c.Ledger, MaxReplacing: share,
+		Events: env.Events, Metrics: env.Metrics, Clock: env.Clock, CallTimeout: o.callTimeout, Random: env.Random,
+		Intervals: proxy.Intervals{
+			ProvisioningPoll: o.provisioningPoll, DeletionPoll: o.deletionPoll, DriftPoll: o.driftPoll, QuotaRetry: o.quotaRetry,
+			Provisioning: o.provisioningTimeout, Drain: o.drainTimeout,
+		},
+	}
+	if o.leaderElect {
+		c.Reconciler.Leading = env.Leading
+	}
+	return c, nil
+}
+
+func (o *Options) prober() (health.Prober, error) {
+	external, err := o.externalNetworks()
+	if err != nil {
+		return nil, err
+	}
+	var p health.Prober = health.NewProber(health.ProberOptions{DialPolicy: health.RefuseInternal(external)})
+	if o.traceProbes {
+		p = health.Traced(p)
+	}
+	return p, nil
+}
+
+// logCooldown logs who put which proxy into cooldown. A metric would need a series for each proxy and target.
+func logCooldown(log logr.Logger) func(lease.Cooldown) {
+	return func(c lease.Cooldown) {
+		log.WithName("lease").V(1).Info("a proxy rests", "namespace", c.Proxy.Namespace, "proxy", c.Proxy.Name,
+			"principal", c.Principal, "result", string(c.Result), "target", c.Target, "until", c.Until)
+	}
+}
+
+// AddTo registers the components and the two Secret caches with mgr. The channel is closed once the fleet has been read.
+func (c *Core) AddTo(ctx context.Context, mgr manager.Manager, cloudInit, auth cache.Cache) (synced <-chan struct{}, err error) {
+	if err := proxy.AddIndices(ctx, mgr.GetFieldIndexer()); err != nil {
+		return nil, err
+	}
+	if err := c.Reconciler.SetupWithManager(mgr, proxy.Wakers{CloudInit: cloudInit, Auth: auth, Triggers: c.Triggers}, c.workers); err != nil {
+		return nil, err
+	}
+	feed := fleet.NewFeed(c.store, mgr.GetCache(), auth, proxy.IndexAuthSecret)
+	synced = feed.Synced()
+	// The engine adopts the stored verdicts of the Proxies that it finds at its start, so the fleet must be read first.
+	return synced, add(mgr, early{cloudInit}, early{auth}, feed, c.Ledger, c.Collector,
+		&after{synced, c.Engine}, &after{synced, c.Observer}, &after{synced, c.Releaser})
+}
+
+// Decorate wraps a provider in the metrics, tracing and circuit breaker that every configured provider gets.
+func Decorate(name string, p provider.Provider, c clock.PassiveClock, r instrument.RequestRecorder, opts ...instrument.GuardOption) provider.Provider {
+	// The breaker is outermost, so a call that it rejects is neither counted nor traced. The span encloses the metrics.
+	return instrument.WithGuard(instrument.WithTracing(instrument.WithMetrics(p, name, c, r), name), name, c, opts...)
+}

@@ -1,0 +1,49 @@
+package operator
+
+import (
+	"context"
+
+	"sigs.k8s.io/controller-runtime/pkg/cache"
+	"sigs.k8s.io/controller-runtime/pkg/manager"
+)
+
+// add registers runnables with mgr.
+func add(mgr manager.Manager, runnables ...manager.Runnable) error {
+	for _, r := range runnables {
+		if err := mgr.Add(r); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// early is a cache that the manager starts before everything else, on every replica.
+type early struct{ cache.Cache }
+
+// GetCache is how the manager tells a cache from other parts.
+func (e early) GetCache() cache.Cache { return e.Cache }
+
+// leaderRunnable is a part that runs on the leader alone.
+type leaderRunnable interface {
+	manager.Runnable
+	manager.LeaderElectionRunnable
+}
+
+// after starts a part once something is ready.
+type after struct {
+	ready <-chan struct{}
+	then  leaderRunnable
+}
+
+// Start waits and then runs the part.
+func (a *after) Start(ctx context.Context) error {
+	select {
+	case <-ctx.Done():
+		return nil
+	case <-a.ready:
+	}
+	return a.then.Start(ctx)
+}
+
+// NeedLeaderElection is the part's own answer.
+func (a *after) NeedLeaderElection() bool { return a.then.NeedLeaderElection() }
