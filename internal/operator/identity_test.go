@@ -4,6 +4,14 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
+	"sigs.k8s.io/yaml"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
 func TestThePodIsSoughtInItsOwnNamespace(t *testing.T) {
@@ -18,22 +26,39 @@ func TestThePodIsSoughtInItsOwnNamespace(t *testing.T) {
 	}
 	own, empty, none := file("namespace", "egress\n"), file("empty", "\n"), filepath.Join(dir, "none")
 	for name, c := range map[string]struct {
-		o    options
+		o    Options
 		file string
 		want string
 	}{
-		"what the flag says":                          {options{podNS: "named", leaderNS: "elections"}, own, "named"},
-		"that of the service account":                 {options{leaderNS: "elections"}, own, "egress"},
-		"no service account: that of the election":    {options{leaderNS: "elections"}, none, "elections"},
-		"an empty file says nothing":                  {options{leaderNS: "elections"}, empty, "elections"},
-		"the flag, although there is no other source": {options{podNS: "named"}, none, "named"},
+		"what the flag says":                          {Options{podNS: "named", leaderNS: "elections"}, own, "named"},
+		"that of the service account":                 {Options{leaderNS: "elections"}, own, "egress"},
+		"no service account: that of the election":    {Options{leaderNS: "elections"}, none, "elections"},
+		"an empty file says nothing":                  {Options{leaderNS: "elections"}, empty, "elections"},
+		"the flag, although there is no other source": {Options{podNS: "named"}, none, "named"},
 	} {
 		if got := podNamespace(&c.o, c.file); got != c.want {
 			t.Errorf("%s: %q, want %q", name, got, c.want)
 		}
 	}
 	// The installation ID follows from the operator's namespace: naming the Pod's must not make the fleet foreign.
-	if a, b := ownNamespace(&options{}), ownNamespace(&options{podNS: "named"}); a != b {
+	if a, b := ownNamespace(&Options{}), ownNamespace(&Options{podNS: "named"}); a != b {
 		t.Errorf("--pod-namespace changes the operator's namespace from %q to %q", a, b)
+	}
+}
+
+// If the derived IDs changed, an upgraded operator would take all of its instances for another installation's.
+func TestOwner_IsDerivedAsReleased(t *testing.T) {
+	var stored struct {
+		KubeSystemUID types.UID
+		Owner         provider.Owner
+	}
+	data, err := os.ReadFile("../../test/compat/testdata/stored/c9625f6/installation.yaml")
+	fatal(t, err)
+	fatal(t, yaml.UnmarshalStrict(data, &stored))
+	o, err := ParseFlags("--leader-election-namespace=default")
+	fatal(t, err)
+	cluster := fake.NewClientBuilder().WithObjects(&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "kube-system", UID: stored.KubeSystemUID}}).Build()
+	if got, err := owner(t.Context(), cluster, o); err != nil || got != stored.Owner {
+		t.Errorf("got %+v, %v, want %+v", got, err, stored.Owner)
 	}
 }

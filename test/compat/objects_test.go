@@ -1,0 +1,188 @@
+package compat
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/go-logr/logr"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/client-go/tools/events"
+	clocktesting "k8s.io/utils/clock/testing"
+	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/operator"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/controlplane"
+)
+
+func TestMain(m *testing.M) {
+	ctrl.SetLogger(logr.Discard())
+	controlplane.Main(m)
+}
+
+// release is the directory with what one release stored.
+type release string
+
+func (r release) file(name string) string { return filepath.Join(string(r), name) }
+
+func (r release) owner(t *testing.T) provider.Owner {
+	return decode[struct {
+		KubeSystemUID string
+		Owner         provider.Owner
+	}](t, r.file("installation.yaml")).Owner
+}
+
+// instances are what the release's providers listed, by provider.
+func (r release) instances(t *testing.T) map[string][]provider.Instance {
+	return decode[map[string][]provider.Instance](t, r.file("instances.yaml"))
+}
+
+func eachRelease(t *testing.T, test func(*testing.T, release)) {
+	for _, dir := range glob(t, "test/compat/testdata/stored/*") {
+		t.Run(filepath.Base(dir), func(t *testing.T) { test(t, release(dir)) })
+	}
+}
+
+func TestObjects_PassThroughTheAPIServerWhole(t *testing.T) {
+	c, err := client.New(controlplane.Config(t), client.Options{FieldValidation: metav1.FieldValidationStrict})
+	must(t, err)
+	eachRelease(t, func(t *testing.T, r release) {
+		ns := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{GenerateName: "stored-"}}
+		must(t, c.Create(t.Context(), ns))
+		decode[[]v1alpha1.Proxy](t, r.file("proxies.yaml"))
+		decode[[]v1alpha1.ProviderHealth](t, r.file("providerhealths.yaml"))
+		for _, stored := range slices.Concat(decode[[]object](t, r.file("proxies.yaml")), decode[[]object](t, r.file("providerhealths.yaml"))) {
+			u := &unstructured.Unstructured{Object: runtime.DeepCopyJSON(stored)}
+			u.SetNamespace(ns.Name)
+			u.SetName(ns.Name + "-" + u.GetName())
+			u.SetResourceVersion("")
+			must(t, c.Create(t.Context(), u))
+			u.Object["status"] = stored["status"]
+			must(t, c.Status().Update(t.Context(), u))
+			for _, part := range []string{"spec", "status"} {
+				if lost := missing(part, stored[part], u.Object[part]); lost != "" {
+					t.Errorf("%s %s: %s", u.GetKind(), u.GetName(), lost)
+				}
+			}
+		}
+	})
+}
+
+// missing names the first value of want that got lacks. got may have more fields, such as new defaults.
+func missing(path string, want, got any) string {
+	fields, ok := want.(object)
+	if !ok && fmt.Sprint(want) != fmt.Sprint(got) {
+		return fmt.Sprintf("%s was %v and is %v", path, want, got)
+	}
+	for name, v := range fields {
+		if lost := missing(path+"."+name, v, at[any](got, name)); lost != "" {
+			return lost
+		}
+	}
+	return ""
+}
+
+// unchanged is a backend that holds the instances of a release and fails the test when it is asked to change one.
+type unchanged struct {
+	provider.Provider
+	t         *testing.T
+	instances []provider.Instance
+}
+
+func (b unchanged) Get(_ context.Context, ref provider.Ref) (*provider.Instance, error) {
+	for _, inst := range b.instances {
+		if inst.ID == ref.ID {
+			return &inst, nil
+		}
+	}
+	return nil, provider.ErrNotFound
+}
+
+func (b unchanged) reject(call, id string) error {
+	b.t.Errorf("the upgraded operator calls %s for %s", call, id)
+	return errors.ErrUnsupported
+}
+
+func (b unchanged) Plan(_ context.Context, req provider.CreateRequest) (string, error) {
+	return "", b.reject("Plan", req.ProxyName)
+}
+
+func (b unchanged) Create(_ context.Context, _ provider.CreateRequest, ref provider.Ref) error {
+	return b.reject("Create", ref.ID)
+}
+
+func (b unchanged) Delete(_ context.Context, ref provider.Ref) error { return b.reject("Delete", ref.ID) }
+
+// rotating changes credentials in place, as the local provider does. That enters the spec hash.
+type rotating struct{ unchanged }
+
+func (rotating) UpdateCredentials(context.Context, provider.Ref, provider.Credentials) error { return nil }
+
+type backends map[string]provider.Provider
+
+func (b backends) All() []registry.Handle { return nil }
+
+func (b backends) Lookup(name string) (registry.Handle, bool) {
+	p, ok := b[name]
+	return registry.Handle{Name: name, Revision: "1", Provider: p}, ok
+}
+
+// An API server would assign new UIDs and resource versions, which enter the spec hash, so the objects stay in a client in memory.
+func TestUpgrade_ReplacesNoInstance(t *testing.T) {
+	eachRelease(t, func(t *testing.T, r release) {
+		scheme := runtime.NewScheme()
+		must(t, errors.Join(corev1.AddToScheme(scheme), v1alpha1.AddToScheme(scheme)))
+		proxies := decode[[]v1alpha1.Proxy](t, r.file("proxies.yaml"))
+		c := fake.NewClientBuilder().WithScheme(scheme).WithStatusSubresource(&v1alpha1.Proxy{}).
+			WithLists(&v1alpha1.ProxyList{Items: proxies}, &corev1.SecretList{Items: decode[[]corev1.Secret](t, r.file("secrets.yaml"))}).Build()
+		instances := r.instances(t)
+		options, err := operator.ParseFlags("--max-replacing=100%")
+		must(t, err)
+		clock, store := clocktesting.NewFakeClock(proxies[0].CreationTimestamp.Add(time.Hour)), fleet.NewStore()
+		core, err := operator.NewCore(options, operator.Environment{
+			Client: c, Live: c, CloudInit: c, Auth: c, Store: store, Owner: r.owner(t), Clock: clock, Events: &events.FakeRecorder{},
+			Providers: backends{"host": rotating{unchanged{t: t, instances: instances["host"]}}, "cloud": unchanged{t: t, instances: instances["cloud"]}},
+		})
+		must(t, err)
+		for _, stored := range proxies {
+			store.Apply(fleet.FromObject(&stored, nil))
+			key := client.ObjectKeyFromObject(&stored)
+			for range 5 {
+				_, err := core.Reconciler.Reconcile(t.Context(), ctrl.Request{NamespacedName: key})
+				must(t, err)
+				clock.Step(time.Minute)
+			}
+			var now v1alpha1.Proxy
+			must(t, c.Get(t.Context(), key, &now))
+			if !reflect.DeepEqual(provisioning(&now), provisioning(&stored)) {
+				t.Errorf("%s was %v and is %v", key, provisioning(&stored), provisioning(&now))
+			}
+		}
+	})
+}
+
+func provisioning(p *v1alpha1.Proxy) []any {
+	state := []any{p.Status.ProviderID, p.Status.ReplacingSince}
+	if c := meta.FindStatusCondition(p.Status.Conditions, v1alpha1.ConditionProvisioned); c != nil {
+		state = append(state, c.Status, c.Reason)
+	}
+	if i := p.Status.Instance; i != nil {
+		state = append(state, i.Attempt)
+	}
+	return state
+}
