@@ -1,12 +1,12 @@
-// Command bench runs the repository's benchmarks and prints `bench <name> <value>` for each: the median of its runs. It
-// ends with 1 when a benchmark failed or printed nothing. What it runs are the programs in the folders beside this file,
-// which measure those of the packages, too, with both sizes of a fleet taking turns. Packages given as arguments are measured
-// alone, one benchmark after the other.
+// Command bench runs the benchmarks and prints `bench <name> <value>` for each figure. It exits with 1 when a benchmark fails or
+// misses its bound. It runs the programs leases and probes beside this file, and then the tests that call timing.AtMost. Given
+// packages as arguments, it runs their Go benchmarks instead and prints the median of five runs.
 package main
 
 import (
 	"bufio"
 	"bytes"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -26,13 +26,18 @@ func main() {
 		measure(packages...)
 		return
 	}
+	// A missed bound does not hide the figures that come after it.
+	var errs []error
 	for _, whole := range []string{"leases", "probes"} {
 		cmd := exec.Command("go", "run", "./hack/bench/"+whole)
 		cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
 		if err := cmd.Run(); err != nil {
-			fmt.Fprintf(os.Stderr, "bench: %s: %v\n", whole, err)
-			os.Exit(1)
+			errs = append(errs, fmt.Errorf("%s: %w", whole, err))
 		}
+	}
+	if err := errors.Join(append(errs, promises())...); err != nil {
+		fmt.Fprintln(os.Stderr, "bench:", err)
+		os.Exit(1)
 	}
 }
 

@@ -2,7 +2,7 @@
 // named test to go red. A rule without a mutant, a mutant without a rule, a patch that no longer applies and a mutant that
 // survives all fail it.
 //
-//	go run ./hack/mutation [-only R7] [-keep]
+//	go run ./hack/mutation [-only R7]
 package main
 
 import (
@@ -12,9 +12,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
-	"strings"
 	"time"
 )
 
@@ -39,6 +37,8 @@ func run(ctx context.Context, only string) error {
 	if err := copyTree(ctx, dir); err != nil {
 		return err
 	}
+	// A test that waits for something in vain fails by itself before minHang.
+	r := &runner{dir: dir, minHang: 90 * time.Second, passed: map[string]time.Duration{}}
 	var bad []error
 	killed := 0
 	for _, m := range mutants() {
@@ -46,7 +46,7 @@ func run(ctx context.Context, only string) error {
 			continue
 		}
 		start := time.Now()
-		if err := m.try(ctx, dir); err != nil {
+		if err := r.try(ctx, m); err != nil {
 			bad = append(bad, fmt.Errorf("%s (%s): %w", m.rule, m.what, err))
 			fmt.Printf("%-4s SURVIVED  %s: %v\n", m.rule, m.what, err)
 			continue
@@ -55,6 +55,9 @@ func run(ctx context.Context, only string) error {
 		fmt.Printf("%-4s red       %-42s %s (%.0fs)\n", m.rule, m.test, m.what, time.Since(start).Seconds())
 	}
 	fmt.Printf("mutants: %d killed, %d survived\n", killed, len(bad))
+	if killed == 0 && len(bad) == 0 {
+		return fmt.Errorf("no mutant breaks the rule %q", only)
+	}
 	return errors.Join(bad...)
 }
 
@@ -89,48 +92,6 @@ func copyTree(ctx context.Context, dir string) error {
 	out, err := exec.CommandContext(ctx, "bash", "-c", script, "bash", dir).CombinedOutput()
 	if err != nil {
 		return fmt.Errorf("copying the tree: %w: %s", err, out)
-	}
-	return nil
-}
-
-// mutant is one broken rule.
-type mutant struct {
-	rule, what string
-	// In file, the only occurrence of from becomes to.
-	file, from, to string
-	// test in pkg goes red; sub narrows it for speed.
-	pkg, test, sub string
-}
-
-func (m mutant) try(ctx context.Context, dir string) error {
-	path := filepath.Join(dir, m.file)
-	original, err := os.ReadFile(path)
-	if err != nil {
-		return err
-	}
-	if n := strings.Count(string(original), m.from); n != 1 {
-		return fmt.Errorf("the line that holds the rule is %d times in %s: the patch has to follow the code", n, m.file)
-	}
-	if err := os.WriteFile(path, []byte(strings.Replace(string(original), m.from, m.to, 1)), 0o600); err != nil {
-		return err
-	}
-	defer func() { _ = os.WriteFile(path, original, 0o600) }()
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Minute)
-	defer cancel()
-	vet := exec.CommandContext(ctx, "go", "build", m.pkg)
-	vet.Dir = dir
-	if out, err := vet.CombinedOutput(); err != nil {
-		return fmt.Errorf("the mutant does not build: %s", out)
-	}
-	pattern := "^" + m.test + "$" + m.sub
-	cmd := exec.CommandContext(ctx, "go", "test", "-count=1", "-vet=off", "-timeout=4m", "-run", pattern, m.pkg)
-	cmd.Dir = dir
-	out, err := cmd.CombinedOutput()
-	switch {
-	case err == nil:
-		return fmt.Errorf("%s stayed green", m.test)
-	case !strings.Contains(string(out), "--- FAIL: "+m.test) && !strings.Contains(string(out), "panic: test timed out"):
-		return fmt.Errorf("%s did not run: %.2000s", m.test, out)
 	}
 	return nil
 }

@@ -8,7 +8,7 @@
 // bears on both sides of a ratio; each ratio is of one run.
 //
 // It ends with 1 when something could not be measured. Figures over their bound are marked with a line
-// `bench-over <name> <value> > <bound>`; they are a failure with BENCH_STRICT=1. BENCH_FULL=1 measures three times as long.
+// `bench-over <name> <value> > <bound>`; they are a failure too. BENCH_FULL=1 measures three times as long.
 // BENCH_PROFILE=path writes CPU profiles of both servers to path.api and path.reference.
 package main
 
@@ -63,7 +63,7 @@ func measure(ctx context.Context) error {
 	}
 	within := f.print()
 	fmt.Fprintln(os.Stderr, "# load average after:", loadAverage())
-	if !within && os.Getenv("BENCH_STRICT") == "1" {
+	if !within {
 		return errors.New("a figure is over its bound")
 	}
 	return nil

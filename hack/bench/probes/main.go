@@ -9,7 +9,7 @@
 // benchmark moves, and one that probes a fleet for real. All of them keep to two cores' worth of threads.
 //
 // It ends with 1 when something could not be measured. Figures over their bound are marked with a line
-// `bench-over <name> <value> > <bound>`; they are a failure with BENCH_STRICT=1. BENCH_FULL=1 measures three times as
+// `bench-over <name> <value> > <bound>`; they are a failure too. BENCH_FULL=1 measures three times as
 // long. BENCH_PROFILE=path writes a CPU profile of each role to path.role.
 package main
 
@@ -96,7 +96,7 @@ func measure(ctx context.Context) error {
 	}
 	within := f.print()
 	fmt.Fprintln(os.Stderr, "# load average after:", loadAverage())
-	if !within && os.Getenv("BENCH_STRICT") == "1" {
+	if !within {
 		return errors.New("a figure is over its bound")
 	}
 	return nil
