@@ -3,10 +3,9 @@ package v1alpha1_test
 import (
 	"encoding/json"
 	"errors"
-	"fmt"
-	"os"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -16,45 +15,41 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/client-go/rest"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/controlplane"
 )
 
-// How long a test waits for the API server to take a changed definition over.
-const (
-	settleTimeout = 60 * time.Second
-	settlePoll    = 50 * time.Millisecond
-)
+func TestMain(m *testing.M) { controlplane.Main(m) }
 
-var (
-	config *rest.Config
-	kube   client.Client
-)
+var admin struct {
+	once   sync.Once
+	client client.Client
+	err    error
+}
 
-func TestMain(m *testing.M) {
-	controlplane.Main(m, func(cfg *rest.Config) {
+// kube returns a client for the real API server.
+func kube(t *testing.T) client.Client {
+	t.Helper()
+	config := controlplane.Config(t)
+	admin.once.Do(func() {
 		scheme := runtime.NewScheme()
-		err := errors.Join(
-			v1alpha1.AddToScheme(scheme), corev1.AddToScheme(scheme), apiextensionsv1.AddToScheme(scheme))
-		if err == nil {
-			config = cfg
-			kube, err = client.New(cfg, client.Options{Scheme: scheme})
-		}
-		if err != nil {
-			fmt.Fprintln(os.Stderr, err)
-			os.Exit(1)
+		if admin.err = errors.Join(v1alpha1.AddToScheme(scheme), corev1.AddToScheme(scheme), apiextensionsv1.AddToScheme(scheme)); admin.err == nil {
+			admin.client, admin.err = client.New(config, client.Options{Scheme: scheme})
 		}
 	})
+	if admin.err != nil {
+		t.Fatal(admin.err)
+	}
+	return admin.client
 }
 
 // newNamespace returns a namespace of the test's own, so that tests can run twice on one control plane.
 func newNamespace(t *testing.T) string {
 	t.Helper()
 	ns := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{GenerateName: "validation-"}}
-	if err := kube.Create(t.Context(), ns); err != nil {
+	if err := kube(t).Create(t.Context(), ns); err != nil {
 		t.Fatalf("creating a namespace: %v", err)
 	}
 	return ns.Name
@@ -140,7 +135,7 @@ func create(t *testing.T, ns string, obj object, opts ...client.CreateOption) (*
 	t.Helper()
 	u := unstructuredFrom(t, obj)
 	u.SetNamespace(ns)
-	return u, kube.Create(t.Context(), u, opts...)
+	return u, kube(t).Create(t.Context(), u, opts...)
 }
 
 // mustCreate stores obj in ns.
@@ -227,7 +222,7 @@ func causesOf(t *testing.T, err error) []metav1.StatusCause {
 func checkDecodes(t *testing.T, key client.ObjectKey) *v1alpha1.Proxy {
 	t.Helper()
 	p := &v1alpha1.Proxy{}
-	if err := kube.Get(t.Context(), key, p); err != nil {
+	if err := kube(t).Get(t.Context(), key, p); err != nil {
 		t.Fatalf("the stored object does not decode: %v", err)
 	}
 	probe := p.Spec.Probe()
@@ -252,7 +247,7 @@ func checkDecodes(t *testing.T, key client.ObjectKey) *v1alpha1.Proxy {
 	if c := p.Spec.CloudInit; c != nil && c.SecretRef != nil && c.SecretRef.SecretKey() == "" {
 		t.Error("SecretKey() is empty")
 	}
-	if err := kube.Update(t.Context(), p.DeepCopy(), client.DryRunAll); err != nil {
+	if err := kube(t).Update(t.Context(), p.DeepCopy(), client.DryRunAll); err != nil {
 		t.Errorf("writing the decoded object back: %v", err)
 	}
 	return p

@@ -13,6 +13,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/controlplane"
 )
 
 // newProviderHealth stores an object without a status.
@@ -21,10 +22,10 @@ func newProviderHealth(t *testing.T) *unstructured.Unstructured {
 	u := unstructuredFrom(t, object{
 		"apiVersion": v1alpha1.GroupVersion().String(), "kind": "ProviderHealth", "metadata": map[string]any{"name": "p-" + rand.String(10)},
 	})
-	if err := kube.Create(t.Context(), u); err != nil {
+	if err := kube(t).Create(t.Context(), u); err != nil {
 		t.Fatalf("creating a ProviderHealth: %v", err)
 	}
-	t.Cleanup(func() { _ = kube.Delete(t.Context(), u) })
+	t.Cleanup(func() { _ = kube(t).Delete(t.Context(), u) })
 	return u
 }
 
@@ -93,7 +94,7 @@ func TestProviderHealthStatus(t *testing.T) {
 			status := healthStatus()
 			tc.change(status)
 			u.Object["status"] = status
-			err := kube.Status().Update(t.Context(), u)
+			err := kube(t).Status().Update(t.Context(), u)
 			if tc.field != "" {
 				if !apierrors.IsInvalid(err) {
 					t.Fatalf("want a refusal of %s, got: %v", tc.field, err)
@@ -107,10 +108,10 @@ func TestProviderHealthStatus(t *testing.T) {
 				t.Fatal(err)
 			}
 			stored := &v1alpha1.ProviderHealth{}
-			if err := kube.Get(t.Context(), client.ObjectKeyFromObject(u), stored); err != nil {
+			if err := kube(t).Get(t.Context(), client.ObjectKeyFromObject(u), stored); err != nil {
 				t.Fatalf("the stored object does not decode: %v", err)
 			}
-			if err := kube.Status().Update(t.Context(), stored); err != nil {
+			if err := kube(t).Status().Update(t.Context(), stored); err != nil {
 				t.Errorf("writing the decoded object back: %v", err)
 			}
 		})
@@ -118,7 +119,7 @@ func TestProviderHealthStatus(t *testing.T) {
 }
 
 func TestProviderHealthDiscovery(t *testing.T) {
-	disco, err := discovery.NewDiscoveryClientForConfig(config)
+	disco, err := discovery.NewDiscoveryClientForConfig(controlplane.Config(t))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -146,7 +147,7 @@ func TestProviderHealthDiscovery(t *testing.T) {
 func TestProviderHealthColumns(t *testing.T) {
 	u := newProviderHealth(t)
 	u.Object["status"] = healthStatus()
-	if err := kube.Status().Update(t.Context(), u); err != nil {
+	if err := kube(t).Status().Update(t.Context(), u); err != nil {
 		t.Fatal(err)
 	}
 	table := getTable(t, "/apis/"+v1alpha1.GroupVersion().String()+"/providerhealths/"+u.GetName())

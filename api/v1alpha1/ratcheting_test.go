@@ -9,11 +9,11 @@ import (
 	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/util/retry"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
 const definitionName = "proxies." + v1alpha1.Group
@@ -75,7 +75,7 @@ func TestStoredViolationsCanBeFinalised(t *testing.T) {
 		u := unstructuredFrom(t, tc.obj)
 		u.SetNamespace(ns)
 		u.SetFinalizers([]string{v1alpha1.FinalizerInstance})
-		if err := kube.Create(t.Context(), u); err != nil {
+		if err := kube(t).Create(t.Context(), u); err != nil {
 			t.Fatalf("storing %q: %v", tc.name, err)
 		}
 		stored[i] = u
@@ -98,35 +98,35 @@ func finalise(t *testing.T, u *unstructured.Unstructured, wholeSpec bool) {
 	t.Helper()
 	status := u.DeepCopy()
 	status.Object["status"] = map[string]any{"phase": "Deleting", "conditions": []any{condition("Provisioned", "False")}}
-	if err := kube.Status().Update(t.Context(), status); err != nil {
+	if err := kube(t).Status().Update(t.Context(), status); err != nil {
 		t.Errorf("updating the status: %v", err)
 	}
-	if err := kube.Patch(t.Context(), u.DeepCopy(), mergePatch(`{"metadata":{"annotations":{"a":"b"}}}`)); err != nil {
+	if err := kube(t).Patch(t.Context(), u.DeepCopy(), mergePatch(`{"metadata":{"annotations":{"a":"b"}}}`)); err != nil {
 		t.Errorf("annotating: %v", err)
 	}
-	err := kube.Patch(t.Context(), u.DeepCopy(), mergePatch(`{"spec":{"cordoned":true}}`))
+	err := kube(t).Patch(t.Context(), u.DeepCopy(), mergePatch(`{"spec":{"cordoned":true}}`))
 	if wholeSpec && !apierrors.IsInvalid(err) {
 		t.Errorf("cordoning: want the broken rule to hold it back, got: %v", err)
 	}
 	if !wholeSpec && err != nil {
 		t.Errorf("cordoning: %v", err)
 	}
-	if err := kube.Delete(t.Context(), u.DeepCopy()); err != nil {
+	if err := kube(t).Delete(t.Context(), u.DeepCopy()); err != nil {
 		t.Fatalf("deleting: %v", err)
 	}
 	deleting := u.DeepCopy()
-	if err := kube.Get(t.Context(), client.ObjectKeyFromObject(u), deleting); err != nil || deleting.GetDeletionTimestamp() == nil {
+	if err := kube(t).Get(t.Context(), client.ObjectKeyFromObject(u), deleting); err != nil || deleting.GetDeletionTimestamp() == nil {
 		t.Fatalf("the finalizer did not hold the object (%v)", err)
 	}
 	deleting.Object["status"] = map[string]any{"phase": "Deleting"}
-	if err := kube.Status().Update(t.Context(), deleting); err != nil {
+	if err := kube(t).Status().Update(t.Context(), deleting); err != nil {
 		t.Errorf("updating the status while deleting: %v", err)
 	}
 	deleting.SetFinalizers(nil)
-	if err := kube.Update(t.Context(), deleting); err != nil {
+	if err := kube(t).Update(t.Context(), deleting); err != nil {
 		t.Fatalf("removing the finalizer: %v", err)
 	}
-	if err := kube.Get(t.Context(), client.ObjectKeyFromObject(u), u.DeepCopy()); !apierrors.IsNotFound(err) {
+	if err := kube(t).Get(t.Context(), client.ObjectKeyFromObject(u), u.DeepCopy()); !apierrors.IsNotFound(err) {
 		t.Errorf("want the object gone, got: %v", err)
 	}
 }
@@ -134,7 +134,7 @@ func finalise(t *testing.T, u *unstructured.Unstructured, wholeSpec bool) {
 func definition(t *testing.T) *apiextensionsv1.CustomResourceDefinition {
 	t.Helper()
 	crd := &apiextensionsv1.CustomResourceDefinition{}
-	if err := kube.Get(t.Context(), client.ObjectKey{Name: definitionName}, crd); err != nil {
+	if err := kube(t).Get(t.Context(), client.ObjectKey{Name: definitionName}, crd); err != nil {
 		t.Fatalf("reading the definition: %v", err)
 	}
 	return crd
@@ -145,11 +145,11 @@ func replaceSchema(ctx context.Context, t *testing.T, crd *apiextensionsv1.Custo
 	t.Helper()
 	err := retry.RetryOnConflict(retry.DefaultRetry, func() error {
 		live := &apiextensionsv1.CustomResourceDefinition{}
-		if err := kube.Get(ctx, client.ObjectKey{Name: definitionName}, live); err != nil {
+		if err := kube(t).Get(ctx, client.ObjectKey{Name: definitionName}, live); err != nil {
 			return err
 		}
 		live.Spec.Versions = crd.DeepCopy().Spec.Versions
-		return kube.Update(ctx, live)
+		return kube(t).Update(ctx, live)
 	})
 	if err != nil {
 		t.Fatalf("updating the definition: %v", err)
@@ -160,12 +160,8 @@ func replaceSchema(ctx context.Context, t *testing.T, crd *apiextensionsv1.Custo
 func awaitAnswer(t *testing.T, ns string, obj object, want func(error) bool) {
 	t.Helper()
 	var last error
-	err := wait.PollUntilContextTimeout(t.Context(), settlePoll, settleTimeout, true, func(context.Context) (bool, error) {
-		_, last = create(t, ns, obj, client.DryRunAll)
-		return want(last), nil
-	})
-	if err != nil {
-		t.Fatalf("the definition did not take effect: %v, last answer: %v", err, last)
+	if !eventually.Holds(func() bool { _, last = create(t, ns, obj, client.DryRunAll); return want(last) }) {
+		t.Fatalf("the definition did not take effect; last response: %v", last)
 	}
 }
 

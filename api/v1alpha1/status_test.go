@@ -89,11 +89,11 @@ func TestStatusValues(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			next := u.DeepCopy()
-			if err := kube.Get(t.Context(), client.ObjectKeyFromObject(u), next); err != nil {
+			if err := kube(t).Get(t.Context(), client.ObjectKeyFromObject(u), next); err != nil {
 				t.Fatalf("reading the Proxy: %v", err)
 			}
 			next.Object["status"] = unstructuredFrom(t, build(object{}, []edit{top("status", tc.status)})).Object["status"]
-			err := kube.Status().Update(t.Context(), next)
+			err := kube(t).Status().Update(t.Context(), next)
 			if tc.field != "" {
 				wantRejected(t, err, tc.field, tc.want, tc.reason)
 				return
@@ -102,7 +102,7 @@ func TestStatusValues(t *testing.T) {
 				t.Fatalf("%s: want accepted, got: %v", tc.reason, err)
 			}
 			p := checkDecodes(t, client.ObjectKeyFromObject(u))
-			if err := kube.Status().Update(t.Context(), p); err != nil {
+			if err := kube(t).Status().Update(t.Context(), p); err != nil {
 				t.Errorf("writing the decoded status back: %v", err)
 			}
 		})
@@ -120,7 +120,7 @@ func TestStatusIsASubresource(t *testing.T) {
 	next := u.DeepCopy()
 	next.Object["status"] = map[string]any{"phase": "Ready"}
 	next.Object["spec"] = map[string]any{"provider": "other", "cordoned": true}
-	if err := kube.Status().Update(t.Context(), next); err != nil {
+	if err := kube(t).Status().Update(t.Context(), next); err != nil {
 		t.Fatalf("updating the status: %v", err)
 	}
 	p := checkDecodes(t, client.ObjectKeyFromObject(u))
@@ -130,7 +130,7 @@ func TestStatusIsASubresource(t *testing.T) {
 
 	p.Status.Phase = v1alpha1.PhaseFailed
 	p.Spec.Cordoned = true
-	if err := kube.Update(t.Context(), p); err != nil {
+	if err := kube(t).Update(t.Context(), p); err != nil {
 		t.Fatalf("updating the spec: %v", err)
 	}
 	p = checkDecodes(t, client.ObjectKeyFromObject(u))
@@ -148,7 +148,7 @@ func TestConditionsMergeByType(t *testing.T) {
 		patch.SetName(u.GetName())
 		patch.SetNamespace(u.GetNamespace())
 		patch.Object["status"] = map[string]any{"conditions": conditions}
-		if err := kube.Status().Apply(t.Context(), client.ApplyConfigurationFromUnstructured(patch), client.FieldOwner(owner)); err != nil {
+		if err := kube(t).Status().Apply(t.Context(), client.ApplyConfigurationFromUnstructured(patch), client.FieldOwner(owner)); err != nil {
 			t.Fatalf("applying conditions as %s: %v", owner, err)
 		}
 	}

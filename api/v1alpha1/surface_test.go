@@ -16,6 +16,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/controlplane"
 )
 
 func TestUnknownFields(t *testing.T) {
@@ -36,7 +37,7 @@ func TestUnknownFields(t *testing.T) {
 }
 
 func TestDiscovery(t *testing.T) {
-	disco, err := discovery.NewDiscoveryClientForConfig(config)
+	disco, err := discovery.NewDiscoveryClientForConfig(controlplane.Config(t))
 	if err != nil {
 		t.Fatalf("making a discovery client: %v", err)
 	}
@@ -82,7 +83,7 @@ func TestSelectableFields(t *testing.T) {
 		{fields: client.MatchingFields{"spec.mode": "Managed", "spec.provider": "gcp"}, want: 1},
 	} {
 		var list v1alpha1.ProxyList
-		if err := kube.List(t.Context(), &list, client.InNamespace(ns), tc.fields); err != nil {
+		if err := kube(t).List(t.Context(), &list, client.InNamespace(ns), tc.fields); err != nil {
 			t.Errorf("%v: %v", tc.fields, err)
 			continue
 		}
@@ -91,7 +92,7 @@ func TestSelectableFields(t *testing.T) {
 		}
 	}
 	var list v1alpha1.ProxyList
-	if err := kube.List(t.Context(), &list, client.InNamespace(ns), client.MatchingFields{"spec.port": "1"}); err == nil {
+	if err := kube(t).List(t.Context(), &list, client.InNamespace(ns), client.MatchingFields{"spec.port": "1"}); err == nil {
 		t.Error("spec.port can be selected by")
 	}
 }
@@ -100,7 +101,7 @@ func TestPrintColumns(t *testing.T) {
 	ns := newNamespace(t)
 	u := mustCreate(t, ns, managed(set("placement.zone", "zone-a")))
 	u.Object["status"] = map[string]any{"phase": "Ready", "ip": "192.0.2.1", "latencyMillis": int64(12), "providerID": "hosts/a"}
-	if err := kube.Status().Update(t.Context(), u); err != nil {
+	if err := kube(t).Status().Update(t.Context(), u); err != nil {
 		t.Fatalf("updating the status: %v", err)
 	}
 
@@ -135,11 +136,11 @@ func TestPrintColumns(t *testing.T) {
 // getTable asks for path the way kubectl get does.
 func getTable(t *testing.T, path string) metav1.Table {
 	t.Helper()
-	httpClient, err := rest.HTTPClientFor(config)
+	httpClient, err := rest.HTTPClientFor(controlplane.Config(t))
 	if err != nil {
 		t.Fatalf("making an HTTP client: %v", err)
 	}
-	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, strings.TrimSuffix(config.Host, "/")+path, nil)
+	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, strings.TrimSuffix(controlplane.Config(t).Host, "/")+path, nil)
 	if err != nil {
 		t.Fatalf("making a request: %v", err)
 	}

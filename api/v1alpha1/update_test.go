@@ -23,12 +23,12 @@ func TestUpdates(t *testing.T) {
 			next.SetName(u.GetName())
 			next.SetNamespace(u.GetNamespace())
 			next.SetResourceVersion(u.GetResourceVersion())
-			return kube.Update(t.Context(), next)
+			return kube(t).Update(t.Context(), next)
 		}
 	}
 	patch := func(p client.Patch) func(*testing.T, *unstructured.Unstructured) error {
 		return func(t *testing.T, u *unstructured.Unstructured) error {
-			return kube.Patch(t.Context(), u.DeepCopy(), p)
+			return kube(t).Patch(t.Context(), u.DeepCopy(), p)
 		}
 	}
 	ns := newNamespace(t)
@@ -97,7 +97,7 @@ func TestUpdates(t *testing.T) {
 				return
 			}
 			// Nothing but this test acts on the object, so nothing else would let it go.
-			if err := kube.Patch(t.Context(), p, mergePatch(`{"metadata":{"finalizers":null}}`)); err != nil {
+			if err := kube(t).Patch(t.Context(), p, mergePatch(`{"metadata":{"finalizers":null}}`)); err != nil {
 				t.Errorf("removing the finalizer: %v", err)
 			}
 		})
@@ -107,13 +107,13 @@ func TestUpdates(t *testing.T) {
 func TestMetadataChangesKeepTheGeneration(t *testing.T) {
 	u := mustCreate(t, newNamespace(t), managed())
 	before := u.GetGeneration()
-	if err := kube.Patch(t.Context(), u, mergePatch(`{"metadata":{"annotations":{"a":"b"},"labels":{"c":"d"}}}`)); err != nil {
+	if err := kube(t).Patch(t.Context(), u, mergePatch(`{"metadata":{"annotations":{"a":"b"},"labels":{"c":"d"}}}`)); err != nil {
 		t.Fatalf("annotating: %v", err)
 	}
 	if u.GetGeneration() != before {
 		t.Errorf("an annotation moved the generation from %d to %d", before, u.GetGeneration())
 	}
-	if err := kube.Patch(t.Context(), u, mergePatch(`{"spec":{"cordoned":true}}`)); err != nil {
+	if err := kube(t).Patch(t.Context(), u, mergePatch(`{"spec":{"cordoned":true}}`)); err != nil {
 		t.Fatalf("cordoning: %v", err)
 	}
 	if u.GetGeneration() == before {
@@ -129,7 +129,7 @@ func TestServerSideApply(t *testing.T) {
 		u.SetGenerateName("")
 		u.SetName(name)
 		u.SetNamespace(ns)
-		return kube.Apply(t.Context(), client.ApplyConfigurationFromUnstructured(u), append(opts, client.FieldOwner(owner))...)
+		return kube(t).Apply(t.Context(), client.ApplyConfigurationFromUnstructured(u), append(opts, client.FieldOwner(owner))...)
 	}
 	mustApply := func(t *testing.T, owner, name string, obj object) {
 		t.Helper()

@@ -21,6 +21,8 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/instancelock"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
 // The documented exit codes.
@@ -34,6 +36,9 @@ const (
 const patience = 30 * time.Second
 
 func TestMain(m *testing.M) {
+	if tier.Quick() {
+		return // every test here runs the built program
+	}
 	dir, err := os.MkdirTemp("", "egress-proxy-test")
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
@@ -231,7 +236,7 @@ func TestProcessProxiesAndStopsGracefully(t *testing.T) {
 	// Rotation needs no restart.
 	write(t, auth+".new", "user:two", 0o600)
 	rename(t, auth+".new", auth)
-	eventually(t, "the new credentials are in force", func() bool { return status(t, proxy, "user:two") == http.StatusBadRequest })
+	eventually.True(t, "the new credentials are in force", func() bool { return status(t, proxy, "user:two") == http.StatusBadRequest })
 	if got := status(t, proxy, "user:one"); got != http.StatusProxyAuthRequired {
 		t.Fatalf("old credentials get %d", got)
 	}
@@ -244,7 +249,7 @@ func TestProcessProxiesAndStopsGracefully(t *testing.T) {
 	}
 
 	r.signal(syscall.SIGTERM)
-	eventually(t, "the port is closed", func() bool {
+	eventually.True(t, "the port is closed", func() bool {
 		c, err := net.Dial("tcp", proxy)
 		if err == nil {
 			_ = c.Close()
@@ -329,20 +334,6 @@ func proxyAuth(pair string) string {
 		return ""
 	}
 	return "Proxy-Authorization: Basic " + base64.StdEncoding.EncodeToString([]byte(pair)) + "\r\n"
-}
-
-func eventually(t *testing.T, what string, condition func() bool) {
-	t.Helper()
-	ticker := time.NewTicker(50 * time.Millisecond)
-	defer ticker.Stop()
-	expired := time.After(patience)
-	for !condition() {
-		select {
-		case <-ticker.C:
-		case <-expired:
-			t.Fatalf("timed out waiting: %s", what)
-		}
-	}
 }
 
 func must(t *testing.T, err error) {

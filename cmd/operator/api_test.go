@@ -15,7 +15,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/apimachinery/pkg/util/wait"
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -78,22 +77,6 @@ func (c crawler) send(method, path, key, body string) (out reply) {
 	}
 	out.status = res.StatusCode
 	return out
-}
-
-// until waits for a condition.
-func until(t *testing.T, what string, done func() bool) {
-	t.Helper()
-	untilWithin(t, 40*time.Second, what, done)
-}
-
-func untilWithin(t *testing.T, limit time.Duration, what string, done func() bool) {
-	t.Helper()
-	err := wait.PollUntilContextTimeout(t.Context(), 25*time.Millisecond, limit, true, func(context.Context) (bool, error) {
-		return done(), nil
-	})
-	if err != nil {
-		t.Fatalf("not within %s: %s", limit, what)
-	}
 }
 
 // cluster is a client for the control plane.

@@ -18,13 +18,14 @@ import (
 	"github.com/go-logr/logr"
 	coordinationv1 "k8s.io/api/coordination/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 	ctrl "sigs.k8s.io/controller-runtime"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/controlplane"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
 var (
@@ -34,6 +35,9 @@ var (
 )
 
 func TestMain(m *testing.M) {
+	if tier.Quick() {
+		return // every test here runs the built program
+	}
 	ctrl.SetLogger(logr.Discard())
 	code, err := withBinaries(m)
 	if err != nil {
@@ -148,12 +152,8 @@ func (p *operatorProcess) status(path string) int {
 func (p *operatorProcess) eventually(t *testing.T, path string, want int) {
 	t.Helper()
 	last := 0
-	err := wait.PollUntilContextTimeout(t.Context(), 50*time.Millisecond, 40*time.Second, true, func(context.Context) (bool, error) {
-		last = p.status(path)
-		return last == want, nil
-	})
-	if err != nil {
-		t.Fatalf("GET %s answers %d, want %d", path, last, want)
+	if !eventually.Holds(func() bool { last = p.status(path); return last == want }) {
+		t.Fatalf("GET %s returns %d, want %d", path, last, want)
 	}
 }
 

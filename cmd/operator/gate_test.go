@@ -8,6 +8,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
 )
 
@@ -18,7 +19,7 @@ func TestADenialShowsAtOnce(t *testing.T) {
 	x.publish(providersOf(x.entry("cloud", "project-a", "")))
 	p := x.start("--provider-check-interval=1h")
 	x.create("first", "cloud")
-	until(t, "the first Proxy Ready", func() bool { return x.ready("first") })
+	eventually.True(t, "the first Proxy Ready", func() bool { return x.ready("first") })
 	health := func() string {
 		h := &v1alpha1.ProviderHealth{}
 		if err := x.c.Get(t.Context(), client.ObjectKey{Name: x.named("cloud")}, h); err != nil {
@@ -26,13 +27,13 @@ func TestADenialShowsAtOnce(t *testing.T) {
 		}
 		return said(meta.FindStatusCondition(h.Status.Conditions, v1alpha1.ConditionReady))
 	}
-	until(t, "the entry is healthy", func() bool { return strings.HasPrefix(health(), "True ") })
+	eventually.True(t, "the entry is healthy", func() bool { return strings.HasPrefix(health(), "True ") })
 	for _, call := range []string{"instances.insert", "instances.get", "instances.aggregatedList", "disks.aggregatedList", "disks.get", "zones.get"} {
 		x.emulator.Inject(gcpemulator.On(call), gcpemulator.Fault{Status: 401})
 	}
 	x.create("second", "cloud")
-	until(t, "the second Proxy waits", func() bool { return strings.HasPrefix(x.provisioned("second"), "False ProviderUnavailable") })
-	until(t, "the entry is not healthy", func() bool { return strings.HasPrefix(health(), "False Unauthorized") })
+	eventually.True(t, "the second Proxy waits", func() bool { return strings.HasPrefix(x.provisioned("second"), "False ProviderUnavailable") })
+	eventually.True(t, "the entry is not healthy", func() bool { return strings.HasPrefix(health(), "False Unauthorized") })
 	if !x.ready("first") {
 		t.Error("the first Proxy was given up")
 	}

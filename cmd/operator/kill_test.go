@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"fmt"
 	"math/rand/v2"
 	"net"
@@ -18,12 +17,12 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
 )
 
@@ -142,14 +141,7 @@ func (f *fleetOnHost) wrong() error {
 
 func (f *fleetOnHost) converges(within time.Duration) {
 	f.t.Helper()
-	var last error
-	err := wait.PollUntilContextTimeout(f.t.Context(), 100*time.Millisecond, within, true, func(context.Context) (bool, error) {
-		last = f.wrong()
-		return last == nil, nil
-	})
-	if err != nil {
-		f.t.Fatalf("not converged within %s: %v", within, last)
-	}
+	eventually.Within(within).Succeeds(f.t, "convergence", f.wrong)
 }
 
 // TestKilledAtAnyInstantItConverges kills the real operator with SIGKILL at random instants while Proxies are created,
@@ -254,9 +246,9 @@ func (f *fleetOnHost) freeze(p *operatorProcess) {
 	dir, err := os.Open(f.dir)
 	fatal(f.t, err)
 	defer dir.Close()
-	until(f.t, "the folder's lock", func() bool { return syscall.Flock(int(dir.Fd()), syscall.LOCK_EX|syscall.LOCK_NB) == nil })
+	eventually.True(f.t, "the folder's lock", func() bool { return syscall.Flock(int(dir.Fd()), syscall.LOCK_EX|syscall.LOCK_NB) == nil })
 	fatal(f.t, p.Process.Signal(syscall.SIGSTOP))
-	until(f.t, "the process stopped", func() bool {
+	eventually.True(f.t, "the process stopped", func() bool {
 		stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.Process.Pid))
 		return err == nil && strings.Contains(string(stat), ") T ")
 	})
@@ -274,17 +266,15 @@ func waitForConnections(t *testing.T, address string, n int) {
 		t.Fatal(err)
 	}
 	local := fmt.Sprintf("0100007F:%04X", number)
-	err = wait.PollUntilContextTimeout(t.Context(), 10*time.Millisecond, 10*time.Second, true, func(context.Context) (bool, error) {
+	eventually.True(t, fmt.Sprintf("%d connections to %s", n, address), func() bool {
 		table, err := os.ReadFile("/proc/net/tcp")
+		fatal(t, err)
 		established := 0
 		for _, line := range strings.Split(string(table), "\n") {
 			if f := strings.Fields(line); len(f) > 3 && f[1] == local && f[3] == "01" {
 				established++
 			}
 		}
-		return established >= n, err
+		return established >= n
 	})
-	if err != nil {
-		t.Fatalf("fewer than %d connections to %s: %v", n, address, err)
-	}
 }

@@ -9,6 +9,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/operator/leaderlabel"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
 // pods are Pods of one namespace, as far as the leader's label is concerned.
@@ -70,7 +71,7 @@ func TestTheServiceFindsTheLeader(t *testing.T) {
 			"--leader-election-id=mine", "--leader-election-namespace", elections.namespace, "--pod-name", pod, "--pod-namespace", own.namespace)
 	}
 	first := start("first")
-	until(t, "the first alone labelled", func() bool { return own.only("mine", "first") })
+	eventually.True(t, "the first alone labelled", func() bool { return own.only("mine", "first") })
 	second := start("second")
 	second.eventually(t, "/v1/proxies", http.StatusServiceUnavailable)
 	if !own.only("mine", "first") || first.status("/v1/proxies") != http.StatusOK {
@@ -79,7 +80,7 @@ func TestTheServiceFindsTheLeader(t *testing.T) {
 	if err := first.stop(t); err != nil {
 		t.Fatalf("after SIGTERM: %v", err)
 	}
-	until(t, "the second alone labelled", func() bool { return own.only("mine", "second") })
+	eventually.True(t, "the second alone labelled", func() bool { return own.only("mine", "second") })
 	second.eventually(t, "/v1/proxies", http.StatusOK)
 	if err := second.stop(t); err != nil {
 		t.Fatalf("after SIGTERM: %v", err)

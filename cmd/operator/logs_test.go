@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/logtest"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
 )
@@ -45,17 +46,17 @@ func TestAFleetAtRestLogsNothing(t *testing.T) {
 	}
 	createExternal(t, x.c, x.ns, "external", startForwardProxy(t))
 	for _, name := range append(names, "external") {
-		until(t, name+" Ready", func() bool { return x.ready(name) })
+		eventually.True(t, name+" Ready", func() bool { return x.ready(name) })
 	}
 	sweep := sweeps(t, metrics)
-	until(t, "a sweep", sweep)
-	until(t, "the last word about it", func() bool {
+	eventually.True(t, "a sweep", sweep)
+	eventually.True(t, "the last word about it", func() bool {
 		return strings.Contains(p.log.String(), "targets are ready") || strings.Contains(p.log.String(), "target is ready")
 	})
 	before, lists, instance := p.log.String(), x.emulator.Calls("instances.aggregatedList"), x.get("one").Status.ProviderID
 	crawler := p.crawler(t, "t0ken-of-the-test")
 	for range 2 {
-		until(t, "another sweep", func() bool {
+		eventually.True(t, "another sweep", func() bool {
 			if got := crawler.lease("", "{}"); got.status == 201 {
 				crawler.send("DELETE", "/v1/leases/"+got.LeaseID, "", "")
 			}

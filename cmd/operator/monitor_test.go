@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
 )
 
@@ -21,19 +22,19 @@ func TestTheLeaderAloneChecksProviders(t *testing.T) {
 		metrics[i] = ports.Address(t)
 		replicas[i] = x.start("--leader-elect", shortElection, "--provider-check-interval=1s", "--metrics-bind-address", metrics[i])
 		if i == 0 {
-			until(t, "the leader checks", func() bool { return checks(0) })
+			eventually.True(t, "the leader checks", func() bool { return checks(0) })
 		}
 	}
-	until(t, "the other one is up", func() bool { return strings.Contains(scrape(t, metrics[1]), "proxy_operator_leases_active") })
+	eventually.True(t, "the other one is up", func() bool { return strings.Contains(scrape(t, metrics[1]), "proxy_operator_leases_active") })
 	before := x.emulator.Calls("disks.aggregatedList")
-	until(t, "some more calls", func() bool { return x.emulator.Calls("disks.aggregatedList") > before+3 })
+	eventually.True(t, "some more calls", func() bool { return x.emulator.Calls("disks.aggregatedList") > before+3 })
 	if checks(1) {
 		t.Error("the one that does not lead checks, too")
 	}
 	if err := replicas[0].Process.Kill(); err != nil {
 		t.Fatal(err)
 	}
-	until(t, "the other one checks", func() bool { return checks(1) })
+	eventually.True(t, "the other one checks", func() bool { return checks(1) })
 	if err := replicas[1].stop(t); err != nil {
 		t.Error(err)
 	}

@@ -14,7 +14,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/timing"
 )
 
 // resident is what the process has in memory, in KiB.
@@ -54,8 +56,8 @@ func TestStrangersAtMetricsAndProbes(t *testing.T) {
 		}
 		return nil
 	}
-	until(t, "healthy", func() bool { return healthy() == nil })
-	until(t, "metrics", func() bool { return strings.Contains(scrape(t, metrics), "proxy_operator_leader 1") })
+	eventually.True(t, "healthy", func() bool { return healthy() == nil })
+	eventually.True(t, "metrics", func() bool { return strings.Contains(scrape(t, metrics), "proxy_operator_leader 1") })
 
 	for port, address := range map[string]string{"metrics": metrics, "probes": p.probes} {
 		send := func(text string) (net.Conn, *bufio.Reader) {
@@ -74,9 +76,10 @@ func TestStrangersAtMetricsAndProbes(t *testing.T) {
 		// One that does not come to its end is cut off.
 		began := time.Now()
 		_, r = send("GET / HTTP/1.1\r\nHost:")
-		if _, err := r.ReadByte(); err == nil || errors.Is(err, os.ErrDeadlineExceeded) || time.Since(began) > 15*time.Second {
-			t.Errorf("%s: half a header: %v after %s", port, err, time.Since(began))
+		if _, err := r.ReadByte(); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Errorf("%s: half a header: %v", port, err)
 		}
+		timing.AtMost(t, port+"_port_header_timeout", time.Since(began), 15*time.Second)
 		before, files := p.resident(t), p.files(t)
 		for range 600 {
 			send("GET / HTTP/1.1\r\nHost: x\r\nA: " + strings.Repeat("a", 15<<10))

@@ -16,6 +16,8 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
 )
 
@@ -51,9 +53,7 @@ func (g *gauge) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // TestAThousandAreReleasedByAnEntry adds the entry that a thousand Proxies have waited for.
 func TestAThousandAreReleasedByAnEntry(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes a minute")
-	}
+	tier.Full(t, "it creates a thousand VMs")
 	const proxies = 1000
 	x := &cloudOnHost{t: t, c: cluster(t), folder: t.TempDir(), port: 3128}
 	x.ns = newNamespace(t, x.c)
@@ -100,10 +100,10 @@ func TestAThousandAreReleasedByAnEntry(t *testing.T) {
 			return next == proxies
 		}
 	}
-	untilWithin(t, 2*time.Minute, "all wait for the entry", all(metav1.ConditionFalse, v1alpha1.ReasonProviderNotConfigured))
+	eventually.Within(2*time.Minute).True(t, "all wait for the entry", all(metav1.ConditionFalse, v1alpha1.ReasonProviderNotConfigured))
 	began := time.Now()
 	x.publish(providersOf(strings.Replace(x.entry("late", "project-a", ""), emulator.URL, front.URL, 1)))
-	untilWithin(t, 6*time.Minute, "all are created", all(metav1.ConditionTrue, v1alpha1.ReasonCreated))
+	eventually.Within(6*time.Minute).True(t, "all are created", all(metav1.ConditionTrue, v1alpha1.ReasonCreated))
 	took := time.Since(began)
 
 	g.mu.Lock()

@@ -10,6 +10,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
 )
@@ -24,9 +25,9 @@ func TestTheProvidersFileIsFollowed(t *testing.T) {
 	p := x.start("--gc-interval=10s", "--gc-min-age=1m", "--gc-allow-namespaced", "--metrics-bind-address", metrics, "--provider-check-interval=1h")
 	x.create("used", "cloud")
 	x.create("waiting", "late")
-	until(t, "the first Proxy Ready", func() bool { return x.ready("used") })
-	until(t, "the second one waits for its entry", func() bool { return strings.HasPrefix(x.provisioned("waiting"), "False ProviderNotConfigured") })
-	until(t, "the entries shown", func() bool {
+	eventually.True(t, "the first Proxy Ready", func() bool { return x.ready("used") })
+	eventually.True(t, "the second one waits for its entry", func() bool { return strings.HasPrefix(x.provisioned("waiting"), "False ProviderNotConfigured") })
+	eventually.True(t, "the entries shown", func() bool {
 		return strings.HasPrefix(x.accepted("cloud"), "True ") && strings.HasPrefix(x.accepted("spare"), "True ")
 	})
 	used, calls := x.get("used").Status.ProviderID, x.calls()
@@ -39,7 +40,7 @@ func TestTheProvidersFileIsFollowed(t *testing.T) {
 
 	// An edited project that is in use is refused, one that is not is taken.
 	x.publish(providersOf(x.entry("cloud", "project-b", ""), x.entry("spare", "project-a", "  maxInstances: 7\n")))
-	until(t, "the refusal shown", func() bool { return strings.HasPrefix(x.accepted("cloud"), "False InUse: ") })
+	eventually.True(t, "the refusal shown", func() bool { return strings.HasPrefix(x.accepted("cloud"), "False InUse: ") })
 	if got := x.accepted("cloud"); !strings.Contains(got, used+" is in use") || !strings.Contains(got, `"project-b"`) {
 		t.Errorf("the refusal says %q", got)
 	}
@@ -70,7 +71,7 @@ func TestTheProvidersFileIsFollowed(t *testing.T) {
 	} {
 		spoiled.publish()
 		for _, entry := range []string{"cloud", "spare"} {
-			until(t, spoiled.what+" shown at "+entry, func() bool {
+			eventually.True(t, spoiled.what+" shown at "+entry, func() bool {
 				return strings.HasPrefix(x.accepted(entry), "False ") && strings.Contains(x.accepted(entry), spoiled.want)
 			})
 		}
@@ -82,10 +83,10 @@ func TestTheProvidersFileIsFollowed(t *testing.T) {
 
 	// An added entry releases who waited for it.
 	x.publish(providersOf(cloud, x.entry("spare", "project-a", ""), x.entry("late", "project-a", "")))
-	until(t, "everything accepted again", func() bool {
+	eventually.True(t, "everything accepted again", func() bool {
 		return strings.HasPrefix(x.accepted("cloud"), "True ") && strings.HasPrefix(x.accepted("late"), "True ")
 	})
-	until(t, "the Proxy that waited Ready", func() bool { return x.ready("waiting") })
+	eventually.True(t, "the Proxy that waited Ready", func() bool { return x.ready("waiting") })
 	calls++
 	if got := x.calls(); got != calls {
 		t.Errorf("%d calls that change something, want %d", got, calls)
@@ -96,14 +97,14 @@ func TestTheProvidersFileIsFollowed(t *testing.T) {
 	// the same project.
 	x.publish(providersOf(x.entry("spare", "project-a", ""), x.entry("late", "project-a", "")))
 	// Words alone are told once a minute.
-	untilWithin(t, 80*time.Second, "the Proxy shown as unmanaged", func() bool { return strings.Contains(x.provisioned("used"), "unmanaged") })
-	until(t, "the entry's health gone", func() bool {
+	eventually.Within(80*time.Second).True(t, "the Proxy shown as unmanaged", func() bool { return strings.Contains(x.provisioned("used"), "unmanaged") })
+	eventually.True(t, "the entry's health gone", func() bool {
 		err := x.c.Get(t.Context(), client.ObjectKey{Name: x.named("cloud")}, &v1alpha1.ProviderHealth{})
 		return client.IgnoreNotFound(err) == nil && err != nil
 	})
 	sweep := sweeps(t, metrics)
 	for range 2 {
-		until(t, "another sweep", sweep)
+		eventually.True(t, "another sweep", sweep)
 	}
 	serves("unmanaged")
 	if got := x.calls(); got != calls {
@@ -113,14 +114,14 @@ func TestTheProvidersFileIsFollowed(t *testing.T) {
 	// Back with another project it would disown what is there; as it was, it goes on.
 	said := len(p.log.String())
 	x.publish(providersOf(x.entry("cloud", "project-b", ""), x.entry("spare", "project-a", "")))
-	until(t, "the refusal in the log", func() bool {
+	eventually.True(t, "the refusal in the log", func() bool {
 		return strings.Contains(p.log.String()[said:], `"provider":"`+x.named("cloud")+`","reason":"InUse"`) && strings.Contains(x.provisioned("used"), "unmanaged")
 	})
 	x.publish(providersOf(cloud, x.entry("spare", "project-a", ""), x.entry("late", "project-a", "")))
-	untilWithin(t, 80*time.Second, "the Proxy managed again", func() bool { return !strings.Contains(x.provisioned("used"), "unmanaged") })
+	eventually.Within(80*time.Second).True(t, "the Proxy managed again", func() bool { return !strings.Contains(x.provisioned("used"), "unmanaged") })
 	x.remove("used")
 	x.remove("waiting")
-	until(t, "everything gone", func() bool {
+	eventually.True(t, "everything gone", func() bool {
 		return len(x.emulator.Leftovers()) == 0 && x.get("used").Name == "" && x.get("waiting").Name == ""
 	})
 	if err := p.stop(t); err != nil {
@@ -158,7 +159,7 @@ func TestKilledDuringAReloadItLeaksNothing(t *testing.T) {
 		x.publish(c.change)
 		// Once the entry is on its way out its instances are listed no more.
 		lists, since := -1, time.Now()
-		until(t, c.what+": the reload under way", func() bool {
+		eventually.True(t, c.what+": the reload under way", func() bool {
 			if n := x.emulator.Calls("instances.aggregatedList"); n != lists {
 				lists, since = n, time.Now()
 			}
@@ -174,12 +175,12 @@ func TestKilledDuringAReloadItLeaksNothing(t *testing.T) {
 			x.publish(before)
 		}
 		next := x.start("--gc-interval=10s", "--gc-min-age=1m", "--gc-allow-namespaced")
-		until(t, c.what+": Ready", func() bool { return x.ready(name) })
+		eventually.True(t, c.what+": Ready", func() bool { return x.ready(name) })
 		if got := x.emulator.Leftovers(); len(got) != 2 { // a VM and its disk
 			t.Errorf("%s: there are %v", c.what, got)
 		}
 		x.remove(name)
-		until(t, c.what+": gone", func() bool { return x.get(name).Name == "" && len(x.emulator.Leftovers()) == 0 })
+		eventually.True(t, c.what+": gone", func() bool { return x.get(name).Name == "" && len(x.emulator.Leftovers()) == 0 })
 		if err := next.stop(t); err != nil {
 			t.Error(err)
 		}

@@ -16,6 +16,8 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
 // door stands in front of the control plane and keeps a record of who comes through it.
@@ -102,7 +104,7 @@ func TestTheElectionsTimeoutIsItsOwn(t *testing.T) {
 	p.eventually(t, "/v1/proxies", http.StatusOK)
 	const cut = duration / 3
 	watched := map[string]bool{}
-	until(t, "watches that are older than three time-outs", func() bool {
+	eventually.True(t, "watches that are older than three time-outs", func() bool {
 		for _, r := range d.all() {
 			if r.query.Get("watch") != "" && time.Since(r.began) > 3*cut {
 				watched[r.path[strings.LastIndex(r.path, "/"):]] = true

@@ -4,6 +4,8 @@ import (
 	"net/http"
 	"slices"
 	"testing"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
 const leaseRequest = `{"target":"shop.example"}`
@@ -24,7 +26,7 @@ func TestLeasesAndKeysEndWithTheirLedger(t *testing.T) {
 	}
 	offered := func(who crawler) {
 		t.Helper()
-		until(t, "the proxy offered", func() bool { return len(who.get("/v1/proxies?healthy=true").Proxies) == 1 })
+		eventually.True(t, "the proxy offered", func() bool { return len(who.get("/v1/proxies?healthy=true").Proxies) == 1 })
 	}
 	var epochs []string
 	// leases expects the one place of the proxy to be had, and the key to stand for the lease that was got.

@@ -13,6 +13,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
 // A restart takes a verdict over for the credentials that it is about, and for no others.
@@ -49,7 +50,7 @@ func TestARestartOffersNoPasswordThatHasNotWorked(t *testing.T) {
 	fatal(t, c.Create(t.Context(), p))
 	defer func() { fatal(t, c.Delete(t.Context(), p)) }()
 	readyWithAnother := func(before string) string {
-		until(t, "Ready on record with other credentials", func() bool {
+		eventually.True(t, "Ready on record with other credentials", func() bool {
 			return c.Get(t.Context(), client.ObjectKeyFromObject(p), p) == nil && p.Status.Phase == v1alpha1.PhaseReady && p.Status.CredentialRevision != before
 		})
 		return p.Status.CredentialRevision
@@ -57,7 +58,7 @@ func TestARestartOffersNoPasswordThatHasNotWorked(t *testing.T) {
 	firstAnswer := func() (got reply) {
 		o := startOperator(t, noProviders, "--namespace", ns, loopbackAllowed)
 		who := o.crawler(t, "t0ken-of-the-test")
-		until(t, "an answer", func() bool {
+		eventually.True(t, "an answer", func() bool {
 			got = who.lease("", `{"waitSeconds":2}`)
 			return got.status != 0 && got.status != http.StatusServiceUnavailable
 		})

@@ -19,6 +19,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
@@ -70,7 +71,7 @@ func TestTheAPISpeaksHTTPS(t *testing.T) {
 		}
 		return chain
 	}
-	until(t, "the first certificate", func() bool { return bytes.Equal(shown(), first.Raw) })
+	eventually.True(t, "the first certificate", func() bool { return bytes.Equal(shown(), first.Raw) })
 	roots := x509.NewCertPool()
 	roots.AddCert(first)
 	c, err := client.New(client.Options{
@@ -79,23 +80,23 @@ func TestTheAPISpeaksHTTPS(t *testing.T) {
 	})
 	fatal(t, err)
 	t.Cleanup(func() { _ = c.Close(context.WithoutCancel(t.Context())) })
-	until(t, "an answer of the leader", func() bool {
+	eventually.True(t, "an answer of the leader", func() bool {
 		for _, err := range c.Proxies(t.Context(), client.ListOptions{}) {
 			return err == nil
 		}
 		return true
 	})
 	second := writeCertificate(t, dir)
-	until(t, "the second certificate", func() bool { return bytes.Equal(shown(), second.Raw) })
+	eventually.True(t, "the second certificate", func() bool { return bytes.Equal(shown(), second.Raw) })
 	// The same leaf and key with an issuer behind them, as when a chain is mended.
 	chain := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: second.Raw})
 	chain = append(chain, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: first.Raw})...)
 	fatal(t, os.WriteFile(filepath.Join(dir, "tls.crt"), chain, 0o600))
 	mended := slices.Concat(second.Raw, first.Raw)
-	until(t, "the longer chain", func() bool { return bytes.Equal(shown(), mended) })
+	eventually.True(t, "the longer chain", func() bool { return bytes.Equal(shown(), mended) })
 	// What cannot be used leaves the one before in force.
 	fatal(t, os.WriteFile(filepath.Join(dir, "tls.crt"), []byte("no certificate"), 0o600))
-	until(t, "a word about it", func() bool {
+	eventually.True(t, "a word about it", func() bool {
 		return strings.Contains(p.log.String(), "certificate") && strings.Contains(p.log.String(), `"level":"error"`)
 	})
 	if !bytes.Equal(shown(), mended) {

@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
 // fleetOf are the Proxies of the story by entry, those that come up first.
@@ -37,15 +38,15 @@ func TestNoSecretIsShown(t *testing.T) {
 	x.misread(leader, entries)
 	x.ill()
 	// Orphans: one among the living, and all that one entry has. Between two sweeps, for the breaker holds only if one sees them all.
-	untilWithin(t, patience, "a sweep", sweeps(t, x.metrics))
+	eventually.Within(patience).True(t, "a sweep", sweeps(t, x.metrics))
 	for _, name := range []string{"orphan", "spare-1", "spare-2", "spare-3"} {
 		x.annotate(name, v1alpha1.AnnotationSkipCleanup, v1alpha1.LabelValueTrue)
 		x.remove(name)
 	}
 	x.annotate("one", v1alpha1.AnnotationReplace, x.s.at("a replace annotation"))
-	untilWithin(t, patience, "the replacement", func() bool { p := x.get("one"); return x.ready("one") && p.Status.Instance.Attempt == 2 })
-	untilWithin(t, patience, "the orphan found", func() bool { return leader.says("WARNING: deleting an orphan") })
-	untilWithin(t, patience, "the breaker", func() bool {
+	eventually.Within(patience).True(t, "the replacement", func() bool { p := x.get("one"); return x.ready("one") && p.Status.Instance.Attempt == 2 })
+	eventually.Within(patience).True(t, "the orphan found", func() bool { return leader.says("WARNING: deleting an orphan") })
+	eventually.Within(patience).True(t, "the breaker", func() bool {
 		return leader.says("WARNING: the orphan breaker holds") && x.witness.has("OrphanBreakerOpen")
 	})
 
@@ -65,7 +66,7 @@ func TestNoSecretIsShown(t *testing.T) {
 	standby.eventually(t, "/v1/proxies", http.StatusOK)
 	x.remove("one")
 	x.remove("ext")
-	untilWithin(t, patience, "the end", func() bool { return x.get("one").Name == "" && x.get("ext").Name == "" })
+	eventually.Within(patience).True(t, "the end", func() bool { return x.get("one").Name == "" && x.get("ext").Name == "" })
 	if err := standby.stop(t); err != nil {
 		t.Error(err)
 	}
@@ -102,17 +103,17 @@ func (x *planted) born() {
 		t.Error("an endpoint with a password is accepted")
 	}
 	for _, name := range []string{"one", "orphan", "spare-1", "spare-2", "spare-3", "ext"} {
-		untilWithin(t, patience, name+" Ready", func() bool { return x.ready(name) })
+		eventually.Within(patience).True(t, name+" Ready", func() bool { return x.ready(name) })
 	}
 	for name, reason := range map[string]string{
 		"quoted": v1alpha1.ReasonPermanentError, "refused": v1alpha1.ReasonProviderUnavailable, "pod": v1alpha1.ReasonProviderUnavailable,
 	} {
-		untilWithin(t, patience, name+" with "+reason, func() bool { return strings.HasPrefix(x.provisioned(name), "False "+reason) })
+		eventually.Within(patience).True(t, name+" with "+reason, func() bool { return strings.HasPrefix(x.provisioned(name), "False "+reason) })
 	}
 	for _, name := range []string{"guest-a", "guest-b", "guest-c"} {
-		untilWithin(t, patience, name+" refused", func() bool { return x.get(name).Status.Phase != "" && len(x.provisioned(name)) > 20 })
+		eventually.Within(patience).True(t, name+" refused", func() bool { return x.get(name).Status.Phase != "" && len(x.provisioned(name)) > 20 })
 	}
-	untilWithin(t, patience, "the image refused", func() bool { return strings.Contains(x.provisioned("guest-a"), "403") })
+	eventually.Within(patience).True(t, "the image refused", func() bool { return strings.Contains(x.provisioned("guest-a"), "403") })
 }
 
 // lent uses the API, well and badly. A lease is the one answer that has credentials in it, for whoever has a token.
@@ -182,10 +183,10 @@ func (x *planted) misread(p *operatorProcess, entries string) {
 	} {
 		before := strings.Count(p.log.String(), `"level":"error"`)
 		x.publish(text)
-		untilWithin(t, patience, fmt.Sprintf("complaint %d about the entries", i), func() bool { return strings.Count(p.log.String(), `"level":"error"`) > before })
+		eventually.Within(patience).True(t, fmt.Sprintf("complaint %d about the entries", i), func() bool { return strings.Count(p.log.String(), `"level":"error"`) > before })
 	}
 	x.publish(entries)
-	untilWithin(t, patience, "the entries accepted", func() bool { return strings.HasPrefix(x.accepted("cloud"), "True ") })
+	eventually.Within(patience).True(t, "the entries accepted", func() bool { return strings.HasPrefix(x.accepted("cloud"), "True ") })
 	for i, text := range []string{
 		"tokens: [" + x.s.at("half a file of tokens") + "\n",
 		"tokens:\n- {name: b, tokn: " + x.s.at("a mistyped member") + "}\n",
@@ -194,10 +195,10 @@ func (x *planted) misread(p *operatorProcess, entries string) {
 	} {
 		before := strings.Count(p.log.String(), "stay in force")
 		x.spoil(text)
-		untilWithin(t, patience, fmt.Sprintf("complaint %d about the tokens", i), func() bool { return strings.Count(p.log.String(), "stay in force") > before })
+		eventually.Within(patience).True(t, fmt.Sprintf("complaint %d about the tokens", i), func() bool { return strings.Count(p.log.String(), "stay in force") > before })
 	}
 	x.spoil(x.tokenFile("another token of the file"))
-	untilWithin(t, patience, "the new token", func() bool {
+	eventually.Within(patience).True(t, "the new token", func() bool {
 		return p.crawler(t, x.s.at("another token of the file")).get("/v1/proxies").status == http.StatusOK
 	})
 }
@@ -206,18 +207,18 @@ func (x *planted) misread(p *operatorProcess, entries string) {
 func (x *planted) ill() {
 	t := x.cloudOnHost.t
 	x.mood.Store(refusing)
-	untilWithin(t, patience, "the credentials refused", func() bool { return x.healthy("one", v1alpha1.ReasonProxyAuthFailed) })
+	eventually.Within(patience).True(t, "the credentials refused", func() bool { return x.healthy("one", v1alpha1.ReasonProxyAuthFailed) })
 	x.mood.Store(serving)
-	untilWithin(t, patience, "healthy again", func() bool { return x.ready("one") && x.ready("spare-1") })
+	eventually.Within(patience).True(t, "healthy again", func() bool { return x.ready("one") && x.ready("spare-1") })
 	x.broken.Store(true)
 	x.mood.Store(failing)
-	untilWithin(t, patience, "a suspicion", func() bool {
+	eventually.Within(patience).True(t, "a suspicion", func() bool {
 		return x.healthy("one", v1alpha1.ReasonSharedCauseSuspected) || x.healthy("spare-1", v1alpha1.ReasonSharedCauseSuspected)
 	})
 	x.broken.Store(false)
-	untilWithin(t, patience, "the proxies alone are at fault", func() bool {
+	eventually.Within(patience).True(t, "the proxies alone are at fault", func() bool {
 		return x.healthy("one", v1alpha1.ReasonBadResponse) || x.healthy("one", v1alpha1.ReasonProxyRefused) || x.healthy("one", v1alpha1.ReasonUnexpectedStatus)
 	})
 	x.mood.Store(serving)
-	untilWithin(t, patience, "healthy once more", func() bool { return x.ready("one") })
+	eventually.Within(patience).True(t, "healthy once more", func() bool { return x.ready("one") })
 }

@@ -8,6 +8,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
 // TestAnOperatorThatDoesNotKnowTheFleetSaysSo: no_match is final for a crawler, and a ready Pod ends the one before it in a roll-out.
@@ -17,7 +18,7 @@ func TestAnOperatorThatDoesNotKnowTheFleetSaysSo(t *testing.T) {
 	ns := newNamespace(t, c)
 	createExternal(t, c, ns, "one", startForwardProxy(t))
 	first := startOperator(t, noProviders, "--namespace", ns, loopbackAllowed)
-	until(t, "Ready on record", func() bool {
+	eventually.True(t, "Ready on record", func() bool {
 		var p v1alpha1.Proxy
 		return c.Get(t.Context(), client.ObjectKey{Namespace: ns, Name: "one"}, &p) == nil && p.Status.Phase == v1alpha1.PhaseReady
 	})
@@ -36,7 +37,7 @@ func TestAnOperatorThatDoesNotKnowTheFleetSaysSo(t *testing.T) {
 	second := startOperatorOn(t, through, noProviders, "--namespace", ns, loopbackAllowed)
 	kubelet, who := &operatorProcess{api: second.probes}, second.crawler(t, "t0ken-of-the-test")
 	second.eventually(t, "/healthz", http.StatusOK)
-	until(t, "it leads", func() bool { return strings.Contains(second.log.String(), "Starting EventSource") })
+	eventually.True(t, "it leads", func() bool { return strings.Contains(second.log.String(), "Starting EventSource") })
 	if got := who.lease("", leaseRequest); got.status != http.StatusServiceUnavailable {
 		t.Errorf("a lease before the fleet is known: %+v", got)
 	}
@@ -45,7 +46,7 @@ func TestAnOperatorThatDoesNotKnowTheFleetSaysSo(t *testing.T) {
 	}
 	close(open)
 	var got reply
-	until(t, "another answer", func() bool { got = who.lease("", leaseRequest); return got.status != http.StatusServiceUnavailable })
+	eventually.True(t, "another answer", func() bool { got = who.lease("", leaseRequest); return got.status != http.StatusServiceUnavailable })
 	if got.status != http.StatusCreated {
 		t.Errorf("the first answer that is final: %+v", got)
 	}

@@ -15,6 +15,8 @@ import (
 	coordinationv1 "k8s.io/api/coordination/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/timing"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
 )
@@ -47,7 +49,7 @@ func (r *replicas) replica(args ...string) *operatorProcess {
 		"--provider-call-timeout=5s", "--clock-skew-allowance=0s", "--drain-timeout=1s", loopbackAllowed,
 	}, args...)...)
 	r.service.runs(pod, p.api)
-	until(r.t, pod+" serves", func() bool {
+	eventually.True(r.t, pod+" serves", func() bool {
 		s := p.status("/v1/proxies")
 		return s == http.StatusOK || s == http.StatusServiceUnavailable
 	})
@@ -91,7 +93,7 @@ func TestTheStandbyTakesOverWithinTheElectionLease(t *testing.T) {
 			createExternal(t, r.c, r.ns, "leased", startForwardProxy(t))
 			first := r.replica()
 			crawler := r.client()
-			until(t, "the first leads", func() bool { return first.status("/v1/proxies") == http.StatusOK })
+			eventually.True(t, "the first leads", func() bool { return first.status("/v1/proxies") == http.StatusOK })
 			second := r.replica()
 			before, err := crawler.Acquire(t.Context(), client.Request{Wait: 20 * time.Second, TTL: 10 * time.Second})
 			fatal(t, err)
@@ -108,16 +110,17 @@ func TestTheStandbyTakesOverWithinTheElectionLease(t *testing.T) {
 			r.create("not-begun", "cloud")
 			release()
 
-			until(t, "a lease of the second", func() bool { return r.fresh(leaseRequest) == http.StatusCreated })
+			eventually.True(t, "a lease of the second", func() bool { return r.fresh(leaseRequest) == http.StatusCreated })
 			took := time.Since(began)
 			var lock coordinationv1.Lease
 			fatal(t, r.c.Get(t.Context(), types.NamespacedName{Namespace: r.ns, Name: "egress-proxies-operator"}, &lock))
 			led := lock.Spec.AcquireTime.Sub(began)
-			// Until the first lease it has to start its parts and to label its Pod, beside all other tests.
-			if led <= 0 || led > electionLease || took > electionLease+3*time.Second {
-				t.Errorf("the second led %s after the signal and granted after %s, want it to lead within %s", led, took, electionLease)
+			if led <= 0 {
+				t.Errorf("the second led %s before the signal", -led)
 			}
-			t.Logf("%s: leads %s and grants %s after the signal, with an election lease of %s", c.name, led, took, electionLease)
+			timing.AtMost(t, "takeover_after_"+c.name, led, electionLease)
+			// Before its first lease the new leader has to start its components and label its Pod.
+			timing.AtMost(t, "first_lease_after_"+c.name, took, electionLease+3*time.Second)
 			<-before.Done()
 			if err := before.Err(); !errors.Is(err, client.ErrExpired) && !errors.Is(err, client.ErrEpochChanged) && !errors.Is(err, client.ErrUnknownLease) {
 				t.Errorf("the lease of before ended with %v", err)
@@ -132,7 +135,7 @@ func TestTheStandbyTakesOverWithinTheElectionLease(t *testing.T) {
 				}
 			}
 			for _, name := range names {
-				untilWithin(t, 2*time.Minute, name+" Ready", func() bool { return r.ready(name) })
+				eventually.Within(2*time.Minute).True(t, name+" Ready", func() bool { return r.ready(name) })
 				if a := r.get(name).Status.Instance.Attempt; a != 1 {
 					t.Errorf("%s is of attempt %d", name, a)
 				}
@@ -143,7 +146,7 @@ func TestTheStandbyTakesOverWithinTheElectionLease(t *testing.T) {
 			for _, name := range names {
 				r.remove(name)
 			}
-			untilWithin(t, time.Minute, "nothing left", func() bool { return len(r.emulator.Leftovers()) == 0 })
+			eventually.Within(time.Minute).True(t, "nothing left", func() bool { return len(r.emulator.Leftovers()) == 0 })
 			fatal(t, second.stop(t))
 		})
 	}
@@ -156,12 +159,12 @@ func TestAFormerLeaderCutsNoDrainShort(t *testing.T) {
 	r := newReplicas(t, 119)
 	first := r.replica("--drain-timeout=10m")
 	r.create("leased", "cloud")
-	untilWithin(t, 2*time.Minute, "Ready", func() bool { return r.ready("leased") })
+	eventually.Within(2*time.Minute).True(t, "Ready", func() bool { return r.ready("leased") })
 	second := r.replica("--drain-timeout=10m")
 	fatal(t, first.Process.Signal(syscall.SIGSTOP))
-	untilWithin(t, time.Minute, "a lease of the second", func() bool { return r.fresh(`{"ttlSeconds":600}`) == http.StatusCreated })
+	eventually.Within(time.Minute).True(t, "a lease of the second", func() bool { return r.fresh(`{"ttlSeconds":600}`) == http.StatusCreated })
 	r.remove("leased")
-	until(t, "it drains", func() bool { return strings.Contains(r.provisioned("leased"), "waiting for its leases") })
+	eventually.True(t, "it drains", func() bool { return strings.Contains(r.provisioned("leased"), "waiting for its leases") })
 
 	fatal(t, first.Process.Signal(syscall.SIGCONT))
 	if err := first.wait(t, time.Minute); err == nil {
@@ -227,7 +230,7 @@ func TestARollOutLosesNoAcquire(t *testing.T) {
 		createExternal(t, r.c, r.ns, fmt.Sprintf("external-%d", i), startForwardProxy(t))
 	}
 	leader := r.replica()
-	until(t, "six proxies on offer", func() bool {
+	eventually.True(t, "six proxies on offer", func() bool {
 		return len(leader.crawler(t, "t0ken-of-the-test").get("/v1/proxies?healthy=true").Proxies) == 6
 	})
 	standby := r.replica()
@@ -240,10 +243,10 @@ func TestARollOutLosesNoAcquire(t *testing.T) {
 	for range 3 {
 		next := r.replica() // the surge
 		at := x.granted.Load()
-		until(t, "traffic before", func() bool { return x.granted.Load() > at+50 })
+		eventually.True(t, "traffic before", func() bool { return x.granted.Load() > at+50 })
 		fatal(t, leader.stop(t))
 		at = x.granted.Load()
-		until(t, "traffic after", func() bool { return x.granted.Load() > at+50 })
+		eventually.True(t, "traffic after", func() bool { return x.granted.Load() > at+50 })
 		counts = append(counts, x.granted.Load())
 		leader, standby = standby, next
 	}

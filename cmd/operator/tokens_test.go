@@ -17,6 +17,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
 )
 
@@ -59,7 +60,7 @@ func TestTheTokenFileIsFollowed(t *testing.T) {
 		return got.status == http.StatusOK && len(got.Proxies) == len(want)
 	}
 	one, two := named{nsA, "one"}, named{nsB, "two"}
-	until(t, "both proxies offered to DISCOVERY_TOKEN, which sees all", func() bool { return sees(everything, one, two) })
+	eventually.True(t, "both proxies offered to DISCOVERY_TOKEN, which sees all", func() bool { return sees(everything, one, two) })
 	if !sees(a, one) || !sees(b, two) {
 		t.Errorf("a sees %v, b sees %v", a.get("/v1/proxies").Proxies, b.get("/v1/proxies").Proxies)
 	}
@@ -90,7 +91,7 @@ func TestTheTokenFileIsFollowed(t *testing.T) {
 		}
 	}
 	write(file(newTokenOfB))
-	until(t, "the new token works", func() bool { return newB.get("/v1/proxies").status == http.StatusOK })
+	eventually.True(t, "the new token works", func() bool { return newB.get("/v1/proxies").status == http.StatusOK })
 	rotated("rotated")
 
 	for _, spoiled := range []struct{ what, text, complaint string }{
@@ -101,12 +102,12 @@ func TestTheTokenFileIsFollowed(t *testing.T) {
 	} {
 		before := p.complaints(spoiled.complaint)
 		write(spoiled.text)
-		until(t, "a complaint about a file that is "+spoiled.what, func() bool { return p.complaints(spoiled.complaint) > before })
+		eventually.True(t, "a complaint about a file that is "+spoiled.what, func() bool { return p.complaints(spoiled.complaint) > before })
 		rotated(spoiled.what)
 	}
 
 	write(file(tokenOfB))
-	until(t, "mended, with the first token", func() bool { return b.get("/v1/proxies").status == http.StatusOK })
+	eventually.True(t, "mended, with the first token", func() bool { return b.get("/v1/proxies").status == http.StatusOK })
 	if got := newB.get("/v1/proxies"); got.status != http.StatusUnauthorized {
 		t.Errorf("the token taken out again: %d", got.status)
 	}
@@ -133,7 +134,7 @@ func TestATokenIsHeldToItsSelector(t *testing.T) {
 	fatal(t, os.WriteFile(path, []byte("tokens:\n- {name: a, token: "+tokenOfA+", selector: {country: de}}\n"), 0o600))
 	p := startOperator(t, noProviders, "--namespace", ns, "--token-file", path, loopbackAllowed)
 	a, everything := p.crawler(t, tokenOfA), p.crawler(t, "t0ken-of-the-test")
-	until(t, "both are offered", func() bool { return len(everything.get("/v1/proxies?healthy=true").Proxies) == 2 })
+	eventually.True(t, "both are offered", func() bool { return len(everything.get("/v1/proxies?healthy=true").Proxies) == 2 })
 	if got := a.get("/v1/proxies").Proxies; !slices.Equal(got, []named{{ns, "de"}}) {
 		t.Errorf("it sees %v", got)
 	}

@@ -17,6 +17,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/otlptest"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
 )
@@ -189,7 +190,7 @@ func (x *stage) done(b *backend, role string, after int64) bool {
 // until waits for a condition while the backends do what they do.
 func (x *stage) until(what string, done func() bool) {
 	x.t.Helper()
-	untilWithin(x.t, 2*time.Minute, what, func() bool {
+	eventually.Within(2*time.Minute).True(x.t, what, func() bool {
 		for _, b := range x.backends {
 			if b.tend != nil {
 				b.tend()

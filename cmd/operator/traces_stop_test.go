@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/timing"
 )
 
 // silentCollector starts one that takes connections and says nothing. heard tells whether one has come.
@@ -89,11 +90,9 @@ func TestACollectorDoesNotHoldUpTheEnd(t *testing.T) {
 	} {
 		took := ends(tc.reason, map[string]string{
 			"OTEL_EXPORTER_OTLP_ENDPOINT": "http://user:sentinel@" + tc.address, "OTEL_EXPORTER_OTLP_PROTOCOL": tc.protocol, "OTEL_BSP_SCHEDULE_DELAY": "100",
-			"OTEL_EXPORTER_OTLP_TIMEOUT": "60000", "OTEL_BSP_EXPORT_TIMEOUT": "60000",
+			// An operator that waited for these would not stop within the test's limit.
+			"OTEL_EXPORTER_OTLP_TIMEOUT": "600000", "OTEL_BSP_EXPORT_TIMEOUT": "600000",
 		}, tc.heard)
-		if took > without+limit+slack {
-			t.Errorf("%s: the end took %s, %s without a collector", tc.reason, took, without)
-		}
-		t.Logf("%s: %s, without a collector %s", tc.reason, took.Round(time.Millisecond), without.Round(time.Millisecond))
+		timing.AtMost(t, "stop_"+strings.NewReplacer(", ", "_", " ", "_").Replace(tc.reason), took, without+limit+slack)
 	}
 }

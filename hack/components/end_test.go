@@ -10,7 +10,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
 func TestAPausedProcessCanBeStopped(t *testing.T) {
@@ -48,12 +49,7 @@ func TestKillTakesDescendants(t *testing.T) {
 	if err := p.Kill(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	for deadline := time.Now().Add(10 * time.Second); alive(child); {
-		if time.Now().After(deadline) {
-			t.Fatalf("process %d is still there", child)
-		}
-		<-time.After(10 * time.Millisecond)
-	}
+	eventually.True(t, "the child to exit", func() bool { return !alive(child) })
 }
 
 // alive says whether a process runs; one that nobody has reaped does not.

@@ -8,10 +8,14 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/timing"
 )
 
 func script(t *testing.T, logs, text string) *Process {
 	t.Helper()
+	tier.Standard(t)
 	p := &Process{Name: "component", Path: "/bin/sh", Args: []string{"-c", text}, Logs: logs, Ready: func(context.Context) error { return nil }}
 	t.Cleanup(func() { _ = p.Kill(context.Background()) })
 	return p
@@ -63,9 +67,7 @@ func TestStartTellsThatTheProcessHasEnded(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "component has ended: exit status 3") {
 		t.Errorf("got %v", err)
 	}
-	if took := time.Since(began); took > StartTimeout/2 {
-		t.Errorf("it took %s to notice", took)
-	}
+	timing.AtMost(t, "component_exit_noticed", time.Since(began), StartTimeout/2)
 	if err := p.UnexpectedEnd(); err == nil || !strings.Contains(err.Error(), "exit status 3") {
 		t.Errorf("unexpected end: got %v", err)
 	}

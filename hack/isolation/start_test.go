@@ -6,9 +6,12 @@ import (
 	"errors"
 	"os/exec"
 	"testing"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
 func TestExitCode(t *testing.T) {
+	tier.Standard(t)
 	for _, c := range []struct {
 		script string
 		want   int

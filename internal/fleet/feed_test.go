@@ -13,7 +13,6 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/apimachinery/pkg/util/wait"
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
 	"k8s.io/client-go/rest"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
@@ -21,6 +20,8 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/controlplane"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
 const authIndex = "spec.auth.secretRef.name"
@@ -41,7 +42,7 @@ func newFeeding(t *testing.T) *feeding {
 	scheme := runtime.NewScheme()
 	must(t, clientgoscheme.AddToScheme(scheme))
 	must(t, v1alpha1.AddToScheme(scheme))
-	own := rest.CopyConfig(config)
+	own := rest.CopyConfig(controlplane.Config(t))
 	own.Proxy = http.ProxyFromEnvironment // makes the transport the test's own, not the shared one
 	httpClient, err := rest.HTTPClientFor(own)
 	must(t, err)
@@ -61,7 +62,7 @@ func (x *feeding) start() {
 		if selector != nil {
 			opts.ByObject = map[client.Object]cache.ByObject{&corev1.Secret{}: {Label: labels.SelectorFromSet(selector)}}
 		}
-		c, err := cache.New(config, opts)
+		c, err := cache.New(controlplane.Config(x.t), opts)
 		must(x.t, err)
 		return c
 	}
@@ -114,12 +115,8 @@ func (x *feeding) key(n string) types.NamespacedName {
 func (x *feeding) until(n, what string, done func(*fleet.Proxy) bool) *fleet.Proxy {
 	x.t.Helper()
 	var p *fleet.Proxy
-	err := wait.PollUntilContextTimeout(x.t.Context(), 5*time.Millisecond, 30*time.Second, true, func(context.Context) (bool, error) {
-		p = x.store.Get(x.key(n))
-		return done(p), nil
-	})
-	if err != nil {
-		x.t.Fatalf("not within 30 s: %s; %+v", what, p)
+	if !eventually.Holds(func() bool { p = x.store.Get(x.key(n)); return done(p) }) {
+		x.t.Fatalf("timed out waiting for: %s; %+v", what, p)
 	}
 	return p
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
 // stalled is a probe that hangs at one stage for ever.
@@ -131,6 +132,7 @@ func TestInterruptedAtEveryStage(t *testing.T) {
 
 // Each stage takes less than the time-out, all of them more.
 func TestStagesShareOneDeadline(t *testing.T) {
+	tier.Standard(t)
 	const each = 2 * short
 	pause := func() { <-time.After(each) }
 	address, ca := tlsOrigin(t, raw(func(c net.Conn) {

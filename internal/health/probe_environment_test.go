@@ -14,11 +14,13 @@ import (
 	"testing"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
 // The proxy variables of the operator's own environment never lead a probe past the proxy, nor through another one. Each
 // environment gets a process of its own: Go reads the variables once.
 func TestProbeIgnoresEnvironment(t *testing.T) {
+	tier.Standard(t)
 	const child = "HEALTH_PROBE_CHILD"
 	if os.Getenv(child) != "" {
 		probeInThisEnvironment(t)

@@ -15,10 +15,13 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
 // Probes of every kind, sound and broken at every stage, leave neither goroutines nor descriptors.
 func TestManyProbesLeaveNothing(t *testing.T) {
+	tier.Standard(t)
 	const probes, sideBySide = 2000, 100
 	address, ca := tlsOrigin(t, status(204))
 	// Larger than what is read of it; an endless one would keep this machine busy with filling buffers.
@@ -88,7 +91,7 @@ func TestManyProbesLeaveNothing(t *testing.T) {
 	if err := goleak.Find(goroutines); err != nil {
 		t.Error(err)
 	}
-	waitFor(t, func() bool { return openDescriptors() <= descriptors })
+	eventually.True(t, "the descriptors to be closed", func() bool { return openDescriptors() <= descriptors })
 }
 
 // openDescriptors is always 0 where there is no /proc. Pipes are left out: the runtime keeps those through which the test's

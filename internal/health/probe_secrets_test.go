@@ -13,6 +13,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
 // everything is what an engine says to the outside: log lines at every level, what metrics are told, and turns.
@@ -82,7 +83,7 @@ func TestNoSecretIsShown(t *testing.T) {
 	add("refused address", sound, func(p *fleet.Proxy) { p.Mode = "External" })
 	sound.Endpoint.Port = 1
 	add("nobody listens", sound, nil)
-	waitFor(t, func() bool {
+	eventually.True(t, "the requests to be recorded", func() bool {
 		all.mu.Lock()
 		defer all.mu.Unlock()
 		return len(all.probed) == len(names)

@@ -6,7 +6,6 @@ import (
 	"encoding/base64"
 	"net"
 	"net/http"
-	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -148,15 +147,6 @@ func patiently(t *testing.T, p Prober, target Target, says string) Result {
 			return r
 		}
 		target.Probe.Timeout *= 4
-	}
-}
-
-func waitFor(t *testing.T, done func() bool) {
-	t.Helper()
-	for end := time.Now().Add(enough); !done(); runtime.Gosched() {
-		if time.Now().After(end) {
-			t.Fatal("waited in vain")
-		}
 	}
 }
 

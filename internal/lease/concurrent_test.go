@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
 // together runs n calls of f that start at the same moment and waits for them.
@@ -111,7 +112,7 @@ func TestWithdrawalIsExactUnderAcquisitions(t *testing.T) {
 func TestMemoryIsBounded(t *testing.T) {
 	const remembered, cooldowns, live = 500, 300, 400
 	operations := 1_000_000
-	if raceEnabled { // everything here goes on in one goroutine
+	if raceEnabled || !tier.All() { // make test-scale does the million
 		operations = 100_000
 	}
 	f := newFixture(t, func(o *Options) { o.MaxRemembered, o.MaxCooldowns, o.MaxLive = remembered, cooldowns, live })

@@ -7,6 +7,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
 type (
@@ -126,20 +127,14 @@ func TestSweepNeedsNoCaller(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	done := make(chan error)
 	go func() { done <- f.ledger.Start(ctx) }()
-	for deadline := time.Now().Add(10 * time.Second); ; {
+	eventually.True(t, "the sweep", func() bool {
 		if f.clock.HasWaiters() {
 			f.clock.Step(time.Hour)
 		}
 		f.ledger.mu.Lock()
-		left := len(f.ledger.leases)
-		f.ledger.mu.Unlock()
-		if left == 0 {
-			break
-		}
-		if time.Now().After(deadline) {
-			t.Fatal("never swept")
-		}
-	}
+		defer f.ledger.mu.Unlock()
+		return len(f.ledger.leases) == 0
+	})
 	stop()
 	if err := <-done; err != nil {
 		t.Errorf("Start = %v", err)

@@ -16,6 +16,7 @@ import (
 	"github.com/anishathalye/porcupine"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
 // The sequential specification against which concurrent histories are checked: two proxies, a of cap 1 and b of cap 2,
@@ -188,7 +189,7 @@ func TestLinearizable(t *testing.T) {
 		},
 	}
 	rounds := 500
-	if testing.Short() {
+	if tier.Quick() {
 		rounds = 20
 	}
 	for seed := range rounds {

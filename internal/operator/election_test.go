@@ -171,3 +171,10 @@ func TestAFormerLeaderDoesNotLeadAgain(t *testing.T) {
 		})
 	}
 }
+
+func fatal(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}

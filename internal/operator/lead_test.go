@@ -66,7 +66,7 @@ func TestTheFenceLeavesTheConfigurationAlone(t *testing.T) {
 	t.Parallel()
 	cfg := &rest.Config{Host: "http://127.0.0.1:1"}
 	before := rest.CopyConfig(cfg)
-	if _, err := newFence(cfg, &options{leaseDuration: 15 * time.Second, leaderID: "mine", leaderNS: "here"}); err != nil {
+	if _, err := newFence(cfg, &Options{leaseDuration: 15 * time.Second, leaderID: "mine", leaderNS: "here"}); err != nil {
 		t.Fatal(err)
 	}
 	if !equality.Semantic.DeepEqual(cfg, before) {

@@ -13,6 +13,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
 // The environment of a test binary that is a crowd: of which kind and size, where it connects to and what each of its
@@ -121,6 +123,7 @@ func patient(addr, text string, size int) {
 // gather starts a crowd in a process of its own. disperse ends it and returns the number that it says.
 func gather(t *testing.T, f *fixture, kind string, size int, text string) (disperse func() int) {
 	t.Helper()
+	tier.Standard(t)
 	cmd := exec.CommandContext(t.Context(), os.Args[0])
 	cmd.Env = append(os.Environ(), crowdKind+"="+kind, crowdSize+"="+strconv.Itoa(size), crowdAddr+"="+f.addr, crowdText+"="+text)
 	cmd.Stderr = os.Stderr

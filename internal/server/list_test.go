@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
 type listView struct {
@@ -63,7 +64,7 @@ func TestSlowReadersCostLittle(t *testing.T) {
 	for i := range conns {
 		conns[i] = unread(t, f)
 	}
-	await(t, "all are being written", func() bool { return len(f.server.lists.all) == readers })
+	eventually.True(t, "all are being written", func() bool { return len(f.server.lists.all) == readers })
 	cost := (settled() - before) / readers
 	t.Logf("%d KiB each", cost>>10)
 	if cost > each {
@@ -75,7 +76,7 @@ func TestSlowReadersCostLittle(t *testing.T) {
 	for _, conn := range conns {
 		conn.Close()
 	}
-	await(t, "all have ended", func() bool { return len(f.server.lists.all) == 0 })
+	eventually.True(t, "all have ended", func() bool { return len(f.server.lists.all) == 0 })
 }
 
 // putLong makes the list one of several pieces.
@@ -177,7 +178,7 @@ func TestAListThatIsCutOffDoesNotLookWhole(t *testing.T) {
 	putLarge(f)
 	conn, r := dial(t, f)
 	write(t, conn, request("GET", "/v1/proxies?limit=1000"))
-	await(t, "the list ends", func() bool { return listAnswered(f) })
+	eventually.True(t, "the list ends", func() bool { return listAnswered(f) })
 	resp, err := http.ReadResponse(r, nil)
 	if err != nil {
 		t.Fatal(err)

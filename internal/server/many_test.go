@@ -6,6 +6,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/timing"
 )
 
 // manyFiles skips the test where so many files may not be open; Go has raised the limit as far as it may.
@@ -70,9 +72,7 @@ func TestMoreConnectionsThanPlaces(t *testing.T) {
 			if err := f.wait(); err != nil {
 				t.Error(err)
 			}
-			if took := time.Since(start); took > DefaultShutdownTimeout+5*time.Second {
-				t.Errorf("the end took %s", took)
-			}
+			timing.AtMost(t, "api_stop_with_idle_connections", time.Since(start), DefaultShutdownTimeout+5*time.Second)
 			if closed := disperse(); closed != size {
 				t.Errorf("%d of %d connections were closed", closed, size)
 			}

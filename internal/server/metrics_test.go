@@ -9,6 +9,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
 func TestWhatKeepsProxiesBackIsCounted(t *testing.T) {
@@ -90,7 +91,7 @@ func TestWaitsAreMeasuredApart(t *testing.T) {
 	l := f.acquire(t, `{"waitSeconds":5}`)
 	got := make(chan answer, 1)
 	go func() { got <- f.do(t, http.MethodPost, "/v1/leases", `{"waitSeconds":30}`) }()
-	await(t, "somebody waits", func() bool { return f.ledger.Waiting() == 1 })
+	eventually.True(t, "somebody waits", func() bool { return f.ledger.Waiting() == 1 })
 	f.clock.Step(7 * time.Second)
 	f.want(t, http.StatusNoContent, http.MethodDelete, "/v1/leases/"+l.LeaseID, "")
 	if a := <-got; a.StatusCode != http.StatusCreated {
@@ -110,9 +111,9 @@ func TestConnectionsAreCounted(t *testing.T) {
 	}
 	first, _ := dial(t, f)
 	_, _ = dial(t, f)
-	await(t, "two connections", func() bool { return f.server.Connections() == 2 })
+	eventually.True(t, "two connections", func() bool { return f.server.Connections() == 2 })
 	_ = first.Close()
-	await(t, "one is left", func() bool { return f.server.Connections() == 1 })
+	eventually.True(t, "one is left", func() bool { return f.server.Connections() == 1 })
 	idle, err := New(Options{BindAddress: "127.0.0.1:0", Fleet: f.fleet, Ledger: f.ledger, Clock: f.clock})
 	if err != nil || idle.Connections() != 0 {
 		t.Errorf("a server that does not serve: %v", err)

@@ -1,9 +1,11 @@
 package server
 
 import (
+	"errors"
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"strings"
 	"sync"
 	"testing"
@@ -12,9 +14,11 @@ import (
 
 // Who announces a body and does not send it is answered soon and keeps its connection no longer, whatever the answer.
 func TestABodyThatDoesNotComeHoldsNoPlace(t *testing.T) {
-	f := newFixture(t)
+	// The read timeout is out of reach, so it cannot be what closes a connection.
+	patient := func(o *Options) { o.ReadTimeout = time.Hour }
+	f := newFixture(t, patient)
 	f.put("a")
-	standby := newFixture(t, func(o *Options) { o.Leading = func() bool { return false } })
+	standby := newFixture(t, patient, func(o *Options) { o.Leading = func() bool { return false } })
 	var all sync.WaitGroup
 	for name, tc := range map[string]struct {
 		f      *fixture
@@ -35,7 +39,6 @@ func TestABodyThatDoesNotComeHoldsNoPlace(t *testing.T) {
 	} {
 		all.Go(func() {
 			conn, r := dial(t, tc.f)
-			start := time.Now()
 			if _, err := io.WriteString(conn, tc.send); err != nil {
 				t.Errorf("%s: %v", name, err)
 				return
@@ -45,9 +48,8 @@ func TestABodyThatDoesNotComeHoldsNoPlace(t *testing.T) {
 				t.Errorf("%s: %v, %v, want %d", name, resp, err, tc.status)
 				return
 			}
-			_, _ = io.Copy(io.Discard, r)
-			if took := time.Since(start); took > DefaultReadTimeout/2 {
-				t.Errorf("%s: the connection was there for %s", name, took)
+			if _, err := io.Copy(io.Discard, r); errors.Is(err, os.ErrDeadlineExceeded) {
+				t.Errorf("%s: the server keeps the connection open", name)
 			}
 		})
 	}

@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"k8s.io/utils/clock"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
 type clockWithTicker = clock.WithTicker
@@ -143,7 +145,7 @@ func TestAConnectionThatFallsIdleMakesRoom(t *testing.T) {
 	})
 	first, r := dial(t, f)
 	write(t, first, strings.TrimSuffix(post(`{}`), "}"))
-	await(t, "the first is served", func() bool { return calls.Load() == 1 })
+	eventually.True(t, "the first is served", func() bool { return calls.Load() == 1 })
 	second, r2 := dial(t, f)
 	write(t, second, request("GET", "/v1/proxies"))
 	write(t, first, "}")

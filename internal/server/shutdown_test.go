@@ -8,6 +8,10 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/timing"
 )
 
 // Each request in flight gets the answer that it would have got, those who wait are dismissed, and nobody who is slow or
@@ -19,6 +23,7 @@ func TestShutdownWithEverythingInFlight(t *testing.T) {
 	proceed := make(chan struct{})
 	f := newWaitFixture(t, func(o *Options) {
 		o.ReadHeaderTimeout, o.ReadTimeout = time.Second, 2*time.Second
+		o.ShutdownTimeout = time.Hour // the server must stop without cutting anything off
 		o.Leading = func() bool {
 			calls.Add(1)
 			if gated.Load() {
@@ -53,17 +58,16 @@ func TestShutdownWithEverythingInFlight(t *testing.T) {
 		_, r := dial(t, f) // silent
 		clients = append(clients, client{"is silent", r, 0})
 	}
-	await(t, "all wait", func() bool { return f.ledger.Waiting() == each })
+	eventually.True(t, "all wait", func() bool { return f.ledger.Waiting() == each })
 	// The first lease, and three kinds of request: none of them may be the one that the gate holds.
-	await(t, "all have begun", func() bool { return calls.Load() >= 1+3*each })
+	eventually.True(t, "all have begun", func() bool { return calls.Load() >= 1+3*each })
 	gated.Store(true)
 	for range each {
 		add("is in flight", request("GET", "/v1/proxies/ns/full"), http.StatusOK)
 	}
-	await(t, "all are in flight", func() bool { return entered.Load() == each })
-	start := time.Now()
+	eventually.True(t, "all are in flight", func() bool { return entered.Load() == each })
 	f.stop()
-	await(t, "the listener is closed", func() bool { return leaseRefused(f) })
+	eventually.True(t, "the listener is closed", func() bool { return leaseRefused(f) })
 	gated.Store(false)
 	close(proceed)
 	for _, end := range finish {
@@ -80,12 +84,11 @@ func TestShutdownWithEverythingInFlight(t *testing.T) {
 			t.Errorf("who %s got %d, want %d", c.what, got, c.status)
 		}
 	}
-	if err := f.wait(); err != nil {
-		t.Errorf("Start = %v", err)
-	}
-	if took := time.Since(start); took >= DefaultShutdownTimeout {
-		t.Errorf("took %s", took)
-	}
+	eventually.Returns(t, "the server to stop", func() {
+		if err := f.wait(); err != nil {
+			t.Errorf("Start = %v", err)
+		}
+	})
 }
 
 // leaseRefused tells whether nothing listens any more.
@@ -100,6 +103,7 @@ func leaseRefused(f *fixture) bool {
 
 // What does not end by itself is cut off in time, and the log says so once. A client that does not read is no failure.
 func TestShutdownCutsOffWhatDoesNotEnd(t *testing.T) {
+	tier.Standard(t)
 	f := newFixture(t)
 	putLarge(f)
 	for range 3 {
@@ -114,9 +118,7 @@ func TestShutdownCutsOffWhatDoesNotEnd(t *testing.T) {
 	if err := f.wait(); err != nil {
 		t.Errorf("Start = %v", err)
 	}
-	if took := time.Since(start); took >= 10*time.Second {
-		t.Errorf("took %s", took)
-	}
+	timing.AtMost(t, "api_stop_with_stuck_requests", time.Since(start), 10*time.Second)
 	if logs := f.logs.String(); strings.Count(logs, `cut off`) != 1 || !strings.Contains(logs, `"requests"=3`) {
 		t.Errorf("the log says\n%s", logs)
 	}

@@ -4,6 +4,8 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
 // sighted has a proxy that its one principal sees, until the ring says otherwise.
@@ -88,7 +90,7 @@ func TestATokenThatChangesDuringTheWait(t *testing.T) {
 			held := f.acquire(t, `{}`)
 			conn, r := dial(t, f)
 			write(t, conn, post(`{"waitSeconds":30}`))
-			await(t, "somebody waits", func() bool { return f.ledger.Waiting() == 1 })
+			eventually.True(t, "somebody waits", func() bool { return f.ledger.Waiting() == 1 })
 			f.metrics.take()
 			keys.set(tc.principal, tc.ns)
 			if err := f.ledger.Release(held.LeaseID, "a"); err != nil {
@@ -101,7 +103,7 @@ func TestATokenThatChangesDuringTheWait(t *testing.T) {
 			if tc.code == "no_match" && (!strings.Contains(a.text, `"considered":0`) || a.Header.Get("Retry-After") != "") {
 				t.Errorf("it tells of what is out of sight: %s", a.text)
 			}
-			await(t, "the lease is given back", func() bool { return f.ledger.Live() == 0 })
+			eventually.True(t, "the lease is given back", func() bool { return f.ledger.Live() == 0 })
 			if got := f.metrics.take(); got != tc.outcome {
 				t.Errorf("outcome %s, want %s", got, tc.outcome)
 			}
@@ -115,7 +117,7 @@ func TestATokenThatStaysDuringTheWait(t *testing.T) {
 	held := f.acquire(t, `{}`)
 	conn, r := dial(t, f)
 	write(t, conn, post(`{"waitSeconds":30}`))
-	await(t, "somebody waits", func() bool { return f.ledger.Waiting() == 1 })
+	eventually.True(t, "somebody waits", func() bool { return f.ledger.Waiting() == 1 })
 	keys.set("a", "ns")
 	if err := f.ledger.Release(held.LeaseID, "a"); err != nil {
 		t.Fatal(err)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
 // putLarge makes a list of the fleet larger than what the kernel takes on its own.
@@ -87,7 +88,7 @@ func TestAnAnswerThatNobodyReadsHoldsNoLock(t *testing.T) {
 		t.Fatal("the list was written in whole: this test shows nothing")
 	}
 	conn.Close()
-	await(t, "the list ends", func() bool { return listAnswered(f) })
+	eventually.True(t, "the list ends", func() bool { return listAnswered(f) })
 }
 
 // The only place becomes free although the client is there and has most of its answer to come.
@@ -95,7 +96,7 @@ func TestWhoReadsTooSlowlyIsCutOff(t *testing.T) {
 	f := newFixture(t, func(o *Options) { o.WriteTimeout, o.MaxConnections = brief, 1 })
 	putLarge(f)
 	unread(t, f)
-	await(t, "the list ends", func() bool { return listAnswered(f) })
+	eventually.True(t, "the list ends", func() bool { return listAnswered(f) })
 	f.want(t, http.StatusOK, http.MethodGet, "/healthz", "")
 }
 
@@ -128,7 +129,7 @@ func TestAHalfClosedConnectionWaitsNoLonger(t *testing.T) {
 	f.acquire(t, `{}`)
 	conn, r := dial(t, f)
 	write(t, conn, post(`{"waitSeconds":30}`))
-	await(t, "somebody waits", func() bool { return f.ledger.Waiting() == 1 })
+	eventually.True(t, "somebody waits", func() bool { return f.ledger.Waiting() == 1 })
 	if err := conn.(*net.TCPConn).CloseWrite(); err != nil {
 		t.Fatal(err)
 	}

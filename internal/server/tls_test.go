@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/connlimit"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
 // newCertificate returns a certificate for 127.0.0.1 that signs itself.
@@ -136,9 +137,9 @@ func TestFailedHandshakesAreSeen(t *testing.T) {
 		before := metrics.handshakes()
 		raw, _ := dial(t, s.fixture)
 		tc.client(raw)
-		await(t, tc.reason, func() bool { return strings.TrimSpace(strings.TrimPrefix(metrics.handshakes(), before)) == tc.want })
+		eventually.True(t, tc.reason, func() bool { return strings.TrimSpace(strings.TrimPrefix(metrics.handshakes(), before)) == tc.want })
 		_ = raw.Close()
-		await(t, "it has gone", func() bool { return s.server.Connections() == 0 })
+		eventually.True(t, "it has gone", func() bool { return s.server.Connections() == 0 })
 		if got := strings.TrimSpace(strings.TrimPrefix(metrics.handshakes(), before)); got != tc.want {
 			t.Errorf("%s: %q, want %q", tc.reason, got, tc.want)
 		}
@@ -179,9 +180,9 @@ func TestAWaitEndsWithItsSecureConnection(t *testing.T) {
 	held := s.acquireOver(t)
 	conn, _ := s.dialTLS(t)
 	write(t, conn, post(`{"waitSeconds":30}`))
-	await(t, "somebody waits", func() bool { return s.ledger.Waiting() == 1 })
+	eventually.True(t, "somebody waits", func() bool { return s.ledger.Waiting() == 1 })
 	_ = conn.Close()
-	await(t, "nobody waits", func() bool { return s.ledger.Waiting() == 0 })
+	eventually.True(t, "nobody waits", func() bool { return s.ledger.Waiting() == 0 })
 	if err := s.ledger.Release(held, DefaultPrincipal); err != nil {
 		t.Fatal(err)
 	}
@@ -202,15 +203,17 @@ func (s *secure) acquireOver(t *testing.T) (id string) {
 
 // TestThoseWhoNeverShakeHandsKeepNobodyOut: they have no place for good, like all who show no token.
 func TestThoseWhoNeverShakeHandsKeepNobodyOut(t *testing.T) {
-	s := newSecureFixture(t, newFixture, func(o *Options) { o.MaxConnections = 4 })
+	s := newSecureFixture(t, newFixture, func(o *Options) {
+		o.MaxConnections = 4
+		o.ReadHeaderTimeout, o.ReadTimeout, o.WriteTimeout = time.Hour, time.Hour, time.Hour // no timeout frees a slot
+	})
 	for range 4 {
 		dial(t, s.fixture)
 	}
-	began := time.Now()
 	conn, r := s.dialTLS(t)
 	write(t, conn, "GET /v1/proxies HTTP/1.1\r\nHost: x\r\n"+bearer+"\r\n")
-	if status := readStatus(t, r); status != http.StatusOK || time.Since(began) > 10*time.Second {
-		t.Errorf("status %d after %s", status, time.Since(began))
+	if status := readStatus(t, r); status != http.StatusOK {
+		t.Errorf("status %d", status)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
 // newWaitFixture has a ledger on the real clock that is running, as requests that wait need it.
@@ -36,18 +37,6 @@ func newWaitFixture(t *testing.T, change ...func(*Options)) *fixture {
 	return f
 }
 
-// await runs f until its condition holds.
-func await(t *testing.T, what string, done func() bool) {
-	t.Helper()
-	tick := time.NewTicker(time.Millisecond)
-	defer tick.Stop()
-	for deadline := time.Now().Add(20 * time.Second); !done(); <-tick.C {
-		if time.Now().After(deadline) {
-			t.Fatalf("not within 20 s: %s", what)
-		}
-	}
-}
-
 func TestARequestWaitsForAProxy(t *testing.T) {
 	// The whole request has less time for being read and answered than it waits.
 	f := newWaitFixture(t, func(o *Options) { o.ReadTimeout, o.WriteTimeout = brief, brief })
@@ -60,7 +49,7 @@ func TestARequestWaitsForAProxy(t *testing.T) {
 		write(t, conn, post(`{"waitSeconds":30}`))
 		got <- readStatus(t, r)
 	}()
-	await(t, "somebody waits", func() bool { return f.ledger.Waiting() == 1 })
+	eventually.True(t, "somebody waits", func() bool { return f.ledger.Waiting() == 1 })
 	timer := time.NewTimer(2 * brief) // beyond both
 	defer timer.Stop()
 	select {
@@ -93,9 +82,9 @@ func TestWhoHangsUpWaitsNoLonger(t *testing.T) {
 	held := f.acquire(t, `{}`)
 	conn, _ := dial(t, f)
 	write(t, conn, post(`{"waitSeconds":30}`))
-	await(t, "somebody waits", func() bool { return f.ledger.Waiting() == 1 })
+	eventually.True(t, "somebody waits", func() bool { return f.ledger.Waiting() == 1 })
 	conn.Close()
-	await(t, "nobody waits", func() bool { return f.ledger.Waiting() == 0 })
+	eventually.True(t, "nobody waits", func() bool { return f.ledger.Waiting() == 0 })
 	f.want(t, http.StatusNoContent, http.MethodDelete, "/v1/leases/"+held.LeaseID, "")
 	if n := f.ledger.Live(); n != 0 {
 		t.Errorf("%d live leases", n)
@@ -111,7 +100,7 @@ func TestARequestBehindAWaitingOneEndsItsWait(t *testing.T) {
 	for range 3 {
 		f.metrics.take()
 		write(t, conn, post(`{"waitSeconds":30}`))
-		await(t, "somebody waits", func() bool { return f.ledger.Waiting() == 1 })
+		eventually.True(t, "somebody waits", func() bool { return f.ledger.Waiting() == 1 })
 		next := request("GET", "/v1/proxies")
 		write(t, conn, next[:1])
 		if got := readStatus(t, r); got != http.StatusConflict {
@@ -134,9 +123,9 @@ func TestWhoHangsUpBehindTwoRequestsWaitsNoLonger(t *testing.T) {
 	f.acquire(t, `{}`)
 	conn, _ := dial(t, f)
 	write(t, conn, post(`{"waitSeconds":30}`)+post(`{"waitSeconds":30}`))
-	await(t, "somebody waits", func() bool { return f.ledger.Waiting() == 1 })
+	eventually.True(t, "somebody waits", func() bool { return f.ledger.Waiting() == 1 })
 	conn.Close()
-	await(t, "nobody waits", func() bool { return f.ledger.Waiting() == 0 })
+	eventually.True(t, "nobody waits", func() bool { return f.ledger.Waiting() == 0 })
 }
 
 // Shutting down takes no longer because somebody waits.
@@ -146,7 +135,7 @@ func TestShutdownDismissesThoseWhoWait(t *testing.T) {
 	f.acquire(t, `{}`)
 	conn, r := dial(t, f)
 	write(t, conn, post(`{"waitSeconds":30}`))
-	await(t, "somebody waits", func() bool { return f.ledger.Waiting() == 1 })
+	eventually.True(t, "somebody waits", func() bool { return f.ledger.Waiting() == 1 })
 	f.stop()
 	resp, err := http.ReadResponse(r, nil)
 	if err != nil {

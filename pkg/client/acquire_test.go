@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
 func TestALeaseSaysWhatIsLeased(t *testing.T) {
@@ -101,12 +102,12 @@ func TestWaitIsSentInSlices(t *testing.T) {
 		got <- l
 	}()
 	r.steps(time.Second, "second slice", func() bool { return bodies.Load() >= 2 })
-	eventually(t, "it to wait", func() bool { return r.ledger.Waiting() == 1 })
+	eventually.True(t, "it to wait", func() bool { return r.ledger.Waiting() == 1 })
 	// Longer than the TTL: counted from when the slice was asked for, the lease would be over at once.
 	r.clock.Step(10 * time.Second)
 	must(t, held.Release(t.Context()))
 	r.steps(250*time.Millisecond, "the grant", func() bool { return r.ledger.Waiting() == 0 })
-	eventually(t, "the lease", func() bool { return len(got) == 1 })
+	eventually.True(t, "the lease", func() bool { return len(got) == 1 })
 	l := <-got
 	// Granted at an unknown moment of the wait, it is renewed before it is given out, so its expiry is known.
 	if l == nil || l.left() <= 0 {
@@ -148,13 +149,10 @@ func TestContextEndsEveryPhase(t *testing.T) {
 			if name == "before" {
 				cancel()
 			}
-			start := time.Now()
-			_, err := c.Acquire(ctx, Request{Wait: time.Hour})
+			var err error
+			eventually.Returns(t, "Acquire", func() { _, err = c.Acquire(ctx, Request{Wait: time.Hour}) })
 			if !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, context.Canceled) {
 				t.Fatalf("error is %v", err)
-			}
-			if took := time.Since(start); took > 10*time.Second {
-				t.Errorf("it took %v", took)
 			}
 			must(t, c.Close(t.Context()))
 			if now := r.ledger.Live(); now > live {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
 func TestCloseReleasesEverything(t *testing.T) {
@@ -30,7 +31,7 @@ func TestCloseReleasesEverything(t *testing.T) {
 		_, err := c.Acquire(t.Context(), Request{Wait: time.Hour})
 		waiting <- err
 	}()
-	eventually(t, "the waiting request", func() bool { return r.count("POST", leasesPath) == 51 })
+	eventually.True(t, "the waiting request", func() bool { return r.count("POST", leasesPath) == 51 })
 	must(t, c.Close(t.Context()))
 	wantIs(t, <-waiting, ErrClosed)
 	r.wantLive(0)

@@ -6,6 +6,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
 // Every lease of the older ledger is over as soon as any answer speaks of another.
@@ -58,7 +60,7 @@ func TestALateAnswerOfTheOldLedgerEndsNothing(t *testing.T) {
 		late <- l
 	}()
 	wantClosed(t, "the request", reached)
-	eventually(t, "the grant by the old ledger", func() bool { return r.ledger.Live() == 1 })
+	eventually.True(t, "the grant by the old ledger", func() bool { return r.ledger.Live() == 1 })
 	r.leadTo(r.newLedger())
 	fresh := r.acquire(c, Request{})
 	close(release)

@@ -19,6 +19,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/server"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
 const (
@@ -212,20 +213,20 @@ func draining(p *fleet.Proxy)  { p.Draining = true }
 
 func (r *rig) wantLive(n int) {
 	r.t.Helper()
-	eventually(r.t, "live leases", func() bool { return r.ledger.Live() == n })
+	eventually.True(r.t, "live leases", func() bool { return r.ledger.Live() == n })
 }
 
 // step moves the clock on by d once n goroutines of the client wait for it.
 func (r *rig) step(d time.Duration, n int32) {
 	r.t.Helper()
-	eventually(r.t, "the client to wait", func() bool { return r.clock.asleep.Load() == n })
+	eventually.True(r.t, "the client to wait", func() bool { return r.clock.asleep.Load() == n })
 	r.clock.Step(d)
 }
 
 // steps moves the clock on by d again and again until the condition holds.
 func (r *rig) steps(d time.Duration, what string, condition func() bool) {
 	r.t.Helper()
-	eventually(r.t, what, func() bool {
+	eventually.True(r.t, what, func() bool {
 		if condition() {
 			return true
 		}

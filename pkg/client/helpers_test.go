@@ -14,20 +14,6 @@ import (
 	clocktesting "k8s.io/utils/clock/testing"
 )
 
-func eventually(t testing.TB, what string, condition func() bool) {
-	t.Helper()
-	ticker := time.NewTicker(2 * time.Millisecond)
-	defer ticker.Stop()
-	expired := time.After(enough)
-	for !condition() {
-		select {
-		case <-ticker.C:
-		case <-expired:
-			t.Fatalf("timed out waiting: %s", what)
-		}
-	}
-}
-
 func closed(ch <-chan struct{}) bool {
 	select {
 	case <-ch:

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
 // stepToRenewal moves time to where l's next renewal has begun and waits until it has succeeded.
@@ -29,7 +30,7 @@ func TestAShortLeaseLivesAsLongAsItIsHeld(t *testing.T) {
 	for r.clock.Now().Sub(start) < time.Minute {
 		before := l.ExpiresAt()
 		r.step(l.left()/2+time.Millisecond, 1)
-		eventually(t, "renewal", func() bool { return l.ExpiresAt().After(before) || closed(l.Done()) })
+		eventually.True(t, "renewal", func() bool { return l.ExpiresAt().After(before) || closed(l.Done()) })
 		if err := l.Err(); err != nil {
 			t.Fatalf("lost after %v: %v", r.clock.Now().Sub(start), err)
 		}
@@ -52,7 +53,7 @@ func TestALeaseInRealTimeOutlivesItsTTL(t *testing.T) {
 	l := r.acquire(c, Request{TTL: time.Second})
 	first := l.ExpiresAt()
 	// The server's clock stands still; the client's must renew all the same.
-	eventually(t, "three renewals", func() bool { return l.ExpiresAt().Sub(first) > 1200*time.Millisecond })
+	eventually.True(t, "three renewals", func() bool { return l.ExpiresAt().Sub(first) > 1200*time.Millisecond })
 	must(t, l.Err())
 }
 
@@ -162,7 +163,7 @@ func TestTheLongestLifeEndsARenewal(t *testing.T) {
 	c := r.client()
 	l := r.acquire(c, Request{TTL: time.Minute})
 	r.step(31*time.Second, 1)
-	eventually(t, "renewal", func() bool { return closed(l.Ending()) })
+	eventually.True(t, "renewal", func() bool { return closed(l.Ending()) })
 	if closed(l.Done()) || l.left() < 55*time.Second {
 		t.Fatalf("%v, %v left", l.Err(), l.left())
 	}

@@ -7,10 +7,13 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
 // TestMatrixOnGCP is TestMatrix with the provider gcp in front of an emulator of Compute Engine.
 func TestMatrixOnGCP(t *testing.T) {
+	tier.Standard(t)
 	points, whole := matrix(t, onGCP(newWire(t)))
 	for _, name := range []string{"create", "delete", "delete disk", "make rule", "change rule", "remove rule"} {
 		if whole && points[name] == 0 {
@@ -21,6 +24,7 @@ func TestMatrixOnGCP(t *testing.T) {
 
 // TestAnythingOnGCP is TestAnything with the provider gcp.
 func TestAnythingOnGCP(t *testing.T) {
+	tier.Standard(t)
 	t.Parallel()
 	x := newWire(t)
 	rapid.Check(t, func(t *rapid.T) {
@@ -34,6 +38,7 @@ func TestAnythingOnGCP(t *testing.T) {
 // TestSameSeedSameRunOnGCP: without this, no failure could be replayed. What reaches the emulator is the same to the byte,
 // through sockets and all.
 func TestSameSeedSameRunOnGCP(t *testing.T) {
+	tier.Standard(t)
 	t.Parallel()
 	on := onGCP(newWire(t))
 	for _, vis := range on.visible {

@@ -82,7 +82,7 @@ func TestInterleavings(t *testing.T) {
 			t.Parallel()
 			n, most := p.explore(t)
 			total.Add(int64(n))
-			if raceEnabled || t.Failed() {
+			if sampled() || t.Failed() {
 				return
 			}
 			if n < p.least {
@@ -100,7 +100,7 @@ func (p plot) explore(t *testing.T) (runs, most int) {
 	t.Helper()
 	known, at := seen{}, ""
 	for _, c := range p.cells() {
-		if raceEnabled && (c.kind != providertest.KindGCP || c.vis.delay > 0 || c.allowed != allowance{1, 0}) {
+		if sampled() && (c.kind != providertest.KindGCP || c.vis.delay > 0 || c.allowed != allowance{1, 0}) {
 			continue // one at a time there is no race to be found: a sample is enough
 		}
 		if where := string(c.kind) + c.vis.name; where != at {
@@ -118,7 +118,7 @@ func (p plot) explore(t *testing.T) (runs, most int) {
 func TestRandomSchedules(t *testing.T) {
 	t.Parallel()
 	seed, each := crashSeed(t), 8
-	if raceEnabled {
+	if sampled() {
 		each = 1
 	}
 	for _, p := range append(plots(), longPlots()...) {

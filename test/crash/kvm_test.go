@@ -10,10 +10,12 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
 // TestMatrixOnKVM is TestMatrix with the provider kvm in front of libvirt daemons in memory.
 func TestMatrixOnKVM(t *testing.T) {
+	tier.Standard(t)
 	points, whole := matrix(t, onKVM())
 	for _, m := range mutating {
 		if whole && points[m.name] == 0 {
@@ -24,6 +26,7 @@ func TestMatrixOnKVM(t *testing.T) {
 
 // TestAnythingOnKVM is TestAnything with the provider kvm. Restarts of hosts are among what happens.
 func TestAnythingOnKVM(t *testing.T) {
+	tier.Standard(t)
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		happen(t, onKVM(), visibility{name: "at once", chance: true, bySteps: true})
@@ -58,9 +61,9 @@ func newKVM(t *testing.T, arrange func(*world, *hypervisors)) *world {
 	return w
 }
 
-// sampleOf says that one in n is run, which ones depends on the seed; fewer with the race detector, see matrix.
+// sampleOf says that one in n is run, which ones depends on the seed; fewer in a sampled run.
 func sampleOf(n uint64) uint64 {
-	if raceEnabled {
+	if sampled() {
 		return 9 * n
 	}
 	return n
@@ -84,7 +87,7 @@ func TestCallsArriveAmidOthersOnKVM(t *testing.T) {
 					continue
 				}
 				for amid := 1; amid <= 7; amid++ {
-					if (amid > 2 || raceEnabled) && (uint64(i+amid)+seed)%sample > 0 {
+					if (amid > 2 || sampled()) && (uint64(i+amid)+seed)%sample > 0 {
 						continue
 					}
 					w := newKVM(t, func(w *world, c *hypervisors) { w.killAt, w.when, c.amid = i, unanswered, amid })

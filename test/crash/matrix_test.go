@@ -15,6 +15,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
 // maxPasses bounds a run; a normal one takes well under a hundred.
@@ -101,13 +102,17 @@ func (w *world) converged() error {
 	return nil
 }
 
+// sampled reports whether only a sample of the cases runs. make test-all runs every case, but not under the race detector: it makes
+// a run ten times slower, and only one operator acts at a time.
+func sampled() bool { return raceEnabled || !tier.All() }
+
 // TestMatrix kills the operator around every effect of every flow. CRASH_SEED changes the jitter.
 func TestMatrix(t *testing.T) {
 	var on []ground
 	for _, kind := range providertest.Kinds() {
 		on = append(on, onMemory(kind))
 	}
-	if raceEnabled {
+	if sampled() {
 		on = on[:1]
 	}
 	matrix(t, on...)
@@ -122,13 +127,12 @@ func matrix(t *testing.T, on ...ground) (points map[string]int, whole bool) {
 	runs, total := 0, 0
 	t.Run("flows", func(t *testing.T) {
 		for _, g := range on {
-			if raceEnabled {
-				// The race detector makes a run ten times slower and there is one operator at a time: a sample is enough for it.
+			if sampled() {
 				g.visible = g.visible[:1]
 			}
 			visible += len(g.visible)
 			for i, f := range flows() {
-				if raceEnabled && (uint64(i)+seed)%5 > 0 {
+				if sampled() && (uint64(i)+seed)%5 > 0 {
 					continue
 				}
 				for _, vis := range g.visible {
@@ -150,7 +154,7 @@ func matrix(t *testing.T, on ...ground) (points map[string]int, whole bool) {
 	if runs < 3*total {
 		t.Errorf("%d runs for %d points", runs, total)
 	}
-	return points, told == visible*len(flows()) && !raceEnabled
+	return points, told == visible*len(flows()) && !sampled()
 }
 
 // around runs f once as it is and then with a death around each of its effects.

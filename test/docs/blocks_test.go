@@ -22,6 +22,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm"
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/local"
 	"github.com/egress-proxies/egress-proxies-operator/internal/server/tokenfile"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/controlplane"
 )
 
 // TestJSON: blocks of JSON are JSON.
@@ -133,7 +134,7 @@ func build(t *testing.T, text string) error {
 		t.Fatal(err)
 	}
 	t.Setenv("PATH", dir+string(os.PathListSeparator)+os.Getenv("PATH"))
-	t.Setenv("KUBECONFIG", kubeconfig)
+	t.Setenv("KUBECONFIG", controlplane.Kubeconfig(t))
 	text = stateDir.ReplaceAllString(text, "${1}"+filepath.Join(dir, "state"))
 	entries, err := registry.Parse([]byte(text), registry.Types(factories()))
 	if err != nil {

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
 // repository makes a clean repository with the script that releases, and a commit with the tag v1.2.3.
@@ -22,6 +24,7 @@ func repository(t *testing.T, changelog string) (dir string) {
 }
 
 func TestWhatIsNoReleaseIsRefused(t *testing.T) {
+	tier.Standard(t)
 	t.Parallel()
 	const (
 		changes = "# Changelog\n\n## [1.2.3] - 2026-01-02\n"

@@ -16,7 +16,6 @@ import (
 	"sync"
 	"syscall"
 	"testing"
-	"time"
 
 	"k8s.io/apimachinery/pkg/types"
 
@@ -24,6 +23,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/local"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
 // built is where binary builds; empty until it does.
@@ -66,7 +66,7 @@ func newFolder(w *world, pool string, port int32) *folder {
 		for file, r := range f.records() {
 			if r.pid > 0 {
 				_ = syscall.Kill(r.pid, syscall.SIGKILL)
-				eventually(w.t, file+" being let go", func() bool { return f.records()[file].pid == 0 })
+				eventually.True(w.t, file+" being let go", func() bool { return f.records()[file].pid == 0 })
 			}
 		}
 	})
@@ -159,19 +159,4 @@ func freePort(t *testing.T, address string) int32 {
 	}
 	t.Fatalf("no free port on %s", address)
 	return 0
-}
-
-func eventually(t *testing.T, what string, done func() bool) {
-	t.Helper()
-	deadline := time.NewTimer(10 * time.Second)
-	defer deadline.Stop()
-	again := time.NewTicker(5 * time.Millisecond)
-	defer again.Stop()
-	for !done() {
-		select {
-		case <-deadline.C:
-			t.Fatalf("never %s", what)
-		case <-again.C:
-		}
-	}
 }

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
 // localPair are two operators, strangers to each other, on one host. Each has a folder, perhaps the same.
@@ -21,6 +23,7 @@ type localPair struct {
 // everyLocalPair runs test for all ways to be a stranger, with one folder for both and with one for each. In the latter the
 // pools overlap, which only the host can tell. Addresses are those of 127.0.83.0/24.
 func everyLocalPair(t *testing.T, test func(p *localPair)) {
+	tier.Standard(t)
 	for name, owners := range strangers() {
 		for _, shared := range []bool{true, false} {
 			if !shared && owners[0].Installation != owners[1].Installation {

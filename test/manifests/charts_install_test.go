@@ -10,6 +10,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
 // release installs the operator's chart into the cluster as whoever follows docs/getting-started/install.md does.
@@ -55,8 +57,8 @@ func TestARelease(t *testing.T) {
 	check(t, c, true, append(granted(), forPods("anywhere")...))
 	check(t, c, false, refused())
 	op := start(t, c, o, "providers: []\n")
-	until(t, "the API", func() bool { code, _ := get(t, "http://"+op.api+"/v1/proxies"); return code == 200 })
-	until(t, "metrics", func() bool { code, _ := scrape(t, op.metrics, op.scraper); return code == 200 })
+	eventually.True(t, "the API", func() bool { code, _ := get(t, "http://"+op.api+"/v1/proxies"); return code == 200 })
+	eventually.True(t, "metrics", func() bool { code, _ := scrape(t, op.metrics, op.scraper); return code == 200 })
 	if refused, done := op.refusals(t); len(refused) > 0 || len(done) == 0 {
 		t.Errorf("refused: %q\ngranted: %q", refused, done)
 	}

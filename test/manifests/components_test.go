@@ -14,6 +14,8 @@ import (
 	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
 // TestHTTPSAndNamedTokens: with both components and their Secrets the operator speaks TLS with that certificate and knows those
@@ -49,7 +51,7 @@ func TestHTTPSAndNamedTokens(t *testing.T) {
 		must(t, res.Body.Close())
 		return res.StatusCode
 	}
-	until(t, "the API over HTTPS", func() bool { return ask(token) == http.StatusOK })
+	eventually.True(t, "the API over HTTPS", func() bool { return ask(token) == http.StatusOK })
 	if got := ask("0123456789abcdef0123"); got != http.StatusOK {
 		t.Errorf("the crawler's own token: %d", got)
 	}

@@ -24,6 +24,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
 )
@@ -53,7 +54,7 @@ func (l *lives) annotate(p *v1alpha1.Proxy, key, value string) {
 
 func (l *lives) until(what string, done func() bool) {
 	l.t.Helper()
-	until(l.t, what, func() bool { l.kubelet(); return done() })
+	eventually.True(l.t, what, func() bool { l.kubelet(); return done() })
 }
 
 func (l *lives) is(p *v1alpha1.Proxy, conditionType string) func() bool {

@@ -5,11 +5,9 @@ import (
 	"fmt"
 	"os"
 	"testing"
-	"time"
 
 	"github.com/go-logr/logr"
 	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/apimachinery/pkg/util/wait"
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
 	"k8s.io/client-go/rest"
 	ctrl "sigs.k8s.io/controller-runtime"
@@ -18,6 +16,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/hack/controlplane/assets"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/controlplane"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
 const (
@@ -32,6 +31,10 @@ const (
 var config *rest.Config
 
 func TestMain(m *testing.M) {
+	if !tier.All() {
+		fmt.Println("runs in make test-all: it needs Helm, kustomize and kubectl")
+		return
+	}
 	ctrl.SetLogger(logr.Discard())
 	os.Exit(run(m))
 }
@@ -79,17 +82,6 @@ func must(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
-	}
-}
-
-// until waits for a condition of the cluster or a process.
-func until(t *testing.T, what string, done func() bool) {
-	t.Helper()
-	err := wait.PollUntilContextTimeout(t.Context(), 25*time.Millisecond, 40*time.Second, true, func(context.Context) (bool, error) {
-		return done(), nil
-	})
-	if err != nil {
-		t.Fatalf("not within 40 s: %s", what)
 	}
 }
 

@@ -14,6 +14,8 @@ import (
 	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
 // accountWith returns a token of a new service account, which is bound to the cluster roles.
@@ -73,7 +75,7 @@ func TestMetricsAreForThoseWhoMaySeeThem(t *testing.T) {
 	o := install(t, c, "default")
 	check(t, c, true, granted())
 	op := start(t, c, o, "providers: []\n")
-	until(t, "metrics", func() bool { code, _ := scrape(t, op.metrics, op.scraper); return code == http.StatusOK })
+	eventually.True(t, "metrics", func() bool { code, _ := scrape(t, op.metrics, op.scraper); return code == http.StatusOK })
 	for who, presented := range map[string]string{
 		"nobody": "", "somebody without a right": accountWith(t, c), "a forged token": op.scraper + "x", "a crawler": token,
 	} {

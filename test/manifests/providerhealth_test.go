@@ -17,6 +17,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/providerhealth"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
 // TestRightsForProviderHealth: what the monitor does, and nothing that it does not.
@@ -90,8 +91,8 @@ func TestTheMonitorWorksWithItsRights(t *testing.T) {
 		obj := &v1alpha1.ProviderHealth{}
 		return obj, c.Get(t.Context(), client.ObjectKey{Name: "manifested"}, obj)
 	}
-	until(t, "the object is written", func() bool { obj, err := get(); return err == nil && obj.Status.Summary == "1/1" })
+	eventually.True(t, "the object is written", func() bool { obj, err := get(); return err == nil && obj.Status.Summary == "1/1" })
 	close(e.gone)
 	m.Refresh()
-	until(t, "the object is deleted", func() bool { _, err := get(); return client.IgnoreNotFound(err) == nil && err != nil })
+	eventually.True(t, "the object is deleted", func() bool { _, err := get(); return client.IgnoreNotFound(err) == nil && err != nil })
 }

@@ -1,17 +1,16 @@
 package manifests
 
 import (
-	"context"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	authorizationv1 "k8s.io/api/authorization/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/util/wait"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
 // account is the operator's service account as the API server sees it.
@@ -80,11 +79,10 @@ func forPods(namespace string) []right {
 func check(t *testing.T, c client.Client, want bool, rights []right) {
 	t.Helper()
 	var other []right
-	err := wait.PollUntilContextTimeout(t.Context(), 50*time.Millisecond, 10*time.Second, true, func(context.Context) (bool, error) {
+	if !eventually.Holds(func() bool {
 		other = slices.DeleteFunc(slices.Clone(rights), func(r right) bool { return may(t, c, r) == want })
-		return len(other) == 0, nil
-	})
-	if err != nil {
+		return len(other) == 0
+	}) {
 		t.Errorf("granted is %v of %q", !want, other)
 	}
 }

@@ -19,6 +19,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
 )
 
@@ -39,7 +40,7 @@ func TestTheOperatorWorksWithTheRightsOfTheBase(t *testing.T) {
 		must(t, c.Get(t.Context(), op.pod, p))
 		return service.Matches(labels.Set(p.Labels))
 	}
-	until(t, "the leader's Pod selected by the Service", selected)
+	eventually.True(t, "the leader's Pod selected by the Service", selected)
 
 	must(t, c.Create(t.Context(), credentials(ns)))
 	p := proxy(ns, "here")
@@ -47,17 +48,17 @@ func TestTheOperatorWorksWithTheRightsOfTheBase(t *testing.T) {
 		URL: origin.URL, ExpectedStatus: ptr.To[int32](http.StatusNoContent), Interval: v1alpha1.NewDuration(time.Second),
 	}
 	must(t, c.Create(t.Context(), p))
-	until(t, "the Proxy Ready", func() bool { return condition(t, c, p, v1alpha1.ConditionReady) == metav1.ConditionTrue })
+	eventually.True(t, "the Proxy Ready", func() bool { return condition(t, c, p, v1alpha1.ConditionReady) == metav1.ConditionTrue })
 	if code, body := get(t, "http://"+op.api+"/v1/proxies?healthy=true"); code != http.StatusOK || !strings.Contains(body, p.Name) {
 		t.Errorf("the API: %d %s", code, body)
 	}
-	until(t, "an Event about it", func() bool {
+	eventually.True(t, "an Event about it", func() bool {
 		var l eventsv1.EventList
 		must(t, c.List(t.Context(), &l, client.InNamespace(ns)))
 		return len(l.Items) > 0
 	})
 	must(t, c.Delete(t.Context(), p))
-	until(t, "the Proxy gone", gone(t, c, p))
+	eventually.True(t, "the Proxy gone", gone(t, c, p))
 
 	refused, done := op.refusals(t)
 	if len(refused) > 0 || len(done) == 0 {
@@ -91,9 +92,9 @@ func TestPodsTakeTheComponent(t *testing.T) {
 			must(t, c.List(t.Context(), &l, client.InNamespace(podsOnly)))
 			return len(l.Items)
 		}
-		until(t, "a Pod", func() bool { return made() == 1 })
+		eventually.True(t, "a Pod", func() bool { return made() == 1 })
 		must(t, c.Delete(t.Context(), p))
-		until(t, "the Proxy gone", gone(t, c, p))
+		eventually.True(t, "the Proxy gone", gone(t, c, p))
 		if made() != 0 {
 			t.Error("its Pod is still there")
 		}
@@ -110,7 +111,7 @@ func TestPodsTakeTheComponent(t *testing.T) {
 		op := start(t, c, o, pods)
 		must(t, c.Create(t.Context(), credentials(ns)))
 		must(t, c.Create(t.Context(), proxy(ns, "pods")))
-		until(t, "a refusal", func() bool {
+		eventually.True(t, "a refusal", func() bool {
 			if code, _ := get(t, "http://"+op.api+"/healthz"); code != http.StatusOK {
 				return false
 			}

@@ -2,5 +2,4 @@
 
 package scale
 
-// fleetSize is how many Proxies the fleet has.
-const fleetSize = 1000
+const raceEnabled = false

@@ -47,7 +47,7 @@ func TestEverythingStopsAtOnce(t *testing.T) {
 // TestInstancesDieYoung has a backend that powers every instance off as soon as it runs, for two hours.
 func TestInstancesDieYoung(t *testing.T) {
 	t.Parallel()
-	const fleet = fleetSize / 5 // two hours of a whole fleet that waits are a long simulation
+	fleet := fleetSize / 5 // two hours of a whole fleet that waits are a long simulation
 	simulate(t, setting{}, func(t *testing.T, w *world) {
 		w.grow(fleet)
 		w.pass(15 * time.Minute)

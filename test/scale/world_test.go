@@ -16,16 +16,13 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/manager"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
-	"github.com/egress-proxies/egress-proxies-operator/internal/controller/gc"
-	"github.com/egress-proxies/egress-proxies-operator/internal/controller/observe"
-	"github.com/egress-proxies/egress-proxies-operator/internal/controller/proxy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
-	"github.com/egress-proxies/egress-proxies-operator/internal/health"
-	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
+	"github.com/egress-proxies/egress-proxies-operator/internal/operator"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/instrument"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
 // The defaults of the operator's flags.
@@ -39,12 +36,23 @@ const (
 	maxReplacing        = "10%"
 )
 
+// fleetSize is how many Proxies the fleet has. make test and the race detector, which is ten times slower, get a small fleet.
+var fleetSize = func() int {
+	if tier.All() && !raceEnabled {
+		return 1000
+	}
+	return 60
+}()
+
 // entry is the name of the one provider.
 const entry = "cloud"
 
 var owner = provider.Owner{Installation: "mine", Cluster: "here"}
 
 func TestMain(m *testing.M) {
+	if tier.Quick() {
+		return // even a small fleet takes too long
+	}
 	ctrl.SetLogger(logr.Discard())
 	os.Exit(m.Run())
 }
@@ -75,12 +83,10 @@ type world struct {
 	cloud   *cloud
 	prober  *prober
 	store   *fleet.Store
-	ledger  *lease.Ledger
 	events  *eventCounter
 
 	providers *entries
-	releaser  *proxy.Releaser
-	observer  *observe.Observer
+	core      *operator.Core
 
 	parts   []manager.Runnable
 	up      context.Context // ends with the operator's process
@@ -156,7 +162,7 @@ func newWorld(t *testing.T, s setting) *world {
 	return w
 }
 
-// assemble wires the operator as cmd/operator does.
+// assemble wires the operator with its default flags to the simulated surroundings.
 func (w *world) assemble() error {
 	scheme, clk := newScheme(), clock.RealClock{}
 	var caches [3]cache.Cache
@@ -167,64 +173,30 @@ func (w *world) assemble() error {
 		}
 	}
 	proxies, cloudInit, auth := caches[0], caches[1], caches[2]
-	if err := proxy.AddIndices(w.t.Context(), proxies); err != nil {
-		return err
-	}
-	triggers := proxy.NewTriggers()
-	w.releaser = proxy.NewReleaser(proxy.ReleaserOptions{
-		Store: w.store, Clock: clk, Wake: triggers.Wake, Random: (&random{r: rand.New(rand.NewPCG(seed(), 3))}).float64,
-	})
 	w.providers = &entries{}
 	if !w.setting.absent {
 		w.configure()
 	}
-	providers := w.providers
-	feed := fleet.NewFeed(w.store, proxies, auth, proxy.IndexAuthSecret)
-	var err error
-	w.ledger, err = lease.New(lease.Options{Fleet: w.store, Clock: clk})
-	if err != nil {
-		return err
-	}
-	judgeURL := ""
+	var flags []string
 	if w.setting.judge {
-		judgeURL = v1alpha1.DefaultProbeURL
+		flags = append(flags, "--judge-url="+v1alpha1.DefaultProbeURL)
 	}
-	engine, err := health.New(health.Options{
-		Store: w.store, Prober: w.prober, Clock: clk, Logger: logr.Discard(), OnTransition: triggers.Wake,
-		JudgeURL: judgeURL, Fetch: w.prober.fetch, Rand: rand.New(rand.NewPCG(seed(), 1)),
+	o, err := operator.ParseFlags(flags...)
+	if err != nil {
+		return err
+	}
+	m := &stubManager{scheme: scheme, client: &operatorClient{cached: proxies, link: w.link}, cache: proxies}
+	w.core, err = operator.NewCore(o, operator.Environment{
+		Client: m.client, Live: live{w.link}, CloudInit: cloudInit, Auth: auth,
+		Store: w.store, Providers: w.providers, Owner: owner, Clock: clk, Events: w.events, Prober: w.prober, Fetch: w.prober.fetch,
+		Random: (&random{r: rand.New(rand.NewPCG(seed(), 2))}).float64, ProbeRand: rand.New(rand.NewPCG(seed(), 1)),
 	})
 	if err != nil {
 		return err
 	}
-	w.observer = observe.New(observe.Options{
-		Providers: providers, Store: w.store, Clock: clk, Interval: driftPoll, CallTimeout: callTimeout, Wake: triggers.Wake,
-	})
-	collector, err := gc.New(gc.Options{Providers: providers, Live: live{w.link}, Clock: clk, Owner: owner, CallTimeout: callTimeout})
-	if err != nil {
-		return err
-	}
-	share, err := proxy.ParseShare(maxReplacing)
-	if err != nil {
-		return err
-	}
-	c := &operatorClient{cached: proxies, link: w.link}
-	r := &proxy.Reconciler{
-		Client: c, Live: live{w.link}, CloudInit: cloudInit, Auth: auth, Providers: providers, Health: engine,
-		Observations: w.observer, Fleet: w.store, Leases: w.ledger, MaxReplacing: share, Events: w.events, Clock: clk,
-		CallTimeout: callTimeout, Random: (&random{r: rand.New(rand.NewPCG(seed(), 2))}).float64,
-		Intervals: proxy.Intervals{
-			ProvisioningPoll: 10 * time.Second, DeletionPoll: 10 * time.Second, DriftPoll: driftPoll, QuotaRetry: quotaRetry,
-			Provisioning: provisioningTimeout, Drain: 2 * time.Minute,
-		},
-	}
-	m := &stubManager{scheme: scheme, client: c, cache: proxies}
-	if err := r.SetupWithManager(m, proxy.Wakers{CloudInit: cloudInit, Auth: auth, Triggers: triggers}, workers); err != nil {
-		return err
-	}
-	w.parts = append(m.running, proxies, cloudInit, auth, feed, w.ledger, collector,
-		after{feed.Synced(), engine}, after{feed.Synced(), w.observer},
-		after{feed.Synced(), w.releaser})
-	return nil
+	_, err = w.core.AddTo(w.t.Context(), m, cloudInit, auth)
+	w.parts = append(m.running, proxies)
+	return err
 }
 
 // decorated returns the cloud under the decorators that the operator puts around every provider.
@@ -236,8 +208,7 @@ func (w *world) decorated() provider.Provider {
 	case w.setting.targetOf != nil:
 		p = zonedCloud{w.cloud}
 	}
-	metered := instrument.WithMetrics(p, entry, clock.RealClock{}, noMetrics{})
-	return instrument.WithGuard(metered, entry, clock.RealClock{}, instrument.OnOpen(func(name, _ string) { w.releaser.Release(name) }))
+	return operator.Decorate(entry, p, clock.RealClock{}, noMetrics{}, instrument.OnOpen(func(name, _ string) { w.core.Releaser.Release(name) }))
 }
 
 // configure puts the provider's entry into the configuration.

@@ -22,6 +22,8 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
 	fallback "golang.org/x/crypto/x509roots/fallback/bundle"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
 func must(t *testing.T, err error) {
@@ -73,6 +75,7 @@ func unpack(t *testing.T, img v1.Image) string {
 }
 
 func TestPauseIsStaticAndTheSameEachTime(t *testing.T) {
+	tier.Standard(t)
 	first, err := Pause(t.Context(), "amd64")
 	must(t, err)
 	second, err := Pause(t.Context(), "amd64")
@@ -94,6 +97,7 @@ func TestPauseIsStaticAndTheSameEachTime(t *testing.T) {
 }
 
 func TestPauseEndsWhenItIsTold(t *testing.T) {
+	tier.Standard(t)
 	dir := t.TempDir()
 	must(t, build(t.Context(), dir, "", Stamp{}, "hack/image/pause"))
 	for _, s := range []syscall.Signal{syscall.SIGTERM, syscall.SIGINT} {
@@ -224,6 +228,7 @@ func TestWithoutABundleTheImageTrustsMozillas(t *testing.T) {
 }
 
 func TestAProgramSaysWhatItIsOf(t *testing.T) {
+	tier.Standard(t)
 	dir := t.TempDir()
 	s := Stamp{Version: "v1.2.3", Revision: "abc", Date: "2026-01-02T03:04:05Z"}
 	must(t, build(t.Context(), dir, runtime.GOARCH, s, "cmd/egress-proxy"))

@@ -22,11 +22,13 @@ import (
 	"golang.org/x/crypto/bcrypt"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
 // TestSquidRunsFromItsImageAlone starts the shell and Squid with the image as their whole file system, and sends requests
 // that need the helper and an error page.
 func TestSquidRunsFromItsImageAlone(t *testing.T) {
+	tier.Full(t, "it packs Squid into an image")
 	if _, err := os.Stat("/usr/sbin/squid"); err != nil {
 		t.Skipf("squid is not installed here: %v", err)
 	}

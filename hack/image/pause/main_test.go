@@ -6,10 +6,13 @@ import (
 	"os/signal"
 	"syscall"
 	"testing"
-	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
 func TestItReapsUntilItIsStopped(t *testing.T) {
+	tier.Standard(t)
 	stop, child := make(chan os.Signal, 1), make(chan os.Signal, 1)
 	signal.Notify(child, syscall.SIGCHLD)
 	defer signal.Stop(child)
@@ -28,12 +31,7 @@ func TestItReapsUntilItIsStopped(t *testing.T) {
 	}
 	for _, pid := range pids {
 		// A process that nobody waits for can still be signalled; one whose exit code was taken is no more.
-		for deadline := time.Now().Add(10 * time.Second); !errors.Is(syscall.Kill(pid, 0), syscall.ESRCH); {
-			if time.Now().After(deadline) {
-				t.Fatalf("process %d is still there", pid)
-			}
-			<-time.After(5 * time.Millisecond)
-		}
+		eventually.True(t, "the process to be reaped", func() bool { return errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) })
 	}
 	stop <- syscall.SIGTERM
 	<-done

@@ -12,6 +12,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/hack/monitoring/prom"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
 func TestWithoutPrometheusThereIsNoProcess(t *testing.T) {
@@ -23,6 +24,7 @@ func TestWithoutPrometheusThereIsNoProcess(t *testing.T) {
 
 // TestARealOne sees that the labels of a series win over those of the target, that rules are loaded, and that it ends.
 func TestARealOne(t *testing.T) {
+	tier.Full(t, "it starts Prometheus")
 	t.Parallel()
 	if _, err := exec.LookPath("prometheus"); err != nil {
 		if os.Getenv("REQUIRE_PROMTOOL") != "" {

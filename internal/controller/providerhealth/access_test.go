@@ -21,12 +21,13 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/providerhealth"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/telemetry/tracing"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/controlplane"
 )
 
 // An operator that is restricted to a namespace may have no rights in the whole cluster.
 func TestWithoutRightsItSaysSoOnceAndGoesOn(t *testing.T) {
 	t.Parallel()
-	cfg := rest.CopyConfig(config)
+	cfg := rest.CopyConfig(controlplane.Config(t))
 	cfg.Impersonate.UserName = "nobody-in-particular"
 	x := newRig(t, func(x *rig, o *providerhealth.Options) {
 		c := newClient(x.t, cfg)
@@ -56,7 +57,7 @@ func TestWithoutRightsItSaysSoOnceAndGoesOn(t *testing.T) {
 // It may read and yet not write.
 func TestWithoutTheRightToWriteItSaysSoOnce(t *testing.T) {
 	t.Parallel()
-	cfg := rest.CopyConfig(config)
+	cfg := rest.CopyConfig(controlplane.Config(t))
 	cfg.Impersonate.UserName = "nobody-in-particular"
 	x := newRig(t, func(x *rig, o *providerhealth.Options) { o.Client = newClient(x.t, cfg) })
 	x.entry("cloud", "1", newBackend(down("a", provider.CheckUnauthorized, "no")))
@@ -130,6 +131,7 @@ func TestEachCheckHasASpan(t *testing.T) {
 func kubeconfig(t *testing.T) string {
 	t.Helper()
 	c := clientcmdapi.NewConfig()
+	config := controlplane.Config(t)
 	c.Clusters["c"] = &clientcmdapi.Cluster{Server: config.Host, CertificateAuthorityData: config.CAData}
 	c.AuthInfos["u"] = &clientcmdapi.AuthInfo{ClientCertificateData: config.CertData, ClientKeyData: config.KeyData, Token: config.BearerToken}
 	c.Contexts["x"] = &clientcmdapi.Context{Cluster: "c", AuthInfo: "u"}
@@ -198,7 +200,7 @@ func TestTheConditionArrivesOnAWatch(t *testing.T) {
 	x.entry("cloud", "1", b)
 	x.start(t.Context())
 	x.shows("cloud", "False Timeout 0/1")
-	c, err := client.NewWithWatch(config, client.Options{Scheme: x.client.Scheme()})
+	c, err := client.NewWithWatch(controlplane.Config(t), client.Options{Scheme: x.client.Scheme()})
 	must(t, err)
 	w, err := c.Watch(t.Context(), &v1alpha1.ProviderHealthList{}, client.MatchingFields{"metadata.name": x.name("cloud")})
 	must(t, err)

@@ -14,6 +14,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/providerhealth"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
 // TestFiftyTargetsOfWhichTwentyHang: one entry whose Checker keeps to the contract, as that of kvm does.
@@ -22,6 +23,9 @@ func TestFiftyTargetsOfWhichTwentyHang(t *testing.T) {
 	x := newRig(t)
 	b := &backend{}
 	b.does(func(ctx context.Context) (out []provider.TargetStatus) {
+		if deadline, ok := ctx.Deadline(); !ok || time.Until(deadline) > timeout {
+			t.Errorf("the check has the deadline %s, and a round may take %s", deadline, timeout)
+		}
 		<-ctx.Done() // the twenty
 		for i, name := range hosts(50) {
 			if i < 20 {
@@ -33,12 +37,8 @@ func TestFiftyTargetsOfWhichTwentyHang(t *testing.T) {
 		return out
 	})
 	x.entry("kvm", "1", b)
-	began := time.Now()
 	x.start(t.Context())
 	obj := x.shows("kvm", "False Timeout 30/50")
-	if took := time.Since(began); took > timeout+time.Second {
-		t.Errorf("the round took %s, its timeout is %s", took, timeout)
-	}
 	want := "20 of 50 targets are not ready: Timeout (20): host-000, host-001, host-002, host-003, host-004 and 15 more"
 	if c := condition(t, obj, v1alpha1.ConditionReady); c.Message != want {
 		t.Errorf("message: %q", c.Message)
@@ -63,13 +63,22 @@ func TestFiftyEntriesOfWhichTwentyHang(t *testing.T) { // not parallel, for it c
 	}
 	x.start(t.Context())
 	x.until("all are shown", func() bool { return len(x.seen.counts()) == 50 })
+	deadlines := make(chan time.Time, 20)
 	for _, b := range backends[:20] {
-		b.does(func(context.Context) []provider.TargetStatus { <-release; return nil })
+		b.does(func(ctx context.Context) []provider.TargetStatus {
+			deadline, _ := ctx.Deadline()
+			deadlines <- deadline
+			<-release
+			return nil
+		})
 	}
-	began := time.Now()
 	x.round() // waits for all 50
-	if took := time.Since(began); took > timeout+2*time.Second {
-		t.Errorf("the round took %s, its timeout is %s", took, timeout)
+	// They share the round's deadline, so twenty that hang take no longer than one.
+	first := eventually.Receive(t, "a check", deadlines)
+	for range 19 {
+		if deadline := eventually.Receive(t, "a check", deadlines); first.IsZero() || !deadline.Equal(first) {
+			t.Errorf("one check has the deadline %s and another %s", first, deadline)
+		}
 	}
 	for i := range backends {
 		want := "True TargetsReady 1/1"
@@ -92,11 +101,11 @@ func TestFiftyEntriesOfWhichTwentyHang(t *testing.T) { // not parallel, for it c
 	x.shows("e49", "True TargetsReady 1/1")
 
 	// Once they return, they are asked again. What they say late is not taken.
-	free()
-	free = func() {}
 	for _, b := range backends[:20] {
 		b.answers(up("a"))
 	}
+	free()
+	free = func() {}
 	x.until("all have returned", func() bool {
 		n := 0
 		for _, b := range backends {

@@ -24,6 +24,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/providerhealth"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/controlplane"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
 const (
@@ -52,7 +54,7 @@ type rig struct {
 func newRig(t *testing.T, change ...func(*rig, *providerhealth.Options)) *rig {
 	t.Helper()
 	x := &rig{
-		t: t, id: "t-" + rand.String(8), client: newClient(t, config), clock: clocktesting.NewFakeClock(time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)),
+		t: t, id: "t-" + rand.String(8), client: newClient(t, controlplane.Config(t)), clock: clocktesting.NewFakeClock(time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)),
 		set: &set{entries: map[string]registry.Handle{}}, events: &events{}, logs: &logs{}, series: &series{up: map[string]bool{}},
 		seen: &seen{statuses: map[string][]provider.TargetStatus{}, times: map[string]int{}}, stop: func() {},
 	}
@@ -152,17 +154,8 @@ func (x *rig) checked(before map[string]int) {
 
 func (x *rig) until(what string, done func() bool) {
 	x.t.Helper()
-	until(x.t, func() string { return what + "; log:\n" + x.logs.String() }, done)
-}
-
-func until(t *testing.T, what func() string, done func() bool) {
-	t.Helper()
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	for end := time.Now().Add(within); !done(); <-tick.C {
-		if time.Now().After(end) {
-			t.Fatalf("not within %s: %s", within, what())
-		}
+	if !eventually.Holds(done) {
+		x.t.Fatalf("timed out waiting for: %s; log:\n%s", what, x.logs)
 	}
 }
 
@@ -183,7 +176,7 @@ func (x *rig) shows(entry, want string) *v1alpha1.ProviderHealth {
 	x.t.Helper()
 	got := "nothing"
 	var obj *v1alpha1.ProviderHealth
-	until(x.t, func() string { return fmt.Sprintf("%s shows %q, want %q; log:\n%s", entry, got, want, x.logs) }, func() bool {
+	if !eventually.Holds(func() bool {
 		if obj = x.get(entry); obj == nil {
 			return false
 		}
@@ -193,7 +186,9 @@ func (x *rig) shows(entry, want string) *v1alpha1.ProviderHealth {
 		}
 		got = fmt.Sprintf("%s %s %s", c.Status, c.Reason, obj.Status.Summary)
 		return got == want
-	})
+	}) {
+		x.t.Fatalf("%s shows %q, want %q; log:\n%s", entry, got, want, x.logs)
+	}
 	return obj
 }
 

@@ -5,13 +5,11 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/utils/clock"
 	"k8s.io/utils/ptr"
 	ctrl "sigs.k8s.io/controller-runtime"
@@ -25,19 +23,21 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/controlplane"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
 // manage runs the rig's reconciler under a real manager, with caches, queue and the real clock.
 func manage(t *testing.T, x *rig) *proxy.Triggers {
 	t.Helper()
-	mgr, err := ctrl.NewManager(config, ctrl.Options{
+	mgr, err := ctrl.NewManager(controlplane.Config(t), ctrl.Options{
 		Scheme: x.client.Scheme(), Metrics: metricsserver.Options{BindAddress: "0"},
 		Cache:      cache.Options{DefaultNamespaces: map[string]cache.Config{x.ns: {}}},
 		Controller: ctrlconfig.Controller{SkipNameValidation: ptr.To(true)},
 	})
 	must(t, err)
 	secrets := func(label string) cache.Cache {
-		c, err := cache.New(config, cache.Options{
+		c, err := cache.New(controlplane.Config(t), cache.Options{
 			Scheme: x.client.Scheme(), DefaultNamespaces: map[string]cache.Config{x.ns: {}},
 			ByObject: map[client.Object]cache.ByObject{&corev1.Secret{}: {Label: labels.SelectorFromSet(labels.Set{label: "true"})}},
 		})
@@ -77,12 +77,8 @@ func realTime(t *testing.T) *rig {
 func (x *rig) eventually(key types.NamespacedName, what string, done func(*v1alpha1.Proxy) bool) *v1alpha1.Proxy {
 	x.t.Helper()
 	var p *v1alpha1.Proxy
-	err := wait.PollUntilContextTimeout(x.t.Context(), 20*time.Millisecond, 30*time.Second, true, func(context.Context) (bool, error) {
-		p = x.get(key)
-		return done(p), nil
-	})
-	if err != nil {
-		x.t.Fatalf("not within 30 s: %s; %+v", what, p)
+	if !eventually.Holds(func() bool { p = x.get(key); return done(p) }) {
+		x.t.Fatalf("timed out waiting for: %s; %+v", what, p)
 	}
 	return p
 }

@@ -15,7 +15,6 @@ import (
 	"github.com/prometheus/common/model"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
@@ -23,6 +22,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/health"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/controlplane"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/jitter"
 )
 
@@ -142,22 +143,19 @@ func (j *jittery) count() int64 { return j.n.Load() }
 func (j *jittery) next(t *testing.T, x *rig) {
 	t.Helper()
 	before := j.count()
-	err := wait.PollUntilContextTimeout(t.Context(), time.Millisecond, 10*time.Second, true, func(context.Context) (bool, error) {
+	eventually.True(t, "the next probe", func() bool {
 		if j.count() > before {
-			return true, nil
+			return true
 		}
 		x.step(20 * time.Millisecond)
-		return false, nil
+		return false
 	})
-	if err != nil {
-		t.Fatalf("no probe after the %d-th", before)
-	}
 }
 
 // writes returns how many requests that write Proxies the API server has served.
 func writes(t *testing.T) (sum float64) {
 	t.Helper()
-	clients, err := kubernetes.NewForConfig(config)
+	clients, err := kubernetes.NewForConfig(controlplane.Config(t))
 	must(t, err)
 	data, err := clients.RESTClient().Get().AbsPath("/metrics").DoRaw(t.Context())
 	must(t, err)

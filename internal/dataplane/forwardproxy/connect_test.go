@@ -17,6 +17,8 @@ import (
 	"time"
 
 	clocktesting "k8s.io/utils/clock/testing"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
 func TestTunnelCarriesBothWays(t *testing.T) {
@@ -76,20 +78,20 @@ func TestIdleTunnelIsClosed(t *testing.T) {
 	clk := clocktesting.NewFakeClock(time.Now())
 	_, proxy := startProxy(t, Config{Clock: clk, IdleTimeout: time.Minute})
 	client, upstream := tunnel(t, proxy, l)
-	eventually(t, "the watch is armed", clk.HasWaiters)
+	eventually.True(t, "the watch is armed", clk.HasWaiters)
 
 	clk.Step(50 * time.Second)
 	// Data in one direction keeps both alive.
 	upstream.send("x")
 	client.expect("x")
 	clk.Step(50 * time.Second)
-	eventually(t, "the watch is armed again", clk.HasWaiters)
+	eventually.True(t, "the watch is armed again", clk.HasWaiters)
 	client.send("y")
 	upstream.expect("y")
 
 	clk.Step(61 * time.Second)
 	// The watch may have been about to be armed for the rest when time moved.
-	eventually(t, "the idle tunnel is closed", func() bool {
+	eventually.True(t, "the idle tunnel is closed", func() bool {
 		clk.Step(time.Minute)
 		must(t, client.SetReadDeadline(time.Now().Add(20*time.Millisecond)))
 		_, err := client.in.ReadByte()
@@ -218,8 +220,8 @@ func TestManyTunnelsLeaveNothingBehind(t *testing.T) {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	must(t, s.conns.wait(ctx))
-	eventually(t, "goroutines are gone", func() bool { return runtime.NumGoroutine() <= goroutines+2 })
-	eventually(t, "descriptors are closed", func() bool { return openDescriptors(t) <= descriptors })
+	eventually.True(t, "goroutines are gone", func() bool { return runtime.NumGoroutine() <= goroutines+2 })
+	eventually.True(t, "descriptors are closed", func() bool { return openDescriptors(t) <= descriptors })
 }
 
 // openDescriptors is 0 where there is no /proc.

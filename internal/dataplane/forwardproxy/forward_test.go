@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
 func TestForwardTargets(t *testing.T) {
@@ -282,7 +284,7 @@ func TestStalledReaderIsGivenUp(t *testing.T) {
 			break
 		}
 	}
-	eventually(t, "the client's connection is closed", func() bool {
+	eventually.True(t, "the client's connection is closed", func() bool {
 		s.conns.mu.Lock()
 		defer s.conns.mu.Unlock()
 		return s.conns.n == 0

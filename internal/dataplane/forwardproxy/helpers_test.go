@@ -154,20 +154,6 @@ func tunnel(t testing.TB, proxy string, l net.Listener) (client, upstream *peer)
 	return client, upstream
 }
 
-func eventually(t testing.TB, what string, condition func() bool) {
-	t.Helper()
-	ticker := time.NewTicker(5 * time.Millisecond)
-	defer ticker.Stop()
-	expired := time.After(patience)
-	for !condition() {
-		select {
-		case <-ticker.C:
-		case <-expired:
-			t.Fatalf("timed out waiting: %s", what)
-		}
-	}
-}
-
 func basic(pair string) string {
 	return "Basic " + base64.StdEncoding.EncodeToString([]byte(pair))
 }

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/go-logr/logr/funcr"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
 func TestConfigBounds(t *testing.T) {
@@ -99,7 +101,7 @@ func TestConnectionsBeyondTheLimitGet503(t *testing.T) {
 	}
 	must(t, first.Close())
 	must(t, far.Close())
-	eventually(t, "the freed place is given away", func() bool {
+	eventually.True(t, "the freed place is given away", func() bool {
 		c := dialPeer(t, proxy)
 		defer c.Close()
 		c.send("GET / HTTP/1.1\r\nHost: x\r\n\r\n")
@@ -137,7 +139,7 @@ func TestShutdownLetsATunnelFinish(t *testing.T) {
 	client, upstream := tunnel(t, proxy, l)
 	result := make(chan error, 1)
 	go func() { result <- s.Shutdown(context.Background()) }()
-	eventually(t, "no new connections", func() bool {
+	eventually.True(t, "no new connections", func() bool {
 		c, err := net.Dial("tcp", proxy)
 		if err == nil {
 			_ = c.Close()
@@ -229,7 +231,7 @@ func TestAccessLogHoldsNoSecret(t *testing.T) {
 		c.send(request + "\r\n")
 		c.answer("GET")
 	}
-	eventually(t, "three lines", func() bool { mu.Lock(); defer mu.Unlock(); return len(lines) == 3 })
+	eventually.True(t, "three lines", func() bool { mu.Lock(); defer mu.Unlock(); return len(lines) == 3 })
 	all := strings.Join(lines, "\n")
 	for _, secret := range []string{"hunter2", "someone", "sesame", "private", strings.TrimPrefix(basic("someone:hunter2"), "Basic "), strings.Repeat("M", 40)} {
 		if strings.Contains(all, secret) {

@@ -18,13 +18,12 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/operator/leaderlabel"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/controlplane"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
-
-var config *rest.Config
 
 func TestMain(m *testing.M) {
 	ctrl.SetLogger(logr.Discard())
-	controlplane.Main(m, func(cfg *rest.Config) { config = cfg })
+	controlplane.Main(m)
 }
 
 func must(t *testing.T, err error) {
@@ -34,20 +33,8 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// until waits for a condition of the cluster.
-func until(t *testing.T, what string, done func() bool) {
-	t.Helper()
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
-	for deadline := time.Now().Add(20 * time.Second); !done(); <-tick.C {
-		if time.Now().After(deadline) {
-			t.Fatalf("not within 20 s: %s", what)
-		}
-	}
-}
-
 func TestTheLeaderAloneIsLabelled(t *testing.T) {
-	c, err := client.New(config, client.Options{})
+	c, err := client.New(controlplane.Config(t), client.Options{})
 	must(t, err)
 	ns := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{GenerateName: "label-"}}
 	must(t, c.Create(t.Context(), ns))
@@ -79,13 +66,13 @@ func TestTheLeaderAloneIsLabelled(t *testing.T) {
 	settled := func() bool {
 		return label("own") == "mine" && label("former") == "" && label("neighbour") == "another-installation"
 	}
-	until(t, "the own Pod alone labelled", settled)
+	eventually.True(t, "the own Pod alone labelled", settled)
 
 	p := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: ns.Name, Name: "former"}}
 	must(t, c.Patch(t.Context(), p, client.RawPatch("application/merge-patch+json", []byte(`{"metadata":{"labels":{"`+leaderlabel.Label+`":"mine"}}}`))))
-	until(t, "a wait", clk.HasWaiters)
+	eventually.True(t, "a wait", clk.HasWaiters)
 	clk.Step(time.Minute)
-	until(t, "mended after somebody changed it", settled)
+	eventually.True(t, "mended after somebody changed it", settled)
 
 	// Another one leads by now and has the label; this process has been asleep.
 	leading.Store(false)
@@ -94,10 +81,10 @@ func TestTheLeaderAloneIsLabelled(t *testing.T) {
 		must(t, c.Patch(t.Context(), p, client.RawPatch("application/merge-patch+json", []byte(`{"metadata":{"labels":{"`+leaderlabel.Label+`":`+value+`}}}`))))
 	}
 	for range 3 {
-		until(t, "a wait", clk.HasWaiters)
+		eventually.True(t, "a wait", clk.HasWaiters)
 		clk.Step(time.Minute)
 	}
-	until(t, "a wait", clk.HasWaiters)
+	eventually.True(t, "a wait", clk.HasWaiters)
 	if label("own") != "" || label("former") != "mine" {
 		t.Errorf("one that does not lead took the label: own %q, former %q", label("own"), label("former"))
 	}
@@ -118,7 +105,7 @@ type setting struct {
 
 func newSetting(t *testing.T) setting {
 	t.Helper()
-	c, err := client.New(config, client.Options{})
+	c, err := client.New(controlplane.Config(t), client.Options{})
 	must(t, err)
 	ns := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{GenerateName: "label-"}}
 	must(t, c.Create(t.Context(), ns))
@@ -145,10 +132,10 @@ func TestALeaderIsLabelledAsSoonAsItSurelyLeads(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- l.Start(ctx) }()
-	until(t, "a wait", clk.HasWaiters)
+	eventually.True(t, "a wait", clk.HasWaiters)
 	leading.Store(true)
 	clk.Step(200 * time.Millisecond)
-	until(t, "labelled", func() bool { return s.label() == "mine" })
+	eventually.True(t, "labelled", func() bool { return s.label() == "mine" })
 	stop()
 	must(t, <-ended)
 }
@@ -165,11 +152,11 @@ func TestListAndPatchAreEnough(t *testing.T) {
 		RoleRef:    rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "Role", Name: "labeller"},
 		Subjects:   []rbacv1.Subject{{APIGroup: rbacv1.GroupName, Kind: rbacv1.UserKind, Name: "operator"}},
 	}))
-	as := rest.CopyConfig(config)
+	as := rest.CopyConfig(controlplane.Config(t))
 	as.Impersonate.UserName = "operator"
 	c, err := client.New(as, client.Options{})
 	must(t, err)
-	until(t, "the rights in force", func() bool {
+	eventually.True(t, "the rights in force", func() bool {
 		return c.List(t.Context(), &corev1.PodList{}, client.InNamespace(s.namespace)) == nil
 	})
 	if err := c.Get(t.Context(), client.ObjectKey{Namespace: s.namespace, Name: "own"}, &corev1.Pod{}); !apierrors.IsForbidden(err) {
@@ -180,7 +167,7 @@ func TestListAndPatchAreEnough(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- l.Start(ctx) }()
-	until(t, "labelled", func() bool { return s.label() == "mine" })
+	eventually.True(t, "labelled", func() bool { return s.label() == "mine" })
 	stop()
 	must(t, <-ended)
 	if got := s.label(); got != "" {
@@ -190,7 +177,7 @@ func TestListAndPatchAreEnough(t *testing.T) {
 
 // Without the right to patch Pods the operator works on, and says so.
 func TestAFailureIsTriedAgain(t *testing.T) {
-	c, err := client.New(config, client.Options{})
+	c, err := client.New(controlplane.Config(t), client.Options{})
 	must(t, err)
 	ns := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{GenerateName: "label-"}}
 	must(t, c.Create(t.Context(), ns))
@@ -199,14 +186,14 @@ func TestAFailureIsTriedAgain(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- l.Start(ctx) }()
-	until(t, "a wait after the failure: there is no such Pod yet", clk.HasWaiters)
+	eventually.True(t, "a wait after the failure: there is no such Pod yet", clk.HasWaiters)
 	p := &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{Namespace: ns.Name, Name: "own"},
 		Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: "c", Image: "i"}}},
 	}
 	must(t, c.Create(t.Context(), p))
 	clk.Step(2 * time.Second)
-	until(t, "labelled", func() bool {
+	eventually.True(t, "labelled", func() bool {
 		must(t, c.Get(t.Context(), client.ObjectKeyFromObject(p), p))
 		return p.Labels[leaderlabel.Label] == "mine"
 	})

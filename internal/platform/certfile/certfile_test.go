@@ -1,7 +1,6 @@
 package certfile_test
 
 import (
-	"context"
 	"crypto/tls"
 	"encoding/pem"
 	"os"
@@ -13,11 +12,11 @@ import (
 
 	"github.com/go-logr/logr/testr"
 	"go.uber.org/goleak"
-	"k8s.io/apimachinery/pkg/util/wait"
 	certutil "k8s.io/client-go/util/cert"
 	"k8s.io/utils/clock"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/certfile"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -71,13 +70,11 @@ func (x *rig) comesTo(what string, chain, key []byte, accepted bool) {
 	x.t.Helper()
 	want, err := tls.X509KeyPair(chain, key)
 	must(x.t, err)
-	err = wait.PollUntilContextTimeout(x.t.Context(), 10*time.Millisecond, 30*time.Second, true, func(context.Context) (bool, error) {
+	eventually.True(x.t, what, func() bool {
 		got, err := x.pair.GetCertificate(nil)
-		return reflect.DeepEqual(got.Certificate, want.Certificate) && x.pair.NotAfter().Equal(want.Leaf.NotAfter) && x.pair.Accepted() == accepted, err
+		must(x.t, err)
+		return reflect.DeepEqual(got.Certificate, want.Certificate) && x.pair.NotAfter().Equal(want.Leaf.NotAfter) && x.pair.Accepted() == accepted
 	})
-	if err != nil {
-		x.t.Fatalf("%s: %v", what, err)
-	}
 }
 
 func TestAChainChangesWhileItsLeafStays(t *testing.T) {

@@ -18,6 +18,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/instancelock"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
 // helperPath makes the test binary, run again, the other process: POSIX locks
@@ -59,6 +60,7 @@ type holder struct {
 // startHolder runs the helper and returns after its first line.
 func startHolder(t *testing.T, path string) *holder {
 	t.Helper()
+	tier.Standard(t)
 	cmd := exec.Command(os.Args[0])
 	cmd.Env = append(os.Environ(), helperPath+"="+path)
 	stdin, err := cmd.StdinPipe()

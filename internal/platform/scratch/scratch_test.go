@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/scratch"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
 const parentVariable = "SCRATCH_TEST_PARENT"
@@ -36,6 +37,7 @@ func exists(path string) bool {
 }
 
 func TestWhatAKilledProcessLeaves(t *testing.T) {
+	tier.Standard(t)
 	parent := t.TempDir()
 	stranger := filepath.Join(parent, "egress-proxies-operator-notes")
 	if err := os.Mkdir(stranger, 0o700); err != nil {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
 // checkMutant is a correct checker with something broken.
@@ -80,6 +81,7 @@ func (m *checkMutant) raw(ctx context.Context, zone string) string {
 
 // TestEveryRuleForCheckersGoesRed breaks each rule in turn and expects the suite to notice under that rule's name.
 func TestEveryRuleForCheckersGoesRed(t *testing.T) {
+	tier.Standard(t)
 	mutants := checkMutants()
 	for _, rule := range CheckRules() {
 		t.Run(rule.Name, func(t *testing.T) {

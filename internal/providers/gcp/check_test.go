@@ -9,6 +9,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/gcp"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
 )
 
@@ -94,6 +95,7 @@ func TestCheckEndsWithItsContext(t *testing.T) {
 				ctx, cancel := context.WithCancel(t.Context())
 				defer cancel()
 				f := gcpemulator.Fault{Hang: true}
+				w.window.CallTimeout = time.Hour // only the bound under test can end the check
 				switch bound {
 				case "before":
 					cancel()
@@ -110,11 +112,8 @@ func TestCheckEndsWithItsContext(t *testing.T) {
 					w.until(t, "a list", func() bool { _, err := p.ListByTag(t.Context()); return err == nil })
 				}
 				w.emulator.Inject(gcpemulator.On(call), f)
-				began := time.Now()
-				got := p.Check(ctx)
-				if d := time.Since(began); d > 10*time.Second {
-					t.Errorf("it took %s", d)
-				}
+				var got []provider.TargetStatus
+				eventually.Returns(t, "the check", func() { got = p.Check(ctx) })
 				if len(got) != 1 || got[0].Reason != reason || len(got[0].Details) > 0 {
 					t.Errorf("the check says %+v, want %s", got, reason)
 				}

@@ -13,11 +13,13 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
 )
 
 // TestCheckConforms runs the suite for checkers. It is not parallel: the suite counts goroutines.
 func TestCheckConforms(t *testing.T) {
+	tier.Standard(t)
 	seen := &skips{T: providertest.Go(t), all: new([]string)}
 	providertest.RunChecker(seen, func(t providertest.T) *providertest.CheckerEnv {
 		w := newWorld(t, gcpemulator.Options{})
@@ -119,6 +121,7 @@ func (w *keyed) hang(string) (restore func()) {
 
 // TestCheckConformsWithCredentials has whoever gives out tokens hang as well.
 func TestCheckConformsWithCredentials(t *testing.T) {
+	tier.Standard(t)
 	dir := t.TempDir()
 	providertest.RunChecker(providertest.Go(t), func(t providertest.T) *providertest.CheckerEnv {
 		w := newKeyed(t, dir)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
 )
 
@@ -20,6 +21,7 @@ func (w *world) sent() (n int) {
 // A thousand instances in the steady state cost at most five calls a minute: the lists of disks and VMs, two pages each, and
 // what is left for checks, quotas, a firewall rule and the collector.
 func TestTheSteadyStateIsCheap(t *testing.T) {
+	tier.Standard(t)
 	const instances, minutes, phase = 1000, 30, 50 * time.Second
 	w := newT(t, gcpemulator.Options{})
 	w.extra, w.firewall = "regions: [us-central1]\n", managed

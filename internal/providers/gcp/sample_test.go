@@ -29,6 +29,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/gcp"
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/local"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/controlplane"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
 const sampleFile = "../../../config/samples/proxy_gcp.yaml"
@@ -36,15 +37,7 @@ const sampleFile = "../../../config/samples/proxy_gcp.yaml"
 // TestSample: the API server takes the sample's objects, and the provider of the entry in its comment what they ask for, as does
 // one without a firewall: the sample's credentials restrict it, too.
 func TestSample(t *testing.T) {
-	cfg, stop, err := controlplane.Start(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := stop(); err != nil {
-			t.Errorf("stopping the control plane: %v", err)
-		}
-	})
+	cfg := controlplane.Config(t)
 	plain, err := client.New(cfg, client.Options{})
 	if err != nil {
 		t.Fatal(err)
@@ -158,6 +151,7 @@ func TestSampleSquidStaysOutside(t *testing.T) {
 
 // TestSampleSquidParses: Squid takes the configuration without complaints.
 func TestSampleSquidParses(t *testing.T) {
+	tier.Standard(t)
 	if _, err := exec.LookPath("squid"); err != nil {
 		t.Skip("squid is not installed (Debian and Ubuntu: apt-get install squid)")
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
 // Who does not give out tokens for now is not one who refuses them, and nothing of what is said is repeated.
@@ -78,10 +79,6 @@ func TestWaitingForATokenEndsWithTheCall(t *testing.T) {
 	p, err := w.open(entry, owner, "project: project-a\nendpoint: "+w.emulator.URL+"\ncredentialsFile: "+w.file+"\n")
 	must(w.t, err)
 	t.Cleanup(func() { _ = p.Close() })
-	began := time.Now()
-	_, err = p.Get(t.Context(), w.ref(w.request(), 1))
+	eventually.Returns(t, "Get", func() { _, err = p.Get(t.Context(), w.ref(w.request(), 1)) })
 	expect(t, "Get", err, provider.ErrTransient, "")
-	if d := time.Since(began); d > 10*time.Second {
-		t.Errorf("it took %s", d)
-	}
 }

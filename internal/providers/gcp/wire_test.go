@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
 )
 
@@ -75,6 +76,7 @@ func TestACallThatHangs(t *testing.T) {
 				ctx, cancel := context.WithCancel(t.Context())
 				defer cancel()
 				f := gcpemulator.Fault{Hang: true}
+				w.window.CallTimeout = time.Hour // only the bound under test can end the call
 				switch bound {
 				case "deadline":
 					ctx, cancel = context.WithTimeout(ctx, 100*time.Millisecond)
@@ -87,23 +89,21 @@ func TestACallThatHangs(t *testing.T) {
 				p := w.provider()
 				w.emulator.Inject(gcpemulator.On(call), f)
 				var err error
-				began := time.Now()
-				switch call {
-				case "instances.insert":
-					req := w.request()
-					err = p.Create(ctx, req, w.ref(req, 1))
-				case "instances.delete":
-					err = p.Delete(ctx, ref)
-				case "instances.aggregatedList", "disks.aggregatedList":
-					_, err = p.ListByTag(ctx)
-				case "instances.get":
-					_, err = p.Get(ctx, ref)
-				default:
-					_, err = p.Get(ctx, gone)
-				}
-				if d := time.Since(began); d > 10*time.Second {
-					t.Errorf("it took %s", d)
-				}
+				eventually.Returns(t, call, func() {
+					switch call {
+					case "instances.insert":
+						req := w.request()
+						err = p.Create(ctx, req, w.ref(req, 1))
+					case "instances.delete":
+						err = p.Delete(ctx, ref)
+					case "instances.aggregatedList", "disks.aggregatedList":
+						_, err = p.ListByTag(ctx)
+					case "instances.get":
+						_, err = p.Get(ctx, ref)
+					default:
+						_, err = p.Get(ctx, gone)
+					}
+				})
 				expect(t, call, err, provider.ErrTransient, "")
 			})
 		}

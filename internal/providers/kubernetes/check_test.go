@@ -14,6 +14,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kubernetes"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
 )
 
@@ -128,6 +129,7 @@ func TestCheckEndsWithItsContext(t *testing.T) {
 				w := newT(t)
 				ctx, cancel := context.WithCancel(t.Context())
 				defer cancel()
+				w.window.CallTimeout = time.Hour // only the bound under test can end the check
 				switch bound {
 				case "deadline":
 					ctx, cancel = context.WithTimeout(ctx, time.Second)
@@ -142,11 +144,8 @@ func TestCheckEndsWithItsContext(t *testing.T) {
 					<-r.Context().Done()
 					return nil, r.Context().Err()
 				}})
-				began := time.Now()
-				got := w.provider().Check(ctx)
-				if d := time.Since(began); d > 5*time.Second {
-					t.Errorf("it took %s", d)
-				}
+				var got []provider.TargetStatus
+				eventually.Returns(t, "the check", func() { got = w.provider().Check(ctx) })
 				if len(got) != 1 || got[0].Reason != tc.reason || got[0].Ready != (tc.reason == provider.CheckReachable) {
 					t.Errorf("the check says %+v", got)
 				}

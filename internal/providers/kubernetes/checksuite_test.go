@@ -14,6 +14,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
 // checkToken is what the operator would show to an API server that asks for it.
@@ -21,6 +22,7 @@ const checkToken = "sentinel-token-c41b"
 
 // TestCheckConforms runs the suite for checkers. It is not parallel: the suite counts goroutines.
 func TestCheckConforms(t *testing.T) {
+	tier.Standard(t)
 	seen := &skips{T: providertest.Go(t), all: new([]string)}
 	providertest.RunChecker(seen, func(t providertest.T) *providertest.CheckerEnv {
 		w := newWorld(t)

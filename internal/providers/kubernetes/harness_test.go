@@ -20,9 +20,11 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kubernetes"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
 func TestConforms(t *testing.T) {
+	tier.Standard(t)
 	seen := &skips{T: providertest.Go(t), all: new([]string)}
 	providertest.Run(seen, conformanceEnv)
 	want := []string{

@@ -233,11 +233,11 @@ func TestServerGivesUpWithTheCaller(t *testing.T) {
 // TestRealRefusals: what the API server itself says to somebody without rights, and to a token that it does not know.
 func TestRealRefusals(t *testing.T) {
 	w := newT(t)
-	nobody := rest.CopyConfig(cluster)
+	nobody := rest.CopyConfig(cluster(t))
 	nobody.Impersonate = rest.ImpersonationConfig{UserName: "nobody"}
-	stranger := rest.AnonymousClientConfig(cluster)
+	stranger := rest.AnonymousClientConfig(cluster(t))
 	stranger.BearerToken = "unknown"
-	down := rest.CopyConfig(cluster)
+	down := rest.CopyConfig(cluster(t))
 	down.Host = "https://127.0.0.1:1"
 	for _, tc := range []struct {
 		reason string

@@ -13,9 +13,9 @@ import (
 )
 
 // cluster is a real API server. Nodes and controllers are missing; see kubelet.
-var cluster *rest.Config
+func cluster(t controlplane.T) *rest.Config { return controlplane.Config(t) }
 
 func TestMain(m *testing.M) {
 	ctrl.SetLogger(logr.Discard())
-	controlplane.Main(m, func(cfg *rest.Config) { cluster = cfg })
+	controlplane.Main(m)
 }

@@ -21,10 +21,13 @@ import (
 	ctrl "sigs.k8s.io/controller-runtime"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/controlplane"
 )
 
 // cluster is a whole one: KUBECONFIG leads to it, and E2E_SQUID_IMAGE names an image that its nodes have.
-var cluster *rest.Config
+var realCluster *rest.Config
+
+func cluster(controlplane.T) *rest.Config { return realCluster }
 
 func TestMain(m *testing.M) {
 	ctrl.SetLogger(logr.Discard())
@@ -35,11 +38,11 @@ func TestMain(m *testing.M) {
 			return 1
 		}
 		var err error
-		if cluster, err = clientcmd.BuildConfigFromFlags("", live.kubeconfig); err != nil {
+		if realCluster, err = clientcmd.BuildConfigFromFlags("", live.kubeconfig); err != nil {
 			fmt.Fprintln(os.Stderr, err)
 			return 1
 		}
-		cluster.QPS, cluster.Burst = 1000, 2000
+		realCluster.QPS, realCluster.Burst = 1000, 2000
 		return m.Run()
 	}())
 }

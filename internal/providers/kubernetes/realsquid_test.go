@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/timing"
 )
 
 func TestRealSquidParsesEveryConfig(t *testing.T) {
@@ -107,11 +108,7 @@ func TestRealSquidFollowsRotation(t *testing.T) {
 		// A client with the old ones keeps asking.
 		return ask("1") == http.StatusProxyAuthRequired && ask("2") == http.StatusOK
 	})
-	took := time.Since(began)
-	t.Logf("followed within %s", took.Round(time.Second))
-	if took > 30*time.Second {
-		t.Errorf("took %s", took)
-	}
+	timing.AtMost(t, "squid_credential_rotation", time.Since(began), 30*time.Second)
 }
 
 func TestRealSquidRefusesDestinations(t *testing.T) {
@@ -227,9 +224,8 @@ func TestRealSquidStopsFastAndStaysSmall(t *testing.T) {
 			t.Log(strings.TrimSpace(line))
 		}
 	}
-	if took := s.stop(); took > stopGrace*time.Second {
-		t.Errorf("it took %s to stop", took)
-	} else {
-		t.Logf("stopped within %s", took.Round(100*time.Millisecond))
+	timing.AtMost(t, "squid_stop", s.stop(), stopGrace*time.Second)
+	if !s.cmd.ProcessState.Exited() {
+		t.Errorf("Squid did not exit after SIGTERM: %s", s.cmd.ProcessState)
 	}
 }

@@ -20,7 +20,7 @@ func TestSample(t *testing.T) {
 	w := newT(t)
 	data, err := os.ReadFile("../../../config/samples/proxy_kubernetes.yaml")
 	must(t0(t), err)
-	kube, err := client.New(cluster, client.Options{})
+	kube, err := client.New(cluster(t), client.Options{})
 	must(t0(t), err)
 	objects := 0
 	for docs := yaml.NewYAMLOrJSONDecoder(strings.NewReader(string(data)), 4096); ; objects++ {

@@ -22,7 +22,9 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
 // squidProcess is the real Squid with the provider's own configuration and command, as the user that a Pod runs it as.
@@ -51,6 +53,7 @@ func (s *squidProcess) said() string {
 
 func needSquid(t *testing.T) {
 	t.Helper()
+	tier.Standard(t)
 	if _, err := exec.LookPath("squid"); err != nil {
 		t.Skip("squid is not installed (Debian and Ubuntu: apt-get install squid)")
 	}
@@ -130,7 +133,7 @@ func (s *squidProcess) stop() time.Duration {
 	_ = s.cmd.Process.Signal(syscall.SIGTERM)
 	select {
 	case <-s.exited:
-	case <-time.After(10 * time.Second):
+	case <-time.After(20 * time.Second): // less than the 30 s that Squid waits by default
 		_ = s.cmd.Process.Kill()
 		<-s.exited
 	}
@@ -153,17 +156,16 @@ func (s *squidProcess) check() {
 
 func (s *squidProcess) eventually(what string, f func() bool) {
 	s.t.Helper()
-	for deadline := time.Now().Add(40 * time.Second); time.Now().Before(deadline); {
-		if f() {
-			return
-		}
+	if !eventually.Holds(func() bool {
 		select {
 		case <-s.exited:
-			s.t.Fatalf("%s: Squid has ended:\n%s", what, s.said())
-		case <-time.After(50 * time.Millisecond):
+			s.t.Fatalf("%s: Squid has exited:\n%s", what, s.said())
+		default:
 		}
+		return f()
+	}) {
+		s.t.Fatalf("timed out waiting for: %s:\n%s", what, s.said())
 	}
-	s.t.Fatalf("%s did not come about:\n%s", what, s.said())
 }
 
 func (s *squidProcess) address() string {

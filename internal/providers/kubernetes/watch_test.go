@@ -11,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
 // TestWatchTellsWhatIsThereFirst, however many pages that takes, and in whatever namespaces the entry is for.
@@ -128,7 +129,7 @@ func TestAWatchBeginsWhereItsListEnded(t *testing.T) {
 	reached, release := w.wire.hold(watchesIn(w.namespace))
 	l := w.listen(t, p)
 	l.hears("the first list", ended.ID, is(provider.StateRunning))
-	await(t, "the watch", reached)
+	eventually.Receive(t, "the watch", reached)
 	w.remove(nameIn(ended.ID), w.pod(ended.ID).UID)
 	begun, _ := w.created(p, w.guarded())
 	release()
@@ -146,7 +147,7 @@ func TestAWatchAsksForNoMoreThanItNeeds(t *testing.T) {
 		return next.RoundTrip(r)
 	}})
 	w.listen(t, w.provider())
-	q := await(t, "the watch", asked)
+	q := eventually.Receive(t, "the watch", asked)
 	seconds, _ := strconv.Atoi(q.Get("timeoutSeconds"))
 	if seconds < 60 || seconds > 3600 || !strings.Contains(q.Get("labelSelector"), provider.LabelInstallation+"="+owner.Installation) {
 		t.Errorf("asked was %v", q)

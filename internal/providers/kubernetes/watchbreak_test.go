@@ -11,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
 const expired = `{"kind":"Status","apiVersion":"v1","metadata":{},"status":"Failure","message":"too old resource version","reason":"Expired","code":410}`
@@ -51,7 +52,7 @@ func TestABrokenWatchComesBack(t *testing.T) {
 				l.again()
 				l.hears("before", ref.ID, is(provider.StateRunning))
 			}
-			await(t, "the watch", through)
+			eventually.Receive(t, "the watch", through)
 			restore := w.wire.first(&fault{match: on(http.MethodGet, "pods"), do: refuse(http.StatusServiceUnavailable, "", "down", nil)})
 			cut()
 			w.remove(nameIn(removed.ID), w.pod(removed.ID).UID)
@@ -68,7 +69,7 @@ func TestABrokenWatchComesBack(t *testing.T) {
 			l.hears("meanwhile", removed.ID, isGone)
 			l.again()
 			l.hears("meanwhile", evicted.ID, is(provider.StateTerminated))
-			await(t, "the watch again", through)
+			eventually.Receive(t, "the watch again", through)
 			if want := tc.refusal != nil; (refused.Load() == 1) != want {
 				t.Errorf("refused %d times", refused.Load())
 			}
@@ -127,9 +128,9 @@ func TestAWatchThatIsEndedAtOnceIsNotAskedForAllTheTime(t *testing.T) {
 				return end(r, next)
 			}})
 			w.listen(t, w.provider())
-			first := await(t, "the watch", asked)
-			second := await(t, "again", asked).Sub(first)
-			if third := await(t, "and again", asked).Sub(first); second < 400*time.Millisecond || third < 1400*time.Millisecond {
+			first := eventually.Receive(t, "the watch", asked)
+			second := eventually.Receive(t, "again", asked).Sub(first)
+			if third := eventually.Receive(t, "and again", asked).Sub(first); second < 400*time.Millisecond || third < 1400*time.Millisecond {
 				t.Errorf("asked again after %s and after %s", second, third)
 			}
 		})

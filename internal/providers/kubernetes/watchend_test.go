@@ -1,35 +1,37 @@
 package kubernetes_test
 
 import (
+	"context"
 	"encoding/json"
 	"io"
 	"net/http"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.uber.org/goleak"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
 // TestAWatchEndsWithItsContext, whatever it waits for, and leaves nothing behind.
 func TestAWatchEndsWithItsContext(t *testing.T) {
 	w := newT(t)
 	w.extra += "namespace: " + w.namespace + "\n"
+	w.window.CallTimeout = time.Hour // only the context can end what is held
 	for _, tc := range []struct {
 		name  string
 		match func(*http.Request) bool
-		down  bool
 		holds bool
-		times int
 	}{
-		{name: "for a change", match: watches, times: 1},
-		{name: "for a list", match: listsPods, holds: true, times: 1},
-		{name: "for a watch to begin", match: watches, holds: true, times: 1},
-		{name: "for the next try", match: watches, down: true, times: 4}, // which is some seconds away then
+		{name: "for a change", match: watches},
+		{name: "for a list", match: listsPods, holds: true},
+		{name: "for a watch to begin", match: watches, holds: true},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			p := w.provider()
@@ -40,10 +42,7 @@ func TestAWatchEndsWithItsContext(t *testing.T) {
 			reached := make(chan struct{}, 100)
 			remove := w.wire.add(&fault{match: tc.match, do: func(r *http.Request, next http.RoundTripper) (*http.Response, error) {
 				reached <- struct{}{}
-				switch {
-				case tc.down:
-					return nil, errLost
-				case !tc.holds:
+				if !tc.holds {
 					return next.RoundTrip(r)
 				}
 				<-r.Context().Done()
@@ -51,17 +50,31 @@ func TestAWatchEndsWithItsContext(t *testing.T) {
 			}})
 			defer remove()
 			l := w.listen(t, p)
-			for range tc.times {
-				await(t, "the request", reached)
-			}
-			began := time.Now()
+			eventually.Receive(t, "the request", reached)
 			l.end()
-			if d := time.Since(began); d > 2*time.Second {
-				t.Errorf("it ended after %s", d)
-			}
 			goleak.VerifyNone(t, ignored)
 		})
 	}
+}
+
+func TestWatch_EndsDuringItsBackoff(t *testing.T) {
+	w := newT(t)
+	w.extra += "namespace: " + w.namespace + "\n"
+	var tries atomic.Int32
+	w.wire.add(&fault{match: listsPods, do: func(*http.Request, http.RoundTripper) (*http.Response, error) {
+		tries.Add(1)
+		return nil, errLost
+	}})
+	synctest.Test(t, func(t *testing.T) {
+		const limit = 20 * time.Second
+		ctx, cancel := context.WithTimeout(t.Context(), limit)
+		defer cancel()
+		began := time.Now()
+		w.provider().Watch(ctx, func(provider.Change) {})
+		if took := time.Since(began); took != limit || tries.Load() < 4 {
+			t.Errorf("Watch returned after %s and %d tries, want %s and at least 4", took, tries.Load(), limit)
+		}
+	})
 }
 
 // openBody is an answer that does not end by itself.
@@ -100,8 +113,8 @@ func TestAWatchThatMakesNoSenseIsLeft(t *testing.T) {
 			}})
 			_, through := w.wire.cuttable(watchesIn(w.namespace))
 			w.listen(t, w.provider())
-			await(t, "the end of the watch", body.closed)
-			await(t, "the next one", through)
+			eventually.Receive(t, "the end of the watch", body.closed)
+			eventually.Receive(t, "the next one", through)
 		})
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
 // TestWithoutItsMarksAPodIsGone: nobody may use what the operator no longer knows as its own. It is back with its marks.
@@ -70,7 +71,7 @@ func TestForeignPodsAreNotTold(t *testing.T) {
 	heard := l.all()
 	_, through := w.wire.cuttable(watchesIn(w.namespace))
 	l = w.listen(t, p)
-	await(t, "the watch after the list", through)
+	eventually.Receive(t, "the watch after the list", through)
 	for _, c := range append(heard, l.all()...) {
 		if c.Instance.ID != first.ID && c.Instance.ID != last.ID {
 			t.Errorf("told was %+v", c)

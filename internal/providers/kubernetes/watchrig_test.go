@@ -142,17 +142,6 @@ func (w *wire) cuttable(match func(*http.Request) bool) (cut func(), through <-c
 	}, passed
 }
 
-// await waits for something that happens soon.
-func await[T any](t *testing.T, what string, c <-chan T) (v T) {
-	t.Helper()
-	select {
-	case v = <-c:
-	case <-time.After(patience):
-		t.Fatalf("%s: in vain", what)
-	}
-	return v
-}
-
 // first puts a fault before those that are there.
 func (w *wire) first(f *fault) (remove func()) {
 	remove = w.add(f)

@@ -60,12 +60,12 @@ func (c clock) Since(t time.Time) time.Duration { return c.Now().Sub(t) }
 
 func newWorld(t providertest.T) *world {
 	t.Helper()
-	kube, err := clientgo.NewForConfig(cluster)
+	kube, err := clientgo.NewForConfig(cluster(t))
 	must(t, err)
 	w := &world{t: t, kube: kube, boots: true, extra: "resources: {requests: {cpu: 10m}}\n"}
 	w.window = provider.Window{Clock: clock{w}, CallTimeout: 30 * time.Second, Visibility: kubernetes.Visibility, Skew: 5 * time.Second}
 	w.wire = &wire{now: clock{w}.Now}
-	w.config = rest.CopyConfig(cluster)
+	w.config = rest.CopyConfig(cluster(t))
 	w.config.Wrap(func(next http.RoundTripper) http.RoundTripper {
 		w.wire.mu.Lock()
 		defer w.wire.mu.Unlock()

@@ -11,10 +11,12 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm"
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/libvirttest"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
 // TestCheckConforms runs the suite for checkers. It is not parallel: the suite counts goroutines.
 func TestCheckConforms(t *testing.T) {
+	tier.Standard(t)
 	seen := &skips{T: providertest.Go(t), all: new([]string)}
 	providertest.RunChecker(seen, func(t providertest.T) *providertest.CheckerEnv {
 		w := newWorld(t)

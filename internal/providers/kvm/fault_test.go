@@ -14,6 +14,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm"
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/libvirttest"
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/session/wiretest"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
 // comesUp checks that a domain runs, and boots it.
@@ -139,9 +140,7 @@ func blackHole(t *testing.T, w *world, p *kvm.Provider, host *wiretest.Server, o
 // The same by SSH, over which a host that lost its power says nothing at all. In real time.
 func TestABlackHoleBySSH(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("takes as long as a connection may take to say that it is alive")
-	}
+	tier.Standard(t)
 	var finish []func()
 	for op, call := range map[string]string{"create": "StorageVolCreateXML", "delete": "StorageVolDelete", "list": "ConnectListAllDomains"} {
 		finish = append(finish, blackHoleBySSH(t, op, call))
@@ -243,9 +242,7 @@ func TestAsynchronousJobs(t *testing.T) {
 // Hosts that accept and then say nothing are unreachable, and no other waits for them. In real time.
 func TestSilentHosts(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("takes as long as dialing may")
-	}
+	tier.Standard(t)
 	var finish []func()
 	for name, f := range silentHosts(func(c *wiretest.Call) { c.Conn.Silence() }) {
 		finish = append(finish, silentHost(t, name, f))

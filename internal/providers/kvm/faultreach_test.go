@@ -16,6 +16,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/dial/sshtest"
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/libvirttest"
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/session/wiretest"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
 func silentHosts(silent func(*wiretest.Call)) map[string]func(*hypervisor) {
@@ -154,7 +155,7 @@ func TestARotatedKey(t *testing.T) {
 	get("connected", nil)
 	before := tries()
 	h.CutAll()
-	w.until(func() bool { return h.Open() == 0 })
+	eventually.True(w.t, "the connections to close", func() bool { return h.Open() == 0 })
 	for range 20 {
 		if _, err := p.Get(t.Context(), ref); provider.Class(err) == provider.ErrDenied {
 			break
@@ -183,18 +184,6 @@ func TestARotatedKey(t *testing.T) {
 	if s := checked(t, p, hostA); !s.Ready {
 		t.Errorf("Check: %s: %s", s.Reason, s.Message)
 	}
-}
-
-// until waits for something that happens soon.
-func (w *world) until(is func() bool) {
-	w.t.Helper()
-	for range 5000 {
-		if is() {
-			return
-		}
-		must(w.t, pause(w.t.Context()))
-	}
-	w.t.Fatalf("it does not happen")
 }
 
 // The SSH server and libvirtd restart, each for itself: who waits for an answer is told at once, and what comes next works.

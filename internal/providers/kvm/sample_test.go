@@ -31,15 +31,7 @@ const samples = "../../../config/samples/"
 // TestSample: the API server takes the sample's objects, and the entry in its comment what they ask for. How the host is
 // reached is for the Secret to say, and there is none here.
 func TestSample(t *testing.T) {
-	cfg, stop, err := controlplane.Start(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() {
-		if err := stop(); err != nil {
-			t.Errorf("stopping the control plane: %v", err)
-		}
-	}()
+	cfg := controlplane.Config(t)
 	plain, err := client.New(cfg, client.Options{})
 	if err != nil {
 		t.Fatal(err)

@@ -18,6 +18,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/local"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/timing"
 )
 
 // checked is what one check says of the host.
@@ -201,7 +203,7 @@ func TestALookEndsWithThoseWhoWaitForIt(t *testing.T) {
 		p.Check(ctx)
 		cancel()
 	}
-	w.eventually("the look's end", func() bool { return goleak.Find(before) == nil })
+	eventually.True(w.t, "the look's end", func() bool { return goleak.Find(before) == nil })
 }
 
 // The limit is the provider's own: the folder is locked for longer.
@@ -212,9 +214,7 @@ func TestTheCheckHasALimitOfItsOwn(t *testing.T) {
 	defer w.keepLocked("")()
 	began := time.Now()
 	w.expectCheck("while the folder is locked", p, provider.CheckTimeout, "locked")
-	if d := time.Since(began); d > 5*time.Second {
-		t.Errorf("it took %s", d)
-	}
+	timing.AtMost(t, "local_check_of_locked_directory", time.Since(began), 5*time.Second)
 }
 
 // As any other user than root, the operator may be refused.

@@ -12,10 +12,12 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/local"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
 // TestCheckConforms runs the suite for checkers. It is not parallel: the suite counts goroutines.
 func TestCheckConforms(t *testing.T) {
+	tier.Standard(t)
 	providertest.RunChecker(providertest.Go(t), func(t providertest.T) *providertest.CheckerEnv {
 		w := newWorld(t)
 		w.ownBinary()

@@ -10,9 +10,11 @@ import (
 	"testing"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
 func TestConforms(t *testing.T) {
+	tier.Standard(t)
 	t.Parallel()
 	seen := &skips{T: providertest.Go(t), all: new([]string)}
 	providertest.Run(seen, conformanceEnv)

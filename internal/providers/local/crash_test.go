@@ -14,6 +14,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
 // converges checks what has to hold after a crash, as the next operator sees it: what exists has a record with all
@@ -44,7 +45,7 @@ func (w *world) converges(req provider.CreateRequest, ref provider.Ref, when str
 	}
 	// A process that the dead operator had just started may get to its record between two looks of a Delete; then that
 	// Delete is transient and the next one finds it.
-	w.eventually("Delete succeeding "+when, func() bool {
+	eventually.True(w.t, "Delete succeeding "+when, func() bool {
 		err := p.Delete(ctx, w.old(ref))
 		if err != nil && provider.Class(err) != provider.ErrTransient {
 			w.t.Fatalf("%s: Delete = %v", when, err)
@@ -52,7 +53,7 @@ func (w *world) converges(req provider.CreateRequest, ref provider.Ref, when str
 		return err == nil
 	})
 	w.absent(p, ref)
-	if !within(patience, func() bool { return len(w.leftovers()) == 0 }) {
+	if !eventually.Holds(func() bool { return len(w.leftovers()) == 0 }) {
 		w.t.Fatalf("%s: there is left %v", when, w.leftovers())
 	}
 }

@@ -14,6 +14,8 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/timing"
 )
 
 func TestCredentialsRotateWithinThreeSeconds(t *testing.T) {
@@ -35,9 +37,9 @@ func TestCredentialsRotateWithinThreeSeconds(t *testing.T) {
 	}
 	// Short of time, a call may come right after the proxy has looked at its file.
 	must(t, p.UpdateCredentials(context.Background(), ref, after))
-	if !within(3*time.Second, func() bool { return accepts(&after) && !accepts(&before) }) {
-		t.Error("the proxy has not taken the new credentials, and those alone, within 3 s")
-	}
+	began := time.Now()
+	eventually.True(t, "the proxy to accept only the new credentials", func() bool { return accepts(&after) && !accepts(&before) })
+	timing.AtMost(t, "local_credential_rotation", time.Since(began), 3*time.Second)
 	if now := w.running(p, ref); now.Identity != inst.Identity {
 		t.Error("the rotation replaced the instance")
 	}

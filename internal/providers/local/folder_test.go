@@ -15,6 +15,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/timing"
 )
 
 // everyCall returns what each call that needs the folder answers about ref, whose window has passed.
@@ -98,9 +99,7 @@ func TestWaitingForTheLockEnds(t *testing.T) {
 			t.Errorf("%s while somebody keeps the lock = %v", call, err)
 		}
 	}
-	if took := time.Since(began); took > patience/2 {
-		t.Errorf("the calls took %s", took)
-	}
+	timing.AtMost(t, "local_calls_on_locked_directory", time.Since(began), patience/2)
 }
 
 func TestStrangeThingsInTheFolder(t *testing.T) {

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
 func (w *world) onStep(step string) {
@@ -51,7 +52,7 @@ func (w *world) holdFolder() (<-chan struct{}, func()) {
 	reached, stop, stopped := make(chan struct{}), make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(stopped)
-		if within(patience, func() bool {
+		if eventually.Holds(func() bool {
 			select {
 			case <-stop:
 				return true

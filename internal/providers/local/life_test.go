@@ -16,6 +16,8 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/timing"
 )
 
 // deleted deletes the instance and checks that nothing of it is left.
@@ -99,7 +101,7 @@ func TestRecordRemovedByHandEndsTheProcess(t *testing.T) {
 	req.Credentials = &provider.Credentials{Username: "user", Password: "secret", Revision: "r1"}
 	ref, _ := w.created(p, req)
 	must(t, os.Remove(w.file(ref.ID, ".json")))
-	w.eventually("the process ending by itself", func() bool { return len(w.processes()) == 0 })
+	eventually.True(w.t, "the process ending by itself", func() bool { return len(w.processes()) == 0 })
 	w.deleted(p, ref)
 	w.nothingLeft("after Delete: the credentials too were without a record")
 }
@@ -165,10 +167,8 @@ func TestDeleteKillsWhatDoesNotEnd(t *testing.T) {
 	must(t, syscall.Kill(w.pid(ref.ID), syscall.SIGSTOP)) // it cannot even take SIGTERM
 	began := time.Now()
 	w.deleted(p, ref)
-	if took := time.Since(began); took > 5*time.Second {
-		t.Errorf("Delete took %s", took)
-	}
-	w.eventually("nothing being left", func() bool { return len(w.leftovers()) == 0 })
+	timing.AtMost(t, "local_delete_of_stopped_process", time.Since(began), 5*time.Second)
+	eventually.True(w.t, "nothing being left", func() bool { return len(w.leftovers()) == 0 })
 }
 
 func TestAnOldRequestStartsNothing(t *testing.T) {

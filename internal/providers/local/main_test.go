@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"go.uber.org/goleak"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
 // binary is the real egress-proxy, built once.
@@ -26,10 +28,14 @@ func TestMain(m *testing.M) {
 		os.Exit(1)
 	}
 	binary = filepath.Join(dir, "egress-proxy")
-	build := exec.Command("go", "build", "-o", binary, "github.com/egress-proxies/egress-proxies-operator/cmd/egress-proxy")
-	if out, err := build.CombinedOutput(); err != nil {
-		fmt.Fprintf(os.Stderr, "%v: %s\n", err, out)
-		os.Exit(1)
+	if tier.Quick() {
+		binary = os.Args[0] // the tests of the configuration only need an executable file
+	} else {
+		build := exec.Command("go", "build", "-o", binary, "github.com/egress-proxies/egress-proxies-operator/cmd/egress-proxy")
+		if out, err := build.CombinedOutput(); err != nil {
+			fmt.Fprintf(os.Stderr, "%v: %s\n", err, out)
+			os.Exit(1)
+		}
 	}
 	goleak.VerifyTestMain(m, goleak.Cleanup(func(code int) {
 		_ = os.RemoveAll(dir)

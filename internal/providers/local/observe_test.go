@@ -11,9 +11,9 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
-	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/instancelock"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
 func (w *world) file(id, suffix string) string { return filepath.Join(w.dir, path.Base(id)+suffix) }
@@ -67,7 +67,7 @@ func (w *world) pid(id string) int {
 func (w *world) kill(id string) {
 	w.t.Helper()
 	must(w.t, syscall.Kill(w.pid(id), syscall.SIGKILL))
-	w.eventually("the lock being dropped", func() bool { return w.pid(id) == 0 })
+	eventually.True(w.t, "the lock being dropped", func() bool { return w.pid(id) == 0 })
 }
 
 // leftovers lists files and processes, each with the ID it belongs to in front.
@@ -92,29 +92,6 @@ func (w *world) nothingLeft(when string) {
 	if left := w.leftovers(); len(left) > 0 {
 		w.t.Errorf("%s there is left: %s", when, strings.Join(left, "; "))
 	}
-}
-
-func (w *world) eventually(what string, done func() bool) {
-	w.t.Helper()
-	if !within(patience, done) {
-		w.t.Fatalf("%s did not come about within %s", what, patience)
-	}
-}
-
-// within looks until done says true, at most for d.
-func within(d time.Duration, done func() bool) bool {
-	deadline := time.NewTimer(d)
-	defer deadline.Stop()
-	again := time.NewTicker(tick)
-	defer again.Stop()
-	for !done() {
-		select {
-		case <-deadline.C:
-			return done()
-		case <-again.C:
-		}
-	}
-	return true
 }
 
 func must(t interface {

@@ -14,6 +14,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/instancelock"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
 func TestAStrangerWithTheRecordIsNeverKilled(t *testing.T) {
@@ -60,7 +61,7 @@ func TestAProxyOfAnotherRecordIsNeverKilled(t *testing.T) {
 	cmd := exec.Command(binary, "--listen=127.0.0.1:0", "--state-file="+away)
 	must(t, cmd.Start())
 	defer func() { _ = cmd.Process.Kill(); _ = cmd.Wait() }()
-	w.eventually("the proxy having its record", func() bool {
+	eventually.True(w.t, "the proxy having its record", func() bool {
 		f, err := os.Open(away)
 		must(t, err)
 		defer f.Close()

@@ -14,6 +14,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/timing"
 )
 
 // pretend makes the test binary a bad proxy when it is called like one.
@@ -59,9 +60,7 @@ func TestAProcessThatDoesNotComeUpLeavesNothing(t *testing.T) {
 			if !strings.Contains(err.Error(), tc.says) || len(err.Error()) > 2048 {
 				t.Errorf("%s: %v", tc.reason, err)
 			}
-			if took := time.Since(began); took > patience/2 {
-				t.Errorf("it took %s", took)
-			}
+			timing.AtMost(t, "local_failed_create", time.Since(began), patience/2)
 			w.nothingLeft("after a Create that failed")
 		})
 	}
@@ -86,9 +85,7 @@ func TestACreateEndsWithItsWindow(t *testing.T) {
 	ref.RequestedAt = ref.RequestedAt.Add(-4900 * time.Millisecond) // of 5 s
 	began := time.Now()
 	expectClass(t, p.Create(context.Background(), req, ref), provider.ErrTransient)
-	if took := time.Since(began); took > 4*time.Second {
-		t.Errorf("a Create with 100 ms left of its window took %s", took)
-	}
+	timing.AtMost(t, "local_create_at_end_of_window", time.Since(began), 4*time.Second)
 	w.nothingLeft("after a Create that ran out of its window")
 }
 

@@ -20,6 +20,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/local"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
 const (
@@ -49,6 +51,7 @@ type world struct {
 
 func newWorld(t providertest.T) *world {
 	t.Helper()
+	tier.Standard(t)
 	dir, err := os.MkdirTemp("", "epx-local-")
 	must(t, err)
 	c := clocktesting.NewFakePassiveClock(time.Date(2024, 5, 1, 12, 0, 0, 0, time.UTC))
@@ -63,7 +66,7 @@ func newWorld(t providertest.T) *world {
 				_ = syscall.Kill(pid, syscall.SIGKILL)
 			}
 		}
-		w.eventually("its processes ending", func() bool { return len(w.processes()) == 0 })
+		eventually.True(w.t, "its processes ending", func() bool { return len(w.processes()) == 0 })
 		must(t, os.RemoveAll(dir))
 	})
 	return w

@@ -16,6 +16,9 @@ import (
 	"github.com/go-logr/logr/funcr"
 	"go.uber.org/goleak"
 	"k8s.io/utils/clock"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -106,12 +109,8 @@ func (r *rotation) logged() string {
 
 func (r *rotation) until(what string, done func() bool) {
 	r.t.Helper()
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	for deadline := time.Now().Add(20 * time.Second); !done(); <-tick.C {
-		if time.Now().After(deadline) {
-			r.t.Fatalf("not within 20 s: %s; log:\n%s", what, r.logged())
-		}
+	if !eventually.Holds(done) {
+		r.t.Fatalf("timed out waiting for: %s; log:\n%s", what, r.logged())
 	}
 }
 
@@ -143,6 +142,7 @@ func start(t *testing.T, path string) *rotation {
 }
 
 func TestTokensAreRotatedLive(t *testing.T) {
+	tier.Standard(t)
 	path := filepath.Join(t.TempDir(), "tokens.yaml")
 	must(t, os.WriteFile(path, content(secret), 0o600))
 	r := start(t, path)

@@ -17,6 +17,8 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/telemetry/eventlimit"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
 // limited returns the operator's limits in front of the server's recorder, on a clock that stands still.
@@ -29,6 +31,7 @@ func (s *server) limited() *rig {
 // TestAThousandProxiesFailAtTheSameTime: each has its condition, and the API server a bounded number of Events. With them come
 // a Warning about the cause and one for another reason.
 func TestAThousandProxiesFailAtTheSameTime(t *testing.T) {
+	tier.Full(t, "it writes a thousand Proxies")
 	t.Parallel()
 	const proxies = 1000
 	s := newServer(t)
@@ -54,8 +57,8 @@ func TestAThousandProxiesFailAtTheSameTime(t *testing.T) {
 	if r.suppressed[warning] != proxies-burst || r.suppressed[normal] > 0 {
 		t.Errorf("suppressed: %v, want %d Warnings", r.suppressed, proxies-burst)
 	}
-	s.until("the Events at the server", func() bool { return len(s.events()) >= burst })
-	s.until("the one about the cause", func() bool {
+	eventually.True(s.t, "the Events at the server", func() bool { return len(s.events()) >= burst })
+	eventually.True(s.t, "the one about the cause", func() bool {
 		var list eventsv1.EventList
 		must(t, s.c.List(t.Context(), &list, client.InNamespace("default")))
 		for _, e := range list.Items {
@@ -103,7 +106,7 @@ func TestOneProxyThatFlaps(t *testing.T) {
 	if r.suppressed[warning] != 1000-through || r.suppressed[normal] != 1000-through {
 		t.Errorf("suppressed: %v, want %d of each", r.suppressed, 1000-through)
 	}
-	s.until("both as series", func() bool {
+	eventually.True(s.t, "both as series", func() bool {
 		all := s.events()["flapping"]
 		return len(all) == 2 && all[0].Series != nil && all[1].Series != nil
 	})
@@ -144,13 +147,13 @@ func TestEventsFollowTheWrite(t *testing.T) {
 		t.Error("the refused write went unnoticed")
 	}
 	must(t, reconcile("plain"))
-	s.until("the Event of the one whose status is written", func() bool { return len(s.events()["plain"]) == 1 })
+	eventually.True(s.t, "the Event of the one whose status is written", func() bool { return len(s.events()["plain"]) == 1 })
 	if got := s.events(); len(got["held"]) > 0 || len(got["refused"]) > 0 {
 		t.Errorf("Events before the write: %v", got)
 	}
 	close(written)
 	must(t, <-done)
-	s.until("the Event after the write", func() bool { return len(s.events()["held"]) == 1 })
+	eventually.True(s.t, "the Event after the write", func() bool { return len(s.events()["held"]) == 1 })
 	p := &v1alpha1.Proxy{}
 	must(t, s.c.Get(t.Context(), client.ObjectKey{Namespace: s.ns, Name: "held"}, p))
 	if !failed(p) {

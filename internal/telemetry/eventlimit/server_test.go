@@ -15,7 +15,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/apimachinery/pkg/util/wait"
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/events"
@@ -35,11 +34,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/jitter"
 )
 
-var config *rest.Config
-
 func TestMain(m *testing.M) {
 	ctrl.SetLogger(logr.Discard())
-	controlplane.Main(m, func(cfg *rest.Config) { config = cfg })
+	controlplane.Main(m)
 }
 
 // bare is what a reconciler asks of the rest of the operator where there is no provider, no verdict and no lease.
@@ -84,12 +81,12 @@ func newServer(t *testing.T) *server {
 	t.Helper()
 	scheme := runtime.NewScheme()
 	must(t, errors.Join(clientgoscheme.AddToScheme(scheme), v1alpha1.AddToScheme(scheme)))
-	c, err := client.NewWithWatch(config, client.Options{Scheme: scheme})
+	c, err := client.NewWithWatch(controlplane.Config(t), client.Options{Scheme: scheme})
 	must(t, err)
 	ns := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{GenerateName: "events-"}}
 	must(t, c.Create(t.Context(), ns))
 	s := &server{t: t, c: c, ns: ns.Name}
-	cfg := rest.CopyConfig(config)
+	cfg := rest.CopyConfig(controlplane.Config(t))
 	cfg.Wrap(transport.WrapperFunc(func(next http.RoundTripper) http.RoundTripper { return counting{next, &s.requests} }))
 	mgr, err := ctrl.NewManager(cfg, ctrl.Options{Scheme: scheme, Metrics: metricsserver.Options{BindAddress: "0"}})
 	must(t, err)
@@ -140,14 +137,6 @@ func (s *server) events() (out map[string][]eventsv1.Event) {
 		out[e.Regarding.Name] = append(out[e.Regarding.Name], e)
 	}
 	return out
-}
-
-func (s *server) until(what string, done func() bool) {
-	s.t.Helper()
-	err := wait.PollUntilContextTimeout(s.t.Context(), 20*time.Millisecond, time.Minute, true, func(context.Context) (bool, error) { return done(), nil })
-	if err != nil {
-		s.t.Fatalf("not within a minute: %s", what)
-	}
 }
 
 func must(t *testing.T, err error) {

@@ -16,9 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/apimachinery/pkg/util/wait"
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
-	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/events"
 	"k8s.io/client-go/util/retry"
 	clocktesting "k8s.io/utils/clock/testing"
@@ -32,6 +30,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/controlplane"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/jitter"
 )
 
@@ -40,11 +39,9 @@ const (
 	definitionName = "proxies." + v1alpha1.Group
 )
 
-var config *rest.Config
-
 func TestMain(m *testing.M) {
 	ctrl.SetLogger(logr.Discard())
-	controlplane.Main(m, func(cfg *rest.Config) { config = cfg })
+	controlplane.Main(m)
 }
 
 // relics are specs that an API server may hold from before a rule was tightened, and what the reconciler says of each. What
@@ -118,7 +115,7 @@ func newClient(t *testing.T) client.Client {
 	t.Helper()
 	scheme := runtime.NewScheme()
 	must(t, errors.Join(clientgoscheme.AddToScheme(scheme), v1alpha1.AddToScheme(scheme), apiextensionsv1.AddToScheme(scheme)))
-	c, err := client.New(config, client.Options{Scheme: scheme})
+	c, err := client.New(controlplane.Config(t), client.Options{Scheme: scheme})
 	must(t, err)
 	return c
 }
@@ -147,15 +144,14 @@ func define(ctx context.Context, kube client.Client, crd *apiextensionsv1.Custom
 func await(t *testing.T, kube client.Client, obj *unstructured.Unstructured, want func(error) bool) {
 	t.Helper()
 	var last error
-	err := wait.PollUntilContextTimeout(t.Context(), 50*time.Millisecond, time.Minute, true, func(ctx context.Context) (bool, error) {
+	if !eventually.Holds(func() bool {
 		probe := obj.DeepCopy()
 		probe.SetName("")
 		probe.SetGenerateName("probe-")
-		last = kube.Create(ctx, probe, client.DryRunAll)
-		return want(last), nil
-	})
-	if err != nil {
-		t.Fatalf("the definition did not take effect: %v, last answer: %v", err, last)
+		last = kube.Create(t.Context(), probe, client.DryRunAll)
+		return want(last)
+	}) {
+		t.Fatalf("the definition did not take effect; last response: %v", last)
 	}
 }
 

@@ -55,7 +55,7 @@ func (f *fleet) remove() {
 	if err := f.client.DeleteAllOf(ctx, &v1alpha1.Proxy{}, client.InNamespace(f.namespace)); err != nil {
 		f.t.Errorf("deleting what the test made: %v", err)
 	}
-	if err := poll(ctx, time.Minute, func() string {
+	if err := poll(time.Minute, func() string {
 		list := &v1alpha1.ProxyList{}
 		if err := f.client.List(ctx, list, client.InNamespace(f.namespace)); err != nil || len(list.Items) > 0 {
 			return fmt.Sprintf("%d Proxies are left: %v", len(list.Items), err)

@@ -86,7 +86,7 @@ func (c *cluster) install(ctx context.Context) error {
 			return fmt.Errorf("%s %s: %w", o.GetKind(), o.GetName(), err)
 		}
 	}
-	return poll(ctx, 2*time.Minute, func() string {
+	return poll(2*time.Minute, func() string {
 		d := &appsv1.Deployment{}
 		if err := c.client.Get(ctx, client.ObjectKey{Namespace: operatorNamespace, Name: deployment}, d); err != nil {
 			return err.Error()
@@ -112,7 +112,7 @@ func (c *cluster) installTarget(ctx context.Context) error {
 			}}},
 		},
 	}
-	if err := poll(ctx, time.Minute, func() string { // the service account may come a little later
+	if err := poll(time.Minute, func() string { // the service account may come a little later
 		if err := c.client.Create(ctx, pod.DeepCopy()); err != nil && !apierrors.IsAlreadyExists(err) {
 			return err.Error()
 		}
@@ -120,7 +120,7 @@ func (c *cluster) installTarget(ctx context.Context) error {
 	}); err != nil {
 		return err
 	}
-	return poll(ctx, time.Minute, func() string {
+	return poll(time.Minute, func() string {
 		if err := c.client.Get(ctx, client.ObjectKeyFromObject(pod), pod); err != nil {
 			return err.Error()
 		}
@@ -203,7 +203,7 @@ func (c *cluster) uninstall(ctx context.Context) error {
 		errs = append(errs, client.IgnoreNotFound(c.client.Delete(ctx, o, client.PropagationPolicy(metav1.DeletePropagationForeground))))
 	}
 	for _, name := range []string{targetNamespace, operatorNamespace} {
-		errs = append(errs, poll(ctx, time.Minute, func() string {
+		errs = append(errs, poll(time.Minute, func() string {
 			_, err := c.kube.CoreV1().Namespaces().Get(ctx, name, metav1.GetOptions{})
 			if apierrors.IsNotFound(err) {
 				return ""

@@ -27,7 +27,7 @@ func (f *fleet) scale(n int32) error {
 	if err := f.client.Patch(ctx, d, client.RawPatch(types.MergePatchType, []byte(patch))); err != nil {
 		return err
 	}
-	return poll(ctx, 2*time.Minute, func() string {
+	return poll(2*time.Minute, func() string {
 		pods := &corev1.PodList{}
 		if err := f.client.List(ctx, pods, client.InNamespace(operatorNamespace)); err != nil {
 			return err.Error()

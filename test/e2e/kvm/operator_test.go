@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	epx "github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
@@ -120,29 +121,20 @@ func (o *operator) crawler() *epx.Client {
 }
 
 // poll tries f until it returns "".
-func poll(ctx context.Context, limit time.Duration, f func() (complaint string)) error {
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	tick := time.NewTicker(100 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		complaint := f()
-		if complaint == "" {
-			return nil
-		}
-		select {
-		case <-ctx.Done():
+func poll(limit time.Duration, f func() (complaint string)) error {
+	return eventually.Within(limit).Poll(func() error {
+		if complaint := f(); complaint != "" {
 			return errors.New(complaint)
-		case <-tick.C:
 		}
-	}
+		return nil
+	})
 }
 
 // wait is poll for tests. It returns how long it took.
 func wait(t *testing.T, limit time.Duration, what string, f func() (complaint string)) time.Duration {
 	t.Helper()
 	began := time.Now()
-	if err := poll(t.Context(), limit, f); err != nil {
+	if err := poll(limit, f); err != nil {
 		t.Fatalf("%s: not within %s: %v", what, limit, err)
 	}
 	return time.Since(began).Round(100 * time.Millisecond)

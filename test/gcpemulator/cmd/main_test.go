@@ -10,12 +10,14 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	compute "cloud.google.com/go/compute/apiv1"
 	"cloud.google.com/go/compute/apiv1/computepb"
 	"google.golang.org/api/option"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
 type buffer struct {
@@ -30,23 +32,23 @@ func (b *buffer) Write(p []byte) (int, error) {
 }
 
 // until waits for a line that begins so and returns the rest of it.
-func (b *buffer) until(t *testing.T, begins string) string {
+func (b *buffer) until(t *testing.T, begins string) (rest string) {
 	t.Helper()
-	for deadline := time.Now().Add(20 * time.Second); time.Now().Before(deadline); <-time.After(5 * time.Millisecond) {
+	eventually.True(t, "a line that begins with "+begins, func() (found bool) {
 		b.mu.Lock()
-		lines := strings.Split(b.b.String(), "\n")
-		b.mu.Unlock()
-		for _, line := range lines {
-			if rest, ok := strings.CutPrefix(line, begins); ok {
-				return rest
+		defer b.mu.Unlock()
+		for line := range strings.SplitSeq(b.b.String(), "\n") {
+			if rest, found = strings.CutPrefix(line, begins); found {
+				break
 			}
 		}
-	}
-	t.Fatalf("no line begins with %q", begins)
-	return ""
+		return found
+	})
+	return rest
 }
 
 func TestAVMIsAProcess(t *testing.T) {
+	tier.Standard(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	out, log, seen := &buffer{}, &buffer{}, filepath.Join(t.TempDir(), "seen")
 	ended := make(chan error, 1)

@@ -20,6 +20,8 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/yaml"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
 // TestTheComponentScrapesTheOperator builds the default installation with the component: the PodMonitor selects the Pods of
@@ -77,6 +79,7 @@ type podMonitor struct {
 // build returns what an overlay of config/default with the component holds, by kind.
 func build(t *testing.T) map[string][]*unstructured.Unstructured {
 	t.Helper()
+	tier.Full(t, "it needs kustomize")
 	// kustomize takes relative paths alone, and follows no link to a temporary folder.
 	dir, err := filepath.EvalSymlinks(t.TempDir())
 	must(t, err)

@@ -5,11 +5,14 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
 // promtool runs it in a folder.
 func promtool(t *testing.T, dir string, args ...string) {
 	t.Helper()
+	tier.Standard(t)
 	path, err := exec.LookPath("promtool")
 	if err != nil {
 		if os.Getenv("REQUIRE_PROMTOOL") == "1" {

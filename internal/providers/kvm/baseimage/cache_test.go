@@ -12,6 +12,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/baseimage"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
 func TestAnImageIsDownloadedOnce(t *testing.T) {
@@ -109,7 +110,7 @@ func TestProgress(t *testing.T) {
 	}{{99000, 0, "0 %"}, {2000, 10, "10 %"}, {800000, 90, "90 %"}, {99447, 90, "90 %"}} {
 		gate <- tc.n
 		sent += int64(tc.n)
-		eventually(t, "the bytes", func() bool { return r.cache.Received(r.image) == sent })
+		eventually.True(t, "the bytes", func() bool { return r.cache.Received(r.image) == sent })
 		err := r.cache.Prepare(t.Context(), r.image)
 		p, ok := errors.AsType[*baseimage.Progress](err)
 		if !ok || p.Percent != tc.percent || err.Error() != `image "debian" is being downloaded, `+tc.says+" so far" || !errors.Is(err, provider.ErrTransient) {
@@ -226,8 +227,8 @@ func TestSlotsAreShared(t *testing.T) {
 	for _, c := range caches {
 		_ = c.Prepare(t.Context(), r.image)
 	}
-	eventually(t, "one download", func() bool { return r.hits.Load() == 1 })
-	eventually(t, "both looked for the image", func() bool { return r.pool.count("volumes") == 1 && second.count("volumes") == 1 })
+	eventually.True(t, "one download", func() bool { return r.hits.Load() == 1 })
+	eventually.True(t, "both looked for the image", func() bool { return r.pool.count("volumes") == 1 && second.count("volumes") == 1 })
 	if r.hits.Load() != 1 {
 		t.Error("both run")
 	}
@@ -295,7 +296,7 @@ func TestCloseDuringADownload(t *testing.T) {
 		})
 		r.image.Format = baseimage.Raw
 		r.prepare()
-		eventually(t, "bytes in the pool", func() bool { return r.cache.Received(r.image) == 1<<18 && len(r.pool.names()) == 1 })
+		eventually.True(t, "bytes in the pool", func() bool { return r.cache.Received(r.image) == 1<<18 && len(r.pool.names()) == 1 })
 		if closing {
 			r.cache.Close()
 			r.cache.Close()
@@ -304,7 +305,7 @@ func TestCloseDuringADownload(t *testing.T) {
 			other.URL += "x"
 			r.cache.Drop(other)
 			close(more)
-			eventually(t, "it to go on, since another URL was dropped", func() bool { return r.cache.Received(r.image) == 1<<19 })
+			eventually.True(t, "it to go on, since another URL was dropped", func() bool { return r.cache.Received(r.image) == 1<<19 })
 			r.cache.Drop(r.image)
 			r.cache.Wait()
 		}
@@ -365,13 +366,11 @@ func TestPrepareNeverBlocks(t *testing.T) {
 		}
 		return ctx.Err()
 	}
-	began := time.Now()
-	for range 3 {
-		r.prepare()
-	}
-	if took := time.Since(began); took > 5*time.Second {
-		t.Errorf("took %s", took)
-	}
+	eventually.Returns(t, "Prepare while the pool hangs", func() {
+		for range 3 {
+			r.prepare()
+		}
+	})
 	close(gate)
 	r.cache.Wait()
 	r.found()

@@ -1,5 +1,7 @@
 package baseimage
 
+import "time"
+
 // HeadSize and VirtualSize are the check of an image's beginning.
 const HeadSize = headSize
 
@@ -23,4 +25,19 @@ func (c *Cache) Received(img Image) int64 {
 		return e.running.source.Load().bytes()
 	}
 	return -1
+}
+
+// Idle is for how long a running download that has begun to receive has made no progress.
+func (c *Cache) Idle(img Image) time.Duration {
+	t, _ := img.target()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	running := c.entries[t].running
+	if running == nil || running.source.Load() == nil {
+		return 0
+	}
+	w := running.source.Load().watch
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.clock.Since(w.since)
 }

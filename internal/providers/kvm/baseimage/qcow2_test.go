@@ -14,6 +14,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/baseimage"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
 // Beginnings of images that qemu-img 7.2 has made, without the names of features.
@@ -139,6 +140,7 @@ func TestTheBeginningOfAnImage(t *testing.T) {
 
 // What qemu-img makes here and now is judged as qemu-img itself does.
 func TestImagesOfTheInstalledQEMU(t *testing.T) {
+	tier.Standard(t)
 	tool, err := exec.LookPath("qemu-img")
 	if err != nil {
 		t.Skip("no qemu-img")

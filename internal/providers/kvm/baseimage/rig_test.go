@@ -18,12 +18,13 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/baseimage"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
 // rig is one operator process, one host and one web server.
 type rig struct {
 	*testing.T
-	clock  *testingclock.FakeClock
+	clock  *handClock
 	pool   *pool
 	cache  *baseimage.Cache
 	server *httptest.Server
@@ -39,7 +40,7 @@ const virtual = 1 << 30
 // newRig serves a qcow2 image by handler, or properly.
 func newRig(t *testing.T, handler http.HandlerFunc, settings ...func(*baseimage.Options)) *rig {
 	t.Helper()
-	r := &rig{T: t, clock: testingclock.NewFakeClock(time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)), pool: newPool(t), reached: make(chan struct{}), data: qcow2(virtual)}
+	r := &rig{T: t, clock: &handClock{FakeClock: testingclock.NewFakeClock(time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC))}, pool: newPool(t), reached: make(chan struct{}), data: qcow2(virtual)}
 	if handler == nil {
 		handler = func(w http.ResponseWriter, _ *http.Request) { r.serve(w, r.data) }
 	}
@@ -151,13 +152,9 @@ func (r *rig) failure(class error, says ...string) *baseimage.Failure {
 func (r *rig) pass(step time.Duration, limit int) int {
 	r.Helper()
 	for i := range limit {
-		r.clock.Step(step)
-		for range 20 {
-			if r.cache.Received(r.image) < 0 {
-				r.cache.Wait()
-				return i + 1
-			}
-			<-time.After(5 * time.Millisecond)
+		if r.step(step) {
+			eventually.Returns(r, "the download to end", r.cache.Wait)
+			return i + 1
 		}
 	}
 	r.Fatal("the download does not end")
@@ -166,20 +163,6 @@ func (r *rig) pass(step time.Duration, limit int) int {
 
 // later steps over any backoff.
 func (r *rig) later() { r.clock.Step(30 * time.Minute) }
-
-func eventually(t *testing.T, what string, cond func() bool) {
-	t.Helper()
-	deadline := time.After(20 * time.Second)
-	tick := time.NewTicker(time.Millisecond)
-	defer tick.Stop()
-	for !cond() {
-		select {
-		case <-deadline:
-			t.Fatalf("waited in vain for %s", what)
-		case <-tick.C:
-		}
-	}
-}
 
 func sum(data []byte) string {
 	h := sha256.Sum256(data)

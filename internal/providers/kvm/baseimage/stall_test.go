@@ -9,6 +9,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/baseimage"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
 func TestStalls(t *testing.T) {
@@ -64,7 +65,7 @@ func TestStalls(t *testing.T) {
 				tc.set(r)
 			}
 			r.prepare()
-			eventually(t, "it to hang", func() bool {
+			eventually.True(t, "it to hang", func() bool {
 				select {
 				case <-r.reached:
 					return true
@@ -105,9 +106,8 @@ func TestTheEndOfAnUploadMayTakeLong(t *testing.T) {
 	}
 	r.prepare()
 	<-reached
-	r.clock.Step(5 * time.Minute)
-	for range 10 { // let the watch look
-		<-time.After(5 * time.Millisecond)
+	if r.step(5 * time.Minute) {
+		t.Error("five minutes were too long")
 	}
 	close(gate)
 	r.cache.Wait()
@@ -134,12 +134,16 @@ func TestASlowLoris(t *testing.T) {
 	began := r.clock.Now()
 	for sent := int64(1); ; sent++ {
 		next <- struct{}{}
-		eventually(t, "the byte", func() bool { got := r.cache.Received(r.image); return got == sent || got < 0 })
+		// A byte is counted just before the watch hears of it. Stepping the clock in between would make it look two steps old.
+		eventually.True(t, "the byte to count as progress", func() bool {
+			got := r.cache.Received(r.image)
+			return got == sent && r.cache.Idle(r.image) == 0 || got < 0
+		})
 		if r.clock.Since(began) < baseimage.Whole-time.Minute {
 			if r.cache.Received(r.image) < 0 {
 				t.Fatalf("it ended after %s", r.clock.Since(began))
 			}
-			r.clock.Step(59 * time.Second)
+			r.step(59 * time.Second)
 			continue
 		}
 		r.pass(59*time.Second, 3)

@@ -14,6 +14,8 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/dial"
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/dial/sshtest"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/timing"
 )
 
 // prompt bounds a Close: its own bound, and room for a busy machine.
@@ -86,8 +88,10 @@ func TestCloseWhileSilent(t *testing.T) {
 		case <-time.After(300 * time.Millisecond): // so that both wait
 		case <-t.Context().Done():
 		}
-		within(t, prompt, "Close", func() { _ = c.Close() })
-		within(t, patience, "the end of reads and writes", work.Wait)
+		began := time.Now()
+		eventually.Returns(t, "Close", func() { _ = c.Close() })
+		timing.AtMost(t, "kvm_connection_close", time.Since(began), prompt)
+		eventually.Returns(t, "the end of reads and writes", work.Wait)
 		r.nothingLeft()
 	}
 }
@@ -98,7 +102,7 @@ func TestTransportThatBreaks(t *testing.T) {
 	if _, err := c.Write(bytes.Repeat([]byte("x"), 20)); err != nil {
 		t.Fatal(err)
 	}
-	within(t, patience, "a read", func() {
+	eventually.Returns(t, "a read", func() {
 		if got, err := io.ReadAll(c); err != nil || len(got) > 10 {
 			t.Errorf("got %d bytes, %v", len(got), err)
 		}
@@ -108,7 +112,7 @@ func TestTransportThatBreaks(t *testing.T) {
 	if _, err := c.Write(bytes.Repeat([]byte("x"), 20)); err != nil {
 		t.Fatal(err)
 	}
-	within(t, patience, "a read", func() {
+	eventually.Returns(t, "a read", func() {
 		if got, err := io.ReadAll(c); err != nil || len(got) > 10 {
 			t.Errorf("got %d bytes, %v", len(got), err)
 		}
@@ -116,7 +120,7 @@ func TestTransportThatBreaks(t *testing.T) {
 			t.Error("a read works after the end")
 		}
 	})
-	within(t, patience, "a write", func() {
+	eventually.Returns(t, "a write", func() {
 		if _, err := c.Write([]byte("x")); err == nil {
 			t.Error("a write works after the end")
 		}
@@ -140,7 +144,7 @@ func TestLibvirtThatCloses(t *testing.T) {
 	}
 	_, _ = far.Write([]byte("bye"))
 	_ = far.Close()
-	within(t, patience, "a read", func() {
+	eventually.Returns(t, "a read", func() {
 		if got, err := io.ReadAll(c); err != nil || string(got) != "bye" {
 			t.Errorf("got %q, %v", got, err)
 		}
@@ -209,7 +213,7 @@ func TestKeepaliveEndsReads(t *testing.T) {
 		roundTrip(t, c, "a host that answers keeps its connection")
 	}
 	r.SilenceAll()
-	within(t, patience, "a read", func() {
+	eventually.Returns(t, "a read", func() {
 		if _, err := c.Read(make([]byte, 1)); err == nil {
 			t.Error("a read of nothing")
 		}

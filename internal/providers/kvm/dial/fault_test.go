@@ -14,6 +14,8 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/dial"
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/dial/sshtest"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
 // stages are where a host can fall silent during a Dial, and what the message says it was to do.
@@ -28,6 +30,7 @@ var stages = map[sshtest.Point]string{
 const untilStage = time.Second
 
 func TestDeadlineAtEachStage(t *testing.T) {
+	tier.Standard(t)
 	r := newRig(t, sshtest.Options{})
 	for at, doing := range stages {
 		r.SetFault(sshtest.Fault{At: at, Do: sshtest.Silence})
@@ -46,12 +49,13 @@ func TestDeadlineAtEachStage(t *testing.T) {
 }
 
 func TestCancelAtEachStage(t *testing.T) {
+	tier.Standard(t)
 	r := newRig(t, sshtest.Options{})
 	for at, doing := range stages {
 		r.SetFault(sshtest.Fault{At: at, Do: sshtest.Silence})
 		ctx, cancel := context.WithCancel(t.Context())
 		timer := time.AfterFunc(untilStage, cancel)
-		within(t, patience, "a cancelled Dial", func() {
+		eventually.Returns(t, "a cancelled Dial", func() {
 			_, err := r.target.Dial(ctx)
 			isFor(t, err, dial.Timeout, r.Address(), doing, "cancelled")
 			if !errors.Is(err, context.Canceled) {

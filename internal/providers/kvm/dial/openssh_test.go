@@ -16,11 +16,13 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/dial"
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/dial/sshtest"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
 // openssh starts OpenSSH's server with a line of configuration, and returns where it listens.
 func openssh(t *testing.T, hostKey []byte, authorized ssh.PublicKey, extra string) string {
 	t.Helper()
+	tier.Standard(t)
 	path := "/usr/sbin/sshd"
 	if _, err := os.Stat(path); err != nil {
 		t.Skip("sshd is not installed (Debian and Ubuntu: apt-get install openssh-server)")

@@ -18,6 +18,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/dial"
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/dial/sshtest"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
 // patience bounds what a test waits for; nothing that works takes as long.
@@ -96,12 +97,9 @@ func (r *rig) nothingLeft() {
 		}
 	}
 	var left string
-	for deadline := time.Now().Add(patience); time.Now().Before(deadline); runtime.Gosched() {
-		if left = goroutines(); left == "" {
-			return
-		}
+	if !eventually.Holds(func() bool { left = goroutines(); return left == "" }) {
+		r.t.Errorf("goroutines are left:\n%s", left)
 	}
-	r.t.Errorf("goroutines are left:\n%s", left)
 }
 
 // goroutines returns those of clients.
@@ -234,18 +232,3 @@ func write(t *testing.T, path string, data []byte) {
 
 // line is a line of a known_hosts file.
 func line(address string, key ssh.PublicKey) string { return knownhosts.Line([]string{address}, key) }
-
-// within checks that do returns in time.
-func within(t *testing.T, d time.Duration, what string, do func()) {
-	t.Helper()
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		do()
-	}()
-	select {
-	case <-done:
-	case <-time.After(d):
-		t.Fatalf("%s takes too long", what)
-	}
-}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/session"
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/session/wiretest"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
 // Whatever befalls connections and callers in real time, answers are those to the questions, and nothing is left.
@@ -74,11 +75,7 @@ func TestAnythingAtOnce(t *testing.T) {
 	}
 	r.Close()
 	r.server.Close()
-	for deadline := time.Now().Add(10 * time.Second); runtime.NumGoroutine() > before; runtime.Gosched() {
-		if time.Now().After(deadline) {
-			t.Fatalf("%d goroutines are left", runtime.NumGoroutine()-before)
-		}
-	}
+	eventually.True(t, "the goroutines to end", func() bool { return runtime.NumGoroutine() <= before })
 }
 
 // Hosts come and go while they are called.

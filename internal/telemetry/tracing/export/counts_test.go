@@ -6,15 +6,17 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/telemetry/tracing/export"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/otlptest"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
 // TestEverySpanIsAccountedFor: it is sent, refused or dropped, and why is said once, in no words of the collector's.
 func TestEverySpanIsAccountedFor(t *testing.T) {
+	tier.Standard(t)
 	const batches, each = 50, 2 // a span and one below
 	answer := func(status int) string {
 		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
@@ -88,10 +90,7 @@ func TestRoomInTheQueueComesBack(t *testing.T) {
 	stop := startCounted(t, l, &bytes.Buffer{}, map[string]string{
 		"OTEL_EXPORTER_OTLP_ENDPOINT": "http://" + r.HTTP, "OTEL_BSP_MAX_QUEUE_SIZE": "4", "OTEL_BSP_SCHEDULE_DELAY": "10",
 	}, &counts)
-	for deadline := time.Now().Add(30 * time.Second); counts.Sent() < 100 && time.Now().Before(deadline); {
-		span(t, "work")
-	}
-	if counts.Sent() < 100 {
+	if !eventually.Holds(func() bool { span(t, "work"); return counts.Sent() >= 100 }) {
 		t.Errorf("%d sent, %d dropped, %d refused: the queue of 4 stays full", counts.Sent(), counts.Dropped(), counts.Refused())
 	}
 	stop()

@@ -6,23 +6,27 @@ import (
 	"encoding/base64"
 	"net"
 	"os"
-	"runtime"
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/go-logr/logr"
 	"github.com/go-logr/logr/funcr"
 	"go.opentelemetry.io/otel"
 	"go.opentelemetry.io/otel/attribute"
+	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 	"go.opentelemetry.io/otel/trace/noop"
 	"go.uber.org/goleak"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/telemetry/tracing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/telemetry/tracing/export"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/otlptest"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/timing"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -165,6 +169,7 @@ func TestASamplerIsKept(t *testing.T) {
 
 // A collector that accepts and says nothing, or is not there, delays the end by 5 s at most.
 func TestCollectorsThatDoNotAnswer(t *testing.T) {
+	tier.Standard(t)
 	var c net.ListenConfig
 	silent, err := c.Listen(t.Context(), "tcp", "127.0.0.1:0")
 	if err != nil {
@@ -184,23 +189,38 @@ func TestCollectorsThatDoNotAnswer(t *testing.T) {
 			})
 			began := time.Now()
 			span(t, "work")
-			if d := time.Since(began); d > time.Second {
-				t.Errorf("the work took %v", d)
-			}
+			timing.AtMost(t, "trace_span_without_collector", time.Since(began), time.Second)
 			began = time.Now()
 			stop()
-			if d := time.Since(began); d > 7*time.Second {
-				t.Errorf("the end took %v", d)
-			}
+			timing.AtMost(t, "trace_stop_without_collector", time.Since(began), 7*time.Second)
 			if strings.Contains(l.String(), password) {
 				t.Errorf("the log shows the password:\n%s", l)
 			}
 			// What is left of the exporter ends with its own time-out; a process would have ended by then.
-			for deadline := time.Now().Add(30 * time.Second); goleak.Find() != nil && time.Now().Before(deadline); {
-				runtime.Gosched()
-			}
+			eventually.Succeeds(t, "the exporter to end", func() error { return goleak.Find() })
 		})
 	}
+}
+
+// stuckExporter ignores its context, as an exporter with a longer timeout of its own does.
+type stuckExporter struct{ release chan struct{} }
+
+func (e stuckExporter) ExportSpans(context.Context, []sdktrace.ReadOnlySpan) error {
+	<-e.release
+	return nil
+}
+func (e stuckExporter) Shutdown(context.Context) error { <-e.release; return nil }
+
+func TestFinish_WaitsFiveSecondsForAStuckExporter(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e, l := stuckExporter{make(chan struct{})}, &lines{}
+		defer close(e.release)
+		began := time.Now()
+		export.Finish(sdktrace.NewTracerProvider(sdktrace.WithSyncer(e)), l.log())
+		if took := time.Since(began); took != 5*time.Second || !strings.Contains(l.String(), "spans were lost") {
+			t.Errorf("it returned after %s and logged %q", took, l)
+		}
+	})
 }
 
 // What goes wrong again and again is told once a minute.
