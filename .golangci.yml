@@ -1,7 +1,7 @@
 # Every linter is here for a reason, stated beside it. What has none is off.
 version: "2"
 run:
-  timeout: 45m # in CI it gets what the lanes leave of two cores
+  timeout: 45m # the first run analyses the Kubernetes libraries
 linters:
   default: none
   enable:
@@ -9,6 +9,7 @@ linters:
     - bodyclose     # a leaked response body is a leaked connection
     - containedctx  # a context in a struct outlives its call
     - copyloopvar   # leftovers of a trap that Go has mended
+    - depguard      # the layers of the layout, as CONTRIBUTING.md states them
     - durationcheck # multiplied durations
     - errcheck      # an error nobody looked at
     - errchkjson    # JSON that cannot be encoded
@@ -41,6 +42,21 @@ linters:
     - usetesting    # contexts and folders that end with the test
     - wastedassign  # assignments nobody reads
   settings:
+    depguard:
+      rules:
+        dataplane:
+          files: ["**/internal/dataplane/**"]
+          deny:
+            - {pkg: k8s.io/client-go, desc: the data plane has no access to Kubernetes}
+            - {pkg: sigs.k8s.io/controller-runtime, desc: the data plane has no access to Kubernetes}
+        providers:
+          files: ["**/internal/**", "**/cmd/**", "**/pkg/**", "**/api/**", "!**/internal/operator/*.go", "!**/internal/providers/**", "!$test"]
+          deny:
+            - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/providers/, desc: only internal/operator knows the providers}
+        controllers:
+          files: ["**/internal/provider/**", "**/internal/providers/**"]
+          deny:
+            - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/controller/, desc: a provider depends on no controller}
     errcheck:
       exclude-functions: # to a terminal, a hash or a buffer
         - fmt.Fprint
@@ -58,7 +74,7 @@ linters:
       analyze-types: true
       forbid:
         - pattern: ^time\.Sleep$
-          msg: wait for a condition with a deadline, or step an injected clock
+          msg: wait with internal/testutil/eventually, or step an injected clock
         - pattern: ^print(ln)?$
           msg: log, or write to a given writer
     govet:

@@ -19,10 +19,11 @@ COMPILE := -trimpath -gcflags=all=-dwarf=false
 export CGO_ENABLED := 0
 export GOFLAGS := $(filter-out $(COMPILE),$(shell $(GO) env GOFLAGS 2>/dev/null)) $(COMPILE)
 
-TESTFLAGS ?= -race
+# The compiler, the linter and the API servers spend up to a quarter of their time collecting garbage, and CPU is scarcer than memory.
+export GOGC ?= 300
+
+# PKG narrows test-quick, test, test-race and lint. TESTFLAGS is added to go test, as in TESTFLAGS='-run TestName'.
 PKG ?= ./...
-# What make test ends with; CI runs it beside other things instead.
-TEST_THEN ?= test-crash test-scale
 
 .PHONY: help
 help: ## List the targets.
@@ -86,30 +87,57 @@ test-release: ## Make a snapshot of a release, push its image to a registry on l
 controlplane: ## Prepare etcd and kube-apiserver for tests and demo (once; five to fifteen minutes when built).
 	@$(GO) run ./hack/controlplane >/dev/null
 
-.PHONY: test
-test: controlplane ## Run all tests with the race detector, against a real control plane, then test-crash and test-scale.
-	@# Compiled before, so that its minutes do not count as those of a test.
-	hack/tool -n helm >/dev/null
-	$(GO) run ./hack/controlplane -kubectl >/dev/null
-	@# The race detector needs cgo; the programs that tests build do not. Go's cache of results does not see these.
-	@# It is kept out of bcrypt's cipher, which shares nothing and would take a second for each password.
-	CGO_ENABLED=1 $(GO) test -exec 'env CGO_ENABLED=0' -gcflags=golang.org/x/crypto/blowfish=-race=false -count=1 -timeout 30m $(TESTFLAGS) $(PKG)
-	$(if $(TEST_THEN),$(MAKE) --no-print-directory $(TEST_THEN) PLAINFLAGS='$(filter -json,$(TESTFLAGS))')
+# Most tests wait more than they compute, so more of them run at once than there are cores. make verify runs go vet.
+GOTEST = $(GO) test -json -vet=off -timeout 30m -p 4 -parallel 6 $(TESTFLAGS)
+# The race detector needs cgo, and the programs that tests build do not. It stays out of bcrypt's cipher, which shares nothing and
+# would take a second for each password.
+GOTEST_RACE = CGO_ENABLED=1 $(GOTEST) -race -exec "env CGO_ENABLED=0" -gcflags=golang.org/x/crypto/blowfish=-race=false
+COUNT := $(GO) run ./hack/testcount
 
-# What the race detector slows down too much to see all of: the same tests again, whole and without it.
-PLAIN = $(GO) test -count=1 -timeout 30m $(or $(PLAINFLAGS),-v)
-QUIET = $(if $(PLAINFLAGS),,| grep -vE '^ *(---|===) (PASS|RUN|PAUSE|CONT|NAME)')
+# The packages in which goroutines share state. make test runs them under the race detector.
+CONCURRENT := $(addprefix $(MODULE)/,pkg/% $(addprefix internal/,controller/% dataplane/% fleet health lease% operator% platform/% \
+  provider/instrument provider/registry providers/kvm/% server% telemetry/%))
+TESTED = $(shell $(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' $(PKG))
+# $(call over,COMMAND,PACKAGES) is a quoted command for COUNT, or nothing without packages.
+over = $(if $(2),'$(1) -count=1 $(2)')
+
+.PHONY: test-quick
+test-quick: ## Run the tests that need no control plane and no child process. Unchanged packages come from Go's cache.
+	@$(COUNT) '$(GOTEST) -short $(PKG)'
+
+# Go's cache of results does not see the programs that these tests build, so it is off.
+.PHONY: test
+test: controlplane ## Also test against a real API server and the built programs, with the race detector where it matters.
+	@$(COUNT) $(call over,$(GOTEST),$(filter-out $(CONCURRENT),$(TESTED))) $(call over,$(GOTEST_RACE),$(filter $(CONCURRENT),$(TESTED)))
+
+ALL_PARTS := test-race test-crash test-scale test-manifests test-mutation test-docs demo-gcp monitoring supply e2e-kubernetes e2e-kvm
+
+.PHONY: test-all
+test-all: ## Run every test. Each part is a target of its own; the end-to-end tests need root and hack/install.
+	@DEMO=once hack/steps $(ALL_PARTS)
+
+.PHONY: test-race
+test-race: controlplane ## Run the tests of all tiers under the race detector.
+	@TEST_ALL=1 $(COUNT) $(call over,$(GOTEST_RACE),$(filter-out %/test/manifests,$(TESTED)))
 
 .PHONY: test-crash
-test-crash: ## Kill the operator around every effect of every flow, and interleave two of them; CRASH_SEED changes the dice.
-	$(PLAIN) ./test/crash $(QUIET)
+test-crash: ## Kill the operator around every effect of every flow, and interleave two operators; CRASH_SEED changes the seed.
+	@TEST_ALL=1 $(COUNT) $(call over,$(GOTEST),./test/crash)
 
 .PHONY: test-scale
-test-scale: ## Take a thousand Proxies through roll-outs and outages in simulated time; SCALE_SEED changes the dice.
-	$(PLAIN) ./test/scale $(QUIET)
+test-scale: ## Take 1,000 Proxies through rollouts and outages in simulated time, and fill the ledger; SCALE_SEED changes the seed.
+	@TEST_ALL=1 $(COUNT) $(call over,$(GOTEST),./test/scale ./internal/lease)
+
+.PHONY: test-manifests
+test-manifests: controlplane ## Build, compare and apply the kustomizations and Helm charts.
+	@# The tools are compiled first, so that their minutes do not count against a test.
+	hack/tool -n helm >/dev/null
+	hack/tool -n kustomize >/dev/null
+	$(GO) run ./hack/controlplane -kubectl >/dev/null
+	@TEST_ALL=1 $(COUNT) $(call over,$(GOTEST),./test/manifests)
 
 .PHONY: test-mutation
-test-mutation: ## Break each numbered rule of docs/reference/guarantees.md in turn and expect its test to go red.
+test-mutation: controlplane ## Break each numbered rule of docs/reference/guarantees.md in turn and expect its test to go red.
 	$(GO) run ./hack/mutation
 
 E2E := dist/e2e-kubernetes
@@ -195,12 +223,12 @@ test-docs: build controlplane ## Follow the quickstart and the tutorial word for
 	WALK=1 $(GO) test -count=1 -v -timeout 20m ./test/docs/walk
 
 .PHONY: bench
-bench: ## Run the benchmarks; prints `bench <name> <value>`.
-	$(GO) run ./hack/bench
+bench: controlplane ## Run the benchmarks, print `bench <name> <value>`, and fail on a missed bound.
+	GOGC=100 $(GO) run ./hack/bench
 
 .PHONY: bench-fleet
 bench-fleet: controlplane ## Measure the operator with FLEET (10000) Proxies within its memory limit; root on Linux for the limit, 40 minutes.
-	$(GO) run ./hack/bench/fleet -n $(or $(FLEET),10000) $(FLEETFLAGS)
+	GOGC=100 $(GO) run ./hack/bench/fleet -n $(or $(FLEET),10000) $(FLEETFLAGS)
 
 .PHONY: lint
 lint: ## Run the linters of .golangci.yml, and that of .github/workflows.
@@ -225,7 +253,7 @@ generate: ## Generate deep copies, CRDs, RBAC and the references of objects, fla
 	$(GO) test ./internal/operator -run TestFlagsReference -update
 	$(GO) test ./internal/telemetry/metrics -run TestMetricsReference -update
 	$(GO) run ./hack/reference
-	KUBEBUILDER_ASSETS=$$($(GO) run ./hack/controlplane) $(GO) test ./internal/controller/proxy -run TestStateTableReference -update
+	$(GO) test ./internal/controller/proxy -run TestStateTableReference -update
 
 .PHONY: verify
 verify: ## Check that generated files, modules and formatting are up to date.

@@ -1,97 +1,56 @@
-// Command testcount reads `go test -json` and prints one line per package, the whole output of what failed, the reasons of
-// skips, and the counts. With -total it prints the counts alone. It ends with 1 when something failed or nothing ran.
+// Command testcount runs go test commands side by side and summarizes them: one line per package, the output of what failed, the
+// reasons for skips, the ten slowest tests and the counts.
+//
+//	testcount 'go test -json ./a' 'go test -json -race ./b'
+//
+// It exits with 1 when a test or a command failed, or when no test ran.
 package main
 
 import (
 	"bufio"
-	"encoding/json"
-	"flag"
+	"context"
+	"errors"
 	"fmt"
+	"io"
 	"os"
-	"strings"
+	"os/exec"
+	"sync"
 )
 
-type event struct {
-	Action, Package, Test, Output, ImportPath string
-	Elapsed                                   float64
-}
-
-type id struct{ pkg, test string }
-
 func main() {
-	totalOnly := flag.Bool("total", false, "print the counts alone")
-	flag.Parse()
-	var passed, failed, skipped int
-	output := map[id]*strings.Builder{}
-	say := func(format string, args ...any) {
-		if !*totalOnly {
-			fmt.Printf(format, args...)
-		}
-	}
-	in := bufio.NewScanner(os.Stdin)
-	in.Buffer(nil, 64<<20)
-	for in.Scan() {
-		var e event
-		if json.Unmarshal(in.Bytes(), &e) != nil {
-			say("%s\n", in.Text()) // not from the test runner: a build message, say
-			continue
-		}
-		key := id{e.Package, e.Test}
-		switch e.Action {
-		case "output":
-			if output[key] == nil {
-				output[key] = &strings.Builder{}
-			}
-			output[key].WriteString(e.Output)
-		case "build-output":
-			say("%s", e.Output)
-		case "build-fail":
-			failed++
-			say("FAIL   %s does not build\n", e.ImportPath)
-		case "pass", "fail", "skip":
-			text := ""
-			if b := output[key]; b != nil {
-				text = b.String()
-			}
-			delete(output, key)
-			if e.Test == "" {
-				if e.Action == "fail" {
-					failed++ // also a package that fails outside any test
-					say("%s", text)
-				}
-				if e.Action != "skip" {
-					say("%-6s %s %.1fs\n", e.Action, e.Package, e.Elapsed)
-				}
-				continue
-			}
-			switch e.Action {
-			case "pass":
-				passed++
-			case "skip":
-				skipped++
-				say("skip   %s %s: %s\n", e.Package, e.Test, lastWords(text))
-			case "fail":
-				failed++
-				say("%s", text)
-			}
-		}
-	}
-	if err := in.Err(); err != nil {
+	if err := run(context.Background(), os.Stdout, os.Args[1:]...); err != nil {
 		fmt.Fprintln(os.Stderr, "testcount:", err)
 		os.Exit(1)
 	}
-	fmt.Printf("%d passed, %d failed, %d skipped\n", passed, failed, skipped)
-	if failed > 0 || passed == 0 {
-		os.Exit(1)
-	}
 }
 
-// lastWords returns the last line that a test has said itself, which of a skip is the reason.
-func lastWords(output string) (last string) {
-	for line := range strings.Lines(output) {
-		if line = strings.TrimSpace(line); !strings.HasPrefix(line, "=== ") && !strings.HasPrefix(line, "--- ") {
-			last = line
+func run(ctx context.Context, out io.Writer, commands ...string) error {
+	r := newReport(out)
+	errs := make([]error, len(commands))
+	var all sync.WaitGroup
+	for i, command := range commands {
+		all.Go(func() { errs[i] = follow(ctx, command, r) })
+	}
+	all.Wait()
+	return errors.Join(append(errs, r.finish())...)
+}
+
+// follow runs a shell command and passes each line of its output to r.
+func follow(ctx context.Context, command string, r *report) error {
+	cmd := exec.CommandContext(ctx, "sh", "-c", command)
+	cmd.Stderr = os.Stderr
+	stdout, err := cmd.StdoutPipe()
+	if err != nil {
+		return err
+	}
+	if err := cmd.Start(); err != nil {
+		return err
+	}
+	for in := bufio.NewReader(stdout); ; {
+		line, err := in.ReadBytes('\n')
+		r.add(line)
+		if err != nil {
+			return cmd.Wait()
 		}
 	}
-	return last
 }

@@ -36,7 +36,6 @@ type step struct {
 type job struct {
 	Permissions    map[string]string
 	TimeoutMinutes int `json:"timeout-minutes"`
-	Strategy       struct{ Matrix map[string][]string }
 	Steps          []step
 }
 
@@ -114,39 +113,22 @@ func targets(line string) (out []string) {
 }
 
 func TestWorkflowsRunWhatCIRuns(t *testing.T) {
-	run := map[string]bool{}
+	scripts := map[string]string{}
 	for file, w := range workflows(t) {
 		for _, j := range w.Jobs {
-			lines := []string{""}
 			for _, s := range j.Steps {
-				lines = append(lines, s.Run)
+				scripts[file] += s.Run + "\n"
 			}
-			all := strings.Join(lines, "\n")
-			for key, values := range j.Strategy.Matrix {
-				for _, v := range values {
-					all += "\n" + strings.ReplaceAll(strings.Join(lines, "\n"), "${{ matrix."+key+" }}", v)
-				}
-			}
-			for _, x := range targets(all) {
-				if run[x] = run[x] || file == "ci.yml"; !strings.Contains(read(t, "Makefile"), "\n"+x+":") {
-					t.Errorf("%s: make %s, which is no target", file, x)
-				}
+		}
+		for _, x := range targets(scripts[file]) {
+			if !strings.Contains(read(t, "Makefile"), "\n"+x+":") {
+				t.Errorf("%s: make %s, which is no target", file, x)
 			}
 		}
 	}
-	ci := read(t, ".ci/run")
-	var want []string
-	for line := range strings.Lines(ci) {
-		if !strings.HasPrefix(strings.TrimSpace(line), "#") && !strings.Contains(line, "CI_FUZZ") {
-			want = append(want, targets(line)...)
-		}
-	}
-	if len(want) < 8 {
-		t.Fatalf("found but %q in .ci/run", want)
-	}
-	for _, x := range want {
-		if !run[x] {
-			t.Errorf(".ci/run makes %s, ci.yml does not", x)
+	for file, want := range map[string]string{"ci.yml": "\n.ci/run\n", "nightly.yml": " CI_FULL=1 .ci/run\n"} {
+		if !strings.Contains(scripts[file], want) {
+			t.Errorf("%s does not run %q", file, strings.TrimSpace(want))
 		}
 	}
 }

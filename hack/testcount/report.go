@@ -1,0 +1,119 @@
+package main
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"sync"
+)
+
+// event is a line of go test -json.
+type event struct {
+	Action, Package, Test, Output, ImportPath string
+	Elapsed                                   float64
+}
+
+type id struct{ pkg, test string }
+
+// report prints results as they arrive and keeps what the summary needs.
+type report struct {
+	mu                      sync.Mutex
+	out                     io.Writer
+	output                  map[id][]byte // of tests and packages that have not ended
+	ended                   []event       // top-level tests
+	passed, failed, skipped int
+}
+
+func newReport(out io.Writer) *report { return &report{out: out, output: map[id][]byte{}} }
+
+func (r *report) add(line []byte) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	var e event
+	if json.Unmarshal(line, &e) != nil {
+		fmt.Fprintf(r.out, "%s", line) // not from the test runner
+		return
+	}
+	e.Package = strings.TrimPrefix(e.Package, "github.com/egress-proxies/egress-proxies-operator/")
+	key := id{e.Package, e.Test}
+	switch e.Action {
+	case "output":
+		r.output[key] = append(r.output[key], e.Output...)
+	case "build-output":
+		fmt.Fprint(r.out, e.Output)
+	case "build-fail":
+		r.failed++
+		fmt.Fprintf(r.out, "FAIL   %s does not build\n", e.ImportPath)
+	case "pass", "fail", "skip":
+		text := string(r.output[key])
+		delete(r.output, key)
+		if e.Test == "" {
+			r.endPackage(e, text)
+		} else {
+			r.endTest(e, text)
+		}
+	}
+}
+
+func (r *report) endPackage(e event, output string) {
+	if e.Action == "fail" {
+		r.failed++
+		for key, text := range r.output { // a timeout or a crash is reported under a test that never ends
+			if key.pkg == e.Package {
+				fmt.Fprintf(r.out, "%s", text)
+			}
+		}
+		fmt.Fprint(r.out, output)
+	}
+	if e.Action != "skip" {
+		fmt.Fprintf(r.out, "%-6s %s %.1fs\n", e.Action, e.Package, e.Elapsed)
+	}
+}
+
+func (r *report) endTest(e event, output string) {
+	if !strings.Contains(e.Test, "/") {
+		r.ended = append(r.ended, e)
+	}
+	switch e.Action {
+	case "pass":
+		r.passed++
+	case "fail":
+		r.failed++
+		fmt.Fprint(r.out, output)
+	case "skip":
+		r.skipped++
+		if why := lastWords(output); !strings.Contains(why, "runs in make test") { // a higher tier is no news
+			fmt.Fprintf(r.out, "skip   %s %s: %s\n", e.Package, e.Test, why)
+		}
+	}
+}
+
+func (r *report) finish() error {
+	slices.SortStableFunc(r.ended, func(a, b event) int { return cmp.Compare(b.Elapsed, a.Elapsed) })
+	fmt.Fprintln(r.out, "\nslowest tests:")
+	for _, e := range r.ended[:min(10, len(r.ended))] {
+		fmt.Fprintf(r.out, "%6.1fs %s %s\n", e.Elapsed, e.Package, e.Test)
+	}
+	fmt.Fprintf(r.out, "%d passed, %d failed, %d skipped\n", r.passed, r.failed, r.skipped)
+	switch {
+	case r.failed > 0:
+		return errors.New("tests failed")
+	case r.passed == 0:
+		return errors.New("no test ran")
+	}
+	return nil
+}
+
+// lastWords returns the last line that a test printed itself. For a skipped test that is the reason.
+func lastWords(output string) (last string) {
+	for line := range strings.Lines(output) {
+		if line = strings.TrimSpace(line); !strings.HasPrefix(line, "=== ") && !strings.HasPrefix(line, "--- ") {
+			last = line
+		}
+	}
+	return last
+}
