@@ -66,7 +66,7 @@ func owner(ctx context.Context, c client.Reader, o *Options) (provider.Owner, er
 	defer cancel()
 	var system corev1.Namespace
 	if err := c.Get(ctx, types.NamespacedName{Name: "kube-system"}, &system); err != nil {
-		return provider.Owner{}, fmt.Errorf("reading the namespace kube-system for the cluster's identity: %w", err)
+		return provider.Owner{}, fmt.Errorf("reading the namespace kube-system for the cluster's identity: %w; check that the cluster is reachable and that the operator may get this namespace", err)
 	}
 	out := provider.Owner{Cluster: digest("cluster", string(system.UID)), Installation: o.installationID}
 	if out.Installation == "" {

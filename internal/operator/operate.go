@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
 	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/utils/clock"
 	"k8s.io/utils/ptr"
 	ctrl "sigs.k8s.io/controller-runtime"
@@ -57,7 +58,10 @@ func operate(ctx context.Context, o *Options, spans *export.Counts) error {
 	}
 	cfg, err := ctrl.GetConfig()
 	if err != nil {
-		return fmt.Errorf("finding the cluster: %w", err)
+		if clientcmd.IsEmptyConfig(err) { // its text recommends a variable that is not read here
+			err = errors.New("no kubeconfig was found")
+		}
+		return fmt.Errorf("finding the cluster: %w; set KUBECONFIG or run the operator in a Pod, or run `make demo` to try it without a cluster", err)
 	}
 	cfg.Wrap(tracing.Transport) // spans below those of passes and the like; watches and elections have none
 	lead, err := newFence(cfg, o)

@@ -2,7 +2,9 @@ package operator
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
 
 	ctrlmetrics "sigs.k8s.io/controller-runtime/pkg/metrics"
@@ -23,6 +25,9 @@ type providersFile struct {
 
 func readProviders(path string, types []string) (f providersFile, err error) {
 	if f.data, err = filewatch.Read(path, registry.MaxFileSize); err != nil {
+		if errors.Is(err, fs.ErrNotExist) {
+			err = fmt.Errorf("%w; start from config/samples/providers-config.yaml, or use a file with the line `providers: []` if you have only External proxies", err)
+		}
 		return f, fmt.Errorf("--providers-config: %w", err)
 	}
 	if f.entries, err = registry.Parse(f.data, types); err != nil {
