@@ -4,27 +4,27 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// ProviderHealth says how the backend of one entry of the providers' configuration is. It is named after the entry. The
-// operator makes, writes and deletes these objects; nobody else needs to.
+// ProviderHealth reports the health of one provider's backends and is named after the provider. The operator creates,
+// updates and deletes these objects.
 //
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
 // +kubebuilder:resource:path=providerhealths,scope=Cluster,shortName=eph,categories=egress
 // +kubebuilder:printcolumn:name="Ready",type=string,JSONPath=`.status.conditions[?(@.type=="Ready")].status`
-// +kubebuilder:printcolumn:name="Accepted",type=string,JSONPath=`.status.conditions[?(@.type=="ConfigurationAccepted")].status`,description="whether the present content of the file is in use"
-// +kubebuilder:printcolumn:name="Targets",type=string,JSONPath=`.status.summary`,description="targets that are ready, of all"
+// +kubebuilder:printcolumn:name="Accepted",type=string,JSONPath=`.status.conditions[?(@.type=="ConfigurationAccepted")].status`,description="Whether the provider's current configuration is active"
+// +kubebuilder:printcolumn:name="Targets",type=string,JSONPath=`.status.summary`,description="Ready backends out of all backends"
 // +kubebuilder:printcolumn:name="Reason",type=string,JSONPath=`.status.conditions[?(@.type=="Ready")].reason`
 // +kubebuilder:printcolumn:name="Type",type=string,JSONPath=`.status.type`
 // +kubebuilder:printcolumn:name="Age",type=date,JSONPath=`.metadata.creationTimestamp`
-// +kubebuilder:printcolumn:name="Checked",type=date,JSONPath=`.status.checkedTime`,priority=1,description="age of the check that is shown; an unchanged one is shown anew every --provider-health-report-interval"
-// +kubebuilder:printcolumn:name="Configuration",type=string,JSONPath=`.status.conditions[?(@.type=="ConfigurationAccepted")].message`,priority=1,description="why the present content of the file is not in use"
-// +kubebuilder:printcolumn:name="Worst",type=string,JSONPath=`.status.worstTarget`,priority=1,description="the target that has been out of order for longest"
+// +kubebuilder:printcolumn:name="Checked",type=date,JSONPath=`.status.checkedTime`,priority=1,description="Age of the reported check; an unchanged result is refreshed every --provider-health-report-interval"
+// +kubebuilder:printcolumn:name="Configuration",type=string,JSONPath=`.status.conditions[?(@.type=="ConfigurationAccepted")].message`,priority=1,description="Why the provider's current configuration is not active"
+// +kubebuilder:printcolumn:name="Worst",type=string,JSONPath=`.status.worstTarget`,priority=1,description="The backend that has been failing for longest"
 // +kubebuilder:printcolumn:name="Message",type=string,JSONPath=`.status.conditions[?(@.type=="Ready")].message`,priority=1
 type ProviderHealth struct {
 	metav1.TypeMeta   `json:",inline"`
 	metav1.ObjectMeta `json:"metadata,omitempty"`
 
-	// status is what the last checks showed.
+	// status is the result of the latest health check.
 	// +optional
 	Status ProviderHealthStatus `json:"status,omitempty"`
 }
@@ -37,52 +37,51 @@ type ProviderHealthList struct {
 	Items           []ProviderHealth `json:"items"`
 }
 
-// ProviderHealthStatus is what the last checks showed. It is written when something changes, and every report interval; that
-// latency or details differ is no change.
+// ProviderHealthStatus is the result of the latest health check. It is written when it changes and every report interval.
+// Changes in latency or details alone do not cause a write.
 type ProviderHealthStatus struct {
-	// type of the entry.
+	// type is the provider's type.
 	// +kubebuilder:validation:MaxLength=63
 	// +optional
 	Type string `json:"type,omitempty"`
-	// revision of the entry's configuration that was checked.
+	// revision identifies the provider configuration that was checked.
 	// +kubebuilder:validation:MaxLength=64
 	// +optional
 	Revision string `json:"revision,omitempty"`
-	// checkedTime is when the check ended that this status shows.
+	// checkedTime is when the reported check finished.
 	// +kubebuilder:validation:Type=string
 	// +kubebuilder:validation:Format=date-time
 	// +kubebuilder:validation:Pattern=`^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}([.][0-9]{1,9})?Z$`
 	// +optional
 	CheckedTime *metav1.Time `json:"checkedTime,omitempty"`
-	// targetsReady counts the targets that are ready.
+	// targetsReady is the number of backends that are ready.
 	// +kubebuilder:validation:Minimum=0
 	// +optional
 	TargetsReady int32 `json:"targetsReady"`
-	// targetsTotal counts all targets.
+	// targetsTotal is the number of backends.
 	// +kubebuilder:validation:Minimum=0
 	// +optional
 	TargetsTotal int32 `json:"targetsTotal"`
-	// targetsOmitted counts those that are missing in targets because the list is full.
+	// targetsOmitted is the number of backends left out of targets because the list is full.
 	// +kubebuilder:validation:Minimum=0
 	// +optional
 	TargetsOmitted int32 `json:"targetsOmitted,omitempty"`
-	// summary is targetsReady of targetsTotal, for people: "30/50".
+	// summary shows the ready and total backends, such as "30/50".
 	// +kubebuilder:validation:MaxLength=32
 	// +optional
 	Summary string `json:"summary,omitempty"`
-	// worstTarget is the target that has been out of order for longest; empty where all are ready.
+	// worstTarget is the backend that has been failing for longest. It is empty when all are ready.
 	// +kubebuilder:validation:MaxLength=253
 	// +optional
 	WorstTarget string `json:"worstTarget,omitempty"`
-	// targets are the parts of the backend that can fail by themselves, sorted by name. With more than 512, those that are
-	// not ready come first; targetsOmitted says how many are missing. The details of all of them together are at most 512
-	// KiB; those of targets that are ready go first.
+	// targets lists the provider's backends, sorted by name. If there are more than 512, failing backends are kept first and
+	// targetsOmitted counts the rest. Details are limited to 512 KiB in total; those of ready backends are dropped first.
 	// +listType=map
 	// +listMapKey=target
 	// +kubebuilder:validation:MaxItems=512
 	// +optional
 	Targets []ProviderTarget `json:"targets,omitempty"`
-	// conditions are Ready (every target is) and ConfigurationAccepted (the file's present content is in use).
+	// conditions are Ready (every backend is ready) and ConfigurationAccepted (the provider's current configuration is active).
 	// +kubebuilder:validation:XValidation:rule="self.all(c, c.lastTransitionTime >= timestamp('0001-01-01T00:00:00Z'))",message="lastTransitionTime must be a time in the form 2006-01-02T15:04:05Z"
 	// +listType=map
 	// +listMapKey=type
@@ -91,27 +90,27 @@ type ProviderHealthStatus struct {
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
 }
 
-// ProviderTarget is one part of a backend that can fail by itself: an API server, a project, a host.
+// ProviderTarget is a backend that can fail independently: an API server, a project or a host.
 type ProviderTarget struct {
-	// target is its name, unique within the entry.
+	// target is the backend's name, unique within the provider.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253
 	Target string `json:"target"`
-	// ready says that instances can be made and looked after there.
+	// ready is true if the operator can create and manage instances on this backend.
 	Ready bool `json:"ready"`
-	// reason says in one word how it is; Reachable when it is ready.
+	// reason is Reachable when the backend is ready, and otherwise names the failure.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=64
 	Reason string `json:"reason"`
-	// message says more; empty where there is nothing to add.
+	// message explains the reason. It may be empty.
 	// +kubebuilder:validation:MaxLength=512
 	// +optional
 	Message string `json:"message,omitempty"`
-	// latencyMillis is how long the target took to answer, in milliseconds.
+	// latencyMillis is the backend's response time in milliseconds.
 	// +kubebuilder:validation:Minimum=0
 	// +optional
 	LatencyMillis int64 `json:"latencyMillis"`
-	// details are facts for whoever looks for a fault, such as versions and what is left of a quota.
+	// details holds diagnostic information, such as versions and remaining quota.
 	// +kubebuilder:validation:MaxProperties=32
 	// +optional
 	Details map[string]ProviderDetail `json:"details,omitempty"`
@@ -122,6 +121,6 @@ type ProviderTarget struct {
 	LastTransitionTime metav1.Time `json:"lastTransitionTime"`
 }
 
-// ProviderDetail is one fact about a target.
+// ProviderDetail is one diagnostic value of a backend.
 // +kubebuilder:validation:MaxLength=256
 type ProviderDetail string

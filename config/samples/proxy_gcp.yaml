@@ -1,4 +1,4 @@
-# A proxy on a VM of Compute Engine, with Squid that cloud-init installs on Ubuntu. It needs an entry in the operator's
+# A proxy on a Compute Engine VM, where cloud-init installs Squid on Ubuntu. It needs a provider in the operator's
 # configuration, and a firewall rule (docs/providers/gcp.md):
 #
 #   providers:
@@ -9,11 +9,11 @@
 #       regions: [europe-west3]
 #       firewall:
 #         manage: true
-#         # Crawlers, and the operator itself, which probes.
+#         # The networks of the crawlers and of the operator, which sends the probes.
 #         sourceRanges: [198.51.100.0/24, 203.0.113.7/32]
 #
-# With a rule of your own instead: firewall: {existingSourceRanges: [its networks]}. Either of them, or spec.auth as below with
-# a template that uses ${PROXY_PASSWORD}, has to restrict clients; otherwise the Proxy is refused.
+# To use your own rule, set firewall: {existingSourceRanges: [its networks]}. The Proxy is rejected unless a rule restricts
+# clients, or it has spec.auth and a template that uses ${PROXY_PASSWORD}, as below.
 apiVersion: v1
 kind: Secret
 type: kubernetes.io/basic-auth
@@ -23,11 +23,11 @@ metadata:
     # Without the label the operator cannot see the Secret.
     crawl.example.com/proxy-auth: "true"
 stringData:
-  # What goes into cloud-init: 1 to 128 characters of A-Z, a-z, 0-9, '.', '_', '~' and '-'.
+  # Values used in cloud-init must be 1 to 128 characters of A-Z, a-z, 0-9, '.', '_', '~' and '-'.
   username: crawler
   password: change-me
 ---
-# One template for any number of Proxies. A change of it replaces them all, some at a time.
+# Many Proxies can share this template. Changing it replaces all their VMs, a few at a time.
 apiVersion: v1
 kind: Secret
 metadata:
@@ -121,10 +121,10 @@ metadata:
 spec:
   provider: cloud
   port: 3128
-  placement: # no part of it has a default
+  placement: # zone, machineType and image are required
     zone: europe-west3-a
     machineType: e2-micro
-    # An image that runs cloud-init, as Ubuntu's do and those of debian-cloud do not. Of a family each VM gets the newest.
+    # The image must run cloud-init: Ubuntu's do, debian-cloud's do not. A family resolves to its newest image.
     image: projects/ubuntu-os-cloud/global/images/family/ubuntu-2404-lts-amd64
   cloudInit:
     secretRef:

@@ -1,4 +1,4 @@
-# A proxy that the operator runs as a Pod with Squid beside this object. It needs an entry in the operator's configuration:
+# A proxy that the operator runs as a Pod with Squid in this namespace. It needs a provider in the operator's configuration:
 #
 #   providers:
 #   - name: pods
@@ -7,11 +7,11 @@
 #       image: ubuntu/squid:6.6-24.04_beta
 #       machineTypes:
 #         small: {requests: {cpu: 50m, memory: 64Mi}, limits: {memory: 128Mi}}
-#       # Without spec.auth, clients have to be restricted; the operator's own Pod has to be among them.
+#       # Required for Proxies without spec.auth. Include the operator's Pod.
 #       # allowClients: [10.0.0.0/8]
-#       # Pods, Services and nodes outside of private networks.
+#       # Public Pod, Service and node networks, which proxies must not connect to.
 #       # clusterCIDRs: [198.51.100.0/24]
-#       # All Pods in one namespace of their own, instead of that of their Proxy.
+#       # Run all Pods in this namespace instead of their Proxy's.
 #       # namespace: egress
 apiVersion: v1
 kind: Secret
@@ -33,7 +33,7 @@ spec:
   provider: pods
   port: 3128
   placement:
-    # zone and region are the nodes' topology labels; machineType and image are names that the entry defines.
+    # zone and region are the nodes' topology labels; machineType and image are names that the provider defines.
     machineType: small
   attributes:
     country: de
@@ -41,8 +41,8 @@ spec:
     secretRef:
       name: sample-kubernetes-credentials
 ---
-# Squid refuses private destinations by itself. This stands behind it, where the network plugin enforces policies. It belongs
-# into the namespace of the Pods, which is another one than the Proxy's where the entry names one.
+# Squid already blocks private destinations. This policy is a second layer, if the network plugin enforces it. Create it
+# in the Pods' namespace, which differs from the Proxy's if the provider sets namespace.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

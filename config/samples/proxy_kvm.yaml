@@ -1,4 +1,4 @@
-# A proxy on a virtual machine of a hypervisor of your own, with Squid that cloud-init installs on Debian. It needs an entry in
+# A proxy on a VM on your own hypervisor, where cloud-init installs Squid on Debian. It needs a provider in
 # the operator's configuration (docs/providers/kvm.md):
 #
 #   providers:
@@ -16,12 +16,12 @@
 #       images:
 #         debian-12:
 #           url: https://images.example.net/debian-12-genericcloud-amd64.qcow2
-#           # `sha256sum` of the file. This is none: put yours here.
+#           # Replace this placeholder with the `sha256sum` of the file.
 #           sha256: "0000000000000000000000000000000000000000000000000000000000000000"
 #       machineTypes:
 #         small: {vcpus: 1, memoryMiB: 512, diskGiB: 4}
 #
-# On a network that forwards by NAT all guests of a host leave it by one address, and are reached from that host alone.
+# On a NAT network, all guests of a host share one exit address and are reachable only from that host.
 apiVersion: v1
 kind: Secret
 type: kubernetes.io/basic-auth
@@ -31,12 +31,12 @@ metadata:
     # Without the label the operator cannot see the Secret.
     crawl.example.com/proxy-auth: "true"
 stringData:
-  # What goes into cloud-init: 1 to 128 characters of A-Z, a-z, 0-9, '.', '_', '~' and '-'.
+  # Values used in cloud-init must be 1 to 128 characters of A-Z, a-z, 0-9, '.', '_', '~' and '-'.
   username: crawler
   password: change-me
 ---
-# Add the public addresses of your hypervisors and guests to "acl inside" and to inside.nft: they are reached otherwise.
-# One template for any number of Proxies. A change of it replaces them all, some at a time.
+# Add the public addresses of your hypervisors and guests to "acl inside" and to inside.nft, or clients can reach them.
+# Many Proxies can share this template. Changing it replaces all their VMs, a few at a time.
 apiVersion: v1
 kind: Secret
 metadata:
@@ -146,8 +146,8 @@ spec:
   provider: hypervisors
   port: 3128
   placement:
-    zone: kvm1 # a host of the entry; without it one is chosen by the Proxy's UID
-    # Both are names that the entry defines.
+    zone: kvm1 # one of the provider's hosts; by default the Proxy's UID selects one
+    # Both are names that the provider defines.
     machineType: small
     image: debian-12
   cloudInit:

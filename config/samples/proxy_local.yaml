@@ -1,4 +1,4 @@
-# A proxy that the operator runs on its own host, through the provider entry "laptop".
+# A proxy that the operator runs on its own host, through the provider "laptop".
 apiVersion: crawl.example.com/v1alpha1
 kind: Proxy
 metadata:

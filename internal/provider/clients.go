@@ -19,11 +19,11 @@ func CheckClients(network netip.Prefix) error {
 	}
 	switch {
 	case !network.IsValid():
-		return errors.New("it is empty: want a network such as 192.0.2.0/24")
+		return errors.New("the value is empty: want a network such as 192.0.2.0/24")
 	case network.Addr().Is4In6():
-		return fmt.Errorf("%s: want an IPv4 network as such", network)
+		return fmt.Errorf("%s: write an IPv4 network in IPv4 notation", network)
 	case network.Bits() < widest:
-		return fmt.Errorf("%s admits everybody, or nearly so: want /%d at the widest", network, widest)
+		return fmt.Errorf("%s allows all or nearly all addresses: want /%d or narrower", network, widest)
 	case network != network.Masked():
 		return fmt.Errorf("%s has host bits set: want %s", network, network.Masked())
 	}

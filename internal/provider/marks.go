@@ -72,15 +72,15 @@ func (o Owner) Owns(m Marks) bool {
 func (o Owner) Foreign(m Marks, uid string) error {
 	switch {
 	case m == Marks{}:
-		return fmt.Errorf("something without marks of this operator stands there")
+		return fmt.Errorf("a resource with this name exists and lacks this operator's ownership labels")
 	case m.Installation != o.Installation:
-		return fmt.Errorf("it belongs to installation %q, this is %q", m.Installation, o.Installation)
+		return fmt.Errorf("the existing instance belongs to installation %q, not %q", m.Installation, o.Installation)
 	case m.Cluster != o.Cluster:
-		return fmt.Errorf("it belongs to cluster %q, this is %q", m.Cluster, o.Cluster)
+		return fmt.Errorf("the existing instance belongs to cluster %q, not %q", m.Cluster, o.Cluster)
 	case m.UID != uid:
-		return fmt.Errorf("it belongs to Proxy UID %q, not %q", m.UID, uid)
+		return fmt.Errorf("the existing instance belongs to Proxy UID %q, not %q", m.UID, uid)
 	case m.Attempt <= 0:
-		return fmt.Errorf("its attempt mark %d is not positive", m.Attempt)
+		return fmt.Errorf("the existing instance has attempt label %d, which is not positive", m.Attempt)
 	}
 	return nil
 }

@@ -25,7 +25,7 @@ type Window struct {
 func (w Window) CheckSend(providerName string, ref Ref) error {
 	if now := w.Clock.Now(); !now.Before(ref.RequestedAt.Add(w.CallTimeout)) {
 		return Wrap(ErrTransient, "create", providerName, ref.ID,
-			fmt.Errorf("the request on record is %s old, at most %s is allowed", now.Sub(ref.RequestedAt).Round(time.Second), w.CallTimeout)).
+			fmt.Errorf("the create request was not sent because it is %s old; the limit is %s", now.Sub(ref.RequestedAt).Round(time.Second), w.CallTimeout)).
 			WithReason(ReasonWindowClosed)
 	}
 	return nil

@@ -1,10 +1,10 @@
-# As ../overlay, with proxies as VMs of Compute Engine: docs/providers/gcp.md.
+# Like ../overlay, but runs proxies as Compute Engine VMs. See docs/providers/gcp.md.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: egress-proxies-system
 resources:
 - ../../default
-# The Secret is yours to make: see the component.
+# Create the Secret gcp-credentials yourself; the component shows how.
 components:
 - ../../components/provider-gcp
 images:

@@ -9,7 +9,7 @@ providers:
     networkTag: egress-proxy
     firewall:
       manage: true
-      # Crawlers, and the operator itself, which probes.
+      # The networks of the crawlers and of the operator, which sends the probes.
       sourceRanges: [198.51.100.0/24, 203.0.113.7/32]
-    # Leave it out, and the component with it, where the metadata server knows the operator.
+    # Remove this key and the component if the operator gets credentials from the metadata server.
     credentialsFile: /etc/gcp/credentials.json

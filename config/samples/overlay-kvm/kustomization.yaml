@@ -1,10 +1,10 @@
-# As ../overlay, with proxies as virtual machines on hypervisors of your own: docs/providers/kvm.md.
+# Like ../overlay, but runs proxies as VMs on your own hypervisors. See docs/providers/kvm.md.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: egress-proxies-system
 resources:
 - ../../default
-# The Secret with key and known_hosts is yours to make: `make kvm-ssh-secret`.
+# Create the Secret with the SSH key and known_hosts yourself: `make kvm-ssh-secret`.
 components:
 - ../../components/provider-kvm
 images:

@@ -1,4 +1,4 @@
-# As ../overlay, with all Pods in one namespace, beyond which the operator may make none.
+# Like ../overlay, but the operator may create Pods in only one namespace.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

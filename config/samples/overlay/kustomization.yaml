@@ -1,4 +1,4 @@
-# An installation of your own begins as a copy of this folder:
+# Copy this directory as the starting point for your installation:
 #
 #   kustomize build config/samples/overlay | kubectl apply --server-side -f -
 apiVersion: kustomize.config.k8s.io/v1beta1
@@ -6,21 +6,21 @@ kind: Kustomization
 namespace: egress-proxies-system
 resources:
 - ../../default
-# Proxies as Pods beside their objects. Leave it out where no provider is of type kubernetes.
+# Permissions to run proxy Pods in any namespace. Remove this if you have no kubernetes provider.
 components:
 - ../../components/provider-kubernetes
-# An entry of type gcp with a credentialsFile, one of type kvm.
+# Credential mounts for a gcp provider with a credentialsFile, and for a kvm provider.
 # - ../../components/provider-gcp
 # - ../../components/provider-kvm
-# Two replicas; the API over HTTPS; tokens of crawlers' own; who reaches the operator. Each says what it takes.
+# Two replicas, HTTPS for the API, per-crawler tokens and a NetworkPolicy. Each component lists its requirements.
 # - ../../components/high-availability
 # - ../../components/discovery-tls
 # - ../../components/named-tokens
 # - ../../components/network-policy
-# Where the Prometheus operator is: scraping, alerts, and the dashboard for Grafana's sidecar. docs/operations/monitoring.md.
+# Scraping and alerts for the Prometheus operator, and a dashboard for Grafana's sidecar. See docs/operations/monitoring.md.
 # - ../../components/monitoring
 # - ../../monitoring/dashboard
-# `make image` makes it, as egress-proxies-operator:<version>.
+# `make image` builds the image as egress-proxies-operator:<version>.
 images:
 - name: egress-proxies-operator
   newName: registry.example.com/egress-proxies-operator
@@ -30,8 +30,8 @@ configMapGenerator:
   behavior: replace
   files:
   - providers.yaml
-# Another token gives the Secret another name, which starts another Pod: the operator reads it once. Keep the file out of
-# version control, and make it with `openssl rand -hex 16`.
+# The operator reads the token only at startup, so a new token renames the Secret and restarts the Pod. Keep the file out of
+# version control, and generate the token with `openssl rand -hex 16`.
 secretGenerator:
 - name: egress-proxies-discovery
   envs:

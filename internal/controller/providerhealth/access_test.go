@@ -40,7 +40,7 @@ func TestWithoutRightsItSaysSoOnceAndGoesOn(t *testing.T) {
 	b.answers(down("a", provider.CheckUnauthorized, "no"))
 	x.round()
 	x.round()
-	if n := x.logs.count("WARNING: ", "lacks the right to list providerhealths.crawl.example.com"); n != 1 {
+	if n := x.logs.count("WARNING: ", "lacks permission to list providerhealths.crawl.example.com"); n != 1 {
 		t.Errorf("said %d times:\n%s", n, x.logs)
 	}
 	if n := x.logs.count("a: Unauthorized: no"); n != 1 {
@@ -64,7 +64,7 @@ func TestWithoutTheRightToWriteItSaysSoOnce(t *testing.T) {
 	x.start(t.Context())
 	x.round()
 	x.round()
-	if n := x.logs.count("WARNING: ", "lacks the right to write"); n != 1 {
+	if n := x.logs.count("WARNING: ", "lacks permission to write"); n != 1 {
 		t.Errorf("said %d times:\n%s", n, x.logs)
 	}
 	if n := x.logs.count("a: Unauthorized: no"); n != 1 {
@@ -172,7 +172,7 @@ func TestKubectl(t *testing.T) {
 	must(t, err)
 	for _, want := range []string{
 		"READY", "TARGETS", "REASON", "TYPE", "AGE", "CHECKED", "ACCEPTED", "WORST", "MESSAGE",
-		"False", "1/2", "Unauthorized", "fake", "1 of 2 targets is not ready: b: Unauthorized: the key was refused",
+		"False", "1/2", "Unauthorized", "fake", "1 of 2 backends is not ready: b: Unauthorized: the key was refused",
 	} {
 		if !strings.Contains(out, want) {
 			t.Errorf("no %q in\n%s", want, out)

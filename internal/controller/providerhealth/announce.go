@@ -76,7 +76,7 @@ func (m *Monitor) announce(ctx context.Context, e *entry, status v1alpha1.Provid
 	switch now.problem {
 	case before.problem:
 	case "":
-		say(normal, EventConfigurationAccepted, "the configuration file's content is in use")
+		say(normal, EventConfigurationAccepted, "the current configuration of this provider is active")
 	default:
 		say(warning, EventConfigurationRefused, now.problem)
 	}
@@ -117,7 +117,7 @@ func (m *Monitor) announceTargets(e *entry, before, now *told, say func(kind, re
 		for _, t := range up {
 			names = append(names, t.Target)
 		}
-		say(normal, EventTargetsReady, fmt.Sprintf("%d of %d targets are ready again: %s", len(up), len(e.targets), named(names)))
+		say(normal, EventTargetsReady, fmt.Sprintf("%d of %d backends are ready again: %s", len(up), len(e.targets), named(names)))
 	}
 	if len(e.targets) == 0 && now.ready.Status == metav1.ConditionFalse && now.ready.Reason != before.ready.Reason {
 		say(warning, EventNotReady, now.ready.Reason+": "+now.ready.Message)

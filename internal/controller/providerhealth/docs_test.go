@@ -101,7 +101,7 @@ func TestEveryProviderTypeIsOnThePage(t *testing.T) {
 	t.Parallel()
 	data, err := os.ReadFile(page)
 	must(t, err)
-	must(t, filepath.WalkDir(root+"/internal/provider", func(path string, d fs.DirEntry, err error) error {
+	must(t, filepath.WalkDir(root+"/internal/providers", func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") || strings.Contains(path, "providertest") {
 			return err
 		}

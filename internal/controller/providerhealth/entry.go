@@ -12,7 +12,7 @@ import (
 
 const (
 	reasonPanicked = v1alpha1.ReasonCheckPanicked
-	panicText      = "the check ended with an internal error; the operator's log has it"
+	panicText      = "the health check failed with an internal error; see the operator's log"
 )
 
 // entry is what the monitor knows of one provider entry.

@@ -55,7 +55,7 @@ func TestTransitionsAreEvents(t *testing.T) {
 		statuses []provider.TargetStatus
 		want     []string
 	}{
-		{"at first", many(up, 50), []string{"Normal Ready all 50 targets are ready"}},
+		{"at first", many(up, 50), []string{"Normal Ready all 50 backends are ready"}},
 		{"nothing", many(up, 50), nil},
 		{"two fail", many(silent, 2), []string{
 			"Warning TargetNotReady host-000: Timeout: no answer", "Warning TargetNotReady host-001: Timeout: no answer",
@@ -65,12 +65,12 @@ func TestTransitionsAreEvents(t *testing.T) {
 			"Warning TargetNotReady host-000: Forbidden", "Warning TargetNotReady host-001: Forbidden",
 		}},
 		{"one is back", many(denied, 1), []string{"Normal TargetReady host-001 is ready again"}},
-		{"all are back", many(up, 50), []string{"Normal Ready all 50 targets are ready"}},
+		{"all are back", many(up, 50), []string{"Normal Ready all 50 backends are ready"}},
 		{"twenty fail at once", many(silent, 20), []string{
-			"Warning TargetsNotReady 20 of 50 targets are not ready: Timeout (20): host-000, host-001, host-002, host-003, host-004 and 15 more",
+			"Warning TargetsNotReady 20 of 50 backends are not ready: Timeout (20): host-000, host-001, host-002, host-003, host-004 and 15 more",
 		}},
 		{"most are back at once", many(silent, 1), []string{
-			"Normal TargetsReady 19 of 50 targets are ready again: host-001, host-002, host-003, host-004, host-005 and 14 more",
+			"Normal TargetsReady 19 of 50 backends are ready again: host-001, host-002, host-003, host-004, host-005 and 14 more",
 		}},
 	} {
 		b.answers(step.statuses...)

@@ -39,7 +39,7 @@ func TestFiftyTargetsOfWhichTwentyHang(t *testing.T) {
 	x.entry("kvm", "1", b)
 	x.start(t.Context())
 	obj := x.shows("kvm", "False Timeout 30/50")
-	want := "20 of 50 targets are not ready: Timeout (20): host-000, host-001, host-002, host-003, host-004 and 15 more"
+	want := "20 of 50 backends are not ready: Timeout (20): host-000, host-001, host-002, host-003, host-004 and 15 more"
 	if c := condition(t, obj, v1alpha1.ConditionReady); c.Message != want {
 		t.Errorf("message: %q", c.Message)
 	}
@@ -196,7 +196,7 @@ func TestAnAnswerAboutAnotherRevisionIsDropped(t *testing.T) {
 	<-asked
 	x.entry("cloud", "2", newBackend(up("new")))
 	close(release)
-	x.until("the answer is dropped", func() bool { return x.logs.count("is dropped", x.name("cloud")) == 1 })
+	x.until("the answer is dropped", func() bool { return x.logs.count("discarding a check result", x.name("cloud")) == 1 })
 	x.settled()
 	obj := x.shows("cloud", "True TargetsReady 1/1")
 	if obj.Status.Revision != "2" || obj.Status.Targets[0].Target != "new" {
@@ -225,7 +225,7 @@ func TestAnAnswerAboutARemovedEntryIsDropped(t *testing.T) {
 	<-asked
 	x.set.remove(x.name("cloud"))
 	close(release)
-	x.until("the answer is dropped", func() bool { return x.logs.count("is dropped", x.name("cloud")) == 1 })
+	x.until("the answer is dropped", func() bool { return x.logs.count("discarding a check result", x.name("cloud")) == 1 })
 	x.settled()
 	if x.get("cloud") != nil || len(x.series.all()) > 0 || len(x.seen.counts()) > 0 {
 		t.Errorf("series: %v", x.series.all())

@@ -128,7 +128,7 @@ func (m *Monitor) settle(ctx context.Context, a answer) {
 	}
 	h := a.handle
 	if now, ok := m.o.Providers.Lookup(h.Name); !ok || now.Revision != h.Revision {
-		ctrl.LoggerFrom(ctx).V(1).Info("a check is dropped: the entry has changed meanwhile", "provider", h.Name)
+		ctrl.LoggerFrom(ctx).V(1).Info("discarding a check result because the provider's configuration changed", "provider", h.Name)
 		return
 	}
 	e := m.entries[h.Name]

@@ -39,7 +39,7 @@ func TestAnEntryHasAnObject(t *testing.T) {
 	if !b.Ready || b.Reason != provider.CheckReachable || b.LatencyMillis != 12 || b.Details["version"] != "v1.37.2" {
 		t.Errorf("b: %+v", b)
 	}
-	if c := condition(t, obj, v1alpha1.ConditionReady); c.Message != "1 of 2 targets is not ready: a: Unauthorized: the key was refused" {
+	if c := condition(t, obj, v1alpha1.ConditionReady); c.Message != "1 of 2 backends is not ready: a: Unauthorized: the key was refused" {
 		t.Errorf("condition: %+v", c)
 	}
 	if c := condition(t, obj, v1alpha1.ConditionConfigurationAccepted); c.Status != metav1.ConditionTrue || c.Reason != v1alpha1.ReasonConfigurationAccepted {

@@ -67,11 +67,11 @@ func (m *Monitor) complain(ctx context.Context, verb string, err error) {
 	if ctx.Err() != nil && ctx.Err() != context.DeadlineExceeded {
 		return
 	}
-	text, why := "ProviderHealth objects cannot be written; checks, metrics and gates go on without them", err.Error()
+	text, why := "ProviderHealth objects cannot be written; checks, metrics and circuit breakers continue without them", err.Error()
 	switch {
 	case apierrors.IsForbidden(err):
-		text = "WARNING: " + text + ". The operator lacks the right to " + verb +
-			" providerhealths.crawl.example.com in the whole cluster: grant it, or do without"
+		text = "WARNING: " + text + ". The operator lacks permission to " + verb +
+			" providerhealths.crawl.example.com cluster-wide; grant it to get these objects"
 	case meta.IsNoMatchError(err) || verb == "list" && apierrors.IsNotFound(err):
 		text = "WARNING: " + text + ". The CustomResourceDefinition is not installed"
 	}
@@ -96,7 +96,7 @@ func (m *Monitor) sweep(ctx context.Context, configured map[string]bool) {
 		switch {
 		case err == nil:
 			delete(m.objects.known, name)
-			ctrl.LoggerFrom(ctx).Info("the entry is gone, and so is its ProviderHealth", "provider", name)
+			ctrl.LoggerFrom(ctx).Info("deleted the ProviderHealth of a removed provider", "provider", name)
 		case apierrors.IsConflict(err): // it has changed: the next round looks again
 		default:
 			m.complain(ctx, "delete", err)
@@ -162,11 +162,11 @@ func (m *Monitor) claim(ctx context.Context, e *entry, o metav1.Object) {
 		return
 	}
 	e.foreign = true
-	whose := "no installation of the operator"
+	whose := "something other than the operator"
 	if id := o.GetLabels()[v1alpha1.LabelInstallation]; id != "" {
 		whose = fmt.Sprintf("installation %q", cut(id, 63))
 	}
-	note := fmt.Sprintf("this object was made by %s; installation %q has an entry of the same name, which is not shown here", whose, m.o.Owner.Installation)
+	note := fmt.Sprintf("this object was created by %s; installation %q has a provider with the same name and cannot report its health here", whose, m.o.Owner.Installation)
 	ctrl.LoggerFrom(ctx).Info("WARNING: "+note, "provider", o.GetName())
 	m.event(o, warning, EventNameConflict, note)
 }

@@ -63,7 +63,7 @@ func (m *Monitor) publish(ctx context.Context, e *entry) {
 			return
 		}
 	}
-	ctrl.LoggerFrom(ctx).Info("a ProviderHealth changes too often to be written; the next round tries again", "provider", e.handle.Name)
+	ctrl.LoggerFrom(ctx).Info("updating a ProviderHealth failed after repeated conflicts; retrying after the next check", "provider", e.handle.Name)
 }
 
 // write makes one attempt. It is done when the object shows what it should.
@@ -99,6 +99,6 @@ func (m *Monitor) write(ctx context.Context, e *entry, problem string) (done boo
 func (m *Monitor) written(ctx context.Context) {
 	if m.objects.said != "" {
 		m.objects.said = ""
-		ctrl.LoggerFrom(ctx).Info("ProviderHealth objects are written again")
+		ctrl.LoggerFrom(ctx).Info("ProviderHealth objects can be written again")
 	}
 }

@@ -187,7 +187,7 @@ func finish(span trace.Span, a answer) {
 	case a.panicked:
 		span.SetStatus(codes.Error, "the check panicked")
 	case ready < len(a.statuses):
-		span.SetStatus(codes.Error, fmt.Sprintf("%d of %d targets are not ready", len(a.statuses)-ready, len(a.statuses)))
+		span.SetStatus(codes.Error, fmt.Sprintf("%d of %d backends are not ready", len(a.statuses)-ready, len(a.statuses)))
 	}
 	span.End()
 }

@@ -97,13 +97,13 @@ func (e *entry) ready(down []v1alpha1.ProviderTarget, tooLate string) metav1.Con
 	switch {
 	case e.ended.unsupported:
 		c.Status, c.Reason = metav1.ConditionUnknown, v1alpha1.ReasonCheckUnsupported
-		c.Message = fmt.Sprintf("providers of type %s cannot be checked", e.handle.Type)
+		c.Message = fmt.Sprintf("providers of type %s do not support health checks", e.handle.Type)
 	case len(e.targets) == 0 && e.ended.late:
 		c.Reason, c.Message = provider.CheckTimeout, tooLate
 	case len(e.targets) == 0 && e.ended.panicked:
 		c.Reason, c.Message = reasonPanicked, panicText
 	case len(e.targets) == 0:
-		c.Status, c.Reason, c.Message = metav1.ConditionUnknown, v1alpha1.ReasonNoTargets, "the check named no target"
+		c.Status, c.Reason, c.Message = metav1.ConditionUnknown, v1alpha1.ReasonNoTargets, "the health check reported no backends; this is a bug in the operator"
 	case len(down) == 0:
 		c.Status, c.Reason, c.Message = metav1.ConditionTrue, v1alpha1.ReasonTargetsReady, allReady(len(e.targets))
 	default:
@@ -129,7 +129,7 @@ var prefixed = regexp.MustCompile(`^([A-Z][A-Za-z]{1,63}): `)
 func accepted(problem string) metav1.Condition {
 	c := metav1.Condition{
 		Type: v1alpha1.ConditionConfigurationAccepted, Status: metav1.ConditionTrue,
-		Reason: v1alpha1.ReasonConfigurationAccepted, Message: "the configuration file's content is in use",
+		Reason: v1alpha1.ReasonConfigurationAccepted, Message: "the current configuration of this provider is active",
 	}
 	if problem == "" {
 		return c

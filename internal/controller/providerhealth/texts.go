@@ -13,9 +13,9 @@ const maxNames = 5
 
 func allReady(n int) string {
 	if n == 1 {
-		return "the target is ready"
+		return "the backend is ready"
 	}
-	return fmt.Sprintf("all %d targets are ready", n)
+	return fmt.Sprintf("all %d backends are ready", n)
 }
 
 // trouble is one target that is not ready, in words.
@@ -32,7 +32,7 @@ func troubles(down []v1alpha1.ProviderTarget, of int) string {
 	case of == 1:
 		return trouble(down[0])
 	case len(down) == 1:
-		return fmt.Sprintf("1 of %d targets is not ready: %s", of, trouble(down[0]))
+		return fmt.Sprintf("1 of %d backends is not ready: %s", of, trouble(down[0]))
 	}
 	byReason, reasons := map[string][]string{}, []string{}
 	for _, t := range down {
@@ -46,7 +46,7 @@ func troubles(down []v1alpha1.ProviderTarget, of int) string {
 	for _, r := range reasons {
 		parts = append(parts, fmt.Sprintf("%s (%d): %s", r, len(byReason[r]), named(byReason[r])))
 	}
-	return fmt.Sprintf("%d of %d targets are not ready: %s", len(down), of, strings.Join(parts, "; "))
+	return fmt.Sprintf("%d of %d backends are not ready: %s", len(down), of, strings.Join(parts, "; "))
 }
 
 // named lists names as far as there is room.

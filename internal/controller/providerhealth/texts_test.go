@@ -195,7 +195,7 @@ func TestProblemsOfTheConfigurationAreShown(t *testing.T) {
 	for _, step := range []struct{ problem, status, reason, message, event string }{
 		{"line 7: unknown key", "False", "InvalidConfiguration", "line 7: unknown key", "Warning ConfigurationRefused InvalidConfiguration: line 7: unknown key"},
 		{"InUse: 3 instances are in project p", "False", "InUse", "3 instances are in project p", "Warning ConfigurationRefused InUse: 3 instances are in project p"},
-		{"", "True", "Accepted", "the configuration file's content is in use", "Normal ConfigurationAccepted the configuration file's content is in use"},
+		{"", "True", "Accepted", "the current configuration of this provider is active", "Normal ConfigurationAccepted the current configuration of this provider is active"},
 	} {
 		problem.store(step.problem)
 		x.m.Refresh()

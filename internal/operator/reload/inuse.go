@@ -39,7 +39,7 @@ func (u InUse) IDs(ctx context.Context, name string) (ids []string, err error) {
 			p := &page.Items[i]
 			id, _, err := unstructured.NestedString(p.Object, "status", "providerID")
 			if err != nil {
-				return nil, fmt.Errorf("the status of %s/%s: %w", p.GetNamespace(), p.GetName(), err)
+				return nil, fmt.Errorf("reading the status of %s/%s: %w", p.GetNamespace(), p.GetName(), err)
 			}
 			if id != "" {
 				ids = append(ids, id)
@@ -49,7 +49,7 @@ func (u InUse) IDs(ctx context.Context, name string) (ids []string, err error) {
 			continue
 		}
 		if left := page.GetRemainingItemCount(); left != nil && *left > 0 {
-			return nil, fmt.Errorf("the list ends with %d Proxies still to come", *left)
+			return nil, fmt.Errorf("the Proxy list is incomplete: %d Proxies are missing", *left)
 		}
 		return ids, nil
 	}

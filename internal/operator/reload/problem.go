@@ -46,13 +46,13 @@ func (r *Reloader) set(problem string, refused map[string]string) (news []string
 // problemOf is the text for a file that cannot be used.
 func problemOf(result string, err error) string {
 	if result == Unreadable {
-		return bounded("Unreadable: the file cannot be read: " + message.Clean(err.Error()))
+		return bounded("Unreadable: the providers file cannot be read: " + message.Clean(err.Error()))
 	}
 	var said []string
 	for line := range strings.Lines(err.Error()) { // one for each problem
 		said = append(said, withoutSecrets(message.Clean(line)))
 	}
-	return bounded("InvalidConfiguration: the file has faults: " + strings.Join(said, "; "))
+	return bounded("InvalidConfiguration: the providers file is invalid: " + strings.Join(said, "; "))
 }
 
 func refusalText(one registry.Refusal) string {

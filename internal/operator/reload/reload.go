@@ -208,7 +208,7 @@ func (r *Reloader) applied(result registry.Result, again bool) {
 	if len(refused) > 0 {
 		outcome = Refused
 	}
-	r.o.Log.Info("the providers' configuration was read again", "file", r.o.Path,
+	r.o.Log.Info("reloaded the providers file", "file", r.o.Path,
 		"added", changes.Added, "changed", changes.Changed, "removed", changes.Removed, "refused", len(refused))
 	r.o.Metrics.Reloaded(outcome, len(refused), r.o.Clock.Now())
 	r.o.OnReload(changes)

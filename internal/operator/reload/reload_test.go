@@ -36,20 +36,20 @@ func TestWhatCannotBeUsedChangesNothingAndIsSaid(t *testing.T) {
 		change func() error
 		want   string
 	}{
-		{"no YAML", func() error { x.write("providers: ["); return nil }, "InvalidConfiguration: the file has faults: line 1: "},
-		{"nothing", func() error { x.write(""); return nil }, "InvalidConfiguration: the file has faults: the configuration is empty"},
+		{"no YAML", func() error { x.write("providers: ["); return nil }, "InvalidConfiguration: the providers file is invalid: line 1: "},
+		{"nothing", func() error { x.write(""); return nil }, "InvalidConfiguration: the providers file is invalid: the configuration is empty"},
 		{"two faults", func() error {
 			x.write("providers:\n- {name: a, type: x}\n- {name: b, type: local, y: 1}\n")
 			return nil
 		},
-			`InvalidConfiguration: the file has faults: line 2: provider "a": type: "x" is not known; known types: gcp, local; line 3: provider "b": y: unknown key`},
-		{"gone", func() error { return os.Remove(x.path) }, "Unreadable: the file cannot be read: open " + x.path},
-		{"a folder", func() error { return os.Mkdir(x.path, 0o700) }, "Unreadable: the file cannot be read: " + x.path + " is not a regular file"},
+			`InvalidConfiguration: the providers file is invalid: line 2: provider "a": type: "x" is not known; known types: gcp, local; line 3: provider "b": y: unknown key`},
+		{"gone", func() error { return os.Remove(x.path) }, "Unreadable: the providers file cannot be read: open " + x.path},
+		{"a folder", func() error { return os.Mkdir(x.path, 0o700) }, "Unreadable: the providers file cannot be read: " + x.path + " is not a regular file"},
 		{"too large", func() error {
 			err := os.Remove(x.path)
 			x.write("providers: []\n" + strings.Repeat("#", registry.MaxFileSize))
 			return err
-		}, "Unreadable: the file cannot be read: " + x.path + " is larger than"},
+		}, "Unreadable: the providers file cannot be read: " + x.path + " is larger than"},
 	} {
 		if err := tc.change(); err != nil {
 			t.Fatal(err)
@@ -80,7 +80,7 @@ func TestWhatCannotBeBuiltIsInvalid(t *testing.T) {
 	x := following(t, registry.Result{Err: errors.New(`line 2: provider "a": gcp.project: no`)})
 	x.write("providers:\n- {name: a, type: gcp}\n")
 	x.next()
-	x.problem("other", `InvalidConfiguration: the file has faults: line 2: provider "a": gcp.project: no`)
+	x.problem("other", `InvalidConfiguration: the providers file is invalid: line 2: provider "a": gcp.project: no`)
 	if x.recorded() != "invalid" {
 		t.Errorf("recorded %q", x.recorded())
 	}
@@ -162,7 +162,7 @@ func TestTheTextsHideSecretsAndStayTheSame(t *testing.T) {
 		x := following(t, registry.Result{Err: fmt.Errorf("line 2: provider \"a\": gcp.credentialsFile: %q: want an absolute path", secret)})
 		x.write("providers:\n- {name: a, type: gcp}\n")
 		x.next()
-		x.problem("a", `InvalidConfiguration: the file has faults: line 2: provider "a": gcp.credentialsFile: "`)
+		x.problem("a", `InvalidConfiguration: the providers file is invalid: line 2: provider "a": gcp.credentialsFile: "`)
 		for _, text := range []string{x.r.Problem("a"), x.logged()} {
 			if strings.Contains(text, "MIIE") || strings.Contains(text, "sentinel") {
 				t.Errorf("a secret is in %q", text)
@@ -173,5 +173,5 @@ func TestTheTextsHideSecretsAndStayTheSame(t *testing.T) {
 	x := following(t, registry.Result{Err: fmt.Errorf("line 2: provider %q: %s", long, strings.Repeat("ä", 1000))})
 	x.write("providers: []\n")
 	x.next()
-	x.problem("a", `InvalidConfiguration: the file has faults: line 2: provider "`+long)
+	x.problem("a", `InvalidConfiguration: the providers file is invalid: line 2: provider "`+long)
 }

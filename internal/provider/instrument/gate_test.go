@@ -127,7 +127,7 @@ func TestADeniedTargetIsLeftAlone(t *testing.T) {
 		expectReason(t, "before", get(t, p, "a/x"), "")
 		z.fail("a", denied())
 		first := get(t, p, "a/x")
-		expectShut(t, "the call that finds out", first, provider.ErrDenied, time.Minute, "target a", "the key was revoked")
+		expectShut(t, "the call that finds out", first, provider.ErrDenied, time.Minute, "backend a", "the key was revoked")
 		if !errors.Is(first, errRevoked) || !instrument.IsShut(first) {
 			t.Fatalf("%v has lost what the backend said", first)
 		}

@@ -35,28 +35,28 @@ func HasGate(p provider.Provider) bool { return guardOf(p) != nil }
 func named(name string) string {
 	switch name {
 	case listTarget:
-		return "the provider's list"
+		return "the provider's list API"
 	case "":
 		return "the provider"
 	}
-	return "target " + name
+	return "backend " + name
 }
 
 // refuse turns a refusal into the error of the call, which has met it or, with an err of its own, brought it about.
 func (g *guarded) refuse(op, id, name string, why refusal, err error) *provider.Error {
-	class, reason, verb := provider.ErrTransient, provider.ReasonUnreachable, "did not answer"
+	class, reason, verb := provider.ErrTransient, provider.ReasonUnreachable, "did not respond"
 	switch why.shut {
 	case shutNot:
-		err := fmt.Errorf("%s is busy: its calls in flight are at their limit", named(name))
+		err := fmt.Errorf("%s is busy: the limit of concurrent calls is reached", named(name))
 		return provider.Wrap(class, op, g.name, id, err).WithReason(provider.ReasonBusy)
 	case shutDenied:
-		class, reason, verb = provider.ErrDenied, "", "refuses the operator"
+		class, reason, verb = provider.ErrDenied, "", "denied the operator access"
 	case shutSilent:
 	}
 	text := named(name) + " " + verb
 	if why.cause != "" {
 		text += " (" + why.cause + ")"
 	}
-	text += "; it is tried again now and then"
+	text += "; the operator retries periodically"
 	return provider.Wrap(class, op, g.name, id, &ShutError{text, err}).WithReason(reason).WithRetryAfter(why.wait)
 }

@@ -43,7 +43,7 @@ func TestWhichChecksShutAGate(t *testing.T) {
 						return
 					}
 					wait := map[error]time.Duration{provider.ErrDenied: time.Minute, provider.ErrTransient: 10 * time.Second}[class]
-					expectShut(t, "a call", err, class, wait, "target a", reason, "as it says")
+					expectShut(t, "a call", err, class, wait, "backend a", reason, "as it says")
 					expectReason(t, "another target", get(t, p, "b/x"), "")
 					if z.made("a") != 0 {
 						t.Error("a call reached it")

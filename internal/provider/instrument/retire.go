@@ -65,7 +65,7 @@ func (g *guarded) retiring(ps *pass, op, id string) error {
 	if len(g.retired) == 0 || ps != nil && ps.holdsAny(g) {
 		return nil
 	}
-	err := errors.New("the provider entry is being replaced")
+	err := errors.New("the provider is being reloaded")
 	return provider.Wrap(provider.ErrTransient, op, g.name, id, err).WithReason(provider.ReasonBusy)
 }
 

@@ -39,7 +39,7 @@ func TestARetiredProviderLetsNoNewCallThrough(t *testing.T) {
 			"update": u.UpdateCredentials(t.Context(), ref("a/x"), provider.Credentials{}),
 		} {
 			expectReason(t, what, err, provider.ReasonBusy)
-			if want := "the provider entry is being replaced"; err == nil || provider.Cause(err) != want {
+			if want := "the provider is being reloaded"; err == nil || provider.Cause(err) != want {
 				t.Errorf("%s = %v, want %q", what, err, want)
 			}
 		}

@@ -86,7 +86,7 @@ func getMutants() map[string]breakage {
 			return errors.Is(err, provider.ErrConflict) && strings.Contains(err.Error(), "Proxy UID")
 		}, absent),
 		"get-unmarked-is-conflict": answering(func(err error) bool {
-			return errors.Is(err, provider.ErrConflict) && strings.Contains(err.Error(), "without marks")
+			return errors.Is(err, provider.ErrConflict) && strings.Contains(err.Error(), "lacks this operator's ownership labels")
 		}, absent),
 		"get-unreadable-is-not-absent": answering(is(errUnreachable), absent),
 		"get-stopped-still-exists": denied(func(_ *mutant, _ provider.Ref, inst *provider.Instance) bool {

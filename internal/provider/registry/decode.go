@@ -75,7 +75,7 @@ func (d *decoder) value(n *yaml.Node, v reflect.Value, path string) {
 		list := reflect.MakeSlice(v.Type(), len(n.Content), len(n.Content))
 		for i, item := range n.Content {
 			if isNull(item) {
-				d.fail(item, index(path, i), "null is not an item")
+				d.fail(item, index(path, i), "a list item must not be null")
 			}
 			d.value(item, list.Index(i), index(path, i))
 		}
@@ -110,7 +110,7 @@ func (d *decoder) structure(n *yaml.Node, v reflect.Value, path string) {
 func (d *decoder) suggestion(key string, fields map[string]reflect.Value) string {
 	for _, name := range append(slices.Sorted(maps.Keys(fields)), d.siblings...) {
 		if strings.EqualFold(name, key) {
-			return fmt.Sprintf("; keys are case-sensitive, it is called %q", name)
+			return fmt.Sprintf("; keys are case-sensitive, use %q", name)
 		}
 	}
 	return ""
@@ -192,7 +192,7 @@ func (d *decoder) network(n *yaml.Node, path string) netip.Prefix {
 	}
 	switch a, err := netip.ParseAddr(text); {
 	case text == "":
-		d.fail(n, path, "it is empty: %s", want)
+		d.fail(n, path, "the value is empty: %s", want)
 	case err == nil && a.Zone() == "":
 		d.fail(n, path, "%q is an address; %s, for one address %q", text, want, netip.PrefixFrom(a, a.BitLen()))
 	default:

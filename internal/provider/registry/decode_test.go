@@ -100,7 +100,7 @@ Code: x
 	}
 	want := []string{
 		`line 1: provider "test": local.host: want a string; put it in quotes`,
-		`line 2: provider "test": local.Open: unknown key; keys are case-sensitive, it is called "open"`,
+		`line 2: provider "test": local.Open: unknown key; keys are case-sensitive, use "open"`,
 		`line 3: provider "test": local.open: want true or false`,
 		`line 4: provider "test": local.share: want a number`,
 		`line 5: provider "test": local.port: want a whole decimal number of at most 32 bits`,
@@ -127,7 +127,7 @@ func TestDecodeSaysHowANetworkIsWritten(t *testing.T) {
 		"2001:db8::1":            `"2001:db8::1" is an address; ` + want + `, for one address "2001:db8::1/128"`,
 		"fe80::1%eth0":           `"fe80::1%eth0": ` + want,
 		"10.0.0.0/33":            `"10.0.0.0/33": ` + want,
-		"":                       "it is empty: " + want,
+		"":                       "the value is empty: " + want,
 		strings.Repeat("x", 500): `"` + strings.Repeat("x", 64) + `": ` + want,
 	} {
 		var into struct {

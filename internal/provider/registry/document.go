@@ -54,7 +54,7 @@ func syntaxProblem(err error) (ps problems) {
 		line, _ = strconv.Atoi(m[1])
 		text = text[len(m[0]):]
 	}
-	ps.add(line, "", "", "not valid YAML from here on: %s", text)
+	ps.add(line, "", "", "not valid YAML at or after this line: %s", text)
 	return ps
 }
 
@@ -83,7 +83,7 @@ func checkPlain(n *yaml.Node, path string, ps *problems) {
 				continue
 			}
 			if line, ok := first[key.Value]; ok {
-				ps.add(key.Line, "", join(path, key.Value), "the key is repeated; it stands on line %d already", line)
+				ps.add(key.Line, "", join(path, key.Value), "duplicate key; it is already set on line %d", line)
 			} else {
 				first[key.Value] = key.Line
 			}

@@ -152,7 +152,7 @@ func (p *parser) checkName(n *yaml.Node, d *decoder, e Entry) {
 	case !label.MatchString(e.Name):
 		d.fail(at, "name", "%q is not a usable name: %s", e.Name, labelRule)
 	case p.names[e.Name] > 0:
-		d.fail(at, "name", "%q is used on line %d already", e.Name, p.names[e.Name])
+		d.fail(at, "name", "%q is already used on line %d", e.Name, p.names[e.Name])
 	default:
 		p.names[e.Name] = at.Line
 	}
@@ -172,7 +172,7 @@ func (p *parser) block(n *yaml.Node, d *decoder, typ string) *block {
 		switch {
 		case !slices.Contains(p.types, key.Value):
 		case key.Value != typ:
-			d.fail(key, key.Value, "the block belongs to type %q, the entry is of type %q", key.Value, typ)
+			d.fail(key, key.Value, "this block is for type %q, but the provider has type %q", key.Value, typ)
 		case !isNull(value) && value.Kind != yaml.MappingNode:
 			d.fail(value, key.Value, "want a mapping of keys to values")
 		case !isNull(value):

@@ -62,8 +62,8 @@ func TestParseRefuses(t *testing.T) {
 		{"an unknown top key", "providers: []\nversion: 1", []string{"line 2: version: unknown key"}},
 		{"the top key in another case", "Providers: []", []string{
 			"line 1: providers: the key is missing or empty; write `providers: []` for no providers",
-			`line 1: Providers: unknown key; keys are case-sensitive, it is called "providers"`}},
-		{"no YAML", head + "- {name: a", []string{"line 1: not valid YAML from here on: did not find expected ',' or '}'"}},
+			`line 1: Providers: unknown key; keys are case-sensitive, use "providers"`}},
+		{"no YAML", head + "- {name: a", []string{"line 1: not valid YAML at or after this line: did not find expected ',' or '}'"}},
 		{"two documents", "providers: []\n---\nproviders: []\n", []string{"line 2: a second document starts here; only one is allowed"}},
 		{"an empty second document", "providers: []\n---\n", []string{"line 2: a second document starts here; only one is allowed"}},
 		{"an anchor and an alias", head + "- {name: a, type: &t local}\n- {name: b, type: *t}\n", []string{
@@ -77,11 +77,11 @@ func TestParseRefuses(t *testing.T) {
 			"line 2: providers[0]: keys must be plain strings",
 			`line 2: provider "a": 1: unknown key`}},
 		{"a repeated key", head + "- name: a\n  type: local\n  name: b\n", []string{
-			"line 4: providers[0].name: the key is repeated; it stands on line 2 already"}},
+			"line 4: providers[0].name: duplicate key; it is already set on line 2"}},
 		{"a repeated key deep in a block", head + "- name: a\n  type: local\n  local:\n    x: {y: 1,\n      y: 2}\n", []string{
-			"line 6: providers[0].local.x.y: the key is repeated; it stands on line 5 already"}},
+			"line 6: providers[0].local.x.y: duplicate key; it is already set on line 5"}},
 		{"an entry that is no mapping", head + "- exits\n", []string{"line 2: providers[0]: want a mapping with at least name and type"}},
-		{"a null entry", head + "-\n", []string{"line 2: providers[0]: null is not an item"}},
+		{"a null entry", head + "-\n", []string{"line 2: providers[0]: a list item must not be null"}},
 		{"no name, no type", head + "- {}\n", []string{
 			"line 2: providers[0]: name: the key is missing",
 			"line 2: providers[0]: type: the key is missing; known types: gcp, local"}},
@@ -92,16 +92,16 @@ func TestParseRefuses(t *testing.T) {
 			`line 2: providers[0]: name: "Exits" is not a usable name: want at most 63 of a-z, 0-9 and '-', beginning and ending with a letter or digit`}},
 		{"a name of 64 characters", head + "- {name: " + strings.Repeat("a", 64) + ", type: local}\n", []string{
 			`line 2: providers[0]: name: "` + strings.Repeat("a", 64) + `" is not a usable name: want at most 63 of a-z, 0-9 and '-', beginning and ending with a letter or digit`}},
-		{"a name twice", head + "- {name: a, type: local}\n- {name: a, type: gcp}\n", []string{`line 3: provider "a": name: "a" is used on line 2 already`}},
+		{"a name twice", head + "- {name: a, type: local}\n- {name: a, type: gcp}\n", []string{`line 3: provider "a": name: "a" is already used on line 2`}},
 		{"an unknown type", head + "- {name: a, type: aws}\n", []string{`line 2: provider "a": type: "aws" is not known; known types: gcp, local`}},
 		{"a type in capitals", head + "- {name: a, type: Local}\n", []string{`line 2: provider "a": type: "Local" is not known; known types: gcp, local`}},
 		{"an unknown key", head + "- name: a\n  type: local\n  maxInstance: 1\n", []string{`line 4: provider "a": maxInstance: unknown key`}},
 		{"a key in another case", head + "- {name: a, type: local, maxinstances: 1}\n", []string{
-			`line 2: provider "a": maxinstances: unknown key; keys are case-sensitive, it is called "maxInstances"`}},
+			`line 2: provider "a": maxinstances: unknown key; keys are case-sensitive, use "maxInstances"`}},
 		{"a block in another case", head + "- {name: a, type: local, Local: {}}\n", []string{
-			`line 2: provider "a": Local: unknown key; keys are case-sensitive, it is called "local"`}},
+			`line 2: provider "a": Local: unknown key; keys are case-sensitive, use "local"`}},
 		{"another type's block", head + "- name: a\n  type: local\n  gcp: {}\n", []string{
-			`line 4: provider "a": gcp: the block belongs to type "gcp", the entry is of type "local"`}},
+			`line 4: provider "a": gcp: this block is for type "gcp", but the provider has type "local"`}},
 		{"a block that is no mapping", head + "- {name: a, type: local, local: [1]}\n", []string{`line 2: provider "a": local: want a mapping of keys to values`}},
 		{"a negative cap", head + "- {name: a, type: local, maxInstances: -1}\n", []string{`line 2: provider "a": maxInstances: -1 is not within 0 to 1000000`}},
 		{"a huge cap", head + "- {name: a, type: local, maxInstances: 1000001}\n", []string{`line 2: provider "a": maxInstances: 1000001 is not within 0 to 1000000`}},
@@ -112,7 +112,7 @@ func TestParseRefuses(t *testing.T) {
 			`line 6: provider "a": namespaces[1]: "No" is not a namespace: want at most 63 of a-z, 0-9 and '-', beginning and ending with a letter or digit`,
 			`line 7: provider "a": namespaces[2]: "ok" is repeated`}},
 		{"a null namespace", head + "- {name: a, type: local, namespaces: [null]}\n", []string{
-			`line 2: provider "a": namespaces[0]: null is not an item`,
+			`line 2: provider "a": namespaces[0]: a list item must not be null`,
 			`line 2: provider "a": namespaces[0]: "" is not a namespace: want at most 63 of a-z, 0-9 and '-', beginning and ending with a letter or digit`}},
 		{"several entries wrong at once", head + "- {name: a, type: x}\n- {name: b, type: local, z: 1}\n- {type: gcp}\n", []string{
 			`line 2: provider "a": type: "x" is not known; known types: gcp, local`,

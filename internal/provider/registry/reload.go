@@ -132,7 +132,7 @@ func (r *Registry) drained(ctx context.Context, name string, held *instrument.Re
 	case <-late.C():
 	case <-ctx.Done():
 	}
-	return refuse(name, Busy, "calls on the configuration before have not ended; it stays in force, and the change is tried again")
+	return refuse(name, Busy, "calls that use the previous configuration are still running; it stays active and the change will be retried")
 }
 
 // put makes h the one in force.

@@ -79,11 +79,11 @@ func TestAFileThatCannotBeBuiltChangesNothing(t *testing.T) {
 func TestAChangeThatWouldDisownAnInstanceInUseIsRefused(t *testing.T) {
 	const before = "a scope=x site=s; b scope=y; c scope=x"
 	for _, tc := range []struct{ reason, file, want, text string }{
-		{"another scope", "a scope=x2 site=s; b scope=y; c scope=x", "!a:InUse", "x/1 is in use and would be out of the entry's scope: want x2"},
-		{"another type", "a gcp scope=x2 site=s; b scope=y; c scope=x", "!a:InUse", "x/1 is in use and would be out of the entry's scope: want x2"},
-		{"another site", "a scope=x site=s2; b scope=y; c scope=x", "!a:InUse", `x/1 is in use and would be looked for elsewhere: in "s2", not in "s"`},
+		{"another scope", "a scope=x2 site=s; b scope=y; c scope=x", "!a:InUse", "x/1 is in use and would be outside the provider's scope: want x2"},
+		{"another type", "a gcp scope=x2 site=s; b scope=y; c scope=x", "!a:InUse", "x/1 is in use and would be outside the provider's scope: want x2"},
+		{"another site", "a scope=x site=s2; b scope=y; c scope=x", "!a:InUse", `x/1 is in use, and the new configuration would look for it in "s2" instead of "s"`},
 		{"no way to tell", "a scope=x site=s blunt=true; b scope=y; c scope=x", "!a:InUse", "instances are in use, and type local cannot tell whether they stay in its scope"},
-		{"everything else takes effect", "a scope=x2 site=s; b scope=y2; d scope=d", "+d ~b -c !a:InUse", "x/1 is in use and would be out of the entry's scope: want x2"},
+		{"everything else takes effect", "a scope=x2 site=s; b scope=y2; d scope=d", "+d ~b -c !a:InUse", "x/1 is in use and would be outside the provider's scope: want x2"},
 		{"the same scope", "a scope=x site=s maxInstances=1; b scope=y; c scope=x", "~a", ""},
 		{"one more site", "a scope=x site=s,t; b scope=y; c scope=x", "~a", ""},
 		{"sites no more", "a scope=x; b scope=y; c scope=x", "~a", ""},

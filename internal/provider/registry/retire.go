@@ -87,7 +87,7 @@ func (r *Registry) background(f func()) {
 // discard closes what is not in force.
 func (r *Registry) discard(ctx context.Context, h Handle) {
 	if err := closeProvider(h.raw); err != nil {
-		logr.FromContextOrDiscard(ctx).Info("a provider that is no longer in use did not close well",
+		logr.FromContextOrDiscard(ctx).Info("closing a replaced or removed provider failed",
 			"provider", h.Name, "type", h.Type, "error", message.Clean(err.Error()))
 	}
 }

@@ -13,7 +13,7 @@ func (r *Registry) disowns(ctx context.Context, old provider.Provider, next Hand
 	ids, err := inUse(ctx, next.Name)
 	switch {
 	case err != nil:
-		return refuse(next.Name, Unasked, "what is in use cannot be found out: %v", err)
+		return refuse(next.Name, Unasked, "cannot determine which instances are in use: %v", err)
 	case len(ids) == 0:
 		return nil
 	}
@@ -24,7 +24,7 @@ func (r *Registry) disowns(ctx context.Context, old provider.Provider, next Hand
 	slices.Sort(ids) // so that the same is said of the same
 	for _, id := range ids {
 		if err := scope.InScope(id); err != nil {
-			return refuse(next.Name, Disowns, "%s is in use and would be out of the entry's scope: %s", id, provider.Cause(err))
+			return refuse(next.Name, Disowns, "%s is in use and would be outside the provider's scope: %s", id, provider.Cause(err))
 		}
 	}
 	before, ok := instrument.As[provider.Scoper](old)
@@ -33,7 +33,7 @@ func (r *Registry) disowns(ctx context.Context, old provider.Provider, next Hand
 	}
 	for _, id := range ids {
 		if was, is := before.Sites(id), scope.Sites(id); elsewhere(was, is) {
-			return refuse(next.Name, Disowns, "%s is in use and would be looked for elsewhere: in %q, not in %q", id, is[0], was[0])
+			return refuse(next.Name, Disowns, "%s is in use, and the new configuration would look for it in %q instead of %q", id, is[0], was[0])
 		}
 	}
 	return nil

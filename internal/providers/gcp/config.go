@@ -31,57 +31,57 @@ const (
 type Config struct {
 	// Project is the project's ID. Required.
 	Project string `json:"project"`
-	// Regions restrict where Proxies may be, and are those whose quotas a check reports. Empty means all, and no quotas.
+	// Regions limits where Proxies may run and selects the quotas that the health check reports. Empty allows all regions and
+	// reports no quotas.
 	Regions []string `json:"regions"`
-	// Network is the VPC network, as a URL or a part of one such as global/networks/default; a name alone is refused, as the
-	// API does.
+	// Network is the full or partial URL of the VPC network, such as global/networks/default. A bare name is rejected.
 	Network string `json:"network"`
-	// Subnetworks name the subnetwork of each region, where the network does not choose by itself, likewise.
+	// Subnetworks maps each region to a full or partial subnetwork URL. Custom-mode networks require it.
 	Subnetworks map[string]string `json:"subnetworks"`
-	// NetworkTag is put on every VM, for firewall rules. "egress-proxy" when empty.
+	// NetworkTag is added to every VM for use in firewall rules. It defaults to "egress-proxy".
 	NetworkTag string `json:"networkTag"`
-	// AddressType is external (each VM has a public address of its own, which crawlers connect to and targets see) or
-	// internal (crawlers connect to its address in the network; the way out is the network's, such as Cloud NAT).
+	// AddressType is external (crawlers connect to each VM's own public address, which is also its exit) or internal (crawlers
+	// connect to the internal address, and traffic leaves through the network, for example Cloud NAT).
 	AddressType string `json:"addressType"`
-	// NetworkTier of external addresses: PREMIUM or STANDARD.
+	// NetworkTier is PREMIUM or STANDARD and applies to external addresses.
 	NetworkTier string `json:"networkTier"`
-	// DiskSizeGB and DiskType of the boot disk. The type is the zone's default when empty.
+	// DiskSizeGB and DiskType describe the boot disk. An empty type selects the zone's default.
 	DiskSizeGB int64  `json:"diskSizeGb"`
 	DiskType   string `json:"diskType"`
 	// Provisioning is standard or spot. A spot VM that is preempted is replaced.
 	Provisioning string `json:"provisioning"`
-	// ServiceAccount that VMs run as. None when its email is empty.
+	// ServiceAccount is the identity that VMs run as. By default they have none.
 	ServiceAccount ServiceAccount `json:"serviceAccount"`
-	// Labels are put on VMs and disks besides the marks, to tell costs apart for example.
+	// Labels are added to VMs and disks next to the ownership labels, for example for billing.
 	Labels map[string]string `json:"labels"`
-	// Firewall says who can reach VMs: the operator keeps a rule, or one of the administrator's restricts them.
+	// Firewall restricts clients, through either a rule that the operator manages or one of your own.
 	Firewall Firewall `json:"firewall"`
-	// CredentialsFile is the absolute path of a service account key or of a workload identity configuration; it is read
-	// anew when it has changed. When empty, application default credentials are used.
+	// CredentialsFile is the absolute path of a service account key or workload identity configuration, and is reloaded when it
+	// changes. By default the operator uses application default credentials.
 	CredentialsFile string `json:"credentialsFile"`
-	// Endpoint is another base URL of the Compute Engine API, such as that of Private Service Connect or of an emulator. Without
-	// a path it means /compute/v1/ there.
+	// Endpoint overrides the base URL of the Compute Engine API, for Private Service Connect or an emulator. The path defaults
+	// to /compute/v1/.
 	Endpoint string `json:"endpoint"`
-	// Anonymous sends no credentials. Only with Endpoint.
+	// Anonymous disables authentication. It requires Endpoint.
 	Anonymous bool `json:"anonymous"`
 }
 
 // ServiceAccount is the identity of a VM.
 type ServiceAccount struct {
-	// Email of the account, or "default" for the project's own.
+	// Email is the account's address, or "default" for the project's default account.
 	Email string `json:"email"`
-	// Scopes are URLs; cloud-platform when empty.
+	// Scopes lists OAuth scope URLs and defaults to cloud-platform.
 	Scopes []string `json:"scopes"`
 }
 
 // Firewall is how a managed rule is made, or what the administrator's own does.
 type Firewall struct {
-	// Manage has the operator keep a rule that lets SourceRanges in to VMs with the network tag.
+	// Manage makes the operator maintain a rule that allows SourceRanges to reach VMs with the network tag.
 	Manage bool `json:"manage"`
-	// SourceRanges are the IPv4 networks of crawlers and of the operator itself, which probes. With Manage.
+	// SourceRanges lists the IPv4 networks of the crawlers and the operator. It requires Manage.
 	SourceRanges []netip.Prefix `json:"sourceRanges"`
-	// ExistingSourceRanges are the IPv4 networks to which rules that are not the operator's restrict clients. That is taken
-	// on trust, and makes Proxies without credentials possible. Without Manage.
+	// ExistingSourceRanges declares the IPv4 networks that your own rules allow, which permits Proxies without credentials. The
+	// operator does not verify it. It cannot be combined with Manage.
 	ExistingSourceRanges []netip.Prefix `json:"existingSourceRanges"`
 }
 
@@ -121,7 +121,7 @@ func checkAccess(block provider.Block, c Config) error {
 		return block.Errorf("credentialsFile", "%q: want an absolute path", c.CredentialsFile)
 	}
 	if c.Anonymous && (c.Endpoint == "" || c.CredentialsFile != "") {
-		return block.Errorf("anonymous", "only for an endpoint of its own, and without credentialsFile")
+		return block.Errorf("anonymous", "requires endpoint and cannot be combined with credentialsFile")
 	}
 	return checkEndpoint(block, c.Endpoint)
 }

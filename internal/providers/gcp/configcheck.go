@@ -55,7 +55,7 @@ func checkAccount(block provider.Block, a ServiceAccount) error {
 		}
 	}
 	if a.Email == "" && len(a.Scopes) > 0 {
-		return block.Errorf("serviceAccount.scopes", "there is no serviceAccount.email that they could be of")
+		return block.Errorf("serviceAccount.scopes", "requires serviceAccount.email")
 	}
 	return nil
 }
@@ -72,7 +72,7 @@ func checkLabels(block provider.Block, c Config) error {
 		case !labelKey.MatchString(key):
 			return block.Errorf("labels", "%q: want a key of 1 to 63 characters of a-z, 0-9, '_' and '-', beginning with a letter", key)
 		case reserved(key):
-			return block.Errorf("labels", "%q is one of the operator's own", key)
+			return block.Errorf("labels", "%q is reserved for the operator", key)
 		case !labelValue.MatchString(value):
 			return block.Errorf("labels."+key, "%q: want at most 63 characters of a-z, 0-9, '_' and '-'", value)
 		}

@@ -45,7 +45,7 @@ func checkNetworkURL(block provider.Block, network string) error {
 	case resourceName.MatchString(network):
 		return block.Errorf("network", "%q is a name; write it as %q", network, "global/networks/"+network)
 	case m == nil || !resourceURL.MatchString(network) || !resourceName.MatchString(m[3]):
-		return block.Errorf("network", "%q: want a network's URL or a part of one, such as %s", network, defaultNetwork)
+		return block.Errorf("network", "%q: want a full or partial network URL, such as %s", network, defaultNetwork)
 	}
 	return nil
 }
@@ -56,14 +56,14 @@ func checkSubnetwork(block provider.Block, c Config, region, s string) error {
 	}
 	key := "subnetworks." + region
 	if len(c.Regions) > 0 && !slices.Contains(c.Regions, region) {
-		return block.Errorf(key, "the entry's regions leave %s out", region)
+		return block.Errorf(key, "%s is not listed in regions", region)
 	}
 	m := subnetworkForm.FindStringSubmatch(s)
 	switch {
 	case resourceName.MatchString(s):
 		return block.Errorf(key, "%q is a name; write it as %q", s, "regions/"+region+"/subnetworks/"+s)
 	case m == nil || !resourceURL.MatchString(s) || !resourceName.MatchString(m[4]):
-		return block.Errorf(key, "%q: want a subnetwork's URL or a part of one, such as regions/%s/subnetworks/crawlers", s, region)
+		return block.Errorf(key, "%q: want a full or partial subnetwork URL, such as regions/%s/subnetworks/crawlers", s, region)
 	case m[3] != region:
 		return block.Errorf(key, "%q is in region %s", s, m[3])
 	}

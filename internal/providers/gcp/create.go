@@ -25,7 +25,7 @@ func (p *Provider) create(ctx context.Context, req provider.CreateRequest, ref p
 	}
 	at := p.planned(req)
 	if at.String() != ref.ID || req.UID != ref.UID || ref.Attempt < 1 {
-		return provider.Wrap(provider.ErrPermanent, op, p.name, ref.ID, fmt.Errorf("the plan leads to %s", at))
+		return provider.Wrap(provider.ErrPermanent, op, p.name, ref.ID, fmt.Errorf("the request now resolves to a different instance ID, %s", at))
 	}
 	if err := p.window.CheckSend(p.name, ref); err != nil {
 		return err
@@ -71,7 +71,7 @@ func (p *Provider) outrun(ctx context.Context, ref provider.Ref, at place) error
 			}
 		}
 	}
-	return provider.Wrap(provider.ErrTransient, op, p.name, ref.ID, errors.New("the name is taken by something that does not show"))
+	return provider.Wrap(provider.ErrTransient, op, p.name, ref.ID, errors.New("the API reports that the name is taken, but no VM or disk with that name is visible"))
 }
 
 // standing reports whether the attempt itself stands under its ID; anything else that stands there is an error.
@@ -93,7 +93,7 @@ func (p *Provider) standing(ctx context.Context, ref provider.Ref, at place) (bo
 	}
 	if m.Attempt != ref.Attempt {
 		return false, provider.Wrap(provider.ErrTransient, op, p.name, ref.ID,
-			fmt.Errorf("attempt %d stands there, not %d", m.Attempt, ref.Attempt)).WithReason(provider.ReasonAttemptMismatch)
+			fmt.Errorf("the existing instance is from attempt %d, not %d", m.Attempt, ref.Attempt)).WithReason(provider.ReasonAttemptMismatch)
 	}
 	return true, nil
 }

@@ -33,7 +33,7 @@ func (e *credentialsError) Unwrap() error { return e.err }
 // tokenError says that whoever gives out tokens does not do so at present.
 type tokenError struct{ err error }
 
-func (e *tokenError) Error() string { return "no token is given out at present" }
+func (e *tokenError) Error() string { return "an access token cannot be obtained at the moment" }
 func (e *tokenError) Unwrap() error { return e.err }
 
 // authenticated adds tokens to requests. Credentials are looked for when the first request is made, because looking can take
@@ -75,7 +75,7 @@ func noToken(err error) error {
 	if ok && (refused.Temporary() || refused.Response != nil && refused.Response.StatusCode >= http.StatusInternalServerError) {
 		return &tokenError{err}
 	}
-	return &credentialsError{errors.New("no token is given out for them")}
+	return &credentialsError{errors.New("the token request was rejected")}
 }
 
 // sending marks errors of requests that had a token.
@@ -144,7 +144,7 @@ func (a *authenticated) find() (*auth.Credentials, error) {
 	if a.file == "" {
 		creds, err := credentials.DetectDefault(opts)
 		if err != nil {
-			return nil, errors.New("there are no application default credentials")
+			return nil, errors.New("no application default credentials were found")
 		}
 		return creds, nil
 	}

@@ -19,7 +19,7 @@ func checkEndpoint(block provider.Block, endpoint string) error {
 		return block.Errorf("endpoint", "want a base URL such as https://compute.example.com/compute/v1/, without user, query and fragment")
 	}
 	if u.Scheme == "http" && !onThisHost(u.Hostname()) {
-		return block.Errorf("endpoint", "%q: only an endpoint on this host may do without TLS", endpoint)
+		return block.Errorf("endpoint", "%q: plain HTTP is allowed only for an endpoint on this host", endpoint)
 	}
 	return nil
 }

@@ -96,7 +96,7 @@ func TestARecordThatWasRestored(t *testing.T) {
 		must(w.t, p.Delete(t.Context(), ref))
 	}
 	for attempt := int64(1); attempt <= 2; attempt++ {
-		expect(t, "Create", p.Create(t.Context(), req, w.ref(req, attempt)), provider.ErrTransient, provider.ReasonAttemptMismatch, "attempt 3 stands there")
+		expect(t, "Create", p.Create(t.Context(), req, w.ref(req, attempt)), provider.ErrTransient, provider.ReasonAttemptMismatch, "is from attempt 3")
 	}
 	w.expect(t, "in the end", p, w.ref(req, 3), "Running")
 	if n := len(w.operations("insert")); n != 3 {

@@ -20,7 +20,7 @@ const (
 )
 
 // errReplaced says that the rule has to be made anew, because what is wrong with it cannot be changed.
-var errReplaced = errors.New("the firewall rule is of another network and is being removed, another one follows")
+var errReplaced = errors.New("the firewall rule belongs to another network; it is being deleted and will be recreated")
 
 // rule is the entry's firewall rule as this process knows it. What is true stands at the API: a process that has just
 // started knows nothing, and finds out.

@@ -159,7 +159,7 @@ func TestARuleThatCannotBeMendedIsMadeAnew(t *testing.T) {
 		// Meanwhile nothing is created that nobody could reach.
 		w.edit(change)
 		next, req := w.provider(), w.request()
-		expect(t, name+", Create", next.Create(t.Context(), req, w.ref(req, 1)), provider.ErrTransient, "", "is being removed")
+		expect(t, name+", Create", next.Create(t.Context(), req, w.ref(req, 1)), provider.ErrTransient, "", "is being deleted")
 		if left := w.left(); len(left) != 2 {
 			t.Errorf("%s: left is %q", name, left)
 		}

@@ -15,15 +15,15 @@ func checkFirewall(block provider.Block, c Config) error {
 	f := c.Firewall
 	switch {
 	case f.Manage && len(f.ExistingSourceRanges) > 0:
-		return block.Errorf("firewall.existingSourceRanges", "with firewall.manage the rule is the operator's; name the networks in firewall.sourceRanges")
+		return block.Errorf("firewall.existingSourceRanges", "cannot be combined with firewall.manage; list the networks in firewall.sourceRanges")
 	case f.Manage && len(f.SourceRanges) == 0:
 		return block.Errorf("firewall.sourceRanges", "a managed rule needs the networks of crawlers and of the operator")
 	case !f.Manage && len(f.SourceRanges) > 0:
-		return block.Errorf("firewall.sourceRanges", "they have no effect without firewall.manage; what rules of your own admit belongs in firewall.existingSourceRanges")
+		return block.Errorf("firewall.sourceRanges", "has no effect without firewall.manage; list the networks that your own rules allow in firewall.existingSourceRanges")
 	}
 	if m := projectOf.FindStringSubmatch(c.Network); f.Manage && m != nil && m[1] != c.Project {
 		// A Shared VPC: its rules are those of the host project.
-		return block.Errorf("firewall.manage", "network %q is of project %q, and rules are kept in project %q alone; set it to false and make the rule there",
+		return block.Errorf("firewall.manage", "network %q belongs to project %q, but the operator manages rules only in project %q; set this to false and create the rule in the network's project",
 			c.Network, m[1], c.Project)
 	}
 	if err := checkRanges(block, "firewall.sourceRanges", f.SourceRanges); err != nil {
@@ -45,18 +45,18 @@ func checkRanges(block provider.Block, list string, ranges []netip.Prefix) error
 		case !n.IsValid():
 			return block.Errorf(key, "empty; want a network such as 192.0.2.0/24")
 		case n.Addr().Is4In6():
-			return block.Errorf(key, "%q: write an IPv4 network as one", n)
+			return block.Errorf(key, "%q: write an IPv4 network in IPv4 notation", n)
 		case !n.Addr().Is4():
 			return block.Errorf(key, "%q: VMs have IPv4 addresses only", n)
 		case n != n.Masked():
-			return block.Errorf(key, "%q has bits set beyond its length; did you mean %q?", n, n.Masked())
+			return block.Errorf(key, "%q has host bits set; did you mean %q?", n, n.Masked())
 		case n.Bits() < 2:
 			// 0.0.0.0/1 and 128.0.0.0/1 are everybody, too.
-			return block.Errorf(key, "%q admits everybody; name the networks of your crawlers", n)
+			return block.Errorf(key, "%q allows too many addresses; list the networks of your crawlers", n)
 		}
 	}
 	if all := widest(ranges); all.Bits() < 2 {
-		return block.Errorf(list, "together they have all of %q, which admits everybody; name the networks of your crawlers", all)
+		return block.Errorf(list, "together the networks cover %q, which allows too many addresses; list the networks of your crawlers", all)
 	}
 	return nil
 }

@@ -97,7 +97,7 @@ func TestSomebodyElsesRule(t *testing.T) {
 	for _, description := range []string{"", "ours", strings.Replace(w.rules()[0].Description, owner.Installation, "another", 1)} {
 		w.edit(func(f *compute.Firewall) { f.Description, f.SourceRanges = description, []string{"203.0.113.0/24"} })
 		p := w.provider()
-		expect(t, "Create", p.Create(t.Context(), req, w.ref(req, 2)), provider.ErrPermanent, "", "firewall rule egress-proxies-", "not this operator's")
+		expect(t, "Create", p.Create(t.Context(), req, w.ref(req, 2)), provider.ErrPermanent, "", "firewall rule egress-proxies-", "not created by this operator")
 		w.minutes(p, 12)
 		if r := w.rules(); len(r) != 1 || r[0].Description != description || !slices.Equal(r[0].SourceRanges, []string{"203.0.113.0/24"}) {
 			t.Errorf("the rules are %+v", r)

@@ -38,7 +38,7 @@ func (r *rule) release() { <-r.held }
 type foreignRuleError struct{ name string }
 
 func (e *foreignRuleError) Error() string {
-	return fmt.Sprintf("firewall rule %s is not this operator's; remove it, or give the provider entry another name", e.name)
+	return fmt.Sprintf("firewall rule %s was not created by this operator; delete the rule or rename the provider", e.name)
 }
 
 // ruleName belongs to one entry of one installation, and fits into 63 characters. With another network or tag the entry has

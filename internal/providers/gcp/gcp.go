@@ -59,7 +59,7 @@ func (o Settings) New(_ context.Context, opts provider.Options) (provider.Provid
 	}
 	for _, value := range []string{opts.Owner.Installation, opts.Owner.Cluster} {
 		if !labelValue.MatchString(value) {
-			return nil, opts.Block.Errorf("", "installation or cluster ID %q cannot be the value of a label", value)
+			return nil, opts.Block.Errorf("", "installation or cluster ID %q is not a valid label value", value)
 		}
 	}
 	s, err := newService(c, o)
@@ -104,11 +104,11 @@ func (p *Provider) placeOf(op, id string) (place, error) {
 	m := idForm.FindStringSubmatch(id)
 	switch {
 	case m == nil:
-		return mismatch("the ID is not that of a VM of this operator")
+		return mismatch("the ID does not identify a VM of this operator")
 	case m[1] != p.config.Project:
-		return mismatch("project %q is not the one of this provider entry, %q", m[1], p.config.Project)
+		return mismatch("project %q differs from the provider's project %q", m[1], p.config.Project)
 	case !p.inRegions(m[2]):
-		return mismatch("zone %q is in none of this provider entry's regions, %s", m[2], strings.Join(p.config.Regions, ", "))
+		return mismatch("zone %q is outside the provider's regions: %s", m[2], strings.Join(p.config.Regions, ", "))
 	}
 	return place{m[1], m[2], m[3]}, nil
 }

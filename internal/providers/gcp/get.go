@@ -10,9 +10,9 @@ import (
 )
 
 const (
-	nothingYet = "nothing is to be seen yet"
+	nothingYet = "the instance is not visible at the backend yet"
 	inProgress = "the creation is in progress"
-	diskLeft   = "the VM is gone, its disk is left"
+	diskLeft   = "the VM is gone but its disk still exists"
 )
 
 // Get reads the VM and, where it is not there, how its creation went.

@@ -57,9 +57,9 @@ func TestAListThatGoesInCirclesIsAnError(t *testing.T) {
 	ref, _ := w.create(p)
 	w.emulator.SetLoopingPages(true)
 	_, err := p.ListByTag(t.Context())
-	expect(t, "ListByTag", err, provider.ErrTransient, "", "does not end")
+	expect(t, "ListByTag", err, provider.ErrTransient, "", "too many pages or repeated a page token")
 	_, err = p.Get(t.Context(), w.ref(w.request(), 1))
-	expect(t, "Get, which lists operations", err, provider.ErrTransient, "", "does not end")
+	expect(t, "Get, which lists operations", err, provider.ErrTransient, "", "too many pages or repeated a page token")
 	w.emulator.SetLoopingPages(false)
 	w.expect(t, "later", p, ref, "Running")
 }

@@ -13,7 +13,7 @@ const (
 	everything = "projects"
 )
 
-var errEndless = errors.New("the list does not end")
+var errEndless = errors.New("the API returned too many pages or repeated a page token")
 
 // eachPage asks for pages, empty ones too, until there is no further token. A list that repeats a token or does not end is
 // an error: what it has shown so far is not everything.

@@ -99,7 +99,7 @@ func TestPayloadsThatBreakOff(t *testing.T) {
 	if _, err := w.provider().Get(l.into(t.Context()), w.ref(w.request(), 1)); err == nil {
 		t.Error("it was taken")
 	}
-	if got := l.at(5, "msg"); !strings.Contains(strings.Join(got, ","), "no answer") {
+	if got := l.at(5, "msg"); !strings.Contains(strings.Join(got, ","), "no response") {
 		t.Errorf("the lines are %q", got)
 	}
 }

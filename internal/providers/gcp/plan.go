@@ -50,16 +50,16 @@ func (p *Provider) check(op, id string, req provider.CreateRequest) error {
 // checkOpen refuses what anybody on the internet could use, as far as it can be told from here. Credentials count where they
 // reach the VM: nothing on it can ask for a password that it was not given.
 func (p *Provider) checkOpen(req provider.CreateRequest) error {
-	const cure = "or give provider %s firewall.manage with sourceRanges, or firewall.existingSourceRanges if rules of your own restrict clients"
+	const cure = "or configure provider %s with firewall.manage and sourceRanges, or with firewall.existingSourceRanges if your own rules restrict clients"
 	f := p.config.Firewall
 	switch {
 	case p.config.AddressType == internal || f.Manage || len(f.ExistingSourceRanges) > 0:
 		return nil
 	case req.Credentials == nil:
-		return fmt.Errorf("spec.auth is missing, and the VM has an external address that nothing restricts: anybody could use the proxy; set it, "+cure, p.name)
+		return fmt.Errorf("spec.auth is missing, and the VM has an unrestricted external address, so anyone could use the proxy; set spec.auth, "+cure, p.name)
 	case req.Credentials.Password == "" || !strings.Contains(req.CloudInit, req.Credentials.Password):
-		return fmt.Errorf("spec.auth has no effect, for cloudInit does not use ${PROXY_PASSWORD}, and the VM has an external address that nothing "+
-			"restricts: anybody could use the proxy; use it, "+cure, p.name)
+		return fmt.Errorf("spec.auth has no effect because cloudInit does not use ${PROXY_PASSWORD}, and the VM has an unrestricted external "+
+			"address, so anyone could use the proxy; use the variable, "+cure, p.name)
 	}
 	return nil
 }
@@ -67,11 +67,11 @@ func (p *Provider) checkOpen(req provider.CreateRequest) error {
 func (p *Provider) checkIdentity(req provider.CreateRequest) error {
 	switch {
 	case req.UID == "" || !labelValue.MatchString(req.UID):
-		return fmt.Errorf("uid %q cannot be the value of a label", req.UID)
+		return fmt.Errorf("uid %q is not a valid label value", req.UID)
 	case req.Name != provider.NameFromUID(req.UID):
 		return fmt.Errorf("name %q is not the one derived from the UID", req.Name)
 	case !labelValue.MatchString(req.Spec):
-		return fmt.Errorf("spec mark %q cannot be the value of a label", req.Spec)
+		return fmt.Errorf("spec hash %q is not a valid label value", req.Spec)
 	}
 	return nil
 }
@@ -87,9 +87,9 @@ func (p *Provider) checkPlace(at provider.Placement) error {
 	case !zoneName.MatchString(at.Zone):
 		return fmt.Errorf("placement.zone %q is not a zone such as europe-west3-a", at.Zone)
 	case at.Region != "" && at.Region != regionOf(at.Zone):
-		return fmt.Errorf("placement.region %q is not the one of placement.zone %q", at.Region, at.Zone)
+		return fmt.Errorf("placement.region %q does not contain placement.zone %q", at.Region, at.Zone)
 	case !p.inRegions(at.Zone):
-		return fmt.Errorf("placement.zone %q is in none of the regions of provider %s: %s", at.Zone, p.name, strings.Join(p.config.Regions, ", "))
+		return fmt.Errorf("placement.zone %q is outside the regions of provider %s: %s", at.Zone, p.name, strings.Join(p.config.Regions, ", "))
 	}
 	return nil
 }
@@ -103,7 +103,7 @@ func checkMachineType(at provider.Placement) error {
 	case at.Image == "":
 		return errors.New("placement.image is missing: want one such as projects/ubuntu-os-cloud/global/images/family/ubuntu-2404-lts-amd64")
 	case !resourceURL.MatchString(at.Image):
-		return fmt.Errorf("placement.image %q is not an image's URL or a part of one", at.Image)
+		return fmt.Errorf("placement.image %q is not a full or partial image URL", at.Image)
 	}
 	return nil
 }
@@ -116,7 +116,7 @@ func checkContent(req provider.CreateRequest) error {
 		return fmt.Errorf("cloudInit has %d bytes, at most %d fit into a metadata value", n, maxMetadataValue)
 	}
 	if !utf8.ValidString(req.CloudInit) {
-		return errors.New("cloudInit is not text in UTF-8, which is all that a metadata value can hold")
+		return errors.New("cloudInit is not valid UTF-8, which a metadata value requires")
 	}
 	if n := len(req.CloudInit) + len(metadataKey); n > maxMetadata {
 		return fmt.Errorf("metadata has %d bytes in total, at most %d are allowed", n, maxMetadata)

@@ -62,7 +62,7 @@ func (p *Provider) running(vm *compute.Instance) condition {
 	}
 	switch {
 	case c.ip == "":
-		return condition{state: provider.StateProvisioning, message: "the VM runs and has no " + kind + " address"}
+		return condition{state: provider.StateProvisioning, message: "the VM is running but has no " + kind + " address"}
 	case portOf(vm.Labels) == 0:
 		return condition{state: provider.StateUnknown, message: "the VM's label " + labelPort + " is not a port"}
 	}

@@ -44,7 +44,7 @@ func (w *wireLog) RoundTrip(r *http.Request) (*http.Response, error) {
 	began := time.Now()
 	resp, err := w.next.RoundTrip(r)
 	if err != nil {
-		log.Info("no answer", "took", time.Since(began).String())
+		log.Info("no response", "took", time.Since(began).String())
 		return nil, err
 	}
 	answered := []any{"status", resp.StatusCode, "bytes", resp.ContentLength, "took", time.Since(began).String()}

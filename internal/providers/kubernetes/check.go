@@ -125,7 +125,7 @@ func (a *api) version(ctx context.Context) (string, error) {
 	body, _ := answer.Raw()
 	var v version.Info
 	if err := json.Unmarshal(body, &v); err != nil || v.GitVersion == "" {
-		return "", done(ctx, verbGet, "version", "", errors.New("the answer is not that of a Kubernetes API server"))
+		return "", done(ctx, verbGet, "version", "", errors.New("the response is not from a Kubernetes API server"))
 	}
 	return v.GitVersion, nil
 }

@@ -70,9 +70,9 @@ func TestCheckSaysWhatIsWrong(t *testing.T) {
 		{"500 on a list", listsPods, broken, provider.CheckAPIError, []string{"namespace NS", "list pods", "etcdserver"}},
 		{"429", listsPods, refuse(http.StatusTooManyRequests, "", "slow down", http.Header{"Retry-After": {"7"}}), provider.CheckAPIError, []string{"namespace NS"}},
 		{"404", version, say(http.StatusNotFound, "text/plain", "404 page not found"), provider.CheckAPIError, []string{"version"}},
-		{"a page", always, page, provider.CheckAPIError, []string{"not that of a Kubernetes API server"}},
+		{"a page", always, page, provider.CheckAPIError, []string{"not from a Kubernetes API server"}},
 		{"a page instead of a list", listsPods, page, provider.CheckAPIError, []string{"namespace NS", "list pods"}},
-		{"something else in JSON", version, say(http.StatusOK, "application/json", `{"name":"elasticsearch"}`), provider.CheckAPIError, []string{"not that of a Kubernetes API server"}},
+		{"something else in JSON", version, say(http.StatusOK, "application/json", `{"name":"elasticsearch"}`), provider.CheckAPIError, []string{"not from a Kubernetes API server"}},
 		{"no answer", always, lost, provider.CheckUnreachable, []string{"the answer is lost"}},
 		{"no answer to a list", listsPods, lost, provider.CheckUnreachable, []string{"namespace NS", "the answer is lost"}},
 	} {

@@ -27,55 +27,54 @@ const (
 
 // Config is the entry's `kubernetes` block.
 type Config struct {
-	// Kubeconfig is the absolute path of a file that leads to the cluster where the Pods are to run. When empty it is the
-	// operator's own cluster, and Pods in their Proxy's namespace are owned by the Proxy.
+	// Kubeconfig is the absolute path of a kubeconfig for the cluster that runs the Pods. By default they run in the operator's
+	// cluster, where a Proxy owns a Pod in its own namespace.
 	Kubeconfig string `json:"kubeconfig"`
-	// Namespace is where all Pods of the entry live. When empty, each lives in the namespace of its Proxy.
+	// Namespace is the namespace for all Pods. By default each Pod runs in its Proxy's namespace.
 	Namespace string `json:"namespace"`
-	// Namespaces are those in which Pods may live when Namespace is empty; the operator then needs no rights beyond them.
-	// Empty means all namespaces.
+	// Namespaces limits where Pods may run when Namespace is empty, so that the operator needs Pod permissions only there. Empty
+	// means all namespaces.
 	Namespaces []string `json:"namespaces"`
-	// Image runs where a Proxy names none; ubuntu/squid:6.6-24.04_beta (DefaultImage) when left out.
+	// Image is used when a Proxy sets no placement.image. It defaults to ubuntu/squid:6.6-24.04_beta (DefaultImage).
 	Image string `json:"image"`
-	// Images are those that a Proxy may name as placement.image.
+	// Images maps the names allowed in placement.image to image references.
 	Images map[string]string `json:"images"`
-	// Resources are those of a Pod whose Proxy names no machine type. By default a Pod asks for 50m CPU and 64Mi memory and
-	// may use 256Mi.
+	// Resources applies when a Proxy sets no placement.machineType. The default requests 50m CPU and 64Mi memory, with a memory
+	// limit of 256Mi.
 	Resources *Resources `json:"resources"`
-	// MachineTypes are the resources that a Proxy may name as placement.machineType.
+	// MachineTypes maps the names allowed in placement.machineType to resources.
 	MachineTypes map[string]Resources `json:"machineTypes"`
-	// NodeSelector, Tolerations and TopologySpreadConstraints say where Pods may run, besides the region and zone that a
-	// Proxy names.
+	// NodeSelector, Tolerations and TopologySpreadConstraints control scheduling, in addition to the Proxy's region and zone.
 	NodeSelector              map[string]string   `json:"nodeSelector"`
 	Tolerations               []corev1.Toleration `json:"tolerations"`
 	TopologySpreadConstraints []Spread            `json:"topologySpreadConstraints"`
-	// Annotations are put on Pods, for network plugins that give a Pod an exit of its own.
+	// Annotations are added to every Pod, for example for a network plugin that assigns exit addresses.
 	Annotations map[string]string `json:"annotations"`
-	// AllowClients are the networks whose clients may connect. Needed for Proxies without credentials, since every Pod of a
-	// cluster can reach every other; has to hold the operator's own Pod, which probes.
+	// AllowClients lists the networks that clients may connect from. It is required for Proxies without credentials and must
+	// include the operator's Pod, which sends the probes.
 	AllowClients []netip.Prefix `json:"allowClients"`
-	// AllowDestinations opens networks that proxies refuse otherwise: loopback, private, link-local and the like, and
-	// ClusterCIDRs.
+	// AllowDestinations lists networks that proxies may connect to although they are loopback, private, link-local, otherwise
+	// special, or in ClusterCIDRs.
 	AllowDestinations []netip.Prefix `json:"allowDestinations"`
-	// ClusterCIDRs are the networks of Pods, Services and nodes as far as they are not private ones: refused, too.
+	// ClusterCIDRs lists the cluster's public Pod, Service and node networks, which proxies then block too.
 	ClusterCIDRs []netip.Prefix `json:"clusterCIDRs"`
 }
 
 // Resources are what a Pod asks for and what it may use.
 type Resources struct {
-	// Requests are what the scheduler looks for on a node.
+	// Requests are the container's resource requests.
 	Requests corev1.ResourceList `json:"requests"`
-	// Limits are what the Pod cannot pass.
+	// Limits are the container's resource limits.
 	Limits corev1.ResourceList `json:"limits"`
 }
 
 // Spread is a topology spread constraint over the Pods of this installation.
 type Spread struct {
-	// TopologyKey is the label of nodes over whose values Pods are spread.
+	// TopologyKey is the node label to spread Pods over.
 	TopologyKey string `json:"topologyKey"`
-	// MaxSkew is 1 when zero.
+	// MaxSkew defaults to 1.
 	MaxSkew int32 `json:"maxSkew"`
-	// WhenUnsatisfiable is ScheduleAnyway when empty.
+	// WhenUnsatisfiable defaults to ScheduleAnyway.
 	WhenUnsatisfiable corev1.UnsatisfiableConstraintAction `json:"whenUnsatisfiable"`
 }
 
@@ -117,7 +116,7 @@ func checkScope(block provider.Block, c Config) error {
 		return block.Errorf("kubeconfig", "%q: want an absolute path", c.Kubeconfig)
 	}
 	if c.Namespace != "" && len(c.Namespaces) > 0 {
-		return block.Errorf("namespaces", "namespace %q is where all Pods live; remove one of the two", c.Namespace)
+		return block.Errorf("namespaces", "cannot be combined with namespace %q; remove one of the two", c.Namespace)
 	}
 	if c.Namespace != "" && len(validation.IsDNS1123Label(c.Namespace)) > 0 {
 		return block.Errorf("namespace", "%q is not a namespace", c.Namespace)
@@ -153,7 +152,7 @@ func checkLists(block provider.Block, c Config) error {
 	// Everything is no restriction, in one network or in two halves.
 	for _, everybody := range []string{"0.0.0.0/0", "::/0"} {
 		if slices.Contains(spansOf(c.AllowClients), spanOf(netip.MustParsePrefix(everybody))) {
-			return block.Errorf("allowClients", "together they are %s, which admits everybody", everybody)
+			return block.Errorf("allowClients", "together the networks cover %s, which allows every client", everybody)
 		}
 	}
 	return nil
@@ -165,9 +164,9 @@ func canonical(n netip.Prefix) error {
 	case !n.IsValid():
 		return fmt.Errorf("empty; want a network such as 10.0.0.0/8")
 	case n.Addr().Is4In6():
-		return fmt.Errorf("%q: write an IPv4 network as one", n)
+		return fmt.Errorf("%q: write an IPv4 network in IPv4 notation", n)
 	case n != n.Masked():
-		return fmt.Errorf("%q has bits set beyond its length; did you mean %q?", n, n.Masked())
+		return fmt.Errorf("%q has host bits set; did you mean %q?", n, n.Masked())
 	}
 	return nil
 }

@@ -48,10 +48,10 @@ func resources(r Resources) error {
 	for kind, list := range map[string]corev1.ResourceList{"requests": r.Requests, "limits": r.Limits} {
 		for _, name := range slices.Sorted(maps.Keys(list)) {
 			if q := list[name]; q.Sign() <= 0 {
-				return fmt.Errorf("%s.%s: %s is not more than nothing", kind, name, q.String())
+				return fmt.Errorf("%s.%s: %s must be greater than zero", kind, name, q.String())
 			}
 			if errs := validation.IsQualifiedName(string(name)); len(errs) > 0 {
-				return fmt.Errorf("%s: %q is not the name of a resource", kind, name)
+				return fmt.Errorf("%s: %q is not a valid resource name", kind, name)
 			}
 		}
 	}
@@ -79,7 +79,7 @@ func checkScheduling(block provider.Block, c Config) error {
 		key := fmt.Sprintf("topologySpreadConstraints[%d]", i)
 		switch {
 		case len(validation.IsQualifiedName(s.TopologyKey)) > 0:
-			return block.Errorf(key+".topologyKey", "%q is not the key of a label", s.TopologyKey)
+			return block.Errorf(key+".topologyKey", "%q is not a valid label key", s.TopologyKey)
 		case s.MaxSkew < 1:
 			return block.Errorf(key+".maxSkew", "%d: want at least 1", s.MaxSkew)
 		case s.WhenUnsatisfiable != corev1.DoNotSchedule && s.WhenUnsatisfiable != corev1.ScheduleAnyway:
@@ -88,10 +88,10 @@ func checkScheduling(block provider.Block, c Config) error {
 	}
 	for _, key := range slices.Sorted(maps.Keys(c.Annotations)) {
 		if len(validation.IsQualifiedName(strings.ToLower(key))) > 0 {
-			return block.Errorf("annotations", "%q is not the key of an annotation", key)
+			return block.Errorf("annotations", "%q is not a valid annotation key", key)
 		}
 		if reserved(key) {
-			return block.Errorf("annotations", "%q is the operator's own", key)
+			return block.Errorf("annotations", "%q is reserved for the operator", key)
 		}
 	}
 	return nil
@@ -99,10 +99,10 @@ func checkScheduling(block provider.Block, c Config) error {
 
 func labelPair(key, value string) error {
 	if len(validation.IsQualifiedName(key)) > 0 {
-		return fmt.Errorf("%q is not the key of a label", key)
+		return fmt.Errorf("%q is not a valid label key", key)
 	}
 	if len(validation.IsValidLabelValue(value)) > 0 {
-		return fmt.Errorf("%s: %q is not the value of a label", key, value)
+		return fmt.Errorf("%s: %q is not a valid label value", key, value)
 	}
 	return nil
 }
@@ -111,11 +111,11 @@ func toleration(t corev1.Toleration) error {
 	switch t.Operator {
 	case "", corev1.TolerationOpEqual:
 		if t.Key == "" {
-			return fmt.Errorf("key: empty; only operator %s does without", corev1.TolerationOpExists)
+			return fmt.Errorf("key: may be empty only with operator %s", corev1.TolerationOpExists)
 		}
 	case corev1.TolerationOpExists:
 		if t.Value != "" {
-			return fmt.Errorf("value: %q beside operator %s", t.Value, corev1.TolerationOpExists)
+			return fmt.Errorf("value: %q is not allowed with operator %s", t.Value, corev1.TolerationOpExists)
 		}
 	default:
 		return fmt.Errorf("operator: %q: want %s or %s", t.Operator, corev1.TolerationOpEqual, corev1.TolerationOpExists)

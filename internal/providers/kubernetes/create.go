@@ -33,7 +33,7 @@ func (p *Provider) create(ctx context.Context, req provider.CreateRequest, ref p
 	}
 	at := p.planned(req)
 	if at.String() != ref.ID || req.UID != ref.UID {
-		return provider.Wrap(provider.ErrPermanent, op, p.name, ref.ID, fmt.Errorf("the plan leads to %s", at))
+		return provider.Wrap(provider.ErrPermanent, op, p.name, ref.ID, fmt.Errorf("the request now resolves to a different instance ID, %s", at))
 	}
 	ctx, cancel := p.bound(ctx)
 	defer cancel()
@@ -45,7 +45,7 @@ func (p *Provider) create(ctx context.Context, req provider.CreateRequest, ref p
 		return err
 	}
 	if found.pod != nil {
-		logger(ctx).V(2).Info("the Pod is there already")
+		logger(ctx).V(2).Info("the Pod already exists")
 		return nil // it is made last, so all of it was
 	}
 	m := p.owner.MarksFor(req, ref)
@@ -97,7 +97,7 @@ func (p *Provider) send(ctx context.Context, ref provider.Ref, at place, resourc
 		return p.fail(op, ref.ID, lookErr)
 	}
 	if found.empty() {
-		return provider.Wrap(provider.ErrTransient, op, p.name, ref.ID, errors.New("what stood there has gone meanwhile"))
+		return provider.Wrap(provider.ErrTransient, op, p.name, ref.ID, errors.New("the existing object was deleted during the call"))
 	}
 	return p.sameAttempt(op, ref, found)
 }
@@ -108,7 +108,7 @@ func (p *Provider) takeBack(ctx context.Context, at place, made types.UID, why e
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanTimeout)
 	defer cancel()
 	if err := p.api.delete(ctx, secrets, at, made); err != nil && !absent(err, secrets, at) && !apierrors.IsConflict(err) {
-		logger(ctx).V(1).Info("the Secret of a refused Pod is left")
+		logger(ctx).V(1).Info("the Secret of a rejected Pod was not deleted")
 	}
 	return why
 }

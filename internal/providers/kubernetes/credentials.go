@@ -84,13 +84,13 @@ func (p *Provider) rotatable(ctx context.Context, ref provider.Ref, at place, fo
 	}
 	switch {
 	case found.pod == nil:
-		return provider.Wrap(provider.ErrTransient, opUpdate, p.name, ref.ID, errors.New("there is no Pod"))
+		return provider.Wrap(provider.ErrTransient, opUpdate, p.name, ref.ID, errors.New("the Pod does not exist"))
 	case !slices.ContainsFunc(found.pod.Spec.Volumes, func(v corev1.Volume) bool { return v.Name == authVolume }):
 		return provider.Wrap(provider.ErrPermanent, opUpdate, p.name, ref.ID, errors.New("the instance was created without credentials")).
 			WithReason(provider.ReasonCreatedWithoutCredentials)
 	case found.secret == nil:
 		// Whatever comes into being does so inside of a Create alone.
-		return provider.Wrap(provider.ErrPermanent, opUpdate, p.name, ref.ID, errors.New("the Pod's Secret is gone; ask for a replacement"))
+		return provider.Wrap(provider.ErrPermanent, opUpdate, p.name, ref.ID, errors.New("the Pod's Secret was deleted; replace the instance with the annotation crawl.example.com/replace"))
 	}
 	return nil
 }

@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	nothingYet = "nothing is to be seen yet"
-	podGone    = "the Pod is gone, its Secret is left"
+	nothingYet = "the instance is not visible at the backend yet"
+	podGone    = "the Pod is gone but its Secret still exists"
 )
 
 // Get reads the Pod and, where there is none of ours, the Secret.

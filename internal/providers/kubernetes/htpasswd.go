@@ -37,11 +37,11 @@ func checkCredentials(c provider.Credentials) error {
 	case c.Username == "" || c.Password == "":
 		return errors.New("spec.auth: user name and password must not be empty")
 	case strings.Contains(c.Username, ":"):
-		return errors.New("spec.auth: the user name holds a colon")
+		return errors.New("spec.auth: the user name must not contain a colon")
 	case strings.ContainsFunc(c.Username+c.Password, control):
-		return errors.New("spec.auth: user name or password holds a control character, such as a line's end")
+		return errors.New("spec.auth: the user name or password contains a control character, such as a newline")
 	case c.Username[0] == '#' || c.Username[0] == ' ':
-		return errors.New("spec.auth: the user name begins with '#' or a space, which makes a comment of it for Squid")
+		return errors.New("spec.auth: the user name begins with '#' or a space, which Squid reads as a comment")
 	case len(c.Username) > maxUser:
 		return fmt.Errorf("spec.auth: the user name has %d bytes, at most %d are allowed", len(c.Username), maxUser)
 	case len(c.Password) > maxPassword:

@@ -60,7 +60,7 @@ func New(_ context.Context, opts provider.Options) (provider.Provider, error) {
 func newProvider(opts provider.Options, c Config, cluster *rest.Config) (*Provider, error) {
 	for _, value := range []string{opts.Owner.Installation, opts.Owner.Cluster} {
 		if len(validation.IsValidLabelValue(value)) > 0 {
-			return nil, opts.Block.Errorf("", "installation or cluster ID %q cannot be the value of a label", value)
+			return nil, opts.Block.Errorf("", "installation or cluster ID %q is not a valid label value", value)
 		}
 	}
 	a, err := newAPI(cluster, c.Kubeconfig)
@@ -130,9 +130,9 @@ func (p *Provider) placeOf(op, id string) (place, error) {
 	namespace, name, _ := strings.Cut(id, "/")
 	switch {
 	case len(validation.IsDNS1123Label(namespace)) > 0 || !instanceName.MatchString(name):
-		return mismatch("the ID is not that of a Pod of this operator")
+		return mismatch("the ID does not identify a Pod of this operator")
 	case !p.inScope(namespace):
-		return mismatch("namespace %q is not one of this provider entry", namespace)
+		return mismatch("namespace %q is not configured for this provider", namespace)
 	}
 	return place{namespace, name}, nil
 }

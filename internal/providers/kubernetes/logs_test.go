@@ -106,7 +106,7 @@ func TestLogsOfACall(t *testing.T) {
 			reason: "the same once more", op: "create", id: ref.ID,
 			do:    func(ctx context.Context) error { return w.p.Create(ctx, req, ref) },
 			first: []string{"call succeeded ok"},
-			more:  []string{"API call get pods", "API call get secrets", "the Pod is there already"},
+			more:  []string{"API call get pods", "API call get secrets", "the Pod already exists"},
 		},
 		{
 			reason: "a look", op: "get", id: ref.ID,

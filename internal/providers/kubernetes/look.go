@@ -83,9 +83,9 @@ func (p *Provider) sameAttempt(op string, ref provider.Ref, s parts) error {
 		switch m := marksOf(o); {
 		case m.Attempt != ref.Attempt:
 			return provider.Wrap(provider.ErrTransient, op, p.name, ref.ID,
-				fmt.Errorf("attempt %d stands there, not %d", m.Attempt, ref.Attempt)).WithReason(provider.ReasonAttemptMismatch)
+				fmt.Errorf("the existing instance is from attempt %d, not %d", m.Attempt, ref.Attempt)).WithReason(provider.ReasonAttemptMismatch)
 		case o.DeletionTimestamp != nil:
-			return provider.Wrap(provider.ErrTransient, op, p.name, ref.ID, errors.New("what stands there is being deleted"))
+			return provider.Wrap(provider.ErrTransient, op, p.name, ref.ID, errors.New("the existing instance is being deleted"))
 		}
 	}
 	return nil

@@ -24,24 +24,24 @@ func (p *Provider) check(op, id string, req provider.CreateRequest) error {
 	invalidLabel := func(value string) bool { return len(validation.IsValidLabelValue(value)) > 0 }
 	switch place := req.Placement; {
 	case req.Name != provider.NameFromUID(req.UID):
-		return permanent("name %q: want the one that belongs to UID %q", req.Name, req.UID)
+		return permanent("name %q: want the name derived from UID %q", req.Name, req.UID)
 	case req.UID == "" || invalidLabel(req.UID):
-		return permanent("UID %q: cannot be the value of a label", req.UID)
+		return permanent("UID %q: is not a valid label value", req.UID)
 	case len(req.Namespace)+len(req.ProxyName)+len(req.Spec) > maxMarks:
-		return permanent("marks: %d bytes, at most %d are allowed", len(req.Namespace)+len(req.ProxyName)+len(req.Spec), maxMarks)
+		return permanent("ownership metadata has %d bytes, at most %d are allowed", len(req.Namespace)+len(req.ProxyName)+len(req.Spec), maxMarks)
 	case len(validation.IsDNS1123Label(req.Namespace)) > 0:
-		return permanent("namespace %q: is none", req.Namespace)
+		return permanent("namespace %q: is not a valid namespace name", req.Namespace)
 	case !p.inScope(p.planned(req).namespace):
-		return permanent("namespace %q: Pods of this provider entry live in %s alone", req.Namespace, strings.Join(p.config.Namespaces, ", ")).
+		return permanent("namespace %q: this provider creates Pods only in %s", req.Namespace, strings.Join(p.config.Namespaces, ", ")).
 			WithReason(provider.ReasonScopeMismatch)
 	case req.Port < 1 || req.Port > 65535:
 		return permanent("port %d: want 1 to 65535", req.Port)
 	case req.CloudInit != "":
-		return permanent("cloudInit: a Pod has none; remove spec.cloudInit")
+		return permanent("cloudInit: not supported for Pods; remove spec.cloudInit")
 	case invalidLabel(place.Region):
-		return permanent("placement.region %q: cannot be the value of a node's label", place.Region)
+		return permanent("placement.region %q: is not a valid node label value", place.Region)
 	case invalidLabel(place.Zone):
-		return permanent("placement.zone %q: cannot be the value of a node's label", place.Zone)
+		return permanent("placement.zone %q: is not a valid node label value", place.Zone)
 	case !machineKnown:
 		return permanent("placement.machineType %q: not one of %s", place.MachineType, names(p.config.MachineTypes))
 	case !imageKnown:
@@ -54,7 +54,7 @@ func (p *Provider) check(op, id string, req provider.CreateRequest) error {
 		return nil
 	}
 	if len(p.config.AllowClients) == 0 {
-		return permanent("spec.auth: every Pod of the cluster could use the proxy, since neither credentials nor allowClients restrict it").
+		return permanent("spec.auth: every Pod in the cluster could use the proxy; set spec.auth or the provider's allowClients").
 			WithReason(provider.ReasonOpenProxyRefused)
 	}
 	return nil
@@ -63,7 +63,7 @@ func (p *Provider) check(op, id string, req provider.CreateRequest) error {
 // names lists the keys of a catalogue.
 func names[V any](catalogue map[string]V) string {
 	if len(catalogue) == 0 {
-		return "those that the provider entry defines, which are none"
+		return "the provider's names, because it defines none"
 	}
 	return strings.Join(slices.Sorted(maps.Keys(catalogue)), ", ")
 }

@@ -37,7 +37,7 @@ func stateOf(pod *corev1.Pod) condition {
 	}
 	switch status.Phase {
 	case corev1.PodSucceeded:
-		return condition{state: provider.StateTerminated, message: "the proxy ended by itself"}
+		return condition{state: provider.StateTerminated, message: "the proxy container exited"}
 	case corev1.PodFailed:
 		reason, message := status.Reason, status.Message
 		if c := find(status, corev1.DisruptionTarget); reason == "" && c != nil && c.Status == corev1.ConditionTrue {
@@ -66,7 +66,7 @@ func stateOf(pod *corev1.Pod) condition {
 		if ready != nil {
 			reason = ready.Reason
 		}
-		return condition{state: provider.StateUnknown, message: ofReason("the proxy was up and is not ready", reason, "")}
+		return condition{state: provider.StateUnknown, message: ofReason("the Pod is no longer ready", reason, "")}
 	}
 	return condition{state: provider.StateProvisioning, message: whyNotYet(status, squid)}
 }
@@ -83,14 +83,14 @@ func whyWaiting(squid *corev1.ContainerStatus) string {
 	last := squid.LastTerminationState.Terminated
 	if w.Reason == "CrashLoopBackOff" && last != nil {
 		// The kubelet's own message counts up.
-		return ofReason(fmt.Sprintf("the proxy keeps ending, last with exit code %d", last.ExitCode), w.Reason, last.Reason)
+		return ofReason(fmt.Sprintf("the proxy container keeps exiting, most recently with exit code %d", last.ExitCode), w.Reason, last.Reason)
 	}
 	return ofReason("", w.Reason, w.Message)
 }
 
 func whyNotYet(status *corev1.PodStatus, squid *corev1.ContainerStatus) string {
 	if c := find(status, corev1.PodScheduled); c != nil && c.Status == corev1.ConditionFalse {
-		return ofReason("no node takes the Pod", c.Reason, c.Message)
+		return ofReason("the Pod cannot be scheduled", c.Reason, c.Message)
 	}
 	if squid != nil && squid.State.Waiting != nil {
 		return ofReason("", squid.State.Waiting.Reason, squid.State.Waiting.Message)

@@ -54,7 +54,7 @@ func newLookup(ctx context.Context, h *host, c *Config, limit time.Duration) *lo
 }
 
 // errUnasked says that a domain has no address that is known, and that a source which may know it could not be asked.
-var errUnasked = errors.New("its address could not be asked for")
+var errUnasked = errors.New("its address could not be queried")
 
 // leases are those of one network, by MAC address, the newest first.
 type leases struct {

@@ -82,7 +82,7 @@ func TestReasonsOfACheck(t *testing.T) {
 		half   bool // some details are there
 	}
 	rows := []row{
-		{"another host", host("hostUUID: 00000000-0000-4000-8000-000000000000"), kvm.CheckHostMismatch, "another host answers", false},
+		{"another host", host("hostUUID: 00000000-0000-4000-8000-000000000000"), kvm.CheckHostMismatch, "does not match hostUUID", false},
 		{"no pool", host("pool: other"), kvm.CheckPoolNotFound, "'other'", true},
 		{"no network", host("network: other"), kvm.CheckNetworkNotFound, "'other'", true},
 		{"a pool that is off", pool("", libvirt.StoragePoolInactive), kvm.CheckPoolUnusable, "not running", true},

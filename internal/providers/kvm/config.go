@@ -16,22 +16,22 @@ const (
 
 // Config is the entry's `kvm` block.
 type Config struct {
-	// Hosts are the hypervisors, 1 to 256. Their names are in the IDs of instances: one in use can be neither renamed nor
+	// Hosts lists 1 to 256 hypervisors. Instance IDs contain the host's name, so a host with instances cannot be renamed or
 	// removed.
 	Hosts []HostConfig `json:"hosts"`
-	// Images and MachineTypes are what a Proxy's placement chooses from, at most 256 each. A change of an entry is one for new
-	// instances only; it replaces none.
+	// Images and MachineTypes define the names that a Proxy's placement may use, at most 256 each. Changes apply only to new
+	// instances.
 	Images       map[string]Image       `json:"images"`
 	MachineTypes map[string]MachineType `json:"machineTypes"`
-	// AddressSources are asked in this order for the address of a domain: lease (the DHCP server of a libvirt network), agent
-	// (qemu-guest-agent), arp (the host's neighbour table). Default: lease, agent.
+	// AddressSources lists where to look up a guest's address, in order: lease (the libvirt network's DHCP server), agent
+	// (qemu-guest-agent) or arp (the host's neighbour table). The default is lease, then agent.
 	AddressSources []string `json:"addressSources"`
-	// AddressFamily is ipv4, ipv6, or empty for IPv4 where there is one, else IPv6.
+	// AddressFamily is ipv4 or ipv6. By default IPv4 is preferred and IPv6 is the fallback.
 	AddressFamily string `json:"addressFamily"`
-	// InstallGuestAgent adds vendor data that installs qemu-guest-agent at the first boot, which takes a package mirror.
+	// InstallGuestAgent installs qemu-guest-agent at first boot through vendor data. The guest needs a package mirror.
 	InstallGuestAgent bool `json:"installGuestAgent"`
-	// Clients are the networks from which, as somebody has seen to, alone the guests can be reached. Without it every Proxy has
-	// to have credentials.
+	// Clients declares the networks that your own firewall allows to reach the guests. The operator does not verify it. Without
+	// it, every Proxy needs credentials.
 	Clients []netip.Prefix `json:"clients"`
 }
 
@@ -39,22 +39,22 @@ type Config struct {
 type HostConfig struct {
 	// Name is 1 to 63 characters of a-z, 0-9, '-' and '.'.
 	Name string `json:"name"`
-	// Region, where set, is what a Proxy's placement.region chooses hosts by.
+	// Region is matched against a Proxy's placement.region.
 	Region string `json:"region"`
-	// Address is a host name or IP address, with a port where it is not 22. Empty is this machine: Socket is opened directly.
+	// Address is a host name or IP address, with an optional SSH port. If it is empty, the operator opens Socket on its own
+	// machine.
 	Address string `json:"address"`
-	// User, KeyFile and KnownHostsFile are for SSH. The files are absolute paths, read anew for every connection.
+	// User, KeyFile and KnownHostsFile configure SSH. The files are absolute paths and are read for every new connection.
 	User           string `json:"user"`
 	KeyFile        string `json:"keyFile"`
 	KnownHostsFile string `json:"knownHostsFile"`
-	// Socket is libvirt's on that host; default /var/run/libvirt/libvirt-sock.
+	// Socket is the path of libvirt's socket on the host. It defaults to /var/run/libvirt/libvirt-sock.
 	Socket string `json:"socket"`
-	// HostUUID, where set, is compared with the one that the daemon names (virsh capabilities).
+	// HostUUID, if set, must match the UUID that libvirt reports (virsh capabilities).
 	HostUUID string `json:"hostUUID"`
-	// Pool is where volumes are made: one of type dir, fs or netfs; default "default".
+	// Pool is the storage pool for volumes, of type dir, fs or netfs. It defaults to "default".
 	Pool string `json:"pool"`
-	// Network is a libvirt network, Bridge a bridge of the host's; exactly one of them, "default" being the network when there
-	// is neither.
+	// Network names a libvirt network and Bridge a bridge on the host. Set at most one; the default is the network "default".
 	Network string `json:"network"`
 	Bridge  string `json:"bridge"`
 }
@@ -75,17 +75,17 @@ type MachineType struct {
 	VCPUs int32 `json:"vcpus"`
 	// MemoryMiB is 64 to 16777216.
 	MemoryMiB int64 `json:"memoryMiB"`
-	// DiskGiB is 1 to 65536. A base image that is larger makes a larger disk.
+	// DiskGiB is 1 to 65536. The disk is never smaller than the base image.
 	DiskGiB int64 `json:"diskGiB"`
-	// DomainType is kvm (default), or qemu where the hardware cannot help.
+	// DomainType is kvm (default), or qemu for hosts without hardware virtualization.
 	DomainType string `json:"domainType"`
-	// CPUMode is host-passthrough, host-model, maximum or empty for the hypervisor's default. Default with domainType kvm is
-	// host-passthrough.
+	// CPUMode is host-passthrough, host-model or maximum. It defaults to host-passthrough with domainType kvm, and otherwise to
+	// the hypervisor's default.
 	CPUMode string `json:"cpuMode"`
 	// Machine is QEMU's machine type, q35 by default.
 	Machine string `json:"machine"`
-	// SeedBus is how the guest finds its cloud-init data: virtio (a disk, default), scsi, sata or ide (CD-ROMs). Small cloud
-	// kernels lack drivers for the last two; ide needs the machine pc.
+	// SeedBus attaches the cloud-init data as a virtio disk (default) or as a scsi, sata or ide CD-ROM. Small cloud kernels lack
+	// drivers for the last two, and ide requires the machine pc.
 	SeedBus string `json:"seedBus"`
 }
 

@@ -27,7 +27,7 @@ var (
 
 func checkHosts(block provider.Block, c *Config) error {
 	if len(c.Hosts) == 0 || len(c.Hosts) > maxHosts {
-		return block.Errorf("hosts", "%d of them: want 1 to %d", len(c.Hosts), maxHosts)
+		return block.Errorf("hosts", "%d entries: want 1 to %d", len(c.Hosts), maxHosts)
 	}
 	seen, reached, known := map[string]bool{}, map[string]string{}, map[string]string{}
 	for i := range c.Hosts {
@@ -37,7 +37,7 @@ func checkHosts(block provider.Block, c *Config) error {
 			return block.Errorf(key("name"), "%s: want 1 to 63 characters of a-z, 0-9, '-' and '.', with a letter or digit at both ends", shown(h.Name))
 		}
 		if seen[h.Name] {
-			return block.Errorf(key("name"), "%s: there is another host of this name", shown(h.Name))
+			return block.Errorf(key("name"), "%s: another host has the same name", shown(h.Name))
 		}
 		seen[h.Name] = true
 		setDefault(&h.Socket, dial.DefaultSocket)
@@ -54,7 +54,7 @@ func checkHosts(block provider.Block, c *Config) error {
 		case !libvirtName.MatchString(h.Pool):
 			return block.Errorf(key("pool"), "%s: want the name of a storage pool", shown(h.Pool))
 		case h.Bridge != "" && h.Network != "":
-			return block.Errorf(key("bridge"), "%s: there is a network, too; want one of both", shown(h.Bridge))
+			return block.Errorf(key("bridge"), "%s: network is also set; set only one of the two", shown(h.Bridge))
 		case h.Bridge != "" && !bridgeName.MatchString(h.Bridge):
 			return block.Errorf(key("bridge"), "%s: want the name of a bridge, at most 15 characters", shown(h.Bridge))
 		case h.Network != "" && !libvirtName.MatchString(h.Network):
@@ -67,13 +67,13 @@ func checkHosts(block provider.Block, c *Config) error {
 			}
 			h.HostUUID = id.String()
 			if other, ok := known[h.HostUUID]; ok {
-				return block.Errorf(key("hostUUID"), "%s: host %s has it, too; instances of one would be taken for the other's", shown(h.HostUUID), other)
+				return block.Errorf(key("hostUUID"), "%s: host %s has the same UUID; list each hypervisor only once", shown(h.HostUUID), other)
 			}
 			known[h.HostUUID] = h.Name
 		}
 		way := strings.ToLower(h.Address) + " " + h.Socket
 		if other, ok := reached[way]; ok {
-			return block.Errorf(key("address"), "%s: host %s is reached there, too; instances of one would be taken for the other's", shown(h.Address), other)
+			return block.Errorf(key("address"), "%s: host %s has the same address; list each hypervisor only once", shown(h.Address), other)
 		}
 		reached[way] = h.Name
 	}
@@ -88,7 +88,7 @@ func checkReach(block provider.Block, key func(string) string, h *HostConfig) er
 	if h.Address == "" {
 		for _, of := range []struct{ name, value string }{{"user", h.User}, {"keyFile", h.KeyFile}, {"knownHostsFile", h.KnownHostsFile}} {
 			if of.value != "" {
-				return block.Errorf(key(of.name), "it is for SSH, and there is no address")
+				return block.Errorf(key(of.name), "applies only to SSH and requires address")
 			}
 		}
 		return nil
@@ -127,7 +127,7 @@ func addressable(address string) bool {
 
 func checkImages(block provider.Block, c *Config) error {
 	if len(c.Images) > maxCatalogue {
-		return block.Errorf("images", "%d of them: at most %d are allowed", len(c.Images), maxCatalogue)
+		return block.Errorf("images", "%d entries: at most %d are allowed", len(c.Images), maxCatalogue)
 	}
 	for _, name := range sorted(c.Images) {
 		key, img := "images."+name, c.Images[name]
@@ -152,7 +152,7 @@ func checkImages(block provider.Block, c *Config) error {
 
 func checkMachineTypes(block provider.Block, c *Config) error {
 	if len(c.MachineTypes) > maxCatalogue {
-		return block.Errorf("machineTypes", "%d of them: at most %d are allowed", len(c.MachineTypes), maxCatalogue)
+		return block.Errorf("machineTypes", "%d entries: at most %d are allowed", len(c.MachineTypes), maxCatalogue)
 	}
 	for _, name := range sorted(c.MachineTypes) {
 		key, m := "machineTypes."+name, c.MachineTypes[name]
@@ -183,9 +183,9 @@ func checkMachineTypes(block provider.Block, c *Config) error {
 		case !slices.Contains([]string{busVirtio, busSCSI, busSATA, busIDE}, m.SeedBus):
 			return block.Errorf(key+".seedBus", "%s: want virtio, scsi, sata or ide", shown(m.SeedBus))
 		case m.SeedBus == busIDE && !isPC:
-			return block.Errorf(key+".seedBus", "%s: the machine %s has no such bus, pc has", shown(m.SeedBus), m.Machine)
+			return block.Errorf(key+".seedBus", "%s: the machine %s has no such bus; use pc", shown(m.SeedBus), m.Machine)
 		case m.SeedBus == busSATA && isPC:
-			return block.Errorf(key+".seedBus", "%s: the machine %s has no such bus, q35 has", shown(m.SeedBus), m.Machine)
+			return block.Errorf(key+".seedBus", "%s: the machine %s has no such bus; use q35", shown(m.SeedBus), m.Machine)
 		}
 		c.MachineTypes[name] = m
 	}
@@ -206,7 +206,7 @@ func checkAddresses(block provider.Block, c *Config) error {
 	}
 	for i := range c.Hosts {
 		if c.Hosts[i].Bridge != "" {
-			return block.Errorf("addressSources", "only leases, which host %s with its bridge does not have: add agent or arp", c.Hosts[i].Name)
+			return block.Errorf("addressSources", "host %s uses a bridge, which has no DHCP leases: add agent or arp", c.Hosts[i].Name)
 		}
 	}
 	return nil
@@ -214,7 +214,7 @@ func checkAddresses(block provider.Block, c *Config) error {
 
 func checkClients(block provider.Block, c *Config) error {
 	if len(c.Clients) > 1024 {
-		return block.Errorf("clients", "%d of them: at most 1024 are allowed", len(c.Clients))
+		return block.Errorf("clients", "%d entries: at most 1024 are allowed", len(c.Clients))
 	}
 	for i, p := range c.Clients {
 		if err := provider.CheckClients(p); err != nil {
@@ -227,7 +227,7 @@ func checkClients(block provider.Block, c *Config) error {
 // shown quotes a value that is not what it should be, unless it looks as if a password or a key was put there.
 func shown(value string) string {
 	if len(value) > 300 || strings.ContainsAny(value, "@\n\r") || strings.Contains(value, "://") || strings.Contains(value, "-----BEGIN") {
-		return "what stands there, which is not shown,"
+		return "(value not shown)"
 	}
 	return strconv.Quote(value)
 }

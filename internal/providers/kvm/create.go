@@ -32,7 +32,7 @@ func (p *Provider) create(ctx context.Context, req provider.CreateRequest, ref p
 		return err
 	}
 	if at.String() != ref.ID || req.UID != ref.UID {
-		return provider.Wrap(provider.ErrPermanent, op, p.name, ref.ID, fmt.Errorf("the plan leads to %s", at))
+		return provider.Wrap(provider.ErrPermanent, op, p.name, ref.ID, fmt.Errorf("the request now resolves to a different instance ID, %s", at))
 	}
 	if err := p.window.CheckSend(p.name, ref); err != nil {
 		return err
@@ -68,7 +68,7 @@ type making struct {
 	base baseimage.Base
 }
 
-var errOtherSpec = errors.New("what stands there was begun from another spec, and is not completed")
+var errOtherSpec = errors.New("found a partly created VM with a different spec; not resuming it")
 
 func (m *making) run(ctx context.Context) (err error) {
 	f, err := m.p.look(ctx, m.h, m.at, m.ref.UID, m.ref.Attempt)
@@ -80,7 +80,7 @@ func (m *making) run(ctx context.Context) (err error) {
 			return err
 		}
 		if !halfMade(f.power) {
-			logger(ctx).V(2).Info("the domain is there already")
+			logger(ctx).V(2).Info("the domain already exists")
 			return nil // it is started last, so all of it was
 		}
 		if f.marks.Spec != m.req.Spec {
@@ -170,12 +170,12 @@ func (m *making) disk(ctx context.Context) error {
 		return err
 	}
 	if b := desc.BackingStore; b == nil || b.Path != basePath || b.Format == nil || b.Format.Type != m.base.Format {
-		return errors.New("the disk that is there stands on another base image, and is not reused")
+		return errors.New("the existing disk uses a different base image and is not reused")
 	}
 	if s, err := volumeSizes(ctx, m.h, v); err != nil {
 		return err
 	} else if s.capacity != capacity {
-		return fmt.Errorf("the disk that is there has %d bytes, not %d, and is not reused", s.capacity, capacity)
+		return fmt.Errorf("the existing disk has %d bytes, not %d, and is not reused", s.capacity, capacity)
 	}
 	return nil
 }
@@ -208,7 +208,7 @@ func (m *making) seed(ctx context.Context) error {
 			return err
 		}
 		if s.capacity != size {
-			return fmt.Errorf("the seed that is there has %d bytes, not %d", s.capacity, size)
+			return fmt.Errorf("the existing seed volume has %d bytes, not %d", s.capacity, size)
 		}
 	} else if err != nil {
 		return m.h.explainFull(ctx, m.h, m.pool.StoragePool, size, err)

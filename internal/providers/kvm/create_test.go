@@ -178,9 +178,9 @@ func TestADiskThatIsThere(t *testing.T) {
 		{"the same", func(*libvirttest.Shape) {}, ""},
 		{"a smaller one", func(s *libvirttest.Shape) { s.Capacity-- }, "has 4294967295 bytes, not 4294967296"},
 		{"a larger one", func(s *libvirttest.Shape) { s.Capacity++ }, "has 4294967297 bytes, not 4294967296"},
-		{"another base", func(s *libvirttest.Shape) { s.Backing = libvirttest.PoolFolder + "/other|raw" }, "another base image"},
-		{"the base as another format", func(s *libvirttest.Shape) { s.Backing = strings.Replace(s.Backing, "|raw", "|qcow2", 1) }, "another base image"},
-		{"none", func(s *libvirttest.Shape) { s.Backing = "" }, "another base image"},
+		{"another base", func(s *libvirttest.Shape) { s.Backing = libvirttest.PoolFolder + "/other|raw" }, "different base image"},
+		{"the base as another format", func(s *libvirttest.Shape) { s.Backing = strings.Replace(s.Backing, "|raw", "|qcow2", 1) }, "different base image"},
+		{"none", func(s *libvirttest.Shape) { s.Backing = "" }, "different base image"},
 	} {
 		w := newT(t)
 		req := w.request()
@@ -238,7 +238,7 @@ func TestASeedThatIsThere(t *testing.T) {
 	before, _ := w.daemons[hostA].Volume(w.volume(ref, "seed.iso"))
 	other := req
 	other.CloudInit += strings.Repeat("#", 4096)
-	expect(t, "a seed of another size", w.provider().Create(t.Context(), other, ref), provider.ErrTransient, "", "the seed that is there")
+	expect(t, "a seed of another size", w.provider().Create(t.Context(), other, ref), provider.ErrTransient, "", "the existing seed volume")
 	if after, _ := w.daemons[hostA].Volume(w.volume(ref, "seed.iso")); string(after) != string(before) || w.only().State != libvirt.DomainShutoff {
 		t.Error("it was written over, or started")
 	}
@@ -255,7 +255,7 @@ func TestACreationOfAnotherSpec(t *testing.T) {
 	other := req
 	other.Spec = "v1-fedcba9876543210"
 	calls := w.since(func() {
-		expect(t, "another spec", w.provider().Create(t.Context(), other, ref), provider.ErrTransient, "", "another spec")
+		expect(t, "another spec", w.provider().Create(t.Context(), other, ref), provider.ErrTransient, "", "different spec")
 	})
 	if got := changes(calls); len(got) > 0 {
 		t.Errorf("changes %v", got)

@@ -64,7 +64,7 @@ const undefineAll = libvirt.DomainUndefineManagedSave | libvirt.DomainUndefineSn
 // maxStarts is how often somebody may start a domain while it is being removed.
 const maxStarts = 3
 
-var errStarted = errors.New("somebody keeps starting the domain")
+var errStarted = errors.New("the domain keeps being restarted; stop the script or autostart that starts it")
 
 func (p *Provider) remove(ctx context.Context, h *host, at place, ref provider.Ref, f *found) error {
 	for range maxStarts {

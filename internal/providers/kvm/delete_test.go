@@ -187,7 +187,7 @@ func TestADomainThatIsStartedMeanwhile(t *testing.T) {
 		d.Set(name, libvirt.DomainRunning, 1) // it has become one that exists as long as it runs
 		return nil
 	})
-	expect(t, "one that is always started", p.Delete(t.Context(), ref), provider.ErrTransient, "", "keeps starting")
+	expect(t, "one that is always started", p.Delete(t.Context(), ref), provider.ErrTransient, "", "keeps being restarted")
 	if rounds.Load() != 3 {
 		t.Errorf("%d rounds", rounds.Load())
 	}

@@ -224,7 +224,7 @@ func TestErrorsOfTheOpening(t *testing.T) {
 	_, err := open(", hostUUID: "+strings.ToUpper(w.daemons[hostA].UUID())).Get(t.Context(), ref)
 	must(w.t, err)
 	_, err = open(", hostUUID: 00000000-0000-4000-8000-000000000000").Get(t.Context(), ref)
-	expect(t, "another host", err, provider.ErrDenied, "", "another host answers")
+	expect(t, "another host", err, provider.ErrDenied, "", "does not match hostUUID")
 	saying := func(err error) {
 		w.speak = func(string, speaking) speaking {
 			return func(net.Conn) (session.API, error) { return nil, err }
@@ -273,7 +273,7 @@ func TestACallWithoutAnAnswer(t *testing.T) {
 			w.wires[hostA].Add(libvirttest.On(call), func(string, func() error) error { <-hang; return errLost })
 			began := time.Now()
 			err := steps[i].do(t.Context())
-			expect(t, op, err, provider.ErrTransient, provider.ReasonUnreachable, "no answer to "+call+" within 20s")
+			expect(t, op, err, provider.ErrTransient, provider.ReasonUnreachable, "no response to "+call+" within 20s")
 			if d := time.Since(began); d != kvm.CallLimit {
 				t.Errorf("%s took %v", op, d)
 			}

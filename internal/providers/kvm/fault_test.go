@@ -106,7 +106,7 @@ func blackHole(t *testing.T, w *world, p *kvm.Provider, host *wiretest.Server, o
 		}
 	}
 	if op != "list" && call != "DomainAgentSetResponseTimeout" {
-		expect(t, op, err, provider.ErrTransient, provider.ReasonUnreachable, "no answer to "+call+" within 20s")
+		expect(t, op, err, provider.ErrTransient, provider.ReasonUnreachable, "no response to "+call+" within 20s")
 	}
 	if d := time.Since(began); d > w.window.CallTimeout {
 		t.Errorf("it took %v", d)

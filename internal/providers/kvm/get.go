@@ -11,11 +11,11 @@ import (
 )
 
 const (
-	nothingYet     = "nothing is to be seen yet"
+	nothingYet     = "the instance is not visible at the backend yet"
 	noAddress      = "the guest has no address yet"
-	lostAddress    = "the domain runs, and no address of it is known any more"
-	unaskedAddress = "the domain runs, and its address could not be asked for"
-	domainGone     = "the domain is gone, volumes of it are left"
+	lostAddress    = "the domain is running but no longer has a known address"
+	unaskedAddress = "the domain is running but its address could not be queried"
+	domainGone     = "the domain is gone but its volumes still exist"
 )
 
 // bootLimit is how old a domain may get without an address that is still about to come up. One that has run for longer has

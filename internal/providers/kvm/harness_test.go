@@ -82,7 +82,7 @@ func (w *world) environment() *providertest.Env {
 			bad("placement.image", "alpine", func(r *provider.CreateRequest) { r.Placement.Image = "alpine" }),
 			bad("port", "70000", func(r *provider.CreateRequest) { r.Port = 70000 }),
 			bad("name", "proxy-somebody", func(r *provider.CreateRequest) { r.Name = "proxy-somebody" }),
-			bad("marks", "exit\\x01", func(r *provider.CreateRequest) { r.ProxyName = "exit\x01" }),
+			bad("ownership metadata", "exit\\x01", func(r *provider.CreateRequest) { r.ProxyName = "exit\x01" }),
 			bad("cloudInit", "bytes", func(r *provider.CreateRequest) { r.CloudInit = strings.Repeat("x", 3<<20) }),
 		},
 		ForeignIDs: []string{"hosts/hv-c/domains/" + provider.NameFromUID("x")},

@@ -102,7 +102,7 @@ func (c *claims) take(uuid, name string) error {
 type sameHostError struct{ other string }
 
 func (e *sameHostError) Error() string {
-	return "the host's UUID is that of host " + e.other + " of this entry; if they are two, give each its own host_uuid in libvirtd.conf"
+	return "the host has the same UUID as host " + e.other + " of this provider; if they are different machines, give each its own host_uuid in libvirtd.conf"
 }
 
 func (e *sameHostError) Unwrap() error { return provider.ErrDenied }
@@ -121,9 +121,9 @@ func newAgents() *agents {
 
 var (
 	// errAsked: the guest has not answered the last time yet, which is as good as having no agent.
-	errAsked = errors.New("the guest's agent has not answered the last call yet")
+	errAsked = errors.New("the guest agent has not responded to the previous call yet")
 	// errCrowded: others hold all places. That says nothing of this guest.
-	errCrowded = errors.New("too many guests are being asked already")
+	errCrowded = errors.New("too many guest agent queries are in progress")
 )
 
 // take reserves the right to ask a guest, and waits for it until patience ends. The error is errAsked or errCrowded.

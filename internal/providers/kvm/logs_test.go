@@ -112,7 +112,7 @@ func TestLogsOfACall(t *testing.T) {
 			"the same once more", nil, "create", ref.ID, req.Name,
 			func(ctx context.Context) error { return w.p.Create(ctx, req, ref) },
 			[]string{"call succeeded ok"},
-			append(lookups[:3:3], "the domain is there already"),
+			append(lookups[:3:3], "the domain already exists"),
 		},
 		{
 			"a look", func() { w.daemons[hostA].Boot() }, "get", ref.ID, req.Name,

@@ -29,10 +29,10 @@ func (p *Provider) strange(h *host, f *found, uid string) error {
 		return err
 	}
 	if f.record.Host != h.config.Name {
-		return fmt.Errorf("it was made when this host was called %q", f.record.Host)
+		return fmt.Errorf("the domain was created when this host was named %q", f.record.Host)
 	}
 	if f.uuid() != domainUUID(p.owner, f.marks.UID, f.marks.Attempt) {
-		return errors.New("it is a copy of an instance, with its marks but a UUID of its own")
+		return errors.New("the domain is a copy of an instance: it has the same ownership metadata but a different UUID")
 	}
 	return nil
 }
@@ -121,7 +121,7 @@ func (p *Provider) sameAttempt(op string, h *host, ref provider.Ref, f *found) e
 		return provider.Wrap(provider.ErrConflict, op, p.name, ref.ID, err)
 	}
 	if f.marks.Attempt != ref.Attempt {
-		return provider.Wrap(provider.ErrTransient, op, p.name, ref.ID, fmt.Errorf("attempt %d stands there, not %d", f.marks.Attempt, ref.Attempt)).
+		return provider.Wrap(provider.ErrTransient, op, p.name, ref.ID, fmt.Errorf("the existing instance is from attempt %d, not %d", f.marks.Attempt, ref.Attempt)).
 			WithReason(provider.ReasonAttemptMismatch)
 	}
 	return nil

@@ -26,11 +26,11 @@ func (p *Provider) placeOf(op, id string) (place, *host, error) {
 	}
 	part := strings.Split(id, "/")
 	if len(part) != 4 || part[0] != "hosts" || part[2] != "domains" || !hostName.MatchString(part[1]) || !instanceName.MatchString(part[3]) {
-		return mismatch("the ID is not that of a domain of this operator")
+		return mismatch("the ID does not identify a domain of this operator")
 	}
 	h := p.hosts[part[1]]
 	if h == nil {
-		return mismatch("host %q is not one of this provider entry", part[1])
+		return mismatch("host %q is not configured for this provider", part[1])
 	}
 	return place{part[1], part[3]}, h, nil
 }
@@ -64,7 +64,7 @@ func (p *Provider) planned(req provider.CreateRequest) (place, error) {
 		}
 	}
 	if place.host == "" {
-		return place, fmt.Errorf("placement.region %q: no host is in it", region)
+		return place, fmt.Errorf("placement.region %q: no host is in this region", region)
 	}
 	return place, nil
 }

@@ -82,13 +82,13 @@ func (p *Provider) check(op, id string, req provider.CreateRequest) (place, erro
 	at, err := p.planned(req)
 	switch {
 	case req.Name != provider.NameFromUID(req.UID):
-		return at, permanent("name %q: want the one that belongs to UID %q", req.Name, req.UID)
+		return at, permanent("name %q: want the name derived from UID %q", req.Name, req.UID)
 	case !uidPattern.MatchString(req.UID):
 		return at, permanent("UID %q: want at most 64 letters, digits and '-'", req.UID)
 	case len(req.Namespace)+len(req.ProxyName)+len(req.Spec) > maxMarks:
-		return at, permanent("marks: %d bytes, at most %d are allowed", len(req.Namespace)+len(req.ProxyName)+len(req.Spec), maxMarks)
+		return at, permanent("ownership metadata has %d bytes, at most %d are allowed", len(req.Namespace)+len(req.ProxyName)+len(req.Spec), maxMarks)
 	case !representable(req.Namespace), !representable(req.ProxyName), !representable(req.Spec):
-		return at, permanent("marks of %q: they have characters that a domain's metadata cannot hold", req.Namespace+"/"+req.ProxyName)
+		return at, permanent("ownership metadata of %q contains characters that a domain's metadata cannot hold", req.Namespace+"/"+req.ProxyName)
 	case req.Port < 1 || req.Port > 65535:
 		return at, permanent("port %d: want 1 to 65535", req.Port)
 	case err != nil:
@@ -115,9 +115,9 @@ func (p *Provider) checkOpen(req provider.CreateRequest) error {
 	case len(p.config.Clients) > 0:
 		return nil
 	case req.Credentials == nil:
-		return errors.New("spec.auth: whoever reaches the guest could use the proxy, since neither credentials nor the provider entry's clients restrict it")
+		return errors.New("spec.auth: anyone who can reach the guest could use the proxy; set spec.auth or the provider's clients")
 	case req.Credentials.Password == "" || !strings.Contains(req.CloudInit, req.Credentials.Password):
-		return errors.New("spec.auth: it has no effect, for cloudInit does not use ${PROXY_PASSWORD}; whoever reaches the guest could use the proxy")
+		return errors.New("spec.auth: has no effect because cloudInit does not use ${PROXY_PASSWORD}, so anyone who can reach the guest could use the proxy")
 	}
 	return nil
 }
@@ -125,7 +125,7 @@ func (p *Provider) checkOpen(req provider.CreateRequest) error {
 // names lists the keys of a catalogue.
 func names[V any](catalogue map[string]V) string {
 	if len(catalogue) == 0 {
-		return "those that the provider entry defines, which are none"
+		return "the provider's names, because it defines none"
 	}
 	return strings.Join(sorted(catalogue), ", ")
 }
@@ -164,10 +164,10 @@ func (p *Provider) fits(ctx context.Context, h *host, at place, req provider.Cre
 		return err
 	}
 	if free+heldMemory < memory {
-		return &fullError{fmt.Sprintf("too little memory is free for machineType %q, which takes %d MiB", req.Placement.MachineType, memory)}
+		return &fullError{fmt.Sprintf("not enough free memory for machineType %q, which needs %d MiB", req.Placement.MachineType, memory)}
 	}
 	if available+heldDisk < disk {
-		return &fullError{fmt.Sprintf("pool %s has too little room for machineType %q, whose disk may take %d GiB", h.config.Pool, req.Placement.MachineType, (disk+uint64(gib)-1)>>30)}
+		return &fullError{fmt.Sprintf("pool %s does not have enough free space for machineType %q, whose disk can grow to %d GiB", h.config.Pool, req.Placement.MachineType, (disk+uint64(gib)-1)>>30)}
 	}
 	return nil
 }
@@ -218,7 +218,7 @@ func (h *host) memory(ctx context.Context) (map[string]uint64, error) {
 			return nil, err
 		}
 		if n < 1 || n > 64 {
-			return nil, errors.New("the host has no statistics of its memory")
+			return nil, errors.New("the host reports no memory statistics")
 		}
 		stats, _, err := api.NodeGetMemoryStats(n, everyCell, 0)
 		out := map[string]uint64{}

@@ -45,9 +45,9 @@ type noAnswerError struct {
 
 func (e *noAnswerError) Error() string {
 	if e.domain {
-		return "no answer to " + e.call + " in time; the domain may be held up"
+		return "no response to " + e.call + " in time; the domain may be hung"
 	}
-	return "no answer to " + e.call + " within " + callLimit.String()
+	return "no response to " + e.call + " within " + callLimit.String()
 }
 
 // ask makes one call. What it returns is nobody else's: a call that was given up may still be writing its own copy.

@@ -60,7 +60,7 @@ func TestSample(t *testing.T) {
 // TestSampleConfigsDecode: so do the entry of the sample of a configuration and that of the overlay.
 func TestSampleConfigsDecode(t *testing.T) {
 	_, hidden, found := strings.Cut(textOf(t, samples+"providers-config.yaml"), "# - name: hypervisors\n")
-	entry, _, end := strings.Cut(hidden, "# A VM of Compute Engine")
+	entry, _, end := strings.Cut(hidden, "# A Compute Engine VM")
 	if !found || !end {
 		t.Fatal("the sample of a configuration has no entry for hypervisors before that for a cloud")
 	}

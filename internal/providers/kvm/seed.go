@@ -57,7 +57,7 @@ func seedISO(instanceID, hostname, userData string, agent bool) (image []byte, e
 // seedError leaves out the path of the temporary folder, which is another one each time.
 func seedError(err error) error {
 	if e, ok := errors.AsType[*os.PathError](err); ok {
-		return fmt.Errorf("making the seed in the temporary folder %s: %s: %w", os.TempDir(), e.Op, e.Err)
+		return fmt.Errorf("building the cloud-init seed in the temporary directory %s: %s: %w", os.TempDir(), e.Op, e.Err)
 	}
-	return fmt.Errorf("making the seed: %w", err)
+	return fmt.Errorf("building the cloud-init seed: %w", err)
 }

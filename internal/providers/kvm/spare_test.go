@@ -49,7 +49,7 @@ func TestADomainThatIsStuck(t *testing.T) {
 			} else {
 				err = p.Create(ctx, req, ref)
 			}
-			expect(t, tc.call, err, provider.ErrTransient, "", tc.call, "held up")
+			expect(t, tc.call, err, provider.ErrTransient, "", tc.call, "may be hung")
 			if ctx.Err() != nil {
 				t.Errorf("%s: the caller's time was used up", tc.call)
 			}

@@ -60,7 +60,7 @@ func paused(reason libvirt.DomainPausedReason) condition {
 	case libvirt.DomainPausedStartingUp:
 		return condition{state: provider.StateProvisioning, message: "the domain is starting"}
 	case libvirt.DomainPausedUser:
-		return condition{state: provider.StateUnknown, message: "somebody has paused the domain"}
+		return condition{state: provider.StateUnknown, message: "the domain was paused by a user"}
 	default:
 		return condition{state: provider.StateUnknown, message: fmt.Sprintf("the domain is paused (reason %d)", reason)}
 	}
@@ -72,15 +72,15 @@ func off(reason libvirt.DomainShutoffReason) condition {
 	case libvirt.DomainShutoffShutdown:
 		return stopped("the guest has shut down")
 	case libvirt.DomainShutoffDestroyed:
-		return stopped("the domain was switched off")
+		return stopped("the domain was powered off")
 	case libvirt.DomainShutoffCrashed:
 		return stopped("the domain has crashed")
 	case libvirt.DomainShutoffSaved:
-		return stopped("the domain was saved and switched off")
+		return stopped("the domain was saved and powered off")
 	case libvirt.DomainShutoffFailed:
 		return condition{state: provider.StateFailed, class: provider.ErrTransient, message: "the domain did not start"}
 	case libvirt.DomainShutoffUnknown:
-		return stopped("the domain is off, as after a restart of its host")
+		return stopped("the domain is off, probably because its host restarted")
 	default:
 		return stopped(fmt.Sprintf("the domain is off (reason %d)", reason))
 	}

@@ -35,7 +35,7 @@ func TestStates(t *testing.T) {
 		{running, 99, "Running", ""},
 		{blocked, 0, "Running", ""},
 		{paused, int32(libvirt.DomainPausedUnknown), "Unknown", "reason 0"},
-		{paused, int32(libvirt.DomainPausedUser), "Unknown", "somebody has paused"},
+		{paused, int32(libvirt.DomainPausedUser), "Unknown", "paused by a user"},
 		{paused, int32(libvirt.DomainPausedMigration), "Unknown", "reason 2"},
 		{paused, int32(libvirt.DomainPausedSave), "Unknown", "reason 3"},
 		{paused, int32(libvirt.DomainPausedDump), "Unknown", "reason 4"},
@@ -52,9 +52,9 @@ func TestStates(t *testing.T) {
 		{paused, 99, "Unknown", "reason 99"},
 		{libvirt.DomainShutdown, 0, "Unknown", "shutting down"},
 		{libvirt.DomainShutdown, 1, "Unknown", "shutting down"},
-		{off, int32(libvirt.DomainShutoffUnknown), "Provisioning", "nothing is to be seen"}, // the window is open
+		{off, int32(libvirt.DomainShutoffUnknown), "Provisioning", "not visible at the backend"}, // the window is open
 		{off, int32(libvirt.DomainShutoffShutdown), "Stopped", "guest has shut down"},
-		{off, int32(libvirt.DomainShutoffDestroyed), "Stopped", "switched off"},
+		{off, int32(libvirt.DomainShutoffDestroyed), "Stopped", "powered off"},
 		{off, int32(libvirt.DomainShutoffCrashed), "Stopped", "crashed"},
 		{off, int32(libvirt.DomainShutoffMigrated), "Stopped", "reason 4"},
 		{off, int32(libvirt.DomainShutoffSaved), "Stopped", "saved"},
@@ -98,7 +98,7 @@ func TestAHalfMadeDomain(t *testing.T) {
 	}
 	w.expect(t, "an older attempt's, within the window", p, w.ref(req, 2), "Stopped (attempt 1)")
 	w.expect(t, "after the window", p, w.old(ref), "Stopped")
-	if inst, err := p.Get(t.Context(), w.old(ref)); err != nil || inst.Message != "the domain is off, as after a restart of its host" || inst.Marks != owner.MarksFor(req, ref) {
+	if inst, err := p.Get(t.Context(), w.old(ref)); err != nil || inst.Message != "the domain is off, probably because its host restarted" || inst.Marks != owner.MarksFor(req, ref) {
 		t.Errorf("%+v, %v", inst, err)
 	}
 	if shown, _ := w.list(p); len(shown) != 1 || shown[0] != "Stopped "+ref.ID {
@@ -234,7 +234,7 @@ func TestAStrangerBesideOurVolumes(t *testing.T) {
 	d.Place(name, "")
 	w.expect(t, "within the window", p, ref, "conflict AbsenceUnproven")
 	w.expect(t, "after it", p, w.old(ref), "Terminated")
-	expect(t, "Delete", p.Delete(t.Context(), ref), provider.ErrConflict, "", "without marks")
+	expect(t, "Delete", p.Delete(t.Context(), ref), provider.ErrConflict, "", "lacks this operator's ownership labels")
 	if left := w.instances(); len(left) != 0 {
 		t.Errorf("left %q", left)
 	}
@@ -258,7 +258,7 @@ func TestVolumesAlone(t *testing.T) {
 	must(w.t, err)
 	want := owner.MarksFor(req, ref)
 	want.Namespace, want.Name, want.Spec = "", "", ""
-	if inst.Marks != want || inst.Identity != kvm.DomainUUID(owner, req.UID, 1) || inst.Message != "the domain is gone, volumes of it are left" || inst.ID != ref.ID {
+	if inst.Marks != want || inst.Identity != kvm.DomainUUID(owner, req.UID, 1) || inst.Message != "the domain is gone but its volumes still exist" || inst.ID != ref.ID {
 		t.Errorf("%+v, want the marks %+v", inst, want)
 	}
 	l, err := p.ListByTag(t.Context())
@@ -320,7 +320,7 @@ func TestAGuestWithoutAnAddress(t *testing.T) {
 	w.expect(t, "after half an hour less a second", p, ref, "Provisioning")
 	w.clock.Step(time.Second)
 	w.expect(t, "after half an hour", p, ref, "Unknown")
-	if inst, err := p.Get(t.Context(), ref); err != nil || !strings.Contains(inst.Message, "no address of it is known any more") {
+	if inst, err := p.Get(t.Context(), ref); err != nil || !strings.Contains(inst.Message, "no longer has a known address") {
 		t.Errorf("%+v, %v", inst, err)
 	}
 	w.daemons[hostA].Boot()

@@ -71,7 +71,7 @@ func TestThePlaceIsTaken(t *testing.T) {
 	req, ref := w.made(p)
 	for _, attempt := range []int64{2, 7} {
 		calls := w.since(func() {
-			expect(t, "another attempt", p.Create(t.Context(), req, w.ref(req, attempt)), provider.ErrTransient, provider.ReasonAttemptMismatch, "attempt 1 stands there")
+			expect(t, "another attempt", p.Create(t.Context(), req, w.ref(req, attempt)), provider.ErrTransient, provider.ReasonAttemptMismatch, "is from attempt 1")
 		})
 		if got := changes(calls); len(got) > 0 {
 			t.Errorf("changes %v", got)
@@ -81,10 +81,10 @@ func TestThePlaceIsTaken(t *testing.T) {
 	// What was not planned is not made.
 	other := w.ref(req, 1)
 	other.ID = "hosts/" + hostB + "/domains/" + req.Name
-	expect(t, "another place", p.Create(t.Context(), req, other), provider.ErrPermanent, "", "the plan leads to "+ref.ID)
+	expect(t, "another place", p.Create(t.Context(), req, other), provider.ErrPermanent, "", "resolves to a different instance ID, "+ref.ID)
 	other = w.ref(req, 1)
 	other.UID = "x"
-	expect(t, "another UID", p.Create(t.Context(), req, other), provider.ErrPermanent, "", "the plan leads to "+ref.ID)
+	expect(t, "another UID", p.Create(t.Context(), req, other), provider.ErrPermanent, "", "resolves to a different instance ID, "+ref.ID)
 }
 
 // What a start that is refused means depends on whether the domain runs.

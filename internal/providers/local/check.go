@@ -50,7 +50,7 @@ func (p *Provider) Check(ctx context.Context) []provider.TargetStatus {
 	}
 	return []provider.TargetStatus{{
 		Target: p.host, Reason: provider.CheckTimeout, Details: map[string]string{},
-		Message: "no answer in time: the state folder hangs, or another process keeps it locked",
+		Message: "the check timed out: the state directory's file system hangs, or another process holds its lock",
 	}}
 }
 

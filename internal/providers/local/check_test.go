@@ -148,7 +148,7 @@ func TestTheCheckOfTheFileSystem(t *testing.T) {
 		files = append(files, filepath.Join(w.dir, "fill-"+string(rune('A'+i))))
 		must(w.t, os.WriteFile(files[i], nil, 0o600))
 	}
-	w.expectCheck("with few files left", p, local.CheckStateDirFull, "16 files")
+	w.expectCheck("with few files left", p, local.CheckStateDirFull, "16 free inodes")
 	for _, file := range files {
 		must(w.t, os.Remove(file))
 	}
@@ -213,7 +213,7 @@ func TestTheCheckHasALimitOfItsOwn(t *testing.T) {
 	p := w.provider()
 	defer w.keepLocked("")()
 	began := time.Now()
-	w.expectCheck("while the folder is locked", p, provider.CheckTimeout, "locked")
+	w.expectCheck("while the folder is locked", p, provider.CheckTimeout, "holds its lock")
 	timing.AtMost(t, "local_check_of_locked_directory", time.Since(began), 5*time.Second)
 }
 

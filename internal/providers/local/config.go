@@ -23,27 +23,29 @@ const (
 
 // Config is the entry's `local` block.
 type Config struct {
-	// Host is the name under which this host appears in IDs: 1 to 63 characters of a-z, 0-9, '-' and '.'; the hostname
-	// when empty. It must not change while instances exist.
+	// Host is this host's name in instance IDs: 1 to 63 characters of a-z, 0-9, '-' and '.'. It defaults to the hostname and
+	// must not change while instances exist.
 	Host string `json:"host"`
-	// StateDir is the folder of records, absolute; it is made if missing. Two entries must not share one.
+	// StateDir is the absolute path of the directory for instance records. It is created if missing. Two providers must not
+	// share one.
 	StateDir string `json:"stateDir"`
-	// Binary is the egress-proxy to run; when empty, the one beside the operator, else the one in PATH.
+	// Binary is the path of egress-proxy. By default the operator looks next to its own binary, then in PATH.
 	Binary string `json:"binary"`
-	// Pool lists the slots. Every instance takes one address of it.
+	// Pool lists the available addresses. Each instance uses one.
 	Pool []PoolEntry `json:"pool"`
-	// AllowClients are the networks whose clients may connect. Needed for listen addresses other than loopback unless
-	// the Proxy has credentials.
+	// AllowClients lists the networks that clients may connect from. It is required for non-loopback listen addresses unless the
+	// Proxy has credentials.
 	AllowClients []netip.Prefix `json:"allowClients"`
-	// AllowDestinations opens networks that the proxy refuses otherwise: loopback, private, link-local and the like.
+	// AllowDestinations lists networks that the proxy may connect to although they are loopback, private, link-local or
+	// otherwise special.
 	AllowDestinations []netip.Prefix `json:"allowDestinations"`
 }
 
 // PoolEntry is one slot, or as many as its network has addresses.
 type PoolEntry struct {
-	// Listen is an address, or a network of which every address is a slot with itself as exit.
+	// Listen is an IP address, or a network in which each address is both a listen and an exit address.
 	Listen string `json:"listen"`
-	// Exit is the source address towards targets; the listen address when empty. Only with a single listen address.
+	// Exit is the source address for outgoing requests. It defaults to the listen address and cannot be set for a network.
 	Exit string `json:"exit"`
 }
 

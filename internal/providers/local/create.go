@@ -20,7 +20,7 @@ func (p *Provider) Create(ctx context.Context, req provider.CreateRequest, ref p
 		return err
 	}
 	if planned := p.id(req.Name); planned != ref.ID {
-		return provider.Wrap(provider.ErrPermanent, op, p.name, ref.ID, fmt.Errorf("the plan leads to %s", planned))
+		return provider.Wrap(provider.ErrPermanent, op, p.name, ref.ID, fmt.Errorf("the request now resolves to a different instance ID, %s", planned))
 	}
 	ctx, cancel := p.bound(ctx)
 	defer cancel()
@@ -83,7 +83,7 @@ func (p *Provider) bringUp(ctx context.Context, r record, creds *provider.Creden
 		return nil
 	}
 	if left := p.remove(r.Name); left != nil {
-		return fmt.Errorf("%w; taking it away again: %w", err, left)
+		return fmt.Errorf("%w; cleaning up: %w", err, left)
 	}
 	return err
 }
@@ -95,7 +95,7 @@ func (p *Provider) sameAttempt(op string, ref provider.Ref, uid string, found re
 	}
 	if found.Marks.Attempt != ref.Attempt {
 		return provider.Wrap(provider.ErrTransient, op, p.name, ref.ID,
-			fmt.Errorf("attempt %d stands there, not %d", found.Marks.Attempt, ref.Attempt)).WithReason(provider.ReasonAttemptMismatch)
+			fmt.Errorf("the existing instance is from attempt %d, not %d", found.Marks.Attempt, ref.Attempt)).WithReason(provider.ReasonAttemptMismatch)
 	}
 	return nil
 }

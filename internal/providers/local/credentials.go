@@ -63,9 +63,9 @@ func checkCredentials(c provider.Credentials) error {
 	case c.Username == "" || c.Password == "":
 		return errors.New("spec.auth: user name and password must not be empty")
 	case strings.Contains(c.Username, ":"):
-		return errors.New("spec.auth: the user name holds a colon")
+		return errors.New("spec.auth: the user name must not contain a colon")
 	case strings.ContainsFunc(c.Username+c.Password, control):
-		return errors.New("spec.auth: user name or password holds a control character, such as a line's end")
+		return errors.New("spec.auth: the user name or password contains a control character, such as a newline")
 	case len(c.Username)+len(c.Password) > maxCredentials:
 		return fmt.Errorf("spec.auth: user name and password have %d bytes, at most %d are allowed", len(c.Username)+len(c.Password), maxCredentials)
 	}

@@ -92,7 +92,7 @@ func (p *Provider) stop(ctx context.Context, r record) error {
 		return err
 	}
 	if !await(ctx, ended) {
-		return fmt.Errorf("the process has not ended yet: %w", context.Cause(ctx))
+		return fmt.Errorf("the process has not exited yet: %w", context.Cause(ctx))
 	}
 	return nil
 }
@@ -104,7 +104,7 @@ func (p *Provider) signal(r record, sig syscall.Signal) error {
 	case err != nil:
 		return err
 	case h.stranger != "":
-		return fmt.Errorf("the record is held by %s; it is left alone", h.stranger)
+		return fmt.Errorf("the record is locked by %s, which the operator will not stop", h.stranger)
 	case h.pid == 0:
 		return nil
 	}
@@ -119,7 +119,7 @@ func (p *Provider) signal(r record, sig syscall.Signal) error {
 		return err // it has just ended; whoever waits for that finds out
 	}
 	if err := proc.Signal(sig); err != nil && !errors.Is(err, os.ErrProcessDone) {
-		return fmt.Errorf("ending process %d: %w", h.pid, err)
+		return fmt.Errorf("stopping process %d: %w", h.pid, err)
 	}
 	p.step("signalled")
 	return nil
@@ -158,7 +158,7 @@ func (p *Provider) unlink(r record) error {
 	defer f.Close() //nolint:errcheck // only locked
 	release, err := instancelock.TryTake(f)
 	if err != nil {
-		return fmt.Errorf("the record is still held: %w", err)
+		return fmt.Errorf("the record is still locked: %w", err)
 	}
 	return errors.Join(p.remove(r.Name), release())
 }

@@ -22,7 +22,7 @@ func (p *Provider) lockDir(ctx context.Context, how int) (unlock func(), err err
 	// The folder itself is locked: a lock file in it would be one more thing that is left in the end.
 	f, err := p.folder.Open(".")
 	if err != nil {
-		return nil, fmt.Errorf("the state folder cannot be locked: %w", err)
+		return nil, fmt.Errorf("the state directory cannot be locked: %w", err)
 	}
 	got := func() bool {
 		err = unix.Flock(int(f.Fd()), how|unix.LOCK_NB)
@@ -33,7 +33,7 @@ func (p *Provider) lockDir(ctx context.Context, how int) (unlock func(), err err
 	}
 	if err != nil {
 		_ = f.Close()
-		return nil, fmt.Errorf("waiting for the state folder's lock: %w", err)
+		return nil, fmt.Errorf("waiting for the state directory's lock: %w", err)
 	}
 	if err := p.inPlace(f); err != nil {
 		_ = f.Close()
@@ -47,11 +47,11 @@ func (p *Provider) lockDir(ctx context.Context, how int) (unlock func(), err err
 func (p *Provider) inPlace(f *os.File) error {
 	held, err := f.Stat()
 	if err != nil {
-		return fmt.Errorf("the state folder cannot be read: %w", err)
+		return fmt.Errorf("the state directory cannot be read: %w", err)
 	}
 	found, err := os.Stat(p.dir)
 	if err != nil {
-		return fmt.Errorf("the state folder cannot be read: %w", err)
+		return fmt.Errorf("the state directory cannot be read: %w", err)
 	}
 	if !os.SameFile(held, found) {
 		return errReplaced

@@ -50,7 +50,7 @@ func TestAFolderThatIsGoneProvesNothing(t *testing.T) {
 				must(t, os.Symlink(w.dir+".nowhere", w.dir))
 			}
 			for call, err := range w.everyCall(context.Background(), p, ref) {
-				if provider.Class(err) != provider.ErrTransient || !strings.Contains(err.Error(), "the state folder") {
+				if provider.Class(err) != provider.ErrTransient || !strings.Contains(err.Error(), "the state directory") {
 					t.Errorf("%s: %s = %v, want ErrTransient about the state folder", tc.reason, call, err)
 				}
 			}

@@ -33,11 +33,11 @@ func (p *Provider) Get(ctx context.Context, ref provider.Ref) (*provider.Instanc
 		if passed {
 			return nil, provider.Wrap(provider.ErrNotFound, op, p.name, ref.ID, nil)
 		}
-		return &provider.Instance{ID: ref.ID, State: provider.StateProvisioning, Message: "nothing is to be seen yet"}, nil
+		return &provider.Instance{ID: ref.ID, State: provider.StateProvisioning, Message: "the instance is not visible at the backend yet"}, nil
 	case errors.Is(err, errForeignFile):
 		if h, holdErr := p.holder(name); holdErr == nil && h.pid > 0 {
 			// A proxy of this very file holds it: what was damaged is ours, and its process is not absent.
-			return nil, p.fail(op, ref.ID, fmt.Errorf("the record is damaged while its process %d runs; end the process or restore the file", h.pid))
+			return nil, p.fail(op, ref.ID, fmt.Errorf("the record is damaged while its process %d runs; stop the process or restore the file", h.pid))
 		}
 		return p.foreign(ref, passed, err)
 	case err != nil:
@@ -71,7 +71,7 @@ func (p *Provider) instance(r record) (provider.Instance, error) {
 	case h.deleting:
 		inst.State = provider.StateDeleting
 	case h.stranger != "":
-		inst.State, inst.Message = provider.StateUnknown, "the record is held by "+h.stranger
+		inst.State, inst.Message = provider.StateUnknown, "the record is locked by "+h.stranger
 	case h.pid == 0:
 		inst.State, inst.Message = provider.StateStopped, "the process is not running"
 	default:

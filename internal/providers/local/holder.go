@@ -53,7 +53,7 @@ func (p *Provider) holder(name string) (hold, error) {
 			return h, nil
 		}
 	}
-	return hold{}, errors.New("the record keeps changing hands")
+	return hold{}, errors.New("the process that locks the record keeps changing")
 }
 
 // look tells what the process is that has the record.
@@ -62,7 +62,7 @@ func look(pid int, rec os.FileInfo) hold {
 	case known == gone:
 		return hold{ending: true}
 	case known == unknown:
-		return hold{stranger: fmt.Sprintf("process %d, which cannot be looked at", pid)}
+		return hold{stranger: fmt.Sprintf("process %d, which cannot be inspected", pid)}
 	case path == "":
 		return hold{stranger: fmt.Sprintf("process %d, which is not a proxy", pid)}
 	default:

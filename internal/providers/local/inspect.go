@@ -69,9 +69,9 @@ func (p *Provider) inspectFolder(ctx context.Context, details map[string]string)
 	fd := int(f.Fd())
 	switch err := unix.Faccessat(fd, ".", unix.W_OK|unix.X_OK, unix.AT_EACCESS); {
 	case errors.Is(err, unix.EROFS):
-		return nil, &checkError{CheckStateDirReadOnly, fmt.Errorf("the state folder cannot be written to: %w", err)}
+		return nil, &checkError{CheckStateDirReadOnly, fmt.Errorf("the state directory cannot be written to: %w", err)}
 	case err != nil:
-		return nil, fmt.Errorf("the state folder cannot be written to: %w", err)
+		return nil, fmt.Errorf("the state directory cannot be written to: %w", err)
 	}
 	if err := p.inspectRoom(fd, details); err != nil {
 		return nil, err
@@ -83,7 +83,7 @@ func (p *Provider) inspectFolder(ctx context.Context, details map[string]string)
 func (p *Provider) inspectRoom(fd int, details map[string]string) error {
 	var st unix.Statfs_t
 	if err := unix.Fstatfs(fd, &st); err != nil {
-		return fmt.Errorf("the state folder's file system cannot be read: %w", err)
+		return fmt.Errorf("the state directory's file system cannot be read: %w", err)
 	}
 	blocks := uint64(st.Bavail) //nolint:unconvert // of another type on other systems
 	if os.Geteuid() == 0 {
@@ -93,9 +93,9 @@ func (p *Provider) inspectRoom(fd int, details map[string]string) error {
 	details["stateDirFreeMiB"] = strconv.FormatUint(free>>20, 10)
 	switch {
 	case free < leastRoom:
-		return &checkError{CheckStateDirFull, errors.New("the state folder's file system has less than 1 MiB left")}
+		return &checkError{CheckStateDirFull, errors.New("the state directory's file system has less than 1 MiB left")}
 	case st.Files > 0 && uint64(st.Ffree) < leastFiles: //nolint:unconvert // as above
-		return &checkError{CheckStateDirFull, fmt.Errorf("the state folder's file system has room for less than %d files more", leastFiles)}
+		return &checkError{CheckStateDirFull, fmt.Errorf("the state directory's file system has fewer than %d free inodes", leastFiles)}
 	}
 	return nil
 }
@@ -139,7 +139,7 @@ func (p *Provider) inspectPool(ctx context.Context, taken []record, details map[
 		details["slotsMissing"] = strconv.Itoa(missing)
 	}
 	if left > 0 && !found {
-		return &checkError{CheckAddressMissing, fmt.Errorf("no free slot of the pool has addresses of this host; the first: %w", why)}
+		return &checkError{CheckAddressMissing, fmt.Errorf("this host lacks the addresses of every free slot in the pool; first error: %w", why)}
 	}
 	return nil
 }

@@ -69,7 +69,7 @@ func openFolder(dir string) (*os.Root, error) {
 	}
 	info, err := folder.Stat(".")
 	if err == nil && info.Mode().Perm()&0o002 != 0 {
-		err = fmt.Errorf("mode %04o lets everybody write to it; want 0700", info.Mode().Perm())
+		err = fmt.Errorf("mode %04o makes it world-writable; want 0700", info.Mode().Perm())
 	}
 	if err != nil {
 		_ = folder.Close()
@@ -108,7 +108,7 @@ func (p *Provider) nameOf(op, id string) (string, error) {
 	name, ok := strings.CutPrefix(id, "hosts/"+p.host+"/processes/")
 	if !ok || !instanceName.MatchString(name) {
 		return "", provider.Wrap(provider.ErrPermanent, op, p.name, id,
-			fmt.Errorf("the ID is not one of host %q", p.host)).WithReason(provider.ReasonScopeMismatch)
+			fmt.Errorf("the ID does not belong to host %q", p.host)).WithReason(provider.ReasonScopeMismatch)
 	}
 	return name, nil
 }

@@ -14,19 +14,19 @@ func (p *Provider) check(op, id string, req provider.CreateRequest) error {
 	permanent := func(format string, args ...any) *provider.Error {
 		return provider.Wrap(provider.ErrPermanent, op, p.name, id, fmt.Errorf(format, args...))
 	}
-	const none = "%s %q: a local process has none; remove it"
+	const none = "%s %q: not supported by the local provider; remove it"
 	marks := len(req.UID) + len(req.Namespace) + len(req.ProxyName) + len(req.Spec)
 	switch place := req.Placement; {
 	case req.Name != provider.NameFromUID(req.UID):
-		return permanent("name %q: want the one that belongs to UID %q", req.Name, req.UID)
+		return permanent("name %q: want the name derived from UID %q", req.Name, req.UID)
 	case marks > maxMarks:
-		return permanent("marks: %d bytes, at most %d are allowed", marks, maxMarks)
+		return permanent("ownership metadata has %d bytes, at most %d are allowed", marks, maxMarks)
 	case req.Port < 1 || req.Port > 65535:
 		return permanent("port %d: want 1 to 65535", req.Port)
 	case req.CloudInit != "":
-		return permanent("cloudInit: a local process has none; remove spec.cloudInit")
+		return permanent("cloudInit: not supported by the local provider; remove spec.cloudInit")
 	case place.Zone != "" && place.Zone != p.host:
-		return permanent("placement.zone %q: this provider runs on host %q alone", place.Zone, p.host)
+		return permanent("placement.zone %q: this provider runs only on host %q", place.Zone, p.host)
 	case place.Region != "":
 		return permanent(none, "placement.region", place.Region)
 	case place.MachineType != "":
@@ -41,7 +41,7 @@ func (p *Provider) check(op, id string, req provider.CreateRequest) error {
 		return nil
 	}
 	if len(p.config.AllowClients) == 0 && p.reachable() {
-		return permanent("spec.auth: the pool listens on addresses that others can reach, and neither credentials nor allowClients restrict who may use the proxy").
+		return permanent("spec.auth: the pool listens on addresses that other hosts can reach, so anyone could use the proxy; set spec.auth or the provider's allowClients").
 			WithReason(provider.ReasonOpenProxyRefused)
 	}
 	return nil

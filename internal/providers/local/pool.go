@@ -102,9 +102,9 @@ func free(pool []slotRange, taken []record, port int32, usable func(slot) error)
 
 func noSlot(port int32, taken, refused int, why error) error {
 	if why == nil {
-		return fmt.Errorf("%w for port %d; %d instances hold theirs", errPoolFull, port, taken)
+		return fmt.Errorf("%w for port %d; %d slots are in use", errPoolFull, port, taken)
 	}
-	return fmt.Errorf("%w for port %d; of %d free ones the first: %w", errUnusable, port, refused, why)
+	return fmt.Errorf("%w for port %d; tried %d free slots, first error: %w", errUnusable, port, refused, why)
 }
 
 // usableFor returns a check whether a process could now listen on a slot with the port and leave by its exit. What it

@@ -83,7 +83,7 @@ func TestFullPoolIsQuotaExceeded(t *testing.T) {
 	req := w.request()
 	err := p.Create(context.Background(), req, w.ref(req, 1))
 	expectClass(t, err, provider.ErrQuotaExceeded)
-	if want := fmt.Sprintf("no free address in the pool for port %d; 2 instances hold theirs", w.port); provider.Cause(err) != want {
+	if want := fmt.Sprintf("no free address in the pool for port %d; 2 slots are in use", w.port); provider.Cause(err) != want {
 		t.Errorf("the message is %q, want %q", provider.Cause(err), want)
 	}
 	other := w.request()

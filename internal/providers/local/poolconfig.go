@@ -36,7 +36,7 @@ func parsePool(block provider.Block, entries []PoolEntry) ([]slotRange, error) {
 		}
 		for j, earlier := range out {
 			if earlier.exits().Overlaps(r.exits()) {
-				return nil, block.Errorf(fmt.Sprintf("pool[%d]", i), "exit %s is among those of pool[%d] already", text(r.exits()), j)
+				return nil, block.Errorf(fmt.Sprintf("pool[%d]", i), "exit %s is already used by pool[%d]", text(r.exits()), j)
 			}
 		}
 		out = append(out, r)
@@ -48,7 +48,7 @@ func parsePool(block provider.Block, entries []PoolEntry) ([]slotRange, error) {
 func parseEntry(e PoolEntry) (r slotRange, key string, err error) {
 	if network, err := netip.ParsePrefix(e.Listen); err == nil {
 		if e.Exit != "" {
-			return r, "exit", fmt.Errorf("%q: a network's addresses are their own exits", e.Exit)
+			return r, "exit", fmt.Errorf("%q: exit cannot be set when listen is a network", e.Exit)
 		}
 		return slotRange{network: network}, "listen", checkNetwork(network)
 	}
@@ -71,7 +71,7 @@ func checkNetwork(n netip.Prefix) error {
 	}
 	for _, other := range unusable {
 		if n.Overlaps(other) {
-			return fmt.Errorf("%q: not all of it are addresses of hosts, %s is in it", n, text(other))
+			return fmt.Errorf("%q: the network overlaps %s, which has no usable host addresses", n, text(other))
 		}
 	}
 	return nil
@@ -83,9 +83,9 @@ func canonical(n netip.Prefix) error {
 	case !n.IsValid():
 		return errors.New("empty; want a network such as 10.0.0.0/8")
 	case n.Addr().Is4In6():
-		return fmt.Errorf("%q: write an IPv4 network as one", n)
+		return fmt.Errorf("%q: write an IPv4 network in IPv4 notation", n)
 	case n != n.Masked():
-		return fmt.Errorf("%q has bits set beyond its length; did you mean %q?", n, n.Masked())
+		return fmt.Errorf("%q has host bits set; did you mean %q?", n, n.Masked())
 	}
 	return nil
 }
@@ -97,7 +97,7 @@ func hostAddress(s string) (netip.Addr, error) {
 	}
 	a = a.Unmap()
 	if a.IsUnspecified() || a.IsMulticast() || linkLocal6.Contains(a) {
-		return a, fmt.Errorf("%q: want the address of one host, and no link-local one of IPv6", s)
+		return a, fmt.Errorf("%q: want a unicast host address that is not IPv6 link-local", s)
 	}
 	return a, nil
 }

@@ -41,7 +41,7 @@ func pretend(name string) {
 func TestAProcessThatDoesNotComeUpLeavesNothing(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct{ reason, says string }{
-		"hangs":    {"a process that never listens must not hold the call", "did not listen in time"},
+		"hangs":    {"a process that never listens must not hold the call", "did not start listening in time"},
 		"dies":     {"its exit status is all that there is to say", "exit status 7"},
 		"chatters": {"what it says is bounded", "no end of it"},
 	} {

@@ -53,7 +53,7 @@ func (p *Provider) start(ctx context.Context, r record) error {
 		_ = cmd.Process.Kill()
 		<-ended
 		if errors.Is(err, io.EOF) {
-			err = fmt.Errorf("the process ended before it listened: %s", cmd.ProcessState)
+			err = fmt.Errorf("the process exited before it started listening: %s", cmd.ProcessState)
 		}
 		return err
 	}
@@ -92,7 +92,7 @@ func waitReady(ctx context.Context, ready *os.File) error {
 	case line != "":
 		return errors.New(strings.ToValidUTF8(strings.TrimPrefix(line, "error: "), "?"))
 	case ctx.Err() != nil:
-		return fmt.Errorf("the process did not listen in time: %w", ctx.Err())
+		return fmt.Errorf("the process did not start listening in time: %w", ctx.Err())
 	}
 	return err
 }

@@ -47,7 +47,7 @@ func (d *download) do(ctx context.Context) *Failure {
 	ctx, span := tracing.StartSpan(ctx, "kvm.download", opts...)
 	defer span.End()
 	log := logf.FromContext(ctx).WithName("baseimage").V(1)
-	log.Info("download begins", "host", d.cache.opts.Host, "image", d.image.Name)
+	log.Info("download started", "host", d.cache.opts.Host, "image", d.image.Name)
 
 	err := d.watched(ctx)
 	bytes := d.run.source.Load().bytes()
@@ -144,7 +144,7 @@ func (d *download) sweep(ctx context.Context, store Store, volumes []Volume) err
 		left++
 	}
 	if left >= Unfinished {
-		return fail(provider.ErrTransient, "the pool has %d unfinished copies of it; each counts as abandoned %.0f hours after its start",
+		return fail(provider.ErrTransient, "the pool has %d unfinished copies of the image; each counts as abandoned %.0f hours after its start",
 			left, Abandoned.Hours())
 	}
 	return nil

@@ -29,7 +29,7 @@ func TestAnswersThatAreNoImage(t *testing.T) {
 		{"no Content-Length", func(r *rig, w http.ResponseWriter, _ *http.Request) {
 			w.(http.Flusher).Flush()
 			_, _ = w.Write(r.data)
-		}, provider.ErrPermanent, "/debian.qcow2: the server does not say how long"},
+		}, provider.ErrPermanent, "/debian.qcow2: the server sent no Content-Length"},
 		{"empty", func(_ *rig, w http.ResponseWriter, _ *http.Request) { w.Header().Set("Content-Length", "0") }, provider.ErrPermanent, "is empty"},
 		{"too long", func(_ *rig, w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Content-Length", strconv.Itoa(64<<30+1))
@@ -73,10 +73,10 @@ func TestAnswersThatAreNoImage(t *testing.T) {
 			c, _, _ := w.(http.Hijacker).Hijack()
 			_, _ = io.WriteString(c, "secret nonsense\r\n\r\n")
 			_ = c.Close()
-		}, provider.ErrTransient, "cannot be understood"},
+		}, provider.ErrTransient, "response is malformed"},
 		{"huge headers", func(_ *rig, w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("X-Secret", strings.Repeat("secret", 1<<20))
-		}, provider.ErrTransient, "cannot be understood"},
+		}, provider.ErrTransient, "response is malformed"},
 		{"a web page", func(r *rig, w http.ResponseWriter, _ *http.Request) { r.serve(w, []byte("<html>secret")) }, provider.ErrPermanent, "is not a qcow2 image"},
 		{"an overlay", func(r *rig, w http.ResponseWriter, _ *http.Request) { r.serve(w, image(headBacking)) }, provider.ErrPermanent, "has a backing file"},
 		{"redirected for ever", func(_ *rig, w http.ResponseWriter, q *http.Request) {
@@ -88,8 +88,8 @@ func TestAnswersThatAreNoImage(t *testing.T) {
 		{"redirected to nonsense", func(_ *rig, w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Location", "http://user:secret@%zz/?secret")
 			w.WriteHeader(http.StatusFound)
-		}, provider.ErrTransient, "cannot be understood"},
-		{"redirected nowhere", func(_ *rig, w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusFound) }, provider.ErrPermanent, "answers 302"},
+		}, provider.ErrTransient, "response is malformed"},
+		{"redirected nowhere", func(_ *rig, w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusFound) }, provider.ErrPermanent, "responded with status 302"},
 	} {
 		t.Run(tc.reason, func(t *testing.T) {
 			var r *rig
@@ -132,7 +132,7 @@ func TestStatuses(t *testing.T) {
 		t.Run(strconv.Itoa(code), func(t *testing.T) {
 			r := newRig(t, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(code) })
 			r.download()
-			r.failed(class, fmt.Sprintf("/debian.qcow2: the server answers %d", code))
+			r.failed(class, fmt.Sprintf("/debian.qcow2: the server responded with status %d", code))
 		})
 	}
 }
@@ -356,7 +356,7 @@ func TestAPoolThatLosesSome(t *testing.T) {
 	}
 	r.cache = r.process(r.pool, func(o *baseimage.Options) { o.Open = lossy })
 	r.download()
-	r.failed(provider.ErrTransient, "took only a part")
+	r.failed(provider.ErrTransient, "accepted only part")
 }
 
 type short struct{ *pool }

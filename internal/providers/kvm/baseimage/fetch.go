@@ -104,17 +104,17 @@ func fetch(ctx context.Context, client *http.Client, u *url.URL, limit int64, no
 func judge(resp *http.Response, limit int64, now time.Time) *Failure {
 	switch code := resp.StatusCode; {
 	case code == http.StatusRequestTimeout, code == http.StatusTooManyRequests, code >= 500 && code < 600:
-		f := fail(provider.ErrTransient, "the server answers %d", code)
+		f := fail(provider.ErrTransient, "the server responded with status %d", code)
 		f.asked = retryAfter(resp.Header.Get("Retry-After"), now)
 		return f
 	case code != http.StatusOK:
-		return refuse("the server answers %d", code)
+		return refuse("the server responded with status %d", code)
 	case resp.Uncompressed || resp.ContentLength < 0:
-		return refuse("the server does not say how long it is (Content-Length)")
+		return refuse("the server sent no Content-Length")
 	case resp.ContentLength == 0:
-		return refuse("it is empty")
+		return refuse("the file is empty")
 	case resp.ContentLength > limit:
-		return refuse("it is %d bytes long, more than the %d allowed", resp.ContentLength, limit)
+		return refuse("the file is %d bytes long, more than the %d allowed", resp.ContentLength, limit)
 	}
 	return nil
 }
@@ -153,9 +153,9 @@ func explain(err error) string {
 	case errors.As(err, &timo) && timo.Timeout():
 		return "timed out"
 	case errors.Is(err, context.Canceled):
-		return "given up"
+		return "cancelled"
 	case errors.As(err, &op):
 		return "the connection failed (" + op.Op + ")"
 	}
-	return "the server's answer cannot be understood"
+	return "the server's response is malformed"
 }

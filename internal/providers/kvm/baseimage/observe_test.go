@@ -60,7 +60,7 @@ func TestSpansAndLines(t *testing.T) {
 		}
 		lines := strings.Split(strings.TrimSpace(out.String()), "\n")
 		end := map[bool]string{true: fmt.Sprintf(`"host":"host1","image":"debian","bytes":%d}`, len(r.data)), false: `"class":"permanent","error":"image \"debian\": http://127.0.0.1`}[ok]
-		if len(lines) != 2 || !strings.Contains(lines[0], "download begins") || !strings.Contains(lines[1], end) ||
+		if len(lines) != 2 || !strings.Contains(lines[0], "download started") || !strings.Contains(lines[1], end) ||
 			!strings.Contains(lines[1], span.SpanContext().TraceID().String()) || strings.Contains(out.String(), "secret") || !strings.Contains(lines[0], `"level":"debug"`) {
 			t.Errorf("lines %s", out.String())
 		}

@@ -30,7 +30,7 @@ func (d *download) publish(ctx context.Context, store Store, v *verified) error 
 	case !has(volumes, v.name):
 		err = fail(provider.ErrTransient, "its volume has vanished from the pool")
 	case d.late(v.name):
-		err = fail(provider.ErrTransient, "the download takes too long")
+		err = fail(provider.ErrTransient, "the download timed out")
 	default:
 		d.verified = v
 		d.watch.enter(listing)
@@ -65,7 +65,7 @@ func (d *download) remove(ctx context.Context, store Store, name string) {
 	}
 	if err != nil {
 		d.debris = append(d.debris, name)
-		logf.FromContext(ctx).WithName("baseimage").V(1).Info("an unfinished volume stays for now", "host", d.cache.opts.Host,
+		logf.FromContext(ctx).WithName("baseimage").V(1).Info("an unfinished volume could not be deleted", "host", d.cache.opts.Host,
 			"image", d.image.Name, "error", d.cache.names.failed(err).of(d.image).Message)
 	}
 }

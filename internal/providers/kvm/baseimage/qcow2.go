@@ -49,10 +49,10 @@ func virtualSize(format string, head []byte, length int64) (int64, *Failure) {
 		return qcow2Size(head, length)
 	}
 	if bytes.HasPrefix(head, qcowMagic) {
-		return 0, refuse("it is a qcow2 image, not a raw one")
+		return 0, refuse("the file is a qcow2 image, not a raw one")
 	}
 	if what, ok := known(head); ok {
-		return 0, refuse("it is %s, not a raw image", what)
+		return 0, refuse("the file is %s, not a raw image", what)
 	}
 	if length <= 0 || length%sector != 0 || length > maxVirtual {
 		return 0, refuse("a raw disk cannot be %d bytes long", length)
@@ -74,12 +74,12 @@ func known(head []byte) (string, bool) {
 func qcow2Size(head []byte, length int64) (int64, *Failure) {
 	if !bytes.HasPrefix(head, qcowMagic) {
 		if what, ok := known(head); ok {
-			return 0, refuse("it is %s, not a qcow2 image", what)
+			return 0, refuse("the file is %s, not a qcow2 image", what)
 		}
-		return 0, refuse("it is not a qcow2 image")
+		return 0, refuse("the file is not a qcow2 image")
 	}
 	if len(head) < v2Header {
-		return 0, refuse("its qcow2 header is cut off")
+		return 0, refuse("its qcow2 header is truncated")
 	}
 	u32 := func(at int) uint32 { return binary.BigEndian.Uint32(head[at:]) }
 	u64 := func(at int) uint64 { return binary.BigEndian.Uint64(head[at:]) }
@@ -94,12 +94,12 @@ func qcow2Size(head []byte, length int64) (int64, *Failure) {
 	case u32(32) != 0:
 		return 0, refuse("it is encrypted")
 	case clusterBits < 9 || clusterBits > 21:
-		return 0, refuse("its clusters have an impossible size")
+		return 0, refuse("its cluster size is invalid")
 	}
 	extensions, entry := uint32(v2Header), uint32(8)
 	if version == 3 {
 		if len(head) < v3Header {
-			return 0, refuse("its qcow2 header is cut off")
+			return 0, refuse("its qcow2 header is truncated")
 		}
 		f := features(head)
 		if f != nil {
@@ -111,7 +111,7 @@ func qcow2Size(head []byte, length int64) (int64, *Failure) {
 		}
 	}
 	if extensions > 1<<clusterBits {
-		return 0, refuse("its qcow2 header has an impossible length")
+		return 0, refuse("its qcow2 header has an invalid length")
 	}
 	if f := checkExtensions(head, extensions, 1<<clusterBits); f != nil {
 		return 0, f
@@ -132,13 +132,13 @@ func features(head []byte) *Failure {
 	case set&featureCorrupt != 0:
 		return refuse("it is marked corrupt")
 	case set&^featuresAccepted != 0:
-		return refuse("it has incompatible features that are not known: %#x", set&^uint64(featuresAccepted))
+		return refuse("it has unknown incompatible features: %#x", set&^uint64(featuresAccepted))
 	case length < v3Header || length%8 != 0:
-		return refuse("its qcow2 header has an impossible length")
+		return refuse("its qcow2 header has an invalid length")
 	case compression > 1 || (compression != 0) != (set&featureCompression != 0):
-		return refuse("its kind of compression is not known")
+		return refuse("its compression type is unknown")
 	case binary.BigEndian.Uint32(head[96:]) > 6:
-		return refuse("its reference counts have an impossible width")
+		return refuse("its reference counts have an invalid width")
 	}
 	return nil
 }
@@ -148,7 +148,7 @@ func checkExtensions(head []byte, at, cluster uint32) *Failure {
 	data := head[:min(len(head), int(cluster))]
 	for pos := int64(at); pos < int64(cluster); {
 		if pos+8 > int64(len(data)) {
-			return refuse("its header extensions do not end")
+			return refuse("its header extensions are not terminated")
 		}
 		kind, length := binary.BigEndian.Uint32(data[pos:]), int64(binary.BigEndian.Uint32(data[pos+4:]))
 		switch kind {
@@ -161,7 +161,7 @@ func checkExtensions(head []byte, at, cluster uint32) *Failure {
 		}
 		pos += 8 + (length+7)/8*8
 		if pos > int64(len(data)) {
-			return refuse("its header extensions do not end")
+			return refuse("its header extensions are not terminated")
 		}
 	}
 	return nil
@@ -170,7 +170,7 @@ func checkExtensions(head []byte, at, cluster uint32) *Failure {
 // checkTables checks the disk's size against the tables that map it, and these against the file.
 func checkTables(size uint64, l1Entries uint32, l1, refcounts uint64, clusterBits, entry uint32, length int64) (int64, *Failure) {
 	if size == 0 || size%sector != 0 || size > maxVirtual {
-		return 0, refuse("its disk cannot be %d bytes large", size)
+		return 0, refuse("its virtual size of %d bytes is invalid", size)
 	}
 	cluster := uint64(1) << clusterBits
 	perL1 := cluster * (cluster / uint64(entry)) // bytes of the disk that one entry maps
@@ -179,7 +179,7 @@ func checkTables(size uint64, l1Entries uint32, l1, refcounts uint64, clusterBit
 	case l1Size > maxL1 || uint64(l1Entries) < (size+perL1-1)/perL1:
 		return 0, refuse("its tables do not fit its size")
 	case l1%cluster != 0 || refcounts%cluster != 0 || l1 == 0 || refcounts == 0:
-		return 0, refuse("its tables are at impossible places")
+		return 0, refuse("its table offsets are invalid")
 	case l1 > uint64(length) || l1Size > uint64(length)-l1 || refcounts >= uint64(length): //nolint:gosec // a length is not negative
 		return 0, refuse("it is shorter than its header says")
 	}

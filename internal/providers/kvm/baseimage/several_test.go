@@ -280,7 +280,7 @@ func TestPublishingTooLate(t *testing.T) {
 	if r.pool.count("create marker") != 0 {
 		t.Error("a marker was made")
 	}
-	r.failed(provider.ErrTransient, "takes too long")
+	r.failed(provider.ErrTransient, "download timed out")
 }
 
 // The data is taken away by a person or another process before it is published.

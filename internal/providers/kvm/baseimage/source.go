@@ -99,7 +99,7 @@ func (s *source) verify(sum string) *Failure {
 		return s.err
 	}
 	if s.received.Load() != s.length || len(s.head) > 0 {
-		return fail(provider.ErrTransient, "the pool took only a part of it")
+		return fail(provider.ErrTransient, "the pool accepted only part of the file")
 	}
 	s.watch.enter(receiving)
 	if n, _ := io.ReadFull(s.body, make([]byte, 1)); n > 0 {

@@ -35,7 +35,7 @@ func TestStalls(t *testing.T) {
 
 		received int64
 	}{
-		{"no answer", func(_ *rig, _ http.ResponseWriter, q *http.Request) { <-q.Context().Done() }, nil, "server does not answer", false, 0},
+		{"no answer", func(_ *rig, _ http.ResponseWriter, q *http.Request) { <-q.Context().Done() }, nil, "server did not respond", false, 0},
 		{"no more of it", func(r *rig, w http.ResponseWriter, q *http.Request) {
 			w.Header().Set("Content-Length", strconv.Itoa(len(r.data)))
 			_, _ = w.Write(r.data[:len(r.data)/2])
@@ -49,10 +49,10 @@ func TestStalls(t *testing.T) {
 			<-q.Context().Done()
 		}, nil, "has stopped sending", false, 10},
 		{"no connection", nil, hang("open", 1), "host cannot be reached", false, 0},
-		{"no list", nil, hang("volumes", 1), "pool does not answer", false, 0},
-		{"no second list", nil, hang("volumes", 2), "pool does not answer", false, 0},
-		{"no volume", nil, hang("create", 1), "does not finish creating", true, 0},
-		{"no upload", nil, hang("write", 2), "host has stopped taking", false, 0},
+		{"no list", nil, hang("volumes", 1), "pool did not respond", false, 0},
+		{"no second list", nil, hang("volumes", 2), "pool did not respond", false, 0},
+		{"no volume", nil, hang("create", 1), "timed out creating", true, 0},
+		{"no upload", nil, hang("write", 2), "host has stopped accepting", false, 0},
 	} {
 		t.Run(tc.reason, func(t *testing.T) {
 			var r *rig
@@ -149,5 +149,5 @@ func TestASlowLoris(t *testing.T) {
 		r.pass(59*time.Second, 3)
 		break
 	}
-	r.failed(provider.ErrTransient, "the download takes too long")
+	r.failed(provider.ErrTransient, "the download timed out")
 }

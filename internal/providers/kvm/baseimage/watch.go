@@ -31,13 +31,13 @@ type phase struct {
 
 var (
 	connecting = phase{stall, "the host cannot be reached in time"}
-	listing    = phase{stall, "the pool does not answer"}
-	queueing   = phase{Whole, "others take too long"}
-	asking     = phase{stall, "the server does not answer"}
+	listing    = phase{stall, "the pool did not respond"}
+	queueing   = phase{Whole, "timed out waiting for other downloads"}
+	asking     = phase{stall, "the server did not respond"}
 	receiving  = phase{stall, "the server has stopped sending"}
-	sending    = phase{stall, "the host has stopped taking data"}
-	creating   = phase{settle, "the pool does not finish creating the volume"}
-	flushing   = phase{settle, "the pool does not finish writing the volume"}
+	sending    = phase{stall, "the host has stopped accepting data"}
+	creating   = phase{settle, "timed out creating the volume"}
+	flushing   = phase{settle, "timed out writing the volume"}
 )
 
 // watch ends a download that makes no progress or takes too long.
@@ -98,7 +98,7 @@ func (w *watch) look() *Failure {
 	now := w.clock.Now()
 	switch {
 	case now.Sub(w.began) >= Whole:
-		return fail(provider.ErrTransient, "the download takes too long")
+		return fail(provider.ErrTransient, "the download timed out")
 	case now.Sub(w.since) >= w.in.limit:
 		return fail(provider.ErrTransient, "%s", w.in.says)
 	}

@@ -25,7 +25,7 @@ func TestWrongUser(t *testing.T) {
 	r.target.User = "root"
 	r.fails(dial.SSHAuthFailed, r.Address(), `"root"`)
 	r.target.User = ""
-	r.fails(dial.SSHAuthFailed, r.Address(), "no user")
+	r.fails(dial.SSHAuthFailed, r.Address(), "no SSH user")
 }
 
 func TestUserCertificate(t *testing.T) {

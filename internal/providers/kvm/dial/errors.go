@@ -67,13 +67,13 @@ func failed(reason string, cause error, format string, args ...any) *Error {
 // ended is the Error of a context that has ended while the host was waited for.
 func ended(ctx context.Context, whom, doing string) *Error {
 	if errors.Is(ctx.Err(), context.Canceled) {
-		return failed(Timeout, ctx.Err(), "%s was to %s when the attempt was cancelled", whom, doing)
+		return failed(Timeout, ctx.Err(), "%s: cancelled while the operator tried to %s", whom, doing)
 	}
 	return late(ctx.Err(), whom, doing)
 }
 
 func late(cause error, whom, doing string) *Error {
-	return failed(Timeout, cause, "%s did not answer in time to %s; see its load, and what is between", whom, doing)
+	return failed(Timeout, cause, "%s timed out while the operator tried to %s; check the host's load and the network", whom, doing)
 }
 
 // reduced says in words that do not change why a system call failed: the addresses of our end, which the net package puts
@@ -84,9 +84,9 @@ func reduced(err error) string {
 	}
 	if e, ok := errors.AsType[*net.DNSError](err); ok {
 		if e.IsNotFound {
-			return "DNS does not know the name"
+			return "the name was not found in DNS"
 		}
-		return "DNS cannot be asked"
+		return "the DNS lookup failed"
 	}
 	if errors.Is(err, fs.ErrNotExist) {
 		return "no such file"

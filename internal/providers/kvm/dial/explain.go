@@ -24,20 +24,20 @@ func (s *session) explain(err error) *Error {
 	case s.admitted.Load():
 		return s.unopened(err)
 	case broken(err):
-		return failed(SSHHandshakeFailed, err, "%s hung up when it was to %s; see sshd's log there", whom, s.waitingFor())
+		return failed(SSHHandshakeFailed, err, "%s closed the connection while the operator tried to %s; check sshd's log on the host", whom, s.waitingFor())
 	case s.accepted.Load() && (s.asked.Load() || strings.Contains(err.Error(), notAdmitted)):
-		return failed(SSHAuthFailed, err, "%s does not let user %q in with the key %s (%s); see authorized_keys there", whom, s.target.User, s.target.KeyFile, s.fingerprint())
+		return failed(SSHAuthFailed, err, "%s rejected user %q with the key %s (%s); check authorized_keys on the host", whom, s.target.User, s.target.KeyFile, s.fingerprint())
 	}
 	if algorithms, ok := errors.AsType[*ssh.AlgorithmNegotiationError](err); ok {
 		return s.incompatible(algorithms)
 	}
-	return failed(SSHHandshakeFailed, err, "%s does not speak SSH as it should; see what listens there", whom)
+	return failed(SSHHandshakeFailed, err, "%s failed the SSH handshake; check that an SSH server listens on this port", whom)
 }
 
 // incompatible is about a host that shares no algorithm with us.
 func (s *session) incompatible(err *ssh.AlgorithmNegotiationError) *Error {
 	if kinds := s.record.kinds(); err.What == "host key" && kinds != "" {
-		return failed(HostKeyMismatch, err, "%s has no key of the kinds in %s (%s): another host answers, or the keys were changed; find out which", host(s.record.at), s.record.file, kinds)
+		return failed(HostKeyMismatch, err, "%s has no host key of the types in %s (%s): either this is a different host or its keys changed; verify the keys on the host", host(s.record.at), s.record.file, kinds)
 	}
 	return failed(SSHHandshakeFailed, err, "%s shares no algorithm with the operator (%s); update its SSH server", host(s.record.at), err.What)
 }
@@ -48,12 +48,12 @@ func (s *session) unopened(err error) *Error {
 	refusal, ok := errors.AsType[*ssh.OpenChannelError](err)
 	switch {
 	case !ok:
-		return failed(LibvirtUnreachable, err, "%s hung up when it was to open %s; see sshd's log there", whom, socket)
+		return failed(LibvirtUnreachable, err, "%s closed the connection while the operator tried to open %s; check sshd's log on the host", whom, socket)
 	case refusal.Reason == ssh.Prohibited || refusal.Reason == ssh.UnknownChannelType:
 		return failed(LibvirtUnreachable, err, "%s does not forward to sockets; set AllowStreamLocalForwarding for user %q in its sshd_config", whom, s.target.User)
 	}
 	// OpenSSH does not tell these apart.
-	return failed(LibvirtUnreachable, err, "%s cannot open %s: see that libvirtd runs, that user %q may use its socket, and that sshd_config has AllowStreamLocalForwarding", whom, socket, s.target.User)
+	return failed(LibvirtUnreachable, err, "%s cannot open %s: check that libvirtd runs, that user %q may use its socket, and that sshd_config has AllowStreamLocalForwarding", whom, socket, s.target.User)
 }
 
 // fingerprint names the key that authorized_keys has to have.

@@ -20,7 +20,7 @@ import (
 
 // stages are where a host can fall silent during a Dial, and what the message says it was to do.
 var stages = map[sshtest.Point]string{
-	sshtest.Accept:      "shake hands",
+	sshtest.Accept:      "SSH handshake",
 	sshtest.KeyExchange: "authenticate",
 	sshtest.Auth:        "open libvirt's socket",
 	sshtest.Channel:     "open libvirt's socket",
@@ -128,7 +128,7 @@ func TestUnreachable(t *testing.T) {
 	refuse(&net.DNSError{Err: "no such host", Name: "x", IsNotFound: true})
 	r.fails(dial.Unreachable, r.Address(), "DNS")
 	refuse(&net.DNSError{Err: "read udp 10.0.0.1:4242->10.0.0.2:53: refused", Name: "x"})
-	r.fails(dial.Unreachable, "DNS cannot be asked")
+	r.fails(dial.Unreachable, "the DNS lookup failed")
 	refuse(&net.DNSError{Err: "i/o timeout", Name: "x", IsTimeout: true})
 	r.fails(dial.Timeout)
 	r.target.Dialer = dialer
@@ -153,8 +153,8 @@ func TestLibvirtUnreachable(t *testing.T) {
 	r := newRig(t, sshtest.Options{})
 	r.target.Socket = "/some/socket"
 	for f, says := range map[sshtest.Fault]string{
-		{At: sshtest.Auth, Do: sshtest.Cut}:         "hung up",
-		{At: sshtest.Channel, Do: sshtest.Cut}:      "hung up",
+		{At: sshtest.Auth, Do: sshtest.Cut}:         "closed the connection",
+		{At: sshtest.Channel, Do: sshtest.Cut}:      "closed the connection",
 		{At: sshtest.Channel, Do: sshtest.Prohibit}: "AllowStreamLocalForwarding",
 		{At: sshtest.Channel, Do: sshtest.Fail}:     r.target.Socket,
 	} {

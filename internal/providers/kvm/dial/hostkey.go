@@ -82,7 +82,7 @@ func (r *record) kinds() string {
 // check returns nil if the host may have this key.
 func (r *record) check(key ssh.PublicKey) *Error {
 	if r.revoked(key) {
-		return failed(HostKeyRevoked, nil, "host %s shows the key %s, which %s revokes; give the host another key", r.at, shown(key), r.file)
+		return failed(HostKeyRevoked, nil, "host %s presented the key %s, which is revoked in %s; give the host a new key", r.at, shown(key), r.file)
 	}
 	err := r.ask(key)
 	if err == nil {
@@ -91,11 +91,11 @@ func (r *record) check(key ssh.PublicKey) *Error {
 	cert, ok := key.(*ssh.Certificate)
 	switch {
 	case len(r.wanted) == 0:
-		return failed(HostKeyUnknown, err, "host %s shows the key %s, but %s has none for it; compare it on the host, then add it", r.at, shown(key), r.file)
+		return failed(HostKeyUnknown, err, "host %s presented the key %s, but %s has no key for this host; verify the fingerprint on the host, then add it", r.at, shown(key), r.file)
 	case ok && r.authority(cert.SignatureKey):
-		return failed(HostKeyMismatch, err, "host %s shows a certificate of the authority in %s that is not for this name or this time; renew it", r.at, r.file)
+		return failed(HostKeyMismatch, err, "host %s presented a certificate from the authority in %s that is not valid for this name or at this time; renew it", r.at, r.file)
 	}
-	return failed(HostKeyMismatch, err, "host %s shows the key %s, which is not the one in %s: another host answers, or the key was changed; find out which", r.at, shown(key), r.file)
+	return failed(HostKeyMismatch, err, "host %s presented the key %s, which differs from the one in %s: either this is a different host or its key changed; verify the key on the host", r.at, shown(key), r.file)
 }
 
 // revoked looks at each key that a certificate holds, too: the library refuses those as well, but does not say so in a

@@ -20,20 +20,20 @@ const (
 func readKey(file string) ([]ssh.Signer, error) {
 	data, err := readFile(file, maxKeyFile)
 	if err != nil {
-		return nil, failed(KeyUnreadable, err, "key file %s cannot be read: %v; see that it is mounted", file, err)
+		return nil, failed(KeyUnreadable, err, "key file %s cannot be read: %v; check that it is mounted", file, err)
 	}
 	key, err := parseKey(data)
 	if err != nil {
 		// The parser's words are kept out: they may quote what it stumbled over.
-		why := "is not a private key that SSH knows; put one there as ssh-keygen writes it"
+		why := "is not a valid SSH private key; create one with ssh-keygen"
 		if _, ok := errors.AsType[*ssh.PassphraseMissingError](err); ok {
-			why = "is protected by a passphrase; put a key without one there"
+			why = "is protected by a passphrase; use a key without one"
 		}
 		return nil, failed(KeyUnreadable, nil, "key file %s %s", file, why)
 	}
 	cert, err := readCert(file+certSuffix, key)
 	if err != nil {
-		return nil, failed(KeyUnreadable, err, "certificate %s cannot be used: %v; renew it, or take it away", file+certSuffix, err)
+		return nil, failed(KeyUnreadable, err, "certificate %s cannot be used: %v; renew or remove it", file+certSuffix, err)
 	}
 	if cert != nil {
 		return []ssh.Signer{cert, key}, nil
@@ -70,11 +70,11 @@ func readCert(file string, key ssh.Signer) (ssh.Signer, error) {
 	}
 	cert, ok := parsed.(*ssh.Certificate)
 	if !ok || cert.CertType != ssh.UserCert {
-		return nil, errors.New("it is not a user's certificate")
+		return nil, errors.New("it is not a user certificate")
 	}
 	signer, err := ssh.NewCertSigner(cert, key)
 	if err != nil {
-		return nil, fmt.Errorf("it is not of the key beside it")
+		return nil, fmt.Errorf("it does not match the private key")
 	}
 	return signer, nil
 }

@@ -27,7 +27,7 @@ func readKnownHosts(file string) (*knownhosts.HostKeyDB, error) {
 	// The library reads the file by itself, twice. A rotation in between could give it two halves.
 	for range readAttempts {
 		if err != nil {
-			return nil, failed(KnownHostsUnreadable, err, "known_hosts file %s cannot be read: %v; see that it is mounted", file, err)
+			return nil, failed(KnownHostsUnreadable, err, "known_hosts file %s cannot be read: %v; check that it is mounted", file, err)
 		}
 		db, parseErr := knownhosts.NewDB(file)
 		var after []byte
@@ -36,13 +36,13 @@ func readKnownHosts(file string) (*knownhosts.HostKeyDB, error) {
 		}
 		before = after
 	}
-	return nil, failed(KnownHostsUnreadable, nil, "known_hosts file %s changes while it is read; replace it by a rename", file)
+	return nil, failed(KnownHostsUnreadable, nil, "known_hosts file %s changed while it was being read; replace it atomically with a rename", file)
 }
 
 // checked returns db if it holds what data has, as far as it matters.
 func checked(file string, data []byte, db *knownhosts.HostKeyDB, err error) (*knownhosts.HostKeyDB, error) {
 	if err != nil {
-		return nil, failed(KnownHostsUnreadable, err, "known_hosts file %s has no line that can be read; write it with ssh-keyscan", file)
+		return nil, failed(KnownHostsUnreadable, err, "known_hosts file %s has no valid line; write it with ssh-keyscan", file)
 	}
 	empty, number := true, 0
 	for line := range bytes.Lines(data) {
@@ -53,7 +53,7 @@ func checked(file string, data []byte, db *knownhosts.HostKeyDB, err error) (*kn
 		}
 		empty = false
 		if line[0] == '@' && !understood(db, line) {
-			return nil, failed(KnownHostsUnreadable, nil, "known_hosts file %s, line %d: what @ marks cannot be read; mend the line, or take it away", file, number)
+			return nil, failed(KnownHostsUnreadable, nil, "known_hosts file %s, line %d: the line with an @ marker is invalid; fix or remove it", file, number)
 		}
 	}
 	if empty {

@@ -21,7 +21,7 @@ func (t Target) local(ctx context.Context) (net.Conn, error) {
 	case timedOut(err):
 		return nil, late(err, whom, connecting)
 	}
-	return nil, failed(LibvirtUnreachable, err, "%s cannot be reached: %s; see that libvirtd runs and that the operator may use its socket", whom, reduced(err))
+	return nil, failed(LibvirtUnreachable, err, "%s cannot be reached: %s; check that libvirtd runs and that the operator may use its socket", whom, reduced(err))
 }
 
 // localConn may be closed twice. It has deadlines.

@@ -9,7 +9,7 @@ import (
 // What the host is waited for, for messages.
 const (
 	connecting     = "connect"
-	shakingHands   = "shake hands by SSH"
+	shakingHands   = "complete the SSH handshake"
 	authenticating = "authenticate the user"
 	opening        = "open libvirt's socket"
 )
@@ -18,10 +18,10 @@ const (
 func (t Target) remote(ctx context.Context) (net.Conn, error) {
 	at, err := parseAddress(t.Address)
 	if err != nil {
-		return nil, failed(Unreachable, err, "host address %q is %v; mend it", t.Address, err)
+		return nil, failed(Unreachable, err, "host address %q is %v; correct it", t.Address, err)
 	}
 	if t.User == "" {
-		return nil, failed(SSHAuthFailed, nil, "host %s: no user to log in as; name one", at)
+		return nil, failed(SSHAuthFailed, nil, "host %s: no SSH user is configured; set user", at)
 	}
 	keys, err := readKey(t.KeyFile)
 	if err != nil {
@@ -65,7 +65,7 @@ func (t Target) connect(ctx context.Context, at endpoint) (net.Conn, error) {
 	case timedOut(err):
 		return nil, late(err, host(at), connecting)
 	}
-	return nil, failed(Unreachable, err, "%s cannot be reached: %s; see the address, and that sshd listens there", host(at), reduced(err))
+	return nil, failed(Unreachable, err, "%s cannot be reached: %s; check the address and that sshd is listening", host(at), reduced(err))
 }
 
 // closeWith closes c once ctx ends. That ends whatever waits for c. The release, to be called once, waits for a Close that has

@@ -106,7 +106,7 @@ func (h *Host) leave() { h.wg.Done() }
 type MismatchError struct{ Want, Got string }
 
 func (e *MismatchError) Error() string {
-	return "another host answers at this address than hostUUID names (compare with virsh capabilities)"
+	return "the UUID of the host at this address does not match hostUUID (compare with virsh capabilities)"
 }
 
 // Call makes one call, named as in libvirt's protocol, on the host's shared connection. It returns when the daemon has
@@ -218,7 +218,7 @@ func (h *Host) reach(ctx context.Context) (*Link, error) {
 	return link, nil
 }
 
-var errTooLong = fmt.Errorf("no answer within %s: %w", dialLimit, context.DeadlineExceeded)
+var errTooLong = fmt.Errorf("no response within %s: %w", dialLimit, context.DeadlineExceeded)
 
 // identify compares the host's UUID.
 func (h *Host) identify(ctx context.Context, link *Link) error {
@@ -251,13 +251,13 @@ func (h *Host) watch(l *Link) {
 		case <-ticker.C():
 		}
 		if err := h.ask(l); err != nil {
-			l.end(fmt.Errorf("the host has stopped to answer: %w", err))
+			l.end(fmt.Errorf("the host stopped responding: %w", err))
 			return
 		}
 	}
 }
 
-var errSilent = errors.New("no answer to a keepalive")
+var errSilent = errors.New("no response to a keepalive")
 
 func (h *Host) ask(l *Link) error {
 	ctx, cancel := context.WithTimeoutCause(l.life, cmp.Or(h.opts.Patience, aliveLimit), errSilent)

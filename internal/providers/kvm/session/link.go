@@ -147,7 +147,7 @@ func (e *lostError) Unwrap() error { return e.err }
 // openingError says that a new connection could not be made one to libvirt.
 type openingError struct{ err error }
 
-func (e *openingError) Error() string { return "libvirt's opening: " + e.err.Error() }
+func (e *openingError) Error() string { return "opening the libvirt connection: " + e.err.Error() }
 func (e *openingError) Unwrap() error { return e.err }
 
 // Unopened reports whether err says that what a connection led to did not come to speak libvirt's protocol. A refusal in it is

@@ -47,7 +47,7 @@ var answers = map[uint32]reflect.Type{
 	420: reflect.TypeFor[libvirt.DomainAgentSetResponseTimeoutRet](),
 }
 
-var errShape = errors.New("an answer claims to hold more than it does; this is not libvirt")
+var errShape = errors.New("a response is shorter than its declared length; this is not libvirt")
 
 // fits checks that an answer holds what its counts claim: the client library reserves memory for what it is told, before it
 // reads any of it (digitalocean/go-libvirt, decodeArray and DecodeFixedOpaque in its xdr2).
