@@ -20,10 +20,10 @@ func TestTheFeatureMatrix(t *testing.T) {
 	}
 	page := read(t, "docs/providers/README.md")
 	for row, able := range map[string]reflect.Type{
-		"changed credentials reach the running instance":            reflect.TypeFor[provider.CredentialUpdater](),
-		"tells by itself when an instance ends":                     reflect.TypeFor[provider.Watcher](),
-		"checks its targets":                                        reflect.TypeFor[provider.Checker](),
-		"refuses a change of its entry that would disown instances": reflect.TypeFor[provider.Scoper](),
+		"Updates credentials in place":                               reflect.TypeFor[provider.CredentialUpdater](),
+		"Detects a stopped instance immediately":                     reflect.TypeFor[provider.Watcher](),
+		"Checks backend health":                                      reflect.TypeFor[provider.Checker](),
+		"Rejects configuration changes that would abandon instances": reflect.TypeFor[provider.Scoper](),
 	} {
 		line := regexp.MustCompile(`(?m)^\| ` + row + `.*$`).FindString(page)
 		cells := strings.Split(strings.Trim(line, "| "), " | ")

@@ -172,7 +172,9 @@ func TestObjectsThatComeAndGoMeanwhile(t *testing.T) {
 	})
 	x.entry("theirs", "1", newBackend(up("a")))
 	x.start(t.Context())
-	x.until("the conflict is seen", func() bool { return x.logs.count("WARNING: this object was created by something other than the operator") == 1 })
+	x.until("the conflict is seen", func() bool {
+		return x.logs.count("WARNING: this object was created by something other than the operator") == 1
+	})
 	if obj := x.get("theirs"); len(obj.Status.Conditions) > 0 {
 		t.Errorf("it was touched: %+v", obj)
 	}
