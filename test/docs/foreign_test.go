@@ -11,7 +11,7 @@ var (
 		// Google Cloud's permissions, a constraint and variables.
 		"setLabels", "setMetadata", "useExternalIp", "updatePolicy", "setServiceAccount", "serviceAccounts", "actAs", "vmExternalIpAccess",
 		"GOOGLE_APPLICATION_CREDENTIALS", "CLUSTER_PROJECT",
-		"ForceCommand",          // sshd_config
+		"PermitOpen", "AllowTcpForwarding", // sshd_config
 		"WithTransport",         // Colly
 		"disableNameSuffixHash", // kustomize
 	}

@@ -60,7 +60,7 @@ func (p *Provider) standing(ctx context.Context, at place, ref provider.Ref) (bo
 	}
 	if marks.Attempt != ref.Attempt {
 		return false, provider.Wrap(provider.ErrTransient, op, p.name, ref.ID,
-			fmt.Errorf("attempt %d stands there, not %d", marks.Attempt, ref.Attempt)).WithReason(provider.ReasonAttemptMismatch)
+			fmt.Errorf("the existing instance is from attempt %d, not %d", marks.Attempt, ref.Attempt)).WithReason(provider.ReasonAttemptMismatch)
 	}
 	return true, nil
 }

@@ -96,7 +96,7 @@ func TestAProviderWithoutTargetsIsOneTargetToChecks(t *testing.T) {
 			statuses("my-project", provider.CheckForbidden), statuses("p", "", "q", provider.CheckForbidden, "r", provider.CheckTimeout), statuses("p", provider.CheckForbidden, "q", ""),
 		} {
 			instrument.Report(p, s)
-			expectShut(t, "a call", get(t, p, "a/x"), provider.ErrDenied, 0, "the provider refuses", provider.CheckForbidden)
+			expectShut(t, "a call", get(t, p, "a/x"), provider.ErrDenied, 0, "the provider denied", provider.CheckForbidden)
 			instrument.Report(p, statuses("my-project", ""))
 			o.expect(t, "Ready", "exits/")
 			expectReason(t, "Ready", get(t, p, "a/x"), "")

@@ -56,7 +56,7 @@ func TestConfigurationsThatAreRefused(t *testing.T) {
 		{"subnetworks: {europe-west3: crawl}", "subnetworks.europe-west3", `"crawl" is a name; write it as "regions/europe-west3/subnetworks/crawl"`},
 		{"subnetworks: {europe-west3: global/networks/crawl}", "subnetworks.europe-west3", "such as regions/europe-west3/subnetworks/crawlers"},
 		{"subnetworks: {europe-west3: regions/us-east1/subnetworks/crawl}", "subnetworks.europe-west3", "is in region us-east1"},
-		{"subnetworks: {us-east1: regions/us-east1/subnetworks/a, europe-west3: regions/europe-west3/subnetworks/a}\nregions: [us-east1]", "subnetworks.europe-west3", "regions leave europe-west3 out"},
+		{"subnetworks: {us-east1: regions/us-east1/subnetworks/a, europe-west3: regions/europe-west3/subnetworks/a}\nregions: [us-east1]", "subnetworks.europe-west3", "europe-west3 is not listed in regions"},
 		{"subnetworks: {" + many(65, "europe-west%d: x") + "}", "subnetworks", "65"},
 		{"networkTag: ''", "networkTag", `""`},
 		{"networkTag: Tag", "networkTag", "Tag"},
@@ -113,9 +113,9 @@ func TestConfigurationsThatAreRefused(t *testing.T) {
 		{"endpoint: 'ftp://a/'", "endpoint", "base URL"},
 		{"endpoint: 'https://a/?x=y'", "endpoint", "base URL"},
 		{"endpoint: 'https://a/#x'", "endpoint", "base URL"},
-		{"endpoint: 'http://compute.example.com/'", "endpoint", "TLS"},
-		{"endpoint: 'http://127.example.com/'", "endpoint", "TLS"},
-		{"endpoint: 'http://10.0.0.1/'", "endpoint", "TLS"},
+		{"endpoint: 'http://compute.example.com/'", "endpoint", "plain HTTP is allowed only"},
+		{"endpoint: 'http://127.example.com/'", "endpoint", "plain HTTP is allowed only"},
+		{"endpoint: 'http://10.0.0.1/'", "endpoint", "plain HTTP is allowed only"},
 	} {
 		text := tc.text
 		switch {

@@ -168,7 +168,7 @@ func TestTheCheckOfASilentHost(t *testing.T) {
 		defer close(hang)
 		w.wires[hostA].Once(libvirttest.On("ConnectGetVersion"), func(string, func() error) error { <-hang; return errLost })
 		began = time.Now()
-		if got := p.Check(t.Context()); time.Since(began) != kvm.CallLimit || got[0].Reason != provider.CheckTimeout || !strings.Contains(got[0].Message, "no answer to ConnectGetVersion") {
+		if got := p.Check(t.Context()); time.Since(began) != kvm.CallLimit || got[0].Reason != provider.CheckTimeout || !strings.Contains(got[0].Message, "no response to ConnectGetVersion") {
 			t.Errorf("after %v: %+v", time.Since(began), got[0])
 		}
 	})

@@ -252,7 +252,7 @@ func TestASilentHost(t *testing.T) {
 		p := w.onlyA()
 		began := time.Now()
 		_, err := p.Get(t.Context(), w.ref(w.request(), 1))
-		expect(t, "Get", err, provider.ErrTransient, provider.ReasonUnreachable, "no answer within 10s")
+		expect(t, "Get", err, provider.ErrTransient, provider.ReasonUnreachable, "no response within 10s")
 		if d := time.Since(began); d != 10*time.Second {
 			t.Errorf("it took %v", d)
 		}

@@ -58,7 +58,7 @@ func TestConfigurationErrorsNameKeyAndLine(t *testing.T) {
 		"inside a network":      {"pool:\n- listen: 127.0.0.0/27\n- listen: 127.0.0.9", "local.pool[1]: exit 127.0.0.9 is already used by pool[0]"},
 		"network around":        {"pool:\n- listen: 127.0.0.9\n- listen: 127.0.0.0/27", "local.pool[1]: exit 127.0.0.0/27 is already used by pool[0]"},
 		"unknown key":           {"pool:\n- listen: 127.0.0.1\n  port: 80", "line 6: provider \"test\": local.pool[0].port: unknown key"},
-		"everybody in halves":   {"pool: [{listen: 127.0.0.1}]\nallowClients: [0.0.0.0/1, 128.0.0.0/1]", "line 5: provider \"test\": local.allowClients[0]: 0.0.0.0/1 admits everybody"},
+		"everybody in halves":   {"pool: [{listen: 127.0.0.1}]\nallowClients: [0.0.0.0/1, 128.0.0.0/1]", "line 5: provider \"test\": local.allowClients[0]: 0.0.0.0/1 allows all or nearly all addresses"},
 		"everybody":             {"pool: [{listen: 127.0.0.1}]\nallowClients: [10.0.0.0/8, 0.0.0.0/0]", "line 5: provider \"test\": local.allowClients[1]: 0.0.0.0/0 allows all or nearly all addresses"},
 		"clients' bits":         {"pool: [{listen: 127.0.0.1}]\nallowClients: [10.0.0.1/8]", "local.allowClients[0]: 10.0.0.1/8 has host bits set"},
 		"empty client":          {"pool: [{listen: 127.0.0.1}]\nallowClients: ['']", "local.allowClients[0]: the value is empty: want a network"},

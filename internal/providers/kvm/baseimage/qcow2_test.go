@@ -89,7 +89,7 @@ func TestTheBeginningOfAnImage(t *testing.T) {
 		{"AES", "qcow2", with(v2, 32, uint32(1)), 0, "encrypted"},
 		{"a key without its method", "qcow2", with(image(headLUKS), 32, uint32(0)), 0, "encrypted"},
 		{"corrupt", "qcow2", with(v3, 72, uint64(2)), 0, "corrupt"},
-		{"an unknown feature", "qcow2", with(v3, 72, uint64(1<<5)), 0, "not known: 0x20"},
+		{"an unknown feature", "qcow2", with(v3, 72, uint64(1<<5)), 0, "unknown incompatible features: 0x20"},
 		{"the highest feature", "qcow2", with(v3, 72, uint64(1<<63)), 0, "unknown incompatible features"},
 		{"unknown compression", "qcow2", with(image(headZstd), 104, uint8(2)), 0, "compression"},
 		{"compression without its feature", "qcow2", with(v3, 104, uint8(1)), 0, "compression"},

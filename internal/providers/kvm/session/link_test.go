@@ -29,7 +29,7 @@ func TestStalls(t *testing.T) {
 			all := []<-chan error{r.going(t.Context()), r.going(t.Context())}
 			if d := took(func() {
 				for _, c := range all {
-					if err := received(t, c); !session.Unopened(err) || !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "no answer within 10s") {
+					if err := received(t, c); !session.Unopened(err) || !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "no response within 10s") {
 						t.Error(err)
 					}
 				}
