@@ -22,11 +22,11 @@ spec:
     - jsonPath: .status.conditions[?(@.type=="Ready")].status
       name: Ready
       type: string
-    - description: whether the present content of the file is in use
+    - description: Whether the provider's current configuration is active
       jsonPath: .status.conditions[?(@.type=="ConfigurationAccepted")].status
       name: Accepted
       type: string
-    - description: targets that are ready, of all
+    - description: Ready backends out of all backends
       jsonPath: .status.summary
       name: Targets
       type: string
@@ -39,18 +39,18 @@ spec:
     - jsonPath: .metadata.creationTimestamp
       name: Age
       type: date
-    - description: age of the check that is shown; an unchanged one is shown anew
-        every --provider-health-report-interval
+    - description: Age of the reported check; an unchanged result is refreshed every
+        --provider-health-report-interval
       jsonPath: .status.checkedTime
       name: Checked
       priority: 1
       type: date
-    - description: why the present content of the file is not in use
+    - description: Why the provider's current configuration is not active
       jsonPath: .status.conditions[?(@.type=="ConfigurationAccepted")].message
       name: Configuration
       priority: 1
       type: string
-    - description: the target that has been out of order for longest
+    - description: The backend that has been failing for longest
       jsonPath: .status.worstTarget
       name: Worst
       priority: 1
@@ -63,8 +63,8 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          ProviderHealth says how the backend of one entry of the providers' configuration is. It is named after the entry. The
-          operator makes, writes and deletes these objects; nobody else needs to.
+          ProviderHealth reports the health of one provider's backends and is named after the provider. The operator creates,
+          updates and deletes these objects.
         properties:
           apiVersion:
             description: |-
@@ -84,17 +84,16 @@ spec:
           metadata:
             type: object
           status:
-            description: status is what the last checks showed.
+            description: status is the result of the latest health check.
             properties:
               checkedTime:
-                description: checkedTime is when the check ended that this status
-                  shows.
+                description: checkedTime is when the reported check finished.
                 format: date-time
                 pattern: ^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}([.][0-9]{1,9})?Z$
                 type: string
               conditions:
-                description: conditions are Ready (every target is) and ConfigurationAccepted
-                  (the file's present content is in use).
+                description: conditions are Ready (every backend is ready) and ConfigurationAccepted
+                  (the provider's current configuration is active).
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.
@@ -158,30 +157,29 @@ spec:
                 - message: lastTransitionTime must be a time in the form 2006-01-02T15:04:05Z
                   rule: self.all(c, c.lastTransitionTime >= timestamp('0001-01-01T00:00:00Z'))
               revision:
-                description: revision of the entry's configuration that was checked.
+                description: revision identifies the provider configuration that was
+                  checked.
                 maxLength: 64
                 type: string
               summary:
-                description: 'summary is targetsReady of targetsTotal, for people:
-                  "30/50".'
+                description: summary shows the ready and total backends, such as "30/50".
                 maxLength: 32
                 type: string
               targets:
                 description: |-
-                  targets are the parts of the backend that can fail by themselves, sorted by name. With more than 512, those that are
-                  not ready come first; targetsOmitted says how many are missing. The details of all of them together are at most 512
-                  KiB; those of targets that are ready go first.
+                  targets lists the provider's backends, sorted by name. If there are more than 512, failing backends are kept first and
+                  targetsOmitted counts the rest. Details are limited to 512 KiB in total; those of ready backends are dropped first.
                 items:
-                  description: 'ProviderTarget is one part of a backend that can fail
-                    by itself: an API server, a project, a host.'
+                  description: 'ProviderTarget is a backend that can fail independently:
+                    an API server, a project or a host.'
                   properties:
                     details:
                       additionalProperties:
-                        description: ProviderDetail is one fact about a target.
+                        description: ProviderDetail is one diagnostic value of a backend.
                         maxLength: 256
                         type: string
-                      description: details are facts for whoever looks for a fault,
-                        such as versions and what is left of a quota.
+                      description: details holds diagnostic information, such as versions
+                        and remaining quota.
                       maxProperties: 32
                       type: object
                     lastTransitionTime:
@@ -190,28 +188,28 @@ spec:
                       pattern: ^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}([.][0-9]{1,9})?Z$
                       type: string
                     latencyMillis:
-                      description: latencyMillis is how long the target took to answer,
-                        in milliseconds.
+                      description: latencyMillis is the backend's response time in
+                        milliseconds.
                       format: int64
                       minimum: 0
                       type: integer
                     message:
-                      description: message says more; empty where there is nothing
-                        to add.
+                      description: message explains the reason. It may be empty.
                       maxLength: 512
                       type: string
                     ready:
-                      description: ready says that instances can be made and looked
-                        after there.
+                      description: ready is true if the operator can create and manage
+                        instances on this backend.
                       type: boolean
                     reason:
-                      description: reason says in one word how it is; Reachable when
-                        it is ready.
+                      description: reason is Reachable when the backend is ready,
+                        and otherwise names the failure.
                       maxLength: 64
                       minLength: 1
                       type: string
                     target:
-                      description: target is its name, unique within the entry.
+                      description: target is the backend's name, unique within the
+                        provider.
                       maxLength: 253
                       minLength: 1
                       type: string
@@ -227,28 +225,28 @@ spec:
                 - target
                 x-kubernetes-list-type: map
               targetsOmitted:
-                description: targetsOmitted counts those that are missing in targets
-                  because the list is full.
+                description: targetsOmitted is the number of backends left out of
+                  targets because the list is full.
                 format: int32
                 minimum: 0
                 type: integer
               targetsReady:
-                description: targetsReady counts the targets that are ready.
+                description: targetsReady is the number of backends that are ready.
                 format: int32
                 minimum: 0
                 type: integer
               targetsTotal:
-                description: targetsTotal counts all targets.
+                description: targetsTotal is the number of backends.
                 format: int32
                 minimum: 0
                 type: integer
               type:
-                description: type of the entry.
+                description: type is the provider's type.
                 maxLength: 63
                 type: string
               worstTarget:
-                description: worstTarget is the target that has been out of order
-                  for longest; empty where all are ready.
+                description: worstTarget is the backend that has been failing for
+                  longest. It is empty when all are ready.
                 maxLength: 253
                 type: string
             type: object
