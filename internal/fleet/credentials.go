@@ -21,7 +21,7 @@ func CredentialsFromSecret(s *corev1.Secret) (*provider.Credentials, error) {
 		return nil, fmt.Errorf("Secret %q lacks the label %s: %q", s.Name, v1alpha1.LabelProxyAuth, v1alpha1.LabelValueTrue)
 	}
 	if s.Type != corev1.SecretTypeBasicAuth {
-		return nil, fmt.Errorf("Secret %q has type %q, want %q", s.Name, s.Type, corev1.SecretTypeBasicAuth)
+		return nil, fmt.Errorf("Secret %q has type %q, but must have type %q", s.Name, s.Type, corev1.SecretTypeBasicAuth)
 	}
 	user, err := credential(s, corev1.BasicAuthUsernameKey)
 	if err != nil {

@@ -16,8 +16,8 @@ const minFailing = 5
 const confirmations = 2
 
 // messageHeld never names what is held: it must not change while the cause lasts.
-const messageHeld = "most proxies that probe the same url fail and the judge url does too, so this says nothing about the proxy: " +
-	"what was known of it before stands until that ends"
+const messageHeld = "most proxies that probe this URL are failing and so is the control URL (--judge-url); " +
+	"the proxy keeps its previous health state until that ends"
 
 // causeKey is what probes have in common whose failures may have one cause. Those with another interval are others: what
 // they last found may be of long ago.

@@ -15,7 +15,7 @@ const userAgent = "egress-proxies-operator"
 
 var (
 	errBudget    = errors.New("larger than 64 KiB")
-	errInterim   = errors.New("too many interim answers")
+	errInterim   = errors.New("too many 1xx responses")
 	errMalformed = errors.New("not HTTP")
 )
 

@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	messageNotProbed = "not probed often enough for a verdict"
-	messageLapsed    = "the verdict from before the operator's start was not confirmed in time"
+	messageNotProbed = "waiting for enough consecutive probes to reach successThreshold or failureThreshold"
+	messageLapsed    = "the health state from before the operator restarted has expired; waiting for new probes"
 )
 
 const (

@@ -118,7 +118,7 @@ func (p *TunnelProber) probe(parent context.Context, t Target) (status int, fail
 	a, err := p.aimAt(t.Probe.URL)
 	if err != nil {
 		// Not wrapped: the URL's query may hold a token.
-		return 0, &failure{reason: v1alpha1.ReasonBadResponse, message: "the health check's url cannot be used"}
+		return 0, &failure{reason: v1alpha1.ReasonBadResponse, message: "spec.healthCheck.url is not a valid http or https URL"}
 	}
 	timeout := t.Probe.Timeout
 	if timeout <= 0 {

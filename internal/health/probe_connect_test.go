@@ -32,7 +32,7 @@ func connectRows() []row {
 
 		{name: "302 to CONNECT", proxy: answers("302"), want: refused, says: "302 Found"},
 		{name: "403 to CONNECT", proxy: answers("403"), want: refused, says: "403 Forbidden"},
-		{name: "407 to CONNECT", proxy: answers("407"), want: v1alpha1.ReasonProxyAuthFailed, says: "does not accept the credentials"},
+		{name: "407 to CONNECT", proxy: answers("407"), want: v1alpha1.ReasonProxyAuthFailed, says: "rejected the credentials"},
 		{name: "429 to CONNECT", proxy: answers("429"), want: refused, says: "429"},
 		{name: "503 to CONNECT", proxy: answers("503"), want: refused, says: "503 Service Unavailable"},
 		{name: "101 to CONNECT", proxy: answers("101"), want: refused, says: "101"},
@@ -51,7 +51,7 @@ func connectRows() []row {
 		{name: "broken header", proxy: says("HTTP/1.1 200 OK\r\nno colon\r\n\r\n"), want: bad, says: "not valid HTTP"},
 		{name: "header over 64 KiB to CONNECT", proxy: says(big(70 << 10)), want: bad, says: "larger than 64 KiB"},
 		{name: "endless header to CONNECT", proxy: func(c net.Conn) { head(c); endless(c, "HTTP/1.1 200 OK\r\n", "X-Big: a\r\n") }, want: bad, says: "larger than 64 KiB"},
-		{name: "endless interim answers", proxy: says(strings.Repeat("HTTP/1.1 100 Continue\r\n\r\n", 20)), want: bad, says: "interim"},
+		{name: "endless interim answers", proxy: says(strings.Repeat("HTTP/1.1 100 Continue\r\n\r\n", 20)), want: bad, says: "1xx responses"},
 	}
 }
 

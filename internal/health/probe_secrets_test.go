@@ -106,7 +106,7 @@ func TestNoSecretIsShown(t *testing.T) {
 			t.Errorf("%q shows in %s", secret, line)
 		}
 	}
-	for _, want := range []string{"Health changed", "The judge url cannot be fetched", "refusal ns ", "told "} {
+	for _, want := range []string{"Health changed", "The control URL (--judge-url) cannot be fetched", "refusal ns ", "told "} {
 		if !strings.Contains(all.said.String(), want) {
 			t.Errorf("nothing was said of %q: this test could not fail", want)
 		}

@@ -28,8 +28,8 @@ func tunnelRows() []row {
 	html := "<html>Please log in, sentinel-user</html>"
 	return []row{
 		{name: "200 then close", proxy: says(established), want: failed, says: "connection closed while setting up TLS"},
-		{name: "200 then HTML", proxy: says(established + html), want: failed, says: "does not speak TLS"},
-		{name: "200 with a page of its own", proxy: says("HTTP/1.1 200 OK\r\nContent-Type: text/html\r\nContent-Length: 42\r\n\r\n" + html), want: failed, says: "does not speak TLS"},
+		{name: "200 then HTML", proxy: says(established + html), want: failed, says: "did not respond with TLS"},
+		{name: "200 with a page of its own", proxy: says("HTTP/1.1 200 OK\r\nContent-Type: text/html\r\nContent-Length: 42\r\n\r\n" + html), want: failed, says: "did not respond with TLS"},
 		{name: "200 then silence", proxy: opens(swallow), want: late, says: "setting up TLS"},
 		{name: "200 then reset", proxy: opens(func(c net.Conn) { _, _ = c.Read(make([]byte, 1)); reset(c) }), want: failed, says: "connection"},
 		{name: "200 then half a handshake", proxy: opens(func(c net.Conn) { _, _ = io.WriteString(c, "\x16\x03\x03\x40\x00\x02"); swallow(c) }), want: late, says: "setting up TLS"},
@@ -47,6 +47,6 @@ func tunnelRows() []row {
 		{name: "bundle without certificate", probe: func(p *v1alpha1.Probe) { p.CABundle = []byte("sentinel") }, want: failed, says: "caBundle"},
 		{name: "old TLS", configure: func(c *tls.Config) { c.MinVersion, c.MaxVersion = tls.VersionTLS11, tls.VersionTLS11 }, want: failed, says: "protocol version not supported"},
 		{name: "another protocol in TLS", configure: func(c *tls.Config) { c.NextProtos = []string{"imap"} }, want: failed, says: "no application protocol"},
-		{name: "wants a client certificate, TLS 1.2", configure: func(c *tls.Config) { c.MaxVersion, c.ClientAuth = tls.VersionTLS12, tls.RequireAnyClientCert }, want: failed, says: "the target refused the handshake"},
+		{name: "wants a client certificate, TLS 1.2", configure: func(c *tls.Config) { c.MaxVersion, c.ClientAuth = tls.VersionTLS12, tls.RequireAnyClientCert }, want: failed, says: "the target rejected the TLS handshake"},
 	}
 }

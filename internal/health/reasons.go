@@ -39,7 +39,7 @@ const (
 	stageConnect stage = "asking the proxy for a tunnel"
 	stageTLS     stage = "setting up TLS inside the tunnel"
 	stageRequest stage = "sending the request"
-	stageAnswer  stage = "waiting for the answer"
+	stageAnswer  stage = "waiting for the response"
 	stageBody    stage = "reading the body"
 )
 
@@ -110,11 +110,11 @@ func responseFailure(s stage, err error) *failure {
 	case errors.Is(err, errBudget):
 		f.message = "the header is larger than 64 KiB"
 	case errors.Is(err, errInterim):
-		f.message = "too many interim answers"
+		f.message = "too many 1xx responses"
 	case message != "":
 		f.message = message
 	default:
-		f.message = "the answer is not valid HTTP/1.1"
+		f.message = "the response is not valid HTTP/1.1"
 	}
 	f.message += " while " + string(s)
 	return f
@@ -145,10 +145,10 @@ func tlsFailure(host string, err error) *failure {
 	case errors.As(err, &roots):
 		f.message = "the operator has no certificate authorities to verify with"
 	case errors.As(err, &record):
-		f.message = "what answered inside the tunnel does not speak TLS"
+		f.message = "the server behind the tunnel did not respond with TLS"
 	case errors.As(err, &remote) && remote.Op == "remote error":
 		// The text of an alert is one of a fixed list.
-		f.message = "the target refused the handshake: " + remote.Err.Error()
+		f.message = "the target rejected the TLS handshake: " + remote.Err.Error()
 	default:
 		f.message = networkMessage(err)
 		if f.message == "" {
@@ -160,15 +160,15 @@ func tlsFailure(host string, err error) *failure {
 }
 
 func proxyAuthFailure(c *provider.Credentials) *failure {
-	message := "the proxy asks for credentials and the Proxy names none (407)"
+	message := "the proxy requires credentials (407), but spec.auth is not set"
 	if c != nil {
-		message = "the proxy does not accept the credentials (407)"
+		message = "the proxy rejected the credentials (407); check the spec.auth Secret"
 	}
 	return &failure{reason: v1alpha1.ReasonProxyAuthFailed, message: message}
 }
 
 func refusedFailure(status int) *failure {
-	return &failure{reason: v1alpha1.ReasonProxyRefused, message: "the proxy answered CONNECT with " + statusText(status)}
+	return &failure{reason: v1alpha1.ReasonProxyRefused, message: "the proxy rejected CONNECT with " + statusText(status)}
 }
 
 func statusFailure(status, want int, inTunnel bool) *failure {
@@ -178,7 +178,7 @@ func statusFailure(status, want int, inTunnel bool) *failure {
 	}
 	f := &failure{
 		reason:  v1alpha1.ReasonUnexpectedStatus,
-		message: fmt.Sprintf("%s, want %s", answered(status), wanted),
+		message: fmt.Sprintf("%s, expected %s", answered(status), wanted),
 	}
 	switch status {
 	case http.StatusUnauthorized, http.StatusForbidden, http.StatusTooManyRequests:
@@ -188,7 +188,7 @@ func statusFailure(status, want int, inTunnel bool) *failure {
 	return f
 }
 
-func answered(status int) string { return "the probe was answered with " + statusText(status) }
+func answered(status int) string { return "the probe returned " + statusText(status) }
 
 func statusText(status int) string {
 	if text := http.StatusText(status); text != "" {

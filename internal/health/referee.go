@@ -85,7 +85,7 @@ func (e *Engine) judge(ctx context.Context) {
 		}
 		e.mu.Unlock()
 		if err != nil {
-			e.opts.Logger.V(1).Info("The judge url cannot be fetched", "error", err.Error())
+			e.opts.Logger.V(1).Info("The control URL (--judge-url) cannot be fetched", "error", err.Error())
 		}
 		e.tell(told)
 		timer.Reset(pause)
@@ -108,7 +108,7 @@ func CheckJudgeURL(raw string) error {
 	case err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Hostname() == "":
 		return errAim
 	case u.User != nil:
-		return errors.New("must not carry credentials")
+		return errors.New("must not contain credentials")
 	}
 	return nil
 }
@@ -132,14 +132,14 @@ func fetchDirectly(ctx context.Context, url string) error {
 		if isTimeout(err) {
 			return errors.New("timed out")
 		}
-		return errors.New("no answer: " + networkMessage(err))
+		return errors.New("no response: " + networkMessage(err))
 	}
 	defer func() { _ = resp.Body.Close() }()
 	if _, err := io.Copy(io.Discard, io.LimitReader(resp.Body, maxBodyBytes)); err != nil {
-		return errors.New("the answer broke off")
+		return errors.New("the response was cut short")
 	}
 	if !success(resp.StatusCode) {
-		return fmt.Errorf("answered with %s", statusText(resp.StatusCode))
+		return fmt.Errorf("returned %s", statusText(resp.StatusCode))
 	}
 	return nil
 }

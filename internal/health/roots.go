@@ -10,7 +10,7 @@ import (
 // maxRoots bounds the pools kept; with more bundles in use than that some are parsed anew for each probe.
 const maxRoots = 64
 
-var errNoCertificate = errors.New("the health check's caBundle holds no PEM certificate")
+var errNoCertificate = errors.New("spec.healthCheck.tls.caBundle contains no PEM certificate")
 
 // rootsCache keeps the pools made of CA bundles: parsing one costs more than a handshake.
 type rootsCache struct {

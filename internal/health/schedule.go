@@ -120,7 +120,7 @@ func (e *Engine) endLapsed(now time.Duration) (told []types.NamespacedName) {
 			continue
 		}
 		if st.judge.lapse(e.opts.Clock.Now()) && e.publish(st) {
-			e.opts.Logger.Info("Verdict from before the start lapsed", "namespace", st.proxy.Key.Namespace, "proxy", st.proxy.Key.Name)
+			e.opts.Logger.Info("Verdict from before the restart expired", "namespace", st.proxy.Key.Namespace, "proxy", st.proxy.Key.Name)
 			told = append(told, st.proxy.Key)
 		}
 	}

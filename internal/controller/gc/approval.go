@@ -43,7 +43,7 @@ func (c *Collector) health(ctx context.Context, name string, m *memory) *metav1.
 	case apierrors.IsNotFound(err), meta.IsNoMatchError(err):
 		m.tell(ctx, "")
 	default:
-		m.tell(ctx, "the ProviderHealth could not be read, so nothing is approved by it", "provider", name, "error", err.Error())
+		m.tell(ctx, "could not read the ProviderHealth, so its gc-approve annotation is ignored", "provider", name, "error", err.Error())
 	}
 	return nil
 }
@@ -59,10 +59,10 @@ func (c *Collector) approves(ctx context.Context, h *metav1.PartialObjectMetadat
 	case !set:
 		m.tell(ctx, "")
 	case !digestForm.MatchString(value):
-		m.tell(ctx, "WARNING: the approval is not a digest and approves nothing: want the 16 hex digits that the breaker published",
+		m.tell(ctx, "WARNING: ignoring the gc-approve annotation because it is not a digest; use the 16 hex digits from the OrphanBreakerOpen Event",
 			"provider", h.Name, "annotation", AnnotationApprove, "value", quoted(value))
 	case value != sum:
-		m.tell(ctx, "the approval is of another set of orphans than the one held now, and approves nothing",
+		m.tell(ctx, "ignoring the gc-approve annotation because the set of orphans has changed; review them and approve the new digest",
 			"provider", h.Name, "annotation", AnnotationApprove, "approved", value, "digest", sum)
 	default:
 		m.tell(ctx, "")

@@ -104,7 +104,7 @@ func TestAnUselessApprovalIsSaidOnce(t *testing.T) {
 		{sum + " ", `is not a digest`},
 		{sum[:15], `is not a digest`},
 		{strings.Repeat(sum, 1000), `is not a digest`},
-		{"0123456789abcdef", "is of another set"},
+		{"0123456789abcdef", "the set of orphans has changed"},
 	} {
 		x.approve(tc.value)
 		before := len(x.logs.matching(tc.says))
@@ -154,7 +154,7 @@ func TestAnApprovalThatCannotBeReadApprovesNothing(t *testing.T) {
 				}
 			}
 			x.there(ids...)
-			if n := len(x.logs.matching("nothing is approved")); n != tc.said {
+			if n := len(x.logs.matching("annotation is ignored")); n != tc.said {
 				t.Errorf("it is said %d times, want %d", n, tc.said)
 			}
 		})

@@ -61,7 +61,7 @@ func (c *Collector) breaker(ctx context.Context, r *ProviderReport, m *memory, d
 	}
 	r.Held, r.Digest = doomed, sum
 	ctrl.LoggerFrom(ctx).Info("WARNING: the orphan breaker holds: too many instances would be deleted at once. "+
-		"Look at them; if all may go, approve the digest",
+		"Review them, and approve the digest if all of them can be deleted",
 		"provider", r.Name, "digest", sum, "orphans", len(doomed), "instances", instances)
 	if m.held != sum { // who they are is said once
 		for _, o := range doomed {
@@ -71,7 +71,7 @@ func (c *Collector) breaker(ctx context.Context, r *ProviderReport, m *memory, d
 	m.held = sum
 	c.o.Metrics.BreakerHeld(r.Name, len(doomed), sum)
 	c.o.Events.Eventf(regarding(r.Name, health), nil, corev1.EventTypeWarning, "OrphanBreakerOpen", "CollectOrphans",
-		"%d of %d instances have no Proxy; none is deleted. If all of them may go, approve this set: annotate this object with %s=%s, or use --gc-approve",
+		"%d of %d instances have no Proxy, which is too many to delete without approval. Review them in the operator log. To delete them all, annotate this object with %s=%s, or use --gc-approve",
 		len(doomed), instances, AnnotationApprove, sum)
 	return false
 }

@@ -26,7 +26,7 @@ func (c *Collector) collect(ctx context.Context, h registry.Handle, l listing, l
 		return r
 	}
 	if len(l.Unread) > 0 {
-		log.Info("scopes could not be read; what is in them is left alone", "provider", h.Name, "unread", l.Unread)
+		log.Info("some scopes could not be read; garbage collection skips their instances", "provider", h.Name, "unread", l.Unread)
 	}
 	doomed, instances, dead := sift(l.Instances, evidence{
 		owner: c.o.Owner, namespace: c.o.Namespace, unread: l.Unread, live: live, before: m.dead, now: now, minAge: c.o.MinAge,
@@ -93,12 +93,12 @@ func (c *Collector) remove(ctx context.Context, h registry.Handle, o Orphan, r *
 	gone, err := c.gone(ctx, o)
 	switch {
 	case err != nil:
-		log.Info("the orphan's Proxy could not be read again; the orphan stays", "error", err.Error())
+		log.Info("not deleting the orphan because rechecking its Proxy failed", "error", err.Error())
 		c.o.Metrics.CollectionFailed(h.Name, OpRead)
 		r.Failed = append(r.Failed, o)
 		return true
 	case !gone:
-		log.Info("the orphan's Proxy exists after all; the instance stays")
+		log.Info("not deleting the instance because its Proxy exists")
 		r.Revived = append(r.Revived, o)
 		return true
 	case c.o.DryRun:

@@ -104,7 +104,7 @@ func (c *Collector) skip(ctx context.Context, err error) Report {
 	if ctx.Err() != nil {
 		return Report{Skipped: SkipStopped}
 	}
-	ctrl.LoggerFrom(ctx).Info("the sweep is skipped: the Proxies could not be read completely", "error", err.Error())
+	ctrl.LoggerFrom(ctx).Info("garbage collection was skipped because the Proxies could not be listed", "error", err.Error())
 	c.o.Metrics.CollectionFailed("", OpProxies)
 	return Report{Skipped: SkipProxies}
 }

@@ -119,7 +119,7 @@ func (o *Options) complete() error {
 		errs = append(errs, fmt.Errorf("Namespace %q is not the name of a namespace", o.Namespace))
 	}
 	if o.Approve != "" && !digestForm.MatchString(o.Approve) {
-		errs = append(errs, fmt.Errorf("Approve %q is not a digest: want the 16 hex digits that the breaker published", o.Approve))
+		errs = append(errs, fmt.Errorf("Approve %q is not a digest: use the 16 hex digits from the OrphanBreakerOpen Event", o.Approve))
 	}
 	if o.Metrics == nil {
 		o.Metrics = unrecorded{}

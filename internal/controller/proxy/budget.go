@@ -27,7 +27,7 @@ func ParseShare(text string) (Share, error) {
 	digits, percent := strings.CutSuffix(text, "%")
 	n, err := strconv.Atoi(digits)
 	if err != nil || n < 1 || (percent && n > 100) {
-		return Share{}, fmt.Errorf("%q: want a number from 1, or a percentage from 1%% to 100%%", text)
+		return Share{}, fmt.Errorf("%q: must be a number of at least 1, or a percentage from 1%% to 100%%", text)
 	}
 	return Share{n: n, percent: percent}, nil
 }

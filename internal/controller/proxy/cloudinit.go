@@ -32,9 +32,9 @@ func render(template string, values map[string]string) (out string, used map[str
 		switch {
 		case err != nil:
 		case !ok:
-			err = fmt.Errorf("cloud-init uses ${%s}, but spec.auth names no credentials", name)
+			err = fmt.Errorf("the cloud-init template uses ${%s}, but spec.auth is not set; set spec.auth or remove the variable", name)
 		case !safeValue.MatchString(value):
-			err = fmt.Errorf("the value of ${%s} does not match %s and cannot be put into cloud-init", name, safeValue)
+			err = fmt.Errorf("the value of ${%s} cannot be inserted into the cloud-init template because it does not match %s; change it in the spec.auth Secret", name, safeValue)
 		}
 		used[name] = value
 		return value

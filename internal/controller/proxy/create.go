@@ -91,7 +91,7 @@ func (ps *pass) create(ctx context.Context, attempt int64, recordedID string) (c
 		st.Replaced = ps.replaceValue()
 		st.DrainingSince = nil
 	}
-	ps.provisioned(metav1.ConditionFalse, v1alpha1.ReasonProvisioning, fmt.Sprintf("attempt %d is requested", attempt))
+	ps.provisioned(metav1.ConditionFalse, v1alpha1.ReasonProvisioning, fmt.Sprintf("requested a new instance from the provider (attempt %d)", attempt))
 	ps.health()
 	if err := ps.writeToAct(ctx); err != nil {
 		return ctrl.Result{}, err
@@ -158,7 +158,7 @@ func (ps *pass) entryFull(ctx context.Context) error {
 	if ps.r.memory.reserve(ps.key, ps.handle.Name, limit, recorded) {
 		return nil
 	}
-	return quota(ps.handle.Name, fmt.Errorf("all %d instances that maxInstances allows are taken", limit))
+	return quota(ps.handle.Name, fmt.Errorf("the provider has reached its limit of %d instances; raise maxInstances or delete another Proxy", limit))
 }
 
 // now is the present in the precision that the API stores.

@@ -37,7 +37,7 @@ func (ps *pass) deletion(ctx context.Context) (ctrl.Result, error) {
 		if ps.p.Status.Instance == nil {
 			return ps.removeFinalizer(ctx)
 		}
-		ps.provisioned(metav1.ConditionFalse, ps.blocked.reason, ps.blocked.message+"; the instance on record may still exist, so the object stays")
+		ps.provisioned(metav1.ConditionFalse, ps.blocked.reason, ps.blocked.message+". The Proxy cannot be deleted until then, because its instance may still exist")
 		ps.health()
 		if err := ps.write(ctx); err != nil {
 			return ctrl.Result{}, err
@@ -50,7 +50,7 @@ func (ps *pass) deletion(ctx context.Context) (ctrl.Result, error) {
 		return ps.queue(ctx)
 	}
 	if left := ps.drainForDeletion(); left > 0 {
-		ps.provisioned(metav1.ConditionFalse, v1alpha1.ReasonDraining, "withdrawn; waiting for its leases to end")
+		ps.provisioned(metav1.ConditionFalse, v1alpha1.ReasonDraining, "the Proxy is being deleted and accepts no new leases; waiting up to --drain-timeout for active leases to end")
 		ps.health()
 		if err := ps.write(ctx); err != nil {
 			return ctrl.Result{}, err
@@ -95,7 +95,7 @@ func (ps *pass) announceDeletion() {
 		return
 	}
 	ps.r.Leases.Withdraw(ps.leaseKey())
-	ps.provisioned(metav1.ConditionFalse, v1alpha1.ReasonDeleting, "the instance is going to be removed")
+	ps.provisioned(metav1.ConditionFalse, v1alpha1.ReasonDeleting, "the Proxy is being deleted; removal of its instance is queued")
 }
 
 // release removes the finalizer once a live list shows nothing of this Proxy either; what it shows is deleted first.
@@ -136,9 +136,9 @@ func (ps *pass) release(ctx context.Context) (ctrl.Result, error) {
 
 // skipCleanup releases the object on the user's word and says what is left behind.
 func (ps *pass) skipCleanup(ctx context.Context) (ctrl.Result, error) {
-	left := "no instance is on record"
+	left := "cleanup was skipped because of the skip-cleanup annotation; the Proxy had no instance"
 	if ps.p.Status.Instance != nil {
-		left = fmt.Sprintf("instance %s (attempt %d) is left as it is", ps.p.Status.ProviderID, ps.p.Status.Instance.Attempt)
+		left = fmt.Sprintf("cleanup was skipped because of the skip-cleanup annotation; instance %s (attempt %d) was not deleted and may still exist", ps.p.Status.ProviderID, ps.p.Status.Instance.Attempt)
 	}
 	res, err := ps.removeFinalizer(ctx)
 	if err == nil {

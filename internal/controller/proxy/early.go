@@ -17,7 +17,7 @@ const (
 	// starts at earlyWait and doubles up to earlyLimit.
 	earlyWait, earlyLimit = 30 * time.Second, time.Hour
 
-	earlyDeathMessage = "instances of this Proxy die young; the next one is created with a growing wait"
+	earlyDeathMessage = "recent instances of this Proxy failed soon after creation, so the next one is delayed by a backoff; check the instance's logs and the health check"
 )
 
 // noteDeath counts an instance that ended by itself, born at born; the zero time counts as young.
@@ -52,7 +52,7 @@ func (ps *pass) noteGone() {
 	ps.removal(func(r *removal) { tell = !r.sent })
 	ps.r.memory.with(ps.key, func(e *entry) { tell = tell && e.toldGone != rec.Attempt })
 	if tell {
-		ps.gone = fmt.Sprintf("the instance is gone, and not by the operator's doing: %s, attempt %d", ps.p.Status.ProviderID, rec.Attempt)
+		ps.gone = fmt.Sprintf("instance %s (attempt %d) was removed by something other than the operator", ps.p.Status.ProviderID, rec.Attempt)
 	}
 }
 

@@ -19,7 +19,7 @@ func (ps *pass) external(ctx context.Context) (ctrl.Result, error) {
 		return ps.record(ctx, ps.steady)
 	}
 	ps.p.Status.IP, ps.p.Status.Port = e.Host, e.Port
-	ps.provisioned(metav1.ConditionTrue, v1alpha1.ReasonExternalEndpoint, "the endpoint is given by the spec")
+	ps.provisioned(metav1.ConditionTrue, v1alpha1.ReasonExternalEndpoint, "the proxy is external and uses spec.endpoint")
 	if err := ps.resolveAuth(ctx); err != nil {
 		var b *blockedError
 		if !errors.As(err, &b) {

@@ -21,7 +21,7 @@ import (
 const askedMark = "/"
 
 // unprovenMessage is about a failure that was answered before its attempt is proven to have left nothing.
-const unprovenMessage = "the last attempt is not proven absent yet; the next follows by itself"
+const unprovenMessage = "waiting to confirm that the previous attempt left no instance behind; creation will then be retried automatically"
 
 // failure is an error as a person sees it and as long as it asks to wait.
 type failure struct {

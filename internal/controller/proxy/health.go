@@ -27,9 +27,9 @@ func (ps *pass) health() {
 	moved := before.Subject() != subject || before.Reported.Subject.Endpoint != subject.Endpoint
 	unprobed := ok && v.Subject == (fleet.Subject{}) // the engine knows the Proxy and has nothing to say of it
 	if last == nil || now.Endpoint.Host == "" || moved || unprobed {
-		message := "there is no verdict on this instance yet"
+		message := "waiting for the first health check result"
 		if now.Endpoint.Host == "" {
-			message = "there is no address to probe"
+			message = "the proxy has no address to probe yet"
 		}
 		ps.verdict(fleet.Verdict{Reason: v1alpha1.ReasonNotProbed, Message: message})
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
 )
 
-const unproven = "the last attempt is not proven absent yet; the next follows by itself"
+const unproven = "waiting to confirm that the previous attempt left no instance behind; creation will then be retried automatically"
 
 func ask(value string) func(*v1alpha1.Proxy) {
 	return func(p *v1alpha1.Proxy) { p.Annotations = map[string]string{v1alpha1.AnnotationReplace: value} }
@@ -158,7 +158,7 @@ func TestAnInstanceThatOthersRemovedIsTold(t *testing.T) {
 						}
 						return p.Status.Instance.Attempt == next
 					})
-					if !strings.Contains(strings.Join(x.events.all(), "\n"), "Warning InstanceGone Reconcile the instance is gone, and not by the operator's doing: "+id+", attempt ") {
+					if !strings.Contains(strings.Join(x.events.all(), "\n"), "Warning InstanceGone Reconcile instance "+id+" (attempt ") {
 						t.Fatalf("%q", x.events.all())
 					}
 				}

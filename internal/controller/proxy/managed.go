@@ -68,7 +68,7 @@ func (ps *pass) act(ctx context.Context) (ctrl.Result, error) {
 		return ps.replaceDead(ctx, "stopped")
 	case stepPoll:
 		if ps.overdue() {
-			return ps.giveUp(ctx, "is not running within "+ps.r.Intervals.Provisioning.String())
+			return ps.giveUp(ctx, "did not start within "+ps.r.Intervals.Provisioning.String())
 		}
 		return ps.wait(ctx)
 	case stepAwait:
@@ -82,7 +82,7 @@ func (ps *pass) act(ctx context.Context) (ctrl.Result, error) {
 	case stepGiveUp:
 		return ps.giveUp(ctx, "failed")
 	case stepDelete:
-		return ps.discard(ctx, "found: "+string(ps.seen))
+		return ps.discard(ctx, "belongs to an earlier attempt")
 	case stepRestored:
 		return ps.takeOver(ctx)
 	case stepHold, stepRelease:
@@ -93,7 +93,7 @@ func (ps *pass) act(ctx context.Context) (ctrl.Result, error) {
 
 // unmanaged leaves everything as it is while the provider entry is missing.
 func (ps *pass) unmanaged(ctx context.Context) (ctrl.Result, error) {
-	ps.keepProvisioned(ps.blocked.reason, "unmanaged: "+ps.blocked.message)
+	ps.keepProvisioned(ps.blocked.reason, "the instance is unmanaged: "+ps.blocked.message)
 	if ps.p.Status.Instance == nil {
 		ps.provisioned(metav1.ConditionFalse, ps.blocked.reason, ps.blocked.message)
 	}
@@ -168,7 +168,7 @@ func (ps *pass) wait(ctx context.Context) (ctrl.Result, error) {
 	}
 	switch {
 	case ps.fresh() || ps.seen != sightNothingYet && (ps.seen != sightDeleting || ps.p.Status.Instance.Ran):
-		ps.provisioned(metav1.ConditionFalse, reason, ps.describe(string(ps.seen)))
+		ps.provisioned(metav1.ConditionFalse, reason, ps.describe(ps.seen.progress()))
 	case ps.seen == sightNothingYet && ps.blocked == nil && ps.moved():
 		ps.letGo()
 	default: // the failure on record says more than that there is nothing to be seen, or that its rest is being removed
@@ -195,7 +195,7 @@ func (ps *pass) wait(ctx context.Context) (ctrl.Result, error) {
 func (ps *pass) hold(ctx context.Context) (ctrl.Result, error) {
 	switch ps.seen {
 	case sightUnknown:
-		ps.keepProvisioned(v1alpha1.ReasonProvisioning, ps.describe("the instance is in a state the operator does not know; it is left alone"))
+		ps.keepProvisioned(v1alpha1.ReasonProvisioning, ps.describe("the instance is in a state that the operator does not recognize, so the operator is not changing it"))
 		ps.health()
 		if err := ps.write(ctx); err != nil {
 			return ctrl.Result{}, err
@@ -229,7 +229,7 @@ func (ps *pass) discard(ctx context.Context, why string) (ctrl.Result, error) {
 	}
 	switch {
 	case ps.seen != sightFailedLeft:
-		ps.removing(v1alpha1.ReasonReplacing, ps.describe(why)+"; it is removed and created anew")
+		ps.removing(v1alpha1.ReasonReplacing, ps.describe("the instance "+why)+"; it is being deleted and recreated")
 	case ps.fresh():
 		ps.late = true
 		ps.fail(ps.inst.Err)
@@ -249,7 +249,7 @@ func (ps *pass) takeOver(ctx context.Context) (ctrl.Result, error) {
 		return ctrl.Result{}, conflict(ps.key.Name, "the cache is behind")
 	}
 	rec.Attempt, rec.RequestedAt, rec.Ran = found, ps.now(), false
-	ps.provisioned(metav1.ConditionFalse, v1alpha1.ReasonProvisioning, fmt.Sprintf("the record was older than the instance found; attempt %d is taken over", found))
+	ps.provisioned(metav1.ConditionFalse, v1alpha1.ReasonProvisioning, fmt.Sprintf("found an instance that is newer than the status, for example after a restore from backup; adopting it as attempt %d", found))
 	ps.health()
 	if err := ps.writeToAct(ctx); err != nil {
 		return ctrl.Result{}, err

@@ -57,7 +57,7 @@ func (ps *pass) reserve(ctx context.Context, id string, attempt int64) (res ctrl
 		res, err = ps.unavailable(ctx, err)
 		return res, false, err
 	}
-	ps.provisioned(metav1.ConditionFalse, v1alpha1.ReasonReplacing, "the instance is gone; a new one is about to be created")
+	ps.provisioned(metav1.ConditionFalse, v1alpha1.ReasonReplacing, "the instance no longer exists; creation of a new one is queued")
 	res, err = ps.queue(ctx)
 	return res, false, err
 }

@@ -18,7 +18,7 @@ const (
 	turnPoll = 15 * time.Second
 	// waitingMessage never changes while a Proxy waits, or a rotated Secret shared by a thousand would be a thousand
 	// writes a minute.
-	waitingMessage = "waits for its turn to be replaced: --max-replacing bounds how many of a provider's instances are replaced at one time"
+	waitingMessage = "replacement is queued because the provider has reached its --max-replacing limit; a slot is freed when another replacement becomes healthy"
 )
 
 // replace exchanges a running instance that is not as desired. Until a new one can be made and it is its turn, the old one
@@ -38,7 +38,7 @@ func (ps *pass) replace(ctx context.Context) (ctrl.Result, error) {
 	if err != nil {
 		ps.cancelReplacement()
 		f := ps.failureOf(err)
-		return ps.keepServing(ctx, "it cannot be replaced: "+f.message, func() ctrl.Result { return ps.tryAgain(f) })
+		return ps.keepServing(ctx, "the current instance keeps serving because a replacement cannot be created: "+f.message, func() ctrl.Result { return ps.tryAgain(f) })
 	}
 	ps.r.memory.succeeded(ps.key)
 	if ps.withdrawn() {
@@ -86,7 +86,7 @@ func (ps *pass) drained(ctx context.Context) (ctrl.Result, error) {
 		return ps.record(ctx, func() ctrl.Result { return ps.again(min(left, time.Second)) })
 	}
 	ps.withdraw()
-	ps.removing(v1alpha1.ReasonReplacing, "the instance is removed to be created anew")
+	ps.removing(v1alpha1.ReasonReplacing, "the instance is being deleted and recreated")
 	ps.health()
 	if ps.seen == sightRunning {
 		ps.removal(func(r *removal) { r.worn = true })
@@ -101,16 +101,16 @@ func (ps *pass) withdrawn() bool {
 }
 
 func (ps *pass) drainingMessage() string {
-	return "withdrawn to be replaced (" + ps.why() + "); its leases may end first"
+	return "the instance will be replaced because " + ps.why() + "; waiting up to --drain-timeout for active leases to end"
 }
 
 // why says what a replacement is for.
 func (ps *pass) why() string {
 	if ps.replaceAsked() {
-		return "asked for by annotation"
+		return "the replace annotation changed"
 	}
 	if ps.seen == sightRunning {
-		return "Unhealthy for longer than spec.replaceUnhealthyAfter"
+		return "it was Unhealthy for longer than spec.replaceUnhealthyAfter"
 	}
 	return "the spec changed"
 }
@@ -162,14 +162,14 @@ func (ps *pass) replaceDead(ctx context.Context, dead string) (ctrl.Result, erro
 	if ps.p.Status.DrainingSince == nil {
 		if !ps.takePlace() {
 			ps.r.memory.waitStopped(ps.key, ps.inst.Marks.Attempt)
-			ps.provisioned(metav1.ConditionFalse, v1alpha1.ReasonReplacing, "the instance "+dead+"; it "+waitingMessage)
+			ps.provisioned(metav1.ConditionFalse, v1alpha1.ReasonReplacing, "the instance "+dead+"; "+waitingMessage)
 			ps.health()
 			return ps.record(ctx, ps.nextTurn)
 		}
 		ps.p.Status.DrainingSince = ptr.To(ps.now())
 		ps.noteDeath(ps.inst.CreatedAt)
 	}
-	ps.removing(v1alpha1.ReasonReplacing, ps.describe("the instance "+dead+"; it is removed and created anew"))
+	ps.removing(v1alpha1.ReasonReplacing, ps.describe("the instance "+dead+"; it is being deleted and recreated"))
 	ps.health()
 	res, err := ps.remove(ctx)
 	if err != nil {

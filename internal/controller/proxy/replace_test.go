@@ -286,7 +286,7 @@ func TestAReplacementThatDoesNotGetHealthyStopsTheRollout(t *testing.T) {
 			}
 			waiting := 0
 			for _, p := range x.all() {
-				if reason(&p) == v1alpha1.ReasonUpdateBlocked && strings.Contains(provisioned(&p).Message, "turn") {
+				if reason(&p) == v1alpha1.ReasonUpdateBlocked && strings.Contains(provisioned(&p).Message, "queued") {
 					waiting++
 				}
 			}

@@ -38,9 +38,9 @@ func (ps *pass) resolveProvider() {
 	ps.handle, ps.configured = ps.r.Providers.Lookup(name)
 	switch {
 	case !ps.configured:
-		ps.blocked = &blocked{v1alpha1.ReasonProviderNotConfigured, fmt.Sprintf("provider %q is not configured", name)}
+		ps.blocked = &blocked{v1alpha1.ReasonProviderNotConfigured, fmt.Sprintf("provider %q is not configured; add it to the providers file", name)}
 	case !ps.handle.Allowed(ps.key.Namespace):
-		ps.blocked = &blocked{v1alpha1.ReasonProviderNotConfigured, fmt.Sprintf("provider %q may not be used from namespace %q", name, ps.key.Namespace)}
+		ps.blocked = &blocked{v1alpha1.ReasonProviderNotConfigured, fmt.Sprintf("provider %q may not be used from namespace %q; add it to the provider's namespaces list in the providers file", name, ps.key.Namespace)}
 	}
 }
 

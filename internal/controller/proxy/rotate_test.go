@@ -135,7 +135,7 @@ func TestChangedCredentialsReachAnInstanceThatWaitsForItsTurn(t *testing.T) {
 	x.backend.OnCall(nil)
 	x.step(x.pass(key).RequeueAfter)
 	x.pass(key)
-	if c := provisioned(x.get(key)); x.backend.CredentialRevision(id) == before || !strings.Contains(c.Message, "waits for its turn") {
+	if c := provisioned(x.get(key)); x.backend.CredentialRevision(id) == before || !strings.Contains(c.Message, "replacement is queued") {
 		t.Errorf("revision %q after %q, %+v", x.backend.CredentialRevision(id), before, c)
 	}
 }
@@ -187,7 +187,7 @@ func TestAnInstanceWithoutCredentialsJustWaitsForItsTurn(t *testing.T) {
 	for range 10 {
 		x.step(x.pass(key).RequeueAfter)
 	}
-	if c, n := provisioned(x.get(key)), x.backend.Calls(providertest.OpUpdate); n != 1 || !strings.HasPrefix(c.Message, "waits for its turn") {
+	if c, n := provisioned(x.get(key)), x.backend.Calls(providertest.OpUpdate); n != 1 || !strings.HasPrefix(c.Message, "replacement is queued") {
 		t.Errorf("%d hand-overs, %+v", n, c)
 	}
 }

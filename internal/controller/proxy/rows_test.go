@@ -112,7 +112,7 @@ func TestAnUnknownStateIsHeldAndNeverDestroyed(t *testing.T) {
 		x.step(10 * time.Second)
 	}
 	p := x.get(key)
-	if provisioned(p).Status != metav1.ConditionTrue || !strings.Contains(provisioned(p).Message, "left alone") {
+	if provisioned(p).Status != metav1.ConditionTrue || !strings.Contains(provisioned(p).Message, "is not changing it") {
 		t.Fatalf("condition %+v", provisioned(p))
 	}
 	if x.backend.Calls(providertest.OpDelete) != 0 || x.instances() != 1 || p.Status.Instance.Attempt != 1 {

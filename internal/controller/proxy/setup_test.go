@@ -160,7 +160,7 @@ func TestATriggerWakesAProxyAndALifeUnderTheManagerEndsClean(t *testing.T) {
 	x.backend.Confuse(p.Status.ProviderID) // nothing in the cluster changes by that
 	triggers.Wake(key)
 	x.eventually(key, "looked at after the trigger", func(p *v1alpha1.Proxy) bool {
-		return strings.Contains(provisioned(p).Message, "left alone")
+		return strings.Contains(provisioned(p).Message, "is not changing it")
 	})
 	x.backend.Start(p.Status.ProviderID)
 	x.delete(key)
@@ -196,6 +196,6 @@ func TestAChangeBetweenLookAndWriteIsSeen(t *testing.T) {
 	x.entries[x.entry] = h
 	manage(t, x)
 	x.eventually(x.managed("a"), "looked at once more", func(p *v1alpha1.Proxy) bool {
-		return reason(p) != "" && strings.Contains(provisioned(p).Message, "left alone")
+		return reason(p) != "" && strings.Contains(provisioned(p).Message, "is not changing it")
 	})
 }

@@ -26,7 +26,7 @@ func (ps *pass) removeStrays(ctx context.Context) (ctrl.Result, error) {
 		return ctrl.Result{}, err
 	}
 	if live.UID != ps.p.UID || live.ResourceVersion != ps.p.ResourceVersion {
-		return ctrl.Result{}, conflict(ps.key.Name, "the object changed since this pass read it")
+		return ctrl.Result{}, conflict(ps.key.Name, "the object changed during this reconcile")
 	}
 	if !ps.recordedExists(ctx, ref) {
 		return ps.poll(ps.r.Intervals.ProvisioningPoll), nil

@@ -8,56 +8,67 @@ import (
 type sight string
 
 const (
-	sightNoAttempt    sight = "no attempt on record"
+	sightNoAttempt    sight = "No attempt in the status"
 	sightNotFound     sight = "NotFound"
-	sightNothingYet   sight = "Provisioning, the backend knows nothing yet"
+	sightNothingYet   sight = "Provisioning, not yet visible"
 	sightProvisioning sight = "Provisioning"
-	sightRunning      sight = "Running, as desired"
-	sightDrifted      sight = "Running, other spec mark or replace asked"
+	sightRunning      sight = "Running, up to date"
+	sightDrifted      sight = "Running, drifted or replacement requested"
 	sightStopped      sight = "Stopped or Terminated"
 	sightDeleting     sight = "Deleting"
-	sightFailedLeft   sight = "Failed, something left"
-	sightFailedClean  sight = "Failed, nothing left"
+	sightFailedLeft   sight = "Failed, resources remain"
+	sightFailedClean  sight = "Failed, no resources remain"
 	sightUnknown      sight = "Unknown"
-	sightOlder        sight = "an older attempt"
-	sightNewer        sight = "a newer attempt"
+	sightOlder        sight = "Older attempt"
+	sightNewer        sight = "Newer attempt"
 	sightConflict     sight = "Conflict"
 	// sightConflictEarly: foreign, but a creation of ours may still be on its way.
-	sightConflictEarly sight = "Conflict, own absence not proven yet"
-	sightError         sight = "an error"
+	sightConflictEarly sight = "Conflict, own instance may still appear"
+	sightError         sight = "Error"
 )
+
+// progress is the condition message for an instance that is being created or deleted.
+func (s sight) progress() string {
+	if s == sightNothingYet {
+		return "waiting for the requested instance to appear at the backend"
+	}
+	if s == sightDeleting {
+		return "waiting for the backend to finish deleting the instance"
+	}
+	return "waiting for the instance to start"
+}
 
 // step is what a pass does about it.
 type step string
 
 const (
 	// stepCreateNext: plan, write ID and attempt + 1, create.
-	stepCreateNext step = "write the next attempt, create"
+	stepCreateNext step = "record the next attempt, create"
 	// stepResume: write a new requestedAt, create the same attempt; once per answer that got lost.
-	stepResume step = "write a new requestedAt, create the same attempt, once"
+	stepResume step = "update requestedAt, repeat the create call once"
 	// stepPoll: look again; what has not come up within the provisioning time-out is given up.
-	stepPoll step = "poll; past the provisioning time-out as with one that failed"
+	stepPoll step = "poll; after the provisioning timeout, treat as failed"
 	// stepAwait: look again.
 	stepAwait step = "poll"
 	// stepSettle: take address and condition over; nothing to do.
-	stepSettle step = "take the address over; Unhealthy for too long: as with another spec mark"
+	stepSettle step = "publish the address; replace if Unhealthy for too long"
 	// stepDelete: delete what was seen, by its identity.
-	stepDelete step = "delete by identity"
+	stepDelete step = "delete"
 	// stepGiveUp: delete what never ran; what did is replaced like one that stopped, for a backend may reboot or evict
 	// everything at once.
-	stepGiveUp step = "delete by identity; one that ran before as if it had stopped"
+	stepGiveUp step = "delete; if it ever ran, treat as stopped"
 	// stepReplace: check that a new instance can be made, take a place of the budget, drain, then delete.
-	stepReplace step = "plan, take a place of the budget, drain, delete by identity"
+	stepReplace step = "plan, take a replacement slot, drain, delete"
 	// stepReplaceDead: take a place of the budget, then delete; what dies young comes back with growing waits.
-	stepReplaceDead step = "take a place of the budget, delete by identity; early deaths come back with backoff"
+	stepReplaceDead step = "take a replacement slot, delete; back off after early failures"
 	// stepHold: touch nothing, say why, look again slowly.
-	stepHold step = "hold, say why"
+	stepHold step = "report only"
 	// stepRetryLater: wait out the failure, then stepCreateNext.
-	stepRetryLater step = "wait as the error's class asks, then write the next attempt"
+	stepRetryLater step = "back off, then record the next attempt"
 	// stepRestored: read live; take the found attempt over if the record is still older, else drop the pass.
-	stepRestored step = "live read; take the found attempt over if the record is still older"
+	stepRestored step = "reread the Proxy; adopt the instance if still newer"
 	// stepRelease: remove the finalizer if a live list shows no other instance of the UID.
-	stepRelease step = "release once a live list shows no instance of the UID"
+	stepRelease step = "remove the finalizer"
 )
 
 // row is one line of the state table.

@@ -16,8 +16,8 @@ import (
 // instance would be replaced if it could be told that the fault is its own.
 const (
 	runningMessage = "the instance is running"
-	unsureMessage  = "; it has been Unhealthy for longer than spec.replaceUnhealthyAfter, and is replaced once its probes fail " +
-		"while those of most others that probe the same url do not"
+	unsureMessage  = "; it has been Unhealthy for longer than spec.replaceUnhealthyAfter, but replacement is paused " +
+		"until new probes show that the failure is not shared by most proxies with the same URL"
 )
 
 // worn reports whether a running instance has been Unhealthy for as long as the spec allows. The time is counted from the

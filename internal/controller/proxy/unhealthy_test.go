@@ -85,7 +85,7 @@ func TestAnUnhealthyProxyIsKept(t *testing.T) {
 		"while a shared cause is suspected": {replaceAfter(time.Minute), func(x *rig, p *v1alpha1.Proxy) {
 			x.health.say(p, fleet.Unhealthy, v1alpha1.ReasonTimeout, 0)
 			x.health.suspects(true)
-		}, "while those of most others that probe the same url do not"},
+		}, "the failure is not shared by most proxies with the same URL"},
 		"while it is held": {replaceAfter(time.Minute), func(x *rig, p *v1alpha1.Proxy) {
 			x.health.hold(p)
 		}, "the instance is running"},

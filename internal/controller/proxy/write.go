@@ -101,7 +101,7 @@ func (ps *pass) writeToAct(ctx context.Context) error {
 		return err
 	}
 	if live.UID != ps.p.UID || live.ResourceVersion != ps.p.ResourceVersion {
-		return conflict(ps.key.Name, "the object changed since this pass read it")
+		return conflict(ps.key.Name, "the object changed during this reconcile")
 	}
 	return nil
 }
