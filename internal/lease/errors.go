@@ -19,7 +19,7 @@ var (
 	// ErrOverloaded: as many leases are live as the ledger holds, or the fleet changes faster than it can be picked from.
 	ErrOverloaded = errors.New("too many live leases")
 	// ErrMayNotGrant: this ledger is not, or no longer surely, the one that grants.
-	ErrMayNotGrant = errors.New("this ledger may not grant")
+	ErrMayNotGrant = errors.New("this replica may not grant leases")
 	// ErrTTL: the TTL asked for is not positive.
 	ErrTTL = errors.New("lease ttl must be positive")
 	// ErrKeyReused: the idempotency key stands for a request with another body.

@@ -105,7 +105,7 @@ func (s *Server) answerAcquire(x *exchange, granted lease.Lease, err error) {
 		}
 	case errors.Is(err, context.Canceled):
 		s.acquired(x, OutcomeGone)
-		x.fail(&apiError{http.StatusServiceUnavailable, "overloaded", "the wait was given up"})
+		x.fail(&apiError{http.StatusServiceUnavailable, "overloaded", "the request was canceled while it was waiting for a free proxy"})
 	default:
 		s.acquired(x, outcomeOf(err))
 		if errors.Is(err, lease.ErrOverloaded) {
@@ -153,13 +153,13 @@ func (s *Server) parseAcquire(r *http.Request) (req lease.Request, failure *apiE
 		return req, failure
 	}
 	if body.Namespace != nil {
-		if failure = namespace("member /namespace", *body.Namespace); failure != nil {
+		if failure = namespace("field /namespace", *body.Namespace); failure != nil {
 			return req, failure
 		}
 		req.Namespaces = []string{*body.Namespace}
 	}
 	if body.Target != nil {
-		if failure = target("member /target", *body.Target); failure != nil {
+		if failure = target("field /target", *body.Target); failure != nil {
 			return req, failure
 		}
 		req.Target = *body.Target
@@ -167,7 +167,7 @@ func (s *Server) parseAcquire(r *http.Request) (req lease.Request, failure *apiE
 	req.Prefer = s.o.Prefer
 	if body.Prefer != nil {
 		if req.Prefer = lease.Prefer(*body.Prefer); !req.Prefer.Valid() {
-			return req, invalid("member /prefer must be %s or %s", lease.PreferLatency, lease.PreferRotation)
+			return req, invalid("field /prefer must be %s or %s", lease.PreferLatency, lease.PreferRotation)
 		}
 	}
 	return req, nil
@@ -177,7 +177,7 @@ func (s *Server) parseAcquire(r *http.Request) (req lease.Request, failure *apiE
 func (b *acquireBody) wait() (time.Duration, *apiError) {
 	n, _, failure := wholeNumber("waitSeconds", b.WaitSeconds)
 	if failure == nil && (n < 0 || n > int64(maxWait/time.Second)) {
-		failure = invalid("member /waitSeconds must be between 0 and %d", maxWait/time.Second)
+		failure = invalid("field /waitSeconds must be between 0 and %d", maxWait/time.Second)
 	}
 	if failure != nil {
 		return 0, failure

@@ -105,7 +105,7 @@ func (a *authenticator) principal(authorization []string) (p Principal, presente
 
 // unauthorized answers 401 in the words of RFC 6750, section 3: no error attribute when nothing was presented.
 func (x *exchange) unauthorized(presented bool) {
-	challenge, message := `Bearer realm="egress-proxies"`, "send the token as Authorization: Bearer"
+	challenge, message := `Bearer realm="egress-proxies"`, "the request has no token; send it in the header Authorization: Bearer"
 	if presented {
 		challenge, message = challenge+`, error="invalid_token"`, "the token is not valid"
 	}

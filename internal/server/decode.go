@@ -22,7 +22,7 @@ func read(r *http.Request) ([]byte, *apiError) {
 	if tooBig := (*http.MaxBytesError)(nil); errors.As(err, &tooBig) {
 		return nil, tooLarge()
 	}
-	return nil, invalid("the body could not be read to its end")
+	return nil, invalid("the request body could not be read completely")
 }
 
 // plain is for routes that take neither a body nor query parameters.
@@ -80,13 +80,13 @@ func explain(err error) *apiError {
 	var syntactic *jsontext.SyntacticError
 	switch {
 	case errors.As(err, &semantic) && errors.Is(err, json.ErrUnknownName):
-		return invalid("unknown member %s", where(semantic.JSONPointer))
+		return invalid("unknown field %s", where(semantic.JSONPointer))
 	case errors.As(err, &semantic) && semantic.JSONPointer == "":
 		return invalid("the body must be a JSON object")
 	case errors.As(err, &semantic):
-		return invalid("member %s has the wrong type", where(semantic.JSONPointer))
+		return invalid("field %s has the wrong type", where(semantic.JSONPointer))
 	case errors.As(err, &syntactic) && errors.Is(err, jsontext.ErrDuplicateName):
-		return invalid("member %s appears twice", where(syntactic.JSONPointer))
+		return invalid("field %s appears twice", where(syntactic.JSONPointer))
 	case errors.As(err, &syntactic):
 		return invalid("the body is not valid JSON at byte %d", syntactic.ByteOffset)
 	}

@@ -36,11 +36,11 @@ func tooLarge() *apiError {
 }
 
 func notLeader() *apiError {
-	return &apiError{http.StatusServiceUnavailable, "not_leader", "this replica does not grant leases; connect again to reach the one that does"}
+	return &apiError{http.StatusServiceUnavailable, "not_leader", "this replica is not the leader or is still starting; reconnect and retry"}
 }
 
 func proxyGone() *apiError {
-	return &apiError{http.StatusGone, "proxy_gone", "the leased proxy was replaced or deleted, or is out of your sight"}
+	return &apiError{http.StatusGone, "proxy_gone", "the leased proxy was replaced or deleted, or your token no longer has access to it; request a new lease"}
 }
 
 // ofLedger translates what the ledger refused with.
@@ -55,9 +55,9 @@ func ofLedger(err error) *apiError {
 	case errors.Is(err, lease.ErrDraining):
 		return &apiError{http.StatusConflict, "draining", "the leased proxy is about to be replaced or deleted; the lease stays valid until it expires"}
 	case errors.Is(err, lease.ErrOverloaded):
-		return &apiError{http.StatusServiceUnavailable, "overloaded", "no lease can be granted at the moment: too many are live"}
+		return &apiError{http.StatusServiceUnavailable, "overloaded", "the server has reached its limit of active leases; retry later"}
 	case errors.Is(err, lease.ErrKeyReused):
-		return &apiError{http.StatusUnprocessableEntity, "idempotency_mismatch", "the Idempotency-Key stands for a request with another body"}
+		return &apiError{http.StatusUnprocessableEntity, "idempotency_mismatch", "this Idempotency-Key was already used with a different request body; use a new key"}
 	case errors.Is(err, lease.ErrMayNotGrant):
 		return notLeader()
 	}

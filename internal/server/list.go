@@ -54,7 +54,7 @@ func (s *Server) writeList(x *exchange, r *http.Request, page []*fleet.Proxy, ne
 			leave, ok := s.lists.enter(r.Context(), x.principal.Name, listPatience)
 			if !ok {
 				x.Header().Set("Retry-After", retryAfter(time.Second))
-				x.fail(&apiError{http.StatusServiceUnavailable, "overloaded", "too many lists are being read at the moment"})
+				x.fail(&apiError{http.StatusServiceUnavailable, "overloaded", "too many list requests are in progress; retry later"})
 				return
 			}
 			defer leave()

@@ -34,9 +34,9 @@ func parameters(raw, prefix string, known ...string) (map[string]string, *apiErr
 	for name, v := range values {
 		if !allowed[name] && (prefix == "" || !strings.HasPrefix(name, prefix)) {
 			if len(known) == 0 {
-				return nil, invalid("there are no query parameters here")
+				return nil, invalid("this operation takes no query parameters")
 			}
-			return nil, invalid("unknown query parameter; known here: %s", strings.Join(known, ", "))
+			return nil, invalid("unknown query parameter; supported parameters: %s", strings.Join(known, ", "))
 		}
 		if len(v) != 1 {
 			return nil, invalid("a query parameter appears twice")
@@ -105,10 +105,10 @@ func selector(member string, s map[string]string) *apiError {
 	}
 	for k, v := range s {
 		if len(validation.IsQualifiedName(k)) > 0 {
-			return invalid("a key in %s is not shaped like a label key", member)
+			return invalid("a key in %s is not a valid label key", member)
 		}
 		if len(validation.IsValidLabelValue(v)) > 0 {
-			return invalid("a value in %s is not shaped like a label value", member)
+			return invalid("a value in %s is not a valid label value", member)
 		}
 	}
 	return nil
@@ -130,7 +130,7 @@ func parseContinue(token string) (*types.NamespacedName, *apiError) {
 	raw, err := base64.RawURLEncoding.DecodeString(token)
 	key, ok := object(string(raw))
 	if err != nil || !ok {
-		return nil, invalid("continue must be the token of the page before")
+		return nil, invalid("continue must be the token from the previous page")
 	}
 	return &key, nil
 }

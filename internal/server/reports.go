@@ -24,7 +24,7 @@ func (s *Server) reportLease(x *exchange, r *http.Request) {
 	host := ""
 	if body.Target != nil {
 		if host = *body.Target; !canonicalHost(host) {
-			x.fail(target("member /target", host))
+			x.fail(target("field /target", host))
 			return
 		}
 	}

@@ -38,7 +38,7 @@ func (s *Server) routes() handler {
 			switch {
 			case h == nil:
 				x.Header().Set("Allow", allow)
-				x.fail(&apiError{http.StatusMethodNotAllowed, "method_not_allowed", "allowed here: " + allow})
+				x.fail(&apiError{http.StatusMethodNotAllowed, "method_not_allowed", "this path supports only these methods: " + allow})
 			case standby && !s.o.Leading():
 				x.fail(notLeader())
 				s.countStandby(x, r.Method)
@@ -48,12 +48,12 @@ func (s *Server) routes() handler {
 		})
 	}
 	mux.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) {
-		w.(*exchange).fail(notFound("there is nothing under this path")) //nolint:forcetypeassert // as above
+		w.(*exchange).fail(notFound("the API has no such path")) //nolint:forcetypeassert // as above
 	})
 	return func(x *exchange, r *http.Request) {
 		// The mux would redirect to the clean form, and clients follow that with a GET.
 		if !clean(r.URL.Path) {
-			x.fail(notFound("there is nothing under this path"))
+			x.fail(notFound("the API has no such path"))
 			return
 		}
 		mux.ServeHTTP(x, r)

@@ -81,8 +81,8 @@ func (s *Server) Start(ctx context.Context) error {
 	s.addr = listener.Addr()
 	close(s.bound)
 	if !s.auth.required() {
-		s.o.Log.Info("WARNING: the discovery API is open: no token is set, so everybody who reaches it can lease proxies. "+
-			"Proxy credentials are not given out. Set DISCOVERY_TOKEN or --token-file to change both.", "address", s.addr.String())
+		s.o.Log.Info("WARNING: the discovery API is open: no token is set, so anyone who can reach it can lease proxies. "+
+			"Leases omit proxy credentials. Set DISCOVERY_TOKEN or --token-file to change both.", "address", s.addr.String())
 	}
 	server := &http.Server{
 		Handler:           s.handler,

@@ -17,7 +17,7 @@ func wholeNumber(member string, raw jsontext.Value) (n int64, present bool, fail
 	}
 	n, err := strconv.ParseInt(string(raw), 10, 64)
 	if err != nil && !errors.Is(err, strconv.ErrRange) {
-		return 0, false, invalid("member /%s must be a whole number without fraction and exponent", member)
+		return 0, false, invalid("field /%s must be a whole number without fraction and exponent", member)
 	}
 	return n, true, nil
 }

@@ -49,7 +49,7 @@ func (c *Client) abandon(ctx context.Context, a *acquisition) {
 // discard releases a lease that nobody got to see.
 func (c *Client) discard(ctx context.Context, id string) {
 	if _, err := c.do(ctx, call{method: http.MethodDelete, path: leasePath(id)}, http.StatusNoContent); err != nil {
-		c.o.Logger.DebugContext(ctx, "a lease that nobody uses could not be released and has to expire", "error", err)
+		c.o.Logger.DebugContext(ctx, "could not release an unused lease; it will expire", "error", err)
 	}
 }
 

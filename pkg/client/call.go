@@ -44,7 +44,7 @@ type answer struct {
 // transportError is a try without an answer: nobody knows whether the server did what was asked.
 type transportError struct{ err error }
 
-func (e *transportError) Error() string { return "no answer from the server: " + e.err.Error() }
+func (e *transportError) Error() string { return "no response from the server: " + e.err.Error() }
 
 func (e *transportError) Unwrap() error { return e.err }
 

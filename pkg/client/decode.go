@@ -20,7 +20,7 @@ const (
 
 // wrong is an answer whose member is not what the API says.
 func wrong(member, why string) error {
-	return fmt.Errorf("%w: member %s %s", ErrBadAnswer, member, why)
+	return fmt.Errorf("%w: field %s %s", ErrBadAnswer, member, why)
 }
 
 // decode reads body into the struct that into points to. Members that the client does not know are left out: a newer server
@@ -171,9 +171,9 @@ type wireProxy struct {
 func (w *wireProxy) proxy(at string) (Proxy, error) {
 	switch {
 	case w.Namespace == "" || strings.Contains(w.Namespace, "/"):
-		return Proxy{}, wrong(at+"namespace", "is missing or holds a slash")
+		return Proxy{}, wrong(at+"namespace", "is missing or contains a slash")
 	case w.Name == "" || strings.Contains(w.Name, "/"):
-		return Proxy{}, wrong(at+"name", "is missing or holds a slash")
+		return Proxy{}, wrong(at+"name", "is missing or contains a slash")
 	case w.Port < 0 || w.Port > 65535:
 		return Proxy{}, wrong(at+"port", "is out of range")
 	case w.ActiveLeases < 0:
@@ -196,7 +196,7 @@ func (w *wireProxy) proxy(at string) (Proxy, error) {
 	}
 	if a := w.Auth; a != nil {
 		if a.Username == "" || strings.Contains(a.Username, ":") {
-			return Proxy{}, wrong(at+"auth.username", "is missing or holds a colon")
+			return Proxy{}, wrong(at+"auth.username", "is missing or contains a colon")
 		}
 		p.Auth = &Credentials{Username: a.Username, Password: NewSecret(a.Password)}
 	}

@@ -48,13 +48,13 @@ var (
 // What the client itself ends with.
 var (
 	// ErrEpochChanged: another ledger grants leases now, so those of the one before are gone.
-	ErrEpochChanged = errors.New("epoch changed: the ledger that granted the lease is gone")
+	ErrEpochChanged = errors.New("epoch changed: the operator restarted or changed leader, so the lease is gone")
 	// ErrReleased: the lease was released, by Lease.Release or Client.Close.
 	ErrReleased = errors.New("lease released")
 	// ErrClosed: the client or the transport was closed.
 	ErrClosed = errors.New("closed")
 	// ErrBadAnswer: the server's answer is not one of this API; the message names the member that is wrong.
-	ErrBadAnswer = errors.New("bad answer")
+	ErrBadAnswer = errors.New("invalid response")
 )
 
 // sentinels by the code on the wire.
@@ -148,7 +148,7 @@ func (e *NoMatchError) Error() string {
 	if e.Considered == 0 {
 		return "no proxy matches the request"
 	}
-	return fmt.Sprintf("no proxy is free: %d match, %d at capacity, %d in cooldown, %d unhealthy or withdrawn",
+	return fmt.Sprintf("no proxy is free: %d match, %d at capacity, %d in cooldown, %d unhealthy or unavailable",
 		e.Considered, e.AtCapacity, e.InCooldown, e.Unhealthy)
 }
 

@@ -23,7 +23,7 @@ type ProxyError struct {
 
 // Error implements error.
 func (e *ProxyError) Error() string {
-	text := fmt.Sprintf("the proxy answered %d %s", e.Status, http.StatusText(e.Status))
+	text := fmt.Sprintf("the proxy returned %d %s", e.Status, http.StatusText(e.Status))
 	if e.Reason != "" {
 		text += " (" + e.Reason + ")"
 	}

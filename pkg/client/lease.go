@@ -79,7 +79,7 @@ func (l *Lease) HTTPProxy(*http.Request) (*url.URL, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.err != nil {
-		return nil, fmt.Errorf("client: the lease is over: %w", l.err)
+		return nil, fmt.Errorf("client: the lease has ended: %w", l.err)
 	}
 	u := *l.url
 	return &u, nil

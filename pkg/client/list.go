@@ -85,7 +85,7 @@ func (c *Client) page(ctx context.Context, o ListOptions, size int, token string
 	}
 	switch {
 	case w.Count == nil || *w.Count != len(w.Proxies):
-		return nil, "", wrong("count", "is not that of proxies")
+		return nil, "", wrong("count", "does not match the number of proxies")
 	case len(w.Continue) > maxContinue:
 		return nil, "", wrong("continue", "is too long")
 	case w.Continue != "" && len(w.Proxies) == 0:
@@ -149,7 +149,7 @@ func (c *Client) Proxy(ctx context.Context, namespace, name string) (Proxy, erro
 	}
 	p, err := w.proxy("")
 	if err == nil && (p.Namespace != namespace || p.Name != name) {
-		return Proxy{}, wrong("name", "is that of another proxy")
+		return Proxy{}, wrong("name", "does not match the requested proxy")
 	}
 	return p, err
 }

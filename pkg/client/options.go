@@ -101,9 +101,9 @@ func baseURL(raw string) (*url.URL, error) {
 	case base.Scheme != "http" && base.Scheme != "https":
 		return nil, errors.New("client: BaseURL must begin with http:// or https://")
 	case base.Hostname() == "":
-		return nil, errors.New("client: BaseURL names no host")
+		return nil, errors.New("client: BaseURL has no host")
 	case base.User != nil:
-		return nil, errors.New("client: BaseURL must not hold a user or password, use Token")
+		return nil, errors.New("client: BaseURL must not contain a user or password, use Token")
 	case base.RawQuery != "" || base.ForceQuery || base.Fragment != "":
 		return nil, errors.New("client: BaseURL must not have a query or fragment")
 	}

@@ -11,15 +11,15 @@ import (
 func TestOptionsAreChecked(t *testing.T) {
 	good := "http://api.test:8090"
 	for want, o := range map[string]Options{
-		"BaseURL is required":   {},
-		"BaseURL must begin":    {BaseURL: "ftp://api.test"},
-		"BaseURL is not":        {BaseURL: "http://[::1"},
-		"BaseURL names no host": {BaseURL: "http:///v1"},
-		"user or password":      {BaseURL: "http://u:SENTINEL@api.test"},
-		"query or fragment":     {BaseURL: "http://api.test?x=SENTINEL"},
-		"only one of Token":     {BaseURL: good, Token: "x", TokenSource: TokenFile("x")},
-		"visible ASCII":         {BaseURL: good, Token: "SENTINEL\n"},
-		"RequestTimeout":        {BaseURL: good, RequestTimeout: time.Hour},
+		"BaseURL is required": {},
+		"BaseURL must begin":  {BaseURL: "ftp://api.test"},
+		"BaseURL is not":      {BaseURL: "http://[::1"},
+		"BaseURL has no host": {BaseURL: "http:///v1"},
+		"user or password":    {BaseURL: "http://u:SENTINEL@api.test"},
+		"query or fragment":   {BaseURL: "http://api.test?x=SENTINEL"},
+		"only one of Token":   {BaseURL: good, Token: "x", TokenSource: TokenFile("x")},
+		"visible ASCII":       {BaseURL: good, Token: "SENTINEL\n"},
+		"RequestTimeout":      {BaseURL: good, RequestTimeout: time.Hour},
 	} {
 		_, err := New(o)
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "SENTINEL") {

@@ -47,13 +47,13 @@ func (l *Lease) renew(ctx context.Context) bool {
 			l.lose(reason(err))
 			return false
 		case !worthRenewing(err):
-			l.c.o.Logger.Info("lease is not renewed any more", "lease", l, "error", err)
+			l.c.o.Logger.Info("lease can no longer be renewed", "lease", l, "error", err)
 			l.mu.Lock()
 			l.closeEnding()
 			l.mu.Unlock()
 			return false
 		}
-		l.c.o.Logger.Warn("lease not renewed yet", "lease", l, "error", err)
+		l.c.o.Logger.Warn("lease renewal failed; retrying", "lease", l, "error", err)
 		// However long the server wants to be left alone: there has to be another try before it is too late.
 		pause := min(b.next(err), max(l.left()/4, minRenewPause))
 		if l.c.pause(ctx, err, pause) != nil {
@@ -83,7 +83,7 @@ func (l *Lease) renewOnce(ctx context.Context) (more bool, err error) {
 	case g.epoch != l.epoch:
 		return false, ErrEpochChanged
 	case g.id != l.id:
-		return false, wrong("leaseID", "is that of another lease")
+		return false, wrong("leaseID", "does not match the renewed lease")
 	}
 	return l.extend(g, a.at), nil
 }

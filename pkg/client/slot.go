@@ -162,7 +162,7 @@ func (s *slot) finish() {
 	if next != nil {
 		<-next.tried
 	}
-	s.bounded(s.lease.Release, "lease of the transport not released: it has to expire")
+	s.bounded(s.lease.Release, "transport could not release a lease; it will expire")
 }
 
 // report tells the server the one result of the lease, if there is one.
@@ -172,7 +172,7 @@ func (s *slot) report() {
 	s.t.mu.Unlock()
 	why := s.lease.Err()
 	if result != ResultNone && !errors.Is(why, ErrEpochChanged) && !errors.Is(why, ErrUnknownLease) {
-		s.bounded(func(ctx context.Context) error { return s.lease.Report(ctx, result, "") }, "report of the transport lost")
+		s.bounded(func(ctx context.Context) error { return s.lease.Report(ctx, result, "") }, "transport could not send a report")
 	}
 }
 

@@ -34,7 +34,7 @@ func TokenFile(path string) TokenSource {
 		}
 		token := strings.TrimSpace(string(text))
 		if token == "" {
-			return "", fmt.Errorf("%s holds no token", path)
+			return "", fmt.Errorf("%s contains no token", path)
 		}
 		return token, nil
 	}

@@ -83,7 +83,7 @@ func (f *credentialFile) refreshed() credentials {
 	if err != nil {
 		if f.problem != err.Error() {
 			f.problem = err.Error()
-			f.log.Error(err, "the credentials file is not usable, the former credentials stay in force", "file", f.path)
+			f.log.Error(err, "the credentials file is invalid; the previous credentials remain active", "file", f.path)
 		}
 		f.settle(seen)
 		return f.current
@@ -130,7 +130,7 @@ func readCredentials(path string) (credentials, fingerprint, error) {
 		return credentials{}, seen, errors.New("not a regular file")
 	}
 	if mode := info.Mode().Perm(); mode&0o077 != 0 {
-		return credentials{}, seen, fmt.Errorf("mode %04o lets others than the owner use it; want 0600", mode)
+		return credentials{}, seen, fmt.Errorf("mode %04o gives other users access; change it to 0600", mode)
 	}
 	content, err := io.ReadAll(io.LimitReader(file, maxAuthFileBytes+1))
 	if err != nil {
@@ -146,11 +146,11 @@ func readCredentials(path string) (credentials, fingerprint, error) {
 func parseCredentials(content string) (credentials, error) {
 	line := strings.TrimSuffix(content, "\n")
 	if strings.ContainsFunc(line, func(r rune) bool { return r < 0x20 || r == 0x7f }) {
-		return credentials{}, errors.New("want exactly one line username:password without control characters")
+		return credentials{}, errors.New("must contain exactly one line username:password without control characters")
 	}
 	username, password, found := strings.Cut(line, ":")
 	if !found || username == "" || password == "" {
-		return credentials{}, errors.New("want exactly one line username:password, neither of them empty")
+		return credentials{}, errors.New("must contain exactly one line username:password, neither of them empty")
 	}
 	return credentials{username, password}, nil
 }

@@ -38,14 +38,14 @@ func parse(args []string, stderr io.Writer) (*options, error) {
 	fs.StringVar(&o.exit, "exit-address", "", "local `IP` that connections leave from; empty lets the kernel choose")
 	fs.StringVar(&o.destinations, "allow-destinations", "", "comma-separated `CIDRs` allowed besides public addresses")
 	fs.StringVar(&o.clients, "allow-clients", "", "comma-separated `CIDRs` that may connect; empty means any")
-	fs.StringVar(&o.authFile, "auth-file", "", "`file` with one username:password line, readable by its owner only; read again when it changes")
-	fs.StringVar(&o.stateFile, "state-file", "", "`file` to keep locked while running; the proxy ends when it disappears")
+	fs.StringVar(&o.authFile, "auth-file", "", "`file` with one username:password line, readable by its owner only; reloaded when it changes")
+	fs.StringVar(&o.stateFile, "state-file", "", "`file` to keep locked while running; the proxy exits when it is deleted")
 	fs.IntVar(&o.readyFD, "ready-fd", -1, "inherited pipe or socket `descriptor` (3 or more) to report \"ready\" or \"error: …\" on")
 	fs.DurationVar(&o.grace, "shutdown-grace", 10*time.Second, "how long running requests and tunnels may take to finish, 0 to 10m")
-	fs.IntVar(&o.limits.MaxHeaderBytes, "max-header-bytes", forwardproxy.DefaultMaxHeaderBytes, "bound of one request's header, 8192 to 1048576")
-	fs.DurationVar(&o.limits.HeaderTimeout, "header-timeout", forwardproxy.DefaultHeaderTimeout, "bound of receiving it, 50ms to 5m")
-	fs.DurationVar(&o.limits.IdleTimeout, "idle-timeout", forwardproxy.DefaultIdleTimeout, "close what nothing moved on for this long, 50ms to 24h")
-	fs.DurationVar(&o.limits.DialTimeout, "dial-timeout", forwardproxy.DefaultDialTimeout, "bound of resolving and connecting, 50ms to 5m")
+	fs.IntVar(&o.limits.MaxHeaderBytes, "max-header-bytes", forwardproxy.DefaultMaxHeaderBytes, "maximum size of a request header in bytes, 8192 to 1048576")
+	fs.DurationVar(&o.limits.HeaderTimeout, "header-timeout", forwardproxy.DefaultHeaderTimeout, "time limit for receiving a request header, 50ms to 5m")
+	fs.DurationVar(&o.limits.IdleTimeout, "idle-timeout", forwardproxy.DefaultIdleTimeout, "close connections that are idle for this long, 50ms to 24h")
+	fs.DurationVar(&o.limits.DialTimeout, "dial-timeout", forwardproxy.DefaultDialTimeout, "time limit for resolving and connecting to a destination, 50ms to 5m")
 	fs.IntVar(&o.limits.MaxConnections, "max-connections", forwardproxy.DefaultMaxConnections, "client connections served at a time, 1 to 65536; more get a 503")
 	fs.BoolVar(&o.accessLog, "access-log", false, "log one line per request")
 	fs.BoolVar(&o.version, "version", false, "print the version and exit")
@@ -93,7 +93,7 @@ func (o *options) validate() error {
 		// To the library 0 is "the default", which is not what somebody meant
 		// who wrote it.
 		if isZero {
-			return fmt.Errorf("%s 0: must be greater", flagName)
+			return fmt.Errorf("%s 0: must be greater than 0", flagName)
 		}
 	}
 	if _, err := forwardproxy.New(o.limits); err != nil {

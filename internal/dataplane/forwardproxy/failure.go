@@ -16,7 +16,7 @@ const textPlain = "text/plain; charset=utf-8"
 const statusClientGone = 499
 
 var (
-	errIdle     = errors.New("nothing moved for the idle timeout")
+	errIdle     = errors.New("the connection exceeded the idle timeout")
 	errShutdown = errors.New("the proxy is shutting down")
 )
 
@@ -45,7 +45,7 @@ func classify(err error) failure {
 	case errors.Is(err, ErrDestinationRefused):
 		return failure{http.StatusForbidden, "destination_ip_prohibited", "destination refused by policy"}
 	case errors.Is(err, errIdle):
-		return failure{http.StatusGatewayTimeout, "http_response_timeout", "destination stayed silent"}
+		return failure{http.StatusGatewayTimeout, "http_response_timeout", "destination did not respond"}
 	case errors.Is(err, errShutdown):
 		return failure{http.StatusServiceUnavailable, "connection_terminated", "proxy is shutting down"}
 	case errors.As(err, &dns) && timedOut:

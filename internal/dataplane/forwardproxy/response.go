@@ -14,7 +14,7 @@ import (
 // answer for ever.
 const maxInterim = 16
 
-var errNotHTTP = errors.New("destination gave an answer that a proxy cannot relay")
+var errNotHTTP = errors.New("destination sent a response that a proxy cannot relay")
 
 // relayable refuses answers that mean something else on the client's side. 101
 // would switch a connection whose Upgrade was stripped; 407 is the proxy's own

@@ -17,8 +17,8 @@ var (
 	errConnectContent = errors.New("CONNECT takes no content")
 	errNotAbsolute    = errors.New("this is a forward proxy: send an absolute http:// URL or use CONNECT")
 	errScheme         = errors.New("only http URLs are forwarded: use CONNECT for https")
-	errUserinfo       = errors.New("credentials in the URL are refused")
-	errFragment       = errors.New("a fragment in the URL is refused")
+	errUserinfo       = errors.New("the URL must not contain credentials")
+	errFragment       = errors.New("the URL must not contain a fragment")
 	errHostPort       = errors.New("the URL needs a valid host and a port from 1 to 65535")
 )
 

@@ -79,7 +79,7 @@ func parse(data []byte, defaultToken [sha256.Size]byte) (byHash, error) {
 	if err := json.Unmarshal(raw, &file, json.RejectUnknownMembers(true)); err != nil {
 		var semantic *json.SemanticError
 		if errors.As(err, &semantic) {
-			return nil, fmt.Errorf("%s: unknown member or wrong type", place(semantic.JSONPointer))
+			return nil, fmt.Errorf("%s: unknown field or wrong type", place(semantic.JSONPointer))
 		}
 		return nil, errors.New("it is not valid")
 	}
@@ -87,7 +87,7 @@ func parse(data []byte, defaultToken [sha256.Size]byte) (byHash, error) {
 		return nil, errors.New(`tokens: 0 entries; to have none, write "tokens: []"`)
 	}
 	if len(file.Tokens) > maxEntries {
-		return nil, fmt.Errorf("tokens: %d entries, want at most %d", len(file.Tokens), maxEntries)
+		return nil, fmt.Errorf("tokens: %d entries, but at most %d are allowed", len(file.Tokens), maxEntries)
 	}
 	out, names := byHash{}, map[string]server.Principal{server.DefaultPrincipal: {}}
 	var errs []error
@@ -99,11 +99,11 @@ func parse(data []byte, defaultToken [sha256.Size]byte) (byHash, error) {
 		switch _, twice := out[hash]; {
 		case err == nil && taken && !reflect.DeepEqual(namesake, p):
 			// The same principal may have two tokens, or none could be rotated without a gap.
-			err = fmt.Errorf("name: %q is taken by a principal with other namespaces or another selector", e.Name)
+			err = fmt.Errorf("name: %q is already used by an entry with different namespaces or a different selector", e.Name)
 		case err == nil && twice:
-			err = errors.New("token: another entry has the same")
+			err = errors.New("token: another entry has the same token")
 		case err == nil && hash == defaultToken:
-			err = errors.New("token: it is DISCOVERY_TOKEN, which sees every proxy whatever an entry says")
+			err = errors.New("token: must differ from DISCOVERY_TOKEN, which always has access to every proxy")
 		}
 		if err != nil {
 			errs = append(errs, fmt.Errorf("tokens[%d].%w", i, err))
@@ -164,34 +164,34 @@ func place(p jsontext.Pointer) string {
 
 func (e *entry) check() error {
 	if len(validation.IsDNS1123Label(e.Name)) > 0 {
-		return errors.New("name: want a DNS label: lower-case letters, digits and dashes, at most 63")
+		return errors.New("name: must be a DNS label: lower-case letters, digits and dashes, at most 63")
 	}
 	if n := len(e.Token); n < minToken || n > maxToken {
-		return fmt.Errorf("token: %d characters, want %d to %d", n, minToken, maxToken)
+		return fmt.Errorf("token: %d characters, but must have %d to %d", n, minToken, maxToken)
 	}
 	if strings.ContainsFunc(e.Token, func(c rune) bool { return c <= ' ' || c > '~' }) {
-		return errors.New("token: want visible ASCII characters alone")
+		return errors.New("token: must contain only visible ASCII characters")
 	}
 	if e.Namespaces.given && len(e.Namespaces.value) == 0 {
-		return errors.New("namespaces: the list is empty; leave it out for all namespaces, or take the entry out for none")
+		return errors.New("namespaces: the list is empty; omit it to allow all namespaces, or remove the entry to allow none")
 	}
 	if len(e.Namespaces.value) > maxNamespaces {
-		return fmt.Errorf("namespaces: %d, want at most %d", len(e.Namespaces.value), maxNamespaces)
+		return fmt.Errorf("namespaces: %d, but at most %d are allowed", len(e.Namespaces.value), maxNamespaces)
 	}
 	for i, ns := range e.Namespaces.value {
 		if len(validation.IsDNS1123Label(ns)) > 0 {
-			return fmt.Errorf("namespaces[%d] is no name of a namespace", i)
+			return fmt.Errorf("namespaces[%d] is not a valid namespace name", i)
 		}
 	}
 	if e.Selector.given && len(e.Selector.value) == 0 {
-		return errors.New("selector: it is empty; leave it out for all proxies, or take the entry out for none")
+		return errors.New("selector: it is empty; omit it to allow all proxies, or remove the entry to allow none")
 	}
 	if len(e.Selector.value) > maxAttributes {
-		return fmt.Errorf("selector: %d attributes, want at most %d", len(e.Selector.value), maxAttributes)
+		return fmt.Errorf("selector: %d attributes, but at most %d are allowed", len(e.Selector.value), maxAttributes)
 	}
 	for k, v := range e.Selector.value {
 		if len(validation.IsQualifiedName(k)) > 0 || len(validation.IsValidLabelValue(v)) > 0 {
-			return errors.New("selector: a key or value is not shaped like that of a label")
+			return errors.New("selector: a key or value is not a valid label key or value")
 		}
 	}
 	return nil

@@ -66,7 +66,7 @@ func TestParse(t *testing.T) {
 		"number as token":      {"tokens:\n- {name: a, token: 12345678901234567}\n", "/tokens/0/token"},
 		"same token":           {"tokens:\n- {name: a, token: " + secret + "}\n- {name: b, token: " + secret + "}\n", "tokens[1].token"},
 		"same name elsewhere":  {"tokens:\n- {name: a, token: " + secret + "}\n- {name: a, token: " + secret + "-b, namespaces: [x]}\n", "tokens[1].name"},
-		"the default token":    {"tokens:\n- {name: a, token: " + secret + "-default, namespaces: [x]}\n", "tokens[0].token: it is DISCOVERY_TOKEN"},
+		"the default token":    {"tokens:\n- {name: a, token: " + secret + "-default, namespaces: [x]}\n", "tokens[0].token: must differ from DISCOVERY_TOKEN"},
 		"an alias":             {"tokens:\n- {name: &n a, token: " + secret + "}\n- {name: *n, token: " + secret + "-b}\n", "line 3: aliases"},
 		"odd namespace":        {"tokens:\n- {name: a, token: " + secret + ", namespaces: [\"*\"]}\n", "namespaces[0]"},
 		"odd selector":         {"tokens:\n- {name: a, token: " + secret + ", selector: {\"a b\": c}}\n", "selector"},
