@@ -58,7 +58,7 @@ func TestParse(t *testing.T) {
 		"a key twice":          {"tokens:\n- {name: a, name: b, token: " + secret + "}\n", "twice"},
 		"no name":              {"tokens:\n- {token: " + secret + "}\n", "tokens[0].name"},
 		"odd name":             {"tokens:\n- {name: A B, token: " + secret + "}\n", "tokens[0].name"},
-		"name of the default":  {"tokens:\n- {name: default, token: " + secret + "}\n", "taken"},
+		"name of the default":  {"tokens:\n- {name: default, token: " + secret + "}\n", "already used"},
 		"no token":             {"tokens:\n- {name: a}\n", "tokens[0].token"},
 		"short token":          {"tokens:\n- {name: a, token: short}\n", "tokens[0].token: 5 characters"},
 		"long token":           {"tokens:\n- {name: a, token: " + strings.Repeat("x", 513) + "}\n", "tokens[0].token: 513 characters"},
