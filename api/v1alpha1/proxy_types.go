@@ -4,7 +4,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// Mode says who keeps the proxy alive.
+// Mode says whether the operator manages the proxy or only probes and leases it.
 // +kubebuilder:validation:Enum=Managed;External
 type Mode string
 
@@ -15,7 +15,7 @@ const (
 	ModeExternal Mode = "External"
 )
 
-// Proxy is one egress proxy with its own exit.
+// Proxy is one egress proxy that crawlers can lease.
 //
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
@@ -34,10 +34,10 @@ type Proxy struct {
 	metav1.TypeMeta   `json:",inline"`
 	metav1.ObjectMeta `json:"metadata,omitempty"`
 
-	// spec is what the user asks for.
+	// spec is the desired state of the proxy.
 	// +required
 	Spec ProxySpec `json:"spec"`
-	// status is what the operator last saw.
+	// status is the state that the operator last observed.
 	// +optional
 	Status ProxyStatus `json:"status,omitempty"`
 }
@@ -50,7 +50,7 @@ type ProxyList struct {
 	Items           []Proxy `json:"items"`
 }
 
-// ProxySpec is what the user asks for.
+// ProxySpec is the desired state of a Proxy.
 //
 // The rules here speak of several fields at once; what concerns one field alone sits at that field, so that a stored
 // object which breaks a newer rule can still be changed elsewhere. No rule may fail to evaluate on any value: the API
@@ -68,28 +68,28 @@ type ProxyList struct {
 // +kubebuilder:validation:XValidation:rule="self.mode != 'External' || !has(self.port)",message="port is forbidden when mode is External: it is part of endpoint",reason=FieldValueForbidden,fieldPath=".port"
 // +kubebuilder:validation:XValidation:rule="self.mode != 'External' || !has(self.replaceUnhealthyAfter)",message="replaceUnhealthyAfter is forbidden when mode is External",reason=FieldValueForbidden,fieldPath=".replaceUnhealthyAfter"
 type ProxySpec struct {
-	// mode says who keeps the proxy alive. It cannot be changed.
+	// mode is Managed if the operator creates the proxy, or External if it already exists elsewhere. It cannot be changed.
 	// +kubebuilder:default=Managed
 	// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="mode is immutable"
 	// +optional
 	Mode Mode `json:"mode,omitempty"`
 
-	// provider is the name of an entry in the operator's providers configuration. It cannot be changed.
+	// provider is the name of a provider in the operator's providers file. It cannot be changed.
 	// +kubebuilder:validation:MaxLength=63
 	// +kubebuilder:validation:Pattern=`^[a-z0-9]([-a-z0-9]*[a-z0-9])?$`
 	// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="provider is immutable"
 	// +optional
 	Provider string `json:"provider,omitempty"`
 
-	// placement says where and on what the instance runs. Which members count depends on the provider.
+	// placement selects the location, machine type and image of the instance. Each provider supports different fields.
 	// +optional
 	Placement *Placement `json:"placement,omitempty"`
 
-	// cloudInit is the user-data of the instance.
+	// cloudInit is the cloud-init user-data template for the instance.
 	// +optional
 	CloudInit *CloudInit `json:"cloudInit,omitempty"`
 
-	// port is where the proxy listens; 3128 when unset.
+	// port is the port on which a Managed proxy listens. Defaults to 3128.
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=65535
 	// +optional
@@ -99,60 +99,61 @@ type ProxySpec struct {
 	// +optional
 	Endpoint *Endpoint `json:"endpoint,omitempty"`
 
-	// attributes are what crawlers select by. Keys and values are shaped like those of labels.
+	// attributes are key-value pairs that crawlers use to select proxies. They follow the syntax of Kubernetes labels.
 	// +kubebuilder:validation:MaxProperties=32
-	// +kubebuilder:validation:XValidation:rule="self.all(k, !format.qualifiedName().validate(k).hasValue())",message="attribute keys must be shaped like label keys: [prefix/]name, the name at most 63 letters, digits, '-', '_' and '.'",messageExpression=`"attribute keys must be shaped like label keys: [prefix/]name, the name at most 63 letters, digits, '-', '_' and '.'; wrong: '" + self.filter(k, format.qualifiedName().validate(k).hasValue())[0] + "'"`
+	// +kubebuilder:validation:XValidation:rule="self.all(k, !format.qualifiedName().validate(k).hasValue())",message="attribute keys must be valid label keys: [prefix/]name, the name at most 63 letters, digits, '-', '_' and '.'",messageExpression=`"attribute keys must be valid label keys: [prefix/]name, the name at most 63 letters, digits, '-', '_' and '.'; wrong: '" + self.filter(k, format.qualifiedName().validate(k).hasValue())[0] + "'"`
 	// +optional
 	Attributes map[string]AttributeValue `json:"attributes,omitempty"`
 
-	// maxConcurrentLeases bounds the leases held on the proxy at one time; unset means no bound.
+	// maxConcurrentLeases is the maximum number of active leases on the proxy. If unset, there is no limit.
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=1000000
 	// +optional
 	MaxConcurrentLeases *int32 `json:"maxConcurrentLeases,omitempty"`
 
-	// cordoned keeps the proxy running and probed but offers it to nobody new.
+	// cordoned stops new leases on the proxy. The proxy keeps running and is still probed.
 	// +optional
 	Cordoned bool `json:"cordoned,omitempty"`
 
-	// replaceUnhealthyAfter replaces the instance after it was Unhealthy for that long; unset means never.
+	// replaceUnhealthyAfter is how long the instance may stay Unhealthy before the operator replaces it. If unset, an
+	// Unhealthy instance is not replaced.
 	// +kubebuilder:validation:XValidation:rule="!self.matches('^([0-9]{1,4}([.][0-9]+)?h|[0-9]{1,7}([.][0-9]+)?(ms|m|s)){1,4}$') || (duration(self) >= duration('1m') && duration(self) <= duration('720h'))",message="replaceUnhealthyAfter must be between 1m and 720h"
 	// +optional
 	ReplaceUnhealthyAfter *Duration `json:"replaceUnhealthyAfter,omitempty"`
 
-	// auth names the credentials that the proxy asks of its clients.
+	// auth refers to the credentials that clients must send to the proxy.
 	// +optional
 	Auth *Auth `json:"auth,omitempty"`
 
-	// healthCheck says how the proxy is probed. Absent, null and {} mean the same: all defaults.
+	// healthCheck configures how the proxy is probed. If it is absent, null or empty, the defaults apply.
 	// +nullable
 	// +optional
 	HealthCheck *HealthCheck `json:"healthCheck,omitempty"`
 }
 
-// AttributeValue is shaped like a label value.
+// AttributeValue follows the syntax of a Kubernetes label value.
 // +kubebuilder:validation:MaxLength=63
 // +kubebuilder:validation:Pattern=`^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$`
 type AttributeValue string
 
 // Placement says where and on what an instance runs.
 type Placement struct {
-	// region is the provider's name of a region.
+	// region is the name of a region, as the provider defines it.
 	// +kubebuilder:validation:MaxLength=253
 	// +kubebuilder:validation:Pattern=`^[A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?$`
 	// +optional
 	Region string `json:"region,omitempty"`
-	// zone is the provider's name of a zone or host.
+	// zone is the name of a zone or host, as the provider defines it.
 	// +kubebuilder:validation:MaxLength=253
 	// +kubebuilder:validation:Pattern=`^[A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?$`
 	// +optional
 	Zone string `json:"zone,omitempty"`
-	// machineType is the provider's name of a machine shape.
+	// machineType is the name of a machine type, as the provider defines it.
 	// +kubebuilder:validation:MaxLength=253
 	// +kubebuilder:validation:Pattern=`^[A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?$`
 	// +optional
 	MachineType string `json:"machineType,omitempty"`
-	// image is the provider's name or address of an image.
+	// image is the name or address of an image, as the provider defines it.
 	// +kubebuilder:validation:MaxLength=1024
 	// +kubebuilder:validation:Pattern=`^[-A-Za-z0-9_.:/@]+$`
 	// +optional
@@ -162,24 +163,25 @@ type Placement struct {
 // CloudInit is a user-data template: given inline or in a Secret.
 // +kubebuilder:validation:XValidation:rule="has(self.inline) != has(self.secretRef)",message="exactly one of inline and secretRef must be set"
 type CloudInit struct {
-	// inline is the template itself.
+	// inline is the text of the template.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=262144
 	// +optional
 	Inline string `json:"inline,omitempty"`
-	// secretRef names a Secret of the Proxy's namespace, labelled crawl.example.com/cloud-init: "true".
+	// secretRef refers to a Secret in the namespace of the Proxy that contains the template. The Secret must have the
+	// label crawl.example.com/cloud-init: "true".
 	// +optional
 	SecretRef *SecretKeyRef `json:"secretRef,omitempty"`
 }
 
 // SecretKeyRef names one key of a Secret in the namespace of the object that holds the reference.
 type SecretKeyRef struct {
-	// name of the Secret.
+	// name is the name of the Secret.
 	// +kubebuilder:validation:MaxLength=253
 	// +kubebuilder:validation:Pattern=`^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$`
 	// +required
 	Name string `json:"name"`
-	// key inside the Secret; user-data when unset.
+	// key is the key in the Secret. Defaults to user-data.
 	// +kubebuilder:validation:MaxLength=253
 	// +kubebuilder:validation:Pattern=`^[.]?[-_a-zA-Z0-9][-._a-zA-Z0-9]*$`
 	// +optional
@@ -194,12 +196,12 @@ type Endpoint struct {
 	// +kubebuilder:validation:XValidation:rule="isIP(self) || (!format.dns1123Subdomain().validate(self).hasValue() && self.split('.').all(l, size(l) <= 63) && !self.matches('(^|[.])([0-9]+|0x[0-9a-f]*)$'))",message="host must be an IPv4 address, an IPv6 address (no brackets, no zone, not IPv4-mapped), or a lower-case DNS name whose last label is not a number; the port goes into port"
 	// +required
 	Host string `json:"host"`
-	// port of the proxy.
+	// port is the port of the proxy.
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=65535
 	// +required
 	Port int32 `json:"port"`
-	// scheme in which clients speak to the proxy.
+	// scheme is the protocol that clients use to connect to the proxy.
 	// +kubebuilder:validation:Enum=http
 	// +kubebuilder:default=http
 	// +optional
@@ -208,14 +210,15 @@ type Endpoint struct {
 
 // Auth names the credentials that a proxy asks of its clients.
 type Auth struct {
-	// secretRef names a Secret of type kubernetes.io/basic-auth, labelled crawl.example.com/proxy-auth: "true".
+	// secretRef refers to a Secret of type kubernetes.io/basic-auth in the namespace of the Proxy. The Secret must have
+	// the label crawl.example.com/proxy-auth: "true".
 	// +required
 	SecretRef SecretRef `json:"secretRef"`
 }
 
 // SecretRef names a Secret in the namespace of the object that holds the reference.
 type SecretRef struct {
-	// name of the Secret.
+	// name is the name of the Secret.
 	// +kubebuilder:validation:MaxLength=253
 	// +kubebuilder:validation:Pattern=`^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$`
 	// +required
@@ -225,30 +228,31 @@ type SecretRef struct {
 // HealthCheck says how a proxy is probed.
 // +kubebuilder:validation:XValidation:rule="!has(self.timeout) || !self.timeout.matches('^([0-9]{1,4}([.][0-9]+)?h|[0-9]{1,7}([.][0-9]+)?(ms|m|s)){1,4}$') || duration(self.timeout) > duration('24h') || (has(self.interval) && (!self.interval.matches('^([0-9]{1,4}([.][0-9]+)?h|[0-9]{1,7}([.][0-9]+)?(ms|m|s)){1,4}$') || duration(self.interval) < duration('1s'))) || duration(self.timeout) <= duration(has(self.interval) ? self.interval : '30s')",message="timeout must not be longer than interval",messageExpression="'timeout ' + self.timeout + ' must not be longer than interval ' + (has(self.interval) ? self.interval : '30s, the default')",fieldPath=".timeout"
 type HealthCheck struct {
-	// url is fetched through the proxy; https://www.gstatic.com/generate_204 when unset.
+	// url is the URL that probes fetch through the proxy. Defaults to https://www.gstatic.com/generate_204.
 	// +kubebuilder:validation:MaxLength=2048
 	// +kubebuilder:validation:XValidation:rule="isURL(self) && self.matches('^(?i:https?)://[]A-Za-z0-9._~:[-]+([/?][!-\"$-~]*)?$') && url(self).getHostname() != '' && (url(self).getPort() == '' || (url(self).getPort().size() <= 5 && int(url(self).getPort()) >= 1 && int(url(self).getPort()) <= 65535))",message="url must be an absolute http or https URL in ASCII with a host and, if any, a port from 1 to 65535, without user and without fragment"
 	// +optional
 	URL string `json:"url,omitempty"`
-	// expectedStatus is the HTTP status that counts as healthy; unset means 204 for the default URL, else any 2xx.
+	// expectedStatus is the HTTP status that counts as healthy. Defaults to 204 for the default URL, and to any 2xx for
+	// other URLs.
 	// +kubebuilder:validation:Minimum=200
 	// +kubebuilder:validation:Maximum=599
 	// +optional
 	ExpectedStatus *int32 `json:"expectedStatus,omitempty"`
-	// interval between probes; 30s when unset.
+	// interval is the time between probes. Defaults to 30s.
 	// +kubebuilder:validation:XValidation:rule="!self.matches('^([0-9]{1,4}([.][0-9]+)?h|[0-9]{1,7}([.][0-9]+)?(ms|m|s)){1,4}$') || (duration(self) >= duration('1s') && duration(self) <= duration('24h'))",message="interval must be between 1s and 24h"
 	// +optional
 	Interval *Duration `json:"interval,omitempty"`
-	// timeout bounds one whole probe; the smaller of 10s and interval when unset.
+	// timeout is the time limit for one whole probe. Defaults to 10s, or to interval if that is shorter.
 	// +kubebuilder:validation:XValidation:rule="!self.matches('^([0-9]{1,4}([.][0-9]+)?h|[0-9]{1,7}([.][0-9]+)?(ms|m|s)){1,4}$') || (duration(self) >= duration('1s') && duration(self) <= duration('24h'))",message="timeout must be between 1s and 24h"
 	// +optional
 	Timeout *Duration `json:"timeout,omitempty"`
-	// successThreshold is how many successes in a row turn the proxy Healthy; 1 when unset.
+	// successThreshold is the number of consecutive successful probes that make the proxy Healthy. Defaults to 1.
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=100
 	// +optional
 	SuccessThreshold *int32 `json:"successThreshold,omitempty"`
-	// failureThreshold is how many failures in a row turn the proxy Unhealthy; 3 when unset.
+	// failureThreshold is the number of consecutive failed probes that make the proxy Unhealthy. Defaults to 3.
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=100
 	// +optional
@@ -266,13 +270,14 @@ type HealthCheck struct {
 //
 // +kubebuilder:validation:XValidation:rule="!has(self.caBundle) || (self.caBundle.matches('^([A-Za-z0-9+/]{4})*([A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$') && self.caBundle.size() / 4 * 3 - (self.caBundle.endsWith('==') ? 2 : (self.caBundle.endsWith('=') ? 1 : 0)) <= 65536)",message="caBundle must be base64 on one line of at most 65536 bytes",fieldPath=".caBundle"
 type HealthCheckTLS struct {
-	// caBundle holds PEM certificates trusted besides the system's, at most 64 KiB before base64.
+	// caBundle contains PEM certificates to trust in addition to the system roots. It may be at most 64 KiB before base64
+	// encoding.
 	// +kubebuilder:validation:Type=string
 	// +kubebuilder:validation:Format=""
 	// +kubebuilder:validation:MaxLength=87384
 	// +optional
 	CABundle []byte `json:"caBundle,omitempty"`
-	// insecureSkipVerify turns verification off.
+	// insecureSkipVerify disables certificate verification for probes.
 	// +optional
 	InsecureSkipVerify bool `json:"insecureSkipVerify,omitempty"`
 }

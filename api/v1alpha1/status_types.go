@@ -17,39 +17,38 @@ const (
 	PhaseDeleting     Phase = "Deleting"
 )
 
-// ProxyStatus is what the operator last saw.
+// ProxyStatus is the state that the operator last observed.
 //
 // Go reads less than `format: date-time` admits: no lower-case letters, no odd mark before the fraction, and exactly six
 // digits of it in a MicroTime. One stored object that Go cannot read keeps every informer from syncing, so the times
 // here have patterns as well. The rule on conditions does the same for a type that is not ours: it is true of
 // every time, but to evaluate it the API server has to read the time as Go does.
 type ProxyStatus struct {
-	// phase sums the conditions up for people.
+	// phase is a human-readable summary of the conditions. Programs should use the Ready condition.
 	// +kubebuilder:validation:MaxLength=64
 	// +optional
 	Phase Phase `json:"phase,omitempty"`
-	// observedGeneration is the generation of the spec that this status speaks of.
+	// observedGeneration is the generation of the spec that this status describes.
 	// +kubebuilder:validation:Minimum=0
 	// +optional
 	ObservedGeneration int64 `json:"observedGeneration,omitempty"`
-	// providerID names the only place where the instance can be, scope included. It is written before the instance is
-	// created.
+	// providerID is the full ID of the instance at the backend. The operator writes it before it creates the instance.
 	// +kubebuilder:validation:MaxLength=1024
 	// +optional
 	ProviderID string `json:"providerID,omitempty"`
-	// instance is the record of the creation under providerID.
+	// instance describes the current attempt to create an instance under providerID.
 	// +optional
 	Instance *InstanceRecord `json:"instance,omitempty"`
-	// ip is where clients reach the proxy: an address, or the host of an External one.
+	// ip is the address that clients connect to. For an External proxy it can be a host name.
 	// +kubebuilder:validation:MaxLength=253
 	// +optional
 	IP string `json:"ip,omitempty"`
-	// port is where clients reach the proxy.
+	// port is the port that clients connect to.
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=65535
 	// +optional
 	Port int32 `json:"port,omitempty"`
-	// exitAddress is the source address that targets see, where the provider knows it.
+	// exitAddress is the source address that target sites see, if the provider knows it.
 	// +kubebuilder:validation:MaxLength=64
 	// +optional
 	ExitAddress string `json:"exitAddress,omitempty"`
@@ -57,38 +56,41 @@ type ProxyStatus struct {
 	// +kubebuilder:validation:Minimum=0
 	// +optional
 	LatencyMillis *int64 `json:"latencyMillis,omitempty"`
-	// lastHealthCheckTime is the time of the last probe that changed this status, not of the last probe.
+	// lastHealthCheckTime is the time of the last probe that changed this status. Later probes with the same result do not
+	// update it.
 	// +kubebuilder:validation:Type=string
 	// +kubebuilder:validation:Format=date-time
 	// +kubebuilder:validation:Pattern=`^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}([.][0-9]{1,9})?Z$`
 	// +optional
 	LastHealthCheckTime *metav1.Time `json:"lastHealthCheckTime,omitempty"`
-	// credentialRevision stands for the credentials that the condition Healthy speaks of, and tells nothing about them. It
-	// changes when rotated ones are first seen to work.
+	// credentialRevision is an opaque ID of the credentials that the Healthy condition applies to. It changes when a probe
+	// first succeeds with rotated credentials.
 	// +kubebuilder:validation:MaxLength=64
 	// +optional
 	CredentialRevision string `json:"credentialRevision,omitempty"`
-	// drainingSince is when the instance was withdrawn in order to be replaced.
+	// drainingSince is when the instance stopped accepting new leases in order to be replaced.
 	// +kubebuilder:validation:Type=string
 	// +kubebuilder:validation:Format=date-time
 	// +kubebuilder:validation:Pattern=`^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}[.][0-9]{6}Z$`
 	// +optional
 	DrainingSince *metav1.MicroTime `json:"drainingSince,omitempty"`
-	// replacingSince is when the replacement of the instance began. It holds one of the provider's places for
-	// replacements until the new instance is healthy.
+	// replacingSince is when the replacement of the instance began. While it is set, the Proxy occupies one of the
+	// provider's --max-replacing slots. It is cleared when the new instance is healthy.
 	// +kubebuilder:validation:Type=string
 	// +kubebuilder:validation:Format=date-time
 	// +kubebuilder:validation:Pattern=`^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}[.][0-9]{6}Z$`
 	// +optional
 	ReplacingSince *metav1.MicroTime `json:"replacingSince,omitempty"`
-	// latch holds back further attempts after a failure.
+	// latch records a failed creation. It delays the next attempt until nextRetryTime, or until the spec or the
+	// configuration changes.
 	// +optional
 	Latch *Latch `json:"latch,omitempty"`
-	// replaced is the value of the replace annotation that the recorded attempt answers.
+	// replaced is the last value of the crawl.example.com/replace annotation that the operator acted on.
 	// +kubebuilder:validation:MaxLength=1024
 	// +optional
 	Replaced string `json:"replaced,omitempty"`
-	// recreations counts instances in a row that died young.
+	// recreations counts consecutive instances that failed soon after creation. It determines the backoff before the next
+	// one.
 	// +optional
 	Recreations *Recreations `json:"recreations,omitempty"`
 	// conditions are Provisioned, Healthy and Ready.
@@ -102,38 +104,41 @@ type ProxyStatus struct {
 
 // InstanceRecord is the intent written before each creation.
 type InstanceRecord struct {
-	// attempt numbers the instances of this Proxy. It grows only when the one before is proven absent.
+	// attempt is the sequence number of the instance. It increases only after the previous instance is confirmed to be
+	// gone.
 	// +kubebuilder:validation:Minimum=1
 	Attempt int64 `json:"attempt"`
-	// requestedAt opens the window in which a creation may be sent and may still become visible.
+	// requestedAt is when the operator requested the instance. It starts the time window in which the create call may be
+	// sent and the instance may still appear.
 	// +kubebuilder:validation:Type=string
 	// +kubebuilder:validation:Format=date-time
 	// +kubebuilder:validation:Pattern=`^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}[.][0-9]{6}Z$`
 	RequestedAt metav1.MicroTime `json:"requestedAt"`
-	// ran says that the instance has been seen running: from then on it is replaced, within the budget, not given up.
+	// ran is true once the instance has been seen running. If it fails after that, its replacement counts against
+	// --max-replacing.
 	// +optional
 	Ran bool `json:"ran,omitempty"`
 }
 
 // Latch holds back further attempts after a failure until something changes or its time comes.
 type Latch struct {
-	// reason is the Provisioned reason that set the latch.
+	// reason is the reason of the Provisioned condition at the time of the failure.
 	// +kubebuilder:validation:MaxLength=64
 	Reason string `json:"reason"`
-	// specMark is the desired spec mark that failed.
+	// specMark is the hash of the spec that failed.
 	// +kubebuilder:validation:MaxLength=64
 	// +optional
 	SpecMark string `json:"specMark,omitempty"`
-	// revision is that of the provider entry that failed, and of the credentials.
+	// revision identifies the provider configuration and the credentials that the failed attempt used.
 	// +kubebuilder:validation:MaxLength=64
 	// +optional
 	Revision string `json:"revision,omitempty"`
-	// attempts counts failures in a row.
+	// attempts is the number of consecutive failures.
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=2147483647
 	// +optional
 	Attempts int32 `json:"attempts,omitempty"`
-	// nextRetryTime is when it is tried again anyway.
+	// nextRetryTime is when the operator retries if nothing changes.
 	// +kubebuilder:validation:Type=string
 	// +kubebuilder:validation:Format=date-time
 	// +kubebuilder:validation:Pattern=`^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}[.][0-9]{6}Z$`
@@ -143,11 +148,11 @@ type Latch struct {
 
 // Recreations counts instances in a row that died young.
 type Recreations struct {
-	// count of them.
+	// count is the number of consecutive instances that failed soon after creation.
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=2147483647
 	Count int32 `json:"count"`
-	// lastTime is when the last one was found dead.
+	// lastTime is when the operator detected the most recent failure.
 	// +kubebuilder:validation:Type=string
 	// +kubebuilder:validation:Format=date-time
 	// +kubebuilder:validation:Pattern=`^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}[.][0-9]{6}Z$`

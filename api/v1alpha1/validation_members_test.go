@@ -72,7 +72,7 @@ func TestAttributes(t *testing.T) {
 	badKey := func(name, key string) row {
 		return row{name: "key " + name, reason: "not shaped like a label key",
 			obj:   managed(set("attributes", map[string]any{key: "v", "fine": "v"})),
-			field: "spec.attributes", want: "attribute keys must be shaped like label keys: [prefix/]name, " +
+			field: "spec.attributes", want: "attribute keys must be valid label keys: [prefix/]name, " +
 				"the name at most 63 letters, digits, '-', '_' and '.'; wrong: '" + key + "'"}
 	}
 	value := func(name, value string) row {

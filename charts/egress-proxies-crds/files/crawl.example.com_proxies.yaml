@@ -50,7 +50,7 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: Proxy is one egress proxy with its own exit.
+        description: Proxy is one egress proxy that crawlers can lease.
         properties:
           apiVersion:
             description: |-
@@ -70,36 +70,38 @@ spec:
           metadata:
             type: object
           spec:
-            description: spec is what the user asks for.
+            description: spec is the desired state of the proxy.
             properties:
               attributes:
                 additionalProperties:
-                  description: AttributeValue is shaped like a label value.
+                  description: AttributeValue follows the syntax of a Kubernetes label
+                    value.
                   maxLength: 63
                   pattern: ^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$
                   type: string
-                description: attributes are what crawlers select by. Keys and values
-                  are shaped like those of labels.
+                description: attributes are key-value pairs that crawlers use to select
+                  proxies. They follow the syntax of Kubernetes labels.
                 maxProperties: 32
                 type: object
                 x-kubernetes-validations:
-                - message: 'attribute keys must be shaped like label keys: [prefix/]name,
+                - message: 'attribute keys must be valid label keys: [prefix/]name,
                     the name at most 63 letters, digits, ''-'', ''_'' and ''.'''
-                  messageExpression: '"attribute keys must be shaped like label keys:
-                    [prefix/]name, the name at most 63 letters, digits, ''-'', ''_''
-                    and ''.''; wrong: ''" + self.filter(k, format.qualifiedName().validate(k).hasValue())[0]
+                  messageExpression: '"attribute keys must be valid label keys: [prefix/]name,
+                    the name at most 63 letters, digits, ''-'', ''_'' and ''.''; wrong:
+                    ''" + self.filter(k, format.qualifiedName().validate(k).hasValue())[0]
                     + "''"'
                   rule: self.all(k, !format.qualifiedName().validate(k).hasValue())
               auth:
-                description: auth names the credentials that the proxy asks of its
-                  clients.
+                description: auth refers to the credentials that clients must send
+                  to the proxy.
                 properties:
                   secretRef:
-                    description: 'secretRef names a Secret of type kubernetes.io/basic-auth,
-                      labelled crawl.example.com/proxy-auth: "true".'
+                    description: |-
+                      secretRef refers to a Secret of type kubernetes.io/basic-auth in the namespace of the Proxy. The Secret must have
+                      the label crawl.example.com/proxy-auth: "true".
                     properties:
                       name:
-                        description: name of the Secret.
+                        description: name is the name of the Secret.
                         maxLength: 253
                         pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
                         type: string
@@ -110,24 +112,26 @@ spec:
                 - secretRef
                 type: object
               cloudInit:
-                description: cloudInit is the user-data of the instance.
+                description: cloudInit is the cloud-init user-data template for the
+                  instance.
                 properties:
                   inline:
-                    description: inline is the template itself.
+                    description: inline is the text of the template.
                     maxLength: 262144
                     minLength: 1
                     type: string
                   secretRef:
-                    description: 'secretRef names a Secret of the Proxy''s namespace,
-                      labelled crawl.example.com/cloud-init: "true".'
+                    description: |-
+                      secretRef refers to a Secret in the namespace of the Proxy that contains the template. The Secret must have the
+                      label crawl.example.com/cloud-init: "true".
                     properties:
                       key:
-                        description: key inside the Secret; user-data when unset.
+                        description: key is the key in the Secret. Defaults to user-data.
                         maxLength: 253
                         pattern: ^[.]?[-_a-zA-Z0-9][-._a-zA-Z0-9]*$
                         type: string
                       name:
-                        description: name of the Secret.
+                        description: name is the name of the Secret.
                         maxLength: 253
                         pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
                         type: string
@@ -139,8 +143,8 @@ spec:
                 - message: exactly one of inline and secretRef must be set
                   rule: has(self.inline) != has(self.secretRef)
               cordoned:
-                description: cordoned keeps the proxy running and probed but offers
-                  it to nobody new.
+                description: cordoned stops new leases on the proxy. The proxy keeps
+                  running and is still probed.
                 type: boolean
               endpoint:
                 description: endpoint is the address of an External proxy.
@@ -158,14 +162,15 @@ spec:
                       rule: isIP(self) || (!format.dns1123Subdomain().validate(self).hasValue()
                         && self.split('.').all(l, size(l) <= 63) && !self.matches('(^|[.])([0-9]+|0x[0-9a-f]*)$'))
                   port:
-                    description: port of the proxy.
+                    description: port is the port of the proxy.
                     format: int32
                     maximum: 65535
                     minimum: 1
                     type: integer
                   scheme:
                     default: http
-                    description: scheme in which clients speak to the proxy.
+                    description: scheme is the protocol that clients use to connect
+                      to the proxy.
                     enum:
                     - http
                     type: string
@@ -174,26 +179,28 @@ spec:
                 - port
                 type: object
               healthCheck:
-                description: 'healthCheck says how the proxy is probed. Absent, null
-                  and {} mean the same: all defaults.'
+                description: healthCheck configures how the proxy is probed. If it
+                  is absent, null or empty, the defaults apply.
                 nullable: true
                 properties:
                   expectedStatus:
-                    description: expectedStatus is the HTTP status that counts as
-                      healthy; unset means 204 for the default URL, else any 2xx.
+                    description: |-
+                      expectedStatus is the HTTP status that counts as healthy. Defaults to 204 for the default URL, and to any 2xx for
+                      other URLs.
                     format: int32
                     maximum: 599
                     minimum: 200
                     type: integer
                   failureThreshold:
-                    description: failureThreshold is how many failures in a row turn
-                      the proxy Unhealthy; 3 when unset.
+                    description: failureThreshold is the number of consecutive failed
+                      probes that make the proxy Unhealthy. Defaults to 3.
                     format: int32
                     maximum: 100
                     minimum: 1
                     type: integer
                   interval:
-                    description: interval between probes; 30s when unset.
+                    description: interval is the time between probes. Defaults to
+                      30s.
                     maxLength: 32
                     type: string
                     x-kubernetes-validations:
@@ -205,15 +212,15 @@ spec:
                         units h, m, s and ms and at most 9999h
                       rule: self.matches('^([0-9]{1,4}([.][0-9]+)?h|[0-9]{1,7}([.][0-9]+)?(ms|m|s)){1,4}$')
                   successThreshold:
-                    description: successThreshold is how many successes in a row turn
-                      the proxy Healthy; 1 when unset.
+                    description: successThreshold is the number of consecutive successful
+                      probes that make the proxy Healthy. Defaults to 1.
                     format: int32
                     maximum: 100
                     minimum: 1
                     type: integer
                   timeout:
-                    description: timeout bounds one whole probe; the smaller of 10s
-                      and interval when unset.
+                    description: timeout is the time limit for one whole probe. Defaults
+                      to 10s, or to interval if that is shorter.
                     maxLength: 32
                     type: string
                     x-kubernetes-validations:
@@ -230,12 +237,14 @@ spec:
                     nullable: true
                     properties:
                       caBundle:
-                        description: caBundle holds PEM certificates trusted besides
-                          the system's, at most 64 KiB before base64.
+                        description: |-
+                          caBundle contains PEM certificates to trust in addition to the system roots. It may be at most 64 KiB before base64
+                          encoding.
                         maxLength: 87384
                         type: string
                       insecureSkipVerify:
-                        description: insecureSkipVerify turns verification off.
+                        description: insecureSkipVerify disables certificate verification
+                          for probes.
                         type: boolean
                     type: object
                     x-kubernetes-validations:
@@ -246,8 +255,8 @@ spec:
                         && self.caBundle.size() / 4 * 3 - (self.caBundle.endsWith(''=='')
                         ? 2 : (self.caBundle.endsWith(''='') ? 1 : 0)) <= 65536)'
                   url:
-                    description: url is fetched through the proxy; https://www.gstatic.com/generate_204
-                      when unset.
+                    description: url is the URL that probes fetch through the proxy.
+                      Defaults to https://www.gstatic.com/generate_204.
                     maxLength: 2048
                     type: string
                     x-kubernetes-validations:
@@ -271,15 +280,16 @@ spec:
                     || duration(self.interval) < duration(''1s''))) || duration(self.timeout)
                     <= duration(has(self.interval) ? self.interval : ''30s'')'
               maxConcurrentLeases:
-                description: maxConcurrentLeases bounds the leases held on the proxy
-                  at one time; unset means no bound.
+                description: maxConcurrentLeases is the maximum number of active leases
+                  on the proxy. If unset, there is no limit.
                 format: int32
                 maximum: 1000000
                 minimum: 1
                 type: integer
               mode:
                 default: Managed
-                description: mode says who keeps the proxy alive. It cannot be changed.
+                description: mode is Managed if the operator creates the proxy, or
+                  External if it already exists elsewhere. It cannot be changed.
                 enum:
                 - Managed
                 - External
@@ -288,39 +298,44 @@ spec:
                 - message: mode is immutable
                   rule: self == oldSelf
               placement:
-                description: placement says where and on what the instance runs. Which
-                  members count depends on the provider.
+                description: placement selects the location, machine type and image
+                  of the instance. Each provider supports different fields.
                 properties:
                   image:
-                    description: image is the provider's name or address of an image.
+                    description: image is the name or address of an image, as the
+                      provider defines it.
                     maxLength: 1024
                     pattern: ^[-A-Za-z0-9_.:/@]+$
                     type: string
                   machineType:
-                    description: machineType is the provider's name of a machine shape.
+                    description: machineType is the name of a machine type, as the
+                      provider defines it.
                     maxLength: 253
                     pattern: ^[A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?$
                     type: string
                   region:
-                    description: region is the provider's name of a region.
+                    description: region is the name of a region, as the provider defines
+                      it.
                     maxLength: 253
                     pattern: ^[A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?$
                     type: string
                   zone:
-                    description: zone is the provider's name of a zone or host.
+                    description: zone is the name of a zone or host, as the provider
+                      defines it.
                     maxLength: 253
                     pattern: ^[A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?$
                     type: string
                 type: object
               port:
-                description: port is where the proxy listens; 3128 when unset.
+                description: port is the port on which a Managed proxy listens. Defaults
+                  to 3128.
                 format: int32
                 maximum: 65535
                 minimum: 1
                 type: integer
               provider:
-                description: provider is the name of an entry in the operator's providers
-                  configuration. It cannot be changed.
+                description: provider is the name of a provider in the operator's
+                  providers file. It cannot be changed.
                 maxLength: 63
                 pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                 type: string
@@ -328,8 +343,9 @@ spec:
                 - message: provider is immutable
                   rule: self == oldSelf
               replaceUnhealthyAfter:
-                description: replaceUnhealthyAfter replaces the instance after it
-                  was Unhealthy for that long; unset means never.
+                description: |-
+                  replaceUnhealthyAfter is how long the instance may stay Unhealthy before the operator replaces it. If unset, an
+                  Unhealthy instance is not replaced.
                 maxLength: 32
                 type: string
                 x-kubernetes-validations:
@@ -374,7 +390,7 @@ spec:
               reason: FieldValueForbidden
               rule: self.mode != 'External' || !has(self.replaceUnhealthyAfter)
           status:
-            description: status is what the operator last saw.
+            description: status is the state that the operator last observed.
             properties:
               conditions:
                 description: conditions are Provisioned, Healthy and Ready.
@@ -442,37 +458,41 @@ spec:
                   rule: self.all(c, c.lastTransitionTime >= timestamp('0001-01-01T00:00:00Z'))
               credentialRevision:
                 description: |-
-                  credentialRevision stands for the credentials that the condition Healthy speaks of, and tells nothing about them. It
-                  changes when rotated ones are first seen to work.
+                  credentialRevision is an opaque ID of the credentials that the Healthy condition applies to. It changes when a probe
+                  first succeeds with rotated credentials.
                 maxLength: 64
                 type: string
               drainingSince:
-                description: drainingSince is when the instance was withdrawn in order
-                  to be replaced.
+                description: drainingSince is when the instance stopped accepting
+                  new leases in order to be replaced.
                 format: date-time
                 pattern: ^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}[.][0-9]{6}Z$
                 type: string
               exitAddress:
-                description: exitAddress is the source address that targets see, where
-                  the provider knows it.
+                description: exitAddress is the source address that target sites see,
+                  if the provider knows it.
                 maxLength: 64
                 type: string
               instance:
-                description: instance is the record of the creation under providerID.
+                description: instance describes the current attempt to create an instance
+                  under providerID.
                 properties:
                   attempt:
-                    description: attempt numbers the instances of this Proxy. It grows
-                      only when the one before is proven absent.
+                    description: |-
+                      attempt is the sequence number of the instance. It increases only after the previous instance is confirmed to be
+                      gone.
                     format: int64
                     minimum: 1
                     type: integer
                   ran:
-                    description: 'ran says that the instance has been seen running:
-                      from then on it is replaced, within the budget, not given up.'
+                    description: |-
+                      ran is true once the instance has been seen running. If it fails after that, its replacement counts against
+                      --max-replacing.
                     type: boolean
                   requestedAt:
-                    description: requestedAt opens the window in which a creation
-                      may be sent and may still become visible.
+                    description: |-
+                      requestedAt is when the operator requested the instance. It starts the time window in which the create call may be
+                      sent and the instance may still appear.
                     format: date-time
                     pattern: ^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}[.][0-9]{6}Z$
                     type: string
@@ -481,41 +501,46 @@ spec:
                 - requestedAt
                 type: object
               ip:
-                description: 'ip is where clients reach the proxy: an address, or
-                  the host of an External one.'
+                description: ip is the address that clients connect to. For an External
+                  proxy it can be a host name.
                 maxLength: 253
                 type: string
               lastHealthCheckTime:
-                description: lastHealthCheckTime is the time of the last probe that
-                  changed this status, not of the last probe.
+                description: |-
+                  lastHealthCheckTime is the time of the last probe that changed this status. Later probes with the same result do not
+                  update it.
                 format: date-time
                 pattern: ^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}([.][0-9]{1,9})?Z$
                 type: string
               latch:
-                description: latch holds back further attempts after a failure.
+                description: |-
+                  latch records a failed creation. It delays the next attempt until nextRetryTime, or until the spec or the
+                  configuration changes.
                 properties:
                   attempts:
-                    description: attempts counts failures in a row.
+                    description: attempts is the number of consecutive failures.
                     format: int32
                     maximum: 2147483647
                     minimum: 0
                     type: integer
                   nextRetryTime:
-                    description: nextRetryTime is when it is tried again anyway.
+                    description: nextRetryTime is when the operator retries if nothing
+                      changes.
                     format: date-time
                     pattern: ^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}[.][0-9]{6}Z$
                     type: string
                   reason:
-                    description: reason is the Provisioned reason that set the latch.
+                    description: reason is the reason of the Provisioned condition
+                      at the time of the failure.
                     maxLength: 64
                     type: string
                   revision:
-                    description: revision is that of the provider entry that failed,
-                      and of the credentials.
+                    description: revision identifies the provider configuration and
+                      the credentials that the failed attempt used.
                     maxLength: 64
                     type: string
                   specMark:
-                    description: specMark is the desired spec mark that failed.
+                    description: specMark is the hash of the spec that failed.
                     maxLength: 64
                     type: string
                 required:
@@ -529,37 +554,41 @@ spec:
                 type: integer
               observedGeneration:
                 description: observedGeneration is the generation of the spec that
-                  this status speaks of.
+                  this status describes.
                 format: int64
                 minimum: 0
                 type: integer
               phase:
-                description: phase sums the conditions up for people.
+                description: phase is a human-readable summary of the conditions.
+                  Programs should use the Ready condition.
                 maxLength: 64
                 type: string
               port:
-                description: port is where clients reach the proxy.
+                description: port is the port that clients connect to.
                 format: int32
                 maximum: 65535
                 minimum: 0
                 type: integer
               providerID:
-                description: |-
-                  providerID names the only place where the instance can be, scope included. It is written before the instance is
-                  created.
+                description: providerID is the full ID of the instance at the backend.
+                  The operator writes it before it creates the instance.
                 maxLength: 1024
                 type: string
               recreations:
-                description: recreations counts instances in a row that died young.
+                description: |-
+                  recreations counts consecutive instances that failed soon after creation. It determines the backoff before the next
+                  one.
                 properties:
                   count:
-                    description: count of them.
+                    description: count is the number of consecutive instances that
+                      failed soon after creation.
                     format: int32
                     maximum: 2147483647
                     minimum: 0
                     type: integer
                   lastTime:
-                    description: lastTime is when the last one was found dead.
+                    description: lastTime is when the operator detected the most recent
+                      failure.
                     format: date-time
                     pattern: ^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}[.][0-9]{6}Z$
                     type: string
@@ -568,14 +597,14 @@ spec:
                 - lastTime
                 type: object
               replaced:
-                description: replaced is the value of the replace annotation that
-                  the recorded attempt answers.
+                description: replaced is the last value of the crawl.example.com/replace
+                  annotation that the operator acted on.
                 maxLength: 1024
                 type: string
               replacingSince:
                 description: |-
-                  replacingSince is when the replacement of the instance began. It holds one of the provider's places for
-                  replacements until the new instance is healthy.
+                  replacingSince is when the replacement of the instance began. While it is set, the Proxy occupies one of the
+                  provider's --max-replacing slots. It is cleared when the new instance is healthy.
                 format: date-time
                 pattern: ^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}[.][0-9]{6}Z$
                 type: string
