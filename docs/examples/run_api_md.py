@@ -13,7 +13,7 @@ import sys
 import tempfile
 from pathlib import Path
 
-PAGE = Path(__file__).parent.parent / "api.md"
+PAGE = Path(__file__).parent.parent / "reference" / "api.md"
 
 
 def program(language, blocks):
