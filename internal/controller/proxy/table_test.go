@@ -18,7 +18,7 @@ const (
 // TestStateTableReference keeps the table in docs/reference/guarantees.md what the code's is.
 func TestStateTableReference(t *testing.T) {
 	var table bytes.Buffer
-	fmt.Fprint(&table, "| seen | living | being deleted |\n|---|---|---|\n")
+	fmt.Fprint(&table, "| Instance state | Normally | While the Proxy is being deleted |\n|---|---|---|\n")
 	for _, r := range rows() {
 		fmt.Fprintf(&table, "| %s | %s | %s |\n", r.seen, r.living, r.deleting)
 	}
