@@ -75,7 +75,7 @@ func (p *Pair) changed([]byte, error) {
 		p.log.Error(err, "the certificate cannot be used; the one before stays in force")
 		return
 	}
-	p.log.Info("the certificate was read again")
+	p.log.Info("the certificate was reloaded")
 }
 
 // GetCertificate is that of a tls.Config. It neither blocks nor fails.

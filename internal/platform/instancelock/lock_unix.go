@@ -45,17 +45,17 @@ func Hold(f *os.File, path string) error {
 func Verify(f *os.File, path string) error {
 	held, err := f.Stat()
 	if err != nil {
-		return fmt.Errorf("look at the open state file: %w", err)
+		return fmt.Errorf("stat the open state file: %w", err)
 	}
 	found, err := os.Stat(path)
 	switch {
 	// A parent that turned into a file (ENOTDIR) is as absent as a missing one.
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, unix.ENOTDIR):
-		return fmt.Errorf("%w: %s is absent", ErrReplaced, path)
+		return fmt.Errorf("%w: %s does not exist", ErrReplaced, path)
 	case err != nil:
-		return fmt.Errorf("look at the state file: %w", err)
+		return fmt.Errorf("stat the state file: %w", err)
 	case !os.SameFile(held, found):
-		return fmt.Errorf("%w: %s is another file", ErrReplaced, path)
+		return fmt.Errorf("%w: %s is now a different file", ErrReplaced, path)
 	}
 	return nil
 }

@@ -38,7 +38,7 @@ func New(parent string) (f *Folder, err error) {
 func locked(parent string) (*Folder, error) {
 	path, err := os.MkdirTemp(parent, prefix)
 	if err != nil {
-		return nil, fmt.Errorf("making a folder for temporary files: %w", err)
+		return nil, fmt.Errorf("creating a temporary directory: %w", err)
 	}
 	lock, err := take(path, os.O_CREATE)
 	if err != nil {
@@ -79,7 +79,7 @@ func sweep(parent string) error {
 		}
 		err = errors.Join(os.RemoveAll(path), lock.Close())
 		if err != nil {
-			return fmt.Errorf("removing temporary files of a process that is gone: %w", err)
+			return fmt.Errorf("removing temporary files left by an earlier process: %w", err)
 		}
 	}
 	return nil

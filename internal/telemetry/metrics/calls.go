@@ -18,10 +18,10 @@ type Calls struct {
 
 func newCalls(s *set) *Calls {
 	return &Calls{
-		requests: s.counter("provider_requests_total", "Calls to a provider by operation and class of the result.", "provider", "op", "result"),
+		requests: s.counter("provider_requests_total", "Provider calls by operation and result class.", "provider", "op", "result"),
 		duration: s.histogram("provider_request_duration_seconds", "Duration of calls to a provider.", prometheus.ExponentialBuckets(0.005, 2, 14), "provider", "op"),
-		refused: s.counter("provider_calls_refused_total", "Calls to a provider that were not made, by why: busy (as many are in flight as may be), "+
-			"unreachable or denied (the target's gate is shut), retired (the entry was being replaced).", "provider", "why"),
+		refused: s.counter("provider_calls_refused_total", "Provider calls that the operator did not send, by cause: busy (concurrency limit), unreachable "+
+			"or denied (circuit breaker open), or retired (provider being reloaded).", "provider", "why"),
 	}
 }
 
@@ -56,12 +56,12 @@ func RegisterGuards(r prometheus.Registerer, all Providers) error {
 type guards struct{ Providers }
 
 func callsDesc() *prometheus.Desc {
-	return described("provider_calls_in_flight", "Calls to a provider that are under way, and passes that keep a place for their next.", "provider")
+	return described("provider_calls_in_flight", "Running provider calls, plus slots that reconciles have reserved for their next call.", "provider")
 }
 
 func gatesDesc() *prometheus.Desc {
-	return described("provider_gates_shut", "Targets of a provider that are left alone because they do not answer (unreachable) or do not accept the "+
-		"operator (denied). Lists count as one.", "provider", "cause")
+	return described("provider_gates_shut", "Backends with an open circuit breaker, by cause: unreachable or denied. A provider's list "+
+		"operation counts as one backend.", "provider", "cause")
 }
 
 // Describe implements prometheus.Collector.

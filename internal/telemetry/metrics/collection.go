@@ -19,12 +19,12 @@ type Collection struct {
 func newCollection(s *set) *Collection {
 	c := &Collection{
 		deleted: s.counter("orphans_deleted_total", "Orphaned instances that were deleted.", "provider"),
-		failures: s.counter("gc_failures_total", "Failures of the orphan collector by what it was about to do: list, read or delete, or proxies "+
-			"(of no provider), for which the whole sweep is skipped.", "provider", "op"),
-		orphans: s.gauge("gc_orphans", "Instances without a Proxy in the last sweep, also those that may not be deleted yet.", "provider"),
-		held:    s.gauge("gc_breaker_held", "Orphans that the breaker holds; the digest releases exactly that set.", "provider", "digest"),
-		swept:   prometheus.NewGauge(prometheus.GaugeOpts{Name: prefix + "gc_last_sweep_timestamp_seconds", Help: "When the last sweep ended."}),
-		took:    prometheus.NewGauge(prometheus.GaugeOpts{Name: prefix + "gc_sweep_duration_seconds", Help: "How long the last sweep took."}),
+		failures: s.counter("gc_failures_total", "Garbage collection failures by operation: list, read, delete, or proxies (the Proxies could "+
+			"not be listed, so the sweep was skipped).", "provider", "op"),
+		orphans: s.gauge("gc_orphans", "Instances without a Proxy in the last sweep, including those not yet eligible for deletion.", "provider"),
+		held:    s.gauge("gc_breaker_held", "Orphaned instances awaiting approval for deletion. Approve the digest to delete exactly that set.", "provider", "digest"),
+		swept:   prometheus.NewGauge(prometheus.GaugeOpts{Name: prefix + "gc_last_sweep_timestamp_seconds", Help: "Time at which the last garbage collection sweep finished."}),
+		took:    prometheus.NewGauge(prometheus.GaugeOpts{Name: prefix + "gc_sweep_duration_seconds", Help: "Duration of the last garbage collection sweep."}),
 	}
 	s.add(c.swept, c.took)
 	c.failures.WithLabelValues("", "proxies") // a first failure is a change from 0

@@ -6,7 +6,7 @@ import "github.com/prometheus/client_golang/prometheus"
 type Events struct{ suppressed *prometheus.CounterVec }
 
 func newEvents(s *set) *Events {
-	e := &Events{s.counter("events_suppressed_total", "Events that were not published because there were too many, by type.", "type")}
+	e := &Events{s.counter("events_suppressed_total", "Kubernetes Events dropped by rate limiting, by type.", "type")}
 	for _, kind := range []string{"Normal", "Warning"} {
 		e.suppressed.WithLabelValues(kind) // a first one is a change from 0
 	}

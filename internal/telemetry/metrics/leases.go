@@ -19,14 +19,14 @@ type Leases struct {
 func newLeases(s *set) *Leases {
 	l := &Leases{
 		requests: s.counter("lease_requests_total",
-			"Requests for a lease by how they ended: granted, no_match, invalid, overloaded, not_leader or client_gone.", "outcome"),
+			"Lease requests by outcome: granted, no_match, invalid, overloaded, not_leader or client_gone.", "outcome"),
 		// A grant takes microseconds, and a wait up to 30 s.
 		duration: s.histogram("lease_request_duration_seconds",
-			"Time until the answer to a request for a lease was known, by whether it was ready to wait for a proxy.",
+			"Time to decide a lease request, by whether the request allowed waiting for a proxy.",
 			prometheus.ExponentialBuckets(0.0005, 2, 17), "wait"),
 		noMatch: s.counter("lease_no_match_total",
-			"Requests for a lease that were answered with 409, by what kept most of the proxies back that match: no_proxy (none matches), "+
-				"unavailable (see proxies_withheld), at_capacity or cooldown.", "cause"),
+			"Lease requests rejected with 409, by the cause that excluded the most proxies: no_proxy (none "+
+				"matches), unavailable (see proxies_withheld), at_capacity or cooldown.", "cause"),
 	}
 	for _, o := range []string{
 		server.OutcomeGranted, server.OutcomeNoMatch, server.OutcomeInvalid, server.OutcomeOverloaded, server.OutcomeNotLeader, server.OutcomeGone,
@@ -61,27 +61,27 @@ func (l *Leases) NoMatch(cause string) { l.noMatch.WithLabelValues(cause).Inc() 
 // ledger shows what the ledger counts.
 type ledger struct{ stats func() lease.Stats }
 
-func activeDesc() *prometheus.Desc { return described("leases_active", "Leases held at this moment.") }
+func activeDesc() *prometheus.Desc { return described("leases_active", "Currently active leases.") }
 
 func waitingDesc() *prometheus.Desc {
-	return described("lease_requests_waiting", "Requests for a lease that wait for a proxy at this moment.")
+	return described("lease_requests_waiting", "Lease requests currently queued for a proxy.")
 }
 
 func cooldownsDesc() *prometheus.Desc {
-	return described("lease_cooldowns", "Rests of proxies at this moment: one for each target that a proxy rests for, one for a rest for all of them.")
+	return described("lease_cooldowns", "Active cooldowns, one per proxy and target. A cooldown for all targets counts as one.")
 }
 
 func seatsDesc() *prometheus.Desc {
-	return described("lease_proxies", "Proxies by whether they could be leased now: free, at_capacity, cooling (for every target) or "+
-		"unoffered (withheld, being withdrawn, or kept back after a start).", "state")
+	return described("lease_proxies", "Proxies by lease state: free, at_capacity, cooling (in cooldown for all targets) or unoffered "+
+		"(withheld, being withdrawn, or under the startup hold).", "state")
 }
 
 func endedDesc() *prometheus.Desc {
-	return described("leases_ended_total", "Leases that have ended, by how: released, expired or gone (their instance went).", "how")
+	return described("leases_ended_total", "Ended leases by cause: released, expired or gone (the instance no longer exists).", "how")
 }
 
 func reportsDesc() *prometheus.Desc {
-	return described("lease_reports_total", "Reports of lease holders by result: ok, banned or rate_limited.", "result")
+	return described("lease_reports_total", "Reports from lease holders, by result: ok, banned or rate_limited.", "result")
 }
 
 // Describe implements prometheus.Collector.

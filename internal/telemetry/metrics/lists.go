@@ -15,9 +15,9 @@ type Lists struct {
 
 func newLists(s *set) *Lists {
 	return &Lists{
-		instances: s.gauge("observed_instances", "Instances in the last list of a provider, those of other installations included.", "provider"),
-		at:        s.gauge("observation_timestamp_seconds", "When the last list of a provider that succeeded began.", "provider"),
-		failures:  s.counter("observation_failures_total", "Lists of a provider that failed.", "provider"),
+		instances: s.gauge("observed_instances", "Instances of this installation in a provider's last successful listing. Other installations' instances are not counted.", "provider"),
+		at:        s.gauge("observation_timestamp_seconds", "Start time of the last successful listing of a provider's instances.", "provider"),
+		failures:  s.counter("observation_failures_total", "Failed attempts to list a provider's instances.", "provider"),
 	}
 }
 

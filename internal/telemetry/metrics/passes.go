@@ -16,13 +16,13 @@ type Passes struct {
 
 func newPasses(s *set) *Passes {
 	p := &Passes{
-		passes: s.counter("reconcile_passes_total", "Passes over Proxies by what they saw of the instance on record and how they ended: ok, "+
-			"dropped (somebody wrote in between) or error (of the API server).", "seen", "result"),
-		failures: s.counter("reconcile_failures_total", "Failures that passes have met at a provider, a gate that is shut included, by the reason that the "+
-			"condition Provisioned shows for them where they keep an instance from being provisioned.", "provider", "reason"),
-		replacements: s.counter("replacements_total", "Instances that were withdrawn to be replaced, by why: spec, annotation, unhealthy or stopped.",
+		passes: s.counter("reconcile_passes_total", "Proxy reconciles by observed instance state and result: ok, dropped (write conflict) or error "+
+			"(API server failure).", "seen", "result"),
+		failures: s.counter("reconcile_failures_total", "Provider failures during reconciles, including calls blocked by the circuit breaker, by the "+
+			"corresponding Provisioned condition reason.", "provider", "reason"),
+		replacements: s.counter("replacements_total", "Instances withdrawn for replacement, by cause: spec, annotation, unhealthy or stopped.",
 			"provider", "cause"),
-		lost: s.counter("instances_lost_total", "Instances that were gone without the operator's doing.", "provider"),
+		lost: s.counter("instances_lost_total", "Instances that disappeared without the operator deleting them.", "provider"),
 	}
 	for _, result := range []string{proxy.PassOK, proxy.PassDropped, proxy.PassError} {
 		p.passes.WithLabelValues(proxy.Sights()[0], result) // a first error is a change from 0

@@ -30,11 +30,11 @@ type probed struct {
 func newProbes(s *set) *Probes {
 	p := &Probes{
 		duration: prometheus.NewHistogram(prometheus.HistogramOpts{
-			Name: prefix + "healthcheck_duration_seconds", Help: "Duration of probes, the whole fleet's.", Buckets: prometheus.ExponentialBuckets(0.005, 2, 12),
+			Name: prefix + "healthcheck_duration_seconds", Help: "Duration of probes across all proxies.", Buckets: prometheus.ExponentialBuckets(0.005, 2, 12),
 		}),
-		results: s.counter("healthcheck_results_total", "Probes of the whole fleet by the reason that the condition Healthy shows for them.", "reason"),
+		results: s.counter("healthcheck_results_total", "Probe results across all proxies, by Healthy condition reason.", "reason"),
 		shared: prometheus.NewGauge(prometheus.GaugeOpts{
-			Name: prefix + "healthcheck_shared_causes", Help: "Probe URLs whose verdicts are held because most proxies and the judge URL fail.",
+			Name: prefix + "healthcheck_shared_causes", Help: "Probe URLs for which failures are ignored because most proxies and the control URL are failing together.",
 		}),
 	}
 	p.of = map[types.NamespacedName]*probed{}
@@ -97,24 +97,23 @@ func RegisterEngine(r prometheus.Registerer, e Engine) error {
 type engine struct{ Engine }
 
 func inFlightDesc() *prometheus.Desc {
-	return described("healthcheck_probes_in_flight", "Probes under way. The lane fast is for targets that were not failing, slow for those that "+
-		"were and for probes that take long.", "lane")
+	return described("healthcheck_probes_in_flight", "Running probes by worker pool: slow for failing proxies and long-running probes, fast for the rest.", "lane")
 }
 
 func limitDesc() *prometheus.Desc {
-	return described("healthcheck_probes_limit", "Probes that may be under way at one time.", "lane")
+	return described("healthcheck_probes_limit", "Maximum number of concurrent probes, by worker pool.", "lane")
 }
 
 func overdueDesc() *prometheus.Desc {
-	return described("healthcheck_probes_overdue", "Probes that are due and have not begun.", "lane")
+	return described("healthcheck_probes_overdue", "Probes that are due but have not started, by worker pool.", "lane")
 }
 
 func delayDesc() *prometheus.Desc {
-	return described("healthcheck_delay_seconds", "How late the probe is that has been due for longest.", "lane")
+	return described("healthcheck_delay_seconds", "Delay of the most overdue probe, by worker pool.", "lane")
 }
 
 func judgeDesc() *prometheus.Desc {
-	return described("healthcheck_judge_up", "1 while the judge URL is answered, else 0; absent without one.")
+	return described("healthcheck_judge_up", "1 if the control URL (--judge-url) responds successfully, otherwise 0. Absent if none is configured.")
 }
 
 // Describe implements prometheus.Collector.

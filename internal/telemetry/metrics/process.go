@@ -13,13 +13,13 @@ type Build struct{ Version, Revision string }
 // RegisterProcess registers with r what the process is. leading is asked at every scrape.
 func RegisterProcess(r prometheus.Registerer, b Build, leading func() bool) error {
 	s := &set{r: r}
-	s.value("leader", "1 while this replica may grant leases and change instances, else 0.", func() float64 {
+	s.value("leader", "1 if this replica is the leader and may grant leases and change instances, otherwise 0.", func() float64 {
 		if leading() {
 			return 1
 		}
 		return 0
 	})
-	s.gauge("build_info", "1, with what the process was built from.", "version", "revision", "goversion").
+	s.gauge("build_info", "Always 1. The labels identify the operator's build.", "version", "revision", "goversion").
 		WithLabelValues(b.Version, b.Revision, runtime.Version()).Set(1)
 	return s.err()
 }
@@ -27,7 +27,7 @@ func RegisterProcess(r prometheus.Registerer, b Build, leading func() bool) erro
 // RegisterTokens registers with r whether the token file's last content is in force; accepted is asked at every scrape.
 func RegisterTokens(r prometheus.Registerer, accepted func() bool) error {
 	s := &set{r: r}
-	s.value("token_file_last_reload_successful", "1 while what the token file says is in force, else 0; absent without one.", func() float64 {
+	s.value("token_file_last_reload_successful", "1 if the current token file was loaded successfully, otherwise 0. Absent if none is configured.", func() float64 {
 		if accepted() {
 			return 1
 		}
@@ -55,8 +55,8 @@ type certificates map[string]Certificate
 
 func certificateDescs() (expiry, reload *prometheus.Desc) {
 	expiry = described("certificate_expiry_timestamp_seconds",
-		"When the certificate ends that a server shows; of the servers that follow files, by what they are for: discovery or metrics.", "use")
-	reload = described("certificate_last_reload_successful", "1 while a server shows the certificate that its files have, else 0; absent without files.", "use")
+		"Expiry time of a TLS certificate loaded from files, by use: discovery or metrics.", "use")
+	reload = described("certificate_last_reload_successful", "1 if the current certificate files were loaded successfully, otherwise 0. Absent if no files are configured.", "use")
 	return expiry, reload
 }
 
@@ -99,8 +99,8 @@ func RegisterSpans(r prometheus.Registerer, spans Spans) error {
 type traces struct{ Spans }
 
 func spansDesc() *prometheus.Desc {
-	return described("trace_spans_total", "Spans by what became of them: sent, refused (the collector has not taken them, or could not be reached) or "+
-		"dropped (they came faster than they could be sent).", "result")
+	return described("trace_spans_total", "Trace spans by result: sent, refused (the collector rejected them or was unreachable) or "+
+		"dropped (the export queue was full).", "result")
 }
 
 // Describe implements prometheus.Collector.

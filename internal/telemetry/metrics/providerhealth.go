@@ -20,9 +20,9 @@ func NewProviderHealth(r prometheus.Registerer) (*ProviderHealth, error) {
 		return prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: prefix + name, Help: help}, []string{"provider", "target"})
 	}
 	p := &ProviderHealth{
-		up:       gauge("provider_target_up", "1 while the target of a provider is ready, else 0."),
-		duration: gauge("provider_check_duration_seconds", "How long the target took to answer the last check."),
-		checked:  gauge("provider_check_timestamp_seconds", "When the target was last checked."),
+		up:       gauge("provider_target_up", "1 if a provider's backend is ready, otherwise 0."),
+		duration: gauge("provider_check_duration_seconds", "Duration of the last check of a backend."),
+		checked:  gauge("provider_check_timestamp_seconds", "Time of the last check of a backend."),
 	}
 	for _, c := range p.all() {
 		if err := r.Register(c); err != nil {

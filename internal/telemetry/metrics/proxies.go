@@ -16,12 +16,12 @@ type proxies struct{ store *fleet.Store }
 func phaseDesc() *prometheus.Desc { return described("proxies", "Proxies by phase.", "phase") }
 
 func withheldDesc() *prometheus.Desc {
-	return described("proxies_withheld", "Proxies that are offered to nobody, by why: deleting, draining, cordoned, not_provisioned, "+
+	return described("proxies_withheld", "Proxies unavailable for leasing, by reason: deleting, draining, cordoned, not_provisioned, "+
 		"credentials_unreadable, instance_gone, address_claimed_by_another_proxy, not_probed or unhealthy.", "reason")
 }
 
 func missingDesc() *prometheus.Desc {
-	return described("proxies_not_provisioned", "Managed Proxies that are not provisioned, by the reason of the condition Provisioned.", "reason")
+	return described("proxies_not_provisioned", "Managed Proxies that are not provisioned, by Provisioned condition reason.", "reason")
 }
 
 // Describe implements prometheus.Collector.
@@ -90,8 +90,8 @@ func missingReason(reason string) string {
 // by its namespace and spec.provider.
 func RegisterManaged(r prometheus.Registerer, store *fleet.Store, managed func(namespace, provider string) bool) error {
 	s := &set{r: r}
-	s.value("proxies_unmanaged", "Managed Proxies whose spec.provider is not configured, or not for their namespace: nothing of them is created, "+
-		"mended or deleted.", func() float64 {
+	s.value("proxies_unmanaged", "Managed Proxies whose provider is not configured or does not allow their namespace. Their "+
+		"instances are not created, replaced or deleted.", func() float64 {
 		n := 0
 		for _, p := range store.Select("", nil) {
 			if p.Mode == v1alpha1.ModeManaged && !managed(p.Key.Namespace, p.Provider) {

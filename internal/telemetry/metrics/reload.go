@@ -19,17 +19,17 @@ func NewReloads(r prometheus.Registerer, start time.Time) (*Reloads, error) {
 	m := &Reloads{
 		total: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: prefix + "provider_config_reloads_total",
-			Help: "Reads of a changed providers' configuration by result: success, refused (but for some entries), invalid or unreadable.",
+			Help: "Reloads of the providers file by result: success, refused (some providers were rejected), invalid or unreadable.",
 		}, []string{"result"}),
 		successful: prometheus.NewGauge(prometheus.GaugeOpts{
-			Name: prefix + "provider_config_last_reload_successful", Help: "1 while what the providers' configuration says is in force, else 0.",
+			Name: prefix + "provider_config_last_reload_successful", Help: "1 if the current providers file is fully applied, otherwise 0.",
 		}),
 		refused: prometheus.NewGauge(prometheus.GaugeOpts{
-			Name: prefix + "provider_config_refused_entries", Help: "Entries of the providers' configuration that are refused and stay as they were.",
+			Name: prefix + "provider_config_refused_entries", Help: "Providers whose configuration change was rejected and that keep their previous settings.",
 		}),
 		succeeded: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: prefix + "provider_config_last_reload_success_timestamp_seconds",
-			Help: "When what the providers' configuration says was last put in force.",
+			Help: "Time at which the providers file was last applied successfully.",
 		}),
 	}
 	for _, c := range []prometheus.Collector{m.total, m.successful, m.refused, m.succeeded} {

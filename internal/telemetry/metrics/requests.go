@@ -19,11 +19,11 @@ type Requests struct {
 func newRequests(s *set) *Requests {
 	q := &Requests{
 		total: s.counter("discovery_requests_total",
-			"Requests to the discovery API by route, unmatched where there is none or no valid token, and status of the answer.", "route", "code"),
+			"Lease API requests by route and response status. The route is unmatched for unknown paths and invalid tokens.", "route", "code"),
 		duration: s.histogram("discovery_request_duration_seconds",
-			"Duration of requests to the discovery API, those that wait for a proxy included.", prometheus.ExponentialBuckets(0.0005, 4, 9), "route"),
+			"Duration of lease API requests, including time spent waiting for a proxy.", prometheus.ExponentialBuckets(0.0005, 4, 9), "route"),
 		tls: s.counter("discovery_tls_handshake_failures_total",
-			"Clients with which the discovery API came to no TLS connection, by reason: not_tls, rejected_by_client (the certificate, mostly), timeout or other.", "reason"),
+			"Failed TLS handshakes with the lease API, by reason: not_tls, rejected_by_client (usually an untrusted certificate), timeout or other.", "reason"),
 	}
 	for _, reason := range connlimit.HandshakeReasons() {
 		q.tls.WithLabelValues(reason) // a first failure is a change from 0
@@ -43,6 +43,6 @@ func (q *Requests) Request(route string, status int, took time.Duration) {
 // RegisterConnections registers with r how many connections the discovery API holds; count is asked at every scrape.
 func RegisterConnections(r prometheus.Registerer, count func() int) error {
 	s := &set{r: r}
-	s.value("discovery_connections", "Connections that the discovery API holds.", func() float64 { return float64(count()) })
+	s.value("discovery_connections", "Open connections to the lease API.", func() float64 { return float64(count()) })
 	return s.err()
 }

@@ -67,7 +67,7 @@ func proxyFamilies() []proxyFamily {
 			func(p probed) (float64, bool) { return float64(p.failures), p.last > 0 }},
 		{prefix + "healthcheck_last_duration_seconds", "gauge", "Duration of the last probe of a proxy.",
 			func(p probed) (float64, bool) { return p.last.Seconds(), p.last > 0 }},
-		{prefix + "healthcheck_target_refusals_total", "counter", "Probes of a proxy whose target answered 401, 403 or 429 through it.",
+		{prefix + "healthcheck_target_refusals_total", "counter", "Probes for which the probe URL returned 401, 403 or 429 through the proxy.",
 			func(p probed) (float64, bool) { return float64(p.refusals), p.refusals > 0 }},
 	}
 }

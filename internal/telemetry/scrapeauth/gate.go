@@ -75,7 +75,7 @@ func (g *Gate) Wrap(next http.Handler) http.Handler {
 			refuse(w, http.StatusTooManyRequests)
 		case err != nil:
 			// Whoever reaches the port can have this happen while the API server does not answer.
-			g.o.Log.V(1).Info("the API server does not say who may see metrics", "error", err.Error())
+			g.o.Log.V(1).Info("cannot authorize a metrics request because the API server review failed", "error", err.Error())
 			refuse(w, http.StatusServiceUnavailable)
 		case status == http.StatusOK:
 			connlimit.Of(r).Prove()

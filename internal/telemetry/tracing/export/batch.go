@@ -51,7 +51,7 @@ func (r *reader) number(name string, byDefault, most int) int {
 	}
 	n, err := strconv.Atoi(v)
 	if err != nil || n < 1 || n > most {
-		r.warn(name, "want a number from 1 to %d; taken for %d", most, byDefault)
+		r.warn(name, "must be a number from 1 to %d; using %d", most, byDefault)
 		return byDefault
 	}
 	return n

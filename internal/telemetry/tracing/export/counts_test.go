@@ -46,7 +46,7 @@ func TestEverySpanIsAccountedFor(t *testing.T) {
 		"nobody, by gRPC": {
 			endpoint: "http://" + nobody, refused: batches * each, says: `"reason"="gRPC `, protocol: export.GRPC, timeout: "500",
 		},
-		"not trusted": {endpoint: "https://" + secure.Listener.Addr().String(), refused: batches * each, says: `"reason"="its certificate is not accepted"`},
+		"not trusted": {endpoint: "https://" + secure.Listener.Addr().String(), refused: batches * each, says: `"reason"="the collector's certificate is not trusted"`},
 		"slow":        {endpoint: "http://" + hanging.Listener.Addr().String(), queue: "10", dropped: true, says: "come faster"},
 	} {
 		t.Run(reason, func(t *testing.T) {

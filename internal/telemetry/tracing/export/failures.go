@@ -79,9 +79,9 @@ func classOf(err error) string {
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return "connection refused"
 	case errors.As(err, &unknown), errors.As(err, &host), errors.As(err, &invalid):
-		return "its certificate is not accepted"
+		return "the collector's certificate is not trusted"
 	case errors.As(err, &name):
-		return "its name is not found"
+		return "the collector's host name cannot be resolved"
 	}
 	if m := httpStatus.FindStringSubmatch(err.Error()); m != nil {
 		return "HTTP " + m[1]

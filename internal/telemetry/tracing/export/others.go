@@ -16,7 +16,7 @@ func variants(what string) []string {
 // others looks at what the SDK reads itself, for that says what is wrong in its own words, which quote secrets.
 func (r *reader) others() {
 	if name, v := r.first(variants("HEADERS")...); v != "" && !headers(v) {
-		r.warn(name, "it is not a list of name=value with values as in a URL; what cannot be read of it is left out")
+		r.warn(name, "must be a list of name=value pairs with URL-encoded values; ignoring the invalid pairs")
 	}
 	if name, v := r.first(variants("TIMEOUT")...); v != "" {
 		r.number(name, 10_000, hour)

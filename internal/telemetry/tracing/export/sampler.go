@@ -35,7 +35,7 @@ func (r *reader) sampler() Sampler {
 		return Sampler{Name: name, Ratio: r.ratio()}
 	case "":
 	default:
-		r.warn(varSampler, "%q is not known: want %s; %s is used", v, samplersKnown, parentOn)
+		r.warn(varSampler, "unknown sampler %q: use %s; falling back to %s", v, samplersKnown, parentOn)
 	}
 	return Sampler{Name: parentOn}
 }

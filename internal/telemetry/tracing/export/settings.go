@@ -84,7 +84,7 @@ func Read(env Env) Settings {
 	case "true":
 		return Settings{}
 	default:
-		r.warn(varDisabled, "%q is neither true nor false, and counts as false", v)
+		r.warn(varDisabled, "%q is not true or false; using false", v)
 	}
 	var s Settings
 	s.Protocol = r.protocol()
@@ -121,7 +121,7 @@ func (r *reader) exporters(endpoint bool) (out []string) {
 		case none, "":
 		default:
 			unknown = true
-			r.warn(varExporter, "%q is not known: want otlp, console or none", part)
+			r.warn(varExporter, "unknown exporter %q: use otlp, console or none", part)
 		}
 	}
 	if unknown && len(out) == 0 && endpoint {
@@ -138,7 +138,7 @@ func (r *reader) protocol() string {
 		case GRPC, Protobuf, JSON:
 			return p
 		default:
-			r.warn(name, "%q is not known: want grpc, http/protobuf or http/json", v)
+			r.warn(name, "unknown protocol %q: use grpc, http/protobuf or http/json", v)
 		}
 	}
 	return Protobuf
@@ -158,19 +158,19 @@ func (r *reader) endpoint(protocol string) (u *url.URL, usable bool) {
 		if _, insecure := r.first(varTInsecure, varInsecure); strings.EqualFold(insecure, "false") {
 			scheme = "https://"
 		}
-		r.warn(name, "it has no scheme; taken for one with %s", scheme)
+		r.warn(name, "the endpoint has no scheme; assuming %s", scheme)
 		v = scheme + v
 	}
 	u, err := url.Parse(v)
 	switch {
 	case err != nil: // what url says quotes it, with the password that may be in it
-		r.warn(name, "it is not a URL; no spans are sent")
+		r.warn(name, "the endpoint is not a valid URL; no spans are sent")
 		return nil, false
 	case u.Scheme != "http" && u.Scheme != "https":
-		r.warn(name, "its scheme is %q: want http or https; no spans are sent", u.Scheme)
+		r.warn(name, "unsupported scheme %q: use http or https; no spans are sent", u.Scheme)
 		return nil, false
 	case u.Hostname() == "":
-		r.warn(name, "it names no host; no spans are sent")
+		r.warn(name, "the endpoint has no host; no spans are sent")
 		return nil, false
 	}
 	if protocol != GRPC && name == varEndpoint {

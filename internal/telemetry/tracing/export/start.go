@@ -106,7 +106,7 @@ func describe(ctx context.Context, o Options) *resource.Resource {
 	}, o.Attributes...)...)
 	given, err := resource.New(ctx, resource.WithFromEnv(), resource.WithTelemetrySDK())
 	if err != nil {
-		o.Log.Info("WARNING: tracing: a variable is not used as it stands", "reason", "OTEL_RESOURCE_ATTRIBUTES: it is not a list of key=value; what can be read of it is used")
+		o.Log.Info("WARNING: tracing: a variable is not used as it stands", "reason", "OTEL_RESOURCE_ATTRIBUTES: must be a list of key=value pairs; ignoring the invalid pairs")
 	}
 	all, err := resource.Merge(own, given) // what is given counts
 	if err != nil {
@@ -129,6 +129,6 @@ func finish(p *sdktrace.TracerProvider, log logr.Logger) {
 		err = ctx.Err()
 	}
 	if err != nil && !errors.Is(err, context.Canceled) {
-		log.Info("tracing: spans were lost at the end")
+		log.Info("tracing: some spans could not be sent before shutdown")
 	}
 }
