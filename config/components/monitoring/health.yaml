@@ -22,8 +22,8 @@ spec:
       labels:
         severity: critical
       annotations:
-        summary: More than a quarter of the fleet is Unhealthy.
-        description: '{{ $value | humanizePercentage }} of all proxies fail their probes and are off offer.'
+        summary: More than 25% of proxies are Unhealthy.
+        description: '{{ $value | humanizePercentage }} of all proxies are failing their probes and cannot be leased. Look for a shared provider or probe URL.'
         runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressManyUnhealthy.md
     - alert: EgressSharedCauseSuspected
       expr: max by (job) (proxy_operator_healthcheck_shared_causes) > 0
@@ -31,8 +31,8 @@ spec:
       labels:
         severity: warning
       annotations:
-        summary: Verdicts are held because most proxies and the judge URL fail together.
-        description: For {{ $value }} probe URLs nothing is known of the proxies at present; what was on offer stays on offer.
+        summary: Most proxies and the control URL are failing together.
+        description: Proxies that use {{ $value }} probe URLs keep their previous availability and may be broken. Check those URLs and the operator's network.
         runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressSharedCauseSuspected.md
     - alert: EgressJudgeUnreachable
       expr: max by (job) (proxy_operator_healthcheck_judge_up) == 0
@@ -40,8 +40,8 @@ spec:
       labels:
         severity: warning
       annotations:
-        summary: The judge URL does not answer.
-        description: While it does not, an outage of the probes' target cannot be told from one of the proxies.
+        summary: The control URL (--judge-url) is unreachable.
+        description: The operator cannot tell a probe URL outage from proxy failures. Check the control URL and the operator's network.
         runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressJudgeUnreachable.md
     - alert: EgressProbesLate
       expr: max by (job, lane) (proxy_operator_healthcheck_delay_seconds) > 30
@@ -49,6 +49,6 @@ spec:
       labels:
         severity: warning
       annotations:
-        summary: Probes begin late.
-        description: A probe of the {{ $labels.lane }} lane is {{ $value | humanizeDuration }} overdue, so proxies that die stay on offer for longer.
+        summary: Health probes are starting late.
+        description: A probe in the {{ $labels.lane }} worker pool is {{ $value | humanizeDuration }} overdue, so dead proxies stay available longer. Check whether the worker pool is full.
         runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressProbesLate.md

@@ -1,7 +1,6 @@
-# For clusters with the Prometheus operator: how to scrape the operator, and what to be told of. Its kinds PodMonitor and
-# PrometheusRule have to be there. docs/operations/symptoms.md begins where an alert ends, docs/runbooks has a page on each.
+# Adds a PodMonitor and alert rules. Requires the Prometheus operator's CRDs. See docs/operations/monitoring.md.
 #
-# One installation is one job: the rules tell installations apart by that label alone.
+# Use one scrape job per installation, because the rules identify installations by the job label.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:

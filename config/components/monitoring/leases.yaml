@@ -30,8 +30,8 @@ spec:
       labels:
         severity: warning
       annotations:
-        summary: Crawlers get 409s because the pool has no proxy to give.
-        description: '{{ $value | humanizePercentage }} of the lease requests of the last 10 minutes found proxies that match, but none to lease.'
+        summary: Crawlers are getting 409s because no matching proxy is free.
+        description: In the last 10 minutes, {{ $value | humanizePercentage }} of lease requests matched proxies that were all at capacity, in cooldown or unavailable.
         runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressPoolStarved.md
     - alert: EgressNothingOnOffer
       expr: |
@@ -42,8 +42,8 @@ spec:
       labels:
         severity: critical
       annotations:
-        summary: There are proxies, and not one is on offer.
-        description: Every proxy of {{ $labels.job }} is withheld, so every lease request is answered with 409.
+        summary: No proxy is available for leasing.
+        description: Every proxy of {{ $labels.job }} is withheld, so every lease request gets a 409. Check proxy_operator_proxies_withheld for the reason.
         runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressNothingOnOffer.md
     # Proxies without a cap are always free, so this says nothing of a fleet of such.
     - alert: EgressPoolNearlyFull
@@ -59,8 +59,8 @@ spec:
       labels:
         severity: warning
       annotations:
-        summary: Fewer than a tenth of the proxies on offer are free.
-        description: '{{ $value | humanizePercentage }} of the proxies on offer are free; the next crawlers will wait or get 409s.'
+        summary: Fewer than 10% of available proxies are free.
+        description: Only {{ $value | humanizePercentage }} of available proxies can take another lease. Add proxies, or crawlers will soon wait or get 409s.
         runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressPoolNearlyFull.md
     - alert: EgressLeaseMatchesNothing
       expr: sum by (job) (increase(proxy_operator_lease_no_match_total{cause="no_proxy"}[15m])) >= 20
@@ -68,8 +68,8 @@ spec:
       labels:
         severity: warning
       annotations:
-        summary: Crawlers ask for proxies that do not exist.
-        description: '{{ $value | printf "%.0f" }} lease requests of the last 15 minutes matched no proxy at all by namespace and selector.'
+        summary: Lease requests do not match any proxy.
+        description: In the last 15 minutes, {{ $value | printf "%.0f" }} lease requests matched no proxy by namespace and selector. Compare the selectors with spec.attributes.
         runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressLeaseMatchesNothing.md
     # Some crawlers report bans alone. So the share is that of all reports or of all leases, whichever are more.
     - alert: EgressBanWave
@@ -89,8 +89,8 @@ spec:
       labels:
         severity: warning
       annotations:
-        summary: Targets ban or throttle many proxies at once.
-        description: '{{ $value | humanizePercentage }} of what crawlers report or lease ends as banned or rate_limited.'
+        summary: Target sites are banning or rate limiting many proxies.
+        description: '{{ $value | humanizePercentage }} of recent reports or leases resulted in banned or rate_limited. Slow the crawlers or rotate proxies.'
         runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressBanWave.md
     # Against the day before: how many targets there are, and so how many rests are usual, is not known here.
     - alert: EgressCooldownsPileUp
@@ -104,8 +104,8 @@ spec:
       labels:
         severity: warning
       annotations:
-        summary: Many more proxies rest than usual.
-        description: '{{ $value }} pairs of proxy and target rest at once, twice what was usual.'
+        summary: Unusually many proxies are in cooldown.
+        description: There are {{ $value }} active cooldowns, at least twice the usual number. Check the crawlers for bans.
         runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressCooldownsPileUp.md
     # Only requests that did not ask to wait.
     - alert: EgressLeaseSlow
@@ -117,8 +117,8 @@ spec:
       labels:
         severity: warning
       annotations:
-        summary: The lease API answers slowly.
-        description: One in a hundred lease requests that do not wait takes {{ $value | humanizeDuration }} or longer.
+        summary: The lease API is responding slowly.
+        description: The 99th-percentile latency of lease requests without waitSeconds is {{ $value | humanizeDuration }}. Check the operator's CPU and memory.
         runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressLeaseSlow.md
     - alert: EgressLeaseOverloaded
       expr: sum by (job) (increase(proxy_operator_lease_requests_total{outcome="overloaded"}[10m])) >= 5
@@ -126,8 +126,8 @@ spec:
       labels:
         severity: critical
       annotations:
-        summary: The lease API refuses requests because it is overloaded.
-        description: '{{ $value | printf "%.0f" }} lease requests of the last 10 minutes were answered with 503 overloaded.'
+        summary: The lease API is overloaded and is rejecting requests.
+        description: In the last 10 minutes, {{ $value | printf "%.0f" }} lease requests returned 503 overloaded. Look for a client that does not release its leases.
         runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressLeaseOverloaded.md
     - alert: EgressWaitersPileUp
       expr: |
@@ -138,8 +138,8 @@ spec:
       labels:
         severity: warning
       annotations:
-        summary: Many crawlers wait for a proxy.
-        description: '{{ $value }} lease requests wait for a proxy to become free, more than half as many as there are leases.'
+        summary: Many lease requests are queued.
+        description: '{{ $value }} lease requests are waiting for a free proxy, more than half the number of active leases.'
         runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressWaitersPileUp.md
     - alert: EgressDiscoveryErrors
       expr: |
@@ -154,8 +154,8 @@ spec:
       labels:
         severity: critical
       annotations:
-        summary: The discovery API answers with server errors.
-        description: '{{ $value | humanizePercentage }} of the requests to the API are answered with a status of 500 or above.'
+        summary: The lease API is returning server errors.
+        description: '{{ $value | humanizePercentage }} of API requests return a 5xx status. Check that there is a leader and that clients use the Service.'
         runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressDiscoveryErrors.md
     # Of the 4096 of --discovery-max-connections; with another value this needs another threshold.
     - alert: EgressDiscoveryConnectionsHigh
@@ -164,6 +164,6 @@ spec:
       labels:
         severity: warning
       annotations:
-        summary: The discovery API runs out of connections.
-        description: '{{ $labels.instance }} holds {{ $value }} connections; beyond --discovery-max-connections crawlers get none.'
+        summary: The lease API is close to its connection limit.
+        description: '{{ $labels.instance }} has {{ $value }} open connections. Crawlers will time out once --discovery-max-connections is reached.'
         runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressDiscoveryConnectionsHigh.md

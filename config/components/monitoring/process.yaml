@@ -16,8 +16,8 @@ spec:
       labels:
         severity: critical
       annotations:
-        summary: No replica leads.
-        description: Nobody grants leases, probes, creates or deletes anything in {{ $labels.job }}.
+        summary: The operator has no leader.
+        description: No replica of {{ $labels.job }} is granting leases, probing proxies or managing instances. Check the Pods and the election Lease.
         runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressNoLeader.md
     # A hand-over can look like two for as long as two scrapes are apart.
     - alert: EgressTwoLeaders
@@ -26,8 +26,8 @@ spec:
       labels:
         severity: critical
       annotations:
-        summary: Several replicas lead at one time.
-        description: '{{ $value }} replicas of {{ $labels.job }} grant leases, each from a ledger of its own.'
+        summary: More than one replica is acting as leader.
+        description: '{{ $value }} replicas of {{ $labels.job }} are granting leases independently, so concurrency limits can be exceeded. Check that --leader-elect is set.'
         runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressTwoLeaders.md
     - alert: EgressOperatorDown
       expr: up == 0 and on (job, instance) max_over_time(proxy_operator_build_info[1d])
@@ -35,8 +35,8 @@ spec:
       labels:
         severity: warning
       annotations:
-        summary: A replica cannot be scraped.
-        description: '{{ $labels.instance }} of {{ $labels.job }} does not answer.'
+        summary: Prometheus cannot scrape an operator replica.
+        description: '{{ $labels.instance }} of {{ $labels.job }} is not responding. Check its Pod.'
         runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressOperatorDown.md
     - alert: EgressOperatorAbsent
       expr: absent(proxy_operator_build_info)
@@ -44,8 +44,8 @@ spec:
       labels:
         severity: critical
       annotations:
-        summary: There is no operator.
-        description: Prometheus sees no replica at all, so none of the other alerts can tell anything.
+        summary: Prometheus has no metrics from the operator.
+        description: No replica is being scraped, so no other alert can fire. Check the Deployment and the PodMonitor.
         runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressOperatorAbsent.md
     - alert: EgressCertificateRefused
       expr: min by (job, use) (proxy_operator_certificate_last_reload_successful) == 0
@@ -53,8 +53,8 @@ spec:
       labels:
         severity: warning
       annotations:
-        summary: A certificate that was exchanged cannot be used.
-        description: A replica of {{ $labels.job }} goes on with the certificate before.
+        summary: The operator cannot load a changed TLS certificate.
+        description: A replica of {{ $labels.job }} is still serving the previous certificate. Check that the new certificate and key match.
         runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressCertificateRefused.md
     # Four days: issuers renew when a third of the time is left, of 30 days or more as a rule.
     - alert: EgressCertificateExpires
@@ -63,6 +63,6 @@ spec:
       labels:
         severity: warning
       annotations:
-        summary: A server's certificate is about to end.
-        description: 'The certificate for {{ $labels.use }} ends in {{ $value | humanizeDuration }}; no newer one has come.'
+        summary: A TLS certificate is about to expire.
+        description: The {{ $labels.use }} certificate expires in {{ $value | humanizeDuration }}. Renew it.
         runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressCertificateExpires.md

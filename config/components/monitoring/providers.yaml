@@ -17,8 +17,8 @@ spec:
       labels:
         severity: critical
       annotations:
-        summary: No target of a provider is ready.
-        description: Nothing can be created, replaced or deleted by provider {{ $labels.provider }}; what runs is still probed and leased.
+        summary: All backends of a provider are down.
+        description: Provider {{ $labels.provider }} cannot create, replace or delete instances. Running proxies are still probed and leased. Check its ProviderHealth.
         runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressProviderDown.md
     - alert: EgressProviderTargetDown
       expr: max by (job, provider, target) (proxy_operator_provider_target_up) == 0
@@ -26,8 +26,8 @@ spec:
       labels:
         severity: warning
       annotations:
-        summary: A target of a provider is not ready.
-        description: Target {{ $labels.target }} of provider {{ $labels.provider }} fails its check.
+        summary: A backend of a provider is down.
+        description: Backend {{ $labels.target }} of provider {{ $labels.provider }} is failing its check. Its ProviderHealth gives the reason.
         runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressProviderTargetDown.md
     - alert: EgressProviderGateShut
       expr: max by (job, provider, cause) (proxy_operator_provider_gates_shut) > 0
@@ -35,8 +35,8 @@ spec:
       labels:
         severity: warning
       annotations:
-        summary: A provider is left alone because it refuses the operator or does not answer.
-        description: '{{ $value }} targets of provider {{ $labels.provider }} are {{ $labels.cause }}; their Proxies wait with ProviderUnavailable.'
+        summary: The circuit breaker is open for a provider backend.
+        description: Calls to {{ $value }} backends of provider {{ $labels.provider }} are paused ({{ $labels.cause }}), and their Proxies wait with ProviderUnavailable. Check credentials and connectivity.
         runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressProviderGateShut.md
     - alert: EgressProviderConfigRefused
       expr: min by (job) (proxy_operator_provider_config_last_reload_successful) == 0
@@ -44,8 +44,8 @@ spec:
       labels:
         severity: warning
       annotations:
-        summary: The providers' configuration is not wholly in force.
-        description: A replica refuses the file or some of its entries, and goes on with what it had.
+        summary: The operator rejected all or part of the providers file.
+        description: A replica is still using the previous configuration. Its log names the error to fix.
         runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressProviderConfigRefused.md
     - alert: EgressTokenFileRefused
       expr: min by (job) (proxy_operator_token_file_last_reload_successful) == 0
@@ -53,8 +53,8 @@ spec:
       labels:
         severity: warning
       annotations:
-        summary: The token file is not in force.
-        description: A replica cannot use what the file says now; new tokens are refused and old ones still accepted.
+        summary: The operator cannot load the token file.
+        description: A replica is still using the previous tokens, so new tokens are rejected and revoked ones still work. Its log names the error to fix.
         runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressTokenFileRefused.md
     # An entry that was removed has no series any more, but counters are still looked back at: hence what asks whether there is one.
     - alert: EgressProxiesUnmanaged
@@ -63,8 +63,8 @@ spec:
       labels:
         severity: warning
       annotations:
-        summary: Proxies belong to no provider entry.
-        description: '{{ $value }} Managed Proxies name a provider that is not configured, or not for their namespace; nothing of them is created, mended or deleted.'
+        summary: Proxies refer to a provider that is not configured.
+        description: '{{ $value }} Managed Proxies name a provider that is missing or does not allow their namespace. Their instances cannot be created, replaced or deleted until you restore it.'
         runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressProxiesUnmanaged.md
     # The second half: a provider whose first list has never succeeded has no time of the last one.
     - alert: EgressObservationStale
@@ -80,8 +80,8 @@ spec:
       labels:
         severity: warning
       annotations:
-        summary: The instances of a provider have not been listed for long.
-        description: What has become of the instances of provider {{ $labels.provider }} is not known, nor which are lost.
+        summary: The instance list of a provider is out of date.
+        description: The operator has not listed the instances of provider {{ $labels.provider }} recently, so lost instances go unnoticed. Check its ProviderHealth.
         runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressObservationStale.md
     - alert: EgressProviderChecksStale
       expr: time() - max by (job, provider) (proxy_operator_provider_check_timestamp_seconds) > 900
@@ -89,8 +89,8 @@ spec:
       labels:
         severity: warning
       annotations:
-        summary: A provider is not checked any more.
-        description: Provider {{ $labels.provider }} was last checked {{ $value | humanizeDuration }} ago, so whether it is up is not known.
+        summary: Health checks of a provider have stopped.
+        description: Provider {{ $labels.provider }} was last checked {{ $value | humanizeDuration }} ago, so its reported health is out of date.
         runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressProviderChecksStale.md
     - alert: EgressProviderErrors
       expr: |
@@ -107,6 +107,6 @@ spec:
       labels:
         severity: warning
       annotations:
-        summary: Many calls to a provider fail.
-        description: '{{ $value | humanizePercentage }} of the calls to provider {{ $labels.provider }} fail.'
+        summary: Many calls to a provider are failing.
+        description: '{{ $value | humanizePercentage }} of calls to provider {{ $labels.provider }} are failing. Check its ProviderHealth.'
         runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressProviderErrors.md

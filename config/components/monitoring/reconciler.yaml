@@ -23,8 +23,8 @@ spec:
       labels:
         severity: warning
       annotations:
-        summary: Passes over Proxies end with errors.
-        description: '{{ $value | humanizePercentage }} of the passes failed; what they were to do waits.'
+        summary: Proxy reconciles are failing.
+        description: '{{ $value | humanizePercentage }} of reconciles failed, which delays changes to instances. Check the API server, RBAC permissions and CRD versions.'
         runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressReconcileErrors.md
     # ProviderUnavailable is a gate that is shut, which has an alert of its own.
     - alert: EgressBackendFailures
@@ -36,8 +36,8 @@ spec:
       labels:
         severity: warning
       annotations:
-        summary: A backend fails again and again what the operator asks of it.
-        description: 'Provider {{ $labels.provider }} failed {{ $value | printf "%.0f" }} times in 30 minutes with {{ $labels.reason }}.'
+        summary: A provider is failing repeatedly.
+        description: Provider {{ $labels.provider }} failed {{ $value | printf "%.0f" }} times in 30 minutes with reason {{ $labels.reason }}. The Provisioned condition of its Proxies gives the error.
         runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressBackendFailures.md
     - alert: EgressProxiesNotProvisioned
       expr: max by (job, reason) (proxy_operator_proxies_not_provisioned{reason!~"Provisioning|Draining|Replacing|Deleting|Unobserved"}) > 0
@@ -45,8 +45,8 @@ spec:
       labels:
         severity: warning
       annotations:
-        summary: Proxies do not get their instance.
-        description: '{{ $value }} Managed Proxies have been without one for half an hour, with {{ $labels.reason }}.'
+        summary: Managed Proxies have no usable instance.
+        description: '{{ $value }} Managed Proxies have had no instance for 30 minutes, with reason {{ $labels.reason }}. Their Provisioned condition gives the error.'
         runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressProxiesNotProvisioned.md
     # Urgent work (priority 0) goes before routine (-100). All workers are busy whenever one looks, and something of this
     # priority is always left.
@@ -63,8 +63,8 @@ spec:
       labels:
         severity: warning
       annotations:
-        summary: Work of one priority is never finished.
-        description: All workers of {{ $labels.controller }} are busy, and at least {{ $value }} items of priority {{ $labels.priority }} have been waiting throughout.
+        summary: The reconcile queue is not draining.
+        description: All workers of the {{ $labels.controller }} controller are busy, and at least {{ $value }} items of priority {{ $labels.priority }} remain queued. Check for slow provider calls.
         runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressQueueStarved.md
     - alert: EgressQueueSlow
       expr: |
@@ -77,8 +77,8 @@ spec:
       labels:
         severity: warning
       annotations:
-        summary: Proxies wait long for their turn.
-        description: One in a hundred waits {{ $value | humanizeDuration }} in the queue of {{ $labels.controller }} before a worker takes it up.
+        summary: Proxies wait a long time to be reconciled.
+        description: The 99th-percentile wait in the queue of the {{ $labels.controller }} controller is {{ $value | humanizeDuration }}. Check for slow provider calls.
         runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressQueueSlow.md
     # A counter that was not there half an hour ago began at 0: increase() does not see its first step.
     - alert: EgressInstancesLost
@@ -97,6 +97,6 @@ spec:
       labels:
         severity: warning
       annotations:
-        summary: Instances disappear without the operator's doing.
-        description: 'Provider {{ $labels.provider }} lost {{ $value | printf "%.0f" }} instances in 30 minutes.'
+        summary: Instances are disappearing unexpectedly.
+        description: Provider {{ $labels.provider }} lost {{ $value | printf "%.0f" }} instances in 30 minutes that the operator did not delete. Check the backend's audit log.
         runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressInstancesLost.md

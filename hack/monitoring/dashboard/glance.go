@@ -7,21 +7,21 @@ func glance() Row {
 		return p
 	}
 	return Row{Title: "At a glance", Panels: []Panel{
-		stat("Replicas that lead", "short", 2, `sum(proxy_operator_leader{@})`,
-			"Must be 1. With 0 nobody grants leases and nothing is reconciled; more than 1 lasts for a scrape at most, around a handover.").read("runbooks/EgressNoLeader.md"),
+		stat("Leaders", "short", 2, `sum(proxy_operator_leader{@})`,
+			"Should be 1. At 0, nothing is leased or reconciled. A value above 1 should last only one scrape during a failover.").read("runbooks/EgressNoLeader.md"),
 		stat("Proxies Ready", "short", 0, `max(proxy_operator_proxies{@,phase="Ready"}) or vector(0)`,
-			"Proxies that exist and are healthy, cordoned ones included."),
+			"Provisioned and healthy proxies, including cordoned ones."),
 		stat("Proxies free", "short", 0, `max(proxy_operator_lease_proxies{@,state="free"} and on (job, instance) proxy_operator_leader{@} == 1)`,
-			"Proxies that the next lease could have, for a target for which none rests."),
-		stat("Leases held", "short", 0, `max(proxy_operator_leases_active{@} and on (job, instance) proxy_operator_leader{@} == 1)`, "Leases that live at this moment."),
-		stat("Refused for want of a proxy", "percentunit", 0.2,
+			"Proxies that can take another lease, ignoring cooldowns for individual targets."),
+		stat("Active leases", "short", 0, `max(proxy_operator_leases_active{@} and on (job, instance) proxy_operator_leader{@} == 1)`, "Currently active leases. The count resets when the leader changes."),
+		stat("Lease 409 rate", "percentunit", 0.2,
 			`sum(rate(proxy_operator_lease_requests_total{@,outcome="no_match"}[r])) / sum(rate(proxy_operator_lease_requests_total{@,outcome=~"granted|no_match"}[r]))`,
-			"Share of requests that got a 409. Which cause stands behind it is in the row Leases.").read("runbooks/EgressPoolStarved.md"),
-		stat("Provider targets down", "short", 1, `count(max by (provider, target) (proxy_operator_provider_target_up{@p}) == 0) or vector(0)`,
+			"Share of lease requests that got a 409. The Leases row shows the causes.").read("runbooks/EgressPoolStarved.md"),
+		stat("Backends down", "short", 1, `count(max by (provider, target) (proxy_operator_provider_target_up{@p}) == 0) or vector(0)`,
 			"Projects, hosts and API servers whose last check failed.").read("runbooks/EgressProviderTargetDown.md"),
 		stat("Shared causes", "short", 1, `max(proxy_operator_healthcheck_shared_causes{@})`,
-			"Probe URLs at which most proxies fail while the judge URL fails too: verdicts are held.").read("runbooks/EgressSharedCauseSuspected.md"),
-		stat("Orphans held by the breaker", "short", 1, `max(proxy_operator_gc_breaker_held{@p}) or vector(0)`,
-			"Orphans that the collector will not delete before somebody approves of the digest.").read("runbooks/EgressOrphanBreakerHeld.md"),
+			"Probe URLs whose failures are ignored because most proxies and the control URL are failing together.").read("runbooks/EgressSharedCauseSuspected.md"),
+		stat("Orphans awaiting approval", "short", 1, `max(proxy_operator_gc_breaker_held{@p}) or vector(0)`,
+			"Garbage collection found too many orphans to delete automatically. Review them, then approve the digest.").read("runbooks/EgressOrphanBreakerHeld.md"),
 	}}
 }

@@ -27,8 +27,8 @@ func variables() []Variable {
 		// One installation is one job, as for the alerts. All means all jobs of this operator: what controller-runtime and
 		// client-go expose, others expose too.
 		labels("job", "Job", "The scrape job of an installation", "label_values(proxy_operator_build_info, job)", ""),
-		labels("provider", "Provider", "Entries of the providers' file", `label_values(proxy_operator_provider_requests_total{job=~"$job"}, provider)`, ".*"),
-		labels("namespace", "Namespace", "Namespaces of Proxies, for graphs that show them one by one",
+		labels("provider", "Provider", "Providers from the providers file", `label_values(proxy_operator_provider_requests_total{job=~"$job"}, provider)`, ".*"),
+		labels("namespace", "Namespace", "Namespaces of Proxies, for panels that show individual Proxies",
 			`label_values(proxy_operator_healthcheck_last_duration_seconds{job=~"$job"}, namespace)`, ".*"),
 	}
 }

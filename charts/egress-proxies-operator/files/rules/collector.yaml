@@ -17,8 +17,8 @@ spec:
       labels:
         severity: warning
       annotations:
-        summary: A large set of orphans waits for a person's approval.
-        description: The breaker holds {{ $value }} orphans of provider {{ $labels.provider }}; digest {{ $labels.digest }} releases exactly these.
+        summary: A large set of orphaned instances needs approval for deletion.
+        description: Garbage collection is holding {{ $value }} orphans of provider {{ $labels.provider }}. Review them, then approve digest {{ $labels.digest }} to delete them.
         runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressOrphanBreakerHeld.md
     # The stamp of a former leader counts for as long as it is younger than an hour.
     - alert: EgressCollectorNotSweeping
@@ -30,8 +30,8 @@ spec:
       labels:
         severity: warning
       annotations:
-        summary: No sweep for orphans has ended for an hour.
-        description: Orphaned instances of {{ $labels.job }} are neither found nor deleted.
+        summary: Garbage collection has not finished a sweep for an hour.
+        description: Orphaned instances of {{ $labels.job }} are not being found or deleted. Check the leader's log.
         runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressCollectorNotSweeping.md
     - alert: EgressCollectorSkipping
       expr: sum by (job) (increase(proxy_operator_gc_failures_total{op="proxies"}[1h])) >= 3
@@ -39,8 +39,8 @@ spec:
       labels:
         severity: warning
       annotations:
-        summary: Sweeps for orphans are skipped.
-        description: '{{ $value | printf "%.0f" }} sweeps of the last hour could not tell the living from the dead, and did nothing.'
+        summary: Garbage collection is being skipped.
+        description: Garbage collection was skipped {{ $value | printf "%.0f" }} times in the last hour because the Proxies could not be listed. Check the API server and RBAC permissions.
         runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressCollectorSkipping.md
     - alert: EgressCollectorFailing
       expr: |
@@ -51,8 +51,8 @@ spec:
       labels:
         severity: warning
       annotations:
-        summary: The collector of orphans fails at a provider.
-        description: 'With provider {{ $labels.provider }} it failed {{ $value | printf "%.0f" }} times in an hour, at {{ $labels.op }}.'
+        summary: Garbage collection is failing for a provider.
+        description: The {{ $labels.op }} operation failed {{ $value | printf "%.0f" }} times in the last hour for provider {{ $labels.provider }}. Check the leader's log.
         runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressCollectorFailing.md
     - alert: EgressOrphansStay
       expr: max by (job, provider) (proxy_operator_gc_orphans) > 0
@@ -60,6 +60,6 @@ spec:
       labels:
         severity: warning
       annotations:
-        summary: Orphans are found and do not go.
-        description: Provider {{ $labels.provider }} has had orphans for two hours, now {{ $value }}.
+        summary: Orphaned instances are not being deleted.
+        description: Provider {{ $labels.provider }} has had orphans for two hours and now has {{ $value }}. Check for a pending approval or failed deletions.
         runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressOrphansStay.md
