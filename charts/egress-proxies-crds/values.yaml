@@ -1,5 +1,5 @@
-# Keep the definitions, and with them every Proxy, when the release is uninstalled. Whoever turns this off loses all objects
-# with `helm uninstall`, and has to remove them before, while the operator still runs: docs/getting-started/install.md.
+# Keep the CRDs, and therefore every Proxy, when the release is uninstalled. If false, `helm uninstall` deletes all Proxies,
+# so delete them first while the operator is still running. See docs/getting-started/install.md.
 keep: true
-# Further annotations of the definitions.
+# Additional annotations for the CRDs.
 annotations: {}

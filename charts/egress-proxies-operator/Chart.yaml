@@ -1,8 +1,8 @@
 apiVersion: v2
 name: egress-proxies-operator
-description: Declares, provisions, probes and leases egress proxies. Install the chart egress-proxies-crds before.
+description: Declares, provisions, probes and leases egress proxies. Install the egress-proxies-crds chart first.
 type: application
-# `make charts` gives both the version of the sources.
+# `make charts` sets both versions.
 version: 0.0.0
 appVersion: "0.0.0"
 kubeVersion: ">=1.32.0-0"

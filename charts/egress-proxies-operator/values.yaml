@@ -1,52 +1,52 @@
-# Names: those of all objects begin with the release's, unless it is that of the chart.
+# Object names begin with the release name, unless it equals the chart name. Do not change them while instances exist.
 nameOverride: ""
 fullnameOverride: ""
 
 image:
-  # `make image` makes it, as egress-proxies-operator:<version>: push it to a registry and name it here.
+  # `make image` builds egress-proxies-operator:<version>. Push it to a registry and set the repository here.
   repository: egress-proxies-operator
-  # Of the chart's appVersion when empty.
+  # Defaults to the chart's appVersion.
   tag: ""
-  # sha256:…, which wins over the tag.
+  # A digest (sha256:…) overrides the tag.
   digest: ""
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
-# More than one stand by: one of them leads within the 15 s of the election lease.
+# One replica leads. The others are standbys that take over if it fails.
 replicas: 1
 
 providers:
-  # What the operator follows as its providers file, docs/operations/configuration.md. Without any it probes and leases External proxies.
+  # The providers file, reloaded without a restart (docs/operations/configuration.md). If empty, only External proxies work.
   entries: []
-  # What entries of a type need. They run no proxies in the operator's own Pod, so there is none of type local.
+  # Permissions and Secrets for each provider type. The type local is not supported, because it would run proxies in the operator's Pod.
   kubernetes:
-    # Rights on Pods and Secrets. Who may create Pods in a namespace can read its Secrets and use its service accounts.
+    # Grant permissions on Pods and Secrets. Creating Pods in a namespace gives access to its Secrets and service accounts.
     enabled: false
-    # In these namespaces; everywhere without any.
+    # Grant them only in these namespaces. If empty, they apply to all namespaces.
     namespaces: []
-    # Make these namespaces, with the Pod security level restricted. They stay when the release is uninstalled.
+    # Create these namespaces with the restricted Pod security level. They are kept when the release is uninstalled.
     createNamespaces: false
   kvm:
-    # Mounts the Secret at /etc/kvm-ssh, with `key` and `known_hosts`: `make kvm-ssh-secret`. The operator starts without it.
+    # Mount the Secret (`key` and `known_hosts`, see `make kvm-ssh-secret`) at /etc/kvm-ssh. The operator starts even if it is missing.
     enabled: false
     existingSecret: kvm-ssh
   gcp:
-    # Mounts the Secret at /etc/gcp, with `credentials.json`. The operator starts without it. With the metadata server's
-    # credentials, as on GKE, leave it off.
+    # Mount the Secret (`credentials.json`) at /etc/gcp. The operator starts even if it is missing.
+    # Leave this off to use credentials from the metadata server, as on GKE.
     enabled: false
     existingSecret: gcp-credentials
 
 discovery:
-  # Without a token the operator refuses to start. Off: the API is open to whoever reaches it.
+  # Require an API token. If false, anyone who can reach the API can lease proxies.
   requireAuth: true
   token:
-    # A Secret of your own, with the key `token`. Without one the chart makes a token once and keeps it from then on.
-    # It cannot where it does not see the cluster, as with Argo CD or `helm template`: there, name one.
+    # Your own Secret with the key `token`. If empty, the chart generates a token once and keeps it.
+    # Set this with Argo CD or `helm template`, where the chart cannot read the existing Secret.
     existingSecret: ""
-  # Tokens of crawlers' own, docs/reference/api.md#tokens: a Secret with the key tokens.yaml.
+  # Per-crawler tokens (docs/reference/api.md#tokens): a Secret with the key tokens.yaml.
   namedTokens:
     existingSecret: ""
-  # The API over HTTPS: a Secret with tls.crt and tls.key, as cert-manager writes them. Followed when it changes.
+  # Serve the API over HTTPS: a Secret with tls.crt and tls.key, for example from cert-manager. It is reloaded when it changes.
   tls:
     existingSecret: ""
   service:
@@ -54,12 +54,12 @@ discovery:
     port: 8090
     annotations: {}
 
-# Flags of the operator, docs/reference/flags.md, without the dashes, such as `drain-timeout: 5m`. Those that the chart sets by itself
-# are not among them.
+# Operator flags (docs/reference/flags.md) without the leading dashes, such as `drain-timeout: 5m`.
+# Flags that the chart sets itself are not allowed.
 flags: {}
 
 monitoring:
-  # For the Prometheus operator, whose kinds have to be there. docs/operations/monitoring.md.
+  # podMonitor and rules require the Prometheus operator's CRDs. See docs/operations/monitoring.md.
   podMonitor:
     enabled: false
     interval: 30s
@@ -67,33 +67,33 @@ monitoring:
   rules:
     enabled: false
     labels: {}
-  # The dashboard as a ConfigMap for Grafana's sidecar, in the namespace where it looks; the release's when empty.
+  # Create a dashboard ConfigMap for Grafana's sidecar. The namespace defaults to the release's.
   dashboard:
     enabled: false
     namespace: ""
     labels: {grafana_dashboard: "1"}
 
-# Who reaches the operator's ports, where the network plugin enforces policies: namespaces with these labels.
+# Allow only namespaces with these labels to reach the operator. This requires a network plugin that enforces policies.
 networkPolicy:
   enabled: false
-  # The defaults are in the template: Helm would add them to your labels.
+  # The defaults are set in the template, because Helm would otherwise merge them with your labels.
   crawlers: {} # crawl.example.com/crawlers: "true" when empty
   monitoring: {} # crawl.example.com/monitoring: "true" when empty
 
 podDisruptionBudget:
   enabled: false
-  # A minimum would keep the node of the only replica from being drained.
+  # minAvailable is not offered, because it would block draining the node of a single replica.
   maxUnavailable: 1
 
 serviceAccount:
-  # For workload identity of a cloud.
+  # Annotations for cloud workload identity.
   annotations: {}
 
 resources:
-  # No limit for CPU: a throttled prober would take proxies for slow.
+  # Do not set a CPU limit: throttling makes proxies appear slow.
   requests: {cpu: 50m, memory: 128Mi}
   limits: {memory: 128Mi}
-# When Go's collector works harder, so that the kernel need not kill: 92 % of the memory limit when empty.
+# Go's soft memory limit (GOMEMLIMIT), which helps avoid OOM kills. Defaults to 92% of the memory limit.
 goMemLimit: ""
 
 podAnnotations: {}
@@ -103,7 +103,7 @@ tolerations: []
 affinity: {}
 topologySpreadConstraints: []
 priorityClassName: ""
-# Such as OTEL_* variables, or HTTPS_PROXY for the clouds' APIs.
+# For example, OTEL_* variables, or HTTPS_PROXY for cloud APIs.
 extraEnv: []
 extraVolumes: []
 extraVolumeMounts: []

@@ -1,5 +1,5 @@
-# The operator as it should run: `kustomize build config/default`. It needs two things that only you can say, see
-# config/samples/overlay: the image, and a Secret egress-proxies-discovery with the token of crawlers under the key token.
+# The base installation. Your overlay must set the image and provide the Secret egress-proxies-discovery, with the API token under
+# the key `token`. See config/samples/overlay.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: egress-proxies-system

@@ -19,7 +19,7 @@ func TestBadValuesGiveOneClearError(t *testing.T) {
 	for values, says := range map[string]string{
 		"replicaCount: 2":                                                "additional properties 'replicaCount' not allowed",
 		"discovery: {requireAuth: null}":                                 "at '/discovery': missing property 'requireAuth'",
-		"podLabels: {app.kubernetes.io/name: x}":                         "podLabels: app.kubernetes.io/name is what",
+		"podLabels: {app.kubernetes.io/name: x}":                         "podLabels: app.kubernetes.io/name is reserved",
 		"providers: {kubernetes: {enabled: true, namespaces: null}}":     "at '/providers/kubernetes': missing property 'namespaces'",
 		"resources: {limits: {memory: 64Mi}}":                            "resources.requests.memory: 128Mi is more than resources.limits.memory, 64Mi",
 		"resources: {requests: {memory: 1Gi}}":                           "resources.requests.memory: 1Gi is more than resources.limits.memory, 128Mi",
@@ -46,10 +46,10 @@ func TestBadValuesGiveOneClearError(t *testing.T) {
 		"providers: {entries: [{name: laptop, type: local}]}":            "at '/providers/entries/0/type': value must be one of 'gcp', 'kubernetes', 'kvm'",
 		"providers: {entries: [{name: a, type: kvm}]}":                   `providers.entries[0] (a): type kvm needs the block "kvm"`,
 		"providers: {entries: [{name: a, type: kvm, kvm: {}, gcp: {}}]}": `providers.entries[0] (a): the block "gcp" does not belong to type kvm`,
-		"providers: {entries: [{name: a, type: kvm, kvm: {}}, {name: a, type: gcp, gcp: {}}]}": `providers.entries[1]: the name "a" is taken by another entry`,
-		strings.Replace(pods, "true", "false", 1):                                              "providers.entries[0] (pods) makes Pods in this cluster: set providers.kubernetes.enabled",
+		"providers: {entries: [{name: a, type: kvm, kvm: {}}, {name: a, type: gcp, gcp: {}}]}": `providers.entries[1]: the name "a" is already used by another provider`,
+		strings.Replace(pods, "true", "false", 1):                                              "providers.entries[0] (pods) creates Pods in this cluster: set providers.kubernetes.enabled",
 		"providers: {kubernetes: {namespaces: [a]}}":                                           "providers.kubernetes.namespaces: set providers.kubernetes.enabled, too",
-		"providers: {kubernetes: {enabled: true, createNamespaces: true}}":                     "providers.kubernetes.createNamespaces: providers.kubernetes.namespaces names none",
+		"providers: {kubernetes: {enabled: true, createNamespaces: true}}":                     "providers.kubernetes.createNamespaces: providers.kubernetes.namespaces is empty",
 		"discovery: {requireAuth: false, token: {existingSecret: a}}":                          "discovery.token.existingSecret: discovery.requireAuth is off",
 		"discovery: {requireAuth: false, namedTokens: {existingSecret: a}}":                    "discovery.namedTokens.existingSecret: discovery.requireAuth is off",
 		"podDisruptionBudget: {enabled: true, maxUnavailable: 2}":                              "podDisruptionBudget.maxUnavailable: 2, but there are 1 replicas",
@@ -203,7 +203,7 @@ func TestValuesDoNotMeanMoreThanTheySay(t *testing.T) {
 			t.Errorf("%s: want %q and no %q: %v %s\n%s", c.values, c.has, c.hasNot, err, said, out)
 		}
 	}
-	if _, said, err := helm(t, "template", "a.b", operatorChart); err == nil || !strings.Contains(said, "none that a Service may have") {
+	if _, said, err := helm(t, "template", "a.b", operatorChart); err == nil || !strings.Contains(said, "is not a valid Service name") {
 		t.Errorf("a release with a dot: %v: %s", err, said)
 	}
 }

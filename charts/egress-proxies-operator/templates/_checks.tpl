@@ -2,20 +2,20 @@
 {{- define "operator.checks" -}}
 {{- $fullname := include "operator.fullname" . -}}
 {{- if gt (len $fullname) 46 -}}
-{{- fail (printf "the name %q of the objects is %d characters long, at most 46 leave room for what is appended: choose a shorter release name, or set fullnameOverride" $fullname (len $fullname)) -}}
+{{- fail (printf "the object name %q has %d characters, but the limit is 46: choose a shorter release name, or set fullnameOverride" $fullname (len $fullname)) -}}
 {{- end -}}
 {{- if not (regexMatch "^[a-z][a-z0-9-]*$" $fullname) -}}
-{{- fail (printf "the name %q of the objects is none that a Service may have: choose a release name that begins with a letter and has no dots, or set fullnameOverride" $fullname) -}}
+{{- fail (printf "the object name %q is not a valid Service name: choose a release name that begins with a letter and has no dots, or set fullnameOverride" $fullname) -}}
 {{- end -}}
 {{- range list "app.kubernetes.io/name" "app.kubernetes.io/instance" "crawl.example.com/leader" -}}
 {{- if hasKey (default dict $.Values.podLabels) . -}}
-{{- fail (printf "podLabels: %s is what the Deployment or the Service selects by" .) -}}
+{{- fail (printf "podLabels: %s is reserved for the Deployment and Service selectors; remove it" .) -}}
 {{- end -}}
 {{- end -}}
 {{- $seen := dict -}}
 {{- range $i, $entry := .Values.providers.entries -}}
 {{- if hasKey $seen $entry.name -}}
-{{- fail (printf "providers.entries[%d]: the name %q is taken by another entry" $i $entry.name) -}}
+{{- fail (printf "providers.entries[%d]: the name %q is already used by another provider" $i $entry.name) -}}
 {{- end -}}
 {{- $_ := set $seen $entry.name true -}}
 {{- if not (hasKey $entry $entry.type) -}}
@@ -28,22 +28,22 @@
 {{- end -}}
 {{- $block := index $entry $entry.type -}}
 {{- if and (eq $entry.type "kubernetes") (not $block.kubeconfig) (not $.Values.providers.kubernetes.enabled) -}}
-{{- fail (printf "providers.entries[%d] (%s) makes Pods in this cluster: set providers.kubernetes.enabled, which grants the rights" $i $entry.name) -}}
+{{- fail (printf "providers.entries[%d] (%s) creates Pods in this cluster: set providers.kubernetes.enabled to grant the permissions" $i $entry.name) -}}
 {{- end -}}
 {{- end -}}
 {{- with .Values.providers.kubernetes -}}
 {{- if and .createNamespaces (not .namespaces) -}}
-{{- fail "providers.kubernetes.createNamespaces: providers.kubernetes.namespaces names none" -}}
+{{- fail "providers.kubernetes.createNamespaces: providers.kubernetes.namespaces is empty; list the namespaces to create" -}}
 {{- end -}}
 {{- if and (not .enabled) .namespaces -}}
 {{- fail "providers.kubernetes.namespaces: set providers.kubernetes.enabled, too" -}}
 {{- end -}}
 {{- end -}}
 {{- if and (not .Values.discovery.requireAuth) .Values.discovery.token.existingSecret -}}
-{{- fail "discovery.token.existingSecret: discovery.requireAuth is off, which opens the API to whoever reaches it" -}}
+{{- fail "discovery.token.existingSecret: discovery.requireAuth is off, so the API would be open to everyone; enable it or remove this value" -}}
 {{- end -}}
 {{- if and (not .Values.discovery.requireAuth) .Values.discovery.namedTokens.existingSecret -}}
-{{- fail "discovery.namedTokens.existingSecret: discovery.requireAuth is off, which opens the API to whoever reaches it" -}}
+{{- fail "discovery.namedTokens.existingSecret: discovery.requireAuth is off, so the API would be open to everyone; enable it or remove this value" -}}
 {{- end -}}
 {{- with (default dict .Values.resources.requests).memory -}}
 {{- $limit := $.Values.resources.limits.memory -}}

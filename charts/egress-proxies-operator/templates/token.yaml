@@ -15,6 +15,6 @@ metadata:
 data:
   token: {{ randAlphaNum 40 | b64enc }}
 {{- else if not (index (default dict $there.data) "token") -}}
-{{- fail (printf "the Secret %s/%s has no key token: add it, or delete the Secret and have one made" .Release.Namespace $name) -}}
+{{- fail (printf "the Secret %s/%s has no key token: add it, or delete the Secret so that the chart generates one" .Release.Namespace $name) -}}
 {{- end -}}
 {{- end }}

@@ -1,8 +1,7 @@
-# The discovery API over HTTPS, with the certificate of the Secret egress-proxies-discovery-tls, which has the keys tls.crt and
-# tls.key as cert-manager writes them. A new certificate is used without a restart. Without the Secret the Pod does not start:
-# the API is never spoken in the clear because a certificate is late.
+# Serves the lease API over HTTPS. Requires the Secret egress-proxies-discovery-tls with tls.crt and tls.key, for example from
+# cert-manager. A new certificate is used without a restart. If the Secret is missing, the Pod does not start.
 #
-# Crawlers find it as egress-proxies-discovery.egress-proxies-system.svc: the certificate has to be for the name that they use.
+# The certificate must cover the name that crawlers use, normally egress-proxies-discovery.egress-proxies-system.svc.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 patches:

@@ -1,6 +1,5 @@
-# One replica that leads and one that stands by, on two nodes where there are two. An eviction takes one of them at a time; the
-# other leads within the 15 s of the election lease, within seconds when the leader can stop in order. What happens to leases that are
-# held: docs/reference/guarantees.md.
+# Runs a leader and a standby, on different nodes if possible, and lets evictions remove only one at a time.
+# See docs/getting-started/install.md#more-than-one-replica.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:

@@ -1,5 +1,5 @@
-# Principals with tokens of their own, beside the one that sees everything: the Secret egress-proxies-tokens with the key
-# tokens.yaml, docs/reference/api.md#tokens. A change of it is followed without a restart. Without the Secret the Pod does not start.
+# Adds per-crawler tokens (docs/reference/api.md#tokens). Requires the Secret egress-proxies-tokens with the key tokens.yaml.
+# Changes are reloaded without a restart. If the Secret is missing, the Pod does not start.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 patches:

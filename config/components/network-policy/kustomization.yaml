@@ -1,4 +1,4 @@
-# Who reaches the operator's ports, where the network plugin enforces policies. See the comments beside each rule.
+# Restricts access to the operator's ports. Requires a network plugin that enforces policies.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:

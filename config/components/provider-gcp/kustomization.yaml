@@ -1,6 +1,5 @@
-# What entries of type gcp need whose block says `credentialsFile: /etc/gcp/credentials.json`: the Secret gcp-credentials at
-# /etc/gcp, with `credentials.json`. Without it the operator starts all the same; once it is there it is used without a restart,
-# as it is when it changes. An operator that gets its credentials from the metadata server, as on GKE, does without this.
+# Mounts the Secret gcp-credentials at /etc/gcp, for gcp providers with `credentialsFile: /etc/gcp/credentials.json`. You can create
+# or change the Secret later without a restart. You do not need this component for metadata server credentials, as on GKE.
 #
 #   kubectl -n egress-proxies-system create secret generic gcp-credentials --from-file=credentials.json=FILE
 apiVersion: kustomize.config.k8s.io/v1alpha1

@@ -1,6 +1,6 @@
-# What entries of type kubernetes need, in the namespace egress-proxies-pods alone: their block says
-# `namespace: egress-proxies-pods`. Do not set `namespace:` in an overlay that uses this: kustomize would move the
-# RoleBinding with everything else.
+# Grants the permissions that kubernetes providers need, only in the namespace egress-proxies-pods. Set
+# `namespace: egress-proxies-pods` in the provider. Do not set `namespace:` in your overlay, because kustomize would move the
+# RoleBinding too.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 components:

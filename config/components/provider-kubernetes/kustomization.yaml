@@ -1,7 +1,6 @@
-# What entries of type kubernetes need, in all namespaces. role.yaml is generated: `make generate`.
+# Grants the permissions that kubernetes providers need, in all namespaces. `make generate` writes role.yaml.
 #
-# Who may create Pods in a namespace can read its Secrets and use its service accounts. Prefer provider-kubernetes-one-namespace
-# where all Pods may live in one namespace.
+# Creating Pods in a namespace gives access to its Secrets and service accounts, so prefer provider-kubernetes-one-namespace.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:

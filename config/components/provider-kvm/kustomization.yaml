@@ -1,6 +1,5 @@
-# What entries of type kvm need: the Secret kvm-ssh at /etc/kvm-ssh, with `key` and `known_hosts`. `make kvm-ssh-secret` makes
-# it. Without it the operator starts all the same, and reaches no host; once it is there it is used without a restart, as it is
-# when it changes.
+# Mounts the Secret kvm-ssh (`key` and `known_hosts`) at /etc/kvm-ssh, for kvm providers. `make kvm-ssh-secret` creates it.
+# You can create or change the Secret later without a restart. Until it exists, the operator cannot reach any hypervisor.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 patches:
