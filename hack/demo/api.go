@@ -99,13 +99,13 @@ func (d *demo) requestThroughLease(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	fmt.Printf("      leased %s (%s); the origin saw the exit address %s\n", l.Proxy.Name, l.Proxy.URL, seen)
+	fmt.Printf("      leased %s (%s); the web server saw the exit address %s\n", l.Proxy.Name, l.Proxy.URL, seen)
 	through, err := url.Parse(l.Proxy.URL)
 	if err != nil {
 		return err
 	}
 	if seen != through.Hostname() {
-		return fmt.Errorf("the origin saw %s, want %s", seen, through.Hostname())
+		return fmt.Errorf("the web server saw %s, want %s", seen, through.Hostname())
 	}
 	return nil
 }
@@ -167,6 +167,6 @@ func (d *demo) ban(ctx context.Context) error {
 		}
 		d.leaseID = l.Proxy.Name
 	}
-	fmt.Printf("      %s cools down for %s; the next five leases were %s\n", d.leased, d.target(), d.leaseID)
+	fmt.Printf("      %s is in cooldown for %s; the next five leases went to %s\n", d.leased, d.target(), d.leaseID)
 	return nil
 }

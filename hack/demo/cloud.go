@@ -30,7 +30,7 @@ const project = "project-a"
 
 func (c *cloud) limit() time.Duration { return 15 * time.Second }
 func (c *cloud) intro() string        { return "start an emulated Compute Engine" }
-func (c *cloud) ending() string       { return "preempt one VM and see a new one Ready" }
+func (c *cloud) ending() string       { return "preempt one VM and wait for its replacement" }
 func (c *cloud) things() string       { return "VMs, disks, firewall rules and processes" }
 
 func (c *cloud) start(ctx context.Context) (err error) {

@@ -129,7 +129,7 @@ func (d *demo) startOperator(ctx context.Context) error {
 	d.operator.Stdout, d.operator.Stderr = log, log
 	d.operator.SysProcAttr = ownGroup()
 	if err := d.operator.Start(); err != nil {
-		return fmt.Errorf("%w (make build makes the binaries)", err)
+		return fmt.Errorf("%w (run make build first)", err)
 	}
 	return eventually(ctx, 30*time.Second, func() error {
 		return d.get(ctx, "/healthz", nil)
@@ -204,7 +204,7 @@ func (d *demo) operatorLog() string {
 		return ""
 	}
 	lines := bytes.Split(bytes.TrimSpace(data), []byte("\n"))
-	return "the operator's last lines:\n" + string(bytes.Join(lines[max(0, len(lines)-20):], []byte("\n")))
+	return "last lines of the operator's log:\n" + string(bytes.Join(lines[max(0, len(lines)-20):], []byte("\n")))
 }
 
 func binDir() string {
@@ -240,7 +240,7 @@ func eventually(ctx context.Context, within time.Duration, try func() error) err
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("not within %s: %w", within, err)
+			return fmt.Errorf("timed out after %s: %w", within, err)
 		case <-tick.C:
 		}
 	}

@@ -26,8 +26,8 @@ It stays up for exploring until you press Ctrl-C. In another terminal:
 
   export KUBECONFIG=%[1]s
   export EGRESS_API=%[2]s
-  export DISCOVERY_TOKEN=%[3]s   # made for this run, worth nothing after it
-  export ORIGIN=%[4]s            # what the proxies can reach
+  export DISCOVERY_TOKEN=%[3]s   # valid for this run only
+  export ORIGIN=%[4]s            # a web server that the proxies can reach
   kubectl get proxies -o wide
   curl -H "Authorization: Bearer $DISCOVERY_TOKEN" $EGRESS_API/v1/proxies
   curl -H "Authorization: Bearer $DISCOVERY_TOKEN" -d '{"selector":{"country":"de"},"ttlSeconds":60}' $EGRESS_API/v1/leases
@@ -35,11 +35,11 @@ It stays up for exploring until you press Ctrl-C. In another terminal:
 
 Or, instead of the four exports: . %[7]s
 
-  origin          %[4]s (the proxies reach nothing beyond this machine)
+  origin          %[4]s (the proxies can reach only this machine)
   metrics         %[5]s
   operator's log  %[6]s
 
-The examples of docs/reference/api.md run in that terminal as they stand. For pkg/client it is
+The examples in docs/reference/api.md run unchanged in that terminal. For pkg/client, use
 client.Options{BaseURL: os.Getenv("EGRESS_API"), Token: os.Getenv("DISCOVERY_TOKEN")}.
 `, d.kubeconfig, d.apiURL, d.token, d.originURL, d.metricsURL, d.operatorTo, d.envFile())
 	<-ctx.Done()

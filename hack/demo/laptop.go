@@ -26,7 +26,7 @@ func (l laptop) start(context.Context) error { return nil }
 func (l laptop) stop() error                 { return nil }
 func (l laptop) limit() time.Duration        { return 3 * time.Second }
 func (l laptop) intro() string               { return "" }
-func (l laptop) ending() string              { return "kill one proxy process and see a new one Ready" }
+func (l laptop) ending() string              { return "kill one proxy process and wait for its replacement" }
 func (l laptop) things() string              { return "processes and files" }
 
 func (l laptop) stateDir() string { return filepath.Join(l.d.dir, "proxies") }

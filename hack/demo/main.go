@@ -22,7 +22,7 @@ func main() {
 	defer stop()
 	mode := os.Getenv("DEMO")
 	if mode != "" && mode != "once" {
-		fmt.Fprintf(os.Stderr, "demo: DEMO is %q: want once, or nothing\n", mode)
+		fmt.Fprintf(os.Stderr, "demo: DEMO is %q: set it to once or leave it empty\n", mode)
 		os.Exit(2)
 	}
 	d := &demo{once: mode == "once"}
@@ -32,7 +32,7 @@ func main() {
 	case len(args) == 1 && args[0] == "gcp":
 		d.stage = &cloud{}
 	default:
-		fmt.Fprintf(os.Stderr, "demo: unknown arguments %q; none, or gcp\n", args)
+		fmt.Fprintf(os.Stderr, "demo: unknown arguments %q; pass gcp or no arguments\n", args)
 		os.Exit(2)
 	}
 	if err := d.run(ctx); err != nil {
@@ -50,17 +50,17 @@ type step struct {
 func (d *demo) run(ctx context.Context) (err error) {
 	defer func() { err = errors.Join(err, d.stop()) }()
 	steps := []step{
-		{"start a small origin that tells which address it saw", d.startOrigin},
+		{"start a web server that echoes the client's address", d.startOrigin},
 		{"start etcd and kube-apiserver", d.startControlPlane},
 		{"start the operator", d.startOperator},
-		{"start a forward proxy for the External object", d.startExternal},
-		{"apply three Managed proxies and one External; time to the first lease", d.applyAndLease},
+		{"start a forward proxy to act as the External proxy", d.startExternal},
+		{"create three Managed proxies and one External proxy, and time the first lease", d.applyAndLease},
 		{"wait until all are Ready", d.waitReady},
 		{"list them over HTTP", d.list},
 		{"lease one by attribute and send a request through it", d.requestThroughLease},
 		{"report it banned for that target and lease again", d.ban},
 		{d.stage.ending(), d.replaced},
-		{"delete everything and prove that nothing is left", d.deleteAndProve},
+		{"delete everything and check that nothing is left", d.deleteAndProve},
 	}
 	if intro := d.stage.intro(); intro != "" {
 		steps = slices.Insert(steps, 1, step{intro, d.stage.start})

@@ -65,7 +65,7 @@ func (d *demo) replaced(ctx context.Context) error {
 // deleteAndProve deletes every object and looks for anything left, as the backend itself shows it.
 func (d *demo) deleteAndProve(ctx context.Context) error {
 	if there, err := d.stage.left(); err != nil || len(there) == 0 {
-		return fmt.Errorf("the look at the backend must find something before the deletion: found %d, %w", len(there), err)
+		return fmt.Errorf("expected instances at the backend before the deletion: found %d, %w", len(there), err)
 	}
 	if err := d.deleteAll(ctx); err != nil {
 		return err
@@ -74,7 +74,7 @@ func (d *demo) deleteAndProve(ctx context.Context) error {
 	err := eventually(ctx, 30*time.Second, func() error {
 		there, err := d.stage.left()
 		if err == nil && len(there) > 0 {
-			err = fmt.Errorf("left is: %v", there)
+			err = fmt.Errorf("still present: %v", there)
 		}
 		return err
 	})
