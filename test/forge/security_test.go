@@ -66,17 +66,66 @@ func TestWhatIsPromisedIsThere(t *testing.T) {
 	}
 }
 
-// TestEveryThreatIsAnsweredWhole wants of each what stops it, proven by a test or a rule, and what remains.
+// threatTests names the tests that cover the mitigations of each threat in SECURITY.md, by heading.
+func threatTests() map[string][]string {
+	return map[string][]string{
+		"Open relay": {
+			"TestOpenProxiesAreRefused", "TestNothingRestrictsNobodyIsServed", "TestRealSquidAdmitsClientsOfItsNetworksAlone",
+			"TestRealSquidEnforcesCredentials", "TestClientsAreRefusedUnlessNamed", "TestListeningBeyondLoopback",
+		},
+		"Access to the internal network": {
+			"TestPolicyRefusesWhatIsNotPublic", "TestDialerJudgesTheAddressThatANameLeadsTo", "TestDestinationsAreRefusedUnlessAllowed",
+			"TestSquidRefusesWhatTheLocalProxyRefuses", "TestRealSquidRefusesDestinations", "TestClusterNetworksAreRefusedUnlessAllowed",
+			"TestPodAsTheAPIServerHasIt", "TestThePodKeepsToTheRestrictedPodSecurityStandard",
+		},
+		"Server-side request forgery": {
+			"TestProbeIgnoresEnvironment", "TestRefuseInternal", "TestDialPolicy",
+			"TestNoSecretIsShown", "TestJudgeURLIsChecked", "TestRedirects",
+		},
+		"Other tenants": {
+			"TestFeedFollowsSecrets", "TestCredentialsFromSecret", "TestPrincipalsSeeTheirOwnAlone",
+			"TestLeasesBelongToTheirPrincipal", "TestAForeignInstanceUnderTheIDIsLeftAlone", "TestSomebodyElsesRule",
+			"TestConnectionsAreBounded", "TestACrowdKeepsNobodyOut", "TestNobodyKeepsOthersFromWaiting",
+			"TestMemoryIsBounded",
+		},
+		"Leaked tokens and credentials": {
+			"TestNoSecretIsShown", "TestSecretsAppearInLeasesAlone", "TestOpenAPIGivesNoCredentials",
+			"TestTheStatusConfirmsNoGuessOfAPassword", "TestTokensAreRotatedLive", "TestTheTokenFileIsFollowed",
+			"TestOldVersionsOfTLSAreRefused",
+		},
+		"Compromised proxy": {
+			"TestProbe", "TestTheDeadlineEndsEveryStage",
+		},
+		"Compromised backend or control URL": {
+			"TestUnknownHost", "TestOtherKeyThanOnRecord", "TestRevokedKey",
+			"TestBreakerThresholds", "TestTheBudgetBoundsHowManyAreReplacedAtOneTime", "TestVerdictsWaitForTheJudgeURL",
+		},
+		"Supply chain": {
+			"TestEveryModuleIsKeptUpToDate", "TestTheImageSaysWhatIsInIt", "TestWorkflowsHaveTheLeastRights",
+		},
+	}
+}
+
+// TestEveryThreatIsAnsweredWhole checks that each threat has an attacker, mitigations, tests that exist, and the remaining risk.
 func TestEveryThreatIsAnsweredWhole(t *testing.T) {
 	_, threats, _ := strings.Cut(read(t, "SECURITY.md"), "\n## Threats\n")
 	parts := strings.Split(threats, "\n### ")[1:]
-	if len(parts) < 8 {
-		t.Fatalf("%d threats", len(parts))
+	tests, covering := allTests(t), threatTests()
+	if len(parts) != len(covering) {
+		t.Fatalf("SECURITY.md has %d threats, threatTests has %d", len(parts), len(covering))
 	}
 	for _, p := range parts {
 		title, _, _ := strings.Cut(p, "\n")
-		if !strings.Contains(p, "\n*") || !strings.Contains(p, "\n**What remains.** ") || (!namedTest.MatchString(p) && !namedRule.MatchString(p)) {
-			t.Errorf("%s: an attacker, a test and what remains are wanted", title)
+		if !strings.Contains(p, "\n\n*A") || !strings.Contains(p, "\n- ") || !strings.Contains(p, "\n**Remaining risk.** ") {
+			t.Errorf("%s: want an attacker, mitigations and the remaining risk", title)
+		}
+		if len(covering[title]) == 0 {
+			t.Errorf("%s: threatTests names no test", title)
+		}
+		for _, name := range covering[title] {
+			if len(tests[name]) == 0 {
+				t.Errorf("%s: %s does not exist", title, name)
+			}
 		}
 	}
 }
