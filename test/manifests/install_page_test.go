@@ -68,7 +68,7 @@ func TestTheWaysOfThePage(t *testing.T) {
 		c := newClient(t, config)
 		install(t, c, "default")
 		var all []string
-		for _, heading := range []string{"Providers", "Tokens of crawlers' own", "HTTPS", "Who reaches it", "From one way to the other"} {
+		for _, heading := range []string{"Provider credentials", "Per-crawler tokens", "HTTPS", "Network policy", "Migrate from kustomize to Helm"} {
 			all = append(all, commands(t, heading)...)
 		}
 		for _, ns := range []string{"crawling", "monitoring"} {

@@ -27,7 +27,7 @@ func TestFromKustomizeToHelm(t *testing.T) {
 	}
 	r.follow(slices.DeleteFunc(commands(t, "With kustomize"), func(c string) bool { return strings.HasPrefix(c, "kubectl delete ") }))
 	before := token()
-	r.follow(append(commands(t, "From one way to the other"), "kubectl -n "+system+" delete deployment "+name))
+	r.follow(append(commands(t, "Migrate from kustomize to Helm"), "kubectl -n "+system+" delete deployment "+name))
 	for _, command := range commands(t, "With Helm") {
 		if strings.HasPrefix(command, "cat ") || strings.HasPrefix(command, "helm upgrade ") {
 			r.follow([]string{strings.Replace(command, "--install", "--install --take-ownership --force-conflicts", 1)})

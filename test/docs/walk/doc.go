@@ -11,6 +11,6 @@
 // anything on a line, a line of it alone for any number of lines, and runs of blanks are equal. A block of language sh is one
 // command, and a block of language text that is followed by one is what it prints.
 //
-// The ways of docs/getting-started/install.md take nodes, and the README's on a host takes the default ports and a default route: make e2e-kubernetes
+// The ways of docs/getting-started/install.md take nodes, and the one on a host takes the default ports and a default route: make e2e-kubernetes
 // follows them, with all their blocks, in the cluster and the network that it makes.
 package walk

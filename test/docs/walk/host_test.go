@@ -10,16 +10,16 @@ import (
 	"testing"
 )
 
-// TestTheWayOnAHost follows the README from `make build` to a request through a leased process that leaves by the address of the
-// default route. The node stands for the host, and the sample is probed through a website on it, as the README says for a host
+// TestTheWayOnAHost follows install.md from `make build` to a request through a leased process that leaves by the address of the
+// default route. The node stands for the host, and the sample is probed through a website on it, as the page says for a host
 // without the internet.
 func TestTheWayOnAHost(t *testing.T) {
 	root := onTheNode(t)
-	steps, err := stepsUnder(filepath.Join(root, "README.md"), "Run the operator")
+	steps, err := stepsUnder(filepath.Join(root, "docs/getting-started/install.md"), "On a host")
 	must(t, err)
 	built := slices.IndexFunc(steps, func(st step) bool { return st.command == "make build" })
 	if built < 0 {
-		t.Fatal("the README does not build the programs")
+		t.Fatal("the page does not build the programs")
 	}
 	steps = steps[built+1:]
 
@@ -35,5 +35,5 @@ func TestTheWayOnAHost(t *testing.T) {
 	})
 	site.follow(t, sh, steps, site.ip)
 	typeIn(t, sh, "kubectl delete -k config/crd")
-	fmt.Printf("proved: %d commands of README.md, on a host: the operator beside the cluster, a request through a leased process, removed\n", len(steps))
+	fmt.Printf("proved: %d commands of docs/getting-started/install.md, on a host: the operator beside the cluster, a request through a leased process, removed\n", len(steps))
 }
