@@ -53,7 +53,7 @@ func TestBadValuesGiveOneClearError(t *testing.T) {
 		"discovery: {requireAuth: false, token: {existingSecret: a}}":                          "discovery.token.existingSecret: discovery.requireAuth is off",
 		"discovery: {requireAuth: false, namedTokens: {existingSecret: a}}":                    "discovery.namedTokens.existingSecret: discovery.requireAuth is off",
 		"podDisruptionBudget: {enabled: true, maxUnavailable: 2}":                              "podDisruptionBudget.maxUnavailable: 2, but there are 1 replicas",
-		"nameOverride: a-name-that-is-far-too-long-for-an-object":                              `the name "egress-proxies-operator-a-name-that-is-far-too-long-for-an-object" of the objects is 65 characters long`,
+		"nameOverride: a-name-that-is-far-too-long-for-an-object":                              `the object name "egress-proxies-operator-a-name-that-is-far-too-long-for-an-object" has 65 characters`,
 	} {
 		_, said, err := helm(t, "template", name, operatorChart, "--values", valuesFile(t, values))
 		if err == nil {
