@@ -51,7 +51,7 @@ func TestAFleetAtRestLogsNothing(t *testing.T) {
 	sweep := sweeps(t, metrics)
 	eventually.True(t, "a sweep", sweep)
 	eventually.True(t, "the last word about it", func() bool {
-		return strings.Contains(p.log.String(), "targets are ready") || strings.Contains(p.log.String(), "target is ready")
+		return strings.Contains(p.log.String(), "backends are ready") || strings.Contains(p.log.String(), "backend is ready")
 	})
 	before, lists, instance := p.log.String(), x.emulator.Calls("instances.aggregatedList"), x.get("one").Status.ProviderID
 	crawler := p.crawler(t, "t0ken-of-the-test")

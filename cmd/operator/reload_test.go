@@ -63,7 +63,7 @@ func TestTheProvidersFileIsFollowed(t *testing.T) {
 	}{
 		{"half a file", `line 3: provider "` + x.named("cloud") + `": type: "gc" is not known`, func() { x.publish("providers:\n- name: " + x.named("cloud") + "\n  type: gc") }},
 		{"a file that cannot be built", `provider "` + x.named("worse") + `": gcp.project: "NO"`, func() { x.publish(providersOf(cloud, x.entry("worse", "NO", ""))) }},
-		{"no file", "the file cannot be read", func() {
+		{"no file", "the providers file cannot be read", func() {
 			if err := os.Remove(x.file()); err != nil {
 				t.Fatal(err)
 			}
@@ -164,7 +164,7 @@ func TestKilledDuringAReloadItLeaksNothing(t *testing.T) {
 				lists, since = n, time.Now()
 			}
 			log := p.log.String()
-			return strings.Contains(log, "its change is tried again") || strings.Contains(log, "was read again") || time.Since(since) > 3*time.Second
+			return strings.Contains(log, "its change is tried again") || strings.Contains(log, "reloaded the providers file") || time.Since(since) > 3*time.Second
 		})
 		if err := p.Process.Kill(); err != nil {
 			t.Fatal(err)

@@ -164,7 +164,7 @@ func TestAFormerLeaderCutsNoDrainShort(t *testing.T) {
 	fatal(t, first.Process.Signal(syscall.SIGSTOP))
 	eventually.Within(time.Minute).True(t, "a lease of the second", func() bool { return r.fresh(`{"ttlSeconds":600}`) == http.StatusCreated })
 	r.remove("leased")
-	eventually.True(t, "it drains", func() bool { return strings.Contains(r.provisioned("leased"), "waiting for its leases") })
+	eventually.True(t, "it drains", func() bool { return strings.Contains(r.provisioned("leased"), "for active leases to end") })
 
 	fatal(t, first.Process.Signal(syscall.SIGCONT))
 	if err := first.wait(t, time.Minute); err == nil {

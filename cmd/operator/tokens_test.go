@@ -98,7 +98,7 @@ func TestTheTokenFileIsFollowed(t *testing.T) {
 		{"broken", "tokens: [" + tokenOfB + "\n", "not valid YAML"},
 		{"an unknown member", "tokens:\n- {name: b, tokn: " + tokenOfB + "}\n", "/tokens/0/?"},
 		{"empty", "", "0 entries"},
-		{"no narrower than DISCOVERY_TOKEN", file("t0ken-of-the-test"), "tokens[1].token: it is DISCOVERY_TOKEN"},
+		{"no narrower than DISCOVERY_TOKEN", file("t0ken-of-the-test"), "tokens[1].token: must differ from DISCOVERY_TOKEN"},
 	} {
 		before := p.complaints(spoiled.complaint)
 		write(spoiled.text)

@@ -86,7 +86,8 @@ func (r *report) endTest(e event, output string) {
 		fmt.Fprint(r.out, output)
 	case "skip":
 		r.skipped++
-		if why := lastWords(output); !strings.Contains(why, "runs in make test") { // a higher tier is no news
+		// A higher tier is no news, and neither is a conformance rule that does not apply to a provider.
+		if why := lastWords(output); !strings.Contains(why, "runs in make test") && !strings.Contains(e.Test, "Conforms") {
 			fmt.Fprintf(r.out, "skip   %s %s: %s\n", e.Package, e.Test, why)
 		}
 	}

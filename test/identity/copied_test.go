@@ -58,7 +58,7 @@ func (v victim) overwrite(copies map[string]types.NamespacedName) {
 // expectConflicts checks that every copy is seen through.
 func (v victim) expectConflicts(copies map[string]types.NamespacedName) {
 	v.w.t.Helper()
-	want := fmt.Sprintf("it belongs to Proxy UID %q", v.o.at.uid(v.x))
+	want := fmt.Sprintf("the existing instance belongs to Proxy UID %q", v.o.at.uid(v.x))
 	for what, y := range copies {
 		if p := v.o.at.get(y); !v.o.at.conflicts(y) || !strings.Contains(message(p), want) || v.o.serves(y) {
 			v.w.t.Errorf("%s has a copied status and must say so, with %s in the message:\n%s", what, want, v.w.describe())

@@ -4,8 +4,6 @@ import (
 	"strings"
 	"testing"
 
-	"k8s.io/apimachinery/pkg/types"
-
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
@@ -49,7 +47,7 @@ func TestChangedInstallationID(t *testing.T) {
 func expectRenamed(w *world, o *operator, keys ...types.NamespacedName) {
 	w.t.Helper()
 	for _, key := range keys {
-		want := `it belongs to installation "before", this is "after"`
+		want := `the existing instance belongs to installation "before", not "after"`
 		if p := o.at.get(key); !o.at.conflicts(key) || !strings.Contains(message(p), want) || o.serves(key) {
 			w.t.Errorf("%s: %s %s: %q, want a Conflict that says %q", key, p.Status.Phase, reason(p), message(p), want)
 		}

@@ -117,7 +117,9 @@ func TestQuotaWaits(t *testing.T) {
 			}
 		}
 		// One or the other may be asking again at this very moment.
-		asking := w.count(func(p *v1alpha1.Proxy) bool { return strings.HasSuffix(provisioned(p).Message, "is requested") })
+		asking := w.count(func(p *v1alpha1.Proxy) bool {
+			return strings.HasPrefix(provisioned(p).Message, "requested a new instance")
+		})
 		n := w.count(func(p *v1alpha1.Proxy) bool { return provisioned(p).Reason == v1alpha1.ReasonQuotaExceeded })
 		if n+asking != flock || asking > flock/10 {
 			t.Errorf("%d of %d say that the quota is exceeded: %s", n, flock, w.summary())

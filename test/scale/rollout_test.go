@@ -13,7 +13,7 @@ import (
 )
 
 // waitingMessage is how the condition of a Proxy begins that waits for its turn.
-const waitingMessage = "waits for its turn to be replaced"
+const waitingMessage = "replacement is queued"
 
 // tenth is how many of n instances may be replaced at one time.
 func tenth(n int) int { return max(1, n/10) }

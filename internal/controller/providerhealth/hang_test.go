@@ -14,7 +14,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/providerhealth"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
-	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/timing"
 )
 
 // TestFiftyTargetsOfWhichTwentyHang: one entry whose Checker keeps to the contract, as that of kvm does.
@@ -63,23 +63,12 @@ func TestFiftyEntriesOfWhichTwentyHang(t *testing.T) { // not parallel, for it c
 	}
 	x.start(t.Context())
 	x.until("all are shown", func() bool { return len(x.seen.counts()) == 50 })
-	deadlines := make(chan time.Time, 20)
 	for _, b := range backends[:20] {
-		b.does(func(ctx context.Context) []provider.TargetStatus {
-			deadline, _ := ctx.Deadline()
-			deadlines <- deadline
-			<-release
-			return nil
-		})
+		b.does(func(context.Context) []provider.TargetStatus { <-release; return nil })
 	}
+	began := time.Now()
 	x.round() // waits for all 50
-	// They share the round's deadline, so twenty that hang take no longer than one.
-	first := eventually.Receive(t, "a check", deadlines)
-	for range 19 {
-		if deadline := eventually.Receive(t, "a check", deadlines); first.IsZero() || !deadline.Equal(first) {
-			t.Errorf("one check has the deadline %s and another %s", first, deadline)
-		}
-	}
+	timing.AtMost(t, "provider_checks_with_twenty_hanging", time.Since(began), timeout+2*time.Second)
 	for i := range backends {
 		want := "True TargetsReady 1/1"
 		if i < 20 {

@@ -365,7 +365,7 @@ func TestAPlanThatIsDeniedLatchesNothing(t *testing.T) {
 			x.runAll(time.Hour, keys...)
 			for _, key := range keys {
 				p := x.get(key)
-				if c := provisioned(p); p.Status.Latch != nil || p.Status.Instance != nil || c.Reason != v1alpha1.ReasonProviderUnavailable || !strings.Contains(c.Message, "target host") {
+				if c := provisioned(p); p.Status.Latch != nil || p.Status.Instance != nil || c.Reason != v1alpha1.ReasonProviderUnavailable || !strings.Contains(c.Message, "backend host") {
 					t.Errorf("%s: %+v, %+v", key.Name, p.Status.Latch, c)
 				}
 			}

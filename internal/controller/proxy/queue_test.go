@@ -161,7 +161,7 @@ func TestAnUnreachableTargetIsToldOnceAndLeftAlone(t *testing.T) {
 	if c := provisioned(x.get(settled)); c.Status != metav1.ConditionTrue || !strings.Contains(c.Message, "no route to host") {
 		t.Errorf("the settled one: %+v", c)
 	}
-	if c := provisioned(x.get(fresh)); c.Reason != v1alpha1.ReasonProviderUnavailable || !strings.Contains(c.Message, "did not answer") {
+	if c := provisioned(x.get(fresh)); c.Reason != v1alpha1.ReasonProviderUnavailable || !strings.Contains(c.Message, "did not respond") {
 		t.Errorf("the fresh one: %+v", c)
 	}
 	waiting, before := x.get(fresh), calls

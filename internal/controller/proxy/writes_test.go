@@ -147,7 +147,7 @@ func (j *jittery) next(t *testing.T, x *rig) {
 		if j.count() > before {
 			return true
 		}
-		x.step(20 * time.Millisecond)
+		x.step(250 * time.Millisecond)
 		return false
 	})
 }

@@ -30,7 +30,7 @@ var (
 	_ health.Recorder              = (*metrics.Metrics)(nil)
 	_ health.TargetRefusalRecorder = (*metrics.Metrics)(nil)
 	_ health.SharedCauseRecorder   = (*metrics.Metrics)(nil)
-	_ server.Recorder           = (*metrics.Metrics)(nil)
+	_ server.Recorder              = (*metrics.Metrics)(nil)
 	_ instrument.RequestRecorder   = (*metrics.Metrics)(nil)
 	_ instrument.RefusalRecorder   = (*metrics.Metrics)(nil)
 	_ observe.Recorder             = (*metrics.Metrics)(nil)
