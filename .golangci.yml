@@ -110,7 +110,7 @@ linters:
     rules:
       - path: _test\.go
         linters: [bodyclose, forcetypeassert, gosec, errcheck, unparam, noctx, errchkjson, containedctx]
-      - path: ^(hack|test)/
+      - path: ^(hack|test|internal/testutil)/
         linters: [gosec, noctx]
 formatters:
   enable:

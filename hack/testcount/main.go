@@ -32,7 +32,7 @@ func run(ctx context.Context, out io.Writer, commands ...string) error {
 		all.Go(func() { errs[i] = follow(ctx, command, r) })
 	}
 	all.Wait()
-	return errors.Join(append(errs, r.finish())...)
+	return errors.Join(errors.Join(errs...), r.finish())
 }
 
 // follow runs a shell command and passes each line of its output to r.

@@ -19,10 +19,10 @@ func TestRun_FailsUnlessEverythingPassed(t *testing.T) {
 		ok       bool
 		prints   string
 	}{
-		"two commands pass":  {[]string{pass, result("pass", "TestB", 2)}, true, "2.0s p TestB\n   1.0s p TestA\n2 passed, 0 failed, 0 skipped\n"},
-		"a test fails":       {[]string{pass, result("fail", "TestB", 2)}, false, "1 passed, 1 failed"},
-		"a command dies":     {[]string{pass + "exit 3"}, false, "1 passed, 0 failed"},
-		"nothing runs":       {[]string{result("skip", "TestA", 0)}, false, "0 passed, 0 failed, 1 skipped"},
+		"two commands pass": {[]string{pass, result("pass", "TestB", 2)}, true, "2.0s p TestB\n   1.0s p TestA\n2 passed, 0 failed, 0 skipped\n"},
+		"a test fails":      {[]string{pass, result("fail", "TestB", 2)}, false, "1 passed, 1 failed"},
+		"a command dies":    {[]string{pass + "exit 3"}, false, "1 passed, 0 failed"},
+		"nothing runs":      {[]string{result("skip", "TestA", 0)}, false, "0 passed, 0 failed, 1 skipped"},
 		"a test never ends": {[]string{pass + `echo '{"Action":"output","Package":"p","Test":"TestB","Output":"timed out"}';` + result("fail", "", 1)}, false, "timed out"},
 	} {
 		var out strings.Builder

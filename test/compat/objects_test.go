@@ -126,12 +126,16 @@ func (b unchanged) Create(_ context.Context, _ provider.CreateRequest, ref provi
 	return b.reject("Create", ref.ID)
 }
 
-func (b unchanged) Delete(_ context.Context, ref provider.Ref) error { return b.reject("Delete", ref.ID) }
+func (b unchanged) Delete(_ context.Context, ref provider.Ref) error {
+	return b.reject("Delete", ref.ID)
+}
 
 // rotating changes credentials in place, as the local provider does. That enters the spec hash.
 type rotating struct{ unchanged }
 
-func (rotating) UpdateCredentials(context.Context, provider.Ref, provider.Credentials) error { return nil }
+func (rotating) UpdateCredentials(context.Context, provider.Ref, provider.Credentials) error {
+	return nil
+}
 
 type backends map[string]provider.Provider
 

@@ -63,11 +63,6 @@ func (a answering) Replaceable(types.NamespacedName, fleet.Subject) (replaceable
 	return false, false
 }
 
-type unleased struct{}
-
-func (unleased) Withdraw(fleet.LeaseKey) int { return 0 }
-func (unleased) Readmit(fleet.LeaseKey)      {}
-
 type silent struct{}
 
 func (silent) Eventf(_, _ runtime.Object, _, _, _, _ string, _ ...any) {}
