@@ -14,7 +14,7 @@ const (
 func mutants() []mutant {
 	return append([]mutant{
 		{rule: "R1", what: "create without putting the attempt on record", file: "internal/controller/proxy/create.go",
-			from: "	ps.health()\n	if err := ps.writeToAct(ctx); err != nil {", to: "	ps.health()\n	if err := ps.r.Live.Get(ctx, ps.key, &v1alpha1.Proxy{}); err != nil {",
+			from: "	return confirmThen(func(", to: "	return (func(a action) outcome { return outcome{effect: a} })(func(",
 			pkg: reconciler, test: "TestFirstCreationPutsIntentOnRecordBeforeTheCall"},
 		{rule: "R2", what: "silence opens the next attempt", file: "internal/controller/proxy/table.go",
 			from: "{sightNothingYet, stepResume, stepAwait},", to: "{sightNothingYet, stepCreateNext, stepAwait},",

@@ -75,5 +75,5 @@ func (ps *pass) stillStopped() bool {
 
 // leavePlace gives back a place that was not needed, or is needed no longer.
 func (ps *pass) leavePlace() {
-	ps.r.memory.with(ps.key, func(e *entry) { e.place = "" })
+	ps.r.memory.ifKnown(ps.key, func(e *entry) { e.place = "" })
 }

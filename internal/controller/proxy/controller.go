@@ -4,14 +4,13 @@ import (
 	"context"
 	"time"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/events"
 	"k8s.io/utils/clock"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
-
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
@@ -135,6 +134,9 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 		// Nothing came of it and nothing is on record: the place under maxInstances is for somebody else.
 		r.memory.unreserve(ps.key)
 	}
+	if ps.base.Status.ReplacingSince == nil {
+		ps.leavePlace()
+	}
 	if !ps.p.Managed() {
 		r.memory.tidy(ps.key)
 	}
@@ -164,7 +166,7 @@ func (ps *pass) run(ctx context.Context) (ctrl.Result, error) {
 	case ps.p.Managed():
 		return inSpan(ctx, spanManaged, ps.managed)
 	}
-	return ps.external(ctx)
+	return ps.commit(ctx, ps.external(ctx))
 }
 
 var _ reconcile.Reconciler = (*Reconciler)(nil)

@@ -12,11 +12,12 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/instrument"
 )
 
 // createNext opens the next attempt: the one before is proven absent.
-func (ps *pass) createNext(ctx context.Context) (ctrl.Result, error) {
+func (ps *pass) createNext(ctx context.Context) outcome {
 	attempt := int64(1)
 	if rec := ps.p.Status.Instance; rec != nil {
 		attempt = rec.Attempt + 1
@@ -25,61 +26,61 @@ func (ps *pass) createNext(ctx context.Context) (ctrl.Result, error) {
 	ps.noteGone()
 	if ps.blocked != nil {
 		ps.provisioned(metav1.ConditionFalse, ps.blocked.reason, ps.blocked.message)
-		ps.health()
-		return ps.record(ctx, ps.steady)
+		return report(ps.steady)
 	}
 	if until, held := ps.held(); held {
 		ps.unstick()
-		ps.health()
-		return ps.record(ctx, func() ctrl.Result { return after(until) })
+		return report(func() ctrl.Result { return after(until) })
 	}
 	ps.noteVanished()
 	if left := ps.earlyDeathWait(); left > 0 {
 		ps.provisioned(metav1.ConditionFalse, v1alpha1.ReasonReplacing, earlyDeathMessage)
-		ps.health()
-		return ps.record(ctx, func() ctrl.Result { return ps.again(left) })
+		return report(func() ctrl.Result { return ps.again(left) })
 	}
 	return ps.create(ctx, attempt, "")
 }
 
 // resume repeats a creation whose answer this process never got, once.
-func (ps *pass) resume(ctx context.Context) (ctrl.Result, error) {
+func (ps *pass) resume(ctx context.Context) outcome {
 	rec := ps.p.Status.Instance
 	if ps.blocked != nil || ps.r.memory.answered(ps.key, rec.Attempt, rec.RequestedAt.Time) {
-		return ps.wait(ctx)
+		return ps.wait()
 	}
 	return ps.create(ctx, rec.Attempt, ps.p.Status.ProviderID)
 }
 
 // create plans, puts {ID, attempt, requestedAt} on record and then asks the backend. With a recordedID it goes on only
 // if the plan still leads there.
-func (ps *pass) create(ctx context.Context, attempt int64, recordedID string) (ctrl.Result, error) {
+func (ps *pass) create(ctx context.Context, attempt int64, recordedID string) outcome {
 	if full := ps.entryFull(ctx); full != nil {
-		return ps.refuse(ctx, full)
+		return ps.refuse(full)
 	}
 	if !controllerutil.ContainsFinalizer(ps.base, v1alpha1.FinalizerInstance) {
 		err := ps.patchMeta(ctx, func(p *v1alpha1.Proxy) { controllerutil.AddFinalizer(p, v1alpha1.FinalizerInstance) })
 		if err != nil {
-			return ctrl.Result{}, err
+			return abort(err)
 		}
 	}
 	req := ps.request()
 	id, err := ps.plan(ctx)
 	if busy(err) {
 		ps.err = err
-		return ps.queue(ctx)
+		return ps.queue()
 	}
 	if instrument.IsShut(err) {
-		return ps.unavailable(ctx, err)
+		return ps.unavailable(err)
 	}
 	if err != nil {
-		return ps.refuse(ctx, err)
+		return ps.refuse(err)
 	}
 	if recordedID != "" && id != recordedID {
-		return ps.wait(ctx)
+		return ps.wait()
 	}
-	if res, ok, err := ps.reserve(ctx, id, attempt); !ok {
-		return res, err
+	if err := ps.reserve(ctx, id, attempt); busy(err) {
+		ps.provisioned(metav1.ConditionFalse, v1alpha1.ReasonReplacing, "the instance no longer exists; creation of a new one is queued")
+		return ps.queue()
+	} else if err != nil {
+		return ps.unavailable(err)
 	}
 	st := &ps.p.Status
 	st.ProviderID = id
@@ -92,45 +93,41 @@ func (ps *pass) create(ctx context.Context, attempt int64, recordedID string) (c
 		st.DrainingSince = nil
 	}
 	ps.provisioned(metav1.ConditionFalse, v1alpha1.ReasonProvisioning, fmt.Sprintf("requested a new instance from the provider (attempt %d)", attempt))
-	ps.health()
-	if err := ps.writeToAct(ctx); err != nil {
-		return ctrl.Result{}, err
-	}
+	return confirmThen(func(ctx context.Context) outcome { return ps.send(ctx, req, recordedID != "") })
+}
 
+// send asks the backend for the attempt that the status now records.
+func (ps *pass) send(ctx context.Context, req provider.CreateRequest, repeated bool) outcome {
 	ref, _ := ps.ref()
 	left := ps.r.CallTimeout - ps.r.Clock.Since(ref.RequestedAt)
 	cctx, cancel := context.WithTimeout(ctx, left)
 	defer cancel()
-	err = ps.handle.Provider.Create(cctx, req, ref)
+	err := ps.handle.Provider.Create(cctx, req, ref)
 	ps.r.memory.answer(ps.key, ref.Attempt, ref.RequestedAt)
 	if err != nil {
-		return ps.refuse(ctx, err)
+		return ps.refuse(err)
 	}
-	if ps.creds != nil && recordedID == "" { // a creation that is repeated may have found an instance with older ones
+	if ps.creds != nil && !repeated { // a creation that is repeated may have found an instance with older ones
 		ps.r.memory.hand(ps.key, ref.Attempt, ps.creds.Revision)
 	}
 	ps.seen = sightProvisioning
-	return ps.poll(ps.r.Intervals.ProvisioningPoll), nil
+	return finish(ps.poll(ps.r.Intervals.ProvisioningPoll))
 }
 
 // retryLater waits out an asynchronous failure that left nothing behind.
-func (ps *pass) retryLater(ctx context.Context) (ctrl.Result, error) {
+func (ps *pass) retryLater(ctx context.Context) outcome {
 	if ps.fresh() {
 		ps.late = true
-		return ps.refuse(ctx, ps.inst.Err)
+		return ps.refuse(ps.inst.Err)
 	}
 	return ps.createNext(ctx)
 }
 
 // refuse puts a failed creation on record and waits as its class asks.
-func (ps *pass) refuse(ctx context.Context, err error) (ctrl.Result, error) {
+func (ps *pass) refuse(err error) outcome {
 	wait := ps.fail(err)
 	ps.withdraw()
-	ps.health()
-	if err := ps.write(ctx); err != nil {
-		return ctrl.Result{}, err
-	}
-	return after(wait), nil
+	return report(func() ctrl.Result { return after(wait) })
 }
 
 func (ps *pass) plan(ctx context.Context) (string, error) {

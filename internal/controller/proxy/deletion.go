@@ -23,44 +23,41 @@ func (ps *pass) deletion(ctx context.Context) (ctrl.Result, error) {
 		return ctrl.Result{}, nil
 	}
 	if ps.p.Annotations[v1alpha1.AnnotationSkipCleanup] == v1alpha1.LabelValueTrue {
-		return ps.skipCleanup(ctx)
+		return ps.commit(ctx, ps.skipCleanup(ctx))
 	}
 	if ps.p.Status.Instance == nil {
 		if err := ps.refresh(ctx); err != nil {
 			return ctrl.Result{}, err
 		}
 	}
+	if ps.resolveProvider(); ps.configured {
+		ctx = ps.discreetToo(ctx)
+	}
+	return ps.commit(ctx, ps.tearDown(ctx))
+}
+
+// tearDown decides the next step towards a Proxy without an instance.
+func (ps *pass) tearDown(ctx context.Context) outcome {
 	ps.p.Status.ReplacingSince = nil // what is deleted is not replaced any more
-	ps.leavePlace()
-	ps.resolveProvider()
 	if !ps.configured {
 		if ps.p.Status.Instance == nil {
 			return ps.removeFinalizer(ctx)
 		}
 		ps.provisioned(metav1.ConditionFalse, ps.blocked.reason, ps.blocked.message+". The Proxy cannot be deleted until then, because its instance may still exist")
-		ps.health()
-		if err := ps.write(ctx); err != nil {
-			return ctrl.Result{}, err
-		}
-		return ps.again(deletionRetryLimit), nil
+		return report(func() ctrl.Result { return ps.again(deletionRetryLimit) })
 	}
-	ctx = ps.discreetToo(ctx)
 	if ps.observe(ctx); busy(ps.err) {
 		ps.announceDeletion()
-		return ps.queue(ctx)
+		return ps.queue()
 	}
 	if left := ps.drainForDeletion(); left > 0 {
 		ps.provisioned(metav1.ConditionFalse, v1alpha1.ReasonDraining, "the Proxy is being deleted and accepts no new leases; waiting up to --drain-timeout for active leases to end")
-		ps.health()
-		if err := ps.write(ctx); err != nil {
-			return ctrl.Result{}, err
-		}
-		return ps.again(min(left, time.Second)), nil
+		return report(func() ctrl.Result { return ps.again(min(left, time.Second)) })
 	}
 	ps.withdraw()
 	todo := decide(ps.seen, true)
 	if todo == stepHold {
-		return ps.cannotRemove(ctx, ps.err)
+		return ps.cannotRemove(ps.err)
 	}
 	// Something on its way that cannot be seen cannot be deleted either.
 	removable := todo == stepDelete && ps.inst.Identity != ""
@@ -69,23 +66,21 @@ func (ps *pass) deletion(ctx context.Context) (ctrl.Result, error) {
 	} else {
 		ps.provisioned(metav1.ConditionFalse, v1alpha1.ReasonDeleting, removingMessage)
 	}
-	ps.health()
 	if todo == stepRelease {
-		return ps.release(ctx)
+		return outcome{effect: ps.release}
 	}
-	if err := ps.write(ctx); err != nil {
-		return ctrl.Result{}, err
-	}
-	if removable {
-		if left := ps.putOff(); left > 0 {
-			return ps.within(left), nil
+	return reportThen(func(ctx context.Context) outcome {
+		if removable {
+			if left := ps.putOff(); left > 0 {
+				return finish(ps.within(left))
+			}
+			if err := ps.delete(ctx, *ps.inst); err != nil {
+				return ps.notRemoved(v1alpha1.ReasonDeleting, err)
+			}
+			ps.accepted()
 		}
-		if err := ps.delete(ctx, *ps.inst); err != nil {
-			return ps.notRemoved(ctx, v1alpha1.ReasonDeleting, err)
-		}
-		ps.accepted()
-	}
-	return ps.poll(ps.r.Intervals.DeletionPoll), nil
+		return finish(ps.poll(ps.r.Intervals.DeletionPoll))
+	})
 }
 
 // announceDeletion takes the Proxy off the offer at once, however long its backend is not to be asked.
@@ -100,12 +95,12 @@ func (ps *pass) announceDeletion() {
 
 // release removes the finalizer once a live list shows nothing of this Proxy either; what it shows is deleted first.
 // Scopes that could not be read do not hold the release: the collector covers them. A clone does not either.
-func (ps *pass) release(ctx context.Context) (ctrl.Result, error) {
+func (ps *pass) release(ctx context.Context) outcome {
 	cctx, cancel := context.WithTimeout(ctx, ps.r.CallTimeout)
 	defer cancel()
 	listing, err := ps.handle.Provider.ListByTag(cctx)
 	if err != nil {
-		return ps.cannotRemove(ctx, err)
+		return ps.cannotRemove(err)
 	}
 	left := 0
 	for _, inst := range listing.Instances {
@@ -118,39 +113,37 @@ func (ps *pass) release(ctx context.Context) (ctrl.Result, error) {
 		}
 		if wait := ps.putOff(); wait > 0 {
 			ps.removing(v1alpha1.ReasonDeleting, removingMessage)
-			return ps.record(ctx, func() ctrl.Result { return ps.within(wait) })
+			return report(func() ctrl.Result { return ps.within(wait) })
 		}
 		if err := ps.delete(ctx, inst); err != nil {
-			return ps.notRemoved(ctx, v1alpha1.ReasonDeleting, err)
+			return ps.notRemoved(v1alpha1.ReasonDeleting, err)
 		}
 		ps.accepted()
 	}
 	if left == 0 {
 		return ps.removeFinalizer(ctx)
 	}
-	if err := ps.write(ctx); err != nil {
-		return ctrl.Result{}, err
-	}
-	return ps.poll(ps.r.Intervals.DeletionPoll), nil
+	return report(func() ctrl.Result { return ps.poll(ps.r.Intervals.DeletionPoll) })
 }
 
 // skipCleanup releases the object on the user's word and says what is left behind.
-func (ps *pass) skipCleanup(ctx context.Context) (ctrl.Result, error) {
+func (ps *pass) skipCleanup(ctx context.Context) outcome {
 	left := "cleanup was skipped because of the skip-cleanup annotation; the Proxy had no instance"
 	if ps.p.Status.Instance != nil {
 		left = fmt.Sprintf("cleanup was skipped because of the skip-cleanup annotation; instance %s (attempt %d) was not deleted and may still exist", ps.p.Status.ProviderID, ps.p.Status.Instance.Attempt)
 	}
-	res, err := ps.removeFinalizer(ctx)
-	if err == nil {
+	o := ps.removeFinalizer(ctx)
+	if o.err == nil {
 		ps.event(ctx, corev1.EventTypeWarning, "CleanupSkipped", "Delete", left)
 	}
-	return res, err
+	return o
 }
 
-func (ps *pass) removeFinalizer(ctx context.Context) (ctrl.Result, error) {
+func (ps *pass) removeFinalizer(ctx context.Context) outcome {
 	err := ps.patchMeta(ctx, func(p *v1alpha1.Proxy) { controllerutil.RemoveFinalizer(p, v1alpha1.FinalizerInstance) })
-	if err == nil {
-		ps.r.memory.forget(ps.key)
+	if err != nil {
+		return abort(err)
 	}
-	return ctrl.Result{}, err
+	ps.r.memory.forget(ps.key)
+	return finish(ctrl.Result{})
 }

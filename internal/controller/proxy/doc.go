@@ -1,14 +1,15 @@
-// Package proxy reconciles Proxy objects: it makes the instance of each exist, keeps it existing and removes it.
+// Package proxy reconciles Proxy objects: it creates the instance of each, keeps it running and removes it.
 //
-// A pass runs in a fixed order over one object in memory:
+// A pass works on one copy of the object, in a fixed order:
 //
-//	resolve   provider entry, credentials, cloud-init       (errors block acting, nothing else)
-//	observe   what stands under the recorded ID             → sight
-//	health    what the health engine says of it
-//	decide    sight → step, from the table in table.go
-//	write     one status write, resourceVersion-checked     (a conflict drops the pass)
-//	act       at most one backend call; only its error is written afterwards
+//	resolve   the provider, credentials and cloud-init; an error blocks changes, but not observing
+//	observe   the instance under the recorded ID, which gives a sight
+//	decide    the table in table.go maps the sight to a step, which stages conditions and returns an outcome
+//	commit    apply the health verdict, write the status, and run the outcome's effect (outcome.go)
 //
-// Nothing is created before {ID, attempt, requestedAt} is on record, and that write proves that the pass saw the newest
-// object: two processes that believe to lead cannot both create.
+// Every write is checked against the resourceVersion, and a conflict drops the pass. An effect returns another outcome, so that a
+// backend's error is written in the same way.
+//
+// Nothing is created before the status records {ID, attempt, requestedAt}. That write proves that the pass saw the newest object, so
+// two processes that both believe they lead cannot both create.
 package proxy

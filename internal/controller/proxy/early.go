@@ -62,6 +62,6 @@ func (ps *pass) earlyDeathWait() time.Duration {
 	if r == nil || r.Count < 2 {
 		return 0
 	}
-	wait := min(earlyWait<<min(r.Count-2, 20), earlyLimit)
+	wait := backoff{earlyWait, earlyLimit}.wait(int(r.Count) - 2)
 	return wait - ps.r.Clock.Since(r.LastTime.Time)
 }

@@ -1,7 +1,6 @@
 package proxy
 
 import (
-	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"strings"
@@ -26,20 +25,11 @@ const unprovenMessage = "waiting to confirm that the previous attempt left no in
 // failure is an error as a person sees it and as long as it asks to wait.
 type failure struct {
 	reason, message string
-	// first and limit bound the wait: it starts at first and doubles with every failure in a row.
-	first, limit time.Duration
+	backoff
 	// asked: the backend has asked for this wait.
 	asked bool
 	// shut: the gate of the backend's target is shut. It is the gate that keeps calls away until it opens, not the wait.
 	shut bool
-}
-
-// wait returns how long to wait after the n-th failure in a row, counted from 0.
-func (f failure) wait(n int) time.Duration {
-	if n > 20 {
-		return f.limit
-	}
-	return min(f.first<<n, f.limit)
 }
 
 // failureOf classifies err, and counts it: the one place where an error's class turns into a reason and a wait.
@@ -122,11 +112,10 @@ func (ps *pass) gateHolds(l *v1alpha1.Latch) (yes bool) {
 }
 
 // unavailable ends a pass that could not even ask for an instance. Nothing is latched.
-func (ps *pass) unavailable(ctx context.Context, err error) (ctrl.Result, error) {
+func (ps *pass) unavailable(err error) outcome {
 	f := ps.failureOf(err)
 	ps.provisioned(metav1.ConditionFalse, f.reason, f.message)
-	ps.health()
-	return ps.record(ctx, func() ctrl.Result { return ps.tryAgain(f) })
+	return report(func() ctrl.Result { return ps.tryAgain(f) })
 }
 
 // moved reports whether something has changed since the failure on record, or a person has asked for another instance since.

@@ -63,7 +63,6 @@ func (ps *pass) verdict(v fleet.Verdict) {
 	if v.Health == fleet.Healthy {
 		if st.ReplacingSince != nil && st.DrainingSince == nil {
 			st.ReplacingSince = nil // the new one works: the place is free for the next
-			ps.leavePlace()
 		}
 		st.LatencyMillis = ptr.To(v.Latency.Milliseconds())
 	}

@@ -27,12 +27,16 @@ func (ps *pass) managed(ctx context.Context) (ctrl.Result, error) {
 		return ctrl.Result{}, err
 	}
 	ctx = ps.discreet(ctx)
+	return ps.commit(ctx, ps.look(ctx))
+}
+
+// look observes the instance, unless that is pointless, and decides.
+func (ps *pass) look(ctx context.Context) outcome {
 	if !ps.configured {
-		return ps.unmanaged(ctx)
+		return ps.unmanaged()
 	}
 	if ps.stillStopped() {
-		ps.health()
-		return ps.record(ctx, ps.nextTurn)
+		return report(ps.nextTurn)
 	}
 	ps.observe(ctx)
 	return ps.act(ctx)
@@ -46,33 +50,33 @@ func (ps *pass) untouched() (yes bool) {
 }
 
 // act does what the table says about what was seen.
-func (ps *pass) act(ctx context.Context) (ctrl.Result, error) {
+func (ps *pass) act(ctx context.Context) outcome {
 	if busy(ps.err) {
-		return ps.queue(ctx)
+		return ps.queue()
 	}
 	switch decide(ps.seen, false) {
 	case stepSettle:
 		if ps.wornOut() {
-			return inSpan(ctx, spanReplace, ps.replace)
+			return ps.spanned(spanReplace, ps.replace)
 		}
 		if ps.takeAddress(); ps.worn() {
-			return inSpan(ctx, spanReplace, ps.replace)
+			return ps.spanned(spanReplace, ps.replace)
 		}
 		if ps.unsure && ps.p.Status.DrainingSince != nil {
-			return ps.pause(ctx)
+			return ps.pause()
 		}
-		return ps.settle(ctx)
+		return ps.settle()
 	case stepReplace:
-		return inSpan(ctx, spanReplace, ps.replace)
+		return ps.spanned(spanReplace, ps.replace)
 	case stepReplaceDead:
-		return ps.replaceDead(ctx, "stopped")
+		return ps.replaceDead("stopped")
 	case stepPoll:
 		if ps.overdue() {
-			return ps.giveUp(ctx, "did not start within "+ps.r.Intervals.Provisioning.String())
+			return ps.giveUp("did not start within " + ps.r.Intervals.Provisioning.String())
 		}
-		return ps.wait(ctx)
+		return ps.wait()
 	case stepAwait:
-		return ps.wait(ctx)
+		return ps.wait()
 	case stepResume:
 		return ps.resume(ctx)
 	case stepCreateNext:
@@ -80,29 +84,28 @@ func (ps *pass) act(ctx context.Context) (ctrl.Result, error) {
 	case stepRetryLater:
 		return ps.retryLater(ctx)
 	case stepGiveUp:
-		return ps.giveUp(ctx, "failed")
+		return ps.giveUp("failed")
 	case stepDelete:
-		return ps.discard(ctx, "belongs to an earlier attempt")
+		return ps.discard("belongs to an earlier attempt")
 	case stepRestored:
 		return ps.takeOver(ctx)
 	case stepHold, stepRelease:
 		// The table releases no living Proxy; to hold it is the safe reading of anything else.
 	}
-	return ps.hold(ctx)
+	return ps.hold()
 }
 
 // unmanaged leaves everything as it is while the provider entry is missing.
-func (ps *pass) unmanaged(ctx context.Context) (ctrl.Result, error) {
+func (ps *pass) unmanaged() outcome {
 	ps.keepProvisioned(ps.blocked.reason, "the instance is unmanaged: "+ps.blocked.message)
 	if ps.p.Status.Instance == nil {
 		ps.provisioned(metav1.ConditionFalse, ps.blocked.reason, ps.blocked.message)
 	}
-	ps.health()
-	return ps.record(ctx, ps.steady)
+	return report(ps.steady)
 }
 
 // settle takes a running instance over into the status.
-func (ps *pass) settle(ctx context.Context) (ctrl.Result, error) {
+func (ps *pass) settle() outcome {
 	ps.takeAddress()
 	ps.cancelReplacement()
 	if ps.blocked != nil {
@@ -115,14 +118,12 @@ func (ps *pass) settle(ctx context.Context) (ctrl.Result, error) {
 		}
 		ps.provisioned(metav1.ConditionTrue, v1alpha1.ReasonCreated, message)
 	}
-	ps.health()
-	if left, wears := ps.wears(ps.p); wears && left > 0 {
-		ps.soon(left)
-	}
-	if err := ps.write(ctx); err != nil {
-		return ctrl.Result{}, err
-	}
-	return ps.rotate(ctx, ps.removeStrays, func(f failure) ctrl.Result { return ps.retry(f, ps.failed()) })
+	return reportThen(func(ctx context.Context) outcome {
+		if left, wears := ps.wears(ps.p); wears && left > 0 {
+			ps.soon(left)
+		}
+		return ps.rotate(ctx, ps.removeStrays, func(f failure) ctrl.Result { return ps.retry(f, ps.failed()) })
+	})
 }
 
 func (ps *pass) takeAddress() {
@@ -152,15 +153,15 @@ func (ps *pass) overdue() bool {
 
 // giveUp ends an instance that does not get on. One that never ran is discarded; one that did takes its turn like those
 // that stopped, for a backend may reboot or evict everything at once.
-func (ps *pass) giveUp(ctx context.Context, why string) (ctrl.Result, error) {
+func (ps *pass) giveUp(why string) outcome {
 	if ps.p.Status.Instance.Ran {
-		return ps.replaceDead(ctx, why)
+		return ps.replaceDead(why)
 	}
-	return ps.discard(ctx, why)
+	return ps.discard(why)
 }
 
 // wait polls an instance that is on its way up or down.
-func (ps *pass) wait(ctx context.Context) (ctrl.Result, error) {
+func (ps *pass) wait() outcome {
 	ps.withdraw()
 	reason := v1alpha1.ReasonProvisioning
 	if ps.seen == sightDeleting || ps.p.Status.DrainingSince != nil {
@@ -174,10 +175,11 @@ func (ps *pass) wait(ctx context.Context) (ctrl.Result, error) {
 	default: // the failure on record says more than that there is nothing to be seen, or that its rest is being removed
 		ps.unstick()
 	}
-	ps.health()
-	if err := ps.write(ctx); err != nil {
-		return ctrl.Result{}, err
-	}
+	return report(ps.nextPoll)
+}
+
+// nextPoll schedules the next poll of an instance that is being created or deleted.
+func (ps *pass) nextPoll() ctrl.Result {
 	limit := ps.r.Intervals.ProvisioningPoll
 	if ps.seen == sightDeleting {
 		limit = ps.r.Intervals.DeletionPoll
@@ -188,19 +190,15 @@ func (ps *pass) wait(ctx context.Context) (ctrl.Result, error) {
 		// disturb a backend that has said to wait; should something come up after all, the list shows it.
 		next = after(left)
 	}
-	return next, nil
+	return next
 }
 
 // hold touches nothing and says why.
-func (ps *pass) hold(ctx context.Context) (ctrl.Result, error) {
+func (ps *pass) hold() outcome {
 	switch ps.seen {
 	case sightUnknown:
 		ps.keepProvisioned(v1alpha1.ReasonProvisioning, ps.describe("the instance is in a state that the operator does not recognize, so the operator is not changing it"))
-		ps.health()
-		if err := ps.write(ctx); err != nil {
-			return ctrl.Result{}, err
-		}
-		return ps.poll(ps.r.Intervals.ProvisioningPoll), nil
+		return report(func() ctrl.Result { return ps.poll(ps.r.Intervals.ProvisioningPoll) })
 	default:
 		f := ps.failureOf(ps.err)
 		if ps.seen == sightConflict || ps.seen == sightConflictEarly {
@@ -210,22 +208,17 @@ func (ps *pass) hold(ctx context.Context) (ctrl.Result, error) {
 		} else {
 			ps.keepProvisioned(f.reason, f.message)
 		}
-		ps.health()
-		if err := ps.write(ctx); err != nil {
-			return ctrl.Result{}, err
-		}
-		return ps.tryAgain(f), nil
+		return report(func() ctrl.Result { return ps.tryAgain(f) })
 	}
 }
 
 // discard deletes an instance that never served, for a new attempt to take its place.
-func (ps *pass) discard(ctx context.Context, why string) (ctrl.Result, error) {
+func (ps *pass) discard(why string) outcome {
 	ps.withdraw()
 	if ps.blocked != nil {
 		// Without what a new instance needs, removing the old one would only lose what it may still tell.
 		ps.provisioned(metav1.ConditionFalse, ps.blocked.reason, ps.blocked.message)
-		ps.health()
-		return ps.record(ctx, ps.steady)
+		return report(ps.steady)
 	}
 	switch {
 	case ps.seen != sightFailedLeft:
@@ -234,27 +227,22 @@ func (ps *pass) discard(ctx context.Context, why string) (ctrl.Result, error) {
 		ps.late = true
 		ps.fail(ps.inst.Err)
 	} // else the failure is on record
-	ps.health()
-	return ps.remove(ctx)
+	return ps.remove()
 }
 
 // takeOver corrects a record that was restored from an older state.
-func (ps *pass) takeOver(ctx context.Context) (ctrl.Result, error) {
+func (ps *pass) takeOver(ctx context.Context) outcome {
 	found := ps.inst.Marks.Attempt
 	if err := ps.refresh(ctx); err != nil {
-		return ctrl.Result{}, err
+		return abort(err)
 	}
 	rec := ps.p.Status.Instance
 	if !ps.p.DeletionTimestamp.IsZero() || rec == nil || rec.Attempt >= found || ps.p.Status.ProviderID != ps.inst.ID {
-		return ctrl.Result{}, conflict(ps.key.Name, "the cache is behind")
+		return abort(conflict(ps.key.Name, "the cache is behind"))
 	}
 	rec.Attempt, rec.RequestedAt, rec.Ran = found, ps.now(), false
 	ps.provisioned(metav1.ConditionFalse, v1alpha1.ReasonProvisioning, fmt.Sprintf("found an instance that is newer than the status, for example after a restore from backup; adopting it as attempt %d", found))
-	ps.health()
-	if err := ps.writeToAct(ctx); err != nil {
-		return ctrl.Result{}, err
-	}
-	return ps.poll(ps.r.Intervals.ProvisioningPoll), nil
+	return outcome{write: writeConfirmed, requeue: func() ctrl.Result { return ps.poll(ps.r.Intervals.ProvisioningPoll) }}
 }
 
 // withdraw takes the address back: nothing may be offered under it any more.

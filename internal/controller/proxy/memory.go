@@ -29,9 +29,8 @@ type entry struct {
 	notBefore time.Time
 	// refused counts busy passes in a row.
 	refused int
-	// failures counts errors in a row that leave no latch (observing, deleting), waitsUntil is the end of the last one's wait.
-	failures   int
-	waitsUntil time.Time
+	// streak counts the errors that leave no latch, such as those of a Get.
+	streak
 	// written is when this process last wrote the status, messageWritten when it last wrote messages alone.
 	written, messageWritten time.Time
 	// handedAttempt and handedRevision say which credentials this process gave to which instance.
@@ -61,12 +60,10 @@ type removal struct {
 	of record
 	// sent: the backend was asked to remove the instance, accepted: it said at last that it would.
 	sent, accepted bool
-	// failures counts deletions in a row that were refused, why is the last refusal, "" once one was accepted. The next one
-	// waits for until, as long as the Proxy asks for the same.
-	failures int
-	why      string
-	until    time.Time
-	asked    string
+	// streak counts rejected deletions, and why is the last rejection ("" once one was accepted). The next deletion waits for the
+	// streak, as long as the Proxy asks for the same.
+	streak
+	why, asked string
 	// worn: the instance was withdrawn for being Unhealthy, which nobody can tell of an instance without an address.
 	worn bool
 }
@@ -83,6 +80,14 @@ func (m *memory) with(key types.NamespacedName, f func(*entry)) {
 		m.entries[key] = e
 	}
 	f(e)
+}
+
+func (m *memory) ifKnown(key types.NamespacedName, f func(*entry)) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if e := m.entries[key]; e != nil {
+		f(e)
+	}
 }
 
 // removal gives f what is known of the removal of the instance of that record.
@@ -181,23 +186,15 @@ func (m *memory) waitsStopped(key types.NamespacedName, attempt int64) (yes bool
 	return yes
 }
 
-// failed returns how many errors came before this one, in a row. One that comes before the wait of the last is over does
-// not count: somebody else's edit has brought the pass forward.
+// failed counts an error and returns how many came before it in a row.
 func (m *memory) failed(key types.NamespacedName, now time.Time) (n int) {
-	m.with(key, func(e *entry) {
-		if e.failures > 0 && now.Before(e.waitsUntil) {
-			n = e.failures - 1
-			return
-		}
-		n = e.failures
-		e.failures++
-	})
+	m.with(key, func(e *entry) { n = e.fail(now) })
 	return n
 }
 
 // waits records until when the next try after an error is put off.
 func (m *memory) waits(key types.NamespacedName, until time.Time) {
-	m.with(key, func(e *entry) { e.waitsUntil = until })
+	m.with(key, func(e *entry) { e.until = until })
 }
 
 // claim drops what is known of another object of the same name.

@@ -154,7 +154,7 @@ func (ps *pass) steady() ctrl.Result {
 // poll asks for another look; the wait starts at one second and doubles up to limit while the sight stays the same.
 func (ps *pass) poll(limit time.Duration) ctrl.Result {
 	n := ps.r.memory.looked(ps.key, ps.seen)
-	return ps.again(min(time.Second<<min(n, 10), limit))
+	return ps.again(backoff{time.Second, limit}.wait(n))
 }
 
 // jitter spreads d by ten percent either way, so that a fleet made at once is not polled at once.

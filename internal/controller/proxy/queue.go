@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	ctrl "sigs.k8s.io/controller-runtime"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
@@ -21,18 +20,13 @@ func busy(err error) bool { return provider.Reason(err) == provider.ReasonBusy }
 
 // queue ends a pass whose target is busy; the worker is free for Proxies of other targets. That is no failure and nothing
 // to tell: only another health or a lost address is written.
-func (ps *pass) queue(ctx context.Context) (ctrl.Result, error) {
-	ps.health()
-	if ps.news() {
-		if err := ps.write(ctx); err != nil {
-			return ctrl.Result{}, err
+func (ps *pass) queue() outcome {
+	return outcome{write: writeUrgent, requeue: func() ctrl.Result {
+		if left := provider.RetryAfter(ps.err); left > 0 {
+			return after(left)
 		}
-	}
-	if left := provider.RetryAfter(ps.err); left > 0 {
-		return after(left), nil
-	}
-	n := ps.r.memory.crowded(ps.key)
-	return ps.again(min(queueFirst<<min(n, 10), queueLimit)), nil
+		return ps.again(backoff{queueFirst, queueLimit}.wait(ps.r.memory.crowded(ps.key)))
+	}}
 }
 
 // news reports whether the staged status says other things than before of what is offered.
@@ -44,22 +38,13 @@ func (ps *pass) news() bool {
 }
 
 // reserve takes the place at the target in which an instance is going to be created, before the intent is put on record:
-// an intent whose Create is then refused would have to be written again. ok is false when the pass has ended instead.
-func (ps *pass) reserve(ctx context.Context, id string, attempt int64) (res ctrl.Result, ok bool, err error) {
+// an intent whose Create is then refused would have to be written again.
+func (ps *pass) reserve(ctx context.Context, id string, attempt int64) error {
 	ref := provider.Ref{ID: id, UID: string(ps.p.UID), Attempt: attempt, RequestedAt: ps.now().Time}
-	if err = instrument.Reserve(ctx, ps.handle.Provider, ref); err == nil && instrument.Silent(ps.handle.Provider, ref) {
-		err = ps.canary(ctx, ref)
+	if err := instrument.Reserve(ctx, ps.handle.Provider, ref); err != nil || !instrument.Silent(ps.handle.Provider, ref) {
+		return err
 	}
-	switch {
-	case err == nil:
-		return ctrl.Result{}, true, nil
-	case !busy(err):
-		res, err = ps.unavailable(ctx, err)
-		return res, false, err
-	}
-	ps.provisioned(metav1.ConditionFalse, v1alpha1.ReasonReplacing, "the instance no longer exists; creation of a new one is queued")
-	res, err = ps.queue(ctx)
-	return res, false, err
+	return ps.canary(ctx, ref)
 }
 
 // canary tries a silent target with a read, and returns an error while it stays silent; what it answers is of no account. A Create

@@ -88,19 +88,18 @@ func (ps *pass) putOff() (left time.Duration) {
 func (ps *pass) asked() string { return fmt.Sprint(ps.p.Generation, "/", ps.replaceValue()) }
 
 // remove puts the staged status on record and deletes what was seen.
-func (ps *pass) remove(ctx context.Context) (ctrl.Result, error) {
+func (ps *pass) remove() outcome {
 	if left := ps.putOff(); left > 0 {
-		return ps.record(ctx, func() ctrl.Result { return ps.within(left) })
+		return report(func() ctrl.Result { return ps.within(left) })
 	}
-	if err := ps.writeToAct(ctx); err != nil {
-		return ctrl.Result{}, err
-	}
-	ps.removal(func(r *removal) { r.sent = true })
-	if err := ps.delete(ctx, *ps.inst); err != nil {
-		return ps.notRemoved(ctx, v1alpha1.ReasonReplacing, err)
-	}
-	ps.accepted()
-	return ps.poll(ps.r.Intervals.DeletionPoll), nil
+	return confirmThen(func(ctx context.Context) outcome {
+		ps.removal(func(r *removal) { r.sent = true })
+		if err := ps.delete(ctx, *ps.inst); err != nil {
+			return ps.notRemoved(v1alpha1.ReasonReplacing, err)
+		}
+		ps.accepted()
+		return finish(ps.poll(ps.r.Intervals.DeletionPoll))
+	})
 }
 
 // accepted ends a row of refusals.
@@ -118,20 +117,15 @@ func (ps *pass) delete(ctx context.Context, inst provider.Instance) error {
 }
 
 // notRemoved shows why a backend refuses to delete and tries again with growing waits.
-func (ps *pass) notRemoved(ctx context.Context, reason string, err error) (ctrl.Result, error) {
+func (ps *pass) notRemoved(reason string, err error) outcome {
 	if busy(err) {
 		ps.err = err
-		return ps.queue(ctx)
+		return ps.queue()
 	}
 	f := ps.removalFailure(err)
 	now := ps.r.Clock.Now()
 	n := 0
-	ps.removal(func(r *removal) {
-		if r.failures == 0 || !now.Before(r.until) {
-			r.failures++ // else an edit has brought this try forward, and does not count
-		}
-		n = r.failures - 1
-	})
+	ps.removal(func(r *removal) { n = r.fail(now) })
 	wait := ps.r.jitter(f.wait(n))
 	if f.asked {
 		wait = ps.retry(f, n).RequeueAfter
@@ -145,20 +139,18 @@ func (ps *pass) notRemoved(ctx context.Context, reason string, err error) (ctrl.
 		}
 	})
 	ps.stuck(reason, f.message)
-	ps.health()
-	return ps.record(ctx, func() ctrl.Result { return ps.within(wait) })
+	return report(func() ctrl.Result { return ps.within(wait) })
 }
 
 // cannotRemove shows why it cannot be seen what is to be removed and looks again with growing waits.
-func (ps *pass) cannotRemove(ctx context.Context, err error) (ctrl.Result, error) {
+func (ps *pass) cannotRemove(err error) outcome {
 	if busy(err) {
 		ps.err = err
-		return ps.queue(ctx)
+		return ps.queue()
 	}
 	f := ps.removalFailure(err)
 	ps.stuck(v1alpha1.ReasonDeleting, f.message)
-	ps.health()
-	return ps.record(ctx, func() ctrl.Result { return ps.tryAgain(f) })
+	return report(func() ctrl.Result { return ps.tryAgain(f) })
 }
 
 // removalFailure is failureOf for what keeps an instance from being removed: of whatever class it is, somebody waits for it.

@@ -23,22 +23,22 @@ const (
 
 // replace exchanges a running instance that is not as desired. Until a new one can be made and it is its turn, the old one
 // keeps serving.
-func (ps *pass) replace(ctx context.Context) (ctrl.Result, error) {
+func (ps *pass) replace(ctx context.Context) outcome {
 	ps.takeAddress()
 	if ps.blocked != nil {
 		ps.cancelReplacement()
-		return ps.keepServing(ctx, ps.blocked.reason+": "+ps.blocked.message, ps.steady)
+		return ps.keepServing(ps.blocked.reason+": "+ps.blocked.message, ps.steady)
 	}
 	// Also while it drains: the spec may have changed again, to what cannot be made.
 	_, err := ps.plan(ctx)
 	if busy(err) {
 		ps.err = err
-		return ps.queue(ctx)
+		return ps.queue()
 	}
 	if err != nil {
 		ps.cancelReplacement()
 		f := ps.failureOf(err)
-		return ps.keepServing(ctx, "the current instance keeps serving because a replacement cannot be created: "+f.message, func() ctrl.Result { return ps.tryAgain(f) })
+		return ps.keepServing("the current instance keeps serving because a replacement cannot be created: "+f.message, func() ctrl.Result { return ps.tryAgain(f) })
 	}
 	ps.r.memory.succeeded(ps.key)
 	if ps.withdrawn() {
@@ -47,7 +47,7 @@ func (ps *pass) replace(ctx context.Context) (ctrl.Result, error) {
 	if ps.p.Status.DrainingSince == nil {
 		followed := ps.p.Status.ReplacingSince != nil
 		if !ps.takePlace() {
-			return ps.keepServing(ctx, waitingMessage, ps.nextTurn)
+			return ps.keepServing(waitingMessage, ps.nextTurn)
 		}
 		if ps.listed {
 			// Whoever acts must have seen the instance itself.
@@ -55,7 +55,6 @@ func (ps *pass) replace(ctx context.Context) (ctrl.Result, error) {
 			ps.get(ctx, ref)
 			if ps.compare(); ps.seen != sightDrifted && (ps.seen != sightRunning || !ps.worn()) {
 				ps.p.Status.ReplacingSince = nil
-				ps.leavePlace()
 				return ps.act(ctx)
 			}
 		}
@@ -65,33 +64,26 @@ func (ps *pass) replace(ctx context.Context) (ctrl.Result, error) {
 		}
 	}
 	ps.provisioned(metav1.ConditionFalse, v1alpha1.ReasonDraining, ps.drainingMessage())
-	ps.health()
-	if err := ps.writeToAct(ctx); err != nil {
-		ps.leavePlace()
-		return ctrl.Result{}, err
-	}
-	return ps.drained(ctx)
+	return confirmThen(ps.drained)
 }
 
 // drained removes an instance whose withdrawal is on record, so that a restart cannot forget it, once its leases have ended;
 // from here on nothing new is granted.
-func (ps *pass) drained(ctx context.Context) (ctrl.Result, error) {
+func (ps *pass) drained(context.Context) outcome {
 	live := ps.r.Leases.Withdraw(ps.leaseKey())
 	if left := ps.r.Intervals.Drain - ps.r.Clock.Since(ps.p.Status.DrainingSince.Time); live > 0 && left > 0 {
 		if ps.withdrawn() { // it booted again meanwhile, and lost its address by that
 			ps.withdraw()
 			ps.provisioned(metav1.ConditionFalse, v1alpha1.ReasonDraining, ps.drainingMessage())
-			ps.health()
 		}
-		return ps.record(ctx, func() ctrl.Result { return ps.again(min(left, time.Second)) })
+		return report(func() ctrl.Result { return ps.again(min(left, time.Second)) })
 	}
 	ps.withdraw()
 	ps.removing(v1alpha1.ReasonReplacing, "the instance is being deleted and recreated")
-	ps.health()
 	if ps.seen == sightRunning {
 		ps.removal(func(r *removal) { r.worn = true })
 	}
-	return ps.remove(ctx)
+	return ps.remove()
 }
 
 // withdrawn reports whether it is on record that the instance is being replaced and has no address any more. It does not get
@@ -117,22 +109,21 @@ func (ps *pass) why() string {
 
 // keepServing leaves the instance in place and says why. Changed credentials reach it all the same: a password that has leaked must
 // not last for as long as a roll-out is stuck. Only ps.blocked holds them back, as it does every update.
-func (ps *pass) keepServing(ctx context.Context, why string, next func() ctrl.Result) (ctrl.Result, error) {
+func (ps *pass) keepServing(why string, next func() ctrl.Result) outcome {
 	if ps.blocked == nil && ps.handoverFailed() {
 		why = meta.FindStatusCondition(ps.base.Status.Conditions, v1alpha1.ConditionProvisioned).Message
 	}
 	ps.provisioned(metav1.ConditionTrue, v1alpha1.ReasonUpdateBlocked, why)
-	ps.health()
-	if err := ps.write(ctx); err != nil {
-		return ctrl.Result{}, err
-	}
-	return ps.rotate(ctx, func(context.Context) (ctrl.Result, error) { return next(), nil }, func(f failure) ctrl.Result {
+	failed := func(f failure) ctrl.Result {
 		if f.asked {
 			return ps.retry(f, 0)
 		}
 		// No backoff, which would put off the replacement that brings them, too; nor that of a Plan that fails, which is hours.
 		ps.soon(turnPoll)
 		return next()
+	}
+	return reportThen(func(ctx context.Context) outcome {
+		return ps.rotate(ctx, func(context.Context) outcome { return finish(next()) }, failed)
 	})
 }
 
@@ -145,37 +136,29 @@ func (ps *pass) cancelReplacement() {
 		return
 	}
 	ps.p.Status.DrainingSince, ps.p.Status.ReplacingSince = nil, nil
-	ps.leavePlace()
 	ps.removal(func(r *removal) { r.failures, r.why, r.worn = 0, "", false })
 	ps.r.Leases.Readmit(ps.leaseKey())
 }
 
 // replaceDead exchanges an instance that does not run any more, for the reason that dead names. It serves nobody, yet it takes its turn like the others: a backend that
 // stops everything must not empty the fleet.
-func (ps *pass) replaceDead(ctx context.Context, dead string) (ctrl.Result, error) {
+func (ps *pass) replaceDead(dead string) outcome {
 	ps.withdraw()
 	if ps.blocked != nil {
 		ps.provisioned(metav1.ConditionFalse, ps.blocked.reason, ps.blocked.message)
-		ps.health()
-		return ps.record(ctx, ps.steady)
+		return report(ps.steady)
 	}
 	if ps.p.Status.DrainingSince == nil {
 		if !ps.takePlace() {
 			ps.r.memory.waitStopped(ps.key, ps.inst.Marks.Attempt)
 			ps.provisioned(metav1.ConditionFalse, v1alpha1.ReasonReplacing, "the instance "+dead+"; "+waitingMessage)
-			ps.health()
-			return ps.record(ctx, ps.nextTurn)
+			return report(ps.nextTurn)
 		}
 		ps.p.Status.DrainingSince = ptr.To(ps.now())
 		ps.noteDeath(ps.inst.CreatedAt)
 	}
 	ps.removing(v1alpha1.ReasonReplacing, ps.describe("the instance "+dead+"; it is being deleted and recreated"))
-	ps.health()
-	res, err := ps.remove(ctx)
-	if err != nil {
-		ps.leavePlace()
-	}
-	return res, err
+	return ps.remove()
 }
 
 // drainForDeletion withdraws an instance that is to be deleted and returns how long its leases may still hold that back.

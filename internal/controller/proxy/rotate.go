@@ -27,35 +27,31 @@ func (ps *pass) handoverFailed() bool {
 // rotate hands changed credentials to a running instance whose provider can take them. What this process handed over it
 // remembers; after a restart it does so once more, for the call is idempotent and nothing on record tells. The pass goes on with then,
 // or ends as failed says.
-func (ps *pass) rotate(ctx context.Context, then func(context.Context) (ctrl.Result, error), failed func(failure) ctrl.Result) (ctrl.Result, error) {
+func (ps *pass) rotate(ctx context.Context, then action, failed func(failure) ctrl.Result) outcome {
 	ref, ok := ps.ref()
 	updater, can := instrument.As[provider.CredentialUpdater](ps.handle.Provider)
 	if !ok || !can || ps.creds == nil || ps.blocked != nil || ps.r.memory.handed(ps.key, ref.Attempt) == ps.creds.Revision {
 		return then(ctx)
 	}
-	if err := ps.writeToAct(ctx); err != nil {
-		return ctrl.Result{}, err
-	}
-	cctx, cancel := context.WithTimeout(ctx, ps.r.CallTimeout)
-	defer cancel()
-	// A call that fails may have had its effect: if the Secret is changed back then, that has to be handed over, too.
-	ps.r.memory.hand(ps.key, ref.Attempt, "")
-	switch err := updater.UpdateCredentials(cctx, ref, *ps.creds); {
-	case busy(err):
-		return ps.queue(ctx)
-	case ps.seen == sightDrifted && provider.Reason(err) == provider.ReasonCreatedWithoutCredentials:
-		// spec.auth is new, which is what the instance waits to be replaced for.
-	case err != nil:
-		f := ps.failureOf(err)
-		ps.keepProvisioned(f.reason, handoverFailed+f.message)
-		if err := ps.write(ctx); err != nil {
-			return ctrl.Result{}, err
+	return confirmThen(func(ctx context.Context) outcome {
+		cctx, cancel := context.WithTimeout(ctx, ps.r.CallTimeout)
+		defer cancel()
+		// A call that fails may have had its effect: if the Secret is changed back then, that has to be handed over, too.
+		ps.r.memory.hand(ps.key, ref.Attempt, "")
+		switch err := updater.UpdateCredentials(cctx, ref, *ps.creds); {
+		case busy(err):
+			return ps.queue()
+		case ps.seen == sightDrifted && provider.Reason(err) == provider.ReasonCreatedWithoutCredentials:
+			// spec.auth is new, which is what the instance waits to be replaced for.
+		case err != nil:
+			f := ps.failureOf(err)
+			ps.keepProvisioned(f.reason, handoverFailed+f.message)
+			return report(func() ctrl.Result { return failed(f) })
 		}
-		return failed(f), nil
-	}
-	if ps.handoverFailed() {
-		ps.soon(time.Second) // for the status to stop saying so
-	}
-	ps.r.memory.hand(ps.key, ref.Attempt, ps.creds.Revision)
-	return then(ctx)
+		if ps.handoverFailed() {
+			ps.soon(time.Second) // for the status to stop saying so
+		}
+		ps.r.memory.hand(ps.key, ref.Attempt, ps.creds.Revision)
+		return then(ctx)
+	})
 }

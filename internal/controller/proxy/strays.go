@@ -11,25 +11,25 @@ import (
 // removeStrays deletes instances of this Proxy that a list showed under other IDs than the recorded one. The order is the
 // safety: the list came first, then the record is read live, then the recorded instance is asked for; only if that one
 // exists is another one surplus.
-func (ps *pass) removeStrays(ctx context.Context) (ctrl.Result, error) {
+func (ps *pass) removeStrays(ctx context.Context) outcome {
 	ref, ok := ps.ref()
 	if !ok {
-		return ps.steady(), nil
+		return finish(ps.steady())
 	}
 	strays := ps.strays(ref)
 	if len(strays) == 0 {
 		ps.r.memory.succeeded(ps.key)
-		return ps.steady(), nil
+		return finish(ps.steady())
 	}
 	live, err := ps.live(ctx)
 	if err != nil {
-		return ctrl.Result{}, err
+		return abort(err)
 	}
 	if live.UID != ps.p.UID || live.ResourceVersion != ps.p.ResourceVersion {
-		return ctrl.Result{}, conflict(ps.key.Name, "the object changed during this reconcile")
+		return abort(conflict(ps.key.Name, "the object changed during this reconcile"))
 	}
 	if !ps.recordedExists(ctx, ref) {
-		return ps.poll(ps.r.Intervals.ProvisioningPoll), nil
+		return finish(ps.poll(ps.r.Intervals.ProvisioningPoll))
 	}
 	for _, inst := range strays {
 		if inst.State == provider.StateDeleting {
@@ -39,12 +39,12 @@ func (ps *pass) removeStrays(ctx context.Context) (ctrl.Result, error) {
 			"provider", ps.handle.Name, "providerID", inst.ID, "attempt", inst.Marks.Attempt, "recorded", ref.ID)
 		if err := ps.delete(ctx, inst); busy(err) {
 			ps.err = err
-			return ps.queue(ctx)
+			return ps.queue()
 		} else if err != nil {
-			return ps.retry(ps.failureOf(err), ps.failed()), nil
+			return finish(ps.retry(ps.failureOf(err), ps.failed()))
 		}
 	}
-	return ps.again(ps.r.Intervals.DriftPoll), nil
+	return finish(ps.again(ps.r.Intervals.DriftPoll))
 }
 
 // strays returns what removeStrays is about.

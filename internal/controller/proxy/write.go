@@ -10,7 +10,6 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
-	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
@@ -55,14 +54,6 @@ func (ps *pass) turned() (turned, stuck bool) {
 	before := meta.FindStatusCondition(ps.base.Status.Conditions, v1alpha1.ConditionProvisioned)
 	now := meta.FindStatusCondition(ps.p.Status.Conditions, v1alpha1.ConditionProvisioned)
 	return isStuck(before) != isStuck(now), isStuck(now)
-}
-
-// record writes the staged status and then asks for what next says: the write may have put a message off.
-func (ps *pass) record(ctx context.Context, next func() ctrl.Result) (ctrl.Result, error) {
-	if err := ps.write(ctx); err != nil {
-		return ctrl.Result{}, err
-	}
-	return next(), nil
 }
 
 // lastWording returns since when the wording of the status counts as told: messages that come from a backend's progress
