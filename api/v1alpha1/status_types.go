@@ -1,8 +1,6 @@
 package v1alpha1
 
-import (
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-)
+import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 // Phase sums a Proxy up for people. Programs wait on the Ready condition.
 type Phase string
@@ -74,13 +72,20 @@ type ProxyStatus struct {
 	// +kubebuilder:validation:Pattern=`^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}[.][0-9]{6}Z$`
 	// +optional
 	DrainingSince *metav1.MicroTime `json:"drainingSince,omitempty"`
-	// replacingSince is when the replacement of the instance began. While it is set, the Proxy occupies one of the
-	// provider's --max-replacing slots. It is cleared when the new instance is healthy.
+	// replacingSince is when the replacement of a running instance began. While it is set, the Proxy occupies one of the
+	// --max-replacing rollout slots of its provider and namespace. It is cleared when the new instance is healthy.
 	// +kubebuilder:validation:Type=string
 	// +kubebuilder:validation:Format=date-time
 	// +kubebuilder:validation:Pattern=`^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}[.][0-9]{6}Z$`
 	// +optional
 	ReplacingSince *metav1.MicroTime `json:"replacingSince,omitempty"`
+	// recoveringSince is when the replacement of a dead instance began. While it is set, the Proxy occupies one of the
+	// --max-replacing recovery slots of its provider and namespace. It is cleared when the new instance runs or the replacement fails.
+	// +kubebuilder:validation:Type=string
+	// +kubebuilder:validation:Format=date-time
+	// +kubebuilder:validation:Pattern=`^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}[.][0-9]{6}Z$`
+	// +optional
+	RecoveringSince *metav1.MicroTime `json:"recoveringSince,omitempty"`
 	// latch records a failed creation. It delays the next attempt until nextRetryTime, or until the spec or the
 	// configuration changes.
 	// +optional

@@ -471,6 +471,10 @@ func (in *ProxyStatus) DeepCopyInto(out *ProxyStatus) {
 		in, out := &in.ReplacingSince, &out.ReplacingSince
 		*out = (*in).DeepCopy()
 	}
+	if in.RecoveringSince != nil {
+		in, out := &in.RecoveringSince, &out.RecoveringSince
+		*out = (*in).DeepCopy()
+	}
 	if in.Latch != nil {
 		in, out := &in.Latch, &out.Latch
 		*out = new(Latch)

@@ -51,7 +51,7 @@ func (p *Proxy) fromManaged(o *v1alpha1.Proxy, provisioned *metav1.Condition) {
 	if o.Status.Instance != nil {
 		p.ProviderID, p.Attempt = o.Status.ProviderID, o.Status.Instance.Attempt
 	}
-	p.Replacing = o.Status.ReplacingSince != nil
+	p.Replacing, p.Recovering = o.Status.ReplacingSince != nil, o.Status.RecoveringSince != nil
 	p.Endpoint = Endpoint{Host: o.Status.IP, Port: o.Status.Port}
 	p.ExitAddress = o.Status.ExitAddress
 	if provisioned != nil {

@@ -2,6 +2,7 @@ package fleet_test
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 	"testing"
@@ -74,6 +75,7 @@ func drawProxy(t *rapid.T, key types.NamespacedName, uid string) *fleet.Proxy {
 		Provider:   rapid.SampledFrom([]string{"p", "q"}).Draw(t, "provider"),
 		Attempt:    rapid.Int64Range(0, 2).Draw(t, "attempt"),
 		Replacing:  rapid.Bool().Draw(t, "replacing"),
+		Recovering: rapid.Bool().Draw(t, "recovering"),
 		ObservedAt: epoch.Add(time.Duration(rapid.IntRange(0, 3).Draw(t, "observed")) * time.Second),
 		Endpoint: fleet.Endpoint{
 			Scheme: "http", Host: rapid.SampledFrom([]string{"", "a.test", "b.test"}).Draw(t, "host"), Port: int32(rapid.IntRange(1, 2).Draw(t, "port")),
@@ -194,9 +196,6 @@ func agree(t *rapid.T, s *fleet.Store, m model, keys []types.NamespacedName) {
 			got = append(got, p)
 		}
 		same("Get", got, true, func(p *fleet.Proxy) bool { return p.Key == k })
-		if s.Replacing(k) != m[k].Replacing {
-			t.Fatalf("Replacing(%v) is %v", k, !m[k].Replacing)
-		}
 	}
 	if s.Len() != len(m) {
 		t.Fatalf("Len %d, want %d", s.Len(), len(m))
@@ -218,17 +217,22 @@ func agree(t *rapid.T, s *fleet.Store, m model, keys []types.NamespacedName) {
 	for _, name := range []string{"p", "q", "absent"} {
 		of := func(p *fleet.Proxy) bool { return p.Provider == name }
 		same("OfProvider", s.OfProvider(name), false, of)
-		var want fleet.Count
-		for _, p := range m.list(of) {
-			if p.Attempt > 0 {
-				want.Recorded++
+		for k := range m {
+			var want fleet.Count
+			for _, p := range m.list(func(p *fleet.Proxy) bool { return of(p) && p.Key.Namespace == k.Namespace }) {
+				if p.Attempt > 0 {
+					want.Recorded++
+				}
+				if p.Replacing {
+					want.Replacing = append(want.Replacing, p.Key.Name)
+				}
+				if p.Recovering {
+					want.Recovering = append(want.Recovering, p.Key.Name)
+				}
 			}
-			if p.Replacing {
-				want.Replacing++
+			if got := s.Count(fleet.Scope{Provider: name, Namespace: k.Namespace}); fmt.Sprint(got) != fmt.Sprint(want) {
+				t.Fatalf("the count of %s in %s is %+v, want %+v", name, k.Namespace, got, want)
 			}
-		}
-		if got := s.Count(name); got != want {
-			t.Fatalf("Count(%s) is %+v, want %+v", name, got, want)
 		}
 	}
 }

@@ -114,8 +114,8 @@ type Proxy struct {
 	Cordoned bool
 	Deleting bool
 	Draining bool
-	// Replacing: the instance is being replaced and holds one of its provider's places until the new one is healthy.
-	Replacing bool
+	// Replacing and Recovering report a slot of the rollout budget and of the budget for dead instances.
+	Replacing, Recovering bool
 	// Provisioned mirrors the condition: the instance is there and is the one on record.
 	Provisioned bool
 	// Missing is the reason of that condition while a Managed Proxy is not provisioned, empty for the first pass and for all

@@ -17,7 +17,7 @@ type Store struct {
 	sorted   *btree.BTreeG[types.NamespacedName] // the keys of proxies, by namespace and name
 	byAttr   map[attribute]map[types.NamespacedName]struct{}
 	byAddr   map[Endpoint][]types.NamespacedName
-	counts   map[string]Count
+	counts   map[Scope]Count
 	watchers []*Watcher
 }
 
@@ -33,47 +33,7 @@ func NewStore() *Store {
 		sorted:  btree.NewG(degree, func(a, b types.NamespacedName) bool { return compareKeys(a, b) < 0 }),
 		byAttr:  map[attribute]map[types.NamespacedName]struct{}{},
 		byAddr:  map[Endpoint][]types.NamespacedName{},
-		counts:  map[string]Count{},
-	}
-}
-
-// Count is how many Proxies of one provider have an instance on record, and how many of those are being replaced.
-type Count struct{ Recorded, Replacing int }
-
-func (c *Count) add(p *Proxy, n int) {
-	if p.Attempt > 0 {
-		c.Recorded += n
-	}
-	if p.Replacing {
-		c.Replacing += n
-	}
-}
-
-// Count returns the counts of one provider. It costs the same however large the fleet.
-func (s *Store) Count(providerName string) Count {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	return s.counts[providerName]
-}
-
-// Replacing reports whether the Proxy under key is being replaced.
-func (s *Store) Replacing(key types.NamespacedName) bool {
-	p := s.Get(key)
-	return p != nil && p.Replacing
-}
-
-// count keeps the counts right when next takes old's place; either may be nil. s.mu is held.
-func (s *Store) count(old, next *Proxy) {
-	for p, n := range map[*Proxy]int{old: -1, next: 1} {
-		if p == nil || p.Provider == "" {
-			continue
-		}
-		c := s.counts[p.Provider]
-		c.add(p, n)
-		s.counts[p.Provider] = c
-		if c == (Count{}) {
-			delete(s.counts, p.Provider)
-		}
+		counts:  map[Scope]Count{},
 	}
 }
 

@@ -117,7 +117,7 @@ func TestNoChangeIsLost(t *testing.T) {
 			for range rounds {
 				other := s.Watch()
 				s.List("", nil)
-				s.Count("cloud")
+				s.Count(fleet.Scope{Provider: "cloud", Namespace: "ns"})
 				s.Stop(other)
 			}
 		})

@@ -160,11 +160,11 @@ func (c *Core) AddTo(ctx context.Context, mgr manager.Manager, cloudInit, auth c
 	if err := proxy.AddIndices(ctx, mgr.GetFieldIndexer()); err != nil {
 		return nil, err
 	}
-	if err := c.Reconciler.SetupWithManager(mgr, proxy.Wakers{CloudInit: cloudInit, Auth: auth, Triggers: c.Triggers}, c.workers); err != nil {
-		return nil, err
-	}
 	feed := fleet.NewFeed(c.store, mgr.GetCache(), auth, proxy.IndexAuthSecret)
 	synced = feed.Synced()
+	if err := c.Reconciler.SetupWithManager(mgr, proxy.Wakers{CloudInit: cloudInit, Auth: auth, Triggers: c.Triggers, Synced: synced}, c.workers); err != nil {
+		return nil, err
+	}
 	// The engine adopts the stored verdicts of the Proxies that it finds at its start, so the fleet must be read first.
 	return synced, add(mgr, early{cloudInit}, early{auth}, feed, c.Ledger, c.Collector,
 		&after{synced, c.Engine}, &after{synced, c.Observer}, &after{synced, c.Releaser})

@@ -88,7 +88,7 @@ func (o *Options) groups() (groups []flagGroup) {
 	f.DurationVar(&o.quotaRetry, "quota-retry", 5*time.Minute, "Delay before a creation is retried after a quota error (1s to 24h).")
 	f.DurationVar(&o.provisioningTimeout, "provisioning-timeout", 15*time.Minute, "How long an instance may take to start before the attempt is abandoned (1m to 24h).")
 	f.DurationVar(&o.drainTimeout, "drain-timeout", 2*time.Minute, "How long a replacement or deletion waits for the proxy's leases to end (0s to 24h).")
-	f.StringVar(&o.maxReplacing, "max-replacing", "10%", "How many of a provider's instances are replaced at once, as a `number` or a percentage. It is at least one.")
+	f.StringVar(&o.maxReplacing, "max-replacing", "10%", "How many running instances of a provider are replaced at once in each namespace, as a `number` or a percentage (at least one). Dead instances have a separate limit of the same size.")
 
 	f = group("Providers")
 	f.DurationVar(&o.callTimeout, "provider-call-timeout", 30*time.Second, "Timeout of one call to a backend (1s to 10m).")

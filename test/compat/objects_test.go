@@ -181,7 +181,7 @@ func TestUpgrade_ReplacesNoInstance(t *testing.T) {
 }
 
 func provisioning(p *v1alpha1.Proxy) []any {
-	state := []any{p.Status.ProviderID, p.Status.ReplacingSince}
+	state := []any{p.Status.ProviderID, p.Status.DrainingSince}
 	if c := meta.FindStatusCondition(p.Status.Conditions, v1alpha1.ConditionProvisioned); c != nil {
 		state = append(state, c.Status, c.Reason)
 	}

@@ -342,8 +342,7 @@ func (noHealth) Replaceable(types.NamespacedName, fleet.Subject) (replaceable, u
 
 type noFleet struct{}
 
-func (noFleet) Count(string) fleet.Count            { return fleet.Count{Recorded: 1} }
-func (noFleet) Replacing(types.NamespacedName) bool { return false }
+func (noFleet) Count(fleet.Scope) fleet.Count { return fleet.Count{Recorded: 1} }
 
 type noLeases struct{}
 

@@ -25,7 +25,7 @@ func TestEverythingStopsAtOnce(t *testing.T) {
 		least := fleetSize
 		w.always(func() { least = min(least, w.standing()) })
 		start := time.Now()
-		replacing := w.gauge(func(p *v1alpha1.Proxy) bool { return p.Status.ReplacingSince != nil })
+		replacing := w.gauge(func(p *v1alpha1.Proxy) bool { return p.Status.RecoveringSince != nil })
 		w.powerOff()
 
 		noticed := w.until(3*time.Minute, "all are seen stopped", func() bool {
@@ -54,7 +54,7 @@ func TestInstancesDieYoung(t *testing.T) {
 		limit := tenth(fleet)
 		w.neverTwo()
 		start := time.Now()
-		replacing := w.gauge(func(p *v1alpha1.Proxy) bool { return p.Status.ReplacingSince != nil })
+		replacing := w.gauge(func(p *v1alpha1.Proxy) bool { return p.Status.RecoveringSince != nil })
 		least, cursed := fleet, true
 		w.always(func() {
 			least = min(least, w.standing())
@@ -82,8 +82,8 @@ func TestInstancesDieYoung(t *testing.T) {
 			t.Errorf("more than %d were replaced at one time", limit)
 		}
 		// 0, 0.5, 1, 2, 4 … 32 min and 1 h of waiting fit into two hours.
-		if most > 10 || len(creates) > 10*limit {
-			t.Errorf("%d creations for one Proxy, %d in all", most, len(creates))
+		if most > 10 || len(byUID(creates)) != fleet {
+			t.Errorf("%d creations for one Proxy, and %d of %d Proxies were tried", most, len(byUID(creates)), fleet)
 		}
 
 		cursed = false

@@ -83,7 +83,7 @@ func (w *world) add(i int, change ...func(*v1alpha1.Proxy)) types.NamespacedName
 		f(p)
 	}
 	w.must(w.server.create(kindProxy, p))
-	return key
+	return client.ObjectKeyFromObject(p)
 }
 
 // grow creates n Proxies and waits until all of them are Ready.

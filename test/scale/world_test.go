@@ -69,6 +69,8 @@ type setting struct {
 	judge bool
 	// absent: the provider's entry is not configured at first.
 	absent bool
+	// syncDelay delays the start of the feed that fills the fleet.
+	syncDelay time.Duration
 	// targetOf divides the cloud into targets.
 	targetOf func(provider.Ref) string
 }
@@ -121,8 +123,12 @@ func (w *world) start() {
 		cancel()
 		w.running.Wait()
 	}
+	syncDelay := w.setting.syncDelay
 	for _, p := range w.parts {
 		w.running.Go(func() {
+			if _, feed := p.(*fleet.Feed); feed {
+				<-time.After(syncDelay)
+			}
 			if err := p.Start(ctx); err != nil {
 				w.t.Errorf("%T: %v", p, err)
 			}

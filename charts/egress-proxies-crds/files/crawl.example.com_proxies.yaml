@@ -574,6 +574,13 @@ spec:
                   The operator writes it before it creates the instance.
                 maxLength: 1024
                 type: string
+              recoveringSince:
+                description: |-
+                  recoveringSince is when the replacement of a dead instance began. While it is set, the Proxy occupies one of the
+                  --max-replacing recovery slots of its provider and namespace. It is cleared when the new instance runs or the replacement fails.
+                format: date-time
+                pattern: ^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}[.][0-9]{6}Z$
+                type: string
               recreations:
                 description: |-
                   recreations counts consecutive instances that failed soon after creation. It determines the backoff before the next
@@ -603,8 +610,8 @@ spec:
                 type: string
               replacingSince:
                 description: |-
-                  replacingSince is when the replacement of the instance began. While it is set, the Proxy occupies one of the
-                  provider's --max-replacing slots. It is cleared when the new instance is healthy.
+                  replacingSince is when the replacement of a running instance began. While it is set, the Proxy occupies one of the
+                  --max-replacing rollout slots of its provider and namespace. It is cleared when the new instance is healthy.
                 format: date-time
                 pattern: ^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}[.][0-9]{6}Z$
                 type: string

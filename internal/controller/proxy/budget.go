@@ -2,19 +2,16 @@ package proxy
 
 import (
 	"fmt"
-	"math"
+	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
-	"k8s.io/utils/ptr"
+	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 )
-
-// placeMemory is how long a place that was taken counts although the fleet does not show it: far longer than a watch may
-// lag, but not for ever, for somebody may have wiped the status.
-const placeMemory = 10 * time.Minute
 
 // Share is a number, or a percentage of a whole.
 type Share struct {
@@ -37,43 +34,50 @@ func (s Share) Of(whole int) int {
 	if !s.percent {
 		return s.n
 	}
-	return max(1, int(math.Floor(float64(whole)*float64(s.n)/100)))
+	return max(1, whole*s.n/100)
 }
 
-// takePlace takes one of the provider's places for replacements, if one is free. Passes that run side by side see each
-// other at once, long before the fleet shows their writes.
-func (ps *pass) takePlace() bool {
-	if ps.p.Status.ReplacingSince != nil {
-		return true
+// claimLife is how long a claim counts although the fleet does not show its slot. That is far longer than a watch may lag, but not
+// forever, because somebody may have wiped the status.
+const claimLife = 10 * time.Minute
+
+// budget hands out a limited number of slots in each scope. A slot is held in the status of a Proxy, and the fleet shows it some
+// time after the write. The budget remembers its claims meanwhile, so that passes that run side by side see each other.
+type budget struct {
+	mu     sync.Mutex
+	claims map[types.NamespacedName]claim
+}
+
+type claim struct {
+	scope fleet.Scope
+	until time.Time
+}
+
+// take claims a slot for key if fewer than limit are held. Otherwise it returns the names of the holders. shown returns the sorted
+// names of the holders that the fleet shows.
+func (b *budget) take(key types.NamespacedName, scope fleet.Scope, limit int, shown func() []string, now time.Time) (holders []string, ok bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	known := shown()
+	holders = slices.Clip(known)
+	for other, c := range b.claims {
+		if _, counted := slices.BinarySearch(known, other.Name); !counted && other != key && c.scope == scope && now.Before(c.until) {
+			holders = append(holders, other.Name)
+		}
 	}
-	count := ps.r.Fleet.Count(ps.handle.Name)
-	limit := ps.r.MaxReplacing.Of(count.Recorded)
-	if !ps.r.memory.takePlace(ps.key, ps.handle.Name, limit, count.Replacing, ps.r.Fleet.Replacing, ps.r.Clock.Now()) {
-		return false
+	if len(holders) >= limit {
+		return holders, false
 	}
-	ps.p.Status.ReplacingSince = ptr.To(ps.now())
-	return true
-}
-
-// noPlaceFree reports whether takePlace would fail, as far as can be told without taking one.
-func (ps *pass) noPlaceFree() bool {
-	count := ps.r.Fleet.Count(ps.handle.Name)
-	return ps.p.Status.ReplacingSince == nil && count.Replacing >= ps.r.MaxReplacing.Of(count.Recorded)
-}
-
-// stillStopped reports whether this is a stopped instance that waits for its turn, that the last list still shows as such,
-// and that would go on waiting: asking for it each time would be thousands of calls when a backend has stopped everything.
-func (ps *pass) stillStopped() bool {
-	ref, ok := ps.ref()
-	if !ok || !ps.r.memory.waitsStopped(ps.key, ref.Attempt) || !ps.noPlaceFree() {
-		return false
+	if b.claims == nil {
+		b.claims = map[types.NamespacedName]claim{}
 	}
-	inst, ok := ps.r.Observations.Seen(ps.p.Spec.Provider, ref.UID, ref.ID)
-	dead := inst.State == provider.StateStopped || inst.State == provider.StateTerminated || inst.State == provider.StateFailed
-	return ok && dead && inst.Marks.Attempt == ref.Attempt
+	b.claims[key] = claim{scope, now.Add(claimLife)}
+	return nil, true
 }
 
-// leavePlace gives back a place that was not needed, or is needed no longer.
-func (ps *pass) leavePlace() {
-	ps.r.memory.ifKnown(ps.key, func(e *entry) { e.place = "" })
+// release drops the claim of key, if it has one.
+func (b *budget) release(key types.NamespacedName) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	delete(b.claims, key)
 }

@@ -42,10 +42,7 @@ type Observations interface {
 
 // Fleet knows what is being replaced. It does not block.
 type Fleet interface {
-	// Count returns how many Proxies of a provider have an instance on record and how many are being replaced.
-	Count(providerName string) fleet.Count
-	// Replacing reports whether a Proxy is being replaced.
-	Replacing(key types.NamespacedName) bool
+	Count(fleet.Scope) fleet.Count
 }
 
 // Leases is what of the ledger a replacement needs. It does not block.
@@ -91,15 +88,17 @@ type Reconciler struct {
 	// CallTimeout bounds one backend call and the window in which a Create may be sent.
 	CallTimeout time.Duration
 	Intervals   Intervals
-	// MaxReplacing bounds the instances of one provider that are replaced at one time.
+	// MaxReplacing is the size of each replacement budget; see slots.go.
 	MaxReplacing Share
 	// Leading reports whether no other process can have taken over yet; nil where there is no election. It must not block.
 	Leading func() bool
 	// Random returns numbers in [0,1) that spread waits; rand.Float64 when nil.
 	Random func() float64
 
-	memory memory
-	echoes echoes
+	memory               memory
+	echoes               echoes
+	rollouts, recoveries budget
+	lists                sharedLists
 	// triggers are those of SetupWithManager, without which no event comes.
 	triggers *Triggers
 }
@@ -116,7 +115,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 	p := &v1alpha1.Proxy{}
 	if err := r.Client.Get(ctx, req.NamespacedName, p); err != nil {
 		if apierrors.IsNotFound(err) {
-			r.memory.forget(req.NamespacedName)
+			r.forget(req.NamespacedName)
 		}
 		return ctrl.Result{}, client.IgnoreNotFound(err)
 	}
@@ -134,9 +133,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 		// Nothing came of it and nothing is on record: the place under maxInstances is for somebody else.
 		r.memory.unreserve(ps.key)
 	}
-	if ps.base.Status.ReplacingSince == nil {
-		ps.leavePlace()
-	}
+	ps.releaseClaims()
 	if !ps.p.Managed() {
 		r.memory.tidy(ps.key)
 	}
@@ -150,6 +147,14 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 	ps.metrics().Pass(ps.sightLabel(), passResult(err))
 	log.Info("pass", "seen", ps.seen, "phase", ps.p.Status.Phase, "again", res.RequeueAfter.String())
 	return res, err
+}
+
+// forget drops what the process knows of a Proxy that is gone.
+func (r *Reconciler) forget(key types.NamespacedName) {
+	r.memory.forget(key)
+	r.rollouts.release(key)
+	r.recoveries.release(key)
+	r.lists.forget(key)
 }
 
 func passResult(err error) string {

@@ -3,7 +3,6 @@ package proxy
 import (
 	"context"
 	"fmt"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -29,6 +28,9 @@ func (ps *pass) deletion(ctx context.Context) (ctrl.Result, error) {
 		if err := ps.refresh(ctx); err != nil {
 			return ctrl.Result{}, err
 		}
+		if ps.p.DeletionTimestamp.IsZero() { // the Proxy is gone, and this is a new one of the same name
+			return ctrl.Result{}, conflict(ps.key.Name, "the cache is behind")
+		}
 	}
 	if ps.resolveProvider(); ps.configured {
 		ctx = ps.discreetToo(ctx)
@@ -46,13 +48,18 @@ func (ps *pass) tearDown(ctx context.Context) outcome {
 		ps.provisioned(metav1.ConditionFalse, ps.blocked.reason, ps.blocked.message+". The Proxy cannot be deleted until then, because its instance may still exist")
 		return report(func() ctrl.Result { return ps.again(deletionRetryLimit) })
 	}
+	if o, ok := ps.stillDraining(); ok {
+		return o
+	}
 	if ps.observe(ctx); busy(ps.err) {
 		ps.announceDeletion()
 		return ps.queue()
 	}
-	if left := ps.drainForDeletion(); left > 0 {
-		ps.provisioned(metav1.ConditionFalse, v1alpha1.ReasonDraining, "the Proxy is being deleted and accepts no new leases; waiting up to --drain-timeout for active leases to end")
-		return report(func() ctrl.Result { return ps.again(min(left, time.Second)) })
+	if since := ps.p.DeletionTimestamp.Time; ps.seen == sightRunning || ps.seen == sightDrifted {
+		if left := ps.drainLeft(since); left > 0 {
+			ps.provisioned(metav1.ConditionFalse, v1alpha1.ReasonDraining, "the Proxy is being deleted and accepts no new leases; waiting up to --drain-timeout for active leases to end")
+			return ps.awaitLeases(since, left)
+		}
 	}
 	ps.withdraw()
 	todo := decide(ps.seen, true)
@@ -96,14 +103,15 @@ func (ps *pass) announceDeletion() {
 // release removes the finalizer once a live list shows nothing of this Proxy either; what it shows is deleted first.
 // Scopes that could not be read do not hold the release: the collector covers them. A clone does not either.
 func (ps *pass) release(ctx context.Context) outcome {
-	cctx, cancel := context.WithTimeout(ctx, ps.r.CallTimeout)
-	defer cancel()
-	listing, err := ps.handle.Provider.ListByTag(cctx)
+	listed, wait, err := ps.remaining(ctx)
 	if err != nil {
 		return ps.cannotRemove(err)
 	}
+	if wait > 0 {
+		return report(func() ctrl.Result { return after(wait) })
+	}
 	left := 0
-	for _, inst := range listing.Instances {
+	for _, inst := range listed {
 		if !ps.created(inst) {
 			continue
 		}
@@ -144,6 +152,6 @@ func (ps *pass) removeFinalizer(ctx context.Context) outcome {
 	if err != nil {
 		return abort(err)
 	}
-	ps.r.memory.forget(ps.key)
+	ps.r.forget(ps.key)
 	return finish(ctrl.Result{})
 }

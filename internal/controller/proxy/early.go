@@ -35,6 +35,12 @@ func (ps *pass) noteDeath(born time.Time) {
 	ps.p.Status.Recreations = &r
 }
 
+// deathNoted reports whether noteDeath has counted the recorded instance already.
+func (ps *pass) deathNoted() bool {
+	st := ps.p.Status
+	return st.Recreations != nil && st.Instance.RequestedAt.Before(&st.Recreations.LastTime)
+}
+
 // noteVanished counts an instance that ran and is gone without the operator's doing.
 func (ps *pass) noteVanished() {
 	if ps.seen == sightNotFound && meta.IsStatusConditionTrue(ps.base.Status.Conditions, v1alpha1.ConditionProvisioned) {

@@ -30,10 +30,10 @@ func (ps *pass) announce(ctx context.Context, before, after *v1alpha1.Proxy) {
 		case v1alpha1.ReasonProvisioning, v1alpha1.ReasonDeleting, v1alpha1.ReasonExternalEndpoint, v1alpha1.ReasonUnobserved:
 			ctrl.LoggerFrom(ctx).V(1).Info("provisioned changed", "reason", now.Reason, "message", now.Message)
 		case v1alpha1.ReasonCreated, v1alpha1.ReasonDraining, v1alpha1.ReasonReplacing:
-			ps.event(ctx, corev1.EventTypeNormal, now.Reason, "Reconcile", now.Message)
+			ps.event(ctx, corev1.EventTypeNormal, now.Reason, "Reconcile", now.Message+ps.waitingFor())
 			told = true
 		default:
-			ps.event(ctx, corev1.EventTypeWarning, now.Reason, "Reconcile", now.Message)
+			ps.event(ctx, corev1.EventTypeWarning, now.Reason, "Reconcile", now.Message+ps.waitingFor())
 			told = true
 		}
 	}

@@ -38,6 +38,9 @@ func (ps *pass) look(ctx context.Context) outcome {
 	if ps.stillStopped() {
 		return report(ps.nextTurn)
 	}
+	if o, ok := ps.stillDraining(); ok {
+		return o
+	}
 	ps.observe(ctx)
 	return ps.act(ctx)
 }

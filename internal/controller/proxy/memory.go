@@ -36,10 +36,8 @@ type entry struct {
 	// handedAttempt and handedRevision say which credentials this process gave to which instance.
 	handedAttempt  int64
 	handedRevision string
-	// place is the provider entry of which this Proxy took a place for replacements that the fleet may not show yet; it counts
-	// until placeUntil.
-	place      string
-	placeUntil time.Time
+	// drain is set while the Proxy only waits for its leases to end.
+	drain *drain
 	// stoppedAttempt is the attempt whose instance is known to be stopped and to wait for its turn to be replaced.
 	stoppedAttempt int64
 	// reserved is the provider entry in which this Proxy takes a place.
@@ -80,14 +78,6 @@ func (m *memory) with(key types.NamespacedName, f func(*entry)) {
 		m.entries[key] = e
 	}
 	f(e)
-}
-
-func (m *memory) ifKnown(key types.NamespacedName, f func(*entry)) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if e := m.entries[key]; e != nil {
-		f(e)
-	}
 }
 
 // removal gives f what is known of the removal of the instance of that record.
@@ -244,25 +234,5 @@ func (m *memory) reserve(key types.NamespacedName, name string, limit int, recor
 		return false
 	}
 	m.entries[key].reserved = name
-	return true
-}
-
-// takePlace takes a place for a replacement unless limit are taken: those that the fleet shows, and those that were taken
-// a moment ago and that it does not show yet.
-func (m *memory) takePlace(key types.NamespacedName, name string, limit, shown int, shows func(types.NamespacedName) bool, now time.Time) bool {
-	m.with(key, func(*entry) {})
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	taken := shown
-	for k, e := range m.entries {
-		if k != key && e.place == name && now.Before(e.placeUntil) && !shows(k) {
-			taken++
-		}
-	}
-	if taken >= limit {
-		return false
-	}
-	e := m.entries[key]
-	e.place, e.placeUntil = name, now.Add(placeMemory)
 	return true
 }

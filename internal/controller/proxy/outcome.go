@@ -33,7 +33,9 @@ const (
 )
 
 // report writes the staged status and ends the pass.
-func report(requeue func() ctrl.Result) outcome { return outcome{write: writeChanges, requeue: requeue} }
+func report(requeue func() ctrl.Result) outcome {
+	return outcome{write: writeChanges, requeue: requeue}
+}
 
 // reportThen writes the staged status and then runs effect.
 func reportThen(effect action) outcome { return outcome{write: writeChanges, effect: effect} }
@@ -69,6 +71,7 @@ func (ps *pass) store(ctx context.Context, mode writeMode) error {
 		return nil
 	}
 	ps.health()
+	ps.returnIdleRecoverySlot()
 	switch {
 	case mode == writeConfirmed:
 		return ps.writeToAct(ctx)

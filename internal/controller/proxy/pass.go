@@ -44,6 +44,9 @@ type pass struct {
 	// unsure: the instance has been Unhealthy for too long, but perhaps through no fault of its own.
 	unsure bool
 
+	// holders are the Proxies that hold the slots for which this one is queued.
+	holders []string
+
 	// gone says that the instance is gone without the operator's doing; "" when it is not, or was told.
 	gone string
 

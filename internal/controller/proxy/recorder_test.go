@@ -71,7 +71,8 @@ func TestEachReplacementIsCountedOnce(t *testing.T) {
 	again := func(attempt int64) *v1alpha1.Proxy {
 		t.Helper()
 		p := x.until(key, fmt.Sprintf("attempt %d runs", attempt), func(p *v1alpha1.Proxy) bool {
-			return atAttempt(attempt)(p) && reason(p) == v1alpha1.ReasonCreated && p.Status.ReplacingSince != nil == (attempt > 1)
+			// The fourth attempt replaces a dead instance, which takes no rollout slot.
+			return atAttempt(attempt)(p) && reason(p) == v1alpha1.ReasonCreated && p.Status.ReplacingSince != nil == (attempt != 1 && attempt != 4)
 		})
 		x.health.say(p, fleet.Healthy, v1alpha1.ReasonProbeSucceeded, time.Millisecond)
 		x.step(time.Hour) // no early death

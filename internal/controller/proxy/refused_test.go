@@ -374,11 +374,13 @@ func TestADrainGoesOnAfterTheAddressIsLost(t *testing.T) {
 	x.edit(key, setPort(8080))
 	x.run(key, 10*time.Second)
 	boots.state = provider.StateProvisioning
+	x.seen[string(x.get(key).UID)] = provider.Instance{State: boots.state} // a drain learns of changes from the list
 	x.run(key, 20*time.Second)
 	if p := x.get(key); p.Status.IP != "" || p.Status.DrainingSince == nil {
 		t.Fatalf("%+v", p.Status)
 	}
 	boots.state = ""
+	clear(x.seen)
 	writes := x.counted()
 	x.run(key, 60*time.Second)
 	if p := x.get(key); x.backend.Calls(providertest.OpDelete) > 0 || reason(p) != v1alpha1.ReasonDraining || *writes > 2 {

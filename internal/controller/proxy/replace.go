@@ -10,7 +10,6 @@ import (
 	ctrl "sigs.k8s.io/controller-runtime"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
-	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 )
 
 const (
@@ -18,7 +17,8 @@ const (
 	turnPoll = 15 * time.Second
 	// waitingMessage never changes while a Proxy waits, or a rotated Secret shared by a thousand would be a thousand
 	// writes a minute.
-	waitingMessage = "replacement is queued because the provider has reached its --max-replacing limit; a slot is freed when another replacement becomes healthy"
+	waitingMessage     = "replacement is queued because this provider has reached its --max-replacing limit in the namespace; a slot is freed when another replacement becomes healthy"
+	waitingDeadMessage = "replacement is queued because this provider is already recreating --max-replacing dead instances in the namespace"
 )
 
 // replace exchanges a running instance that is not as desired. Until a new one can be made and it is its turn, the old one
@@ -46,7 +46,7 @@ func (ps *pass) replace(ctx context.Context) outcome {
 	}
 	if ps.p.Status.DrainingSince == nil {
 		followed := ps.p.Status.ReplacingSince != nil
-		if !ps.takePlace() {
+		if !ps.takeRolloutSlot() {
 			return ps.keepServing(waitingMessage, ps.nextTurn)
 		}
 		if ps.listed {
@@ -54,7 +54,7 @@ func (ps *pass) replace(ctx context.Context) outcome {
 			ref, _ := ps.ref()
 			ps.get(ctx, ref)
 			if ps.compare(); ps.seen != sightDrifted && (ps.seen != sightRunning || !ps.worn()) {
-				ps.p.Status.ReplacingSince = nil
+				ps.returnRolloutSlot()
 				return ps.act(ctx)
 			}
 		}
@@ -70,13 +70,13 @@ func (ps *pass) replace(ctx context.Context) outcome {
 // drained removes an instance whose withdrawal is on record, so that a restart cannot forget it, once its leases have ended;
 // from here on nothing new is granted.
 func (ps *pass) drained(context.Context) outcome {
-	live := ps.r.Leases.Withdraw(ps.leaseKey())
-	if left := ps.r.Intervals.Drain - ps.r.Clock.Since(ps.p.Status.DrainingSince.Time); live > 0 && left > 0 {
+	since := ps.p.Status.DrainingSince.Time
+	if left := ps.drainLeft(since); left > 0 {
 		if ps.withdrawn() { // it booted again meanwhile, and lost its address by that
 			ps.withdraw()
 			ps.provisioned(metav1.ConditionFalse, v1alpha1.ReasonDraining, ps.drainingMessage())
 		}
-		return report(func() ctrl.Result { return ps.again(min(left, time.Second)) })
+		return ps.awaitLeases(since, left)
 	}
 	ps.withdraw()
 	ps.removing(v1alpha1.ReasonReplacing, "the instance is being deleted and recreated")
@@ -135,7 +135,8 @@ func (ps *pass) cancelReplacement() {
 	if ps.p.Status.DrainingSince == nil {
 		return
 	}
-	ps.p.Status.DrainingSince, ps.p.Status.ReplacingSince = nil, nil
+	ps.p.Status.DrainingSince = nil
+	ps.returnRolloutSlot()
 	ps.removal(func(r *removal) { r.failures, r.why, r.worn = 0, "", false })
 	ps.r.Leases.Readmit(ps.leaseKey())
 }
@@ -149,30 +150,21 @@ func (ps *pass) replaceDead(dead string) outcome {
 		return report(ps.steady)
 	}
 	if ps.p.Status.DrainingSince == nil {
-		if !ps.takePlace() {
+		if !ps.deathNoted() {
+			ps.noteDeath(ps.inst.CreatedAt)
+		}
+		// The backoff comes before the deletion. It then needs no slot, and the instance can still be inspected.
+		if left := ps.earlyDeathWait(); left > 0 {
+			ps.provisioned(metav1.ConditionFalse, v1alpha1.ReasonReplacing, earlyDeathMessage)
+			return report(func() ctrl.Result { return ps.again(left) })
+		}
+		if !ps.takeRecoverySlot() {
 			ps.r.memory.waitStopped(ps.key, ps.inst.Marks.Attempt)
-			ps.provisioned(metav1.ConditionFalse, v1alpha1.ReasonReplacing, "the instance "+dead+"; "+waitingMessage)
+			ps.provisioned(metav1.ConditionFalse, v1alpha1.ReasonReplacing, "the instance "+dead+"; "+waitingDeadMessage)
 			return report(ps.nextTurn)
 		}
 		ps.p.Status.DrainingSince = ptr.To(ps.now())
-		ps.noteDeath(ps.inst.CreatedAt)
 	}
 	ps.removing(v1alpha1.ReasonReplacing, ps.describe("the instance "+dead+"; it is being deleted and recreated"))
 	return ps.remove()
 }
-
-// drainForDeletion withdraws an instance that is to be deleted and returns how long its leases may still hold that back.
-func (ps *pass) drainForDeletion() time.Duration {
-	if ps.seen != sightRunning && ps.seen != sightDrifted {
-		return 0
-	}
-	live := ps.r.Leases.Withdraw(ps.leaseKey())
-	left := ps.r.Intervals.Drain - ps.r.Clock.Since(ps.p.DeletionTimestamp.Time)
-	if live == 0 || left < 0 {
-		return 0
-	}
-	return left
-}
-
-// leaseKey is what leases on the recorded instance belong to.
-func (ps *pass) leaseKey() fleet.LeaseKey { return fleet.FromObject(ps.p, ps.creds).LeaseKey() }

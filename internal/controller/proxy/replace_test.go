@@ -241,7 +241,7 @@ func TestTheBudgetBoundsHowManyAreReplacedAtOneTime(t *testing.T) {
 						done++
 					}
 				}
-				if got := x.Count("").Replacing; got > 2 {
+				if got := len(x.Count(fleet.Scope{}).Replacing); got > 2 {
 					t.Fatalf("%d are being replaced at one time, 2 are allowed", got)
 				}
 				if got := x.serving(); !c.dead && got < 8 {

@@ -113,21 +113,19 @@ func (x *rig) Seen(_, uid, _ string) (provider.Instance, bool) { i, ok := x.seen
 func (x *rig) Strays(_, uid, _ string) []provider.Instance { return x.strays[uid] }
 
 // Count is what the fleet shows of the rig's own Proxies, read live.
-func (x *rig) Count(string) (c fleet.Count) {
+func (x *rig) Count(fleet.Scope) (c fleet.Count) {
 	for _, p := range x.all() {
 		if p.Status.Instance != nil {
 			c.Recorded++
 		}
 		if p.Status.ReplacingSince != nil {
-			c.Replacing++
+			c.Replacing = append(c.Replacing, p.Name)
+		}
+		if p.Status.RecoveringSince != nil {
+			c.Recovering = append(c.Recovering, p.Name)
 		}
 	}
 	return c
-}
-
-func (x *rig) Replacing(key types.NamespacedName) bool {
-	p := x.get(key)
-	return p != nil && p.Status.ReplacingSince != nil
 }
 
 func (x *rig) all() []v1alpha1.Proxy {

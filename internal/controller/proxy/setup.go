@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 
@@ -73,6 +74,8 @@ type Wakers struct {
 	Auth      cache.Cache
 	// Triggers is fed by observation and health.
 	Triggers *Triggers
+	// Synced is closed once Fleet has every Proxy. No pass runs before that, because the budgets would miss the slots that are held.
+	Synced <-chan struct{}
 }
 
 // What the manifests have to grant. Secrets are watched by label, but RBAC cannot select by label: whoever takes over the
@@ -95,6 +98,7 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, w Wakers, workers int) e
 		WatchesRawSource(source.Kind(w.CloudInit, &corev1.Secret{}, r.proxiesOf(IndexCloudInitSecret))).
 		WatchesRawSource(source.Kind(w.Auth, &corev1.Secret{}, r.proxiesOf(IndexAuthSecret))).
 		WatchesRawSource(w.Triggers).
+		WatchesRawSource(fleetSync(w.Synced)).
 		WithOptions(controller.Options{
 			MaxConcurrentReconciles: workers,
 			// The default grows to a quarter of an hour: so long after an outage of the API server nothing would be written.
@@ -102,6 +106,26 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, w Wakers, workers int) e
 		}).
 		Complete(traced{r})
 }
+
+// fleetSync is a source without events. The controller starts its workers only when all of its sources have synced.
+type fleetSync <-chan struct{}
+
+func (fleetSync) Start(context.Context, workqueue.TypedRateLimitingInterface[reconcile.Request]) error {
+	return nil
+}
+
+func (s fleetSync) WaitForSync(ctx context.Context) error {
+	select {
+	case <-s:
+	case <-ctx.Done():
+		if !errors.Is(ctx.Err(), context.Canceled) { // a stop before the sync is no failure
+			return ctx.Err()
+		}
+	}
+	return nil
+}
+
+func (fleetSync) String() string { return "the fleet" }
 
 // proxiesOf maps a Secret to the Proxies that refer to it.
 func (r *Reconciler) proxiesOf(index string) handler.TypedEventHandler[*corev1.Secret, reconcile.Request] {

@@ -48,7 +48,9 @@ func manage(t *testing.T, x *rig) *proxy.Triggers {
 	cloudInit, auth, triggers := secrets(v1alpha1.LabelCloudInit), secrets(v1alpha1.LabelProxyAuth), proxy.NewTriggers()
 	must(t, proxy.AddIndices(t.Context(), mgr.GetFieldIndexer()))
 	x.r.Client, x.r.Live, x.r.CloudInit, x.r.Auth, x.r.Clock = mgr.GetClient(), mgr.GetAPIReader(), cloudInit, auth, clock.RealClock{}
-	must(t, x.r.SetupWithManager(mgr, proxy.Wakers{CloudInit: cloudInit, Auth: auth, Triggers: triggers}, 4))
+	synced := make(chan struct{})
+	close(synced)
+	must(t, x.r.SetupWithManager(mgr, proxy.Wakers{CloudInit: cloudInit, Auth: auth, Triggers: triggers, Synced: synced}, 4))
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
 	go func() { done <- mgr.Start(ctx) }()

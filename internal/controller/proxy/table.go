@@ -1,8 +1,6 @@
 package proxy
 
-import (
-	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
-)
+import "github.com/egress-proxies/egress-proxies-operator/internal/provider"
 
 // sight is what a pass saw under the recorded ID.
 type sight string
@@ -58,9 +56,9 @@ const (
 	// everything at once.
 	stepGiveUp step = "delete; if it ever ran, treat as stopped"
 	// stepReplace: check that a new instance can be made, take a place of the budget, drain, then delete.
-	stepReplace step = "plan, take a replacement slot, drain, delete"
+	stepReplace step = "plan, take a rollout slot, drain, delete"
 	// stepReplaceDead: take a place of the budget, then delete; what dies young comes back with growing waits.
-	stepReplaceDead step = "take a replacement slot, delete; back off after early failures"
+	stepReplaceDead step = "back off after early failures, take a recovery slot, delete"
 	// stepHold: touch nothing, say why, look again slowly.
 	stepHold step = "report only"
 	// stepRetryLater: wait out the failure, then stepCreateNext.

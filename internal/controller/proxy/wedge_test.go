@@ -8,10 +8,10 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
 )
@@ -64,7 +64,7 @@ func TestWhatServedIsGivenUpWithinTheBudget(t *testing.T) {
 				}
 				x.step(time.Second)
 			}
-			if n, limit := x.Count("").Replacing, 1; n > limit {
+			if n, limit := len(x.Count(fleet.Scope{}).Recovering), 1; n > limit {
 				t.Errorf("%d are being replaced, at most %d may", n, limit)
 			}
 			if n := x.instances(); n < 9 {

@@ -1,0 +1,125 @@
+package proxy
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+)
+
+// sharedLists lets deleted Proxies share the provider list that each needs before its finalizer is removed.
+//
+// A Proxy signs up once its recorded instance is confirmed gone, and is served only by a list that starts after that. The first list
+// starts at once. While deletions keep coming, the pause between two lists doubles up to a limit, and each list serves all that
+// have signed up. Nobody blocks on another's list.
+type sharedLists struct {
+	mu        sync.Mutex
+	schedules map[string]listSchedule // by provider
+	tickets   map[types.NamespacedName]*ticket
+}
+
+type listSchedule struct {
+	// next is the earliest start of the next list, and inRow counts the lists that have closely followed each other.
+	next  time.Time
+	inRow int
+}
+
+// listRequest says what a list has to be about. A Proxy whose request has changed needs a later list.
+type listRequest struct {
+	provider, revision string
+	uid                string
+	record             record
+}
+
+type ticket struct {
+	listRequest
+	served    bool
+	instances []provider.Instance
+	err       error
+}
+
+// instances returns the listed instances that carry the request's UID, or how long to wait before asking again. It may call list.
+func (s *sharedLists) instances(key types.NamespacedName, req listRequest, now time.Time, pause backoff,
+	list func() (provider.Listing, error),
+) (found []provider.Instance, wait time.Duration, err error) {
+	mine, waiting, wait := s.signUp(key, req, now, pause)
+	if wait > 0 {
+		return nil, wait, nil
+	}
+	if waiting != nil {
+		listing, err := list()
+		s.serve(waiting, listing, err)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.tickets, key)
+	return mine.instances, 0, mine.err
+}
+
+// signUp returns the ticket of key. Unless that is served, it also returns either the tickets that the caller must now list for or
+// how long to wait.
+func (s *sharedLists) signUp(key types.NamespacedName, req listRequest, now time.Time, pause backoff) (mine *ticket, waiting []*ticket, wait time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.tickets == nil {
+		s.schedules, s.tickets = map[string]listSchedule{}, map[types.NamespacedName]*ticket{}
+	}
+	if mine = s.tickets[key]; mine == nil || mine.listRequest != req {
+		mine = &ticket{listRequest: req}
+		s.tickets[key] = mine
+	}
+	if mine.served {
+		return mine, nil, 0
+	}
+	schedule := s.schedules[req.provider]
+	if wait := schedule.next.Sub(now); wait > 0 {
+		return mine, nil, wait
+	}
+	if now.Sub(schedule.next) > pause.wait(schedule.inRow) {
+		schedule.inRow = 0
+	}
+	s.schedules[req.provider] = listSchedule{now.Add(pause.wait(schedule.inRow)), schedule.inRow + 1}
+	for _, t := range s.tickets {
+		if !t.served && t.provider == req.provider && t.revision == req.revision {
+			waiting = append(waiting, t)
+		}
+	}
+	return mine, waiting, 0
+}
+
+func (s *sharedLists) serve(waiting []*ticket, listing provider.Listing, err error) {
+	byUID := make(map[string][]provider.Instance, len(waiting))
+	for _, t := range waiting {
+		byUID[t.uid] = nil
+	}
+	for _, inst := range listing.Instances {
+		if found, wanted := byUID[inst.Marks.UID]; wanted {
+			byUID[inst.Marks.UID] = append(found, inst)
+		}
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, t := range waiting {
+		t.served, t.instances, t.err = true, byUID[t.uid], err
+	}
+}
+
+func (s *sharedLists) forget(key types.NamespacedName) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.tickets, key)
+}
+
+// remaining returns what a list shows of this Proxy, or how long to wait for one.
+func (ps *pass) remaining(ctx context.Context) (found []provider.Instance, wait time.Duration, err error) {
+	ref, _ := ps.ref()
+	req := listRequest{ps.handle.Name, ps.handle.Revision, string(ps.p.UID), record{ref.Attempt, ref.RequestedAt.UnixMicro()}}
+	return ps.r.lists.instances(ps.key, req, ps.r.Clock.Now(), backoff{time.Second, ps.r.Intervals.DeletionPoll}, func() (provider.Listing, error) {
+		ctx, cancel := context.WithTimeout(ctx, ps.r.CallTimeout)
+		defer cancel()
+		return ps.handle.Provider.ListByTag(ctx)
+	})
+}
