@@ -101,6 +101,9 @@ TESTED = $(shell $(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPat
 # $(call over,COMMAND,PACKAGES) is a quoted command for COUNT, or nothing without packages.
 over = $(if $(2),'$(1) -count=1 $(2)')
 
+# Property tests get a fixed seed here, so that a change fails only for its own faults. make test-all draws a new one each time.
+test-quick test: export RAPID_SEED ?= 1
+
 .PHONY: test-quick
 test-quick: ## Run the tests that need no control plane and no child process. Unchanged packages come from Go's cache.
 	@$(COUNT) '$(GOTEST) -short $(PKG)'

@@ -217,7 +217,7 @@ func TestFinish_WaitsFiveSecondsForAStuckExporter(t *testing.T) {
 		defer close(e.release)
 		began := time.Now()
 		export.Finish(sdktrace.NewTracerProvider(sdktrace.WithSyncer(e)), l.log())
-		if took := time.Since(began); took != 5*time.Second || !strings.Contains(l.String(), "spans were lost") {
+		if took := time.Since(began); took != 5*time.Second || !strings.Contains(l.String(), "could not be sent") {
 			t.Errorf("it returned after %s and logged %q", took, l)
 		}
 	})
