@@ -134,7 +134,7 @@ func flagDefaults(t *testing.T) map[string]*string {
 // stopTimeout reads how long the operator takes to stop at most, which nothing outside of it can ask.
 func stopTimeout(t *testing.T) time.Duration {
 	t.Helper()
-	data, err := os.ReadFile(filepath.Join(root, "cmd", "operator", "operate.go"))
+	data, err := os.ReadFile(filepath.Join(root, "internal", "operator", "operate.go"))
 	must(t, err)
 	found := regexp.MustCompile(`const stopTimeout = (\d+) \* time\.Second`).FindSubmatch(data)
 	if found == nil {
