@@ -73,8 +73,12 @@ func (x *exchange) tlsConfig() (*tls.Config, error) {
 // get asks for uri over rw and judges the answer. authorization is empty inside a tunnel.
 func (x *exchange) get(rw io.ReadWriter, uri, authorization string) (status int, failed *failure) {
 	inTunnel := x.aim.https
+	fields := authorization
+	if !inTunnel { // a response from the proxy's cache would say nothing about its way to the target
+		fields += "Cache-Control: no-cache\r\nPragma: no-cache\r\n"
+	}
 	_, err := fmt.Fprintf(rw, "GET %s HTTP/1.1\r\nHost: %s\r\nUser-Agent: %s\r\nAccept: */*\r\nAccept-Encoding: identity\r\n%sConnection: close\r\n\r\n",
-		uri, x.aim.hostHeader, userAgent, authorization)
+		uri, x.aim.hostHeader, userAgent, fields)
 	if err != nil {
 		return 0, responseFailure(stageRequest, err)
 	}

@@ -102,7 +102,7 @@ func TestProbeRequests(t *testing.T) {
 					"GET /a/b?c=%20 HTTP/1.1\r\nHost: example.com:8443\r\nAccept: */*\r\nAccept-Encoding: identity\r\nConnection: close\r\nUser-Agent: egress-proxies-operator\r\n"},
 				{"http://example.com:8080/p?x=1", plain.Port,
 					"GET http://example.com:8080/p?x=1 HTTP/1.1\r\nHost: example.com:8080\r\nUser-Agent: egress-proxies-operator\r\nAccept: */*\r\n" +
-						"Accept-Encoding: identity\r\n" + auth + "Connection: close\r\n\r\n", ""},
+						"Accept-Encoding: identity\r\n" + auth + "Cache-Control: no-cache\r\nPragma: no-cache\r\nConnection: close\r\n\r\n", ""},
 			} {
 				e := tunnelling
 				e.Port = try.endpoint
