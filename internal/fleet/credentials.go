@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"strings"
+	"unicode/utf8"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -15,8 +16,9 @@ import (
 // MaxCredentialBytes bounds user name and password, each.
 const MaxCredentialBytes = 1024
 
-// CredentialsFromSecret reads the credentials of a proxy from s. Errors name the Secret and the key, never a value.
-func CredentialsFromSecret(s *corev1.Secret) (*provider.Credentials, error) {
+// CredentialsFromSecret reads the credentials of a proxy from s. An External proxy may have no password, because some vendors
+// issue an API key as the user name. Errors name the Secret and the key, never a value.
+func CredentialsFromSecret(s *corev1.Secret, external bool) (*provider.Credentials, error) {
 	if s.Labels[v1alpha1.LabelProxyAuth] != v1alpha1.LabelValueTrue {
 		return nil, fmt.Errorf("Secret %q lacks the label %s: %q", s.Name, v1alpha1.LabelProxyAuth, v1alpha1.LabelValueTrue)
 	}
@@ -30,9 +32,11 @@ func CredentialsFromSecret(s *corev1.Secret) (*provider.Credentials, error) {
 	if strings.Contains(user, ":") {
 		return nil, fmt.Errorf("Secret %q: key %q contains a ':', which basic authentication cannot carry", s.Name, corev1.BasicAuthUsernameKey)
 	}
-	password, err := credential(s, corev1.BasicAuthPasswordKey)
-	if err != nil {
-		return nil, err
+	password := ""
+	if !external || len(s.Data[corev1.BasicAuthPasswordKey]) > 0 {
+		if password, err = credential(s, corev1.BasicAuthPasswordKey); err != nil {
+			return nil, err
+		}
 	}
 	// Hashed with the Secret's UID, so that the revision tells nothing about what it stands for.
 	sum := sha256.Sum256(fmt.Appendf(nil, "%s\x00%d:%s%d:%s", s.UID, len(user), user, len(password), password))
@@ -48,6 +52,8 @@ func credential(s *corev1.Secret, key string) (string, error) {
 		return "", fmt.Errorf("Secret %q: key %q is empty", s.Name, key)
 	case len(value) > MaxCredentialBytes:
 		return "", fmt.Errorf("Secret %q: key %q is %d bytes long, at most %d are allowed", s.Name, key, len(value), MaxCredentialBytes)
+	case !utf8.Valid(value): // a lease carries it in JSON
+		return "", fmt.Errorf("Secret %q: key %q is not valid UTF-8; save it in that encoding", s.Name, key)
 	case strings.ContainsAny(string(value), "\r\n\x00"):
 		return "", fmt.Errorf("Secret %q: key %q contains a line break or NUL (was it made from a file that ends in a newline?)", s.Name, key)
 	}

@@ -29,6 +29,7 @@ func TestCredentialsFromSecret(t *testing.T) {
 	for _, tc := range []struct {
 		name           string
 		user, password string
+		external       bool
 		change         func(*corev1.Secret)
 		want           string // part of the error; empty for none
 	}{
@@ -45,6 +46,11 @@ func TestCredentialsFromSecret(t *testing.T) {
 		{name: "no password", user: user, password: pass, change: func(s *corev1.Secret) { delete(s.Data, "password") }, want: `no key "password"`},
 		{name: "empty user", password: pass, want: `key "username" is empty`},
 		{name: "empty password", user: user, want: `key "password" is empty`},
+		{name: "API key with an empty password", user: user, external: true},
+		{name: "API key without a password", user: user, external: true, change: func(s *corev1.Secret) { delete(s.Data, "password") }},
+		{name: "External with an empty user", password: pass, external: true, want: `key "username" is empty`},
+		{name: "password in Latin-1", user: user, password: "\xe4" + sentinel, external: true, want: `key "password" is not valid UTF-8`},
+		{name: "user in Latin-1", user: "\xe4" + sentinel, password: pass, want: `key "username" is not valid UTF-8`},
 		{name: "colon in the user", user: "a:" + sentinel, password: pass, want: `key "username" contains a ':'`},
 		{name: "newline after the user", user: user + "\n", password: pass, want: `key "username" contains a line break`},
 		{name: "newline after the password", user: user, password: pass + "\n", want: `key "password" contains a line break`},
@@ -59,7 +65,7 @@ func TestCredentialsFromSecret(t *testing.T) {
 			if tc.change != nil {
 				tc.change(s)
 			}
-			got, err := fleet.CredentialsFromSecret(s)
+			got, err := fleet.CredentialsFromSecret(s, tc.external)
 			if tc.want == "" {
 				if err != nil || got.Username != tc.user || got.Password != tc.password || len(got.Revision) != 16 {
 					t.Fatalf("got %v, %v", got, err)
@@ -82,7 +88,7 @@ func TestCredentialsFromSecret(t *testing.T) {
 func TestCredentialRevision(t *testing.T) {
 	of := func(s *corev1.Secret) string {
 		t.Helper()
-		c, err := fleet.CredentialsFromSecret(s)
+		c, err := fleet.CredentialsFromSecret(s, false)
 		must(t, err)
 		return c.Revision
 	}

@@ -106,7 +106,7 @@ func TestRotatedCredentials(t *testing.T) {
 		taken := map[string]time.Time{} // since when the new credentials are given out, by UID
 		early := 0
 		rotated := authSecret("shared", "two")
-		wanted, err := fleet.CredentialsFromSecret(rotated)
+		wanted, err := fleet.CredentialsFromSecret(rotated, false)
 		w.must(err)
 		offer := w.shelf(func(p *fleet.Proxy) {
 			if _, seen := taken[p.UID]; seen || p.Credentials.Revision != wanted.Revision {

@@ -104,7 +104,7 @@ func (ps *pass) resolveAuth(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	creds, err := fleet.CredentialsFromSecret(s)
+	creds, err := fleet.CredentialsFromSecret(s, !ps.p.Managed())
 	if err != nil {
 		return block(v1alpha1.ReasonAuthError, "%v", err)
 	}
