@@ -16,6 +16,8 @@ var beyondSchema = map[string]string{
 	"body/duplicate member": "a member repeats", "body/duplicate by escape": "a member repeats", "body/duplicate in the selector": "a member repeats",
 	"body/Content-Length too large":              "what was sent is fine, as far as it goes",
 	"target/target \"xn--zzzzzzzzzz99.example\"": "no valid A-label",
+	"target/target \"xn--.example\"":             "no valid A-label",
+	"target/target \"xn--a-.example\"":           "no valid A-label",
 	"target/target \"2001:db8:0::1\"":            "not in the form of RFC 5952",
 	"route/renewing out of bounds":               "the bound is configured, the contract knows the highest one",
 	"body/idempotency key with another body":     "depends on what was sent before",

@@ -191,7 +191,7 @@ func targetCases() []exchangeCase {
 		"2001:db8::1": true, "r3---sn-4g5e6nez.example": true, "1.example": true, strings.Repeat("a", 63) + ".example": true,
 		"": false, "Shop.example": false, "https://shop.example": false, "shop.example:443": false, "shop.example.": false,
 		".shop.example": false, "shop..example": false, "bücher.example": false, "xn--.example": false, "xn--a-.example": false,
-		"xn--zzzzzzzzzz99.example": false, "shop.example/": false, "-a.example": false, "a-.example": false, "a b": false,
+		"xn--zzzzzzzzzz99.example": false, "shop.example/": false, "-a.example": true, "a-.example": true, "my_shop.example": true, "a b": false,
 		"user@shop.example": false, "*.example": false, "1.2.3": false, "192.0.2.01": false, "0x7f.0x1": false, "010.0.0.1": false,
 		"[2001:db8::1]": false, "2001:DB8::1": false, "2001:db8:0::1": false, "fe80::1%25eth0": false, "fe80::1%eth0": false,
 		"::ffff:192.0.2.1": false, strings.Repeat("a", 64) + ".example": false, strings.Repeat("a.", 127) + "a": false,

@@ -17,7 +17,7 @@ const (
 // IP address counts in the form of RFC 5952, an IPv4 one never as IPv6.
 func target(member, host string) *apiError {
 	if !canonicalHost(host) {
-		return invalid("%s must be a host name in lower case without scheme, port and trailing dot "+
+		return invalid("%s must be a host name of lower-case letters, digits, hyphens and underscores, without scheme, port and trailing dot "+
 			"(internationalised names as xn--…), or an IP address", member)
 	}
 	return nil
@@ -40,12 +40,13 @@ func canonicalHost(host string) bool {
 	return !numeric(labels[len(labels)-1])
 }
 
+// canonicalLabel is wider than RFC 1123: real sites have underscores, and hyphens at either end of a label.
 func canonicalLabel(label string) bool {
-	if label == "" || len(label) > maxLabelBytes || label[0] == '-' || label[len(label)-1] == '-' {
+	if label == "" || len(label) > maxLabelBytes {
 		return false
 	}
 	for i := range len(label) {
-		if c := label[i]; c != '-' && (c < '0' || c > '9') && (c < 'a' || c > 'z') {
+		if c := label[i]; c != '-' && c != '_' && (c < '0' || c > '9') && (c < 'a' || c > 'z') {
 			return false
 		}
 	}

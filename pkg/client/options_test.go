@@ -51,7 +51,7 @@ func TestCanonicalTarget(t *testing.T) {
 	for in, want := range map[string]string{
 		"Shop.Example.": "shop.example", "bücher.example": "xn--bcher-kva.example", "192.0.2.1": "192.0.2.1", "[2001:DB8::0:1]": "2001:db8::1",
 		"::ffff:192.0.2.1": "192.0.2.1", "localhost": "localhost", "r3---sn-x.example": "r3---sn-x.example",
-		"": "", ".": "", "a..b": "", "a:80": "", "http://a": "", "a/b": "", "a_b.example": "", "-a": "", "fe80::1%eth0": "",
+		"": "", ".": "", "a..b": "", "a:80": "", "http://a": "", "a/b": "", "a_b.example": "a_b.example", "-a": "-a", "a_b.bücher.example": "a_b.xn--bcher-kva.example", "fe80::1%eth0": "",
 		strings.Repeat("a.", 200): "", strings.Repeat("a", 64): "", "[a]": "a", "a b": "", "ü\x00": "",
 	} {
 		got, err := CanonicalTarget(in)

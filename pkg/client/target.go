@@ -12,8 +12,8 @@ const maxHostBytes = 253
 
 // CanonicalTarget brings a host name into the one spelling under which the server keeps cooldowns: lower case, without a
 // trailing dot, internationalised names as A-labels (xn--…), IP addresses in their shortest form without brackets. It errors
-// when host is empty, longer than 253 bytes, carries a scheme, port, path or zone, or has a label that is none in DNS (an
-// underscore, for example: the server takes no such target, so leave it out or lease for the domain above). It does not block.
+// when host is empty, longer than 253 bytes, carries a scheme, port, path or zone, or has a label with other characters than
+// letters, digits, hyphens and underscores. It does not block.
 func CanonicalTarget(host string) (string, error) {
 	if bare, ok := strings.CutPrefix(host, "["); ok && strings.HasSuffix(bare, "]") {
 		host = bare[:len(bare)-1]
@@ -27,7 +27,7 @@ func CanonicalTarget(host string) (string, error) {
 	name := strings.ToLower(strings.TrimSuffix(host, "."))
 	if !ascii(name) {
 		var err error
-		if name, err = idna.Lookup.ToASCII(name); err != nil {
+		if name, err = idna.New(idna.MapForLookup(), idna.BidiRule(), idna.StrictDomainName(false), idna.CheckHyphens(false)).ToASCII(name); err != nil {
 			return "", targetError(host, "is not an internationalised domain name")
 		}
 	}
@@ -36,7 +36,7 @@ func CanonicalTarget(host string) (string, error) {
 	}
 	for label := range strings.SplitSeq(name, ".") {
 		if !hostLabel(label) {
-			return "", targetError(host, "must be a host name, without scheme and port, of letters, digits and hyphens")
+			return "", targetError(host, "must be a host name, without scheme and port, of letters, digits, hyphens and underscores")
 		}
 	}
 	return name, nil
@@ -55,10 +55,10 @@ func ascii(s string) bool {
 }
 
 func hostLabel(label string) bool {
-	if label == "" || len(label) > 63 || label[0] == '-' || label[len(label)-1] == '-' {
+	if label == "" || len(label) > 63 {
 		return false
 	}
 	return !strings.ContainsFunc(label, func(c rune) bool {
-		return c != '-' && (c < '0' || c > '9') && (c < 'a' || c > 'z')
+		return c != '-' && c != '_' && (c < '0' || c > '9') && (c < 'a' || c > 'z')
 	})
 }
