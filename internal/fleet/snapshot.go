@@ -166,6 +166,9 @@ func (p *Proxy) Probeable() bool {
 	return p.Endpoint.Host != "" && p.Endpoint.Port != 0 && !p.Deleting && !p.CredentialsMissing && !p.Gone
 }
 
+// OwnsAddress reports whether p has an endpoint and nothing suggests that somebody else answers there now.
+func (p *Proxy) OwnsAddress() bool { return p.Endpoint.Host != "" && !p.Gone && !p.AddressLost }
+
 // Withheld says why p is offered to nobody, WithheldNot when it is offered.
 func (p *Proxy) Withheld() Withheld {
 	switch {

@@ -16,7 +16,7 @@ const maxPicks = 32
 //
 // A request with a key whose earlier answer was a lease that is still live gets that lease again.
 //
-// Errors: *NoMatchError, ErrOverloaded, ErrMayNotGrant, ErrTTL, ErrKeyReused, ctx's error.
+// Errors: *NoMatchError, ErrOverloaded, ErrMayNotGrant, ErrTTL, ErrKeyReused, ErrProxyGone (of the earlier lease), ctx's error.
 func (l *Ledger) Acquire(ctx context.Context, req Request) (Lease, error) {
 	if req.TTL <= 0 {
 		return Lease{}, ErrTTL
@@ -103,7 +103,7 @@ func (l *Ledger) again(req Request, now time.Time) (_ Lease, ok bool, err error)
 	}
 	r, p, err := l.find(r.id, req.Principal, now)
 	if err != nil {
-		return Lease{}, false, nil //nolint:nilerr // it ended with its proxy just now, and its key with it
+		return Lease{}, true, err
 	}
 	return r.lease(p), true, nil
 }

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// TestNobodyIsSentToWhatIsGone: the backend says so before the status does. Leases and cooldowns are left alone: it may
-// turn out to be the same instance.
+// TestNobodyIsSentToWhatIsGone: the backend says so before the status does. Leases and cooldowns are left alone, because it may
+// turn out to be the same instance. Only a holder that asks meanwhile loses its lease.
 func TestNobodyIsSentToWhatIsGone(t *testing.T) {
 	f := newFixture(t)
 	key := f.put("a")
@@ -25,10 +25,10 @@ func TestNobodyIsSentToWhatIsGone(t *testing.T) {
 	}
 	f.latency("a", time.Millisecond) // the verdict of a probe that was under way
 	f.refused(t, ask("shop.example"))
+	gone(false)
 	if _, err := f.ledger.Get(l.ID, l.Principal); err != nil || f.ledger.LiveOn(key) != 1 {
 		t.Errorf("the lease from before: %v, %d live", err, f.ledger.LiveOn(key))
 	}
-	gone(false)
 	f.refused(t, ask("shop.example")) // nobody has probed it since
 	f.latency("a", time.Millisecond)
 	f.acquire(t, ask("shop.example"))

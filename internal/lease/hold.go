@@ -65,11 +65,12 @@ func (l *Ledger) Release(id, principal string) error {
 	return nil
 }
 
-// find returns the live lease id of principal and its proxy as the fleet has it. l.mu is held.
+// find returns the live lease id of principal and its proxy as the fleet has it. A lease whose proxy has lost its address ends here.
+// l.mu is held.
 func (l *Ledger) find(id, principal string, now time.Time) (*record, *fleet.Proxy, error) {
 	if r := l.leases[id]; r != nil && r.principal == principal {
 		p := l.o.Fleet.Get(r.proxy)
-		if p != nil && p.LeaseKey() == r.account.key {
+		if p != nil && p.LeaseKey() == r.account.key && p.OwnsAddress() {
 			return r, p, nil
 		}
 		l.end(r, endGone, now)

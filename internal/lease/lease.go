@@ -6,6 +6,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
 // Prefer decides between proxies that hold equally many leases.
@@ -112,6 +113,8 @@ type record struct {
 	start     time.Time
 	expires   time.Time
 	ttl       time.Duration
+	// credentials are those that the holder was last given.
+	credentials *provider.Credentials
 	// key is set where the request had one; body goes with it.
 	key  keyName
 	body [32]byte
@@ -119,7 +122,13 @@ type record struct {
 	inLive, inAccount int
 }
 
+// lease describes r on p. While the Secret of p is unreadable, the holder keeps the credentials that it has.
 func (r *record) lease(p *fleet.Proxy) Lease {
+	if p.CredentialsMissing {
+		withLast := *p
+		withLast.Credentials, p = r.credentials, &withLast
+	}
+	r.credentials = p.Credentials
 	return Lease{
 		ID: r.id, Key: r.account.key, Proxy: p, Live: r.account.held.Len(), Target: r.target, Principal: r.principal,
 		Start: r.start, ExpiresAt: r.expires, TTL: r.ttl,

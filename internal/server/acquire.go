@@ -94,6 +94,11 @@ func (s *Server) answerAcquire(x *exchange, granted lease.Lease, err error) {
 		x.fail(proxyGone())
 	case err == nil:
 		s.acquired(x, OutcomeGranted)
+		defer func() {
+			if x.status == 0 { // encoding panicked, so the client will never learn the lease's ID
+				_ = s.o.Ledger.Release(granted.ID, granted.Principal)
+			}
+		}()
 		x.json(http.StatusCreated, s.viewLease(granted))
 	case errors.As(err, &refused):
 		// Who has closed its side may still read: it gets its answer.
