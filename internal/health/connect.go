@@ -34,7 +34,7 @@ func (x *exchange) connect() (net.Conn, *failure) {
 	status, err := readConnectAnswer(r)
 	switch {
 	case err != nil:
-		return nil, responseFailure(stageConnect, limited.cause(err))
+		return nil, firstResponseFailure(stageConnect, limited.cause(err))
 	case status == http.StatusProxyAuthRequired:
 		return nil, proxyAuthFailure(x.target.Credentials)
 	case !success(status):

@@ -85,6 +85,9 @@ func (x *exchange) get(rw io.ReadWriter, uri, authorization string) (status int,
 	limited := &budget{r: rw, left: maxHeaderBytes}
 	x.answer.Reset(limited)
 	resp, err := readResponse(x.answer) //nolint:bodyclose // would read the rest of the body; the connection is closed instead
+	if err != nil && !inTunnel {
+		return 0, firstResponseFailure(stageAnswer, limited.cause(err))
+	}
 	if err != nil {
 		return 0, responseFailure(stageAnswer, limited.cause(err))
 	}

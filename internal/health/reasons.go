@@ -120,6 +120,16 @@ func responseFailure(s stage, err error) *failure {
 	return f
 }
 
+// firstResponseFailure is responseFailure for the proxy's first response. A SOCKS or TLS server closes the connection or sends
+// something else than HTTP, and vendors list those ports next to the HTTP one.
+func firstResponseFailure(s stage, err error) *failure {
+	f := responseFailure(s, err)
+	if f.reason == v1alpha1.ReasonBadResponse && !errors.Is(err, errBudget) && !errors.Is(err, errInterim) {
+		f.message += "; check that the port is a plain HTTP proxy port, not a SOCKS or TLS one"
+	}
+	return f
+}
+
 func tlsFailure(host string, err error) *failure {
 	if isTimeout(err) {
 		return timedOut(stageTLS)
