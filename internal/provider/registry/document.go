@@ -1,14 +1,11 @@
 package registry
 
 import (
-	"bytes"
-	"errors"
-	"io"
-	"regexp"
 	"strconv"
-	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/yamldoc"
 )
 
 // MaxFileSize is the largest configuration, in bytes.
@@ -24,38 +21,17 @@ func document(data []byte) (root *yaml.Node, ps problems) {
 		ps.add(0, "", "", "the configuration has %d bytes, at most %d are allowed", len(data), MaxFileSize)
 		return nil, ps
 	}
-	dec := yaml.NewDecoder(bytes.NewReader(data))
-	var doc, more yaml.Node
-	switch err := dec.Decode(&doc); {
-	case errors.Is(err, io.EOF):
+	root, problem := yamldoc.Read(data)
+	switch {
+	case problem != nil:
+		ps.add(problem.Line, "", "", "%s", problem.Text)
+	case root == nil:
 		ps.add(0, "", "", "the configuration is empty; write `providers: []` for no providers")
-		return nil, ps
-	case err != nil:
-		return nil, syntaxProblem(err)
 	}
-	switch err := dec.Decode(&more); {
-	case err == nil:
-		ps.add(more.Line, "", "", "a second document starts here; only one is allowed")
-	case !errors.Is(err, io.EOF):
-		return nil, syntaxProblem(err)
+	if root != nil {
+		checkPlain(root, "", &ps)
 	}
-	root = doc.Content[0]
-	checkPlain(root, "", &ps)
 	return root, ps
-}
-
-var syntaxLine = regexp.MustCompile(`^line (\d+): `)
-
-// syntaxProblem moves the line of a parser's message to where all messages have it. That line is where the broken
-// construct begins or is broken, whichever the parser knows.
-func syntaxProblem(err error) (ps problems) {
-	text, line := strings.TrimPrefix(err.Error(), "yaml: "), 0
-	if m := syntaxLine.FindStringSubmatch(text); m != nil {
-		line, _ = strconv.Atoi(m[1])
-		text = text[len(m[0]):]
-	}
-	ps.add(line, "", "", "not valid YAML at or after this line: %s", text)
-	return ps
 }
 
 // checkPlain reports anchors, aliases, tags, keys that are not strings and repeated keys, everywhere below n.

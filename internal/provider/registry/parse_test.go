@@ -65,7 +65,7 @@ func TestParseRefuses(t *testing.T) {
 			`line 1: Providers: unknown key; keys are case-sensitive, use "providers"`}},
 		{"no YAML", head + "- {name: a", []string{"line 1: not valid YAML at or after this line: did not find expected ',' or '}'"}},
 		{"two documents", "providers: []\n---\nproviders: []\n", []string{"line 2: a second document starts here; only one is allowed"}},
-		{"an empty second document", "providers: []\n---\n", []string{"line 2: a second document starts here; only one is allowed"}},
+		{"a second document of null", "providers: []\n---\nnull\n", []string{"line 2: a second document starts here; only one is allowed"}},
 		{"an anchor and an alias", head + "- {name: a, type: &t local}\n- {name: b, type: *t}\n", []string{
 			"line 2: providers[0].type: anchors are not supported",
 			"line 3: providers[1].type: aliases are not supported"}},

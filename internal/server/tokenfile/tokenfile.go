@@ -2,12 +2,10 @@
 package tokenfile
 
 import (
-	"bytes"
 	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"io"
 	"reflect"
 	"slices"
 	"strconv"
@@ -18,12 +16,12 @@ import (
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 	"github.com/go-logr/logr"
-	goyaml "go.yaml.in/yaml/v3"
 	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/utils/clock"
 	"sigs.k8s.io/yaml"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/filewatch"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/yamldoc"
 	"github.com/egress-proxies/egress-proxies-operator/internal/server"
 )
 
@@ -61,12 +59,21 @@ func (r *restriction[T]) UnmarshalJSONFrom(d *jsontext.Decoder) error {
 	return json.UnmarshalDecode(d, &r.value)
 }
 
+var errNoTokens = errors.New(`tokens: 0 entries; to have none, write "tokens: []"`)
+
 type byHash map[[sha256.Size]byte]server.Principal
 
 // parse reads the file's content. Errors name entries and members, never a token. defaultToken is the hash of the one that no
 // entry may have.
 func parse(data []byte, defaultToken [sha256.Size]byte) (byHash, error) {
-	if err := plainDocument(data); err != nil {
+	root, problem := yamldoc.Read(data)
+	if problem != nil {
+		return nil, problem
+	}
+	if root == nil {
+		return nil, errNoTokens
+	}
+	if err := checkPlain(root); err != nil {
 		return nil, err
 	}
 	raw, err := yaml.YAMLToJSONStrict(data)
@@ -79,12 +86,12 @@ func parse(data []byte, defaultToken [sha256.Size]byte) (byHash, error) {
 	if err := json.Unmarshal(raw, &file, json.RejectUnknownMembers(true)); err != nil {
 		var semantic *json.SemanticError
 		if errors.As(err, &semantic) {
-			return nil, fmt.Errorf("%s: unknown field or wrong type", place(semantic.JSONPointer))
+			return nil, fmt.Errorf("line %d: %s: unknown field or wrong type; quote a value that looks like a number or a boolean", lineOf(root, semantic.JSONPointer), place(semantic.JSONPointer))
 		}
 		return nil, errors.New("it is not valid")
 	}
 	if file.Tokens == nil { // as in a file that was cut short; "tokens: []" is somebody's word
-		return nil, errors.New(`tokens: 0 entries; to have none, write "tokens: []"`)
+		return nil, errNoTokens
 	}
 	if len(file.Tokens) > maxEntries {
 		return nil, fmt.Errorf("tokens: %d entries, but at most %d are allowed", len(file.Tokens), maxEntries)
@@ -106,45 +113,12 @@ func parse(data []byte, defaultToken [sha256.Size]byte) (byHash, error) {
 			err = errors.New("token: must differ from DISCOVERY_TOKEN, which always has access to every proxy")
 		}
 		if err != nil {
-			errs = append(errs, fmt.Errorf("tokens[%d].%w", i, err))
+			errs = append(errs, fmt.Errorf("line %d: tokens[%d].%w", lineOf(root, jsontext.Pointer("/tokens/"+strconv.Itoa(i))), i, err))
 			continue
 		}
 		names[e.Name], out[hash] = p, p
 	}
 	return out, errors.Join(errs...)
-}
-
-// plainDocument refuses what follows the first document: nobody would read it, although it may be meant to take rights away. And it
-// refuses aliases before anything expands them: 60 KiB of them take more memory than the operator has.
-func plainDocument(data []byte) error {
-	dec := goyaml.NewDecoder(bytes.NewReader(data))
-	var doc goyaml.Node
-	err := dec.Decode(&doc)
-	if err == nil {
-		if alias := firstAlias(&doc); alias != nil {
-			return fmt.Errorf("line %d: aliases are not supported", alias.Line)
-		}
-		err = dec.Decode(&doc)
-	}
-	switch {
-	case err == nil:
-		return fmt.Errorf("line %d: a second document starts here; only one is allowed", doc.Line)
-	case errors.Is(err, io.EOF):
-		return nil
-	}
-	return errors.New("it is not valid YAML")
-}
-
-func firstAlias(n *goyaml.Node) *goyaml.Node {
-	if n.Kind == goyaml.AliasNode {
-		return n
-	}
-	for _, below := range n.Content {
-		if alias := firstAlias(below); alias != nil {
-			return alias
-		}
-	}
-	return nil
 }
 
 // place says where in the file something is wrong, as far as the names on the way are known ones: an unknown one may be a

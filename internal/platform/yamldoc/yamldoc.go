@@ -1,0 +1,70 @@
+// Package yamldoc reads a configuration file that must hold one YAML document, and says on which line it is wrong.
+package yamldoc
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+)
+
+// Problem is what is wrong with a file.
+type Problem struct {
+	// Line counts from 1, and is 0 if it is unknown.
+	Line int
+	// Text never quotes the file, which may hold secrets.
+	Text string
+}
+
+func (p *Problem) Error() string {
+	if p.Line == 0 {
+		return p.Text
+	}
+	return "line " + strconv.Itoa(p.Line) + ": " + p.Text
+}
+
+// Read returns the root of the document, or nil if the file is empty or cannot be parsed. It accepts UTF-8 and, with a byte order
+// mark, UTF-16. It expands no alias, so its work is bounded by the size of data. A second document is a problem unless it is empty,
+// and the root is returned with it so that the caller can report the first document's problems too.
+func Read(data []byte) (root *yaml.Node, problem *Problem) {
+	for dec := yaml.NewDecoder(bytes.NewReader(data)); ; {
+		var doc yaml.Node
+		switch err := dec.Decode(&doc); {
+		case errors.Is(err, io.EOF):
+			return root, nil
+		case err != nil:
+			return nil, syntaxProblem(err)
+		case root == nil:
+			root = doc.Content[0]
+		case doc.Content[0].ShortTag() != "!!null" || doc.Content[0].Value != "":
+			return root, &Problem{doc.Line, "a second document starts here; only one is allowed"}
+		}
+	}
+}
+
+var syntaxLine = regexp.MustCompile(`^line (\d+): `)
+
+// syntaxProblem takes the line out of the parser's message. It is where the broken construct begins or where it breaks.
+func syntaxProblem(err error) *Problem {
+	text, line := strings.TrimPrefix(err.Error(), "yaml: "), 0
+	if m := syntaxLine.FindStringSubmatch(text); m != nil {
+		line, _ = strconv.Atoi(m[1])
+		text = text[len(m[0]):]
+	}
+	switch {
+	case strings.HasPrefix(text, "unknown anchor"): // the only message that quotes the file
+		text = "a value that starts with '*' must be quoted"
+	case strings.Contains(text, "UTF-8"), strings.Contains(text, "control characters"):
+		text += "; save the file as UTF-8"
+	case strings.Contains(text, "cannot start any token"):
+		text += "; indent with spaces, and quote a value that starts with a special character"
+	}
+	if line == 0 {
+		return &Problem{0, "not valid YAML: " + text}
+	}
+	return &Problem{line, "not valid YAML at or after this line: " + text}
+}

@@ -1,0 +1,50 @@
+package tokenfile
+
+import (
+	"fmt"
+	"strconv"
+
+	"github.com/go-json-experiment/json/jsontext"
+	"go.yaml.in/yaml/v3"
+)
+
+// checkPlain rejects repeated keys, and aliases before anything expands them: 60 KiB of those take more memory than the operator has.
+func checkPlain(n *yaml.Node) error {
+	if n.Kind == yaml.AliasNode {
+		return fmt.Errorf("line %d: aliases are not supported", n.Line)
+	}
+	keys := map[string]int{}
+	for i, child := range n.Content {
+		if err := checkPlain(child); err != nil {
+			return err
+		}
+		if n.Kind != yaml.MappingNode || i%2 == 1 {
+			continue
+		}
+		if line, ok := keys[child.Value]; ok {
+			return fmt.Errorf("line %d: duplicate key; it is already set on line %d", child.Line, line)
+		}
+		keys[child.Value] = child.Line
+	}
+	return nil
+}
+
+// lineOf returns the line of what p points to below n, or of its closest ancestor that exists.
+func lineOf(n *yaml.Node, p jsontext.Pointer) int {
+	line := n.Line
+	for token := range p.Tokens() {
+		parent := n
+		for i, child := range parent.Content {
+			switch {
+			case parent.Kind == yaml.SequenceNode && strconv.Itoa(i) == token:
+				n, line = child, child.Line
+			case parent.Kind == yaml.MappingNode && i%2 == 0 && child.Value == token:
+				n, line = parent.Content[i+1], child.Line
+			}
+		}
+		if n == parent {
+			break
+		}
+	}
+	return line
+}
