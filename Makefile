@@ -22,8 +22,10 @@ export GOFLAGS := $(filter-out $(COMPILE),$(shell $(GO) env GOFLAGS 2>/dev/null)
 # The compiler, the linter and the API servers spend up to a quarter of their time collecting garbage, and CPU is scarcer than memory.
 export GOGC ?= 300
 
-# PKG narrows test-quick, test, test-race and lint. TESTFLAGS is added to go test, as in TESTFLAGS='-run TestName'.
+# PKG narrows test-quick, test, test-race and lint. TESTFLAGS is added to go test, as in TESTFLAGS='-run TestA|TestB$'.
+# It is split at spaces, and neither make nor a shell interprets it.
 PKG ?= ./...
+export GO_TEST_FLAGS := $(subst ",,$(subst ',,$(value TESTFLAGS)))
 
 .PHONY: help
 help: ## List the targets.
@@ -88,7 +90,7 @@ controlplane: ## Prepare etcd and kube-apiserver for tests and demo (once; five 
 	@$(GO) run ./hack/controlplane >/dev/null
 
 # Most tests wait more than they compute, so more of them run at once than there are cores. make verify runs go vet.
-GOTEST = $(GO) test -json -vet=off -timeout 30m -p 4 -parallel 6 $(TESTFLAGS)
+GOTEST = $(GO) test -json -vet=off -timeout 30m -p 4 -parallel 6
 # The race detector needs cgo, and the programs that tests build do not. It stays out of bcrypt's cipher, which shares nothing and
 # would take a second for each password.
 GOTEST_RACE = CGO_ENABLED=1 $(GOTEST) -race -exec "env CGO_ENABLED=0" -gcflags=golang.org/x/crypto/blowfish=-race=false
@@ -99,14 +101,14 @@ CONCURRENT := $(addprefix $(MODULE)/,pkg/% $(addprefix internal/,controller/gc c
   fleet health lease% operator% platform/% provider/instrument provider/registry providers/kvm/% server% telemetry/%))
 TESTED = $(shell $(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' $(PKG))
 # $(call over,COMMAND,PACKAGES) is a quoted command for COUNT, or nothing without packages.
-over = $(if $(2),'$(1) -count=1 $(2)')
+over = $(if $(2),'$(1) -count=1 $$GO_TEST_FLAGS $(2)')
 
 # Property tests get a fixed seed here, so that a change fails only for its own faults. make test-all draws a new one each time.
 test-quick test: export RAPID_SEED ?= 1
 
 .PHONY: test-quick
 test-quick: ## Run the tests that need no control plane and no child process. Unchanged packages come from Go's cache.
-	@$(COUNT) '$(GOTEST) -short $(PKG)'
+	@$(COUNT) '$(GOTEST) -short $$GO_TEST_FLAGS $(PKG)'
 
 # Go's cache of results does not see the programs that these tests build, so it is off.
 .PHONY: test

@@ -63,10 +63,12 @@ func withBinaries(m *testing.M) (code int, err error) {
 	if err != nil {
 		return 1, err
 	}
-	if apiConfig, err = env.Start(); err != nil {
+	var stop func() error
+	apiConfig, stop, err = controlplane.Start(env)
+	defer func() { err = errors.Join(err, stop()) }()
+	if err != nil {
 		return 1, err
 	}
-	defer func() { err = errors.Join(err, env.Stop()) }()
 	if err := os.WriteFile(kubeconfig, env.KubeConfig, 0o600); err != nil {
 		return 1, err
 	}

@@ -37,7 +37,7 @@ func run(ctx context.Context, out io.Writer, commands ...string) error {
 
 // follow runs a shell command and passes each line of its output to r.
 func follow(ctx context.Context, command string, r *report) error {
-	cmd := exec.CommandContext(ctx, "sh", "-c", command)
+	cmd := exec.CommandContext(ctx, "sh", "-f", "-c", command)
 	cmd.Stderr = os.Stderr
 	stdout, err := cmd.StdoutPipe()
 	if err != nil {

@@ -46,7 +46,6 @@ func (r *report) add(line []byte) {
 	case "build-output":
 		fmt.Fprint(r.out, e.Output)
 	case "build-fail":
-		r.failed++
 		fmt.Fprintf(r.out, "FAIL   %s does not build\n", e.ImportPath)
 	case "pass", "fail", "skip":
 		text := string(r.output[key])
@@ -61,7 +60,9 @@ func (r *report) add(line []byte) {
 
 func (r *report) endPackage(e event, output string) {
 	if e.Action == "fail" {
-		r.failed++
+		if !slices.ContainsFunc(r.ended, func(test event) bool { return test.Package == e.Package && test.Action == "fail" }) {
+			r.failed++ // it failed outside any test
+		}
 		for key, text := range r.output { // a timeout or a crash is reported under a test that never ends
 			if key.pkg == e.Package {
 				fmt.Fprintf(r.out, "%s", text)
@@ -104,7 +105,7 @@ func (r *report) finish() error {
 	case r.failed > 0:
 		return errors.New("tests failed")
 	case r.passed == 0:
-		return errors.New("no test ran")
+		return errors.New("no test ran: none matched, or all belong to a higher tier")
 	}
 	return nil
 }

@@ -55,8 +55,13 @@ func TestProviders_RecognizeStoredInstances(t *testing.T) {
 					t.Fatalf("stored %+v\nGet returns %+v, %v\nthe list has %+v", want, got, err, listing.Instances)
 				}
 				// The emulator gives a VM a new number, and no process runs behind a state file.
-				if h.Type == local.Type && got.Identity != want.Identity || h.Type == gcp.Type && (got.State != want.State || got.Port != want.Port) {
+				if h.Type == local.Type && (got.Identity != want.Identity || !got.CreatedAt.Equal(want.CreatedAt)) ||
+					h.Type == gcp.Type && (got.State != want.State || got.Port != want.Port) {
 					t.Errorf("stored %+v\nGet returns %+v", want, got)
+				}
+				if _, err := os.Stat(filepath.Join(state, path.Base(want.ID)+".auth")); err == nil {
+					// This fails if the provider has forgotten that the instance was created with credentials.
+					must(t, h.Provider.(provider.CredentialUpdater).UpdateCredentials(t.Context(), ref, provider.Credentials{Username: "a", Password: "b", Revision: "2"}))
 				}
 				must(t, h.Provider.Delete(t.Context(), ref))
 			}

@@ -110,7 +110,10 @@ func chartValues(t *testing.T) (out []string) {
 	var walk func(path string, value any)
 	walk = func(path string, value any) {
 		out = append(out, path)
-		fields, _ := value.(map[string]any)
+		fields, nested := value.(object)
+		if !nested {
+			out = append(out, fmt.Sprintf("%s default=%v", path, value))
+		}
 		for name, v := range fields {
 			walk(path+"."+name, v)
 		}

@@ -114,7 +114,7 @@ func (b unchanged) Get(_ context.Context, ref provider.Ref) (*provider.Instance,
 }
 
 func (b unchanged) reject(call, id string) error {
-	b.t.Errorf("the upgraded operator calls %s for %s", call, id)
+	b.t.Errorf("the upgraded operator calls %s for %s; has the spec hash changed?", call, id)
 	return errors.ErrUnsupported
 }
 

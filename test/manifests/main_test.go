@@ -53,8 +53,9 @@ func run(m *testing.M) int {
 	if err == nil {
 		err = audit(env, dir)
 	}
+	var stop func() error
 	if err == nil {
-		config, err = env.Start()
+		config, stop, err = controlplane.Start(env)
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "starting the control plane:", err)
@@ -62,7 +63,7 @@ func run(m *testing.M) int {
 	}
 	config.QPS, config.Burst = 1000, 2000
 	code := m.Run()
-	if err := env.Stop(); err != nil {
+	if err := stop(); err != nil {
 		fmt.Fprintln(os.Stderr, "stopping the control plane:", err)
 		return 1
 	}

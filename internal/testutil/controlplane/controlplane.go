@@ -4,9 +4,13 @@ package controlplane
 import (
 	"context"
 	"os"
+	"os/signal"
 	"path/filepath"
+	"sync"
+	"syscall"
 	"time"
 
+	"k8s.io/client-go/rest"
 	"sigs.k8s.io/controller-runtime/pkg/envtest"
 
 	"github.com/egress-proxies/egress-proxies-operator/hack/controlplane/assets"
@@ -31,4 +35,24 @@ func New(ctx context.Context) (*envtest.Environment, error) {
 		ControlPlaneStopTimeout:  time.Minute,
 		CRDInstallOptions:        envtest.CRDInstallOptions{MaxTime: time.Minute},
 	}, nil
+}
+
+// Start starts env for a test binary. Call stop even after an error. If the binary is interrupted, Start stops env and exits: the
+// servers run in process groups of their own, so Ctrl-C does not reach them.
+func Start(env *envtest.Environment) (config *rest.Config, stop func() error, err error) {
+	interrupted := make(chan os.Signal, 1)
+	signal.Notify(interrupted, os.Interrupt, syscall.SIGTERM)
+	config, err = env.Start()
+	stop = sync.OnceValue(func() error {
+		defer close(interrupted)
+		defer signal.Stop(interrupted)
+		return env.Stop()
+	})
+	go func() {
+		if _, ok := <-interrupted; ok {
+			_ = stop() // the run has failed anyway
+			os.Exit(1)
+		}
+	}()
+	return config, stop, err
 }

@@ -26,6 +26,7 @@ var shared struct {
 	once   sync.Once
 	env    *envtest.Environment
 	config *rest.Config
+	stop   func() error
 	err    error
 }
 
@@ -36,7 +37,7 @@ func Config(t T) *rest.Config {
 	tier.Standard(t)
 	shared.once.Do(func() {
 		if shared.env, shared.err = New(context.Background()); shared.err == nil {
-			shared.config, shared.err = shared.env.Start()
+			shared.config, shared.stop, shared.err = Start(shared.env)
 		}
 	})
 	if shared.err != nil {
@@ -64,8 +65,8 @@ type Suite struct{ M *testing.M }
 // Run returns the exit code.
 func (s Suite) Run() int {
 	code := s.M.Run()
-	if shared.env != nil {
-		if err := shared.env.Stop(); err != nil {
+	if shared.stop != nil {
+		if err := shared.stop(); err != nil {
 			fmt.Fprintln(os.Stderr, "stopping the control plane:", err)
 			return 1
 		}
