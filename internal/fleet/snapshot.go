@@ -137,6 +137,8 @@ type Proxy struct {
 	Reported Verdict
 	// Verdict is the engine's, about the current subject; its Health is HealthUnknown when there is none.
 	Verdict Verdict
+	// recentLatency is what probes have measured since Verdict, or 0. It never reaches the status.
+	recentLatency time.Duration
 	// AddressLost: another Managed Proxy claims the endpoint and was observed later.
 	AddressLost bool
 	// Gone: the backend told that the instance on record no longer serves at Endpoint. Who answers there now is unknown.

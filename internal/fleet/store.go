@@ -49,7 +49,7 @@ func (s *Store) Apply(next *Proxy) {
 	}
 	next.Verdict = Verdict{Subject: next.Subject()}
 	if old != nil && old.Verdict.Subject == next.Subject() {
-		next.Verdict = old.Verdict
+		next.Verdict, next.recentLatency = old.Verdict, old.recentLatency
 	}
 	if old != nil && old.UID == next.UID && !next.ObservedAt.After(old.ObservedAt) {
 		next.ObservedAt = old.ObservedAt
@@ -83,7 +83,7 @@ func (s *Store) SetVerdict(key types.NamespacedName, v Verdict) bool {
 		return true
 	}
 	next := *old
-	next.Verdict = v
+	next.Verdict, next.recentLatency = v, 0
 	s.put(old, &next)
 	return true
 }

@@ -385,3 +385,19 @@ func TestOptionsAreChecked(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestLatency_ThePickerFollowsWithoutAReport(t *testing.T) {
+	underTest(t, nil, func(r *rig) {
+		r.start()
+		r.apply(proxy("a"))
+		for i, c := range []struct{ probe, want int }{{50, 50}, {900, 50}, {55, 50}, {400, 50}, {420, 400}, {390, 400}, {60, 60}} {
+			r.end(r.take(), good(time.Duration(c.probe)*time.Millisecond))
+			r.apply(proxy("a")) // a status write loses nothing
+			if got := r.store.Get(keyOf("a")).Latency(); got.Milliseconds() != int64(c.want) {
+				t.Errorf("after probe %d the picker sees %s, want %d ms", i+1, got, c.want)
+			}
+			r.pass(12 * time.Second)
+		}
+		r.expect("a Healthy ProbeSucceeded")
+	})
+}

@@ -61,8 +61,9 @@ func (e *Engine) record(st *state, r Result) (told []types.NamespacedName) {
 	e.count(st, r.OK)
 	told = e.weigh(st.cause, e.now())
 	e.countAlone(st, r.OK)
-	before := st.judge.verdict
+	before, tookBefore := st.judge.verdict, st.judge.took
 	if !st.judge.observe(r, e.opts.Clock.Now(), e.rulesIn(st)) {
+		e.followLatency(st, tookBefore)
 		return told
 	}
 	if before.Health == fleet.Healthy && st.judge.verdict.Health == fleet.Unhealthy {
@@ -76,6 +77,18 @@ func (e *Engine) record(st *state, r Result) (told []types.NamespacedName) {
 			"healthy", v.Health == fleet.Healthy, "reason", v.Reason, "message", v.Message)
 	}
 	return append(told, key)
+}
+
+// followLatency keeps the picker's latency current between two reports. It takes the faster of the last two probes, so that one stall
+// does not reorder the fleet.
+func (e *Engine) followLatency(st *state, tookBefore time.Duration) {
+	if st.judge.oks < 2 || st.judge.verdict.Health != fleet.Healthy {
+		return
+	}
+	latency, known := min(st.judge.took, tookBefore), st.proxy.Latency()
+	if (latency - known).Abs() > max(minLatencyChange, known/2) {
+		e.opts.Store.SetLatency(st.proxy.Key, st.judge.verdict.Subject, latency)
+	}
 }
 
 // wakeFor makes the loop look now if it would otherwise look too late: for a probe that is due at the given time, or

@@ -13,7 +13,7 @@ import (
 type Prefer string
 
 const (
-	// PreferLatency takes the lowest latency of the last reported probe; unknown ones come last.
+	// PreferLatency takes the lowest recent latency; unknown ones come last.
 	PreferLatency Prefer = "latency"
 	// PreferRotation takes the one whose last lease was granted longest ago; never leased ones come first.
 	PreferRotation Prefer = "rotation"

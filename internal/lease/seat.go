@@ -61,7 +61,7 @@ func (p Prefer) before(a, b *seat) bool {
 		if p == PreferRotation {
 			c = cmp.Compare(a.lastLeased, b.lastLeased)
 		} else {
-			c = compareLatency(a.proxy.Verdict.Latency, b.proxy.Verdict.Latency)
+			c = compareLatency(a.proxy.Latency(), b.proxy.Latency())
 		}
 	}
 	if c != 0 {

@@ -45,8 +45,8 @@ func viewProxy(p *fleet.Proxy, live int) proxyView {
 	if v.Attributes == nil {
 		v.Attributes = map[string]string{}
 	}
-	if p.Verdict.Latency > 0 && p.Verdict.Subject == p.Subject() {
-		millis := p.Verdict.Latency.Milliseconds()
+	if p.Latency() > 0 && p.Verdict.Subject == p.Subject() {
+		millis := p.Latency().Milliseconds()
 		v.LatencyMillis = &millis
 	}
 	return v

@@ -1,0 +1,23 @@
+package fleet
+
+import (
+	"cmp"
+	"time"
+
+	"k8s.io/apimachinery/pkg/types"
+)
+
+// Latency returns the most recent latency that is known of p, or 0. It can be newer than that of Verdict, which changes rarely
+// because each change is a status write.
+func (p *Proxy) Latency() time.Duration { return cmp.Or(p.recentLatency, p.Verdict.Latency) }
+
+// SetLatency records a latency of subject until the next verdict. It changes nothing if the Proxy has another subject by now.
+func (s *Store) SetLatency(key types.NamespacedName, subject Subject, latency time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if old := s.proxies[key]; old != nil && old.Subject() == subject {
+		next := *old
+		next.recentLatency = latency
+		s.put(old, &next)
+	}
+}
