@@ -13,6 +13,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
 func TestOldProbesMakeRoom(t *testing.T) {
@@ -106,6 +107,7 @@ func (s *simulated) p99(t *testing.T) time.Duration {
 
 // Ten thousand proxies at the default interval in simulated time: 30 % are black holes, dead for long or dying at once.
 func TestDeadTargetsDoNotDelayLiveOnes(t *testing.T) {
+	tier.Full(t, "it simulates a large fleet")
 	const (
 		fleetSize = 10_000
 		warmUp    = 3 * time.Minute

@@ -21,7 +21,7 @@ import (
 
 // Probes of every kind, sound and broken at every stage, leave neither goroutines nor descriptors.
 func TestManyProbesLeaveNothing(t *testing.T) {
-	tier.Standard(t)
+	tier.Full(t, "it takes many seconds of CPU")
 	const probes, sideBySide = 2000, 100
 	address, ca := tlsOrigin(t, status(204))
 	// Larger than what is read of it; an endless one would keep this machine busy with filling buffers.

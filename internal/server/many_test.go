@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/timing"
 )
 
@@ -37,6 +38,7 @@ func TestASuddenCrowdIsServed(t *testing.T) {
 // More connections than there are places for, with and without a token: they cost no more than is known beforehand,
 // others are served beside them, and all of them end with the server.
 func TestMoreConnectionsThanPlaces(t *testing.T) {
+	tier.Full(t, "it opens thousands of connections")
 	const size = 5000
 	manyFiles(t, size+200)
 	for name, tc := range map[string]struct {

@@ -24,7 +24,7 @@ func TestMatrixOnGCP(t *testing.T) {
 
 // TestAnythingOnGCP is TestAnything with the provider gcp.
 func TestAnythingOnGCP(t *testing.T) {
-	tier.Standard(t)
+	tier.Full(t, "it takes many seconds of CPU")
 	t.Parallel()
 	x := newWire(t)
 	rapid.Check(t, func(t *rapid.T) {
@@ -38,7 +38,7 @@ func TestAnythingOnGCP(t *testing.T) {
 // TestSameSeedSameRunOnGCP: without this, no failure could be replayed. What reaches the emulator is the same to the byte,
 // through sockets and all.
 func TestSameSeedSameRunOnGCP(t *testing.T) {
-	tier.Standard(t)
+	tier.Full(t, "it takes many seconds of CPU")
 	t.Parallel()
 	on := onGCP(newWire(t))
 	for _, vis := range on.visible {

@@ -22,6 +22,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/jitter"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
 // api is as much of an API server as the reconciler needs, for far more objects than a real one takes in a unit test.
@@ -166,6 +167,7 @@ func (o *operating) work(d time.Duration) {
 // more intervals cost: the lists and nothing else, whatever the size, even while every Proxy is passed over once more in
 // each, as health reports, Secrets and resyncs cause it.
 func TestSteadyStateCallsDoNotGrowWithTheFleet(t *testing.T) {
+	tier.Full(t, "it simulates a large fleet")
 	const rounds, forced = 10, 3
 	for _, n := range []int{1, 1000} {
 		observing(t, callTimeout, func(t *testing.T, x *rig) {

@@ -12,6 +12,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
 func replaceAfter(d time.Duration) func(*v1alpha1.Proxy) {
@@ -168,6 +169,7 @@ func TestAReplacementForBeingUnhealthyWaitsWhileThatIsInDoubt(t *testing.T) {
 // A Proxy whose instances are never Healthy, perhaps because its health check can never pass, is not replaced at the pace
 // of the field for ever.
 func TestReplacementsThatChangeNothingSlowDown(t *testing.T) {
+	tier.Full(t, "it reconciles through hours of backoff")
 	t.Parallel()
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
 	key := x.managed("a", replaceAfter(12*time.Minute))
