@@ -48,7 +48,7 @@ push: ## Push ARCHIVE (of make image-all) to IMAGE:VERSION, with its digest.
 	@hack/push '$(or $(ARCHIVE),dist/operator-image-all.tar)' '$(IMAGE):$(VERSION)'
 
 .PHONY: reproducible
-reproducible: ## Make the images twice in different folders and compare them; COLD=1 compiles everything anew the second time.
+reproducible: ## Build the images twice in different directories and compare them; COLD=1 uses an empty build cache the second time.
 	COLD=$(COLD) hack/reproducible '$(VERSION)' '$(REVISION)' '$(DATE)'
 
 # The programs of the image with what describes them, for each architecture.
@@ -71,17 +71,17 @@ vulncheck: ## Look for known vulnerabilities in what the code calls; REQUIRED=1 
 	$(SUPPLY) vulncheck -root $(CURDIR) $(if $(REQUIRED),-required) ./cmd/... ./pkg/... ./api/...
 
 .PHONY: supply
-supply: ## All about the supply chain: images twice, bills of materials, licences, vulnerabilities, a release, and the tests of the tools for it.
+supply: ## Check the supply chain: reproducible images, bills of materials, licences, vulnerabilities and a snapshot release.
 	$(GO) -C hack/supply vet ./...
 	$(GO) -C hack/supply test -timeout 30m ./...
 	$(MAKE) --no-print-directory reproducible sbom licences vulncheck test-release
 
 .PHONY: release
-release: ## Write a release of VERSION, the tag of this commit, to dist/release; SNAPSHOT=1 for a look at one.
+release: ## Write the release VERSION, which must be the tag of this commit, to dist/release; SNAPSHOT=1 builds a trial release.
 	SNAPSHOT=$(SNAPSHOT) IMAGE='$(IMAGE)' hack/release '$(if $(SNAPSHOT),v0.0.0-snapshot,$(VERSION))' '$(REVISION)' '$(DATE)'
 
 .PHONY: test-release
-test-release: ## Make a snapshot of a release, push its image to a registry on loopback and look at what is pulled.
+test-release: ## Build a snapshot release, push its image to a registry on loopback and check what can be pulled.
 	$(MAKE) --no-print-directory release SNAPSHOT=1
 	SNAPSHOT=1 $(GO) test -count=1 -timeout 30m -run '^TestASnapshotCanBePublished$$' ./test/forge
 
@@ -142,13 +142,13 @@ test-manifests: controlplane ## Build, compare and apply the kustomizations and 
 	@TEST_ALL=1 $(COUNT) $(call over,$(GOTEST),./test/manifests)
 
 .PHONY: test-mutation
-test-mutation: controlplane ## Break each numbered rule of docs/reference/guarantees.md in turn and expect its test to go red.
+test-mutation: controlplane ## Break each numbered rule of docs/reference/guarantees.md in turn and check that its test fails.
 	$(GO) run ./hack/mutation
 
 E2E := dist/e2e-kubernetes
 
 .PHONY: e2e-kubernetes
-e2e-kubernetes: ## Prove the provider kubernetes: on the cluster of KUBECONFIG, else on a real one made for it (Linux, root, see hack/cluster/install).
+e2e-kubernetes: ## Test the kubernetes provider on the cluster of KUBECONFIG, or on a temporary one (needs root and hack/install cluster).
 ifdef KUBECONFIG
 	test/e2e/kubernetes/run
 else
@@ -165,7 +165,7 @@ else
 endif
 
 .PHONY: e2e-kvm
-e2e-kvm: ## Prove the provider kvm: on a real libvirt made for it, with guests that boot (Linux, root, see hack/hypervisor/install).
+e2e-kvm: ## Test the kvm provider on a temporary libvirt with guests that boot (needs root and hack/install hypervisor).
 	$(GO) run ./hack/hypervisor -check
 	@# Compiled before, for the hypervisor's network leads nowhere.
 	$(GO) test -c -tags e2e -o /dev/null ./internal/providers/kvm ./test/crash ./test/e2e/kvm
@@ -175,7 +175,7 @@ e2e-kvm: ## Prove the provider kvm: on a real libvirt made for it, with guests t
 	  $(GO) run ./hack/hypervisor -logs dist/e2e-kvm/logs -hosts 2 -image "$$image" -- test/e2e/kvm/run
 
 .PHONY: kvm-ssh-secret
-kvm-ssh-secret: ## Put KEY=… and KNOWN_HOSTS=…, two files, into the Secret kvm-ssh of NAMESPACE (egress-proxies-system), for the provider kvm.
+kvm-ssh-secret: ## Store the files KEY and KNOWN_HOSTS in the Secret kvm-ssh in NAMESPACE (egress-proxies-system), for the kvm provider.
 	@check() { \
 	  test -n "$$2" || { echo "kvm-ssh-secret: $$1 names no file; usage: make kvm-ssh-secret KEY=FILE KNOWN_HOSTS=FILE [NAMESPACE=…]"; exit 2; }; \
 	  test -f "$$2" || { echo "kvm-ssh-secret: $$1: no file $$2"; exit 2; }; \
@@ -198,33 +198,33 @@ charts: ## Lint the Helm charts and package them into dist/, as VERSION (a seman
 	    $(HELM) package $$chart --destination '$(DIST)' --version "$${version#v}" --app-version "$$version"; done
 
 .PHONY: token-secret
-token-secret: ## Make a token of the discovery API and put it into the Secret egress-proxies-discovery of NAMESPACE (egress-proxies-system); never over another.
+token-secret: ## Generate an API token into the Secret egress-proxies-discovery in NAMESPACE (egress-proxies-system), unless that exists.
 	@# Create fails where the Secret exists. The token is in no argument, no file and no output.
 	@token() { head -c 24 /dev/urandom | od -An -v -tx1 | tr -d ' \n'; }; \
 	  token | kubectl create secret generic egress-proxies-discovery --namespace='$(or $(NAMESPACE),egress-proxies-system)' --from-file=token=/dev/stdin
 
 .PHONY: demo
-demo: build controlplane ## Show the whole system on this machine; DEMO=once ends after the proof.
+demo: build controlplane ## Run the whole system on this machine; DEMO=once exits after the last step.
 	@# Not through go run, which ends with an error when it is interrupted, however orderly the demo ends.
 	$(GO) build -o bin/demo ./hack/demo
 	@DEMO=$(DEMO) DEMO_BIN=$(CURDIR)/bin exec bin/demo
 
 .PHONY: demo-gcp
-demo-gcp: build controlplane ## Show the whole system with VMs of an emulated Compute Engine; DEMO=once ends after the proof.
+demo-gcp: build controlplane ## Run the whole system with VMs of an emulated Compute Engine; DEMO=once exits after the last step.
 	$(GO) build -o bin/demo ./hack/demo
 	@DEMO=$(DEMO) DEMO_BIN=$(CURDIR)/bin exec bin/demo gcp
 
 .PHONY: monitoring
-monitoring: controlplane ## Prove dashboard, alerts and their pages on a real run with a real Prometheus (see hack/install).
+monitoring: controlplane ## Test the dashboard, alerts and runbooks against a running operator and Prometheus (needs hack/install monitoring).
 	$(GO) run ./hack/monitoring
 	$(GO) -C hack/monitoring/plot test ./...
 
 .PHONY: monitoring-picture
-monitoring-picture: controlplane ## The same, and draw docs/images/dashboard.png.
+monitoring-picture: controlplane ## Run make monitoring and draw docs/images/dashboard.png.
 	$(GO) run ./hack/monitoring -picture docs/images/dashboard.png
 
 .PHONY: test-docs
-test-docs: build controlplane ## Follow the quickstart and the tutorial word for word (kubectl is built; for curl, jq and Scrapy see hack/install).
+test-docs: build controlplane ## Run the commands of the quickstart and the Scrapy guide as written (needs hack/install docs).
 	WALK=1 $(GO) test -count=1 -v -timeout 20m ./test/docs/walk
 
 .PHONY: bench

@@ -11,7 +11,7 @@ spec:
     matchLabels:
       {{- include "operator.selectorLabels" . | nindent 6 }}
   # Egress stays open: proxies, hypervisors and clouds may be anywhere. The port of the probes is named by no rule: a node
-  # always reaches its own Pods. Policies add up, so whoever else is to get in needs a policy beside this one.
+  # always reaches its own Pods. Policies add up, so admit any other client with a second policy.
   policyTypes: [Ingress]
   ingress:
   - from:

@@ -31,7 +31,7 @@ roleRef:
   name: {{ $fullname | quote }}
 {{ include "operator.subjects" . }}
 ---
-# Whoever scrapes: bind it to the service account of Prometheus. The operator asks the API server for each request.
+# This role permits scraping. Bind it to the service account of Prometheus. The operator asks the API server for each request.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:

@@ -8,7 +8,7 @@ spec:
     matchLabels:
       app.kubernetes.io/name: egress-proxies-operator
   # Egress stays open: proxies, hypervisors and clouds may be anywhere. The port of the probes is named by no rule: a node
-  # always reaches its own Pods. Policies add up, so whoever else is to get in needs a policy beside this one.
+  # always reaches its own Pods. Policies add up, so admit any other client with a second policy.
   policyTypes: [Ingress]
   ingress:
   # Crawlers: kubectl label namespace <theirs> crawl.example.com/crawlers=true
