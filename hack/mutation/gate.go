@@ -52,7 +52,7 @@ func gateMutants() []mutant {
 		{rule: "R34", what: "any pass goes on at a retired provider", file: gateDir + "retire.go",
 			from: "ps != nil && ps.holdsAny(g) {", to: "ps != nil {", pkg: guard, test: "TestARetiredProviderLetsNoNewCallThrough"},
 		{rule: "R34", what: "drained while somebody holds a place", file: gateDir + "retire.go",
-			from: "	if r.guard.inUse == 0 {", to: "	if r.guard.inUse >= 0 {", pkg: guard, test: "TestNoIntentAppearsAfterTheDrain"},
+			from: "	if r.guard.inUse == 0 {", to: "	if r.guard.inUse >= 0 {", pkg: guard, test: "TestRetirement_WaitsForAReservedSlot"},
 		{rule: "R34", what: "drained while a plan is made", file: gateDir + "through.go",
 			from: "	g.use(1)\n	g.mu.Unlock()\n	id, err", to: "	g.use(1)\n	g.use(-1)\n	g.mu.Unlock()\n	id, err", pkg: guard, test: "TestARetirementWaitsForCallsInFlight"},
 	}

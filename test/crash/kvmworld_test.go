@@ -156,7 +156,9 @@ func (c *hypervisors) provider(w *world) provider.Provider {
 	})
 	w.must(err)
 	e.Provider = e.kvm
+	c.mu.Lock() // the connections of earlier processes still check in real time whether they are alive
 	c.current = e
+	c.mu.Unlock()
 	c.all = append(c.all, e)
 	return e
 }

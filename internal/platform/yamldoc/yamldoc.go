@@ -12,15 +12,15 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// Problem is what is wrong with a file.
-type Problem struct {
+// Error is what is wrong with a file.
+type Error struct {
 	// Line counts from 1, and is 0 if it is unknown.
 	Line int
 	// Text never quotes the file, which may hold secrets.
 	Text string
 }
 
-func (p *Problem) Error() string {
+func (p *Error) Error() string {
 	if p.Line == 0 {
 		return p.Text
 	}
@@ -30,7 +30,7 @@ func (p *Problem) Error() string {
 // Read returns the root of the document, or nil if the file is empty or cannot be parsed. It accepts UTF-8 and, with a byte order
 // mark, UTF-16. It expands no alias, so its work is bounded by the size of data. A second document is a problem unless it is empty,
 // and the root is returned with it so that the caller can report the first document's problems too.
-func Read(data []byte) (root *yaml.Node, problem *Problem) {
+func Read(data []byte) (root *yaml.Node, problem *Error) {
 	for dec := yaml.NewDecoder(bytes.NewReader(data)); ; {
 		var doc yaml.Node
 		switch err := dec.Decode(&doc); {
@@ -41,7 +41,7 @@ func Read(data []byte) (root *yaml.Node, problem *Problem) {
 		case root == nil:
 			root = doc.Content[0]
 		case doc.Content[0].ShortTag() != "!!null" || doc.Content[0].Value != "":
-			return root, &Problem{doc.Line, "a second document starts here; only one is allowed"}
+			return root, &Error{doc.Line, "a second document starts here; only one is allowed"}
 		}
 	}
 }
@@ -49,7 +49,7 @@ func Read(data []byte) (root *yaml.Node, problem *Problem) {
 var syntaxLine = regexp.MustCompile(`^line (\d+): `)
 
 // syntaxProblem takes the line out of the parser's message. It is where the broken construct begins or where it breaks.
-func syntaxProblem(err error) *Problem {
+func syntaxProblem(err error) *Error {
 	text, line := strings.TrimPrefix(err.Error(), "yaml: "), 0
 	if m := syntaxLine.FindStringSubmatch(text); m != nil {
 		line, _ = strconv.Atoi(m[1])
@@ -64,7 +64,7 @@ func syntaxProblem(err error) *Problem {
 		text += "; indent with spaces, and quote a value that starts with a special character"
 	}
 	if line == 0 {
-		return &Problem{0, "not valid YAML: " + text}
+		return &Error{0, "not valid YAML: " + text}
 	}
-	return &Problem{line, "not valid YAML at or after this line: " + text}
+	return &Error{line, "not valid YAML at or after this line: " + text}
 }

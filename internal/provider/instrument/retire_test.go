@@ -126,6 +126,21 @@ func TestWithoutAGuardARetirementIsOverAtOnce(t *testing.T) {
 	r.Resume()
 }
 
+func TestRetirement_WaitsForAReservedSlot(t *testing.T) {
+	p := instrument.WithGuard(newPlain(nil), "exits", clock.RealClock{})
+	ctx, end := instrument.WithPass(t.Context())
+	if err := instrument.Reserve(ctx, p, ref("a/x")); err != nil {
+		t.Fatal(err)
+	}
+	r := instrument.Retire(p)
+	if drained(r) {
+		t.Error("drained while a reconcile holds a slot")
+	}
+	if end(); !drained(r) {
+		t.Error("not drained after the reconcile has ended")
+	}
+}
+
 // After Drained no intent is written any more: the place for it is taken before.
 func TestNoIntentAppearsAfterTheDrain(t *testing.T) {
 	for range 50 {
