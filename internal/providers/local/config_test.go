@@ -14,6 +14,7 @@ import (
 	clocktesting "k8s.io/utils/clock/testing"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
 var someWindow = provider.Window{Clock: clocktesting.NewFakePassiveClock(time.Unix(0, 0)), CallTimeout: 30 * time.Second, Skew: 5 * time.Second}
@@ -103,6 +104,7 @@ func TestFolderHostAndBinaryAreChecked(t *testing.T) {
 }
 
 func TestConfigurationDefaults(t *testing.T) {
+	tier.Standard(t)
 	dir := filepath.Join(t.TempDir(), "a", "b")
 	t.Setenv("PATH", filepath.Dir(binary))
 	p, err := open("stateDir: "+dir+"\npool: [{listen: 127.0.0.1}]\n", "hosts", owner, someWindow)
