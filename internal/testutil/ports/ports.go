@@ -1,4 +1,4 @@
-// Package ports reserves ports on 127.0.0.1 for tests: for a program that is to listen there later, or as an address at which
+// Package ports reserves ports for tests: for a program that is to listen there later, or as an address at which
 // nobody does.
 //
 // A port that is merely found free and closed again is given to the next listener or connection of any process, and tests
@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-// Reserve returns a port of 127.0.0.1 at which connections are refused until somebody listens there, by its number and with
+// Reserve returns a port at which, on every address, connections are refused until somebody listens there, by its number and with
 // SO_REUSEADDR, as Go, Squid and sshd do. On Linux nobody is given it by chance until the test ends; elsewhere it was just free.
 func Reserve(t testing.TB) int {
 	t.Helper()

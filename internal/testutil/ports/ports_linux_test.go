@@ -40,3 +40,21 @@ func TestNoPortIsGivenTwice(t *testing.T) {
 		given[port] = true
 	}
 }
+
+func TestReserve_CoversEveryLoopbackAddress(t *testing.T) {
+	t.Parallel()
+	taken := map[int]bool{}
+	for range 400 {
+		l, err := net.Listen("tcp", "127.0.0.2:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer l.Close()
+		taken[l.Addr().(*net.TCPAddr).Port] = true
+	}
+	for range 400 {
+		if port := ports.Reserve(t); taken[port] {
+			t.Fatalf("port %d is in use on 127.0.0.2", port)
+		}
+	}
+}

@@ -6,34 +6,39 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// reserve binds a socket and does not listen. Linux passes such a port over when it picks one, and lets a listener have it.
+// reserve binds a socket and does not listen. Linux skips such a port when it picks one, and lets a listener have it. The socket is
+// bound to every address: Squid listens on all of them, and would collide with the same port on any other loopback address.
 func reserve() (port int, release func(), err error) {
-	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
+	var anyAddress unix.Sockaddr = &unix.SockaddrInet6{}
+	fd, err := unix.Socket(unix.AF_INET6, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
+	if err != nil { // the host has no IPv6
+		anyAddress = &unix.SockaddrInet4{}
+		fd, err = unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
+	}
 	if err != nil {
 		return 0, nil, err
 	}
 	release = func() { _ = unix.Close(fd) }
-	if port, err = bind(fd); err != nil {
+	if port, err = bind(fd, anyAddress); err != nil {
 		release()
 		return 0, nil, err
 	}
 	return port, release, nil
 }
 
-func bind(fd int) (port int, err error) {
+func bind(fd int, address unix.Sockaddr) (port int, err error) {
 	if err := unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEADDR, 1); err != nil {
 		return 0, err
 	}
-	if err := unix.Bind(fd, &unix.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}}); err != nil {
+	if err := unix.Bind(fd, address); err != nil {
 		return 0, err
 	}
 	name, err := unix.Getsockname(fd)
-	if err != nil {
-		return 0, err
+	switch at := name.(type) {
+	case *unix.SockaddrInet4:
+		return at.Port, nil
+	case *unix.SockaddrInet6:
+		return at.Port, nil
 	}
-	at, ok := name.(*unix.SockaddrInet4)
-	if !ok {
-		return 0, fmt.Errorf("bound to a %T", name)
-	}
-	return at.Port, nil
+	return 0, fmt.Errorf("reading the bound address: %w", err)
 }
