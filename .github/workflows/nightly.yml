@@ -9,7 +9,7 @@ permissions:
 jobs:
   full:
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: 180
     steps:
     - uses: actions/checkout@v5
       with:

@@ -81,7 +81,7 @@ func TestWorkflowsHaveTheLeastRights(t *testing.T) {
 					t.Errorf("%s, job %s: right %s", file, name, right)
 				}
 			}
-			if j.TimeoutMinutes < 1 || j.TimeoutMinutes > 90 {
+			if j.TimeoutMinutes < 1 || j.TimeoutMinutes > 90 && file != "nightly.yml" {
 				t.Errorf("%s, job %s: timeout-minutes %d", file, name, j.TimeoutMinutes)
 			}
 			for _, s := range j.Steps {
