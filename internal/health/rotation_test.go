@@ -207,14 +207,17 @@ func TestOnlyWhatWorksIsRotatedGently(t *testing.T) {
 	})
 	underRotation(t, func(o *rotating) {
 		o.takes.Store("neither")
-		o.over(time.Hour)
+		if got := o.over(time.Hour); got != `["old" ""]` {
+			t.Errorf("before the change it is offered with %s", got)
+		}
+		// The engine probes new credentials at once, so the proxy must accept them before the Secret changes.
+		o.takes.Store("new")
 		o.secret("new")
 		if p := o.store.Get(keyOf("a")); p.Next != nil || p.Credentials.Revision != "new" {
 			t.Errorf("an unhealthy one goes on with %s", p.Credentials.Revision)
 		}
-		o.takes.Store("new")
-		if got := o.over(3 * time.Second); got != `["" "new"]` {
-			t.Errorf("offered with %s", got)
+		if o.pass(3 * time.Second); o.offered() != "new" {
+			t.Errorf("offered with %q", o.offered())
 		}
 	})
 }
