@@ -206,10 +206,16 @@ func (x *planted) misread(p *operatorProcess, entries string) {
 // ill has all proxies refuse the credentials, and then, together with what judges them, fail.
 func (x *planted) ill() {
 	t := x.cloudOnHost.t
+	// A shared cause needs five proxies that start to fail together, so none may still be failing from the step before.
+	all := func(what string, met func(name string) bool) {
+		for _, name := range []string{"one", "orphan", "spare-1", "spare-2", "spare-3"} {
+			eventually.Within(patience).True(t, name+": "+what, func() bool { return met(name) })
+		}
+	}
 	x.mood.Store(refusing)
-	eventually.Within(patience).True(t, "the credentials refused", func() bool { return x.healthy("one", v1alpha1.ReasonProxyAuthFailed) })
+	all("the credentials refused", func(name string) bool { return x.healthy(name, v1alpha1.ReasonProxyAuthFailed) })
 	x.mood.Store(serving)
-	eventually.Within(patience).True(t, "healthy again", func() bool { return x.ready("one") && x.ready("spare-1") })
+	all("healthy again", x.ready)
 	x.broken.Store(true)
 	x.mood.Store(failing)
 	eventually.Within(patience).True(t, "a suspicion", func() bool {
