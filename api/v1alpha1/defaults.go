@@ -57,6 +57,7 @@ type Probe struct {
 	FailureThreshold   int
 	CABundle           []byte
 	InsecureSkipVerify bool
+	ObserveExit        bool
 }
 
 // Probe returns the health check of s with every default applied.
@@ -64,6 +65,7 @@ func (s *ProxySpec) Probe() Probe {
 	hc := ptr.Deref(s.HealthCheck, HealthCheck{})
 	out := Probe{
 		URL:              hc.URL,
+		ObserveExit:      hc.ObserveExit,
 		ExpectedStatus:   int(ptr.Deref(hc.ExpectedStatus, 0)),
 		Interval:         DefaultProbeInterval,
 		SuccessThreshold: int(ptr.Deref(hc.SuccessThreshold, DefaultSuccessThreshold)),

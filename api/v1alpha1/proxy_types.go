@@ -1,8 +1,6 @@
 package v1alpha1
 
-import (
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-)
+import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 // Mode says whether the operator manages the proxy or only probes and leases it.
 // +kubebuilder:validation:Enum=Managed;External
@@ -227,6 +225,7 @@ type SecretRef struct {
 
 // HealthCheck says how a proxy is probed.
 // +kubebuilder:validation:XValidation:rule="!has(self.timeout) || !self.timeout.matches('^([0-9]{1,4}([.][0-9]+)?h|[0-9]{1,7}([.][0-9]+)?(ms|m|s)){1,4}$') || duration(self.timeout) > duration('24h') || (has(self.interval) && (!self.interval.matches('^([0-9]{1,4}([.][0-9]+)?h|[0-9]{1,7}([.][0-9]+)?(ms|m|s)){1,4}$') || duration(self.interval) < duration('1s'))) || duration(self.timeout) <= duration(has(self.interval) ? self.interval : '30s')",message="timeout must not be longer than interval",messageExpression="'timeout ' + self.timeout + ' must not be longer than interval ' + (has(self.interval) ? self.interval : '30s, the default')",fieldPath=".timeout"
+// +kubebuilder:validation:XValidation:rule="!has(self.observeExit) || !self.observeExit || has(self.url)",message="observeExit needs a url that returns the caller's address",fieldPath=".observeExit"
 type HealthCheck struct {
 	// url is the URL that probes fetch through the proxy. Defaults to https://www.gstatic.com/generate_204.
 	// +kubebuilder:validation:MaxLength=2048
@@ -257,6 +256,10 @@ type HealthCheck struct {
 	// +kubebuilder:validation:Maximum=100
 	// +optional
 	FailureThreshold *int32 `json:"failureThreshold,omitempty"`
+	// observeExit says that url returns the caller's address: as plain text, as the JSON field ip or origin, or as a line
+	// ip=ADDRESS. That address becomes status.exitAddress if the provider reports none.
+	// +optional
+	ObserveExit bool `json:"observeExit,omitempty"`
 	// tls adjusts how the certificate of an https url is verified.
 	// +nullable
 	// +optional

@@ -46,10 +46,15 @@ type ProxyStatus struct {
 	// +kubebuilder:validation:Maximum=65535
 	// +optional
 	Port int32 `json:"port,omitempty"`
-	// exitAddress is the source address that target sites see, if the provider knows it.
+	// exitAddress is the source address that target sites see, if the provider reports it or spec.healthCheck.observeExit
+	// is set.
 	// +kubebuilder:validation:MaxLength=64
 	// +optional
 	ExitAddress string `json:"exitAddress,omitempty"`
+	// exitObserved is true if exitAddress comes from probes and not from the provider. If exitAddress is empty at the same time,
+	// the exit keeps changing.
+	// +optional
+	ExitObserved bool `json:"exitObserved,omitempty"`
 	// latencyMillis is the duration of the last reported probe in milliseconds.
 	// +kubebuilder:validation:Minimum=0
 	// +optional
@@ -66,6 +71,9 @@ type ProxyStatus struct {
 	// +kubebuilder:validation:MaxLength=64
 	// +optional
 	CredentialRevision string `json:"credentialRevision,omitempty"`
+	// credentialAlias records that the credentials Secret was replaced by one with the same content, which is not a rotation.
+	// +optional
+	CredentialAlias *CredentialAlias `json:"credentialAlias,omitempty"`
 	// drainingSince is when the instance stopped accepting new leases in order to be replaced.
 	// +kubebuilder:validation:Type=string
 	// +kubebuilder:validation:Format=date-time
@@ -105,6 +113,16 @@ type ProxyStatus struct {
 	// +kubebuilder:validation:MaxItems=16
 	// +optional
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
+}
+
+// CredentialAlias says that two credential revisions stand for the same user name and password.
+type CredentialAlias struct {
+	// revision is the revision of the current Secret.
+	// +kubebuilder:validation:MaxLength=64
+	Revision string `json:"revision"`
+	// sameAs is the revision of the earlier Secret, which the operator keeps using.
+	// +kubebuilder:validation:MaxLength=64
+	SameAs string `json:"sameAs"`
 }
 
 // InstanceRecord is the intent written before each creation.

@@ -211,6 +211,11 @@ spec:
                     - message: must be a duration such as 90s, 1.5h or 1h30m, in the
                         units h, m, s and ms and at most 9999h
                       rule: self.matches('^([0-9]{1,4}([.][0-9]+)?h|[0-9]{1,7}([.][0-9]+)?(ms|m|s)){1,4}$')
+                  observeExit:
+                    description: |-
+                      observeExit says that url returns the caller's address: as plain text, as the JSON field ip or origin, or as a line
+                      ip=ADDRESS. That address becomes status.exitAddress if the provider reports none.
+                    type: boolean
                   successThreshold:
                     description: successThreshold is the number of consecutive successful
                       probes that make the proxy Healthy. Defaults to 1.
@@ -279,6 +284,9 @@ spec:
                     && (!self.interval.matches(''^([0-9]{1,4}([.][0-9]+)?h|[0-9]{1,7}([.][0-9]+)?(ms|m|s)){1,4}$'')
                     || duration(self.interval) < duration(''1s''))) || duration(self.timeout)
                     <= duration(has(self.interval) ? self.interval : ''30s'')'
+                - fieldPath: .observeExit
+                  message: observeExit needs a url that returns the caller's address
+                  rule: '!has(self.observeExit) || !self.observeExit || has(self.url)'
               maxConcurrentLeases:
                 description: maxConcurrentLeases is the maximum number of active leases
                   on the proxy. If unset, there is no limit.
@@ -456,6 +464,23 @@ spec:
                 x-kubernetes-validations:
                 - message: lastTransitionTime must be a time in the form 2006-01-02T15:04:05Z
                   rule: self.all(c, c.lastTransitionTime >= timestamp('0001-01-01T00:00:00Z'))
+              credentialAlias:
+                description: credentialAlias records that the credentials Secret was
+                  replaced by one with the same content, which is not a rotation.
+                properties:
+                  revision:
+                    description: revision is the revision of the current Secret.
+                    maxLength: 64
+                    type: string
+                  sameAs:
+                    description: sameAs is the revision of the earlier Secret, which
+                      the operator keeps using.
+                    maxLength: 64
+                    type: string
+                required:
+                - revision
+                - sameAs
+                type: object
               credentialRevision:
                 description: |-
                   credentialRevision is an opaque ID of the credentials that the Healthy condition applies to. It changes when a probe
@@ -469,10 +494,16 @@ spec:
                 pattern: ^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}[.][0-9]{6}Z$
                 type: string
               exitAddress:
-                description: exitAddress is the source address that target sites see,
-                  if the provider knows it.
+                description: |-
+                  exitAddress is the source address that target sites see, if the provider reports it or spec.healthCheck.observeExit
+                  is set.
                 maxLength: 64
                 type: string
+              exitObserved:
+                description: |-
+                  exitObserved is true if exitAddress comes from probes and not from the provider. If exitAddress is empty at the same time,
+                  the exit keeps changing.
+                type: boolean
               instance:
                 description: instance describes the current attempt to create an instance
                   under providerID.

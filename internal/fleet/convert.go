@@ -53,7 +53,7 @@ func (p *Proxy) fromManaged(o *v1alpha1.Proxy, provisioned *metav1.Condition) {
 	}
 	p.Replacing, p.Recovering = o.Status.ReplacingSince != nil, o.Status.RecoveringSince != nil
 	p.Endpoint = Endpoint{Host: o.Status.IP, Port: o.Status.Port}
-	p.ExitAddress = o.Status.ExitAddress
+	p.ExitAddress = ProviderExit(&o.Status)
 	if provisioned != nil {
 		p.ObservedAt = provisioned.LastTransitionTime.Time
 		if !p.Provisioned {
@@ -69,6 +69,9 @@ func reported(p *v1alpha1.Proxy, out *Proxy) Verdict {
 	if st := p.Status; out.Mode == v1alpha1.ModeExternal && st.IP != "" {
 		// The spec may have been changed since the status was written, which then speaks of another endpoint.
 		v.Subject.Endpoint.Host, v.Subject.Endpoint.Port = st.IP, st.Port
+	}
+	if p.Status.ExitObserved {
+		v.Exit, v.ExitVaries = p.Status.ExitAddress, p.Status.ExitAddress == ""
 	}
 	c := meta.FindStatusCondition(p.Status.Conditions, v1alpha1.ConditionHealthy)
 	if c == nil {

@@ -16,6 +16,32 @@ import (
 // MaxCredentialBytes bounds user name and password, each.
 const MaxCredentialBytes = 1024
 
+// CredentialsOf reads the credentials of p from s, and keeps their revision if s replaces a Secret with the same content. known is
+// the snapshot of p, or nil. The alias, if there is one, belongs in the status of p so that the revision survives a restart.
+//
+// A revision cannot be derived from the content alone: it is visible in statuses and instance labels, where it would let a reader
+// test passwords offline. Equal content is therefore recognized only by a process that has seen both Secrets.
+func CredentialsOf(p *v1alpha1.Proxy, s *corev1.Secret, known *Proxy) (*provider.Credentials, *v1alpha1.CredentialAlias, error) {
+	creds, err := CredentialsFromSecret(s, !p.Managed())
+	if err != nil {
+		return nil, nil, err
+	}
+	own := creds.Revision
+	if alias := p.Status.CredentialAlias; alias != nil && alias.Revision == own {
+		creds.Revision = alias.SameAs
+	} else if known != nil && known.UID == string(p.UID) {
+		for _, c := range []*provider.Credentials{known.lastCredentials, known.Credentials, known.Next} {
+			if c != nil && c.Username == creds.Username && c.Password == creds.Password {
+				creds.Revision = c.Revision
+			}
+		}
+	}
+	if creds.Revision == own {
+		return creds, nil, nil
+	}
+	return creds, &v1alpha1.CredentialAlias{Revision: own, SameAs: creds.Revision}, nil
+}
+
 // CredentialsFromSecret reads the credentials of a proxy from s. An External proxy may have no password, because some vendors
 // issue an API key as the user name. Errors name the Secret and the key, never a value.
 func CredentialsFromSecret(s *corev1.Secret, external bool) (*provider.Credentials, error) {

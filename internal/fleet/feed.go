@@ -146,7 +146,7 @@ func (f *Feed) credentials(ctx context.Context, p *v1alpha1.Proxy) *provider.Cre
 	if err := f.Secrets.Get(ctx, types.NamespacedName{Namespace: p.Namespace, Name: p.Spec.Auth.SecretRef.Name}, s); err != nil {
 		return nil
 	}
-	creds, err := CredentialsFromSecret(s, !p.Managed())
+	creds, _, err := CredentialsOf(p, s, f.Store.Get(client.ObjectKeyFromObject(p)))
 	if err != nil {
 		return nil
 	}

@@ -69,6 +69,9 @@ type Verdict struct {
 	// StandIn is the revision of the credentials from before a rotation, where the verdict is about these and stands in for
 	// one about those of Subject; else "".
 	StandIn string
+	// Exit is the exit address that probes have observed, or "". ExitVaries says that it is empty because it keeps changing.
+	Exit       string
+	ExitVaries bool
 }
 
 // Withheld says why a proxy is offered to nobody.
@@ -104,9 +107,10 @@ type Proxy struct {
 	Mode       v1alpha1.Mode
 	Provider   string
 	// ProviderID and Attempt are those of the recorded instance; "" and 0 for External and before the first.
-	ProviderID  string
-	Attempt     int64
-	Endpoint    Endpoint
+	ProviderID string
+	Attempt    int64
+	Endpoint   Endpoint
+	// ExitAddress is the one that the provider reports; see Exit.
 	ExitAddress string
 	Attributes  map[string]string
 	// Cap bounds the leases at one time; 0 for no bound.
@@ -130,6 +134,8 @@ type Proxy struct {
 	Next *provider.Credentials
 	// CredentialsMissing: the spec names credentials that cannot be read.
 	CredentialsMissing bool
+	// lastCredentials are those that the spec named before they went missing.
+	lastCredentials *provider.Credentials
 	// ObservedAt is when the endpoint was last seen to belong to the instance; it decides between two claims.
 	ObservedAt time.Time
 	// Reported is what the object's status says of its health, for seeding after a restart. Its Subject is another than

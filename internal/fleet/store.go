@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"cmp"
 	"iter"
 	"slices"
 	"strings"
@@ -45,6 +46,9 @@ func (s *Store) Apply(next *Proxy) {
 	old := s.proxies[next.Key]
 	if old != nil {
 		next.rotate(old)
+		if next.CredentialsMissing && next.UID == old.UID {
+			next.lastCredentials = cmp.Or(old.Next, old.Credentials, old.lastCredentials)
+		}
 		next.Gone = old.Gone && next.Instance() == old.Instance()
 	}
 	next.Verdict = Verdict{Subject: next.Subject()}

@@ -2,6 +2,7 @@ package health
 
 import (
 	"bufio"
+	"bytes"
 	"crypto/tls"
 	"encoding/base64"
 	"errors"
@@ -34,23 +35,29 @@ type exchange struct {
 	now    func() time.Time
 }
 
-func (x *exchange) run() (status int, failed *failure) {
+// answer is what a successful probe learned.
+type answer struct {
+	status int
+	exit   string
+}
+
+func (x *exchange) run() (got answer, failed *failure) {
 	if !x.aim.https {
 		return x.get(x.conn, x.aim.absolute, proxyAuthorization(x.target.Credentials))
 	}
 	tunnel, failed := x.connect()
 	if failed != nil {
-		return 0, failed
+		return answer{}, failed
 	}
 	conf, err := x.tlsConfig()
 	if err != nil {
-		return 0, &failure{reason: v1alpha1.ReasonTLSFailed, message: err.Error()}
+		return answer{}, &failure{reason: v1alpha1.ReasonTLSFailed, message: err.Error()}
 	}
 	inner := tls.Client(tunnel, conf)
 	// Not HandshakeContext, which starts a goroutine: the deadline is on the connection. And inner is never closed:
 	// its Close would wait for a last alert to be written; closing the connection below is enough.
 	if err := inner.Handshake(); err != nil { //nolint:noctx // the deadline is on the connection, as said above
-		return 0, tlsFailure(x.aim.host, err)
+		return answer{}, tlsFailure(x.aim.host, err)
 	}
 	return x.get(inner, x.aim.path, "")
 }
@@ -71,7 +78,7 @@ func (x *exchange) tlsConfig() (*tls.Config, error) {
 }
 
 // get asks for uri over rw and judges the answer. authorization is empty inside a tunnel.
-func (x *exchange) get(rw io.ReadWriter, uri, authorization string) (status int, failed *failure) {
+func (x *exchange) get(rw io.ReadWriter, uri, authorization string) (got answer, failed *failure) {
 	inTunnel := x.aim.https
 	fields := authorization
 	if !inTunnel { // a response from the proxy's cache would say nothing about its way to the target
@@ -80,28 +87,37 @@ func (x *exchange) get(rw io.ReadWriter, uri, authorization string) (status int,
 	_, err := fmt.Fprintf(rw, "GET %s HTTP/1.1\r\nHost: %s\r\nUser-Agent: %s\r\nAccept: */*\r\nAccept-Encoding: identity\r\n%sConnection: close\r\n\r\n",
 		uri, x.aim.hostHeader, userAgent, fields)
 	if err != nil {
-		return 0, responseFailure(stageRequest, err)
+		return answer{}, responseFailure(stageRequest, err)
 	}
 	limited := &budget{r: rw, left: maxHeaderBytes}
 	x.answer.Reset(limited)
 	resp, err := readResponse(x.answer) //nolint:bodyclose // would read the rest of the body; the connection is closed instead
 	if err != nil && !inTunnel {
-		return 0, firstResponseFailure(stageAnswer, limited.cause(err))
+		return answer{}, firstResponseFailure(stageAnswer, limited.cause(err))
 	}
 	if err != nil {
-		return 0, responseFailure(stageAnswer, limited.cause(err))
+		return answer{}, responseFailure(stageAnswer, limited.cause(err))
 	}
 	switch {
 	case !inTunnel && resp.StatusCode == http.StatusProxyAuthRequired:
-		return 0, proxyAuthFailure(x.target.Credentials)
+		return answer{}, proxyAuthFailure(x.target.Credentials)
 	case !expected(resp.StatusCode, x.target.Probe.ExpectedStatus):
-		return 0, statusFailure(resp.StatusCode, x.target.Probe.ExpectedStatus, inTunnel)
+		return answer{}, statusFailure(resp.StatusCode, x.target.Probe.ExpectedStatus, inTunnel)
 	}
 	limited.left = maxBodyBytes
-	if _, err := io.Copy(io.Discard, resp.Body); err != nil && !errors.Is(limited.cause(err), errBudget) {
-		return 0, responseFailure(stageBody, limited.cause(err))
+	var body bytes.Buffer
+	to := io.Discard
+	if x.target.Probe.ObserveExit {
+		to = &body
 	}
-	return resp.StatusCode, nil
+	if _, err := io.Copy(to, resp.Body); err != nil && !errors.Is(limited.cause(err), errBudget) {
+		return answer{}, responseFailure(stageBody, limited.cause(err))
+	}
+	got.status = resp.StatusCode
+	if body.Len() > 0 {
+		got.exit = exitIn(body.Bytes())
+	}
+	return got, nil
 }
 
 // readResponse reads the first answer that is final.

@@ -62,7 +62,9 @@ func (e *Engine) record(st *state, r Result) (told []types.NamespacedName) {
 	told = e.weigh(st.cause, e.now())
 	e.countAlone(st, r.OK)
 	before, tookBefore := st.judge.verdict, st.judge.took
-	if !st.judge.observe(r, e.opts.Clock.Now(), e.rulesIn(st)) {
+	report := st.judge.observe(r, e.opts.Clock.Now(), e.rulesIn(st))
+	// The exit is published together with the first good verdict, so that a banned exit is never leased in between.
+	if exitChanged := e.followExit(st, r); !report && !exitChanged {
 		e.followLatency(st, tookBefore)
 		return told
 	}

@@ -18,6 +18,7 @@ type state struct {
 	// proxy is the latest snapshot. All of the same subject.
 	proxy *fleet.Proxy
 	judge judge
+	exit  exitTracker
 	// next is when the next probe is due, never while one is under way or once the state is dropped.
 	next time.Duration
 	// began is when the last probe began, never before the first.
@@ -165,6 +166,6 @@ func (e *Engine) retire(st *state) {
 }
 
 func sameAim(a, b v1alpha1.Probe) bool {
-	return a.URL == b.URL && a.ExpectedStatus == b.ExpectedStatus && a.InsecureSkipVerify == b.InsecureSkipVerify &&
+	return a.URL == b.URL && a.ExpectedStatus == b.ExpectedStatus && a.InsecureSkipVerify == b.InsecureSkipVerify && a.ObserveExit == b.ObserveExit &&
 		bytes.Equal(a.CABundle, b.CABundle)
 }

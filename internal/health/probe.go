@@ -39,13 +39,15 @@ type Target struct {
 
 // TargetOf returns the probe target that p describes.
 func TargetOf(p *fleet.Proxy) Target {
-	return Target{
+	t := Target{
 		Key:         p.Key,
 		Endpoint:    p.Endpoint,
 		Credentials: p.Credentials,
 		External:    p.Mode == v1alpha1.ModeExternal,
 		Probe:       p.Probe,
 	}
+	t.Probe.ObserveExit = p.Probe.ObserveExit && p.ExitAddress == ""
+	return t
 }
 
 // Result is the outcome of one probe.
@@ -57,6 +59,8 @@ type Result struct {
 	Message string
 	// Latency is how long the whole probe took.
 	Latency time.Duration
+	// Exit is the address that the response named, if Probe.ObserveExit asked for it.
+	Exit string
 	// TargetRefused: the proxy forwarded and the target answered 401, 403 or 429. It is a failure, but one that says
 	// more about the target than about the proxy.
 	TargetRefused bool
@@ -99,8 +103,11 @@ func NewProber(o ProberOptions) *TunnelProber {
 // Probe implements Prober. The connection is closed when it returns.
 func (p *TunnelProber) Probe(ctx context.Context, t Target) Result {
 	begin := p.clock.Now()
-	status, failed := p.probe(ctx, t)
-	r := Result{OK: true, Reason: v1alpha1.ReasonProbeSucceeded, Message: answered(status)}
+	got, failed := p.probe(ctx, t)
+	r := Result{OK: true, Reason: v1alpha1.ReasonProbeSucceeded, Message: answered(got.status), Exit: got.exit}
+	if t.Probe.ObserveExit && got.exit == "" {
+		r.Message += noExit
+	}
 	if failed != nil {
 		r = Result{
 			Reason:        failed.reason,
@@ -114,11 +121,11 @@ func (p *TunnelProber) Probe(ctx context.Context, t Target) Result {
 	return r
 }
 
-func (p *TunnelProber) probe(parent context.Context, t Target) (status int, failed *failure) {
+func (p *TunnelProber) probe(parent context.Context, t Target) (got answer, failed *failure) {
 	a, err := p.aimAt(t.Probe.URL)
 	if err != nil {
 		// Not wrapped: the URL's query may hold a token.
-		return 0, &failure{reason: v1alpha1.ReasonBadResponse, message: "spec.healthCheck.url is not a valid http or https URL"}
+		return answer{}, &failure{reason: v1alpha1.ReasonBadResponse, message: "spec.healthCheck.url is not a valid http or https URL"}
 	}
 	timeout := t.Probe.Timeout
 	if timeout <= 0 {
@@ -128,13 +135,13 @@ func (p *TunnelProber) probe(parent context.Context, t Target) (status int, fail
 	defer cancel()
 	conn, err := p.dial(ctx, t)
 	if err != nil {
-		return 0, dialFailure(parent, t.Endpoint, err)
+		return answer{}, dialFailure(parent, t.Endpoint, err)
 	}
 	defer func() { _ = conn.Close() }()
 	// The deadline of the socket ends everything that follows without a goroutine that waits for it.
 	deadline, _ := ctx.Deadline()
 	if err := conn.SetDeadline(deadline); err != nil {
-		return 0, dialFailure(parent, t.Endpoint, err)
+		return answer{}, dialFailure(parent, t.Endpoint, err)
 	}
 	defer interruptWith(parent, conn)()
 
@@ -144,11 +151,11 @@ func (p *TunnelProber) probe(parent context.Context, t Target) (status int, fail
 	}
 	defer func() { reader.Reset(nil); p.readers.Put(reader) }()
 	x := &exchange{conn: conn, answer: reader, aim: a, target: t, roots: &p.roots, now: p.clock.Now}
-	status, failed = x.run()
+	got, failed = x.run()
 	if failed != nil && parent.Err() != nil {
-		return 0, interrupted()
+		return answer{}, interrupted()
 	}
-	return status, failed
+	return got, failed
 }
 
 // interruptWith makes conn fail once ctx ends. The returned function undoes that; nothing is left when it returned.

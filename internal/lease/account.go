@@ -15,21 +15,13 @@ type account struct {
 	withdrawn bool
 	// lastLeased numbers the grants of the ledger; 0 for never.
 	lastLeased uint64
-	// cooling are the targets that the proxy rests for; the empty one stands for all of them.
-	cooling map[string]*cooldown
-	// seat is the proxy's, nil while the fleet does not hold the key.
-	seat *seat
+	// cooldowns are those that were reported on this key. Their one seat is the proxy's, while the fleet holds the key.
+	cooldowns
+	// exits are the last known exits of the proxy.
+	exits [2]fleet.ExitKey
 	// strayUntil is when an account whose key the fleet does not hold is dropped.
 	strayUntil time.Time
 	inStrays   int
-}
-
-// cooldown is one proxy's rest for one target.
-type cooldown struct {
-	account *account
-	target  string
-	until   time.Time
-	place   int
 }
 
 func newAccount(key fleet.LeaseKey) *account {
@@ -39,18 +31,18 @@ func newAccount(key fleet.LeaseKey) *account {
 	}}
 }
 
-// coolsUntil returns the first instant at which the proxy may be leased for target; not after now when it may already.
-func (a *account) coolsUntil(target string) (until time.Time) {
-	if len(a.cooling) == 0 {
-		return until
+// seat returns the proxy's seat, or nil while the fleet does not hold the key.
+func (a *account) seat() *seat {
+	if len(a.seats) == 0 {
+		return nil
 	}
-	if c := a.cooling[""]; c != nil {
-		until = c.until
-	}
-	if c := a.cooling[target]; c != nil && c.until.After(until) {
-		until = c.until
-	}
-	return until
+	return a.seats[0]
+}
+
+// attach makes a the account of s.
+func (a *account) attach(s *seat) {
+	a.seats, s.account = []*seat{s}, a
+	s.rememberExits()
 }
 
 // full reports whether no further lease fits under limit; 0 is no limit.
@@ -58,29 +50,22 @@ func (a *account) full(limit int32) bool { return limit > 0 && a.held.Len() >= i
 
 // idle reports whether dropping the account would lose nothing.
 func (a *account) idle() bool {
-	return a.held.Len() == 0 && !a.withdrawn && len(a.cooling) == 0
+	return a.held.Len() == 0 && !a.withdrawn && len(a.byTarget) == 0
 }
 
-// standing is how the proxy stands for target; a nil account is one that never had anything.
-func (a *account) standing(limit int32, target string, now time.Time) standing {
+// standing is how the leases of the proxy stand; a nil account is one that never had anything.
+func (a *account) standing(limit int32) standing {
 	if a == nil {
 		return standing{}
 	}
 	s := standing{live: a.held.Len(), lastLeased: a.lastLeased}
-	if a.withdrawn {
+	switch {
+	case a.withdrawn:
 		s.hindrance = hindranceUnoffered
-		return s
-	}
-	if a.full(limit) {
+	case a.full(limit):
 		s.hindrance = hindranceFull
 		if first, ok := a.held.first(); ok {
 			s.freeAt = first.expires
-		}
-	}
-	if until := a.coolsUntil(target); until.After(now) {
-		s.hindrance = hindranceCooling
-		if until.After(s.freeAt) {
-			s.freeAt = until
 		}
 	}
 	return s

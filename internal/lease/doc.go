@@ -13,8 +13,8 @@
 //	                       └─ Renew: stays live, at most Options.MaxLifetime after its start
 //
 // An ended lease is remembered for the cooldown window, because the report that matters most comes late: the ban was
-// noticed while the lease ran out. Leases and cooldowns belong to a fleet.LeaseKey, thus to one instance (or one
-// External endpoint): a late report by the holder of an old instance cannot ban its successor.
+// noticed while the lease ran out. Leases belong to a fleet.LeaseKey, thus to one instance (or one External endpoint).
+// A cooldown applies to that key and to its exits (fleet.ExitKey), so it reaches a successor only if that has the same exit.
 //
 // Time never runs backwards here: a lease that expired stays expired when the clock is set back. A restart forgets all
 // leases and cooldowns; Ledger.Epoch tells clients that it happened.

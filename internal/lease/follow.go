@@ -18,10 +18,10 @@ func (l *Ledger) Withdraw(key fleet.LeaseKey) (live int) {
 	now := l.begin()
 	a := l.account(key)
 	a.withdrawn = true
-	if a.seat == nil {
+	if a.seat() == nil {
 		l.stray(a, now)
 	}
-	l.refresh(a.seat, now)
+	l.refresh(a.seat(), now)
 	return a.held.Len()
 }
 
@@ -35,10 +35,10 @@ func (l *Ledger) Readmit(key fleet.LeaseKey) {
 		return
 	}
 	a.withdrawn = false
-	if a.seat == nil && a.idle() {
+	if a.seat() == nil && a.idle() {
 		l.drop(a, now)
 	}
-	l.refresh(a.seat, now)
+	l.refresh(a.seat(), now)
 	l.serve(now)
 }
 
@@ -68,7 +68,11 @@ func (l *Ledger) takeIn(name types.NamespacedName, p *fleet.Proxy, now time.Time
 		if p != nil && s.key == p.LeaseKey() {
 			if maps.Equal(s.proxy.Attributes, p.Attributes) {
 				s.proxy, s.offered = p, p.Withheld() == fleet.WithheldNot
-				l.refresh(s, now)
+				if l.setExits(s, p.ExitKeys()) {
+					l.reconsider(s, now)
+				} else {
+					l.refresh(s, now)
+				}
 				return
 			}
 			kept = s.account
@@ -83,9 +87,10 @@ func (l *Ledger) takeIn(name types.NamespacedName, p *fleet.Proxy, now time.Time
 	}
 	s = &seat{proxy: p, key: p.LeaseKey(), offered: p.Withheld() == fleet.WithheldNot, standing: standing{hindrance: hindranceUnoffered}}
 	l.seats[name], l.known[s.key] = s, s
-	if s.account = l.accounts[s.key]; s.account != nil {
-		s.account.seat = s
+	if a := l.accounts[s.key]; a != nil {
+		a.attach(s)
 	}
+	l.setExits(s, p.ExitKeys())
 	l.rankings.seat(s)
 	l.refresh(s, now)
 }
@@ -96,9 +101,10 @@ func (l *Ledger) unseat(s *seat) {
 		delete(l.known, s.key)
 	}
 	if s.account != nil {
-		s.account.seat = nil
+		s.account.seats = nil
 	}
 	l.rankings.unseat(s)
+	l.setExits(s, [2]fleet.ExitKey{})
 }
 
 // refresh works out anew how s stands, after something that bears on it has changed; a nil seat has none. l.mu is held.
@@ -107,7 +113,7 @@ func (l *Ledger) refresh(s *seat, now time.Time) {
 		return
 	}
 	was := s.hindrance
-	s.standing = s.account.standing(s.proxy.Cap, "", now)
+	s.standing = s.cooled(s.account.standing(s.proxy.Cap), "", now)
 	if !s.offered {
 		s.hindrance, s.freeAt = hindranceUnoffered, time.Time{}
 	} else if until := l.hold.until; s.proxy.Cap > 0 && until.After(now) {
@@ -125,13 +131,13 @@ func (l *Ledger) drop(a *account, now time.Time) {
 	for r, ok := a.held.first(); ok; r, ok = a.held.first() {
 		l.end(r, endGone, now)
 	}
-	l.clearCooling(a)
+	l.warm(&a.cooldowns, "")
 	if a.inStrays >= 0 {
 		l.strays.remove(a)
 		a.inStrays = -1
 	}
-	if a.seat != nil {
-		a.seat.account = nil
+	if s := a.seat(); s != nil {
+		s.account = nil
 	}
 	delete(l.accounts, a.key)
 }

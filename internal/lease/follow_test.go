@@ -40,7 +40,7 @@ func TestLeasesEndWithTheirInstance(t *testing.T) {
 			if got := f.ledger.LiveOn(key) + f.ledger.Live(); got != 0 {
 				t.Errorf("%s: %d live, want 0", tc.reason, got)
 			}
-			if got := f.ledger.cooling.Len(); got != 0 {
+			if got := f.ledger.Stats().Cooldowns; got != 0 {
 				t.Errorf("%s: %d cooldowns are kept", tc.reason, got)
 			}
 			if tc.back {

@@ -45,7 +45,7 @@ func (l *Ledger) Renew(id, principal string, ttl time.Duration) (Lease, error) {
 	r.expires = now.Add(r.ttl)
 	l.live.moved(r)
 	r.account.held.moved(r)
-	l.refresh(r.account.seat, now)
+	l.refresh(r.account.seat(), now)
 	return r.lease(p), nil
 }
 
@@ -94,7 +94,7 @@ func (l *Ledger) end(r *record, how ending, at time.Time) {
 // bury is end for a lease that is out of the live queue already.
 func (l *Ledger) bury(r *record, how ending, at time.Time) {
 	r.account.held.remove(r)
-	l.refresh(r.account.seat, l.last)
+	l.refresh(r.account.seat(), l.last)
 	if r.key != (keyName{}) {
 		delete(l.keys, r.key)
 	}

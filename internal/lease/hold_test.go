@@ -76,7 +76,7 @@ func TestLeasesBelongToTheirPrincipal(t *testing.T) {
 	wantErr(t, "Get", err, ErrUnknownLease)
 	_, err = f.ledger.Renew(l.ID, "other", time.Minute)
 	wantErr(t, "Renew", err, ErrUnknownLease)
-	wantErr(t, "Report", f.ledger.Report(l.ID, "other", ResultBanned, ""), ErrUnknownLease)
+	wantErr(t, "Report", f.ledger.Report(l.ID, Report{Principal: "other", Result: ResultBanned}), ErrUnknownLease)
 	wantErr(t, "Release", f.ledger.Release(l.ID, "other"), nil)
 	if got := f.ledger.LiveOn(key); got != 1 {
 		t.Errorf("%d live after another principal's release, want 1", got)
@@ -111,5 +111,5 @@ func TestReleasedLeaseIsUnknownButReportable(t *testing.T) {
 	f.report(t, l, "")
 	f.refused(t, ask("shop.example"))
 	f.clock.Step(1)
-	wantErr(t, "Report after the window", f.ledger.Report(l.ID, l.Principal, ResultOK, ""), ErrUnknownLease)
+	wantErr(t, "Report after the window", f.ledger.Report(l.ID, Report{Principal: l.Principal, Result: ResultOK}), ErrUnknownLease)
 }

@@ -1,6 +1,7 @@
 package lease
 
 import (
+	"strings"
 	"time"
 
 	"k8s.io/apimachinery/pkg/types"
@@ -80,6 +81,11 @@ type Lease struct {
 	ExpiresAt time.Time
 	// TTL is what the grant or the last renewal gave.
 	TTL time.Duration
+}
+
+// ValidID reports whether id has the form of a lease's ID, which is base32.
+func ValidID(id string) bool {
+	return len(id) >= 26 && !strings.ContainsFunc(id, func(c rune) bool { return (c < 'A' || c > 'Z') && (c < '2' || c > '7') })
 }
 
 // keyName is an idempotency key with whose it is.

@@ -16,6 +16,7 @@ import (
 // Defaults of Options, and the bounds that keep the ledger's memory finite.
 const (
 	DefaultCooldownWindow = 10 * time.Minute
+	DefaultMaxCooldown    = 24 * time.Hour
 	DefaultMaxLifetime    = 24 * time.Hour
 	DefaultMaxLive        = 1_000_000
 	DefaultMaxRemembered  = 1_000_000
@@ -33,13 +34,15 @@ type Options struct {
 	Clock clock.WithTicker
 	// CooldownWindow is how long a proxy rests after a report, and how long an ended lease can still be reported on.
 	CooldownWindow time.Duration
+	// MaxCooldown bounds the duration that a report may ask for.
+	MaxCooldown time.Duration
 	// MaxLifetime bounds a lease's life from its grant, renewals included.
 	MaxLifetime time.Duration
 	// MaxLive bounds the leases live at one time; beyond it Acquire refuses with ErrOverloaded.
 	MaxLive int
 	// MaxRemembered bounds the ended leases kept for late reports; beyond it those that ended first are forgotten early.
 	MaxRemembered int
-	// MaxCooldowns bounds the cooldowns per target of all proxies; beyond it a proxy cools for every target instead.
+	// MaxCooldowns bounds the cooldowns per target of all proxies and exits; beyond it a cooldown applies to every target.
 	MaxCooldowns int
 	// MaxWaiting bounds the requests that wait at one time. Beyond it a request takes the place of the last one of the
 	// principal that has the most, if that is not its own; that one, otherwise the request itself, is refused as if it
@@ -84,8 +87,9 @@ type Ledger struct {
 	seats    map[types.NamespacedName]*seat
 	known    map[fleet.LeaseKey]*seat
 	rankings *rankings
-	// targets are the accounts that rest for a target, by the target; those that rest for all are not in it.
-	targets map[string]map[*account]struct{}
+	exits    map[fleet.ExitKey]*exit
+	// targets indexes the accounts and exits that are in cooldown by target. Cooldowns for every target are not in it.
+	targets map[string]map[*cooldowns]struct{}
 	hold    hold
 	queue   waiters
 	keys    map[keyName]*record
@@ -103,12 +107,13 @@ func New(o Options) (*Ledger, error) {
 		return nil, errors.New("lease: Fleet and Clock are required")
 	}
 	defaulted(&o.CooldownWindow, DefaultCooldownWindow)
+	defaulted(&o.MaxCooldown, DefaultMaxCooldown)
 	defaulted(&o.MaxLifetime, DefaultMaxLifetime)
 	defaulted(&o.MaxLive, DefaultMaxLive)
 	defaulted(&o.MaxRemembered, DefaultMaxRemembered)
 	defaulted(&o.MaxCooldowns, DefaultMaxCooldowns)
 	defaulted(&o.MaxWaiting, DefaultMaxWaiting)
-	if o.CooldownWindow < 0 || o.MaxWaiting < 0 || o.StartupHold < 0 || o.MaxLifetime < 0 || o.MaxLive < 0 || o.MaxRemembered < 0 || o.MaxCooldowns < 0 {
+	if o.CooldownWindow < 0 || o.MaxCooldown < 0 || o.MaxWaiting < 0 || o.StartupHold < 0 || o.MaxLifetime < 0 || o.MaxLive < 0 || o.MaxRemembered < 0 || o.MaxCooldowns < 0 {
 		return nil, fmt.Errorf("lease: bounds must not be negative (cooldown window %v, lifetime %v, leases %d)",
 			o.CooldownWindow, o.MaxLifetime, o.MaxLive)
 	}
@@ -121,7 +126,8 @@ func New(o Options) (*Ledger, error) {
 		accounts: map[fleet.LeaseKey]*account{},
 		seats:    map[types.NamespacedName]*seat{},
 		known:    map[fleet.LeaseKey]*seat{},
-		targets:  map[string]map[*account]struct{}{},
+		exits:    map[fleet.ExitKey]*exit{},
+		targets:  map[string]map[*cooldowns]struct{}{},
 		keys:     map[keyName]*record{},
 		hold:     hold{lasts: o.StartupHold},
 		ended:    tombstones{most: o.MaxRemembered, base: o.Clock.Now()},
@@ -186,7 +192,7 @@ func (l *Ledger) account(key fleet.LeaseKey) *account {
 		a = newAccount(key)
 		l.accounts[key] = a
 		if s := l.known[key]; s != nil {
-			a.seat, s.account = s, a
+			a.attach(s)
 		}
 	}
 	return a

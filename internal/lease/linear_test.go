@@ -343,7 +343,7 @@ func (f *fixture) apply(in specInput) (out specOutput) {
 	case "release":
 		err = f.ledger.Release(in.id, "crawler")
 	case "report":
-		err = f.ledger.Report(in.id, "crawler", ResultBanned, "")
+		err = f.ledger.Report(in.id, Report{Principal: "crawler", Result: ResultBanned})
 	}
 	switch refused := (*NoMatchError)(nil); {
 	case errors.As(err, &refused):

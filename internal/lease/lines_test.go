@@ -71,7 +71,7 @@ func (c *crowd) overtakes(t *rapid.T, lease Lease, waiting []*waiter) {
 		if class := w.req.class(); w.at == nil || !class.matches(s.proxy) {
 			continue
 		}
-		if until := s.account.coolsUntil(w.req.Target); !until.After(c.ledger.last) {
+		if until := s.account.until(w.req.Target); !until.After(c.ledger.last) {
 			t.Fatalf("%s went to a newcomer while %+v waits", lease.Proxy.Key, w.req)
 		}
 	}
@@ -142,7 +142,7 @@ func TestNobodyWaitsForAProxyThatIsFree(t *testing.T) {
 					t.Skip()
 				}
 				l := rapid.SampledFrom(c.held).Draw(t, "lease")
-				_ = c.ledger.Report(l.ID, l.Principal, ResultBanned, target.Draw(t, "target"))
+				_ = c.ledger.Report(l.ID, Report{Principal: l.Principal, Result: ResultBanned, Target: target.Draw(t, "target")})
 			},
 			"clear": func(t *rapid.T) {
 				if p := c.fleet.Get(name(proxies.Draw(t, "proxy"))); p != nil {

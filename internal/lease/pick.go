@@ -12,21 +12,15 @@ const passedOver = 64
 // pick returns the best proxy for q, or nil and what stood in the way. It costs the same however many proxies there are,
 // but for a ranking of the request's class that has to be built first. l.mu is held.
 func (l *Ledger) pick(q Query, now time.Time) (*seat, *NoMatchError) {
-	cold := l.targets[q.Target]
-	own := len(cold) > passedOver
+	var few [passedOver]*seat
+	cold, own := l.coldFor(q.Target, few[:0])
 	if !l.rankings.affords(q, own, l.effort(q)) {
 		if s := l.glance(q, now); s != nil {
 			return s, nil
 		}
 	}
 	r := l.rankings.of(q, own, func() []*seat { return l.candidates(q) }, now)
-	pass := func(*seat) bool { return false }
-	if !own && len(cold) > 0 {
-		pass = func(s *seat) bool {
-			_, is := cold[s.account]
-			return is
-		}
-	}
+	pass := func(s *seat) bool { return slices.Contains(cold, s) }
 	var best *seat
 	if best = r.best(pass, &l.rankings.front); best != nil && best.toward(q.Target, now).hindrance == hindranceNone {
 		return best, nil
@@ -38,12 +32,8 @@ func (l *Ledger) pick(q Query, now time.Time) (*seat, *NoMatchError) {
 	if best != nil {
 		refused.freeAt(best.toward(q.Target, now))
 	}
-	if own {
-		return nil, refused
-	}
-	for a := range cold { // the ranking counts them without regard to the target
-		s := a.seat
-		if s == nil || !r.matches(s.proxy) {
+	for _, s := range cold { // the ranking counts them without regard to the target
+		if !r.matches(s.proxy) {
 			continue
 		}
 		refused.recount(s.standing, -1)
@@ -51,6 +41,26 @@ func (l *Ledger) pick(q Query, now time.Time) (*seat, *NoMatchError) {
 		refused.freeAt(s.toward(q.Target, now))
 	}
 	return nil, refused
+}
+
+// coldFor appends the seats that are in cooldown for target to cold. If they are too many to pass over, it returns none.
+func (l *Ledger) coldFor(target string, cold []*seat) (_ []*seat, many bool) {
+	sets := l.targets[target]
+	if len(sets) > 3*passedOver { // a report cools an account and up to two exits
+		return nil, true
+	}
+	for cs := range sets {
+		for _, s := range cs.seats {
+			if slices.Contains(cold, s) {
+				continue
+			}
+			if len(cold) == passedOver {
+				return nil, true
+			}
+			cold = append(cold, s)
+		}
+	}
+	return cold, false
 }
 
 func (e *NoMatchError) recount(s standing, n int) {

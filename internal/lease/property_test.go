@@ -109,7 +109,7 @@ func TestGrantsKeepCapsAndCooldowns(t *testing.T) {
 					t.Skip()
 				}
 				to := target.Draw(t, "target")
-				if f.ledger.Report(l.ID, l.Principal, ResultBanned, to) == nil {
+				if f.ledger.Report(l.ID, Report{Principal: l.Principal, Result: ResultBanned, Target: to}) == nil {
 					if to == "" {
 						to = l.Target
 					}

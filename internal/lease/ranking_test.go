@@ -24,7 +24,8 @@ func scan(f *fixture, q Query) (best *fleet.Proxy, refused NoMatchError) {
 		}
 		refused.Considered++
 		a := l.accounts[p.LeaseKey()]
-		s := &seat{proxy: p, standing: a.standing(p.Cap, q.Target, now)}
+		s := &seat{proxy: p, account: a}
+		s.standing = s.cooled(a.standing(p.Cap), q.Target, now)
 		if p.Withheld() != fleet.WithheldNot {
 			s.hindrance, s.freeAt = hindranceUnoffered, time.Time{}
 		}
@@ -134,7 +135,7 @@ func TestRankingsPickWhatALookAtEveryProxyWould(t *testing.T) {
 			},
 			"ban": func(t *rapid.T) {
 				if l, ok := aLease(t); ok {
-					_ = f.ledger.Report(l.ID, l.Principal, ResultBanned, targets.Draw(t, "target"))
+					_ = f.ledger.Report(l.ID, Report{Principal: l.Principal, Result: ResultBanned, Target: targets.Draw(t, "target")})
 				}
 			},
 			"ban all": func(t *rapid.T) { // so many that the target gets a ranking of its own
@@ -144,7 +145,7 @@ func TestRankingsPickWhatALookAtEveryProxyWould(t *testing.T) {
 				until := now.Add(time.Duration(rapid.IntRange(1, 600).Draw(t, "seconds")) * time.Second)
 				target := targets.Draw(t, "target")
 				for _, s := range maps.Clone(f.ledger.seats) {
-					f.ledger.cool(f.ledger.account(s.key), target, until, now)
+					f.ledger.cool(&f.ledger.account(s.key).cooldowns, target, ResultBanned, until, now)
 				}
 			},
 			"clear": func(t *rapid.T) {
@@ -182,7 +183,7 @@ func consistent(t *rapid.T, l *Ledger) {
 		t.Fatalf("%d seats, %d known, %d numbered", len(l.seats), len(l.known), len(l.rankings.seats))
 	}
 	for _, s := range l.seats {
-		if l.known[s.key] != s || l.rankings.seats[s.number] != s || l.accounts[s.key] != s.account || (s.account != nil && s.account.seat != s) {
+		if l.known[s.key] != s || l.rankings.seats[s.number] != s || l.accounts[s.key] != s.account || (s.account != nil && s.account.seat() != s) {
 			t.Fatalf("seat %d of %s is not tied in", s.number, s.proxy.Key)
 		}
 	}
@@ -190,8 +191,8 @@ func consistent(t *rapid.T, l *Ledger) {
 	for target, accounts := range l.targets {
 		for a := range accounts {
 			cold++
-			if a.cooling[target] == nil {
-				t.Fatalf("%v does not cool for %q", a.key, target)
+			if a.byTarget[target] == nil {
+				t.Fatalf("%v does not cool for %q", a, target)
 			}
 		}
 	}

@@ -24,7 +24,7 @@ func TestReportTargetFallsBack(t *testing.T) {
 			f := newFixture(t)
 			f.put("a")
 			l := f.acquire(t, ask(tc.leased))
-			if err := f.ledger.Report(l.ID, l.Principal, tc.result, tc.reported); err != nil {
+			if err := f.ledger.Report(l.ID, Report{Principal: l.Principal, Result: tc.result, Target: tc.reported}); err != nil {
 				t.Fatal(err)
 			}
 			for _, target := range tc.refused {
@@ -39,7 +39,7 @@ func TestReportTargetFallsBack(t *testing.T) {
 		})
 	}
 	f := newFixture(t)
-	wantErr(t, "an unknown result", f.ledger.Report("x", "crawler", "meh", ""), ErrResult)
+	wantErr(t, "an unknown result", f.ledger.Report("x", Report{Principal: "crawler", Result: "meh"}), ErrResult)
 }
 
 func TestCooldownOnlyLengthens(t *testing.T) {
@@ -122,7 +122,7 @@ func TestWhoRestsIsTold(t *testing.T) {
 	l := f.acquire(t, ask("a.example"))
 	report := func(result Result, target string) {
 		t.Helper()
-		if err := f.ledger.Report(l.ID, l.Principal, result, target); err != nil {
+		if err := f.ledger.Report(l.ID, Report{Principal: l.Principal, Result: result, Target: target}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -130,7 +130,7 @@ func TestWhoRestsIsTold(t *testing.T) {
 	report(ResultBanned, "")
 	f.clock.Step(time.Second)
 	report(ResultRateLimited, "b.example")
-	wantErr(t, "an unknown lease", f.ledger.Report("x", l.Principal, ResultBanned, ""), ErrUnknownLease)
+	wantErr(t, "an unknown lease", f.ledger.Report("x", Report{Principal: l.Principal, Result: ResultBanned}), ErrUnknownLease)
 	want := []Cooldown{
 		{name("a"), l.Principal, ResultBanned, "a.example", epoch.Add(DefaultCooldownWindow)},
 		{name("a"), l.Principal, ResultRateLimited, "b.example", epoch.Add(DefaultCooldownWindow + time.Second)},

@@ -42,6 +42,8 @@ type seat struct {
 	offered bool
 	// account is nil while nothing is kept for the proxy.
 	account *account
+	// exits are those of Proxy.ExitKeys; either can be nil.
+	exits [2]*exit
 	// standing is as of the last change, without regard to any target.
 	standing
 }
@@ -51,7 +53,23 @@ func (s *seat) toward(target string, now time.Time) standing {
 	if s.hindrance == hindranceUnoffered || target == "" {
 		return s.standing
 	}
-	return s.account.standing(s.proxy.Cap, target, now)
+	return s.cooled(s.standing, target, now)
+}
+
+// cooled adds the cooldowns that apply to target to a standing.
+func (s *seat) cooled(st standing, target string, now time.Time) standing {
+	if st.hindrance == hindranceUnoffered {
+		return st
+	}
+	for cs := range s.cooldowns() {
+		if until := cs.until(target); until.After(now) {
+			st.hindrance = hindranceCooling
+			if until.After(st.freeAt) {
+				st.freeAt = until
+			}
+		}
+	}
+	return st
 }
 
 // before reports whether a is to be given before b, both being free. It is a total order.

@@ -54,11 +54,12 @@ func (l *Ledger) Stats() Stats {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.begin()
-	s := Stats{Live: l.live.Len(), Waiting: l.queue.count, Cooldowns: l.cooling.Len(), Ended: l.tally.ended, Reports: map[Result]uint64{}}
+	s := Stats{Live: l.live.Len(), Waiting: l.queue.count, Ended: l.tally.ended, Reports: map[Result]uint64{}}
 	for _, r := range []Result{ResultOK, ResultRateLimited, ResultBanned} {
 		s.Reports[r] = l.tally.reports[r]
 	}
 	for _, seat := range l.seats {
+		s.Cooldowns += seat.countCooldowns()
 		switch seat.hindrance {
 		case hindranceNone:
 			s.Proxies.Free++

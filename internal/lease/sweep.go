@@ -83,7 +83,7 @@ func (l *Ledger) begin() time.Time {
 	l.follow(now)
 	for a, ok := l.strays.due(now); ok; a, ok = l.strays.due(now) {
 		a.inStrays = -1
-		if a.seat == nil {
+		if a.seat() == nil {
 			l.drop(a, now)
 		}
 	}

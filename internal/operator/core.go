@@ -92,7 +92,7 @@ func NewCore(o *Options, env Environment) (c *Core, err error) {
 	c.Releaser = proxy.NewReleaser(proxy.ReleaserOptions{Store: env.Store, Clock: env.Clock, Wake: c.Triggers.Wake, Random: env.Random})
 	c.Ledger, err = lease.New(lease.Options{
 		Fleet: env.Store, Clock: env.Clock, CooldownWindow: o.cooldownWindow, MaxLifetime: o.maxLeaseLife, MayGrant: env.Leading,
-		StartupHold: o.startupHold, OnCooldown: logCooldown(env.Log),
+		MaxCooldown: o.maxCooldown, StartupHold: o.startupHold, OnCooldown: logCooldown(env.Log),
 		// Each waiting request holds a connection, and the other requests need some too.
 		MaxWaiting: max(1, o.maxConnections/2),
 	})

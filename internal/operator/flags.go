@@ -78,6 +78,7 @@ func (o *Options) groups() (groups []flagGroup) {
 	f.DurationVar(&o.startupHold, "lease-startup-hold", 0, "How long a new leader grants no leases on capped proxies, because clients may still hold leases from its predecessor (0s to 24h). "+
 		"With at least --max-lease-ttl, a restart or failover never exceeds a cap.")
 	f.DurationVar(&o.cooldownWindow, "cooldown-window", 10*time.Minute, "How long a proxy stays in cooldown for a target after a banned or rate_limited report (1s to 24h).")
+	f.DurationVar(&o.maxCooldown, "max-cooldown", 24*time.Hour, "Longest cooldown that a report can ask for with cooldownSeconds; longer ones are shortened to it (1s to 720h).")
 	f.StringVar(&o.leasePrefer, "lease-prefer", "latency", "The `order` among equally loaded proxies: latency picks the fastest, and rotation takes turns.")
 
 	f = group("Provisioning")

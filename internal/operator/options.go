@@ -76,6 +76,7 @@ type Options struct {
 	maxLeaseTTL      time.Duration
 	maxLeaseLife     time.Duration
 	cooldownWindow   time.Duration
+	maxCooldown      time.Duration
 	leasePrefer      string
 
 	logLevel  int
@@ -228,6 +229,7 @@ func (o *Options) validate() error {
 	duration("max-lease-lifetime", o.maxLeaseLife, o.maxLeaseTTL, 720*time.Hour)
 	duration("lease-startup-hold", o.startupHold, 0, 24*time.Hour)
 	duration("cooldown-window", o.cooldownWindow, time.Second, 24*time.Hour)
+	duration("max-cooldown", o.maxCooldown, time.Second, 720*time.Hour)
 	oneOf("lease-prefer", o.leasePrefer, "latency", "rotation")
 	number("log-level", o.logLevel, 0, 5)
 	oneOf("log-format", o.logFormat, "json", "console")

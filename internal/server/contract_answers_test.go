@@ -57,6 +57,9 @@ var sample = map[string][2]string{
 	"POST /v1/leases/{id}/renew":         {"POST /v1/leases/x/renew", `{}`},
 	"POST /v1/leases/{id}/report":        {"POST /v1/leases/x/report", `{"result":"ok"}`},
 	"DELETE /v1/cooldowns":               {"DELETE /v1/cooldowns?proxy=ns/a", ""},
+	"GET /v1/leases":                     {"GET /v1/leases", ""},
+	"GET /v1/cooldowns":                  {"GET /v1/cooldowns", ""},
+	"POST /v1/cooldowns":                 {"POST /v1/cooldowns", `{"proxy":"ns/a","result":"ok"}`},
 	"other methods":                      {"PATCH /v1/leases", ""},
 	"other paths":                        {"GET /v1/nothing", ""},
 }
@@ -87,6 +90,7 @@ func TestEveryAnswerOfTheContractIsGiven(t *testing.T) {
 	col.lives(f)
 	col.ends(f)
 	col.overload()
+	col.crowdedLists()
 	col.narrowed()
 
 	var missing []string
@@ -123,6 +127,8 @@ func (col *collector) lives(f *fixture) {
 	col.get(f, call("POST /v1/leases", `{ }`, "Idempotency-Key: k"))
 	col.get(f, call("GET /v1/proxies/ns/nobody", ""))
 	col.get(f, call("DELETE /v1/cooldowns?proxy=ns/nobody", ""))
+	col.get(f, call("POST /v1/cooldowns", `{"proxy":"ns/nobody","result":"ok"}`))
+	col.get(f, call("POST /v1/cooldowns", `{"proxy":"ns/a"}`))
 }
 
 // ends provokes what the ends of a lease look like.
@@ -156,6 +162,21 @@ func (col *collector) overload() {
 		f.server.lists.all <- struct{}{}
 	}
 	col.get(f, call("GET /v1/proxies", ""))
+}
+
+// crowdedLists provokes the rejection of long lists of leases and cooldowns.
+func (col *collector) crowdedLists() {
+	f := newFixture(col.t)
+	f.put("a")
+	for i := range 200 {
+		l := f.acquire(col.t, `{}`)
+		f.want(col.t, http.StatusNoContent, http.MethodPost, "/v1/leases/"+l.LeaseID+"/report", fmt.Sprintf(`{"result":"banned","target":"site%d.example"}`, i))
+	}
+	for range maxLists {
+		f.server.lists.all <- struct{}{}
+	}
+	col.get(f, call("GET /v1/leases", ""))
+	col.get(f, call("GET /v1/cooldowns", ""))
 }
 
 // narrowed provokes what a principal is told of a lease on a proxy that it sees no longer.

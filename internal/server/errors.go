@@ -31,6 +31,8 @@ func notFound(message string) *apiError {
 	return &apiError{http.StatusNotFound, "not_found", message}
 }
 
+func noSuchProxy() *apiError { return notFound("there is no such proxy") }
+
 func tooLarge() *apiError {
 	return &apiError{http.StatusRequestEntityTooLarge, "too_large", fmt.Sprintf("the body is larger than %d bytes", maxBodyBytes)}
 }
@@ -62,6 +64,15 @@ func ofLedger(err error) *apiError {
 		return notLeader()
 	}
 	return &apiError{http.StatusInternalServerError, "internal", "internal error"}
+}
+
+// done responds with 204, or with the ledger's error.
+func (x *exchange) done(err error) {
+	if err != nil {
+		x.fail(ofLedger(err))
+		return
+	}
+	x.noContent()
 }
 
 // fail answers with err.

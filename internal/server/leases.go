@@ -2,11 +2,42 @@ package server
 
 import (
 	"net/http"
+	"slices"
 
 	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
 )
+
+// listLeases lists the caller's own leases without credentials.
+func (s *Server) listLeases(x *exchange, r *http.Request) {
+	after, limit, failure := parseLeaseList(r.URL.RawQuery)
+	if failure != nil {
+		x.fail(failure)
+		return
+	}
+	page, next := s.o.Ledger.Leases(x.principal.Name, after, limit)
+	page = slices.DeleteFunc(page, func(l lease.Lease) bool { return !x.principal.sees(l.Proxy) })
+	s.writeList(x, r, "leases", len(page), func(i int) any {
+		v := s.viewLease(page[i])
+		v.Proxy.Auth = nil
+		return v
+	}, continueAfter(next))
+}
+
+func parseLeaseList(raw string) (after string, limit int, failure *apiError) {
+	params, failure := parameters(raw, "", "limit", "continue")
+	if failure != nil {
+		return "", 0, failure
+	}
+	if token, given := params["continue"]; given {
+		if after = position(token); !lease.ValidID(after) {
+			return "", 0, badContinue()
+		}
+	}
+	limit, failure = pageLimit(params)
+	return after, limit, failure
+}
 
 func (s *Server) getLease(x *exchange, r *http.Request) {
 	l, err := s.o.Ledger.Get(r.PathValue("id"), x.principal.Name)
@@ -55,9 +86,5 @@ func (s *Server) renewLease(x *exchange, r *http.Request) {
 }
 
 func (s *Server) releaseLease(x *exchange, r *http.Request) {
-	if err := s.o.Ledger.Release(r.PathValue("id"), x.principal.Name); err != nil {
-		x.fail(ofLedger(err))
-		return
-	}
-	x.noContent()
+	x.done(s.o.Ledger.Release(r.PathValue("id"), x.principal.Name))
 }

@@ -85,7 +85,7 @@ func TestEndsOfALease(t *testing.T) {
 	f.ledger.Withdraw(f.fleet.Get(key).LeaseKey())
 	check(http.StatusConflict, "draining", http.MethodPost, "/v1/leases/"+gone.LeaseID+"/renew", `{}`)
 	f.want(t, http.StatusOK, http.MethodGet, "/v1/leases/"+gone.LeaseID, "")
-	f.put("a", func(p *fleet.Proxy) { p.Attempt = 2 })
+	f.put("a", func(p *fleet.Proxy) { p.Attempt, p.ExitAddress = 2, "198.51.100.8" })
 	check(http.StatusGone, "proxy_gone", http.MethodGet, "/v1/leases/"+gone.LeaseID, "")
 	check(http.StatusGone, "proxy_gone", http.MethodPost, "/v1/leases/"+gone.LeaseID+"/renew", `{}`)
 	f.want(t, http.StatusNoContent, http.MethodPost, "/v1/leases/"+gone.LeaseID+"/report", `{"result":"banned","target":"shop.example"}`)

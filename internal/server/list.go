@@ -8,8 +8,6 @@ import (
 	"time"
 
 	"github.com/go-json-experiment/json"
-
-	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 )
 
 const (
@@ -27,9 +25,10 @@ const (
 
 var pieces = sync.Pool{New: func() any { return bytes.NewBuffer(make([]byte, 0, pieceBuffer)) }}
 
-// writeList answers with a page of a list, {"proxies":[…],"count":n,"continue":next}, of which the last member is left out
-// when next is empty. It is made piece by piece as the client reads it, for somebody who does not must cost little.
-func (s *Server) writeList(x *exchange, r *http.Request, page []*fleet.Proxy, next string) {
+// writeList answers with a page of a list, {name:[…],"count":count,"continue":next}, of which the last member is left out
+// when next is empty. item returns the view of each entry.
+// It is made piece by piece as the client reads it, for somebody who does not must cost little.
+func (s *Server) writeList(x *exchange, r *http.Request, name string, count int, item func(i int) any, next string) {
 	// Where it cannot be set there is no connection, or none any more.
 	_ = http.NewResponseController(x).SetWriteDeadline(time.Now().Add(min(listTime, s.o.WriteTimeout)))
 	b, _ := pieces.Get().(*bytes.Buffer)
@@ -39,14 +38,12 @@ func (s *Server) writeList(x *exchange, r *http.Request, page []*fleet.Proxy, ne
 			pieces.Put(b)
 		}
 	}()
-	b.WriteString(`{"proxies":[`)
-	var v proxyView
-	for i, live := range s.o.Ledger.LiveOnEach(page) {
+	b.WriteString(`{"` + name + `":[`)
+	for i := range count {
 		if i > 0 {
 			b.WriteByte(',')
 		}
-		v = viewProxy(page[i], live)
-		encode(b, &v)
+		encode(b, item(i))
 		if b.Len() < maxPiece {
 			continue
 		}
@@ -73,7 +70,7 @@ func (s *Server) writeList(x *exchange, r *http.Request, page []*fleet.Proxy, ne
 		b.Reset()
 	}
 	b.WriteString(`],"count":`)
-	b.Write(strconv.AppendInt(b.AvailableBuffer(), int64(len(page)), 10))
+	b.Write(strconv.AppendInt(b.AvailableBuffer(), int64(count), 10))
 	if next != "" {
 		b.WriteString(`,"continue":"` + next + `"`) // of letters that JSON need not escape
 	}

@@ -30,17 +30,31 @@ func (s *Server) listProxies(x *exchange, r *http.Request) {
 	}
 	next := ""
 	if more {
-		next = continueAfter(page[len(page)-1].Key)
+		next = continueAfter(page[len(page)-1].Key.String())
 	}
-	s.writeList(x, r, page, next)
+	live := s.o.Ledger.LiveOnEach(page)
+	var v proxyView
+	s.writeList(x, r, "proxies", len(page), func(i int) any {
+		v = viewProxy(page[i], live[i])
+		return &v
+	}, next)
 }
 
 func (s *Server) getProxy(x *exchange, r *http.Request) {
-	p := s.o.Fleet.Get(types.NamespacedName{Namespace: r.PathValue("namespace"), Name: r.PathValue("name")})
-	if p == nil || !x.principal.sees(p) {
-		x.fail(notFound("there is no such proxy"))
+	p, failure := s.visible(x, types.NamespacedName{Namespace: r.PathValue("namespace"), Name: r.PathValue("name")})
+	if failure != nil {
+		x.fail(failure)
 		return
 	}
 	v := viewProxy(p, s.o.Ledger.LiveOn(p.LeaseKey()))
 	x.json(http.StatusOK, &v)
+}
+
+// visible returns the proxy under key if the principal may see it.
+func (s *Server) visible(x *exchange, key types.NamespacedName) (*fleet.Proxy, *apiError) {
+	p := s.o.Fleet.Get(key)
+	if p == nil || !x.principal.sees(p) {
+		return nil, noSuchProxy()
+	}
+	return p, nil
 }

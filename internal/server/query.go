@@ -74,11 +74,7 @@ func parseList(raw string) (q listQuery, failure *apiError) {
 		case "namespace":
 			q.namespace, failure = value, namespace("namespace", value)
 		case "limit":
-			n, err := strconv.Atoi(value)
-			if err != nil || n < 1 || n > maxLimit {
-				return q, invalid("limit must be a whole number between 1 and %d", maxLimit)
-			}
-			q.limit = n
+			q.limit, failure = pageLimit(params)
 		case "continue":
 			q.after, failure = parseContinue(value)
 		default:
@@ -121,16 +117,39 @@ func object(value string) (types.NamespacedName, bool) {
 	return types.NamespacedName{Namespace: ns, Name: name}, ok
 }
 
-// continueAfter is the token for the page after key. Clients must not look into it.
-func continueAfter(key types.NamespacedName) string {
-	return base64.RawURLEncoding.EncodeToString([]byte(key.Namespace + "/" + key.Name))
+// pageLimit reads the parameter limit.
+func pageLimit(params map[string]string) (int, *apiError) {
+	value, given := params["limit"]
+	if !given {
+		return defaultLimit, nil
+	}
+	n, err := strconv.Atoi(value)
+	if err != nil || n < 1 || n > maxLimit {
+		return 0, invalid("limit must be a whole number between 1 and %d", maxLimit)
+	}
+	return n, nil
 }
 
-func parseContinue(token string) (*types.NamespacedName, *apiError) {
+// continueAfter returns the token for the page after the entry at position. Clients must not look into it.
+func continueAfter(position string) string {
+	return base64.RawURLEncoding.EncodeToString([]byte(position))
+}
+
+// position returns what continueAfter was given, or "" if token is malformed.
+func position(token string) string {
 	raw, err := base64.RawURLEncoding.DecodeString(token)
-	key, ok := object(string(raw))
-	if err != nil || !ok {
-		return nil, invalid("continue must be the token from the previous page")
+	if err != nil {
+		return ""
+	}
+	return string(raw)
+}
+
+func badContinue() *apiError { return invalid("continue must be the token from the previous page") }
+
+func parseContinue(token string) (*types.NamespacedName, *apiError) {
+	key, ok := object(position(token))
+	if !ok {
+		return nil, badContinue()
 	}
 	return &key, nil
 }

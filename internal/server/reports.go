@@ -1,65 +1,75 @@
 package server
 
 import (
+	"errors"
+	"math"
 	"net/http"
+	"time"
+
+	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
 )
 
 type reportBody struct {
-	Result *string `json:"result"`
-	Target *string `json:"target"`
+	Result          *string        `json:"result"`
+	Target          *string        `json:"target"`
+	CooldownSeconds jsontext.Value `json:"cooldownSeconds"`
+}
+
+// read decodes the request into body, which is b or embeds it, and returns the report.
+func (b *reportBody) read(x *exchange, r *http.Request, body any) (report lease.Report, failure *apiError) {
+	if _, failure = decode(r, body); failure != nil {
+		return report, failure
+	}
+	if b.Result == nil || !lease.Result(*b.Result).Valid() {
+		return report, &apiError{http.StatusBadRequest, "invalid_result", "result must be ok, rate_limited or banned"}
+	}
+	report = lease.Report{Principal: x.principal.Name, Result: lease.Result(*b.Result)}
+	if b.Target != nil {
+		if failure = target("field /target", *b.Target); failure != nil {
+			return report, failure
+		}
+		report.Target = *b.Target
+	}
+	seconds, present, failure := wholeNumber("cooldownSeconds", b.CooldownSeconds)
+	if present && seconds < 1 {
+		return report, invalid("field /cooldownSeconds must be at least 1")
+	}
+	// A long one is shortened by the ledger and not rejected: it comes from the site, and the ban must not be lost over it.
+	report.Cooldown = time.Duration(min(seconds, math.MaxInt32)) * time.Second
+	return report, failure
 }
 
 func (s *Server) reportLease(x *exchange, r *http.Request) {
 	var body reportBody
-	if _, failure := decode(r, &body); failure != nil {
-		x.fail(failure)
-		return
-	}
-	if body.Result == nil || !lease.Result(*body.Result).Valid() {
-		x.fail(&apiError{http.StatusBadRequest, "invalid_result", "result must be ok, rate_limited or banned"})
-		return
-	}
-	host := ""
-	if body.Target != nil {
-		if host = *body.Target; !canonicalHost(host) {
-			x.fail(target("field /target", host))
-			return
-		}
-	}
-	if err := s.o.Ledger.Report(r.PathValue("id"), x.principal.Name, lease.Result(*body.Result), host); err != nil {
-		x.fail(ofLedger(err))
-		return
-	}
-	x.noContent()
-}
-
-// clearCooldowns ends the rest of one proxy for one target, or all of its rests when no target is named.
-func (s *Server) clearCooldowns(x *exchange, r *http.Request) {
-	params, failure := parameters(r.URL.RawQuery, "", "proxy", "target")
+	report, failure := body.read(x, r, &body)
 	if failure != nil {
 		x.fail(failure)
 		return
 	}
-	key, ok := object(params["proxy"])
-	if !ok {
-		x.fail(invalid("proxy must be namespace/name"))
+	x.done(s.o.Ledger.Report(r.PathValue("id"), report))
+}
+
+// reportProxy takes a report from a client that has no lease.
+func (s *Server) reportProxy(x *exchange, r *http.Request) {
+	var body struct {
+		Proxy string `json:"proxy"`
+		reportBody
+	}
+	report, failure := body.read(x, r, &body)
+	if failure != nil {
+		x.fail(failure)
 		return
 	}
-	host, given := params["target"]
-	if given && !canonicalHost(host) {
-		x.fail(target("target", host))
+	p, failure := s.named(x, "field /proxy", body.Proxy)
+	if failure != nil {
+		x.fail(failure)
 		return
 	}
-	p := s.o.Fleet.Get(key)
-	if p == nil || !x.principal.sees(p) {
-		x.fail(notFound("there is no such proxy"))
-		return
+	if err := s.o.Ledger.ReportProxy(p.LeaseKey(), report); errors.Is(err, lease.ErrProxyGone) {
+		x.fail(noSuchProxy())
+	} else {
+		x.done(err)
 	}
-	if err := s.o.Ledger.ClearCooldowns(p.LeaseKey(), host); err != nil {
-		x.fail(ofLedger(err))
-		return
-	}
-	x.noContent()
 }

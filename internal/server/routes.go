@@ -17,11 +17,11 @@ func (s *Server) table() map[string]methods {
 		openapiPath:                      {http.MethodGet: s.plain(s.getContract)},
 		"/v1/proxies":                    {http.MethodGet: s.bodyless(s.listProxies)},
 		"/v1/proxies/{namespace}/{name}": {http.MethodGet: s.plain(s.getProxy)},
-		"/v1/leases":                     {http.MethodPost: s.acquireLease},
+		"/v1/leases":                     {http.MethodGet: s.bodyless(s.listLeases), http.MethodPost: s.acquireLease},
 		"/v1/leases/{id}":                {http.MethodGet: s.plain(s.getLease), http.MethodDelete: s.plain(s.releaseLease)},
 		"/v1/leases/{id}/renew":          {http.MethodPost: s.renewLease},
 		"/v1/leases/{id}/report":         {http.MethodPost: s.reportLease},
-		"/v1/cooldowns":                  {http.MethodDelete: s.bodyless(s.clearCooldowns)},
+		"/v1/cooldowns":                  {http.MethodGet: s.bodyless(s.listCooldowns), http.MethodPost: s.reportProxy, http.MethodDelete: s.bodyless(s.clearCooldowns)},
 	}
 }
 

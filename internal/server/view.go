@@ -36,7 +36,7 @@ func viewProxy(p *fleet.Proxy, live int) proxyView {
 	v := proxyView{
 		Namespace: p.Key.Namespace, Name: p.Key.Name,
 		Provider: p.Provider, Mode: string(p.Mode), Attributes: p.Attributes, Phase: string(p.Phase),
-		Healthy: healthy(p), ExitAddress: p.ExitAddress,
+		Healthy: healthy(p), ExitAddress: p.Exit(),
 		ActiveLeases: live, MaxConcurrentLeases: p.Cap, Cordoned: p.Cordoned,
 	}
 	if p.Endpoint.Host != "" && p.Endpoint.Port != 0 {
@@ -56,6 +56,7 @@ func viewProxy(p *fleet.Proxy, live int) proxyView {
 type leaseView struct {
 	LeaseID string      `json:"leaseID"`
 	Proxy   leasedProxy `json:"proxy"`
+	Target  string      `json:"target,omitzero"`
 	// ExpiresAt is cut to the millisecond, so a client that trusts it never trusts a dead lease.
 	ExpiresAt  string `json:"expiresAt"`
 	TTLSeconds int64  `json:"ttlSeconds"`
@@ -74,7 +75,7 @@ type authView struct {
 
 func (s *Server) viewLease(l lease.Lease) *leaseView {
 	v := &leaseView{
-		LeaseID: l.ID, Proxy: leasedProxy{proxyView: viewProxy(l.Proxy, l.Live)},
+		LeaseID: l.ID, Target: l.Target, Proxy: leasedProxy{proxyView: viewProxy(l.Proxy, l.Live)},
 		ExpiresAt: timestamp(l.ExpiresAt), TTLSeconds: max(1, int64(l.TTL/time.Second)), Epoch: s.o.Ledger.Epoch(),
 	}
 	if c := l.Proxy.Credentials; c != nil && s.auth.required() {

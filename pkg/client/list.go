@@ -161,15 +161,11 @@ func (c *Client) ClearCooldowns(ctx context.Context, namespace, name, target str
 	if err := objectName(namespace, name); err != nil {
 		return err
 	}
-	q := url.Values{"proxy": {namespace + "/" + name}}
-	if target != "" {
-		host, err := CanonicalTarget(target)
-		if err != nil {
-			return err
-		}
-		q.Set("target", host)
+	q, err := CooldownOptions{Namespace: namespace, Name: name, Target: target}.query()
+	if err != nil {
+		return err
 	}
-	_, err := c.do(ctx, call{method: http.MethodDelete, path: "/v1/cooldowns", query: q}, http.StatusNoContent)
+	_, err = c.do(ctx, call{method: http.MethodDelete, path: "/v1/cooldowns", query: q}, http.StatusNoContent)
 	return err
 }
 

@@ -43,6 +43,7 @@ type Observations interface {
 // Fleet knows what is being replaced. It does not block.
 type Fleet interface {
 	Count(fleet.Scope) fleet.Count
+	Get(types.NamespacedName) *fleet.Proxy
 }
 
 // Leases is what of the ledger a replacement needs. It does not block.

@@ -66,6 +66,12 @@ func (ps *pass) verdict(v fleet.Verdict) {
 		}
 		st.LatencyMillis = ptr.To(v.Latency.Milliseconds())
 	}
+	if fleet.ProviderExit(st) == "" {
+		st.ExitAddress, st.ExitObserved = "", false
+		if ps.p.Spec.Probe().ObserveExit {
+			st.ExitAddress, st.ExitObserved = v.Exit, v.Exit != "" || v.ExitVaries
+		}
+	}
 	if !v.At.IsZero() {
 		st.LastHealthCheckTime = ptr.To(metav1.NewTime(v.At).Rfc3339Copy())
 	}

@@ -10,6 +10,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 )
 
 // managed is the pass over a living Managed Proxy.
@@ -131,7 +132,10 @@ func (ps *pass) settle() outcome {
 
 func (ps *pass) takeAddress() {
 	st := &ps.p.Status
-	st.IP, st.Port, st.ExitAddress = ps.inst.IP, ps.inst.Port, ps.inst.ExitAddress
+	st.IP, st.Port = ps.inst.IP, ps.inst.Port
+	if ps.inst.ExitAddress != fleet.ProviderExit(st) {
+		st.ExitAddress, st.ExitObserved = ps.inst.ExitAddress, false
+	}
 	st.Latch = nil
 	st.Instance.Ran = true
 }
@@ -250,7 +254,8 @@ func (ps *pass) takeOver(ctx context.Context) outcome {
 
 // withdraw takes the address back: nothing may be offered under it any more.
 func (ps *pass) withdraw() {
-	ps.p.Status.IP, ps.p.Status.Port, ps.p.Status.ExitAddress = "", 0, ""
+	st := &ps.p.Status
+	st.IP, st.Port, st.ExitAddress, st.ExitObserved = "", 0, "", false
 }
 
 // describe adds the provider's words to what.

@@ -98,17 +98,18 @@ func (ps *pass) resolveDesired(ctx context.Context) error {
 func (ps *pass) resolveAuth(ctx context.Context) error {
 	auth := ps.p.Spec.Auth
 	if auth == nil {
+		ps.p.Status.CredentialAlias = nil
 		return nil
 	}
 	s, err := ps.secret(ctx, ps.r.Auth.Get, auth.SecretRef.Name, v1alpha1.LabelProxyAuth, v1alpha1.ReasonAuthError)
 	if err != nil {
 		return err
 	}
-	creds, err := fleet.CredentialsFromSecret(s, !ps.p.Managed())
+	creds, alias, err := fleet.CredentialsOf(ps.p, s, ps.r.Fleet.Get(ps.key))
 	if err != nil {
 		return block(v1alpha1.ReasonAuthError, "%v", err)
 	}
-	ps.creds = creds
+	ps.creds, ps.p.Status.CredentialAlias = creds, alias
 	return nil
 }
 

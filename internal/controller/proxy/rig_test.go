@@ -113,6 +113,8 @@ func (x *rig) Seen(_, uid, _ string) (provider.Instance, bool) { i, ok := x.seen
 func (x *rig) Strays(_, uid, _ string) []provider.Instance { return x.strays[uid] }
 
 // Count is what the fleet shows of the rig's own Proxies, read live.
+func (x *rig) Get(types.NamespacedName) *fleet.Proxy { return nil }
+
 func (x *rig) Count(fleet.Scope) (c fleet.Count) {
 	for _, p := range x.all() {
 		if p.Status.Instance != nil {

@@ -1,0 +1,49 @@
+package fleet
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"strings"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+)
+
+// ProviderExit returns the exit address in st if the provider reported it, and otherwise "".
+func ProviderExit(st *v1alpha1.ProxyStatus) string {
+	if st.ExitObserved {
+		return ""
+	}
+	return st.ExitAddress
+}
+
+// Exit returns the address that sites see, as the provider reports it or probes have observed it, or "" if it is unknown.
+func (p *Proxy) Exit() string {
+	if p.ExitAddress == "" && p.Probe.ObserveExit {
+		return p.Verdict.Exit
+	}
+	return p.ExitAddress
+}
+
+// ExitKey is equal for proxies that a site cannot tell apart. It includes the namespace, so that no tenant can put another's
+// exits into cooldown. The zero value stands for no exit.
+type ExitKey struct {
+	Namespace string
+	// ID is an address or a hash that depends on credentials. It must not be shown to clients.
+	ID string
+}
+
+// ExitKeys returns the key of the exit address of p and, for an External proxy, the key of its endpoint and credentials. Either
+// can be zero.
+func (p *Proxy) ExitKeys() (keys [2]ExitKey) {
+	if address := p.Exit(); address != "" {
+		keys[0] = ExitKey{p.Key.Namespace, address}
+	}
+	if p.Mode == v1alpha1.ModeExternal && !p.CredentialsMissing {
+		text := fmt.Appendf(nil, "%s://%s", p.Endpoint.Scheme, strings.ToLower(p.Endpoint.Address()))
+		if c := p.Credentials; c != nil { // vendors select the exit by user name or password
+			text = fmt.Appendf(text, " %s:%s", c.Username, c.Password)
+		}
+		keys[1] = ExitKey{p.Key.Namespace, fmt.Sprintf("%.16x", sha256.Sum256(text))}
+	}
+	return keys
+}

@@ -1,0 +1,124 @@
+package lease
+
+import (
+	"iter"
+	"time"
+)
+
+// cooldowns are those of one account or one exit, by target. The empty target stands for every target.
+type cooldowns struct {
+	byTarget map[string]*cooldown
+	// seats are the proxies that they apply to now: at most one for an account, any number for an exit.
+	seats []*seat
+	// exit is the exit that they belong to, or nil.
+	exit *exit
+}
+
+type cooldown struct {
+	owner  *cooldowns
+	target string
+	result Result
+	until  time.Time
+	place  int
+}
+
+// until returns when the cooldowns stop applying to target, or the zero time if none does.
+func (cs *cooldowns) until(target string) (until time.Time) {
+	if len(cs.byTarget) == 0 {
+		return until
+	}
+	if c := cs.byTarget[""]; c != nil {
+		until = c.until
+	}
+	if c := cs.byTarget[target]; c != nil && c.until.After(until) {
+		until = c.until
+	}
+	return until
+}
+
+// cooldowns yields the sets that apply to s: its own and those of its exits.
+func (s *seat) cooldowns() iter.Seq[*cooldowns] {
+	return func(yield func(*cooldowns) bool) {
+		if s.account != nil && !yield(&s.account.cooldowns) {
+			return
+		}
+		for _, e := range s.exits {
+			if e != nil && !yield(&e.cooldowns) {
+				return
+			}
+		}
+	}
+}
+
+// cool starts or extends the cooldown for target. If there is no room for another target, it applies to every target.
+func (l *Ledger) cool(cs *cooldowns, target string, result Result, until, now time.Time) {
+	c := cs.byTarget[target]
+	if c == nil && target != "" && (len(cs.byTarget) >= MaxTargets || l.cooling.Len() >= l.o.MaxCooldowns) {
+		l.cool(cs, "", result, until, now)
+		return
+	}
+	switch {
+	case c == nil:
+		if cs.byTarget == nil {
+			cs.byTarget = map[string]*cooldown{}
+		}
+		c = &cooldown{owner: cs, target: target, result: result, until: until}
+		cs.byTarget[target] = c
+		l.cooling.push(c)
+		l.cold(c)
+	case until.After(c.until):
+		c.until = until
+		l.cooling.moved(c)
+	}
+	if result == ResultBanned { // a later rate limit does not hide a ban
+		c.result = result
+	}
+	for _, s := range cs.seats {
+		l.refresh(s, now)
+	}
+}
+
+// cold adds c to the index by target.
+func (l *Ledger) cold(c *cooldown) {
+	if c.target == "" {
+		return
+	}
+	if l.targets[c.target] == nil {
+		l.targets[c.target] = map[*cooldowns]struct{}{}
+	}
+	l.targets[c.target][c.owner] = struct{}{}
+}
+
+// warm ends the cooldown for target early, or all of them if target is empty.
+func (l *Ledger) warm(cs *cooldowns, target string) {
+	for _, c := range cs.byTarget {
+		if target == "" || target == c.target {
+			l.cooling.remove(c)
+			l.warmed(c)
+		}
+	}
+}
+
+// warmed forgets c, which has already left the queue.
+func (l *Ledger) warmed(c *cooldown) {
+	cs := c.owner
+	if delete(cs.byTarget, c.target); len(cs.byTarget) == 0 {
+		cs.byTarget = nil
+	}
+	if cold := l.targets[c.target]; cold != nil {
+		if delete(cold, cs); len(cold) == 0 {
+			delete(l.targets, c.target)
+		}
+	}
+	for _, s := range cs.seats {
+		l.reconsider(s, l.last)
+	}
+	l.dropIfUnused(cs.exit)
+}
+
+// reconsider refreshes s after a cooldown has stopped applying to it, and offers it to requests that wait for that target.
+func (l *Ledger) reconsider(s *seat, now time.Time) {
+	if l.refresh(s, now); s.hindrance == hindranceNone {
+		l.queue.freed(s)
+	}
+}

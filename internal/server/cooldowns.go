@@ -1,0 +1,98 @@
+package server
+
+import (
+	"net/http"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
+)
+
+type cooldownView struct {
+	Proxy       string `json:"proxy"`
+	ExitAddress string `json:"exitAddress,omitzero"`
+	Target      string `json:"target,omitzero"`
+	Result      string `json:"result"`
+	Until       string `json:"until"`
+}
+
+func (s *Server) listCooldowns(x *exchange, r *http.Request) {
+	q, failure := parseCooldownList(r.URL.RawQuery, &x.principal)
+	if failure != nil {
+		x.fail(failure)
+		return
+	}
+	page, more := s.o.Ledger.Cooldowns(q)
+	next := ""
+	if more {
+		last := page[len(page)-1]
+		next = continueAfter(last.Proxy.Key.String() + " " + last.Target)
+	}
+	s.writeList(x, r, "cooldowns", len(page), func(i int) any {
+		c := page[i]
+		return &cooldownView{
+			Proxy: c.Proxy.Key.String(), ExitAddress: c.Proxy.Exit(), Target: c.Target, Result: string(c.Result), Until: timestamp(c.Until),
+		}
+	}, next)
+}
+
+func parseCooldownList(raw string, principal *Principal) (q lease.CooldownQuery, failure *apiError) {
+	params, failure := parameters(raw, "", "proxy", "target", "limit", "continue")
+	if failure != nil {
+		return q, failure
+	}
+	var only types.NamespacedName
+	for name, value := range params {
+		var ok bool
+		switch name {
+		case "proxy":
+			if only, ok = object(value); !ok {
+				failure = invalid("proxy must be namespace/name")
+			}
+		case "target":
+			q.Target, failure = value, target("target", value)
+		case "continue":
+			proxy, host, found := strings.Cut(position(value), " ")
+			if q.AfterProxy, ok = object(proxy); !ok || !found {
+				failure = badContinue()
+			}
+			q.AfterTarget = host
+		}
+		if failure != nil {
+			return q, failure
+		}
+	}
+	q.Keep = func(p *fleet.Proxy) bool { return (only.Name == "" || p.Key == only) && principal.sees(p) }
+	q.Limit, failure = pageLimit(params)
+	return q, failure
+}
+
+// clearCooldowns ends the cooldown of one proxy for one target, or all of its cooldowns when no target is named.
+func (s *Server) clearCooldowns(x *exchange, r *http.Request) {
+	params, failure := parameters(r.URL.RawQuery, "", "proxy", "target")
+	host, given := params["target"]
+	if given {
+		failure = target("target", host)
+	}
+	if failure != nil {
+		x.fail(failure)
+		return
+	}
+	p, failure := s.named(x, "proxy", params["proxy"])
+	if failure != nil {
+		x.fail(failure)
+		return
+	}
+	x.done(s.o.Ledger.ClearCooldowns(p.LeaseKey(), host))
+}
+
+// named returns the proxy that the value of field names as namespace/name, if the principal may see it.
+func (s *Server) named(x *exchange, field, value string) (*fleet.Proxy, *apiError) {
+	key, ok := object(value)
+	if !ok {
+		return nil, invalid("%s must be namespace/name", field)
+	}
+	return s.visible(x, key)
+}

@@ -1,0 +1,78 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"time"
+)
+
+// Result is what a crawler says of a leased proxy.
+type Result string
+
+// The results. ResultRateLimited and ResultBanned put the proxy and its exit in cooldown for the target, for 10 minutes by
+// default; ResultOK changes nothing. ResultNone is no report at all; only a Classify function may return it.
+const (
+	ResultNone        Result = ""
+	ResultOK          Result = "ok"
+	ResultRateLimited Result = "rate_limited"
+	ResultBanned      Result = "banned"
+)
+
+// bad reports whether r starts a cooldown.
+func (r Result) bad() bool { return r == ResultRateLimited || r == ResultBanned }
+
+// Report describes how a site responded to requests through a proxy.
+type Report struct {
+	Result Result
+	// Target is a host name as CanonicalTarget takes it. If it is empty, the lease's target applies, and without one every target.
+	Target string
+	// Cooldown is how long the proxy should not be used for the target, for example the site's Retry-After. It is rounded up to
+	// whole seconds and limited by the server's --max-cooldown. Zero or less means the server's default.
+	Cooldown time.Duration
+}
+
+type wireReport struct {
+	Proxy           string `json:"proxy,omitempty"`
+	Result          Result `json:"result"`
+	Target          string `json:"target,omitempty"`
+	CooldownSeconds int64  `json:"cooldownSeconds,omitempty"`
+}
+
+// Report is ReportWith for a report with the default cooldown.
+func (l *Lease) Report(ctx context.Context, result Result, target string) error {
+	return l.ReportWith(ctx, Report{Result: result, Target: target})
+}
+
+// ReportWith sends a report about the leased proxy. It blocks until the server has accepted it, and retries failures for 10 s. It
+// also works for one cooldown window (10 minutes by default) after the lease has ended. Errors: one that names the argument,
+// ErrUnknownLease, *APIError, ctx's.
+func (l *Lease) ReportWith(ctx context.Context, r Report) error {
+	return l.c.report(ctx, leasePath(l.id)+"/report", "", r)
+}
+
+// ReportProxy sends a report about a proxy without a lease on it. It blocks for the request and its retries (10 s). Errors:
+// ErrNotFound, one that names the argument, *APIError, ctx's.
+func (c *Client) ReportProxy(ctx context.Context, namespace, name string, r Report) error {
+	if err := objectName(namespace, name); err != nil {
+		return err
+	}
+	return c.report(ctx, "/v1/cooldowns", namespace+"/"+name, r)
+}
+
+func (c *Client) report(ctx context.Context, path, proxy string, r Report) (err error) {
+	if r.Result != ResultOK && !r.Result.bad() {
+		return fmt.Errorf("client: result %q is none of %s, %s and %s", r.Result, ResultOK, ResultRateLimited, ResultBanned)
+	}
+	w := wireReport{Proxy: proxy, Result: r.Result}
+	if r.Cooldown > 0 {
+		w.CooldownSeconds = int64((r.Cooldown-1)/time.Second) + 1
+	}
+	if r.Target != "" {
+		if w.Target, err = CanonicalTarget(r.Target); err != nil {
+			return err
+		}
+	}
+	_, err = c.do(ctx, call{method: http.MethodPost, path: path, body: encode(w)}, http.StatusNoContent)
+	return err
+}
