@@ -19,8 +19,9 @@ import (
 // laptop runs proxies as processes on this machine.
 type laptop struct{ d *demo }
 
-// addresses on the loopback network, one for each part: each is listen and exit address of its proxy.
-var managedAddresses = []string{"127.0.81.1", "127.0.81.2", "127.0.81.3", "127.0.81.4"}
+// managedAddresses are the pool's loopback addresses: three for the demo's proxies, one for the quickstart's, and a spare
+// so that a replacement gets a different exit.
+var managedAddresses = []string{"127.0.81.1", "127.0.81.2", "127.0.81.3", "127.0.81.4", "127.0.81.5"}
 
 func (l laptop) start(context.Context) error { return nil }
 func (l laptop) stop() error                 { return nil }

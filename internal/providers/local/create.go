@@ -12,8 +12,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// Create takes a free slot, writes the record and starts the process. It returns when the process listens, usually
-// within 50 ms, and at most after five seconds. A process that does not come up is taken away again, record and all.
+// Create takes the least recently used free slot, writes the record and starts the process. It returns when the process
+// listens, usually within 50 ms, and at most after five seconds. A process that does not start is removed with its record.
 func (p *Provider) Create(ctx context.Context, req provider.CreateRequest, ref provider.Ref) error {
 	const op = "create"
 	if err := p.check(op, ref.ID, req); err != nil {
@@ -42,7 +42,7 @@ func (p *Provider) Create(ctx context.Context, req provider.CreateRequest, ref p
 	if err != nil {
 		return p.fail(op, ref.ID, err)
 	}
-	s, err := free(p.pool, taken, req.Port, usableFor(ctx, req.Port))
+	s, err := free(p.pool, taken, p.history.order(p.folder), req.Port, usableFor(ctx, req.Port))
 	if err != nil {
 		return p.fail(op, ref.ID, err)
 	}
@@ -57,6 +57,7 @@ func (p *Provider) Create(ctx context.Context, req provider.CreateRequest, ref p
 		Version: recordVersion, Host: p.host, Name: req.Name, Identity: uuid.NewString(), CreatedAt: p.window.Clock.Now().UTC(),
 		Marks: p.owner.MarksFor(req, ref), Listen: s.listen, Port: req.Port, Exit: s.exit, Authenticated: req.Credentials != nil,
 	}
+	p.history.use(p.folder, s.exit) // Delete does not learn the exit of a record that was removed by hand.
 	if err := p.bringUp(ctx, r, req.Credentials); err != nil {
 		return p.fail(op, ref.ID, err)
 	}

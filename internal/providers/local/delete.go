@@ -160,5 +160,6 @@ func (p *Provider) unlink(r record) error {
 	if err != nil {
 		return fmt.Errorf("the record is still locked: %w", err)
 	}
+	p.history.use(p.folder, r.Exit)
 	return errors.Join(p.remove(r.Name), release())
 }

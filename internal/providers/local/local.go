@@ -29,6 +29,7 @@ type Provider struct {
 	owner       provider.Owner
 	window      provider.Window
 	inspections inspections
+	history     history
 	// onStep, set by tests alone, is called between two effects of a call.
 	onStep func(step string)
 }

@@ -1,12 +1,14 @@
 package local
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"iter"
 	"net"
 	"net/netip"
+	"slices"
 )
 
 const (
@@ -67,37 +69,56 @@ func (r slotRange) loopback() bool {
 	return r.single.listen.IsLoopback()
 }
 
-// free returns the first slot that none of taken occupies, neither its exit nor its (listen address, port), and that
-// usable has no objection to: a stranger on one address must not stop the whole pool.
-func free(pool []slotRange, taken []record, port int32, usable func(slot) error) (slot, error) {
-	exits := make(map[netip.Addr]struct{}, len(taken))
-	listeners := make(map[netip.AddrPort]struct{}, len(taken))
-	for _, r := range taken {
-		exits[r.Exit] = struct{}{}
-		listeners[netip.AddrPortFrom(r.Listen, uint16(r.Port))] = struct{}{} //nolint:gosec // ports are checked when read
+// free returns the least recently used vacant slot that usable accepts, so that a replacement gets a different exit. Slots
+// that lastUse does not list come first, in pool order. An unusable slot is skipped: another program on one address must not
+// stop the whole pool.
+func free(pool []slotRange, taken []record, lastUse map[netip.Addr]uint64, port int32, usable func(slot) error) (slot, error) {
+	var unused, used []slot
+	for _, s := range vacant(pool, taken, port) {
+		if _, ok := lastUse[s.exit]; ok {
+			used = append(used, s)
+		} else if len(unused) < maxUnusable {
+			unused = append(unused, s)
+		}
 	}
-	looked, refused := 0, 0
+	slices.SortFunc(used, func(a, b slot) int { return cmp.Compare(lastUse[a.exit], lastUse[b.exit]) })
+	// Each kind has its own bound, so that addresses which the host lacks cannot hide those that have worked before.
+	candidates := slices.Concat(unused, used[:min(len(used), maxUnusable)])
 	var why error
+	for _, s := range candidates {
+		err := usable(s)
+		if err == nil {
+			return s, nil
+		}
+		if why == nil {
+			why = err
+		}
+	}
+	return slot{}, noSlot(port, len(taken), len(candidates), why)
+}
+
+// vacant returns the slots of which none of taken occupies the exit, or the listen address with this port.
+func vacant(pool []slotRange, taken []record, port int32) (out []slot) {
+	exits := make(map[netip.Addr]bool, len(taken))
+	listeners := make(map[netip.Addr]bool, len(taken))
+	for _, r := range taken {
+		exits[r.Exit] = true
+		if r.Port == port {
+			listeners[r.Listen] = true
+		}
+	}
+	looked := 0
 	for _, r := range pool {
 		for s := range r.slots() {
-			if looked++; looked > maxPoolAddresses || refused >= maxUnusable {
-				return slot{}, noSlot(port, len(taken), refused, why)
+			if looked++; looked > maxPoolAddresses {
+				return out
 			}
-			_, exitTaken := exits[s.exit]
-			_, listenerTaken := listeners[netip.AddrPortFrom(s.listen, uint16(port))] //nolint:gosec // Plan has checked it
-			if exitTaken || listenerTaken {
-				continue
-			}
-			err := usable(s)
-			if err == nil {
-				return s, nil
-			}
-			if refused++; why == nil {
-				why = err
+			if !exits[s.exit] && !listeners[s.listen] {
+				out = append(out, s)
 			}
 		}
 	}
-	return slot{}, noSlot(port, len(taken), refused, why)
+	return out
 }
 
 func noSlot(port int32, taken, refused int, why error) error {
