@@ -33,9 +33,10 @@ func short(s export.Settings) string {
 }
 
 const (
-	general = "OTEL_EXPORTER_OTLP_ENDPOINT"
-	traces  = "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT"
-	on      = " parentbased_always_on"
+	general  = "OTEL_EXPORTER_OTLP_ENDPOINT"
+	traces   = "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT"
+	protocol = "OTEL_EXPORTER_OTLP_PROTOCOL"
+	on       = " parentbased_always_on"
 )
 
 func TestRead(t *testing.T) {
@@ -67,6 +68,12 @@ func TestRead(t *testing.T) {
 		{"no scheme", vars{general: "c:4318"}, there + on, []string{general}},
 		{"no scheme and no port", vars{general: "collector"}, "otlp http/protobuf http://collector/v1/traces" + on, []string{general}},
 		{"no scheme, and not insecure", vars{general: "c:4318", "OTEL_EXPORTER_OTLP_INSECURE": "false"}, "otlp http/protobuf https://c:4318/v1/traces" + on, []string{general}},
+		{"gRPC without a scheme uses TLS on port 443", vars{general: "c:443", protocol: "grpc"}, "otlp grpc https://c:443" + on, []string{general}},
+		{"gRPC without a scheme uses TLS on port 443 of an IPv6 address", vars{traces: "[::1]:443", protocol: "grpc"}, "otlp grpc https://[::1]:443" + on, []string{traces}},
+		{"gRPC without a port dials 443", vars{general: "c", protocol: "grpc"}, "otlp grpc https://c" + on, []string{general}},
+		{"gRPC on another port stays in plain text", vars{general: "c:4443", protocol: "grpc"}, "otlp grpc http://c:4443" + on, []string{general}},
+		{"gRPC on port 443 may be declared insecure", vars{general: "c:443", protocol: "grpc", "OTEL_EXPORTER_OTLP_INSECURE": "True"}, "otlp grpc http://c:443" + on, []string{general}},
+		{"an explicit scheme wins on port 443", vars{general: "http://c:443", protocol: "grpc"}, "otlp grpc http://c:443" + on, nil},
 		{"another scheme", vars{general: "ftp://c"}, "off", []string{general}},
 		{"no host", vars{general: "http://:4318"}, "off", []string{general}},
 		{"no URL", vars{general: "http://user:secret@c:x/%zz"}, "off", []string{general}},

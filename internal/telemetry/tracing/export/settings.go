@@ -154,10 +154,7 @@ func (r *reader) endpoint(protocol string) (u *url.URL, usable bool) {
 		return nil, true
 	}
 	if !strings.Contains(v, "://") {
-		scheme := "http://"
-		if _, insecure := r.first(varTInsecure, varInsecure); strings.EqualFold(insecure, "false") {
-			scheme = "https://"
-		}
+		scheme := r.scheme(protocol, v)
 		r.warn(name, "the endpoint has no scheme; assuming %s", scheme)
 		v = scheme + v
 	}
@@ -177,4 +174,17 @@ func (r *reader) endpoint(protocol string) (u *url.URL, usable bool) {
 		u = u.JoinPath(tracesPath)
 	}
 	return u, true
+}
+
+// scheme chooses the scheme of an endpoint that has none. The OTLP specification defaults to TLS for gRPC, but installations
+// rely on plain text for endpoints such as collector:4317. Only port 443, which gRPC also dials when no port is given, therefore
+// defaults to TLS.
+func (r *reader) scheme(protocol, endpoint string) string {
+	_, insecure := r.first(varTInsecure, varInsecure)
+	u, err := url.Parse("//" + endpoint)
+	tlsPort := protocol == GRPC && err == nil && (u.Port() == "443" || u.Port() == "")
+	if strings.EqualFold(insecure, "false") || tlsPort && !strings.EqualFold(insecure, "true") {
+		return "https://"
+	}
+	return "http://"
 }
