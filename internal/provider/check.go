@@ -28,6 +28,21 @@ type TargetStatus struct {
 	Details map[string]string
 }
 
+// WarningPrefix begins the Message of a ready target whose configuration works but is unsafe.
+const WarningPrefix = "warning: "
+
+// Warn adds text to the Message of a ready target. It does nothing if text is empty or the target is not ready, because the
+// Message then explains the failure.
+func (s *TargetStatus) Warn(text string) {
+	switch {
+	case text == "" || !s.Ready:
+	case s.Message == "":
+		s.Message = WarningPrefix + text
+	default:
+		s.Message += "; " + text
+	}
+}
+
 // Reasons of a TargetStatus. CheckReachable alone goes with Ready.
 const (
 	CheckReachable    = "Reachable"

@@ -4,14 +4,16 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 )
 
 // Networks of clients that are wider than these are no restriction: 2000::/3 is all of the internet, and so are two halves of
 // 0.0.0.0/0.
 const widestV4, widestV6 = 8, 16
 
-// CheckClients judges the network of those who may use a proxy. One that restricts nobody is an error, for it would make an
-// open proxy; so is one that is not written as networks are. Its text says what is wrong and what is wanted.
+// CheckClients is the open-proxy rule of all providers. It returns an error for a client network that is too wide to restrict
+// anybody, or that is not in canonical form. A provider rejects such a network when it loads its configuration. Where an earlier
+// release accepted it, the provider reports ClientsWarning instead.
 func CheckClients(network netip.Prefix) error {
 	widest := widestV6
 	if network.Addr().Is4() {
@@ -28,4 +30,31 @@ func CheckClients(network netip.Prefix) error {
 		return fmt.Errorf("%s has host bits set: want %s", network, network.Masked())
 	}
 	return nil
+}
+
+// ClientsWarning applies CheckClients to what networks cover together, and returns a text for TargetStatus.Warn that names the
+// configuration key. It is empty if the networks pass. They must be valid and have no host bits set.
+func ClientsWarning(key string, networks []netip.Prefix) string {
+	for _, network := range MergeNetworks(networks) {
+		if err := CheckClients(network); err != nil {
+			return fmt.Sprintf("%s: %v, or Proxies without spec.auth may be open proxies", key, err)
+		}
+	}
+	return ""
+}
+
+// MergeNetworks returns the fewest networks that cover the same addresses, sorted. The networks must be valid and have no host
+// bits set.
+func MergeNetworks(networks []netip.Prefix) (merged []netip.Prefix) {
+	parent := func(n netip.Prefix) netip.Prefix { return netip.PrefixFrom(n.Addr(), n.Bits()-1).Masked() }
+	for _, n := range slices.SortedFunc(slices.Values(networks), netip.Prefix.Compare) {
+		if len(merged) > 0 && merged[len(merged)-1].Overlaps(n) {
+			continue // The wider network sorts first.
+		}
+		for len(merged) > 0 && n.Bits() > 0 && parent(merged[len(merged)-1]) == parent(n) {
+			merged, n = merged[:len(merged)-1], parent(n)
+		}
+		merged = append(merged, n)
+	}
+	return merged
 }

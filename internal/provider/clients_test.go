@@ -2,6 +2,7 @@ package provider_test
 
 import (
 	"net/netip"
+	"strings"
 	"testing"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
@@ -19,5 +20,28 @@ func TestCheckClients(t *testing.T) {
 	}
 	if provider.CheckClients(netip.Prefix{}) == nil {
 		t.Error("nothing is a network")
+	}
+}
+
+func TestClientsWarning_JudgesWhatNetworksCoverTogether(t *testing.T) {
+	for list, want := range map[string]string{
+		"": "",
+		"10.0.0.0/8 172.16.0.0/12 192.168.0.0/16 fd00::/16": "",
+		"10.0.0.0/8 10.0.0.0/8 10.1.0.0/16":                 "",
+		"11.0.0.0/8 12.0.0.0/8":                             "",
+		"10.0.0.0/8 11.0.0.0/9":                             "",
+		"11.128.0.0/9 10.0.0.0/8 10.0.0.0/9 11.0.0.0/9":     "10.0.0.0/7",
+		"192.0.2.0/24 0.0.0.0/1":                            "0.0.0.0/1",
+		"128.0.0.0/1 0.0.0.0/1 ::/0":                        "0.0.0.0/0",
+		"10.0.0.0/8 2000::/3":                               "2000::/3",
+	} {
+		var networks []netip.Prefix
+		for text := range strings.FieldsSeq(list) {
+			networks = append(networks, netip.MustParsePrefix(text))
+		}
+		got := provider.ClientsWarning("clients", networks)
+		if want == "" && got != "" || want != "" && !strings.HasPrefix(got, "clients: "+want+" ") {
+			t.Errorf("%s: got %q, want a warning about %q", list, got, want)
+		}
 	}
 }

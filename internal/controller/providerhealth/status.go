@@ -105,7 +105,7 @@ func (e *entry) ready(down []v1alpha1.ProviderTarget, tooLate string) metav1.Con
 	case len(e.targets) == 0:
 		c.Status, c.Reason, c.Message = metav1.ConditionUnknown, v1alpha1.ReasonNoTargets, "the health check reported no backends; this is a bug in the operator"
 	case len(down) == 0:
-		c.Status, c.Reason, c.Message = metav1.ConditionTrue, v1alpha1.ReasonTargetsReady, allReady(len(e.targets))
+		c.Status, c.Reason, c.Message = metav1.ConditionTrue, v1alpha1.ReasonTargetsReady, allReady(len(e.targets))+firstWarning(e.targets)
 	default:
 		c.Reason, c.Message = commonReason(down), troubles(down, len(e.targets))
 	}

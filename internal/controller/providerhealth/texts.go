@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
 // maxNames bounds how many targets a text names for each reason.
@@ -16,6 +17,16 @@ func allReady(n int) string {
 		return "the backend is ready"
 	}
 	return fmt.Sprintf("all %d backends are ready", n)
+}
+
+// firstWarning returns the first warning of any target as a suffix for allReady, or "" if there is none.
+func firstWarning(targets []v1alpha1.ProviderTarget) string {
+	for _, t := range targets {
+		if strings.HasPrefix(t.Message, provider.WarningPrefix) {
+			return "; " + t.Message
+		}
+	}
+	return ""
 }
 
 // trouble is one target that is not ready, in words.

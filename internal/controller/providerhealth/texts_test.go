@@ -8,6 +8,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
@@ -214,5 +215,20 @@ func TestProblemsOfTheConfigurationAreShown(t *testing.T) {
 	}
 	if c := condition(t, x.get("other"), v1alpha1.ConditionConfigurationAccepted); c.Status != metav1.ConditionTrue {
 		t.Errorf("the other entry: %+v", c)
+	}
+}
+
+func TestReadyCondition_ShowsAWarning(t *testing.T) {
+	t.Parallel()
+	x := newRig(t)
+	s := provider.TargetStatus{Target: "a", Ready: true, Reason: provider.CheckReachable}
+	s.Warn("one")
+	s.Warn("two")
+	x.entry("cloud", "1", newBackend(s))
+	x.start(t.Context())
+	x.shows("cloud", "True TargetsReady 1/1")
+	const want = "the backend is ready; warning: one; two"
+	if got := meta.FindStatusCondition(x.get("cloud").Status.Conditions, v1alpha1.ConditionReady).Message; got != want {
+		t.Errorf("the message is %q, want %q", got, want)
 	}
 }

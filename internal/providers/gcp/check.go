@@ -55,6 +55,8 @@ func (p *Provider) Check(ctx context.Context) []provider.TargetStatus {
 		}
 	}
 	s.Ready, s.Reason = true, provider.CheckReachable
+	s.Warn(provider.ClientsWarning("firewall.sourceRanges", p.config.Firewall.SourceRanges))
+	s.Warn(provider.ClientsWarning("firewall.existingSourceRanges", p.config.Firewall.ExistingSourceRanges))
 	p.headroom(ctx, s.Details)
 	return []provider.TargetStatus{s}
 }

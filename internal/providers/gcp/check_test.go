@@ -139,3 +139,16 @@ func TestChecksSideBySide(t *testing.T) {
 		t.Errorf("the first check says %+v", s)
 	}
 }
+
+func TestCheck_WarnsOfWideClientNetworks(t *testing.T) {
+	for key, firewall := range map[string]string{
+		"firewall.sourceRanges":         "firewall: {manage: true, sourceRanges: [64.0.0.0/2]}\n",
+		"firewall.existingSourceRanges": "firewall: {existingSourceRanges: [64.0.0.0/2]}\n",
+	} {
+		w := newT(t, gcpemulator.Options{})
+		w.firewall = firewall
+		if s := w.provider().Check(t.Context())[0]; !s.Ready || !strings.HasPrefix(s.Message, "warning: "+key+": 64.0.0.0/2 ") {
+			t.Errorf("got %+v, want a ready backend with a warning about %s", s, key)
+		}
+	}
+}

@@ -55,36 +55,11 @@ func checkRanges(block provider.Block, list string, ranges []netip.Prefix) error
 			return block.Errorf(key, "%q allows too many addresses; list the networks of your crawlers", n)
 		}
 	}
-	if all := widest(ranges); all.Bits() < 2 {
-		return block.Errorf(list, "together the networks cover %q, which allows too many addresses; list the networks of your crawlers", all)
+	// Only what has always been rejected is an error. Check warns of the rest that provider.CheckClients finds too wide.
+	for _, all := range provider.MergeNetworks(ranges) {
+		if all.Bits() < 2 {
+			return block.Errorf(list, "together the networks cover %q, which allows too many addresses; list the networks of your crawlers", all)
+		}
 	}
 	return nil
-}
-
-// widest puts networks of IPv4 together wherever two are the halves of a larger one, and returns the largest that comes out.
-func widest(ranges []netip.Prefix) netip.Prefix {
-	there := map[netip.Prefix]bool{}
-	var best netip.Prefix
-	var add func(netip.Prefix)
-	add = func(n netip.Prefix) {
-		if there[n] {
-			return
-		}
-		there[n] = true
-		if !best.IsValid() || n.Bits() < best.Bits() {
-			best = n
-		}
-		if n.Bits() == 0 {
-			return
-		}
-		half := n.Addr().As4()
-		half[(n.Bits()-1)/8] ^= 0x80 >> ((n.Bits() - 1) % 8)
-		if there[netip.PrefixFrom(netip.AddrFrom4(half), n.Bits())] {
-			add(netip.PrefixFrom(n.Addr(), n.Bits()-1).Masked())
-		}
-	}
-	for _, n := range ranges {
-		add(n)
-	}
-	return best
 }

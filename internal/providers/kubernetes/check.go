@@ -47,6 +47,7 @@ func (p *Provider) Check(ctx context.Context) []provider.TargetStatus {
 	if err == nil {
 		p.headroom(ctx, s.Details)
 		s.Ready, s.Reason = true, provider.CheckReachable
+		s.Warn(provider.ClientsWarning("allowClients", p.config.AllowClients))
 		return []provider.TargetStatus{s}
 	}
 	s.Reason, s.Message = reasonOf(ctx, err), message.Clean(err.Error())

@@ -176,3 +176,13 @@ func TestCheckIsCheap(t *testing.T) {
 		t.Errorf("asked was %q, want %q", asked, want)
 	}
 }
+
+func TestCheck_WarnsOfWideClientNetworks(t *testing.T) {
+	w := newT(t)
+	w.extra += "allowClients: [0.0.0.0/1]\n"
+	for _, s := range w.provider().Check(t.Context()) {
+		if !s.Ready || !strings.HasPrefix(s.Message, "warning: allowClients: 0.0.0.0/1 ") {
+			t.Errorf("got %+v, want a ready backend with a warning", s)
+		}
+	}
+}

@@ -149,10 +149,10 @@ func checkLists(block provider.Block, c Config) error {
 			}
 		}
 	}
-	// Everything is no restriction, in one network or in two halves.
-	for _, everybody := range []string{"0.0.0.0/0", "::/0"} {
-		if slices.Contains(spansOf(c.AllowClients), spanOf(netip.MustParsePrefix(everybody))) {
-			return block.Errorf("allowClients", "together the networks cover %s, which allows every client", everybody)
+	// Only what has always been rejected is an error. Check warns of the rest that provider.CheckClients finds too wide.
+	for _, all := range provider.MergeNetworks(c.AllowClients) {
+		if all.Bits() == 0 {
+			return block.Errorf("allowClients", "together the networks cover %s, which allows every client", all)
 		}
 	}
 	return nil

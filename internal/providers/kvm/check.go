@@ -37,6 +37,10 @@ func (p *Provider) Check(ctx context.Context) []provider.TargetStatus {
 		wg.Go(func() { out[i] = p.hosts[name].check(placed(ctx, place{host: name})) })
 	}
 	wg.Wait()
+	warning := provider.ClientsWarning("clients", p.config.Clients)
+	for i := range out {
+		out[i].Warn(warning)
+	}
 	return out
 }
 

@@ -237,3 +237,13 @@ func TestThePoolOfOld(t *testing.T) {
 		t.Errorf("left are %v and %v", d, v)
 	}
 }
+
+func TestCheck_WarnsOfWideClientNetworks(t *testing.T) {
+	w := newT(t)
+	w.extra += "clients: [10.0.0.0/8, 11.0.0.0/8]\n"
+	for _, s := range w.provider().Check(t.Context()) {
+		if !s.Ready || !strings.HasPrefix(s.Message, "warning: clients: 10.0.0.0/7 ") {
+			t.Errorf("got %+v, want a ready backend with a warning", s)
+		}
+	}
+}

@@ -65,6 +65,7 @@ func (p *Provider) look(ctx context.Context) provider.TargetStatus {
 		return s
 	}
 	s.Ready, s.Reason = true, provider.CheckReachable
+	s.Warn(provider.ClientsWarning("allowClients", p.config.AllowClients))
 	return s
 }
 

@@ -234,3 +234,13 @@ func TestTheCheckOfAFolderThatRefuses(t *testing.T) {
 		t.Errorf("the check of another user says %+v, %v", a, err)
 	}
 }
+
+func TestCheck_WarnsOfWideClientNetworks(t *testing.T) {
+	w := newWorld(providertest.Go(t))
+	w.extra = "allowClients: [10.0.0.0/8, 11.0.0.0/8]\n"
+	for _, s := range w.provider().Check(t.Context()) {
+		if !s.Ready || !strings.HasPrefix(s.Message, "warning: allowClients: 10.0.0.0/7 ") {
+			t.Errorf("got %+v, want a ready backend with a warning", s)
+		}
+	}
+}
