@@ -30,7 +30,7 @@ func (p *Provider) Target(provider.Ref) string { return target }
 
 // Check asks the API server for its version, for one Pod and one Secret in each namespace of the entry, as lists do, and
 // whether the operator may create Pods there. Details are the server's version and, where the operator may read quotas,
-// what they leave for Pods.
+// what they leave for Pods. It warns of wide client networks and of a Service range that proxies could reach.
 func (p *Provider) Check(ctx context.Context) []provider.TargetStatus {
 	ctx, cancel := p.bound(p.calling(ctx, "check", ""))
 	defer cancel()
@@ -48,6 +48,7 @@ func (p *Provider) Check(ctx context.Context) []provider.TargetStatus {
 		p.headroom(ctx, s.Details)
 		s.Ready, s.Reason = true, provider.CheckReachable
 		s.Warn(provider.ClientsWarning("allowClients", p.config.AllowClients))
+		s.Warn(p.servicesWarning(ctx))
 		return []provider.TargetStatus{s}
 	}
 	s.Reason, s.Message = reasonOf(ctx, err), message.Clean(err.Error())
@@ -76,7 +77,7 @@ func (p *Provider) checkScope(ctx context.Context, namespace string) error {
 		return err
 	}
 	for _, resource := range []string{secrets, pods} {
-		may, err := p.api.may(ctx, verbCreate, resource, namespace)
+		may, err := p.api.may(ctx, verbCreate, resource, place{namespace: namespace})
 		if err != nil {
 			return err
 		}
@@ -131,10 +132,10 @@ func (a *api) version(ctx context.Context) (string, error) {
 	return v.GitVersion, nil
 }
 
-// may asks whether the operator may do something; an empty namespace stands for all of them.
-func (a *api) may(ctx context.Context, v verb, resource, namespace string) (bool, error) {
+// may asks whether the operator may do something; an empty namespace or name stands for all of them.
+func (a *api) may(ctx context.Context, v verb, resource string, at place) (bool, error) {
 	review := &authorizationv1.SelfSubjectAccessReview{Spec: authorizationv1.SelfSubjectAccessReviewSpec{
-		ResourceAttributes: &authorizationv1.ResourceAttributes{Namespace: namespace, Verb: string(v), Resource: resource},
+		ResourceAttributes: &authorizationv1.ResourceAttributes{Namespace: at.namespace, Name: at.name, Verb: string(v), Resource: resource},
 	}}
 	err := a.rest.Post().MaxRetries(0).AbsPath("/apis/authorization.k8s.io/v1/selfsubjectaccessreviews").Body(review).Do(quiet(ctx)).Into(review)
 	return review.Status.Allowed, done(ctx, verbCreate, "selfsubjectaccessreviews", "", err)

@@ -171,7 +171,8 @@ func TestCheckIsCheap(t *testing.T) {
 	if s := w.provider().Check(t.Context()); !s[0].Ready {
 		t.Errorf("the check says %+v", s)
 	}
-	want := []string{"GET version", "GET secrets", "GET pods", "POST selfsubjectaccessreviews", "POST selfsubjectaccessreviews", "GET resourcequotas"}
+	want := []string{"GET version", "GET secrets", "GET pods", "POST selfsubjectaccessreviews", "POST selfsubjectaccessreviews", "GET resourcequotas",
+		"POST selfsubjectaccessreviews", "GET kubernetes"}
 	if fmt.Sprint(asked) != fmt.Sprint(want) {
 		t.Errorf("asked was %q, want %q", asked, want)
 	}

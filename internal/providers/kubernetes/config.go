@@ -56,7 +56,8 @@ type Config struct {
 	// AllowDestinations lists networks that proxies may connect to although they are loopback, private, link-local, otherwise
 	// special, or in ClusterCIDRs.
 	AllowDestinations []netip.Prefix `json:"allowDestinations"`
-	// ClusterCIDRs lists the cluster's public Pod, Service and node networks, which proxies then block too.
+	// ClusterCIDRs lists the cluster's public Pod, Service and node networks, which proxies then block too. GKE's
+	// default Service range, 34.118.224.0/20, is blocked without being listed.
 	ClusterCIDRs []netip.Prefix `json:"clusterCIDRs"`
 }
 

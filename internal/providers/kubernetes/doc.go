@@ -34,6 +34,7 @@
 //
 // In each namespace of the entry: get, list, watch, create, patch and delete Pods; get, list, create, update and delete
 // Secrets; get that namespace. To list resourcequotas is optional: without it, Check says nothing of the room they leave.
+// To get the Service default/kubernetes is optional too: Check uses it for a warning about another cluster.
 // Without watch, changes of Pods show with the next list.
 //
 // Lists select by label, but RBAC cannot, so a namespace of its own (Config.Namespace) is what keeps the operator's rights for

@@ -71,7 +71,7 @@ func newProvider(opts provider.Options, c Config, cluster *rest.Config) (*Provid
 	w.Visibility = visibility
 	return &Provider{
 		name: opts.Name, config: c, api: a, owner: opts.Owner, window: w, pageSize: pageSize,
-		squid: squidSettings{clients: clientSpans(c.AllowClients), refused: refusedDestinations(c.ClusterCIDRs, c.AllowDestinations)},
+		squid: squidSettings{clients: clientSpans(c.AllowClients), refused: refusedDestinations(clusterNetworks(c.ClusterCIDRs), c.AllowDestinations)},
 	}, nil
 }
 

@@ -77,7 +77,7 @@ func TestEnvironmentHoldsTheLargestConfig(t *testing.T) {
 		cluster = append(cluster, netip.PrefixFrom(netip.AddrFrom4([4]byte{122, 123, byte(i), 101}), 32))
 		allowed = append(allowed, netip.PrefixFrom(netip.AddrFrom4([4]byte{172, 16, byte(i), 101}), 32))
 	}
-	s := squidSettings{port: 65535, auth: true, clients: clientSpans(clients), refused: refusedDestinations(cluster, allowed)}
+	s := squidSettings{port: 65535, auth: true, clients: clientSpans(clients), refused: refusedDestinations(clusterNetworks(cluster), allowed)}
 	if n := len(configEnv) + 1 + len(s.config()) + 1; n > 128<<10 {
 		t.Errorf("%d bytes", n)
 	}
