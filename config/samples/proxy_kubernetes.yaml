@@ -56,8 +56,12 @@ spec:
   - to:
     - namespaceSelector: {}
       podSelector:
-        matchLabels:
-          k8s-app: kube-dns
+        matchExpressions:
+        - {key: k8s-app, operator: In, values: [kube-dns, node-local-dns]}
+    # NodeLocal DNSCache.
+    - ipBlock: {cidr: 169.254.20.10/32}
+    # Cloud DNS for GKE. The metadata service has the same address, so allow no other port.
+    - ipBlock: {cidr: 169.254.169.254/32}
     ports:
     - {port: 53, protocol: UDP}
     - {port: 53, protocol: TCP}
@@ -67,6 +71,7 @@ spec:
         except:
         - 0.0.0.0/8
         - 10.0.0.0/8
+        - 34.118.224.0/20 # GKE's default Service range
         - 100.64.0.0/10
         - 127.0.0.0/8
         - 168.63.129.16/32
