@@ -18,8 +18,9 @@ import (
 const (
 	httpCall = ` > HTTP (GET|POST|PUT|PATCH|DELETE)`
 	rpcCall  = ` > kvm\.[A-Za-z]+( > kvm\.dial)?`
+	hostCall = ` > local\.(lock|start|stop)`
 	calls    = `provider\.(create|get|delete|list|update_credentials)`
-	anyCall  = `(` + calls + `\[local\]|` + calls + `\[(gcp|kubernetes)\](` + httpCall + `)?|(` + calls + `|provider\.plan)\[kvm\](` + rpcCall + `)?)`
+	anyCall  = `(` + calls + `\[local\](` + hostCall + `)?|` + calls + `\[(gcp|kubernetes)\](` + httpCall + `)?|(` + calls + `|provider\.plan)\[kvm\](` + rpcCall + `)?)`
 )
 
 // standing matches where spans may stand, each as a whole path.
@@ -29,8 +30,8 @@ func standing(probes bool) *regexp.Regexp {
 		`Reconcile Proxy > (reconcile\.managed|reconcile\.managed > reconcile\.replaceInstance|reconcile\.delete)` +
 			`( > status\.patch( > HTTP PATCH)?| > HTTP (GET|PATCH)| > ` + anyCall + `)?`,
 		`gc\.sweep( > HTTP GET| > ` + anyCall + `)?`,
-		`(provider\.list\[local\]|provider\.list\[(gcp|kubernetes)\](` + httpCall + `)?|provider\.list\[kvm\](` + rpcCall + `)?)`, // what is observed
-		`providerhealth\.check\[local\]|providerhealth\.check\[(gcp|kubernetes)\](` + httpCall + `)?|providerhealth\.check\[kvm\](` + rpcCall + `)?`,
+		`(provider\.list\[local\](` + hostCall + `)?|provider\.list\[(gcp|kubernetes)\](` + httpCall + `)?|provider\.list\[kvm\](` + rpcCall + `)?)`, // what is observed
+		`providerhealth\.check\[local\](` + hostCall + `)?|providerhealth\.check\[(gcp|kubernetes)\](` + httpCall + `)?|providerhealth\.check\[kvm\](` + rpcCall + `)?`,
 		`kvm\.download( > HTTP GET| > kvm\.[A-Za-z]+)?`,
 		`(client > )?(GET|POST|DELETE) /v1/(proxies|proxies/\{namespace\}/\{name\}|leases|leases/\{id\}|leases/\{id\}/(renew|report))`,
 	}
@@ -75,6 +76,8 @@ func ruleOf(s otlptest.Span) rule {
 			r.needs = append(r.needs, "provider.id")
 		}
 		return r
+	case strings.HasPrefix(name, "local."):
+		return rule{internal, nil, nil, []string{"Unset", "Error "}}
 	case name == "kvm.download":
 		return rule{internal, []string{"kvm.bytes", "kvm.host", "kvm.image"}, nil, []string{"Unset", "Error "}}
 	case strings.HasPrefix(name, "kvm."):

@@ -126,7 +126,7 @@ func below(kind string) (made, looked, listed, removed []string) {
 		return []string{"kvm.DomainDefineXMLFlags", "kvm.StorageVolUpload", "kvm.DomainCreateWithFlags"}, []string{"kvm.DomainLookupByName"},
 			[]string{"kvm.ConnectListAllDomains"}, []string{"kvm.DomainDestroyFlags", "kvm.StorageVolDelete", "kvm.DomainUndefineFlags"}
 	case "local":
-		return nil, nil, nil, nil
+		return []string{"local.lock", "local.start"}, []string{"local.lock"}, []string{"local.lock"}, []string{"local.lock", "local.stop"}
 	}
 	return []string{"HTTP POST"}, []string{"HTTP GET"}, []string{"HTTP GET"}, []string{"HTTP DELETE"}
 }

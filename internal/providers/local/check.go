@@ -36,7 +36,7 @@ func (e *checkError) Unwrap() error { return e.err }
 // addresses of the pool. The one target is the host. Nothing is made; that every slot is taken is no fault and shows in the
 // details. It returns when ctx ends or after five seconds, also where the folder's file system hangs.
 func (p *Provider) Check(ctx context.Context) []provider.TargetStatus {
-	ctx, cancel := p.bound(ctx)
+	ctx, cancel := p.bound(p.calling(ctx, "check", ""))
 	defer cancel()
 	for ctx.Err() == nil {
 		l := p.inspections.join(ctx, p.look)
@@ -62,10 +62,12 @@ func (p *Provider) look(ctx context.Context) provider.TargetStatus {
 	s.Latency = time.Since(began)
 	if err != nil {
 		s.Reason, s.Message = checkReason(ctx, err), message.Clean(err.Error())
+		logger(ctx).V(1).Info("host not ready", "reason", s.Reason, "error", s.Message)
 		return s
 	}
 	s.Ready, s.Reason = true, provider.CheckReachable
 	s.Warn(provider.ClientsWarning("allowClients", p.config.AllowClients))
+	logger(ctx).V(2).Info("host ready")
 	return s
 }
 

@@ -15,6 +15,11 @@ import (
 // Create takes the least recently used free slot, writes the record and starts the process. It returns when the process
 // listens, usually within 50 ms, and at most after five seconds. A process that does not start is removed with its record.
 func (p *Provider) Create(ctx context.Context, req provider.CreateRequest, ref provider.Ref) error {
+	ctx = p.calling(ctx, "create", ref.ID)
+	return outcome(ctx, p.create(ctx, req, ref))
+}
+
+func (p *Provider) create(ctx context.Context, req provider.CreateRequest, ref provider.Ref) error {
 	const op = "create"
 	if err := p.check(op, ref.ID, req); err != nil {
 		return err
@@ -46,6 +51,7 @@ func (p *Provider) Create(ctx context.Context, req provider.CreateRequest, ref p
 	if err != nil {
 		return p.fail(op, ref.ID, err)
 	}
+	logger(ctx).V(2).Info("slot", "listen", s.listen.String(), "exit", s.exit.String())
 	p.step("looked")
 	if err := p.window.CheckSend(p.name, ref); err != nil {
 		return err
@@ -78,7 +84,7 @@ func (p *Provider) bringUp(ctx context.Context, r record, creds *provider.Creden
 		p.step("authorized")
 	}
 	if err == nil {
-		err = p.start(ctx, r)
+		err = hostCall(ctx, "start", func() error { return p.start(ctx, r) })
 	}
 	if err == nil {
 		return nil

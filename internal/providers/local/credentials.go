@@ -19,6 +19,11 @@ const maxCredentials = 4096 - 2
 // UpdateCredentials replaces the credentials file; the process reads it again within a second or two. An instance that was
 // created without credentials cannot take any.
 func (p *Provider) UpdateCredentials(ctx context.Context, ref provider.Ref, creds provider.Credentials) error {
+	ctx = p.calling(ctx, "updatecredentials", ref.ID)
+	return outcome(ctx, p.updateCredentials(ctx, ref, creds))
+}
+
+func (p *Provider) updateCredentials(ctx context.Context, ref provider.Ref, creds provider.Credentials) error {
 	const op = "updatecredentials"
 	name, err := p.nameOf(op, ref.ID)
 	if err != nil {

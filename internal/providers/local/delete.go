@@ -21,6 +21,11 @@ const stopGrace = 1500 * time.Millisecond
 // Delete stops the process of the named attempt, by SIGKILL if need be, and removes its files. It returns when nothing is
 // left, at most after five seconds.
 func (p *Provider) Delete(ctx context.Context, ref provider.Ref) error {
+	ctx = p.calling(ctx, "delete", ref.ID)
+	return outcome(ctx, p.delete(ctx, ref))
+}
+
+func (p *Provider) delete(ctx context.Context, ref provider.Ref) error {
 	const op = "delete"
 	name, err := p.nameOf(op, ref.ID)
 	if err != nil {
@@ -34,7 +39,7 @@ func (p *Provider) Delete(ctx context.Context, ref provider.Ref) error {
 	}
 	p.step("found")
 	// Stopping may take a second; nobody has to wait for it, so it happens outside the exclusive lock.
-	if err := p.stop(ctx, r); err != nil {
+	if err := hostCall(ctx, "stop", func() error { return p.stop(ctx, r) }); err != nil {
 		return p.fail(op, ref.ID, err)
 	}
 	p.step("stopped")

@@ -19,6 +19,14 @@ const pollInterval = 10 * time.Millisecond
 // lockDir takes the folder's lock, shared or exclusive. It blocks until it has it or ctx ends. While it is held, the
 // path is known to lead to the folder that the provider works in.
 func (p *Provider) lockDir(ctx context.Context, how int) (unlock func(), err error) {
+	err = hostCall(ctx, "lock", func() (err error) {
+		unlock, err = p.flock(ctx, how)
+		return err
+	})
+	return unlock, err
+}
+
+func (p *Provider) flock(ctx context.Context, how int) (unlock func(), err error) {
 	// The folder itself is locked: a lock file in it would be one more thing that is left in the end.
 	f, err := p.folder.Open(".")
 	if err != nil {

@@ -13,6 +13,15 @@ import (
 
 // Get reads the record under ref.ID and asks the kernel who holds it.
 func (p *Provider) Get(ctx context.Context, ref provider.Ref) (*provider.Instance, error) {
+	ctx = p.calling(ctx, "get", ref.ID)
+	inst, err := p.get(ctx, ref)
+	if inst != nil {
+		logger(ctx).V(2).Info("instance", "state", inst.State, "attempt", inst.Marks.Attempt, "identity", inst.Identity, "message", inst.Message)
+	}
+	return inst, outcome(ctx, err)
+}
+
+func (p *Provider) get(ctx context.Context, ref provider.Ref) (*provider.Instance, error) {
 	const op = "get"
 	name, err := p.nameOf(op, ref.ID)
 	if err != nil {
@@ -82,6 +91,15 @@ func (p *Provider) instance(r record) (provider.Instance, error) {
 
 // ListByTag returns the instances in the folder that carry this installation's marks.
 func (p *Provider) ListByTag(ctx context.Context) (provider.Listing, error) {
+	ctx = p.calling(ctx, "list", "")
+	listing, err := p.list(ctx)
+	if err == nil {
+		logger(ctx).V(2).Info("instances", "count", len(listing.Instances))
+	}
+	return listing, outcome(ctx, err)
+}
+
+func (p *Provider) list(ctx context.Context) (provider.Listing, error) {
 	const op = "list"
 	ctx, cancel := p.bound(ctx)
 	defer cancel()
