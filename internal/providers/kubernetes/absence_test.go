@@ -199,3 +199,15 @@ func TestCopiesUnderOtherNamesAreNotListed(t *testing.T) {
 		t.Errorf("listed: %+v", listing.Instances)
 	}
 }
+
+func TestDelete_SparesTheSecretOfAnotherInstallation(t *testing.T) {
+	w := newT(t)
+	req := w.guarded()
+	ref := w.ref(req, 1)
+	other := w.providerOf(entry, provider.Owner{Installation: "another", Cluster: owner.Cluster})
+	must(w.t, other.Create(t.Context(), req, ref))
+	expect(t, "Delete", w.provider().Delete(t.Context(), ref), provider.ErrConflict, "")
+	if _, err := w.kube.CoreV1().Secrets(w.namespace).Get(t.Context(), req.Name, metav1.GetOptions{}); err != nil {
+		t.Errorf("the other installation's Secret: %v", err)
+	}
+}

@@ -31,9 +31,11 @@ func TestConforms(t *testing.T) {
 		// No quota of Kubernetes makes itself felt after a Pod was accepted; TestStates shows what does.
 		"late-failure-frees-the-next-attempt", "late-failure-is-classified", "late-failure-tells-what-is-left",
 	}
-	slices.Sort(*seen.all)
-	if !slices.Equal(*seen.all, want) {
-		t.Errorf("skipped were\n%s\nwant\n%s", strings.Join(*seen.all, "\n"), strings.Join(want, "\n"))
+	// Not every rule in want has to appear, because -run may select a single rule, as the mutants do.
+	for _, name := range *seen.all {
+		if !slices.Contains(want, name) {
+			t.Errorf("the rule %s was skipped", name)
+		}
 	}
 }
 
