@@ -27,7 +27,7 @@ type guest struct {
 	disk, seed string
 }
 
-// domainXML describes the domain. The machine is as small as a server's can be: no graphics, no USB, no sound.
+// domainXML describes the domain. The machine is as small as a server's can be: no display, no USB, no sound.
 func domainXML(g guest) (string, error) {
 	meta, err := xml.Marshal(g.record)
 	if err != nil {
@@ -63,6 +63,8 @@ func domainXML(g guest) (string, error) {
 				Model:   "virtio",
 				Backend: &libvirtxml.DomainRNGBackend{Random: &libvirtxml.DomainRNGBackendRandom{Device: "/dev/urandom"}},
 			}},
+			// Without a video device, Debian 13's cloud images loop in GRUB: https://bugs.debian.org/1111240
+			Videos:     []libvirtxml.DomainVideo{{Model: libvirtxml.DomainVideoModel{Type: "vga"}}},
 			MemBalloon: &libvirtxml.DomainMemBalloon{Model: "none"},
 		},
 	}

@@ -39,7 +39,7 @@ func TestADomain(t *testing.T) {
 		t.Errorf("OS %+v, %s, %s, %s", d.OS.Type, d.OnPoweroff, d.OnReboot, d.OnCrash)
 	}
 	dev := d.Devices
-	if len(dev.Graphics)+len(dev.Videos)+len(dev.Sounds)+len(dev.Inputs)+len(dev.Hostdevs)+len(dev.Filesystems) > 0 || len(dev.Disks) != 2 || len(dev.Interfaces) != 1 {
+	if len(dev.Graphics)+len(dev.Sounds)+len(dev.Inputs)+len(dev.Hostdevs)+len(dev.Filesystems) > 0 || len(dev.Disks) != 2 || len(dev.Interfaces) != 1 {
 		t.Errorf("devices %+v", dev)
 	}
 	disk := dev.Disks[0]
@@ -62,6 +62,14 @@ func TestADomain(t *testing.T) {
 		if c.Type == "usb" && c.Model != "none" {
 			t.Errorf("controller %+v", c)
 		}
+	}
+}
+
+// GRUB in Debian 13's cloud images does not boot without one.
+func TestDomain_HasAVideoDevice(t *testing.T) {
+	d, _ := newT(t).domain("domainType: kvm")
+	if v := d.Devices.Videos; len(v) != 1 || v[0].Model.Type != "vga" {
+		t.Errorf("the video devices are %+v, want one of type vga", v)
 	}
 }
 
