@@ -48,6 +48,8 @@ stringData:
         http_port ${PROXY_PORT}
         visible_hostname egress-proxy
         shutdown_lifetime 1 second
+        # Each tunnel takes two descriptors, and systemd's default limit is 1,024.
+        max_filedescriptors 16384
         pinger_enable off
         cache deny all
         cache_mem 0 MB
@@ -57,6 +59,10 @@ stringData:
         httpd_suppress_version_string on
         reply_header_access X-Cache deny all
         reply_header_access X-Cache-Lookup deny all
+        # Squid adds a max-age to plain HTTP requests. Send the client's own Cache-Control instead (%' leaves it unescaped), or none.
+        acl has_cache_control req_header Cache-Control .
+        request_header_access Cache-Control deny all
+        request_header_add Cache-Control "%'{Cache-Control}>h" has_cache_control
 
         auth_param basic program /usr/lib/squid/basic_ncsa_auth /etc/squid/passwd
         auth_param basic children 4 startup=1 idle=1
@@ -87,7 +93,10 @@ stringData:
         table inet egress_proxy {
           chain out {
             type filter hook output priority filter; policy accept;
-            meta skuid != proxy accept
+            # Do not negate this match: packets from the kernel, such as IPv6 neighbour discovery, have no user and match neither form.
+            meta skuid proxy jump squid
+          }
+          chain squid {
             ct state established,related accept
             ip daddr 127.0.0.53 udp dport 53 accept
             ip daddr 127.0.0.53 tcp dport 53 accept
