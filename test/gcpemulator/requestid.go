@@ -20,8 +20,8 @@ type request struct {
 // and failed ones included, and has no further effect. The reference says that much
 // (https://cloud.google.com/compute/docs/reference/rest/v1/instances/insert), and that the ID must be a UUID other than
 // zero; https://github.com/piercefreeman/cloud-gpu-reliability/pull/5 says that every repetition gets the same operation.
-// What happens if the request differs is not documented for Compute Engine; https://google.aip.dev/155 is why it is
-// refused.
+// What happens if the request differs is not documented for Compute Engine; the emulator assumes that it is
+// rejected.
 func (c *call) remembered(body proto.Message) (*operation, error) {
 	token := c.query.Get("requestId")
 	if token == "" {

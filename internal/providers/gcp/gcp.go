@@ -16,8 +16,9 @@ import (
 // nothing, so this is generous.
 const visibility = time.Minute
 
-// memory is for how long the API knows a request ID again (https://google.aip.dev/155 asks for an hour at least), and it shows
-// operations for longer than that: how a creation ended outlives every call that could repeat it.
+// memory is how long the API is assumed to remember a request ID. Compute Engine documents no figure. An hour is what several
+// other Google Cloud APIs guarantee, and the minimum for which Compute Engine keeps the finished operation that carries the ID:
+// https://cloud.google.com/compute/docs/instances/viewing-compute-operations
 const memory = time.Hour
 
 var idForm = regexp.MustCompile(`^projects/([^/]+)/zones/([a-z0-9-]{1,63})/instances/(proxy-[a-z2-7]{16})$`)

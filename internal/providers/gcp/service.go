@@ -88,7 +88,8 @@ func (s *service) deleteDisk(ctx context.Context, zone, id, token string) error 
 	return done(ctx, verbDelete, "disks", id, err)
 }
 
-// operations lists those of a zone that match.
+// operations lists those of a zone that match. A list that filters out more than 10,000 also counts against the quota
+// filtered_list_cost_overhead (https://cloud.google.com/compute/api-quota), so polls of running VMs must not call it.
 func (s *service) operations(ctx context.Context, zone, filter string) ([]*compute.Operation, error) {
 	var all []*compute.Operation
 	err := eachPage(func(token string) (string, error) {
