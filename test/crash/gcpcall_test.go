@@ -85,7 +85,7 @@ func meaningOf(r *http.Request) (effect, op string) {
 		collection = path.Base(path.Dir(r.URL.Path))
 	}
 	switch {
-	case strings.Contains(r.URL.Path, "/global/firewalls"):
+	case strings.Contains(r.URL.Path, "/global/firewalls"), strings.Contains(r.URL.Path, "/global/operations/"):
 		return map[string]string{
 			http.MethodPost: "make rule", http.MethodPatch: "change rule", http.MethodPut: "change rule", http.MethodDelete: "remove rule",
 		}[r.Method], opRule

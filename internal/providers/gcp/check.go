@@ -55,6 +55,9 @@ func (p *Provider) Check(ctx context.Context) []provider.TargetStatus {
 		}
 	}
 	s.Ready, s.Reason = true, provider.CheckReachable
+	if f := p.rule.failure.Load(); f != nil {
+		s.Ready, s.Reason, s.Message = false, reasonFirewallRuleFailed, f.cause
+	}
 	s.Warn(provider.ClientsWarning("firewall.sourceRanges", p.config.Firewall.SourceRanges))
 	s.Warn(provider.ClientsWarning("firewall.existingSourceRanges", p.config.Firewall.ExistingSourceRanges))
 	p.headroom(ctx, s.Details)

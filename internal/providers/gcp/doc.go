@@ -27,7 +27,8 @@
 // With firewall.manage, one rule admits the source ranges to the ports that instances with the network tag use. Its name
 // follows from entry, network and tag. Create adds its port before it sends the VM; each list sets the rule to what is needed,
 // and removes it with the last instance. What a hand has changed is set right within ten minutes. A rule of that name that does
-// not carry this installation's marks is left alone, and then nothing is created.
+// not carry this installation's marks is left alone, and then nothing is created. Nothing waits for a change of the rule: the
+// next list or Create reads its operation. Check reports a failed change until a retry succeeds.
 //
 // What gets an external address has to be restricted by credentials, by that rule or, as the entry declares, by rules that
 // others keep; else it is refused.

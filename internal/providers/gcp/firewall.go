@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
@@ -26,11 +27,16 @@ var errReplaced = errors.New("the firewall rule belongs to another network; it i
 // started knows nothing, and finds out.
 type rule struct {
 	name string
+	// failure is nil unless the last change failed. Check reads it without waiting for held.
+	failure atomic.Pointer[ruleFailure]
 	// held has a place for whoever looks at or changes what follows, calls included.
 	held chan struct{}
 
 	// ports that the rule has, or will have once the last change is carried out; nil is that it is not there.
 	ports []int32
+	// seen are the ports that were open when the rule was last read.
+	seen    []int32
+	pending change
 	// unfit: it has to be removed before it can be as wanted.
 	unfit bool
 	// read is when it was last read, changed when a change was last sent; sure is that this one was accepted.
@@ -56,14 +62,17 @@ func (p *Provider) admit(ctx context.Context, ref provider.Ref, port int32) erro
 		return err
 	}
 	if slices.Contains(r.ports, port) {
-		return nil
+		return r.blocked(port)
 	}
 	want := p.expected()
 	maps.Copy(want, r.used.ports)
 	for _, port := range r.ports {
 		want[port] = true
 	}
-	return p.set(ctx, want)
+	if err := p.set(ctx, want); err != nil {
+		return err
+	}
+	return r.blocked(port)
 }
 
 // settle sets the rule to the ports in use, and removes it when there are none. Of an incomplete list nothing is concluded
@@ -98,6 +107,9 @@ func (p *Provider) settle(ctx context.Context, used usage) {
 		}
 	}
 	if len(want) == 0 && r.ports == nil || len(want) > 0 && slices.Equal(slices.Sorted(maps.Keys(want)), r.ports) {
+		if r.pending.operation == "" {
+			r.failure.Store(nil) // The failed change is no longer needed.
+		}
 		return
 	}
 	_ = p.set(ctx, want) // logged
@@ -106,6 +118,7 @@ func (p *Provider) settle(ctx context.Context, used usage) {
 // know reads the rule unless what is known of it holds. A reading soon after a change may show what was before, and is not
 // relied upon longer than the call lasts that it is for.
 func (p *Provider) know(ctx context.Context) error {
+	p.follow(ctx)
 	r := &p.rule
 	now := p.window.Clock.Now()
 	if r.settling(now) || r.read.Sub(r.changed) >= carriedOut && now.Sub(r.read) < trusted {
@@ -132,7 +145,7 @@ func (p *Provider) know(ctx context.Context) error {
 		}
 		r.ports, r.unfit = ports, p.unfit(found)
 	}
-	r.read = now
+	r.read, r.seen = now, r.ports
 	return nil
 }
 
@@ -144,17 +157,19 @@ func (p *Provider) set(ctx context.Context, want map[int32]bool) error {
 	r := &p.rule
 	ports := slices.Sorted(maps.Keys(want))
 	now := p.window.Clock.Now()
+	var c change
 	var err error
 	switch {
 	case len(ports) == 0 || r.unfit:
-		if err = p.api.deleteFirewall(ctx, r.name); absent(err) {
+		if c, err = p.api.deleteFirewall(ctx, r.name); absent(err) {
 			err = nil
 		}
 	case r.ports == nil:
-		err = p.api.insertFirewall(ctx, p.wanted(ports))
+		c, err = p.api.insertFirewall(ctx, p.wanted(ports))
 	default:
-		err = p.api.updateFirewall(ctx, p.wanted(ports))
+		c, err = p.api.updateFirewall(ctx, p.wanted(ports))
 	}
+	r.sent(c, err)
 	if err != nil {
 		if r.settling(now) && r.ports == nil {
 			return err // the one that is being removed still has the name, and must not be taken for one that stays

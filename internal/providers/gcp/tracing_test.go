@@ -143,7 +143,9 @@ func TestEveryRequestIsAChildOfItsCall(t *testing.T) {
 		}},
 		{"get", get(ref), []string{"GET instances 200"}},
 		{"get", get(gone), []string{"GET instances 404", "GET operations 200", "GET instances 404", "GET disks 404"}},
-		{"list", func(ctx context.Context) error { _, err := w.p.ListByTag(ctx); return err }, []string{"GET disks 200", "GET instances 200"}},
+		{"list", func(ctx context.Context) error { _, err := w.p.ListByTag(ctx); return err }, []string{
+			"GET disks 200", "GET instances 200", "GET operations 200", // The last is the operation that creates the firewall rule.
+		}},
 		{"delete", func(ctx context.Context) error { return w.p.Delete(ctx, ref) }, []string{"GET instances 200", "GET operations 200", "DELETE instances 200"}},
 	} {
 		span, requests, err := w.call(t, step.op, step.do)
