@@ -186,7 +186,7 @@ func TestRealSquidTellsTargetsNothing(t *testing.T) {
 	defer resp.Body.Close()
 	for _, name := range resp.Header.Values("Saw") {
 		switch name {
-		case "Via", "X-Forwarded-For", "Forwarded", "Proxy-Authorization":
+		case "Via", "X-Forwarded-For", "Forwarded", "Proxy-Authorization", "Cache-Control":
 			t.Errorf("the target saw %s", name)
 		}
 	}
