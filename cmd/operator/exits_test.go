@@ -72,7 +72,7 @@ func TestObserveExit_BanFollowsTheObservedAddress(t *testing.T) {
 func TestCredentials_RecreatedSecretReplacesNoVM(t *testing.T) {
 	t.Parallel()
 	x := newCloudOnHost(t, 171)
-	x.publish(providersOf(x.entry("cloud", "project-one", "")))
+	x.publish(providersOf(x.entry("cloud", "project-a", "")))
 	o := x.start()
 	secret := func(password string) *corev1.Secret {
 		return &corev1.Secret{

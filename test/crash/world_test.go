@@ -342,7 +342,8 @@ func (noHealth) Replaceable(types.NamespacedName, fleet.Subject) (replaceable, u
 
 type noFleet struct{}
 
-func (noFleet) Count(fleet.Scope) fleet.Count { return fleet.Count{Recorded: 1} }
+func (noFleet) Get(types.NamespacedName) *fleet.Proxy { return nil }
+func (noFleet) Count(fleet.Scope) fleet.Count         { return fleet.Count{Recorded: 1} }
 
 type noLeases struct{}
 

@@ -49,6 +49,7 @@ func (bare) Replaceable(types.NamespacedName, fleet.Subject) (really, unsure boo
 }
 func (bare) Seen(_, _, _ string) (i provider.Instance, ok bool) { return i, false }
 func (bare) Strays(_, _, _ string) []provider.Instance          { return nil }
+func (bare) Get(types.NamespacedName) *fleet.Proxy              { return nil }
 func (bare) Count(fleet.Scope) (c fleet.Count)                  { return c }
 func (bare) Withdraw(fleet.LeaseKey) int                        { return 0 }
 func (bare) Readmit(fleet.LeaseKey)                             {}

@@ -246,6 +246,7 @@ func (blind) Seen(string, string, string) (provider.Instance, bool) {
 	return provider.Instance{}, false
 }
 func (blind) Strays(string, string, string) []provider.Instance { return nil }
+func (blind) Get(types.NamespacedName) *fleet.Proxy             { return nil }
 func (blind) Count(fleet.Scope) fleet.Count                     { return fleet.Count{Recorded: 1} }
 func (blind) Withdraw(fleet.LeaseKey) int                       { return 0 }
 func (blind) Readmit(fleet.LeaseKey)                            {}
