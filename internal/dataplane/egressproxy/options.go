@@ -76,10 +76,10 @@ func (o *options) validate() error {
 			return fmt.Errorf("--exit-address %q: not a single IP address", o.exit)
 		}
 	}
-	if o.policy.Allow, err = parsePrefixes(o.destinations); err != nil {
+	if o.policy.Allow, err = forwardproxy.ParsePrefixes(o.destinations); err != nil {
 		return fmt.Errorf("--allow-destinations %q: %w", o.destinations, err)
 	}
-	if o.limits.AllowClients, err = parsePrefixes(o.clients); err != nil {
+	if o.limits.AllowClients, err = forwardproxy.ParsePrefixes(o.clients); err != nil {
 		return fmt.Errorf("--allow-clients %q: %w", o.clients, err)
 	}
 	if o.grace < 0 || o.grace > maxShutdownGrace {
@@ -150,26 +150,4 @@ func parseListen(listen string) (*net.TCPAddr, error) {
 		return nil, fmt.Errorf("cannot be resolved: %w", err)
 	}
 	return addr, nil
-}
-
-func parsePrefixes(list string) ([]netip.Prefix, error) {
-	var prefixes []netip.Prefix
-	for item := range strings.SplitSeq(list, ",") {
-		item = strings.TrimSpace(item)
-		if item == "" {
-			if list == "" {
-				return nil, nil
-			}
-			return nil, errors.New("an entry is empty")
-		}
-		p, err := netip.ParsePrefix(item)
-		if err != nil {
-			return nil, fmt.Errorf("%q is not a CIDR", item)
-		}
-		if p != p.Masked() {
-			return nil, fmt.Errorf("%q has bits set beyond its length; did you mean %v", item, p.Masked())
-		}
-		prefixes = append(prefixes, p)
-	}
-	return prefixes, nil
 }

@@ -1,10 +1,8 @@
 package forwardproxy
 
 import (
-	"strings"
+	"sync/atomic"
 	"time"
-
-	"github.com/go-logr/logr"
 )
 
 // maxLoggedMethod cuts methods, which a client may make up at any length.
@@ -13,40 +11,41 @@ const maxLoggedMethod = 32
 // record is what the log may know of one request: nothing of its header fields,
 // its path or its credentials.
 type record struct {
+	open        bool
 	method      string
 	destination string // host:port, empty until the target proved well-formed
 	status      int
-	up, down    int64 // body or tunnel bytes, to the destination and to the client
+	failure     *Failure
+	up, down    atomic.Int64 // body or tunnel bytes, to the destination and to the client
 	start       time.Time
 }
 
-func (r *record) answer(status int) {
-	if r.status == 0 {
-		r.status = status
-	}
+// begin starts the record of a request.
+func (c *conn) begin(method string) {
+	c.rec = record{open: true, method: method[:min(len(method), maxLoggedMethod)], start: c.server.cfg.Clock.Now()}
 }
 
-// abandon says that the client left first; a later answer reaches nobody.
-func (r *record) abandon() { r.answer(statusClientGone) }
+// answered records the outcome before the client can see it. f is nil unless the proxy itself responds with a failure.
+func (c *conn) answered(status int, f *Failure) {
+	c.rec.status, c.rec.failure = status, f
+	c.server.cfg.Observe(f)
+}
 
-func (s *Server) logRequest(r *record) {
-	log := s.cfg.Log.V(1)
-	if !log.Enabled() {
+func (c *conn) logRequest() {
+	r, cfg := &c.rec, &c.server.cfg
+	open := r.open
+	if r.open = false; !open || !cfg.Log.V(1).Enabled() {
 		return
 	}
-	log.Info("request",
-		"method", r.method[:min(len(r.method), maxLoggedMethod)],
-		"destination", r.destination,
-		"status", r.status,
-		"bytesUp", r.up,
-		"bytesDown", r.down,
-		"duration", s.cfg.Clock.Since(r.start).String())
-}
-
-// logWriter takes what net/http says on its own, such as a recovered panic.
-type logWriter struct{ log logr.Logger }
-
-func (w logWriter) Write(p []byte) (int, error) {
-	w.log.V(1).Info("http server", "detail", strings.TrimSpace(string(p)))
-	return len(p), nil
+	values := []any{
+		"method", r.method, "destination", r.destination, "status", r.status,
+		"bytesUp", r.up.Load(), "bytesDown", r.down.Load(), "duration", cfg.Clock.Since(r.start).String(),
+	}
+	if r.failure != nil {
+		values = append(values, "code", r.failure.Code)
+	}
+	if c.route != nil {
+		values = append(values, c.route.LogValues()...)
+	}
+	cfg.Log.V(1).Info("request", values...)
 }

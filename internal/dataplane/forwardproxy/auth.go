@@ -4,11 +4,10 @@ import (
 	"crypto/sha256"
 	"crypto/subtle"
 	"encoding/base64"
-	"net/http"
 	"strings"
-)
 
-const challenge = `Basic realm="egress-proxy"`
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http1"
+)
 
 // EqualCredentials compares two pairs in a time that depends on neither's
 // content: hashes have one length, and both are always compared.
@@ -28,21 +27,20 @@ func StaticCredentials(username, password string) AuthorizeFunc {
 	}
 }
 
-func (s *Server) authorized(r *http.Request) bool {
-	if s.cfg.Authorize == nil {
-		return true
-	}
-	return s.cfg.Authorize(parseProxyAuthorization(r.Header["Proxy-Authorization"]))
-}
-
 // parseProxyAuthorization reads RFC 7617 Basic credentials. Anything but exactly
 // one well-formed field is no credentials: of two fields, another hop could
 // believe the other one.
-func parseProxyAuthorization(fields []string) (username, password string, ok bool) {
-	if len(fields) != 1 {
+func parseProxyAuthorization(h *http1.Head) (username, password string, ok bool) {
+	value, count := "", 0
+	for i := range h.Fields {
+		if f := &h.Fields[i]; f.Kind == http1.ProxyAuthorization {
+			value, count = f.Value, count+1
+		}
+	}
+	if count != 1 {
 		return "", "", false
 	}
-	scheme, token, found := strings.Cut(fields[0], " ")
+	scheme, token, found := strings.Cut(value, " ")
 	if !found || !strings.EqualFold(scheme, "Basic") {
 		return "", "", false
 	}

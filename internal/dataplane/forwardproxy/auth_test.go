@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http1"
 )
 
 func TestAuthenticationSpellings(t *testing.T) {
@@ -94,13 +96,21 @@ func TestEqualCredentials(t *testing.T) {
 	}
 }
 
+func authorizations(values ...string) *http1.Head {
+	h := &http1.Head{}
+	for _, v := range values {
+		h.Fields = append(h.Fields, http1.Field{Kind: http1.ProxyAuthorization, Value: v})
+	}
+	return h
+}
+
 func FuzzParseProxyAuthorization(f *testing.F) {
 	for _, seed := range []string{"", "Basic", "Basic ", basic("a:b"), "basic  YTpi", "Basic YTpi\n", "Basic =", "Basic " + strings.Repeat("A", 4096)} {
 		f.Add(seed, "")
 		f.Add(seed, seed)
 	}
 	f.Fuzz(func(t *testing.T, first, second string) {
-		username, password, ok := parseProxyAuthorization([]string{first})
+		username, password, ok := parseProxyAuthorization(authorizations(first))
 		if !ok && username+password != "" {
 			t.Fatal("something of refused credentials got out")
 		}
@@ -116,10 +126,10 @@ func FuzzParseProxyAuthorization(f *testing.F) {
 				}
 			}
 		}
-		if _, _, ok := parseProxyAuthorization([]string{first, second}); ok {
+		if _, _, ok := parseProxyAuthorization(authorizations(first, second)); ok {
 			t.Fatal("two fields were accepted")
 		}
-		if _, _, ok := parseProxyAuthorization(nil); ok {
+		if _, _, ok := parseProxyAuthorization(authorizations()); ok {
 			t.Fatal("no field was accepted")
 		}
 	})

@@ -1,6 +1,7 @@
 package forwardproxy
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -44,6 +45,15 @@ const (
 // it, to reach public addresses only, within the default limits. A limit of 0
 // means its default.
 type Config struct {
+	// Backend replaces Dial, Authorize and DialTimeout.
+	Backend Backend
+	// Name appears in Proxy-Status and as the realm. It defaults to egress-proxy.
+	Name string
+	// CodeAsReason makes a failure's code its reason phrase, which is all that most clients show of a rejected CONNECT.
+	CodeAsReason bool
+	// SOCKS5 also serves SOCKS5 clients that send a user name and password.
+	SOCKS5 bool
+
 	// Dial reaches destinations; nil means [NewDialer] with the zero
 	// [DestinationPolicy] and no exit address.
 	Dial DialFunc
@@ -68,12 +78,18 @@ type Config struct {
 	// One beyond is answered with 503 at once instead of waiting: a crawler can
 	// go on with another proxy.
 	MaxConnections int
+	// Overloaded replaces that response.
+	Overloaded *Failure
+	// MaxAnonymous bounds the connections that have not authenticated yet; 0 means no bound of its own.
+	MaxAnonymous int
 
 	// Clock measures idle time and durations; nil means the real one. Network
 	// deadlines are always real time: the kernel knows no other.
 	Clock clock.WithDelayedExecution
 	// Log gets one V(1) line per request; the zero value discards.
 	Log logr.Logger
+	// Observe is called for each response, with nil unless the proxy itself failed the request. It must not block.
+	Observe func(*Failure)
 }
 
 // withDefaults fills in what is unset and checks the rest.
@@ -83,6 +99,10 @@ func (c Config) withDefaults() (Config, error) {
 	c.IdleTimeout = orDefault(c.IdleTimeout, DefaultIdleTimeout)
 	c.DialTimeout = orDefault(c.DialTimeout, DefaultDialTimeout)
 	c.MaxConnections = orDefault(c.MaxConnections, DefaultMaxConnections)
+	c.Name, c.Overloaded = cmp.Or(c.Name, "egress-proxy"), cmp.Or(c.Overloaded, tooManyClients)
+	if c.Observe == nil {
+		c.Observe = func(*Failure) {}
+	}
 	if c.Clock == nil {
 		c.Clock = clock.RealClock{}
 	}

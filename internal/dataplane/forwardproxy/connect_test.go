@@ -28,7 +28,7 @@ func TestTunnelCarriesBothWays(t *testing.T) {
 	// The first bytes may come with the request, before the tunnel stands.
 	client.send("CONNECT " + l.Addr().String() + " HTTP/1.1\r\nHost: x\r\n\r\nearly")
 	upstream := accept(t, l)
-	client.expect(established)
+	client.expect(established + "\r\n")
 	upstream.expect("early")
 	client.send(" and late")
 	upstream.expect(" and late")
@@ -217,9 +217,7 @@ func TestManyTunnelsLeaveNothingBehind(t *testing.T) {
 		}
 		all.Wait()
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
-	defer cancel()
-	must(t, s.conns.wait(ctx))
+	eventually.True(t, "connections are closed", func() bool { return s.Connections() == 0 })
 	eventually.True(t, "goroutines are gone", func() bool { return runtime.NumGoroutine() <= goroutines+2 })
 	eventually.True(t, "descriptors are closed", func() bool { return openDescriptors(t) <= descriptors })
 }

@@ -1,11 +1,9 @@
-// Package forwardproxy is a small forward proxy: CONNECT tunnels and plain HTTP
-// in absolute form. How it reaches a destination ([Config].Dial) and whom it
-// serves ([Config].Authorize) are given to it, so a gateway can reuse it.
+// Package forwardproxy is the server of egress-proxy and of the gateway: CONNECT tunnels, plain HTTP in absolute form and,
+// optionally, SOCKS5. A [Backend] decides whom it serves and how it reaches destinations; by default it connects to them itself.
 //
-// It hides its clients: it adds no Via, Forwarded or X-Forwarded-For, invents no
-// User-Agent, never decompresses, never follows a redirect and never uses a
-// proxy named in the environment. Header fields that belong to one connection,
-// and credentials for the proxy, end here in both directions.
+// Sites fingerprint requests, so the request target, the order of fields and their letter case arrive as the client sent them.
+// The proxy adds no Via, Forwarded, X-Forwarded-For or User-Agent, never decompresses, never follows a redirect and ignores proxies
+// named in the environment. Hop-by-hop fields and credentials for the proxy are removed in both directions.
 //
 // A server lives once:
 //
@@ -14,20 +12,19 @@
 //	                                             ▼ until the context ends
 //	                                            all closed, no goroutine left
 //
-// Every failure the proxy itself answers with carries a short text without
-// detail from inside and a Proxy-Status field (RFC 9209), by which a crawler
-// tells the proxy's own 403 from the destination's:
+// Every [Failure] has a short text and a Proxy-Status field (RFC 9209), by which a crawler tells the proxy's own 403 from the
+// destination's:
 //
-//	400  malformed target or request, or one the proxy does not forward
+//	400  malformed target or request, or ambiguous framing
 //	403  destination refused by policy; client address not allowed
 //	405  TRACE
 //	407  no or wrong credentials (never relayed from a destination)
-//	502  destination not reachable, or its answer was not HTTP
+//	431  header too large
+//	502  destination not reachable, or its response was not HTTP
 //	503  too many connections
 //	504  destination silent or too slow to connect
 //
-// Limits worth knowing: HTTP/1.x only; Upgrade is stripped, so WebSockets need
-// CONNECT; the order and letter case of forwarded field names are Go's;
-// authentication bound to a connection (NTLM, Negotiate) works through CONNECT
-// only, because connections to plain HTTP destinations are shared by clients.
+// Limits: only HTTP/1.x is supported. Upgrade is removed, so WebSockets need CONNECT. NTLM and Negotiate need CONNECT too, because
+// clients share the connections that carry plain requests. A client that closes its connection cannot be told from one that only
+// half-closes it, so its request goes on until the response arrives or the idle timeout passes.
 package forwardproxy

@@ -1,137 +1,169 @@
 package forwardproxy
 
 import (
-	"context"
-	"errors"
 	"net/http"
-	"strings"
 	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
 )
 
-// answerTime is how long a client that was idle may take to receive why.
-const answerTime = time.Second
+const (
+	maxResponseHeaderBytes = 256 << 10
+	// maxInterim bounds the 1xx responses to one request, which could otherwise go on for ever.
+	maxInterim = 16
+)
 
-var errTrace = failure{http.StatusMethodNotAllowed, "http_request_denied", "TRACE is not forwarded"}
-
-// exchange is one request in absolute form on its way.
-type exchange struct {
-	server *Server
-	w      http.ResponseWriter
-	ctl    *http.ResponseController
-	r      *http.Request
-	rec    *record
-	idle   *idleWatch
-	body   *requestBody // nil when the request has none
-}
-
-func (s *Server) forward(w http.ResponseWriter, r *http.Request, rec *record) {
-	address, err := forwardTarget(r)
+// forward handles a request in absolute form.
+func (x *exchange) forward() next {
+	t, err := parseTarget(x.request.Method, x.request.Target)
 	if err != nil {
-		s.refuse(w, r, rec, badRequest(err))
-		return
+		return x.refuse(badRequest(err))
 	}
-	rec.destination = address
-	if r.Method == http.MethodTrace {
-		// It would reflect fields to whoever can make a client send it.
-		w.Header().Set("Allow", "GET, HEAD, POST, PUT, PATCH, DELETE, OPTIONS, CONNECT")
-		s.refuse(w, r, rec, errTrace)
-		return
+	x.rec.destination = t.Address
+	if x.request.Method == http.MethodTrace { // it would reflect fields to whoever can make a client send it
+		return x.refuse(traceDenied)
 	}
-	if lastHop(r) {
-		s.leaveBody(w, r)
-		w.Header()["Content-Length"] = []string{"0"}
-		rec.answer(http.StatusOK)
-		return
+	if lastHop(&x.request) {
+		return x.answerOptions()
 	}
-
-	ctx, cancel := context.WithCancelCause(r.Context())
-	defer cancel(nil)
-	defer context.AfterFunc(s.killed, func() { cancel(errShutdown) })()
-	x := &exchange{server: s, w: w, ctl: http.NewResponseController(w), r: r, rec: rec}
-	x.idle = watchIdle(s.cfg.Clock, s.cfg.IdleTimeout, func() {
-		cancel(errIdle)
-		x.stopReading()
-		_ = x.ctl.SetWriteDeadline(deadline(answerTime))
-	})
-	// While the exchange runs the watch bounds it; the rest, which net/http
-	// flushes after the handler, is bounded by a deadline again.
-	_ = x.ctl.SetWriteDeadline(time.Time{})
-	defer func() {
-		x.idle.stop()
-		_ = x.ctl.SetWriteDeadline(deadline(s.cfg.IdleTimeout))
-	}()
-	x.run(ctx)
+	for {
+		hop, f := x.dial(t.Destination)
+		if f != nil {
+			return x.refuse(f)
+		}
+		attempt := x.roundTrip(t, hop)
+		if attempt.Err == nil {
+			return x.relay(hop)
+		}
+		_, f = x.dropHop(false)
+		if _, clientFailed := x.endUpload(hop.Conn); f == nil && clientFailed {
+			f = badBody
+		}
+		if f == nil {
+			f = x.route.Failed(attempt)
+		}
+		if f != nil {
+			return x.refuse(f)
+		}
+	}
 }
 
-// run sends the request and relays the answer. An answer that was begun and
-// cannot be finished ends in a panic that net/http turns into a cut connection,
-// the only way to tell the client that it is incomplete.
-func (x *exchange) run(ctx context.Context) {
-	interim := &interimResponses{w: x.w, idle: x.idle}
-	out := x.outgoing(interim.trace(ctx))
-	if x.body != nil {
-		defer func() {
-			x.body.end()
-			x.rec.up = x.body.moved.Load()
-		}()
-		// Else net/http would swallow what is left of the body before an early
-		// answer, while the transport reads it too.
-		_ = x.ctl.EnableFullDuplex()
+func (x *exchange) answerOptions() next {
+	field, then := x.connection()
+	x.answered(http.StatusOK, nil)
+	x.finish(false)
+	if _, err := x.Write([]byte("HTTP/1.1 200 OK\r\nContent-Length: 0\r\n" + field + "\r\n")); err != nil {
+		return closeNow
 	}
-	resp, err := x.server.transport.RoundTrip(out)
-	interim.stop()
-	if err == nil {
-		defer func() { _ = resp.Body.Close() }()
-		err = relayable(resp)
+	return then
+}
+
+// roundTrip sends the request and reads the head of the final response.
+func (x *exchange) roundTrip(t target, hop Hop) Attempt {
+	x.out = appendRequest(x.out[:0], &x.request, t, hop)
+	headSize, length := len(x.out), x.request.Length
+	// A body that has arrived whole goes out with the head, and stays in the buffer in case the request is repeated.
+	whole := length >= 0 && length <= int64(len(x.Buffered()))
+	if whole {
+		x.out = append(x.out, x.Buffered()[:length]...)
 	}
+	n, err := hop.Conn.Write(x.out)
+	x.route.Count(min(n, headSize), 0)
 	if err != nil {
-		x.fail(ctx, err)
-		return
+		return Attempt{Err: err, Sent: n > 0, Repeatable: whole && idempotent(x.request.Method)}
 	}
-	x.relay(resp)
+	if whole {
+		(*sent)(x.conn).Moved(int(length))
+	} else {
+		x.upload(hop.Conn)
+	}
+	interim, err := x.readResponse(hop)
+	if err != nil {
+		return Attempt{Err: err, Sent: true, Repeatable: whole && interim == 0 && idempotent(x.request.Method)}
+	}
+	if whole && length > 0 {
+		x.Discard(int(length))
+		x.bodyRead.Store(true)
+	}
+	return Attempt{}
 }
 
-func (x *exchange) fail(ctx context.Context, err error) {
-	f := classify(errors.Join(err, context.Cause(ctx)))
-	switch {
-	case errors.Is(err, errNotHTTP):
-		f = failure{http.StatusBadGateway, "http_protocol_error", errNotHTTP.Error()}
-	case x.r.Context().Err() != nil && !errors.Is(context.Cause(ctx), errIdle):
-		x.rec.abandon()
-		panic(http.ErrAbortHandler)
-	case x.body != nil && x.body.failed.Load() && ctx.Err() == nil:
-		f = failure{http.StatusBadRequest, "http_request_error", "request body cannot be read"}
-	}
-	if ctx.Err() != nil {
-		// Its deadlines have been changed under net/http.
-		x.w.Header().Set("Connection", "close")
-	}
-	x.server.refuse(x.w, x.r, x.rec, f)
+// upload streams the request body while the response is read, because a destination may respond before it has read the body.
+func (x *exchange) upload(to *wire.Conn) {
+	x.uploaded = make(chan error, 1)
+	body := http1.Body{Dst: to, Src: x.Conn, Meter: (*sent)(x.conn), Chunked: true, Strict: true, Consumed: func() { x.bodyRead.Store(true) }}
+	go func(length int64, result chan<- error) {
+		err := body.Forward(length)
+		result <- err
+		if err != nil && !isWriteError(err) {
+			to.Cut() // no response will come to an incomplete request
+		}
+	}(x.request.Length, x.uploaded)
 }
 
-// outgoing is the request as the destination gets it.
-func (x *exchange) outgoing(ctx context.Context) *http.Request {
-	r := x.r
-	out := r.Clone(ctx)
-	out.RequestURI = ""
-	out.Header = requestFields(r.Header)
-	// After a final answer instead of 100 a transport still sends the body if it
-	// means to keep the connection, and so would ask the client for it in vain.
-	out.Close = boundToConnection(r.Header) || r.Header.Get("Expect") != ""
-	out.Host = strings.TrimSuffix(r.Host, ":")
-	out.URL.Opaque = rawPath(r)
-	out.Trailer = announcedTrailers(r.Trailer)
-	out.Body = nil
-	if r.ContentLength != 0 && r.Body != http.NoBody {
-		x.body = &requestBody{in: r.Body, idle: x.idle, unblock: x.stopReading, trailers: func() {
-			for name := range out.Trailer {
-				out.Trailer[name] = r.Trailer[name]
+// endUpload stops the upload, if there is one. It reports whether the body was sent whole, and whether the client broke it.
+func (x *exchange) endUpload(to *wire.Conn) (complete, clientFailed bool) {
+	if x.uploaded == nil {
+		return true, false
+	}
+	if !x.bodyRead.Load() {
+		x.request.Close = true
+		_ = x.SetReadDeadline(deadline(0))
+	}
+	_ = to.SetWriteDeadline(deadline(0))
+	err := <-x.uploaded
+	x.uploaded = nil
+	_ = to.SetWriteDeadline(time.Time{})
+	return err == nil, err != nil && !isWriteError(err) && !IsTimeout(err)
+}
+
+// readResponse relays interim responses, and returns how many there were.
+func (x *exchange) readResponse(hop Hop) (interim int, err error) {
+	for h := &x.response; interim <= maxInterim; interim++ {
+		if err := h.ReadResponse(hop.Conn, x.request.Method, maxResponseHeaderBytes); err != nil {
+			return interim, err
+		}
+		x.idle.touch()
+		x.route.Count(0, h.Size)
+		switch {
+		case hop.Proxy && (h.Status == http.StatusProxyAuthRequired || h.Status == http.StatusPaymentRequired):
+			return interim, ErrProxyRejected
+		case h.Status == http.StatusSwitchingProtocols, h.Status == http.StatusProxyAuthRequired:
+			// Upgrade was not forwarded, and a destination's 407 would look like wrong credentials.
+			return interim, errNotRelayable
+		case !h.Interim():
+			return interim, nil
+		case !x.request.HTTP10:
+			x.out = append(appendResponse(x.out[:0], h, true), "\r\n"...)
+			if _, err := x.Write(x.out); err != nil {
+				x.abort(badBody) // the client is gone, which is not the hop's fault
+				return interim, err
 			}
-		}}
-		out.Body = x.body
+		}
 	}
-	return out
+	return interim, errNotRelayable
 }
 
-// stopReading makes a read of the client's body in progress return.
-func (x *exchange) stopReading() { _ = x.ctl.SetReadDeadline(deadline(0)) }
+// relay sends the response to the client and ends the request.
+func (x *exchange) relay(hop Hop) next {
+	h, chunked := &x.response, !x.request.HTTP10
+	if h.Length < 0 && !chunked {
+		x.request.Close = true
+	}
+	field, then := x.connection()
+	x.out = append(append(appendResponse(x.out[:0], h, chunked), hop.ResponseFields...), field...)
+	x.answered(h.Status, nil)
+	body := http1.Body{Dst: x.Conn, Src: hop.Conn, Out: append(x.out, "\r\n"...), Meter: (*received)(x.conn), Chunked: chunked}
+	err := body.Forward(h.Length)
+	x.out = body.Out
+	complete, _ := x.endUpload(hop.Conn)
+	x.finish(err == nil && complete && !h.Close && !boundToConnection(&x.request))
+	if err == nil {
+		return then
+	}
+	if h.Length < 0 && !chunked {
+		x.Reset() // a regular close would make the response look complete
+	}
+	return closeNow
+}

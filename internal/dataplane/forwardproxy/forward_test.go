@@ -50,6 +50,8 @@ func TestTargetsReachTheDestinationByteForByte(t *testing.T) {
 		{"GET", "?q=1", "/?q=1", "a query without a path"},
 		{"GET", "/a%2Fb|c?x=%7C|", "/a%2Fb|c?x=%7C|", "neither decoded nor encoded anew"},
 		{"GET", "//a/../b", "//a/../b", "not cleaned"},
+		{"GET", "/sale-50%-off?%zz=\u00fc", "/sale-50%-off?%zz=\u00fc", "neither a valid escape nor ASCII"},
+		{"GET", "//a%2Fb|c", "//a%2Fb|c", "looks like an authority and is none"},
 		{"GET", "/a?", "/a?", "an empty query"},
 		{"GET", "/a:b@c", "/a:b@c", "looks like userinfo and is none"},
 		{"OPTIONS", "", "*", "the server as a whole"},
@@ -166,7 +168,7 @@ func TestUnreadBodyOfARefusedRequestIsNoRequest(t *testing.T) {
 func TestTrailersPass(t *testing.T) {
 	client, origin := exchangeWith(t, Config{}, "POST",
 		"Trailer: X-Sum, Proxy-Authorization\r\nTransfer-Encoding: chunked\r\n\r\n1\r\na\r\n0\r\nX-Sum: 7\r\nProxy-Authorization: secret\r\nX-Sudden: 1\r\n\r\n")
-	origin.expect("1\r\na\r\n0\r\nX-Sum: 7\r\n\r\n")
+	origin.expect("1\r\na\r\n0\r\nX-Sum: 7\r\nX-Sudden: 1\r\n\r\n")
 	origin.send("HTTP/1.1 200 OK\r\nTrailer: X-Check\r\nTransfer-Encoding: chunked\r\n\r\n1\r\nb\r\n0\r\nX-Check: 1\r\nX-Late: 2\r\nProxy-Authenticate: Basic\r\n\r\n")
 	resp, _ := client.answer("POST")
 	if len(resp.Trailer) != 2 || resp.Trailer.Get("X-Check") != "1" || resp.Trailer.Get("X-Late") != "2" {
@@ -284,17 +286,20 @@ func TestStalledReaderIsGivenUp(t *testing.T) {
 			break
 		}
 	}
-	eventually.True(t, "the client's connection is closed", func() bool {
-		s.conns.mu.Lock()
-		defer s.conns.mu.Unlock()
-		return s.conns.n == 0
-	})
+	eventually.True(t, "the client's connection is closed", func() bool { return s.Connections() == 0 })
 }
 
-func TestClientThatLeavesCancelsTheRequest(t *testing.T) {
+func TestForward_ClientThatLeavesEndsTheDownload(t *testing.T) {
 	client, origin := exchangeWith(t, Config{}, "GET", "\r\n")
 	must(t, client.Close())
-	origin.expectClosed()
+	origin.send("HTTP/1.1 200 OK\r\n\r\n")
+	for block := make([]byte, 1<<16); ; {
+		if _, err := origin.Write(block); isTimeout(err) {
+			t.Fatal("the proxy still reads for a client that has left")
+		} else if err != nil {
+			return
+		}
+	}
 }
 
 func TestMalformedBodyIsTheClientsFault(t *testing.T) {
@@ -313,13 +318,13 @@ func TestConnectionsAreReused(t *testing.T) {
 		t.Fatalf("got %q", head)
 	}
 	origin.expect("hi")
-	// NTLM binds an identity to a connection: such a one is never shared.
-	origin.send("HTTP/1.1 200 OK\r\nContent-Length: 0\r\nConnection: close\r\n\r\n")
+	origin.send("HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n")
 	client.answer("POST")
-	h := http.Header{"Authorization": {"ntlm x"}}
-	if !boundToConnection(h) || boundToConnection(http.Header{"Authorization": {"Basic x"}}) {
-		t.Error("connection-bound schemes are not recognised")
-	}
+	// NTLM binds an identity to a connection: such a one is never shared.
+	client.send("GET http://" + origin.LocalAddr().String() + "/3 HTTP/1.1\r\nHost: x\r\nAuthorization: ntlm x\r\n\r\n")
+	origin.head()
+	origin.send("HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n")
+	origin.expectClosed()
 }
 
 func TestEnvironmentProxiesAreIgnored(t *testing.T) {

@@ -44,9 +44,9 @@ func TestRequestFieldsThatReachTheDestination(t *testing.T) {
 		{"proxy credentials", "Proxy-Authorization: " + basic("u:p") + "\r\nProxy-Authenticate: x\r\nProxy-Authentication-Info: x\r\n", nil, "they are for the proxy"},
 		{"named fields", "Connection: X-One , x-two,,Upgrade\r\nConnection: X-Three\r\nX-One: 1\r\nX-Two: 2\r\nX-Three: 3\r\nX-Four: 4\r\n",
 			[]string{"X-Four: 4"}, "what Connection names ends here, in every spelling"},
-		{"te trailers", "TE: gzip;q=0.5, Trailers\r\nConnection: TE\r\n", []string{"Te: trailers", "Connection: TE"}, "the only option that may go on"},
+		{"te trailers", "TE: gzip;q=0.5, Trailers\r\nConnection: TE\r\n", []string{"TE: trailers", "Connection: TE"}, "the only option that may go on"},
 		{"te other", "TE: gzip\r\nConnection: TE\r\n", nil, "coding is per hop"},
-		{"empty user agent", "User-Agent:\r\n", nil, "an empty one is not replaced"},
+		{"empty user agent", "User-Agent:\r\n", []string{"User-Agent:"}, "an empty one is not replaced"},
 		{"repeated field", "Cookie: a=1\r\nX-A: 1\r\nX-A: 2\r\n", []string{"Cookie: a=1", "X-A: 1", "X-A: 2"}, "repetition is kept"},
 	}
 	for _, tc := range cases {
@@ -71,7 +71,6 @@ func TestRequestFramingIsMadeAnew(t *testing.T) {
 		{"length", "Content-Length: 5\r\n\r\nhello", "Content-Length: 5", "hello", "as it came"},
 		{"same length twice", "Content-Length: 5\r\nContent-Length: 5\r\n\r\nhello", "Content-Length: 5", "hello", "one is sent on"},
 		{"chunked", "Transfer-Encoding: chunked\r\n\r\n" + chunked, "Transfer-Encoding: chunked", chunked, "length is unknown"},
-		{"both", "Content-Length: 3\r\nTransfer-Encoding: chunked\r\n\r\n" + chunked, "Transfer-Encoding: chunked", chunked, "chunked wins and the length is dropped"},
 		{"length named in Connection", "Connection: Content-Length\r\nContent-Length: 5\r\n\r\nhello", "Content-Length: 5", "hello", "framing cannot be stripped"},
 		{"coding named in Connection", "Connection: Transfer-Encoding\r\nTransfer-Encoding: chunked\r\n\r\n" + chunked, "Transfer-Encoding: chunked", chunked, "framing cannot be stripped"},
 	}
@@ -93,6 +92,13 @@ func TestRequestFramingIsMadeAnew(t *testing.T) {
 
 func TestAmbiguousRequestsAreRefused(t *testing.T) {
 	cases := []struct{ name, fields, reason string }{
+		{"length, then chunked", "Content-Length: 3\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n", "which one"},
+		{"chunked, then length", "Transfer-Encoding: chunked\r\nContent-Length: 0\r\n\r\n0\r\n\r\n", "which one"},
+		{"folded coding", "Transfer-Encoding:\r\n chunked\r\n\r\n0\r\n\r\n", "some hops see an empty value"},
+		{"coding with a Kelvin sign", "Transfer-Encoding: chun\u212aed\r\n\r\n0\r\n\r\n", "it is equal only under Unicode folding"},
+		{"bare carriage return", "X-A: a\rContent-Length: 5\r\n\r\nhello", "some hops end a field there"},
+		{"empty length", "Content-Length:\r\n\r\n", "not a number"},
+		{"length that overflows", "Content-Length: 18446744073709551621\r\n\r\nhello", "some hops read 5"},
 		{"two lengths", "Content-Length: 5\r\nContent-Length: 6\r\n\r\nhello!", "which one"},
 		{"list of lengths", "Content-Length: 5, 6\r\n\r\nhello!", "which one"},
 		{"signed length", "Content-Length: +5\r\n\r\nhello", "not a number"},

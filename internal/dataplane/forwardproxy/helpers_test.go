@@ -150,7 +150,7 @@ func tunnel(t testing.TB, proxy string, l net.Listener) (client, upstream *peer)
 	client = dialPeer(t, proxy)
 	client.send("CONNECT " + l.Addr().String() + " HTTP/1.1\r\nHost: x\r\n\r\n")
 	upstream = accept(t, l)
-	client.expect(established)
+	client.expect(established + "\r\n")
 	return client, upstream
 }
 

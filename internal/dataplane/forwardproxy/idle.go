@@ -8,30 +8,37 @@ import (
 	"k8s.io/utils/clock"
 )
 
-// idleWatch calls onIdle once when it was not touched for limit. A touch is one
+// suspended is the value of idleWatch.last while time does not count as idle.
+const suspended = -1
+
+// idleWatch calls its owner once when it was not touched for limit. A touch is one
 // atomic store, cheap enough for every read and write; the timer looks at it
 // only when it fires.
 type idleWatch struct {
-	clock  clock.WithDelayedExecution
-	limit  time.Duration
-	onIdle func()
-	began  time.Time
-	last   atomic.Int64 // of the latest touch, counted from began
+	clock clock.WithDelayedExecution
+	limit time.Duration
+	owner interface{ onIdle() }
+	began time.Time
+	last  atomic.Int64 // of the latest touch, counted from began
 
 	mu      sync.Mutex
 	timer   clock.Timer
 	stopped bool
 }
 
-func watchIdle(c clock.WithDelayedExecution, limit time.Duration, onIdle func()) *idleWatch {
-	w := &idleWatch{clock: c, limit: limit, onIdle: onIdle, began: c.Now()}
+func (w *idleWatch) start(c clock.WithDelayedExecution, limit time.Duration, owner interface{ onIdle() }) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	w.clock, w.limit, w.owner, w.began = c, limit, owner, c.Now()
 	w.arm(limit)
-	return w
 }
 
+func (w *idleWatch) started() bool { return w.clock != nil }
+
 func (w *idleWatch) touch() { w.last.Store(int64(w.clock.Since(w.began))) }
+
+// suspend lasts until the next touch.
+func (w *idleWatch) suspend() { w.last.Store(suspended) }
 
 // arm needs mu. The callback leaves the timer's own goroutine, because a fake
 // clock runs it while it holds its lock.
@@ -45,13 +52,16 @@ func (w *idleWatch) check() {
 	if w.stopped {
 		return
 	}
-	quiet := w.clock.Since(w.began) - time.Duration(w.last.Load())
+	var quiet time.Duration
+	if last := w.last.Load(); last != suspended {
+		quiet = w.clock.Since(w.began) - time.Duration(last)
+	}
 	if quiet < w.limit {
 		w.arm(w.limit - quiet)
 		return
 	}
 	w.stopped = true
-	w.onIdle()
+	w.owner.onIdle()
 }
 
 // stop ends the watch. onIdle is not running any more when it returns, and will
@@ -59,6 +69,7 @@ func (w *idleWatch) check() {
 func (w *idleWatch) stop() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.stopped = true
-	w.timer.Stop()
+	if w.stopped = true; w.timer != nil {
+		w.timer.Stop()
+	}
 }

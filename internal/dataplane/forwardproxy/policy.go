@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"strings"
 )
 
 // ErrDestinationRefused is matched by errors of a [DestinationPolicy], and
@@ -44,6 +45,12 @@ func (p DestinationPolicy) Check(addr netip.Addr) error {
 		return fmt.Errorf("%w: %v is %s", ErrDestinationRefused, addr, why)
 	}
 	return nil
+}
+
+// Internal is like Check, but is false for addresses that are reserved for documentation or benchmarks, where nothing is to be protected.
+func (p DestinationPolicy) Internal(addr netip.Addr) bool {
+	purpose := special(addr.Unmap())
+	return purpose != "for documentation" && purpose != "for benchmarks" && p.Check(addr) != nil
 }
 
 // containsAddr compares as IPv4 what is IPv4 in either notation.
@@ -88,4 +95,27 @@ func special(addr netip.Addr) string {
 		return "not a global unicast address"
 	}
 	return ""
+}
+
+// ParsePrefixes reads a comma-separated list of CIDRs.
+func ParsePrefixes(list string) ([]netip.Prefix, error) {
+	var prefixes []netip.Prefix
+	for item := range strings.SplitSeq(list, ",") {
+		item = strings.TrimSpace(item)
+		if item == "" {
+			if list == "" {
+				return nil, nil
+			}
+			return nil, errors.New("an entry is empty")
+		}
+		p, err := netip.ParsePrefix(item)
+		if err != nil {
+			return nil, fmt.Errorf("%q is not a CIDR", item)
+		}
+		if p != p.Masked() {
+			return nil, fmt.Errorf("%q has bits set beyond its length; did you mean %v", item, p.Masked())
+		}
+		prefixes = append(prefixes, p)
+	}
+	return prefixes, nil
 }

@@ -1,40 +1,36 @@
 package forwardproxy
 
 import (
+	"container/list"
 	"context"
 	"errors"
-	"log"
 	"net"
-	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
-)
-
-const (
-	bufferBytes            = 32 << 10
-	maxResponseHeaderBytes = 256 << 10
-	maxIdleUpstreams       = 256
-	maxIdlePerUpstream     = 16
-	// A destination that does not know 100-continue gets the body after this.
-	continueWait = time.Second
-	// headerSlop is what net/http reads beyond its limit.
-	headerSlop = 4096
 )
 
 // Server is one forward proxy. See the package documentation for its life.
 type Server struct {
-	cfg       Config
-	http      *http.Server
-	transport *http.Transport
-	buffers   sync.Pool
+	cfg Config
+	// pool is that of the direct backend, or nil.
+	pool *Pool
 
-	// killed ends when Shutdown's patience does; all that still runs hangs on it.
+	// killed ends when Shutdown stops waiting.
 	killed context.Context //nolint:containedctx // the life of the server, which no call brings along
 	kill   context.CancelFunc
+	// closing is set under mu.
+	closing atomic.Bool
+	// running counts accept loops, connections and refusals.
+	running sync.WaitGroup
 
-	conns    tracker // accepted client connections, until closed
-	refusals tracker // connections being told that they are refused
-	dials    tracker // a transport's dial outlives the request that asked for it
+	mu        sync.Mutex
+	listeners []net.Listener
+	conns     map[*conn]struct{}
+	// anonymous holds the connections that have not authenticated yet, oldest first. anonymousLeft signals that one has left.
+	anonymous     list.List
+	anonymousLeft chan struct{}
+	refusals      int
 }
 
 // New checks cfg and builds a server that does not listen yet. An error names
@@ -44,103 +40,103 @@ func New(cfg Config) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Server{cfg: cfg}
+	s := &Server{cfg: cfg, conns: map[*conn]struct{}{}, anonymousLeft: make(chan struct{}, 1)}
 	s.killed, s.kill = context.WithCancel(context.Background())
-
-	var http1 http.Protocols
-	http1.SetHTTP1(true)
-	s.http = &http.Server{
-		Handler:           http.HandlerFunc(s.handle),
-		Protocols:         &http1,
-		ReadHeaderTimeout: cfg.HeaderTimeout,
-		IdleTimeout:       cfg.IdleTimeout,
-		MaxHeaderBytes:    cfg.MaxHeaderBytes - headerSlop,
-		ErrorLog:          log.New(logWriter{cfg.Log}, "", 0),
-		// "OPTIONS *" would be answered by net/http and not by us.
-		DisableGeneralOptionsHandler: true,
-	}
-	s.transport = &http.Transport{
-		Proxy:                  nil, // the environment's proxies are not ours
-		DialContext:            s.dial,
-		Protocols:              &http1,
-		DisableCompression:     true,
-		MaxIdleConns:           maxIdleUpstreams,
-		MaxIdleConnsPerHost:    maxIdlePerUpstream,
-		IdleConnTimeout:        cfg.IdleTimeout,
-		ExpectContinueTimeout:  continueWait,
-		MaxResponseHeaderBytes: maxResponseHeaderBytes,
+	if cfg.Backend == nil {
+		s.pool = NewPool(maxIdleUpstreams, maxIdlePerUpstream, cfg.IdleTimeout)
+		s.cfg.Backend = &direct{authorize: cfg.Authorize, dial: cfg.Dial, timeout: cfg.DialTimeout, pool: s.pool}
 	}
 	return s, nil
 }
 
 // Serve accepts clients on l, which it closes, and blocks until [Server.Shutdown]
-// begins, when it returns nil, or until l fails. It may be called for several
+// begins, when it returns nil, or until l is closed. It may be called for several
 // listeners.
 func (s *Server) Serve(l net.Listener) error {
-	err := s.http.Serve(&gate{Listener: l, server: s})
-	if errors.Is(err, http.ErrServerClosed) {
+	defer func() { _ = l.Close() }()
+	s.mu.Lock()
+	if s.closing.Load() {
+		s.mu.Unlock()
 		return nil
 	}
-	return err
+	s.listeners = append(s.listeners, l)
+	s.running.Add(1)
+	s.mu.Unlock()
+	defer s.running.Done()
+	for {
+		c, err := l.Accept()
+		switch {
+		case err == nil:
+			s.admit(c)
+		case s.closing.Load():
+			return nil
+		case errors.Is(err, net.ErrClosed):
+			return err
+		default: // usually a lack of descriptors, which passes
+			s.cfg.Log.Error(err, "accepting a connection")
+			s.pause(250*time.Millisecond, nil)
+		}
+	}
+}
+
+// pause waits for d, for a value from early, or until the server is killed.
+func (s *Server) pause(d time.Duration, early <-chan struct{}) {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+	case <-early:
+	case <-s.killed.Done():
+	}
+}
+
+// Connections returns the number of client connections.
+func (s *Server) Connections() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.conns)
 }
 
 // Shutdown stops accepting, lets requests and tunnels finish until ctx ends and
 // then closes them. It blocks until every goroutine of the server's connections
 // has ended, and returns ctx's error if something had to be cut, else nil.
-func (s *Server) Shutdown(ctx context.Context) error {
-	// It closes listeners and idle connections; hijacked ones are ours to await.
-	err := s.http.Shutdown(ctx)
-	if waitErr := s.conns.wait(ctx); err == nil {
-		err = waitErr
+func (s *Server) Shutdown(ctx context.Context) (err error) {
+	s.mu.Lock()
+	s.closing.Store(true)
+	for _, l := range s.listeners {
+		_ = l.Close()
+	}
+	for c := range s.conns {
+		if c.waiting.Load() {
+			c.abort(shuttingDown)
+		}
+	}
+	s.mu.Unlock()
+
+	done := make(chan struct{})
+	go func() {
+		s.running.Wait()
+		close(done)
+	}()
+	select {
+	case <-done:
+	case <-ctx.Done():
+		err = ctx.Err()
 	}
 	s.kill()
-	if closeErr := s.http.Close(); err == nil {
-		err = closeErr
+	s.mu.Lock()
+	for c := range s.conns {
+		c.abort(shuttingDown)
+		c.Cut()
 	}
-	for _, t := range []*tracker{&s.conns, &s.refusals, &s.dials} {
-		_ = t.wait(context.Background())
+	s.mu.Unlock()
+	<-done
+	if s.pool != nil {
+		s.pool.Close()
 	}
-	s.transport.CloseIdleConnections()
 	return err
 }
 
-// buffer takes one out of the pool; it goes back with s.buffers.Put.
-func (s *Server) buffer() *[]byte {
-	if buf, ok := s.buffers.Get().(*[]byte); ok {
-		return buf
-	}
-	buf := make([]byte, bufferBytes)
-	return &buf
-}
-
-// handle is every request's entry: who, then what.
-func (s *Server) handle(w http.ResponseWriter, r *http.Request) {
-	rec := &record{method: r.Method, start: s.cfg.Clock.Now()}
-	// Deferred, because an exchange cut in the middle ends in a panic.
-	defer s.logRequest(rec)
-	// For what the proxy answers itself: net/http flushes it after the handler,
-	// for as long as the client likes.
-	_ = http.NewResponseController(w).SetWriteDeadline(deadline(s.cfg.IdleTimeout))
-	switch {
-	case !s.authorized(r):
-		w.Header().Set("Proxy-Authenticate", challenge)
-		// Whoever shows no credentials keeps no connection: idle ones would take the places of those who do.
-		w.Header().Set("Connection", "close")
-		s.refuse(w, r, rec, failure{http.StatusProxyAuthRequired, "http_request_denied", "proxy authentication required"})
-	case r.Method == http.MethodConnect:
-		s.connect(w, r, rec)
-	default:
-		s.forward(w, r, rec)
-	}
-}
-
-// dial bounds the configured Dial and ties it to the server's life: net/http
-// lets a dial go on after the request that wanted it was given up.
-func (s *Server) dial(ctx context.Context, network, address string) (net.Conn, error) {
-	s.dials.add(0)
-	defer s.dials.done()
-	ctx, cancel := context.WithTimeout(ctx, s.cfg.DialTimeout)
-	defer cancel()
-	defer context.AfterFunc(s.killed, cancel)()
-	return s.cfg.Dial(ctx, network, address)
-}
+// deadline is the one place where the proxy reads real time: the kernel's
+// deadlines know no injected clock.
+func deadline(d time.Duration) time.Time { return time.Now().Add(d) }

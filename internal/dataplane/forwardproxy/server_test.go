@@ -47,7 +47,7 @@ func TestZeroConfigRefusesLoopback(t *testing.T) {
 	l := listen(t)
 	s, err := New(Config{})
 	must(t, err)
-	_, err = s.dial(context.Background(), "tcp", l.Addr().String())
+	_, err = s.cfg.Dial(context.Background(), "tcp", l.Addr().String())
 	if !errors.Is(err, ErrDestinationRefused) {
 		t.Fatalf("got %v", err)
 	}
@@ -61,7 +61,6 @@ func TestSlowHeaderIsCut(t *testing.T) {
 	for _, begin := range []string{"", "GET http://a.example/ HTTP/1.1\r\nX-Slow: "} {
 		c := dialPeer(t, proxy)
 		c.send(begin)
-		// net/http may say 408 first.
 		if _, err := io.ReadAll(c.in); isTimeout(err) {
 			t.Fatalf("%q: still open", begin)
 		}
@@ -220,7 +219,7 @@ func TestAccessLogHoldsNoSecret(t *testing.T) {
 	upstream := accept(t, l)
 	upstream.expect("abc")
 	upstream.send("de")
-	client.expect(established + "de")
+	client.expect(established + "\r\n" + "de")
 	must(t, client.Close())
 	must(t, upstream.Close())
 	for _, request := range []string{

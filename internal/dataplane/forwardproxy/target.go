@@ -22,45 +22,61 @@ var (
 	errHostPort       = errors.New("the URL needs a valid host and a port from 1 to 65535")
 )
 
-// connectTarget returns the canonical host:port a CONNECT asks for. It reads the
-// request line itself: net/url would accept and drop a path or userinfo.
-func connectTarget(r *http.Request) (string, error) {
-	address, ok := canonicalAddress(r.RequestURI, "")
-	if !ok {
-		return "", errConnectTarget
-	}
-	return address, nil
+// target is a URL in absolute form, taken apart without decoding anything.
+type target struct {
+	Destination
+	// authority is the value for Host, and path the request target for the destination itself.
+	authority, path string
 }
 
-// forwardTarget returns the canonical host:port of a request in absolute form.
-func forwardTarget(r *http.Request) (string, error) {
-	u := r.URL
-	switch {
-	case strings.HasPrefix(r.RequestURI, "/"), r.RequestURI == "*", u.Scheme == "":
-		return "", errNotAbsolute
-	case u.Scheme != "http":
-		return "", errScheme
-	case u.User != nil:
-		return "", errUserinfo
-	case strings.Contains(r.RequestURI, "#"):
-		return "", errFragment
+func parseTarget(method, uri string) (t target, err error) {
+	scheme, rest, absolute := strings.Cut(uri, "://")
+	end := strings.IndexAny(rest, "/?")
+	if end < 0 {
+		end = len(rest)
 	}
-	address, ok := canonicalAddress(u.Host, "80")
-	if !ok {
-		return "", errHostPort
+	t.authority, t.path = strings.TrimSuffix(rest[:end], ":"), rest[end:]
+	var ok bool
+	switch t.Destination, ok = destination(rest[:end], "80"); {
+	case uri[0] == '/', !strings.Contains(uri, ":"):
+		return t, errNotAbsolute
+	case absolute && !strings.EqualFold(scheme, "http"):
+		return t, errScheme
+	case strings.Contains(t.authority, "@"):
+		return t, errUserinfo
+	case strings.Contains(uri, "#"):
+		return t, errFragment
+	case !ok:
+		return t, errHostPort
+	case t.path == "" && method == http.MethodOptions: // RFC 9112, section 3.2.4
+		t.path = "*"
+	case t.path == "" || t.path[0] == '?':
+		t.path = "/" + t.path
 	}
-	return address, nil
+	return t, nil
 }
 
-// canonicalAddress splits and checks host[:port]. An absent or empty port means
+// ParseHost checks a name or an address without a port, and returns it without brackets.
+func ParseHost(host string) (string, bool) {
+	d, ok := destination(host+":1", "")
+	return d.Host, ok
+}
+
+// sameAs reports whether the value of a Host field names the same host and port.
+func (t *target) sameAs(host string) bool {
+	d, ok := destination(host, "80")
+	return ok && strings.EqualFold(d.Address, t.Address)
+}
+
+// destination splits and checks host[:port]. An absent or empty port means
 // the default; without a default it is an error.
-func canonicalAddress(authority, defaultPort string) (string, bool) {
+func destination(authority, defaultPort string) (Destination, bool) {
 	var host, rest string
 	bracketed := strings.HasPrefix(authority, "[")
 	if bracketed {
 		inner, after, found := strings.Cut(authority[1:], "]")
 		if !found {
-			return "", false
+			return Destination{}, false
 		}
 		host, rest = inner, after
 	} else if i := strings.IndexByte(authority, ':'); i >= 0 {
@@ -70,16 +86,18 @@ func canonicalAddress(authority, defaultPort string) (string, bool) {
 	}
 	port := strings.TrimPrefix(rest, ":")
 	if rest != "" && port == rest {
-		return "", false
+		return Destination{}, false
 	}
 	if port == "" {
 		port = defaultPort
 	}
 	n, err := strconv.ParseUint(port, 10, 16)
 	if err != nil || n == 0 || !validHost(host, bracketed) {
-		return "", false
+		return Destination{}, false
 	}
-	return net.JoinHostPort(host, strconv.FormatUint(n, 10)), true
+	// Host is a part of the new string, so that a tunnel does not keep the whole request head in memory.
+	address := net.JoinHostPort(host, strconv.FormatUint(n, 10))
+	return Destination{Host: strings.TrimPrefix(address, "[")[:len(host)], Address: address}, true
 }
 
 // validHost accepts IPv6 in brackets, without a zone, and otherwise names and
@@ -103,42 +121,4 @@ func validHost(host string, bracketed bool) bool {
 
 func isNameByte(c byte) bool {
 	return c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || c == '-' || c == '.' || c == '_'
-}
-
-// rawPath keeps the path byte for byte where net/url would decode and encode it
-// anew (a path with an escaped slash and a character that needs escaping), and
-// asks "OPTIONS *" of the destination when the URL has no path (RFC 9112
-// §3.2.4). "" leaves it to net/url.
-func rawPath(r *http.Request) string {
-	_, rest, _ := strings.Cut(r.RequestURI, "://")
-	slash := strings.IndexAny(rest, "/?")
-	if slash < 0 {
-		if r.Method == http.MethodOptions {
-			return "*"
-		}
-		return ""
-	}
-	path, _, _ := strings.Cut(rest[slash:], "?")
-	// Opaque that begins with two slashes means an authority to net/url.
-	if strings.HasPrefix(path, "//") {
-		return ""
-	}
-	return path
-}
-
-// lastHop applies Max-Forwards to OPTIONS (RFC 9110 §7.6.2): it counts one hop
-// and reports whether the proxy is where the request ends.
-func lastHop(r *http.Request) bool {
-	if r.Method != http.MethodOptions {
-		return false
-	}
-	n, err := strconv.ParseUint(r.Header.Get("Max-Forwards"), 10, 32)
-	if err != nil {
-		return false
-	}
-	if n == 0 {
-		return true
-	}
-	r.Header.Set("Max-Forwards", strconv.FormatUint(n-1, 10))
-	return false
 }

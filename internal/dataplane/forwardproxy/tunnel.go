@@ -1,71 +1,69 @@
 package forwardproxy
 
 import (
-	"context"
 	"errors"
-	"io"
-	"net"
-	"sync"
+	"net/http"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
 )
 
-// relay copies both ways until both have ended, one has failed, nothing moved
-// for the idle timeout, or the server is killed. Each end of stream is passed on
-// as a half-close. It returns the bytes sent to the destination and to the
-// client; both connections are closed then.
-func (s *Server) relay(client, upstream net.Conn, early []byte) (up, down int64) {
-	closeBoth := sync.OnceFunc(func() {
-		_ = client.Close()
-		_ = upstream.Close()
-	})
-	defer closeBoth()
-	defer context.AfterFunc(s.killed, closeBoth)()
-	idle := watchIdle(s.cfg.Clock, s.cfg.IdleTimeout, closeBoth)
-	defer idle.stop()
+const established = "HTTP/1.1 200 Connection established\r\n"
 
-	var other sync.WaitGroup
-	other.Go(func() {
-		n, err := upstream.Write(early)
-		up = int64(n)
-		if err != nil {
-			closeBoth()
-			return
-		}
-		moved, ok := s.pump(upstream, client, idle)
-		up += moved
-		if !ok {
-			closeBoth()
-		}
-	})
-	down, ok := s.pump(client, upstream, idle)
+// connect opens a tunnel. Bytes that the client has sent early stay in its buffer until then.
+func (x *exchange) connect() next {
+	// After a rejected CONNECT, early bytes must not be read as a request (RFC 9931).
+	x.request.Close = true
+	d, ok := destination(x.request.Target, "")
 	if !ok {
-		closeBoth()
+		return x.refuse(badRequest(errConnectTarget))
 	}
-	other.Wait()
-	return up, down
+	x.rec.method, x.rec.destination, d.Tunnel = http.MethodConnect, d.Address, true
+	// Content of a CONNECT has no meaning (RFC 9110 §9.3.6); if it were taken
+	// for the tunnel's first bytes, two hops could disagree on where it begins.
+	if x.request.Length != 0 {
+		return x.refuse(badRequest(errConnectContent))
+	}
+	hop, f := x.dial(d)
+	if f != nil {
+		return x.refuse(f)
+	}
+	x.answered(http.StatusOK, nil)
+	x.out = append(append(append(x.out[:0], established...), hop.ResponseFields...), "\r\n"...)
+	if _, err := x.Write(x.out); err != nil {
+		return closeNow
+	}
+	return startTunnel
 }
 
-// pump copies one direction and reports whether it ended in order: the source
-// said so and the destination of the bytes was told.
-func (s *Server) pump(dst, src net.Conn, idle *idleWatch) (moved int64, ok bool) {
-	buf := s.buffer()
-	defer s.buffers.Put(buf)
-	for {
-		n, readErr := src.Read(*buf)
-		if n > 0 {
-			idle.touch()
-			written, err := dst.Write((*buf)[:n])
-			moved += int64(written)
-			if err != nil {
-				return moved, false
-			}
-			// A slow reader may have held the write for long.
-			idle.touch()
-		}
-		switch {
-		case errors.Is(readErr, io.EOF):
-			return moved, closeWrite(dst)
-		case readErr != nil:
-			return moved, false
-		}
+// tunnel relays both directions until both have ended, and then closes the connection. It uses new goroutines because the stack of
+// the calling one has grown, and an idle tunnel would keep it.
+func (c *conn) tunnel() {
+	c.directions.Store(2)
+	hop := c.hop
+	go c.pump(hop, c.Conn, (*sent)(c))
+	go c.pump(c.Conn, hop, (*received)(c))
+}
+
+// pump copies one direction and passes its end on as a half-close.
+func (c *conn) pump(dst, src *wire.Conn, m wire.Meter) {
+	c.endDirection(dst, src, wire.Copy(dst, src, wire.All, m))
+}
+
+func (c *conn) endDirection(dst, src *wire.Conn, err error) {
+	switch {
+	case c.directions.Load() == 1: // closing passes the end on
+	case err == nil && dst.CloseWrite():
+	case isWriteError(err): // dst may have sent its last bytes before it closed, and the other direction still delivers them
+	default:
+		dst.Cut()
+		src.Cut()
 	}
+	if c.directions.Add(-1) == 0 {
+		c.close(closeNow)
+	}
+}
+
+func isWriteError(err error) bool {
+	_, is := errors.AsType[*wire.WriteError](err)
+	return is
 }

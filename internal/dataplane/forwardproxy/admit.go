@@ -1,0 +1,121 @@
+package forwardproxy
+
+import (
+	"io"
+	"net"
+	"net/netip"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
+)
+
+const (
+	// lingerTime and maxLingerBytes bound how much is read and dropped before a connection is closed. With unread data, closing
+	// resets the connection, and the client may lose the response.
+	lingerTime     = time.Second
+	maxLingerBytes = 256 << 10
+	// maxRefusals bounds the rejected connections that are being responded to. Further ones are only closed.
+	maxRefusals = 64
+	// anonymousGrace is how long a connection has to authenticate before a newer one can displace it.
+	anonymousGrace = time.Second
+)
+
+// admit starts serving a new connection, or rejects it. It blocks while too many are about to authenticate.
+func (s *Server) admit(socket net.Conn) {
+	c := &conn{Conn: wire.New(socket), server: s}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !clientAllowed(s.cfg.AllowClients, socket.RemoteAddr()) {
+		s.turnAway(c.Conn, clientNotAllowed)
+		return
+	}
+	s.makeRoom()
+	switch {
+	case s.killed.Err() != nil:
+		c.Cut()
+	case len(s.conns) >= s.cfg.MaxConnections:
+		s.turnAway(c.Conn, s.cfg.Overloaded)
+	default:
+		s.conns[c] = struct{}{}
+		if s.cfg.MaxAnonymous > 0 {
+			c.anonymous, c.displaceable = s.anonymous.PushBack(c), deadline(anonymousGrace)
+		}
+		s.running.Add(1)
+		go c.serve()
+	}
+}
+
+// makeRoom closes the oldest anonymous connection if there are too many. A burst of real clients is not cut: until the grace of the
+// oldest has passed, new connections wait in the kernel's queue. s.mu is held, and released while waiting.
+func (s *Server) makeRoom() {
+	for s.cfg.MaxAnonymous > 0 && s.anonymous.Len() >= s.cfg.MaxAnonymous {
+		oldest, _ := s.anonymous.Front().Value.(*conn)
+		if wait := time.Until(oldest.displaceable); wait > 0 && s.killed.Err() == nil {
+			s.mu.Unlock()
+			s.pause(wait, s.anonymousLeft)
+			s.mu.Lock()
+			continue
+		}
+		s.anonymous.Remove(oldest.anonymous)
+		oldest.Cut()
+	}
+}
+
+// identified takes c off the list of anonymous connections. Only the goroutine that serves c calls it.
+func (s *Server) identified(c *conn) {
+	if c.anonymous == nil {
+		return
+	}
+	s.mu.Lock()
+	s.anonymous.Remove(c.anonymous)
+	c.anonymous = nil
+	s.mu.Unlock()
+	select {
+	case s.anonymousLeft <- struct{}{}:
+	default:
+	}
+}
+
+func (s *Server) forget(c *conn) {
+	s.identified(c)
+	s.mu.Lock()
+	delete(s.conns, c)
+	s.mu.Unlock()
+	s.running.Done()
+}
+
+func clientAllowed(allow []netip.Prefix, remote net.Addr) bool {
+	if len(allow) == 0 {
+		return true
+	}
+	tcp, ok := remote.(*net.TCPAddr)
+	return ok && containsAddr(allow, tcp.AddrPort().Addr())
+}
+
+// turnAway responds without reading a request first. s.mu is held.
+func (s *Server) turnAway(c *wire.Conn, f *Failure) {
+	s.cfg.Observe(f)
+	if s.refusals >= maxRefusals {
+		c.Cut()
+		return
+	}
+	s.refusals++
+	s.running.Go(func() {
+		_ = c.SetDeadline(deadline(lingerTime))
+		if _, err := c.Write(s.appendFailure(nil, f, "", connectionClose)); err == nil {
+			linger(c)
+		}
+		c.Cut()
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.refusals--
+	})
+}
+
+// linger ends the sending half and gives the client time to read the response.
+func linger(c *wire.Conn) {
+	_ = c.SetDeadline(deadline(lingerTime))
+	if c.CloseWrite() {
+		_, _ = io.CopyN(io.Discard, c, maxLingerBytes)
+	}
+}

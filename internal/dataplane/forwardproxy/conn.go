@@ -1,0 +1,223 @@
+package forwardproxy
+
+import (
+	"container/list"
+	"fmt"
+	"net/http"
+	"runtime/debug"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
+)
+
+// answerTime is how long a client whose connection was aborted may take to receive the reason.
+const answerTime = time.Second
+
+// conn is one client connection.
+type conn struct {
+	*wire.Conn
+	server *Server
+	// anonymous is its entry in server.anonymous until it has authenticated.
+	anonymous    *list.Element
+	displaceable time.Time
+	// waiting is true between two requests.
+	waiting atomic.Bool
+	idle    idleWatch
+
+	// route and rec belong to the current tunnel or request.
+	route Route
+	rec   record
+	// directions counts the directions of a tunnel that have not ended.
+	directions atomic.Int32
+
+	mu sync.Mutex
+	// hop is the current connection towards the destination, and aborted the reason for which abort was called.
+	hop     *wire.Conn
+	aborted *Failure
+}
+
+// next is what happens to a connection after a request.
+type next uint8
+
+const (
+	closeNow next = iota
+	// closeGently is for a client that may still be sending.
+	closeGently
+	keepAlive
+	startTunnel
+)
+
+// serve handles requests until the connection ends or becomes a tunnel.
+func (c *conn) serve() {
+	then := closeNow
+	defer func() {
+		// A fault that one client's input triggers must not end the connections of all others.
+		if v := recover(); v != nil {
+			c.server.cfg.Log.Error(nil, "panic while serving a connection", "panic", fmt.Sprintf("%T", v), "stack", string(debug.Stack()))
+			then = closeNow
+		}
+		if then == startTunnel {
+			c.tunnel()
+		} else {
+			c.close(then)
+		}
+	}()
+	_ = c.SetDeadline(deadline(c.server.cfg.HeaderTimeout))
+	if c.Fill() != nil {
+		return
+	}
+	if c.server.cfg.SOCKS5 && c.Buffered()[0] == socksVersion {
+		then = c.socks()
+		return
+	}
+	for then = c.request(true); then == keepAlive; then = c.request(!http1.Complete(c.Buffered())) {
+		if !c.awaitRequest() {
+			then = closeNow
+			return
+		}
+	}
+}
+
+// awaitRequest waits for the first byte of another request. The idle watch bounds the wait.
+func (c *conn) awaitRequest() bool {
+	c.waiting.Store(true)
+	defer c.waiting.Store(false)
+	if c.server.closing.Load() || len(c.Buffered()) == 0 && c.Fill() != nil {
+		return false
+	}
+	c.idle.touch()
+	return true
+}
+
+// request handles one HTTP request. timed applies the header timeout, which a head that has arrived whole does not need.
+func (c *conn) request(timed bool) next {
+	x := newExchange(c)
+	defer x.recycle()
+	if timed && c.idle.started() { // serve has set the deadline of the first request
+		_ = c.SetReadDeadline(deadline(c.server.cfg.HeaderTimeout))
+	}
+	err := x.request.ReadRequest(c.Conn, c.server.cfg.MaxHeaderBytes)
+	if err != nil && !malformed(err) {
+		return closeNow
+	}
+	if err != nil {
+		c.begin("")
+		x.request = http1.Head{Close: true}
+		return x.refuse(badRequest(err))
+	}
+	c.begin(x.request.Method)
+	if f := c.authenticate(parseProxyAuthorization(&x.request)); f != nil {
+		x.request.Close = true // idle connections without credentials would take the slots of those with them
+		return x.refuse(f)
+	}
+	if timed {
+		c.clearDeadline()
+	}
+	if x.request.Method == http.MethodConnect {
+		return x.connect()
+	}
+	return x.forward()
+}
+
+func (c *conn) authenticate(username, password string, ok bool) (f *Failure) {
+	if c.route, f = c.server.cfg.Backend.Admit(username, password, ok); f != nil {
+		c.route = nil
+		return f
+	}
+	c.server.identified(c)
+	return nil
+}
+
+// clearDeadline leaves it to the idle watch to bound the connection.
+func (c *conn) clearDeadline() {
+	if !c.idle.started() {
+		c.idle.start(c.server.cfg.Clock, c.server.cfg.IdleTimeout, c)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.aborted == nil {
+		_ = c.SetDeadline(time.Time{})
+	}
+}
+
+// dial asks the route for a hop. The route bounds the time that this takes.
+func (c *conn) dial(d Destination) (Hop, *Failure) {
+	c.idle.suspend()
+	hop, f := c.route.Dial(c.server.killed, d)
+	c.idle.touch()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.hop = hop.Conn; c.aborted != nil {
+		return hop, c.aborted
+	}
+	return hop, f
+}
+
+func (c *conn) onIdle() { c.abort(noResponse) }
+
+// abort makes everything that the connection waits for fail soon. It does not block.
+func (c *conn) abort(why *Failure) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.aborted == nil {
+		c.aborted = why
+	}
+	_, _ = c.SetReadDeadline(deadline(0)), c.SetWriteDeadline(deadline(answerTime))
+	if c.hop != nil {
+		c.hop.Cut()
+	}
+}
+
+// dropHop detaches the hop, and returns it if keep is set and it is still usable. Otherwise it closes it.
+func (c *conn) dropHop(keep bool) (idle *wire.Conn, aborted *Failure) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if idle, c.hop = c.hop, nil; idle != nil && (!keep || c.aborted != nil) {
+		idle.Cut()
+		idle = nil
+	}
+	return idle, c.aborted
+}
+
+// finish ends the current request or tunnel, if there is one.
+func (c *conn) finish(keepHop bool) {
+	idle, _ := c.dropHop(keepHop)
+	c.logRequest()
+	if c.route != nil {
+		c.route.Close(idle)
+		c.route = nil
+	}
+}
+
+func (c *conn) close(how next) {
+	c.finish(false)
+	c.idle.stop()
+	if how == closeGently {
+		linger(c.Conn)
+	}
+	_ = c.Close()
+	c.server.forget(c)
+}
+
+// sent and received count the content that a connection moves in each direction.
+type (
+	sent     conn
+	received conn
+)
+
+// Moved implements wire.Meter.
+func (m *sent) Moved(n int) {
+	m.rec.up.Add(int64(n))
+	m.route.Count(n, 0)
+	m.idle.touch()
+}
+
+// Moved implements wire.Meter.
+func (m *received) Moved(n int) {
+	m.rec.down.Add(int64(n))
+	m.route.Count(0, n)
+	m.idle.touch()
+}

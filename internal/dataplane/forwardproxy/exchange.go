@@ -1,0 +1,75 @@
+package forwardproxy
+
+import (
+	"sync"
+	"sync/atomic"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
+)
+
+const (
+	connectionClose     = "Connection: close\r\n"
+	connectionKeepAlive = "Connection: keep-alive\r\n"
+)
+
+// exchange is the working memory of one HTTP request. It is pooled, so idle connections and tunnels hold none.
+type exchange struct {
+	*conn
+	request, response http1.Head
+	out               []byte
+
+	// bodyRead says that nothing of the request is left to read from the client.
+	bodyRead atomic.Bool
+	// uploaded receives the result of the goroutine that streams the request body. It is nil if there is none.
+	uploaded chan error
+}
+
+var exchanges = sync.Pool{New: func() any { return new(exchange) }}
+
+func newExchange(c *conn) *exchange {
+	x, _ := exchanges.Get().(*exchange)
+	x.conn = c
+	x.bodyRead.Store(false)
+	return x
+}
+
+func (x *exchange) recycle() {
+	if x.uploaded == nil && cap(x.out) <= 2*wire.BufferSize {
+		x.conn = nil
+		exchanges.Put(x)
+	}
+}
+
+// connection decides whether the client's connection carries another request, and returns the field that says so.
+func (x *exchange) connection() (field string, then next) {
+	unread := x.request.Length != 0 && !x.bodyRead.Load() // it must not be taken for the next request
+	switch {
+	case unread:
+		return connectionClose, closeGently
+	case x.request.Close, x.server.closing.Load():
+		return connectionClose, closeNow
+	case x.request.HTTP10:
+		return connectionKeepAlive, keepAlive
+	}
+	return "", keepAlive
+}
+
+// refuse responds with f and ends the request.
+func (x *exchange) refuse(f *Failure) next {
+	if _, aborted := x.dropHop(false); aborted != nil {
+		x.request.Close = true
+	}
+	field, then := x.connection()
+	x.answered(f.Status, f)
+	x.rec.down.Add(int64(len(f.Text) + 1))
+	x.finish(false)
+	x.out = x.server.appendFailure(x.out[:0], f, x.request.Method, field)
+	if _, err := x.Write(x.out); err != nil {
+		return closeNow
+	}
+	if then == closeNow {
+		return closeGently
+	}
+	return then
+}

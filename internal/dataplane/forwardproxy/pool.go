@@ -1,0 +1,108 @@
+package forwardproxy
+
+import (
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
+)
+
+// Pool keeps idle connections for the next plain request. It is safe for concurrent use and does not block.
+type Pool struct {
+	most, mostPerKey int
+	timeout          time.Duration
+
+	mu     sync.Mutex
+	idle   map[string][]idleConn // the most recently used is last
+	count  int
+	timer  *time.Timer // nil while no sweep is due
+	closed bool
+}
+
+type idleConn struct {
+	conn    *wire.Conn
+	expires time.Time
+}
+
+// NewPool returns a pool that keeps at most the given numbers of connections, each for timeout.
+func NewPool(most, mostPerKey int, timeout time.Duration) *Pool {
+	return &Pool{most: most, mostPerKey: mostPerKey, timeout: timeout, idle: map[string][]idleConn{}}
+}
+
+// Get returns a connection that its peer has not closed, or nil.
+func (p *Pool) Get(key string) *wire.Conn {
+	for {
+		c := p.take(key)
+		if c == nil || c.Quiet() {
+			return c
+		}
+		c.Cut()
+	}
+}
+
+func (p *Pool) take(key string) *wire.Conn {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	conns := p.idle[key]
+	last := len(conns) - 1
+	if last < 0 {
+		return nil
+	}
+	c := conns[last].conn
+	p.count--
+	p.set(key, slices.Delete(conns, last, last+1))
+	return c
+}
+
+func (p *Pool) set(key string, conns []idleConn) {
+	if len(conns) == 0 {
+		delete(p.idle, key)
+	} else {
+		p.idle[key] = conns
+	}
+}
+
+// Put keeps c, or closes it if the pool is full.
+func (p *Pool) Put(key string, c *wire.Conn) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	conns := p.idle[key]
+	if p.closed || p.count >= p.most || len(conns) >= p.mostPerKey {
+		c.Cut()
+		return
+	}
+	p.idle[key] = append(conns, idleConn{c, deadline(p.timeout)})
+	if p.count++; p.timer == nil {
+		p.timer = time.AfterFunc(p.timeout/4, p.sweep)
+	}
+}
+
+// sweep closes the connections that would expire before the next sweep.
+func (p *Pool) sweep() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	next := deadline(p.timeout / 4)
+	for key, conns := range p.idle {
+		n := 0
+		for ; n < len(conns) && (p.closed || conns[n].expires.Before(next)); n++ {
+			conns[n].conn.Cut()
+		}
+		p.count -= n
+		p.set(key, slices.Delete(conns, 0, n))
+	}
+	if p.timer != nil {
+		p.timer.Stop()
+	}
+	if p.timer = nil; p.count > 0 {
+		p.timer = time.AfterFunc(p.timeout/4, p.sweep)
+	}
+}
+
+// Close closes all connections, and those that are put later.
+func (p *Pool) Close() {
+	p.mu.Lock()
+	p.closed = true
+	p.mu.Unlock()
+	p.sweep()
+}

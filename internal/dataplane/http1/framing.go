@@ -1,0 +1,97 @@
+package http1
+
+import (
+	"strconv"
+	"strings"
+)
+
+// maxConnectionOptions bounds the names in Connection fields, each of which is compared with every field.
+const maxConnectionOptions = 64
+
+// interpret sets Length and Close from the fields, and marks those that Connection names as hop-by-hop.
+func (h *Head) interpret(request bool) error {
+	h.Length = UntilClose
+	hosts, options, keepAlive := 0, 0, false
+	for i := range h.Fields {
+		switch f := &h.Fields[i]; f.Kind {
+		case Host:
+			hosts++
+		case Framing:
+			if err := h.frame(f); err != nil {
+				return err
+			}
+		case Connection:
+			for option := range strings.SplitSeq(f.Value, ",") {
+				if options++; options > maxConnectionOptions {
+					return ErrTooLarge
+				}
+				option = trim(option)
+				h.Close = h.Close || strings.EqualFold(option, "close")
+				keepAlive = keepAlive || strings.EqualFold(option, "keep-alive")
+				h.markHopByHop(option)
+			}
+		default:
+		}
+	}
+	if request && hosts > 1 {
+		return ErrMalformed
+	}
+	if request && h.Length == UntilClose {
+		h.Length = 0
+	}
+	h.Close = h.Close || h.HTTP10 && !keepAlive
+	return nil
+}
+
+// markHopByHop leaves Host and the framing field alone: without them, the next hop would read another message.
+func (h *Head) markHopByHop(name string) {
+	for i := range h.Fields {
+		if f := &h.Fields[i]; f.Kind == EndToEnd && f.Is(name) {
+			f.Kind = HopByHop
+		}
+	}
+}
+
+// frame takes the length from f. A length may be repeated, and is then forwarded once.
+func (h *Head) frame(f *Field) error {
+	first := h.Length == UntilClose
+	if f.Is("Transfer-Encoding") {
+		if !first || h.HTTP10 || !f.is("chunked") {
+			return ErrFraming
+		}
+		h.Length = Chunked
+		return nil
+	}
+	for item := range strings.SplitSeq(f.Value, ",") {
+		n, err := strconv.ParseUint(trim(item), 10, 62)
+		length := int64(n) //nolint:gosec // it has 62 bits
+		if err != nil || h.Length != UntilClose && h.Length != length {
+			return ErrFraming
+		}
+		h.Length = length
+	}
+	if !first {
+		f.Kind = HopByHop
+	} else if strings.Contains(f.Value, ",") {
+		f.SetValue(strconv.FormatInt(h.Length, 10))
+	}
+	return nil
+}
+
+// is compares the value with an ASCII token. The lengths are compared because EqualFold takes the Kelvin sign for a k.
+func (f *Field) is(token string) bool {
+	return len(f.Value) == len(token) && strings.EqualFold(f.Value, token)
+}
+
+func (h *Head) interpretResponse(method string) error {
+	if err := h.interpret(false); err != nil {
+		return err
+	}
+	if method == "HEAD" || h.Status < 200 || h.Status == 204 || h.Status == 304 {
+		// A peer that announces a body where none is allowed may also send it, in place of the next response.
+		h.Close = h.Close || h.Status == 204 && h.Length != 0 && h.Length != UntilClose
+		h.Length = 0
+	}
+	h.Close = h.Close || h.Length == UntilClose
+	return nil
+}

@@ -1,0 +1,178 @@
+// Package http1 parses and forwards HTTP/1 messages without changing them. net/http cannot do that: it sorts and re-cases fields,
+// and it rejects request targets such as /sale-50%-off.
+//
+// The parser accepts what is unambiguous, such as bare line feeds and folded lines, and writes it out in the standard form. It
+// rejects every message whose length two programs could read differently.
+package http1
+
+import (
+	"bytes"
+	"errors"
+	"strconv"
+	"strings"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
+)
+
+// Errors of parsing. Their texts never repeat the input.
+var (
+	ErrMalformed = errors.New("the message is not valid HTTP/1.1")
+	ErrFraming   = errors.New("the length of the message is invalid or ambiguous")
+	ErrTooLarge  = errors.New("the header is too large")
+)
+
+// Values of Head.Length for bodies whose length is not known in advance.
+const (
+	Chunked    = -1
+	UntilClose = -2
+)
+
+// Head is the start line and the header fields of a request or response. A Head can be reused for the next message.
+type Head struct {
+	// Method and Target are set in requests.
+	Method, Target string
+	// Status and Reason are set in responses.
+	Status int
+	Reason string
+	// HTTP10 says that the sender speaks HTTP/1.0.
+	HTTP10 bool
+	Fields []Field
+	// Length is the number of bytes in the body, Chunked or UntilClose.
+	Length int64
+	// Close says that the connection cannot carry another message.
+	Close bool
+	// Size is the number of bytes that the head took.
+	Size int
+}
+
+// ReadRequest reads a request head of at most limit bytes. It returns one of the errors above, or the connection's.
+func (h *Head) ReadRequest(c *wire.Conn, limit int) error {
+	text, err := readHead(c, limit, plausibleRequest)
+	if err != nil {
+		return err
+	}
+	line, rest := cutLine(strings.TrimLeft(text, "\r\n"))
+	*h = Head{Fields: h.Fields[:0], Size: len(text)}
+	if !h.parseRequestLine(line) {
+		return ErrMalformed
+	}
+	if h.Fields, err = parseFields(h.Fields, rest, true); err != nil {
+		return err
+	}
+	return h.interpret(true)
+}
+
+// ReadResponse reads the head of one response, which can be an interim one, to a request with the given method.
+func (h *Head) ReadResponse(c *wire.Conn, method string, limit int) error {
+	text, err := readHead(c, limit, plausibleResponse)
+	if err != nil {
+		return err
+	}
+	line, rest := cutLine(strings.TrimLeft(text, "\r\n"))
+	*h = Head{Fields: h.Fields[:0], Size: len(text)}
+	if !h.parseStatusLine(line) {
+		return ErrMalformed
+	}
+	if h.Fields, err = parseFields(h.Fields, rest, false); err != nil {
+		return err
+	}
+	if method == "CONNECT" && h.Status/100 == 2 {
+		return nil // the tunnel follows, whatever the fields say (RFC 9110, section 9.3.6)
+	}
+	return h.interpretResponse(method)
+}
+
+// Interim reports whether another response to the same request follows.
+func (h *Head) Interim() bool { return h.Status < 200 && h.Status != 101 }
+
+// Complete reports whether data contains a whole head.
+func Complete(data []byte) bool { return headEnd(bytes.TrimLeft(data, "\r\n"), 0) > 0 }
+
+// headEnd returns the position after the first empty line, or 0. It looks only at line feeds from position from on.
+func headEnd(data []byte, from int) int {
+	for {
+		i := bytes.IndexByte(data[from:], '\n')
+		if i < 0 {
+			return 0
+		}
+		from += i + 1
+		if before := data[:from-1]; bytes.HasSuffix(before, []byte("\n")) || bytes.HasSuffix(before, []byte("\n\r")) {
+			return from
+		}
+	}
+}
+
+// readHead returns the text up to and including the first empty line after the start line. It fails as soon as the data is not
+// plausible, so that a peer that speaks another protocol does not have to wait for a timeout.
+func readHead(c *wire.Conn, limit int, plausible func([]byte) bool) (string, error) {
+	const (
+		maxBlank = 8   // line breaks may precede a message (RFC 9112, section 2.2)
+		checked  = 512 // bounds the work for a peer that sends one byte at a time
+	)
+	for scanned := 0; ; {
+		data := c.Buffered()
+		message := bytes.TrimLeft(data, "\r\n")
+		blank := len(data) - len(message)
+		end := headEnd(message, scanned)
+		switch {
+		case blank > maxBlank:
+			return "", ErrMalformed
+		case end > 0 && blank+end <= limit:
+			text := string(data[:blank+end])
+			c.Discard(len(text))
+			return text, nil
+		case len(data) >= limit:
+			return "", ErrTooLarge
+		case len(message) > 0 && scanned < checked && !plausible(message):
+			return "", ErrMalformed
+		}
+		scanned = len(message)
+		if err := c.Fill(); err != nil {
+			return "", err
+		}
+	}
+}
+
+func plausibleRequest(data []byte) bool {
+	line, _, complete := bytes.Cut(data, []byte("\n"))
+	if complete {
+		return new(Head).parseRequestLine(strings.TrimSuffix(string(line), "\r"))
+	}
+	return tokenByte[data[0]]
+}
+
+func plausibleResponse(data []byte) bool {
+	const prefix = "HTTP/1."
+	return strings.HasPrefix(prefix, string(data[:min(len(data), len(prefix))]))
+}
+
+func cutLine(text string) (line, rest string) {
+	line, rest, _ = strings.Cut(text, "\n")
+	return strings.TrimSuffix(line, "\r"), rest
+}
+
+func (h *Head) parseRequestLine(line string) bool {
+	method, rest, _ := strings.Cut(line, " ")
+	target, version, _ := strings.Cut(strings.TrimLeft(rest, " "), " ")
+	for i := range len(target) {
+		if target[i] < ' ' || target[i] == 0x7f {
+			return false
+		}
+	}
+	h.Method, h.Target = method, target
+	return isToken(method) && target != "" && h.parseVersion(strings.Trim(version, " "))
+}
+
+func (h *Head) parseStatusLine(line string) bool {
+	version, rest, _ := strings.Cut(line, " ")
+	code, reason, _ := strings.Cut(strings.TrimLeft(rest, " "), " ")
+	status, err := strconv.Atoi(code)
+	h.Status, h.Reason = status, reason
+	return err == nil && len(code) == 3 && status >= 100 && safe(reason) && h.parseVersion(version)
+}
+
+func (h *Head) parseVersion(version string) bool {
+	minor, ok := strings.CutPrefix(version, "HTTP/1.")
+	h.HTTP10 = minor == "0"
+	return ok && len(minor) == 1 && minor[0] >= '0' && minor[0] <= '9'
+}

@@ -1,0 +1,191 @@
+// Package wire reads, writes and copies connections cheaply. A connection holds a buffer only while it has unread data, so an idle
+// tunnel costs almost no memory, and bulk transfers between TCP sockets stay in the kernel on Linux.
+package wire
+
+import (
+	"crypto/tls"
+	"errors"
+	"io"
+	"net"
+	"os"
+	"sync"
+	"syscall"
+)
+
+// BufferSize is the most that one read returns, unless a caller lets unread data accumulate.
+const BufferSize = 32 << 10
+
+var buffers = sync.Pool{New: func() any { return new([BufferSize]byte) }}
+
+// Conn is a buffered connection. One goroutine may read while another writes. Any goroutine may close it or set deadlines.
+type Conn struct {
+	net.Conn
+	// raw is nil unless the connection is plain TCP.
+	raw syscall.RawConn
+	// buf[start:] is unread. buf is nil when nothing is.
+	buf   []byte
+	start int
+
+	// The callbacks of raw and their results are kept here, because a closure would be allocated for each call.
+	onReadable, onWritable func(fd uintptr) bool
+	readErr, writeErr      error
+	unwritten              []byte
+}
+
+// New wraps c.
+func New(c net.Conn) *Conn {
+	w := &Conn{Conn: c}
+	if tcp, ok := c.(*net.TCPConn); ok {
+		w.raw, _ = tcp.SyscallConn() // it fails only for a nil connection
+		w.onReadable, w.onWritable = w.tryRead, w.tryWrite
+	}
+	return w
+}
+
+// Buffered returns the unread data. It is valid until the next call of Discard, Fill or Read.
+func (c *Conn) Buffered() []byte { return c.buf[c.start:] }
+
+// Discard drops the first n bytes of Buffered.
+func (c *Conn) Discard(n int) {
+	if c.start += n; c.start < len(c.buf) {
+		return
+	}
+	if cap(c.buf) == BufferSize {
+		buffers.Put((*[BufferSize]byte)(c.buf[:BufferSize]))
+	}
+	c.buf, c.start = nil, 0
+}
+
+// Fill blocks until it has added at least one byte to Buffered. The buffer grows as needed, so callers must bound it.
+func (c *Conn) Fill() error {
+	if c.raw != nil {
+		if err := c.raw.Read(c.onReadable); err != nil {
+			return err
+		}
+		return c.readErr
+	}
+	n, err := io.ReadAtLeast(c.Conn, c.space(), 1)
+	c.filled(n)
+	return err
+}
+
+// Peek blocks until n bytes are buffered, and returns them.
+func (c *Conn) Peek(n int) ([]byte, error) {
+	for len(c.Buffered()) < n {
+		if err := c.Fill(); err != nil {
+			return nil, err
+		}
+	}
+	return c.Buffered()[:n], nil
+}
+
+// space returns room for more data.
+func (c *Conn) space() []byte {
+	switch {
+	case c.buf == nil:
+		c.buf = buffers.Get().(*[BufferSize]byte)[:0] //nolint:forcetypeassert // the pool holds nothing else
+	case c.start > 0:
+		c.buf, c.start = c.buf[:copy(c.buf, c.buf[c.start:])], 0
+	case len(c.buf) == cap(c.buf):
+		c.buf = append(make([]byte, 0, 2*cap(c.buf)), c.buf...)
+	}
+	return c.buf[len(c.buf):cap(c.buf)]
+}
+
+func (c *Conn) filled(n int) {
+	c.buf = c.buf[:len(c.buf)+n]
+	c.Discard(0)
+}
+
+func (c *Conn) tryRead(fd uintptr) (done bool) {
+	n, errno := read(fd, c.space())
+	c.filled(n)
+	switch {
+	case errno == syscall.EAGAIN:
+		return false
+	case errno != 0:
+		c.readErr = os.NewSyscallError("read", errno)
+	case n == 0:
+		c.readErr = io.EOF
+	default:
+		c.readErr = nil
+	}
+	return true
+}
+
+// Read implements io.Reader.
+func (c *Conn) Read(p []byte) (int, error) {
+	if c.buf == nil {
+		return c.Conn.Read(p)
+	}
+	n := copy(p, c.Buffered())
+	c.Discard(n)
+	return n, nil
+}
+
+// Write implements io.Writer.
+func (c *Conn) Write(p []byte) (int, error) {
+	if c.raw == nil {
+		return c.Conn.Write(p)
+	}
+	c.unwritten, c.writeErr = p, nil
+	err := c.raw.Write(c.onWritable)
+	if err == nil {
+		err = c.writeErr
+	}
+	n := len(p) - len(c.unwritten)
+	c.unwritten = nil
+	return n, err
+}
+
+func (c *Conn) tryWrite(fd uintptr) (done bool) {
+	for len(c.unwritten) > 0 {
+		n, errno := write(fd, c.unwritten)
+		if errno == syscall.EAGAIN {
+			return false
+		}
+		if errno != 0 {
+			c.writeErr = os.NewSyscallError("write", errno)
+			break
+		}
+		c.unwritten = c.unwritten[n:]
+	}
+	return true
+}
+
+// CloseWrite ends the sending half, and reports whether the connection has one. If the connection is already broken, the next
+// read says so.
+func (c *Conn) CloseWrite() bool {
+	half, ok := c.Conn.(interface{ CloseWrite() error })
+	return ok && !errors.Is(half.CloseWrite(), errors.ErrUnsupported)
+}
+
+// socket returns the connection below any TLS.
+func (c *Conn) socket() net.Conn {
+	if secure, ok := c.Conn.(*tls.Conn); ok {
+		return secure.NetConn()
+	}
+	return c.Conn
+}
+
+// Cut closes the connection without blocking. Close can block while it sends a TLS alert.
+func (c *Conn) Cut() { _ = c.socket().Close() }
+
+// Reset closes the connection so that the peer gets an error and not a regular end of the stream.
+func (c *Conn) Reset() {
+	if tcp, ok := c.socket().(*net.TCPConn); ok {
+		_ = tcp.SetLinger(0)
+	}
+	c.Cut()
+}
+
+// Quiet reports without blocking whether the peer has neither sent anything nor closed the connection.
+func (c *Conn) Quiet() bool {
+	tcp, ok := c.socket().(*net.TCPConn)
+	if c.buf != nil || !ok {
+		return c.buf == nil
+	}
+	raw, err := tcp.SyscallConn()
+	quiet := false
+	return err == nil && raw.Control(func(fd uintptr) { quiet = peek(fd) == syscall.EAGAIN }) == nil && quiet
+}

@@ -1,0 +1,63 @@
+package wire
+
+import (
+	"errors"
+	"io"
+	"math"
+)
+
+// All makes Copy continue until the end of the stream.
+const All = math.MaxInt64
+
+// bulkRead is the size of a read from which the rest of a transfer is worth splicing.
+const bulkRead = BufferSize / 2
+
+// WriteError says that a copy failed at its destination.
+type WriteError struct{ Err error }
+
+func (e *WriteError) Error() string { return e.Err.Error() }
+func (e *WriteError) Unwrap() error { return e.Err }
+
+// Meter is told how many bytes were written. It must not block.
+type Meter interface{ Moved(n int) }
+
+// Copy writes the next n bytes of src to dst. It returns a *WriteError if dst fails, and io.ErrUnexpectedEOF if src ends early.
+func Copy(dst, src *Conn, n int64, m Meter) error {
+	all := n == All
+	for last := 0; n > 0; n -= int64(last) {
+		var err error
+		spliced := false
+		if last >= bulkRead && src.buf == nil && src.raw != nil && dst.raw != nil {
+			last, spliced, err = splice(dst, src, n, m)
+		}
+		if !spliced {
+			last, err = copyOnce(dst, src, n, m)
+		}
+		switch {
+		case err == nil:
+		case !errors.Is(err, io.EOF):
+			return err
+		case all:
+			return nil
+		default:
+			return io.ErrUnexpectedEOF
+		}
+	}
+	return nil
+}
+
+func copyOnce(dst, src *Conn, limit int64, m Meter) (int, error) {
+	if src.buf == nil {
+		if err := src.Fill(); err != nil {
+			return 0, err
+		}
+	}
+	data := src.Buffered()
+	n, err := dst.Write(data[:min(int64(len(data)), limit)])
+	src.Discard(n)
+	m.Moved(n)
+	if err != nil {
+		return n, &WriteError{err}
+	}
+	return n, nil
+}

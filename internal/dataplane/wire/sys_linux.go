@@ -1,0 +1,138 @@
+package wire
+
+import (
+	"io"
+	"os"
+	"sync"
+	"syscall"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+)
+
+// All descriptors here are non-blocking, so the calls bypass the scheduler. Otherwise it hands the processor to another thread during
+// a write that takes more than 20 µs, and that hand-over costs more than the write.
+
+func transfer(call, fd uintptr, p []byte, flags uintptr) (int, syscall.Errno) {
+	for {
+		n, _, errno := unix.RawSyscall6(call, fd, uintptr(unsafe.Pointer(unsafe.SliceData(p))), uintptr(len(p)), flags, 0, 0) //nolint:gosec // a system call
+		if errno == 0 {
+			return int(n), 0 //nolint:gosec // at most len(p)
+		}
+		if errno != syscall.EINTR {
+			return 0, errno
+		}
+	}
+}
+
+func read(fd uintptr, p []byte) (int, syscall.Errno) { return transfer(unix.SYS_RECVFROM, fd, p, 0) }
+
+func write(fd uintptr, p []byte) (int, syscall.Errno) {
+	return transfer(unix.SYS_SENDTO, fd, p, unix.MSG_NOSIGNAL)
+}
+
+func peek(fd uintptr) syscall.Errno {
+	var b [1]byte
+	_, errno := transfer(unix.SYS_RECVFROM, fd, b[:], unix.MSG_PEEK)
+	return errno
+}
+
+// A pipe is borrowed only while it holds data. io.Copy takes one before it waits, which costs an idle tunnel four descriptors.
+// Linux gives an unprivileged user 64 MiB of pipes, so their number is bounded, and further transfers are copied.
+const (
+	pipeSize = 1 << 20
+	maxPipes = 32
+)
+
+type pipe struct{ r, w int }
+
+var pipes struct {
+	sync.Mutex
+	free []pipe
+	open int
+}
+
+func borrowPipe() (pipe, bool) {
+	pipes.Lock()
+	defer pipes.Unlock()
+	if n := len(pipes.free) - 1; n >= 0 {
+		p := pipes.free[n]
+		pipes.free = pipes.free[:n]
+		return p, true
+	}
+	var fds [2]int
+	if pipes.open == maxPipes || unix.Pipe2(fds[:], unix.O_CLOEXEC|unix.O_NONBLOCK) != nil {
+		return pipe{}, false
+	}
+	_, _ = unix.FcntlInt(uintptr(fds[0]), unix.F_SETPIPE_SZ, pipeSize) //nolint:gosec // a descriptor; a small pipe works too
+	pipes.open++
+	return pipe{fds[0], fds[1]}, true
+}
+
+// giveBack returns an empty pipe to the pool, and closes one that still holds somebody's data.
+func (p pipe) giveBack(empty bool) {
+	pipes.Lock()
+	defer pipes.Unlock()
+	if empty {
+		pipes.free = append(pipes.free, p)
+		return
+	}
+	_, _ = unix.Close(p.r), unix.Close(p.w)
+	pipes.open--
+}
+
+func spliceFD[In, Out int | uintptr](in In, out Out, n int) (int, syscall.Errno) {
+	for {
+		moved, _, errno := unix.RawSyscall6(unix.SYS_SPLICE, uintptr(in), 0, uintptr(out), 0, uintptr(n), unix.SPLICE_F_MOVE|unix.SPLICE_F_NONBLOCK) //nolint:gosec // n is positive
+		if errno == 0 {
+			return int(moved), 0 //nolint:gosec // at most n
+		}
+		if errno != syscall.EINTR {
+			return 0, errno
+		}
+	}
+}
+
+// splice waits for data and moves up to limit bytes through a pipe. ok is false if no pipe is available.
+func splice(dst, src *Conn, limit int64, m Meter) (n int, ok bool, err error) {
+	var p pipe
+	var errno syscall.Errno
+	err = src.raw.Read(func(fd uintptr) bool {
+		if p, ok = borrowPipe(); !ok {
+			return true
+		}
+		if n, errno = spliceFD(fd, p.w, int(min(limit, pipeSize))); n == 0 {
+			p.giveBack(true)
+		}
+		return errno != syscall.EAGAIN
+	})
+	switch {
+	case err != nil:
+		return 0, true, err
+	case !ok:
+		return 0, false, nil
+	case errno != 0:
+		return 0, true, os.NewSyscallError("splice", errno)
+	case n == 0:
+		return 0, true, io.EOF
+	}
+	left := n
+	err = dst.raw.Write(func(fd uintptr) bool {
+		for errno = 0; left > 0 && errno == 0; {
+			var moved int
+			if moved, errno = spliceFD(p.r, fd, left); moved > 0 {
+				left -= moved
+				m.Moved(moved)
+			}
+		}
+		return errno != syscall.EAGAIN
+	})
+	p.giveBack(left == 0)
+	if err == nil && errno != 0 {
+		err = os.NewSyscallError("splice", errno)
+	}
+	if err != nil {
+		return n - left, true, &WriteError{err}
+	}
+	return n, true, nil
+}
