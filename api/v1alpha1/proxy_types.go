@@ -187,6 +187,7 @@ type SecretKeyRef struct {
 }
 
 // Endpoint is the address of an External proxy.
+// +kubebuilder:validation:XValidation:rule="!has(self.tls) || (has(self.scheme) && self.scheme == 'https')",message="tls requires the scheme https",fieldPath=".tls"
 type Endpoint struct {
 	// host is an IPv4 address, an IPv6 address without brackets or zone and not IPv4-mapped, or a DNS name in lower case
 	// without a trailing dot.
@@ -199,11 +200,32 @@ type Endpoint struct {
 	// +kubebuilder:validation:Maximum=65535
 	// +required
 	Port int32 `json:"port"`
-	// scheme is the protocol that clients use to connect to the proxy.
-	// +kubebuilder:validation:Enum=http
+	// scheme is the protocol that clients use to connect to the proxy: http, https (HTTP over TLS to the proxy) or socks5
+	// (the proxy resolves host names). A proxy that carries https:// URLs through CONNECT still has the scheme http.
+	// +kubebuilder:validation:Enum=http;https;socks5
 	// +kubebuilder:default=http
 	// +optional
 	Scheme string `json:"scheme,omitempty"`
+	// tls adjusts how the certificate of an https proxy is verified.
+	// +optional
+	TLS *EndpointTLS `json:"tls,omitempty"`
+}
+
+// EndpointTLS adjusts how the certificate of a proxy is verified.
+// +kubebuilder:validation:XValidation:rule="!has(self.caBundle) || (self.caBundle.matches('^([A-Za-z0-9+/]{4})*([A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$') && self.caBundle.size() / 4 * 3 - (self.caBundle.endsWith('==') ? 2 : (self.caBundle.endsWith('=') ? 1 : 0)) <= 65536)",message="caBundle must be base64 on one line of at most 65536 bytes",fieldPath=".caBundle"
+type EndpointTLS struct {
+	// caBundle contains PEM certificates to trust in addition to the system roots. It may be at most 64 KiB before base64
+	// encoding.
+	// +kubebuilder:validation:Type=string
+	// +kubebuilder:validation:Format=""
+	// +kubebuilder:validation:MaxLength=87384
+	// +optional
+	CABundle []byte `json:"caBundle,omitempty"`
+	// serverName is the name that the certificate must have. Defaults to host.
+	// +kubebuilder:validation:MaxLength=253
+	// +kubebuilder:validation:Pattern=`^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$`
+	// +optional
+	ServerName string `json:"serverName,omitempty"`
 }
 
 // Auth names the credentials that a proxy asks of its clients.

@@ -46,6 +46,10 @@ type ProxyStatus struct {
 	// +kubebuilder:validation:Maximum=65535
 	// +optional
 	Port int32 `json:"port,omitempty"`
+	// scheme is the protocol that clients use at ip and port. It is empty for http.
+	// +kubebuilder:validation:MaxLength=16
+	// +optional
+	Scheme string `json:"scheme,omitempty"`
 	// exitAddress is the source address that target sites see, if the provider reports it or spec.healthCheck.observeExit
 	// is set.
 	// +kubebuilder:validation:MaxLength=64

@@ -169,15 +169,46 @@ spec:
                     type: integer
                   scheme:
                     default: http
-                    description: scheme is the protocol that clients use to connect
-                      to the proxy.
+                    description: |-
+                      scheme is the protocol that clients use to connect to the proxy: http, https (HTTP over TLS to the proxy) or socks5
+                      (the proxy resolves host names). A proxy that carries https:// URLs through CONNECT still has the scheme http.
                     enum:
                     - http
+                    - https
+                    - socks5
                     type: string
+                  tls:
+                    description: tls adjusts how the certificate of an https proxy
+                      is verified.
+                    properties:
+                      caBundle:
+                        description: |-
+                          caBundle contains PEM certificates to trust in addition to the system roots. It may be at most 64 KiB before base64
+                          encoding.
+                        maxLength: 87384
+                        type: string
+                      serverName:
+                        description: serverName is the name that the certificate must
+                          have. Defaults to host.
+                        maxLength: 253
+                        pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                        type: string
+                    type: object
+                    x-kubernetes-validations:
+                    - fieldPath: .caBundle
+                      message: caBundle must be base64 on one line of at most 65536
+                        bytes
+                      rule: '!has(self.caBundle) || (self.caBundle.matches(''^([A-Za-z0-9+/]{4})*([A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$'')
+                        && self.caBundle.size() / 4 * 3 - (self.caBundle.endsWith(''=='')
+                        ? 2 : (self.caBundle.endsWith(''='') ? 1 : 0)) <= 65536)'
                 required:
                 - host
                 - port
                 type: object
+                x-kubernetes-validations:
+                - fieldPath: .tls
+                  message: tls requires the scheme https
+                  rule: '!has(self.tls) || (has(self.scheme) && self.scheme == ''https'')'
               healthCheck:
                 description: healthCheck configures how the proxy is probed. If it
                   is absent, null or empty, the defaults apply.
@@ -645,6 +676,11 @@ spec:
                   --max-replacing rollout slots of its provider and namespace. It is cleared when the new instance is healthy.
                 format: date-time
                 pattern: ^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}[.][0-9]{6}Z$
+                type: string
+              scheme:
+                description: scheme is the protocol that clients use at ip and port.
+                  It is empty for http.
+                maxLength: 16
                 type: string
             type: object
         required:

@@ -47,6 +47,9 @@ func compact(parts *lru.Cache, p *v1alpha1.Proxy) {
 	share(parts, &s.CloudInit)
 	share(parts, &s.HealthCheck)
 	share(parts, &s.Attributes)
+	if s.Endpoint != nil {
+		share(parts, &s.Endpoint.TLS)
+	}
 	intern(&p.APIVersion, &p.Kind, &p.Namespace, &s.Provider, (*string)(&s.Mode), (*string)(&p.Status.Phase))
 	p.Status.Conditions = slices.Clone(p.Status.Conditions) // the decoder has left room for more
 	for i := range p.Status.Conditions {

@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"cmp"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -37,7 +38,7 @@ func FromObject(p *v1alpha1.Proxy, creds *provider.Credentials) *Proxy {
 	} else if e := p.Spec.Endpoint; e != nil {
 		// The spec is what an External proxy is: the status only repeats it, perhaps that of an older generation.
 		out.Endpoint = Endpoint{Scheme: e.Scheme, Host: e.Host, Port: e.Port}
-		out.Provisioned = true
+		out.TLS, out.Provisioned = e.TLS, true
 	}
 	if out.Endpoint.Scheme == "" {
 		out.Endpoint.Scheme = v1alpha1.DefaultEndpointScheme
@@ -68,7 +69,7 @@ func reported(p *v1alpha1.Proxy, out *Proxy) Verdict {
 	v.Subject.CredentialRevision = p.Status.CredentialRevision
 	if st := p.Status; out.Mode == v1alpha1.ModeExternal && st.IP != "" {
 		// The spec may have been changed since the status was written, which then speaks of another endpoint.
-		v.Subject.Endpoint.Host, v.Subject.Endpoint.Port = st.IP, st.Port
+		v.Subject.Endpoint = Endpoint{Scheme: cmp.Or(st.Scheme, v1alpha1.DefaultEndpointScheme), Host: st.IP, Port: st.Port}
 	}
 	if p.Status.ExitObserved {
 		v.Exit, v.ExitVaries = p.Status.ExitAddress, p.Status.ExitAddress == ""

@@ -32,6 +32,9 @@ type ExitKey struct {
 	ID string
 }
 
+// String returns the key as text.
+func (k ExitKey) String() string { return k.Namespace + "/" + k.ID }
+
 // ExitKeys returns the key of the exit address of p and, for an External proxy, the key of its endpoint and credentials. Either
 // can be zero.
 func (p *Proxy) ExitKeys() (keys [2]ExitKey) {

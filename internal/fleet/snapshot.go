@@ -42,6 +42,14 @@ type LeaseKey struct {
 	Endpoint Endpoint
 }
 
+// ID returns the key as text.
+func (k LeaseKey) ID() string {
+	if k.Endpoint.Host != "" {
+		return k.UID + "/" + k.Endpoint.URL()
+	}
+	return k.UID + "/" + strconv.FormatInt(k.Attempt, 10)
+}
+
 // Health is the outcome of probing.
 type Health int
 
@@ -110,6 +118,8 @@ type Proxy struct {
 	ProviderID string
 	Attempt    int64
 	Endpoint   Endpoint
+	// TLS is how the certificate of an https proxy is verified, or nil.
+	TLS *v1alpha1.EndpointTLS
 	// ExitAddress is the one that the provider reports; see Exit.
 	ExitAddress string
 	Attributes  map[string]string
@@ -200,6 +210,13 @@ func (p *Proxy) Withheld() Withheld {
 		return WithheldUnhealthy
 	}
 	return WithheldNot
+}
+
+// Serving reports whether those who already use p can go on: it is offered, or would be if it were not cordoned.
+func (p *Proxy) Serving() bool {
+	uncordoned := *p
+	uncordoned.Cordoned = false
+	return uncordoned.Withheld() == WithheldNot
 }
 
 // Matches reports whether p carries every attribute of selector with that value. An empty selector matches all.

@@ -4,18 +4,20 @@ import (
 	"bufio"
 	"bytes"
 	"crypto/tls"
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
-	"math"
-	"net"
 	"net/http"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
-	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
 )
+
+const userAgent = "egress-proxies-operator"
+
+var errBudget = errors.New("larger than 64 KiB")
 
 // Bounds of what a probe reads. A larger header is a BadResponse; of a larger body the rest is left unread.
 const (
@@ -27,11 +29,12 @@ const (
 
 // exchange is one probe over one connection to the proxy. Everything in it ends with the connection's deadline.
 type exchange struct {
-	conn   net.Conn
+	conn   *wire.Conn
+	via    *upstream.Proxy
 	answer *bufio.Reader // for that of the target
 	aim    aim
 	target Target
-	roots  *rootsCache
+	roots  *upstream.Roots
 	now    func() time.Time
 }
 
@@ -42,18 +45,20 @@ type answer struct {
 }
 
 func (x *exchange) run() (got answer, failed *failure) {
-	if !x.aim.https {
-		return x.get(x.conn, x.aim.absolute, proxyAuthorization(x.target.Credentials))
+	if !x.tunnelled() {
+		return x.get(x.conn, x.aim.absolute, x.via.Authorization())
 	}
-	tunnel, failed := x.connect()
-	if failed != nil {
-		return answer{}, failed
+	if err := upstream.Tunnel(x.conn, x.via, x.aim.authority, "User-Agent: "+userAgent+"\r\n"); err != nil {
+		return answer{}, tunnelFailure(x.via, err)
+	}
+	if !x.aim.https {
+		return x.get(x.conn, x.aim.path, "")
 	}
 	conf, err := x.tlsConfig()
 	if err != nil {
-		return answer{}, &failure{reason: v1alpha1.ReasonTLSFailed, message: err.Error()}
+		return answer{}, &failure{reason: v1alpha1.ReasonTLSFailed, message: "spec.healthCheck.tls.caBundle contains no PEM certificate"}
 	}
-	inner := tls.Client(tunnel, conf)
+	inner := tls.Client(x.conn, conf)
 	// Not HandshakeContext, which starts a goroutine: the deadline is on the connection. And inner is never closed:
 	// its Close would wait for a last alert to be written; closing the connection below is enough.
 	if err := inner.Handshake(); err != nil { //nolint:noctx // the deadline is on the connection, as said above
@@ -62,8 +67,10 @@ func (x *exchange) run() (got answer, failed *failure) {
 	return x.get(inner, x.aim.path, "")
 }
 
+func (x *exchange) tunnelled() bool { return x.aim.https || x.via.Scheme == upstream.SOCKS5 }
+
 func (x *exchange) tlsConfig() (*tls.Config, error) {
-	roots, err := x.roots.get(x.target.Probe.CABundle)
+	roots, err := x.roots.Pool(x.target.Probe.CABundle)
 	if err != nil {
 		return nil, err
 	}
@@ -79,7 +86,7 @@ func (x *exchange) tlsConfig() (*tls.Config, error) {
 
 // get asks for uri over rw and judges the answer. authorization is empty inside a tunnel.
 func (x *exchange) get(rw io.ReadWriter, uri, authorization string) (got answer, failed *failure) {
-	inTunnel := x.aim.https
+	inTunnel := x.tunnelled()
 	fields := authorization
 	if !inTunnel { // a response from the proxy's cache would say nothing about its way to the target
 		fields += "Cache-Control: no-cache\r\nPragma: no-cache\r\n"
@@ -100,7 +107,7 @@ func (x *exchange) get(rw io.ReadWriter, uri, authorization string) (got answer,
 	}
 	switch {
 	case !inTunnel && resp.StatusCode == http.StatusProxyAuthRequired:
-		return answer{}, proxyAuthFailure(x.target.Credentials)
+		return answer{}, proxyAuthFailure(x.via)
 	case !expected(resp.StatusCode, x.target.Probe.ExpectedStatus):
 		return answer{}, statusFailure(resp.StatusCode, x.target.Probe.ExpectedStatus, inTunnel)
 	}
@@ -131,7 +138,7 @@ func readResponse(r *bufio.Reader) (*http.Response, error) {
 			return resp, nil
 		}
 	}
-	return nil, errInterim
+	return nil, upstream.ErrInterim
 }
 
 func interim(status int) bool {
@@ -146,14 +153,6 @@ func expected(status, want int) bool {
 }
 
 func success(status int) bool { return status >= 200 && status <= 299 }
-
-// proxyAuthorization returns the header line for the proxy, empty without credentials.
-func proxyAuthorization(c *provider.Credentials) string {
-	if c == nil {
-		return ""
-	}
-	return "Proxy-Authorization: Basic " + base64.StdEncoding.EncodeToString([]byte(c.Username+":"+c.Password)) + "\r\n"
-}
 
 // budget is a reader that fails with errBudget after left bytes.
 type budget struct {
@@ -182,5 +181,3 @@ func (b *budget) cause(err error) error {
 	}
 	return err
 }
-
-func (b *budget) lift() { b.left = math.MaxInt }

@@ -2,6 +2,7 @@ package health
 
 import (
 	"bytes"
+	"reflect"
 	"time"
 
 	"k8s.io/apimachinery/pkg/types"
@@ -132,7 +133,7 @@ func (e *Engine) refresh(st *state, p *fleet.Proxy) {
 	st.proxy = p
 	now := e.now()
 	switch {
-	case !sameAim(old.Probe, p.Probe):
+	case !sameAim(old.Probe, p.Probe), !reflect.DeepEqual(old.TLS, p.TLS):
 		// What was counted and what is under way is about another target. The verdict stands until there is a full
 		// run about the new one.
 		st.judge.oks, st.judge.fails, st.flight = 0, 0, nil

@@ -14,6 +14,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
@@ -31,6 +32,7 @@ type Target struct {
 	Due time.Time
 	// Endpoint is the proxy, Credentials what it asks for, if anything.
 	Endpoint    fleet.Endpoint
+	TLS         *v1alpha1.EndpointTLS
 	Credentials *provider.Credentials
 	// External: the endpoint was named by whoever wrote the Proxy, so the prober's DialPolicy applies to it.
 	External bool
@@ -42,6 +44,7 @@ func TargetOf(p *fleet.Proxy) Target {
 	t := Target{
 		Key:         p.Key,
 		Endpoint:    p.Endpoint,
+		TLS:         p.TLS,
 		Credentials: p.Credentials,
 		External:    p.Mode == v1alpha1.ModeExternal,
 		Probe:       p.Probe,
@@ -82,12 +85,11 @@ type ProberOptions struct {
 // TunnelProber probes over real connections: a new one each time, always through the given proxy, whatever the proxy
 // variables of the environment say.
 type TunnelProber struct {
-	policy   func(netip.Addr) error
-	resolver *net.Resolver
-	clock    clock.PassiveClock
-	roots    rootsCache
-	lastAim  atomic.Pointer[aim]
-	readers  sync.Pool // of *bufio.Reader: one is half of what a plain probe allocates
+	dialer  upstream.Dialer
+	clock   clock.PassiveClock
+	roots   upstream.Roots
+	lastAim atomic.Pointer[aim]
+	readers sync.Pool // of *bufio.Reader: one is half of what a plain probe allocates
 }
 
 var _ Prober = (*TunnelProber)(nil)
@@ -97,7 +99,7 @@ func NewProber(o ProberOptions) *TunnelProber {
 	if o.Clock == nil {
 		o.Clock = clock.RealClock{}
 	}
-	return &TunnelProber{policy: o.DialPolicy, resolver: o.Resolver, clock: o.Clock}
+	return &TunnelProber{dialer: upstream.Dialer{Policy: o.DialPolicy, Resolver: o.Resolver, Now: o.Clock.Now}, clock: o.Clock}
 }
 
 // Probe implements Prober. The connection is closed when it returns.
@@ -133,13 +135,14 @@ func (p *TunnelProber) probe(parent context.Context, t Target) (got answer, fail
 	}
 	ctx, cancel := context.WithTimeout(parent, timeout)
 	defer cancel()
-	conn, err := p.dial(ctx, t)
+	deadline, _ := ctx.Deadline()
+	via := t.Endpoint.Upstream(t.TLS, t.Credentials, t.External)
+	conn, err := p.dialer.Dial(ctx, &via, deadline)
 	if err != nil {
 		return answer{}, dialFailure(parent, t.Endpoint, err)
 	}
-	defer func() { _ = conn.Close() }()
+	defer conn.Cut()
 	// The deadline of the socket ends everything that follows without a goroutine that waits for it.
-	deadline, _ := ctx.Deadline()
 	if err := conn.SetDeadline(deadline); err != nil {
 		return answer{}, dialFailure(parent, t.Endpoint, err)
 	}
@@ -150,7 +153,7 @@ func (p *TunnelProber) probe(parent context.Context, t Target) (got answer, fail
 		reader = bufio.NewReader(nil)
 	}
 	defer func() { reader.Reset(nil); p.readers.Put(reader) }()
-	x := &exchange{conn: conn, answer: reader, aim: a, target: t, roots: &p.roots, now: p.clock.Now}
+	x := &exchange{conn: conn, via: &via, answer: reader, aim: a, target: t, roots: &p.roots, now: p.clock.Now}
 	got, failed = x.run()
 	if failed != nil && parent.Err() != nil {
 		return answer{}, interrupted()

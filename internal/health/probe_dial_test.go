@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
 )
@@ -78,7 +79,7 @@ func TestDialPolicy(t *testing.T) {
 	e := serve(t, func(c net.Conn) { dialled <- struct{}{}; says("HTTP/1.1 204 No Content\r\n\r\n")(c) })
 	names := resolves(t, map[string][]string{"inside.test": {"127.0.0.1"}, "meta.test": {"169.254.169.254"}, "mapped.test": {"::ffff:127.0.0.1"}})
 	probe := v1alpha1.Probe{URL: "http://target.test/", Timeout: enough}
-	strict := NewProber(ProberOptions{DialPolicy: RefuseInternal(nil), Resolver: names})
+	strict := NewProber(ProberOptions{DialPolicy: upstream.RefuseInternal(nil), Resolver: names})
 	docs := readDocs(t)
 	for host, kind := range map[string]string{
 		e.Host: "a loopback", "localhost": "a loopback", "inside.test": "a loopback", "mapped.test": "a loopback",
@@ -97,14 +98,14 @@ func TestDialPolicy(t *testing.T) {
 	if r := strict.Probe(t.Context(), Target{Endpoint: e, Probe: probe}); !r.OK {
 		t.Errorf("Managed: %+v", r)
 	}
-	lenient := NewProber(ProberOptions{DialPolicy: RefuseInternal([]netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")})})
+	lenient := NewProber(ProberOptions{DialPolicy: upstream.RefuseInternal([]netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")})})
 	if r := lenient.Probe(t.Context(), Target{Endpoint: e, External: true, Probe: probe}); !r.OK {
 		t.Errorf("allowed: %+v", r)
 	}
 }
 
 func TestRefuseInternal(t *testing.T) {
-	policy := RefuseInternal([]netip.Prefix{netip.MustParsePrefix("127.0.0.9/32")})
+	policy := upstream.RefuseInternal([]netip.Prefix{netip.MustParsePrefix("127.0.0.9/32")})
 	for _, a := range []string{
 		"127.0.0.1", "::1", "::ffff:127.0.0.1", "169.254.169.254", "64:ff9b::a9fe:a9fe", "fe80::1%eth0", "0.0.0.0", "::",
 		"fd00:ec2::254", "100.100.100.200", "192.0.0.192",

@@ -20,6 +20,7 @@ import (
 	"testing"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
@@ -218,7 +219,7 @@ func failures(t *testing.T) (all []failure) {
 	cancel()
 	add(dialFailure(ended, e, context.Canceled))
 	for _, address := range []string{"127.0.0.1", "fe80::1", "0.0.0.0", "100.100.100.200"} {
-		add(dialFailure(t.Context(), e, &refusedAddressError{cause: RefuseInternal(nil)(netip.MustParseAddr(address))}))
+		add(dialFailure(t.Context(), e, &refusedAddressError{cause: upstream.RefuseInternal(nil)(netip.MustParseAddr(address))}))
 	}
 	for _, s := range []stage{stageConnect, stageRequest, stageAnswer, stageBody} {
 		for _, err := range []error{

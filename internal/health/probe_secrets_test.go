@@ -11,6 +11,7 @@ import (
 	"github.com/go-logr/logr/funcr"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
@@ -48,7 +49,7 @@ func TestNoSecretIsShown(t *testing.T) {
 	all := &everything{probed: map[string]int{}}
 	store := fleet.NewStore()
 	e, err := New(Options{
-		Store: store, Prober: NewProber(ProberOptions{DialPolicy: RefuseInternal(nil)}), Metrics: all,
+		Store: store, Prober: NewProber(ProberOptions{DialPolicy: upstream.RefuseInternal(nil)}), Metrics: all,
 		Logger:       funcr.New(func(prefix, args string) { all.say("%s %s", prefix, args) }, funcr.Options{Verbosity: 10}),
 		OnTransition: func(key types.NamespacedName) { all.say("told %+v", store.Get(key).Verdict) },
 		JudgeURL:     "http://127.0.0.1:1/" + secretQuery,

@@ -15,8 +15,9 @@ import (
 	"unicode/utf8"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
-	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
 // MaxMessageBytes bounds the message of a Result.
@@ -59,7 +60,8 @@ func isTimeout(err error) bool {
 
 func dialFailure(parent context.Context, e fleet.Endpoint, err error) *failure {
 	f := &failure{reason: v1alpha1.ReasonDialFailed}
-	var refused *refusedAddressError
+	var refused *upstream.PolicyError
+	var handshake *upstream.TLSError
 	var dns *net.DNSError
 	switch {
 	case parent.Err() != nil:
@@ -67,6 +69,8 @@ func dialFailure(parent context.Context, e fleet.Endpoint, err error) *failure {
 	case errors.As(err, &refused):
 		f.reason, f.message = v1alpha1.ReasonProxyRefused, refused.Error()
 		return f
+	case errors.As(err, &handshake):
+		return proxyTLSFailure(handshake.Err)
 	case errors.Is(err, syscall.EMFILE), errors.Is(err, syscall.ENFILE), errors.Is(err, syscall.ENOBUFS), errors.Is(err, syscall.ENOMEM):
 		f.message, f.inconclusive = "the operator has run out of sockets", true
 		return f
@@ -107,9 +111,9 @@ func responseFailure(s stage, err error) *failure {
 	}
 	f := &failure{reason: v1alpha1.ReasonBadResponse}
 	switch message := networkMessage(err); {
-	case errors.Is(err, errBudget):
+	case errors.Is(err, errBudget), errors.Is(err, http1.ErrTooLarge):
 		f.message = "the header is larger than 64 KiB"
-	case errors.Is(err, errInterim):
+	case errors.Is(err, upstream.ErrInterim):
 		f.message = "too many 1xx responses"
 	case message != "":
 		f.message = message
@@ -124,7 +128,7 @@ func responseFailure(s stage, err error) *failure {
 // something else than HTTP, and vendors list those ports next to the HTTP one.
 func firstResponseFailure(s stage, err error) *failure {
 	f := responseFailure(s, err)
-	if f.reason == v1alpha1.ReasonBadResponse && !errors.Is(err, errBudget) && !errors.Is(err, errInterim) {
+	if f.reason == v1alpha1.ReasonBadResponse && !errors.Is(err, errBudget) && !errors.Is(err, http1.ErrTooLarge) && !errors.Is(err, upstream.ErrInterim) {
 		f.message += "; check that the port is a plain HTTP proxy port, not a SOCKS or TLS one"
 	}
 	return f
@@ -169,16 +173,55 @@ func tlsFailure(host string, err error) *failure {
 	return f
 }
 
-func proxyAuthFailure(c *provider.Credentials) *failure {
-	message := "the proxy requires credentials (407), but spec.auth is not set"
-	if c != nil {
-		message = "the proxy rejected the credentials (407); check the spec.auth Secret"
+// proxyTLSFailure describes a failed handshake with the proxy itself.
+func proxyTLSFailure(err error) *failure {
+	f := &failure{reason: v1alpha1.ReasonTLSFailed}
+	var invalid *tls.CertificateVerificationError
+	switch {
+	case isTimeout(err):
+		return timedOut(stageDial)
+	case errors.Is(err, upstream.ErrNoCertificate):
+		f.message = "spec.endpoint.tls.caBundle contains no PEM certificate"
+	case errors.As(err, &invalid):
+		f.message = "the proxy's certificate is not accepted: " + tlsFailure("this endpoint", err).message + "; check spec.endpoint.tls"
+	default:
+		f.message = "the TLS handshake with the proxy failed; use the scheme https only for a port that speaks TLS itself"
 	}
-	return &failure{reason: v1alpha1.ReasonProxyAuthFailed, message: message}
+	return f
 }
 
-func refusedFailure(status int) *failure {
-	return &failure{reason: v1alpha1.ReasonProxyRefused, message: "the proxy rejected CONNECT with " + statusText(status)}
+func tunnelFailure(via *upstream.Proxy, err error) *failure {
+	var refused *upstream.RefusedError
+	switch {
+	case errors.Is(err, upstream.ErrAuth):
+		return proxyAuthFailure(via)
+	case errors.Is(err, upstream.ErrTooLong):
+		return &failure{reason: v1alpha1.ReasonProxyAuthFailed, message: "SOCKS5 allows at most 255 bytes each for the user name and the password"}
+	case errors.As(err, &refused) && refused.Reply != "":
+		return &failure{reason: v1alpha1.ReasonProxyRefused, message: "the SOCKS5 proxy rejected the connection: " + refused.Reply}
+	case errors.As(err, &refused):
+		return &failure{reason: v1alpha1.ReasonProxyRefused, message: "the proxy rejected CONNECT with " + statusText(refused.Status)}
+	case via.Scheme != upstream.SOCKS5:
+		return firstResponseFailure(stageConnect, err)
+	case isTimeout(err): // an HTTP proxy waits for the rest of a request line
+		return &failure{reason: v1alpha1.ReasonTimeout, message: "timed out while waiting for a SOCKS5 response; check that the port is a SOCKS5 port"}
+	}
+	return &failure{reason: v1alpha1.ReasonBadResponse, message: "the proxy did not complete the SOCKS5 handshake; check that the port is a SOCKS5 port"}
+}
+
+func proxyAuthFailure(via *upstream.Proxy) *failure {
+	f := &failure{reason: v1alpha1.ReasonProxyAuthFailed}
+	switch socks := via.Scheme == upstream.SOCKS5; {
+	case socks && via.Username == "":
+		f.message = "the SOCKS5 proxy requires credentials, but spec.auth is not set"
+	case socks:
+		f.message = "the SOCKS5 proxy rejected the credentials; check the spec.auth Secret"
+	case via.Username == "":
+		f.message = "the proxy requires credentials (407), but spec.auth is not set"
+	default:
+		f.message = "the proxy rejected the credentials (407); check the spec.auth Secret"
+	}
+	return f
 }
 
 func statusFailure(status, want int, inTunnel bool) *failure {

@@ -62,6 +62,20 @@ func (e *Engine) scheduleLapse(st *state) {
 	e.lapses.push(entry{at: st.lapseAt, st: st})
 }
 
+// ProbeSoon brings the next probe of the Proxy under key forward, to a second after the last one at the earliest. It does not block.
+func (e *Engine) ProbeSoon(key types.NamespacedName) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	st := e.states[key]
+	if st == nil {
+		return
+	}
+	if at := max(e.now(), st.began+time.Second); st.flight == nil && at < st.next {
+		e.schedule(st, at)
+		e.wakeFor(at)
+	}
+}
+
 // look begins the probes that are due, as far as the lanes have room, and returns how long to wait for the next look.
 func (e *Engine) look(ctx context.Context) (wait time.Duration) {
 	e.mu.Lock()

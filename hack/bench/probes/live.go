@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"k8s.io/utils/clock"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/health"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
 	"github.com/egress-proxies/egress-proxies-operator/internal/telemetry/metrics"
@@ -102,7 +103,7 @@ func probeFleet(ctx context.Context, arg string) error {
 	if err != nil {
 		return err
 	}
-	w := &watch{Prober: health.NewProber(health.ProberOptions{DialPolicy: health.RefuseInternal(nil)}), began: make([]time.Time, fleetSize)}
+	w := &watch{Prober: health.NewProber(health.ProberOptions{DialPolicy: upstream.RefuseInternal(nil)}), began: make([]time.Time, fleetSize)}
 	e, err := health.New(health.Options{Store: store, Prober: w, Clock: clock.RealClock{}, Metrics: recorder})
 	if err != nil {
 		return err

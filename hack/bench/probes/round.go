@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/health"
 )
 
@@ -53,7 +54,7 @@ func probeInRounds(ctx context.Context, role, arg string) error {
 func proberOf(ctx context.Context, role string, r route) (func() error, error) {
 	p := newProxy(1, probeEvery(30*time.Second, r.CA), r)
 	if role == roleProber {
-		prober := health.NewProber(health.ProberOptions{DialPolicy: health.RefuseInternal(nil)})
+		prober := health.NewProber(health.ProberOptions{DialPolicy: upstream.RefuseInternal(nil)})
 		return func() error {
 			if result := prober.Probe(ctx, health.TargetOf(p)); !result.OK {
 				return errors.New(result.Message)

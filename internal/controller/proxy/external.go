@@ -17,7 +17,10 @@ func (ps *pass) external(ctx context.Context) outcome {
 		ps.provisioned(metav1.ConditionFalse, v1alpha1.ReasonPermanentError, "spec.endpoint is missing")
 		return report(ps.steady)
 	}
-	ps.p.Status.IP, ps.p.Status.Port = e.Host, e.Port
+	ps.p.Status.IP, ps.p.Status.Port, ps.p.Status.Scheme = e.Host, e.Port, e.Scheme
+	if e.Scheme == v1alpha1.DefaultEndpointScheme {
+		ps.p.Status.Scheme = ""
+	}
 	ps.provisioned(metav1.ConditionTrue, v1alpha1.ReasonExternalEndpoint, "the proxy is external and uses spec.endpoint")
 	if err := ps.resolveAuth(ctx); err != nil {
 		var b *blockedError

@@ -1,11 +1,11 @@
-package health
+package upstream
 
 import (
 	"fmt"
 	"net/netip"
 )
 
-// RefuseInternal returns a DialPolicy that refuses loopback, link-local, unspecified and cloud metadata addresses
+// RefuseInternal returns a Dialer.Policy that refuses loopback, link-local, unspecified and cloud metadata addresses
 // except those within allow. IPv4 addresses inside IPv6 (mapped, NAT64) are judged as what they lead to.
 func RefuseInternal(allow []netip.Prefix) func(netip.Addr) error {
 	// Metadata services that are not link-local: Alibaba Cloud, Oracle Cloud (old), AWS over IPv6, GCP over IPv6.

@@ -1,4 +1,4 @@
-package health
+package upstream
 
 import (
 	"crypto/sha256"
@@ -10,16 +10,17 @@ import (
 // maxRoots bounds the pools kept; with more bundles in use than that some are parsed anew for each probe.
 const maxRoots = 64
 
-var errNoCertificate = errors.New("spec.healthCheck.tls.caBundle contains no PEM certificate")
+// ErrNoCertificate says that a CA bundle is unusable.
+var ErrNoCertificate = errors.New("caBundle contains no PEM certificate")
 
-// rootsCache keeps the pools made of CA bundles: parsing one costs more than a handshake.
-type rootsCache struct {
+// Roots keeps the pools made of CA bundles: parsing one costs more than a handshake.
+type Roots struct {
 	mu    sync.Mutex
 	pools map[[sha256.Size]byte]*x509.CertPool
 }
 
-// get returns the system's roots and those of bundle; nil, which means the system's, for an empty bundle.
-func (c *rootsCache) get(bundle []byte) (*x509.CertPool, error) {
+// Pool returns the system's roots and those of bundle; nil, which means the system's, for an empty bundle.
+func (c *Roots) Pool(bundle []byte) (*x509.CertPool, error) {
 	if len(bundle) == 0 {
 		return nil, nil
 	}
@@ -35,7 +36,7 @@ func (c *rootsCache) get(bundle []byte) (*x509.CertPool, error) {
 		pool = x509.NewCertPool()
 	}
 	if !pool.AppendCertsFromPEM(bundle) {
-		return nil, errNoCertificate
+		return nil, ErrNoCertificate
 	}
 	if c.pools == nil || len(c.pools) >= maxRoots {
 		c.pools = map[[sha256.Size]byte]*x509.CertPool{}

@@ -1,0 +1,140 @@
+package upstream
+
+import (
+	"encoding/binary"
+	"errors"
+	"net"
+	"net/http"
+	"net/netip"
+	"strconv"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
+)
+
+// Errors of Tunnel for SOCKS5 proxies.
+var (
+	ErrNotSOCKS = errors.New("the response is not valid SOCKS5")
+	ErrTooLong  = errors.New("SOCKS5 allows at most 255 bytes for a user name, password or host name")
+)
+
+// Values of RFC 1928 and RFC 1929. golang.org/x/net/proxy is not used because its errors can be told apart only by their text.
+const (
+	socksVersion, authVersion                        = 5, 1
+	methodNone, methodPassword, methodRejected       = 0, 2, 0xff
+	commandConnect                                   = 1
+	addressIPv4, addressName, addressIPv6      uint8 = 1, 3, 4
+)
+
+var socksReplies = map[byte]RefusedError{
+	1: {Status: http.StatusBadGateway, Reply: "general failure"},
+	2: {Status: http.StatusForbidden, Reply: "connection not allowed"},
+	3: {Status: http.StatusBadGateway, Reply: "network unreachable"},
+	4: {Status: http.StatusBadGateway, Reply: "host unreachable"},
+	5: {Status: http.StatusBadGateway, Reply: "connection refused"},
+	6: {Status: http.StatusGatewayTimeout, Reply: "TTL expired"},
+	7: {Status: http.StatusBadGateway, Reply: "command not supported"},
+	8: {Status: http.StatusBadGateway, Reply: "address type not supported"},
+}
+
+func socksTunnel(c *wire.Conn, p *Proxy, address string) error {
+	host, portText, err := net.SplitHostPort(address)
+	if err != nil {
+		return err
+	}
+	port, err := strconv.ParseUint(portText, 10, 16)
+	if err != nil {
+		return err
+	}
+	if max(len(host), len(p.Username), len(p.Password)) > 255 {
+		return ErrTooLong
+	}
+	if err := socksLogin(c, p); err != nil {
+		return err
+	}
+	request := []byte{socksVersion, commandConnect, 0}
+	switch ip, err := netip.ParseAddr(host); {
+	case err != nil:
+		request = appendCounted(append(request, addressName), host)
+	case ip.Is4():
+		request = append(append(request, addressIPv4), ip.AsSlice()...)
+	default:
+		request = append(append(request, addressIPv6), ip.AsSlice()...)
+	}
+	version, reply, err := ask(c, binary.BigEndian.AppendUint16(request, uint16(port)))
+	switch refused, known := socksReplies[reply]; {
+	case err != nil:
+		return err
+	case version != socksVersion, reply != 0 && !known:
+		return ErrNotSOCKS
+	case known:
+		return &refused
+	}
+	return skipBoundAddress(c)
+}
+
+func socksLogin(c *wire.Conn, p *Proxy) error {
+	greeting := []byte{socksVersion, 1, methodNone}
+	if p.Username != "" {
+		// A server that accepts both takes the first, and vendors select the exit by the user name.
+		greeting = []byte{socksVersion, 2, methodPassword, methodNone}
+	}
+	version, method, err := ask(c, greeting)
+	switch {
+	case err != nil:
+		return err
+	case version != socksVersion:
+		return ErrNotSOCKS
+	case method == methodNone:
+		return nil
+	case method == methodRejected, method == methodPassword && p.Username == "":
+		return ErrAuth
+	case method != methodPassword:
+		return ErrNotSOCKS
+	}
+	_, status, err := ask(c, appendCounted(appendCounted([]byte{authVersion}, p.Username), p.Password))
+	if err == nil && status != 0 {
+		return ErrAuth
+	}
+	return err
+}
+
+func appendCounted(b []byte, s string) []byte {
+	return append(append(b, byte(len(s))), s...) //nolint:gosec // socksTunnel checks the length
+}
+
+// ask sends a message and reads the first two bytes of the reply.
+func ask(c *wire.Conn, message []byte) (first, second byte, err error) {
+	if _, err := c.Write(message); err != nil {
+		return 0, 0, err
+	}
+	b, err := c.Peek(2)
+	if err != nil {
+		return 0, 0, err
+	}
+	defer c.Discard(2)
+	return b[0], b[1], nil
+}
+
+// skipBoundAddress reads the rest of a successful reply: a reserved byte, an address and a port.
+func skipBoundAddress(c *wire.Conn) error {
+	b, err := c.Peek(3)
+	if err != nil {
+		return err
+	}
+	n := 4
+	switch b[1] {
+	case addressIPv4:
+		n += 4
+	case addressIPv6:
+		n += 16
+	case addressName:
+		n += 1 + int(b[2])
+	default:
+		return ErrNotSOCKS
+	}
+	if _, err := c.Peek(n); err != nil {
+		return err
+	}
+	c.Discard(n)
+	return nil
+}

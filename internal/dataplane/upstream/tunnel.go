@@ -1,0 +1,72 @@
+package upstream
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
+)
+
+// Bounds of a proxy's response to CONNECT.
+const (
+	MaxHeaderBytes = 64 << 10
+	MaxInterim     = 5
+)
+
+// Errors of Tunnel.
+var (
+	ErrAuth    = errors.New("the proxy rejected the credentials")
+	ErrInterim = errors.New("too many 1xx responses")
+)
+
+// RefusedError says that the proxy responded, but opened no tunnel.
+type RefusedError struct {
+	// Status is the HTTP status, or the one that is closest to a SOCKS5 reply.
+	Status int
+	// Reply names the SOCKS5 reply. It is empty for HTTP.
+	Reply string
+	// Busy says that the proxy itself cannot serve now, whatever the destination.
+	Busy bool
+}
+
+func (e *RefusedError) Error() string {
+	if e.Reply != "" {
+		return "the proxy replied: " + e.Reply
+	}
+	return fmt.Sprintf("the proxy responded with status %d", e.Status)
+}
+
+// Tunnel asks the proxy on c for a tunnel to address, which is host:port. It blocks until the proxy responds or c's deadline
+// passes. Afterwards, c is the tunnel. fields are further header fields for CONNECT, each with its line break.
+//
+// Errors: ErrAuth, *RefusedError, ErrInterim, ErrNotSOCKS, ErrTooLong, those of package http1, and the connection's.
+func Tunnel(c *wire.Conn, p *Proxy, address, fields string) error {
+	if p.Scheme == SOCKS5 {
+		return socksTunnel(c, p, address)
+	}
+	if _, err := c.Write([]byte("CONNECT " + address + " HTTP/1.1\r\nHost: " + address + "\r\n" + fields + p.Authorization() + "\r\n")); err != nil {
+		return err
+	}
+	var h http1.Head
+	left := MaxHeaderBytes
+	for range MaxInterim + 1 {
+		if err := h.ReadResponse(c, http.MethodConnect, left); err != nil {
+			return err
+		}
+		switch left -= h.Size; {
+		case h.Interim():
+		case h.Status/100 == 2:
+			return nil
+		case h.Status == http.StatusProxyAuthRequired:
+			return ErrAuth
+		default:
+			status := h.Find("Proxy-Status")
+			return &RefusedError{Status: h.Status, Busy: h.Status == http.StatusPaymentRequired || h.Status == http.StatusTooManyRequests ||
+				status != nil && strings.Contains(status.Value, "connection_limit_reached")}
+		}
+	}
+	return ErrInterim
+}

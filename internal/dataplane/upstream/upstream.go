@@ -1,0 +1,133 @@
+// Package upstream connects through a proxy that speaks HTTP, HTTP over TLS, or SOCKS5. It never resolves a destination: the proxy
+// does. Errors contain neither credentials nor anything that the proxy sent.
+package upstream
+
+import (
+	"context"
+	"crypto/tls"
+	"encoding/base64"
+	"errors"
+	"net"
+	"net/netip"
+	"strconv"
+	"syscall"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
+)
+
+// The schemes of a Proxy.
+const (
+	HTTP   = "http"
+	HTTPS  = "https"
+	SOCKS5 = "socks5"
+)
+
+// Proxy says how to reach a proxy.
+type Proxy struct {
+	Scheme string `json:"scheme"`
+	Host   string `json:"host"`
+	Port   uint16 `json:"port"`
+	// Username is empty if the proxy needs no credentials.
+	Username string `json:"username,omitzero"`
+	Password string `json:"password,omitzero"`
+	// CABundle holds PEM certificates to trust in addition to the system's. ServerName replaces Host in the TLS handshake.
+	CABundle   []byte `json:"caBundle,omitzero"`
+	ServerName string `json:"serverName,omitzero"`
+	// External says that a tenant chose the address, so Dialer.Policy applies to it.
+	External bool `json:"external,omitzero"`
+}
+
+// Address returns host:port.
+func (p *Proxy) Address() string { return net.JoinHostPort(p.Host, strconv.Itoa(int(p.Port))) }
+
+// String hides the credentials from careless formatting.
+func (p Proxy) String() string { return p.Scheme + "://" + p.Address() }
+
+// GoString hides the credentials from %#v.
+func (p Proxy) GoString() string { return p.String() }
+
+// Authorization returns the Proxy-Authorization field with its line break, or "" without credentials.
+func (p *Proxy) Authorization() string {
+	if p.Username == "" {
+		return ""
+	}
+	return "Proxy-Authorization: Basic " + base64.StdEncoding.EncodeToString([]byte(p.Username+":"+p.Password)) + "\r\n"
+}
+
+// PolicyError says that Dialer.Policy rejected the proxy's address.
+type PolicyError struct{ Err error }
+
+func (e *PolicyError) Error() string { return e.Err.Error() }
+
+// TLSError says that the TLS handshake with the proxy failed.
+type TLSError struct{ Err error }
+
+func (e *TLSError) Error() string { return "TLS to the proxy: " + e.Err.Error() }
+func (e *TLSError) Unwrap() error { return e.Err }
+
+// Dialer connects to proxies. The zero value is usable. It is safe for concurrent use and must not be copied.
+type Dialer struct {
+	// Policy is asked about each address of an External proxy after name resolution, right before it is dialled. Nil allows all.
+	Policy func(netip.Addr) error
+	// Resolver resolves the names of proxies. Nil means the system's.
+	Resolver *net.Resolver
+	// Now is the time at which certificates must be valid. Nil means the real time.
+	Now func() time.Time
+
+	roots Roots
+}
+
+// Dial connects to p and, for HTTPS, completes the TLS handshake. It blocks until then, the deadline, or the end of ctx. The
+// connection has no deadline. Errors: *PolicyError, *TLSError, and those of net.Dialer.
+func (d *Dialer) Dial(ctx context.Context, p *Proxy, deadline time.Time) (*wire.Conn, error) {
+	conn, err := d.connect(ctx, p, deadline)
+	if err != nil {
+		return nil, err
+	}
+	if p.Scheme != HTTPS {
+		return wire.New(conn), nil
+	}
+	secure, err := d.handshake(ctx, conn, p, deadline)
+	if err != nil {
+		_ = conn.Close()
+		return nil, &TLSError{err}
+	}
+	return wire.New(secure), nil
+}
+
+func (d *Dialer) connect(ctx context.Context, p *Proxy, deadline time.Time) (net.Conn, error) {
+	// Callers bound idle time themselves, and keep-alive probes cost four system calls per connection.
+	dialer := net.Dialer{KeepAlive: -1, Resolver: d.Resolver, Deadline: deadline}
+	if p.External && d.Policy != nil {
+		dialer.ControlContext = d.check
+	}
+	return dialer.DialContext(ctx, "tcp", p.Address())
+}
+
+// check runs between resolving and connecting, so a name cannot change after it was checked.
+func (d *Dialer) check(_ context.Context, _, address string, _ syscall.RawConn) error {
+	resolved, err := netip.ParseAddrPort(address)
+	if err != nil {
+		return &PolicyError{errors.New("the endpoint resolves to something that is not an address")}
+	}
+	if err := d.Policy(resolved.Addr().Unmap().WithZone("")); err != nil {
+		return &PolicyError{err}
+	}
+	return nil
+}
+
+func (d *Dialer) handshake(ctx context.Context, conn net.Conn, p *Proxy, deadline time.Time) (*tls.Conn, error) {
+	roots, err := d.roots.Pool(p.CABundle)
+	if err != nil {
+		return nil, err
+	}
+	config := &tls.Config{ServerName: p.ServerName, RootCAs: roots, NextProtos: []string{"http/1.1"}, MinVersion: tls.VersionTLS12, Time: d.Now}
+	if config.ServerName == "" {
+		config.ServerName = p.Host
+	}
+	ctx, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
+	secure := tls.Client(conn, config)
+	return secure, secure.HandshakeContext(ctx)
+}

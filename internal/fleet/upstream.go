@@ -1,0 +1,19 @@
+package fleet
+
+import (
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+)
+
+// Upstream returns how to connect through the proxy at e. tls and creds can be nil.
+func (e Endpoint) Upstream(tls *v1alpha1.EndpointTLS, creds *provider.Credentials, external bool) upstream.Proxy {
+	p := upstream.Proxy{Scheme: e.Scheme, Host: e.Host, Port: uint16(e.Port), External: external} //nolint:gosec // the schema bounds it
+	if tls != nil {
+		p.CABundle, p.ServerName = tls.CABundle, tls.ServerName
+	}
+	if creds != nil {
+		p.Username, p.Password = creds.Username, creds.Password
+	}
+	return p
+}
