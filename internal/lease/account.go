@@ -13,6 +13,8 @@ type account struct {
 	held queue[*record]
 	// withdrawn refuses grants and renewals until the key is readmitted or leaves the fleet.
 	withdrawn bool
+	// withdrawnAt is the version of the change that tells gateways so.
+	withdrawnAt uint64
 	// lastLeased numbers the grants of the ledger; 0 for never.
 	lastLeased uint64
 	// cooldowns are those that were reported on this key. Their one seat is the proxy's, while the fleet holds the key.

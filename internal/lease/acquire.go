@@ -16,7 +16,8 @@ const maxPicks = 32
 //
 // A request with a key whose earlier answer was a lease that is still live gets that lease again.
 //
-// Errors: *NoMatchError, ErrOverloaded, ErrMayNotGrant, ErrTTL, ErrKeyReused, ErrProxyGone (of the earlier lease), ctx's error.
+// Errors: *NoMatchError, ErrOverloaded, ErrMayNotGrant, ErrTTL, ErrKeyReused, ErrProxyGone (of the earlier lease),
+// ErrSessionMismatch, ErrSessionLost, ctx's error.
 func (l *Ledger) Acquire(ctx context.Context, req Request) (Lease, error) {
 	if req.TTL <= 0 {
 		return Lease{}, ErrTTL
@@ -36,8 +37,9 @@ func (l *Ledger) tryOrQueue(req Request) (Lease, *waiter, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := l.begin()
+	l.prepare(&req, now)
 	lease, err := l.acquire(req, now)
-	if err == nil || req.Wait <= 0 || !canWait(err) {
+	if err == nil || req.Wait <= 0 || len(req.Avoid) > 0 || !canWait(err) {
 		return lease, nil, err
 	}
 	if l.queue.closed {
@@ -61,10 +63,13 @@ func (l *Ledger) acquire(req Request, now time.Time) (Lease, error) {
 			return Lease{}, ErrMayNotGrant
 		}
 	}
+	if lease, ok, err := l.restore(req, now); ok || err != nil {
+		return lease, err
+	}
 	var refused *NoMatchError
 	for picks := 0; picks < maxPicks; picks++ {
 		var best *seat
-		if best, refused = l.pick(req.Query, now); best == nil {
+		if best, refused = l.pickFor(req, now); best == nil {
 			// A refusal must be true of one instant: nothing may have changed since the fleet was last taken in.
 			if !l.follow(now) {
 				return Lease{}, refused
@@ -94,6 +99,9 @@ func (l *Ledger) acquire(req Request, now time.Time) (Lease, error) {
 
 // again answers a request whose key stands for a live lease; ok is false when there is none. l.mu is held.
 func (l *Ledger) again(req Request, now time.Time) (_ Lease, ok bool, err error) {
+	if req.Session.ID != "" {
+		return l.resume(req, now)
+	}
 	r := l.keys[req.keyName()]
 	if r == nil {
 		return Lease{}, false, nil
@@ -127,10 +135,13 @@ func (l *Ledger) tryAcquire(s *seat, req Request, now time.Time) (Lease, bool, e
 	}
 	ttl := min(req.TTL, l.o.MaxLifetime)
 	r := &record{
-		id: rand.Text(), principal: req.Principal, target: req.Target, account: l.account(s.key),
+		id: rand.Text(), principal: req.Principal, target: req.leaseTarget, account: l.account(s.key),
 		proxy: s.proxy.Key, start: now, expires: now.Add(ttl), ttl: ttl,
 	}
-	if r.key = req.keyName(); r.key != (keyName{}) {
+	r.heldBy(req.Gateway)
+	if req.Session.ID != "" {
+		l.bind(r, req, now)
+	} else if r.key = req.keyName(); r.key != (keyName{}) {
 		r.body = req.Body
 		l.keys[r.key] = r
 	}

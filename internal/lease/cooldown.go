@@ -2,11 +2,16 @@ package lease
 
 import (
 	"iter"
+	"maps"
+	"slices"
+	"strings"
 	"time"
 )
 
 // cooldowns are those of one account or one exit, by target. The empty target stands for every target.
 type cooldowns struct {
+	// id names the account or exit to gateways. It is set with the first cooldown.
+	id       string
 	byTarget map[string]*cooldown
 	// seats are the proxies that they apply to now: at most one for an account, any number for an exit.
 	seats []*seat
@@ -30,10 +35,48 @@ func (cs *cooldowns) until(target string) (until time.Time) {
 	if c := cs.byTarget[""]; c != nil {
 		until = c.until
 	}
-	if c := cs.byTarget[target]; c != nil && c.until.After(until) {
-		until = c.until
+	for name := range namesOf(target) {
+		if c := cs.byTarget[name]; c != nil && c.until.After(until) {
+			until = c.until
+		}
 	}
 	return until
+}
+
+// withParents returns a target that stands for the hosts and all their parent domains. Rankings and lines of waiting requests
+// treat it like any other target.
+func withParents(hosts ...string) string { return " " + strings.Join(slices.Compact(hosts), " ") }
+
+// namesOf yields the targets of the cooldowns that apply to target, apart from the empty one.
+func namesOf(target string) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		if !strings.HasPrefix(target, " ") {
+			yield(target)
+			return
+		}
+		for _, name := range strings.Fields(target) {
+			for ; name != ""; _, name, _ = strings.Cut(name, ".") {
+				if !yield(name) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// coolingFor returns the accounts and exits that have a cooldown for target. The result must not be changed.
+func (l *Ledger) coolingFor(target string) (sets map[*cooldowns]struct{}) {
+	for name := range namesOf(target) {
+		more := l.targets[name]
+		if len(more) > len(sets) {
+			sets, more = more, sets
+		}
+		if len(more) > 0 && len(sets) <= maxPassedSets { // beyond that, callers look only at the size
+			sets = maps.Clone(sets)
+			maps.Copy(sets, more)
+		}
+	}
+	return sets
 }
 
 // cooldowns yields the sets that apply to s: its own and those of its exits.
@@ -73,6 +116,7 @@ func (l *Ledger) cool(cs *cooldowns, target string, result Result, until, now ti
 	if result == ResultBanned { // a later rate limit does not hide a ban
 		c.result = result
 	}
+	l.noteCooldown(c)
 	for _, s := range cs.seats {
 		l.refresh(s, now)
 	}
@@ -101,6 +145,7 @@ func (l *Ledger) warm(cs *cooldowns, target string) {
 
 // warmed forgets c, which has already left the queue.
 func (l *Ledger) warmed(c *cooldown) {
+	l.noteCooldown(c)
 	cs := c.owner
 	if delete(cs.byTarget, c.target); len(cs.byTarget) == 0 {
 		cs.byTarget = nil

@@ -24,6 +24,10 @@ var (
 	ErrTTL = errors.New("lease ttl must be positive")
 	// ErrKeyReused: the idempotency key stands for a request with another body.
 	ErrKeyReused = errors.New("idempotency key was used with another body")
+	// ErrSessionMismatch: the session was started with another selector.
+	ErrSessionMismatch = errors.New("session was started with another selector")
+	// ErrSessionLost: the proxy of a strict session is gone, draining, unhealthy or in cooldown.
+	ErrSessionLost = errors.New("session cannot stay on its proxy")
 	// ErrResult: the result reported is none of the constants.
 	ErrResult = errors.New("unknown report result")
 )

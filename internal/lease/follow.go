@@ -9,20 +9,24 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 )
 
-// Withdraw refuses every grant and renewal on key from now on and returns how many leases are still live on it. It may
-// be repeated to watch them end. The refusal lasts until Readmit, or until key leaves the fleet; for a key that the
+// Withdraw refuses every grant and renewal on key from now on and returns how many leases and gateway connections still
+// use it. It may be repeated to watch them end. The refusal lasts until Readmit, or until key leaves the fleet; for a key that the
 // fleet does not hold it lasts for the cooldown window.
 func (l *Ledger) Withdraw(key fleet.LeaseKey) (live int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := l.begin()
 	a := l.account(key)
+	if s := a.seat(); s != nil && !a.withdrawn {
+		l.noteProxy(s.proxy.Key)
+		a.withdrawnAt = l.version
+	}
 	a.withdrawn = true
 	if a.seat() == nil {
 		l.stray(a, now)
 	}
 	l.refresh(a.seat(), now)
-	return a.held.Len()
+	return l.users(a, now)
 }
 
 // Readmit takes a withdrawal back. Readmitting a key that is not withdrawn changes nothing.
@@ -33,6 +37,9 @@ func (l *Ledger) Readmit(key fleet.LeaseKey) {
 	a := l.accounts[key]
 	if a == nil {
 		return
+	}
+	if s := a.seat(); s != nil && a.withdrawn {
+		l.noteProxy(s.proxy.Key)
 	}
 	a.withdrawn = false
 	if a.seat() == nil && a.idle() {
@@ -63,6 +70,7 @@ func (l *Ledger) takeIn(name types.NamespacedName, p *fleet.Proxy, now time.Time
 	if s != nil && s.proxy == p {
 		return
 	}
+	l.noteProxy(name)
 	var kept *account
 	if s != nil {
 		if p != nil && s.key == p.LeaseKey() {

@@ -41,12 +41,20 @@ func (l *Ledger) Renew(id, principal string, ttl time.Duration) (Lease, error) {
 	if r.account.withdrawn || p.Draining || p.Deleting {
 		return Lease{}, ErrDraining
 	}
+	l.setTTL(r, ttl, now)
+	return r.lease(p), nil
+}
+
+// setTTL moves the expiry of r. It never shortens a lease that a gateway relies on. l.mu is held.
+func (l *Ledger) setTTL(r *record, ttl time.Duration, now time.Time) {
+	if len(r.gateways) > 0 {
+		ttl = max(ttl, r.expires.Sub(now))
+	}
 	r.ttl = min(ttl, r.start.Add(l.o.MaxLifetime).Sub(now))
 	r.expires = now.Add(r.ttl)
 	l.live.moved(r)
 	r.account.held.moved(r)
 	l.refresh(r.account.seat(), now)
-	return r.lease(p), nil
 }
 
 // Release ends the lease id of principal. Ending one that is unknown, another's or already over changes nothing and is
@@ -59,7 +67,7 @@ func (l *Ledger) Release(id, principal string) error {
 		return ErrMayNotGrant
 	}
 	if r := l.leases[id]; r != nil && r.principal == principal {
-		l.end(r, endReleased, now)
+		l.retire(r, true, now)
 		l.serve(now)
 	}
 	return nil
@@ -68,7 +76,7 @@ func (l *Ledger) Release(id, principal string) error {
 // find returns the live lease id of principal and its proxy as the fleet has it. A lease whose proxy has lost its address ends here.
 // l.mu is held.
 func (l *Ledger) find(id, principal string, now time.Time) (*record, *fleet.Proxy, error) {
-	if r := l.leases[id]; r != nil && r.principal == principal {
+	if r := l.leases[id]; r != nil && r.principal == principal && !r.retired {
 		p := l.o.Fleet.Get(r.proxy)
 		if p != nil && p.LeaseKey() == r.account.key && p.OwnsAddress() {
 			return r, p, nil
@@ -98,6 +106,7 @@ func (l *Ledger) bury(r *record, how ending, at time.Time) {
 	if r.key != (keyName{}) {
 		delete(l.keys, r.key)
 	}
+	l.unbind(r, how, at)
 	l.tally.end(how)
 	delete(l.leases, r.id)
 	l.ended.add(r, how, at.Add(l.o.CooldownWindow))

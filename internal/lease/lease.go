@@ -46,6 +46,8 @@ type Query struct {
 	Target string
 	// Prefer is PreferLatency when empty.
 	Prefer Prefer
+	// Schemes are those that the client can use.
+	Schemes Schemes
 }
 
 // Request asks for a lease.
@@ -61,6 +63,15 @@ type Request struct {
 	// as that lives; empty for no name. Body is what a repeated request must agree in.
 	Key  string
 	Body [32]byte
+	// Session, if it has an ID, asks for the lease of that session. Key is then ignored.
+	Session Session
+	// Gateway identifies the gateway that asks, if one does. Cooldowns for parent domains of Target then apply too.
+	Gateway string
+	// Avoid are proxies that must not be leased. A request that has any does not wait.
+	Avoid []types.NamespacedName
+
+	// host is what Target was before prepare, and leaseTarget the target of the lease.
+	host, leaseTarget string
 }
 
 // Lease is a copy of what the ledger knows of a live lease at the time of the call that returned it.
@@ -76,6 +87,8 @@ type Lease struct {
 	// Target and Principal are those of the request.
 	Target    string
 	Principal string
+	// Session is the ID of the session that the lease belongs to, if any.
+	Session string
 	// Start is when it was granted, ExpiresAt the first instant at which it is no longer live.
 	Start     time.Time
 	ExpiresAt time.Time
@@ -93,6 +106,9 @@ type keyName struct{ principal, key string }
 
 // keyName is zero for a request without a key.
 func (r *Request) keyName() keyName {
+	if r.Session.ID != "" {
+		return keyName{r.Principal, "session " + r.Session.ID} // no idempotency key has a space
+	}
 	if r.Key == "" {
 		return keyName{}
 	}
@@ -124,6 +140,13 @@ type record struct {
 	// key is set where the request had one; body goes with it.
 	key  keyName
 	body [32]byte
+	// session is the one whose current lease this is, or nil.
+	session *session
+	// gateways may have connections under the lease. direct says that a client without a gateway has been given it.
+	gateways []string
+	direct   bool
+	// retired says that the lease ends as soon as its gateways have released it.
+	retired bool
 	// Positions in the queues that hold the record.
 	inLive, inAccount int
 }
@@ -135,8 +158,12 @@ func (r *record) lease(p *fleet.Proxy) Lease {
 		withLast.Credentials, p = r.credentials, &withLast
 	}
 	r.credentials = p.Credentials
-	return Lease{
+	lease := Lease{
 		ID: r.id, Key: r.account.key, Proxy: p, Live: r.account.held.Len(), Target: r.target, Principal: r.principal,
 		Start: r.start, ExpiresAt: r.expires, TTL: r.ttl,
 	}
+	if r.session != nil {
+		lease.Session = r.session.id
+	}
+	return lease
 }

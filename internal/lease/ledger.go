@@ -51,6 +51,8 @@ type Options struct {
 	// StartupHold is for how long after this ledger first grants proxies with a cap are kept back: leases that the ledger
 	// before granted may still be held on them. 0 for not at all.
 	StartupHold time.Duration
+	// GatewayGrace is how long gateways get to reconnect to a new leader before a drain can end; 0 if there are no gateways.
+	GatewayGrace time.Duration
 	// MayGrant says whether this process may commit anything for clients now; nil for always. It is called with the
 	// ledger's lock held and must neither block nor call the ledger.
 	MayGrant func() bool
@@ -96,6 +98,16 @@ type Ledger struct {
 	tally   tally
 	ended   tombstones
 
+	sessions map[keyName]*session
+	// dormant are the sessions without a lease.
+	dormant queue[*session]
+
+	// version counts the changes that feeds are told of.
+	version      uint64
+	feeds        []*Feed
+	gateways     map[string]*gateway
+	leadingSince time.Time
+
 	live    queue[*record]
 	cooling queue[*cooldown]
 	strays  queue[*account]
@@ -128,6 +140,8 @@ func New(o Options) (*Ledger, error) {
 		known:    map[fleet.LeaseKey]*seat{},
 		exits:    map[fleet.ExitKey]*exit{},
 		targets:  map[string]map[*cooldowns]struct{}{},
+		sessions: map[keyName]*session{},
+		gateways: map[string]*gateway{},
 		keys:     map[keyName]*record{},
 		hold:     hold{lasts: o.StartupHold},
 		ended:    tombstones{most: o.MaxRemembered, base: o.Clock.Now()},
@@ -137,6 +151,7 @@ func New(o Options) (*Ledger, error) {
 	l.live.at, l.live.place = func(r *record) time.Time { return r.expires }, func(r *record) *int { return &r.inLive }
 	l.cooling.at, l.cooling.place = func(c *cooldown) time.Time { return c.until }, func(c *cooldown) *int { return &c.place }
 	l.strays.at, l.strays.place = func(a *account) time.Time { return a.strayUntil }, func(a *account) *int { return &a.inStrays }
+	l.dormant.at, l.dormant.place = func(s *session) time.Time { return s.forget }, func(s *session) *int { return &s.place }
 	return l, nil
 }
 

@@ -3,24 +3,29 @@ package lease
 import (
 	"slices"
 	"time"
+
+	"k8s.io/apimachinery/pkg/types"
 )
 
 // passedOver is for how many proxies that cool for one target they are passed over one by one; past it the requests for
 // that target have a ranking of their own.
 const passedOver = 64
 
+// maxPassedSets is what that many reports can cool: an account and up to two exits each.
+const maxPassedSets = 3 * passedOver
+
 // pick returns the best proxy for q, or nil and what stood in the way. It costs the same however many proxies there are,
 // but for a ranking of the request's class that has to be built first. l.mu is held.
-func (l *Ledger) pick(q Query, now time.Time) (*seat, *NoMatchError) {
+func (l *Ledger) pick(q Query, now time.Time, avoid ...types.NamespacedName) (*seat, *NoMatchError) {
 	var few [passedOver]*seat
 	cold, own := l.coldFor(q.Target, few[:0])
-	if !l.rankings.affords(q, own, l.effort(q)) {
+	if len(avoid) == 0 && !l.rankings.affords(q, own, l.effort(q)) {
 		if s := l.glance(q, now); s != nil {
 			return s, nil
 		}
 	}
 	r := l.rankings.of(q, own, func() []*seat { return l.candidates(q) }, now)
-	pass := func(s *seat) bool { return slices.Contains(cold, s) }
+	pass := func(s *seat) bool { return slices.Contains(cold, s) || slices.Contains(avoid, s.proxy.Key) }
 	var best *seat
 	if best = r.best(pass, &l.rankings.front); best != nil && best.toward(q.Target, now).hindrance == hindranceNone {
 		return best, nil
@@ -45,8 +50,8 @@ func (l *Ledger) pick(q Query, now time.Time) (*seat, *NoMatchError) {
 
 // coldFor appends the seats that are in cooldown for target to cold. If they are too many to pass over, it returns none.
 func (l *Ledger) coldFor(target string, cold []*seat) (_ []*seat, many bool) {
-	sets := l.targets[target]
-	if len(sets) > 3*passedOver { // a report cools an account and up to two exits
+	sets := l.coolingFor(target)
+	if len(sets) > maxPassedSets {
 		return nil, true
 	}
 	for cs := range sets {
@@ -92,11 +97,10 @@ const (
 
 // glance returns the best proxy for q when it is among the best of all; otherwise nil says nothing.
 func (l *Ledger) glance(q Query, now time.Time) *seat {
-	all := l.rankings.of(Query{Prefer: q.Prefer}, false, l.rankings.sorted, now)
-	looked, most := 0, glanceAt+min(len(l.targets[q.Target]), maxGlance)+l.effort(q)/glanceShare
+	all := l.rankings.of(Query{Prefer: q.Prefer, Schemes: q.Schemes}, false, l.rankings.sorted, now)
+	looked, most := 0, glanceAt+min(len(l.coolingFor(q.Target)), maxGlance)+l.effort(q)/glanceShare
 	fits := func(s *seat) bool {
-		return (len(q.Namespaces) == 0 || slices.Contains(q.Namespaces, s.proxy.Key.Namespace)) && s.proxy.Matches(q.Selector) &&
-			s.toward(q.Target, now).hindrance == hindranceNone
+		return q.matches(s.proxy) && s.toward(q.Target, now).hindrance == hindranceNone
 	}
 	best := all.best(func(s *seat) bool {
 		looked++

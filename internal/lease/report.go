@@ -23,15 +23,18 @@ type Report struct {
 //
 // Errors: ErrUnknownLease, ErrResult, ErrMayNotGrant.
 func (l *Ledger) Report(id string, r Report) error {
-	return l.report(r, func(now time.Time) (*account, string, error) {
-		if held := l.leases[id]; held != nil && held.principal == r.Principal {
-			return held.account, held.target, nil
-		}
-		if a, left := l.ended.find(id, r.Principal, now); a != nil {
-			return a, left.target, nil
-		}
-		return nil, "", ErrUnknownLease
-	})
+	return l.report(r, func(now time.Time) (*account, string, error) { return l.reportable(id, r.Principal, now) })
+}
+
+// reportable returns the account and target of a live or remembered lease. l.mu is held.
+func (l *Ledger) reportable(id, principal string, now time.Time) (*account, string, error) {
+	if held := l.leases[id]; held != nil && held.principal == principal {
+		return held.account, held.target, nil
+	}
+	if a, left := l.ended.find(id, principal, now); a != nil {
+		return a, left.target, nil
+	}
+	return nil, "", ErrUnknownLease
 }
 
 // ReportProxy is Report for a client without a lease.
@@ -79,10 +82,13 @@ func (l *Ledger) record(r Report, about subject) (*Cooldown, error) {
 	target, until := cmp.Or(r.Target, leasedFor), now.Add(cmp.Or(min(r.Cooldown, l.o.MaxCooldown), l.o.CooldownWindow))
 	for _, key := range a.exits {
 		if key != (fleet.ExitKey{}) {
-			l.cool(&l.exit(key).cooldowns, target, r.Result, until, now)
+			e := l.exit(key)
+			e.id = key.String()
+			l.cool(&e.cooldowns, target, r.Result, until, now)
 		}
 	}
 	if l.accounts[a.key] == a {
+		a.id = a.key.ID()
 		l.cool(&a.cooldowns, target, r.Result, until, now)
 	}
 	s := a.seat()

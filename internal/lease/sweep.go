@@ -87,6 +87,8 @@ func (l *Ledger) begin() time.Time {
 			l.drop(a, now)
 		}
 	}
+	l.forgetSessions(now)
+	l.noteLeading(now)
 	l.beginHold(now)
 	l.endHold(now)
 	l.serve(now)

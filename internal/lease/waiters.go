@@ -243,7 +243,10 @@ func (l *Ledger) give(s *seat, w *waiter, now time.Time) bool {
 // while it waited.
 func (ws *waiters) answerTwins(req Request, lease Lease) {
 	for w := range ws.keyed[req.keyName()] {
-		if w.req.Body == req.Body {
+		if req.Session.ID != "" { // it may be for another host or gateway, so it asks again
+			ws.leave(w)
+			w.done <- outcome{err: errDisplaced}
+		} else if w.req.Body == req.Body {
 			ws.leave(w)
 			w.done <- outcome{lease: lease}
 		}
@@ -275,7 +278,7 @@ func (l *Ledger) giveUp(w *waiter, because error) error {
 	l.queue.leave(w)
 	select {
 	case got := <-w.done:
-		if r := l.leases[got.lease.ID]; got.err == nil && w.req.Key == "" && r != nil {
+		if r := l.leases[got.lease.ID]; got.err == nil && w.req.keyName() == (keyName{}) && r != nil {
 			l.end(r, endReleased, now)
 			l.serve(now)
 		}

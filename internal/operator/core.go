@@ -1,9 +1,11 @@
 package operator
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"time"
 
 	"github.com/go-logr/logr"
 	"k8s.io/client-go/tools/events"
@@ -15,11 +17,14 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/gc"
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/observe"
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/proxy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/health"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/instrument"
+	"github.com/egress-proxies/egress-proxies-operator/internal/usage"
 )
 
 // Providers are the configured providers.
@@ -72,6 +77,7 @@ type Core struct {
 	Ledger     *lease.Ledger
 	Releaser   *proxy.Releaser
 	Triggers   *proxy.Triggers
+	Usage      *usage.Store
 
 	store   *fleet.Store
 	workers int
@@ -88,11 +94,11 @@ func NewCore(o *Options, env Environment) (c *Core, err error) {
 			return nil, err
 		}
 	}
-	c = &Core{Triggers: proxy.NewTriggers(), store: env.Store, workers: o.workers}
+	c = &Core{Triggers: proxy.NewTriggers(), Usage: usage.New(env.Clock), store: env.Store, workers: o.workers}
 	c.Releaser = proxy.NewReleaser(proxy.ReleaserOptions{Store: env.Store, Clock: env.Clock, Wake: c.Triggers.Wake, Random: env.Random})
 	c.Ledger, err = lease.New(lease.Options{
 		Fleet: env.Store, Clock: env.Clock, CooldownWindow: o.cooldownWindow, MaxLifetime: o.maxLeaseLife, MayGrant: env.Leading,
-		MaxCooldown: o.maxCooldown, StartupHold: o.startupHold, OnCooldown: logCooldown(env.Log),
+		MaxCooldown: o.maxCooldown, StartupHold: o.startupHold, GatewayGrace: o.gatewayGrace(), OnCooldown: c.onCooldown(env.Log),
 		// Each waiting request holds a connection, and the other requests need some too.
 		MaxWaiting: max(1, o.maxConnections/2),
 	})
@@ -140,16 +146,28 @@ func (o *Options) prober() (health.Prober, error) {
 	if err != nil {
 		return nil, err
 	}
-	var p health.Prober = health.NewProber(health.ProberOptions{DialPolicy: health.RefuseInternal(external)})
+	var p health.Prober = health.NewProber(health.ProberOptions{DialPolicy: upstream.RefuseInternal(external)})
 	if o.traceProbes {
 		p = health.Traced(p)
 	}
 	return p, nil
 }
 
-// logCooldown logs who put which proxy into cooldown. A metric would need a series for each proxy and target.
-func logCooldown(log logr.Logger) func(lease.Cooldown) {
+// gatewayGrace is how long gateways get to reconnect to a new leader. They try at least once a second.
+func (o *Options) gatewayGrace() time.Duration {
+	if o.gatewayToken == "" {
+		return 0
+	}
+	return 5 * time.Second
+}
+
+// onCooldown counts bans, and logs who put which proxy into cooldown. A metric would need a series for each proxy and target.
+func (c *Core) onCooldown(log logr.Logger) func(lease.Cooldown) {
+	totals := c.Usage
 	return func(c lease.Cooldown) {
+		if c.Result == lease.ResultBanned {
+			totals.Add(c.Principal, c.Proxy.String(), cmp.Or(c.Target, gatewayapi.Other), usage.Totals{Bans: 1})
+		}
 		log.WithName("lease").V(1).Info("a proxy rests", "namespace", c.Proxy.Namespace, "proxy", c.Proxy.Name,
 			"principal", c.Principal, "result", string(c.Result), "target", c.Target, "until", c.Until)
 	}

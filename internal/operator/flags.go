@@ -67,6 +67,7 @@ func (o *Options) groups() (groups []flagGroup) {
 	f.StringVar(&o.discoveryAddress, "discovery-bind-address", ":8090", "The `address` of the discovery and lease API.")
 	f.StringVar(&o.discoveryCert, "discovery-tls-cert-file", "", "Serve the API over HTTPS with the certificate chain in this `file`. It is reloaded when it changes.")
 	f.StringVar(&o.discoveryKey, "discovery-tls-key-file", "", "The `file` with the private key for --discovery-tls-cert-file.")
+	f.StringVar(&o.gatewayURL, "gateway-url", "", "The `URL` at which clients reach the gateway, which /v1/access returns. Gateways are served only if GATEWAY_TOKEN is set.")
 	f.BoolVar(&o.requireAuth, "require-auth", false, "Exit at startup if the API has no token from DISCOVERY_TOKEN or --token-file.")
 	f.StringVar(&o.tokenFile, "token-file", "", "The `file` that lists principals with their tokens, namespaces and selectors. It is reloaded when it changes.")
 	f.IntVar(&o.maxConnections, "discovery-max-connections", 4096, "Maximum number of open connections to the API (1 to 1000000).")

@@ -203,7 +203,13 @@ func (a *app) serveAPI(m *metrics.Metrics) error {
 	if err != nil {
 		return err
 	}
+	external, err := o.externalNetworks()
+	if err != nil {
+		return err
+	}
 	api, err := server.New(server.Options{
+		Gateway:     server.GatewayOptions{Token: o.gatewayToken, URL: o.gatewayURL, ExternalAllow: external, Probe: a.core.Engine.ProbeSoon},
+		Usage:       a.core.Usage,
 		TLS:         https,
 		BindAddress: o.discoveryAddress, Token: o.discoveryToken, Tokens: principals.tokens(), RequireAuth: o.requireAuth, Fleet: a.store, Ledger: a.core.Ledger,
 		// Until the engine has synced, every proxy would seem absent or unhealthy, and clients take that response as final.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/url"
 	"regexp"
 	"strconv"
 	"strings"
@@ -69,6 +70,8 @@ type Options struct {
 	startupHold      time.Duration
 	podName          string
 	podNS            string
+	gatewayURL       string
+	gatewayToken     string // from GATEWAY_TOKEN alone
 	discoveryToken   string // from DISCOVERY_TOKEN alone: flags show in process lists
 	requireAuth      bool
 	maxConnections   int
@@ -113,6 +116,7 @@ func parse(args []string, env func(string) (string, bool), out io.Writer) (*Opti
 		return nil, fmt.Errorf("unexpected argument %q", f.Arg(0))
 	}
 	o.discoveryToken, _ = env("DISCOVERY_TOKEN")
+	o.gatewayToken, _ = env("GATEWAY_TOKEN")
 	return o, o.validate()
 }
 
@@ -230,6 +234,10 @@ func (o *Options) validate() error {
 	duration("lease-startup-hold", o.startupHold, 0, 24*time.Hour)
 	duration("cooldown-window", o.cooldownWindow, time.Second, 24*time.Hour)
 	duration("max-cooldown", o.maxCooldown, time.Second, 720*time.Hour)
+	if u, err := url.Parse(o.gatewayURL); o.gatewayURL != "" &&
+		(err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Port() == "" || o.gatewayURL != u.Scheme+"://"+u.Host) {
+		errs = append(errs, errors.New("--gateway-url must be http://host:port or https://host:port, without credentials or a path"))
+	}
 	oneOf("lease-prefer", o.leasePrefer, "latency", "rotation")
 	number("log-level", o.logLevel, 0, 5)
 	oneOf("log-format", o.logFormat, "json", "console")

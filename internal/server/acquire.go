@@ -10,6 +10,7 @@ import (
 
 	"github.com/go-json-experiment/json/jsontext"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/connlimit"
 )
@@ -28,6 +29,8 @@ type acquireBody struct {
 	Target      *string            `json:"target"`
 	Prefer      *string            `json:"prefer"`
 	WaitSeconds jsontext.Value     `json:"waitSeconds"`
+	Session     *string            `json:"session"`
+	Schemes     []string           `json:"schemes"`
 }
 
 func (s *Server) acquireLease(x *exchange, r *http.Request) {
@@ -169,6 +172,15 @@ func (s *Server) parseAcquire(r *http.Request) (req lease.Request, failure *apiE
 		}
 		req.Target = *body.Target
 	}
+	if req.Schemes, failure = schemes(body.Schemes); failure != nil {
+		return req, failure
+	}
+	if body.Session != nil {
+		if !gatewayapi.ValidSession(*body.Session) {
+			return req, invalid("field /session must be 1 to 64 letters, digits and characters of ._~-")
+		}
+		req.Session = lease.Session{ID: *body.Session, Selector: fingerprint(req.Query)}
+	}
 	req.Prefer = s.o.Prefer
 	if body.Prefer != nil {
 		if req.Prefer = lease.Prefer(*body.Prefer); !req.Prefer.Valid() {
@@ -176,6 +188,20 @@ func (s *Server) parseAcquire(r *http.Request) (req lease.Request, failure *apiE
 		}
 	}
 	return req, nil
+}
+
+func schemes(names []string) (set lease.Schemes, failure *apiError) {
+	for _, name := range names {
+		scheme, ok := lease.SchemeNamed(name)
+		if !ok {
+			return 0, invalid("field /schemes may contain only http, https and socks5")
+		}
+		set |= scheme
+	}
+	if names != nil && set == 0 {
+		return 0, invalid("field /schemes must not be empty")
+	}
+	return set, nil
 }
 
 // wait returns how long the request may wait.

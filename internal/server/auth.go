@@ -20,6 +20,8 @@ type Principal struct {
 	Namespaces []string
 	// Selector holds attributes that a proxy must have for the principal to see it.
 	Selector map[string]string
+	// Observer also sees the usage of other principals.
+	Observer bool
 }
 
 // DefaultPrincipal is who holds the one token, and everybody while the API is open. It sees everything.
@@ -61,6 +63,8 @@ func (pr *Principal) admits(q *lease.Query) bool {
 type Tokens interface {
 	// Principal returns whose token has this SHA-256 hash.
 	Principal(hash [sha256.Size]byte) (Principal, bool)
+	// All returns every principal by the hash of its token. The result must not be changed.
+	All() map[[sha256.Size]byte]Principal
 }
 
 // authenticator knows the token by its hash only: comparing hashes takes the same time whatever a client sends.
@@ -85,22 +89,28 @@ func (a *authenticator) principal(authorization []string) (p Principal, presente
 	if len(authorization) == 0 {
 		return Principal{}, false, false
 	}
-	// Two headers are refused rather than one chosen: what stands in front may have chosen the other.
-	if len(authorization) > 1 {
+	hash, ok := bearerHash(authorization)
+	if !ok {
 		return Principal{}, true, false
+	}
+	if a.set && subtle.ConstantTimeCompare(hash[:], a.hash[:]) == 1 {
+		return Principal{Name: DefaultPrincipal, Observer: true}, true, true
+	}
+	if a.tokens == nil {
+		return Principal{}, true, false
+	}
+	p, ok = a.tokens.Principal(hash)
+	return p, true, ok
+}
+
+// bearerHash returns the hash of the token in the Authorization headers.
+func bearerHash(authorization []string) (hash [sha256.Size]byte, ok bool) {
+	// Two headers are refused rather than one chosen: what stands in front may have chosen the other.
+	if len(authorization) != 1 {
+		return hash, false
 	}
 	scheme, token, _ := strings.Cut(authorization[0], " ")
-	if !strings.EqualFold(scheme, "Bearer") {
-		return Principal{}, true, false
-	}
-	hash := sha256.Sum256([]byte(strings.TrimLeft(token, " ")))
-	if a.set && subtle.ConstantTimeCompare(hash[:], a.hash[:]) == 1 {
-		return Principal{Name: DefaultPrincipal}, true, true
-	}
-	if a.tokens != nil {
-		p, ok = a.tokens.Principal(hash)
-	}
-	return p, true, ok
+	return sha256.Sum256([]byte(strings.TrimLeft(token, " "))), strings.EqualFold(scheme, "Bearer")
 }
 
 // unauthorized answers 401 in the words of RFC 6750, section 3: no error attribute when nothing was presented.

@@ -60,6 +60,8 @@ func ofLedger(err error) *apiError {
 		return &apiError{http.StatusServiceUnavailable, "overloaded", "the server has reached its limit of active leases; retry later"}
 	case errors.Is(err, lease.ErrKeyReused):
 		return &apiError{http.StatusUnprocessableEntity, "idempotency_mismatch", "this Idempotency-Key was already used with a different request body; use a new key"}
+	case errors.Is(err, lease.ErrSessionMismatch):
+		return &apiError{http.StatusUnprocessableEntity, "session_mismatch", "this session was started with a different selector or namespace; use another session ID"}
 	case errors.Is(err, lease.ErrMayNotGrant):
 		return notLeader()
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
+	"github.com/egress-proxies/egress-proxies-operator/internal/usage"
 )
 
 // Defaults of Options.
@@ -80,6 +81,10 @@ type Options struct {
 	// RequireAuth makes New fail when there is no token.
 	RequireAuth bool
 
+	// Gateway configures what gateways need. They are served only if it has a token and the API is not open.
+	Gateway GatewayOptions
+	// Usage may be nil.
+	Usage *usage.Store
 	// Fleet and Ledger are required.
 	Fleet  *fleet.Store
 	Ledger *lease.Ledger
@@ -116,6 +121,12 @@ func (o *Options) complete() error {
 	}
 	if strings.ContainsFunc(o.Token, func(c rune) bool { return c <= ' ' || c > '~' }) {
 		return errors.New("discovery: the token may hold only visible ASCII characters (does it end in a newline?)")
+	}
+	if err := o.Gateway.check(o.Token); err != nil {
+		return err
+	}
+	if o.Usage == nil {
+		o.Usage = usage.New(o.Clock)
 	}
 	defaulted(&o.BindAddress, DefaultBindAddress)
 	defaulted(&o.TTL, DefaultTTL)

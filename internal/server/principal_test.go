@@ -21,6 +21,14 @@ func (ts tokens) Principal(hash [sha256.Size]byte) (Principal, bool) {
 	return Principal{}, false
 }
 
+func (ts tokens) All() map[[sha256.Size]byte]Principal {
+	all := map[[sha256.Size]byte]Principal{}
+	for token, p := range ts {
+		all[sha256.Sum256([]byte(token))] = p
+	}
+	return all
+}
+
 // What a principal does not see does not exist for it, whatever it asks for.
 func TestPrincipalsSeeTheirOwnAlone(t *testing.T) {
 	f := newFixture(t, func(o *Options) {

@@ -35,7 +35,7 @@ func (s *Server) listProxies(x *exchange, r *http.Request) {
 	live := s.o.Ledger.LiveOnEach(page)
 	var v proxyView
 	s.writeList(x, r, "proxies", len(page), func(i int) any {
-		v = viewProxy(page[i], live[i])
+		v = listedProxy(page[i], live[i])
 		return &v
 	}, next)
 }
@@ -46,7 +46,7 @@ func (s *Server) getProxy(x *exchange, r *http.Request) {
 		x.fail(failure)
 		return
 	}
-	v := viewProxy(p, s.o.Ledger.LiveOn(p.LeaseKey()))
+	v := listedProxy(p, s.o.Ledger.LiveOn(p.LeaseKey()))
 	x.json(http.StatusOK, &v)
 }
 

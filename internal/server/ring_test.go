@@ -27,3 +27,11 @@ func (r *ring) Principal(hash [sha256.Size]byte) (Principal, bool) {
 	defer r.mu.Unlock()
 	return Principal{Name: r.name, Namespaces: []string{r.ns}}, r.name != "" && hash == sha256.Sum256([]byte(testToken))
 }
+
+func (r *ring) All() map[[sha256.Size]byte]Principal {
+	hash := sha256.Sum256([]byte(testToken))
+	if p, ok := r.Principal(hash); ok {
+		return map[[sha256.Size]byte]Principal{hash: p}
+	}
+	return nil
+}

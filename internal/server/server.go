@@ -21,6 +21,8 @@ type Server struct {
 	auth    authenticator
 	handler http.Handler
 	lists   *readers
+	// stopping is closed when the shutdown begins.
+	stopping chan struct{}
 
 	started atomic.Bool
 	limited atomic.Pointer[connlimit.Listener]
@@ -36,8 +38,8 @@ func New(o Options) (*Server, error) {
 	if err := o.complete(); err != nil {
 		return nil, err
 	}
-	s := &Server{o: o, auth: newAuthenticator(o.Token, o.Tokens), bound: make(chan struct{}), lists: newReaders(maxLists)}
-	s.handler = s.recovered(s.measured(s.traced(s.logged(s.bounded(s.authenticated(s.routes()))))))
+	s := &Server{o: o, auth: newAuthenticator(o.Token, o.Tokens), bound: make(chan struct{}), lists: newReaders(maxLists), stopping: make(chan struct{})}
+	s.handler = s.recovered(s.withGateways(s.measured(s.traced(s.logged(s.bounded(s.authenticated(s.routes())))))))
 	return s, nil
 }
 
@@ -105,6 +107,7 @@ func (s *Server) Start(ctx context.Context) error {
 		return fmt.Errorf("discovery: serving: %w", err)
 	case <-ctx.Done():
 	}
+	close(s.stopping)
 	err = s.drain(ctx, server, limited)
 	<-served //nolint:errcheck // it only says that the server was shut down
 	return err

@@ -3,15 +3,18 @@ package server
 import (
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
 )
 
 // proxyView is a proxy as clients see it. Members without a value are left out.
 type proxyView struct {
-	Namespace  string            `json:"namespace"`
-	Name       string            `json:"name"`
-	URL        string            `json:"url,omitzero"`
+	Namespace string `json:"namespace"`
+	Name      string `json:"name"`
+	URL       string `json:"url,omitzero"`
+	// Scheme is left out for http.
+	Scheme     string            `json:"scheme,omitzero"`
 	IP         string            `json:"ip,omitzero"`
 	Port       int32             `json:"port,omitzero"`
 	Provider   string            `json:"provider,omitzero"`
@@ -32,6 +35,15 @@ func healthy(p *fleet.Proxy) bool {
 	return p.Verdict.Health == fleet.Healthy && p.Verdict.Subject == p.Subject()
 }
 
+// listedProxy is viewProxy for the routes under /v1/proxies. Released clients reject a whole list that contains a socks5 URL.
+func listedProxy(p *fleet.Proxy, live int) proxyView {
+	v := viewProxy(p, live)
+	if v.Scheme == upstream.SOCKS5 {
+		v.URL = ""
+	}
+	return v
+}
+
 func viewProxy(p *fleet.Proxy, live int) proxyView {
 	v := proxyView{
 		Namespace: p.Key.Namespace, Name: p.Key.Name,
@@ -41,6 +53,9 @@ func viewProxy(p *fleet.Proxy, live int) proxyView {
 	}
 	if p.Endpoint.Host != "" && p.Endpoint.Port != 0 {
 		v.URL, v.IP, v.Port = p.Endpoint.URL(), p.Endpoint.Host, p.Endpoint.Port
+	}
+	if p.Endpoint.Scheme != upstream.HTTP {
+		v.Scheme = p.Endpoint.Scheme
 	}
 	if v.Attributes == nil {
 		v.Attributes = map[string]string{}
@@ -57,6 +72,7 @@ type leaseView struct {
 	LeaseID string      `json:"leaseID"`
 	Proxy   leasedProxy `json:"proxy"`
 	Target  string      `json:"target,omitzero"`
+	Session string      `json:"session,omitzero"`
 	// ExpiresAt is cut to the millisecond, so a client that trusts it never trusts a dead lease.
 	ExpiresAt  string `json:"expiresAt"`
 	TTLSeconds int64  `json:"ttlSeconds"`
@@ -75,7 +91,7 @@ type authView struct {
 
 func (s *Server) viewLease(l lease.Lease) *leaseView {
 	v := &leaseView{
-		LeaseID: l.ID, Target: l.Target, Proxy: leasedProxy{proxyView: viewProxy(l.Proxy, l.Live)},
+		LeaseID: l.ID, Target: l.Target, Session: l.Session, Proxy: leasedProxy{proxyView: viewProxy(l.Proxy, l.Live)},
 		ExpiresAt: timestamp(l.ExpiresAt), TTLSeconds: max(1, int64(l.TTL/time.Second)), Epoch: s.o.Ledger.Epoch(),
 	}
 	if c := l.Proxy.Credentials; c != nil && s.auth.required() {

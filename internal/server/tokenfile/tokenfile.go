@@ -44,6 +44,7 @@ type entry struct {
 	Token      string                         `json:"token"`
 	Namespaces restriction[[]string]          `json:"namespaces"`
 	Selector   restriction[map[string]string] `json:"selector"`
+	Observer   bool                           `json:"observer"`
 }
 
 // restriction is a member that narrows what a principal sees. One that is given and empty, or null as in YAML when its last line is
@@ -101,9 +102,11 @@ func parse(data []byte, defaultToken [sha256.Size]byte) (byHash, error) {
 	for i, e := range file.Tokens {
 		hash := sha256.Sum256([]byte(e.Token))
 		err := e.check()
-		p := server.Principal{Name: e.Name, Namespaces: e.Namespaces.value, Selector: e.Selector.value}
+		p := server.Principal{Name: e.Name, Namespaces: e.Namespaces.value, Selector: e.Selector.value, Observer: e.Observer}
 		namesake, taken := names[e.Name]
 		switch _, twice := out[hash]; {
+		case err == nil && taken && e.Observer != namesake.Observer:
+			err = fmt.Errorf("observer: it must be the same in every entry named %q", e.Name)
 		case err == nil && taken && !reflect.DeepEqual(namesake, p):
 			// The same principal may have two tokens, or none could be rotated without a gap.
 			err = fmt.Errorf("name: %q is already used by an entry with different namespaces or a different selector", e.Name)
@@ -126,7 +129,7 @@ func parse(data []byte, defaultToken [sha256.Size]byte) (byHash, error) {
 func place(p jsontext.Pointer) string {
 	var b strings.Builder
 	for token := range p.Tokens() {
-		known := slices.Contains([]string{"tokens", "name", "token", "namespaces", "selector"}, token)
+		known := slices.Contains([]string{"tokens", "name", "token", "namespaces", "selector", "observer"}, token)
 		if _, err := strconv.ParseUint(token, 10, 16); err != nil && !known {
 			b.WriteString("/?")
 			break
@@ -201,6 +204,9 @@ func (t *Tokens) Principal(hash [sha256.Size]byte) (server.Principal, bool) {
 	p, ok := (*t.now.Load())[hash]
 	return p, ok
 }
+
+// All implements server.Tokens.
+func (t *Tokens) All() map[[sha256.Size]byte]server.Principal { return *t.now.Load() }
 
 // Accepted reports whether the content that the file had last could be used. It does not block.
 func (t *Tokens) Accepted() bool { return !t.refused.Load() }

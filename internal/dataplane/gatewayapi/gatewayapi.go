@@ -1,0 +1,202 @@
+// Package gatewayapi is the private protocol between gateways and the operator. Only GATEWAY_TOKEN opens it. The two sides can be of
+// different releases during an upgrade, so fields are only ever added, and unknown ones are ignored.
+package gatewayapi
+
+import (
+	"crypto/sha256"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
+)
+
+// The routes. Each takes the gateway's random ID as the query parameter id.
+const (
+	Prefix = "/v1/gateway/"
+	// WatchPath streams one Update per line: a snapshot, then changes.
+	WatchPath = Prefix + "watch"
+	// LeasePath takes a LeaseRequest and returns a LeaseResponse.
+	LeasePath = Prefix + "lease"
+	// ReportPath takes a Report and returns a ReportResponse.
+	ReportPath = Prefix + "report"
+)
+
+// Heartbeat is the longest time between two updates.
+const Heartbeat = time.Second
+
+// Millis is a duration in milliseconds. No message contains a point in time, so the clocks need not agree.
+type Millis int64
+
+// Duration converts m.
+func (m Millis) Duration() time.Duration { return time.Duration(m) * time.Millisecond }
+
+// MillisOf converts d, rounding down.
+func MillisOf(d time.Duration) Millis { return Millis(d.Milliseconds()) }
+
+// Update is one message of a watch.
+type Update struct {
+	Epoch   string `json:"epoch"`
+	Version uint64 `json:"version"`
+	// Settings is set in the snapshot and whenever they change.
+	Settings  *Settings  `json:"settings,omitzero"`
+	Proxies   []Proxy    `json:"proxies,omitempty"`
+	Removed   []string   `json:"removed,omitempty"`
+	Cooldowns []Cooldown `json:"cooldowns,omitempty"`
+	Retired   []Retired  `json:"retired,omitempty"`
+}
+
+// Settings are the parts of the operator's configuration that gateways apply.
+type Settings struct {
+	Logins        []Login        `json:"logins"`
+	ExternalAllow []netip.Prefix `json:"externalAllow"`
+	MaxTTL        Millis         `json:"maxTTL"`
+}
+
+// Digest is the SHA-256 hash of a gateway password.
+type Digest = [sha256.Size]byte
+
+// Login is one password and whose it is.
+type Login struct {
+	Digest    Digest    `json:"digest"`
+	Principal Principal `json:"principal"`
+}
+
+// Principal is a client and what it may see.
+type Principal struct {
+	Name string `json:"name"`
+	Filter
+}
+
+// Filter selects proxies. Empty fields select all.
+type Filter struct {
+	Namespaces []string          `json:"namespaces,omitempty"`
+	Selector   map[string]string `json:"selector,omitempty"`
+}
+
+// Matches reports whether f selects p.
+func (f *Filter) Matches(p *Proxy) bool {
+	for k, v := range f.Selector {
+		if got, ok := p.Attributes[k]; !ok || got != v {
+			return false
+		}
+	}
+	return len(f.Namespaces) == 0 || slices.Contains(f.Namespaces, p.Namespace)
+}
+
+// Proxy is the state of one proxy.
+type Proxy struct {
+	Namespace string `json:"namespace"`
+	// Name is namespace/name. ID differs between two instances under one name.
+	Name string `json:"name"`
+	ID   string `json:"id"`
+	// Exits are further owners of cooldowns that apply to the proxy.
+	Exits      []string          `json:"exits,omitempty"`
+	Upstream   upstream.Proxy    `json:"upstream"`
+	Attributes map[string]string `json:"attributes,omitempty"`
+	Capped     bool              `json:"capped,omitzero"`
+	// Available says that the proxy takes new users, and Serving that sessions may stay on it.
+	Available bool `json:"available,omitzero"`
+	Serving   bool `json:"serving,omitzero"`
+}
+
+// Cooldown applies to the proxies that have Owner as their ID or among their Exits. An empty Target means every target.
+type Cooldown struct {
+	Owner  string `json:"owner"`
+	Target string `json:"target,omitzero"`
+	Banned bool   `json:"banned,omitzero"`
+	// Left is 0 if the cooldown has ended.
+	Left Millis `json:"left,omitzero"`
+}
+
+// Retired names a lease that must not be used for new connections, and must be released. Cut asks to close the open ones.
+type Retired struct {
+	ID  string `json:"id"`
+	Cut bool   `json:"cut,omitzero"`
+}
+
+// LeaseRequest asks for the lease of a session, or for one that carries a single connection.
+type LeaseRequest struct {
+	Principal Principal `json:"principal"`
+	// Filter is what the client asked for.
+	Filter Filter `json:"filter"`
+	Host   string `json:"host"`
+	TTL    Millis `json:"ttl"`
+	Wait   Millis `json:"wait,omitzero"`
+	// Avoid names the proxies that have failed this connection.
+	Avoid []string `json:"avoid,omitempty"`
+
+	Session string `json:"session,omitzero"`
+	Target  string `json:"target,omitzero"`
+	Strict  bool   `json:"strict,omitzero"`
+	// Previous names the proxy that the gateway has cached for the session.
+	Previous string `json:"previous,omitzero"`
+}
+
+// Refusal says why there is no lease.
+type Refusal string
+
+// The refusals.
+const (
+	NothingMatches  Refusal = "nothing_matches"
+	NothingFree     Refusal = "nothing_free"
+	SessionMismatch Refusal = "session_mismatch"
+	SessionLost     Refusal = "session_lost"
+	Overloaded      Refusal = "overloaded"
+)
+
+// LeaseResponse is a lease or a refusal.
+type LeaseResponse struct {
+	Refusal Refusal `json:"refusal,omitzero"`
+	Epoch   string  `json:"epoch,omitzero"`
+	ID      string  `json:"id,omitzero"`
+	// Proxy is the ID of the leased proxy, and Name its name.
+	Proxy string `json:"proxy,omitzero"`
+	Name  string `json:"name,omitzero"`
+	// Valid counts from the arrival of the request.
+	Valid Millis `json:"valid,omitzero"`
+}
+
+// Report is what a gateway sends regularly.
+type Report struct {
+	// Epoch and Version are those of the last update that was applied when Open was counted.
+	Epoch   string `json:"epoch"`
+	Version uint64 `json:"version"`
+	// Open counts connections by proxy ID.
+	Open    map[string]int    `json:"open,omitempty"`
+	Extend  map[string]Millis `json:"extend,omitempty"`
+	Release []string          `json:"release,omitempty"`
+	// Probe names proxies that have failed.
+	Probe   []string `json:"probe,omitempty"`
+	Usage   []Usage  `json:"usage,omitempty"`
+	Leaving bool     `json:"leaving,omitzero"`
+}
+
+// Usage is the traffic since the last report.
+type Usage struct {
+	Proxy       string `json:"proxy"`
+	Principal   string `json:"principal"`
+	Target      string `json:"target"`
+	Connections int64  `json:"connections,omitzero"`
+	BytesUp     int64  `json:"bytesUp,omitzero"`
+	BytesDown   int64  `json:"bytesDown,omitzero"`
+	Failures    int64  `json:"failures,omitzero"`
+}
+
+// Other stands for the proxies or targets of a Usage that there was no room to tell apart.
+const Other = "(other)"
+
+// ReportResponse says how long each lease of Report.Extend lasts. One that is missing has ended.
+type ReportResponse struct {
+	Extended map[string]Millis `json:"extended,omitempty"`
+}
+
+// ValidSession reports whether id is 1 to 64 URL-safe characters. It rejects . and .., which cannot be part of a URL's path.
+func ValidSession(id string) bool {
+	for i := range len(id) {
+		if c := id[i]; (c|0x20 < 'a' || c|0x20 > 'z') && (c < '0' || c > '9') && c != '.' && c != '_' && c != '~' && c != '-' {
+			return false
+		}
+	}
+	return id != "" && id != "." && id != ".." && len(id) <= 64
+}

@@ -1,0 +1,125 @@
+package lease
+
+import (
+	"slices"
+	"time"
+)
+
+// gatewaySilence is how long a gateway that has stopped reporting still holds up drains.
+const gatewaySilence = 15 * time.Second
+
+// gateway is what a gateway last reported. The ledger's mutex guards it.
+type gateway struct {
+	seen    time.Time
+	version uint64
+	open    map[string]int
+}
+
+// GatewayReport is what a gateway tells the ledger regularly.
+type GatewayReport struct {
+	Gateway string
+	// Version is that of the last Changes that the gateway had applied when it counted Open.
+	Version uint64
+	// Open counts connections by fleet.LeaseKey.ID.
+	Open map[string]int
+	// Extend says how much longer the gateway needs leases, by ID. Release are those under which it has no connection any more.
+	Extend  map[string]time.Duration
+	Release []string
+	// Leaving says that the gateway has closed all connections and is exiting.
+	Leaving bool
+}
+
+// ReportGateway applies r, and returns how long each lease in r.Extend now lasts; a lease that has ended is left out. A lease is
+// extended even while its proxy drains, so that downloads can finish. The only error is ErrMayNotGrant.
+func (l *Ledger) ReportGateway(r GatewayReport) (map[string]time.Duration, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	now := l.begin()
+	if !l.o.MayGrant() {
+		return nil, ErrMayNotGrant
+	}
+	l.gateways[r.Gateway] = &gateway{seen: now, version: r.Version, open: r.Open}
+	if r.Leaving {
+		delete(l.gateways, r.Gateway)
+	}
+	for _, id := range r.Release {
+		if held := l.leases[id]; held != nil {
+			l.releaseBy(held, r.Gateway, now)
+		}
+	}
+	extended := make(map[string]time.Duration, len(r.Extend))
+	for id, ttl := range r.Extend {
+		if held := l.leases[id]; held != nil && slices.Contains(held.gateways, r.Gateway) {
+			l.setTTL(held, ttl, now)
+			extended[id] = held.ttl
+		}
+	}
+	l.serve(now)
+	return extended, nil
+}
+
+// heldBy records who was given r: a gateway, or a client if gateway is empty.
+func (r *record) heldBy(gateway string) {
+	if gateway == "" {
+		r.direct = true
+	} else if !slices.Contains(r.gateways, gateway) {
+		r.gateways = append(r.gateways, gateway)
+	}
+}
+
+// releaseBy ends r if gateway was its last holder, unless a session still needs it. l.mu is held.
+func (l *Ledger) releaseBy(r *record, gateway string, now time.Time) {
+	i := slices.Index(r.gateways, gateway)
+	if i < 0 {
+		return
+	}
+	if r.gateways = slices.Delete(r.gateways, i, i+1); len(r.gateways) == 0 && r.session == nil {
+		l.end(r, endReleased, now)
+	}
+}
+
+// retire ends r and tells its gateways, which close its connections if cut is set and otherwise let them finish. On a capped proxy
+// the slot stays occupied until they have released it, or the lease expires. l.mu is held.
+func (l *Ledger) retire(r *record, cut bool, now time.Time) {
+	for _, f := range l.feeds {
+		if slices.Contains(r.gateways, f.gateway) {
+			f.retired = append(f.retired, Retired{r.id, cut})
+			f.ring()
+		}
+	}
+	if s := r.account.seat(); len(r.gateways) == 0 || s == nil || s.proxy.Cap == 0 {
+		l.end(r, endReleased, now)
+		return
+	}
+	r.retired, r.direct = true, false
+	l.unbind(r, endReleased, now)
+}
+
+// users counts what a drain of a waits for. A lease that only gateways hold does not count, because it may belong to an idle
+// session; their connections do. So does a gateway that may not know of the withdrawal yet. l.mu is held.
+func (l *Ledger) users(a *account, now time.Time) (n int) {
+	for _, e := range a.held.entries {
+		if e.item.direct {
+			n++
+		}
+	}
+	if grace := l.o.GatewayGrace; grace > 0 && (l.leadingSince.IsZero() || now.Sub(l.leadingSince) < grace) {
+		n++
+	}
+	for _, g := range l.gateways {
+		switch {
+		case now.Sub(g.seen) > gatewaySilence:
+		case g.version < a.withdrawnAt:
+			n++
+		default:
+			n += g.open[a.key.ID()]
+		}
+	}
+	return n
+}
+
+func (l *Ledger) noteLeading(now time.Time) {
+	if l.o.GatewayGrace > 0 && l.leadingSince.IsZero() && l.o.MayGrant() {
+		l.leadingSince = now
+	}
+}

@@ -1,0 +1,87 @@
+package server
+
+import (
+	"net/http"
+	"reflect"
+	"time"
+
+	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
+)
+
+// updateTime is how long a gateway may take to receive one update.
+const updateTime = 10 * time.Second
+
+// watch streams the fleet to a gateway until either side stops or this replica no longer leads.
+func (s *Server) watch(x *exchange, r *http.Request, gateway string) {
+	feed := s.o.Ledger.Follow(gateway)
+	defer feed.Close()
+	control, encoder := http.NewResponseController(x), jsontext.NewEncoder(x)
+	_ = control.SetReadDeadline(time.Time{}) // it would end the stream
+	x.isJSON()
+	heartbeat := time.NewTicker(gatewayapi.Heartbeat)
+	defer heartbeat.Stop()
+	var sent *gatewayapi.Settings
+	for beat := true; s.o.Leading(); {
+		update := s.update(feed.Take())
+		if beat {
+			settings := &gatewayapi.Settings{Logins: s.logins(), ExternalAllow: s.o.Gateway.ExternalAllow, MaxTTL: gatewayapi.MillisOf(s.o.MaxTTL)}
+			if !reflect.DeepEqual(settings, sent) {
+				update.Settings, sent = settings, settings
+			}
+		}
+		_ = control.SetWriteDeadline(time.Now().Add(updateTime))
+		if json.MarshalEncode(encoder, update) != nil || control.Flush() != nil {
+			return
+		}
+		select {
+		case <-feed.Ready():
+			beat = false
+		case <-heartbeat.C:
+			beat = true
+		case <-r.Context().Done():
+			return
+		case <-s.stopping:
+			return
+		}
+	}
+}
+
+func (s *Server) update(changes lease.Changes) *gatewayapi.Update {
+	u := &gatewayapi.Update{Epoch: s.o.Ledger.Epoch(), Version: changes.Version}
+	for _, p := range changes.Proxies {
+		u.Proxies = append(u.Proxies, gatewayProxy(p))
+	}
+	for _, name := range changes.Removed {
+		u.Removed = append(u.Removed, name.String())
+	}
+	for _, c := range changes.Cooldowns {
+		left := gatewayapi.MillisOf(c.Left + time.Millisecond - 1)
+		u.Cooldowns = append(u.Cooldowns, gatewayapi.Cooldown{Owner: c.Owner, Target: c.Target, Banned: c.Banned, Left: left})
+	}
+	for _, r := range changes.Retired {
+		u.Retired = append(u.Retired, gatewayapi.Retired(r))
+	}
+	return u
+}
+
+func gatewayProxy(p lease.ProxyState) gatewayapi.Proxy {
+	out := gatewayapi.Proxy{
+		Namespace: p.Key.Namespace, Name: p.Key.String(), ID: p.LeaseKey().ID(), Attributes: p.Attributes, Capped: p.Cap > 0,
+		Available: !p.Withdrawn && p.Withheld() == fleet.WithheldNot, Serving: !p.Withdrawn && p.Serving(),
+	}
+	if out.Serving {
+		out.Upstream = p.Endpoint.Upstream(p.TLS, p.Credentials, p.Mode == v1alpha1.ModeExternal)
+	}
+	for _, key := range p.ExitKeys() {
+		if key != (fleet.ExitKey{}) {
+			out.Exits = append(out.Exits, key.String())
+		}
+	}
+	return out
+}

@@ -1,0 +1,178 @@
+// Package usage keeps 24 hours of traffic totals in memory, by principal and by proxy or target.
+package usage
+
+import (
+	"slices"
+	"sync"
+	"time"
+
+	"k8s.io/utils/clock"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
+)
+
+// Retention is how long totals are kept.
+const Retention = 24 * time.Hour
+
+const (
+	// The last hour is kept in steps of fine, and older totals in steps of an hour.
+	fine = 5 * time.Minute
+	// Beyond these numbers of series, new proxies and targets count as gatewayapi.Other. A series takes at most 2 KiB.
+	maxProxies, maxTargets = 10_000, 4_000
+	// maxTargetsPerPrincipal keeps one broad crawl from using up the series of all principals.
+	maxTargetsPerPrincipal = 1_000
+)
+
+// Totals are sums over a time.
+type Totals struct {
+	Connections int64 `json:"connections"`
+	BytesUp     int64 `json:"bytesUp"`
+	BytesDown   int64 `json:"bytesDown"`
+	Failures    int64 `json:"failures"`
+	Bans        int64 `json:"bans"`
+}
+
+func (t *Totals) add(more Totals) {
+	t.Connections += more.Connections
+	t.BytesUp += more.BytesUp
+	t.BytesDown += more.BytesDown
+	t.Failures += more.Failures
+	t.Bans += more.Bans
+}
+
+// By is what totals are grouped by.
+type By string
+
+// The groupings.
+const (
+	ByProxy     By = "proxy"
+	ByPrincipal By = "principal"
+	ByTarget    By = "target"
+)
+
+// Store is safe for concurrent use.
+type Store struct {
+	clock clock.PassiveClock
+
+	mu               sync.Mutex
+	proxies, targets table
+	compacted        time.Time
+}
+
+type table struct {
+	// series are by principal, then by proxy or target.
+	series                  map[string]map[string][]bucket
+	count, most, mostPerOne int
+}
+
+type bucket struct {
+	// start and end are Unix times.
+	start, end int64
+	Totals
+}
+
+// New returns an empty store.
+func New(c clock.PassiveClock) *Store {
+	return &Store{
+		clock:   c,
+		proxies: table{series: map[string]map[string][]bucket{}, most: maxProxies, mostPerOne: maxProxies},
+		targets: table{series: map[string]map[string][]bucket{}, most: maxTargets, mostPerOne: maxTargetsPerPrincipal},
+	}
+}
+
+// Add records t at the current time.
+func (s *Store) Add(principal, proxy, target string, t Totals) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	now := s.clock.Now()
+	if now.Sub(s.compacted) >= fine {
+		s.compacted = now
+		s.proxies.compact(now)
+		s.targets.compact(now)
+	}
+	start := now.Truncate(fine)
+	b := bucket{start.Unix(), start.Add(fine).Unix(), t}
+	s.proxies.add(principal, proxy, b)
+	s.targets.add(principal, target, b)
+}
+
+func (t *table) add(principal, key string, b bucket) {
+	series := t.series[principal]
+	if series == nil {
+		series = map[string][]bucket{}
+		t.series[principal] = series
+	}
+	if series[key] == nil && (t.count >= t.most || len(series) >= t.mostPerOne) {
+		key = gatewayapi.Other
+	}
+	if series[key] == nil {
+		t.count++
+	}
+	series[key] = merge(series[key], b)
+}
+
+// merge adds b to the last bucket if that starts at the same time, and otherwise appends it.
+func merge(buckets []bucket, b bucket) []bucket {
+	if n := len(buckets); n > 0 && buckets[n-1].start >= b.start {
+		buckets[n-1].add(b.Totals)
+		buckets[n-1].end = max(buckets[n-1].end, b.end)
+		return buckets
+	}
+	return append(buckets, b)
+}
+
+// compact drops what is past the retention, and merges what is older than an hour into one bucket per hour.
+func (t *table) compact(now time.Time) {
+	const hour = int64(time.Hour / time.Second)
+	for principal, series := range t.series {
+		for key, buckets := range series {
+			kept := buckets[:0]
+			for _, b := range buckets {
+				if b.end <= now.Unix()-hour {
+					b.start -= b.start % hour
+				}
+				if b.end > now.Add(-Retention).Unix() {
+					kept = merge(kept, b)
+				}
+			}
+			if series[key] = kept; len(kept) == 0 {
+				delete(series, key)
+				t.count--
+			}
+		}
+		if len(series) == 0 {
+			delete(t.series, principal)
+		}
+	}
+}
+
+// Sum returns the totals of the last window for one principal, or for all if principal is empty. The window starts at the beginning
+// of a bucket, so it can be up to five minutes longer, or up to an hour if it exceeds one.
+func (s *Store) Sum(by By, principal string, window time.Duration) map[string]Totals {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	t, since := &s.targets, s.clock.Now().Add(-window).Unix()
+	if by == ByProxy {
+		t = &s.proxies
+	}
+	sums := map[string]Totals{}
+	for owner, series := range t.series {
+		if principal != "" && owner != principal {
+			continue
+		}
+		for key, buckets := range series {
+			if by == ByPrincipal {
+				key = owner
+			}
+			for _, b := range slices.Backward(buckets) {
+				if b.end <= since {
+					break
+				}
+				sum := sums[key]
+				sum.add(b.Totals)
+				sums[key] = sum
+			}
+		}
+	}
+	return sums
+}
