@@ -32,8 +32,8 @@ help: ## List the targets.
 	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sort | awk -F ':.*## ' '{printf "  %-16s %s\n", $$1, $$2}'
 
 .PHONY: build
-build: ## Build operator and egress-proxy into bin/.
-	$(GO) build -ldflags '$(LDFLAGS)' -o bin/ ./cmd/operator ./cmd/egress-proxy
+build: ## Build operator, egress-proxy and egress-gateway into bin/.
+	$(GO) build -ldflags '$(LDFLAGS)' -o bin/ ./cmd/operator ./cmd/egress-proxy ./cmd/egress-gateway
 
 .PHONY: image
 image: ## Write the operator's image to dist/operator-image.tar, without a container engine; ARCH=arm64 for another platform.

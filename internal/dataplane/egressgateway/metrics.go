@@ -1,0 +1,74 @@
+package egressgateway
+
+import (
+	"net/http"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/collectors"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway"
+)
+
+const namespace = "egress_gateway"
+
+// metrics has no label for a proxy, principal or target, whose numbers are not bounded. /v1/usage has those totals.
+type metrics struct {
+	registry *prometheus.Registry
+	requests *prometheus.CounterVec
+	ok       prometheus.Counter
+}
+
+func newMetrics(g *gateway.Gateway, connections func() int) *metrics {
+	m := &metrics{registry: prometheus.NewRegistry(), requests: prometheus.NewCounterVec(prometheus.CounterOpts{
+		Namespace: namespace, Name: "requests_total", Help: "Tunnels and plain requests, by the gateway's error code or ok.",
+	}, []string{"code"})}
+	m.ok = m.requests.WithLabelValues("ok")
+	m.registry.MustRegister(m.requests, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	gauge := func(name, help string, value func() float64) {
+		m.registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Namespace: namespace, Name: name, Help: help}, value))
+	}
+	counter := func(name, help string, value func(gateway.Stats) int64) {
+		m.registry.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{Namespace: namespace, Name: name, Help: help},
+			func() float64 { return float64(value(g.Stats())) }))
+	}
+	counter("sent_bytes_total", "Bytes sent to proxies.", func(s gateway.Stats) int64 { return s.BytesUp })
+	counter("received_bytes_total", "Bytes received from proxies.", func(s gateway.Stats) int64 { return s.BytesDown })
+	counter("upstream_failures_total", "Tries that a proxy failed, whether or not another proxy then succeeded.", func(s gateway.Stats) int64 { return s.UpstreamFailures })
+	gauge("connections", "Open client connections.", func() float64 { return float64(connections()) })
+	gauge("sessions", "Cached sessions.", func() float64 { return float64(g.Stats().Sessions) })
+	gauge("available_proxies", "Proxies that take new connections.", func() float64 { return float64(g.Stats().Available) })
+	gauge("view_age_seconds", "Time since the last update from the operator.", func() float64 { return g.Stats().ViewAge.Seconds() })
+	gauge("operator_connected", "1 while the operator is sending updates, and 0 while the gateway serves from its last view.", func() float64 {
+		if g.Stats().Connected {
+			return 1
+		}
+		return 0
+	})
+	return m
+}
+
+func (m *metrics) observe(f *forwardproxy.Failure) {
+	if f == nil {
+		m.ok.Inc()
+		return
+	}
+	m.requests.WithLabelValues(f.Code).Inc()
+}
+
+// server serves the metrics and the health endpoints.
+func (m *metrics) server(ready func() bool) *http.Server {
+	mux := http.NewServeMux()
+	mux.Handle("GET /metrics", promhttp.HandlerFor(m.registry, promhttp.HandlerOpts{MaxRequestsInFlight: 4}))
+	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte("ok\n")) })
+	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) {
+		if !ready() {
+			http.Error(w, "the gateway is stopping or has no current information from the operator", http.StatusServiceUnavailable)
+			return
+		}
+		_, _ = w.Write([]byte("ok\n"))
+	})
+	return &http.Server{Handler: mux, ReadTimeout: 5 * time.Second, WriteTimeout: 10 * time.Second, MaxHeaderBytes: 8 << 10}
+}

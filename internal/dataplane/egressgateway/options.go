@@ -1,0 +1,127 @@
+package egressgateway
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"net/url"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway"
+)
+
+const usage = `Usage: egress-gateway --api URL [flags]
+
+egress-gateway is one HTTP and SOCKS5 proxy address in front of all proxies of an operator. GATEWAY_TOKEN must be set to the same
+value as in the operator's environment. Clients get their password from the operator's /v1/access.
+
+`
+
+type options struct {
+	listen, tlsListen, metricsListen string
+	certFile, keyFile, caFile        string
+	destinations                     string
+	drain                            time.Duration
+	accessLog, version               bool
+	server                           forwardproxy.Config
+	gateway                          gateway.Options
+}
+
+func (o *options) flags() *flag.FlagSet {
+	f := flag.NewFlagSet("egress-gateway", flag.ContinueOnError)
+	f.StringVar(&o.gateway.API, "api", "", "The `URL` of the operator's HTTP API. Required.")
+	f.StringVar(&o.caFile, "api-ca-file", "", "A PEM `file` with the certificate authorities of an https API, in place of the system's.")
+	f.StringVar(&o.listen, "listen", ":3128", "The `address` for HTTP proxy and SOCKS5 clients. An empty value turns it off.")
+	f.StringVar(&o.tlsListen, "tls-listen", ":3129", "The `address` for clients that use TLS to the gateway. It is open only with --tls-cert-file.")
+	f.StringVar(&o.certFile, "tls-cert-file", "", "A PEM `file` with the certificate of the TLS listener. It is reloaded when it changes.")
+	f.StringVar(&o.keyFile, "tls-key-file", "", "A PEM `file` with the key of that certificate.")
+	f.StringVar(&o.metricsListen, "metrics-listen", "", "The `address` for /metrics, /healthz and /readyz, without authentication. It is off by default.")
+	f.StringVar(&o.destinations, "allow-destinations", "", "Comma-separated `CIDRs` of local or private addresses that clients may ask for.")
+	f.DurationVar(&o.gateway.MaxStale, "max-stale", 5*time.Minute, "How long to keep serving after the operator was last heard from (0s to 24h).")
+	f.DurationVar(&o.gateway.DialTimeout, "dial-timeout", 15*time.Second, "Time limit for opening a tunnel through one proxy, of which connecting to it may take a third (150ms to 5m).")
+	f.DurationVar(&o.server.IdleTimeout, "idle-timeout", 5*time.Minute, "How long a connection may carry no data (1s to 24h).")
+	f.DurationVar(&o.drain, "drain-timeout", time.Minute, "How long open connections may continue after SIGTERM (0s to 24h).")
+	f.IntVar(&o.server.MaxConnections, "max-connections", 20_000, "Maximum number of client connections (1 to 65536).")
+	f.IntVar(&o.gateway.MaxPerPrincipal, "max-connections-per-principal", 10_000, "Maximum number of open tunnels and running plain requests of one principal (1 to 65536).")
+	f.IntVar(&o.server.MaxAnonymous, "max-unauthenticated", 1024, "Maximum number of connections that have not authenticated yet (1 to 65536). Newer ones displace those older than a second.")
+	f.IntVar(&o.gateway.MaxSessions, "max-sessions", 50_000, "Maximum number of sessions of one principal (1 to 1000000).")
+	f.BoolVar(&o.accessLog, "access-log", false, "Log one line for each tunnel and plain request.")
+	f.BoolVar(&o.version, "version", false, "Print the version and exit.")
+	return f
+}
+
+func parse(args []string, help io.Writer) (*options, error) {
+	o := &options{}
+	f := o.flags()
+	f.SetOutput(io.Discard)
+	err := f.Parse(args)
+	if errors.Is(err, flag.ErrHelp) {
+		f.SetOutput(help)
+		fmt.Fprint(help, usage)
+		f.PrintDefaults()
+	}
+	if err == nil && f.NArg() > 0 {
+		err = errors.New("unexpected argument; all settings are flags")
+	}
+	return o, err
+}
+
+func within[T int | time.Duration](name string, value, least, most T) error {
+	if value < least || value > most {
+		return fmt.Errorf("--%s is %v, but must be between %v and %v", name, value, least, most)
+	}
+	return nil
+}
+
+// complete checks the options and reads the files that they name.
+func (o *options) complete(token string) (err error) {
+	const most = 1 << 16
+	errs := []error{
+		within("max-stale", o.gateway.MaxStale, 0, 24*time.Hour),
+		within("dial-timeout", o.gateway.DialTimeout, 150*time.Millisecond, 5*time.Minute),
+		within("idle-timeout", o.server.IdleTimeout, time.Second, 24*time.Hour),
+		within("drain-timeout", o.drain, 0, 24*time.Hour),
+		within("max-connections", o.server.MaxConnections, 1, most),
+		within("max-connections-per-principal", o.gateway.MaxPerPrincipal, 1, most),
+		within("max-unauthenticated", o.server.MaxAnonymous, 1, most),
+		within("max-sessions", o.gateway.MaxSessions, 1, 1_000_000),
+	}
+	check := func(ok bool, problem string) {
+		if !ok {
+			errs = append(errs, errors.New(problem))
+		}
+	}
+	u, err := url.Parse(o.gateway.API)
+	check(err == nil && (u.Scheme == "http" || u.Scheme == "https") && u.Host != "" && u.User == nil && u.RawQuery == "" && u.Fragment == "",
+		"--api must be the operator's URL without credentials, such as http://127.0.0.1:8090")
+	check(token != "" && !strings.ContainsFunc(token, func(c rune) bool { return c <= ' ' || c > '~' }),
+		"GATEWAY_TOKEN must be set to the same value as in the operator's environment, without spaces or a trailing newline")
+	check((o.certFile == "") == (o.keyFile == ""), "--tls-cert-file and --tls-key-file must be set together")
+	check(o.listen != "" || o.certFile != "" && o.tlsListen != "", "--listen may be empty only with a TLS listener")
+	o.gateway.Token = token
+	if o.gateway.Destinations.Allow, err = forwardproxy.ParsePrefixes(o.destinations); err != nil {
+		errs = append(errs, fmt.Errorf("--allow-destinations: %w", err))
+	}
+	return errors.Join(append(errs, o.readCA())...)
+}
+
+func (o *options) readCA() error {
+	if o.caFile == "" {
+		return nil
+	}
+	data, err := os.ReadFile(o.caFile)
+	if err != nil {
+		return fmt.Errorf("--api-ca-file: %w", err)
+	}
+	o.gateway.TLS = &tls.Config{RootCAs: x509.NewCertPool(), MinVersion: tls.VersionTLS12}
+	if !o.gateway.TLS.RootCAs.AppendCertsFromPEM(data) {
+		return errors.New("--api-ca-file contains no PEM certificate")
+	}
+	return nil
+}

@@ -1,0 +1,162 @@
+// Package egressgateway runs the gateway as a process: its flags, listeners, metrics and shutdown.
+package egressgateway
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"os/signal"
+	"runtime"
+	"runtime/debug"
+	"sync"
+	"sync/atomic"
+	"syscall"
+
+	"github.com/go-logr/logr"
+	"github.com/go-logr/logr/funcr"
+	"k8s.io/utils/clock"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/certfile"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/version"
+)
+
+// Run is the egress-gateway command. It blocks until a signal ends it and returns the exit code: 2 for bad flags, 1 for a failure.
+func Run(args []string, stdout, stderr io.Writer) int {
+	o, err := parse(args, stdout)
+	switch {
+	case errors.Is(err, flag.ErrHelp):
+		return 0
+	case err == nil && o.version:
+		fmt.Fprintln(stdout, version.Line("egress-gateway"))
+		return 0
+	case err == nil:
+		err = o.complete(os.Getenv("GATEWAY_TOKEN"))
+	}
+	if err != nil {
+		fmt.Fprintln(stderr, "egress-gateway:", err)
+		return 2
+	}
+	tuneRuntime()
+	signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE)
+	stop := make(chan os.Signal, 2)
+	signal.Notify(stop, syscall.SIGTERM, syscall.SIGINT)
+	logOptions := funcr.Options{LogTimestamp: true}
+	if o.accessLog {
+		logOptions.Verbosity = 1
+	}
+	p := &process{o: o, log: funcr.NewJSON(func(line string) { fmt.Fprintln(stderr, line) }, logOptions)}
+	if err := p.run(stop); err != nil {
+		fmt.Fprintln(stderr, "egress-gateway:", err)
+		return 1
+	}
+	return 0
+}
+
+// tuneRuntime sets the defaults that make a connection cheapest. The work per connection is so short that waking another thread for
+// it costs about as much again, so the gateway scales better by replicas than by threads.
+func tuneRuntime() {
+	if os.Getenv("GOMAXPROCS") == "" {
+		runtime.GOMAXPROCS(max(1, runtime.GOMAXPROCS(0)/4))
+	}
+	if os.Getenv("GOGC") == "" {
+		debug.SetGCPercent(100)
+	}
+}
+
+type process struct {
+	o        *options
+	log      logr.Logger
+	gateway  *gateway.Gateway
+	server   *forwardproxy.Server
+	stopping atomic.Bool
+	running  sync.WaitGroup
+	// failed has room for the error of each listener.
+	failed chan error
+}
+
+func (p *process) run(stop <-chan os.Signal) (err error) {
+	p.o.gateway.Log = p.log
+	p.gateway, p.failed = gateway.New(p.o.gateway), make(chan error, 3)
+	m := newMetrics(p.gateway, func() int { return p.server.Connections() })
+	config := p.o.server
+	config.Backend, config.Name, config.CodeAsReason, config.SOCKS5 = p.gateway, "egress-gateway", true, true
+	config.Overloaded, config.Observe, config.Log = gateway.Overloaded, m.observe, p.log
+	if p.server, err = forwardproxy.New(config); err != nil {
+		return err
+	}
+	status := m.server(func() bool { return !p.stopping.Load() && p.gateway.Ready() })
+	ctx, cancel := context.WithCancel(context.Background())
+	err = errors.Join(p.serve(ctx, "listen", p.o.listen, p.server.Serve), p.serveTLS(ctx), p.serve(ctx, "metrics-listen", p.o.metricsListen, status.Serve))
+	if err == nil {
+		p.running.Go(func() { p.gateway.Run(ctx) })
+		select {
+		case err = <-p.failed:
+		case sig := <-stop:
+			p.log.Info("draining", "signal", sig.String(), "connections", p.server.Connections())
+		}
+	}
+	p.drain(stop)
+	cancel()
+	_ = status.Close()
+	p.running.Wait()
+	return err
+}
+
+// serve listens on address, unless that is empty, and serves it in the background.
+func (p *process) serve(ctx context.Context, flagName, address string, serve func(net.Listener) error) error {
+	if address == "" {
+		return nil
+	}
+	// The idle timeout finds dead peers. Keep-alive probes would cost four system calls per connection.
+	config := net.ListenConfig{KeepAlive: -1}
+	config.SetMultipathTCP(false)
+	l, err := config.Listen(ctx, "tcp", address)
+	if err != nil {
+		return fmt.Errorf("--%s: %w", flagName, err)
+	}
+	p.log.Info("listening", "flag", flagName, "address", l.Addr().String())
+	p.running.Go(func() { p.failed <- serve(l) })
+	return nil
+}
+
+func (p *process) serveTLS(ctx context.Context) error {
+	if p.o.certFile == "" {
+		return nil
+	}
+	certificate, err := certfile.Load(p.o.certFile, p.o.keyFile, clock.RealClock{}, p.log)
+	if err != nil {
+		return fmt.Errorf("--tls-cert-file: %w", err)
+	}
+	p.running.Go(func() {
+		if err := certificate.Start(ctx); err != nil {
+			p.log.Error(err, "the certificate is no longer reloaded")
+		}
+	})
+	config := &tls.Config{GetCertificate: certificate.GetCertificate, MinVersion: tls.VersionTLS12, NextProtos: []string{"http/1.1"}}
+	return p.serve(ctx, "tls-listen", p.o.tlsListen, func(l net.Listener) error { return p.server.Serve(tls.NewListener(l, config)) })
+}
+
+// drain lets open connections finish, until --drain-timeout or a second signal. Leases are extended meanwhile.
+func (p *process) drain(stop <-chan os.Signal) {
+	p.stopping.Store(true)
+	ctx, cancel := context.WithTimeout(context.Background(), p.o.drain)
+	defer cancel()
+	p.running.Go(func() {
+		select {
+		case <-stop:
+			cancel()
+		case <-ctx.Done():
+		}
+		p.gateway.CutAll()
+	})
+	if p.server.Shutdown(ctx) != nil {
+		p.log.Info("the remaining connections were closed")
+	}
+}

@@ -1,0 +1,89 @@
+package gateway
+
+import (
+	"errors"
+	"net/http"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
+)
+
+type failure = forwardproxy.Failure
+
+func fail(status int, code, text string) *failure {
+	return &failure{Status: status, Code: code, Text: text}
+}
+
+func retryLater(code, text string) *failure {
+	return &failure{Status: http.StatusServiceUnavailable, Code: code, Text: text, RetryAfter: 2}
+}
+
+// Overloaded is the response to a connection beyond the gateway's limit.
+var Overloaded = retryLater("overloaded", "the gateway has reached --max-connections")
+
+var (
+	// A 407 for a wrong password would make browsers hang.
+	invalidCredentials = fail(http.StatusForbidden, "invalid_credentials", "the user name or password is wrong; get them from /v1/access, because an API token is not a gateway password")
+	prohibited         = fail(http.StatusForbidden, "destination_prohibited", "the destination is a local or private address that --allow-destinations does not allow")
+	notReady           = retryLater("not_ready", "the gateway has no current information from the operator")
+	tooManyOfPrincipal = retryLater("overloaded", "this principal has reached --max-connections-per-principal")
+	tooManySessions    = retryLater("overloaded", "this principal has reached --max-sessions; reuse session IDs or lower ttl")
+	nothingFree        = retryLater("no_match", "every matching proxy is at capacity, in cooldown or unavailable")
+	sessionMismatch    = invalidParameter("session", "was started with a different selector; use another ID")
+
+	refusals = map[gatewayapi.Refusal]*failure{
+		gatewayapi.NothingMatches:  fail(http.StatusServiceUnavailable, "no_match", "no proxy matches the selector in the user name"),
+		gatewayapi.NothingFree:     nothingFree,
+		gatewayapi.SessionMismatch: sessionMismatch,
+		gatewayapi.SessionLost:     fail(http.StatusServiceUnavailable, "session_lost", "the proxy of this strict session is gone or in cooldown; use another ID"),
+		gatewayapi.Overloaded:      retryLater("overloaded", "the operator has reached its limit of leases"),
+	}
+
+	upstreamFailed  = fail(http.StatusBadGateway, "upstream_failed", "the upstream proxy could not be reached or closed the connection")
+	upstreamRefused = fail(http.StatusBadGateway, "upstream_refused", "the upstream proxy rejected its credentials or this destination, or is over its quota")
+	upstreamTimeout = fail(http.StatusGatewayTimeout, "upstream_timeout", "the upstream proxy did not respond in time")
+	siteUnreachable = fail(http.StatusBadGateway, "destination_unavailable", "the upstream proxy cannot reach the destination")
+	siteTimeout     = fail(http.StatusGatewayTimeout, "connection_timeout", "the upstream proxy timed out reaching the destination")
+)
+
+func invalidParameter(key, problem string) *failure {
+	return fail(http.StatusBadRequest, "invalid_parameter", key+" in the user name "+problem)
+}
+
+// fault says who is to blame for a failed try.
+type fault uint8
+
+const (
+	// faultNone is a failure of the site, or of this one connection. Another exit may still reach the site.
+	faultNone fault = iota
+	// faultFinal is the same, but not worth another try.
+	faultFinal
+	// faultSuspected avoids the proxy for a while. It does not move a session, because a slow site looks the same.
+	faultSuspected
+	faultProxy
+)
+
+// judge explains the error of a try. connected says that the proxy had accepted the connection.
+func judge(err error, connected bool) (*failure, fault) {
+	refused, isRefused := errors.AsType[*upstream.RefusedError](err)
+	switch {
+	case errors.Is(err, upstream.ErrAuth), isRefused && refused.Busy:
+		return upstreamRefused, faultProxy
+	case errors.Is(err, forwardproxy.ErrProxyRejected): // the site may have sent it
+		return upstreamRefused, faultSuspected
+	case isRefused && refused.Status == http.StatusGatewayTimeout:
+		return siteTimeout, faultFinal
+	case isRefused && refused.Status >= http.StatusInternalServerError:
+		return siteUnreachable, faultNone
+	case isRefused:
+		return upstreamRefused, faultNone
+	case forwardproxy.IsTimeout(err) && connected:
+		return upstreamTimeout, faultSuspected
+	case forwardproxy.IsTimeout(err):
+		return upstreamTimeout, faultProxy
+	case forwardproxy.Classify(err) == forwardproxy.ProtocolError:
+		return forwardproxy.ProtocolError, faultProxy
+	}
+	return upstreamFailed, faultProxy
+}

@@ -1,0 +1,172 @@
+package gateway
+
+import (
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
+)
+
+const (
+	// Beyond these bounds all classes are dropped, and rebuilt as they are used. A slot takes 48 bytes.
+	maxClasses, maxSlots = 1024, 200_000
+	// passedInPlace is how many proxies a pick passes over before it starts moving them to the end of their bucket.
+	passedInPlace = 16
+)
+
+// picker finds the least loaded uncapped proxy in constant time. For each class of requests, it keeps the matching proxies in one
+// list per load. A proxy joins a list at its end, which gives rotation among equals.
+type picker struct {
+	proxies map[string]*proxy
+	classes map[classKey]*class
+	slots   int
+}
+
+// proxy is one instance. It outlives its entry in the view while connections use it.
+type proxy struct {
+	load int
+	// slots chains its entries in the classes that it belongs to.
+	slots *slot
+	spec  *spec
+	// failures counts consecutive failed tries, after which the proxy is avoided until avoidUntil.
+	failures   int
+	avoidUntil time.Time
+	removed    bool
+}
+
+type classKey struct {
+	login    *gatewayapi.Principal
+	selector string
+}
+
+type class struct {
+	login  *gatewayapi.Principal
+	filter gatewayapi.Filter
+	// buckets are circular lists by load, each with an empty slot as its head. None below lowest has an entry.
+	buckets []*slot
+	lowest  int
+}
+
+type slot struct {
+	prev, next *slot
+	proxy      *proxy
+	class      *class
+	sibling    *slot
+}
+
+func newPicker() picker { return picker{proxies: map[string]*proxy{}, classes: map[classKey]*class{}} }
+
+// put adds a proxy or replaces its state.
+func (k *picker) put(s *spec) {
+	p := k.proxies[s.Name]
+	if p == nil || p.spec.ID != s.ID {
+		k.remove(s.Name)
+		p = &proxy{}
+		k.proxies[s.Name] = p
+	}
+	k.leaveClasses(p)
+	p.spec = s
+	for _, c := range k.classes {
+		k.offer(c, p)
+	}
+}
+
+func (k *picker) remove(name string) {
+	if p := k.proxies[name]; p != nil {
+		k.leaveClasses(p)
+		p.removed = true
+		delete(k.proxies, name)
+	}
+}
+
+func (k *picker) leaveClasses(p *proxy) {
+	for ; p.slots != nil; p.slots = p.slots.sibling {
+		p.slots.unlink()
+		k.slots--
+	}
+}
+
+// offer adds p to c if it belongs there.
+func (k *picker) offer(c *class, p *proxy) {
+	if s := &p.spec.Proxy; s.Available && !s.Capped && c.filter.Matches(s) && c.login.Matches(s) {
+		p.slots = &slot{proxy: p, class: c, sibling: p.slots}
+		p.slots.link()
+		k.slots++
+	}
+}
+
+func (k *picker) forgetClasses() {
+	for _, p := range k.proxies {
+		p.slots = nil
+	}
+	k.classes, k.slots = map[classKey]*class{}, 0
+}
+
+// class returns the class of a request. Building a new one takes time in proportion to the fleet.
+func (k *picker) class(login *gatewayapi.Principal, p *parameters) *class {
+	key := classKey{login, p.selector}
+	c := k.classes[key]
+	if c == nil {
+		if len(k.classes) >= maxClasses || k.slots >= maxSlots {
+			k.forgetClasses()
+		}
+		c = &class{login: login, filter: p.filter}
+		k.classes[key] = c
+		for _, p := range k.proxies {
+			k.offer(c, p)
+		}
+	}
+	return c
+}
+
+// pick returns the least loaded proxy for which usable is true, or nil. It takes one that has failed recently only if no other is left.
+func (c *class) pick(now time.Time, usable func(*proxy) bool) (avoided *proxy) {
+	passed := 0
+	for load := c.lowest; load < len(c.buckets); load++ {
+		head := c.buckets[load]
+		if head.next == head && load == c.lowest {
+			c.lowest++
+		}
+		for s := head.next; s != head; s = s.next {
+			switch p := s.proxy; {
+			case !usable(p):
+			case p.failures == 0 || !p.avoidUntil.After(now):
+				if passed > passedInPlace { // so that the next pick does not pass over them again
+					head.unlink()
+					head.insertBefore(s)
+				}
+				return p
+			case avoided == nil:
+				avoided = p
+			}
+			passed++
+		}
+	}
+	return avoided
+}
+
+// addLoad moves p to the end of the bucket for its new load in every class.
+func (p *proxy) addLoad(n int) {
+	p.load += n
+	for s := p.slots; s != nil; s = s.sibling {
+		s.unlink()
+		s.link()
+	}
+}
+
+func (s *slot) link() {
+	c, load := s.class, s.proxy.load
+	for len(c.buckets) <= load {
+		head := &slot{}
+		head.prev, head.next = head, head
+		c.buckets = append(c.buckets, head)
+	}
+	c.lowest = min(c.lowest, load)
+	s.insertBefore(c.buckets[load])
+}
+
+func (s *slot) insertBefore(next *slot) {
+	s.prev, s.next = next.prev, next
+	s.prev.next, next.prev = s, s
+}
+
+func (s *slot) unlink() { s.prev.next, s.next.prev = s.next, s.prev }

@@ -1,0 +1,143 @@
+package gateway
+
+import (
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/validate/content"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
+)
+
+const (
+	defaultTTL, longestTTL = 600 * time.Second, 24 * time.Hour
+	defaultWait, maxWait   = 10 * time.Second, 30 * time.Second
+	maxAttributes          = 32
+)
+
+// parameters are what a user name of the form PRINCIPAL[,key=value]… says.
+type parameters struct {
+	principal string
+	filter    gatewayapi.Filter
+	// selector is filter as text. It is equal for equal filters.
+	selector        string
+	session, target string
+	// ttl is 0 if it is not given.
+	ttl, wait time.Duration
+	strict    bool
+}
+
+// parse reads username. It sets principal even if a parameter is invalid, so that only a client with a valid password learns why.
+func (p *parameters) parse(username string) *failure {
+	principal, rest, more := strings.Cut(username, ",")
+	p.principal, p.wait = principal, defaultWait
+	var seen, selector []string
+	for more {
+		var pair string
+		pair, rest, more = strings.Cut(rest, ",")
+		key, value, ok := strings.Cut(pair, "=")
+		name := strings.TrimPrefix(key, "attr.")
+		switch {
+		case len(content.IsLabelKey(name)) > 0: // it is not repeated in the response, because it can be anything
+			return invalidParameter("a key", "is not valid; write PRINCIPAL,key=value,key=value")
+		case !ok:
+			return invalidParameter(key, "needs a value, as in "+key+"=VALUE")
+		}
+		known, problem := p.set(key, value)
+		if !known {
+			key, problem = "attr."+name, p.setAttribute(name, value)
+		}
+		if slices.Contains(seen, key) {
+			problem = "appears twice"
+		}
+		if problem != "" {
+			return invalidParameter(name, problem)
+		}
+		if seen = append(seen, key); !known || key == "namespace" {
+			selector = append(selector, key+"="+value)
+		}
+	}
+	slices.Sort(selector)
+	p.selector = strings.Join(selector, ",")
+	return nil
+}
+
+// set applies a reserved key.
+func (p *parameters) set(key, value string) (known bool, problem string) {
+	ok := true
+	switch key {
+	case "session":
+		p.session, ok, problem = value, gatewayapi.ValidSession(value), "must be 1 to 64 letters, digits and characters of ._~-"
+	case "ttl":
+		p.ttl, ok = seconds(value, time.Second, longestTTL)
+		problem = "must be a number of seconds from 1 to 86400"
+	case "wait":
+		p.wait, ok = seconds(value, 0, maxWait)
+		problem = "must be a number of seconds from 0 to 30"
+	case "strict":
+		p.strict, ok, problem = value == "true", value == "true" || value == "false", "must be true or false"
+	case "target":
+		d, valid := forwardproxy.ParseHost(value)
+		p.target, ok, problem = canonical(d), valid, "must be a host name without scheme and port"
+	case "namespace":
+		p.filter.Namespaces, ok, problem = []string{value}, len(content.IsDNS1123Label(value)) == 0, "must be the name of a namespace"
+	default:
+		return false, ""
+	}
+	if ok {
+		problem = ""
+	}
+	return true, problem
+}
+
+func (p *parameters) setAttribute(name, value string) (problem string) {
+	switch {
+	case len(content.IsLabelValue(value)) > 0:
+		return "must have at most 63 letters, digits and characters of ._-"
+	case len(p.filter.Selector) == maxAttributes:
+		return "is one attribute more than the 32 that are allowed"
+	case p.filter.Selector == nil:
+		p.filter.Selector = map[string]string{}
+	}
+	p.filter.Selector[name] = value
+	return ""
+}
+
+func seconds(value string, least, most time.Duration) (time.Duration, bool) {
+	n, err := strconv.ParseUint(value, 10, 32)
+	d := time.Duration(n) * time.Second //nolint:gosec // it has 32 bits
+	return d, err == nil && d >= least && d <= most
+}
+
+// canonical returns the spelling of host under which cooldowns are kept.
+func canonical(host string) string {
+	if strings.Contains(host, ":") {
+		if a, err := netip.ParseAddr(host); err == nil {
+			return a.Unmap().String()
+		}
+	}
+	return strings.ToLower(strings.TrimSuffix(host, "."))
+}
+
+// internal reports whether a canonical host names a local or private destination without a DNS lookup. The upstream proxy judges
+// what other names resolve to.
+func internal(host string, policy forwardproxy.DestinationPolicy) bool {
+	last := host[strings.LastIndexByte(host, '.')+1:]
+	if last == "localhost" {
+		return policy.Internal(netip.AddrFrom4([4]byte{127, 0, 0, 1}))
+	}
+	// Resolvers read a name that ends in a number, such as 127.1 or 0x7f000001, as an address.
+	digits := "0123456789"
+	if hex, is := strings.CutPrefix(last, "0x"); is {
+		last, digits = hex, "0123456789abcdef"
+	}
+	if strings.Trim(last, digits) != "" && !strings.Contains(host, ":") {
+		return false
+	}
+	a, err := netip.ParseAddr(host)
+	return err != nil || policy.Internal(a)
+}
