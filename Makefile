@@ -231,6 +231,10 @@ test-docs: build controlplane ## Run the commands of the quickstart and the Scra
 bench: controlplane ## Run the benchmarks, print `bench <name> <value>`, and fail on a missed bound.
 	GOGC=100 $(GO) run ./hack/bench
 
+.PHONY: bench-gateway
+bench-gateway: ## Compare the gateway's CPU time and memory with Squid's and HAProxy's, and fail on a missed bound; needs hack/install bench.
+	GOGC=100 $(GO) run ./hack/bench/gateway
+
 .PHONY: bench-fleet
 bench-fleet: controlplane ## Measure the operator with FLEET (10000) Proxies within its memory limit; root on Linux for the limit, 40 minutes.
 	GOGC=100 $(GO) run ./hack/bench/fleet -n $(or $(FLEET),10000) $(FLEETFLAGS)
@@ -257,6 +261,7 @@ generate: ## Generate deep copies, CRDs, RBAC and the references of objects, fla
 	cp $$(grep -l '^kind: PrometheusRule$$' config/components/monitoring/*.yaml) charts/egress-proxies-operator/files/rules/
 	$(GO) test ./internal/operator -run TestFlagsReference -update
 	$(GO) test ./internal/telemetry/metrics -run TestMetricsReference -update
+	$(GO) test ./internal/dataplane/egressgateway -run TestReference -update
 	$(GO) run ./hack/reference
 	$(GO) test ./internal/controller/proxy -run TestStateTableReference -update
 

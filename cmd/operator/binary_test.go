@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -55,7 +56,7 @@ func withBinaries(m *testing.M) (code int, err error) {
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	binaries, kubeconfig = dir, filepath.Join(dir, "kubeconfig")
-	build := exec.Command("go", "build", "-o", dir+"/", ".", "../egress-proxy")
+	build := exec.Command("go", "build", "-o", dir+"/", ".", "../egress-proxy", "../egress-gateway")
 	if out, err := build.CombinedOutput(); err != nil {
 		return 1, fmt.Errorf("go build: %w\n%s", err, out)
 	}
@@ -119,6 +120,9 @@ func startOperatorOn(t *testing.T, kubeconfig, providers string, args ...string)
 	}, args...)
 	p.Cmd = exec.Command(filepath.Join(binaries, "operator"), args...)
 	p.Env = append(os.Environ(), "KUBECONFIG="+kubeconfig, "DISCOVERY_TOKEN=t0ken-of-the-test", "GOGC=100") // its memory is measured
+	if slices.ContainsFunc(args, func(arg string) bool { return strings.HasPrefix(arg, "--gateway-url") }) {
+		p.Env = append(p.Env, gatewayToken)
+	}
 	p.Stdout, p.Stderr = p.log, p.log
 	if err := p.Start(); err != nil {
 		t.Fatal(err)

@@ -20,9 +20,9 @@ import (
 	"testing"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
-	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
 const docsPath = "../../docs/operations/health-checks.md"
@@ -144,7 +144,7 @@ func TestDocsHaveTheWordsOfEveryMessage(t *testing.T) {
 	d := readDocs(t)
 	words := 0
 	for _, path := range []string{
-		"reasons.go", "dial.go", "dialpolicy.go", "roots.go", "probe.go", "judge.go", "cause.go",
+		"reasons.go", "exit.go", "../dataplane/upstream/dialpolicy.go", "probe.go", "judge.go", "cause.go",
 		"../controller/proxy/health.go", "../controller/proxy/unhealthy.go",
 	} {
 		for _, literal := range stringsOf(t, path) {
@@ -211,7 +211,7 @@ func failures(t *testing.T) (all []failure) {
 	for _, err := range []error{
 		syscall.ECONNREFUSED, syscall.EHOSTUNREACH, syscall.ENETUNREACH, syscall.ECONNRESET, syscall.EPERM, syscall.ETIMEDOUT, syscall.EMFILE,
 		&net.DNSError{IsNotFound: true}, &net.DNSError{}, &net.DNSError{IsTimeout: true},
-		&refusedAddressError{cause: errors.New("the endpoint resolves to something that is not an address")},
+		&upstream.PolicyError{Err: errors.New("the endpoint resolves to something that is not an address")},
 	} {
 		add(dialFailure(t.Context(), e, err))
 	}
@@ -219,11 +219,11 @@ func failures(t *testing.T) (all []failure) {
 	cancel()
 	add(dialFailure(ended, e, context.Canceled))
 	for _, address := range []string{"127.0.0.1", "fe80::1", "0.0.0.0", "100.100.100.200"} {
-		add(dialFailure(t.Context(), e, &refusedAddressError{cause: upstream.RefuseInternal(nil)(netip.MustParseAddr(address))}))
+		add(dialFailure(t.Context(), e, &upstream.PolicyError{Err: upstream.RefuseInternal(nil)(netip.MustParseAddr(address))}))
 	}
 	for _, s := range []stage{stageConnect, stageRequest, stageAnswer, stageBody} {
 		for _, err := range []error{
-			os.ErrDeadlineExceeded, errBudget, errInterim, errMalformed, io.EOF, io.ErrUnexpectedEOF,
+			os.ErrDeadlineExceeded, errBudget, upstream.ErrInterim, http1.ErrMalformed, io.EOF, io.ErrUnexpectedEOF,
 			syscall.ECONNRESET, syscall.EPIPE, syscall.EHOSTUNREACH, syscall.ENETUNREACH,
 		} {
 			add(responseFailure(s, err))
@@ -237,11 +237,18 @@ func failures(t *testing.T) (all []failure) {
 	} {
 		add(tlsFailure("example.com", err))
 	}
-	add(&failure{reason: v1alpha1.ReasonTLSFailed, message: errNoCertificate.Error()})
-	add(proxyAuthFailure(nil))
-	add(proxyAuthFailure(&provider.Credentials{}))
+	add(&failure{reason: v1alpha1.ReasonTLSFailed, message: "spec.healthCheck.tls." + upstream.ErrNoCertificate.Error()})
+	for _, err := range []error{upstream.ErrNoCertificate, io.EOF, &tls.CertificateVerificationError{Err: x509.HostnameError{}}} {
+		add(proxyTLSFailure(err))
+	}
+	for _, via := range []upstream.Proxy{{}, {Username: "u"}, {Scheme: upstream.SOCKS5}, {Scheme: upstream.SOCKS5, Username: "u"}} {
+		add(tunnelFailure(&via, upstream.ErrAuth))
+	}
+	for _, err := range []error{upstream.ErrTooLong, upstream.ErrNotSOCKS, os.ErrDeadlineExceeded, &upstream.RefusedError{Reply: "host unreachable"}} {
+		add(tunnelFailure(&upstream.Proxy{Scheme: upstream.SOCKS5}, err))
+	}
 	for _, status := range []int{http.StatusForbidden, 799} {
-		add(refusedFailure(status))
+		add(tunnelFailure(&upstream.Proxy{}, &upstream.RefusedError{Status: status}))
 		add(statusFailure(status, 0, true))
 		add(statusFailure(status, 204, false))
 	}

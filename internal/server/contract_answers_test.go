@@ -13,6 +13,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
+	"github.com/egress-proxies/egress-proxies-operator/internal/usage"
 )
 
 // collector sends requests and notes which of the contract's answers came back.
@@ -60,6 +61,11 @@ var sample = map[string][2]string{
 	"GET /v1/leases":                     {"GET /v1/leases", ""},
 	"GET /v1/cooldowns":                  {"GET /v1/cooldowns", ""},
 	"POST /v1/cooldowns":                 {"POST /v1/cooldowns", `{"proxy":"ns/a","result":"ok"}`},
+	"GET /v1/sessions/{id}":              {"GET /v1/sessions/x", ""},
+	"DELETE /v1/sessions/{id}":           {"DELETE /v1/sessions/x", ""},
+	"POST /v1/sessions/{id}/report":      {"POST /v1/sessions/x/report", `{"result":"ok"}`},
+	"GET /v1/access":                     {"GET /v1/access", ""},
+	"GET /v1/usage":                      {"GET /v1/usage", ""},
 	"other methods":                      {"PATCH /v1/leases", ""},
 	"other paths":                        {"GET /v1/nothing", ""},
 }
@@ -91,6 +97,7 @@ func TestEveryAnswerOfTheContractIsGiven(t *testing.T) {
 	col.ends(f)
 	col.overload()
 	col.crowdedLists()
+	col.sessions()
 	col.narrowed()
 
 	var missing []string
@@ -168,7 +175,8 @@ func (col *collector) overload() {
 func (col *collector) crowdedLists() {
 	f := newFixture(col.t)
 	f.put("a")
-	for i := range 200 {
+	for i := range 300 {
+		f.server.o.Usage.Add("default", fmt.Sprint("ns/proxy", i), "shop.example", usage.Totals{Connections: 1})
 		l := f.acquire(col.t, `{}`)
 		f.want(col.t, http.StatusNoContent, http.MethodPost, "/v1/leases/"+l.LeaseID+"/report", fmt.Sprintf(`{"result":"banned","target":"site%d.example"}`, i))
 	}
@@ -177,6 +185,24 @@ func (col *collector) crowdedLists() {
 	}
 	col.get(f, call("GET /v1/leases", ""))
 	col.get(f, call("GET /v1/cooldowns", ""))
+	col.get(f, call("GET /v1/usage", ""))
+}
+
+// sessions provokes the responses about a session, and the gateway's credentials.
+func (col *collector) sessions() {
+	f := newFixture(col.t, func(o *Options) { o.Gateway.Token = "token-of-the-gateways" })
+	f.put("a")
+	f.acquire(col.t, `{"session":"short","ttlSeconds":1}`)
+	f.acquire(col.t, `{"session":"long"}`)
+	col.get(f, call("GET /v1/access", ""))
+	col.get(f, call("GET /v1/sessions/long", ""))
+	col.get(f, call("POST /v1/leases", `{"session":"long","namespace":"ns"}`))
+	col.get(f, call("POST /v1/sessions/long/report", `{"result":"ok"}`))
+	col.get(f, call("POST /v1/sessions/long/report", `{}`))
+	f.clock.Step(time.Second)
+	col.get(f, call("GET /v1/sessions/short", ""))
+	f.put("a", func(p *fleet.Proxy) { p.Attempt = 2 })
+	col.get(f, call("GET /v1/sessions/long", ""))
 }
 
 // narrowed provokes what a principal is told of a lease on a proxy that it sees no longer.

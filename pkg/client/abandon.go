@@ -27,6 +27,9 @@ func (c *Client) inBackground(f func(ctx context.Context)) {
 // the key, without waiting this time. If that makes a lease, it is released; if the key is known with the wait in the body,
 // there is one to be had by asking with the wait, at once.
 func (c *Client) abandon(ctx context.Context, a *acquisition) {
+	if a.req.Session != "" {
+		return // others may be using the lease
+	}
 	r := call{method: http.MethodPost, path: leasesPath, body: a.req.body(0), key: a.key}
 	answer, err := c.do(ctx, r, http.StatusCreated)
 	if errors.Is(err, ErrIdempotencyMismatch) {

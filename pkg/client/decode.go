@@ -4,8 +4,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"net/url"
+	"strconv"
 	"strings"
 	"time"
 	"unicode"
@@ -149,6 +151,7 @@ type wireProxy struct {
 	Namespace           string            `json:"namespace"`
 	Name                string            `json:"name"`
 	URL                 string            `json:"url"`
+	Scheme              string            `json:"scheme"`
 	IP                  string            `json:"ip"`
 	Port                int               `json:"port"`
 	Provider            string            `json:"provider"`
@@ -190,6 +193,9 @@ func (w *wireProxy) proxy(at string) (Proxy, error) {
 		Attributes: w.Attributes, Phase: w.Phase, Healthy: w.Healthy, ExitAddress: w.ExitAddress,
 		ActiveLeases: w.ActiveLeases, MaxConcurrentLeases: w.MaxConcurrentLeases, Cordoned: w.Cordoned,
 	}
+	if w.URL == "" && w.Scheme == "socks5" && w.IP != "" { // lists leave it out for the sake of older clients
+		p.URL = "socks5://" + net.JoinHostPort(w.IP, strconv.Itoa(w.Port))
+	}
 	if w.LatencyMillis != nil {
 		// Zero stands for an unknown latency.
 		p.Latency = max(time.Duration(*w.LatencyMillis)*time.Millisecond, time.Microsecond)
@@ -205,6 +211,6 @@ func (w *wireProxy) proxy(at string) (Proxy, error) {
 
 func proxyURL(raw string) bool {
 	u, err := url.Parse(raw)
-	return err == nil && (u.Scheme == "http" || u.Scheme == "https") && u.Hostname() != "" && u.Port() != "" &&
+	return err == nil && (u.Scheme == "http" || u.Scheme == "https" || u.Scheme == "socks5") && u.Hostname() != "" && u.Port() != "" &&
 		u.User == nil && u.Path == "" && u.RawQuery == "" && !u.ForceQuery && u.Fragment == ""
 }

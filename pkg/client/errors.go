@@ -37,6 +37,8 @@ var (
 	ErrUnsupportedEncoding = errors.New("unsupported encoding")
 	// ErrIdempotencyMismatch: the idempotency key stands for another request (422).
 	ErrIdempotencyMismatch = errors.New("idempotency mismatch")
+	// ErrSessionMismatch: the session was started with another selector or namespace (422).
+	ErrSessionMismatch = errors.New("session mismatch")
 	// ErrNotLeader: every try met a standby (503).
 	ErrNotLeader = errors.New("not leader")
 	// ErrOverloaded: the server grants no more leases at the moment (503).
@@ -70,6 +72,8 @@ func sentinel(code string) error {
 		return ErrUnauthorized
 	case "not_found":
 		return ErrNotFound
+	case "session_mismatch":
+		return ErrSessionMismatch
 	case "unknown_lease":
 		return ErrUnknownLease
 	case "method_not_allowed":

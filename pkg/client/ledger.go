@@ -17,8 +17,8 @@ import (
 type LeaseInfo struct {
 	ID    string
 	Proxy Proxy
-	// Target is empty if the lease was requested without one.
-	Target string
+	// Target and Session are empty if the lease was requested without them.
+	Target, Session string
 	// ExpiresAt is on the server's clock.
 	ExpiresAt time.Time
 }
@@ -26,16 +26,21 @@ type LeaseInfo struct {
 // Leases returns the active leases of the token's principal, including those of other processes. It fetches pages while the
 // caller iterates, and blocks for that. The first error ends the iteration. Errors: *APIError, ErrBadAnswer, ctx's.
 func (c *Client) Leases(ctx context.Context) iter.Seq2[LeaseInfo, error] {
-	type wire struct {
-		LeaseID   string    `json:"leaseID"`
-		Proxy     wireProxy `json:"proxy"`
-		Target    string    `json:"target"`
-		ExpiresAt time.Time `json:"expiresAt"`
-	}
-	return entries(ctx, c, "leases", nil, func(w wire) (LeaseInfo, error) {
-		p, err := w.Proxy.proxy("leases[].proxy.")
-		return LeaseInfo{ID: w.LeaseID, Proxy: p, Target: w.Target, ExpiresAt: w.ExpiresAt}, err
-	})
+	return entries(ctx, c, "leases", nil, wireLeaseInfo.info)
+}
+
+type wireLeaseInfo struct {
+	LeaseID   string    `json:"leaseID"`
+	Proxy     wireProxy `json:"proxy"`
+	Target    string    `json:"target"`
+	Session   string    `json:"session"`
+	ExpiresAt time.Time `json:"expiresAt"`
+}
+
+func (w wireLeaseInfo) info() (LeaseInfo, error) {
+	w.Proxy.Auth = nil
+	p, err := w.Proxy.proxy("proxy.")
+	return LeaseInfo{ID: w.LeaseID, Proxy: p, Target: w.Target, Session: w.Session, ExpiresAt: w.ExpiresAt}, err
 }
 
 // Cooldown says that a proxy is not leased for a target, because of a report about it or about another proxy with its exit.

@@ -41,6 +41,12 @@ type Request struct {
 	// Wait is how long to wait at most for a proxy when none is free: 0 for not at all, at most MaxWait. The server is asked
 	// for whole seconds, so it may take half a second more or less.
 	Wait time.Duration
+	// Session asks for the one lease that the token's principal holds under this ID of 1 to 64 letters, digits and characters of
+	// ._~-. Everyone who uses the ID, also through a gateway, shares that lease, and releasing it ends the session for all.
+	Session string
+	// Schemes lists the proxy protocols that the caller can use: http, https and socks5. Empty means http only. net/http and
+	// Transport support all three.
+	Schemes []string
 }
 
 // checked returns r in canonical form.
@@ -70,13 +76,15 @@ type wireRequest struct {
 	Target      string            `json:"target,omitempty"`
 	Prefer      Prefer            `json:"prefer,omitempty"`
 	WaitSeconds int64             `json:"waitSeconds,omitempty"`
+	Session     string            `json:"session,omitempty"`
+	Schemes     []string          `json:"schemes,omitempty"`
 }
 
 // body encodes r, asking the server to wait for up to slice.
 func (r Request) body(slice time.Duration) []byte {
 	return encode(wireRequest{
 		Selector: r.Selector, Namespace: r.Namespace, TTLSeconds: int64(r.TTL / time.Second), Target: r.Target,
-		Prefer: r.Prefer, WaitSeconds: int64(slice / time.Second),
+		Prefer: r.Prefer, WaitSeconds: int64(slice / time.Second), Session: r.Session, Schemes: r.Schemes,
 	})
 }
 

@@ -151,14 +151,18 @@ func (g *Gateway) retire(r gatewayapi.Retired, now time.Time) {
 	g.disown(h)
 }
 
-// disown separates h from its session, if it has one.
+// disown separates h from its session, if it has one, and releases it with its last connection.
 func (g *Gateway) disown(h *hold) {
+	g.leaveSession(h)
+	g.dropIfUnused(h)
+}
+
+func (g *Gateway) leaveSession(h *hold) {
 	if h.session.id != "" {
 		delete(g.sessions, h.session)
 		g.accounts[h.session.principal].sessions--
 		h.session = sessionKey{}
 	}
-	g.dropIfUnused(h)
 }
 
 func (g *Gateway) unuse(h *hold, now time.Time) {
@@ -168,13 +172,16 @@ func (g *Gateway) unuse(h *hold, now time.Time) {
 }
 
 func (g *Gateway) dropIfUnused(h *hold) {
-	if h.users > 0 || h.session.id != "" {
-		return
+	if h.users == 0 && h.session.id == "" {
+		g.forget(h)
+		g.release(h.id)
 	}
+}
+
+func (g *Gateway) forget(h *hold) {
 	if delete(g.leases, h.id); h.expiry != nil {
 		h.expiry.Stop()
 	}
-	g.release(h.id)
 }
 
 func (g *Gateway) release(id string) {
@@ -200,7 +207,9 @@ func (g *Gateway) tendHolds(now time.Time) map[string]gatewayapi.Millis {
 		}
 		switch {
 		case !wanted.After(now):
-			g.disown(h)
+			// It is not released: another gateway may keep it alive, and a release could overtake this one's next request for it.
+			g.leaveSession(h)
+			g.forget(h)
 		case h.granted.IsZero(): // it has ended
 		case wanted.Sub(h.granted) > 2*expiryMargin && h.granted.Sub(now) < max(ttl*2/3, shortestTTL):
 			extend[h.id] = gatewayapi.MillisOf(wanted.Sub(now))

@@ -141,11 +141,8 @@ func (g *Gateway) compose(regular bool, now time.Time) *gatewayapi.Report {
 
 // keep puts back what a report failed to deliver. g.mu is held.
 func (g *Gateway) keep(r *gatewayapi.Report) {
-	for _, id := range r.Release {
-		// A session's lease can have been granted again since.
-		if g.leases[id] == nil && len(g.released) < maxReleased {
-			g.released = append(g.released, id)
-		}
+	if len(g.released) < maxReleased {
+		g.released = append(g.released, r.Release...)
 	}
 	for _, lost := range r.Usage {
 		u := g.row(usageKey{lost.Proxy, lost.Principal, lost.Target})

@@ -174,7 +174,11 @@ func (b *Body) trailer() error {
 			text.WriteString(line + "\n")
 			continue
 		}
-		fields, err := parseFields(nil, text.String(), b.Strict)
+		t := dropInvalid
+		if b.Strict {
+			t = rejectInvalid
+		}
+		fields, err := parseFields(nil, text.String(), t)
 		if err != nil {
 			return err
 		}

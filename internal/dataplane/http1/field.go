@@ -68,9 +68,19 @@ var kinds = [...]struct {
 	{"Proxy-Authenticate", HopByHop}, {"Proxy-Authentication-Info", HopByHop},
 }
 
-// parseFields appends the fields in text, up to the first empty line. Sites send invalid lines that browsers ignore, so unless
-// strict is set, such a line is dropped.
-func parseFields(fields []Field, text string, strict bool) ([]Field, error) {
+// tolerance says what happens to a line that is not a valid field.
+type tolerance uint8
+
+const (
+	rejectInvalid tolerance = iota
+	// rejectColonless is for a proxy's response to CONNECT, on which clients would fail too.
+	rejectColonless
+	// dropInvalid is for sites, which send lines that browsers ignore.
+	dropInvalid
+)
+
+// parseFields appends the fields in text, up to the first empty line.
+func parseFields(fields []Field, text string, t tolerance) ([]Field, error) {
 	for {
 		var line string
 		if line, text = cutLine(text); line == "" {
@@ -91,7 +101,7 @@ func parseFields(fields []Field, text string, strict bool) ([]Field, error) {
 			return fields, ErrTooLarge
 		case f.Kind == Framing && (padded || folded || invalid):
 			return fields, ErrFraming
-		case !safe(line), strict && (padded || invalid):
+		case !safe(line), t == rejectInvalid && (padded || invalid), t == rejectColonless && !found:
 			return fields, ErrMalformed
 		case invalid:
 			continue

@@ -56,7 +56,7 @@ func (h *Head) ReadRequest(c *wire.Conn, limit int) error {
 	if !h.parseRequestLine(line) {
 		return ErrMalformed
 	}
-	if h.Fields, err = parseFields(h.Fields, rest, true); err != nil {
+	if h.Fields, err = parseFields(h.Fields, rest, rejectInvalid); err != nil {
 		return err
 	}
 	return h.interpret(true)
@@ -73,7 +73,11 @@ func (h *Head) ReadResponse(c *wire.Conn, method string, limit int) error {
 	if !h.parseStatusLine(line) {
 		return ErrMalformed
 	}
-	if h.Fields, err = parseFields(h.Fields, rest, false); err != nil {
+	t := dropInvalid
+	if method == "CONNECT" {
+		t = rejectColonless
+	}
+	if h.Fields, err = parseFields(h.Fields, rest, t); err != nil {
 		return err
 	}
 	if method == "CONNECT" && h.Status/100 == 2 {

@@ -1,0 +1,258 @@
+package gateway_test
+
+import (
+	"bufio"
+	"context"
+	"crypto/sha256"
+	"encoding/base64"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"net/netip"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/utils/clock"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway"
+	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/server"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
+)
+
+const apiToken, teamToken, gatewayToken = "token-of-the-default-principal", "token-of-a-team", "token-of-the-gateways"
+
+// rig is the operator's real ledger and API over a fleet that the test sets, with real proxies and one site that has every name.
+type rig struct {
+	*testing.T
+	fleet   *fleet.Store
+	ledger  *lease.Ledger
+	api     string
+	stopAPI func()
+	client  *client.Client
+	access  client.Access
+	site    *httptest.Server
+	team    atomic.Pointer[server.Principal]
+	probed  sync.Map
+}
+
+func (r *rig) Principal(hash [sha256.Size]byte) (server.Principal, bool) {
+	p, ok := r.All()[hash]
+	return p, ok
+}
+
+func (r *rig) All() map[[sha256.Size]byte]server.Principal {
+	if p := r.team.Load(); p != nil {
+		return map[[sha256.Size]byte]server.Principal{sha256.Sum256([]byte(teamToken)): *p}
+	}
+	return nil
+}
+
+func newRig(t *testing.T) *rig {
+	t.Parallel()
+	r := &rig{T: t, fleet: fleet.NewStore(), api: ports.Address(t)}
+	r.team.Store(&server.Principal{Name: "team"})
+	r.site = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+		fmt.Fprint(w, req.Host, req.Header.Get("Proxy-Authorization"))
+	}))
+	t.Cleanup(r.site.Close)
+	r.startOperator()
+	r.client, r.access = r.login(apiToken)
+	return r
+}
+
+func (r *rig) must(err error) {
+	r.Helper()
+	if err != nil {
+		r.Fatal(err)
+	}
+}
+
+// background runs f until stop is called or the test ends.
+func (r *rig) background(f func(context.Context)) (stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	running.Go(func() { f(ctx) })
+	stop = func() { cancel(); running.Wait() }
+	r.Cleanup(stop)
+	return stop
+}
+
+// startOperator starts a new ledger on the same address.
+func (r *rig) startOperator() {
+	ledger, err := lease.New(lease.Options{Fleet: r.fleet, Clock: clock.RealClock{}})
+	r.must(err)
+	api, err := server.New(server.Options{
+		BindAddress: r.api, Token: apiToken, Tokens: r, Fleet: r.fleet, Ledger: ledger, Clock: clock.RealClock{}, ShutdownTimeout: time.Millisecond,
+		Gateway: server.GatewayOptions{
+			Token: gatewayToken, ExternalAllow: []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")},
+			Probe: func(key types.NamespacedName) { r.probed.Store(key.Name, true) },
+		},
+	})
+	r.must(err)
+	r.ledger = ledger
+	r.background(func(ctx context.Context) { ledger.Start(ctx) })
+	r.stopAPI = r.background(func(ctx context.Context) { api.Start(ctx) })
+	_, err = api.Addr(r.Context())
+	r.must(err)
+}
+
+func (r *rig) login(token string) (*client.Client, client.Access) {
+	c, err := client.New(client.Options{BaseURL: "http://" + r.api, Token: token})
+	r.must(err)
+	r.Cleanup(func() { c.Close(context.Background()) })
+	access, err := c.Access(r.Context())
+	r.must(err)
+	return c, access
+}
+
+func (r *rig) serve(config forwardproxy.Config) (address string, stop func()) {
+	s, err := forwardproxy.New(config)
+	r.must(err)
+	l, err := net.Listen("tcp", ports.Address(r))
+	r.must(err)
+	go s.Serve(l)
+	return l.Addr().String(), r.background(func(ctx context.Context) { <-ctx.Done(); s.Shutdown(ctx); l.Close() })
+}
+
+// addProxy starts a proxy that leads every name but down.test to the site, and returns the function that kills it.
+func (r *rig) addProxy(name string, change ...func(*fleet.Proxy)) (kill func()) {
+	address, kill := r.serve(forwardproxy.Config{
+		SOCKS5: true, Authorize: forwardproxy.StaticCredentials(name, "secret"),
+		Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
+			if strings.HasPrefix(address, "down.test") {
+				return nil, io.EOF
+			}
+			return new(net.Dialer).DialContext(ctx, network, r.site.Listener.Addr().String())
+		},
+	})
+	r.put(&fleet.Proxy{
+		Key: key(name), UID: name, Mode: v1alpha1.ModeExternal, Provisioned: true, Attributes: map[string]string{"name": name},
+		Endpoint:    fleet.Endpoint{Scheme: "http", Host: "127.0.0.1", Port: int32(netip.MustParseAddrPort(address).Port())},
+		Credentials: &provider.Credentials{Username: name, Password: "secret"},
+	}, change...)
+	return kill
+}
+
+func key(name string) types.NamespacedName { return types.NamespacedName{Namespace: "ns", Name: name} }
+
+func (r *rig) put(from *fleet.Proxy, change ...func(*fleet.Proxy)) {
+	p := *from
+	for _, c := range change {
+		c(&p)
+	}
+	subject := p.Subject()
+	r.fleet.Apply(&p)
+	r.fleet.SetVerdict(from.Key, fleet.Verdict{Subject: subject, Health: fleet.Healthy})
+}
+
+func capped(p *fleet.Proxy) { p.Cap = 1 }
+
+// replica is one gateway.
+type replica struct {
+	*rig
+	*gateway.Gateway
+	address string
+}
+
+func (r *rig) startGateway(change ...func(*gateway.Options)) *replica {
+	o := gateway.Options{API: "http://" + r.api, Token: gatewayToken, DialTimeout: time.Minute, MaxStale: time.Hour, MaxPerPrincipal: 1000, MaxSessions: 1000}
+	for _, c := range change {
+		c(&o)
+	}
+	g := &replica{rig: r, Gateway: gateway.New(o)}
+	r.background(g.Run)
+	g.address, _ = r.serve(forwardproxy.Config{Backend: g.Gateway, Name: "egress-gateway", CodeAsReason: true, SOCKS5: true, IdleTimeout: time.Hour})
+	if o.Token == gatewayToken {
+		eventually.True(r, "the gateway is ready", g.Ready)
+	}
+	return g
+}
+
+// tunnel is the client's end of a CONNECT.
+type tunnel struct {
+	net.Conn
+	*http.Response
+	in *bufio.Reader
+	// proxy is the name without the namespace.
+	proxy string
+}
+
+// send sends one request with the given credentials, and reads the head of the response.
+func (g *replica) send(line, credentials string) *tunnel {
+	c, err := net.Dial("tcp", g.address)
+	if err != nil {
+		g.Error(err)
+		return &tunnel{Response: &http.Response{}}
+	}
+	g.Cleanup(func() { c.Close() })
+	c.SetDeadline(time.Now().Add(eventually.DefaultLimit))
+	fmt.Fprintf(c, "%s HTTP/1.1\r\nProxy-Authorization: Basic %s\r\n\r\n", line, base64.StdEncoding.EncodeToString([]byte(credentials)))
+	t := &tunnel{Conn: c, in: bufio.NewReader(c)}
+	if t.Response, err = http.ReadResponse(t.in, nil); err != nil {
+		g.Errorf("%s: %v", line, err)
+		t.Response = &http.Response{}
+	}
+	t.proxy = strings.TrimPrefix(t.Header.Get("X-Egress-Proxy"), "ns/")
+	return t
+}
+
+func (g *replica) credentials(parameters string) string {
+	return g.access.Username + parameters + ":" + g.access.Password.Reveal()
+}
+
+func (g *replica) connect(host, parameters string) *tunnel {
+	return g.send("CONNECT "+host+":443", g.credentials(parameters))
+}
+
+// via opens a tunnel, uses it, closes it, and returns the proxy's name or else the status.
+func (g *replica) via(host, parameters string) string {
+	t := g.connect(host, parameters)
+	defer t.Conn.Close()
+	if t.StatusCode != http.StatusOK {
+		return t.Status
+	}
+	if !t.works() {
+		return "broken tunnel through " + t.proxy
+	}
+	return t.proxy
+}
+
+func (t *tunnel) works() bool {
+	io.WriteString(t.Conn, "GET / HTTP/1.1\r\nHost: site\r\n\r\n")
+	resp, err := http.ReadResponse(t.in, nil)
+	if err != nil {
+		return false
+	}
+	body, _ := io.ReadAll(resp.Body)
+	return string(body) == "site"
+}
+
+// closed waits for the other side to close the tunnel.
+func (t *tunnel) closed() bool {
+	_, err := t.in.ReadByte()
+	return err != nil && !forwardproxy.IsTimeout(err)
+}
+
+func (r *rig) want(what, got, want string) {
+	r.Helper()
+	if got != want {
+		r.Errorf("%s: got %q, want %q", what, got, want)
+	}
+}
+
+func (r *rig) ban(name, target string) {
+	r.must(r.client.ReportProxy(r.Context(), "ns", name, client.Report{Result: client.ResultBanned, Target: target}))
+}

@@ -1,0 +1,48 @@
+package usage
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	clocktesting "k8s.io/utils/clock/testing"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
+)
+
+func TestSum_CoversTheWindowAndForgetsAfterADay(t *testing.T) {
+	clock := clocktesting.NewFakeClock(time.Date(2030, 1, 2, 0, 0, 0, 0, time.UTC))
+	s := New(clock)
+	for range 48 * 60 {
+		s.Add("a", "ns/p", "shop.example", Totals{Connections: 1})
+		s.Add("b", "ns/p", "shop.example", Totals{Bans: 1})
+		clock.Step(time.Minute)
+	}
+	for window, want := range map[time.Duration]int64{time.Minute: 5, 15 * time.Minute: 15, time.Hour: 60, 3 * time.Hour: 180, Retention: 1440} {
+		if got := s.Sum(ByProxy, "", window)["ns/p"]; got != (Totals{Connections: want, Bans: want}) {
+			t.Errorf("%v: got %+v, want %d of each", window, got, want)
+		}
+	}
+	if got := s.Sum(ByPrincipal, "a", time.Hour); len(got) != 1 || got["a"] != (Totals{Connections: 60}) {
+		t.Errorf("one principal sees %+v", got)
+	}
+	if n := len(s.proxies.series["a"]["ns/p"]); n > 12+26 {
+		t.Errorf("a series has %d buckets", n)
+	}
+	clock.Step(Retention + time.Hour)
+	if s.Add("c", "ns/q", "", Totals{}); s.proxies.count != 1 {
+		t.Errorf("%d series are left", s.proxies.count)
+	}
+}
+
+func TestAdd_BroadCrawlLosesNoTotalAndLeavesRoom(t *testing.T) {
+	s := New(clocktesting.NewFakeClock(time.Now()))
+	for i := range 2 * maxTargets {
+		s.Add("broad", "ns/p", fmt.Sprint("site", i), Totals{Connections: 1})
+	}
+	s.Add("narrow", "ns/p", "shop.example", Totals{Connections: 1})
+	got := s.Sum(ByTarget, "", time.Hour)
+	if len(got) != maxTargetsPerPrincipal+2 || got[gatewayapi.Other].Connections != 2*maxTargets-maxTargetsPerPrincipal || got["shop.example"].Connections != 1 {
+		t.Errorf("%d targets, with %+v under other", len(got), got[gatewayapi.Other])
+	}
+}

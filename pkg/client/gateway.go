@@ -1,0 +1,105 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+)
+
+// Access is how a token's principal uses the gateway.
+type Access struct {
+	// URL is the gateway's address without credentials. It is empty unless the operator has --gateway-url.
+	URL string
+	Credentials
+}
+
+// Access returns the credentials for the gateway. It blocks for the request and its retries (10 s). Errors: ErrNotFound if the
+// operator serves no gateway, *APIError, ErrBadAnswer, ctx's.
+func (c *Client) Access(ctx context.Context) (Access, error) {
+	var w struct{ URL, Username, Password string }
+	if err := c.get(ctx, "/v1/access", &w); err != nil {
+		return Access{}, err
+	}
+	if w.Username == "" || w.Password == "" {
+		return Access{}, wrong("username", "or password is missing")
+	}
+	return Access{URL: w.URL, Credentials: Credentials{Username: w.Username, Password: NewSecret(w.Password)}}, nil
+}
+
+// ProxyURL returns the gateway's URL with credentials, for http.ProxyURL. Each parameter has the form key=value, such as session=42
+// or country=de. It fails if a.URL is empty or invalid. Log the result only through its Redacted method.
+func (a Access) ProxyURL(parameters ...string) (*url.URL, error) {
+	if !proxyURL(a.URL) {
+		return nil, errors.New("client: the gateway's URL is unknown; set --gateway-url on the operator, or Access.URL")
+	}
+	u, err := url.Parse(a.URL)
+	if err == nil {
+		u.User = url.UserPassword(strings.Join(append([]string{a.Username}, parameters...), ","), a.Password.Reveal())
+	}
+	return u, err
+}
+
+func (c *Client) get(ctx context.Context, path string, into any) error {
+	a, err := c.do(ctx, call{method: http.MethodGet, path: path}, http.StatusOK)
+	if err != nil {
+		return err
+	}
+	return decode(a.body, into)
+}
+
+func sessionPath(id string) string { return "/v1/sessions/" + url.PathEscape(id) }
+
+// Session returns the current lease of a session. It blocks for the request and its retries (10 s). Errors: ErrUnknownLease,
+// ErrExpired, ErrProxyGone, *APIError, ErrBadAnswer, ctx's.
+func (c *Client) Session(ctx context.Context, id string) (LeaseInfo, error) {
+	var w wireLeaseInfo
+	if err := c.get(ctx, sessionPath(id), &w); err != nil {
+		return LeaseInfo{}, err
+	}
+	return w.info()
+}
+
+// ReportSession sends a report about the proxy that a session is on. After a ban, the session moves with its next connection. It
+// blocks for the request and its retries (10 s). Errors: ErrUnknownLease, one that names the argument, *APIError, ctx's.
+func (c *Client) ReportSession(ctx context.Context, id string, r Report) error {
+	return c.report(ctx, sessionPath(id)+"/report", "", r)
+}
+
+// EndSession closes the connections of a session, whose next use gets another proxy if one is free. Ending an unknown session is
+// no error. It blocks for the request and its retries (10 s). Errors: *APIError, ctx's.
+func (c *Client) EndSession(ctx context.Context, id string) error {
+	_, err := c.do(ctx, call{method: http.MethodDelete, path: sessionPath(id)}, http.StatusNoContent)
+	return err
+}
+
+// UsageBy is what usage is grouped by.
+type UsageBy string
+
+// The groupings.
+const (
+	UsageByProxy     UsageBy = "proxy"
+	UsageByPrincipal UsageBy = "principal"
+	UsageByTarget    UsageBy = "target"
+)
+
+// Usage is the traffic through gateways, and the reported bans, of one proxy, principal or target.
+type Usage struct {
+	// Key is the proxy as namespace/name, the principal or the target.
+	Key string `json:"key"`
+	// Connections counts tunnels and plain requests, including the Failures.
+	Connections int64 `json:"connections"`
+	BytesUp     int64 `json:"bytesUp"`
+	BytesDown   int64 `json:"bytesDown"`
+	Failures    int64 `json:"failures"`
+	Bans        int64 `json:"bans"`
+}
+
+// Usage returns the totals of the last window (1 s to 24 h), sorted by key. It fetches pages while the caller iterates, and blocks
+// for that. The first error ends the iteration. Errors: *APIError, ErrBadAnswer, ctx's.
+func (c *Client) Usage(ctx context.Context, by UsageBy, window time.Duration) iter.Seq2[Usage, error] {
+	return entries(ctx, c, "usage", url.Values{"by": {string(by)}, "window": {window.String()}}, func(u Usage) (Usage, error) { return u, nil })
+}
