@@ -46,7 +46,7 @@ type crawl struct {
 func newCrawl(t *testing.T, subnet, proxies int, change func(*v1alpha1.ProxySpec)) *crawl {
 	t.Parallel()
 	x := &crawl{fleetOnHost: newFleetOnHost(t, subnet), T: t, release: make(chan struct{})}
-	x.ns = newNamespace(t, x.c)
+	x.ns = newNamespace(t, cluster(t))
 	x.site, x.otherSite = x.startSite("127.0.0.1:0"), x.startSite(fmt.Sprintf("127.0.%d.200:0", subnet))
 	for i := 9; i <= 12; i++ {
 		x.providers += fmt.Sprintf("    - listen: 127.0.%d.%d\n", subnet, i)

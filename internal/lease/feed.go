@@ -129,7 +129,13 @@ func (l *Ledger) noteProxy(name types.NamespacedName) {
 	}
 }
 
+func (l *Ledger) noteUrgent() {
+	l.version++
+	l.urgent = l.version
+}
+
 func (l *Ledger) noteCooldown(c *cooldown) {
+	l.noteUrgent()
 	for _, f := range l.feeds {
 		f.cooldowns[c] = struct{}{}
 		f.ring()

@@ -74,7 +74,7 @@ func (l *Ledger) takeIn(name types.NamespacedName, p *fleet.Proxy, now time.Time
 	var kept *account
 	if s != nil {
 		if p != nil && s.key == p.LeaseKey() {
-			if maps.Equal(s.proxy.Attributes, p.Attributes) {
+			if maps.Equal(s.proxy.Attributes, p.Attributes) && (s.proxy.Cap == 0) == (p.Cap == 0) {
 				s.proxy, s.offered = p, p.Withheld() == fleet.WithheldNot
 				if l.setExits(s, p.ExitKeys()) {
 					l.reconsider(s, now)

@@ -1,12 +1,13 @@
 package lease
 
 import (
+	"context"
 	"slices"
 	"time"
 )
 
-// gatewaySilence is how long a gateway that has stopped reporting still holds up drains.
-const gatewaySilence = 15 * time.Second
+// A gateway that has stopped reporting holds up drains for gatewaySilence, and responses to reports for gatewayLag.
+const gatewaySilence, gatewayLag = 15 * time.Second, 3 * time.Second
 
 // gateway is what a gateway last reported. The ledger's mutex guards it.
 type gateway struct {
@@ -39,6 +40,8 @@ func (l *Ledger) ReportGateway(r GatewayReport) (map[string]time.Duration, error
 		return nil, ErrMayNotGrant
 	}
 	l.gateways[r.Gateway] = &gateway{seen: now, version: r.Version, open: r.Open}
+	close(l.reported)
+	l.reported = make(chan struct{})
 	if r.Leaving {
 		delete(l.gateways, r.Gateway)
 	}
@@ -56,6 +59,29 @@ func (l *Ledger) ReportGateway(r GatewayReport) (map[string]time.Duration, error
 	}
 	l.serve(now)
 	return extended, nil
+}
+
+// AwaitGateways blocks until the connected gateways have applied all changes of cooldowns and sessions so far, for at most a second.
+// A client that reports a ban and reconnects at once then never gets the banned exit again.
+func (l *Ledger) AwaitGateways(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	version, now := l.urgent, l.begin()
+	behind := func(f *Feed) bool {
+		g := l.gateways[f.gateway]
+		return g != nil && g.version < version && now.Sub(g.seen) < gatewayLag
+	}
+	for ctx.Err() == nil && slices.ContainsFunc(l.feeds, behind) {
+		reported := l.reported
+		l.mu.Unlock()
+		select {
+		case <-reported:
+		case <-ctx.Done():
+		}
+		l.mu.Lock()
+	}
 }
 
 // heldBy records who was given r: a gateway, or a client if gateway is empty.
@@ -81,8 +107,9 @@ func (l *Ledger) releaseBy(r *record, gateway string, now time.Time) {
 // retire ends r and tells its gateways, which close its connections if cut is set and otherwise let them finish. On a capped proxy
 // the slot stays occupied until they have released it, or the lease expires. l.mu is held.
 func (l *Ledger) retire(r *record, cut bool, now time.Time) {
-	for _, f := range l.feeds {
-		if slices.Contains(r.gateways, f.gateway) {
+	if len(r.gateways) > 0 {
+		l.noteUrgent()
+		for _, f := range l.feeds { // each acknowledges the version
 			f.retired = append(f.retired, Retired{r.id, cut})
 			f.ring()
 		}

@@ -48,6 +48,8 @@ type Query struct {
 	Prefer Prefer
 	// Schemes are those that the client can use.
 	Schemes Schemes
+	// uncapped leaves out proxies that have a cap.
+	uncapped bool
 }
 
 // Request asks for a lease.

@@ -103,7 +103,10 @@ type Ledger struct {
 	dormant queue[*session]
 
 	// version counts the changes that feeds are told of.
-	version      uint64
+	version uint64
+	// urgent is the version of the last change of a cooldown or session. reported is closed and replaced with each gateway's report.
+	urgent       uint64
+	reported     chan struct{}
 	feeds        []*Feed
 	gateways     map[string]*gateway
 	leadingSince time.Time
@@ -141,6 +144,7 @@ func New(o Options) (*Ledger, error) {
 		exits:    map[fleet.ExitKey]*exit{},
 		targets:  map[string]map[*cooldowns]struct{}{},
 		sessions: map[keyName]*session{},
+		reported: make(chan struct{}),
 		gateways: map[string]*gateway{},
 		keys:     map[keyName]*record{},
 		hold:     hold{lasts: o.StartupHold},

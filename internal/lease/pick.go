@@ -97,7 +97,7 @@ const (
 
 // glance returns the best proxy for q when it is among the best of all; otherwise nil says nothing.
 func (l *Ledger) glance(q Query, now time.Time) *seat {
-	all := l.rankings.of(Query{Prefer: q.Prefer, Schemes: q.Schemes}, false, l.rankings.sorted, now)
+	all := l.rankings.of(Query{Prefer: q.Prefer, Schemes: q.Schemes, uncapped: q.uncapped}, false, l.rankings.sorted, now)
 	looked, most := 0, glanceAt+min(len(l.coolingFor(q.Target)), maxGlance)+l.effort(q)/glanceShare
 	fits := func(s *seat) bool {
 		return q.matches(s.proxy) && s.toward(q.Target, now).hindrance == hindranceNone

@@ -16,21 +16,23 @@ type class struct {
 	selector   map[string]string
 	prefer     Prefer
 	schemes    Schemes
+	uncapped   bool
 	// target is set where so many proxies cool for it that they are better left out beforehand than passed over.
 	target string
 }
 
 // class returns what q has in common with others; it shares nothing with q.
 func (q *Query) class() class {
-	return class{namespaces: slices.Sorted(slices.Values(q.Namespaces)), selector: maps.Clone(q.Selector), prefer: q.Prefer, schemes: q.Schemes, target: q.Target}
+	return class{namespaces: slices.Sorted(slices.Values(q.Namespaces)), selector: maps.Clone(q.Selector), prefer: q.Prefer, schemes: q.Schemes, uncapped: q.uncapped, target: q.Target}
 }
 
 func (c *class) matches(p *fleet.Proxy) bool {
-	return (&Query{Namespaces: c.namespaces, Selector: c.selector, Schemes: c.schemes}).matches(p)
+	return (&Query{Namespaces: c.namespaces, Selector: c.selector, Schemes: c.schemes, uncapped: c.uncapped}).matches(p)
 }
 
 func (q *Query) matches(p *fleet.Proxy) bool {
-	return (len(q.Namespaces) == 0 || slices.Contains(q.Namespaces, p.Key.Namespace)) && q.Schemes.contains(p.Endpoint.Scheme) && p.Matches(q.Selector)
+	return (len(q.Namespaces) == 0 || slices.Contains(q.Namespaces, p.Key.Namespace)) && q.Schemes.contains(p.Endpoint.Scheme) &&
+		(!q.uncapped || p.Cap == 0) && p.Matches(q.Selector)
 }
 
 // ranking keeps the seats of one class in a tournament: each inner node holds the better of its two children, so the best

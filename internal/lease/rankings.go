@@ -164,6 +164,9 @@ func (rs *rankings) of(q Query, target bool, candidates func() []*seat, now time
 // nameOf writes the name of a class, which no other has: all parts but the last are without NUL.
 func (rs *rankings) nameOf(q Query, target bool) {
 	b := append(append(rs.name[:0], '0'+byte(q.Schemes)), q.Prefer...)
+	if q.uncapped {
+		b = append(b, '+')
+	}
 	rs.keys = append(rs.keys[:0], q.Namespaces...)
 	slices.Sort(rs.keys)
 	for _, k := range rs.keys {

@@ -30,7 +30,7 @@ type standing struct {
 }
 
 // seat is one proxy of the fleet as grants see it. Its number is never used twice, and a proxy whose attributes or lease
-// key change gets a new seat: what matches a class of requests is therefore fixed for a seat's life. The ledger's mutex
+// key change, or that gains or loses a cap, gets a new seat: what matches a class of requests is therefore fixed for a seat's life. The ledger's mutex
 // guards it.
 type seat struct {
 	number int32

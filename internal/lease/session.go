@@ -106,14 +106,24 @@ func (l *Ledger) restore(req Request, now time.Time) (_ Lease, ok bool, err erro
 	return Lease{}, false, nil
 }
 
-// pickFor is pick for a request. After EndSession, it prefers another proxy than the session had. l.mu is held.
+// pickFor is pick for a request. After EndSession, it prefers another proxy than the session had. For a gateway, it prefers one
+// without a cap. l.mu is held.
 func (l *Ledger) pickFor(req Request, now time.Time) (*seat, *NoMatchError) {
+	pick := func(avoid []types.NamespacedName) (*seat, *NoMatchError) {
+		if q := req.Query; req.Gateway != "" {
+			q.uncapped = true
+			if best, _ := l.pick(q, now, avoid...); best != nil {
+				return best, nil
+			}
+		}
+		return l.pick(req.Query, now, avoid...)
+	}
 	if s := l.sessions[req.keyName()]; s != nil && s.left.Name != "" {
-		if best, _ := l.pick(req.Query, now, append(slices.Clip(req.Avoid), s.left)...); best != nil {
+		if best, _ := pick(append(slices.Clip(req.Avoid), s.left)); best != nil {
 			return best, nil
 		}
 	}
-	return l.pick(req.Query, now, req.Avoid...)
+	return pick(req.Avoid)
 }
 
 // bind makes r the lease of the request's session. l.mu is held.

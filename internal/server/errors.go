@@ -68,6 +68,14 @@ func ofLedger(err error) *apiError {
 	return &apiError{http.StatusInternalServerError, "internal", "internal error"}
 }
 
+// applied is done for a change that gateways must have applied by the time the client gets the response.
+func (s *Server) applied(x *exchange, r *http.Request, err error) {
+	if err == nil {
+		s.o.Ledger.AwaitGateways(r.Context())
+	}
+	x.done(err)
+}
+
 // done responds with 204, or with the ledger's error.
 func (x *exchange) done(err error) {
 	if err != nil {

@@ -48,7 +48,7 @@ func (s *Server) reportLease(x *exchange, r *http.Request) {
 		x.fail(failure)
 		return
 	}
-	x.done(s.o.Ledger.Report(r.PathValue("id"), report))
+	s.applied(x, r, s.o.Ledger.Report(r.PathValue("id"), report))
 }
 
 // reportProxy takes a report from a client that has no lease.
@@ -70,6 +70,6 @@ func (s *Server) reportProxy(x *exchange, r *http.Request) {
 	if err := s.o.Ledger.ReportProxy(p.LeaseKey(), report); errors.Is(err, lease.ErrProxyGone) {
 		x.fail(noSuchProxy())
 	} else {
-		x.done(err)
+		s.applied(x, r, err)
 	}
 }

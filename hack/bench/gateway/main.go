@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -146,17 +147,24 @@ func measureSessions(ctx context.Context, w *world, r *results) error {
 	return nil
 }
 
-func measurePick(ctx context.Context, _ *world, r *results) error {
-	out, err := exec.CommandContext(ctx, "go", "test", "./internal/dataplane/gateway", "-run", "^$", "-bench", "Pick", "-benchtime", "300ms", "-count", "7").CombinedOutput()
-	nanos := map[string][]float64{}
-	for _, m := range regexp.MustCompile(`BenchmarkPick/(\d+)\S*\s+\d+\s+([\d.]+) ns/op`).FindAllStringSubmatch(string(out), -1) {
-		value, _ := strconv.ParseFloat(m[2], 64)
-		nanos[m[1]] = append(nanos[m[1]], value)
+// measurePick runs a Go benchmark, because the picker cannot be reached from outside without sockets.
+func measurePick(ctx context.Context, w *world, r *results) error {
+	binary := filepath.Join(w.dir, "gateway.test")
+	if out, err := exec.CommandContext(ctx, "go", "test", "-vet=off", "-c", "-o", binary, "./internal/dataplane/gateway").CombinedOutput(); err != nil {
+		return fmt.Errorf("go test -c: %w\n%s", err, out)
 	}
-	if err != nil || len(nanos) != 2 {
-		return fmt.Errorf("the benchmark of picks failed:\n%s", out)
+	var nanos, ratios []float64
+	for range 3 * *rounds {
+		out, err := exec.CommandContext(ctx, binary, "-test.run=^$", "-test.bench=Pick", "-test.benchtime=200000x", "-test.cpu=1").CombinedOutput()
+		found := regexp.MustCompile(`([\d.]+) ns/op`).FindAllStringSubmatch(string(out), -1)
+		if err != nil || len(found) != 2 {
+			return fmt.Errorf("the benchmark of picks failed:\n%s", out)
+		}
+		few, _ := strconv.ParseFloat(found[0][1], 64)
+		many, _ := strconv.ParseFloat(found[1][1], 64)
+		nanos, ratios = append(nanos, few), append(ratios, many/few)
 	}
-	r.print("gateway_pick_nanos", median(nanos["10"]))
-	r.atMost("gateway_pick_growth", median(nanos["10000"])/median(nanos["10"]), 1.5)
+	r.print("gateway_pick_nanos", median(nanos))
+	r.atMost("gateway_pick_growth", median(ratios), 1.5)
 	return nil
 }

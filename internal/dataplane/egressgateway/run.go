@@ -16,6 +16,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"syscall"
+	"time"
 
 	"github.com/go-logr/logr"
 	"github.com/go-logr/logr/funcr"
@@ -88,6 +89,7 @@ func (p *process) run(stop <-chan os.Signal) (err error) {
 	config := p.o.server
 	config.Backend, config.Name, config.CodeAsReason, config.SOCKS5 = p.gateway, "egress-gateway", true, true
 	config.Overloaded, config.Observe, config.Log = gateway.Overloaded, m.observe, p.log
+	config.HalfClosedTimeout = 2 * time.Second // such a tunnel would keep a slot and hold up a drain
 	if p.server, err = forwardproxy.New(config); err != nil {
 		return err
 	}

@@ -72,6 +72,9 @@ type Config struct {
 	// connection on which nothing moved in either direction for that long,
 	// 50ms to 24h.
 	IdleTimeout time.Duration
+	// HalfClosedTimeout replaces IdleTimeout once the destination has closed its half of a tunnel; 0 changes nothing. Clients with
+	// connection pools notice that only at their next use.
+	HalfClosedTimeout time.Duration
 	// DialTimeout bounds name resolution and connecting together, 50ms to 5m.
 	DialTimeout time.Duration
 	// MaxConnections bounds client connections, tunnels included, 1 to 65536.

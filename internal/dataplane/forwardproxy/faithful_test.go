@@ -13,8 +13,11 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"golang.org/x/net/proxy"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
 // through sends raw bytes to the proxy and returns both ends, with {origin} replaced by the destination's address.
@@ -133,6 +136,14 @@ func TestConnect_RejectionClosesTheConnection(t *testing.T) {
 	client.send("CONNECT a.example:0 HTTP/1.1\r\n\r\nGET http://" + l.Addr().String() + "/ HTTP/1.1\r\n\r\n")
 	client.answer("GET")
 	client.expectClosed()
+}
+
+func TestTunnel_EndsWhenTheClientIgnoresTheDestinationsClose(t *testing.T) {
+	l := listen(t)
+	s, address := startProxy(t, Config{IdleTimeout: time.Hour, HalfClosedTimeout: time.Millisecond})
+	_, upstream := tunnel(t, address, l)
+	must(t, upstream.Close())
+	eventually.True(t, "the tunnel is closed", func() bool { return s.Connections() == 0 })
 }
 
 func TestServer_RejectsAnotherProtocolWithoutWaiting(t *testing.T) {

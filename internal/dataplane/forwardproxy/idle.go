@@ -37,6 +37,16 @@ func (w *idleWatch) started() bool { return w.clock != nil }
 
 func (w *idleWatch) touch() { w.last.Store(int64(w.clock.Since(w.began))) }
 
+// shorten lowers the limit, unless the new one is 0.
+func (w *idleWatch) shorten(limit time.Duration) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if limit > 0 && limit < w.limit && !w.stopped && w.timer.Stop() {
+		w.limit = limit
+		w.arm(limit)
+	}
+}
+
 // suspend lasts until the next touch.
 func (w *idleWatch) suspend() { w.last.Store(suspended) }
 

@@ -53,6 +53,9 @@ func (c *conn) endDirection(dst, src *wire.Conn, err error) {
 	switch {
 	case c.directions.Load() == 1: // closing passes the end on
 	case err == nil && dst.CloseWrite():
+		if dst == c.Conn {
+			c.idle.shorten(c.server.cfg.HalfClosedTimeout)
+		}
 	case isWriteError(err): // dst may have sent its last bytes before it closed, and the other direction still delivers them
 	default:
 		dst.Cut()

@@ -72,13 +72,13 @@ func (g *Gateway) chooseLocally(f *flow, now time.Time) (failed *failure, done b
 	case f.session != "":
 		return g.resume(f, !g.connected, now)
 	}
-	var few [4]map[string]cooldown
+	var few [4]map[owner]cooldown
 	cooldowns := g.cooldownsFor(f.host, few[:0])
 	p := g.class(login, &f.parameters).pick(now, func(p *proxy) bool {
 		if len(cooldowns)+len(f.tried) == 0 {
 			return true
 		}
-		cooling, _ := cooldowns.apply(p.spec, now)
+		cooling, _ := cooldowns.apply(p, now)
 		return !cooling && !slices.Contains(f.tried, p.spec.Name)
 	})
 	if p == nil {
@@ -106,9 +106,9 @@ func (g *Gateway) resume(f *flow, alone bool, now time.Time) (failed *failure, d
 
 // usable reports whether, by the view, f can use the lease h.
 func (g *Gateway) usable(f *flow, h *hold, now time.Time) bool {
-	var few [4]map[string]cooldown
+	var few [4]map[owner]cooldown
 	s, login := h.proxy.spec, g.logins[f.digest]
-	cooling, _ := g.cooldownsFor(f.host, few[:0]).apply(s, now)
+	cooling, _ := g.cooldownsFor(f.host, few[:0]).apply(h.proxy, now)
 	return !cooling && !h.proxy.removed && s.Serving && (!s.Capped || h.granted.After(now)) && !slices.Contains(f.tried, s.Name) &&
 		login != nil && login.Matches(&s.Proxy) && f.filter.Matches(&s.Proxy)
 }

@@ -30,6 +30,8 @@ type flow struct {
 	// tried names the proxies that have failed the flow, and last explains the last of those failures.
 	tried []string
 	last  *failure
+	// cuts counts the tries that the gateway itself has ended.
+	cuts int
 	// spec is the state of the proxy when it was chosen, and poolKey says which idle connections the flow can use.
 	spec    *spec
 	poolKey string
@@ -64,8 +66,8 @@ func (f *flow) Dial(ctx context.Context, d forwardproxy.Destination) (forwardpro
 			}
 			return hop, nil
 		}
-		if !f.failed(judge(err, connected)) || ctx.Err() != nil {
-			return forwardproxy.Hop{}, f.last
+		if why, blame := judge(err, connected); !f.failed(why, blame) || ctx.Err() != nil {
+			return forwardproxy.Hop{}, why
 		}
 	}
 }
@@ -112,8 +114,12 @@ func (f *flow) failed(why *failure, blame fault) (again bool) {
 	g := f.g
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	cut := f.cut
-	if p := f.proxy; blame >= faultSuspected && !cut {
+	if f.cut { // by a ban or the end of a session, which the next choice takes into account
+		g.detach(f)
+		f.cuts++
+		return f.cuts < maxTries
+	}
+	if p := f.proxy; blame >= faultSuspected {
 		now := time.Now()
 		if !p.avoidUntil.After(now) { // tries that fail together count once
 			p.avoidUntil = now.Add(min(firstAvoidance<<min(p.failures, 8), longestAvoidance))

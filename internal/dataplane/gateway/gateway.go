@@ -68,6 +68,7 @@ type Gateway struct {
 	usage   map[usageKey]*gatewayapi.Usage
 	failing map[string]struct{}
 	totals  totals
+	stopped bool
 }
 
 // account counts what one principal uses.
@@ -104,7 +105,7 @@ func (g *Gateway) Ready() bool {
 }
 
 func (g *Gateway) fresh(now time.Time) bool {
-	return g.connected || !g.heard.IsZero() && now.Sub(g.heard) <= g.o.MaxStale
+	return !g.stopped && (g.connected || !g.heard.IsZero() && now.Sub(g.heard) <= g.o.MaxStale)
 }
 
 // Admit implements forwardproxy.Backend.
@@ -142,10 +143,11 @@ func (g *Gateway) Admit(username, password string, ok bool) (forwardproxy.Route,
 	return f, nil
 }
 
-// CutAll closes every connection to a proxy, including those that are still being set up.
+// CutAll closes every connection to a proxy, including those that are still being set up, and allows no new one.
 func (g *Gateway) CutAll() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	g.stopped = true
 	g.cutFlows(func(*flow) bool { return true })
 }
 

@@ -23,14 +23,17 @@ type picker struct {
 
 // proxy is one instance. It outlives its entry in the view while connections use it.
 type proxy struct {
-	load int
-	// slots chains its entries in the classes that it belongs to.
+	// first is its entry in one class, which saves a cache miss per pick. slots chains the entries in all classes.
+	first slot
 	slots *slot
-	spec  *spec
+	load  int
+	// owners stand for the proxy and its exits.
+	owners [3]owner
+	spec   *spec
 	// failures counts consecutive failed tries, after which the proxy is avoided until avoidUntil.
 	failures   int
-	avoidUntil time.Time
 	removed    bool
+	avoidUntil time.Time
 }
 
 type classKey struct {
@@ -64,7 +67,10 @@ func (k *picker) put(s *spec) {
 		k.proxies[s.Name] = p
 	}
 	k.leaveClasses(p)
-	p.spec = s
+	p.spec, p.owners = s, [3]owner{ownerOf(s.ID)}
+	for i, exit := range s.Exits[:min(len(s.Exits), 2)] {
+		p.owners[1+i] = ownerOf(exit)
+	}
 	for _, c := range k.classes {
 		k.offer(c, p)
 	}
@@ -88,8 +94,12 @@ func (k *picker) leaveClasses(p *proxy) {
 // offer adds p to c if it belongs there.
 func (k *picker) offer(c *class, p *proxy) {
 	if s := &p.spec.Proxy; s.Available && !s.Capped && c.filter.Matches(s) && c.login.Matches(s) {
-		p.slots = &slot{proxy: p, class: c, sibling: p.slots}
-		p.slots.link()
+		entry := &p.first
+		if p.slots != nil {
+			entry = new(slot)
+		}
+		*entry, p.slots = slot{proxy: p, class: c, sibling: p.slots}, entry
+		entry.link()
 		k.slots++
 	}
 }

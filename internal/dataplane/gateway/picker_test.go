@@ -84,7 +84,7 @@ func FuzzParseUsername(f *testing.F) {
 	})
 }
 
-// BenchmarkPick measures what the gateway does for one connection apart from its sockets.
+// BenchmarkPick measures admitting a connection, picking its proxy with a tenth of the fleet in cooldown, and giving the proxy back.
 func BenchmarkPick(b *testing.B) {
 	for _, size := range []int{10, 10_000} {
 		b.Run(fmt.Sprint(size), func(b *testing.B) {
@@ -104,7 +104,7 @@ func BenchmarkPick(b *testing.B) {
 					b.Fatal(failed.Text)
 				}
 				f := route.(*flow)
-				f.host = "www.shop.example"
+				f.host, f.counted = "www.shop.example", true // nothing empties the usage here
 				if failed := f.choose(b.Context()); failed != nil {
 					b.Fatal(failed.Text)
 				}

@@ -65,6 +65,16 @@ func TestSession_MovesUnlessStrict(t *testing.T) {
 	}
 }
 
+func TestSession_PrefersAnUncappedProxy(t *testing.T) {
+	r := newRig(t)
+	r.addProxy("a", capped)
+	r.addProxy("b")
+	g := r.startGateway()
+	for i := range 3 {
+		r.want("a new session", g.via("shop.test", fmt.Sprint(",session=", i)), "b")
+	}
+}
+
 func TestSession_StaysOnACordonedProxy(t *testing.T) {
 	r := newRig(t)
 	r.addProxy("a")

@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"hash/maphash"
 	"reflect"
 	"strings"
 	"time"
@@ -23,8 +24,15 @@ type view struct {
 	logins map[gatewayapi.Digest]*gatewayapi.Principal
 	maxTTL time.Duration
 	// cooldowns are by target, then by owner.
-	cooldowns map[string]map[string]cooldown
+	cooldowns map[string]map[owner]cooldown
 }
+
+// owner is a hash of the ID of a proxy or exit. With it, a pick reads one cache line of each proxy, which matters in a large fleet.
+type owner uint64
+
+var ownerSeed = maphash.MakeSeed()
+
+func ownerOf(id string) owner { return owner(maphash.String(ownerSeed, id)) }
 
 type cooldown struct {
 	until  time.Time
@@ -71,8 +79,8 @@ func (g *Gateway) apply(u *gatewayapi.Update, snapshot bool) {
 	if recheck {
 		g.cutFlows(func(f *flow) bool { return !g.allowed(f, now) })
 	}
-	if withdrawn {
-		g.reportSoon() // a drain waits for the acknowledgement
+	if withdrawn || len(u.Cooldowns)+len(u.Retired) > 0 {
+		g.reportSoon() // a drain, or the client that caused the change, waits for the acknowledgement
 	}
 	if snapshot || u.Settings != nil || len(u.Proxies)+len(u.Cooldowns)+len(u.Retired) > 0 {
 		close(g.changed)
@@ -91,7 +99,7 @@ func (g *Gateway) restart(u *gatewayapi.Update) {
 			g.remove(name)
 		}
 	}
-	g.cooldowns = map[string]map[string]cooldown{}
+	g.cooldowns = map[string]map[owner]cooldown{}
 	g.doubtHolds(u.Epoch != g.epoch)
 }
 
@@ -110,28 +118,28 @@ func (g *Gateway) allowed(f *flow, now time.Time) bool {
 	if login == nil || login.Name != f.principal || !login.Matches(&f.proxy.spec.Proxy) {
 		return false
 	}
-	var few [4]map[string]cooldown
-	_, banned := g.cooldownsFor(f.host, few[:0]).apply(f.proxy.spec, now)
+	var few [4]map[owner]cooldown
+	_, banned := g.cooldownsFor(f.host, few[:0]).apply(f.proxy, now)
 	return !banned
 }
 
 func (v *view) setCooldown(c gatewayapi.Cooldown, now time.Time) {
 	owners := v.cooldowns[c.Target]
 	if c.Left <= 0 {
-		if delete(owners, c.Owner); len(owners) == 0 {
+		if delete(owners, ownerOf(c.Owner)); len(owners) == 0 {
 			delete(v.cooldowns, c.Target)
 		}
 		return
 	}
 	if owners == nil {
-		owners = map[string]cooldown{}
+		owners = map[owner]cooldown{}
 		v.cooldowns[c.Target] = owners
 	}
-	owners[c.Owner] = cooldown{now.Add(c.Left.Duration()), c.Banned}
+	owners[ownerOf(c.Owner)] = cooldown{now.Add(c.Left.Duration()), c.Banned}
 }
 
 // hostCooldowns are the cooldowns that apply to one host, by owner.
-type hostCooldowns []map[string]cooldown
+type hostCooldowns []map[owner]cooldown
 
 // cooldownsFor appends the cooldowns for host, for its parent domains and for every target to found.
 func (v *view) cooldownsFor(host string, found hostCooldowns) hostCooldowns {
@@ -148,16 +156,12 @@ func (v *view) cooldownsFor(host string, found hostCooldowns) hostCooldowns {
 }
 
 // apply reports whether one of the cooldowns applies to the proxy, and whether one that does is a ban.
-func (cs hostCooldowns) apply(s *spec, now time.Time) (cooling, banned bool) {
+func (cs hostCooldowns) apply(p *proxy, now time.Time) (cooling, banned bool) {
 	for _, owners := range cs {
-		check := func(owner string) {
-			if c, ok := owners[owner]; ok && c.until.After(now) {
+		for _, o := range &p.owners {
+			if c, ok := owners[o]; ok && c.until.After(now) {
 				cooling, banned = true, banned || c.banned
 			}
-		}
-		check(s.ID)
-		for _, exit := range s.Exits {
-			check(exit)
 		}
 	}
 	return cooling, banned
