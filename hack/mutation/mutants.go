@@ -151,7 +151,7 @@ func mutants() []mutant {
 		{rule: "R27", what: "the last to come is the first served", file: "internal/lease/lines.go",
 			from: "l.first > first.first", to: "l.first < first.first", pkg: leases, test: "TestAProxyGoesToWhoeverHasWaitedLongestOfThoseItWouldDoFor"},
 		{rule: "R27", what: "a newcomer is faster than those who wait", file: "internal/lease/hold.go",
-			from: "		l.end(r, endReleased, now)\n		l.serve(now)", to: "		l.end(r, endReleased, now)\n		l.queue.free = nil",
+			from: "		l.retire(r, true, now)\n		l.serve(now)", to: "		l.retire(r, true, now)\n		l.queue.free = nil",
 			pkg: leases, test: "TestWaitersAreServedInTheOrderTheyCame"},
 		{rule: "R27", what: "a free proxy is offered to nobody", file: "internal/lease/cooldown.go",
 			from: "		l.queue.freed(s)", to: "		_ = s", pkg: leases, test: "TestWaitersAreServedAtTheVeryInstant"},
