@@ -136,7 +136,7 @@ func (d *demo) fetchThrough(ctx context.Context, proxy string) (string, error) {
 	defer res.Body.Close() //nolint:errcheck // read to its end below
 	data, err := io.ReadAll(res.Body)
 	if err == nil && res.StatusCode != http.StatusOK {
-		err = fmt.Errorf("GET %s through %s: %s", d.originURL, proxy, res.Status)
+		err = fmt.Errorf("GET %s through %s: %s", d.originURL, via.Redacted(), res.Status)
 	}
 	return strings.TrimSpace(string(data)), err
 }

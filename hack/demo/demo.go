@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -33,20 +34,21 @@ type demo struct {
 	env        *envtest.Environment
 	client     client.Client
 
-	origin     *http.Server
-	originURL  string
-	operator   *exec.Cmd
-	operatorTo string // the operator's log file
-	external   *exec.Cmd
+	origin    *http.Server
+	originURL string
+	operator  *exec.Cmd
+	gateway   *exec.Cmd
+	external  *exec.Cmd
 
-	token              string
-	apiURL, metricsURL string
-	ports              ports
-	leaseID, leased    string
+	token, gatewayToken string
+	gatewayURL          *url.URL // with credentials
+	apiURL, metricsURL  string
+	ports               ports
+	leaseID, leased     string
 }
 
 // ports are free ones, found at the start.
-type ports struct{ proxy, api, metrics, probes int }
+type ports struct{ proxy, api, metrics, probes, gateway int }
 
 // externalAddress is listen and exit address of the External proxy, on the loopback network.
 const externalAddress = "127.0.81.100"
@@ -102,7 +104,7 @@ func (d *demo) startOrigin(context.Context) error {
 }
 
 func (d *demo) startOperator(ctx context.Context) error {
-	d.token = rand.Text()
+	d.token, d.gatewayToken = rand.Text(), rand.Text()
 	d.apiURL = fmt.Sprintf("http://127.0.0.1:%d", d.ports.api)
 	d.metricsURL = fmt.Sprintf("http://127.0.0.1:%d/metrics", d.ports.metrics)
 	config := filepath.Join(d.dir, "providers.yaml")
@@ -110,8 +112,7 @@ func (d *demo) startOperator(ctx context.Context) error {
 	if err := os.WriteFile(config, []byte("providers:\n"+entry), 0o600); err != nil {
 		return err
 	}
-	d.operatorTo = filepath.Join(d.dir, "operator.log")
-	log, err := os.Create(d.operatorTo)
+	log, err := os.Create(d.logFile("operator"))
 	if err != nil {
 		return err
 	}
@@ -123,9 +124,9 @@ func (d *demo) startOperator(ctx context.Context) error {
 		"--metrics-bind-address", fmt.Sprintf("127.0.0.1:%d", d.ports.metrics),
 		"--health-probe-bind-address", fmt.Sprintf("127.0.0.1:%d", d.ports.probes),
 		"--metrics-secure=false", "--require-auth", "--drift-poll", "1s", "--drain-timeout", "5s", "--log-level", "1",
-		"--external-allow-cidrs", "127.0.0.0/8",
+		"--external-allow-cidrs", "127.0.0.0/8", "--gateway-url", "http://"+d.gatewayAddress(),
 	)
-	d.operator.Env = append(os.Environ(), "KUBECONFIG="+d.kubeconfig, "DISCOVERY_TOKEN="+d.token)
+	d.operator.Env = append(os.Environ(), "KUBECONFIG="+d.kubeconfig, "DISCOVERY_TOKEN="+d.token, "GATEWAY_TOKEN="+d.gatewayToken)
 	d.operator.Stdout, d.operator.Stderr = log, log
 	d.operator.SysProcAttr = ownGroup()
 	if err := d.operator.Start(); err != nil {
@@ -155,7 +156,7 @@ func (d *demo) startExternal(ctx context.Context) error {
 
 // stop ends everything the demo started and removes what it wrote.
 func (d *demo) stop() error {
-	var errs []error
+	errs := []error{end(d.gateway)}
 	// While the API server lives, the operator can still take its proxies away.
 	if d.client != nil && d.operator != nil {
 		ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
@@ -197,14 +198,16 @@ func end(cmd *exec.Cmd) error {
 	return nil
 }
 
-// operatorLog returns the last lines of the operator's log, for a failed step.
-func (d *demo) operatorLog() string {
-	data, err := os.ReadFile(d.operatorTo)
+func (d *demo) logFile(program string) string { return filepath.Join(d.dir, program+".log") }
+
+// logTail returns the last lines of a program's log, for a failed step.
+func (d *demo) logTail(program string) string {
+	data, err := os.ReadFile(d.logFile(program))
 	if err != nil {
 		return ""
 	}
 	lines := bytes.Split(bytes.TrimSpace(data), []byte("\n"))
-	return "last lines of the operator's log:\n" + string(bytes.Join(lines[max(0, len(lines)-20):], []byte("\n")))
+	return "\nlast lines of the " + program + "'s log:\n" + string(bytes.Join(lines[max(0, len(lines)-20):], []byte("\n")))
 }
 
 func binDir() string {
@@ -216,7 +219,7 @@ func binDir() string {
 
 func freePorts() (ports, error) {
 	var p ports
-	for _, to := range []*int{&p.proxy, &p.api, &p.metrics, &p.probes} {
+	for _, to := range []*int{&p.proxy, &p.api, &p.metrics, &p.probes, &p.gateway} {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
 			return p, err

@@ -1,6 +1,6 @@
 // Command demo shows the whole system on one machine: a control plane, the operator with the local provider, declared
-// proxies that become processes, leases and a request through one of them. With the argument gcp, they become VMs of an
-// emulated Compute Engine. It needs neither root nor a container engine.
+// proxies that become processes, and requests through the gateway and a lease. With the argument gcp, they become VMs
+// of an emulated Compute Engine. It needs neither root nor a container engine.
 //
 // With DEMO=once it ends after its proof, with 0; otherwise it stays up for exploring until it is interrupted. A step that
 // fails ends it with 1 and is named.
@@ -57,6 +57,7 @@ func (d *demo) run(ctx context.Context) (err error) {
 		{"create three Managed proxies and one External proxy, and time the first lease", d.applyAndLease},
 		{"wait until all are Ready", d.waitReady},
 		{"list them over HTTP", d.list},
+		{"start the gateway and send requests to its one URL, without and with a session", d.useGateway},
 		{"lease one by attribute and send a request through it", d.requestThroughLease},
 		{"report it banned for that target and lease again", d.ban},
 		{d.stage.ending(), d.replaced},
@@ -72,7 +73,7 @@ func (d *demo) run(ctx context.Context) (err error) {
 			if errors.Is(err, context.Canceled) && ctx.Err() != nil {
 				return errors.New("interrupted")
 			}
-			return fmt.Errorf("step %d (%s): %w\n%s", i+1, s.name, err, d.operatorLog())
+			return fmt.Errorf("step %d (%s): %w%s%s", i+1, s.name, err, d.logTail("operator"), d.logTail("gateway"))
 		}
 		fmt.Printf("      done in %s\n", time.Since(start).Round(10*time.Millisecond))
 	}

@@ -26,8 +26,8 @@ func (d *demo) objects() []*v1alpha1.Proxy {
 			ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name},
 			Spec: v1alpha1.ProxySpec{
 				Mode: v1alpha1.ModeManaged, Provider: entry, Port: ptr.To(int32(d.ports.proxy)),
-				Attributes:          map[string]v1alpha1.AttributeValue{"country": v1alpha1.AttributeValue(country), "kind": "managed"},
-				MaxConcurrentLeases: ptr.To[int32](2), HealthCheck: healthCheck,
+				Attributes:  map[string]v1alpha1.AttributeValue{"country": v1alpha1.AttributeValue(country), "kind": "managed"},
+				HealthCheck: healthCheck,
 			},
 		}
 		d.stage.dress(&p.Spec)
