@@ -60,11 +60,11 @@ SUPPLY := $(GO) -C hack/supply run .
 
 .PHONY: sbom
 sbom: programs ## Write the bills of materials to dist/linux_<arch>/sbom.cdx.json, in CycloneDX, and check them against the programs.
-	for arch in amd64 arm64; do at=$(CURDIR)/dist/linux_$$arch; $(SUPPLY) verify -sbom $$at/sbom.cdx.json $$at/operator $$at/egress-proxy; done
+	for arch in amd64 arm64; do at=$(CURDIR)/dist/linux_$$arch; $(SUPPLY) verify -sbom $$at/sbom.cdx.json $$at/operator $$at/egress-proxy $$at/egress-gateway; done
 
 .PHONY: licences
 licences: programs ## Print the licence of each module in the programs; fail when one does not fit Apache-2.0.
-	for arch in amd64 arm64; do $(SUPPLY) licences $(CURDIR)/dist/linux_$$arch/operator $(CURDIR)/dist/linux_$$arch/egress-proxy; done
+	for arch in amd64 arm64; do $(SUPPLY) licences $(CURDIR)/dist/linux_$$arch/{operator,egress-proxy,egress-gateway}; done
 
 .PHONY: vulncheck
 vulncheck: ## Look for known vulnerabilities in what the code calls; REQUIRED=1 fails when the database cannot be reached.

@@ -122,7 +122,7 @@ func TestPauseEndsWhenItIsTold(t *testing.T) {
 func operatorOf(t *testing.T, o OperatorOptions, program string) v1.Image {
 	t.Helper()
 	dir := t.TempDir()
-	for _, p := range []string{"operator", "egress-proxy"} {
+	for _, p := range shipped {
 		must(t, os.WriteFile(filepath.Join(dir, p), []byte(program+p), 0o700))
 	}
 	for _, p := range Papers() {
@@ -165,13 +165,14 @@ func TestTheOperatorsImage(t *testing.T) {
 	}
 	root := unpack(t, img)
 	for at, want := range map[string]string{
-		c.Entrypoint[0]:               "it: operator",
-		"/usr/local/bin/egress-proxy": "it: egress-proxy",
-		"/etc/passwd":                 "operator:x:65532:65532:",
-		"/etc/group":                  "operator:x:65532:",
-		"/etc/nsswitch.conf":          "hosts: files dns",
-		roots:                         "BEGIN CERTIFICATE",
-		"/tmp/.":                      "",
+		c.Entrypoint[0]:                 "it: operator",
+		"/usr/local/bin/egress-proxy":   "it: egress-proxy",
+		"/usr/local/bin/egress-gateway": "it: egress-gateway",
+		"/etc/passwd":                   "operator:x:65532:65532:",
+		"/etc/group":                    "operator:x:65532:",
+		"/etc/nsswitch.conf":            "hosts: files dns",
+		roots:                           "BEGIN CERTIFICATE",
+		"/tmp/.":                        "",
 		"/usr/share/doc/egress-proxies-operator/LICENSE":             "paper LICENSE",
 		"/usr/share/doc/egress-proxies-operator/THIRD-PARTY-NOTICES": "paper THIRD-PARTY-NOTICES",
 		"/usr/share/doc/egress-proxies-operator/sbom.cdx.json":       "paper sbom.cdx.json",

@@ -32,7 +32,18 @@ type OperatorOptions struct {
 	Roots string
 }
 
-// Programs compiles the operator and the proxy of the provider local into dir, and writes their Papers beside them. It blocks
+// shipped names the programs of the image and the release archives. Each is built from the directory of its name in cmd.
+var shipped = []string{"operator", "egress-proxy", "egress-gateway"}
+
+// shippedIn returns the path of each shipped program in dir.
+func shippedIn(dir string) (paths []string) {
+	for _, p := range shipped {
+		paths = append(paths, filepath.Join(dir, p))
+	}
+	return paths
+}
+
+// Programs compiles the shipped programs into dir, and writes their Papers beside them. It blocks
 // for as long as the compiler takes, minutes where nothing is cached.
 func Programs(ctx context.Context, dir string, o OperatorOptions) error {
 	// First what is quickly said to be wrong.
@@ -43,7 +54,7 @@ func Programs(ctx context.Context, dir string, o OperatorOptions) error {
 	if err != nil {
 		return err
 	}
-	if err := build(ctx, dir, o.Arch, o.Stamp, "cmd/operator", "cmd/egress-proxy"); err != nil {
+	if err := build(ctx, dir, o.Arch, o.Stamp, shippedIn("cmd")...); err != nil {
 		return err
 	}
 	return describe(ctx, dir, o.Stamp, certificates)
@@ -73,7 +84,7 @@ func operatorImage(o OperatorOptions, dir string) (v1.Image, error) {
 		return nil, err
 	}
 	var entries []layer.Entry
-	for _, p := range []string{"operator", "egress-proxy"} {
+	for _, p := range shipped {
 		entries = append(entries, layer.Copy(path.Join(programs, p), 0o755, filepath.Join(dir, p)))
 	}
 	for _, p := range Papers() {

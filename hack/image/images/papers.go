@@ -44,8 +44,11 @@ func describe(ctx context.Context, dir string, s Stamp, certificates []byte) err
 		return err
 	}
 	// In a module of its own: what it requires, the operator does not.
-	cmd := exec.CommandContext(ctx, "go", "-C", filepath.Join(root, "hack", "supply"), "run", ".", "describe", "-root", root, "-o", dir,
-		"-version", s.Version, "-date", s.Date, "-file", roots+"="+trusted, filepath.Join(dir, "operator"), filepath.Join(dir, "egress-proxy"))
+	args := []string{
+		"-C", filepath.Join(root, "hack", "supply"), "run", ".", "describe", "-root", root, "-o", dir,
+		"-version", s.Version, "-date", s.Date, "-file", roots + "=" + trusted,
+	}
+	cmd := exec.CommandContext(ctx, "go", append(args, shippedIn(dir)...)...)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("describing the programs: %w\n%s", err, strings.TrimSpace(string(out)))
 	}
