@@ -198,10 +198,10 @@ charts: ## Lint the Helm charts and package them into dist/, as VERSION (a seman
 	    $(HELM) package $$chart --destination '$(DIST)' --version "$${version#v}" --app-version "$$version"; done
 
 .PHONY: token-secret
-token-secret: ## Generate an API token into the Secret egress-proxies-discovery in NAMESPACE (egress-proxies-system), unless that exists.
+token-secret: ## Generate a token into the Secret TOKEN_SECRET (egress-proxies-discovery) in NAMESPACE (egress-proxies-system), unless that exists.
 	@# Create fails where the Secret exists. The token is in no argument, no file and no output.
 	@token() { head -c 24 /dev/urandom | od -An -v -tx1 | tr -d ' \n'; }; \
-	  token | kubectl create secret generic egress-proxies-discovery --namespace='$(or $(NAMESPACE),egress-proxies-system)' --from-file=token=/dev/stdin
+	  token | kubectl create secret generic '$(or $(TOKEN_SECRET),egress-proxies-discovery)' --namespace='$(or $(NAMESPACE),egress-proxies-system)' --from-file=token=/dev/stdin
 
 .PHONY: demo
 demo: build controlplane ## Run the whole system on this machine; DEMO=once exits after the last step.

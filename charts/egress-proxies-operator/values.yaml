@@ -54,6 +54,38 @@ discovery:
     port: 8090
     annotations: {}
 
+# One proxy URL in front of all proxies (docs/getting-started/install.md#gateway). It requires discovery.requireAuth.
+# Its Pods share image, imagePullSecrets, podLabels, nodeSelector, tolerations and priorityClassName with the operator.
+gateway:
+  enabled: false
+  replicas: 2
+  token:
+    # Your own Secret with the key `token`. If empty, the chart generates a token once and keeps it.
+    # Set this with Argo CD or `helm template`, because a new token changes every gateway password.
+    existingSecret: ""
+  # Also accept clients over TLS, on port 3129: a Secret with tls.crt and tls.key. It is reloaded when it changes.
+  tls:
+    existingSecret: ""
+  api:
+    # Where the gateway reaches the operator. Set this if the API's certificate does not cover the name of its Service.
+    url: ""
+    # The key in discovery.tls.existingSecret that holds the CA certificate. If empty, the gateway trusts the public CAs.
+    caKey: ca.crt
+  service:
+    type: ClusterIP
+    port: 3128
+    annotations: {}
+  # How long open connections may continue when a Pod stops.
+  drainSeconds: 60
+  # Flags of egress-gateway without the leading dashes, such as `access-log: true`.
+  flags: {}
+  resources:
+    # A connection takes about 10 KiB, and a replica accepts up to 20,000.
+    requests: {cpu: 100m, memory: 64Mi}
+    limits: {memory: 512Mi}
+  podAnnotations: {}
+  affinity: {}
+
 # Operator flags (docs/reference/flags.md) without the leading dashes, such as `drain-timeout: 5m`.
 # Flags that the chart sets itself are not allowed.
 flags: {}
@@ -73,7 +105,7 @@ monitoring:
     namespace: ""
     labels: {grafana_dashboard: "1"}
 
-# Allow only namespaces with these labels to reach the operator. This requires a network plugin that enforces policies.
+# Allow only namespaces with these labels to reach the operator and the gateway. This requires a network plugin that enforces policies.
 networkPolicy:
   enabled: false
   # The defaults are set in the template, because Helm would otherwise merge them with your labels.

@@ -9,7 +9,7 @@
 #       regions: [europe-west3]
 #       firewall:
 #         manage: true
-#         # The networks of the crawlers and of the operator, which sends the probes.
+#         # The networks of the crawlers, the gateway and the operator, which sends the probes.
 #         sourceRanges: [198.51.100.0/24, 203.0.113.7/32]
 #
 # To use your own rule, set firewall: {existingSourceRanges: [its networks]}. The Proxy is rejected unless a rule restricts

@@ -7,7 +7,7 @@
 #       image: ubuntu/squid:6.6-24.04_beta
 #       machineTypes:
 #         small: {requests: {cpu: 50m, memory: 64Mi}, limits: {memory: 128Mi}}
-#       # Required for Proxies without spec.auth. Include the operator's Pod.
+#       # Required for Proxies without spec.auth. Include the Pods of the operator and the gateway.
 #       # allowClients: [10.0.0.0/8]
 #       # Public Pod, Service and node networks, which proxies must not connect to.
 #       # clusterCIDRs: [198.51.100.0/24]
@@ -42,7 +42,8 @@ spec:
       name: sample-kubernetes-credentials
 ---
 # Squid already blocks private destinations. This policy is a second layer, if the network plugin enforces it. Create it
-# in the Pods' namespace, which differs from the Proxy's if the provider sets namespace.
+# in the Pods' namespace, which differs from the Proxy's if the provider sets namespace. It does not restrict clients.
+# If you add ingress rules, admit the operator, the gateway and the crawlers that use leases.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

@@ -26,7 +26,9 @@ func release(t *testing.T, c client.Client, args ...string) {
 	}
 	t.Cleanup(func() {
 		mustHelm(t, "uninstall", name, "--ignore-not-found")
-		_ = c.Delete(context.WithoutCancel(t.Context()), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: system, Name: tokenSecret}})
+		for _, secret := range []string{tokenSecret, gatewayName} {
+			_ = c.Delete(context.WithoutCancel(t.Context()), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: system, Name: secret}})
+		}
 	})
 	mustHelm(t, append([]string{"upgrade", "--install", name, operatorChart}, args...)...)
 }

@@ -38,8 +38,14 @@ var ways = []struct {
 		"monitoring", []string{"components/monitoring", "monitoring/dashboard"},
 		"monitoring: {podMonitor: {enabled: true}, rules: {enabled: true}, dashboard: {enabled: true}}",
 	},
+	{"gateway", []string{"components/gateway"}, "gateway: {enabled: true}"},
+	{
+		"gateway with monitoring", []string{"components/gateway", "components/monitoring"},
+		"gateway: {enabled: true}\nmonitoring: {podMonitor: {enabled: true}, rules: {enabled: true}}",
+	},
 	{"all", all, `
 replicas: 2
+gateway: {enabled: true, tls: {existingSecret: egress-proxies-gateway-tls}}
 providers:
   kubernetes: {enabled: true}
   kvm: {enabled: true}
@@ -54,6 +60,7 @@ podDisruptionBudget: {enabled: true}
 
 // all are the components that go together and need no other operator's kinds.
 var all = []string{
+	"components/gateway", "components/gateway-tls",
 	"components/provider-kubernetes", "components/provider-kvm", "components/provider-gcp", "components/discovery-tls",
 	"components/named-tokens", "components/network-policy", "components/high-availability",
 }
@@ -75,6 +82,12 @@ func TestTheChartIsTheKustomization(t *testing.T) {
 				t.Error("the chart alone has to bring a token")
 			}
 			delete(got, "Secret egress-proxies-discovery")
+			if slices.Contains(way.components, "components/gateway") {
+				delete(got, "Secret "+gatewayName)
+				must(t, c.Create(t.Context(), byHelm.gatewayPod(t), client.DryRunAll))
+			} else { // a component cannot leave out its policies and its PodMonitor for the gateway
+				maps.DeleteFunc(want, func(key string, _ map[string]any) bool { return strings.HasSuffix(key, "-gateway") })
+			}
 			if d := diff.Diff(want, got); d != "" {
 				t.Errorf("kustomize (-) and Helm (+) differ:\n%s", d)
 			}
@@ -178,7 +191,8 @@ func simplify(t *testing.T, u *unstructured.Unstructured) {
 	case "Deployment":
 		spec := u.Object["spec"].(map[string]any)["template"].(map[string]any)["spec"].(map[string]any)
 		sorted(spec, "volumes")
-		for _, v := range spec["volumes"].([]any) {
+		volumes, _ := spec["volumes"].([]any)
+		for _, v := range volumes {
 			if m, ok := v.(map[string]any)["configMap"].(map[string]any); ok {
 				m["name"] = generated.ReplaceAllString(m["name"].(string), "$1")
 			}
@@ -199,5 +213,6 @@ func sorted(in map[string]any, key string) {
 		}
 		return v.(string)
 	}
-	slices.SortFunc(in[key].([]any), func(a, b any) int { return cmp.Compare(of(a), of(b)) })
+	list, _ := in[key].([]any)
+	slices.SortFunc(list, func(a, b any) int { return cmp.Compare(of(a), of(b)) })
 }

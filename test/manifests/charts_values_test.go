@@ -52,6 +52,12 @@ func TestBadValuesGiveOneClearError(t *testing.T) {
 		"providers: {kubernetes: {enabled: true, createNamespaces: true}}":                     "providers.kubernetes.createNamespaces: providers.kubernetes.namespaces is empty",
 		"discovery: {requireAuth: false, token: {existingSecret: a}}":                          "discovery.token.existingSecret: discovery.requireAuth is off",
 		"discovery: {requireAuth: false, namedTokens: {existingSecret: a}}":                    "discovery.namedTokens.existingSecret: discovery.requireAuth is off",
+		"{gateway: {enabled: true}, discovery: {requireAuth: false}}":                          "gateway.enabled: discovery.requireAuth is off",
+		"{gateway: {enabled: true}, extraEnv: [{name: GATEWAY_TOKEN, value: x}]}":              "extraEnv: the chart sets GATEWAY_TOKEN",
+		"gateway: {enabled: true, token: {existingSecret: egress-proxies-discovery}}":          "the gateway token must differ from the API token",
+		"gateway: {enabled: true, tls: {existingSecret: a}, service: {port: 3129}}":            "gateway.service.port: 3129 is the port of the TLS listener",
+		"gateway: {flags: {drain-timeout: 5m}}":                                                "at '/gateway/flags': additional properties 'drain-timeout' not allowed",
+		"gateway: {service: {port: 0}}":                                                        "at '/gateway/service/port': minimum: got 0, want 1",
 		"podDisruptionBudget: {enabled: true, maxUnavailable: 2}":                              "podDisruptionBudget.maxUnavailable: 2, but there are 1 replicas",
 		"nameOverride: a-name-that-is-far-too-long-for-an-object":                              `the object name "egress-proxies-operator-a-name-that-is-far-too-long-for-an-object" has 65 characters`,
 	} {
@@ -210,6 +216,7 @@ func TestValuesDoNotMeanMoreThanTheySay(t *testing.T) {
 
 // allParts switches on whatever has a template.
 const allParts = `
+gateway: {enabled: true}
 providers: {kubernetes: {enabled: true}, kvm: {enabled: true}, gcp: {enabled: true}}
 monitoring: {podMonitor: {enabled: true}, rules: {enabled: true}, dashboard: {enabled: true}}
 networkPolicy: {enabled: true}
@@ -220,7 +227,7 @@ podDisruptionBudget: {enabled: true}
 // key", and does not put the default back.
 func TestNullIsRefusedOrMeansTheDefault(t *testing.T) {
 	// Here it is how one gets rid of a default.
-	removable := regexp.MustCompile(`^(nodeSelector|resources\.requests|monitoring\.dashboard\.labels\.)`)
+	removable := regexp.MustCompile(`^(nodeSelector|(gateway\.)?resources\.requests|monitoring\.dashboard\.labels\.)`)
 	random := regexp.MustCompile(`(?m)^  token: .*$`)
 	parts := valuesFile(t, allParts)
 	render := func(path []string, value any) (out, said string, err error) {
@@ -266,12 +273,13 @@ fullnameOverride: 'off'
 priorityClassName: '1001'
 providers: {kvm: {existingSecret: '1002'}, gcp: {existingSecret: '1003'}}
 discovery: {token: {existingSecret: '1004'}, namedTokens: {existingSecret: '1005'}, tls: {existingSecret: '1006'}}
+gateway: {token: {existingSecret: '1007'}, tls: {existingSecret: '1008'}, api: {caKey: '1009'}}
 `)
 	out := mustHelm(t, "template", name, operatorChart, "--values", valuesFile(t, allParts), "--values", names)
 	if bare := regexp.MustCompile(`(?m)^.*[:-] (off|100\d)(,.*|\}.*)?$`).FindAllString(out, -1); bare != nil {
 		t.Errorf("not in quotes: %q", bare)
 	}
-	for _, want := range []string{"off", "1001", "1002", "1003", "1004", "1005", "1006"} {
+	for _, want := range []string{"off", "1001", "1002", "1003", "1004", "1005", "1006", "1007", "1008", "1009"} {
 		if !strings.Contains(out, `"`+want+`"`) {
 			t.Errorf("no %q", want)
 		}

@@ -59,7 +59,7 @@ func (l *lockedBuffer) String() string {
 // start makes the Pod that the Deployment would make and runs what is in it here.
 func start(t *testing.T, c client.Client, o objects, providers string, further ...string) *operator {
 	t.Helper()
-	pod := o.pod(t, strings.ToLower(strings.ReplaceAll(t.Name(), "/", "-"))+"-"+utilrand.String(5))
+	pod := o.pod(t, strings.ToLower(strings.NewReplacer("/", "-", "_", "-").Replace(t.Name()))+"-"+utilrand.String(5))
 	must(t, c.Create(t.Context(), pod))
 	t.Cleanup(func() { _ = c.Delete(context.WithoutCancel(t.Context()), pod, client.GracePeriodSeconds(0)) })
 	dir := t.TempDir()
@@ -84,6 +84,7 @@ func start(t *testing.T, c client.Client, o objects, providers string, further .
 	)
 	op.cmd = exec.Command(program(t), append(args, further...)...)
 	op.cmd.Env = append(os.Environ(), "KUBECONFIG="+filepath.Join(dir, "kubeconfig"), "DISCOVERY_TOKEN="+token, "GOMEMLIMIT="+env(t, &pod.Spec.Containers[0], "GOMEMLIMIT"))
+	op.cmd.Env = append(op.cmd.Env, gatewayToken(t, c, pod)...)
 	op.cmd.Stdout, op.cmd.Stderr = op.log, op.log
 	must(t, op.cmd.Start())
 	go func() { op.ended <- op.cmd.Wait() }()

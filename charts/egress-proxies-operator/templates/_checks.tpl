@@ -45,6 +45,22 @@
 {{- if and (not .Values.discovery.requireAuth) .Values.discovery.namedTokens.existingSecret -}}
 {{- fail "discovery.namedTokens.existingSecret: discovery.requireAuth is off, so the API would be open to everyone; enable it or remove this value" -}}
 {{- end -}}
+{{- if include "gateway.enabled" . -}}
+{{- if not .Values.discovery.requireAuth -}}
+{{- fail "gateway.enabled: discovery.requireAuth is off, but gateway passwords are derived from API tokens; enable it or disable the gateway" -}}
+{{- end -}}
+{{- if eq (include "gateway.tokenSecret" .) (include "operator.tokenSecret" .) -}}
+{{- fail "gateway.token.existingSecret: the gateway token must differ from the API token; use a separate Secret" -}}
+{{- end -}}
+{{- range .Values.extraEnv -}}
+{{- if eq .name "GATEWAY_TOKEN" -}}
+{{- fail "extraEnv: the chart sets GATEWAY_TOKEN when gateway.enabled is true; use gateway.token.existingSecret instead" -}}
+{{- end -}}
+{{- end -}}
+{{- if and .Values.gateway.tls.existingSecret (eq (int .Values.gateway.service.port) 3129) -}}
+{{- fail "gateway.service.port: 3129 is the port of the TLS listener; choose another port" -}}
+{{- end -}}
+{{- end -}}
 {{- with (default dict .Values.resources.requests).memory -}}
 {{- $limit := $.Values.resources.limits.memory -}}
 {{- if and (regexMatch "^[0-9]+[MG]i$" .) (gt (include "operator.mebibytes" . | int) (include "operator.mebibytes" $limit | int)) -}}

@@ -98,8 +98,11 @@ spec:
         {{- if .Values.discovery.namedTokens.existingSecret }}
         - --token-file=/etc/discovery-tokens/tokens.yaml
         {{- end }}
-        {{- range $flag, $value := .Values.flags }}
-        - {{ printf "--%s=%s" $flag (kindIs "float64" $value | ternary ($value | int64 | toString) ($value | toString)) | quote }}
+        {{- if and (include "gateway.enabled" .) (not (get (default dict .Values.flags) "gateway-url")) }}
+        - --gateway-url=http://{{ include "gateway.name" . }}.$(POD_NAMESPACE).svc:{{ .Values.gateway.service.port }}
+        {{- end }}
+        {{- with .Values.flags }}
+        {{- include "operator.flags" . | trim | nindent 8 }}
         {{- end }}
         env:
         - name: POD_NAME
@@ -110,6 +113,10 @@ spec:
         # Read once: another token takes a restart.
         - name: DISCOVERY_TOKEN
           valueFrom: {secretKeyRef: {name: {{ include "operator.tokenSecret" . | quote }}, key: token}}
+        {{- end }}
+        {{- if include "gateway.enabled" . }}
+        - name: GATEWAY_TOKEN
+          valueFrom: {secretKeyRef: {name: {{ include "gateway.tokenSecret" . | quote }}, key: token}}
         {{- end }}
         - name: GOMEMLIMIT
           value: {{ include "operator.goMemLimit" . }}

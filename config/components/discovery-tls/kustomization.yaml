@@ -2,6 +2,7 @@
 # cert-manager. A new certificate is used without a restart. If the Secret is missing, the Pod does not start.
 #
 # The certificate must cover the name that crawlers use, normally egress-proxies-discovery.egress-proxies-system.svc.
+# The gateway uses that name, and needs the CA certificate under the key ca.crt. List the component gateway before this one.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 patches:
@@ -43,3 +44,30 @@ patches:
       ports:
       - port: 8090
         name: https
+# These two patches match nothing without the component gateway.
+- target: {kind: Deployment, name: egress-proxies-gateway}
+  patch: |-
+    apiVersion: apps/v1
+    kind: Deployment
+    metadata:
+      name: egress-proxies-gateway
+    spec:
+      template:
+        spec:
+          containers:
+          - name: gateway
+            volumeMounts:
+            - {name: api-ca, mountPath: /etc/api-ca, readOnly: true}
+          volumes:
+          - name: api-ca
+            secret:
+              secretName: egress-proxies-discovery-tls
+              items: [{key: ca.crt, path: ca.crt}] # not the API's private key
+- target: {kind: Deployment, name: egress-proxies-gateway}
+  patch: |-
+    - op: replace
+      path: /spec/template/spec/containers/0/args/0
+      value: --api=https://egress-proxies-discovery.$(POD_NAMESPACE).svc:8090
+    - op: add
+      path: /spec/template/spec/containers/0/args/-
+      value: --api-ca-file=/etc/api-ca/ca.crt

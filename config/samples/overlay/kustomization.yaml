@@ -12,6 +12,9 @@ components:
 # Credential mounts for a gcp provider with a credentialsFile, and for a kvm provider.
 # - ../../components/provider-gcp
 # - ../../components/provider-kvm
+# The gateway, and its TLS listener. The gateway needs a token of its own, and must come before discovery-tls.
+# - ../../components/gateway
+# - ../../components/gateway-tls
 # Two replicas, HTTPS for the API, per-crawler tokens and a NetworkPolicy. Each component lists its requirements.
 # - ../../components/high-availability
 # - ../../components/discovery-tls

@@ -106,7 +106,9 @@ func build(t *testing.T) map[string][]*unstructured.Unstructured {
 		} else if err != nil {
 			t.Fatal(err)
 		}
-		kinds[u.GetKind()] = append(kinds[u.GetKind()], u)
+		if u.GetName() != "egress-proxies-gateway" { // test/manifests covers the gateway's PodMonitor
+			kinds[u.GetKind()] = append(kinds[u.GetKind()], u)
+		}
 	}
 	if len(kinds["Deployment"]) != 1 || len(kinds["PodMonitor"]) != 1 {
 		t.Fatal("built: ", strings.Join(slices.Sorted(maps.Keys(kinds)), ", "))
