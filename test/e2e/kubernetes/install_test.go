@@ -35,20 +35,24 @@ const (
 	targetNamespace = "e2e-target"
 )
 
-// overlay is what a user writes to install the operator with the provider kubernetes.
+// overlay is what a user writes to install the operator with the provider kubernetes and the gateway.
 const overlay = `apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: ` + operatorNamespace + `
 resources: [%[1]s/config/default]
-components: [%[1]s/config/components/provider-kubernetes]
+components: [%[1]s/config/components/provider-kubernetes, %[1]s/config/components/gateway]
 images:
 - {name: egress-proxies-operator, newName: %[2]q, newTag: %[3]q}
 secretGenerator:
 - {name: egress-proxies-discovery, literals: [token=` + token + `]}
+- {name: egress-proxies-gateway, namespace: ` + operatorNamespace + `, literals: [token=` + gatewayToken + `]}
 configMapGenerator:
 - {name: egress-proxies-providers, behavior: replace, files: [providers.yaml]}
 patches:
-- target: {kind: Deployment}
+- target: {kind: Deployment, name: ` + gatewayDeployment + `}
+  patch: |-
+    - {op: add, path: /spec/template/spec/containers/0/args/-, value: --allow-destinations=%[4]s/32}
+- target: {kind: Deployment, name: ` + deployment + `}
   patch: |-
     - {op: add, path: /spec/template/spec/containers/0/args/-, value: --log-level=1}
     - {op: add, path: /spec/template/spec/containers/0/args/-, value: --quota-retry=5s}
@@ -72,7 +76,7 @@ const providers = `providers:
     resources: {requests: {cpu: 10m, memory: 48Mi}, limits: {memory: 192Mi}}
 `
 
-// install puts the website and the operator into the cluster and waits until both serve.
+// install puts the website, the operator and the gateway into the cluster and waits until they serve.
 func (c *cluster) install(ctx context.Context) error {
 	if err := c.installTarget(ctx); err != nil {
 		return err
@@ -82,17 +86,24 @@ func (c *cluster) install(ctx context.Context) error {
 		return err
 	}
 	for _, o := range manifests {
+		if o.GetKind() == "Deployment" && o.GetName() == gatewayDeployment { // kustomize lists Services earlier
+			if err := c.resolveAPI(ctx, o); err != nil {
+				return err
+			}
+		}
 		if err := c.client.Apply(ctx, client.ApplyConfigurationFromUnstructured(o), client.FieldOwner("e2e"), client.ForceOwnership); err != nil {
 			return fmt.Errorf("%s %s: %w", o.GetKind(), o.GetName(), err)
 		}
 	}
 	return poll(2*time.Minute, func() string {
-		d := &appsv1.Deployment{}
-		if err := c.client.Get(ctx, client.ObjectKey{Namespace: operatorNamespace, Name: deployment}, d); err != nil {
-			return err.Error()
-		}
-		if d.Status.AvailableReplicas != *d.Spec.Replicas {
-			return fmt.Sprintf("%d of %d replicas of the operator are available", d.Status.AvailableReplicas, *d.Spec.Replicas)
+		for _, name := range []string{deployment, gatewayDeployment} {
+			d := &appsv1.Deployment{}
+			if err := c.client.Get(ctx, client.ObjectKey{Namespace: operatorNamespace, Name: name}, d); err != nil {
+				return err.Error()
+			}
+			if d.Status.AvailableReplicas != *d.Spec.Replicas {
+				return fmt.Sprintf("%d of %d replicas of %s are available", d.Status.AvailableReplicas, *d.Spec.Replicas, name)
+			}
 		}
 		return ""
 	})
@@ -149,7 +160,7 @@ func (c *cluster) manifests(ctx context.Context) ([]*unstructured.Unstructured, 
 		name, tag = name[:i], name[i+1:]
 	}
 	if err := errors.Join(
-		os.WriteFile(filepath.Join(dir, "kustomization.yaml"), fmt.Appendf(nil, overlay, "../../../..", name, tag), 0o600),
+		os.WriteFile(filepath.Join(dir, "kustomization.yaml"), fmt.Appendf(nil, overlay, "../../../..", name, tag, c.targetIP), 0o600),
 		os.WriteFile(filepath.Join(dir, "providers.yaml"), fmt.Appendf(nil, providers, c.squid, c.targetIP+"/32"), 0o600),
 	); err != nil {
 		return nil, err

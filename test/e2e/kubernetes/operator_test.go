@@ -29,7 +29,7 @@ func (f *fleet) scale(n int32) error {
 	}
 	return poll(2*time.Minute, func() string {
 		pods := &corev1.PodList{}
-		if err := f.client.List(ctx, pods, client.InNamespace(operatorNamespace)); err != nil {
+		if err := f.client.List(ctx, pods, client.InNamespace(operatorNamespace), client.MatchingLabels{"app.kubernetes.io/name": deployment}); err != nil {
 			return err.Error()
 		}
 		if _, err := f.leader(ctx); int32(len(pods.Items)) != n || n > 0 && err != nil {
@@ -61,7 +61,7 @@ func TestARestartedOperatorGoesOn(t *testing.T) {
 	must(t, f.client.List(t.Context(), list, client.InNamespace(operatorNamespace)))
 	for _, p := range list.Items {
 		if s := p.Status.ContainerStatuses[0]; s.RestartCount != 0 {
-			t.Errorf("the operator's container was restarted %d times: %+v", s.RestartCount, s.LastTerminationState)
+			t.Errorf("the container of %s was restarted %d times: %+v", p.Name, s.RestartCount, s.LastTerminationState)
 		}
 	}
 	proved(t, "the operator, as a Pod under its own manifests, goes away and comes back; the proxy serves meanwhile, and is leased again %s after", took.Round(100*time.Millisecond))
