@@ -107,12 +107,12 @@ func TestFields(t *testing.T) {
 	}
 }
 
-// TestFlags: a span that begins with -- is a flag of one of the two programs, or of another program that is listed.
+// TestFlags: a span that begins with -- is a flag of one of our programs, or of another program that is listed.
 func TestFlags(t *testing.T) {
 	flags := ownFlags(t)
 	check := func(p page, line int, text string) {
 		if m := flagName.FindStringSubmatch(text); m != nil && !flags[m[1]] && !slices.Contains(foreignFlags, m[1]) {
-			t.Errorf("%s: neither the operator nor egress-proxy has a flag %s", p.at(line), m[1])
+			t.Errorf("%s: none of our programs has a flag %s", p.at(line), m[1])
 		}
 	}
 	for _, p := range pages(t) {
@@ -132,11 +132,12 @@ func TestFlags(t *testing.T) {
 	}
 }
 
-// ownFlags are those of docs/reference/flags.md, which is generated, and those in the source of egress-proxy.
+// ownFlags are those of the generated tables of the operator and the gateway, and those in the source of egress-proxy.
 func ownFlags(t *testing.T) map[string]bool {
 	t.Helper()
 	flags := map[string]bool{}
-	for _, m := range regexp.MustCompile("(?m)^\\| `(--[a-z-]+)`").FindAllStringSubmatch(read(t, "docs/reference/flags.md"), -1) {
+	generated := read(t, "docs/reference/flags.md") + read(t, "docs/reference/gateway.md")
+	for _, m := range regexp.MustCompile("(?m)^\\| `(--[a-z-]+)`").FindAllStringSubmatch(generated, -1) {
 		flags[m[1]] = true
 	}
 	if len(flags) < 30 {
