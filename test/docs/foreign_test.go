@@ -12,8 +12,9 @@ var (
 		"setLabels", "setMetadata", "useExternalIp", "updatePolicy", "setServiceAccount", "serviceAccounts", "actAs", "vmExternalIpAccess",
 		"GOOGLE_APPLICATION_CREDENTIALS", "CLUSTER_PROJECT",
 		"PermitOpen", "AllowTcpForwarding", // sshd_config
-		"WithTransport",         // Colly
-		"disableNameSuffixHash", // kustomize
+		"WithTransport",                // Colly
+		"disableNameSuffixHash",        // kustomize
+		"ERR_TUNNEL_CONNECTION_FAILED", // Chromium
 	}
 
 	foreignFlags = []string{

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -15,11 +16,14 @@ type step struct {
 	stays string
 	// want is what it prints, nil for whatever it may be.
 	want []string
+	// exits is shared by the steps of a block that names addresses by letters.
+	exits exits
 }
 
 var (
 	marker = regexp.MustCompile(`^<!-- walk(?:: (.*))? -->$`)
 	stays  = regexp.MustCompile(`^stays until "([^"]+)"$`)
+	file   = regexp.MustCompile(`^file ([\w.-]+)$`)
 	here   = regexp.MustCompile(`<<'(\w+)'$`)
 	fence  = regexp.MustCompile("^```([a-z]*)$")
 )
@@ -67,11 +71,14 @@ func parse(lines []string) (steps []step, err error) {
 
 // add appends what one block says.
 func add(steps []step, language, how string, block []string, line int) ([]step, error) {
+	if m := file.FindStringSubmatch(how); m != nil {
+		return append(steps, step{line: line, command: "cat >" + m[1] + " <<'END_OF_FILE'\n" + strings.Join(block, "\n") + "\nEND_OF_FILE"}), nil
+	}
 	wait := ""
 	if how != "" {
 		m := stays.FindStringSubmatch(how)
 		if m == nil {
-			return nil, fmt.Errorf("line %d: walk: %q: want nothing, or stays until \"words\"", line-2, how)
+			return nil, fmt.Errorf("line %d: walk: %q: want nothing, file NAME, or stays until \"words\"", line-2, how)
 		}
 		wait = m[1]
 	}
@@ -86,6 +93,12 @@ func add(steps []step, language, how string, block []string, line int) ([]step, 
 				return nil, fmt.Errorf("line %d: a terminal of its own takes one command, not %d", line, len(found))
 			}
 			found[0].stays = wait
+		}
+		seen := exits{}
+		for i := range found {
+			if slices.ContainsFunc(found[i].want, lettered.MatchString) {
+				found[i].exits = seen
+			}
 		}
 		return append(steps, found...), nil
 	case "sh":

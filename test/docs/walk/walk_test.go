@@ -35,28 +35,10 @@ var pages = []struct {
 
 // TestWalk follows the pages, one after the other: each of them ends with what it has started.
 func TestWalk(t *testing.T) {
-	if os.Getenv("WALK") != "1" {
-		t.Skip("WALK is not 1: make test-docs follows the pages")
-	}
-	root, err := filepath.Abs("../../..")
-	if err != nil {
-		t.Fatal(err)
-	}
-	kubectl, err := assets.EnsureKubectl(t.Context(), os.Stderr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	env := environment(kubectl)
+	root, env := reader(t)
 	for _, page := range pages {
 		t.Run(filepath.Base(page.path), func(t *testing.T) {
-			for _, need := range page.needs {
-				if err := there(need); err != nil {
-					if os.Getenv("REQUIRE_WALK_PROGRAMS") == "1" {
-						t.Fatal("REQUIRE_WALK_PROGRAMS is 1, and something is missing: ", err)
-					}
-					t.Skip("hack/install docs installs what is missing: ", err)
-				}
-			}
+			require(t, page.needs...)
 			steps, err := stepsOf(filepath.Join(root, page.path))
 			if err != nil {
 				t.Fatal(err)
@@ -70,6 +52,36 @@ func TestWalk(t *testing.T) {
 			follow(t, root, env, page.path, steps)
 			fmt.Printf("proved: %d commands of %s, followed word for word\n", len(steps)-len(page.also), page.path)
 		})
+	}
+}
+
+// reader skips the test outside make test-docs, and returns the repository's directory and a reader's environment.
+func reader(t *testing.T) (root string, env []string) {
+	t.Helper()
+	if os.Getenv("WALK") != "1" {
+		t.Skip("WALK is not 1: make test-docs follows the pages")
+	}
+	root, err := filepath.Abs("../../..")
+	if err != nil {
+		t.Fatal(err)
+	}
+	kubectl, err := assets.EnsureKubectl(t.Context(), os.Stderr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return root, environment(kubectl)
+}
+
+// require skips the test, or fails it in CI, if a program or file is missing.
+func require(t *testing.T, needs ...string) {
+	t.Helper()
+	for _, need := range needs {
+		if err := there(need); err != nil {
+			if os.Getenv("REQUIRE_WALK_PROGRAMS") == "1" {
+				t.Fatal("REQUIRE_WALK_PROGRAMS is 1, and something is missing: ", err)
+			}
+			t.Skip("hack/install docs installs what is missing: ", err)
+		}
 	}
 }
 
@@ -93,8 +105,8 @@ func follow(t *testing.T, root string, env []string, page string, steps []step) 
 		if st.want == nil {
 			continue
 		}
-		if why := differs(st.want, got); why != "" {
-			t.Fatalf("%s:%d: %s: %s", page, st.line, st.command, why)
+		if err := st.exits.match(st.want, got); err != nil {
+			t.Fatalf("%s:%d: %s: %v", page, st.line, st.command, err)
 		}
 	}
 }
@@ -105,7 +117,7 @@ func environment(kubectl string) []string {
 	for _, v := range os.Environ() {
 		name, _, _ := strings.Cut(v, "=")
 		switch strings.ToUpper(name) {
-		case "KUBECONFIG", "HTTP_PROXY", "ALL_PROXY", "NO_PROXY", "PATH", "DISCOVERY_TOKEN", "EGRESS_API", "MAKEFLAGS", "MAKELEVEL", "DEMO":
+		case "KUBECONFIG", "HTTP_PROXY", "ALL_PROXY", "NO_PROXY", "PATH", "DISCOVERY_TOKEN", "EGRESS_API", "EGRESS_GATEWAY", "MAKEFLAGS", "MAKELEVEL", "DEMO":
 		default:
 			env = append(env, v)
 		}

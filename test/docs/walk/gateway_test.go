@@ -1,0 +1,119 @@
+package walk
+
+import (
+	"crypto/tls"
+	"fmt"
+	"io"
+	"log"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"k8s.io/client-go/util/cert"
+)
+
+const gatewayGuide = "docs/guides/gateway.md"
+
+// TestGatewayGuide_RealClients follows the gateway guide with a fresh demo for each kind of site. The demo's own site speaks plain
+// HTTP, so only the second one makes the clients open tunnels and keep them alive.
+func TestGatewayGuide_RealClients(t *testing.T) {
+	root, env := reader(t)
+	require(t, "curl", "jq", "scrapy", "chromium", "node", "npm", "ps", python, "/usr/lib/python3/dist-packages/requests/__init__.py")
+	clients := installClients(t)
+	for _, site := range []struct{ name, setUp string }{{"http", ":"}, {"https", httpsSite(t)}} {
+		t.Run(site.name, func(t *testing.T) {
+			steps, err := stepsOf(filepath.Join(root, gatewayGuide))
+			if err != nil {
+				t.Fatal(err)
+			}
+			commands := len(steps)
+			at := slices.IndexFunc(steps, func(st step) bool { return st.command == ". bin/demo.env" })
+			if at < 0 {
+				t.Fatalf("%s does not read bin/demo.env", gatewayGuide)
+			}
+			steps = slices.Insert(steps, at+1, step{command: clients}, step{command: site.setUp})
+			// No client has asked the gateway for anything but the sites.
+			const targets = `api "$EGRESS_API/v1/usage?by=target" | jq -c '[.usage[].key | sub("^localhost$"; "127.0.0.1")] | unique'`
+			steps = append(steps, step{command: targets, want: []string{`["127.0.0.1"]`}})
+			follow(t, root, env, gatewayGuide, steps)
+			fmt.Printf("proved: %d commands of %s, followed word for word with an %s site\n", commands, gatewayGuide, site.name)
+		})
+	}
+}
+
+// quietChromium starts the real browser without background requests, and lets it resolve no name. Chromium has no variable for
+// trusting the test's certificate, and its sandbox does not start as root.
+const quietChromium = `#!/bin/sh
+unset HTTPS_PROXY https_proxy
+[ "$(id -u)" != 0 ] || set -- --no-sandbox "$@"
+exec '%s' --disable-background-networking --disable-component-update --disable-sync --disable-quic --disable-gpu \
+  --disable-domain-reliability --disable-breakpad --no-pings --no-first-run --ignore-certificate-errors \
+  --host-resolver-rules='MAP * ~NOTFOUND, EXCLUDE 127.0.0.1' "$@"
+`
+
+// installClients installs the pinned npm packages, and returns a command that makes a shell use them. Node.js looks for packages
+// in the parents of the guide's temporary directory.
+func installClients(t *testing.T) string {
+	t.Helper()
+	// t.TempDir is too long a name for the socket that Chromium creates below it.
+	dir, err := os.MkdirTemp("", "guide") //nolint:usetesting // see above
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	if err := os.CopyFS(dir, os.DirFS("testdata")); err != nil {
+		t.Fatal(err)
+	}
+	npm := exec.CommandContext(t.Context(), "npm", "ci", "--engine-strict", "--ignore-scripts", "--prefer-offline", "--no-audit", "--no-fund", "--no-update-notifier")
+	npm.Dir = dir
+	if out, err := npm.CombinedOutput(); err != nil {
+		t.Fatalf("npm ci, which needs Node.js 20 or newer: %v\n%s", err, out)
+	}
+	chromium, err := exec.LookPath("chromium")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, script := range map[string]string{
+		"chromium": fmt.Sprintf(quietChromium, chromium),
+		"python3":  "#!/bin/sh\nexec " + python + ` "$@"` + "\n",
+	} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(script), 0o755); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return fmt.Sprintf(`export TMPDIR='%[1]s' XDG_CONFIG_HOME='%[1]s' PATH='%[1]s':$PATH`, dir)
+}
+
+// httpsSite starts a site that offers HTTP/2 and responds like the demo's. It returns a command that makes it a shell's $ORIGIN.
+// The site has a name because Crawlee cannot use HTTP/2 with an address.
+func httpsSite(t *testing.T) string {
+	t.Helper()
+	chain, key, err := cert.GenerateSelfSignedCertKey("localhost", nil, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	pair, err := tls.X509KeyPair(chain, key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	ca := filepath.Join(t.TempDir(), "ca.pem")
+	if err := os.WriteFile(ca, chain, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	site := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		host, _, _ := net.SplitHostPort(r.RemoteAddr)
+		_, _ = fmt.Fprint(w, host)
+	}))
+	site.EnableHTTP2, site.TLS = true, &tls.Config{Certificates: []tls.Certificate{pair}}
+	site.Config.ErrorLog = log.New(io.Discard, "", 0) // browsers abandon spare connections
+	site.StartTLS()
+	t.Cleanup(site.Close)
+	return fmt.Sprintf("export ORIGIN=%s SSL_CERT_FILE='%[2]s' CURL_CA_BUNDLE='%[2]s' REQUESTS_CA_BUNDLE='%[2]s' NODE_EXTRA_CA_CERTS='%[2]s'",
+		strings.Replace(site.URL, "127.0.0.1", "localhost", 1), ca)
+}
