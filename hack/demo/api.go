@@ -168,5 +168,6 @@ func (d *demo) ban(ctx context.Context) error {
 		d.leaseID = l.Proxy.Name
 	}
 	fmt.Printf("      %s is in cooldown for %s; the next five leases went to %s\n", d.leased, d.target(), d.leaseID)
-	return nil
+	// The cooldown stays with the exit, and would take whichever proxy gets that exit later out of use for the web server.
+	return d.call(ctx, http.MethodDelete, "/v1/cooldowns?proxy="+namespace+"/"+d.leased, nil, nil)
 }

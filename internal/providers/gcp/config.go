@@ -78,7 +78,7 @@ type ServiceAccount struct {
 type Firewall struct {
 	// Manage makes the operator maintain a rule that allows SourceRanges to reach VMs with the network tag.
 	Manage bool `json:"manage"`
-	// SourceRanges lists the IPv4 networks of the crawlers and the operator. It requires Manage.
+	// SourceRanges lists the IPv4 networks of the crawlers, the gateways and the operator. It requires Manage.
 	SourceRanges []netip.Prefix `json:"sourceRanges"`
 	// ExistingSourceRanges declares the IPv4 networks that your own rules allow, which permits Proxies without credentials. The
 	// operator does not verify it. It cannot be combined with Manage.

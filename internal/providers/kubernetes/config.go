@@ -51,7 +51,7 @@ type Config struct {
 	// Annotations are added to every Pod, for example for a network plugin that assigns exit addresses.
 	Annotations map[string]string `json:"annotations"`
 	// AllowClients lists the networks that clients may connect from. It is required for Proxies without credentials and must
-	// include the operator's Pod, which sends the probes.
+	// include the gateway's Pods and the operator's Pod, which sends the probes.
 	AllowClients []netip.Prefix `json:"allowClients"`
 	// AllowDestinations lists networks that proxies may connect to although they are loopback, private, link-local, otherwise
 	// special, or in ClusterCIDRs.
