@@ -49,7 +49,7 @@ func cool(ctx context.Context, l *lease.Ledger, s *fleet.Store) error {
 		if err != nil {
 			return err
 		}
-		if err := errors.Join(l.Report(got.ID, got.Principal, lease.ResultBanned, ""), l.Release(got.ID, got.Principal)); err != nil {
+		if err := errors.Join(l.Report(got.ID, lease.Report{Principal: got.Principal, Result: lease.ResultBanned}), l.Release(got.ID, got.Principal)); err != nil {
 			return err
 		}
 	}

@@ -165,6 +165,7 @@ func TestBan_ClosesTunnelsOfTheExitToThatSiteOnly(t *testing.T) {
 }
 
 func TestGateway_SkipsAProxyThatFails(t *testing.T) {
+	t.Parallel()
 	for name, breakIt := range map[string]func(*rig){
 		"dead": func(r *rig) { r.addProxy("bad")() },
 		"wrong password": func(r *rig) {

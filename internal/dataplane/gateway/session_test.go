@@ -39,6 +39,7 @@ func TestSession_ConcurrentFirstUsesOnTwoReplicasShareOneLease(t *testing.T) {
 }
 
 func TestSession_MovesUnlessStrict(t *testing.T) {
+	t.Parallel()
 	for name, spoil := range map[string]func(r *rig, name string){
 		"banned": func(r *rig, _ string) {
 			r.must(r.client.ReportSession(r.Context(), "s", client.Report{Result: client.ResultBanned}))

@@ -68,7 +68,7 @@ func (p *parameters) parse(username string) *failure {
 
 // set applies a reserved key.
 func (p *parameters) set(key, value string) (known bool, problem string) {
-	ok := true
+	var ok bool
 	switch key {
 	case "session":
 		p.session, ok, problem = value, gatewayapi.ValidSession(value), "must be 1 to 64 letters, digits and characters of ._~-"
@@ -109,7 +109,7 @@ func (p *parameters) setAttribute(name, value string) (problem string) {
 
 func seconds(value string, least, most time.Duration) (time.Duration, bool) {
 	n, err := strconv.ParseUint(value, 10, 32)
-	d := time.Duration(n) * time.Second //nolint:gosec // it has 32 bits
+	d := time.Duration(n) * time.Second
 	return d, err == nil && d >= least && d <= most
 }
 

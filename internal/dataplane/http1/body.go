@@ -147,7 +147,7 @@ func (b *Body) chunks() error {
 		if size == 0 {
 			return b.trailer()
 		}
-		n := int64(size) //nolint:gosec // it has 62 bits
+		n := int64(size)
 		b.beginChunk(n)
 		if err := b.content(n); err != nil {
 			return err

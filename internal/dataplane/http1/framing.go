@@ -64,7 +64,7 @@ func (h *Head) frame(f *Field) error {
 	}
 	for item := range strings.SplitSeq(f.Value, ",") {
 		n, err := strconv.ParseUint(trim(item), 10, 62)
-		length := int64(n) //nolint:gosec // it has 62 bits
+		length := int64(n)
 		if err != nil || h.Length != UntilClose && h.Length != length {
 			return ErrFraming
 		}

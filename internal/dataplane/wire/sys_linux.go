@@ -17,7 +17,7 @@ func transfer(call, fd uintptr, p []byte, flags uintptr) (int, syscall.Errno) {
 	for {
 		n, _, errno := unix.RawSyscall6(call, fd, uintptr(unsafe.Pointer(unsafe.SliceData(p))), uintptr(len(p)), flags, 0, 0) //nolint:gosec // a system call
 		if errno == 0 {
-			return int(n), 0 //nolint:gosec // at most len(p)
+			return int(n), 0
 		}
 		if errno != syscall.EINTR {
 			return 0, errno
@@ -64,7 +64,7 @@ func borrowPipe() (pipe, bool) {
 	if pipes.open == maxPipes || unix.Pipe2(fds[:], unix.O_CLOEXEC|unix.O_NONBLOCK) != nil {
 		return pipe{}, false
 	}
-	_, _ = unix.FcntlInt(uintptr(fds[0]), unix.F_SETPIPE_SZ, pipeSize) //nolint:gosec // a descriptor; a small pipe works too
+	_, _ = unix.FcntlInt(uintptr(fds[0]), unix.F_SETPIPE_SZ, pipeSize)
 	pipes.open++
 	return pipe{fds[0], fds[1]}, true
 }
@@ -83,9 +83,9 @@ func (p pipe) giveBack(empty bool) {
 
 func spliceFD[In, Out int | uintptr](in In, out Out, n int) (int, syscall.Errno) {
 	for {
-		moved, _, errno := unix.RawSyscall6(unix.SYS_SPLICE, uintptr(in), 0, uintptr(out), 0, uintptr(n), unix.SPLICE_F_MOVE|unix.SPLICE_F_NONBLOCK) //nolint:gosec // n is positive
+		moved, _, errno := unix.RawSyscall6(unix.SYS_SPLICE, uintptr(in), 0, uintptr(out), 0, uintptr(n), unix.SPLICE_F_MOVE|unix.SPLICE_F_NONBLOCK)
 		if errno == 0 {
-			return int(moved), 0 //nolint:gosec // at most n
+			return int(moved), 0
 		}
 		if errno != syscall.EINTR {
 			return 0, errno
