@@ -74,6 +74,7 @@ func gatewayProxy(p lease.ProxyState) gatewayapi.Proxy {
 	out := gatewayapi.Proxy{
 		Namespace: p.Key.Namespace, Name: p.Key.String(), ID: p.LeaseKey().ID(), Attributes: p.Attributes, Capped: p.Cap > 0,
 		Available: !p.Withdrawn && p.Withheld() == fleet.WithheldNot, Serving: !p.Withdrawn && p.Serving(),
+		Unhealthy: p.Verdict.Health == fleet.Unhealthy,
 	}
 	if out.Serving {
 		out.Upstream = p.Endpoint.Upstream(p.TLS, p.Credentials, p.Mode == v1alpha1.ModeExternal)

@@ -53,7 +53,7 @@ type Attempt struct {
 	Err error
 	// Sent says that at least one byte of the request was sent.
 	Sent bool
-	// Repeatable says that the method is idempotent and the whole request is still at hand.
+	// Repeatable says that the method is idempotent, the whole request is still at hand, and the site has not responded.
 	Repeatable bool
 }
 

@@ -1,6 +1,7 @@
 package forwardproxy
 
 import (
+	"errors"
 	"net/http"
 	"time"
 
@@ -80,7 +81,8 @@ func (x *exchange) roundTrip(t target, hop Hop) Attempt {
 	}
 	interim, err := x.readResponse(hop)
 	if err != nil {
-		return Attempt{Err: err, Sent: true, Repeatable: whole && interim == 0 && idempotent(x.request.Method)}
+		seen := interim > 0 || errors.Is(err, ErrProxyRejected) && x.response.Status == http.StatusPaymentRequired // sites send 402 too
+		return Attempt{Err: err, Sent: true, Repeatable: whole && !seen && idempotent(x.request.Method)}
 	}
 	if whole && length > 0 {
 		x.Discard(int(length))

@@ -41,7 +41,7 @@ var (
 	}
 
 	upstreamFailed  = fail(http.StatusBadGateway, "upstream_failed", "the upstream proxy could not be reached or closed the connection")
-	upstreamRefused = fail(http.StatusBadGateway, "upstream_refused", "the upstream proxy rejected its credentials or this destination, or is over its quota")
+	upstreamRefused = fail(http.StatusBadGateway, "upstream_refused", "the upstream proxy rejected its credentials or this destination, or it or the site asked for payment (402)")
 	upstreamTimeout = fail(http.StatusGatewayTimeout, "upstream_timeout", "the upstream proxy did not respond in time")
 	siteUnreachable = fail(http.StatusBadGateway, "destination_unavailable", "the upstream proxy cannot reach the destination")
 	siteTimeout     = fail(http.StatusGatewayTimeout, "connection_timeout", "the upstream proxy timed out reaching the destination")

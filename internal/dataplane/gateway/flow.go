@@ -37,6 +37,8 @@ type flow struct {
 	poolKey string
 	// up and down count the bytes that are not in the gateway's usage yet.
 	up, down atomic.Int64
+	// responded says that the proxy has sent something for the client.
+	responded atomic.Bool
 
 	// The gateway's mutex guards the remaining fields.
 	proxy *proxy
@@ -114,7 +116,7 @@ func (f *flow) failed(why *failure, blame fault) (again bool) {
 	g := f.g
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if f.cut { // by a ban or the end of a session, which the next choice takes into account
+	if f.cut { // by a ban, a verdict or the end of a session, which the next choice takes into account
 		g.detach(f)
 		f.cuts++
 		return f.cuts < maxTries
@@ -159,6 +161,7 @@ func (f *flow) Count(up, down int) {
 	}
 	if down > 0 {
 		f.down.Add(int64(down))
+		f.responded.Store(true)
 	}
 }
 

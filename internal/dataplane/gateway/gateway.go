@@ -13,6 +13,7 @@ import (
 	"crypto/sha256"
 	"crypto/tls"
 	"net/netip"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -123,6 +124,8 @@ func (g *Gateway) Admit(username, password string, ok bool) (forwardproxy.Route,
 		return nil, notReady
 	case login == nil || login.Name != f.principal:
 		return nil, invalidCredentials
+	case invalid != nil && strings.Contains(invalid.Text, password):
+		return nil, invalidParameter("a key", "is the password; separate the two with a colon")
 	case invalid != nil:
 		return nil, invalid
 	case f.ttl > g.maxTTL:

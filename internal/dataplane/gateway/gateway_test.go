@@ -37,6 +37,7 @@ func TestGateway_BadInputGetsItsCode(t *testing.T) {
 		"default,country" + password:          {"400 invalid_parameter", "country"},
 		"default,a=1,attr.a=1" + password:     {"400 invalid_parameter", "twice"},
 		"default,<script>=1" + password:       {"400 invalid_parameter", "a key in"},
+		"default," + password[1:] + password:  {"400 invalid_parameter", "is the password"},
 		"default," + password:                 {"400 invalid_parameter", "a key in"},
 		"default,sesion=1" + password:         {"503 no_match", "selector"},
 		"default,attr.session=1" + password:   {"503 no_match", "selector"},
@@ -190,6 +191,33 @@ func TestGateway_SkipsAProxyThatFails(t *testing.T) {
 			}
 			eventually.True(t, "a probe is asked for", func() bool { _, asked := r.probed.Load("bad"); return asked })
 		})
+	}
+}
+
+func TestGateway_NeverRepeatsARequestThatTheSiteMayHaveSeen(t *testing.T) {
+	r := newRig(t)
+	r.addProxy("a")
+	r.addProxy("b")
+	g := r.startGateway()
+	for _, line := range []string{"POST http://shop.test/drop", "GET http://shop.test/drop", "GET http://shop.test/pay"} {
+		if got, hits := g.send(line, g.credentials("")), r.hits.Swap(0); got.StatusCode != http.StatusBadGateway || hits != 1 {
+			t.Errorf("%s: got %s after %d requests to the site", line, got.Status, hits)
+		}
+	}
+}
+
+func TestGateway_StopsWaitingForAProxyThatBecomesUnhealthy(t *testing.T) {
+	r := newRig(t)
+	r.addProxy("a")
+	g := r.startGateway()
+	working, status := g.connect("shop.test", ""), make(chan string)
+	working.works()
+	go func() { status <- g.send("GET http://shop.test/hang", g.credentials("")).Status }()
+	eventually.True(t, "the request is on its way", func() bool { return r.hits.Load() == 2 })
+	r.fleet.SetVerdict(key("a"), fleet.Verdict{Subject: r.fleet.Get(key("a")).Subject(), Health: fleet.Unhealthy})
+	r.want("the waiting request", <-status, "502 upstream_failed")
+	if !working.works() {
+		t.Error("a tunnel that works was closed")
 	}
 }
 

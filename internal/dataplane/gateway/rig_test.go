@@ -45,6 +45,7 @@ type rig struct {
 	access  client.Access
 	site    *httptest.Server
 	team    atomic.Pointer[server.Principal]
+	hits    atomic.Int32
 	probed  sync.Map
 }
 
@@ -65,6 +66,15 @@ func newRig(t *testing.T) *rig {
 	r := &rig{T: t, fleet: fleet.NewStore(), api: ports.Address(t)}
 	r.team.Store(&server.Principal{Name: "team"})
 	r.site = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+		r.hits.Add(1)
+		switch req.URL.Path {
+		case "/pay":
+			w.WriteHeader(http.StatusPaymentRequired)
+		case "/drop":
+			panic(http.ErrAbortHandler)
+		case "/hang":
+			<-req.Context().Done()
+		}
 		fmt.Fprint(w, req.Host, req.Header.Get("Proxy-Authorization"))
 	}))
 	t.Cleanup(r.site.Close)

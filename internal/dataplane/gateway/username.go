@@ -74,7 +74,7 @@ func (p *parameters) set(key, value string) (known bool, problem string) {
 		p.session, ok, problem = value, gatewayapi.ValidSession(value), "must be 1 to 64 letters, digits and characters of ._~-"
 	case "ttl":
 		p.ttl, ok = seconds(value, time.Second, longestTTL)
-		problem = "must be a number of seconds from 1 to 86400"
+		problem = "must be a number of seconds from 1 to the operator's --max-lease-ttl"
 	case "wait":
 		p.wait, ok = seconds(value, 0, maxWait)
 		problem = "must be a number of seconds from 0 to 30"

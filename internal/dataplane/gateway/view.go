@@ -118,6 +118,9 @@ func (g *Gateway) allowed(f *flow, now time.Time) bool {
 	if login == nil || login.Name != f.principal || !login.Matches(&f.proxy.spec.Proxy) {
 		return false
 	}
+	if f.proxy.spec.Unhealthy && !f.responded.Load() { // a frozen proxy would keep the client waiting until the idle timeout
+		return false
+	}
 	var few [4]map[owner]cooldown
 	_, banned := g.cooldownsFor(f.host, few[:0]).apply(f.proxy, now)
 	return !banned

@@ -98,6 +98,8 @@ type Proxy struct {
 	// Available says that the proxy takes new users, and Serving that sessions may stay on it.
 	Available bool `json:"available,omitzero"`
 	Serving   bool `json:"serving,omitzero"`
+	// Unhealthy says that its probes fail.
+	Unhealthy bool `json:"unhealthy,omitzero"`
 }
 
 // Cooldown applies to the proxies that have Owner as their ID or among their Exits. An empty Target means every target.
