@@ -46,7 +46,7 @@ func TestCredentials(t *testing.T) {
 					{nil, v1alpha1.ReasonProxyAuthFailed, "spec.auth is not set"},
 					{&provider.Credentials{Username: c.Username, Password: c.Password + "x"}, v1alpha1.ReasonProxyAuthFailed, "rejected the credentials"},
 					{&provider.Credentials{Username: c.Username + "x", Password: c.Password}, v1alpha1.ReasonProxyAuthFailed, "rejected the credentials"},
-					{&provider.Credentials{}, v1alpha1.ReasonProxyAuthFailed, "rejected the credentials"},
+					{&provider.Credentials{Username: "x"}, v1alpha1.ReasonProxyAuthFailed, "rejected the credentials"},
 				} {
 					r := NewProber(ProberOptions{}).Probe(t.Context(), Target{
 						Endpoint: e, Credentials: try.with, Probe: v1alpha1.Probe{URL: url, ExpectedStatus: 204, Timeout: enough, CABundle: ca},
