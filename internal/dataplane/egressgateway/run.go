@@ -12,7 +12,6 @@ import (
 	"os"
 	"os/signal"
 	"runtime"
-	"runtime/debug"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -60,14 +59,11 @@ func Run(args []string, stdout, stderr io.Writer) int {
 	return 0
 }
 
-// tuneRuntime sets the defaults that make a connection cheapest. The work per connection is so short that waking another thread for
+// tuneRuntime sets the default that makes a connection cheapest. The work per connection is so short that waking another thread for
 // it costs about as much again, so the gateway scales better by replicas than by threads.
 func tuneRuntime() {
 	if os.Getenv("GOMAXPROCS") == "" {
 		runtime.GOMAXPROCS(max(1, runtime.GOMAXPROCS(0)/4))
-	}
-	if os.Getenv("GOGC") == "" {
-		debug.SetGCPercent(100)
 	}
 }
 
