@@ -111,8 +111,8 @@ func TestCredentials_RecreatedSecretReplacesNoVM(t *testing.T) {
 	unchanged("with an equal Secret")
 
 	fatal(t, o.stop(t))
-	p.Spec.MaxConcurrentLeases = ptr.To[int32](5) // the new generation shows that the next operator has reconciled the Proxy
-	fatal(t, x.c.Update(t.Context(), p))
+	// The new generation shows that the next operator has reconciled the Proxy.
+	fatal(t, x.c.Patch(t.Context(), p, mergePatch(`{"spec":{"maxConcurrentLeases":5}}`)))
 	x.start()
 	unchanged("after a restart")
 	recreate("first")
