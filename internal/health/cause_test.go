@@ -146,8 +146,8 @@ func TestAnOutageOfTheTargetLeavesVerdictsAsTheyAre(t *testing.T) {
 			t.Errorf("told %q, want each held one once", told)
 		}
 		// One of them is really dead, one more comes while nothing can be known.
-		o.store.Apply(proxy("p10"))
 		o.set(10, 11, true)
+		o.store.Apply(proxy("p10"))
 		o.pass(time.Minute)
 		o.want(10, 11, "1 Unknown held")
 		o.set(0, 11, false)
