@@ -124,7 +124,7 @@ func TestCooldowns_AgreeWithAModel(t *testing.T) {
 		some := func() *fleet.Proxy {
 			p := f.fleet.Get(name(oneOf("p", "q", "r")))
 			if p == nil {
-				t.Skip()
+				t.Skip("this step needs a proxy; rapid draws another")
 			}
 			return p
 		}

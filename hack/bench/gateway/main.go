@@ -38,8 +38,8 @@ type results struct{ missed []error }
 func (r *results) print(name string, value float64) { fmt.Printf("bench %s %.4g\n", name, value) }
 
 func (r *results) atMost(name string, value, bound float64) {
-	if r.print(name, value); !(value <= bound) {
-		r.missed = append(r.missed, fmt.Errorf("%s is %.4g, above its bound of %g", name, value, bound))
+	if r.print(name, value); !(value > 0 && value <= bound) { // zero means that /proc could not be read
+		r.missed = append(r.missed, fmt.Errorf("%s is %.4g, but must be above 0 and at most %g", name, value, bound))
 	}
 }
 

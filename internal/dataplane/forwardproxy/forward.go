@@ -22,7 +22,7 @@ func (x *exchange) forward() next {
 		return x.refuse(badRequest(err))
 	}
 	x.rec.destination = t.Address
-	if x.request.Method == http.MethodTrace { // it would reflect fields to whoever can make a client send it
+	if x.request.Method == http.MethodTrace { // its response would expose header fields such as cookies to scripts
 		return x.refuse(traceDenied)
 	}
 	if lastHop(&x.request) {
