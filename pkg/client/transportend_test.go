@@ -5,8 +5,11 @@ import (
 	"context"
 	"io"
 	"net/http"
+	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
 // Nothing goes through a lost lease: what is under way is cut off, what comes next gets another.
@@ -61,21 +64,33 @@ func TestRoundTripEndsWithItsContext(t *testing.T) {
 	tr := w.transport(TransportOptions{MaxLeases: 1, RequestsPerLease: 1, Lease: Request{Wait: time.Hour}})
 	held, err := w.send(tr, http.MethodGet, "http://shop.example/", nil)
 	must(t, err)
-	short := func(tr *Transport) error {
-		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+	// cancelled sends a request, and cancels it once it has got as far as reached says.
+	cancelled := func(tr *Transport, stage string, reached func() bool) error {
+		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://shop.example/", nil)
 		must(t, err)
-		_, err = tr.RoundTrip(req)
-		return err
+		result := make(chan error, 1)
+		go func() {
+			_, err := tr.RoundTrip(req)
+			result <- err
+		}()
+		eventually.True(t, stage, reached)
+		cancel()
+		return <-result
 	}
-	wantIs(t, short(tr), context.DeadlineExceeded)                                                             // waits for room
-	wantIs(t, short(w.transport(TransportOptions{Lease: Request{Wait: time.Hour}})), context.DeadlineExceeded) // waits for a lease
+	always := func() bool { return true }
+	wantIs(t, cancelled(tr, "the wait for room", always), context.Canceled)
+	other := w.transport(TransportOptions{Lease: Request{Wait: time.Hour}})
+	wantIs(t, cancelled(other, "the wait for a lease", func() bool { return w.ledger.Waiting() == 1 }), context.Canceled)
+	eventually.True(t, "the server to notice", func() bool { return w.ledger.Waiting() == 0 })
 	drain(held.Body)
-	w.origin(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
-	wantIs(t, short(tr), context.DeadlineExceeded) // waits for the answer
+	var arrived atomic.Bool
+	w.origin(func(_ http.ResponseWriter, r *http.Request) { arrived.Store(true); <-r.Context().Done() })
+	wantIs(t, cancelled(tr, "the wait for the response", arrived.Load), context.Canceled)
 	must(t, tr.Close(t.Context()))
-	wantIs(t, short(tr), ErrClosed)
+	_, err = w.send(tr, http.MethodGet, "http://shop.example/", nil)
+	wantIs(t, err, ErrClosed)
 	w.wantLive(0)
 }
 
