@@ -78,6 +78,12 @@ type ProxyStatus struct {
 	// credentialAlias records that the credentials Secret was replaced by one with the same content, which is not a rotation.
 	// +optional
 	CredentialAlias *CredentialAlias `json:"credentialAlias,omitempty"`
+	// firstReadyTime is when the Proxy first became Ready. It is set only on members of a ProxyPool.
+	// +kubebuilder:validation:Type=string
+	// +kubebuilder:validation:Format=date-time
+	// +kubebuilder:validation:Pattern=`^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}[.][0-9]{6}Z$`
+	// +optional
+	FirstReadyTime *metav1.MicroTime `json:"firstReadyTime,omitempty"`
 	// drainingSince is when the instance stopped accepting new leases in order to be replaced.
 	// +kubebuilder:validation:Type=string
 	// +kubebuilder:validation:Format=date-time

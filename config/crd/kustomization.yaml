@@ -3,3 +3,4 @@ kind: Kustomization
 resources:
 - crawl.example.com_providerhealths.yaml
 - crawl.example.com_proxies.yaml
+- crawl.example.com_proxypools.yaml

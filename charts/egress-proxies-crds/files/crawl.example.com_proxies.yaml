@@ -535,6 +535,12 @@ spec:
                   exitObserved is true if exitAddress comes from probes and not from the provider. If exitAddress is empty at the same time,
                   the exit keeps changing.
                 type: boolean
+              firstReadyTime:
+                description: firstReadyTime is when the Proxy first became Ready.
+                  It is set only on members of a ProxyPool.
+                format: date-time
+                pattern: ^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}[.][0-9]{6}Z$
+                type: string
               instance:
                 description: instance describes the current attempt to create an instance
                   under providerID.
