@@ -6,6 +6,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 )
@@ -55,6 +56,9 @@ func (ps *pass) summarize() {
 		ps.notReady(health, v1alpha1.ReasonNotProbed)
 	default:
 		ps.condition(v1alpha1.ConditionReady, metav1.ConditionTrue, v1alpha1.ReasonReady, "provisioned and healthy")
+		if st := &ps.p.Status; st.FirstReadyTime == nil && ps.p.PoolRef() != nil {
+			st.FirstReadyTime = ptr.To(ps.now())
+		}
 	}
 	ps.p.Status.Phase = phase(ps.p)
 	ps.p.Status.ObservedGeneration = ps.p.Generation

@@ -76,7 +76,7 @@ func (ps *pass) replaceValue() string {
 // Get. Nothing is done to an instance on the word of a list.
 func (ps *pass) asRecorded(ref provider.Ref, inst *provider.Instance) bool {
 	c := meta.FindStatusCondition(ps.base.Status.Conditions, v1alpha1.ConditionProvisioned)
-	settled := c != nil && (c.Reason == v1alpha1.ReasonCreated || c.Reason == v1alpha1.ReasonUpdateBlocked)
+	settled := c != nil && (c.Reason == v1alpha1.ReasonCreated || c.Reason == v1alpha1.ReasonUpdateBlocked || c.Reason == v1alpha1.ReasonOutdated)
 	return settled && ps.p.DeletionTimestamp.IsZero() &&
 		inst.ID == ref.ID && inst.Marks.Attempt == ref.Attempt && inst.State == provider.StateRunning &&
 		inst.IP == ps.p.Status.IP && inst.Port == ps.p.Status.Port && inst.ExitAddress == fleet.ProviderExit(&ps.p.Status)

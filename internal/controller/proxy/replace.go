@@ -29,6 +29,10 @@ func (ps *pass) replace(ctx context.Context) outcome {
 		ps.cancelReplacement()
 		return ps.keepServing(ps.blocked.reason+": "+ps.blocked.message, ps.steady)
 	}
+	if ps.seen == sightDrifted && ps.p.Status.DrainingSince == nil && ps.p.PoolRef() != nil {
+		// The pool has a new member Ready before it deletes this one, which a replacement in place cannot do.
+		return ps.serveAs(v1alpha1.ReasonOutdated, "the instance keeps serving until its pool replaces it, because "+ps.why(), ps.steady)
+	}
 	// Also while it drains: the spec may have changed again, to what cannot be made.
 	_, err := ps.plan(ctx)
 	if busy(err) {
@@ -110,10 +114,14 @@ func (ps *pass) why() string {
 // keepServing leaves the instance in place and says why. Changed credentials reach it all the same: a password that has leaked must
 // not last for as long as a roll-out is stuck. Only ps.blocked holds them back, as it does every update.
 func (ps *pass) keepServing(why string, next func() ctrl.Result) outcome {
+	return ps.serveAs(v1alpha1.ReasonUpdateBlocked, why, next)
+}
+
+func (ps *pass) serveAs(reason, why string, next func() ctrl.Result) outcome {
 	if ps.blocked == nil && ps.handoverFailed() {
 		why = meta.FindStatusCondition(ps.base.Status.Conditions, v1alpha1.ConditionProvisioned).Message
 	}
-	ps.provisioned(metav1.ConditionTrue, v1alpha1.ReasonUpdateBlocked, why)
+	ps.provisioned(metav1.ConditionTrue, reason, why)
 	failed := func(f failure) ctrl.Result {
 		if f.asked {
 			return ps.retry(f, 0)
