@@ -21,6 +21,8 @@ type account struct {
 	cooldowns
 	// exits are the last known exits of the proxy.
 	exits [2]fleet.ExitKey
+	// bans are the recent banned reports, the oldest first.
+	bans []ban
 	// strayUntil is when an account whose key the fleet does not hold is dropped.
 	strayUntil time.Time
 	inStrays   int

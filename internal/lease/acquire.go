@@ -39,13 +39,18 @@ func (l *Ledger) tryOrQueue(req Request) (Lease, *waiter, error) {
 	now := l.begin()
 	l.prepare(&req, now)
 	lease, err := l.acquire(req, now)
-	if err == nil || req.Wait <= 0 || len(req.Avoid) > 0 || !canWait(err) {
+	if err == nil || !canWait(err) {
+		return lease, nil, err
+	}
+	if req.Wait <= 0 || len(req.Avoid) > 0 {
+		l.noteUnserved(&req, false, now)
 		return lease, nil, err
 	}
 	if l.queue.closed {
 		return Lease{}, nil, ErrMayNotGrant
 	}
 	w := l.queue.join(l.rankings, req, l.o.MaxWaiting, l.o.Fleet.Fewest)
+	l.noteUnserved(&req, w != nil, now)
 	return lease, w, err
 }
 
@@ -146,7 +151,7 @@ func (l *Ledger) tryAcquire(s *seat, req Request, now time.Time) (Lease, bool, e
 		l.keys[r.key] = r
 	}
 	l.grants++
-	r.account.lastLeased = l.grants
+	r.account.lastLeased, s.lastUsed = l.grants, now
 	r.account.held.push(r)
 	l.live.push(r)
 	l.leases[r.id] = r

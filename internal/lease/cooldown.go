@@ -20,11 +20,11 @@ type cooldowns struct {
 }
 
 type cooldown struct {
-	owner  *cooldowns
-	target string
-	result Result
-	until  time.Time
-	place  int
+	owner        *cooldowns
+	target       string
+	result       Result
+	since, until time.Time
+	place        int
 }
 
 // until returns when the cooldowns stop applying to target, or the zero time if none does.
@@ -105,7 +105,7 @@ func (l *Ledger) cool(cs *cooldowns, target string, result Result, until, now ti
 		if cs.byTarget == nil {
 			cs.byTarget = map[string]*cooldown{}
 		}
-		c = &cooldown{owner: cs, target: target, result: result, until: until}
+		c = &cooldown{owner: cs, target: target, result: result, since: now, until: until}
 		cs.byTarget[target] = c
 		l.cooling.push(c)
 		l.cold(c)

@@ -45,7 +45,12 @@ type NoMatchError struct {
 	Unhealthy int
 	// FreeAt is the earliest time at which one could be free without anybody releasing; zero when none will by itself.
 	FreeAt time.Time
+	// Expected says that no proxy matched, but a pool that grows on demand can create one.
+	Expected bool
 }
+
+// Temporary reports whether waiting can help.
+func (e *NoMatchError) Temporary() bool { return e.Considered > 0 || e.Expected }
 
 // Error implements error.
 func (e *NoMatchError) Error() string {

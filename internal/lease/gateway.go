@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 	"time"
+
+	"k8s.io/apimachinery/pkg/types"
 )
 
 // A gateway that has stopped reporting holds up drains for gatewaySilence, and responses to reports for gatewayLag.
@@ -11,9 +13,9 @@ const gatewaySilence, gatewayLag = 15 * time.Second, 3 * time.Second
 
 // gateway is what a gateway last reported. The ledger's mutex guards it.
 type gateway struct {
-	seen    time.Time
-	version uint64
-	open    map[string]int
+	seen           time.Time
+	version        uint64
+	open, unleased map[string]int
 }
 
 // GatewayReport is what a gateway tells the ledger regularly.
@@ -23,6 +25,10 @@ type GatewayReport struct {
 	Version uint64
 	// Open counts connections by fleet.LeaseKey.ID.
 	Open map[string]int
+	// Unleased counts the connections that have no lease, by the same ID.
+	Unleased map[string]int
+	// Used are the proxies that have carried traffic since the last report.
+	Used []types.NamespacedName
 	// Extend says how much longer the gateway needs leases, by ID. Release are those under which it has no connection any more.
 	Extend  map[string]time.Duration
 	Release []string
@@ -39,7 +45,12 @@ func (l *Ledger) ReportGateway(r GatewayReport) (map[string]time.Duration, error
 	if !l.o.MayGrant() {
 		return nil, ErrMayNotGrant
 	}
-	l.gateways[r.Gateway] = &gateway{seen: now, version: r.Version, open: r.Open}
+	l.gateways[r.Gateway] = &gateway{seen: now, version: r.Version, open: r.Open, unleased: r.Unleased}
+	for _, name := range r.Used {
+		if s := l.seats[name]; s != nil {
+			s.lastUsed = now
+		}
+	}
 	close(l.reported)
 	l.reported = make(chan struct{})
 	if r.Leaving {

@@ -59,6 +59,9 @@ type Options struct {
 	// OnCooldown is told of every report that has a proxy of the fleet rest. It may be called by several goroutines at a time,
 	// in any order, and must not block. Nil for nobody.
 	OnCooldown func(Cooldown)
+	// OnDemand is told of a pool that requests want to grow. It is called with the ledger's lock held, and must neither block nor call
+	// the ledger. It can be nil.
+	OnDemand func(pool types.NamespacedName)
 }
 
 // Cooldown is a rest that a report was the cause of.
@@ -97,6 +100,9 @@ type Ledger struct {
 	keys    map[keyName]*record
 	tally   tally
 	ended   tombstones
+
+	// pools are sorted by name.
+	pools []*pool
 
 	sessions map[keyName]*session
 	// dormant are the sessions without a lease.

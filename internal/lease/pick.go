@@ -34,6 +34,7 @@ func (l *Ledger) pick(q Query, now time.Time, avoid ...types.NamespacedName) (*s
 		Considered: r.considered(), AtCapacity: r.count[hindranceFull], InCooldown: r.count[hindranceCooling],
 		Unhealthy: r.count[hindranceUnoffered],
 	}
+	refused.Expected = refused.Considered == 0 && l.poolFor(q.class(), canGrow) != nil
 	if best != nil {
 		refused.freeAt(best.toward(q.Target, now))
 	}

@@ -23,7 +23,7 @@ type Report struct {
 //
 // Errors: ErrUnknownLease, ErrResult, ErrMayNotGrant.
 func (l *Ledger) Report(id string, r Report) error {
-	return l.report(r, func(now time.Time) (*account, string, error) { return l.reportable(id, r.Principal, now) })
+	return l.report(r, id, func(now time.Time) (*account, string, error) { return l.reportable(id, r.Principal, now) })
 }
 
 // reportable returns the account and target of a live or remembered lease. l.mu is held.
@@ -41,7 +41,7 @@ func (l *Ledger) reportable(id, principal string, now time.Time) (*account, stri
 //
 // Errors: ErrProxyGone, ErrResult, ErrMayNotGrant.
 func (l *Ledger) ReportProxy(key fleet.LeaseKey, r Report) error {
-	return l.report(r, func(time.Time) (*account, string, error) {
+	return l.report(r, "", func(time.Time) (*account, string, error) {
 		if l.known[key] == nil {
 			return nil, "", ErrProxyGone
 		}
@@ -52,11 +52,11 @@ func (l *Ledger) ReportProxy(key fleet.LeaseKey, r Report) error {
 // subject finds the account that a report is about and its default target. l.mu is held.
 type subject func(now time.Time) (_ *account, target string, _ error)
 
-func (l *Ledger) report(r Report, about subject) error {
+func (l *Ledger) report(r Report, lease string, about subject) error {
 	if !r.Result.Valid() {
 		return ErrResult
 	}
-	started, err := l.record(r, about)
+	started, err := l.record(r, lease, about)
 	if started != nil && l.o.OnCooldown != nil {
 		l.o.OnCooldown(*started)
 	}
@@ -64,7 +64,7 @@ func (l *Ledger) report(r Report, about subject) error {
 }
 
 // record applies a valid report. It returns the cooldown if one was started for a proxy of the fleet.
-func (l *Ledger) record(r Report, about subject) (*Cooldown, error) {
+func (l *Ledger) record(r Report, lease string, about subject) (*Cooldown, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := l.begin()
@@ -95,6 +95,9 @@ func (l *Ledger) record(r Report, about subject) (*Cooldown, error) {
 	if s == nil {
 		return nil, nil
 	}
+	if r.Result == ResultBanned {
+		a.noteBan(ban{lease, target, now}, now.Add(-l.o.CooldownWindow))
+	}
 	return &Cooldown{Proxy: s.proxy.Key, Principal: r.Principal, Result: r.Result, Target: target, Until: until}, nil
 }
 
@@ -111,6 +114,9 @@ func (l *Ledger) ClearCooldowns(key fleet.LeaseKey, target string) error {
 	if s := l.known[key]; s != nil {
 		for cs := range s.cooldowns() {
 			l.warm(cs, target)
+		}
+		if s.account != nil {
+			s.account.forgetBans(target)
 		}
 	}
 	l.serve(now)

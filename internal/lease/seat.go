@@ -44,6 +44,8 @@ type seat struct {
 	account *account
 	// exits are those of Proxy.ExitKeys; either can be nil.
 	exits [2]*exit
+	// lastUsed is when the proxy last got a lease or carried gateway traffic.
+	lastUsed time.Time
 	// standing is as of the last change, without regard to any target.
 	standing
 }

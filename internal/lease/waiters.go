@@ -65,7 +65,7 @@ func (l *Ledger) Waiting() int {
 // canWait reports whether waiting may mend the refusal.
 func canWait(err error) bool {
 	var refused *NoMatchError
-	return errors.As(err, &refused) && refused.Considered > 0
+	return errors.As(err, &refused) && refused.Temporary()
 }
 
 // join puts a request at the end of its line. When too many wait already it takes the place of the last one of the

@@ -135,7 +135,7 @@ func (s *Server) answerGateway(x *exchange, granted lease.Lease, err error) {
 		}
 	case errors.As(err, &refused):
 		s.o.Metrics.NoMatch(causeOf(refused))
-		if outcome, out.Refusal = OutcomeNoMatch, gatewayapi.NothingFree; refused.Considered == 0 {
+		if outcome, out.Refusal = OutcomeNoMatch, gatewayapi.NothingFree; !refused.Temporary() {
 			out.Refusal = gatewayapi.NothingMatches
 		}
 	case errors.Is(err, lease.ErrSessionMismatch):
@@ -157,7 +157,14 @@ func (s *Server) takeReport(x *exchange, r *http.Request, gateway string) {
 	if !readMessage(x, r, &in) {
 		return
 	}
-	report := lease.GatewayReport{Gateway: gateway, Open: in.Open, Release: in.Release, Leaving: in.Leaving, Extend: map[string]time.Duration{}}
+	report := lease.GatewayReport{
+		Gateway: gateway, Open: in.Open, Unleased: in.Unleased, Release: in.Release, Leaving: in.Leaving, Extend: map[string]time.Duration{},
+	}
+	for _, u := range in.Usage {
+		if key, ok := object(u.Proxy); ok {
+			report.Used = append(report.Used, key)
+		}
+	}
 	if in.Epoch == s.o.Ledger.Epoch() {
 		report.Version = in.Version
 	}

@@ -39,6 +39,9 @@ func (s *Server) noneMatches(x *exchange, refused *lease.NoMatchError) {
 // causeOf is what keeps most of the proxies back that were considered; of several that keep back as many it is the one that
 // ends soonest by itself.
 func causeOf(refused *lease.NoMatchError) string {
+	if refused.Expected {
+		return CauseUnavailable
+	}
 	cause, most := CauseNoProxy, 0
 	for _, c := range []struct {
 		cause string

@@ -24,14 +24,16 @@ type noMatchBody struct {
 	FreeAt     string `json:"freeAt,omitzero"`
 }
 
-// noMatch answers a request that no proxy can serve now. When none matches at all there is nothing to wait for, so the
-// answer names no time to come back.
+// noMatch answers a request that no proxy can serve now. It sets Retry-After only if waiting can help.
 func (s *Server) noMatch(x *exchange, refused *lease.NoMatchError) {
 	body := noMatchBody{
 		errorBody:  errorBody{Error: "no_match", Message: "no proxy matches the request"},
 		Considered: refused.Considered, AtCapacity: refused.AtCapacity, InCooldown: refused.InCooldown, Unhealthy: refused.Unhealthy,
 	}
-	if refused.Considered > 0 {
+	if refused.Expected {
+		body.Message = "no proxy matches the request yet, but a pool that scales on demand can start one"
+		x.Header().Set("Retry-After", retryAfter(maxRetryAfter))
+	} else if refused.Considered > 0 {
 		body.Message = "every matching proxy is at capacity, in cooldown or unavailable (unhealthy, not yet probed, cordoned or draining)"
 		wait := maxRetryAfter
 		if !refused.FreeAt.IsZero() {

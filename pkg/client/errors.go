@@ -132,7 +132,8 @@ func (e *APIError) Is(target error) bool {
 // NoMatchError says that no proxy can be leased now, and why. It matches ErrNoMatch. Considered is the sum of the counts
 // below it. The counts may be up to 100 ms old.
 type NoMatchError struct {
-	// Considered counts the proxies that match selector and namespace. At 0 waiting is no use.
+	// Considered counts the proxies that match selector and namespace. At 0, waiting helps only if RetryAfter is set: a
+	// pool then scales up from zero.
 	Considered int
 	// AtCapacity counts those on which as many leases are held as they allow.
 	AtCapacity int

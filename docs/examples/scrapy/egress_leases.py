@@ -216,7 +216,7 @@ class LeaseMiddleware:
                 answer = await self.call("POST", "/v1/leases", body, {"Idempotency-Key": key})
             except ApiError as e:
                 key, pause = None, e.retry_after or 1
-                if e.status == 409 and e.body.get("considered") == 0:
+                if e.status == 409 and e.body.get("considered") == 0 and not e.retry_after:
                     raise NoProxy(f"no proxy matches {self.selector} for {host}") from e
                 if e.status not in (409, 503):
                     raise

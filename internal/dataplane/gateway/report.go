@@ -117,11 +117,14 @@ func (g *Gateway) compose(regular bool, now time.Time) *gatewayapi.Report {
 	if g.epoch == "" {
 		return nil
 	}
-	r := &gatewayapi.Report{Epoch: g.epoch, Version: g.version, Open: map[string]int{}}
+	r := &gatewayapi.Report{Epoch: g.epoch, Version: g.version, Open: map[string]int{}, Unleased: map[string]int{}}
 	for f := range g.flows {
 		// Only a drain looks at the number, and it has withdrawn the proxy.
 		if s := f.proxy.spec; !s.Serving {
 			r.Open[s.ID]++
+		}
+		if f.hold == nil {
+			r.Unleased[f.proxy.spec.ID]++
 		}
 		if regular {
 			g.account(f)

@@ -165,9 +165,11 @@ type Report struct {
 	Epoch   string `json:"epoch"`
 	Version uint64 `json:"version"`
 	// Open counts connections by proxy ID.
-	Open    map[string]int    `json:"open,omitempty"`
-	Extend  map[string]Millis `json:"extend,omitempty"`
-	Release []string          `json:"release,omitempty"`
+	Open map[string]int `json:"open,omitempty"`
+	// Unleased counts the connections that have no lease, by proxy ID.
+	Unleased map[string]int    `json:"unleased,omitempty"`
+	Extend   map[string]Millis `json:"extend,omitempty"`
+	Release  []string          `json:"release,omitempty"`
 	// Probe names proxies that have failed.
 	Probe   []string `json:"probe,omitempty"`
 	Usage   []Usage  `json:"usage,omitempty"`
