@@ -51,7 +51,7 @@ func (w *world) environment() *providertest.Env {
 		},
 		ForeignIDs:   []string{"hosts/other-host/processes/" + w.request().Name},
 		MalformedIDs: []string{"hosts/" + host + "/processes/", "hosts/" + host + "/processes/proxy-UPPER", "hosts//processes/x"},
-		Window:       w.window,
+		Window:       provider.Window{Clock: w.clock, CallTimeout: w.window.CallTimeout}, // one host has no clock skew
 		Wait:         w.wait,
 		Leftovers:    func(context.Context) ([]string, error) { return w.leftovers(), nil },
 		Many:         8,

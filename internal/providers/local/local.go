@@ -53,7 +53,8 @@ func New(_ context.Context, opts provider.Options) (provider.Provider, error) {
 		return nil, opts.Block.Errorf("stateDir", "%v", err)
 	}
 	w := opts.Window
-	w.CallTimeout = min(w.CallTimeout, callTimeout)
+	// Only operators on this host can create an instance here, and they share its clock. A young instance is deleted that much sooner.
+	w.CallTimeout, w.Skew = min(w.CallTimeout, callTimeout), 0
 	return &Provider{
 		name: opts.Name, host: c.Host, dir: c.StateDir, folder: folder, config: c, pool: pool, owner: opts.Owner, window: w,
 	}, nil
