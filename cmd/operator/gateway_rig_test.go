@@ -51,8 +51,7 @@ func newCrawl(t *testing.T, subnet, proxies int, change func(*v1alpha1.ProxySpec
 	for i := 9; i <= 12; i++ {
 		x.providers += fmt.Sprintf("    - listen: 127.0.%d.%d\n", subnet, i)
 	}
-	providers := strings.Replace(x.providers, "name: host", "name: "+x.ns, 1)
-	x.operator = startOperator(t, providers, "--namespace", x.ns, "--installation-id", x.ns, "--gateway-url=http://gateway.test:3128", "--max-replacing=100%", "--deletion-poll=1s")
+	x.operator = x.startOperator()
 	for i := range proxies {
 		p := &v1alpha1.Proxy{ObjectMeta: metav1.ObjectMeta{Namespace: x.ns, Name: fmt.Sprint("p", i)}, Spec: v1alpha1.ProxySpec{
 			Mode: v1alpha1.ModeManaged, Provider: x.ns, Port: ptr.To(int32(x.port)), HealthCheck: &v1alpha1.HealthCheck{URL: x.origin},
@@ -66,6 +65,7 @@ func newCrawl(t *testing.T, subnet, proxies int, change func(*v1alpha1.ProxySpec
 			x.c.Patch(context.Background(), p, mergePatch(`{"metadata":{"finalizers":null}}`))
 		})
 	}
+	x.operator.eventually(t, "/v1/proxies", http.StatusOK)
 	x.all("is Ready", func(p *v1alpha1.Proxy) bool { return p.Status.Phase == v1alpha1.PhaseReady })
 	var err error
 	x.api, err = api.New(api.Options{BaseURL: "http://" + x.operator.api, Token: "t0ken-of-the-test"})
@@ -74,6 +74,11 @@ func newCrawl(t *testing.T, subnet, proxies int, change func(*v1alpha1.ProxySpec
 	x.access, err = x.api.Access(t.Context())
 	fatal(t, err)
 	return x
+}
+
+func (x *crawl) startOperator() *operatorProcess {
+	providers := strings.Replace(x.providers, "name: host", "name: "+x.ns, 1)
+	return startOperator(x.T, providers, "--namespace", x.ns, "--installation-id", x.ns, "--gateway-url=http://gateway.test:3128", "--max-replacing=100%", "--deletion-poll=1s")
 }
 
 func (x *crawl) startSite(address string) string {

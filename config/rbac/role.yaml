@@ -44,6 +44,8 @@ rules:
   - crawl.example.com
   resources:
   - providerhealths/status
+  - proxypools/finalizers
+  - proxypools/status
   verbs:
   - update
 - apiGroups:
@@ -51,6 +53,8 @@ rules:
   resources:
   - proxies
   verbs:
+  - create
+  - delete
   - get
   - list
   - patch
@@ -61,6 +65,15 @@ rules:
   - proxies/status
   verbs:
   - patch
+- apiGroups:
+  - crawl.example.com
+  resources:
+  - proxypools
+  verbs:
+  - get
+  - list
+  - patch
+  - watch
 - apiGroups:
   - events.k8s.io
   resources:

@@ -8,14 +8,17 @@ import (
 	"time"
 
 	"github.com/go-logr/logr"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/events"
 	"k8s.io/utils/clock"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
 
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/gc"
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/observe"
+	"github.com/egress-proxies/egress-proxies-operator/internal/controller/pool"
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/proxy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
@@ -78,6 +81,8 @@ type Core struct {
 	Releaser   *proxy.Releaser
 	Triggers   *proxy.Triggers
 	Usage      *usage.Store
+	// Pools asks for the reconcile of a ProxyPool.
+	Pools pool.Waker
 
 	store   *fleet.Store
 	workers int
@@ -98,7 +103,7 @@ func NewCore(o *Options, env Environment) (c *Core, err error) {
 	c.Releaser = proxy.NewReleaser(proxy.ReleaserOptions{Store: env.Store, Clock: env.Clock, Wake: c.Triggers.Wake, Random: env.Random})
 	c.Ledger, err = lease.New(lease.Options{
 		Fleet: env.Store, Clock: env.Clock, CooldownWindow: o.cooldownWindow, MaxLifetime: o.maxLeaseLife, MayGrant: env.Leading,
-		MaxCooldown: o.maxCooldown, StartupHold: o.startupHold, GatewayGrace: o.gatewayGrace(), OnCooldown: c.onCooldown(env.Log),
+		MaxCooldown: o.maxCooldown, StartupHold: o.startupHold, GatewayGrace: o.gatewayGrace(), OnCooldown: c.onCooldown(env.Log), OnDemand: c.Pools.Wake,
 		// Each waiting request holds a connection, and the other requests need some too.
 		MaxWaiting: max(1, o.maxConnections/2),
 	})
@@ -161,15 +166,18 @@ func (o *Options) gatewayGrace() time.Duration {
 	return 5 * time.Second
 }
 
-// onCooldown counts bans, and logs who put which proxy into cooldown. A metric would need a series for each proxy and target.
+// onCooldown counts bans and tells the proxy's pool of them. It logs who put which proxy into cooldown, because a metric would need a
+// series for each proxy and target.
 func (c *Core) onCooldown(log logr.Logger) func(lease.Cooldown) {
-	totals := c.Usage
-	return func(c lease.Cooldown) {
-		if c.Result == lease.ResultBanned {
-			totals.Add(c.Principal, c.Proxy.String(), cmp.Or(c.Target, gatewayapi.Other), usage.Totals{Bans: 1})
+	return func(cd lease.Cooldown) {
+		if cd.Result == lease.ResultBanned {
+			c.Usage.Add(cd.Principal, cd.Proxy.String(), cmp.Or(cd.Target, gatewayapi.Other), usage.Totals{Bans: 1})
+			if p := c.store.Get(cd.Proxy); p != nil && p.Attributes[v1alpha1.AttributePool] != "" {
+				c.Pools.Wake(types.NamespacedName{Namespace: cd.Proxy.Namespace, Name: p.Attributes[v1alpha1.AttributePool]})
+			}
 		}
-		log.WithName("lease").V(1).Info("a proxy rests", "namespace", c.Proxy.Namespace, "proxy", c.Proxy.Name,
-			"principal", c.Principal, "result", string(c.Result), "target", c.Target, "until", c.Until)
+		log.WithName("lease").V(1).Info("a proxy rests", "namespace", cd.Proxy.Namespace, "proxy", cd.Proxy.Name,
+			"principal", cd.Principal, "result", string(cd.Result), "target", cd.Target, "until", cd.Until)
 	}
 }
 

@@ -22,6 +22,7 @@ import (
 	metricsserver "sigs.k8s.io/controller-runtime/pkg/metrics/server"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/controller/pool"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
 	"github.com/egress-proxies/egress-proxies-operator/internal/operator/leaderlabel"
@@ -189,7 +190,14 @@ func (a *app) addCore(ctx context.Context, m *metrics.Metrics) (synced <-chan st
 	if err != nil {
 		return nil, err
 	}
-	return a.core.AddTo(ctx, a.mgr, cloudInit, auth)
+	if synced, err = a.core.AddTo(ctx, a.mgr, cloudInit, auth); err != nil {
+		return nil, err
+	}
+	pools := &pool.Reconciler{
+		Settings: pool.Settings{ProvisioningTimeout: a.o.provisioningTimeout, CooldownWindow: a.o.cooldownWindow},
+		Ledger:   a.core.Ledger, Events: a.events, Metrics: m, Clock: a.clock, Leading: a.leading,
+	}
+	return synced, pools.SetupWithManager(ctx, a.mgr, pool.Watch{Namespace: a.o.namespace, Waker: &a.core.Pools, Synced: synced})
 }
 
 // serveAPI registers the HTTP API, its token file and the gauges that read from them.

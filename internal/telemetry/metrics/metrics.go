@@ -27,6 +27,7 @@ type Metrics struct {
 	*Lists
 	*Collection
 	*Events
+	*Pools
 }
 
 // New registers with r all metrics that are fed, and those about the fleet and its leases. stats is asked at every scrape.
@@ -35,7 +36,7 @@ func New(r prometheus.Registerer, store *fleet.Store, stats func() lease.Stats) 
 	s := &set{r: r}
 	m := &Metrics{
 		Leases: newLeases(s), Requests: newRequests(s), Probes: newProbes(s), Passes: newPasses(s), Calls: newCalls(s), Lists: newLists(s),
-		Collection: newCollection(s), Events: newEvents(s),
+		Collection: newCollection(s), Events: newEvents(s), Pools: newPools(s),
 	}
 	s.add(proxies{store}, ledger{stats})
 	return m, s.err()

@@ -13,7 +13,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	dto "github.com/prometheus/client_model/go"
-
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
@@ -34,7 +34,7 @@ On a standby replica, only the fleet, configuration and process metrics are mean
 ` + "`lease_cooldowns`" + ` from the leader.
 
 The label ` + "`provider`" + ` is a provider's name, ` + "`target`" + ` is one of its backends, and ` + "`lane`" + ` is a probe worker pool. ` + "`namespace`" + ` and ` + "`proxy`" + ` identify
-a Proxy. All other labels have few values, and none comes from a request. A series is removed when its Proxy, provider or backend is removed.
+a Proxy, and ` + "`pool`" + ` names a ProxyPool. All other labels have few values, and none comes from a request. A series is removed when its Proxy, pool, provider or backend is removed.
 
 | Metric | Type | Labels | Meaning |
 |---|---|---|---|
@@ -44,7 +44,7 @@ The operator also exports the controller-runtime, client-go and Go runtime metri
 
 | Metric | Meaning |
 |---|---|
-| ` + "`controller_runtime_reconcile_total`, `controller_runtime_reconcile_errors_total`, `controller_runtime_reconcile_time_seconds`" + ` | Proxy reconciles. Provider failures are counted in ` + "`proxy_operator_reconcile_failures_total`" + ` instead of as errors. |
+| ` + "`controller_runtime_reconcile_total`, `controller_runtime_reconcile_errors_total`, `controller_runtime_reconcile_time_seconds`" + ` | Reconciles, by ` + "`controller`" + `: proxy or pool. Provider failures are counted in ` + "`proxy_operator_reconcile_failures_total`" + ` instead of as errors. |
 | ` + "`controller_runtime_active_workers`, `controller_runtime_max_concurrent_reconciles`" + ` | Running reconciles and their limit. |
 | ` + "`workqueue_depth`" + ` | Proxies queued for a reconcile, by ` + "`priority`" + `: 0 for changes, -100 for startup and resync. |
 | ` + "`workqueue_queue_duration_seconds`, `workqueue_unfinished_work_seconds`" + ` | Time spent in the queue, and time spent so far in running reconciles. |
@@ -58,6 +58,10 @@ The operator also exports the controller-runtime, client-go and Go runtime metri
 func TestMetricsReference(t *testing.T) {
 	f := newFixture(t)
 	f.feed()
+	f.PoolObserved(types.NamespacedName{Name: "de"}, &v1alpha1.ProxyPoolStatus{
+		Placements: []v1alpha1.PlacementStatus{{Name: "default"}}, Conditions: []metav1.Condition{{Type: v1alpha1.ConditionReady}},
+	}, 0)
+	f.PoolMemberDeleted(types.NamespacedName{Name: "de"}, "banned")
 	f.gauges(t, lanes{known: true})
 	reloads, err := metrics.NewReloads(f.noting, time.Unix(100, 0))
 	if err != nil {

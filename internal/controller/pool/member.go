@@ -1,0 +1,135 @@
+package pool
+
+import (
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
+)
+
+// cause says why a member must go. The values are labels of a metric.
+type cause string
+
+const (
+	causeNone         cause = ""
+	causeFailed       cause = "failed"
+	causeScaledDown   cause = "scaled_down"
+	causeOutdated     cause = "outdated"
+	causePoolDeleted  cause = "pool_deleted"
+	causeUnhealthy    cause = "unhealthy"
+	causeExitRepeated cause = "exit_repeated"
+	causeBanned       cause = "banned"
+	causeExpired      cause = "expired"
+)
+
+// budgeted reports whether a replacement for this cause counts against rotation.maxPerHour.
+func (c cause) budgeted() bool {
+	return c == causeUnhealthy || c == causeExitRepeated || c == causeBanned || c == causeExpired
+}
+
+// because completes the sentence "The member is deleted because".
+func (c cause) because() string {
+	return map[cause]string{
+		causeFailed:       "its placement cannot create it",
+		causeScaledDown:   "the pool has more members than it needs",
+		causeOutdated:     "it does not match the template",
+		causePoolDeleted:  "the pool is deleted",
+		causeUnhealthy:    "it has not been Ready for too long",
+		causeExitRepeated: "its exit was already banned",
+		causeBanned:       "it reached rotation.afterBans",
+		causeExpired:      "it reached rotation.maxAge",
+	}[c]
+}
+
+// member is a Proxy of the pool with what decide has worked out about it. The Proxy must not be changed.
+type member struct {
+	*v1alpha1.Proxy
+	use lease.Use
+	// placement is nil if the member's instance matches no placement.
+	placement *placement
+	cause     cause
+	// staleCheck says that its health check is not the template's.
+	staleCheck bool
+
+	provisioned, healthy, readiness metav1.Condition
+}
+
+func newMember(p *v1alpha1.Proxy, use lease.Use) *member {
+	condition := func(kind string) metav1.Condition {
+		if c := meta.FindStatusCondition(p.Status.Conditions, kind); c != nil {
+			return *c
+		}
+		return metav1.Condition{LastTransitionTime: p.CreationTimestamp}
+	}
+	return &member{
+		Proxy: p, use: use,
+		provisioned: condition(v1alpha1.ConditionProvisioned), healthy: condition(v1alpha1.ConditionHealthy), readiness: condition(v1alpha1.ConditionReady),
+	}
+}
+
+func (m *member) ready() bool { return m.readiness.Status == metav1.ConditionTrue }
+
+// held reports whether the health verdict is suspended because the failure seems to lie outside the proxies.
+func (m *member) held() bool { return m.readiness.Reason == v1alpha1.ReasonSharedCauseSuspected }
+
+// serving reports whether crawlers get the member. That includes one that was healthy when its verdict was suspended.
+func (m *member) serving() bool { return m.ready() || m.held() && m.Status.LatencyMillis != nil }
+
+func (m *member) everReady() bool { return m.ready() || m.Status.FirstReadyTime != nil }
+
+// readyAfter reports whether the member is Ready, and first became so after t.
+func (m *member) readyAfter(t time.Time) bool {
+	return m.ready() && m.Status.FirstReadyTime != nil && m.Status.FirstReadyTime.After(t)
+}
+
+func (m *member) failsProbes() bool { return m.healthy.Status == metav1.ConditionFalse }
+
+// current reports whether the member's instance is what the template asks for.
+func (m *member) current() bool {
+	return m.placement != nil && m.provisioned.Reason != v1alpha1.ReasonOutdated
+}
+
+// refused reports whether the provider has refused to create the instance of a new member.
+func (m *member) refused() bool {
+	switch m.provisioned.Reason {
+	case v1alpha1.ReasonQuotaExceeded, v1alpha1.ReasonPermanentError, v1alpha1.ReasonProviderUnavailable, v1alpha1.ReasonProviderNotConfigured,
+		v1alpha1.ReasonOpenProxyRefused, v1alpha1.ReasonScopeMismatch, v1alpha1.ReasonConflict:
+		return m.provisioned.Status != metav1.ConditionTrue && !m.everReady()
+	}
+	return false
+}
+
+// needsSecret reports whether the member waits for a Secret to be created or corrected. A replacement would wait too.
+func (m *member) needsSecret() bool {
+	return m.provisioned.Reason == v1alpha1.ReasonCloudInitError || m.provisioned.Reason == v1alpha1.ReasonAuthError
+}
+
+// failing reports whether the member is not Ready because of a fault, and not merely because it is starting.
+func (m *member) failing() bool {
+	return !m.ready() && (m.refused() || m.needsSecret() || m.failsProbes() || m.held())
+}
+
+func count(members []*member, match func(*member) bool) (n int) {
+	for _, m := range members {
+		if match(m) {
+			n++
+		}
+	}
+	return n
+}
+
+func filter(members []*member, match func(*member) bool) (out []*member) {
+	for _, m := range members {
+		if match(m) {
+			out = append(out, m)
+		}
+	}
+	return out
+}
+
+func kept(m *member) bool     { return m.cause == causeNone }
+func budgeted(m *member) bool { return m.cause.budgeted() }
+func outdated(m *member) bool { return m.cause == causeOutdated }

@@ -1,0 +1,199 @@
+package pool
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/types"
+	toolscache "k8s.io/client-go/tools/cache"
+	"k8s.io/client-go/util/workqueue"
+	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/cache"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/controller"
+	"sigs.k8s.io/controller-runtime/pkg/event"
+	"sigs.k8s.io/controller-runtime/pkg/handler"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+	"sigs.k8s.io/controller-runtime/pkg/source"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+)
+
+const (
+	workers = 4
+	// gather is how long a reconcile waits for further events. A large pool gets one from each member.
+	gather = 50 * time.Millisecond
+	// watchRetry is how often the operator checks whether it can watch ProxyPools now.
+	watchRetry = 10 * time.Second
+)
+
+type queue = workqueue.TypedRateLimitingInterface[reconcile.Request]
+
+// Waker lets other parts of the operator ask for the reconcile of a pool. The zero value is ready to use.
+type Waker struct{ queue atomic.Pointer[queue] }
+
+// Wake asks for a reconcile of the pool under key. It does not block, and does nothing before the controller has started.
+func (w *Waker) Wake(key types.NamespacedName) {
+	if q := w.queue.Load(); q != nil {
+		(*q).AddAfter(reconcile.Request{NamespacedName: key}, gather)
+	}
+}
+
+// Watch says what the controller watches.
+type Watch struct {
+	// Namespace is empty for all namespaces.
+	Namespace string
+	Waker     *Waker
+	// Synced is closed once the ledger knows every Proxy.
+	Synced <-chan struct{}
+}
+
+// SetupWithManager registers the controller. ProxyPools have a cache of their own, so that the operator also starts in a cluster that
+// lacks their CRD or the permissions for them.
+func (r *Reconciler) SetupWithManager(ctx context.Context, mgr ctrl.Manager, w Watch) error {
+	err := mgr.GetFieldIndexer().IndexField(ctx, &v1alpha1.Proxy{}, indexPool, func(o client.Object) []string {
+		if key, ok := poolOf(o); ok {
+			return []string{key.Name}
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	wake := func(objects ...client.Object) {
+		for _, o := range objects {
+			if key, ok := poolOf(o); ok {
+				w.Waker.Wake(key)
+			}
+		}
+	}
+	return ctrl.NewControllerManagedBy(mgr).
+		Named("pool").
+		WatchesRawSource(source.Func(func(ctx context.Context, q queue) error {
+			w.Waker.queue.Store(&q)
+			go r.keepWatching(ctx, mgr, w)
+			return nil
+		})).
+		Watches(&v1alpha1.Proxy{}, handler.Funcs{
+			CreateFunc: func(_ context.Context, e event.CreateEvent, _ queue) { wake(e.Object) },
+			UpdateFunc: func(_ context.Context, e event.UpdateEvent, _ queue) { wake(e.ObjectOld, e.ObjectNew) },
+			DeleteFunc: func(_ context.Context, e event.DeleteEvent, _ queue) { wake(e.Object) },
+		}).
+		WithOptions(controller.Options{
+			MaxConcurrentReconciles: workers,
+			RateLimiter:             workqueue.NewTypedItemExponentialFailureRateLimiter[reconcile.Request](100*time.Millisecond, 30*time.Second),
+		}).
+		Complete(r)
+}
+
+// poolOf returns the key of a pool, or that of the pool of a member.
+func poolOf(o any) (types.NamespacedName, bool) {
+	switch o := o.(type) {
+	case toolscache.DeletedFinalStateUnknown:
+		return poolOf(o.Obj)
+	case *v1alpha1.ProxyPool:
+		return client.ObjectKeyFromObject(o), true
+	case *v1alpha1.Proxy:
+		if ref := o.PoolRef(); ref != nil {
+			return types.NamespacedName{Namespace: o.Namespace, Name: ref.Name}, true
+		}
+	}
+	return types.NamespacedName{}, false
+}
+
+// keepWatching watches ProxyPools whenever the cluster allows it, until ctx ends.
+func (r *Reconciler) keepWatching(ctx context.Context, mgr ctrl.Manager, w Watch) {
+	log := mgr.GetLogger().WithName("pool")
+	select {
+	case <-w.Synced:
+	case <-ctx.Done():
+		return
+	}
+	for told := false; ; {
+		started := r.Clock.Now()
+		err := r.watch(ctx, mgr, w)
+		if ctx.Err() != nil {
+			return
+		}
+		if told = told && r.Clock.Since(started) < watchRetry; unavailable(err) && !told {
+			told = true
+			log.Info("WARNING: ProxyPools are ignored until their CRD is installed and the operator may list and watch them", "error", err.Error())
+		}
+		select {
+		case <-time.After(watchRetry):
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func unavailable(err error) bool {
+	return meta.IsNoMatchError(err) || apierrors.IsNotFound(err) || apierrors.IsForbidden(err)
+}
+
+// watch runs a cache of ProxyPools until ctx ends or they become unavailable.
+func (r *Reconciler) watch(ctx context.Context, mgr ctrl.Manager, w Watch) error {
+	if err := mgr.GetAPIReader().List(ctx, &v1alpha1.ProxyPoolList{}, client.InNamespace(w.Namespace), client.Limit(1)); err != nil {
+		return err
+	}
+	ctx, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	opts := cache.Options{
+		HTTPClient: mgr.GetHTTPClient(), Scheme: mgr.GetScheme(), Mapper: mgr.GetRESTMapper(), DefaultTransform: cache.TransformStripManagedFields(),
+		DefaultWatchErrorHandler: func(ctx context.Context, reflector *toolscache.Reflector, err error) {
+			if unavailable(err) {
+				stop(err)
+			} else {
+				toolscache.DefaultWatchErrorHandler(ctx, reflector, err)
+			}
+		},
+	}
+	if w.Namespace != "" {
+		opts.DefaultNamespaces = map[string]cache.Config{w.Namespace: {}}
+	}
+	pools, err := cache.New(mgr.GetConfig(), opts)
+	if err != nil {
+		return err
+	}
+	go func() { stop(pools.Start(ctx)) }()
+	informer, err := pools.GetInformer(ctx, &v1alpha1.ProxyPool{})
+	if err == nil && pools.WaitForCacheSync(ctx) {
+		r.use(&kubernetes{client: mgr.GetClient(), live: mgr.GetAPIReader(), pools: pools})
+		defer r.use(nil)
+		err = wakeAll(ctx, mgr.GetClient(), informer, w.Waker)
+	}
+	stop(err)
+	return context.Cause(ctx)
+}
+
+// wakeAll wakes every pool now and on each change, until ctx ends.
+func wakeAll(ctx context.Context, proxies client.Reader, pools cache.Informer, w *Waker) error {
+	wake := func(o any) {
+		if key, ok := poolOf(o); ok {
+			w.Wake(key)
+		}
+	}
+	if _, err := pools.AddEventHandler(toolscache.ResourceEventHandlerFuncs{AddFunc: wake, UpdateFunc: func(_, o any) { wake(o) }, DeleteFunc: wake}); err != nil {
+		return fmt.Errorf("watching ProxyPools: %w", err)
+	}
+	// A pool that has gone while nobody was watching may have left members.
+	var list v1alpha1.ProxyList
+	if err := proxies.List(ctx, &list, client.HasLabels{v1alpha1.LabelPool}, client.UnsafeDisableDeepCopy); err != nil {
+		return err
+	}
+	for i := range list.Items {
+		wake(&list.Items[i])
+	}
+	<-ctx.Done()
+	return nil
+}
+
+func (r *Reconciler) use(c cluster) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.cluster = c
+}
