@@ -94,6 +94,7 @@ func (d *demo) startOrigin(context.Context) error {
 	d.originURL = "http://" + l.Addr().String()
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /healthy", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) })
+	mux.Handle("GET /shop/", &shop{requests: map[string]int{}})
 	mux.HandleFunc("GET /", func(w http.ResponseWriter, r *http.Request) {
 		host, _, _ := net.SplitHostPort(r.RemoteAddr)
 		fmt.Fprint(w, host)

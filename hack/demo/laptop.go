@@ -19,9 +19,8 @@ import (
 // laptop runs proxies as processes on this machine.
 type laptop struct{ d *demo }
 
-// managedAddresses are the pool's loopback addresses: three for the demo's proxies, one for the quickstart's, and a spare
-// so that a replacement gets a different exit.
-var managedAddresses = []string{"127.0.81.1", "127.0.81.2", "127.0.81.3", "127.0.81.4", "127.0.81.5"}
+// managedAddresses are the provider's loopback addresses. The crawl alone uses up 20 exits.
+const managedAddresses = "127.0.81.0/26"
 
 func (l laptop) start(context.Context) error { return nil }
 func (l laptop) stop() error                 { return nil }
@@ -33,12 +32,8 @@ func (l laptop) things() string              { return "processes and files" }
 func (l laptop) stateDir() string { return filepath.Join(l.d.dir, "proxies") }
 
 func (l laptop) entry() (name, config string) {
-	var b strings.Builder
-	fmt.Fprintf(&b, "- name: laptop\n  type: local\n  local:\n    stateDir: %s\n    allowDestinations: [127.0.0.0/8]\n    pool:\n", l.stateDir())
-	for _, a := range managedAddresses {
-		fmt.Fprintf(&b, "    - listen: %s\n", a)
-	}
-	return "laptop", b.String()
+	return "laptop", fmt.Sprintf("- name: laptop\n  type: local\n  local:\n    stateDir: %s\n    allowDestinations: [127.0.0.0/8]\n    pool:\n    - listen: %s\n",
+		l.stateDir(), managedAddresses)
 }
 
 func (l laptop) dress(*v1alpha1.ProxySpec) {}

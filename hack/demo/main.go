@@ -1,5 +1,6 @@
 // Command demo shows the whole system on one machine: a control plane, the operator with the local provider, declared
-// proxies that become processes, and requests through the gateway and a lease. With the argument gcp, they become VMs
+// proxies that become processes, requests through the gateway and a lease, and a pool that replaces banned exits.
+// With the argument gcp, they become VMs
 // of an emulated Compute Engine. It needs neither root nor a container engine.
 //
 // With DEMO=once it ends after its proof, with 0; otherwise it stays up for exploring until it is interrupted. A step that
@@ -61,8 +62,11 @@ func (d *demo) run(ctx context.Context) (err error) {
 		{"lease one by attribute and send a request through it", d.requestThroughLease},
 		{"report it banned for that target and lease again", d.ban},
 		{d.stage.ending(), d.replaced},
-		{"delete everything and check that nothing is left", d.deleteAndProve},
 	}
+	if _, local := d.stage.(laptop); local {
+		steps = append(steps, step{"crawl a site that bans each address after 30 requests, with a pool of 5 that replaces banned exits", d.crawlWithPool})
+	}
+	steps = append(steps, step{"delete everything and check that nothing is left", d.deleteAndProve})
 	if intro := d.stage.intro(); intro != "" {
 		steps = slices.Insert(steps, 1, step{intro, d.stage.start})
 	}

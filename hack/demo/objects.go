@@ -132,8 +132,11 @@ func onTerminal() bool {
 	return err == nil && info.Mode()&os.ModeCharDevice != 0
 }
 
-// deleteAll deletes every Proxy and waits until the objects are gone.
+// deleteAll deletes every pool and Proxy and waits until the objects are gone.
 func (d *demo) deleteAll(ctx context.Context) error {
+	if err := d.client.DeleteAllOf(ctx, &v1alpha1.ProxyPool{}, client.InNamespace(namespace)); err != nil {
+		return err
+	}
 	if err := d.client.DeleteAllOf(ctx, &v1alpha1.Proxy{}, client.InNamespace(namespace)); err != nil {
 		return err
 	}
@@ -145,6 +148,10 @@ func (d *demo) deleteAll(ctx context.Context) error {
 		if n := len(list.Items); n > 0 {
 			return fmt.Errorf("%d Proxies are still there, among them %s: %s", n, list.Items[0].Name, why(&list.Items[0]))
 		}
-		return nil
+		var pools v1alpha1.ProxyPoolList
+		if err := d.client.List(ctx, &pools); err != nil || len(pools.Items) == 0 {
+			return err
+		}
+		return fmt.Errorf("the pool %s is still there", pools.Items[0].Name)
 	})
 }
