@@ -121,7 +121,7 @@ type TemplateMetadata struct {
 	// +kubebuilder:validation:XValidation:rule="self.all(k, !k.startsWith('crawl.example.com/pool'))",message="keys that begin with crawl.example.com/pool are set by the operator"
 	// +optional
 	Labels map[string]AttributeValue `json:"labels,omitempty"`
-	// annotations are added to every member. A new value of crawl.example.com/replace replaces all members.
+	// annotations are added to every member. Any change of crawl.example.com/replace replaces all members.
 	// +kubebuilder:validation:MaxProperties=32
 	// +kubebuilder:validation:XValidation:rule="self.all(k, !format.qualifiedName().validate(k).hasValue())",message="keys must have the form [prefix/]name, the name at most 63 letters, digits, '-', '_' and '.'"
 	// +kubebuilder:validation:XValidation:rule="self.all(k, !k.startsWith('crawl.example.com/pool'))",message="keys that begin with crawl.example.com/pool are set by the operator"

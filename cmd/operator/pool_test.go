@@ -104,7 +104,9 @@ func TestPool_ScalesAndReplacesMembersWithoutFailingARequest(t *testing.T) {
 
 	// On a Proxy outside a pool, the annotation would replace the instance in place.
 	old := x.members()
-	fatal(t, x.c.Patch(t.Context(), pool, mergePatch(`{"spec":{"template":{"metadata":{"annotations":{"crawl.example.com/replace":"1"}}}}}`)))
+	for i := range old {
+		fatal(t, x.c.Patch(t.Context(), &old[i], mergePatch(`{"metadata":{"annotations":{"crawl.example.com/replace":"1"}}}`)))
+	}
 	x.awaitPool(pool, "has only new members", func(members []v1alpha1.Proxy) bool {
 		return !slices.ContainsFunc(members, func(p v1alpha1.Proxy) bool { return p.UID == old[0].UID || p.UID == old[1].UID })
 	})

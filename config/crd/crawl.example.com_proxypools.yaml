@@ -295,8 +295,8 @@ spec:
                             in a template.
                           maxLength: 1024
                           type: string
-                        description: annotations are added to every member. A new
-                          value of crawl.example.com/replace replaces all members.
+                        description: annotations are added to every member. Any change
+                          of crawl.example.com/replace replaces all members.
                         maxProperties: 32
                         type: object
                         x-kubernetes-validations:

@@ -81,9 +81,10 @@ func (r *run) skipTakenName(ctx context.Context, p *v1alpha1.Proxy, failed error
 	return errors.Join(failed, err)
 }
 
-// rejection returns the text of err if the API server has refused a write for good, and otherwise "".
+// rejection returns the text of err if the API server has refused a write, and "" if the write may have succeeded. An
+// admission webhook that cannot be reached causes an internal error.
 func rejection(err error) string {
-	if apierrors.IsForbidden(err) || apierrors.IsInvalid(err) || apierrors.IsBadRequest(err) {
+	if apierrors.IsForbidden(err) || apierrors.IsInvalid(err) || apierrors.IsBadRequest(err) || apierrors.ReasonForError(err) == metav1.StatusReasonInternalError {
 		return message.Clean(err.Error())
 	}
 	return ""

@@ -35,6 +35,8 @@ type input struct {
 	Now     time.Time
 	// Rejected is why the API server refused the last write of a member, or empty.
 	Rejected string
+	// Hold asks for a plan without writes to members, because one has just failed.
+	Hold bool
 }
 
 // plan is what to write, in the order of its fields.
@@ -65,7 +67,9 @@ type creation struct {
 }
 
 func (p *plan) actions() int { return len(p.deletions) + len(p.updates) + len(p.creations) }
-func (p *plan) full() bool   { return p.actions() >= maxActions }
+
+// full reports whether the plan can take no further write.
+func (d *decision) full() bool { return d.Hold || d.actions() >= maxActions }
 
 // decision is the working state of decide.
 type decision struct {
@@ -102,10 +106,9 @@ func decide(in input) plan {
 		d.create()
 		d.update()
 	} else {
-		for _, m := range d.members[:min(len(d.members), maxActions)] {
-			d.deletions = append(d.deletions, deletion{m.Proxy, causePoolDeleted})
+		for ; len(d.members) > 0 && !d.full(); d.members = d.members[1:] {
+			d.deletions = append(d.deletions, deletion{d.members[0].Proxy, causePoolDeleted})
 		}
-		d.members = d.members[len(d.deletions):]
 	}
 	d.summarize()
 	return d.plan

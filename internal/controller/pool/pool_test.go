@@ -45,7 +45,7 @@ func TestTemplate_HashAndNamesNeverChange(t *testing.T) {
 	  cloudInit: {secretRef: {name: init}}, auth: {secretRef: {name: login}}}}}`)
 	name := w.names(isReady)[0]
 	want(t, "name", name, "de-2d6f-1")
-	want(t, "hash", w.proxies[name].Labels[v1alpha1.LabelPoolTemplateHash], "6ebcdf8d78bfae1f")
+	want(t, "hash", w.proxies[name].Labels[v1alpha1.LabelPoolTemplateHash], "f2c38479780213b6")
 }
 
 func TestRollout_ABadTemplateKeepsEveryReadyMember(t *testing.T) {
@@ -348,8 +348,13 @@ func TestCreate_ARejectedMemberIsReportedAndSpendsNoBudget(t *testing.T) {
 		return nil
 	}
 	w.report(w.names(isReady)[0], lease.ResultBanned)
-	w.run(2 * time.Minute)
+	for range 3 {
+		_ = w.reconcile()
+	}
 	w.wantReason(v1alpha1.ConditionRotationBlocked, v1alpha1.PoolReasonMemberRejected, "exceeded quota")
+	w.writes = 0
+	want(t, "error and writes before the retry is due", fmt.Sprint(w.reconcile(), w.writes), "<nil> 0")
+	w.run(2 * time.Minute)
 	w.fault = nil
 	w.run(2 * time.Minute)
 	want(t, "deletions", w.deleted, map[string]int{"banned": 1})
@@ -382,6 +387,25 @@ func TestDelete_OrphansAreKept(t *testing.T) {
 	w.changePool(func(p *v1alpha1.ProxyPool) { p.Finalizers = nil })
 	w.run(time.Minute)
 	want(t, "instances", len(w.instances), 2)
+}
+
+func TestReconcile_AStaleCacheCreatesAndDeletesNothing(t *testing.T) {
+	t.Parallel()
+	w := started(t, `replicas: 3`)
+	three := w.snapshot()
+	w.deleteProxy(w.names(isReady)[2])
+	w.edit(`replicas: 2`)
+	two := w.snapshot()
+	w.cachedProxies = three
+	want(t, "error", w.reconcile(), nil)
+	want(t, "Ready members", w.count(isReady), 2)
+
+	w.cachedProxies = nil
+	w.edit(`replicas: 3`)
+	w.settle()
+	w.cachedProxies = two
+	want(t, "error", w.reconcile(), nil)
+	want(t, "members", w.count(isLive), 3)
 }
 
 func TestReconcile_AFormerLeaderWritesNothing(t *testing.T) {

@@ -22,6 +22,8 @@ import (
 const (
 	// A pool is reconciled this often without an event, because ages, timeouts and load change by themselves. That reads only memory.
 	resync, autoscalingResync = 15 * time.Second, 2 * time.Second
+	// retryDelay follows a failed write of a member. The queue's backoff does not apply, because the status write before it is an event.
+	retryDelay = 10 * time.Second
 	// reconcileTimeout keeps an API server that hangs from holding a worker.
 	reconcileTimeout = time.Minute
 )
@@ -58,9 +60,11 @@ type Reconciler struct {
 
 // memory is what a reconcile leaves for the next one of the same pool.
 type memory struct {
-	uid      types.UID
-	history  history
+	uid     types.UID
+	history history
+	// rejected is the API server's reason for refusing the last write of a member. No member is written before retryAt.
 	rejected string
+	retryAt  time.Time
 }
 
 // Reconcile brings one pool a step closer to its spec.
@@ -103,6 +107,8 @@ type run struct {
 	pool    *v1alpha1.ProxyPool
 	// members belong to pool, and strays to an earlier pool of the same name.
 	members, strays []*v1alpha1.Proxy
+	// held says that the last plan was made without writes to members.
+	held bool
 }
 
 func (r *run) reconcile(ctx context.Context) (again time.Duration, err error) {
@@ -202,7 +208,8 @@ func (r *run) decide() plan {
 	}
 	r.offer(&r.pool.Status)
 	in.Demand, in.Uses = r.Ledger.Observe(r.key, names)
-	r.remember(func(m *memory) { in.History, in.Rejected = m.history, m.rejected })
+	r.remember(func(m *memory) { in.History, in.Rejected, in.Hold = m.history, m.rejected, in.Now.Before(m.retryAt) })
+	r.held = in.Hold
 	return decide(in)
 }
 
@@ -247,6 +254,12 @@ func (r *run) apply(ctx context.Context, p plan) error {
 	r.Metrics.PoolObserved(r.key, &p.status, p.load)
 	r.remember(func(m *memory) { m.history = p.history })
 	err := r.act(ctx, p)
-	r.remember(func(m *memory) { m.rejected = rejection(err) })
+	r.remember(func(m *memory) {
+		if now := r.Clock.Now(); err != nil && !apierrors.IsAlreadyExists(err) {
+			m.rejected, m.retryAt = rejection(err), now.Add(retryDelay)
+		} else if !r.held {
+			m.rejected = ""
+		}
+	})
 	return err
 }

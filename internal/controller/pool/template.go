@@ -57,7 +57,7 @@ func newTemplate(pool *v1alpha1.ProxyPool, p v1alpha1.PoolPlacement) *template {
 	maps.Copy(t.spec.Attributes, from.Attributes)
 	maps.Copy(t.spec.Attributes, p.Attributes)
 	t.annotations[v1alpha1.AnnotationPoolKeys] = templateKeys{sorted(t.labels), sorted(t.annotations), sorted(t.spec.Attributes)}.String()
-	t.hash = instanceHash(&t.spec)
+	t.hash = instanceHash(&t.spec, t.annotations[v1alpha1.AnnotationReplace])
 	t.spec.Attributes[v1alpha1.AttributePool] = v1alpha1.AttributeValue(pool.Name)
 	t.labels[v1alpha1.LabelPool], t.labels[v1alpha1.LabelPoolPlacement], t.labels[v1alpha1.LabelPoolTemplateHash] = pool.Name, t.name, t.hash
 	return t
@@ -74,13 +74,13 @@ func overlay(base, over *v1alpha1.Placement) *v1alpha1.Placement {
 }
 
 // instanceHash is stored on members. If it changed for an existing spec, an upgrade would replace every pool.
-func instanceHash(s *v1alpha1.ProxySpec) string {
+func instanceHash(s *v1alpha1.ProxySpec, replace string) string {
 	place, init, auth := ptr.Deref(s.Placement, v1alpha1.Placement{}), ptr.Deref(s.CloudInit, v1alpha1.CloudInit{}), ptr.Deref(s.Auth, v1alpha1.Auth{})
 	secret := ptr.Deref(init.SecretRef, v1alpha1.SecretKeyRef{})
 	h := sha256.New()
 	for _, field := range []string{
 		s.Provider, place.Region, place.Zone, place.MachineType, place.Image, strconv.Itoa(int(s.ListenPort())),
-		init.Inline, secret.Name, secret.SecretKey(), auth.SecretRef.Name,
+		init.Inline, secret.Name, secret.SecretKey(), auth.SecretRef.Name, replace,
 	} {
 		fmt.Fprintf(h, "%d:%s", len(field), field)
 	}

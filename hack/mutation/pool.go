@@ -1,0 +1,27 @@
+package main
+
+// poolMutants break the rules of ProxyPools.
+func poolMutants() []mutant {
+	const dir, pkg = "internal/controller/pool/", "./internal/controller/pool"
+	const property = "TestPool_KeepsItsBoundsUnderRandomEditsAndFaults"
+	return []mutant{
+		{rule: "R42", what: "a pool exceeds its surge", file: dir + "decide.go",
+			from: "min(missing, d.desired+d.surge-len(d.members))", to: "missing", pkg: pkg, test: property},
+		{rule: "R42", what: "a pool acts on a stale cache", file: dir + "reconciler.go",
+			from: "if err := r.read(ctx, true); err != nil {", to: "if err := r.read(ctx, false); err != nil {", pkg: pkg, test: "TestReconcile_AStaleCacheCreatesAndDeletesNothing"},
+		{rule: "R43", what: "a pool deletes a member before its replacement is Ready", file: dir + "remove.go",
+			from: "m.serving() && serving <= floor {", to: "m.serving() && serving < floor {", pkg: pkg, test: property},
+		{rule: "R43", what: "maxUnavailable applies to an untested template", file: dir + "remove.go",
+			from: "(works || d.surge == 0)", to: "(works || d.surge >= 0)", pkg: pkg, test: "TestRollout_ABadTemplateKeepsEveryReadyMember"},
+		{rule: "R43", what: "an untested health check reaches Ready members", file: dir + "decide.go",
+			from: "(passed || m.failsProbes())", to: "(passed || m.ready())", pkg: pkg, test: "TestRollout_ABadTemplateKeepsEveryReadyMember"},
+		{rule: "R44", what: "a replacement that deletes first is free", file: dir + "remove.go",
+			from: "if spare <= 0 && !d.spend() {", to: "if spare < -d.desired && !d.spend() {", pkg: pkg, test: "TestRotation_AFloodOfReportsNeverExceedsMaxPerHour"},
+		{rule: "R44", what: "cooldowns grow a pool for free", file: dir + "size.go",
+			from: "d.desired < wanted && d.spend();", to: "d.desired < wanted;", pkg: pkg, test: "TestAutoscaling_MembersInCooldownAreNoCapacityWithinTheBudget"},
+		{rule: "R45", what: "the members of a vanished pool stay", file: dir + "reconciler.go",
+			from: "} else if p.DeletionTimestamp.IsZero() {", to: "} else if r.pool != nil {", pkg: pkg, test: property},
+		{rule: "R45", what: "orphans are deleted", file: dir + "reconciler.go",
+			from: "r.pool.Finalizers, metav1.FinalizerOrphanDependents)", to: "r.pool.Finalizers, metav1.FinalizerDeleteDependents)", pkg: pkg, test: "TestDelete_OrphansAreKept"},
+	}
+}
