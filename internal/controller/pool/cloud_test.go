@@ -36,7 +36,9 @@ func newCloud() cloud {
 	}
 }
 
-func placeOf(p *v1alpha1.Proxy) v1alpha1.Placement { return ptr.Deref(p.Spec.Placement, v1alpha1.Placement{}) }
+func placeOf(p *v1alpha1.Proxy) v1alpha1.Placement {
+	return ptr.Deref(p.Spec.Placement, v1alpha1.Placement{})
+}
 
 func (w *world) advanceCloud() {
 	used := map[string]int{}

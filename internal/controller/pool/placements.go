@@ -86,7 +86,9 @@ func recoveryFrom(f *v1alpha1.PlacementFailure) time.Time {
 // timedOutLast reports whether m never became Ready in time, and no younger member of its placement has done better.
 func (d *decision) timedOutLast(m *member, own []*member) bool {
 	return m.cause == causeUnhealthy && !m.everReady() &&
-		!slices.ContainsFunc(own, func(other *member) bool { return other.ready() && other.CreationTimestamp.After(m.CreationTimestamp.Time) })
+		!slices.ContainsFunc(own, func(other *member) bool {
+			return other.ready() && other.CreationTimestamp.After(m.CreationTimestamp.Time)
+		})
 }
 
 // fail records that p could not create m.
@@ -114,7 +116,9 @@ func (d *decision) fail(p *placement, m *member) {
 
 func skipAfter(failures int32) time.Duration { return min(firstSkip<<min(failures-1, 8), longestSkip) }
 
-func (p *placement) atQuota() bool { return p.skipped && p.failure.Reason == v1alpha1.ReasonQuotaExceeded }
+func (p *placement) atQuota() bool {
+	return p.skipped && p.failure.Reason == v1alpha1.ReasonQuotaExceeded
+}
 
 // backlogged reports whether so many members of p are still being deleted that it must not get more. This bounds the instances
 // that a backend which cannot delete, or a long drain, can accumulate.

@@ -55,8 +55,10 @@ func TestPool_KeepsItsBoundsUnderRandomEditsAndFaults(t *testing.T) {
 				_ = w.reconcile()
 				w.cachedPool, w.cachedProxies = nil, nil
 			},
-			"kill": func(t *rapid.T) { w.kill(rapid.IntRange(0, 6).Draw(t, "write"), pick("write is", "lost", "stored", "late")) },
-			"":     func(*rapid.T) { past = append(past, w.snapshot()) },
+			"kill": func(t *rapid.T) {
+				w.kill(rapid.IntRange(0, 6).Draw(t, "write"), pick("write is", "lost", "stored", "late"))
+			},
+			"": func(*rapid.T) { past = append(past, w.snapshot()) },
 		})
 
 		clear(w.quota)

@@ -82,4 +82,4 @@ func (d *decision) autoscale(a *v1alpha1.Autoscaling) {
 	d.desired = bounded(d.history[0].size)
 }
 
-func int32Of(n int) int32 { return int32(max(0, min(n, math.MaxInt32))) } //nolint:gosec // it is bounded
+func int32Of(n int) int32 { return int32(max(0, min(n, math.MaxInt32))) }
