@@ -24,6 +24,18 @@ func TestEveryTypeHasASampleThatIsAdmitted(t *testing.T) {
 	}
 }
 
+func TestSamples_PoolsAreAdmitted(t *testing.T) {
+	for _, file := range []string{"config/samples/proxypool_local.yaml", "config/samples/proxypool_gcp.yaml"} {
+		docs := documents(t, file, read(t, file))
+		if len(docs) != 1 || docs[0]["kind"] != "ProxyPool" {
+			t.Fatalf("%s is not one ProxyPool", file)
+		}
+		if err := dryRun(t, docs[0]); err != nil {
+			t.Errorf("%s: %v", file, err)
+		}
+	}
+}
+
 // The sample of a providers file works as it is, and with the comment signs taken from its entries.
 func TestEveryTypeHasASampleEntry(t *testing.T) {
 	sample := read(t, "config/samples/providers-config.yaml")
