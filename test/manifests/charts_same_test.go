@@ -104,7 +104,7 @@ func TestTheChartIsTheKustomization(t *testing.T) {
 
 func TestTheChartOfDefinitionsHasThemAll(t *testing.T) {
 	want, got := plain(t, kustomize(t, "crd")), plain(t, decode(t, mustHelm(t, "template", "crds", crdsChart)))
-	if d := diff.Diff(want, got); d != "" || len(want) != 2 {
+	if d := diff.Diff(want, got); d != "" || len(want) != 3 {
 		t.Errorf("%d definitions; kustomize (-) and Helm (+) differ:\n%s", len(want), d)
 	}
 }
@@ -125,12 +125,15 @@ var generated = regexp.MustCompile(`^(egress-proxies-providers)-[a-z0-9]{10}$`)
 // plain are objects by kind and name, without what says by whom they are managed, and without order where it has no meaning.
 func plain(t *testing.T, o objects) map[string]map[string]any {
 	t.Helper()
-	out := map[string]map[string]any{}
+	out, mixed := map[string]map[string]any{}, false
+	for _, u := range o {
+		mixed = mixed || u.GetKind() != "CustomResourceDefinition"
+	}
 	for _, u := range o {
 		u = u.DeepCopy()
 		kind := u.GetKind()
 		// The operator's own namespace is there before a release, and the definitions have a chart of their own.
-		if kind == "Namespace" && u.GetName() == system || kind == "CustomResourceDefinition" && len(o) > 2 {
+		if kind == "Namespace" && u.GetName() == system || kind == "CustomResourceDefinition" && mixed {
 			continue
 		}
 		unmanaged(u.Object)

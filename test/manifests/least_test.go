@@ -120,7 +120,8 @@ func TestTheRightsAreThoseThatAreUsed(t *testing.T) {
 		}
 	}
 	for i, g := range grants {
-		if !used[i] {
+		// No request shows this one. The admission plugin OwnerReferencesPermissionEnforcement checks it when a member is created.
+		if !used[i] && g.resource != "proxypools/finalizers" {
 			t.Errorf("granted and never used: %s", g)
 		}
 	}
@@ -163,6 +164,11 @@ func (l *lives) live(o objects) {
 	bought := l.create("bought", v1alpha1.ProxySpec{
 		Mode: v1alpha1.ModeExternal, Endpoint: &v1alpha1.Endpoint{Host: "127.0.83.2", Port: *onHost.Spec.Port}, Auth: auth, HealthCheck: probe,
 	})
+	pool := &v1alpha1.ProxyPool{ObjectMeta: metav1.ObjectMeta{Namespace: l.ns, Name: "pool"}, Spec: v1alpha1.ProxyPoolSpec{
+		Replicas: ptr.To[int32](1),
+		Template: v1alpha1.ProxyTemplate{Spec: v1alpha1.ProxyTemplateSpec{Provider: vm.Provider, Placement: vm.Placement, HealthCheck: probe}},
+	}}
+	must(t, c.Create(t.Context(), pool))
 
 	l.until("an instance that will be orphaned", l.is(left, v1alpha1.ConditionProvisioned))
 	l.annotate(left, v1alpha1.AnnotationSkipCleanup, v1alpha1.LabelValueTrue)
@@ -173,6 +179,10 @@ func (l *lives) live(o objects) {
 	for _, p := range []*v1alpha1.Proxy{inPod, inCloud} {
 		l.until(p.Name+" provisioned", l.is(p, v1alpha1.ConditionProvisioned))
 	}
+	l.until("a member of the pool", func() bool {
+		must(t, c.Get(t.Context(), client.ObjectKeyFromObject(pool), pool))
+		return pool.Status.Replicas == 1
+	})
 	l.until("a lease", func() bool { return lease(t, op) })
 	l.until("metrics", func() bool { code, _ := scrape(t, op.metrics, op.scraper); return code == http.StatusOK })
 	l.until("the health of all providers", func() bool {
@@ -209,10 +219,12 @@ func (l *lives) live(o objects) {
 		t.Error("it was not the collector")
 	}
 
+	must(t, c.Delete(t.Context(), pool))
 	for _, p := range []*v1alpha1.Proxy{onHost, inPod, inCloud, bought} {
 		must(t, c.Delete(t.Context(), p))
 		l.until(p.Name+" gone", gone(t, c, p))
 	}
+	l.until("the pool gone", func() bool { return apierrors.IsNotFound(c.Get(t.Context(), client.ObjectKeyFromObject(pool), pool)) })
 	must(t, os.WriteFile(op.providers, []byte("providers:\n"+host), 0o600))
 	l.until("the health of entries that are gone", func() bool {
 		return apierrors.IsNotFound(c.Get(t.Context(), client.ObjectKey{Name: l.ns + "-cloud"}, &v1alpha1.ProviderHealth{}))

@@ -50,6 +50,9 @@ func everywhere(namespace string, whats ...string) (out []right) {
 func granted() []right {
 	return append(everywhere("",
 		"get proxies.crawl.example.com x", "list proxies.crawl.example.com", "watch proxies.crawl.example.com", "patch proxies.crawl.example.com x",
+		"create proxies.crawl.example.com", "delete proxies.crawl.example.com x",
+		"get proxypools.crawl.example.com x", "list proxypools.crawl.example.com", "watch proxypools.crawl.example.com", "patch proxypools.crawl.example.com x",
+		"update proxypools.crawl.example.com/status x", "update proxypools.crawl.example.com/finalizers x",
 		"patch proxies.crawl.example.com/status x", "list secrets", "watch secrets", "get namespaces kube-system",
 		"create tokenreviews.authentication.k8s.io", "create subjectaccessreviews.authorization.k8s.io",
 		"create events.events.k8s.io", "patch events.events.k8s.io x",
@@ -59,7 +62,8 @@ func granted() []right {
 // refused is what it never does.
 func refused() []right {
 	return append(everywhere("",
-		"create proxies.crawl.example.com", "update proxies.crawl.example.com x", "delete proxies.crawl.example.com x", "deletecollection proxies.crawl.example.com",
+		"create proxypools.crawl.example.com", "update proxypools.crawl.example.com x", "delete proxypools.crawl.example.com x",
+		"update proxies.crawl.example.com x", "deletecollection proxies.crawl.example.com",
 		"update proxies.crawl.example.com/status x", "watch namespaces", "create namespaces", "list nodes", "list configmaps", "create pods/exec",
 		"get pods/log", "impersonate users", "create serviceaccounts/token", "bind clusterroles.rbac.authorization.k8s.io",
 		"escalate clusterroles.rbac.authorization.k8s.io", "create clusterrolebindings.rbac.authorization.k8s.io", "*  *.*",
