@@ -48,12 +48,14 @@ func newFleet(t *testing.T) *fleet {
 	return f
 }
 
-// remove deletes the Proxies first and lets the operator clean up behind them.
+// remove deletes the pools and Proxies first and lets the operator clean up behind them.
 func (f *fleet) remove() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	if err := f.client.DeleteAllOf(ctx, &v1alpha1.Proxy{}, client.InNamespace(f.namespace)); err != nil {
-		f.t.Errorf("deleting what the test made: %v", err)
+	for _, kind := range []client.Object{&v1alpha1.ProxyPool{}, &v1alpha1.Proxy{}} {
+		if err := f.client.DeleteAllOf(ctx, kind, client.InNamespace(f.namespace)); err != nil {
+			f.t.Errorf("deleting what the test made: %v", err)
+		}
 	}
 	if err := poll(time.Minute, func() string {
 		list := &v1alpha1.ProxyList{}
@@ -84,17 +86,22 @@ func (f *fleet) credentials(password string) {
 	must(f.t, err)
 }
 
-// proxy creates a Proxy that probes the website every second or two.
+// spec describes a Proxy that probes the website every two seconds.
+func (f *fleet) spec() v1alpha1.ProxySpec {
+	return v1alpha1.ProxySpec{
+		Provider: entry, Placement: &v1alpha1.Placement{MachineType: "small"},
+		Auth: &v1alpha1.Auth{SecretRef: v1alpha1.SecretRef{Name: secret}},
+		HealthCheck: &v1alpha1.HealthCheck{
+			URL: "http://" + f.targetIP + ":8080/probe", ExpectedStatus: ptr.To[int32](204), Interval: v1alpha1.NewDuration(2 * time.Second), FailureThreshold: ptr.To[int32](2),
+		},
+	}
+}
+
+// proxy creates a Proxy with its name as an attribute.
 func (f *fleet) proxy(name string) *v1alpha1.Proxy {
 	f.t.Helper()
-	p := &v1alpha1.Proxy{ObjectMeta: metav1.ObjectMeta{Namespace: f.namespace, Name: name}, Spec: v1alpha1.ProxySpec{
-		Provider: entry, Placement: &v1alpha1.Placement{MachineType: "small"},
-		Attributes: map[string]v1alpha1.AttributeValue{"name": v1alpha1.AttributeValue(name)},
-		Auth:       &v1alpha1.Auth{SecretRef: v1alpha1.SecretRef{Name: secret}},
-		HealthCheck: &v1alpha1.HealthCheck{
-			URL: "http://" + f.targetIP + ":8080/probe", ExpectedStatus: ptr.To[int32](204), Interval: &v1alpha1.Duration{Duration: metav1.Duration{Duration: 2 * time.Second}}, FailureThreshold: ptr.To[int32](2),
-		},
-	}}
+	p := &v1alpha1.Proxy{ObjectMeta: metav1.ObjectMeta{Namespace: f.namespace, Name: name}, Spec: f.spec()}
+	p.Spec.Attributes = map[string]v1alpha1.AttributeValue{"name": v1alpha1.AttributeValue(name)}
 	must(f.t, f.client.Create(f.t.Context(), p))
 	return p
 }

@@ -65,12 +65,8 @@ func TestGateway_RotatesAndKeepsSessionsAcrossReplicas(t *testing.T) {
 		return seen, nil
 	}
 
-	pods := &corev1.PodList{}
-	must(t, f.client.List(t.Context(), pods, client.InNamespace(operatorNamespace), client.MatchingLabels{"app.kubernetes.io/name": gatewayDeployment}))
-	if len(pods.Items) != 2 {
-		t.Fatalf("there are %d gateway Pods, want 2", len(pods.Items))
-	}
-	for _, pod := range pods.Items {
+	pods := f.gateways()
+	for _, pod := range pods {
 		wait(t, time.Minute, "rotation over both proxies", func() string {
 			if seen, err := exitsOf("", pod); len(seen) != 2 {
 				return fmt.Sprintf("exits %v: %v", seen, err)
@@ -78,11 +74,22 @@ func TestGateway_RotatesAndKeepsSessionsAcrossReplicas(t *testing.T) {
 			return ""
 		})
 	}
-	if seen, err := exitsOf(",session=e2e", pods.Items...); len(seen) != 1 {
+	if seen, err := exitsOf(",session=e2e", pods...); len(seen) != 1 {
 		t.Fatalf("the session used the exits %v: %v", seen, err)
 	}
 	f.callAPI(http.MethodDelete, "/v1/sessions/e2e", nil)
 	proved(t, "two gateway Pods rotate HTTP and HTTPS requests over two Squid Pods, and a session has the same exit on both")
+}
+
+// gateways returns the two gateway Pods.
+func (f *fleet) gateways() []corev1.Pod {
+	f.t.Helper()
+	pods := &corev1.PodList{}
+	must(f.t, f.client.List(f.t.Context(), pods, client.InNamespace(operatorNamespace), client.MatchingLabels{"app.kubernetes.io/name": gatewayDeployment}))
+	if len(pods.Items) != 2 {
+		f.t.Fatalf("there are %d gateway Pods, want 2", len(pods.Items))
+	}
+	return pods.Items
 }
 
 // callAPI sends a request to the leader and decodes the response into out, unless that is nil.
