@@ -224,7 +224,7 @@ monitoring-picture: controlplane ## Run make monitoring and draw docs/images/das
 	$(GO) run ./hack/monitoring -picture docs/images/dashboard.png
 
 .PHONY: test-docs
-test-docs: build controlplane ## Run the commands of the quickstart and the gateway and Scrapy guides as written (needs hack/install docs).
+test-docs: build controlplane ## Run the commands of the quickstart and the gateway, pool and Scrapy guides as written (needs hack/install docs).
 	WALK=1 $(GO) test -count=1 -v -timeout 20m ./test/docs/walk
 
 .PHONY: bench

@@ -35,7 +35,7 @@ func TestTheWaysOfThePage(t *testing.T) {
 			finalize(t, c)
 			defer controlplane.HurryDefinitions(t.Context(), c)()
 			all := commands(t, way)
-			end := slices.IndexFunc(all, func(c string) bool { return strings.HasPrefix(c, "kubectl delete proxies ") })
+			end := slices.IndexFunc(all, func(c string) bool { return strings.HasPrefix(c, "kubectl delete proxypools ") })
 			if end < 0 {
 				t.Fatalf("nothing is removed by %q", all)
 			}

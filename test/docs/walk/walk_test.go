@@ -26,6 +26,7 @@ var pages = []struct {
 		[]string{"curl", "jq", python, "/usr/lib/python3/dist-packages/requests/__init__.py"},
 		[]string{python + " docs/examples/run_api_md.py bash python go"},
 	},
+	{"docs/guides/pools.md", []string{"curl"}, nil},
 	{
 		"docs/guides/scrapy.md",
 		[]string{"curl", "jq", "scrapy", python},
