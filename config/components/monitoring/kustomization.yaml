@@ -10,6 +10,7 @@ resources:
 - leases.yaml
 - health.yaml
 - reconciler.yaml
+- pools.yaml
 - providers.yaml
 - collector.yaml
 - process.yaml

@@ -98,13 +98,16 @@ func (s *Scene) createAll(ctx context.Context) error {
 	return nil
 }
 
-// deleteAll deletes every Proxy and waits until none is left. Those that never had an
+// deleteAll deletes the pool and every Proxy, and waits until none is left. Those that never had an
 // instance are let go: the proof of its absence takes longer than this run.
 func (s *Scene) deleteAll(ctx context.Context) error {
 	for _, name := range []string{"dark", "poor"} {
 		if err := s.annotate(ctx, name, v1alpha1.AnnotationSkipCleanup, "true"); client.IgnoreNotFound(err) != nil {
 			return err
 		}
+	}
+	if err := s.client.Delete(ctx, s.pool()); client.IgnoreNotFound(err) != nil {
+		return err
 	}
 	if err := s.client.DeleteAllOf(ctx, &v1alpha1.Proxy{}, client.InNamespace("default")); err != nil {
 		return err

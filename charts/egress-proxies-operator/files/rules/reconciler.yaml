@@ -53,7 +53,7 @@ spec:
     - alert: EgressQueueStarved
       expr: |
         max by (job, controller, priority) (
-          min_over_time(workqueue_depth[10m]) > 0
+          min_over_time(workqueue_depth{controller="proxy"}[10m]) > 0
           and on (job, instance, controller)
           min_over_time(controller_runtime_active_workers[10m]) >= controller_runtime_max_concurrent_reconciles
           and on (job, instance)
@@ -69,7 +69,7 @@ spec:
     - alert: EgressQueueSlow
       expr: |
         histogram_quantile(0.99, sum by (job, controller, le) (
-          rate(workqueue_queue_duration_seconds_bucket[10m]) and on (job, instance) proxy_operator_build_info
+          rate(workqueue_queue_duration_seconds_bucket{controller="proxy"}[10m]) and on (job, instance) proxy_operator_build_info
         )) > 30
         and
         sum by (job, controller) (increase(workqueue_queue_duration_seconds_count[10m])) >= 30

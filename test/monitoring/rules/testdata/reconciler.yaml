@@ -73,6 +73,10 @@ tests:
   - {series: 'workqueue_depth{job="near-another-operator", instance="a", name="proxy", controller="proxy", priority="-100"}', values: '5x90'}
   - {series: 'controller_runtime_active_workers{job="near-another-operator", instance="a", controller="proxy"}', values: '10x90'}
   - {series: 'controller_runtime_max_concurrent_reconciles{job="near-another-operator", instance="a", controller="proxy"}', values: '10x90'}
+  - {series: 'workqueue_depth{job="near-pool-controller", instance="a", name="pool", controller="pool", priority="-100"}', values: '5x90'}
+  - {series: 'controller_runtime_active_workers{job="near-pool-controller", instance="a", controller="pool"}', values: '10x90'}
+  - {series: 'controller_runtime_max_concurrent_reconciles{job="near-pool-controller", instance="a", controller="pool"}', values: '10x90'}
+  - {series: 'proxy_operator_build_info{job="near-pool-controller", instance="a", version="v1"}', values: '1x100'}
   alert_rule_test:
   - {alertname: EgressQueueStarved, eval_time: 5m}
   - alertname: EgressQueueStarved
@@ -102,6 +106,11 @@ tests:
   - {series: 'workqueue_queue_duration_seconds_bucket{job="near-another-operator", instance="a", name="proxy", controller="proxy", le="100"}', values: '0+10x100'}
   - {series: 'workqueue_queue_duration_seconds_bucket{job="near-another-operator", instance="a", name="proxy", controller="proxy", le="+Inf"}', values: '0+10x100'}
   - {series: 'workqueue_queue_duration_seconds_count{job="near-another-operator", instance="a", name="proxy", controller="proxy"}', values: '0+10x100'}
+  - {series: 'workqueue_queue_duration_seconds_bucket{job="near-pool-controller", instance="a", name="pool", controller="pool", le="10"}', values: '0+0x100'}
+  - {series: 'workqueue_queue_duration_seconds_bucket{job="near-pool-controller", instance="a", name="pool", controller="pool", le="100"}', values: '0+10x100'}
+  - {series: 'workqueue_queue_duration_seconds_bucket{job="near-pool-controller", instance="a", name="pool", controller="pool", le="+Inf"}', values: '0+10x100'}
+  - {series: 'workqueue_queue_duration_seconds_count{job="near-pool-controller", instance="a", name="pool", controller="pool"}', values: '0+10x100'}
+  - {series: 'proxy_operator_build_info{job="near-pool-controller", instance="a", version="v1"}', values: '1x100'}
   alert_rule_test:
   - {alertname: EgressQueueSlow, eval_time: 11m}
   - alertname: EgressQueueSlow
