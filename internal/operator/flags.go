@@ -94,7 +94,7 @@ func (o *Options) groups() (groups []flagGroup) {
 
 	f = group("Providers")
 	f.DurationVar(&o.callTimeout, "provider-call-timeout", 30*time.Second, "Timeout of one call to a backend (1s to 10m).")
-	f.DurationVar(&o.skewAllowance, "clock-skew-allowance", 5*time.Second, "Largest difference to allow for between the clocks of two replicas (0s to 10m).")
+	f.DurationVar(&o.skewAllowance, "clock-skew-allowance", 5*time.Second, "Largest difference to allow for between the clocks of two replicas (0s to 10m). The local provider ignores it.")
 	f.DurationVar(&o.checkInterval, "provider-check-interval", time.Minute, "Interval between health checks of the providers' backends (1s to 1h).")
 	f.DurationVar(&o.reportInterval, "provider-health-report-interval", 10*time.Minute, "Interval at which a ProviderHealth is refreshed while nothing changes (1s to 24h).")
 
