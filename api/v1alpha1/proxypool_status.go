@@ -54,8 +54,8 @@ type PlacementStatus struct {
 	Replicas int32 `json:"replicas"`
 	// readyReplicas is the number of those members that are Ready.
 	ReadyReplicas int32 `json:"readyReplicas"`
-	// failure describes the last failure to create a member here. It is removed when a later member becomes Ready or the
-	// placement is changed.
+	// failure describes the last failure to create a member here. It is removed when the placement is changed or a later member
+	// becomes Ready. After a quota error, only a member that becomes Ready after retryTime counts.
 	// +optional
 	Failure *PlacementFailure `json:"failure,omitempty"`
 }

@@ -34,17 +34,15 @@ spec:
     - jsonPath: .status.conditions[?(@.type=="Ready")].reason
       name: Status
       type: string
-    - jsonPath: .metadata.creationTimestamp
-      name: Age
-      type: date
     - jsonPath: .status.conditions[?(@.type=="UpToDate")].reason
       name: Rollout
-      priority: 1
       type: string
     - jsonPath: .status.conditions[?(@.type=="RotationBlocked")].reason
       name: Rotation
-      priority: 1
       type: string
+    - jsonPath: .metadata.creationTimestamp
+      name: Age
+      type: date
     name: v1alpha1
     schema:
       openAPIV3Schema:
@@ -701,8 +699,8 @@ spec:
                   properties:
                     failure:
                       description: |-
-                        failure describes the last failure to create a member here. It is removed when a later member becomes Ready or the
-                        placement is changed.
+                        failure describes the last failure to create a member here. It is removed when the placement is changed or a later member
+                        becomes Ready. After a quota error, only a member that becomes Ready after retryTime counts.
                       properties:
                         capacity:
                           description: |-

@@ -306,6 +306,7 @@ func TestAutoscaling_ShortRequestsKeepThePoolAwake(t *testing.T) {
 		}
 		w.run(time.Minute)
 	}
+	want(t, "first Event", w.events[0], "Scaled: changed the desired number of members from 0 to 2 at a load of 1")
 	want(t, "members created, and Ready", []int{len(w.created), w.count(isReady)}, []int{2, 2})
 }
 

@@ -61,15 +61,15 @@ func (d *decision) autoscale(a *v1alpha1.Autoscaling) {
 		// A new leader does not know the recent load, so it keeps the size for a whole delay.
 		past = history{{d.Now, previous}}
 	}
-	load, want := d.load, 0
+	want := 0
 	// Short requests can fall between two samples, and a refused one leaves nothing to count.
 	if since := past[len(past)-1].at; d.Demand.LastRefused.After(since) || len(d.History) == 0 && !d.Demand.LastRefused.IsZero() ||
 		slices.ContainsFunc(d.members, func(m *member) bool { return m.use.LastUsed.After(since) }) {
-		load = max(load, 1)
+		d.load = max(d.load, 1)
 	}
-	if load > 0 {
+	if d.load > 0 {
 		perProxy := int(ptr.Deref(cmp.Or(a.LoadPerProxy, d.Pool.Spec.Template.Spec.MaxConcurrentLeases), defaultLoadPerProxy))
-		want = (load+perProxy-1)/perProxy + int(a.Spare)
+		want = (d.load+perProxy-1)/perProxy + int(a.Spare)
 	}
 	want = bounded(want)
 

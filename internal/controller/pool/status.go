@@ -62,7 +62,7 @@ func (d *decision) summarize() {
 	trouble := d.trouble()
 	switch {
 	case !d.Pool.DeletionTimestamp.IsZero():
-		d.condition(v1alpha1.ConditionReady, false, explanation{v1alpha1.ReasonDeleting, "the pool is waiting for its members to be drained and deleted"})
+		d.condition(v1alpha1.ConditionReady, false, explanation{v1alpha1.ReasonDeleting, "the pool is being deleted"})
 		return
 	case d.desired == 0:
 		d.condition(v1alpha1.ConditionReady, true, explanation{v1alpha1.PoolReasonScaledToZero, "the pool needs no members"})
