@@ -49,7 +49,7 @@ func (l *Ledger) tryOrQueue(req Request) (Lease, *waiter, error) {
 	if l.queue.closed {
 		return Lease{}, nil, ErrMayNotGrant
 	}
-	w := l.queue.join(l.rankings, req, l.o.MaxWaiting, l.o.Fleet.Fewest)
+	w := l.queue.join(req, l.picker.ClassName(req.class()), l.o.MaxWaiting, l.o.Fleet.Fewest)
 	l.noteUnserved(&req, w != nil, now)
 	return lease, w, err
 }

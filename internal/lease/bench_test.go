@@ -46,7 +46,7 @@ func eachPercent(f *fixture, do func(percent int, a *account, now time.Time)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now, i := l.begin(), 0
-	for _, s := range l.rankings.sorted() {
+	for _, s := range l.picker.Items() {
 		do(i%100, l.account(s.key), now)
 		i++
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/lease/picker"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
@@ -166,8 +167,8 @@ func TestMemoryIsBounded(t *testing.T) {
 	if got := l.cooling.Len(); got > cooldowns+f.fleet.Len() { // one for all targets per proxy comes on top
 		t.Errorf("%d cooldowns kept, want at most %d", got, cooldowns+f.fleet.Len())
 	}
-	if got := len(l.rankings.byClass); got > maxRankings {
-		t.Errorf("%d rankings kept, want at most %d", got, maxRankings)
+	if got, most := l.picker.Rankings(), picker.DefaultLimits().Rankings; got > most {
+		t.Errorf("%d rankings kept, want at most %d", got, most)
 	}
 	if got := len(l.keys); got > l.Live() {
 		t.Errorf("%d keys kept for %d live leases", got, l.Live())

@@ -11,6 +11,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/lease/picker"
 )
 
 // maxLinesChecked bounds the lines of waiting requests that are compared with every member of a pool while the lock is held.
@@ -60,10 +61,10 @@ type pool struct {
 }
 
 // serving returns the placements whose members would match c.
-func (p *pool) serving(c class) (names []string) {
+func (p *pool) serving(c picker.Class) (names []string) {
 	member := fleet.Proxy{Key: p.Key, Endpoint: fleet.Endpoint{Scheme: upstream.HTTP}}
 	for name, attributes := range p.Placements {
-		if member.Attributes = attributes; c.matches(&member) {
+		if member.Attributes = attributes; c.Matches(&member) {
 			names = append(names, name)
 		}
 	}
@@ -97,7 +98,7 @@ func (l *Ledger) findPool(key types.NamespacedName) (int, bool) {
 }
 
 // poolFor returns the first pool that could serve c and is preferred, or else the first that could serve c. l.mu is held.
-func (l *Ledger) poolFor(c class, preferred func(*pool) bool) (first *pool) {
+func (l *Ledger) poolFor(c picker.Class, preferred func(*pool) bool) (first *pool) {
 	for _, p := range l.pools {
 		if len(p.serving(c)) == 0 {
 			continue
@@ -162,7 +163,7 @@ func (l *Ledger) Observe(key types.NamespacedName, members []string) (Demand, []
 			if n >= maxLinesChecked {
 				break
 			}
-			if s != nil && (!ln.group.matches(s.proxy) || s.cooled(standing{}, ln.target, now).hindrance != hindranceNone) {
+			if s != nil && (!ln.group.class.Matches(s.proxy) || s.cooled(standing{}, ln.target, now).hindrance != hindranceNone) {
 				uses[i].Unusable = true
 			}
 		}

@@ -99,7 +99,7 @@ func (l *Ledger) takeIn(name types.NamespacedName, p *fleet.Proxy, now time.Time
 		a.attach(s)
 	}
 	l.setExits(s, p.ExitKeys())
-	l.rankings.seat(s)
+	l.picker.Add(&s.entry, s, s.rank())
 	l.refresh(s, now)
 }
 
@@ -111,7 +111,8 @@ func (l *Ledger) unseat(s *seat) {
 	if s.account != nil {
 		s.account.seats = nil
 	}
-	l.rankings.unseat(s)
+	s.gone = true
+	l.picker.Remove(&s.entry)
 	l.setExits(s, [2]fleet.ExitKey{})
 }
 
@@ -127,7 +128,7 @@ func (l *Ledger) refresh(s *seat, now time.Time) {
 	} else if until := l.hold.until; s.proxy.Cap > 0 && until.After(now) {
 		s.hindrance, s.freeAt = hindranceUnoffered, until
 	}
-	l.rankings.touch(s)
+	l.picker.Update(&s.entry, s.rank())
 	// One that was free already had been offered to those who wait.
 	if s.hindrance == hindranceNone && was != hindranceNone {
 		l.queue.freed(s)

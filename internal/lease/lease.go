@@ -7,21 +7,33 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/lease/picker"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
 // Prefer decides between proxies that hold equally many leases.
-type Prefer string
+type Prefer = picker.Prefer
 
 const (
 	// PreferLatency takes the lowest recent latency; unknown ones come last.
-	PreferLatency Prefer = "latency"
+	PreferLatency = picker.PreferLatency
 	// PreferRotation takes the one whose last lease was granted longest ago; never leased ones come first.
-	PreferRotation Prefer = "rotation"
+	PreferRotation = picker.PreferRotation
 )
 
-// Valid reports whether p is one of the constants.
-func (p Prefer) Valid() bool { return p == PreferLatency || p == PreferRotation }
+// Schemes is a set of proxy schemes. The zero value contains only http.
+type Schemes = picker.Schemes
+
+// The schemes.
+const (
+	SchemeHTTP   = picker.SchemeHTTP
+	SchemeHTTPS  = picker.SchemeHTTPS
+	SchemeSOCKS5 = picker.SchemeSOCKS5
+	AllSchemes   = picker.AllSchemes
+)
+
+// SchemeNamed returns the scheme with that name, and whether there is one.
+func SchemeNamed(name string) (_ Schemes, ok bool) { return picker.SchemeNamed(name) }
 
 // Result is what a holder says of a proxy.
 type Result string

@@ -11,6 +11,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/lease/picker"
 )
 
 // Defaults of Options, and the bounds that keep the ledger's memory finite.
@@ -89,10 +90,10 @@ type Ledger struct {
 	leases   map[string]*record
 	accounts map[fleet.LeaseKey]*account
 	// seats mirrors the fleet by name, known by lease key.
-	seats    map[types.NamespacedName]*seat
-	known    map[fleet.LeaseKey]*seat
-	rankings *rankings
-	exits    map[fleet.ExitKey]*exit
+	seats  map[types.NamespacedName]*seat
+	known  map[fleet.LeaseKey]*seat
+	picker *picker.Picker[*seat]
+	exits  map[fleet.ExitKey]*exit
 	// targets indexes the accounts and exits that are in cooldown by target. Cooldowns for every target are not in it.
 	targets map[string]map[*cooldowns]struct{}
 	hold    hold
@@ -142,7 +143,7 @@ func New(o Options) (*Ledger, error) {
 		o.MayGrant = func() bool { return true }
 	}
 	l := &Ledger{
-		o: o, epoch: rand.Text(), watch: o.Fleet.Watch(), rankings: newRankings(),
+		o: o, epoch: rand.Text(), watch: o.Fleet.Watch(),
 		leases:   map[string]*record{},
 		accounts: map[fleet.LeaseKey]*account{},
 		seats:    map[types.NamespacedName]*seat{},
@@ -158,6 +159,7 @@ func New(o Options) (*Ledger, error) {
 		queue:    newWaiters(),
 		tally:    tally{reports: map[Result]uint64{}},
 	}
+	l.picker = l.newPicker(picker.DefaultLimits())
 	l.live.at, l.live.place = func(r *record) time.Time { return r.expires }, func(r *record) *int { return &r.inLive }
 	l.cooling.at, l.cooling.place = func(c *cooldown) time.Time { return c.until }, func(c *cooldown) *int { return &c.place }
 	l.strays.at, l.strays.place = func(a *account) time.Time { return a.strayUntil }, func(a *account) *int { return &a.inStrays }

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/google/btree"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/lease/picker"
 )
 
 // lines are the lines in which requests wait. Requests of one class for one target stand in one line, in the order in
@@ -21,8 +23,8 @@ type pair struct{ key, value string }
 
 // group is the lines of one class, which differ by their targets.
 type group struct {
-	name string
-	class
+	name  string
+	class picker.Class
 	under pair
 	lines map[string]*line // by target
 	// order are the lines by when their first request came.
@@ -49,12 +51,12 @@ func newLines() lines {
 func (ls *lines) push(w *waiter, name string, proxies func(map[string]string) int) {
 	g := ls.groups[name]
 	if g == nil {
-		g = &group{name: name, class: w.req.class(), lines: map[string]*line{}, order: btree.NewG(degree, func(a, b *line) bool {
+		class := w.req.class()
+		g = &group{name: name, class: class.Clone(), lines: map[string]*line{}, order: btree.NewG(degree, func(a, b *line) bool {
 			return a.first < b.first
 		})}
-		g.target = ""
 		fewest := 0
-		for k, v := range g.selector {
+		for k, v := range g.class.Selector {
 			if n := proxies(map[string]string{k: v}); g.under == (pair{}) || n < fewest {
 				g.under, fewest = pair{k, v}, n
 			}
@@ -104,7 +106,7 @@ func (ls *lines) firstFor(s *seat, now time.Time) *waiter {
 	var first *line
 	consider := func(under pair) {
 		for g := range ls.byPair[under] {
-			if !g.matches(s.proxy) {
+			if !g.class.Matches(s.proxy) {
 				continue
 			}
 			g.order.Ascend(func(l *line) bool {

@@ -48,7 +48,7 @@ func (c *crowd) settle(t *rapid.T) {
 		var longest *waiter
 		for _, w := range kept {
 			class := w.req.class()
-			if !class.matches(s.proxy) || s.toward(w.req.Target, l.last).hindrance != hindranceNone {
+			if !class.Matches(s.proxy) || s.toward(w.req.Target, l.last).hindrance != hindranceNone {
 				continue
 			}
 			if longest == nil || w.came < longest.came {
@@ -68,7 +68,7 @@ func (c *crowd) settle(t *rapid.T) {
 func (c *crowd) overtakes(t *rapid.T, lease Lease, waiting []*waiter) {
 	s := c.ledger.known[lease.Key]
 	for _, w := range waiting {
-		if class := w.req.class(); w.at == nil || !class.matches(s.proxy) {
+		if class := w.req.class(); w.at == nil || !class.Matches(s.proxy) {
 			continue
 		}
 		if until := s.account.until(w.req.Target); !until.After(c.ledger.last) {

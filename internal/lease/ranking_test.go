@@ -12,6 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/lease/picker"
 )
 
 // scan picks as naively as possible: it looks at every proxy of the fleet.
@@ -31,7 +32,7 @@ func scan(f *fixture, q Query) (best *fleet.Proxy, refused NoMatchError) {
 		}
 		switch s.hindrance {
 		case hindranceNone:
-			if first == nil || q.Prefer.before(s, first) {
+			if first == nil || q.Prefer.Before(s.rank(), first.rank()) {
 				first = s
 			}
 			continue
@@ -57,11 +58,13 @@ func scan(f *fixture, q Query) (best *fleet.Proxy, refused NoMatchError) {
 func TestRankingsPickWhatALookAtEveryProxyWould(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		f := newFixture(t)
-		rs := f.ledger.rankings
-		rs.log, rs.floor = make([]int32, rapid.SampledFrom([]int{1, 64, logLength}).Draw(t, "log")), rapid.SampledFrom([]int{0, maxMembers}).Draw(t, "floor")
+		limits := picker.DefaultLimits()
+		limits.LogLength = rapid.SampledFrom([]int{1, 64, limits.LogLength}).Draw(t, "log")
+		limits.Members = rapid.SampledFrom([]int{0, limits.Members}).Draw(t, "floor")
 		if rapid.Bool().Draw(t, "poor") {
-			rs.free, rs.saves = 0, rapid.IntRange(0, 10).Draw(t, "saves")
+			limits.FreeEffort, limits.EffortPerPick = 0, rapid.IntRange(0, 10).Draw(t, "saves")
 		}
+		f.ledger.picker = f.ledger.newPicker(limits)
 		names := make([]string, 40)
 		for i := range names {
 			names[i] = fmt.Sprintf("p%02d", i)
@@ -164,7 +167,7 @@ func TestRankingsPickWhatALookAtEveryProxyWould(t *testing.T) {
 				}
 			},
 			"time":     func(t *rapid.T) { f.clock.Step(time.Duration(rapid.IntRange(1, 60).Draw(t, "seconds")) * time.Second) },
-			"renumber": func(*rapid.T) { f.ledger.Live(); rs.renumber() },
+			"renumber": func(*rapid.T) { f.ledger.Live(); f.ledger.picker.Reset() },
 			"":         func(t *rapid.T) { consistent(t, f.ledger) },
 		})
 	})
@@ -172,19 +175,13 @@ func TestRankingsPickWhatALookAtEveryProxyWould(t *testing.T) {
 
 // consistent checks what ties the ledger's maps together.
 func consistent(t *rapid.T, l *Ledger) {
-	members := 0
-	for _, k := range l.rankings.byClass {
-		members += k.size
-	}
-	if members != l.rankings.members {
-		t.Fatalf("%d members are counted, there are %d", l.rankings.members, members)
-	}
-	if len(l.seats) != len(l.known) || len(l.seats) != len(l.rankings.seats) {
-		t.Fatalf("%d seats, %d known, %d numbered", len(l.seats), len(l.known), len(l.rankings.seats))
+	items := l.picker.Items()
+	if len(l.seats) != len(l.known) || len(l.seats) != len(items) {
+		t.Fatalf("%d seats, %d known, %d in the picker", len(l.seats), len(l.known), len(items))
 	}
 	for _, s := range l.seats {
-		if l.known[s.key] != s || l.rankings.seats[s.number] != s || l.accounts[s.key] != s.account || (s.account != nil && s.account.seat() != s) {
-			t.Fatalf("seat %d of %s is not tied in", s.number, s.proxy.Key)
+		if l.known[s.key] != s || !slices.Contains(items, s) || l.accounts[s.key] != s.account || (s.account != nil && s.account.seat() != s) {
+			t.Fatalf("the seat of %s is not tied in", s.proxy.Key)
 		}
 	}
 	cold := 0
@@ -209,7 +206,9 @@ func consistent(t *rapid.T, l *Ledger) {
 // Classes that come once and match much of a large fleet are served from the ranking of all.
 func TestClassesThatComeAndGoAreNotRanked(t *testing.T) {
 	f := newFixture(t)
-	const proxies, asked = 3 * freeEffort, 100
+	const asked = 100
+	limits := picker.DefaultLimits()
+	proxies := 3 * limits.FreeEffort
 	for i := range proxies {
 		f.put(fmt.Sprintf("p%05d", i), func(p *fleet.Proxy) {
 			p.Attributes = map[string]string{}
@@ -225,7 +224,7 @@ func TestClassesThatComeAndGoAreNotRanked(t *testing.T) {
 			t.Fatalf("request %d got a proxy that does not match", k)
 		}
 	}
-	if n, most := len(f.ledger.rankings.byClass), 1+asked*effortSaved/proxies; n > most {
+	if n, most := f.ledger.picker.Rankings(), 1+asked*limits.EffortPerPick/proxies; n > most {
 		t.Errorf("%d rankings, want at most %d", n, most)
 	}
 }

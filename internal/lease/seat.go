@@ -1,23 +1,21 @@
 package lease
 
 import (
-	"cmp"
-	"strings"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/lease/picker"
 )
 
 // hindrance is why a proxy cannot be leased now.
-type hindrance uint8
+type hindrance = picker.Hindrance
 
 const (
-	hindranceNone hindrance = iota
+	hindranceNone = picker.Free
 	// hindranceUnoffered: the fleet offers it to nobody, it is withdrawn, or kept back after the start.
-	hindranceUnoffered
-	hindranceFull
-	hindranceCooling
-	hindrances = iota
+	hindranceUnoffered = picker.Unavailable
+	hindranceFull      = picker.Full
+	hindranceCooling   = picker.Cooling
 )
 
 // standing is what the order over the fleet must know of one proxy's leases.
@@ -29,11 +27,11 @@ type standing struct {
 	freeAt time.Time
 }
 
-// seat is one proxy of the fleet as grants see it. Its number is never used twice, and a proxy whose attributes or lease
-// key change, or that gains or loses a cap, gets a new seat: what matches a class of requests is therefore fixed for a seat's life. The ledger's mutex
+// seat is the ledger's record of one proxy of the fleet. A proxy gets a new seat when its attributes or lease key change, or
+// when it gains or loses a cap, because the picker requires an entry to keep matching the same queries. The ledger's mutex
 // guards it.
 type seat struct {
-	number int32
+	entry picker.Entry[*seat]
 	// gone: the seat has left.
 	gone  bool
 	proxy *fleet.Proxy
@@ -74,26 +72,13 @@ func (s *seat) cooled(st standing, target string, now time.Time) standing {
 	return st
 }
 
-// before reports whether a is to be given before b, both being free. It is a total order.
-func (p Prefer) before(a, b *seat) bool {
-	c := cmp.Compare(a.live, b.live)
-	if c == 0 {
-		if p == PreferRotation {
-			c = cmp.Compare(a.lastLeased, b.lastLeased)
-		} else {
-			c = compareLatency(a.proxy.Latency(), b.proxy.Latency())
-		}
-	}
-	if c != 0 {
-		return c < 0
-	}
-	return cmp.Or(strings.Compare(a.proxy.Key.Name, b.proxy.Key.Name), strings.Compare(a.proxy.Key.Namespace, b.proxy.Key.Namespace)) < 0
+// Status implements picker.Item.
+func (s *seat) Status(target string, now time.Time) picker.Status {
+	st := s.toward(target, now)
+	return picker.Status{Hindrance: st.hindrance, FreeAt: st.freeAt}
 }
 
-// compareLatency puts 0, which means unknown, last.
-func compareLatency(a, b time.Duration) int {
-	if (a == 0) != (b == 0) {
-		return cmp.Compare(b, a)
-	}
-	return cmp.Compare(a, b)
+// rank returns the values by which the picker orders s.
+func (s *seat) rank() picker.Rank {
+	return picker.Rank{Proxy: s.proxy, Load: s.live, LastUse: s.lastLeased}
 }

@@ -70,16 +70,13 @@ func canWait(err error) bool {
 
 // join puts a request at the end of its line. When too many wait already it takes the place of the last one of the
 // principal that has the most, provided its own would not have as many then; otherwise join returns nil.
-func (ws *waiters) join(rs *rankings, req Request, most int, proxies func(map[string]string) int) *waiter {
+func (ws *waiters) join(req Request, className string, most int, proxies func(map[string]string) int) *waiter {
 	if ws.count >= most && !ws.displace(req.Principal) {
 		return nil
 	}
-	q := req.Query
-	q.Target = ""
-	rs.nameOf(q, false)
 	ws.came++
 	w := &waiter{req: req, came: ws.came, done: make(chan outcome, 1)}
-	ws.lines.push(w, string(rs.name), proxies)
+	ws.lines.push(w, className, proxies)
 	ws.count++
 	mine := ws.of[req.Principal]
 	if mine == nil {
@@ -173,9 +170,9 @@ func (l *Ledger) serve(now time.Time) {
 	if len(some) > 1 {
 		slices.SortFunc(some, func(a, b *seat) int {
 			switch { // they are taken from the end; one may be there twice
-			case PreferLatency.before(b, a):
+			case PreferLatency.Before(b.rank(), a.rank()):
 				return -1
-			case PreferLatency.before(a, b):
+			case PreferLatency.Before(a.rank(), b.rank()):
 				return 1
 			}
 			return 0

@@ -1,4 +1,4 @@
-package lease
+package picker
 
 import "github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 

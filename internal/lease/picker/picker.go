@@ -1,0 +1,182 @@
+// Package picker finds the best free proxy for a query, in time logarithmic in the size of the fleet.
+//
+// The caller adds one Entry per proxy and calls Update whenever the entry's Rank or Status may have changed. The picker does
+// not know why a proxy has its load or is unavailable, and a pick reserves nothing.
+//
+// Queries that differ only in their target form a class. The picker caches a ranking for each recently used class, and brings
+// it up to date from a log of changed entries when the class is next used.
+//
+// A Picker is not safe for concurrent use. The caller must serialize all calls, including Pick, which updates the cache.
+package picker
+
+import (
+	"math"
+	"time"
+
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+)
+
+// Hindrance is the reason why a proxy cannot be picked now.
+type Hindrance uint8
+
+const (
+	// Free means that the proxy can be picked.
+	Free Hindrance = iota
+	// Unavailable means that the proxy is out of service, for example because it is unhealthy or draining.
+	Unavailable
+	// Full means that the proxy has reached its cap.
+	Full
+	// Cooling means that the proxy is in cooldown.
+	Cooling
+	hindrances = iota
+)
+
+// Status says whether a proxy can be picked.
+type Status struct {
+	Hindrance Hindrance
+	// FreeAt is when the hindrance is expected to end, or zero if that is unknown. The caller must still call Update then.
+	FreeAt time.Time
+}
+
+// Item is the caller's record of one proxy.
+type Item interface {
+	// Status returns the proxy's status for target. For the empty target, it ignores cooldowns that apply to single targets.
+	// It must not call the Picker.
+	Status(target string, now time.Time) Status
+}
+
+// Entry is the picker's record of one proxy. The caller allocates it, usually inside the Item, and passes it to Add only once.
+type Entry[T Item] struct {
+	number  int32
+	removed bool
+	rank    Rank
+	item    T
+}
+
+// Limits bound the memory and the time that a Picker spends on rankings. They never change the result of a pick.
+type Limits struct {
+	// LogLength is how many changes are kept, and must be positive. A ranking that is further behind is rebuilt.
+	LogLength int
+	// Members bounds the members of all rankings together, at about 40 bytes each. Eight per entry are always allowed.
+	Members int
+	// Rankings bounds the number of rankings.
+	Rankings int
+	// FreeEffort is how many entries may be examined to build a ranking on first use. Larger rankings are paid for from a
+	// budget, so that classes that are used only once do not each get one.
+	FreeEffort int
+	// EffortPerPick is what each pick that lacks such a ranking adds to the budget.
+	EffortPerPick int
+}
+
+// DefaultLimits returns the limits for production use.
+func DefaultLimits() Limits {
+	return Limits{LogLength: 1 << 16, Members: 400_000, Rankings: 1024, FreeEffort: 2048, EffortPerPick: 256}
+}
+
+// Picker orders the entries that have been added to it.
+type Picker[T Item] struct {
+	fleet  *fleet.Store
+	lookup func(types.NamespacedName) *Entry[T]
+	limits Limits
+
+	entries map[int32]*Entry[T] // by number
+	// ordered holds the entries by number. It includes removed ones, which gaps counts.
+	ordered []*Entry[T]
+	gaps    int
+	next    int32
+	// log is a ring buffer of the numbers of changed entries, and changes counts the writes to it.
+	log     []int32
+	changes uint64
+
+	byClass map[string]*cached[T]
+	clock   uint64 // counts uses, to find the least recently used ranking
+	members int
+	// budget is how many entries may be examined to build rankings that exceed Limits.FreeEffort.
+	budget int
+
+	// These buffers are reused so that a pick does not allocate.
+	name  []byte
+	keys  []string
+	front front[T]
+}
+
+// New returns an empty Picker. It uses the attribute index of store to build rankings for narrow selectors. lookup returns the
+// entry of the named proxy, or nil if it has none.
+func New[T Item](store *fleet.Store, lookup func(types.NamespacedName) *Entry[T], limits Limits) *Picker[T] {
+	return &Picker[T]{
+		fleet: store, lookup: lookup, limits: limits,
+		entries: map[int32]*Entry[T]{}, log: make([]int32, limits.LogLength), byClass: map[string]*cached[T]{},
+	}
+}
+
+// Add makes e the entry of item. The queries that rank.Proxy matches must stay the same until Remove; a proxy that starts or
+// stops matching a query needs a new entry.
+func (p *Picker[T]) Add(e *Entry[T], item T, rank Rank) {
+	if p.next == math.MaxInt32 {
+		p.Reset()
+	}
+	p.next++
+	e.number, e.item = p.next, item
+	p.entries[e.number] = e
+	p.ordered = append(p.ordered, e)
+	p.Update(e, rank)
+}
+
+// Update sets the rank of e, and notes that its status for any target may have changed. It takes constant time.
+func (p *Picker[T]) Update(e *Entry[T], rank Rank) {
+	e.rank = rank
+	p.logChange(e)
+}
+
+// Remove takes e out of all future picks.
+func (p *Picker[T]) Remove(e *Entry[T]) {
+	delete(p.entries, e.number)
+	e.removed = true
+	if p.gaps++; p.gaps > len(p.ordered)/2+64 {
+		p.ordered, p.gaps = p.sorted(), 0
+	}
+	p.logChange(e)
+}
+
+func (p *Picker[T]) logChange(e *Entry[T]) {
+	p.log[p.changes%uint64(len(p.log))] = e.number
+	p.changes++
+}
+
+// Reset drops all cached rankings and renumbers the entries, which stay in the Picker. Add calls it when it runs out of numbers.
+func (p *Picker[T]) Reset() {
+	entries := p.sorted()
+	clear(p.entries)
+	for i, e := range entries {
+		e.number = int32(i) + 1
+		p.entries[e.number] = e
+	}
+	p.next, p.ordered, p.gaps = int32(len(entries)), entries, 0 //nolint:gosec // a fleet has far fewer than 2^31 proxies
+	clear(p.byClass)
+	p.members = 0
+}
+
+// Items returns the items in the order in which they were added.
+func (p *Picker[T]) Items() []T {
+	items := make([]T, 0, len(p.entries))
+	for _, e := range p.sorted() {
+		items = append(items, e.item)
+	}
+	return items
+}
+
+// Rankings returns how many rankings are cached.
+func (p *Picker[T]) Rankings() int { return len(p.byClass) }
+
+// sorted returns a new slice of the entries, ordered by number.
+func (p *Picker[T]) sorted() []*Entry[T] {
+	out := make([]*Entry[T], 0, len(p.entries))
+	for _, e := range p.ordered {
+		if !e.removed {
+			out = append(out, e)
+		}
+	}
+	return out
+}

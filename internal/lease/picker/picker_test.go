@@ -1,0 +1,96 @@
+package picker
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"k8s.io/apimachinery/pkg/types"
+	"pgregory.net/rapid"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+)
+
+type item struct {
+	entry     Entry[*item]
+	rank      Rank
+	hindrance Hindrance
+}
+
+func (i *item) Status(string, time.Time) Status { return Status{Hindrance: i.hindrance} }
+
+// Package lease tests picks with selectors, targets and cooldowns against a scan. This test also checks the private bookkeeping.
+func TestPicker_AgreesWithAScanAndKeepsItsCounts(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		limits := DefaultLimits()
+		limits.LogLength = rapid.SampledFrom([]int{1, 64}).Draw(t, "log")
+		limits.Members = rapid.SampledFrom([]int{0, limits.Members}).Draw(t, "members")
+		limits.Rankings = rapid.SampledFrom([]int{2, limits.Rankings}).Draw(t, "rankings")
+		limits.FreeEffort, limits.EffortPerPick = rapid.IntRange(0, 20).Draw(t, "free"), rapid.IntRange(0, 10).Draw(t, "perPick")
+		p := New[*item](fleet.NewStore(), nil, limits) // only selectors need the lookup
+		items := map[types.NamespacedName]*item{}
+		keys := rapid.Custom(func(t *rapid.T) types.NamespacedName {
+			return types.NamespacedName{Namespace: rapid.SampledFrom([]string{"a", "b"}).Draw(t, "namespace"), Name: fmt.Sprint(rapid.IntRange(0, 9).Draw(t, "name"))}
+		})
+		put := func(t *rapid.T) {
+			key := keys.Draw(t, "key")
+			i := items[key]
+			if i == nil {
+				i = &item{rank: Rank{Proxy: &fleet.Proxy{Key: key}}}
+				items[key] = i
+				p.Add(&i.entry, i, i.rank)
+			}
+			i.hindrance = rapid.SampledFrom([]Hindrance{Free, Free, Unavailable, Full, Cooling}).Draw(t, "hindrance")
+			i.rank.Load, i.rank.LastUse = rapid.IntRange(0, 2).Draw(t, "load"), rapid.Uint64Range(0, 5).Draw(t, "lastUse")
+			p.Update(&i.entry, i.rank)
+		}
+		pick := func(t *rapid.T) {
+			q := Query{Class: Class{
+				Namespaces: rapid.SampledFrom([][]string{nil, {"a"}, {"b"}, {"b", "a"}}).Draw(t, "namespaces"),
+				Prefer:     rapid.SampledFrom([]Prefer{PreferLatency, PreferRotation}).Draw(t, "prefer"),
+			}}
+			var want *item
+			var count [hindrances]int
+			for _, i := range items {
+				if !q.Matches(i.rank.Proxy) {
+					continue
+				}
+				count[i.hindrance]++
+				if i.hindrance == Free && (want == nil || q.Prefer.Before(i.rank, want.rank)) {
+					want = i
+				}
+			}
+			var wantRefusal Refusal
+			if want == nil {
+				wantRefusal = Refusal{Considered: count[Unavailable] + count[Full] + count[Cooling], Unavailable: count[Unavailable], Full: count[Full], Cooling: count[Cooling]}
+			}
+			if got, refusal, ok := p.Pick(&q, Cooldowns[*item]{}, nil, time.Time{}); got != want || refusal != wantRefusal || ok != (want != nil) {
+				t.Fatalf("Pick(%+v) = %v, %+v, %t; want %v, %+v", q, got, refusal, ok, want, wantRefusal)
+			}
+		}
+		t.Repeat(map[string]func(*rapid.T){
+			"put": put, "put 2": put, "pick": pick, "pick 2": pick,
+			"remove": func(t *rapid.T) {
+				if key := keys.Draw(t, "key"); items[key] != nil {
+					p.Remove(&items[key].entry)
+					delete(items, key)
+				}
+			},
+			"reset": func(*rapid.T) { p.Reset() },
+			"": func(t *rapid.T) {
+				members := 0
+				for _, k := range p.byClass {
+					members += k.size
+				}
+				if members != p.members || len(p.entries) != len(items) || p.Rankings() > limits.Rankings {
+					t.Fatalf("%d members counted as %d, %d entries for %d items, %d rankings", members, p.members, len(p.entries), len(items), p.Rankings())
+				}
+				for key, i := range items {
+					if p.entries[i.entry.number] != &i.entry {
+						t.Fatalf("%s is not stored under its number %d", key, i.entry.number)
+					}
+				}
+			},
+		})
+	})
+}
