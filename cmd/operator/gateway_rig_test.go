@@ -76,9 +76,10 @@ func newCrawl(t *testing.T, subnet, proxies int, change func(*v1alpha1.ProxySpec
 	return x
 }
 
-func (x *crawl) startOperator() *operatorProcess {
+func (x *crawl) startOperator(args ...string) *operatorProcess {
 	providers := strings.Replace(x.providers, "name: host", "name: "+x.ns, 1)
-	return startOperator(x.T, providers, "--namespace", x.ns, "--installation-id", x.ns, "--gateway-url=http://gateway.test:3128", "--max-replacing=100%", "--deletion-poll=1s")
+	return startOperator(x.T, providers,
+		append(args, "--namespace", x.ns, "--installation-id", x.ns, "--gateway-url=http://gateway.test:3128", "--max-replacing=100%", "--deletion-poll=1s")...)
 }
 
 func (x *crawl) startSite(address string) string {

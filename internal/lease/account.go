@@ -29,10 +29,12 @@ type account struct {
 }
 
 func newAccount(key fleet.LeaseKey) *account {
-	return &account{key: key, inStrays: -1, held: queue[*record]{
+	a := &account{key: key, inStrays: -1, held: queue[*record]{
 		at:    func(r *record) time.Time { return r.expires },
 		place: func(r *record) *int { return &r.inAccount },
 	}}
+	a.account = a
+	return a
 }
 
 // seat returns the proxy's seat, or nil while the fleet does not hold the key.

@@ -17,7 +17,7 @@ const maxPicks = 32
 // A request with a key whose earlier answer was a lease that is still live gets that lease again.
 //
 // Errors: *NoMatchError, ErrOverloaded, ErrMayNotGrant, ErrTTL, ErrKeyReused, ErrProxyGone (of the earlier lease),
-// ErrSessionMismatch, ErrSessionLost, ctx's error.
+// ErrSessionMismatch, ErrSessionLost, ErrStoreUnavailable, ctx's error.
 func (l *Ledger) Acquire(ctx context.Context, req Request) (Lease, error) {
 	if req.TTL <= 0 {
 		return Lease{}, ErrTTL
@@ -26,10 +26,10 @@ func (l *Ledger) Acquire(ctx context.Context, req Request) (Lease, error) {
 		req.Prefer = PreferLatency
 	}
 	lease, w, err := l.tryOrQueue(req)
-	if w == nil {
-		return lease, err
+	if w != nil {
+		lease, err = l.await(ctx, w)
 	}
-	return l.await(ctx, w)
+	return l.acknowledge(ctx, req, lease, err)
 }
 
 // tryOrQueue grants, refuses, or puts the request into the queue and returns its place there.
@@ -121,8 +121,7 @@ func (l *Ledger) again(req Request, now time.Time) (_ Lease, ok bool, err error)
 	return r.lease(p), true, nil
 }
 
-// tryAcquire grants a lease on exactly the instance at s, or reports that it is not to be had (any more). This is the
-// whole of what a shared ledger would have to do atomically. l.mu is held.
+// tryAcquire grants a lease on exactly the instance at s, or reports that it is not to be had (any more). l.mu is held.
 func (l *Ledger) tryAcquire(s *seat, req Request, now time.Time) (Lease, bool, error) {
 	if fresh := l.o.Fleet.Get(s.proxy.Key); fresh != s.proxy {
 		l.takeIn(s.proxy.Key, fresh, now)
@@ -155,6 +154,7 @@ func (l *Ledger) tryAcquire(s *seat, req Request, now time.Time) (Lease, bool, e
 	r.account.held.push(r)
 	l.live.push(r)
 	l.leases[r.id] = r
+	l.journal.lease(r)
 	l.refresh(s, now)
 	return r.lease(s.proxy), true, nil
 }

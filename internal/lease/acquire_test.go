@@ -185,10 +185,10 @@ func TestBoundsOfAcquire(t *testing.T) {
 	leading = false
 	_, err = f.ledger.Acquire(context.Background(), ask(""))
 	wantErr(t, "not leading", err, ErrMayNotGrant)
-	_, err = f.ledger.Renew(l.ID, l.Principal, time.Minute)
+	_, err = f.ledger.Renew(context.Background(), l.ID, l.Principal, time.Minute)
 	wantErr(t, "renewing while not leading", err, ErrMayNotGrant)
 	wantErr(t, "releasing while not leading", f.ledger.Release(l.ID, l.Principal), ErrMayNotGrant)
-	wantErr(t, "reporting while not leading", f.ledger.Report(l.ID, Report{Principal: l.Principal, Result: ResultBanned}), ErrMayNotGrant)
+	wantErr(t, "reporting while not leading", f.ledger.Report(context.Background(), l.ID, Report{Principal: l.Principal, Result: ResultBanned}), ErrMayNotGrant)
 	if got := f.ledger.Live(); got != 1 {
 		t.Errorf("%d live leases, want 1: nothing is committed while not leading", got)
 	}

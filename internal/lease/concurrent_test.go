@@ -136,7 +136,7 @@ func TestMemoryIsBounded(t *testing.T) {
 		case 4, 5, 6:
 			if len(mine) > 0 {
 				l := mine[rng.IntN(len(mine))]
-				_ = f.ledger.Report(l.ID, Report{Principal: l.Principal, Result: ResultBanned, Target: fmt.Sprintf("t%d.example", i)})
+				_ = f.ledger.Report(context.Background(), l.ID, Report{Principal: l.Principal, Result: ResultBanned, Target: fmt.Sprintf("t%d.example", i)})
 			}
 		case 7:
 			if len(mine) > 0 {

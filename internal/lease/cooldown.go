@@ -15,8 +15,9 @@ type cooldowns struct {
 	byTarget map[string]*cooldown
 	// seats are the proxies that they apply to now: at most one for an account, any number for an exit.
 	seats []*seat
-	// exit is the exit that they belong to, or nil.
-	exit *exit
+	// They belong to either an exit or an account.
+	exit    *exit
+	account *account
 }
 
 type cooldown struct {
@@ -116,6 +117,7 @@ func (l *Ledger) cool(cs *cooldowns, target string, result Result, until, now ti
 	if result == ResultBanned { // a later rate limit does not hide a ban
 		c.result = result
 	}
+	l.journal.cooldown(c)
 	l.noteCooldown(c)
 	for _, s := range cs.seats {
 		l.refresh(s, now)
@@ -138,6 +140,7 @@ func (l *Ledger) warm(cs *cooldowns, target string) {
 	for _, c := range cs.byTarget {
 		if target == "" || target == c.target {
 			l.cooling.remove(c)
+			l.journal.cooldown(c)
 			l.warmed(c)
 		}
 	}

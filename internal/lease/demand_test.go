@@ -89,9 +89,9 @@ func TestUse_ClearingACooldownForgetsItsBans(t *testing.T) {
 	f := newFixture(t)
 	key := f.put("p")
 	for _, target := range []string{"a.example", "b.example", "b.example"} {
-		wantErr(t, "report", f.ledger.ReportProxy(key, Report{Result: ResultBanned, Target: target}), nil)
+		wantErr(t, "report", f.ledger.ReportProxy(context.Background(), key, Report{Result: ResultBanned, Target: target}), nil)
 	}
-	wantErr(t, "clearing", f.ledger.ClearCooldowns(key, "b.example"), nil)
+	wantErr(t, "clearing", f.ledger.ClearCooldowns(context.Background(), key, "b.example"), nil)
 	if _, uses := f.ledger.Observe(name("pool"), []string{"p"}); uses[0].Bans != 1 {
 		t.Errorf("the proxy has %d bans, want 1", uses[0].Bans)
 	}

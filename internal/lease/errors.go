@@ -20,6 +20,8 @@ var (
 	ErrOverloaded = errors.New("too many live leases")
 	// ErrMayNotGrant: this ledger is not, or no longer surely, the one that grants.
 	ErrMayNotGrant = errors.New("this replica may not grant leases")
+	// ErrStoreUnavailable: the proxy has a cap, and the store cannot record the lease.
+	ErrStoreUnavailable = errors.New("the lease store is unavailable")
 	// ErrTTL: the TTL asked for is not positive.
 	ErrTTL = errors.New("lease ttl must be positive")
 	// ErrKeyReused: the idempotency key stands for a request with another body.

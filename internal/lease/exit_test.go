@@ -71,7 +71,7 @@ func TestWaiters_AreServedWhenAProxyMovesToAnotherExit(t *testing.T) {
 	f := newFixture(t)
 	key := f.put("a", exitAt("198.51.100.1"))
 	f.put("b", exitAt("198.51.100.1"))
-	wantErr(t, "ReportProxy", f.ledger.ReportProxy(key, Report{Result: ResultBanned, Target: "shop.example"}), nil)
+	wantErr(t, "ReportProxy", f.ledger.ReportProxy(context.Background(), key, Report{Result: ResultBanned, Target: "shop.example"}), nil)
 	granted := make(chan Lease, 1)
 	go func() {
 		req := ask("shop.example")
@@ -151,7 +151,7 @@ func TestCooldowns_AgreeWithAModel(t *testing.T) {
 			"report": func(t *rapid.T) {
 				p, target := some(), oneOf(targets...)
 				d := rapid.SampledFrom([]time.Duration{time.Minute, time.Hour, 2 * time.Hour}).Draw(t, "cooldown")
-				wantErr(t, "ReportProxy", f.ledger.ReportProxy(p.LeaseKey(), Report{Result: ResultBanned, Target: target, Cooldown: d}), nil)
+				wantErr(t, "ReportProxy", f.ledger.ReportProxy(context.Background(), p.LeaseKey(), Report{Result: ResultBanned, Target: target, Cooldown: d}), nil)
 				for _, id := range identities(p) {
 					if k, until := [2]string{id, target}, f.clock.Now().Add(min(d, time.Hour)); until.After(model[k]) {
 						model[k] = until
@@ -160,7 +160,7 @@ func TestCooldowns_AgreeWithAModel(t *testing.T) {
 			},
 			"clear": func(t *rapid.T) {
 				p, target := some(), oneOf(targets...)
-				wantErr(t, "ClearCooldowns", f.ledger.ClearCooldowns(p.LeaseKey(), target), nil)
+				wantErr(t, "ClearCooldowns", f.ledger.ClearCooldowns(context.Background(), p.LeaseKey(), target), nil)
 				model.clear(identities(p), target)
 			},
 			"wait": func(t *rapid.T) { f.clock.Step(time.Duration(rapid.IntRange(1, 40).Draw(t, "minutes")) * time.Minute) },

@@ -103,7 +103,7 @@ func (f *fixture) refused(tb failer, req Request) NoMatchError {
 
 func (f *fixture) report(tb failer, l Lease, target string) {
 	tb.Helper()
-	if err := f.ledger.Report(l.ID, Report{Principal: l.Principal, Result: ResultBanned, Target: target}); err != nil {
+	if err := f.ledger.Report(context.Background(), l.ID, Report{Principal: l.Principal, Result: ResultBanned, Target: target}); err != nil {
 		tb.Fatalf("Report: %v", err)
 	}
 }

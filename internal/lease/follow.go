@@ -123,7 +123,7 @@ func (l *Ledger) refresh(s *seat, now time.Time) {
 	}
 	was := s.hindrance
 	s.standing = s.cooled(s.account.standing(s.proxy.Cap), "", now)
-	if !s.offered {
+	if !s.offered || l.journal.withholds(s.proxy) {
 		s.hindrance, s.freeAt = hindranceUnoffered, time.Time{}
 	} else if until := l.hold.until; s.proxy.Cap > 0 && until.After(now) {
 		s.hindrance, s.freeAt = hindranceUnoffered, until

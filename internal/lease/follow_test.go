@@ -35,7 +35,7 @@ func TestLeasesEndWithTheirInstance(t *testing.T) {
 			tc.change(f)
 			_, err := f.ledger.Get(l.ID, l.Principal)
 			wantErr(t, tc.reason, err, ErrProxyGone)
-			_, err = f.ledger.Renew(l.ID, l.Principal, time.Minute)
+			_, err = f.ledger.Renew(context.Background(), l.ID, l.Principal, time.Minute)
 			wantErr(t, tc.reason, err, ErrProxyGone)
 			if got := f.ledger.LiveOn(key) + f.ledger.Live(); got != 0 {
 				t.Errorf("%s: %d live, want 0", tc.reason, got)
@@ -61,7 +61,7 @@ func TestWithdrawHoldsUntilTheKeyIsGone(t *testing.T) {
 		t.Errorf("Withdraw = %d, want 1", got)
 	}
 	f.refused(t, ask(""))
-	_, err := f.ledger.Renew(l.ID, l.Principal, time.Minute)
+	_, err := f.ledger.Renew(context.Background(), l.ID, l.Principal, time.Minute)
 	wantErr(t, "Renew", err, ErrDraining)
 	if _, err := f.ledger.Get(l.ID, l.Principal); err != nil {
 		t.Errorf("Get of a lease on a withdrawn proxy: %v", err)
@@ -92,10 +92,10 @@ func TestDrainingIsSeenFromTheFleetToo(t *testing.T) {
 	f.put("a")
 	l := f.acquire(t, ask(""))
 	f.put("a", draining)
-	_, err := f.ledger.Renew(l.ID, l.Principal, time.Minute)
+	_, err := f.ledger.Renew(context.Background(), l.ID, l.Principal, time.Minute)
 	wantErr(t, "Renew", err, ErrDraining)
 	f.put("a", cordoned)
-	if _, err := f.ledger.Renew(l.ID, l.Principal, time.Minute); err != nil {
+	if _, err := f.ledger.Renew(context.Background(), l.ID, l.Principal, time.Minute); err != nil {
 		t.Errorf("Renew on a cordoned proxy: %v; it is offered to nobody new, its holders stay", err)
 	}
 }

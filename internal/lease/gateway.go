@@ -2,6 +2,7 @@ package lease
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -37,13 +38,19 @@ type GatewayReport struct {
 }
 
 // ReportGateway applies r, and returns how long each lease in r.Extend now lasts; a lease that has ended is left out. A lease is
-// extended even while its proxy drains, so that downloads can finish. The only error is ErrMayNotGrant.
-func (l *Ledger) ReportGateway(r GatewayReport) (map[string]time.Duration, error) {
+// extended even while its proxy drains, so that downloads can finish. One that the store cannot record gets
+// 0, which leaves the gateway with what it had.
+//
+// Errors: ErrMayNotGrant, ctx's error.
+func (l *Ledger) ReportGateway(ctx context.Context, r GatewayReport) (map[string]time.Duration, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := l.begin()
 	if !l.o.MayGrant() {
 		return nil, ErrMayNotGrant
+	}
+	if r.Version > l.version {
+		r.Version = 0 // it is from the last leader
 	}
 	l.gateways[r.Gateway] = &gateway{seen: now, version: r.Version, open: r.Open, unleased: r.Unleased}
 	for _, name := range r.Used {
@@ -62,14 +69,33 @@ func (l *Ledger) ReportGateway(r GatewayReport) (map[string]time.Duration, error
 		}
 	}
 	extended := make(map[string]time.Duration, len(r.Extend))
+	var capped []string
 	for id, ttl := range r.Extend {
-		if held := l.leases[id]; held != nil && slices.Contains(held.gateways, r.Gateway) {
-			l.setTTL(held, ttl, now)
-			extended[id] = held.ttl
+		held := l.leases[id]
+		if held == nil || !slices.Contains(held.gateways, r.Gateway) {
+			continue
 		}
+		if s := held.account.seat(); s != nil && s.proxy.Cap > 0 {
+			if capped = append(capped, id); l.journal.withholds(s.proxy) {
+				extended[id] = 0
+				continue
+			}
+		}
+		l.setTTL(held, ttl, now)
+		extended[id] = held.ttl
 	}
 	l.serve(now)
-	return extended, nil
+	if len(extended) == 0 {
+		return extended, nil
+	}
+	err := l.commit(ctx, true)
+	if errors.Is(err, ErrStoreUnavailable) {
+		for _, id := range capped {
+			extended[id] = 0
+		}
+		return extended, nil
+	}
+	return extended, err
 }
 
 // AwaitGateways blocks until the connected gateways have applied all changes of cooldowns and sessions so far, for at most a second.
@@ -110,6 +136,7 @@ func (l *Ledger) releaseBy(r *record, gateway string, now time.Time) {
 	if i < 0 {
 		return
 	}
+	l.journal.lease(r)
 	if r.gateways = slices.Delete(r.gateways, i, i+1); len(r.gateways) == 0 && r.session == nil {
 		l.end(r, endReleased, now)
 	}
@@ -130,6 +157,7 @@ func (l *Ledger) retire(r *record, cut bool, now time.Time) {
 		return
 	}
 	r.retired, r.direct = true, false
+	l.journal.lease(r)
 	l.unbind(r, endReleased, now)
 }
 
@@ -140,6 +168,9 @@ func (l *Ledger) users(a *account, now time.Time) (n int) {
 		if e.item.direct {
 			n++
 		}
+	}
+	if !l.journal.loaded {
+		n++ // the store may have leases on it
 	}
 	if grace := l.o.GatewayGrace; grace > 0 && (l.leadingSince.IsZero() || now.Sub(l.leadingSince) < grace) {
 		n++

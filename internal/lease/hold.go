@@ -1,6 +1,7 @@
 package lease
 
 import (
+	"context"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
@@ -23,8 +24,8 @@ func (l *Ledger) Get(id, principal string) (Lease, error) {
 // it, so an expiry never passes Start + Options.MaxLifetime; the returned lease says what was given. A shorter ttl than
 // what was left shortens the lease.
 //
-// Errors: ErrUnknownLease, ErrExpired, ErrProxyGone, ErrDraining, ErrMayNotGrant, ErrTTL; the lease is then unchanged.
-func (l *Ledger) Renew(id, principal string, ttl time.Duration) (Lease, error) {
+// Errors: ErrUnknownLease, ErrExpired, ErrProxyGone, ErrDraining, ErrMayNotGrant, ErrTTL, ErrStoreUnavailable, ctx's error.
+func (l *Ledger) Renew(ctx context.Context, id, principal string, ttl time.Duration) (Lease, error) {
 	if ttl <= 0 {
 		return Lease{}, ErrTTL
 	}
@@ -41,8 +42,15 @@ func (l *Ledger) Renew(id, principal string, ttl time.Duration) (Lease, error) {
 	if r.account.withdrawn || p.Draining || p.Deleting {
 		return Lease{}, ErrDraining
 	}
+	if l.journal.withholds(p) {
+		return Lease{}, ErrStoreUnavailable
+	}
 	l.setTTL(r, ttl, now)
-	return r.lease(p), nil
+	renewed := r.lease(p)
+	if err := l.commit(ctx, p.Cap > 0); err != nil {
+		return Lease{}, err
+	}
+	return renewed, nil
 }
 
 // setTTL moves the expiry of r. It never shortens a lease that a gateway relies on. l.mu is held.
@@ -52,13 +60,14 @@ func (l *Ledger) setTTL(r *record, ttl time.Duration, now time.Time) {
 	}
 	r.ttl = min(ttl, r.start.Add(l.o.MaxLifetime).Sub(now))
 	r.expires = now.Add(r.ttl)
+	l.journal.lease(r)
 	l.live.moved(r)
 	r.account.held.moved(r)
 	l.refresh(r.account.seat(), now)
 }
 
 // Release ends the lease id of principal. Ending one that is unknown, another's or already over changes nothing and is
-// no error: the only error is ErrMayNotGrant.
+// no error: the only error is ErrMayNotGrant. It does not wait for the store, because a lost release only delays the reuse of a slot.
 func (l *Ledger) Release(id, principal string) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -107,6 +116,7 @@ func (l *Ledger) bury(r *record, how ending, at time.Time) {
 		delete(l.keys, r.key)
 	}
 	l.unbind(r, how, at)
+	l.journal.leaseEnded(r, how, at)
 	l.tally.end(how)
 	delete(l.leases, r.id)
 	l.ended.add(r, how, at.Add(l.o.CooldownWindow))

@@ -1,6 +1,7 @@
 package lease
 
 import (
+	"context"
 	"testing"
 	"time"
 )
@@ -19,7 +20,7 @@ func TestExpiryIsExact(t *testing.T) {
 	f.clock.SetTime(l.ExpiresAt)
 	_, err := f.ledger.Get(l.ID, l.Principal)
 	wantErr(t, "Get at expiry", err, ErrExpired)
-	_, err = f.ledger.Renew(l.ID, l.Principal, time.Minute)
+	_, err = f.ledger.Renew(context.Background(), l.ID, l.Principal, time.Minute)
 	wantErr(t, "Renew at expiry", err, ErrExpired)
 	if got := f.ledger.LiveOn(key) + f.ledger.Live(); got != 0 {
 		t.Errorf("at expiry: %d live, want 0", got)
@@ -37,17 +38,17 @@ func TestRenewNeverPassesTheLifetime(t *testing.T) {
 	f.put("a")
 	l := f.acquire(t, ask(""))
 	f.clock.Step(50 * time.Second)
-	renewed, err := f.ledger.Renew(l.ID, l.Principal, 10*time.Second)
+	renewed, err := f.ledger.Renew(context.Background(), l.ID, l.Principal, 10*time.Second)
 	if err != nil || !renewed.ExpiresAt.Equal(epoch.Add(60*time.Second)) {
 		t.Fatalf("Renew = %v, %v", renewed.ExpiresAt, err)
 	}
 	f.clock.Step(5 * time.Second)
-	renewed, err = f.ledger.Renew(l.ID, l.Principal, time.Hour)
+	renewed, err = f.ledger.Renew(context.Background(), l.ID, l.Principal, time.Hour)
 	if err != nil || !renewed.ExpiresAt.Equal(epoch.Add(100*time.Second)) || renewed.TTL != 45*time.Second {
 		t.Fatalf("Renew past the lifetime = %v (ttl %v), %v", renewed.ExpiresAt, renewed.TTL, err)
 	}
 	f.clock.Step(45 * time.Second)
-	_, err = f.ledger.Renew(l.ID, l.Principal, time.Hour)
+	_, err = f.ledger.Renew(context.Background(), l.ID, l.Principal, time.Hour)
 	wantErr(t, "Renew at the end of the lifetime", err, ErrExpired)
 }
 
@@ -60,7 +61,7 @@ func TestRenewMovesWhenTheProxyIsFree(t *testing.T) {
 	if got := f.refused(t, ask("")).FreeAt; !got.Equal(first.ExpiresAt) {
 		t.Errorf("free at %v, want %v", got, first.ExpiresAt)
 	}
-	if _, err := f.ledger.Renew(first.ID, first.Principal, time.Hour); err != nil {
+	if _, err := f.ledger.Renew(context.Background(), first.ID, first.Principal, time.Hour); err != nil {
 		t.Fatal(err)
 	}
 	if got := f.refused(t, ask("")).FreeAt; !got.Equal(second.ExpiresAt) {
@@ -74,9 +75,9 @@ func TestLeasesBelongToTheirPrincipal(t *testing.T) {
 	l := f.acquire(t, ask(""))
 	_, err := f.ledger.Get(l.ID, "other")
 	wantErr(t, "Get", err, ErrUnknownLease)
-	_, err = f.ledger.Renew(l.ID, "other", time.Minute)
+	_, err = f.ledger.Renew(context.Background(), l.ID, "other", time.Minute)
 	wantErr(t, "Renew", err, ErrUnknownLease)
-	wantErr(t, "Report", f.ledger.Report(l.ID, Report{Principal: "other", Result: ResultBanned}), ErrUnknownLease)
+	wantErr(t, "Report", f.ledger.Report(context.Background(), l.ID, Report{Principal: "other", Result: ResultBanned}), ErrUnknownLease)
 	wantErr(t, "Release", f.ledger.Release(l.ID, "other"), nil)
 	if got := f.ledger.LiveOn(key); got != 1 {
 		t.Errorf("%d live after another principal's release, want 1", got)
@@ -111,5 +112,5 @@ func TestReleasedLeaseIsUnknownButReportable(t *testing.T) {
 	f.report(t, l, "")
 	f.refused(t, ask("shop.example"))
 	f.clock.Step(1)
-	wantErr(t, "Report after the window", f.ledger.Report(l.ID, Report{Principal: l.Principal, Result: ResultOK}), ErrUnknownLease)
+	wantErr(t, "Report after the window", f.ledger.Report(context.Background(), l.ID, Report{Principal: l.Principal, Result: ResultOK}), ErrUnknownLease)
 }

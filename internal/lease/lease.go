@@ -108,6 +108,9 @@ type Lease struct {
 	ExpiresAt time.Time
 	// TTL is what the grant or the last renewal gave.
 	TTL time.Duration
+
+	// version is the change of the journal that the store must have before the lease is handed out.
+	version uint64
 }
 
 // ValidID reports whether id has the form of a lease's ID, which is base32.
@@ -118,10 +121,15 @@ func ValidID(id string) bool {
 // keyName is an idempotency key with whose it is.
 type keyName struct{ principal, key string }
 
+// sessionKeyPrefix keeps sessions apart from idempotency keys, which have no space.
+const sessionKeyPrefix = "session "
+
+func sessionName(principal, id string) keyName { return keyName{principal, sessionKeyPrefix + id} }
+
 // keyName is zero for a request without a key.
 func (r *Request) keyName() keyName {
 	if r.Session.ID != "" {
-		return keyName{r.Principal, "session " + r.Session.ID} // no idempotency key has a space
+		return sessionName(r.Principal, r.Session.ID)
 	}
 	if r.Key == "" {
 		return keyName{}
@@ -161,6 +169,9 @@ type record struct {
 	direct   bool
 	// retired says that the lease ends as soon as its gateways have released it.
 	retired bool
+	// sent says that the store may have the lease. version is its last change in the journal.
+	sent    bool
+	version uint64
 	// Positions in the queues that hold the record.
 	inLive, inAccount int
 }
@@ -174,7 +185,7 @@ func (r *record) lease(p *fleet.Proxy) Lease {
 	r.credentials = p.Credentials
 	lease := Lease{
 		ID: r.id, Key: r.account.key, Proxy: p, Live: r.account.held.Len(), Target: r.target, Principal: r.principal,
-		Start: r.start, ExpiresAt: r.expires, TTL: r.ttl,
+		Start: r.start, ExpiresAt: r.expires, TTL: r.ttl, version: r.version,
 	}
 	if r.session != nil {
 		lease.Session = r.session.id

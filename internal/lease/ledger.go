@@ -4,14 +4,18 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	mathrand "math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"github.com/go-logr/logr"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/clock"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease/picker"
+	"github.com/egress-proxies/egress-proxies-operator/internal/lease/store"
 )
 
 // Defaults of Options, and the bounds that keep the ledger's memory finite.
@@ -19,9 +23,9 @@ const (
 	DefaultCooldownWindow = 10 * time.Minute
 	DefaultMaxCooldown    = 24 * time.Hour
 	DefaultMaxLifetime    = 24 * time.Hour
-	DefaultMaxLive        = 1_000_000
+	DefaultMaxLive        = 50_000
 	DefaultMaxRemembered  = 1_000_000
-	DefaultMaxCooldowns   = 1_000_000
+	DefaultMaxCooldowns   = 50_000
 	DefaultMaxWaiting     = 10_000
 	// MaxTargets is for how many targets one proxy cools separately; past it, it cools for all.
 	MaxTargets = 1024
@@ -57,6 +61,15 @@ type Options struct {
 	// MayGrant says whether this process may commit anything for clients now; nil for always. It is called with the
 	// ledger's lock held and must neither block nor call the ledger.
 	MayGrant func() bool
+	// Store keeps leases, sessions and cooldowns across restarts. It can be nil. Start loads it once MayGrant is true, which must not be
+	// before Fleet is complete, and closes it. With a store, MayGrant is also called without the lock.
+	Store store.Store
+	// StoreSecret encrypts what depends on proxy credentials. It must be the same for every leader, and must not be in the store.
+	StoreSecret string
+	// StoreTimeout is how long a write may take before the store counts as unreachable.
+	StoreTimeout time.Duration
+	// Log gets the changes of the store's state.
+	Log logr.Logger
 	// OnCooldown is told of every report that has a proxy of the fleet rest. It may be called by several goroutines at a time,
 	// in any order, and must not block. Nil for nobody.
 	OnCooldown func(Cooldown)
@@ -76,12 +89,16 @@ type Cooldown struct {
 	Until time.Time
 }
 
-// Ledger knows who holds what. All methods are safe for concurrent use; they block only on the ledger's own lock and
-// on the fleet store's.
+// Ledger knows who holds what. All methods are safe for concurrent use; those without a context block only on the ledger's
+// own lock and on the fleet store's.
 type Ledger struct {
 	o     Options
-	epoch string
 	watch *fleet.Watcher
+	// leading is Options.MayGrant as it was given. The one in o also asks the journal.
+	leading    func() bool
+	epoch      atomic.Pointer[string]
+	ready      atomic.Bool
+	exitCipher exitCipher
 
 	mu sync.Mutex
 	// last is the latest time seen: time never runs backwards here.
@@ -97,6 +114,7 @@ type Ledger struct {
 	// targets indexes the accounts and exits that are in cooldown by target. Cooldowns for every target are not in it.
 	targets map[string]map[*cooldowns]struct{}
 	hold    hold
+	journal journal
 	queue   waiters
 	keys    map[keyName]*record
 	tally   tally
@@ -109,7 +127,8 @@ type Ledger struct {
 	// dormant are the sessions without a lease.
 	dormant queue[*session]
 
-	// version counts the changes that feeds are told of.
+	// version counts the changes that feeds are told of. It starts at a random multiple of 2^40, because the epoch does not tell
+	// a gateway's versions from those that it got from the last leader.
 	version uint64
 	// urgent is the version of the last change of a cooldown or session. reported is closed and replaced with each gateway's report.
 	urgent       uint64
@@ -134,6 +153,7 @@ func New(o Options) (*Ledger, error) {
 	defaulted(&o.MaxLive, DefaultMaxLive)
 	defaulted(&o.MaxRemembered, DefaultMaxRemembered)
 	defaulted(&o.MaxCooldowns, DefaultMaxCooldowns)
+	defaulted(&o.StoreTimeout, DefaultStoreTimeout)
 	defaulted(&o.MaxWaiting, DefaultMaxWaiting)
 	if o.CooldownWindow < 0 || o.MaxCooldown < 0 || o.MaxWaiting < 0 || o.StartupHold < 0 || o.MaxLifetime < 0 || o.MaxLive < 0 || o.MaxRemembered < 0 || o.MaxCooldowns < 0 {
 		return nil, fmt.Errorf("lease: bounds must not be negative (cooldown window %v, lifetime %v, leases %d)",
@@ -143,7 +163,7 @@ func New(o Options) (*Ledger, error) {
 		o.MayGrant = func() bool { return true }
 	}
 	l := &Ledger{
-		o: o, epoch: rand.Text(), watch: o.Fleet.Watch(),
+		o: o, leading: o.MayGrant, version: mathrand.Uint64N(1<<23) << 40, watch: o.Fleet.Watch(),
 		leases:   map[string]*record{},
 		accounts: map[fleet.LeaseKey]*account{},
 		seats:    map[types.NamespacedName]*seat{},
@@ -164,7 +184,18 @@ func New(o Options) (*Ledger, error) {
 	l.cooling.at, l.cooling.place = func(c *cooldown) time.Time { return c.until }, func(c *cooldown) *int { return &c.place }
 	l.strays.at, l.strays.place = func(a *account) time.Time { return a.strayUntil }, func(a *account) *int { return &a.inStrays }
 	l.dormant.at, l.dormant.place = func(s *session) time.Time { return s.forget }, func(s *session) *int { return &s.place }
-	return l, nil
+	epoch := rand.Text()
+	l.epoch.Store(&epoch)
+	l.ready.Store(o.Store == nil)
+	if o.Store == nil {
+		l.journal.loaded = true
+		return l, nil
+	}
+	l.journal = journal{on: true, state: storeLoading, dirty: noChanges(), progress: make(chan struct{}), wake: make(chan struct{}, 1)}
+	l.o.MayGrant = func() bool { return l.journal.serving() && l.leading() }
+	var err error
+	l.exitCipher, err = newExitCipher(o.StoreSecret)
+	return l, err
 }
 
 func defaulted[T comparable](field *T, value T) {
@@ -174,8 +205,12 @@ func defaulted[T comparable](field *T, value T) {
 	}
 }
 
-// Epoch is random and differs between any two ledgers. A client that sees it change knows that its leases are gone.
-func (l *Ledger) Epoch() string { return l.epoch }
+// Epoch is random, and stays the same for as long as a store passes the leases from one ledger to the next. A client that sees it change
+// knows that its leases are gone.
+func (l *Ledger) Epoch() string { return *l.epoch.Load() }
+
+// Ready reports whether the ledger has no store, or has loaded it or failed to, and still may write to it. It does not block.
+func (l *Ledger) Ready() bool { return l.ready.Load() }
 
 // Live returns how many leases are live.
 func (l *Ledger) Live() int {

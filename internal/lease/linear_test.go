@@ -337,13 +337,13 @@ func (f *fixture) apply(in specInput) (out specOutput) {
 		}
 	case "renew":
 		var l Lease
-		if l, err = f.ledger.Renew(in.id, "crawler", ttl); err == nil {
+		if l, err = f.ledger.Renew(context.Background(), in.id, "crawler", ttl); err == nil {
 			out.expires = seconds(l.ExpiresAt)
 		}
 	case "release":
 		err = f.ledger.Release(in.id, "crawler")
 	case "report":
-		err = f.ledger.Report(in.id, Report{Principal: "crawler", Result: ResultBanned})
+		err = f.ledger.Report(context.Background(), in.id, Report{Principal: "crawler", Result: ResultBanned})
 	}
 	switch refused := (*NoMatchError)(nil); {
 	case errors.As(err, &refused):

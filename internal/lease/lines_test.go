@@ -142,11 +142,11 @@ func TestNobodyWaitsForAProxyThatIsFree(t *testing.T) {
 					t.Skip()
 				}
 				l := rapid.SampledFrom(c.held).Draw(t, "lease")
-				_ = c.ledger.Report(l.ID, Report{Principal: l.Principal, Result: ResultBanned, Target: target.Draw(t, "target")})
+				_ = c.ledger.Report(context.Background(), l.ID, Report{Principal: l.Principal, Result: ResultBanned, Target: target.Draw(t, "target")})
 			},
 			"clear": func(t *rapid.T) {
 				if p := c.fleet.Get(name(proxies.Draw(t, "proxy"))); p != nil {
-					_ = c.ledger.ClearCooldowns(p.LeaseKey(), target.Draw(t, "target"))
+					_ = c.ledger.ClearCooldowns(context.Background(), p.LeaseKey(), target.Draw(t, "target"))
 				}
 			},
 			"withdraw": func(t *rapid.T) {

@@ -89,7 +89,7 @@ func TestGrantsKeepCapsAndCooldowns(t *testing.T) {
 					t.Skip()
 				}
 				ttl := time.Duration(rapid.IntRange(1, 90_000).Draw(t, "ttl")) * time.Second
-				if renewed, err := f.ledger.Renew(l.ID, l.Principal, ttl); err == nil {
+				if renewed, err := f.ledger.Renew(context.Background(), l.ID, l.Principal, ttl); err == nil {
 					if !o.now.Before(l.ExpiresAt) || renewed.ExpiresAt.After(l.Start.Add(DefaultMaxLifetime)) {
 						t.Fatalf("renewed %+v to %v at %v", l, renewed.ExpiresAt, o.now)
 					}
@@ -109,7 +109,7 @@ func TestGrantsKeepCapsAndCooldowns(t *testing.T) {
 					t.Skip()
 				}
 				to := target.Draw(t, "target")
-				if f.ledger.Report(l.ID, Report{Principal: l.Principal, Result: ResultBanned, Target: to}) == nil {
+				if f.ledger.Report(context.Background(), l.ID, Report{Principal: l.Principal, Result: ResultBanned, Target: to}) == nil {
 					if to == "" {
 						to = l.Target
 					}

@@ -133,12 +133,12 @@ func TestRankingsPickWhatALookAtEveryProxyWould(t *testing.T) {
 			},
 			"renew": func(t *rapid.T) {
 				if l, ok := aLease(t); ok {
-					_, _ = f.ledger.Renew(l.ID, l.Principal, time.Duration(rapid.IntRange(1, 90).Draw(t, "ttl"))*time.Second)
+					_, _ = f.ledger.Renew(context.Background(), l.ID, l.Principal, time.Duration(rapid.IntRange(1, 90).Draw(t, "ttl"))*time.Second)
 				}
 			},
 			"ban": func(t *rapid.T) {
 				if l, ok := aLease(t); ok {
-					_ = f.ledger.Report(l.ID, Report{Principal: l.Principal, Result: ResultBanned, Target: targets.Draw(t, "target")})
+					_ = f.ledger.Report(context.Background(), l.ID, Report{Principal: l.Principal, Result: ResultBanned, Target: targets.Draw(t, "target")})
 				}
 			},
 			"ban all": func(t *rapid.T) { // so many that the target gets a ranking of its own
@@ -153,7 +153,7 @@ func TestRankingsPickWhatALookAtEveryProxyWould(t *testing.T) {
 			},
 			"clear": func(t *rapid.T) {
 				if p := f.fleet.Get(name(anyName.Draw(t, "name"))); p != nil {
-					wantErr(t, "ClearCooldowns", f.ledger.ClearCooldowns(p.LeaseKey(), targets.Draw(t, "target")), nil)
+					wantErr(t, "ClearCooldowns", f.ledger.ClearCooldowns(context.Background(), p.LeaseKey(), targets.Draw(t, "target")), nil)
 				}
 			},
 			"withdraw": func(t *rapid.T) {

@@ -2,6 +2,7 @@ package lease
 
 import (
 	"cmp"
+	"context"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
@@ -21,9 +22,9 @@ type Report struct {
 // its exits, and only to the exits if the instance has left the fleet. A proxy or exit that already has MaxTargets cooldowns gets
 // one for every target. A report never shortens a cooldown.
 //
-// Errors: ErrUnknownLease, ErrResult, ErrMayNotGrant.
-func (l *Ledger) Report(id string, r Report) error {
-	return l.report(r, id, func(now time.Time) (*account, string, error) { return l.reportable(id, r.Principal, now) })
+// Errors: ErrUnknownLease, ErrResult, ErrMayNotGrant, ctx's error.
+func (l *Ledger) Report(ctx context.Context, id string, r Report) error {
+	return l.report(ctx, r, id, func(now time.Time) (*account, string, error) { return l.reportable(id, r.Principal, now) })
 }
 
 // reportable returns the account and target of a live or remembered lease. l.mu is held.
@@ -39,9 +40,9 @@ func (l *Ledger) reportable(id, principal string, now time.Time) (*account, stri
 
 // ReportProxy is Report for a client without a lease.
 //
-// Errors: ErrProxyGone, ErrResult, ErrMayNotGrant.
-func (l *Ledger) ReportProxy(key fleet.LeaseKey, r Report) error {
-	return l.report(r, "", func(time.Time) (*account, string, error) {
+// Errors: ErrProxyGone, ErrResult, ErrMayNotGrant, ctx's error.
+func (l *Ledger) ReportProxy(ctx context.Context, key fleet.LeaseKey, r Report) error {
+	return l.report(ctx, r, "", func(time.Time) (*account, string, error) {
 		if l.known[key] == nil {
 			return nil, "", ErrProxyGone
 		}
@@ -52,7 +53,7 @@ func (l *Ledger) ReportProxy(key fleet.LeaseKey, r Report) error {
 // subject finds the account that a report is about and its default target. l.mu is held.
 type subject func(now time.Time) (_ *account, target string, _ error)
 
-func (l *Ledger) report(r Report, lease string, about subject) error {
+func (l *Ledger) report(ctx context.Context, r Report, lease string, about subject) error {
 	if !r.Result.Valid() {
 		return ErrResult
 	}
@@ -60,7 +61,12 @@ func (l *Ledger) report(r Report, lease string, about subject) error {
 	if started != nil && l.o.OnCooldown != nil {
 		l.o.OnCooldown(*started)
 	}
-	return err
+	if err != nil || l.o.Store == nil || r.Result == ResultOK {
+		return err
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.commit(ctx, false)
 }
 
 // record applies a valid report. It returns the cooldown if one was started for a proxy of the fleet.
@@ -97,14 +103,16 @@ func (l *Ledger) record(r Report, lease string, about subject) (*Cooldown, error
 	}
 	if r.Result == ResultBanned {
 		a.noteBan(ban{lease, target, now}, now.Add(-l.o.CooldownWindow))
+		l.journal.bans(a)
 	}
 	return &Cooldown{Proxy: s.proxy.Key, Principal: r.Principal, Result: r.Result, Target: target, Until: until}, nil
 }
 
 // ClearCooldowns ends the cooldowns of key and of its exits for target, or all of them if target is empty. Naming a target does
-// not end a cooldown for every target. Other proxies keep the cooldowns that were reported on them. The only error is
-// ErrMayNotGrant.
-func (l *Ledger) ClearCooldowns(key fleet.LeaseKey, target string) error {
+// not end a cooldown for every target. Other proxies keep the cooldowns that were reported on them.
+//
+// Errors: ErrMayNotGrant, ctx's error.
+func (l *Ledger) ClearCooldowns(ctx context.Context, key fleet.LeaseKey, target string) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := l.begin()
@@ -117,8 +125,9 @@ func (l *Ledger) ClearCooldowns(key fleet.LeaseKey, target string) error {
 		}
 		if s.account != nil {
 			s.account.forgetBans(target)
+			l.journal.bans(s.account)
 		}
 	}
 	l.serve(now)
-	return nil
+	return l.commit(ctx, false)
 }

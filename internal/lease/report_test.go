@@ -1,6 +1,7 @@
 package lease
 
 import (
+	"context"
 	"slices"
 	"strconv"
 	"testing"
@@ -24,7 +25,7 @@ func TestReportTargetFallsBack(t *testing.T) {
 			f := newFixture(t)
 			f.put("a")
 			l := f.acquire(t, ask(tc.leased))
-			if err := f.ledger.Report(l.ID, Report{Principal: l.Principal, Result: tc.result, Target: tc.reported}); err != nil {
+			if err := f.ledger.Report(context.Background(), l.ID, Report{Principal: l.Principal, Result: tc.result, Target: tc.reported}); err != nil {
 				t.Fatal(err)
 			}
 			for _, target := range tc.refused {
@@ -39,7 +40,7 @@ func TestReportTargetFallsBack(t *testing.T) {
 		})
 	}
 	f := newFixture(t)
-	wantErr(t, "an unknown result", f.ledger.Report("x", Report{Principal: "crawler", Result: "meh"}), ErrResult)
+	wantErr(t, "an unknown result", f.ledger.Report(context.Background(), "x", Report{Principal: "crawler", Result: "meh"}), ErrResult)
 }
 
 func TestCooldownOnlyLengthens(t *testing.T) {
@@ -70,9 +71,9 @@ func TestTooManyTargetsCoolForEveryTarget(t *testing.T) {
 	f.report(t, l, "one-more.example")
 	f.refused(t, ask("other.example"))
 	f.refused(t, ask("t1.example"))
-	wantErr(t, "ClearCooldowns", f.ledger.ClearCooldowns(key, "one-more.example"), nil)
+	wantErr(t, "ClearCooldowns", f.ledger.ClearCooldowns(context.Background(), key, "one-more.example"), nil)
 	f.refused(t, ask("one-more.example"))
-	wantErr(t, "ClearCooldowns", f.ledger.ClearCooldowns(key, ""), nil)
+	wantErr(t, "ClearCooldowns", f.ledger.ClearCooldowns(context.Background(), key, ""), nil)
 	f.acquire(t, ask("t1.example"))
 	if got := f.ledger.cooling.Len(); got != 0 {
 		t.Errorf("%d cooldowns left, want 0", got)
@@ -85,7 +86,7 @@ func TestClearCooldownOfOneTarget(t *testing.T) {
 	l := f.acquire(t, ask(""))
 	f.report(t, l, "a.example")
 	f.report(t, l, "b.example")
-	wantErr(t, "ClearCooldowns", f.ledger.ClearCooldowns(key, "a.example"), nil)
+	wantErr(t, "ClearCooldowns", f.ledger.ClearCooldowns(context.Background(), key, "a.example"), nil)
 	f.acquire(t, ask("a.example"))
 	f.refused(t, ask("b.example"))
 }
@@ -122,7 +123,7 @@ func TestWhoRestsIsTold(t *testing.T) {
 	l := f.acquire(t, ask("a.example"))
 	report := func(result Result, target string) {
 		t.Helper()
-		if err := f.ledger.Report(l.ID, Report{Principal: l.Principal, Result: result, Target: target}); err != nil {
+		if err := f.ledger.Report(context.Background(), l.ID, Report{Principal: l.Principal, Result: result, Target: target}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -130,7 +131,7 @@ func TestWhoRestsIsTold(t *testing.T) {
 	report(ResultBanned, "")
 	f.clock.Step(time.Second)
 	report(ResultRateLimited, "b.example")
-	wantErr(t, "an unknown lease", f.ledger.Report("x", Report{Principal: l.Principal, Result: ResultBanned}), ErrUnknownLease)
+	wantErr(t, "an unknown lease", f.ledger.Report(context.Background(), "x", Report{Principal: l.Principal, Result: ResultBanned}), ErrUnknownLease)
 	want := []Cooldown{
 		{name("a"), l.Principal, ResultBanned, "a.example", epoch.Add(DefaultCooldownWindow)},
 		{name("a"), l.Principal, ResultRateLimited, "b.example", epoch.Add(DefaultCooldownWindow + time.Second)},

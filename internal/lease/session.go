@@ -2,6 +2,7 @@ package lease
 
 import (
 	"cmp"
+	"context"
 	"slices"
 	"time"
 
@@ -74,6 +75,9 @@ func (l *Ledger) resume(req Request, now time.Time) (_ Lease, ok bool, err error
 		return Lease{}, true, ErrSessionMismatch
 	}
 	if r, p, err := l.find(s.lastID, req.Principal, now); err == nil && r == s.lease && p.Serving() && req.matches(p) && l.usable(r, req, now) {
+		if l.journal.withholds(p) {
+			return Lease{}, true, ErrStoreUnavailable
+		}
 		r.heldBy(req.Gateway)
 		l.setTTL(r, req.TTL, now)
 		return r.lease(p), true, nil
@@ -134,10 +138,13 @@ func (l *Ledger) bind(r *record, req Request, now time.Time) {
 		l.retire(s.lease, false, now)
 	} else if s != nil {
 		l.dormant.remove(s)
+		l.journal.session(name)
 	}
-	r.session = &session{
-		name: name, id: name.key[len(name.key)-len(req.Session.ID):], selector: req.Session.Selector, target: r.target, lease: r, lastID: r.id,
-	}
+	l.attachSession(r, name, req.Session.Selector)
+}
+
+func (l *Ledger) attachSession(r *record, name keyName, selector [16]byte) {
+	r.session = &session{name: name, id: name.key[len(sessionKeyPrefix):], selector: selector, target: r.target, lease: r, lastID: r.id}
 	l.sessions[name] = r.session
 }
 
@@ -157,6 +164,11 @@ func (l *Ledger) unbind(r *record, how ending, at time.Time) {
 		s.left = r.proxy
 	case endNone, endExpired:
 	}
+	l.journal.session(s.name)
+	l.keepDormant(s)
+}
+
+func (l *Ledger) keepDormant(s *session) {
 	if l.dormant.push(s); l.dormant.Len() > maxDormant {
 		oldest, _ := l.dormant.first()
 		l.dormant.remove(oldest)
@@ -171,7 +183,7 @@ func (l *Ledger) forgetSessions(now time.Time) {
 }
 
 func (l *Ledger) sessionNamed(principal, id string) *session {
-	return l.sessions[(&Request{Principal: principal, Session: Session{ID: id}}).keyName()]
+	return l.sessions[sessionName(principal, id)]
 }
 
 // SessionLease returns the ID of the current or last lease of a session, for Get and Report. It returns "" for an unknown session.
@@ -186,8 +198,8 @@ func (l *Ledger) SessionLease(principal, id string) string {
 }
 
 // EndSession ends a session, and has gateways close its connections. Its next use gets another proxy if one is free. Ending an
-// unknown session changes nothing. The only error is ErrMayNotGrant.
-func (l *Ledger) EndSession(principal, id string) error {
+// unknown session changes nothing. Errors: ErrMayNotGrant, ctx's error.
+func (l *Ledger) EndSession(ctx context.Context, principal, id string) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := l.begin()
@@ -199,6 +211,7 @@ func (l *Ledger) EndSession(principal, id string) error {
 		l.serve(now)
 	} else if s != nil {
 		s.lostUntil = time.Time{}
+		l.journal.session(s.name)
 	}
-	return nil
+	return l.commit(ctx, false)
 }

@@ -9,6 +9,8 @@ type Stats struct {
 	Ended                    Ended
 	// Reports by result, as far as they were about a lease that is known.
 	Reports map[Result]uint64
+	// Store is nil without a store.
+	Store *StoreStats
 }
 
 // Standings counts the proxies of the fleet by what keeps them from being leased, regardless of any target.
@@ -57,6 +59,10 @@ func (l *Ledger) Stats() Stats {
 	s := Stats{Live: l.live.Len(), Waiting: l.queue.count, Ended: l.tally.ended, Reports: map[Result]uint64{}}
 	for _, r := range []Result{ResultOK, ResultRateLimited, ResultBanned} {
 		s.Reports[r] = l.tally.reports[r]
+	}
+	if j := &l.journal; l.o.Store != nil {
+		stats := j.stats
+		stats.Up, stats.Pending, s.Store = j.state == storeUp, j.dirty.len(), &stats
 	}
 	for _, seat := range l.seats {
 		s.Cooldowns += seat.countCooldowns()

@@ -44,11 +44,11 @@ func TestStats(t *testing.T) {
 	f.report(t, on("tired"), "")
 	f.report(t, on("free"), "shop.example")
 	for _, r := range []Result{ResultOK, ResultRateLimited} {
-		if err := f.ledger.Report(on("tired").ID, Report{Principal: "crawler", Result: r}); err != nil {
+		if err := f.ledger.Report(context.Background(), on("tired").ID, Report{Principal: "crawler", Result: r}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := f.ledger.Report("unknown", Report{Principal: "crawler", Result: ResultBanned}); err == nil {
+	if err := f.ledger.Report(context.Background(), "unknown", Report{Principal: "crawler", Result: ResultBanned}); err == nil {
 		t.Error("a report on an unknown lease is taken")
 	}
 	want("three leases, two cooldowns", Stats{

@@ -3,6 +3,8 @@ package lease
 import (
 	"context"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 )
 
 const sweepInterval = time.Second
@@ -10,7 +12,18 @@ const sweepInterval = time.Second
 // Start lets time pass for those who wait: it ends what is over at the instant it is over while anybody waits, otherwise
 // once a second, so that an unused ledger gives its memory back. Every other call brings the ledger up to date by itself.
 // It blocks until ctx ends, then refuses those who wait with ErrMayNotGrant and returns nil.
+//
+// It also loads and writes the store. It fails if the store has an unknown format or another operator has taken it over.
 func (l *Ledger) Start(ctx context.Context) error {
+	g, ctx := errgroup.WithContext(ctx)
+	if l.o.Store != nil {
+		g.Go(func() error { return l.keepStore(ctx) })
+	}
+	l.keepTime(ctx)
+	return g.Wait()
+}
+
+func (l *Ledger) keepTime(ctx context.Context) {
 	timer := l.o.Clock.NewTimer(sweepInterval)
 	defer timer.Stop()
 	// A watcher of its own: what the other one has to tell is for the operations, at the very moment they begin.
@@ -22,7 +35,7 @@ func (l *Ledger) Start(ctx context.Context) error {
 			l.mu.Lock()
 			defer l.mu.Unlock()
 			l.dismiss(ErrMayNotGrant)
-			return nil
+			return
 		case <-timer.C():
 		case <-l.queue.wake:
 		case <-bell.Ready():

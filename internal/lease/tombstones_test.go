@@ -1,6 +1,7 @@
 package lease
 
 import (
+	"context"
 	"errors"
 	"runtime"
 	"strings"
@@ -31,10 +32,10 @@ func TestEachEndedLeaseIsForgottenAtItsOwnTime(t *testing.T) {
 	}
 	for i, id := range ids {
 		age := time.Duration(len(ids)-1-i) * step
-		if err := f.ledger.Report(id, Report{Principal: "me", Result: ResultOK}); (err == nil) != (age < window) {
+		if err := f.ledger.Report(context.Background(), id, Report{Principal: "me", Result: ResultOK}); (err == nil) != (age < window) {
 			t.Fatalf("a report %s after the end: %v", age, err)
 		}
-		if err := f.ledger.Report(id, Report{Principal: "another", Result: ResultOK}); !errors.Is(err, ErrUnknownLease) {
+		if err := f.ledger.Report(context.Background(), id, Report{Principal: "another", Result: ResultOK}); !errors.Is(err, ErrUnknownLease) {
 			t.Fatalf("another's report: %v", err)
 		}
 	}
@@ -49,7 +50,7 @@ func TestBeyondTheBoundTheOldestEndedLeasesAreForgotten(t *testing.T) {
 		ids = append(ids, leaseAndRelease(t, f.ledger))
 	}
 	for i, id := range ids {
-		err := f.ledger.Report(id, Report{Principal: "me", Result: ResultOK})
+		err := f.ledger.Report(context.Background(), id, Report{Principal: "me", Result: ResultOK})
 		if later := len(ids) - 1 - i; later >= most && err == nil || later < most*9/10 && err != nil {
 			t.Fatalf("a report after %d later leases: %v", later, err)
 		}

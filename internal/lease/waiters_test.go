@@ -142,7 +142,7 @@ func TestWaitersAreServedAtTheVeryInstant(t *testing.T) {
 			l := w.acquire(w.t, ask("shop.example"))
 			w.report(w.t, l, "")
 			w.release(l)
-			time.AfterFunc(300*time.Millisecond, func() { _ = w.ledger.ClearCooldowns(l.Key, "shop.example") })
+			time.AfterFunc(300*time.Millisecond, func() { _ = w.ledger.ClearCooldowns(context.Background(), l.Key, "shop.example") })
 		}, 300 * time.Millisecond},
 		"another proxy comes": {func(w *waitRoom) {
 			w.acquire(w.t, ask(""))

@@ -101,8 +101,18 @@ func NewCore(o *Options, env Environment) (c *Core, err error) {
 	}
 	c = &Core{Triggers: proxy.NewTriggers(), Usage: usage.New(env.Clock), store: env.Store, workers: o.workers}
 	c.Releaser = proxy.NewReleaser(proxy.ReleaserOptions{Store: env.Store, Clock: env.Clock, Wake: c.Triggers.Wake, Random: env.Random})
+	newStore, err := o.leaseStore.build()
+	if err != nil {
+		return nil, err
+	}
+	mayGrant := env.Leading
+	if o.leaseStore.url != memoryStore {
+		// The store is loaded after the fleet, and the engine starts after the fleet too.
+		mayGrant = func() bool { return (env.Leading == nil || env.Leading()) && c.Engine.Synced() }
+	}
 	c.Ledger, err = lease.New(lease.Options{
-		Fleet: env.Store, Clock: env.Clock, CooldownWindow: o.cooldownWindow, MaxLifetime: o.maxLeaseLife, MayGrant: env.Leading,
+		Store: newStore(env.Owner.Installation), StoreSecret: env.Owner.Cluster, Log: env.Log.WithName("lease"), MaxLive: o.maxLeases, MaxCooldowns: o.maxCooldowns,
+		Fleet: env.Store, Clock: env.Clock, CooldownWindow: o.cooldownWindow, MaxLifetime: o.maxLeaseLife, MayGrant: mayGrant,
 		MaxCooldown: o.maxCooldown, StartupHold: o.startupHold, GatewayGrace: o.gatewayGrace(), OnCooldown: c.onCooldown(env.Log), OnDemand: c.Pools.Wake,
 		// Each waiting request holds a connection, and the other requests need some too.
 		MaxWaiting: max(1, o.maxConnections/2),

@@ -6,6 +6,8 @@ import (
 	"io"
 	"strings"
 	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
 )
 
 const about = `The operator creates the egress proxies that Proxy objects describe, probes them, replaces the ones that fail, and leases
@@ -77,10 +79,19 @@ func (o *Options) groups() (groups []flagGroup) {
 	f.DurationVar(&o.maxLeaseTTL, "max-lease-ttl", time.Hour, "Maximum duration that a lease request can set (1s to 24h).")
 	f.DurationVar(&o.maxLeaseLife, "max-lease-lifetime", 24*time.Hour, "Maximum lifetime of a lease, including renewals (--max-lease-ttl to 720h).")
 	f.DurationVar(&o.startupHold, "lease-startup-hold", 0, "How long a new leader grants no leases on capped proxies, because clients may still hold leases from its predecessor (0s to 24h). "+
-		"With at least --max-lease-ttl, a restart or failover never exceeds a cap.")
+		"With at least --max-lease-ttl, a restart or failover never exceeds a cap. With a lease store, it applies only if the store is empty or cannot be loaded.")
 	f.DurationVar(&o.cooldownWindow, "cooldown-window", 10*time.Minute, "How long a proxy stays in cooldown for a target after a banned or rate_limited report (1s to 24h).")
 	f.DurationVar(&o.maxCooldown, "max-cooldown", 24*time.Hour, "Longest cooldown that a report can ask for with cooldownSeconds; longer ones are shortened to it (1s to 720h).")
 	f.StringVar(&o.leasePrefer, "lease-prefer", "latency", "The `order` among equally loaded proxies: latency picks the fastest, and rotation takes turns.")
+	f.IntVar(&o.maxLeases, "max-leases", lease.DefaultMaxLive, "Maximum number of active leases and sessions; further requests get 503 (1 to 10000000).")
+	f.IntVar(&o.maxCooldowns, "max-cooldowns", lease.DefaultMaxCooldowns, "Maximum number of cooldowns for single targets; a further one applies to all targets. "+
+		"A report makes one for the proxy and one for each known exit (1 to 10000000).")
+
+	f = group("Lease store")
+	f.StringVar(&o.leaseStore.url, "lease-store", memoryStore, "Where leases, sessions and cooldowns are kept, as a `URL`: memory (lost at a restart), file:///path (one replica), "+
+		"or valkey://[user@]host[:port][/database] (valkeys:// for TLS). With ?sentinel=NAME, the hosts are a comma-separated list of Sentinels.")
+	f.StringVar(&o.leaseStore.passwordFile, "lease-store-password-file", "", "The `file` with the Valkey password, read for each new connection. LEASE_STORE_PASSWORD is the alternative.")
+	f.StringVar(&o.leaseStore.caFile, "lease-store-ca-file", "", "The `file` with the PEM certificates that verify a valkeys:// server. The default is the system's roots.")
 
 	f = group("Provisioning")
 	f.IntVar(&o.workers, "max-concurrent-reconciles", 10, "Number of Proxies that are reconciled in parallel (1 to 1000).")

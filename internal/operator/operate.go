@@ -195,7 +195,8 @@ func (a *app) addCore(ctx context.Context, m *metrics.Metrics) (synced <-chan st
 	}
 	pools := &pool.Reconciler{
 		Settings: pool.Settings{ProvisioningTimeout: a.o.provisioningTimeout, CooldownWindow: a.o.cooldownWindow},
-		Ledger:   a.core.Ledger, Events: a.events, Metrics: m, Clock: a.clock, Leading: a.leading,
+		Ledger:   a.core.Ledger, Events: a.events, Metrics: m, Clock: a.clock,
+		Leading: func() bool { return a.leading() && a.core.Ledger.Ready() },
 	}
 	return synced, pools.SetupWithManager(ctx, a.mgr, pool.Watch{Namespace: a.o.namespace, Waker: &a.core.Pools, Synced: synced})
 }
@@ -221,7 +222,7 @@ func (a *app) serveAPI(m *metrics.Metrics) error {
 		TLS:         https,
 		BindAddress: o.discoveryAddress, Token: o.discoveryToken, Tokens: principals.tokens(), RequireAuth: o.requireAuth, Fleet: a.store, Ledger: a.core.Ledger,
 		// Until the engine has synced, every proxy would seem absent or unhealthy, and clients take that response as final.
-		Leading: func() bool { return a.leading() && a.core.Engine.Synced() },
+		Leading: func() bool { return a.leading() && a.core.Engine.Synced() && a.core.Ledger.Ready() },
 		Metrics: m, Log: a.mgr.GetLogger().WithName("discovery"), Clock: a.clock,
 		TTL: o.defaultLeaseTTL, MaxTTL: o.maxLeaseTTL, Prefer: lease.Prefer(o.leasePrefer), MaxConnections: o.maxConnections,
 	})

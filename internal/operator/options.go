@@ -81,6 +81,9 @@ type Options struct {
 	cooldownWindow   time.Duration
 	maxCooldown      time.Duration
 	leasePrefer      string
+	leaseStore       leaseStoreOptions
+	maxLeases        int
+	maxCooldowns     int
 
 	logLevel  int
 	logFormat string
@@ -117,6 +120,7 @@ func parse(args []string, env func(string) (string, bool), out io.Writer) (*Opti
 	}
 	o.discoveryToken, _ = env("DISCOVERY_TOKEN")
 	o.gatewayToken, _ = env("GATEWAY_TOKEN")
+	o.leaseStore.password, _ = env("LEASE_STORE_PASSWORD")
 	return o, o.validate()
 }
 
@@ -238,6 +242,11 @@ func (o *Options) validate() error {
 		(err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Port() == "" || o.gatewayURL != u.Scheme+"://"+u.Host) {
 		errs = append(errs, errors.New("--gateway-url must be http://host:port or https://host:port, without credentials or a path"))
 	}
+	if _, err := o.leaseStore.build(); err != nil {
+		errs = append(errs, err)
+	}
+	number("max-leases", o.maxLeases, 1, 10_000_000)
+	number("max-cooldowns", o.maxCooldowns, 1, 10_000_000)
 	oneOf("lease-prefer", o.leasePrefer, "latency", "rotation")
 	number("log-level", o.logLevel, 0, 5)
 	oneOf("log-format", o.logFormat, "json", "console")

@@ -116,7 +116,7 @@ func (s *Server) answerAcquire(x *exchange, granted lease.Lease, err error) {
 		x.fail(&apiError{http.StatusServiceUnavailable, "overloaded", "the request was canceled while it was waiting for a free proxy"})
 	default:
 		s.acquired(x, outcomeOf(err))
-		if errors.Is(err, lease.ErrOverloaded) {
+		if outcomeOf(err) == OutcomeOverloaded {
 			x.Header().Set("Retry-After", retryAfter(maxRetryAfter))
 		}
 		x.fail(ofLedger(err))
@@ -125,7 +125,7 @@ func (s *Server) answerAcquire(x *exchange, granted lease.Lease, err error) {
 
 func outcomeOf(err error) string {
 	switch {
-	case errors.Is(err, lease.ErrOverloaded):
+	case errors.Is(err, lease.ErrOverloaded), errors.Is(err, lease.ErrStoreUnavailable):
 		return OutcomeOverloaded
 	case errors.Is(err, lease.ErrMayNotGrant):
 		return OutcomeNotLeader

@@ -85,7 +85,7 @@ func (s *Server) clearCooldowns(x *exchange, r *http.Request) {
 		x.fail(failure)
 		return
 	}
-	s.applied(x, r, s.o.Ledger.ClearCooldowns(p.LeaseKey(), host))
+	s.applied(x, r, s.o.Ledger.ClearCooldowns(r.Context(), p.LeaseKey(), host))
 }
 
 // named returns the proxy that the value of field names as namespace/name, if the principal may see it.

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -62,6 +63,10 @@ func ofLedger(err error) *apiError {
 		return &apiError{http.StatusUnprocessableEntity, "idempotency_mismatch", "this Idempotency-Key was already used with a different request body; use a new key"}
 	case errors.Is(err, lease.ErrSessionMismatch):
 		return &apiError{http.StatusUnprocessableEntity, "session_mismatch", "this session was started with a different selector or namespace; use another session ID"}
+	case errors.Is(err, lease.ErrStoreUnavailable): // released clients retry only the codes that they know
+		return &apiError{http.StatusServiceUnavailable, "overloaded", "the lease store is unavailable, so proxies with a lease limit cannot be leased or renewed; retry later"}
+	case errors.Is(err, context.Canceled):
+		return &apiError{http.StatusServiceUnavailable, "overloaded", "the request was canceled before the lease store had recorded it"}
 	case errors.Is(err, lease.ErrMayNotGrant):
 		return notLeader()
 	}

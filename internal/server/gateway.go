@@ -145,6 +145,9 @@ func (s *Server) answerGateway(x *exchange, granted lease.Lease, err error) {
 	case errors.Is(err, lease.ErrOverloaded):
 		out.Refusal = gatewayapi.Overloaded
 	default:
+		if errors.Is(err, lease.ErrStoreUnavailable) { // it is no refusal, so that the gateway keeps trying for as long as the request waits
+			s.acquired(x, outcome)
+		}
 		x.fail(ofLedger(err))
 		return
 	}
@@ -171,7 +174,7 @@ func (s *Server) takeReport(x *exchange, r *http.Request, gateway string) {
 	for id, ttl := range in.Extend {
 		report.Extend[id] = ttl.Duration()
 	}
-	extended, err := s.o.Ledger.ReportGateway(report)
+	extended, err := s.o.Ledger.ReportGateway(r.Context(), report)
 	if err != nil {
 		x.fail(ofLedger(err))
 		return

@@ -77,7 +77,7 @@ func (s *Server) renewLease(x *exchange, r *http.Request) {
 		x.fail(proxyGone())
 		return
 	}
-	l, err := s.o.Ledger.Renew(id, x.principal.Name, ttl)
+	l, err := s.o.Ledger.Renew(r.Context(), id, x.principal.Name, ttl)
 	if err != nil {
 		x.fail(ofLedger(err))
 		return

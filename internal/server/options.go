@@ -87,7 +87,7 @@ type Options struct {
 	Usage *usage.Store
 	// Fleet and Ledger are required.
 	Fleet  *fleet.Store
-	Ledger *lease.Ledger
+	Ledger Ledger
 	// Leading says whether this replica serves; the others answer not_leader. nil for always. It must not block.
 	Leading func() bool
 	// Metrics may be nil.

@@ -48,7 +48,7 @@ func (s *Server) reportLease(x *exchange, r *http.Request) {
 		x.fail(failure)
 		return
 	}
-	s.applied(x, r, s.o.Ledger.Report(r.PathValue("id"), report))
+	s.applied(x, r, s.o.Ledger.Report(r.Context(), r.PathValue("id"), report))
 }
 
 // reportProxy takes a report from a client that has no lease.
@@ -67,7 +67,7 @@ func (s *Server) reportProxy(x *exchange, r *http.Request) {
 		x.fail(failure)
 		return
 	}
-	if err := s.o.Ledger.ReportProxy(p.LeaseKey(), report); errors.Is(err, lease.ErrProxyGone) {
+	if err := s.o.Ledger.ReportProxy(r.Context(), p.LeaseKey(), report); errors.Is(err, lease.ErrProxyGone) {
 		x.fail(noSuchProxy())
 	} else {
 		s.applied(x, r, err)

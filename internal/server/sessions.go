@@ -23,5 +23,5 @@ func (s *Server) ofSession(next handler) handler {
 }
 
 func (s *Server) endSession(x *exchange, r *http.Request) {
-	s.applied(x, r, s.o.Ledger.EndSession(x.principal.Name, r.PathValue("id")))
+	s.applied(x, r, s.o.Ledger.EndSession(r.Context(), x.principal.Name, r.PathValue("id")))
 }

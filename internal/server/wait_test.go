@@ -25,7 +25,7 @@ func newWaitFixture(t *testing.T, change ...func(*Options)) *fixture {
 		o.Ledger = ledger
 		go func() { ended <- ledger.Start(ctx) }()
 	}}, change...)...)
-	f.ledger = f.server.o.Ledger
+	f.ledger = f.server.o.Ledger.(*lease.Ledger)
 	shut := f.stop
 	f.stop = func() { stop(); shut() } // the manager ends both at one time
 	t.Cleanup(func() {

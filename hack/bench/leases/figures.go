@@ -33,6 +33,15 @@ var bounds = []struct {
 	{"list_heap_kib", 1024, "KiB allocated per list of 500"},
 	{"refusal_cpu_ratio", 1, "server CPU per refused acquire ÷ per granted one, 2,000 clients"},
 	{"bad_clients_p99_ratio", 2, "open-loop p99 of an acquire beside 500 bad clients ÷ without them"},
+	{"valkey_throughput_ratio", 0, "acquires and releases a second with Valkey ÷ without a store, 64 clients"},
+	{"file_throughput_ratio", 0, "the same with the file store"},
+	{"valkey_load_seconds", 2, "time until a ledger serves from a Valkey with 100,000 live leases"},
+	{"file_load_seconds", 2, "the same from a file"},
+	{"valkey_added_p99_micros", 0, "open-loop p99 of an acquire with Valkey, less that without a store, at half of valkey_rate"},
+	{"file_added_p99_micros", 0, "the same with the file store"},
+	{"valkey_rate", 0, "acquires and releases a second with Valkey"},
+	{"file_rate", 0, "the same with the file store"},
+	{"lease_heap_bytes", 0, "heap per live lease"},
 	{"lease_cpu_micros", 0, "server CPU per acquire and release"},
 	{"reference_cpu_micros", 0, "server CPU per two calls of the reference"},
 	{"lease_p99_micros", 0, "open-loop p99 of an acquire"},
@@ -44,6 +53,9 @@ var bounds = []struct {
 	{"bad_clients_p99_micros", 0, "open-loop p99 of an acquire beside 500 bad clients, at a quarter of lease_rate"},
 	{"no_bad_clients_p99_micros", 0, "open-loop p99 of an acquire on the same server without them"},
 }
+
+// floors are what figures must reach.
+var floors = map[string]float64{"valkey_throughput_ratio": 0.6, "file_throughput_ratio": 0.5}
 
 // print writes the medians and reports whether all are within their bounds.
 func (f figures) print() (within bool) {
@@ -60,6 +72,10 @@ func (f figures) print() (within bool) {
 		if b.most > 0 && value > b.most {
 			within = false
 			fmt.Printf("bench-over %s %s > %g\n", b.name, text, b.most)
+		}
+		if least, bounded := floors[b.name]; bounded && value < least {
+			within = false
+			fmt.Printf("bench-under %s %s < %g\n", b.name, text, least)
 		}
 	}
 	return within

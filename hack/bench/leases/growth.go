@@ -49,7 +49,7 @@ func cool(ctx context.Context, l *lease.Ledger, s *fleet.Store) error {
 		if err != nil {
 			return err
 		}
-		if err := errors.Join(l.Report(got.ID, lease.Report{Principal: got.Principal, Result: lease.ResultBanned}), l.Release(got.ID, got.Principal)); err != nil {
+		if err := errors.Join(l.Report(ctx, got.ID, lease.Report{Principal: got.Principal, Result: lease.ResultBanned}), l.Release(got.ID, got.Principal)); err != nil {
 			return err
 		}
 	}
@@ -83,7 +83,7 @@ type cost struct {
 // grow is a process that acquires and releases in a fleet of n proxies. It ends with its standard input.
 func grow(ctx context.Context, n int) error {
 	store := newFleet(n, 0, 1)
-	ledger, err := lease.New(lease.Options{Fleet: store, Clock: clock.RealClock{}})
+	ledger, err := lease.New(lease.Options{Fleet: store, Clock: clock.RealClock{}, MaxLive: 2 * n, MaxCooldowns: 3 * n})
 	if err != nil {
 		return err
 	}

@@ -7,6 +7,8 @@
 // clients for it, and two processes that acquire without HTTP. The runs take turns, so that whatever else the machine does
 // bears on both sides of a ratio; each ratio is of one run.
 //
+// It also compares servers with each lease store to one without (stores.go), which needs valkey-server or redis-server.
+//
 // It ends with 1 when something could not be measured. Figures over their bound are marked with a line
 // `bench-over <name> <value> > <bound>`; they are a failure too. BENCH_FULL=1 measures three times as long.
 // BENCH_PROFILE=path writes CPU profiles of both servers to path.api and path.reference.
@@ -27,7 +29,7 @@ func main() {
 	var err error
 	switch args[0] {
 	case "api", "reference", "besieged":
-		err = serve(ctx, args[0])
+		err = serve(ctx, args[0], args[1])
 	case "load":
 		err = generate(ctx)
 	case "bad":
@@ -59,6 +61,9 @@ func measure(ctx context.Context) error {
 		return err
 	}
 	if err := measureGrowth(ctx, f); err != nil {
+		return err
+	}
+	if err := measureStores(ctx, f); err != nil {
 		return err
 	}
 	within := f.print()

@@ -43,8 +43,8 @@ type window struct {
 	cpu, alloc float64
 }
 
-func startServer(ctx context.Context, load *process, mode string) (*server, error) {
-	p, err := start(ctx, mode)
+func startServer(ctx context.Context, load *process, args ...string) (*server, error) {
+	p, err := start(ctx, args...)
 	if err != nil {
 		return nil, err
 	}

@@ -56,7 +56,7 @@ func cpuTime() time.Duration {
 }
 
 // serve is a server process, of the API or of the reference. It ends with its standard input.
-func serve(ctx context.Context, mode string) (failure error) {
+func serve(ctx context.Context, mode, place string) (failure error) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	if path := os.Getenv("BENCH_PROFILE"); path != "" {
@@ -74,7 +74,11 @@ func serve(ctx context.Context, mode string) (failure error) {
 	}
 	store := newFleet(fleetSize, smallPool, 0)
 	list := preparedList(store, nil)
-	addr, err := listen(ctx, mode, store, list)
+	ledger, err := lease.New(lease.Options{Fleet: store, Clock: clock.RealClock{}, Store: openStore(place, "served")})
+	if err != nil {
+		return err
+	}
+	addr, err := listen(ctx, mode, store, ledger, list)
 	if err != nil {
 		return err
 	}
@@ -85,7 +89,7 @@ func serve(ctx context.Context, mode string) (failure error) {
 		var c command
 		if !first {
 			if err := in.Decode(&c); errors.Is(err, io.EOF) {
-				return nil
+				return storeProblem(ledger)
 			} else if err != nil {
 				return err
 			}
@@ -101,7 +105,7 @@ func serve(ctx context.Context, mode string) (failure error) {
 	}
 }
 
-func listen(ctx context.Context, mode string, store *fleet.Store, list referenceList) (string, error) {
+func listen(ctx context.Context, mode string, store *fleet.Store, ledger *lease.Ledger, list referenceList) (string, error) {
 	if mode == "reference" {
 		l, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
 		if err != nil {
@@ -109,10 +113,6 @@ func listen(ctx context.Context, mode string, store *fleet.Store, list reference
 		}
 		go func() { _ = http.Serve(l, reference(preparedLeases(store), list)) }()
 		return l.Addr().String(), nil
-	}
-	ledger, err := lease.New(lease.Options{Fleet: store, Clock: clock.RealClock{}})
-	if err != nil {
-		return "", err
 	}
 	o := apiserver.Options{
 		BindAddress: "127.0.0.1:0", Token: benchToken, RequireAuth: true, Fleet: store, Ledger: ledger, Clock: clock.RealClock{},
@@ -130,7 +130,7 @@ func listen(ctx context.Context, mode string, store *fleet.Store, list reference
 	if err != nil {
 		return "", err
 	}
-	return addr.String(), nil
+	return addr.String(), awaitStore(ledger)
 }
 
 // preparedList holds the page of proxies behind after as the API would answer it.

@@ -1,6 +1,7 @@
 package pool
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"reflect"
@@ -144,7 +145,7 @@ func TestRotation_CountsBansOncePerLeaseWithinTheWindow(t *testing.T) {
 	w.run(settings.CooldownWindow)
 	held, err := w.ledger.Acquire(t.Context(), lease.Request{TTL: time.Minute})
 	for range 3 {
-		err = errors.Join(err, w.ledger.Report(held.ID, lease.Report{Result: lease.ResultBanned}))
+		err = errors.Join(err, w.ledger.Report(context.Background(), held.ID, lease.Report{Result: lease.ResultBanned}))
 		w.report(name, lease.ResultRateLimited)
 	}
 	w.run(2 * time.Minute)

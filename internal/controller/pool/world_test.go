@@ -216,7 +216,7 @@ func (w *world) names(match func(*v1alpha1.Proxy) bool) []string {
 }
 
 func (w *world) report(name string, result lease.Result) {
-	if err := w.ledger.ReportProxy(fleet.FromObject(w.proxies[name], nil).LeaseKey(), lease.Report{Result: result, Target: "shop.example"}); err != nil {
+	if err := w.ledger.ReportProxy(context.Background(), fleet.FromObject(w.proxies[name], nil).LeaseKey(), lease.Report{Result: result, Target: "shop.example"}); err != nil {
 		w.t.Fatalf("%v", err)
 	}
 }

@@ -89,11 +89,13 @@ func (ledger) Describe(out chan<- *prometheus.Desc) {
 	for _, d := range []func() *prometheus.Desc{activeDesc, waitingDesc, cooldownsDesc, seatsDesc, endedDesc, reportsDesc} {
 		out <- d()
 	}
+	newLeaseStore().describe(out)
 }
 
 // Collect implements prometheus.Collector.
 func (l ledger) Collect(out chan<- prometheus.Metric) {
 	s := l.stats()
+	newLeaseStore().collect(out, s.Store)
 	out <- gaugeOf(activeDesc(), s.Live)
 	out <- gaugeOf(waitingDesc(), s.Waiting)
 	out <- gaugeOf(cooldownsDesc(), s.Cooldowns)

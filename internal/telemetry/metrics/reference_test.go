@@ -18,6 +18,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
 	"github.com/egress-proxies/egress-proxies-operator/internal/telemetry/metrics"
 )
 
@@ -58,6 +59,7 @@ The operator also exports the controller-runtime, client-go and Go runtime metri
 func TestMetricsReference(t *testing.T) {
 	f := newFixture(t)
 	f.feed()
+	f.stats.Store = &lease.StoreStats{}
 	f.PoolObserved(types.NamespacedName{Name: "de"}, &v1alpha1.ProxyPoolStatus{
 		Placements: []v1alpha1.PlacementStatus{{Name: "default"}}, Conditions: []metav1.Condition{{Type: v1alpha1.ConditionReady}},
 	}, 0)

@@ -1,0 +1,162 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+	"k8s.io/utils/clock"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
+	"github.com/egress-proxies/egress-proxies-operator/internal/lease/store"
+	"github.com/egress-proxies/egress-proxies-operator/internal/lease/store/file"
+	"github.com/egress-proxies/egress-proxies-operator/internal/lease/store/valkey"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/valkeytest"
+)
+
+const storeClients, loadedLeases = 64, 100_000
+
+// openStore returns the store at place, which is the path of a file, the address of a Valkey, or empty for none.
+func openStore(place, installation string) store.Store {
+	switch {
+	case place == "":
+		return nil
+	case strings.HasPrefix(place, "/"):
+		return file.New(place + "." + installation)
+	}
+	return valkey.New(valkey.Config{Addresses: []string{place}}, installation)
+}
+
+// measureStores compares servers with a store to one without, and times the loading of each store.
+func measureStores(ctx context.Context, f figures) (err error) {
+	dir, err := os.MkdirTemp("", "bench-store-")
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	free, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
+	if err != nil {
+		return err
+	}
+	if err := free.Close(); err != nil {
+		return err
+	}
+	server, err := valkeytest.Start(dir, free.Addr().String(), "")
+	if err != nil {
+		return err
+	}
+	defer server.Kill()
+	for _, s := range []struct{ name, place string }{{"valkey", server.Address}, {"file", filepath.Join(dir, "leases")}} {
+		if err := errors.Join(measureLoad(ctx, f, s.name, s.place), compareStore(ctx, f, s.name, s.place)); err != nil {
+			return fmt.Errorf("%s: %w", s.name, err)
+		}
+	}
+	return nil
+}
+
+func compareStore(ctx context.Context, f figures, name, place string) error {
+	load, err := start(ctx, "load")
+	if err != nil {
+		return err
+	}
+	b := bench{figures: f}
+	if b.api, err = startServer(ctx, load, "api", place); err != nil {
+		return err
+	}
+	if b.ref, err = startServer(ctx, load, "api"); err != nil {
+		return err
+	}
+	for i := range runs + 1 {
+		closed := order{Op: opPair, Conns: storeClients, For: span(time.Second)}
+		with, without, err := b.both(i%2, closed, closed)
+		if err != nil {
+			return err
+		}
+		rate := float64(with.Ops) / with.Took.Seconds()
+		open := order{Op: opPair, Conns: storeClients, For: span(time.Second), Rate: rate / 2, Seed: uint64(i)}
+		slow, fast, err := b.both(i%2, open, open)
+		if err != nil {
+			return err
+		}
+		if i > 0 { // the first round warms up
+			f.add(name+"_throughput_ratio", rate/(float64(without.Ops)/without.Took.Seconds()))
+			f.add(name+"_rate", rate)
+			f.add(name+"_added_p99_micros", float64((percentile99(slow.Latencies) - percentile99(fast.Latencies)).Microseconds()))
+		}
+	}
+	return errors.Join(load.end(), b.api.end(), b.ref.end())
+}
+
+// measureLoad fills a store with live leases, and times how long successors take until they serve.
+func measureLoad(ctx context.Context, f figures, name, place string) error {
+	proxies := newFleet(fleetSize, smallPool, 0)
+	err := withLedger(ctx, proxies, place, func(l *lease.Ledger) error {
+		var workers errgroup.Group
+		for range 1000 {
+			workers.Go(func() (err error) {
+				for i := 0; i < loadedLeases/1000 && err == nil; i++ {
+					_, err = l.Acquire(ctx, ask(lease.Query{Target: coolTarget}, time.Hour))
+				}
+				return err
+			})
+		}
+		return workers.Wait()
+	})
+	for i := 0; i < runs && err == nil; i++ {
+		before, began := liveHeap(), time.Now()
+		err = withLedger(ctx, proxies, place, func(l *lease.Ledger) error {
+			f.add(name+"_load_seconds", time.Since(began).Seconds())
+			if f.add("lease_heap_bytes", float64(liveHeap()-before)/loadedLeases); l.Live() != loadedLeases {
+				return fmt.Errorf("%d of %d leases were loaded", l.Live(), loadedLeases)
+			}
+			return nil
+		})
+	}
+	return err
+}
+
+func liveHeap() uint64 {
+	var m runtime.MemStats
+	runtime.GC()
+	runtime.ReadMemStats(&m)
+	return m.HeapAlloc
+}
+
+// withLedger calls use once a new ledger has loaded the store.
+func withLedger(ctx context.Context, proxies *fleet.Store, place string, use func(*lease.Ledger) error) error {
+	l, err := lease.New(lease.Options{Fleet: proxies, Clock: clock.RealClock{}, Store: openStore(place, "loaded"), MaxLive: loadedLeases})
+	if err != nil {
+		return err
+	}
+	ctx, stop := context.WithCancel(ctx)
+	ended := make(chan error, 1)
+	go func() { ended <- l.Start(ctx) }()
+	if err = awaitStore(l); err == nil {
+		err = use(l)
+	}
+	stop()
+	return errors.Join(err, <-ended)
+}
+
+// awaitStore waits for the first attempt to load, and fails if the ledger would serve from memory alone.
+func awaitStore(l *lease.Ledger) error {
+	for deadline := time.Now().Add(time.Minute); !l.Ready() && time.Now().Before(deadline); {
+		time.Sleep(time.Millisecond)
+	}
+	return storeProblem(l)
+}
+
+func storeProblem(l *lease.Ledger) error {
+	if s := l.Stats().Store; s != nil && (!s.Up || s.Failures > 0) {
+		return fmt.Errorf("the store is not working: %+v", *s)
+	}
+	return nil
+}

@@ -1,0 +1,269 @@
+package lease
+
+import (
+	"cmp"
+	"crypto/aes"
+	"crypto/cipher"
+	"crypto/sha256"
+	"encoding/hex"
+	"slices"
+	"time"
+
+	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/lease/store"
+)
+
+// This file is version 1 of the stored format (store.Format). Fields and kinds of entries can be added, and older operators ignore
+// them. Any other change needs a new version and a migration. Values are JSON, and times are Unix milliseconds.
+
+// The prefix of an entry's key says what it is.
+const (
+	leasePrefix, sessionPrefix, cooldownPrefix, bansPrefix = "lease:", "session:", "cooldown:", "bans:"
+	holdKey                                                = "hold:"
+)
+
+// storedProxy is a fleet.LeaseKey.
+type storedProxy struct {
+	UID     string `json:"uid"`
+	Attempt int64  `json:"attempt,omitzero"`
+	Scheme  string `json:"scheme,omitzero"`
+	Host    string `json:"host,omitzero"`
+	Port    int32  `json:"port,omitzero"`
+}
+
+func storedProxyOf(k fleet.LeaseKey) storedProxy {
+	return storedProxy{k.UID, k.Attempt, k.Endpoint.Scheme, k.Endpoint.Host, k.Endpoint.Port}
+}
+
+func (p storedProxy) key() fleet.LeaseKey {
+	return fleet.LeaseKey{UID: p.UID, Attempt: p.Attempt, Endpoint: fleet.Endpoint{Scheme: p.Scheme, Host: p.Host, Port: p.Port}}
+}
+
+// storedLease stays in the store for the cooldown window after the lease has ended, for late reports.
+type storedLease struct {
+	Principal string      `json:"principal,omitzero"`
+	Target    string      `json:"target,omitzero"`
+	Proxy     storedProxy `json:"proxy"`
+	Namespace string      `json:"namespace"`
+	Exits     [2]string   `json:"exits,omitzero"`
+	// Expires is when the lease ends or has ended. Ended is "released" or "gone" if it has ended early, and the fields below are then empty.
+	Expires int64  `json:"expires"`
+	Ended   string `json:"ended,omitzero"`
+
+	Name     string   `json:"name,omitzero"`
+	Start    int64    `json:"start,omitzero"`
+	TTL      int64    `json:"ttl,omitzero"`
+	Key      string   `json:"key,omitzero"`
+	Body     [32]byte `json:"body,omitzero"`
+	Session  string   `json:"session,omitzero"`
+	Selector [16]byte `json:"selector,omitzero"`
+	Gateways []string `json:"gateways,omitempty"`
+	Direct   bool     `json:"direct,omitzero"`
+	Retired  bool     `json:"retired,omitzero"`
+}
+
+const endedReleased, endedGone = "released", "gone"
+
+// storedSession is a session whose lease has ended. Any other session is part of its lease.
+type storedSession struct {
+	Principal     string   `json:"principal,omitzero"`
+	ID            string   `json:"id"`
+	Selector      [16]byte `json:"selector"`
+	Target        string   `json:"target,omitzero"`
+	LastLease     string   `json:"lastLease"`
+	LostUntil     int64    `json:"lostUntil,omitzero"`
+	LeftNamespace string   `json:"leftNamespace,omitzero"`
+	LeftName      string   `json:"leftName,omitzero"`
+	Forget        int64    `json:"forget"`
+}
+
+// storedCooldown belongs to a proxy, or to the exit in a namespace.
+type storedCooldown struct {
+	Proxy     storedProxy `json:"proxy,omitzero"`
+	Namespace string      `json:"namespace,omitzero"`
+	Exit      string      `json:"exit,omitzero"`
+	Target    string      `json:"target,omitzero"`
+	Result    Result      `json:"result"`
+	Since     int64       `json:"since"`
+	Until     int64       `json:"until"`
+}
+
+type storedBans struct {
+	Proxy storedProxy `json:"proxy"`
+	Bans  []storedBan `json:"bans"`
+}
+
+type storedBan struct {
+	Lease  string `json:"lease,omitzero"`
+	Target string `json:"target,omitzero"`
+	At     int64  `json:"at"`
+}
+
+// storedHold is a startup hold that is still running.
+type storedHold struct {
+	Until int64 `json:"until"`
+}
+
+// millis rounds up, so that nothing ends sooner after a restart.
+func millis(t time.Time) int64 {
+	if t.IsZero() {
+		return 0
+	}
+	return t.Add(time.Millisecond - 1).UnixMilli()
+}
+
+func timeOf(ms int64) time.Time {
+	if ms == 0 {
+		return time.Time{}
+	}
+	return time.UnixMilli(ms)
+}
+
+// exitCipher hides the exit IDs that are hashes of credentials, because passwords could be guessed against them. Such an ID is one
+// AES block. Addresses are left as they are.
+type exitCipher struct{ block cipher.Block }
+
+func newExitCipher(secret string) (exitCipher, error) {
+	key := sha256.Sum256([]byte("lease store exits\x00" + secret))
+	block, err := aes.NewCipher(key[:])
+	return exitCipher{block}, err
+}
+
+func (c exitCipher) seal(id string) string { return applyToBlock(id, c.block.Encrypt) }
+func (c exitCipher) open(id string) string { return applyToBlock(id, c.block.Decrypt) }
+
+func applyToBlock(id string, apply func(dst, src []byte)) string {
+	if len(id) != 2*aes.BlockSize {
+		return id
+	}
+	block, err := hex.DecodeString(id)
+	if err != nil {
+		return id
+	}
+	apply(block, block)
+	return hex.EncodeToString(block)
+}
+
+// snapshot is an entry before it is encoded. It shares no memory with the ledger. A nil value deletes the key.
+type snapshot struct {
+	key   string
+	value any
+	ttl   time.Duration
+}
+
+// journalEverything notes all state as changed. Ended leases are left out, because the ledger keeps only a hash of their IDs. l.mu is held.
+func (l *Ledger) journalEverything() {
+	for _, r := range l.leases {
+		l.journal.lease(r)
+	}
+	for _, e := range l.dormant.entries {
+		l.journal.session(e.item.name)
+	}
+	for _, e := range l.cooling.entries {
+		l.journal.cooldown(e.item)
+	}
+	for _, a := range l.accounts {
+		if len(a.bans) > 0 {
+			l.journal.bans(a)
+		}
+	}
+}
+
+// snapshots returns the current state of what has changed. l.mu is held.
+func (l *Ledger) snapshots(c changed, withHold bool, now time.Time) []snapshot {
+	out, window := make([]snapshot, 0, c.len()+1), l.o.CooldownWindow
+	for r, end := range c.leases {
+		v := l.storedLease(r, end)
+		if ttl := timeOf(v.Expires).Add(window).Sub(now); ttl > 0 {
+			out, r.sent = append(out, snapshot{leasePrefix + r.id, v, ttl}), true
+		} else {
+			out = append(out, snapshot{key: leasePrefix + r.id})
+		}
+	}
+	for name := range c.sessions {
+		key := sessionPrefix + name.principal + ":" + name.key[len(sessionKeyPrefix):]
+		if s := l.sessions[name]; s != nil && s.lease == nil {
+			out = append(out, snapshot{key, &storedSession{
+				name.principal, s.id, s.selector, s.target, s.lastID, millis(s.lostUntil), s.left.Namespace, s.left.Name, millis(s.forget),
+			}, s.forget.Sub(now)})
+		} else {
+			out = append(out, snapshot{key: key})
+		}
+	}
+	for _, cd := range c.cooldowns {
+		out = append(out, l.cooldownSnapshot(cd, now))
+	}
+	for a := range c.bans {
+		out = append(out, bansSnapshot(a, window))
+	}
+	if until := l.hold.until; withHold && until.After(now) {
+		out = append(out, snapshot{holdKey, &storedHold{millis(until)}, until.Sub(now)})
+	}
+	return out
+}
+
+func (l *Ledger) storedLease(r *record, end leaseEnd) *storedLease {
+	a := r.account
+	v := &storedLease{
+		Principal: r.principal, Target: r.target, Proxy: storedProxyOf(a.key), Namespace: r.proxy.Namespace,
+		Exits: [2]string{a.exits[0].ID, l.exitCipher.seal(a.exits[1].ID)}, Expires: millis(cmp.Or(end.at, r.expires)),
+	}
+	switch end.how {
+	case endReleased:
+		v.Ended = endedReleased
+	case endGone:
+		v.Ended = endedGone
+	case endNone, endExpired:
+		v.Name, v.Start, v.TTL, v.Key, v.Body = r.proxy.Name, millis(r.start), r.ttl.Milliseconds(), r.key.key, r.body
+		v.Gateways, v.Direct, v.Retired = slices.Clone(r.gateways), r.direct, r.retired
+		if s := r.session; s != nil {
+			v.Session, v.Selector = s.id, s.selector
+		}
+	}
+	return v
+}
+
+func (l *Ledger) cooldownSnapshot(c *cooldown, now time.Time) snapshot {
+	v, owner := &storedCooldown{Target: c.target, Result: c.result, Since: millis(c.since), Until: millis(c.until)}, c.owner.id
+	if e := c.owner.exit; e != nil {
+		v.Namespace, v.Exit = e.key.Namespace, l.exitCipher.seal(e.key.ID)
+		owner = v.Namespace + "/" + v.Exit
+	} else {
+		v.Proxy = storedProxyOf(c.owner.account.key)
+	}
+	s := snapshot{key: cooldownPrefix + owner + ":" + c.target}
+	if c.owner.byTarget[c.target] == c {
+		s.value, s.ttl = v, c.until.Sub(now)
+	}
+	return s
+}
+
+func bansSnapshot(a *account, window time.Duration) snapshot {
+	s := snapshot{key: bansPrefix + a.key.ID(), ttl: window}
+	if len(a.bans) > 0 {
+		v := &storedBans{Proxy: storedProxyOf(a.key)}
+		for _, b := range a.bans {
+			v.Bans = append(v.Bans, storedBan{b.lease, b.target, millis(b.at)})
+		}
+		s.value = v
+	}
+	return s
+}
+
+func encode(snapshots []snapshot) []store.Entry {
+	entries := make([]store.Entry, len(snapshots))
+	for i, s := range snapshots {
+		if entries[i] = (store.Entry{Key: s.key, TTL: s.ttl}); s.value != nil {
+			entries[i].Value, _ = json.Marshal(s.value, jsontext.AllowInvalidUTF8(true)) // nothing else in these types can fail
+		}
+	}
+	return entries
+}
+
+func (s *storedSession) left() types.NamespacedName {
+	return types.NamespacedName{Namespace: s.LeftNamespace, Name: s.LeftName}
+}

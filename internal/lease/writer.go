@@ -1,0 +1,261 @@
+package lease
+
+import (
+	"context"
+	"errors"
+	"net"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/lease/store"
+)
+
+const (
+	// DefaultStoreTimeout is how long a write may take before the store counts as unreachable.
+	DefaultStoreTimeout = 2 * time.Second
+	// storeCheck is how often changes that nobody waits for are written, the store is checked, and a failed call is repeated.
+	storeCheck = 500 * time.Millisecond
+	// leadingPoll is how often a standby asks whether it has become the leader.
+	leadingPoll = 20 * time.Millisecond
+	// loadTimeouts is how many store timeouts a load may take before the ledger serves without it.
+	loadTimeouts = 5
+	// loadTries is how often a load may fail before that. Serving without the store changes the epoch, which a brief fault is not worth.
+	loadTries = 6
+	// entriesPerTimeout is for how many entries of a large batch the store gets one more timeout.
+	entriesPerTimeout = 20_000
+)
+
+// StoreStats is what a ledger counts about its store.
+type StoreStats struct {
+	// Up says that this ledger has loaded the store and that its last write succeeded.
+	Up bool
+	// Pending counts the entries that wait to be written.
+	Pending int
+	// Writes counts the batches that had entries, and WriteTime is how long they took. Failures counts failed loads and writes.
+	Writes, Failures uint64
+	WriteTime        time.Duration
+	// LostAt is when this ledger last found that the store had lost its content, or zero.
+	LostAt time.Time
+}
+
+// writer loads the store and then writes the journal to it. It runs on one goroutine.
+type writer struct {
+	*Ledger
+	// rewrite says that the next batch must have everything.
+	rewrite bool
+	// failing says that the last batch could not be written.
+	failing bool
+}
+
+// keepStore runs until ctx ends, or fails if the store has another format or has been taken over.
+func (l *Ledger) keepStore(ctx context.Context) (err error) {
+	w := &writer{Ledger: l}
+	defer func() {
+		l.setState(storeClosed)
+		err = errors.Join(err, l.o.Store.Close())
+	}()
+	if loaded, err := w.load(ctx); !loaded {
+		return err
+	}
+	tick := time.NewTicker(storeCheck)
+	defer tick.Stop()
+	for stop := false; ; {
+		// The last write saves the releases, so that the next leader can reuse their slots at once.
+		if err := w.write(context.WithoutCancel(ctx)); err != nil || stop {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			stop = true
+		case <-tick.C:
+		case <-l.journal.wake:
+		}
+	}
+}
+
+// load waits until this process leads, and then until the store has been read. It returns false if it gives up.
+func (w *writer) load(ctx context.Context) (bool, error) {
+	for pause, failures := time.Duration(0), 0; ; {
+		select {
+		case <-ctx.Done():
+			return false, nil
+		case <-time.After(pause):
+		}
+		if pause = leadingPoll; !w.leading() {
+			continue
+		}
+		start, r := time.Now(), newRestorer(w.Ledger)
+		var found store.Loaded
+		err := w.call(ctx, loadTimeouts*w.o.StoreTimeout, func(ctx context.Context) (err error) {
+			found, err = w.o.Store.Load(ctx, r.restore)
+			return err
+		})
+		var format *store.FormatError
+		switch {
+		case errors.As(err, &format):
+			return false, err
+		case err == nil:
+			w.loadedAs(found, r, time.Since(start))
+			return true, nil
+		case ctx.Err() == nil:
+			var timeout net.Error
+			if failures++; failures >= loadTries || errors.As(err, &timeout) && timeout.Timeout() {
+				w.failed(err)
+			}
+		}
+		pause = storeCheck
+	}
+}
+
+// call calls do with a deadline. If do overruns it, as a hung disk can, the store counts as unreachable meanwhile.
+func (w *writer) call(ctx context.Context, limit time.Duration, do func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	noted := make(chan struct{})
+	overrun := time.AfterFunc(limit+storeCheck/10, func() {
+		defer close(noted)
+		w.failed(context.DeadlineExceeded)
+	})
+	err := do(ctx)
+	if !overrun.Stop() {
+		<-noted
+	}
+	return err
+}
+
+func (w *writer) loadedAs(found store.Loaded, r *restorer, took time.Duration) {
+	log := w.o.Log
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	j := &w.journal
+	// A ledger that has served without the store has shown clients an epoch of its own, and keeps it.
+	late := j.state == storeDown
+	w.rewrite, j.loaded = late || found.Epoch == "", true
+	if !w.rewrite {
+		w.epoch.Store(&found.Epoch)
+		w.hold.begun = true // every lease is known, so no proxy has to be held back
+	}
+	switch {
+	case found.SetAside != "":
+		j.stats.LostAt = w.o.Clock.Now()
+		log.Info("WARNING: the lease store was damaged and has been set aside; leases, sessions and cooldowns may be lost", "file", found.SetAside)
+	case found.Epoch == "" && w.o.Fleet.Len() > 0:
+		j.stats.LostAt = w.o.Clock.Now()
+		log.Info("WARNING: the lease store is empty although there are proxies; earlier leases, sessions and cooldowns are lost")
+	}
+	if r.unreadable > 0 {
+		log.Info("WARNING: some entries of the lease store cannot be read and are ignored", "entries", r.unreadable)
+	}
+	log.Info("loaded the lease store", "leases", w.live.Len(), "cooldowns", w.cooling.Len(), "newEpoch", w.rewrite, "took", took.String())
+	if !late {
+		w.enter(storeUp)
+	}
+}
+
+// write writes one batch. It returns an error only if the ledger must stop.
+func (w *writer) write(ctx context.Context) error {
+	if !w.leading() {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.journal.announce() // those who wait must give up
+		return nil
+	}
+	if !w.reachable(ctx) {
+		return nil
+	}
+	changes, snapshots, version := w.takeChanges()
+	batch := store.Batch{Entries: encode(snapshots)}
+	if w.rewrite {
+		batch.Epoch = w.Epoch()
+	}
+	start := time.Now()
+	err := w.call(ctx, w.o.StoreTimeout*time.Duration(1+len(batch.Entries)/entriesPerTimeout), func(ctx context.Context) error { return w.o.Store.Write(ctx, batch) })
+	w.wrote(changes, version, time.Since(start), err)
+	switch {
+	case errors.Is(err, store.ErrFenced):
+		return err
+	case errors.Is(err, store.ErrLost) && !w.rewrite:
+		w.o.Log.Info("WARNING: the lease store has lost data and is being rewritten from memory", "error", err.Error())
+		w.rewrite = true
+		return w.write(ctx)
+	case err != nil:
+		w.failing = true
+		w.failed(err)
+	default:
+		w.rewrite, w.failing = false, false
+	}
+	return nil
+}
+
+// reachable checks a store that has failed with an empty batch, so that the pending changes are not encoded for every try.
+func (w *writer) reachable(ctx context.Context) bool {
+	if !w.failing {
+		return true
+	}
+	err := w.call(ctx, w.o.StoreTimeout, func(ctx context.Context) error { return w.o.Store.Write(ctx, store.Batch{}) })
+	if err == nil || errors.Is(err, store.ErrLost) || errors.Is(err, store.ErrFenced) {
+		return true
+	}
+	w.failed(err)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.dropExpiredChanges(w.begin())
+	return false
+}
+
+func (w *writer) takeChanges() (changed, []snapshot, uint64) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	now, j := w.begin(), &w.journal
+	if w.rewrite {
+		w.journalEverything()
+	}
+	changes := j.dirty
+	j.dirty = noChanges()
+	return changes, w.snapshots(changes, w.rewrite, now), j.version
+}
+
+// wrote records the outcome of a write.
+func (w *writer) wrote(changes changed, version uint64, took time.Duration, err error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	j := &w.journal
+	if err != nil {
+		changes.add(j.dirty)
+		j.dirty = changes
+		w.dropExpiredChanges(w.begin())
+		return
+	}
+	if changes.len() > 0 {
+		j.stats.Writes, j.stats.WriteTime = j.stats.Writes+1, j.stats.WriteTime+took
+	}
+	if j.durable = version; j.state == storeDown {
+		w.o.Log.Info("the lease store is available again")
+		w.enter(storeUp)
+	}
+	j.announce()
+}
+
+func (w *writer) failed(err error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.journal.stats.Failures++; w.journal.state != storeDown {
+		w.o.Log.Error(err, "the lease store is unavailable; capped proxies are neither leased nor renewed until it is back")
+		w.enter(storeDown)
+	}
+}
+
+func (l *Ledger) setState(state storeState) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.enter(state)
+}
+
+// enter changes the state of the journal. l.mu is held.
+func (l *Ledger) enter(state storeState) {
+	l.journal.state = state
+	l.ready.Store(l.journal.serving())
+	l.journal.announce()
+	now := l.begin()
+	l.refreshAll(now)
+	l.serve(now)
+}

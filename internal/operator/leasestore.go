@@ -1,0 +1,81 @@
+package operator
+
+import (
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/lease/store"
+	"github.com/egress-proxies/egress-proxies-operator/internal/lease/store/file"
+	"github.com/egress-proxies/egress-proxies-operator/internal/lease/store/valkey"
+)
+
+const memoryStore = "memory"
+
+// leaseStoreOptions are the settings of --lease-store.
+type leaseStoreOptions struct {
+	url, passwordFile, caFile string
+	password                  string // from LEASE_STORE_PASSWORD alone
+}
+
+// build checks the settings, and returns the function that makes the store of an installation. That returns nil for memory.
+func (o *leaseStoreOptions) build() (func(installation string) store.Store, error) {
+	path, isFile := strings.CutPrefix(o.url, "file://")
+	switch {
+	case (o.url == memoryStore || isFile) && o.passwordFile+o.caFile != "":
+		return nil, errors.New("--lease-store-password-file and --lease-store-ca-file require a Valkey URL in --lease-store")
+	case o.url == memoryStore:
+		return func(string) store.Store { return nil }, nil
+	case isFile && (!filepath.IsAbs(path) || strings.HasSuffix(path, "/")):
+		return nil, errors.New("--lease-store: a file needs an absolute path, as in file:///var/lib/egress-proxies/leases.db")
+	case isFile:
+		return func(string) store.Store { return file.New(path) }, nil
+	}
+	c, err := valkey.ParseURL(o.url)
+	if err != nil {
+		return nil, fmt.Errorf("--lease-store: %w", err)
+	}
+	if o.password != "" && o.passwordFile != "" {
+		return nil, errors.New("set only one of LEASE_STORE_PASSWORD and --lease-store-password-file")
+	}
+	c.Password = o.readPassword
+	if _, err := c.Password(); err != nil {
+		return nil, err
+	}
+	if c.Roots, err = o.roots(c.TLS); err != nil {
+		return nil, fmt.Errorf("--lease-store-ca-file: %w", err)
+	}
+	return func(installation string) store.Store { return valkey.New(c, installation) }, nil
+}
+
+func (o *leaseStoreOptions) readPassword() (string, error) {
+	if o.passwordFile == "" {
+		return o.password, nil
+	}
+	data, err := os.ReadFile(o.passwordFile)
+	if err != nil {
+		return "", fmt.Errorf("--lease-store-password-file: %w", err)
+	}
+	return strings.TrimRight(strings.TrimPrefix(string(data), "\uFEFF"), "\r\n"), nil
+}
+
+func (o *leaseStoreOptions) roots(useTLS bool) (*x509.CertPool, error) {
+	if o.caFile == "" {
+		return nil, nil //nolint:nilnil // nil stands for the system's roots
+	}
+	if !useTLS {
+		return nil, errors.New("it requires the scheme valkeys")
+	}
+	data, err := os.ReadFile(o.caFile)
+	if err != nil {
+		return nil, err
+	}
+	roots := x509.NewCertPool()
+	if !roots.AppendCertsFromPEM(data) {
+		return nil, errors.New("the file contains no PEM certificate")
+	}
+	return roots, nil
+}
