@@ -15,6 +15,27 @@ imagePullSecrets: []
 # One replica leads. The others are standbys that take over if it fails.
 replicas: 1
 
+# Where leases, sessions and cooldowns are kept (docs/operations/high-availability.md).
+leaseStore:
+  # memory loses them at every restart. file needs a volume and allows one replica. valkey needs an existing Valkey or Redis.
+  type: memory
+  file:
+    # Your own PersistentVolumeClaim. If empty, the chart creates one, and deletes it with the release.
+    existingClaim: ""
+    size: 1Gi
+    # If empty, the cluster's default class is used.
+    storageClassName: ""
+  valkey:
+    # valkey://[user@]host[:port][/database], or valkeys:// for TLS. With ?sentinel=NAME, list the Sentinels, separated by commas.
+    url: ""
+    password:
+      # A Secret with the key `password`. If empty, no password is sent.
+      existingSecret: ""
+    # A Secret or a ConfigMap with the key ca.crt, which verifies a valkeys:// server. If both are empty, the public CAs are trusted.
+    ca:
+      existingSecret: ""
+      existingConfigMap: ""
+
 providers:
   # The providers file, reloaded without a restart (docs/operations/configuration.md). If empty, only External proxies work.
   entries: []

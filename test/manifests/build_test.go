@@ -79,7 +79,7 @@ func TestEveryComponentIsInASample(t *testing.T) {
 		must(t, err)
 		samples.Write(data)
 	}
-	if len(components) != 12 {
+	if len(components) != 15 {
 		t.Errorf("components: %v", components)
 	}
 	for _, c := range components {

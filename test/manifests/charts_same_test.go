@@ -38,6 +38,18 @@ var ways = []struct {
 		"monitoring", []string{"components/monitoring", "monitoring/dashboard"},
 		"monitoring: {podMonitor: {enabled: true}, rules: {enabled: true}, dashboard: {enabled: true}}",
 	},
+	{"file store", []string{"components/lease-store-file"}, "leaseStore: {type: file}"},
+	{
+		"Valkey", []string{"components/lease-store-valkey"},
+		"leaseStore: {type: valkey, valkey: {url: 'valkey://valkey:6379', password: {existingSecret: egress-proxies-valkey}}}",
+	},
+	{"Valkey with TLS and two replicas", []string{"components/lease-store-valkey", "components/lease-store-valkey-tls", "components/high-availability"}, `
+replicas: 2
+podDisruptionBudget: {enabled: true}
+leaseStore:
+  type: valkey
+  valkey: {url: 'valkeys://valkey:6379', password: {existingSecret: egress-proxies-valkey}, ca: {existingConfigMap: egress-proxies-valkey-ca}}
+`},
 	{"gateway", []string{"components/gateway"}, "gateway: {enabled: true}"},
 	{
 		"gateway with monitoring", []string{"components/gateway", "components/monitoring"},

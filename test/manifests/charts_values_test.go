@@ -87,7 +87,7 @@ func TestBadValuesGiveOneClearError(t *testing.T) {
 var own = []string{
 	"--discovery-bind-address", "--discovery-tls-cert-file", "--discovery-tls-key-file", "--health-probe-bind-address", "--leader-elect",
 	"--leader-election-id", "--leader-election-namespace", "--metrics-bind-address", "--pod-name", "--pod-namespace", "--providers-config",
-	"--require-auth", "--token-file", "--version",
+	"--lease-store", "--lease-store-ca-file", "--lease-store-password-file", "--require-auth", "--token-file", "--version",
 }
 
 // TestTheChartKnowsEveryFlag: the schema has each of the reference, and no other.

@@ -12,4 +12,7 @@
 {{- with .Values.discovery.namedTokens.existingSecret }}
 - {name: tokens, path: /etc/discovery-tokens, secret: {{ . | quote }}, optional: false}
 {{- end }}
+{{- with (include "leaseStore.values" . | fromYaml).passwordSecret }}
+- {name: valkey, path: /etc/valkey, secret: {{ . | quote }}, optional: false}
+{{- end }}
 {{- end -}}

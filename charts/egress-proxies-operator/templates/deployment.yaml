@@ -1,6 +1,10 @@
 {{- include "operator.checks" . -}}
+{{- include "leaseStore.checks" . -}}
+{{- $store := include "leaseStore.values" . | fromYaml -}}
+{{- $file := eq $store.type "file" -}}
+{{- $storeCA := or $store.caSecret $store.caConfigMap -}}
 {{- $fullname := include "operator.fullname" . -}}
-{{- $secrets := or .Values.providers.kvm.enabled .Values.providers.gcp.enabled .Values.discovery.tls.existingSecret .Values.discovery.namedTokens.existingSecret -}}
+{{- $secrets := or .Values.providers.kvm.enabled .Values.providers.gcp.enabled .Values.discovery.tls.existingSecret .Values.discovery.namedTokens.existingSecret $store.passwordSecret -}}
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -14,10 +18,15 @@ spec:
     matchLabels:
       {{- include "operator.selectorLabels" . | nindent 6 }}
   strategy:
+    {{- if $file }}
+    # The file is locked, so the old Pod must stop before the new one starts.
+    type: Recreate
+    {{- else }}
     rollingUpdate:
       # The next one stands by before the leader goes, which hands over at once.
       maxSurge: 1
       maxUnavailable: 0
+    {{- end }}
   template:
     metadata:
       labels:
@@ -71,8 +80,8 @@ spec:
         runAsNonRoot: true
         runAsUser: 65532
         runAsGroup: 65532
-        {{- if $secrets }}
-        fsGroup: 65532 # so that the operator may read the Secrets, and nobody else
+        {{- if or $secrets $file }}
+        fsGroup: 65532 # so that only the operator can read the Secrets and write to the volume
         {{- end }}
         seccompProfile:
           type: RuntimeDefault
@@ -118,6 +127,18 @@ spec:
         - name: GATEWAY_TOKEN
           valueFrom: {secretKeyRef: {name: {{ include "gateway.tokenSecret" . | quote }}, key: token}}
         {{- end }}
+        {{- if ne $store.type "memory" }}
+        - name: EPX_LEASE_STORE
+          value: {{ $file | ternary "file:///var/lib/egress-proxies/leases.db" $store.url | quote }}
+        {{- end }}
+        {{- if $store.passwordSecret }}
+        - name: EPX_LEASE_STORE_PASSWORD_FILE
+          value: /etc/valkey/password
+        {{- end }}
+        {{- if $storeCA }}
+        - name: EPX_LEASE_STORE_CA_FILE
+          value: /etc/valkey-ca/ca.crt
+        {{- end }}
         - name: GOMEMLIMIT
           value: {{ include "operator.goMemLimit" . }}
         {{- with .Values.extraEnv }}
@@ -156,6 +177,15 @@ spec:
           mountPath: {{ .path }}
           readOnly: true
         {{- end }}
+        {{- if $file }}
+        - name: leases
+          mountPath: /var/lib/egress-proxies
+        {{- end }}
+        {{- if $storeCA }}
+        - name: valkey-ca
+          mountPath: /etc/valkey-ca
+          readOnly: true
+        {{- end }}
         {{- with .Values.extraVolumeMounts }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
@@ -172,6 +202,22 @@ spec:
           optional: true
           {{- end }}
           defaultMode: 0440
+      {{- end }}
+      {{- if $file }}
+      - name: leases
+        persistentVolumeClaim:
+          claimName: {{ $store.existingClaim | default (printf "%s-leases" (include "operator.prefix" .)) | quote }}
+      {{- end }}
+      {{- if $storeCA }}
+      - name: valkey-ca
+        {{- if $store.caSecret }}
+        secret:
+          secretName: {{ $storeCA | quote }}
+        {{- else }}
+        configMap:
+          name: {{ $storeCA | quote }}
+        {{- end }}
+          items: [{key: ca.crt, path: ca.crt}] # a Secret may also hold the server's private key
       {{- end }}
       {{- with .Values.extraVolumes }}
       {{- toYaml . | nindent 6 }}

@@ -1,5 +1,5 @@
 # Runs a leader and a standby, on different nodes if possible, and lets evictions remove only one at a time.
-# See docs/getting-started/install.md#more-than-one-replica.
+# See docs/operations/high-availability.md.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:

@@ -15,6 +15,10 @@ components:
 # The gateway, and its TLS listener. The gateway needs a token of its own, and must come before discovery-tls.
 # - ../../components/gateway
 # - ../../components/gateway-tls
+# Keep leases across restarts, either on a volume (one replica) or in an existing Valkey.
+# - ../../components/lease-store-file
+# - ../../components/lease-store-valkey
+# - ../../components/lease-store-valkey-tls
 # Two replicas, HTTPS for the API, per-crawler tokens and a NetworkPolicy. Each component lists its requirements.
 # - ../../components/high-availability
 # - ../../components/discovery-tls

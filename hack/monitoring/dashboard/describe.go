@@ -64,5 +64,5 @@ func quantiles(title, metric, matchers, description string) Panel {
 
 // Rows returns the rows from top to bottom: from what people on call look at first to what explains it.
 func Rows() []Row {
-	return []Row{glance(), leases(), api(), fleet(), pools(), bans(), health(), providers(), reconciler(), collector(), configuration(), process()}
+	return []Row{glance(), leases(), api(), leaseStore(), fleet(), pools(), bans(), health(), providers(), reconciler(), collector(), configuration(), process()}
 }

@@ -44,6 +44,7 @@ func (s *Scene) startReplica(name string) (*replica, error) {
 		"--discovery-bind-address", r.api, "--metrics-bind-address", r.metrics, "--metrics-secure=false",
 		"--discovery-tls-cert-file", s.path("tls.crt"), "--discovery-tls-key-file", s.path("tls.key"), "--health-probe-bind-address", r.probes,
 		"--leader-elect", "--leader-election-lease-duration=5s", "--leader-election-namespace=default",
+		"--lease-store", "file://"+s.path(name+".db"), // the metrics of the store exist only with one
 		"--drift-poll=1s", "--provider-check-interval=2s", "--gc-interval=10s", "--gc-min-age=1m", "--drain-timeout=3s", "--cooldown-window=8s", "--health-tick=200ms",
 		"--min-report-interval=1s", "--quota-retry=3s", "--judge-url", s.origin.url+"/judge", "--external-allow-cidrs=127.0.0.0/8", "--log-level=1",
 	)

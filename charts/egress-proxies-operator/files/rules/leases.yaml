@@ -127,8 +127,21 @@ spec:
         severity: critical
       annotations:
         summary: The lease API is overloaded and is rejecting requests.
-        description: In the last 10 minutes, {{ $value | printf "%.0f" }} lease requests returned 503 overloaded. Look for a client that does not release its leases.
+        description: In the last 10 minutes, {{ $value | printf "%.0f" }} lease requests returned 503 overloaded. Check the lease store, and look for a client that does not release its leases.
         runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressLeaseOverloaded.md
+    # A standby always reports 0, and --lease-store=memory has neither series.
+    - alert: EgressLeaseStoreFailing
+      expr: |
+        max by (job) (proxy_operator_lease_store_up and on (job, instance) proxy_operator_leader == 1) == 0
+        or
+        time() - max by (job) (proxy_operator_lease_store_lost_timestamp_seconds > 0) < 900
+      for: 2m
+      labels:
+        severity: warning
+      annotations:
+        summary: The lease store is unavailable or has lost its content.
+        description: The leader of {{ $labels.job }} cannot write to its lease store, or found it damaged or empty in the last 15 minutes. Check its log.
+        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressLeaseStoreFailing.md
     - alert: EgressWaitersPileUp
       expr: |
         max by (job) (proxy_operator_lease_requests_waiting) >= 20

@@ -239,3 +239,29 @@ tests:
     exp_alerts:
     - exp_labels: {severity: warning, job: bad, instance: a}
   - {alertname: EgressDiscoveryConnectionsHigh, eval_time: 30m}
+- name: EgressLeaseStoreFailing
+  interval: 1m
+  input_series:
+  - {series: 'proxy_operator_leader{job="bad-down", instance="a"}', values: '1x40'}
+  - {series: 'proxy_operator_lease_store_up{job="bad-down", instance="a"}', values: '1x9 0x9 1x20'}
+  - {series: 'proxy_operator_leader{job="bad-lost", instance="a"}', values: '1x40'}
+  - {series: 'proxy_operator_lease_store_up{job="bad-lost", instance="a"}', values: '1x40'}
+  - {series: 'proxy_operator_lease_store_lost_timestamp_seconds{job="bad-lost", instance="a"}', values: '0x9 600x30'}
+  - {series: 'proxy_operator_leader{job="near-brief", instance="a"}', values: '1x40'}
+  - {series: 'proxy_operator_lease_store_up{job="near-brief", instance="a"}', values: '1x11 0 0 1x26'}
+  - {series: 'proxy_operator_leader{job="near-standby", instance="a"}', values: '1x40'}
+  - {series: 'proxy_operator_lease_store_up{job="near-standby", instance="a"}', values: '1x40'}
+  - {series: 'proxy_operator_lease_store_lost_timestamp_seconds{job="near-standby", instance="a"}', values: '0x40'}
+  - {series: 'proxy_operator_leader{job="near-standby", instance="b"}', values: '0x40'}
+  - {series: 'proxy_operator_lease_store_up{job="near-standby", instance="b"}', values: '0x40'}
+  - {series: 'proxy_operator_leader{job="near-no-leader", instance="a"}', values: '0x40'}
+  - {series: 'proxy_operator_lease_store_up{job="near-no-leader", instance="a"}', values: '0x40'}
+  - {series: 'proxy_operator_leader{job="near-memory", instance="a"}', values: '1x40'}
+  alert_rule_test:
+  - {alertname: EgressLeaseStoreFailing, eval_time: 11m}
+  - alertname: EgressLeaseStoreFailing
+    eval_time: 13m
+    exp_alerts:
+    - exp_labels: {severity: warning, job: bad-down}
+    - exp_labels: {severity: warning, job: bad-lost}
+  - {alertname: EgressLeaseStoreFailing, eval_time: 26m}
