@@ -136,36 +136,38 @@ func TestStore_KillsUnderLoadLoseNothingThatWasAcknowledged(t *testing.T) {
 	if tier.All() {
 		kills = 55
 	}
-	eachStore(t, func(t *testing.T, i int, url string) {
-		t.Parallel()
-		h := &killHistory{stored: newStored(t, url, killCaps), sessions: map[int]string{}, epochs: map[string]bool{}}
-		h.args = append(h.args, "--cooldown-window=1h")
-		stop := keepBusy(5, h.round)
-		defer stop()
-		random := rand.New(rand.NewPCG(uint64(i), 1))
-		for range kills {
-			goal := h.clock.Load() + 10 + random.Int64N(200)
-			eventually.True(t, "more load", func() bool { return h.clock.Load() >= goal || t.Failed() })
-			h.kill()
-			h.life.Add(1)
-			h.start()
-		}
-		stop()
-
-		for _, target := range h.cooldowns {
-			var page struct{ Cooldowns []json.RawMessage }
-			if h.decode("/v1/cooldowns?target="+target, &page); len(page.Cooldowns) != 1 {
-				t.Errorf("%s has %d cooldowns", target, len(page.Cooldowns))
+	for i, kind := range storeKinds {
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			h := &killHistory{stored: newStored(t, newStore(t, kind), killCaps), sessions: map[int]string{}, epochs: map[string]bool{}}
+			h.args = append(h.args, "--cooldown-window=1h")
+			stop := keepBusy(5, h.round)
+			defer stop()
+			random := rand.New(rand.NewPCG(uint64(i), 1))
+			for range kills {
+				goal := h.clock.Load() + 10 + random.Int64N(200)
+				eventually.True(t, "more load", func() bool { return h.clock.Load() >= goal || t.Failed() })
+				h.kill()
+				h.life.Add(1)
+				h.start()
 			}
-		}
-		ops := slices.DeleteFunc(h.ops, func(op porcupine.Operation) bool {
-			return op.Input.(leaseOp).id == "" && slices.ContainsFunc(h.doubts, func(d [2]int64) bool { return d[0] <= op.Return && op.Call <= d[1] })
+			stop()
+
+			for _, target := range h.cooldowns {
+				var page struct{ Cooldowns []json.RawMessage }
+				if h.decode("/v1/cooldowns?target="+target, &page); len(page.Cooldowns) != 1 {
+					t.Errorf("%s has %d cooldowns", target, len(page.Cooldowns))
+				}
+			}
+			ops := slices.DeleteFunc(h.ops, func(op porcupine.Operation) bool {
+				return op.Input.(leaseOp).id == "" && slices.ContainsFunc(h.doubts, func(d [2]int64) bool { return d[0] <= op.Return && op.Call <= d[1] })
+			})
+			if result := porcupine.CheckOperationsTimeout(leaseModel, ops, 5*time.Minute); result != porcupine.Ok || len(h.epochs) != 1 {
+				t.Errorf("the check for linearizability says %s, and the epochs are %v", result, h.epochs)
+			}
+			t.Logf("%d kills, %d operations on capped proxies, %d cooldowns", kills, len(ops), len(h.cooldowns))
 		})
-		if result := porcupine.CheckOperationsTimeout(leaseModel, ops, 5*time.Minute); result != porcupine.Ok || len(h.epochs) != 1 {
-			t.Errorf("the check for linearizability says %s, and the epochs are %v", result, h.epochs)
-		}
-		t.Logf("%d kills, %d operations on capped proxies, %d cooldowns", kills, len(ops), len(h.cooldowns))
-	})
+	}
 }
 
 func (x *stored) decode(path string, into any) {

@@ -26,10 +26,14 @@ import (
 
 const testToken = "t0ken-of-the-test"
 
-// eachStore runs test with the URL of each kind of store.
-func eachStore(t *testing.T, test func(t *testing.T, i int, url string)) {
-	t.Run("file", func(t *testing.T) { test(t, 0, "file://"+filepath.Join(t.TempDir(), "leases.db")) })
-	t.Run("valkey", func(t *testing.T) { test(t, 1, "valkey://"+valkeytest.New(t, "").Address) })
+var storeKinds = []string{"file", "valkey"}
+
+// newStore returns the URL of an empty store.
+func newStore(t *testing.T, kind string) string {
+	if kind == "file" {
+		return "file://" + filepath.Join(t.TempDir(), "leases.db")
+	}
+	return "valkey://" + valkeytest.New(t, "").Address
 }
 
 // stored is an operator with a store that can be restarted on one address. Its External proxies have the attribute name.
@@ -195,66 +199,67 @@ func TestStore_APausedLeaderGrantsAndWritesNothingAfterATakeover(t *testing.T) {
 
 func TestStore_ARollingRestartMovesNoSessionAndShortensNoDrain(t *testing.T) {
 	tier.Full(t, "it waits for an election and for the gateways' grace period")
-	t.Parallel()
-	eachStore(t, func(t *testing.T, i int, url string) {
-		n := 0
-		x := newCrawl(t, 182+i, 5, func(s *v1alpha1.ProxySpec) {
-			s.Attributes = map[string]v1alpha1.AttributeValue{"use": []v1alpha1.AttributeValue{"drain", "idle", "crawl", "crawl", "crawl"}[n]}
-			n++
-		})
-		fatal(t, x.operator.stop(t))
-		service := newService(t, cluster(t), x.ns)
-		replica := func(pod string) *operatorProcess {
-			pods{t, cluster(t), x.ns}.create(pod, "")
-			p := x.startOperator("--lease-store", url, "--leader-elect", "--leader-election-namespace", x.ns, "--pod-name", pod, "--pod-namespace", x.ns)
-			service.runs(pod, p.api)
-			eventually.True(t, pod+" serves", func() bool { return p.status("/v1/proxies") != 0 })
-			return p
-		}
-		old := replica("old")
-		x.operator = &operatorProcess{api: service.listener.Addr().String()}
-		g, api := x.startGateway(), x.operator.crawler(t, testToken)
+	for i, kind := range storeKinds {
+		t.Run(kind, func(t *testing.T) {
+			url, n := newStore(t, kind), 0
+			x := newCrawl(t, 182+i, 5, func(s *v1alpha1.ProxySpec) {
+				s.Attributes = map[string]v1alpha1.AttributeValue{"use": []v1alpha1.AttributeValue{"drain", "idle", "crawl", "crawl", "crawl"}[n]}
+				n++
+			})
+			fatal(t, x.operator.stop(t))
+			service := newService(t, cluster(t), x.ns)
+			replica := func(pod string) *operatorProcess {
+				pods{t, cluster(t), x.ns}.create(pod, "")
+				p := x.startOperator("--lease-store", url, "--leader-elect", "--leader-election-namespace", x.ns, "--pod-name", pod, "--pod-namespace", x.ns)
+				service.runs(pod, p.api)
+				eventually.True(t, pod+" serves", func() bool { return p.status("/v1/proxies") != 0 })
+				return p
+			}
+			old := replica("old")
+			x.operator = &operatorProcess{api: service.listener.Addr().String()}
+			g, api := x.startGateway(), x.operator.crawler(t, testToken)
 
-		var exits, leases [6]string
-		session := func(i int) []string { return []string{"use=crawl", fmt.Sprint("session=s", i)} }
-		for i := range exits {
-			exits[i], leases[i] = g.exit(x.site, session(i)...), api.get(fmt.Sprint("/v1/sessions/s", i)).LeaseID
-		}
-		stop := keepBusy(2, func(worker int) {
-			for i, exit := range exits[:3] { // the other three stay idle
-				if g.exit(x.site, "use=crawl"); g.exit(x.site, session(i)...) != exit {
-					t.Errorf("session %d has moved", i)
+			var exits, leases [6]string
+			session := func(i int) []string { return []string{"use=crawl", fmt.Sprint("session=s", i)} }
+			for i := range exits {
+				exits[i], leases[i] = g.exit(x.site, session(i)...), api.get(fmt.Sprint("/v1/sessions/s", i)).LeaseID
+			}
+			stop := keepBusy(2, func(worker int) {
+				for i, exit := range exits[:3] { // the other three stay idle
+					if g.exit(x.site, "use=crawl"); g.exit(x.site, session(i)...) != exit {
+						t.Errorf("session %d has moved", i)
+					}
+				}
+			})
+			defer stop()
+			proxy := func(name string) *v1alpha1.Proxy {
+				return &v1alpha1.Proxy{ObjectMeta: metav1.ObjectMeta{Namespace: x.ns, Name: name}}
+			}
+			gone := func(name string) bool {
+				return apierrors.IsNotFound(x.c.Get(t.Context(), client.ObjectKeyFromObject(proxy(name)), proxy(name)))
+			}
+			held := api.lease("", `{"selector":{"use":"drain"}}`)
+			fatal(t, x.c.Delete(t.Context(), proxy("p0")))
+
+			if kind == "valkey" { // only Valkey allows two replicas at once
+				replica("new")
+			}
+			if fatal(t, old.stop(t)); kind == "file" {
+				replica("new")
+			}
+			// Once the successor has removed an idle proxy, it would also have removed the other one.
+			fatal(t, x.c.Delete(t.Context(), proxy("p1")))
+			eventually.True(t, "the idle proxy is gone", func() bool { return gone("p1") })
+			if r := api.get("/v1/leases/" + held.LeaseID); r.status != http.StatusOK || len(x.processes()) != 4 {
+				t.Errorf("the draining proxy's lease is %+v, and %d proxies are running", r, len(x.processes()))
+			}
+			for i, id := range leases {
+				if now := api.get(fmt.Sprint("/v1/sessions/s", i)).LeaseID; id == "" || now != id || g.exit(x.site, session(i)...) != exits[i] {
+					t.Errorf("session %d had the lease %q and has %q, or has moved", i, id, now)
 				}
 			}
+			api.send(http.MethodDelete, "/v1/leases/"+held.LeaseID, "", "")
+			eventually.True(t, "the drained proxy is gone", func() bool { return gone("p0") })
 		})
-		defer stop()
-		proxy := func(name string) *v1alpha1.Proxy {
-			return &v1alpha1.Proxy{ObjectMeta: metav1.ObjectMeta{Namespace: x.ns, Name: name}}
-		}
-		gone := func(name string) bool {
-			return apierrors.IsNotFound(x.c.Get(t.Context(), client.ObjectKeyFromObject(proxy(name)), proxy(name)))
-		}
-		held := api.lease("", `{"selector":{"use":"drain"}}`)
-		fatal(t, x.c.Delete(t.Context(), proxy("p0")))
-
-		if i == 1 { // only Valkey allows two replicas at once
-			replica("new")
-		}
-		if fatal(t, old.stop(t)); i == 0 {
-			replica("new")
-		}
-		// Once the successor has removed an idle proxy, it would also have removed the other one.
-		fatal(t, x.c.Delete(t.Context(), proxy("p1")))
-		eventually.True(t, "the idle proxy is gone", func() bool { return gone("p1") })
-		if r := api.get("/v1/leases/" + held.LeaseID); r.status != http.StatusOK || len(x.processes()) != 4 {
-			t.Errorf("the draining proxy's lease is %+v, and %d proxies are running", r, len(x.processes()))
-		}
-		for i, id := range leases {
-			if now := api.get(fmt.Sprint("/v1/sessions/s", i)).LeaseID; id == "" || now != id || g.exit(x.site, session(i)...) != exits[i] {
-				t.Errorf("session %d had the lease %q and has %q, or has moved", i, id, now)
-			}
-		}
-		api.send(http.MethodDelete, "/v1/leases/"+held.LeaseID, "", "")
-		eventually.True(t, "the drained proxy is gone", func() bool { return gone("p0") })
-	})
+	}
 }

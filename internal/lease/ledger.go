@@ -163,7 +163,7 @@ func New(o Options) (*Ledger, error) {
 		o.MayGrant = func() bool { return true }
 	}
 	l := &Ledger{
-		o: o, leading: o.MayGrant, version: mathrand.Uint64N(1<<23) << 40, watch: o.Fleet.Watch(),
+		o: o, leading: o.MayGrant, version: mathrand.Uint64N(1<<23) << 40, watch: o.Fleet.Watch(), //nolint:gosec // the version guards nothing
 		leases:   map[string]*record{},
 		accounts: map[fleet.LeaseKey]*account{},
 		seats:    map[types.NamespacedName]*seat{},

@@ -105,7 +105,7 @@ func TestRestore_ASuccessorHasTheSameState(t *testing.T) {
 			"replace": func(*rapid.T) {
 				keys[1] = f.put("b", attempt(keys[1].Attempt+1), exitAt(pick("exit", "192.0.2.1", "192.0.2.2")))
 			},
-			"wait":    func(*rapid.T) { f.clock.Step(ttl() / 3 / time.Second * time.Second) },
+			"wait":    func(*rapid.T) { f.clock.Step((ttl() / 3).Truncate(time.Second)) },
 			"restart": restart,
 		})
 		restart(rt)

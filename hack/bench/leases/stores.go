@@ -148,8 +148,8 @@ func withLedger(ctx context.Context, proxies *fleet.Store, place string, use fun
 
 // awaitStore waits for the first attempt to load, and fails if the ledger would serve from memory alone.
 func awaitStore(l *lease.Ledger) error {
-	for deadline := time.Now().Add(time.Minute); !l.Ready() && time.Now().Before(deadline); {
-		time.Sleep(time.Millisecond)
+	for tick, deadline := time.Tick(time.Millisecond), time.Now().Add(time.Minute); !l.Ready() && time.Now().Before(deadline); {
+		<-tick
 	}
 	return storeProblem(l)
 }

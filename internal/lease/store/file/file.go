@@ -259,7 +259,7 @@ func (s *Store) write(tx *bolt.Tx, b store.Batch) error {
 		if key := []byte(e.Key); e.Value == nil {
 			err = entries.Delete(key)
 		} else {
-			value := binary.BigEndian.AppendUint64(make([]byte, 4, headerSize+len(e.Value)), uint64(now.Add(e.TTL).UnixMilli())) //nolint:gosec // it is after 1970
+			value := binary.BigEndian.AppendUint64(make([]byte, 4, headerSize+len(e.Value)), uint64(now.Add(e.TTL).UnixMilli()))
 			value = append(value, e.Value...)
 			binary.BigEndian.PutUint32(value, checksum(key, value[4:]))
 			err = entries.Put(key, value)
