@@ -76,7 +76,7 @@ func (r *restorer) accountOf(p storedProxy, now time.Time) *account {
 }
 
 func (r *restorer) lease(id string, v *storedLease, now time.Time) {
-	if known, _ := r.ended.find(id, v.Principal, now); known != nil || r.leases[id] != nil {
+	if r.leases[id] != nil {
 		return
 	}
 	rec := &record{
@@ -85,6 +85,12 @@ func (r *restorer) lease(id string, v *storedLease, now time.Time) {
 		gateways: v.Gateways, direct: v.Direct, retired: v.Retired, sent: true,
 	}
 	live, key := v.Ended == "" && rec.expires.After(now), v.Proxy.key()
+	// Looking for an ended lease is slow when there are many, and remembering one twice does no harm.
+	if live {
+		if ended, _ := r.ended.find(id, v.Principal, now); ended != nil {
+			return
+		}
+	}
 	if live || r.known[key] != nil {
 		rec.account = r.accountOf(v.Proxy, now)
 	} else if rec.account = r.departed[key]; rec.account == nil {

@@ -3,7 +3,9 @@ package lease
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
+	"sync"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease/store"
@@ -16,7 +18,7 @@ const (
 	storeCheck = 500 * time.Millisecond
 	// leadingPoll is how often a standby asks whether it has become the leader.
 	leadingPoll = 20 * time.Millisecond
-	// loadTimeouts is how many store timeouts a load may take before the ledger serves without it.
+	// loadTimeouts is how many store timeouts a load may stall before the ledger serves without it.
 	loadTimeouts = 5
 	// loadTries is how often a load may fail before that. Serving without the store changes the epoch, which a brief fault is not worth.
 	loadTries = 6
@@ -84,11 +86,13 @@ func (w *writer) load(ctx context.Context) (bool, error) {
 			continue
 		}
 		start, r := time.Now(), newRestorer(w.Ledger)
-		var found store.Loaded
-		err := w.call(ctx, loadTimeouts*w.o.StoreTimeout, func(ctx context.Context) (err error) {
-			found, err = w.o.Store.Load(ctx, r.restore)
-			return err
+		// A large store may take any time, as long as it keeps delivering.
+		progress, stop := w.watchdog(loadTimeouts * w.o.StoreTimeout)
+		found, err := w.o.Store.Load(ctx, func(entries []store.Entry) {
+			r.restore(entries)
+			progress()
 		})
+		stop()
 		var format *store.FormatError
 		switch {
 		case errors.As(err, &format):
@@ -106,20 +110,33 @@ func (w *writer) load(ctx context.Context) (bool, error) {
 	}
 }
 
-// call calls do with a deadline. If do overruns it, as a hung disk can, the store counts as unreachable meanwhile.
-func (w *writer) call(ctx context.Context, limit time.Duration, do func(context.Context) error) error {
+// watchdog counts the store as unreachable if limit passes without a call of progress or stop. A hung disk ignores deadlines.
+func (w *writer) watchdog(limit time.Duration) (progress, stop func()) {
+	var mu sync.Mutex
+	stopped := false
+	timer := time.AfterFunc(limit, func() {
+		mu.Lock()
+		defer mu.Unlock()
+		if !stopped {
+			w.failed(fmt.Errorf("it has not responded for %s", limit))
+		}
+	})
+	return func() { timer.Reset(limit) }, func() {
+		mu.Lock()
+		defer mu.Unlock()
+		stopped = true
+		timer.Stop()
+	}
+}
+
+// send writes a batch within the store timeout.
+func (w *writer) send(ctx context.Context, b store.Batch) error {
+	limit := w.o.StoreTimeout * time.Duration(1+len(b.Entries)/entriesPerTimeout)
+	_, stop := w.watchdog(limit)
+	defer stop()
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	noted := make(chan struct{})
-	overrun := time.AfterFunc(limit+storeCheck/10, func() {
-		defer close(noted)
-		w.failed(context.DeadlineExceeded)
-	})
-	err := do(ctx)
-	if !overrun.Stop() {
-		<-noted
-	}
-	return err
+	return w.o.Store.Write(ctx, b)
 }
 
 func (w *writer) loadedAs(found store.Loaded, r *restorer, took time.Duration) {
@@ -168,7 +185,7 @@ func (w *writer) write(ctx context.Context) error {
 		batch.Epoch = w.Epoch()
 	}
 	start := time.Now()
-	err := w.call(ctx, w.o.StoreTimeout*time.Duration(1+len(batch.Entries)/entriesPerTimeout), func(ctx context.Context) error { return w.o.Store.Write(ctx, batch) })
+	err := w.send(ctx, batch)
 	w.wrote(changes, version, time.Since(start), err)
 	switch {
 	case errors.Is(err, store.ErrFenced):
@@ -191,7 +208,7 @@ func (w *writer) reachable(ctx context.Context) bool {
 	if !w.failing {
 		return true
 	}
-	err := w.call(ctx, w.o.StoreTimeout, func(ctx context.Context) error { return w.o.Store.Write(ctx, store.Batch{}) })
+	err := w.send(ctx, store.Batch{})
 	if err == nil || errors.Is(err, store.ErrLost) || errors.Is(err, store.ErrFenced) {
 		return true
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"syscall"
 	"testing"
 	"time"
 
@@ -174,6 +175,20 @@ func (s *failsOnce) Load(ctx context.Context, each func([]store.Entry)) (store.L
 		return store.Loaded{}, errInjected
 	}
 	return s.Store.Load(ctx, each)
+}
+
+func TestStore_ALeaderWhoseStoreHangsAtTheStartServesWithoutIt(t *testing.T) {
+	t.Parallel()
+	server := valkeytest.New(t, "")
+	f := newStoredFixture(t, func() store.Store { return valkey.New(valkey.Config{Addresses: []string{server.Address}}, "test") })
+	f.change = func(o *Options) { o.StoreTimeout = 200 * time.Millisecond }
+	f.put("open")
+	wantErr(t, "stopping the server", server.Process.Signal(syscall.SIGSTOP), nil)
+	f.start(false)
+	defer f.crash()
+	f.acquire(t, ask(""))
+	wantErr(t, "continuing the server", server.Process.Signal(syscall.SIGCONT), nil)
+	f.awaitStore(true)
 }
 
 func TestStore_AFlushIsRewrittenAndATotalLossStartsANewEpoch(t *testing.T) {

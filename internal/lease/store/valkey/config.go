@@ -10,6 +10,7 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/logging"
@@ -83,7 +84,10 @@ func withPort(host string, sentinel bool) (address string, ok bool) {
 // The client would write lines of its own to standard error, and the ledger logs every failure.
 func init() { logging.Disable() } //nolint:gochecknoinits // the logger is a global of the library, which reads it without a lock
 
-// client returns a client without retries or timeouts of its own, because the ledger has both.
+// requestTimeout bounds a request whose context has no earlier deadline, such as each of the many of Load.
+const requestTimeout = 10 * time.Second
+
+// client returns a client that does not retry, because the ledger does.
 func (c Config) client() *redis.Client {
 	var secure *tls.Config
 	if c.TLS {
@@ -98,7 +102,7 @@ func (c Config) client() *redis.Client {
 	if c.Sentinel == "" {
 		return redis.NewClient(&redis.Options{
 			Addr: c.Addresses[0], DB: c.Database, CredentialsProviderContext: credentials, TLSConfig: secure,
-			MaxRetries: -1, DialerRetries: 1, ReadTimeout: -1, WriteTimeout: -1, ContextTimeoutEnabled: true, PoolSize: 2, DisableIdentity: true,
+			MaxRetries: -1, DialerRetries: 1, ReadTimeout: requestTimeout, ContextTimeoutEnabled: true, PoolSize: 2, DisableIdentity: true,
 			MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
 		})
 	}
@@ -106,6 +110,6 @@ func (c Config) client() *redis.Client {
 	_, password, _ := credentials(context.Background())
 	return redis.NewFailoverClient(&redis.FailoverOptions{
 		MasterName: c.Sentinel, SentinelAddrs: c.Addresses, SentinelPassword: password, DB: c.Database, CredentialsProviderContext: credentials, TLSConfig: secure,
-		MaxRetries: -1, DialerRetries: 1, ReadTimeout: -1, WriteTimeout: -1, ContextTimeoutEnabled: true, PoolSize: 2, DisableIdentity: true,
+		MaxRetries: -1, DialerRetries: 1, ReadTimeout: requestTimeout, ContextTimeoutEnabled: true, PoolSize: 2, DisableIdentity: true,
 	})
 }

@@ -96,6 +96,7 @@ func (s *Store) Load(ctx context.Context, each func([]store.Entry)) (store.Loade
 
 func (s *Store) read(ctx context.Context, keys []string, each func([]store.Entry)) error {
 	if len(keys) == 0 {
+		each(nil) // a database with many other keys is making progress too
 		return nil
 	}
 	values, err := s.client.MGet(ctx, keys...).Result()
