@@ -48,11 +48,13 @@ type writer struct {
 	failing bool
 }
 
-// keepStore runs until ctx ends, or fails if the store has another format or has been taken over.
+// keepStore runs until ctx ends, or fails if the store has another format or another operator uses it.
 func (l *Ledger) keepStore(ctx context.Context) (err error) {
 	w := &writer{Ledger: l}
 	defer func() {
-		l.setState(storeClosed)
+		if pending := l.closeJournal(); pending > 0 && err == nil {
+			l.o.Log.Info("WARNING: stopping with changes that the lease store does not have; they are lost", "entries", pending)
+		}
 		err = errors.Join(err, l.o.Store.Close())
 	}()
 	if loaded, err := w.load(ctx); !loaded {
@@ -95,7 +97,7 @@ func (w *writer) load(ctx context.Context) (bool, error) {
 		stop()
 		var format *store.FormatError
 		switch {
-		case errors.As(err, &format):
+		case errors.As(err, &format), errors.Is(err, store.ErrInUse):
 			return false, err
 		case err == nil:
 			w.loadedAs(found, r, time.Since(start))
@@ -261,10 +263,12 @@ func (w *writer) failed(err error) {
 	}
 }
 
-func (l *Ledger) setState(state storeState) {
+func (l *Ledger) closeJournal() (pending int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.enter(state)
+	pending = l.journal.dirty.len()
+	l.enter(storeClosed)
+	return pending
 }
 
 // enter changes the state of the journal. l.mu is held.

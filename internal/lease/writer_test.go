@@ -150,6 +150,11 @@ func TestStore_ALeaderThatCannotLoadWithholdsCapsAndDrainsAndMergesLater(t *test
 		f.start(false)
 	}
 	f.wantLogged("the lease store is available again", 1)
+
+	f.store.down.Store(true)
+	f.acquire(t, askKind("open"))
+	f.shutDown()
+	f.wantLogged("stopping with changes that the lease store does not have", 1)
 }
 
 func TestStore_ABriefFaultAtTheStartKeepsTheEpoch(t *testing.T) {

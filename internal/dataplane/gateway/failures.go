@@ -26,7 +26,7 @@ var (
 	// A 407 for a wrong password would make browsers hang.
 	invalidCredentials = fail(http.StatusForbidden, "invalid_credentials", "the user name or password is wrong; get them from /v1/access, because an API token is not a gateway password")
 	prohibited         = fail(http.StatusForbidden, "destination_prohibited", "the destination is a local or private address that --allow-destinations does not allow")
-	notReady           = retryLater("not_ready", "the gateway has no current information from the operator")
+	notReady           = retryLater("not_ready", "the gateway cannot reach the operator, or the operator cannot reach its lease store")
 	tooManyOfPrincipal = retryLater("overloaded", "this principal has reached --max-connections-per-principal")
 	tooManySessions    = retryLater("overloaded", "this principal has reached --max-sessions; reuse session IDs or lower ttl")
 	nothingFree        = retryLater("no_match", "every matching proxy is at capacity, in cooldown or unavailable")

@@ -141,6 +141,7 @@ func TestConformance(t *testing.T) {
 		"there is only one writer": func(t *testing.T, b backend, s store.Store) {
 			second := b.open()
 			if _, _, err := tryLoad(t.Context(), second); err != nil {
+				wantIs(t, err, store.ErrInUse)
 				must(t, s.Write(t.Context(), batch("", content{"a": "still the first"})))
 				return
 			}

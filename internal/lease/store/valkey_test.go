@@ -91,11 +91,12 @@ func TestValkey_AnEarlierLeaderIsFencedEvenAfterAFlush(t *testing.T) {
 	wantIs(t, old.Write(t.Context(), batch("old", nil)), store.ErrFenced)
 }
 
-func TestValkey_AFullServerWritesNothing(t *testing.T) {
+func TestValkey_AFullServerCanBeLoadedButWritesNothing(t *testing.T) {
 	t.Parallel()
 	server := valkeytest.New(t, "")
 	s := started(t, openValkey(t, server.Address))
 	server.Do(t, "CONFIG", "SET", "maxmemory", "1")
+	wantContent(t, s, "epoch", content{"a": "1"})
 	for _, b := range []store.Batch{{}, batch("", content{"a": "", "b": "2"})} {
 		if err := s.Write(t.Context(), b); err == nil || !strings.Contains(err.Error(), "OOM") {
 			t.Fatalf("got the error %v", err)
@@ -130,7 +131,7 @@ func TestValkey_UsesTLSAndThePassword(t *testing.T) {
 	pair, port := filepath.Join(t.TempDir(), "pair.pem"), ports.Reserve(t)
 	must(t, os.WriteFile(pair, append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: donor.Certificate().Raw}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})...), 0o600))
 	valkeytest.New(t, fmt.Sprintf("tls-port %d\ntls-cert-file %q\ntls-key-file %[2]q\ntls-auth-clients no\nrequirepass other\n"+
-		"user operator on >right ~egress-proxies:* +eval +evalsha +hmget +hget +hset +set +del +scan +mget +select", port, pair))
+		"user operator on >right ~egress-proxies:* +eval +evalsha +hmget +hget +hset +hdel +set +del +scan +mget +select", port, pair))
 	roots := x509.NewCertPool()
 	roots.AddCert(donor.Certificate())
 	open := func(roots *x509.CertPool, password string) store.Store {

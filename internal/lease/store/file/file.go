@@ -153,7 +153,7 @@ func (s *Store) openDB(readOnly bool) (*bolt.DB, error) {
 	var system syscall.Errno
 	switch {
 	case errors.Is(err, bolterrors.ErrTimeout):
-		return nil, fmt.Errorf("%s is in use by another process; only one replica can use a file", s.path)
+		return nil, fmt.Errorf("%s: %w", s.path, store.ErrInUse)
 	case err != nil && !errors.As(err, &system):
 		return nil, fmt.Errorf("%w: %w", errDamaged, err)
 	}

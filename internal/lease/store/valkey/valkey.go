@@ -21,10 +21,12 @@ import (
 const scanCount = 4096
 
 // takeOver returns the format, the new term and the epoch. A term is at least the caller's time, so that it still exceeds those of earlier
-// leaders when the store has been flushed.
+// leaders when the store has been flushed. The HDEL changes nothing, but a full server lets a script go on after its first write, and
+// a new leader must be able to load a full store.
 const takeOver = `
 local format, term, epoch = unpack(redis.call('HMGET', KEYS[1], 'format', 'term', 'epoch'))
 if format and format ~= ARGV[1] then return {format, '', ''} end
+redis.call('HDEL', KEYS[1], 'unused')
 term = string.format('%.0f', math.max((tonumber(term) or 0) + 1, tonumber(ARGV[2])))
 redis.call('HSET', KEYS[1], 'format', ARGV[1], 'term', term, 'batch', 0)
 return {ARGV[1], term, epoch or ''}`
