@@ -32,7 +32,7 @@ func newFleet(n, small int, limit int32) *fleet.Store {
 		p := &fleet.Proxy{
 			Key: keyOf(i), UID: fmt.Sprintf("00000000-0000-4000-8000-%012d", i), Mode: v1alpha1.ModeManaged, Provider: "local", Attempt: 1,
 			Endpoint:    fleet.Endpoint{Scheme: "http", Host: fmt.Sprintf("10.%d.%d.%d", i>>16, i>>8&255, i&255), Port: 3128},
-			ExitAddress: fmt.Sprintf("198.51.%d.%d", i>>8&255, i&255), Provisioned: true, Phase: v1alpha1.PhaseReady, Cap: limit,
+			ExitAddress: fmt.Sprintf("198.%d.%d.%d", 18+i>>16, i>>8&255, i&255), Provisioned: true, Phase: v1alpha1.PhaseReady, Cap: limit,
 			Credentials: &provider.Credentials{Username: "crawler", Password: "correct-horse-battery", Revision: "1"},
 			Attributes: map[string]string{
 				"pool": "large", "percent": fmt.Sprint(i % 100), "half": fmt.Sprint(i % 2), "other": fmt.Sprint(i % 2),

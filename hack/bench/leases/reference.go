@@ -50,6 +50,7 @@ type referenceLease struct {
 		referenceProxy
 		Auth *referenceAuth `json:"auth,omitempty"`
 	} `json:"proxy"`
+	Target     string `json:"target"`
 	ExpiresAt  string `json:"expiresAt"`
 	TTLSeconds int64  `json:"ttlSeconds"`
 	Epoch      string `json:"epoch"`

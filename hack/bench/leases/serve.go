@@ -157,6 +157,7 @@ func preparedLeases(store *fleet.Store) []referenceLease {
 		l := &leases[i]
 		l.LeaseID, l.Epoch = fmt.Sprintf("%026d", i), strings.Repeat("E", 26)
 		l.Proxy.referenceProxy, l.Proxy.Auth = p, &referenceAuth{Username: "crawler", Password: "correct-horse-battery"}
+		l.Target = "shop.example"
 		l.Proxy.ActiveLeases, l.ExpiresAt, l.TTLSeconds = 1, "2030-01-02T03:04:05.000Z", 300
 	}
 	return leases
