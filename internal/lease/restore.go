@@ -31,8 +31,9 @@ func (r *restorer) restore(entries []store.Entry) {
 	steps := make([]func(now time.Time), 0, len(entries))
 	for _, e := range entries {
 		var err error
-		switch kind, id, _ := strings.Cut(e.Key, ":"); kind + ":" {
+		switch kind, rest, _ := strings.Cut(e.Key, ":"); kind + ":" {
 		case leasePrefix:
+			_, id, _ := strings.Cut(rest, ":")
 			steps, err = decode(steps, e, func(v *storedLease, now time.Time) { r.lease(strings.Clone(id), v, now) })
 		case sessionPrefix:
 			steps, err = decode(steps, e, func(v *storedSession, now time.Time) { r.dormantSession(v, false, now) })

@@ -7,6 +7,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/go-json-experiment/json"
@@ -25,6 +26,11 @@ const (
 	leasePrefix, sessionPrefix, cooldownPrefix, bansPrefix = "lease:", "session:", "cooldown:", "bans:"
 	holdKey                                                = "hold:"
 )
+
+// leaseKey has the start before the random ID, so that the leases of one batch are neighbours in a sorted store and share its pages.
+func leaseKey(r *record) string {
+	return leasePrefix + strconv.FormatInt(millis(r.start), 10) + ":" + r.id
+}
 
 // storedProxy is a fleet.LeaseKey.
 type storedProxy struct {
@@ -179,9 +185,9 @@ func (l *Ledger) snapshots(c changed, withHold bool, now time.Time) []snapshot {
 	for r, end := range c.leases {
 		v := l.storedLease(r, end)
 		if ttl := timeOf(v.Expires).Add(window).Sub(now); ttl > 0 {
-			out, r.sent = append(out, snapshot{leasePrefix + r.id, v, ttl}), true
+			out, r.sent = append(out, snapshot{leaseKey(r), v, ttl}), true
 		} else {
-			out = append(out, snapshot{key: leasePrefix + r.id})
+			out = append(out, snapshot{key: leaseKey(r)})
 		}
 	}
 	for name := range c.sessions {
