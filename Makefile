@@ -130,8 +130,8 @@ test-crash: ## Kill the operator around every effect of every flow, and interlea
 	@TEST_ALL=1 $(COUNT) $(call over,$(GOTEST),./test/crash)
 
 .PHONY: test-scale
-test-scale: ## Take 1,000 Proxies through rollouts and outages in simulated time, and fill the ledger; SCALE_SEED changes the seed.
-	@TEST_ALL=1 $(COUNT) $(call over,$(GOTEST),./test/scale ./internal/lease)
+test-scale: ## Take 1,000 Proxies and pool members through rollouts and outages in simulated time, and fill the ledger; SCALE_SEED changes the seed.
+	@TEST_ALL=1 $(COUNT) $(call over,$(GOTEST),./test/scale ./internal/lease ./internal/controller/pool)
 
 .PHONY: test-manifests
 test-manifests: controlplane ## Build, compare and apply the kustomizations and Helm charts.

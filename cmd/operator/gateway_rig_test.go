@@ -45,6 +45,11 @@ type crawl struct {
 
 func newCrawl(t *testing.T, subnet, proxies int, change func(*v1alpha1.ProxySpec)) *crawl {
 	t.Parallel()
+	return startCrawl(t, subnet, proxies, change)
+}
+
+// startCrawl is newCrawl for a test that has called t.Parallel itself.
+func startCrawl(t *testing.T, subnet, proxies int, change func(*v1alpha1.ProxySpec)) *crawl {
 	x := &crawl{fleetOnHost: newFleetOnHost(t, subnet), T: t, release: make(chan struct{})}
 	x.ns = newNamespace(t, cluster(t))
 	x.site, x.otherSite = x.startSite("127.0.0.1:0"), x.startSite(fmt.Sprintf("127.0.%d.200:0", subnet))

@@ -199,10 +199,12 @@ func TestStore_APausedLeaderGrantsAndWritesNothingAfterATakeover(t *testing.T) {
 
 func TestStore_ARollingRestartMovesNoSessionAndShortensNoDrain(t *testing.T) {
 	tier.Full(t, "it waits for an election and for the gateways' grace period")
+	t.Parallel()
 	for i, kind := range storeKinds {
 		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
 			url, n := newStore(t, kind), 0
-			x := newCrawl(t, 182+i, 5, func(s *v1alpha1.ProxySpec) {
+			x := startCrawl(t, 182+i, 5, func(s *v1alpha1.ProxySpec) {
 				s.Attributes = map[string]v1alpha1.AttributeValue{"use": []v1alpha1.AttributeValue{"drain", "idle", "crawl", "crawl", "crawl"}[n]}
 				n++
 			})

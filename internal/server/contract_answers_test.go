@@ -2,6 +2,7 @@ package server
 
 import (
 	"bufio"
+	"context"
 	"fmt"
 	"net/http"
 	"slices"
@@ -96,6 +97,7 @@ func TestEveryAnswerOfTheContractIsGiven(t *testing.T) {
 	col.lives(f)
 	col.ends(f)
 	col.overload()
+	col.storeDown()
 	col.crowdedLists()
 	col.sessions()
 	col.narrowed()
@@ -169,6 +171,23 @@ func (col *collector) overload() {
 		f.server.lists.all <- struct{}{}
 	}
 	col.get(f, call("GET /v1/proxies", ""))
+}
+
+// withoutStore is a ledger whose store has become unavailable for renewals.
+type withoutStore struct{ Ledger }
+
+func (withoutStore) Renew(context.Context, string, string, time.Duration) (lease.Lease, error) {
+	return lease.Lease{}, lease.ErrStoreUnavailable
+}
+
+func (col *collector) storeDown() {
+	f := newFixture(col.t, func(o *Options) { o.Ledger = withoutStore{o.Ledger} })
+	f.put("a")
+	held, err := f.ledger.Acquire(col.t.Context(), lease.Request{TTL: time.Minute})
+	if err != nil {
+		col.t.Fatal(err)
+	}
+	col.get(f, call("POST /v1/leases/"+held.ID+"/renew", `{}`))
 }
 
 // crowdedLists provokes the rejection of long lists of leases and cooldowns.

@@ -10,13 +10,13 @@ import (
 )
 
 var (
-	namedTest   = regexp.MustCompile("`(Test[A-Za-z0-9]+)`")
+	namedTest   = regexp.MustCompile("`(Test[A-Za-z0-9_]+)`")
 	namedFlag   = regexp.MustCompile("`(--[a-z0-9-]+)")
 	namedRule   = regexp.MustCompile(`\bR[0-9]+\b`)
 	namedPath   = regexp.MustCompile("`((?:internal|cmd|hack|config|docs|test)/[A-Za-z0-9_./-]+)`")
 	linked      = regexp.MustCompile(`\]\(([^)#]+)`)
 	namedTarget = regexp.MustCompile("`make ([a-z0-9-]+)")
-	testFunc    = regexp.MustCompile(`(?m)^func (Test[A-Za-z0-9]+)\(`)
+	testFunc    = regexp.MustCompile(`(?m)^func (Test[A-Za-z0-9_]+)\(`)
 )
 
 // allTests are the names of the tests of this module, with the folder of each.
@@ -92,6 +92,10 @@ func threatTests() map[string][]string {
 			"TestNoSecretIsShown", "TestSecretsAppearInLeasesAlone", "TestOpenAPIGivesNoCredentials",
 			"TestTheStatusConfirmsNoGuessOfAPassword", "TestTokensAreRotatedLive", "TestTheTokenFileIsFollowed",
 			"TestOldVersionsOfTLSAreRefused",
+		},
+		"Access to the lease store": {
+			"TestStored_NothingAllowsGuessingAPassword", "TestLeasesBelongToTheirPrincipal", "TestValkey_UsesTLSAndThePassword",
+			"TestLeaseStore_BadSettingsNameTheFlagAndNoPassword",
 		},
 		"Compromised proxy": {
 			"TestProbe", "TestTheDeadlineEndsEveryStage",

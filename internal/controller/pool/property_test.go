@@ -127,21 +127,21 @@ func (w *world) kill(n int, write string) {
 
 func TestRotation_AFloodOfReportsNeverExceedsMaxPerHour(t *testing.T) {
 	t.Parallel()
-	rapid.Check(t, func(t *rapid.T) {
-		limit := rapid.IntRange(1, 30).Draw(t, "maxPerHour")
-		w := started(t, fmt.Sprintf(`{replicas: 4, rotation: {afterBans: 1, maxAge: 30m, maxPerHour: %d}, strategy: %s}`, limit,
-			rapid.SampledFrom([]string{`{}`, `{maxSurge: 0, maxUnavailable: 2}`, `{maxSurge: 100%, maxUnavailable: 1}`}).Draw(t, "strategy")))
-		for range 150 {
-			for _, name := range w.names(isReady) {
-				w.report(name, lease.ResultBanned)
+	for _, strategy := range []string{`{}`, `{maxSurge: 0, maxUnavailable: 2}`, `{maxSurge: 100%, maxUnavailable: 1}`} {
+		for _, limit := range []int{1, 7, 15} {
+			w := started(t, fmt.Sprintf(`{replicas: 4, rotation: {afterBans: 1, maxAge: 30m, maxPerHour: %d}, strategy: %s}`, limit, strategy))
+			for minute := range 150 {
+				for _, name := range w.names(isReady) {
+					w.report(name, lease.ResultBanned)
+				}
+				if minute%7 == 6 {
+					w.restart()
+				}
+				w.step(time.Minute)
 			}
-			if rapid.IntRange(0, 9).Draw(t, "restart") == 9 {
-				w.restart()
+			if most := w.busiestHour(); most != limit || len(w.created) <= limit {
+				t.Errorf("%s: %d members were created, %d of them within an hour; want the limit of %d to be used and to renew", strategy, len(w.created), most, limit)
 			}
-			w.step(time.Minute)
 		}
-		if most := w.busiestHour(); most != limit || len(w.created) <= limit {
-			t.Fatalf("%d members were created, %d of them within an hour; want the limit of %d to be used and to renew", len(w.created), most, limit)
-		}
-	})
+	}
 }

@@ -10,6 +10,7 @@ import (
 )
 
 func TestThousand_RolloutStaysWithinTheSurge(t *testing.T) {
+	tier.Full(t, "it reconciles 1,000 members")
 	t.Parallel()
 	w := started(t, `replicas: 1000`)
 	w.edit(`template: {spec: {placement: {image: new}}}`)
@@ -40,6 +41,7 @@ func TestThousand_ADayOfMaxAgeStaysWithinTheBudget(t *testing.T) {
 }
 
 func TestThousand_AStockOutFillsThePoolFromTheOtherPlacement(t *testing.T) {
+	tier.Full(t, "it reconciles 1,000 members")
 	t.Parallel()
 	w := newWorld(t, `{replicas: 1000, placements: [{name: a, weight: 3, placement: {zone: a}}, {name: b, placement: {zone: b}}]}`)
 	w.quota["a"] = 100
@@ -55,6 +57,7 @@ func TestThousand_AStockOutFillsThePoolFromTheOtherPlacement(t *testing.T) {
 }
 
 func TestThousand_SawtoothLoadDoesNotFlap(t *testing.T) {
+	tier.Full(t, "it reconciles 1,000 members")
 	t.Parallel()
 	w := started(t, `autoscaling: {minReplicas: 1, maxReplicas: 1000, loadPerProxy: 2}`)
 	for range 6 { // the load rises to 2,000 within five minutes, and drops to nothing
@@ -75,6 +78,7 @@ func TestThousand_SawtoothLoadDoesNotFlap(t *testing.T) {
 }
 
 func TestThousand_ASettledPoolMakesNoRequest(t *testing.T) {
+	tier.Full(t, "it reconciles 1,000 members")
 	t.Parallel()
 	w := started(t, `{autoscaling: {minReplicas: 1000, maxReplicas: 2000}, rotation: {afterBans: 1, maxAge: 24h}}`)
 	w.report(w.names(isReady)[0], lease.ResultBanned)
