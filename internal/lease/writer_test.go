@@ -101,7 +101,9 @@ func TestStore_WhileItIsDownOnlyCappedProxiesAreWithheld(t *testing.T) {
 			if ttl, known := extended[held.ID]; err != nil || !known || ttl != 0 {
 				t.Errorf("the gateway got %v, %v", extended, err)
 			}
-			open := f.acquire(t, ask(""))
+			f.acquire(t, askKind("open"))
+			f.acquire(t, askKind("open"))
+			open := f.acquire(t, ask("")) // although the capped proxy has fewer leases
 			f.report(t, open, "x.example")
 			for range 100 {
 				wantErr(t, "release", f.ledger.Release(f.acquire(t, askKind("open")).ID, "crawler"), nil)
