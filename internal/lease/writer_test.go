@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -90,7 +91,8 @@ func TestStore_WhileItIsDownOnlyCappedProxiesAreWithheld(t *testing.T) {
 			}
 			f.start(false)
 			f.awaitStore(true)
-			repair := inject(f.store)
+			repair := sync.OnceFunc(inject(f.store))
+			defer repair()
 
 			for range 2 { // the first request finds out, and the second knows
 				wantErr(t, "a capped lease", f.try(askKind("capped")), ErrStoreUnavailable)
