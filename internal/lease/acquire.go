@@ -114,8 +114,14 @@ func (l *Ledger) again(req Request, now time.Time) (_ Lease, ok bool, err error)
 	if r.body != req.Body {
 		return Lease{}, true, ErrKeyReused
 	}
+	name, key := r.proxy, r.account.key
 	r, p, err := l.find(r.id, req.Principal, now)
 	if err != nil {
+		// A replacement during this call frees the key, as one just before it would have.
+		if p = l.o.Fleet.Get(name); p == nil || p.LeaseKey() != key {
+			l.follow(now)
+			return Lease{}, false, nil
+		}
 		return Lease{}, true, err
 	}
 	return r.lease(p), true, nil

@@ -2,6 +2,7 @@ package lease
 
 import (
 	"context"
+	"sync"
 	"testing"
 	"time"
 )
@@ -58,4 +59,20 @@ func TestARequestThatWaitsTwiceYieldsOneLease(t *testing.T) {
 		}
 		cancel()
 	})
+}
+
+func TestAcquire_RepeatedKeyGetsANewLeaseWhenItsProxyIsReplacedDuringTheCall(t *testing.T) {
+	meanwhile := func() {}
+	f := newFixture(t, func(o *Options) {
+		// The ledger asks this after it has read the fleet's changes and before it looks the key up.
+		o.MayGrant = func() bool { meanwhile(); return true }
+	})
+	f.put("a")
+	req := ask("")
+	req.Key = "key"
+	first := f.acquire(t, req)
+	meanwhile = sync.OnceFunc(func() { f.put("a", attempt(2)) })
+	if second := f.acquire(t, req); second.ID == first.ID || second.Proxy.Attempt != 2 {
+		t.Errorf("got the lease %s on attempt %d, want a new lease on attempt 2", second.ID, second.Proxy.Attempt)
+	}
 }
