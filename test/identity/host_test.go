@@ -6,16 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"math/rand/v2"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"sync"
 	"syscall"
-	"testing"
 
 	"k8s.io/apimachinery/pkg/types"
 
@@ -145,18 +141,4 @@ func (f *folder) untouched(before map[string]record, after string) {
 func (f *folder) file(at *cluster, key types.NamespacedName) string {
 	f.w.t.Helper()
 	return filepath.Join(f.dir, provider.NameFromUID(string(at.uid(key)))+".json")
-}
-
-// freePort returns a port that is free on the address.
-func freePort(t *testing.T, address string) int32 {
-	t.Helper()
-	for range 100 {
-		port := 10000 + rand.IntN(20000)
-		if l, err := net.Listen("tcp", net.JoinHostPort(address, strconv.Itoa(port))); err == nil {
-			_ = l.Close()
-			return int32(port)
-		}
-	}
-	t.Fatalf("no free port on %s", address)
-	return 0
 }

@@ -9,6 +9,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
@@ -31,7 +32,7 @@ func everyLocalPair(t *testing.T, test func(p *localPair)) {
 			}
 			t.Run(map[bool]string{true: "one folder, ", false: "two folders, "}[shared]+name, func(t *testing.T) {
 				w := newEmptyWorld(t)
-				port := freePort(t, "127.0.83.17")
+				port := int32(ports.Reserve(t))
 				p := &localPair{w: w, fa: newFolder(w, "127.0.83.16/28", port)}
 				if p.fb = p.fa; !shared {
 					p.fb = newFolder(w, "127.0.83.16/29", port)
@@ -107,7 +108,7 @@ func TestCopiedStateFile(t *testing.T) {
 	for name, mended := range map[string]bool{"as it is": false, "with its name mended": true} {
 		t.Run(name, func(t *testing.T) {
 			w := newEmptyWorld(t)
-			f := newFolder(w, "127.0.83.32/28", freePort(t, "127.0.83.33"))
+			f := newFolder(w, "127.0.83.32/28", int32(ports.Reserve(t)))
 			o := w.operator(settings{name: "operator", owner: crawl, at: w.cluster(), provider: f.provider})
 			x := o.at.proxy("team", "victim", toPort(f.port))
 			w.until("X serves", func() bool { return o.serves(x) })

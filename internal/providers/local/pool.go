@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"syscall"
 )
 
 const (
@@ -137,13 +138,25 @@ func usableFor(ctx context.Context, port int32) func(slot) error {
 		if err != nil {
 			return err
 		}
-		if err := l.Close(); err != nil || s.exit == s.listen {
+		if err := stopListening(l); err != nil || s.exit == s.listen {
 			return err
 		}
 		// Any socket shows whether the address is this host's; of the kinds there are, this one talks to nobody.
 		u, err := c.ListenPacket(ctx, "udp", netip.AddrPortFrom(s.exit, 0).String())
 		return errors.Join(err, closeIf(u))
 	}
+}
+
+// stopListening frees the address of l at once. Close alone does not: a child that another goroutine has forked holds a copy of
+// the socket until it calls exec, and the copy keeps listening.
+func stopListening(l net.Listener) error {
+	if tcp, ok := l.(*net.TCPListener); ok {
+		if raw, err := tcp.SyscallConn(); err == nil {
+			// Only Linux can shut a listener down; elsewhere Close is all there is.
+			_ = raw.Control(func(fd uintptr) { _ = syscall.Shutdown(int(fd), syscall.SHUT_RDWR) })
+		}
+	}
+	return l.Close()
 }
 
 func closeIf(c net.PacketConn) error {

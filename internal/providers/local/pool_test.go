@@ -12,6 +12,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
 )
 
 // block returns the first three numbers of the world's addresses.
@@ -108,7 +109,7 @@ func TestOneListenAddressServesSeveralExits(t *testing.T) {
 	a, one := w.created(p, first)
 	same := w.request()
 	expectClass(t, p.Create(context.Background(), same, w.ref(same, 1)), provider.ErrQuotaExceeded)
-	same.Port = freePort(w.t, block+".1")
+	same.Port = int32(ports.Reserve(w.t))
 	b, two := w.created(p, same)
 	if one.IP != two.IP || one.ExitAddress == two.ExitAddress || one.Port == two.Port {
 		t.Errorf("got %+v and %+v, want one address with two ports and two exits", one, two)

@@ -6,10 +6,8 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"os"
 	"path/filepath"
-	"strconv"
 	"sync"
 	"syscall"
 	"time"
@@ -21,6 +19,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/local"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
@@ -59,7 +58,7 @@ func newWorld(t providertest.T) *world {
 	w.window = provider.Window{Clock: c, CallTimeout: 30 * time.Second, Skew: 5 * time.Second}
 	block := fmt.Sprintf("127.%d.%d", 1+rand.IntN(254), rand.IntN(256))
 	w.pool = "[{listen: " + block + ".0/27}]"
-	w.port = freePort(t, block+".1")
+	w.port = int32(ports.Reserve(t))
 	t.Cleanup(func() {
 		for _, pids := range w.processes() {
 			for _, pid := range pids {
@@ -70,21 +69,6 @@ func newWorld(t providertest.T) *world {
 		must(t, os.RemoveAll(dir))
 	})
 	return w
-}
-
-// freePort returns a port that is free on every loopback address, below those that the kernel gives to outgoing
-// connections.
-func freePort(t providertest.T, address string) int32 {
-	t.Helper()
-	for range 100 {
-		port := 10000 + rand.IntN(20000)
-		if l, err := net.Listen("tcp", net.JoinHostPort(address, strconv.Itoa(port))); err == nil {
-			_ = l.Close()
-			return int32(port)
-		}
-	}
-	t.Fatalf("no free port on %s", address)
-	return 0
 }
 
 func (w *world) config() string {

@@ -8,12 +8,18 @@ package ports
 import (
 	"net"
 	"strconv"
-	"testing"
 )
+
+// T is the part of testing.TB that this package needs.
+type T interface {
+	Helper()
+	Fatalf(format string, args ...any)
+	Cleanup(func())
+}
 
 // Reserve returns a port at which, on every address, connections are refused until somebody listens there, by its number and with
 // SO_REUSEADDR, as Go, Squid and sshd do. On Linux nobody is given it by chance until the test ends; elsewhere it was just free.
-func Reserve(t testing.TB) int {
+func Reserve(t T) int {
 	t.Helper()
 	port, release, err := reserve()
 	if err != nil {
@@ -24,7 +30,7 @@ func Reserve(t testing.TB) int {
 }
 
 // Address is Reserve, as host:port.
-func Address(t testing.TB) string {
+func Address(t T) string {
 	t.Helper()
 	return net.JoinHostPort("127.0.0.1", strconv.Itoa(Reserve(t)))
 }
