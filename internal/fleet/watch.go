@@ -55,6 +55,25 @@ func (w *Watcher) Take() []types.NamespacedName {
 	return out
 }
 
+// Change is a key and its snapshot, which is nil if the key was removed.
+type Change struct {
+	Key   types.NamespacedName
+	Proxy *Proxy
+}
+
+// Changes is w.Take with the snapshots of all keys as of one instant. Separate calls of Get could combine states that never
+// existed together.
+func (s *Store) Changes(w *Watcher) []Change {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	keys := w.Take()
+	changes := make([]Change, len(keys))
+	for i, key := range keys {
+		changes[i] = Change{key, s.proxies[key]}
+	}
+	return changes
+}
+
 func (w *Watcher) add(key types.NamespacedName) {
 	w.mu.Lock()
 	w.changed[key] = struct{}{}

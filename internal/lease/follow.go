@@ -57,8 +57,8 @@ func (l *Ledger) follow(now time.Time) bool {
 	default:
 		return false
 	}
-	for _, name := range l.watch.Take() {
-		l.takeIn(name, l.o.Fleet.Get(name), now)
+	for _, c := range l.o.Fleet.Changes(l.watch) {
+		l.takeIn(c.Key, c.Proxy, now)
 	}
 	return true
 }

@@ -15,7 +15,7 @@ type storeState uint8
 const (
 	// storeUp is also the state of a ledger without a store.
 	storeUp storeState = iota
-	// storeLoading lasts until the first attempt to load has ended. Nothing is granted.
+	// storeLoading lasts until the store is loaded or the first series of attempts has failed. Nothing is granted.
 	storeLoading
 	// storeDown withholds capped proxies. Everything else goes on from memory.
 	storeDown

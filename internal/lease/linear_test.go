@@ -229,9 +229,12 @@ func concurrentHistory(t *testing.T, seed uint64) []porcupine.Operation {
 		for ctx.Err() == nil {
 			// Only when everybody waits: a fleet that changes while time passes is not one thing that an operation could see
 			// at one instant, and a history of both would have to be judged more leniently.
-			if n := h.f.ledger.Waiting(); n > 0 && int64(n) == h.busy.Load() {
+			// The ledger's lock keeps the step out of a sweep, which reads the clock first and the fleet second.
+			h.f.ledger.mu.Lock()
+			if n := h.f.ledger.queue.count; n > 0 && int64(n) == h.busy.Load() {
 				h.do(4, specInput{op: "step", ttl: 1})
 			}
+			h.f.ledger.mu.Unlock()
 			runtime.Gosched()
 		}
 	})
