@@ -32,8 +32,12 @@ help: ## List the targets.
 	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sort | awk -F ':.*## ' '{printf "  %-16s %s\n", $$1, $$2}'
 
 .PHONY: build
-build: ## Build operator, egress-proxy and egress-gateway into bin/.
-	$(GO) build -ldflags '$(LDFLAGS)' -o bin/ ./cmd/operator ./cmd/egress-proxy ./cmd/egress-gateway
+build: ## Build epx, operator, egress-gateway and egress-proxy into bin/.
+	$(GO) build -ldflags '$(LDFLAGS)' -o bin/ ./cmd/...
+
+.PHONY: run
+run: build controlplane ## Build, then run everything on this host with epx up; ARGS=--demo adds exits and a site to try.
+	@exec bin/epx up $(ARGS)
 
 .PHONY: image
 image: ## Write the operator's image to dist/operator-image.tar, without a container engine; ARCH=arm64 for another platform.

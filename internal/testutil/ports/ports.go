@@ -8,6 +8,8 @@ package ports
 import (
 	"net"
 	"strconv"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/freeport"
 )
 
 // T is the part of testing.TB that this package needs.
@@ -21,7 +23,7 @@ type T interface {
 // SO_REUSEADDR, as Go, Squid and sshd do. On Linux nobody is given it by chance until the test ends; elsewhere it was just free.
 func Reserve(t T) int {
 	t.Helper()
-	port, release, err := reserve()
+	port, release, err := freeport.Reserve()
 	if err != nil {
 		t.Fatalf("reserving a port: %v", err)
 	}

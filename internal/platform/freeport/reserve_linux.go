@@ -1,4 +1,4 @@
-package ports
+package freeport
 
 import (
 	"fmt"
@@ -6,9 +6,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// reserve binds a socket and does not listen. Linux skips such a port when it picks one, and lets a listener have it. The socket is
+// Reserve binds a socket and does not listen. Linux skips such a port when it picks one, and lets a listener have it. The socket is
 // bound to every address: Squid listens on all of them, and would collide with the same port on any other loopback address.
-func reserve() (port int, release func(), err error) {
+func Reserve() (port int, release func(), err error) {
 	var anyAddress unix.Sockaddr = &unix.SockaddrInet6{}
 	fd, err := unix.Socket(unix.AF_INET6, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil { // the host has no IPv6

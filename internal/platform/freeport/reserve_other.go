@@ -1,6 +1,6 @@
 //go:build !linux
 
-package ports
+package freeport
 
 import (
 	"context"
@@ -8,8 +8,8 @@ import (
 	"net/netip"
 )
 
-// reserve holds nothing: here a bound socket would keep the listener away, too.
-func reserve() (port int, release func(), err error) {
+// Reserve holds nothing: here a bound socket would keep the listener away, too.
+func Reserve() (port int, release func(), err error) {
 	l, err := (&net.ListenConfig{}).Listen(context.Background(), "tcp", "127.0.0.1:0")
 	if err != nil {
 		return 0, nil, err

@@ -1,0 +1,14 @@
+// Package config holds the manifests that epx needs at run time.
+package config
+
+import "embed"
+
+// CRDs has one file for each CustomResourceDefinition.
+//
+//go:embed crd/crawl.example.com_*.yaml
+var CRDs embed.FS
+
+// SampleProviders is the annotated sample of a providers file.
+//
+//go:embed samples/providers-config.yaml
+var SampleProviders string

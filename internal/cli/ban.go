@@ -1,0 +1,150 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
+)
+
+func (a *app) banCommand() *cobra.Command {
+	var session string
+	var rateLimited bool
+	var r client.Report
+	cmd := &cobra.Command{
+		Use:   "ban {PROXY | EXIT-ADDRESS | --session ID}",
+		Short: "Report that a site has banned an exit",
+		Long: `Report that a site has banned an exit. The exit goes into cooldown for that site,
+and a pool with --rotate-after-bans replaces it.`,
+		Example: `  epx ban --session cart
+  epx ban 203.0.113.9 --target shop.example --for 1h`,
+		Args:              cobra.MaximumNArgs(1),
+		ValidArgsFunction: a.complete(&v1alpha1.ProxyList{}),
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			switch {
+			case (session == "") == (len(args) == 0):
+				return usagef("name either a proxy, an exit address or --session")
+			case session != "" && !sessionID.MatchString(session):
+				return errSessionID
+			case cmd.Flags().Changed("for") && r.Cooldown <= 0:
+				return usagef("--for must be positive")
+			}
+			if r.Result = client.ResultBanned; rateLimited {
+				r.Result = client.ResultRateLimited
+			}
+			if r.Target, err = canonicalTarget(r.Target); err != nil {
+				return err
+			}
+			c, err := a.api(cmd.Context())
+			if err != nil {
+				return err
+			}
+			if session != "" {
+				if err = c.ReportSession(cmd.Context(), session, r); errors.Is(err, client.ErrUnknownLease) {
+					return notFoundf("there is no session %s; epx get leases lists the sessions", session)
+				} else if err == nil {
+					fmt.Fprintf(cmd.OutOrStdout(), "The exit of the session %s is in cooldown.\n", session)
+				}
+				return err
+			}
+			proxies, err := a.proxiesNamed(cmd.Context(), c, args[0])
+			if err != nil {
+				return err
+			}
+			for _, p := range proxies {
+				if err := c.ReportProxy(cmd.Context(), p.Namespace, p.Name, r); err != nil {
+					return err
+				}
+				fmt.Fprintf(cmd.OutOrStdout(), "%s is in cooldown for %s.\n", a.displayName(p.Namespace, p.Name), cmp.Or(r.Target, "every site"))
+			}
+			return nil
+		},
+	}
+	f := cmd.Flags()
+	f.StringVar(&session, "session", "", "report the exit of the session `ID`")
+	f.StringVar(&r.Target, "target", "", "`HOST` of the site (default: the session's site, or else every site)")
+	f.DurationVar(&r.Cooldown, "for", 0, "length of the cooldown (default: the operator's --cooldown-window)")
+	f.BoolVar(&rateLimited, "rate-limited", false, "report a rate limit, which never replaces the proxy")
+	return cmd
+}
+
+func (a *app) unbanCommand() *cobra.Command {
+	var target string
+	cmd := &cobra.Command{
+		Use:   "unban [PROXY | EXIT-ADDRESS]",
+		Short: "End cooldowns",
+		Long:  "End the cooldowns of one exit, those for one site, or those of one exit for one site.",
+		Example: `  epx unban 203.0.113.9
+  epx unban --target shop.example`,
+		Args:              cobra.MaximumNArgs(1),
+		ValidArgsFunction: a.complete(&v1alpha1.ProxyList{}),
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			if len(args) == 0 && target == "" {
+				return usagef("name a proxy, an exit address or --target")
+			}
+			if target, err = canonicalTarget(target); err != nil {
+				return err
+			}
+			return a.unban(cmd, args, target)
+		},
+	}
+	cmd.Flags().StringVar(&target, "target", "", "end only the cooldowns for this `HOST`")
+	return cmd
+}
+
+func (a *app) unban(cmd *cobra.Command, args []string, target string) error {
+	ctx := cmd.Context()
+	c, err := a.api(ctx)
+	if err != nil {
+		return err
+	}
+	var named []client.Proxy
+	if len(args) > 0 {
+		if named, err = a.proxiesNamed(ctx, c, args[0]); err != nil {
+			return err
+		}
+	}
+	cooldowns, err := a.cooldowns(ctx, c, target)
+	if err != nil {
+		return err
+	}
+	ended, wider := 0, 0
+	for _, cd := range cooldowns {
+		switch {
+		case named != nil && !slices.ContainsFunc(named, func(p client.Proxy) bool { return p.Namespace == cd.Namespace && p.Name == cd.Name }):
+		case target != "" && cd.Target != target:
+			wider++
+		default:
+			if err := c.ClearCooldowns(ctx, cd.Namespace, cd.Name, target); err != nil && !errors.Is(err, client.ErrNotFound) {
+				return err
+			}
+			ended++
+		}
+	}
+	fmt.Fprintf(cmd.OutOrStdout(), "Ended %s.\n", counted(ended, "cooldown", "cooldowns"))
+	if wider > 0 {
+		fmt.Fprintf(a.notes, "%s for a parent domain or for every site; see epx get cooldowns.\n", counted(wider, "cooldown remains", "cooldowns remain"))
+	}
+	return nil
+}
+
+// proxiesNamed returns the proxy with a name, or all with an exit address.
+func (a *app) proxiesNamed(ctx context.Context, c *api, arg string) ([]client.Proxy, error) {
+	proxies, err := collect(c.Proxies(ctx, client.ListOptions{Namespace: a.namespace, PageSize: 1000}))
+	if err != nil {
+		return nil, err
+	}
+	proxies = slices.DeleteFunc(proxies, func(p client.Proxy) bool {
+		return arg == "" || arg != p.ExitAddress && arg != p.Namespace+"/"+p.Name && arg != a.displayName(p.Namespace, p.Name)
+	})
+	if len(proxies) == 0 {
+		return nil, notFoundf("no proxy has the name or the exit address %q; epx get proxies lists them", arg)
+	}
+	return proxies, nil
+}

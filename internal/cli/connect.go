@@ -1,0 +1,231 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/util/validation"
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/clientcmd"
+	kube "sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cluster"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/standalone"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
+)
+
+const (
+	dialTimeout = 10 * time.Second
+	kubeTimeout = time.Minute
+)
+
+// app holds the global flags, and finds the operator's API and the Kubernetes API from them.
+type app struct {
+	dataDir, apiURL, kubeconfig, context string
+	namespace, operatorNamespace, output string
+
+	// name and args are the command line.
+	name string
+	args []string
+	// pinned is the data directory of a command that works only with epx up.
+	pinned standalone.Dir
+	// home caches the namespace in which a name needs no prefix.
+	home string
+	// plugin says that kubectl runs this program, so the user means kubectl's cluster.
+	plugin bool
+	// started says that the command line was accepted.
+	started bool
+	notes   io.Writer
+	closers []func()
+}
+
+func (a *app) checkFlags() error {
+	if a.output != "" && a.output != "json" && a.output != "yaml" {
+		return usagef("--output must be json or yaml")
+	}
+	if a.namespace != "" && len(validation.IsDNS1123Label(a.namespace)) > 0 {
+		return usagef("--namespace must be 1 to 63 lowercase letters, digits and hyphens")
+	}
+	a.dataDir = cmp.Or(a.dataDir, os.Getenv("EPX_DATA_DIR"))
+	a.apiURL = strings.TrimRight(cmp.Or(a.apiURL, os.Getenv("EGRESS_API")), "/")
+	return nil
+}
+
+func (a *app) close() {
+	for _, c := range a.closers {
+		c()
+	}
+}
+
+func (a *app) dir() (standalone.Dir, error) {
+	if a.dataDir == "" {
+		return standalone.DefaultDir()
+	}
+	path, err := filepath.Abs(a.dataDir)
+	return standalone.Dir(path), err
+}
+
+// local returns the running epx up that commands are meant for, or nil if they are meant for a cluster.
+func (a *app) local() (standalone.Dir, *standalone.Running, error) {
+	if a.pinned != "" {
+		up, err := a.pinned.Running()
+		return a.pinned, up, err
+	}
+	dir, err := a.dir()
+	if err != nil || a.kubeconfig+a.context != "" || a.plugin && a.dataDir == "" {
+		return "", nil, nil //nolint:nilerr // without a home directory, there is no epx up to find
+	}
+	up, err := dir.Running()
+	switch {
+	case err == nil && (a.apiURL == "" || a.apiURL == up.API || a.dataDir != ""):
+		return dir, up, nil
+	case a.dataDir != "":
+		return "", nil, err
+	case a.apiURL != "" || err == nil:
+		return "", nil, nil
+	case errors.Is(err, standalone.ErrNotRunning) && !dir.Used():
+		return "", nil, nil
+	}
+	// A command that was meant for a stopped epx up must not change a cluster instead.
+	return "", nil, unreachablef("%w; start it with epx up, or choose a cluster with --context", err)
+}
+
+// kubeConfig returns the way to the Kubernetes API, and the namespace for changes.
+func (a *app) kubeConfig() (*rest.Config, string, error) {
+	dir, up, err := a.local()
+	if err != nil {
+		return nil, "", err
+	}
+	rules := clientcmd.NewDefaultClientConfigLoadingRules()
+	if rules.ExplicitPath = a.kubeconfig; up != nil {
+		rules.ExplicitPath = dir.Kubeconfig()
+	}
+	loader := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules, &clientcmd.ConfigOverrides{CurrentContext: a.context})
+	config, err := loader.ClientConfig()
+	if clientcmd.IsEmptyConfig(err) {
+		return nil, "", unreachablef("found neither a running epx up nor a kubeconfig; run epx up, or set KUBECONFIG to use a cluster")
+	} else if err != nil {
+		return nil, "", unreachablef("reading the kubeconfig: %w", err)
+	}
+	config.QPS, config.UserAgent = -1, "epx"
+	namespace, _, err := loader.Namespace()
+	return config, cmp.Or(a.namespace, namespace), err
+}
+
+// kube connects to the Kubernetes API, and returns the namespace for changes.
+func (a *app) kube(context.Context) (kube.Client, string, error) {
+	config, namespace, err := a.kubeConfig()
+	if err != nil {
+		return nil, "", err
+	}
+	config.Timeout = kubeTimeout
+	scheme := runtime.NewScheme()
+	if err := errors.Join(corev1.AddToScheme(scheme), v1alpha1.AddToScheme(scheme)); err != nil {
+		return nil, "", err
+	}
+	c, err := kube.New(config, kube.Options{Scheme: scheme})
+	return c, namespace, err
+}
+
+// api is a connection to the operator's API.
+type api struct {
+	*client.Client
+	// where describes it for the user.
+	where string
+	// forwarded is set if the API is reached by port-forward.
+	forwarded *cluster.Operator
+	// hasKube says that the Kubernetes API which this program would use belongs to this operator.
+	hasKube bool
+}
+
+// api connects to the operator's API. It fails at once if nothing listens there, where the client would retry for ten seconds.
+func (a *app) api(ctx context.Context) (*api, error) {
+	o := client.Options{BaseURL: a.apiURL, Token: strings.TrimSpace(os.Getenv("DISCOVERY_TOKEN"))}
+	dir, up, err := a.local()
+	if err != nil && a.apiURL == "" {
+		return nil, err
+	}
+	found := &api{where: a.apiURL, hasKube: a.kubeconfig+a.context != ""}
+	switch {
+	case up != nil && (a.apiURL == "" || a.apiURL == up.API):
+		found = &api{where: fmt.Sprintf("%s (epx up in %s)", up.API, dir), hasKube: true}
+		if o.BaseURL = up.API; o.Token == "" || a.pinned != "" {
+			o.Token = up.Token
+		}
+	case a.apiURL == "":
+		if found, err = a.forward(ctx, &o); err != nil {
+			return nil, err
+		}
+	}
+	if found.Client, err = client.New(o); err != nil {
+		return nil, usagef("%s", strings.NewReplacer("client: ", "", "BaseURL", "--api or EGRESS_API", "Token", "DISCOVERY_TOKEN").Replace(err.Error()))
+	}
+	if found.forwarded == nil {
+		u, _ := url.Parse(o.BaseURL) // New has checked it.
+		conn, err := dialURL(ctx, u)
+		if err != nil {
+			return nil, unreachablef("the API at %s is not reachable: %w", found.where, err)
+		}
+		_ = conn.Close()
+	}
+	return found, nil
+}
+
+// forward completes o with a port-forward to the cluster's operator, and with that operator's token unless o has one.
+func (a *app) forward(ctx context.Context, o *client.Options) (*api, error) {
+	config, _, err := a.kubeConfig()
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, kubeTimeout)
+	defer cancel()
+	operator, err := cluster.FindOperator(ctx, config, a.operatorNamespace)
+	if err == nil {
+		a.closers = append(a.closers, operator.Close)
+		var conn net.Conn
+		if conn, err = operator.Dial(ctx); err == nil {
+			_ = conn.Close()
+		}
+	}
+	if err != nil {
+		return nil, unreachablef("in the cluster at %s: %w\nPass --operator-namespace or --api, or run epx up to work without a cluster.", config.Host, err)
+	}
+	if o.Token == "" {
+		if o.Token, err = operator.Token(ctx); err != nil {
+			return nil, err
+		}
+	}
+	if o.BaseURL = "http://operator"; operator.TLS {
+		o.BaseURL = "https://operator"
+	}
+	o.HTTPClient = &http.Client{Transport: &http.Transport{
+		DialContext:     func(ctx context.Context, _, _ string) (net.Conn, error) { return operator.Dial(ctx) },
+		TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, //nolint:gosec // the port-forward has already authenticated the Pod
+	}}
+	return &api{where: fmt.Sprintf("a port-forward to the namespace %s at %s", a.operatorNamespace, config.Host), forwarded: operator, hasKube: true}, nil
+}
+
+func addressOf(u *url.URL) string {
+	if u.Scheme == "https" {
+		return net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "443"))
+	}
+	return net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "80"))
+}
+
+func dialURL(ctx context.Context, u *url.URL) (net.Conn, error) {
+	return (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, "tcp", addressOf(u))
+}

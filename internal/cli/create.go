@@ -1,0 +1,259 @@
+package cli
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	kube "sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/demosite"
+)
+
+const maxCloudInitBytes = 256 << 10
+
+// poolFlags are the flags of create pool.
+type poolFlags struct {
+	size
+	waiting
+	provider, cloudInit, authSecret, probeURL string
+	placement                                 v1alpha1.Placement
+	attributes                                attributes
+	port, maxLeases, afterBans, maxPerHour    int32
+	maxAge, probeInterval                     time.Duration
+	observeExit, noAuth, dryRun               bool
+}
+
+func (a *app) createCommand() *cobra.Command {
+	var p poolFlags
+	cmd := &cobra.Command{
+		Use:   "pool NAME",
+		Short: "Create a pool of proxies and wait until it is ready",
+		Long: `Create a pool of proxies and wait until it is ready. The proxies get generated
+credentials, in the Secret NAME-auth. For the fields that have no flag, print
+the pool with --dry-run, edit it and use epx apply.`,
+		Example: `  epx create pool de --provider cloud --replicas 20 --attr country=de --rotate-after-bans 1
+  epx create pool burst --min 0 --max 50`,
+		Args:              cobra.ExactArgs(1),
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE:              func(cmd *cobra.Command, args []string) error { return a.createPool(cmd, args[0], &p) },
+	}
+	p.size.register(cmd, 1)
+	p.waiting.register(cmd)
+	f := cmd.Flags()
+	f.StringVar(&p.provider, "provider", "", "`NAME` of a provider in the providers file (default: the only one)")
+	f.Var(&p.attributes, "attr", "attribute by which crawlers select these proxies; can be repeated")
+	f.StringVar(&p.placement.Region, "region", "", "the provider's `REGION`")
+	f.StringVar(&p.placement.Zone, "zone", "", "the provider's `ZONE` or host")
+	f.StringVar(&p.placement.MachineType, "machine-type", "", "the provider's machine `TYPE`")
+	f.StringVar(&p.placement.Image, "image", "", "the provider's `IMAGE`")
+	f.StringVar(&p.cloudInit, "cloud-init", "", "`FILE` with the cloud-init that installs the proxy on a VM")
+	f.Int32Var(&p.port, "port", 0, "`PORT` on which the proxies listen (default 3128)")
+	f.StringVar(&p.authSecret, "auth-secret", "", "take the credentials from the Secret `NAME` instead of generating them")
+	f.BoolVar(&p.noAuth, "no-auth", false, "give the proxies no credentials; the provider must restrict their clients")
+	f.Int32Var(&p.maxLeases, "max-leases", 0, "maximum `NUMBER` of concurrent leases on each proxy (default: no limit)")
+	f.Int32Var(&p.afterBans, "rotate-after-bans", 0, "replace a proxy after this `NUMBER` of reported bans")
+	f.DurationVar(&p.maxAge, "rotate-after", 0, "replace a proxy at this age")
+	f.Int32Var(&p.maxPerHour, "rotate-max-per-hour", 0, "maximum `NUMBER` of replacements per hour (default: the pool's size, and at least 10)")
+	f.StringVar(&p.probeURL, "probe-url", "", "`URL` that health checks fetch through each proxy")
+	f.DurationVar(&p.probeInterval, "probe-interval", 0, "time between health checks (default 30s)")
+	f.BoolVar(&p.observeExit, "observe-exit", false, "learn each exit address from --probe-url, which must return the caller's address")
+	f.BoolVar(&p.dryRun, "dry-run", false, "print the objects instead of creating them")
+	cmd.MarkFlagsMutuallyExclusive("auth-secret", "no-auth")
+	_ = cmd.RegisterFlagCompletionFunc("provider", a.complete(&v1alpha1.ProviderHealthList{}))
+	return parent("create", "Create a pool of proxies", cmd)
+}
+
+func (a *app) createPool(cmd *cobra.Command, name string, p *poolFlags) error {
+	ctx := cmd.Context()
+	if err := a.probeDemo(cmd); err != nil {
+		return err
+	}
+	pool, err := p.pool(cmd, name)
+	if err != nil {
+		return err
+	}
+	secret := p.credentials(pool)
+	if p.dryRun && p.provider != "" {
+		return a.printObjects(cmd.OutOrStdout(), pool, secret)
+	}
+	c, namespace, err := a.kube(ctx)
+	if err != nil {
+		return err
+	}
+	if pool.Spec.Template.Spec.Provider, err = chooseProvider(ctx, c, p.provider); err != nil {
+		return err
+	}
+	if p.dryRun {
+		return a.printObjects(cmd.OutOrStdout(), pool, secret)
+	}
+	pool.Namespace = namespace
+	if err := c.Create(ctx, pool.DeepCopy(), kube.DryRunAll); apierrors.IsAlreadyExists(err) {
+		return fmt.Errorf("the pool %s already exists; change it with epx scale or epx apply, or choose another name", name)
+	} else if err != nil {
+		return err
+	}
+	if secret != nil {
+		secret.Namespace = namespace
+		if err := ensureSecret(ctx, c, secret); err != nil {
+			return err
+		}
+	}
+	if err := c.Create(ctx, pool); err != nil {
+		return err
+	}
+	return a.awaitPool(cmd, c, pool, p.waiting, "Created")
+}
+
+// probeDemo makes the demo's site the default probe URL, because the demo's exits reach nothing else.
+func (a *app) probeDemo(cmd *cobra.Command) error {
+	f := cmd.Flags()
+	if _, up, _ := a.local(); up == nil || up.Site == "" || f.Changed("probe-url") {
+		return nil
+	} else if err := f.Set("probe-url", up.Site+demosite.ProbePath); err != nil || f.Changed("probe-interval") {
+		return err
+	}
+	return f.Set("probe-interval", "1s")
+}
+
+// pool leaves the validation of values to the API server, whose messages name the field.
+func (p *poolFlags) pool(cmd *cobra.Command, name string) (*v1alpha1.ProxyPool, error) {
+	number := func(flag string, value *int32) *int32 {
+		if !cmd.Flags().Changed(flag) {
+			return nil
+		}
+		return value
+	}
+	duration := func(flag string, value time.Duration) *v1alpha1.Duration {
+		if !cmd.Flags().Changed(flag) {
+			return nil
+		}
+		return v1alpha1.NewDuration(value)
+	}
+	spec := v1alpha1.ProxyTemplateSpec{
+		Provider: p.provider, Port: number("port", &p.port), MaxConcurrentLeases: number("max-leases", &p.maxLeases),
+		Attributes:  map[string]v1alpha1.AttributeValue{},
+		Placement:   unlessZero(p.placement),
+		HealthCheck: unlessZero(v1alpha1.HealthCheck{URL: p.probeURL, Interval: duration("probe-interval", p.probeInterval), ObserveExit: p.observeExit}),
+	}
+	for key, value := range p.attributes {
+		spec.Attributes[key] = v1alpha1.AttributeValue(value)
+	}
+	if p.cloudInit != "" {
+		text, err := readFile(cmd, p.cloudInit, maxCloudInitBytes)
+		if err != nil {
+			return nil, usagef("--cloud-init: %w", err)
+		}
+		spec.CloudInit = &v1alpha1.CloudInit{Inline: string(text)}
+	}
+	pool := &v1alpha1.ProxyPool{
+		TypeMeta:   metav1.TypeMeta{APIVersion: v1alpha1.GroupVersion().String(), Kind: v1alpha1.KindProxyPool},
+		ObjectMeta: metav1.ObjectMeta{Name: name},
+		Spec: v1alpha1.ProxyPoolSpec{Template: v1alpha1.ProxyTemplate{Spec: spec}, Rotation: unlessZero(v1alpha1.Rotation{
+			AfterBans: number("rotate-after-bans", &p.afterBans), MaxPerHour: number("rotate-max-per-hour", &p.maxPerHour), MaxAge: duration("rotate-after", p.maxAge),
+		})},
+	}
+	return pool, p.apply(cmd, &pool.Spec)
+}
+
+func unlessZero[T comparable](value T) *T {
+	if value == *new(T) {
+		return nil
+	}
+	return &value
+}
+
+// credentials makes pool refer to its Secret, and returns that Secret if it has to be generated.
+func (p *poolFlags) credentials(pool *v1alpha1.ProxyPool) *corev1.Secret {
+	if p.noAuth {
+		return nil
+	}
+	auth := &v1alpha1.Auth{SecretRef: v1alpha1.SecretRef{Name: p.authSecret}}
+	if pool.Spec.Template.Spec.Auth = auth; p.authSecret != "" {
+		return nil
+	}
+	auth.SecretRef.Name = pool.Name + "-auth"
+	return &corev1.Secret{
+		TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Secret"},
+		ObjectMeta: metav1.ObjectMeta{Name: auth.SecretRef.Name, Labels: map[string]string{
+			v1alpha1.LabelProxyAuth: v1alpha1.LabelValueTrue, v1alpha1.LabelPool: pool.Name,
+		}},
+		Type:       corev1.SecretTypeBasicAuth,
+		StringData: map[string]string{"username": "crawler", "password": rand.Text()},
+	}
+}
+
+// ensureSecret keeps the Secret of an earlier pool with this name, whose orphaned members may still use it.
+func ensureSecret(ctx context.Context, c kube.Client, secret *corev1.Secret) error {
+	if err := c.Create(ctx, secret); !apierrors.IsAlreadyExists(err) {
+		return err
+	}
+	var existing corev1.Secret
+	err := c.Get(ctx, kube.ObjectKeyFromObject(secret), &existing)
+	if err == nil && existing.Labels[v1alpha1.LabelPool] != secret.Labels[v1alpha1.LabelPool] {
+		return fmt.Errorf("the Secret %s already exists; pass --auth-secret %[1]s to use it, or choose another name for the pool", secret.Name)
+	}
+	return err
+}
+
+// chooseProvider checks a provider's name, or returns the only provider. A user who may not list providers is taken at their word.
+func chooseProvider(ctx context.Context, c kube.Client, name string) (string, error) {
+	names, err := namesIn(ctx, c, &v1alpha1.ProviderHealthList{}, "")
+	switch {
+	case err != nil && !apierrors.IsForbidden(err):
+		return "", err
+	case name != "" && (len(names) == 0 || slices.Contains(names, name)):
+		return name, nil
+	case name == "" && len(names) == 1:
+		return names[0], nil
+	case len(names) == 0:
+		return "", usagef("--provider is required")
+	}
+	return "", usagef("--provider must be %s; a provider that you just added appears within a few seconds", either(names))
+}
+
+// printObjects prints what epx apply and kubectl apply take.
+func (a *app) printObjects(w io.Writer, pool *v1alpha1.ProxyPool, secret *corev1.Secret) error {
+	items := []any{map[string]any{"apiVersion": pool.APIVersion, "kind": pool.Kind, "metadata": pool.ObjectMeta, "spec": pool.Spec}}
+	if secret != nil {
+		items = slices.Insert(items, 0, any(secret))
+	}
+	if a.output == "json" {
+		return a.print(w, map[string]any{"apiVersion": "v1", "kind": "List", "items": items}, nil)
+	}
+	a.output = "yaml"
+	for _, item := range items {
+		fmt.Fprintln(w, "---")
+		if err := a.print(w, item, nil); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// readFile reads a file, or standard input for "-".
+func readFile(cmd *cobra.Command, path string, limit int64) ([]byte, error) {
+	from := cmd.InOrStdin()
+	if path != "-" {
+		f, err := os.Open(path)
+		if err != nil {
+			return nil, err
+		}
+		defer f.Close() //nolint:errcheck // only read
+		from = f
+	}
+	data, err := io.ReadAll(io.LimitReader(from, limit+1))
+	if err == nil && int64(len(data)) > limit {
+		err = fmt.Errorf("the file is larger than %d KiB", limit>>10)
+	}
+	return data, err
+}

@@ -1,0 +1,131 @@
+// Package demosite is what epx up --demo crawls: a site that shows and bans addresses, and a vendor with three proxies.
+package demosite
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"net/http"
+	"net/netip"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
+)
+
+const (
+	// ProbePath responds with 204.
+	ProbePath = "/healthy"
+	// ListPath serves the vendor's list.
+	ListPath = "/vendor.txt"
+
+	pagesPerExit = 30
+	// The vendor's proxies reach only the site, so their credentials protect nothing.
+	username, password = "customer", "demo-password"
+)
+
+var vendorAddresses = []string{"127.0.81.100", "127.0.81.101", "127.0.81.102"}
+
+// Site serves on one port of 127.0.0.1, and the vendor's proxies on that port of their own addresses.
+type Site struct {
+	Port int
+
+	closers []func()
+
+	mu       sync.Mutex
+	requests map[string]int // below /shop/, by address
+}
+
+// Start serves on port, or on a free one if port is 0.
+func Start(ctx context.Context, port int) (s *Site, err error) {
+	for range 100 {
+		if s = (&Site{Port: port, requests: map[string]int{}}); port == 0 {
+			// The port must be free again at the next start, so it is below those that outgoing connections get.
+			s.Port = 20000 + rand.IntN(10000) //nolint:gosec // not a secret
+		}
+		if err = s.start(ctx); err == nil {
+			return s, nil
+		}
+		if s.Close(); port != 0 {
+			break
+		}
+	}
+	return nil, err
+}
+
+func (s *Site) start(ctx context.Context) error {
+	listen := func(host string) (net.Listener, error) {
+		l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", s.address(host))
+		if err == nil {
+			s.closers = append(s.closers, func() { _ = l.Close() })
+		}
+		return l, err
+	}
+	l, err := listen("127.0.0.1")
+	if err != nil {
+		return err
+	}
+	site := &http.Server{Handler: s.handler(), ReadHeaderTimeout: 5 * time.Second}
+	go site.Serve(l) //nolint:errcheck // it ends with Close
+	s.closers = append(s.closers, func() { _ = site.Close() })
+
+	for _, exit := range vendorAddresses {
+		l, err := listen(exit)
+		if err != nil {
+			return err
+		}
+		dial := forwardproxy.NewDialer(forwardproxy.DestinationPolicy{Allow: []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")}}, netip.MustParseAddr(exit), 5*time.Second)
+		proxy, err := forwardproxy.New(forwardproxy.Config{Dial: dial, Authorize: forwardproxy.StaticCredentials(username, password)})
+		if err != nil {
+			return err
+		}
+		go proxy.Serve(l) //nolint:errcheck // it ends with Close
+		s.closers = append(s.closers, func() {
+			now, cancel := context.WithCancel(ctx)
+			cancel()
+			_ = proxy.Shutdown(now)
+		})
+	}
+	return nil
+}
+
+// Close ends all connections.
+func (s *Site) Close() {
+	for _, c := range s.closers {
+		c()
+	}
+}
+
+func (s *Site) address(host string) string { return net.JoinHostPort(host, strconv.Itoa(s.Port)) }
+
+func (s *Site) handler() http.Handler {
+	mux := http.NewServeMux()
+	mux.HandleFunc("GET "+ProbePath, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) })
+	mux.HandleFunc("GET "+ListPath, func(w http.ResponseWriter, _ *http.Request) {
+		for _, host := range vendorAddresses {
+			fmt.Fprintf(w, "%s:%s:%s\n", s.address(host), username, password)
+		}
+	})
+	mux.HandleFunc("GET /shop/", func(w http.ResponseWriter, r *http.Request) {
+		if s.count(exitOf(r)) > pagesPerExit {
+			w.WriteHeader(http.StatusForbidden)
+		}
+		fmt.Fprint(w, exitOf(r))
+	})
+	mux.HandleFunc("GET /", func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, exitOf(r)) })
+	return mux
+}
+
+func (s *Site) count(exit string) int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.requests[exit]++
+	return s.requests[exit]
+}
+
+func exitOf(r *http.Request) string {
+	host, _, _ := net.SplitHostPort(r.RemoteAddr)
+	return host
+}

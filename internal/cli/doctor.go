@@ -1,0 +1,278 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/through"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
+)
+
+const checkTimeout = 20 * time.Second
+
+// finding is the result of one check, and the form of epx doctor -o json.
+type finding struct {
+	Check string `json:"check"`
+	// Result is ok, warning or failed.
+	Result  string `json:"result"`
+	Message string `json:"message"`
+}
+
+// warningError is a fault that does not stop a crawl.
+type warningError struct{ error }
+
+// doctor checks the links from the API to a site in order. Each check uses what the earlier ones found.
+type doctor struct {
+	*app
+	selection selection
+	// site is what the last check fetches.
+	site *url.URL
+
+	client  *api
+	proxies []client.Proxy
+	gateway *gateway
+	dial    through.DialFunc
+}
+
+func (a *app) doctorCommand() *cobra.Command {
+	d := &doctor{app: a}
+	cmd := &cobra.Command{
+		Use:   "doctor [URL]",
+		Short: "Check each link from the API to a site",
+		Long: `Check the API, the token, the selector, the proxies' health, cooldowns and the
+gateway, and then fetch URL through it. The default is the proxies' probe URL.
+It stops at the first broken link, names the cause and exits with 1.`,
+		Example:           `  epx doctor --attr country=de https://shop.example/`,
+		Args:              cobra.MaximumNArgs(1),
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE:              d.run,
+	}
+	d.selection.register(a, cmd)
+	return cmd
+}
+
+func (d *doctor) run(cmd *cobra.Command, args []string) (err error) {
+	if len(args) > 0 {
+		if d.site, err = url.Parse(args[0]); err != nil || d.site.Hostname() == "" || d.site.Scheme != "http" && d.site.Scheme != "https" {
+			return usagef("URL must begin with http:// or https://")
+		}
+	}
+	if _, err := d.selection.selector(); err != nil {
+		return err
+	}
+	var findings []finding
+	var result error
+	for _, check := range []struct {
+		name string
+		run  func(context.Context) (string, error)
+	}{
+		{"api", d.checkAPI}, {"token", d.checkToken}, {"providers", d.checkProviders}, {"selector", d.checkSelector},
+		{"health", d.checkHealth}, {"cooldowns", d.checkCooldowns}, {"gateway", d.checkGateway}, {"site", d.checkSite},
+	} {
+		ctx, cancel := context.WithTimeout(cmd.Context(), checkTimeout)
+		message, err := check.run(ctx)
+		cancel()
+		if cmd.Context().Err() != nil {
+			return cmd.Context().Err()
+		}
+		f := finding{check.name, "ok", message}
+		if errors.As(err, &warningError{}) {
+			f.Result, f.Message = "warning", err.Error()
+		} else if err != nil {
+			f.Result, f.Message, result = "failed", err.Error(), &exitError{code: exitFailed}
+		}
+		if findings = append(findings, f); d.output == "" {
+			fmt.Fprintf(cmd.OutOrStdout(), "%-8s %-10s %s\n", f.Result, f.Check, printable(f.Message, ""))
+		}
+		if result != nil {
+			break
+		}
+	}
+	return cmp.Or(d.print(cmd.OutOrStdout(), findings, func() {}), result)
+}
+
+// logOf says where to read why a program is down.
+func (d *doctor) logOf(program string) string {
+	if dir, up, _ := d.local(); up != nil {
+		return fmt.Sprintf("; epx up restarts it, and %s/%s.log says why it stopped", dir.Logs(), program)
+	}
+	return "; check that " + program + " is running"
+}
+
+func (d *doctor) checkAPI(ctx context.Context) (_ string, err error) {
+	var network *net.OpError
+	if d.client, err = d.api(ctx); errors.As(err, &network) {
+		return "", fmt.Errorf("%w%s", err, d.logOf("operator"))
+	} else if err != nil {
+		_, message := explain(ctx, err)
+		return "", errors.New(message)
+	}
+	return "reached " + d.client.where, nil
+}
+
+func (d *doctor) checkToken(ctx context.Context) (_ string, err error) {
+	if d.proxies, err = collect(d.client.Proxies(ctx, client.ListOptions{PageSize: 1000})); errors.Is(err, client.ErrUnauthorized) {
+		return "", errWrongToken
+	}
+	return "accepted, and it can see " + counted(len(d.proxies), "proxy", "proxies"), err
+}
+
+func (d *doctor) checkProviders(ctx context.Context) (string, error) {
+	if !d.client.hasKube {
+		return "not checked without access to Kubernetes", nil
+	}
+	if _, problems := d.objectProblems(ctx); len(problems) > 0 {
+		return "", warningError{errors.New(strings.Join(problems[:min(3, len(problems))], "; "))}
+	}
+	return "no provider or pool reports a problem", nil
+}
+
+// checkSelector applies one condition after the other, to name the one that leaves no proxy.
+func (d *doctor) checkSelector(context.Context) (string, error) {
+	if len(d.proxies) == 0 {
+		return "", errors.New("there are no proxies that this token may use; add some with epx create pool or epx import")
+	}
+	narrow := func(key, want string, of func(client.Proxy) (string, bool)) error {
+		values := map[string]bool{}
+		d.proxies = slices.DeleteFunc(d.proxies, func(p client.Proxy) bool {
+			value, ok := of(p)
+			if ok {
+				values[value] = true
+			}
+			return !ok || value != want
+		})
+		known := slices.Sorted(maps.Keys(values))
+		switch {
+		case len(d.proxies) > 0:
+			return nil
+		case len(known) == 0:
+			return fmt.Errorf("the selector matches no proxy: none has the attribute %s; epx get proxies shows the attributes", key)
+		}
+		return fmt.Errorf("the selector matches no proxy: none has %s=%s; the values are %s", key, want, strings.Join(known[:min(10, len(known))], ", "))
+	}
+	if d.namespace != "" {
+		if err := narrow("namespace", d.namespace, func(p client.Proxy) (string, bool) { return p.Namespace, true }); err != nil {
+			return "", err
+		}
+	}
+	for _, key := range slices.Sorted(maps.Keys(d.selection.attributes)) {
+		if err := narrow(key, d.selection.attributes[key], func(p client.Proxy) (string, bool) { v, ok := p.Attributes[key]; return v, ok }); err != nil {
+			return "", err
+		}
+	}
+	return "matches " + counted(len(d.proxies), "proxy", "proxies"), nil
+}
+
+func (d *doctor) checkCooldowns(ctx context.Context) (string, error) {
+	if d.site == nil {
+		return "not checked without a URL", nil
+	}
+	cooldowns, err := d.cooldowns(ctx, d.client, d.site.Hostname())
+	if err != nil {
+		return "", err
+	}
+	cooling := map[[2]string]bool{}
+	for _, cd := range cooldowns {
+		cooling[[2]string{cd.Namespace, cd.Name}] = true
+	}
+	usable := len(slices.DeleteFunc(slices.Clone(d.proxies), func(p client.Proxy) bool { return cooling[[2]string{p.Namespace, p.Name}] }))
+	if usable == 0 {
+		return "", fmt.Errorf("every available proxy is in cooldown for %s; see epx get cooldowns, and use epx unban or epx rotate", d.site.Hostname())
+	}
+	return fmt.Sprintf("%d of %d available proxies can be used for %s", usable, len(d.proxies), d.site.Hostname()), nil
+}
+
+func (d *doctor) checkGateway(ctx context.Context) (_ string, err error) {
+	parameters, err := (&route{selection: d.selection}).parameters(d.namespace)
+	if err != nil {
+		return "", err
+	}
+	if d.gateway, err = gatewayOf(ctx, d.client, append(parameters, "wait=0")); err != nil {
+		return "", err
+	}
+	if d.dial, err = d.dialer(ctx, d.gateway); err != nil {
+		return "", err
+	}
+	var rejected *through.RejectedError
+	switch err := through.Check(ctx, d.dial, d.gateway.access.Credentials); {
+	case err == nil:
+		return d.gateway.access.URL + " accepts the credentials", nil
+	case !errors.As(err, &rejected):
+		return "", fmt.Errorf("the gateway at %s is not reachable: %w%s", d.gateway.access.URL, err, d.logOf("egress-gateway"))
+	default:
+		return "", fmt.Errorf("%w; check that its --api leads to this operator, and that both have the same GATEWAY_TOKEN", err)
+	}
+}
+
+// gatewayAdvice is what to do about the gateway's own responses.
+var gatewayAdvice = map[string]string{
+	"destination_prohibited":  "the gateway rejects local and private addresses that its --allow-destinations does not list",
+	"no_match":                "every matching proxy is at its lease limit or in cooldown",
+	"upstream_refused":        "the proxy rejected its credentials or this destination, or is over its quota",
+	"upstream_failed":         "the gateway cannot connect to the proxy, although the operator could",
+	"destination_unavailable": "the proxy cannot connect to the site",
+}
+
+func (d *doctor) checkSite(ctx context.Context) (string, error) {
+	if d.site == nil {
+		return "not checked; pass a URL", nil
+	}
+	var proxy string
+	// rejection tells the gateway's own responses from those of the site.
+	rejection := func(res *http.Response) error {
+		if proxy = cmp.Or(proxy, res.Header.Get("X-Egress-Proxy")); proxy != "" || res.StatusCode < 400 {
+			return nil
+		}
+		r := through.Rejection(res)
+		return fmt.Errorf("%w: %s", r, cmp.Or(gatewayAdvice[r.Code], "see the gateway's reference"))
+	}
+	res, err := fetch(ctx, d.site, &http.Transport{
+		Proxy:                  http.ProxyURL(&url.URL{Scheme: "http", Host: "gateway", User: d.gateway.url.User}),
+		DialContext:            func(ctx context.Context, _, _ string) (net.Conn, error) { return d.dial(ctx) },
+		OnProxyConnectResponse: func(_ context.Context, _ *url.URL, _ *http.Request, res *http.Response) error { return rejection(res) },
+	})
+	if err == nil {
+		err = rejection(res)
+	}
+	if err != nil {
+		return "", fmt.Errorf("%s: %w", shown(d.site), err)
+	}
+	message := fmt.Sprintf("%s responded with %d through %s", shown(d.site), res.StatusCode, d.shorten(proxy))
+	switch {
+	case res.Header.Get("Proxy-Status") != "" && res.StatusCode >= 400 || res.StatusCode >= 500:
+		return "", fmt.Errorf("%s; the site is down, or the proxy cannot or may not connect to it", message)
+	case res.StatusCode == http.StatusForbidden || res.StatusCode == http.StatusTooManyRequests:
+		return "", fmt.Errorf("%s; if the site has banned this exit, report it with epx ban", message)
+	}
+	return message, nil
+}
+
+// fetch gets the head of a response, and follows no redirect.
+func fetch(ctx context.Context, u *url.URL, transport *http.Transport) (*http.Response, error) {
+	defer transport.CloseIdleConnections()
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, u.String(), nil)
+	if err != nil {
+		return nil, errors.New("the URL is invalid")
+	}
+	res, err := transport.RoundTrip(req)
+	if err == nil {
+		_ = res.Body.Close()
+	}
+	return res, err
+}
+
+// shown leaves out the parts of a URL that can hold a token.
+func shown(u *url.URL) string {
+	return (&url.URL{Scheme: u.Scheme, Host: u.Host, Path: u.Path}).String()
+}

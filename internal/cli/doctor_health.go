@@ -1,0 +1,88 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	kube "sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
+)
+
+// checkHealth keeps the available proxies, and takes the probe URL of one as the default site.
+func (d *doctor) checkHealth(ctx context.Context) (string, error) {
+	total := len(d.proxies)
+	others := slices.DeleteFunc(slices.Clone(d.proxies), available)
+	d.proxies = slices.DeleteFunc(d.proxies, func(p client.Proxy) bool { return !available(p) })
+	message := fmt.Sprintf("%d of %d are available", len(d.proxies), total)
+	if len(d.proxies) > 0 && d.site == nil {
+		if p := d.object(ctx, d.proxies[0]); p != nil {
+			d.site, _ = url.Parse(p.Spec.Probe().URL)
+		}
+	}
+	if len(others) == 0 {
+		return message, nil
+	}
+	// One that fails says more than one that is starting or cordoned.
+	example := others[max(0, slices.IndexFunc(others, func(p client.Proxy) bool {
+		return p.Phase == string(v1alpha1.PhaseUnhealthy) || p.Phase == string(v1alpha1.PhaseFailed)
+	}))]
+	err := fmt.Errorf("%s; %s", message, d.diagnose(ctx, example))
+	if len(d.proxies) > 0 {
+		return "", warningError{err}
+	}
+	return "", err
+}
+
+// object returns nil if the user cannot read the Proxy.
+func (d *doctor) object(ctx context.Context, p client.Proxy) *v1alpha1.Proxy {
+	if !d.client.hasKube {
+		return nil
+	}
+	var object v1alpha1.Proxy
+	if c, _, err := d.kube(ctx); err != nil || c.Get(ctx, kube.ObjectKey{Namespace: p.Namespace, Name: p.Name}, &object) != nil {
+		return nil
+	}
+	return &object
+}
+
+// diagnose says why a proxy is not available. If its probe got as far as the site, it fetches the probe URL without the proxy, to
+// tell a dead URL from a dead proxy.
+func (d *doctor) diagnose(ctx context.Context, p client.Proxy) string {
+	name, object := d.displayName(p.Namespace, p.Name), d.object(ctx, p)
+	switch {
+	case p.Cordoned:
+		return name + " is cordoned"
+	case object == nil:
+		return fmt.Sprintf("%s is %s, and kubectl describe proxy says why", name, cmp.Or(p.Phase, "Pending"))
+	}
+	message := fmt.Sprintf("%s is not Ready: %s", name, whyNotReady(object))
+	healthy := meta.FindStatusCondition(object.Status.Conditions, v1alpha1.ConditionHealthy)
+	if healthy == nil || !meta.IsStatusConditionTrue(object.Status.Conditions, v1alpha1.ConditionProvisioned) ||
+		slices.Contains([]string{v1alpha1.ReasonProbeSucceeded, v1alpha1.ReasonDialFailed, v1alpha1.ReasonProxyAuthFailed}, healthy.Reason) {
+		return message
+	}
+	probe := object.Spec.Probe()
+	u, err := url.Parse(probe.URL)
+	if err != nil {
+		return message
+	}
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	res, err := fetch(ctx, u, &http.Transport{}) //nolint:bodyclose // fetch closes it
+	if err == nil && (res.StatusCode >= 400 && probe.ExpectedStatus == 0 || probe.ExpectedStatus != 0 && res.StatusCode != probe.ExpectedStatus) {
+		err = errors.New(res.Status)
+	}
+	if err != nil {
+		return fmt.Sprintf("the probe URL %s also fails from this host without a proxy (%v), so choose another with --probe-url or spec.healthCheck.url; %s", shown(u), err, message)
+	}
+	return fmt.Sprintf("%s; the probe URL %s works from this host without a proxy", message, shown(u))
+}

@@ -1,0 +1,166 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	kube "sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/standalone"
+)
+
+func (a *app) downCommand() *cobra.Command {
+	var destroy bool
+	var timeout time.Duration
+	cmd := &cobra.Command{
+		Use:   "down",
+		Short: "Stop epx up",
+		Long: `Stop epx up. The proxies' processes and VMs keep running, and the next epx up
+uses them again.
+
+With --destroy, delete every instance first, without waiting for leases, and
+then the data directory. An edited providers.yaml and your own files stay. If an
+instance cannot be deleted, the data directory stays and epx up keeps trying.`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			dir, err := a.dir()
+			if err != nil {
+				return err
+			}
+			a.useOnly(dir)
+			if destroy {
+				return a.destroy(cmd.Context(), cmd.OutOrStdout(), dir, timeout)
+			}
+			var stays strings.Builder
+			if _, err := dir.Running(); err == nil {
+				a.sayWhatStays(cmd.Context(), &stays)
+			}
+			if err = dir.Stop(cmd.Context()); errors.Is(err, standalone.ErrNotRunning) {
+				fmt.Fprintf(cmd.OutOrStdout(), "%v.\n", err)
+				return nil
+			} else if err == nil {
+				fmt.Fprintf(cmd.OutOrStdout(), "Stopped.\n%s", &stays)
+			}
+			return err
+		},
+	}
+	cmd.Flags().BoolVar(&destroy, "destroy", false, "delete all instances and all data")
+	cmd.Flags().DurationVar(&timeout, "timeout", 15*time.Minute, "how long --destroy waits for the instances to be deleted")
+	return cmd
+}
+
+// managedProxies lists the Proxies that may have an instance.
+func managedProxies(ctx context.Context, c kube.Client) ([]v1alpha1.Proxy, error) {
+	var list v1alpha1.ProxyList
+	err := c.List(ctx, &list)
+	return slices.DeleteFunc(list.Items, func(p v1alpha1.Proxy) bool { return !p.Managed() }), err
+}
+
+func (a *app) sayWhatStays(ctx context.Context, w io.Writer) {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	c, _, err := a.kube(ctx)
+	var proxies []v1alpha1.Proxy
+	if err == nil {
+		proxies, err = managedProxies(ctx, c)
+	}
+	instances := map[string]int{}
+	for _, p := range proxies {
+		if p.Status.ProviderID != "" {
+			instances[p.Spec.Provider]++
+		}
+	}
+	var parts []string
+	for _, provider := range slices.Sorted(maps.Keys(instances)) {
+		parts = append(parts, fmt.Sprintf("%s of the provider %s", counted(instances[provider], "instance", "instances"), provider))
+	}
+	if err != nil {
+		parts = []string{"all instances, which could not be counted"}
+	}
+	if len(parts) > 0 {
+		fmt.Fprintf(w, "Still running: %s. Cloud VMs keep costing money.\nTo delete them, run %s down --destroy.\n", strings.Join(parts, ", "), a.self())
+	}
+}
+
+func (a *app) destroy(ctx context.Context, w io.Writer, dir standalone.Dir, timeout time.Duration) error {
+	_, err := dir.Running()
+	switch {
+	case errors.Is(err, standalone.ErrNotRunning) && !dir.Used():
+		fmt.Fprintf(w, "There is nothing to destroy in %s.\n", dir)
+		return nil
+	case errors.Is(err, standalone.ErrNotRunning):
+		fmt.Fprintln(a.notes, "Starting epx up to delete its instances.")
+		_, err = a.startDetached(ctx, dir, []string{"up", "--listen=127.0.0.1:0", "--api-listen=127.0.0.1:0"})
+	}
+	if err != nil {
+		return err
+	}
+	if err := a.deleteInstances(ctx, dir, timeout); err != nil {
+		return fmt.Errorf("%w\nepx up is still running and keeps deleting; repeat this command to finish", err)
+	}
+	if err := dir.Stop(ctx); err != nil {
+		return err
+	}
+	kept, err := dir.Wipe()
+	if err != nil {
+		return err
+	}
+	fmt.Fprintln(w, "Deleted all instances and data.")
+	if len(kept) > 0 {
+		fmt.Fprintf(w, "Kept in %s: %s.\n", dir, printable(strings.Join(kept, ", "), ""))
+	}
+	return nil
+}
+
+// deleteInstances deletes every pool and Managed Proxy, and blocks until the operator has confirmed that their instances are gone.
+func (a *app) deleteInstances(ctx context.Context, dir standalone.Dir, timeout time.Duration) error {
+	c, _, err := a.kube(ctx)
+	if err != nil {
+		return err
+	}
+	skipped := false
+	return a.await(ctx, timeout, func(ctx context.Context) (progress, error) {
+		// Pools are read first: one that has lost its finalizer creates no member that the list of Proxies could miss.
+		var pools v1alpha1.ProxyPoolList
+		if err := c.List(ctx, &pools); err != nil {
+			return progress{}, err
+		}
+		proxies, err := managedProxies(ctx, c)
+		if err != nil {
+			return progress{}, err
+		}
+		var left []kube.Object
+		for i, p := range pools.Items {
+			// Without a garbage collector, the finalizers of other kinds of cascading stay forever.
+			if p.DeletionTimestamp == nil || slices.Contains(p.Finalizers, v1alpha1.FinalizerMembers) {
+				left = append(left, &pools.Items[i])
+			}
+		}
+		for i, p := range proxies {
+			if p.DeletionTimestamp == nil || slices.Contains(p.Finalizers, v1alpha1.FinalizerInstance) {
+				left = append(left, &proxies[i])
+			}
+		}
+		for _, o := range left {
+			if o.GetDeletionTimestamp() == nil {
+				if err := c.Delete(ctx, o); kube.IgnoreNotFound(err) != nil {
+					return progress{}, err
+				}
+			}
+		}
+		if !skipped && slices.ContainsFunc(proxies, isDraining) {
+			skipped, err = true, dir.SkipDrains()
+		}
+		return deleting(len(left) == 0, proxies), err
+	})
+}
+
+func isDraining(p v1alpha1.Proxy) bool { return p.Status.DrainingSince != nil }

@@ -1,0 +1,179 @@
+package cli
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cluster"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/through"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
+)
+
+var (
+	sessionID = regexp.MustCompile(`^[A-Za-z0-9._~-]{1,64}$`)
+	// reservedKeys have a meaning of their own in the gateway's user name.
+	reservedKeys = []string{"session", "ttl", "strict", "target", "wait", "namespace"}
+)
+
+// selection holds the flags that select proxies.
+type selection struct {
+	attributes attributes
+	pool       string
+}
+
+func (s *selection) register(a *app, cmd *cobra.Command) {
+	cmd.Flags().Var(&s.attributes, "attr", "use only proxies with this attribute; can be repeated")
+	cmd.Flags().StringVar(&s.pool, "pool", "", "use only the proxies of the pool `NAME`")
+	_ = cmd.RegisterFlagCompletionFunc("pool", a.complete(&v1alpha1.ProxyPoolList{}))
+}
+
+func (s *selection) selector() (map[string]string, error) {
+	if s.pool != "" {
+		if err := s.attributes.Set(v1alpha1.AttributePool + "=" + s.pool); err != nil {
+			return nil, usagef("--pool: %w", err)
+		}
+	}
+	return s.attributes, nil
+}
+
+// route holds the flags that become the gateway's user name.
+type route struct {
+	selection
+	session, target string
+	ttl             time.Duration
+	strict          bool
+}
+
+func (r *route) register(a *app, cmd *cobra.Command) {
+	r.selection.register(a, cmd)
+	f := cmd.Flags()
+	f.StringVar(&r.session, "session", "", "keep one exit for this `ID`")
+	f.DurationVar(&r.ttl, "ttl", 0, "end the session after this long without use (default 10m)")
+	f.BoolVar(&r.strict, "strict", false, "fail instead of moving the session to another exit")
+	f.StringVar(&r.target, "target", "", "the `HOST` that the session is for (default: the first that it connects to)")
+}
+
+func (r *route) parameters(namespace string) ([]string, error) {
+	selector, err := r.selector()
+	if err != nil {
+		return nil, err
+	}
+	var out []string
+	add := func(given bool, key string, value any) {
+		if given {
+			out = append(out, fmt.Sprintf("%s=%v", key, value))
+		}
+	}
+	for _, key := range slices.Sorted(maps.Keys(selector)) {
+		if slices.Contains(reservedKeys, key) || strings.HasPrefix(key, "attr.") {
+			add(true, "attr."+key, selector[key])
+		} else {
+			add(true, key, selector[key])
+		}
+	}
+	switch {
+	case r.session == "" && (r.ttl != 0 || r.strict || r.target != ""):
+		return nil, usagef("--ttl, --strict and --target need --session")
+	case r.session != "" && !sessionID.MatchString(r.session):
+		return nil, errSessionID
+	case r.ttl != 0 && r.ttl < time.Second:
+		return nil, usagef("--ttl must be at least 1s")
+	}
+	if r.target, err = canonicalTarget(r.target); err != nil {
+		return nil, err
+	}
+	add(namespace != "", "namespace", namespace)
+	add(r.session != "", "session", r.session)
+	add(r.ttl != 0, "ttl", int64(r.ttl.Seconds()))
+	add(r.strict, "strict", true)
+	add(r.target != "", "target", r.target)
+	return out, nil
+}
+
+var errSessionID = usagef("--session must be 1 to 64 letters, digits and characters of ._~-")
+
+// canonicalTarget also takes a URL, which is what people have at hand.
+func canonicalTarget(target string) (string, error) {
+	if target == "" {
+		return "", nil
+	}
+	if u, err := url.Parse(target); err == nil && u.Host != "" {
+		target = u.Hostname()
+	}
+	host, err := client.CanonicalTarget(target)
+	if err != nil {
+		return "", usagef("--target must be a host name, such as shop.example")
+	}
+	return host, nil
+}
+
+// gateway is how a client uses the gateway.
+type gateway struct {
+	api    *api
+	access client.Access
+	// url has the credentials.
+	url *url.URL
+}
+
+func (a *app) gateway(ctx context.Context, r *route) (*gateway, error) {
+	parameters, err := r.parameters(a.namespace)
+	if err != nil {
+		return nil, err
+	}
+	c, err := a.api(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return gatewayOf(ctx, c, parameters)
+}
+
+func gatewayOf(ctx context.Context, c *api, parameters []string) (*gateway, error) {
+	access, err := c.Access(ctx)
+	if errors.Is(err, client.ErrNotFound) {
+		return nil, unreachablef("the operator serves no gateway; it needs GATEWAY_TOKEN and an API token, which the chart's gateway.enabled provides")
+	} else if err != nil {
+		return nil, err
+	}
+	u, err := access.ProxyURL(parameters...)
+	if err != nil {
+		return nil, unreachablef("the operator does not know the gateway's address; start it with --gateway-url")
+	}
+	return &gateway{api: c, access: access, url: u}, nil
+}
+
+// inCluster reports whether the gateway's name resolves only inside the cluster, and this program is outside of it.
+func (g *gateway) inCluster() bool {
+	_, _, ok := cluster.ServiceOf(g.url.Hostname())
+	return ok && g.api.forwarded != nil
+}
+
+// dialer returns the way from this host to the gateway.
+func (a *app) dialer(ctx context.Context, g *gateway) (through.DialFunc, error) {
+	if g.inCluster() {
+		name, namespace, _ := cluster.ServiceOf(g.url.Hostname())
+		tunnel, err := g.api.forwarded.Gateway(ctx, name, namespace)
+		if err != nil {
+			return nil, err
+		}
+		a.closers = append(a.closers, tunnel.Close)
+		return tunnel.Dial, nil
+	}
+	if g.url.Scheme == "https" {
+		return func(ctx context.Context) (net.Conn, error) {
+			return (&tls.Dialer{NetDialer: &net.Dialer{Timeout: dialTimeout}}).DialContext(ctx, "tcp", addressOf(g.url))
+		}, nil
+	}
+	return func(ctx context.Context) (net.Conn, error) { return dialURL(ctx, g.url) }, nil
+}

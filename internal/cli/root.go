@@ -1,0 +1,122 @@
+// Package cli is the epx command. Results go to standard output, and progress and errors to standard error.
+package cli
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"syscall"
+
+	"github.com/go-logr/logr"
+	"github.com/spf13/cobra"
+	"k8s.io/klog/v2"
+	ctrllog "sigs.k8s.io/controller-runtime/pkg/log"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/version"
+)
+
+// Run runs epx with the arguments of a process, including its name, and returns the exit code.
+func Run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
+	// What these libraries log reaches the user as a returned error.
+	klog.SetLogger(logr.Discard())
+	ctrllog.SetLogger(logr.Discard())
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	// A second signal ends the process at once.
+	defer context.AfterFunc(ctx, stop)()
+
+	a := &app{name: args[0], args: args[1:], plugin: filepath.Base(args[0]) == "kubectl-epx"}
+	if a.plugin {
+		a.name = "kubectl-epx"
+	}
+	defer a.close()
+	root := a.command()
+	root.SetArgs(args[1:])
+	root.SetIn(stdin)
+	root.SetOut(stdout)
+	root.SetErr(stderr)
+	cmd, err := root.ExecuteContextC(ctx)
+	if err == nil {
+		return 0
+	}
+	if !a.started { // Cobra has rejected the command line.
+		err = usagef("%w\nRun %s --help for usage.", err, cmd.CommandPath())
+	}
+	code, message := explain(ctx, err)
+	if message != "" {
+		fmt.Fprintln(stderr, "epx:", message)
+	}
+	return code
+}
+
+func (a *app) command() *cobra.Command {
+	root := &cobra.Command{
+		Use:   "epx",
+		Short: "Run and manage egress proxies for web crawlers",
+		Long: `epx runs and manages egress proxies for web crawlers.
+
+It finds the operator through --api or EGRESS_API with DISCOVERY_TOKEN, else
+through a running "epx up", else through the kubeconfig by port-forward.`,
+		Example: `  epx up --detach
+  epx import vendor.txt --source acme
+  curl -x "$(epx url)" https://example.com/`,
+		Version:       version.Line("epx"),
+		SilenceErrors: true,
+		SilenceUsage:  true,
+		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
+			a.notes = cmd.ErrOrStderr()
+			if err := cmd.ValidateRequiredFlags(); err != nil {
+				return err
+			}
+			if err := cmd.ValidateFlagGroups(); err != nil {
+				return err
+			}
+			a.started = true
+			return a.checkFlags()
+		},
+	}
+	root.SetVersionTemplate("{{.Version}}\n")
+	if a.plugin {
+		root.Annotations = map[string]string{cobra.CommandDisplayNameAnnotation: "kubectl epx"}
+	}
+	f := root.PersistentFlags()
+	f.StringVar(&a.dataDir, "data-dir", "", "data `DIRECTORY` of epx up (default $EPX_DATA_DIR or ~/.local/share/epx)")
+	f.StringVar(&a.apiURL, "api", "", "`URL` of the operator's API (default $EGRESS_API)")
+	f.StringVar(&a.kubeconfig, "kubeconfig", "", "use the cluster of this kubeconfig `FILE`, even if epx up is running")
+	f.StringVar(&a.context, "context", "", "use the cluster of this kubeconfig `CONTEXT`, even if epx up is running")
+	f.StringVarP(&a.namespace, "namespace", "n", "", "`NAMESPACE` of pools and proxies (default: the context's for changes, and all for lists)")
+	f.StringVar(&a.operatorNamespace, "operator-namespace", "egress-proxies-system", "`NAMESPACE` in which a cluster runs the operator")
+	f.StringVarP(&a.output, "output", "o", "", "print `FORMAT` json or yaml instead of text")
+	_ = root.RegisterFlagCompletionFunc("output", cobra.FixedCompletions([]string{"json", "yaml"}, cobra.ShellCompDirectiveNoFileComp))
+	_ = root.MarkPersistentFlagDirname("data-dir")
+
+	group := func(title string, commands ...*cobra.Command) {
+		root.AddGroup(&cobra.Group{ID: title, Title: title + ":"})
+		for _, c := range commands {
+			c.GroupID = title
+			root.AddCommand(c)
+		}
+	}
+	group("Run without a cluster", a.upCommand(), a.downCommand(), a.envCommand())
+	group("Manage pools and proxies", a.createCommand(), a.scaleCommand(), a.rotateCommand(), a.deleteCommand(), a.applyCommand())
+	group("Crawl", a.urlCommand(), a.runCommand(), a.forwardCommand(), a.banCommand(), a.unbanCommand())
+	group("Inspect", a.statusCommand(), a.getCommand(), a.doctorCommand())
+	return root
+}
+
+// parent returns a command that only holds others. Cobra's default would print the help and succeed after a misspelled one.
+func parent(use, short string, children ...*cobra.Command) *cobra.Command {
+	cmd := &cobra.Command{Use: use, Short: short, RunE: func(cmd *cobra.Command, _ []string) error {
+		var names []string
+		for _, c := range cmd.Commands() {
+			names = append(names, c.Name())
+		}
+		return usagef("%s must be followed by %s", cmd.CommandPath(), either(names))
+	}}
+	cmd.FParseErrWhitelist.UnknownFlags = true // They belong to the missing command.
+	cmd.AddCommand(children...)
+	return cmd
+}

@@ -1,0 +1,97 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	kube "sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+)
+
+func (a *app) rotateCommand() *cobra.Command {
+	var w waiting
+	pool := &cobra.Command{
+		Use:   "pool NAME",
+		Short: "Replace every proxy of a pool",
+		Long:  "Replace every proxy of a pool. Each old proxy is drained after a new one is ready.",
+		Args:  cobra.ExactArgs(1), ValidArgsFunction: a.complete(&v1alpha1.ProxyPoolList{}),
+		RunE: func(cmd *cobra.Command, args []string) error { return a.rotatePool(cmd, args[0], w) },
+	}
+	proxy := &cobra.Command{
+		Use:   "proxy NAME",
+		Short: "Replace one Managed proxy",
+		Long:  "Replace one Managed proxy. A pool gets a new member first; any other proxy is drained and gets a new instance.",
+		Args:  cobra.ExactArgs(1), ValidArgsFunction: a.complete(&v1alpha1.ProxyList{}),
+		RunE: func(cmd *cobra.Command, args []string) error { return a.rotateProxy(cmd, args[0], w) },
+	}
+	w.register(pool)
+	w.register(proxy)
+	return parent("rotate", "Replace proxies to get new exits", pool, proxy)
+}
+
+// replaceRequest returns a new value for the replace annotation.
+func replaceRequest() string { return time.Now().UTC().Format(time.RFC3339Nano) }
+
+func (a *app) rotatePool(cmd *cobra.Command, name string, w waiting) error {
+	c, namespace, err := a.kube(cmd.Context())
+	if err != nil {
+		return err
+	}
+	var pool v1alpha1.ProxyPool
+	if err := get(cmd.Context(), c, namespace, name, &pool); err != nil {
+		return err
+	}
+	patch, template := kube.MergeFrom(pool.DeepCopy()), &pool.Spec.Template.Metadata
+	if template.Annotations == nil {
+		template.Annotations = map[string]v1alpha1.AnnotationValue{}
+	}
+	template.Annotations[v1alpha1.AnnotationReplace] = v1alpha1.AnnotationValue(replaceRequest())
+	if err := c.Patch(cmd.Context(), &pool, patch); err != nil {
+		return err
+	}
+	return a.awaitPool(cmd, c, &pool, w, "Started to rotate")
+}
+
+func (a *app) rotateProxy(cmd *cobra.Command, name string, w waiting) error {
+	c, namespace, err := a.kube(cmd.Context())
+	if err != nil {
+		return err
+	}
+	var proxy v1alpha1.Proxy
+	if err := get(cmd.Context(), c, namespace, name, &proxy); err != nil {
+		return err
+	}
+	if !proxy.Managed() {
+		return usagef("%s is an External proxy, which only its vendor can replace; epx ban takes it out of use", name)
+	}
+	patch, request := kube.MergeFrom(proxy.DeepCopy()), replaceRequest()
+	metav1.SetMetaDataAnnotation(&proxy.ObjectMeta, v1alpha1.AnnotationReplace, request)
+	if err := c.Patch(cmd.Context(), &proxy, patch); err != nil {
+		return err
+	}
+	if w.no {
+		fmt.Fprintf(cmd.OutOrStdout(), "Started to replace the proxy %s.\n", name)
+		return nil
+	}
+	err = a.await(cmd.Context(), w.timeout, func(ctx context.Context) (progress, error) {
+		var now v1alpha1.Proxy
+		err := c.Get(ctx, kube.ObjectKeyFromObject(&proxy), &now)
+		switch {
+		case proxy.PoolRef() != nil && apierrors.IsNotFound(err):
+			return progress{done: true}, nil
+		case proxy.PoolRef() != nil:
+			return progress{done: now.DeletionTimestamp != nil, text: "waiting for a new member of the pool " + proxy.PoolRef().Name}, err
+		}
+		replaced := now.Status.Instance != nil && (proxy.Status.Instance == nil || now.Status.Instance.Attempt > proxy.Status.Instance.Attempt)
+		return progress{done: replaced && now.Status.Phase == v1alpha1.PhaseReady, text: whyNotReady(&now)}, err
+	})
+	if err == nil {
+		fmt.Fprintf(cmd.OutOrStdout(), "Replaced the proxy %s.\n", name)
+	}
+	return err
+}

@@ -1,0 +1,124 @@
+package standalone
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"net/netip"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/egress-proxies/egress-proxies-operator/config"
+)
+
+// maxExits is the most items that the local provider's pool may have.
+const maxExits = 4096
+
+func digest(data []byte) string {
+	sum := sha256.Sum256(data)
+	return hex.EncodeToString(sum[:])
+}
+
+// writeProviders writes a providers file unless there is one.
+func (s *supervisor) writeProviders(ctx context.Context) error {
+	if _, err := os.Lstat(s.dir.Providers()); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	pool, note := "    allowDestinations: [127.0.0.0/8]\n    pool:\n    - listen: 127.0.81.0/26\n", "The demo has 62 exits on loopback addresses, which reach only this host."
+	if !s.state.Demo {
+		pool, note = poolOf(hostAddresses(ctx))
+	}
+	text := []byte(providersText(s.dir, pool))
+	s.state.ProvidersDigest = digest(text)
+	if err := writeFile(s.dir.Providers(), text); err != nil {
+		return err
+	}
+	fmt.Fprintf(s.Notes, "%s\nFor more exits, add a provider to %s or run epx import.\n", note, s.dir.Providers())
+	return nil
+}
+
+func providersText(dir Dir, pool string) string {
+	// The sample's entry for Pods is left out, because this API server has no nodes.
+	const firstVM = "# A VM on your own hypervisor"
+	_, others, _ := strings.Cut(config.SampleProviders, firstVM)
+	return `# The providers that create proxies. The operator reloads this file when you save it.
+providers:
+# A process on this host for each Proxy: docs/providers/local.md.
+- name: local
+  type: local
+  local:
+    # Do not change host or stateDir while proxies exist.
+    host: localhost
+    stateDir: ` + strconv.Quote(dir.path(proxiesDir)) + "\n" + pool + firstVM + others
+}
+
+// hostAddresses returns the addresses from which this host could reach a site, and the IPv4 address of its default route.
+func hostAddresses(ctx context.Context) (all []netip.Addr, preferred netip.Addr) {
+	interfaces, _ := net.Interfaces() // Without them, the note says that no address was found.
+	for _, i := range interfaces {
+		addresses, _ := i.Addrs()
+		for _, a := range addresses {
+			if p, err := netip.ParsePrefix(a.String()); err == nil && i.Flags&net.FlagUp != 0 && p.Addr().IsGlobalUnicast() {
+				all = append(all, p.Addr())
+			}
+		}
+	}
+	// Connecting a UDP socket only looks up the route, and sends nothing.
+	if conn, err := (&net.Dialer{}).DialContext(ctx, "udp4", "198.51.100.1:9"); err == nil {
+		local, _ := netip.ParseAddrPort(conn.LocalAddr().String())
+		preferred = local.Addr()
+		_ = conn.Close()
+	}
+	return all, preferred
+}
+
+// poolOf returns the local provider's pool for a host's addresses, and a note for the user. Each public IPv4 address is an exit.
+// Private ones normally share one public address through NAT, and an IPv6 exit cannot reach sites that have only IPv4, so those
+// are used only if the host has nothing better. The others are written as comments.
+func poolOf(all []netip.Addr, preferred netip.Addr) (pool, note string) {
+	public := func(a netip.Addr) bool { return !a.IsPrivate() && !netip.MustParsePrefix("100.64.0.0/10").Contains(a) }
+	slices.SortFunc(all, netip.Addr.Compare)
+	all = slices.Compact(all)
+	all = all[:min(len(all), maxExits)]
+	var exits []netip.Addr
+	for _, usable := range []func(netip.Addr) bool{
+		func(a netip.Addr) bool { return a.Is4() && public(a) },
+		func(a netip.Addr) bool { return a == preferred },
+		public,
+	} {
+		if len(exits) == 0 {
+			exits = slices.DeleteFunc(slices.Clone(all), func(a netip.Addr) bool { return !usable(a) })
+		}
+	}
+	pool = "    # Each item is one exit. Enable a private address only if it has a public address of its own, and an IPv6\n" +
+		"    # address only if your sites have IPv6.\n    pool:\n"
+	if len(exits) == 0 {
+		pool += "    - {listen: 127.80.0.1} # This exit reaches only this host.\n"
+	}
+	listen, names := netip.MustParseAddr("127.80.0.1"), []string{}
+	for _, a := range all {
+		listen = listen.Next()
+		comment := "# "
+		if slices.Contains(exits, a) {
+			comment = ""
+		}
+		pool += fmt.Sprintf("    %s- {listen: %s, exit: %q}\n", comment, listen, a.String())
+		names = append(names, a.String())
+	}
+	if len(names) > 8 {
+		names = append(names[:8], fmt.Sprintf("and %d more", len(all)-8))
+	}
+	switch {
+	case len(exits) == 0:
+		return pool, "This host has no address with a route to the internet, so the local provider has no usable exit."
+	case len(exits) == 1:
+		return pool, fmt.Sprintf("This host's addresses (%s) give 1 exit, so a pool of the local provider can have 1 proxy.", strings.Join(names, ", "))
+	}
+	return pool, fmt.Sprintf("This host's addresses (%s) give %d exits.", strings.Join(names, ", "), len(exits))
+}

@@ -1,0 +1,132 @@
+package standalone
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/wait"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/instancelock"
+)
+
+// Errors about the supervisor of a data directory.
+var (
+	ErrRunning    = errors.New("epx up is already running")
+	ErrNotRunning = errors.New("epx up is not running")
+	ErrStarting   = errors.New("epx up is still starting or is stopping")
+)
+
+// skipDrainsSignal makes the supervisor restart the operator without a drain timeout.
+const skipDrainsSignal = syscall.SIGUSR1
+
+// Running describes a supervisor that has become ready.
+type Running struct {
+	PID int `json:"pid"`
+	// API and Gateway are URLs without credentials.
+	API     string `json:"api"`
+	Gateway string `json:"gateway"`
+	// Site is the URL of the demo's site, and empty without a demo.
+	Site string `json:"site,omitempty"`
+	// Token opens the API.
+	Token string `json:"-"`
+}
+
+// lock makes this process the supervisor of d until unlock is called or the process ends.
+func (d Dir) lock() (unlock func(), err error) {
+	f, err := os.OpenFile(d.path(lockFile), os.O_CREATE|os.O_RDWR, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	unlock = func() { _ = f.Close() }
+	if _, err = instancelock.TryTake(f); errors.Is(err, instancelock.ErrHeld) {
+		err = fmt.Errorf("%w in %s", ErrRunning, d)
+	}
+	if err == nil {
+		_, err = fmt.Fprintf(f, "%-10d\n", os.Getpid()) // A fixed width overwrites the previous ID in one write.
+	}
+	if err != nil {
+		unlock()
+		return nil, err
+	}
+	return unlock, nil
+}
+
+// supervisor returns the ID of the process that holds the lock. Errors: ErrNotRunning.
+func (d Dir) supervisor() (pid int, err error) {
+	notRunning := fmt.Errorf("%w in %s", ErrNotRunning, d)
+	f, err := os.OpenFile(d.path(lockFile), os.O_RDWR, 0)
+	if errors.Is(err, fs.ErrNotExist) {
+		return 0, notRunning
+	} else if err != nil {
+		return 0, err
+	}
+	defer f.Close() //nolint:errcheck // only read
+	if _, held, err := instancelock.Holder(f); err != nil {
+		return 0, err
+	} else if !held {
+		return 0, notRunning
+	}
+	var text [16]byte
+	n, _ := f.Read(text[:])
+	if pid, err = strconv.Atoi(strings.TrimSpace(string(text[:n]))); err != nil || pid <= 0 {
+		return 0, ErrStarting
+	}
+	return pid, nil
+}
+
+// Running describes the supervisor of d. Errors: ErrNotRunning, ErrStarting.
+func (d Dir) Running() (*Running, error) {
+	pid, err := d.supervisor()
+	if err != nil {
+		return nil, err
+	}
+	var r Running
+	data, err := os.ReadFile(d.path(runningFile))
+	if err != nil || json.Unmarshal(data, &r) != nil || r.PID != pid {
+		return nil, ErrStarting
+	}
+	s, err := d.load()
+	r.Token = s.DiscoveryToken
+	return &r, err
+}
+
+func (d Dir) signal(sig syscall.Signal) error {
+	pid, err := d.supervisor()
+	if err != nil {
+		return err
+	}
+	return syscall.Kill(pid, sig)
+}
+
+// SkipDrains makes deletions stop waiting for leases and connections, until the supervisor ends. Errors: ErrNotRunning.
+func (d Dir) SkipDrains() error { return d.signal(skipDrainsSignal) }
+
+// Stop ends the supervisor and blocks until it and its children have exited. Errors: ErrNotRunning.
+func (d Dir) Stop(ctx context.Context) error {
+	if err := d.signal(syscall.SIGTERM); err != nil {
+		return err
+	}
+	return wait.PollUntilContextCancel(ctx, 20*time.Millisecond, true, func(context.Context) (bool, error) {
+		_, err := d.supervisor()
+		return errors.Is(err, ErrNotRunning), nil
+	})
+}
+
+// Wipe deletes the state of a stopped data directory. It keeps the user's files, including an edited providers file, and returns
+// their names. Errors: ErrRunning.
+func (d Dir) Wipe() (kept []string, err error) {
+	unlock, err := d.lock()
+	if err != nil {
+		return nil, err
+	}
+	defer unlock()
+	return d.wipe()
+}

@@ -1,0 +1,250 @@
+package standalone
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/netip"
+	"os"
+	"os/signal"
+	"slices"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/demosite"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/through"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
+)
+
+// Options apply to one run of the supervisor.
+type Options struct {
+	// Demo makes a new data directory a demo. One that is a demo stays so.
+	Demo bool
+	// Listen and APIListen are the addresses of the gateway and the API. The default is loopback, with the ports of earlier runs.
+	// Port 0 picks a free port.
+	Listen, APIListen netip.AddrPort
+	// OperatorArgs and GatewayArgs follow the supervisor's own arguments, and so override them.
+	OperatorArgs, GatewayArgs []string
+	// Notes gets progress and restarts.
+	Notes io.Writer
+	// Ready is called once, when everything serves. An error stops the supervisor.
+	Ready func(*Running) error
+	// Stopping is called before an orderly stop, while everything still serves.
+	Stopping func()
+}
+
+type supervisor struct {
+	Options
+	dir      Dir
+	state    state
+	running  Running
+	operator *child
+	stops    []func()
+}
+
+// Up runs the system until ctx ends, and returns when every child has exited. Errors: ErrRunning, and those of a failed start.
+func Up(ctx context.Context, dir Dir, o Options) error {
+	skipDrains := make(chan os.Signal, 1)
+	signal.Notify(skipDrains, skipDrainsSignal)
+	defer signal.Stop(skipDrains)
+	s := &supervisor{Options: o, dir: dir}
+	defer func() {
+		for _, stop := range slices.Backward(s.stops) {
+			stop()
+		}
+	}()
+	if err := s.open(); err != nil {
+		return err
+	}
+	if err := s.start(ctx); err != nil {
+		return err
+	}
+	for {
+		select {
+		case <-ctx.Done():
+			s.Stopping()
+			return nil
+		case <-skipDrains:
+			if err := s.restartOperator(ctx, "--drain-timeout=0s"); err != nil {
+				return err
+			}
+		}
+	}
+}
+
+// onStop adds a step to the shutdown, which runs them in reverse order.
+func (s *supervisor) onStop(stop func()) { s.stops = append(s.stops, stop) }
+
+// open locks the data directory and loads its state, or makes a new one.
+func (s *supervisor) open() error {
+	if err := s.dir.create(); err != nil {
+		return err
+	}
+	unlock, err := s.dir.lock()
+	if err != nil {
+		return err
+	}
+	s.onStop(unlock)
+	_ = os.Remove(s.dir.path(runningFile)) // After a reboot, its process ID could be ours.
+	if s.state, err = s.dir.load(); err != nil {
+		return err
+	}
+	switch {
+	case s.state.DiscoveryToken == "":
+		s.state = newState(s.Demo)
+	case s.Demo && !s.state.Demo:
+		return fmt.Errorf("%s is in use and is not a demo; pass another --data-dir with --demo", s.dir)
+	}
+	for _, name := range []string{socketDir, keysDir, logsDir} {
+		if err := os.MkdirAll(s.dir.path(name), 0o700); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *supervisor) start(ctx context.Context) error {
+	paths, err := findPrograms(ctx, s.Notes)
+	if err != nil {
+		return err
+	}
+	gateway, api, err := s.configure(ctx)
+	if err != nil {
+		return err
+	}
+	if err := s.startControlPlane(ctx, paths); err != nil {
+		return err
+	}
+	c, err := client.New(client.Options{BaseURL: s.running.API, Token: s.running.Token})
+	if err != nil {
+		return err
+	}
+	defer c.Close(context.WithoutCancel(ctx)) //nolint:errcheck // it holds no lease
+	if err := s.startOperator(ctx, s.operatorProgram(paths["operator"], api)); err != nil {
+		return err
+	}
+	s.onStop(func() { s.operator.stop() })
+	if err := s.run(ctx, s.gatewayProgram(paths["egress-gateway"], gateway, c)); err != nil {
+		return err
+	}
+	if err := writeJSON(s.dir.path(runningFile), s.running); err != nil {
+		return err
+	}
+	s.onStop(func() { _ = os.Remove(s.dir.path(runningFile)) })
+	return s.Ready(&s.running)
+}
+
+// configure chooses the addresses, starts the demo's site, and stores what later starts must find again.
+func (s *supervisor) configure(ctx context.Context) (gateway, api netip.AddrPort, err error) {
+	if gateway, err = s.listenAddress(ctx, "--listen", s.Listen, &s.state.GatewayPort, firstGatewayPort); err != nil {
+		return gateway, api, err
+	}
+	if api, err = s.listenAddress(ctx, "--api-listen", s.APIListen, &s.state.APIPort, firstAPIPort); err != nil {
+		return gateway, api, err
+	}
+	s.running = Running{PID: os.Getpid(), API: urlOf(api), Gateway: urlOf(gateway), Token: s.state.DiscoveryToken}
+	if s.state.Demo {
+		site, err := demosite.Start(ctx, s.state.SitePort)
+		if err != nil {
+			return gateway, api, fmt.Errorf("starting the demo's site: %w", err)
+		}
+		s.onStop(site.Close)
+		s.state.SitePort, s.running.Site = site.Port, "http://"+loopback(site.Port)
+	}
+	if err := s.writeProviders(ctx); err != nil {
+		return gateway, api, err
+	}
+	return gateway, api, writeJSON(s.dir.path(stateFile), s.state)
+}
+
+func (s *supervisor) startControlPlane(ctx context.Context, paths map[string]string) error {
+	port, err := s.reservePort()
+	if err != nil {
+		return err
+	}
+	api, err := s.writeCredentials(port)
+	if err != nil {
+		return err
+	}
+	if err := s.run(ctx, s.etcd(paths["etcd"])); err != nil {
+		return err
+	}
+	if err := s.run(ctx, s.apiServer(paths["kube-apiserver"], port, api)); err != nil {
+		return err
+	}
+	return applyCRDs(ctx, api)
+}
+
+func (s *supervisor) run(ctx context.Context, p program) error {
+	fmt.Fprintf(s.Notes, "Starting %s.\n", p.name)
+	c, err := startChild(ctx, p, s.dir.Logs(), s.Notes)
+	if err == nil {
+		s.onStop(c.stop)
+	}
+	return err
+}
+
+func (s *supervisor) startOperator(ctx context.Context, p program) error {
+	fmt.Fprintf(s.Notes, "Starting %s.\n", p.name)
+	c, err := startChild(ctx, p, s.dir.Logs(), s.Notes)
+	if err == nil {
+		s.operator = c
+	}
+	return err
+}
+
+func (s *supervisor) restartOperator(ctx context.Context, arg string) error {
+	p := s.operator.program
+	if slices.Contains(p.args, arg) {
+		return nil
+	}
+	s.operator.stop()
+	p.args = append(p.args, arg)
+	return s.startOperator(ctx, p)
+}
+
+func (s *supervisor) operatorProgram(path string, listen netip.AddrPort) program {
+	args := []string{
+		"--providers-config=" + s.dir.Providers(), "--lease-store=file://" + s.dir.path(leasesFile),
+		"--discovery-bind-address=" + listen.String(), "--gateway-url=" + s.running.Gateway, "--require-auth",
+		"--metrics-bind-address=0", "--health-probe-bind-address=0", "--log-format=console",
+		// The installation's ID must not depend on a service account's file, which exists if epx up runs in a Pod.
+		"--leader-election-namespace=default",
+		// The only tenant is this host's user, whose External proxies may well be tunnels on loopback.
+		"--external-allow-cidrs=127.0.0.0/8,::1/128",
+		// Listing local processes costs nothing, but listing a cloud's VMs does.
+		"--drift-poll=15s",
+	}
+	if s.state.Demo {
+		args = append(args, "--drift-poll=1s", "--drain-timeout=5s")
+	}
+	return program{
+		name: "operator", path: path, dir: string(s.dir), args: append(args, s.OperatorArgs...), grace: 30 * time.Second,
+		// The environment is passed on, because providers find their credentials there.
+		env: append(os.Environ(), "KUBECONFIG="+s.dir.Kubeconfig(), "DISCOVERY_TOKEN="+s.state.DiscoveryToken, "GATEWAY_TOKEN="+s.state.GatewayToken),
+		ready: func(ctx context.Context) error {
+			conn, err := dialer(s.running.API)(ctx)
+			if err != nil {
+				return err
+			}
+			return conn.Close()
+		},
+	}
+}
+
+func (s *supervisor) gatewayProgram(path string, listen netip.AddrPort, api *client.Client) program {
+	args := []string{"--api=" + s.running.API, "--listen=" + listen.String(), "--drain-timeout=2s"}
+	if s.state.Demo {
+		args = append(args, "--allow-destinations=127.0.0.0/8")
+	}
+	return program{
+		name: "egress-gateway", path: path, dir: string(s.dir), args: append(args, s.GatewayArgs...), grace: 30 * time.Second,
+		env: append(os.Environ(), "GATEWAY_TOKEN="+s.state.GatewayToken),
+		ready: func(ctx context.Context) error {
+			access, err := api.Access(ctx)
+			if err != nil {
+				return err
+			}
+			return through.Check(ctx, dialer(s.running.Gateway), access.Credentials)
+		},
+	}
+}

@@ -1,0 +1,144 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
+)
+
+// status is the form of epx status -o json.
+type status struct {
+	API       string `json:"api"`
+	Gateway   string `json:"gateway,omitempty"`
+	Proxies   int    `json:"proxies"`
+	Available int    `json:"available"`
+	Leases    int    `json:"leases"`
+	Cooldowns int    `json:"cooldowns"`
+	LastHour  struct {
+		Connections int64 `json:"connections"`
+		Failures    int64 `json:"failures"`
+		Bytes       int64 `json:"bytes"`
+		Bans        int64 `json:"bans"`
+	} `json:"lastHour"`
+	Problems []string `json:"problems"`
+
+	pools []v1alpha1.ProxyPool
+}
+
+func available(p client.Proxy) bool {
+	return p.Healthy && !p.Cordoned && p.Phase != string(v1alpha1.PhaseDeleting)
+}
+
+func (a *app) statusCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:   "status",
+		Short: "Show capacity, traffic and what needs attention",
+		Args:  cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			s, err := a.status(cmd.Context())
+			if err != nil {
+				return err
+			}
+			return a.print(cmd.OutOrStdout(), s, func() { a.printStatus(cmd.OutOrStdout(), s) })
+		},
+	}
+}
+
+func (a *app) status(ctx context.Context) (*status, error) {
+	c, err := a.api(ctx)
+	if err != nil {
+		return nil, err
+	}
+	s, unhealthy := &status{API: c.where, Problems: []string{}}, 0
+	for p, err := range c.Proxies(ctx, client.ListOptions{Namespace: a.namespace, PageSize: 1000}) {
+		if err != nil {
+			return nil, err
+		}
+		s.Proxies, s.Leases = s.Proxies+1, s.Leases+p.ActiveLeases
+		if available(p) {
+			s.Available++
+		} else if p.Phase == string(v1alpha1.PhaseUnhealthy) || p.Phase == string(v1alpha1.PhaseFailed) {
+			unhealthy++
+		}
+	}
+	if unhealthy > 0 {
+		s.Problems = append(s.Problems, counted(unhealthy, "proxy is", "proxies are")+" Unhealthy or Failed; epx doctor names the cause")
+	}
+	cooldowns, err := a.cooldowns(ctx, c, "")
+	if err != nil {
+		return nil, err
+	}
+	s.Cooldowns = len(cooldowns)
+	if access, err := c.Access(ctx); err == nil {
+		s.Gateway = access.URL
+	}
+	for u, err := range c.Usage(ctx, client.UsageByPrincipal, time.Hour) {
+		if err != nil {
+			return nil, err
+		}
+		h := &s.LastHour
+		h.Connections, h.Failures, h.Bytes, h.Bans = h.Connections+u.Connections, h.Failures+u.Failures, h.Bytes+u.BytesUp+u.BytesDown, h.Bans+u.Bans
+	}
+	if c.hasKube {
+		var problems []string
+		s.pools, problems = a.objectProblems(ctx)
+		s.Problems = append(s.Problems, problems...)
+	}
+	return s, nil
+}
+
+// objectProblems returns the pools, and what is wrong with providers and pools. It leaves out what the user may not read.
+func (a *app) objectProblems(ctx context.Context) (_ []v1alpha1.ProxyPool, problems []string) {
+	var providers v1alpha1.ProviderHealthList
+	var pools v1alpha1.ProxyPoolList
+	if err := a.listVisible(ctx, &providers); err != nil && !apierrors.IsForbidden(err) {
+		return nil, []string{"the Kubernetes API failed: " + err.Error()}
+	}
+	_ = a.listVisible(ctx, &pools)
+	for _, p := range providers.Items {
+		for _, c := range p.Status.Conditions {
+			if c.Status == metav1.ConditionFalse {
+				problems = append(problems, fmt.Sprintf("provider %s: %s", p.Name, c.Message))
+			}
+		}
+	}
+	for _, p := range pools.Items {
+		c := poolFault(&p)
+		if c == nil && meta.IsStatusConditionTrue(p.Status.Conditions, v1alpha1.ConditionRotationBlocked) {
+			c = meta.FindStatusCondition(p.Status.Conditions, v1alpha1.ConditionRotationBlocked)
+		}
+		if c != nil {
+			problems = append(problems, fmt.Sprintf("pool %s: %s", a.displayName(p.Namespace, p.Name), c.Message))
+		}
+	}
+	return pools.Items, problems
+}
+
+func (a *app) printStatus(w io.Writer, s *status) {
+	h := s.LastHour
+	fmt.Fprintf(w, "API         %s\nGateway     %s\n", s.API, printable(cmp.Or(s.Gateway, "none"), ""))
+	fmt.Fprintf(w, "Proxies     %d of %d available\nLeases      %d, including sessions\nCooldowns   %d\n", s.Available, s.Proxies, s.Leases, s.Cooldowns)
+	fmt.Fprintf(w, "Last hour   %s (%d failed), %.1f MB, %s\n", counted(int(h.Connections), "connection", "connections"), h.Failures, float64(h.Bytes)/1e6, counted(int(h.Bans), "ban", "bans"))
+	if len(s.pools) > 0 {
+		fmt.Fprintln(w)
+		table(w, "POOL"+poolHeader[len("NAME"):], s.pools, a.poolRow)
+	} else if s.Proxies == 0 {
+		fmt.Fprintln(w, "\nAdd proxies with epx create pool or epx import.")
+	}
+	if len(s.Problems) > 0 {
+		fmt.Fprintln(w, "\nNeeds attention:")
+	}
+	for _, problem := range s.Problems {
+		fmt.Fprintln(w, "  "+printable(problem, ""))
+	}
+}

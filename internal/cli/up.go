@@ -1,0 +1,195 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"os/exec"
+	"os/signal"
+	"path/filepath"
+	"slices"
+	"syscall"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/sys/unix"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/demosite"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/standalone"
+)
+
+// detachedFlag marks the process that epx up --detach starts.
+const detachedFlag = "detached"
+
+func (a *app) upCommand() *cobra.Command {
+	var o standalone.Options
+	var listen, apiListen address
+	var detach, detached bool
+	cmd := &cobra.Command{
+		Use:   "up",
+		Short: "Run everything on this host, without a cluster",
+		Long: `Run etcd, kube-apiserver, the operator and the gateway on this host, and restart
+any of them that dies. Pools, proxies, sessions and cooldowns are kept in the
+data directory. Flags other than --demo apply only to this run.`,
+		Example: `  epx up --detach
+  epx up --demo --data-dir /tmp/epx-demo
+  epx up --listen 0.0.0.0:3180 --operator-arg=--cooldown-window=30m`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			dir, err := a.dir()
+			if err != nil {
+				return err
+			}
+			if detach && !detached {
+				return a.upDetached(cmd, dir)
+			}
+			o.Listen, o.APIListen = listen.AddrPort, apiListen.AddrPort
+			return a.up(cmd, dir, o, detached)
+		},
+	}
+	f := cmd.Flags()
+	f.BoolVarP(&detach, "detach", "d", false, "run in the background, and return when everything is ready")
+	f.BoolVar(&o.Demo, "demo", false, "give a new data directory loopback exits, a vendor's list and a site to crawl")
+	f.Var(&listen, "listen", "address of the gateway; port 0 picks one (default 127.0.0.1:3180, or the next free port at the first start)")
+	f.Var(&apiListen, "api-listen", "address of the API; port 0 picks one (default 127.0.0.1:8090, or the next free port at the first start)")
+	f.StringArrayVar(&o.OperatorArgs, "operator-arg", nil, "pass `ARGUMENT` to the operator; can be repeated")
+	f.StringArrayVar(&o.GatewayArgs, "gateway-arg", nil, "pass `ARGUMENT` to the gateway; can be repeated")
+	f.BoolVar(&detached, detachedFlag, false, "")
+	_ = f.MarkHidden(detachedFlag)
+	return cmd
+}
+
+func (a *app) up(cmd *cobra.Command, dir standalone.Dir, o standalone.Options, detached bool) error {
+	// A closed terminal stops it in order, and a closed pipe does not stop it.
+	ctx, stop := signal.NotifyContext(cmd.Context(), syscall.SIGHUP)
+	defer stop()
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
+	a.useOnly(dir)
+	o.Notes = a.notes
+	o.Ready = func(up *standalone.Running) error {
+		if detached {
+			return logTo(filepath.Join(dir.Logs(), "epx.log"))
+		}
+		return a.announce(cmd, dir, up, "Press Ctrl-C to stop. In another terminal, run:")
+	}
+	o.Stopping = func() {
+		fmt.Fprintln(a.notes, "Stopping.")
+		a.sayWhatStays(context.WithoutCancel(ctx), a.notes)
+	}
+	err := standalone.Up(ctx, dir, o)
+	if errors.Is(err, standalone.ErrRunning) {
+		return fmt.Errorf("%w; see %s status, or stop it with %[2]s down", err, a.self())
+	}
+	return err
+}
+
+// useOnly directs every connection to the epx up of dir, whatever the environment says.
+func (a *app) useOnly(dir standalone.Dir) {
+	a.pinned, a.apiURL, a.kubeconfig, a.context = dir, "", "", ""
+}
+
+// logTo replaces standard error, whose end tells the waiting parent that the start has succeeded.
+func logTo(path string) error {
+	f, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
+	if err != nil {
+		return err
+	}
+	return errors.Join(unix.Dup2(int(f.Fd()), unix.Stderr), f.Close())
+}
+
+func (a *app) upDetached(cmd *cobra.Command, dir standalone.Dir) error {
+	a.useOnly(dir)
+	up, err := dir.Running()
+	if err == nil {
+		fmt.Fprintf(a.notes, "epx up is already running in %s. To change its flags, run %s down first.\n", dir, a.self())
+	} else if up, err = a.startDetached(cmd.Context(), dir, a.args); err != nil {
+		return err
+	}
+	return a.announce(cmd, dir, up, "Stop it with "+a.self()+" down. Next, run:")
+}
+
+// startDetached runs this program with args in a session of its own, and relays its progress until it is ready or has failed.
+func (a *app) startDetached(ctx context.Context, dir standalone.Dir, args []string) (*standalone.Running, error) {
+	self, err := os.Executable()
+	if err != nil {
+		return nil, err
+	}
+	child := exec.Command(self, append(args, "--"+detachedFlag, "--data-dir="+string(dir))...) //nolint:gosec,noctx // this program, which outlives the call
+	child.Dir, child.SysProcAttr = "/", &syscall.SysProcAttr{Setsid: true}
+	progress, err := child.StderrPipe()
+	if err != nil {
+		return nil, err
+	}
+	if err := child.Start(); err != nil {
+		return nil, err
+	}
+	defer context.AfterFunc(ctx, func() { _ = child.Process.Signal(syscall.SIGTERM) })()
+	_, _ = io.Copy(a.notes, progress)
+	if up, err := dir.Running(); err == nil && up.PID == child.Process.Pid && ctx.Err() == nil {
+		return up, nil
+	}
+	if err := child.Wait(); child.ProcessState.ExitCode() <= 0 {
+		return nil, errors.Join(errors.New("epx up stopped before it was ready"), err, ctx.Err())
+	}
+	return nil, &exitError{code: child.ProcessState.ExitCode()} // It has printed the reason.
+}
+
+// self returns how the user runs this program with the same data directory.
+func (a *app) self() string {
+	if a.dataDir == "" || a.dataDir == os.Getenv("EPX_DATA_DIR") {
+		return shellQuote(a.name)
+	}
+	return shellQuote(a.name) + " --data-dir " + shellQuote(a.dataDir)
+}
+
+// announce prints where everything is and what to type next. The gateway's password is left out, because this often goes to a log.
+func (a *app) announce(cmd *cobra.Command, dir standalone.Dir, up *standalone.Running, next string) error {
+	w, self := cmd.OutOrStdout(), a.self()
+	return a.print(w, up, func() {
+		fmt.Fprintf(w, "\nepx is ready.\n  Gateway   %s (%s url adds the credentials)\n  API       %s\n  Data      %s\n", up.Gateway, self, up.API, dir)
+		if up.Site == "" {
+			fmt.Fprintf(w, "\n%s\n  %s create pool first --provider local\n  curl -x \"$(%[2]s url)\" https://example.com/\n", next, self)
+			return
+		}
+		fmt.Fprintf(w, "  Demo site %s (a vendor's list is at %s)\n", up.Site, demosite.ListPath)
+		fmt.Fprintf(w, "\n%s\n  %s create pool first --replicas 3\n  curl --noproxy '' -x \"$(%[2]s url)\" %s/\n", next, self, up.Site)
+	})
+}
+
+func (a *app) envCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:   "env",
+		Short: "Print the variables that lead other programs to epx up",
+		Long: `Print KUBECONFIG, EGRESS_API, DISCOVERY_TOKEN and EGRESS_GATEWAY as export lines.
+EGRESS_GATEWAY is a proxy URL with credentials. A demo adds ORIGIN, its site.`,
+		Example: `  eval "$(epx env)"`,
+		Args:    cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			dir, err := a.dir()
+			if err != nil {
+				return err
+			}
+			up, err := dir.Running()
+			if err != nil {
+				return err
+			}
+			a.useOnly(dir)
+			gateway, err := a.gateway(cmd.Context(), &route{})
+			if err != nil {
+				return err
+			}
+			w := cmd.OutOrStdout()
+			vars := map[string]string{"KUBECONFIG": dir.Kubeconfig(), "EGRESS_API": up.API, "DISCOVERY_TOKEN": up.Token, "EGRESS_GATEWAY": gateway.url.String()}
+			if up.Site != "" {
+				vars["ORIGIN"] = up.Site
+			}
+			return a.print(w, vars, func() {
+				for _, name := range slices.Sorted(maps.Keys(vars)) {
+					fmt.Fprintf(w, "export %s=%s\n", name, shellQuote(vars[name]))
+				}
+			})
+		},
+	}
+}

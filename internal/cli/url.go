@@ -1,0 +1,168 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"os/exec"
+	"os/signal"
+	"syscall"
+
+	"github.com/spf13/cobra"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/through"
+)
+
+func (a *app) urlCommand() *cobra.Command {
+	var r route
+	var socks bool
+	cmd := &cobra.Command{
+		Use:   "url",
+		Short: "Print a proxy URL for any client",
+		Long:  "Print the gateway's URL with credentials. Without --session, each connection gets the next exit.",
+		Example: `  curl -x "$(epx url --attr country=de)" https://shop.example/
+  epx url --pool de --session cart -o json`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			g, err := a.gateway(cmd.Context(), &r)
+			if err != nil {
+				return err
+			}
+			if g.inCluster() {
+				fmt.Fprintln(a.notes, "This URL works only inside the cluster. From here, use epx run or epx forward.")
+			}
+			if socks && g.url.Scheme == "https" {
+				return usagef("--socks5 does not work with a gateway that uses TLS")
+			} else if socks {
+				g.url.Scheme = "socks5h"
+			}
+			password, _ := g.url.User.Password()
+			parts := map[string]string{"url": g.url.String(), "server": g.url.Scheme + "://" + g.url.Host, "username": g.url.User.Username(), "password": password}
+			return a.print(cmd.OutOrStdout(), parts, func() { fmt.Fprintln(cmd.OutOrStdout(), g.url) })
+		},
+	}
+	r.register(a, cmd)
+	cmd.Flags().BoolVar(&socks, "socks5", false, "print a SOCKS5 URL")
+	return cmd
+}
+
+func (a *app) runCommand() *cobra.Command {
+	var r route
+	cmd := &cobra.Command{
+		Use:   "run [flags] -- COMMAND [ARGUMENT...]",
+		Short: "Run a command with the proxy variables set",
+		Long: `Run a command with http_proxy, https_proxy and all_proxy, in both cases, and
+EGRESS_GATEWAY set to the gateway's URL. The exit code is the command's.`,
+		Example: `  epx run --attr country=de -- scrapy crawl shop`,
+		Args:    cobra.MinimumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			g, err := a.gateway(cmd.Context(), &r)
+			if err != nil {
+				return err
+			}
+			forwarded := g.inCluster()
+			if forwarded {
+				// The command may need the proxy while it handles a signal.
+				ctx, stop := context.WithCancel(context.WithoutCancel(cmd.Context()))
+				defer stop()
+				dial, err := a.dialer(ctx, g)
+				if err != nil {
+					return err
+				}
+				l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", "127.0.0.1:0")
+				if err != nil {
+					return err
+				}
+				go through.Forward(ctx, l, dial, nil, a.gatewayFailed) //nolint:errcheck // the command reports its failed connections
+				g.url.Scheme, g.url.Host = "http", l.Addr().String()
+			}
+			return runWith(cmd, args, g.url.String(), forwarded)
+		},
+	}
+	cmd.Flags().SetInterspersed(false)
+	r.register(a, cmd)
+	return cmd
+}
+
+// runWith runs a command with the proxy variables. It replaces this process, unless that has to stay for a port-forward.
+func runWith(cmd *cobra.Command, args []string, proxy string, stay bool) error {
+	path, err := exec.LookPath(args[0])
+	if err != nil {
+		return &exitError{127, err}
+	}
+	for _, name := range []string{"http_proxy", "https_proxy", "all_proxy", "HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY", "EGRESS_GATEWAY"} {
+		if err := os.Setenv(name, proxy); err != nil {
+			return err
+		}
+	}
+	if !stay {
+		return &exitError{126, fmt.Errorf("%s: %w", args[0], syscall.Exec(path, args, os.Environ()))} //nolint:gosec // the user's own command
+	}
+	child := exec.Command(path, args[1:]...) //nolint:gosec,noctx // the user's own command, which decides how to end
+	child.Stdin, child.Stdout, child.Stderr = cmd.InOrStdin(), cmd.OutOrStdout(), cmd.ErrOrStderr()
+	signals := make(chan os.Signal, 1)
+	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
+	if err := child.Start(); err != nil {
+		return &exitError{126, err}
+	}
+	go func() {
+		for s := range signals {
+			if s == syscall.SIGTERM { // The terminal sends Ctrl-C to the command itself.
+				_ = child.Process.Signal(s)
+			}
+		}
+	}()
+	var exit *exec.ExitError
+	if err = child.Wait(); !errors.As(err, &exit) {
+		return err
+	}
+	if status, ok := exit.Sys().(syscall.WaitStatus); ok && status.Signaled() {
+		return &exitError{code: 128 + int(status.Signal())}
+	}
+	return &exitError{code: exit.ExitCode()}
+}
+
+func (a *app) gatewayFailed(err error) {
+	fmt.Fprintln(a.notes, "epx: the gateway is not reachable:", printable(err.Error(), ""))
+}
+
+func (a *app) forwardCommand() *cobra.Command {
+	var r route
+	listen := address{netip.MustParseAddrPort("127.0.0.1:0")}
+	cmd := &cobra.Command{
+		Use:   "forward",
+		Short: "Open a local proxy port that needs no password",
+		Long: `Open an HTTP proxy port on loopback that adds the gateway's credentials, for
+clients such as Selenium that cannot send them. It prints its URL and runs until
+you stop it. Every user of this host can use the port.`,
+		Example: `  epx forward --listen 127.0.0.1:8118 --session cart &
+  chromium --proxy-server=http://127.0.0.1:8118`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if !listen.Addr().IsLoopback() {
+				return usagef("--listen must be a loopback address, because the port has no password")
+			}
+			ctx := cmd.Context()
+			g, err := a.gateway(ctx, &r)
+			if err != nil {
+				return err
+			}
+			dial, err := a.dialer(ctx, g)
+			if err != nil {
+				return err
+			}
+			l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", listen.String())
+			if err != nil {
+				return fmt.Errorf("--listen: %w", err)
+			}
+			fmt.Fprintf(cmd.OutOrStdout(), "http://%s\n", l.Addr())
+			return through.Forward(ctx, l, dial, g.url.User, a.gatewayFailed)
+		},
+	}
+	r.register(a, cmd)
+	cmd.Flags().Var(&listen, "listen", "loopback address of the port; port 0 picks one")
+	return cmd
+}
