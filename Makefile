@@ -208,15 +208,12 @@ token-secret: ## Generate a token into the Secret TOKEN_SECRET (egress-proxies-d
 	  token | kubectl create secret generic '$(or $(TOKEN_SECRET),egress-proxies-discovery)' --namespace='$(or $(NAMESPACE),egress-proxies-system)' --from-file=token=/dev/stdin
 
 .PHONY: demo
-demo: build controlplane ## Run the whole system on this machine; DEMO=once exits after the last step.
-	@# Not through go run, which ends with an error when it is interrupted, however orderly the demo ends.
-	$(GO) build -o bin/demo ./hack/demo
-	@DEMO=$(DEMO) DEMO_BIN=$(CURDIR)/bin exec bin/demo
+demo: build controlplane ## Show the whole system on this machine; DEMO=once exits after the last step.
+	@DEMO=$(DEMO) exec hack/demo
 
 .PHONY: demo-gcp
-demo-gcp: build controlplane ## Run the whole system with VMs of an emulated Compute Engine; DEMO=once exits after the last step.
-	$(GO) build -o bin/demo ./hack/demo
-	@DEMO=$(DEMO) DEMO_BIN=$(CURDIR)/bin exec bin/demo gcp
+demo-gcp: build controlplane ## Show a pool of VMs on an emulated Compute Engine.
+	@exec hack/demo gcp
 
 .PHONY: monitoring
 monitoring: controlplane ## Test the dashboard, alerts and runbooks against a running operator and Prometheus (needs hack/install monitoring).

@@ -3,20 +3,22 @@ package cli
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"io"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/validation"
 	kube "sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/demosite"
 )
 
 const maxCloudInitBytes = 256 << 10
@@ -75,7 +77,10 @@ the pool with --dry-run, edit it and use epx apply.`,
 
 func (a *app) createPool(cmd *cobra.Command, name string, p *poolFlags) error {
 	ctx := cmd.Context()
-	if err := a.probeDemo(cmd); err != nil {
+	if len(validation.IsDNS1123Label(name)) > 0 {
+		return usagef("NAME must be lowercase letters, digits and hyphens, and begin and end with a letter or digit")
+	}
+	if err := a.demoDefaults(cmd); err != nil {
 		return err
 	}
 	pool, err := p.pool(cmd, name)
@@ -114,15 +119,21 @@ func (a *app) createPool(cmd *cobra.Command, name string, p *poolFlags) error {
 	return a.awaitPool(cmd, c, pool, p.waiting, "Created")
 }
 
-// probeDemo makes the demo's site the default probe URL, because the demo's exits reach nothing else.
-func (a *app) probeDemo(cmd *cobra.Command) error {
-	f := cmd.Flags()
-	if _, up, _ := a.local(); up == nil || up.Site == "" || f.Changed("probe-url") {
+// demoDefaults makes the demo's site the default probe URL, because the demo's exits reach nothing else. The site's port is the
+// default for proxies too: unlike 3128, it is known to be free on their addresses.
+func (a *app) demoDefaults(cmd *cobra.Command) (err error) {
+	_, up, _ := a.local() // The command reports it if it needs a connection.
+	if up == nil || up.Site == "" {
 		return nil
-	} else if err := f.Set("probe-url", up.Site+demosite.ProbePath); err != nil || f.Changed("probe-interval") {
-		return err
 	}
-	return f.Set("probe-interval", "1s")
+	port := up.Site[strings.LastIndex(up.Site, ":")+1:]
+	// The site's front page shows the caller's address, so --observe-exit works with it.
+	for name, value := range map[string]string{"probe-url": up.Site + "/", "probe-interval": "1s", "port": port} {
+		if f := cmd.Flags(); f.Lookup(name) != nil && !f.Changed(name) {
+			err = errors.Join(err, f.Set(name, value))
+		}
+	}
+	return err
 }
 
 // pool leaves the validation of values to the API server, whose messages name the field.

@@ -62,7 +62,7 @@ func operate(ctx context.Context, o *Options, spans *export.Counts) error {
 		if clientcmd.IsEmptyConfig(err) { // its text recommends a variable that is not read here
 			err = errors.New("no kubeconfig was found")
 		}
-		return fmt.Errorf("finding the cluster: %w; set KUBECONFIG or run the operator in a Pod, or run `make demo` to try it without a cluster", err)
+		return fmt.Errorf("finding the cluster: %w; set KUBECONFIG or run the operator in a Pod, or use `epx up` to run without a cluster", err)
 	}
 	cfg.Wrap(tracing.Transport) // spans below those of passes and the like; watches and elections have none
 	lead, err := newFence(cfg, o)

@@ -16,8 +16,6 @@ import (
 )
 
 const (
-	// ProbePath responds with 204.
-	ProbePath = "/healthy"
 	// ListPath serves the vendor's list.
 	ListPath = "/vendor.txt"
 
@@ -102,7 +100,7 @@ func (s *Site) address(host string) string { return net.JoinHostPort(host, strco
 
 func (s *Site) handler() http.Handler {
 	mux := http.NewServeMux()
-	mux.HandleFunc("GET "+ProbePath, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) })
+	mux.HandleFunc("GET /healthy", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) })
 	mux.HandleFunc("GET "+ListPath, func(w http.ResponseWriter, _ *http.Request) {
 		for _, host := range vendorAddresses {
 			fmt.Fprintf(w, "%s:%s:%s\n", s.address(host), username, password)

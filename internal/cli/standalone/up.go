@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"os"
 	"os/signal"
+	"runtime"
 	"slices"
 	"time"
 
@@ -41,7 +42,7 @@ type supervisor struct {
 	stops    []func()
 }
 
-// Up runs the system until ctx ends, and returns when every child has exited. Errors: ErrRunning, and those of a failed start.
+// Up runs the system until ctx ends, and returns when every child has exited. The caller must then exit. Errors: ErrRunning, and those of a failed start.
 func Up(ctx context.Context, dir Dir, o Options) error {
 	skipDrains := make(chan os.Signal, 1)
 	signal.Notify(skipDrains, skipDrainsSignal)
@@ -83,7 +84,8 @@ func (s *supervisor) open() error {
 	if err != nil {
 		return err
 	}
-	s.onStop(unlock)
+	// The lock is not released before the process ends, so that a free lock means that nothing is left of it.
+	s.onStop(func() { runtime.KeepAlive(unlock) })
 	_ = os.Remove(s.dir.path(runningFile)) // After a reboot, its process ID could be ours.
 	if s.state, err = s.dir.load(); err != nil {
 		return err
