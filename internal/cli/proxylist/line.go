@@ -1,0 +1,248 @@
+package proxylist
+
+import (
+	"errors"
+	"fmt"
+	"net/url"
+	"regexp"
+	"strings"
+)
+
+// maxLineBytes leaves room for the longest credentials in percent-encoding.
+const maxLineBytes = 8192
+
+var (
+	errShape = errors.New("not a proxy: expected a shape such as host:port, host:port:user:pass or scheme://user:pass@host:port, " +
+		"or a header with host and port columns; the port must be 1 to 65535, an IPv6 address needs brackets, and a host name without a dot needs --format")
+	errSeveral = errors.New("there seem to be several proxies on this line; put each on its own line, or pass --format if this is one password")
+
+	// anotherProxy matches a password that has swallowed a neighbour on the same line.
+	anotherProxy = regexp.MustCompile(`(?:[\pZ,;|>]|\\n)(?:\w+://)?[\w-]+(?:\.[\w-]+)+:\d+|[\w-]+(?:\.[\w-]+)+:\d+[\pZ,;|<]`)
+)
+
+// readLines reads a list without a table header.
+func (p *Parser) readLines(text string) error {
+	format, number, first := p.options.Format, 0, true
+	for line := range strings.Lines(text) {
+		number++
+		if line = trim(line); isSkipped(line) {
+			continue
+		}
+		e, err := parseLine(line, format)
+		if err != nil && first {
+			if named, ok := parseHeading(line); ok {
+				if !format.isShape() && named.isShape() {
+					format = named
+				}
+				continue
+			}
+		}
+		if first = false; err == nil {
+			err = p.add(e)
+		}
+		if err != nil {
+			return atLine(number, err)
+		}
+	}
+	return nil
+}
+
+func (f Format) isShape() bool { return strings.Contains(string(f), ":") }
+
+// allows says whether a line may have that shape.
+func (f Format) allows(shape Format) bool { return f == shape || shape == HostPort || !f.isShape() }
+
+// parseHeading recognizes what can stand above a list of lines: a spreadsheet's sep= line, or column names such as "Proxy" or
+// "IP:Port:Login:Password". It returns the shape that the names spell, if any.
+func parseHeading(line string) (Format, bool) {
+	if _, ok := declaredDelimiter(line); ok {
+		return Auto, true
+	}
+	spelled := ""
+	for name := range strings.SplitSeq(strings.ReplaceAll(line, "@", ":"), ":") {
+		switch columnNamed(name).field {
+		case fieldAddress:
+			spelled += "host:"
+		case fieldPort:
+			spelled += "port:"
+		case fieldUsername:
+			spelled += "user:"
+		case fieldPassword:
+			spelled += "pass:"
+		default:
+			return Auto, false
+		}
+	}
+	at := strings.Contains(line, "@")
+	for _, shape := range []Format{HostFirst, UserFirst, UserAtHost, HostAtUser} {
+		if strings.Contains(string(shape), "@") == at && strings.ReplaceAll(string(shape), "@", ":")+":" == spelled {
+			return shape, true
+		}
+	}
+	// Any other order would be misread.
+	return Auto, spelled == "host:" || spelled == "host:port:"
+}
+
+// readings collects the ways in which one line can be read.
+type readings struct {
+	format Format
+	count  int
+	// entry and shape are the first reading, and rival is the shape of another.
+	entry        Entry
+	shape, rival Format
+}
+
+// try records a reading if its parts are plausible.
+func (r *readings) try(shape Format, host, port, username, password string) {
+	number, ok := parsePort(port)
+	if !ok || !r.format.allows(shape) {
+		return
+	}
+	if host, ok = parseHost(host, r.format != Auto); !ok {
+		return
+	}
+	// These come from text before a URL, as in "1. user:pass@host:port" or "HTTP_PROXY=http://user:pass@host:port".
+	if !r.format.isShape() && (strings.ContainsFunc(username, isPadding) || shape == UserAtHost && strings.HasPrefix(password, "//")) {
+		return
+	}
+	if r.count++; r.count > 1 {
+		r.rival = shape
+		return
+	}
+	r.shape, r.entry = shape, Entry{Host: host, Port: number, Username: username, Password: password}
+}
+
+// parseLine reads one trimmed line. The scheme of the result is empty if the line has none.
+func parseLine(line string, format Format) (Entry, error) {
+	if len(line) > maxLineBytes {
+		return Entry{}, fmt.Errorf("longer than %d bytes; put each proxy on its own line", maxLineBytes)
+	}
+	line = unquote(line)
+	scheme, line, err := cutScheme(line)
+	if err != nil {
+		return Entry{}, err
+	}
+	r := readings{format: format}
+	r.tryHostFirst(line)
+	r.tryHostLast(line)
+	r.tryCells(line)
+	e := r.entry
+	switch {
+	case r.count == 0 && format.isShape():
+		return Entry{}, fmt.Errorf("does not have the shape %s, with a valid host and a port from 1 to 65535", format)
+	case r.count == 0:
+		return Entry{}, errShape
+	case r.count > 1 && r.shape == r.rival:
+		return Entry{}, errors.New("ambiguous: it can be split in several ways; use a table with a header")
+	case r.count > 1:
+		return Entry{}, fmt.Errorf("ambiguous: it can be read in two ways; pass --format %s or --format %s", r.shape, r.rival)
+	case !format.isShape() && strings.Contains(e.Password, ":") && anotherProxy.MatchString(e.Password):
+		return Entry{}, errSeveral
+	}
+	if e.Scheme = scheme; scheme != "" && r.shape == UserAtHost {
+		// A stray percent sign shows that the writer did not encode anything.
+		username, userErr := url.PathUnescape(e.Username)
+		password, passErr := url.PathUnescape(e.Password)
+		if userErr == nil && passErr == nil {
+			e.Username, e.Password = username, password
+		}
+	}
+	return e, nil
+}
+
+// unquote removes the quotes that a spreadsheet or source code puts around a whole line.
+func unquote(line string) string {
+	if line == "" || line[0] != '"' && line[0] != '\'' {
+		return line
+	}
+	quote := line[:1]
+	inner, closed := strings.CutSuffix(strings.TrimRight(line[1:], ",; "), quote)
+	if !closed || strings.Contains(strings.ReplaceAll(inner, quote+quote, ""), quote) {
+		return line
+	}
+	return trim(strings.ReplaceAll(inner, quote+quote, quote))
+}
+
+func cutScheme(line string) (scheme, rest string, err error) {
+	name, rest, found := strings.Cut(line, "://")
+	if !found || strings.ContainsFunc(strings.ToLower(name), func(r rune) bool { return !isAlphanumeric(r) }) {
+		return "", line, nil
+	}
+	scheme, ok := parseScheme(name)
+	if !ok {
+		return "", "", errScheme
+	}
+	return scheme, rest, nil
+}
+
+func (r *readings) tryHostFirst(line string) {
+	host, rest, _ := strings.Cut(line, ":")
+	if end := strings.Index(line, "]:"); strings.HasPrefix(line, "[") && end > 0 {
+		host, rest = line[:end+1], line[end+2:]
+	}
+	end := strings.IndexAny(rest, ":@")
+	if end < 0 {
+		r.try(HostPort, host, trimAfterPort(rest), "", "")
+		return
+	}
+	if username, password, ok := strings.Cut(rest[end+1:], ":"); ok {
+		shape := HostFirst
+		if rest[end] == '@' {
+			shape = HostAtUser
+		}
+		r.try(shape, host, rest[:end], username, password)
+	}
+}
+
+func (r *readings) tryHostLast(line string) {
+	colon := strings.LastIndexByte(line, ':')
+	if colon < 0 {
+		return
+	}
+	front, port := line[:colon], trimAfterPort(line[colon+1:])
+	start := strings.LastIndexAny(front, ":@") + 1
+	if strings.HasSuffix(front, "]") {
+		start = strings.LastIndexByte(front, '[')
+	}
+	if start < 1 {
+		return
+	}
+	username, password, both := strings.Cut(front[:start-1], ":")
+	switch {
+	case username == "" && password != "":
+	case front[start-1] == '@':
+		r.try(UserAtHost, front[start:], port, username, password)
+	case front[start-1] == ':' && both:
+		r.try(UserFirst, front[start:], port, username, password)
+	}
+}
+
+// trimAfterPort removes a URL's slash and a list's separator. After a password they would be part of it.
+func trimAfterPort(port string) string { return strings.TrimRight(port, "/;, \t") }
+
+// tryCells reads the line as a row of a table without a header.
+func (r *readings) tryCells(line string) {
+	for _, delimiter := range delimiters {
+		if !strings.ContainsRune(line, delimiter) {
+			continue
+		}
+		cells, _, err := splitRow(line, delimiter)
+		if err != nil {
+			continue
+		}
+		for len(cells) > 0 && cells[len(cells)-1] == "" {
+			cells = cells[:len(cells)-1]
+		}
+		switch len(cells) {
+		case 2:
+			r.try(HostPort, cells[0], cells[1], "", "")
+		case 3:
+			if colon := strings.LastIndexByte(cells[0], ':'); colon > 0 && (cells[0][0] == '[' || strings.Count(cells[0], ":") == 1) {
+				r.try(HostFirst, cells[0][:colon], cells[0][colon+1:], cells[1], cells[2])
+			}
+		case 4:
+			r.try(HostFirst, cells[0], cells[1], cells[2], cells[3])
+			r.try(UserFirst, cells[2], cells[3], cells[0], cells[1])
+		}
+	}
+}

@@ -1,0 +1,173 @@
+// Package proxylist parses the proxy lists that vendors export and people save: lines, tables and JSON.
+//
+// A list is accepted whole or not at all, and a line is accepted only if it has exactly one reading. Any part of a list can be a
+// password, so errors give line numbers and never quote the input.
+package proxylist
+
+import (
+	"errors"
+	"fmt"
+	"hash/maphash"
+	"slices"
+	"strings"
+)
+
+// The limits of one list, over all of its pages. Duplicates count as entries.
+const (
+	MaxEntries = 100_000
+	MaxBytes   = 64 << 20
+)
+
+// ErrTooLarge is the error for a list of more than MaxBytes.
+var ErrTooLarge = fmt.Errorf("the list is larger than %d MiB; split it into several sources", MaxBytes>>20)
+
+var (
+	errTooMany = fmt.Errorf("the list has more than %d entries; split it into several sources", MaxEntries)
+	errEmpty   = errors.New("no proxies found")
+)
+
+// Format names the layout of a list.
+type Format string
+
+// The formats. Those that name the shape of a line also apply to a line in a table cell or JSON string, and they accept a scheme://
+// prefix and a plain host:port. Every format but Auto accepts host names without a dot.
+const (
+	Auto       Format = "auto"
+	HostPort   Format = "host:port"
+	HostFirst  Format = "host:port:user:pass"
+	UserFirst  Format = "user:pass:host:port"
+	UserAtHost Format = "user:pass@host:port"
+	HostAtUser Format = "host:port@user:pass"
+	CSV        Format = "csv"
+	JSON       Format = "json"
+)
+
+// Formats returns the name of every format.
+func Formats() []string {
+	return []string{string(Auto), string(HostPort), string(HostFirst), string(UserFirst), string(UserAtHost), string(HostAtUser), string(CSV), string(JSON)}
+}
+
+// Schemes returns the values of Entry.Scheme.
+func Schemes() []string { return []string{schemeHTTP, schemeHTTPS, schemeSOCKS5} }
+
+// Options supplies what a list does not say. The zero value detects the format and assumes http.
+type Options struct {
+	// Format is one of Formats.
+	Format Format
+	// Scheme is one of Schemes. It applies to entries that name none, and selects among several that an entry offers.
+	Scheme string
+	// Username and Password apply to entries without credentials.
+	Username, Password string
+}
+
+// Parser collects the entries of a list from one or more pages. Do not use it after an error.
+type Parser struct {
+	options Options
+	entries []Entry
+	// seen maps the hash of an identity to its index in entries. With whole identities as keys, a large list outgrows the CPU cache.
+	seen map[uint64]int
+	seed maphash.Seed
+	// bytes and count are the totals so far, including duplicates.
+	bytes, count int
+	// announced is the number of entries that the list says it has.
+	announced int
+	// legacy says that the current page was in an unknown 8-bit encoding.
+	legacy bool
+}
+
+// NewParser returns a parser without entries.
+func NewParser(options Options) *Parser {
+	if options.Format == "" {
+		options.Format = Auto
+	}
+	return &Parser{options: options, seed: maphash.MakeSeed()}
+}
+
+// Parse returns the distinct entries of a list that has a single page, in their order.
+func Parse(data []byte, options Options) ([]Entry, error) {
+	p := NewParser(options)
+	next, err := p.Page(data)
+	if err != nil {
+		return nil, err
+	}
+	if next != "" {
+		return nil, errors.New("this is only one page of the list, because it links to a next page; import from the vendor's URL instead")
+	}
+	return p.Entries()
+}
+
+// Page adds the entries of one page. If the page links to another, it returns that URL, which may be relative and may hold a token.
+func (p *Parser) Page(data []byte) (next string, err error) {
+	if p.bytes += len(data); p.bytes > MaxBytes {
+		return "", ErrTooLarge
+	}
+	var text string
+	if text, p.legacy, err = decode(data); err != nil {
+		return "", err
+	}
+	if p.seen == nil {
+		size := min(strings.Count(text, "\n")+1, MaxEntries)
+		p.seen, p.entries = make(map[uint64]int, size), make([]Entry, 0, size)
+	}
+	format := p.options.Format
+	if format == JSON || format != CSV && looksLikeJSON(text) {
+		return p.readJSON(text)
+	}
+	before := p.count
+	text = unicodeLineEnds.Replace(text)
+	if table, found := findTable(text, format); found {
+		err = p.readTable(table)
+	} else {
+		err = p.readLines(text)
+	}
+	if err == nil && p.count == before {
+		err = errEmpty
+	}
+	return "", err
+}
+
+// Entries returns the distinct entries of all pages, in their order. It fails if there are none, or fewer than the list announced.
+func (p *Parser) Entries() ([]Entry, error) {
+	if p.count == 0 {
+		return nil, errEmpty
+	}
+	if p.count < p.announced {
+		return nil, fmt.Errorf("the list is partial: it announces more entries than the %d that it has; ask the vendor for a larger page or a plain list", p.count)
+	}
+	return slices.Clip(p.entries), nil
+}
+
+// add completes and checks e, and keeps it unless it is a duplicate.
+func (p *Parser) add(e Entry) error {
+	if p.count++; p.count > MaxEntries {
+		return errTooMany
+	}
+	if p.legacy && !isASCII(e.Username+e.Password) {
+		return errors.New("the credentials are not ASCII and the file's encoding is unknown; save it as UTF-8")
+	}
+	if e.Scheme == "" {
+		e.Scheme = p.options.Scheme
+	}
+	if e.Scheme == "" {
+		e.Scheme = schemeHTTP
+	}
+	if e.Username == "" && e.Password == "" {
+		e.Username, e.Password = p.options.Username, p.options.Password
+	}
+	if err := CheckCredentials(e.Scheme, e.Username, e.Password); err != nil {
+		return err
+	}
+	for hash := maphash.Comparable(p.seed, e.identity()); ; hash++ {
+		i, taken := p.seen[hash]
+		if !taken {
+			p.seen[hash] = len(p.entries)
+			p.entries = append(p.entries, e)
+			return nil
+		}
+		if p.entries[i].identity() == e.identity() {
+			return nil
+		}
+	}
+}
+
+func atLine(line int, err error) error { return fmt.Errorf("line %d: %w", line, err) }

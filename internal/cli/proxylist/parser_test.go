@@ -1,0 +1,253 @@
+package proxylist_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/proxylist"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
+)
+
+// samples returns the content of each sample list by the path of its expected result.
+func samples(t testing.TB) map[string][]byte {
+	t.Helper()
+	paths, _ := filepath.Glob("testdata/[a-z]*.*")
+	out := map[string][]byte{}
+	for _, path := range paths {
+		if !strings.HasSuffix(path, ".want.json") {
+			out[strings.TrimSuffix(path, filepath.Ext(path))+".want.json"] = readFile(t, path)
+		}
+	}
+	if len(out) == 0 {
+		t.Fatal("no samples")
+	}
+	return out
+}
+
+func readFile(t testing.TB, path string) []byte {
+	t.Helper()
+	data, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return data
+}
+
+func TestParse_Samples(t *testing.T) {
+	for path, data := range samples(t) {
+		t.Run(filepath.Base(path), func(t *testing.T) {
+			got, err := proxylist.Parse(data, proxylist.Options{})
+			var failure struct{ Error string }
+			if json.Unmarshal(readFile(t, path), &failure) == nil {
+				if got != nil || err == nil || !strings.Contains(err.Error(), failure.Error) {
+					t.Fatalf("got %v, %v; want an error with %q", got, err, failure.Error)
+				}
+				return
+			}
+			var want []proxylist.Entry
+			if err := json.Unmarshal(readFile(t, path), &want); err != nil {
+				t.Fatal(err)
+			}
+			if diff := cmp.Diff(want, got, cmpopts.EquateEmpty()); err != nil || diff != "" {
+				t.Fatalf("error %v, difference (-want +got):\n%s", err, diff)
+			}
+			// The output of a dry run is itself a list.
+			again, err := proxylist.Parse(readFile(t, path), proxylist.Options{})
+			if diff := cmp.Diff(want, again, cmpopts.EquateEmpty()); err != nil || diff != "" {
+				t.Fatalf("parsing the result: error %v, difference (-want +got):\n%s", err, diff)
+			}
+		})
+	}
+}
+
+// describe writes entries as "scheme host port user|pass key=value", one to a line.
+func describe(entries []proxylist.Entry) string {
+	var lines []string
+	for _, e := range entries {
+		line := fmt.Sprintf("%s %s %d %s|%s", e.Scheme, e.Host, e.Port, e.Username, e.Password)
+		for _, key := range slices.Sorted(maps.Keys(e.Attributes)) {
+			line += " " + key + "=" + e.Attributes[key]
+		}
+		lines = append(lines, line)
+	}
+	return strings.Join(lines, "\n")
+}
+
+func TestParse_AcceptsWhatPeopleSave(t *testing.T) {
+	const one, bare = "http 192.0.2.1 8080 u|p", "http 192.0.2.1 8080 |"
+	for name, c := range map[string]struct{ text, want string }{
+		"user first":              {"u:p:192.0.2.1:8080", one},
+		"host at user":            {"192.0.2.1:8080@u:p", one},
+		"IPv6":                    {"[2001:DB8:0::1]:8080:u:p\nu:p@[2001:db8::2]:1", "http 2001:db8::1 8080 u|p\nhttp 2001:db8::2 1 u|p"},
+		"mapped IPv4":             {"[::ffff:192.0.2.1]:8080", bare},
+		"trailing dot":            {"Gate.Example.NET.:1", "http gate.example.net 1 |"},
+		"key only":                {"key@192.0.2.1:8080", "http 192.0.2.1 8080 key|"},
+		"empty credentials":       {"192.0.2.1:8080::", bare},
+		"stray percent":           {"http://u:50%off@192.0.2.1:8080", "http 192.0.2.1 8080 u|50%off"},
+		"invisible padding":       {"\u00a0\u200b192.0.2.1:8080:u:p\u00a0\n\ufeff192.0.2.1:8080:u:p\x1a", one},
+		"Windows-1252 padding":    {"192.0.2.1:8080:u:p\xa0", one},
+		"Unicode line ends":       {"192.0.2.1:8080:u:p\u2028192.0.2.1:8080\u0085", one + "\n" + bare},
+		"quoted lines":            {"Proxy\n\"192.0.2.1:8080:u:p\",\n'192.0.2.1:8080'", one + "\n" + bare},
+		"heading gives the shape": {"Login:Password:IP:Port\na.example:1:b.example:2", "http b.example 2 a.example|1"},
+		"cells without a header":  {"192.0.2.1,8080,u,p\n192.0.2.1  8080 u p\nu;p;192.0.2.1;8080\n192.0.2.1:8080|u|p\n192.0.2.1\t8080\t\t", one + "\n" + bare},
+
+		"title and empty rows": {"Proxy;;;\nAcme, March\n;;;\n IP Address ;PORT; Login;Pass\n;;;\n192.0.2.1; 8080 ;u; \"p\" \n", one},
+		"declared delimiter":   {"sep=^\nhost^port\n192.0.2.1^8080", bare},
+		"tabs and empty cells": {"Note\tProxy Host\tProxy Port\tUser name\tPassword\n\t192.0.2.1\t8080\t\t", bare},
+		"aligned with spaces":  {"HOST       PORT  USER PASS\n----       ----  ---- ----\n192.0.2.1  8080  u    p", one},
+		"Markdown":             {"| ip | port |\n|:--|--|\n| 192.0.2.1 | 8080 |", bare},
+		"index column":         {"#,Host,Port\n1,192.0.2.1,8080\n#,Host,Port\n", bare},
+		"commented header":     {"# ip,port,country,city\n192.0.2.1,8080,BR,São Paulo", bare + " city=sao-paulo country=br"},
+		"comment, no header":   {"# host,port\n192.0.2.1:8080:u:p", one},
+		"joined exports":       {"host,port\n192.0.2.1,8080\n\ufeffhost,port\n192.0.2.1,8080", bare},
+		"line in a cell":       {"Proxy,Country\n192.0.2.1:8080:u:p,NA", one + " country=na"},
+		"entry point and exit": {"Assigned IP,IP,Entry point,Port\n198.51.100.1,198.51.100.1,192.0.2.1,8080", bare},
+		"spreadsheet numbers":  {"host;port;user;pass\n192.0.2.1;8080,0;u;=\"007\"\n192.0.2.1;8.080;N/A;N/A", "http 192.0.2.1 8080 u|007\n" + bare},
+		"quoted padding":       {"host,port,user,pass,note\n192.0.2.1,8080,u,\" p\",\"two\nlines\"", "http 192.0.2.1 8080 u| p"},
+		"several protocols":    {"host,port,protocol\n192.0.2.1,8080,\"SOCKS5, HTTP(S)\"", bare},
+		"type is a product":    {"host,port,type\n192.0.2.1,8080,datacenter", bare},
+		"Windows-1252 city":    {"host;port;Stadt\n192.0.2.1;8080;K\xf6ln", bare + " city=koln"},
+
+		"array of lines":  {`["192.0.2.1:8080:u:p", "", null]`, one},
+		"JSON Lines":      {"{\"ip\":\"192.0.2.1\",\"port\":\"8080\"}\n\n\u00a0{\"URL\":\"http://u:p@192.0.2.1:8080\"}\n", bare + "\n" + one},
+		"fenced JSON":     {"```json\n// from the vendor\n[\"192.0.2.1:8080\"]\n```", bare},
+		"fenced table":    {"```csv\nhost,port\n192.0.2.1,8080\n```", bare},
+		"keyed by ID":     {`{"errors":[],"notes":["hello"],"list":{"7":{"host":"192.0.2.1","ip":"2001:db8::1","port":8080,"user":"u","pass":"p"}}}`, one},
+		"nested fields":   {`{"data":{"items":[{"ip":"192.0.2.1","ports":{"socks5":1080,"http":8080},"authInfo":{"login":"u","password":1e5},"country":{"code":"DE"}}]}}`, "http 192.0.2.1 8080 u|1e5 country=de"},
+		"only SOCKS port": {`[{"ip":"192.0.2.1","port_socks":1080},{"ip":"192.0.2.1","port":1,"protocols":["socks5"]}]`, "socks5 192.0.2.1 1080 |\nsocks5 192.0.2.1 1 |"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			got, err := proxylist.Parse([]byte(c.text), proxylist.Options{})
+			if err != nil || describe(got) != c.want {
+				t.Errorf("got %q, %v; want %q", describe(got), err, c.want)
+			}
+		})
+	}
+}
+
+func TestParse_OptionsSupplyWhatTheListOmits(t *testing.T) {
+	for _, c := range []struct {
+		options    proxylist.Options
+		text, want string
+	}{
+		{proxylist.Options{Format: proxylist.HostFirst}, "a.example:1:b.example:2", "http a.example 1 b.example|2"},
+		{proxylist.Options{Format: proxylist.UserFirst}, `["a.example:1:b.example:2"]`, "http b.example 2 a.example|1"},
+		{proxylist.Options{Format: proxylist.UserAtHost}, "a.example:1@b.example:2", "http b.example 2 a.example|1"},
+		{proxylist.Options{Format: proxylist.HostAtUser}, "a.example:1@b.example:2", "http a.example 1 b.example|2"},
+		{proxylist.Options{Format: proxylist.HostPort}, "squid:3128", "http squid 3128 |"},
+		{proxylist.Options{Format: proxylist.CSV}, "Proxy,,\nhost,port\nsquid,3128", "http squid 3128 |"},
+		{proxylist.Options{Scheme: "socks5"}, "a.example:1\nhttp://a.example:1", "socks5 a.example 1 |\nhttp a.example 1 |"},
+		{proxylist.Options{Scheme: "socks5"}, "ip,HTTP port,Port (SOCKS5)\na.example,1,2", "socks5 a.example 2 |"},
+		{proxylist.Options{Scheme: "http"}, "ip,port,protocol\na.example,1,HTTPS", "http a.example 1 |"},
+		{proxylist.Options{Username: "u", Password: "p"}, "a.example:1\na.example:1:u:p\nkey@a.example:1", "http a.example 1 u|p\nhttp a.example 1 key|"},
+	} {
+		if got, err := proxylist.Parse([]byte(c.text), c.options); err != nil || describe(got) != c.want {
+			t.Errorf("%q with %+v: got %q, %v; want %q", c.text, c.options, describe(got), err, c.want)
+		}
+	}
+}
+
+func TestParse_RejectsWithoutQuotingTheInput(t *testing.T) {
+	const good = "192.0.2.1:8080\n"
+	for _, c := range []struct{ text, want string }{
+		{"", "no proxies"},
+		{"# zzz\n", "no proxies"},
+		{"host,port\n", "no proxies"},
+		{"[]", "no proxies"},
+		{"\n<!DOCTYPE html><p>zzz", "HTML"},
+		{"PK\x03\x04zzz", "save the list as CSV"},
+		{"zzz zzz\x00 zzz zzz zzz", "not a text file"},
+		{"\xff\xfez\x00z", "incomplete"},
+		{"Invalid token zzz", "line 1: not a proxy"},
+		{good + "\r\r\nzzz.example:1:zzz.example:2", "line 4: ambiguous: it can be read in two ways; pass --format host:port:user:pass or --format user:pass:host:port"},
+		{"zzz.zzz:1234@192.0.2.1:8080", "line 1: ambiguous"},
+		{"host:port:pass:user\n192.0.2.1:8080:zzz:u", "line 1"},
+		{good + "192.0.2.1:65536:u:zzz", "line 2"},
+		{good + "192.0.2.256:1:u:zzz", "line 2"},
+		{good + "192.0.2.01:1:u:zzz", "line 2"},
+		{good + "2001:db8::1:8080", "line 2"},
+		{good + "192.0.2.1:8080:zzz", "line 2"},
+		{good + "http://u:zzz@a.example", "line 2"},
+		{good + "socks4://u:zzz@a.example:1", "line 2: the scheme"},
+		{"HTTP_PROXY=http://u:zzz@a.example:1", "line 1"},
+		{"1. u:zzz@a.example:1", "line 1"},
+		{"192.0.2.1:1:u:zzz 192.0.2.2:1:u:zzz", "several proxies"},
+		{"u:zzz@192.0.2.1:1,u:zzz@192.0.2.2:1", "several proxies"},
+		{"192.0.2.1:1:u:zzz\tDE", "tab"},
+		{"192.0.2.1:1::zzz", "no user name"},
+		{"http://zzz%3A:p@192.0.2.1:1", "colon"},
+		{"http://u:zzz%0A@192.0.2.1:1", "control character"},
+		{"192.0.2.1:1:u:zzz\xe4", "save it as UTF-8"},
+		{"192.0.2.1:1:zzz:********", "masked"},
+		{"socks5://192.0.2.1:1:u:" + strings.Repeat("z", 256), "longer than 255"},
+		{strings.Repeat("z", 9000), "line 1: longer"},
+		{"192.0.2.1:99999\nhost,port\n192.0.2.1,1", "line 1"},
+		{"host,port,note\n192.0.2.1,1,\"a\nb\"\n192.0.2.1,zzz,", "line 4: the port"},
+		{"host,port,user,pass\n192.0.2.1,1,u,zzz,zzz", "line 2: the row has more cells"},
+		{"host,port,user,pass\n192.0.2.1,1,zzz", "line 2: the row ends"},
+		{"host,port,user,pass\n192.0.2.1,1,u,\"zzz", "line 2: a quote"},
+		{"host,port,user,zzz\n192.0.2.1,1,u,zzz", "line 1: the header"},
+		{"host,user,pass\n192.0.2.1,u,zzz", "line 2: there is no port"},
+		{"host,port,port\n192.0.2.1,1,2", "same name"},
+		{"host,port\n192.0.2.1:1,2", "different ports"},
+		{"host,port,type\n192.0.2.1,1,SOCKS 4", "the scheme"},
+		{`[{"ip":"192.0.2.1","port":1},{"ip":"192.0.2.1","pass":"zzz`, "incomplete"},
+		{"[\n\"192.0.2.1:1\",\nzzz]", "line 3: not valid JSON"},
+		{"[\"zzz\",\n\"192.0.2.1:1\"]", "line 1, entry 1"},
+		{"[{\"ip\":\"192.0.2.1\",\"port\":1},\n{\"ip\":\"192.0.2.1\",\"pass\":\"zzz\"}]", "line 2, entry 2: there is no port"},
+		{`["zzz.example:1:zzz.example:2"]`, "ambiguous"},
+		{`{"total":2,"data":["192.0.2.1:1"]}`, "partial"},
+		{`{"data":["192.0.2.1:1"],"meta":{"next_cursor":"zzz"}}`, "partial"},
+		{`{"data":["192.0.2.1:1"],"page":1,"total_pages":2}`, "partial"},
+		{`{"data":["192.0.2.1:1"],"links":{"next":"/zzz"}}`, "next page"},
+	} {
+		got, err := proxylist.Parse([]byte(c.text), proxylist.Options{})
+		if got != nil || err == nil || !strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), "zzz") {
+			t.Errorf("%.80q: got %q, %v; want an error with %q", c.text, describe(got), err, c.want)
+		}
+	}
+}
+
+func TestParser_JoinsPages(t *testing.T) {
+	p := proxylist.NewParser(proxylist.Options{})
+	for _, c := range []struct{ page, next string }{
+		{`{"count":3,"next":"?page=2","results":["a.example:1","a.example:2"]}`, "?page=2"},
+		{`{"count":3,"next":"?page=3","results":["a.example:1"]}`, "?page=3"},
+		{`{"count":3,"next":null,"results":[]}`, ""},
+	} {
+		if next, err := p.Page([]byte(c.page)); err != nil || next != c.next {
+			t.Fatalf("got %q, %v; want %q", next, err, c.next)
+		}
+	}
+	if got, err := p.Entries(); err != nil || len(got) != 2 {
+		t.Errorf("got %q, %v; want two entries", describe(got), err)
+	}
+	if _, err := p.Page([]byte(`{"error":"slow down","data":[]}`)); err == nil {
+		t.Error("an error message was accepted as a later page")
+	}
+}
+
+func TestParse_RefusesListsPastTheLimits(t *testing.T) {
+	tier.Standard(t)
+	full := strings.Repeat("a.example:1\n", proxylist.MaxEntries)
+	if _, err := proxylist.Parse([]byte(full), proxylist.Options{}); err != nil {
+		t.Errorf("a list at the limit: %v", err)
+	}
+	for want, data := range map[string][]byte{
+		"100000 entries": []byte(full + "a.example:2\nnot read"),
+		"64 MiB":         make([]byte, proxylist.MaxBytes+1),
+	} {
+		if _, err := proxylist.Parse(data, proxylist.Options{}); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want an error with %q", err, want)
+		}
+	}
+}
