@@ -1,0 +1,159 @@
+package importer
+
+import (
+	"io"
+	"maps"
+	"net/url"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"k8s.io/apimachinery/pkg/util/validation"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/proxylist"
+)
+
+const (
+	envURL           = "EGRESS_LIST_URL"
+	envAuthorization = "EGRESS_LIST_AUTHORIZATION"
+	envCredentials   = "EGRESS_LIST_CREDENTIALS"
+
+	// maxSourceLength keeps the names of objects within 63 characters.
+	maxSourceLength = 40
+	// These are the limits of the Proxy's schema.
+	maxAttributes = 32
+	maxLeases     = 1_000_000
+)
+
+type options struct {
+	source                            string
+	prune, force, dryRun, showSecrets bool
+	attrs                             []string
+	credentialsFile                   string
+	list                              proxylist.Options
+	// settings apply to every Proxy.
+	settings settings
+}
+
+func (o *options) register(cmd *cobra.Command) {
+	f := cmd.Flags()
+	f.StringVar(&o.source, "source", "", "`NAME` of the list, such as the vendor's; labels its Proxies and Secrets and limits --prune to them")
+	f.BoolVar(&o.prune, "prune", false, "delete the source's Proxies that are not in the list, and its unused Secrets")
+	f.BoolVar(&o.force, "force", false, "prune even if that deletes more than half of the source's Proxies, or the download may have been cut off")
+	f.BoolVar(&o.dryRun, "dry-run", false, "show the changes without making them; with -o json or yaml, print the parsed entries without a cluster")
+	f.BoolVar(&o.showSecrets, "show-secrets", false, "include passwords in the output of --dry-run -o json or yaml")
+	f.StringArrayVar(&o.attrs, "attr", nil, "attribute `KEY=VALUE` for every Proxy; overrides the list; can be repeated")
+	f.StringVar((*string)(&o.list.Format), "format", string(proxylist.Auto), "`FORMAT` of the list: "+strings.Join(proxylist.Formats(), ", "))
+	f.StringVar(&o.list.Scheme, "scheme", "", "`SCHEME` of entries that name none or several: http (default), https or socks5")
+	f.StringVar(&o.credentialsFile, "credentials-file", "", "`FILE` with user:pass for entries without credentials; overrides "+envCredentials)
+	f.Int32Var(&o.settings.MaxLeases, "max-concurrent-leases", 0, "maximum number of concurrent leases on each Proxy (default: no limit)")
+	f.StringVar(&o.settings.ProbeURL, "probe-url", "", "`URL` that health checks fetch through each Proxy")
+	f.DurationVar(&o.settings.ProbeInterval, "probe-interval", 0, "time between health checks, from 1s to 24h (default 30s)")
+	f.BoolVar(&o.settings.ObserveExit, "observe-exit", false, "learn each exit address from --probe-url, which must return the caller's address")
+	for name, values := range map[string][]string{"format": proxylist.Formats(), "scheme": proxylist.Schemes()} {
+		// This fails only for a flag that does not exist.
+		_ = cmd.RegisterFlagCompletionFunc(name, cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp))
+	}
+}
+
+// complete checks the flags and loads what they refer to. parseOnly says that the run will only print the parsed entries.
+func (o *options) complete(cmd *cobra.Command, parseOnly bool) error {
+	s := &o.settings
+	o.list.Format, o.list.Scheme = proxylist.Format(strings.ToLower(string(o.list.Format))), strings.ToLower(o.list.Scheme)
+	switch {
+	case o.source == "" && !parseOnly:
+		return invalidf("--source is required: name the list, as in --source acme")
+	case o.source != "" && (len(o.source) > maxSourceLength || len(validation.IsDNS1123Label(o.source)) > 0):
+		return invalidf("--source must have at most %d lower-case letters, digits and hyphens, and start and end with a letter or digit", maxSourceLength)
+	case !slices.Contains(proxylist.Formats(), string(o.list.Format)):
+		return invalidf("--format must be one of %s", strings.Join(proxylist.Formats(), ", "))
+	case o.list.Scheme != "" && !slices.Contains(proxylist.Schemes(), o.list.Scheme):
+		return invalidf("--scheme must be one of %s", strings.Join(proxylist.Schemes(), ", "))
+	case o.force && !o.prune:
+		return invalidf("--force needs --prune")
+	case o.showSecrets && !parseOnly:
+		return invalidf("--show-secrets needs --dry-run and -o json or -o yaml")
+	case s.MaxLeases < 0 || s.MaxLeases > maxLeases:
+		return invalidf("--max-concurrent-leases must be from 1 to %d, or 0 for no limit", maxLeases)
+	case cmd.Flags().Changed("probe-interval") && (s.ProbeInterval < time.Second || s.ProbeInterval > 24*time.Hour):
+		return invalidf("--probe-interval must be from 1s to 24h")
+	case s.ProbeURL != "" && !isProbeURL(s.ProbeURL):
+		return invalidf("--probe-url must be an http or https URL without credentials or a fragment")
+	case s.ObserveExit && s.ProbeURL == "":
+		return invalidf("--observe-exit needs a --probe-url that returns the caller's address")
+	}
+	if err := o.parseAttributes(); err != nil {
+		return err
+	}
+	return o.loadCredentials()
+}
+
+func isProbeURL(text string) bool {
+	u, err := url.Parse(text)
+	return err == nil && isHTTP(u) && u.User == nil && !strings.Contains(text, "#")
+}
+
+func (o *options) parseAttributes() error {
+	attributes := map[string]string{}
+	for _, attr := range o.attrs {
+		key, value, found := strings.Cut(attr, "=")
+		_, repeated := attributes[key]
+		switch {
+		case !found || len(validation.IsQualifiedName(key)) > 0 || len(validation.IsValidLabelValue(value)) > 0:
+			return invalidf("--attr %q must be one KEY=VALUE, each of at most 63 letters, digits, '-', '_' and '.'", attr)
+		case key == attributeSource:
+			return invalidf("--attr cannot set %s; use --source", attributeSource)
+		case repeated:
+			return invalidf("--attr sets %s twice", key)
+		}
+		attributes[key] = value
+	}
+	o.settings.Attributes = attributes
+	return nil
+}
+
+func (o *options) loadCredentials() error {
+	origin, text := envCredentials, os.Getenv(envCredentials)
+	if o.credentialsFile != "" {
+		origin = "--credentials-file"
+		f, err := os.Open(o.credentialsFile)
+		if err != nil {
+			return invalidf("%s: %w", origin, withoutPath(err))
+		}
+		defer func() { _ = f.Close() }()
+		data, err := io.ReadAll(io.LimitReader(f, 8192)) // more than any valid credentials
+		if err != nil {
+			return invalidf("%s: %w", origin, withoutPath(err))
+		}
+		text = string(data)
+	} else if text == "" {
+		return nil
+	}
+	username, password, found := strings.Cut(strings.TrimSpace(strings.TrimPrefix(text, "\ufeff")), ":")
+	if !found || username == "" {
+		return invalidf("%s must hold one line user:pass, or user: if there is no password", origin)
+	}
+	if err := proxylist.CheckCredentials(o.list.Scheme, username, password); err != nil {
+		return invalidf("%s: %w", origin, err)
+	}
+	o.list.Username, o.list.Password = username, password
+	return nil
+}
+
+// addAttributes gives every entry the attributes of --attr.
+func (o *options) addAttributes(entries []proxylist.Entry) error {
+	for i := range entries {
+		e := &entries[i]
+		if e.Attributes == nil {
+			e.Attributes = map[string]string{}
+		}
+		maps.Copy(e.Attributes, o.settings.Attributes)
+		delete(e.Attributes, attributeSource)
+		if len(e.Attributes) >= maxAttributes {
+			return invalidf("entry %d would have more than %d attributes, including %s", i+1, maxAttributes, attributeSource)
+		}
+	}
+	return nil
+}
