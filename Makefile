@@ -263,6 +263,7 @@ generate: ## Generate deep copies, CRDs, RBAC and the references of objects, fla
 	$(GO) test ./internal/operator -run TestFlagsReference -update
 	$(GO) test ./internal/telemetry/metrics -run TestMetricsReference -update
 	$(GO) test ./internal/dataplane/egressgateway -run TestReference -update
+	$(GO) test ./internal/cli -run TestReference -update
 	$(GO) run ./hack/reference
 	$(GO) test ./internal/controller/proxy -run TestStateTableReference -update
 

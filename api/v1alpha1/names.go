@@ -14,6 +14,8 @@ const (
 	LabelCloudInit = Group + "/cloud-init"
 	// LabelProxyAuth with the value "true" lets the operator read a Secret as proxy credentials.
 	LabelProxyAuth = Group + "/proxy-auth"
+	// LabelSource names the imported list that a Proxy or Secret comes from.
+	LabelSource = Group + "/source"
 	// LabelValueTrue is the only value with which the labels above count.
 	LabelValueTrue = "true"
 )

@@ -36,7 +36,7 @@ spec:
           containers:
           - name: import
             image: registry.example.com/egress-proxies-operator:v0.1.0
-            command: [/epx, import, --source=acme, --prune]
+            command: [epx, import, --source=acme, --prune]
             envFrom:
             - secretRef: {name: acme-list}
             resources:

@@ -16,6 +16,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
+	"k8s.io/apimachinery/pkg/util/wait"
 	kube "sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
@@ -218,7 +219,13 @@ func ensureSecret(ctx context.Context, c kube.Client, secret *corev1.Secret) err
 
 // chooseProvider checks a provider's name, or returns the only provider. A user who may not list providers is taken at their word.
 func chooseProvider(ctx context.Context, c kube.Client, name string) (string, error) {
-	names, err := namesIn(ctx, c, &v1alpha1.ProviderHealthList{}, "")
+	var names []string
+	var err error
+	// An operator that has just started lists each provider after its first health check.
+	_ = wait.PollUntilContextTimeout(ctx, 100*time.Millisecond, 15*time.Second, true, func(context.Context) (bool, error) {
+		names, err = namesIn(ctx, c, &v1alpha1.ProviderHealthList{}, "")
+		return err != nil || len(names) > 0, nil
+	})
 	switch {
 	case err != nil && !apierrors.IsForbidden(err):
 		return "", err

@@ -15,8 +15,6 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 )
 
-const labelSource = v1alpha1.Group + "/source"
-
 // doomed is what one argument of epx delete stands for.
 type doomed struct {
 	// objects are deleted and waited for.
@@ -67,7 +65,7 @@ func findProxy(ctx context.Context, c kube.Client, namespace, name string) (doom
 }
 
 func findSource(ctx context.Context, c kube.Client, namespace, name string) (doomed, error) {
-	d := doomed{labels: kube.MatchingLabels{labelSource: name}}
+	d := doomed{labels: kube.MatchingLabels{v1alpha1.LabelSource: name}}
 	if name == "" || len(validation.IsValidLabelValue(name)) > 0 {
 		return d, usagef("%q is not the name of a source", name)
 	}

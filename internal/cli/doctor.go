@@ -178,7 +178,11 @@ func (d *doctor) checkCooldowns(ctx context.Context) (string, error) {
 	if d.site == nil {
 		return "not checked without a URL", nil
 	}
-	cooldowns, err := d.cooldowns(ctx, d.client, d.site.Hostname())
+	host, err := client.CanonicalTarget(d.site.Hostname())
+	if err != nil {
+		return "", errors.New("the URL's host name is invalid")
+	}
+	cooldowns, err := d.cooldowns(ctx, d.client, host)
 	if err != nil {
 		return "", err
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -110,9 +111,14 @@ func named[T any](a *app, kind string, items []T, names []string, key func(T) (n
 	return out, nil
 }
 
-func (a *app) cooldowns(ctx context.Context, c *api, target string) ([]client.Cooldown, error) {
-	all, err := collect(c.Cooldowns(ctx, client.CooldownOptions{Target: target}))
-	return slices.DeleteFunc(all, func(cd client.Cooldown) bool { return a.namespace != "" && cd.Namespace != a.namespace }), err
+// cooldowns lists those that keep the gateway from connecting to host, or all without one. The API's own filter leaves out the
+// cooldowns of parent domains.
+func (a *app) cooldowns(ctx context.Context, c *api, host string) ([]client.Cooldown, error) {
+	all, err := collect(c.Cooldowns(ctx, client.CooldownOptions{}))
+	return slices.DeleteFunc(all, func(cd client.Cooldown) bool {
+		applies := host == "" || cd.Target == "" || strings.HasSuffix("."+host, "."+cd.Target)
+		return !applies || a.namespace != "" && cd.Namespace != a.namespace
+	}), err
 }
 
 func (a *app) getProxies(cmd *cobra.Command, s *selection, names []string) error {

@@ -15,6 +15,7 @@ import (
 	"k8s.io/klog/v2"
 	ctrllog "sigs.k8s.io/controller-runtime/pkg/log"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/importer"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/version"
 )
 
@@ -101,7 +102,7 @@ through a running "epx up", else through the kubeconfig by port-forward.`,
 		}
 	}
 	group("Run without a cluster", a.upCommand(), a.downCommand(), a.envCommand())
-	group("Manage pools and proxies", a.createCommand(), a.scaleCommand(), a.rotateCommand(), a.deleteCommand(), a.applyCommand())
+	group("Manage pools and proxies", a.createCommand(), a.scaleCommand(), a.rotateCommand(), a.deleteCommand(), a.applyCommand(), a.importCommand())
 	group("Crawl", a.urlCommand(), a.runCommand(), a.forwardCommand(), a.banCommand(), a.unbanCommand())
 	group("Inspect", a.statusCommand(), a.getCommand(), a.doctorCommand())
 	return root
@@ -118,5 +119,11 @@ func parent(use, short string, children ...*cobra.Command) *cobra.Command {
 	}}
 	cmd.FParseErrWhitelist.UnknownFlags = true // They belong to the missing command.
 	cmd.AddCommand(children...)
+	return cmd
+}
+
+func (a *app) importCommand() *cobra.Command {
+	cmd := importer.Command(importer.Env{Kube: a.kube, Output: func() string { return a.output }})
+	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error { return a.demoDefaults(cmd) }
 	return cmd
 }

@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	labelSource     = v1alpha1.Group + "/source"
+	labelSource     = v1alpha1.LabelSource
 	attributeSource = "source"
 	// hashLength is the number of hexadecimal digits in a name. Two entries whose hashes collide get different suffixes.
 	hashLength = 10
