@@ -101,7 +101,7 @@ GOTEST_RACE = CGO_ENABLED=1 $(GOTEST) -race -exec "env CGO_ENABLED=0" -gcflags=g
 COUNT := $(GO) run ./hack/testcount
 
 # The packages in which goroutines share state. make test runs them under the race detector.
-CONCURRENT := $(addprefix $(MODULE)/,pkg/% $(addprefix internal/,controller/gc controller/observe controller/providerhealth dataplane/% \
+CONCURRENT := $(addprefix $(MODULE)/,pkg/% test/client $(addprefix internal/,controller/gc controller/observe controller/providerhealth dataplane/% \
   fleet health lease% operator% platform/% provider/instrument provider/registry providers/kvm/% server% telemetry/%))
 TESTED = $(shell $(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' $(PKG))
 # $(call over,COMMAND,PACKAGES) is a quoted command for COUNT, or nothing without packages.

@@ -11,7 +11,8 @@ type clock interface {
 	AfterFunc(d time.Duration, f func()) (stop func() bool)
 }
 
-type timer interface {
+// timer is an alias so that test/client can implement clock.
+type timer = interface {
 	C() <-chan time.Time
 	Stop() bool
 }

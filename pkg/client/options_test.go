@@ -39,7 +39,9 @@ func TestTokenFileIsReadEveryTime(t *testing.T) {
 		t.Error("a missing file is a token")
 	}
 	for text, want := range map[string]string{"one\n": "one", " two": "two", "\n": "", strings.Repeat("x", 70<<10): ""} {
-		must(t, os.WriteFile(path, []byte(text), 0o600))
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
 		got, err := source(t.Context())
 		if got != want || (err == nil) != (want != "") {
 			t.Errorf("%.10q: %.10q, %v", text, got, err)

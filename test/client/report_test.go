@@ -1,4 +1,4 @@
-package client
+package client_test
 
 import (
 	"errors"
@@ -7,39 +7,41 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
 func TestReportsLetTheProxyRest(t *testing.T) {
 	r := newRig(t)
 	r.put("a", unlimited)
 	c := r.client()
-	l := r.acquire(c, Request{Target: "shop.example"})
+	l := r.acquire(c, client.Request{Target: "shop.example"})
 	if err := l.Report(t.Context(), "great", ""); err == nil || !strings.Contains(err.Error(), "great") {
 		t.Errorf("error is %v", err)
 	}
-	if err := l.Report(t.Context(), ResultBanned, "a b"); err == nil {
+	if err := l.Report(t.Context(), client.ResultBanned, "a b"); err == nil {
 		t.Error("an impossible target is taken")
 	}
-	must(t, l.Report(t.Context(), ResultOK, ""))
+	must(t, l.Report(t.Context(), client.ResultOK, ""))
 	must(t, l.Release(t.Context()))
 	// Late reports count, and default to the lease's target.
-	must(t, l.Report(t.Context(), ResultBanned, ""))
-	_, err := c.Acquire(t.Context(), Request{Target: "shop.example"})
-	var none *NoMatchError
+	must(t, l.Report(t.Context(), client.ResultBanned, ""))
+	_, err := c.Acquire(t.Context(), client.Request{Target: "shop.example"})
+	var none *client.NoMatchError
 	if !errors.As(err, &none) || none.InCooldown != 1 {
 		t.Fatalf("error is %v", err)
 	}
-	r.acquire(c, Request{Target: "other.example"})
+	r.acquire(c, client.Request{Target: "other.example"})
 	must(t, c.ClearCooldowns(t.Context(), "ns", "a", "SHOP.example"))
-	r.acquire(c, Request{Target: "shop.example"})
-	wantIs(t, c.ClearCooldowns(t.Context(), "ns", "nobody", ""), ErrNotFound)
+	r.acquire(c, client.Request{Target: "shop.example"})
+	wantIs(t, c.ClearCooldowns(t.Context(), "ns", "nobody", ""), client.ErrNotFound)
 }
 
 func TestRotatedCredentialsArriveWithARenewal(t *testing.T) {
 	r := newRig(t)
 	r.put("a")
 	c := r.client()
-	l := r.acquire(c, Request{TTL: time.Minute})
+	l := r.acquire(c, client.Request{TTL: time.Minute})
 	key := types.NamespacedName{Namespace: "ns", Name: "a"}
 	next := *r.fleet.Get(key)
 	credentials := *next.Credentials

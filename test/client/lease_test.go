@@ -1,4 +1,4 @@
-package client
+package client_test
 
 import (
 	"errors"
@@ -10,13 +10,14 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
 // stepToRenewal moves time to where l's next renewal has begun and waits until it has succeeded.
-func (r *rig) stepToRenewal(l *Lease) {
+func (r *rig) stepToRenewal(l *client.Lease) {
 	r.t.Helper()
 	before := l.ExpiresAt()
-	r.step(l.left()/2, 1)
+	r.step(r.left(l)/2, 1)
 	r.steps(100*time.Millisecond, "a renewal", func() bool { return l.ExpiresAt().After(before) || closed(l.Done()) })
 	must(r.t, l.Err())
 }
@@ -25,11 +26,11 @@ func TestAShortLeaseLivesAsLongAsItIsHeld(t *testing.T) {
 	r := newRig(t)
 	r.put("a")
 	c := r.client()
-	l := r.acquire(c, Request{TTL: time.Second})
+	l := r.acquire(c, client.Request{TTL: time.Second})
 	start := r.clock.Now()
 	for r.clock.Now().Sub(start) < time.Minute {
 		before := l.ExpiresAt()
-		r.step(l.left()/2+time.Millisecond, 1)
+		r.step(r.left(l)/2+time.Millisecond, 1)
 		eventually.True(t, "renewal", func() bool { return l.ExpiresAt().After(before) || closed(l.Done()) })
 		if err := l.Err(); err != nil {
 			t.Fatalf("lost after %v: %v", r.clock.Now().Sub(start), err)
@@ -50,7 +51,7 @@ func TestALeaseInRealTimeOutlivesItsTTL(t *testing.T) {
 	r := newRig(t)
 	r.put("a")
 	c := r.client(realTime)
-	l := r.acquire(c, Request{TTL: time.Second})
+	l := r.acquire(c, client.Request{TTL: time.Second})
 	first := l.ExpiresAt()
 	// The server's clock stands still; the client's must renew all the same.
 	eventually.True(t, "three renewals", func() bool { return l.ExpiresAt().Sub(first) > 1200*time.Millisecond })
@@ -61,7 +62,7 @@ func TestRenewalSurvivesTrouble(t *testing.T) {
 	r := newRig(t)
 	r.put("a")
 	c := r.client()
-	l := r.acquire(c, Request{TTL: time.Minute})
+	l := r.acquire(c, client.Request{TTL: time.Minute})
 	renewing := func(req *http.Request) bool { return strings.HasSuffix(req.URL.Path, "/renew") }
 	r.cutAnswers(3, renewing)
 	r.stepToRenewal(l)
@@ -91,15 +92,15 @@ func TestALeaseThatCannotBeRenewedIsLostInTime(t *testing.T) {
 	r := newRig(t)
 	r.put("a")
 	c := r.client()
-	l := r.acquire(c, Request{TTL: time.Minute})
+	l := r.acquire(c, client.Request{TTL: time.Minute})
 	r.on(func(http.ResponseWriter, *http.Request, http.Handler) bool { panic(http.ErrAbortHandler) })
 	expires := l.ExpiresAt()
 	for !closed(l.Done()) && r.clock.Now().Before(expires) {
 		r.clock.Step(time.Second)
 	}
 	wantClosed(t, "the loss", l.Done())
-	wantIs(t, l.Err(), ErrExpired)
-	if _, err := l.HTTPProxy(nil); !errors.Is(err, ErrExpired) {
+	wantIs(t, l.Err(), client.ErrExpired)
+	if _, err := l.HTTPProxy(nil); !errors.Is(err, client.ErrExpired) {
 		t.Errorf("HTTPProxy still leads somewhere: %v", err)
 	}
 	r.before.Store(nil)
@@ -107,17 +108,17 @@ func TestALeaseThatCannotBeRenewedIsLostInTime(t *testing.T) {
 
 func TestWhatTheServerDisownsIsLost(t *testing.T) {
 	for name, test := range map[string]struct {
-		end  func(r *rig, l *Lease)
+		end  func(r *rig, l *client.Lease)
 		want error
 	}{
-		"released by somebody": {func(r *rig, l *Lease) { must(r.t, r.ledger.Release(l.ID(), "default")) }, ErrUnknownLease},
-		"proxy removed":        {func(r *rig, _ *Lease) { r.remove("a") }, ErrProxyGone},
+		"released by somebody": {func(r *rig, l *client.Lease) { must(r.t, r.ledger.Release(l.ID(), "default")) }, client.ErrUnknownLease},
+		"proxy removed":        {func(r *rig, _ *client.Lease) { r.remove("a") }, client.ErrProxyGone},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t)
 			r.put("a")
 			c := r.client()
-			l := r.acquire(c, Request{TTL: time.Minute})
+			l := r.acquire(c, client.Request{TTL: time.Minute})
 			test.end(r, l)
 			r.step(31*time.Second, 1)
 			wantClosed(t, "the loss", l.Done())
@@ -137,7 +138,7 @@ func TestADrainingProxyServesUntilItsLeaseExpires(t *testing.T) {
 	r := newRig(t)
 	r.put("a")
 	c := r.client()
-	l := r.acquire(c, Request{TTL: time.Minute})
+	l := r.acquire(c, client.Request{TTL: time.Minute})
 	r.put("a", draining)
 	expires := l.ExpiresAt()
 	r.step(31*time.Second, 1)
@@ -154,18 +155,18 @@ func TestADrainingProxyServesUntilItsLeaseExpires(t *testing.T) {
 	}
 	r.clock.Step(time.Second)
 	wantClosed(t, "the expiry", l.Done())
-	wantIs(t, l.Err(), ErrExpired)
+	wantIs(t, l.Err(), client.ErrExpired)
 }
 
 func TestTheLongestLifeEndsARenewal(t *testing.T) {
 	r := newRig(t, func(o *lease.Options) { o.MaxLifetime = 90 * time.Second })
 	r.put("a")
 	c := r.client()
-	l := r.acquire(c, Request{TTL: time.Minute})
+	l := r.acquire(c, client.Request{TTL: time.Minute})
 	r.step(31*time.Second, 1)
 	eventually.True(t, "renewal", func() bool { return closed(l.Ending()) })
-	if closed(l.Done()) || l.left() < 55*time.Second {
-		t.Fatalf("%v, %v left", l.Err(), l.left())
+	if closed(l.Done()) || r.left(l) < 55*time.Second {
+		t.Fatalf("%v, %v left", l.Err(), r.left(l))
 	}
 	r.clock.Step(59 * time.Second)
 	wantClosed(t, "the expiry", l.Done())

@@ -1,4 +1,4 @@
-package client
+package client_test
 
 import (
 	"context"
@@ -6,6 +6,7 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
+	"reflect"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -20,9 +21,11 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/server"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
 const (
+	leasesPath   = "/v1/leases"
 	testToken    = "token-SENTINEL-7f3a"
 	testUser     = "user-SENTINEL-51c2"
 	testPassword = "password-SENTINEL-d09e"
@@ -169,13 +172,14 @@ func (r *rig) count(method, path string) int {
 }
 
 // client returns one that is closed when the test ends.
-func (r *rig) client(change ...func(*Options)) *Client {
+func (r *rig) client(change ...func(*client.Options)) *client.Client {
 	r.t.Helper()
-	o := Options{BaseURL: r.url, Token: testToken, clock: r.clock}
+	o := client.Options{BaseURL: r.url, Token: testToken}
+	clockOf(&o).Set(reflect.ValueOf(r.clock))
 	for _, c := range change {
 		c(&o)
 	}
-	c, err := New(o)
+	c, err := client.New(o)
 	must(r.t, err)
 	r.t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), enough)
@@ -185,7 +189,16 @@ func (r *rig) client(change ...func(*Options)) *Client {
 	return c
 }
 
-func realTime(o *Options) { o.clock = nil }
+// clockOf returns the clock of the options. The field is not exported, because only tests set it.
+func clockOf(o *client.Options) reflect.Value {
+	field := reflect.ValueOf(o).Elem().FieldByName("clock")
+	return reflect.NewAt(field.Type(), field.Addr().UnsafePointer()).Elem()
+}
+
+func realTime(o *client.Options) { clockOf(o).SetZero() }
+
+// left returns the time until a lease expires.
+func (r *rig) left(l *client.Lease) time.Duration { return max(0, l.ExpiresAt().Sub(r.clock.Now())) }
 
 // put makes the fleet hold a proxy that is offered, unless change says otherwise.
 func (r *rig) put(name string, change ...func(*fleet.Proxy)) {
@@ -235,7 +248,7 @@ func (r *rig) steps(d time.Duration, what string, condition func() bool) {
 	})
 }
 
-func (r *rig) acquire(c *Client, req Request) *Lease {
+func (r *rig) acquire(c *client.Client, req client.Request) *client.Lease {
 	r.t.Helper()
 	l, err := c.Acquire(r.t.Context(), req)
 	must(r.t, err)

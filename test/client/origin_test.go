@@ -1,4 +1,4 @@
-package client
+package client_test
 
 import (
 	"context"
@@ -17,13 +17,14 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
 // web is a rig with real forward proxies, each with an exit address of its own, and an origin that every host name leads
 // to, over http and https.
 type web struct {
 	*rig
-	c           *Client
+	c           *client.Client
 	plain, safe *httptest.Server
 	// answer is what the origin does; it says "hello" when unset.
 	answer atomic.Pointer[http.HandlerFunc]
@@ -32,7 +33,7 @@ type web struct {
 	exits []string
 }
 
-func newWeb(t testing.TB, change ...func(*Options)) *web {
+func newWeb(t testing.TB, change ...func(*client.Options)) *web {
 	t.Helper()
 	w := &web{rig: newRig(t)}
 	origin := http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
@@ -64,12 +65,15 @@ func newWeb(t testing.TB, change ...func(*Options)) *web {
 }
 
 // transport returns one that is closed when the test ends.
-func (w *web) transport(o TransportOptions) *Transport {
+func (w *web) transport(o client.TransportOptions) *client.Transport {
 	w.t.Helper()
 	o.Client = w.c
 	trusted := w.safe.Client().Transport.(*http.Transport).TLSClientConfig.RootCAs
-	o.Base = &http.Transport{TLSClientConfig: &tls.Config{RootCAs: trusted, ServerName: "example.com"}, ForceAttemptHTTP2: true}
-	tr, err := NewTransport(o)
+	if o.Base == nil {
+		o.Base = &http.Transport{ForceAttemptHTTP2: true}
+	}
+	o.Base.TLSClientConfig = &tls.Config{RootCAs: trusted, ServerName: "example.com"}
+	tr, err := client.NewTransport(o)
 	must(w.t, err)
 	w.t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), enough)

@@ -1,4 +1,4 @@
-package client
+package client_test
 
 import (
 	"errors"
@@ -103,6 +103,11 @@ func (c fakeClock) NewTimer(d time.Duration) timer {
 	t := &fakeTimer{timer: c.FakeClock.NewTimer(d), asleep: c.asleep}
 	c.asleep.Add(1)
 	return t
+}
+
+type timer = interface {
+	C() <-chan time.Time
+	Stop() bool
 }
 
 type fakeTimer struct {

@@ -1,4 +1,4 @@
-package client
+package client_test
 
 import (
 	"context"
@@ -12,13 +12,14 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
 func TestALeaseSaysWhatIsLeased(t *testing.T) {
 	r := newRig(t)
 	r.put("a")
 	c := r.client()
-	l := r.acquire(c, Request{Selector: map[string]string{"country": "de"}, Namespace: "ns", TTL: time.Minute, Target: "Shop.Example.", Prefer: PreferRotation})
+	l := r.acquire(c, client.Request{Selector: map[string]string{"country": "de"}, Namespace: "ns", TTL: time.Minute, Target: "Shop.Example.", Prefer: client.PreferRotation})
 	p := l.Proxy()
 	if p.Name != "a" || p.Namespace != "ns" || p.URL != "http://a.proxies.test:3128" || p.ExitAddress != "198.51.100.7" ||
 		p.Attributes["country"] != "de" || p.Latency != 12*time.Millisecond || p.MaxConcurrentLeases != 1 || !p.Healthy {
@@ -31,7 +32,7 @@ func TestALeaseSaysWhatIsLeased(t *testing.T) {
 		t.Errorf("%v: target %q, expires %v, error %v", l, l.Target(), l.ExpiresAt(), l.Err())
 	}
 	must(t, l.Release(t.Context()))
-	wantIs(t, l.Err(), ErrReleased)
+	wantIs(t, l.Err(), client.ErrReleased)
 	must(t, l.Release(t.Context()))
 	r.wantLive(0)
 	if n := r.count("DELETE", leasesPath+"/"+l.ID()); n != 1 {
@@ -41,7 +42,7 @@ func TestALeaseSaysWhatIsLeased(t *testing.T) {
 
 func TestRequestsOutOfBoundsNameTheField(t *testing.T) {
 	c := newRig(t).client()
-	for field, req := range map[string]Request{
+	for field, req := range map[string]client.Request{
 		"TTL":    {TTL: 1500 * time.Millisecond},
 		"Wait":   {Wait: -1},
 		"Prefer": {Prefer: "cheap"},
@@ -51,10 +52,10 @@ func TestRequestsOutOfBoundsNameTheField(t *testing.T) {
 			t.Errorf("%s: error is %v", field, err)
 		}
 	}
-	if _, err := c.Acquire(t.Context(), Request{TTL: 48 * time.Hour}); !errors.Is(err, ErrTTLOutOfRange) {
+	if _, err := c.Acquire(t.Context(), client.Request{TTL: 48 * time.Hour}); !errors.Is(err, client.ErrTTLOutOfRange) {
 		t.Errorf("error is %v", err)
 	}
-	if _, err := c.Acquire(t.Context(), Request{Namespace: "No Namespace"}); !errors.Is(err, ErrInvalidRequest) {
+	if _, err := c.Acquire(t.Context(), client.Request{Namespace: "No Namespace"}); !errors.Is(err, client.ErrInvalidRequest) {
 		t.Errorf("error is %v", err)
 	}
 }
@@ -62,16 +63,16 @@ func TestRequestsOutOfBoundsNameTheField(t *testing.T) {
 func TestNoMatchSaysWhy(t *testing.T) {
 	r := newRig(t)
 	c := r.client()
-	_, err := c.Acquire(t.Context(), Request{Wait: time.Hour})
-	var none *NoMatchError
+	_, err := c.Acquire(t.Context(), client.Request{Wait: time.Hour})
+	var none *client.NoMatchError
 	if !errors.As(err, &none) || none.Considered != 0 || none.RetryAfter != 0 {
 		t.Fatalf("error is %v, want a NoMatchError at once: waiting is no use", err)
 	}
 	r.put("a")
 	r.put("b", draining)
-	first := r.acquire(c, Request{TTL: 20 * time.Second})
-	_, err = c.Acquire(t.Context(), Request{})
-	wantIs(t, err, ErrNoMatch)
+	first := r.acquire(c, client.Request{TTL: 20 * time.Second})
+	_, err = c.Acquire(t.Context(), client.Request{})
+	wantIs(t, err, client.ErrNoMatch)
 	if !errors.As(err, &none) || none.Considered != 2 || none.AtCapacity != 1 || none.Unhealthy != 1 || none.RetryAfter < 5*time.Second {
 		t.Fatalf("%+v", none)
 	}
@@ -85,7 +86,7 @@ func TestWaitIsSentInSlices(t *testing.T) {
 	r := newRig(t)
 	r.put("a")
 	c := r.client()
-	held := r.acquire(c, Request{TTL: time.Hour})
+	held := r.acquire(c, client.Request{TTL: time.Hour})
 	var bodies atomic.Int32
 	r.on(func(_ http.ResponseWriter, req *http.Request, _ http.Handler) bool {
 		if acquiring(req) {
@@ -93,9 +94,9 @@ func TestWaitIsSentInSlices(t *testing.T) {
 		}
 		return false
 	})
-	got := make(chan *Lease, 1)
+	got := make(chan *client.Lease, 1)
 	go func() {
-		l, err := c.Acquire(t.Context(), Request{Wait: 10 * time.Minute, TTL: 5 * time.Second})
+		l, err := c.Acquire(t.Context(), client.Request{Wait: 10 * time.Minute, TTL: 5 * time.Second})
 		if err != nil {
 			t.Error(err)
 		}
@@ -110,31 +111,31 @@ func TestWaitIsSentInSlices(t *testing.T) {
 	eventually.True(t, "the lease", func() bool { return len(got) == 1 })
 	l := <-got
 	// Granted at an unknown moment of the wait, it is renewed before it is given out, so its expiry is known.
-	if l == nil || l.left() <= 0 {
-		t.Fatalf("%v has %v left", l, l.left())
+	if l == nil || r.left(l) <= 0 {
+		t.Fatalf("%v has %v left", l, r.left(l))
 	}
 	r.wantLive(1)
 }
 
 func TestContextEndsEveryPhase(t *testing.T) {
-	phases := map[string]func(t *testing.T, r *rig) *Client{
-		"before": func(_ *testing.T, r *rig) *Client { return r.client(realTime) },
-		"no answer": func(t *testing.T, r *rig) *Client {
+	phases := map[string]func(t *testing.T, r *rig) *client.Client{
+		"before": func(_ *testing.T, r *rig) *client.Client { return r.client(realTime) },
+		"no answer": func(t *testing.T, r *rig) *client.Client {
 			address := silent(t)
-			return r.client(realTime, func(o *Options) { o.BaseURL = "http://" + address })
+			return r.client(realTime, func(o *client.Options) { o.BaseURL = "http://" + address })
 		},
-		"in the queue": func(t *testing.T, r *rig) *Client {
+		"in the queue": func(t *testing.T, r *rig) *client.Client {
 			r.put("a")
 			c := r.client(realTime)
-			r.acquire(c, Request{})
+			r.acquire(c, client.Request{})
 			return c
 		},
-		"between two tries": func(_ *testing.T, r *rig) *Client {
+		"between two tries": func(_ *testing.T, r *rig) *client.Client {
 			r.leading.Store(false)
 			return r.client() // its clock stands still
 		},
-		"token": func(_ *testing.T, r *rig) *Client {
-			return r.client(realTime, func(o *Options) {
+		"token": func(_ *testing.T, r *rig) *client.Client {
+			return r.client(realTime, func(o *client.Options) {
 				o.Token, o.TokenSource = "", func(ctx context.Context) (string, error) { <-ctx.Done(); return "", ctx.Err() }
 			})
 		},
@@ -150,7 +151,7 @@ func TestContextEndsEveryPhase(t *testing.T) {
 				cancel()
 			}
 			var err error
-			eventually.Returns(t, "Acquire", func() { _, err = c.Acquire(ctx, Request{Wait: time.Hour}) })
+			eventually.Returns(t, "Acquire", func() { _, err = c.Acquire(ctx, client.Request{Wait: time.Hour}) })
 			if !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, context.Canceled) {
 				t.Fatalf("error is %v", err)
 			}
@@ -172,7 +173,7 @@ func TestTwoHundredAtOnce(t *testing.T) {
 	var wg sync.WaitGroup
 	for range 200 {
 		wg.Go(func() {
-			l, err := c.Acquire(t.Context(), Request{Wait: 10 * time.Minute, TTL: time.Minute})
+			l, err := c.Acquire(t.Context(), client.Request{Wait: 10 * time.Minute, TTL: time.Minute})
 			if err != nil {
 				t.Error(err)
 				return

@@ -1,13 +1,15 @@
-package client
+package client_test
 
 import (
 	"errors"
 	"net/http"
+	"reflect"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
 // Every lease of the older ledger is over as soon as any answer speaks of another.
@@ -17,13 +19,13 @@ func TestAnEpochChangeEndsEveryLease(t *testing.T) {
 		r.put(name)
 	}
 	c := r.client()
-	old := []*Lease{r.acquire(c, Request{}), r.acquire(c, Request{TTL: time.Hour}), r.acquire(c, Request{})}
+	old := []*client.Lease{r.acquire(c, client.Request{}), r.acquire(c, client.Request{TTL: time.Hour}), r.acquire(c, client.Request{})}
 	r.leadTo(r.newLedger())
-	fresh := r.acquire(c, Request{})
+	fresh := r.acquire(c, client.Request{})
 	for _, l := range old {
 		wantClosed(t, "the loss", l.Done())
-		wantIs(t, l.Err(), ErrEpochChanged)
-		if err := l.Report(t.Context(), ResultBanned, "x.example"); !errors.Is(err, ErrUnknownLease) {
+		wantIs(t, l.Err(), client.ErrEpochChanged)
+		if err := l.Report(t.Context(), client.ResultBanned, "x.example"); !errors.Is(err, client.ErrUnknownLease) {
 			t.Errorf("report on it: %v", err)
 		}
 	}
@@ -40,7 +42,7 @@ func TestALateAnswerOfTheOldLedgerEndsNothing(t *testing.T) {
 		r.put(name)
 	}
 	c := r.client()
-	must(t, r.acquire(c, Request{}).Release(t.Context())) // the client knows the old epoch
+	must(t, r.acquire(c, client.Request{}).Release(t.Context())) // the client knows the old epoch
 	reached, release := make(chan struct{}), make(chan struct{})
 	var requests atomic.Int32
 	r.on(func(w http.ResponseWriter, req *http.Request, pass http.Handler) bool {
@@ -51,9 +53,9 @@ func TestALateAnswerOfTheOldLedgerEndsNothing(t *testing.T) {
 		pass.ServeHTTP(heldBack{w, release}, req)
 		return true
 	})
-	late := make(chan *Lease, 1)
+	late := make(chan *client.Lease, 1)
 	go func() {
-		l, err := c.Acquire(t.Context(), Request{})
+		l, err := c.Acquire(t.Context(), client.Request{})
 		if err != nil {
 			t.Error(err)
 		}
@@ -62,21 +64,23 @@ func TestALateAnswerOfTheOldLedgerEndsNothing(t *testing.T) {
 	wantClosed(t, "the request", reached)
 	eventually.True(t, "the grant by the old ledger", func() bool { return r.ledger.Live() == 1 })
 	r.leadTo(r.newLedger())
-	fresh := r.acquire(c, Request{})
+	fresh := r.acquire(c, client.Request{})
 	close(release)
 	if fresh.Err() != nil {
 		t.Fatalf("the new lease is lost: %v", fresh.Err())
 	}
 	r.steps(10*time.Millisecond, "a lease of the new ledger", func() bool { return len(late) == 1 })
-	if l := <-late; l == nil || l.Err() != nil || l.epoch != fresh.epoch {
+	if l := <-late; l == nil || l.Err() != nil || epochOf(l) != epochOf(fresh) {
 		t.Fatalf("the late lease is %v", l)
 	}
-	r.acquire(c, Request{})
+	r.acquire(c, client.Request{})
 	if fresh.Err() != nil {
 		t.Fatalf("the new lease is lost: %v", fresh.Err())
 	}
 	must(t, c.Close(t.Context())) // before the second server
 }
+
+func epochOf(l *client.Lease) string { return reflect.ValueOf(l).Elem().FieldByName("epoch").String() }
 
 // heldBack passes an answer on once release is closed.
 type heldBack struct {

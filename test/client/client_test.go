@@ -1,4 +1,4 @@
-package client
+package client_test
 
 import (
 	"bytes"
@@ -14,6 +14,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
 func TestCloseReleasesEverything(t *testing.T) {
@@ -22,24 +23,24 @@ func TestCloseReleasesEverything(t *testing.T) {
 		r.put(fmt.Sprintf("p%d", i), func(p *fleet.Proxy) { p.Cap = 1 })
 	}
 	c := r.client(realTime)
-	var leases []*Lease
+	var leases []*client.Lease
 	for range 50 {
-		leases = append(leases, r.acquire(c, Request{}))
+		leases = append(leases, r.acquire(c, client.Request{}))
 	}
 	waiting := make(chan error, 1)
 	go func() {
-		_, err := c.Acquire(t.Context(), Request{Wait: time.Hour})
+		_, err := c.Acquire(t.Context(), client.Request{Wait: time.Hour})
 		waiting <- err
 	}()
 	eventually.True(t, "the waiting request", func() bool { return r.count("POST", leasesPath) == 51 })
 	must(t, c.Close(t.Context()))
-	wantIs(t, <-waiting, ErrClosed)
+	wantIs(t, <-waiting, client.ErrClosed)
 	r.wantLive(0)
 	for _, l := range leases {
-		wantIs(t, l.Err(), ErrReleased)
+		wantIs(t, l.Err(), client.ErrReleased)
 	}
-	_, err := c.Acquire(t.Context(), Request{})
-	wantIs(t, err, ErrClosed)
+	_, err := c.Acquire(t.Context(), client.Request{})
+	wantIs(t, err, client.ErrClosed)
 	must(t, c.Close(t.Context()))
 }
 
@@ -47,7 +48,7 @@ func TestCloseGivesUpAtItsDeadline(t *testing.T) {
 	r := newRig(t)
 	r.put("a")
 	c := r.client(realTime)
-	l := r.acquire(c, Request{})
+	l := r.acquire(c, client.Request{})
 	r.on(func(_ http.ResponseWriter, req *http.Request, _ http.Handler) bool {
 		<-req.Context().Done()
 		return true
@@ -55,7 +56,7 @@ func TestCloseGivesUpAtItsDeadline(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
 	wantIs(t, c.Close(ctx), context.DeadlineExceeded)
-	wantIs(t, l.Err(), ErrReleased)
+	wantIs(t, l.Err(), client.ErrReleased)
 	// The server can be told later.
 	r.before.Store(nil)
 	must(t, l.Release(t.Context()))
@@ -67,31 +68,31 @@ func TestNothingFormattedHoldsASecret(t *testing.T) {
 	r.put("a")
 	log := &logBuffer{}
 	logger := slog.New(slog.NewJSONHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))
-	o := Options{BaseURL: r.url, Token: testToken, clock: r.clock, Logger: logger}
-	c := r.client(func(given *Options) { *given = o })
-	l := r.acquire(c, Request{TTL: time.Minute})
+	o := client.Options{BaseURL: r.url, Token: testToken, Logger: logger}
+	c := r.client(func(given *client.Options) { given.Logger = logger })
+	l := r.acquire(c, client.Request{TTL: time.Minute})
 	p := l.Proxy()
 	var out strings.Builder
 	for _, verb := range []string{"%v", "%+v", "%#v", "%s", "%q", "%x", "%d"} {
-		for _, v := range []any{o, &o, l, p, &p, *p.Auth, p.Auth, p.Auth.Password, &p.Auth.Password, struct{ hidden Proxy }{p}} {
+		for _, v := range []any{o, &o, l, p, &p, *p.Auth, p.Auth, p.Auth.Password, &p.Auth.Password, struct{ hidden client.Proxy }{p}} {
 			fmt.Fprintf(&out, verb+"\n", v)
 		}
 	}
 	for _, v := range []any{o, l, p, p.Auth, p.Auth.Password} {
 		logger.Info("value", "v", v)
 		encoded, _ := json.Marshal(v)
-		if _, isOptions := v.(Options); !isOptions {
+		if _, isOptions := v.(client.Options); !isOptions {
 			out.Write(encoded)
 		}
 	}
 	r.on(func(http.ResponseWriter, *http.Request, http.Handler) bool { panic(http.ErrAbortHandler) })
-	if err := l.Report(canceledSoon(t), ResultOK, ""); err != nil {
+	if err := l.Report(canceledSoon(t), client.ResultOK, ""); err != nil {
 		out.WriteString(err.Error())
 	}
 	r.clock.Step(time.Minute)
 	wantClosed(t, "the loss", l.Done())
-	<-l.stopped
 	r.before.Store(nil)
+	must(t, l.Release(t.Context())) // waits for the renewal to end
 	for _, secret := range []string{testPassword, testToken, l.ID(), fmt.Sprintf("%x", testPassword)} {
 		if strings.Contains(out.String(), secret) || strings.Contains(log.String(), secret) {
 			t.Errorf("%q is shown:\n%s\n%s", secret, out.String(), log.String())

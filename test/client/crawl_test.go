@@ -1,4 +1,4 @@
-package client
+package client_test
 
 import (
 	"io"
@@ -10,6 +10,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
 var schemes = []string{"http://", "https://"}
@@ -19,7 +20,7 @@ func TestRequestsGoThroughOneLeasePerHost(t *testing.T) {
 		w := newWeb(t)
 		w.proxy("a", "127.0.0.2")
 		w.proxy("b", "127.0.0.3")
-		tr := w.transport(TransportOptions{IdleTimeout: time.Minute})
+		tr := w.transport(client.TransportOptions{IdleTimeout: time.Minute})
 		for range 3 {
 			if status, body := w.get(tr, scheme+"shop.example/"); status != 200 || body != "hello" {
 				t.Fatalf("%d %q", status, body)
@@ -59,7 +60,7 @@ func TestABannedExitIsReportedAndLeft(t *testing.T) {
 			w.proxy("a", "127.0.0.2", unlimited)
 			w.proxy("b", "127.0.0.3", unlimited, func(p *fleet.Proxy) { p.Attributes = map[string]string{"which": "b"} })
 			for range 2 { // so that the server would rather give a
-				w.acquire(w.c, Request{Selector: map[string]string{"which": "b"}})
+				w.acquire(w.c, client.Request{Selector: map[string]string{"which": "b"}})
 			}
 			w.origin(func(rw http.ResponseWriter, r *http.Request) {
 				if strings.HasPrefix(r.RemoteAddr, "127.0.0.2:") {
@@ -75,7 +76,7 @@ func TestABannedExitIsReportedAndLeft(t *testing.T) {
 				pass.ServeHTTP(rw, r)
 				return true
 			})
-			tr := w.transport(TransportOptions{})
+			tr := w.transport(client.TransportOptions{})
 			first, _ := w.get(tr, scheme+"shop.example/")
 			second, _ := w.get(tr, scheme+"shop.example/")
 			if exits := w.seen(); first != status || second != 200 || exits[0] != "127.0.0.2" || exits[1] != "127.0.0.3" {
@@ -96,7 +97,7 @@ func TestADeadProxyIsReplacedOnce(t *testing.T) {
 				body, _ := io.ReadAll(r.Body)
 				got.Store(new(string(body)))
 			})
-			tr := w.transport(TransportOptions{})
+			tr := w.transport(client.TransportOptions{})
 			resp, err := w.send(tr, method, scheme+"shop.example/", strings.NewReader("payload"))
 			must(t, err)
 			drain(resp.Body)
@@ -117,9 +118,9 @@ func TestAProxyThatIsOfNoUse(t *testing.T) {
 	for _, scheme := range schemes {
 		w := newWeb(t)
 		w.proxy("a", "127.0.0.2", wrong)
-		tr := w.transport(TransportOptions{})
+		tr := w.transport(client.TransportOptions{})
 		_, err := w.send(tr, http.MethodGet, scheme+"shop.example/", nil)
-		var answered *ProxyError
+		var answered *client.ProxyError
 		if !errorsAs(err, &answered) || answered.Status != http.StatusProxyAuthRequired {
 			t.Fatalf("%s: error is %v", scheme, err)
 		}
@@ -131,7 +132,7 @@ func TestAProxyThatIsOfNoUse(t *testing.T) {
 		w2 := newWeb(t)
 		w2.at("a", ports.Address(t))
 		w2.proxy("b", "127.0.0.3")
-		_, err = w2.send(w2.transport(TransportOptions{}), http.MethodPost, scheme+"shop.example/", io.MultiReader(strings.NewReader("x")))
+		_, err = w2.send(w2.transport(client.TransportOptions{}), http.MethodPost, scheme+"shop.example/", io.MultiReader(strings.NewReader("x")))
 		if err == nil || len(w2.seen()) != 0 || strings.Contains(err.Error(), testPassword) {
 			t.Errorf("%s: error is %v", scheme, err)
 		}
@@ -142,9 +143,9 @@ func TestATargetThatCannotBeReachedIsNotTheProxysFault(t *testing.T) {
 	w := newWeb(t)
 	w.proxy("a", "127.0.0.2")
 	w.proxy("b", "127.0.0.3")
-	tr := w.transport(TransportOptions{})
+	tr := w.transport(client.TransportOptions{})
 	_, err := w.send(tr, http.MethodGet, "https://unreachable.example/", nil)
-	var answered *ProxyError
+	var answered *client.ProxyError
 	if !errorsAs(err, &answered) || answered.Status != http.StatusGatewayTimeout || !strings.Contains(answered.Reason, "timeout") {
 		t.Fatalf("error is %v", err)
 	}

@@ -1,4 +1,4 @@
-package client
+package client_test
 
 import (
 	"fmt"
@@ -6,13 +6,14 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
 func TestClient_ListsEveryLeaseOnceAcrossPages(t *testing.T) {
 	r := newRig(t)
 	r.put("a", unlimited)
 	want := map[string]string{}
-	for i := range 3*defaultPageSize + 1 {
+	for i := range 3*250 + 1 { // a page has 250
 		l, err := r.ledger.Acquire(t.Context(), lease.Request{Query: lease.Query{Target: fmt.Sprint("site", i)}, TTL: time.Minute, Principal: "default"})
 		must(t, err)
 		want[l.ID] = l.Target
@@ -33,12 +34,12 @@ func TestClient_ReportsWithACooldownAndListsIt(t *testing.T) {
 	r := newRig(t)
 	r.put("a")
 	c := r.client()
-	l := r.acquire(c, Request{})
-	must(t, l.ReportWith(t.Context(), Report{Result: ResultRateLimited, Target: "A.example", Cooldown: 1500 * time.Millisecond}))
-	must(t, c.ReportProxy(t.Context(), l.Proxy().Namespace, "a", Report{Result: ResultBanned, Target: "b.example"}))
-	wantIs(t, c.ReportProxy(t.Context(), l.Proxy().Namespace, "nobody", Report{Result: ResultBanned}), ErrNotFound)
+	l := r.acquire(c, client.Request{})
+	must(t, l.ReportWith(t.Context(), client.Report{Result: client.ResultRateLimited, Target: "A.example", Cooldown: 1500 * time.Millisecond}))
+	must(t, c.ReportProxy(t.Context(), l.Proxy().Namespace, "a", client.Report{Result: client.ResultBanned, Target: "b.example"}))
+	wantIs(t, c.ReportProxy(t.Context(), l.Proxy().Namespace, "nobody", client.Report{Result: client.ResultBanned}), client.ErrNotFound)
 	got := ""
-	for cooldown, err := range c.Cooldowns(t.Context(), CooldownOptions{}) {
+	for cooldown, err := range c.Cooldowns(t.Context(), client.CooldownOptions{}) {
 		must(t, err)
 		got += fmt.Sprintln(cooldown.Name, cooldown.Target, cooldown.Result, cooldown.Until.Sub(r.clock.Now()))
 	}

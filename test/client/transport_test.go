@@ -1,4 +1,4 @@
-package client
+package client_test
 
 import (
 	"errors"
@@ -10,22 +10,24 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
 func errorsAs[T error](err error, target *T) bool { return errors.As(err, target) }
 
 func TestTransportOptionsAreChecked(t *testing.T) {
 	c := newClient(t, "http://api.test")
-	for want, o := range map[string]TransportOptions{
+	for want, o := range map[string]client.TransportOptions{
 		"Client":              {},
-		"Target":              {Client: c, Lease: Request{Target: "a"}},
+		"Target":              {Client: c, Lease: client.Request{Target: "a"}},
 		"RequestsPerLease":    {Client: c, RequestsPerLease: -1},
 		"ConcurrencyPerLease": {Client: c, ConcurrencyPerLease: -1},
 		"IdleTimeout":         {Client: c, IdleTimeout: 2 * time.Hour},
 		"MaxLeases":           {Client: c, MaxLeases: -1},
-		"Prefer":              {Client: c, Lease: Request{Prefer: "x"}},
+		"Prefer":              {Client: c, Lease: client.Request{Prefer: "x"}},
 	} {
-		if _, err := NewTransport(o); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := client.NewTransport(o); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: error is %v", want, err)
 		}
 	}
@@ -41,7 +43,7 @@ func (c *closeTeller) Close() error { c.closed.Store(true); return nil }
 
 func TestARequestThatCannotBeSentHasItsBodyClosed(t *testing.T) {
 	w := newWeb(t)
-	tr := w.transport(TransportOptions{})
+	tr := w.transport(client.TransportOptions{})
 	for _, url := range []string{"ftp://shop.example/", "http://bad_host.example/", "http://shop.example/"} {
 		body := &closeTeller{Reader: strings.NewReader("x")}
 		_, err := w.send(tr, http.MethodPost, url, body)
@@ -56,7 +58,7 @@ func TestALeaseForEveryRequest(t *testing.T) {
 	for i := range 3 {
 		w.proxy(fmt.Sprintf("p%d", i), fmt.Sprintf("127.0.0.%d", i+2), unlimited)
 	}
-	tr := w.transport(TransportOptions{RequestsPerLease: 1, Lease: Request{Prefer: PreferRotation}})
+	tr := w.transport(client.TransportOptions{RequestsPerLease: 1, Lease: client.Request{Prefer: client.PreferRotation}})
 	for range 6 {
 		w.get(tr, "http://shop.example/")
 	}
@@ -88,7 +90,7 @@ func TestALeaseLastsAsLongAsItsBodies(t *testing.T) {
 			<-finish
 			_, _ = io.WriteString(rw, " end")
 		})
-		tr := w.transport(TransportOptions{RequestsPerLease: 1})
+		tr := w.transport(client.TransportOptions{RequestsPerLease: 1})
 		resp, err := w.send(tr, http.MethodGet, scheme+"shop.example/", nil)
 		must(t, err)
 		tr.CloseIdleConnections()
@@ -113,7 +115,7 @@ func TestManyRequestsShareFewLeases(t *testing.T) {
 	}
 	var live atomic.Int32
 	w.origin(func(http.ResponseWriter, *http.Request) { live.Store(max(live.Load(), int32(w.ledger.Live()))) })
-	tr := w.transport(TransportOptions{RequestsPerLease: 3, ConcurrencyPerLease: 2, MaxLeases: most})
+	tr := w.transport(client.TransportOptions{RequestsPerLease: 3, ConcurrencyPerLease: 2, MaxLeases: most})
 	var wg sync.WaitGroup
 	for i := range 200 {
 		wg.Go(func() {
@@ -136,7 +138,7 @@ func TestManyRequestsShareFewLeases(t *testing.T) {
 func TestIdleLeasesGiveWay(t *testing.T) {
 	w := newWeb(t)
 	w.proxy("a", "127.0.0.2")
-	tr := w.transport(TransportOptions{MaxLeases: 1})
+	tr := w.transport(client.TransportOptions{MaxLeases: 1})
 	w.get(tr, "http://one.example/")
 	w.get(tr, "http://two.example/")
 	w.get(tr, "http://one.example/")
@@ -148,34 +150,34 @@ func TestIdleLeasesGiveWay(t *testing.T) {
 func TestClassifyIsTheCallersChoice(t *testing.T) {
 	w := newWeb(t)
 	w.proxy("a", "127.0.0.2", unlimited)
-	tr := w.transport(TransportOptions{Classify: func(resp *http.Response, err error) Result {
+	tr := w.transport(client.TransportOptions{Classify: func(resp *http.Response, err error) client.Result {
 		if err == nil && resp.Header.Get("X-Captcha") != "" {
-			return ResultBanned
+			return client.ResultBanned
 		}
-		return ResultNone
+		return client.ResultNone
 	}})
 	w.origin(func(rw http.ResponseWriter, _ *http.Request) { rw.WriteHeader(http.StatusForbidden) })
 	w.get(tr, "http://shop.example/")
 	w.origin(func(rw http.ResponseWriter, _ *http.Request) { rw.Header().Set("X-Captcha", "1") })
 	w.get(tr, "http://shop.example/")
 	_, err := w.send(tr, http.MethodGet, "http://shop.example/", nil)
-	var none *NoMatchError
+	var none *client.NoMatchError
 	if !errorsAs(err, &none) || none.InCooldown != 1 {
 		t.Errorf("error is %v", err)
 	}
 }
 
 func TestDefaultClassify(t *testing.T) {
-	for status, want := range map[int]Result{200: ResultOK, 401: ResultOK, 404: ResultOK, 500: ResultOK, 429: ResultRateLimited, 403: ResultBanned, 407: ResultNone} {
-		if got := DefaultClassify(&http.Response{StatusCode: status, Header: http.Header{}}, nil); got != want {
+	for status, want := range map[int]client.Result{200: client.ResultOK, 401: client.ResultOK, 404: client.ResultOK, 500: client.ResultOK, 429: client.ResultRateLimited, 403: client.ResultBanned, 407: client.ResultNone} {
+		if got := client.DefaultClassify(&http.Response{StatusCode: status, Header: http.Header{}}, nil); got != want {
 			t.Errorf("%d is %q, want %q", status, got, want)
 		}
 	}
 	own := &http.Response{StatusCode: 403, Header: http.Header{"Proxy-Status": {"egress-proxy; error=destination_ip_prohibited"}}}
-	if got := DefaultClassify(own, nil); got != ResultNone {
+	if got := client.DefaultClassify(own, nil); got != client.ResultNone {
 		t.Errorf("the proxy's own refusal is %q", got)
 	}
-	if got := DefaultClassify(nil, io.EOF); got != ResultNone {
+	if got := client.DefaultClassify(nil, io.EOF); got != client.ResultNone {
 		t.Errorf("an error is %q", got)
 	}
 }

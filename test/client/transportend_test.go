@@ -1,4 +1,4 @@
-package client
+package client_test
 
 import (
 	"bufio"
@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
 // Nothing goes through a lost lease: what is under way is cut off, what comes next gets another.
@@ -23,7 +24,7 @@ func TestALostLeaseCutsOffItsRequests(t *testing.T) {
 			_ = http.NewResponseController(rw).Flush()
 			<-finish
 		})
-		tr := w.transport(TransportOptions{Lease: Request{TTL: time.Minute}})
+		tr := w.transport(client.TransportOptions{Lease: client.Request{TTL: time.Minute}})
 		resp, err := w.send(tr, http.MethodGet, scheme+"shop.example/", nil)
 		must(t, err)
 		w.proxy("b", "127.0.0.3")
@@ -31,7 +32,7 @@ func TestALostLeaseCutsOffItsRequests(t *testing.T) {
 		w.seen()
 		w.step(31*time.Second, 2) // the renewal, and the watch for idleness
 		_, err = io.ReadAll(resp.Body)
-		wantIs(t, err, ErrProxyGone)
+		wantIs(t, err, client.ErrProxyGone)
 		close(finish)
 		w.get(tr, scheme+"shop.example/")
 		if exits := w.seen(); len(exits) != 1 || exits[0] != "127.0.0.3" {
@@ -44,7 +45,7 @@ func TestALostLeaseCutsOffItsRequests(t *testing.T) {
 func TestADrainingProxyGetsNoNewRequest(t *testing.T) {
 	w := newWeb(t)
 	w.proxy("a", "127.0.0.2")
-	tr := w.transport(TransportOptions{Lease: Request{TTL: time.Minute}})
+	tr := w.transport(client.TransportOptions{Lease: client.Request{TTL: time.Minute}})
 	w.get(tr, "http://shop.example/")
 	p := *w.fleet.Get(keyOf("a"))
 	p.Draining = true
@@ -61,11 +62,11 @@ func TestADrainingProxyGetsNoNewRequest(t *testing.T) {
 func TestRoundTripEndsWithItsContext(t *testing.T) {
 	w := newWeb(t, realTime)
 	w.proxy("a", "127.0.0.2")
-	tr := w.transport(TransportOptions{MaxLeases: 1, RequestsPerLease: 1, Lease: Request{Wait: time.Hour}})
+	tr := w.transport(client.TransportOptions{MaxLeases: 1, RequestsPerLease: 1, Lease: client.Request{Wait: time.Hour}})
 	held, err := w.send(tr, http.MethodGet, "http://shop.example/", nil)
 	must(t, err)
 	// cancelled sends a request, and cancels it once it has got as far as reached says.
-	cancelled := func(tr *Transport, stage string, reached func() bool) error {
+	cancelled := func(tr *client.Transport, stage string, reached func() bool) error {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://shop.example/", nil)
@@ -81,7 +82,7 @@ func TestRoundTripEndsWithItsContext(t *testing.T) {
 	}
 	always := func() bool { return true }
 	wantIs(t, cancelled(tr, "the wait for room", always), context.Canceled)
-	other := w.transport(TransportOptions{Lease: Request{Wait: time.Hour}})
+	other := w.transport(client.TransportOptions{Lease: client.Request{Wait: time.Hour}})
 	wantIs(t, cancelled(other, "the wait for a lease", func() bool { return w.ledger.Waiting() == 1 }), context.Canceled)
 	eventually.True(t, "the server to notice", func() bool { return w.ledger.Waiting() == 0 })
 	drain(held.Body)
@@ -90,7 +91,7 @@ func TestRoundTripEndsWithItsContext(t *testing.T) {
 	wantIs(t, cancelled(tr, "the wait for the response", arrived.Load), context.Canceled)
 	must(t, tr.Close(t.Context()))
 	_, err = w.send(tr, http.MethodGet, "http://shop.example/", nil)
-	wantIs(t, err, ErrClosed)
+	wantIs(t, err, client.ErrClosed)
 	w.wantLive(0)
 }
 
@@ -99,7 +100,7 @@ func TestCloseCutsOffWhatIsUnderWay(t *testing.T) {
 	w.proxy("a", "127.0.0.2")
 	arrived := make(chan struct{})
 	w.origin(func(_ http.ResponseWriter, r *http.Request) { close(arrived); <-r.Context().Done() })
-	tr := w.transport(TransportOptions{})
+	tr := w.transport(client.TransportOptions{})
 	result := make(chan error, 1)
 	go func() {
 		_, err := w.send(tr, http.MethodGet, "http://shop.example/", nil)
@@ -107,7 +108,7 @@ func TestCloseCutsOffWhatIsUnderWay(t *testing.T) {
 	}()
 	wantClosed(t, "the request", arrived)
 	must(t, tr.Close(t.Context()))
-	wantIs(t, <-result, ErrClosed)
+	wantIs(t, <-result, client.ErrClosed)
 	w.wantLive(0)
 }
 
@@ -127,8 +128,7 @@ func TestSwitchedProtocolsGoBothWays(t *testing.T) {
 		line, _ := both.ReadString('\n')
 		_, _ = io.WriteString(conn, line)
 	})
-	tr := w.transport(TransportOptions{RequestsPerLease: 1})
-	tr.o.Base.ForceAttemptHTTP2 = false
+	tr := w.transport(client.TransportOptions{RequestsPerLease: 1, Base: &http.Transport{}}) // without HTTP/2
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "https://shop.example/", nil)
 	must(t, err)
 	req.Header.Set("Connection", "Upgrade")

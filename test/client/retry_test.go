@@ -1,4 +1,4 @@
-package client
+package client_test
 
 import (
 	"context"
@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
 func TestRetryAfterIsHonoured(t *testing.T) {
@@ -26,9 +28,9 @@ func TestRetryAfterIsHonoured(t *testing.T) {
 		return true
 	})
 	start := r.clock.Now()
-	done := make(chan *Lease, 1)
+	done := make(chan *client.Lease, 1)
 	go func() {
-		l, err := c.Acquire(t.Context(), Request{})
+		l, err := c.Acquire(t.Context(), client.Request{})
 		if err != nil {
 			t.Error(err)
 		}
@@ -48,8 +50,8 @@ func TestRetryAfterIsHonoured(t *testing.T) {
 		_, _ = w.Write([]byte(`{"error":"overloaded","message":"x"}`))
 		return true
 	})
-	_, err := c.Acquire(t.Context(), Request{Wait: time.Minute})
-	wantIs(t, err, ErrOverloaded)
+	_, err := c.Acquire(t.Context(), client.Request{Wait: time.Minute})
+	wantIs(t, err, client.ErrOverloaded)
 	if tries.Load() != 1 {
 		t.Errorf("%d tries", tries.Load())
 	}
@@ -65,7 +67,7 @@ func TestLostAnswersMakeNoSecondLease(t *testing.T) {
 	c := r.client(realTime)
 	// The wait is such that what is left of it soon reads as another number of seconds: the body must not change.
 	r.cutAnswers(3, acquiring)
-	l := r.acquire(c, Request{Wait: 20*time.Second + 520*time.Millisecond})
+	l := r.acquire(c, client.Request{Wait: 20*time.Second + 520*time.Millisecond})
 	if live := r.ledger.Live(); live != 1 {
 		t.Fatalf("%d leases are live", live)
 	}
@@ -94,7 +96,7 @@ func TestALeaseNobodyHeardOfIsReleased(t *testing.T) {
 			})
 			return lost
 		})
-		_, err := c.Acquire(ctx, Request{Wait: wait})
+		_, err := c.Acquire(ctx, client.Request{Wait: wait})
 		wantIs(t, err, context.Canceled)
 		r.wantLive(0)
 	}
@@ -112,7 +114,7 @@ func TestAStandbyIsLeftForTheLeaderOnANewConnection(t *testing.T) {
 		}
 		return false
 	})
-	l := r.acquire(c, Request{})
+	l := r.acquire(c, client.Request{})
 	r.mu.Lock()
 	if len(r.conns) < 4 {
 		t.Errorf("%d connections for 4 tries", len(r.conns))
@@ -121,7 +123,7 @@ func TestAStandbyIsLeftForTheLeaderOnANewConnection(t *testing.T) {
 	// Release and report find the leader too.
 	r.leading.Store(false)
 	refused.Store(0)
-	must(t, l.Report(t.Context(), ResultOK, ""))
+	must(t, l.Report(t.Context(), client.ResultOK, ""))
 	r.leading.Store(false)
 	refused.Store(0)
 	must(t, l.Release(t.Context()))
@@ -134,18 +136,18 @@ func TestAStandbyThatStaysIsAnError(t *testing.T) {
 	c := r.client()
 	done := make(chan error, 1)
 	go func() {
-		_, err := c.Acquire(t.Context(), Request{})
+		_, err := c.Acquire(t.Context(), client.Request{})
 		done <- err
 	}()
 	r.steps(time.Second, "giving up", func() bool { return len(done) == 1 })
-	wantIs(t, <-done, ErrNotLeader)
+	wantIs(t, <-done, client.ErrNotLeader)
 }
 
 func TestARotatedTokenIsReadAgain(t *testing.T) {
 	r := newRig(t)
 	r.put("a")
 	var calls atomic.Int32
-	c := r.client(func(o *Options) {
+	c := r.client(func(o *client.Options) {
 		o.Token, o.TokenSource = "", func(context.Context) (string, error) {
 			if calls.Add(1) == 1 {
 				return "old", nil
@@ -153,10 +155,10 @@ func TestARotatedTokenIsReadAgain(t *testing.T) {
 			return testToken, nil
 		}
 	})
-	r.acquire(c, Request{})
-	bad := r.client(func(o *Options) { o.Token = "wrong" })
-	_, err := bad.Acquire(t.Context(), Request{})
-	wantIs(t, err, ErrUnauthorized)
+	r.acquire(c, client.Request{})
+	bad := r.client(func(o *client.Options) { o.Token = "wrong" })
+	_, err := bad.Acquire(t.Context(), client.Request{})
+	wantIs(t, err, client.ErrUnauthorized)
 	if strings.Contains(err.Error(), "wrong") {
 		t.Errorf("the token is in %q", err)
 	}
