@@ -1,0 +1,131 @@
+"""The lease client."""
+
+from __future__ import annotations
+
+import time
+import uuid
+from collections.abc import Callable, Mapping, Sequence
+from math import ceil
+from typing import Any, Literal
+from urllib.parse import quote
+
+from ._gateway import Gateway
+from ._lease import Lease, decode_lease, required, target_of
+from ._transport import ApiError, Cancellation, Transport
+
+Result = Literal["ok", "banned", "rate_limited"]
+
+
+class Client:
+    """Calls the operator's HTTP API. Every method blocks, and threads can share a client.
+
+    Methods raise ApiError if the API rejects the call, and OSError if there is no valid response. timeout is in
+    seconds and does not include the time for which the API was asked to wait.
+    """
+
+    def __init__(self, base: str, token: str | None = None, timeout: float = 10) -> None:
+        self._transport, self._timeout = Transport(base, token), timeout
+
+    def call(
+        self, method: str, path: str, body: object = None, headers: Mapping[str, str] | None = None
+    ) -> dict[str, Any]:
+        """Call any route once and return its JSON object, which is empty if the response has no body."""
+        return self._transport.exchange(method, path, body, headers, self._timeout, Cancellation())
+
+    def acquire(
+        self,
+        target: str | None = None,
+        *,
+        selector: Mapping[str, str] | None = None,
+        namespace: str | None = None,
+        prefer: Literal["latency", "rotation"] | None = None,
+        schemes: Sequence[Literal["http", "https", "socks5"]] | None = None,
+        ttl: int = 300,
+        wait: float = 30,
+        wait_per_try: int = 20,
+        cancellation: Cancellation | None = None,
+        on_retry: Callable[[Exception], None] | None = None,
+    ) -> Lease:
+        """Lease a proxy for ttl seconds. The caller must renew and release the lease.
+
+        It tries for wait seconds while every matching proxy is busy or the API is unavailable, and passes each error
+        that it retries to on_retry. If no proxy matches at all, it fails at once. A lost response never causes a
+        second lease.
+        """
+        cancellation = cancellation or Cancellation()
+        request = {
+            "target": target_of(target) if target else None,
+            "selector": dict(selector or {}),
+            "namespace": namespace,
+            "prefer": prefer,
+            "schemes": schemes,
+        }
+        request = {name: value for name, value in request.items() if value}
+        give_up, key = time.monotonic() + wait, ""
+        while True:
+            if not key:
+                # The key and the body stay the same until the API has decided, so a retry finds a granted lease.
+                key, sent = uuid.uuid4().hex, time.monotonic()
+                queued = max(0, min(wait_per_try, 30, ttl // 3, ceil(give_up - sent)))
+                body = {**request, "ttlSeconds": ttl, "waitSeconds": queued}
+            try:
+                response = self._transport.exchange(
+                    "POST", "/v1/leases", body, {"Idempotency-Key": key}, self._timeout + queued, cancellation
+                )
+                lease = decode_lease(response, sent)
+                return lease if lease.remaining > lease.ttl / 2 else self.renew(lease)
+            except (ApiError, OSError) as error:
+                pause, left = 1, give_up - time.monotonic()
+                if isinstance(error, ApiError):
+                    if not _can_pass(error):
+                        raise
+                    pause = error.retry_after or 1
+                    if error.status < 500:
+                        key = ""
+                if left <= 0:
+                    raise
+                if on_retry:
+                    on_retry(error)
+                cancellation._sleep(min(pause, left))
+
+    def renew(self, lease: Lease, ttl: int | None = None) -> Lease:
+        """Return the lease with a new expiry and current credentials. Renew after a third of the TTL."""
+        sent = time.monotonic()
+        return decode_lease(self.call("POST", _lease_path(lease) + "/renew", {"ttlSeconds": ttl or lease.ttl}), sent)
+
+    def report(self, lease: Lease, result: Result, *, target: str | None = None, cooldown: int | None = None) -> None:
+        """Report how the target responded. cooldown is in seconds. Report a ban before you release the lease."""
+        self._report(_lease_path(lease), result, target, cooldown)
+
+    def release(self, lease: Lease) -> None:
+        """End a lease. It is not an error if it has ended already."""
+        self.call("DELETE", _lease_path(lease))
+
+    def gateway(self, url: str | None = None) -> Gateway:
+        """Return this token's access to the gateway. url replaces the address that the operator advertises."""
+        access = self.call("GET", "/v1/access")
+        if not (url or access.get("url")):
+            raise ValueError("url is required because the operator has no --gateway-url")
+        username, password = required(access, "username", str), required(access, "password", str)
+        return Gateway(url or required(access, "url", str), username, password)
+
+    def report_session(
+        self, session: str, result: Result, *, target: str | None = None, cooldown: int | None = None
+    ) -> None:
+        """Report on the proxy that a gateway session uses now. After a ban, the session moves to another one."""
+        self._report("/v1/sessions/" + quote(session, safe=""), result, target, cooldown)
+
+    def _report(self, path: str, result: Result, target: str | None, cooldown: int | None) -> None:
+        body = {"result": result, "target": target_of(target) if target else None, "cooldownSeconds": cooldown}
+        self.call("POST", path + "/report", {name: value for name, value in body.items() if value is not None})
+
+
+def _lease_path(lease: Lease) -> str:
+    return "/v1/leases/" + quote(lease.id, safe="")
+
+
+def _can_pass(error: ApiError) -> bool:
+    """Return whether another request for a lease can succeed later."""
+    if error.code == "no_match":
+        return bool(error.retry_after or error.body.get("considered"))
+    return error.status >= 500 or error.code in ("draining", "expired", "proxy_gone", "unknown_lease")

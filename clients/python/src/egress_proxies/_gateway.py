@@ -1,0 +1,81 @@
+"""Proxy URLs for the gateway."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from urllib.parse import quote, unquote, urlsplit
+
+from ._lease import target_of
+
+GATEWAY_KEYS = ("session", "ttl", "strict", "target", "wait", "namespace")
+
+
+@dataclass(frozen=True)
+class Gateway:
+    """The gateway's address, as scheme://host:port, and the credentials for it."""
+
+    url: str
+    username: str
+    password: str = field(repr=False)
+
+    def __post_init__(self) -> None:
+        if not re.fullmatch(r"(https?|socks5h?)://[^/@?#\s]+/?", self.url):
+            raise ValueError("the gateway's URL must have the form scheme://host:port")
+        if not self.username or not self.password:
+            raise ValueError("the gateway needs a user name and a password")
+
+    @classmethod
+    def from_url(cls, url: str) -> Gateway:
+        """Parse a proxy URL with credentials, such as EGRESS_GATEWAY. Parameters in its user name become defaults."""
+        try:
+            parts = urlsplit(url.strip())
+        except ValueError:
+            raise ValueError("the gateway's URL is invalid") from None
+        address = f"{parts.scheme}://{parts.netloc.rpartition('@')[2]}"
+        return cls(address, unquote(parts.username or ""), unquote(parts.password or ""))
+
+    def proxy_url(
+        self,
+        *,
+        selector: Mapping[str, str] | None = None,
+        namespace: str | None = None,
+        session: str | None = None,
+        ttl: int | None = None,
+        strict: bool | None = None,
+        target: str | None = None,
+        wait: int | None = None,
+    ) -> str:
+        """Return a proxy URL with credentials. ttl and wait are in seconds. Do not log the result.
+
+        It raises ValueError for a value that would not reach the gateway intact.
+        """
+        if session is not None and not re.fullmatch(r"[A-Za-z0-9._~-]{1,64}", session):
+            raise ValueError("session must have 1 to 64 letters, digits or characters of ._~-")
+        given = {
+            "namespace": namespace,
+            "session": session,
+            "ttl": ttl,
+            "strict": None if strict is None else str(strict).lower(),
+            "target": None if target is None else target_of(target),
+            "wait": wait,
+            **{f"attr.{key}": value for key, value in (selector or {}).items()},
+        }
+        principal, *defaults = self.username.split(",")
+        parameters = {_shortest_key(key): value for key, _, value in (d.partition("=") for d in defaults)}
+        for key, value in given.items():
+            if value is None:
+                continue
+            # Basic authentication ends the user name at the first colon, even an escaped one.
+            if not re.fullmatch(r"[^,:=\s]+=[^,:\s]*", f"{key}={value}") or "=" in key:
+                raise ValueError(f"{key} must not contain a comma, a colon or white space")
+            parameters[_shortest_key(key)] = str(value)
+        user = ",".join([principal, *(f"{key}={value}" for key, value in parameters.items())])
+        return self.url.replace("://", f"://{quote(user, safe=',=')}:{quote(self.password, safe='')}@", 1)
+
+
+def _shortest_key(key: str) -> str:
+    """Drop the prefix of an attribute where the gateway does not need it. SOCKS5 allows only 255 bytes."""
+    bare = key.removeprefix("attr.")
+    return key if bare in GATEWAY_KEYS or bare.startswith("attr.") else bare
