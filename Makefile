@@ -119,7 +119,7 @@ test-quick: ## Run the tests that need no control plane and no child process. Un
 test: controlplane ## Also test against a real API server and the built programs, with the race detector where it matters.
 	@$(COUNT) $(call over,$(GOTEST),$(filter-out $(CONCURRENT),$(TESTED))) $(call over,$(GOTEST_RACE),$(filter $(CONCURRENT),$(TESTED)))
 
-ALL_PARTS := test-race test-crash test-scale test-manifests test-mutation test-docs demo-gcp monitoring supply e2e-kubernetes e2e-kvm
+ALL_PARTS := test-race test-crash test-scale test-manifests test-mutation test-python test-docs demo-gcp monitoring supply e2e-kubernetes e2e-kvm
 
 .PHONY: test-all
 test-all: ## Run every test. Each part is a target of its own; the end-to-end tests need root and hack/install.
@@ -148,6 +148,10 @@ test-manifests: controlplane ## Build, compare and apply the kustomizations and 
 .PHONY: test-mutation
 test-mutation: controlplane ## Break each numbered rule of docs/reference/guarantees.md in turn and check that its test fails.
 	$(GO) run ./hack/mutation
+
+.PHONY: test-python
+test-python: controlplane ## Test the wheel of clients/python with Debian's and conda-forge's Scrapy against the operator (needs hack/install python).
+	@tools=$$(hack/python-env); TEST_PYTHON="/usr/bin/python3 $${tools:+$$tools/bin/python}" $(COUNT) $(call over,$(GOTEST) -run ^TestPython_,./cmd/operator)
 
 E2E := dist/e2e-kubernetes
 
@@ -241,10 +245,13 @@ bench-fleet: controlplane ## Measure the operator with FLEET (10000) Proxies wit
 	GOGC=100 $(GO) run ./hack/bench/fleet -n $(or $(FLEET),10000) $(FLEETFLAGS)
 
 .PHONY: lint
-lint: ## Run the linters of .golangci.yml, and that of .github/workflows.
+lint: ## Run the linters of .golangci.yml and of .github/workflows, and ruff and mypy on clients/python.
 	hack/tool golangci-lint run $(PKG)
 	cd hack/supply && ../tool golangci-lint run
 	hack/tool actionlint
+	tools=$$(hack/python-env); [ -n "$$tools" ] || exit 0; cd clients/python; \
+	  "$$tools/bin/ruff" check --no-cache; "$$tools/bin/ruff" format --no-cache --diff; "$$tools/bin/mypy" --cache-dir "$$tools/mypy-cache"; \
+	  "$$tools/bin/python" bundle.py --check
 
 .PHONY: generate
 generate: ## Generate deep copies, CRDs, RBAC and the references of objects, flags, metrics and configuration.
