@@ -64,9 +64,6 @@ type Options struct {
 type Parser struct {
 	options Options
 	entries []Entry
-	// seen maps the hash of an identity to its index in entries. With whole identities as keys, a large list outgrows the CPU cache.
-	seen map[uint64]int
-	seed maphash.Seed
 	// bytes and count are the totals so far, including duplicates.
 	bytes, count int
 	// announced is the number of entries that the list says it has.
@@ -80,7 +77,7 @@ func NewParser(options Options) *Parser {
 	if options.Format == "" {
 		options.Format = Auto
 	}
-	return &Parser{options: options, seed: maphash.MakeSeed()}
+	return &Parser{options: options}
 }
 
 // Parse returns the distinct entries of a list that has a single page, in their order.
@@ -105,16 +102,15 @@ func (p *Parser) Page(data []byte) (next string, err error) {
 	if text, p.legacy, err = decode(data); err != nil {
 		return "", err
 	}
-	if p.seen == nil {
-		size := min(strings.Count(text, "\n")+1, MaxEntries)
-		p.seen, p.entries = make(map[uint64]int, size), make([]Entry, 0, size)
+	if p.entries == nil {
+		p.entries = make([]Entry, 0, min(strings.Count(text, "\n")+1, MaxEntries))
 	}
 	format := p.options.Format
 	if format == JSON || format != CSV && looksLikeJSON(text) {
 		return p.readJSON(text)
 	}
 	before := p.count
-	text = unicodeLineEnds.Replace(text)
+	text = replaceUnicodeLineEnds(text)
 	if table, found := findTable(text, format); found {
 		err = p.readTable(table)
 	} else {
@@ -134,10 +130,11 @@ func (p *Parser) Entries() ([]Entry, error) {
 	if p.count < p.announced {
 		return nil, fmt.Errorf("the list is partial: it announces more entries than the %d that it has; ask the vendor for a larger page or a plain list", p.count)
 	}
+	p.entries = distinct(p.entries)
 	return slices.Clip(p.entries), nil
 }
 
-// add completes and checks e, and keeps it unless it is a duplicate.
+// add completes, checks and keeps e.
 func (p *Parser) add(e Entry) error {
 	if p.count++; p.count > MaxEntries {
 		return errTooMany
@@ -157,17 +154,30 @@ func (p *Parser) add(e Entry) error {
 	if err := CheckCredentials(e.Scheme, e.Username, e.Password); err != nil {
 		return err
 	}
-	for hash := maphash.Comparable(p.seed, e.identity()); ; hash++ {
-		i, taken := p.seen[hash]
-		if !taken {
-			p.seen[hash] = len(p.entries)
-			p.entries = append(p.entries, e)
-			return nil
+	p.entries = append(p.entries, e)
+	return nil
+}
+
+// distinct removes the later duplicates in place. It hashes first and keys the map by hash: with whole identities as keys, or with
+// lookups between the lines, a large list outgrows the CPU cache and takes disproportionately long.
+func distinct(entries []Entry) []Entry {
+	seed, hashes := maphash.MakeSeed(), make([]uint32, len(entries))
+	for i := range entries {
+		hashes[i] = uint32(maphash.Comparable(seed, entries[i].identity()) >> 32)
+	}
+	seen, kept := make(map[uint32]int32, len(entries)), int32(0)
+	for i, hash := range hashes {
+		first, taken := seen[hash]
+		for taken && entries[first].identity() != entries[i].identity() {
+			hash++
+			first, taken = seen[hash]
 		}
-		if p.entries[i].identity() == e.identity() {
-			return nil
+		if !taken {
+			seen[hash], entries[kept] = kept, entries[i]
+			kept++
 		}
 	}
+	return entries[:kept]
 }
 
 func atLine(line int, err error) error { return fmt.Errorf("line %d: %w", line, err) }

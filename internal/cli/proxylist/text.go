@@ -13,8 +13,14 @@ import (
 	"golang.org/x/text/encoding/unicode/utf32"
 )
 
-// unicodeLineEnds does not apply to JSON, whose strings may contain these characters.
-var unicodeLineEnds = strings.NewReplacer("\u0085", "\n", "\u2028", "\n", "\u2029", "\n")
+// replaceUnicodeLineEnds does not apply to JSON, whose strings may contain these characters. Unlike a strings.Replacer, it does not
+// copy a text that has none.
+func replaceUnicodeLineEnds(text string) string {
+	for _, end := range []string{"\u0085", "\u2028", "\u2029"} {
+		text = strings.ReplaceAll(text, end, "\n")
+	}
+	return text
+}
 
 // otherFiles are the first bytes of files that are mistaken for a list.
 var otherFiles = []struct{ magic, message string }{
