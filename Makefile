@@ -64,11 +64,11 @@ SUPPLY := $(GO) -C hack/supply run .
 
 .PHONY: sbom
 sbom: programs ## Write the bills of materials to dist/linux_<arch>/sbom.cdx.json, in CycloneDX, and check them against the programs.
-	for arch in amd64 arm64; do at=$(CURDIR)/dist/linux_$$arch; $(SUPPLY) verify -sbom $$at/sbom.cdx.json $$at/operator $$at/egress-proxy $$at/egress-gateway; done
+	for arch in amd64 arm64; do at=$(CURDIR)/dist/linux_$$arch; $(SUPPLY) verify -sbom $$at/sbom.cdx.json $$at/{epx,operator,egress-proxy,egress-gateway}; done
 
 .PHONY: licences
 licences: programs ## Print the licence of each module in the programs; fail when one does not fit Apache-2.0.
-	for arch in amd64 arm64; do $(SUPPLY) licences $(CURDIR)/dist/linux_$$arch/{operator,egress-proxy,egress-gateway}; done
+	for arch in amd64 arm64; do $(SUPPLY) licences $(CURDIR)/dist/linux_$$arch/{epx,operator,egress-proxy,egress-gateway}; done
 
 .PHONY: vulncheck
 vulncheck: ## Look for known vulnerabilities in what the code calls; REQUIRED=1 fails when the database cannot be reached.
@@ -85,9 +85,9 @@ release: ## Write the release VERSION, which must be the tag of this commit, to 
 	SNAPSHOT=$(SNAPSHOT) IMAGE='$(IMAGE)' hack/release '$(if $(SNAPSHOT),v0.0.0-snapshot,$(VERSION))' '$(REVISION)' '$(DATE)'
 
 .PHONY: test-release
-test-release: ## Build a snapshot release, push its image to a registry on loopback and check what can be pulled.
+test-release: ## Build a snapshot release, push its image to a registry on loopback, and run its archive and go install as a user.
 	$(MAKE) --no-print-directory release SNAPSHOT=1
-	SNAPSHOT=1 $(GO) test -count=1 -timeout 30m -run '^TestASnapshotCanBePublished$$' ./test/forge
+	SNAPSHOT=1 $(GO) test -count=1 -timeout 30m -run '^(TestASnapshotCanBePublished|TestInstall_.*)$$' ./test/forge
 
 .PHONY: controlplane
 controlplane: ## Prepare etcd and kube-apiserver for tests and demo (once; five to fifteen minutes when built).
@@ -102,7 +102,7 @@ COUNT := $(GO) run ./hack/testcount
 
 # The packages in which goroutines share state. make test runs them under the race detector.
 CONCURRENT := $(addprefix $(MODULE)/,pkg/% test/client $(addprefix internal/,controller/gc controller/observe controller/providerhealth dataplane/% \
-  fleet health lease% operator% platform/% provider/instrument provider/registry providers/kvm/% server% telemetry/%))
+  cli/importer fleet health lease% operator% platform/% provider/instrument provider/registry providers/kvm/% server% telemetry/%))
 TESTED = $(shell $(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' $(PKG))
 # $(call over,COMMAND,PACKAGES) is a quoted command for COUNT, or nothing without packages.
 over = $(if $(2),'$(1) -count=1 $$GO_TEST_FLAGS $(2)')
@@ -157,6 +157,7 @@ E2E := dist/e2e-kubernetes
 
 .PHONY: e2e-kubernetes
 e2e-kubernetes: ## Test the kubernetes provider on the cluster of KUBECONFIG, or on a temporary one (needs root and hack/install cluster).
+	$(GO) build -o $(E2E)/epx ./cmd/epx
 ifdef KUBECONFIG
 	test/e2e/kubernetes/run
 else

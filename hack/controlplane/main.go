@@ -3,14 +3,17 @@
 //	go run ./hack/controlplane           prints the folder that holds etcd and kube-apiserver
 //	go run ./hack/controlplane -node     prints the folder that holds kubelet, kube-controller-manager, kube-scheduler and kube-proxy
 //	go run ./hack/controlplane -kubectl  prints the folder that holds kubectl
+//	go run ./hack/controlplane -arch ARCH -o DIRECTORY  builds etcd and kube-apiserver for a release
 package main
 
 import (
 	"context"
 	"flag"
 	"fmt"
+	"io"
 	"os"
 	"os/signal"
+	"runtime"
 
 	"github.com/egress-proxies/egress-proxies-operator/hack/controlplane/assets"
 )
@@ -18,6 +21,8 @@ import (
 func main() {
 	node := flag.Bool("node", false, "prepare the binaries of a node and its controllers")
 	kubectl := flag.Bool("kubectl", false, "prepare kubectl")
+	arch := flag.String("arch", runtime.GOARCH, "architecture for -o")
+	out := flag.String("o", "", "build etcd and kube-apiserver for Linux into this absolute directory")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
@@ -26,6 +31,10 @@ func main() {
 	case *node && *kubectl:
 		fmt.Fprintln(os.Stderr, "controlplane: -node and -kubectl are two folders: ask for one of them")
 		os.Exit(2)
+	case *out != "":
+		ensure = func(ctx context.Context, progress io.Writer) (string, error) {
+			return *out, assets.Build(ctx, *arch, *out, progress)
+		}
 	case *node:
 		ensure = assets.EnsureNode
 	case *kubectl:

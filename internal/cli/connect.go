@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"net"
 	"net/http"
 	"net/url"
@@ -95,7 +96,7 @@ func (a *app) local() (standalone.Dir, *standalone.Running, error) {
 		return dir, up, nil
 	case a.dataDir != "":
 		return "", nil, err
-	case a.apiURL != "" || err == nil:
+	case a.apiURL != "" || err == nil || errors.Is(err, fs.ErrPermission):
 		return "", nil, nil
 	case errors.Is(err, standalone.ErrNotRunning) && !dir.Used():
 		return "", nil, nil

@@ -63,7 +63,7 @@ the pool with --dry-run, edit it and use epx apply.`,
 	f.Int32Var(&p.port, "port", 0, "`PORT` on which the proxies listen (default 3128)")
 	f.StringVar(&p.authSecret, "auth-secret", "", "take the credentials from the Secret `NAME` instead of generating them")
 	f.BoolVar(&p.noAuth, "no-auth", false, "give the proxies no credentials; the provider must restrict their clients")
-	f.Int32Var(&p.maxLeases, "max-leases", 0, "maximum `NUMBER` of concurrent leases on each proxy (default: no limit)")
+	f.Int32Var(&p.maxLeases, "max-concurrent-leases", 0, "maximum `NUMBER` of concurrent leases on each proxy (default: no limit)")
 	f.Int32Var(&p.afterBans, "rotate-after-bans", 0, "replace a proxy after this `NUMBER` of reported bans")
 	f.DurationVar(&p.maxAge, "rotate-after", 0, "replace a proxy at this age")
 	f.Int32Var(&p.maxPerHour, "rotate-max-per-hour", 0, "maximum `NUMBER` of replacements per hour (default: the pool's size, and at least 10)")
@@ -152,7 +152,7 @@ func (p *poolFlags) pool(cmd *cobra.Command, name string) (*v1alpha1.ProxyPool, 
 		return v1alpha1.NewDuration(value)
 	}
 	spec := v1alpha1.ProxyTemplateSpec{
-		Provider: p.provider, Port: number("port", &p.port), MaxConcurrentLeases: number("max-leases", &p.maxLeases),
+		Provider: p.provider, Port: number("port", &p.port), MaxConcurrentLeases: number("max-concurrent-leases", &p.maxLeases),
 		Attributes:  map[string]v1alpha1.AttributeValue{},
 		Placement:   unlessZero(p.placement),
 		HealthCheck: unlessZero(v1alpha1.HealthCheck{URL: p.probeURL, Interval: duration("probe-interval", p.probeInterval), ObserveExit: p.observeExit}),

@@ -132,12 +132,12 @@ func TestFlags(t *testing.T) {
 	}
 }
 
-// ownFlags are those of the generated tables of the operator and the gateway, and those in the source of egress-proxy.
+// ownFlags are those of the generated tables of the operator, the gateway and epx, and those in the source of egress-proxy.
 func ownFlags(t *testing.T) map[string]bool {
 	t.Helper()
 	flags := map[string]bool{}
-	generated := read(t, "docs/reference/flags.md") + read(t, "docs/reference/gateway.md")
-	for _, m := range regexp.MustCompile("(?m)^\\| `(--[a-z-]+)`").FindAllStringSubmatch(generated, -1) {
+	generated := read(t, "docs/reference/flags.md") + read(t, "docs/reference/gateway.md") + read(t, "docs/reference/epx.md")
+	for _, m := range regexp.MustCompile("(?m)^\\| `(--[a-z0-9-]+)`").FindAllStringSubmatch(generated, -1) {
 		flags[m[1]] = true
 	}
 	if len(flags) < 30 {

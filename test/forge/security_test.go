@@ -82,6 +82,7 @@ func threatTests() map[string][]string {
 			"TestProbeIgnoresEnvironment", "TestRefuseInternal", "TestDialPolicy",
 			"TestNoSecretIsShown", "TestJudgeURLIsChecked", "TestRedirects",
 		},
+		"Other users of a host with epx up": {"TestCommands", "TestDownload_InstallsOnlyAnArchiveWithThePinnedChecksum"},
 		"Other tenants": {
 			"TestFeedFollowsSecrets", "TestCredentialsFromSecret", "TestPrincipalsSeeTheirOwnAlone",
 			"TestLeasesBelongToTheirPrincipal", "TestAForeignInstanceUnderTheIDIsLeftAlone", "TestSomebodyElsesRule",

@@ -44,13 +44,13 @@ func TestASnapshotCanBePublished(t *testing.T) {
 		files := filesOf(t, pulled)
 		if got, want := slices.Sorted(maps.Keys(files)), []string{
 			"/etc/group", "/etc/nsswitch.conf", "/etc/passwd", "/etc/ssl/certs/ca-certificates.crt",
-			"/usr/local/bin/egress-gateway", "/usr/local/bin/egress-proxy", "/usr/local/bin/operator",
+			"/usr/local/bin/egress-gateway", "/usr/local/bin/egress-proxy", "/usr/local/bin/epx", "/usr/local/bin/operator",
 			"/usr/share/doc/egress-proxies-operator/LICENSE", "/usr/share/doc/egress-proxies-operator/THIRD-PARTY-NOTICES",
 			"/usr/share/doc/egress-proxies-operator/sbom.cdx.json",
 		}; !slices.Equal(got, want) {
 			t.Fatalf("%s has %q, want %q", arch, got, want)
 		}
-		for _, program := range []string{"operator", "egress-proxy", "egress-gateway"} {
+		for _, program := range []string{"operator", "egress-proxy", "egress-gateway", "epx"} {
 			f, err := elf.NewFile(bytes.NewReader(files["/usr/local/bin/"+program]))
 			must(t, err)
 			if dynamic := f.Section(".interp") != nil; f.Machine != machine || dynamic {

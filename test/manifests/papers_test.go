@@ -22,7 +22,7 @@ func TestTheImageSaysWhatIsInIt(t *testing.T) {
 		return string(data)
 	}
 	bill := read("sbom.cdx.json")
-	for _, name := range []string{"operator", "egress-proxy", "egress-gateway"} {
+	for _, name := range []string{"operator", "egress-proxy", "egress-gateway", "epx"} {
 		file := filepath.Join(filepath.Dir(operator), name)
 		out, err := exec.CommandContext(t.Context(), file, "--version").Output()
 		must(t, err)

@@ -67,3 +67,14 @@ func EnsureKubectl(ctx context.Context, progress io.Writer) (string, error) {
 		return m.run(ctx, kubectl, dir, progress)
 	})
 }
+
+// Build compiles etcd and kube-apiserver for Linux on arch into dir, which must be an absolute path. A release uses it instead of
+// Ensure, so that what it ships is reproducible and never a download.
+func Build(ctx context.Context, arch, dir string, progress io.Writer) error {
+	m, err := findBuildModule(ctx)
+	if err != nil {
+		return err
+	}
+	m.arch = arch
+	return m.run(ctx, controlPlane, dir, progress)
+}

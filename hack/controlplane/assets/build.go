@@ -14,6 +14,8 @@ import (
 type buildModule struct {
 	dir, repo        string
 	kubernetes, etcd string // versions
+	// arch is the GOARCH of a build for Linux. It is empty for this machine.
+	arch string
 }
 
 func findBuildModule(ctx context.Context) (buildModule, error) {
@@ -64,7 +66,10 @@ func (m buildModule) build(ctx context.Context, pkg, out, ldflags string, progre
 	}
 	total := strings.Count(deps, "\n") + 1
 	fmt.Fprintf(progress, "controlplane: building %s (%d packages)\n", name, total)
-	cmd := goCommand(ctx, m.dir, "build", "-v", "-trimpath", "-ldflags", ldflags, "-o", out, pkg)
+	cmd := goCommand(ctx, m.dir, "build", "-v", "-trimpath", "-buildvcs=false", "-ldflags", ldflags, "-o", out, pkg)
+	if m.arch != "" {
+		cmd.Env = append(cmd.Env, "GOOS=linux", "GOARCH="+m.arch)
+	}
 	stderr, err := cmd.StderrPipe()
 	if err != nil {
 		return err

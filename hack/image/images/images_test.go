@@ -168,6 +168,7 @@ func TestTheOperatorsImage(t *testing.T) {
 		c.Entrypoint[0]:                 "it: operator",
 		"/usr/local/bin/egress-proxy":   "it: egress-proxy",
 		"/usr/local/bin/egress-gateway": "it: egress-gateway",
+		"/usr/local/bin/epx":            "it: epx",
 		"/etc/passwd":                   "operator:x:65532:65532:",
 		"/etc/group":                    "operator:x:65532:",
 		"/etc/nsswitch.conf":            "hosts: files dns",

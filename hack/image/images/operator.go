@@ -33,7 +33,7 @@ type OperatorOptions struct {
 }
 
 // shipped names the programs of the image and the release archives. Each is built from the directory of its name in cmd.
-var shipped = []string{"operator", "egress-proxy", "egress-gateway"}
+var shipped = []string{"operator", "egress-proxy", "egress-gateway", "epx"}
 
 // shippedIn returns the path of each shipped program in dir.
 func shippedIn(dir string) (paths []string) {

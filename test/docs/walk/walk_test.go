@@ -26,6 +26,7 @@ var pages = []struct {
 		[]string{"curl", "jq", python, "/usr/lib/python3/dist-packages/requests/__init__.py"},
 		[]string{python + " docs/examples/run_api_md.py bash python go"},
 	},
+	{"docs/guides/standalone.md", []string{"curl"}, nil},
 	{"docs/guides/pools.md", []string{"curl"}, nil},
 	{"docs/guides/scrapy.md", []string{"jq", "scrapy", python, "/usr/lib/python3/dist-packages/wheel/__init__.py"}, nil},
 }
@@ -82,7 +83,7 @@ func reader(t *testing.T) (root string, env []string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return root, environment(kubectl)
+	return root, environment(kubectl + string(os.PathListSeparator) + filepath.Join(root, "bin"))
 }
 
 // require skips the test, or fails it in CI, if a program or file is missing.
@@ -124,18 +125,18 @@ func follow(t *testing.T, root string, env []string, page string, steps []step) 
 	}
 }
 
-// environment is the reader's: kubectl is found, and nothing leads to another cluster, or through a proxy to this machine.
-func environment(kubectl string) []string {
+// environment is the reader's: the programs in the list of directories are found, and nothing leads to another cluster, or through a proxy to this machine.
+func environment(directories string) []string {
 	var env []string
 	for _, v := range os.Environ() {
 		name, _, _ := strings.Cut(v, "=")
 		switch strings.ToUpper(name) {
-		case "KUBECONFIG", "HTTP_PROXY", "ALL_PROXY", "NO_PROXY", "PATH", "DISCOVERY_TOKEN", "EGRESS_API", "EGRESS_GATEWAY", "MAKEFLAGS", "MAKELEVEL", "DEMO":
+		case "KUBECONFIG", "HTTP_PROXY", "ALL_PROXY", "NO_PROXY", "PATH", "DISCOVERY_TOKEN", "EGRESS_API", "EGRESS_GATEWAY", "MAKEFLAGS", "MAKELEVEL", "DEMO", "EPX_DATA_DIR":
 		default:
 			env = append(env, v)
 		}
 	}
-	return append(env, "PATH="+kubectl+string(os.PathListSeparator)+os.Getenv("PATH"), "NO_PROXY=localhost,127.0.0.0/8", "no_proxy=localhost,127.0.0.1")
+	return append(env, "PATH="+directories+string(os.PathListSeparator)+os.Getenv("PATH"), "NO_PROXY=localhost,127.0.0.0/8", "no_proxy=localhost,127.0.0.1")
 }
 
 // there finds programs in the PATH, and files at their place.
