@@ -224,7 +224,7 @@ func chooseProvider(ctx context.Context, c kube.Client, name string) (string, er
 	// An operator that has just started lists each provider after its first health check.
 	_ = wait.PollUntilContextTimeout(ctx, 100*time.Millisecond, 15*time.Second, true, func(context.Context) (bool, error) {
 		names, err = namesIn(ctx, c, &v1alpha1.ProviderHealthList{}, "")
-		return err != nil || len(names) > 0, nil
+		return len(names) > 0, err
 	})
 	switch {
 	case err != nil && !apierrors.IsForbidden(err):

@@ -241,7 +241,7 @@ func (d *doctor) checkSite(ctx context.Context) (string, error) {
 		r := through.Rejection(res)
 		return fmt.Errorf("%w: %s", r, cmp.Or(gatewayAdvice[r.Code], "see the gateway's reference"))
 	}
-	res, err := fetch(ctx, d.site, &http.Transport{
+	res, err := fetch(ctx, d.site, &http.Transport{ //nolint:bodyclose // fetch closes it
 		Proxy:                  http.ProxyURL(&url.URL{Scheme: "http", Host: "gateway", User: d.gateway.url.User}),
 		DialContext:            func(ctx context.Context, _, _ string) (net.Conn, error) { return d.dial(ctx) },
 		OnProxyConnectResponse: func(_ context.Context, _ *url.URL, _ *http.Request, res *http.Response) error { return rejection(res) },

@@ -34,7 +34,7 @@ func (s *Scene) Events() []Event {
 			` and sum(proxy_operator_instances_lost_total) > 0 and sum(proxy_operator_leases_ended_total{how="gone"}) > 0`},
 		{"the configuration gets one slot more", s.configure(processes+1, projectUsed), `min(proxy_operator_provider_config_last_reload_successful) == 1 and sum(proxy_operator_provider_config_reloads_total) >= 2`},
 		{"the configuration moves a project that is in use", s.configure(processes+1, projectUsed+"-moved"), `max(proxy_operator_provider_config_refused_entries) > 0`},
-		{"the configuration is mended", s.configure(processes+poolSize, projectUsed), `max(proxy_operator_provider_config_refused_entries) == 0`},
+		{"the configuration is fixed", s.configure(processes+poolSize, projectUsed), `max(proxy_operator_provider_config_refused_entries) == 0`},
 		{"what all probe fails, and the judge with it", s.fail(true), `max(proxy_operator_healthcheck_shared_causes) > 0 and max(proxy_operator_healthcheck_judge_up) == 0`},
 		{"both work again", s.fail(false), `max(proxy_operator_healthcheck_shared_causes) == 0 and max(proxy_operator_healthcheck_judge_up) == 1`},
 		{"a pool gets Ready", s.createPool, fmt.Sprintf(`max(proxy_operator_pool_members{state="ready"}) == %d`, poolSize)},

@@ -86,6 +86,9 @@ func read(file string) (*Programs, error) {
 		}
 	}
 	b := Binary{Name: path.Base(filepath.ToSlash(file)), Package: info.Path, SHA256: sum}
+	if info.Main.Sum != "" { // The program is another project's, as etcd is, so its own licence must be shipped too.
+		info.Deps = append(info.Deps, &info.Main)
+	}
 	for _, d := range info.Deps {
 		m, err := module(d)
 		if err != nil {

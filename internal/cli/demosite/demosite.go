@@ -110,9 +110,9 @@ func (s *Site) handler() http.Handler {
 		if s.count(exitOf(r)) > pagesPerExit {
 			w.WriteHeader(http.StatusForbidden)
 		}
-		fmt.Fprint(w, exitOf(r))
+		showExit(w, r)
 	})
-	mux.HandleFunc("GET /", func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, exitOf(r)) })
+	mux.HandleFunc("GET /", showExit)
 	return mux
 }
 
@@ -126,4 +126,8 @@ func (s *Site) count(exit string) int {
 func exitOf(r *http.Request) string {
 	host, _, _ := net.SplitHostPort(r.RemoteAddr)
 	return host
+}
+
+func showExit(w http.ResponseWriter, r *http.Request) {
+	fmt.Fprint(w, exitOf(r)) //nolint:gosec // an IP address from the kernel
 }

@@ -27,7 +27,7 @@ func Forward(ctx context.Context, l net.Listener, dial DialFunc, user *url.Useri
 	for {
 		conn, err := l.Accept()
 		if ctx.Err() != nil {
-			return nil //nolint:nilerr // the listener was closed on purpose
+			return nil
 		} else if err != nil {
 			return err
 		}
@@ -50,7 +50,7 @@ func forward(ctx context.Context, conn net.Conn, dial DialFunc, user *url.Userin
 		head, err := withCredentials(buffered, user)
 		if err != nil {
 			fmt.Fprint(conn, "HTTP/1.1 400 Bad Request\r\nConnection: close\r\n\r\nThis port takes HTTP proxy requests.\n")
-			return nil //nolint:nilerr // the client has been told
+			return nil
 		}
 		_ = conn.SetReadDeadline(time.Time{})
 		limited.N = 0
