@@ -44,7 +44,13 @@ func TestUp_KeepsItsStateThroughSIGKILL(t *testing.T) {
 	session := u.epx("url", "--session", "cart")
 	exit := u.mustExit(session)
 	u.epx("ban", proxies[0].Name, "--target", "shop.example")
-	cooldowns, instances := u.epx("get", "cooldowns", "-o", "json"), u.processes()["egress-proxy"]
+	type cooldown struct {
+		Proxy, Target string
+		Until         time.Time
+	}
+	var before, after []cooldown
+	u.decode(&before, "get", "cooldowns")
+	instances := u.processes()["egress-proxy"]
 
 	u.signal("epx", syscall.SIGKILL)
 	eventually.True(t, "the children dying with the supervisor", func() bool { return len(u.processes()) == 1 })
@@ -58,8 +64,10 @@ func TestUp_KeepsItsStateThroughSIGKILL(t *testing.T) {
 	if got := u.ready(3); !slices.Equal(u.processes()["egress-proxy"], instances) || got[0].Cooldowns != 1 {
 		t.Errorf("the proxies are %v in the processes %v, want the processes %v and a cooldown", got, u.processes(), instances)
 	}
-	if got := u.epx("get", "cooldowns", "-o", "json"); got != cooldowns {
-		t.Errorf("the cooldowns are %s, want %s", got, cooldowns)
+	// The store rounds times up to a millisecond.
+	u.decode(&after, "get", "cooldowns")
+	if len(after) != 1 || after[0].Proxy != before[0].Proxy || after[0].Target != "shop.example" || after[0].Until.Sub(before[0].Until).Abs() > time.Millisecond {
+		t.Errorf("the cooldowns are %v, want %v", after, before)
 	}
 
 	// As after a reboot, the instances are gone too. They are replaced. The drain timeout must not delay the final deletion.

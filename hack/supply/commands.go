@@ -19,12 +19,12 @@ import (
 )
 
 type command struct {
-	ctx                       context.Context //nolint:containedctx // of the one call that the process is for
-	stdout                    io.Writer
-	root, out, bill, database string
-	required                  bool
-	subject                   bom.Subject
-	args                      []string
+	ctx                             context.Context //nolint:containedctx // of the one call that the process is for
+	stdout                          io.Writer
+	root, out, bill, database, also string
+	required                        bool
+	subject                         bom.Subject
+	args                            []string
 }
 
 func (c *command) addFile(value string) error {
@@ -54,7 +54,7 @@ func (c *command) found() (*shipped.Programs, []licences.Found, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	found, err := licences.Find(papers)
+	found, err := licences.Find(papers, strings.Fields(c.also)...)
 	return p, found, err
 }
 

@@ -44,6 +44,7 @@ func run(ctx context.Context, args []string, stdout io.Writer) error {
 	case "licences":
 		do = c.licences
 	case "describe":
+		f.StringVar(&c.also, "also", "", "further licences to accept, as SPDX identifiers separated by blanks")
 		f.StringVar(&c.out, "o", "", "folder to write into")
 		f.StringVar(&c.subject.Version, "version", "", "version of the programs")
 		f.StringVar(&c.subject.Date, "date", "", "date of the commit, RFC 3339")

@@ -18,8 +18,7 @@ var (
 	}
 
 	foreignFlags = []string{
-		"--force", "--delete-emptydir-data", // kubectl
-		"--source",                                                                               // virsh
+		"--cascade", "--delete-emptydir-data", // kubectl
 		"--proxy-user", "--cacert", "--insecure", "--connect-timeout", "--noproxy", "--max-time", // curl
 	}
 

@@ -33,8 +33,9 @@ type Found struct {
 // Expression is what the terms are together, in SPDX.
 func (f Found) Expression() string { return strings.Join(f.IDs, " AND ") }
 
-// Find reads the licences of the modules. The error names each module whose terms are unknown or not taken, with the terms.
-func Find(modules []shipped.Papers) ([]Found, error) {
+// Find reads the licences of the modules. The error names each module whose terms are unknown or not taken, with the terms. It
+// also takes the SPDX identifiers in also.
+func Find(modules []shipped.Papers, also ...string) ([]Found, error) {
 	var out []Found
 	var errs []error
 	for _, m := range modules {
@@ -43,7 +44,7 @@ func Find(modules []shipped.Papers) ([]Found, error) {
 			errs = append(errs, fmt.Errorf("%s: no licence: there is no such file beside its packages", m.Module))
 		}
 		for _, file := range m.Licences {
-			ids, err := terms(file)
+			ids, err := terms(file, also)
 			if err != nil {
 				errs = append(errs, fmt.Errorf("%s: %s: %w", m.Module, filepath.Base(file), err))
 			}
@@ -57,7 +58,7 @@ func Find(modules []shipped.Papers) ([]Found, error) {
 }
 
 // terms are those of one file.
-func terms(file string) ([]string, error) {
+func terms(file string, also []string) ([]string, error) {
 	text, err := os.ReadFile(file)
 	if err != nil {
 		return nil, err
@@ -67,7 +68,7 @@ func terms(file string) ([]string, error) {
 	for _, m := range seen.Match {
 		switch {
 		case m.IsURL: // a pointer is no terms
-		case slices.Contains(taken(), m.ID):
+		case slices.Contains(taken(), m.ID), slices.Contains(also, m.ID):
 			ids = append(ids, m.ID)
 		default:
 			refused = append(refused, m.ID)
