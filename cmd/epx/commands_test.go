@@ -74,6 +74,9 @@ func urlRotates(u *user) {
 }
 
 func importAndDelete(u *user) {
+	u.epx("import", u.origin+"/vendor.txt", "--source", "acme")
+	u.ready(3, "--attr", "source=acme")
+	u.expect(0, "is in cooldown for vendor.example", "ban", "127.0.81.101", "--target", "vendor.example")
 	u.epx("import", u.origin+"/vendor.txt", "--source", "acme", "--observe-exit")
 	eventually.True(u.t, "the exits being observed", func() bool {
 		return !slices.ContainsFunc(u.ready(3, "--attr", "source=acme"), func(p proxy) bool { return p.ExitAddress == "" })
@@ -128,15 +131,19 @@ func poolLifecycle(u *user) {
 func applyChecksFirst(u *user) {
 	good := "apiVersion: v1\nkind: Namespace\nmetadata: {name: team}\n" + u.epx("create", "pool", "applied", "--dry-run") + "\n---\n"
 	for bad, want := range map[string]string{
-		"{apiVersion: crawl.example.com/v1alpha1, kind: Proxy, metadata: {name: a}, spec: {providr: x}}":           ".spec.providr",
-		"{apiVersion: crawl.example.com/v1alpha1, kind: Proxy, metadata: {name: a}, spec: {provider: x, port: 0}}": "spec.port",
-		"{apiVersion: v1, kind: Secret, metadata: {name: a}, stringData: {password: 271828}}":                      "quote numbers",
-		"{apiVersion: v1, kind: Pod, metadata: {name: a}}":                                                         "kind must be",
+		"{apiVersion: crawl.example.com/v1alpha1, kind: Proxy, metadata: {name: a}, spec: {providr: x}}":                ".spec.providr",
+		"{apiVersion: crawl.example.com/v1alpha1, kind: Proxy, metadata: {name: a}, spec: {provider: x, port: 0}}":      "spec.port",
+		"{apiVersion: v1, kind: Secret, metadata: {name: a}, stringData: {password: 271828}}":                           "quote numbers",
+		"{apiVersion: v1, kind: Pod, metadata: {name: a}}":                                                              "kind must be",
+		"{apiVersion: crawl.example.com/v1alpha1, kind: Proxy, metadata: {name: a}, spec: {attributes: {country: no}}}": "country: must be a string",
 		"password: [271828": "document 4 is not valid YAML",
 	} {
 		if r := u.run(good+bad, "apply", "-n", "team", "-f", "-"); r.code != 2 || !strings.Contains(r.stderr, want) || strings.Contains(r.stderr, "271828") {
 			u.t.Errorf("applying %s: %+v, want the exit code 2 and %q", bad, r, want)
 		}
+	}
+	if r := u.run(strings.Replace(good, "provider: local", "provider: locl", 1), "apply", "--dry-run", "-f", "-"); !strings.Contains(r.stderr, "has only local") {
+		u.t.Errorf("no warning about an unknown provider: %+v", r)
 	}
 	u.expect(4, "there is no pool", "get", "pools", "team/applied")
 	if r := u.run("\uFEFF"+strings.ReplaceAll(good, "\n", "\r\n"), "apply", "-n", "team", "-f", "-"); r.code != 0 {
@@ -193,6 +200,8 @@ func doctorNamesTheCause(u *user) {
 	u.in(u.t, "DISCOVERY_TOKEN=wrong").expect(1, "failed   token      the API rejected the token", "doctor")
 	u.expect(1, "none has country=xx; the values are de", "doctor", "--attr", "country=xx")
 	u.expect(1, "none has the attribute contry", "doctor", "--attr", "contry=de")
+	u.epx("create", "pool", "idle", "--max", "2", "--attr", "idle=yes")
+	u.expect(0, "the pool idle, which is scaled to zero", "doctor", "--attr", "idle=yes")
 	dead := "http://" + ports.Address(u.t) + "/"
 	u.expect(1, "failed   site", "doctor", "--pool", "de", dead)
 	u.expect(1, "destination_prohibited", "doctor", "--pool", "de", strings.Replace(dead, "http://127.0.0.1", "https://[::1]", 1))
@@ -220,7 +229,10 @@ func exitCodes(u *user) {
 	u.expect(2, "must be followed by pool", "scale", "de", "--replicas", "1")
 	u.expect(2, "at least one of the flags", "scale", "pool", "de")
 	u.expect(2, "--provider must be local", "create", "pool", "a", "--provider", "nowhere")
-	u.expect(2, "spec.replicas", "create", "pool", "a", "--replicas", "-1")
+	u.expect(2, "spec.template.spec.port", "create", "pool", "a", "--port", "70000")
+	u.expect(2, "must not be negative", "create", "pool", "a", "--replicas", "-1", "--dry-run")
+	u.expect(2, "--session is empty", "url", "--session", "")
+	u.expect(2, "must be followed by bash", "completion", "zssh")
 	u.expect(2, "KEY=VALUE", "url", "--attr", "de")
 	u.expect(2, "--session must be", "url", "--session", "a,country=fr")
 	u.expect(2, "loopback", "forward", "--listen", ":0")

@@ -3,6 +3,7 @@ package cli
 import (
 	"bufio"
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -93,11 +94,15 @@ func (a *app) apply(cmd *cobra.Command, objects []*unstructured.Unstructured, dr
 		// The API server reports an unknown or mistyped field of an apply as an internal error.
 		if err != nil && strings.Contains(err.Error(), "failed to create typed patch object") {
 			_, field, _ := strings.Cut(err.Error(), "): ")
+			if name, _, ok := strings.Cut(field, "expected string, got"); ok {
+				field = name + "must be a string, so quote values such as no, true or 12"
+			}
 			return usagef("%s %s: %s; nothing was applied", o.GetKind(), o.GetName(), field)
 		} else if err != nil {
 			return fmt.Errorf("%s %s: %w; nothing was applied", o.GetKind(), o.GetName(), err)
 		}
 	}
+	a.warnAbout(cmd.Context(), c, objects)
 	for _, o := range objects {
 		result := "is valid"
 		if !dryRun {
@@ -108,6 +113,21 @@ func (a *app) apply(cmd *cobra.Command, objects []*unstructured.Unstructured, dr
 		fmt.Fprintf(cmd.OutOrStdout(), "%s %s %s\n", o.GetKind(), o.GetName(), result)
 	}
 	return nil
+}
+
+// warnAbout names what is valid but will not work yet. It is no error, because a provider or a label can be added later.
+func (a *app) warnAbout(ctx context.Context, c kube.Client, objects []*unstructured.Unstructured) {
+	providers, _ := namesIn(ctx, c, &v1alpha1.ProviderHealthList{}, "") // Without the list, no provider is checked.
+	for _, o := range objects {
+		provider, _, _ := unstructured.NestedString(o.Object, "spec", "provider")
+		inTemplate, _, _ := unstructured.NestedString(o.Object, "spec", "template", "spec", "provider")
+		if provider += inTemplate; provider != "" && len(providers) > 0 && !slices.Contains(providers, provider) {
+			fmt.Fprintf(a.notes, "Warning: %s %s names the provider %s, but the operator has only %s.\n", o.GetKind(), o.GetName(), provider, strings.Join(providers, ", "))
+		}
+		if labels := o.GetLabels(); o.GetKind() == "Secret" && labels[v1alpha1.LabelProxyAuth]+labels[v1alpha1.LabelCloudInit] == "" {
+			fmt.Fprintf(a.notes, "Warning: Proxies cannot use the Secret %s without the label %s or %s.\n", o.GetName(), v1alpha1.LabelProxyAuth, v1alpha1.LabelCloudInit)
+		}
+	}
 }
 
 var yamlLine = regexp.MustCompile(`line (\d+)`)

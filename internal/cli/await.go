@@ -54,7 +54,7 @@ func (a *app) await(ctx context.Context, timeout time.Duration, poll func(contex
 			return ctx.Err()
 		case err == nil && p.done:
 			return nil
-		case errors.As(err, &status) && status.Status().Code < 429:
+		case errors.As(err, &status) && status.Status().Code < 429, errors.As(err, new(*exitError)):
 			return err
 		case err != nil:
 			p = progress{text: err.Error(), stuck: true}
@@ -85,6 +85,9 @@ func (a *app) awaitPool(cmd *cobra.Command, c kube.Client, pool *v1alpha1.ProxyP
 		fmt.Fprintf(a.notes, "%s the pool %s. Waiting for its members.\n", did, pool.Name)
 		err := a.await(cmd.Context(), w.timeout, func(ctx context.Context) (progress, error) {
 			err := c.Get(ctx, kube.ObjectKeyFromObject(pool), pool)
+			if err == nil && pool.DeletionTimestamp != nil {
+				err = notFoundf("the pool %s is being deleted", pool.Name)
+			}
 			return poolProgress(pool), err
 		})
 		if err != nil {

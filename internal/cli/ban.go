@@ -69,7 +69,7 @@ and a pool with --rotate-after-bans replaces it.`,
 	f := cmd.Flags()
 	f.StringVar(&session, "session", "", "report the exit of the session `ID`")
 	f.StringVar(&r.Target, "target", "", "`HOST` of the site (default: the session's site, or else every site)")
-	f.DurationVar(&r.Cooldown, "for", 0, "length of the cooldown (default: the operator's --cooldown-window)")
+	f.DurationVar(&r.Cooldown, "for", 0, "length of the cooldown (default: the operator's --cooldown-window; at most its --max-cooldown)")
 	f.BoolVar(&rateLimited, "rate-limited", false, "report a rate limit, which never replaces the proxy")
 	return cmd
 }
@@ -134,14 +134,15 @@ func (a *app) unban(cmd *cobra.Command, args []string, target string) error {
 	return nil
 }
 
-// proxiesNamed returns the proxy with a name, or all with an exit address.
+// proxiesNamed returns the proxy with a name, or all with an exit address. Where the exit is unknown, the address that
+// clients connect to stands for it.
 func (a *app) proxiesNamed(ctx context.Context, c *api, arg string) ([]client.Proxy, error) {
 	proxies, err := collect(c.Proxies(ctx, client.ListOptions{Namespace: a.namespace, PageSize: 1000}))
 	if err != nil {
 		return nil, err
 	}
 	proxies = slices.DeleteFunc(proxies, func(p client.Proxy) bool {
-		return arg == "" || arg != p.ExitAddress && arg != p.Namespace+"/"+p.Name && arg != a.displayName(p.Namespace, p.Name)
+		return arg == "" || arg != cmp.Or(p.ExitAddress, p.IP) && arg != p.Namespace+"/"+p.Name && arg != a.displayName(p.Namespace, p.Name)
 	})
 	if len(proxies) == 0 {
 		return nil, notFoundf("no proxy has the name or the exit address %q; epx get proxies lists them", arg)

@@ -70,7 +70,7 @@ the pool with --dry-run, edit it and use epx apply.`,
 	f.StringVar(&p.probeURL, "probe-url", "", "`URL` that health checks fetch through each proxy")
 	f.DurationVar(&p.probeInterval, "probe-interval", 0, "time between health checks (default 30s)")
 	f.BoolVar(&p.observeExit, "observe-exit", false, "learn each exit address from --probe-url, which must return the caller's address")
-	f.BoolVar(&p.dryRun, "dry-run", false, "print the objects instead of creating them")
+	f.BoolVar(&p.dryRun, "dry-run", false, "print the objects instead of creating them; epx apply --dry-run checks them")
 	cmd.MarkFlagsMutuallyExclusive("auth-secret", "no-auth")
 	_ = cmd.RegisterFlagCompletionFunc("provider", a.complete(&v1alpha1.ProviderHealthList{}))
 	return parent("create", "Create a pool of proxies", cmd)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/through"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
@@ -41,6 +42,9 @@ type doctor struct {
 
 	client  *api
 	proxies []client.Proxy
+	pools   []v1alpha1.ProxyPool
+	// asleep names a matching pool that is scaled to zero, if no proxy matches.
+	asleep  string
 	gateway *gateway
 	dial    through.DialFunc
 }
@@ -81,7 +85,10 @@ func (d *doctor) run(cmd *cobra.Command, args []string) (err error) {
 		{"health", d.checkHealth}, {"cooldowns", d.checkCooldowns}, {"gateway", d.checkGateway}, {"site", d.checkSite},
 	} {
 		ctx, cancel := context.WithTimeout(cmd.Context(), checkTimeout)
-		message, err := check.run(ctx)
+		message, err := "not checked while the pool is scaled to zero", error(nil)
+		if d.asleep == "" || check.name == "gateway" { // A request would start an instance, which can cost money.
+			message, err = check.run(ctx)
+		}
 		cancel()
 		if cmd.Context().Err() != nil {
 			return cmd.Context().Err()
@@ -132,14 +139,30 @@ func (d *doctor) checkProviders(ctx context.Context) (string, error) {
 	if !d.client.hasKube {
 		return "not checked without access to Kubernetes", nil
 	}
-	if _, problems := d.objectProblems(ctx); len(problems) > 0 {
+	var problems []string
+	if d.pools, problems = d.objectProblems(ctx); len(problems) > 0 {
 		return "", warningError{errors.New(strings.Join(problems[:min(3, len(problems))], "; "))}
 	}
 	return "no provider or pool reports a problem", nil
 }
 
-// checkSelector applies one condition after the other, to name the one that leaves no proxy.
 func (d *doctor) checkSelector(context.Context) (string, error) {
+	message, err := d.selectProxies()
+	for _, p := range d.pools {
+		matches := err != nil && p.Spec.Autoscaling != nil && p.Status.DesiredReplicas == 0
+		for key, value := range d.selection.attributes {
+			matches = matches && (key == v1alpha1.AttributePool && value == p.Name || string(p.Spec.Template.Spec.Attributes[key]) == value)
+		}
+		if matches {
+			d.asleep = p.Name
+			return fmt.Sprintf("matches the pool %s, which is scaled to zero and starts with the first request", p.Name), nil
+		}
+	}
+	return message, err
+}
+
+// selectProxies applies one condition after the other, to name the one that leaves no proxy.
+func (d *doctor) selectProxies() (string, error) {
 	if len(d.proxies) == 0 {
 		return "", errors.New("there are no proxies that this token may use; add some with epx create pool or epx import")
 	}

@@ -104,7 +104,7 @@ func (a *app) destroy(ctx context.Context, w io.Writer, dir standalone.Dir, time
 		return err
 	}
 	if err := a.deleteInstances(ctx, dir, timeout); err != nil {
-		return fmt.Errorf("%w\nepx up is still running and keeps deleting; repeat this command to finish", err)
+		return fmt.Errorf("%w\nInstances may be left, so the data directory was kept. Repeat this command to finish.", err)
 	}
 	if err := dir.Stop(ctx); err != nil {
 		return err
@@ -128,6 +128,9 @@ func (a *app) deleteInstances(ctx context.Context, dir standalone.Dir, timeout t
 	}
 	skipped := false
 	return a.await(ctx, timeout, func(ctx context.Context) (progress, error) {
+		if _, err := dir.Running(); err != nil {
+			return progress{}, unreachablef("%w", err)
+		}
 		// Pools are read first: one that has lost its finalizer creates no member that the list of Proxies could miss.
 		var pools v1alpha1.ProxyPoolList
 		if err := c.List(ctx, &pools); err != nil {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"net"
 	"slices"
 	"strings"
 	"time"
@@ -153,8 +154,12 @@ func (a *app) getProxies(cmd *cobra.Command, s *selection, names []string) error
 		})
 	}
 	return list(a, cmd.OutOrStdout(), items, "No proxy matches. Add proxies with epx create pool or epx import.",
-		"NAME STATE PROVIDER EXIT LATENCY LEASES COOLDOWNS ATTRIBUTES", func(p proxyItem) []any {
+		"NAME STATE PROVIDER ADDRESS EXIT LATENCY LEASES COOLDOWNS ATTRIBUTES", func(p proxyItem) []any {
 			state, latency, leases := cmp.Or(p.Phase, "Pending"), "", fmt.Sprint(p.ActiveLeases)
+			address := ""
+			if p.IP != "" {
+				address = net.JoinHostPort(p.IP, fmt.Sprint(p.Port))
+			}
 			if p.Cordoned {
 				state += ",Cordoned"
 			}
@@ -164,7 +169,7 @@ func (a *app) getProxies(cmd *cobra.Command, s *selection, names []string) error
 			if p.MaxConcurrentLeases > 0 {
 				leases += fmt.Sprint("/", p.MaxConcurrentLeases)
 			}
-			return []any{a.displayName(p.Namespace, p.Name), state, p.Provider, p.ExitAddress, latency, leases, p.Cooldowns, pairs(p.Attributes)}
+			return []any{a.displayName(p.Namespace, p.Name), state, p.Provider, address, p.ExitAddress, latency, leases, p.Cooldowns, pairs(p.Attributes)}
 		})
 }
 

@@ -41,6 +41,9 @@ func TestReference(t *testing.T) {
 
 func describeCommands(b *strings.Builder, parent *cobra.Command) {
 	for _, c := range parent.Commands() {
+		if c.Name() == "completion" { // The page's introduction covers it.
+			continue
+		}
 		if c.HasSubCommands() {
 			describeCommands(b, c)
 			continue

@@ -76,6 +76,12 @@ through a running "epx up", else through the kubeconfig by port-forward.`,
 				return err
 			}
 			a.started = true
+			// An unset shell variable must not silently widen what a command applies to.
+			for _, name := range []string{"session", "pool", "target", "data-dir", "context"} {
+				if f := cmd.Flags().Lookup(name); f != nil && f.Changed && f.Value.String() == "" {
+					return usagef("--%s is empty", name)
+				}
+			}
 			return a.checkFlags()
 		},
 	}
@@ -105,21 +111,28 @@ through a running "epx up", else through the kubeconfig by port-forward.`,
 	group("Manage pools and proxies", a.createCommand(), a.scaleCommand(), a.rotateCommand(), a.deleteCommand(), a.applyCommand(), a.importCommand())
 	group("Crawl", a.urlCommand(), a.runCommand(), a.forwardCommand(), a.banCommand(), a.unbanCommand())
 	group("Inspect", a.statusCommand(), a.getCommand(), a.doctorCommand())
+	root.InitDefaultCompletionCmd()
+	if completion, _, err := root.Find([]string{"completion"}); err == nil {
+		completion.Args, completion.RunE = cobra.ArbitraryArgs, needsChild
+	}
 	return root
 }
 
-// parent returns a command that only holds others. Cobra's default would print the help and succeed after a misspelled one.
+// parent returns a command that only holds others.
 func parent(use, short string, children ...*cobra.Command) *cobra.Command {
-	cmd := &cobra.Command{Use: use, Short: short, RunE: func(cmd *cobra.Command, _ []string) error {
-		var names []string
-		for _, c := range cmd.Commands() {
-			names = append(names, c.Name())
-		}
-		return usagef("%s must be followed by %s", cmd.CommandPath(), either(names))
-	}}
+	cmd := &cobra.Command{Use: use, Short: short, RunE: needsChild}
 	cmd.FParseErrWhitelist.UnknownFlags = true // They belong to the missing command.
 	cmd.AddCommand(children...)
 	return cmd
+}
+
+// needsChild replaces Cobra's default, which prints the help and succeeds after a misspelled command.
+func needsChild(cmd *cobra.Command, _ []string) error {
+	var names []string
+	for _, c := range cmd.Commands() {
+		names = append(names, c.Name())
+	}
+	return usagef("%s must be followed by %s", cmd.CommandPath(), either(names))
 }
 
 func (a *app) importCommand() *cobra.Command {

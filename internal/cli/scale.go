@@ -21,6 +21,9 @@ func (s *size) register(cmd *cobra.Command, replicas int32) {
 
 func (s *size) apply(cmd *cobra.Command, spec *v1alpha1.ProxyPoolSpec) error {
 	hasMin, hasMax := cmd.Flags().Changed("min"), cmd.Flags().Changed("max")
+	if min(s.replicas, s.least, s.most) < 0 {
+		return usagef("--replicas, --min and --max must not be negative")
+	}
 	if !hasMin && !hasMax {
 		spec.Replicas, spec.Autoscaling = &s.replicas, nil
 		return nil

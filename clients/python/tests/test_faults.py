@@ -31,6 +31,12 @@ class Faults(Case):
 
         return self.serve(respond)
 
+    def test_a_wrong_setting_stops_the_start_and_is_named(self):
+        for name, value in ("EGRESS_RESULTS", {"403": "ban"}), ("EGRESS_SELECTOR", "pool=de"):
+            process = self.start(["http://site.test/"], EGRESS_API=self.api().url, **{name: value})
+            self.assertNotEqual(process.wait(LIMIT), 0)
+            self.assertIn(f"{name} must", self.log())
+
     def test_an_old_scrapy_sends_no_password_to_the_next_proxy(self):
         a, b, c = self.serve(lambda _: (403, {}, b"")), self.serve(lambda _: (403, {}, b"")), self.serve()
         api = self.api(grant("1", a.url, password="a"), grant("2", b.url, password="b"), grant("3", c.url))

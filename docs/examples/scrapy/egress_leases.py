@@ -36,6 +36,7 @@ from twisted.python.failure import Failure
 from typing import Any
 from typing import Any, Literal
 from typing import Any, TypeVar
+from typing import Any, get_args
 from urllib.parse import quote
 from urllib.parse import quote, unquote, urlsplit
 from urllib.parse import urlsplit
@@ -429,6 +430,14 @@ def _can_pass(error: ApiError) -> bool:
     return error.status >= 500 or error.code in ("draining", "expired", "proxy_gone", "unknown_lease")
 
 
+def dict_setting(settings: BaseSettings, name: str, example: str) -> dict[Any, Any]:
+    """Read a setting that is a dictionary, or JSON on the command line. Scrapy's own error does not name the setting."""
+    try:
+        return dict(settings.getdict(name))
+    except (TypeError, ValueError):
+        raise ValueError(f"{name} must be a dictionary or a JSON object, such as {example}") from None
+
+
 def find_middleware(crawler: Crawler, kind: type) -> Any:
     """Return the enabled downloader middleware of a class, or None."""
     assert crawler.engine
@@ -483,7 +492,10 @@ def is_from_proxy(request: Request, response: Response) -> bool:
 
 class BanDetector:
     def __init__(self, crawler: Crawler) -> None:
-        results = crawler.settings.getdict("EGRESS_RESULTS") or {403: "banned", 429: "rate_limited"}
+        results = dict_setting(crawler.settings, "EGRESS_RESULTS", '{"403": "banned"}')
+        results = results or {403: "banned", 429: "rate_limited"}
+        if not all(str(status).isdigit() and result in get_args(Result) for status, result in results.items()):
+            raise ValueError("EGRESS_RESULTS must map status codes to ok, banned or rate_limited")
         self._results: dict[int, Result] = {int(status): result for status, result in results.items()}
         self._hook: Callable[[Request, Response], Result | None] | None = None
         self._decoder: Any = None
@@ -560,7 +572,7 @@ class LeaseKeeper:
             raise ValueError(f"EGRESS_API or EGRESS_TOKEN is invalid: {e}") from None
         self.ttl = settings.getint("EGRESS_TTL", 300)
         self._request = {
-            "selector": settings.getdict("EGRESS_SELECTOR"),
+            "selector": dict_setting(settings, "EGRESS_SELECTOR", '{"pool": "de"}'),
             "namespace": settings["EGRESS_NAMESPACE"],
             "prefer": settings["EGRESS_PREFER"],
             "ttl": self.ttl,

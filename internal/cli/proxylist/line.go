@@ -16,8 +16,12 @@ var (
 		"or a header with host and port columns; the port must be 1 to 65535, an IPv6 address needs brackets, and a host name without a dot needs --format")
 	errSeveral = errors.New("there seem to be several proxies on this line; put each on its own line, or pass --format if this is one password")
 
+	errTrailer = errors.New("the line seems to end with a comment or a comma; remove it, or pass --format if it belongs to the password")
+
+	// trailer matches a password that has swallowed the rest of its line.
+	trailer = regexp.MustCompile(`[\pZ\t](?:#|//)|,$`)
 	// anotherProxy matches a password that has swallowed a neighbour on the same line.
-	anotherProxy = regexp.MustCompile(`(?:[\pZ,;|>]|\\n)(?:\w+://)?[\w-]+(?:\.[\w-]+)+:\d+|[\w-]+(?:\.[\w-]+)+:\d+[\pZ,;|<]`)
+	anotherProxy = regexp.MustCompile(`(?:[\pZ,;|>]|\\n)(?:\w+://)?[\w-]+(?:\.[\w-]+)+:\d+|[\w-]+(?:\.[\w-]+)+:\d+[\pZ,;|<]|\d\.\d+\.\d+\.\d+:\d`)
 )
 
 // readLines reads a list without a table header.
@@ -138,6 +142,8 @@ func parseLine(line string, format Format) (Entry, error) {
 		return Entry{}, fmt.Errorf("ambiguous: it can be read in two ways; pass --format %s or --format %s", r.shape, r.rival)
 	case !format.isShape() && strings.Contains(e.Password, ":") && anotherProxy.MatchString(e.Password):
 		return Entry{}, errSeveral
+	case !format.isShape() && (strings.HasPrefix(e.Username, "#") || e.Username == "//" || trailer.MatchString(e.Password)):
+		return Entry{}, errTrailer
 	}
 	if e.Scheme = scheme; scheme != "" && r.shape == UserAtHost {
 		// A stray percent sign shows that the writer did not encode anything.

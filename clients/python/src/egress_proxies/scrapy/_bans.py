@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable
-from typing import Any
+from typing import Any, get_args
 from urllib.parse import urlsplit
 
 from scrapy import Request, Spider
@@ -14,7 +14,7 @@ from scrapy.http import Response
 from scrapy.utils.misc import load_object
 
 from .._client import Result
-from ._compat import call_middleware
+from ._compat import call_middleware, dict_setting
 
 
 def is_from_proxy(request: Request, response: Response) -> bool:
@@ -27,7 +27,10 @@ def is_from_proxy(request: Request, response: Response) -> bool:
 
 class BanDetector:
     def __init__(self, crawler: Crawler) -> None:
-        results = crawler.settings.getdict("EGRESS_RESULTS") or {403: "banned", 429: "rate_limited"}
+        results = dict_setting(crawler.settings, "EGRESS_RESULTS", '{"403": "banned"}')
+        results = results or {403: "banned", 429: "rate_limited"}
+        if not all(str(status).isdigit() and result in get_args(Result) for status, result in results.items()):
+            raise ValueError("EGRESS_RESULTS must map status codes to ok, banned or rate_limited")
         self._results: dict[int, Result] = {int(status): result for status, result in results.items()}
         self._hook: Callable[[Request, Response], Result | None] | None = None
         self._decoder: Any = None

@@ -8,8 +8,17 @@ from typing import Any
 
 from scrapy import Spider, signals
 from scrapy.crawler import Crawler
+from scrapy.settings import BaseSettings
 from scrapy.utils.defer import deferred_from_coro, maybe_deferred_to_future
 from twisted.internet.defer import Deferred
+
+
+def dict_setting(settings: BaseSettings, name: str, example: str) -> dict[Any, Any]:
+    """Read a setting that is a dictionary, or JSON on the command line. Scrapy's own error does not name the setting."""
+    try:
+        return dict(settings.getdict(name))
+    except (TypeError, ValueError):
+        raise ValueError(f"{name} must be a dictionary or a JSON object, such as {example}") from None
 
 
 def find_middleware(crawler: Crawler, kind: type) -> Any:

@@ -16,6 +16,7 @@ from twisted.python.failure import Failure
 from .._client import Client, Result
 from .._lease import Lease
 from .._transport import ApiError, Cancellation, CancelledError
+from ._compat import dict_setting
 
 logger = logging.getLogger("egress_leases")
 ReturnT = TypeVar("ReturnT")
@@ -66,7 +67,7 @@ class LeaseKeeper:
             raise ValueError(f"EGRESS_API or EGRESS_TOKEN is invalid: {e}") from None
         self.ttl = settings.getint("EGRESS_TTL", 300)
         self._request = {
-            "selector": settings.getdict("EGRESS_SELECTOR"),
+            "selector": dict_setting(settings, "EGRESS_SELECTOR", '{"pool": "de"}'),
             "namespace": settings["EGRESS_NAMESPACE"],
             "prefer": settings["EGRESS_PREFER"],
             "ttl": self.ttl,
