@@ -431,7 +431,7 @@ def _can_pass(error: ApiError) -> bool:
 
 
 def dict_setting(settings: BaseSettings, name: str, example: str) -> dict[Any, Any]:
-    """Read a setting that is a dictionary, or JSON on the command line. Scrapy's own error does not name the setting."""
+    """Read a dictionary or JSON object. Scrapy's own error does not name the setting."""
     try:
         return dict(settings.getdict(name))
     except (TypeError, ValueError):
