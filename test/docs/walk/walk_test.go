@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -48,7 +49,9 @@ func TestWalk(t *testing.T) {
 			for _, command := range page.also {
 				steps = append(steps, step{command: command})
 			}
-			follow(t, root, env, page.path, steps)
+			temporary := t.TempDir()
+			t.Cleanup(func() { destroyLeftovers(t, root, temporary) })
+			follow(t, root, append(slices.Clone(env), "TMPDIR="+temporary), page.path, steps)
 			fmt.Printf("proved: %d commands of %s, followed word for word\n", len(steps)-len(page.also), page.path)
 		})
 	}
@@ -67,6 +70,15 @@ func withDebianPython(t *testing.T, env []string) []string {
 		}
 	}
 	return append(env, "PIP_NO_INDEX=1", "PIP_NO_BUILD_ISOLATION=0") // pip inverts the second: 0 turns isolation off
+}
+
+// destroyLeftovers stops an epx up --detach that a page left in a temporary directory, because a step failed.
+func destroyLeftovers(t *testing.T, root, temporary string) {
+	left, _ := filepath.Glob(filepath.Join(temporary, "*", "epx.json"))
+	for _, state := range left {
+		out, err := exec.Command(filepath.Join(root, "bin/epx"), "down", "--destroy", "--data-dir", filepath.Dir(state)).CombinedOutput()
+		t.Errorf("the page left epx up running; destroying it: %v\n%s", err, out)
+	}
 }
 
 // reader skips the test outside make test-docs, and returns the repository's directory and a reader's environment.
