@@ -52,7 +52,7 @@ def close_spider(crawler: Crawler, reason: str) -> None:
         crawler.engine.close_spider(crawler.spider, reason)
 
 
-def fail_command(crawler: Crawler) -> None:
+def fail_command(crawler: Crawler, *, at_once: bool = False) -> None:
     """Make scrapy crawl and scrapy runspider exit with 1, which they do only if a crawler ends without a spider.
 
     A script that runs the crawler itself keeps its spider.
@@ -61,5 +61,9 @@ def fail_command(crawler: Crawler) -> None:
     def drop_spider() -> None:
         crawler.spider = None
 
-    if "scrapy.cmdline" in sys.modules:
+    if "scrapy.cmdline" not in sys.modules:
+        return
+    if at_once:
+        drop_spider()
+    else:
         crawler.signals.connect(drop_spider, signal=signals.engine_stopped, weak=False)

@@ -57,7 +57,11 @@ class LeaseMiddleware:
 
     @classmethod
     def from_crawler(cls, crawler: Crawler) -> LeaseMiddleware:
-        self = cls(crawler)
+        try:
+            self = cls(crawler)
+        except ValueError:
+            fail_command(crawler, at_once=True)  # Scrapy would log the error and exit with 0.
+            raise
         crawler.signals.connect(self._opened, signal=signals.spider_opened)
         crawler.signals.connect(self._closed, signal=signals.spider_closed)
         return self
