@@ -223,11 +223,7 @@ demo-gcp: build controlplane ## Show a pool of VMs on an emulated Compute Engine
 .PHONY: monitoring
 monitoring: controlplane ## Test the dashboard, alerts and runbooks against a running operator and Prometheus (needs hack/install monitoring).
 	$(GO) run ./hack/monitoring
-	$(GO) -C hack/monitoring/plot test ./...
-
-.PHONY: monitoring-picture
-monitoring-picture: controlplane ## Run make monitoring and draw docs/images/dashboard.png.
-	$(GO) run ./hack/monitoring -picture docs/images/dashboard.png
+	$(GO) -C hack/monitoring/schema test ./...
 
 .PHONY: test-docs
 test-docs: build controlplane ## Run the commands of the quickstart and the gateway, pool and Scrapy guides as written (needs hack/install docs).

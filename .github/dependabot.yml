@@ -5,7 +5,7 @@ updates:
   directories:
   - /
   - /hack/controlplane/build
-  - /hack/monitoring/plot
+  - /hack/monitoring/schema
   - /hack/supply
   - /hack/tools
   - /hack/tools/actionlint

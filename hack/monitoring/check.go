@@ -10,59 +10,46 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/hack/monitoring/dashboard"
-	"github.com/egress-proxies/egress-proxies-operator/hack/monitoring/prom"
 	"github.com/egress-proxies/egress-proxies-operator/hack/monitoring/sources"
 )
-
-// graph is a panel with its data.
-type graph struct {
-	panel dashboard.Drawn
-	lines [][]prom.Series // by target
-}
 
 // variables are what somebody chooses who wants to see everything, and what Grafana makes of a short time.
 func variables() map[string]string {
 	return map[string]string{"job": job, "namespace": ".*", "provider": ".*", "__rate_interval": "8s", "__interval": "1s"}
 }
 
-// mayBeEmpty are queries that a run may leave without data, by panel, with the reason.
-func mayBeEmpty() map[string]string { return nil }
-
-// panels asks for the data of every panel.
-func (r *run) panels(ctx context.Context) (out []graph, err error) {
+// panels checks that every query of the dashboards returns data.
+func (r *run) panels(ctx context.Context) error {
 	var errs []error
 	queries := 0
-	ask := func(what, expr string) []prom.Series {
+	ask := func(what, expr string) {
 		filled, missing := dashboard.Substitute(expr, variables())
 		if missing != nil {
 			errs = append(errs, fmt.Errorf("%s: unknown variables %v", what, missing))
-			return nil
+			return
 		}
 		queries++
 		series, err := r.prometheus.Range(ctx, filled, r.from, r.to, time.Second)
 		switch {
 		case err != nil:
 			errs = append(errs, fmt.Errorf("%s: %s: %w", what, filled, err))
-		case len(series) == 0 && mayBeEmpty()[what] == "":
+		case len(series) == 0:
 			errs = append(errs, fmt.Errorf("%s: no data: %s", what, filled))
 		}
-		return series
 	}
 	for _, p := range r.board.Graphs() {
-		g := graph{panel: p}
 		for _, t := range p.Targets {
-			g.lines = append(g.lines, ask(p.Title, t.Expr))
+			ask(p.Title, t.Expr)
 		}
-		out = append(out, g)
 	}
 	for _, a := range r.board.Annotations.List {
 		ask(a.Name, a.Expr)
 	}
 	if err := errors.Join(errs...); err != nil {
-		return nil, err
+		return err
 	}
-	proved("%d queries of %d panels of the dashboard have data", queries, len(out))
-	return out, nil
+	proved("%d queries of %d panels of the dashboards have data", queries, len(r.board.Graphs()))
+	return nil
 }
 
 // evaluated looks at what Prometheus says of the rules that it has evaluated each second of the run.

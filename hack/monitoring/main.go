@@ -3,11 +3,8 @@
 // Every query of the dashboard has to give data, every rule has to be evaluated without an error, and every metric that the
 // dashboard, the rules and the pages name has to be exposed. It takes about two minutes.
 //
-//	go run ./hack/monitoring                              proves it and prints what is proved
-//	go run ./hack/monitoring -picture docs/images/dashboard.png    draws the panels, too
-//
 // It runs from the repository's root and needs prometheus (hack/install monitoring). Everything it starts it ends, and
-// everything it writes is in a folder that it removes, but for the picture; with -keep the folder stays.
+// everything it writes is in a folder that it removes; with -keep the folder stays.
 package main
 
 import (
@@ -34,7 +31,6 @@ const limit = 8 * time.Minute
 func main() {
 	var o options
 	flag.StringVar(&o.bin, "bin", "", "`folder` of operator and egress-proxy; they are built when it is empty")
-	flag.StringVar(&o.picture, "picture", "", "draw the panels into this PNG `file`")
 	flag.BoolVar(&o.keep, "keep", false, "keep the folder with logs and data")
 	flag.Parse()
 	ctrl.SetLogger(logr.Discard())
@@ -49,8 +45,8 @@ func main() {
 }
 
 type options struct {
-	bin, picture string
-	keep         bool
+	bin  string
+	keep bool
 }
 
 func prove(ctx context.Context, o options) (err error) {

@@ -52,14 +52,7 @@ func (r *run) all(ctx context.Context) (err error) {
 	if err := r.happens(ctx); err != nil {
 		return err
 	}
-	graphs, err := r.panels(ctx)
-	if err := errors.Join(err, r.evaluated(ctx), r.exposed(ctx)); err != nil {
-		return err
-	}
-	if r.picture != "" {
-		return r.draw(ctx, graphs)
-	}
-	return nil
+	return errors.Join(r.panels(ctx), r.evaluated(ctx), r.exposed(ctx))
 }
 
 func (r *run) startPrometheus() error {

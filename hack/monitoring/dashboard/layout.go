@@ -74,13 +74,3 @@ func (p Drawn) Unit() string {
 	unit, _ := p.FieldConfig.Defaults["unit"].(string)
 	return unit
 }
-
-// Stacked reports whether the panel shows its values on top of each other.
-func (p Drawn) Stacked() bool {
-	if p.FieldConfig == nil {
-		return false
-	}
-	custom, _ := p.FieldConfig.Defaults["custom"].(map[string]any)
-	stacking, _ := custom["stacking"].(map[string]any)
-	return stacking["mode"] == "normal"
-}
