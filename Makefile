@@ -221,7 +221,7 @@ demo-gcp: build controlplane ## Show a pool of VMs on an emulated Compute Engine
 	@exec hack/demo gcp
 
 .PHONY: monitoring
-monitoring: controlplane ## Test the dashboard, alerts and runbooks against a running operator and Prometheus (needs hack/install monitoring).
+monitoring: controlplane ## Test the dashboards, alerts and runbooks against a running operator and Prometheus (needs hack/install monitoring).
 	$(GO) run ./hack/monitoring
 	$(GO) -C hack/monitoring/schema test ./...
 
@@ -261,7 +261,7 @@ generate: ## Generate deep copies, CRDs, RBAC and the references of objects, fla
 	@# Helm reads no files beside a chart.
 	rm -rf charts/*/files && mkdir -p charts/egress-proxies-crds/files charts/egress-proxies-operator/files/rules
 	cp config/crd/crawl.example.com_*.yaml charts/egress-proxies-crds/files/
-	cp config/rbac/role.yaml config/monitoring/dashboard/egress-proxies.json charts/egress-proxies-operator/files/
+	cp config/rbac/role.yaml config/monitoring/dashboard/*.json charts/egress-proxies-operator/files/
 	cp config/components/provider-kubernetes/role.yaml charts/egress-proxies-operator/files/role-pods.yaml
 	cp $$(grep -l '^kind: PrometheusRule$$' config/components/monitoring/*.yaml) charts/egress-proxies-operator/files/rules/
 	$(GO) test ./internal/operator -run TestFlagsReference -update

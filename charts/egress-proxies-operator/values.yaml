@@ -120,7 +120,7 @@ monitoring:
   rules:
     enabled: false
     labels: {}
-  # Create a dashboard ConfigMap for Grafana's sidecar. The namespace defaults to the release's.
+  # Create dashboard ConfigMaps for Grafana's sidecar. The namespace defaults to the release's.
   dashboard:
     enabled: false
     namespace: ""

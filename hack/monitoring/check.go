@@ -15,7 +15,7 @@ import (
 
 // variables are what somebody chooses who wants to see everything, and what Grafana makes of a short time.
 func variables() map[string]string {
-	return map[string]string{"job": job, "namespace": ".*", "provider": ".*", "__rate_interval": "8s", "__interval": "1s"}
+	return map[string]string{"job": job, "gateway": gatewayJob, "namespace": ".*", "provider": ".*", "__rate_interval": "8s", "__interval": "1s"}
 }
 
 // panels checks that every query of the dashboards returns data.

@@ -30,7 +30,7 @@ const limit = 8 * time.Minute
 
 func main() {
 	var o options
-	flag.StringVar(&o.bin, "bin", "", "`folder` of operator and egress-proxy; they are built when it is empty")
+	flag.StringVar(&o.bin, "bin", "", "`folder` of operator, egress-proxy and egress-gateway; they are built when it is empty")
 	flag.BoolVar(&o.keep, "keep", false, "keep the folder with logs and data")
 	flag.Parse()
 	ctrl.SetLogger(logr.Discard())
@@ -71,7 +71,7 @@ func prove(ctx context.Context, o options) (err error) {
 	}
 	if o.bin == "" {
 		o.bin = filepath.Join(dir, "bin")
-		if err := command(ctx, "go", "build", "-o", o.bin+"/", "./cmd/operator", "./cmd/egress-proxy"); err != nil {
+		if err := command(ctx, "go", "build", "-o", o.bin+"/", "./cmd/operator", "./cmd/egress-proxy", "./cmd/egress-gateway"); err != nil {
 			return err
 		}
 	}

@@ -17,15 +17,16 @@ import (
 
 // What the PodMonitor makes of the labels job and namespace in a cluster.
 const (
-	job       = "egress-proxies-system/egress-proxies-operator"
-	namespace = "egress-proxies-system"
+	job        = "egress-proxies-system/egress-proxies-operator"
+	gatewayJob = "egress-proxies-system/egress-proxies-gateway"
+	namespace  = "egress-proxies-system"
 )
 
 // run is one proof.
 type run struct {
 	options
 	dir        string
-	board      dashboard.Document
+	board      dashboard.Document // the panels and annotations of all dashboards
 	rules      sources.Rules
 	scene      *scene.Scene
 	prometheus *prom.Process
@@ -33,8 +34,13 @@ type run struct {
 }
 
 func (r *run) all(ctx context.Context) (err error) {
-	if r.board, err = dashboard.Read(dashboard.File); err != nil {
-		return err
+	for _, b := range dashboard.Boards() {
+		d, err := dashboard.Read(b.File)
+		if err != nil {
+			return err
+		}
+		r.board.Panels = append(r.board.Panels, d.Panels...)
+		r.board.Annotations.List = append(r.board.Annotations.List, d.Annotations.List...)
 	}
 	if r.rules, err = sources.ReadRules(sources.RulesDir); err != nil {
 		return err
@@ -74,6 +80,7 @@ func (r *run) startPrometheus() error {
 		name := fmt.Sprintf("operator-%d", i)
 		o.Targets = append(o.Targets, prom.Target{Address: a, Labels: map[string]string{"namespace": namespace, "pod": name, "instance": name}})
 	}
+	o.Targets = append(o.Targets, prom.Target{Address: r.scene.GatewayMetrics(), Labels: map[string]string{"job": gatewayJob}})
 	r.prometheus, err = prom.Start(o)
 	return err
 }

@@ -190,7 +190,7 @@ func unmanaged(m map[string]any) {
 func simplify(t *testing.T, u *unstructured.Unstructured) {
 	t.Helper()
 	// Where the sidecar looks for it is for an overlay to say.
-	if u.GetName() == "egress-proxies-dashboard" && u.GetNamespace() == "" {
+	if u.GetLabels()["grafana_dashboard"] != "" && u.GetNamespace() == "" {
 		u.SetNamespace(system)
 	}
 	u.SetName(generated.ReplaceAllString(u.GetName(), "$1"))

@@ -1,13 +1,16 @@
-{{- /* The file is what `make generate` copies from config/monitoring/dashboard. */ -}}
-{{- if .Values.monitoring.dashboard.enabled -}}
+{{- /* The files are what `make generate` copies from config/monitoring/dashboard. */ -}}
+{{- if .Values.monitoring.dashboard.enabled }}
+{{- range $name, $file := dict "dashboard" "egress-proxies.json" "overview" "egress-proxies-overview.json" }}
+---
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: {{ include "operator.prefix" . }}-dashboard
-  namespace: {{ default .Release.Namespace .Values.monitoring.dashboard.namespace | quote }}
+  name: {{ include "operator.prefix" $ }}-{{ $name }}
+  namespace: {{ default $.Release.Namespace $.Values.monitoring.dashboard.namespace | quote }}
   labels:
-    {{- include "operator.labels" . | nindent 4 }}
-    {{- toYaml .Values.monitoring.dashboard.labels | nindent 4 }}
+    {{- include "operator.labels" $ | nindent 4 }}
+    {{- toYaml $.Values.monitoring.dashboard.labels | nindent 4 }}
 data:
-  egress-proxies.json: {{ .Files.Get "files/egress-proxies.json" | toJson }}
+  {{ $file }}: {{ $.Files.Get (print "files/" $file) | toJson }}
+{{- end }}
 {{- end }}

@@ -8,6 +8,9 @@ import (
 // docs is where the pages are that panels lead to.
 const docs = "https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/"
 
+// tag is on every dashboard, which links to the others by it.
+const tag = "egress-proxies-operator"
+
 const (
 	gridWidth    = 24
 	graphHeight  = 8
@@ -22,7 +25,7 @@ func page(title, file string) Link {
 }
 
 // Build places the rows and returns the document.
-func Build(rows []Row) Document {
+func Build(b Board) Document {
 	d := Document{
 		Inputs: []Input{{
 			Name: "DS_PROMETHEUS", Label: "Prometheus", Type: "datasource", PluginID: "prometheus", PluginName: "Prometheus",
@@ -37,17 +40,18 @@ func Build(rows []Row) Document {
 			Name: "Leader changes", Datasource: prometheus(), Enable: true, IconColor: "orange", TitleText: "{{instance}} became leader",
 			Expr: Query{Expr: "proxy_operator_leader{@} == 1 unless (proxy_operator_leader{@} offset $__interval == 1)"}.expression(),
 		}}},
-		Description: "egress-proxies-operator: leases, proxy health, providers and the operator process.",
-		Editable:    true, GraphTooltip: 1, Refresh: "30s", SchemaVersion: 39, Tags: []string{"egress-proxies-operator"},
+		Description: b.Description,
+		Editable:    true, GraphTooltip: 1, Refresh: "30s", SchemaVersion: 39, Tags: []string{tag},
 		Links: []Link{
+			{Title: "Dashboards", Type: "dashboards", Icon: "dashboard", Tags: []string{tag}, IncludeVars: true, KeepTime: true},
 			page("Diagnosing with metrics", "operations/symptoms.md"),
 			page("Runbooks", "runbooks"),
 			page("Metrics reference", "reference/metrics.md"),
 		},
-		Templating: Templating{List: variables()},
-		Time:       Span{From: "now-1h", To: "now"}, Timezone: "browser", Title: "Egress proxies", UID: "egress-proxies-operator", Version: 1,
+		Time: Span{From: "now-1h", To: "now"}, Timezone: "browser", Title: b.Title, UID: b.UID, Version: 1,
 	}
-	d.Panels = place(rows)
+	d.Panels = place(b.Rows)
+	d.Templating.List = variablesOf(d.Panels)
 	return d
 }
 

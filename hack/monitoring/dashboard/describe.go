@@ -26,7 +26,7 @@ type Panel struct {
 }
 
 // Query is one expression of a panel. In Expr, "@" stands for the labels that choose the operator, "@p" for these and the
-// provider, "@n" for these and the namespace of Proxies, and "[r]" for the range that Grafana finds right for rates.
+// provider, "@n" for these and the namespace of Proxies, "@g" for those that choose the gateways, and "[r]" for the range that Grafana finds right for rates.
 type Query struct{ Expr, Legend string }
 
 // The labels by which the variables choose.
@@ -37,7 +37,7 @@ const (
 )
 
 func (q Query) expression() string {
-	return strings.NewReplacer("@p", provided, "@n", namespaced, "@", here, "[r]", "[$__rate_interval]").Replace(q.Expr)
+	return strings.NewReplacer("@p", provided, "@n", namespaced, "@g", `job=~"$gateway"`, "@", here, "[r]", "[$__rate_interval]").Replace(q.Expr)
 }
 
 // one is a panel with a single query.
@@ -62,7 +62,30 @@ func quantiles(title, metric, matchers, description string) Panel {
 	return one(title, "s", at("0.5"), "p50", description).also(at("0.99"), "p99")
 }
 
-// Rows returns the rows from top to bottom: from what people on call look at first to what explains it.
-func Rows() []Row {
-	return []Row{glance(), leases(), api(), leaseStore(), fleet(), pools(), bans(), health(), providers(), reconciler(), collector(), configuration(), process()}
+// Board describes one dashboard.
+type Board struct {
+	// File is where its JSON is kept, relative to the repository's root.
+	File                    string
+	UID, Title, Description string
+	Rows                    []Row
 }
+
+// Overview is the dashboard for people who run crawlers.
+func Overview() Board {
+	return Board{
+		File: "config/monitoring/dashboard/egress-proxies-overview.json", UID: "egress-proxies-overview", Title: "Egress proxies: overview",
+		Description: "Capacity, traffic, bans, errors and pools.", Rows: overview(),
+	}
+}
+
+// Internals is the dashboard that shows every metric of the operator, from symptoms at the top to causes at the bottom.
+func Internals() Board {
+	return Board{
+		File: "config/monitoring/dashboard/egress-proxies.json", UID: "egress-proxies-operator", Title: "Egress proxies: internals",
+		Description: "egress-proxies-operator: leases, proxy health, providers and the operator process.",
+		Rows:        []Row{glance(), leases(), api(), leaseStore(), fleet(), pools(), bans(), health(), providers(), reconciler(), collector(), configuration(), process()},
+	}
+}
+
+// Boards returns all dashboards.
+func Boards() []Board { return []Board{Overview(), Internals()} }

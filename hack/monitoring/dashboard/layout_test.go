@@ -32,7 +32,7 @@ func TestCheckFindsWhatIsWrong(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			d := dashboard.Build(dashboard.Rows())
+			d := dashboard.Build(dashboard.Internals())
 			if err := d.Check(); err != nil {
 				t.Fatal(err)
 			}

@@ -7,9 +7,6 @@ import (
 	"os"
 )
 
-// File is where the document is, from the repository's root.
-const File = "config/monitoring/dashboard/egress-proxies.json"
-
 // Encode returns the document as it is kept: indented, and with what PromQL is full of unescaped.
 func (d Document) Encode() ([]byte, error) {
 	var b bytes.Buffer

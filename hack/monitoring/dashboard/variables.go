@@ -10,6 +10,18 @@ import (
 // refreshOnTime makes Grafana look for values again when the time that is shown changes.
 const refreshOnTime = 2
 
+// variablesOf returns the data source and the variables that the queries of panels use.
+func variablesOf(panels []Drawn) []Variable {
+	used := []string{"datasource"}
+	for _, p := range panels {
+		for _, t := range p.Targets {
+			_, names := Substitute(t.Expr, nil)
+			used = append(used, names...)
+		}
+	}
+	return slices.DeleteFunc(variables(), func(v Variable) bool { return !slices.Contains(used, v.Name) })
+}
+
 func variables() []Variable {
 	source := prometheus()
 	labels := func(name, label, description, query, all string) Variable {
@@ -27,6 +39,7 @@ func variables() []Variable {
 		// One installation is one job, as for the alerts. All means all jobs of this operator: what controller-runtime and
 		// client-go expose, others expose too.
 		labels("job", "Job", "The scrape job of an installation", "label_values(proxy_operator_build_info, job)", ""),
+		labels("gateway", "Gateway job", "The scrape job of the installation's gateways", "label_values(egress_gateway_connections, job)", ""),
 		labels("provider", "Provider", "Providers from the providers file", `label_values(proxy_operator_provider_requests_total{job=~"$job"}, provider)`, ".*"),
 		labels("namespace", "Namespace", "Namespaces of Proxies, for panels that show individual Proxies",
 			`label_values(proxy_operator_healthcheck_last_duration_seconds{job=~"$job"}, namespace)`, ".*"),

@@ -78,7 +78,7 @@ func (s *Scene) Crawl(ctx context.Context) error {
 			})
 		}
 	}
-	return nil
+	return s.crawlThroughGateway(ctx)
 }
 
 // once leases, fetches, reports and releases. A refusal is no error, nor is a proxy that goes while it is used.

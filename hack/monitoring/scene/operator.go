@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// replica is a running operator.
+// replica is a running operator or gateway.
 type replica struct {
 	cmd                  *exec.Cmd
 	log                  string
@@ -48,7 +48,7 @@ func (s *Scene) startReplica(name string) (*replica, error) {
 		"--drift-poll=1s", "--provider-check-interval=2s", "--gc-interval=10s", "--gc-min-age=1m", "--drain-timeout=3s", "--cooldown-window=8s", "--health-tick=200ms",
 		"--min-report-interval=1s", "--quota-retry=3s", "--judge-url", s.origin.url+"/judge", "--external-allow-cidrs=127.0.0.0/8", "--log-level=1",
 	)
-	r.cmd.Env = append(os.Environ(), "KUBECONFIG="+s.path("kubeconfig"), "DISCOVERY_TOKEN="+s.token)
+	r.cmd.Env = append(os.Environ(), "KUBECONFIG="+s.path("kubeconfig"), "DISCOVERY_TOKEN="+s.token, "GATEWAY_TOKEN="+s.gatewayToken)
 	r.cmd.Stdout, r.cmd.Stderr = log, log
 	// A terminal's interrupt is for this program, which ends the operator once its proxies are gone.
 	r.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
@@ -78,7 +78,7 @@ func (r *replica) stop() error {
 	timer := time.AfterFunc(stopTimeout, func() { _ = r.cmd.Process.Kill() })
 	defer timer.Stop()
 	if err := <-r.ended; err != nil {
-		return fmt.Errorf("an operator ended with %w; %s", err, r.tail())
+		return fmt.Errorf("%s ended with %w; %s", filepath.Base(r.cmd.Path), err, r.tail())
 	}
 	return nil
 }

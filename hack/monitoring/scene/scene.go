@@ -22,23 +22,25 @@ import (
 
 // Scene is what runs, and what has to be stopped.
 type Scene struct {
-	bin, dir string
-	token    string
-	dark     string // an address at which nobody listens
-	env      *envtest.Environment
-	client   client.Client
-	origin   *origin
-	cloud    *cloud
-	replicas []*replica
-	crawlers *crawlers
-	https    *http.Client // trusts the certificate of the replicas' API
+	bin, dir     string
+	token        string
+	gatewayToken string
+	gateway      *replica
+	dark         string // an address at which nobody listens
+	env          *envtest.Environment
+	client       client.Client
+	origin       *origin
+	cloud        *cloud
+	replicas     []*replica
+	crawlers     *crawlers
+	https        *http.Client // trusts the certificate of the replicas' API
 }
 
-// Start brings everything up: bin is the folder of the two binaries, dir an empty folder for all that is written. It blocks
+// Start brings everything up: bin is the folder of the programs, dir an empty folder for all that is written. It blocks
 // until one replica leads and the other stands by, which takes about ten seconds. Stop has to be
 // called, also after an error.
 func Start(ctx context.Context, bin, dir string) (s *Scene, err error) {
-	s = &Scene{bin: bin, dir: dir, token: rand.Text()}
+	s = &Scene{bin: bin, dir: dir, token: rand.Text(), gatewayToken: rand.Text()}
 	if s.dark, err = FreeAddress(); err != nil {
 		return s, err
 	}
@@ -69,7 +71,7 @@ func Start(ctx context.Context, bin, dir string) (s *Scene, err error) {
 			return s, fmt.Errorf("%w; %s", err, r.tail())
 		}
 	}
-	return s, nil
+	return s, s.startGateway()
 }
 
 func (s *Scene) startControlPlane(ctx context.Context) (err error) {
@@ -106,6 +108,9 @@ func (s *Scene) Stop() error {
 	var errs []error
 	if s.crawlers != nil {
 		s.crawlers.stop()
+	}
+	if s.gateway != nil {
+		errs = append(errs, s.gateway.stop())
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	defer cancel()

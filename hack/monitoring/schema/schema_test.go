@@ -13,8 +13,13 @@ import (
 // TestTheDashboardIsWhatGrafanaKnows holds the file against Grafana's own schema, with all that it has of panels and queries:
 // a member with a typo, or of another type, is an error.
 func TestTheDashboardIsWhatGrafanaKnows(t *testing.T) {
-	t.Parallel()
-	data, err := os.ReadFile("../../../config/monitoring/dashboard/egress-proxies.json")
+	for _, name := range []string{"egress-proxies-overview.json", "egress-proxies.json"} {
+		t.Run(name, func(t *testing.T) { check(t, name) })
+	}
+}
+
+func check(t *testing.T, name string) {
+	data, err := os.ReadFile("../../../config/monitoring/dashboard/" + name)
 	if err != nil {
 		t.Fatal(err)
 	}
