@@ -20,7 +20,7 @@ type Principal struct {
 	Namespaces []string
 	// Selector holds attributes that a proxy must have for the principal to see it.
 	Selector map[string]string
-	// Observer also sees the usage of other principals.
+	// Observer also sees the usage and the lease holders of other principals.
 	Observer bool
 }
 
@@ -30,6 +30,14 @@ const DefaultPrincipal = "default"
 // sees reports whether p exists as far as the principal is concerned.
 func (pr *Principal) sees(p *fleet.Proxy) bool {
 	return (len(pr.Namespaces) == 0 || slices.Contains(pr.Namespaces, p.Key.Namespace)) && p.Matches(pr.Selector)
+}
+
+// observed returns the principal whose usage and leases this one may list, or "" for all.
+func (pr *Principal) observed() string {
+	if pr.Observer {
+		return ""
+	}
+	return pr.Name
 }
 
 // admits narrows q down to what the principal sees; it is false when nothing can be left.

@@ -66,6 +66,7 @@ var sample = map[string][2]string{
 	"DELETE /v1/sessions/{id}":           {"DELETE /v1/sessions/x", ""},
 	"POST /v1/sessions/{id}/report":      {"POST /v1/sessions/x/report", `{"result":"ok"}`},
 	"GET /v1/access":                     {"GET /v1/access", ""},
+	"GET /v1/holders":                    {"GET /v1/holders", ""},
 	"GET /v1/usage":                      {"GET /v1/usage", ""},
 	"other methods":                      {"PATCH /v1/leases", ""},
 	"other paths":                        {"GET /v1/nothing", ""},
@@ -199,9 +200,15 @@ func (col *collector) crowdedLists() {
 		l := f.acquire(col.t, `{}`)
 		f.want(col.t, http.StatusNoContent, http.MethodPost, "/v1/leases/"+l.LeaseID+"/report", fmt.Sprintf(`{"result":"banned","target":"site%d.example"}`, i))
 	}
+	for i := range 300 {
+		if _, err := f.ledger.Acquire(col.t.Context(), lease.Request{Principal: fmt.Sprint("crawler-number-", i), TTL: time.Minute}); err != nil {
+			col.t.Fatal(err)
+		}
+	}
 	for range maxLists {
 		f.server.lists.all <- struct{}{}
 	}
+	col.get(f, call("GET /v1/holders", ""))
 	col.get(f, call("GET /v1/leases", ""))
 	col.get(f, call("GET /v1/cooldowns", ""))
 	col.get(f, call("GET /v1/usage", ""))

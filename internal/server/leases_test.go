@@ -318,7 +318,7 @@ func TestProxyIsHealthyOnlyOnAVerdictAboutItself(t *testing.T) {
 	}
 	f.fleet.Apply(&fleet.Proxy{Key: old.Key, UID: "uid-a", Mode: v1alpha1.ModeExternal})
 	a := f.want(t, http.StatusOK, http.MethodGet, "/v1/proxies/ns/a", "")
-	if a.text != `{"namespace":"ns","name":"a","mode":"External","attributes":{},"phase":"","healthy":false,"activeLeases":0,"cordoned":false}` {
+	if a.text != `{"namespace":"ns","name":"a","mode":"External","attributes":{},"phase":"","healthy":false,"activeLeases":0,"cordoned":false,"unavailable":"not provisioned"}` {
 		t.Errorf("bare proxy: %s", a.text)
 	}
 }

@@ -24,6 +24,8 @@ type Ledger interface {
 	SessionLease(principal, id string) string
 	Leases(principal, after string, limit int) (page []lease.Lease, next string)
 	Cooldowns(lease.CooldownQuery) (page []lease.ProxyCooldown, more bool)
+	Holders(lease.HolderQuery) (page []lease.Holder, more bool)
+	OpenOnEach([]*fleet.Proxy) []int
 	LiveOn(fleet.LeaseKey) int
 	LiveOnEach([]*fleet.Proxy) []int
 

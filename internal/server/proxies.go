@@ -32,10 +32,10 @@ func (s *Server) listProxies(x *exchange, r *http.Request) {
 	if more {
 		next = continueAfter(page[len(page)-1].Key.String())
 	}
-	live := s.o.Ledger.LiveOnEach(page)
+	live, open := s.o.Ledger.LiveOnEach(page), s.o.Ledger.OpenOnEach(page)
 	var v proxyView
 	s.writeList(x, r, "proxies", len(page), func(i int) any {
-		v = listedProxy(page[i], live[i])
+		v = listedProxy(page[i], live[i], open[i])
 		return &v
 	}, next)
 }
@@ -46,7 +46,7 @@ func (s *Server) getProxy(x *exchange, r *http.Request) {
 		x.fail(failure)
 		return
 	}
-	v := listedProxy(p, s.o.Ledger.LiveOn(p.LeaseKey()))
+	v := listedProxy(p, s.o.Ledger.LiveOn(p.LeaseKey()), s.o.Ledger.OpenOnEach([]*fleet.Proxy{p})[0])
 	x.json(http.StatusOK, &v)
 }
 

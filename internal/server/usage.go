@@ -14,9 +14,12 @@ type usageView struct {
 	usage.Totals
 }
 
+const byTime usage.By = "time"
+
 type usageQuery struct {
 	by     usage.By
 	window time.Duration
+	proxy  string
 	// from is the first key of the page.
 	from  string
 	limit int
@@ -28,11 +31,12 @@ func (s *Server) listUsage(x *exchange, r *http.Request) {
 		x.fail(failure)
 		return
 	}
-	principal := x.principal.Name
-	if x.principal.Observer {
-		principal = ""
+	var sums map[string]usage.Totals
+	if q.by == byTime {
+		sums = s.o.Usage.History(x.principal.observed(), q.proxy, q.window)
+	} else {
+		sums = s.o.Usage.Sum(q.by, x.principal.observed(), q.window)
 	}
-	sums := s.o.Usage.Sum(q.by, principal, q.window)
 	keys, next := slices.Sorted(maps.Keys(sums)), ""
 	first, _ := slices.BinarySearch(keys, q.from)
 	if keys = keys[first:]; len(keys) > q.limit {
@@ -42,15 +46,21 @@ func (s *Server) listUsage(x *exchange, r *http.Request) {
 }
 
 func parseUsage(raw string) (q usageQuery, failure *apiError) {
-	params, failure := parameters(raw, "", "by", "window", "limit", "continue")
+	params, failure := parameters(raw, "", "by", "proxy", "window", "limit", "continue")
 	if failure != nil {
 		return q, failure
 	}
 	q.by, q.window = usage.ByProxy, time.Hour
 	if by, given := params["by"]; given {
-		if q.by = usage.By(by); q.by != usage.ByProxy && q.by != usage.ByPrincipal && q.by != usage.ByTarget {
-			return q, invalid("by must be proxy, principal or target")
+		if q.by = usage.By(by); !slices.Contains([]usage.By{usage.ByProxy, usage.ByPrincipal, usage.ByTarget, byTime}, q.by) {
+			return q, invalid("by must be proxy, principal, target or time")
 		}
+	}
+	if proxy, given := params["proxy"]; given {
+		if _, ok := object(proxy); !ok || q.by != byTime {
+			return q, invalid("proxy must be namespace/name, and needs by=time")
+		}
+		q.proxy = proxy
 	}
 	if window, given := params["window"]; given {
 		var err error

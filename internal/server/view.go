@@ -29,6 +29,9 @@ type proxyView struct {
 	// MaxConcurrentLeases is left out when there is no bound.
 	MaxConcurrentLeases int32 `json:"maxConcurrentLeases,omitzero"`
 	Cordoned            bool  `json:"cordoned"`
+	// Only the routes under /v1/proxies set these.
+	Unavailable     string `json:"unavailable,omitzero"`
+	OpenConnections int    `json:"openConnections,omitzero"`
 }
 
 func healthy(p *fleet.Proxy) bool {
@@ -36,8 +39,9 @@ func healthy(p *fleet.Proxy) bool {
 }
 
 // listedProxy is viewProxy for the routes under /v1/proxies. Released clients reject a whole list that contains a socks5 URL.
-func listedProxy(p *fleet.Proxy, live int) proxyView {
+func listedProxy(p *fleet.Proxy, live, open int) proxyView {
 	v := viewProxy(p, live)
+	v.Unavailable, v.OpenConnections = string(p.Withheld()), open
 	if v.Scheme == upstream.SOCKS5 {
 		v.URL = ""
 	}

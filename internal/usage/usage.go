@@ -56,7 +56,9 @@ type Store struct {
 
 	mu               sync.Mutex
 	proxies, targets table
-	compacted        time.Time
+	// recent is the last hour of each principal, for History.
+	recent    map[string][]bucket
+	compacted time.Time
 }
 
 type table struct {
@@ -75,6 +77,7 @@ type bucket struct {
 func New(c clock.PassiveClock) *Store {
 	return &Store{
 		clock:   c,
+		recent:  map[string][]bucket{},
 		proxies: table{series: map[string]map[string][]bucket{}, most: maxProxies, mostPerOne: maxProxies},
 		targets: table{series: map[string]map[string][]bucket{}, most: maxTargets, mostPerOne: maxTargetsPerPrincipal},
 	}
@@ -89,7 +92,9 @@ func (s *Store) Add(principal, proxy, target string, t Totals) {
 		s.compacted = now
 		s.proxies.compact(now)
 		s.targets.compact(now)
+		s.compactRecent(now)
 	}
+	s.addRecent(principal, now, t)
 	start := now.Truncate(fine)
 	b := bucket{start.Unix(), start.Add(fine).Unix(), t}
 	s.proxies.add(principal, proxy, b)

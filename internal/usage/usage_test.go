@@ -29,6 +29,9 @@ func TestSum_CoversTheWindowAndForgetsAfterADay(t *testing.T) {
 	if n := len(s.proxies.series["a"]["ns/p"]); n > 12+26 {
 		t.Errorf("a series has %d buckets", n)
 	}
+	if n := len(s.recent["a"]); n > 60+5 {
+		t.Errorf("the history has %d buckets", n)
+	}
 	clock.Step(Retention + time.Hour)
 	if s.Add("c", "ns/q", "", Totals{}); s.proxies.count != 1 {
 		t.Errorf("%d series are left", s.proxies.count)

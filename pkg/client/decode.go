@@ -164,6 +164,8 @@ type wireProxy struct {
 	ActiveLeases        int               `json:"activeLeases"`
 	MaxConcurrentLeases int               `json:"maxConcurrentLeases"`
 	Cordoned            bool              `json:"cordoned"`
+	Unavailable         string            `json:"unavailable"`
+	OpenConnections     int               `json:"openConnections"`
 	Auth                *struct {
 		Username string `json:"username"`
 		Password string `json:"password"`
@@ -192,6 +194,7 @@ func (w *wireProxy) proxy(at string) (Proxy, error) {
 		Namespace: w.Namespace, Name: w.Name, URL: w.URL, IP: w.IP, Port: w.Port, Provider: w.Provider, Mode: w.Mode,
 		Attributes: w.Attributes, Phase: w.Phase, Healthy: w.Healthy, ExitAddress: w.ExitAddress,
 		ActiveLeases: w.ActiveLeases, MaxConcurrentLeases: w.MaxConcurrentLeases, Cordoned: w.Cordoned,
+		Unavailable: w.Unavailable, OpenConnections: w.OpenConnections,
 	}
 	if w.URL == "" && w.Scheme == "socks5" && w.IP != "" { // lists leave it out for the sake of older clients
 		p.URL = "socks5://" + net.JoinHostPort(w.IP, strconv.Itoa(w.Port))

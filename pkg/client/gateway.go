@@ -101,5 +101,5 @@ type Usage struct {
 // Usage returns the totals of the last window (1 s to 24 h), sorted by key. It fetches pages while the caller iterates, and blocks
 // for that. The first error ends the iteration. Errors: *APIError, ErrBadAnswer, ctx's.
 func (c *Client) Usage(ctx context.Context, by UsageBy, window time.Duration) iter.Seq2[Usage, error] {
-	return entries(ctx, c, "usage", url.Values{"by": {string(by)}, "window": {window.String()}}, func(u Usage) (Usage, error) { return u, nil })
+	return entries(ctx, c, "usage", maxPageSize, url.Values{"by": {string(by)}, "window": {window.String()}}, func(u Usage) (Usage, error) { return u, nil })
 }

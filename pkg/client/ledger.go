@@ -26,7 +26,7 @@ type LeaseInfo struct {
 // Leases returns the active leases of the token's principal, including those of other processes. It fetches pages while the
 // caller iterates, and blocks for that. The first error ends the iteration. Errors: *APIError, ErrBadAnswer, ctx's.
 func (c *Client) Leases(ctx context.Context) iter.Seq2[LeaseInfo, error] {
-	return entries(ctx, c, "leases", nil, wireLeaseInfo.info)
+	return entries(ctx, c, "leases", defaultPageSize, nil, wireLeaseInfo.info)
 }
 
 type wireLeaseInfo struct {
@@ -78,7 +78,7 @@ func (c *Client) Cooldowns(ctx context.Context, o CooldownOptions) iter.Seq2[Coo
 		Result      Result    `json:"result"`
 		Until       time.Time `json:"until"`
 	}
-	return entries(ctx, c, "cooldowns", query, func(w wire) (Cooldown, error) {
+	return entries(ctx, c, "cooldowns", maxPageSize, query, func(w wire) (Cooldown, error) {
 		namespace, name, ok := strings.Cut(w.Proxy, "/")
 		if !ok {
 			return Cooldown{}, wrong("cooldowns[].proxy", "is not namespace/name")
@@ -106,12 +106,12 @@ func (o CooldownOptions) query() (url.Values, error) {
 }
 
 // entries pages through the list /v1/name.
-func entries[W, T any](ctx context.Context, c *Client, name string, query url.Values, convert func(W) (T, error)) iter.Seq2[T, error] {
+func entries[W, T any](ctx context.Context, c *Client, name string, pageSize int, query url.Values, convert func(W) (T, error)) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
 		var none T
 		q := url.Values{}
 		maps.Copy(q, query)
-		for size := defaultPageSize; ; {
+		for size := pageSize; ; {
 			q.Set("limit", strconv.Itoa(size))
 			page, next, err := fetchPage[W](ctx, c, name, q)
 			if errors.Is(err, errAnswerTooLarge) && size > 1 {

@@ -32,6 +32,10 @@ type Proxy struct {
 	ActiveLeases, MaxConcurrentLeases int
 	// Cordoned: it is offered to nobody.
 	Cordoned bool
+	// Unavailable says why the proxy takes no new leases or connections, such as "draining". It is empty if it does, apart from its
+	// lease limit and cooldowns. OpenConnections counts the connections of gateways. Neither is set in a lease.
+	Unavailable     string
+	OpenConnections int
 	// Auth is what the proxy asks of its clients. nil when it asks nothing, when the API is open, and outside of leases.
 	Auth *Credentials
 }

@@ -1,0 +1,62 @@
+package client
+
+import (
+	"context"
+	"iter"
+	"net/url"
+	"strings"
+	"time"
+)
+
+// Holder sums up the active leases of one principal on one proxy.
+type Holder struct {
+	Namespace, Name string
+	Principal       string
+	// Leases includes those of the Sessions.
+	Leases, Sessions int
+	// SessionIDs are the first ten in alphabetical order.
+	SessionIDs []string
+}
+
+// Holders returns who holds leases on the proxies that the token may see, sorted by proxy and principal. Only an observer sees other
+// principals. It fetches pages while the caller iterates, and blocks for that. The first error ends the iteration. Errors:
+// *APIError, ErrBadAnswer, ctx's.
+func (c *Client) Holders(ctx context.Context) iter.Seq2[Holder, error] {
+	type wire struct {
+		Proxy, Principal string
+		Leases, Sessions int
+		SessionIDs       []string
+	}
+	return entries(ctx, c, "holders", maxPageSize, nil, func(w wire) (Holder, error) {
+		namespace, name, ok := strings.Cut(w.Proxy, "/")
+		if !ok {
+			return Holder{}, wrong("holders[].proxy", "is not namespace/name")
+		}
+		return Holder{Namespace: namespace, Name: name, Principal: w.Principal, Leases: w.Leases, Sessions: w.Sessions, SessionIDs: w.SessionIDs}, nil
+	})
+}
+
+// UsageStep is the usage of one step of time. Its Key is Start in RFC 3339.
+type UsageStep struct {
+	// Start is on the server's clock.
+	Start time.Time
+	Usage
+}
+
+// UsageHistory returns the usage of the last window (1 s to 24 h) step by step, oldest first and without empty steps. proxy is
+// namespace/name, or empty for all proxies. A step lasts 10 s if the window is at most an hour and no proxy is named. Otherwise it
+// lasts five minutes within the last hour, and an hour before that. It fetches pages while the caller iterates, and blocks for
+// that. The first error ends the iteration. Errors: *APIError, ErrBadAnswer, ctx's.
+func (c *Client) UsageHistory(ctx context.Context, proxy string, window time.Duration) iter.Seq2[UsageStep, error] {
+	query := url.Values{"by": {"time"}, "window": {window.String()}}
+	if proxy != "" {
+		query.Set("proxy", proxy)
+	}
+	return entries(ctx, c, "usage", maxPageSize, query, func(u Usage) (UsageStep, error) {
+		start, err := time.Parse(time.RFC3339, u.Key)
+		if err != nil {
+			return UsageStep{}, wrong("usage[].key", "is not a time")
+		}
+		return UsageStep{Start: start, Usage: u}, nil
+	})
+}
