@@ -22,6 +22,9 @@ const (
 	AnnotationPoolKeys = Group + "/pool-keys"
 )
 
+// MinReplacementsPerHour is the default of rotation.maxPerHour for pools with fewer desired members than that.
+const MinReplacementsPerHour = 10
+
 // ReasonOutdated is the reason of the Provisioned condition of a member that keeps serving until its pool replaces it.
 const ReasonOutdated = "Outdated"
 

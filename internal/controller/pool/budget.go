@@ -11,11 +11,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 )
 
-const minPerHour = 10
-
 // spend takes one replacement from the hourly budget, or reports that none is left.
 func (d *decision) spend() bool {
-	limit := ptr.Deref(d.rotation.MaxPerHour, int32Of(max(d.desired, minPerHour)))
+	limit := ptr.Deref(d.rotation.MaxPerHour, int32Of(max(d.desired, v1alpha1.MinReplacementsPerHour)))
 	expired := func(r v1alpha1.Replacements) bool { return d.Now.Sub(r.LastTime.Time) > time.Hour }
 	recent, spent := d.status.Rotation.Recent, int64(0)
 	for _, r := range recent {

@@ -1,0 +1,86 @@
+package console
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
+)
+
+// finding is something that needs a person.
+type finding struct{ Tone, What, Cause, Link string }
+
+// needsAttention returns the findings, the worst first.
+func needsAttention(v *view, proxies []client.Proxy, pools []poolRow, sites []*siteRow) (found []finding) {
+	providers := peek(v, v.c.feeds.providers).value // many users may not list them, because they are cluster-scoped
+	for i := range providers {
+		p := providerRow{ProviderHealth: &providers[i]}
+		for _, c := range p.Problems() {
+			found = append(found, finding{"bad", "Provider " + p.Name + ": " + c.Reason, c.Message, v.To("/providers", "provider", p.Name)})
+		}
+	}
+	for _, s := range sites {
+		if s.Exits > 0 && s.Named() && s.Tone() != "ok" {
+			cause := fmt.Sprintf("%s of %s are in cooldown after bans or rate limits.", count(float64(s.Exits-s.Usable)), plural(s.Exits, "exit", "exits"))
+			found = append(found, finding{s.Tone(), s.Key + " has " + plural(s.Usable, "usable exit", "usable exits"), cause, v.To("/sites", "q", s.Key)})
+		}
+	}
+	for _, p := range pools {
+		found = append(found, p.findings(v.To("/pools", "pool", p.Key()))...)
+	}
+	found = append(found, proxyFindings(v, proxies)...)
+	slices.SortStableFunc(found, func(a, b finding) int { return cmp.Compare(a.Tone, b.Tone) }) // "bad" sorts before "warn"
+	return found
+}
+
+func (p poolRow) findings(link string) (found []finding) {
+	tone := "warn"
+	if p.State().Tone == "bad" {
+		tone = "bad"
+	}
+	for _, c := range p.Problems() {
+		found = append(found, finding{tone, "Pool " + p.Name + ": " + c.Reason, c.Message, link})
+	}
+	for _, at := range p.Status.Placements {
+		if at.Failure != nil && len(found) == 0 {
+			found = append(found, finding{"warn", "Pool " + p.Name + " cannot use placement " + at.Name, at.Failure.Reason + ": " + at.Failure.Message, link})
+		}
+	}
+	return found
+}
+
+// proxyFindings names the worst few proxies, and counts the other ones that are failed or unhealthy.
+func proxyFindings(v *view, proxies []client.Proxy) (found []finding) {
+	unnamed, causes := map[badge]int{}, peek(v, v.c.feeds.causes).value
+	for i := range proxies {
+		unnamed[stateOf(&proxies[i])]++
+	}
+	for _, p := range troubled(proxies) {
+		state, key := stateOf(p), p.Namespace+"/"+p.Name
+		if unnamed[state]--; state != stateStarting || causes[key] != "" {
+			what := map[badge]string{stateFailed: " has failed", stateUnhealthy: " is unhealthy", stateStarting: " cannot start"}[state]
+			found = append(found, finding{"warn", "Proxy " + p.Name + what, cmp.Or(causes[key], "Unavailable: "+p.Unavailable), v.To("/proxies/" + key)})
+		}
+	}
+	for _, state := range []badge{stateFailed, stateUnhealthy} {
+		if name := strings.ToLower(state.Label); unnamed[state] > 0 {
+			what := plural(unnamed[state], "more "+name+" proxy", "more "+name+" proxies")
+			found = append(found, finding{"warn", what, "The page of each one shows the cause.", v.To("/proxies", "state", name)})
+		}
+	}
+	return found
+}
+
+// troubled returns the maxCauses proxies that are most likely to have a problem.
+func troubled(proxies []client.Proxy) (worst []*client.Proxy) {
+	for _, state := range []badge{stateFailed, stateUnhealthy, stateStarting} {
+		for i := range proxies {
+			if len(worst) < maxCauses && stateOf(&proxies[i]) == state {
+				worst = append(worst, &proxies[i])
+			}
+		}
+	}
+	return worst
+}

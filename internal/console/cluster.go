@@ -1,0 +1,120 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	kube "sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+)
+
+const (
+	// maxNamespaces bounds the requests for a user who may list pools only namespace by namespace.
+	maxNamespaces = 20
+	// maxCauses is for how many proxies the overview looks up why they are not Ready.
+	maxCauses = 4
+	maxEvents = 15
+)
+
+var errNoCluster = errors.New("epx found no kubeconfig")
+
+func (c *Console) listPools(ctx context.Context) ([]v1alpha1.ProxyPool, error) {
+	if c.o.Kube == nil {
+		return nil, errNoCluster
+	}
+	var list v1alpha1.ProxyPoolList
+	err := c.o.Kube.List(ctx, &list, kube.InNamespace(c.o.Namespace))
+	if !apierrors.IsForbidden(err) || c.o.Namespace != "" {
+		return list.Items, err
+	}
+	var pools []v1alpha1.ProxyPool
+	for _, namespace := range c.knownNamespaces(ctx) {
+		var list v1alpha1.ProxyPoolList
+		switch failure := c.o.Kube.List(ctx, &list, kube.InNamespace(namespace)); {
+		case failure == nil:
+			pools, err = append(pools, list.Items...), nil
+		case !apierrors.IsForbidden(failure):
+			return nil, failure
+		}
+	}
+	return pools, err
+}
+
+func (c *Console) knownNamespaces(ctx context.Context) []string {
+	ctx, cancel := context.WithTimeout(ctx, pingTimeout)
+	defer cancel()
+	namespaces := []string{cmp.Or(c.o.HomeNamespace, corev1.NamespaceDefault)}
+	for _, p := range c.feeds.proxies.get(ctx).value {
+		if len(namespaces) < maxNamespaces && !slices.Contains(namespaces, p.Namespace) {
+			namespaces = append(namespaces, p.Namespace)
+		}
+	}
+	return namespaces
+}
+
+func (c *Console) listProviders(ctx context.Context) ([]v1alpha1.ProviderHealth, error) {
+	if c.o.Kube == nil {
+		return nil, errNoCluster
+	}
+	var list v1alpha1.ProviderHealthList
+	err := c.o.Kube.List(ctx, &list)
+	return list.Items, err
+}
+
+func (c *Console) getProxy(ctx context.Context, key kube.ObjectKey) (*v1alpha1.Proxy, error) {
+	if c.o.Kube == nil {
+		return nil, errNoCluster
+	}
+	var proxy v1alpha1.Proxy
+	return &proxy, c.o.Kube.Get(ctx, key, &proxy)
+}
+
+// findCauses says why the worst few proxies are not Ready, by namespace/name. Those that are only starting are left out.
+func (c *Console) findCauses(ctx context.Context) (map[string]string, error) {
+	causes := map[string]string{}
+	for _, p := range troubled(c.feeds.proxies.get(ctx).value) {
+		object, err := c.getProxy(ctx, kube.ObjectKey{Namespace: p.Namespace, Name: p.Name})
+		if err != nil {
+			continue // the overview then shows what the API says
+		}
+		expected := []string{v1alpha1.ReasonReady, v1alpha1.ReasonProvisioning, v1alpha1.ReasonNotProbed, v1alpha1.ReasonReplacing, v1alpha1.ReasonDraining}
+		if ready := meta.FindStatusCondition(object.Status.Conditions, v1alpha1.ConditionReady); ready != nil && !slices.Contains(expected, ready.Reason) {
+			causes[p.Namespace+"/"+p.Name] = ready.Reason + ": " + ready.Message
+		}
+	}
+	return causes, nil
+}
+
+type event struct {
+	Type, Reason, Message string
+	Time                  time.Time
+}
+
+// listEvents returns the latest Events of a Proxy, newest first.
+func (c *Console) listEvents(ctx context.Context, key kube.ObjectKey) ([]event, error) {
+	if c.o.Kube == nil {
+		return nil, errNoCluster
+	}
+	var list corev1.EventList
+	if err := c.o.Kube.List(ctx, &list, kube.InNamespace(key.Namespace), kube.MatchingFields{"involvedObject.name": key.Name}); err != nil {
+		return nil, err
+	}
+	list.Items = slices.DeleteFunc(list.Items, func(e corev1.Event) bool { return e.InvolvedObject.Kind != "Proxy" })
+	events := make([]event, 0, len(list.Items))
+	for _, e := range list.Items {
+		at := cmp.Or(e.LastTimestamp.Time, e.EventTime.Time, e.CreationTimestamp.Time)
+		if e.Series != nil {
+			at = e.Series.LastObservedTime.Time
+		}
+		events = append(events, event{Type: e.Type, Reason: e.Reason, Message: e.Message, Time: at})
+	}
+	slices.SortStableFunc(events, func(a, b event) int { return b.Time.Compare(a.Time) })
+	return events[:min(len(events), maxEvents)], nil
+}

@@ -1,0 +1,90 @@
+// Package console is the web console of epx.
+//
+// It has no permissions of its own: it reads the operator's API with the user's token, and Kubernetes with the user's credentials.
+// Every page is rendered on the server from cached feeds, so its speed depends on neither. The script in static/ fetches the same
+// page again each second and patches the differences in.
+package console
+
+import (
+	"context"
+	"crypto/rand"
+	"embed"
+	"errors"
+	"net"
+	"net/http"
+	"time"
+
+	kube "sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
+)
+
+//go:embed templates static
+var files embed.FS
+
+// Options configure a Console.
+type Options struct {
+	// API is required.
+	API *client.Client
+	// Kube must know core/v1 and v1alpha1. Without it the console has no pools, providers, conditions or Events, and cannot change them.
+	Kube kube.Client
+	// Namespace, if set, hides the proxies and pools of all others.
+	Namespace string
+	// HomeNamespace is where to look for pools, besides the namespaces of proxies, if the user may not list them cluster-wide.
+	HomeNamespace string
+	// Key verifies the links that Link makes. It is required and secret.
+	Key []byte
+	// ReadOnly removes all actions, including the one that shows the gateway's password.
+	ReadOnly bool
+
+	// pingTimeout replaces the default in tests.
+	pingTimeout time.Duration
+}
+
+// Console is an http.Handler.
+type Console struct {
+	o       Options
+	mux     *http.ServeMux
+	feeds   feeds
+	details details
+	links   links
+	// session is the value of the cookie, and csrf the token of every action. Both last as long as the process.
+	session, csrf string
+}
+
+// New returns a console. It does not block, and fetches nothing until a page is requested.
+func New(o Options) (*Console, error) {
+	if o.API == nil || len(o.Key) == 0 {
+		return nil, errors.New("console: API and Key are required")
+	}
+	c := &Console{
+		o: o, mux: http.NewServeMux(), session: rand.Text(), csrf: rand.Text(),
+		links: links{key: o.Key, notBefore: time.Now(), used: map[string]bool{}},
+	}
+	c.feeds = c.newFeeds()
+	c.mux.Handle("GET /{$}", c.page("overview", "Overview", overviewPage))
+	c.mux.Handle("GET /pools", c.page("pools", "Pools", poolsPage))
+	c.mux.Handle("GET /proxies", c.page("proxies", "Proxies", proxiesPage))
+	c.mux.Handle("GET /proxies/{namespace}/{name}", c.page("proxy", "Proxies", proxyPage))
+	c.mux.Handle("GET /sites", c.page("sites", "Sites", sitesPage))
+	c.mux.Handle("GET /clients", c.page("clients", "Clients", clientsPage))
+	c.mux.Handle("GET /providers", c.page("providers", "Providers", providersPage))
+	c.mux.Handle("GET /connect", c.page("connect", "Connect", connectPage))
+	c.mux.Handle("POST /pools/{namespace}/{name}/scale", c.action(c.scale))
+	c.mux.Handle("POST /proxies/{namespace}/{name}/cordon", c.action(c.cordon(true)))
+	c.mux.Handle("POST /proxies/{namespace}/{name}/uncordon", c.action(c.cordon(false)))
+	c.mux.Handle("POST /proxies/{namespace}/{name}/rotate", c.action(c.rotate))
+	c.mux.Handle("POST /proxies/{namespace}/{name}/clear", c.action(c.clearCooldown))
+	c.mux.Handle("POST /connect/password", c.action(c.password))
+	return c, nil
+}
+
+// Serve serves on l and blocks until ctx ends, which is no error.
+func (c *Console) Serve(ctx context.Context, l net.Listener) error {
+	s := &http.Server{Handler: c, ReadHeaderTimeout: 10 * time.Second, ReadTimeout: time.Minute, WriteTimeout: time.Minute, MaxHeaderBytes: 64 << 10}
+	defer context.AfterFunc(ctx, func() { _ = s.Close() })()
+	if err := s.Serve(l); !errors.Is(err, http.ErrServerClosed) {
+		return err
+	}
+	return nil
+}

@@ -1,0 +1,120 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
+)
+
+// pingTimeout is how long the operator may take to respond before the console says that it is down.
+const pingTimeout = 3 * time.Second
+
+// feeds are everything that the pages show.
+type feeds struct {
+	ping      *feed[struct{}]
+	proxies   *feed[[]client.Proxy]
+	cooldowns *feed[[]client.Cooldown]
+	holders   *feed[[]client.Holder]
+	// access has no password.
+	access *feed[client.Access]
+	// usage is by window.Name.
+	usage map[string]usageFeeds
+
+	pools     *feed[[]v1alpha1.ProxyPool]
+	providers *feed[[]v1alpha1.ProviderHealth]
+	causes    *feed[map[string]string]
+}
+
+type usageFeeds struct {
+	byProxy, byPrincipal, byTarget *feed[map[string]client.Usage]
+	history                        *feed[[]client.UsageStep]
+}
+
+func (c *Console) newFeeds() feeds {
+	api := c.o.API
+	f := feeds{
+		ping: &feed[struct{}]{fetch: c.ping},
+		proxies: &feed[[]client.Proxy]{what: "proxies", fetch: func(ctx context.Context) ([]client.Proxy, error) {
+			return collect(api.Proxies(ctx, client.ListOptions{Namespace: c.o.Namespace, PageSize: 1000}), nil)
+		}},
+		cooldowns: &feed[[]client.Cooldown]{what: "cooldowns", fetch: func(ctx context.Context) ([]client.Cooldown, error) {
+			return collect(api.Cooldowns(ctx, client.CooldownOptions{}), func(cd client.Cooldown) bool { return c.shows(cd.Namespace) })
+		}},
+		holders: &feed[[]client.Holder]{what: "lease holders", fetch: func(ctx context.Context) ([]client.Holder, error) {
+			return collect(api.Holders(ctx), func(h client.Holder) bool { return c.shows(h.Namespace) })
+		}},
+		access: &feed[client.Access]{what: "the gateway's address", fetch: func(ctx context.Context) (client.Access, error) {
+			access, err := api.Access(ctx)
+			if access.Password = (client.Secret{}); errors.Is(err, client.ErrNotFound) { // there is no gateway
+				err = nil
+			}
+			return access, err
+		}},
+		usage:     map[string]usageFeeds{},
+		pools:     &feed[[]v1alpha1.ProxyPool]{what: "pools", fetch: c.listPools},
+		providers: &feed[[]v1alpha1.ProviderHealth]{what: "providers", fetch: c.listProviders},
+		causes:    &feed[map[string]string]{what: "conditions", fetch: c.findCauses},
+	}
+	for _, w := range windows() {
+		f.usage[w.Name] = usageFeeds{
+			byProxy:     usageFeed(api, client.UsageByProxy, w.length),
+			byPrincipal: usageFeed(api, client.UsageByPrincipal, w.length),
+			byTarget:    usageFeed(api, client.UsageByTarget, w.length),
+			history: &feed[[]client.UsageStep]{what: "traffic history", fetch: func(ctx context.Context) ([]client.UsageStep, error) {
+				return collect(api.UsageHistory(ctx, "", w.length), nil)
+			}},
+		}
+	}
+	return f
+}
+
+func (c *Console) shows(namespace string) bool {
+	return c.o.Namespace == "" || namespace == c.o.Namespace
+}
+
+// ping notices an outage sooner than the other feeds, whose requests may rightly take long.
+func (c *Console) ping(ctx context.Context) (struct{}, error) {
+	timeout := cmp.Or(c.o.pingTimeout, pingTimeout)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	var err error
+	for _, err = range c.o.API.Proxies(ctx, client.ListOptions{PageSize: 1}) {
+		break
+	}
+	if errors.Is(err, context.DeadlineExceeded) {
+		err = fmt.Errorf("no leader responded within %s", timeout)
+	}
+	return struct{}{}, err
+}
+
+func usageFeed(api *client.Client, by client.UsageBy, window time.Duration) *feed[map[string]client.Usage] {
+	return &feed[map[string]client.Usage]{what: "traffic by " + string(by), fetch: func(ctx context.Context) (map[string]client.Usage, error) {
+		byKey := map[string]client.Usage{}
+		for u, err := range api.Usage(ctx, by, window) {
+			if err != nil {
+				return nil, err
+			}
+			byKey[u.Key] = u
+		}
+		return byKey, nil
+	}}
+}
+
+// collect returns the entries that keep accepts; all if it is nil.
+func collect[T any](entries iter.Seq2[T, error], keep func(T) bool) (all []T, err error) {
+	for entry, err := range entries {
+		if err != nil {
+			return nil, err
+		}
+		if keep == nil || keep(entry) {
+			all = append(all, entry)
+		}
+	}
+	return all, nil
+}

@@ -1,0 +1,138 @@
+package console
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"html/template"
+	"maps"
+	"net/http"
+	"net/url"
+	"sync"
+	"time"
+)
+
+// patience is how long a page waits for its feeds before it shows their previous values.
+const patience = 100 * time.Millisecond
+
+// window is a period that traffic can be shown for.
+type window struct {
+	Name, Label  string
+	length, step time.Duration
+}
+
+// windows returns the choices. The first is the default.
+func windows() []window {
+	return []window{
+		{"15m", "15 minutes", 15 * time.Minute, 10 * time.Second},
+		{"1h", "hour", time.Hour, time.Minute},
+		{"24h", "24 hours", 24 * time.Hour, time.Hour},
+	}
+}
+
+// view is one request for a page. Templates get it, with what the page function returned in Data.
+type view struct {
+	c *Console
+	r *http.Request
+	// deadline ends the wait for feeds.
+	deadline time.Time
+
+	Section, Title  string
+	Query           url.Values
+	Window          window
+	Namespace, CSRF string
+	// CanAct says that actions are allowed, and CanEdit that they can also change Kubernetes objects.
+	CanAct, CanEdit bool
+	// Down is why the operator cannot be used, and LastSeen when it last could.
+	Down     error
+	LastSeen time.Time
+	// Notices name the feeds that failed. Loading says that one has no value yet.
+	Notices []string
+	Loading bool
+	Data    any
+}
+
+func (c *Console) page(name, section string, data func(*view) any) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		v := &view{
+			c: c, r: r, deadline: time.Now().Add(patience), Section: section, Title: section, Query: r.URL.Query(), Window: windows()[0],
+			Namespace: c.o.Namespace, CSRF: c.csrf, CanAct: !c.o.ReadOnly, CanEdit: !c.o.ReadOnly && c.o.Kube != nil,
+		}
+		for _, w := range windows() {
+			if w.Name == v.Query.Get("window") {
+				v.Window = w
+			}
+		}
+		ping := peek(v, c.feeds.ping)
+		v.Down, v.LastSeen = ping.err, ping.at
+		v.Data = data(v)
+		render(w, http.StatusOK, name, v)
+	}
+}
+
+// peek returns what f has by the view's deadline, and tells the user nothing about it.
+func peek[T any](v *view, f *feed[T]) reading[T] {
+	ctx, cancel := context.WithDeadline(v.r.Context(), v.deadline)
+	defer cancel()
+	return f.get(ctx)
+}
+
+// readAPI reads a feed of the operator. While the operator is down, one banner stands for the errors of all of them.
+func readAPI[T any](v *view, f *feed[T]) reading[T] {
+	got := peek(v, f)
+	if v.Down != nil {
+		got.err = nil
+	}
+	v.note(f.what, got.at, got.err)
+	return got
+}
+
+func fromAPI[T any](v *view, f *feed[T]) T { return readAPI(v, f).value }
+
+func fromCluster[T any](v *view, f *feed[T]) T {
+	got := peek(v, f)
+	v.note(f.what, got.at, got.err)
+	return got.value
+}
+
+func (v *view) note(what string, fetched time.Time, err error) {
+	if err != nil {
+		v.Notices = append(v.Notices, fmt.Sprintf("Cannot read %s: %v", what, err))
+	} else if fetched.IsZero() {
+		v.Loading = true
+	}
+}
+
+func (v *view) usage() usageFeeds { return v.c.feeds.usage[v.Window.Name] }
+
+// To returns a link to path that keeps the window. pairs are names and values of parameters.
+func (v *view) To(path string, pairs ...string) string {
+	return link(path, url.Values{}, append(pairs, "window", v.Query.Get("window")))
+}
+
+// With returns a link to this page with some parameters changed. An empty value removes one.
+func (v *view) With(pairs ...string) string { return link(v.r.URL.Path, maps.Clone(v.Query), pairs) }
+
+func link(path string, query url.Values, pairs []string) string {
+	for i := 0; i+1 < len(pairs); i += 2 {
+		if query.Set(pairs[i], pairs[i+1]); pairs[i+1] == "" {
+			query.Del(pairs[i])
+		}
+	}
+	return (&url.URL{Path: path, RawQuery: query.Encode()}).String()
+}
+
+var templates = sync.OnceValue(func() *template.Template {
+	return template.Must(template.New("").Funcs(functions()).ParseFS(files, "templates/*.html"))
+})
+
+func render(w http.ResponseWriter, status int, name string, v *view) {
+	var page bytes.Buffer
+	if err := templates().ExecuteTemplate(&page, name+".html", v); err != nil {
+		http.Error(w, err.Error(), http.StatusInternalServerError)
+		return
+	}
+	w.Header().Set("Content-Type", "text/html; charset=utf-8")
+	w.WriteHeader(status)
+	_, _ = page.WriteTo(w)
+}
