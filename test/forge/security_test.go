@@ -98,6 +98,10 @@ func threatTests() map[string][]string {
 			"TestStored_NothingAllowsGuessingAPassword", "TestLeasesBelongToTheirPrincipal", "TestValkey_UsesTLSAndThePassword",
 			"TestLeaseStore_BadSettingsNameTheFlagAndNoPassword",
 		},
+		"Web console": {
+			"TestLink_WorksOnce", "TestGuard_RejectsForeignHostsAndOrigins", "TestActions_NeedTheCSRFToken", "TestPages_KeepForeignTextAsText",
+			"TestPages_ContainNoPassword", "TestReadOnly_RemovesEveryAction", "TestPermissions_LimitWhatIsShownAndDone",
+		},
 		"Compromised proxy": {
 			"TestProbe", "TestTheDeadlineEndsEveryStage",
 		},
