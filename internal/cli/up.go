@@ -149,6 +149,7 @@ func (a *app) announce(cmd *cobra.Command, dir standalone.Dir, up *standalone.Ru
 	w, self := cmd.OutOrStdout(), a.self()
 	return a.print(w, up, func() {
 		fmt.Fprintf(w, "\nepx is ready.\n  Gateway   %s (%s url adds the credentials)\n  API       %s\n  Data      %s\n", up.Gateway, self, up.API, dir)
+		fmt.Fprintf(w, "  Console   %s (works once; %s console prints another)\n", up.ConsoleLink(), self)
 		if up.Site == "" {
 			fmt.Fprintf(w, "\n%s\n  %s create pool first --provider local\n  curl -x \"$(%[2]s url)\" https://example.com/\n", next, self)
 			return

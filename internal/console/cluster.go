@@ -23,7 +23,7 @@ const (
 	maxEvents = 15
 )
 
-var errNoCluster = errors.New("epx found no kubeconfig")
+var errNoCluster = errors.New("this console has no access to Kubernetes; pass --kubeconfig or --context")
 
 func (c *Console) listPools(ctx context.Context) ([]v1alpha1.ProxyPool, error) {
 	if c.o.Kube == nil {

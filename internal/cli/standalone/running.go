@@ -30,13 +30,16 @@ const skipDrainsSignal = syscall.SIGUSR1
 // Running describes a supervisor that has become ready.
 type Running struct {
 	PID int `json:"pid"`
-	// API and Gateway are URLs without credentials.
+	// API, Gateway and Console are URLs without credentials.
 	API     string `json:"api"`
 	Gateway string `json:"gateway"`
+	Console string `json:"console"`
 	// Site is the URL of the demo's site, and empty without a demo.
 	Site string `json:"site,omitempty"`
 	// Token opens the API.
 	Token string `json:"-"`
+
+	consoleKey []byte
 }
 
 // lock makes this process the supervisor of d until unlock is called or the process ends.
@@ -94,7 +97,7 @@ func (d Dir) Running() (*Running, error) {
 		return nil, ErrStarting
 	}
 	s, err := d.load()
-	r.Token = s.DiscoveryToken
+	r.Token, r.consoleKey = s.DiscoveryToken, s.consoleKey()
 	return &r, err
 }
 

@@ -128,6 +128,9 @@ func (s *supervisor) start(ctx context.Context) error {
 	if err := s.run(ctx, s.gatewayProgram(paths["egress-gateway"], gateway, c)); err != nil {
 		return err
 	}
+	if err := s.startConsole(ctx); err != nil {
+		return err
+	}
 	if err := writeJSON(s.dir.path(runningFile), s.running); err != nil {
 		return err
 	}
