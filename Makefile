@@ -101,7 +101,7 @@ GOTEST_RACE = CGO_ENABLED=1 $(GOTEST) -race -exec "env CGO_ENABLED=0" -gcflags=g
 COUNT := $(GO) run ./hack/testcount
 
 # The packages in which goroutines share state. make test runs them under the race detector.
-CONCURRENT := $(addprefix $(MODULE)/,pkg/% test/client $(addprefix internal/,controller/gc controller/observe controller/providerhealth dataplane/% \
+CONCURRENT := $(addprefix $(MODULE)/,pkg/% test/client $(addprefix internal/,console controller/gc controller/observe controller/providerhealth dataplane/% \
   cli/importer fleet health lease% operator% platform/% provider/instrument provider/registry providers/kvm/% server% telemetry/%))
 TESTED = $(shell $(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' $(PKG))
 # $(call over,COMMAND,PACKAGES) is a quoted command for COUNT, or nothing without packages.
@@ -119,7 +119,7 @@ test-quick: ## Run the tests that need no control plane and no child process. Un
 test: controlplane ## Also test against a real API server and the built programs, with the race detector where it matters.
 	@$(COUNT) $(call over,$(GOTEST),$(filter-out $(CONCURRENT),$(TESTED))) $(call over,$(GOTEST_RACE),$(filter $(CONCURRENT),$(TESTED)))
 
-ALL_PARTS := test-race test-crash test-scale test-manifests test-mutation test-python test-docs demo-gcp monitoring supply e2e-kubernetes e2e-kvm
+ALL_PARTS := test-race test-crash test-scale test-manifests test-mutation test-python test-docs test-console demo-gcp monitoring supply e2e-kubernetes e2e-kvm
 
 .PHONY: test-all
 test-all: ## Run every test. Each part is a target of its own; the end-to-end tests need root and hack/install.
@@ -228,6 +228,16 @@ monitoring: controlplane ## Test the dashboards, alerts and runbooks against a r
 .PHONY: test-docs
 test-docs: build controlplane ## Run the commands of the quickstart and the gateway, pool and Scrapy guides as written (needs hack/install docs).
 	WALK=1 $(GO) test -count=1 -v -timeout 20m ./test/docs/walk
+
+.PHONY: test-console
+test-console: controlplane ## Use every page and action of the web console in Chromium, against epx up (needs hack/install docs).
+	@command -v chromium >/dev/null || { echo 'test-console needs chromium; run hack/install docs'; exit 1; }
+	BENCH=1 $(GO) test -count=1 -v -timeout 20m ./test/console -run TestConsole
+
+.PHONY: console-screenshot
+console-screenshot: controlplane ## Crawl for five minutes, write pictures of the console to dist/console, and update docs/images/console.png.
+	$(GO) test -count=1 -timeout 20m ./test/console -run TestScreenshots -screenshots $(CURDIR)/dist/console
+	cp dist/console/overview-light.png docs/images/console.png
 
 .PHONY: bench
 bench: controlplane ## Run the benchmarks, print `bench <name> <value>`, and fail on a missed bound.

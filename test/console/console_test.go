@@ -1,0 +1,230 @@
+package console
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
+	rbacv1 "k8s.io/api/rbac/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/timing"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
+)
+
+func TestConsole_InChromium(t *testing.T) {
+	if _, err := exec.LookPath("chromium"); err != nil || os.Getenv("BENCH") == "" {
+		t.Skip("runs in make test-console, and needs chromium")
+	}
+	w := newWorld(t, 3)
+	w.repeat(20*time.Millisecond, func() { w.fetch(w.env["ORIGIN"]) })
+	w.repeat(time.Second, func() { w.fetch(w.env["ORIGIN"], "session=cart") })
+	slow := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-t.Context().Done() }))
+	t.Cleanup(slow.Close)
+	w.repeat(time.Second, func() { w.fetch(slow.URL, "session=cart") })
+	b := w.browse(w.link)
+
+	b.visitEveryPage()
+	timing.AtMost(t, "console_fresh_ban", b.findAndClearBan(), 3*time.Second)
+	b.keepScrollFocusAndInput()
+	b.copyWorkingSnippet()
+	b.scaleCordonAndRotate()
+	b.surviveOperatorOutage()
+	b.checkQuiet()
+
+	w.browse(linkPattern.FindString(w.epx("console"))).sees("#tiles", "Available proxies")
+	w.browse(w.link).sees("h1", "You need a new link")
+	readOnly := w.browse(w.start("console", "--read-only"))
+	readOnly.visit("/pools")
+	readOnly.sees("main", "Rotation budget")
+	readOnly.yields("document.querySelector('main form') === null", "true")
+	w.limitToUsersPermissions()
+}
+
+func (b *browser) visitEveryPage() {
+	member := b.members()[0]
+	for _, width := range []int64{1440, 375} {
+		b.do(chromedp.EmulateViewport(width, 800))
+		for _, page := range [][3]string{
+			{"/", "#tiles", "3 of 3 desired"}, {"/pools", "main", "3 ready of 3 desired"}, {"/sites", "#sites", "127.0.0.1 3 of 3"}, {"/clients", "#holders", "1 cart"},
+			{"/providers", "#providers", "local local Ready 1 of 1 3"}, {"/connect", "#matching", "3 available proxies match"}, {"/proxies", "#proxies", member.ExitAddress},
+			{"/proxies/default/" + member.Name, "#conditions", "Healthy True ProbeSucceeded"},
+		} {
+			b.click(fmt.Sprintf("a[href=%q]", page[0]))
+			b.sees(page[1], page[2])
+			b.yields("document.documentElement.scrollWidth <= innerWidth", "true")
+		}
+		b.sees("#events tbody", "ago")
+	}
+	b.do(chromedp.EmulateViewport(1440, 900))
+	const background = "getComputedStyle(document.body).backgroundColor"
+	b.yields(background, "rgb(245, 246, 250)")
+	b.click("#theme")
+	b.visit("/")
+	b.yields(background, "rgb(13, 15, 22)")
+	b.yields("parseInt(document.querySelector('#tiles a:nth-child(2) b').innerText) > 0", "true")
+	b.sees("#tiles", "1 open now, 1 lease")
+}
+
+// findAndClearBan returns how long the open page took to show the ban. It then uses only the keyboard.
+func (b *browser) findAndClearBan() time.Duration {
+	member := b.members()[0]
+	b.visit("/sites")
+	b.sees("#cooldowns", "Nothing is in cooldown")
+	began := time.Now()
+	b.must(b.api.ReportProxy(b.Context(), member.Namespace, member.Name, client.Report{Result: client.ResultBanned, Target: "shop.example"}))
+	b.sees("#cooldowns", "shop.example "+member.Name+" "+member.ExitAddress+" Banned")
+	b.sees("#sites", "shop.example 2 of 3")
+	took := time.Since(began)
+
+	eventually.True(b, "the tab key reaches the button", func() bool {
+		b.press(kb.Tab)
+		focused, _ := b.eval("document.activeElement.innerText")
+		return focused == "Clear"
+	})
+	b.press(kb.Enter)
+	b.sees("dialog[open]", "Clear the cooldown of "+member.Name+"?")
+	b.press(kb.Escape)
+	b.awaitRefresh()
+	if b.cooldowns("shop.example") != 1 {
+		b.Error("the cancelled action was performed")
+	}
+	b.press(kb.Enter)
+	b.sees("dialog[open]", "Clear the cooldown")
+	b.press(kb.Tab + kb.Enter)
+	b.sees("#cooldowns", "Nothing is in cooldown")
+	if b.cooldowns("shop.example") != 0 {
+		b.Error("the cooldown is still there")
+	}
+	return took
+}
+
+// awaitRefresh waits until the traffic has changed the page.
+func (b *browser) awaitRefresh() {
+	b.yields(fmt.Sprintf("document.querySelector('main').innerText !== %q", b.sees("main", "")), "true")
+}
+
+func (b *browser) keepScrollFocusAndInput() {
+	b.do(chromedp.EmulateViewport(375, 300))
+	b.visit("/proxies?sort=-bytes")
+	b.click("#search input")
+	b.press("pool=none")
+	b.sees("#proxies", "No proxy matches")
+	b.press(strings.Repeat(kb.Backspace, 4) + "shop")
+	b.sees("#proxies", "All 3")
+	const state = "[scrollY, document.querySelector('.scroll').scrollLeft, document.activeElement.value, location.search].join(' ')"
+	const want = "150 120 pool=shop ?sort=-bytes&q=pool%3Dshop"
+	b.yields("scrollTo(0, 150), document.querySelector('.scroll').scrollLeft = 120, "+state, want)
+	b.awaitRefresh()
+	b.yields(state, want)
+	b.do(chromedp.EmulateViewport(1440, 900))
+}
+
+func (b *browser) copyWorkingSnippet() {
+	gateway, _ := url.Parse(b.env["EGRESS_GATEWAY"])
+	password, _ := gateway.User.Password()
+	b.visit("/connect")
+	b.do(chromedp.SendKeys(chromedp.CSS("[name='attr.country']"), "de"), chromedp.SendKeys(chromedp.CSS("[name=session]"), "copied"),
+		chromedp.SendKeys(chromedp.CSS("[name=url]"), b.env["ORIGIN"]+"/"))
+	b.sees("#snippet", "default,country=de,session=copied:PASSWORD@"+gateway.Host+"' \\ '"+b.env["ORIGIN"]+"/'")
+	b.click("#copy")
+	exit, err := exec.Command("sh", "-c", b.yields("navigator.clipboard.readText()", password)).Output()
+	b.must(err)
+	session, err := b.api.Session(b.Context(), "copied")
+	if b.must(err); string(exit) != session.Proxy.ExitAddress {
+		b.Errorf("the snippet printed %q, and its session has the exit %s", exit, session.Proxy.ExitAddress)
+	}
+	hidden := fmt.Sprintf("!document.documentElement.outerHTML.includes(%q)", password)
+	b.yields(hidden, "true")
+	b.click("#reveal")
+	b.sees("#snippet", password)
+	b.click("#reveal")
+	b.yields(hidden, "true")
+}
+
+func (b *browser) scaleCordonAndRotate() {
+	var pool v1alpha1.ProxyPool
+	b.visit("/pools")
+	b.do(chromedp.Focus(chromedp.CSS("[name=replicas]")))
+	b.press(kb.ArrowUp + kb.Enter)
+	b.confirm("Scale shop to 4?")
+	b.until("the pool has grown", "shop", &pool, func() bool { return pool.Status.ReadyReplicas == 4 })
+	b.sees("main", "4 ready of 4 desired")
+
+	var proxy v1alpha1.Proxy
+	name := b.members()[0].Name
+	b.visit("/proxies/default/" + name)
+	b.click("[action$='/cordon'] button")
+	b.confirm("Cordon " + name + "?")
+	b.until("the proxy is cordoned", name, &proxy, func() bool { return proxy.Spec.Cordoned })
+	b.sees("#head", "Cordoned")
+	b.click("[action$='/uncordon'] button")
+	b.sees("#head", "Available")
+	b.click("[action$='/rotate'] button")
+	b.confirm("Rotate " + name + "?")
+	b.sees("main", "There is no proxy "+name)
+	if members := b.members(); len(members) != 4 || slices.ContainsFunc(members, func(p client.Proxy) bool { return p.Name == name }) {
+		b.Errorf("after the rotation of %s, the members are %v", name, members)
+	}
+}
+
+func (b *browser) surviveOperatorOutage() {
+	exit := b.members()[0].ExitAddress
+	b.visit("/proxies")
+	b.sees("#proxies", exit)
+	var up struct{ PID int }
+	b.must(json.Unmarshal([]byte(b.epx("up", "--detach", "-o", "json")), &up))
+	child, err := exec.Command("pgrep", "-x", "-P", strconv.Itoa(up.PID), "operator").Output()
+	b.must(err)
+	operator, err := strconv.Atoi(strings.TrimSpace(string(child)))
+	b.must(err)
+	func() {
+		b.must(syscall.Kill(operator, syscall.SIGSTOP))
+		defer syscall.Kill(operator, syscall.SIGCONT)
+		b.sees("#down", "The operator is not responding. This is the last data")
+		b.sees("#proxies", exit)
+	}()
+	b.sees("#status", "Live")
+}
+
+// limitToUsersPermissions opens a console for a user who may only list the pools of one namespace.
+func (w *world) limitToUsersPermissions() {
+	name := metav1.ObjectMeta{Namespace: "default", Name: "viewer"}
+	w.must(w.kube.Create(w.Context(), &rbacv1.Role{
+		ObjectMeta: name, Rules: []rbacv1.PolicyRule{{APIGroups: []string{v1alpha1.Group}, Resources: []string{"proxypools"}, Verbs: []string{"list"}}},
+	}))
+	w.must(w.kube.Create(w.Context(), &rbacv1.RoleBinding{
+		ObjectMeta: name, RoleRef: rbacv1.RoleRef{Kind: "Role", Name: "viewer"}, Subjects: []rbacv1.Subject{{Kind: "User", Name: "viewer"}},
+	}))
+	config, err := clientcmd.LoadFromFile(w.env["KUBECONFIG"])
+	w.must(err)
+	for _, user := range config.AuthInfos {
+		user.Impersonate = "viewer"
+	}
+	file := filepath.Join(w.dir, "viewer")
+	w.must(clientcmd.WriteToFile(*config, file))
+	w.environ = append(w.environ, "DISCOVERY_TOKEN="+w.env["DISCOVERY_TOKEN"])
+	b := w.browse(w.start("console", "--kubeconfig", file, "--api", w.env["EGRESS_API"]))
+	b.visit("/providers")
+	b.sees("main", `User "viewer" cannot list`)
+	b.visit("/pools")
+	b.click("[action$='/scale'] button")
+	b.confirm("Scale shop")
+	b.sees("#toast", `User "viewer" cannot patch`)
+}
