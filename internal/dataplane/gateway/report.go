@@ -119,10 +119,7 @@ func (g *Gateway) compose(regular bool, now time.Time) *gatewayapi.Report {
 	}
 	r := &gatewayapi.Report{Epoch: g.epoch, Version: g.version, Open: map[string]int{}, Unleased: map[string]int{}}
 	for f := range g.flows {
-		// Only a drain looks at the number, and it has withdrawn the proxy.
-		if s := f.proxy.spec; !s.Serving {
-			r.Open[s.ID]++
-		}
+		r.Open[f.proxy.spec.ID]++
 		if f.hold == nil {
 			r.Unleased[f.proxy.spec.ID]++
 		}
