@@ -226,7 +226,7 @@ monitoring: controlplane ## Test the dashboards, alerts and runbooks against a r
 	$(GO) -C hack/monitoring/schema test ./...
 
 .PHONY: test-docs
-test-docs: build controlplane ## Run the commands of the quickstart and the gateway, pool and Scrapy guides as written (needs hack/install docs).
+test-docs: build controlplane ## Run the commands of the quickstart and the standalone, gateway, pool and Scrapy guides as written (needs hack/install docs).
 	WALK=1 $(GO) test -count=1 -v -timeout 20m ./test/docs/walk
 
 .PHONY: test-console
