@@ -36,7 +36,8 @@ type status struct {
 }
 
 func available(p client.Proxy) bool {
-	return p.Healthy && !p.Cordoned && p.Phase != string(v1alpha1.PhaseDeleting)
+	// An operator of the first release does not set Unavailable.
+	return p.Unavailable == "" && p.Healthy && !p.Cordoned && p.Phase != string(v1alpha1.PhaseDeleting)
 }
 
 func (a *app) statusCommand() *cobra.Command {

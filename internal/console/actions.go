@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"strconv"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	kube "sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
 const actionTimeout = 15 * time.Second
@@ -34,6 +36,10 @@ func (c *Console) action(do act) http.HandlerFunc {
 		switch {
 		case apierrors.IsForbidden(err):
 			http.Error(w, err.Error(), http.StatusForbidden)
+		case apierrors.IsNotFound(err), errors.Is(err, client.ErrNotFound):
+			http.Error(w, r.PathValue("name")+" no longer exists.", http.StatusUnprocessableEntity)
+		case errors.As(err, new(*url.Error)), errors.Is(err, context.DeadlineExceeded):
+			http.Error(w, "The server did not respond, so the change may not have been made. Run epx doctor to find the cause.", http.StatusBadGateway)
 		case err != nil:
 			http.Error(w, err.Error(), http.StatusUnprocessableEntity)
 		default:

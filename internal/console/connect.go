@@ -61,53 +61,76 @@ func connectPage(v *view) any {
 	if !safeURL.MatchString(site) {
 		site, problems = "https://example.com/", append(problems, "The URL must start with http:// or https:// and contain no quotes or spaces.")
 	}
+	invalid := len(problems) > 0
 	if !safeURL.MatchString(access.URL) {
 		access.URL, problems = "http://GATEWAY:3128", append(problems, "The operator has no --gateway-url. Replace GATEWAY with the gateway's address.")
 	}
 	clients := []string{"curl", "Python", "Scrapy", "Go", "Playwright", "Puppeteer", "Crawlee"}
 	chosen := clients[max(0, slices.Index(clients, v.Query.Get("client")))]
+	matches, cooling := matching(v, proxies, choices, site)
 	return map[string]any{
-		"Choices": choices, "Matching": matching(proxies, choices), "Problems": problems, "Clients": clients, "Client": chosen,
+		"Choices": choices, "Matching": matches, "Cooling": cooling, "Invalid": invalid, "Problems": problems, "Clients": clients, "Client": chosen,
 		"Snippet": snippet(chosen, access.URL, strings.Join(user, ","), site),
 	}
 }
 
-// choicesOf offers only attributes that proxies have, so the query cannot add text of its own.
+// choicesOf offers the attributes that proxies have. It keeps a chosen one that none has, because dropping it would widen the selection.
+// Only keys and values with the shape of labels pass, so the query cannot add other text to a snippet.
 func choicesOf(v *view, proxies []client.Proxy) (choices []choice) {
 	all := map[string]map[string]bool{}
+	add := func(key, value string) {
+		if all[key] == nil {
+			all[key] = map[string]bool{}
+		}
+		all[key][value] = true
+	}
 	for i := range proxies {
 		for key, value := range proxies[i].Attributes {
-			if all[key] == nil {
-				all[key] = map[string]bool{}
-			}
-			all[key][value] = true
+			add(key, value)
+		}
+	}
+	for name := range v.Query {
+		if key, ok := strings.CutPrefix(name, "attr."); ok && usableValue(v.Query.Get(name)) {
+			add(key, v.Query.Get(name))
 		}
 	}
 	for _, key := range slices.Sorted(maps.Keys(all)) {
-		if len(choices) == maxKeys || validation.IsQualifiedName(key) != nil {
-			continue
-		}
 		values := slices.Sorted(maps.Keys(all[key]))
-		c := choice{Key: key, Values: slices.DeleteFunc(values[:min(len(values), maxValues)], func(value string) bool {
-			return value == "" || validation.IsValidLabelValue(value) != nil
-		})}
-		if chosen := v.Query.Get("attr." + key); slices.Contains(c.Values, chosen) {
-			c.Chosen = chosen
+		c := choice{Key: key, Values: slices.DeleteFunc(values[:min(len(values), maxValues)], func(value string) bool { return !usableValue(value) })}
+		if chosen := v.Query.Get("attr." + key); usableValue(chosen) {
+			if c.Chosen = chosen; !slices.Contains(c.Values, chosen) {
+				c.Values = append(c.Values, chosen)
+			}
 		}
-		choices = append(choices, c)
+		if validation.IsQualifiedName(key) == nil && (len(choices) < maxKeys || c.Chosen != "") {
+			choices = append(choices, c)
+		}
 	}
 	return choices
 }
 
-// matching counts the available proxies that have the chosen attributes.
-func matching(proxies []client.Proxy, choices []choice) (n int) {
+func usableValue(value string) bool { return value != "" && validation.IsValidLabelValue(value) == nil }
+
+// matching counts the available proxies that have the chosen attributes, and how many of those are in cooldown for site.
+func matching(v *view, proxies []client.Proxy, choices []choice, site string) (n, cooling int) {
+	host, cold := "", map[[2]string]bool{}
+	if u, err := url.Parse(site); err == nil {
+		host = strings.ToLower(u.Hostname())
+	}
+	for _, cd := range fromAPI(v, v.c.feeds.cooldowns) {
+		if cd.Target == "" || strings.HasSuffix("."+host, "."+cd.Target) {
+			cold[[2]string{cd.Namespace, cd.Name}] = true
+		}
+	}
 	for i := range proxies {
 		p := &proxies[i]
 		if p.Unavailable == "" && !slices.ContainsFunc(choices, func(c choice) bool { return c.Chosen != "" && p.Attributes[c.Key] != c.Chosen }) {
-			n++
+			if n++; cold[[2]string{p.Namespace, p.Name}] {
+				cooling++
+			}
 		}
 	}
-	return n
+	return n, cooling
 }
 
 // snippet returns the code for a client, split where the password belongs.

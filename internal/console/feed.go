@@ -2,6 +2,7 @@ package console
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 )
@@ -12,7 +13,13 @@ const (
 	maxPause = 5 * time.Second
 )
 
-const fetchTimeout = 20 * time.Second
+const (
+	fetchTimeout = 20 * time.Second
+	// slowFetch is how long a fetch may run before pages say that they are out of date.
+	slowFetch = 5 * time.Second
+)
+
+var errSlow = errors.New("there is no response yet")
 
 // feed caches one list. It is fetched in the background, and only when a page asks for it, so a console that nobody looks at is idle.
 type feed[T any] struct {
@@ -20,10 +27,10 @@ type feed[T any] struct {
 	what  string
 	fetch func(context.Context) (T, error)
 
-	mu       sync.Mutex
-	last     reading[T]
-	due      time.Time
-	fetching chan struct{}
+	mu         sync.Mutex
+	last       reading[T]
+	due, began time.Time
+	fetching   chan struct{}
 }
 
 // reading is the last value that was fetched, which nobody may change, and the error of the last try.
@@ -38,7 +45,7 @@ type reading[T any] struct {
 func (f *feed[T]) get(ctx context.Context) reading[T] {
 	f.mu.Lock()
 	if f.fetching == nil && !time.Now().Before(f.due) {
-		f.fetching = make(chan struct{})
+		f.fetching, f.began = make(chan struct{}), time.Now()
 		go f.refresh(context.WithoutCancel(ctx))
 	}
 	fetching := f.fetching
@@ -51,7 +58,11 @@ func (f *feed[T]) get(ctx context.Context) reading[T] {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.last
+	got := f.last
+	if got.err == nil && f.fetching != nil && time.Since(f.began) > slowFetch {
+		got.err = errSlow
+	}
+	return got
 }
 
 func (f *feed[T]) refresh(ctx context.Context) {

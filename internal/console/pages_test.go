@@ -107,6 +107,22 @@ func TestConnect_BuildsTheUserName(t *testing.T) {
 	x.shows(query+"&client=Playwright", "username: 'default,acme.example/tier=gold,attr.target=shoes,session=cart'")
 }
 
+func TestConnect_SaysWhenTheSnippetCannotWork(t *testing.T) {
+	t.Parallel()
+	x := newRig(t)
+	x.ban(x.put("a", ""), "shop.example")
+	x.open(nil)
+	x.shows("/connect?attr.city=paris", "http://default,city=paris:", "0 available proxies match")
+	x.shows("/connect?url=https://www.shop.example/", "1 available proxy matches; 1 in cooldown for this site")
+	x.shows("/sites?q=zz", "No cooldown matches this search.")
+	if page := x.want(http.StatusOK, "GET /connect?session=my+cart", ""); !strings.Contains(page, `class="primary" disabled`) {
+		t.Error("a snippet without its session can be copied")
+	}
+	if page := x.shows("/connect?attr.a'b=c&attr.d=e'f"); !strings.Contains(page, "http://default:") {
+		t.Errorf("an invalid attribute reached the snippet: %s", page)
+	}
+}
+
 func TestActions_NameTheBadField(t *testing.T) {
 	t.Parallel()
 	x := newRig(t)
@@ -115,7 +131,7 @@ func TestActions_NameTheBadField(t *testing.T) {
 	for _, c := range [][3]string{
 		{"/pools/crawl/shop/scale", "replicas=-1", "replicas"}, {"/pools/crawl/shop/scale", "replicas=1}", "replicas"}, {"/pools/crawl/shop/scale", "", "replicas"},
 		{"/proxies/crawl/a/clear", "", "target"}, {"/proxies/crawl/a/clear", "target=" + strings.Repeat("a", maxFormBytes), "target"},
-		{"/proxies/crawl/nobody/rotate", "", "not found"},
+		{"/proxies/crawl/nobody/rotate", "", "no longer exists"},
 	} {
 		if got := x.act(http.StatusUnprocessableEntity, c[0], c[1]); !strings.Contains(got, c[2]) {
 			t.Errorf("%s %.20s: %s", c[0], c[1], got)

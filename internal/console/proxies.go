@@ -81,12 +81,12 @@ func (r *proxyRow) Tags(limit int) (tags []string) {
 	return tags
 }
 
-// matches reports whether r fits every term: key=value is an exact attribute or namespace, and anything else is part of any name.
+// matches reports whether r fits every term: key=value is an exact attribute, namespace or provider, and anything else is part of any name.
 func (r *proxyRow) matches(terms []string) bool {
 	return !slices.ContainsFunc(terms, func(term string) bool {
 		if key, value, exact := strings.Cut(term, "="); exact {
 			got, has := r.Attributes[key]
-			return (!has || got != value) && (key != "namespace" || r.Namespace != value)
+			return (!has || got != value) && (key != "namespace" || r.Namespace != value) && (key != "provider" || r.Provider != value)
 		}
 		term = strings.ToLower(term)
 		contains := func(text string) bool { return strings.Contains(strings.ToLower(text), term) }

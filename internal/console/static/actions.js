@@ -11,7 +11,9 @@ function toast(text, tone) {
 }
 
 async function post(url, body) {
-  const response = await fetch(url, { method: 'POST', body, headers: { 'X-CSRF-Token': document.body.dataset.csrf } });
+  const response = await fetch(url, { method: 'POST', body, headers: { 'X-CSRF-Token': document.body.dataset.csrf } }).catch(() => {
+    throw new Error('The console has stopped. Run epx console for a new link.');
+  });
   if (response.status === 401) throw new Error('You are signed out. Run epx console for a new link.');
   const text = await response.text();
   if (!response.ok) throw new Error(text);
@@ -33,7 +35,7 @@ async function submit(form) {
   const { action, dataset: { confirm, consequence } } = form;
   const body = new URLSearchParams(new FormData(form));
   const question = confirm?.replace('{replicas}', body.get('replicas'));
-  if (question && !(await confirmed(question, consequence, form.querySelector('button').textContent))) return;
+  if (question && !(await confirmed(question, consequence, form.querySelector('button').textContent))) return form.reset();
   toast(await post(action, body), 'ok');
   await refresh();
   form.reset();
