@@ -25,7 +25,7 @@ func providerMutants() []mutant {
 		{rule: "R35", what: "an entry that comes back disowns", file: registryD + "reload.go",
 			from: "	if refused := r.disowns(ctx, before.was, next, inUse); refused != nil {\n		return refused\n	}\n	return r.put(next)", to: "	return r.put(next)",
 			pkg: entries, test: "TestARemovedEntryThatComesBackMustNotDisownEither"},
-		{rule: "R23", what: "an open VM on Compute Engine", file: "internal/providers/gcp/plan.go",
+		{rule: "R23", what: "an open VM on Compute Engine", file: cloudvmDir + "plan.go",
 			from: "	case req.Credentials == nil:\n", to: "	case req.Credentials == nil:\n		return nil\n	case req.Port == 0:\n", pkg: gcpTests, test: "TestOpenProxiesAreRefused"},
 		{rule: "R23", what: "clients that are everybody in two halves", file: "internal/provider/clients.go",
 			from: "	case network.Bits() < widest:", to: "	case network.Bits() < 1:", pkg: kvmTests, test: "TestConfigurationsThatAreRefused"},

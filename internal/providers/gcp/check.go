@@ -11,6 +11,7 @@ import (
 	"google.golang.org/api/googleapi"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider/calllog"
 )
 
 // lately is how old a list may be that a check relies on.
@@ -41,7 +42,7 @@ func (h *heard) since(now time.Time) (took time.Duration, ok bool) {
 // Check lists at most one VM and one disk, as ListByTag does, unless that has just listed all and no call has failed since. The one target is
 // the project. Details are what the quotas of the entry's regions leave, at most ten minutes old.
 func (p *Provider) Check(ctx context.Context) []provider.TargetStatus {
-	ctx, cancel := p.bound(p.calling(ctx, "check", ""))
+	ctx, cancel := context.WithTimeout(calllog.Begin(ctx, Type, p.name, "check", ""), p.window.CallTimeout)
 	defer cancel()
 	s := provider.TargetStatus{Target: p.config.Project, Details: map[string]string{}}
 	var recent bool

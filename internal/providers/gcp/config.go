@@ -6,6 +6,7 @@ import (
 	"regexp"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider/cloudvm"
 )
 
 const (
@@ -123,5 +124,5 @@ func checkAccess(block provider.Block, c Config) error {
 	if c.Anonymous && (c.Endpoint == "" || c.CredentialsFile != "") {
 		return block.Errorf("anonymous", "requires endpoint and cannot be combined with credentialsFile")
 	}
-	return checkEndpoint(block, c.Endpoint)
+	return cloudvm.CheckEndpoint(block, c.Endpoint, "https://compute.example.com/compute/v1/")
 }

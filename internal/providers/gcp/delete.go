@@ -10,46 +10,16 @@ import (
 
 // Delete asks for the removal of the VM, whose disk goes with it, or of the disk that it has left. While a removal is under way
 // it asks for no other. After one that failed it says why, and has asked for another.
-func (p *Provider) Delete(ctx context.Context, ref provider.Ref) error {
-	ctx = p.calling(ctx, "delete", ref.ID)
-	err := p.remove(ctx, ref)
-	outcome(ctx, err)
-	return err
-}
-
-func (p *Provider) remove(ctx context.Context, ref provider.Ref) error {
+func (p driver) Delete(ctx context.Context, inst provider.Instance) error {
 	const op = "delete"
-	at, err := p.placeOf(op, ref.ID)
+	at, err := p.placeOf(inst.ID)
 	if err != nil {
 		return err
 	}
-	ctx, cancel := p.bound(ctx)
-	defer cancel()
-	found, err := p.look(ctx, at, ref.UID)
-	if err == nil && found.empty() {
-		// The same would be said where project or zone are not there; that operations can be listed proves that they are.
-		_, err = p.creation(ctx, at, ref)
-	}
-	if err != nil {
-		if err = p.inZone(ctx, at.zone, err); nowhere(err) {
-			return nil
-		}
-		return p.fail(op, ref.ID, err)
-	}
-	if found.empty() {
-		return nil
-	}
-	m := found.marks()
-	if err := p.owner.Foreign(m, ref.UID); err != nil {
-		return provider.Wrap(provider.ErrConflict, op, p.name, ref.ID, err)
-	}
-	id := found.identity()
-	if m.Attempt != ref.Attempt || ref.Identity != "" && ref.Identity != id {
-		return nil // what ref names is not there
-	}
+	id := inst.Identity
 	last, err := p.deletion(ctx, at.zone, id)
 	if err != nil {
-		return p.fail(op, ref.ID, err)
+		return p.fail(op, inst.ID, err)
 	}
 	var before string
 	var why error
@@ -61,7 +31,7 @@ func (p *Provider) remove(ctx context.Context, ref provider.Ref) error {
 		before = last.Name
 	}
 	token := deleteToken(id, before)
-	if found.vm != nil {
+	if inst.Message != diskLeft {
 		err = p.api.deleteInstance(ctx, at.zone, id, token)
 	} else {
 		err = p.api.deleteDisk(ctx, at.zone, id, token)
@@ -70,9 +40,9 @@ func (p *Provider) remove(ctx context.Context, ref provider.Ref) error {
 	case absent(err):
 		return nil
 	case err != nil:
-		return p.fail(op, ref.ID, err)
+		return p.fail(op, inst.ID, err)
 	case why != nil:
-		return p.fail(op, ref.ID, why)
+		return p.fail(op, inst.ID, why)
 	}
 	return nil
 }

@@ -1,5 +1,7 @@
 // Package gcp runs proxies as virtual machines on Compute Engine.
 //
+// The safety rules are those of package cloudvm, and this package is its driver.
+//
 // An instance is a VM and its boot disk, which has the VM's name and marks, too, and normally goes with it. The ID is
 // projects/<project>/zones/<zone>/instances/<name>. What runs on the VM is the business of its image and cloud-init.
 //

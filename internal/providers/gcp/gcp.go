@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider/cloudvm"
 )
 
 // visibility is how long an accepted creation may stay invisible to reads. Inserts show within seconds; the API promises
@@ -25,6 +26,8 @@ var idForm = regexp.MustCompile(`^projects/([^/]+)/zones/([a-z0-9-]{1,63})/insta
 
 // Provider runs virtual machines on Compute Engine. It is safe for concurrent use, also by several operator processes.
 type Provider struct {
+	provider.Provider // the safety protocol of cloudvm, on top of driver
+
 	name   string
 	config Config
 	api    *service
@@ -67,13 +70,15 @@ func (o Settings) New(_ context.Context, opts provider.Options) (provider.Provid
 	if err != nil {
 		return nil, opts.Block.Errorf("endpoint", "%v", err)
 	}
-	w := opts.Window
-	w.Visibility = visibility
-	return &Provider{
-		name: opts.Name, config: c, api: s, owner: opts.Owner, window: w,
-		rule: newRule(opts.Owner, opts.Name, c),
-	}, nil
+	opts.Window.Visibility = visibility
+	p := &Provider{name: opts.Name, config: c, api: s, owner: opts.Owner, window: opts.Window, rule: newRule(opts.Owner, opts.Name, c)}
+	restricted := c.AddressType == internal || c.Firewall.Manage || len(c.Firewall.ExistingSourceRanges) > 0
+	p.Provider = cloudvm.NewProtocol(Type, opts, driver{p}, restricted)
+	return p, nil
 }
+
+// driver implements cloudvm.Driver.
+type driver struct{ *Provider }
 
 // Close gives up idle connections. VMs go on.
 func (p *Provider) Close() error {
@@ -96,12 +101,9 @@ func regionOf(zone string) string {
 	return ""
 }
 
-// placeOf reads an ID. One outside of the scope is ErrPermanent with reason ScopeMismatch.
-func (p *Provider) placeOf(op, id string) (place, error) {
-	mismatch := func(format string, args ...any) (place, error) {
-		return place{}, provider.Wrap(provider.ErrPermanent, op, p.name, id, fmt.Errorf(format, args...)).
-			WithReason(provider.ReasonScopeMismatch)
-	}
+// placeOf parses an ID, and fails if it is outside the scope.
+func (p *Provider) placeOf(id string) (place, error) {
+	mismatch := func(format string, args ...any) (place, error) { return place{}, fmt.Errorf(format, args...) }
 	m := idForm.FindStringSubmatch(id)
 	switch {
 	case m == nil:
@@ -120,8 +122,3 @@ func (p *Provider) inRegions(zone string) bool {
 
 // Target is the project: quotas and outages of the API are its own.
 func (p *Provider) Target(provider.Ref) string { return p.config.Project }
-
-// bound limits a call to the time that one may take.
-func (p *Provider) bound(ctx context.Context) (context.Context, context.CancelFunc) {
-	return context.WithTimeout(ctx, p.window.CallTimeout)
-}

@@ -6,124 +6,88 @@ import (
 	compute "google.golang.org/api/compute/v1"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider/cloudvm"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/message"
 )
 
-const (
-	nothingYet = "the instance is not visible at the backend yet"
-	inProgress = "the creation is in progress"
-	diskLeft   = "the VM is gone but its disk still exists"
-)
+const diskLeft = "the VM is gone but its disk still exists"
 
-// Get reads the VM and, where it is not there, how its creation went.
-func (p *Provider) Get(ctx context.Context, ref provider.Ref) (*provider.Instance, error) {
-	ctx = p.calling(ctx, "get", ref.ID)
-	inst, err := p.get(ctx, ref)
-	saw(ctx, inst)
-	outcome(ctx, err)
-	return inst, err
+// Find reads the VM or its remaining disk.
+func (p driver) Find(ctx context.Context, op cloudvm.Op, ref provider.Ref) (found cloudvm.Found, err error) {
+	at, err := p.placeOf(ref.ID)
+	if err != nil {
+		return found, err
+	}
+	if op == cloudvm.OpGet {
+		found, err = p.observe(ctx, at, ref)
+	} else {
+		found, err = p.holder(ctx, op, at, ref)
+	}
+	if err == nil {
+		return found, nil
+	}
+	// A zone that does not exist holds nothing.
+	if err = p.inZone(ctx, at.zone, err); nowhere(err) && op != cloudvm.OpCreate {
+		return cloudvm.Found{}, nil
+	}
+	return found, p.fail(string(op), ref.ID, err)
 }
 
-func (p *Provider) get(ctx context.Context, ref provider.Ref) (*provider.Instance, error) {
-	const op = "get"
-	at, err := p.placeOf(op, ref.ID)
-	if err != nil {
-		return nil, err
+// holder reads what Create and Delete need to know.
+func (p *Provider) holder(ctx context.Context, op cloudvm.Op, at place, ref provider.Ref) (cloudvm.Found, error) {
+	parts, err := p.look(ctx, at, ref.UID)
+	switch {
+	case err != nil:
+	case op == cloudvm.OpCreate && parts.beside != nil:
+		parts.vm = parts.beside
+	case op == cloudvm.OpDelete && parts.empty():
+		// The same would be said where project or zone are not there; that operations can be listed proves that they are.
+		_, err = p.creation(ctx, at, ref)
 	}
-	ctx, cancel := p.bound(ctx)
-	defer cancel()
-	// The clock is read first: a window that passes in between must not turn "not there yet" into a proof.
-	passed := p.window.Passed(ref)
+	return p.found(parts), err
+}
+
+// observe reads the VM and, where it is not there, how its creation went.
+func (p *Provider) observe(ctx context.Context, at place, ref provider.Ref) (found cloudvm.Found, err error) {
 	vm, err := p.api.instance(ctx, at)
 	if err == nil && p.owner.Foreign(marksOf(vm.Labels, vm.Description), ref.UID) == nil {
-		inst := p.ofVM(vm)
-		p.explain(ctx, at, vm, &inst)
-		return &inst, nil
+		found = p.found(parts{vm: vm})
+		p.explain(ctx, at, vm, &found.Machines[0])
+		return found, nil
 	}
 	if err != nil && !absent(err) {
-		return p.unread(ctx, at, ref, passed, err)
+		return found, err
 	}
 	// Something else, or nothing: what counts is read again, and after how the creation went.
 	creation, err := p.creation(ctx, at, ref)
 	if err != nil {
-		return p.unread(ctx, at, ref, passed, err)
+		return found, err
 	}
-	proven := passed || p.decided(ref, creation)
-	found, err := p.look(ctx, at, ref.UID)
+	parts, err := p.look(ctx, at, ref.UID)
 	if err != nil {
-		return nil, p.fail(op, ref.ID, err)
+		return found, err
 	}
-	if !found.empty() {
-		return p.found(ref, found, creation, proven)
-	}
-	if creation.failed() {
+	found = p.found(parts)
+	found.Creating, found.Ended = creation.running(), p.decided(ref, creation)
+	if parts.empty() && creation.failed() {
 		// A creation that a removal has cut short ends with an error, too.
-		removal, err := p.deletion(ctx, at.zone, identityOf(creation.TargetId))
-		if err != nil {
-			return nil, p.fail(op, ref.ID, err)
-		}
-		if removal != nil {
-			creation = nil
+		if removal, err := p.deletion(ctx, at.zone, identityOf(creation.TargetId)); removal != nil || err != nil {
+			return found, err
 		}
 	}
-	return p.nothing(ref, creation, proven)
+	found.Failure = p.failure(ref, creation)
+	return found, nil
 }
 
-// unread judges that a place cannot be read. Where there is no such zone, nothing is or will be in it.
-func (p *Provider) unread(ctx context.Context, at place, ref provider.Ref, passed bool, err error) (*provider.Instance, error) {
-	if err = p.inZone(ctx, at.zone, err); nowhere(err) {
-		return p.nothing(ref, nil, passed)
-	}
-	return nil, p.fail("get", ref.ID, err)
-}
-
-// found judges what stands there.
-func (p *Provider) found(ref provider.Ref, found parts, creation *creation, proven bool) (*provider.Instance, error) {
-	if strange := p.owner.Foreign(found.marks(), ref.UID); strange != nil {
-		e := provider.Wrap(provider.ErrConflict, "get", p.name, ref.ID, strange)
-		if !proven {
-			e = e.WithReason(provider.ReasonAbsenceUnproven)
-		}
-		return nil, e
-	}
-	if found.vm != nil {
-		inst := p.ofVM(found.vm)
-		return &inst, nil
-	}
-	inst := p.ofDisk(found.disk)
-	mine := inst.Marks.Attempt == ref.Attempt && inst.State != provider.StateDeleting
-	// The disk is made before the VM, by a call that may have arrived since the operations were read.
+func (p *Provider) found(s parts) cloudvm.Found {
 	switch {
-	case mine && creation.running():
-		inst.State, inst.Message = provider.StateProvisioning, inProgress
-	case mine && !proven:
-		inst.State, inst.Message = provider.StateProvisioning, nothingYet
-	case mine:
-		if err := p.failure(ref, creation); err != nil {
-			inst.State, inst.Left, inst.Err, inst.Message = provider.StateFailed, true, err, provider.Cause(err)
-		}
+	case s.vm != nil:
+		return cloudvm.Found{Machines: []provider.Instance{p.ofVM(s.vm)}}
+	case s.disk != nil:
+		// The disk is made before the VM, by a call that may have arrived since the operations were read.
+		return cloudvm.Found{Machines: []provider.Instance{p.ofDisk(s.disk)}, Partial: true}
 	}
-	return &inst, nil
-}
-
-// nothing judges that nothing stands there.
-func (p *Provider) nothing(ref provider.Ref, creation *creation, proven bool) (*provider.Instance, error) {
-	switch {
-	case creation.running():
-		// Marks are what its token stands for.
-		return &provider.Instance{
-			ID: ref.ID, State: provider.StateProvisioning, Message: inProgress, Marks: provider.Marks{UID: ref.UID, Attempt: ref.Attempt},
-		}, nil
-	case !proven:
-		return &provider.Instance{ID: ref.ID, State: provider.StateProvisioning, Message: nothingYet}, nil
-	}
-	if err := p.failure(ref, creation); err != nil {
-		return &provider.Instance{
-			ID: ref.ID, State: provider.StateFailed, Err: err, Message: provider.Cause(err),
-			Marks: provider.Marks{UID: ref.UID, Attempt: ref.Attempt},
-		}, nil
-	}
-	return nil, provider.Wrap(provider.ErrNotFound, "get", p.name, ref.ID, nil)
+	return cloudvm.Found{}
 }
 
 // decided reports whether a creation has ended that stands for every call which can still be sent under ref: the API knows the

@@ -10,24 +10,13 @@ import (
 	compute "google.golang.org/api/compute/v1"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider/cloudvm"
 )
 
-// ListByTag lists disks and VMs with this installation's marks in all zones of the project. Zones that cannot be reached are
+// List lists disks and VMs with this installation's marks in all zones of the project. Zones that cannot be reached are
 // named as unread.
-func (p *Provider) ListByTag(ctx context.Context) (provider.Listing, error) {
-	ctx = p.calling(ctx, "list", "")
-	listing, err := p.list(ctx)
-	if err == nil {
-		sawList(ctx, listing)
-	}
-	outcome(ctx, err)
-	return listing, err
-}
-
-func (p *Provider) list(ctx context.Context) (provider.Listing, error) {
+func (p driver) List(ctx context.Context) (provider.Listing, error) {
 	const op = "list"
-	ctx, cancel := p.bound(ctx)
-	defer cancel()
 	found := map[string]provider.Instance{}
 	used := usage{began: p.window.Clock.Now(), ports: map[int32]bool{}, shown: map[string]bool{}}
 	filter := mine(p.owner)
@@ -53,10 +42,7 @@ func (p *Provider) list(ctx context.Context) (provider.Listing, error) {
 		return provider.Listing{}, p.fail(op, "", err)
 	}
 	p.heard.note(p.window.Clock.Now(), time.Since(began))
-	listing := provider.Listing{Unread: scopesOf(slices.Concat(unread, more))}
-	for _, id := range slices.Sorted(maps.Keys(found)) {
-		listing.Instances = append(listing.Instances, found[id])
-	}
+	listing := provider.Listing{Instances: slices.Collect(maps.Values(found)), Unread: scopesOf(slices.Concat(unread, more))}
 	used.complete = len(listing.Unread) == 0
 	p.settle(ctx, used)
 	return listing, nil
@@ -65,14 +51,14 @@ func (p *Provider) list(ctx context.Context) (provider.Listing, error) {
 // young keeps a disk that may have been made for a VM that is not there yet from counting as a rest.
 func (p *Provider) young(inst provider.Instance) provider.Instance {
 	if made := (provider.Ref{RequestedAt: inst.CreatedAt}); inst.State == provider.StateTerminated && !p.window.Passed(made) {
-		inst.State, inst.Message = provider.StateProvisioning, nothingYet
+		inst.State, inst.Message = provider.StateProvisioning, cloudvm.NotVisibleYet
 	}
 	return inst
 }
 
 // listed reports whether an instance is this installation's, under a name that an ID may have.
 func (p *Provider) listed(inst provider.Instance) bool {
-	_, err := p.placeOf("list", inst.ID)
+	_, err := p.placeOf(inst.ID)
 	return err == nil && p.owner.Owns(inst.Marks)
 }
 

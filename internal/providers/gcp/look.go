@@ -6,8 +6,6 @@ import (
 	"time"
 
 	compute "google.golang.org/api/compute/v1"
-
-	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
 // parts are what stands in a place: a VM, or, where there is none, the disk that it has left. Nil is what is not there.
@@ -19,24 +17,6 @@ type parts struct {
 }
 
 func (s parts) empty() bool { return s.vm == nil && s.disk == nil }
-
-// marks returns those of what stands there, zero where it has none.
-func (s parts) marks() provider.Marks {
-	switch {
-	case s.vm != nil:
-		return marksOf(s.vm.Labels, s.vm.Description)
-	case s.disk != nil:
-		return marksOf(s.disk.Labels, s.disk.Description)
-	}
-	return provider.Marks{}
-}
-
-func (s parts) identity() string {
-	if s.vm != nil {
-		return identityOf(s.vm.Id)
-	}
-	return identityOf(s.disk.Id)
-}
 
 // look reads the VM and, where there is none of uid's, the disk of its name: a stranger who has taken the name of the one does
 // not make the other go away. Any error other than a 404 about the thing itself is one.

@@ -1,7 +1,7 @@
 package gcp
 
 import (
-	"context"
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -19,57 +19,18 @@ const (
 )
 
 // Plan checks req and returns projects/<project>/zones/<zone>/instances/<name>.
-func (p *Provider) Plan(ctx context.Context, req provider.CreateRequest) (string, error) {
-	const op = "plan"
-	if err := ctx.Err(); err != nil {
-		return "", p.fail(op, "", err)
-	}
-	if err := p.check(op, "", req); err != nil {
-		return "", err
-	}
-	return p.planned(req).String(), nil
+func (p driver) Plan(req provider.CreateRequest) (string, error) {
+	return p.planned(req).String(), cmp.Or(p.checkIdentity(req), p.checkPlace(req.Placement), checkMachineType(req.Placement), checkContent(req))
 }
 
 func (p *Provider) planned(req provider.CreateRequest) place {
 	return place{p.config.Project, req.Placement.Zone, req.Name}
 }
 
-// check returns what is wrong with a request, in the words of the Proxy's spec.
-func (p *Provider) check(op, id string, req provider.CreateRequest) error {
-	for _, problem := range []error{p.checkIdentity(req), p.checkPlace(req.Placement), checkMachineType(req.Placement), checkContent(req)} {
-		if problem != nil {
-			return provider.Wrap(provider.ErrPermanent, op, p.name, id, problem)
-		}
-	}
-	if problem := p.checkOpen(req); problem != nil {
-		return provider.Wrap(provider.ErrPermanent, op, p.name, id, problem).WithReason(provider.ReasonOpenProxyRefused)
-	}
-	return nil
-}
-
-// checkOpen refuses what anybody on the internet could use, as far as it can be told from here. Credentials count where they
-// reach the VM: nothing on it can ask for a password that it was not given.
-func (p *Provider) checkOpen(req provider.CreateRequest) error {
-	const cure = "or configure provider %s with firewall.manage and sourceRanges, or with firewall.existingSourceRanges if your own rules restrict clients"
-	f := p.config.Firewall
-	switch {
-	case p.config.AddressType == internal || f.Manage || len(f.ExistingSourceRanges) > 0:
-		return nil
-	case req.Credentials == nil:
-		return fmt.Errorf("spec.auth is missing, and the VM has an unrestricted external address, so anyone could use the proxy; set spec.auth, "+cure, p.name)
-	case req.Credentials.Password == "" || !strings.Contains(req.CloudInit, req.Credentials.Password):
-		return fmt.Errorf("spec.auth has no effect because cloudInit does not use ${PROXY_PASSWORD}, and the VM has an unrestricted external "+
-			"address, so anyone could use the proxy; use the variable, "+cure, p.name)
-	}
-	return nil
-}
-
 func (p *Provider) checkIdentity(req provider.CreateRequest) error {
 	switch {
 	case req.UID == "" || !labelValue.MatchString(req.UID):
 		return fmt.Errorf("uid %q is not a valid label value", req.UID)
-	case req.Name != provider.NameFromUID(req.UID):
-		return fmt.Errorf("name %q is not the one derived from the UID", req.Name)
 	case !labelValue.MatchString(req.Spec):
 		return fmt.Errorf("spec hash %q is not a valid label value", req.Spec)
 	}
@@ -109,9 +70,6 @@ func checkMachineType(at provider.Placement) error {
 }
 
 func checkContent(req provider.CreateRequest) error {
-	if req.Port < 1 || req.Port > 65535 {
-		return fmt.Errorf("port %d is not within 1 to 65535", req.Port)
-	}
 	if n := len(req.CloudInit); n > maxMetadataValue {
 		return fmt.Errorf("cloudInit has %d bytes, at most %d fit into a metadata value", n, maxMetadataValue)
 	}

@@ -6,7 +6,14 @@ var _ provider.Scoper = (*Provider)(nil)
 
 // InScope implements provider.Scoper.
 func (p *Provider) InScope(id string) error {
-	_, err := p.placeOf("get", id)
+	if err := (driver{p}).InScope(id); err != nil {
+		return provider.Wrap(provider.ErrPermanent, "get", p.name, id, err).WithReason(provider.ReasonScopeMismatch)
+	}
+	return nil
+}
+
+func (p driver) InScope(id string) error {
+	_, err := p.placeOf(id)
 	return err
 }
 

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/api/googleapi"
 	"google.golang.org/api/option"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider/cloudvm"
 	"github.com/egress-proxies/egress-proxies-operator/internal/telemetry/tracing"
 )
 
@@ -17,6 +18,15 @@ const (
 	instanceFields  = "id,name,zone,status,statusMessage,description,labels,creationTimestamp,tags/items,scheduling(provisioningModel),networkInterfaces(networkIP,accessConfigs(natIP))"
 	diskFields      = "id,name,zone,status,description,labels,creationTimestamp,users"
 	operationFields = "name,operationType,clientOperationId,targetId,status,insertTime,httpErrorStatusCode,error(errors(code,message)),warnings(code)"
+)
+
+const (
+	// pageSize is the most that the API takes.
+	pageSize = 500
+	// noResults is the warning of a scope of which a page shows nothing.
+	noResults = "NO_RESULTS_ON_PAGE"
+	// everything is what is unread when a warning names no scope.
+	everything = "projects"
 )
 
 // partial asks for what can be reached where a zone cannot be; without it the whole list fails.
@@ -92,7 +102,7 @@ func (s *service) deleteDisk(ctx context.Context, zone, id, token string) error 
 // filtered_list_cost_overhead (https://cloud.google.com/compute/api-quota), so polls of running VMs must not call it.
 func (s *service) operations(ctx context.Context, zone, filter string) ([]*compute.Operation, error) {
 	var all []*compute.Operation
-	err := eachPage(func(token string) (string, error) {
+	err := cloudvm.EachPage(func(token string) (string, error) {
 		page, err := s.api.ZoneOperations.List(s.project, zone).Filter(filter).MaxResults(pageSize).PageToken(token).
 			Fields("nextPageToken", googleapi.Field("items("+operationFields+")")).Context(ctx).Do()
 		if err != nil {
@@ -106,7 +116,7 @@ func (s *service) operations(ctx context.Context, zone, filter string) ([]*compu
 
 // instances calls each for every VM that matches, and returns the scopes that could not be reached.
 func (s *service) instances(ctx context.Context, filter string, each func(*compute.Instance)) (unread []string, err error) {
-	err = eachPage(func(token string) (string, error) {
+	err = cloudvm.EachPage(func(token string) (string, error) {
 		page, err := s.api.Instances.AggregatedList(s.project).Filter(filter).MaxResults(pageSize).PageToken(token).
 			Fields("nextPageToken", "unreachables", "warning(code)", googleapi.Field("items/*/instances("+instanceFields+")"), "items/*/warning(code)").
 			Context(ctx).Do(partial)
@@ -132,7 +142,7 @@ func (s *service) instances(ctx context.Context, filter string, each func(*compu
 
 // disks calls each for every disk that matches, and returns the scopes that could not be reached.
 func (s *service) disks(ctx context.Context, filter string, each func(*compute.Disk)) (unread []string, err error) {
-	err = eachPage(func(token string) (string, error) {
+	err = cloudvm.EachPage(func(token string) (string, error) {
 		page, err := s.api.Disks.AggregatedList(s.project).Filter(filter).MaxResults(pageSize).PageToken(token).
 			Fields("nextPageToken", "unreachables", "warning(code)", googleapi.Field("items/*/disks("+diskFields+")"), "items/*/warning(code)").
 			Context(ctx).Do(partial)
@@ -159,7 +169,7 @@ func (s *service) disks(ctx context.Context, filter string, each func(*compute.D
 // regions lists the project's regions with their quotas.
 func (s *service) regions(ctx context.Context) ([]*compute.Region, error) {
 	var all []*compute.Region
-	err := eachPage(func(token string) (string, error) {
+	err := cloudvm.EachPage(func(token string) (string, error) {
 		page, err := s.api.Regions.List(s.project).MaxResults(pageSize).PageToken(token).
 			Fields("nextPageToken", "items(name,quotas(metric,limit,usage))").Context(ctx).Do()
 		if err != nil {

@@ -9,6 +9,7 @@ import (
 
 	logf "sigs.k8s.io/controller-runtime/pkg/log"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider/calllog"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/message"
 )
 
@@ -32,7 +33,7 @@ func (w *wireLog) RoundTrip(r *http.Request) (*http.Response, error) {
 	if !logf.FromContext(r.Context()).V(wireLevel).Enabled() {
 		return w.next.RoundTrip(r)
 	}
-	log := logger(r.Context()).V(wireLevel).WithValues("method", r.Method, "path", r.URL.Path)
+	log := calllog.Logger(r.Context()).V(wireLevel).WithValues("method", r.Method, "path", r.URL.Path)
 	asked := []any{"query", r.URL.RawQuery, "bytes", r.ContentLength}
 	if w.payloads && r.GetBody != nil {
 		if body, err := r.GetBody(); err == nil {

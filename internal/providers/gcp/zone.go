@@ -7,6 +7,8 @@ import (
 	"net/http"
 
 	"google.golang.org/api/googleapi"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider/cloudvm"
 )
 
 // noZoneError says that the project has no zone of that name.
@@ -37,7 +39,7 @@ func (p *Provider) inZone(ctx context.Context, zone string, err error) error {
 // zones lists the names of the project's zones.
 func (s *service) zones(ctx context.Context) (map[string]bool, error) {
 	all := map[string]bool{}
-	err := eachPage(func(token string) (string, error) {
+	err := cloudvm.EachPage(func(token string) (string, error) {
 		page, err := s.api.Zones.List(s.project).MaxResults(pageSize).PageToken(token).Fields("nextPageToken", "items(name)").Context(ctx).Do()
 		if err != nil {
 			return "", err

@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider/calllog"
 )
 
 // cleanTimeout bounds taking away what a refused creation has left; it runs although the call's own time may be over.
@@ -21,9 +22,7 @@ const cleanTimeout = 5 * time.Second
 // stands there of the same attempt it completes.
 func (p *Provider) Create(ctx context.Context, req provider.CreateRequest, ref provider.Ref) error {
 	ctx = p.calling(ctx, "create", ref.ID)
-	err := p.create(ctx, req, ref)
-	outcome(ctx, err)
-	return err
+	return calllog.Outcome(logger(ctx), p.create(ctx, req, ref))
 }
 
 func (p *Provider) create(ctx context.Context, req provider.CreateRequest, ref provider.Ref) error {

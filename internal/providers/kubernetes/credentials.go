@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider/calllog"
 )
 
 // UpdateCredentials writes the new hash into the Secret, if it is the one that was read with the marks of the named attempt,
@@ -16,9 +17,7 @@ import (
 // credentials cannot take any.
 func (p *Provider) UpdateCredentials(ctx context.Context, ref provider.Ref, creds provider.Credentials) error {
 	ctx = p.calling(ctx, opUpdate, ref.ID)
-	err := p.updateCredentials(ctx, ref, creds)
-	outcome(ctx, err)
-	return err
+	return calllog.Outcome(logger(ctx), p.updateCredentials(ctx, ref, creds))
 }
 
 const opUpdate = "updatecredentials"

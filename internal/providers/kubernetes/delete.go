@@ -7,15 +7,14 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider/calllog"
 )
 
 // Delete asks for the removal of the Pod and then of the Secret, each by the UID under which it was read with the marks of
 // the named attempt. The kubelet gives the Pod five seconds; Get shows it until then.
 func (p *Provider) Delete(ctx context.Context, ref provider.Ref) error {
 	ctx = p.calling(ctx, "delete", ref.ID)
-	err := p.delete(ctx, ref)
-	outcome(ctx, err)
-	return err
+	return calllog.Outcome(logger(ctx), p.delete(ctx, ref))
 }
 
 func (p *Provider) delete(ctx context.Context, ref provider.Ref) error {

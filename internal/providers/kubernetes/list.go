@@ -9,6 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider/calllog"
 )
 
 // pageSize keeps a page of Pods at a few MiB.
@@ -19,11 +20,7 @@ const pageSize = 500
 func (p *Provider) ListByTag(ctx context.Context) (provider.Listing, error) {
 	ctx = p.calling(ctx, "list", "")
 	listing, err := p.list(ctx)
-	if err == nil && detailed(ctx) {
-		logger(ctx).V(2).Info("instances", "count", len(listing.Instances), "unread", listing.Unread)
-	}
-	outcome(ctx, err)
-	return listing, err
+	return listing, calllog.Listed(logger(ctx), listing, err)
 }
 
 func (p *Provider) list(ctx context.Context) (provider.Listing, error) {

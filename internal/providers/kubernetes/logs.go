@@ -45,15 +45,6 @@ func logger(ctx context.Context) logr.Logger {
 // detailed reports whether lines of V(2) are written, so that nothing is prepared for them in vain.
 func detailed(ctx context.Context) bool { return logf.FromContext(ctx).V(2).Enabled() }
 
-// outcome logs how the call ended that ctx is for. The class is the one that metrics and spans have.
-func outcome(ctx context.Context, err error) {
-	if err != nil {
-		logger(ctx).V(1).Info("call failed", "class", provider.ClassName(err), "error", provider.Cause(err))
-		return
-	}
-	logger(ctx).V(1).Info("call succeeded", "class", provider.ClassName(nil))
-}
-
 // done logs how a request ended and says in the error which one it was.
 func done(ctx context.Context, v verb, resource, name string, err error) error {
 	if err != nil {
@@ -75,12 +66,4 @@ func done(ctx context.Context, v verb, resource, name string, err error) error {
 // classOf names what a failed request means by itself; the call that it is part of can still come to another conclusion.
 func classOf(err error) string {
 	return provider.ClassName(&provider.Error{Class: classify(err).class, Err: err})
-}
-
-// saw logs what a read has shown of an instance.
-func saw(ctx context.Context, inst *provider.Instance) {
-	if inst == nil || !detailed(ctx) {
-		return
-	}
-	logger(ctx).V(2).Info("instance", "state", inst.State, "attempt", inst.Marks.Attempt, "identity", inst.Identity, "message", inst.Message)
 }

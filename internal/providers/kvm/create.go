@@ -10,6 +10,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider/calllog"
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/baseimage"
 )
 
@@ -20,9 +21,7 @@ import (
 // be using by now, is either just what is needed or a reason to refuse.
 func (p *Provider) Create(ctx context.Context, req provider.CreateRequest, ref provider.Ref) error {
 	ctx = p.calling(ctx, "create", ref.ID)
-	err := p.create(ctx, req, ref)
-	outcome(ctx, err)
-	return err
+	return calllog.Outcome(logger(ctx), p.create(ctx, req, ref))
 }
 
 func (p *Provider) create(ctx context.Context, req provider.CreateRequest, ref provider.Ref) error {

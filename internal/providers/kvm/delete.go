@@ -8,6 +8,7 @@ import (
 	"github.com/digitalocean/go-libvirt"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider/calllog"
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/session"
 )
 
@@ -16,9 +17,7 @@ import (
 // is left, and the next call goes on.
 func (p *Provider) Delete(ctx context.Context, ref provider.Ref) error {
 	ctx = p.calling(ctx, "delete", ref.ID)
-	err := p.delete(ctx, ref)
-	outcome(ctx, err)
-	return err
+	return calllog.Outcome(logger(ctx), p.delete(ctx, ref))
 }
 
 func (p *Provider) delete(ctx context.Context, ref provider.Ref) error {

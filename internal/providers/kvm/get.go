@@ -8,6 +8,7 @@ import (
 	"github.com/digitalocean/go-libvirt"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider/calllog"
 )
 
 const (
@@ -26,9 +27,7 @@ const bootLimit = 30 * time.Minute
 func (p *Provider) Get(ctx context.Context, ref provider.Ref) (*provider.Instance, error) {
 	ctx = p.calling(ctx, "get", ref.ID)
 	inst, err := p.get(ctx, ref)
-	saw(ctx, inst)
-	outcome(ctx, err)
-	return inst, err
+	return inst, calllog.Got(logger(ctx), inst, err)
 }
 
 func (p *Provider) get(ctx context.Context, ref provider.Ref) (*provider.Instance, error) {

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider/calllog"
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/session"
 )
 
@@ -22,11 +23,7 @@ const listWidth = 8
 func (p *Provider) ListByTag(ctx context.Context) (provider.Listing, error) {
 	ctx = p.calling(ctx, "list", "")
 	listing, err := p.list(ctx)
-	if err == nil && detailed(ctx) {
-		logger(ctx).V(2).Info("instances", "count", len(listing.Instances), "unread", listing.Unread)
-	}
-	outcome(ctx, err)
-	return listing, err
+	return listing, calllog.Listed(logger(ctx), listing, err)
 }
 
 func (p *Provider) list(ctx context.Context) (provider.Listing, error) {

@@ -5,8 +5,6 @@ import (
 
 	"github.com/go-logr/logr"
 	logf "sigs.k8s.io/controller-runtime/pkg/log"
-
-	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
 // What is logged, always with the caller's logger:
@@ -70,24 +68,4 @@ func (c call) values() []any {
 		v = append(v, "id", c.id)
 	}
 	return v
-}
-
-// detailed reports whether lines of V(2) are written, so that nothing is prepared for them in vain.
-func detailed(ctx context.Context) bool { return logf.FromContext(ctx).V(2).Enabled() }
-
-// outcome logs how the call ended that ctx is for. The class is the one that metrics and spans have.
-func outcome(ctx context.Context, err error) {
-	if err != nil {
-		logger(ctx).V(1).Info("call failed", "class", provider.ClassName(err), "error", provider.Cause(err))
-		return
-	}
-	logger(ctx).V(1).Info("call succeeded", "class", provider.ClassName(nil))
-}
-
-// saw logs what a read has shown of an instance.
-func saw(ctx context.Context, inst *provider.Instance) {
-	if inst == nil || !detailed(ctx) {
-		return
-	}
-	logger(ctx).V(2).Info("instance", "state", inst.State, "attempt", inst.Marks.Attempt, "identity", inst.Identity, "message", inst.Message)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/digitalocean/go-libvirt"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider/calllog"
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/baseimage"
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/session"
 )
@@ -34,8 +35,7 @@ func (p *Provider) Plan(ctx context.Context, req provider.CreateRequest) (string
 		ctx = placed(ctx, at)
 	}
 	id, err := p.plan(ctx, req)
-	outcome(ctx, err)
-	return id, err
+	return id, calllog.Outcome(logger(ctx), err)
 }
 
 func (p *Provider) plan(ctx context.Context, req provider.CreateRequest) (string, error) {

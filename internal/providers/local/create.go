@@ -10,13 +10,14 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider/calllog"
 )
 
 // Create takes the least recently used free slot, writes the record and starts the process. It returns when the process
 // listens, usually within 50 ms, and at most after five seconds. A process that does not start is removed with its record.
 func (p *Provider) Create(ctx context.Context, req provider.CreateRequest, ref provider.Ref) error {
 	ctx = p.calling(ctx, "create", ref.ID)
-	return outcome(ctx, p.create(ctx, req, ref))
+	return calllog.Outcome(logger(ctx), p.create(ctx, req, ref))
 }
 
 func (p *Provider) create(ctx context.Context, req provider.CreateRequest, ref provider.Ref) error {

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider/calllog"
 )
 
 // maxCredentials is how long user name and password may be together, in bytes: what egress-proxy reads, less the colon and
@@ -20,7 +21,7 @@ const maxCredentials = 4096 - 2
 // created without credentials cannot take any.
 func (p *Provider) UpdateCredentials(ctx context.Context, ref provider.Ref, creds provider.Credentials) error {
 	ctx = p.calling(ctx, "updatecredentials", ref.ID)
-	return outcome(ctx, p.updateCredentials(ctx, ref, creds))
+	return calllog.Outcome(logger(ctx), p.updateCredentials(ctx, ref, creds))
 }
 
 func (p *Provider) updateCredentials(ctx context.Context, ref provider.Ref, creds provider.Credentials) error {

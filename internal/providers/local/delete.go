@@ -13,6 +13,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/instancelock"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider/calllog"
 )
 
 // stopGrace is how long a process may take to end after SIGTERM, its own grace of one second included.
@@ -22,7 +23,7 @@ const stopGrace = 1500 * time.Millisecond
 // left, at most after five seconds.
 func (p *Provider) Delete(ctx context.Context, ref provider.Ref) error {
 	ctx = p.calling(ctx, "delete", ref.ID)
-	return outcome(ctx, p.delete(ctx, ref))
+	return calllog.Outcome(logger(ctx), p.delete(ctx, ref))
 }
 
 func (p *Provider) delete(ctx context.Context, ref provider.Ref) error {

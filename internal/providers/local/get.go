@@ -9,16 +9,14 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider/calllog"
 )
 
 // Get reads the record under ref.ID and asks the kernel who holds it.
 func (p *Provider) Get(ctx context.Context, ref provider.Ref) (*provider.Instance, error) {
 	ctx = p.calling(ctx, "get", ref.ID)
 	inst, err := p.get(ctx, ref)
-	if inst != nil {
-		logger(ctx).V(2).Info("instance", "state", inst.State, "attempt", inst.Marks.Attempt, "identity", inst.Identity, "message", inst.Message)
-	}
-	return inst, outcome(ctx, err)
+	return inst, calllog.Got(logger(ctx), inst, err)
 }
 
 func (p *Provider) get(ctx context.Context, ref provider.Ref) (*provider.Instance, error) {
@@ -93,10 +91,7 @@ func (p *Provider) instance(r record) (provider.Instance, error) {
 func (p *Provider) ListByTag(ctx context.Context) (provider.Listing, error) {
 	ctx = p.calling(ctx, "list", "")
 	listing, err := p.list(ctx)
-	if err == nil {
-		logger(ctx).V(2).Info("instances", "count", len(listing.Instances))
-	}
-	return listing, outcome(ctx, err)
+	return listing, calllog.Listed(logger(ctx), listing, err)
 }
 
 func (p *Provider) list(ctx context.Context) (provider.Listing, error) {

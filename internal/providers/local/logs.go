@@ -8,7 +8,6 @@ import (
 	"go.opentelemetry.io/otel/trace"
 	logf "sigs.k8s.io/controller-runtime/pkg/log"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/telemetry/tracing"
 )
@@ -28,16 +27,6 @@ func (p *Provider) calling(ctx context.Context, op, id string) context.Context {
 }
 
 func logger(ctx context.Context) logr.Logger { return logf.FromContext(ctx) }
-
-// outcome logs the result of a provider call and returns err.
-func outcome(ctx context.Context, err error) error {
-	if err != nil {
-		logger(ctx).V(1).Info("call failed", "class", provider.ClassName(err), "error", provider.Cause(err))
-	} else {
-		logger(ctx).V(1).Info("call succeeded", "class", provider.ClassName(nil))
-	}
-	return err
-}
 
 // hostCall runs a step that waits for another process, logs it, and records it as the span local.<name>. A step outside
 // any trace does not start one.
