@@ -54,6 +54,13 @@ type Targeter interface {
 	Target(ref Ref) string
 }
 
+// SingleSender is implemented by providers whose backend may have neither idempotency tokens nor unique names.
+type SingleSender interface {
+	// SendsOnce reports whether a repeated Create could make a second instance. If so, the operator calls Create at most once for
+	// each attempt, and after a crash waits until Get shows the instance or confirms its absence.
+	SendsOnce() bool
+}
+
 // Scoper is implemented by providers whose configuration may be changed while instances of theirs are in use. Both methods go
 // by the ID and the configuration alone: they ask nobody, do not block, and answer after Close too.
 type Scoper interface {

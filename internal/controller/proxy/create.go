@@ -42,6 +42,9 @@ func (ps *pass) createNext(ctx context.Context) outcome {
 
 // resume repeats a creation whose answer this process never got, once.
 func (ps *pass) resume(ctx context.Context) outcome {
+	if s, ok := instrument.As[provider.SingleSender](ps.handle.Provider); ok && s.SendsOnce() {
+		return ps.wait() // The first call may have been accepted, and the backend would not recognize the second.
+	}
 	rec := ps.p.Status.Instance
 	if ps.blocked != nil || ps.r.memory.answered(ps.key, rec.Attempt, rec.RequestedAt.Time) {
 		return ps.wait()

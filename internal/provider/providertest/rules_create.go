@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider/instrument"
 )
 
 func createRules() []Rule {
@@ -27,6 +28,7 @@ func createRules() []Rule {
 		{"create-is-idempotent", "Create repeated for the same attempt succeeds and makes no second instance.", func(s *suite) {
 			req := s.request()
 			ref := s.create(req, 1)
+			s.awaitIfSentOnce(ref)
 			if err := s.p.Create(s.ctx, req, s.fresh(ref)); err != nil {
 				s.Errorf("Create again at once = %v", err)
 			}
@@ -40,6 +42,9 @@ func createRules() []Rule {
 			s.onlyOne(ref)
 		}},
 		{"create-concurrently-makes-one", "Creates of one attempt at the same time make one instance.", func(s *suite) {
+			if s.sendsOnce() {
+				s.Skipf("the operator calls Create of this provider once for each attempt")
+			}
 			req := s.request()
 			ref := s.ref(req, 1)
 			errs := make([]error, 8)
@@ -68,6 +73,7 @@ func createRules() []Rule {
 			ref := s.ref(req, 1)
 			s.env.LoseAnswer()
 			s.expectClass("Create whose answer is lost", s.p.Create(s.ctx, req, ref), provider.ErrTransient)
+			s.awaitIfSentOnce(ref)
 			if err := s.restart().Create(s.ctx, req, s.fresh(ref)); err != nil {
 				s.Errorf("Create again = %v", err)
 			}
@@ -183,6 +189,19 @@ func createRules() []Rule {
 				return ""
 			})
 		}},
+	}
+}
+
+func (s *suite) sendsOnce() bool {
+	p, ok := instrument.As[provider.SingleSender](s.p)
+	return ok && p.SendsOnce()
+}
+
+// awaitIfSentOnce waits until the instance runs if the provider can recognize a repeated Create only by seeing its instance.
+func (s *suite) awaitIfSentOnce(ref provider.Ref) {
+	s.Helper()
+	if s.sendsOnce() {
+		s.reach(ref, provider.StateRunning)
 	}
 }
 
