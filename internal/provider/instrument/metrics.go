@@ -36,6 +36,9 @@ type metered struct {
 func (m *metered) Unwrap() provider.Provider { return m.Provider }
 
 func (m *metered) record(op string, start time.Time, err error) {
+	if provider.Reason(err) == provider.ReasonBusy {
+		return // The provider postponed the call and sent no request.
+	}
 	m.recorder.ProviderRequest(m.name, op, provider.ClassName(err), m.clock.Since(start))
 }
 

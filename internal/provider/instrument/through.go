@@ -67,6 +67,8 @@ func (g *guarded) learn(ctx context.Context, name string, began, placed order, s
 			return false, refusal{}
 		}
 		how = shutSilent
+	case provider.Reason(err) == provider.ReasonBusy:
+		return false, refusal{} // The provider's rate limiter postponed the call, so the target was not asked.
 	case errors.Is(err, context.Canceled):
 		return false, refusal{} // the caller gave up; that says nothing of the target
 	}

@@ -1,0 +1,44 @@
+package cloudvm
+
+import (
+	"context"
+	"net/http"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider/calllog"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider/message"
+)
+
+// Check implements provider.Checker with one request.
+func (p *Provider) Check(ctx context.Context) []provider.TargetStatus {
+	ctx, cancel := context.WithTimeout(calllog.Begin(ctx, p.driver.spec.Type, p.name, "check", ""), p.timeout)
+	defer cancel()
+	began := time.Now()
+	err := p.driver.Probe(ctx)
+	s := provider.TargetStatus{Target: p.driver.spec.Target, Ready: err == nil, Reason: checkReason(ctx, err), Latency: time.Since(began)}
+	if err != nil {
+		s.Message = provider.Cause(err)
+	} else if warning := p.driver.warning.Load(); warning != nil {
+		s.Warn(*warning)
+	}
+	s.Message = message.Clean(s.Message)
+	return []provider.TargetStatus{s}
+}
+
+func checkReason(ctx context.Context, err error) string {
+	denied := provider.Class(err) == provider.ErrDenied
+	switch {
+	case err == nil:
+		return provider.CheckReachable
+	case denied && Response(err).Status == http.StatusForbidden:
+		return provider.CheckForbidden
+	case denied:
+		return provider.CheckUnauthorized
+	case ctx.Err() != nil:
+		return provider.CheckTimeout
+	case provider.Reason(err) == provider.ReasonUnreachable:
+		return provider.CheckUnreachable
+	}
+	return provider.CheckAPIError
+}

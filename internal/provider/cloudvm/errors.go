@@ -1,0 +1,89 @@
+package cloudvm
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strconv"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider/calllog"
+)
+
+// ErrNotAList reports a successful response that lacks the fields of a list. SDKs decode it as an empty list, which would look
+// like absence.
+var ErrNotAList = errors.New("the response is not a list of the API")
+
+// ResponseError is a request that failed. It is in the chain of the errors of API.Do.
+type ResponseError struct {
+	// Status is 0 if there was no response.
+	Status int
+	// Code is the cloud's error code, if it sent one.
+	Code string
+
+	text string
+	err  error
+}
+
+func (e *ResponseError) Error() string { return e.text }
+
+// Unwrap returns the error of the SDK.
+func (e *ResponseError) Unwrap() error { return e.err }
+
+// Response returns the ResponseError in the chain of err, or a zero one.
+func Response(err error) *ResponseError {
+	if e, ok := errors.AsType[*ResponseError](err); ok {
+		return e
+	}
+	return &ResponseError{}
+}
+
+func (a *API) classify(ctx context.Context, r Request, x *exchange, err error) *provider.Error {
+	e := Classified(provider.ErrTransient, nil)
+	cause := &ResponseError{Status: x.status, err: err}
+	text := err.Error()
+	if x.status >= http.StatusMultipleChoices {
+		code, message, class := a.account.Explain(err)
+		cause.Code, e.Class = code, cmp.Or(class, classOfStatus(x.status, r.Write))
+		if text = fmt.Sprintf("%d %s", x.status, cmp.Or(message, http.StatusText(x.status))); code != "" {
+			text += " (" + code + ")"
+		}
+		if e.Class == provider.ErrTransient {
+			e.RetryAfter = retryAfter(x)
+		}
+	} else if x.unanswered && ctx.Err() == nil {
+		e.Reason = provider.ReasonUnreachable
+		if u, ok := errors.AsType[*url.Error](err); ok {
+			text = u.Err.Error()
+		}
+	}
+	cause.text = calllog.Redact(ctx, r.Name+": "+text)
+	e.Err = cause
+	return e
+}
+
+// classOfStatus classifies a response whose error code is not in the driver's table.
+func classOfStatus(status int, write bool) error {
+	switch {
+	case status == http.StatusUnauthorized, status == http.StatusForbidden && !write:
+		return provider.ErrDenied
+	case status == http.StatusNotFound && !write, status == http.StatusRequestTimeout, status == http.StatusConflict,
+		status == http.StatusLocked, status == http.StatusTooManyRequests, status/100 != 4:
+		return provider.ErrTransient
+	}
+	return provider.ErrPermanent
+}
+
+func retryAfter(x *exchange) time.Duration {
+	if seconds, err := strconv.Atoi(x.retryAfter); err == nil && seconds > 0 {
+		return time.Duration(min(seconds, 3600)) * time.Second
+	}
+	if x.status == http.StatusTooManyRequests {
+		return 10 * time.Second // Hetzner sends only the time at which its whole bucket is full again.
+	}
+	return 0
+}
