@@ -56,6 +56,18 @@ providers:
     # Leave this off to use credentials from the metadata server, as on GKE.
     enabled: false
     existingSecret: gcp-credentials
+  aws:
+    # Mount the Secret (`credentials`) at /etc/aws. The operator starts even if it is missing. Leave this off to use IRSA or Pod Identity.
+    enabled: false
+    existingSecret: aws-credentials
+  digitalocean:
+    # Mount the Secret (`token`) at /etc/digitalocean. The operator starts even if it is missing.
+    enabled: false
+    existingSecret: digitalocean-credentials
+  hetzner:
+    # Mount the Secret (`token`) at /etc/hetzner. The operator starts even if it is missing.
+    enabled: false
+    existingSecret: hetzner-credentials
 
 discovery:
   # Require an API token. If false, anyone who can reach the API can lease proxies.

@@ -16,8 +16,12 @@ import (
 	"k8s.io/utils/clock"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider/cloudvm"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
+	"github.com/egress-proxies/egress-proxies-operator/internal/providers/aws"
+	"github.com/egress-proxies/egress-proxies-operator/internal/providers/digitalocean"
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/gcp"
+	"github.com/egress-proxies/egress-proxies-operator/internal/providers/hetzner"
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kubernetes"
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm"
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/local"
@@ -122,7 +126,10 @@ func documents(t *testing.T, at, text string) []map[string]any {
 var stateDir = regexp.MustCompile(`(stateDir: ).*`)
 
 func factories() map[string]registry.Factory {
-	return map[string]registry.Factory{gcp.Type: gcp.Settings{}.New, kubernetes.Type: kubernetes.New, kvm.Type: kvm.New, local.Type: local.New}
+	return map[string]registry.Factory{
+		gcp.Type: gcp.Settings{}.New, kubernetes.Type: kubernetes.New, kvm.Type: kvm.New, local.Type: local.New,
+		aws.Type: cloudvm.Factory(aws.New), digitalocean.Type: cloudvm.Factory(digitalocean.New), hetzner.Type: cloudvm.Factory(hetzner.New),
+	}
 }
 
 // build makes the providers of a configuration, which dials nothing.

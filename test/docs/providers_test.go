@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider/cloudvm"
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/gcp"
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kubernetes"
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm"
@@ -17,6 +18,7 @@ import (
 func TestTheFeatureMatrix(t *testing.T) {
 	types := []reflect.Type{
 		reflect.TypeFor[*local.Provider](), reflect.TypeFor[*kubernetes.Provider](), reflect.TypeFor[*gcp.Provider](), reflect.TypeFor[*kvm.Provider](),
+		reflect.TypeFor[*cloudvm.Provider](), // aws, digitalocean and hetzner
 	}
 	page := read(t, "docs/providers/README.md")
 	for row, able := range map[string]reflect.Type{

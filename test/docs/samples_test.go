@@ -10,8 +10,11 @@ import (
 func TestEveryTypeHasASampleThatIsAdmitted(t *testing.T) {
 	for _, name := range append(slices.Collect(maps.Keys(factories())), "external") {
 		file, proxies := "config/samples/proxy_"+name+".yaml", 0
+		if slices.Contains([]string{"aws", "digitalocean", "hetzner"}, name) {
+			file = "config/samples/proxypool_" + name + ".yaml"
+		}
 		for _, doc := range documents(t, file, read(t, file)) {
-			if doc["kind"] == "Proxy" {
+			if doc["kind"] == "Proxy" || doc["kind"] == "ProxyPool" {
 				proxies++
 			}
 			if err := dryRun(t, doc); err != nil {

@@ -51,7 +51,7 @@ func TestEveryKustomizationAppliesWithoutAWarning(t *testing.T) {
 		must(t, client.IgnoreAlreadyExists(c.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: ns}})))
 	}
 	dirs, _ := kustomizations(t)
-	for _, want := range []string{"crd", "default", "manager", "rbac", "samples/overlay", "samples/overlay-gcp", "samples/overlay-kvm", "samples/overlay-one-namespace"} {
+	for _, want := range []string{"crd", "default", "manager", "rbac", "samples/overlay", "samples/overlay-clouds", "samples/overlay-gcp", "samples/overlay-kvm", "samples/overlay-one-namespace"} {
 		if !slices.Contains(dirs, want) {
 			t.Errorf("no kustomization %s in %v", want, dirs)
 		}
@@ -79,7 +79,7 @@ func TestEveryComponentIsInASample(t *testing.T) {
 		must(t, err)
 		samples.Write(data)
 	}
-	if len(components) != 15 {
+	if len(components) != 18 {
 		t.Errorf("components: %v", components)
 	}
 	for _, c := range components {
@@ -92,11 +92,11 @@ func TestEveryComponentIsInASample(t *testing.T) {
 // TestTheSamplesFitTogether: the operator reads the configuration of each sample, the Secret has the key that the
 // Deployment asks for, and the token is one that somebody still has to think of.
 func TestTheSamplesFitTogether(t *testing.T) {
-	for _, dir := range []string{"samples/overlay", "samples/overlay-gcp", "samples/overlay-kvm", "samples/overlay-one-namespace"} {
+	for _, dir := range []string{"samples/overlay", "samples/overlay-clouds", "samples/overlay-gcp", "samples/overlay-kvm", "samples/overlay-one-namespace"} {
 		t.Run(dir, func(t *testing.T) {
 			o := kustomize(t, dir)
-			entries, err := registry.Parse([]byte(find[corev1.ConfigMap](t, o, "ConfigMap", "egress-proxies-providers-").Data["providers.yaml"]), []string{gcp.Type, kubernetes.Type, kvm.Type, local.Type})
-			if err != nil || len(entries) != 1 {
+			entries, err := registry.Parse([]byte(find[corev1.ConfigMap](t, o, "ConfigMap", "egress-proxies-providers-").Data["providers.yaml"]), []string{"aws", "digitalocean", "hetzner", gcp.Type, kubernetes.Type, kvm.Type, local.Type})
+			if err != nil || len(entries) == 0 {
 				t.Errorf("%d entries, %v", len(entries), err)
 			}
 			token := find[corev1.Secret](t, o, "Secret", "egress-proxies-discovery-")

@@ -43,7 +43,7 @@ func TestBadValuesGiveOneClearError(t *testing.T) {
 		"networkPolicy: {crawlers: {a: 1}}":                              "at '/networkPolicy/crawlers/a': got number, want string",
 		"extraEnv: [{name: DISCOVERY_TOKEN, value: x}]":                  "at '/extraEnv/0/name': 'not' failed",
 		"providers: {entries: [{type: kvm, kvm: {}}]}":                   "at '/providers/entries/0': missing property 'name'",
-		"providers: {entries: [{name: laptop, type: local}]}":            "at '/providers/entries/0/type': value must be one of 'gcp', 'kubernetes', 'kvm'",
+		"providers: {entries: [{name: laptop, type: local}]}":            "at '/providers/entries/0/type': value must be one of 'aws', 'digitalocean', 'gcp', 'hetzner', 'kubernetes', 'kvm'",
 		"providers: {entries: [{name: a, type: kvm}]}":                   `providers.entries[0] (a): type kvm needs the block "kvm"`,
 		"providers: {entries: [{name: a, type: kvm, kvm: {}, gcp: {}}]}": `providers.entries[0] (a): the block "gcp" does not belong to type kvm`,
 		"providers: {entries: [{name: a, type: kvm, kvm: {}}, {name: a, type: gcp, gcp: {}}]}": `providers.entries[1]: the name "a" is already used by another provider`,

@@ -21,7 +21,7 @@
 {{- if not (hasKey $entry $entry.type) -}}
 {{- fail (printf "providers.entries[%d] (%s): type %s needs the block %q" $i $entry.name $entry.type $entry.type) -}}
 {{- end -}}
-{{- range $other := list "gcp" "kubernetes" "kvm" -}}
+{{- range $other := list "aws" "digitalocean" "gcp" "hetzner" "kubernetes" "kvm" -}}
 {{- if and (ne $other $entry.type) (hasKey $entry $other) -}}
 {{- fail (printf "providers.entries[%d] (%s): the block %q does not belong to type %s" $i $entry.name $other $entry.type) -}}
 {{- end -}}

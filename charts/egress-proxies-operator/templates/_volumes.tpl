@@ -3,8 +3,11 @@
 {{- if .Values.providers.kvm.enabled }}
 - {name: kvm-ssh, path: /etc/kvm-ssh, secret: {{ .Values.providers.kvm.existingSecret | quote }}, optional: true}
 {{- end }}
-{{- if .Values.providers.gcp.enabled }}
-- {name: gcp-credentials, path: /etc/gcp, secret: {{ .Values.providers.gcp.existingSecret | quote }}, optional: true}
+{{- range $type := list "gcp" "aws" "digitalocean" "hetzner" }}
+{{- $values := index $.Values.providers $type | default dict }}
+{{- if $values.enabled }}
+- {name: {{ $type }}-credentials, path: /etc/{{ $type }}, secret: {{ $values.existingSecret | quote }}, optional: true}
+{{- end }}
 {{- end }}
 {{- with .Values.discovery.tls.existingSecret }}
 - {name: discovery-tls, path: /etc/discovery-tls, secret: {{ . | quote }}, optional: false}

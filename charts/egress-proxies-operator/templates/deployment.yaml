@@ -4,7 +4,7 @@
 {{- $file := eq $store.type "file" -}}
 {{- $storeCA := or $store.caSecret $store.caConfigMap -}}
 {{- $fullname := include "operator.fullname" . -}}
-{{- $secrets := or .Values.providers.kvm.enabled .Values.providers.gcp.enabled .Values.discovery.tls.existingSecret .Values.discovery.namedTokens.existingSecret $store.passwordSecret -}}
+{{- $secrets := include "operator.secretVolumes" . | trim -}}
 apiVersion: apps/v1
 kind: Deployment
 metadata:

@@ -102,6 +102,7 @@ func TestConfigExamplesDecode(t *testing.T) {
 	if !found {
 		t.Fatal("the sample of a configuration has no entry for a cloud")
 	}
+	hidden, _, _ = strings.Cut(hidden, "# A Hetzner") // The next entry begins there.
 	entryOf(t, shown+"- name: cloud\n"+uncommented(hidden, "# "))
 }
 
