@@ -191,5 +191,5 @@ func mutants() []mutant {
 			from: "		f.first = after + after/9 + time.Millisecond", to: "		f.first = after", pkg: reconciler, test: "TestADelayAskedForIsNeverCutShort"},
 		{rule: "R25", what: "a message brings a call forward", file: "internal/controller/proxy/pass.go",
 			from: "	if f.asked {", to: "	if false {", pkg: reconciler, test: "TestADelayAskedForIsNeverCutShort"},
-	}, slices.Concat(gateMutants(), gatewayMutants(), poolMutants(), storeMutants(), providerMutants(), kubernetesMutants(), gcpMutants(), kvmMutants())...)
+	}, slices.Concat(gateMutants(), gatewayMutants(), poolMutants(), storeMutants(), providerMutants(), kubernetesMutants(), gcpMutants(), cloudMutants(), kvmMutants())...)
 }

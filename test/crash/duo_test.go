@@ -166,8 +166,12 @@ func (d *duo) judge(ref provider.Ref) {
 
 // right reports whether i is the recorded instance and as desired.
 func right(p *v1alpha1.Proxy, i providertest.Leftover) bool {
+	template := ""
+	if p.Spec.CloudInit != nil {
+		template = p.Spec.CloudInit.Inline
+	}
 	return i.ID == p.Status.ProviderID && p.Status.Instance != nil && i.Marks.Attempt == p.Status.Instance.Attempt &&
-		provider.SameSpec(i.Marks.Spec, inputOf(p, "")) && p.Status.Replaced == p.Annotations[v1alpha1.AnnotationReplace]
+		provider.SameSpec(i.Marks.Spec, inputOf(p, template)) && p.Status.Replaced == p.Annotations[v1alpha1.AnnotationReplace]
 }
 
 func (d *duo) fail(format string, args ...any) {

@@ -191,6 +191,9 @@ func settled(w *world) bool { return w.converged() == nil && slices.Contains(w.e
 func inZone(zone string) func(*world) bool {
 	return func(w *world) bool {
 		p := w.get()
+		if w.backend.id("zone-a", "") == w.backend.id("zone-b", "") && !asDesired(w) {
+			return false // The ID does not name the zone, so only the spec hash shows it.
+		}
 		return p != nil && p.Status.IP != "" && p.Status.ProviderID == w.backend.id(zone, instanceName(p))
 	}
 }

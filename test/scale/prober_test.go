@@ -24,6 +24,7 @@ type prober struct {
 	store   *fleet.Store
 	backend *providertest.Backend
 	direct  *providertest.Stateful
+	serves  func(host string) bool // replaces the backend if it is set
 
 	mu     sync.Mutex
 	dead   map[types.NamespacedName]bool
@@ -60,6 +61,9 @@ func (p *prober) Probe(ctx context.Context, t health.Target) health.Result {
 }
 
 func (p *prober) runs(ctx context.Context, s *fleet.Proxy, at fleet.Endpoint) bool {
+	if p.serves != nil {
+		return p.serves(at.Host)
+	}
 	inst, err := p.direct.Get(ctx, provider.Ref{ID: s.ProviderID, UID: s.UID, Attempt: s.Attempt})
 	return err == nil && inst.State == provider.StateRunning && inst.IP == at.Host && inst.Port == at.Port
 }

@@ -73,6 +73,9 @@ type setting struct {
 	syncDelay time.Duration
 	// targetOf divides the cloud into targets.
 	targetOf func(provider.Ref) string
+	// provider replaces the simulated cloud with a real provider, and serves then says at which addresses a proxy runs.
+	provider func(*world) provider.Provider
+	serves   func(host string) bool
 }
 
 // world is an operator and everything around it.
@@ -164,7 +167,7 @@ func newWorld(t *testing.T, s setting) *world {
 		},
 	}
 	w.link = &link{server: w.server}
-	w.prober = &prober{backend: backend, direct: direct}
+	w.prober = &prober{backend: backend, direct: direct, serves: s.serves}
 	return w
 }
 
@@ -209,6 +212,8 @@ func (w *world) assemble() error {
 func (w *world) decorated() provider.Provider {
 	var p provider.Provider = w.cloud
 	switch {
+	case w.setting.provider != nil:
+		p = w.setting.provider(w)
 	case w.setting.rotates:
 		p = updatingCloud{w.cloud}
 	case w.setting.targetOf != nil:
