@@ -20,7 +20,7 @@ func cloudMutants() []mutant {
 		{rule: "R5", what: "cloudvm: changed credentials are not verified", file: cloudvmDir + "api.go",
 			from: "last == nil || *last != c {", to: "last == nil {",
 			pkg: cloudTests, test: "TestCredentials_OfAnotherAccountNeverShowAbsence"},
-		{rule: "R5", what: "aws: a web page is an empty list", file: "internal/providers/aws/instances.go",
+		{rule: "R5", what: "aws: a response without a list is an empty list", file: "internal/providers/aws/instances.go",
 			from: "err == nil && out.Reservations == nil {", to: "false {",
 			pkg: cloudTests, test: "TestGet_ResponseThatIsNoListIsNotAbsence"},
 		{rule: "R5", what: "aws: an instance is created outside the zone of its ID", file: "internal/providers/aws/create.go",

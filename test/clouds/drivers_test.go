@@ -76,6 +76,21 @@ func TestAWS_CopyWithTheSameTagsIsForeign(t *testing.T) {
 	}, fakecloud.AWS)
 }
 
+func TestAWS_SpotInstanceWithAnotherTokenIsStillOwned(t *testing.T) {
+	eachCloud(t, fakecloud.Options{}, func(t *testing.T, w *world) {
+		w.extra += ", spot: true"
+		p := w.provider()
+		ref := w.create(p, w.request())
+		m := w.Machines()[0]
+		m.Token = "of-the-spot-request"
+		w.Vanish(ref.ID)
+		w.Place(m)
+		if must(t, p.Delete(t.Context(), ref)); len(w.Machines()) > 0 {
+			t.Error("the instance is left")
+		}
+	}, fakecloud.AWS)
+}
+
 func TestAWS_SubnetInAnotherZoneIsRejected(t *testing.T) {
 	eachCloud(t, fakecloud.Options{}, func(t *testing.T, w *world) {
 		p, err := w.build(strings.Replace(w.config(), "subnet-0000000a", "subnet-0000000c", 1), "cloud", owner)

@@ -76,7 +76,7 @@ func TestGet_ResponseThatIsNoListIsNotAbsence(t *testing.T) {
 		p := w.provider()
 		ref := w.create(p, w.request())
 		w.clock.Step(time.Hour)
-		for _, body := range []string{"{}", "null", " ", "<html><body>Sign in</body></html>"} {
+		for _, body := range []string{"{}", "null", " ", "<html><body>Sign in</body></html>", "<DescribeInstancesResponse></DescribeInstancesResponse>"} {
 			w.always(fakecloud.OpFind, fakecloud.Fault{Body: body})
 			_, err := p.Get(t.Context(), ref)
 			wantClass(t, "Get with the body "+body, err, provider.ErrTransient, "")

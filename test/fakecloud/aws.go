@@ -33,6 +33,9 @@ func awsFront() front {
 }
 
 func tag(name string, content ...string) string {
+	if len(content) == 0 {
+		return "<" + name + "/>" // as EC2 writes an empty list
+	}
 	return "<" + name + ">" + strings.Join(content, "") + "</" + name + ">"
 }
 
@@ -198,6 +201,9 @@ func (c *Cloud) instance(m *Machine) string {
 	case gone:
 		code := cmp.Or(reasons[m.failure], "Server.InternalError")
 		extra = tag("stateReason", text("code", code), text("message", code+": the instance was terminated"))
+	}
+	if strings.Contains(m.Request, "MarketType=spot") {
+		extra += text("instanceLifecycle", "spot")
 	}
 	return tag("item", text("instanceId", fmt.Sprintf("i-%017d", m.ID)), text("clientToken", m.Token), text("launchTime", m.created.UTC().Format(time.RFC3339)),
 		tag("instanceState", text("name", states[c.phase(m)])), tag("placement", text("availabilityZone", m.Zone)), tagSet(m.Labels), extra)

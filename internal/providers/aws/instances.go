@@ -53,7 +53,10 @@ func (d *driver) describe(i types.Instance) provider.Instance {
 		}
 	}
 	inst = cloudvm.Describe(inst, labels, awssdk.ToString(i.PublicIpAddress))
-	if awssdk.ToString(i.ClientToken) != provider.CreateToken(inst.Marks.UID, inst.Marks.Attempt) {
+	// Only another token disowns an instance, and never a spot instance, whose token may be that of its spot request. Disowning
+	// one wrongly would leak it.
+	token := awssdk.ToString(i.ClientToken)
+	if token != "" && i.InstanceLifecycle != types.InstanceLifecycleTypeSpot && token != provider.CreateToken(inst.Marks.UID, inst.Marks.Attempt) {
 		inst.Marks = provider.Marks{} // The console's "Launch more like this" copies tags, and the copy is not the operator's.
 	}
 	return inst
