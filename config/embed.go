@@ -12,3 +12,8 @@ var CRDs embed.FS
 //
 //go:embed samples/providers-config.yaml
 var SampleProviders string
+
+// CloudInit is the cloud-init template that installs a proxy on the VMs of any provider.
+//
+//go:embed cloud-init/user-data.yaml
+var CloudInit string

@@ -1,5 +1,5 @@
-# Up to twelve Compute Engine VMs in two zones, which exist only while crawlers use them. It needs the provider and the two
-# Secrets of proxy_gcp.yaml. See docs/guides/pools.md.
+# Up to twelve Compute Engine VMs in two zones, which exist only while crawlers use them. It needs the provider and the
+# credentials of proxy_gcp.yaml, and the Secret of config/cloud-init. See docs/guides/pools.md.
 apiVersion: crawl.example.com/v1alpha1
 kind: ProxyPool
 metadata:
@@ -20,7 +20,7 @@ spec:
         image: projects/ubuntu-os-cloud/global/images/family/ubuntu-2404-lts-amd64
       cloudInit:
         secretRef:
-          name: sample-gcp-squid
+          name: proxy-cloud-init # kubectl apply -k config/cloud-init
       auth:
         secretRef:
           name: sample-gcp-credentials

@@ -51,13 +51,17 @@ func TestEveryKustomizationAppliesWithoutAWarning(t *testing.T) {
 		must(t, client.IgnoreAlreadyExists(c.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: ns}})))
 	}
 	dirs, _ := kustomizations(t)
-	for _, want := range []string{"crd", "default", "manager", "rbac", "samples/overlay", "samples/overlay-clouds", "samples/overlay-gcp", "samples/overlay-kvm", "samples/overlay-one-namespace"} {
+	for _, want := range []string{"cloud-init", "crd", "default", "manager", "rbac", "samples/overlay", "samples/overlay-clouds", "samples/overlay-gcp", "samples/overlay-kvm", "samples/overlay-one-namespace"} {
 		if !slices.Contains(dirs, want) {
 			t.Errorf("no kustomization %s in %v", want, dirs)
 		}
 	}
 	for _, dir := range dirs {
 		t.Run(dir, func(t *testing.T) {
+			c := c
+			if dir == "cloud-init" { // It goes into the user's namespace.
+				c = client.NewNamespacedClient(c, metav1.NamespaceDefault)
+			}
 			kustomize(t, dir).apply(t, c, client.DryRunAll)
 		})
 	}

@@ -16,22 +16,17 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
-// The guest's address, and those of its only neighbour. The samples reject the documentation ranges, so public addresses have to
-// come from elsewhere. No packet leaves the two namespaces.
+// The guest's addresses, and those of its only neighbour. The template rejects the documentation ranges, so public addresses have
+// to come from elsewhere. No packet leaves the two namespaces.
 const (
 	guest4   = "10.9.0.1"
+	own4     = "11.9.0.1"
+	own6     = "2a00:9::1"
 	private4 = "10.9.0.2"
 	private6 = "fd00:9::2"
 	public4  = "11.9.0.2"
 	public6  = "2a00:9::2"
 )
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 // namespace is a thread in a network namespace of its own. Sockets and processes that it creates belong to that namespace.
 type namespace struct {
@@ -88,9 +83,9 @@ func (n *namespace) dial(t *testing.T, uid int, address string) (conn net.Conn, 
 	return conn, err
 }
 
-// newNetwork connects a guest, which has loaded the sample's nftables rules, to a neighbour. On port 80 of all its addresses,
-// the neighbour responds with the request's Cache-Control headers in Saw-Cache-Control.
-func newNetwork(t *testing.T, files map[string]string) (guest, neighbour *namespace) {
+// newNetwork connects a guest, which has loaded the template's nftables rules, to a neighbour. On port 80 of all its addresses,
+// the neighbour responds with the request's Cache-Control headers in Saw-Cache-Control. The guest serves port 80 too.
+func newNetwork(t *testing.T) (guest, neighbour *namespace) {
 	t.Helper()
 	tier.Full(t, "it runs Squid and nft in network namespaces")
 	if os.Geteuid() != 0 {
@@ -102,10 +97,10 @@ func newNetwork(t *testing.T, files map[string]string) (guest, neighbour *namesp
 		}
 	}
 	guest, neighbour = newNamespace(t), newNamespace(t)
-	guest.run(t, files["/etc/squid/inside.nft"], "nft", "-f", "-")
+	guest.run(t, templateFile(t, "/etc/squid/inside.nft"), "nft", "-f", "-")
 	guest.run(t, "", "ip", "link", "add", "eth0", "type", "veth", "peer", "name", "eth0", "netns", strconv.Itoa(neighbour.tid))
 	for n, addresses := range map[*namespace][]string{
-		guest:     {guest4 + "/24", "11.9.0.1/24", "fd00:9::1/64 nodad", "2a00:9::1/64 nodad"},
+		guest:     {guest4 + "/24", own4 + "/24", "fd00:9::1/64 nodad", own6 + "/64 nodad"},
 		neighbour: {private4 + "/24", public4 + "/24", private6 + "/64 nodad", public6 + "/64 nodad"},
 	} {
 		n.run(t, "link set lo up\nlink set eth0 up\n", "ip", "-batch", "-")
@@ -113,15 +108,17 @@ func newNetwork(t *testing.T, files map[string]string) (guest, neighbour *namesp
 			n.run(t, "address add dev eth0 "+address+"\n", "ip", "-batch", "-")
 		}
 	}
-	var listener net.Listener
-	must(t, neighbour.do(func() (err error) {
-		listener, err = (&net.ListenConfig{}).Listen(t.Context(), "tcp", "[::]:80")
-		return err
-	}))
 	origin := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header()["Saw-Cache-Control"] = r.Header["Cache-Control"]
 	})}
-	go func() { _ = origin.Serve(listener) }()
 	t.Cleanup(func() { _ = origin.Close() })
+	for _, n := range []*namespace{guest, neighbour} {
+		var listener net.Listener
+		must(t, n.do(func() (err error) {
+			listener, err = (&net.ListenConfig{}).Listen(t.Context(), "tcp", "[::]:80")
+			return err
+		}))
+		go func() { _ = origin.Serve(listener) }()
+	}
 	return guest, neighbour
 }

@@ -3,13 +3,9 @@ package gcp_test
 import (
 	"errors"
 	"io"
-	"net/netip"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"reflect"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -23,13 +19,12 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
+	"github.com/egress-proxies/egress-proxies-operator/config"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/gcp"
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/local"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/controlplane"
-	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
 const sampleFile = "../../../config/samples/proxy_gcp.yaml"
@@ -106,85 +101,6 @@ func TestConfigExamplesDecode(t *testing.T) {
 	entryOf(t, shown+"- name: cloud\n"+uncommented(hidden, "# "))
 }
 
-// TestSampleSquidStaysOutside: the sample's Squid, and the rules of the kernel behind it, refuse whatever is not the internet.
-func TestSampleSquidStaysOutside(t *testing.T) {
-	_, template := sampleProxy(t)
-	var squid, kernel []addresses
-	for line := range strings.Lines(template) {
-		line = strings.TrimSpace(line)
-		if list, ok := strings.CutPrefix(line, "acl inside dst "); ok {
-			squid = append(squid, addressesOf(t, strings.Fields(list))...)
-		}
-		if list, ok := strings.CutPrefix(line, "ip daddr { "); ok {
-			kernel = append(kernel, addressesOf(t, strings.Split(strings.TrimSuffix(list, " } reject"), ", "))...)
-		}
-	}
-	// The edges of what is listed, one address of each /16, and those of smaller networks that the proxy of the provider local
-	// refuses.
-	var judged []netip.Addr
-	for _, edge := range slices.Concat(squid, kernel) {
-		judged = append(judged, edge.from, edge.to, edge.from.Prev(), edge.to.Next())
-	}
-	for i := range 1 << 16 {
-		judged = append(judged, netip.AddrFrom4([4]byte{byte(i >> 8), byte(i), 77, 77}))
-	}
-	for _, name := range []string{
-		"169.254.169.254", "168.63.129.16", "192.0.0.1", "192.0.2.1", "192.88.99.1", "198.51.100.1", "203.0.113.1",
-		"::", "::1", "64:ff9b::a9fe:a9fe", "100::1", "2001::1", "2001:db8::1", "2002:a00:1::", "3fff::1", "5f00::1", "fd20:ce::254", "fe80::1", "ff02::1",
-	} {
-		judged = append(judged, netip.MustParseAddr(name))
-	}
-	policy := forwardproxy.DestinationPolicy{}
-	for _, a := range judged {
-		if !a.IsValid() || a == netip.IPv4Unspecified() || a == netip.AddrFrom4([4]byte{255, 255, 255, 255}) {
-			continue // for Squid these are others
-		}
-		refused := policy.Check(a) != nil
-		if a.Is4() && (amongst(squid, a) != refused || amongst(kernel, a) != refused) {
-			t.Errorf("%s: refused by Squid %t, by the kernel %t, want %t", a, amongst(squid, a), amongst(kernel, a), refused)
-		}
-		// IPv4 in IPv6 is refused as a whole: such a VM has no IPv6.
-		if a.Is6() && !a.Is4In6() && refused && !amongst(squid, a) {
-			t.Errorf("%s is not refused", a)
-		}
-	}
-}
-
-// TestSampleSquidParses: Squid takes the configuration without complaints.
-func TestSampleSquidParses(t *testing.T) {
-	tier.Standard(t)
-	if _, err := exec.LookPath("squid"); err != nil {
-		t.Skip("squid is not installed (Debian and Ubuntu: apt-get install squid)")
-	}
-	_, template := sampleProxy(t)
-	filled := filled(template)
-	if strings.Contains(filled, "${") {
-		t.Error("there is a variable that nobody fills in")
-	}
-	var cloud struct {
-		Files []struct{ Path, Content string } `json:"write_files"`
-	}
-	if err := yaml.Unmarshal([]byte(filled), &cloud); err != nil {
-		t.Fatal(err)
-	}
-	if len(cloud.Files) == 0 || cloud.Files[0].Path != "/etc/squid/squid.conf" {
-		t.Fatalf("files: %+v", cloud.Files)
-	}
-	file := filepath.Join(t.TempDir(), "squid.conf")
-	if err := os.WriteFile(file, []byte(cloud.Files[0].Content), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	out, err := exec.CommandContext(t.Context(), "squid", "-k", "parse", "-f", file).CombinedOutput()
-	if err != nil {
-		t.Errorf("%v\n%s", err, out)
-	}
-	for line := range strings.Lines(string(out)) {
-		if strings.Contains(line, "WARNING") && !strings.Contains(line, "HTTP requires the use of Via") || strings.Contains(line, "ERROR") || strings.Contains(line, "FATAL") {
-			t.Error(line)
-		}
-	}
-}
-
 func textOf(t *testing.T, file string) string {
 	t.Helper()
 	data, err := os.ReadFile(file)
@@ -242,7 +158,7 @@ func sampleObjects(t *testing.T) (all []*unstructured.Unstructured) {
 	}
 }
 
-// sampleProxy returns the sample's Proxy and the cloud-init that it names, and checks that what it names is there.
+// sampleProxy returns the sample's Proxy and the shipped cloud-init template, and checks the Secret with its credentials.
 func sampleProxy(t *testing.T) (p v1alpha1.Proxy, template string) {
 	t.Helper()
 	secrets := map[string]corev1.Secret{}
@@ -258,15 +174,11 @@ func sampleProxy(t *testing.T) (p v1alpha1.Proxy, template string) {
 			t.Fatalf("%s: %v", u.GetKind(), err)
 		}
 	}
-	auth, squid := secrets[p.Spec.Auth.SecretRef.Name], secrets[p.Spec.CloudInit.SecretRef.Name]
-	if auth.Type != corev1.SecretTypeBasicAuth || auth.Labels[v1alpha1.LabelProxyAuth] != "true" || squid.Labels[v1alpha1.LabelCloudInit] != "true" {
-		t.Errorf("the Secrets cannot be read: %v, %v", auth, squid.Labels)
+	auth := secrets[p.Spec.Auth.SecretRef.Name]
+	if auth.Type != corev1.SecretTypeBasicAuth || auth.Labels[v1alpha1.LabelProxyAuth] != "true" {
+		t.Errorf("the operator cannot read the credentials: type %q, labels %v", auth.Type, auth.Labels)
 	}
-	template = squid.StringData[p.Spec.CloudInit.SecretRef.SecretKey()]
-	if !strings.HasPrefix(template, "#cloud-config\n") {
-		t.Fatalf("this is no cloud-init: %q", template)
-	}
-	return p, template
+	return p, config.CloudInit
 }
 
 // keysOf returns the names of a block's keys, those of its members with a dot.
@@ -280,39 +192,4 @@ func keysOf(of reflect.Type, before string) (all []string) {
 		all = append(all, key)
 	}
 	return all
-}
-
-// addresses is a run of addresses of one family.
-type addresses struct{ from, to netip.Addr }
-
-// addressesOf reads networks, addresses and ranges.
-func addressesOf(t *testing.T, list []string) (out []addresses) {
-	t.Helper()
-	for _, s := range list {
-		if from, to, ok := strings.Cut(s, "-"); ok {
-			out = append(out, addresses{netip.MustParseAddr(from), netip.MustParseAddr(to)})
-			continue
-		}
-		n, err := netip.ParsePrefix(s)
-		if err != nil {
-			a := netip.MustParseAddr(s)
-			n = netip.PrefixFrom(a, a.BitLen())
-		}
-		last := n.Addr().AsSlice()
-		for i := n.Bits(); i < len(last)*8; i++ {
-			last[i/8] |= 0x80 >> (i % 8)
-		}
-		to, _ := netip.AddrFromSlice(last)
-		out = append(out, addresses{n.Addr(), to})
-	}
-	return out
-}
-
-func amongst(list []addresses, a netip.Addr) bool {
-	for _, s := range list {
-		if s.from.BitLen() == a.BitLen() && !a.Less(s.from) && !s.to.Less(a) {
-			return true
-		}
-	}
-	return false
 }

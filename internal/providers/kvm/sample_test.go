@@ -20,6 +20,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/config"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm"
@@ -68,35 +69,6 @@ func TestSampleConfigsDecode(t *testing.T) {
 	sampleEntry(t, entry)
 	sampleEntry(t, regexp.MustCompile("(?m)^( *)# ([a-zA-Z]+: )").ReplaceAllString(strings.ReplaceAll(entry, "      network: egress\n", ""), "$1$2"))
 	sampleEntry(t, textOf(t, samples+"overlay-kvm/providers.yaml"))
-}
-
-// TestSampleSquidIsThatOfGCP: whose tests hold Squid and the kernel's rules to what they refuse. Beside these are the guest's
-// own name servers, which are private.
-func TestSampleSquidIsThatOfGCP(t *testing.T) {
-	_, ours := sampleProxy(t, "proxy_kvm.yaml")
-	_, theirs := sampleProxy(t, "proxy_gcp.yaml")
-	rules := func(template string) (out []string) {
-		section := template[strings.Index(template, "/etc/squid/squid.conf"):strings.Index(template, "/etc/squid/inside.nft")]
-		section += template[strings.Index(template, "chain out"):strings.Index(template, "/etc/systemd/system")]
-		for line := range strings.Lines(section) {
-			line = strings.TrimSpace(line)
-			if strings.HasPrefix(line, "#") || strings.HasSuffix(line, "dport 53 accept") {
-				continue
-			}
-			out = append(out, line)
-			if strings.HasPrefix(line, "ip6 daddr { ") {
-				break
-			}
-		}
-		return out
-	}
-	got, want := rules(ours), rules(theirs)
-	if strings.Join(got, "\n") != strings.Join(want, "\n") || len(got) < 40 {
-		t.Errorf("%d rules:\n%s\nwant\n%s", len(got), strings.Join(got, "\n"), strings.Join(want, "\n"))
-	}
-	if left := filled(ours); strings.Contains(left, "${") {
-		t.Error("there is a variable that nobody fills in")
-	}
 }
 
 func textOf(t *testing.T, file string) string {
@@ -155,7 +127,7 @@ func sampleObjects(t *testing.T, file string) (all []*unstructured.Unstructured)
 	}
 }
 
-// sampleProxy returns a sample's Proxy and the cloud-init that it names, and checks that what it names is there.
+// sampleProxy returns a sample's Proxy and the shipped cloud-init template, and checks the Secret with its credentials.
 func sampleProxy(t *testing.T, file string) (p v1alpha1.Proxy, template string) {
 	t.Helper()
 	secrets := map[string]corev1.Secret{}
@@ -171,15 +143,11 @@ func sampleProxy(t *testing.T, file string) (p v1alpha1.Proxy, template string) 
 			t.Fatalf("%s: %v", u.GetKind(), err)
 		}
 	}
-	auth, squid := secrets[p.Spec.Auth.SecretRef.Name], secrets[p.Spec.CloudInit.SecretRef.Name]
-	if auth.Type != corev1.SecretTypeBasicAuth || auth.Labels[v1alpha1.LabelProxyAuth] != "true" || squid.Labels[v1alpha1.LabelCloudInit] != "true" {
-		t.Errorf("the Secrets cannot be read: %v, %v", auth, squid.Labels)
+	auth := secrets[p.Spec.Auth.SecretRef.Name]
+	if auth.Type != corev1.SecretTypeBasicAuth || auth.Labels[v1alpha1.LabelProxyAuth] != "true" {
+		t.Errorf("the operator cannot read the credentials: type %q, labels %v", auth.Type, auth.Labels)
 	}
-	template = squid.StringData[p.Spec.CloudInit.SecretRef.SecretKey()]
-	if !strings.HasPrefix(template, "#cloud-config\n") {
-		t.Fatalf("this is no cloud-init: %q", template)
-	}
-	return p, template
+	return p, config.CloudInit
 }
 
 // What the page shows of configurations can be taken over, and its table names every key.

@@ -3,7 +3,6 @@
 package kvm
 
 import (
-	"bytes"
 	"context"
 	"crypto/tls"
 	"encoding/json"
@@ -23,27 +22,14 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/yaml"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/config"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// userData is what the sample configures Squid by. What changes is a line with the version.
-func userData(t *testing.T, version string) string {
-	t.Helper()
-	data, err := os.ReadFile("../../../config/samples/proxy_kvm.yaml")
-	must(t, err)
-	for doc := range bytes.SplitSeq(data, []byte("\n---\n")) {
-		s := &corev1.Secret{}
-		must(t, yaml.Unmarshal(doc, s))
-		if text := s.StringData[v1alpha1.DefaultCloudInitKey]; text != "" {
-			return text + "\n# " + version + "\n"
-		}
-	}
-	t.Fatal("the sample has no cloud-init")
-	return ""
-}
+// userData returns the shipped template with a comment that tells versions apart.
+func userData(version string) string { return config.CloudInit + "# " + version + "\n" }
 
 func (r *rig) secrets(t *testing.T, name, password string) {
 	t.Helper()
@@ -52,7 +38,7 @@ func (r *rig) secrets(t *testing.T, name, password string) {
 		Type:       corev1.SecretTypeBasicAuth, StringData: map[string]string{"username": username, "password": password},
 	}, {
 		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name + "-data", Labels: map[string]string{v1alpha1.LabelCloudInit: "true"}},
-		StringData: map[string]string{v1alpha1.DefaultCloudInitKey: userData(t, "first")},
+		StringData: map[string]string{v1alpha1.DefaultCloudInitKey: userData("first")},
 	}} {
 		must(t, r.client.Create(t.Context(), s))
 	}

@@ -98,7 +98,7 @@ func TestStory(t *testing.T) {
 		}
 		must(t, l.Release(t.Context()))
 	}
-	proved(t, "lease, HTTP and CONNECT through the guests' Squid with the guest's own address, 407 without credentials, 403 to what is inside; configured by the sample's cloud-init")
+	proved(t, "lease, HTTP and CONNECT through the guests' Squid with the guest's own address, 407 without credentials, 403 to what is inside; configured by the template in config/cloud-init")
 
 	// libvirtd restarts under a fleet that runs.
 	before := r.domains(t)
@@ -136,7 +136,7 @@ func TestStory(t *testing.T) {
 	})
 	data := &corev1.Secret{}
 	must(t, r.client.Get(t.Context(), client.ObjectKey{Namespace: "default", Name: "b-data"}, data))
-	data.Data[v1alpha1.DefaultCloudInitKey] = []byte(userData(t, "second"))
+	data.Data[v1alpha1.DefaultCloudInitKey] = []byte(userData("second"))
 	must(t, r.client.Update(t.Context(), data))
 	began = time.Now()
 	a, _ = r.ready(t, "a", 2, boot)

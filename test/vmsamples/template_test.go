@@ -1,0 +1,156 @@
+package vmsamples
+
+import (
+	"net/netip"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"unicode"
+
+	"sigs.k8s.io/yaml"
+
+	"github.com/egress-proxies/egress-proxies-operator/config"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
+)
+
+const squidPort = "3128"
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// templateFile returns a file that the template writes.
+func templateFile(t *testing.T, path string) string {
+	t.Helper()
+	var cloudInit struct {
+		Files []struct{ Path, Content string } `json:"write_files"`
+	}
+	must(t, yaml.Unmarshal([]byte(config.CloudInit), &cloudInit))
+	for _, f := range cloudInit.Files {
+		if f.Path == path {
+			return strings.ReplaceAll(f.Content, "${PROXY_PORT}", squidPort)
+		}
+	}
+	t.Fatalf("the template does not write %s", path)
+	return ""
+}
+
+// EC2 has the lowest limit for user data, and DigitalOcean has lost Droplets whose user data was not ASCII.
+func TestTemplate_FitsEveryCloud(t *testing.T) {
+	longest := strings.Repeat("x", 128)
+	userData := strings.NewReplacer("${PROXY_PORT}", "65535", "${PROXY_USERNAME}", longest, "${PROXY_PASSWORD}", longest).Replace(config.CloudInit)
+	if !strings.HasPrefix(userData, "#cloud-config\n") {
+		t.Error("the first line is not #cloud-config")
+	}
+	if strings.Contains(userData, "${") {
+		t.Error("the template uses a variable that the operator does not substitute")
+	}
+	if len(userData) > 16000 {
+		t.Errorf("the user data has %d bytes, want at most 16,000", len(userData))
+	}
+	if i := strings.IndexFunc(userData, func(r rune) bool { return r > unicode.MaxASCII }); i >= 0 {
+		t.Errorf("the template is not ASCII at %.20q", userData[i:])
+	}
+}
+
+func TestSquid_ParsesTheConfigurationWithoutWarnings(t *testing.T) {
+	tier.Standard(t)
+	if _, err := exec.LookPath("squid"); err != nil {
+		t.Skip("squid is not installed; run hack/install")
+	}
+	file := filepath.Join(t.TempDir(), "squid.conf")
+	must(t, os.WriteFile(file, []byte(templateFile(t, "/etc/squid/squid.conf")), 0o600))
+	out, err := exec.CommandContext(t.Context(), "squid", "-k", "parse", "-f", file).CombinedOutput()
+	if err != nil {
+		t.Errorf("%v\n%s", err, out)
+	}
+	for line := range strings.Lines(string(out)) {
+		if strings.Contains(line, "WARNING") && !strings.Contains(line, "HTTP requires the use of Via") || strings.Contains(line, "ERROR") || strings.Contains(line, "FATAL") {
+			t.Error(line)
+		}
+	}
+}
+
+func TestTemplate_BlocksWhatTheLocalProviderBlocks(t *testing.T) {
+	var squid, kernel []addresses
+	for line := range strings.Lines(config.CloudInit) {
+		line = strings.TrimSpace(line)
+		if list, ok := strings.CutPrefix(line, "acl inside dst "); ok {
+			squid = append(squid, addressesOf(t, strings.Fields(list))...)
+		}
+		if list, ok := strings.CutPrefix(line, "ip daddr { "); ok {
+			kernel = append(kernel, addressesOf(t, strings.Split(strings.TrimSuffix(list, " } reject"), ", "))...)
+		}
+	}
+	// The edges of what is listed, one address of each /16, and those of smaller networks that the proxy of the provider local
+	// refuses.
+	var judged []netip.Addr
+	for _, edge := range slices.Concat(squid, kernel) {
+		judged = append(judged, edge.from, edge.to, edge.from.Prev(), edge.to.Next())
+	}
+	for i := range 1 << 16 {
+		judged = append(judged, netip.AddrFrom4([4]byte{byte(i >> 8), byte(i), 77, 77}))
+	}
+	for _, name := range []string{
+		"169.254.169.254", "168.63.129.16", "192.0.0.1", "192.0.2.1", "192.88.99.1", "198.51.100.1", "203.0.113.1",
+		"::", "::1", "64:ff9b::a9fe:a9fe", "100::1", "2001::1", "2001:db8::1", "2002:a00:1::", "3fff::1", "5f00::1", "fd20:ce::254", "fe80::1", "ff02::1",
+	} {
+		judged = append(judged, netip.MustParseAddr(name))
+	}
+	policy := forwardproxy.DestinationPolicy{}
+	for _, a := range judged {
+		if !a.IsValid() || a == netip.IPv4Unspecified() || a == netip.AddrFrom4([4]byte{255, 255, 255, 255}) {
+			continue // for Squid these are others
+		}
+		refused := policy.Check(a) != nil
+		if a.Is4() && (amongst(squid, a) != refused || amongst(kernel, a) != refused) {
+			t.Errorf("%s: refused by Squid %t, by the kernel %t, want %t", a, amongst(squid, a), amongst(kernel, a), refused)
+		}
+		// IPv4 in IPv6 is refused as a whole: such a VM has no IPv6.
+		if a.Is6() && !a.Is4In6() && refused && !amongst(squid, a) {
+			t.Errorf("%s is not refused", a)
+		}
+	}
+}
+
+// addresses is a run of addresses of one family.
+type addresses struct{ from, to netip.Addr }
+
+// addressesOf reads networks, addresses and ranges.
+func addressesOf(t *testing.T, list []string) (out []addresses) {
+	t.Helper()
+	for _, s := range list {
+		if from, to, ok := strings.Cut(s, "-"); ok {
+			out = append(out, addresses{netip.MustParseAddr(from), netip.MustParseAddr(to)})
+			continue
+		}
+		n, err := netip.ParsePrefix(s)
+		if err != nil {
+			a := netip.MustParseAddr(s)
+			n = netip.PrefixFrom(a, a.BitLen())
+		}
+		last := n.Addr().AsSlice()
+		for i := n.Bits(); i < len(last)*8; i++ {
+			last[i/8] |= 0x80 >> (i % 8)
+		}
+		to, _ := netip.AddrFromSlice(last)
+		out = append(out, addresses{n.Addr(), to})
+	}
+	return out
+}
+
+func amongst(list []addresses, a netip.Addr) bool {
+	for _, s := range list {
+		if s.from.BitLen() == a.BitLen() && !a.Less(s.from) && !s.to.Less(a) {
+			return true
+		}
+	}
+	return false
+}
