@@ -22,8 +22,6 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 )
 
-const maxCloudInitBytes = 256 << 10
-
 // poolFlags are the flags of create pool.
 type poolFlags struct {
 	size
@@ -44,7 +42,7 @@ func (a *app) createCommand() *cobra.Command {
 		Long: `Create a pool of proxies and wait until it is ready. The proxies get generated
 credentials, in the Secret NAME-auth. For the fields that have no flag, print
 the pool with --dry-run, edit it and use epx apply.`,
-		Example: `  epx create pool de --provider cloud --replicas 20 --attr country=de --rotate-after-bans 1
+		Example: `  epx create pool de --provider cloud --zone europe-west3-a --replicas 20 --attr country=de --rotate-after-bans 1
   epx create pool burst --min 0 --max 50`,
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: cobra.NoFileCompletions,
@@ -59,7 +57,7 @@ the pool with --dry-run, edit it and use epx apply.`,
 	f.StringVar(&p.placement.Zone, "zone", "", "the provider's `ZONE` or host")
 	f.StringVar(&p.placement.MachineType, "machine-type", "", "the provider's machine `TYPE`")
 	f.StringVar(&p.placement.Image, "image", "", "the provider's `IMAGE`")
-	f.StringVar(&p.cloudInit, "cloud-init", "", "`FILE` with the cloud-init that installs the proxy on a VM")
+	f.StringVar(&p.cloudInit, "cloud-init", "", "cloud-init `FILE` that installs the proxy on a VM, or none (default on VMs: the built-in Squid template, also named default)")
 	f.Int32Var(&p.port, "port", 0, "`PORT` on which the proxies listen (default 3128)")
 	f.StringVar(&p.authSecret, "auth-secret", "", "take the credentials from the Secret `NAME` instead of generating them")
 	f.BoolVar(&p.noAuth, "no-auth", false, "give the proxies no credentials; the provider must restrict their clients")
@@ -90,6 +88,9 @@ func (a *app) createPool(cmd *cobra.Command, name string, p *poolFlags) error {
 	}
 	secret := p.credentials(pool)
 	if p.dryRun && p.provider != "" {
+		if err := a.completeVM(cmd, p, &pool.Spec.Template.Spec); err != nil {
+			return err
+		}
 		return a.printObjects(cmd.OutOrStdout(), pool, secret)
 	}
 	c, namespace, err := a.kube(ctx)
@@ -97,6 +98,9 @@ func (a *app) createPool(cmd *cobra.Command, name string, p *poolFlags) error {
 		return err
 	}
 	if pool.Spec.Template.Spec.Provider, err = chooseProvider(ctx, c, p.provider); err != nil {
+		return err
+	}
+	if err := a.completeVM(cmd, p, &pool.Spec.Template.Spec); err != nil {
 		return err
 	}
 	if p.dryRun {
@@ -159,13 +163,6 @@ func (p *poolFlags) pool(cmd *cobra.Command, name string) (*v1alpha1.ProxyPool, 
 	}
 	for key, value := range p.attributes {
 		spec.Attributes[key] = v1alpha1.AttributeValue(value)
-	}
-	if p.cloudInit != "" {
-		text, err := readFile(cmd, p.cloudInit, maxCloudInitBytes)
-		if err != nil {
-			return nil, usagef("--cloud-init: %w", err)
-		}
-		spec.CloudInit = &v1alpha1.CloudInit{Inline: string(text)}
 	}
 	pool := &v1alpha1.ProxyPool{
 		TypeMeta:   metav1.TypeMeta{APIVersion: v1alpha1.GroupVersion().String(), Kind: v1alpha1.KindProxyPool},
