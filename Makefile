@@ -127,7 +127,7 @@ test-all: ## Run every test. Each part is a target of its own; the end-to-end te
 
 .PHONY: test-race
 test-race: controlplane ## Run the tests of all tiers under the race detector.
-	@TEST_ALL=1 $(COUNT) $(call over,$(GOTEST_RACE),$(filter-out %/test/manifests,$(TESTED)))
+	@moto=$$(hack/python-env moto); PATH=$$PATH$${moto:+:$$moto/bin} TEST_ALL=1 $(COUNT) $(call over,$(GOTEST_RACE),$(filter-out %/test/manifests,$(TESTED)))
 
 .PHONY: test-crash
 test-crash: ## Kill the operator around every effect of every flow, and interleave two operators; CRASH_SEED changes the seed.

@@ -11,7 +11,7 @@ import (
 const root = "../.."
 
 // otherPages are the pages of docs/reference that this program does not write.
-var otherPages = []string{"gateway.md", "README.md", "api.md", "flags.md", "guarantees.md", "logs.md", "metrics.md"}
+var otherPages = []string{"epx.md", "gateway.md", "README.md", "api.md", "flags.md", "guarantees.md", "logs.md", "metrics.md"}
 
 // TestThePagesAreUpToDate: what is in docs/reference is what the code says now, and no generated page is left over.
 func TestThePagesAreUpToDate(t *testing.T) {

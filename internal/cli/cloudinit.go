@@ -23,7 +23,10 @@ const (
 // placementDefaults holds, by provider type, a machine type and an image that run the default template. They are written into the
 // pool, so changing them here replaces no instance.
 var placementDefaults = map[string]v1alpha1.Placement{
-	"gcp": {MachineType: "e2-micro", Image: "projects/ubuntu-os-cloud/global/images/family/ubuntu-2404-lts-amd64"},
+	"aws":          {MachineType: "t4g.micro"}, // These three choose Ubuntu 24.04 themselves.
+	"digitalocean": {MachineType: "s-1vcpu-1gb"},
+	"hetzner":      {MachineType: "cx23"},
+	"gcp":          {MachineType: "e2-micro", Image: "projects/ubuntu-os-cloud/global/images/family/ubuntu-2404-lts-amd64"},
 }
 
 // completeVM gives the members of a pool their cloud-init, and the placement defaults of their provider's type. The template is
