@@ -3,10 +3,13 @@ package main
 import (
 	"strings"
 	"testing"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
 // TestTracesOfHosts records by gRPC what the operator sends while instances live on hosts.
 func TestTracesOfHosts(t *testing.T) {
+	tier.Full(t, "it takes every provider through its life with an operator of its own")
 	t.Parallel()
 	x := newStage(t)
 	x.backends = []*backend{x.local(97), x.kvm(), x.unreachable()}
@@ -40,6 +43,7 @@ func TestTracesOfHosts(t *testing.T) {
 
 // TestTracesOfClouds records by HTTP what the operator sends while instances live behind APIs, some of which do not work.
 func TestTracesOfClouds(t *testing.T) {
+	tier.Full(t, "it takes every provider through its life with an operator of its own")
 	t.Parallel()
 	x := newStage(t)
 	x.backends = []*backend{x.gcp(98), x.kubernetes(99), x.broken(), x.denied(), x.refusing(), x.quoting()}

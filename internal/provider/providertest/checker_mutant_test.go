@@ -81,6 +81,7 @@ func (m *checkMutant) raw(ctx context.Context, zone string) string {
 
 // TestEveryRuleForCheckersGoesRed breaks each rule in turn and expects the suite to notice under that rule's name.
 func TestEveryRuleForCheckersGoesRed(t *testing.T) {
+	tier.Full(t, "it runs the whole suite once for each broken checker")
 	tier.Standard(t)
 	mutants := checkMutants()
 	for _, rule := range CheckRules() {
