@@ -216,8 +216,6 @@ func (s *supervisor) operatorProgram(path string, listen netip.AddrPort) program
 		"--leader-election-namespace=default",
 		// The only tenant is this host's user, whose External proxies may well be tunnels on loopback.
 		"--external-allow-cidrs=127.0.0.0/8,::1/128",
-		// Listing local processes costs nothing, but listing a cloud's VMs does.
-		"--drift-poll=15s",
 	}
 	if s.state.Demo {
 		args = append(args, "--drift-poll=1s", "--drain-timeout=5s")
