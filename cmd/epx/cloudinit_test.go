@@ -43,6 +43,8 @@ func TestCreatePool_CloudInit(t *testing.T) {
 		return strings.Contains(all, `"type":"gcp"`) && strings.Contains(all, `"type":"local"`)
 	})
 
+	u.expect(2, "needs --zone", "create", "pool", "de", "--provider", "cloud")
+
 	// The user of this kubeconfig has no permissions.
 	kubeconfig, err := clientcmd.LoadFromFile(filepath.Join(u.dir, "kubeconfig"))
 	check(err)
@@ -103,4 +105,15 @@ func TestCreatePool_CloudInit(t *testing.T) {
 	if secrets := u.kubeGet("/api/v1/namespaces/default/secrets"); strings.Contains(secrets, `"name":"de-`) {
 		t.Error("a Secret of the pool is left")
 	}
+
+	// A rejected file and a renamed provider are both named.
+	u.epx("create", "pool", "here", "--provider", "local")
+	check(os.WriteFile(providers, fmt.Appendf(text, "\n- {name: fsn, type: hetzner, hetzner: {tokenfile: /x}}\n"), 0o600))
+	eventually.True(t, "the file's error being shown", func() bool {
+		return strings.Contains(u.run("", "create", "pool", "de", "--provider", "fsn").stderr, "tokenfile")
+	})
+	check(os.WriteFile(providers, []byte(strings.Replace(string(text), "name: local", "name: renamed", 1)), 0o600))
+	eventually.True(t, "the missing provider being shown", func() bool {
+		return strings.Contains(u.epx("status"), "provider local is not in the providers file, but has 1 proxy")
+	})
 }

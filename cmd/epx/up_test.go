@@ -138,7 +138,7 @@ func TestUp_InTheForegroundStopsAtCtrlCAndDestroyStartsItAgain(t *testing.T) {
 		t.Errorf("%q printed %q", suggested, got)
 	}
 	_ = cmd.Process.Signal(os.Interrupt)
-	if err := cmd.Wait(); err != nil || !strings.Contains(stderr.String(), "Still running: 3 instances of the provider local") {
+	if err := cmd.Wait(); err != nil || !strings.Contains(stderr.String(), "Not deleted: 3 instances of the provider local") {
 		t.Errorf("after Ctrl-C: %v\n%s", err, &stderr)
 	}
 	if left := u.processes(); len(left) != 1 || len(left["egress-proxy"]) != 3 {

@@ -57,6 +57,13 @@ func (a *app) completeVM(cmd *cobra.Command, p *poolFlags, spec *v1alpha1.ProxyT
 		defaults.Image = "" // The default image contains no proxy.
 	}
 	at := ptr.Deref(spec.Placement, v1alpha1.Placement{})
+	switch {
+	case p.dryRun: // The printed pool can still get placements.
+	case (providerType == "hetzner" || providerType == "digitalocean") && (at.Region == "" || at.Zone != ""):
+		return usagef("a provider of the type %s needs --region and takes no --zone", providerType)
+	case (providerType == "aws" || providerType == "gcp") && at.Zone == "":
+		return usagef("a provider of the type %s needs --zone", providerType)
+	}
 	at.MachineType, at.Image = cmp.Or(at.MachineType, defaults.MachineType), cmp.Or(at.Image, defaults.Image)
 	spec.CloudInit, spec.Placement = template, unlessZero(at)
 	return nil

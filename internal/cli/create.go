@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/apimachinery/pkg/util/wait"
@@ -217,10 +218,11 @@ func ensureSecret(ctx context.Context, c kube.Client, secret *corev1.Secret) err
 // chooseProvider checks a provider's name, or returns the only provider. A user who may not list providers is taken at their word.
 func chooseProvider(ctx context.Context, c kube.Client, name string) (string, error) {
 	var names []string
+	var providers v1alpha1.ProviderHealthList
 	var err error
 	// An operator that has just started lists each provider after its first health check.
 	_ = wait.PollUntilContextTimeout(ctx, 100*time.Millisecond, 15*time.Second, true, func(context.Context) (bool, error) {
-		names, err = namesIn(ctx, c, &v1alpha1.ProviderHealthList{}, "")
+		names, err = namesIn(ctx, c, &providers, "")
 		return len(names) > 0, err
 	})
 	switch {
@@ -232,6 +234,11 @@ func chooseProvider(ctx context.Context, c kube.Client, name string) (string, er
 		return names[0], nil
 	case len(names) == 0:
 		return "", usagef("--provider is required")
+	}
+	for _, p := range providers.Items {
+		if c := meta.FindStatusCondition(p.Status.Conditions, v1alpha1.ConditionConfigurationAccepted); c != nil && c.Status == metav1.ConditionFalse {
+			return "", usagef("--provider must be %s; the operator has rejected a change to the providers file: %s", either(names), c.Message)
+		}
 	}
 	return "", usagef("--provider must be %s; a provider that you just added appears within a few seconds", either(names))
 }

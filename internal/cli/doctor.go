@@ -140,7 +140,7 @@ func (d *doctor) checkProviders(ctx context.Context) (string, error) {
 		return "not checked without access to Kubernetes", nil
 	}
 	var problems []string
-	if d.pools, problems = d.objectProblems(ctx); len(problems) > 0 {
+	if d.pools, problems = d.objectProblems(ctx, nil); len(problems) > 0 {
 		return "", warningError{errors.New(strings.Join(problems[:min(3, len(problems))], "; "))}
 	}
 	return "no provider or pool reports a problem", nil

@@ -86,7 +86,7 @@ func (a *app) sayWhatStays(ctx context.Context, w io.Writer) {
 		parts = []string{"all instances, which could not be counted"}
 	}
 	if len(parts) > 0 {
-		fmt.Fprintf(w, "Still running: %s. Cloud VMs keep costing money.\nTo delete them, run %s down --destroy.\n", strings.Join(parts, ", "), a.self())
+		fmt.Fprintf(w, "Not deleted: %s. Cloud VMs keep costing money.\nTo delete them, run %s down --destroy.\n", strings.Join(parts, ", "), a.self())
 	}
 }
 

@@ -5,6 +5,8 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -61,11 +63,13 @@ func (a *app) status(ctx context.Context) (*status, error) {
 		return nil, err
 	}
 	s, unhealthy := &status{API: c.where, Problems: []string{}}, 0
+	used := map[string]int{}
 	for p, err := range c.Proxies(ctx, client.ListOptions{Namespace: a.namespace, PageSize: 1000}) {
 		if err != nil {
 			return nil, err
 		}
 		s.Proxies, s.Leases = s.Proxies+1, s.Leases+p.ActiveLeases
+		used[p.Provider]++
 		if available(p) {
 			s.Available++
 		} else if p.Phase == string(v1alpha1.PhaseUnhealthy) || p.Phase == string(v1alpha1.PhaseFailed) {
@@ -92,25 +96,34 @@ func (a *app) status(ctx context.Context) (*status, error) {
 	}
 	if c.hasKube {
 		var problems []string
-		s.pools, problems = a.objectProblems(ctx)
+		s.pools, problems = a.objectProblems(ctx, used)
 		s.Problems = append(s.Problems, problems...)
 	}
 	return s, nil
 }
 
-// objectProblems returns the pools, and what is wrong with providers and pools. It leaves out what the user may not read.
-func (a *app) objectProblems(ctx context.Context) (_ []v1alpha1.ProxyPool, problems []string) {
+// objectProblems returns the pools, and what is wrong with providers and pools. used counts proxies by provider. It
+// leaves out what the user may not read.
+func (a *app) objectProblems(ctx context.Context, used map[string]int) (_ []v1alpha1.ProxyPool, problems []string) {
 	var providers v1alpha1.ProviderHealthList
 	var pools v1alpha1.ProxyPoolList
 	if err := a.listVisible(ctx, &providers); err != nil && !apierrors.IsForbidden(err) {
 		return nil, []string{"the Kubernetes API failed: " + err.Error()}
 	}
 	_ = a.listVisible(ctx, &pools)
+	said := map[string]bool{} // Every provider repeats an error that concerns the whole file.
 	for _, p := range providers.Items {
+		delete(used, p.Name)
 		for _, c := range p.Status.Conditions {
-			if c.Status == metav1.ConditionFalse {
-				problems = append(problems, fmt.Sprintf("provider %s: %s", p.Name, c.Message))
+			if c.Status == metav1.ConditionFalse && !said[c.Message] {
+				said[c.Message], problems = c.Type == v1alpha1.ConditionConfigurationAccepted, append(problems, fmt.Sprintf("provider %s: %s", p.Name, c.Message))
 			}
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(used)) {
+		if name != "" && len(providers.Items) > 0 {
+			problems = append(problems, fmt.Sprintf("provider %s is not in the providers file, but has %s; add it again, or their instances cannot be deleted",
+				name, counted(used[name], "proxy", "proxies")))
 		}
 	}
 	for _, p := range pools.Items {

@@ -85,7 +85,8 @@ func (d *driver) Verify(ctx context.Context) error {
 		return err
 	})
 	if err == nil && account.Team.UUID != d.config.Team {
-		return cloudvm.WrongAccount("the token belongs to team %.40q, not %s", account.Team.UUID, d.config.Team)
+		// Messages in conditions lose whole UUIDs, which are taken for request IDs.
+		return cloudvm.WrongAccount("the token belongs to team %.8s…, not %.8s…", account.Team.UUID, d.config.Team)
 	}
 	return err
 }
