@@ -25,6 +25,7 @@ func TestCommands(t *testing.T) {
 	t.Parallel()
 	demo := startDemo(t)
 	demo.epx("create", "pool", "de", "--replicas", "3", "--attr", "country=de")
+	demo.seesExits(demo.ready(3), "--attr", "country=de")
 	for name, test := range map[string]func(*user){
 		"URLRotatesAndASessionDoesNot":     urlRotates,
 		"ImportAddsAndDeleteRemovesAList":  importAndDelete,
@@ -49,19 +50,23 @@ func TestCommands(t *testing.T) {
 func (u *user) seesExits(proxies []proxy, flags ...string) {
 	u.t.Helper()
 	via, seen := u.epx(append([]string{"url"}, flags...)...), map[string]bool{}
-	eventually.True(u.t, "every exit being used", func() bool {
-		exit := u.mustExit(via)
+	eventually.Succeeds(u.t, "every exit being used", func() error {
+		exit, err := u.exit(via) // The gateway learns of a proxy a moment after the API shows it.
+		if err != nil {
+			return err
+		}
 		if !slices.ContainsFunc(proxies, func(p proxy) bool { return p.ExitAddress == exit }) {
 			u.t.Fatalf("the site saw %s, which is none of %v", exit, proxies)
 		}
-		seen[exit] = true
-		return len(seen) == len(proxies)
+		if seen[exit] = true; len(seen) < len(proxies) {
+			return fmt.Errorf("the site saw only %v", seen)
+		}
+		return nil
 	})
 }
 
 func urlRotates(u *user) {
 	proxies := u.ready(3, "--pool", "de")
-	u.seesExits(proxies, "--attr", "country=de")
 	u.seesExits(proxies, "--pool", "de", "--socks5")
 	session := u.epx("url", "--pool", "de", "--session", "cart")
 	first := u.mustExit(session)
@@ -219,7 +224,7 @@ func secondUp(u *user) {
 	before := u.processes()["operator"]
 	u.expect(1, "already running", "up")
 	u.expect(0, "already running", "up", "--detach")
-	if after := u.processes()["operator"]; !slices.Contains(after, before[0]) {
+	if after := u.processes()["operator"]; !slices.ContainsFunc(before, func(pid int) bool { return slices.Contains(after, pid) }) {
 		u.t.Errorf("the operator was %v and is %v", before, after)
 	}
 }

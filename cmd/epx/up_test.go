@@ -93,6 +93,7 @@ func TestUp_RestartsEachChild(t *testing.T) {
 	site := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	defer site.Close()
 	u.epx("create", "pool", "de", "--probe-url", site.URL)
+	u.ready(1)
 
 	// While the supervisor is paused, the gateway stays down.
 	u.signal("epx", syscall.SIGSTOP)

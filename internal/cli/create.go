@@ -134,7 +134,7 @@ func (a *app) demoDefaults(cmd *cobra.Command) (err error) {
 	}
 	port := up.Site[strings.LastIndex(up.Site, ":")+1:]
 	// The site's front page shows the caller's address, so --observe-exit works with it.
-	for name, value := range map[string]string{"probe-url": up.Site + "/", "probe-interval": "1s", "port": port} {
+	for name, value := range map[string]string{"probe-url": up.Site + "/", "probe-interval": "5s", "port": port} {
 		if f := cmd.Flags(); f.Lookup(name) != nil && !f.Changed(name) {
 			err = errors.Join(err, f.Set(name, value))
 		}

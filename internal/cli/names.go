@@ -66,7 +66,7 @@ func namesIn(ctx context.Context, c kube.Client, list kube.ObjectList, namespace
 // complete returns a shell completion with the names of the objects that list holds.
 func (a *app) complete(list kube.ObjectList) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
-		ctx, cancel := context.WithTimeout(cmd.Context(), 3*time.Second)
+		ctx, cancel := context.WithTimeout(cmd.Context(), 10*time.Second)
 		defer cancel()
 		a.notes = io.Discard
 		var names []string
