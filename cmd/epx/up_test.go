@@ -41,6 +41,7 @@ func TestUp_KeepsItsStateThroughSIGKILL(t *testing.T) {
 	u := startDemo(t)
 	u.epx("create", "pool", "de", "--replicas", "3")
 	proxies := u.ready(3)
+	u.seesExits(proxies)
 	session := u.epx("url", "--session", "cart")
 	exit := u.mustExit(session)
 	u.epx("ban", proxies[0].Name, "--target", "shop.example")
@@ -75,8 +76,9 @@ func TestUp_KeepsItsStateThroughSIGKILL(t *testing.T) {
 	u.up("--operator-arg=--drain-timeout=1h")
 	eventually.True(t, "three new instances running", func() bool { return len(u.processes()["egress-proxy"]) == 3 })
 	u.ready(3)
-	u.mustExit(session)
-	u.expect(0, "3/3", "get", "pools", "de")
+	// The pool's status and the gateway follow the proxies.
+	eventually.True(t, "the pool being Ready", func() bool { return strings.Contains(u.epx("get", "pools", "de"), "3/3") })
+	eventually.Succeeds(t, "the session working", func() error { _, err := u.exit(session); return err })
 	u.expect(0, "cart", "get", "leases")
 	if records, _ := filepath.Glob(u.dir + "/proxies/*.json"); len(records) != 3 {
 		t.Errorf("the instances are %v, want three", records)
