@@ -646,7 +646,7 @@ class LeaseKeeper:
             await DeferredList(list(self._tasks))
 
     def _dispatch(self, target: str) -> None:
-        # A callback can call this again, so each round reads the state anew.
+        # A callback can call this again, so each round reads the state again.
         while (queue := self._queues.get(target)) and queue.waiting and queue.users < self._width:
             held = self._current.get(target)
             if held and not held.lease.remaining:

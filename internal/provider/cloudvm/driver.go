@@ -17,7 +17,7 @@ type Driver interface {
 	Plan(req provider.CreateRequest) (id string, err error)
 	// InScope returns why an ID is malformed or outside the configured account, or nil. It sends no request.
 	InScope(id string) error
-	// Find reads everything that holds ref.ID, whoever owns it. An empty result must mean that the scope was readable. op is the
+	// Find reads everything that holds ref.ID, regardless of its owner. An empty result must mean that the scope was readable. op is the
 	// calling method, so that a driver can leave out requests whose result only Get uses.
 	Find(ctx context.Context, op Op, ref provider.Ref) (Found, error)
 	// Prepare makes the requests that must precede a creation. The function that it returns sends the creation, with the

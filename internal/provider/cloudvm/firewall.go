@@ -104,7 +104,7 @@ func FirewallID(ctx context.Context) string {
 // firewall keeps a managed firewall as its rules say.
 type firewall struct {
 	rules Rules
-	// state holds one value, and whoever takes it may change the firewall. Unlike a mutex, it can be waited for with a context.
+	// state holds one value, and the goroutine that takes it may change the firewall. Unlike a mutex, it can be waited for with a context.
 	state chan synced
 }
 
