@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
@@ -30,7 +31,7 @@ and a pool with --rotate-after-bans replaces it.`,
 			switch {
 			case (session == "") == (len(args) == 0):
 				return usagef("name either a proxy, an exit address or --session")
-			case session != "" && !sessionID.MatchString(session):
+			case session != "" && !gatewayapi.ValidSession(session):
 				return errSessionID
 			case cmd.Flags().Changed("for") && r.Cooldown <= 0:
 				return usagef("--for must be positive")

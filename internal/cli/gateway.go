@@ -8,9 +8,7 @@ import (
 	"maps"
 	"net"
 	"net/url"
-	"regexp"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -18,13 +16,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cluster"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/through"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
-)
-
-var (
-	sessionID = regexp.MustCompile(`^[A-Za-z0-9._~-]{1,64}$`)
-	// reservedKeys have a meaning of their own in the gateway's user name.
-	reservedKeys = []string{"session", "ttl", "strict", "target", "wait", "namespace"}
 )
 
 // selection holds the flags that select proxies.
@@ -77,16 +70,12 @@ func (r *route) parameters(namespace string) ([]string, error) {
 		}
 	}
 	for _, key := range slices.Sorted(maps.Keys(selector)) {
-		if slices.Contains(reservedKeys, key) || strings.HasPrefix(key, "attr.") {
-			add(true, "attr."+key, selector[key])
-		} else {
-			add(true, key, selector[key])
-		}
+		add(true, gatewayapi.AttributeKey(key), selector[key])
 	}
 	switch {
 	case r.session == "" && (r.ttl != 0 || r.strict || r.target != ""):
 		return nil, usagef("--ttl, --strict and --target need --session")
-	case r.session != "" && !sessionID.MatchString(r.session):
+	case r.session != "" && !gatewayapi.ValidSession(r.session):
 		return nil, errSessionID
 	case r.ttl != 0 && r.ttl < time.Second:
 		return nil, usagef("--ttl must be at least 1s")

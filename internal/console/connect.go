@@ -41,11 +41,8 @@ func connectPage(v *view) any {
 	}
 	choices, user := choicesOf(v, proxies), []string{access.Username}
 	for _, c := range choices {
-		if slices.Contains([]string{"session", "ttl", "strict", "target", "wait", "namespace"}, c.Key) || strings.HasPrefix(c.Key, "attr.") {
-			c.Key = "attr." + c.Key // the gateway reserves the plain key
-		}
 		if c.Chosen != "" {
-			user = append(user, c.Key+"="+c.Chosen)
+			user = append(user, gatewayapi.AttributeKey(c.Key)+"="+c.Chosen)
 		}
 	}
 	if v.Namespace != "" {

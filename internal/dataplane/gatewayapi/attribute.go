@@ -1,0 +1,16 @@
+package gatewayapi
+
+import (
+	"slices"
+	"strings"
+)
+
+// AttributeKey returns the key that selects by an attribute in the gateway's user name. It has the prefix "attr." if the gateway
+// would read the plain key as something else.
+func AttributeKey(key string) string {
+	reserved := []string{"session", "ttl", "strict", "target", "wait", "namespace"}
+	if slices.Contains(reserved, key) || strings.HasPrefix(key, "attr.") {
+		return "attr." + key
+	}
+	return key
+}
