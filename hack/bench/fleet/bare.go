@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -19,36 +20,43 @@ const maxSample = 500
 // bare returns how many writes to Proxies a second a client makes that does nothing else: the ones that the operator makes until a Proxy is
 // Ready, and so many Events for each Proxy besides, for a whole fleet, with the best of 1, 10 and 100 workers.
 func (w *world) bare(ctx context.Context, events float64) (float64, error) {
-	var lives [2][]write // of a Managed and an External Proxy
-	for i := range lives {
-		ready := w.object(fleetNamespace, i)
-		if err := w.client.Get(ctx, client.ObjectKeyFromObject(ready), ready); err != nil {
-			return 0, err
+	var samples [2]*v1alpha1.Proxy // a pool's member and an imported Proxy
+	_, err := w.list(ctx, func(p *v1alpha1.Proxy) {
+		if p.Status.Phase == v1alpha1.PhaseReady && p.Managed() {
+			samples[0] = p
+		} else if p.Status.Phase == v1alpha1.PhaseReady {
+			samples[1] = p
 		}
-		if ready.Status.Phase != v1alpha1.PhaseReady {
-			return 0, errors.New(ready.Name + " is not Ready any more")
-		}
-		lives[i] = lifeOf(ready)
+	})
+	if err != nil || samples[0] == nil || samples[1] == nil {
+		return 0, errors.Join(errors.New("the bare client has no Ready Proxies to copy"), err)
 	}
+	lives := [2][]write{lifeOf(samples[0]), lifeOf(samples[1])}
 	made := 0
 	rate := func(n, workers int) (float64, error) {
 		objects := make([]*v1alpha1.Proxy, n)
 		err := each(n, 32, func(i int) error {
-			objects[i] = w.object(bareNamespace, made+i)
-			// Another field manager than the writer, as for the operator: each one makes a write dearer.
-			return w.client.Create(ctx, objects[i], client.FieldOwner("author"))
+			like := samples[i%2].DeepCopy()
+			objects[i] = &v1alpha1.Proxy{Spec: like.Spec, ObjectMeta: metav1.ObjectMeta{
+				Namespace: bareNamespace, Name: fmt.Sprint("proxy-", made+i), Labels: like.Labels, Annotations: like.Annotations, OwnerReferences: like.OwnerReferences,
+			}}
+			if like.Managed() {
+				return nil // creating it is a part of its life
+			}
+			// The import is another field manager than the operator, and each manager makes a write more expensive.
+			return w.client.Create(ctx, objects[i], client.FieldOwner("import"))
 		})
 		if err != nil {
 			return 0, err
 		}
 		made += n
-		began := time.Now()
+		began, cpu := time.Now(), readCPU()
 		err = each(n, workers, func(i int) error {
 			due := int(float64(i+1)*events) - int(float64(i)*events)
 			return errors.Join(w.live(ctx, objects[i], lives[i%2]), w.announce(ctx, objects[i], due))
 		})
 		got := float64(n/2*(len(lives[0])+len(lives[1]))) / time.Since(began).Seconds()
-		note("%d Proxies, %d workers: %.0f writes a second", n, workers, got)
+		note("bare client, %d Proxies, %d workers: %.0f writes a second; CPU: %v", n, workers, got, readCPU().since(cpu))
 		return got, err
 	}
 	best, most := 0, 0.0
@@ -64,13 +72,13 @@ func (w *world) bare(ctx context.Context, events float64) (float64, error) {
 	return rate(w.n, best)
 }
 
-// write is one of finalizers, or else of a status.
+// write sets finalizers or a status. With neither, it creates the Proxy.
 type write struct {
 	finalizers []string
 	status     *v1alpha1.ProxyStatus
 }
 
-// lifeOf returns the writes that have led to ready: finalizer, intent, address and health, of an External Proxy the last alone.
+// lifeOf returns the writes that have led to ready: creation, finalizer, intent, address and health, of an External Proxy the last alone.
 // What the API server spends on a write depends on the fields that it has.
 func lifeOf(ready *v1alpha1.Proxy) []write {
 	if !ready.Managed() {
@@ -86,19 +94,22 @@ func lifeOf(ready *v1alpha1.Proxy) []write {
 			c.Status, c.Reason = metav1.ConditionUnknown, v1alpha1.ReasonNotProbed
 		}
 	}
-	return []write{{finalizers: ready.Finalizers}, {status: intent}, {status: running}, {status: &ready.Status}}
+	return []write{{}, {finalizers: ready.Finalizers}, {status: intent}, {status: running}, {status: &ready.Status}}
 }
 
 // live makes the writes, each checked by its resourceVersion.
 func (w *world) live(ctx context.Context, p *v1alpha1.Proxy, life []write) (err error) {
 	for _, one := range life {
 		patch := client.MergeFromWithOptions(p.DeepCopy(), client.MergeFromWithOptimisticLock{})
-		if one.status == nil {
+		switch {
+		case one.finalizers != nil:
 			p.Finalizers = append(p.Finalizers, one.finalizers...)
 			err = w.client.Patch(ctx, p, patch)
-		} else {
+		case one.status != nil:
 			one.status.DeepCopyInto(&p.Status)
 			err = w.client.Status().Patch(ctx, p, patch)
+		default:
+			err = w.client.Create(ctx, p)
 		}
 		if err != nil {
 			return err

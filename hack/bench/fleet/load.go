@@ -11,25 +11,35 @@ import (
 )
 
 const (
-	leaseRate   = 200                   // a second
-	leaseEvery  = 50 * time.Millisecond // so ten are asked for at once
+	burstEvery  = 50 * time.Millisecond
 	crawlers    = 64
 	scrapeEvery = 15 * time.Second
 	listEvery   = 10 * time.Second
+	// leasesPerProxy is the number of leases that stay active, for each Proxy.
+	leasesPerProxy = 2
+	// reportEvery is the number of short leases for each one that causes a short cooldown.
+	reportEvery = 20
 )
+
+// The load is in proportion to the fleet: 200 leases and 100 tunnels a second for 10,000 Proxies.
+func (o options) leaseRate() float64  { return float64(o.n) / 50 }
+func (o options) tunnelRate() float64 { return float64(o.n) / 100 }
 
 // load is what crawlers and Prometheus do all the while.
 type load struct {
+	ctx    context.Context //nolint:containedctx // the load lasts as long as it does
 	cancel context.CancelFunc
+	rate   float64
 	all    sync.WaitGroup
 	began  time.Time
 	// ready is how many Proxies the last scrape has shown as Ready.
-	ready atomic.Int64
+	ready   atomic.Int64
+	granted atomic.Int64
 
 	mu     sync.Mutex
 	took   []time.Duration
 	status map[int]int
-	// kept counts releases that failed.
+	// kept counts the leases whose report or release failed.
 	kept int
 	// gets and failed count scrapes and lists.
 	gets, failed int
@@ -37,19 +47,15 @@ type load struct {
 
 func (w *world) load(ctx context.Context, o *operator) *load {
 	ctx, cancel := context.WithCancel(ctx)
-	l := &load{cancel: cancel, began: time.Now(), status: map[int]int{}}
-	due := make(chan time.Time, 10*leaseRate)
+	l := &load{ctx: ctx, cancel: cancel, rate: w.leaseRate(), began: time.Now(), status: map[int]int{}}
+	due := make(chan time.Time, int(10*l.rate)+1)
 	for range crawlers {
 		l.all.Go(func() { l.crawl(ctx, &crawler{address: o.api}, due) })
 	}
-	asked := 0
-	l.every(ctx, leaseEvery, func() {
-		// By the clock: a ticker drops ticks when the machine is busy, which is when the load matters.
-		for now := time.Now(); asked < int(now.Sub(l.began).Seconds()*leaseRate); asked++ {
-			select {
-			case due <- now:
-			default: // the rate of leases shows it
-			}
+	l.atRate(l.rate, func(context.Context, int) {
+		select {
+		case due <- time.Now():
+		default: // the rate of leases shows it
 		}
 	})
 	l.every(ctx, scrapeEvery, func() {
@@ -61,6 +67,34 @@ func (w *world) load(ctx context.Context, o *operator) *load {
 	})
 	l.every(ctx, listEvery, func() { l.asked(ctx, "http://"+o.api+"/v1/proxies?healthy=true&limit=500") })
 	return l
+}
+
+// atRate calls f so many times a second, in bursts. It goes by the clock, because a ticker drops ticks when the machine is busy.
+func (l *load) atRate(rate float64, f func(ctx context.Context, i int)) {
+	began, i := time.Now(), 0
+	l.every(l.ctx, burstEvery, func() {
+		for due := int(time.Since(began).Seconds() * rate); i < due; i++ {
+			f(l.ctx, i)
+		}
+	})
+}
+
+// fill takes the leases and starts the cooldowns that last for the rest of the run. Each cooldown is for another pair of proxy and site.
+func (w *world) fill() error {
+	return each(crawlers, crawlers, func(first int) error {
+		c := &crawler{address: w.api}
+		defer c.hangUp()
+		for i := first; i < leasesPerProxy*w.n; i += crawlers {
+			id, status := c.acquire(countries()[i/leasesPerProxy%len(countries())], fmt.Sprintf("www.site-%d.example", i%101), time.Hour)
+			if status != http.StatusCreated {
+				return fmt.Errorf("a lease request got the status %d: %s", status, &c.body)
+			}
+			if i%leasesPerProxy == 0 && c.ban(id, time.Hour) != http.StatusNoContent {
+				return fmt.Errorf("a report failed: %s", &c.body)
+			}
+		}
+		return nil
+	})
 }
 
 func (l *load) every(ctx context.Context, d time.Duration, f func()) {
@@ -99,9 +133,10 @@ func (l *load) crawl(ctx context.Context, c *crawler, due <-chan time.Time) {
 		case <-ctx.Done():
 			return
 		case began := <-due:
-			id, status := c.acquire()
+			id, status := c.acquire("de", "shop.example", time.Minute)
 			took := time.Since(began)
-			kept := status == http.StatusCreated && c.release(id) != http.StatusNoContent
+			kept := status == http.StatusCreated && l.granted.Add(1)%reportEvery == 0 && c.ban(id, time.Minute) != http.StatusNoContent
+			kept = status == http.StatusCreated && c.release(id) != http.StatusNoContent || kept
 			l.mu.Lock()
 			l.status[status]++
 			if status == http.StatusCreated {

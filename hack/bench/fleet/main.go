@@ -1,12 +1,9 @@
-// Command fleet measures the operator with a large fleet: 10,000 Proxies, half of them External and half VMs of an emulated
-// Compute Engine in 20 projects, one of which never answers. The real control plane, the shipped binaries; every Proxy is probed
-// through a real egress-proxy at a loopback address of its own. Meanwhile metrics are scraped, proxies listed, orphans looked
-// for, and 200 leases granted a second.
+// Command fleet measures the shipped operator and gateways with a large fleet, against a real API server and Valkey. Half of the
+// Proxies are VMs of pools on an emulated Compute Engine, and half are imported. docs/operations/capacity.md describes the load.
 //
-//	go run ./hack/bench/fleet [-n 10000] [-starts 3] [-settle 12m] [-idle 2m] [-v] [-profile FILE]
+//	go run ./hack/bench/fleet [-n 10000] [-tenth=false] [-starts 3] [-settle 12m] [-idle 2m] [-v] [-profile FILE]
 //
-// It prints `bench <name> <value>` for each figure and ends with 1 when a figure is out of its bounds or the fleet does not
-// come up. It takes about 40 minutes on two cores. docs/operations/capacity.md says what the figures mean.
+// It prints `bench <name> <value>` for each figure, and exits with 1 if a figure exceeds its limit or the fleet does not come up.
 package main
 
 import (
@@ -23,8 +20,8 @@ import (
 	ctrl "sigs.k8s.io/controller-runtime"
 )
 
-// fullFleet is the size that the bounds are about.
-const fullFleet = 10_000
+// These are the sizes that the limits are about. A small fleet must fit the default memory limit of the manifests.
+const fullFleet, smallFleet = 10_000, 1_000
 
 // settleTime outlasts two things that take ten minutes: ended leases pile up for the cooldown window, and a latency that was measured
 // while the machine was busy is corrected after ten times --min-report-interval, within the next few probes.
@@ -32,20 +29,23 @@ const settleTime = 12 * time.Minute
 
 // options are the flags.
 type options struct {
-	n, starts    int
-	settle, idle time.Duration
-	verbose      bool
-	profile      string
+	n, starts      int
+	settle, idle   time.Duration
+	tenth, verbose bool
+	profile        string
+	// programs is the directory of the built programs.
+	programs string
 }
 
 func main() {
 	var o options
-	flag.IntVar(&o.n, "n", fullFleet, "Proxies, a multiple of 40")
-	flag.IntVar(&o.starts, "starts", 3, "how often a new fleet is brought up, at least 2; the last one lives on")
-	flag.DurationVar(&o.settle, "settle", settleTime, "how long the fleet is left to settle once it is Ready")
+	flag.IntVar(&o.n, "n", fullFleet, "the number of Proxies")
+	flag.BoolVar(&o.tenth, "tenth", true, "also measure a tenth of the fleet, and compare the two")
+	flag.IntVar(&o.starts, "starts", 3, "how often a new fleet is brought up; the last one keeps running, and the ready ratio needs two")
+	flag.DurationVar(&o.settle, "settle", settleTime, "how long the fleet settles once it is Ready")
 	flag.DurationVar(&o.idle, "idle", 2*time.Minute, "how long it is watched after that")
-	flag.BoolVar(&o.verbose, "v", false, "show the operator's log")
-	flag.StringVar(&o.profile, "profile", "", "write profiles of the operator's heap to FILE.ready and FILE.idle, and run it outside of a cgroup")
+	flag.BoolVar(&o.verbose, "v", false, "show the logs of the programs")
+	flag.StringVar(&o.profile, "profile", "", "write heap and CPU profiles of the operator to files whose names start with `FILE`")
 	flag.Parse()
 	ctrl.SetLogger(logr.Discard())
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -57,34 +57,43 @@ func main() {
 	}
 }
 
-var errOutOfBounds = errors.New("a figure is out of its bounds")
-
 func run(ctx context.Context, o options) (err error) {
-	if o.n <= 0 || o.n%(2*projects) != 0 {
-		return fmt.Errorf("-n=%d: want a multiple of %d", o.n, 2*projects)
+	step := 2 * projects
+	if o.tenth {
+		step *= 10
 	}
-	if o.idle <= 0 {
-		return fmt.Errorf("-idle=%s: want more than 0", o.idle)
+	if o.n <= 0 || o.n%step != 0 {
+		return fmt.Errorf("-n=%d: want a multiple of %d", o.n, step)
 	}
-	if o.starts < 2 {
-		return fmt.Errorf("-starts=%d: want at least 2", o.starts)
+	if o.idle <= 0 || o.starts <= 0 {
+		return errors.New("-idle and -starts must be more than 0")
 	}
-	dir, err := os.MkdirTemp("", "fleet-")
+	if o.programs, err = os.MkdirTemp("", "fleet-"); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(o.programs)) }()
+	if err := build(ctx, o.programs); err != nil {
+		return err
+	}
+	whole, err := measure(ctx, o)
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	if err := build(ctx, dir); err != nil {
-		return err
+	missed := whole.print(fleetBounds(), o.n)
+	if !o.tenth {
+		return missed
 	}
-	f, err := measure(ctx, dir, o)
+	small := o
+	small.n, small.settle, small.idle = o.n/10, min(o.settle, time.Minute), min(o.idle, time.Minute)
+	tenth, err := measure(ctx, small)
 	if err != nil {
-		return err
+		return errors.Join(missed, err)
 	}
-	if !f.print(o.n) {
-		return errOutOfBounds
+	empty, err := measureEmpty(ctx, small)
+	if err != nil {
+		return errors.Join(missed, err)
 	}
-	return nil
+	return errors.Join(missed, tenth.print(fleetBounds(), small.n), growth(empty, tenth, whole).print(growthBounds(), o.n))
 }
 
 func note(format string, args ...any) {

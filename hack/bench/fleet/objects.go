@@ -3,55 +3,75 @@ package main
 import (
 	"context"
 	"fmt"
+	"os"
+	"os/exec"
+	"strings"
 	"sync"
 	"sync/atomic"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/kubernetes"
 	"k8s.io/utils/ptr"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 )
 
 const (
-	fleetNamespace = "fleet"
-	bareNamespace  = "bare"
+	poolsNamespace    = "pools"
+	importedNamespace = "imported"
+	bareNamespace     = "bare"
+	// proxiesPerSecret is how many imported Proxies share their credentials.
+	proxiesPerSecret = 5
 )
 
-// object is the i-th Proxy: even ones are Managed, spread over the projects.
-func (w *world) object(namespace string, i int) *v1alpha1.Proxy {
-	p := &v1alpha1.Proxy{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: fmt.Sprintf("proxy-%05d", i)},
-		Spec: v1alpha1.ProxySpec{
-			Attributes: map[string]v1alpha1.AttributeValue{
-				"country": v1alpha1.AttributeValue([]string{"de", "fr", "nl", "us"}[i/2%4]), "tier": v1alpha1.AttributeValue([]string{"a", "b"}[i%2]),
-			},
-			HealthCheck: &v1alpha1.HealthCheck{URL: w.url, ExpectedStatus: ptr.To[int32](204), Interval: v1alpha1.NewDuration(probeInterval)},
-		},
-	}
-	if i%2 == 1 {
-		p.Spec.Mode, p.Spec.Endpoint = v1alpha1.ModeExternal, &v1alpha1.Endpoint{Host: address(externalNet, i/2), Port: w.port}
-		return p
-	}
-	p.Spec.Mode, p.Spec.Provider, p.Spec.Port = v1alpha1.ModeManaged, project(i/2%projects), ptr.To(w.port)
-	p.Spec.Placement = &v1alpha1.Placement{Zone: "us-central1-a", MachineType: "e2-micro", Image: "projects/debian-cloud/global/images/family/debian-12"}
-	return p
-}
+func countries() []string { return []string{"de", "fr", "nl", "us"} }
 
-// create puts the fleet on record.
+// create declares the fleet: a pool in each project, and a vendor's list for each country.
 func (w *world) create(ctx context.Context) error {
-	c, err := kubernetes.NewForConfig(w.config)
-	if err != nil {
-		return err
-	}
-	for _, name := range []string{fleetNamespace, bareNamespace} {
-		ns := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}
-		if _, err := c.CoreV1().Namespaces().Create(ctx, ns, metav1.CreateOptions{}); err != nil {
+	for i := range projects {
+		if err := w.client.Create(ctx, w.pool(i)); err != nil {
 			return err
 		}
 	}
-	return each(w.n, 32, func(i int) error { return w.client.Create(ctx, w.object(fleetNamespace, i)) })
+	return each(len(countries()), len(countries()), func(i int) error { return w.importList(ctx, i) })
+}
+
+func (w *world) pool(i int) *v1alpha1.ProxyPool {
+	p := &v1alpha1.ProxyPool{ObjectMeta: metav1.ObjectMeta{Namespace: poolsNamespace, Name: project(i)}}
+	p.Spec.Replicas = ptr.To(int32(w.n / 2 / projects))
+	s := &p.Spec.Template.Spec
+	s.Provider, s.Port = project(i), ptr.To(int32(w.port))
+	s.Placement = &v1alpha1.Placement{Zone: "us-central1-a", MachineType: "e2-micro", Image: "projects/debian-cloud/global/images/family/debian-12"}
+	s.Attributes = map[string]v1alpha1.AttributeValue{"country": v1alpha1.AttributeValue(countries()[i%len(countries())])}
+	s.HealthCheck = &v1alpha1.HealthCheck{URL: w.probeURL}
+	return p
+}
+
+// importList imports the list of one country with epx.
+func (w *world) importList(ctx context.Context, list int) error {
+	var text strings.Builder
+	size, country := w.n/2/len(countries()), countries()[list]
+	for i := list * size; i < (list+1)*size; i++ {
+		fmt.Fprintf(&text, "http://customer-%[1]d:password-of-customer-%[1]d@%s:%d\n", i/proxiesPerSecret, address(externalNet, i), w.port)
+	}
+	if err := os.WriteFile(w.file(country+".txt"), []byte(text.String()), 0o600); err != nil {
+		return err
+	}
+	out, err := exec.CommandContext(ctx, w.program("epx"), "import", w.file(country+".txt"), "--kubeconfig", w.file("kubeconfig"),
+		"--namespace", importedNamespace, "--source", "vendor-"+country, "--attr", "country="+country, "--probe-url", w.probeURL).CombinedOutput()
+	if err != nil {
+		return fmt.Errorf("epx import: %w: %s", err, out)
+	}
+	return nil
+}
+
+func (w *world) createNamespaces(ctx context.Context) error {
+	for _, name := range []string{poolsNamespace, importedNamespace, bareNamespace} {
+		if err := w.client.Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // each calls f for 0 to n-1 in so many goroutines, and returns the first error.

@@ -13,8 +13,6 @@ import (
 // Crawlers and the target of probes have machines of their own in real life, and here take from the cores that are being measured.
 // With net/http's client and server they took as much as the operator, so they do with one goroutine for a connection.
 
-const leaseRequest = `{"selector":{"country":"de"},"target":"shop.example","ttlSeconds":60}`
-
 // crawler is a client of the discovery API on one connection, which it makes when it has none.
 type crawler struct {
 	address string
@@ -24,11 +22,15 @@ type crawler struct {
 }
 
 // acquire asks for a lease. The status is 0 when there was no answer within ten seconds.
-func (c *crawler) acquire() (id string, status int) {
-	status = c.ask(http.MethodPost, "/v1/leases", leaseRequest)
+func (c *crawler) acquire(country, target string, ttl time.Duration) (id string, status int) {
+	status = c.ask(http.MethodPost, "/v1/leases", fmt.Sprintf(`{"selector":{"country":%q},"target":%q,"ttlSeconds":%.0f}`, country, target, ttl.Seconds()))
 	_, rest, _ := bytes.Cut(c.body.Bytes(), []byte(`"leaseID":"`))
 	value, _, _ := bytes.Cut(rest, []byte(`"`))
 	return string(value), status
+}
+
+func (c *crawler) ban(id string, cooldown time.Duration) (status int) {
+	return c.ask(http.MethodPost, "/v1/leases/"+id+"/report", fmt.Sprintf(`{"result":"banned","cooldownSeconds":%.0f}`, cooldown.Seconds()))
 }
 
 func (c *crawler) release(id string) (status int) {
@@ -76,8 +78,8 @@ func (c *crawler) hangUp() {
 	}
 }
 
-// serveProbes answers requests without a body with 204, until l is closed.
-func serveProbes(l net.Listener) {
+// serveSite answers requests without a body with 204, until l is closed.
+func serveSite(l net.Listener) {
 	for {
 		conn, err := l.Accept()
 		if err != nil {

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -49,16 +48,4 @@ func (w *world) lastReady(ctx context.Context) (last time.Time, err error) {
 		err = fmt.Errorf("%d Proxies are Ready, want %d", ready, w.reachable())
 	}
 	return last, err
-}
-
-// lives waits for d, and fails as soon as the operator ends.
-func (o *operator) lives(ctx context.Context, d time.Duration) error {
-	select {
-	case err := <-o.ended:
-		return errors.Join(errors.New("the operator has ended; -v shows its log"), err)
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(d):
-		return nil
-	}
 }

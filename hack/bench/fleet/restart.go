@@ -34,14 +34,13 @@ func (w *world) restarts(ctx context.Context, old *operator, f figures) error {
 		if old, err = w.operator(ctx); err != nil {
 			return err
 		}
-		defer old.kill()
 		leased, err := old.firstLease(ctx)
 		if err != nil {
 			return err
 		}
 		note("stopped in %.2f s, first lease after another %.2f s, listed in %.2f s", stopped.Seconds(), leased.Seconds(), listed.Seconds())
 		// A list beside the first passes over the whole fleet would be slow, and their memory counts.
-		if err := errors.Join(old.lives(ctx, time.Duration(w.n)*settling), old.peak(f)); err != nil {
+		if err := errors.Join(old.lives(ctx, time.Duration(w.n)*settling), old.peak(f, "fleet_rss_mib")); err != nil {
 			return err
 		}
 		took := stopped + leased
@@ -67,7 +66,7 @@ func (w *world) list(ctx context.Context, see func(*v1alpha1.Proxy)) (time.Durat
 	n := 0
 	for more := ""; ; {
 		var l v1alpha1.ProxyList
-		if err := c.List(ctx, &l, client.InNamespace(fleetNamespace), client.Limit(500), client.Continue(more)); err != nil {
+		if err := c.List(ctx, &l, client.Limit(500), client.Continue(more)); err != nil {
 			return 0, err
 		}
 		n += len(l.Items)
@@ -89,7 +88,7 @@ func (o *operator) firstLease(ctx context.Context) (time.Duration, error) {
 	c := &crawler{address: o.api}
 	defer c.hangUp()
 	for deadline := time.Now().Add(2 * time.Minute); time.Now().Before(deadline); {
-		if _, status := c.acquire(); status == http.StatusCreated {
+		if _, status := c.acquire("de", "shop.example", time.Minute); status == http.StatusCreated {
 			return time.Since(o.began), nil
 		}
 		if err := wait(ctx, 10*time.Millisecond); err != nil {

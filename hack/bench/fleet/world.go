@@ -2,50 +2,53 @@ package main
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	eventsv1 "k8s.io/api/events/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/rest"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/envtest"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/hack/bench/ca"
 	"github.com/egress-proxies/egress-proxies-operator/hack/controlplane/assets"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/freeport"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/controlplane"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/valkeytest"
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
 )
 
 const (
-	// projects of the emulated Compute Engine, each an entry with a target of its own. The last one never answers.
+	// projects is the number of projects in the emulated Compute Engine. Each has a provider and a pool, and the last never responds.
 	projects = 20
 	// creation is how long a VM takes from the request until it runs.
-	creation = 2 * time.Second
-	// probeInterval is that of every Proxy, the API's default.
-	probeInterval = 30 * time.Second
-	token         = "token-of-the-bench"
+	creation     = 2 * time.Second
+	token        = "token-of-the-bench"
+	gatewayToken = "token-of-the-gateways"
 )
 
-// world is all that the operator works with.
+// world is everything that the operator works with.
 type world struct {
 	options
-	dir      string
-	env      *envtest.Environment
-	config   *rest.Config
-	client   client.Client
-	emulator *gcpemulator.Server
-	proxy    *exec.Cmd
-	origin   net.Listener
-	url      string // the origin's
-	port     int32  // the proxy's
-	cage     *cage
+	dir    string
+	config *rest.Config
+	client client.Client
+	// probeURL is what probes fetch, and site is the address that clients of the gateways connect to.
+	probeURL, site string
+	// port is that of the one egress-proxy, which serves at the loopback address of every Proxy.
+	port        int
+	valkey, api string
+	closers     []func() error
 }
 
 // gcInterval lets sweeps fall into every phase: a fifth of the default for the full fleet, and down to the flag's least for a small one.
@@ -59,7 +62,7 @@ func build(ctx context.Context, dir string) error {
 	if err != nil {
 		return err
 	}
-	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-ldflags", "-s -w", "-o", dir+"/", "./cmd/operator", "./cmd/egress-proxy")
+	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-ldflags", "-s -w", "-o", dir+"/", "./cmd/...")
 	cmd.Dir, cmd.Env, cmd.Stderr = root, append(os.Environ(), "CGO_ENABLED=0"), os.Stderr
 	if err := cmd.Run(); err != nil {
 		return fmt.Errorf("building: %w", err)
@@ -67,84 +70,112 @@ func build(ctx context.Context, dir string) error {
 	return nil
 }
 
-func newWorld(ctx context.Context, dir string, o options) (w *world, err error) {
-	w = &world{options: o, dir: dir}
+// inWorld calls use with a new world, and removes the world afterwards.
+func inWorld(ctx context.Context, o options, use func(*world) error) (err error) {
+	w := &world{options: o}
+	if w.dir, err = os.MkdirTemp(o.programs, "world-"); err != nil {
+		return err
+	}
 	defer func() {
-		if err != nil {
-			err = errors.Join(err, w.close())
+		for _, closer := range slices.Backward(w.closers) {
+			err = errors.Join(err, closer())
 		}
+		err = errors.Join(err, os.RemoveAll(w.dir))
 	}()
-	if o.profile == "" {
-		w.cage = newCage()
+	for _, step := range []func(context.Context) error{w.startControlPlane, w.createNamespaces, w.serveSites, w.startProxy, w.startValkey, w.emulate} {
+		if err := step(ctx); err != nil {
+			return err
+		}
 	}
-	if w.env, err = controlplane.New(ctx); err != nil {
-		return w, err
+	if w.api, err = w.reserve(); err != nil {
+		return err
 	}
-	if w.config, err = w.env.Start(); err != nil {
-		return w, err
-	}
-	w.config.QPS, w.config.Burst = -1, -1 // the server's own fairness is enough
-	if err := os.WriteFile(w.file("kubeconfig"), w.env.KubeConfig, 0o600); err != nil {
-		return w, err
-	}
-	scheme := runtime.NewScheme()
-	if err := errors.Join(v1alpha1.AddToScheme(scheme), eventsv1.AddToScheme(scheme)); err != nil {
-		return w, err
-	}
-	if w.client, err = client.New(w.config, client.Options{Scheme: scheme}); err != nil {
-		return w, err
-	}
-	if err := w.serveOrigin(ctx); err != nil {
-		return w, err
-	}
-	if err := w.startProxy(ctx); err != nil {
-		return w, err
-	}
-	return w, w.emulate(ctx)
+	return use(w)
 }
+
+func (w *world) onClose(closer func() error) { w.closers = append(w.closers, closer) }
 
 func (w *world) file(name string) string { return filepath.Join(w.dir, name) }
 
-// serveOrigin serves what probes fetch.
-func (w *world) serveOrigin(ctx context.Context) error {
-	l, err := new(net.ListenConfig).Listen(ctx, "tcp4", "127.0.0.1:0")
+func (w *world) program(name string) string { return filepath.Join(w.programs, name) }
+
+func (w *world) reservePort() (int, error) {
+	port, release, err := freeport.Reserve()
+	if err == nil {
+		w.onClose(func() error { release(); return nil })
+	}
+	return port, err
+}
+
+// reserve returns a loopback address for a child process.
+func (w *world) reserve() (string, error) {
+	port, err := w.reservePort()
+	return fmt.Sprint("127.0.0.1:", port), err
+}
+
+func (w *world) startControlPlane(ctx context.Context) error {
+	env, err := controlplane.New(ctx)
 	if err != nil {
 		return err
 	}
-	w.url = "http://" + l.Addr().String() + "/"
-	w.origin = l
-	go serveProbes(l)
+	if err := w.audit(env.ControlPlane.GetAPIServer()); err != nil {
+		return err
+	}
+	if w.config, err = env.Start(); err != nil {
+		return err
+	}
+	w.onClose(env.Stop)
+	w.config.QPS, w.config.Burst = -1, -1 // the server's own fairness is enough
+	scheme := runtime.NewScheme()
+	if err := errors.Join(v1alpha1.AddToScheme(scheme), corev1.AddToScheme(scheme), eventsv1.AddToScheme(scheme)); err != nil {
+		return err
+	}
+	w.client, err = client.New(w.config, client.Options{Scheme: scheme})
+	return errors.Join(err, os.WriteFile(w.file("kubeconfig"), env.KubeConfig, 0o600))
+}
+
+// serveSites serves HTTPS to probes, and plain HTTP to the clients of the gateways, for which a tunnel's content makes no difference.
+func (w *world) serveSites(ctx context.Context) error {
+	cert, authority, err := ca.Issue("127.0.0.1")
+	if err != nil {
+		return err
+	}
+	var listeners [2]net.Listener
+	for i := range listeners {
+		if listeners[i], err = new(net.ListenConfig).Listen(ctx, "tcp4", "127.0.0.1:0"); err != nil {
+			return err
+		}
+		w.onClose(listeners[i].Close)
+	}
+	w.site, w.probeURL = listeners[0].Addr().String(), "https://"+listeners[1].Addr().String()+"/"
+	go serveSite(listeners[0])
+	go serveSite(tls.NewListener(listeners[1], &tls.Config{Certificates: []tls.Certificate{cert}, MinVersion: tls.VersionTLS13, SessionTicketsDisabled: true}))
+	return os.WriteFile(w.file("ca.pem"), authority, 0o600)
+}
+
+func (w *world) startProxy(ctx context.Context) (err error) {
+	if w.port, err = w.reservePort(); err != nil {
+		return err
+	}
+	_, err = w.launch(ctx, "egress-proxy", nil, "--listen", fmt.Sprint("0.0.0.0:", w.port), "--allow-clients", "127.0.0.0/8",
+		"--allow-destinations", "127.0.0.0/8", "--max-connections", "65536")
+	return err
+}
+
+func (w *world) startValkey(context.Context) (err error) {
+	if w.valkey, err = w.reserve(); err != nil {
+		return err
+	}
+	server, err := valkeytest.Start(w.dir, w.valkey, "") //nolint:contextcheck // it has a time limit of its own
+	if err != nil {
+		return err
+	}
+	w.onClose(func() error { server.Kill(); return server.Client.Close() })
 	return nil
 }
 
-// startProxy starts the one process that serves at all loopback addresses.
-func (w *world) startProxy(ctx context.Context) error {
-	address, err := freePort(ctx)
-	if err != nil {
-		return err
-	}
-	w.port = int32(address.Port)
-	w.proxy = exec.CommandContext(ctx, w.file("egress-proxy"), "--listen", fmt.Sprintf("0.0.0.0:%d", w.port), "--allow-clients", "127.0.0.0/8",
-		"--allow-destinations", "127.0.0.0/8", "--max-connections", "65536")
-	w.proxy.Stderr = os.Stderr
-	return w.proxy.Start()
-}
-
-func freePort(ctx context.Context) (*net.TCPAddr, error) {
-	l, err := new(net.ListenConfig).Listen(ctx, "tcp4", "127.0.0.1:0")
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = l.Close() }()
-	address, ok := l.Addr().(*net.TCPAddr)
-	if !ok {
-		return nil, fmt.Errorf("listening gave %T", l.Addr())
-	}
-	return address, nil
-}
-
 // emulate starts the cloud and writes the entries for it.
-func (w *world) emulate(ctx context.Context) (err error) {
+func (w *world) emulate(ctx context.Context) error {
 	o := gcpemulator.Options{Delays: gcpemulator.Delays{Boot: creation}, DensePages: true}
 	for i := range w.n / 2 {
 		o.Addresses = append(o.Addresses, address(managedNet, i))
@@ -152,16 +183,17 @@ func (w *world) emulate(ctx context.Context) (err error) {
 	for i := range projects {
 		o.Projects = append(o.Projects, project(i))
 	}
-	emulator := gcpemulator.New(o)
-	if w.emulator, err = emulator.Listen(ctx, "127.0.0.1:0"); err != nil {
+	emulator, err := gcpemulator.New(o).Listen(ctx, "127.0.0.1:0")
+	if err != nil {
 		return err
 	}
-	w.emulator.Inject(gcpemulator.Match{Project: project(projects - 1)}, gcpemulator.Fault{Hang: true})
+	w.onClose(emulator.Close)
+	emulator.Inject(gcpemulator.Match{Project: project(projects - 1)}, gcpemulator.Fault{Hang: true})
 	var b strings.Builder
 	b.WriteString("providers:\n")
 	for i := range projects {
 		fmt.Fprintf(&b, "- name: %s\n  type: gcp\n  gcp: {project: %s, endpoint: %q, anonymous: true, firewall: {existingSourceRanges: [10.0.0.0/8]}}\n",
-			project(i), project(i), w.emulator.URL)
+			project(i), project(i), emulator.URL)
 	}
 	return os.WriteFile(w.file("providers.yaml"), []byte(b.String()), 0o600)
 }
@@ -178,22 +210,3 @@ func address(network, i int) string {
 
 // reachable is how many Proxies can become Ready.
 func (w *world) reachable() int { return w.n - w.n/2/projects }
-
-func (w *world) close() error {
-	var errs []error
-	if w.proxy != nil && w.proxy.Process != nil {
-		_ = w.proxy.Process.Kill()
-		_ = w.proxy.Wait()
-	}
-	if w.origin != nil {
-		errs = append(errs, w.origin.Close())
-	}
-	if w.emulator != nil {
-		errs = append(errs, w.emulator.Close())
-	}
-	if w.env != nil && w.config != nil {
-		errs = append(errs, w.env.Stop())
-	}
-	errs = append(errs, w.cage.close())
-	return errors.Join(errs...)
-}
