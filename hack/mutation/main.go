@@ -13,7 +13,11 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
+	"runtime"
+	"sync"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 )
 
 func main() {
@@ -29,6 +33,59 @@ func run(ctx context.Context, only string) error {
 	if err := complete(); err != nil {
 		return err
 	}
+	// Mutants that share a test go to one worker, which runs that test on the unchanged code only once.
+	var tests []string
+	byTest := map[string][]mutant{}
+	for _, m := range mutants() {
+		if only != "" && m.rule != only {
+			continue
+		}
+		if byTest[m.key()] == nil {
+			tests = append(tests, m.key())
+		}
+		byTest[m.key()] = append(byTest[m.key()], m)
+	}
+	work := make(chan []mutant, len(tests))
+	for _, test := range tests {
+		work <- byTest[test]
+	}
+	close(work)
+	var (
+		workers errgroup.Group
+		mu      sync.Mutex
+		bad     []error
+		killed  int
+	)
+	record := func(m mutant, took time.Duration, err error) {
+		mu.Lock()
+		defer mu.Unlock()
+		if err != nil {
+			bad = append(bad, fmt.Errorf("%s (%s): %w", m.rule, m.what, err))
+			fmt.Printf("%-4s SURVIVED  %s: %v\n", m.rule, m.what, err)
+			return
+		}
+		killed++
+		fmt.Printf("%-4s red       %-42s %s (%.0fs)\n", m.rule, m.test, m.what, took.Seconds())
+	}
+	// Compiling a package and linking its test use about one core.
+	for range min(runtime.NumCPU(), maxWorkers) {
+		workers.Go(func() error { return tryAll(ctx, work, record) })
+	}
+	if err := workers.Wait(); err != nil {
+		return err
+	}
+	fmt.Printf("mutants: %d killed, %d survived\n", killed, len(bad))
+	if killed == 0 && len(bad) == 0 {
+		return fmt.Errorf("no mutant breaks the rule %q", only)
+	}
+	return errors.Join(bad...)
+}
+
+// maxWorkers bounds the memory that linkers and API servers take together.
+const maxWorkers = 4
+
+// tryAll tries mutants in a copy of the repository until there are none left.
+func tryAll(ctx context.Context, work <-chan []mutant, record func(mutant, time.Duration, error)) error {
 	dir, err := os.MkdirTemp("", "mutation-")
 	if err != nil {
 		return err
@@ -39,26 +96,14 @@ func run(ctx context.Context, only string) error {
 	}
 	// A test that waits for something in vain fails by itself before minHang.
 	r := &runner{dir: dir, minHang: 90 * time.Second, passed: map[string]time.Duration{}}
-	var bad []error
-	killed := 0
-	for _, m := range mutants() {
-		if only != "" && m.rule != only {
-			continue
+	for group := range work {
+		for _, m := range group {
+			start := time.Now()
+			err := r.try(ctx, m)
+			record(m, time.Since(start), err)
 		}
-		start := time.Now()
-		if err := r.try(ctx, m); err != nil {
-			bad = append(bad, fmt.Errorf("%s (%s): %w", m.rule, m.what, err))
-			fmt.Printf("%-4s SURVIVED  %s: %v\n", m.rule, m.what, err)
-			continue
-		}
-		killed++
-		fmt.Printf("%-4s red       %-42s %s (%.0fs)\n", m.rule, m.test, m.what, time.Since(start).Seconds())
 	}
-	fmt.Printf("mutants: %d killed, %d survived\n", killed, len(bad))
-	if killed == 0 && len(bad) == 0 {
-		return fmt.Errorf("no mutant breaks the rule %q", only)
-	}
-	return errors.Join(bad...)
+	return nil
 }
 
 // complete holds the rules on the page against the mutants.

@@ -20,6 +20,9 @@ type mutant struct {
 	pkg, test, sub string
 }
 
+// key identifies the mutant's test.
+func (m mutant) key() string { return m.pkg + " " + m.test + m.sub }
+
 // runner tries mutants in a copy of the repository.
 type runner struct {
 	dir string
@@ -52,7 +55,7 @@ func (r *runner) try(ctx context.Context, m mutant) error {
 
 // baseline runs the mutant's test on the unchanged code, once for all mutants that share it.
 func (r *runner) baseline(ctx context.Context, m mutant) (time.Duration, error) {
-	key := m.pkg + " " + m.test + m.sub
+	key := m.key()
 	if took, ok := r.passed[key]; ok {
 		return took, nil
 	}
