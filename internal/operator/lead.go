@@ -145,6 +145,11 @@ func (f *fence) holds() bool {
 	return before(f.now(), until)
 }
 
+// LeadingFor returns the leadership check of a process whose term has just begun, so that a benchmark can include its cost.
+func LeadingFor(term time.Duration) func() bool {
+	return (&fence{now: time.Now, until: time.Now().Add(term)}).holds
+}
+
 // before asks both clocks: the monotonic one stands still while a machine is suspended, the wall clock can be set.
 func before(now, until time.Time) bool {
 	return now.Before(until) && now.Round(0).Before(until.Round(0))

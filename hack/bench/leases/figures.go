@@ -27,7 +27,7 @@ var bounds = []struct {
 }{
 	{"lease_cpu_ratio", 1.3, "server CPU per acquire and release ÷ that of two calls of the reference"},
 	{"lease_p99_ratio", 2, "open-loop p99 of an acquire ÷ the reference's, both at half of what the slower can do"},
-	{"lease_growth", 3, "worst case of CPU per acquire and release at 100,000 proxies ÷ at 1,000"},
+	{"lease_growth", 3, "worst case of CPU per acquire and release at 100,000 proxies ÷ at 1,000, with a changed verdict for every ten"},
 	{"lease_allocs", 5, "allocations per acquire and release in picker and ledger, worst case"},
 	{"list_cpu_ratio", 1.5, "server CPU per listed proxy ÷ encoding/json of the same structs"},
 	{"list_heap_kib", 1024, "KiB allocated per list of 500"},

@@ -55,8 +55,7 @@ func latencyOf(i int) time.Duration {
 	return 5*time.Millisecond + time.Duration(i*7919%997)*100*time.Microsecond
 }
 
-// judge changes verdicts until ctx ends: one proxy after the other becomes unhealthy and, with the next change, healthy
-// again at another latency.
+// judge changes verdicts until ctx ends.
 func judge(ctx context.Context, store *fleet.Store) {
 	tick := time.NewTicker(verdictInterval)
 	defer tick.Stop()
@@ -65,12 +64,17 @@ func judge(ctx context.Context, store *fleet.Store) {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
+			changeVerdict(store, step)
 		}
-		key := keyOf(step / 2 * 7919 % fleetSize)
-		v := store.Get(key).Verdict
-		if v.Health = fleet.Unhealthy; step%2 == 1 {
-			v.Health, v.Latency = fleet.Healthy, latencyOf(step)
-		}
-		store.SetVerdict(key, v)
 	}
+}
+
+// changeVerdict makes another proxy unhealthy in each even step, and healthy again with a new latency in the step after it.
+func changeVerdict(store *fleet.Store, step int) {
+	key := keyOf(step / 2 * 7919 % store.Len())
+	v := store.Get(key).Verdict
+	if v.Health = fleet.Unhealthy; step%2 == 1 {
+		v.Health, v.Latency = fleet.Healthy, latencyOf(step)
+	}
+	store.SetVerdict(key, v)
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
+	"github.com/egress-proxies/egress-proxies-operator/internal/operator"
 )
 
 // shape is a state of fleet and ledger, and a request, over which the cost of an acquisition must not grow with the
@@ -83,10 +84,12 @@ type cost struct {
 // grow is a process that acquires and releases in a fleet of n proxies. It ends with its standard input.
 func grow(ctx context.Context, n int) error {
 	store := newFleet(n, 0, 1)
-	ledger, err := lease.New(lease.Options{Fleet: store, Clock: clock.RealClock{}, MaxLive: 2 * n, MaxCooldowns: 3 * n})
+	ledger, err := lease.New(lease.Options{Fleet: store, Clock: clock.RealClock{}, MaxLive: 2 * n, MaxCooldowns: 3 * n, MayGrant: operator.LeadingFor(24 * time.Hour)})
 	if err != nil {
 		return err
 	}
+	step := 0
+	churn := func() { changeVerdict(store, step); step++ }
 	in, out := json.NewDecoder(os.Stdin), json.NewEncoder(os.Stdout)
 	for {
 		var t task
@@ -102,7 +105,7 @@ func grow(ctx context.Context, n int) error {
 		}
 		var c cost
 		if err == nil {
-			c, err = s.measure(ctx, ledger, t.CPU)
+			c, err = s.measure(ctx, ledger, churn, t.CPU)
 		}
 		if err != nil {
 			c.Error = fmt.Sprintf("%s: %v", s.name, err)
@@ -113,12 +116,16 @@ func grow(ctx context.Context, n int) error {
 	}
 }
 
-// measure acquires and releases one by one; a refusal counts as both.
-func (s *shape) measure(ctx context.Context, l *lease.Ledger, atLeast time.Duration) (c cost, err error) {
+// measure acquires and releases one by one; a refusal counts as both. A verdict changes before every tenth acquisition, and the cost
+// includes that change. Every proxy is healthy again at the end of a batch.
+func (s *shape) measure(ctx context.Context, l *lease.Ledger, churn func(), atLeast time.Duration) (c cost, err error) {
 	const batch = 1000
 	before, times := meters(), 0
 	for start := cpuTime(); times == 0 || cpuTime()-start < atLeast; times += batch {
-		for range batch {
+		for i := range batch {
+			if i%10 == 0 {
+				churn()
+			}
 			if err := s.once(ctx, l); err != nil {
 				return c, err
 			}

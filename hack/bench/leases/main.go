@@ -2,7 +2,7 @@
 // prints `bench <name> <value>` for each figure, the median of its runs, and says on standard error what it means and how
 // far the runs were apart.
 //
-// It runs itself in other roles: a server with the API, a server with the frozen reference (reference.go), both with the
+// It runs itself in other roles: a server with the API, its metrics and its leadership check, a server with the frozen reference (reference.go), both with the
 // same fleet and the same changes of verdicts, a load generator, a server with short time limits and a process of bad
 // clients for it, and two processes that acquire without HTTP. The runs take turns, so that whatever else the machine does
 // bears on both sides of a ratio; each ratio is of one run.

@@ -15,12 +15,15 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/clock"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
+	"github.com/egress-proxies/egress-proxies-operator/internal/operator"
 	apiserver "github.com/egress-proxies/egress-proxies-operator/internal/server"
+	"github.com/egress-proxies/egress-proxies-operator/internal/telemetry/metrics"
 )
 
 const (
@@ -74,11 +77,12 @@ func serve(ctx context.Context, mode, place string) (failure error) {
 	}
 	store := newFleet(fleetSize, smallPool, 0)
 	list := preparedList(store, nil)
-	ledger, err := lease.New(lease.Options{Fleet: store, Clock: clock.RealClock{}, Store: openStore(place, "served")})
+	leading := operator.LeadingFor(24 * time.Hour)
+	ledger, err := lease.New(lease.Options{Fleet: store, Clock: clock.RealClock{}, Store: openStore(place, "served"), MayGrant: leading})
 	if err != nil {
 		return err
 	}
-	addr, err := listen(ctx, mode, store, ledger, list)
+	addr, err := listen(ctx, mode, store, ledger, leading, list)
 	if err != nil {
 		return err
 	}
@@ -105,7 +109,7 @@ func serve(ctx context.Context, mode, place string) (failure error) {
 	}
 }
 
-func listen(ctx context.Context, mode string, store *fleet.Store, ledger *lease.Ledger, list referenceList) (string, error) {
+func listen(ctx context.Context, mode string, store *fleet.Store, ledger *lease.Ledger, leading func() bool, list referenceList) (string, error) {
 	if mode == "reference" {
 		l, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
 		if err != nil {
@@ -114,8 +118,13 @@ func listen(ctx context.Context, mode string, store *fleet.Store, ledger *lease.
 		go func() { _ = http.Serve(l, reference(preparedLeases(store), list)) }()
 		return l.Addr().String(), nil
 	}
+	m, err := metrics.New(prometheus.NewRegistry(), store, ledger.Stats)
+	if err != nil {
+		return "", err
+	}
 	o := apiserver.Options{
 		BindAddress: "127.0.0.1:0", Token: benchToken, RequireAuth: true, Fleet: store, Ledger: ledger, Clock: clock.RealClock{},
+		Metrics: m, Leading: func() bool { return leading() && ledger.Ready() },
 	}
 	if mode == "besieged" {
 		o.ReadHeaderTimeout, o.ReadTimeout, o.WriteTimeout, o.IdleTimeout = headerLimit, readLimit, writeLimit, idleLimit
