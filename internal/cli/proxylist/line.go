@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"regexp"
 	"strings"
+	"unicode"
 )
 
 // maxLineBytes leaves room for the longest credentials in percent-encoding.
@@ -17,6 +18,8 @@ var (
 	errSeveral = errors.New("there seem to be several proxies on this line; put each on its own line, or pass --format if this is one password")
 
 	errTrailer = errors.New("the line seems to end with a comment or a comma; remove it, or pass --format if it belongs to the password")
+	errField   = errors.New("a blank follows the password, and then more text; a line cannot have further fields, so remove them " +
+		"or use CSV with a header, or pass --format if the text belongs to the password")
 
 	// trailer matches a password that has swallowed the rest of its line.
 	trailer = regexp.MustCompile(`[\pZ\t](?:#|//)|,$`)
@@ -144,6 +147,8 @@ func parseLine(line string, format Format) (Entry, error) {
 		return Entry{}, errSeveral
 	case !format.isShape() && (strings.HasPrefix(e.Username, "#") || e.Username == "//" || trailer.MatchString(e.Password)):
 		return Entry{}, errTrailer
+	case !format.isShape() && strings.HasSuffix(line, ":"+e.Password) && strings.ContainsFunc(e.Password, isBlank):
+		return Entry{}, errField
 	}
 	if e.Scheme = scheme; scheme != "" && r.shape == UserAtHost {
 		// A stray percent sign shows that the writer did not encode anything.
@@ -155,6 +160,9 @@ func parseLine(line string, format Format) (Entry, error) {
 	}
 	return e, nil
 }
+
+// isBlank excludes the tab, which no password may contain.
+func isBlank(r rune) bool { return unicode.Is(unicode.Zs, r) }
 
 // unquote removes the quotes that a spreadsheet or source code puts around a whole line.
 func unquote(line string) string {
