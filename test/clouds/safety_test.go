@@ -3,6 +3,7 @@ package clouds
 import (
 	"errors"
 	"fmt"
+	"net/http"
 	"os"
 	"slices"
 	"strings"
@@ -80,6 +81,20 @@ func TestGet_ResponseThatIsNoListIsNotAbsence(t *testing.T) {
 			w.always(fakecloud.OpFind, fakecloud.Fault{Body: body})
 			_, err := p.Get(t.Context(), ref)
 			wantClass(t, "Get with the body "+body, err, provider.ErrTransient, "")
+		}
+	})
+}
+
+func TestGet_ErrorPageIsReportedByItsStatus(t *testing.T) {
+	eachCloud(t, fakecloud.Options{}, func(t *testing.T, w *world) {
+		p := w.provider()
+		ref := w.create(p, w.request())
+		w.clock.Step(time.Hour)
+		w.always(fakecloud.OpFind, fakecloud.Fault{ErrorPage: http.StatusBadGateway})
+		_, err := p.Get(t.Context(), ref)
+		wantClass(t, "Get", err, provider.ErrTransient, "502 Bad Gateway")
+		if strings.Contains(fmt.Sprint(err), "<") {
+			t.Errorf("the error contains markup: %v", err)
 		}
 	})
 }

@@ -58,6 +58,8 @@ type Fault struct {
 	RetryAfter time.Duration
 	// Body replaces the response with a 200 that has this body.
 	Body string
+	// ErrorPage replaces the response with this status and an HTML page, as a load balancer in front of the API sends.
+	ErrorPage int
 	// Lost applies the request and drops the response. Reset drops the request, and ArriveAfter applies it after that time.
 	Lost, Reset bool
 	ArriveAfter time.Duration
@@ -177,6 +179,9 @@ func (c *Cloud) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	w := httptest.NewRecorder()
 	w.Header().Set("Content-Type", front.contentType)
+	if q.fault.ErrorPage != 0 {
+		w.Header().Set("Content-Type", "text/html")
+	}
 	if q.fault.RetryAfter > 0 {
 		w.Header().Set("Retry-After", strconv.Itoa(int(q.fault.RetryAfter.Seconds())))
 	}
@@ -198,6 +203,8 @@ func (c *Cloud) apply(q *call, handle func() response) (resp response, answered 
 		return resp, false
 	case f.Body != "":
 		return response{http.StatusOK, f.Body}, true
+	case f.ErrorPage != 0:
+		return response{f.ErrorPage, "<!DOCTYPE html>\n<html><body><h1>Something went wrong</h1></body></html>"}, true
 	case f.Refuse != "":
 		return c.refuse(q, f.Refuse, f.Message), true
 	}

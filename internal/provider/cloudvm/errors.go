@@ -48,6 +48,9 @@ func (a *API) classify(ctx context.Context, r Request, x *exchange, err error) *
 	text := err.Error()
 	if x.status >= http.StatusMultipleChoices {
 		code, message, class := a.account.Explain(err)
+		if x.html {
+			code, message = "", "" // SDKs pass the markup on as the message, or make up a code.
+		}
 		cause.Code, e.Class = code, cmp.Or(class, classOfStatus(x.status, r.Write))
 		if text = fmt.Sprintf("%d %s", x.status, cmp.Or(message, http.StatusText(x.status))); code != "" {
 			text += " (" + code + ")"

@@ -3,6 +3,7 @@ package cloudvm
 import (
 	"context"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/telemetry/tracing"
@@ -16,6 +17,8 @@ type exchange struct {
 	status     int
 	retryAfter string
 	unanswered bool
+	// html is set for a web page, which comes from a load balancer or a proxy and not from the API.
+	html bool
 }
 
 type exchangeKey struct{}
@@ -55,6 +58,7 @@ func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	x.status, x.retryAfter = resp.StatusCode, resp.Header.Get("Retry-After")
+	x.html = strings.HasPrefix(strings.ToLower(resp.Header.Get("Content-Type")), "text/html")
 	resp.Body = http.MaxBytesReader(nil, resp.Body, maxResponse)
 	return resp, nil
 }
