@@ -167,6 +167,11 @@ func (b *browser) scaleCordonAndRotate() {
 	b.until("the pool has grown", "shop", &pool, func() bool { return pool.Status.ReadyReplicas == 4 })
 	b.sees("main", "4 ready of 4 desired")
 
+	// A number field also accepts other spellings of a whole number.
+	b.yields(`(field => (field.value = "1e1", field.form.requestSubmit(), "sent"))(document.querySelector("[name=replicas]"))`, "sent")
+	b.sees("dialog[open]", "Scale shop to 10?")
+	b.click("dialog [autofocus]")
+
 	var proxy v1alpha1.Proxy
 	name := b.members()[0].Name
 	b.visit("/proxies/default/" + name)

@@ -34,6 +34,8 @@ async function submit(form) {
   // The page keeps refreshing behind the dialog, so everything is read from the form first.
   const { action, dataset: { confirm, consequence } } = form;
   const body = new URLSearchParams(new FormData(form));
+  // A number field accepts spellings such as 1e1 and 10.0, but the server takes only digits.
+  for (const input of form.querySelectorAll('input[type=number]')) body.set(input.name, input.valueAsNumber);
   const question = confirm?.replace('{replicas}', body.get('replicas'));
   if (question && !(await confirmed(question, consequence, form.querySelector('button').textContent))) return form.reset();
   toast(await post(action, body), 'ok');
