@@ -1,7 +1,6 @@
 package lease
 
 import (
-	"maps"
 	"slices"
 
 	"k8s.io/apimachinery/pkg/types"
@@ -39,47 +38,28 @@ func (l *Ledger) Holders(q HolderQuery) (page []Holder, more bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.begin()
-	var seats []*seat
-	for name, s := range l.seats {
-		if s.account != nil && s.account.held.Len() > 0 && compareNames(name, q.AfterProxy) >= 0 && q.Keep(s.proxy) {
-			seats = append(seats, s)
-		}
-	}
-	slices.SortFunc(seats, func(a, b *seat) int { return compareNames(a.proxy.Key, b.proxy.Key) })
-	for _, s := range seats {
-		holders := s.holders(q.Principal)
-		for _, principal := range slices.Sorted(maps.Keys(holders)) {
-			if s.proxy.Key == q.AfterProxy && principal <= q.AfterPrincipal {
-				continue
-			}
-			if len(page) == q.Limit {
-				return page, true
-			}
-			page = append(page, *holders[principal])
-		}
-	}
-	return page, false
+	return pageOfSeats(l, position{q.AfterProxy, q.AfterPrincipal}, q.Limit,
+		func(s *seat) bool { return s.account != nil && s.account.held.Len() > 0 && q.Keep(s.proxy) },
+		func(s *seat) map[string]Holder { return s.holders(q.Principal) })
 }
 
 // holders groups the leases of s by principal. If only is set, it leaves out all others.
-func (s *seat) holders(only string) map[string]*Holder {
-	holders := map[string]*Holder{}
+func (s *seat) holders(only string) map[string]Holder {
+	holders := map[string]Holder{}
 	for _, e := range s.account.held.entries {
 		r := e.item
 		if only != "" && r.principal != only {
 			continue
 		}
 		h := holders[r.principal]
-		if h == nil {
-			h = &Holder{Proxy: s.proxy.Key, Principal: r.principal}
-			holders[r.principal] = h
-		}
+		h.Proxy, h.Principal = s.proxy.Key, r.principal
 		h.Leases++
 		if r.session != nil {
 			h.Sessions++
 			at, _ := slices.BinarySearch(h.SessionIDs, r.session.id)
 			h.SessionIDs = slices.Insert(h.SessionIDs, at, r.session.id)[:min(h.Sessions, maxSessionIDs)]
 		}
+		holders[r.principal] = h
 	}
 	return holders
 }

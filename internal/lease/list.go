@@ -2,7 +2,6 @@ package lease
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -66,26 +65,9 @@ func (l *Ledger) Cooldowns(q CooldownQuery) (page []ProxyCooldown, more bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.begin()
-	var seats []*seat
-	for name, s := range l.seats {
-		if s.countCooldowns() > 0 && compareNames(name, q.AfterProxy) >= 0 && q.Keep(s.proxy) {
-			seats = append(seats, s)
-		}
-	}
-	slices.SortFunc(seats, func(a, b *seat) int { return compareNames(a.proxy.Key, b.proxy.Key) })
-	for _, s := range seats {
-		merged := s.mergedCooldowns(q.Target)
-		for _, target := range slices.Sorted(maps.Keys(merged)) {
-			if s.proxy.Key == q.AfterProxy && target <= q.AfterTarget {
-				continue
-			}
-			if len(page) == q.Limit {
-				return page, true
-			}
-			page = append(page, merged[target])
-		}
-	}
-	return page, false
+	return pageOfSeats(l, position{q.AfterProxy, q.AfterTarget}, q.Limit,
+		func(s *seat) bool { return s.countCooldowns() > 0 && q.Keep(s.proxy) },
+		func(s *seat) map[string]ProxyCooldown { return s.mergedCooldowns(q.Target) })
 }
 
 // mergedCooldowns returns the cooldowns of s by target; only those that apply to target if that is set.
