@@ -37,7 +37,7 @@ func (f Firewall) Check(block provider.Block) error {
 	case f.Manage && len(f.ExistingSourceRanges) > 0:
 		return block.Errorf("firewall.existingSourceRanges", "cannot be combined with firewall.manage; list the networks in firewall.sourceRanges")
 	case f.Manage && len(f.SourceRanges) == 0:
-		return block.Errorf("firewall.sourceRanges", "a managed firewall needs the networks of the crawlers and of the operator")
+		return block.Errorf("firewall.sourceRanges", "a managed firewall needs the networks of the crawlers, the gateways and the operator")
 	case !f.Manage && len(f.SourceRanges) > 0:
 		return block.Errorf("firewall.sourceRanges", "has no effect without firewall.manage; list the networks that your own rules allow in firewall.existingSourceRanges")
 	case !f.Manage && len(f.Ports) > 0:
