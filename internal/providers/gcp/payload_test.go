@@ -6,12 +6,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/logtest"
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
 )
 
 // bodies are those of the wire's lines, by the line's message.
-func (l *logs) bodies(message string) (all []string) {
-	for _, line := range l.lines {
+func bodies(l *logtest.Recorder, message string) (all []string) {
+	for _, line := range l.Lines {
 		if line["msg"] == message && line["body"] != nil {
 			text, _ := json.Marshal(line["body"])
 			all = append(all, string(text))
@@ -25,8 +26,8 @@ func TestPayloadsAreShownWithoutMetadata(t *testing.T) {
 	w := newTraced(t, func(w *world) { w.settings.LogPayloads = true })
 	req := w.secret()
 	ref := w.ref(req, 1)
-	l := &logs{t: t}
-	ctx := l.into(w.ctx)
+	l := logtest.NewRecorder(t, hidden)
+	ctx := l.Into(w.ctx)
 	w.emulator.InjectOnce(gcpemulator.On("instances.insert"), gcpemulator.Fault{
 		Status: 400, Reason: "invalid", Message: "Invalid value for field 'resource.metadata.items[0].value': '" + req.CloudInit + "'.",
 	})
@@ -39,7 +40,7 @@ func TestPayloadsAreShownWithoutMetadata(t *testing.T) {
 	}
 	_, err := w.p.ListByTag(ctx)
 	must(w.t, err)
-	asked, answered := strings.Join(l.bodies("request"), "\n"), strings.Join(l.bodies("answer"), "\n")
+	asked, answered := strings.Join(bodies(l, "request"), "\n"), strings.Join(bodies(l, "answer"), "\n")
 	for _, want := range []string{
 		`"metadata":"withheld"`, `"machineType":"zones/us-central1-a/machineTypes/e2-micro"`,
 		// The disk is told apart by the same marks, also where its VM is gone.
@@ -62,26 +63,26 @@ func TestPayloadsThatCannotBeJudgedAreWithheld(t *testing.T) {
 	w.settings.LogPayloads = true
 	w.fill(300)
 	p := w.provider()
-	l := &logs{t: t}
-	listing, err := p.ListByTag(l.into(t.Context()))
+	l := logtest.NewRecorder(t, hidden)
+	listing, err := p.ListByTag(l.Into(t.Context()))
 	if err != nil || len(listing.Instances) != 300 {
 		t.Errorf("%d listed, %v", len(listing.Instances), err)
 	}
-	if got := l.bodies("answer"); len(got) != 2 || got[1] != `"withheld"` {
+	if got := bodies(l, "answer"); len(got) != 2 || got[1] != `"withheld"` {
 		t.Errorf("the bodies are %.200q", got)
 	}
-	l = &logs{t: t}
+	l = logtest.NewRecorder(t, hidden)
 	w.emulator.InjectOnce(gcpemulator.On("instances.get"), gcpemulator.Fault{Status: 200, HTML: true})
-	_, _ = p.Get(l.into(t.Context()), w.ref(w.request(), 1))
-	if got := l.bodies("answer"); len(got) == 0 || got[0] != `"withheld"` {
+	_, _ = p.Get(l.Into(t.Context()), w.ref(w.request(), 1))
+	if got := bodies(l, "answer"); len(got) == 0 || got[0] != `"withheld"` {
 		t.Errorf("the bodies are %q", got)
 	}
 	// The largest request.
-	l = &logs{t: t}
+	l = logtest.NewRecorder(t, hidden)
 	req := w.request()
 	req.CloudInit = strings.Repeat("sentinel", 32<<10)
-	must(w.t, p.Create(l.into(t.Context()), req, w.ref(req, 1)))
-	if got := l.bodies("request"); len(got) != 1 || !strings.Contains(got[0], `"metadata":"withheld"`) {
+	must(w.t, p.Create(l.Into(t.Context()), req, w.ref(req, 1)))
+	if got := bodies(l, "request"); len(got) != 1 || !strings.Contains(got[0], `"metadata":"withheld"`) {
 		t.Errorf("the bodies are %.200q", got)
 	}
 }
@@ -90,16 +91,16 @@ func TestPayloadsThatCannotBeJudgedAreWithheld(t *testing.T) {
 func TestPayloadsThatBreakOff(t *testing.T) {
 	w := newT(t, gcpemulator.Options{})
 	w.settings.LogPayloads = true
-	l := &logs{t: t}
+	l := logtest.NewRecorder(t, hidden)
 	w.emulator.InjectOnce(gcpemulator.On("instances.get"), gcpemulator.Fault{Status: 200, Body: `{"id": "1", "status": "RUN`})
-	if _, err := w.provider().Get(l.into(t.Context()), w.ref(w.request(), 1)); err == nil {
+	if _, err := w.provider().Get(l.Into(t.Context()), w.ref(w.request(), 1)); err == nil {
 		t.Error("it was taken")
 	}
 	w.emulator.InjectOnce(gcpemulator.On("instances.get"), gcpemulator.Fault{Reset: true})
-	if _, err := w.provider().Get(l.into(t.Context()), w.ref(w.request(), 1)); err == nil {
+	if _, err := w.provider().Get(l.Into(t.Context()), w.ref(w.request(), 1)); err == nil {
 		t.Error("it was taken")
 	}
-	if got := l.at(5, "msg"); !strings.Contains(strings.Join(got, ","), "no response") {
+	if got := l.At(5, "msg"); !strings.Contains(strings.Join(got, ","), "no response") {
 		t.Errorf("the lines are %q", got)
 	}
 }

@@ -21,6 +21,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/instrument"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/logtest"
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
 )
 
@@ -86,7 +87,7 @@ func (w *traced) call(t *testing.T, op string, do func(context.Context) error) (
 	t.Helper()
 	w.rec.Reset()
 	sent := w.sent()
-	err = do((&logs{t: t}).into(w.ctx)) // whose lines must not show too much, either
+	err = do(logtest.NewRecorder(t, hidden).Into(w.ctx)) // whose lines must not show too much, either
 	ended := w.rec.Ended()
 	if len(ended) == 0 || ended[len(ended)-1].Name() != "provider."+op {
 		t.Fatalf("%d spans, want provider.%s to end last", len(ended), op)

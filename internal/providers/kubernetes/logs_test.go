@@ -2,11 +2,8 @@ package kubernetes_test
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
 	"net/http"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/go-logr/logr"
@@ -14,64 +11,8 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kubernetes"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/logtest"
 )
-
-// logs are lines in JSON, written with a logger such as the reconciler's.
-type logs struct {
-	t     *testing.T
-	lines []map[string]any
-}
-
-func (l *logs) into(ctx context.Context) context.Context {
-	log := funcr.NewJSON(l.take, funcr.Options{Verbosity: 10})
-	return logr.NewContext(ctx, log.WithValues("controller", "proxy", "namespace", "ns", "name", "exit", "reconcileID", "r"))
-}
-
-// take parses a line, and fails if it has a key twice or shows what is secret.
-func (l *logs) take(line string) {
-	got := map[string]any{}
-	d := json.NewDecoder(strings.NewReader(line))
-	if _, err := d.Token(); err != nil {
-		l.t.Error(err)
-	}
-	for d.More() {
-		key, err := d.Token()
-		if err != nil {
-			l.t.Errorf("%v in %s", err, line)
-			return
-		}
-		var value any
-		if err := d.Decode(&value); err != nil {
-			l.t.Errorf("%v in %s", err, line)
-			return
-		}
-		if _, twice := got[fmt.Sprint(key)]; twice {
-			l.t.Errorf("key %s is repeated in %s", key, line)
-		}
-		got[fmt.Sprint(key)] = value
-	}
-	if hidden.MatchString(line) {
-		l.t.Errorf("the line shows too much: %s", line)
-	}
-	l.lines = append(l.lines, got)
-}
-
-// at returns the lines of a level, each as the values of keys, less what is empty.
-func (l *logs) at(level int, keys ...string) (out []string) {
-	for _, line := range l.lines {
-		if line["level"] != float64(level) {
-			continue
-		}
-		var values []string
-		for _, key := range keys {
-			if v := fmt.Sprint(line[key]); line[key] != nil && v != "" {
-				values = append(values, v)
-			}
-		}
-		out = append(out, strings.Join(values, " "))
-	}
-	return out
-}
 
 func TestLogsOfACall(t *testing.T) {
 	w := newTraced(t)
@@ -139,19 +80,19 @@ func TestLogsOfACall(t *testing.T) {
 			if step.prepare != nil {
 				step.prepare()
 			}
-			l := &logs{t: t}
-			_ = step.do(l.into(w.ctx))
-			if got := l.at(1, "msg", "class", "verb", "resource"); !slices.Equal(got, step.first) {
+			l := logtest.NewRecorder(t, hidden)
+			_ = step.do(l.Into(w.ctx))
+			if got := l.At(1, "msg", "class", "verb", "resource"); !slices.Equal(got, step.first) {
 				t.Errorf("V(1): %q, want %q", got, step.first)
 			}
-			if got := l.at(2, "msg", "verb", "resource", "absent", "state", "count"); !slices.Equal(got, step.more) {
+			if got := l.At(2, "msg", "verb", "resource", "absent", "state", "count"); !slices.Equal(got, step.more) {
 				t.Errorf("V(2): %q, want %q", got, step.more)
 			}
-			if n := len(step.first) + len(step.more); len(l.lines) != n {
-				t.Errorf("%d lines, want %d", len(l.lines), n)
+			if n := len(step.first) + len(step.more); len(l.Lines) != n {
+				t.Errorf("%d lines, want %d", len(l.Lines), n)
 			}
 			span := w.rec.Ended()[len(w.rec.Ended())-1]
-			for _, line := range l.lines {
+			for _, line := range l.Lines {
 				id, _ := line["id"].(string)
 				if line["logger"] != kubernetes.Type || line["provider"] != entry || line["op"] != step.op || id != step.id || line["reconcileID"] != "r" {
 					t.Errorf("line %v, want it to say which call it is about", line)
@@ -168,27 +109,27 @@ func TestLogsOfACall(t *testing.T) {
 func TestLinesGoToTheCallersLogger(t *testing.T) {
 	w := newT(t)
 	p := w.provider()
-	one, other := &logs{t: t}, &logs{t: t}
+	one, other := logtest.NewRecorder(t, hidden), logtest.NewRecorder(t, hidden)
 	ref := w.old(w.ref(w.request(), 1))
-	_, _ = p.Get(one.into(t.Context()), ref)
-	n := len(one.lines)
-	_, _ = p.Get(other.into(t.Context()), ref)
-	if n == 0 || len(one.lines) != n || len(other.lines) != n {
-		t.Errorf("%d lines, then %d and %d", n, len(one.lines), len(other.lines))
+	_, _ = p.Get(one.Into(t.Context()), ref)
+	n := len(one.Lines)
+	_, _ = p.Get(other.Into(t.Context()), ref)
+	if n == 0 || len(one.Lines) != n || len(other.Lines) != n {
+		t.Errorf("%d lines, then %d and %d", n, len(one.Lines), len(other.Lines))
 	}
-	if _, ok := one.lines[0]["traceID"]; ok {
-		t.Errorf("line %v is of a trace that there is not", one.lines[0])
+	if _, ok := one.Lines[0]["traceID"]; ok {
+		t.Errorf("line %v is of a trace that there is not", one.Lines[0])
 	}
 }
 
 func TestLinesOfAChecksFailure(t *testing.T) {
 	w := newT(t)
 	w.wire.add(&fault{match: on(http.MethodGet, "secrets"), do: refuse(http.StatusForbidden, "Forbidden", "no", nil)})
-	l := &logs{t: t}
-	if s := w.provider().Check(l.into(t.Context())); s[0].Ready {
+	l := logtest.NewRecorder(t, hidden)
+	if s := w.provider().Check(l.Into(t.Context())); s[0].Ready {
 		t.Fatalf("%+v, want it not ready", s)
 	}
-	if got, want := l.at(1, "logger", "provider", "op", "msg", "class", "verb", "resource"), "kubernetes "+entry+" check API call failed denied list secrets"; !slices.Equal(got, []string{want}) {
+	if got, want := l.At(1, "logger", "provider", "op", "msg", "class", "verb", "resource"), "kubernetes "+entry+" check API call failed denied list secrets"; !slices.Equal(got, []string{want}) {
 		t.Errorf("V(1): %q, want %q", got, want)
 	}
 }
@@ -199,10 +140,10 @@ func TestLinesOfAWatchsFailure(t *testing.T) {
 	w.extra += "namespace: " + w.namespace + "\n"
 	w.wire.add(&fault{match: on(http.MethodGet, "pods"), do: refuse(http.StatusForbidden, "Forbidden", "no", nil)})
 	ctx, cancel := context.WithCancel(t.Context())
-	l := &logs{t: t}
+	l := logtest.NewRecorder(t, hidden)
 	log := funcr.NewJSON(func(line string) {
-		l.take(line)
-		if len(l.lines) == 2 {
+		l.Add(line)
+		if len(l.Lines) == 2 {
 			cancel()
 		}
 	}, funcr.Options{Verbosity: 1})
@@ -211,7 +152,7 @@ func TestLinesOfAWatchsFailure(t *testing.T) {
 		"kubernetes " + entry + " watch API call failed denied list pods",
 		"kubernetes " + entry + " watch the watch of Pods ended denied",
 	}
-	if got := l.at(1, "logger", "provider", "op", "msg", "class", "verb", "resource"); !slices.Equal(got, want) {
+	if got := l.At(1, "logger", "provider", "op", "msg", "class", "verb", "resource"); !slices.Equal(got, want) {
 		t.Errorf("V(1): %q, want %q", got, want)
 	}
 }

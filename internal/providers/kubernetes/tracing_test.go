@@ -20,6 +20,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/instrument"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/logtest"
 )
 
 // traced is a world whose provider is called in a trace.
@@ -57,7 +58,7 @@ func (w *traced) call(t *testing.T, op string, do func(context.Context) error) (
 	w.wire.mu.Lock()
 	w.wire.seen = nil
 	w.wire.mu.Unlock()
-	err = do((&logs{t: t}).into(w.ctx)) // whose lines must not show too much, either
+	err = do(logtest.NewRecorder(t, hidden).Into(w.ctx)) // whose lines must not show too much, either
 	ended := w.rec.Ended()
 	if len(ended) == 0 || ended[len(ended)-1].Name() != "provider."+op {
 		t.Fatalf("%d spans, want provider.%s to end last", len(ended), op)

@@ -2,88 +2,20 @@ package kvm_test
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
 	"slices"
-	"strings"
-	"sync"
 	"testing"
 
 	"github.com/digitalocean/go-libvirt"
-	"github.com/go-logr/logr"
-	"github.com/go-logr/logr/funcr"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm"
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/dial"
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/libvirttest"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/logtest"
 )
-
-// logs are lines in JSON.
-type logs struct {
-	t     *testing.T
-	limit int // verbosity, 10 for 0
-	mu    sync.Mutex
-	lines []map[string]any
-}
-
-func (l *logs) into(ctx context.Context) context.Context {
-	verbosity := l.limit
-	if verbosity == 0 {
-		verbosity = 10
-	}
-	return logr.NewContext(ctx, funcr.NewJSON(l.take, funcr.Options{Verbosity: verbosity}).WithValues("controller", "proxy", "namespace", "ns", "name", "exit", "reconcileID", "r"))
-}
-
-// take parses a line, and fails if it has a key twice or shows what is secret.
-func (l *logs) take(line string) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	got := map[string]any{}
-	d := json.NewDecoder(strings.NewReader(line))
-	if _, err := d.Token(); err != nil {
-		l.t.Error(err)
-	}
-	for d.More() {
-		key, err := d.Token()
-		if err != nil {
-			l.t.Errorf("%v in %s", err, line)
-			return
-		}
-		var value any
-		if err := d.Decode(&value); err != nil {
-			l.t.Errorf("%v in %s", err, line)
-			return
-		}
-		if _, twice := got[fmt.Sprint(key)]; twice {
-			l.t.Errorf("key %s is repeated in %s", key, line)
-		}
-		got[fmt.Sprint(key)] = value
-	}
-	if hidden.MatchString(line) {
-		l.t.Errorf("the line shows too much: %s", line)
-	}
-	l.lines = append(l.lines, got)
-}
-
-// at returns the lines of a level, each as the values of keys, less what is empty.
-func (l *logs) at(level int, keys ...string) (out []string) {
-	for _, line := range l.lines {
-		if line["level"] != float64(level) {
-			continue
-		}
-		var values []string
-		for _, key := range keys {
-			if v := fmt.Sprint(line[key]); line[key] != nil && v != "" {
-				values = append(values, v)
-			}
-		}
-		out = append(out, strings.Join(values, " "))
-	}
-	return out
-}
 
 func TestLogsOfACall(t *testing.T) {
 	w := newTraced(t)
@@ -138,21 +70,21 @@ func TestLogsOfACall(t *testing.T) {
 			if step.prepare != nil {
 				step.prepare()
 			}
-			l := &logs{t: t}
-			_ = step.do(l.into(w.ctx))
-			if got := l.at(1, "msg", "class", "call"); !slices.Equal(got, step.first) {
+			l := logtest.NewRecorder(t, hidden)
+			_ = step.do(l.Into(w.ctx))
+			if got := l.At(1, "msg", "class", "call"); !slices.Equal(got, step.first) {
 				t.Errorf("V(1): %q, want %q", got, step.first)
 			}
-			more := l.at(2, "msg", "call", "state", "count")
-			for i, line := range l.at(2, "absent") {
+			more := l.At(2, "msg", "call", "state", "count")
+			for i, line := range l.At(2, "absent") {
 				if line == "true" {
 					more[i] += " true"
 				}
 			}
-			if step.more != nil && !slices.Equal(more, step.more) || len(more) == 0 || len(l.lines) != len(more)+len(step.first) {
+			if step.more != nil && !slices.Equal(more, step.more) || len(more) == 0 || len(l.Lines) != len(more)+len(step.first) {
 				t.Errorf("V(2): %q, want %q", more, step.more)
 			}
-			for _, line := range l.lines {
+			for _, line := range l.Lines {
 				id, _ := line["id"].(string)
 				if line["logger"] != kvm.Type || line["provider"] != entry || line["op"] != step.op || id != step.id || line["reconcileID"] != "r" {
 					t.Errorf("line %v, want it to say which call it is about", line)
@@ -178,12 +110,12 @@ func TestLinesOfAListNameDomains(t *testing.T) {
 	w := newT(t)
 	p := w.provider()
 	a, b := w.on(p, hostA), w.on(p, hostB)
-	l := &logs{t: t}
-	_, err := p.ListByTag(l.into(t.Context()))
+	l := logtest.NewRecorder(t, hidden)
+	_, err := p.ListByTag(l.Into(t.Context()))
 	must(w.t, err)
 	for _, ref := range []provider.Ref{a, b} {
 		n := 0
-		for _, line := range l.lines {
+		for _, line := range l.Lines {
 			if fmt.Sprintf("hosts/%s/domains/%s", line["host"], line["domain"]) == ref.ID {
 				n++
 			}
@@ -200,11 +132,12 @@ func TestVerbosityDecidesWhatIsWritten(t *testing.T) {
 		w := newT(t)
 		p := w.provider()
 		_, ref := w.made(p)
-		l := &logs{t: t, limit: limit}
-		_, err := p.Get(l.into(t.Context()), ref)
+		l := logtest.NewRecorder(t, hidden)
+		l.Verbosity = limit
+		_, err := p.Get(l.Into(t.Context()), ref)
 		must(w.t, err)
-		if len(l.lines) != want {
-			t.Errorf("at %d: %d lines, want %d", limit, len(l.lines), want)
+		if len(l.Lines) != want {
+			t.Errorf("at %d: %d lines, want %d", limit, len(l.Lines), want)
 		}
 	}
 }
@@ -214,16 +147,16 @@ func TestLinesGoToTheCallersLogger(t *testing.T) {
 	w := newT(t)
 	p := w.provider()
 	w.made(p) // which connects
-	one, other := &logs{t: t}, &logs{t: t}
+	one, other := logtest.NewRecorder(t, hidden), logtest.NewRecorder(t, hidden)
 	ref := w.old(w.ref(w.request(), 1))
-	_, _ = p.Get(one.into(t.Context()), ref)
-	n := len(one.lines)
-	_, _ = p.Get(other.into(t.Context()), ref)
-	if n == 0 || len(one.lines) != n || len(other.lines) != n {
-		t.Errorf("%d lines, then %d and %d", n, len(one.lines), len(other.lines))
+	_, _ = p.Get(one.Into(t.Context()), ref)
+	n := len(one.Lines)
+	_, _ = p.Get(other.Into(t.Context()), ref)
+	if n == 0 || len(one.Lines) != n || len(other.Lines) != n {
+		t.Errorf("%d lines, then %d and %d", n, len(one.Lines), len(other.Lines))
 	}
-	if _, ok := one.lines[0]["traceID"]; ok {
-		t.Errorf("line %v is of a trace that there is not", one.lines[0])
+	if _, ok := one.Lines[0]["traceID"]; ok {
+		t.Errorf("line %v is of a trace that there is not", one.Lines[0])
 	}
 }
 
@@ -235,13 +168,13 @@ func TestLinesOfAChecksFailure(t *testing.T) {
 		}
 		return w.daemons[host].Dial()
 	}
-	l := &logs{t: t}
-	w.provider().Check(l.into(t.Context()))
+	l := logtest.NewRecorder(t, hidden)
+	w.provider().Check(l.Into(t.Context()))
 	want := []string{"kvm hypervisors check hv-b libvirt call failed dial", "kvm hypervisors check hv-b libvirt call failed ConnectGetLibVersion", "kvm hypervisors check hv-b host not ready HostKeyMismatch"}
-	if got := l.at(1, "logger", "provider", "op", "host", "msg", "call", "reason"); !slices.Equal(got, want) {
+	if got := l.At(1, "logger", "provider", "op", "host", "msg", "call", "reason"); !slices.Equal(got, want) {
 		t.Errorf("V(1): %q, want %q", got, want)
 	}
-	for _, line := range l.lines {
+	for _, line := range l.Lines {
 		if _, ok := line["domain"]; !ok || line["host"] == "" || line["host"] == nil {
 			t.Errorf("line %v has no host and name", line)
 		}

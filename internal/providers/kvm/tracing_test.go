@@ -25,6 +25,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm"
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/dial"
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/libvirttest"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/logtest"
 )
 
 // traced is a world whose provider is called in a trace.
@@ -65,7 +66,7 @@ var hidden = regexp.MustCompile(`sentinel`)
 func (w *traced) call(t *testing.T, op string, do func(context.Context) error) (span sdktrace.ReadOnlySpan, calls []sdktrace.ReadOnlySpan, err error) {
 	t.Helper()
 	w.rec.Reset()
-	err = do((&logs{t: t}).into(w.ctx)) // whose lines must not show too much, either
+	err = do(logtest.NewRecorder(t, hidden).Into(w.ctx)) // whose lines must not show too much, either
 	ended := w.rec.Ended()
 	if len(ended) == 0 || ended[len(ended)-1].Name() != "provider."+op {
 		t.Fatalf("%d spans, want provider.%s to end last", len(ended), op)
