@@ -2,6 +2,8 @@ package provider
 
 import (
 	"context"
+	"errors"
+	"strings"
 	"time"
 )
 
@@ -108,6 +110,20 @@ type Credentials struct {
 	Password string
 	// Revision changes exactly when the two above do; it reveals nothing about them.
 	Revision string
+}
+
+// Check rejects credentials that Basic authentication cannot carry. Its errors name spec.auth and show neither value.
+func (c Credentials) Check() error {
+	control := func(r rune) bool { return r < 0x20 || r == 0x7f }
+	switch {
+	case c.Username == "" || c.Password == "":
+		return errors.New("spec.auth: user name and password must not be empty")
+	case strings.Contains(c.Username, ":"):
+		return errors.New("spec.auth: the user name must not contain a colon")
+	case strings.ContainsFunc(c.Username+c.Password, control):
+		return errors.New("spec.auth: the user name or password contains a control character, such as a newline")
+	}
+	return nil
 }
 
 // String hides the credentials from careless formatting.

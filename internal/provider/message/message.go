@@ -49,6 +49,17 @@ func replaced(s string, all []replacement) string {
 	return s
 }
 
+// Wrap returns an error whose message is Clean(text), and which wraps err.
+func Wrap(text string, err error) error { return &cleanedError{Clean(text), err} }
+
+type cleanedError struct {
+	text string
+	err  error
+}
+
+func (e *cleanedError) Error() string { return e.text }
+func (e *cleanedError) Unwrap() error { return e.err }
+
 // Clean returns s as it may stand in a condition, an event or a log: at most 512 bytes of valid UTF-8 on one line, without
 // what differs from one time to the next, and without what may be a secret.
 func Clean(s string) string {

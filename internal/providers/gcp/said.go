@@ -48,15 +48,6 @@ func (p *Provider) fail(op, id string, err error) *provider.Error {
 	return provider.Wrap(v.class, op, p.name, id, said(err)).WithReason(v.reason).WithRetryAfter(v.retry)
 }
 
-// cleaned is an error with a text that may be shown.
-type cleaned struct {
-	text string
-	err  error
-}
-
-func (c *cleaned) Error() string { return c.text }
-func (c *cleaned) Unwrap() error { return c.err }
-
 func said(err error) error {
 	text := err.Error()
 	if answer, ok := errors.AsType[*googleapi.Error](err); ok {
@@ -73,7 +64,7 @@ func said(err error) error {
 			text = (&callError{call.verb, call.resource, call.name, errors.New(text)}).Error()
 		}
 	}
-	return &cleaned{message.Clean(withoutMetadata(text)), err}
+	return message.Wrap(withoutMetadata(text), err)
 }
 
 // quoted is where a message about metadata, which holds cloud-init, begins to quote what it is about.

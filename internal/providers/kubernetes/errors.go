@@ -84,16 +84,7 @@ func (p *Provider) fail(op, id string, err error) *provider.Error {
 	return provider.Wrap(v.class, op, p.name, id, said(err)).WithReason(v.reason).WithRetryAfter(v.retry)
 }
 
-// cleaned is an error with a text that may be shown.
-type cleaned struct {
-	text string
-	err  error
-}
-
-func (c *cleaned) Error() string { return c.text }
-func (c *cleaned) Unwrap() error { return c.err }
-
-func said(err error) error { return &cleaned{message.Clean(err.Error()), err} }
+func said(err error) error { return message.Wrap(err.Error(), err) }
 
 // absent reports whether err says that this very object is not there. Any other 404 (a namespace, a path that a gateway
 // does not know) is no statement about it.

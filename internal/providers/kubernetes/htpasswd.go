@@ -32,14 +32,10 @@ func htpasswd(c provider.Credentials) ([]byte, error) {
 // checkCredentials refuses what the helper would not take: a running proxy would silently stay with the old credentials.
 // The errors hold nothing of either.
 func checkCredentials(c provider.Credentials) error {
-	control := func(r rune) bool { return r < 0x20 || r == 0x7f }
+	if err := c.Check(); err != nil {
+		return err
+	}
 	switch {
-	case c.Username == "" || c.Password == "":
-		return errors.New("spec.auth: user name and password must not be empty")
-	case strings.Contains(c.Username, ":"):
-		return errors.New("spec.auth: the user name must not contain a colon")
-	case strings.ContainsFunc(c.Username+c.Password, control):
-		return errors.New("spec.auth: the user name or password contains a control character, such as a newline")
 	case c.Username[0] == '#' || c.Username[0] == ' ':
 		return errors.New("spec.auth: the user name begins with '#' or a space, which Squid reads as a comment")
 	case len(c.Username) > maxUser:

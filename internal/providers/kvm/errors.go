@@ -117,13 +117,4 @@ func retryAfter(err error) time.Duration {
 	return 0
 }
 
-// cleaned is an error with a text that may be shown.
-type cleaned struct {
-	text string
-	err  error
-}
-
-func (c *cleaned) Error() string { return c.text }
-func (c *cleaned) Unwrap() error { return c.err }
-
-func said(err error) error { return &cleaned{message.Clean(err.Error()), err} }
+func said(err error) error { return message.Wrap(err.Error(), err) }

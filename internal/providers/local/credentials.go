@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"strings"
 
 	"golang.org/x/sys/unix"
 
@@ -64,16 +63,11 @@ func (p *Provider) updateCredentials(ctx context.Context, ref provider.Ref, cred
 // checkCredentials refuses what egress-proxy would not take: a running one would silently stay with the old credentials.
 // The errors hold nothing of either.
 func checkCredentials(c provider.Credentials) error {
-	control := func(r rune) bool { return r < 0x20 || r == 0x7f }
-	switch {
-	case c.Username == "" || c.Password == "":
-		return errors.New("spec.auth: user name and password must not be empty")
-	case strings.Contains(c.Username, ":"):
-		return errors.New("spec.auth: the user name must not contain a colon")
-	case strings.ContainsFunc(c.Username+c.Password, control):
-		return errors.New("spec.auth: the user name or password contains a control character, such as a newline")
-	case len(c.Username)+len(c.Password) > maxCredentials:
-		return fmt.Errorf("spec.auth: user name and password have %d bytes, at most %d are allowed", len(c.Username)+len(c.Password), maxCredentials)
+	if err := c.Check(); err != nil {
+		return err
+	}
+	if size := len(c.Username) + len(c.Password); size > maxCredentials {
+		return fmt.Errorf("spec.auth: user name and password have %d bytes, at most %d are allowed", size, maxCredentials)
 	}
 	return nil
 }
