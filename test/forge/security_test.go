@@ -73,10 +73,15 @@ func threatTests() map[string][]string {
 			"TestOpenProxiesAreRefused", "TestNothingRestrictsNobodyIsServed", "TestRealSquidAdmitsClientsOfItsNetworksAlone",
 			"TestRealSquidEnforcesCredentials", "TestClientsAreRefusedUnlessNamed", "TestListeningBeyondLoopback",
 		},
+		"Misuse of the gateway": {
+			"TestGateway_BadInputGetsItsCode", "TestGateway_IsNotReadyWithoutTheOperatorsToken", "TestSOCKS_RejectsBadRequests",
+			"TestGateway_NarrowedOrRevokedTokenLosesItsConnections", "TestGateway_StopsServingAfterMaxStale", "TestGateway_LimitsApplyToOnePrincipal",
+			"TestForward_AmbiguousChunksNeverEndARequest", "TestServer_SilentConnectionsDoNotKeepClientsOut", "TestAccessLogHoldsNoSecret",
+		},
 		"Access to the internal network": {
 			"TestPolicyRefusesWhatIsNotPublic", "TestDialerJudgesTheAddressThatANameLeadsTo", "TestDestinationsAreRefusedUnlessAllowed",
 			"TestSquidRefusesWhatTheLocalProxyRefuses", "TestRealSquidRefusesDestinations", "TestClusterNetworksAreRefusedUnlessAllowed",
-			"TestPodAsTheAPIServerHasIt", "TestThePodKeepsToTheRestrictedPodSecurityStandard",
+			"TestPodAsTheAPIServerHasIt", "TestThePodKeepsToTheRestrictedPodSecurityStandard", "TestAWS_RequestLeavesNothingBehind",
 		},
 		"Server-side request forgery": {
 			"TestProbeIgnoresEnvironment", "TestRefuseInternal", "TestDialPolicy",
@@ -92,7 +97,7 @@ func threatTests() map[string][]string {
 		"Leaked tokens and credentials": {
 			"TestNoSecretIsShown", "TestSecretsAppearInLeasesAlone", "TestOpenAPIGivesNoCredentials",
 			"TestTheStatusConfirmsNoGuessOfAPassword", "TestTokensAreRotatedLive", "TestTheTokenFileIsFollowed",
-			"TestOldVersionsOfTLSAreRefused",
+			"TestOldVersionsOfTLSAreRefused", "TestDownload_RedirectToAnotherOriginCarriesNoToken", "TestDownload_FailsBeforeTheClusterAndHidesTheURL",
 		},
 		"Access to the lease store": {
 			"TestStored_NothingAllowsGuessingAPassword", "TestLeasesBelongToTheirPrincipal", "TestValkey_UsesTLSAndThePassword",
@@ -106,7 +111,7 @@ func threatTests() map[string][]string {
 			"TestProbe", "TestTheDeadlineEndsEveryStage",
 		},
 		"Compromised backend or control URL": {
-			"TestUnknownHost", "TestOtherKeyThanOnRecord", "TestRevokedKey",
+			"TestUnknownHost", "TestOtherKeyThanOnRecord", "TestRevokedKey", "TestCredentials_OfAnotherAccountNeverShowAbsence",
 			"TestBreakerThresholds", "TestTheBudgetBoundsHowManyAreReplacedAtOneTime", "TestVerdictsWaitForTheJudgeURL",
 		},
 		"Supply chain": {
