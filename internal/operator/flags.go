@@ -100,8 +100,8 @@ func (o *Options) groups() (groups []flagGroup) {
 	f.DurationVar(&o.driftPoll, "drift-poll", 60*time.Second, "Interval at which each provider's instances are listed to detect drift (1s to 1h).")
 	f.DurationVar(&o.quotaRetry, "quota-retry", 5*time.Minute, "Delay before a creation is retried after a quota error (1s to 24h).")
 	f.DurationVar(&o.provisioningTimeout, "provisioning-timeout", 15*time.Minute, "How long an instance may take to start before the attempt is abandoned (1m to 24h).")
-	f.DurationVar(&o.drainTimeout, "drain-timeout", 2*time.Minute, "How long a replacement or deletion waits for the proxy's leases to end (0s to 24h).")
-	f.StringVar(&o.maxReplacing, "max-replacing", "10%", "How many running instances of a provider are replaced at once in each namespace, as a `number` or a percentage (at least one). Dead instances have a separate limit of the same size.")
+	f.DurationVar(&o.drainTimeout, "drain-timeout", 2*time.Minute, "How long a replacement or deletion waits for the proxy's leases and gateway connections to end (0s to 24h).")
+	f.StringVar(&o.maxReplacing, "max-replacing", "10%", "How many running instances of a provider are replaced at once in each namespace, as a `number` or a percentage (at least one). Dead instances have a separate limit of the same size. A pool replaces its running members at the pace of its spec.strategy instead.")
 
 	f = group("Providers")
 	f.DurationVar(&o.callTimeout, "provider-call-timeout", 30*time.Second, "Timeout of one call to a backend (1s to 10m).")
@@ -111,7 +111,7 @@ func (o *Options) groups() (groups []flagGroup) {
 
 	f = group("Health probes")
 	f.IntVar(&o.healthWorkers, "health-workers", 64, "Number of probes that run in parallel, not counting those that have taken over a second (1 to 10000).")
-	f.StringVar(&o.judgeURL, "judge-url", "", "An http or https control `url`, fetched without a proxy when over half of the proxies that probe one URL fail. "+
+	f.StringVar(&o.judgeURL, "judge-url", "", "An http or https control `URL`, fetched without a proxy when over half of the proxies that probe one URL fail. "+
 		"While it fails too, no proxy becomes Unhealthy or is replaced for being so.")
 	f.DurationVar(&o.healthTick, "health-tick", time.Second, "Interval at which the operator starts the probes that are due (100ms to 1m).")
 	f.DurationVar(&o.minReportInterval, "min-report-interval", 60*time.Second, "Minimum interval between status updates for a new failure reason (1s to 1h). Latency updates wait ten times as long.")
@@ -139,7 +139,7 @@ func (o *Options) groups() (groups []flagGroup) {
 	f.StringVar(&o.metricsCerts, "metrics-cert-dir", "", "The `directory` with tls.crt and tls.key for the metrics endpoint, reloaded when they change. The default is a self-signed certificate.")
 	f.StringVar(&o.probesAddress, "health-probe-bind-address", ":8081", "The `address` of /healthz and /readyz. 0 disables them.")
 	f.StringVar(&o.pprofAddress, "pprof-bind-address", "0", "The `address` of Go's profiles under /debug/pprof/, served without authentication. 0 disables them.")
-	f.IntVar(&o.logLevel, "log-level", 0, "Log verbosity: 0 for notable events, 1 for each operation, 2 for details, and 5 for the requests and responses of cloud APIs.")
+	f.IntVar(&o.logLevel, "log-level", 0, "Log verbosity: 0 for notable events, 1 for each operation, 2 for details, and 5 for the requests and responses of Compute Engine.")
 	f.StringVar(&o.logFormat, "log-format", "json", "The `format` of log lines: json or console.")
 	f.BoolVar(&o.traceProbes, "trace-health-probes", false, "Trace every probe when the OTEL_* variables enable tracing. This can produce thousands of traces a minute.")
 	f.BoolVar(&o.gcpPayloads, "gcp-wire-log-full-payloads", false, "At --log-level 5, also log the bodies of Compute Engine requests and responses, without instance metadata.")

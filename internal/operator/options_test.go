@@ -19,10 +19,18 @@ const reference = "../../docs/reference/flags.md"
 
 // flagNotes end the reference.
 const flagNotes = `
-## The API token
+## Secrets
 
-The token of the HTTP API comes only from the environment variable ~DISCOVERY_TOKEN~, because flags show in process lists. Changing it
-requires a restart, which discards leases, idempotency keys and cooldowns. The tokens in ~--token-file~ are reloaded without a restart.
+These come from environment variables and have no flag, because flags show in process lists.
+
+| variable | meaning |
+|---|---|
+| ~DISCOVERY_TOKEN~ | The [API token](api.md#tokens) that has access to all proxies. |
+| ~GATEWAY_TOKEN~ | The token that [gateways](gateway.md) use. Without it, the operator serves no gateway. |
+| ~LEASE_STORE_PASSWORD~ | The Valkey password, unless ~--lease-store-password-file~ is set. |
+
+Changing one requires a restart, which discards leases, sessions and cooldowns unless you have a
+[lease store](../operations/high-availability.md). ~--token-file~ and ~--lease-store-password-file~ can change without a restart.
 
 ## The installation ID
 
