@@ -78,9 +78,19 @@ func (b *browser) do(steps ...chromedp.Action[chromedp.Void]) {
 
 func (b *browser) visit(path string) { b.Helper(); b.do(chromedp.Navigate(b.origin + path)) }
 
+// click clicks an element with the mouse. A navigation or refresh can invalidate the node that the selector has just matched. No
+// event has been sent then, so click looks the element up again.
 func (b *browser) click(selector string) {
 	b.Helper()
-	b.do(chromedp.Click(chromedp.CSS(selector)))
+	ctx, cancel := context.WithTimeout(b.tab, eventually.DefaultLimit)
+	defer cancel()
+	for {
+		err := chromedp.Do(ctx, chromedp.Click(chromedp.CSS(selector)))
+		if err == nil || !strings.Contains(err.Error(), "Could not find node with given id") {
+			b.must(err)
+			return
+		}
+	}
 }
 
 // press sends keys to the element that has the focus.

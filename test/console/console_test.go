@@ -66,7 +66,10 @@ func (b *browser) visitEveryPage() {
 			{"/providers", "#providers", "local local Ready 1 of 1 3"}, {"/connect", "#matching", "3 available proxies match"}, {"/proxies", "#proxies", member.ExitAddress},
 			{"/proxies/default/" + member.Name, "#conditions", "Healthy True ProbeSucceeded"},
 		} {
+			// The first link leads to the page that is already open, so its text does not show that the new one has loaded.
+			b.yields("window.previousPage = true", "true")
 			b.click(fmt.Sprintf("a[href=%q]", page[0]))
+			b.yields("'previousPage' in window", "false")
 			b.sees(page[1], page[2])
 			b.yields("document.documentElement.scrollWidth <= innerWidth", "true")
 		}
