@@ -10,8 +10,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease/picker"
 )
 
-// passedOver is how many proxies in cooldown for one target the picker skips one by one. With more, the target gets a ranking
-// of its own.
+// passedOver is how many proxies in cooldown for one target the picker skips one by one. With more, the target may get a
+// ranking of its own.
 const passedOver = 64
 
 // maxPassedSets is what that many reports can cool: an account and up to two exits each.

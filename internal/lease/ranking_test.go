@@ -228,3 +228,24 @@ func TestClassesThatComeAndGoAreNotRanked(t *testing.T) {
 		t.Errorf("%d rankings, want at most %d", n, most)
 	}
 }
+
+func TestAcquire_ManySitesWithBansShareOneRanking(t *testing.T) {
+	f := newFixture(t)
+	const proxies, sites = 1009, 11
+	for i := range proxies {
+		f.put(fmt.Sprintf("p%05d", i))
+	}
+	banned := map[[2]string]bool{}
+	for i := range 2 * passedOver * sites {
+		site := fmt.Sprintf("site-%d.example", i%sites)
+		l := f.acquire(t, ask(site))
+		if banned[[2]string{site, l.Proxy.Key.Name}] {
+			t.Fatalf("request %d got %s, which %s has banned", i, l.Proxy.Key.Name, site)
+		}
+		banned[[2]string{site, l.Proxy.Key.Name}] = true
+		f.report(t, l, site)
+	}
+	if n := f.ledger.picker.Rankings(); n != 1 {
+		t.Errorf("got %d rankings, want 1", n)
+	}
+}

@@ -18,7 +18,7 @@ type Query struct {
 type Cooldowns[T Item] struct {
 	// Entries lists each of them once, unless Many is set. Pick skips them one by one, so the list should be short.
 	Entries []*Entry[T]
-	// Many says that there are too many to list. The target then gets a ranking of its own.
+	// Many says that there are too many to list. The target gets a ranking of its own if they crowd the top of the class's ranking.
 	Many bool
 	// Estimate is roughly how many there are. It affects only the cost of the pick.
 	Estimate int
@@ -40,6 +40,12 @@ func (p *Picker[T]) Pick(q *Query, cooling Cooldowns[T], avoid []types.Namespace
 	rankedFor := ""
 	if cooling.Many {
 		rankedFor = q.Target
+		// With many sites, the proxies that one has banned are spread over the class's ranking, and a ranking for each site is a waste.
+		if len(avoid) == 0 && !p.holds(&q.Class, rankedFor) && p.affords(&q.Class, "") {
+			if e := p.search(p.rankingOf(&q.Class, "", now), q, glanceAt, now); e != nil {
+				return e.item, Refusal{}, true
+			}
+		}
 	}
 	if len(avoid) == 0 && !p.affords(&q.Class, rankedFor) {
 		if e := p.glance(q, cooling.Estimate, now); e != nil {
@@ -89,11 +95,16 @@ const (
 // still be a free entry further down.
 func (p *Picker[T]) glance(q *Query, cooling int, now time.Time) *Entry[T] {
 	all := p.rankingOf(&Class{Prefer: q.Prefer, Schemes: q.Schemes, Uncapped: q.Uncapped}, "", now)
-	looked, most := 0, glanceAt+min(cooling, maxGlance)+p.effort(&q.Class)/glanceShare
+	return p.search(all, q, glanceAt+min(cooling, maxGlance)+p.effort(&q.Class)/glanceShare, now)
+}
+
+// search returns the first free entry for q among the best most members of r, or nil. r must be a ranking without a target.
+func (p *Picker[T]) search(r *ranking[T], q *Query, most int, now time.Time) *Entry[T] {
+	looked := 0
 	fits := func(e *Entry[T]) bool {
 		return q.Matches(e.rank.Proxy) && e.item.Status(q.Target, now).Hindrance == Free
 	}
-	best := all.best(func(e *Entry[T]) bool {
+	best := r.best(func(e *Entry[T]) bool {
 		looked++
 		return looked < most && e.item.Status("", now).Hindrance == Free && !fits(e)
 	}, &p.front)

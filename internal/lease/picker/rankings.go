@@ -16,10 +16,16 @@ type cached[T Item] struct {
 	size int // its share of Picker.members
 }
 
+// holds reports whether the ranking for c and target is cached and usable.
+func (p *Picker[T]) holds(c *Class, target string) bool {
+	p.writeName(c, target)
+	k := p.byClass[string(p.name)]
+	return k != nil && !p.stale(k.ranking)
+}
+
 // affords reports whether the ranking for c and target is cached or may be built now. It charges the budget if necessary.
 func (p *Picker[T]) affords(c *Class, target string) bool {
-	p.writeName(c, target)
-	if k := p.byClass[string(p.name)]; k != nil && !p.stale(k.ranking) {
+	if p.holds(c, target) {
 		return true
 	}
 	effort := p.effort(c)
@@ -53,6 +59,9 @@ func (p *Picker[T]) rankingOf(c *Class, target string, now time.Time) *ranking[T
 		p.drop(string(p.name))
 	}
 	members := slices.DeleteFunc(p.candidates(c), func(e *Entry[T]) bool { return !c.Matches(e.rank.Proxy) })
+	if len(members) < cap(members)/2 {
+		members = slices.Clone(members) // the ranking would keep room for every candidate
+	}
 	byNumber := func(a, b *Entry[T]) int { return cmp.Compare(a.number, b.number) }
 	if !slices.IsSortedFunc(members, byNumber) {
 		slices.SortFunc(members, byNumber)
