@@ -18,6 +18,9 @@ import (
 // indexPool is the cache's index of Proxies by the name of the pool that controls them.
 const indexPool = "pool"
 
+// pageSize bounds the memory that one response of the API server takes. All pages of a list are from the same moment.
+const pageSize = 500
+
 // cluster is what the Reconciler needs of Kubernetes. What it returns must not be changed. Every write fails with a conflict if the
 // object has changed since it was read.
 type cluster interface {
@@ -54,7 +57,7 @@ func (k *kubernetes) pool(ctx context.Context, key types.NamespacedName, live bo
 }
 
 func (k *kubernetes) members(ctx context.Context, key types.NamespacedName, live bool) ([]*v1alpha1.Proxy, error) {
-	var list, listed v1alpha1.ProxyList
+	var list v1alpha1.ProxyList
 	if err := k.client.List(ctx, &list, client.InNamespace(key.Namespace), client.MatchingFields{indexPool: key.Name}, client.UnsafeDisableDeepCopy); err != nil {
 		return nil, err
 	}
@@ -64,10 +67,18 @@ func (k *kubernetes) members(ctx context.Context, key types.NamespacedName, live
 		if slices.ContainsFunc(list.Items, func(p v1alpha1.Proxy) bool { return p.Labels[v1alpha1.LabelPool] != key.Name }) {
 			selector = nil
 		}
-		if err := k.live.List(ctx, &listed, client.InNamespace(key.Namespace), selector); err != nil {
-			return nil, err
+		list.Items = make([]v1alpha1.Proxy, 0, len(list.Items))
+		for next, more := "", true; more; more = next != "" {
+			var page v1alpha1.ProxyList
+			if err := k.live.List(ctx, &page, client.InNamespace(key.Namespace), selector, client.Limit(pageSize), client.Continue(next)); err != nil {
+				return nil, err
+			}
+			for _, p := range page.Items {
+				p.ManagedFields = nil // half of the object
+				list.Items = append(list.Items, p)
+			}
+			next = page.Continue
 		}
-		list = listed
 	}
 	members := make([]*v1alpha1.Proxy, 0, len(list.Items))
 	for i := range list.Items {

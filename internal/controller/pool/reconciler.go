@@ -62,6 +62,7 @@ type Reconciler struct {
 type memory struct {
 	uid     types.UID
 	history history
+	members int
 	// rejected is the API server's reason for refusing the last write of a member. No member is written before retryAt.
 	rejected string
 	retryAt  time.Time
@@ -252,7 +253,7 @@ func (r *run) apply(ctx context.Context, p plan) error {
 		r.offer(&p.status)
 	}
 	r.Metrics.PoolObserved(r.key, &p.status, p.load)
-	r.remember(func(m *memory) { m.history = p.history })
+	r.remember(func(m *memory) { m.history, m.members = p.history, len(r.members) })
 	err := r.act(ctx, p)
 	r.remember(func(m *memory) {
 		if now := r.Clock.Now(); err != nil && !apierrors.IsAlreadyExists(err) {

@@ -25,8 +25,9 @@ import (
 
 const (
 	workers = 4
-	// gather is how long a reconcile waits for further events. A large pool gets one from each member.
-	gather = 50 * time.Millisecond
+	// A reconcile waits for further events for gather, and for gatherPerMember for each member, up to maxGather. It reads every member
+	// and every member causes events, so with a fixed wait the work would grow with the square of the pool's size.
+	gather, gatherPerMember, maxGather = 50 * time.Millisecond, 4 * time.Millisecond, 2 * time.Second
 	// watchRetry is how often the operator checks whether it can watch ProxyPools now.
 	watchRetry = 10 * time.Second
 )
@@ -37,9 +38,21 @@ type queue = workqueue.TypedRateLimitingInterface[reconcile.Request]
 type Waker struct{ queue atomic.Pointer[queue] }
 
 // Wake asks for a reconcile of the pool under key. It does not block, and does nothing before the controller has started.
-func (w *Waker) Wake(key types.NamespacedName) {
+func (w *Waker) Wake(key types.NamespacedName) { w.wakeAfter(key, gather) }
+
+func (w *Waker) wakeAfter(key types.NamespacedName, delay time.Duration) {
 	if q := w.queue.Load(); q != nil {
-		(*q).AddAfter(reconcile.Request{NamespacedName: key}, gather)
+		(*q).AddAfter(reconcile.Request{NamespacedName: key}, delay)
+	}
+}
+
+// changed asks for a reconcile of the pool that an object is or belongs to.
+func (r *Reconciler) changed(w *Waker, object any) {
+	if key, ok := poolOf(object); ok {
+		r.mu.Lock()
+		members := r.memory[key].members
+		r.mu.Unlock()
+		w.wakeAfter(key, min(gather+time.Duration(members)*gatherPerMember, maxGather))
 	}
 }
 
@@ -66,9 +79,7 @@ func (r *Reconciler) SetupWithManager(ctx context.Context, mgr ctrl.Manager, w W
 	}
 	wake := func(objects ...client.Object) {
 		for _, o := range objects {
-			if key, ok := poolOf(o); ok {
-				w.Waker.Wake(key)
-			}
+			r.changed(w.Waker, o)
 		}
 	}
 	return ctrl.NewControllerManagedBy(mgr).
@@ -164,19 +175,14 @@ func (r *Reconciler) watch(ctx context.Context, mgr ctrl.Manager, w Watch) error
 	if err == nil && pools.WaitForCacheSync(ctx) {
 		r.use(&kubernetes{client: mgr.GetClient(), live: mgr.GetAPIReader(), pools: pools})
 		defer r.use(nil)
-		err = wakeAll(ctx, mgr.GetClient(), informer, w.Waker)
+		err = wakeAll(ctx, mgr.GetClient(), informer, func(o any) { r.changed(w.Waker, o) })
 	}
 	stop(err)
 	return context.Cause(ctx)
 }
 
 // wakeAll wakes every pool now and on each change, until ctx ends.
-func wakeAll(ctx context.Context, proxies client.Reader, pools cache.Informer, w *Waker) error {
-	wake := func(o any) {
-		if key, ok := poolOf(o); ok {
-			w.Wake(key)
-		}
-	}
+func wakeAll(ctx context.Context, proxies client.Reader, pools cache.Informer, wake func(any)) error {
 	if _, err := pools.AddEventHandler(toolscache.ResourceEventHandlerFuncs{AddFunc: wake, UpdateFunc: func(_, o any) { wake(o) }, DeleteFunc: wake}); err != nil {
 		return fmt.Errorf("watching ProxyPools: %w", err)
 	}
