@@ -75,10 +75,12 @@ func (x *exchange) tlsConfig() (*tls.Config, error) {
 		return nil, err
 	}
 	return &tls.Config{
-		ServerName:         x.aim.host,
-		RootCAs:            roots,
-		NextProtos:         []string{"http/1.1"},
-		MinVersion:         tls.VersionTLS12,
+		ServerName: x.aim.host,
+		RootCAs:    roots,
+		NextProtos: []string{"http/1.1"},
+		MinVersion: tls.VersionTLS12,
+		// A probe's content is no secret. The post-quantum key exchange would add a third to its CPU time and 2 kB to its traffic.
+		CurvePreferences:   []tls.CurveID{tls.X25519, tls.CurveP256, tls.CurveP384, tls.CurveP521},
 		Time:               x.now,
 		InsecureSkipVerify: x.target.Probe.InsecureSkipVerify, //nolint:gosec // asked for in the spec of this Proxy
 	}, nil
