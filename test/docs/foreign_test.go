@@ -19,6 +19,7 @@ var (
 
 	foreignFlags = []string{
 		"--cascade", "--delete-emptydir-data", // kubectl
+		"--reset-then-reuse-values",                                                              // Helm
 		"--proxy-user", "--cacert", "--insecure", "--connect-timeout", "--noproxy", "--max-time", // curl
 	}
 
