@@ -15,7 +15,8 @@ STAMP = -version '$(VERSION)' -revision '$(REVISION)' -date '$(DATE)'
 # Programs, tools, vet and linter are all compiled as what is shipped: static, and without the names of folders. Each other way
 # would compile Kubernetes' libraries once more, for minutes; this one is also shared by every clone on a machine. Debug
 # information is a fifth of the compiler's work, and the linker leaves it out of all of them.
-COMPILE := -trimpath -gcflags=all=-dwarf=false
+# Without the tag, gRPC's trace pages make the linker keep every exported method of every SDK, which is a third of the operator.
+COMPILE := -trimpath -gcflags=all=-dwarf=false -tags=grpcnotrace
 export CGO_ENABLED := 0
 export GOFLAGS := $(filter-out $(COMPILE),$(shell $(GO) env GOFLAGS 2>/dev/null)) $(COMPILE)
 

@@ -22,7 +22,7 @@ const module = "github.com/egress-proxies/egress-proxies-operator"
 // folder has to be inside of the module.
 func build(ctx context.Context, dir, arch string, s Stamp, packages ...string) error {
 	// All flags are written into a program: with those of the Makefile, it is the same whether that has called or not.
-	args := []string{"build", "-trimpath", "-gcflags=all=-dwarf=false", "-buildvcs=false", "-ldflags", "-s -w" + s.ldflags(), "-o", dir + string(filepath.Separator)}
+	args := []string{"build", "-trimpath", "-gcflags=all=-dwarf=false", "-tags=grpcnotrace", "-buildvcs=false", "-ldflags", "-s -w" + s.ldflags(), "-o", dir + string(filepath.Separator)}
 	for _, p := range packages {
 		args = append(args, path.Join(module, p))
 	}
