@@ -98,6 +98,8 @@ type Ledger struct {
 	leading    func() bool
 	epoch      atomic.Pointer[string]
 	ready      atomic.Bool
+	loaded     chan struct{}
+	markLoaded func()
 	exitCipher exitCipher
 
 	mu sync.Mutex
@@ -186,7 +188,9 @@ func New(o Options) (*Ledger, error) {
 	l.dormant.at, l.dormant.place = func(s *session) time.Time { return s.forget }, func(s *session) *int { return &s.place }
 	epoch := rand.Text()
 	l.epoch.Store(&epoch)
-	l.ready.Store(o.Store == nil)
+	l.loaded = make(chan struct{})
+	l.markLoaded = sync.OnceFunc(func() { close(l.loaded) })
+	l.setReady(o.Store == nil)
 	if o.Store == nil {
 		l.journal.loaded = true
 		return l, nil
@@ -211,6 +215,15 @@ func (l *Ledger) Epoch() string { return *l.epoch.Load() }
 
 // Ready reports whether the ledger has no store, or has loaded it or failed to, and still may write to it. It does not block.
 func (l *Ledger) Ready() bool { return l.ready.Load() }
+
+// Loaded is closed once Ready has been true.
+func (l *Ledger) Loaded() <-chan struct{} { return l.loaded }
+
+func (l *Ledger) setReady(ready bool) {
+	if l.ready.Store(ready); ready {
+		l.markLoaded()
+	}
+}
 
 // Live returns how many leases are live.
 func (l *Ledger) Live() int {

@@ -274,7 +274,7 @@ func (l *Ledger) closeJournal() (pending int) {
 // enter changes the state of the journal. l.mu is held.
 func (l *Ledger) enter(state storeState) {
 	l.journal.state = state
-	l.ready.Store(l.journal.serving())
+	l.setReady(l.journal.serving())
 	l.journal.announce()
 	now := l.begin()
 	l.refreshAll(now)

@@ -198,12 +198,13 @@ func (c *Core) AddTo(ctx context.Context, mgr manager.Manager, cloudInit, auth c
 	}
 	feed := fleet.NewFeed(c.store, mgr.GetCache(), auth, proxy.IndexAuthSecret)
 	synced = feed.Synced()
-	if err := c.Reconciler.SetupWithManager(mgr, proxy.Wakers{CloudInit: cloudInit, Auth: auth, Triggers: c.Triggers, Synced: synced}, c.workers); err != nil {
+	first := &headStart{loaded: c.Ledger.Loaded(), over: make(chan struct{})}
+	if err := c.Reconciler.SetupWithManager(mgr, proxy.Wakers{CloudInit: cloudInit, Auth: auth, Triggers: c.Triggers, Synced: first.over}, c.workers); err != nil {
 		return nil, err
 	}
 	// The engine adopts the stored verdicts of the Proxies that it finds at its start, so the fleet must be read first.
 	return synced, add(mgr, early{cloudInit}, early{auth}, feed, c.Ledger, c.Collector,
-		&after{synced, c.Engine}, &after{synced, c.Observer}, &after{synced, c.Releaser})
+		&after{synced, c.Engine}, &after{synced, first}, &after{first.over, c.Observer}, &after{synced, c.Releaser})
 }
 
 // Decorate wraps a provider in the metrics, tracing and circuit breaker that every configured provider gets.

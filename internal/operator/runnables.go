@@ -2,6 +2,7 @@ package operator
 
 import (
 	"context"
+	"time"
 
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
@@ -47,3 +48,27 @@ func (a *after) Start(ctx context.Context) error {
 
 // NeedLeaderElection is the part's own answer.
 func (a *after) NeedLeaderElection() bool { return a.then.NeedLeaderElection() }
+
+// maxHeadStart keeps a slow lease store from delaying repairs for long.
+const maxHeadStart = 10 * time.Second
+
+// headStart lets a new leader load its lease store before it reconciles and lists the whole fleet. No lease is granted until the load
+// is done, and beside that work it takes several times as long.
+type headStart struct {
+	loaded <-chan struct{}
+	over   chan struct{}
+}
+
+// Start closes over once the store is loaded, or after maxHeadStart.
+func (h *headStart) Start(ctx context.Context) error {
+	defer close(h.over)
+	select {
+	case <-h.loaded:
+	case <-time.After(maxHeadStart):
+	case <-ctx.Done():
+	}
+	return nil
+}
+
+// NeedLeaderElection is true, because only the leader loads the store.
+func (*headStart) NeedLeaderElection() bool { return true }
