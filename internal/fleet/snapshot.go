@@ -51,7 +51,7 @@ func (k LeaseKey) ID() string {
 }
 
 // Health is the outcome of probing.
-type Health int
+type Health uint8
 
 // The outcomes. HealthUnknown: not probed yet.
 const (
@@ -66,6 +66,8 @@ type Verdict struct {
 	Health  Health
 	// Held: the proxy's probes fail, but so do most others and what does not need a proxy, so Health is kept as it was.
 	Held bool
+	// ExitVaries says that Exit is empty because it keeps changing.
+	ExitVaries bool
 	// Reason is one of the reasons of the Healthy condition.
 	Reason string
 	// Message is deterministic and free of secrets.
@@ -77,9 +79,8 @@ type Verdict struct {
 	// StandIn is the revision of the credentials from before a rotation, where the verdict is about these and stands in for
 	// one about those of Subject; else "".
 	StandIn string
-	// Exit is the exit address that probes have observed, or "". ExitVaries says that it is empty because it keeps changing.
-	Exit       string
-	ExitVaries bool
+	// Exit is the exit address that probes have observed, or "".
+	Exit string
 }
 
 // Withheld says why a proxy is offered to nobody.

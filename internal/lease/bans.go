@@ -45,8 +45,8 @@ func (s *seat) exitBannedSince() (since time.Time) {
 	if s.exits[0] == nil {
 		return since
 	}
-	for target, c := range s.exits[0].byTarget {
-		own := s.account != nil && s.account.byTarget[target] != nil
+	for _, c := range s.exits[0].byTarget {
+		own := s.account != nil && s.account.byTarget.get(c.target) != nil
 		if c.result == ResultBanned && !own && (since.IsZero() || c.since.Before(since)) {
 			since = c.since
 		}

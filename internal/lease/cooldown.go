@@ -12,7 +12,7 @@ import (
 type cooldowns struct {
 	// id names the account or exit to gateways. It is set with the first cooldown.
 	id       string
-	byTarget map[string]*cooldown
+	byTarget targetSet
 	// seats are the proxies that they apply to now: at most one for an account, any number for an exit.
 	seats []*seat
 	// They belong to either an exit or an account.
@@ -33,11 +33,11 @@ func (cs *cooldowns) until(target string) (until time.Time) {
 	if len(cs.byTarget) == 0 {
 		return until
 	}
-	if c := cs.byTarget[""]; c != nil {
+	if c := cs.byTarget.get(""); c != nil {
 		until = c.until
 	}
 	for name := range namesOf(target) {
-		if c := cs.byTarget[name]; c != nil && c.until.After(until) {
+		if c := cs.byTarget.get(name); c != nil && c.until.After(until) {
 			until = c.until
 		}
 	}
@@ -96,18 +96,15 @@ func (s *seat) cooldowns() iter.Seq[*cooldowns] {
 
 // cool starts or extends the cooldown for target. If there is no room for another target, it applies to every target.
 func (l *Ledger) cool(cs *cooldowns, target string, result Result, until, now time.Time) {
-	c := cs.byTarget[target]
+	c := cs.byTarget.get(target)
 	if c == nil && target != "" && (len(cs.byTarget) >= MaxTargets || l.cooling.Len() >= l.o.MaxCooldowns) {
 		l.cool(cs, "", result, until, now)
 		return
 	}
 	switch {
 	case c == nil:
-		if cs.byTarget == nil {
-			cs.byTarget = map[string]*cooldown{}
-		}
 		c = &cooldown{owner: cs, target: target, result: result, since: now, until: until}
-		cs.byTarget[target] = c
+		cs.byTarget.add(c)
 		l.cooling.push(c)
 		l.cold(c)
 	case until.After(c.until):
@@ -137,7 +134,7 @@ func (l *Ledger) cold(c *cooldown) {
 
 // warm ends the cooldown for target early, or all of them if target is empty.
 func (l *Ledger) warm(cs *cooldowns, target string) {
-	for _, c := range cs.byTarget {
+	for _, c := range slices.Clone(cs.byTarget) {
 		if target == "" || target == c.target {
 			l.cooling.remove(c)
 			l.journal.cooldown(c)
@@ -150,9 +147,7 @@ func (l *Ledger) warm(cs *cooldowns, target string) {
 func (l *Ledger) warmed(c *cooldown) {
 	l.noteCooldown(c)
 	cs := c.owner
-	if delete(cs.byTarget, c.target); len(cs.byTarget) == 0 {
-		cs.byTarget = nil
-	}
+	cs.byTarget.remove(c.target)
 	if cold := l.targets[c.target]; cold != nil {
 		if delete(cold, cs); len(cold) == 0 {
 			delete(l.targets, c.target)

@@ -109,7 +109,7 @@ func (f *Feed) Take() Changes {
 	}
 	var active []CooldownState
 	for c := range f.cooldowns {
-		if state := (CooldownState{Owner: c.owner.id, Target: c.target}); c.owner.byTarget[c.target] != c {
+		if state := (CooldownState{Owner: c.owner.id, Target: c.target}); c.owner.byTarget.get(c.target) != c {
 			out.Cooldowns = append(out.Cooldowns, state)
 		} else {
 			state.Banned, state.Left = c.result == ResultBanned, c.until.Sub(now)

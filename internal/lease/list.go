@@ -89,8 +89,8 @@ func (s *seat) mergedCooldowns(target string) map[string]ProxyCooldown {
 	}
 	for cs := range s.cooldowns() {
 		if target != "" {
-			add(cs.byTarget[""])
-			add(cs.byTarget[target])
+			add(cs.byTarget.get(""))
+			add(cs.byTarget.get(target))
 			continue
 		}
 		for _, c := range cs.byTarget {
@@ -102,16 +102,16 @@ func (s *seat) mergedCooldowns(target string) map[string]ProxyCooldown {
 
 // countCooldowns returns for how many targets s is in cooldown. It does not walk the largest set, which many proxies may share.
 func (s *seat) countCooldowns() int {
-	var all [3]map[string]*cooldown
+	var all [3]targetSet
 	sets := all[:0]
 	for cs := range s.cooldowns() {
 		sets = append(sets, cs.byTarget)
 	}
-	slices.SortFunc(sets, func(a, b map[string]*cooldown) int { return cmp.Compare(len(b), len(a)) })
+	slices.SortFunc(sets, func(a, b targetSet) int { return cmp.Compare(len(b), len(a)) })
 	n := len(all[0])
 	for i := 1; i < len(sets); i++ {
-		for target := range sets[i] {
-			if !slices.ContainsFunc(sets[:i], func(set map[string]*cooldown) bool { return set[target] != nil }) {
+		for _, c := range sets[i] {
+			if !slices.ContainsFunc(sets[:i], func(set targetSet) bool { return set.get(c.target) != nil }) {
 				n++
 			}
 		}

@@ -188,7 +188,7 @@ func consistent(t *rapid.T, l *Ledger) {
 	for target, accounts := range l.targets {
 		for a := range accounts {
 			cold++
-			if a.byTarget[target] == nil {
+			if a.byTarget.get(target) == nil {
 				t.Fatalf("%v does not cool for %q", a, target)
 			}
 		}

@@ -176,7 +176,7 @@ func (r *restorer) cooldown(v *storedCooldown, now time.Time) {
 		cs, a.id = &a.cooldowns, a.key.ID()
 	}
 	r.cool(cs, v.Target, v.Result, timeOf(v.Until), now)
-	if c := cs.byTarget[v.Target]; c != nil && timeOf(v.Since).Before(c.since) {
+	if c := cs.byTarget.get(v.Target); c != nil && timeOf(v.Since).Before(c.since) {
 		c.since = timeOf(v.Since)
 	}
 }

@@ -242,7 +242,7 @@ func (l *Ledger) cooldownSnapshot(c *cooldown, now time.Time) snapshot {
 		v.Proxy = storedProxyOf(c.owner.account.key)
 	}
 	s := snapshot{key: cooldownPrefix + owner + ":" + c.target}
-	if c.owner.byTarget[c.target] == c {
+	if c.owner.byTarget.get(c.target) == c {
 		s.value, s.ttl = v, c.until.Sub(now)
 	}
 	return s
