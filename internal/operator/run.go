@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"runtime"
+	"runtime/debug"
 
 	"github.com/go-logr/logr"
 	"github.com/go-logr/zapr"
@@ -21,6 +22,10 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/version"
 	"github.com/egress-proxies/egress-proxies-operator/internal/telemetry/tracing/export"
 )
+
+// gcPercent is the default of GOGC. The fleet makes the heap large and long-lived, so with Go's 100 the room for garbage would be the
+// largest part of the process.
+const gcPercent = 65
 
 // Run is the operator command. It blocks until ctx ends and returns the exit code. It sets the loggers of the whole process.
 func Run(ctx context.Context, args []string, env func(string) (string, bool), stdout, stderr io.Writer) int {
@@ -37,6 +42,9 @@ func Run(ctx context.Context, args []string, env func(string) (string, bool), st
 	}
 	if o.pprofAddress == "0" {
 		runtime.MemProfileRate = 0 // samples that nobody can read take a MiB
+	}
+	if _, set := env("GOGC"); !set {
+		debug.SetGCPercent(gcPercent)
 	}
 	z, err := newLogger(o)
 	if err != nil {
