@@ -26,7 +26,7 @@ import (
 const (
 	workers = 4
 	// A reconcile waits for further events for gather, and for gatherPerMember for each member, up to maxGather. It reads every member
-	// and every member causes events, so with a fixed wait the work would grow with the square of the pool's size.
+	// and every member causes events and bans, so with a fixed wait the work would grow with the square of the pool's size.
 	gather, gatherPerMember, maxGather = 50 * time.Millisecond, 4 * time.Millisecond, 2 * time.Second
 	// watchRetry is how often the operator checks whether it can watch ProxyPools now.
 	watchRetry = 10 * time.Second
@@ -35,24 +35,24 @@ const (
 type queue = workqueue.TypedRateLimitingInterface[reconcile.Request]
 
 // Waker lets other parts of the operator ask for the reconcile of a pool. The zero value is ready to use.
-type Waker struct{ queue atomic.Pointer[queue] }
+type Waker struct {
+	wake atomic.Pointer[func(types.NamespacedName)]
+}
 
 // Wake asks for a reconcile of the pool under key. It does not block, and does nothing before the controller has started.
-func (w *Waker) Wake(key types.NamespacedName) { w.wakeAfter(key, gather) }
-
-func (w *Waker) wakeAfter(key types.NamespacedName, delay time.Duration) {
-	if q := w.queue.Load(); q != nil {
-		(*q).AddAfter(reconcile.Request{NamespacedName: key}, delay)
+func (w *Waker) Wake(key types.NamespacedName) {
+	if wake := w.wake.Load(); wake != nil {
+		(*wake)(key)
 	}
 }
 
-// changed asks for a reconcile of the pool that an object is or belongs to.
-func (r *Reconciler) changed(w *Waker, object any) {
-	if key, ok := poolOf(object); ok {
+// enqueuer returns the function behind Wake.
+func (r *Reconciler) enqueuer(q queue) func(types.NamespacedName) {
+	return func(key types.NamespacedName) {
 		r.mu.Lock()
 		members := r.memory[key].members
 		r.mu.Unlock()
-		w.wakeAfter(key, min(gather+time.Duration(members)*gatherPerMember, maxGather))
+		q.AddAfter(reconcile.Request{NamespacedName: key}, min(gather+time.Duration(members)*gatherPerMember, maxGather))
 	}
 }
 
@@ -79,13 +79,15 @@ func (r *Reconciler) SetupWithManager(ctx context.Context, mgr ctrl.Manager, w W
 	}
 	wake := func(objects ...client.Object) {
 		for _, o := range objects {
-			r.changed(w.Waker, o)
+			if key, ok := poolOf(o); ok {
+				w.Waker.Wake(key)
+			}
 		}
 	}
 	return ctrl.NewControllerManagedBy(mgr).
 		Named("pool").
 		WatchesRawSource(source.Func(func(ctx context.Context, q queue) error {
-			w.Waker.queue.Store(&q)
+			w.Waker.wake.Store(new(r.enqueuer(q)))
 			go r.keepWatching(ctx, mgr, w)
 			return nil
 		})).
@@ -175,14 +177,19 @@ func (r *Reconciler) watch(ctx context.Context, mgr ctrl.Manager, w Watch) error
 	if err == nil && pools.WaitForCacheSync(ctx) {
 		r.use(&kubernetes{client: mgr.GetClient(), live: mgr.GetAPIReader(), pools: pools})
 		defer r.use(nil)
-		err = wakeAll(ctx, mgr.GetClient(), informer, func(o any) { r.changed(w.Waker, o) })
+		err = wakeAll(ctx, mgr.GetClient(), informer, w.Waker)
 	}
 	stop(err)
 	return context.Cause(ctx)
 }
 
 // wakeAll wakes every pool now and on each change, until ctx ends.
-func wakeAll(ctx context.Context, proxies client.Reader, pools cache.Informer, wake func(any)) error {
+func wakeAll(ctx context.Context, proxies client.Reader, pools cache.Informer, w *Waker) error {
+	wake := func(o any) {
+		if key, ok := poolOf(o); ok {
+			w.Wake(key)
+		}
+	}
 	if _, err := pools.AddEventHandler(toolscache.ResourceEventHandlerFuncs{AddFunc: wake, UpdateFunc: func(_, o any) { wake(o) }, DeleteFunc: wake}); err != nil {
 		return fmt.Errorf("watching ProxyPools: %w", err)
 	}
