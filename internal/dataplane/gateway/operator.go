@@ -128,10 +128,13 @@ func (o *operator) watch(ctx context.Context, apply func(u *gatewayapi.Update, s
 	}
 }
 
+// maxReconnectDelay is short because a new leader acknowledges bans without waiting for gateways that it does not know yet.
+const maxReconnectDelay = 400 * time.Millisecond
+
 // follow keeps a watch open until ctx ends.
 func (g *Gateway) follow(ctx context.Context) {
 	logged := ""
-	for delay := 50 * time.Millisecond; ; delay = min(2*delay, time.Second) {
+	for delay := 50 * time.Millisecond; ; delay = min(2*delay, maxReconnectDelay) {
 		err := g.operator.watch(ctx, func(u *gatewayapi.Update, snapshot bool) {
 			if g.apply(u, snapshot); snapshot {
 				g.o.Log.Info("connected to the operator", "proxies", len(u.Proxies), "epoch", u.Epoch)
