@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
 )
 
 const (
@@ -91,4 +92,5 @@ func encode(b *bytes.Buffer, v any) {
 	}
 }
 
-var deterministic = json.Deterministic(true)
+// Names cannot repeat in structs and maps, so the encoder need not check them.
+var deterministic = json.JoinOptions(json.Deterministic(true), jsontext.AllowDuplicateNames(true))

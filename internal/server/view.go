@@ -1,7 +1,11 @@
 package server
 
 import (
+	"cmp"
+	"slices"
 	"time"
+
+	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
@@ -14,13 +18,13 @@ type proxyView struct {
 	Name      string `json:"name"`
 	URL       string `json:"url,omitzero"`
 	// Scheme is left out for http.
-	Scheme     string            `json:"scheme,omitzero"`
-	IP         string            `json:"ip,omitzero"`
-	Port       int32             `json:"port,omitzero"`
-	Provider   string            `json:"provider,omitzero"`
-	Mode       string            `json:"mode"`
-	Attributes map[string]string `json:"attributes"`
-	Phase      string            `json:"phase"`
+	Scheme     string     `json:"scheme,omitzero"`
+	IP         string     `json:"ip,omitzero"`
+	Port       int32      `json:"port,omitzero"`
+	Provider   string     `json:"provider,omitzero"`
+	Mode       string     `json:"mode"`
+	Attributes attributes `json:"attributes"`
+	Phase      string     `json:"phase"`
 	// Healthy: the last verdict speaks of this instance, address and credentials, and is good.
 	Healthy       bool   `json:"healthy"`
 	LatencyMillis *int64 `json:"latencyMillis,omitzero"`
@@ -60,9 +64,6 @@ func viewProxy(p *fleet.Proxy, live int) proxyView {
 	}
 	if p.Endpoint.Scheme != upstream.HTTP {
 		v.Scheme = p.Endpoint.Scheme
-	}
-	if v.Attributes == nil {
-		v.Attributes = map[string]string{}
 	}
 	if p.Latency() > 0 && p.Verdict.Subject == p.Subject() {
 		millis := p.Latency().Milliseconds()
@@ -106,3 +107,20 @@ func (s *Server) viewLease(l lease.Lease) *leaseView {
 
 // timestamp formats t as RFC 3339 in UTC with milliseconds, cut rather than rounded.
 func timestamp(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.000Z07:00") }
+
+// attributes are encoded sorted by key, and as {} if there are none.
+type attributes map[string]string
+
+// MarshalJSONTo avoids reflection, with which the attributes cost twice as much as the rest of a proxy.
+func (a attributes) MarshalJSONTo(e *jsontext.Encoder) error {
+	keys := make([]string, 0, maxSelector)
+	for key := range a {
+		keys = append(keys, key)
+	}
+	slices.Sort(keys)
+	err := e.WriteToken(jsontext.BeginObject)
+	for _, key := range keys {
+		err = cmp.Or(err, e.WriteToken(jsontext.String(key)), e.WriteToken(jsontext.String(a[key])))
+	}
+	return cmp.Or(err, e.WriteToken(jsontext.EndObject))
+}
