@@ -19,5 +19,6 @@ jobs:
         go-version: 1.26.x
         check-latest: true
         cache-dependency-path: '**/go.sum'
-    # Root for the memory limit; the bounds are about two cores.
-    - run: sudo --preserve-env=PATH,HOME env "PATH=$PATH" taskset --cpu-list 0,1 make bench-fleet
+    - run: sudo hack/install store
+    # The bounds are about two cores.
+    - run: taskset --cpu-list 0,1 make bench-fleet

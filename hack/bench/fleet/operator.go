@@ -33,6 +33,9 @@ func (w *world) operator(ctx context.Context) (o *operator, err error) {
 		return nil, err
 	}
 	env := []string{"KUBECONFIG=" + w.file("kubeconfig"), "DISCOVERY_TOKEN=" + token, "GATEWAY_TOKEN=" + gatewayToken, "SSL_CERT_FILE=" + w.file("ca.pem")}
+	if w.profile != "" {
+		env = append(env, "GODEBUG=memprofilerate=32768") // the default misjudges a part of a few MiB by a third
+	}
 	o.process, err = w.launch(ctx, "operator", env, "--providers-config", w.file("providers.yaml"), "--discovery-bind-address", o.api,
 		"--metrics-bind-address", o.metrics, "--metrics-secure=false", "--health-probe-bind-address", "0", "--pprof-bind-address", o.pprof,
 		"--external-allow-cidrs", "127.0.0.0/8", "--gc-interval", w.gcInterval().String(), "--lease-store", "valkey://"+w.valkey,

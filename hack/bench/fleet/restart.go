@@ -30,7 +30,7 @@ func (w *world) restarts(ctx context.Context, old *operator, f figures) error {
 		if err := old.stop(); err != nil {
 			return err
 		}
-		stopped := time.Since(began)
+		stopped, cpu := time.Since(began), readCPU()
 		if old, err = w.operator(ctx); err != nil {
 			return err
 		}
@@ -38,11 +38,13 @@ func (w *world) restarts(ctx context.Context, old *operator, f figures) error {
 		if err != nil {
 			return err
 		}
-		note("stopped in %.2f s, first lease after another %.2f s, listed in %.2f s", stopped.Seconds(), leased.Seconds(), listed.Seconds())
+		note("stopped in %.2f s, first lease after another %.2f s, listed in %.2f s; CPU: %v",
+			stopped.Seconds(), leased.Seconds(), listed.Seconds(), readCPU().since(cpu))
 		// A list beside the first passes over the whole fleet would be slow, and their memory counts.
 		if err := errors.Join(old.lives(ctx, time.Duration(w.n)*settling), old.peak(f, "fleet_rss_mib")); err != nil {
 			return err
 		}
+		note("peak %.0f MiB", f["fleet_rss_mib"])
 		took := stopped + leased
 		restarts, lists = append(restarts, took.Seconds()), append(lists, listed.Seconds())
 		ratios = append(ratios, took.Seconds()/listed.Seconds())
@@ -77,7 +79,7 @@ func (w *world) list(ctx context.Context, see func(*v1alpha1.Proxy)) (time.Durat
 			break
 		}
 	}
-	if n != w.n {
+	if n < w.reachable() { // the pool of the project that never responds need not be complete
 		return 0, errors.New("not all are listed")
 	}
 	return time.Since(began), nil

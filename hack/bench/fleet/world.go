@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/redis/go-redis/v9/logging"
 	corev1 "k8s.io/api/core/v1"
 	eventsv1 "k8s.io/api/events/v1"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -62,7 +63,7 @@ func build(ctx context.Context, dir string) error {
 	if err != nil {
 		return err
 	}
-	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-ldflags", "-s -w", "-o", dir+"/", "./cmd/...")
+	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-tags=grpcnotrace", "-ldflags", "-s -w", "-o", dir+"/", "./cmd/...")
 	cmd.Dir, cmd.Env, cmd.Stderr = root, append(os.Environ(), "CGO_ENABLED=0"), os.Stderr
 	if err := cmd.Run(); err != nil {
 		return fmt.Errorf("building: %w", err)
@@ -166,6 +167,7 @@ func (w *world) startValkey(context.Context) (err error) {
 	if w.valkey, err = w.reserve(); err != nil {
 		return err
 	}
+	logging.Disable()                                    // the client logs its attempts to connect while the server starts
 	server, err := valkeytest.Start(w.dir, w.valkey, "") //nolint:contextcheck // it has a time limit of its own
 	if err != nil {
 		return err
