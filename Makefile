@@ -251,8 +251,12 @@ bench-gateway: ## Compare the gateway's CPU time and memory with Squid's and HAP
 	GOGC=100 $(GO) run ./hack/bench/gateway
 
 .PHONY: bench-fleet
-bench-fleet: controlplane ## Measure the operator with FLEET (10000) Proxies within its memory limit; root on Linux for the limit, 40 minutes.
+bench-fleet: controlplane ## Measure the operator and two gateways with FLEET (10000) Proxies and a tenth of that; takes 45 minutes and needs hack/install store.
 	GOGC=100 $(GO) run ./hack/bench/fleet -n $(or $(FLEET),10000) $(FLEETFLAGS)
+
+.PHONY: soak
+soak: controlplane ## Crawl for SOAK (30m, at least 4m) while proxies, gateways, the leader and Valkey are killed, and fail on a loss or leak.
+	GOGC=100 $(GO) test -count=1 -v -timeout 0 ./cmd/operator -run '^TestSoak$$' -soak $(or $(SOAK),30m)
 
 .PHONY: lint
 lint: ## Run the linters of .golangci.yml and of .github/workflows, and ruff and mypy on clients/python.

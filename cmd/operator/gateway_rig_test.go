@@ -163,9 +163,18 @@ func (g *gatewayProcess) url(parameters ...string) *url.URL {
 	return u
 }
 
+// authorization returns the value of Proxy-Authorization.
+func (g *gatewayProcess) authorization(parameters ...string) string {
+	login := &http.Request{Header: http.Header{}}
+	login.SetBasicAuth(g.url(parameters...).User.Username(), g.access.Password.Reveal())
+	return login.Header.Get("Authorization")
+}
+
 type tunnel struct {
 	net.Conn
 	in *bufio.Reader
+	// proxy is namespace/name.
+	proxy string
 }
 
 // connect opens a tunnel to site.
@@ -175,18 +184,18 @@ func (g *gatewayProcess) connect(site string, parameters ...string) (*tunnel, er
 		return nil, err
 	}
 	c.SetDeadline(time.Now().Add(2 * eventually.DefaultLimit))
-	login := &http.Request{Header: http.Header{}}
-	login.SetBasicAuth(g.url(parameters...).User.Username(), g.access.Password.Reveal())
-	fmt.Fprintf(c, "CONNECT %s HTTP/1.1\r\nProxy-Authorization: %s\r\n\r\n", site, login.Header.Get("Authorization"))
-	t := &tunnel{c, bufio.NewReader(c)}
+	fmt.Fprintf(c, "CONNECT %s HTTP/1.1\r\nProxy-Authorization: %s\r\n\r\n", site, g.authorization(parameters...))
+	t := &tunnel{Conn: c, in: bufio.NewReader(c)}
 	resp, err := http.ReadResponse(t.in, nil)
 	if err == nil && resp.StatusCode != http.StatusOK {
 		err = fmt.Errorf("CONNECT: %s", resp.Status)
 	}
 	if err != nil {
 		c.Close()
+		return t, err
 	}
-	return t, err
+	t.proxy = resp.Header.Get("X-Egress-Proxy")
+	return t, nil
 }
 
 // begin sends a request, and returns the function that reads the exit from the response.

@@ -49,10 +49,10 @@ func (x *crawl) createPool(spec string) *v1alpha1.ProxyPool {
 	return pool
 }
 
-// members returns the Proxies that are not being deleted.
+// members returns the Proxies of pools that are not being deleted.
 func (x *crawl) members() []v1alpha1.Proxy {
 	var list v1alpha1.ProxyList
-	fatal(x.T, x.c.List(x.Context(), &list, client.InNamespace(x.ns)))
+	fatal(x.T, x.c.List(x.Context(), &list, client.InNamespace(x.ns), client.HasLabels{v1alpha1.LabelPool}))
 	return slices.DeleteFunc(list.Items, func(p v1alpha1.Proxy) bool { return p.DeletionTimestamp != nil })
 }
 
