@@ -19,6 +19,6 @@ jobs:
         go-version: 1.26.x
         check-latest: true
         cache-dependency-path: '**/go.sum'
-    - run: sudo hack/install store
+    - run: sudo hack/install bench
     # The bounds are about two cores.
     - run: taskset --cpu-list 0,1 make bench-fleet
