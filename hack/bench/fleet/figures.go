@@ -67,8 +67,8 @@ func growth(empty, tenth, whole figures) figures {
 	}
 }
 
-// print writes the figures of a fleet of n, and returns an error for each that is missing or exceeds its limit.
-func (f figures) print(bounds []bound, n int) (err error) {
+// judge prints the figures of a fleet of n, and returns an error for each that is missing or exceeds its limit.
+func (f figures) judge(bounds []bound, n int) (err error) {
 	for _, b := range bounds {
 		name, most, limit := b.name, float64(none), ""
 		if n != fullFleet { // so that nobody takes it for a figure of the full fleet

@@ -79,7 +79,7 @@ func run(ctx context.Context, o options) (err error) {
 	if err != nil {
 		return err
 	}
-	missed := whole.print(fleetBounds(), o.n)
+	missed := whole.judge(fleetBounds(), o.n)
 	if !o.tenth {
 		return missed
 	}
@@ -93,7 +93,7 @@ func run(ctx context.Context, o options) (err error) {
 	if err != nil {
 		return errors.Join(missed, err)
 	}
-	return errors.Join(missed, tenth.print(fleetBounds(), small.n), growth(empty, tenth, whole).print(growthBounds(), o.n))
+	return errors.Join(missed, tenth.judge(fleetBounds(), small.n), growth(empty, tenth, whole).judge(growthBounds(), o.n))
 }
 
 func note(format string, args ...any) {

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"github.com/egress-proxies/egress-proxies-operator/hack/bench/ca"
 	"context"
 	"crypto/tls"
 	"io"
@@ -9,6 +8,8 @@ import (
 	"net"
 	"net/http"
 	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/hack/bench/ca"
 )
 
 // originHost is the name that probes ask for. Every proxy leads to the origin, whatever it is asked for.
@@ -39,4 +40,3 @@ func serveOrigin(ctx context.Context) error {
 	go func() { _ = s.ServeTLS(l, "", "") }()
 	return obey(originReady{Addr: l.Addr().String(), CA: authority}, func(nothing) (nothing, error) { return nothing{}, nil })
 }
-
