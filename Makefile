@@ -251,7 +251,7 @@ bench-gateway: ## Compare the gateway's CPU time and memory with Squid's and HAP
 	GOGC=100 $(GO) run ./hack/bench/gateway
 
 .PHONY: bench-fleet
-bench-fleet: controlplane ## Measure the operator and two gateways with FLEET (10000) Proxies and a tenth of that; takes 45 minutes and needs hack/install bench.
+bench-fleet: controlplane ## Measure the operator and two gateways with FLEET (10000) Proxies and a tenth of that; needs hack/install bench.
 	GOGC=100 $(GO) run ./hack/bench/fleet -n $(or $(FLEET),10000) $(FLEETFLAGS)
 
 .PHONY: soak
