@@ -59,7 +59,7 @@ type headStart struct {
 	over   chan struct{}
 }
 
-// Start closes over once the store is loaded, or after maxHeadStart.
+// Start ends the head start once the store is loaded, or after maxHeadStart.
 func (h *headStart) Start(ctx context.Context) error {
 	defer close(h.over)
 	select {

@@ -25,8 +25,8 @@ import (
 
 const (
 	workers = 4
-	// A reconcile waits for further events for gather, and for gatherPerMember for each member, up to maxGather. It reads every member
-	// and every member causes events and bans, so with a fixed wait the work would grow with the square of the pool's size.
+	// A reconcile is delayed to collect further events, and longer for a larger pool. Each member causes events and each reconcile
+	// reads all members, so with a fixed delay the work would grow with the square of the pool's size.
 	gather, gatherPerMember, maxGather = 50 * time.Millisecond, 4 * time.Millisecond, 2 * time.Second
 	// watchRetry is how often the operator checks whether it can watch ProxyPools now.
 	watchRetry = 10 * time.Second
