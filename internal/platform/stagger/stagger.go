@@ -12,7 +12,12 @@ import (
 // core. It passes in real time, as that work does.
 const Lead = 200 * time.Millisecond
 
-// Line lets a call begin when the one before has ended or has had its Lead. It is safe for concurrent use.
+// rest is how long the line pauses after a call, as a multiple of the call's duration. What is allocated during a garbage collection
+// counts as live, so calls without a pause would raise the heap's next goal.
+const rest = 3
+
+// Line lets a call begin when the one before has ended and the line has paused, but at the latest one Lead after that one began. It is
+// safe for concurrent use.
 type Line struct{ turn chan struct{} }
 
 // New returns a line in which nobody waits.
@@ -27,9 +32,9 @@ func (l *Line) Wait(ctx context.Context) (done func()) {
 		return func() {}
 	}
 	next := sync.OnceFunc(func() { <-l.turn })
-	timer := time.AfterFunc(Lead, next)
+	began, timer := time.Now(), time.AfterFunc(Lead, next)
 	return func() {
-		timer.Stop()
-		next()
+		took := time.Since(began)
+		timer.Reset(min(rest*took, Lead-took))
 	}
 }

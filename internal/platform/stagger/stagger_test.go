@@ -21,7 +21,8 @@ func TestTurns(t *testing.T) {
 			return done
 		}
 		time.AfterFunc(time.Millisecond, wait(t.Context(), "nobody", 0))
-		hanging := wait(t.Context(), "a quick call", time.Millisecond)
+		time.AfterFunc(stagger.Lead/2, wait(t.Context(), "a quick call and its pause", 4*time.Millisecond))
+		hanging := wait(t.Context(), "a call that leaves no time for its whole pause", stagger.Lead)
 		wait(t.Context(), "a call that hangs", stagger.Lead)
 
 		// Neither of these may end the turn of another.
