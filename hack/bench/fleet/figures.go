@@ -87,8 +87,12 @@ func (f figures) judge(bounds []bound, n int) (err error) {
 			fmt.Fprintf(os.Stderr, "# %s: %s%s\n", name, b.what, limit)
 			fmt.Printf("bench %s %s\n", name, strconv.FormatFloat(value, 'g', 4, 64))
 		}
-		if most != none && (!ok || math.IsNaN(value) || value > most) {
-			err = errors.Join(err, fmt.Errorf("%s is not within its limit of %g", name, most))
+		switch {
+		case most == none:
+		case !ok || math.IsNaN(value):
+			err = errors.Join(err, fmt.Errorf("%s was not measured", name))
+		case value > most:
+			err = errors.Join(err, fmt.Errorf("%s is %.4g, which exceeds its limit of %g", name, value, most))
 		}
 	}
 	return err
