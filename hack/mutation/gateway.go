@@ -15,7 +15,7 @@ func gatewayMutants() []mutant {
 		{rule: "R39", what: "a banned exit is picked", file: dir + "choose.go",
 			from: "return !cooling && !slices.Contains(f.tried, p.spec.Name)", to: "return cooling || !slices.Contains(f.tried, p.spec.Name)", pkg: pkg, test: "TestBan_ClosesTunnelsOfTheExitToThatSiteOnly"},
 		{rule: "R40", what: "a drain ignores gateways that have not acknowledged it", file: "internal/lease/gateway.go",
-			from: "case g.version < a.withdrawnAt:", to: "case a.withdrawnAt == 0:", pkg: pkg, test: "TestDrain_WaitsForConnectionsButNotForIdleSessions"},
+			from: "case g.countedAt < a.withdrawnAt:", to: "case a.withdrawnAt == 0:", pkg: pkg, test: "TestDrain_WaitsForConnectionsButNotForIdleSessions"},
 		{rule: "R41", what: "a password works for any principal", file: dir + "gateway.go",
 			from: "case login == nil || login.Name != f.principal:", to: "case login == nil:", pkg: pkg, test: "TestGateway_BadInputGetsItsCode"},
 		{rule: "R41", what: "a principal gets proxies that it may not see", file: dir + "picker.go",

@@ -14,16 +14,24 @@ const gatewaySilence, gatewayLag = 15 * time.Second, 3 * time.Second
 
 // gateway is what a gateway last reported. The ledger's mutex guards it.
 type gateway struct {
-	seen           time.Time
-	version        uint64
+	seen    time.Time
+	version uint64
+	counts
+}
+
+// counts are the connections of a gateway, which it counted after it had applied the version countedAt.
+type counts struct {
+	countedAt      uint64
 	open, unleased map[string]int
 }
 
 // GatewayReport is what a gateway tells the ledger regularly.
 type GatewayReport struct {
 	Gateway string
-	// Version is that of the last Changes that the gateway had applied when it counted Open.
+	// Version is that of the last Changes that the gateway had applied, which was before it counted Open.
 	Version uint64
+	// Uncounted says that Open and Unleased are left out. The earlier ones then stay in force.
+	Uncounted bool
 	// Open counts connections by fleet.LeaseKey.ID.
 	Open map[string]int
 	// Unleased counts the connections that have no lease, by the same ID.
@@ -52,7 +60,13 @@ func (l *Ledger) ReportGateway(ctx context.Context, r GatewayReport) (map[string
 	if r.Version > l.version {
 		r.Version = 0 // it is from the last leader
 	}
-	l.gateways[r.Gateway] = &gateway{seen: now, version: r.Version, open: r.Open, unleased: r.Unleased}
+	g := &gateway{seen: now, version: r.Version}
+	if last := l.gateways[r.Gateway]; !r.Uncounted {
+		g.counts = counts{r.Version, r.Open, r.Unleased}
+	} else if last != nil {
+		g.counts = last.counts
+	}
+	l.gateways[r.Gateway] = g
 	for _, name := range r.Used {
 		if s := l.seats[name]; s != nil {
 			s.lastUsed = now
@@ -178,7 +192,7 @@ func (l *Ledger) users(a *account, now time.Time) (n int) {
 	for _, g := range l.gateways {
 		switch {
 		case now.Sub(g.seen) > gatewaySilence:
-		case g.version < a.withdrawnAt:
+		case g.countedAt < a.withdrawnAt:
 			n++
 		default:
 			n += g.open[a.key.ID()]

@@ -161,7 +161,8 @@ func (s *Server) takeReport(x *exchange, r *http.Request, gateway string) {
 		return
 	}
 	report := lease.GatewayReport{
-		Gateway: gateway, Open: in.Open, Unleased: in.Unleased, Release: in.Release, Leaving: in.Leaving, Extend: map[string]time.Duration{},
+		Gateway: gateway, Uncounted: in.Uncounted, Open: in.Open, Unleased: in.Unleased, Release: in.Release, Leaving: in.Leaving,
+		Extend: map[string]time.Duration{},
 	}
 	for _, u := range in.Usage {
 		if key, ok := object(u.Proxy); ok {

@@ -70,6 +70,8 @@ type Gateway struct {
 	failing map[string]struct{}
 	totals  totals
 	stopped bool
+	// countDue says that a proxy has been withdrawn since connections were last counted.
+	countDue bool
 }
 
 // account counts what one principal uses.

@@ -84,7 +84,8 @@ func (g *Gateway) leave(ctx context.Context) {
 	g.report(ctx, true, true)
 }
 
-// report sends one report. One that is not regular leaves the leases and the usage alone, because it can be sent very often.
+// report sends one report. One that is not regular can be sent very often, so it leaves the leases and the usage alone, and counts
+// connections only if a drain may be waiting for that.
 func (g *Gateway) report(ctx context.Context, regular, leaving bool) {
 	sent := time.Now()
 	r := g.compose(regular, sent)
@@ -117,17 +118,15 @@ func (g *Gateway) compose(regular bool, now time.Time) *gatewayapi.Report {
 	if g.epoch == "" {
 		return nil
 	}
-	r := &gatewayapi.Report{Epoch: g.epoch, Version: g.version, Open: map[string]int{}, Unleased: map[string]int{}}
-	for f := range g.flows {
-		r.Open[f.proxy.spec.ID]++
-		if f.hold == nil {
-			r.Unleased[f.proxy.spec.ID]++
-		}
-		if regular {
-			g.account(f)
-		}
+	r := &gatewayapi.Report{Epoch: g.epoch, Version: g.version, Uncounted: !regular && !g.countDue}
+	if !r.Uncounted {
+		g.countDue = false
+		r.Open, r.Unleased = g.countFlows()
 	}
 	if regular {
+		for f := range g.flows {
+			g.account(f)
+		}
 		r.Extend, r.Probe = g.tendHolds(now), slices.Collect(maps.Keys(g.failing))
 		for _, u := range g.usage {
 			r.Usage = append(r.Usage, *u)
@@ -137,6 +136,18 @@ func (g *Gateway) compose(regular bool, now time.Time) *gatewayapi.Report {
 	}
 	r.Release, g.released = g.released, nil
 	return r
+}
+
+// countFlows counts all connections, and those without a lease, by proxy ID. g.mu is held.
+func (g *Gateway) countFlows() (open, unleased map[string]int) {
+	open, unleased = map[string]int{}, map[string]int{}
+	for f := range g.flows {
+		open[f.proxy.spec.ID]++
+		if f.hold == nil {
+			unleased[f.proxy.spec.ID]++
+		}
+	}
+	return open, unleased
 }
 
 // keep puts back what a report failed to deliver. g.mu is held.

@@ -79,6 +79,7 @@ func (g *Gateway) apply(u *gatewayapi.Update, snapshot bool) {
 	if recheck {
 		g.cutFlows(func(f *flow) bool { return !g.allowed(f, now) })
 	}
+	g.countDue = g.countDue || withdrawn
 	if withdrawn || len(u.Cooldowns)+len(u.Retired) > 0 {
 		g.reportSoon() // a drain, or the client that caused the change, waits for the acknowledgement
 	}

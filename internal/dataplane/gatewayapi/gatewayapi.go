@@ -161,9 +161,11 @@ type LeaseResponse struct {
 
 // Report is what a gateway sends regularly.
 type Report struct {
-	// Epoch and Version are those of the last update that was applied when Open was counted.
+	// Epoch and Version are those of the last update that was applied, which was before Open was counted.
 	Epoch   string `json:"epoch"`
 	Version uint64 `json:"version"`
+	// Uncounted says that Open and Unleased are left out.
+	Uncounted bool `json:"uncounted,omitzero"`
 	// Open counts connections by proxy ID.
 	Open map[string]int `json:"open,omitempty"`
 	// Unleased counts the connections that have no lease, by proxy ID.
