@@ -11,6 +11,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/stagger"
 )
 
 // What the manifests have to grant.
@@ -19,14 +20,19 @@ import (
 // +kubebuilder:rbac:groups=events.k8s.io,resources=events,verbs=create;patch
 
 // pageSize bounds what one page of Proxies takes in memory.
-const pageSize = 500
+const pageSize = 200
 
 // liveUIDs returns the UIDs of all Proxies that the operator is responsible for, those being deleted included. It fails
 // rather than to return a part of them. Only metadata is read: an object that this version cannot decode is alive too.
 func (c *Collector) liveUIDs(ctx context.Context) (set[string], error) {
 	uids := set[string]{}
-	for token := ""; ; {
+	// Pauses between the pages keep the list from raising the operator's peak memory. They end early enough to leave time for the rest.
+	pauses, cancel := context.WithTimeout(ctx, c.o.Interval/4)
+	defer cancel()
+	for line, token := stagger.New(), ""; ; {
+		done := line.Wait(pauses)
 		page, err := c.page(ctx, token)
+		done()
 		if err != nil {
 			return nil, err
 		}
