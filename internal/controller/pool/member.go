@@ -54,15 +54,15 @@ type member struct {
 	// staleCheck says that its health check is not the template's.
 	staleCheck bool
 
-	provisioned, healthy, readiness metav1.Condition
+	provisioned, healthy, readiness *metav1.Condition
 }
 
 func newMember(p *v1alpha1.Proxy, use lease.Use) *member {
-	condition := func(kind string) metav1.Condition {
+	condition := func(kind string) *metav1.Condition {
 		if c := meta.FindStatusCondition(p.Status.Conditions, kind); c != nil {
-			return *c
+			return c
 		}
-		return metav1.Condition{LastTransitionTime: p.CreationTimestamp}
+		return &metav1.Condition{LastTransitionTime: p.CreationTimestamp}
 	}
 	return &member{
 		Proxy: p, use: use,

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -114,7 +115,8 @@ func (t *template) newMember(pool *v1alpha1.ProxyPool, name string) *v1alpha1.Pr
 }
 
 func (t *template) sameCheck(p *v1alpha1.Proxy) bool {
-	return equality.Semantic.DeepEqual(p.Spec.Probe(), t.spec.Probe())
+	// The first comparison decides for nearly every member, and allocates nothing.
+	return reflect.DeepEqual(p.Spec.HealthCheck, t.spec.HealthCheck) || equality.Semantic.DeepEqual(p.Spec.Probe(), t.spec.Probe())
 }
 
 // updated returns a copy of p with the template's labels, annotations, attributes and cap, and also its health check if withCheck is set.
