@@ -27,7 +27,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/valkeytest"
 )
 
-var soakFor = flag.Duration("soak", 0, "how long TestSoak crawls, at least 4m; make soak sets it")
+// soakFor is a string because go test answers a value that it cannot parse with all of its usage text.
+var soakFor = flag.String("soak", "", "how long TestSoak crawls, at least 4m; make soak sets it")
 
 const (
 	// soakWave is one period of high and then low load.
@@ -42,6 +43,7 @@ const (
 type soak struct {
 	*crawl
 	began   time.Time
+	length  time.Duration
 	service *service
 	valkey  *valkeytest.Server
 	// gateways[0] is never killed, so that a leak in it can show.
@@ -66,16 +68,18 @@ type period struct{ from, to time.Time }
 func (p period) contains(at time.Time) bool { return !at.Before(p.from) && at.Before(p.to) }
 
 func TestSoak(t *testing.T) {
-	if *soakFor == 0 {
+	if *soakFor == "" {
 		t.Skip("make soak runs it")
 	}
-	if *soakFor < 4*time.Minute {
-		t.Fatalf("-soak is %s, and must be at least 4m", *soakFor)
+	length, err := time.ParseDuration(*soakFor)
+	if err != nil || length < 4*time.Minute {
+		t.Fatalf("-soak (SOAK) is %q, and must be a duration of at least 4m", *soakFor)
 	}
 	t.Setenv("REQUIRE_VALKEY", "1")
 	s, pool := startSoak(t)
+	s.length = length
 	defer s.checkAlive()
-	ctx, cancel := context.WithTimeout(t.Context(), *soakFor)
+	ctx, cancel := context.WithTimeout(t.Context(), length)
 	var running sync.WaitGroup
 	defer func() { cancel(); running.Wait() }()
 
@@ -144,7 +148,7 @@ func (s *soak) killInTurn(ctx context.Context) (lastTakeover time.Time) {
 	// The pauses vary, so that each kind of kill meets each phase of the load.
 	for turn := 0; idle(ctx, 4*time.Second+rand.N(6*time.Second)); turn++ {
 		kind := kinds[turn%len(kinds)]
-		if kind.name == "leader" && time.Since(s.began)+electionLease > *soakFor/2 {
+		if kind.name == "leader" && time.Since(s.began)+electionLease > s.length/2 {
 			continue
 		}
 		s.note("killing a %s", kind.name)

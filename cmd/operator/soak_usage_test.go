@@ -66,7 +66,7 @@ func (s *soak) watch(ctx context.Context, usage soakUsage) {
 // each takeover empties a gateway's pool of connections to the operator. It takes the lowest reading of at least one whole wave, which
 // leaves out the load and the garbage but not a leak.
 func (s *soak) checkFlat(process string, readings []soakReading, since time.Time) {
-	end := s.began.Add(*soakFor)
+	end := s.began.Add(s.length)
 	quarter := end.Sub(since) / 4
 	window := max(quarter, soakWave)
 	for i, resource := range soakResources {

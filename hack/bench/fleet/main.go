@@ -39,14 +39,16 @@ type options struct {
 
 func main() {
 	var o options
-	flag.IntVar(&o.n, "n", fullFleet, "the number of Proxies")
-	flag.BoolVar(&o.tenth, "tenth", true, "also measure a tenth of the fleet, and compare the two")
-	flag.IntVar(&o.starts, "starts", 3, "how often a new fleet is brought up; the last one keeps running, and the ready ratio needs two")
-	flag.DurationVar(&o.settle, "settle", settleTime, "how long the fleet settles once it is Ready")
-	flag.DurationVar(&o.idle, "idle", 2*time.Minute, "how long it is watched after that")
-	flag.BoolVar(&o.verbose, "v", false, "show the logs of the programs")
-	flag.StringVar(&o.profile, "profile", "", "write heap and CPU profiles of the operator to files whose names start with `FILE`")
-	flag.Parse()
+	// The global flag set holds the flags of the Kubernetes libraries, which mean nothing here.
+	flags := flag.NewFlagSet("bench-fleet", flag.ExitOnError)
+	flags.IntVar(&o.n, "n", fullFleet, "the number of Proxies, which make sets from FLEET")
+	flags.BoolVar(&o.tenth, "tenth", true, "also measure a tenth of the fleet, and compare the two")
+	flags.IntVar(&o.starts, "starts", 3, "how often a new fleet is brought up; the last one keeps running, and the ready ratio needs two")
+	flags.DurationVar(&o.settle, "settle", settleTime, "how long the fleet settles once it is Ready")
+	flags.DurationVar(&o.idle, "idle", 2*time.Minute, "how long it is watched after that")
+	flags.BoolVar(&o.verbose, "v", false, "show the logs of the programs")
+	flags.StringVar(&o.profile, "profile", "", "write heap and CPU profiles of the operator to files whose names start with `FILE`")
+	_ = flags.Parse(os.Args[1:]) // It exits on an error.
 	ctrl.SetLogger(logr.Discard())
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := run(ctx, o)
@@ -63,7 +65,7 @@ func run(ctx context.Context, o options) (err error) {
 		step *= 10
 	}
 	if o.n <= 0 || o.n%step != 0 {
-		return fmt.Errorf("-n=%d: want a multiple of %d", o.n, step)
+		return fmt.Errorf("-n (FLEET) is %d, and must be a positive multiple of %d", o.n, step)
 	}
 	if o.idle <= 0 || o.starts <= 0 {
 		return errors.New("-idle and -starts must be more than 0")
