@@ -81,9 +81,12 @@ func TestIdleTunnelIsClosed(t *testing.T) {
 	eventually.True(t, "the watch is armed", clk.HasWaiters)
 
 	clk.Step(50 * time.Second)
-	// Data in one direction keeps both alive.
-	upstream.send("x")
-	client.expect("x")
+	// Data in one direction keeps both alive. The proxy records activity after it has written, so only the second byte proves that
+	// it has recorded the first.
+	for range 2 {
+		upstream.send("x")
+		client.expect("x")
+	}
 	clk.Step(50 * time.Second)
 	eventually.True(t, "the watch is armed again", clk.HasWaiters)
 	client.send("y")
