@@ -83,8 +83,30 @@ func TestUp_KeepsItsStateThroughSIGKILL(t *testing.T) {
 	if records, _ := filepath.Glob(u.dir + "/proxies/*.json"); len(records) != 3 {
 		t.Errorf("the instances are %v, want three", records)
 	}
+	u.holdLease()
 	u.epx("down", "--destroy", "--timeout", "2m")
 	u.nothingIsLeft()
+}
+
+// holdLease takes a lease that nothing releases. A gateway gives up those of its sessions when their proxy drains.
+func (u *user) holdLease() {
+	u.t.Helper()
+	var env map[string]string
+	u.decode(&env, "env")
+	req, err := http.NewRequestWithContext(u.t.Context(), http.MethodPost, env["EGRESS_API"]+"/v1/leases", strings.NewReader(`{"ttlSeconds": 3600}`))
+	if err != nil {
+		u.t.Fatal(err)
+	}
+	req.Header.Set("Authorization", "Bearer "+env["DISCOVERY_TOKEN"])
+	req.Header.Set("Content-Type", "application/json")
+	res, err := http.DefaultClient.Do(req)
+	if err != nil {
+		u.t.Fatal(err)
+	}
+	defer res.Body.Close()
+	if res.StatusCode != http.StatusCreated {
+		u.t.Fatalf("the request for a lease got %s", res.Status)
+	}
 }
 
 func TestUp_RestartsEachChild(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"k8s.io/apimachinery/pkg/api/meta"
 	kube "sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
@@ -166,4 +167,8 @@ func (a *app) deleteInstances(ctx context.Context, dir standalone.Dir, timeout t
 	})
 }
 
-func isDraining(p v1alpha1.Proxy) bool { return p.Status.DrainingSince != nil }
+// isDraining also reads the condition, because only a replacement sets status.drainingSince, and a deletion does not.
+func isDraining(p v1alpha1.Proxy) bool {
+	c := meta.FindStatusCondition(p.Status.Conditions, v1alpha1.ConditionProvisioned)
+	return p.Status.DrainingSince != nil || c != nil && c.Reason == v1alpha1.ReasonDraining
+}
