@@ -102,6 +102,9 @@ func (r *run) happens(ctx context.Context) error {
 		}
 		fmt.Printf("monitoring: %4.1f s  %s (seen after %.1f s)\n", time.Since(r.from).Seconds(), e.What, time.Since(began).Seconds())
 	}
+	if err := r.caughtUp(ctx); err != nil {
+		return err
+	}
 	r.to = time.Now()
 	pages, err := r.scene.Fetched()
 	if err == nil && pages == 0 {
@@ -112,6 +115,12 @@ func (r *run) happens(ctx context.Context) error {
 	}
 	proved("%d things that happen to proxies, providers, crawlers and configuration show in Prometheus; %d pages came through leased proxies meanwhile", len(r.scene.Events()), pages)
 	return nil
+}
+
+// caughtUp waits until Prometheus has scraped every target two seconds after the last event. A series that this event created
+// then has the two samples that a rate needs, the rules have been evaluated with it, and the last step of a range query includes it.
+func (r *run) caughtUp(ctx context.Context) error {
+	return r.shows(ctx, fmt.Sprintf("min(timestamp(up)) * 1000 >= %d", time.Now().Add(2*time.Second).UnixMilli()))
 }
 
 // shows waits until expr has a result.
