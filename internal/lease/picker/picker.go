@@ -49,10 +49,10 @@ type Item interface {
 
 // Entry is the picker's record of one proxy. The caller allocates it, usually inside the Item, and passes it to Add only once.
 type Entry[T Item] struct {
-	number  int32
-	removed bool
-	rank    Rank
-	item    T
+	number int32
+	index  int32 // in Picker.ordered
+	rank   Rank
+	item   T
 }
 
 // Limits bound the memory and the time that a Picker spends on rankings. They never change the result of a pick.
@@ -82,7 +82,7 @@ type Picker[T Item] struct {
 	limits Limits
 
 	entries map[int32]*Entry[T] // by number
-	// ordered holds the entries by number. It includes removed ones, which gaps counts.
+	// ordered holds the entries by number. A removed entry leaves a nil, so that its item can be freed, and gaps counts these.
 	ordered []*Entry[T]
 	gaps    int
 	next    int32
@@ -120,8 +120,22 @@ func (p *Picker[T]) Add(e *Entry[T], item T, rank Rank) {
 	p.next++
 	e.number, e.item = p.next, item
 	p.entries[e.number] = e
-	p.ordered = append(p.ordered, e)
+	p.enlist(e)
 	p.Update(e, rank)
+}
+
+func (p *Picker[T]) enlist(e *Entry[T]) {
+	e.index = int32(len(p.ordered)) //nolint:gosec // a fleet has far fewer than 2^31 proxies
+	p.ordered = append(p.ordered, e)
+}
+
+// closeGaps removes the nils from p.ordered.
+func (p *Picker[T]) closeGaps() {
+	entries := p.sorted()
+	p.ordered, p.gaps = entries[:0], 0
+	for _, e := range entries {
+		p.enlist(e)
+	}
 }
 
 // Update sets the rank of e, and notes that its status for any target may have changed. It takes constant time.
@@ -130,12 +144,12 @@ func (p *Picker[T]) Update(e *Entry[T], rank Rank) {
 	p.logChange(e)
 }
 
-// Remove takes e out of all future picks.
+// Remove takes e out of all future picks. It must be called only once for an entry.
 func (p *Picker[T]) Remove(e *Entry[T]) {
 	delete(p.entries, e.number)
-	e.removed = true
+	p.ordered[e.index] = nil
 	if p.gaps++; p.gaps > len(p.ordered)/2+64 {
-		p.ordered, p.gaps = p.sorted(), 0
+		p.closeGaps()
 	}
 	p.logChange(e)
 }
@@ -147,13 +161,14 @@ func (p *Picker[T]) logChange(e *Entry[T]) {
 
 // Reset drops all cached rankings and renumbers the entries, which stay in the Picker. Add calls it when it runs out of numbers.
 func (p *Picker[T]) Reset() {
-	entries := p.sorted()
+	p.closeGaps()
 	clear(p.entries)
-	for i, e := range entries {
-		e.number = int32(i) + 1
+	p.next = 0
+	for _, e := range p.ordered {
+		p.next++
+		e.number = p.next
 		p.entries[e.number] = e
 	}
-	p.next, p.ordered, p.gaps = int32(len(entries)), entries, 0 //nolint:gosec // a fleet has far fewer than 2^31 proxies
 	clear(p.byClass)
 	p.members = 0
 }
@@ -174,7 +189,7 @@ func (p *Picker[T]) Rankings() int { return len(p.byClass) }
 func (p *Picker[T]) sorted() []*Entry[T] {
 	out := make([]*Entry[T], 0, len(p.entries))
 	for _, e := range p.ordered {
-		if !e.removed {
+		if e != nil {
 			out = append(out, e)
 		}
 	}

@@ -86,8 +86,8 @@ func TestPicker_AgreesWithAScanAndKeepsItsCounts(t *testing.T) {
 					t.Fatalf("%d members counted as %d, %d entries for %d items, %d rankings", members, p.members, len(p.entries), len(items), p.Rankings())
 				}
 				for key, i := range items {
-					if p.entries[i.entry.number] != &i.entry {
-						t.Fatalf("%s is not stored under its number %d", key, i.entry.number)
+					if p.entries[i.entry.number] != &i.entry || p.ordered[i.entry.index] != &i.entry {
+						t.Fatalf("%s is not stored under its number %d and its index %d", key, i.entry.number, i.entry.index)
 					}
 				}
 			},
