@@ -111,11 +111,11 @@ func (j *judge) observe(r Result, at time.Time, by rules) (report bool) {
 		if j.before = nil; health == fleet.Unhealthy {
 			j.before = new(j.verdict)
 		}
-	case !j.refreshes(r, at, by):
+	case !j.refreshes(r, tookBefore, at, by):
 		j.stood = j.stood || j.oks >= latencyRun && !j.hasMoved() && at.Sub(j.verdict.At) >= latencyReports*by.minReport
 		return false
-	case j.moved < 0:
-		r.Latency = min(r.Latency, tookBefore) // a correction to a probe that has stalled would take another
+	case r.OK:
+		r.Latency = min(r.Latency, tookBefore) // reporting a stalled probe would need another correction later
 	}
 	j.seeded, j.verdict.Held = false, false
 	j.verdict.Health, j.verdict.Reason, j.verdict.Message, j.verdict.At = health, r.Reason, r.Message, at
@@ -128,7 +128,7 @@ func (j *judge) observe(r Result, at time.Time, by rules) (report bool) {
 
 // weigh counts r for or against the latency of the verdict.
 func (j *judge) weigh(r Result) {
-	switch side := j.side(r); {
+	switch side := j.side(r.Latency); {
 	case !r.OK:
 		j.moved = 0
 	case side != 0:
@@ -138,9 +138,9 @@ func (j *judge) weigh(r Result) {
 	}
 }
 
-// side is 1 where r was much slower than the verdict says, -1 where much faster, else 0.
-func (j *judge) side(r Result) int {
-	change, least := r.Latency-j.verdict.Latency, minLatencyChange
+// side returns 1 if latency is much higher than the verdict's, -1 if it is much lower, and otherwise 0.
+func (j *judge) side(latency time.Duration) int {
+	change, least := latency-j.verdict.Latency, minLatencyChange
 	if j.stood {
 		least *= 2
 	}
@@ -161,14 +161,15 @@ func (j *judge) hasMoved() bool {
 
 // refreshes reports whether r, which changes nothing about the health, makes the last report too stale to stand: the
 // latency of a healthy proxy is another for good, or an unhealthy one now fails for another reason.
-func (j *judge) refreshes(r Result, at time.Time, by rules) bool {
+func (j *judge) refreshes(r Result, tookBefore time.Duration, at time.Time, by rules) bool {
 	since := at.Sub(j.verdict.At)
 	if since >= 0 && since < by.minReport {
 		return false
 	}
 	switch {
 	case j.verdict.Health == fleet.Healthy && r.OK:
-		return j.hasMoved() && j.side(r)*j.moved > 0 && (since < 0 || since >= latencyReports*by.minReport)
+		agrees := j.side(r.Latency)*j.moved > 0 && j.side(min(r.Latency, tookBefore))*j.moved > 0
+		return j.hasMoved() && agrees && (since < 0 || since >= latencyReports*by.minReport)
 	case j.verdict.Health == fleet.Unhealthy && !r.OK:
 		return r.Reason != j.verdict.Reason
 	}

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -55,7 +56,7 @@ func modelReports(last fleet.Verdict, next fleet.Health, history, since []observ
 			case o.Latency > upper && faster > 0:
 				faster, differs = faster-1, false
 			case o.Latency > upper:
-				slower = min(slower+1, 6)
+				slower, differs = min(slower+1, 6), i > 0 && history[i-1].Latency > upper
 			case slower > 0:
 				slower, differs = slower-1, false
 			default:
@@ -110,7 +111,7 @@ func TestJudgeFollowsModel(t *testing.T) {
 				t.Fatalf("verdict %+v, want health %v, after %+v", j.verdict, want, history)
 			}
 			if wantReport {
-				if o.OK && want == last.Health && o.Latency < last.Latency { // a correction downward
+				if o.OK && want == last.Health { // a correction of the latency
 					o.Latency = min(o.Latency, history[len(history)-2].Latency)
 				}
 				if j.verdict.At != now || j.verdict.Reason != o.Reason || (o.OK && j.verdict.Latency != o.Latency) {
@@ -147,6 +148,24 @@ func TestALatencyAtTheThresholdComesToRest(t *testing.T) {
 		}
 		if reports != run.reports {
 			t.Fatalf("%d reports, want %+v", reports, run)
+		}
+	}
+}
+
+// A proxy has slowed down from 10 ms to 100 ms, and the probe at which the report becomes due stalls.
+func TestAStalledProbeIsNotReportedAsTheNewLatency(t *testing.T) {
+	by := rules{successThreshold: 1, failureThreshold: 3, minReport: time.Minute}
+	for _, beforeStall := range []int{100, 10} {
+		j, now := newJudge(fleet.Subject{}), time.Unix(1_800_000_000, 0)
+		var reported []int64
+		for _, millis := range []int{10, 100, 100, 100, 100, 100, 100, 100, 100, beforeStall, 3000, 100, 100} {
+			if j.observe(Result{OK: true, Latency: time.Duration(millis) * time.Millisecond}, now, by) {
+				reported = append(reported, j.verdict.Latency.Milliseconds())
+			}
+			now = now.Add(time.Minute)
+		}
+		if !slices.Equal(reported, []int64{10, 100}) {
+			t.Errorf("with %d ms before the stall, the reports are %v, want 10 and 100", beforeStall, reported)
 		}
 	}
 }
