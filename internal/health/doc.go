@@ -4,7 +4,7 @@
 //	                                  ▲                                           │
 //	                                  └────────── judge ◄─────── Result ◄─────────┘
 //	                                                │
-//	                     fleet.SetVerdict, then OnTransition(key)
+//	                     fleet.SetVerdict, then OnTransition(key) or OnLatency(key)
 //
 // The judge decides alone and without I/O. A verdict speaks of one fleet.Subject; whatever a probe finds about an older
 // subject, an older probe target or a Proxy that is gone is dropped.

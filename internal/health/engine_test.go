@@ -3,9 +3,12 @@ package health
 import (
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
@@ -399,5 +402,38 @@ func TestLatency_ThePickerFollowsWithoutAReport(t *testing.T) {
 			r.pass(12 * time.Second)
 		}
 		r.expect("a Healthy ProbeSucceeded")
+	})
+}
+
+func TestLatency_OnlyACorrectionIsReportedAsRoutine(t *testing.T) {
+	var corrections atomic.Int32
+	underTest(t, func(o *Options) {
+		o.MinReportInterval, o.OnLatency = 3*time.Second, func(types.NamespacedName) { corrections.Add(1) }
+	}, func(r *rig) {
+		r.start()
+		r.apply(proxy("a", func(p *fleet.Proxy) { p.Probe.ObserveExit, p.Probe.FailureThreshold = true, 1 }))
+		probe := func(result Result, exit string, times int) {
+			for range times {
+				result.Exit = exit
+				r.end(r.take(), result)
+				r.pass(12 * time.Second)
+			}
+		}
+		probe(good(500*time.Millisecond), "198.51.100.1", 1)
+		r.expect("a Healthy ProbeSucceeded")
+		probe(good(50*time.Millisecond), "198.51.100.1", 3)
+		r.expect()
+		if got := r.store.Get(keyOf("a")).Verdict.Latency; got != 50*time.Millisecond {
+			t.Errorf("the verdict's latency is %s, want 50ms", got)
+		}
+		probe(good(50*time.Millisecond), "198.51.100.2", 1)
+		r.expect("a Healthy ProbeSucceeded")
+		probe(bad(v1alpha1.ReasonTimeout), "", 1)
+		r.expect("a Unhealthy Timeout")
+		probe(bad(v1alpha1.ReasonDialFailed), "", 1)
+		r.expect("a Unhealthy DialFailed")
+		if got := corrections.Load(); got != 1 {
+			t.Errorf("OnLatency was called %d times, want once", got)
+		}
 	})
 }

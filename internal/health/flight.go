@@ -29,6 +29,7 @@ func (e *Engine) land(ctx context.Context, j *job, r Result, rotated bool) {
 	e.mu.Lock()
 	e.lanes.leave(j)
 	var told []types.NamespacedName
+	var latencyOnly bool
 	// After the end of ctx another leader may own the verdicts.
 	if st := j.st; st.flight == j && ctx.Err() == nil {
 		st.flight = nil
@@ -36,7 +37,7 @@ func (e *Engine) land(ctx context.Context, j *job, r Result, rotated bool) {
 			e.opts.Logger.V(1).Info("Probe inconclusive", "namespace", j.proxy.Key.Namespace, "proxy", j.proxy.Key.Name, "message", r.Message)
 			e.schedule(st, max(e.now(), st.began+e.delay(st)))
 		} else if e.rotate(st, j, r, rotated) {
-			if told = e.record(st, r); rotated {
+			if told, latencyOnly = e.record(st, r); rotated {
 				told = append(told, j.proxy.Key) // the status says which credentials the verdict is about
 			}
 			e.schedule(st, max(e.now(), st.began+e.delay(st)))
@@ -49,10 +50,14 @@ func (e *Engine) land(ctx context.Context, j *job, r Result, rotated bool) {
 	}
 	e.mu.Unlock()
 	e.tell(told)
+	if latencyOnly {
+		e.opts.OnLatency(j.proxy.Key)
+	}
 }
 
-// record counts r and, where that changes something, publishes the verdict.
-func (e *Engine) record(st *state, r Result) (told []types.NamespacedName) {
+// record counts r and, where that changes something, publishes the verdict. If only the latency has changed, it returns latencyOnly
+// instead of adding st to told.
+func (e *Engine) record(st *state, r Result) (told []types.NamespacedName, latencyOnly bool) {
 	key := st.proxy.Key
 	e.opts.Metrics.ObserveProbe(key.Namespace, key.Name, r.Latency, r.OK, r.Reason)
 	if c, ok := e.opts.Metrics.(TargetRefusalRecorder); ok && r.TargetRefused {
@@ -64,21 +69,25 @@ func (e *Engine) record(st *state, r Result) (told []types.NamespacedName) {
 	before, tookBefore := st.judge.verdict, st.judge.took
 	report := st.judge.observe(r, e.opts.Clock.Now(), e.rulesIn(st))
 	// The exit is published together with the first good verdict, so that a banned exit is never leased in between.
-	if exitChanged := e.followExit(st, r); !report && !exitChanged {
+	exitChanged := e.followExit(st, r)
+	if !report && !exitChanged {
 		e.followLatency(st, tookBefore)
-		return told
+		return told, false
 	}
 	if before.Health == fleet.Healthy && st.judge.verdict.Health == fleet.Unhealthy {
 		st.fellAt = e.now()
 	}
 	if !e.publish(st) {
-		return told
+		return told, false
 	}
-	if v := st.judge.verdict; v.Health != before.Health || v.Held != before.Held {
+	switch v := st.judge.verdict; {
+	case v.Health != before.Health || v.Held != before.Held:
 		e.opts.Logger.Info("Health changed", "namespace", key.Namespace, "proxy", key.Name,
 			"healthy", v.Health == fleet.Healthy, "reason", v.Reason, "message", v.Message)
+	case r.OK && !exitChanged:
+		return told, true
 	}
-	return append(told, key)
+	return append(told, key), false
 }
 
 // followLatency keeps the picker's latency current between two reports. It takes the faster of the last two probes, so that one stall

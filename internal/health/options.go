@@ -61,6 +61,9 @@ type Options struct {
 	// OnTransition is called after the store has a new verdict, and when a verdict that the status still shows no
 	// longer stands. It must not block; no lock is held.
 	OnTransition func(key types.NamespacedName)
+	// OnLatency is called in the same way, instead of OnTransition, if the new verdict only corrects the latency of a healthy proxy.
+	// The default is OnTransition.
+	OnLatency func(key types.NamespacedName)
 	// JudgeURL is fetched without any proxy to tell whether failures that most proxies share come from outside of them;
 	// empty for never. See CheckJudgeURL.
 	JudgeURL string
@@ -108,6 +111,9 @@ func (o *Options) complete() error {
 	}
 	if o.OnTransition == nil {
 		o.OnTransition = func(types.NamespacedName) {}
+	}
+	if o.OnLatency == nil {
+		o.OnLatency = o.OnTransition
 	}
 	if o.Rand == nil {
 		o.Rand = rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())) //nolint:gosec // spreads load, guards nothing

@@ -123,7 +123,8 @@ func NewCore(o *Options, env Environment) (c *Core, err error) {
 	c.Engine, err = health.New(health.Options{
 		Store: env.Store, Prober: env.Prober, Clock: env.Clock, Rand: env.ProbeRand,
 		Workers: o.healthWorkers, Tick: o.healthTick, MinReportInterval: o.minReportInterval, Metrics: env.Metrics,
-		Logger: env.Log.WithName("health"), OnTransition: c.Triggers.Wake, JudgeURL: o.judgeURL, Fetch: env.Fetch,
+		Logger: env.Log.WithName("health"), OnTransition: c.Triggers.Wake, OnLatency: c.Triggers.WakeLast,
+		JudgeURL: o.judgeURL, Fetch: env.Fetch,
 	})
 	if err != nil {
 		return nil, err

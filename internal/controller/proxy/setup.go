@@ -3,11 +3,9 @@ package proxy
 import (
 	"context"
 	"errors"
-	"sync"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/util/workqueue"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
@@ -142,40 +140,3 @@ func (r *Reconciler) proxiesOf(index string) handler.TypedEventHandler[*corev1.S
 		return out
 	})
 }
-
-// Triggers lets other parts of the process wake Proxies. The controller's queue takes them: it keeps each key once,
-// loses none and never makes the caller wait.
-type Triggers struct {
-	mu    sync.Mutex
-	queue workqueue.TypedRateLimitingInterface[reconcile.Request]
-	early map[types.NamespacedName]struct{}
-}
-
-// NewTriggers returns triggers that collect keys until the controller starts.
-func NewTriggers() *Triggers { return &Triggers{early: map[types.NamespacedName]struct{}{}} }
-
-// Wake asks for a pass over key. It does not block.
-func (t *Triggers) Wake(key types.NamespacedName) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.queue == nil {
-		t.early[key] = struct{}{}
-		return
-	}
-	t.queue.Add(reconcile.Request{NamespacedName: key})
-}
-
-// Start implements source.Source: the controller hands over its queue.
-func (t *Triggers) Start(_ context.Context, queue workqueue.TypedRateLimitingInterface[reconcile.Request]) error {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.queue = queue
-	for key := range t.early {
-		queue.Add(reconcile.Request{NamespacedName: key})
-	}
-	t.early = nil
-	return nil
-}
-
-// String names the source in logs.
-func (t *Triggers) String() string { return "observation and health" }
