@@ -152,7 +152,7 @@ test-mutation: controlplane ## Break each numbered rule of docs/reference/guaran
 
 .PHONY: test-python
 test-python: controlplane ## Test the wheel of clients/python with Debian's and conda-forge's Scrapy against the operator (needs hack/install python).
-	@tools=$$(hack/python-env); TEST_PYTHON="/usr/bin/python3 $${tools:+$$tools/bin/python}" $(COUNT) $(call over,$(GOTEST) -run ^TestPython_,./cmd/operator)
+	@tools=$$(hack/python-env); TEST_PYTHON="/usr/bin/python3 $${tools:+$$tools/bin/python}" $(COUNT) $(call over,$(GOTEST) -run ^TestPython_,./test/operator)
 
 E2E := dist/e2e-kubernetes
 
@@ -256,7 +256,7 @@ bench-fleet: controlplane ## Measure the operator and two gateways with FLEET (1
 
 .PHONY: soak
 soak: controlplane ## Crawl for SOAK (30m, at least 4m) while proxies, gateways, the leader and Valkey are killed, and fail on a loss or leak.
-	GOGC=100 $(GO) test -count=1 -v -timeout 0 ./cmd/operator -run '^TestSoak$$' -soak $(or $(SOAK),30m)
+	GOGC=100 $(GO) test -count=1 -v -timeout 0 ./test/operator -run '^TestSoak$$' -soak $(or $(SOAK),30m)
 
 .PHONY: lint
 lint: ## Run the linters of .golangci.yml and of .github/workflows, and ruff and mypy on clients/python.

@@ -1,6 +1,6 @@
 """Sites, and Scrapy in a child process.
 
-make test-python starts the operator and a gateway (cmd/operator/python_test.go) with these proxies:
+make test-python starts the operator and a gateway (test/operator/python_test.go) with these proxies:
 
     kind=fixed    five local proxies
     pool=de       a pool of five, which replaces a member after one ban

@@ -1,0 +1,74 @@
+package operator
+
+import (
+	"fmt"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
+	"github.com/egress-proxies/egress-proxies-operator/test/fakecloud"
+)
+
+func TestPool_OverThreeCloudsSurvivesAStockOutAndRevokedCredentials(t *testing.T) {
+	tier.Full(t, "it runs an operator against three clouds")
+	t.Parallel()
+	x := &crawl{T: t, fleetOnHost: &fleetOnHost{c: cluster(t), origin: "http://origin.test/"}}
+	x.ns = newNamespace(t, x.c)
+
+	// Every machine's address leads to a server that passes probes.
+	var addresses []string
+	for i := range 12 {
+		address := fmt.Sprintf("127.0.231.%d", i+1)
+		listener, err := net.Listen("tcp", net.JoinHostPort(address, fmt.Sprint(x.port)))
+		fatal(t, err)
+		x.port, addresses = listener.Addr().(*net.TCPAddr).Port, append(addresses, address)
+		server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) })}
+		go server.Serve(listener)
+		t.Cleanup(func() { server.Close() })
+	}
+	clouds, providers, placements := map[fakecloud.Kind]*fakecloud.Cloud{}, "providers:\n", ""
+	for i, kind := range fakecloud.Kinds() {
+		clouds[kind] = fakecloud.New(kind, fakecloud.Options{Addresses: addresses[4*i : 4*i+4]})
+		server := httptest.NewServer(clouds[kind])
+		t.Cleanup(server.Close)
+		file := filepath.Join(t.TempDir(), "credentials")
+		fatal(t, os.WriteFile(file, kind.Credentials(fakecloud.Secret), 0o600))
+		firewall := fmt.Sprintf("firewall: {manage: true, sourceRanges: [192.0.2.0/24], ports: [%d]}", x.port)
+		providers += fmt.Sprintf("- {name: %s-%s, type: %[2]s, %[2]s: %s}\n", x.ns, kind, kind.Config(server.URL, file, firewall))
+		at := kind.Placement(0)
+		where := map[bool]string{true: "zone: " + at.Zone, false: "region: " + at.Region}[at.Zone != ""]
+		placements += fmt.Sprintf("{name: %s, provider: %s-%[1]s, placement: {%[3]s, machineType: %s}}, ", kind, x.ns, where, at.MachineType)
+	}
+	machines := func() string {
+		return fmt.Sprint(len(clouds[fakecloud.Hetzner].Machines()), len(clouds[fakecloud.AWS].Machines()), len(clouds[fakecloud.DigitalOcean].Machines()))
+	}
+	x.operator = startOperator(t, providers, "--namespace", x.ns, "--installation-id", x.ns, "--provider-check-interval=1s", "--drift-poll=1s")
+	pool := x.createPool("{replicas: 3, placements: [" + placements + "]}")
+	if got := machines(); got != "1 1 1" {
+		t.Fatalf("Hetzner, AWS and DigitalOcean have %s machines, want one each", got)
+	}
+
+	clouds[fakecloud.AWS].OnRequest(func(op fakecloud.Op) (f fakecloud.Fault) {
+		if op == fakecloud.OpCreate {
+			f.Refuse = fakecloud.StockOut
+		}
+		return f
+	})
+	clouds[fakecloud.DigitalOcean].OnRequest(func(fakecloud.Op) fakecloud.Fault { return fakecloud.Fault{Refuse: fakecloud.Unauthorized} })
+	fatal(t, x.c.Patch(t.Context(), pool, mergePatch(`{"spec":{"replicas":6}}`)))
+	x.awaitPool(pool, "has six members", func(members []v1alpha1.Proxy) bool { return len(members) == 6 && pool.Status.ReadyReplicas == 6 })
+	if got := machines(); got != "4 1 1" {
+		t.Errorf("Hetzner, AWS and DigitalOcean have %s machines, want the three new ones at Hetzner and the old ones kept", got)
+	}
+
+	// The Proxies themselves stay until their visibility windows have passed, which takes minutes.
+	clouds[fakecloud.DigitalOcean].OnRequest(nil)
+	fatal(t, x.c.Delete(t.Context(), pool))
+	eventually.True(t, "all machines are deleted", func() bool { return machines() == "0 0 0" })
+}

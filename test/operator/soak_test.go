@@ -1,0 +1,285 @@
+package operator
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/valkeytest"
+)
+
+// soakFor is a string because go test answers a value that it cannot parse with all of its usage text.
+var soakFor = flag.String("soak", "", "how long TestSoak crawls, at least 4m; make soak sets it")
+
+const (
+	// soakWave is one period of high and then low load.
+	soakWave = 40 * time.Second
+	// soakCooldown is how long a site's ban and the operator's cooldown last. It is short so that the ledger soon stops growing.
+	soakCooldown = 30 * time.Second
+	// soakCap is the lease limit of each of the two Proxies outside the pool.
+	soakCap = 2
+)
+
+// soak is the whole product under load. Its crawl's operator is the Service in front of the replicas.
+type soak struct {
+	*crawl
+	began   time.Time
+	length  time.Duration
+	service *service
+	valkey  *valkeytest.Server
+	// gateways[0] is never killed, so that a leak in it can show.
+	gateways [2]atomic.Pointer[gatewayProcess]
+	// replicas are the leader and the standby.
+	replicas [2]atomic.Pointer[soakReplica]
+	pods     int
+	// outages last from the kill of a leader until its successor responds.
+	outages []period
+
+	mu     sync.Mutex
+	counts map[string]float64
+}
+
+type soakReplica struct {
+	*operatorProcess
+	metrics string
+}
+
+type period struct{ from, to time.Time }
+
+func (p period) contains(at time.Time) bool { return !at.Before(p.from) && at.Before(p.to) }
+
+func TestSoak(t *testing.T) {
+	if *soakFor == "" {
+		t.Skip("make soak runs it")
+	}
+	length, err := time.ParseDuration(*soakFor)
+	if err != nil || length < 4*time.Minute {
+		t.Fatalf("-soak (SOAK) is %q, and must be a duration of at least 4m", *soakFor)
+	}
+	t.Setenv("REQUIRE_VALKEY", "1")
+	s, pool := startSoak(t)
+	s.length = length
+	defer s.checkAlive()
+	ctx, cancel := context.WithTimeout(t.Context(), length)
+	var running sync.WaitGroup
+	defer func() { cancel(); running.Wait() }()
+
+	sites, holds, usage := s.startSites(), &soakHolds{}, soakUsage{}
+	for worker := range soakCrawlers {
+		running.Go(func() { s.crawlSites(ctx, worker, sites) })
+	}
+	for worker := range soakHolders {
+		running.Go(func() { s.holdCapped(ctx, worker, holds) })
+	}
+	running.Go(func() { s.watch(ctx, usage) })
+	lastTakeover := s.killInTurn(ctx)
+	running.Wait()
+
+	s.wantSome("pages", "retries", "bans", "rotations", "scale_ups", "scale_downs", "proxy_kills", "gateway_kills", "valkey_kills", "leader_kills")
+	s.atMost("pages_lost", s.counts["pages_lost"], 0)
+	s.print("most_tries", s.counts["most_tries"])
+	s.print("slowest_page_seconds", s.counts["slowest_page_seconds"])
+	s.checkBans(sites)
+	s.checkCaps(holds)
+	s.checkFlat("gateway", usage[s.gateways[0].Load().status], lastTakeover)
+	s.checkFlat("leader", usage[s.replicas[0].Load().metrics], lastTakeover)
+	s.checkFlat("standby", usage[s.replicas[1].Load().metrics], lastTakeover)
+	s.checkLeaks(pool)
+}
+
+func startSoak(t *testing.T) (*soak, *v1alpha1.ProxyPool) {
+	s := &soak{valkey: valkeytest.New(t, ""), counts: map[string]float64{}}
+	s.crawl = startCrawl(t, 212, 2, func(spec *v1alpha1.ProxySpec) {
+		spec.MaxConcurrentLeases, spec.Attributes = ptr.To[int32](soakCap), map[string]v1alpha1.AttributeValue{"kind": "capped"}
+	})
+	pool := s.createPool(`{autoscaling: {minReplicas: 2, maxReplicas: 8, loadPerProxy: 6, scaleDownDelay: 5s}, rotation: {afterBans: 2, maxPerHour: 100000}}`)
+	fatal(t, s.operator.stop(t))
+
+	s.providers += "    - listen: 127.0.213.0/25\n"
+	s.service = newService(t, cluster(t), s.ns)
+	s.operator.api = s.service.listener.Addr().String()
+	s.replicas[0].Store(s.startReplica())
+	s.operator.eventually(t, "/v1/proxies", http.StatusOK)
+	s.replicas[1].Store(s.startReplica())
+	for i := range s.gateways {
+		s.gateways[i].Store(s.startGateway())
+	}
+	s.began = time.Now()
+	return s, pool
+}
+
+func (s *soak) startReplica() *soakReplica {
+	s.pods++
+	pod, r := fmt.Sprint("operator-", s.pods), &soakReplica{metrics: ports.Address(s.T)}
+	pods{s.T, cluster(s.T), s.ns}.create(pod, "")
+	r.operatorProcess = s.startOperator("--lease-store=valkey://"+s.valkey.Address, "--cooldown-window", soakCooldown.String(),
+		"--leader-elect", "--leader-election-namespace", s.ns, "--pod-name", pod, "--pod-namespace", s.ns, "--metrics-bind-address", r.metrics)
+	s.service.runs(pod, r.api)
+	eventually.True(s.T, pod+" serves", func() bool { return r.status("/v1/proxies") != 0 })
+	return r
+}
+
+// killInTurn kills one process at a time until ctx ends, and returns when the last leader took over. That leader lives through the
+// second half of the run, so that a leak in it can show.
+func (s *soak) killInTurn(ctx context.Context) (lastTakeover time.Time) {
+	kinds := []struct {
+		name string
+		kill func()
+	}{{"proxy", s.killProxy}, {"gateway", s.killGateway}, {"valkey", s.killValkey}, {"leader", s.killLeader}}
+	// The pauses vary, so that each kind of kill meets each phase of the load.
+	for turn := 0; idle(ctx, 4*time.Second+rand.N(6*time.Second)); turn++ {
+		kind := kinds[turn%len(kinds)]
+		if kind.name == "leader" && time.Since(s.began)+electionLease > s.length/2 {
+			continue
+		}
+		s.note("killing a %s", kind.name)
+		kind.kill()
+		s.count(kind.name+"_kills", 1)
+		if kind.name == "leader" {
+			lastTakeover = time.Now()
+		}
+	}
+	return lastTakeover
+}
+
+// killProxy kills a Ready member of the pool. The operator has to replace it.
+func (s *soak) killProxy() {
+	eventually.True(s.T, "a member to kill", func() bool {
+		members := s.members()
+		p := members[rand.N(len(members))]
+		return p.Status.Phase == v1alpha1.PhaseReady && slices.ContainsFunc(s.processes(), func(pid int) bool {
+			cmdline, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
+			return strings.Contains(string(cmdline), provider.NameFromUID(string(p.UID))) && syscall.Kill(pid, syscall.SIGKILL) == nil
+		})
+	})
+}
+
+func (s *soak) killGateway() {
+	g := s.gateways[1].Load()
+	fatal(s.T, g.cmd.Process.Kill())
+	if g.cmd.Wait(); g.cmd.ProcessState.Exited() {
+		s.Errorf("the second gateway had exited by itself: %s", g.cmd.ProcessState)
+	}
+	idle(s.Context(), 2*time.Second)
+	s.gateways[1].Store(s.startGateway())
+}
+
+// killValkey restarts Valkey empty the first time, and later with the content that it had after the previous restart.
+func (s *soak) killValkey() {
+	awaitStore := func(up string) {
+		eventually.True(s.T, "lease_store_up is "+up, func() bool {
+			return sample(scrape(s.T, s.replicas[0].Load().metrics), "proxy_operator_lease_store_up") == up
+		})
+	}
+	s.valkey.Kill()
+	awaitStore("0")
+	idle(s.Context(), 3*time.Second)
+	fatal(s.T, s.valkey.Restart())
+	awaitStore("1")
+	s.valkey.Do(s.T, "SAVE")
+}
+
+func (s *soak) killLeader() {
+	leader, standby, killed := s.replicas[0].Load(), s.replicas[1].Load(), time.Now()
+	fatal(s.T, leader.Process.Kill())
+	<-leader.ended
+	s.replicas[0].Store(standby)
+	standby.eventually(s.T, "/v1/proxies", http.StatusOK)
+	s.outages = append(s.outages, period{killed, time.Now()})
+	s.replicas[1].Store(s.startReplica())
+}
+
+// checkAlive fails if a process has exited by itself, which also explains the failures that follow from that.
+func (s *soak) checkAlive() {
+	if s.gateways[0].Load().get("/healthz") == "" {
+		s.Error("the first gateway does not respond")
+	}
+	for i := range s.replicas {
+		if r := s.replicas[i].Load(); len(r.ended) > 0 {
+			s.Errorf("an operator has exited by itself: %v; a leader does so if the machine is too busy for it to renew its Lease", <-r.ended)
+		}
+	}
+}
+
+// checkLeaks deletes the capped Proxies and the pool, and counts the processes and state files that are left.
+func (s *soak) checkLeaks(pool *v1alpha1.ProxyPool) {
+	fatal(s.T, s.c.Delete(s.Context(), pool))
+	for _, name := range []string{"p0", "p1"} {
+		fatal(s.T, s.c.Delete(s.Context(), &v1alpha1.Proxy{ObjectMeta: metav1.ObjectMeta{Namespace: s.ns, Name: name}}))
+	}
+	// A lease whose holder could not release it delays a drain until it expires.
+	eventually.Within(2*soakLeaseTTL).True(s.T, "the pool and all Proxies are gone", func() bool {
+		var proxies v1alpha1.ProxyList
+		var pools v1alpha1.ProxyPoolList
+		fatal(s.T, s.c.List(s.Context(), &proxies, client.InNamespace(s.ns)))
+		fatal(s.T, s.c.List(s.Context(), &pools, client.InNamespace(s.ns)))
+		return len(proxies.Items)+len(pools.Items) == 0
+	})
+	files, err := filepath.Glob(filepath.Join(s.dir, "*"))
+	fatal(s.T, err)
+	s.atMost("processes_leaked", float64(len(s.processes())), 0)
+	s.atMost("state_files_leaked", float64(len(files)), 0)
+}
+
+// idle waits for d, and reports whether ctx is still alive.
+func idle(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
+	}
+	return ctx.Err() == nil
+}
+
+// note logs with the time in the form of the programs' logs.
+func (s *soak) note(format string, args ...any) {
+	s.Helper()
+	s.Logf("%s %s", clockOf(time.Now()), fmt.Sprintf(format, args...))
+}
+
+func clockOf(at time.Time) string { return at.UTC().Format("15:04:05.000") }
+
+func (s *soak) count(name string, n float64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.counts[name] += n
+}
+
+func (s *soak) print(name string, value float64) {
+	fmt.Printf("bench soak_%s %s\n", name, strings.TrimSuffix(fmt.Sprintf("%.3f", value), ".000"))
+}
+
+func (s *soak) atMost(name string, value, bound float64) {
+	s.Helper()
+	if s.print(name, value); value > bound {
+		s.Errorf("%s is %.3f, and the bound is %.3f", name, value, bound)
+	}
+}
+
+// wantSome fails a run that has not exercised what it is meant to check.
+func (s *soak) wantSome(names ...string) {
+	s.Helper()
+	for _, name := range names {
+		if s.print(name, s.counts[name]); s.counts[name] == 0 {
+			s.Errorf("the run had no %s", name)
+		}
+	}
+}

@@ -1,0 +1,168 @@
+package operator
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
+)
+
+const (
+	tokenOfA    = "token-of-a-0123456789"
+	tokenOfB    = "token-of-b-0123456789"
+	newTokenOfB = "token-of-b-9876543210"
+)
+
+// TestTheTokenFileIsFollowed rotates tokens under a running operator.
+//
+//nolint:paralleltest // it watches all namespaces
+func TestTheTokenFileIsFollowed(t *testing.T) {
+	c := cluster(t)
+	nsA, nsB := newNamespace(t, c), newNamespace(t, c)
+	through := startForwardProxy(t)
+	createExternal(t, c, nsA, "one", through)
+	createExternal(t, c, nsB, "two", through)
+	path := filepath.Join(t.TempDir(), "tokens.yaml")
+	write := func(text string) {
+		t.Helper()
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	file := func(ofB string) string {
+		return fmt.Sprintf("tokens:\n- {name: a, token: %s, namespaces: [%s]}\n- {name: b, token: %s, namespaces: [%s]}\n", tokenOfA, nsA, ofB, nsB)
+	}
+	write(file(tokenOfB))
+	p := startOperator(t, noProviders, "--require-auth", "--token-file", path, loopbackAllowed)
+	a, b, newB, everything := p.crawler(t, tokenOfA), p.crawler(t, tokenOfB), p.crawler(t, newTokenOfB), p.crawler(t, "t0ken-of-the-test")
+
+	sees := func(who crawler, want ...named) bool {
+		got := who.get("/v1/proxies?healthy=true")
+		for _, w := range want {
+			if !slices.Contains(got.Proxies, w) {
+				return false
+			}
+		}
+		return got.status == http.StatusOK && len(got.Proxies) == len(want)
+	}
+	one, two := named{nsA, "one"}, named{nsB, "two"}
+	eventually.True(t, "both proxies offered to DISCOVERY_TOKEN, which sees all", func() bool { return sees(everything, one, two) })
+	if !sees(a, one) || !sees(b, two) {
+		t.Errorf("a sees %v, b sees %v", a.get("/v1/proxies").Proxies, b.get("/v1/proxies").Proxies)
+	}
+	if got := b.get("/v1/proxies/" + nsA + "/one"); got.status != http.StatusNotFound {
+		t.Errorf("b asks for the proxy of a: %d", got.status)
+	}
+	if got := b.lease("", `{"namespace":"`+nsA+`"}`); got.status != http.StatusConflict || got.Considered != 0 {
+		t.Errorf("b leases in the namespace of a: %+v", got)
+	}
+	held := a.lease("", `{}`)
+	if held.status != http.StatusCreated || held.Proxy != one {
+		t.Fatalf("a leases: %+v", held)
+	}
+	if got := b.get("/v1/leases/" + held.LeaseID); got.status != http.StatusNotFound || got.Error != "unknown_lease" {
+		t.Errorf("b looks at the lease of a: %+v", got)
+	}
+	if got := newB.get("/v1/proxies"); got.status != http.StatusUnauthorized {
+		t.Errorf("a token that is not in the file yet: %d", got.status)
+	}
+
+	rotated := func(when string) {
+		t.Helper()
+		if was, is := b.get("/v1/proxies").status, newB.get("/v1/proxies").status; was != http.StatusUnauthorized || is != http.StatusOK {
+			t.Errorf("%s: the token taken out answers %d, the one put in %d", when, was, is)
+		}
+		if got := a.get("/v1/leases/" + held.LeaseID); got.status != http.StatusOK || got.Epoch != held.Epoch {
+			t.Errorf("%s: the lease of a, whose token stayed: %+v", when, got)
+		}
+	}
+	write(file(newTokenOfB))
+	eventually.True(t, "the new token works", func() bool { return newB.get("/v1/proxies").status == http.StatusOK })
+	rotated("rotated")
+
+	for _, spoiled := range []struct{ what, text, complaint string }{
+		{"broken", "tokens: [" + tokenOfB + "\n", "not valid YAML"},
+		{"an unknown member", "tokens:\n- {name: b, tokn: " + tokenOfB + "}\n", "/tokens/0/?"},
+		{"empty", "", "0 entries"},
+		{"no narrower than DISCOVERY_TOKEN", file("t0ken-of-the-test"), "tokens[1].token: must differ from DISCOVERY_TOKEN"},
+	} {
+		before := p.complaints(spoiled.complaint)
+		write(spoiled.text)
+		eventually.True(t, "a complaint about a file that is "+spoiled.what, func() bool { return p.complaints(spoiled.complaint) > before })
+		rotated(spoiled.what)
+	}
+
+	write(file(tokenOfB))
+	eventually.True(t, "mended, with the first token", func() bool { return b.get("/v1/proxies").status == http.StatusOK })
+	if got := newB.get("/v1/proxies"); got.status != http.StatusUnauthorized {
+		t.Errorf("the token taken out again: %d", got.status)
+	}
+	if err := p.stop(t); err != nil {
+		t.Fatal(err)
+	}
+	for _, token := range []string{tokenOfA, tokenOfB, newTokenOfB, "t0ken-of-the-test"} {
+		if strings.Contains(p.log.String(), token) {
+			t.Errorf("%s is in the log", token)
+		}
+	}
+}
+
+func TestATokenIsHeldToItsSelector(t *testing.T) {
+	t.Parallel()
+	c := cluster(t)
+	ns, through := newNamespace(t, c), startForwardProxy(t)
+	for _, country := range []string{"de", "fr"} {
+		createExternal(t, c, ns, country, through)
+		fatal(t, c.Patch(t.Context(), &v1alpha1.Proxy{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: country}},
+			client.RawPatch(types.MergePatchType, []byte(`{"spec":{"attributes":{"country":"`+country+`"}}}`))))
+	}
+	path := filepath.Join(t.TempDir(), "tokens.yaml")
+	fatal(t, os.WriteFile(path, []byte("tokens:\n- {name: a, token: "+tokenOfA+", selector: {country: de}}\n"), 0o600))
+	p := startOperator(t, noProviders, "--namespace", ns, "--token-file", path, loopbackAllowed)
+	a, everything := p.crawler(t, tokenOfA), p.crawler(t, "t0ken-of-the-test")
+	eventually.True(t, "both are offered", func() bool { return len(everything.get("/v1/proxies?healthy=true").Proxies) == 2 })
+	if got := a.get("/v1/proxies").Proxies; !slices.Equal(got, []named{{ns, "de"}}) {
+		t.Errorf("it sees %v", got)
+	}
+	if got := a.lease("", `{"selector":{"country":"fr"}}`); got.status != http.StatusConflict || got.Considered != 0 {
+		t.Errorf("it asks for another country: %+v", got)
+	}
+}
+
+func TestWithoutATokenRequireAuthEndsTheStart(t *testing.T) {
+	t.Parallel()
+	file := filepath.Join(t.TempDir(), "providers.yaml")
+	fatal(t, os.WriteFile(file, []byte(noProviders), 0o600))
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, filepath.Join(binaries, "operator"), "--require-auth", "--providers-config", file,
+		"--namespace", newNamespace(t, cluster(t)), "--discovery-bind-address", ports.Address(t), "--health-probe-bind-address", "0", "--metrics-bind-address", "0")
+	cmd.Env = append(os.Environ(), "KUBECONFIG="+kubeconfig, "DISCOVERY_TOKEN=")
+	if out, err := cmd.CombinedOutput(); ctx.Err() != nil || err == nil || !strings.Contains(string(out), "no token is set") {
+		t.Errorf("%v: %s", err, out)
+	}
+}
+
+// complaints counts the log's errors about the token file that say what.
+func (p *operatorProcess) complaints(what string) (n int) {
+	for _, line := range strings.Split(p.log.String(), "\n") {
+		if strings.Contains(line, `"level":"error"`) && strings.Contains(line, "stay in force") && strings.Contains(line, what) {
+			n++
+		}
+	}
+	return n
+}
