@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
@@ -115,7 +116,7 @@ func matching(v *view, proxies []client.Proxy, choices []choice, site string) (n
 		host = strings.ToLower(u.Hostname())
 	}
 	for _, cd := range fromAPI(v, v.c.feeds.cooldowns) {
-		if cd.Target == "" || strings.HasSuffix("."+host, "."+cd.Target) {
+		if (policy.Target{Host: host}).CoveredBy(cd.Target) {
 			cold[[2]string{cd.Namespace, cd.Name}] = true
 		}
 	}

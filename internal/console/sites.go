@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
@@ -85,7 +86,7 @@ func (s *sites) countExits(rows []*siteRow) []*siteRow {
 		copy(free, s.exits)
 		clear(seen)
 		row.Usable, row.Exits = len(s.exits), len(s.exits)
-		for target, more := row.Key, true; more; _, target, _ = strings.Cut(target, ".") {
+		for target := range (policy.Target{Host: row.Key}).Names() {
 			for _, proxy := range s.cooling[target] {
 				if exit := s.exitOf[proxy]; !seen[proxy] {
 					if seen[proxy], free[exit] = true, free[exit]-1; free[exit] == 0 {
@@ -93,7 +94,6 @@ func (s *sites) countExits(rows []*siteRow) []*siteRow {
 					}
 				}
 			}
-			more = target != ""
 		}
 	}
 	return rows
@@ -105,7 +105,7 @@ func sitesPage(v *view) any {
 	s.countExits(page.Rows)
 	var cooldowns []*client.Cooldown
 	for i, cd := range s.cooldowns {
-		if strings.Contains(cd.Target, search) || strings.HasSuffix(search, "."+cd.Target) || cd.Target == "" {
+		if strings.Contains(cd.Target, search) || (policy.Target{Host: search}).CoveredBy(cd.Target) {
 			cooldowns = append(cooldowns, &s.cooldowns[i])
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
@@ -222,10 +223,5 @@ func (p *Proxy) Serving() bool {
 
 // Matches reports whether p carries every attribute of selector with that value. An empty selector matches all.
 func (p *Proxy) Matches(selector map[string]string) bool {
-	for k, v := range selector {
-		if got, ok := p.Attributes[k]; !ok || got != v {
-			return false
-		}
-	}
-	return true
+	return policy.Filter{Selector: selector}.Matches(p.Key.Namespace, p.Attributes)
 }

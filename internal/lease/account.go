@@ -18,61 +18,47 @@ type account struct {
 	// lastLeased numbers the grants of the ledger; 0 for never.
 	lastLeased uint64
 	// cooldowns are those that were reported on this key. Their one seat is the proxy's, while the fleet holds the key.
-	cooldowns
+	cooldowns cooldownSet
 	// exits are the last known exits of the proxy.
 	exits [2]fleet.ExitKey
-	// bans are the recent banned reports, the oldest first.
-	bans []ban
+	bans  banList
 	// strayUntil is when an account whose key the fleet does not hold is dropped.
 	strayUntil time.Time
 	inStrays   int
 }
 
 func newAccount(key fleet.LeaseKey) *account {
-	a := &account{key: key, inStrays: -1, held: queue[*record]{
-		at:    func(r *record) time.Time { return r.expires },
-		place: func(r *record) *int { return &r.inAccount },
-	}}
-	a.account = a
+	a := &account{key: key, inStrays: -1}
+	a.held = newQueue(func(r *record) time.Time { return r.expires }, func(r *record) *int { return &r.inAccount })
+	a.cooldowns.account = a
 	return a
 }
 
 // seat returns the proxy's seat, or nil while the fleet does not hold the key.
 func (a *account) seat() *seat {
-	if len(a.seats) == 0 {
+	if len(a.cooldowns.seats) == 0 {
 		return nil
 	}
-	return a.seats[0]
+	return a.cooldowns.seats[0]
 }
 
 // attach makes a the account of s.
 func (a *account) attach(s *seat) {
-	a.seats, s.account = []*seat{s}, a
+	a.cooldowns.seats = []*seat{s}
+	s.account = a
 	s.rememberExits()
 }
 
 // full reports whether no further lease fits under limit; 0 is no limit.
 func (a *account) full(limit int32) bool { return limit > 0 && a.held.Len() >= int(limit) }
 
-// idle reports whether dropping the account would lose nothing.
-func (a *account) idle() bool {
-	return a.held.Len() == 0 && !a.withdrawn && len(a.byTarget) == 0
+// capped reports whether the fleet holds the key, and its proxy has a cap.
+func (a *account) capped() bool {
+	s := a.seat()
+	return s != nil && s.proxy.Cap > 0
 }
 
-// standing is how the leases of the proxy stand; a nil account is one that never had anything.
-func (a *account) standing(limit int32) standing {
-	if a == nil {
-		return standing{}
-	}
-	s := standing{live: a.held.Len(), lastLeased: a.lastLeased}
-	switch {
-	case a.withdrawn:
-		s.hindrance = hindranceUnoffered
-	case a.full(limit):
-		s.hindrance = hindranceFull
-		if first, ok := a.held.first(); ok {
-			s.freeAt = first.expires
-		}
-	}
-	return s
+// idle reports whether dropping the account would lose nothing.
+func (a *account) idle() bool {
+	return a.held.Len() == 0 && !a.withdrawn && len(a.cooldowns.byTarget) == 0
 }

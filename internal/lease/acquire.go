@@ -2,12 +2,9 @@ package lease
 
 import (
 	"context"
-	"crypto/rand"
+	"errors"
 	"time"
 )
-
-// maxPicks bounds how often one acquisition chases a fleet that changes under its hands.
-const maxPicks = 32
 
 // Acquire leases the best proxy that matches the request. Pick, check and record are one critical section: no other
 // grant, release, report or withdrawal falls between them. When none is free it waits for one for up to Request.Wait,
@@ -25,142 +22,133 @@ func (l *Ledger) Acquire(ctx context.Context, req Request) (Lease, error) {
 	if req.Prefer == "" {
 		req.Prefer = PreferLatency
 	}
-	lease, w, err := l.tryOrQueue(req)
-	if w != nil {
-		lease, err = l.await(ctx, w)
+	a := acquisition{ledger: l}
+	result := a.start(req)
+	if a.waiter != nil {
+		result = a.await(ctx)
 	}
-	return l.acknowledge(ctx, req, lease, err)
+	if l.writer != nil {
+		result = a.acknowledge(ctx, result)
+	}
+	return result.lease, result.err
 }
 
-// tryOrQueue grants, refuses, or puts the request into the queue and returns its place there.
-func (l *Ledger) tryOrQueue(req Request) (Lease, *waiter, error) {
+// acquisition is one call of Acquire. Each of its steps takes the ledger's lock, and it holds none while it waits.
+type acquisition struct {
+	ledger *Ledger
+	claim  claim
+	// waiter is set if the request has joined the queue.
+	waiter *waiter
+}
+
+// start grants or refuses req. If waiting can help, it also puts req into the queue.
+func (a *acquisition) start(req Request) outcome {
+	l, c := a.ledger, &a.claim
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := l.begin()
-	l.prepare(&req, now)
-	lease, err := l.acquire(req, now)
-	if err == nil || !canWait(err) {
-		return lease, nil, err
+	*c = l.granter.claimOf(req, now)
+	result := l.granter.acquire(c, now)
+	if refused, ok := errors.AsType[*NoMatchError](result.err); !ok || !refused.Temporary() {
+		return result
 	}
-	if req.Wait <= 0 || len(req.Avoid) > 0 {
-		l.noteUnserved(&req, false, now)
-		return lease, nil, err
+	if c.Wait > 0 && len(c.Avoid) == 0 {
+		if l.waiters.closed {
+			return outcome{err: ErrMayNotGrant}
+		}
+		a.waiter = l.waiters.join(c, l.roster.picker.ClassName(c.class()), l.o.Fleet.Fewest)
 	}
-	if l.queue.closed {
-		return Lease{}, nil, ErrMayNotGrant
+	if a.waiter != nil {
+		l.demand.noteWaiting(c.class())
+	} else {
+		l.demand.noteRefused(c.class(), now)
 	}
-	w := l.queue.join(req, l.picker.ClassName(req.class()), l.o.MaxWaiting, l.o.Fleet.Fewest)
-	l.noteUnserved(&req, w != nil, now)
-	return lease, w, err
+	return result
 }
 
-// acquire is one try. l.mu is held.
-func (l *Ledger) acquire(req Request, now time.Time) (Lease, error) {
-	if !l.o.MayGrant() {
-		return Lease{}, ErrMayNotGrant
-	}
-	if lease, ok, err := l.again(req, now); ok || err != nil {
-		return lease, err
-	}
-	if l.queue.missed {
-		// The right to grant is back since this operation began: those who wait come first.
-		if l.serve(now); l.queue.missed {
-			return Lease{}, ErrMayNotGrant
+// await blocks until the queued request is served, its wait is over or ctx ends.
+func (a *acquisition) await(ctx context.Context) outcome {
+	timer := a.ledger.o.Clock.NewTimer(a.claim.Wait)
+	defer timer.Stop()
+	select {
+	case result := <-a.waiter.done:
+		if !errors.Is(result.err, errDisplaced) {
+			return result
 		}
+	case <-ctx.Done():
+		return outcome{err: a.giveUp(ctx.Err())}
+	case <-timer.C():
 	}
-	if lease, ok, err := l.restore(req, now); ok || err != nil {
-		return lease, err
-	}
-	var refused *NoMatchError
-	for picks := 0; picks < maxPicks; picks++ {
-		var best *seat
-		if best, refused = l.pickFor(req, now); best == nil {
-			// A refusal must be true of one instant: nothing may have changed since the fleet was last taken in.
-			if !l.follow(now) {
-				return Lease{}, refused
-			}
-			continue
-		}
-		if len(l.queue.free) > 0 { // not all that has become free has been offered to those who wait yet
-			if w := l.queue.lines.firstFor(best, now); w != nil {
-				if l.give(best, w, now) {
-					picks--
-				}
-				continue
-			}
-		}
-		lease, ok, err := l.tryAcquire(best, req, now)
-		if ok || err != nil {
-			return lease, err
-		}
-		// The fleet changed between the pick and the check, and not this proxy alone.
-		l.follow(now)
-	}
-	if refused != nil {
-		return Lease{}, refused
-	}
-	return Lease{}, ErrOverloaded
+	return a.lastTry()
 }
 
-// again answers a request whose key stands for a live lease; ok is false when there is none. l.mu is held.
-func (l *Ledger) again(req Request, now time.Time) (_ Lease, ok bool, err error) {
-	if req.Session.ID != "" {
-		return l.resume(req, now)
+// lastTry ends the wait with what there is now.
+func (a *acquisition) lastTry() outcome {
+	l := a.ledger
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	now := l.begin()
+	l.waiters.leave(a.waiter)
+	if result, served := a.waiter.served(); served {
+		return result
 	}
-	r := l.keys[req.keyName()]
-	if r == nil {
-		return Lease{}, false, nil
-	}
-	if r.body != req.Body {
-		return Lease{}, true, ErrKeyReused
-	}
-	name, key := r.proxy, r.account.key
-	r, p, err := l.find(r.id, req.Principal, now)
-	if err != nil {
-		// A replacement during this call frees the key, as one just before it would have.
-		if p = l.o.Fleet.Get(name); p == nil || p.LeaseKey() != key {
-			l.follow(now)
-			return Lease{}, false, nil
-		}
-		return Lease{}, true, err
-	}
-	return r.lease(p), true, nil
+	return l.granter.acquire(&a.claim, now)
 }
 
-// tryAcquire grants a lease on exactly the instance at s, or reports that it is not to be had (any more). l.mu is held.
-func (l *Ledger) tryAcquire(s *seat, req Request, now time.Time) (Lease, bool, error) {
-	if fresh := l.o.Fleet.Get(s.proxy.Key); fresh != s.proxy {
-		l.takeIn(s.proxy.Key, fresh, now)
-		return Lease{}, false, nil
+// giveUp leaves the queue, and gives back a lease that was granted meanwhile.
+func (a *acquisition) giveUp(because error) error {
+	l := a.ledger
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	now := l.begin()
+	l.waiters.leave(a.waiter)
+	if result, served := a.waiter.served(); served {
+		a.giveBack(result.lease.ID, now)
 	}
-	if !s.offered || s.toward(req.Target, now).hindrance != hindranceNone {
-		return Lease{}, false, nil
+	if best, refusal := l.roster.pick(a.claim.query(), nil, now); best == nil {
+		return errors.Join(because, l.granter.noMatch(&a.claim, refusal))
 	}
-	if l.live.Len() >= l.o.MaxLive {
-		return Lease{}, false, ErrOverloaded
+	return because
+}
+
+// giveBack ends a lease that the client will not learn of, unless it can ask for it again by its key or session. The ledger's lock is held.
+func (a *acquisition) giveBack(id string, now time.Time) {
+	l := a.ledger
+	if r := l.leases.byID[id]; r != nil && a.claim.keyName() == (keyName{}) {
+		l.leases.end(r, endReleased, now)
+		l.granter.serve(now)
 	}
-	// Asked again right before the commit: the pick took time, and the right to grant may have run out meanwhile.
-	if !l.o.MayGrant() {
-		return Lease{}, false, ErrMayNotGrant
+}
+
+// acknowledge holds back a lease until the store has it.
+func (a *acquisition) acknowledge(ctx context.Context, result outcome) outcome {
+	l := a.ledger
+	if result.err != nil {
+		if refused, ok := errors.AsType[*NoMatchError](result.err); ok && ctx.Err() == nil && a.refusedForTheStore(refused) {
+			return outcome{err: ErrStoreUnavailable}
+		}
+		return result
 	}
-	ttl := min(req.TTL, l.o.MaxLifetime)
-	r := &record{
-		id: rand.Text(), principal: req.Principal, target: req.leaseTarget, account: l.account(s.key),
-		proxy: s.proxy.Key, start: now, expires: now.Add(ttl), ttl: ttl,
+	err := l.awaitStore(ctx, result.lease.version, durabilityOn(result.lease.Proxy))
+	if err == nil {
+		return result
 	}
-	r.heldBy(req.Gateway)
-	if req.Session.ID != "" {
-		l.bind(r, req, now)
-	} else if r.key = req.keyName(); r.key != (keyName{}) {
-		r.body = req.Body
-		l.keys[r.key] = r
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	a.giveBack(result.lease.ID, l.begin())
+	return outcome{err: err}
+}
+
+// refusedForTheStore reports whether the store is down and a capped proxy is among those that were refused.
+func (a *acquisition) refusedForTheStore(refused *NoMatchError) bool {
+	l := a.ledger
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.journal.state != storeDown {
+		return false
 	}
-	l.grants++
-	r.account.lastLeased, s.lastUsed = l.grants, now
-	r.account.held.push(r)
-	l.live.push(r)
-	l.leases[r.id] = r
-	l.journal.lease(r)
-	l.refresh(s, now)
-	return r.lease(s.proxy), true, nil
+	uncapped := a.claim.query()
+	uncapped.Uncapped = true
+	best, refusal := l.roster.pick(uncapped, nil, l.begin())
+	return best == nil && refusal.Considered < refused.Considered
 }

@@ -214,13 +214,13 @@ func TestTheFleetIsAskedAgainAtTheGrant(t *testing.T) {
 		f := newFixture(t)
 		f.put("a")
 		f.ledger.Live()
-		picked := f.ledger.seats[name("a")]
+		picked := f.ledger.roster.seats[name("a")]
 		change(f)
 		f.ledger.mu.Lock()
-		_, ok, err := f.ledger.tryAcquire(picked, ask(""), epoch)
+		result, decided := f.ledger.granter.grantOn(picked, &claim{Request: ask("")}, epoch)
 		f.ledger.mu.Unlock()
-		if ok || err != nil {
-			t.Errorf("%s: granted %v, %v", reason, ok, err)
+		if decided {
+			t.Errorf("%s: got %+v", reason, result)
 		}
 	}
 }
@@ -244,8 +244,8 @@ func TestAKeySeenOnlyByAGrantIsFollowedToo(t *testing.T) {
 		t.Fatalf("leased attempt %d, want 2", got)
 	}
 	f.put("a", attempt(3))
-	if got := f.ledger.Live(); got != 0 || len(f.ledger.accounts) != 0 {
-		t.Errorf("%d live and %d accounts of an instance that is gone", got, len(f.ledger.accounts))
+	if got := f.ledger.Live(); got != 0 || len(f.ledger.roster.accounts) != 0 {
+		t.Errorf("%d live and %d accounts of an instance that is gone", got, len(f.ledger.roster.accounts))
 	}
 }
 

@@ -14,25 +14,28 @@ type ban struct {
 	at            time.Time
 }
 
-// noteBan records b, unless its lease has been counted since windowStart.
-func (a *account) noteBan(b ban, windowStart time.Time) {
-	a.bans = slices.DeleteFunc(a.bans, func(old ban) bool { return !old.at.After(windowStart) })
-	if b.lease != "" && slices.ContainsFunc(a.bans, func(old ban) bool { return old.lease == b.lease }) {
+// banList has the recent banned reports on one proxy, the oldest first.
+type banList []ban
+
+// add records b, unless its lease has been counted since windowStart.
+func (bs *banList) add(b ban, windowStart time.Time) {
+	*bs = slices.DeleteFunc(*bs, func(old ban) bool { return !old.at.After(windowStart) })
+	if b.lease != "" && slices.ContainsFunc(*bs, func(old ban) bool { return old.lease == b.lease }) {
 		return
 	}
-	if len(a.bans) == maxBans {
-		a.bans = slices.Delete(a.bans, 0, 1)
+	if len(*bs) == maxBans {
+		*bs = slices.Delete(*bs, 0, 1)
 	}
-	a.bans = append(a.bans, b)
+	*bs = append(*bs, b)
 }
 
-// forgetBans drops the reports for target, or all of them if target is empty.
-func (a *account) forgetBans(target string) {
-	a.bans = slices.DeleteFunc(a.bans, func(b ban) bool { return target == "" || b.target == target })
+// forget drops the reports for target, or all of them if target is empty.
+func (bs *banList) forget(target string) {
+	*bs = slices.DeleteFunc(*bs, func(b ban) bool { return target == "" || b.target == target })
 }
 
-func (a *account) bansAfter(start time.Time) (n int) {
-	for _, b := range a.bans {
+func (bs *banList) countAfter(start time.Time) (n int) {
+	for _, b := range *bs {
 		if b.at.After(start) {
 			n++
 		}
@@ -45,8 +48,8 @@ func (s *seat) exitBannedSince() (since time.Time) {
 	if s.exits[0] == nil {
 		return since
 	}
-	for _, c := range s.exits[0].byTarget {
-		own := s.account != nil && s.account.byTarget.get(c.target) != nil
+	for _, c := range s.exits[0].cooldowns.byTarget {
+		own := s.account != nil && s.account.cooldowns.byTarget.get(c.target) != nil
 		if c.result == ResultBanned && !own && (since.IsZero() || c.since.Before(since)) {
 			since = c.since
 		}

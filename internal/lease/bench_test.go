@@ -32,7 +32,7 @@ func shapes() []shape {
 			b.Helper()
 			eachPercent(f, func(percent int, a *account, now time.Time) {
 				if percent != 0 {
-					f.ledger.cool(&a.cooldowns, "shop.example", ResultBanned, now.Add(time.Hour), now)
+					f.ledger.roster.startCooldown(&a.cooldowns, "shop.example", ResultBanned, now.Add(time.Hour), now)
 				}
 			})
 		}},
@@ -46,8 +46,8 @@ func eachPercent(f *fixture, do func(percent int, a *account, now time.Time)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now, i := l.begin(), 0
-	for _, s := range l.picker.Items() {
-		do(i%100, l.account(s.key), now)
+	for _, s := range l.roster.picker.Items() {
+		do(i%100, l.roster.account(s.key), now)
 		i++
 	}
 }

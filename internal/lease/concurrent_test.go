@@ -161,29 +161,29 @@ func TestMemoryIsBounded(t *testing.T) {
 	if got := runtime.NumGoroutine(); got > goroutines {
 		t.Errorf("%d goroutines, %d before", got, goroutines)
 	}
-	if got := len(l.leases) + l.ended.count; got > remembered+live {
+	if got := len(l.leases.byID) + l.leases.ended.count; got > remembered+live {
 		t.Errorf("%d leases kept, want at most %d", got, remembered+live)
 	}
-	if got := l.cooling.Len(); got > cooldowns+f.fleet.Len() { // one for all targets per proxy comes on top
+	if got := l.cooldowns.byEnd.Len(); got > cooldowns+f.fleet.Len() { // one for all targets per proxy comes on top
 		t.Errorf("%d cooldowns kept, want at most %d", got, cooldowns+f.fleet.Len())
 	}
-	if got, most := l.picker.Rankings(), picker.DefaultLimits().Rankings; got > most {
+	if got, most := l.roster.picker.Rankings(), picker.DefaultLimits().Rankings; got > most {
 		t.Errorf("%d rankings kept, want at most %d", got, most)
 	}
-	if got := len(l.keys); got > l.Live() {
+	if got := len(l.leases.byKey); got > l.Live() {
 		t.Errorf("%d keys kept for %d live leases", got, l.Live())
 	}
-	if q := &l.queue; q.count != 0 || len(q.lines.groups) != 0 || len(q.free) != 0 {
+	if q := l.waiters; q.count != 0 || len(q.lines.groups) != 0 || len(q.free) != 0 {
 		t.Errorf("%d waiters in %d lines, %d seats free for them", q.count, len(q.lines.groups), len(q.free))
 	}
 	f.clock.Step(time.Hour)
 	if got := l.Live(); got != 0 {
 		t.Errorf("%d live after an idle hour", got)
 	}
-	if n := len(l.leases) + len(l.ended.generations) + l.cooling.Len() + l.strays.Len() + len(l.keys) + len(l.targets); n != 0 {
+	if n := len(l.leases.byID) + len(l.leases.ended.generations) + l.cooldowns.byEnd.Len() + l.roster.strays.Len() + len(l.leases.byKey) + len(l.cooldowns.byTarget); n != 0 {
 		t.Errorf("%d leases, cooldowns, strays and keys after an idle hour, want 0", n)
 	}
-	if fleetSize := f.fleet.Len(); len(l.accounts) > fleetSize || len(l.seats) != fleetSize || len(l.known) != fleetSize {
-		t.Errorf("%d accounts, %d and %d keys for a fleet of %d", len(l.accounts), len(l.seats), len(l.known), fleetSize)
+	if fleetSize := f.fleet.Len(); len(l.roster.accounts) > fleetSize || len(l.roster.seats) != fleetSize || len(l.roster.known) != fleetSize {
+		t.Errorf("%d accounts, %d and %d keys for a fleet of %d", len(l.roster.accounts), len(l.roster.seats), len(l.roster.known), fleetSize)
 	}
 }

@@ -1,9 +1,24 @@
 // Package lease hands proxies out to crawlers, each to at most as many at one time as its cap allows.
 //
-// The Ledger records who holds what: leases, sessions, cooldowns, withdrawn proxies and waiting requests. It keeps them in
-// memory, behind one mutex and on one clock. Package picker orders the fleet and knows nothing of leases: the Ledger gives it
-// each proxy's load and status (seat.go) and asks it for the best free proxy (pick.go). An acquisition picks and records in
-// one critical section, so what the picker saw is still true when the lease is recorded.
+// The Ledger has the one mutex, the one clock and the public methods. Its state is in parts, none of which locks or reads the clock.
+// These parts depend on no other part:
+//
+//	cooldownTable  cooldown.go  the cooldowns, by owner, target and end
+//	gatewayTable   gateway.go   what each gateway last reported
+//	feedSet        feed.go      what each gateway must still learn
+//	waiters        waiters.go   the requests that wait for a proxy
+//	demandTable    demand.go    the pools that grow on demand
+//	journal        journal.go   what the store does not have yet
+//
+// The others build on them, each only on those above it:
+//
+//	sessionTable   session.go   the sessions, with or without a lease
+//	roster         roster.go    the proxies of the fleet and their status, indexed by package picker
+//	leaseTable     leases.go    the live leases, and what is remembered of ended ones
+//	granter        granter.go   which lease a request gets, and which waiting request gets a free proxy
+//
+// Package policy has the rules for choosing a proxy. An acquisition picks and records in one critical section, so what the picker saw is
+// still true when the lease is recorded.
 //
 //	            Acquire                  now ≥ ExpiresAt               window over
 //	(nothing) ──────────► live ──────────────────────────► expired ───────────────► forgotten

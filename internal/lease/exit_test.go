@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -117,7 +118,7 @@ func (m cooldownModel) clear(ids []string, target string) {
 }
 
 func TestCooldowns_AgreeWithAModel(t *testing.T) {
-	targets := []string{"", "a.example", "b.example"}
+	targets := []string{"", "a.example", "b.example", "www.a.example"}
 	rapid.Check(t, func(t *rapid.T) {
 		f, model := newFixture(t, func(o *Options) { o.MaxCooldown = time.Hour }), cooldownModel{}
 		oneOf := func(values ...string) string { return rapid.SampledFrom(values).Draw(t, "value") }
@@ -170,8 +171,8 @@ func TestCooldowns_AgreeWithAModel(t *testing.T) {
 			f.fleet.Remove(p.Key, p.UID)
 		}
 		f.clock.Step(time.Hour)
-		if f.ledger.Live(); len(f.ledger.exits)+len(f.ledger.targets)+f.ledger.cooling.Len() > 0 {
-			t.Errorf("%d exits and %d cooldowns are left", len(f.ledger.exits), f.ledger.cooling.Len())
+		if f.ledger.Live(); len(f.ledger.roster.exits)+len(f.ledger.cooldowns.byTarget)+f.ledger.cooldowns.byEnd.Len() > 0 {
+			t.Errorf("%d exits and %d cooldowns are left", len(f.ledger.roster.exits), f.ledger.cooldowns.byEnd.Len())
 		}
 	})
 }
@@ -198,7 +199,9 @@ func (m cooldownModel) check(t *rapid.T, f *fixture, targets []string) {
 		t.Fatalf("listed %+v and counted %d, want %+v", got, f.ledger.Stats().Cooldowns, want)
 	}
 	for _, target := range targets {
-		free := slices.DeleteFunc(slices.Clone(proxies), func(p *fleet.Proxy) bool { return m.until(p, "").After(now) || m.until(p, target).After(now) })
+		free := slices.DeleteFunc(slices.Clone(proxies), func(p *fleet.Proxy) bool {
+			return m.until(p, "").After(now) || m.until(p, target).After(now) || m.until(p, strings.TrimPrefix(target, "www.")).After(now)
+		})
 		if len(free) == 0 {
 			if refused := f.refused(t, ask(target)); refused.InCooldown != len(proxies) {
 				t.Fatalf("for %q: %+v, want %d in cooldown", target, refused, len(proxies))

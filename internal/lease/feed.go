@@ -1,7 +1,7 @@
 package lease
 
 import (
-	"maps"
+	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -57,22 +57,19 @@ func (l *Ledger) Follow(id string) *Feed {
 	defer l.mu.Unlock()
 	now := l.begin()
 	f := &Feed{ledger: l, gateway: id, ready: make(chan struct{}, 1), proxies: map[types.NamespacedName]struct{}{}, cooldowns: map[*cooldown]struct{}{}}
-	for name := range l.seats {
+	for name := range l.roster.seats {
 		f.proxies[name] = struct{}{}
 	}
-	for _, e := range l.cooling.entries {
-		f.cooldowns[e.item] = struct{}{}
+	for c := range l.cooldowns.byEnd.all() {
+		f.cooldowns[c] = struct{}{}
 	}
-	for _, e := range l.live.entries {
-		if r := e.item; r.retired && slices.Contains(r.gateways, id) {
+	for r := range l.leases.live.all() {
+		if r.retired && slices.Contains(r.gateways, id) {
 			f.retired = append(f.retired, Retired{ID: r.id})
 		}
 	}
-	maps.DeleteFunc(l.gateways, func(_ string, g *gateway) bool { return now.Sub(g.seen) > gatewaySilence })
-	if l.gateways[id] == nil {
-		l.gateways[id] = &gateway{seen: now}
-	}
-	l.feeds = append(l.feeds, f)
+	l.gateways.connect(id, now)
+	l.feeds.all = append(l.feeds.all, f)
 	return f
 }
 
@@ -80,7 +77,7 @@ func (l *Ledger) Follow(id string) *Feed {
 func (f *Feed) Close() {
 	f.ledger.mu.Lock()
 	defer f.ledger.mu.Unlock()
-	f.ledger.feeds = slices.DeleteFunc(f.ledger.feeds, func(other *Feed) bool { return other == f })
+	f.ledger.feeds.all = slices.DeleteFunc(f.ledger.feeds.all, func(other *Feed) bool { return other == f })
 }
 
 // Ready receives a value when there may be something to Take.
@@ -99,17 +96,18 @@ func (f *Feed) Take() Changes {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := l.begin()
-	out := Changes{Version: l.version, Retired: f.retired}
+	out := Changes{Version: l.feeds.version, Retired: f.retired}
 	for name := range f.proxies {
-		if s := l.seats[name]; s != nil {
-			out.Proxies = append(out.Proxies, ProxyState{s.proxy, s.account != nil && s.account.withdrawn})
+		if s := l.roster.seats[name]; s != nil {
+			out.Proxies = append(out.Proxies, ProxyState{s.proxy, s.withdrawn()})
 		} else {
 			out.Removed = append(out.Removed, name)
 		}
 	}
 	var active []CooldownState
 	for c := range f.cooldowns {
-		if state := (CooldownState{Owner: c.owner.id, Target: c.target}); c.owner.byTarget.get(c.target) != c {
+		state := CooldownState{Owner: c.owner.id, Target: c.target}
+		if c.ended() {
 			out.Cooldowns = append(out.Cooldowns, state)
 		} else {
 			state.Banned, state.Left = c.result == ResultBanned, c.until.Sub(now)
@@ -121,23 +119,43 @@ func (f *Feed) Take() Changes {
 	return out
 }
 
-func (l *Ledger) noteProxy(name types.NamespacedName) {
-	l.version++
-	for _, f := range l.feeds {
+// feedSet numbers the changes that gateways must learn, and passes them to the open feeds.
+type feedSet struct {
+	all []*Feed
+	// version counts the changes. It starts at a random multiple of 2^40, because the epoch does not tell a gateway's versions from
+	// those that it got from the last leader.
+	version uint64
+	// urgent is the version of the last change of a cooldown or session.
+	urgent uint64
+}
+
+func newFeedSet() *feedSet {
+	return &feedSet{version: rand.Uint64N(1<<23) << 40} //nolint:gosec // the version guards nothing
+}
+
+func (fs *feedSet) proxyChanged(name types.NamespacedName) {
+	fs.version++
+	for _, f := range fs.all {
 		f.proxies[name] = struct{}{}
 		f.ring()
 	}
 }
 
-func (l *Ledger) noteUrgent() {
-	l.version++
-	l.urgent = l.version
+func (fs *feedSet) cooldownChanged(c *cooldown) {
+	fs.version++
+	fs.urgent = fs.version
+	for _, f := range fs.all {
+		f.cooldowns[c] = struct{}{}
+		f.ring()
+	}
 }
 
-func (l *Ledger) noteCooldown(c *cooldown) {
-	l.noteUrgent()
-	for _, f := range l.feeds {
-		f.cooldowns[c] = struct{}{}
+// leaseRetired tells every gateway, not only the holders, because each must acknowledge the version.
+func (fs *feedSet) leaseRetired(r Retired) {
+	fs.version++
+	fs.urgent = fs.version
+	for _, f := range fs.all {
+		f.retired = append(f.retired, r)
 		f.ring()
 	}
 }

@@ -108,6 +108,24 @@ func (f *fixture) report(tb failer, l Lease, target string) {
 	}
 }
 
+// tryOrQueue, giveUp and lastTry are the steps of Acquire, for tests that need a waiting request without a goroutine.
+func (f *fixture) tryOrQueue(req Request) (Lease, *waiter, error) {
+	a := acquisition{ledger: f.ledger}
+	result := a.start(req)
+	return result.lease, a.waiter, result.err
+}
+
+func (f *fixture) giveUp(w *waiter, because error) error {
+	a := acquisition{ledger: f.ledger, claim: w.claim, waiter: w}
+	return a.giveUp(because)
+}
+
+func (f *fixture) lastTry(w *waiter) (Lease, error) {
+	a := acquisition{ledger: f.ledger, claim: w.claim, waiter: w}
+	result := a.lastTry()
+	return result.lease, result.err
+}
+
 func wantErr(tb failer, what string, got, want error) {
 	tb.Helper()
 	if !errors.Is(got, want) {

@@ -110,12 +110,12 @@ func TestWithdrawingWhatTheFleetDoesNotKnowIsForgotten(t *testing.T) {
 	f.refused(t, ask(""))
 	f.clock.Step(DefaultCooldownWindow)
 	f.refused(t, ask(""))
-	if got := len(f.ledger.accounts); got != 1 {
+	if got := len(f.ledger.roster.accounts); got != 1 {
 		t.Errorf("%d accounts, want that of the proxy alone", got)
 	}
 	f.ledger.Withdraw(fleet.LeaseKey{UID: "never", Attempt: 7})
 	f.ledger.Readmit(fleet.LeaseKey{UID: "never", Attempt: 7})
-	if got := len(f.ledger.accounts) + f.ledger.strays.Len(); got != 1 {
+	if got := len(f.ledger.roster.accounts) + f.ledger.roster.strays.Len(); got != 1 {
 		t.Errorf("%d accounts and strays after Readmit, want 1", got)
 	}
 }
@@ -133,7 +133,7 @@ func TestSweepNeedsNoCaller(t *testing.T) {
 		}
 		f.ledger.mu.Lock()
 		defer f.ledger.mu.Unlock()
-		return len(f.ledger.leases) == 0
+		return len(f.ledger.leases.byID) == 0
 	})
 	stop()
 	if err := <-done; err != nil {

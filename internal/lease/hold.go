@@ -3,8 +3,6 @@ package lease
 import (
 	"context"
 	"time"
-
-	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 )
 
 // Get returns the live lease id of principal.
@@ -13,7 +11,7 @@ import (
 func (l *Ledger) Get(id, principal string) (Lease, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	r, p, err := l.find(id, principal, l.begin())
+	r, p, err := l.leases.find(id, principal, l.begin())
 	if err != nil {
 		return Lease{}, err
 	}
@@ -29,95 +27,65 @@ func (l *Ledger) Renew(ctx context.Context, id, principal string, ttl time.Durat
 	if ttl <= 0 {
 		return Lease{}, ErrTTL
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	now := l.begin()
-	if !l.o.MayGrant() {
-		return Lease{}, ErrMayNotGrant
+	var renewed Lease
+	version, err := l.update(func(now time.Time) error {
+		r, p, err := l.leases.find(id, principal, now)
+		switch {
+		case err != nil:
+			return err
+		case r.account.withdrawn || p.Draining || p.Deleting:
+			return ErrDraining
+		case l.journal.withholds(p):
+			return ErrStoreUnavailable
+		}
+		l.leases.setTTL(r, ttl, now)
+		renewed = r.lease(p)
+		return nil
+	})
+	if err == nil {
+		err = l.awaitStore(ctx, version, durabilityOn(renewed.Proxy))
 	}
-	r, p, err := l.find(id, principal, now)
 	if err != nil {
-		return Lease{}, err
-	}
-	if r.account.withdrawn || p.Draining || p.Deleting {
-		return Lease{}, ErrDraining
-	}
-	if l.journal.withholds(p) {
-		return Lease{}, ErrStoreUnavailable
-	}
-	l.setTTL(r, ttl, now)
-	renewed := r.lease(p)
-	if err := l.commit(ctx, p.Cap > 0); err != nil {
 		return Lease{}, err
 	}
 	return renewed, nil
 }
 
-// setTTL moves the expiry of r. It never shortens a lease that a gateway relies on. l.mu is held.
-func (l *Ledger) setTTL(r *record, ttl time.Duration, now time.Time) {
-	if len(r.gateways) > 0 {
-		ttl = max(ttl, r.expires.Sub(now))
-	}
-	r.ttl = min(ttl, r.start.Add(l.o.MaxLifetime).Sub(now))
-	r.expires = now.Add(r.ttl)
-	l.journal.lease(r)
-	l.live.moved(r)
-	r.account.held.moved(r)
-	l.refresh(r.account.seat(), now)
-}
-
 // Release ends the lease id of principal. Ending one that is unknown, another's or already over changes nothing and is
 // no error: the only error is ErrMayNotGrant. It does not wait for the store, because a lost release only delays the reuse of a slot.
 func (l *Ledger) Release(id, principal string) error {
+	_, err := l.update(func(now time.Time) error {
+		if r := l.leases.owned(id, principal); r != nil {
+			l.leases.retire(r, cutConnections, now)
+		}
+		return nil
+	})
+	return err
+}
+
+// SessionLease returns the ID of the current or last lease of a session, for Get and Report. It returns "" for an unknown session.
+func (l *Ledger) SessionLease(principal, id string) string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	now := l.begin()
-	if !l.o.MayGrant() {
-		return ErrMayNotGrant
+	l.begin()
+	if s := l.sessions.byName[sessionName(principal, id)]; s != nil {
+		return s.lastID
 	}
-	if r := l.leases[id]; r != nil && r.principal == principal {
-		l.retire(r, true, now)
-		l.serve(now)
-	}
-	return nil
+	return ""
 }
 
-// find returns the live lease id of principal and its proxy as the fleet has it. A lease whose proxy has lost its address ends here.
-// l.mu is held.
-func (l *Ledger) find(id, principal string, now time.Time) (*record, *fleet.Proxy, error) {
-	if r := l.leases[id]; r != nil && r.principal == principal && !r.retired {
-		p := l.o.Fleet.Get(r.proxy)
-		if p != nil && p.LeaseKey() == r.account.key && p.OwnsAddress() {
-			return r, p, nil
+// EndSession ends a session, and has gateways close its connections. Its next use gets another proxy if one is free. Ending an
+// unknown session changes nothing. Errors: ErrMayNotGrant, ctx's error.
+func (l *Ledger) EndSession(ctx context.Context, principal, id string) error {
+	return l.commit(ctx, func(now time.Time) error {
+		s := l.sessions.byName[sessionName(principal, id)]
+		switch {
+		case s == nil:
+		case s.lease != nil:
+			l.leases.retire(s.lease, cutConnections, now)
+		default:
+			l.sessions.endDormant(s)
 		}
-		l.end(r, endGone, now)
-	}
-	switch _, left := l.ended.find(id, principal, now); left.how {
-	case endExpired:
-		return nil, nil, ErrExpired
-	case endGone:
-		return nil, nil, ErrProxyGone
-	case endNone, endReleased:
-	}
-	return nil, nil, ErrUnknownLease
-}
-
-// end takes r, which is live, out of all counts and remembers it for late reports. l.mu is held.
-func (l *Ledger) end(r *record, how ending, at time.Time) {
-	l.live.remove(r)
-	l.bury(r, how, at)
-}
-
-// bury is end for a lease that is out of the live queue already.
-func (l *Ledger) bury(r *record, how ending, at time.Time) {
-	r.account.held.remove(r)
-	l.refresh(r.account.seat(), l.last)
-	if r.key != (keyName{}) {
-		delete(l.keys, r.key)
-	}
-	l.unbind(r, how, at)
-	l.journal.leaseEnded(r, how, at)
-	l.tally.end(how)
-	delete(l.leases, r.id)
-	l.ended.add(r, how, at.Add(l.o.CooldownWindow))
+		return nil
+	})
 }

@@ -38,7 +38,7 @@ func (l *Ledger) Holders(q HolderQuery) (page []Holder, more bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.begin()
-	return pageOfSeats(l, position{q.AfterProxy, q.AfterPrincipal}, q.Limit,
+	return pageOfSeats(l.roster, position{q.AfterProxy, q.AfterPrincipal}, q.Limit,
 		func(s *seat) bool { return s.account != nil && s.account.held.Len() > 0 && q.Keep(s.proxy) },
 		func(s *seat) map[string]Holder { return s.holders(q.Principal) })
 }
@@ -46,8 +46,7 @@ func (l *Ledger) Holders(q HolderQuery) (page []Holder, more bool) {
 // holders groups the leases of s by principal. If only is set, it leaves out all others.
 func (s *seat) holders(only string) map[string]Holder {
 	holders := map[string]Holder{}
-	for _, e := range s.account.held.entries {
-		r := e.item
+	for r := range s.account.held.all() {
 		if only != "" && r.principal != only {
 			continue
 		}
@@ -70,13 +69,8 @@ func (l *Ledger) OpenOnEach(proxies []*fleet.Proxy) []int {
 	defer l.mu.Unlock()
 	now := l.begin()
 	open := make([]int, len(proxies))
-	for _, g := range l.gateways {
-		if now.Sub(g.seen) > gatewaySilence || len(g.open) == 0 {
-			continue
-		}
-		for i, p := range proxies {
-			open[i] += g.open[p.LeaseKey().ID()]
-		}
+	for i, p := range proxies {
+		open[i] = l.gateways.openOn(p.LeaseKey(), now)
 	}
 	return open
 }

@@ -1,9 +1,9 @@
 package lease
 
 import (
-	"context"
-	"errors"
 	"maps"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
@@ -38,6 +38,22 @@ type journal struct {
 	// progress is closed and replaced when durable or state changes. wake tells the writer that somebody waits.
 	progress, wake chan struct{}
 	stats          StoreStats
+
+	// ready mirrors serving for readers without the lock. markReady closes wasReady.
+	ready     atomic.Bool
+	wasReady  chan struct{}
+	markReady func()
+}
+
+func newJournal(hasStore bool) *journal {
+	j := &journal{on: hasStore, loaded: !hasStore, dirty: noChanges(), progress: make(chan struct{}), wake: make(chan struct{}, 1), wasReady: make(chan struct{})}
+	j.markReady = sync.OnceFunc(func() { close(j.wasReady) })
+	if hasStore {
+		j.enter(storeLoading)
+	} else {
+		j.enter(storeUp)
+	}
+	return j
 }
 
 // changed are things whose stored state is out of date.
@@ -73,7 +89,8 @@ func (c *changed) add(later changed) {
 func (j *journal) lease(r *record) {
 	if j.on {
 		j.version++
-		j.dirty.leases[r], r.version = leaseEnd{}, j.version
+		j.dirty.leases[r] = leaseEnd{}
+		r.version = j.version
 	}
 }
 
@@ -110,13 +127,14 @@ func (j *journal) bans(a *account) {
 	}
 }
 
-// dropExpiredChanges keeps the journal bounded while the store is unreachable. l.mu is held.
-func (l *Ledger) dropExpiredChanges(now time.Time) {
-	dirty, cutoff := &l.journal.dirty, now.Add(-l.o.CooldownWindow)
-	maps.DeleteFunc(dirty.leases, func(r *record, _ leaseEnd) bool { return r.expires.Before(cutoff) })
-	maps.DeleteFunc(dirty.sessions, func(name keyName, _ struct{}) bool { return l.sessions[name] == nil })
-	maps.DeleteFunc(dirty.cooldowns, func(_ cooldownName, c *cooldown) bool { return c.until.Before(now) })
-	maps.DeleteFunc(dirty.bans, func(a *account, _ struct{}) bool { return l.accounts[a.key] != a })
+// enter changes the state.
+func (j *journal) enter(state storeState) {
+	j.state = state
+	j.ready.Store(j.serving())
+	if j.serving() {
+		j.markReady()
+	}
+	j.announce()
 }
 
 func (j *journal) serving() bool { return j.state == storeUp || j.state == storeDown }
@@ -129,77 +147,22 @@ func (j *journal) announce() {
 // withholds reports whether p cannot be leased because a successor would not know of the lease.
 func (j *journal) withholds(p *fleet.Proxy) bool { return p.Cap > 0 && j.state == storeDown }
 
-// awaitStore waits until the store has every change up to version, or cannot be reached. It returns ErrStoreUnavailable in the latter
-// case, ErrMayNotGrant or ctx's error. l.mu is held, and is released while it waits.
-func (l *Ledger) awaitStore(ctx context.Context, version uint64) error {
-	j := &l.journal
-	for j.durable < version {
-		switch {
-		case !l.o.MayGrant():
-			return ErrMayNotGrant
-		case j.state == storeDown:
-			return ErrStoreUnavailable
-		case ctx.Err() != nil:
-			return ctx.Err()
-		}
-		select {
-		case j.wake <- struct{}{}:
-		default:
-		}
-		progress := j.progress
-		l.mu.Unlock()
-		select {
-		case <-progress:
-		case <-ctx.Done():
-		}
-		l.mu.Lock()
+// progressToward returns nil if the store has every change up to version. Otherwise it asks the writer to write, and returns a channel
+// that is closed when the caller should ask again. mayGrant says whether a write can still be expected.
+//
+// Errors: ErrMayNotGrant, ErrStoreUnavailable.
+func (j *journal) progressToward(version uint64, mayGrant func() bool) (<-chan struct{}, error) {
+	switch {
+	case j.durable >= version:
+		return nil, nil
+	case !mayGrant():
+		return nil, ErrMayNotGrant
+	case j.state == storeDown:
+		return nil, ErrStoreUnavailable
 	}
-	return nil
-}
-
-// commit is awaitStore for all changes so far. Unless they concern a cap, they stand even if the store cannot be reached. l.mu is held.
-func (l *Ledger) commit(ctx context.Context, capped bool) error {
-	return excused(l.awaitStore(ctx, l.journal.version), capped)
-}
-
-func excused(err error, capped bool) error {
-	if errors.Is(err, ErrStoreUnavailable) && !capped {
-		return nil
+	select {
+	case j.wake <- struct{}{}:
+	default:
 	}
-	return err
-}
-
-// acknowledge holds back the outcome of Acquire until the store has it.
-func (l *Ledger) acknowledge(ctx context.Context, req Request, lease Lease, err error) (Lease, error) {
-	if l.o.Store == nil {
-		return lease, err
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	var refused *NoMatchError
-	if errors.As(err, &refused) && ctx.Err() == nil && l.journal.state == storeDown && l.cappedMatch(req.Query, refused) {
-		return Lease{}, ErrStoreUnavailable
-	}
-	if err != nil {
-		return lease, err
-	}
-	if err = excused(l.awaitStore(ctx, lease.version), lease.Proxy.Cap > 0); err == nil {
-		return lease, nil
-	}
-	// Nobody has learnt of the lease. Only a request with a key can ask for it again.
-	if r := l.leases[lease.ID]; r != nil && req.keyName() == (keyName{}) {
-		now := l.begin()
-		if l.leases[lease.ID] == r {
-			l.end(r, endReleased, now)
-			l.serve(now)
-		}
-	}
-	return Lease{}, err
-}
-
-// cappedMatch reports whether a capped proxy is among those that were refused for q. l.mu is held.
-func (l *Ledger) cappedMatch(q Query, refused *NoMatchError) bool {
-	q.uncapped = true
-	_, uncapped := l.pick(q, l.begin())
-	return uncapped != nil && uncapped.Considered < refused.Considered
+	return j.progress, nil
 }

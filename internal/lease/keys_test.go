@@ -35,7 +35,7 @@ func TestARequestWithAKeyYieldsOneLease(t *testing.T) {
 	}
 	f.put("a", attempt(2))
 	f.acquire(t, keyed("crawler", 3)) // its proxy is gone, and with it the lease and the key
-	if n := len(f.ledger.keys); n != 1 {
+	if n := len(f.ledger.leases.byKey); n != 1 {
 		t.Errorf("%d keys, want 1", n)
 	}
 }

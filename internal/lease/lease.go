@@ -8,17 +8,17 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease/picker"
-	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 )
 
 // Prefer decides between proxies that hold equally many leases.
-type Prefer = picker.Prefer
+type Prefer = policy.Prefer
 
 const (
 	// PreferLatency takes the lowest recent latency; unknown ones come last.
-	PreferLatency = picker.PreferLatency
+	PreferLatency = policy.PreferLatency
 	// PreferRotation takes the one whose last lease was granted longest ago; never leased ones come first.
-	PreferRotation = picker.PreferRotation
+	PreferRotation = policy.PreferRotation
 )
 
 // Schemes is a set of proxy schemes. The zero value contains only http.
@@ -54,14 +54,17 @@ type Query struct {
 	Namespaces []string
 	// Selector holds attributes that must all be equal; empty for every proxy.
 	Selector map[string]string
-	// Target is the canonical host name that the lease is for; empty for none in particular.
+	// Target is the canonical host name that the lease is for; empty for none in particular. Cooldowns for its parent domains apply too.
 	Target string
 	// Prefer is PreferLatency when empty.
 	Prefer Prefer
 	// Schemes are those that the client can use.
 	Schemes Schemes
-	// uncapped leaves out proxies that have a cap.
-	uncapped bool
+}
+
+// class returns q without its target. The result shares the namespaces and the selector with q.
+func (q *Query) class() picker.Class {
+	return picker.Class{Filter: policy.Filter{Namespaces: q.Namespaces, Selector: q.Selector}, Prefer: q.Prefer, Schemes: q.Schemes}
 }
 
 // Request asks for a lease.
@@ -79,13 +82,24 @@ type Request struct {
 	Body [32]byte
 	// Session, if it has an ID, asks for the lease of that session. Key is then ignored.
 	Session Session
-	// Gateway identifies the gateway that asks, if one does. Cooldowns for parent domains of Target then apply too.
+	// Gateway identifies the gateway that asks, if one does.
 	Gateway string
 	// Avoid are proxies that must not be leased. A request that has any does not wait.
 	Avoid []types.NamespacedName
+}
 
-	// host is what Target was before prepare, and leaseTarget the target of the lease.
-	host, leaseTarget string
+// Session asks for the one lease that a principal holds under an ID. The ledger moves a session only if, at that moment, its current
+// proxy cannot serve the request. Gateways that ask at the same time therefore get the same lease.
+type Session struct {
+	ID string
+	// Selector stands for the selector as the client wrote it. It must not change while the session lives.
+	Selector [16]byte
+	// Target is the site that a new session is for. It defaults to the request's target.
+	Target string
+	// Strict fails a request instead of moving the session.
+	Strict bool
+	// Previous is the proxy that a gateway last knew the session to be on. It is used if the ledger has forgotten the session.
+	Previous types.NamespacedName
 }
 
 // Lease is a copy of what the ledger knows of a live lease at the time of the call that returned it.
@@ -135,60 +149,4 @@ func (r *Request) keyName() keyName {
 		return keyName{}
 	}
 	return keyName{r.Principal, r.Key}
-}
-
-// ending is how a lease came to its end.
-type ending uint8
-
-const (
-	endNone ending = iota
-	endReleased
-	endExpired
-	endGone
-)
-
-// record is one live lease inside the ledger, whose mutex guards it.
-type record struct {
-	id        string
-	principal string
-	target    string
-	account   *account
-	proxy     types.NamespacedName
-	start     time.Time
-	expires   time.Time
-	ttl       time.Duration
-	// credentials are those that the holder was last given.
-	credentials *provider.Credentials
-	// key is set where the request had one; body goes with it.
-	key  keyName
-	body [32]byte
-	// session is the one whose current lease this is, or nil.
-	session *session
-	// gateways may have connections under the lease. direct says that a client without a gateway has been given it.
-	gateways []string
-	direct   bool
-	// retired says that the lease ends as soon as its gateways have released it.
-	retired bool
-	// sent says that the store may have the lease. version is its last change in the journal.
-	sent    bool
-	version uint64
-	// Positions in the queues that hold the record.
-	inLive, inAccount int
-}
-
-// lease describes r on p. While the Secret of p is unreadable, the holder keeps the credentials that it has.
-func (r *record) lease(p *fleet.Proxy) Lease {
-	if p.CredentialsMissing {
-		withLast := *p
-		withLast.Credentials, p = r.credentials, &withLast
-	}
-	r.credentials = p.Credentials
-	lease := Lease{
-		ID: r.id, Key: r.account.key, Proxy: p, Live: r.account.held.Len(), Target: r.target, Principal: r.principal,
-		Start: r.start, ExpiresAt: r.expires, TTL: r.ttl, version: r.version,
-	}
-	if r.session != nil {
-		lease.Session = r.session.id
-	}
-	return lease
 }

@@ -231,7 +231,7 @@ func concurrentHistory(t *testing.T, seed uint64) []porcupine.Operation {
 			// at one instant, and a history of both would have to be judged more leniently.
 			// The ledger's lock keeps the step out of a sweep, which reads the clock first and the fleet second.
 			h.f.ledger.mu.Lock()
-			if n := h.f.ledger.queue.count; n > 0 && int64(n) == h.busy.Load() {
+			if n := h.f.ledger.waiters.count; n > 0 && int64(n) == h.busy.Load() {
 				h.do(4, specInput{op: "step", ttl: 1})
 			}
 			h.f.ledger.mu.Unlock()

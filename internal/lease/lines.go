@@ -7,6 +7,7 @@ import (
 	"github.com/google/btree"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease/picker"
+	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 )
 
 // lines are the lines in which requests wait. Requests of one class for one target stand in one line, in the order in
@@ -26,14 +27,14 @@ type group struct {
 	name  string
 	class picker.Class
 	under pair
-	lines map[string]*line // by target
+	lines map[policy.Target]*line // by target
 	// order are the lines by when their first request came.
 	order *btree.BTreeG[*line]
 }
 
 type line struct {
 	group  *group
-	target string
+	target policy.Target
 	queue  list.List // of *waiter
 	// first is when the request at the head came.
 	first uint64
@@ -51,8 +52,8 @@ func newLines() lines {
 func (ls *lines) push(w *waiter, name string, proxies func(map[string]string) int) {
 	g := ls.groups[name]
 	if g == nil {
-		class := w.req.class()
-		g = &group{name: name, class: class.Clone(), lines: map[string]*line{}, order: btree.NewG(degree, func(a, b *line) bool {
+		class := w.claim.class()
+		g = &group{name: name, class: class.Clone(), lines: map[policy.Target]*line{}, order: btree.NewG(degree, func(a, b *line) bool {
 			return a.first < b.first
 		})}
 		fewest := 0
@@ -67,9 +68,9 @@ func (ls *lines) push(w *waiter, name string, proxies func(map[string]string) in
 		}
 		ls.byPair[g.under][g] = struct{}{}
 	}
-	l := g.lines[w.req.Target]
+	l := g.lines[w.claim.target]
 	if l == nil {
-		l = &line{group: g, target: w.req.Target, first: w.came}
+		l = &line{group: g, target: w.claim.target, first: w.came}
 		g.lines[l.target] = l
 		g.order.ReplaceOrInsert(l)
 	}
@@ -92,11 +93,13 @@ func (ls *lines) remove(w *waiter) {
 		g.order.ReplaceOrInsert(l)
 		return
 	}
-	if delete(g.lines, l.target); len(g.lines) > 0 {
+	delete(g.lines, l.target)
+	if len(g.lines) > 0 {
 		return
 	}
 	delete(ls.groups, g.name)
-	if delete(ls.byPair[g.under], g); len(ls.byPair[g.under]) == 0 {
+	delete(ls.byPair[g.under], g)
+	if len(ls.byPair[g.under]) == 0 {
 		delete(ls.byPair, g.under)
 	}
 }
@@ -113,7 +116,7 @@ func (ls *lines) firstFor(s *seat, now time.Time) *waiter {
 				if first != nil && l.first > first.first {
 					return false
 				}
-				if s.toward(l.target, now).hindrance != hindranceNone {
+				if !s.freeFor(l.target, now) {
 					return true
 				}
 				first = l

@@ -23,7 +23,7 @@ type crowd struct {
 
 // settle takes in who was served, and checks that whoever still waits does so for good reason.
 func (c *crowd) settle(t *rapid.T) {
-	for c.ledger.sweep(); len(c.ledger.queue.free) > 0; {
+	for c.ledger.sweep(); len(c.ledger.waiters.free) > 0; {
 		c.ledger.sweep()
 	}
 	kept := c.queued[:0]
@@ -41,14 +41,14 @@ func (c *crowd) settle(t *rapid.T) {
 	}
 	c.queued = kept
 	l := c.ledger
-	if l.queue.count != len(kept) {
-		t.Fatalf("%d wait, %d are counted", len(kept), l.queue.count)
+	if l.waiters.count != len(kept) {
+		t.Fatalf("%d wait, %d are counted", len(kept), l.waiters.count)
 	}
-	for _, s := range l.seats {
+	for _, s := range l.roster.seats {
 		var longest *waiter
 		for _, w := range kept {
-			class := w.req.class()
-			if !class.Matches(s.proxy) || s.toward(w.req.Target, l.last).hindrance != hindranceNone {
+			class := w.claim.class()
+			if !class.Matches(s.proxy) || !s.freeFor(w.claim.target, l.last) {
 				continue
 			}
 			if longest == nil || w.came < longest.came {
@@ -56,9 +56,9 @@ func (c *crowd) settle(t *rapid.T) {
 			}
 		}
 		if longest != nil && c.may {
-			t.Fatalf("%+v waits although %s is free", longest.req, s.proxy.Key)
+			t.Fatalf("%+v waits although %s is free", longest.claim, s.proxy.Key)
 		}
-		if got := l.queue.lines.firstFor(s, l.last); got != longest {
+		if got := l.waiters.lines.firstFor(s, l.last); got != longest {
 			t.Fatalf("%s would go to %+v, has waited longest: %+v", s.proxy.Key, got, longest)
 		}
 	}
@@ -66,13 +66,13 @@ func (c *crowd) settle(t *rapid.T) {
 
 // overtakes checks that nobody who waited before a lease was granted would have had a better right to it.
 func (c *crowd) overtakes(t *rapid.T, lease Lease, waiting []*waiter) {
-	s := c.ledger.known[lease.Key]
+	s := c.ledger.roster.known[lease.Key]
 	for _, w := range waiting {
-		if class := w.req.class(); w.at == nil || !class.Matches(s.proxy) {
+		if class := w.claim.class(); w.at == nil || !class.Matches(s.proxy) {
 			continue
 		}
-		if until := s.account.until(w.req.Target); !until.After(c.ledger.last) {
-			t.Fatalf("%s went to a newcomer while %+v waits", lease.Proxy.Key, w.req)
+		if !s.cooldownFor(w.claim.target, c.ledger.last).Active() {
+			t.Fatalf("%s went to a newcomer while %+v waits", lease.Proxy.Key, w.claim)
 		}
 	}
 }
@@ -87,7 +87,7 @@ func TestNobodyWaitsForAProxyThatIsFree(t *testing.T) {
 		proxies := rapid.SampledFrom([]string{"a", "b", "c"})
 		country := rapid.SampledFrom([]string{"", "de", "fr"})
 		size := rapid.SampledFrom([]string{"", "s", "m"})
-		target := rapid.SampledFrom([]string{"", "x.example", "y.example"})
+		target := rapid.SampledFrom([]string{"", "x.example", "www.x.example", "y.example"})
 		attributes := func(t *rapid.T) map[string]string {
 			out := map[string]string{}
 			if v := country.Draw(t, "country"); v != "" {
@@ -98,7 +98,7 @@ func TestNobodyWaitsForAProxyThatIsFree(t *testing.T) {
 			}
 			return out
 		}
-		c.ledger.queue.slice = rapid.SampledFrom([]int{1, slice}).Draw(t, "slice")
+		c.ledger.waiters.slice = rapid.SampledFrom([]int{1, slice}).Draw(t, "slice")
 		n := 0
 		put := func(t *rapid.T) {
 			at, limit, n := int64(rapid.IntRange(1, 2).Draw(t, "attempt")), int32(rapid.IntRange(0, 2).Draw(t, "cap")), proxies.Draw(t, "proxy")
@@ -115,7 +115,7 @@ func TestNobodyWaitsForAProxyThatIsFree(t *testing.T) {
 				}
 				n++
 				waiting := slices.Clone(c.queued)
-				if lease, w, err := c.ledger.tryOrQueue(req); w != nil {
+				if lease, w, err := c.tryOrQueue(req); w != nil {
 					c.queued = append(c.queued, w)
 				} else if err == nil {
 					c.held = append(c.held, lease)
@@ -127,7 +127,7 @@ func TestNobodyWaitsForAProxyThatIsFree(t *testing.T) {
 					t.Skip()
 				}
 				i := rapid.IntRange(0, len(c.queued)-1).Draw(t, "waiter")
-				_ = c.ledger.giveUp(c.queued[i], context.Canceled)
+				_ = c.giveUp(c.queued[i], context.Canceled)
 				c.queued = append(c.queued[:i:i], c.queued[i+1:]...)
 			},
 			"release": func(t *rapid.T) {
@@ -186,7 +186,7 @@ func TestNobodyKeepsOthersFromWaiting(t *testing.T) {
 	wait := func(principal string) *waiter {
 		req := patient("", time.Hour)
 		req.Principal = principal
-		_, w, _ := f.ledger.tryOrQueue(req)
+		_, w, _ := f.tryOrQueue(req)
 		return w
 	}
 	greedy := make([]*waiter, 5)
@@ -207,7 +207,7 @@ func TestNobodyKeepsOthersFromWaiting(t *testing.T) {
 			if i < 3 || !errors.Is(got.err, errDisplaced) {
 				t.Errorf("request %d gave way with %v", i, got.err)
 			}
-			if _, err := f.ledger.lastTry(w); err == nil {
+			if _, err := f.lastTry(w); err == nil {
 				t.Error("it got a lease that is not to be had")
 			}
 		default:

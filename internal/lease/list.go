@@ -9,6 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 )
 
 // Leases returns up to limit live leases of principal whose IDs sort after the given one, in that order. next is the value of
@@ -19,20 +20,22 @@ func (l *Ledger) Leases(principal, after string, limit int) (page []Lease, next 
 	now := l.begin()
 	var ids []string
 	trim := func() {
-		if slices.Sort(ids); len(ids) > limit {
+		slices.Sort(ids)
+		if len(ids) > limit {
 			ids, next = ids[:limit], ids[limit-1]
 		}
 	}
-	for _, e := range l.live.entries {
-		if r := e.item; r.principal == principal && r.id > after && (next == "" || r.id < next) {
-			if ids = append(ids, r.id); len(ids) > 2*limit {
+	for r := range l.leases.live.all() {
+		if r.principal == principal && r.id > after && (next == "" || r.id < next) {
+			ids = append(ids, r.id)
+			if len(ids) > 2*limit {
 				trim()
 			}
 		}
 	}
 	trim()
 	for _, id := range ids {
-		if r, p, err := l.find(id, principal, now); err == nil {
+		if r, p, err := l.leases.find(id, principal, now); err == nil {
 			page = append(page, r.lease(p))
 		}
 	}
@@ -52,7 +55,7 @@ type ProxyCooldown struct {
 type CooldownQuery struct {
 	// Keep selects the proxies. It must be quick and must not call the ledger.
 	Keep func(*fleet.Proxy) bool
-	// Target, if set, selects the cooldowns that apply to it, which includes those for every target.
+	// Target, if set, selects the cooldowns that apply to it, which includes those for its parent domains and for every target.
 	Target string
 	// AfterProxy and AfterTarget identify the last entry of the previous page.
 	AfterProxy  types.NamespacedName
@@ -65,7 +68,7 @@ func (l *Ledger) Cooldowns(q CooldownQuery) (page []ProxyCooldown, more bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.begin()
-	return pageOfSeats(l, position{q.AfterProxy, q.AfterTarget}, q.Limit,
+	return pageOfSeats(l.roster, position{q.AfterProxy, q.AfterTarget}, q.Limit,
 		func(s *seat) bool { return s.countCooldowns() > 0 && q.Keep(s.proxy) },
 		func(s *seat) map[string]ProxyCooldown { return s.mergedCooldowns(q.Target) })
 }
@@ -87,10 +90,11 @@ func (s *seat) mergedCooldowns(target string) map[string]ProxyCooldown {
 		}
 		merged[c.target] = m
 	}
-	for cs := range s.cooldowns() {
+	for cs := range s.cooldownSets() {
 		if target != "" {
-			add(cs.byTarget.get(""))
-			add(cs.byTarget.get(target))
+			for name := range (policy.Target{Host: target}).Names() {
+				add(cs.byTarget.get(name))
+			}
 			continue
 		}
 		for _, c := range cs.byTarget {
@@ -104,7 +108,7 @@ func (s *seat) mergedCooldowns(target string) map[string]ProxyCooldown {
 func (s *seat) countCooldowns() int {
 	var all [3]targetSet
 	sets := all[:0]
-	for cs := range s.cooldowns() {
+	for cs := range s.cooldownSets() {
 		sets = append(sets, cs.byTarget)
 	}
 	slices.SortFunc(sets, func(a, b targetSet) int { return cmp.Compare(len(b), len(a)) })

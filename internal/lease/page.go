@@ -14,10 +14,10 @@ type position struct {
 }
 
 // pageOfSeats returns up to limit entries that sort after the given position, and whether there are more. keep selects the seats,
-// and entries returns those of one seat by key. l.mu must be held.
-func pageOfSeats[T any](l *Ledger, after position, limit int, keep func(*seat) bool, entries func(*seat) map[string]T) (page []T, more bool) {
+// and entries returns those of one seat by key.
+func pageOfSeats[T any](ro *roster, after position, limit int, keep func(*seat) bool, entries func(*seat) map[string]T) (page []T, more bool) {
 	var seats []*seat
-	for name, s := range l.seats {
+	for name, s := range ro.seats {
 		if compareNames(name, after.proxy) >= 0 && keep(s) {
 			seats = append(seats, s)
 		}

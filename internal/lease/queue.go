@@ -2,15 +2,21 @@ package lease
 
 import (
 	"container/heap"
+	"iter"
 	"time"
 )
 
 // queue keeps items by a deadline, the earliest first. An item's place is written back to it, so that it can be moved
-// or taken out wherever it stands. The zero queue is not usable: at and place must be set.
+// or taken out wherever it stands. The zero queue is not usable: use newQueue.
 type queue[T any] struct {
 	entries []entry[T]
 	at      func(T) time.Time
 	place   func(T) *int
+}
+
+// newQueue returns an empty queue. at returns the deadline of an item, and place the field in which the queue keeps its position.
+func newQueue[T any](at func(T) time.Time, place func(T) *int) queue[T] {
+	return queue[T]{at: at, place: place}
 }
 
 // entry repeats its item's deadline: comparing two must not fetch the items themselves, which lie all over the memory.
@@ -27,6 +33,17 @@ func (q *queue[T]) moved(item T) {
 	i := *q.place(item)
 	q.entries[i].at = q.at(item)
 	heap.Fix(q, i)
+}
+
+// all yields the items in no particular order. The queue must not change meanwhile.
+func (q *queue[T]) all() iter.Seq[T] {
+	return func(yield func(T) bool) {
+		for _, e := range q.entries {
+			if !yield(e.item) {
+				return
+			}
+		}
+	}
 }
 
 // first returns the item with the earliest deadline.

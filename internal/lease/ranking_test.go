@@ -13,6 +13,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease/picker"
+	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 )
 
 // scan picks as naively as possible: it looks at every proxy of the fleet.
@@ -24,27 +25,29 @@ func scan(f *fixture, q Query) (best *fleet.Proxy, refused NoMatchError) {
 			continue
 		}
 		refused.Considered++
-		a := l.accounts[p.LeaseKey()]
+		a := l.roster.accounts[p.LeaseKey()]
 		s := &seat{proxy: p, account: a}
-		s.standing = s.cooled(a.standing(p.Cap), q.Target, now)
-		if p.Withheld() != fleet.WithheldNot {
-			s.hindrance, s.freeAt = hindranceUnoffered, time.Time{}
+		state := policy.Exit{Available: p.Withheld() == fleet.WithheldNot && !s.withdrawn(), Cooldown: s.cooldownFor(policy.Target{Host: q.Target}, now)}
+		if state.Available && a != nil && a.full(p.Cap) {
+			oldest, _ := a.held.first()
+			state.Full, state.FreeAt = true, oldest.expires
 		}
-		switch s.hindrance {
-		case hindranceNone:
-			if first == nil || q.Prefer.Before(s.rank(), first.rank()) {
+		status := state.Status()
+		switch status.Hindrance {
+		case policy.Free:
+			if first == nil || q.Prefer.Compare(new(s.rank()), new(first.rank())) < 0 {
 				first = s
 			}
 			continue
-		case hindranceFull:
+		case policy.Full:
 			refused.AtCapacity++
-		case hindranceCooling:
+		case policy.Cooling:
 			refused.InCooldown++
-		case hindranceUnoffered:
+		case policy.Unavailable:
 			refused.Unhealthy++
 		}
-		if !s.freeAt.IsZero() && (refused.FreeAt.IsZero() || s.freeAt.Before(refused.FreeAt)) {
-			refused.FreeAt = s.freeAt
+		if !status.FreeAt.IsZero() && (refused.FreeAt.IsZero() || status.FreeAt.Before(refused.FreeAt)) {
+			refused.FreeAt = status.FreeAt
 		}
 	}
 	if first != nil {
@@ -64,7 +67,7 @@ func TestRankingsPickWhatALookAtEveryProxyWould(t *testing.T) {
 		if rapid.Bool().Draw(t, "poor") {
 			limits.FreeEffort, limits.EffortPerPick = 0, rapid.IntRange(0, 10).Draw(t, "saves")
 		}
-		f.ledger.picker = f.ledger.newPicker(limits)
+		f.ledger.roster.picker = f.ledger.roster.newPicker(limits)
 		names := make([]string, 40)
 		for i := range names {
 			names[i] = fmt.Sprintf("p%02d", i)
@@ -73,7 +76,7 @@ func TestRankingsPickWhatALookAtEveryProxyWould(t *testing.T) {
 			}
 		}
 		anyName := rapid.SampledFrom(names)
-		targets := rapid.SampledFrom([]string{"", "x.example", "y.example"})
+		targets := rapid.SampledFrom([]string{"", "x.example", "www.x.example", "y.example"})
 		countries := rapid.SampledFrom([]string{"de", "fr"})
 		put := func(t *rapid.T) {
 			n := anyName.Draw(t, "name")
@@ -147,8 +150,8 @@ func TestRankingsPickWhatALookAtEveryProxyWould(t *testing.T) {
 				now := f.ledger.begin()
 				until := now.Add(time.Duration(rapid.IntRange(1, 600).Draw(t, "seconds")) * time.Second)
 				target := targets.Draw(t, "target")
-				for _, s := range maps.Clone(f.ledger.seats) {
-					f.ledger.cool(&f.ledger.account(s.key).cooldowns, target, ResultBanned, until, now)
+				for _, s := range maps.Clone(f.ledger.roster.seats) {
+					f.ledger.roster.startCooldown(&f.ledger.roster.account(s.key).cooldowns, target, ResultBanned, until, now)
 				}
 			},
 			"clear": func(t *rapid.T) {
@@ -167,7 +170,7 @@ func TestRankingsPickWhatALookAtEveryProxyWould(t *testing.T) {
 				}
 			},
 			"time":     func(t *rapid.T) { f.clock.Step(time.Duration(rapid.IntRange(1, 60).Draw(t, "seconds")) * time.Second) },
-			"renumber": func(*rapid.T) { f.ledger.Live(); f.ledger.picker.Reset() },
+			"renumber": func(*rapid.T) { f.ledger.Live(); f.ledger.roster.picker.Reset() },
 			"":         func(t *rapid.T) { consistent(t, f.ledger) },
 		})
 	})
@@ -175,17 +178,17 @@ func TestRankingsPickWhatALookAtEveryProxyWould(t *testing.T) {
 
 // consistent checks what ties the ledger's maps together.
 func consistent(t *rapid.T, l *Ledger) {
-	items := l.picker.Items()
-	if len(l.seats) != len(l.known) || len(l.seats) != len(items) {
-		t.Fatalf("%d seats, %d known, %d in the picker", len(l.seats), len(l.known), len(items))
+	items := l.roster.picker.Items()
+	if len(l.roster.seats) != len(l.roster.known) || len(l.roster.seats) != len(items) {
+		t.Fatalf("%d seats, %d known, %d in the picker", len(l.roster.seats), len(l.roster.known), len(items))
 	}
-	for _, s := range l.seats {
-		if l.known[s.key] != s || !slices.Contains(items, s) || l.accounts[s.key] != s.account || (s.account != nil && s.account.seat() != s) {
+	for _, s := range l.roster.seats {
+		if l.roster.known[s.key] != s || !slices.Contains(items, s) || l.roster.accounts[s.key] != s.account || (s.account != nil && s.account.seat() != s) {
 			t.Fatalf("the seat of %s is not tied in", s.proxy.Key)
 		}
 	}
 	cold := 0
-	for target, accounts := range l.targets {
+	for target, accounts := range l.cooldowns.byTarget {
 		for a := range accounts {
 			cold++
 			if a.byTarget.get(target) == nil {
@@ -193,13 +196,13 @@ func consistent(t *rapid.T, l *Ledger) {
 			}
 		}
 	}
-	for _, c := range l.cooling.entries {
+	for _, c := range l.cooldowns.byEnd.entries {
 		if c.item.target == "" {
 			cold++
 		}
 	}
-	if cold != l.cooling.Len() {
-		t.Fatalf("%d cooldowns by target, %d in all", cold, l.cooling.Len())
+	if cold != l.cooldowns.byEnd.Len() {
+		t.Fatalf("%d cooldowns by target, %d in all", cold, l.cooldowns.byEnd.Len())
 	}
 }
 
@@ -224,7 +227,7 @@ func TestClassesThatComeAndGoAreNotRanked(t *testing.T) {
 			t.Fatalf("request %d got a proxy that does not match", k)
 		}
 	}
-	if n, most := f.ledger.picker.Rankings(), 1+asked*limits.EffortPerPick/proxies; n > most {
+	if n, most := f.ledger.roster.picker.Rankings(), 1+asked*limits.EffortPerPick/proxies; n > most {
 		t.Errorf("%d rankings, want at most %d", n, most)
 	}
 }
@@ -245,7 +248,7 @@ func TestAcquire_ManySitesWithBansShareOneRanking(t *testing.T) {
 		banned[[2]string{site, l.Proxy.Key.Name}] = true
 		f.report(t, l, site)
 	}
-	if n := f.ledger.picker.Rankings(); n != 1 {
+	if n := f.ledger.roster.picker.Rankings(); n != 1 {
 		t.Errorf("got %d rankings, want 1", n)
 	}
 }

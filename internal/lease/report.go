@@ -1,7 +1,6 @@
 package lease
 
 import (
-	"cmp"
 	"context"
 	"time"
 
@@ -24,88 +23,63 @@ type Report struct {
 //
 // Errors: ErrUnknownLease, ErrResult, ErrMayNotGrant, ctx's error.
 func (l *Ledger) Report(ctx context.Context, id string, r Report) error {
-	return l.report(ctx, r, id, func(now time.Time) (*account, string, error) { return l.reportable(id, r.Principal, now) })
-}
-
-// reportable returns the account and target of a live or remembered lease. l.mu is held.
-func (l *Ledger) reportable(id, principal string, now time.Time) (*account, string, error) {
-	if held := l.leases[id]; held != nil && held.principal == principal {
-		return held.account, held.target, nil
-	}
-	if a, left := l.ended.find(id, principal, now); a != nil {
-		return a, left.target, nil
-	}
-	return nil, "", ErrUnknownLease
+	return l.report(ctx, r, func(now time.Time) (subject, error) { return l.leases.subjectOf(id, r.Principal, now) })
 }
 
 // ReportProxy is Report for a client without a lease.
 //
 // Errors: ErrProxyGone, ErrResult, ErrMayNotGrant, ctx's error.
 func (l *Ledger) ReportProxy(ctx context.Context, key fleet.LeaseKey, r Report) error {
-	return l.report(ctx, r, "", func(time.Time) (*account, string, error) {
-		if l.known[key] == nil {
-			return nil, "", ErrProxyGone
+	return l.report(ctx, r, func(time.Time) (subject, error) {
+		if l.roster.known[key] == nil {
+			return subject{}, ErrProxyGone
 		}
-		return l.account(key), "", nil
+		return subject{account: l.roster.account(key)}, nil
 	})
 }
 
-// subject finds the account that a report is about and its default target. l.mu is held.
-type subject func(now time.Time) (_ *account, target string, _ error)
+// subject is what a report is about.
+type subject struct {
+	account *account
+	// lease and its target are empty for a report without a lease.
+	lease, target string
+}
 
-func (l *Ledger) report(ctx context.Context, r Report, lease string, about subject) error {
+// subjectOf returns the subject of a report on a live or remembered lease.
+func (t *leaseTable) subjectOf(id, principal string, now time.Time) (subject, error) {
+	if r := t.owned(id, principal); r != nil {
+		return subject{account: r.account, lease: id, target: r.target}, nil
+	}
+	if a, left := t.ended.find(id, principal, now); a != nil {
+		return subject{account: a, lease: id, target: left.target}, nil
+	}
+	return subject{}, ErrUnknownLease
+}
+
+// report applies r to the subject that find returns. It calls find with l.mu held.
+func (l *Ledger) report(ctx context.Context, r Report, find func(now time.Time) (subject, error)) error {
 	if !r.Result.Valid() {
 		return ErrResult
 	}
-	started, err := l.record(r, lease, about)
+	var started *Cooldown
+	version, err := l.update(func(now time.Time) error {
+		about, err := find(now)
+		if err != nil {
+			return err
+		}
+		l.reports[r.Result]++
+		if r.Result != ResultOK {
+			started = l.roster.applyReport(r, about, now)
+		}
+		return nil
+	})
+	if err != nil || r.Result == ResultOK {
+		return err
+	}
 	if started != nil && l.o.OnCooldown != nil {
 		l.o.OnCooldown(*started)
 	}
-	if err != nil || l.o.Store == nil || r.Result == ResultOK {
-		return err
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.commit(ctx, false)
-}
-
-// record applies a valid report. It returns the cooldown if one was started for a proxy of the fleet.
-func (l *Ledger) record(r Report, lease string, about subject) (*Cooldown, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	now := l.begin()
-	if !l.o.MayGrant() {
-		return nil, ErrMayNotGrant
-	}
-	a, leasedFor, err := about(now)
-	if err != nil {
-		return nil, err
-	}
-	l.tally.reports[r.Result]++
-	if r.Result == ResultOK {
-		return nil, nil
-	}
-	target, until := cmp.Or(r.Target, leasedFor), now.Add(cmp.Or(min(r.Cooldown, l.o.MaxCooldown), l.o.CooldownWindow))
-	for _, key := range a.exits {
-		if key != (fleet.ExitKey{}) {
-			e := l.exit(key)
-			e.id = key.String()
-			l.cool(&e.cooldowns, target, r.Result, until, now)
-		}
-	}
-	if l.accounts[a.key] == a {
-		a.id = a.key.ID()
-		l.cool(&a.cooldowns, target, r.Result, until, now)
-	}
-	s := a.seat()
-	if s == nil {
-		return nil, nil
-	}
-	if r.Result == ResultBanned {
-		a.noteBan(ban{lease, target, now}, now.Add(-l.o.CooldownWindow))
-		l.journal.bans(a)
-	}
-	return &Cooldown{Proxy: s.proxy.Key, Principal: r.Principal, Result: r.Result, Target: target, Until: until}, nil
+	return l.awaitStore(ctx, version, mayStayInMemory)
 }
 
 // ClearCooldowns ends the cooldowns of key and of its exits for target, or all of them if target is empty. Naming a target does
@@ -113,21 +87,18 @@ func (l *Ledger) record(r Report, lease string, about subject) (*Cooldown, error
 //
 // Errors: ErrMayNotGrant, ctx's error.
 func (l *Ledger) ClearCooldowns(ctx context.Context, key fleet.LeaseKey, target string) error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	now := l.begin()
-	if !l.o.MayGrant() {
-		return ErrMayNotGrant
-	}
-	if s := l.known[key]; s != nil {
-		for cs := range s.cooldowns() {
-			l.warm(cs, target)
+	return l.commit(ctx, func(now time.Time) error {
+		s := l.roster.known[key]
+		if s == nil {
+			return nil
+		}
+		for set := range s.cooldownSets() {
+			l.roster.clearCooldowns(set, target, now)
 		}
 		if s.account != nil {
-			s.account.forgetBans(target)
+			s.account.bans.forget(target)
 			l.journal.bans(s.account)
 		}
-	}
-	l.serve(now)
-	return l.commit(ctx, false)
+		return nil
+	})
 }

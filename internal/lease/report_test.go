@@ -75,7 +75,7 @@ func TestTooManyTargetsCoolForEveryTarget(t *testing.T) {
 	f.refused(t, ask("one-more.example"))
 	wantErr(t, "ClearCooldowns", f.ledger.ClearCooldowns(context.Background(), key, ""), nil)
 	f.acquire(t, ask("t1.example"))
-	if got := f.ledger.cooling.Len(); got != 0 {
+	if got := f.ledger.cooldowns.byEnd.Len(); got != 0 {
 		t.Errorf("%d cooldowns left, want 0", got)
 	}
 }
@@ -97,7 +97,7 @@ func TestLateReportCannotBanASuccessor(t *testing.T) {
 	l := f.acquire(t, ask("shop.example"))
 	f.put("a", attempt(2))
 	f.report(t, l, "")
-	if got := f.ledger.cooling.Len(); got != 0 {
+	if got := f.ledger.cooldowns.byEnd.Len(); got != 0 {
 		t.Errorf("%d cooldowns are kept for an instance that is gone", got)
 	}
 	if got := f.acquire(t, ask("shop.example")).Key.Attempt; got != 2 {

@@ -14,7 +14,8 @@ import (
 // restorer merges stored entries into a ledger. The ledger may have been serving without its store, and an entry may come twice, so
 // what is in memory wins. The bounds on leases do not apply, because a lease that was dropped could exceed a cap.
 type restorer struct {
-	*Ledger
+	ledger *Ledger
+	cipher exitCipher
 	// departed has accounts for the ended leases of proxies that have left. Late reports on them reach only their exits.
 	departed map[fleet.LeaseKey]*account
 	// inferred are the sessions that are known only from a lease that has expired. A stored session is more recent than that.
@@ -22,8 +23,8 @@ type restorer struct {
 	unreadable int
 }
 
-func newRestorer(l *Ledger) *restorer {
-	return &restorer{Ledger: l, departed: map[fleet.LeaseKey]*account{}, inferred: map[*session]bool{}}
+func newRestorer(l *Ledger, cipher exitCipher) *restorer {
+	return &restorer{ledger: l, cipher: cipher, departed: map[fleet.LeaseKey]*account{}, inferred: map[*session]bool{}}
 }
 
 // restore decodes entries, and then applies them under the ledger's lock.
@@ -48,14 +49,15 @@ func (r *restorer) restore(entries []store.Entry) {
 			r.unreadable++
 		}
 	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	now := r.begin()
-	r.journal.on = false
+	l := r.ledger
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	now := l.begin()
+	l.journal.on = false
 	for _, step := range steps {
 		step(now)
 	}
-	r.journal.on = true
+	l.journal.on = true
 }
 
 func decode[T any](steps []func(time.Time), e store.Entry, apply func(*T, time.Time)) ([]func(time.Time), error) {
@@ -69,15 +71,12 @@ func decode[T any](steps []func(time.Time), e store.Entry, apply func(*T, time.T
 // accountOf returns the account of a stored proxy. This replica's fleet may lag behind that of the last leader, so an unknown
 // proxy gets the cooldown window to appear.
 func (r *restorer) accountOf(p storedProxy, now time.Time) *account {
-	a := r.account(p.key())
-	if a.seat() == nil {
-		r.stray(a, now)
-	}
-	return a
+	return r.ledger.roster.accountOrStray(p.key(), now)
 }
 
 func (r *restorer) lease(id string, v *storedLease, now time.Time) {
-	if r.leases[id] != nil {
+	l := r.ledger
+	if l.leases.byID[id] != nil {
 		return
 	}
 	rec := &record{
@@ -88,11 +87,11 @@ func (r *restorer) lease(id string, v *storedLease, now time.Time) {
 	live, key := v.Ended == "" && rec.expires.After(now), v.Proxy.key()
 	// Looking for an ended lease is slow when there are many, and remembering one twice does no harm.
 	if live {
-		if ended, _ := r.ended.find(id, v.Principal, now); ended != nil {
+		if ended, _ := l.leases.ended.find(id, v.Principal, now); ended != nil {
 			return
 		}
 	}
-	if live || r.known[key] != nil {
+	if live || l.roster.known[key] != nil {
 		rec.account = r.accountOf(v.Proxy, now)
 	} else if rec.account = r.departed[key]; rec.account == nil {
 		rec.account = newAccount(key)
@@ -100,51 +99,44 @@ func (r *restorer) lease(id string, v *storedLease, now time.Time) {
 	}
 	for i, exit := range v.Exits {
 		if exit != "" && rec.account.exits[i] == (fleet.ExitKey{}) {
-			rec.account.exits[i] = fleet.ExitKey{Namespace: v.Namespace, ID: r.exitCipher.open(exit)}
+			rec.account.exits[i] = fleet.ExitKey{Namespace: v.Namespace, ID: r.cipher.open(exit)}
 		}
 	}
 	if live {
 		r.liveLease(rec, v, now)
 		return
 	}
-	how, forget := endExpired, rec.expires.Add(r.o.CooldownWindow)
+	how, forget := endExpired, rec.expires.Add(l.o.CooldownWindow)
 	if v.Ended == endedGone {
 		how = endGone
 	} else if v.Ended != "" {
 		how = endReleased
 	}
-	if r.ended.add(rec, how, forget); v.Session != "" {
+	l.leases.ended.add(rec, how, forget)
+	if v.Session != "" {
 		r.dormantSession(&storedSession{Principal: v.Principal, ID: v.Session, Selector: v.Selector, Target: v.Target, LastLease: id, Forget: millis(forget)}, true, now)
 	}
 }
 
 func (r *restorer) liveLease(rec *record, v *storedLease, now time.Time) {
-	s := rec.account.seat()
-	if s != nil {
-		rec.proxy, rec.credentials = s.proxy.Key, s.proxy.Credentials
+	l := r.ledger
+	if s := rec.account.seat(); s != nil {
+		rec.proxy = s.proxy.Key
+		rec.credentials = s.proxy.Credentials
 	}
-	if name := (keyName{v.Principal, v.Key}); v.Key != "" && r.keys[name] == nil {
-		rec.key, rec.body, r.keys[name] = name, v.Body, rec
+	if name := (keyName{v.Principal, v.Key}); v.Key != "" && l.leases.byKey[name] == nil {
+		rec.key = name
+		rec.body = v.Body
 	}
 	if v.Session != "" {
 		name := sessionName(v.Principal, v.Session)
-		switch other := r.sessions[name]; {
-		case other != nil && other.lease != nil && !other.lease.start.Before(rec.start):
-			// The session has moved since. This lease keeps its slot until it expires.
-		case other != nil && other.lease != nil:
-			other.lease.session = nil
-			r.attachSession(rec, name, v.Selector)
-		default:
-			if other != nil {
-				r.dormant.remove(other)
-			}
-			r.attachSession(rec, name, v.Selector)
+		other := l.sessions.byName[name]
+		// Of two leases of one session, the older only keeps its slot until it expires.
+		if other == nil || other.lease == nil || other.lease.start.Before(rec.start) {
+			l.sessions.bind(rec, name, v.Selector)
 		}
 	}
-	rec.account.held.push(rec)
-	r.live.push(rec)
-	r.leases[rec.id] = rec
-	r.refresh(s, now)
+	l.leases.add(rec, now)
 }
 
 func (r *restorer) dormantSession(v *storedSession, inferred bool, now time.Time) {
@@ -152,31 +144,31 @@ func (r *restorer) dormantSession(v *storedSession, inferred bool, now time.Time
 		name: sessionName(v.Principal, v.ID), id: v.ID, selector: v.Selector, target: v.Target, lastID: v.LastLease,
 		lostUntil: timeOf(v.LostUntil), left: v.left(), forget: timeOf(v.Forget),
 	}
-	other := r.sessions[s.name]
+	sessions := r.ledger.sessions
+	other := sessions.byName[s.name]
 	if !s.forget.After(now) || other != nil && (!r.inferred[other] || inferred && !other.forget.Before(s.forget)) {
 		return
 	}
 	if other != nil {
-		r.dormant.remove(other)
+		sessions.drop(other)
 	}
-	r.sessions[s.name], r.inferred[s] = s, inferred
-	r.keepDormant(s)
+	r.inferred[s] = inferred
+	sessions.addDormant(s)
 }
 
 func (r *restorer) cooldown(v *storedCooldown, now time.Time) {
 	if !timeOf(v.Until).After(now) {
 		return
 	}
-	var cs *cooldowns
+	roster := r.ledger.roster
+	var set *cooldownSet
 	if v.Exit != "" {
-		e := r.exit(fleet.ExitKey{Namespace: v.Namespace, ID: r.exitCipher.open(v.Exit)})
-		cs, e.id = &e.cooldowns, e.key.String()
+		set = &roster.exits.get(fleet.ExitKey{Namespace: v.Namespace, ID: r.cipher.open(v.Exit)}).cooldowns
 	} else {
-		a := r.accountOf(v.Proxy, now)
-		cs, a.id = &a.cooldowns, a.key.ID()
+		set = &r.accountOf(v.Proxy, now).cooldowns
 	}
-	r.cool(cs, v.Target, v.Result, timeOf(v.Until), now)
-	if c := cs.byTarget.get(v.Target); c != nil && timeOf(v.Since).Before(c.since) {
+	c := roster.startCooldown(set, v.Target, v.Result, timeOf(v.Until), now)
+	if c.target == v.Target && timeOf(v.Since).Before(c.since) {
 		c.since = timeOf(v.Since)
 	}
 }
@@ -190,7 +182,7 @@ func (r *restorer) bans(v *storedBans, now time.Time) {
 }
 
 func (r *restorer) runningHold(v *storedHold, _ time.Time) {
-	if until := timeOf(v.Until); until.After(r.hold.until) {
-		r.hold.until = until
+	if until := timeOf(v.Until); until.After(r.ledger.roster.hold.until) {
+		r.ledger.roster.hold.until = until
 	}
 }

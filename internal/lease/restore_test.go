@@ -39,14 +39,14 @@ func state(l *Ledger, ids []string) map[string]string {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for id, r := range l.leases {
-		out["lease "+id] = fmt.Sprint(r.proxy, r.account.key, r.target, r.start.Unix(), r.expires.Unix(), r.ttl, r.key, r.body, r.gateways, r.direct, r.retired, l.keys[r.key] == r)
+	for id, r := range l.leases.byID {
+		out["lease "+id] = fmt.Sprint(r.proxy, r.account.key, r.target, r.start.Unix(), r.expires.Unix(), r.ttl, r.key, r.body, r.gateways, r.direct, r.retired, l.leases.byKey[r.key] == r)
 	}
-	for _, s := range l.sessions {
+	for _, s := range l.sessions.byName {
 		out["session "+s.id] = fmt.Sprint(s.selector, s.target, s.lastID, s.lease != nil, s.left, s.lostUntil.Unix())
 	}
 	for _, id := range ids {
-		if a, left := l.ended.find(id, "crawler", l.last); a != nil {
+		if a, left := l.leases.ended.find(id, "crawler", l.last); a != nil {
 			out["ended "+id] = fmt.Sprint(a.key, a.exits, left)
 		}
 	}

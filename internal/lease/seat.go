@@ -1,31 +1,13 @@
 package lease
 
 import (
+	"iter"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease/picker"
+	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 )
-
-// hindrance is why a proxy cannot be leased now.
-type hindrance = picker.Hindrance
-
-const (
-	hindranceNone = picker.Free
-	// hindranceUnoffered: the fleet offers it to nobody, it is withdrawn, or kept back after the start.
-	hindranceUnoffered = picker.Unavailable
-	hindranceFull      = picker.Full
-	hindranceCooling   = picker.Cooling
-)
-
-// standing is what the order over the fleet must know of one proxy's leases.
-type standing struct {
-	hindrance  hindrance
-	live       int
-	lastLeased uint64
-	// freeAt is when the hindrance ends by itself; zero when it does not.
-	freeAt time.Time
-}
 
 // seat is the ledger's record of one proxy of the fleet. A proxy gets a new seat when its attributes or lease key change, or
 // when it gains or loses a cap, because the picker requires an entry to keep matching the same queries. The ledger's mutex
@@ -44,41 +26,71 @@ type seat struct {
 	exits [2]*exit
 	// lastUsed is when the proxy last got a lease or carried gateway traffic.
 	lastUsed time.Time
-	// standing is as of the last change, without regard to any target.
-	standing
-}
-
-// toward is the seat's standing for one target.
-func (s *seat) toward(target string, now time.Time) standing {
-	if s.hindrance == hindranceUnoffered || target == "" {
-		return s.standing
-	}
-	return s.cooled(s.standing, target, now)
-}
-
-// cooled adds the cooldowns that apply to target to a standing.
-func (s *seat) cooled(st standing, target string, now time.Time) standing {
-	if st.hindrance == hindranceUnoffered {
-		return st
-	}
-	for cs := range s.cooldowns() {
-		if until := cs.until(target); until.After(now) {
-			st.hindrance = hindranceCooling
-			if until.After(st.freeAt) {
-				st.freeAt = until
-			}
-		}
-	}
-	return st
+	// status is as of the last change, and considers only the cooldowns for every target. full says that the cap was reached then.
+	status policy.Status
+	full   bool
 }
 
 // Status implements picker.Item.
-func (s *seat) Status(target string, now time.Time) picker.Status {
-	st := s.toward(target, now)
-	return picker.Status{Hindrance: st.hindrance, FreeAt: st.freeAt}
+func (s *seat) Status(target policy.Target, now time.Time) policy.Status {
+	if s.status.Hindrance == policy.Unavailable || target == (policy.Target{}) {
+		return s.status
+	}
+	return policy.Exit{Available: true, Full: s.full, FreeAt: s.status.FreeAt, Cooldown: s.cooldownFor(target, now)}.Status()
 }
 
-// rank returns the values by which the picker orders s.
-func (s *seat) rank() picker.Rank {
-	return picker.Rank{Proxy: s.proxy, Load: s.live, LastUse: s.lastLeased}
+// freeFor reports whether s can take a new lease for target.
+func (s *seat) freeFor(target policy.Target, now time.Time) bool {
+	return s.Status(target, now).Hindrance == policy.Free
+}
+
+// free reports whether s can take a new lease for some targets at least.
+func (s *seat) free() bool { return s.status.Hindrance == policy.Free }
+
+// cooldownFor returns the sum of the cooldowns that apply to s for target.
+func (s *seat) cooldownFor(target policy.Target, now time.Time) (sum policy.Cooldown) {
+	for set := range s.cooldownSets() {
+		sum = set.addTo(sum, target, now)
+	}
+	return sum
+}
+
+// cooldownSets yields the sets that apply to s: its own and those of its exits.
+func (s *seat) cooldownSets() iter.Seq[*cooldownSet] {
+	return func(yield func(*cooldownSet) bool) {
+		if s.account != nil && !yield(&s.account.cooldowns) {
+			return
+		}
+		for _, e := range s.exits {
+			if e != nil && !yield(&e.cooldowns) {
+				return
+			}
+		}
+	}
+}
+
+func (s *seat) withdrawn() bool { return s.account != nil && s.account.withdrawn }
+
+// rank returns the values by which s is ordered.
+func (s *seat) rank() policy.Rank {
+	rank := policy.Rank{Latency: s.proxy.Latency(), Name: s.proxy.Key.Name, Namespace: s.proxy.Key.Namespace}
+	if s.account != nil {
+		rank.Load = s.account.held.Len()
+		rank.LastUse = s.account.lastLeased
+	}
+	return rank
+}
+
+// rememberExits keeps the exits in the account, for reports that arrive after the proxy has lost its address or has left.
+func (s *seat) rememberExits() {
+	if s.account == nil {
+		return
+	}
+	for i, e := range s.exits {
+		if e != nil {
+			s.account.exits[i] = e.key
+		} else if s.offered && !s.gone {
+			s.account.exits[i] = fleet.ExitKey{}
+		}
+	}
 }

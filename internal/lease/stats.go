@@ -1,5 +1,7 @@
 package lease
 
+import "github.com/egress-proxies/egress-proxies-operator/internal/policy"
+
 // Stats is what a ledger counts. Ended and Reports only ever grow.
 type Stats struct {
 	// Live are the leases held, Waiting the requests that wait for a proxy, Cooldowns the rests of proxies: one for each
@@ -32,22 +34,23 @@ type Ended struct {
 	Gone uint64
 }
 
-// tally is what is counted as it happens. The ledger's mutex guards it.
-type tally struct {
-	ended   Ended
-	reports map[Result]uint64
-}
-
-func (t *tally) end(how ending) {
+func (e *Ended) count(how ending) {
 	switch how {
 	case endReleased:
-		t.ended.Released++
+		e.Released++
 	case endExpired:
-		t.ended.Expired++
+		e.Expired++
 	case endGone:
-		t.ended.Gone++
+		e.Gone++
 	case endNone:
 	}
+}
+
+// Waiting returns how many requests wait for a proxy.
+func (l *Ledger) Waiting() int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.waiters.count
 }
 
 // Stats returns what the ledger counts, all as of one instant. It takes time in proportion to the fleet, with the ledger's
@@ -56,24 +59,26 @@ func (l *Ledger) Stats() Stats {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.begin()
-	s := Stats{Live: l.live.Len(), Waiting: l.queue.count, Ended: l.tally.ended, Reports: map[Result]uint64{}}
+	s := Stats{Live: l.leases.live.Len(), Waiting: l.waiters.count, Ended: l.leases.endings, Reports: map[Result]uint64{}}
 	for _, r := range []Result{ResultOK, ResultRateLimited, ResultBanned} {
-		s.Reports[r] = l.tally.reports[r]
+		s.Reports[r] = l.reports[r]
 	}
-	if j := &l.journal; l.o.Store != nil {
+	if j := l.journal; l.o.Store != nil {
 		stats := j.stats
-		stats.Up, stats.Pending, s.Store = j.state == storeUp, j.dirty.len(), &stats
+		stats.Up = j.state == storeUp
+		stats.Pending = j.dirty.len()
+		s.Store = &stats
 	}
-	for _, seat := range l.seats {
+	for _, seat := range l.roster.seats {
 		s.Cooldowns += seat.countCooldowns()
-		switch seat.hindrance {
-		case hindranceNone:
+		switch seat.status.Hindrance {
+		case policy.Free:
 			s.Proxies.Free++
-		case hindranceFull:
+		case policy.Full:
 			s.Proxies.AtCapacity++
-		case hindranceCooling:
+		case policy.Cooling:
 			s.Proxies.Cooling++
-		case hindranceUnoffered:
+		case policy.Unavailable:
 			s.Proxies.Unoffered++
 		}
 	}

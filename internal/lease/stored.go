@@ -1,21 +1,16 @@
 package lease
 
 import (
-	"cmp"
 	"crypto/aes"
 	"crypto/cipher"
 	"crypto/sha256"
 	"encoding/hex"
-	"slices"
 	"strconv"
 	"time"
 
-	"github.com/go-json-experiment/json"
-	"github.com/go-json-experiment/json/jsontext"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
-	"github.com/egress-proxies/egress-proxies-operator/internal/lease/store"
 )
 
 // This file is version 1 of the stored format (store.Format). Fields and kinds of entries can be added, and older operators ignore
@@ -152,122 +147,6 @@ func applyToBlock(id string, apply func(dst, src []byte)) string {
 	}
 	apply(block, block)
 	return hex.EncodeToString(block)
-}
-
-// snapshot is an entry before it is encoded. It shares no memory with the ledger. A nil value deletes the key.
-type snapshot struct {
-	key   string
-	value any
-	ttl   time.Duration
-}
-
-// journalEverything notes all state as changed. Ended leases are left out, because the ledger keeps only a hash of their IDs. l.mu is held.
-func (l *Ledger) journalEverything() {
-	for _, r := range l.leases {
-		l.journal.lease(r)
-	}
-	for _, e := range l.dormant.entries {
-		l.journal.session(e.item.name)
-	}
-	for _, e := range l.cooling.entries {
-		l.journal.cooldown(e.item)
-	}
-	for _, a := range l.accounts {
-		if len(a.bans) > 0 {
-			l.journal.bans(a)
-		}
-	}
-}
-
-// snapshots returns the current state of what has changed. l.mu is held.
-func (l *Ledger) snapshots(c changed, withHold bool, now time.Time) []snapshot {
-	out, window := make([]snapshot, 0, c.len()+1), l.o.CooldownWindow
-	for r, end := range c.leases {
-		v := l.storedLease(r, end)
-		if ttl := timeOf(v.Expires).Add(window).Sub(now); ttl > 0 {
-			out, r.sent = append(out, snapshot{leaseKey(r), v, ttl}), true
-		} else {
-			out = append(out, snapshot{key: leaseKey(r)})
-		}
-	}
-	for name := range c.sessions {
-		key := sessionPrefix + name.principal + ":" + name.key[len(sessionKeyPrefix):]
-		if s := l.sessions[name]; s != nil && s.lease == nil {
-			out = append(out, snapshot{key, &storedSession{
-				name.principal, s.id, s.selector, s.target, s.lastID, millis(s.lostUntil), s.left.Namespace, s.left.Name, millis(s.forget),
-			}, s.forget.Sub(now)})
-		} else {
-			out = append(out, snapshot{key: key})
-		}
-	}
-	for _, cd := range c.cooldowns {
-		out = append(out, l.cooldownSnapshot(cd, now))
-	}
-	for a := range c.bans {
-		out = append(out, bansSnapshot(a, window))
-	}
-	if until := l.hold.until; withHold && until.After(now) {
-		out = append(out, snapshot{holdKey, &storedHold{millis(until)}, until.Sub(now)})
-	}
-	return out
-}
-
-func (l *Ledger) storedLease(r *record, end leaseEnd) *storedLease {
-	a := r.account
-	v := &storedLease{
-		Principal: r.principal, Target: r.target, Proxy: storedProxyOf(a.key), Namespace: r.proxy.Namespace,
-		Exits: [2]string{a.exits[0].ID, l.exitCipher.seal(a.exits[1].ID)}, Expires: millis(cmp.Or(end.at, r.expires)),
-	}
-	switch end.how {
-	case endReleased:
-		v.Ended = endedReleased
-	case endGone:
-		v.Ended = endedGone
-	case endNone, endExpired:
-		v.Name, v.Start, v.TTL, v.Key, v.Body = r.proxy.Name, millis(r.start), r.ttl.Milliseconds(), r.key.key, r.body
-		v.Gateways, v.Direct, v.Retired = slices.Clone(r.gateways), r.direct, r.retired
-		if s := r.session; s != nil {
-			v.Session, v.Selector = s.id, s.selector
-		}
-	}
-	return v
-}
-
-func (l *Ledger) cooldownSnapshot(c *cooldown, now time.Time) snapshot {
-	v, owner := &storedCooldown{Target: c.target, Result: c.result, Since: millis(c.since), Until: millis(c.until)}, c.owner.id
-	if e := c.owner.exit; e != nil {
-		v.Namespace, v.Exit = e.key.Namespace, l.exitCipher.seal(e.key.ID)
-		owner = v.Namespace + "/" + v.Exit
-	} else {
-		v.Proxy = storedProxyOf(c.owner.account.key)
-	}
-	s := snapshot{key: cooldownPrefix + owner + ":" + c.target}
-	if c.owner.byTarget.get(c.target) == c {
-		s.value, s.ttl = v, c.until.Sub(now)
-	}
-	return s
-}
-
-func bansSnapshot(a *account, window time.Duration) snapshot {
-	s := snapshot{key: bansPrefix + a.key.ID(), ttl: window}
-	if len(a.bans) > 0 {
-		v := &storedBans{Proxy: storedProxyOf(a.key)}
-		for _, b := range a.bans {
-			v.Bans = append(v.Bans, storedBan{b.lease, b.target, millis(b.at)})
-		}
-		s.value = v
-	}
-	return s
-}
-
-func encode(snapshots []snapshot) []store.Entry {
-	entries := make([]store.Entry, len(snapshots))
-	for i, s := range snapshots {
-		if entries[i] = (store.Entry{Key: s.key, TTL: s.ttl}); s.value != nil {
-			entries[i].Value, _ = json.Marshal(s.value, jsontext.AllowInvalidUTF8(true)) // nothing else in these types can fail
-		}
-	}
-	return entries
 }
 
 func (s *storedSession) left() types.NamespacedName {

@@ -110,14 +110,15 @@ func (f *storedFixture) awaitStore(up bool) {
 	f.t.Helper()
 	eventually.True(f.t, fmt.Sprint("the store being up is ", up), func() bool {
 		s := f.ledger.Stats().Store
-		return s.Up == up && (!up || f.ledger.commitNow() == nil)
+		return s.Up == up && (!up || commitNow(f.ledger) == nil)
 	})
 }
 
-func (l *Ledger) commitNow() error {
+func commitNow(l *Ledger) error {
 	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.commit(context.Background(), true)
+	version := l.journal.version
+	l.mu.Unlock()
+	return l.awaitStore(context.Background(), version, mustBeStored)
 }
 
 func (f *storedFixture) wantLogged(text string, times int) {

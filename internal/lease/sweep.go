@@ -16,8 +16,8 @@ const sweepInterval = time.Second
 // It also loads and writes the store. It fails if the store has an unknown format or another operator has taken it over.
 func (l *Ledger) Start(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
-	if l.o.Store != nil {
-		g.Go(func() error { return l.keepStore(ctx) })
+	if l.writer != nil {
+		g.Go(func() error { return l.writer.run(ctx) })
 	}
 	l.keepTime(ctx)
 	return g.Wait()
@@ -34,10 +34,10 @@ func (l *Ledger) keepTime(ctx context.Context) {
 		case <-ctx.Done():
 			l.mu.Lock()
 			defer l.mu.Unlock()
-			l.dismiss(ErrMayNotGrant)
+			l.waiters.dismiss(ErrMayNotGrant)
 			return
 		case <-timer.C():
-		case <-l.queue.wake:
+		case <-l.waiters.wake:
 		case <-bell.Ready():
 			bell.Take()
 		}
@@ -60,16 +60,16 @@ func (l *Ledger) sweep() time.Duration {
 	defer l.mu.Unlock()
 	now := l.begin()
 	next := now.Add(sweepInterval)
-	if l.queue.count == 0 {
+	if l.waiters.count == 0 {
 		return sweepInterval
 	}
-	if r, ok := l.live.first(); ok && r.expires.Before(next) {
+	if r, ok := l.leases.live.first(); ok && r.expires.Before(next) {
 		next = r.expires
 	}
-	if c, ok := l.cooling.first(); ok && c.until.Before(next) {
+	if c, ok := l.cooldowns.byEnd.first(); ok && c.until.Before(next) {
 		next = c.until
 	}
-	if until := l.hold.until; !until.IsZero() && until.Before(next) {
+	if until := l.roster.hold.until; !until.IsZero() && until.Before(next) {
 		next = until
 	}
 	return next.Sub(now)
@@ -77,33 +77,3 @@ func (l *Ledger) sweep() time.Duration {
 
 // NeedLeaderElection lets the manager run the sweep on every replica.
 func (l *Ledger) NeedLeaderElection() bool { return false }
-
-// begin opens an operation: it returns the time of the operation after ending what is over by then and taking in what
-// changed in the fleet. l.mu is held.
-func (l *Ledger) begin() time.Time {
-	now := l.o.Clock.Now()
-	if now.Before(l.last) {
-		now = l.last
-	}
-	l.last = now
-	for r, ok := l.live.due(now); ok; r, ok = l.live.due(now) {
-		l.bury(r, endExpired, r.expires)
-	}
-	l.ended.expire(now)
-	for c, ok := l.cooling.due(now); ok; c, ok = l.cooling.due(now) {
-		l.warmed(c)
-	}
-	l.follow(now)
-	for a, ok := l.strays.due(now); ok; a, ok = l.strays.due(now) {
-		a.inStrays = -1
-		if a.seat() == nil {
-			l.drop(a, now)
-		}
-	}
-	l.forgetSessions(now)
-	l.noteLeading(now)
-	l.beginHold(now)
-	l.endHold(now)
-	l.serve(now)
-	return now
-}

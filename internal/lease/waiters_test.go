@@ -195,7 +195,7 @@ func TestAWaitEnds(t *testing.T) {
 		if got := <-out; !errors.Is(got.err, ErrMayNotGrant) {
 			t.Errorf("at the ledger's end: %v", got.err)
 		}
-		if q := &w.ledger.queue; q.count != 0 || len(q.lines.groups) != 0 {
+		if q := w.ledger.waiters; q.count != 0 || len(q.lines.groups) != 0 {
 			t.Errorf("%d wait in %d lines", q.count, len(q.lines.groups))
 		}
 		w.release(held)
@@ -207,10 +207,10 @@ func TestAGrantToWhoHasGivenUpIsTakenBack(t *testing.T) {
 	f := newFixture(t)
 	f.put("a", withCap(1))
 	held := f.acquire(t, ask(""))
-	_, w, _ := f.ledger.tryOrQueue(patient("", time.Minute))
-	_, next, _ := f.ledger.tryOrQueue(patient("", time.Minute))
+	_, w, _ := f.tryOrQueue(patient("", time.Minute))
+	_, next, _ := f.tryOrQueue(patient("", time.Minute))
 	wantErr(t, "Release", f.ledger.Release(held.ID, held.Principal), nil)
-	wantErr(t, "giving up", f.ledger.giveUp(w, context.Canceled), context.Canceled)
+	wantErr(t, "giving up", f.giveUp(w, context.Canceled), context.Canceled)
 	if got := <-next.done; got.err != nil {
 		t.Errorf("the next one got %v", got.err)
 	}
@@ -223,7 +223,7 @@ func TestNoMoreWaitThanMayWait(t *testing.T) {
 	f := newFixture(t, func(o *Options) { o.MaxWaiting = 1 })
 	f.put("a", withCap(1))
 	f.acquire(t, ask(""))
-	if _, w, _ := f.ledger.tryOrQueue(patient("", time.Minute)); w == nil {
+	if _, w, _ := f.tryOrQueue(patient("", time.Minute)); w == nil {
 		t.Fatal("the first one may not wait")
 	}
 	if got := f.refused(t, patient("", time.Minute)); got.AtCapacity != 1 {
@@ -245,8 +245,8 @@ func TestEachGetsWhatIsLeftForIt(t *testing.T) {
 		}
 		named := patient("", time.Hour)
 		named.Selector = map[string]string{"name": first}
-		_, older, _ := f.ledger.tryOrQueue(named)
-		_, younger, _ := f.ledger.tryOrQueue(patient("", time.Hour))
+		_, older, _ := f.tryOrQueue(named)
+		_, younger, _ := f.tryOrQueue(patient("", time.Hour))
 		f.clock.Step(2 * time.Minute) // both leases are over
 		f.ledger.sweep()
 		for what, w := range map[string]*waiter{"older": older, "younger": younger} {
@@ -277,7 +277,7 @@ func TestARightThatComesBackOvertakesNobody(t *testing.T) {
 	})
 	f.put("a", withCap(1))
 	f.acquire(t, ask(""))
-	_, w, _ := f.ledger.tryOrQueue(patient("", time.Hour))
+	_, w, _ := f.tryOrQueue(patient("", time.Hour))
 	f.clock.Step(2 * time.Minute) // the lease is over
 	answers = []bool{false}
 	if _, err := f.ledger.Acquire(t.Context(), ask("")); err == nil {
@@ -294,7 +294,7 @@ func TestWaitersAreServedAfterADoubtfulTime(t *testing.T) {
 	f := newFixture(t, func(o *Options) { o.MayGrant = func() bool { return may } })
 	f.put("a", withCap(1))
 	f.acquire(t, ask(""))
-	_, w, _ := f.ledger.tryOrQueue(patient("", time.Hour))
+	_, w, _ := f.tryOrQueue(patient("", time.Hour))
 	may = false
 	f.clock.Step(2 * time.Minute) // the lease expires meanwhile
 	f.ledger.sweep()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"sync"
 	"time"
@@ -41,21 +42,29 @@ type StoreStats struct {
 
 // writer loads the store and then writes the journal to it. It runs on one goroutine.
 type writer struct {
-	*Ledger
+	ledger *Ledger
+	o      *Options
+	// leading is Options.MayGrant as it was given. The one in o also asks the journal.
+	leading func() bool
+	cipher  exitCipher
 	// rewrite says that the next batch must have everything.
 	rewrite bool
 	// failing says that the last batch could not be written.
 	failing bool
 }
 
-// keepStore runs until ctx ends, or fails if the store has another format or another operator uses it.
-func (l *Ledger) keepStore(ctx context.Context) (err error) {
-	w := &writer{Ledger: l}
+func newWriter(l *Ledger, leading func() bool) (*writer, error) {
+	cipher, err := newExitCipher(l.o.StoreSecret)
+	return &writer{ledger: l, o: &l.o, leading: leading, cipher: cipher}, err
+}
+
+// run runs until ctx ends, or fails if the store has another format or another operator uses it.
+func (w *writer) run(ctx context.Context) (err error) {
 	defer func() {
-		if pending := l.closeJournal(); pending > 0 && err == nil {
-			l.o.Log.Info("WARNING: stopping with changes that the lease store does not have; they are lost", "entries", pending)
+		if pending := w.closeJournal(); pending > 0 && err == nil {
+			w.o.Log.Info("WARNING: stopping with changes that the lease store does not have; they are lost", "entries", pending)
 		}
-		err = errors.Join(err, l.o.Store.Close())
+		err = errors.Join(err, w.o.Store.Close())
 	}()
 	if loaded, err := w.load(ctx); !loaded {
 		return err
@@ -71,7 +80,7 @@ func (l *Ledger) keepStore(ctx context.Context) (err error) {
 		case <-ctx.Done():
 			stop = true
 		case <-tick.C:
-		case <-l.journal.wake:
+		case <-w.ledger.journal.wake:
 		}
 	}
 }
@@ -84,10 +93,11 @@ func (w *writer) load(ctx context.Context) (bool, error) {
 			return false, nil
 		case <-time.After(pause):
 		}
-		if pause = leadingPoll; !w.leading() {
+		pause = leadingPoll
+		if !w.leading() {
 			continue
 		}
-		start, r := time.Now(), newRestorer(w.Ledger)
+		start, r := time.Now(), newRestorer(w.ledger, w.cipher)
 		// A large store may take any time, as long as it keeps delivering.
 		progress, stop := w.watchdog(loadTimeouts * w.o.StoreTimeout)
 		found, err := w.o.Store.Load(ctx, func(entries []store.Entry) {
@@ -104,7 +114,8 @@ func (w *writer) load(ctx context.Context) (bool, error) {
 			return true, nil
 		case ctx.Err() == nil:
 			var timeout net.Error
-			if failures++; failures >= loadTries || errors.As(err, &timeout) && timeout.Timeout() {
+			failures++
+			if failures >= loadTries || errors.As(err, &timeout) && timeout.Timeout() {
 				w.failed(err)
 			}
 		}
@@ -143,15 +154,15 @@ func (w *writer) send(ctx context.Context, b store.Batch) error {
 
 func (w *writer) loadedAs(found store.Loaded, r *restorer, took time.Duration) {
 	log := w.o.Log
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	j := &w.journal
+	w.ledger.mu.Lock()
+	defer w.ledger.mu.Unlock()
+	j := w.ledger.journal
 	// A ledger that has served without the store has shown clients an epoch of its own, and keeps it.
 	late := j.state == storeDown
 	w.rewrite, j.loaded = late || found.Epoch == "", true
 	if !w.rewrite {
-		w.epoch.Store(&found.Epoch)
-		w.hold.begun = true // every lease is known, so no proxy has to be held back
+		w.ledger.epoch.Store(&found.Epoch)
+		w.ledger.roster.hold.begun = true // every lease is known, so no proxy has to be held back
 	}
 	switch {
 	case found.SetAside != "":
@@ -164,7 +175,7 @@ func (w *writer) loadedAs(found store.Loaded, r *restorer, took time.Duration) {
 	if r.unreadable > 0 {
 		log.Info("WARNING: some entries of the lease store cannot be read and are ignored", "entries", r.unreadable)
 	}
-	log.Info("loaded the lease store", "leases", w.live.Len(), "cooldowns", w.cooling.Len(), "newEpoch", w.rewrite, "took", took.String())
+	log.Info("loaded the lease store", "leases", w.ledger.leases.live.Len(), "cooldowns", w.ledger.cooldowns.byEnd.Len(), "newEpoch", w.rewrite, "took", took.String())
 	if !late {
 		w.enter(storeUp)
 	}
@@ -173,9 +184,9 @@ func (w *writer) loadedAs(found store.Loaded, r *restorer, took time.Duration) {
 // write writes one batch. It returns an error only if the ledger must stop.
 func (w *writer) write(ctx context.Context) error {
 	if !w.leading() {
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		w.journal.announce() // those who wait must give up
+		w.ledger.mu.Lock()
+		defer w.ledger.mu.Unlock()
+		w.ledger.journal.announce() // those who wait must give up
 		return nil
 	}
 	if !w.reachable(ctx) {
@@ -184,7 +195,7 @@ func (w *writer) write(ctx context.Context) error {
 	changes, snapshots, version := w.takeChanges()
 	batch := store.Batch{Entries: encode(snapshots)}
 	if w.rewrite {
-		batch.Epoch = w.Epoch()
+		batch.Epoch = w.ledger.Epoch()
 	}
 	start := time.Now()
 	err := w.send(ctx, batch)
@@ -215,16 +226,16 @@ func (w *writer) reachable(ctx context.Context) bool {
 		return true
 	}
 	w.failed(err)
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.dropExpiredChanges(w.begin())
+	w.ledger.mu.Lock()
+	defer w.ledger.mu.Unlock()
+	w.dropExpiredChanges(w.ledger.begin())
 	return false
 }
 
 func (w *writer) takeChanges() (changed, []snapshot, uint64) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	now, j := w.begin(), &w.journal
+	w.ledger.mu.Lock()
+	defer w.ledger.mu.Unlock()
+	now, j := w.ledger.begin(), w.ledger.journal
 	if w.rewrite {
 		w.journalEverything()
 	}
@@ -235,19 +246,20 @@ func (w *writer) takeChanges() (changed, []snapshot, uint64) {
 
 // wrote records the outcome of a write.
 func (w *writer) wrote(changes changed, version uint64, took time.Duration, err error) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	j := &w.journal
+	w.ledger.mu.Lock()
+	defer w.ledger.mu.Unlock()
+	j := w.ledger.journal
 	if err != nil {
 		changes.add(j.dirty)
 		j.dirty = changes
-		w.dropExpiredChanges(w.begin())
+		w.dropExpiredChanges(w.ledger.begin())
 		return
 	}
 	if changes.len() > 0 {
 		j.stats.Writes, j.stats.WriteTime = j.stats.Writes+1, j.stats.WriteTime+took
 	}
-	if j.durable = version; j.state == storeDown {
+	j.durable = version
+	if j.state == storeDown {
 		w.o.Log.Info("the lease store is available again")
 		w.enter(storeUp)
 	}
@@ -255,28 +267,38 @@ func (w *writer) wrote(changes changed, version uint64, took time.Duration, err 
 }
 
 func (w *writer) failed(err error) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.journal.stats.Failures++; w.journal.state != storeDown {
+	w.ledger.mu.Lock()
+	defer w.ledger.mu.Unlock()
+	w.ledger.journal.stats.Failures++
+	if w.ledger.journal.state != storeDown {
 		w.o.Log.Error(err, "the lease store is unavailable; capped proxies are neither leased nor renewed until it is back")
 		w.enter(storeDown)
 	}
 }
 
-func (l *Ledger) closeJournal() (pending int) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	pending = l.journal.dirty.len()
-	l.enter(storeClosed)
+func (w *writer) closeJournal() (pending int) {
+	w.ledger.mu.Lock()
+	defer w.ledger.mu.Unlock()
+	pending = w.ledger.journal.dirty.len()
+	w.enter(storeClosed)
 	return pending
 }
 
-// enter changes the state of the journal. l.mu is held.
-func (l *Ledger) enter(state storeState) {
-	l.journal.state = state
-	l.setReady(l.journal.serving())
-	l.journal.announce()
+// enter changes the state of the journal, on which the status of capped proxies depends. The ledger's lock is held.
+func (w *writer) enter(state storeState) {
+	l := w.ledger
+	l.journal.enter(state)
 	now := l.begin()
-	l.refreshAll(now)
-	l.serve(now)
+	l.roster.refreshAll(now)
+	l.granter.serve(now)
+}
+
+// dropExpiredChanges keeps the journal bounded while the store is unreachable. The ledger's lock is held.
+func (w *writer) dropExpiredChanges(now time.Time) {
+	l := w.ledger
+	dirty, cutoff := &l.journal.dirty, now.Add(-l.o.CooldownWindow)
+	maps.DeleteFunc(dirty.leases, func(r *record, _ leaseEnd) bool { return r.expires.Before(cutoff) })
+	maps.DeleteFunc(dirty.sessions, func(name keyName, _ struct{}) bool { return l.sessions.byName[name] == nil })
+	maps.DeleteFunc(dirty.cooldowns, func(_ cooldownName, c *cooldown) bool { return c.until.Before(now) })
+	maps.DeleteFunc(dirty.bans, func(a *account, _ struct{}) bool { return l.roster.accounts[a.key] != a })
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
+	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 )
 
 // Principal is on whose behalf a request is made. Leases, reports and idempotency keys belong to it.
@@ -29,7 +30,7 @@ const DefaultPrincipal = "default"
 
 // sees reports whether p exists as far as the principal is concerned.
 func (pr *Principal) sees(p *fleet.Proxy) bool {
-	return (len(pr.Namespaces) == 0 || slices.Contains(pr.Namespaces, p.Key.Namespace)) && p.Matches(pr.Selector)
+	return policy.Filter{Namespaces: pr.Namespaces, Selector: pr.Selector}.Matches(p.Key.Namespace, p.Attributes)
 }
 
 // observed returns the principal whose usage and leases this one may list, or "" for all.

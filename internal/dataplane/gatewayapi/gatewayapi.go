@@ -5,10 +5,10 @@ package gatewayapi
 import (
 	"crypto/sha256"
 	"net/netip"
-	"slices"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
+	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 )
 
 // The routes. Each takes the gateway's random ID as the query parameter id.
@@ -76,12 +76,7 @@ type Filter struct {
 
 // Matches reports whether f selects p.
 func (f *Filter) Matches(p *Proxy) bool {
-	for k, v := range f.Selector {
-		if got, ok := p.Attributes[k]; !ok || got != v {
-			return false
-		}
-	}
-	return len(f.Namespaces) == 0 || slices.Contains(f.Namespaces, p.Namespace)
+	return policy.Filter(*f).Matches(p.Namespace, p.Attributes)
 }
 
 // Proxy is the state of one proxy.

@@ -5,15 +5,16 @@ import (
 	"slices"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 )
+
+// noTarget is the target of a ranking that all targets share.
+var noTarget policy.Target
 
 // Class says which proxies a query matches and how they are ordered.
 type Class struct {
-	// Namespaces restricts the query to these namespaces. Empty means all.
-	Namespaces []string
-	// Selector holds attributes that a proxy must all have.
-	Selector map[string]string
-	Prefer   Prefer
+	policy.Filter
+	Prefer policy.Prefer
 	// Schemes are those that the client can use.
 	Schemes Schemes
 	// Uncapped excludes proxies that have a cap.
@@ -22,23 +23,23 @@ type Class struct {
 
 // Matches reports whether p belongs to the class, whatever its status.
 func (c *Class) Matches(p *fleet.Proxy) bool {
-	return (len(c.Namespaces) == 0 || slices.Contains(c.Namespaces, p.Key.Namespace)) && c.Schemes.contains(p.Endpoint.Scheme) &&
-		(!c.Uncapped || p.Cap == 0) && p.Matches(c.Selector)
+	return c.Schemes.contains(p.Endpoint.Scheme) && (!c.Uncapped || p.Cap == 0) && c.Filter.Matches(p.Key.Namespace, p.Attributes)
 }
 
 // Clone returns a copy that shares no memory with c.
 func (c *Class) Clone() Class {
-	return Class{Namespaces: slices.Clone(c.Namespaces), Selector: maps.Clone(c.Selector), Prefer: c.Prefer, Schemes: c.Schemes, Uncapped: c.Uncapped}
+	filter := policy.Filter{Namespaces: slices.Clone(c.Namespaces), Selector: maps.Clone(c.Selector)}
+	return Class{Filter: filter, Prefer: c.Prefer, Schemes: c.Schemes, Uncapped: c.Uncapped}
 }
 
 // ClassName returns a map key that identifies c. The order of the namespaces does not affect it.
 func (p *Picker[T]) ClassName(c Class) string {
-	p.writeName(&c, "")
+	p.writeName(&c, noTarget)
 	return string(p.name)
 }
 
-// writeName sets p.name to the name of the ranking for c and target. Names are unique because only the last part can contain NUL.
-func (p *Picker[T]) writeName(c *Class, target string) {
+// writeName sets p.name to the name of the ranking for c and target. Names are unique because no part contains NUL.
+func (p *Picker[T]) writeName(c *Class, target policy.Target) {
 	b := append(append(p.name[:0], '0'+byte(c.Schemes)), c.Prefer...)
 	if c.Uncapped {
 		b = append(b, '+')
@@ -58,8 +59,9 @@ func (p *Picker[T]) writeName(c *Class, target string) {
 		b = append(append(b, 0), k...)
 		b = append(append(b, 0), c.Selector[k]...)
 	}
-	if target != "" {
-		b = append(append(b, 0, 0), target...)
+	if target != noTarget {
+		b = append(append(b, 0, 0), target.Host...)
+		b = append(append(b, 0), target.Site...)
 	}
 	p.name = b
 }

@@ -5,13 +5,15 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 )
 
 // Query describes one pick.
 type Query struct {
 	Class
-	// Target is passed to Item.Status. It is empty for no particular target.
-	Target string
+	// Target is passed to Item.Status.
+	Target policy.Target
 }
 
 // Cooldowns describes the entries that have a cooldown for a query's target. The zero value means that there are none.
@@ -37,12 +39,12 @@ type Refusal struct {
 // Pick returns the best free item for q whose proxy is not in avoid. If there is none, ok is false and refusal says why. Pick
 // does not allocate unless it has to build or grow a ranking.
 func (p *Picker[T]) Pick(q *Query, cooling Cooldowns[T], avoid []types.NamespacedName, now time.Time) (item T, refusal Refusal, ok bool) {
-	rankedFor := ""
+	rankedFor := noTarget
 	if cooling.Many {
 		rankedFor = q.Target
 		// With many sites, the proxies that one has banned are spread over the class's ranking, and a ranking for each site is a waste.
-		if len(avoid) == 0 && !p.holds(&q.Class, rankedFor) && p.affords(&q.Class, "") {
-			if e := p.search(p.rankingOf(&q.Class, "", now), q, glanceAt, now); e != nil {
+		if len(avoid) == 0 && !p.holds(&q.Class, rankedFor) && p.affords(&q.Class, noTarget) {
+			if e := p.search(p.rankingOf(&q.Class, noTarget, now), q, glanceAt, now); e != nil {
 				return e.item, Refusal{}, true
 			}
 		}
@@ -54,26 +56,26 @@ func (p *Picker[T]) Pick(q *Query, cooling Cooldowns[T], avoid []types.Namespace
 	}
 	r := p.rankingOf(&q.Class, rankedFor, now)
 	skip := func(e *Entry[T]) bool {
-		return slices.Contains(cooling.Entries, e) || slices.Contains(avoid, e.rank.Proxy.Key)
+		return slices.Contains(cooling.Entries, e) || slices.Contains(avoid, e.proxy.Key)
 	}
 	if best := r.best(skip, &p.front); best != nil {
 		status := best.item.Status(q.Target, now)
-		if status.Hindrance == Free {
+		if status.Hindrance == policy.Free {
 			return best.item, Refusal{}, true
 		}
 		refusal.noteFreeAt(status.FreeAt)
 	}
 	count := r.count
 	for _, e := range cooling.Entries { // the ranking has counted these without regard to the target
-		if !r.Matches(e.rank.Proxy) {
+		if !r.Matches(e.proxy) {
 			continue
 		}
 		status := e.item.Status(q.Target, now)
-		count[e.item.Status("", now).Hindrance]--
+		count[e.item.Status(noTarget, now).Hindrance]--
 		count[status.Hindrance]++
 		refusal.noteFreeAt(status.FreeAt)
 	}
-	refusal.Considered, refusal.Unavailable, refusal.Full, refusal.Cooling = r.considered(), count[Unavailable], count[Full], count[Cooling]
+	refusal.Considered, refusal.Unavailable, refusal.Full, refusal.Cooling = r.considered(), count[policy.Unavailable], count[policy.Full], count[policy.Cooling]
 	return item, refusal, false
 }
 
@@ -94,7 +96,7 @@ const (
 // glance serves a class that has no ranking by searching the top of the whole fleet's ranking. If it returns nil, there may
 // still be a free entry further down.
 func (p *Picker[T]) glance(q *Query, cooling int, now time.Time) *Entry[T] {
-	all := p.rankingOf(&Class{Prefer: q.Prefer, Schemes: q.Schemes, Uncapped: q.Uncapped}, "", now)
+	all := p.rankingOf(&Class{Prefer: q.Prefer, Schemes: q.Schemes, Uncapped: q.Uncapped}, noTarget, now)
 	return p.search(all, q, glanceAt+min(cooling, maxGlance)+p.effort(&q.Class)/glanceShare, now)
 }
 
@@ -102,11 +104,11 @@ func (p *Picker[T]) glance(q *Query, cooling int, now time.Time) *Entry[T] {
 func (p *Picker[T]) search(r *ranking[T], q *Query, most int, now time.Time) *Entry[T] {
 	looked := 0
 	fits := func(e *Entry[T]) bool {
-		return q.Matches(e.rank.Proxy) && e.item.Status(q.Target, now).Hindrance == Free
+		return q.Matches(e.proxy) && e.item.Status(q.Target, now).Hindrance == policy.Free
 	}
 	best := r.best(func(e *Entry[T]) bool {
 		looked++
-		return looked < most && e.item.Status("", now).Hindrance == Free && !fits(e)
+		return looked < most && e.item.Status(noTarget, now).Hindrance == policy.Free && !fits(e)
 	}, &p.front)
 	if best == nil || !fits(best) {
 		return nil

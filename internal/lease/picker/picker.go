@@ -1,7 +1,7 @@
 // Package picker finds the best free proxy for a query, in time logarithmic in the size of the fleet.
 //
-// The caller adds one Entry per proxy and calls Update whenever the entry's Rank or Status may have changed. The picker does
-// not know why a proxy has its load or is unavailable, and a pick reserves nothing.
+// The caller adds one Entry per proxy and calls Update whenever the entry's rank or status may have changed. The picker is only
+// an index: package policy defines the order. It does not know why a proxy has its load or is unavailable, and a pick reserves nothing.
 //
 // Queries that differ only in their target form a class. The picker caches a ranking for each recently used class, and brings
 // it up to date from a log of changed entries when the class is next used.
@@ -16,42 +16,22 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 )
-
-// Hindrance is the reason why a proxy cannot be picked now.
-type Hindrance uint8
-
-const (
-	// Free means that the proxy can be picked.
-	Free Hindrance = iota
-	// Unavailable means that the proxy is out of service, for example because it is unhealthy or draining.
-	Unavailable
-	// Full means that the proxy has reached its cap.
-	Full
-	// Cooling means that the proxy is in cooldown.
-	Cooling
-	hindrances = iota
-)
-
-// Status says whether a proxy can be picked.
-type Status struct {
-	Hindrance Hindrance
-	// FreeAt is when the hindrance is expected to end, or zero if that is unknown. The caller must still call Update then.
-	FreeAt time.Time
-}
 
 // Item is the caller's record of one proxy.
 type Item interface {
-	// Status returns the proxy's status for target. For the empty target, it ignores cooldowns that apply to single targets.
-	// It must not call the Picker.
-	Status(target string, now time.Time) Status
+	// Status returns the proxy's status for target. It must not call the Picker. The caller must still call Update when
+	// the time in FreeAt has come.
+	Status(target policy.Target, now time.Time) policy.Status
 }
 
 // Entry is the picker's record of one proxy. The caller allocates it, usually inside the Item, and passes it to Add only once.
 type Entry[T Item] struct {
 	number int32
 	index  int32 // in Picker.ordered
-	rank   Rank
+	proxy  *fleet.Proxy
+	rank   policy.Rank
 	item   T
 }
 
@@ -111,9 +91,9 @@ func New[T Item](store *fleet.Store, lookup func(types.NamespacedName) *Entry[T]
 	}
 }
 
-// Add makes e the entry of item. The queries that rank.Proxy matches must stay the same until Remove; a proxy that starts or
+// Add makes e the entry of item. The queries that proxy matches must stay the same until Remove; a proxy that starts or
 // stops matching a query needs a new entry.
-func (p *Picker[T]) Add(e *Entry[T], item T, rank Rank) {
+func (p *Picker[T]) Add(e *Entry[T], item T, proxy *fleet.Proxy, rank policy.Rank) {
 	if p.next == math.MaxInt32 {
 		p.Reset()
 	}
@@ -121,7 +101,7 @@ func (p *Picker[T]) Add(e *Entry[T], item T, rank Rank) {
 	e.number, e.item = p.next, item
 	p.entries[e.number] = e
 	p.enlist(e)
-	p.Update(e, rank)
+	p.Update(e, proxy, rank)
 }
 
 func (p *Picker[T]) enlist(e *Entry[T]) {
@@ -138,8 +118,9 @@ func (p *Picker[T]) closeGaps() {
 	}
 }
 
-// Update sets the rank of e, and notes that its status for any target may have changed. It takes constant time.
-func (p *Picker[T]) Update(e *Entry[T], rank Rank) {
+// Update sets the snapshot and rank of e, and notes that its status for any target may have changed. It takes constant time.
+func (p *Picker[T]) Update(e *Entry[T], proxy *fleet.Proxy, rank policy.Rank) {
+	e.proxy = proxy
 	e.rank = rank
 	p.logChange(e)
 }

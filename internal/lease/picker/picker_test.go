@@ -9,15 +9,19 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 )
 
 type item struct {
 	entry     Entry[*item]
-	rank      Rank
-	hindrance Hindrance
+	proxy     *fleet.Proxy
+	rank      policy.Rank
+	hindrance policy.Hindrance
 }
 
-func (i *item) Status(string, time.Time) Status { return Status{Hindrance: i.hindrance} }
+func (i *item) Status(policy.Target, time.Time) policy.Status {
+	return policy.Status{Hindrance: i.hindrance}
+}
 
 // Package lease tests picks with selectors, targets and cooldowns against a scan. This test also checks the private bookkeeping.
 func TestPicker_AgreesWithAScanAndKeepsItsCounts(t *testing.T) {
@@ -36,33 +40,33 @@ func TestPicker_AgreesWithAScanAndKeepsItsCounts(t *testing.T) {
 			key := keys.Draw(t, "key")
 			i := items[key]
 			if i == nil {
-				i = &item{rank: Rank{Proxy: &fleet.Proxy{Key: key}}}
+				i = &item{proxy: &fleet.Proxy{Key: key}, rank: policy.Rank{Name: key.Name, Namespace: key.Namespace}}
 				items[key] = i
-				p.Add(&i.entry, i, i.rank)
+				p.Add(&i.entry, i, i.proxy, i.rank)
 			}
-			i.hindrance = rapid.SampledFrom([]Hindrance{Free, Free, Unavailable, Full, Cooling}).Draw(t, "hindrance")
+			i.hindrance = rapid.SampledFrom([]policy.Hindrance{policy.Free, policy.Free, policy.Unavailable, policy.Full, policy.Cooling}).Draw(t, "hindrance")
 			i.rank.Load, i.rank.LastUse = rapid.IntRange(0, 2).Draw(t, "load"), rapid.Uint64Range(0, 5).Draw(t, "lastUse")
-			p.Update(&i.entry, i.rank)
+			p.Update(&i.entry, i.proxy, i.rank)
 		}
 		pick := func(t *rapid.T) {
 			q := Query{Class: Class{
-				Namespaces: rapid.SampledFrom([][]string{nil, {"a"}, {"b"}, {"b", "a"}}).Draw(t, "namespaces"),
-				Prefer:     rapid.SampledFrom([]Prefer{PreferLatency, PreferRotation}).Draw(t, "prefer"),
+				Filter: policy.Filter{Namespaces: rapid.SampledFrom([][]string{nil, {"a"}, {"b"}, {"b", "a"}}).Draw(t, "namespaces")},
+				Prefer: rapid.SampledFrom([]policy.Prefer{policy.PreferLatency, policy.PreferRotation}).Draw(t, "prefer"),
 			}}
 			var want *item
-			var count [hindrances]int
+			var count [policy.Hindrances]int
 			for _, i := range items {
-				if !q.Matches(i.rank.Proxy) {
+				if !q.Matches(i.proxy) {
 					continue
 				}
 				count[i.hindrance]++
-				if i.hindrance == Free && (want == nil || q.Prefer.Before(i.rank, want.rank)) {
+				if i.hindrance == policy.Free && (want == nil || q.Prefer.Compare(&i.rank, &want.rank) < 0) {
 					want = i
 				}
 			}
 			var wantRefusal Refusal
 			if want == nil {
-				wantRefusal = Refusal{Considered: count[Unavailable] + count[Full] + count[Cooling], Unavailable: count[Unavailable], Full: count[Full], Cooling: count[Cooling]}
+				wantRefusal = Refusal{Considered: count[policy.Unavailable] + count[policy.Full] + count[policy.Cooling], Unavailable: count[policy.Unavailable], Full: count[policy.Full], Cooling: count[policy.Cooling]}
 			}
 			if got, refusal, ok := p.Pick(&q, Cooldowns[*item]{}, nil, time.Time{}); got != want || refusal != wantRefusal || ok != (want != nil) {
 				t.Fatalf("Pick(%+v) = %v, %+v, %t; want %v, %+v", q, got, refusal, ok, want, wantRefusal)

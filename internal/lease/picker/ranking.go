@@ -5,6 +5,8 @@ import (
 	"math"
 	"slices"
 	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 )
 
 // ranking keeps the entries of one class in a tournament tree. Each inner node holds the better of its two children, so the best
@@ -15,7 +17,7 @@ import (
 type ranking[T Item] struct {
 	Class
 	// target is set if so many proxies are in cooldown for it that skipping them in every pick would be too slow.
-	target string
+	target policy.Target
 	// numbers, members and stands are parallel and sorted by number. A removed entry leaves a nil in members.
 	numbers []int32
 	members []*Entry[T]
@@ -23,7 +25,7 @@ type ranking[T Item] struct {
 	// tree holds indices of members, or -1 for none. The root is tree[1], and the leaves begin at len(tree)/2.
 	tree []int32
 	// count holds the number of members for each hindrance.
-	count [hindrances]int
+	count [policy.Hindrances]int
 	left  int // members that are nil
 	// broken says that a matching entry was missed when the ranking was built, because the fleet store was ahead of the entries.
 	// It cannot be appended after entries with higher numbers, so the ranking must be rebuilt.
@@ -34,13 +36,13 @@ type ranking[T Item] struct {
 
 // place is a compact form of a member's Status.
 type place struct {
-	hindrance Hindrance
+	hindrance policy.Hindrance
 	freeAt    int64 // Unix time in nanoseconds, or never
 }
 
 const never = math.MaxInt64
 
-func placeOf(s Status) place {
+func placeOf(s policy.Status) place {
 	if s.FreeAt.IsZero() {
 		return place{s.Hindrance, never}
 	}
@@ -48,7 +50,7 @@ func placeOf(s Status) place {
 }
 
 // newRanking returns the ranking of entries, which must be sorted by number.
-func newRanking[T Item](c Class, target string, entries []*Entry[T], read uint64, now time.Time) *ranking[T] {
+func newRanking[T Item](c Class, target policy.Target, entries []*Entry[T], read uint64, now time.Time) *ranking[T] {
 	r := &ranking[T]{Class: c, target: target, members: entries, read: read, numbers: make([]int32, len(entries)), stands: make([]place, len(entries))}
 	for i, e := range entries {
 		r.numbers[i] = e.number
@@ -89,10 +91,10 @@ func (r *ranking[T]) better(a, b int32) int32 {
 func (r *ranking[T]) beats(a, b int32) bool {
 	x, y := r.stands[a], r.stands[b]
 	switch {
-	case x.hindrance == Free && y.hindrance == Free:
-		return r.Prefer.Before(r.members[a].rank, r.members[b].rank)
-	case x.hindrance == Free || y.hindrance == Free:
-		return x.hindrance == Free
+	case x.hindrance == policy.Free && y.hindrance == policy.Free:
+		return r.Prefer.Compare(&r.members[a].rank, &r.members[b].rank) < 0
+	case x.hindrance == policy.Free || y.hindrance == policy.Free:
+		return x.hindrance == policy.Free
 	case x.freeAt != y.freeAt:
 		return x.freeAt < y.freeAt
 	}
@@ -103,7 +105,7 @@ func (r *ranking[T]) beats(a, b int32) bool {
 func (r *ranking[T]) changed(number int32, e *Entry[T], now time.Time) {
 	i, member := slices.BinarySearch(r.numbers, number)
 	switch {
-	case !member && (e == nil || !r.Matches(e.rank.Proxy)):
+	case !member && (e == nil || !r.Matches(e.proxy)):
 		return
 	case !member && len(r.numbers) > 0 && number < r.numbers[len(r.numbers)-1]:
 		r.broken = true // it was missing when this was built

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 )
 
 // membersPerEntry raises Limits.Members for large fleets.
@@ -17,14 +19,14 @@ type cached[T Item] struct {
 }
 
 // holds reports whether the ranking for c and target is cached and usable.
-func (p *Picker[T]) holds(c *Class, target string) bool {
+func (p *Picker[T]) holds(c *Class, target policy.Target) bool {
 	p.writeName(c, target)
 	k := p.byClass[string(p.name)]
 	return k != nil && !p.stale(k.ranking)
 }
 
 // affords reports whether the ranking for c and target is cached or may be built now. It charges the budget if necessary.
-func (p *Picker[T]) affords(c *Class, target string) bool {
+func (p *Picker[T]) affords(c *Class, target policy.Target) bool {
 	if p.holds(c, target) {
 		return true
 	}
@@ -32,7 +34,7 @@ func (p *Picker[T]) affords(c *Class, target string) bool {
 	if effort <= p.limits.FreeEffort {
 		return true
 	}
-	if target == "" && len(c.Selector) == 0 && len(c.Namespaces) == 0 {
+	if target == noTarget && len(c.Selector) == 0 && len(c.Namespaces) == 0 {
 		return true // glance needs this ranking anyway
 	}
 	p.budget = min(p.budget+p.limits.EffortPerPick, len(p.entries))
@@ -44,7 +46,7 @@ func (p *Picker[T]) affords(c *Class, target string) bool {
 }
 
 // rankingOf returns the up-to-date ranking for c and target, and builds it if necessary.
-func (p *Picker[T]) rankingOf(c *Class, target string, now time.Time) *ranking[T] {
+func (p *Picker[T]) rankingOf(c *Class, target policy.Target, now time.Time) *ranking[T] {
 	p.writeName(c, target)
 	p.clock++
 	k := p.byClass[string(p.name)]
@@ -58,7 +60,7 @@ func (p *Picker[T]) rankingOf(c *Class, target string, now time.Time) *ranking[T
 	if k != nil {
 		p.drop(string(p.name))
 	}
-	members := slices.DeleteFunc(p.candidates(c), func(e *Entry[T]) bool { return !c.Matches(e.rank.Proxy) })
+	members := slices.DeleteFunc(p.candidates(c), func(e *Entry[T]) bool { return !c.Matches(e.proxy) })
 	if len(members) < cap(members)/2 {
 		members = slices.Clone(members) // the ranking would keep room for every candidate
 	}

@@ -1,0 +1,161 @@
+package lease
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/lease/picker"
+	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
+)
+
+// maxPicks bounds how often one acquisition picks again because the fleet has changed meanwhile.
+const maxPicks = 32
+
+// granter decides which lease a request gets. It has no state of its own.
+type granter struct {
+	o        *Options
+	roster   *roster
+	leases   *leaseTable
+	sessions *sessionTable
+	waiters  *waiters
+	demand   *demandTable
+	journal  *journal
+}
+
+// claim is a request together with the targets that follow from it and from its session.
+type claim struct {
+	Request
+	// target is what a new proxy must suit. The proxy that a session already has must suit only target.Host.
+	target policy.Target
+	// leaseTarget is the default target of reports on the lease.
+	leaseTarget string
+}
+
+func (c *claim) query() picker.Query { return picker.Query{Class: c.class(), Target: c.target} }
+
+func (c *claim) matches(p *fleet.Proxy) bool {
+	class := c.class()
+	return class.Matches(p)
+}
+
+// outcome is the response to a request: a lease or an error.
+type outcome struct {
+	lease Lease
+	err   error
+}
+
+// claimOf works out the targets of req.
+func (g *granter) claimOf(req Request, now time.Time) claim {
+	c := claim{Request: req, leaseTarget: cmp.Or(req.Session.Target, req.Target)}
+	if s := g.sessions.alive(req.keyName(), now); s != nil {
+		c.leaseTarget = cmp.Or(s.target, c.leaseTarget)
+	}
+	c.target.Host = cmp.Or(req.Target, c.leaseTarget)
+	if req.Gateway != "" && c.leaseTarget != c.target.Host {
+		c.target.Site = c.leaseTarget
+	}
+	return c
+}
+
+// acquire grants or refuses c, without waiting.
+func (g *granter) acquire(c *claim, now time.Time) outcome {
+	if !g.o.MayGrant() {
+		return outcome{err: ErrMayNotGrant}
+	}
+	if result, decided := g.existing(c, now); decided {
+		return result
+	}
+	if g.waiters.missed {
+		// The right to grant has come back since this operation began, and waiting requests come first.
+		g.serve(now)
+		if g.waiters.missed {
+			return outcome{err: ErrMayNotGrant}
+		}
+	}
+	if result, decided := g.restoreSession(c, now); decided {
+		return result
+	}
+	return g.grantBest(c, now)
+}
+
+// grantBest grants a lease on the best free proxy that no waiting request needs.
+func (g *granter) grantBest(c *claim, now time.Time) outcome {
+	err := ErrOverloaded
+	for picks := 0; picks < maxPicks; picks++ {
+		best, refusal := g.pick(c, now)
+		if best == nil {
+			err = g.noMatch(c, refusal)
+			// A refusal must be true of one instant: nothing may have changed since the fleet was last taken in.
+			if !g.roster.follow(now) {
+				break
+			}
+			continue
+		}
+		err = ErrOverloaded
+		if w := g.waiters.aheadFor(best, now); w != nil {
+			if g.give(best, w, now) {
+				picks--
+			}
+			continue
+		}
+		if result, decided := g.grantOn(best, c, now); decided {
+			return result
+		}
+		// The fleet changed between the pick and the check, and maybe not this proxy alone.
+		g.roster.follow(now)
+	}
+	return outcome{err: err}
+}
+
+// pick returns the best seat for c, or nil and the reason why there is none. After EndSession, it prefers another proxy than the
+// session had.
+func (g *granter) pick(c *claim, now time.Time) (*seat, picker.Refusal) {
+	if left, ended := g.sessions.leftProxy(c.keyName()); ended {
+		if best, _ := g.pickExcept(c, append(slices.Clip(c.Avoid), left), now); best != nil {
+			return best, picker.Refusal{}
+		}
+	}
+	return g.pickExcept(c, c.Avoid, now)
+}
+
+// pickExcept leaves out the proxies in avoid. For a gateway, it prefers a proxy without a cap, as the gateway itself does.
+func (g *granter) pickExcept(c *claim, avoid []types.NamespacedName, now time.Time) (*seat, picker.Refusal) {
+	if c.Gateway != "" {
+		uncapped := c.query()
+		uncapped.Uncapped = true
+		if best, _ := g.roster.pick(uncapped, avoid, now); best != nil {
+			return best, picker.Refusal{}
+		}
+	}
+	return g.roster.pick(c.query(), avoid, now)
+}
+
+func (g *granter) noMatch(c *claim, refusal picker.Refusal) *NoMatchError {
+	return &NoMatchError{
+		Considered: refusal.Considered, AtCapacity: refusal.Full, InCooldown: refusal.Cooling, Unhealthy: refusal.Unavailable,
+		FreeAt: refusal.FreeAt, Expected: refusal.Considered == 0 && g.demand.poolFor(c.class(), canGrow) != nil,
+	}
+}
+
+// grantOn grants a lease on exactly the instance at s. It decides nothing if that is not free.
+func (g *granter) grantOn(s *seat, c *claim, now time.Time) (_ outcome, decided bool) {
+	if fresh := g.o.Fleet.Get(s.proxy.Key); fresh != s.proxy {
+		g.roster.takeIn(s.proxy.Key, fresh, now)
+		return outcome{}, false
+	}
+	if !s.freeFor(c.target, now) {
+		return outcome{}, false
+	}
+	if g.leases.live.Len() >= g.o.MaxLive {
+		return outcome{err: ErrOverloaded}, true
+	}
+	// The pick took time, and the right to grant may have run out meanwhile.
+	if !g.o.MayGrant() {
+		return outcome{err: ErrMayNotGrant}, true
+	}
+	return outcome{lease: g.leases.grant(s, c, now).lease(s.proxy)}, true
+}

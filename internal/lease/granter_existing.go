@@ -1,0 +1,91 @@
+package lease
+
+import (
+	"slices"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
+)
+
+// existing responds to a request whose session or idempotency key stands for a live lease. It decides nothing if c needs a new lease.
+func (g *granter) existing(c *claim, now time.Time) (_ outcome, decided bool) {
+	if c.Session.ID != "" {
+		return g.resumeSession(c, now)
+	}
+	earlier := g.leases.byKey[c.keyName()]
+	if earlier == nil {
+		return outcome{}, false
+	}
+	if earlier.body != c.Body {
+		return outcome{err: ErrKeyReused}, true
+	}
+	r, p, err := g.leases.find(earlier.id, c.Principal, now)
+	if err == nil {
+		return outcome{lease: r.lease(p)}, true
+	}
+	// A replacement during this call frees the key, as one just before it would have.
+	if p = g.o.Fleet.Get(earlier.proxy); p == nil || p.LeaseKey() != earlier.account.key {
+		g.roster.follow(now)
+		return outcome{}, false
+	}
+	return outcome{err: err}, true
+}
+
+// resumeSession renews the lease of the request's session, if the session can stay on its proxy.
+func (g *granter) resumeSession(c *claim, now time.Time) (_ outcome, decided bool) {
+	s := g.sessions.alive(c.keyName(), now)
+	if s == nil {
+		return outcome{}, false
+	}
+	if s.selector != c.Session.Selector {
+		return outcome{err: ErrSessionMismatch}, true
+	}
+	r, p, err := g.leases.find(s.lastID, c.Principal, now)
+	stays := err == nil && r == s.lease && canStay(c, r, p, now)
+	switch {
+	case !stays && c.Session.Strict:
+		return outcome{err: ErrSessionLost}, true
+	case !stays:
+		return outcome{}, false
+	case g.journal.withholds(p):
+		return outcome{err: ErrStoreUnavailable}, true
+	}
+	r.heldBy(c.Gateway)
+	g.leases.setTTL(r, c.TTL, now)
+	return outcome{lease: r.lease(p)}, true
+}
+
+// canStay reports whether c can use its session's lease r, which is on p.
+func canStay(c *claim, r *record, p *fleet.Proxy, now time.Time) bool {
+	s := r.account.seat()
+	if s == nil || !c.matches(p) {
+		return false
+	}
+	state := policy.Exit{
+		Serving:  p.Serving() && !s.withdrawn(),
+		Failed:   slices.Contains(c.Avoid, r.proxy),
+		Cooldown: s.cooldownFor(policy.Target{Host: c.target.Host}, now),
+	}
+	return state.KeepsSession()
+}
+
+// restoreSession puts a session that a gateway has kept through a restart of the operator back on its proxy.
+func (g *granter) restoreSession(c *claim, now time.Time) (_ outcome, decided bool) {
+	previous := c.Session.Previous
+	if previous.Name == "" || g.sessions.alive(c.keyName(), now) != nil {
+		return outcome{}, false
+	}
+	if _, ended := g.sessions.leftProxy(c.keyName()); ended {
+		return outcome{}, false
+	}
+	if s := g.roster.seats[previous]; s != nil && c.matches(s.proxy) && !slices.Contains(c.Avoid, previous) {
+		if result, decided := g.grantOn(s, c, now); decided {
+			return result, true
+		}
+	}
+	if c.Session.Strict {
+		return outcome{err: ErrSessionLost}, true
+	}
+	return outcome{}, false
+}

@@ -1,0 +1,68 @@
+package lease
+
+import (
+	"slices"
+	"time"
+
+	"k8s.io/apimachinery/pkg/types"
+)
+
+// maxLinesChecked bounds the lines of waiting requests that are compared with every member of a pool while the lock is held.
+const maxLinesChecked = 16
+
+// Use is what the ledger knows of one member of a pool.
+type Use struct {
+	// Load counts its leases, and the gateway connections that have none.
+	Load int
+	// LastUsed is when it last got a lease or carried gateway traffic.
+	LastUsed time.Time
+	// Bans counts the banned reports within the cooldown window, once per lease.
+	Bans int
+	// ExitBannedSince is the start of the oldest ban of its exit that was reported on another proxy, or zero.
+	ExitBannedSince time.Time
+	// Unusable says that it cannot serve waiting requests, because of a cooldown or its attributes.
+	Unusable bool
+}
+
+// SetPool adds or updates a pool that grows on demand. p must not be changed afterwards.
+func (l *Ledger) SetPool(p Pool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.demand.set(p)
+}
+
+// RemovePool forgets the pool under key, if there is one.
+func (l *Ledger) RemovePool(key types.NamespacedName) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.demand.remove(key)
+}
+
+// Observe returns the demand on the pool under key and the use of each named member, all as of one instant. A pool that SetPool has
+// not added has no demand.
+func (l *Ledger) Observe(key types.NamespacedName, members []string) (Demand, []Use) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	now := l.begin()
+	demand, waiting := l.demand.observe(key, &l.waiters.lines)
+	waiting = waiting[:min(len(waiting), maxLinesChecked)]
+	uses := make([]Use, len(members))
+	for i, name := range members {
+		s := l.roster.seats[types.NamespacedName{Namespace: key.Namespace, Name: name}]
+		if s == nil {
+			continue
+		}
+		uses[i] = Use{
+			Load:            s.rank().Load + l.gateways.unleasedOn(s.key, now),
+			LastUsed:        s.lastUsed,
+			ExitBannedSince: s.exitBannedSince(),
+			Unusable: slices.ContainsFunc(waiting, func(ln *line) bool {
+				return !ln.group.class.Matches(s.proxy) || s.cooldownFor(ln.target, now).Active()
+			}),
+		}
+		if s.account != nil {
+			uses[i].Bans = s.account.bans.countAfter(now.Add(-l.o.CooldownWindow))
+		}
+	}
+	return demand, uses
+}

@@ -1,0 +1,77 @@
+package lease
+
+import (
+	"slices"
+	"time"
+
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+)
+
+// ending is how a lease came to its end.
+type ending uint8
+
+const (
+	endNone ending = iota
+	endReleased
+	endExpired
+	endGone
+)
+
+// record is one live lease inside the ledger, whose mutex guards it.
+type record struct {
+	id        string
+	principal string
+	target    string
+	account   *account
+	proxy     types.NamespacedName
+	start     time.Time
+	expires   time.Time
+	ttl       time.Duration
+	// credentials are those that the holder was last given.
+	credentials *provider.Credentials
+	// key is set where the request had one; body goes with it.
+	key  keyName
+	body [32]byte
+	// session is the one whose current lease this is, or nil.
+	session *session
+	// gateways may have connections under the lease. direct says that a client without a gateway has been given it.
+	gateways []string
+	direct   bool
+	// retired says that the lease ends as soon as its gateways have released it.
+	retired bool
+	// sent says that the store may have the lease. version is its last change in the journal.
+	sent    bool
+	version uint64
+	// Positions in the queues that hold the record.
+	inLive, inAccount int
+}
+
+// lease describes r on p. While the Secret of p is unreadable, the holder keeps the credentials that it has.
+func (r *record) lease(p *fleet.Proxy) Lease {
+	if p.CredentialsMissing {
+		withLast := *p
+		withLast.Credentials = r.credentials
+		p = &withLast
+	}
+	r.credentials = p.Credentials
+	lease := Lease{
+		ID: r.id, Key: r.account.key, Proxy: p, Live: r.account.held.Len(), Target: r.target, Principal: r.principal,
+		Start: r.start, ExpiresAt: r.expires, TTL: r.ttl, version: r.version,
+	}
+	if r.session != nil {
+		lease.Session = r.session.id
+	}
+	return lease
+}
+
+// heldBy records who was given r: a gateway, or a client if gateway is empty.
+func (r *record) heldBy(gateway string) {
+	if gateway == "" {
+		r.direct = true
+	} else if !slices.Contains(r.gateways, gateway) {
+		r.gateways = append(r.gateways, gateway)
+	}
+}

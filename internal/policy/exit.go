@@ -1,0 +1,87 @@
+package policy
+
+import "time"
+
+// Cooldown is one cooldown, or the sum of those that apply to a request. The zero value stands for none.
+type Cooldown struct {
+	Until time.Time
+	// Banned is false if the site has only limited the rate.
+	Banned bool
+}
+
+// Add returns the sum of c and other. It leaves other out if that has ended by now.
+func (c Cooldown) Add(other Cooldown, now time.Time) Cooldown {
+	if !other.Until.After(now) {
+		return c
+	}
+	return Cooldown{Until: later(c.Until, other.Until), Banned: c.Banned || other.Banned}
+}
+
+// Active reports whether a sum includes a cooldown.
+func (c Cooldown) Active() bool { return !c.Until.IsZero() }
+
+// Hindrance is the reason why a proxy cannot take a new user now.
+type Hindrance uint8
+
+const (
+	// Free means that the proxy can take a new user.
+	Free Hindrance = iota
+	// Unavailable means that the proxy is out of service, for example because it is unhealthy or draining.
+	Unavailable
+	// Full means that the proxy has reached its cap.
+	Full
+	// Cooling means that the proxy is in cooldown, whether or not it is also full.
+	Cooling
+	// Hindrances is the number of these constants.
+	Hindrances = iota
+)
+
+// Status says whether a proxy can take a new user.
+type Status struct {
+	Hindrance Hindrance
+	// FreeAt is when the hindrance is expected to end, or zero if that is unknown.
+	FreeAt time.Time
+}
+
+// Exit is the state of one proxy, as it matters to one request.
+type Exit struct {
+	// Available says that the proxy takes new users, and Serving that its present users may stay. A cordoned proxy is only serving.
+	Available, Serving bool
+	// Full says that the proxy has reached its cap.
+	Full bool
+	// FreeAt is when the proxy is expected to be available and not full, or zero if that is unknown.
+	FreeAt time.Time
+	// Cooldown is the sum of the cooldowns that apply to the request's target.
+	Cooldown Cooldown
+	// Failed says that the proxy has already failed this request.
+	Failed bool
+}
+
+// Status says whether the proxy can take a new user for the target.
+func (e Exit) Status() Status {
+	switch {
+	case !e.Available:
+		return Status{Hindrance: Unavailable, FreeAt: e.FreeAt}
+	case e.Cooldown.Active():
+		return Status{Hindrance: Cooling, FreeAt: later(e.FreeAt, e.Cooldown.Until)}
+	case e.Full:
+		return Status{Hindrance: Full, FreeAt: e.FreeAt}
+	}
+	return Status{Hindrance: Free}
+}
+
+// Suits reports whether the request may get the proxy.
+func (e Exit) Suits() bool { return !e.Failed && e.Status().Hindrance == Free }
+
+// KeepsSession reports whether a session that already has the proxy may use it for the request.
+func (e Exit) KeepsSession() bool { return e.Serving && !e.Failed && !e.Cooldown.Active() }
+
+// KeepsConnection reports whether a connection that is already open may continue.
+func (e Exit) KeepsConnection() bool { return !e.Cooldown.Banned }
+
+func later(a, b time.Time) time.Time {
+	if b.After(a) {
+		return b
+	}
+	return a
+}
