@@ -9,7 +9,7 @@ linters:
     - bodyclose     # a leaked response body is a leaked connection
     - containedctx  # a context in a struct outlives its call
     - copyloopvar   # leftovers of a trap that Go has mended
-    - depguard      # the layers of the layout, as CONTRIBUTING.md states them
+    - depguard      # the layers of the layout, as docs/development/architecture.md states them
     - durationcheck # multiplied durations
     - errcheck      # an error nobody looked at
     - errchkjson    # JSON that cannot be encoded
@@ -49,6 +49,9 @@ linters:
           deny:
             - {pkg: k8s.io/client-go, desc: the data plane has no access to Kubernetes}
             - {pkg: sigs.k8s.io/controller-runtime, desc: the data plane has no access to Kubernetes}
+        policy:
+          files: ["**/internal/policy/*.go", "!$test"]
+          allow: [$gostd]
         providers:
           files: ["**/internal/**", "**/cmd/**", "**/pkg/**", "**/api/**", "!**/internal/operator/*.go", "!**/internal/providers/**", "!$test"]
           deny:
@@ -75,6 +78,8 @@ linters:
       forbid:
         - pattern: ^time\.Sleep$
           msg: wait with internal/testutil/eventually, or step an injected clock
+        - pattern: ^time\.(Now|Since|Until|After|AfterFunc|NewTimer|NewTicker)$
+          msg: use the gateway's injected clock
         - pattern: ^print(ln)?$
           msg: log, or write to a given writer
     govet:
@@ -110,6 +115,10 @@ linters:
     rules:
       - path: _test\.go
         linters: [bodyclose, forcetypeassert, gosec, errcheck, unparam, noctx, errchkjson, containedctx]
+      - path-except: ^internal/dataplane/gateway/
+        text: use the gateway's injected clock
+      - path: _test\.go
+        text: use the gateway's injected clock
       - path: ^(hack|test|internal/testutil)/
         linters: [gosec, noctx]
 formatters:

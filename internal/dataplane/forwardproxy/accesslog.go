@@ -34,7 +34,8 @@ func (c *conn) answered(status int, f *Failure) {
 func (c *conn) logRequest() {
 	r, cfg := &c.rec, &c.server.cfg
 	open := r.open
-	if r.open = false; !open || !cfg.Log.V(1).Enabled() {
+	r.open = false
+	if !open || !cfg.Log.V(1).Enabled() {
 		return
 	}
 	values := []any{

@@ -3,7 +3,6 @@ package forwardproxy
 import (
 	"container/list"
 	"fmt"
-	"net/http"
 	"runtime/debug"
 	"sync"
 	"sync/atomic"
@@ -92,23 +91,13 @@ func (c *conn) awaitRequest() bool {
 	return true
 }
 
-// request handles one HTTP request. timed applies the header timeout, which a head that has arrived whole does not need.
+// request reads, authenticates and serves one HTTP request. timed applies the header timeout, which a head that has arrived whole does not need.
 func (c *conn) request(timed bool) next {
 	x := newExchange(c)
 	defer x.recycle()
-	if timed && c.idle.started() { // serve has set the deadline of the first request
-		_ = c.SetReadDeadline(deadline(c.server.cfg.HeaderTimeout))
+	if err := x.readHead(timed); err != nil {
+		return x.refuseHead(err)
 	}
-	err := x.request.ReadRequest(c.Conn, c.server.cfg.MaxHeaderBytes)
-	if err != nil && !malformed(err) {
-		return closeNow
-	}
-	if err != nil {
-		c.begin("")
-		x.request = http1.Head{Close: true}
-		return x.refuse(badRequest(err))
-	}
-	c.begin(x.request.Method)
 	if f := c.authenticate(parseProxyAuthorization(&x.request)); f != nil {
 		x.request.Close = true // idle connections without credentials would take the slots of those with them
 		return x.refuse(f)
@@ -116,17 +105,16 @@ func (c *conn) request(timed bool) next {
 	if timed {
 		c.clearDeadline()
 	}
-	if x.request.Method == http.MethodConnect {
-		return x.connect()
-	}
-	return x.forward()
+	return x.serve()
 }
 
-func (c *conn) authenticate(username, password string, ok bool) (f *Failure) {
-	if c.route, f = c.server.cfg.Backend.Admit(username, password, ok); f != nil {
-		c.route = nil
+// authenticate gives the connection a route for its current request, or returns why the backend rejects it.
+func (c *conn) authenticate(username, password string, ok bool) *Failure {
+	route, f := c.server.cfg.Backend.Admit(username, password, ok)
+	if f != nil {
 		return f
 	}
+	c.route = route
 	c.server.identified(c)
 	return nil
 }
@@ -150,7 +138,8 @@ func (c *conn) dial(d Destination) (Hop, *Failure) {
 	c.idle.touch()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.hop = hop.Conn; c.aborted != nil {
+	c.hop = hop.Conn
+	if c.aborted != nil {
 		return hop, c.aborted
 	}
 	return hop, f
@@ -175,7 +164,9 @@ func (c *conn) abort(why *Failure) {
 func (c *conn) dropHop(keep bool) (idle *wire.Conn, aborted *Failure) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if idle, c.hop = c.hop, nil; idle != nil && (!keep || c.aborted != nil) {
+	idle = c.hop
+	c.hop = nil
+	if idle != nil && (!keep || c.aborted != nil) {
 		idle.Cut()
 		idle = nil
 	}

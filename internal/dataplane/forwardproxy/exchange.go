@@ -1,6 +1,7 @@
 package forwardproxy
 
 import (
+	"net/http"
 	"sync"
 	"sync/atomic"
 
@@ -39,6 +40,36 @@ func (x *exchange) recycle() {
 		x.conn = nil
 		exchanges.Put(x)
 	}
+}
+
+// readHead reads the head of the request, within the header timeout if timed is set.
+func (x *exchange) readHead(timed bool) error {
+	if timed && x.idle.started() { // conn.serve has set the deadline of the first request
+		_ = x.SetReadDeadline(deadline(x.server.cfg.HeaderTimeout))
+	}
+	if err := x.request.ReadRequest(x.Conn, x.server.cfg.MaxHeaderBytes); err != nil {
+		return err
+	}
+	x.begin(x.request.Method)
+	return nil
+}
+
+// refuseHead ends the connection after an error of readHead.
+func (x *exchange) refuseHead(err error) next {
+	if !malformed(err) {
+		return closeNow
+	}
+	x.begin("")
+	x.request = http1.Head{Close: true}
+	return x.refuse(badRequest(err))
+}
+
+// serve carries out the request over the connection's route. It does not look at credentials.
+func (x *exchange) serve() next {
+	if x.request.Method == http.MethodConnect {
+		return x.connect()
+	}
+	return x.forward()
 }
 
 // connection decides whether the client's connection carries another request, and returns the field that says so.

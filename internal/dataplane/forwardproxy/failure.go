@@ -96,7 +96,8 @@ func (s *Server) appendFailure(b []byte, f *Failure, method, connection string) 
 	case f.RetryAfter > 0:
 		b = fmt.Appendf(b, "Retry-After: %d\r\n", f.RetryAfter)
 	}
-	if b = append(b, "\r\n"...); method != http.MethodHead {
+	b = append(b, "\r\n"...)
+	if method != http.MethodHead {
 		b = append(append(b, f.Text...), '\n')
 	}
 	return b

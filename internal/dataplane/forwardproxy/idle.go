@@ -79,7 +79,8 @@ func (w *idleWatch) check() {
 func (w *idleWatch) stop() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.stopped = true; w.timer != nil {
+	w.stopped = true
+	if w.timer != nil {
 		w.timer.Stop()
 	}
 }

@@ -73,7 +73,8 @@ func (p *Pool) Put(key string, c *wire.Conn) {
 		return
 	}
 	p.idle[key] = append(conns, idleConn{c, deadline(p.timeout)})
-	if p.count++; p.timer == nil {
+	p.count++
+	if p.timer == nil {
 		p.timer = time.AfterFunc(p.timeout/4, p.sweep)
 	}
 }
@@ -94,7 +95,8 @@ func (p *Pool) sweep() {
 	if p.timer != nil {
 		p.timer.Stop()
 	}
-	if p.timer = nil; p.count > 0 {
+	p.timer = nil
+	if p.count > 0 {
 		p.timer = time.AfterFunc(p.timeout/4, p.sweep)
 	}
 }

@@ -98,7 +98,8 @@ func (r *socksReader) request() (d Destination, reply byte) {
 		return d, socksBadAddress
 	}
 	d, ok := destination(net.JoinHostPort(host, strconv.Itoa(int(binary.BigEndian.Uint16(r.bytes(2))))), "")
-	switch d.Tunnel = true; {
+	d.Tunnel = true
+	switch {
 	case head[0] != socksVersion, head[1] != socksConnect:
 		return d, socksBadCommand
 	case !ok:

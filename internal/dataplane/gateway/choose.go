@@ -6,159 +6,152 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 )
 
 // recheck is how often a waiting request looks again without a change of the view, because cooldowns and queue slots also end by time.
 const recheck = 250 * time.Millisecond
 
-// choose attaches f to a proxy. It waits up to the request's wait for one, but not after a failed try.
-func (f *flow) choose(ctx context.Context) *failure {
-	g, now := f.g, time.Now()
-	deadline := now.Add(f.wait)
-	if len(f.tried) > 0 {
-		deadline = now
+// action is what a request that needs a proxy does next.
+type action uint8
+
+const (
+	// use starts choice.try.
+	use action = iota
+	// reject responds with choice.failure.
+	reject
+	// wait chooses again when choice.changed is closed. If the time runs out first, it responds with choice.failure.
+	wait
+	// ask sends choice.question to the operator.
+	ask
+)
+
+// choice is an action with what it needs.
+type choice struct {
+	action  action
+	try     *try
+	failure *failure
+	changed <-chan struct{}
+	// overtime is how long the request waits beyond its own limit, for something that is already on its way.
+	overtime time.Duration
+	question *question
+}
+
+func useTry(t *try) choice         { return choice{action: use, try: t} }
+func rejectWith(f *failure) choice { return choice{action: reject, failure: f} }
+
+func waitFor(changed <-chan struct{}, overtime time.Duration, otherwise *failure) choice {
+	return choice{action: wait, changed: changed, overtime: overtime, failure: otherwise}
+}
+
+// choose begins a try. It waits up to the client's wait for a proxy, but not after a failed try.
+func (r *route) choose(ctx context.Context) (*try, *failure) {
+	g := r.g
+	now := g.o.Clock.Now()
+	deadline := now
+	if len(r.tried) == 0 {
+		deadline = now.Add(r.wait)
 	}
-	for asked := false; ; now = time.Now() {
-		g.mu.Lock()
-		failed, done := g.chooseLocally(f, now)
-		if done {
-			g.mu.Unlock()
-			return failed
+	for asked := false; ; now = g.o.Clock.Now() {
+		c := g.decide(r, deadline.Sub(now), asked, now)
+		if c.action == ask {
+			asked = true
+			resp, err := g.operator.lease(ctx, &c.question.request)
+			c = g.settle(r, c.question, resp, err)
 		}
-		changed, limit := g.changed, deadline
-		if binding := g.binding[f.sessionKey()]; binding != nil {
-			// Another connection of the session is asking already. Its answer is worth waiting for, even with wait=0.
-			changed, limit, failed = binding, deadline.Add(callTimeout), nothingFree
-			g.mu.Unlock()
-		} else if !g.connected {
-			g.mu.Unlock()
-		} else if failed, done = g.ask(ctx, f, deadline.Sub(now), asked); done {
-			return failed
-		} else if asked = true; failed == nil {
-			// The ledger is ahead of the view, or behind it, and the update is on its way.
-			limit, failed = deadline.Add(callTimeout), nothingFree
-		}
-		if !pause(ctx, changed, time.Until(limit)) {
-			return failed
+		if c.action != wait || !g.pause(ctx, c.changed, deadline.Add(c.overtime)) {
+			return c.try, c.failure
 		}
 	}
 }
 
 // pause waits for a change, and reports false if there is no time left for it.
-func pause(ctx context.Context, changed <-chan struct{}, left time.Duration) bool {
+func (g *Gateway) pause(ctx context.Context, changed <-chan struct{}, deadline time.Time) bool {
+	left := -g.o.Clock.Since(deadline)
 	if left <= 0 {
 		return false
 	}
-	timer := time.NewTimer(min(left, recheck))
+	timer := g.o.Clock.NewTimer(min(left, recheck))
 	defer timer.Stop()
 	select {
 	case <-changed:
-	case <-timer.C:
+	case <-timer.C():
 	case <-ctx.Done():
 		return false
 	}
 	return true
 }
 
-// chooseLocally attaches f to a proxy or rejects it, if that is possible without the operator. Otherwise done is false, and failed
-// is what to respond with if the operator cannot be asked. g.mu is held.
-func (g *Gateway) chooseLocally(f *flow, now time.Time) (failed *failure, done bool) {
-	login := g.logins[f.digest]
-	switch {
-	case !g.fresh(now):
-		return notReady, true
-	case login == nil || login.Name != f.principal:
-		return invalidCredentials, true
-	case f.session != "":
-		return g.resume(f, !g.connected, now)
-	}
-	var few [4]map[owner]cooldown
-	cooldowns := g.cooldownsFor(f.host, few[:0])
-	p := g.class(login, &f.parameters).pick(now, func(p *proxy) bool {
-		if len(cooldowns)+len(f.tried) == 0 {
-			return true
-		}
-		cooling, _ := cooldowns.apply(p, now)
-		return !cooling && !slices.Contains(f.tried, p.spec.Name)
-	})
-	if p == nil {
-		return notReady, false
-	}
-	g.attach(f, p, nil)
-	return nil, true
-}
-
-// resume attaches f to the cached lease of its session, if that can be used. alone says that the operator cannot be asked.
-func (g *Gateway) resume(f *flow, alone bool, now time.Time) (failed *failure, done bool) {
-	switch h := g.sessions[f.sessionKey()]; {
-	case h == nil && f.account.sessions >= g.o.MaxSessions:
-		return tooManySessions, true
-	case h == nil, h.doubted && !alone, h.users == 0 && !h.wanted.After(now):
-	case h.selector != f.selector:
-		return sessionMismatch, true
-	case g.usable(f, h, now):
-		h.ttl = f.ttl
-		g.attach(f, h.proxy, h)
-		return nil, true
-	}
-	return notReady, false
-}
-
-// usable reports whether, by the view, f can use the lease h.
-func (g *Gateway) usable(f *flow, h *hold, now time.Time) bool {
-	var few [4]map[owner]cooldown
-	s, login := h.proxy.spec, g.logins[f.digest]
-	cooling, _ := g.cooldownsFor(f.host, few[:0]).apply(h.proxy, now)
-	return !cooling && !h.proxy.removed && s.Serving && (!s.Capped || h.granted.After(now)) && !slices.Contains(f.tried, s.Name) &&
-		login != nil && login.Matches(&s.Proxy) && f.filter.Matches(&s.Proxy)
-}
-
-// ask asks the operator for a lease, and attaches f to it. If done is false, the caller may wait and try again; failed is then nil
-// if a lease was granted that the view does not allow yet. g.mu is held on entry, and released.
-func (g *Gateway) ask(ctx context.Context, f *flow, wait time.Duration, asked bool) (failed *failure, done bool) {
-	req := &gatewayapi.LeaseRequest{
-		Principal: *g.logins[f.digest], Filter: f.filter, Host: f.host, Avoid: f.tried, TTL: gatewayapi.MillisOf(connectionTTL),
-	}
-	if wait > 0 {
-		select {
-		case g.queued <- struct{}{}:
-			defer func() { <-g.queued }()
-			req.Wait = gatewayapi.MillisOf(wait) + 1
-		default:
-			if asked { // it would only be refused again
-				g.mu.Unlock()
-				return nothingFree, false
-			}
-		}
-	}
-	key := f.sessionKey()
-	if f.session != "" {
-		req.Session, req.Target, req.Strict, req.TTL = f.session, f.target, f.strict, gatewayapi.MillisOf(max(f.ttl, shortestTTL))
-		if h := g.sessions[key]; h != nil && h.selector == f.selector && (h.users > 0 || h.wanted.After(time.Now())) {
-			req.Previous = h.proxy.spec.Name
-		}
-		g.binding[key] = make(chan struct{})
-	}
-	g.mu.Unlock()
-
-	sent := time.Now()
-	resp, err := g.operator.lease(ctx, req)
-
+// decide says what r does next, by the gateway's own view. left is how long r may still wait, and asked says that it has asked the
+// operator before. A choice to ask must be passed to settle.
+func (g *Gateway) decide(r *route, left time.Duration, asked bool, now time.Time) choice {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if f.session != "" {
-		close(g.binding[key])
-		delete(g.binding, key)
-	}
+	login := g.loginOf(r.client)
 	switch {
-	case err != nil && f.session != "":
-		return g.resume(f, true, time.Now())
-	case err != nil:
-		return notReady, false
-	case resp.Refusal == "":
-		return nil, g.accept(f, resp, sent)
-	case refusals[resp.Refusal] == nil: // from a newer operator
-		return nothingFree, true
+	case !g.freshLocked(now):
+		return rejectWith(notReady)
+	case login == nil:
+		return rejectWith(invalidCredentials)
+	case r.session == "":
+		if p := g.pickLocked(r, login, now); p != nil {
+			return useTry(g.beginLocked(r, p, nil))
+		}
+	default:
+		if c := g.resumeLocked(r, !g.connected, now); c.action != ask {
+			return c
+		}
+		if binding := g.binding[r.sessionKey()]; binding != nil {
+			// Another connection of the session is asking already. Its answer is worth waiting for, even with wait=0.
+			return waitFor(binding, callTimeout, nothingFree)
+		}
 	}
-	return refusals[resp.Refusal], resp.Refusal != gatewayapi.NothingFree || !time.Now().Before(sent.Add(wait))
+	if !g.connected {
+		return waitFor(g.changed, 0, notReady)
+	}
+	if asked && left > 0 && !g.mayQueueLocked() { // it would only be refused again
+		return waitFor(g.changed, 0, nothingFree)
+	}
+	return choice{action: ask, question: g.questionLocked(r, login, left, now)}
+}
+
+// pickLocked returns the best uncapped proxy for r, or nil.
+func (g *Gateway) pickLocked(r *route, login *gatewayapi.Principal, now time.Time) *proxy {
+	var few [4]map[owner]policy.Cooldown
+	cooldowns := g.cooldownsFor(r.host, few[:0])
+	return g.class(login, &r.parameters).pick(now, func(p *proxy) bool {
+		// A class has only available proxies. Not reading the spec saves a cache miss.
+		exit := policy.Exit{Available: true, Cooldown: cooldowns.sum(p, now), Failed: r.hasTried(p)}
+		return exit.Suits()
+	})
+}
+
+func (r *route) hasTried(p *proxy) bool {
+	return len(r.tried) > 0 && slices.Contains(r.tried, p.spec.Name)
+}
+
+// resumeLocked uses the cached lease of the session of r, rejects r, or says to ask. alone says that the operator cannot be asked.
+func (g *Gateway) resumeLocked(r *route, alone bool, now time.Time) choice {
+	h := g.sessions[r.sessionKey()]
+	switch {
+	case h == nil && r.account.sessions >= g.o.MaxSessions:
+		return rejectWith(tooManySessions)
+	case h == nil, h.doubted && !alone, !h.alive(now):
+	case h.selector != r.selector:
+		return rejectWith(sessionMismatch)
+	case g.usableLocked(r, h, now):
+		h.ttl = r.ttl
+		return useTry(g.beginLocked(r, h.proxy, h))
+	}
+	return choice{action: ask}
+}
+
+// usableLocked reports whether, by the view, r can use the lease h.
+func (g *Gateway) usableLocked(r *route, h *hold, now time.Time) bool {
+	p := h.proxy
+	if !g.sees(r.client, p) || !r.filter.Matches(&p.spec.Proxy) || p.spec.Capped && !h.granted.After(now) {
+		return false
+	}
+	exit := policy.Exit{Serving: p.spec.Serving && !p.removed, Cooldown: g.cooldownOf(p, r.host, now), Failed: r.hasTried(p)}
+	return exit.KeepsSession()
 }

@@ -34,7 +34,6 @@ var (
 
 	refusals = map[gatewayapi.Refusal]*failure{
 		gatewayapi.NothingMatches:  fail(http.StatusServiceUnavailable, "no_match", "no proxy matches the selector in the user name"),
-		gatewayapi.NothingFree:     nothingFree,
 		gatewayapi.SessionMismatch: sessionMismatch,
 		gatewayapi.SessionLost:     fail(http.StatusServiceUnavailable, "session_lost", "the proxy of this strict session is gone or in cooldown; use another ID"),
 		gatewayapi.Overloaded:      retryLater("overloaded", "the operator has reached its limit of leases"),

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	clocktesting "k8s.io/utils/clock/testing"
+
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
@@ -291,8 +293,33 @@ func TestDrain_WaitsForConnectionsButNotForIdleSessions(t *testing.T) {
 func TestGateway_StopsServingAfterMaxStale(t *testing.T) {
 	r := newRig(t)
 	r.addProxy("a")
-	g := r.startGateway(func(o *gateway.Options) { o.MaxStale = time.Millisecond })
+	clock := clocktesting.NewFakeClock(time.Now())
+	g := r.startGateway(func(o *gateway.Options) { o.Clock = clock })
 	r.stopAPI()
-	eventually.True(t, "it is not ready", func() bool { return !g.Ready() })
-	r.want("a new connection", g.via("shop.test", ""), "503 not_ready")
+	eventually.True(t, "the gateway notices", func() bool { return !g.Stats().Connected })
+	clock.Step(time.Hour)
+	r.want("at the limit", g.via("shop.test", ""), "a")
+	clock.Step(time.Second)
+	r.want("after the limit", g.via("shop.test", ""), "503 not_ready")
+	if g.Ready() {
+		t.Error("the gateway is still ready")
+	}
+}
+
+func TestGateway_AvoidsAFailedProxyForLongerEachTime(t *testing.T) {
+	r := newRig(t)
+	r.addProxy("dead")()
+	r.addProxy("good")
+	clock := clocktesting.NewFakeClock(time.Now())
+	g := r.startGateway(func(o *gateway.Options) { o.Clock = clock })
+	g.connect("shop.test", ",name=good") // the dead proxy now has the lower load
+	for second, want := range []int64{1, 2, 2, 3, 3, 3, 3, 4} {
+		for range 2 {
+			r.want("the request", g.via("shop.test", ""), "good")
+		}
+		if got := g.Stats().UpstreamFailures; got != want {
+			t.Fatalf("the dead proxy was tried %d times in %d seconds, want %d", got, second, want)
+		}
+		clock.Step(time.Second)
+	}
 }

@@ -4,6 +4,8 @@ import (
 	"strings"
 	"time"
 
+	"k8s.io/utils/clock"
+
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
 )
 
@@ -33,8 +35,6 @@ type holds struct {
 
 type sessionKey struct{ principal, id string }
 
-func (f *flow) sessionKey() sessionKey { return sessionKey{f.principal, f.session} }
-
 // hold is one lease.
 type hold struct {
 	id    string
@@ -49,8 +49,11 @@ type hold struct {
 	// doubted says that the ledger may have ended or moved the session, so it is asked before the next use.
 	doubted bool
 	// expiry closes the connections to a capped proxy.
-	expiry *time.Timer
+	expiry clock.Timer
 }
+
+// alive reports whether the session of h is in use or has not ended yet.
+func (h *hold) alive(now time.Time) bool { return h.users > 0 || h.wanted.After(now) }
 
 func newHolds() holds {
 	return holds{
@@ -58,106 +61,119 @@ func newHolds() holds {
 	}
 }
 
-// accept records a lease that was requested at sent, and attaches f to it if the view agrees. g.mu is held.
-func (g *Gateway) accept(f *flow, resp *gatewayapi.LeaseResponse, sent time.Time) bool {
-	now, p, h := time.Now(), g.proxies[resp.Name], g.leases[resp.ID]
+// acceptLocked records a lease that was requested at sent. It returns the lease if, by the view, r can use it, and otherwise nil.
+func (g *Gateway) acceptLocked(r *route, resp *gatewayapi.LeaseResponse, sent, now time.Time) *hold {
+	p, h := g.proxies[resp.Name], g.leases[resp.ID]
 	_, retired := g.retired[resp.ID]
 	if retired || resp.Epoch != g.epoch || p == nil || p.spec.ID != resp.Proxy {
-		if h == nil && (retired || f.session == "") {
-			g.release(resp.ID)
+		if h == nil && (retired || r.session == "") {
+			g.releaseLocked(resp.ID)
 		}
-		return false
+		return nil
 	}
 	if h == nil {
 		h = &hold{id: resp.ID}
 		g.leases[h.id] = h
 	}
-	h.proxy, h.doubted = p, false
-	if f.session != "" {
-		if old := g.sessions[f.sessionKey()]; old != nil && old != h {
-			g.disown(old)
-		}
-		if h.session.id == "" {
-			h.session, h.selector = sessionKey{f.principal, strings.Clone(f.session)}, f.selector
-			g.sessions[h.session] = h
-			f.account.sessions++
-		}
-		h.ttl, h.wanted = f.ttl, now.Add(f.ttl)
+	h.proxy = p
+	h.doubted = false
+	if r.session != "" {
+		g.joinSessionLocked(h, r.client, now)
 	}
-	g.grant(h, sent.Add(resp.Valid.Duration()))
-	if !g.usable(f, h, now) {
-		g.dropIfUnused(h)
-		return false
+	g.grantLocked(h, sent.Add(resp.Valid.Duration()), now)
+	if !g.usableLocked(r, h, now) {
+		g.dropIfUnusedLocked(h)
+		return nil
 	}
-	g.attach(f, p, h)
-	return true
+	return h
 }
 
-// grant records until when h lasts, and makes sure that a capped proxy is not used beyond that.
-func (g *Gateway) grant(h *hold, until time.Time) {
+// joinSessionLocked makes h the current lease of the session of c.
+func (g *Gateway) joinSessionLocked(h *hold, c *client, now time.Time) {
+	if old := g.sessions[c.sessionKey()]; old != nil && old != h {
+		g.disownLocked(old)
+	}
+	if h.session.id == "" {
+		h.session = sessionKey{c.principal, strings.Clone(c.session)}
+		h.selector = c.selector
+		g.sessions[h.session] = h
+		c.account.sessions++
+	}
+	h.ttl = c.ttl
+	h.wanted = now.Add(c.ttl)
+}
+
+// grantLocked records until when h lasts, and makes sure that a capped proxy is not used beyond that.
+func (g *Gateway) grantLocked(h *hold, until, now time.Time) {
 	if until = until.Add(-expiryMargin); until.After(h.granted) {
 		h.granted = until
 	}
 	switch {
 	case h.expiry != nil:
-		h.expiry.Reset(time.Until(h.granted))
+		h.expiry.Reset(h.granted.Sub(now))
 	case h.proxy.spec.Capped:
-		h.expiry = time.AfterFunc(time.Until(h.granted), func() {
-			g.mu.Lock()
-			defer g.mu.Unlock()
-			if !h.granted.After(time.Now()) {
-				g.lose(h)
-			}
-		})
+		// A fake clock holds its own lock during the callback.
+		h.expiry = g.o.Clock.AfterFunc(h.granted.Sub(now), func() { go g.expire(h) })
 	}
 }
 
-// lose handles a lease that has ended in the ledger. On an uncapped proxy its connections go on, and the session is restored with its
+func (g *Gateway) expire(h *hold) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if !h.granted.After(g.o.Clock.Now()) {
+		g.loseLocked(h)
+	}
+}
+
+// loseLocked handles a lease that has ended in the ledger. On an uncapped proxy its connections go on, and the session is restored with its
 // next use.
-func (g *Gateway) lose(h *hold) {
-	if h.doubted, h.granted = true, (time.Time{}); h.proxy.spec.Capped {
-		g.cutHold(h)
+func (g *Gateway) loseLocked(h *hold) {
+	h.doubted = true
+	h.granted = time.Time{}
+	if h.proxy.spec.Capped {
+		g.cutHoldLocked(h)
 	}
 }
 
-func (g *Gateway) cutHold(h *hold) {
+func (g *Gateway) cutHoldLocked(h *hold) {
 	if h.users > 0 {
-		g.cutFlows(func(f *flow) bool { return f.hold == h })
+		g.cutLocked(func(t *try) bool { return t.hold == h })
 	}
 }
 
-// doubtHolds follows a gap in the watch. In a new epoch, the ledger knows none of the leases.
-func (g *Gateway) doubtHolds(newEpoch bool) {
+// doubtHoldsLocked follows a gap in the watch. In a new epoch, the ledger knows none of the leases.
+func (g *Gateway) doubtHoldsLocked(newEpoch bool) {
 	for _, h := range g.leases {
-		if h.doubted = true; newEpoch {
+		h.doubted = true
+		if newEpoch {
 			h.granted = time.Time{}
 		}
 	}
 	if newEpoch {
-		g.cutFlows(func(f *flow) bool { return f.hold != nil && f.proxy.spec.Capped })
+		g.cutLocked(func(t *try) bool { return t.hold != nil && t.proxy.spec.Capped })
 	}
 }
 
-func (g *Gateway) retire(r gatewayapi.Retired, now time.Time) {
+func (g *Gateway) retireLocked(r gatewayapi.Retired, now time.Time) {
 	g.retired[r.ID] = now
 	h := g.leases[r.ID]
 	if h == nil {
-		g.release(r.ID)
+		g.releaseLocked(r.ID)
 		return
 	}
 	if r.Cut {
-		g.cutHold(h)
+		g.cutHoldLocked(h)
 	}
-	g.disown(h)
+	g.disownLocked(h)
 }
 
-// disown separates h from its session, if it has one, and releases it with its last connection.
-func (g *Gateway) disown(h *hold) {
-	g.leaveSession(h)
-	g.dropIfUnused(h)
+// disownLocked separates h from its session, if it has one, and releases it with its last connection.
+func (g *Gateway) disownLocked(h *hold) {
+	g.leaveSessionLocked(h)
+	g.dropIfUnusedLocked(h)
 }
 
-func (g *Gateway) leaveSession(h *hold) {
+func (g *Gateway) leaveSessionLocked(h *hold) {
 	if h.session.id != "" {
 		delete(g.sessions, h.session)
 		g.accounts[h.session.principal].sessions--
@@ -165,32 +181,33 @@ func (g *Gateway) leaveSession(h *hold) {
 	}
 }
 
-func (g *Gateway) unuse(h *hold, now time.Time) {
+func (g *Gateway) unuseLocked(h *hold, now time.Time) {
 	h.users--
 	h.wanted = now.Add(h.ttl)
-	g.dropIfUnused(h)
+	g.dropIfUnusedLocked(h)
 }
 
-func (g *Gateway) dropIfUnused(h *hold) {
+func (g *Gateway) dropIfUnusedLocked(h *hold) {
 	if h.users == 0 && h.session.id == "" {
-		g.forget(h)
-		g.release(h.id)
+		g.forgetLocked(h)
+		g.releaseLocked(h.id)
 	}
 }
 
-func (g *Gateway) forget(h *hold) {
-	if delete(g.leases, h.id); h.expiry != nil {
+func (g *Gateway) forgetLocked(h *hold) {
+	delete(g.leases, h.id)
+	if h.expiry != nil {
 		h.expiry.Stop()
 	}
 }
 
-func (g *Gateway) release(id string) {
+func (g *Gateway) releaseLocked(id string) {
 	g.released = append(g.released, id)
 	g.reportSoon() // another request may be waiting for the slot
 }
 
-// tendHolds forgets the sessions that have ended, and returns the leases to extend. g.mu is held.
-func (g *Gateway) tendHolds(now time.Time) map[string]gatewayapi.Millis {
+// tendHoldsLocked forgets the sessions that have ended, and returns the leases to extend.
+func (g *Gateway) tendHoldsLocked(now time.Time) map[string]gatewayapi.Millis {
 	for id, at := range g.retired {
 		if now.Sub(at) > retiredMemory {
 			delete(g.retired, id)
@@ -200,7 +217,8 @@ func (g *Gateway) tendHolds(now time.Time) map[string]gatewayapi.Millis {
 	for _, h := range g.leases {
 		wanted, ttl := h.wanted, h.ttl
 		if h.users > 0 {
-			if ttl = max(ttl, shortestTTL); h.session.id == "" {
+			ttl = max(ttl, shortestTTL)
+			if h.session.id == "" {
 				ttl = connectionTTL
 			}
 			wanted = now.Add(ttl)
@@ -208,8 +226,8 @@ func (g *Gateway) tendHolds(now time.Time) map[string]gatewayapi.Millis {
 		switch {
 		case !wanted.After(now):
 			// It is not released: another gateway may keep it alive, and a release could overtake this one's next request for it.
-			g.leaveSession(h)
-			g.forget(h)
+			g.leaveSessionLocked(h)
+			g.forgetLocked(h)
 		case h.granted.IsZero(): // it has ended
 		case wanted.Sub(h.granted) > 2*expiryMargin && h.granted.Sub(now) < max(ttl*2/3, shortestTTL):
 			extend[h.id] = gatewayapi.MillisOf(wanted.Sub(now))

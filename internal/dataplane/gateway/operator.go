@@ -109,7 +109,7 @@ func (o *operator) report(ctx context.Context, r *gatewayapi.Report) (*gatewayap
 func (o *operator) watch(ctx context.Context, apply func(u *gatewayapi.Update, snapshot bool)) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	silence := time.AfterFunc(watchTimeout, func() { cancel(errSilent) })
+	silence := time.AfterFunc(watchTimeout, func() { cancel(errSilent) }) //nolint:forbidigo // a network timeout, like those of the transport
 	defer silence.Stop()
 	body, err := o.do(ctx, o.control, http.MethodGet, gatewayapi.WatchPath, nil)
 	if err != nil {
@@ -136,7 +136,8 @@ func (g *Gateway) follow(ctx context.Context) {
 	logged := ""
 	for delay := 50 * time.Millisecond; ; delay = min(2*delay, maxReconnectDelay) {
 		err := g.operator.watch(ctx, func(u *gatewayapi.Update, snapshot bool) {
-			if g.apply(u, snapshot); snapshot {
+			g.apply(u, snapshot)
+			if snapshot {
 				g.o.Log.Info("connected to the operator", "proxies", len(u.Proxies), "epoch", u.Epoch)
 				logged, delay = "", 50*time.Millisecond
 			}
@@ -151,10 +152,10 @@ func (g *Gateway) follow(ctx context.Context) {
 			logged = err.Error()
 			g.o.Log.Error(err, "not connected to the operator; retrying")
 		}
-		g.operator.close()                                // they may lead to a replica that no longer leads
-		timer := time.NewTimer(delay/2 + rand.N(delay/2)) //nolint:gosec // spreads reconnections
+		g.operator.close()                                     // they may lead to a replica that no longer leads
+		timer := g.o.Clock.NewTimer(delay/2 + rand.N(delay/2)) //nolint:gosec // spreads reconnections
 		select {
-		case <-timer.C:
+		case <-timer.C():
 		case <-ctx.Done():
 			timer.Stop()
 		}

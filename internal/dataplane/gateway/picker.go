@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 )
 
 const (
@@ -13,8 +14,8 @@ const (
 	passedInPlace = 16
 )
 
-// picker finds the least loaded uncapped proxy in constant time. For each class of requests, it keeps the matching proxies in one
-// list per load. A proxy joins a list at its end, which gives rotation among equals.
+// picker is an index of the uncapped proxies in the order of policy.PreferRotation, and finds the first in constant time. For each class
+// of requests, it keeps the matching proxies in one list per level. A proxy joins a list at its end whenever a use begins or ends.
 type picker struct {
 	proxies map[string]*proxy
 	classes map[classKey]*class
@@ -30,10 +31,9 @@ type proxy struct {
 	// owners stand for the proxy and its exits.
 	owners [3]owner
 	spec   *spec
-	// failures counts consecutive failed tries, after which the proxy is avoided until avoidUntil.
-	failures   int
-	removed    bool
-	avoidUntil time.Time
+	// avoidance follows failed tries.
+	avoidance backoff
+	removed   bool
 }
 
 type classKey struct {
@@ -44,7 +44,7 @@ type classKey struct {
 type class struct {
 	login  *gatewayapi.Principal
 	filter gatewayapi.Filter
-	// buckets are circular lists by load, each with an empty slot as its head. None below lowest has an entry.
+	// buckets are circular lists by level, each with an empty slot as its head. None below lowest has an entry.
 	buckets []*slot
 	lowest  int
 }
@@ -67,7 +67,8 @@ func (k *picker) put(s *spec) {
 		k.proxies[s.Name] = p
 	}
 	k.leaveClasses(p)
-	p.spec, p.owners = s, [3]owner{ownerOf(s.ID)}
+	p.spec = s
+	p.owners = [3]owner{ownerOf(s.ID)}
 	for i, exit := range s.Exits[:min(len(s.Exits), 2)] {
 		p.owners[1+i] = ownerOf(exit)
 	}
@@ -98,7 +99,8 @@ func (k *picker) offer(c *class, p *proxy) {
 		if p.slots != nil {
 			entry = new(slot)
 		}
-		*entry, p.slots = slot{proxy: p, class: c, sibling: p.slots}, entry
+		*entry = slot{proxy: p, class: c, sibling: p.slots}
+		p.slots = entry
 		entry.link()
 		k.slots++
 	}
@@ -128,18 +130,18 @@ func (k *picker) class(login *gatewayapi.Principal, p *parameters) *class {
 	return c
 }
 
-// pick returns the least loaded proxy for which usable is true, or nil. It takes one that has failed recently only if no other is left.
+// pick returns the first proxy for which usable is true, or nil. It takes one that has failed recently only if no other is left.
 func (c *class) pick(now time.Time, usable func(*proxy) bool) (avoided *proxy) {
 	passed := 0
-	for load := c.lowest; load < len(c.buckets); load++ {
-		head := c.buckets[load]
-		if head.next == head && load == c.lowest {
+	for level := c.lowest; level < len(c.buckets); level++ {
+		head := c.buckets[level]
+		if head.next == head && level == c.lowest {
 			c.lowest++
 		}
 		for s := head.next; s != head; s = s.next {
 			switch p := s.proxy; {
 			case !usable(p):
-			case p.failures == 0 || !p.avoidUntil.After(now):
+			case !p.avoidance.active(now):
 				if passed > passedInPlace { // so that the next pick does not pass over them again
 					head.unlink()
 					head.insertBefore(s)
@@ -154,7 +156,7 @@ func (c *class) pick(now time.Time, usable func(*proxy) bool) (avoided *proxy) {
 	return avoided
 }
 
-// addLoad moves p to the end of the bucket for its new load in every class.
+// addLoad moves p to the end of the bucket for its new level in every class.
 func (p *proxy) addLoad(n int) {
 	p.load += n
 	for s := p.slots; s != nil; s = s.sibling {
@@ -164,14 +166,15 @@ func (p *proxy) addLoad(n int) {
 }
 
 func (s *slot) link() {
-	c, load := s.class, s.proxy.load
-	for len(c.buckets) <= load {
+	rank := policy.Rank{Load: s.proxy.load}
+	c, level := s.class, rank.Level()
+	for len(c.buckets) <= level {
 		head := &slot{}
 		head.prev, head.next = head, head
 		c.buckets = append(c.buckets, head)
 	}
-	c.lowest = min(c.lowest, load)
-	s.insertBefore(c.buckets[load])
+	c.lowest = min(c.lowest, level)
+	s.insertBefore(c.buckets[level])
 }
 
 func (s *slot) insertBefore(next *slot) {

@@ -99,16 +99,17 @@ func BenchmarkPick(b *testing.B) {
 			}
 			g.apply(u, true)
 			for b.Loop() {
-				route, failed := g.Admit(",country=de", "", true)
+				admitted, failed := g.Admit(",country=de", "", true)
 				if failed != nil {
 					b.Fatal(failed.Text)
 				}
-				f := route.(*flow)
-				f.host, f.counted = "www.shop.example", true // nothing empties the usage here
-				if failed := f.choose(b.Context()); failed != nil {
+				r := admitted.(*route)
+				r.host = "www.shop.example"
+				if r.try, failed = r.choose(b.Context()); failed != nil {
 					b.Fatal(failed.Text)
 				}
-				f.Close(nil)
+				r.try.counted = true // nothing empties the usage here
+				r.Close(nil)
 			}
 		})
 	}

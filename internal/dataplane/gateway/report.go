@@ -11,46 +11,9 @@ import (
 
 const (
 	reportInterval = 500 * time.Millisecond
-	// maxUsage bounds the rows of one report, and maxReleased the releases that are kept while the operator is away.
-	maxUsage, maxReleased = 10_000, 100_000
+	// maxReleased bounds the releases that are kept while the operator is away.
+	maxReleased = 100_000
 )
-
-type usageKey struct{ proxy, principal, target string }
-
-// usageOf returns the row for the current try of f. g.mu is held.
-func (g *Gateway) usageOf(f *flow) *gatewayapi.Usage {
-	return g.row(usageKey{f.spec.Name, f.principal, f.host})
-}
-
-func (g *Gateway) row(key usageKey) *gatewayapi.Usage {
-	u := g.usage[key]
-	if u == nil && len(g.usage) >= maxUsage {
-		if key.target = gatewayapi.Other; len(g.usage) >= 2*maxUsage {
-			key.proxy = gatewayapi.Other
-		}
-		u = g.usage[key]
-	}
-	if u == nil {
-		u = &gatewayapi.Usage{Proxy: key.proxy, Principal: key.principal, Target: key.target}
-		g.usage[key] = u
-	}
-	return u
-}
-
-// account moves what f has done since the last call into the usage. g.mu is held.
-func (g *Gateway) account(f *flow) {
-	up, down := f.up.Swap(0), f.down.Swap(0)
-	if f.counted && up+down == 0 {
-		return
-	}
-	u := g.usageOf(f)
-	if !f.counted {
-		f.counted = true
-		u.Connections++
-	}
-	u.BytesUp, u.BytesDown = u.BytesUp+up, u.BytesDown+down
-	g.totals.up, g.totals.down = g.totals.up+up, g.totals.down+down
-}
 
 func (g *Gateway) reportSoon() {
 	select {
@@ -60,16 +23,16 @@ func (g *Gateway) reportSoon() {
 }
 
 func (g *Gateway) reportRegularly(ctx context.Context) {
-	ticker := time.NewTicker(reportInterval)
+	ticker := g.o.Clock.NewTicker(reportInterval)
 	defer ticker.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-ticker.C:
-			g.report(ctx, true, false)
+		case <-ticker.C():
+			g.report(ctx, regularReport)
 		case <-g.reportDue:
-			g.report(ctx, false, false)
+			g.report(ctx, promptReport)
 		}
 	}
 }
@@ -78,86 +41,91 @@ func (g *Gateway) reportRegularly(ctx context.Context) {
 func (g *Gateway) leave(ctx context.Context) {
 	g.mu.Lock()
 	for _, h := range g.leases {
-		g.disown(h)
+		g.disownLocked(h)
 	}
 	g.mu.Unlock()
-	g.report(ctx, true, true)
+	g.report(ctx, lastReport)
 }
 
-// report sends one report. One that is not regular can be sent very often, so it leaves the leases and the usage alone, and counts
-// connections only if a drain may be waiting for that.
-func (g *Gateway) report(ctx context.Context, regular, leaving bool) {
-	sent := time.Now()
-	r := g.compose(regular, sent)
+// reportKind says what a report contains.
+type reportKind uint8
+
+const (
+	// promptReport acknowledges an update or releases a lease. It can be sent very often, so it leaves the other leases and the usage
+	// alone, and counts connections only if a drain may be waiting for that.
+	promptReport reportKind = iota
+	regularReport
+	// lastReport is a regular one that also says that the gateway is exiting.
+	lastReport
+)
+
+func (g *Gateway) report(ctx context.Context, kind reportKind) {
+	sent := g.o.Clock.Now()
+	r := g.compose(kind, sent)
 	if r == nil {
 		return
 	}
-	r.Leaving = leaving
 	resp, err := g.operator.report(ctx, r)
 
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if err != nil {
-		g.keep(r)
+		g.keepLocked(r)
 		return
 	}
+	now := g.o.Clock.Now()
 	for id := range r.Extend {
 		h := g.leases[id]
 		if ttl, ok := resp.Extended[id]; h != nil && ok {
-			g.grant(h, sent.Add(ttl.Duration()))
+			g.grantLocked(h, sent.Add(ttl.Duration()), now)
 		} else if h != nil {
-			g.lose(h)
+			g.loseLocked(h)
 		}
 	}
 }
 
 // compose returns the next report, or nil before the first snapshot.
-func (g *Gateway) compose(regular bool, now time.Time) *gatewayapi.Report {
+func (g *Gateway) compose(kind reportKind, now time.Time) *gatewayapi.Report {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.epoch == "" {
 		return nil
 	}
-	r := &gatewayapi.Report{Epoch: g.epoch, Version: g.version, Uncounted: !regular && !g.countDue}
+	r := &gatewayapi.Report{Epoch: g.epoch, Version: g.version, Uncounted: kind == promptReport && !g.countDue, Leaving: kind == lastReport}
 	if !r.Uncounted {
 		g.countDue = false
-		r.Open, r.Unleased = g.countFlows()
+		r.Open, r.Unleased = g.countTriesLocked()
 	}
-	if regular {
-		for f := range g.flows {
-			g.account(f)
+	if kind != promptReport {
+		for t := range g.tries {
+			g.meterLocked(t)
 		}
-		r.Extend, r.Probe = g.tendHolds(now), slices.Collect(maps.Keys(g.failing))
-		for _, u := range g.usage {
-			r.Usage = append(r.Usage, *u)
-		}
-		clear(g.usage)
+		r.Usage = g.usage.take()
+		r.Extend = g.tendHoldsLocked(now)
+		r.Probe = slices.Collect(maps.Keys(g.failing))
 		clear(g.failing)
 	}
-	r.Release, g.released = g.released, nil
+	r.Release = g.released
+	g.released = nil
 	return r
 }
 
-// countFlows counts all connections, and those without a lease, by proxy ID. g.mu is held.
-func (g *Gateway) countFlows() (open, unleased map[string]int) {
+// countTriesLocked counts all connections, and those without a lease, by proxy ID.
+func (g *Gateway) countTriesLocked() (open, unleased map[string]int) {
 	open, unleased = map[string]int{}, map[string]int{}
-	for f := range g.flows {
-		open[f.proxy.spec.ID]++
-		if f.hold == nil {
-			unleased[f.proxy.spec.ID]++
+	for t := range g.tries {
+		open[t.proxy.spec.ID]++
+		if t.hold == nil {
+			unleased[t.proxy.spec.ID]++
 		}
 	}
 	return open, unleased
 }
 
-// keep puts back what a report failed to deliver. g.mu is held.
-func (g *Gateway) keep(r *gatewayapi.Report) {
+// keepLocked puts back what a report failed to deliver.
+func (g *Gateway) keepLocked(r *gatewayapi.Report) {
 	if len(g.released) < maxReleased {
 		g.released = append(g.released, r.Release...)
 	}
-	for _, lost := range r.Usage {
-		u := g.row(usageKey{lost.Proxy, lost.Principal, lost.Target})
-		u.Connections, u.Failures = u.Connections+lost.Connections, u.Failures+lost.Failures
-		u.BytesUp, u.BytesDown = u.BytesUp+lost.BytesUp, u.BytesDown+lost.BytesDown
-	}
+	g.usage.putBack(r.Usage)
 }

@@ -22,7 +22,7 @@ func (g *Gateway) Stats() Stats {
 	defer g.mu.Unlock()
 	s := Stats{Connected: g.connected, Sessions: len(g.sessions), BytesUp: g.totals.up, BytesDown: g.totals.down, UpstreamFailures: g.totals.upstreamFailures}
 	if !g.heard.IsZero() {
-		s.ViewAge = time.Since(g.heard)
+		s.ViewAge = g.o.Clock.Since(g.heard)
 	}
 	for _, p := range g.proxies {
 		if p.spec.Available {

@@ -1,0 +1,76 @@
+package gateway
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
+)
+
+// maxQueued bounds the requests that wait in the operator's queue, where each takes a connection. Further ones wait here.
+const maxQueued = 256
+
+// question is a request for a lease that is on its way to the operator.
+type question struct {
+	request gatewayapi.LeaseRequest
+	sent    time.Time
+	// changed is closed with the first change of the view after it was made.
+	changed <-chan struct{}
+}
+
+func (g *Gateway) mayQueueLocked() bool { return g.queued < maxQueued }
+
+// questionLocked prepares the request for a lease for r. It takes a slot of the operator's queue if r may wait and one is free, and makes
+// other connections of the session wait for the response.
+func (g *Gateway) questionLocked(r *route, login *gatewayapi.Principal, left time.Duration, now time.Time) *question {
+	req := gatewayapi.LeaseRequest{Principal: *login, Filter: r.filter, Host: r.host, Avoid: r.tried, TTL: gatewayapi.MillisOf(connectionTTL)}
+	if left > 0 && g.mayQueueLocked() {
+		g.queued++
+		req.Wait = gatewayapi.MillisOf(left) + 1
+	}
+	if r.session != "" {
+		req.Session = r.session
+		req.Target = r.target
+		req.Strict = r.strict
+		req.TTL = gatewayapi.MillisOf(max(r.ttl, shortestTTL))
+		if h := g.sessions[r.sessionKey()]; h != nil && h.selector == r.selector && h.alive(now) {
+			req.Previous = h.proxy.spec.Name
+		}
+		g.binding[r.sessionKey()] = make(chan struct{})
+	}
+	return &question{request: req, sent: now, changed: g.changed}
+}
+
+// settle undoes what questionLocked has reserved, and turns the operator's response or err into a choice, which is never to ask.
+func (g *Gateway) settle(r *route, q *question, resp *gatewayapi.LeaseResponse, err error) choice {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	now := g.o.Clock.Now()
+	if q.request.Wait > 0 {
+		g.queued--
+	}
+	if r.session != "" {
+		close(g.binding[r.sessionKey()])
+		delete(g.binding, r.sessionKey())
+	}
+	if err != nil {
+		if r.session != "" {
+			if c := g.resumeLocked(r, true, now); c.action != ask {
+				return c
+			}
+		}
+		return waitFor(q.changed, 0, notReady)
+	}
+	switch resp.Refusal {
+	case "":
+		if h := g.acceptLocked(r, resp, q.sent, now); h != nil {
+			return useTry(g.beginLocked(r, h.proxy, h))
+		}
+		// The ledger is ahead of the view, or behind it, and the update is on its way.
+		return waitFor(q.changed, callTimeout, nothingFree)
+	case gatewayapi.NothingFree:
+		return waitFor(q.changed, 0, nothingFree)
+	default:
+		return rejectWith(cmp.Or(refusals[resp.Refusal], nothingFree)) // a newer operator can have further refusals
+	}
+}

@@ -1,0 +1,142 @@
+package gateway
+
+import (
+	"context"
+	"net"
+	"sync/atomic"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
+)
+
+// try is one use of one proxy for one host.
+type try struct {
+	client *client
+	host   string
+	proxy  *proxy
+	// spec is the state of the proxy when it was chosen.
+	spec *spec
+	// hold is the lease under which the proxy is used, or nil.
+	hold *hold
+
+	// poolKey says which idle connections the try can use, and connected that the proxy has accepted the connection.
+	poolKey   string
+	connected bool
+	// up and down count the bytes that are not in the gateway's usage yet.
+	up, down atomic.Int64
+	// responded says that the proxy has sent something for the client.
+	responded atomic.Bool
+
+	// The gateway's mutex guards the remaining fields.
+	conn *wire.Conn
+	// cut says that the gateway has closed the connection, or will close it once it exists.
+	cut bool
+	// counted says that the connection is in the usage.
+	counted bool
+	ended   bool
+}
+
+func (t *try) count(up, down int) {
+	if up > 0 {
+		t.up.Add(int64(up))
+	}
+	if down > 0 {
+		t.down.Add(int64(down))
+		t.responded.Store(true)
+	}
+}
+
+// beginLocked starts a try for r through p, under h if that is not nil.
+func (g *Gateway) beginLocked(r *route, p *proxy, h *hold) *try {
+	t := &try{client: r.client, host: r.host, proxy: p, spec: p.spec, hold: h}
+	g.tries[t] = struct{}{}
+	p.addLoad(1)
+	if h != nil {
+		h.users++
+	}
+	return t
+}
+
+// endLocked undoes beginLocked. The connection is closed or idle by now.
+func (g *Gateway) endLocked(t *try, now time.Time) {
+	g.meterLocked(t)
+	t.ended = true
+	delete(g.tries, t)
+	t.proxy.addLoad(-1)
+	if t.hold != nil {
+		g.unuseLocked(t.hold, now)
+	}
+}
+
+// connect opens a connection to the proxy of t, and a tunnel if the request needs one.
+func (g *Gateway) connect(ctx context.Context, t *try, d forwardproxy.Destination) (forwardproxy.Hop, error) {
+	via := &t.spec.Upstream
+	hop := forwardproxy.Hop{ResponseFields: t.spec.responseFields}
+	t.poolKey = t.spec.ID
+	if via.Scheme == upstream.SOCKS5 {
+		t.poolKey += " " + d.Address
+	} else {
+		hop.Proxy = true
+		hop.Authorization = t.spec.authorization
+	}
+	if !d.Tunnel {
+		hop.Conn = g.pool.Get(t.poolKey)
+	}
+	if hop.Conn != nil {
+		return hop, g.adopt(t, hop.Conn)
+	}
+	start := time.Now() //nolint:forbidigo // the deadlines of sockets are in real time
+	conn, err := g.dialer.Dial(ctx, via, start.Add(g.o.DialTimeout/3))
+	if err != nil {
+		return hop, err
+	}
+	err = g.adopt(t, conn)
+	if err == nil && (d.Tunnel || !hop.Proxy) {
+		_ = conn.SetDeadline(start.Add(g.o.DialTimeout))
+		err = upstream.Tunnel(conn, via, d.Address, "")
+		_ = conn.SetDeadline(time.Time{})
+	}
+	if err != nil {
+		conn.Cut()
+	}
+	hop.Conn = conn
+	return hop, err
+}
+
+// adopt makes conn the connection of t, so that the gateway can cut it.
+func (g *Gateway) adopt(t *try, conn *wire.Conn) error {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	t.conn = conn
+	t.connected = true
+	if t.cut {
+		conn.Cut()
+		return net.ErrClosed
+	}
+	return nil
+}
+
+// recycleLocked keeps the idle connection of t for another request, or closes it.
+func (g *Gateway) recycleLocked(t *try, idle *wire.Conn) {
+	current := t.proxy.spec
+	if t.cut || current.Capped || !current.Serving { // a capped proxy has no connection without a lease
+		idle.Cut()
+		return
+	}
+	g.pool.Put(t.poolKey, idle)
+}
+
+// cutLocked closes the connections of the tries for which which is true.
+func (g *Gateway) cutLocked(which func(*try) bool) {
+	for t := range g.tries {
+		if !which(t) {
+			continue
+		}
+		t.cut = true
+		if t.conn != nil {
+			t.conn.Cut()
+		}
+	}
+}

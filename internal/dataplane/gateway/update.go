@@ -1,0 +1,92 @@
+package gateway
+
+import (
+	"reflect"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
+	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
+)
+
+// apply takes in one update. A snapshot replaces everything that was known.
+func (g *Gateway) apply(u *gatewayapi.Update, snapshot bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	now := g.o.Clock.Now()
+	if snapshot {
+		g.restartLocked(u)
+	}
+	g.connected = true
+	g.heard = now
+	g.epoch = u.Epoch
+	g.version = u.Version
+	if u.Settings != nil {
+		g.applySettingsLocked(u.Settings)
+	}
+	withdrawn, recheck := len(u.Removed) > 0, u.Settings != nil
+	for _, name := range u.Removed {
+		g.remove(name)
+	}
+	for _, p := range u.Proxies {
+		if old := g.proxies[p.Name]; old == nil || !reflect.DeepEqual(old.spec.Proxy, p) {
+			withdrawn = withdrawn || !p.Serving
+			recheck = recheck || old != nil && old.load > 0
+			g.put(&spec{Proxy: p, authorization: p.Upstream.Authorization(), responseFields: "X-Egress-Proxy: " + p.Name + "\r\n"})
+		}
+	}
+	for _, c := range u.Cooldowns {
+		g.setCooldown(c, now)
+		recheck = recheck || c.Banned
+	}
+	for _, r := range u.Retired {
+		g.retireLocked(r, now)
+	}
+	if recheck {
+		g.cutLocked(func(t *try) bool { return !g.allowed(t, now) })
+	}
+	g.countDue = g.countDue || withdrawn
+	if withdrawn || len(u.Cooldowns)+len(u.Retired) > 0 {
+		g.reportSoon() // a drain, or the client that caused the change, waits for the acknowledgement
+	}
+	if snapshot || u.Settings != nil || len(u.Proxies)+len(u.Cooldowns)+len(u.Retired) > 0 {
+		close(g.changed)
+		g.changed = make(chan struct{})
+	}
+}
+
+// restartLocked prepares for a snapshot. Proxies that remain keep their load.
+func (g *Gateway) restartLocked(u *gatewayapi.Update) {
+	remains := make(map[string]bool, len(u.Proxies))
+	for i := range u.Proxies {
+		remains[u.Proxies[i].Name] = true
+	}
+	for name := range g.proxies {
+		if !remains[name] {
+			g.remove(name)
+		}
+	}
+	g.cooldowns = map[string]map[owner]policy.Cooldown{}
+	g.doubtHoldsLocked(u.Epoch != g.epoch)
+}
+
+func (g *Gateway) applySettingsLocked(s *gatewayapi.Settings) {
+	g.maxTTL = s.MaxTTL.Duration()
+	g.logins = make(map[gatewayapi.Digest]*gatewayapi.Principal, len(s.Logins))
+	for _, login := range s.Logins {
+		g.logins[login.Digest] = &login.Principal
+	}
+	g.external.Store(new(upstream.RefuseInternal(s.ExternalAllow)))
+	g.forgetClasses()
+}
+
+// allowed reports whether an open connection may go on. Clients keep tunnels alive, so a ban or a revocation has to close them.
+func (v *view) allowed(t *try, now time.Time) bool {
+	if !v.sees(t.client, t.proxy) {
+		return false
+	}
+	if t.proxy.spec.Unhealthy && !t.responded.Load() { // a frozen proxy would keep the client waiting until the idle timeout
+		return false
+	}
+	return policy.Exit{Cooldown: v.cooldownOf(t.proxy, t.host, now)}.KeepsConnection()
+}
