@@ -1,26 +1,22 @@
 package operator
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
 	"time"
 
 	"github.com/go-logr/logr"
-	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/events"
 	"k8s.io/utils/clock"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
 
-	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/gc"
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/observe"
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/pool"
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/proxy"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/health"
@@ -110,10 +106,11 @@ func NewCore(o *Options, env Environment) (c *Core, err error) {
 		// The store is loaded after the fleet, and the engine starts after the fleet too.
 		mayGrant = func() bool { return (env.Leading == nil || env.Leading()) && c.Engine.Synced() }
 	}
+	bans := &banCounter{usage: c.Usage, fleet: env.Store, wakePool: c.Pools.Wake, log: env.Log.WithName("lease")}
 	c.Ledger, err = lease.New(lease.Options{
 		Store: newStore(env.Owner.Installation), StoreSecret: env.Owner.Cluster, Log: env.Log.WithName("lease"), MaxLive: o.maxLeases, MaxCooldowns: o.maxCooldowns,
 		Fleet: env.Store, Clock: env.Clock, CooldownWindow: o.cooldownWindow, MaxLifetime: o.maxLeaseLife, MayGrant: mayGrant,
-		MaxCooldown: o.maxCooldown, StartupHold: o.startupHold, GatewayGrace: o.gatewayGrace(), OnCooldown: c.onCooldown(env.Log), OnDemand: c.Pools.Wake,
+		MaxCooldown: o.maxCooldown, StartupHold: o.startupHold, GatewayGrace: o.gatewayGrace(), OnCooldown: bans.observe, OnDemand: c.Pools.Wake,
 		// Each waiting request holds a connection, and the other requests need some too.
 		MaxWaiting: max(1, o.maxConnections/2),
 	})
@@ -175,21 +172,6 @@ func (o *Options) gatewayGrace() time.Duration {
 		return 0
 	}
 	return 5 * time.Second
-}
-
-// onCooldown counts bans and tells the proxy's pool of them. It logs who put which proxy into cooldown, because a metric would need a
-// series for each proxy and target.
-func (c *Core) onCooldown(log logr.Logger) func(lease.Cooldown) {
-	return func(cd lease.Cooldown) {
-		if cd.Result == lease.ResultBanned {
-			c.Usage.Add(cd.Principal, cd.Proxy.String(), cmp.Or(cd.Target, gatewayapi.Other), usage.Totals{Bans: 1})
-			if p := c.store.Get(cd.Proxy); p != nil && p.Attributes[v1alpha1.AttributePool] != "" {
-				c.Pools.Wake(types.NamespacedName{Namespace: cd.Proxy.Namespace, Name: p.Attributes[v1alpha1.AttributePool]})
-			}
-		}
-		log.WithName("lease").V(1).Info("a proxy rests", "namespace", cd.Proxy.Namespace, "proxy", cd.Proxy.Name,
-			"principal", cd.Principal, "result", string(cd.Result), "target", cd.Target, "until", cd.Until)
-	}
 }
 
 // AddTo registers the components and the two Secret caches with mgr. The channel is closed once the fleet has been read.
