@@ -18,6 +18,10 @@ const (
 	marshalTimes           = 50
 	// turns is how often each server has its turn in an open loop.
 	turns = 8
+	// Each server is loaded for cpuRun in a run of lease_cpu_ratio, in turns of cpuTurn. One list in turnsPerList turns keeps the
+	// rate of lists that the idle cost includes.
+	cpuRun, cpuTurn = 3 * time.Second, 50 * time.Millisecond
+	turnsPerList    = int(time.Second / listsPerSecond / cpuTurn)
 )
 
 // span is d, or three times that with BENCH_FULL.
@@ -43,6 +47,26 @@ type window struct {
 	cpu, alloc float64
 }
 
+func (w *window) add(other window) {
+	w.Ops += other.Ops
+	w.Took += other.Took
+	w.cpu += other.cpu
+	w.alloc += other.alloc
+}
+
+// divide turns the costs into those of one operation. It fails if too little was done to tell.
+func (w *window) divide(op string) error {
+	if w.Ops < 100 && op != opList {
+		return fmt.Errorf("%s: only %d operations", op, w.Ops)
+	}
+	if w.Ops == 0 || w.cpu <= 0 {
+		return fmt.Errorf("%s: %d operations in %g µs of CPU", op, w.Ops, w.cpu)
+	}
+	w.cpu /= float64(w.Ops)
+	w.alloc /= float64(w.Ops)
+	return nil
+}
+
 func startServer(ctx context.Context, load *process, args ...string) (*server, error) {
 	p, err := start(ctx, args...)
 	if err != nil {
@@ -53,9 +77,15 @@ func startServer(ctx context.Context, load *process, args ...string) (*server, e
 	return &server{process: p, load: load, addr: ready.Addr}, err
 }
 
-// do carries out an order between two readings of the server's meters.
-func (s *server) do(o order) (w window, err error) {
-	o.Addr, o.Lists = s.addr, listsPerSecond
+// do measures an order with the usual lists beside it.
+func (s *server) do(o order) (window, error) {
+	o.Lists = listsPerSecond
+	return s.measure(o)
+}
+
+// measure carries out an order between two readings of the server's meters.
+func (s *server) measure(o order) (w window, err error) {
+	o.Addr = s.addr
 	if o.For == 0 {
 		o.For = time.Minute
 	}
@@ -81,13 +111,9 @@ func (s *server) do(o order) (w window, err error) {
 // each is do for orders that must get something done; what it cost is then that of one operation.
 func (s *server) each(o order) (window, error) {
 	w, err := s.do(o)
-	if err == nil && w.Ops < 100 && o.Op != opList {
-		err = fmt.Errorf("%s: only %d operations", o.Op, w.Ops)
+	if err == nil {
+		err = w.divide(o.Op)
 	}
-	if err == nil && (w.Ops == 0 || w.cpu <= 0) {
-		err = fmt.Errorf("%s: %d operations in %g µs of CPU", o.Op, w.Ops, w.cpu)
-	}
-	w.cpu, w.alloc = w.cpu/float64(w.Ops), w.alloc/float64(w.Ops)
 	return w, err
 }
 

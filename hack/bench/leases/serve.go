@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"os"
 	"runtime"
+	"runtime/debug"
 	"runtime/pprof"
 	"strings"
 	"syscall"
@@ -101,6 +102,8 @@ func serve(ctx context.Context, mode, place string) (failure error) {
 		if err := marshalList(list, c.Marshal); err != nil {
 			return err
 		}
+		// Turning the collector off waits for a running cycle, whose cost would otherwise fall between two short turns.
+		debug.SetGCPercent(debug.SetGCPercent(-1))
 		m := meters()
 		m.Addr = addr
 		if err := out.Encode(m); err != nil {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -51,10 +52,30 @@ func (b *bench) idle(int) error {
 	return b.ref.measureIdle()
 }
 
+// cpu lets the servers take many short turns and compares the sums. The speed of a shared machine changes within a second, so one
+// long turn for each server would measure them at different speeds.
 func (b *bench) cpu(first int) error {
-	d := span(1500 * time.Millisecond)
-	api, ref, err := b.both(first, order{Op: opPair, Conns: clients, For: d}, order{Op: opTwice, Conns: clients, For: d})
-	if err != nil {
+	var api, ref window
+	for turn := range int(span(cpuRun) / cpuTurn) {
+		o := order{Conns: clients, For: cpuTurn}
+		if turn%turnsPerList == 0 {
+			o.Lists = 1.5 / cpuTurn.Seconds() // exactly one list falls into this turn
+		}
+		for side := range 2 {
+			s, sum := b.api, &api
+			o.Op = opPair
+			if (first+turn+side)%2 == 1 {
+				s, sum = b.ref, &ref
+				o.Op = opTwice
+			}
+			w, err := s.measure(o)
+			if err != nil {
+				return err
+			}
+			sum.add(w)
+		}
+	}
+	if err := errors.Join(api.divide(opPair), ref.divide(opTwice)); err != nil {
 		return err
 	}
 	b.add("lease_cpu_ratio", api.cpu/ref.cpu)
