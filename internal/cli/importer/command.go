@@ -71,12 +71,17 @@ func run(cmd *cobra.Command, env Env, o *options, args []string) error {
 	if err := o.complete(cmd, parseOnly); err != nil {
 		return err
 	}
+	notify := func(text string) { fmt.Fprintln(cmd.ErrOrStderr(), text) }
+	o.list.Notify = notify
 	entries, err := o.read(ctx, args, cmd.InOrStdin(), cmd.ErrOrStderr())
 	if err != nil {
 		return err
 	}
 	if err := o.addAttributes(entries); err != nil {
 		return err
+	}
+	if notice := countryNotice(entries); notice != "" {
+		notify(notice)
 	}
 	if parseOnly {
 		return out.entries(entries, o.showSecrets)

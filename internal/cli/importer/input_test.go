@@ -59,6 +59,23 @@ func TestDryRun_HidesPasswordsAndAPIKeys(t *testing.T) {
 	}
 }
 
+func TestImport_SaysWhatASelectorOrALoginWouldMiss(t *testing.T) {
+	for _, c := range []struct{ list, flag, stdout, stderr string }{
+		{"host,port,country\na.example,1,NL\na.example,2,Germany", "", `"germany"`, "country=de will not match germany"},
+		{"host,port,country\na.example,1,United Kingdom", "", `"united-kingdom"`, "country=gb will not match united-kingdom"},
+		{"host,port,country\na.example,1,Deutschland", "", `"deutschland"`, "will not match deutschland"},
+		{"host,port,country\na.example,1,Germany", "--attr=country=de", `"de"`, ""},
+		{"host,port,Kunde,Geheimwort\na.example,1,u,zzz", "", `"username": ""`, "these columns were not read: 3, 4"},
+		{"host,port,Kunde,Geheimwort\na.example,1,u,zzz", "--columns=host,port,user,pass", `"username": "u"`, ""},
+		{"host,port,user,pass,note\na.example,1,u,zzz,x", "", `"username": "u"`, ""},
+	} {
+		r := offline(t, "json", c.list, strings.Fields("- --dry-run "+c.flag)...)
+		if r.err != nil || !strings.Contains(r.stdout, c.stdout) || !strings.Contains(r.stderr, c.stderr) || c.stderr == "" && r.stderr != "" {
+			t.Errorf("%q %s: got %+v, want %q and the notice %q", c.list, c.flag, r, c.stdout, c.stderr)
+		}
+	}
+}
+
 func TestCredentials_ComeFromTheFileOrTheEnvironment(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "credentials")
 	must(t, os.WriteFile(file, []byte("\ufeffu:from:file\r\n"), 0o600))
@@ -77,6 +94,7 @@ func TestCommand_RejectsWrongFlagsAndInput(t *testing.T) {
 		"--source=", "--source=Acme", "--source=" + strings.Repeat("a", 41), "--format=xml", "--scheme=socks4", "--force", "--show-secrets",
 		"--attr=country", "--attr=a=b,c=d", "--attr=source=x", "--max-concurrent-leases=-1", "--max-concurrent-leases=many", "--probe-interval=0s",
 		"--probe-url=https://u:zzz@ip.example/", "--observe-exit", "--credentials-file=u:zzz", "--unknown",
+		"--columns=host,zzz", "--columns=port,user",
 	} {
 		name, _, _ := strings.Cut(flag, "=")
 		offline(t, "", all, "-", "--source=acme", flag).wantFailure(t, 2, name)

@@ -46,6 +46,7 @@ func (o *options) register(cmd *cobra.Command) {
 	f.BoolVar(&o.showSecrets, "show-secrets", false, "include passwords in the output of --dry-run -o json or yaml")
 	f.StringArrayVar(&o.attrs, "attr", nil, "attribute `KEY=VALUE` for every Proxy; overrides the list; can be repeated")
 	f.StringVar((*string)(&o.list.Format), "format", string(proxylist.Auto), "`FORMAT` of the list: "+strings.Join(proxylist.Formats(), ", "))
+	f.StringSliceVar(&o.list.Columns, "columns", nil, "`NAMES` of the fields of each line, in place of a header, such as host,port,user,pass,country; - skips a field")
 	f.StringVar(&o.list.Scheme, "scheme", "", "`SCHEME` of entries that name none or several: http (default), https or socks5")
 	f.StringVar(&o.credentialsFile, "credentials-file", "", "`FILE` with user:pass for entries without credentials; overrides "+envCredentials)
 	f.Int32Var(&o.settings.MaxLeases, "max-concurrent-leases", 0, "maximum `NUMBER` of concurrent leases on each Proxy (default: no limit)")
@@ -83,6 +84,9 @@ func (o *options) complete(cmd *cobra.Command, parseOnly bool) error {
 		return invalidf("--probe-url must be an http or https URL without credentials or a fragment")
 	case s.ObserveExit && s.ProbeURL == "":
 		return invalidf("--observe-exit needs a --probe-url that returns the caller's address")
+	}
+	if err := proxylist.CheckColumns(o.list.Columns); err != nil {
+		return invalidf("--columns: %w", err)
 	}
 	if err := o.parseAttributes(); err != nil {
 		return err

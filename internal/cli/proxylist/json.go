@@ -152,6 +152,9 @@ func (j *jsonPage) visit(v value, depth int) (why, err error) {
 		if why == errNoAddress || why != nil && !r.hasPort() {
 			return why, j.envelope(v, depth)
 		}
+		if why == nil && r.losesLogin(e, j.parser.options) {
+			why = fmt.Errorf("%w; rename it to username or password, or pass --format json to ignore it", errUnreadLogin)
+		}
 	default:
 		line := trim(v.text())
 		if kind == '"' && line == "" {
@@ -195,7 +198,7 @@ func recordOf(object value) record {
 		case v.raw.Kind() == '[' && columnNamed(name).field == fieldProtocol:
 			r.set(columnNamed(name), string(v.raw))
 		case v.raw.Kind() != '{':
-			r.set(columnNamed(name), v.text())
+			setJSON(&r, columnNamed(name), v)
 		case parent == "attributes":
 			for key, child := range v.children() {
 				if len(r.attributes) <= maxAttributes { // one too many is enough for the caller to reject it
@@ -204,13 +207,22 @@ func recordOf(object value) record {
 			}
 		default:
 			switch parent {
-			case "auth", "authinfo", "authentication", "credentials", "location", "geo", "geolocation", "connection":
+			case "auth", "authinfo", "authentication", "credentials", "location", "geo", "geolocation", "connection", "protocols":
 				parent = ""
 			}
 			for key, child := range v.children() {
-				r.set(columnNamed(parent+key), child.text())
+				setJSON(&r, columnNamed(parent+" "+key), child)
 			}
 		}
 	}
 	return r
+}
+
+// setJSON takes true only for a protocol's flag, because {"password": true} says that there is one, not what it is.
+func setJSON(r *record, c column, v value) {
+	if v.raw.Kind() == 't' && (c.field == fieldHTTPFlag || c.field == fieldSOCKS4Flag || c.field == fieldSOCKS5Flag) {
+		r.set(c, "true")
+		return
+	}
+	r.set(c, v.text())
 }

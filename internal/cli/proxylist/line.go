@@ -14,12 +14,13 @@ const maxLineBytes = 8192
 
 var (
 	errShape = errors.New("not a proxy: expected a shape such as host:port, host:port:user:pass or scheme://user:pass@host:port, " +
-		"or a header with host and port columns; the port must be 1 to 65535, an IPv6 address needs brackets, and a host name without a dot needs --format")
+		"or a header with host and port columns; the port must be 1 to 65535, an IPv6 address needs brackets, further fields need --columns, " +
+		"and a host name without a dot needs --format")
 	errSeveral = errors.New("there seem to be several proxies on this line; put each on its own line, or pass --format if this is one password")
 
 	errTrailer = errors.New("the line seems to end with a comment or a comma; remove it, or pass --format if it belongs to the password")
-	errField   = errors.New("a blank follows the password, and then more text; a line cannot have further fields, so remove them " +
-		"or use CSV with a header, or pass --format if the text belongs to the password")
+	errField   = errors.New("a blank follows the password, and then more text; name the fields with --columns, " +
+		"or pass --format if the text belongs to the password")
 
 	// trailer matches a password that has swallowed the rest of its line.
 	trailer = regexp.MustCompile(`[\pZ\t](?:#|//)|,$`)
@@ -97,6 +98,18 @@ type readings struct {
 	// entry and shape are the first reading, and rival is the shape of another.
 	entry        Entry
 	shape, rival Format
+	// cells says that the line has been read as a row of a table.
+	cells bool
+}
+
+// readingsOf takes a line without its scheme.
+func readingsOf(line string, format Format) readings {
+	r := readings{format: format}
+	r.tryHostFirst(line)
+	r.tryHostLast(line)
+	r.cells = r.count == 0
+	r.tryCells(line)
+	return r
 }
 
 // try records a reading if its parts are plausible.
@@ -124,41 +137,56 @@ func parseLine(line string, format Format) (Entry, error) {
 	if len(line) > maxLineBytes {
 		return Entry{}, fmt.Errorf("longer than %d bytes; put each proxy on its own line", maxLineBytes)
 	}
-	line = unquote(line)
-	scheme, line, err := cutScheme(line)
+	scheme, line, err := cutScheme(cutChangeIPLink(unquote(line)))
 	if err != nil {
 		return Entry{}, err
 	}
-	r := readings{format: format}
-	r.tryHostFirst(line)
-	r.tryHostLast(line)
-	r.tryCells(line)
+	r, wasBase64 := readingsOf(line, format), false
+	if r.count == 0 && scheme != "" {
+		line, wasBase64 = unwrapShareLink(line)
+		r = readingsOf(line, format)
+	}
+	if err := r.check(line); err != nil {
+		return Entry{}, err
+	}
+	e := r.entry
+	if e.Scheme = scheme; scheme == "" || r.shape != UserAtHost || wasBase64 {
+		return e, nil
+	}
+	// A stray percent sign shows that the writer did not encode anything.
+	username, userErr := url.PathUnescape(e.Username)
+	password, passErr := url.PathUnescape(e.Password)
+	if userErr == nil && passErr == nil {
+		e.Username, e.Password = username, password
+	}
+	if !format.isShape() {
+		err = decodeLogin(&e)
+	}
+	return e, err
+}
+
+// check returns an error unless the line has exactly one reading, and either the format confirms it or nothing speaks against it.
+func (r *readings) check(line string) error {
 	e := r.entry
 	switch {
-	case r.count == 0 && format.isShape():
-		return Entry{}, fmt.Errorf("does not have the shape %s, with a valid host and a port from 1 to 65535", format)
+	case r.count == 0 && r.format.isShape():
+		return fmt.Errorf("does not have the shape %s, with a valid host and a port from 1 to 65535", r.format)
 	case r.count == 0:
-		return Entry{}, errShape
+		return errShape
 	case r.count > 1 && r.shape == r.rival:
-		return Entry{}, errors.New("ambiguous: it can be split in several ways; use a table with a header")
+		return errors.New("ambiguous: it can be split in several ways; name the fields with --columns")
 	case r.count > 1:
-		return Entry{}, fmt.Errorf("ambiguous: it can be read in two ways; pass --format %s or --format %s", r.shape, r.rival)
-	case !format.isShape() && strings.Contains(e.Password, ":") && anotherProxy.MatchString(e.Password):
-		return Entry{}, errSeveral
-	case !format.isShape() && (strings.HasPrefix(e.Username, "#") || e.Username == "//" || trailer.MatchString(e.Password)):
-		return Entry{}, errTrailer
-	case !format.isShape() && strings.HasSuffix(line, ":"+e.Password) && strings.ContainsFunc(e.Password, isBlank):
-		return Entry{}, errField
+		return fmt.Errorf("ambiguous: it can be read in two ways; pass --format %s or --format %s", r.shape, r.rival)
+	case r.format.isShape():
+		return nil
+	case strings.Contains(e.Password, ":") && anotherProxy.MatchString(e.Password):
+		return errSeveral
+	case strings.HasPrefix(e.Username, "#") || e.Username == "//" || trailer.MatchString(e.Password):
+		return errTrailer
+	case strings.HasSuffix(line, ":"+e.Password) && strings.ContainsFunc(e.Password, isBlank):
+		return errField
 	}
-	if e.Scheme = scheme; scheme != "" && r.shape == UserAtHost {
-		// A stray percent sign shows that the writer did not encode anything.
-		username, userErr := url.PathUnescape(e.Username)
-		password, passErr := url.PathUnescape(e.Password)
-		if userErr == nil && passErr == nil {
-			e.Username, e.Password = username, password
-		}
-	}
-	return e, nil
+	return r.checkRemarks()
 }
 
 // isBlank excludes the tab, which no password may contain.

@@ -58,6 +58,10 @@ type Options struct {
 	Scheme string
 	// Username and Password apply to entries without credentials.
 	Username, Password string
+	// Columns names the fields of each line in their order, in place of a header. It must pass CheckColumns.
+	Columns []string
+	// Notify, if set, is given a sentence about a part of the list that was not read and may matter.
+	Notify func(string)
 }
 
 // Parser collects the entries of a list from one or more pages. Do not use it after an error.
@@ -107,11 +111,16 @@ func (p *Parser) Page(data []byte) (next string, err error) {
 	}
 	format := p.options.Format
 	if format == JSON || format != CSV && looksLikeJSON(text) {
+		if len(p.options.Columns) > 0 {
+			return "", errors.New("this is JSON, to which --columns does not apply")
+		}
 		return p.readJSON(text)
 	}
 	before := p.count
 	text = replaceUnicodeLineEnds(text)
-	if table, found := findTable(text, format); found {
+	if len(p.options.Columns) > 0 {
+		err = p.readNamedTable(text)
+	} else if table, found := findTable(text, format); found {
 		err = p.readTable(table)
 	} else {
 		err = p.readLines(text)

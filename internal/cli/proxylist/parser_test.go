@@ -6,6 +6,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -99,7 +100,18 @@ func TestParse_AcceptsWhatPeopleSave(t *testing.T) {
 		"quoted lines":            {"Proxy\n\"192.0.2.1:8080:u:p\",\n'192.0.2.1:8080'", one + "\n" + bare},
 		"heading gives the shape": {"Login:Password:IP:Port\na.example:1:b.example:2", "http b.example 2 a.example|1"},
 		"cells without a header":  {"192.0.2.1,8080,u,p\n192.0.2.1  8080 u p\nu;p;192.0.2.1;8080\n192.0.2.1:8080|u|p\n192.0.2.1\t8080\t\t", one + "\n" + bare},
+		"change-IP link":          {"u:p@192.0.2.1:8080 [https://a.example/ip?k=1]\n192.0.2.1:8080[http://a.example/]", one + "\n" + bare},
+		"named URL":               {"http://u:p@192.0.2.1:8080#Node%201\nhttp://192.0.2.1:8080/#DE", one + "\n" + bare},
+		"share links":             {"socks5://dTpwcA%3D%3D@192.0.2.1:1\nsocks://Og@192.0.2.1:1#a@b\nsocks://dTo_Pz8@192.0.2.1:1", "socks5 192.0.2.1 1 u|pp\nsocks5 192.0.2.1 1 |\nsocks5 192.0.2.1 1 u|???"},
+		"key in a SOCKS URL":      {"socks5://abcd1234@192.0.2.1:1", "socks5 192.0.2.1 1 abcd1234|"},
 
+		"qualified login":      {"ip,port,Login (HTTP),auth_pwd,user_agent\n192.0.2.1,8080,u,p,x", one},
+		"login by protocol":    {"ip,port,type,http_user,http_pass,socks_user,socks_pass\n192.0.2.1,8080,http,u,p,s,q\n192.0.2.1,1,socks5,u,p,s,q", one + "\nsocks5 192.0.2.1 1 s|q"},
+		"password apart":       {"proxy,password\nu@192.0.2.1:8080,p", one},
+		"login and a token":    {"ip,port,user,pass,token\n192.0.2.1,8080,u,p,x", one},
+		"flags in words":       {"ip,port,HTTP,HTTPS,SOCKS5\n192.0.2.1,8080,yes,no,yes\n192.0.2.1,8080,no,yes,no\n192.0.2.1,1,,,TRUE", bare + "\nsocks5 192.0.2.1 1 |"},
+		"flags in JSON":        {`[{"ip":"192.0.2.1","port":1,"socks5":true},{"ip":"192.0.2.1","port":2,"protocols":{"http":false,"socks5":true}}]`, "socks5 192.0.2.1 1 |\nsocks5 192.0.2.1 2 |"},
+		"SOCKS version":        {"ip,port,version\n192.0.2.1,1,Socks5\n192.0.2.1,8080,4", "socks5 192.0.2.1 1 |\n" + bare},
 		"title and empty rows": {"Proxy;;;\nAcme, March\n;;;\n IP Address ;PORT; Login;Pass\n;;;\n192.0.2.1; 8080 ;u; \"p\" \n", one},
 		"declared delimiter":   {"sep=^\nhost^port\n192.0.2.1^8080", bare},
 		"tabs and empty cells": {"Note\tProxy Host\tProxy Port\tUser name\tPassword\n\t192.0.2.1\t8080\t\t", bare},
@@ -148,6 +160,7 @@ func TestParse_OptionsSupplyWhatTheListOmits(t *testing.T) {
 		{proxylist.Options{Format: proxylist.CSV}, "Proxy,,\nhost,port\nsquid,3128", "http squid 3128 |"},
 		{proxylist.Options{Scheme: "socks5"}, "a.example:1\nhttp://a.example:1", "socks5 a.example 1 |\nhttp a.example 1 |"},
 		{proxylist.Options{Scheme: "socks5"}, "ip,HTTP port,Port (SOCKS5)\na.example,1,2", "socks5 a.example 2 |"},
+		{proxylist.Options{Scheme: "socks5"}, "ip,port,http,socks5\na.example,1,1,1\na.example,2,1,0", "socks5 a.example 1 |\nhttp a.example 2 |"},
 		{proxylist.Options{Scheme: "http"}, "ip,port,protocol\na.example,1,HTTPS", "http a.example 1 |"},
 		{proxylist.Options{Username: "u", Password: "p"}, "a.example:1\na.example:1:u:p\nkey@a.example:1", "http a.example 1 u|p\nhttp a.example 1 key|"},
 	} {
@@ -168,6 +181,7 @@ func TestParse_RejectsWithoutQuotingTheInput(t *testing.T) {
 		{"PK\x03\x04zzz", "save the list as CSV"},
 		{"zzz zzz\x00 zzz zzz zzz", "not a text file"},
 		{"\xff\xfez\x00z", "incomplete"},
+		{"SOCKS5 proxies\n" + good, "line 1: not a proxy"},
 		{"Invalid token zzz", "line 1: not a proxy"},
 		{good + "\r\r\nzzz.example:1:zzz.example:2", "line 4: ambiguous: it can be read in two ways; pass --format host:port:user:pass or --format user:pass:host:port"},
 		{"zzz.zzz:1234@192.0.2.1:8080", "line 1: ambiguous"},
@@ -209,6 +223,7 @@ func TestParse_RejectsWithoutQuotingTheInput(t *testing.T) {
 		{"host,port,port\n192.0.2.1,1,2", "same name"},
 		{"host,port\n192.0.2.1:1,2", "different ports"},
 		{"host,port,type\n192.0.2.1,1,SOCKS 4", "the scheme"},
+		{"host,port,socks4,socks5\n192.0.2.1,1,1,0", "line 2: the scheme"},
 		{`[{"ip":"192.0.2.1","port":1},{"ip":"192.0.2.1","pass":"zzz`, "incomplete"},
 		{"[\n\"192.0.2.1:1\",\nzzz]", "line 3: not valid JSON"},
 		{"[\"zzz\",\n\"192.0.2.1:1\"]", "line 1, entry 1"},
@@ -222,6 +237,92 @@ func TestParse_RejectsWithoutQuotingTheInput(t *testing.T) {
 		got, err := proxylist.Parse([]byte(c.text), proxylist.Options{})
 		if got != nil || err == nil || !strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), "zzz") {
 			t.Errorf("%.80q: got %q, %v; want an error with %q", c.text, describe(got), err, c.want)
+		}
+	}
+}
+
+// Each line has a field that is not part of the login. With the format that the error names, it is read as it is written.
+func TestParse_DoesNotTakeOtherFieldsForCredentials(t *testing.T) {
+	for text, literal := range map[string]string{
+		"192.0.2.1:1,FR,Paris":                          "FR|Paris",
+		"192.0.2.1,1,de,berlin":                         "de|berlin",
+		"192.0.2.1;1;Germany;zzz9":                      "Germany|zzz9",
+		"192.0.2.1\t1\tNetherlands\tzzz":                "Netherlands|zzz",
+		"192.0.2.1:1,Deutschland,Köln":                  "Deutschland|Köln",
+		"192.0.2.1:1 | zzz | 120ms":                     "zzz|120ms",
+		"192.0.2.1:1 socks5 zzz":                        "socks5|zzz",
+		"192.0.2.1:1 zzz elite":                         "zzz|elite",
+		"192.0.2.1:1 [DE] zzz":                          "[DE]|zzz",
+		"192.0.2.1:1 - zzz":                             "-|zzz",
+		"192.0.2.1:1 🇩🇪 zzz":                            "🇩🇪|zzz",
+		"192.0.2.1,1,350,99.5":                          "350|99.5",
+		"192.0.2.1,1,zzz,2027-01-31":                    "zzz|2027-01-31",
+		"DEU,zzz,192.0.2.1,1":                           "DEU|zzz",
+		"192.0.2.1:1:DE:Berlin":                         "DE|Berlin",
+		"192.0.2.1:1:http:US":                           "http|US",
+		"192.0.2.1:1:u:zzz:DE:Berlin":                   "u|zzz:DE:Berlin",
+		"192.0.2.1:1:u:zzz42:de":                        "u|zzz42:de",
+		"192.0.2.1:1:u:zzz:Germany":                     "u|zzz:Germany",
+		"192.0.2.1:1:u:zzz:socks5":                      "u|zzz:socks5",
+		"192.0.2.1:1:u:zzz:198.51.100.1":                "u|zzz:198.51.100.1",
+		"192.0.2.1:1:u:zzz,DE":                          "u|zzz,DE",
+		"192.0.2.1:1@u:zzz|US":                          "u|zzz|US",
+		"u:zzz:DE:192.0.2.1:1":                          "u|zzz:DE",
+		"192.0.2.1:1:u:zzz:https://a.example/ip":        "u|zzz:https://a.example/ip",
+		"192.0.2.1:1:u:zzz[https://a.example/ip]{shop}": "u|zzz[https://a.example/ip]{shop}",
+		`["192.0.2.1:1:u:zzz{shop}"]`:                   "u|zzz{shop}",
+		"proxy,note\n192.0.2.1:1:u:zzz:DE,x":            "u|zzz:DE",
+		"http://dTp6eno=@192.0.2.1:1":                   "dTp6eno=|",
+
+		"host,port,account,secret\n192.0.2.1,1,u,zzz":                 "|",
+		"proxy,API key\n192.0.2.1:1,zzz":                              "|",
+		`[{"ip":"192.0.2.1","port":1,"user":"u","zonePass":"zzz"}]`:   "u|",
+		`[{"ip":"192.0.2.1","port":1,"access":{"u":"u","pw":"zzz"}}]`: "|",
+	} {
+		got, err := proxylist.Parse([]byte(text), proxylist.Options{})
+		option := regexp.MustCompile(`line \d.*pass --format (\S+)`).FindStringSubmatch(fmt.Sprint(err))
+		if option == nil || strings.Contains(err.Error(), "zzz") {
+			t.Errorf("%q: got %q, %v; want an error that names a format", text, describe(got), err)
+			continue
+		}
+		got, err = proxylist.Parse([]byte(text), proxylist.Options{Format: proxylist.Format(option[1])})
+		if want := "http 192.0.2.1 1 " + literal; err != nil || describe(got) != want {
+			t.Errorf("%q with --format %s: got %q, %v; want %q", text, option[1], describe(got), err, want)
+		}
+	}
+}
+
+func TestParse_KeepsLoginsThatResembleOtherFields(t *testing.T) {
+	for _, login := range []string{
+		"u:pa:ss", "u:ab:cd", "u:secret:123", "u:this:is:my:key", "u:wifi;de;;berlin;", "u:reed[42]", "u:re{e}d", "u:{0f8fad5b-d9cb}", "u:DE",
+		"me:secret", "jordan:secret", "Jordan:s3cret", "US:s3cret", "Alice:Wonderland", "anonymous:guest", "1234:5678",
+	} {
+		got, err := proxylist.Parse([]byte("192.0.2.1:1:"+login), proxylist.Options{})
+		if want := "http 192.0.2.1 1 " + strings.Replace(login, ":", "|", 1); err != nil || describe(got) != want {
+			t.Errorf("got %q, %v; want %q", describe(got), err, want)
+		}
+	}
+}
+
+func TestParse_ColumnsNameTheFields(t *testing.T) {
+	for _, c := range []struct{ columns, text, want string }{
+		{"proxy,country,city", "socks5://192.0.2.1:1,DE,Berlin", "socks5 192.0.2.1 1 | city=berlin country=de"},
+		{"proxy,-,-", "# today\n192.0.2.1:1 NL-N\n192.0.2.1:2 US-H-S +", "http 192.0.2.1 1 |\nhttp 192.0.2.1 2 |"},
+		{"host,port,user,pass,country", "192.0.2.1:1:u:a,b:DE", "http 192.0.2.1 1 u|a,b country=de"},
+		{"proxy,country", "192.0.2.1:1:u:p DE", "http 192.0.2.1 1 u|p country=de"},
+		{"host,port,user,pass", "host;port;account;secret\n192.0.2.1;1;u;p", "http 192.0.2.1 1 u|p"},
+		{"host,port,user,-", "host,port,user,note\n192.0.2.1,1,key,x", "http 192.0.2.1 1 key|"},
+		{"user,pass,host,port", "Kunde,Geheimwort,Rechner,Anschluss\nu,p,192.0.2.1,1", "http 192.0.2.1 1 u|p"},
+
+		{"host,port,-", "192.0.2.1,99999,x\n192.0.2.1,1,x", "line 1: the port"},
+		{"host,port,-", "squid,3128,x\n192.0.2.1,1,x", "line 1: the host"},
+		{"host,port,user,pass,country", "192.0.2.1:1:u:p:DE\n192.0.2.1:1:u:p:q:DE", "line 2: the row has more cells"},
+		{"host,port", "host,port,note\n192.0.2.1,1,x", "line 1: the header has 3 columns"},
+		{"host,port", `["192.0.2.1:1"]`, "this is JSON"},
+	} {
+		got, err := proxylist.Parse([]byte(c.text), proxylist.Options{Columns: strings.Split(c.columns, ",")})
+		if err == nil && describe(got) != c.want || err != nil && !strings.HasPrefix(err.Error(), c.want) {
+			t.Errorf("%q with --columns %s: got %q, %v; want %q", c.text, c.columns, describe(got), err, c.want)
 		}
 	}
 }

@@ -103,7 +103,8 @@ func FuzzParse(f *testing.F) {
 	label := regexp.MustCompile(`^[a-z0-9]([-a-z0-9_.]{0,61}[a-z0-9])?$`)
 	f.Fuzz(func(t *testing.T, data []byte, n uint8) {
 		formats := proxylist.Formats()
-		list, err := proxylist.Parse(data, proxylist.Options{Format: proxylist.Format(formats[int(n)%len(formats)])})
+		columns := [][]string{nil, nil, {"proxy", "country", "-"}, {"host", "port", "user", "pass", "city"}}
+		list, err := proxylist.Parse(data, proxylist.Options{Format: proxylist.Format(formats[int(n)%len(formats)]), Columns: columns[n/64]})
 		if err != nil {
 			if strings.Contains(err.Error(), "zzz") || strings.Contains(err.Error(), "192.") || strings.Contains(err.Error(), "example.") {
 				t.Fatalf("the error quotes the input: %v", err)

@@ -13,6 +13,8 @@ var (
 	errHost      = errors.New("the host is not an IP address or a DNS name; a name without a dot needs --format")
 	errNoPort    = errors.New("there is no port")
 	errPort      = errors.New("the port is not a number from 1 to 65535")
+	// errUnreadLogin is completed by the caller, which knows the remedy.
+	errUnreadLogin = errors.New("a field with an unknown name seems to hold credentials")
 
 	// Spreadsheets write the port 8080 as 8080.0 or 8,080.
 	decimalPort = regexp.MustCompile(`^(\d+)[.,]00?$`)
@@ -27,16 +29,21 @@ type record struct {
 	values [fieldCount]string
 	ranks  [fieldCount]int
 	// conflict says that two columns of the same name have different values.
-	conflict   bool
-	attributes map[string]string
+	conflict bool
+	// unreadLogin says that a fieldUnreadLogin has a value.
+	unreadLogin bool
+	attributes  map[string]string
 }
 
 func (r *record) set(c column, value string) {
-	if c.field != fieldPassword {
+	if !c.field.isPassword() {
 		value = trim(value)
 	}
-	secret := c.field == fieldUsername || c.field == fieldPassword
-	if c.field == fieldNone || value == "" || !secret && isPlaceholder(value) {
+	if c.field == fieldNone || value == "" || !c.field.isLogin() && isPlaceholder(value) {
+		return
+	}
+	if c.field == fieldUnreadLogin {
+		r.unreadLogin = r.unreadLogin || !isYes(value) && !isNo(value)
 		return
 	}
 	switch old := r.values[c.field]; {
@@ -62,6 +69,14 @@ func isPlaceholder(value string) bool {
 	return slices.ContainsFunc([]string{"-", "–", "—", "n/a", "#n/a", "null", "none", "nan", `\N`}, func(s string) bool { return strings.EqualFold(s, value) })
 }
 
+func isYes(value string) bool {
+	return slices.Contains([]string{"1", "1.0", "true", "yes", "y", "x", "+", "✓", "✔", "ja", "wahr", "да"}, strings.ToLower(value))
+}
+
+func isNo(value string) bool {
+	return slices.Contains([]string{"0", "false", "no", "n"}, strings.ToLower(value))
+}
+
 func (r *record) hasPort() bool {
 	return r.values[fieldPort] != "" || r.values[fieldHTTPPort] != "" || r.values[fieldSOCKSPort] != ""
 }
@@ -83,7 +98,9 @@ func (r *record) entry(options Options) (Entry, error) {
 		return Entry{}, err
 	}
 	if e.Username == "" && e.Password == "" {
-		e.Username, e.Password = r.credentials()
+		e.Username, e.Password = r.credentials(cmp.Or(e.Scheme, options.Scheme))
+	} else if e.Password == "" && !isPlaceholder(r.values[fieldPassword]) { // The address was user@host:port.
+		e.Password = r.values[fieldPassword]
 	}
 	if country := r.values[fieldCountry]; country != "" {
 		r.setAttribute("country", country)
@@ -93,6 +110,11 @@ func (r *record) entry(options Options) (Entry, error) {
 	}
 	e.Attributes = r.attributes
 	return e, nil
+}
+
+// losesLogin says whether e, which was read from r, may lack credentials that r has. A format or default credentials settle that.
+func (r *record) losesLogin(e Entry, options Options) bool {
+	return r.unreadLogin && e.Password == "" && options.Format == Auto && (options.Username == "" || e.Username != "")
 }
 
 // address reads the address field, which is a host with an optional scheme, or a whole line.
@@ -124,7 +146,7 @@ func (r *record) scheme(preferred string) (string, error) {
 		text = kind
 	}
 	if text == "" {
-		return "", nil
+		return r.flaggedScheme(preferred)
 	}
 	var offered []string
 	text = joinSOCKSVersion.Replace(strings.ToLower(text))
@@ -143,6 +165,21 @@ func (r *record) scheme(preferred string) (string, error) {
 		}
 	}
 	return "", errScheme
+}
+
+// flaggedScheme reads a record that has a yes or no for each protocol. A flag named SSL or HTTPS says only that the proxy carries
+// https:// URLs, so it is not read.
+func (r *record) flaggedScheme(preferred string) (string, error) {
+	http, socks5 := isYes(r.values[fieldHTTPFlag]), isYes(r.values[fieldSOCKS5Flag])
+	switch {
+	case socks5 && (!http || preferred == schemeSOCKS5):
+		return schemeSOCKS5, nil
+	case http && preferred != schemeHTTPS:
+		return schemeHTTP, nil
+	case !http && isYes(r.values[fieldSOCKS4Flag]):
+		return "", errScheme
+	}
+	return "", nil
 }
 
 // completePort sets the port of e. Where each protocol has its own port, the port that is used also decides the scheme.
@@ -174,8 +211,14 @@ func (r *record) completePort(e *Entry, preferred string) error {
 	return nil
 }
 
-func (r *record) credentials() (username, password string) {
+func (r *record) credentials(scheme string) (username, password string) {
 	username, password = r.values[fieldUsername], r.values[fieldPassword]
+	socksUsername, socksPassword := r.values[fieldSOCKSUsername], r.values[fieldSOCKSPassword]
+	if scheme == schemeSOCKS5 {
+		username, password = cmp.Or(socksUsername, username), cmp.Or(socksPassword, password)
+	} else if password == "" {
+		username, password = cmp.Or(username, socksUsername), socksPassword
+	}
 	if username == "" && password == "" {
 		if username, password, ok := strings.Cut(r.values[fieldCredentials], ":"); ok {
 			return username, password

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"unicode/utf8"
 )
@@ -21,6 +22,8 @@ type table struct {
 	delimiter rune
 	header    []string
 	columns   []column
+	// named says that the columns come from Options.Columns.
+	named bool
 	// body is the text below the header, and line is the number of its first line.
 	body string
 	line int
@@ -85,8 +88,12 @@ func headerAt(text string, line int, delimiter rune, format Format) (table, bool
 	if !t.has(fieldAddress) || delimiter == ' ' && t.has(fieldNone) {
 		return table{}, false
 	}
-	if !commented && (t.has(fieldPort) || t.has(fieldHTTPPort) || t.has(fieldSOCKSPort)) {
+	hasPort := t.has(fieldPort) || t.has(fieldHTTPPort) || t.has(fieldSOCKSPort)
+	if !commented && hasPort {
 		return t, true
+	}
+	if delimiter == ' ' && !hasPort && (t.has(fieldHTTPFlag) || t.has(fieldSOCKS4Flag) || t.has(fieldSOCKS5Flag)) {
+		return table{}, false // a title such as "SOCKS5 proxies"
 	}
 	// This could also be a comment, or a title such as "Proxy,,,". The first row decides.
 	for row := range strings.Lines(body) {
@@ -95,7 +102,7 @@ func headerAt(text string, line int, delimiter rune, format Format) (table, bool
 			if err != nil || commented && len(cells) != len(header) {
 				break
 			}
-			if _, err = t.entry(cells, Options{Format: format}); err == nil {
+			if _, err = t.entry(cells, Options{Format: format}); err == nil || errors.Is(err, errUnreadLogin) {
 				return t, true
 			}
 			// A row with a plausible host is a proxy with a fault, which readTable reports.
@@ -111,11 +118,11 @@ func (t *table) has(f field) bool {
 }
 
 func (p *Parser) readTable(t table) error {
-	for i, c := range t.columns {
-		if c.field == fieldNone && t.header[i] != "" && t.has(fieldUsername) && !t.has(fieldPassword) {
-			return atLine(t.line-1, errors.New("the header has a user name but no column named password; rename that column, or add an empty one"))
-		}
+	unread := t.unreadColumns()
+	if len(unread) > 0 && t.has(fieldUsername) && !t.has(fieldPassword) && !t.has(fieldSOCKSPassword) {
+		return atLine(t.line-1, errors.New("the header has a user name but no column named password; name the columns with --columns"))
 	}
+	before := len(p.entries)
 	for text, line := t.body, t.line; text != ""; {
 		if first, rest, _ := strings.Cut(text, "\n"); isSkipped(trim(first)) {
 			text, line = rest, line+1
@@ -134,7 +141,22 @@ func (p *Parser) readTable(t table) error {
 		}
 		text, line = rest, line+strings.Count(text[:len(text)-len(rest)], "\n")
 	}
+	hasLogin := slices.ContainsFunc(p.entries[before:], func(e Entry) bool { return e.Username != "" })
+	if len(unread) > 0 && !hasLogin && p.options.Notify != nil {
+		p.options.Notify(fmt.Sprintf("The entries have no credentials, and these columns were not read: %s. If they hold the login, name them with --columns.",
+			strings.Join(unread, ", ")))
+	}
 	return nil
+}
+
+// unreadColumns returns the numbers of the header's columns that have an unknown name.
+func (t *table) unreadColumns() (numbers []string) {
+	for i, c := range t.columns {
+		if !t.named && c.field.isUnread() && t.header[i] != "" {
+			numbers = append(numbers, strconv.Itoa(i+1))
+		}
+	}
+	return numbers
 }
 
 func (t *table) entry(cells []string, options Options) (Entry, error) {
@@ -143,13 +165,16 @@ func (t *table) entry(cells []string, options Options) (Entry, error) {
 		switch {
 		case i < len(cells):
 			r.set(c, cells[i])
-		case c.field == fieldPassword && r.values[fieldUsername] != "":
+		case c.field == fieldPassword && r.values[fieldUsername] != "", c.field == fieldSOCKSPassword && r.values[fieldSOCKSUsername] != "":
 			return Entry{}, errors.New("the row ends before its password")
 		}
 	}
 	e, err := r.entry(options)
 	if err == nil && len(cells) > len(t.columns) && strings.Join(cells[len(t.columns):], "") != "" {
 		return Entry{}, errors.New("the row has more cells than the header; put a value that contains the delimiter in double quotes")
+	}
+	if err == nil && r.losesLogin(e, options) {
+		return Entry{}, fmt.Errorf("%w; name the columns with --columns, or pass --format csv to ignore it", errUnreadLogin)
 	}
 	return e, err
 }

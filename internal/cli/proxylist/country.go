@@ -1,0 +1,38 @@
+package proxylist
+
+import (
+	"strings"
+	"sync"
+
+	"golang.org/x/text/language"
+	"golang.org/x/text/language/display"
+)
+
+// countryCodes maps the slugs of English names and of three-letter codes to two-letter codes in lower case.
+var countryCodes = sync.OnceValue(func() map[string]string {
+	codes := map[string]string{"united-states-of-america": "us", "russian-federation": "ru", "czech-republic": "cz", "hong-kong": "hk", "korea": "kr"}
+	names := display.English.Regions()
+	for first := 'a'; first <= 'z'; first++ {
+		for second := 'a'; second <= 'z'; second++ {
+			code := string([]rune{first, second})
+			region, err := language.ParseRegion(code)
+			if err == nil && region.IsCountry() && region.Canonicalize() == region && names.Name(region) != "" {
+				codes[slug(names.Name(region))] = code
+				codes[slug(region.ISO3())] = code
+			}
+		}
+	}
+	return codes
+})
+
+// CountryCode returns the lower-case two-letter code for a country's English name or three-letter code, or "" for other text.
+func CountryCode(name string) string { return countryCodes()[slug(name)] }
+
+// isCountryCode accepts two letters in any case.
+func isCountryCode(text string) bool {
+	if len(text) != 2 {
+		return false
+	}
+	region, err := language.ParseRegion(strings.ToUpper(text))
+	return err == nil && region.IsCountry()
+}
