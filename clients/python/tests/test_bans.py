@@ -42,6 +42,41 @@ class Bans(Case):
         again = self.crawl(urls, **settings)
         self.assertEqual((again.pages, site.requests), (run.pages, []))
 
+    def test_links_that_are_denied_to_everyone_cost_one_exit(self):
+        for status, links, width in ((403, 1, 8), (429, 1, 8), (403, 6, 1)):
+            with self.subTest(status=status, links=links):
+                site = self.serve(lambda r, status=status: (status, {}, b"") if "denied" in r.path else page())
+                pages, denied = site.pages(20), [f"{site.url}/denied/{n}" for n in range(links)]
+                urls = list(pages)
+                for n, url in enumerate(denied):
+                    urls.insert(4 * n, url)
+                settings = {"RETRY_TIMES": 5, "CONCURRENT_REQUESTS": width, "EGRESS_PATIENCE": 0, "EGRESS_WAIT": 0}
+                run = self.crawl(urls, **settings)
+                self.assertEqual((run.reason, set(run.pages), set(run.failures)), ("finished", set(pages), set(denied)))
+                self.assertEqual(len(self.cooldowns(site.host)), 1)
+
+    def test_bans_are_still_reported_after_a_denied_link(self):
+        served = Counter()
+
+        def respond(request):
+            if request.path == "/denied" or served[request.exit] >= 4:
+                return 403, {}, b""
+            served[request.exit] += 1
+            return page()
+
+        site = self.serve(respond)
+        run = self.crawl([site.url + "/denied", site.pages(10)], CONCURRENT_REQUESTS=1, EGRESS_PATIENCE=0)
+        self.assertEqual(set(run.pages), set(site.pages(10)))
+        exhausted = {address for address, count in served.items() if count == 4}
+        self.assertLessEqual(exhausted, {c["exitAddress"] for c in self.cooldowns(site.host)})
+        self.assertEqual(len(exhausted), 2)
+
+    def test_a_site_that_blocks_everything_puts_every_exit_into_cooldown(self):
+        site = self.serve(lambda _: (403, {}, b""))
+        settings = {"CONCURRENT_REQUESTS": 1, "EGRESS_PATIENCE": 0, "EGRESS_WAIT": 0}
+        run = self.crawl(site.pages(20), exit_code=1, tracebacks=True, **settings)
+        self.assertEqual((run.reason, len(self.cooldowns(site.host))), ("egress_no_proxy", 5))
+
     def test_a_denied_robots_txt_is_not_a_ban(self):
         for responses in ([(403, {}, b"")], [(302, {"Location": "/elsewhere"}, b""), (403, {}, b"")]):
             site = self.serve(first(*responses))

@@ -14,6 +14,7 @@ from dataclasses import dataclass, field
 from datetime import datetime, timezone
 from email.utils import parsedate_to_datetime
 from math import ceil
+from scrapy import Request
 from scrapy import Request, Spider
 from scrapy import Request, Spider, signals
 from scrapy import Spider, signals
@@ -24,6 +25,7 @@ from scrapy.downloadermiddlewares.retry import get_retry_request
 from scrapy.exceptions import IgnoreRequest, NotConfigured
 from scrapy.http import Response
 from scrapy.settings import BaseSettings
+from scrapy.utils.datatypes import LocalCache
 from scrapy.utils.defer import deferred_from_coro, maybe_deferred_to_future
 from scrapy.utils.defer import maybe_deferred_to_future
 from scrapy.utils.httpobj import urlparse_cached
@@ -41,6 +43,7 @@ from urllib.parse import quote
 from urllib.parse import quote, unquote, urlsplit
 from urllib.parse import urlsplit
 import base64
+import hashlib
 import http.client
 import inspect
 import ipaddress
@@ -591,6 +594,7 @@ class LeaseKeeper:
         self._count = count
         self._queues: dict[str, HostQueue] = {}
         self._current: dict[str, HeldLease] = {}
+        self._rotating: LocalCache[str, bool] = LocalCache(1024)  # targets whose next lease needs another proxy
         self._held: set[HeldLease] = set()
         self._tasks: set[Deferred[None]] = set()
         self._epoch: str | None = None
@@ -612,15 +616,21 @@ class LeaseKeeper:
         self._dispatch(held.target)
 
     def report(self, held: HeldLease, result: Result, cooldown: int | None) -> None:
-        """Retire a lease of which the caller has a share, and report it unless another request has."""
+        """Retire a lease, and report it unless another request has. It may have been released already."""
         self._retire(held)
         if not held.reported:
             held.reported = True
             self._count(f"reports/{result}")
             # Until the cooldown has begun, a release or a new lease could hand out the same proxy again.
             held.users += 1
-            self._queues[held.target].reporting += 1
+            self._queues.setdefault(held.target, HostQueue()).reporting += 1
             self._spawn(self._report(held, result, cooldown))
+
+    def rotate(self, held: HeldLease) -> None:
+        """Retire a lease without a report, and prefer another proxy for the next one."""
+        if not held.retired:
+            self._rotating[held.target] = True
+            self._retire(held)
 
     def stop_waiting(self) -> None:
         """Fail the requests that wait for a proxy. Later ones get a lease only if one is free at once."""
@@ -674,6 +684,8 @@ class LeaseKeeper:
             reactor.callFromThread(waits, error)  # type: ignore[attr-defined]
 
         request = {**self._request, "cancellation": queue.acquiring, "on_retry": on_retry}
+        if self._rotating.pop(target, False):
+            request["prefer"] = "rotation"
         try:
             lease = await in_thread(lambda: self._client.acquire(target, **request))
         except Exception as error:
@@ -748,6 +760,69 @@ class LeaseKeeper:
         task.addBoth(finished)
 
 
+MAX_REMEMBERED = 10_000
+# After this many different URLs of a host were blocked with no page between them, the exits are to blame.
+BLOCKS_IN_A_ROW = 5
+
+
+@dataclass(frozen=True)
+class Block:
+    held: HeldLease
+    result: Result
+    cooldown: int | None
+
+
+class Blame:
+    """Keeps a URL that the site denies to everyone from putting one exit after another into cooldown.
+
+    A host's first block is reported at once. Until a blocked URL of that host has been fetched through another exit,
+    later blocks only change the exit. They are reported if their own URL is then fetched.
+    """
+
+    def __init__(self, keeper: LeaseKeeper) -> None:
+        self._keeper = keeper
+        self._unreported: LocalCache[bytes, list[Block]] = LocalCache(MAX_REMEMBERED)  # by blocked request
+        self._in_a_row: LocalCache[str, int] = LocalCache(MAX_REMEMBERED)  # by host with an unconfirmed report
+
+    def blocked(self, request: Request, block: Block) -> None:
+        key, host = _key(request), block.held.target
+        is_new = key not in self._unreported
+        if is_new or "retry_times" not in request.meta:
+            self._unreported[key] = []
+        if is_new and host not in self._in_a_row:
+            self._in_a_row[host] = 1
+            self._report(block)
+            return
+        if is_new:
+            self._in_a_row[host] += 1
+        if is_new and self._in_a_row[host] >= BLOCKS_IN_A_ROW:
+            self._report(block)
+        else:
+            self._unreported[key].append(block)
+            self._keeper.rotate(block.held)
+
+    def fetched(self, request: Request, held: HeldLease) -> None:
+        """Take note of a page. If it was blocked before, the exits on which that happened were to blame."""
+        if held.target in self._in_a_row:
+            self._in_a_row[held.target] = 0
+        blocks = self._unreported.pop(_key(request), None)
+        if blocks is None:
+            return
+        self._in_a_row.pop(held.target, None)
+        for block in blocks:
+            if block.held.lease.url != held.lease.url or block.held.lease.auth != held.lease.auth:
+                self._report(block)
+
+    def _report(self, block: Block) -> None:
+        self._keeper.report(block.held, block.result, block.cooldown)
+
+
+def _key(request: Request) -> bytes:
+    """Identify a request by its URL before any redirect, because a site can send every ban to one page."""
+    url = (request.meta.get("redirect_urls") or [request.url])[0]
+    return hashlib.sha256(url.encode() + b" " + request.body).digest()
+
+
 class NoProxy(IgnoreRequest):
     """No proxy could be leased within EGRESS_PATIENCE, none matches, or the API rejected the request."""
 
@@ -773,6 +848,7 @@ class LeaseMiddleware:
         self.crawler = crawler
         self._keeper = LeaseKeeper(crawler.settings, self._count)
         self._detector = BanDetector(crawler)
+        self._blame = Blame(self._keeper)
         self._heartbeat = LoopingCall(lambda: ensureDeferred(self._keeper.heartbeat()))
         self._watch = LoopingCall(self._stop_waiting_if_closing)
         self._run = uuid.uuid4().hex
@@ -844,7 +920,9 @@ class LeaseMiddleware:
             result = await self._detector.result(request, response, self._spider)
             if result != "ok":
                 retry_after = (response.headers.get("Retry-After") or b"").decode("latin-1")
-                self._keeper.report(attempt.held, result, parse_retry_after(retry_after))
+                self._blame.blocked(request, Block(attempt.held, result, parse_retry_after(retry_after)))
+            elif 200 <= response.status < 300 or response.status == 304:
+                self._blame.fetched(request, attempt.held)
         finally:
             self._finish(request)
         if result != "ok":

@@ -10,6 +10,7 @@ from dataclasses import dataclass, field
 from typing import Any, TypeVar
 
 from scrapy.settings import BaseSettings
+from scrapy.utils.datatypes import LocalCache
 from twisted.internet.defer import Deferred, DeferredList, ensureDeferred
 from twisted.python.failure import Failure
 
@@ -82,6 +83,7 @@ class LeaseKeeper:
         self._count = count
         self._queues: dict[str, HostQueue] = {}
         self._current: dict[str, HeldLease] = {}
+        self._rotating: LocalCache[str, bool] = LocalCache(1024)  # targets whose next lease needs another proxy
         self._held: set[HeldLease] = set()
         self._tasks: set[Deferred[None]] = set()
         self._epoch: str | None = None
@@ -103,15 +105,21 @@ class LeaseKeeper:
         self._dispatch(held.target)
 
     def report(self, held: HeldLease, result: Result, cooldown: int | None) -> None:
-        """Retire a lease of which the caller has a share, and report it unless another request has."""
+        """Retire a lease, and report it unless another request has. It may have been released already."""
         self._retire(held)
         if not held.reported:
             held.reported = True
             self._count(f"reports/{result}")
             # Until the cooldown has begun, a release or a new lease could hand out the same proxy again.
             held.users += 1
-            self._queues[held.target].reporting += 1
+            self._queues.setdefault(held.target, HostQueue()).reporting += 1
             self._spawn(self._report(held, result, cooldown))
+
+    def rotate(self, held: HeldLease) -> None:
+        """Retire a lease without a report, and prefer another proxy for the next one."""
+        if not held.retired:
+            self._rotating[held.target] = True
+            self._retire(held)
 
     def stop_waiting(self) -> None:
         """Fail the requests that wait for a proxy. Later ones get a lease only if one is free at once."""
@@ -165,6 +173,8 @@ class LeaseKeeper:
             reactor.callFromThread(waits, error)  # type: ignore[attr-defined]
 
         request = {**self._request, "cancellation": queue.acquiring, "on_retry": on_retry}
+        if self._rotating.pop(target, False):
+            request["prefer"] = "rotation"
         try:
             lease = await in_thread(lambda: self._client.acquire(target, **request))
         except Exception as error:

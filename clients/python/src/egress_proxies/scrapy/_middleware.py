@@ -21,6 +21,7 @@ from twisted.internet.task import LoopingCall
 from .._lease import target_of
 from .._transport import ApiError, CancelledError, parse_retry_after
 from ._bans import BanDetector, is_from_proxy
+from ._blame import Blame, Block
 from ._compat import call_middleware, close_spider, fail_command, find_middleware, is_closing
 from ._keeper import HeldLease, LeaseKeeper, logger
 
@@ -50,6 +51,7 @@ class LeaseMiddleware:
         self.crawler = crawler
         self._keeper = LeaseKeeper(crawler.settings, self._count)
         self._detector = BanDetector(crawler)
+        self._blame = Blame(self._keeper)
         self._heartbeat = LoopingCall(lambda: ensureDeferred(self._keeper.heartbeat()))
         self._watch = LoopingCall(self._stop_waiting_if_closing)
         self._run = uuid.uuid4().hex
@@ -121,7 +123,9 @@ class LeaseMiddleware:
             result = await self._detector.result(request, response, self._spider)
             if result != "ok":
                 retry_after = (response.headers.get("Retry-After") or b"").decode("latin-1")
-                self._keeper.report(attempt.held, result, parse_retry_after(retry_after))
+                self._blame.blocked(request, Block(attempt.held, result, parse_retry_after(retry_after)))
+            elif 200 <= response.status < 300 or response.status == 304:
+                self._blame.fetched(request, attempt.held)
         finally:
             self._finish(request)
         if result != "ok":
