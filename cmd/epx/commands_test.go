@@ -10,6 +10,7 @@ import (
 	"net/http/httptest"
 	"net/url"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -161,6 +162,23 @@ func runSetsVariables(u *user) {
 	want := u.epx("url", "--session", "run")
 	u.expect(7, want+" "+want, "run", "--session", "run", "sh", "-c", "echo $https_proxy $HTTP_PROXY; exit 7")
 	u.expect(127, "no-such-program", "run", "--", "no-such-program")
+	if got := u.epx("run", "printenv", "NODE_USE_ENV_PROXY"); got != "1" {
+		u.t.Errorf("NODE_USE_ENV_PROXY is %q", got)
+	}
+	if _, err := exec.LookPath("curl"); err != nil {
+		u.t.Skip("the rest needs curl")
+	}
+	// No proxy has this attribute, so the gateway rejects whatever reaches it.
+	status := func(u *user, address string) result {
+		return u.run("", "run", "--attr", "matches=nothing", "curl", "-s", "-o", "/dev/null", "-w", "%{http_code}", address)
+	}
+	if r := status(u, "http://"+u.listen[3]+"/v1/proxies"); r.stdout != "401" || r.stderr != "" {
+		u.t.Errorf("the API was not called directly: %+v", r)
+	}
+	site := strings.Replace(u.origin, "127.0.0.1", "127.0.81.100", 1)
+	if r := status(u.in(u.t, "NO_PROXY=*"), site); r.stdout != "503" || !strings.Contains(r.stderr, `ignoring "*" in NO_PROXY`) {
+		u.t.Errorf("with NO_PROXY=*, the request did not reach the gateway: %+v", r)
+	}
 }
 
 func forwardNeedsNoPassword(u *user) {

@@ -147,6 +147,10 @@ type api struct {
 	*client.Client
 	// where describes it for the user.
 	where string
+	// endpoints are the URLs to which this program sends tokens.
+	endpoints []string
+	// demoSite is the URL of the site of epx up --demo.
+	demoSite string
 	// forwarded is set if the API is reached by port-forward.
 	forwarded *cluster.Operator
 	// hasKube says that the Kubernetes API which this program would use belongs to this operator.
@@ -163,7 +167,7 @@ func (a *app) api(ctx context.Context) (*api, error) {
 	found := &api{where: a.apiURL, hasKube: a.kubeconfig+a.context != ""}
 	switch {
 	case up != nil && (a.apiURL == "" || a.apiURL == up.API):
-		found = &api{where: fmt.Sprintf("%s (epx up in %s)", up.API, dir), hasKube: true}
+		found = &api{where: fmt.Sprintf("%s (epx up in %s)", up.API, dir), hasKube: true, demoSite: up.Site}
 		if o.BaseURL = up.API; o.Token == "" || a.pinned != "" {
 			o.Token = up.Token
 		}
@@ -176,6 +180,7 @@ func (a *app) api(ctx context.Context) (*api, error) {
 		return nil, usagef("%s", strings.NewReplacer("client: ", "", "BaseURL", "--api or EGRESS_API", "Token", "DISCOVERY_TOKEN").Replace(err.Error()))
 	}
 	if found.forwarded == nil {
+		found.endpoints = []string{o.BaseURL}
 		u, _ := url.Parse(o.BaseURL) // New has checked it.
 		conn, err := dialURL(ctx, u)
 		if err != nil {
@@ -217,7 +222,8 @@ func (a *app) forward(ctx context.Context, o *client.Options) (*api, error) {
 		DialContext:     func(ctx context.Context, _, _ string) (net.Conn, error) { return operator.Dial(ctx) },
 		TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, //nolint:gosec // the port-forward has already authenticated the Pod
 	}}
-	return &api{where: fmt.Sprintf("a port-forward to the namespace %s at %s", a.operatorNamespace, config.Host), forwarded: operator, hasKube: true}, nil
+	where := fmt.Sprintf("a port-forward to the namespace %s at %s", a.operatorNamespace, config.Host)
+	return &api{where: where, endpoints: []string{config.Host}, forwarded: operator, hasKube: true}, nil
 }
 
 func addressOf(u *url.URL) string {

@@ -55,7 +55,9 @@ func (a *app) runCommand() *cobra.Command {
 		Use:   "run [flags] -- COMMAND [ARGUMENT...]",
 		Short: "Run a command with the proxy variables set",
 		Long: `Run a command with http_proxy, https_proxy and all_proxy, in both cases, and
-EGRESS_GATEWAY set to the gateway's URL. The exit code is the command's.`,
+EGRESS_GATEWAY set to the gateway's URL. It also sets NODE_USE_ENV_PROXY=1, and
+adds the API's host to NO_PROXY so that no token passes through an exit. A * in
+NO_PROXY is ignored. The exit code is the command's.`,
 		Example: `  epx run --attr country=de -- scrapy crawl shop`,
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -79,7 +81,10 @@ EGRESS_GATEWAY set to the gateway's URL. The exit code is the command's.`,
 				go through.Forward(ctx, l, dial, nil, a.gatewayFailed) //nolint:errcheck // the command reports its failed connections
 				g.url.Scheme, g.url.Host = "http", l.Addr().String()
 			}
-			return runWith(cmd, args, g.url.String(), forwarded)
+			if err := a.setProxyVariables(g); err != nil {
+				return err
+			}
+			return runWith(cmd, args, forwarded)
 		},
 	}
 	cmd.Flags().SetInterspersed(false)
@@ -87,16 +92,29 @@ EGRESS_GATEWAY set to the gateway's URL. The exit code is the command's.`,
 	return cmd
 }
 
-// runWith runs a command with the proxy variables. It replaces this process, unless that has to stay for a port-forward.
-func runWith(cmd *cobra.Command, args []string, proxy string, stay bool) error {
+func (a *app) setProxyVariables(g *gateway) error {
+	variables, notices := through.Environment{
+		Proxy:   g.url.String(),
+		Direct:  append([]string{os.Getenv("EGRESS_API")}, g.api.endpoints...),
+		Site:    g.api.demoSite,
+		NoProxy: []string{os.Getenv("no_proxy"), os.Getenv("NO_PROXY")},
+	}.Variables()
+	for _, notice := range notices {
+		fmt.Fprintln(a.notes, "epx:", notice)
+	}
+	for name, value := range variables {
+		if err := os.Setenv(name, value); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// runWith runs a command. It replaces this process, unless that has to stay for a port-forward.
+func runWith(cmd *cobra.Command, args []string, stay bool) error {
 	path, err := exec.LookPath(args[0])
 	if err != nil {
 		return &exitError{127, err}
-	}
-	for _, name := range []string{"http_proxy", "https_proxy", "all_proxy", "HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY", "EGRESS_GATEWAY"} {
-		if err := os.Setenv(name, proxy); err != nil {
-			return err
-		}
 	}
 	if !stay {
 		return &exitError{126, fmt.Errorf("%s: %w", args[0], syscall.Exec(path, args, os.Environ()))} //nolint:gosec // the user's own command

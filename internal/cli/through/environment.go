@@ -1,0 +1,83 @@
+package through
+
+import (
+	"fmt"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strings"
+)
+
+// Environment describes how a command is to use the gateway.
+type Environment struct {
+	// Proxy is the gateway's URL with credentials.
+	Proxy string
+	// Direct are the URLs of the APIs. Requests to them carry tokens, so they must not pass through an exit.
+	Direct []string
+	// Site is the URL of a site that should pass through an exit although it may share its address with an API.
+	Site string
+	// NoProxy are the inherited values of no_proxy and NO_PROXY.
+	NoProxy []string
+}
+
+// Variables returns the variables to set, and a notice for each way in which the inherited ones would bypass the gateway.
+func (e Environment) Variables() (variables map[string]string, notices []string) {
+	var exempt, unexpected []string
+	for _, address := range e.Direct {
+		exempt = append(exempt, e.exemptions(address)...)
+	}
+	inherited := strings.Fields(strings.ReplaceAll(strings.Join(e.NoProxy, ","), ",", " "))
+	slices.Sort(inherited)
+	for _, entry := range slices.Compact(inherited) {
+		switch {
+		case matchesEverything(entry):
+			notices = append(notices, fmt.Sprintf("ignoring %q in NO_PROXY, because it would send everything past the gateway", entry))
+			continue
+		case !isLoopback(entry) && !slices.Contains(exempt, entry):
+			unexpected = append(unexpected, entry)
+		}
+		exempt = append(exempt, entry)
+	}
+	if len(unexpected) > 0 {
+		notices = append(notices, fmt.Sprintf("because of NO_PROXY, the command connects directly to %q", strings.Join(unexpected, ",")))
+	}
+	slices.Sort(exempt)
+	noProxy := strings.Join(slices.Compact(exempt), ",")
+
+	variables = map[string]string{"EGRESS_GATEWAY": e.Proxy, "NODE_USE_ENV_PROXY": "1"}
+	// Clients disagree on which case wins, so both get the same value.
+	for name, value := range map[string]string{"http_proxy": e.Proxy, "https_proxy": e.Proxy, "all_proxy": e.Proxy, "no_proxy": noProxy} {
+		variables[name] = value
+		variables[strings.ToUpper(name)] = value
+	}
+	return variables, notices
+}
+
+// exemptions returns the entries of NO_PROXY for a URL. They normally name the whole host, because curl and Python's requests ignore
+// an entry with a port.
+func (e Environment) exemptions(address string) []string {
+	u, err := url.Parse(address)
+	if err != nil || u.Hostname() == "" {
+		return nil
+	}
+	host := u.Hostname()
+	if !isLoopback(host) {
+		return []string{host}
+	}
+	if site, err := url.Parse(e.Site); err == nil && site.Hostname() == host {
+		// Those two clients understand a prefix, which most of the others ignore.
+		return []string{u.Host, host + "/32", "localhost"}
+	}
+	return []string{host, "localhost", "127.0.0.1"}
+}
+
+func matchesEverything(entry string) bool {
+	prefix, err := netip.ParsePrefix(entry)
+	return strings.Trim(entry, "*.") == "" || err == nil && prefix.Bits() == 0
+}
+
+func isLoopback(entry string) bool {
+	host, _, _ := strings.Cut(strings.Trim(entry, "[]"), "/")
+	addr, err := netip.ParseAddr(host)
+	return host == "localhost" || err == nil && addr.IsLoopback()
+}
