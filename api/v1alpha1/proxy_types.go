@@ -192,7 +192,7 @@ type Endpoint struct {
 	// host is an IPv4 address, an IPv6 address without brackets or zone and not IPv4-mapped, or a DNS name in lower case
 	// without a trailing dot.
 	// +kubebuilder:validation:MaxLength=253
-	// +kubebuilder:validation:XValidation:rule="isIP(self) || (!format.dns1123Subdomain().validate(self).hasValue() && self.split('.').all(l, size(l) <= 63) && !self.matches('(^|[.])([0-9]+|0x[0-9a-f]*)$'))",message="host must be an IPv4 address, an IPv6 address (no brackets, no zone, not IPv4-mapped), or a lower-case DNS name whose last label is not a number; the port goes into port"
+	// +kubebuilder:validation:XValidation:rule="isIP(self) || (!format.dns1123Subdomain().validate(self).hasValue() && self.split('.').all(l, size(l) <= 63) && !self.matches('(^|[.])([0-9]+|0x[0-9a-f]*)$'))",message="host must be an IPv4 address, an IPv6 address (no brackets, no zone, not IPv4-mapped), or a DNS name of lower-case ASCII letters, digits, hyphens and dots, without a trailing dot, whose last label is not a number; the scheme, port and credentials have fields of their own"
 	// +required
 	Host string `json:"host"`
 	// port is the port of the proxy.
@@ -223,7 +223,7 @@ type EndpointTLS struct {
 	CABundle []byte `json:"caBundle,omitempty"`
 	// serverName is the name that the certificate must have. Defaults to host.
 	// +kubebuilder:validation:MaxLength=253
-	// +kubebuilder:validation:Pattern=`^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$`
+	// +kubebuilder:validation:XValidation:rule="self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')",message="serverName must have only lower-case ASCII letters, digits, hyphens and dots, and must not start or end with a dot or a hyphen"
 	// +optional
 	ServerName string `json:"serverName,omitempty"`
 }

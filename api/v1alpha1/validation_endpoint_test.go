@@ -14,6 +14,9 @@ func TestEndpointHost(t *testing.T) {
 		return row{name: name, reason: reason, obj: external(set("endpoint.host", host)), field: "spec.endpoint.host",
 			want: fmt.Sprintf("Invalid value: %q: host must be an IPv4 address", host)}
 	}
+	rejected := func(name, host, message string) row {
+		return row{name: name, reason: "the message names the cause", obj: external(set("endpoint.host", host)), field: "spec.endpoint.host", want: message}
+	}
 	label63 := strings.Repeat("a", 63)
 	name253 := strings.Join([]string{label63, label63, label63, strings.Repeat("a", 61)}, ".")
 	runRows(t, []row{
@@ -54,7 +57,9 @@ func TestEndpointHost(t *testing.T) {
 		bad("userinfo", "credentials go into auth", "user:pass@proxy.example.com"),
 		bad("URL", "the scheme has its own field", "http://proxy.example.com"),
 		bad("upper case", "names are compared as text", "Proxy.example.com"),
-		bad("trailing dot", "names are compared as text", "proxy.example.com."),
+		rejected("trailing dot", "proxy.example.com.", "without a trailing dot"),
+		rejected("the message names the characters", "bücher.example", "ASCII letters, digits, hyphens and dots"),
+		rejected("the message names the other fields", "http://proxy.example", "the scheme, port and credentials have fields of their own"),
 		bad("underscore", "not a host name", "my_proxy.example.com"),
 		bad("empty", "no host", ""),
 		bad("blank", "no host", " "),
@@ -89,6 +94,9 @@ func TestEndpointPortAndScheme(t *testing.T) {
 		{name: "scheme http", reason: "the default", obj: external(set("endpoint.scheme", "http"))},
 		{name: "scheme socks5", reason: "supported", obj: external(set("endpoint.scheme", "socks5"))},
 		{name: "scheme https", reason: "supported", obj: external(set("endpoint.scheme", "https"), set("endpoint.tls.serverName", "proxy.example"))},
+		{name: "serverName with a trailing dot", reason: "the message names the cause",
+			obj:   external(set("endpoint.scheme", "https"), set("endpoint.tls.serverName", "proxy.example.")),
+			field: "spec.endpoint.tls.serverName", want: "must not start or end with a dot"},
 		{name: "scheme socks4", reason: "unsupported", obj: external(set("endpoint.scheme", "socks4")),
 			field: "spec.endpoint.scheme", want: `Unsupported value: "socks4"`},
 		{name: "tls without https", reason: "it would be ignored", obj: external(set("endpoint.tls.serverName", "proxy.example")),

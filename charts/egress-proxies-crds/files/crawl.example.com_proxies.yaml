@@ -157,8 +157,10 @@ spec:
                     type: string
                     x-kubernetes-validations:
                     - message: host must be an IPv4 address, an IPv6 address (no brackets,
-                        no zone, not IPv4-mapped), or a lower-case DNS name whose
-                        last label is not a number; the port goes into port
+                        no zone, not IPv4-mapped), or a DNS name of lower-case ASCII
+                        letters, digits, hyphens and dots, without a trailing dot,
+                        whose last label is not a number; the scheme, port and credentials
+                        have fields of their own
                       rule: isIP(self) || (!format.dns1123Subdomain().validate(self).hasValue()
                         && self.split('.').all(l, size(l) <= 63) && !self.matches('(^|[.])([0-9]+|0x[0-9a-f]*)$'))
                   port:
@@ -191,8 +193,12 @@ spec:
                         description: serverName is the name that the certificate must
                           have. Defaults to host.
                         maxLength: 253
-                        pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
                         type: string
+                        x-kubernetes-validations:
+                        - message: serverName must have only lower-case ASCII letters,
+                            digits, hyphens and dots, and must not start or end with
+                            a dot or a hyphen
+                          rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
                     type: object
                     x-kubernetes-validations:
                     - fieldPath: .caBundle
