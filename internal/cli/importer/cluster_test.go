@@ -227,6 +227,25 @@ func TestImport_LargeListSpansSeveralPages(t *testing.T) {
 	w.wantState(list.String(), 600)
 }
 
+func TestImport_WarnsAboveTheTestedSize(t *testing.T) {
+	const warning = "results in 10001 Proxies, and at most 10000 have been tested"
+	w := newWorld(t)
+	var list strings.Builder
+	for port := range 10_000 {
+		fmt.Fprintf(&list, "a.example:%d\n", port+1)
+	}
+	if r := w.run(0, list.String(), "--dry-run"); strings.Contains(r.stderr, "Warning") {
+		t.Errorf("at the limit: %s", r.stderr)
+	}
+	must(t, w.execute("b.example:1", "-", "--source=other").err)
+	if r := w.run(0, list.String(), "--dry-run"); !strings.Contains(r.stderr, warning) {
+		t.Errorf("with a Proxy of another source: got %q", r.stderr)
+	}
+	if r := offline(t, "json", list.String()+"b.example:1", "-", "--dry-run"); !strings.Contains(r.stderr, warning) {
+		t.Errorf("without a cluster: got %q", r.stderr)
+	}
+}
+
 func TestCronJobSample_RefreshesWithItsOwnPermissions(t *testing.T) {
 	w := newWorld(t)
 	sample, err := os.ReadFile("../../../config/samples/import_cronjob.yaml")

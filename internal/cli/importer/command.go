@@ -71,26 +71,25 @@ func run(cmd *cobra.Command, env Env, o *options, args []string) error {
 	if err := o.complete(cmd, parseOnly); err != nil {
 		return err
 	}
-	notify := func(text string) { fmt.Fprintln(cmd.ErrOrStderr(), text) }
-	o.list.Notify = notify
-	entries, err := o.read(ctx, args, cmd.InOrStdin(), cmd.ErrOrStderr())
+	stderr := cmd.ErrOrStderr()
+	o.list.Notify = func(text string) { notify(stderr, text) }
+	entries, err := o.read(ctx, args, cmd.InOrStdin(), stderr)
 	if err != nil {
 		return err
 	}
 	if err := o.addAttributes(entries); err != nil {
 		return err
 	}
-	if notice := countryNotice(entries); notice != "" {
-		notify(notice)
-	}
+	notify(stderr, countryNotice(entries))
 	if parseOnly {
+		notify(stderr, sizeNotice(len(entries)))
 		return out.entries(entries, o.showSecrets)
 	}
 	kube, namespace, err := env.Kube(ctx)
 	if err != nil {
 		return err
 	}
-	return o.importEntries(ctx, &cluster{kube, namespace, cmd.ErrOrStderr()}, entries, out)
+	return o.importEntries(ctx, &cluster{kube, namespace, stderr}, entries, out)
 }
 
 func (o *options) importEntries(ctx context.Context, c *cluster, entries []proxylist.Entry, out printer) error {
@@ -99,6 +98,9 @@ func (o *options) importEntries(ctx context.Context, c *cluster, entries []proxy
 		return err
 	}
 	p := newPlan(o, c.namespace, current, entries)
+	if len(p.createProxies) > 0 {
+		notify(c.stderr, sizeNotice(current.proxyNames.Len()+len(p.createProxies)-len(p.deleteProxies)))
+	}
 	if len(p.deleteProxies)*2 > len(current.proxies) && !o.force {
 		err = fmt.Errorf("--prune would delete %d of the %d Proxies of source %s, which is more than half; nothing was changed. Check the list, then add --force",
 			len(p.deleteProxies), len(current.proxies), o.source)

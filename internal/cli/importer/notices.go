@@ -2,9 +2,29 @@ package importer
 
 import (
 	"fmt"
+	"io"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/proxylist"
 )
+
+// notify prints a notice, unless it is empty.
+func notify(stderr io.Writer, notice string) {
+	if notice != "" {
+		fmt.Fprintln(stderr, notice)
+	}
+}
+
+// testedProxies is the size of the largest fleet that has been measured. See docs/guides/external-proxies.md.
+const testedProxies = 10_000
+
+// sizeNotice returns a warning if that number of Proxies is more than has been tested, and "" otherwise.
+func sizeNotice(proxies int) string {
+	if proxies <= testedProxies {
+		return ""
+	}
+	return fmt.Sprintf("Warning: this import results in %d Proxies, and at most %d have been tested. The API server may run out of memory, "+
+		"above all that of epx up. Consider importing only a part of the list.", proxies, testedProxies)
+}
 
 // countryNotice returns a notice if an entry's country is not a two-letter code, and "" otherwise. The values are not converted, because
 // existing selectors may use them.
