@@ -149,7 +149,7 @@ func mutants() []mutant {
 		{rule: "R22", what: "a ban does not follow the exit", file: "internal/lease/roster_cooldowns.go",
 			from: "		if key != (fleet.ExitKey{}) {", to: "		if key != (fleet.ExitKey{}) && now.IsZero() {", pkg: leases, test: "TestCooldowns_AgreeWithAModel"},
 		{rule: "R26", what: "a repeated request gets another lease", file: "internal/lease/granter_existing.go",
-			from: "	if earlier == nil {", to: "	if earlier == nil || c.Key != \"?\" {", pkg: leases, test: "TestARequestWithAKeyYieldsOneLease"},
+			from: "	if first == nil {", to: "	if first == nil || c.Key != \"?\" {", pkg: leases, test: "TestARequestWithAKeyYieldsOneLease"},
 		{rule: "R27", what: "the last to come is the first served", file: "internal/lease/lines.go",
 			from: "l.first > first.first", to: "l.first < first.first", pkg: leases, test: "TestAProxyGoesToWhoeverHasWaitedLongestOfThoseItWouldDoFor"},
 		{rule: "R27", what: "a newcomer is faster than those who wait", file: "internal/lease/ledger.go",

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
 )
 
 // GatewayReport is what a gateway tells the ledger regularly.
@@ -29,7 +31,7 @@ type GatewayReport struct {
 	Leaving bool
 }
 
-// ReportGateway applies r, and returns how long each lease in r.Extend now lasts; a lease that has ended is left out. A lease is
+// ReportGateway applies r, and returns for how long the gateway may use each lease in r.Extend; a lease that has ended is left out. A lease is
 // extended even while its proxy drains, so that downloads can finish. One that the store cannot record gets
 // 0, which leaves the gateway with what it had.
 //
@@ -65,7 +67,7 @@ func (l *Ledger) ReportGateway(ctx context.Context, r GatewayReport) (map[string
 	return granted.ttls, err
 }
 
-// extensions say how long leases last, by ID, and which of them are on capped proxies.
+// extensions say for how long a gateway may use leases, by ID, and which of them are on capped proxies.
 type extensions struct {
 	ttls   map[string]time.Duration
 	capped []string
@@ -86,8 +88,12 @@ func (t *leaseTable) extend(gateway string, wanted map[string]time.Duration, now
 				continue
 			}
 		}
+		if r.retired { // the gateway may not know yet, and ask for the whole time of the session
+			ttl = min(ttl, gatewayapi.CappedValidity)
+		}
 		t.setTTL(r, ttl, now)
-		granted.ttls[id] = r.ttl
+		r.heldBy(gateway, now)
+		granted.ttls[id] = earlier(r.gatewayUntil, r.expires).Sub(now)
 	}
 	return granted
 }

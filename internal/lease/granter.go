@@ -79,6 +79,9 @@ func (g *granter) acquire(c *claim, now time.Time) outcome {
 	if result, decided := g.restoreSession(c, now); decided {
 		return result
 	}
+	if result, decided := g.moveSession(c, now); decided {
+		return result
+	}
 	return g.grantBest(c, now)
 }
 

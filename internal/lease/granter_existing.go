@@ -4,6 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"k8s.io/apimachinery/pkg/types"
+
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 )
@@ -13,19 +15,19 @@ func (g *granter) existing(c *claim, now time.Time) (_ outcome, decided bool) {
 	if c.Session.ID != "" {
 		return g.resumeSession(c, now)
 	}
-	earlier := g.leases.byKey[c.keyName()]
-	if earlier == nil {
+	first := g.leases.byKey[c.keyName()]
+	if first == nil {
 		return outcome{}, false
 	}
-	if earlier.body != c.Body {
+	if first.body != c.Body {
 		return outcome{err: ErrKeyReused}, true
 	}
-	r, p, err := g.leases.find(earlier.id, c.Principal, now)
+	r, p, err := g.leases.find(first.id, c.Principal, now)
 	if err == nil {
 		return outcome{lease: r.lease(p)}, true
 	}
 	// A replacement during this call frees the key, as one just before it would have.
-	if p = g.o.Fleet.Get(earlier.proxy); p == nil || p.LeaseKey() != earlier.account.key {
+	if p = g.o.Fleet.Get(first.proxy); p == nil || p.LeaseKey() != first.account.key {
 		g.roster.follow(now)
 		return outcome{}, false
 	}
@@ -51,8 +53,8 @@ func (g *granter) resumeSession(c *claim, now time.Time) (_ outcome, decided boo
 	case g.journal.withholds(p):
 		return outcome{err: ErrStoreUnavailable}, true
 	}
-	r.heldBy(c.Gateway)
 	g.leases.setTTL(r, c.TTL, now)
+	r.heldBy(c.Gateway, now)
 	return outcome{lease: r.lease(p)}, true
 }
 
@@ -79,13 +81,30 @@ func (g *granter) restoreSession(c *claim, now time.Time) (_ outcome, decided bo
 	if _, ended := g.sessions.leftProxy(c.keyName()); ended {
 		return outcome{}, false
 	}
-	if s := g.roster.seats[previous]; s != nil && c.matches(s.proxy) && !slices.Contains(c.Avoid, previous) {
-		if result, decided := g.grantOn(s, c, now); decided {
-			return result, true
-		}
+	if result, decided := g.grantNamed(previous, c, now); decided {
+		return result, true
 	}
 	if c.Session.Strict {
 		return outcome{err: ErrSessionLost}, true
 	}
 	return outcome{}, false
+}
+
+// moveSession puts a session on the proxy that a gateway has tested for it. The slot of the test passes to the session, even if other
+// requests wait for it.
+func (g *granter) moveSession(c *claim, now time.Time) (_ outcome, decided bool) {
+	if c.Session.MoveTo.Name == "" {
+		return outcome{}, false
+	}
+	g.leases.releaseBy(c.Session.Replaces, c.Gateway, now)
+	return g.grantNamed(c.Session.MoveTo, c, now)
+}
+
+// grantNamed grants a lease on the named proxy. It decides nothing if that does not suit c.
+func (g *granter) grantNamed(name types.NamespacedName, c *claim, now time.Time) (_ outcome, decided bool) {
+	s := g.roster.seats[name]
+	if s == nil || !c.matches(s.proxy) || slices.Contains(c.Avoid, name) {
+		return outcome{}, false
+	}
+	return g.grantOn(s, c, now)
 }

@@ -100,6 +100,9 @@ type Session struct {
 	Strict bool
 	// Previous is the proxy that a gateway last knew the session to be on. It is used if the ledger has forgotten the session.
 	Previous types.NamespacedName
+	// MoveTo is the proxy that the session should get if it has to move. Replaces is a lease that the gateway gives back for it.
+	MoveTo   types.NamespacedName
+	Replaces string
 }
 
 // Lease is a copy of what the ledger knows of a live lease at the time of the call that returned it.
@@ -120,6 +123,8 @@ type Lease struct {
 	// Start is when it was granted, ExpiresAt the first instant at which it is no longer live.
 	Start     time.Time
 	ExpiresAt time.Time
+	// GatewayUntil is when a gateway must stop using the lease unless it is extended. On a capped proxy it can be before ExpiresAt.
+	GatewayUntil time.Time
 	// TTL is what the grant or the last renewal gave.
 	TTL time.Duration
 

@@ -43,7 +43,7 @@ func (t *leaseTable) grant(s *seat, c *claim, now time.Time) *record {
 		id: rand.Text(), principal: c.Principal, target: c.leaseTarget, account: t.roster.account(s.key),
 		proxy: s.proxy.Key, start: now, expires: now.Add(ttl), ttl: ttl,
 	}
-	r.heldBy(c.Gateway)
+	r.heldBy(c.Gateway, now)
 	if c.Session.ID != "" {
 		if previous := t.sessions.bind(r, c.keyName(), c.Session.Selector); previous != nil {
 			t.retire(previous, finishConnections, now)
@@ -105,7 +105,11 @@ func (t *leaseTable) setTTL(r *record, ttl time.Duration, now time.Time) {
 		ttl = max(ttl, r.expires.Sub(now))
 	}
 	r.ttl = min(ttl, r.start.Add(t.o.MaxLifetime).Sub(now))
-	r.expires = now.Add(r.ttl)
+	t.setExpiry(r, now.Add(r.ttl), now)
+}
+
+func (t *leaseTable) setExpiry(r *record, expires, now time.Time) {
+	r.expires = expires
 	t.journal.lease(r)
 	t.live.moved(r)
 	r.account.held.moved(r)
@@ -133,18 +137,18 @@ const (
 	cutConnections
 )
 
-// retire ends r and tells its gateways. On a capped proxy the slot stays occupied until they have released it, or the lease expires.
+// retire ends r and tells its gateways. On a capped proxy the slot stays occupied until they have released it, or may no longer use it.
 func (t *leaseTable) retire(r *record, how retirement, now time.Time) {
 	if len(r.gateways) > 0 {
 		t.feeds.leaseRetired(Retired{ID: r.id, Cut: how == cutConnections})
 	}
-	if len(r.gateways) == 0 || !r.account.capped() {
+	if len(r.gateways) == 0 || !r.account.capped() || !r.gatewayUntil.After(now) {
 		t.end(r, endReleased, now)
 		return
 	}
 	r.retired = true
 	r.direct = false
-	t.journal.lease(r)
+	t.setExpiry(r, earlier(r.expires, r.gatewayUntil), now)
 	t.sessions.unbind(r, endReleased, now)
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
@@ -40,6 +41,8 @@ type record struct {
 	// gateways may have connections under the lease. direct says that a client without a gateway has been given it.
 	gateways []string
 	direct   bool
+	// gatewayUntil is the latest time until which any gateway was allowed to use the lease.
+	gatewayUntil time.Time
 	// retired says that the lease ends as soon as its gateways have released it.
 	retired bool
 	// sent says that the store may have the lease. version is its last change in the journal.
@@ -59,7 +62,7 @@ func (r *record) lease(p *fleet.Proxy) Lease {
 	r.credentials = p.Credentials
 	lease := Lease{
 		ID: r.id, Key: r.account.key, Proxy: p, Live: r.account.held.Len(), Target: r.target, Principal: r.principal,
-		Start: r.start, ExpiresAt: r.expires, TTL: r.ttl, version: r.version,
+		Start: r.start, ExpiresAt: r.expires, GatewayUntil: earlier(r.gatewayUntil, r.expires), TTL: r.ttl, version: r.version,
 	}
 	if r.session != nil {
 		lease.Session = r.session.id
@@ -67,11 +70,27 @@ func (r *record) lease(p *fleet.Proxy) Lease {
 	return lease
 }
 
-// heldBy records who was given r: a gateway, or a client if gateway is empty.
-func (r *record) heldBy(gateway string) {
+// heldBy records who was given r: a gateway, or a client if gateway is empty. r must already have its new expiry.
+func (r *record) heldBy(gateway string, now time.Time) {
 	if gateway == "" {
 		r.direct = true
-	} else if !slices.Contains(r.gateways, gateway) {
+		return
+	}
+	if !slices.Contains(r.gateways, gateway) {
 		r.gateways = append(r.gateways, gateway)
 	}
+	until := r.expires
+	if r.account.capped() {
+		until = earlier(until, now.Add(gatewayapi.CappedValidity))
+	}
+	if until.After(r.gatewayUntil) {
+		r.gatewayUntil = until
+	}
+}
+
+func earlier(a, b time.Time) time.Time {
+	if b.Before(a) {
+		return b
+	}
+	return a
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"time"
 
+	"k8s.io/apimachinery/pkg/types"
+
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 )
 
@@ -35,6 +37,27 @@ func (l *Ledger) ReportProxy(ctx context.Context, key fleet.LeaseKey, r Report) 
 			return subject{}, ErrProxyGone
 		}
 		return subject{account: l.roster.account(key)}, nil
+	})
+}
+
+// ReportSession is Report for the proxy that a session has or had under that name, so that a late report does not hit the proxy that the
+// session has moved to since. If the ledger does not remember the session on that proxy, the report applies to current, which is the
+// proxy under that name, or nil if there is none that the principal may see.
+//
+// Errors: ErrUnknownLease (for the session), ErrProxyGone, ErrResult, ErrMayNotGrant, ctx's error.
+func (l *Ledger) ReportSession(ctx context.Context, id string, proxy types.NamespacedName, current *fleet.Proxy, r Report) error {
+	return l.report(ctx, r, func(now time.Time) (subject, error) {
+		s := l.sessions.byName[sessionName(r.Principal, id)]
+		if s == nil {
+			return subject{}, ErrUnknownLease
+		}
+		if about, err := l.leases.subjectOf(s.leaseOn(proxy), r.Principal, now); err == nil {
+			return about, nil
+		}
+		if current == nil || l.roster.known[current.LeaseKey()] == nil {
+			return subject{}, ErrProxyGone
+		}
+		return subject{account: l.roster.account(current.LeaseKey()), lease: s.lastID, target: s.target}, nil
 	})
 }
 

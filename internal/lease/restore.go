@@ -1,6 +1,7 @@
 package lease
 
 import (
+	"cmp"
 	"strings"
 	"time"
 
@@ -83,6 +84,9 @@ func (r *restorer) lease(id string, v *storedLease, now time.Time) {
 		id: id, principal: v.Principal, target: v.Target, proxy: types.NamespacedName{Namespace: v.Namespace, Name: v.Name},
 		start: timeOf(v.Start), expires: timeOf(v.Expires), ttl: time.Duration(v.TTL) * time.Millisecond,
 		gateways: v.Gateways, direct: v.Direct, retired: v.Retired, sent: true,
+	}
+	if len(v.Gateways) > 0 {
+		rec.gatewayUntil = timeOf(cmp.Or(v.GatewayUntil, v.Expires))
 	}
 	live, key := v.Ended == "" && rec.expires.After(now), v.Proxy.key()
 	// Looking for an ended lease is slow when there are many, and remembering one twice does no harm.

@@ -18,12 +18,32 @@ type session struct {
 	// lease is nil while the session is dormant. lastID is the ID of the current or last lease, for late reports.
 	lease  *record
 	lastID string
+	// proxy is that of the lease lastID, and before the stay that came before it. Both can be unknown after a restart.
+	proxy  types.NamespacedName
+	before stay
 	// lostUntil is when a session whose proxy has gone would have expired.
 	lostUntil time.Time
 	// left is the proxy of a session that was ended on request.
 	left   types.NamespacedName
 	forget time.Time
 	place  int
+}
+
+// stay is one lease of a session.
+type stay struct {
+	proxy types.NamespacedName
+	lease string
+}
+
+// leaseOn returns the ID of the session's last lease on the named proxy, or "" if neither of its last two was on it.
+func (s *session) leaseOn(proxy types.NamespacedName) string {
+	switch proxy {
+	case s.proxy:
+		return s.lastID
+	case s.before.proxy:
+		return s.before.lease
+	}
+	return ""
 }
 
 // sessionTable has the sessions. One whose lease has ended is dormant, and is remembered for a while.
@@ -71,7 +91,10 @@ func (t *sessionTable) bind(r *record, name keyName, selector [16]byte) (previou
 		t.drop(old)
 		t.journal.session(name)
 	}
-	r.session = &session{name: name, id: name.key[len(sessionKeyPrefix):], selector: selector, target: r.target, lease: r, lastID: r.id}
+	r.session = &session{name: name, id: name.key[len(sessionKeyPrefix):], selector: selector, target: r.target, lease: r, lastID: r.id, proxy: r.proxy}
+	if old != nil {
+		r.session.before = stay{old.proxy, old.lastID}
+	}
 	t.byName[name] = r.session
 	return previous
 }

@@ -85,6 +85,9 @@ func (w *writer) storedLease(r *record, end leaseEnd) *storedLease {
 	case endNone, endExpired:
 		v.Name, v.Start, v.TTL, v.Key, v.Body = r.proxy.Name, millis(r.start), r.ttl.Milliseconds(), r.key.key, r.body
 		v.Gateways, v.Direct, v.Retired = slices.Clone(r.gateways), r.direct, r.retired
+		if len(r.gateways) > 0 && r.gatewayUntil.Before(r.expires) {
+			v.GatewayUntil = millis(r.gatewayUntil)
+		}
 		if s := r.session; s != nil {
 			v.Session, v.Selector = s.id, s.selector
 		}

@@ -65,6 +65,8 @@ type storedLease struct {
 	Gateways []string `json:"gateways,omitempty"`
 	Direct   bool     `json:"direct,omitzero"`
 	Retired  bool     `json:"retired,omitzero"`
+	// GatewayUntil is absent if gateways may use the lease until it expires.
+	GatewayUntil int64 `json:"gatewayUntil,omitzero"`
 }
 
 const endedReleased, endedGone = "released", "gone"

@@ -79,6 +79,9 @@ func (e Exit) KeepsSession() bool { return e.Serving && !e.Failed && !e.Cooldown
 // KeepsConnection reports whether a connection that is already open may continue.
 func (e Exit) KeepsConnection() bool { return !e.Cooldown.Banned }
 
+// KeepsIdleConnection reports whether a connection that is between two requests may stay open for the next.
+func (e Exit) KeepsIdleConnection() bool { return !e.Cooldown.Active() }
+
 func later(a, b time.Time) time.Time {
 	if b.After(a) {
 		return b

@@ -33,6 +33,9 @@ type GatewayOptions struct {
 	ExternalAllow []netip.Prefix
 	// Probe asks for an early probe of a proxy. It must not block, and can be nil.
 	Probe func(types.NamespacedName)
+	// Working is told of a proxy through which a site has just sent data, according to a gateway or to the holder of a lease. It must not
+	// block, and can be nil.
+	Working func(types.NamespacedName)
 }
 
 func (o *GatewayOptions) check(apiToken string) error {
@@ -111,7 +114,10 @@ func (s *Server) leaseForGateway(x *exchange, r *http.Request, gateway string) {
 	}
 	if in.Session != "" {
 		previous, _ := object(in.Previous)
-		req.Session = lease.Session{ID: in.Session, Selector: fingerprint(req.Query), Target: in.Target, Strict: in.Strict, Previous: previous}
+		moveTo, _ := object(in.MoveTo)
+		req.Session = lease.Session{
+			ID: in.Session, Selector: fingerprint(req.Query), Target: in.Target, Strict: in.Strict, Previous: previous, MoveTo: moveTo, Replaces: in.Replaces,
+		}
 	}
 	var granted lease.Lease
 	var err error = &lease.NoMatchError{}
@@ -131,7 +137,7 @@ func (s *Server) answerGateway(x *exchange, granted lease.Lease, err error) {
 		outcome = OutcomeGranted
 		out = gatewayapi.LeaseResponse{
 			Epoch: s.o.Ledger.Epoch(), ID: granted.ID, Proxy: granted.Key.ID(), Name: granted.Proxy.Key.String(),
-			Valid: gatewayapi.MillisOf(granted.ExpiresAt.Sub(x.began)),
+			Valid: gatewayapi.MillisOf(granted.GatewayUntil.Sub(x.began)),
 		}
 	case errors.As(err, &refused):
 		s.o.Metrics.NoMatch(causeOf(refused))
@@ -185,8 +191,18 @@ func (s *Server) takeReport(x *exchange, r *http.Request, gateway string) {
 			s.o.Gateway.Probe(key)
 		}
 	}
+	for _, name := range in.Working {
+		if key, ok := object(name); ok {
+			s.o.Gateway.Working(key)
+		}
+	}
 	for _, u := range in.Usage {
-		s.o.Usage.Add(u.Principal, u.Proxy, u.Target, usage.Totals{Connections: u.Connections, BytesUp: u.BytesUp, BytesDown: u.BytesDown, Failures: u.Failures})
+		requests := usage.Totals{Connections: u.Connections, BytesUp: u.BytesUp, BytesDown: u.BytesDown, Failures: u.Failures}
+		tries := requests
+		if u.OfProxy != nil {
+			tries.Connections, tries.Failures = u.OfProxy.Connections, u.OfProxy.Failures
+		}
+		s.o.Usage.AddTraffic(u.Principal, u.Proxy, u.Target, requests, tries)
 	}
 	out := gatewayapi.ReportResponse{Extended: map[string]gatewayapi.Millis{}}
 	for id, ttl := range extended {

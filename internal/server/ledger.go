@@ -4,6 +4,8 @@ import (
 	"context"
 	"time"
 
+	"k8s.io/apimachinery/pkg/types"
+
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
 )
@@ -17,6 +19,7 @@ type Ledger interface {
 	EndSession(ctx context.Context, principal, id string) error
 	Report(ctx context.Context, id string, r lease.Report) error
 	ReportProxy(context.Context, fleet.LeaseKey, lease.Report) error
+	ReportSession(ctx context.Context, id string, proxy types.NamespacedName, current *fleet.Proxy, r lease.Report) error
 	ClearCooldowns(ctx context.Context, key fleet.LeaseKey, target string) error
 
 	Epoch() string

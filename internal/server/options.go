@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/go-logr/logr"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/clock"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
@@ -150,6 +151,9 @@ func (o *Options) complete() error {
 	}
 	if o.Leading == nil {
 		o.Leading = func() bool { return true }
+	}
+	if o.Gateway.Working == nil {
+		o.Gateway.Working = func(types.NamespacedName) {}
 	}
 	if o.Metrics == nil {
 		o.Metrics = discard{}

@@ -48,7 +48,48 @@ func (s *Server) reportLease(x *exchange, r *http.Request) {
 		x.fail(failure)
 		return
 	}
-	s.applied(x, r, s.o.Ledger.Report(r.Context(), r.PathValue("id"), report))
+	s.reportOn(x, r, r.PathValue("id"), report)
+}
+
+// reportOn applies report to the lease id.
+func (s *Server) reportOn(x *exchange, r *http.Request, id string, report lease.Report) {
+	err := s.o.Ledger.Report(r.Context(), id, report)
+	if err == nil && report.Result == lease.ResultOK {
+		if l, err := s.o.Ledger.Get(id, report.Principal); err == nil {
+			s.o.Gateway.Working(l.Proxy.Key)
+		}
+	}
+	s.applied(x, r, err)
+}
+
+// reportSession takes a report on the proxy that the body names, or else on the one that the session is on.
+func (s *Server) reportSession(x *exchange, r *http.Request) {
+	var body struct {
+		Proxy *string `json:"proxy"`
+		reportBody
+	}
+	report, failure := body.read(x, r, &body)
+	if failure != nil {
+		x.fail(failure)
+		return
+	}
+	session := r.PathValue("id")
+	if body.Proxy == nil {
+		s.reportOn(x, r, s.o.Ledger.SessionLease(report.Principal, session), report)
+		return
+	}
+	name, ok := object(*body.Proxy)
+	if !ok {
+		x.fail(invalid("field /proxy must be namespace/name"))
+		return
+	}
+	current, _ := s.visible(x, name)
+	err := s.o.Ledger.ReportSession(r.Context(), session, name, current, report)
+	if errors.Is(err, lease.ErrProxyGone) {
+		x.fail(&apiError{http.StatusNotFound, "unknown_lease", "field /proxy names neither a recent proxy of this session nor an existing one"})
+		return
+	}
+	s.applied(x, r, err)
 }
 
 // reportProxy takes a report from a client that has no lease.

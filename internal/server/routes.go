@@ -22,7 +22,7 @@ func (s *Server) table() map[string]methods {
 		"/v1/leases/{id}/renew":          {http.MethodPost: s.renewLease},
 		"/v1/leases/{id}/report":         {http.MethodPost: s.reportLease},
 		"/v1/sessions/{id}":              {http.MethodGet: s.plain(s.ofSession(s.getLease)), http.MethodDelete: s.plain(s.endSession)},
-		"/v1/sessions/{id}/report":       {http.MethodPost: s.ofSession(s.reportLease)},
+		"/v1/sessions/{id}/report":       {http.MethodPost: s.reportSession},
 		"/v1/access":                     {http.MethodGet: s.plain(s.getAccess)},
 		"/v1/holders":                    {http.MethodGet: s.bodyless(s.listHolders)},
 		"/v1/usage":                      {http.MethodGet: s.bodyless(s.listUsage)},

@@ -85,6 +85,12 @@ func New(c clock.PassiveClock) *Store {
 
 // Add records t at the current time.
 func (s *Store) Add(principal, proxy, target string, t Totals) {
+	s.AddTraffic(principal, proxy, target, t, t)
+}
+
+// AddTraffic records requests for the principal and the target, and tries for the proxy. They differ because one request can take several
+// tries, and because not every failed request is the proxy's fault.
+func (s *Store) AddTraffic(principal, proxy, target string, requests, tries Totals) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := s.clock.Now()
@@ -94,11 +100,10 @@ func (s *Store) Add(principal, proxy, target string, t Totals) {
 		s.targets.compact(now)
 		s.compactRecent(now)
 	}
-	s.addRecent(principal, now, t)
+	s.addRecent(principal, now, requests)
 	start := now.Truncate(fine)
-	b := bucket{start.Unix(), start.Add(fine).Unix(), t}
-	s.proxies.add(principal, proxy, b)
-	s.targets.add(principal, target, b)
+	s.proxies.add(principal, proxy, bucket{start.Unix(), start.Add(fine).Unix(), tries})
+	s.targets.add(principal, target, bucket{start.Unix(), start.Add(fine).Unix(), requests})
 }
 
 func (t *table) add(principal, key string, b bucket) {

@@ -25,6 +25,10 @@ const (
 // Heartbeat is the longest time between two updates.
 const Heartbeat = time.Second
 
+// CappedValidity is the longest time for which a gateway may use a lease on a capped proxy without having it extended. After that, the
+// ledger knows that even a gateway that it cannot reach has closed its connections.
+const CappedValidity = 15 * time.Second
+
 // Millis is a duration in milliseconds. No message contains a point in time, so the clocks need not agree.
 type Millis int64
 
@@ -128,6 +132,10 @@ type LeaseRequest struct {
 	Strict  bool   `json:"strict,omitzero"`
 	// Previous names the proxy that the gateway has cached for the session.
 	Previous string `json:"previous,omitzero"`
+	// MoveTo names the proxy that the session should get if it has to move. Replaces is the lease under which the gateway has tested
+	// that proxy, if it needed one, and which it gives back.
+	MoveTo   string `json:"moveTo,omitzero"`
+	Replaces string `json:"replaces,omitzero"`
 }
 
 // Refusal says why there is no lease.
@@ -167,13 +175,15 @@ type Report struct {
 	Unleased map[string]int    `json:"unleased,omitempty"`
 	Extend   map[string]Millis `json:"extend,omitempty"`
 	Release  []string          `json:"release,omitempty"`
+	// Working names proxies through which a site has sent data since the last report.
+	Working []string `json:"working,omitempty"`
 	// Probe names proxies that have failed.
 	Probe   []string `json:"probe,omitempty"`
 	Usage   []Usage  `json:"usage,omitempty"`
 	Leaving bool     `json:"leaving,omitzero"`
 }
 
-// Usage is the traffic since the last report.
+// Usage is the traffic since the last report. Connections and Failures count each request once, under the proxy of its last try.
 type Usage struct {
 	Proxy       string `json:"proxy"`
 	Principal   string `json:"principal"`
@@ -182,12 +192,20 @@ type Usage struct {
 	BytesUp     int64  `json:"bytesUp,omitzero"`
 	BytesDown   int64  `json:"bytesDown,omitzero"`
 	Failures    int64  `json:"failures,omitzero"`
+	// OfProxy is what counts for the proxy. Older gateways leave it out, and count every try in the fields above.
+	OfProxy *Tries `json:"ofProxy,omitzero"`
+}
+
+// Tries counts the last try of each request and every try that a proxy is to blame for. Failures counts only the latter.
+type Tries struct {
+	Connections int64 `json:"connections,omitzero"`
+	Failures    int64 `json:"failures,omitzero"`
 }
 
 // Other stands for the proxies or targets of a Usage that there was no room to tell apart.
 const Other = "(other)"
 
-// ReportResponse says how long each lease of Report.Extend lasts. One that is missing has ended.
+// ReportResponse says for how long the gateway may use each lease of Report.Extend. One that is missing has ended.
 type ReportResponse struct {
 	Extended map[string]Millis `json:"extended,omitempty"`
 }
