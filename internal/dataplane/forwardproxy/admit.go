@@ -1,7 +1,6 @@
 package forwardproxy
 
 import (
-	"io"
 	"net"
 	"net/netip"
 	"time"
@@ -10,10 +9,9 @@ import (
 )
 
 const (
-	// lingerTime and maxLingerBytes bound how much is read and dropped before a connection is closed. With unread data, closing
-	// resets the connection, and the client may lose the response.
-	lingerTime     = time.Second
-	maxLingerBytes = 256 << 10
+	// With unread data, closing resets the connection, and many clients read the response only after they have sent the whole body. So
+	// what a rejected client still sends is read and dropped, until it pauses for lingerTime or maxLingerTime has passed.
+	lingerTime, maxLingerTime = time.Second, 30 * time.Second
 	// maxRefusals bounds the rejected connections that are being responded to. Further ones are only closed.
 	maxRefusals = 64
 	// anonymousGrace is how long a connection has to authenticate before a newer one can displace it.
@@ -103,7 +101,7 @@ func (s *Server) turnAway(c *wire.Conn, f *Failure) {
 	s.running.Go(func() {
 		_ = c.SetDeadline(deadline(lingerTime))
 		if _, err := c.Write(s.appendFailure(nil, f, "", connectionClose)); err == nil {
-			linger(c)
+			linger(c, lingerTime)
 		}
 		c.Cut()
 		s.mu.Lock()
@@ -112,10 +110,18 @@ func (s *Server) turnAway(c *wire.Conn, f *Failure) {
 	})
 }
 
-// linger ends the sending half and gives the client time to read the response.
-func linger(c *wire.Conn) {
+// linger ends the sending half and gives the client up to limit to finish sending and to read the response.
+func linger(c *wire.Conn, limit time.Duration) {
+	end := deadline(limit)
 	_ = c.SetDeadline(deadline(lingerTime))
-	if c.CloseWrite() {
-		_, _ = io.CopyN(io.Discard, c, maxLingerBytes)
+	if !c.CloseWrite() {
+		return
+	}
+	for deadline(0).Before(end) {
+		c.Discard(len(c.Buffered()))
+		if c.Fill() != nil {
+			return
+		}
+		_ = c.SetReadDeadline(deadline(lingerTime))
 	}
 }

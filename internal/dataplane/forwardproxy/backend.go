@@ -17,10 +17,12 @@ type Backend interface {
 // Route carries one tunnel or plain request. Only Count is called concurrently.
 type Route interface {
 	// Dial blocks until it has a connection for d, and returns soon after ctx ends.
-	Dial(ctx context.Context, d Destination) (Hop, *Failure)
+	Dial(ctx context.Context, from Client, d Destination) (Hop, *Failure)
 	// Failed says that a plain request got no usable response over the last hop, which is closed by now. It returns nil to have
 	// Dial called again, which it may do only if a.Sent is false or a.Repeatable is true.
 	Failed(a Attempt) *Failure
+	// Relaying says that a plain request has got a response with that status, which is about to be sent to the client.
+	Relaying(status int)
 	// Count adds bytes that were sent to the hop and received from it.
 	Count(up, down int)
 	// LogValues returns further keys and values for the access log.
@@ -28,6 +30,12 @@ type Route interface {
 	// Close ends the route. If idle is not nil, it is the hop's connection, which can carry another request and belongs to the
 	// route again. Otherwise that connection is closed by now.
 	Close(idle *wire.Conn)
+}
+
+// Client is the connection that a request has come from.
+type Client interface {
+	// Left reports whether the client has closed the connection, or its sending half. It does not block, and any goroutine may call it.
+	Left() bool
 }
 
 // Destination is where a client wants to go.

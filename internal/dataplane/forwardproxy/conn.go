@@ -134,7 +134,7 @@ func (c *conn) clearDeadline() {
 // dial asks the route for a hop. The route bounds the time that this takes.
 func (c *conn) dial(d Destination) (Hop, *Failure) {
 	c.idle.suspend()
-	hop, f := c.route.Dial(c.server.killed, d)
+	hop, f := c.route.Dial(c.server.killed, c, d)
 	c.idle.touch()
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -144,6 +144,9 @@ func (c *conn) dial(d Destination) (Hop, *Failure) {
 	}
 	return hop, f
 }
+
+// Left implements Client.
+func (c *conn) Left() bool { return c.PeerClosed() }
 
 func (c *conn) onIdle() { c.abort(noResponse) }
 
@@ -187,7 +190,7 @@ func (c *conn) close(how next) {
 	c.finish(false)
 	c.idle.stop()
 	if how == closeGently {
-		linger(c.Conn)
+		linger(c.Conn, maxLingerTime)
 	}
 	_ = c.Close()
 	c.server.forget(c)

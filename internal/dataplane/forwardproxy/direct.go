@@ -34,7 +34,7 @@ type directRoute struct {
 	reused, retried bool
 }
 
-func (r *directRoute) Dial(ctx context.Context, d Destination) (Hop, *Failure) {
+func (r *directRoute) Dial(ctx context.Context, _ Client, d Destination) (Hop, *Failure) {
 	r.address, r.reused = d.Address, false
 	if !d.Tunnel && !r.retried {
 		if c := r.pool.Get(d.Address); c != nil {
@@ -60,6 +60,8 @@ func (r *directRoute) Failed(a Attempt) *Failure {
 	}
 	return f
 }
+
+func (r *directRoute) Relaying(int) {}
 
 func (r *directRoute) Count(_, _ int) {}
 

@@ -156,6 +156,7 @@ func (x *exchange) relay(hop Hop) next {
 	field, then := x.connection()
 	x.out = append(append(appendResponse(x.out[:0], h, chunked), hop.ResponseFields...), field...)
 	x.answered(h.Status, nil)
+	x.route.Relaying(h.Status)
 	body := http1.Body{Dst: x.Conn, Src: hop.Conn, Out: append(x.out, "\r\n"...), Meter: (*received)(x.conn), Chunked: chunked}
 	err := body.Forward(h.Length)
 	x.out = body.Out

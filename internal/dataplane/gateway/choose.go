@@ -44,22 +44,22 @@ func waitFor(changed <-chan struct{}, overtime time.Duration, otherwise *failure
 	return choice{action: wait, changed: changed, overtime: overtime, failure: otherwise}
 }
 
-// choose begins a try. It waits up to the client's wait for a proxy, but not after a failed try.
+// choose begins a try. It waits up to the client's wait for a proxy, but not after a failed try or once the client has left.
 func (r *route) choose(ctx context.Context) (*try, *failure) {
 	g := r.g
 	now := g.o.Clock.Now()
 	deadline := now
-	if len(r.tried) == 0 {
+	if r.last == nil {
 		deadline = now.Add(r.wait)
 	}
 	for asked := false; ; now = g.o.Clock.Now() {
 		c := g.decide(r, deadline.Sub(now), asked, now)
 		if c.action == ask {
 			asked = true
-			resp, err := g.operator.lease(ctx, &c.question.request)
+			resp, err := r.put(ctx, c.question)
 			c = g.settle(r, c.question, resp, err)
 		}
-		if c.action != wait || !g.pause(ctx, c.changed, deadline.Add(c.overtime)) {
+		if c.action != wait || !g.pause(ctx, c.changed, deadline.Add(c.overtime)) || r.from.Left() {
 			return c.try, c.failure
 		}
 	}
@@ -119,7 +119,7 @@ func (g *Gateway) decide(r *route, left time.Duration, asked bool, now time.Time
 func (g *Gateway) pickLocked(r *route, login *gatewayapi.Principal, now time.Time) *proxy {
 	var few [4]map[owner]policy.Cooldown
 	cooldowns := g.cooldownsFor(r.host, few[:0])
-	return g.class(login, &r.parameters).pick(now, func(p *proxy) bool {
+	return g.class(login, &r.parameters).pick(r.host, now, func(p *proxy) bool {
 		// A class has only available proxies. Not reading the spec saves a cache miss.
 		exit := policy.Exit{Available: true, Cooldown: cooldowns.sum(p, now), Failed: r.hasTried(p)}
 		return exit.Suits()
@@ -136,7 +136,7 @@ func (g *Gateway) resumeLocked(r *route, alone bool, now time.Time) choice {
 	switch {
 	case h == nil && r.account.sessions >= g.o.MaxSessions:
 		return rejectWith(tooManySessions)
-	case h == nil, h.doubted && !alone, !h.alive(now):
+	case h == nil, !h.alive(now), !alone && (h.doubted || h.runningOut(now)):
 	case h.selector != r.selector:
 		return rejectWith(sessionMismatch)
 	case g.usableLocked(r, h, now):

@@ -1,12 +1,10 @@
 package gateway
 
 import (
-	"errors"
 	"net/http"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 )
 
 type failure = forwardproxy.Failure
@@ -48,41 +46,4 @@ var (
 
 func invalidParameter(key, problem string) *failure {
 	return fail(http.StatusBadRequest, "invalid_parameter", key+" in the user name "+problem)
-}
-
-// fault says who is to blame for a failed try.
-type fault uint8
-
-const (
-	// faultNone is a failure of the site, or of this one connection. Another exit may still reach the site.
-	faultNone fault = iota
-	// faultFinal is the same, but not worth another try.
-	faultFinal
-	// faultSuspected avoids the proxy for a while. It does not move a session, because a slow site looks the same.
-	faultSuspected
-	faultProxy
-)
-
-// judge explains the error of a try. connected says that the proxy had accepted the connection.
-func judge(err error, connected bool) (*failure, fault) {
-	refused, isRefused := errors.AsType[*upstream.RefusedError](err)
-	switch {
-	case errors.Is(err, upstream.ErrAuth), isRefused && refused.Busy:
-		return upstreamRefused, faultProxy
-	case errors.Is(err, forwardproxy.ErrProxyRejected): // the site may have sent it
-		return upstreamRefused, faultSuspected
-	case isRefused && refused.Status == http.StatusGatewayTimeout:
-		return siteTimeout, faultFinal
-	case isRefused && refused.Status >= http.StatusInternalServerError:
-		return siteUnreachable, faultNone
-	case isRefused:
-		return upstreamRefused, faultNone
-	case forwardproxy.IsTimeout(err) && connected:
-		return upstreamTimeout, faultSuspected
-	case forwardproxy.IsTimeout(err):
-		return upstreamTimeout, faultProxy
-	case forwardproxy.Classify(err) == forwardproxy.ProtocolError:
-		return forwardproxy.ProtocolError, faultProxy
-	}
-	return upstreamFailed, faultProxy
 }

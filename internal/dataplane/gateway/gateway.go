@@ -7,7 +7,7 @@
 // usage (report.go).
 //
 // A client (client.go) is who has been admitted. Its route (route.go) carries one request in one or more tries (try.go), each through
-// the proxy that choose.go finds for it by the rules of package policy.
+// the proxy that choose.go finds for it by the rules of package policy. retry.go decides what follows a failed try.
 package gateway
 
 import (
@@ -38,7 +38,7 @@ type Options struct {
 	TLS        *tls.Config
 	// Destinations has the internal addresses that clients may ask for.
 	Destinations forwardproxy.DestinationPolicy
-	// DialTimeout bounds one try to open a tunnel. A third of it bounds connecting to the proxy.
+	// DialTimeout bounds one try to open a tunnel. A third of it bounds connecting to the proxy, and twice it all tries of a request.
 	DialTimeout time.Duration
 	// MaxStale is how long the view is used after the operator was last heard from.
 	MaxStale time.Duration
@@ -52,6 +52,7 @@ type Options struct {
 // Gateway implements forwardproxy.Backend. Its methods whose names end in Locked need mu to be held.
 type Gateway struct {
 	o        Options
+	started  time.Time
 	operator *operator
 	dialer   upstream.Dialer
 	// external is the dial policy for External proxies.
@@ -68,11 +69,13 @@ type Gateway struct {
 	tries map[*try]struct{}
 	// queued counts the requests in the operator's queue.
 	queued int
-	// usage and failing have not been reported yet. failing has the names of proxies.
-	usage   usageLog
-	failing map[string]struct{}
-	totals  totals
-	stopped bool
+	// usage, failing and working have not been reported yet. The last two have the names of proxies.
+	usage            usageLog
+	failing, working map[string]struct{}
+	// unsettled has, for each update whose tunnels may still have to be closed, the version before it. The oldest comes first.
+	unsettled []uint64
+	totals    totals
+	stopped   bool
 	// countDue says that a proxy has been withdrawn since connections were last counted.
 	countDue bool
 }
@@ -85,7 +88,7 @@ func New(o Options) *Gateway {
 	g := &Gateway{
 		o: o, operator: newOperator(o, rand.Text()), pool: forwardproxy.NewPool(maxIdle, maxIdlePerProxy, idleTime),
 		reportDue: make(chan struct{}, 1), view: newView(), holds: newHolds(), accounts: map[string]*account{}, tries: map[*try]struct{}{},
-		usage: usageLog{}, failing: map[string]struct{}{},
+		usage: usageLog{}, failing: map[string]struct{}{}, working: map[string]struct{}{}, started: o.Clock.Now(),
 	}
 	g.dialer.Policy = func(a netip.Addr) error { return (*g.external.Load())(a) }
 	return g

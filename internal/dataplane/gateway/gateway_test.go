@@ -8,8 +8,6 @@ import (
 	"testing"
 	"time"
 
-	clocktesting "k8s.io/utils/clock/testing"
-
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
@@ -293,8 +291,7 @@ func TestDrain_WaitsForConnectionsButNotForIdleSessions(t *testing.T) {
 func TestGateway_StopsServingAfterMaxStale(t *testing.T) {
 	r := newRig(t)
 	r.addProxy("a")
-	clock := clocktesting.NewFakeClock(time.Now())
-	g := r.startGateway(func(o *gateway.Options) { o.Clock = clock })
+	g, clock := r.startStoppedGateway()
 	r.stopAPI()
 	eventually.True(t, "the gateway notices", func() bool { return !g.Stats().Connected })
 	clock.Step(time.Hour)
@@ -310,8 +307,7 @@ func TestGateway_AvoidsAFailedProxyForLongerEachTime(t *testing.T) {
 	r := newRig(t)
 	r.addProxy("dead")()
 	r.addProxy("good")
-	clock := clocktesting.NewFakeClock(time.Now())
-	g := r.startGateway(func(o *gateway.Options) { o.Clock = clock })
+	g, clock := r.startStoppedGateway()
 	g.connect("shop.test", ",name=good") // the dead proxy now has the lower load
 	for second, want := range []int64{1, 2, 2, 3, 3, 3, 3, 4} {
 		for range 2 {

@@ -12,7 +12,7 @@ import (
 const (
 	// connectionTTL is how far ahead a lease is extended while it has connections. It bounds how long a gateway that has died keeps
 	// the slot of a capped proxy, and how long the operator can be away before such a connection is closed.
-	connectionTTL = 15 * time.Second
+	connectionTTL = gatewayapi.CappedValidity
 	// shortestTTL leaves time for the first extension.
 	shortestTTL = 2 * time.Second
 	// expiryMargin is how long before its lease ends a connection to a capped proxy is closed.
@@ -44,8 +44,11 @@ type hold struct {
 	selector string
 	ttl      time.Duration
 	users    int
-	// granted is a time before which the lease surely lasts. wanted is when the session ends without further use.
-	granted, wanted time.Time
+	// granted is until when the gateway may use the lease. On a capped proxy that is at most connectionTTL ahead, while the ledger keeps
+	// a session's lease until kept. Both are zero once the lease has ended.
+	granted, kept time.Time
+	// wanted is when the session ends without further use.
+	wanted time.Time
 	// doubted says that the ledger may have ended or moved the session, so it is asked before the next use.
 	doubted bool
 	// expiry closes the connections to a capped proxy.
@@ -55,14 +58,19 @@ type hold struct {
 // alive reports whether the session of h is in use or has not ended yet.
 func (h *hold) alive(now time.Time) bool { return h.users > 0 || h.wanted.After(now) }
 
+// runningOut reports whether h is an idle lease on a capped proxy that could end before a new connection under it is reported.
+func (h *hold) runningOut(now time.Time) bool {
+	return h.proxy.spec.Capped && h.users == 0 && h.granted.Sub(now) < min(h.ttl, connectionTTL)*2/3
+}
+
 func newHolds() holds {
 	return holds{
 		leases: map[string]*hold{}, sessions: map[sessionKey]*hold{}, binding: map[sessionKey]chan struct{}{}, retired: map[string]time.Time{},
 	}
 }
 
-// acceptLocked records a lease that was requested at sent. It returns the lease if, by the view, r can use it, and otherwise nil.
-func (g *Gateway) acceptLocked(r *route, resp *gatewayapi.LeaseResponse, sent, now time.Time) *hold {
+// acceptLocked records a lease that was granted for q. It returns the lease if, by the view, r can use it, and otherwise nil.
+func (g *Gateway) acceptLocked(r *route, q *question, resp *gatewayapi.LeaseResponse, now time.Time) *hold {
 	p, h := g.proxies[resp.Name], g.leases[resp.ID]
 	_, retired := g.retired[resp.ID]
 	if retired || resp.Epoch != g.epoch || p == nil || p.spec.ID != resp.Proxy {
@@ -80,7 +88,7 @@ func (g *Gateway) acceptLocked(r *route, resp *gatewayapi.LeaseResponse, sent, n
 	if r.session != "" {
 		g.joinSessionLocked(h, r.client, now)
 	}
-	g.grantLocked(h, sent.Add(resp.Valid.Duration()), now)
+	g.grantLocked(h, q.sent, q.request.TTL, resp.Valid, now)
 	if !g.usableLocked(r, h, now) {
 		g.dropIfUnusedLocked(h)
 		return nil
@@ -103,10 +111,15 @@ func (g *Gateway) joinSessionLocked(h *hold, c *client, now time.Time) {
 	h.wanted = now.Add(c.ttl)
 }
 
-// grantLocked records until when h lasts, and makes sure that a capped proxy is not used beyond that.
-func (g *Gateway) grantLocked(h *hold, until, now time.Time) {
-	if until = until.Add(-expiryMargin); until.After(h.granted) {
+// grantLocked records that the operator, asked at sent for ttl, has made h valid for that long. It makes sure that a capped proxy is not
+// used beyond that.
+func (g *Gateway) grantLocked(h *hold, sent time.Time, ttl, valid gatewayapi.Millis, now time.Time) {
+	sent = sent.Add(-expiryMargin)
+	if until := sent.Add(valid.Duration()); until.After(h.granted) {
 		h.granted = until
+	}
+	if valid > 0 {
+		h.kept = sent.Add(max(ttl, valid).Duration())
 	}
 	switch {
 	case h.expiry != nil:
@@ -121,7 +134,7 @@ func (g *Gateway) expire(h *hold) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if !h.granted.After(g.o.Clock.Now()) {
-		g.loseLocked(h)
+		g.cutHoldLocked(h)
 	}
 }
 
@@ -129,7 +142,7 @@ func (g *Gateway) expire(h *hold) {
 // next use.
 func (g *Gateway) loseLocked(h *hold) {
 	h.doubted = true
-	h.granted = time.Time{}
+	h.granted, h.kept = time.Time{}, time.Time{}
 	if h.proxy.spec.Capped {
 		g.cutHoldLocked(h)
 	}
@@ -146,7 +159,7 @@ func (g *Gateway) doubtHoldsLocked(newEpoch bool) {
 	for _, h := range g.leases {
 		h.doubted = true
 		if newEpoch {
-			h.granted = time.Time{}
+			h.granted, h.kept = time.Time{}, time.Time{}
 		}
 	}
 	if newEpoch {
@@ -228,8 +241,9 @@ func (g *Gateway) tendHoldsLocked(now time.Time) map[string]gatewayapi.Millis {
 			// It is not released: another gateway may keep it alive, and a release could overtake this one's next request for it.
 			g.leaveSessionLocked(h)
 			g.forgetLocked(h)
-		case h.granted.IsZero(): // it has ended
-		case wanted.Sub(h.granted) > 2*expiryMargin && h.granted.Sub(now) < max(ttl*2/3, shortestTTL):
+		case h.kept.IsZero(): // it has ended
+		case wanted.Sub(h.kept) > 2*expiryMargin && h.kept.Sub(now) < max(ttl*2/3, shortestTTL),
+			h.users > 0 && ttl > connectionTTL && h.granted.Sub(now) < connectionTTL*2/3:
 			extend[h.id] = gatewayapi.MillisOf(wanted.Sub(now))
 		}
 	}

@@ -29,11 +29,10 @@ type proxy struct {
 	slots *slot
 	load  int
 	// owners stand for the proxy and its exits.
-	owners [3]owner
-	spec   *spec
-	// avoidance follows failed tries.
-	avoidance backoff
-	removed   bool
+	owners     [3]owner
+	spec       *spec
+	reputation reputation
+	removed    bool
 }
 
 type classKey struct {
@@ -130,8 +129,8 @@ func (k *picker) class(login *gatewayapi.Principal, p *parameters) *class {
 	return c
 }
 
-// pick returns the first proxy for which usable is true, or nil. It takes one that has failed recently only if no other is left.
-func (c *class) pick(now time.Time, usable func(*proxy) bool) (avoided *proxy) {
+// pick returns the first proxy for which usable is true, or nil. It takes one that is avoided for host only if no other is left.
+func (c *class) pick(host string, now time.Time, usable func(*proxy) bool) (avoided *proxy) {
 	passed := 0
 	for level := c.lowest; level < len(c.buckets); level++ {
 		head := c.buckets[level]
@@ -141,7 +140,7 @@ func (c *class) pick(now time.Time, usable func(*proxy) bool) (avoided *proxy) {
 		for s := head.next; s != head; s = s.next {
 			switch p := s.proxy; {
 			case !usable(p):
-			case !p.avoidance.active(now):
+			case !p.reputation.avoided(host, now):
 				if passed > passedInPlace { // so that the next pick does not pass over them again
 					head.unlink()
 					head.insertBefore(s)

@@ -51,7 +51,7 @@ func TestPicker_AgreesWithAScan(t *testing.T) {
 						candidates = append(candidates, c)
 					}
 				}
-				got := k.class(login, &p).pick(time.Time{}, usable)
+				got := k.class(login, &p).pick("", time.Time{}, usable)
 				if got == nil && len(candidates) == 0 {
 					return
 				}

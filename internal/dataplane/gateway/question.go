@@ -2,6 +2,8 @@ package gateway
 
 import (
 	"cmp"
+	"context"
+	"errors"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
@@ -36,9 +38,36 @@ func (g *Gateway) questionLocked(r *route, login *gatewayapi.Principal, left tim
 		if h := g.sessions[r.sessionKey()]; h != nil && h.selector == r.selector && h.alive(now) {
 			req.Previous = h.proxy.spec.Name
 		}
+		if t := r.scouted; t != nil {
+			req.MoveTo = t.spec.Name
+			if t.hold != nil {
+				req.Replaces = t.hold.id
+			}
+		}
 		g.binding[r.sessionKey()] = make(chan struct{})
 	}
 	return &question{request: req, sent: now, changed: g.changed}
+}
+
+// put sends q to the operator. It leaves the operator's queue if the client leaves.
+func (r *route) put(ctx context.Context, q *question) (*gatewayapi.LeaseResponse, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	from, ticker := r.from, r.g.o.Clock.NewTicker(recheck)
+	defer ticker.Stop()
+	go func() {
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case <-ticker.C():
+				if from.Left() {
+					cancel()
+				}
+			}
+		}
+	}()
+	return r.g.operator.lease(ctx, &q.request)
 }
 
 // settle undoes what questionLocked has reserved, and turns the operator's response or err into a choice, which is never to ask.
@@ -53,6 +82,9 @@ func (g *Gateway) settle(r *route, q *question, resp *gatewayapi.LeaseResponse, 
 		close(g.binding[r.sessionKey()])
 		delete(g.binding, r.sessionKey())
 	}
+	if errors.Is(err, context.Canceled) {
+		return rejectWith(nothingFree)
+	}
 	if err != nil {
 		if r.session != "" {
 			if c := g.resumeLocked(r, true, now); c.action != ask {
@@ -63,7 +95,7 @@ func (g *Gateway) settle(r *route, q *question, resp *gatewayapi.LeaseResponse, 
 	}
 	switch resp.Refusal {
 	case "":
-		if h := g.acceptLocked(r, resp, q.sent, now); h != nil {
+		if h := g.acceptLocked(r, q, resp, now); h != nil {
 			return useTry(g.beginLocked(r, h.proxy, h))
 		}
 		// The ledger is ahead of the view, or behind it, and the update is on its way.

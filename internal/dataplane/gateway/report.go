@@ -77,7 +77,7 @@ func (g *Gateway) report(ctx context.Context, kind reportKind) {
 	for id := range r.Extend {
 		h := g.leases[id]
 		if ttl, ok := resp.Extended[id]; h != nil && ok {
-			g.grantLocked(h, sent.Add(ttl.Duration()), now)
+			g.grantLocked(h, sent, r.Extend[id], ttl, now)
 		} else if h != nil {
 			g.loseLocked(h)
 		}
@@ -91,19 +91,24 @@ func (g *Gateway) compose(kind reportKind, now time.Time) *gatewayapi.Report {
 	if g.epoch == "" {
 		return nil
 	}
-	r := &gatewayapi.Report{Epoch: g.epoch, Version: g.version, Uncounted: kind == promptReport && !g.countDue, Leaving: kind == lastReport}
+	r := &gatewayapi.Report{Epoch: g.epoch, Version: g.settledVersionLocked(), Uncounted: kind == promptReport && !g.countDue, Leaving: kind == lastReport}
+	if kind == regularReport {
+		g.closeQuietLocked(now)
+	}
 	if !r.Uncounted {
 		g.countDue = false
 		r.Open, r.Unleased = g.countTriesLocked()
 	}
 	if kind != promptReport {
 		for t := range g.tries {
-			g.meterLocked(t)
+			g.meterLocked(t, now)
 		}
 		r.Usage = g.usage.take()
 		r.Extend = g.tendHoldsLocked(now)
 		r.Probe = slices.Collect(maps.Keys(g.failing))
+		r.Working = slices.Collect(maps.Keys(g.working))
 		clear(g.failing)
+		clear(g.working)
 	}
 	r.Release = g.released
 	g.released = nil

@@ -46,7 +46,9 @@ type rig struct {
 	site    *httptest.Server
 	team    atomic.Pointer[server.Principal]
 	hits    atomic.Int32
-	probed  sync.Map
+	// slow ends the requests for /slow when it is closed.
+	slow            chan struct{}
+	probed, working sync.Map
 }
 
 func (r *rig) Principal(hash [sha256.Size]byte) (server.Principal, bool) {
@@ -63,7 +65,7 @@ func (r *rig) All() map[[sha256.Size]byte]server.Principal {
 
 func newRig(t *testing.T) *rig {
 	t.Parallel()
-	r := &rig{T: t, fleet: fleet.NewStore(), api: ports.Address(t)}
+	r := &rig{T: t, fleet: fleet.NewStore(), api: ports.Address(t), slow: make(chan struct{})}
 	r.team.Store(&server.Principal{Name: "team"})
 	r.site = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		r.hits.Add(1)
@@ -72,6 +74,11 @@ func newRig(t *testing.T) *rig {
 			w.WriteHeader(http.StatusPaymentRequired)
 		case "/drop":
 			panic(http.ErrAbortHandler)
+		case "/slow":
+			select {
+			case <-r.slow:
+			case <-req.Context().Done():
+			}
 		case "/hang":
 			<-req.Context().Done()
 		}
@@ -108,7 +115,8 @@ func (r *rig) startOperator() {
 		BindAddress: r.api, Token: apiToken, Tokens: r, Fleet: r.fleet, Ledger: ledger, Clock: clock.RealClock{}, ShutdownTimeout: time.Millisecond,
 		Gateway: server.GatewayOptions{
 			Token: gatewayToken, ExternalAllow: []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")},
-			Probe: func(key types.NamespacedName) { r.probed.Store(key.Name, true) },
+			Probe:   func(key types.NamespacedName) { r.probed.Store(key.Name, true) },
+			Working: func(key types.NamespacedName) { r.working.Store(key.Name, true) },
 		},
 	})
 	r.must(err)
@@ -128,18 +136,18 @@ func (r *rig) login(token string) (*client.Client, client.Access) {
 	return c, access
 }
 
-func (r *rig) serve(config forwardproxy.Config) (address string, stop func()) {
+func (r *rig) serve(config forwardproxy.Config) (s *forwardproxy.Server, address string, stop func()) {
 	s, err := forwardproxy.New(config)
 	r.must(err)
 	l, err := net.Listen("tcp", ports.Address(r))
 	r.must(err)
 	go s.Serve(l)
-	return l.Addr().String(), r.background(func(ctx context.Context) { <-ctx.Done(); s.Shutdown(ctx); l.Close() })
+	return s, l.Addr().String(), r.background(func(ctx context.Context) { <-ctx.Done(); s.Shutdown(ctx); l.Close() })
 }
 
 // addProxy starts a proxy that leads every name but down.test to the site, and returns the function that kills it.
 func (r *rig) addProxy(name string, change ...func(*fleet.Proxy)) (kill func()) {
-	address, kill := r.serve(forwardproxy.Config{
+	_, address, kill := r.serve(forwardproxy.Config{
 		SOCKS5: true, Authorize: forwardproxy.StaticCredentials(name, "secret"),
 		Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
 			if strings.HasPrefix(address, "down.test") {
@@ -174,6 +182,7 @@ func capped(p *fleet.Proxy) { p.Cap = 1 }
 type replica struct {
 	*rig
 	*gateway.Gateway
+	server  *forwardproxy.Server
 	address string
 }
 
@@ -184,7 +193,7 @@ func (r *rig) startGateway(change ...func(*gateway.Options)) *replica {
 	}
 	g := &replica{rig: r, Gateway: gateway.New(o)}
 	r.background(g.Run)
-	g.address, _ = r.serve(forwardproxy.Config{Backend: g.Gateway, Name: "egress-gateway", CodeAsReason: true, SOCKS5: true, IdleTimeout: time.Hour})
+	g.server, g.address, _ = r.serve(forwardproxy.Config{Backend: g.Gateway, Name: "egress-gateway", CodeAsReason: true, SOCKS5: true, IdleTimeout: time.Hour})
 	if o.Token == gatewayToken {
 		eventually.True(r, "the gateway is ready", g.Ready)
 	}

@@ -3,95 +3,187 @@ package gateway
 import (
 	"cmp"
 	"context"
-	"errors"
+	"net/http"
+	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
 )
 
-const maxTries = 3
-
 // route carries one tunnel or plain request of a client, through as many tries as that takes. It implements forwardproxy.Route.
 type route struct {
 	*client
 	g    *Gateway
+	from forwardproxy.Client
 	host string
+	// tunnel is false for a plain request.
+	tunnel bool
 	// try is the current or last one. It is nil before the first.
 	try *try
+	history
+	// scouted is the try through which another proxy has reached the site, if the session is to move there.
+	scouted *try
+}
+
+// history is what the failed tries of a request have left.
+type history struct {
 	// tried names the proxies that have failed the request, and last explains the last of those failures.
 	tried []string
 	last  *failure
+	// suspects are the failed tries that count against their proxies if another proxy reaches the site.
+	suspects []*try
 	// cuts counts the tries that the gateway itself has ended.
 	cuts int
+	// noReuse keeps the next try from using an idle connection.
+	noReuse bool
+	// deadline is when the tries must be over.
+	deadline time.Time
 }
 
 // Dial implements forwardproxy.Route.
-func (r *route) Dial(ctx context.Context, d forwardproxy.Destination) (forwardproxy.Hop, *failure) {
+func (r *route) Dial(ctx context.Context, from forwardproxy.Client, d forwardproxy.Destination) (forwardproxy.Hop, *failure) {
+	r.from = from
 	r.host = canonical(d.Host)
+	r.tunnel = d.Tunnel
 	if internal(r.host, r.g.o.Destinations) {
 		return forwardproxy.Hop{}, prohibited
 	}
+	hop, failed := r.dial(ctx, d)
+	if failed == nil && r.tunnel {
+		r.Count(0, 0) // the tunnel is not quiet before the client could use it
+		r.try.established.Store(true)
+	}
+	return hop, failed
+}
+
+// dial makes tries until one has a connection, or judge gives up.
+func (r *route) dial(ctx context.Context, d forwardproxy.Destination) (forwardproxy.Hop, *failure) {
 	for {
 		t, rejected := r.choose(ctx)
 		if rejected != nil {
 			return forwardproxy.Hop{}, cmp.Or(r.last, rejected)
 		}
 		r.try = t
-		hop, err := r.g.connect(ctx, t, d)
+		hop, err := r.g.connect(ctx, t, d, r.timeForTry(), !r.noReuse)
 		if err == nil {
+			if r.tunnel {
+				r.reachedSite()
+			}
 			return hop, nil
 		}
-		why, blame := judge(err, t.connected)
-		if again := r.failed(why, blame); !again || ctx.Err() != nil {
-			return forwardproxy.Hop{}, why
+		v := r.fail(forwardproxy.Attempt{Err: err}, ctx.Err() != nil)
+		if v.remedy == giveUp || v.remedy == scoutFirst && !r.scout(ctx, d) {
+			return forwardproxy.Hop{}, v.response
 		}
 	}
 }
 
-// failed ends a try whose connection is closed, and reports whether another proxy should be tried.
-func (r *route) failed(why *failure, blame fault) (again bool) {
+// timeForTry returns how long the try that begins now may take. The time for all tries counts from the first one that fails.
+func (r *route) timeForTry() time.Duration {
+	now, limit := r.g.o.Clock.Now(), r.g.o.DialTimeout
+	if len(r.tried) == 0 {
+		r.deadline = now.Add(triesTimeouts * limit)
+	}
+	return min(max(r.deadline.Sub(now), limit/3), limit)
+}
+
+// scout opens a tunnel to d without the session, through a proxy that has not failed r, and closes it again. It reports whether that
+// has worked. No data of the client passes through it.
+func (r *route) scout(ctx context.Context, d forwardproxy.Destination) bool {
+	alone := *r.client
+	alone.session = ""
+	s := route{client: &alone, g: r.g, from: r.from, host: r.host, tunnel: true, history: r.history}
+	hop, failed := s.dial(ctx, d)
+	r.history = s.history
+	if failed != nil {
+		return false
+	}
+	hop.Conn.Cut()
+	r.scouted = s.try
+	r.g.mu.Lock()
+	defer r.g.mu.Unlock()
+	r.g.endLocked(s.try, r.g.o.Clock.Now())
+	return true
+}
+
+// fail ends the current try, whose connection is closed, and carries out the verdict as far as it concerns the proxy.
+func (r *route) fail(a forwardproxy.Attempt, stopping bool) verdict {
 	g, t := r.g, r.try
+	abandoned := stopping || r.from.Left()
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	now := g.o.Clock.Now()
 	g.endLocked(t, now)
-	if t.cut { // by a ban, a verdict or the end of a session, which the next choice takes into account
-		r.cuts++
-		return r.cuts < maxTries
+	v := judge(setback{
+		Attempt: a, connected: t.connected, reused: t.reused, cut: t.cut, socks: t.spec.Upstream.Scheme == upstream.SOCKS5,
+		tunnel: r.tunnel, session: r.session != "", strict: r.strict, failures: len(r.tried), cuts: r.cuts,
+		late: r.deadline.Sub(now) < g.o.DialTimeout/3, abandoned: abandoned,
+	})
+	switch v.blame {
+	case blameNobody:
+		r.noReuse = true
+		if t.cut {
+			r.cuts++
+		}
+		if t.cut && a.Sent { // the client has been waiting already
+			r.last = v.response
+		}
+		return v
+	case blameSite:
+	case blameUnclear:
+		r.suspects = append(r.suspects, t)
+	case blameSuspected:
+		r.suspects = append(r.suspects, t)
+		g.avoidLocked(t.proxy, now)
+	case blameProxy:
+		g.avoidLocked(t.proxy, now)
+		g.blameLocked(t)
 	}
-	if blame >= faultSuspected {
-		t.proxy.avoidance.fail(now)
-		g.failing[t.spec.Name] = struct{}{}
-		g.totals.upstreamFailures++
-	}
-	r.last = why
+	r.last = v.response
 	r.tried = append(r.tried, t.spec.Name)
-	g.usage.row(t.usageKey()).Failures++
-	if r.session != "" && (r.strict || blame != faultProxy) {
-		return false
-	}
-	return blame != faultFinal && len(r.tried) < maxTries
+	return v
 }
 
-// Failed implements forwardproxy.Route. A request that was sent is repeated only if the proxy has rejected it.
+// reachedSite notes that the current try has reached the site, so that earlier failures were not the site's.
+func (r *route) reachedSite() {
+	r.try.reachedSite.Store(true)
+	if len(r.suspects) == 0 {
+		return
+	}
+	g := r.g
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	now := g.o.Clock.Now()
+	for _, t := range r.suspects {
+		g.blameLocked(t)
+		g.strikeLocked(t, now)
+	}
+	r.suspects = nil
+}
+
+// Failed implements forwardproxy.Route.
 func (r *route) Failed(a forwardproxy.Attempt) *failure {
-	why, blame := judge(a.Err, true)
-	rejected := errors.Is(a.Err, forwardproxy.ErrProxyRejected)
-	if a.Sent && !rejected {
-		blame = faultSuspected
-		if why == forwardproxy.ProtocolError || r.try.spec.Upstream.Scheme == upstream.SOCKS5 {
-			blame = faultFinal // the response, or its absence, is the site's
-		}
+	if v := r.fail(a, false); v.remedy == giveUp {
+		return v.response
 	}
-	if again := r.failed(why, blame); again && (!a.Sent || rejected && a.Repeatable) {
-		return nil
+	return nil
+}
+
+// Relaying implements forwardproxy.Route. An error status can be from an HTTP proxy itself.
+func (r *route) Relaying(status int) {
+	if status < http.StatusBadRequest || r.try.spec.Upstream.Scheme == upstream.SOCKS5 {
+		r.reachedSite()
 	}
-	return why
 }
 
 // Count implements forwardproxy.Route.
-func (r *route) Count(up, down int) { r.try.count(up, down) }
+func (r *route) Count(up, down int) {
+	r.try.count(up, down)
+	if r.tunnel {
+		r.try.moved.Store(int64(r.g.o.Clock.Since(r.g.started)))
+	}
+}
 
 // LogValues implements forwardproxy.Route.
 func (r *route) LogValues() []any {
@@ -111,13 +203,20 @@ func (r *route) Close(idle *wire.Conn) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.dismissLocked(r.client)
-	if t == nil || t.ended {
+	if t == nil {
+		return
+	}
+	g.countRequestLocked(t)
+	if t.ended {
+		g.usageOfLocked(t).Failures++
 		return
 	}
 	if idle != nil {
 		g.recycleLocked(t, idle)
 	}
 	now := g.o.Clock.Now()
-	t.proxy.avoidance.succeed(now)
+	if r.tunnel && !t.cut && t.awaiting.Load() && !t.responded.Load() { // some proxies accept every CONNECT and then relay nothing
+		g.strikeLocked(t, now)
+	}
 	g.endLocked(t, now)
 }

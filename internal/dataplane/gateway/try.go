@@ -21,30 +21,41 @@ type try struct {
 	// hold is the lease under which the proxy is used, or nil.
 	hold *hold
 
-	// poolKey says which idle connections the try can use, and connected that the proxy has accepted the connection.
-	poolKey   string
-	connected bool
+	// poolKey says which idle connections the try can use.
+	poolKey string
+	// connected says that the proxy has accepted the connection, and reused that it was an idle one.
+	connected, reused bool
 	// up and down count the bytes that are not in the gateway's usage yet.
 	up, down atomic.Int64
 	// responded says that the proxy has sent something for the client.
 	responded atomic.Bool
+	// reachedSite says that this comes from the site, and established that the try is the client's open tunnel.
+	reachedSite, established atomic.Bool
+	// awaiting says that the client has sent the last data. moved is when a tunnel last carried any, counted from Gateway.started.
+	awaiting atomic.Bool
+	moved    atomic.Int64
 
 	// The gateway's mutex guards the remaining fields.
 	conn *wire.Conn
 	// cut says that the gateway has closed the connection, or will close it once it exists.
 	cut bool
-	// counted says that the connection is in the usage.
-	counted bool
-	ended   bool
+	// closeWhenQuiet says that the exit has gone into cooldown for the host.
+	closeWhenQuiet bool
+	// counted says that the request is in the usage, blamed that the try is there as a failure of the proxy, and credited that its
+	// response has cleared the proxy of earlier failures.
+	counted, blamed, credited bool
+	ended                     bool
 }
 
 func (t *try) count(up, down int) {
 	if up > 0 {
 		t.up.Add(int64(up))
+		t.awaiting.Store(true)
 	}
 	if down > 0 {
 		t.down.Add(int64(down))
 		t.responded.Store(true)
+		t.awaiting.Store(false)
 	}
 }
 
@@ -61,7 +72,7 @@ func (g *Gateway) beginLocked(r *route, p *proxy, h *hold) *try {
 
 // endLocked undoes beginLocked. The connection is closed or idle by now.
 func (g *Gateway) endLocked(t *try, now time.Time) {
-	g.meterLocked(t)
+	g.meterLocked(t, now)
 	t.ended = true
 	delete(g.tries, t)
 	t.proxy.addLoad(-1)
@@ -70,8 +81,8 @@ func (g *Gateway) endLocked(t *try, now time.Time) {
 	}
 }
 
-// connect opens a connection to the proxy of t, and a tunnel if the request needs one.
-func (g *Gateway) connect(ctx context.Context, t *try, d forwardproxy.Destination) (forwardproxy.Hop, error) {
+// connect opens a connection to the proxy of t, and a tunnel if the request needs one, within limit. reuse allows an idle connection.
+func (g *Gateway) connect(ctx context.Context, t *try, d forwardproxy.Destination, limit time.Duration, reuse bool) (forwardproxy.Hop, error) {
 	via := &t.spec.Upstream
 	hop := forwardproxy.Hop{ResponseFields: t.spec.responseFields}
 	t.poolKey = t.spec.ID
@@ -81,10 +92,11 @@ func (g *Gateway) connect(ctx context.Context, t *try, d forwardproxy.Destinatio
 		hop.Proxy = true
 		hop.Authorization = t.spec.authorization
 	}
-	if !d.Tunnel {
+	if reuse && !d.Tunnel {
 		hop.Conn = g.pool.Get(t.poolKey)
 	}
 	if hop.Conn != nil {
+		t.reused = true
 		return hop, g.adopt(t, hop.Conn)
 	}
 	start := time.Now() //nolint:forbidigo // the deadlines of sockets are in real time
@@ -94,7 +106,7 @@ func (g *Gateway) connect(ctx context.Context, t *try, d forwardproxy.Destinatio
 	}
 	err = g.adopt(t, conn)
 	if err == nil && (d.Tunnel || !hop.Proxy) {
-		_ = conn.SetDeadline(start.Add(g.o.DialTimeout))
+		_ = conn.SetDeadline(start.Add(limit))
 		err = upstream.Tunnel(conn, via, d.Address, "")
 		_ = conn.SetDeadline(time.Time{})
 	}
@@ -131,12 +143,16 @@ func (g *Gateway) recycleLocked(t *try, idle *wire.Conn) {
 // cutLocked closes the connections of the tries for which which is true.
 func (g *Gateway) cutLocked(which func(*try) bool) {
 	for t := range g.tries {
-		if !which(t) {
-			continue
+		if which(t) {
+			t.cutOff()
 		}
-		t.cut = true
-		if t.conn != nil {
-			t.conn.Cut()
-		}
+	}
+}
+
+// cutOff closes the connection, now or once it exists. The gateway's mutex is held.
+func (t *try) cutOff() {
+	t.cut = true
+	if t.conn != nil {
+		t.conn.Cut()
 	}
 }

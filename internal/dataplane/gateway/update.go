@@ -2,7 +2,6 @@ package gateway
 
 import (
 	"reflect"
-	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
@@ -20,6 +19,7 @@ func (g *Gateway) apply(u *gatewayapi.Update, snapshot bool) {
 	g.connected = true
 	g.heard = now
 	g.epoch = u.Epoch
+	before := g.version
 	g.version = u.Version
 	if u.Settings != nil {
 		g.applySettingsLocked(u.Settings)
@@ -37,13 +37,13 @@ func (g *Gateway) apply(u *gatewayapi.Update, snapshot bool) {
 	}
 	for _, c := range u.Cooldowns {
 		g.setCooldown(c, now)
-		recheck = recheck || c.Banned
+		recheck = recheck || c.Left > 0
 	}
 	for _, r := range u.Retired {
 		g.retireLocked(r, now)
 	}
 	if recheck {
-		g.cutLocked(func(t *try) bool { return !g.allowed(t, now) })
+		g.reviewTriesLocked(before, now)
 	}
 	g.countDue = g.countDue || withdrawn
 	if withdrawn || len(u.Cooldowns)+len(u.Retired) > 0 {
@@ -78,15 +78,4 @@ func (g *Gateway) applySettingsLocked(s *gatewayapi.Settings) {
 	}
 	g.external.Store(new(upstream.RefuseInternal(s.ExternalAllow)))
 	g.forgetClasses()
-}
-
-// allowed reports whether an open connection may go on. Clients keep tunnels alive, so a ban or a revocation has to close them.
-func (v *view) allowed(t *try, now time.Time) bool {
-	if !v.sees(t.client, t.proxy) {
-		return false
-	}
-	if t.proxy.spec.Unhealthy && !t.responded.Load() { // a frozen proxy would keep the client waiting until the idle timeout
-		return false
-	}
-	return policy.Exit{Cooldown: v.cooldownOf(t.proxy, t.host, now)}.KeepsConnection()
 }

@@ -1,13 +1,15 @@
 package gateway
 
-import "github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
+import (
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
+)
 
 // maxUsage bounds the rows of one report.
 const maxUsage = 10_000
 
 type usageKey struct{ proxy, principal, target string }
-
-func (t *try) usageKey() usageKey { return usageKey{t.spec.Name, t.client.principal, t.host} }
 
 // usageLog has the traffic that the operator has not been told of yet.
 type usageLog map[usageKey]*gatewayapi.Usage
@@ -23,7 +25,7 @@ func (log usageLog) row(key usageKey) *gatewayapi.Usage {
 		u = log[key]
 	}
 	if u == nil {
-		u = &gatewayapi.Usage{Proxy: key.proxy, Principal: key.principal, Target: key.target}
+		u = &gatewayapi.Usage{Proxy: key.proxy, Principal: key.principal, Target: key.target, OfProxy: &gatewayapi.Tries{}}
 		log[key] = u
 	}
 	return u
@@ -44,24 +46,54 @@ func (log usageLog) putBack(rows []gatewayapi.Usage) {
 		u := log.row(usageKey{lost.Proxy, lost.Principal, lost.Target})
 		u.Connections += lost.Connections
 		u.Failures += lost.Failures
+		u.OfProxy.Connections += lost.OfProxy.Connections
+		u.OfProxy.Failures += lost.OfProxy.Failures
 		u.BytesUp += lost.BytesUp
 		u.BytesDown += lost.BytesDown
 	}
 }
 
-// meterLocked moves what t has done since the last call into the usage.
-func (g *Gateway) meterLocked(t *try) {
-	up, down := t.up.Swap(0), t.down.Swap(0)
-	if t.counted && up+down == 0 {
+func (g *Gateway) usageOfLocked(t *try) *gatewayapi.Usage {
+	return g.usage.row(usageKey{t.spec.Name, t.client.principal, t.host})
+}
+
+// countRequestLocked counts the request of t, once, as a connection of its proxy. t is its last try.
+func (g *Gateway) countRequestLocked(t *try) {
+	if t.counted {
 		return
 	}
-	u := g.usage.row(t.usageKey())
-	if !t.counted {
-		t.counted = true
-		u.Connections++
+	t.counted = true
+	u := g.usageOfLocked(t)
+	u.Connections++
+	if !t.blamed {
+		u.OfProxy.Connections++
 	}
+}
+
+// blameLocked counts t as a connection that its proxy has failed.
+func (g *Gateway) blameLocked(t *try) {
+	t.blamed = true
+	u := g.usageOfLocked(t)
+	u.OfProxy.Connections++
+	u.OfProxy.Failures++
+	g.totals.upstreamFailures++
+}
+
+// meterLocked moves the bytes of t since the last call into the usage. An open tunnel is counted as soon as it is seen.
+func (g *Gateway) meterLocked(t *try, now time.Time) {
+	if t.established.Load() {
+		g.countRequestLocked(t)
+	}
+	up, down := t.up.Swap(0), t.down.Swap(0)
+	if up+down == 0 {
+		return
+	}
+	u := g.usageOfLocked(t)
 	u.BytesUp += up
 	u.BytesDown += down
 	g.totals.up += up
 	g.totals.down += down
+	if down > 0 {
+		g.noteDataLocked(t, now)
+	}
 }

@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"net/netip"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -33,6 +34,10 @@ type parameters struct {
 
 // parse reads username. It sets principal even if a parameter is invalid, so that only a client with a valid password learns why.
 func (p *parameters) parse(username string) *failure {
+	// Some clients, such as axios, send the user name as it stands in the URL. No valid name has a percent sign of its own.
+	if decoded, err := url.PathUnescape(username); err == nil {
+		username = decoded
+	}
 	principal, rest, more := strings.Cut(username, ",")
 	p.principal, p.wait = principal, defaultWait
 	var seen, selector []string

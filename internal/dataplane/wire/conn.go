@@ -189,3 +189,14 @@ func (c *Conn) Quiet() bool {
 	quiet := false
 	return err == nil && raw.Control(func(fd uintptr) { quiet = peek(fd) == syscall.EAGAIN }) == nil && quiet
 }
+
+// PeerClosed reports without blocking whether the peer has closed or reset the connection. Any goroutine may call it.
+func (c *Conn) PeerClosed() bool {
+	tcp, ok := c.socket().(*net.TCPConn)
+	if !ok {
+		return false
+	}
+	raw, err := tcp.SyscallConn()
+	closed := false
+	return err != nil || raw.Control(func(fd uintptr) { closed = hungUp(fd) }) != nil || closed
+}

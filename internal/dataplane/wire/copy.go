@@ -18,7 +18,8 @@ type WriteError struct{ Err error }
 func (e *WriteError) Error() string { return e.Err.Error() }
 func (e *WriteError) Unwrap() error { return e.Err }
 
-// Meter is told how many bytes were written. It must not block.
+// Meter is told how many bytes are about to be written, so that it learns of data before it learns of the reply. During a long write it
+// can also be told of progress, with 0. It must not block.
 type Meter interface{ Moved(n int) }
 
 // Copy writes the next n bytes of src to dst. It returns a *WriteError if dst fails, and io.ErrUnexpectedEOF if src ends early.
@@ -53,9 +54,10 @@ func copyOnce(dst, src *Conn, limit int64, m Meter) (int, error) {
 		}
 	}
 	data := src.Buffered()
-	n, err := dst.Write(data[:min(int64(len(data)), limit)])
+	data = data[:min(int64(len(data)), limit)]
+	m.Moved(len(data))
+	n, err := dst.Write(data)
 	src.Discard(n)
-	m.Moved(n)
 	if err != nil {
 		return n, &WriteError{err}
 	}

@@ -37,6 +37,13 @@ func peek(fd uintptr) syscall.Errno {
 	return errno
 }
 
+// hungUp sees the end of the stream even behind unread data.
+func hungUp(fd uintptr) bool {
+	poll := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLRDHUP}} //nolint:gosec // a descriptor fits
+	n, _ := unix.Poll(poll, 0)
+	return n > 0
+}
+
 // A pipe is borrowed only while it holds data. io.Copy takes one before it waits, which costs an idle tunnel four descriptors.
 // Linux gives an unprivileged user 64 MiB of pipes, so their number is bounded, and further transfers are copied.
 const (
@@ -116,13 +123,15 @@ func splice(dst, src *Conn, limit int64, m Meter) (n int, ok bool, err error) {
 	case n == 0:
 		return 0, true, io.EOF
 	}
+	m.Moved(n)
 	left := n
 	err = dst.raw.Write(func(fd uintptr) bool {
 		for errno = 0; left > 0 && errno == 0; {
 			var moved int
-			if moved, errno = spliceFD(p.r, fd, left); moved > 0 {
-				left -= moved
-				m.Moved(moved)
+			moved, errno = spliceFD(p.r, fd, left)
+			left -= moved
+			if moved > 0 && left > 0 {
+				m.Moved(0)
 			}
 		}
 		return errno != syscall.EAGAIN

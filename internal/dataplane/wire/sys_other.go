@@ -36,4 +36,9 @@ func peek(fd uintptr) syscall.Errno {
 	return errno
 }
 
+func hungUp(fd uintptr) bool {
+	n, _, err := syscall.Recvfrom(int(fd), make([]byte, 1), syscall.MSG_PEEK)
+	return n == 0 && err == nil || errors.Is(err, syscall.ECONNRESET)
+}
+
 func splice(_, _ *Conn, _ int64, _ Meter) (n int, ok bool, err error) { return 0, false, nil }

@@ -1,0 +1,129 @@
+package gateway
+
+import (
+	"errors"
+	"net/http"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
+)
+
+const (
+	// maxTries bounds the proxies that may fail one request, and also the tries that the gateway itself cuts.
+	maxTries = 3
+	// triesTimeouts is how many dial timeouts all tries of one request may take together.
+	triesTimeouts = 2
+)
+
+// setback describes a failed try and the request that it was for.
+type setback struct {
+	// Attempt.Sent is false unless a plain request was sent.
+	forwardproxy.Attempt
+	// connected says that the proxy had accepted the connection, and reused that it had carried an earlier request.
+	connected, reused bool
+	// cut says that the gateway has ended the try, because of a ban, a verdict or the end of a session.
+	cut bool
+	// socks says that the proxy speaks SOCKS5, so that whatever comes through the connection is from the site.
+	socks bool
+
+	tunnel, session, strict bool
+	// failures counts the proxies that have failed the request before, and cuts its earlier tries that were cut.
+	failures, cuts int
+	// late says that too little time is left for another try, and abandoned that the client has left.
+	late, abandoned bool
+}
+
+// blame says who has caused a setback.
+type blame uint8
+
+const (
+	// blameNobody is for an idle connection that was closed as it was reused, and for a try that was cut.
+	blameNobody blame = iota
+	blameSite
+	// blameUnclear is for a proxy that says that it cannot or will not reach the site. It counts against the proxy only if another one
+	// then reaches the site.
+	blameUnclear
+	// blameSuspected is the same, but the proxy is also avoided and probed at once. A slow site and a frozen proxy look alike.
+	blameSuspected
+	blameProxy
+)
+
+// remedy is what follows a setback.
+type remedy uint8
+
+const (
+	giveUp remedy = iota
+	// startOver tries again over a new connection, through any proxy that suits.
+	startOver
+	// tryAnother tries another proxy, and moves the session to it if there is one.
+	tryAnother
+	// scoutFirst looks for another proxy that reaches the site, and moves the session only if there is one. A site that is down
+	// therefore moves no session.
+	scoutFirst
+)
+
+// verdict is the decision about a setback.
+type verdict struct {
+	// response is what the client gets if no later try succeeds.
+	response *failure
+	blame    blame
+	remedy   remedy
+}
+
+// judge decides what follows from a failed try. All rules for retries are here.
+func judge(s setback) verdict {
+	response, cause := diagnose(s)
+	v := verdict{response: response, blame: cause}
+	switch {
+	case s.abandoned, s.Sent && !s.Repeatable, cause == blameSite:
+		v.remedy = giveUp
+	case cause == blameNobody:
+		if s.cuts+1 < maxTries {
+			v.remedy = startOver
+		}
+	case s.failures+1 >= maxTries, s.late, s.session && s.strict:
+		v.remedy = giveUp
+	case !s.session, cause == blameProxy:
+		v.remedy = tryAnother
+	case s.tunnel:
+		v.remedy = scoutFirst
+	}
+	return v
+}
+
+// diagnose explains a setback to the client, and assigns the blame.
+func diagnose(s setback) (*failure, blame) {
+	refused, isRefused := errors.AsType[*upstream.RefusedError](s.Err)
+	rejected := errors.Is(s.Err, forwardproxy.ErrProxyRejected)
+	timeout := forwardproxy.IsTimeout(s.Err)
+	garbled := forwardproxy.Classify(s.Err) == forwardproxy.ProtocolError
+	switch {
+	case s.cut:
+		return upstreamFailed, blameNobody
+	case errors.Is(s.Err, upstream.ErrAuth), isRefused && refused.Busy, rejected && s.Repeatable:
+		return upstreamRefused, blameProxy
+	case rejected: // the site may have sent a 402
+		return upstreamRefused, blameSuspected
+	case isRefused && refused.Status == http.StatusGatewayTimeout:
+		return siteTimeout, blameUnclear
+	case isRefused && refused.Status >= http.StatusInternalServerError:
+		return siteUnreachable, blameUnclear
+	case isRefused:
+		return upstreamRefused, blameUnclear
+	case timeout && s.connected:
+		return upstreamTimeout, blameSuspected
+	case timeout:
+		return upstreamTimeout, blameProxy
+	case garbled && s.Sent:
+		return forwardproxy.ProtocolError, blameSite
+	case garbled:
+		return forwardproxy.ProtocolError, blameProxy
+	case s.reused:
+		return upstreamFailed, blameNobody
+	case s.Sent && s.socks:
+		return upstreamFailed, blameSite
+	case s.Sent:
+		return upstreamFailed, blameSuspected
+	}
+	return upstreamFailed, blameProxy
+}
