@@ -74,16 +74,17 @@ func TestProbeIPv6Only(t *testing.T) {
 	}
 }
 
+// Every host here leads to the test's own listener. TestRefuseInternal checks metadata addresses without dialling.
 func TestDialPolicy(t *testing.T) {
 	dialled := make(chan struct{}, 10)
 	e := serve(t, func(c net.Conn) { dialled <- struct{}{}; says("HTTP/1.1 204 No Content\r\n\r\n")(c) })
-	names := resolves(t, map[string][]string{"inside.test": {"127.0.0.1"}, "meta.test": {"169.254.169.254"}, "mapped.test": {"::ffff:127.0.0.1"}})
+	names := resolves(t, map[string][]string{"inside.test": {"127.0.0.1"}, "mapped.test": {"::ffff:127.0.0.1"}})
 	probe := v1alpha1.Probe{URL: "http://target.test/", Timeout: enough}
 	strict := NewProber(ProberOptions{DialPolicy: upstream.RefuseInternal(nil), Resolver: names})
 	docs := readDocs(t)
 	for host, kind := range map[string]string{
 		e.Host: "a loopback", "localhost": "a loopback", "inside.test": "a loopback", "mapped.test": "a loopback",
-		"meta.test": "a link-local", "0.0.0.0": "the unspecified", "100.100.100.200": "a metadata service",
+		"0.0.0.0": "the unspecified",
 	} {
 		r := strict.Probe(t.Context(), Target{Endpoint: fleet.Endpoint{Scheme: "http", Host: host, Port: e.Port}, External: true, Probe: probe})
 		if r.Reason != v1alpha1.ReasonProxyRefused || !strings.Contains(r.Message, "resolves to "+kind+" address") || !docs.has(r.Reason, r.Message) {

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/isolated"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/timing"
 )
 
@@ -113,6 +114,10 @@ func TestRealSquidFollowsRotation(t *testing.T) {
 
 func TestRealSquidRefusesDestinations(t *testing.T) {
 	t.Parallel()
+	if !isolated.Inside() {
+		isolated.Rerun(t)
+		return
+	}
 	allowed, refused := origin(t, "127.0.0.2"), origin(t, "127.0.0.1")
 	port := refused.Listener.Addr().(*net.TCPAddr).Port
 	s := startSquid(t, squidSettings{
@@ -137,8 +142,9 @@ func TestRealSquidRefusesDestinations(t *testing.T) {
 	}
 	for _, host := range []string{"8.8.8.8", "1.1.1.1", "223.255.255.254", "[2606:4700::1111]", "[64:ff9b::808:808]"} {
 		address := host + ":9"
-		if got := s.rawWithin(2*time.Second, "CONNECT "+address+" HTTP/1.1", "Host: "+address); got == http.StatusForbidden {
-			t.Errorf("%s is refused", host)
+		// Squid tries to connect, and finds no route.
+		if got := s.raw("CONNECT "+address+" HTTP/1.1", "Host: "+address); got != http.StatusServiceUnavailable {
+			t.Errorf("%s: %d, want 503", host, got)
 		}
 	}
 	for reason, line := range map[string]string{

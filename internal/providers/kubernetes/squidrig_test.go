@@ -194,25 +194,19 @@ func (s *squidProcess) get(target string, user *url.Userinfo) (status int, why s
 	return resp.StatusCode, resp.Header.Get("X-Squid-Error")
 }
 
-// raw sends a request head as it is and returns the status.
+// raw sends a request head as it is and returns the status, or 0 without a response.
 func (s *squidProcess) raw(line string, headers ...string) int {
-	s.t.Helper()
-	return s.rawWithin(answerTime, line, headers...)
-}
-
-// rawWithin is raw, and 0 when there is no answer within d.
-func (s *squidProcess) rawWithin(d time.Duration, line string, headers ...string) int {
 	s.t.Helper()
 	c, err := net.Dial("tcp", s.address())
 	if err != nil {
 		s.t.Fatal(err)
 	}
 	defer c.Close()
-	_ = c.SetDeadline(time.Now().Add(d))
+	_ = c.SetDeadline(time.Now().Add(answerTime))
 	fmt.Fprintf(c, "%s\r\n%s\r\n\r\n", line, strings.Join(headers, "\r\n"))
 	resp, err := http.ReadResponse(bufio.NewReader(c), nil)
 	if err != nil {
-		return 0 // it goes on trying
+		return 0
 	}
 	_ = resp.Body.Close()
 	return resp.StatusCode

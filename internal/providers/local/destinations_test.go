@@ -3,14 +3,18 @@
 package local_test
 
 import (
+	"fmt"
 	"net/http"
 	"testing"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
 )
 
 func TestDestinationsAreRefusedUnlessAllowed(t *testing.T) {
 	s := target(t)
+	// No case allows this address. Nothing listens there, so a proxy that tried to connect would respond with 502.
+	other := fmt.Sprintf("http://127.0.0.2:%d/", ports.Reserve(t))
 	for name, tc := range map[string]struct {
 		extra string
 		want  int
@@ -29,8 +33,8 @@ func TestDestinationsAreRefusedUnlessAllowed(t *testing.T) {
 			if err != nil || status != tc.want {
 				t.Errorf("a loopback target: %d %q, %v, want %d", status, body, err, tc.want)
 			}
-			if status, _, err := through(address(inst), "http://169.254.169.254/latest/meta-data/", nil); err != nil || status != http.StatusForbidden {
-				t.Errorf("the metadata address: %d, %v, want 403", status, err)
+			if status, _, err := through(address(inst), other, nil); err != nil || status != http.StatusForbidden {
+				t.Errorf("another loopback address: %d, %v, want 403", status, err)
 			}
 			w.deleted(p, ref)
 		})
