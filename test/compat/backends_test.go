@@ -26,7 +26,7 @@ import (
 )
 
 func TestProviders_RecognizeStoredInstances(t *testing.T) {
-	eachRelease(t, func(t *testing.T, r release) {
+	eachRelease(t, "instances.yaml", func(t *testing.T, r release) {
 		state := filepath.Join(t.TempDir(), "state")
 		must(t, os.CopyFS(state, os.DirFS(r.file("local-state"))))
 		must(t, os.Chmod(state, 0o700))
@@ -93,7 +93,7 @@ func cloudOf(t *testing.T, r release) string {
 }
 
 func TestTokenFile_GrantsWhatItGranted(t *testing.T) {
-	eachRelease(t, func(t *testing.T, r release) {
+	eachRelease(t, "tokens.yaml", func(t *testing.T, r release) {
 		tokens, err := tokenfile.Load(r.file("tokens.yaml"), "", clock.RealClock{}, logr.Discard())
 		must(t, err)
 		for token, want := range map[string]server.Principal{

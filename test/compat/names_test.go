@@ -27,7 +27,9 @@ var record = flag.Bool("record", false, "add the current names to testdata/names
 func TestNames_EveryReleasedNameStillExists(t *testing.T) {
 	for kind, current := range map[string]func(*testing.T) []string{
 		"operator-flags": operatorFlags, "egress-proxy-flags": proxyFlags, "http-api": httpAPI, "crds": crds, "reasons": reasons,
-		"metrics": metrics, "alerts": alerts, "chart-values": chartValues, "go-api": goAPI,
+		"metrics": metrics, "alerts": alerts, "chart-values": chartValues, "go-api": goAPI, "python-api": pythonAPI,
+		"egress-gateway-flags": gatewayFlags, "gateway": gatewayNames, "gateway-protocol": gatewayProtocol,
+		"epx-commands": epxCommands, "epx-output": epxOutput, "lease-store": storedNames,
 	} {
 		t.Run(kind, func(t *testing.T) {
 			file, now := filepath.Join("testdata", "names", kind+".txt"), current(t)
@@ -64,10 +66,15 @@ func operatorFlags(t *testing.T) (out []string) {
 	return out
 }
 
-func proxyFlags(*testing.T) (out []string) {
+func proxyFlags(*testing.T) []string {
 	var help bytes.Buffer
 	egressproxy.Run([]string{"--help"}, io.Discard, &help)
-	for _, m := range regexp.MustCompile(`(?m)^  -([a-z-]+).*\n.*?(?:\(default (.*)\))?$`).FindAllStringSubmatch(help.String(), -1) {
+	return flagsIn(help.String())
+}
+
+// flagsIn reads the help of Go's flag package.
+func flagsIn(help string) (out []string) {
+	for _, m := range regexp.MustCompile(`(?m)^  -([a-z-]+).*\n.*?(?:\(default (.*)\))?$`).FindAllStringSubmatch(help, -1) {
 		out = append(out, fmt.Sprintf("--%s default=%s", m[1], m[2]))
 	}
 	return out
@@ -93,17 +100,22 @@ func alerts(t *testing.T) (out []string) {
 // reasons are those of conditions, Events and provider checks, wherever they are declared.
 func reasons(t *testing.T) (out []string) {
 	declared := regexp.MustCompile(`(?m)(?:^(?:\t|const )(?:[Rr]eason|[Ee]vent|Check)[A-Z]\w* += |EventType\w+, )"([A-Z]\w+)"`)
-	for _, top := range []string{"api", "internal"} {
-		must(t, filepath.WalkDir(filepath.Join(root, top), func(path string, _ fs.DirEntry, err error) error {
-			if err == nil && strings.HasSuffix(path, ".go") && !strings.HasSuffix(path, "_test.go") {
-				for _, m := range declared.FindAllStringSubmatch(read(t, path), -1) {
-					out = append(out, m[1])
-				}
-			}
-			return err
-		}))
+	for _, m := range declared.FindAllStringSubmatch(source(t, "api")+source(t, "internal"), -1) {
+		out = append(out, m[1])
 	}
 	return out
+}
+
+// source returns the Go code below a directory of the repository, without tests.
+func source(t *testing.T, dir string) string {
+	var all strings.Builder
+	must(t, filepath.WalkDir(filepath.Join(root, dir), func(path string, _ fs.DirEntry, err error) error {
+		if err == nil && strings.HasSuffix(path, ".go") && !strings.HasSuffix(path, "_test.go") {
+			all.WriteString(read(t, path))
+		}
+		return err
+	}))
+	return all.String()
 }
 
 func chartValues(t *testing.T) (out []string) {

@@ -52,8 +52,10 @@ func (r release) instances(t *testing.T) map[string][]provider.Instance {
 	return decode[map[string][]provider.Instance](t, r.file("instances.yaml"))
 }
 
-func eachRelease(t *testing.T, test func(*testing.T, release)) {
-	for _, dir := range glob(t, "test/compat/testdata/stored/*") {
+// eachRelease runs test for the releases that have a sample with that name.
+func eachRelease(t *testing.T, sample string, test func(*testing.T, release)) {
+	for _, file := range glob(t, "test/compat/testdata/stored/*/"+sample) {
+		dir := filepath.Dir(file)
 		t.Run(filepath.Base(dir), func(t *testing.T) { test(t, release(dir)) })
 	}
 }
@@ -61,7 +63,7 @@ func eachRelease(t *testing.T, test func(*testing.T, release)) {
 func TestObjects_PassThroughTheAPIServerWhole(t *testing.T) {
 	c, err := client.New(controlplane.Config(t), client.Options{FieldValidation: metav1.FieldValidationStrict})
 	must(t, err)
-	eachRelease(t, func(t *testing.T, r release) {
+	eachRelease(t, "proxies.yaml", func(t *testing.T, r release) {
 		ns := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{GenerateName: "stored-"}}
 		must(t, c.Create(t.Context(), ns))
 		decode[[]v1alpha1.Proxy](t, r.file("proxies.yaml"))
@@ -148,7 +150,7 @@ func (b backends) Lookup(name string) (registry.Handle, bool) {
 
 // An API server would assign new UIDs and resource versions, which enter the spec hash, so the objects stay in a client in memory.
 func TestUpgrade_ReplacesNoInstance(t *testing.T) {
-	eachRelease(t, func(t *testing.T, r release) {
+	eachRelease(t, "instances.yaml", func(t *testing.T, r release) {
 		scheme := runtime.NewScheme()
 		must(t, errors.Join(corev1.AddToScheme(scheme), v1alpha1.AddToScheme(scheme)))
 		proxies := decode[[]v1alpha1.Proxy](t, r.file("proxies.yaml"))

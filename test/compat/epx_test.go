@@ -1,0 +1,181 @@
+package compat
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/importer"
+	"github.com/egress-proxies/egress-proxies-operator/internal/server"
+	"github.com/egress-proxies/egress-proxies-operator/internal/usage"
+)
+
+func epx(args ...string) (stdout string, code int) {
+	var out strings.Builder
+	code = cli.Run(append([]string{"epx"}, args...), strings.NewReader("vendor.test:8080:customer:password\n"), &out, io.Discard)
+	return out.String(), code
+}
+
+// epxCommands lists the commands with their aliases and flags, as the help shows them.
+func epxCommands(*testing.T) (out []string) {
+	var walk func(command string)
+	walk = func(command string) {
+		help, _ := epx(append(strings.Fields(command)[1:], "--help")...)
+		_, help, _ = strings.Cut(help, "Usage:\n")
+		out = append(out, command)
+		for section := range strings.SplitSeq(help, "\n\n") {
+			switch title, body, _ := strings.Cut(section, ":\n"); title {
+			case "Examples", "Global Flags":
+			case "Aliases":
+				for alias := range strings.SplitSeq(strings.TrimSpace(body), ", ") {
+					out = append(out, command+" is also "+alias)
+				}
+			case "Flags":
+				for _, m := range regexp.MustCompile(`(?m)^ +(?:(-\w), )?(--[a-z0-9-]+).*?(?:\(default "?([^ ")]+)"?\))?$`).FindAllStringSubmatch(body, -1) {
+					if m[2] == "--help" {
+						continue
+					}
+					out = append(out, command+" "+m[2])
+					if m[1] != "" {
+						out = append(out, command+" "+m[2]+" is also "+m[1])
+					}
+					if m[3] != "" {
+						out = append(out, command+" "+m[2]+" default="+m[3])
+					}
+				}
+			default:
+				for _, m := range regexp.MustCompile(`(?m)^  ([a-z]+) `).FindAllStringSubmatch(body, -1) {
+					walk(command + " " + m[1])
+				}
+			}
+		}
+	}
+	walk("epx")
+	return out
+}
+
+// epxOutput lists the exit codes and JSON fields of commands against a real API. test/upgrade covers the commands that need epx up.
+func epxOutput(t *testing.T) (out []string) {
+	l := startLedger(t, nil, 0)
+	l.fill()
+	api, err := server.New(server.Options{
+		BindAddress: "127.0.0.1:0", Token: "token", Fleet: l.fleet, Ledger: l.Ledger, Clock: l.clock, Usage: usage.New(l.clock),
+		Gateway: server.GatewayOptions{Token: "token-of-the-gateways", URL: "http://gateway.test:3128"},
+	})
+	must(t, err)
+	background(t, api.Start)
+	address, err := api.Addr(t.Context())
+	must(t, err)
+	t.Setenv("EGRESS_API", "http://"+address.String())
+	t.Setenv("EPX_DATA_DIR", t.TempDir())
+	t.Setenv("KUBECONFIG", t.TempDir()+"/none")
+	t.Setenv("DISCOVERY_TOKEN", "token")
+	for _, command := range []string{
+		"status", "get proxies", "get leases", "get cooldowns", "url --session cart", "doctor --attr name=nobody",
+		"import - --dry-run --show-secrets --attr country=de", "ban crawl/plain --target shop.example", "unban crawl/plain",
+		"get proxies nobody", "ban --session nobody", "get nothing", "url --no-such-flag", "env",
+	} {
+		text, code := epx(strings.Fields(command + " -o json")...)
+		out = append(out, fmt.Sprintf("epx %s: exits with %d", command, code))
+		var value any
+		if json.Unmarshal([]byte(text), &value) == nil {
+			out = append(out, fieldsOf("epx "+command+": ", value)...)
+		}
+	}
+	return out
+}
+
+// fieldsOf lists the paths and types in decoded JSON.
+func fieldsOf(path string, value any) (out []string) {
+	switch value := value.(type) {
+	case object:
+		for name, field := range value {
+			out = append(out, fieldsOf(path+"."+name, field)...)
+		}
+	case []any:
+		out = append(out, path+"[]")
+		for _, item := range value {
+			out = append(out, fieldsOf(path+"[]", item)...)
+		}
+	default:
+		out = append(out, fmt.Sprintf("%s %T", path, value))
+	}
+	return out
+}
+
+// imported is a run of epx import and what it created.
+type imported struct {
+	Arguments []string
+	List      string
+	Summary   object
+	Proxies   []v1alpha1.Proxy
+	Secrets   []corev1.Secret
+}
+
+// repeat runs the import in a cluster that has the given objects, and returns its summary and the objects afterwards.
+func (i imported) repeat(t *testing.T, proxies []v1alpha1.Proxy, secrets []corev1.Secret) imported {
+	scheme := runtime.NewScheme()
+	must(t, corev1.AddToScheme(scheme))
+	must(t, v1alpha1.AddToScheme(scheme))
+	proxyList, secretList := &v1alpha1.ProxyList{Items: proxies}, &corev1.SecretList{Items: secrets}
+	c := fake.NewClientBuilder().WithScheme(scheme).WithLists(proxyList.DeepCopy(), secretList.DeepCopy()).Build()
+	cmd := importer.Command(importer.Env{
+		Kube:   func(context.Context) (client.Client, string, error) { return c, "default", nil },
+		Output: func() string { return "json" },
+	})
+	var stdout bytes.Buffer
+	cmd.SetArgs(i.Arguments)
+	cmd.SetIn(strings.NewReader(i.List))
+	cmd.SetOut(&stdout)
+	cmd.SetErr(io.Discard)
+	must(t, cmd.ExecuteContext(t.Context()))
+	var result imported
+	must(t, json.Unmarshal(stdout.Bytes(), &result.Summary))
+	proxyList, secretList = &v1alpha1.ProxyList{}, &corev1.SecretList{}
+	must(t, c.List(t.Context(), proxyList))
+	must(t, c.List(t.Context(), secretList))
+	result.Proxies, result.Secrets = proxyList.Items, secretList.Items
+	return result
+}
+
+// identities returns what later imports and users' scripts recognize the objects by.
+func (i imported) identities() map[string][]map[string]string {
+	out := map[string][]map[string]string{}
+	for _, p := range i.Proxies {
+		out["Proxy "+p.Name] = []map[string]string{p.Labels, p.Annotations}
+	}
+	for _, s := range i.Secrets {
+		out["Secret "+s.Name] = []map[string]string{s.Labels}
+	}
+	return out
+}
+
+func TestImport_KeepsTheNamesAndObjectsOfARelease(t *testing.T) {
+	eachRelease(t, "imported.json", func(t *testing.T, r release) {
+		stored := decode[imported](t, r.file("imported.json"))
+		first := stored.repeat(t, nil, nil)
+		if diff := cmp.Diff(stored.identities(), first.identities()); diff != "" {
+			t.Errorf("the same list gives other objects (-release +now):\n%s", diff)
+		}
+		if lost := missing("the summary", stored.Summary, first.Summary); lost != "" {
+			t.Error(lost)
+		}
+		again := stored.repeat(t, stored.Proxies, stored.Secrets)
+		if at[float64](again.Summary, "proxies", "unchanged") != float64(len(stored.Proxies)) || len(again.Secrets) != len(stored.Secrets) {
+			t.Errorf("importing over the release's objects changes them: %v", again.Summary)
+		}
+	})
+}

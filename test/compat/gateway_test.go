@@ -1,0 +1,93 @@
+package compat
+
+import (
+	"bytes"
+	"encoding"
+	"fmt"
+	"io"
+	"reflect"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/egressgateway"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
+)
+
+func gatewayFlags(*testing.T) []string {
+	var help bytes.Buffer
+	egressgateway.Run([]string{"--help"}, &help, io.Discard)
+	return flagsIn(help.String())
+}
+
+// gatewayNames reads the gateway's reference. Its table of metrics is generated. The other tables are not, so a key, code or header
+// counts only if the source has it too. The gateway's own tests check what each does.
+func gatewayNames(t *testing.T) (out []string) {
+	const reference = "docs/reference/gateway.md"
+	code := source(t, "internal/dataplane")
+	add := func(kind, name string) {
+		if regexp.MustCompile(`[^:]"` + regexp.QuoteMeta(name) + `[":]`).MatchString(code) { // a struct tag does not count
+			out = append(out, kind+" "+name)
+		}
+	}
+	for _, m := range matches(t, reference, "(?m)^\\| (?:Any other key, or )?`([a-z]+\\.?)(?:KEY)?` \\|") {
+		add("user name key", m[1])
+	}
+	for _, row := range matches(t, reference, `(?m)^\| ([0-9, ]+) \|([^|]+)\|`) {
+		for status := range strings.SplitSeq(row[1], ", ") {
+			for _, name := range regexp.MustCompile(`\w+`).FindAllString(row[2], -1) {
+				add("response "+status, name)
+			}
+		}
+	}
+	for _, m := range matches(t, reference, "`([A-Z][a-z]*(?:-[A-Z][a-z]+)+)`") {
+		add("header", m[1])
+	}
+	for _, m := range matches(t, reference, "(?m)^\\| `(egress_gateway_\\w+)` \\|") {
+		out = append(out, "metric "+m[1])
+	}
+	return out
+}
+
+// gatewayProtocol lists what a gateway and an operator of different releases must agree on.
+func gatewayProtocol(*testing.T) (out []string) {
+	for name, message := range map[string]any{
+		"update": gatewayapi.Update{}, "lease request": gatewayapi.LeaseRequest{}, "lease response": gatewayapi.LeaseResponse{},
+		"report": gatewayapi.Report{}, "report response": gatewayapi.ReportResponse{},
+	} {
+		out = append(out, encoded(name+" ", reflect.TypeOf(message))...)
+	}
+	for _, value := range []any{
+		gatewayapi.WatchPath, gatewayapi.LeasePath, gatewayapi.ReportPath, gatewayapi.Heartbeat, gatewayapi.Other,
+		gatewayapi.NothingMatches, gatewayapi.NothingFree, gatewayapi.SessionMismatch, gatewayapi.SessionLost, gatewayapi.Overloaded,
+	} {
+		out = append(out, fmt.Sprint("constant ", value))
+	}
+	return out
+}
+
+// encoded lists the JSON fields of a type, with their kinds.
+func encoded(path string, typ reflect.Type) (out []string) {
+	if typ.Implements(reflect.TypeFor[encoding.TextMarshaler]()) {
+		return []string{path + " string"}
+	}
+	switch typ.Kind() {
+	case reflect.Pointer:
+		return encoded(path, typ.Elem())
+	case reflect.Slice, reflect.Array:
+		return encoded(path+"[]", typ.Elem())
+	case reflect.Map:
+		return encoded(path+".*", typ.Elem())
+	case reflect.Struct:
+		for field := range typ.Fields() {
+			name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
+			if name != "" {
+				name = "." + name
+			}
+			out = append(out, encoded(path+name, field.Type)...)
+		}
+		return out
+	default:
+		return []string{path + " " + typ.Kind().String()}
+	}
+}

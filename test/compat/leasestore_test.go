@@ -1,0 +1,225 @@
+package compat
+
+import (
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
+	"github.com/egress-proxies/egress-proxies-operator/internal/lease/store"
+	"github.com/egress-proxies/egress-proxies-operator/internal/lease/store/file"
+	"github.com/egress-proxies/egress-proxies-operator/internal/lease/store/valkey"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/valkeytest"
+)
+
+var samples = flag.String("samples", "", "write samples of the lease stores to this directory")
+
+// storeSample is what the clients of a stored ledger know.
+type storeSample struct {
+	Epoch  string
+	Leases map[string]string
+	// Commands fill a Valkey. One server cannot read the RDB files of every other.
+	Commands [][]any `json:",omitempty"`
+}
+
+func fillStore(t *testing.T, s store.Store) storeSample {
+	l := startLedger(t, s, century)
+	defer l.stop()
+	return storeSample{Leases: l.fill(), Epoch: l.Epoch()}
+}
+
+func valkeyStore(server *valkeytest.Server) store.Store {
+	return valkey.New(valkey.Config{Addresses: []string{server.Address}}, "sample")
+}
+
+func TestLeaseStores_WriteSamples(t *testing.T) {
+	if *samples == "" {
+		t.Skip("runs at a release, with -samples")
+	}
+	write := func(name string, sample storeSample) {
+		text, err := json.MarshalIndent(sample, "", " ")
+		must(t, err)
+		must(t, os.WriteFile(filepath.Join(*samples, name), append(text, '\n'), 0o644))
+	}
+	write("leases-file.json", fillStore(t, file.New(filepath.Join(*samples, "leases.db"))))
+	server := valkeytest.New(t, "")
+	sample := fillStore(t, valkeyStore(server))
+	for _, key := range server.Client.Keys(t.Context(), "*").Val() {
+		for field, value := range server.Client.HGetAll(t.Context(), key).Val() {
+			sample.Commands = append(sample.Commands, []any{"HSET", key, field, value})
+		}
+		if value, err := server.Client.Get(t.Context(), key).Result(); err == nil {
+			sample.Commands = append(sample.Commands, []any{"SET", key, value})
+		}
+	}
+	write("leases-valkey.json", sample)
+}
+
+// storedNames lists the kinds of entries that the ledger writes, with their fields.
+func storedNames(t *testing.T) (out []string) {
+	s := file.New(filepath.Join(t.TempDir(), "leases.db"))
+	fillStore(t, s)
+	_, err := s.Load(t.Context(), func(entries []store.Entry) {
+		for _, e := range entries {
+			var value any
+			must(t, json.Unmarshal(e.Value, &value))
+			kind, _, _ := strings.Cut(e.Key, ":")
+			out = append(out, fieldsOf(kind+": ", value)...)
+		}
+	})
+	must(t, errors.Join(err, s.Close()))
+	return out
+}
+
+func TestFileStore_OpensWhole(t *testing.T) {
+	eachRelease(t, "leases.db", func(t *testing.T, r release) {
+		path := filepath.Join(t.TempDir(), "leases.db")
+		must(t, os.WriteFile(path, []byte(read(t, r.file("leases.db"))), 0o600))
+		checkStore(t, file.New(path), decode[storeSample](t, r.file("leases-file.json")))
+	})
+}
+
+func TestValkeyStore_OpensWhole(t *testing.T) {
+	eachRelease(t, "leases-valkey.json", func(t *testing.T, r release) {
+		server, sample := valkeytest.New(t, ""), decode[storeSample](t, r.file("leases-valkey.json"))
+		for _, command := range sample.Commands {
+			server.Do(t, command...)
+		}
+		checkStore(t, valkeyStore(server), sample)
+	})
+}
+
+// restored is a ledger that has loaded a sample.
+type restored struct {
+	*ledger
+	ids map[string]string
+}
+
+// checkStore checks that s has all that fill made. Later steps change the ledger, so their order matters.
+func checkStore(t *testing.T, s store.Store, sample storeSample) {
+	l := restored{startLedger(t, s, 0), sample.Leases}
+	l.clock.Step(time.Hour)
+	l.want("the epoch", l.Epoch(), sample.Epoch)
+	l.checkLeases()
+	l.checkCooldowns()
+	l.checkBans()
+	l.checkRepeatedRequests()
+	l.checkDormantSessions()
+	l.checkLateReport()
+	l.checkHold()
+}
+
+func (l restored) want(what string, got, want any) {
+	l.t.Helper()
+	if diff := cmp.Diff(want, got); diff != "" {
+		l.t.Errorf("%s (-want +got):\n%s", what, diff)
+	}
+}
+
+func (l restored) wantRejected(what string, req lease.Request, want error) {
+	l.t.Helper()
+	if _, err := l.Acquire(l.t.Context(), req); !errors.Is(err, want) {
+		l.t.Errorf("%s: got %v, want %v", what, err, want)
+	}
+}
+
+func (l restored) checkLeases() {
+	for name, want := range map[string][2]string{"keyed": {"plain"}, "session": {"plain", "live"}, "banned": {"banned"}, "external": {"vendor"}} {
+		got, err := l.Get(l.ids[name], principal)
+		if err != nil {
+			l.t.Errorf("the lease %q: %v", name, err)
+			continue
+		}
+		l.want("the lease "+name, []any{got.Proxy.Key.Name, got.Session, got.Target, got.Start, got.ExpiresAt, got.TTL},
+			[]any{want[0], want[1], site, sampleTime(), sampleTime().Add(century), century})
+	}
+	for name, want := range map[string]error{"released": lease.ErrUnknownLease, "retired": lease.ErrUnknownLease, "gone": lease.ErrProxyGone} {
+		if _, err := l.Get(l.ids[name], principal); !errors.Is(err, want) {
+			l.t.Errorf("the lease %q: got %v, want %v", name, err, want)
+		}
+	}
+	l.want("the slots that a gateway has yet to release", l.LiveOn(l.key("capped")), 1)
+	l.want("the leases that a drain waits for", l.Withdraw(l.key("plain")), 1)
+	l.Readmit(l.key("plain"))
+	extended, err := l.ReportGateway(l.t.Context(), lease.GatewayReport{Gateway: "gateway", Extend: map[string]time.Duration{l.ids["session"]: time.Hour}})
+	must(l.t, err)
+	l.want("the leases that the gateway can extend", len(extended), 1)
+}
+
+func (l restored) cooldowns(target string) (out []string) {
+	page, _ := l.Cooldowns(lease.CooldownQuery{Keep: func(*fleet.Proxy) bool { return true }, Target: target, Limit: 100})
+	for _, c := range page {
+		out = append(out, fmt.Sprint(c.Proxy.Key.Name, " ", c.Target, " ", c.Result, " ", c.Until.UTC().Year()))
+	}
+	return out
+}
+
+// The twins are in cooldown through their exits, which are an address and a hash of credentials.
+func (l restored) checkCooldowns() {
+	l.want("the cooldowns", l.cooldowns(""), []string{
+		"banned shop.example banned 2129", "banned-twin shop.example banned 2129", "plain other.example rate_limited 2129",
+		"vendor shop.example rate_limited 2129", "vendor-twin shop.example rate_limited 2129",
+	})
+}
+
+func (l restored) checkBans() {
+	_, uses := l.Observe(named("pool"), []string{"banned", "banned-twin"})
+	l.want("the bans of a proxy", uses[0].Bans, 1)
+	l.want("the start of the ban of an exit", uses[1].ExitBannedSince, sampleTime())
+	must(l.t, l.Report(l.t.Context(), l.ids["banned"], lease.Report{Principal: principal, Result: lease.ResultBanned}))
+	_, uses = l.Observe(named("pool"), []string{"banned"})
+	l.want("the bans after a second report on the same lease", uses[0].Bans, 1)
+}
+
+func (l restored) checkRepeatedRequests() {
+	for name, mismatch := range map[string]error{"keyed": lease.ErrKeyReused, "session": lease.ErrSessionMismatch} {
+		req := requests()[name]
+		again, err := l.Acquire(l.t.Context(), req)
+		must(l.t, err)
+		l.want("the lease of the repeated request "+name, again.ID, l.ids[name])
+		req.Body[0]++
+		req.Session.Selector[0]++
+		l.wantRejected("the changed request "+name, req, mismatch)
+	}
+}
+
+func (l restored) checkDormantSessions() {
+	l.want("the last lease of an ended session", l.SessionLease(principal, "ended"), l.ids["released"])
+	next, err := l.Acquire(l.t.Context(), requests()["released"])
+	must(l.t, err)
+	l.want("the proxy of an ended session, which has left the fast one", next.Proxy.Key.Name, "slow")
+
+	lost := requests()["gone"]
+	lost.Session.Strict = true
+	l.wantRejected("a strict session whose proxy is gone", lost, lease.ErrSessionLost)
+	lost.Session.Strict = false
+	lost.Target = ""
+	lost.Selector = map[string]string{"name": "fast"}
+	next, err = l.Acquire(l.t.Context(), lost)
+	must(l.t, err)
+	l.want("the target of that session after its move", next.Target, site)
+}
+
+func (l restored) checkLateReport() {
+	must(l.t, l.Report(l.t.Context(), l.ids["gone"], lease.Report{Principal: principal, Result: lease.ResultBanned, Target: "late.example"}))
+	l.want("the cooldowns after a report on a proxy that is gone", l.cooldowns("late.example"), []string{"gone-twin late.example banned 2129"})
+}
+
+func (l restored) checkHold() {
+	var refused *lease.NoMatchError
+	if _, err := l.Acquire(l.t.Context(), requests()["retired"]); !errors.As(err, &refused) {
+		l.t.Errorf("a capped proxy during the startup hold: got %v, want no match", err)
+	}
+	l.clock.Step(century)
+	_, err := l.Acquire(l.t.Context(), requests()["retired"])
+	must(l.t, err)
+}

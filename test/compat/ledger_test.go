@@ -1,0 +1,149 @@
+package compat
+
+import (
+	"context"
+	"sync"
+	"testing"
+	"time"
+
+	"k8s.io/apimachinery/pkg/types"
+	clocktesting "k8s.io/utils/clock/testing"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
+	"github.com/egress-proxies/egress-proxies-operator/internal/lease/store"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+)
+
+const (
+	// century is how long everything in a sample lasts. The ledger's clock is fake, but the file store expires entries by the real one.
+	century   = 100 * 365 * 24 * time.Hour
+	principal = "default"
+	site      = "shop.example"
+)
+
+// sampleTime is when the ledger of a sample starts.
+func sampleTime() time.Time { return time.Date(2030, 1, 2, 3, 4, 5, 0, time.UTC) }
+
+// ledger is a running ledger with the fleet of the samples. Those depend on this file, so only add to it.
+type ledger struct {
+	*lease.Ledger
+	t     *testing.T
+	fleet *fleet.Store
+	clock *clocktesting.FakeClock
+	stop  func()
+}
+
+// background runs a component until stop is called or the test ends.
+func background(t *testing.T, start func(context.Context) error) (stop func()) {
+	ctx, cancel := context.WithCancel(t.Context())
+	ended := make(chan error, 1)
+	go func() { ended <- start(ctx) }()
+	stop = sync.OnceFunc(func() {
+		cancel()
+		must(t, <-ended)
+	})
+	t.Cleanup(stop)
+	return stop
+}
+
+// startLedger returns once the ledger has loaded s, which may be nil.
+func startLedger(t *testing.T, s store.Store, hold time.Duration) *ledger {
+	l := &ledger{t: t, fleet: fleet.NewStore(), clock: clocktesting.NewFakeClock(sampleTime())}
+	l.put("plain", proxyOptions{})
+	l.put("capped", proxyOptions{cap: 5})
+	l.put("banned", proxyOptions{exit: "192.0.2.1"})
+	l.put("banned-twin", proxyOptions{exit: "192.0.2.1"})
+	l.put("vendor", proxyOptions{external: true})
+	l.put("vendor-twin", proxyOptions{external: true})
+	l.put("gone-twin", proxyOptions{exit: "192.0.2.2"})
+	l.put("fast", proxyOptions{group: "pair"})
+	l.put("slow", proxyOptions{group: "pair", latency: time.Second})
+	var err error
+	l.Ledger, err = lease.New(lease.Options{
+		Fleet: l.fleet, Clock: l.clock, Store: s, StoreSecret: "sample", StoreTimeout: time.Minute,
+		CooldownWindow: century, MaxLifetime: century, StartupHold: hold,
+	})
+	must(t, err)
+	l.stop = background(t, l.Start)
+	eventually.True(t, "the ledger being ready", l.Ready)
+	return l
+}
+
+type proxyOptions struct {
+	exit, group string
+	cap         int32
+	latency     time.Duration
+	external    bool
+}
+
+func named(name string) types.NamespacedName {
+	return types.NamespacedName{Namespace: "crawl", Name: name}
+}
+
+func (l *ledger) put(name string, o proxyOptions) {
+	p := &fleet.Proxy{
+		Key: named(name), UID: "uid-" + name, Mode: v1alpha1.ModeManaged, Provider: "local", Attempt: 1, Provisioned: true, Phase: v1alpha1.PhaseReady,
+		Endpoint: fleet.Endpoint{Scheme: "http", Host: name + ".test", Port: 3128}, ExitAddress: o.exit, Cap: o.cap,
+		Attributes: map[string]string{"name": name, "group": o.group},
+	}
+	if o.external {
+		p.Mode, p.Provider, p.Attempt = v1alpha1.ModeExternal, "", 0
+		p.Endpoint.Host = "vendor.test"
+		p.Credentials = &provider.Credentials{Username: "customer", Password: "password", Revision: "1"}
+	}
+	subject := p.Subject()
+	l.fleet.Apply(p)
+	l.fleet.SetVerdict(p.Key, fleet.Verdict{Subject: subject, Health: fleet.Healthy, Latency: time.Millisecond + o.latency})
+}
+
+func (l *ledger) key(name string) fleet.LeaseKey { return l.fleet.Get(named(name)).LeaseKey() }
+
+// requests are those of the samples, by the name of the lease that each led to.
+func requests() map[string]lease.Request {
+	out := map[string]lease.Request{}
+	for name, r := range map[string]struct{ attribute, value, key, session, gateway string }{
+		"keyed":    {attribute: "name", value: "plain", key: "idempotency-key"},
+		"session":  {attribute: "name", value: "plain", session: "live", gateway: "gateway"},
+		"retired":  {attribute: "name", value: "capped", session: "retired", gateway: "gateway"},
+		"banned":   {attribute: "name", value: "banned"},
+		"external": {attribute: "name", value: "vendor"},
+		"released": {attribute: "group", value: "pair", session: "ended"},
+		"gone":     {attribute: "name", value: "gone", session: "lost"},
+	} {
+		req := lease.Request{TTL: century, Principal: principal, Key: r.key, Gateway: r.gateway}
+		req.Target = site
+		req.Selector = map[string]string{r.attribute: r.value}
+		if r.key != "" {
+			req.Body = [32]byte{1}
+		}
+		if r.session != "" {
+			req.Session = lease.Session{ID: r.session, Selector: [16]byte{2}}
+		}
+		out[name] = req
+	}
+	return out
+}
+
+// fill gives the ledger every kind of state that it stores, and returns the IDs of the leases by name.
+func (l *ledger) fill() map[string]string {
+	t, ctx := l.t, l.t.Context()
+	l.put("gone", proxyOptions{exit: "192.0.2.2"})
+	l.put("capped", proxyOptions{}) // a startup hold would keep it back
+	ids := map[string]string{}
+	for name, req := range requests() {
+		granted, err := l.Acquire(ctx, req)
+		must(t, err)
+		ids[name] = granted.ID
+	}
+	l.put("capped", proxyOptions{cap: 5})
+	l.fleet.Remove(named("gone"), "uid-gone")
+	must(t, l.EndSession(ctx, principal, "ended"))
+	must(t, l.EndSession(ctx, principal, "retired"))
+	must(t, l.Report(ctx, ids["banned"], lease.Report{Principal: principal, Result: lease.ResultBanned}))
+	must(t, l.Report(ctx, ids["external"], lease.Report{Principal: principal, Result: lease.ResultRateLimited}))
+	must(t, l.ReportProxy(ctx, l.key("plain"), lease.Report{Principal: principal, Result: lease.ResultRateLimited, Target: "other.example"}))
+	return ids
+}
