@@ -170,7 +170,7 @@ else
 	hack/tool -n kustomize >/dev/null
 	for image in squid target; do $(GO) run ./hack/image $$image -o $(E2E)/$$image.tar; done
 	$(GO) run ./hack/image operator -version e2e -o $(E2E)/operator.tar
-	GO=$(GO) test/upgrade/build $(E2E)/released manifests crawler image
+	GO=$(GO) test/upgrade/build $(or $(UPGRADE_FROM),c9625f6) $(E2E)/released manifests crawler image
 	E2E_OPERATOR_IMAGE=egress-proxies-operator:e2e E2E_SQUID_IMAGE=egress-proxies-squid:e2e E2E_TARGET_IMAGE=egress-proxies-target:e2e E2E_DIRECT=1 \
 	  E2E_RELEASED=$(CURDIR)/$(E2E)/released \
 	  $(GO) run ./hack/cluster -logs $(E2E)/logs $(patsubst %,-image $(E2E)/%.tar,operator released/operator squid target) -- test/e2e/kubernetes/run

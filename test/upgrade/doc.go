@@ -1,7 +1,8 @@
-// Package upgrade upgrades a running installation of the released commit to the working tree, as docs/operations/upgrade-backup.md
-// describes, while a crawler that was compiled against that commit's Go client uses it.
+// Package upgrade upgrades running installations of the released commits to the working tree, as docs/operations/upgrade-backup.md
+// describes, while a crawler and a gateway of that commit use them. It also starts epx up on the data directories in
+// test/compat/testdata/stored.
 //
-// The script build takes the release from Git and builds it. The upgrade on a host is part of make test-race, and runs alone with
+// The script build takes a release from Git and builds it. The tests are part of make test-race, and run alone with
 //
 //	TEST_ALL=1 go test -v ./test/upgrade
 //

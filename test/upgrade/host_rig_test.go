@@ -55,12 +55,19 @@ type host struct {
 	cloud *gcpemulator.Server
 }
 
-func newHost(t *testing.T) *host {
+// eachRelease runs test for the commits that count as released.
+func eachRelease(t *testing.T, test func(t *testing.T, release string)) {
+	for _, release := range []string{"c9625f6", "95653cd"} {
+		t.Run(release, func(t *testing.T) { test(t, release) })
+	}
+}
+
+func newHost(t *testing.T, release string) *host {
 	t.Helper()
 	h := &host{t: t, dir: t.TempDir(), api: ports.Address(t), metrics: ports.Address(t), port: ports.Reserve(t)}
 	h.kubeconfig = filepath.Join(h.dir, "kubeconfig")
 	h.sh = newShell(t).withKubectl(h.kubeconfig)
-	h.sh.run(`test/upgrade/build "$1" manifests programs crawler; go build -o "$1/new/" ./cmd/operator ./cmd/egress-proxy`, h.dir)
+	h.sh.run(`test/upgrade/build "$2" "$1" manifests programs crawler; go build -o "$1/new/" ./cmd/operator ./cmd/egress-proxy`, h.dir, release)
 
 	env, err := controlplane.New(t.Context())
 	must(t, err)
@@ -99,17 +106,24 @@ func (h *host) forwardProxy(ip string, needsLogin bool) string {
 	return ip
 }
 
-// startOperator runs bin/operator, always with the same flags of the release. stop returns when it has shut down.
-func (h *host) startOperator(log string) (stop func()) {
+// startOperator runs bin/operator with flags that every release has, and with the given ones.
+func (h *host) startOperator(log string, flags ...string) (stop func()) {
+	h.t.Helper()
+	return h.start("operator", log, append(flags,
+		"--providers-config=providers.yaml", "--require-auth", "--token-file=tokens.yaml", "--external-allow-cidrs=127.0.0.0/8",
+		"--discovery-bind-address="+h.api, "--metrics-bind-address="+h.metrics, "--metrics-secure=false", "--health-probe-bind-address=0",
+		"--drift-poll=1s", "--provisioning-poll=1s", "--deletion-poll=1s", "--gc-interval=10s", "--gc-min-age=1m")...)
+}
+
+// start runs a program in bin. stop returns when it has shut down.
+func (h *host) start(program, log string, flags ...string) (stop func()) {
 	h.t.Helper()
 	out, err := os.Create(filepath.Join(h.dir, log))
 	must(h.t, err)
 	defer out.Close()
-	cmd := exec.Command(filepath.Join(h.dir, "bin", "operator"),
-		"--providers-config=providers.yaml", "--require-auth", "--token-file=tokens.yaml", "--external-allow-cidrs=127.0.0.0/8",
-		"--discovery-bind-address="+h.api, "--metrics-bind-address="+h.metrics, "--metrics-secure=false", "--health-probe-bind-address=0",
-		"--drift-poll=1s", "--provisioning-poll=1s", "--deletion-poll=1s", "--gc-interval=10s", "--gc-min-age=1m")
-	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = h.dir, []string{"KUBECONFIG=" + h.kubeconfig}, out, out
+	cmd := exec.Command(filepath.Join(h.dir, "bin", program), flags...)
+	cmd.Dir, cmd.Stdout, cmd.Stderr = h.dir, out, out
+	cmd.Env = []string{"KUBECONFIG=" + h.kubeconfig, "GATEWAY_TOKEN=token-of-the-gateways"}
 	must(h.t, cmd.Start())
 	ended := make(chan error, 1)
 	go func() { ended <- cmd.Wait(); close(ended) }()
@@ -122,7 +136,7 @@ func (h *host) startOperator(log string) (stop func()) {
 	})
 	return func() {
 		must(h.t, cmd.Process.Signal(syscall.SIGTERM))
-		must(h.t, eventually.Receive(h.t, "the end of the operator", ended))
+		must(h.t, eventually.Receive(h.t, "the end of "+program, ended))
 	}
 }
 

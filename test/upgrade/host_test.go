@@ -15,7 +15,11 @@ import (
 
 func TestUpgrade_OnAHost(t *testing.T) {
 	tier.Full(t, "builds the release, and waits for renewals and an orphan sweep")
-	h := newHost(t)
+	eachRelease(t, upgradeOnAHost)
+}
+
+func upgradeOnAHost(t *testing.T, release string) {
+	h := newHost(t, release)
 	h.sh.in(h.dir).run("kubectl apply -k config/crd && kubectl wait --for=condition=Established crd --all --timeout=2m")
 	stop := h.startOperator("old.log")
 	site := startSite(t, "127.0.0.1")

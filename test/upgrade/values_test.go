@@ -10,7 +10,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
-// everyFeature turns on each part of the release's chart.
+// everyFeature turns on each part of the first release's chart.
 const everyFeature = `
 replicas: 2
 providers:
@@ -36,10 +36,14 @@ extraEnv: [{name: OTEL_SERVICE_NAME, value: operator}]
 // With --reuse-values, Helm renders the new templates with the defaults of the old chart in place of the new ones.
 func TestChart_RendersTheSameWithTheDefaultsOfTheRelease(t *testing.T) {
 	tier.Full(t, "runs Helm")
+	eachRelease(t, renderWithTheDefaultsOf)
+}
+
+func renderWithTheDefaultsOf(t *testing.T, release string) {
 	sh, dir := newShell(t).withHelm(), t.TempDir()
-	sh.run(`test/upgrade/build "$1" manifests
+	sh.run(`test/upgrade/build "$2" "$1" manifests
 		cp -r charts/egress-proxies-operator "$1/reused"
-		cp "$1/charts/egress-proxies-operator/values.yaml" "$1/reused/"`, dir)
+		cp "$1/charts/egress-proxies-operator/values.yaml" "$1/reused/"`, dir, release)
 	values := filepath.Join(dir, "values.yaml")
 	render := func(chart string) []string {
 		return strings.Split(sh.run(`helm template egress-proxies-operator "$1" --values "$2"`, chart, values), "\n")

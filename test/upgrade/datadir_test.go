@@ -1,0 +1,144 @@
+package upgrade
+
+import (
+	"crypto/rand"
+	"encoding/json"
+	"flag"
+	"maps"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/hack/controlplane/assets"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/isolated"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
+)
+
+var samples = flag.String("samples", "", "write a sample of the data directory of epx to this directory")
+
+// A data directory must be restored to the same path and keeps its ports, so these tests run in namespaces of their own.
+const (
+	dataDir = "/srv/epx"
+	// newDisk hides what the host has in /srv, and keeps its name out of a sample.
+	newDisk = `mount -t tmpfs none /srv && hostname sample && mkdir -m 700 ` + dataDir + ` && cp -r "$TEST_PROGRAMS" /srv/bin`
+)
+
+// buildAndRerun builds the programs while it can still download modules, and runs the test again in isolation.
+func buildAndRerun(t *testing.T) {
+	programs := t.TempDir()
+	sh := newShell(t).withKubectl("")
+	sh.run(`go build -ldflags='-s -w' -o "$1/" ./cmd/... && cp "$(command -v kubectl)" "$1/"`, programs)
+	controlPlane, err := assets.Ensure(t.Context(), os.Stderr)
+	must(t, err)
+	t.Setenv("TEST_PROGRAMS", programs)
+	t.Setenv("KUBEBUILDER_ASSETS", controlPlane)
+	isolated.Rerun(t)
+}
+
+// newStandalone returns a shell in which epx and kubectl use an empty data directory.
+func newStandalone(t *testing.T) shell {
+	if !isolated.Inside() {
+		t.Fatal("this would hide the host's /srv")
+	}
+	sh := newShell(t).with("/srv/bin", "EPX_DATA_DIR="+dataDir, "KUBECONFIG="+dataDir+"/kubeconfig", "KUBECACHEDIR=/srv/cache", "EGRESS_API=", "DISCOVERY_TOKEN=")
+	sh.run(newDisk)
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Log(sh.run("tail -n 30 " + dataDir + "/logs/operator.log || true"))
+		}
+		sh.run("epx down --destroy --timeout 2m")
+	})
+	return sh
+}
+
+// observe returns what a user sees of a running epx up, which has printed up.
+func observe(sh shell, up string) fields {
+	sh.t.Helper()
+	f := read(sh, "proxypools,proxies,secrets")
+	for command, text := range map[string]string{
+		"up": up, "env": sh.run("epx env -o json"), "console": sh.run("epx console -o json"), "get pools": sh.run("epx get pools -o json"),
+	} {
+		var value any
+		must(sh.t, json.Unmarshal([]byte(text), &value))
+		f.add("epx "+command+": ", value)
+	}
+	// Leases end within a day, so only the epoch shows that leases.db was opened. test/compat checks the entries of such a file.
+	f["epoch"] = acquireWithKey(sh.t, f["epx env: .EGRESS_API"].(string), f["epx env: .DISCOVERY_TOKEN"].(string), "pooled", rand.Text()).Epoch
+	// The processes of the instances are gone, as after a reboot, so the operator replaces them and reports that.
+	maps.DeleteFunc(f, func(path string, _ any) bool { return strings.Contains(path, ".status.") })
+	return f
+}
+
+func TestDataDirectory_OpensWhole(t *testing.T) {
+	tier.Full(t, "starts an API server of its own")
+	if !isolated.Inside() {
+		buildAndRerun(t)
+		return
+	}
+	archives, err := filepath.Glob("../compat/testdata/stored/*/epx-data.tar.gz")
+	if err != nil || len(archives) == 0 {
+		t.Fatalf("there is no sample: %v", err)
+	}
+	for _, archive := range archives {
+		t.Run(filepath.Base(filepath.Dir(archive)), func(t *testing.T) {
+			sh := newStandalone(t)
+			sh.in(".").run(`tar -xzf "$1" -C `+dataDir, archive)
+			var before fields
+			must(t, json.Unmarshal([]byte(sh.in(dataDir).run("cat observed.json")), &before))
+			after := observe(sh, sh.run("epx up --detach -o json"))
+			before.keptIn(t, after)
+			for _, selector := range []string{"--pool=first", "--attr=source=acme"} {
+				eventually.Within(2*time.Minute).True(t, "a request through "+selector, func() bool {
+					return sh.run(`epx doctor "$1" >/dev/null && echo works || true`, selector) == "works"
+				})
+			}
+		})
+	}
+}
+
+func TestDataDirectory_WriteSample(t *testing.T) {
+	if *samples == "" {
+		t.Skip("runs at a release, with -samples")
+	}
+	if !isolated.Inside() {
+		buildAndRerun(t)
+		return
+	}
+	sh := newStandalone(t)
+	up := sh.run("epx up --demo --detach -o json")
+	sh.run("epx create pool first --replicas 2 --attr name=pooled --rotate-after-bans 3")
+	writeImport(sh)
+	sh.run(`kubectl wait --for=condition=Ready proxy --all --timeout=2m; epx ban "$(kubectl get proxy -o jsonpath='{.items[0].metadata.name}')" --target shop.example`)
+	writeJSON(t, dataDir+"/observed.json", observe(sh, up))
+	// The logs are left out, because they name paths of this host.
+	sh.run(`epx down && tar -cS -C `+dataDir+` --exclude=./logs . | gzip -9 >"$1/epx-data.tar.gz"`, *samples)
+}
+
+// writeImport imports the demo's list, and writes the sample of that for test/compat.
+func writeImport(sh shell) {
+	decode := func(text string) (value map[string]any) {
+		must(sh.t, json.Unmarshal([]byte(text), &value))
+		return value
+	}
+	site := decode(sh.run("epx env -o json"))["ORIGIN"].(string)
+	list := sh.run(`curl -fsS --noproxy '*' "$1/vendor.txt"`, site)
+	arguments := []string{
+		"-", "--source=acme", "--attr=country=de", "--max-concurrent-leases=4", "--probe-url=" + site + "/", "--probe-interval=5s", "--observe-exit",
+	}
+	summary := decode(sh.run(`epx import -o json "${@:2}" <<<"$1"`, append([]string{list}, arguments...)...))
+	items := func(kind string) any {
+		return decode(sh.run(`kubectl get "$1" -l crawl.example.com/source=acme -o json`, kind))["items"]
+	}
+	writeJSON(sh.t, filepath.Join(*samples, "imported.json"), map[string]any{
+		"arguments": arguments, "list": list, "summary": summary, "proxies": items("proxies"), "secrets": items("secrets"),
+	})
+}
+
+func writeJSON(t *testing.T, file string, value any) {
+	text, err := json.MarshalIndent(value, "", " ")
+	must(t, err)
+	write(t, file, string(text)+"\n")
+}
