@@ -10,6 +10,8 @@ func gatewayMutants() []mutant {
 			from: "|| !r.account.capped() ||", to: "|| r.account != nil ||", pkg: pkg, test: "TestCap_SlotIsReusedOnlyAfterItsConnectionsAreClosed"},
 		{rule: "R38", what: "connections outlive their lease", file: dir + "hold.go",
 			from: "if !h.granted.After(g.o.Clock.Now()) {", to: "if h.granted.IsZero() {", pkg: pkg, test: "TestCap_ConnectionsCloseWhenTheLeaseCannotBeExtended"},
+		{rule: "R38", what: "the slot of an ended session is reused while a silent gateway may have connections", file: "internal/lease/leases.go",
+			from: "earlier(r.expires, r.gatewayUntil)", to: "earlier(r.expires, now)", pkg: leases, test: "TestEndSession_FreesTheSlotOfADeadGatewayAsSoonAsItCannotBeInUse"},
 		{rule: "R39", what: "a ban closes nothing", file: dir + "update.go",
 			from: "recheck = recheck || c.Left > 0", to: "recheck = recheck && c.Left > 0", pkg: pkg, test: "TestBan_ClosesTunnelsOfTheExitToThatSiteOnly"},
 		{rule: "R39", what: "a banned exit is picked", file: dir + "choose.go",

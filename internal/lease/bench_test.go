@@ -32,7 +32,7 @@ func shapes() []shape {
 			b.Helper()
 			eachPercent(f, func(percent int, a *account, now time.Time) {
 				if percent != 0 {
-					f.ledger.roster.startCooldown(&a.cooldowns, "shop.example", ResultBanned, now.Add(time.Hour), now)
+					f.ledger.roster.startCooldown(&a.cooldowns, cooldownRequest{target: "shop.example", result: ResultBanned, until: now.Add(time.Hour)}, now)
 				}
 			})
 		}},

@@ -180,7 +180,7 @@ func TestMemoryIsBounded(t *testing.T) {
 	if got := l.Live(); got != 0 {
 		t.Errorf("%d live after an idle hour", got)
 	}
-	if n := len(l.leases.byID) + len(l.leases.ended.generations) + l.cooldowns.byEnd.Len() + l.roster.strays.Len() + len(l.leases.byKey) + len(l.cooldowns.byTarget); n != 0 {
+	if n := len(l.leases.byID) + len(l.leases.ended.byPrincipal) + l.cooldowns.byEnd.Len() + l.roster.strays.Len() + len(l.leases.byKey) + len(l.cooldowns.byTarget); n != 0 {
 		t.Errorf("%d leases, cooldowns, strays and keys after an idle hour, want 0", n)
 	}
 	if fleetSize := f.fleet.Len(); len(l.roster.accounts) > fleetSize || len(l.roster.seats) != fleetSize || len(l.roster.known) != fleetSize {

@@ -2,8 +2,10 @@ package lease
 
 import (
 	"maps"
+	"slices"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 )
 
@@ -14,7 +16,10 @@ type cooldown struct {
 	target       string
 	result       Result
 	since, until time.Time
-	place        int
+	// principal is the one that a cooldown for a single target counts for.
+	principal string
+	// place and amongOwn are its positions among all cooldowns and among those of its principal.
+	place, amongOwn int
 }
 
 // ended reports whether c has left its table.
@@ -45,6 +50,18 @@ func (set *cooldownSet) addTo(sum policy.Cooldown, target policy.Target, now tim
 	return sum
 }
 
+// firstOfLargest returns the cooldown for a single target that ends first, of the principal that has the most in the set.
+func (set *cooldownSet) firstOfLargest(asking string) *cooldown {
+	byPrincipal := map[string][]*cooldown{}
+	for _, c := range set.byTarget {
+		if c.target != policy.EveryTarget {
+			byPrincipal[c.principal] = append(byPrincipal[c.principal], c)
+		}
+	}
+	largest := fair.Largest(byPrincipal, func(own []*cooldown) int { return len(own) }, asking)
+	return slices.MinFunc(byPrincipal[largest], func(a, b *cooldown) int { return a.until.Compare(b.until) })
+}
+
 // cooldownTable indexes the cooldowns of all sets by their end and by their target.
 type cooldownTable struct {
 	// most bounds the cooldowns for single targets.
@@ -52,39 +69,80 @@ type cooldownTable struct {
 	byEnd queue[*cooldown]
 	// byTarget leaves out the cooldowns for every target.
 	byTarget map[string]map[*cooldownSet]struct{}
+	// byPrincipal leaves them out too.
+	byPrincipal holdings[*cooldown]
 }
 
 func newCooldownTable(most int) *cooldownTable {
+	until := func(c *cooldown) time.Time { return c.until }
 	return &cooldownTable{
-		most:     most,
-		byEnd:    newQueue(func(c *cooldown) time.Time { return c.until }, func(c *cooldown) *int { return &c.place }),
-		byTarget: map[string]map[*cooldownSet]struct{}{},
+		most:        most,
+		byEnd:       newQueue(until, func(c *cooldown) *int { return &c.place }),
+		byPrincipal: newHoldings(until, func(c *cooldown) *int { return &c.amongOwn }),
+		byTarget:    map[string]map[*cooldownSet]struct{}{},
 	}
 }
 
-// start starts or extends the cooldown of set for target, and returns it. If there is no room for another target, it applies to every
-// target.
-func (t *cooldownTable) start(set *cooldownSet, target string, result Result, until, now time.Time) *cooldown {
-	if !t.hasRoom(set, target) {
-		target = policy.EveryTarget
-	}
-	c := set.byTarget.get(target)
+// overflow says what happens to a cooldown for which there is no room.
+type overflow uint8
+
+const (
+	// widen makes it a cooldown for every target, which loses no ban.
+	widen overflow = iota
+	// displace removes a cooldown of the principal that has the most, because widening would hurt the other principals.
+	displace
+	// exceed keeps it anyway.
+	exceed
+)
+
+// cooldownRequest asks for a cooldown.
+type cooldownRequest struct {
+	principal string
+	overflow  overflow
+	target    string
+	result    Result
+	until     time.Time
+}
+
+// start starts or extends a cooldown of set, and returns it. displaced is the cooldown that it has removed to make room, or nil.
+func (t *cooldownTable) start(set *cooldownSet, req cooldownRequest, now time.Time) (c, displaced *cooldown) {
 	switch {
-	case c == nil:
-		c = &cooldown{owner: set, target: target, result: result, since: now, until: until}
-		t.add(c)
-	case until.After(c.until):
-		c.until = until
-		t.byEnd.moved(c)
+	case req.overflow == exceed, req.target == policy.EveryTarget, set.byTarget.get(req.target) != nil:
+	case req.overflow == widen:
+		if len(set.byTarget) >= MaxTargets || t.byEnd.Len() >= t.most {
+			req.target = policy.EveryTarget
+		}
+	case len(set.byTarget) >= MaxTargets:
+		displaced = set.firstOfLargest(req.principal)
+	case t.byPrincipal.total >= t.most:
+		displaced = t.byPrincipal.firstOfLargest(req.principal)
 	}
-	if result == ResultBanned { // a later rate limit does not hide a ban
-		c.result = result
+	if displaced != nil {
+		t.remove(displaced)
 	}
-	return c
+	if c = set.byTarget.get(req.target); c != nil {
+		t.extend(c, req)
+		return c, nil
+	}
+	c = &cooldown{owner: set, target: req.target, result: req.result, since: now, until: req.until, principal: req.principal}
+	t.add(c)
+	return c, displaced
 }
 
-func (t *cooldownTable) hasRoom(set *cooldownSet, target string) bool {
-	return set.byTarget.get(target) != nil || len(set.byTarget) < MaxTargets && t.byEnd.Len() < t.most
+// extend applies a further report to c. It then counts for whichever of the two principals holds less, so that the other cannot have it
+// displaced.
+func (t *cooldownTable) extend(c *cooldown, req cooldownRequest) {
+	t.remove(c)
+	if req.until.After(c.until) {
+		c.until = req.until
+	}
+	if req.result == ResultBanned { // a later rate limit does not hide a ban
+		c.result = req.result
+	}
+	if t.byPrincipal.count(req.principal) <= t.byPrincipal.count(c.principal) {
+		c.principal = req.principal
+	}
+	t.add(c)
 }
 
 func (t *cooldownTable) add(c *cooldown) {
@@ -93,6 +151,7 @@ func (t *cooldownTable) add(c *cooldown) {
 	if c.target == policy.EveryTarget {
 		return
 	}
+	t.byPrincipal.push(c.principal, c)
 	if t.byTarget[c.target] == nil {
 		t.byTarget[c.target] = map[*cooldownSet]struct{}{}
 	}
@@ -102,6 +161,10 @@ func (t *cooldownTable) add(c *cooldown) {
 func (t *cooldownTable) remove(c *cooldown) {
 	c.owner.byTarget.remove(c.target)
 	t.byEnd.remove(c)
+	if c.target == policy.EveryTarget {
+		return
+	}
+	t.byPrincipal.remove(c.principal, c)
 	delete(t.byTarget[c.target], c.owner)
 	if len(t.byTarget[c.target]) == 0 {
 		delete(t.byTarget, c.target)

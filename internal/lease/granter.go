@@ -153,7 +153,9 @@ func (g *granter) grantOn(s *seat, c *claim, now time.Time) (_ outcome, decided 
 	if !s.freeFor(c.target, now) {
 		return outcome{}, false
 	}
-	if g.leases.live.Len() >= g.o.MaxLive {
+	// A session that moves adds nothing to what its principal holds.
+	moving := c.Session.ID != "" && g.sessions.hasLease(c.keyName())
+	if !g.leases.held.HasRoom(c.Principal, g.o.MaxLive, c.Shared && !moving) {
 		return outcome{err: ErrOverloaded}, true
 	}
 	// The pick took time, and the right to grant may have run out meanwhile.

@@ -74,6 +74,8 @@ type Request struct {
 	TTL time.Duration
 	// Principal owns the lease: to everybody else it does not exist.
 	Principal string
+	// Shared says that the installation has other principals, for which room is kept.
+	Shared bool
 	// Wait is how long to wait for a proxy at most when none is free; 0 for not at all.
 	Wait time.Duration
 	// Key names the request among those of its principal, so that repeating it yields the lease that it led to for as long

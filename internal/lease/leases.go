@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 )
 
 // leaseTable has the live leases, and remembers the ended ones for late reports.
@@ -20,7 +21,8 @@ type leaseTable struct {
 	// byKey has the leases whose request had an idempotency key.
 	byKey map[keyName]*record
 	live  queue[*record]
-	ended tombstones
+	held  fair.Counts
+	ended tombstoneTable
 	// grants numbers the grants, and endings counts the ends.
 	grants  uint64
 	endings Ended
@@ -32,7 +34,7 @@ func newLeaseTable(o *Options, roster *roster, sessions *sessionTable, feeds *fe
 		byID:  map[string]*record{},
 		byKey: map[keyName]*record{},
 		live:  newQueue(func(r *record) time.Time { return r.expires }, func(r *record) *int { return &r.inLive }),
-		ended: tombstones{most: o.MaxRemembered, base: o.Clock.Now()},
+		ended: newTombstoneTable(o.MaxRemembered, o.Clock.Now()),
 	}
 }
 
@@ -66,6 +68,7 @@ func (t *leaseTable) add(r *record, now time.Time) {
 		t.byKey[r.key] = r
 	}
 	t.live.push(r)
+	t.held.Add(r.principal, 1)
 	r.account.held.push(r)
 	t.journal.lease(r)
 	t.roster.refresh(r.account.seat(), now)
@@ -163,6 +166,7 @@ func (t *leaseTable) end(r *record, how ending, now time.Time) {
 		delete(t.byKey, r.key)
 	}
 	t.live.remove(r)
+	t.held.Add(r.principal, -1)
 	r.account.held.remove(r)
 	t.roster.refresh(r.account.seat(), now)
 	t.sessions.unbind(r, how, at)

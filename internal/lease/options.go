@@ -22,7 +22,7 @@ const (
 	DefaultMaxRemembered  = 1_000_000
 	DefaultMaxCooldowns   = 50_000
 	DefaultMaxWaiting     = 10_000
-	// MaxTargets is for how many targets one proxy cools separately; past it, it cools for all.
+	// MaxTargets bounds the targets for which one proxy or exit is in cooldown.
 	MaxTargets = 1024
 )
 
@@ -38,11 +38,11 @@ type Options struct {
 	MaxCooldown time.Duration
 	// MaxLifetime bounds a lease's life from its grant, renewals included.
 	MaxLifetime time.Duration
-	// MaxLive bounds the leases live at one time; beyond it Acquire refuses with ErrOverloaded.
+	// MaxLive bounds the leases live at one time; beyond it, or beyond a principal's share of it, Acquire refuses with ErrOverloaded.
 	MaxLive int
-	// MaxRemembered bounds the ended leases kept for late reports; beyond it those that ended first are forgotten early.
+	// MaxRemembered bounds the ended leases kept for late reports; beyond it the oldest of the largest holder are forgotten early.
 	MaxRemembered int
-	// MaxCooldowns bounds the cooldowns per target of all proxies and exits; beyond it a cooldown applies to every target.
+	// MaxCooldowns bounds the cooldowns per target of all proxies and exits; Ledger.Report says what happens beyond it.
 	MaxCooldowns int
 	// MaxWaiting bounds the requests that wait at one time. Beyond it a request takes the place of the last one of the
 	// principal that has the most, if that is not its own; that one, otherwise the request itself, is refused as if it

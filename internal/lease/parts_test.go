@@ -16,10 +16,13 @@ import (
 
 func TestCooldownTable_ExtendsButNeverShortensAndExpiresInOrder(t *testing.T) {
 	table, set := newCooldownTable(10), &cooldownSet{}
-	shop := table.start(set, "shop.example", ResultBanned, epoch.Add(2*time.Minute), epoch)
-	news := table.start(set, "news.example", ResultRateLimited, epoch.Add(time.Minute), epoch)
-	table.start(set, "shop.example", ResultRateLimited, epoch.Add(time.Second), epoch)
-	table.start(set, "news.example", ResultRateLimited, epoch.Add(3*time.Minute), epoch)
+	start := func(target string, result Result, lasts time.Duration) *cooldown {
+		c, _ := table.start(set, cooldownRequest{target: target, result: result, until: epoch.Add(lasts)}, epoch)
+		return c
+	}
+	shop, news := start("shop.example", ResultBanned, 2*time.Minute), start("news.example", ResultRateLimited, time.Minute)
+	start("shop.example", ResultRateLimited, time.Second)
+	start("news.example", ResultRateLimited, 3*time.Minute)
 
 	www := policy.Target{Host: "www.shop.example"}
 	if got := set.addTo(policy.Cooldown{}, www, epoch); got != (policy.Cooldown{Until: epoch.Add(2 * time.Minute), Banned: true}) {

@@ -151,7 +151,7 @@ func TestRankingsPickWhatALookAtEveryProxyWould(t *testing.T) {
 				until := now.Add(time.Duration(rapid.IntRange(1, 600).Draw(t, "seconds")) * time.Second)
 				target := targets.Draw(t, "target")
 				for _, s := range maps.Clone(f.ledger.roster.seats) {
-					f.ledger.roster.startCooldown(&f.ledger.roster.account(s.key).cooldowns, target, ResultBanned, until, now)
+					f.ledger.roster.startCooldown(&f.ledger.roster.account(s.key).cooldowns, cooldownRequest{target: target, result: ResultBanned, until: until}, now)
 				}
 			},
 			"clear": func(t *rapid.T) {

@@ -12,7 +12,9 @@ import (
 // Report is what a client saw when it used a proxy.
 type Report struct {
 	Principal string
-	Result    Result
+	// Shared says that the installation has other principals. A full table then ends a cooldown early, and never widens one.
+	Shared bool
+	Result Result
 	// Target is a canonical host name. If it is empty, the lease's target applies, and without one every target.
 	Target string
 	// Cooldown is how long the cooldown lasts, at most Options.MaxCooldown. Zero means Options.CooldownWindow.
@@ -20,8 +22,8 @@ type Report struct {
 }
 
 // Report records r for the lease id, which may have ended up to the cooldown window ago. The cooldown applies to the proxy and to
-// its exits, and only to the exits if the instance has left the fleet. A proxy or exit that already has MaxTargets cooldowns gets
-// one for every target. A report never shortens a cooldown.
+// its exits, and only to the exits if the instance has left the fleet. If there is no room for another target, the cooldown applies
+// to every target; but if r.Shared is set, it displaces one of the principal that has the most. A report never shortens a cooldown otherwise.
 //
 // Errors: ErrUnknownLease, ErrResult, ErrMayNotGrant, ctx's error.
 func (l *Ledger) Report(ctx context.Context, id string, r Report) error {

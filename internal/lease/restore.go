@@ -13,7 +13,7 @@ import (
 )
 
 // restorer merges stored entries into a ledger. The ledger may have been serving without its store, and an entry may come twice, so
-// what is in memory wins. The bounds on leases do not apply, because a lease that was dropped could exceed a cap.
+// what is in memory wins. The bounds on leases and cooldowns do not apply, because nothing that was acknowledged may be lost.
 type restorer struct {
 	ledger *Ledger
 	cipher exitCipher
@@ -171,8 +171,9 @@ func (r *restorer) cooldown(v *storedCooldown, now time.Time) {
 	} else {
 		set = &r.accountOf(v.Proxy, now).cooldowns
 	}
-	c := roster.startCooldown(set, v.Target, v.Result, timeOf(v.Until), now)
-	if c.target == v.Target && timeOf(v.Since).Before(c.since) {
+	req := cooldownRequest{principal: v.Principal, overflow: exceed, target: v.Target, result: v.Result, until: timeOf(v.Until)}
+	c := roster.startCooldown(set, req, now)
+	if timeOf(v.Since).Before(c.since) {
 		c.since = timeOf(v.Since)
 	}
 }

@@ -47,7 +47,7 @@ func state(l *Ledger, ids []string) map[string]string {
 	}
 	for _, id := range ids {
 		if a, left := l.leases.ended.find(id, "crawler", l.last); a != nil {
-			out["ended "+id] = fmt.Sprint(a.key, a.exits, left)
+			out["ended "+id] = fmt.Sprintf("%v %v {crawler %s %d}", a.key, a.exits, left.target, left.how)
 		}
 	}
 	return out

@@ -13,13 +13,17 @@ import (
 func (ro *roster) applyReport(r Report, about subject, now time.Time) *Cooldown {
 	a, target := about.account, cmp.Or(r.Target, about.target)
 	until := now.Add(cmp.Or(min(r.Cooldown, ro.o.MaxCooldown), ro.o.CooldownWindow))
+	req := cooldownRequest{principal: r.Principal, target: target, result: r.Result, until: until}
+	if r.Shared {
+		req.overflow = displace
+	}
 	for _, key := range a.exits {
 		if key != (fleet.ExitKey{}) {
-			ro.startCooldown(&ro.exits.get(key).cooldowns, target, r.Result, until, now)
+			ro.startCooldown(&ro.exits.get(key).cooldowns, req, now)
 		}
 	}
 	if ro.accounts[a.key] == a {
-		ro.startCooldown(&a.cooldowns, target, r.Result, until, now)
+		ro.startCooldown(&a.cooldowns, req, now)
 	}
 	s := a.seat()
 	if s == nil {
@@ -33,13 +37,17 @@ func (ro *roster) applyReport(r Report, about subject, now time.Time) *Cooldown 
 }
 
 // startCooldown starts or extends one cooldown, and returns it.
-func (ro *roster) startCooldown(set *cooldownSet, target string, result Result, until, now time.Time) *cooldown {
+func (ro *roster) startCooldown(set *cooldownSet, req cooldownRequest, now time.Time) *cooldown {
 	if set.exit != nil {
 		set.id = set.exit.key.String()
 	} else {
 		set.id = set.account.key.ID()
 	}
-	c := ro.cooldowns.start(set, target, result, until, now)
+	c, displaced := ro.cooldowns.start(set, req, now)
+	if displaced != nil {
+		ro.journal.cooldown(displaced)
+		ro.cooldownEnded(displaced, now)
+	}
 	ro.journal.cooldown(c)
 	ro.feeds.cooldownChanged(c)
 	for _, s := range set.seats {

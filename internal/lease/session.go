@@ -26,7 +26,8 @@ type session struct {
 	// left is the proxy of a session that was ended on request.
 	left   types.NamespacedName
 	forget time.Time
-	place  int
+	// place and amongOwn are its positions among all dormant sessions and among those of its principal.
+	place, amongOwn int
 }
 
 // stay is one lease of a session.
@@ -53,13 +54,17 @@ type sessionTable struct {
 	journal *journal
 	byName  map[keyName]*session
 	dormant queue[*session]
+	// dormantOf has the same sessions by principal.
+	dormantOf holdings[*session]
 }
 
 func newSessionTable(window time.Duration, journal *journal) *sessionTable {
+	forget := func(s *session) time.Time { return s.forget }
 	return &sessionTable{
 		window: window, journal: journal,
-		byName:  map[keyName]*session{},
-		dormant: newQueue(func(s *session) time.Time { return s.forget }, func(s *session) *int { return &s.place }),
+		byName:    map[keyName]*session{},
+		dormant:   newQueue(forget, func(s *session) *int { return &s.place }),
+		dormantOf: newHoldings(forget, func(s *session) *int { return &s.amongOwn }),
 	}
 }
 
@@ -69,6 +74,11 @@ func (t *sessionTable) alive(name keyName, now time.Time) *session {
 		return s
 	}
 	return nil
+}
+
+func (t *sessionTable) hasLease(name keyName) bool {
+	s := t.byName[name]
+	return s != nil && s.lease != nil
 }
 
 // leftProxy returns the proxy that the named session had when it was ended on request, and whether it was.
@@ -122,13 +132,13 @@ func (t *sessionTable) unbind(r *record, how ending, at time.Time) {
 	t.addDormant(s)
 }
 
-// addDormant remembers s until s.forget, or until there are too many.
+// addDormant remembers s until s.forget, or until there are too many and its principal has the most.
 func (t *sessionTable) addDormant(s *session) {
 	t.byName[s.name] = s
 	t.dormant.push(s)
+	t.dormantOf.push(s.name.principal, s)
 	if t.dormant.Len() > maxDormant {
-		oldest, _ := t.dormant.first()
-		t.drop(oldest)
+		t.drop(t.dormantOf.firstOfLargest(s.name.principal))
 	}
 }
 
@@ -141,6 +151,7 @@ func (t *sessionTable) endDormant(s *session) {
 // drop forgets a dormant session.
 func (t *sessionTable) drop(s *session) {
 	t.dormant.remove(s)
+	t.dormantOf.remove(s.name.principal, s)
 	delete(t.byName, s.name)
 }
 

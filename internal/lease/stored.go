@@ -90,6 +90,7 @@ type storedCooldown struct {
 	Namespace string      `json:"namespace,omitzero"`
 	Exit      string      `json:"exit,omitzero"`
 	Target    string      `json:"target,omitzero"`
+	Principal string      `json:"principal,omitzero"`
 	Result    Result      `json:"result"`
 	Since     int64       `json:"since"`
 	Until     int64       `json:"until"`

@@ -83,8 +83,8 @@ func (o *Options) groups() (groups []flagGroup) {
 	f.DurationVar(&o.cooldownWindow, "cooldown-window", 10*time.Minute, "How long a proxy stays in cooldown for a target after a banned or rate_limited report (1s to 24h).")
 	f.DurationVar(&o.maxCooldown, "max-cooldown", 24*time.Hour, "Longest cooldown that a report can ask for with cooldownSeconds; longer ones are shortened to it (1s to 720h).")
 	f.StringVar(&o.leasePrefer, "lease-prefer", "latency", "The `order` among equally loaded proxies: latency picks the fastest, and rotation takes turns.")
-	f.IntVar(&o.maxLeases, "max-leases", lease.DefaultMaxLive, "Maximum number of active leases and sessions; further requests get 503 (1 to 10000000).")
-	f.IntVar(&o.maxCooldowns, "max-cooldowns", lease.DefaultMaxCooldowns, "Maximum number of cooldowns for single targets; a further one applies to all targets. "+
+	f.IntVar(&o.maxLeases, "max-leases", lease.DefaultMaxLive, "Maximum number of active leases and sessions; further requests get 503. With several principals, each gets a share (1 to 10000000).")
+	f.IntVar(&o.maxCooldowns, "max-cooldowns", lease.DefaultMaxCooldowns, "Maximum number of cooldowns for single targets; a further one applies to all targets or, with several principals, displaces one of the largest holder. "+
 		"A report makes one for the proxy and one for each known exit (1 to 10000000).")
 
 	f = group("Lease store")

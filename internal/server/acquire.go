@@ -45,6 +45,7 @@ func (s *Server) acquireLease(x *exchange, r *http.Request) {
 		return
 	}
 	req.Principal = x.principal.Name
+	req.Shared = x.shared
 	if x.waits = req.Wait > 0; x.waits {
 		s.acquireWaiting(x, r, req)
 		return

@@ -89,6 +89,24 @@ func newAuthenticator(token string, tokens Tokens) authenticator {
 
 func (a *authenticator) required() bool { return a.set || a.tokens != nil }
 
+// shared reports whether there is more than one principal.
+func (a *authenticator) shared() bool {
+	if a.tokens == nil {
+		return false
+	}
+	first := ""
+	if a.set {
+		first = DefaultPrincipal
+	}
+	for _, p := range a.tokens.All() {
+		if first != "" && p.Name != first {
+			return true
+		}
+		first = p.Name
+	}
+	return false
+}
+
 // principal says who sends a request with these Authorization headers. presented tells whether it carried credentials
 // at all.
 func (a *authenticator) principal(authorization []string) (p Principal, presented, ok bool) {

@@ -80,6 +80,8 @@ func TestEveryAnswerOfTheContractIsGiven(t *testing.T) {
 	f.put("a")
 	standby := newFixture(t, func(o *Options) { o.Leading = func() bool { return false } })
 	broken := newFixture(t, func(o *Options) { o.Leading = func() bool { panic("as a test") } })
+	crowded := newFixture(t, func(o *Options) { o.Tokens = tokens{"another": {Name: "another"}} })
+	crowded.server.running.counts.Add(DefaultPrincipal, DefaultMaxConnections)
 	for _, s := range sample {
 		plain := call(s[0], s[1])
 		col.get(f, plain)
@@ -87,6 +89,9 @@ func TestEveryAnswerOfTheContractIsGiven(t *testing.T) {
 		col.get(f, call(s[0], sized(65537)))
 		col.get(standby, plain)
 		col.get(broken, plain)
+		if strings.Contains(s[0], " /v1/") && s[0] != "GET /v1/nothing" && !strings.HasPrefix(s[0], "PATCH") {
+			col.get(crowded, plain)
+		}
 		if strings.HasPrefix(s[0], "POST") {
 			col.get(f, call(s[0], s[1], "Content-Encoding: gzip"))
 		}

@@ -58,7 +58,7 @@ func ofLedger(err error) *apiError {
 	case errors.Is(err, lease.ErrDraining):
 		return &apiError{http.StatusConflict, "draining", "the leased proxy is about to be replaced or deleted; the lease stays valid until it expires"}
 	case errors.Is(err, lease.ErrOverloaded):
-		return &apiError{http.StatusServiceUnavailable, "overloaded", "the server has reached its limit of active leases; retry later"}
+		return &apiError{http.StatusServiceUnavailable, "overloaded", "the server has reached --max-leases, or this principal has its share of it; release leases or retry later"}
 	case errors.Is(err, lease.ErrKeyReused):
 		return &apiError{http.StatusUnprocessableEntity, "idempotency_mismatch", "this Idempotency-Key was already used with a different request body; use a new key"}
 	case errors.Is(err, lease.ErrSessionMismatch):

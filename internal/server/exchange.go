@@ -20,6 +20,8 @@ type exchange struct {
 	// route is the pattern that matched, empty when none did.
 	route     string
 	principal Principal
+	// shared says that there are other principals.
+	shared bool
 	// began is when the request came; waits: it is one for a lease that may wait for a proxy.
 	began time.Time
 	waits bool

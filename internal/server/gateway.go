@@ -106,7 +106,7 @@ func (s *Server) leaseForGateway(x *exchange, r *http.Request, gateway string) {
 		Query: lease.Query{
 			Namespaces: in.Filter.Namespaces, Selector: in.Filter.Selector, Target: in.Host, Prefer: lease.PreferRotation, Schemes: lease.AllSchemes,
 		},
-		Principal: in.Principal.Name, Gateway: gateway, TTL: in.TTL.Duration(), Wait: min(in.Wait.Duration(), maxWait),
+		Principal: in.Principal.Name, Shared: s.auth.shared(), Gateway: gateway, TTL: in.TTL.Duration(), Wait: min(in.Wait.Duration(), maxWait),
 	}
 	for _, name := range in.Avoid {
 		key, _ := object(name)

@@ -103,6 +103,7 @@ func (s *Server) authenticated(next handler) handler {
 				return
 			}
 			x.principal = principal
+			x.shared = s.auth.shared()
 			connlimit.Of(r).Prove()
 		}
 		next(x, r)

@@ -104,3 +104,26 @@ func TestPrincipalsSeeTheirOwnAlone(t *testing.T) {
 		t.Errorf("another principal ended the lease: %d", a.StatusCode)
 	}
 }
+
+func TestSlowRequestsOfOnePrincipalLeaveConnectionsForAnother(t *testing.T) {
+	f := newFixture(t, func(o *Options) {
+		o.MaxConnections = 8
+		o.Tokens = tokens{"team-a": {Name: "a"}}
+	})
+	for i := range 7 {
+		conn, in := dial(t, f)
+		write(t, conn, "POST /v1/leases HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer team-a\r\nExpect: 100-continue\r\nContent-Length: 2\r\n\r\n")
+		want := http.StatusContinue
+		if i == 6 {
+			want = http.StatusServiceUnavailable
+		}
+		if resp, err := http.ReadResponse(in, nil); err != nil || resp.StatusCode != want {
+			t.Fatalf("request %d got %v, %v; want %d", i, resp, err, want)
+		}
+	}
+	conn, in := dial(t, f)
+	write(t, conn, request("GET", "/v1/proxies"))
+	if resp, err := http.ReadResponse(in, nil); err != nil || resp.StatusCode != http.StatusOK {
+		t.Errorf("another principal got %v, %v", resp, err)
+	}
+}

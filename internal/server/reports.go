@@ -25,7 +25,7 @@ func (b *reportBody) read(x *exchange, r *http.Request, body any) (report lease.
 	if b.Result == nil || !lease.Result(*b.Result).Valid() {
 		return report, &apiError{http.StatusBadRequest, "invalid_result", "result must be ok, rate_limited or banned"}
 	}
-	report = lease.Report{Principal: x.principal.Name, Result: lease.Result(*b.Result)}
+	report = lease.Report{Principal: x.principal.Name, Shared: x.shared, Result: lease.Result(*b.Result)}
 	if b.Target != nil {
 		if failure = target("field /target", *b.Target); failure != nil {
 			return report, failure

@@ -21,6 +21,7 @@ type Server struct {
 	auth    authenticator
 	handler http.Handler
 	lists   *readers
+	running runningRequests
 	// stopping is closed when the shutdown begins.
 	stopping chan struct{}
 
@@ -39,7 +40,7 @@ func New(o Options) (*Server, error) {
 		return nil, err
 	}
 	s := &Server{o: o, auth: newAuthenticator(o.Token, o.Tokens), bound: make(chan struct{}), lists: newReaders(maxLists), stopping: make(chan struct{})}
-	s.handler = s.recovered(s.withGateways(s.measured(s.traced(s.logged(s.bounded(s.authenticated(s.routes())))))))
+	s.handler = s.recovered(s.withGateways(s.measured(s.traced(s.logged(s.bounded(s.authenticated(s.divided(s.routes()))))))))
 	return s, nil
 }
 

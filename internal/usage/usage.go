@@ -2,6 +2,7 @@
 package usage
 
 import (
+	"cmp"
 	"slices"
 	"sync"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 )
 
 // Retention is how long totals are kept.
@@ -112,13 +114,39 @@ func (t *table) add(principal, key string, b bucket) {
 		series = map[string][]bucket{}
 		t.series[principal] = series
 	}
-	if series[key] == nil && (t.count >= t.most || len(series) >= t.mostPerOne) {
+	if series[key] == nil && (len(series) >= t.mostPerOne || t.count >= t.most && !t.makeRoom(principal)) {
 		key = gatewayapi.Other
 	}
 	if series[key] == nil {
 		t.count++
 	}
 	series[key] = merge(series[key], b)
+}
+
+// makeRoom folds a series of the principal that has the most into its gatewayapi.Other, unless that would leave it with fewer than asking.
+func (t *table) makeRoom(asking string) bool {
+	series := t.series[fair.Largest(t.series, func(own map[string][]bucket) int { return len(own) }, asking)]
+	if len(series) <= len(t.series[asking])+2 {
+		return false
+	}
+	for key, buckets := range series {
+		if key == gatewayapi.Other {
+			continue
+		}
+		if series[gatewayapi.Other] != nil {
+			t.count--
+		}
+		buckets = append(buckets, series[gatewayapi.Other]...)
+		slices.SortFunc(buckets, func(a, b bucket) int { return cmp.Compare(a.start, b.start) })
+		var merged []bucket
+		for _, b := range buckets {
+			merged = merge(merged, b)
+		}
+		delete(series, key)
+		series[gatewayapi.Other] = merged
+		break
+	}
+	return true
 }
 
 // merge adds b to the last bucket if that starts at the same time, and otherwise appends it.

@@ -49,3 +49,29 @@ func TestAdd_BroadCrawlLosesNoTotalAndLeavesRoom(t *testing.T) {
 		t.Errorf("%d targets, with %+v under other", len(got), got[gatewayapi.Other])
 	}
 }
+
+func TestAdd_AFullTableMakesRoomForAnotherPrincipalAndLosesNoTraffic(t *testing.T) {
+	s := New(clocktesting.NewFakeClock(time.Unix(1e9, 0)))
+	for i := range maxProxies {
+		s.Add(fmt.Sprint("greedy", i%4), fmt.Sprint("ns/p", i), fmt.Sprint("site", i), Totals{Connections: 1})
+	}
+	for i := range 10 {
+		s.Add("late", fmt.Sprint("ns/p", i), fmt.Sprint("site", i), Totals{Connections: 1})
+	}
+	for by, most := range map[By]int{ByProxy: maxProxies, ByTarget: maxTargets} {
+		if got := s.Sum(by, "late", time.Hour); len(got) != 10 {
+			t.Errorf("by %s, the late principal has %v", by, got)
+		}
+		var connections int64
+		series := 0
+		for _, principal := range []string{"greedy0", "greedy1", "greedy2", "greedy3", "late"} {
+			for _, sum := range s.Sum(by, principal, time.Hour) {
+				connections += sum.Connections
+				series++
+			}
+		}
+		if connections != maxProxies+10 || series > most+4 { // each principal's (other) comes on top
+			t.Errorf("by %s, there are %d connections in %d series", by, connections, series)
+		}
+	}
+}

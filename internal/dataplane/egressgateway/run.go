@@ -80,11 +80,13 @@ type process struct {
 
 func (p *process) run(stop <-chan os.Signal) (err error) {
 	p.o.gateway.Log = p.log
+	p.o.gateway.MaxConnections = p.o.server.MaxConnections
 	p.gateway, p.failed = gateway.New(p.o.gateway), make(chan error, 3)
 	m := newMetrics(p.gateway, func() int { return p.server.Connections() })
 	config := p.o.server
 	config.Backend, config.Name, config.CodeAsReason, config.SOCKS5 = p.gateway, "egress-gateway", true, true
 	config.Overloaded, config.Observe, config.Log = gateway.Overloaded, m.observe, p.log
+	config.DisplaceIdle = p.gateway.Shared
 	config.HalfClosedTimeout = 2 * time.Second // such a tunnel would keep a slot and hold up a drain
 	if p.server, err = forwardproxy.New(config); err != nil {
 		return err

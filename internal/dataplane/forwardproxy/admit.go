@@ -14,6 +14,8 @@ const (
 	lingerTime, maxLingerTime = time.Second, 30 * time.Second
 	// maxRefusals bounds the rejected connections that are being responded to. Further ones are only closed.
 	maxRefusals = 64
+	// maxIdleSearch bounds the connections among which an idle one is looked for. If none of so many is idle, few are.
+	maxIdleSearch = 256
 	// anonymousGrace is how long a connection has to authenticate before a newer one can displace it.
 	anonymousGrace = time.Second
 )
@@ -31,7 +33,7 @@ func (s *Server) admit(socket net.Conn) {
 	switch {
 	case s.killed.Err() != nil:
 		c.Cut()
-	case len(s.conns) >= s.cfg.MaxConnections:
+	case len(s.conns) >= s.cfg.MaxConnections && !s.displaceIdle():
 		s.turnAway(c.Conn, s.cfg.Overloaded)
 	default:
 		s.conns[c] = struct{}{}
@@ -57,6 +59,26 @@ func (s *Server) makeRoom() {
 		s.anonymous.Remove(oldest.anonymous)
 		oldest.Cut()
 	}
+}
+
+// displaceIdle closes a connection that is between two requests, if that is allowed and one is found soon. s.mu is held.
+func (s *Server) displaceIdle() bool {
+	if s.cfg.DisplaceIdle == nil || !s.cfg.DisplaceIdle() {
+		return false
+	}
+	searched := 0
+	for c := range s.conns {
+		if c.waiting.Load() {
+			c.abort(s.cfg.Overloaded)
+			delete(s.conns, c)
+			return true
+		}
+		searched++
+		if searched == maxIdleSearch {
+			break
+		}
+	}
+	return false
 }
 
 // identified takes c off the list of anonymous connections. Only the goroutine that serves c calls it.

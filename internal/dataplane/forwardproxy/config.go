@@ -85,6 +85,8 @@ type Config struct {
 	Overloaded *Failure
 	// MaxAnonymous bounds the connections that have not authenticated yet; 0 means no bound of its own.
 	MaxAnonymous int
+	// DisplaceIdle says whether, at MaxConnections, a connection that is between two requests is closed for a new one. Nil means never.
+	DisplaceIdle func() bool
 
 	// Clock measures idle time and durations; nil means the real one. Network
 	// deadlines are always real time: the kernel knows no other.

@@ -109,7 +109,7 @@ func (g *Gateway) decide(r *route, left time.Duration, asked bool, now time.Time
 	if !g.connected {
 		return waitFor(g.changed, 0, notReady)
 	}
-	if asked && left > 0 && !g.mayQueueLocked() { // it would only be refused again
+	if asked && left > 0 && !g.mayQueueLocked(r.client) { // it would only be refused again
 		return waitFor(g.changed, 0, nothingFree)
 	}
 	return choice{action: ask, question: g.questionLocked(r, login, left, now)}

@@ -63,8 +63,15 @@ func (g *Gateway) admit(username, password string) (*client, *failure) {
 	if c.account.clients >= g.o.MaxPerPrincipal {
 		return nil, tooManyOfPrincipal
 	}
+	if g.shared && !g.clients.HasRoom(c.principal, g.o.MaxConnections, true) {
+		return nil, shareUsedUp
+	}
 	c.account.clients++
+	g.clients.Add(c.principal, 1)
 	return c, nil
 }
 
-func (g *Gateway) dismissLocked(c *client) { c.account.clients-- }
+func (g *Gateway) dismissLocked(c *client) {
+	c.account.clients--
+	g.clients.Add(c.principal, -1)
+}

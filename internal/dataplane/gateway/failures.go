@@ -26,6 +26,7 @@ var (
 	prohibited         = fail(http.StatusForbidden, "destination_prohibited", "the destination is a local or private address that --allow-destinations does not allow")
 	notReady           = retryLater("not_ready", "the gateway cannot reach the operator, or the operator cannot reach its lease store")
 	tooManyOfPrincipal = retryLater("overloaded", "this principal has reached --max-connections-per-principal")
+	shareUsedUp        = retryLater("overloaded", "this principal has its share of --max-connections")
 	tooManySessions    = retryLater("overloaded", "this principal has reached --max-sessions; reuse session IDs or lower ttl")
 	nothingFree        = retryLater("no_match", "every matching proxy is at capacity, in cooldown or unavailable")
 	sessionMismatch    = invalidParameter("session", "was started with a different selector; use another ID")
@@ -34,7 +35,7 @@ var (
 		gatewayapi.NothingMatches:  fail(http.StatusServiceUnavailable, "no_match", "no proxy matches the selector in the user name"),
 		gatewayapi.SessionMismatch: sessionMismatch,
 		gatewayapi.SessionLost:     fail(http.StatusServiceUnavailable, "session_lost", "the proxy of this strict session is gone or in cooldown; use another ID"),
-		gatewayapi.Overloaded:      retryLater("overloaded", "the operator has reached its limit of leases"),
+		gatewayapi.Overloaded:      retryLater("overloaded", "the operator has reached --max-leases, or this principal has its share of it"),
 	}
 
 	upstreamFailed  = fail(http.StatusBadGateway, "upstream_failed", "the upstream proxy could not be reached or closed the connection")

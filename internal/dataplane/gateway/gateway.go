@@ -24,6 +24,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 )
 
 const (
@@ -44,6 +45,8 @@ type Options struct {
 	MaxStale time.Duration
 	// MaxPerPrincipal bounds the open tunnels and running plain requests of a principal, and MaxSessions its sessions.
 	MaxPerPrincipal, MaxSessions int
+	// MaxConnections is the limit of the server, of which each of several principals gets a share.
+	MaxConnections int
 	// Clock times everything but the deadlines of sockets and of calls to the operator. It defaults to the real clock.
 	Clock clock.WithTickerAndDelayedExecution
 	Log   logr.Logger
@@ -67,8 +70,8 @@ type Gateway struct {
 	accounts map[string]*account
 	// tries are those that are under way.
 	tries map[*try]struct{}
-	// queued counts the requests in the operator's queue.
-	queued int
+	// clients counts the admitted clients, and queued the requests in the operator's queue.
+	clients, queued fair.Counts
 	// usage, failing and working have not been reported yet. The last two have the names of proxies.
 	usage            usageLog
 	failing, working map[string]struct{}
@@ -88,7 +91,7 @@ func New(o Options) *Gateway {
 	g := &Gateway{
 		o: o, operator: newOperator(o, rand.Text()), pool: forwardproxy.NewPool(maxIdle, maxIdlePerProxy, idleTime),
 		reportDue: make(chan struct{}, 1), view: newView(), holds: newHolds(), accounts: map[string]*account{}, tries: map[*try]struct{}{},
-		usage: usageLog{}, failing: map[string]struct{}{}, working: map[string]struct{}{}, started: o.Clock.Now(),
+		failing: map[string]struct{}{}, working: map[string]struct{}{}, started: o.Clock.Now(),
 	}
 	g.dialer.Policy = func(a netip.Addr) error { return (*g.external.Load())(a) }
 	return g
@@ -110,6 +113,13 @@ func (g *Gateway) Ready() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.freshLocked(g.o.Clock.Now())
+}
+
+// Shared reports whether the gateway serves more than one principal.
+func (g *Gateway) Shared() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.shared
 }
 
 func (g *Gateway) freshLocked(now time.Time) bool {

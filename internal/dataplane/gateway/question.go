@@ -20,14 +20,16 @@ type question struct {
 	changed <-chan struct{}
 }
 
-func (g *Gateway) mayQueueLocked() bool { return g.queued < maxQueued }
+func (g *Gateway) mayQueueLocked(c *client) bool {
+	return g.queued.HasRoom(c.principal, maxQueued, g.shared)
+}
 
 // questionLocked prepares the request for a lease for r. It takes a slot of the operator's queue if r may wait and one is free, and makes
 // other connections of the session wait for the response.
 func (g *Gateway) questionLocked(r *route, login *gatewayapi.Principal, left time.Duration, now time.Time) *question {
 	req := gatewayapi.LeaseRequest{Principal: *login, Filter: r.filter, Host: r.host, Avoid: r.tried, TTL: gatewayapi.MillisOf(connectionTTL)}
-	if left > 0 && g.mayQueueLocked() {
-		g.queued++
+	if left > 0 && g.mayQueueLocked(r.client) {
+		g.queued.Add(r.principal, 1)
 		req.Wait = gatewayapi.MillisOf(left) + 1
 	}
 	if r.session != "" {
@@ -76,7 +78,7 @@ func (g *Gateway) settle(r *route, q *question, resp *gatewayapi.LeaseResponse, 
 	defer g.mu.Unlock()
 	now := g.o.Clock.Now()
 	if q.request.Wait > 0 {
-		g.queued--
+		g.queued.Add(r.principal, -1)
 	}
 	if r.session != "" {
 		close(g.binding[r.sessionKey()])

@@ -132,5 +132,5 @@ func (g *Gateway) keepLocked(r *gatewayapi.Report) {
 	if len(g.released) < maxReleased {
 		g.released = append(g.released, r.Release...)
 	}
-	g.usage.putBack(r.Usage)
+	g.usage.putBack(r.Usage, g.shared)
 }

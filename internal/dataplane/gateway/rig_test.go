@@ -63,7 +63,7 @@ func (r *rig) All() map[[sha256.Size]byte]server.Principal {
 	return nil
 }
 
-func newRig(t *testing.T) *rig {
+func newRig(t *testing.T, change ...func(*lease.Options)) *rig {
 	t.Parallel()
 	r := &rig{T: t, fleet: fleet.NewStore(), api: ports.Address(t), slow: make(chan struct{})}
 	r.team.Store(&server.Principal{Name: "team"})
@@ -85,7 +85,7 @@ func newRig(t *testing.T) *rig {
 		fmt.Fprint(w, req.Host, req.Header.Get("Proxy-Authorization"))
 	}))
 	t.Cleanup(r.site.Close)
-	r.startOperator()
+	r.startOperator(change...)
 	r.client, r.access = r.login(apiToken)
 	return r
 }
@@ -108,8 +108,12 @@ func (r *rig) background(f func(context.Context)) (stop func()) {
 }
 
 // startOperator starts a new ledger on the same address.
-func (r *rig) startOperator() {
-	ledger, err := lease.New(lease.Options{Fleet: r.fleet, Clock: clock.RealClock{}})
+func (r *rig) startOperator(change ...func(*lease.Options)) {
+	o := lease.Options{Fleet: r.fleet, Clock: clock.RealClock{}}
+	for _, c := range change {
+		c(&o)
+	}
+	ledger, err := lease.New(o)
 	r.must(err)
 	api, err := server.New(server.Options{
 		BindAddress: r.api, Token: apiToken, Tokens: r, Fleet: r.fleet, Ledger: ledger, Clock: clock.RealClock{}, ShutdownTimeout: time.Millisecond,
@@ -187,13 +191,13 @@ type replica struct {
 }
 
 func (r *rig) startGateway(change ...func(*gateway.Options)) *replica {
-	o := gateway.Options{API: "http://" + r.api, Token: gatewayToken, DialTimeout: time.Minute, MaxStale: time.Hour, MaxPerPrincipal: 1000, MaxSessions: 1000}
+	o := gateway.Options{API: "http://" + r.api, Token: gatewayToken, DialTimeout: time.Minute, MaxStale: time.Hour, MaxPerPrincipal: 1000, MaxSessions: 1000, MaxConnections: 2000}
 	for _, c := range change {
 		c(&o)
 	}
 	g := &replica{rig: r, Gateway: gateway.New(o)}
 	r.background(g.Run)
-	g.server, g.address, _ = r.serve(forwardproxy.Config{Backend: g.Gateway, Name: "egress-gateway", CodeAsReason: true, SOCKS5: true, IdleTimeout: time.Hour})
+	g.server, g.address, _ = r.serve(forwardproxy.Config{Backend: g.Gateway, MaxConnections: o.MaxConnections, DisplaceIdle: g.Shared, Name: "egress-gateway", CodeAsReason: true, SOCKS5: true, IdleTimeout: time.Hour})
 	if o.Token == gatewayToken {
 		eventually.True(r, "the gateway is ready", g.Ready)
 	}

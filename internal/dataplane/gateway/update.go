@@ -73,7 +73,9 @@ func (g *Gateway) restartLocked(u *gatewayapi.Update) {
 func (g *Gateway) applySettingsLocked(s *gatewayapi.Settings) {
 	g.maxTTL = s.MaxTTL.Duration()
 	g.logins = make(map[gatewayapi.Digest]*gatewayapi.Principal, len(s.Logins))
+	g.shared = false
 	for _, login := range s.Logins {
+		g.shared = g.shared || login.Principal.Name != s.Logins[0].Principal.Name
 		g.logins[login.Digest] = &login.Principal
 	}
 	g.external.Store(new(upstream.RefuseInternal(s.ExternalAllow)))

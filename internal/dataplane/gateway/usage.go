@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 )
 
 // maxUsage bounds the rows of one report.
@@ -11,39 +12,48 @@ const maxUsage = 10_000
 
 type usageKey struct{ proxy, principal, target string }
 
-// usageLog has the traffic that the operator has not been told of yet.
-type usageLog map[usageKey]*gatewayapi.Usage
+// usageLog has the traffic that the operator has not been told of yet. The zero value is empty.
+type usageLog struct {
+	rows   map[usageKey]*gatewayapi.Usage
+	counts fair.Counts
+}
 
-// row returns the row for key. If there are too many, it is one that several targets or proxies share.
-func (log usageLog) row(key usageKey) *gatewayapi.Usage {
-	u := log[key]
-	if u == nil && len(log) >= maxUsage {
+// row returns the row for key. If its principal has too many, it is one that several targets or proxies share. shared says that there
+// are other principals.
+func (log *usageLog) row(key usageKey, shared bool) *gatewayapi.Usage {
+	u := log.rows[key]
+	if u == nil && !log.counts.HasRoom(key.principal, maxUsage, shared) {
 		key.target = gatewayapi.Other
-		if len(log) >= 2*maxUsage {
+		if !log.counts.HasRoom(key.principal, 2*maxUsage, shared) {
 			key.proxy = gatewayapi.Other
 		}
-		u = log[key]
+		u = log.rows[key]
 	}
-	if u == nil {
-		u = &gatewayapi.Usage{Proxy: key.proxy, Principal: key.principal, Target: key.target, OfProxy: &gatewayapi.Tries{}}
-		log[key] = u
+	if u != nil {
+		return u
 	}
+	if log.rows == nil {
+		log.rows = map[usageKey]*gatewayapi.Usage{}
+	}
+	u = &gatewayapi.Usage{Proxy: key.proxy, Principal: key.principal, Target: key.target, OfProxy: &gatewayapi.Tries{}}
+	log.rows[key] = u
+	log.counts.Add(key.principal, 1)
 	return u
 }
 
 // take returns all rows and empties the log.
-func (log usageLog) take() (rows []gatewayapi.Usage) {
-	for _, u := range log {
+func (log *usageLog) take() (rows []gatewayapi.Usage) {
+	for _, u := range log.rows {
 		rows = append(rows, *u)
 	}
-	clear(log)
+	*log = usageLog{}
 	return rows
 }
 
 // putBack adds rows that could not be delivered.
-func (log usageLog) putBack(rows []gatewayapi.Usage) {
+func (log *usageLog) putBack(rows []gatewayapi.Usage, shared bool) {
 	for _, lost := range rows {
-		u := log.row(usageKey{lost.Proxy, lost.Principal, lost.Target})
+		u := log.row(usageKey{lost.Proxy, lost.Principal, lost.Target}, shared)
 		u.Connections += lost.Connections
 		u.Failures += lost.Failures
 		u.OfProxy.Connections += lost.OfProxy.Connections
@@ -54,7 +64,7 @@ func (log usageLog) putBack(rows []gatewayapi.Usage) {
 }
 
 func (g *Gateway) usageOfLocked(t *try) *gatewayapi.Usage {
-	return g.usage.row(usageKey{t.spec.Name, t.client.principal, t.host})
+	return g.usage.row(usageKey{t.spec.Name, t.client.principal, t.host}, g.shared)
 }
 
 // countRequestLocked counts the request of t, once, as a connection of its proxy. t is its last try.

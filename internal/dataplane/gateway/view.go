@@ -20,6 +20,8 @@ type view struct {
 	changed chan struct{}
 
 	logins map[gatewayapi.Digest]*gatewayapi.Principal
+	// shared says that the logins belong to more than one principal.
+	shared bool
 	maxTTL time.Duration
 	// cooldowns are by target, then by owner.
 	cooldowns map[string]map[owner]policy.Cooldown
