@@ -9,7 +9,7 @@ func gatewayMutants() []mutant {
 		{rule: "R38", what: "a slot is reused while a connection is open", file: "internal/lease/leases.go",
 			from: "|| !r.account.capped() ||", to: "|| r.account != nil ||", pkg: pkg, test: "TestCap_SlotIsReusedOnlyAfterItsConnectionsAreClosed"},
 		{rule: "R38", what: "connections outlive their lease", file: dir + "hold.go",
-			from: "if !h.granted.After(g.o.Clock.Now()) {", to: "if h.granted.IsZero() {", pkg: pkg, test: "TestCap_ConnectionsCloseWhenTheLeaseCannotBeExtended"},
+			from: "&& !h.granted.After(g.o.Clock.Now()) {", to: "&& h.granted.IsZero() {", pkg: pkg, test: "TestCap_ConnectionsCloseWhenTheLeaseCannotBeExtended"},
 		{rule: "R38", what: "the slot of an ended session is reused while a silent gateway may have connections", file: "internal/lease/leases.go",
 			from: "earlier(r.expires, r.gatewayUntil)", to: "earlier(r.expires, now)", pkg: leases, test: "TestEndSession_FreesTheSlotOfADeadGatewayAsSoonAsItCannotBeInUse"},
 		{rule: "R39", what: "a ban closes nothing", file: dir + "update.go",

@@ -118,7 +118,10 @@ func (g *Gateway) grantLocked(h *hold, sent time.Time, ttl, valid gatewayapi.Mil
 	if until := sent.Add(valid.Duration()); until.After(h.granted) {
 		h.granted = until
 	}
-	if valid > 0 {
+	switch {
+	case !h.proxy.spec.Capped:
+		h.kept = h.granted
+	case valid > 0:
 		h.kept = sent.Add(max(ttl, valid).Duration())
 	}
 	switch {
@@ -133,7 +136,7 @@ func (g *Gateway) grantLocked(h *hold, sent time.Time, ttl, valid gatewayapi.Mil
 func (g *Gateway) expire(h *hold) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if !h.granted.After(g.o.Clock.Now()) {
+	if h.proxy.spec.Capped && !h.granted.After(g.o.Clock.Now()) {
 		g.cutHoldLocked(h)
 	}
 }

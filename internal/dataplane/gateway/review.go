@@ -10,12 +10,8 @@ import (
 const quietTime = 250 * time.Millisecond
 
 // reviewTriesLocked closes the connections that the view no longer allows. Clients keep tunnels alive, so a ban, a rate limit or a revocation
-// would otherwise not reach them. before is the version before the update.
-//
-// A client that has reported a rate limit waits for the acknowledgement, and must find its tunnel closed then. So the update is not
-// acknowledged until the tunnels that are idle now have had the time to become quiet.
-func (g *Gateway) reviewTriesLocked(before uint64, now time.Time) {
-	unsettled := false
+// would otherwise not reach them. It reports whether idle tunnels are left that must be closed once they are quiet.
+func (g *Gateway) reviewTriesLocked(now time.Time) (unsettled bool) {
 	for t := range g.tries {
 		exit := policy.Exit{Cooldown: g.cooldownOf(t.proxy, t.host, now)}
 		// A frozen proxy would keep the client waiting until the idle timeout.
@@ -27,10 +23,14 @@ func (g *Gateway) reviewTriesLocked(before uint64, now time.Time) {
 		t.closeWhenQuiet = !exit.KeepsIdleConnection()
 		unsettled = unsettled || t.closeWhenQuiet && t.idle()
 	}
-	if unsettled {
-		g.unsettled = append(g.unsettled, before)
-		g.o.Clock.AfterFunc(quietTime, func() { go g.settleUpdate() }) // a fake clock holds its own lock during the callback
-	}
+	return unsettled
+}
+
+// delayAcknowledgementLocked acknowledges no version after before until the tunnels that are idle now have had the time to become quiet. A
+// client that has reported a rate limit waits for the acknowledgement, and must find its tunnel closed then.
+func (g *Gateway) delayAcknowledgementLocked(before uint64) {
+	g.unsettled = append(g.unsettled, before)
+	g.o.Clock.AfterFunc(quietTime, func() { go g.settleUpdate() }) // a fake clock holds its own lock during the callback
 }
 
 // idle reports whether t is an open tunnel whose client is not waiting for a response, as far as the gateway can see.

@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"reflect"
+	"slices"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
@@ -43,7 +44,10 @@ func (g *Gateway) apply(u *gatewayapi.Update, snapshot bool) {
 		g.retireLocked(r, now)
 	}
 	if recheck {
-		g.reviewTriesLocked(before, now)
+		unsettled := g.reviewTriesLocked(now)
+		if unsettled && slices.ContainsFunc(u.Cooldowns, func(c gatewayapi.Cooldown) bool { return c.Left > 0 && !c.Banned }) {
+			g.delayAcknowledgementLocked(before)
+		}
 	}
 	g.countDue = g.countDue || withdrawn
 	if withdrawn || len(u.Cooldowns)+len(u.Retired) > 0 {
