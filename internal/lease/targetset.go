@@ -28,7 +28,8 @@ func (s *targetSet) add(c *cooldown) {
 
 func (s *targetSet) remove(target string) {
 	if i, found := s.search(target); found {
-		if *s = slices.Delete(*s, i, i+1); len(*s) == 0 {
+		*s = slices.Delete(*s, i, i+1)
+		if len(*s) == 0 {
 			*s = nil
 		}
 	}

@@ -62,7 +62,8 @@ func (p *parameters) parse(username string) *failure {
 		if problem != "" {
 			return invalidParameter(name, problem)
 		}
-		if seen = append(seen, key); !known || key == "namespace" {
+		seen = append(seen, key)
+		if !known || key == "namespace" {
 			selector = append(selector, key+"="+value)
 		}
 	}

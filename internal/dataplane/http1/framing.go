@@ -22,7 +22,8 @@ func (h *Head) interpret(request bool) error {
 			}
 		case Connection:
 			for option := range strings.SplitSeq(f.Value, ",") {
-				if options++; options > maxConnectionOptions {
+				options++
+				if options > maxConnectionOptions {
 					return ErrTooLarge
 				}
 				option = trim(option)

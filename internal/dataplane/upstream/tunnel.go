@@ -56,7 +56,8 @@ func Tunnel(c *wire.Conn, p *Proxy, address, fields string) error {
 		if err := h.ReadResponse(c, http.MethodConnect, left); err != nil {
 			return err
 		}
-		switch left -= h.Size; {
+		left -= h.Size
+		switch {
 		case h.Interim():
 		case h.Status/100 == 2:
 			return nil

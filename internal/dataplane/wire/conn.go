@@ -47,7 +47,8 @@ func (c *Conn) Buffered() []byte { return c.buf[c.start:] }
 
 // Discard drops the first n bytes of Buffered.
 func (c *Conn) Discard(n int) {
-	if c.start += n; c.start < len(c.buf) {
+	c.start += n
+	if c.start < len(c.buf) {
 		return
 	}
 	if cap(c.buf) == BufferSize {

@@ -129,7 +129,8 @@ func (p *Picker[T]) Update(e *Entry[T], proxy *fleet.Proxy, rank policy.Rank) {
 func (p *Picker[T]) Remove(e *Entry[T]) {
 	delete(p.entries, e.number)
 	p.ordered[e.index] = nil
-	if p.gaps++; p.gaps > len(p.ordered)/2+64 {
+	p.gaps++
+	if p.gaps > len(p.ordered)/2+64 {
 		p.closeGaps()
 	}
 	p.logChange(e)
