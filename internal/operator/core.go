@@ -182,7 +182,7 @@ func (c *Core) AddTo(ctx context.Context, mgr manager.Manager, cloudInit, auth c
 	feed := fleet.NewFeed(c.store, mgr.GetCache(), auth, proxy.IndexAuthSecret)
 	synced = feed.Synced()
 	first := &headStart{loaded: c.Ledger.Loaded(), over: make(chan struct{})}
-	if err := c.Reconciler.SetupWithManager(mgr, proxy.Wakers{CloudInit: cloudInit, Auth: auth, Triggers: c.Triggers, Synced: first.over}, c.workers); err != nil {
+	if err := c.Reconciler.SetupWithManager(mgr, proxy.Wakers{CloudInit: cloudInit, Auth: auth, Triggers: c.Triggers, Fleet: c.store, Synced: first.over}, c.workers); err != nil {
 		return nil, err
 	}
 	// The engine adopts the stored verdicts of the Proxies that it finds at its start, so the fleet must be read first.

@@ -58,13 +58,7 @@ type claim struct {
 func (b *budget) take(key types.NamespacedName, scope fleet.Scope, limit int, shown func() []string, now time.Time) (holders []string, ok bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	known := shown()
-	holders = slices.Clip(known)
-	for other, c := range b.claims {
-		if _, counted := slices.BinarySearch(known, other.Name); !counted && other != key && c.scope == scope && now.Before(c.until) {
-			holders = append(holders, other.Name)
-		}
-	}
+	holders = b.holdersLocked(key, scope, shown(), now)
 	if len(holders) >= limit {
 		return holders, false
 	}
@@ -73,6 +67,27 @@ func (b *budget) take(key types.NamespacedName, scope fleet.Scope, limit int, sh
 	}
 	b.claims[key] = claim{scope, now.Add(claimLife)}
 	return nil, true
+}
+
+// free returns how many slots of the scope can be taken.
+func (b *budget) free(scope fleet.Scope, limit int, shown []string, now time.Time) int {
+	if len(shown) >= limit {
+		return 0
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return max(0, limit-len(b.holdersLocked(types.NamespacedName{}, scope, shown, now)))
+}
+
+// holdersLocked adds the claims of Proxies other than key to the holders that the fleet shows.
+func (b *budget) holdersLocked(key types.NamespacedName, scope fleet.Scope, shown []string, now time.Time) []string {
+	holders := slices.Clip(shown)
+	for other, c := range b.claims {
+		if _, counted := slices.BinarySearch(shown, other.Name); !counted && other != key && c.scope == scope && now.Before(c.until) {
+			holders = append(holders, other.Name)
+		}
+	}
+	return holders
 }
 
 // release drops the claim of key, if it has one.

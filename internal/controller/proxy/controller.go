@@ -99,6 +99,7 @@ type Reconciler struct {
 	memory               memory
 	echoes               echoes
 	rollouts, recoveries budget
+	waiting              waitingList
 	lists                sharedLists
 	// triggers are those of SetupWithManager, without which no event comes.
 	triggers *Triggers
@@ -112,6 +113,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 		if r.echoes.end(req.NamespacedName, own) {
 			r.triggers.Wake(req.NamespacedName)
 		}
+		r.wakeQueued()
 	}()
 	p := &v1alpha1.Proxy{}
 	if err := r.Client.Get(ctx, req.NamespacedName, p); err != nil {
@@ -135,6 +137,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 		r.memory.unreserve(ps.key)
 	}
 	ps.releaseClaims()
+	ps.updateWaitingList()
 	if !ps.p.Managed() {
 		r.memory.tidy(ps.key)
 	}
@@ -155,6 +158,7 @@ func (r *Reconciler) forget(key types.NamespacedName) {
 	r.memory.forget(key)
 	r.rollouts.release(key)
 	r.recoveries.release(key)
+	r.waiting.leave(key)
 	r.lists.forget(key)
 }
 

@@ -114,7 +114,7 @@ func (ps *pass) send(ctx context.Context, req provider.CreateRequest, repeated b
 		ps.r.memory.hand(ps.key, ref.Attempt, ps.creds.Revision)
 	}
 	ps.seen = sightProvisioning
-	return finish(ps.poll(ps.r.Intervals.ProvisioningPoll))
+	return finish(ps.pollAfterCall(ps.r.Intervals.ProvisioningPoll))
 }
 
 // retryLater waits out an asynchronous failure that left nothing behind.

@@ -37,6 +37,7 @@ func (ps *pass) look(ctx context.Context) outcome {
 		return ps.unmanaged()
 	}
 	if ps.stillStopped() {
+		ps.queuedFor = &ps.r.recoveries
 		return report(ps.nextTurn)
 	}
 	if o, ok := ps.stillDraining(); ok {

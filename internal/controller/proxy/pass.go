@@ -44,8 +44,9 @@ type pass struct {
 	// unsure: the instance has been Unhealthy for too long, but perhaps through no fault of its own.
 	unsure bool
 
-	// holders are the Proxies that hold the slots for which this one is queued.
-	holders []string
+	// queuedFor is the budget that has no slot for this Proxy, or nil. holders are the Proxies that hold its slots.
+	queuedFor *budget
+	holders   []string
 
 	// gone says that the instance is gone without the operator's doing; "" when it is not, or was told.
 	gone string
@@ -157,6 +158,19 @@ func (ps *pass) steady() ctrl.Result {
 // poll asks for another look; the wait starts at one second and doubles up to limit while the sight stays the same.
 func (ps *pass) poll(limit time.Duration) ctrl.Result {
 	n := ps.r.memory.looked(ps.key, ps.seen)
+	return ps.again(backoff{time.Second, limit}.wait(n))
+}
+
+// recoveryPoll is the wait before the first poll after a call that was made under a recovery slot.
+const recoveryPoll = 100 * time.Millisecond
+
+// pollAfterCall asks for the first poll after a Create or Delete. Other dead Proxies may be waiting for a recovery slot, so its holder looks at
+// once whether the backend has already finished.
+func (ps *pass) pollAfterCall(limit time.Duration) ctrl.Result {
+	n := ps.r.memory.looked(ps.key, ps.seen)
+	if n == 0 && ps.p.Status.RecoveringSince != nil {
+		return ps.again(recoveryPoll)
+	}
 	return ps.again(backoff{time.Second, limit}.wait(n))
 }
 

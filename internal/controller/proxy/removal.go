@@ -98,7 +98,7 @@ func (ps *pass) remove() outcome {
 			return ps.notRemoved(v1alpha1.ReasonReplacing, err)
 		}
 		ps.accepted()
-		return finish(ps.poll(ps.r.Intervals.DeletionPoll))
+		return finish(ps.pollAfterCall(ps.r.Intervals.DeletionPoll))
 	})
 }
 

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// turnPoll is how often a Proxy that waits for its turn asks again.
+	// turnPoll is how often a queued Proxy asks for a slot without being woken.
 	turnPoll = 15 * time.Second
 	// waitingMessage never changes while a Proxy waits, or a rotated Secret shared by a thousand would be a thousand
 	// writes a minute.

@@ -19,6 +19,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/source"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 )
 
 // Names of the cache's indices over Proxies.
@@ -72,6 +73,8 @@ type Wakers struct {
 	Auth      cache.Cache
 	// Triggers is fed by observation and health.
 	Triggers *Triggers
+	// Fleet shows when a slot of a budget has been freed.
+	Fleet *fleet.Store
 	// Synced is closed once Fleet has every Proxy. No pass runs before that, because the budgets would miss the slots that are held.
 	Synced <-chan struct{}
 }
@@ -96,6 +99,7 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, w Wakers, workers int) e
 		WatchesRawSource(source.Kind(w.CloudInit, &corev1.Secret{}, r.proxiesOf(IndexCloudInitSecret))).
 		WatchesRawSource(source.Kind(w.Auth, &corev1.Secret{}, r.proxiesOf(IndexAuthSecret))).
 		WatchesRawSource(w.Triggers).
+		WatchesRawSource(r.freedSlots(w.Fleet)).
 		WatchesRawSource(fleetSync(w.Synced)).
 		WithOptions(controller.Options{
 			MaxConcurrentReconciles: workers,

@@ -20,6 +20,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/proxy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
@@ -50,7 +51,7 @@ func manage(t *testing.T, x *rig) *proxy.Triggers {
 	x.r.Client, x.r.Live, x.r.CloudInit, x.r.Auth, x.r.Clock = mgr.GetClient(), mgr.GetAPIReader(), cloudInit, auth, clock.RealClock{}
 	synced := make(chan struct{})
 	close(synced)
-	must(t, x.r.SetupWithManager(mgr, proxy.Wakers{CloudInit: cloudInit, Auth: auth, Triggers: triggers, Synced: synced}, 4))
+	must(t, x.r.SetupWithManager(mgr, proxy.Wakers{CloudInit: cloudInit, Auth: auth, Triggers: triggers, Fleet: fleet.NewStore(), Synced: synced}, 4))
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
 	go func() { done <- mgr.Start(ctx) }()

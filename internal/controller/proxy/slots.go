@@ -46,6 +46,8 @@ func (ps *pass) take(b *budget, since **metav1.MicroTime, shown func(fleet.Count
 	holders, ok := b.take(ps.key, scope, limit, func() []string { return shown(ps.r.Fleet.Count(scope)) }, ps.r.Clock.Now())
 	if ps.holders = holders; ok {
 		*since = ptr.To(ps.now())
+	} else {
+		ps.queuedFor = b
 	}
 	return ok
 }
