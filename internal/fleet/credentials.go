@@ -42,6 +42,17 @@ func CredentialsOf(p *v1alpha1.Proxy, s *corev1.Secret, known *Proxy) (*provider
 	return creds, &v1alpha1.CredentialAlias{Revision: own, SameAs: creds.Revision}, nil
 }
 
+// suspend keeps a Healthy verdict while the credentials are missing, so that it can apply again if the same ones return.
+func (p *Proxy) suspend(old *Proxy) {
+	if p.Instance() != old.Instance() {
+		return
+	}
+	p.Suspended = old.Suspended
+	if p.CredentialsMissing && old.Verdict.Health == Healthy {
+		p.Suspended = new(old.Verdict)
+	}
+}
+
 // CredentialsFromSecret reads the credentials of a proxy from s. An External proxy may have no password, because some vendors
 // issue an API key as the user name. Errors name the Secret and the key, never a value.
 func CredentialsFromSecret(s *corev1.Secret, external bool) (*provider.Credentials, error) {

@@ -31,6 +31,7 @@ func (s *Store) SetGone(key types.NamespacedName, inst Instance, gone bool) bool
 	}
 	next := *old
 	next.Gone, next.AddressLost, next.Verdict = gone, false, Verdict{Subject: next.Subject()}
+	next.Suspended = nil
 	s.put(old, &next)
 	return true
 }

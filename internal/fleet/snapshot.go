@@ -148,6 +148,9 @@ type Proxy struct {
 	CredentialsMissing bool
 	// lastCredentials are those that the spec named before they went missing.
 	lastCredentials *provider.Credentials
+	// Suspended is the Healthy verdict that the instance had when its credentials went missing. It is nil if there was none, and once
+	// there is a new verdict.
+	Suspended *Verdict
 	// ObservedAt is when the endpoint was last seen to belong to the instance; it decides between two claims.
 	ObservedAt time.Time
 	// Reported is what the object's status says of its health, for seeding after a restart. Its Subject is another than

@@ -49,6 +49,7 @@ func (s *Store) Apply(next *Proxy) {
 		if next.CredentialsMissing && next.UID == old.UID {
 			next.lastCredentials = cmp.Or(old.Next, old.Credentials, old.lastCredentials)
 		}
+		next.suspend(old)
 		next.Gone = old.Gone && next.Instance() == old.Instance()
 	}
 	next.Verdict = Verdict{Subject: next.Subject()}
@@ -88,6 +89,7 @@ func (s *Store) SetVerdict(key types.NamespacedName, v Verdict) bool {
 	}
 	next := *old
 	next.Verdict, next.recentLatency = v, 0
+	next.Suspended = nil
 	s.put(old, &next)
 	return true
 }

@@ -33,6 +33,8 @@ type Engine struct {
 	// causes are the probe URLs of those that have had a result.
 	causes  map[causeKey]*cause
 	referee *referee
+	// suspensions are the Proxies that are not probed because their credentials are missing.
+	suspensions suspensions
 	// blocked: the last look left due probes waiting for a place in the lane.
 	blocked [laneCount]bool
 	// nextLook is when the loop will look again by itself.
@@ -51,6 +53,8 @@ func New(o Options) (*Engine, error) {
 		states: map[types.NamespacedName]*state{},
 		causes: map[causeKey]*cause{},
 		lanes:  newLanes(o.Workers, o.SlowWorkers),
+
+		suspensions: suspensions{},
 	}
 	for lane := range e.due {
 		e.due[lane] = &queue{current: func(q entry) bool { return q.at == q.st.next }}

@@ -64,6 +64,7 @@ func (e *Engine) takeIn(keys []types.NamespacedName, atStart bool) {
 func (e *Engine) takeInOne(key types.NamespacedName, atStart bool) (tell bool) {
 	p := e.opts.Store.Get(key)
 	st := e.states[key]
+	probedUntil := e.suspensions.probedUntil(key, st, p, e.now())
 	if p == nil || !p.Probeable() {
 		e.drop(key, st)
 		return p != nil && shown(p)
@@ -85,8 +86,13 @@ func (e *Engine) takeInOne(key types.NamespacedName, atStart bool) (tell bool) {
 	st = &state{proxy: p, judge: newJudge(p.Subject()), began: never, fellAt: never, rotatedAt: e.now()}
 	e.states[key] = st
 	if atStart && p.Reported.Health != fleet.HealthUnknown && p.Reported.Subject == p.Subject() {
-		e.seed(st)
+		e.seed(st, p.Reported)
+		e.scheduleFirstProbe(st)
 		return false
+	}
+	if p.Suspended != nil && p.Suspended.Subject == p.Subject() {
+		e.reinstate(st, probedUntil)
+		return true
 	}
 	e.schedule(st, e.now())
 	return shown(p)
@@ -95,10 +101,8 @@ func (e *Engine) takeInOne(key types.NamespacedName, atStart bool) (tell bool) {
 // shown reports whether the status of p says anything of its health.
 func shown(p *fleet.Proxy) bool { return p.Reported.Health != fleet.HealthUnknown || p.Reported.Held }
 
-// seed takes over the verdict that the status shows. The first probe is spread over the interval: the whole fleet is
-// seeded at once.
-func (e *Engine) seed(st *state) {
-	v := st.proxy.Reported
+// seed takes over an earlier verdict, which expires unless a probe confirms it.
+func (e *Engine) seed(st *state, v fleet.Verdict) {
 	if now := e.opts.Clock.Now(); v.At.After(now) {
 		// Written under another clock; kept, it would hold reports back.
 		v.At = now
@@ -110,6 +114,10 @@ func (e *Engine) seed(st *state) {
 	st.seededAt = e.now()
 	e.scheduleLapse(st)
 	e.publish(st)
+}
+
+// scheduleFirstProbe spreads the probes after a start over the interval, because the whole fleet is seeded at once.
+func (e *Engine) scheduleFirstProbe(st *state) {
 	span := interval(st.proxy)
 	if e.rulesFor(st.proxy).failureThreshold == 1 {
 		// Otherwise the last to be probed would lapse before they are.
