@@ -56,6 +56,8 @@ const (
 // Reasons of the Healthy condition.
 const (
 	ReasonProbeSucceeded = "ProbeSucceeded"
+	// ReasonTrafficSucceeded keeps the condition True while probes fail, because real traffic shows that the probe URL is at fault.
+	ReasonTrafficSucceeded = "TrafficSucceeded"
 
 	ReasonDialFailed       = "DialFailed"
 	ReasonProxyAuthFailed  = "ProxyAuthFailed"

@@ -159,6 +159,8 @@ func mutants() []mutant {
 			from: "	if s.free() {\n		ro.waiters.freed(s)", to: "	if s.free() {\n		_ = s", pkg: leases, test: "TestWaitersAreServedAtTheVeryInstant"},
 		{rule: "R28", what: "mass failures count while the judge url fails", file: "internal/health/judge.go",
 			from: "		if by.confirmed {", to: "		if by.confirmed && r.OK {", pkg: prober, test: "TestAnOutageOfTheTargetLeavesVerdictsAsTheyAre"},
+		{rule: "R28", what: "failed probes count although traffic succeeds", file: "internal/health/judge.go",
+			from: "		if by.outweighed {", to: "		if by.outweighed && r.OK {", pkg: prober, test: "TestTraffic_KeepsAProxyAvailableWhileItsProbesFail"},
 		{rule: "R28", what: "a suspected fleet is replaced", file: "internal/health/cause.go",
 			from: "	return c != nil && c.since != never && !", to: "	return c == nil && !", pkg: prober, test: "TestFailuresThatOthersDoNotShareCount"},
 		{rule: "R29", what: "replaced at once for being Unhealthy", file: "internal/controller/proxy/unhealthy.go",

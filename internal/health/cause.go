@@ -47,6 +47,7 @@ type cause struct {
 	since time.Duration
 	// held: no verdict becomes Unhealthy now. confirmed: the judge URL has failed since.
 	held, confirmed bool
+	outage          urlEvidence
 }
 
 // count takes in the latest result of st.
@@ -55,7 +56,7 @@ func (e *Engine) count(st *state, ok bool) {
 		key := causeOf(st.proxy)
 		c := e.causes[key]
 		if c == nil {
-			c = &cause{members: map[*state]struct{}{}, since: never}
+			c = &cause{members: map[*state]struct{}{}, since: never, outage: urlEvidence{passedAt: never, witnessedAt: never}}
 			e.causes[key] = c
 		}
 		st.cause, st.badSince, st.dead = c, never, false

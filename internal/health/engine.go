@@ -140,6 +140,7 @@ func (e *Engine) rulesIn(st *state) rules {
 	if c := st.cause; c != nil {
 		by.held, by.confirmed = c.held, c.confirmed
 	}
+	by.held = by.held || st.traffic.awaitsReport()
 	return by
 }
 

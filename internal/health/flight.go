@@ -65,9 +65,13 @@ func (e *Engine) record(st *state, r Result) (told []types.NamespacedName, laten
 	}
 	e.count(st, r.OK)
 	told = e.weigh(st.cause, e.now())
-	e.countAlone(st, r.OK)
+	outweighed := e.weighTraffic(st, r)
+	e.countAlone(st, r.OK || outweighed)
+	by := e.rulesIn(st)
+	by.outweighed = outweighed && (st.judge.verdict.Health == fleet.Healthy || st.revivable())
 	before, tookBefore := st.judge.verdict, st.judge.took
-	report := st.judge.observe(r, e.opts.Clock.Now(), e.rulesIn(st))
+	report := st.judge.observe(r, e.opts.Clock.Now(), by)
+	st.noteCasualty()
 	// The exit is published together with the first good verdict, so that a banned exit is never leased in between.
 	exitChanged := e.followExit(st, r)
 	if !report && !exitChanged {
@@ -81,7 +85,7 @@ func (e *Engine) record(st *state, r Result) (told []types.NamespacedName, laten
 		return told, false
 	}
 	switch v := st.judge.verdict; {
-	case v.Health != before.Health || v.Held != before.Held:
+	case v.Health != before.Health || v.Held != before.Held || v.Health == fleet.Healthy && v.Reason != before.Reason:
 		e.opts.Logger.Info("Health changed", "namespace", key.Namespace, "proxy", key.Name,
 			"healthy", v.Health == fleet.Healthy, "reason", v.Reason, "message", v.Message)
 	case r.OK && !exitChanged:

@@ -20,6 +20,8 @@ type state struct {
 	proxy *fleet.Proxy
 	judge judge
 	exit  exitTracker
+	// traffic is what real requests show about the proxy.
+	traffic traffic
 	// next is when the next probe is due, never while one is under way or once the state is dropped.
 	next time.Duration
 	// began is when the last probe began, never before the first.
@@ -83,7 +85,7 @@ func (e *Engine) takeInOne(key types.NamespacedName, atStart bool) (tell bool) {
 	if st != nil {
 		e.retire(st)
 	}
-	st = &state{proxy: p, judge: newJudge(p.Subject()), began: never, fellAt: never, rotatedAt: e.now()}
+	st = &state{proxy: p, judge: newJudge(p.Subject()), traffic: newTraffic(), began: never, fellAt: never, rotatedAt: e.now()}
 	e.states[key] = st
 	if atStart && p.Reported.Health != fleet.HealthUnknown && p.Reported.Subject == p.Subject() {
 		e.seed(st, p.Reported)
@@ -145,6 +147,7 @@ func (e *Engine) refresh(st *state, p *fleet.Proxy) {
 		// What was counted and what is under way is about another target. The verdict stands until there is a full
 		// run about the new one.
 		st.judge.oks, st.judge.fails, st.flight = 0, 0, nil
+		st.traffic.endRun()
 		e.schedule(st, now)
 	case interval(old) != interval(p) && st.flight == nil:
 		if st.began == never {

@@ -31,6 +31,8 @@ type rules struct {
 	minReport time.Duration
 	// held: nothing becomes Unhealthy now; confirmed: what would have is marked as held.
 	held, confirmed bool
+	// outweighed says that real traffic speaks for the proxy although the probe has failed.
+	outweighed bool
 }
 
 // judge is the verdict about one subject and what it takes to change it. It does no I/O and knows no clock.
@@ -92,6 +94,10 @@ func (j *judge) observe(r Result, at time.Time, by rules) (report bool) {
 		if by.confirmed {
 			return j.hold(by, at, false)
 		}
+		if by.outweighed {
+			j.seeded = false
+			return j.fails >= by.failureThreshold && j.keepAvailable(r, at)
+		}
 		if by.held && j.verdict.Health != fleet.Unhealthy {
 			return false
 		}
@@ -111,6 +117,7 @@ func (j *judge) observe(r Result, at time.Time, by rules) (report bool) {
 		if j.before = nil; health == fleet.Unhealthy {
 			j.before = new(j.verdict)
 		}
+	case r.OK && j.verdict.Reason == v1alpha1.ReasonTrafficSucceeded:
 	case !j.refreshes(r, tookBefore, at, by):
 		j.stood = j.stood || j.oks >= latencyRun && !j.hasMoved() && at.Sub(j.verdict.At) >= latencyReports*by.minReport
 		return false

@@ -67,6 +67,8 @@ type Result struct {
 	// TargetRefused: the proxy forwarded and the target answered 401, 403 or 429. It is a failure, but one that says
 	// more about the target than about the proxy.
 	TargetRefused bool
+	// AtProxy says that the proxy could not be reached or rejected the credentials, which the probe URL cannot be the cause of.
+	AtProxy bool
 	// Inconclusive: the probe was interrupted or this process ran out of descriptors. It says nothing about the proxy.
 	Inconclusive bool
 }
@@ -115,6 +117,7 @@ func (p *TunnelProber) Probe(ctx context.Context, t Target) Result {
 			Reason:        failed.reason,
 			Message:       failed.message,
 			TargetRefused: failed.targetRefused,
+			AtProxy:       failed.atProxy || failed.reason == v1alpha1.ReasonProxyAuthFailed,
 			Inconclusive:  failed.inconclusive,
 		}
 	}
@@ -139,7 +142,9 @@ func (p *TunnelProber) probe(parent context.Context, t Target) (got answer, fail
 	via := t.Endpoint.Upstream(t.TLS, t.Credentials, t.External)
 	conn, err := p.dialer.Dial(ctx, &via, deadline)
 	if err != nil {
-		return answer{}, dialFailure(parent, t.Endpoint, err)
+		failed = dialFailure(parent, t.Endpoint, err)
+		failed.atProxy = true
+		return answer{}, failed
 	}
 	defer conn.Cut()
 	// The deadline of the socket ends everything that follows without a goroutine that waits for it.

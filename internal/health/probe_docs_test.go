@@ -256,6 +256,7 @@ func failures(t *testing.T) (all []failure) {
 	add(&failure{reason: r.Reason, message: r.Message})
 
 	add(&failure{reason: v1alpha1.ReasonSharedCauseSuspected, message: messageHeld})
+	add(&failure{reason: v1alpha1.ReasonTrafficSucceeded, message: messageTraffic})
 	add(&failure{reason: v1alpha1.ReasonNotProbed, message: messageNotProbed})
 	add(&failure{reason: v1alpha1.ReasonNotProbed, message: messageLapsed})
 	for _, literal := range stringsOf(t, "../controller/proxy/health.go") {

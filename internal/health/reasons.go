@@ -29,6 +29,7 @@ type failure struct {
 	reason        string
 	message       string
 	targetRefused bool
+	atProxy       bool
 	inconclusive  bool
 }
 

@@ -43,6 +43,9 @@ func (e *Engine) delay(st *state) time.Duration {
 	if st.proxy.Next != nil && e.now()-st.rotatedAt < rotationTime {
 		d = min(d, rotationProbe)
 	}
+	if st.traffic.awaitsReport() && st.judge.fails >= e.rulesFor(st.proxy).failureThreshold {
+		d = min(d, st.traffic.firstFailure+reportWait-st.began)
+	}
 	return d
 }
 
@@ -62,7 +65,7 @@ func (e *Engine) scheduleLapse(st *state) {
 	e.lapses.push(entry{at: st.lapseAt, st: st})
 }
 
-// ProbeSoon brings the next probe of the Proxy under key forward, to a second after the last one at the earliest. It does not block.
+// ProbeSoon records that a connection through the Proxy under key has failed, and probes it early. It does not block.
 func (e *Engine) ProbeSoon(key types.NamespacedName) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -70,6 +73,12 @@ func (e *Engine) ProbeSoon(key types.NamespacedName) {
 	if st == nil {
 		return
 	}
+	st.traffic.failed = true
+	e.probeEarly(st)
+}
+
+// probeEarly brings the next probe of st forward, to a second after the last one at the earliest.
+func (e *Engine) probeEarly(st *state) {
 	if at := max(e.now(), st.began+time.Second); st.flight == nil && at < st.next {
 		e.schedule(st, at)
 		e.wakeFor(at)

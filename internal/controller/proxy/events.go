@@ -37,6 +37,7 @@ func (ps *pass) announce(ctx context.Context, before, after *v1alpha1.Proxy) {
 			told = true
 		}
 	}
+	ps.announceProbeFailures(ctx, before, after)
 	ready := meta.FindStatusCondition(after.Status.Conditions, v1alpha1.ConditionReady)
 	was := meta.FindStatusCondition(before.Status.Conditions, v1alpha1.ConditionReady)
 	switch {
@@ -51,6 +52,15 @@ func (ps *pass) announce(ctx context.Context, before, after *v1alpha1.Proxy) {
 	case meta.IsStatusConditionFalse(after.Status.Conditions, v1alpha1.ConditionHealthy):
 		// Also when it was not Ready before: the first cause may not be the one that lasts.
 		ps.event(ctx, corev1.EventTypeWarning, "NotReady", "Probe", ready.Reason+": "+ready.Message)
+	}
+}
+
+// announceProbeFailures publishes that only real traffic keeps the proxy available. Ready does not change, so nothing else shows it.
+func (ps *pass) announceProbeFailures(ctx context.Context, before, after *v1alpha1.Proxy) {
+	old := meta.FindStatusCondition(before.Status.Conditions, v1alpha1.ConditionHealthy)
+	now := meta.FindStatusCondition(after.Status.Conditions, v1alpha1.ConditionHealthy)
+	if now != nil && now.Reason == v1alpha1.ReasonTrafficSucceeded && (old == nil || old.Reason != now.Reason) {
+		ps.event(ctx, corev1.EventTypeWarning, now.Reason, "Probe", now.Message)
 	}
 }
 
