@@ -66,6 +66,7 @@ var sample = map[string][2]string{
 	"DELETE /v1/sessions/{id}":           {"DELETE /v1/sessions/x", ""},
 	"POST /v1/sessions/{id}/report":      {"POST /v1/sessions/x/report", `{"result":"ok"}`},
 	"GET /v1/access":                     {"GET /v1/access", ""},
+	"GET /v1/status":                     {"GET /v1/status", ""},
 	"GET /v1/holders":                    {"GET /v1/holders", ""},
 	"GET /v1/usage":                      {"GET /v1/usage", ""},
 	"other methods":                      {"PATCH /v1/leases", ""},

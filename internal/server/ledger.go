@@ -23,6 +23,7 @@ type Ledger interface {
 	ClearCooldowns(ctx context.Context, key fleet.LeaseKey, target string) error
 
 	Epoch() string
+	Stats() lease.Stats
 	Get(id, principal string) (lease.Lease, error)
 	SessionLease(principal, id string) string
 	Leases(principal, after string, limit int) (page []lease.Lease, next string)

@@ -24,6 +24,7 @@ func (s *Server) table() map[string]methods {
 		"/v1/sessions/{id}":              {http.MethodGet: s.plain(s.ofSession(s.getLease)), http.MethodDelete: s.plain(s.endSession)},
 		"/v1/sessions/{id}/report":       {http.MethodPost: s.reportSession},
 		"/v1/access":                     {http.MethodGet: s.plain(s.getAccess)},
+		"/v1/status":                     {http.MethodGet: s.plain(s.getStatus)},
 		"/v1/holders":                    {http.MethodGet: s.bodyless(s.listHolders)},
 		"/v1/usage":                      {http.MethodGet: s.bodyless(s.listUsage)},
 		"/v1/cooldowns":                  {http.MethodGet: s.bodyless(s.listCooldowns), http.MethodPost: s.reportProxy, http.MethodDelete: s.bodyless(s.clearCooldowns)},
