@@ -54,9 +54,10 @@ func (a *app) doctorCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "doctor [URL]",
 		Short: "Check each link from the API to a site",
-		Long: `Check the API, the token, the selector, the proxies' health, cooldowns and the
-gateway, and then fetch URL through it. The default is the proxies' probe URL.
-It stops at the first broken link, names the cause and exits with 1.`,
+		Long: `Check the API, the token, the lease store and the disk of epx up, the selector,
+the proxies' health, cooldowns and the gateway, and then fetch URL through it.
+The default is the proxies' probe URL. It stops at the first broken link, names
+the cause and exits with 1.`,
 		Example:           `  epx doctor --attr country=de https://shop.example/`,
 		Args:              cobra.MaximumNArgs(1),
 		ValidArgsFunction: cobra.NoFileCompletions,
@@ -81,8 +82,8 @@ func (d *doctor) run(cmd *cobra.Command, args []string) (err error) {
 		name string
 		run  func(context.Context) (string, error)
 	}{
-		{"api", d.checkAPI}, {"token", d.checkToken}, {"providers", d.checkProviders}, {"selector", d.checkSelector},
-		{"health", d.checkHealth}, {"cooldowns", d.checkCooldowns}, {"gateway", d.checkGateway}, {"site", d.checkSite},
+		{"api", d.checkAPI}, {"token", d.checkToken}, {"storage", d.checkStorage}, {"providers", d.checkProviders},
+		{"selector", d.checkSelector}, {"health", d.checkHealth}, {"cooldowns", d.checkCooldowns}, {"gateway", d.checkGateway}, {"site", d.checkSite},
 	} {
 		ctx, cancel := context.WithTimeout(cmd.Context(), checkTimeout)
 		message, err := "not checked while the pool is scaled to zero", error(nil)
@@ -111,6 +112,9 @@ func (d *doctor) run(cmd *cobra.Command, args []string) (err error) {
 
 // logOf says where to read why a program is down.
 func (d *doctor) logOf(program string) string {
+	if err := d.checkSpace(); err != nil {
+		return "; " + err.Error()
+	}
 	if dir, up, _ := d.local(); up != nil {
 		return fmt.Sprintf("; epx up restarts it, and %s/%s.log says why it stopped", dir.Logs(), program)
 	}

@@ -23,9 +23,14 @@ func (d *doctor) checkHealth(ctx context.Context) (string, error) {
 	others := slices.DeleteFunc(slices.Clone(d.proxies), available)
 	d.proxies = slices.DeleteFunc(d.proxies, func(p client.Proxy) bool { return !available(p) })
 	message := fmt.Sprintf("%d of %d are available", len(d.proxies), total)
-	if len(d.proxies) > 0 && d.site == nil {
+	if len(d.proxies) > 0 {
 		if p := d.object(ctx, d.proxies[0]); p != nil {
-			d.site, _ = url.Parse(p.Spec.Probe().URL)
+			if d.site == nil {
+				d.site, _ = url.Parse(p.Spec.Probe().URL)
+			}
+			if c := meta.FindStatusCondition(p.Status.Conditions, v1alpha1.ConditionHealthy); c != nil && c.Reason == v1alpha1.ReasonTrafficSucceeded {
+				return "", warningError{fmt.Errorf("%s; %s: %s", message, d.displayName(p.Namespace, p.Name), c.Message)}
+			}
 		}
 	}
 	if len(others) == 0 {

@@ -28,8 +28,9 @@ func (a *app) downCommand() *cobra.Command {
 uses them again.
 
 With --destroy, delete every instance first, without waiting for leases, and
-then the data directory. An edited providers.yaml and your own files stay. If an
-instance cannot be deleted, the data directory stays and epx up keeps trying.`,
+then the data directory. An edited providers.yaml and your own files stay. That
+includes instances without a Proxy, and those of runs with other flags. Unless
+every provider confirms that none is left, the data stays and the command fails.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			dir, err := a.dir()
@@ -105,12 +106,12 @@ func (a *app) destroy(ctx context.Context, w io.Writer, dir standalone.Dir, time
 		return err
 	}
 	if err := a.deleteInstances(ctx, dir, timeout); err != nil {
-		return fmt.Errorf("%w\nInstances may be left, so the data directory was kept. Repeat this command to finish.", err)
+		return fmt.Errorf("%w\nInstances may be left, so the data directory was kept. Repeat this command to finish.", a.withSpace(err))
 	}
 	if err := dir.Stop(ctx); err != nil {
 		return err
 	}
-	kept, err := dir.Wipe()
+	kept, err := dir.Destroy(ctx, timeout)
 	if err != nil {
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"net/url"
 	"slices"
 	"time"
 
@@ -15,6 +16,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
@@ -50,7 +52,7 @@ func (a *app) statusCommand() *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			s, err := a.status(cmd.Context())
 			if err != nil {
-				return err
+				return a.withSpace(err)
 			}
 			return a.print(cmd.OutOrStdout(), s, func() { a.printStatus(cmd.OutOrStdout(), s) })
 		},
@@ -62,7 +64,12 @@ func (a *app) status(ctx context.Context) (*status, error) {
 	if err != nil {
 		return nil, err
 	}
-	s, unhealthy := &status{API: c.where, Problems: []string{}}, 0
+	storage, err := a.storage(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	s := &status{API: c.where, Problems: append([]string{}, storage.problems...)}
+	unhealthy, withoutSecret := 0, 0
 	used := map[string]int{}
 	for p, err := range c.Proxies(ctx, client.ListOptions{Namespace: a.namespace, PageSize: 1000}) {
 		if err != nil {
@@ -74,10 +81,18 @@ func (a *app) status(ctx context.Context) (*status, error) {
 			s.Available++
 		} else if p.Phase == string(v1alpha1.PhaseUnhealthy) || p.Phase == string(v1alpha1.PhaseFailed) {
 			unhealthy++
+		} else if p.Unavailable == string(fleet.WithheldCredentials) {
+			withoutSecret++
 		}
 	}
 	if unhealthy > 0 {
 		s.Problems = append(s.Problems, counted(unhealthy, "proxy is", "proxies are")+" Unhealthy or Failed; epx doctor names the cause")
+	}
+	if withoutSecret > 0 {
+		s.Problems = append(s.Problems, counted(withoutSecret, "proxy has", "proxies have")+" a missing or invalid Secret; epx doctor names it")
+	}
+	if err := a.checkLocalGateway(ctx); err != nil {
+		s.Problems = append(s.Problems, err.Error())
 	}
 	cooldowns, err := a.cooldowns(ctx, c, "")
 	if err != nil {
@@ -100,6 +115,23 @@ func (a *app) status(ctx context.Context) (*status, error) {
 		s.Problems = append(s.Problems, problems...)
 	}
 	return s, nil
+}
+
+// checkLocalGateway returns an error if the gateway of epx up is down. That of a cluster need not be reachable from this host.
+func (a *app) checkLocalGateway(ctx context.Context) error {
+	dir, up, _ := a.local()
+	if up == nil {
+		return nil
+	}
+	u, err := url.Parse(up.Gateway)
+	if err != nil {
+		return err
+	}
+	conn, err := dialURL(ctx, u)
+	if err != nil {
+		return fmt.Errorf("the gateway is not reachable; %s/egress-gateway.log says why it stopped", dir.Logs())
+	}
+	return conn.Close()
 }
 
 // objectProblems returns the pools, and what is wrong with providers and pools. used counts proxies by provider. It

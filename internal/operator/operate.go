@@ -84,6 +84,9 @@ func operate(ctx context.Context, o *Options, spans *export.Counts) error {
 	if err != nil {
 		return err
 	}
+	if err := recordInstallation(o, who); err != nil {
+		return err
+	}
 	a := &app{o: o, mgr: mgr, fence: lead, owner: who, clock: clock.RealClock{}, store: fleet.NewStore(), certificates: map[string]metrics.Certificate{}, spans: spans}
 	if err := a.assemble(ctx, file); err != nil {
 		return err

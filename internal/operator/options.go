@@ -16,6 +16,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/proxy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/health"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/installations"
 )
 
 // Options are the operator's settings. Each is a flag and an environment variable EPX_<FLAG>; the flag wins.
@@ -23,6 +24,8 @@ type Options struct {
 	providersConfig string
 	namespace       string
 	installationID  string
+	// installationsFile comes from installations.Variable alone, which epx up sets.
+	installationsFile string
 
 	leaderElect    bool
 	leaderID       string
@@ -119,6 +122,7 @@ func parse(args []string, env func(string) (string, bool), out io.Writer) (*Opti
 		return nil, fmt.Errorf("unexpected argument %q", f.Arg(0))
 	}
 	o.discoveryToken, _ = env("DISCOVERY_TOKEN")
+	o.installationsFile, _ = env(installations.Variable)
 	o.gatewayToken, _ = env("GATEWAY_TOKEN")
 	o.leaseStore.password, _ = env("LEASE_STORE_PASSWORD")
 	return o, o.validate()

@@ -18,6 +18,7 @@ import (
 	"k8s.io/klog/v2"
 	ctrl "sigs.k8s.io/controller-runtime"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/installations"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/scratch"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/version"
 	"github.com/egress-proxies/egress-proxies-operator/internal/telemetry/tracing/export"
@@ -29,6 +30,10 @@ const gcPercent = 60
 
 // Run is the operator command. It blocks until ctx ends and returns the exit code. It sets the loggers of the whole process.
 func Run(ctx context.Context, args []string, env func(string) (string, bool), stdout, stderr io.Writer) int {
+	if len(args) == 2 && args[0] == installations.DestroyCommand {
+		ctrl.SetLogger(logr.Discard())
+		return destroyInstallations(ctx, args[1], env, stderr)
+	}
 	o, err := parse(args, env, stderr)
 	switch {
 	case errors.Is(err, flag.ErrHelp):

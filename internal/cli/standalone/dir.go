@@ -28,6 +28,8 @@ const (
 	keysDir        = "keys"
 	logsDir        = "logs"
 	proxiesDir     = "proxies"
+
+	installationsFile = "installations.jsonl"
 )
 
 // stateVersion is the version of the data directory's format.
@@ -61,7 +63,18 @@ func (d Dir) Logs() string { return d.path(logsDir) }
 // Used reports whether d has been started and not destroyed since.
 func (d Dir) Used() bool {
 	s, err := d.load()
-	return err != nil || s.DiscoveryToken != ""
+	if err != nil || s.DiscoveryToken != "" {
+		return true
+	}
+	// The user may have deleted a damaged state file.
+	_, err = os.Stat(d.path(lockFile))
+	return err == nil && d.hasObjects()
+}
+
+// hasObjects reports whether etcd has ever run in d.
+func (d Dir) hasObjects() bool {
+	_, err := os.Stat(d.path(etcdDir))
+	return err == nil
 }
 
 // state is what the first start decides and later starts keep.
@@ -126,7 +139,7 @@ func (d Dir) wipe() (kept []string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	own := []string{etcdDir, leasesFile, socketDir, keysDir, logsDir, proxiesDir, kubeconfigFile, runningFile}
+	own := []string{etcdDir, leasesFile, socketDir, keysDir, logsDir, proxiesDir, kubeconfigFile, runningFile, installationsFile}
 	if data, err := os.ReadFile(d.Providers()); err == nil && digest(data) == s.ProvidersDigest {
 		own = append(own, providersFile)
 	}

@@ -17,17 +17,26 @@ var (
 	controlPlane = []string{"etcd", "kube-apiserver"}
 )
 
-// findPrograms returns the absolute path of each program by its name. It downloads the control plane if this host has none.
-func findPrograms(ctx context.Context, notes io.Writer) (map[string]string, error) {
+// findOwnPrograms returns the absolute path of each of this project's programs by its name, and the directory of epx.
+func findOwnPrograms() (paths map[string]string, beside string, err error) {
 	self, err := os.Executable()
 	if err != nil {
-		return nil, err
+		return nil, "", err
 	}
-	beside := filepath.Dir(self)
-	paths := firstWith(ownPrograms, beside, searchPath)
+	beside = filepath.Dir(self)
+	paths = firstWith(ownPrograms, beside, searchPath)
 	if paths == nil {
-		return nil, fmt.Errorf("operator, egress-gateway and egress-proxy must be in %s or in PATH; "+
+		return nil, "", fmt.Errorf("operator, egress-gateway and egress-proxy must be in %s or in PATH; "+
 			"use the release archive, make build, or go install github.com/egress-proxies/egress-proxies-operator/cmd/...@latest", beside)
+	}
+	return paths, beside, nil
+}
+
+// findPrograms adds the control plane to findOwnPrograms, and downloads it if this host has none.
+func findPrograms(ctx context.Context, notes io.Writer) (map[string]string, error) {
+	paths, beside, err := findOwnPrograms()
+	if err != nil {
+		return nil, err
 	}
 	plane, err := findControlPlane(ctx, beside, notes)
 	maps.Copy(paths, plane)

@@ -122,14 +122,3 @@ func (d Dir) Stop(ctx context.Context) error {
 		return errors.Is(err, ErrNotRunning), nil
 	})
 }
-
-// Wipe deletes the state of a stopped data directory. It keeps the user's files, including an edited providers file, and returns
-// their names. Errors: ErrRunning.
-func (d Dir) Wipe() (kept []string, err error) {
-	unlock, err := d.lock()
-	if err != nil {
-		return nil, err
-	}
-	defer unlock()
-	return d.wipe()
-}

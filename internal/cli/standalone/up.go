@@ -2,6 +2,7 @@ package standalone
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/netip"
@@ -53,11 +54,19 @@ func Up(ctx context.Context, dir Dir, o Options) error {
 			stop()
 		}
 	}()
-	if err := s.open(); err != nil {
+	if err := dir.create(); err != nil {
 		return err
 	}
+	// A directory with objects is started even on a full disk, because deleting its instances needs that.
+	space := dir.CheckSpace()
+	if space != nil && !dir.hasObjects() {
+		return space
+	}
+	if err := s.open(); err != nil {
+		return errors.Join(err, space)
+	}
 	if err := s.start(ctx); err != nil {
-		return err
+		return errors.Join(err, dir.CheckSpace())
 	}
 	for {
 		select {
@@ -77,9 +86,6 @@ func (s *supervisor) onStop(stop func()) { s.stops = append(s.stops, stop) }
 
 // open locks the data directory and loads its state, or makes a new one.
 func (s *supervisor) open() error {
-	if err := s.dir.create(); err != nil {
-		return err
-	}
 	unlock, err := s.dir.lock()
 	if err != nil {
 		return err
@@ -101,7 +107,7 @@ func (s *supervisor) open() error {
 			return err
 		}
 	}
-	return nil
+	return s.dir.recordLoggedInstallations()
 }
 
 func (s *supervisor) start(ctx context.Context) error {
@@ -135,6 +141,9 @@ func (s *supervisor) start(ctx context.Context) error {
 		return err
 	}
 	s.onStop(func() { _ = os.Remove(s.dir.path(runningFile)) })
+	if err := s.dir.CheckSpace(); err != nil {
+		fmt.Fprintf(s.Notes, "Warning: %v.\n", err)
+	}
 	return s.Ready(&s.running)
 }
 
@@ -222,8 +231,7 @@ func (s *supervisor) operatorProgram(path string, listen netip.AddrPort) program
 	}
 	return program{
 		name: "operator", path: path, dir: string(s.dir), args: append(args, s.OperatorArgs...), grace: 30 * time.Second,
-		// The environment is passed on, because providers find their credentials there.
-		env: append(os.Environ(), "KUBECONFIG="+s.dir.Kubeconfig(), "DISCOVERY_TOKEN="+s.state.DiscoveryToken, "GATEWAY_TOKEN="+s.state.GatewayToken),
+		env: append(s.dir.operatorEnvironment(), "DISCOVERY_TOKEN="+s.state.DiscoveryToken, "GATEWAY_TOKEN="+s.state.GatewayToken),
 		ready: func(ctx context.Context) error {
 			conn, err := dialer(s.running.API)(ctx)
 			if err != nil {

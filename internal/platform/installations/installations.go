@@ -1,0 +1,73 @@
+// Package installations is the file in which the operator of epx up records each identity that it has run under. Flags of epx up
+// apply to one run, so epx down --destroy could otherwise not find the instances of earlier runs.
+package installations
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+)
+
+// What epx and the operator, which are released together, agree on.
+const (
+	// Variable is the environment variable with the path of the file. Without it, the operator records nothing.
+	Variable = "EPX_UP_INSTALLATIONS"
+	// DestroyCommand is the first argument that makes the operator delete the instances of every recorded installation and exit. The
+	// second is the time limit. No operator of these installations may be running.
+	DestroyCommand = "destroy-installations"
+)
+
+// Installation is what an operator needs to find the instances that it has created.
+type Installation struct {
+	ID      string `json:"installation"`
+	Cluster string `json:"cluster"`
+	// Providers is the path of the providers file. A relative one starts at the data directory.
+	Providers string `json:"providers"`
+}
+
+// Read returns the recorded installations. A file that does not exist has none.
+func Read(path string) (all []Installation, err error) {
+	data, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	number := 0
+	for line := range bytes.Lines(data) {
+		number++
+		if len(bytes.TrimSpace(line)) == 0 {
+			continue
+		}
+		var i Installation
+		if json.Unmarshal(line, &i) != nil || i.ID == "" || i.Cluster == "" || i.Providers == "" {
+			return nil, fmt.Errorf("line %d of %s is damaged; correct or remove it", number, path)
+		}
+		all = append(all, i)
+	}
+	return all, nil
+}
+
+// Record adds an installation to the file, atomically and durably, unless it is there.
+func Record(path string, i Installation) error {
+	all, err := Read(path)
+	if err != nil || slices.Contains(all, i) {
+		return err
+	}
+	temporary := path + ".partial"
+	f, err := os.OpenFile(temporary, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
+	if err != nil {
+		return err
+	}
+	for _, each := range append(all, i) {
+		err = errors.Join(err, json.NewEncoder(f).Encode(each))
+	}
+	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
+		return errors.Join(err, os.Remove(temporary))
+	}
+	return os.Rename(temporary, path)
+}
