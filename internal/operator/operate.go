@@ -227,7 +227,10 @@ func (a *app) serveAPI(m *metrics.Metrics) error {
 		return err
 	}
 	api, err := server.New(server.Options{
-		Gateway:     server.GatewayOptions{Token: o.gatewayToken, URL: o.gatewayURL, ExternalAllow: external, Probe: a.core.Engine.ProbeSoon},
+		Gateway: server.GatewayOptions{
+			Token: o.gatewayToken, URL: o.gatewayURL, ExternalAllow: external,
+			Probe: a.core.Engine.ProbeSoon, Working: a.core.Engine.Working,
+		},
 		Usage:       a.core.Usage,
 		TLS:         https,
 		BindAddress: o.discoveryAddress, Token: o.discoveryToken, Tokens: principals.tokens(), RequireAuth: o.requireAuth, Fleet: a.store, Ledger: a.core.Ledger,
