@@ -88,6 +88,21 @@ func TestUp_KeepsItsStateThroughSIGKILL(t *testing.T) {
 	u.nothingIsLeft()
 }
 
+func TestUp_RecreatesEightKilledProxiesWithinTenSeconds(t *testing.T) {
+	tier.Full(t, startsItsOwn)
+	t.Parallel()
+	u := startDemo(t)
+	u.epx("create", "pool", "de", "--replicas", "8")
+	killed := u.processes()["egress-proxy"]
+	start := time.Now()
+	u.signal("egress-proxy", syscall.SIGKILL)
+	eventually.True(t, "eight new instances running", func() bool {
+		return len(slices.DeleteFunc(u.processes()["egress-proxy"], func(pid int) bool { return slices.Contains(killed, pid) })) == 8
+	})
+	u.ready(8)
+	timing.AtMost(t, "epx_recover_8", time.Since(start), 10*time.Second)
+}
+
 // holdLease takes a lease that nothing releases. A gateway gives up those of its sessions when their proxy drains.
 func (u *user) holdLease() {
 	u.t.Helper()
