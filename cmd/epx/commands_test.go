@@ -31,6 +31,7 @@ func TestCommands(t *testing.T) {
 		"URLRotatesAndASessionDoesNot":     urlRotates,
 		"ImportAddsAndDeleteRemovesAList":  importAndDelete,
 		"BanAndUnban":                      banAndUnban,
+		"RepeatedSessionBanHitsOneExit":    repeatedSessionBan,
 		"ScaleRotateAndDeleteAPool":        poolLifecycle,
 		"ApplyChecksEverythingFirst":       applyChecksFirst,
 		"RunSetsTheProxyVariables":         runSetsVariables,
@@ -110,6 +111,25 @@ func banAndUnban(u *user) {
 	}
 	u.epx("unban", "--target", "shop.example")
 	u.expect(0, "[]", "get", "cooldowns", "--target", "shop.example", "-o", "json")
+}
+
+func repeatedSessionBan(u *user) {
+	via := u.epx("url", "--pool", "de", "--session", "shared", "--target", "shared.example")
+	banned := u.mustExit(via)
+	proxies := u.ready(3, "--pool", "de")
+	name := "default/" + proxies[slices.IndexFunc(proxies, func(p proxy) bool { return p.ExitAddress == banned })].Name
+	for _, exit := range []string{name, banned, name} {
+		u.epx("ban", "--session", "shared", exit)
+		eventually.True(u.t, "the session moving", func() bool {
+			now, err := u.exit(via)
+			return err == nil && now != banned
+		})
+	}
+	var cooldowns []struct{ Proxy string }
+	u.decode(&cooldowns, "get", "cooldowns", "--target", "shared.example")
+	if len(cooldowns) != 1 || cooldowns[0].Proxy != name {
+		u.t.Errorf("the cooldowns are %v, want only %s", cooldowns, name)
+	}
 }
 
 func poolLifecycle(u *user) {
@@ -263,6 +283,7 @@ func exitCodes(u *user) {
 	u.in(u.t, "DISCOVERY_TOKEN=wrong").expect(3, "rejected the token", "get", "proxies")
 	u.expect(3, "not running", "status", "--data-dir", "elsewhere")
 	u.expect(4, "there is no session", "ban", "--session", "unknown")
+	u.expect(4, "or no proxy default/gone", "ban", "--session", "unknown", "default/gone")
 	u.expect(4, "no proxy has the name", "ban", "unknown")
 }
 

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -19,18 +20,23 @@ func (a *app) banCommand() *cobra.Command {
 	var rateLimited bool
 	var r client.Report
 	cmd := &cobra.Command{
-		Use:   "ban {PROXY | EXIT-ADDRESS | --session ID}",
+		Use:   "ban [PROXY | EXIT-ADDRESS] [--session ID]",
 		Short: "Report that a site has banned an exit",
 		Long: `Report that a site has banned an exit. The exit goes into cooldown for that site,
-and a pool with --rotate-after-bans replaces it.`,
+and a pool with --rotate-after-bans replaces it.
+
+--session alone reports the exit that the session is on now. If several workers
+share the session, also name the exit that was banned, so that a late report
+does not hit the next one.`,
 		Example: `  epx ban --session cart
+  epx ban --session cart default/de-x7k2p
   epx ban 203.0.113.9 --target shop.example --for 1h`,
 		Args:              cobra.MaximumNArgs(1),
 		ValidArgsFunction: a.complete(&v1alpha1.ProxyList{}),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			switch {
-			case (session == "") == (len(args) == 0):
-				return usagef("name either a proxy, an exit address or --session")
+			case session == "" && len(args) == 0:
+				return usagef("name a proxy, an exit address or --session")
 			case session != "" && !gatewayapi.ValidSession(session):
 				return errSessionID
 			case cmd.Flags().Changed("for") && r.Cooldown <= 0:
@@ -47,12 +53,7 @@ and a pool with --rotate-after-bans replaces it.`,
 				return err
 			}
 			if session != "" {
-				if err = c.ReportSession(cmd.Context(), session, r); errors.Is(err, client.ErrUnknownLease) {
-					return notFoundf("there is no session %s; epx get leases lists the sessions", session)
-				} else if err == nil {
-					fmt.Fprintf(cmd.OutOrStdout(), "The exit of the session %s is in cooldown.\n", session)
-				}
-				return err
+				return a.banSession(cmd, c, session, args, r)
 			}
 			proxies, err := a.proxiesNamed(cmd.Context(), c, args[0])
 			if err != nil {
@@ -73,6 +74,44 @@ and a pool with --rotate-after-bans replaces it.`,
 	f.DurationVar(&r.Cooldown, "for", 0, "length of the cooldown (default: the operator's --cooldown-window; at most its --max-cooldown)")
 	f.BoolVar(&rateLimited, "rate-limited", false, "report a rate limit, which never replaces the proxy")
 	return cmd
+}
+
+// banSession reports the exit that args name, or without args the one that the session is on.
+func (a *app) banSession(cmd *cobra.Command, c *api, session string, args []string, r client.Report) (err error) {
+	exit := "The exit"
+	if len(args) > 0 {
+		if r.Proxy, err = a.fullName(cmd.Context(), c, args[0]); err != nil {
+			return err
+		}
+		exit += " " + printable(args[0], "")
+	}
+	err = c.ReportSession(cmd.Context(), session, r)
+	switch {
+	case errors.Is(err, client.ErrUnknownLease) && r.Proxy != "":
+		return notFoundf("there is no session %s or no proxy %s; epx get leases lists the sessions and their proxies", session, r.Proxy)
+	case errors.Is(err, client.ErrUnknownLease):
+		return notFoundf("there is no session %s; epx get leases lists the sessions", session)
+	case err != nil:
+		return err
+	}
+	fmt.Fprintf(cmd.OutOrStdout(), "%s of the session %s is in cooldown.\n", exit, session)
+	return nil
+}
+
+// fullName returns namespace/name for a proxy or an exit address. A full name is not looked up, because a pool may already have
+// replaced that proxy.
+func (a *app) fullName(ctx context.Context, c *api, arg string) (string, error) {
+	if namespace, name, _ := strings.Cut(arg, "/"); namespace != "" && name != "" && !strings.Contains(name, "/") {
+		return arg, nil
+	}
+	proxies, err := a.proxiesNamed(ctx, c, arg)
+	if err != nil {
+		return "", err
+	}
+	if len(proxies) > 1 {
+		return "", usagef("%d proxies have the address %s; name the session's proxy as namespace/name", len(proxies), arg)
+	}
+	return proxies[0].Namespace + "/" + proxies[0].Name, nil
 }
 
 func (a *app) unbanCommand() *cobra.Command {

@@ -63,10 +63,29 @@ func (c *Client) Session(ctx context.Context, id string) (LeaseInfo, error) {
 	return w.info()
 }
 
-// ReportSession sends a report about the proxy that a session is on. After a ban, the session moves with its next connection. It
-// blocks for the request and its retries (10 s). Errors: ErrUnknownLease, one that names the argument, *APIError, ctx's.
+// ReportSession sends a report about a session's proxy. After a ban, the session moves with its next connection. Set r.Proxy, or a
+// repeated report of the same ban applies to the session's next proxy. It blocks for up to three requests and their retries (10 s
+// each). Errors: ErrUnknownLease, one that names the argument, *APIError, ctx's.
 func (c *Client) ReportSession(ctx context.Context, id string, r Report) error {
-	return c.report(ctx, sessionPath(id)+"/report", "", r)
+	if namespace, name, _ := strings.Cut(r.Proxy, "/"); r.Proxy != "" && objectName(namespace, name) != nil {
+		return errors.New("client: Report.Proxy must have the form namespace/name")
+	}
+	path := sessionPath(id) + "/report"
+	err := c.report(ctx, path, r.Proxy, r)
+	if rejected, ok := errors.AsType[*APIError](err); !ok || rejected.Message != "unknown field /proxy" {
+		return err
+	}
+	// An older operator cannot compare the proxy itself. If the session has moved, its ban has most likely been reported.
+	current, err := c.Session(ctx, id)
+	switch {
+	case errors.Is(err, ErrProxyGone):
+		return nil
+	case err != nil && !errors.Is(err, ErrExpired):
+		return err
+	case err == nil && current.Proxy.Namespace+"/"+current.Proxy.Name != r.Proxy:
+		return nil
+	}
+	return c.report(ctx, path, "", r)
 }
 
 // EndSession closes the connections of a session, whose next use gets another proxy if one is free. Ending an unknown session is

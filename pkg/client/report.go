@@ -30,6 +30,9 @@ type Report struct {
 	// Cooldown is how long the proxy should not be used for the target, for example the site's Retry-After. It is rounded up to
 	// whole seconds and limited by the server's --max-cooldown. Zero or less means the server's default.
 	Cooldown time.Duration
+	// Proxy is read only by Client.ReportSession. It names the proxy that got the response, as namespace/name from the gateway's
+	// X-Egress-Proxy header or from Client.Session. If it is empty, the report applies to the proxy that the session is on now.
+	Proxy string
 }
 
 type wireReport struct {

@@ -70,6 +70,15 @@ class GatewayURLs(Case):
         client.report_session("a", "banned")
         self.eventually(lambda: exit_of(url, site) != before)
 
+    def test_repeated_reports_that_name_the_proxy_ban_only_that_one(self):
+        site, gateway = self.serve(), Gateway.from_url(os.environ["EGRESS_GATEWAY"])
+        url = gateway.proxy_url(selector={"kind": "fixed"}, session="shared")
+        banned, proxy = exit_of(url, site), client.session_proxy("shared")
+        for _ in range(3):
+            client.report_session("shared", "banned", proxy=proxy)
+            self.eventually(lambda: exit_of(url, site) != banned)
+        self.assertEqual([c["exitAddress"] for c in self.cooldowns(site.host)], [banned])
+
     def test_parameters_are_merged_and_escaped(self):
         gateway = Gateway.from_url("http://me,attr.country=de,pool=a:p%40ss@[::1]:3128")
         url = gateway.proxy_url(selector={"country": "fr", "ttl": "x", "a/b": "#"}, ttl=5)

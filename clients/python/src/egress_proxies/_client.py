@@ -109,15 +109,52 @@ class Client:
         username, password = required(access, "username", str), required(access, "password", str)
         return Gateway(url or required(access, "url", str), username, password)
 
-    def report_session(
-        self, session: str, result: Result, *, target: str | None = None, cooldown: int | None = None
-    ) -> None:
-        """Report on the proxy that a gateway session uses now. After a ban, the session moves to another one."""
-        self._report("/v1/sessions/" + quote(session, safe=""), result, target, cooldown)
+    def session_proxy(self, session: str) -> str:
+        """Return the proxy that a gateway session is on, as namespace/name. The session must have been used."""
+        proxy = required(self.call("GET", _session_path(session)), "proxy", dict)
+        return f"{required(proxy, 'namespace', str)}/{required(proxy, 'name', str)}"
 
-    def _report(self, path: str, result: Result, target: str | None, cooldown: int | None) -> None:
-        body = {"result": result, "target": target_of(target) if target else None, "cooldownSeconds": cooldown}
+    def report_session(
+        self,
+        session: str,
+        result: Result,
+        *,
+        target: str | None = None,
+        cooldown: int | None = None,
+        proxy: str | None = None,
+    ) -> None:
+        """Report on the proxy of a gateway session. After a ban, the session moves to another one.
+
+        proxy names the one that got the response, from the X-Egress-Proxy header or from session_proxy. Without it, a
+        repeated report of the same ban applies to the session's next proxy.
+        """
+        try:
+            self._report(_session_path(session), result, target, cooldown, proxy or None)
+        except ApiError as error:
+            if error.body.get("message") != "unknown field /proxy":
+                raise
+            # An older operator cannot compare the proxy. If the session has moved, the ban was most likely reported.
+            if not self._has_left(session, proxy):
+                self._report(_session_path(session), result, target, cooldown)
+
+    def _has_left(self, session: str, proxy: str | None) -> bool:
+        try:
+            return self.session_proxy(session) != proxy
+        except ApiError as error:
+            if error.code not in ("proxy_gone", "expired"):
+                raise
+            return error.code == "proxy_gone"
+
+    def _report(
+        self, path: str, result: Result, target: str | None, cooldown: int | None, proxy: str | None = None
+    ) -> None:
+        target = target_of(target) if target else None
+        body = {"result": result, "target": target, "cooldownSeconds": cooldown, "proxy": proxy}
         self.call("POST", path + "/report", {name: value for name, value in body.items() if value is not None})
+
+
+def _session_path(session: str) -> str:
+    return "/v1/sessions/" + quote(session, safe="")
 
 
 def _lease_path(lease: Lease) -> str:
