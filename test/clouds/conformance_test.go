@@ -30,13 +30,7 @@ func conforms(t *testing.T, opts fakecloud.Options, firewall string) {
 				// late visibility bring their own delay.
 				opts.Show = 0
 			}
-			seen := &skips{T: providertest.Go(t), all: new([]string)}
-			providertest.Run(seen, func(t providertest.T) *providertest.Env {
-				w := newWorld(t, kind, opts)
-				w.extra = firewall
-				return w.env()
-			})
-			want := []string{
+			skipped := []string{
 				// Credentials are in the cloud-init, and the clouds stream no changes.
 				"update-credentials-changes-them", "update-credentials-spares-others",
 				"watch-ends-with-its-context", "watch-tells-only-of-own", "watch-tells-what-comes", "watch-tells-what-ends", "watch-tells-what-is-gone", "watch-tells-what-is-there",
@@ -45,14 +39,16 @@ func conforms(t *testing.T, opts fakecloud.Options, firewall string) {
 			}
 			if kind != fakecloud.Hetzner {
 				// Without unique names, only the send window keeps two attempts apart.
-				want = append(want, "create-judges-who-was-faster")
+				skipped = append(skipped, "create-judges-who-was-faster")
 			}
 			if kind == fakecloud.DigitalOcean {
-				want = append(want, "create-concurrently-makes-one") // The operator sends each attempt once.
+				skipped = append(skipped, "create-concurrently-makes-one") // The operator sends each attempt once.
 			}
-			if slices.Sort(*seen.all); !slices.Equal(*seen.all, slices.Sorted(slices.Values(want))) {
-				t.Errorf("the skipped rules are %q, want %q", *seen.all, want)
-			}
+			providertest.Run(providertest.Skipping(t, skipped...), func(t providertest.T) *providertest.Env {
+				w := newWorld(t, kind, opts)
+				w.extra = firewall
+				return w.env()
+			})
 		})
 	}
 }
@@ -62,31 +58,11 @@ func TestConformance_Checker(t *testing.T) {
 	tier.Full(t, "it waits for real timeouts")
 	for _, kind := range fakecloud.Kinds() {
 		t.Run(string(kind), func(t *testing.T) {
-			seen := &skips{T: providertest.Go(t), all: new([]string)}
-			providertest.RunChecker(seen, func(t providertest.T) *providertest.CheckerEnv {
+			providertest.RunChecker(providertest.Skipping(t), func(t providertest.T) *providertest.CheckerEnv {
 				return newWorld(t, kind, fakecloud.Options{}).checkerEnv()
 			})
-			if len(*seen.all) > 0 {
-				t.Errorf("the rules %q were skipped", *seen.all)
-			}
 		})
 	}
-}
-
-// skips records the names of skipped subtests.
-type skips struct {
-	providertest.T
-	name string
-	all  *[]string
-}
-
-func (s *skips) Run(name string, f func(providertest.T)) bool {
-	return s.T.Run(name, func(t providertest.T) { f(&skips{T: t, name: name, all: s.all}) })
-}
-
-func (s *skips) Skipf(format string, args ...any) {
-	*s.all = append(*s.all, s.name)
-	s.T.Skipf(format, args...)
 }
 
 func (w *world) env() *providertest.Env {

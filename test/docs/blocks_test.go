@@ -135,6 +135,12 @@ func factories() map[string]registry.Factory {
 // build makes the providers of a configuration, which dials nothing.
 func build(t *testing.T, text string) error {
 	t.Helper()
+	_, err := registryOf(t, text)
+	return err
+}
+
+func registryOf(t *testing.T, text string) (*registry.Registry, error) {
+	t.Helper()
 	dir := t.TempDir()
 	binary := filepath.Join(dir, "egress-proxy")
 	if err := os.WriteFile(binary, []byte("#!/bin/sh\n"), 0o755); err != nil {
@@ -145,16 +151,16 @@ func build(t *testing.T, text string) error {
 	text = stateDir.ReplaceAllString(text, "${1}"+filepath.Join(dir, "state"))
 	entries, err := registry.Parse([]byte(text), registry.Types(factories()))
 	if err != nil {
-		return err
+		return nil, err
 	}
 	r, err := registry.Build(t.Context(), entries, factories(), registry.BuildOptions{
 		Owner:  provider.Owner{Installation: "docs", Cluster: "docs"},
 		Window: provider.Window{Clock: clock.RealClock{}, CallTimeout: 30 * time.Second, Skew: 5 * time.Second},
 	})
-	if err != nil {
-		return err
+	if err == nil {
+		t.Cleanup(func() { _ = r.Close() })
 	}
-	return r.Close()
+	return r, err
 }
 
 func loadTokens(t *testing.T, text string) error {

@@ -1,10 +1,19 @@
 package docs
 
 import (
+	"encoding/json"
+	"errors"
 	"maps"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/config"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
 func TestEveryTypeHasASampleThatIsAdmitted(t *testing.T) {
@@ -48,9 +57,71 @@ func TestEveryTypeHasASampleEntry(t *testing.T) {
 			t.Errorf("no entry of type %s", name)
 		}
 	}
-	for _, text := range []string{sample, all} {
+	// A kvm host's optional keys are commented out once more, and its bridge replaces its network.
+	_, hypervisors, _ := strings.Cut(all, "- name: hypervisors\n")
+	hypervisors, _, _ = strings.Cut(strings.ReplaceAll(hypervisors, "      network: egress\n", ""), "# A Compute Engine VM")
+	hypervisors = "providers:\n- name: hypervisors\n" + regexp.MustCompile("(?m)^( *)# ([a-zA-Z]+: )").ReplaceAllString(hypervisors, "$1$2")
+	for _, text := range []string{sample, all, hypervisors, read(t, "config/samples/overlay-kvm/providers.yaml")} {
 		if err := build(t, text); err != nil {
 			t.Error(err)
 		}
 	}
+}
+
+// commentedProviders returns the providers file that a sample shows in its comment.
+func commentedProviders(sample string) (text string) {
+	for _, line := range regexp.MustCompile(`(?m)^#   (.*\n)`).FindAllStringSubmatch(sample, -1) {
+		text += line[1]
+	}
+	return text
+}
+
+func TestSamples_TheProviderInTheCommentAcceptsTheProxy(t *testing.T) {
+	if err := build(t, commentedProviders(read(t, "config/samples/proxy_kubernetes.yaml"))); err != nil {
+		t.Error(err)
+	}
+	gcpSample, kvmSample := read(t, "config/samples/proxy_gcp.yaml"), read(t, "config/samples/proxy_kvm.yaml")
+	if err := plan(t, gcpSample, commentedProviders(gcpSample)); err != nil {
+		t.Error(err)
+	}
+	// The sample's credentials restrict the proxy even without a firewall.
+	if err := plan(t, gcpSample, "providers: [{name: cloud, type: gcp, gcp: {project: crawlers-123456}}]"); err != nil {
+		t.Error(err)
+	}
+	// A kvm plan gets as far as the SSH key, which only a Secret provides.
+	if err := plan(t, kvmSample, commentedProviders(kvmSample)); !errors.Is(err, provider.ErrDenied) || !strings.Contains(err.Error(), "/etc/kvm-ssh/key") {
+		t.Errorf("got %v, want an error about the key", err)
+	}
+}
+
+// plan plans the sample's Proxy with the shipped cloud-init template, and checks that the operator can read its credentials.
+func plan(t *testing.T, sample, providers string) error {
+	t.Helper()
+	var proxy v1alpha1.Proxy
+	var auth corev1.Secret
+	for _, doc := range documents(t, "the sample", sample) {
+		data, err := json.Marshal(doc)
+		if err == nil {
+			err = json.Unmarshal(data, map[any]any{"Proxy": &proxy, "Secret": &auth}[doc["kind"]])
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	if auth.Name != proxy.Spec.Auth.SecretRef.Name || auth.Type != corev1.SecretTypeBasicAuth || auth.Labels[v1alpha1.LabelProxyAuth] != "true" {
+		t.Errorf("the operator cannot read the credentials in %+v", auth.ObjectMeta)
+	}
+	r, err := registryOf(t, providers)
+	if err != nil {
+		t.Fatal(err)
+	}
+	const uid = "00000000-0000-4000-8000-000000000001"
+	at := proxy.Spec.Placement
+	_, err = r.All()[0].Provider.Plan(t.Context(), provider.CreateRequest{
+		Name: provider.NameFromUID(uid), UID: uid, Namespace: "default", ProxyName: proxy.Name, Port: proxy.Spec.ListenPort(), Spec: "v1-0123456789abcdef",
+		Placement:   provider.Placement{Region: at.Region, Zone: at.Zone, MachineType: at.MachineType, Image: at.Image},
+		Credentials: &provider.Credentials{Username: "crawler", Password: "change-me"},
+		CloudInit:   strings.NewReplacer("${PROXY_PORT}", "3128", "${PROXY_USERNAME}", "crawler", "${PROXY_PASSWORD}", "change-me").Replace(config.CloudInit),
+	})
+	return err
 }

@@ -28,9 +28,7 @@ func TestProvider_Conforms(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	seen := &skips{T: providertest.Go(t), all: new([]string)}
-	providertest.Run(seen, func(t providertest.T) *providertest.Env { return newEnv(t, block) })
-	want := []string{
+	skipped := []string{
 		// These pause a request or a boot. They test cloudvm's timing, which test/clouds covers.
 		"cancel-interrupts-a-call", "create-checks-its-window-before-sending", "create-judges-who-was-faster", "create-returns-once-accepted",
 		"delete-is-bound-to-what-it-saw", "delete-works-before-running", "get-reads-the-instance-last", "get-takes-the-clock-first", "get-waits-for-a-late-call",
@@ -40,9 +38,7 @@ func TestProvider_Conforms(t *testing.T) {
 		"update-credentials-changes-them", "update-credentials-spares-others",
 		"watch-ends-with-its-context", "watch-tells-only-of-own", "watch-tells-what-comes", "watch-tells-what-ends", "watch-tells-what-is-gone", "watch-tells-what-is-there",
 	}
-	if slices.Sort(*seen.all); !slices.Equal(*seen.all, slices.Sorted(slices.Values(want))) {
-		t.Errorf("the skipped rules are %q, want %q", *seen.all, want)
-	}
+	providertest.Run(providertest.Skipping(t, skipped...), func(t providertest.T) *providertest.Env { return newEnv(t, block) })
 }
 
 func newEnv(t providertest.T, block provider.Block) *providertest.Env {
@@ -102,20 +98,4 @@ func newEnv(t providertest.T, block provider.Block) *providertest.Env {
 		Throttle:   func(d time.Duration) func() { return refuse(http.StatusTooManyRequests, d) },
 		Deny:       func() func() { return refuse(http.StatusUnauthorized, 0) },
 	}
-}
-
-// skips records the names of skipped subtests, so that a missing hook cannot silently disable a rule.
-type skips struct {
-	providertest.T
-	name string
-	all  *[]string
-}
-
-func (s *skips) Run(name string, f func(providertest.T)) bool {
-	return s.T.Run(name, func(t providertest.T) { f(&skips{T: t, name: name, all: s.all}) })
-}
-
-func (s *skips) Skipf(format string, args ...any) {
-	*s.all = append(*s.all, s.name)
-	s.T.Skipf(format, args...)
 }

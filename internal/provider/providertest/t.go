@@ -2,6 +2,7 @@ package providertest
 
 import (
 	"context"
+	"slices"
 	"testing"
 )
 
@@ -29,4 +30,31 @@ type goT struct{ *testing.T }
 
 func (g goT) Run(name string, f func(T)) bool {
 	return g.T.Run(name, func(t *testing.T) { f(goT{t}) })
+}
+
+// Skipping makes a T of a Go test that fails unless exactly the named rules are skipped, so that a missing hook cannot silently
+// disable a rule. Rules that -run leaves out do not count.
+func Skipping(t *testing.T, rules ...string) T { return skipping{T: Go(t), rules: rules} }
+
+type skipping struct {
+	T
+	rules    []string
+	expected bool
+}
+
+func (s skipping) Run(name string, f func(T)) bool {
+	return s.T.Run(name, func(t T) {
+		expected := slices.Contains(s.rules, name)
+		f(skipping{t, s.rules, expected})
+		if expected {
+			t.Errorf("the rule ran, but is listed as skipped")
+		}
+	})
+}
+
+func (s skipping) Skipf(format string, args ...any) {
+	if !s.expected {
+		s.Fatalf("the rule was skipped: "+format, args...)
+	}
+	s.T.Skipf(format, args...)
 }

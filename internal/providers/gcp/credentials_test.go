@@ -43,11 +43,17 @@ type guarded struct {
 	tokenErr func(http.ResponseWriter)
 }
 
-func newGuarded(t *testing.T) *guarded {
+func newGuarded(t *testing.T, settings ...func(*world)) *guarded {
 	t.Helper()
 	w := &guarded{world: newT(t, gcpemulator.Options{}), file: filepath.Join(t.TempDir(), "key.json")}
+	for _, set := range settings {
+		set(w.world)
+	}
 	w.tokens = serve(t, http.HandlerFunc(w.token))
 	front := serve(t, http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
+		if r.Header.Get("Traceparent")+r.Header.Get("Tracestate")+r.Header.Get("Baggage") != "" {
+			t.Errorf("a request has trace headers: %v", r.Header)
+		}
 		w.mu.Lock()
 		w.seen = append(w.seen, r.Header.Get("Authorization"))
 		w.mu.Unlock()

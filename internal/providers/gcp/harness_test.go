@@ -3,7 +3,6 @@ package gcp_test
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -30,36 +29,15 @@ func TestConforms(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			seen := &skips{T: providertest.Go(t), all: new([]string)}
-			providertest.Run(seen, func(t providertest.T) *providertest.Env { return newWorld(t, opts).conformance() })
-			want := []string{
+			skipped := []string{
 				// Credentials are in the cloud-init: others need another VM.
 				"update-credentials-changes-them", "update-credentials-spares-others",
 				// The API is asked.
 				"watch-ends-with-its-context", "watch-tells-only-of-own", "watch-tells-what-comes", "watch-tells-what-ends", "watch-tells-what-is-gone", "watch-tells-what-is-there",
 			}
-			slices.Sort(*seen.all)
-			if !slices.Equal(*seen.all, want) {
-				t.Errorf("skipped were\n%s\nwant\n%s", strings.Join(*seen.all, "\n"), strings.Join(want, "\n"))
-			}
+			providertest.Run(providertest.Skipping(t, skipped...), func(t providertest.T) *providertest.Env { return newWorld(t, opts).conformance() })
 		})
 	}
-}
-
-// skips is a T that remembers which parts were skipped.
-type skips struct {
-	providertest.T
-	name string
-	all  *[]string
-}
-
-func (s *skips) Run(name string, f func(providertest.T)) bool {
-	return s.T.Run(name, func(t providertest.T) { f(&skips{T: t, name: name, all: s.all}) })
-}
-
-func (s *skips) Skipf(format string, args ...any) {
-	*s.all = append(*s.all, s.name)
-	s.T.Skipf(format, args...)
 }
 
 // conformance is what the suite needs to know of the world.

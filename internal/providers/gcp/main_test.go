@@ -6,12 +6,10 @@ import (
 	"github.com/go-logr/logr"
 	"go.uber.org/goleak"
 	ctrl "sigs.k8s.io/controller-runtime"
-
-	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/controlplane"
 )
 
 // No provider leaves a goroutine behind once it is closed, and no test a provider.
 func TestMain(m *testing.M) {
 	ctrl.SetLogger(logr.Discard())
-	goleak.VerifyTestMain(controlplane.Suite{M: m})
+	goleak.VerifyTestMain(m)
 }

@@ -23,11 +23,11 @@ func bodies(l *logtest.Recorder, message string) (all []string) {
 
 // With the flag, bodies are shown, and metadata in none of them.
 func TestPayloadsAreShownWithoutMetadata(t *testing.T) {
-	w := newTraced(t, func(w *world) { w.settings.LogPayloads = true })
+	w, _ := newTraced(t, func(w *world) { w.settings.LogPayloads = true })
 	req := w.secret()
 	ref := w.ref(req, 1)
 	l := logtest.NewRecorder(t, hidden)
-	ctx := l.Into(w.ctx)
+	ctx := l.Into(t.Context())
 	w.emulator.InjectOnce(gcpemulator.On("instances.insert"), gcpemulator.Fault{
 		Status: 400, Reason: "invalid", Message: "Invalid value for field 'resource.metadata.items[0].value': '" + req.CloudInit + "'.",
 	})

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/http"
 	"reflect"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -25,34 +24,11 @@ import (
 
 func TestConforms(t *testing.T) {
 	tier.Standard(t)
-	seen := &skips{T: providertest.Go(t), all: new([]string)}
-	providertest.Run(seen, conformanceEnv)
-	want := []string{
+	skipped := []string{
 		// No quota of Kubernetes makes itself felt after a Pod was accepted; TestStates shows what does.
 		"late-failure-frees-the-next-attempt", "late-failure-is-classified", "late-failure-tells-what-is-left",
 	}
-	// Not every rule in want has to appear, because -run may select a single rule, as the mutants do.
-	for _, name := range *seen.all {
-		if !slices.Contains(want, name) {
-			t.Errorf("the rule %s was skipped", name)
-		}
-	}
-}
-
-// skips is a T that remembers which parts were skipped.
-type skips struct {
-	providertest.T
-	name string
-	all  *[]string
-}
-
-func (s *skips) Run(name string, f func(providertest.T)) bool {
-	return s.T.Run(name, func(t providertest.T) { f(&skips{T: t, name: name, all: s.all}) })
-}
-
-func (s *skips) Skipf(format string, args ...any) {
-	*s.all = append(*s.all, s.name)
-	s.T.Skipf(format, args...)
+	providertest.Run(providertest.Skipping(t, skipped...), conformanceEnv)
 }
 
 func conformanceEnv(t providertest.T) *providertest.Env { return newWorld(t).conformance() }

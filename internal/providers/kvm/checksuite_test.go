@@ -1,7 +1,6 @@
 package kvm_test
 
 import (
-	"strings"
 	"sync"
 	"testing"
 
@@ -17,8 +16,7 @@ import (
 // TestCheckConforms runs the suite for checkers. It is not parallel: the suite counts goroutines.
 func TestCheckConforms(t *testing.T) {
 	tier.Standard(t)
-	seen := &skips{T: providertest.Go(t), all: new([]string)}
-	providertest.RunChecker(seen, func(t providertest.T) *providertest.CheckerEnv {
+	providertest.RunChecker(providertest.Skipping(t), func(t providertest.T) *providertest.CheckerEnv {
 		w := newWorld(t)
 		on := func(host string, match func(string) bool, code libvirt.ErrorNumber) func() func() {
 			return func() func() { return w.wires[host].Add(match, fails(code)) }
@@ -54,7 +52,4 @@ func TestCheckConforms(t *testing.T) {
 			},
 		}
 	})
-	if len(*seen.all) > 0 {
-		t.Errorf("skipped were %s", strings.Join(*seen.all, ", "))
-	}
 }

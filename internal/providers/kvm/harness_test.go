@@ -3,7 +3,6 @@ package kvm_test
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -16,9 +15,7 @@ import (
 )
 
 func TestConforms(t *testing.T) {
-	seen := &skips{T: providertest.Go(t), all: new([]string)}
-	providertest.Run(seen, func(t providertest.T) *providertest.Env { return newWorld(t).conformance() })
-	want := []string{
+	skipped := []string{
 		// Nothing that libvirt has accepted fails afterwards but by the guest's own doing.
 		"late-failure-frees-the-next-attempt", "late-failure-is-classified", "late-failure-tells-what-is-left",
 		// A daemon does not ask to be left alone.
@@ -29,26 +26,7 @@ func TestConforms(t *testing.T) {
 		"watch-ends-with-its-context", "watch-tells-only-of-own", "watch-tells-what-comes", "watch-tells-what-ends", "watch-tells-what-is-gone",
 		"watch-tells-what-is-there",
 	}
-	slices.Sort(*seen.all)
-	if !slices.Equal(*seen.all, want) {
-		t.Errorf("skipped were\n%s\nwant\n%s", strings.Join(*seen.all, "\n"), strings.Join(want, "\n"))
-	}
-}
-
-// skips is a T that remembers which parts were skipped.
-type skips struct {
-	providertest.T
-	name string
-	all  *[]string
-}
-
-func (s *skips) Run(name string, f func(providertest.T)) bool {
-	return s.T.Run(name, func(t providertest.T) { f(&skips{T: t, name: name, all: s.all}) })
-}
-
-func (s *skips) Skipf(format string, args ...any) {
-	*s.all = append(*s.all, s.name)
-	s.T.Skipf(format, args...)
+	providertest.Run(providertest.Skipping(t, skipped...), func(t providertest.T) *providertest.Env { return newWorld(t).conformance() })
 }
 
 // conformance is what the suite needs to know of the world.

@@ -38,24 +38,24 @@ func TestConformsOnARealLibvirt(t *testing.T) {
 	if os.Getenv("E2E_KVM_ADDRESS_2") == "" {
 		t.Skip("run it with: go run ./hack/hypervisor -hosts 2 -- go test -tags e2e ./internal/providers/kvm -run OnARealLibvirt")
 	}
-	passed, skipped := &tally{T: providertest.Go(t), n: new([]string)}, new([]string)
-	seen := &skips{T: passed, all: skipped}
+	seen := &tally{T: providertest.Go(t)}
 	providertest.Run(seen, func(t providertest.T) *providertest.Env { return newReal(t).conformance() })
 	if !t.Failed() {
-		fmt.Printf("proved: %d of %d rules of the provider contract hold on a real libvirt, by SSH\n", len(*passed.n)-len(*skipped), len(*passed.n))
+		fmt.Printf("proved: %d of %d rules of the provider contract hold on a real libvirt, by SSH\n", seen.ended, seen.begun)
 	}
 }
 
-// tally counts the parts that are run: a filter of the command leaves out others.
+// tally counts the rules that -run has selected, and those of them that were not skipped.
 type tally struct {
 	providertest.T
-	n *[]string
+	begun, ended int
 }
 
 func (c *tally) Run(name string, f func(providertest.T)) bool {
 	return c.T.Run(name, func(t providertest.T) {
-		*c.n = append(*c.n, name)
+		c.begun++
 		f(t)
+		c.ended++
 	})
 }
 

@@ -6,50 +6,25 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/digitalocean/go-libvirt"
-	"go.opentelemetry.io/otel"
 	"go.opentelemetry.io/otel/codes"
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
-	"go.opentelemetry.io/otel/sdk/trace/tracetest"
-	"go.opentelemetry.io/otel/trace/noop"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/instrument"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/message"
-	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm"
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/dial"
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/libvirttest"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/calltest"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/logtest"
 )
-
-// traced is a world whose provider is called in a trace.
-type traced struct {
-	*world
-	plain *kvm.Provider
-	p     provider.Provider
-	ctx   context.Context
-	rec   *tracetest.SpanRecorder
-}
-
-func newTraced(t *testing.T) *traced {
-	t.Helper()
-	w := newT(t)
-	rec := tracetest.NewSpanRecorder()
-	tp := sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(rec))
-	ctx, span := tp.Tracer("test").Start(t.Context(), "pass")
-	t.Cleanup(func() {
-		span.End()
-		_ = tp.Shutdown(context.Background())
-	})
-	p := w.onlyA()
-	return &traced{w, p, instrument.WithTracing(p, entry), ctx, rec}
-}
 
 // secret is a request of which much must show nowhere.
 func (w *world) secret() provider.CreateRequest {
@@ -62,157 +37,129 @@ func (w *world) secret() provider.CreateRequest {
 // hidden is what must show nowhere.
 var hidden = regexp.MustCompile(`sentinel`)
 
-// call makes one call and returns its span and those of the calls to the daemon, after a look at what goes for all of them.
-func (w *traced) call(t *testing.T, op string, do func(context.Context) error) (span sdktrace.ReadOnlySpan, calls []sdktrace.ReadOnlySpan, err error) {
+// daemonCalls returns the names of the spans inside a call. Each must be of host A and a child of the call, except that a dial is
+// a child of the request that had to wait for it.
+func daemonCalls(t *testing.T, c calltest.Call) (names []string) {
 	t.Helper()
-	w.rec.Reset()
-	err = do(logtest.NewRecorder(t, hidden).Into(w.ctx)) // whose lines must not show too much, either
-	ended := w.rec.Ended()
-	if len(ended) == 0 || ended[len(ended)-1].Name() != "provider."+op {
-		t.Fatalf("%d spans, want provider.%s to end last", len(ended), op)
-	}
-	span, calls = ended[len(ended)-1], ended[:len(ended)-1]
-	for i, s := range calls {
-		// What had to wait for the connection shows what that took.
-		above := span
-		if s.Name() == "kvm.dial" && i+1 < len(calls) {
-			above = calls[i+1]
+	for i, s := range c.Below {
+		above := c.Span
+		if s.Name() == "kvm.dial" && i+1 < len(c.Below) {
+			above = c.Below[i+1]
 		}
-		if s.Parent().SpanID() != above.SpanContext().SpanID() || attributesOf(s)["kvm.host"] != hostA {
-			t.Errorf("%s of %s with %v is below %v", s.Name(), op, s.Attributes(), s.Parent().SpanID())
+		if s.Parent().SpanID() != above.SpanContext().SpanID() || calltest.Attributes(s)["kvm.host"] != hostA {
+			t.Errorf("%s with %v is not below %s", s.Name(), s.Attributes(), above.Name())
 		}
-		if s.StartTime().Before(span.StartTime()) || s.EndTime().After(span.EndTime()) {
-			t.Errorf("%s of %s is not inside of it in time", s.Name(), op)
-		}
+		names = append(names, strings.TrimPrefix(s.Name(), "kvm."))
 	}
-	for _, s := range ended {
-		if all := fmt.Sprint(s.Name(), s.Attributes(), s.Status(), s.Events(), s.Links()); hidden.MatchString(all) {
-			t.Errorf("%s of %s shows too much: %s", s.Name(), op, all)
-		}
-	}
-	if err != nil && hidden.MatchString(fmt.Sprintf("%v %+v", err, err)) {
-		t.Errorf("%s: the error shows too much: %v", op, err)
-	}
-	return span, calls, err
+	return names
 }
 
-func attributesOf(s sdktrace.ReadOnlySpan) map[string]string {
-	out := map[string]string{}
-	for _, a := range s.Attributes() {
-		out[string(a.Key)] = a.Value.String()
+func TestCalls_EveryRequestToTheDaemonHasASpanAndALogLine(t *testing.T) {
+	w := newT(t)
+	p, req := calltest.New(t, w.onlyA(), kvm.Type, entry, hidden), w.secret()
+	ref, never := w.ref(req, 1), w.old(w.ref(w.secret(), 1))
+	check := func(c calltest.Call, result, domain string, requests ...string) calltest.Call {
+		t.Helper()
+		c.WantLines(1, result)
+		if got := daemonCalls(t, c); !slices.Equal(got, requests) {
+			t.Errorf("%s has the requests %q, want %q", c.Span.Name(), got, requests)
+		}
+		// That something is absent is a result, not an error.
+		if i := slices.IndexFunc(c.Below, func(s sdktrace.ReadOnlySpan) bool { return s.Status().Code == codes.Error }); i >= 0 {
+			t.Errorf("%s is %v", c.Below[i].Name(), c.Below[i].Status())
+		}
+		for _, line := range c.Log.Lines {
+			if line["host"] == nil || line["domain"] == nil || domain != "" && (line["host"] != hostA || line["domain"] != domain) {
+				t.Errorf("the line %v does not name the host and the domain %s", line, domain)
+			}
+		}
+		return c
 	}
-	return out
+	const ok = "call succeeded ok"
+	lookup := []string{"DomainLookupByName", "DomainGetMetadata", "DomainGetState"}
+	check(p.Create(req, ref), ok, req.Name,
+		"dial", "DomainLookupByName", "DomainLookupByUUID", "NodeGetMemoryStats", "StoragePoolLookupByName", "StoragePoolGetInfo",
+		"StoragePoolLookupByName", "StoragePoolListAllVolumes",
+		"StorageVolLookupByName", "StorageVolGetInfo", // the base image's marker
+		"StoragePoolLookupByName", "StoragePoolGetXMLDesc", "DomainDefineXMLFlags", "StorageVolCreateXML", "StorageVolCreateXML", "StorageVolUpload",
+		"DomainCreateWithFlags", "DomainAgentSetResponseTimeout")
+	check(p.Create(req, ref), ok, req.Name, lookup...).WantLines(2, append(logged(lookup), "the domain already exists")...)
+
+	w.daemons[hostA].Boot()
+	get := slices.Concat(lookup, []string{"NetworkGetDhcpLeases"})
+	check(p.Get(ref), ok, req.Name, get...).WantLines(2, append(logged(get), "instance Running")...)
+	check(p.Get(never), "call failed not_found", path.Base(never.ID), "DomainLookupByName", "DomainLookupByUUID", "StoragePoolLookupByName", "StoragePoolListAllVolumes").
+		WantLines(2, logged([]string{"DomainLookupByName true", "DomainLookupByUUID true", "StoragePoolLookupByName", "StoragePoolListAllVolumes"})...)
+
+	list := []string{"StoragePoolLookupByName", "StoragePoolListAllVolumes", "ConnectListAllDomains", "DomainGetMetadata", "DomainGetState", "NetworkGetDhcpLeases"}
+	check(p.List(), ok, "", list...).WantLines(2, append(logged(list), "instances 1")...)
+	check(p.Delete(ref), ok, req.Name, "DomainLookupByName", "DomainGetMetadata", "DomainGetState", "DomainDestroyFlags", "StoragePoolLookupByName",
+		"StorageVolLookupByName", "StorageVolDelete", "StorageVolLookupByName", "StorageVolDelete", "DomainUndefineFlags", "DomainLookupByUUID")
+
+	plan := logtest.NewRecorder(t, hidden)
+	_, _ = p.Provider.Plan(plan.Into(p.Context), req)
+	if got := plan.At(1, "op", "host", "domain", "msg"); !slices.Equal(got, []string{"plan " + hostA + " " + req.Name + " call succeeded"}) {
+		t.Errorf("a plan logs %q", got)
+	}
 }
 
-// short is what a trace says of calls: their names, and how often each follows on itself.
-func short(spans []sdktrace.ReadOnlySpan) (out []string) {
-	for _, s := range spans {
-		out = append(out, strings.TrimPrefix(s.Name(), "kvm."))
+func logged(requests []string) (lines []string) {
+	for _, name := range requests {
+		lines = append(lines, "libvirt call "+name)
 	}
-	return out
-}
-
-func TestEveryCallToTheDaemonIsAChild(t *testing.T) {
-	w := newTraced(t)
-	req := w.secret()
-	ref := w.ref(req, 1)
-	for _, step := range []struct {
-		op   string
-		do   func(context.Context) error
-		want []string
-	}{
-		{"create", func(ctx context.Context) error { return w.p.Create(ctx, req, ref) }, []string{
-			"dial", "DomainLookupByName", "DomainLookupByUUID", "NodeGetMemoryStats", "StoragePoolLookupByName", "StoragePoolGetInfo",
-			"StoragePoolLookupByName", "StoragePoolListAllVolumes",
-			"StorageVolLookupByName", "StorageVolGetInfo", // the base image's marker
-			"StoragePoolLookupByName", "StoragePoolGetXMLDesc", "DomainDefineXMLFlags", "StorageVolCreateXML", "StorageVolCreateXML", "StorageVolUpload",
-			"DomainCreateWithFlags", "DomainAgentSetResponseTimeout",
-		}},
-		{"get", func(ctx context.Context) error {
-			w.daemons[hostA].Boot()
-			inst, err := w.p.Get(ctx, ref)
-			if hidden.MatchString(fmt.Sprintf("%+v", inst)) {
-				t.Errorf("the instance shows too much: %+v", inst)
-			}
-			return err
-		}, []string{"DomainLookupByName", "DomainGetMetadata", "DomainGetState", "NetworkGetDhcpLeases"}},
-		{"list", func(ctx context.Context) error {
-			l, err := w.p.ListByTag(ctx)
-			if hidden.MatchString(fmt.Sprintf("%+v", l)) {
-				t.Errorf("the list shows too much: %+v", l)
-			}
-			return err
-		}, []string{"StoragePoolLookupByName", "StoragePoolListAllVolumes", "ConnectListAllDomains", "DomainGetMetadata", "DomainGetState", "NetworkGetDhcpLeases"}},
-		{"delete", func(ctx context.Context) error { return w.p.Delete(ctx, ref) }, []string{
-			"DomainLookupByName", "DomainGetMetadata", "DomainGetState", "DomainDestroyFlags", "StoragePoolLookupByName",
-			"StorageVolLookupByName", "StorageVolDelete", "StorageVolLookupByName", "StorageVolDelete", "DomainUndefineFlags", "DomainLookupByUUID",
-		}},
-	} {
-		span, calls, err := w.call(t, step.op, step.do)
-		must(w.t, err)
-		if got := short(calls); !slices.Equal(got, step.want) {
-			t.Errorf("%s:\n%s, want\n%s", step.op, strings.Join(got, "\n"), strings.Join(step.want, "\n"))
-		}
-		if a := attributesOf(span); span.Status().Code != codes.Ok || a["provider.name"] != entry || a["provider.result"] != "ok" {
-			t.Errorf("%s is %v with %v", step.op, span.Status(), a)
-		}
-		for _, s := range calls {
-			// That something is not there is an answer.
-			if s.Status().Code == codes.Error {
-				t.Errorf("%s of %s is %v", s.Name(), step.op, s.Status())
-			}
-		}
-	}
+	return lines
 }
 
 func TestCallsThatFailAreMarked(t *testing.T) {
-	w := newTraced(t)
+	w := newT(t)
+	plain := w.onlyA()
+	p := calltest.New(t, plain, kvm.Type, entry, hidden)
 	req := w.secret()
 	ref := w.ref(req, 1)
 	w.wires[hostA].Once(libvirttest.On("DomainDefineXMLFlags"), func(string, func() error) error {
 		return libvirt.Error{Code: uint32(libvirt.ErrXMLError), Message: "not at https://user:sentinel-password@h/ with password=sentinel"}
 	})
-	span, calls, err := w.call(t, "create", func(ctx context.Context) error { return w.p.Create(ctx, req, ref) })
-	expect(t, "Create", err, provider.ErrPermanent, "", "not at https://h/ with password=…")
-	i := slices.IndexFunc(calls, func(s sdktrace.ReadOnlySpan) bool { return s.Name() == "kvm.DomainDefineXMLFlags" })
-	if i < 0 || calls[i].Status().Code != codes.Error || attributesOf(calls[i])["libvirt.code"] != fmt.Sprint(int(libvirt.ErrXMLError)) {
-		t.Errorf("calls %q", short(calls))
+	c := p.Create(req, ref)
+	c.WantLines(1, "libvirt call failed DomainDefineXMLFlags", "call failed permanent")
+	expect(t, "Create", c.Err, provider.ErrPermanent, "", "not at https://h/ with password=…")
+	i := slices.Index(daemonCalls(t, c), "DomainDefineXMLFlags")
+	if i < 0 || c.Below[i].Status().Code != codes.Error || calltest.Attributes(c.Below[i])["libvirt.code"] != fmt.Sprint(int(libvirt.ErrXMLError)) {
+		t.Errorf("calls %q", daemonCalls(t, c))
 	}
-	if s := span.Status(); s.Code != codes.Error || !strings.HasPrefix(s.Description, "permanent: DomainDefineXMLFlags: ") {
+	if s := c.Span.Status(); s.Code != codes.Error || !strings.HasPrefix(s.Description, "permanent: DomainDefineXMLFlags: ") {
 		t.Errorf("the call is %v", s)
 	}
 	// A host that is not reached.
-	must(w.t, w.plain.Close())
+	must(w.t, plain.Close())
 	w.dial = func(context.Context, string) (net.Conn, error) {
 		return nil, &dial.Error{Reason: dial.SSHAuthFailed, Err: errors.New("the key is refused")}
 	}
-	w.plain = w.onlyA()
-	w.p = instrument.WithTracing(w.plain, entry)
-	_, calls, err = w.call(t, "get", func(ctx context.Context) error { _, err := w.p.Get(ctx, ref); return err })
-	expect(t, "Get", err, provider.ErrDenied, "", "the key is refused")
-	for _, s := range calls {
+	c = calltest.New(t, w.onlyA(), kvm.Type, entry, hidden).Get(ref)
+	expect(t, "Get", c.Err, provider.ErrDenied, "", "the key is refused")
+	for _, s := range c.Below {
 		if s.Status().Code != codes.Error || s.Status().Description != "the key is refused" {
 			t.Errorf("%s is %v", s.Name(), s.Status())
 		}
 	}
-	if got := short(calls); !slices.Equal(got, []string{"dial", "DomainLookupByName"}) {
+	if got := daemonCalls(t, c); !slices.Equal(got, []string{"dial", "DomainLookupByName"}) {
 		t.Errorf("calls %q", got)
 	}
 }
 
 // What a daemon quotes of what it was given shows neither in its span nor in the one above.
 func TestSpansHideWhatADaemonQuotes(t *testing.T) {
-	w := newTraced(t)
+	w := newT(t)
+	plain := w.onlyA()
+	p := calltest.New(t, plain, kvm.Type, entry, hidden)
 	req := w.secret()
 	w.wires[hostA].Once(libvirttest.On("DomainDefineXMLFlags"), func(string, func() error) error {
 		return libvirt.Error{Code: uint32(libvirt.ErrXMLError), Message: "not understood: " + req.Credentials.Password + " of " + req.CloudInit}
 	})
 	known := message.NewSecrets([]string{req.Credentials.Password}, []string{req.CloudInit})
-	w.rec.Reset()
-	ctx := instrument.WithSecrets(w.ctx, known)
-	expect(t, "Create", w.p.Create(ctx, req, w.ref(req, 1)), provider.ErrPermanent, "")
+	p.Context = instrument.WithSecrets(p.Context, known)
+	expect(t, "Create", p.Provider.Create(p.Context, req, w.ref(req, 1)), provider.ErrPermanent, "")
 	marked := 0
-	for _, s := range w.rec.Ended() {
+	for _, s := range p.Spans.Ended() {
 		if all := fmt.Sprint(s.Attributes(), s.Status(), s.Events()); hidden.MatchString(all) {
 			t.Errorf("%s shows %s", s.Name(), all)
 		}
@@ -227,7 +174,9 @@ func TestSpansHideWhatADaemonQuotes(t *testing.T) {
 
 // A download outlives the call that began it: it has a trace of its own, with a link to that.
 func TestTheSpanOfADownload(t *testing.T) {
-	w := newTraced(t)
+	w := newT(t)
+	plain := w.onlyA()
+	p := calltest.New(t, plain, kvm.Type, entry, hidden)
 	for _, v := range w.daemons[hostA].Volumes() {
 		w.daemons[hostA].RemoveVolume(v)
 	}
@@ -237,25 +186,25 @@ func TestTheSpanOfADownload(t *testing.T) {
 	})
 	var err error
 	for range 5000 {
-		if _, err = w.plain.Plan(w.ctx, w.secret()); err == nil {
+		if _, err = plain.Plan(p.Context, w.secret()); err == nil {
 			break
 		}
 		must(w.t, pause(t.Context()))
 	}
 	must(w.t, err)
-	must(w.t, w.plain.Close())
+	must(w.t, plain.Close())
 	var found int
-	for _, s := range w.rec.Ended() {
+	for _, s := range p.Spans.Ended() {
 		if s.Name() != "kvm.download" {
 			continue
 		}
 		found++
 		id := s.SpanContext()
-		if s.Parent().IsValid() || len(s.Links()) != 1 || attributesOf(s)["kvm.host"] != hostA || attributesOf(s)["kvm.image"] != "debian" {
+		if s.Parent().IsValid() || len(s.Links()) != 1 || calltest.Attributes(s)["kvm.host"] != hostA || calltest.Attributes(s)["kvm.image"] != "debian" {
 			t.Errorf("%+v with %v", s, s.Attributes())
 		}
 		var below []string
-		for _, c := range w.rec.Ended() {
+		for _, c := range p.Spans.Ended() {
 			if c.Parent().SpanID() == id.SpanID() {
 				below = append(below, c.Name())
 			}
@@ -274,20 +223,71 @@ func TestTheSpanOfADownload(t *testing.T) {
 	}
 }
 
-// A provider that everybody can get from otel would take whatever begins without a parent.
 func TestWithoutATraceCallsBeginNone(t *testing.T) {
 	w := newT(t)
-	rec := tracetest.NewSpanRecorder()
-	tp := sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(rec))
-	otel.SetTracerProvider(tp)
-	t.Cleanup(func() { otel.SetTracerProvider(noop.NewTracerProvider()) })
-	w.t = providertest.Go(t)
+	calltest.WantNoTrace(t, func(ctx context.Context) {
+		p := w.provider()
+		_, ref := w.made(p)
+		_, _ = w.list(p)
+		p.Check(ctx)
+		must(w.t, p.Delete(ctx, ref))
+	})
+}
+
+// Lines about one domain of a list name it.
+func TestLinesOfAListNameDomains(t *testing.T) {
+	w := newT(t)
 	p := w.provider()
-	_, ref := w.made(p)
-	_, _ = w.list(p)
-	p.Check(t.Context())
-	must(w.t, p.Delete(t.Context(), ref))
-	if n := len(rec.Started()); n != 0 {
-		t.Errorf("%d spans, the first is %s", n, rec.Started()[0].Name())
+	a, b := w.on(p, hostA), w.on(p, hostB)
+	l := logtest.NewRecorder(t, hidden)
+	_, err := p.ListByTag(l.Into(t.Context()))
+	must(w.t, err)
+	for _, ref := range []provider.Ref{a, b} {
+		n := 0
+		for _, line := range l.Lines {
+			if fmt.Sprintf("hosts/%s/domains/%s", line["host"], line["domain"]) == ref.ID {
+				n++
+			}
+		}
+		if n != 3 {
+			t.Errorf("%d lines name %s", n, ref.ID)
+		}
+	}
+}
+
+// Nothing is prepared for lines that nobody reads.
+func TestVerbosityDecidesWhatIsWritten(t *testing.T) {
+	for limit, want := range map[int]int{1: 1, 2: 6} {
+		w := newT(t)
+		p := w.provider()
+		_, ref := w.made(p)
+		l := logtest.NewRecorder(t, hidden)
+		l.Verbosity = limit
+		_, err := p.Get(l.Into(t.Context()), ref)
+		must(w.t, err)
+		if len(l.Lines) != want {
+			t.Errorf("at %d: %d lines, want %d", limit, len(l.Lines), want)
+		}
+	}
+}
+
+func TestLinesOfAChecksFailure(t *testing.T) {
+	w := newT(t)
+	w.dial = func(_ context.Context, host string) (net.Conn, error) {
+		if host == hostB {
+			return nil, &dial.Error{Reason: dial.HostKeyMismatch, Err: errors.New("another key")}
+		}
+		return w.daemons[host].Dial()
+	}
+	l := logtest.NewRecorder(t, hidden)
+	w.provider().Check(l.Into(t.Context()))
+	want := []string{"kvm hypervisors check hv-b libvirt call failed dial", "kvm hypervisors check hv-b libvirt call failed ConnectGetLibVersion", "kvm hypervisors check hv-b host not ready HostKeyMismatch"}
+	if got := l.At(1, "logger", "provider", "op", "host", "msg", "call", "reason"); !slices.Equal(got, want) {
+		t.Errorf("V(1): %q, want %q", got, want)
+	}
+	for _, line := range l.Lines {
+		if _, ok := line["domain"]; !ok || line["host"] == "" || line["host"] == nil {
+			t.Errorf("line %v has no host and name", line)
+		}
 	}
 }

@@ -66,7 +66,7 @@ func (r *Recorder) Add(line string) {
 	r.Lines = append(r.Lines, got)
 }
 
-// At returns the lines of one level, each as the non-empty values of keys, joined by spaces.
+// At returns the lines of one level, each as the values of keys that are neither empty nor false, joined by spaces.
 func (r *Recorder) At(level int, keys ...string) (out []string) {
 	for _, line := range r.Lines {
 		if line["level"] != float64(level) {
@@ -74,7 +74,7 @@ func (r *Recorder) At(level int, keys ...string) (out []string) {
 		}
 		var values []string
 		for _, key := range keys {
-			if v := fmt.Sprint(line[key]); line[key] != nil && v != "" {
+			if v := fmt.Sprint(line[key]); line[key] != nil && v != "" && line[key] != false {
 				values = append(values, v)
 			}
 		}
