@@ -29,7 +29,7 @@ func gcpMutants() []mutant {
 			pkg: gcpTests, test: "TestConforms", sub: "/at_once"},
 		{rule: "R7", what: "gcp: delete addresses the VM by name", file: gcpDir + "delete.go",
 			from: "p.api.deleteInstance(ctx, at.zone, id, token)", to: "p.api.deleteInstance(ctx, at.zone, at.name, token)",
-			pkg: gcpTests, test: "TestDeleteSparesWhatHasTakenTheName"},
+			pkg: gcpTests, test: "TestConforms", sub: "/at_once/delete-is-bound-to-what-it-saw"},
 		{rule: "R12", what: "gcp: delete removes a foreign VM", file: cloudvmDir + "protocol.go",
 			from: "ref.UID); why != nil {", to: "ref.UID); why != nil && op != OpDelete {",
 			pkg: gcpTests, test: "TestConforms", sub: "/at_once"},

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http/httptest"
 	"os"
 	"strings"
@@ -17,13 +18,16 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/cloudvm"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
+	"github.com/egress-proxies/egress-proxies-operator/internal/providers/gcp"
 	"github.com/egress-proxies/egress-proxies-operator/test/fakecloud"
+	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
 )
 
 // TestIntegration rents one machine from each cloud for which TYPE_TEST_CONFIG holds the provider's block and
-// TYPE_TEST_PLACEMENT a placement, both as YAML. TYPE is AWS, HETZNER or DIGITALOCEAN.
+// TYPE_TEST_PLACEMENT a placement, both as YAML. TYPE is AWS, HETZNER, DIGITALOCEAN or GCP, as in GCP_TEST_CONFIG.
 func TestIntegration(t *testing.T) {
-	for _, kind := range fakecloud.Kinds() {
+	for _, kind := range append(fakecloud.Kinds(), gcp.Type) {
 		t.Run(string(kind), func(t *testing.T) {
 			prefix := strings.ToUpper(string(kind)) + "_TEST_"
 			config := os.Getenv(prefix + "CONFIG")
@@ -48,14 +52,33 @@ func TestLifecycle_OverASocket(t *testing.T) {
 			lifecycle(t, kind, kind.Config(server.URL, w.file, managed), kind.Placement(0), cloudvm.Settings{Unthrottled: true})
 		})
 	}
+	t.Run(gcp.Type, func(t *testing.T) {
+		emulator, err := gcpemulator.New(gcpemulator.Options{}).Listen(t.Context(), "127.0.0.1:0")
+		must(t, err)
+		t.Cleanup(func() { emulator.Close() })
+		at := provider.Placement{Zone: "us-central1-a", MachineType: "e2-micro", Image: "projects/debian-cloud/global/images/family/debian-12"}
+		lifecycle(t, gcp.Type, fmt.Sprintf("{project: project-a, endpoint: %q, anonymous: true}", emulator.URL), at, cloudvm.Settings{})
+	})
+}
+
+func connect(t *testing.T, kind fakecloud.Kind, config string, o provider.Owner, settings cloudvm.Settings) provider.Provider {
+	block, err := registry.ParseBlock(string(kind), []byte(config))
+	must(t, err)
+	opts := provider.Options{Name: "test", Block: block, Owner: o, Window: provider.Window{Clock: clock.RealClock{}, CallTimeout: 30 * time.Second, Skew: 5 * time.Second}}
+	var p provider.Provider
+	if kind == gcp.Type {
+		p, err = gcp.New(t.Context(), opts)
+	} else {
+		p, err = kind.Build(config, opts, settings)
+	}
+	must(t, err)
+	t.Cleanup(func() { p.(io.Closer).Close() })
+	return p
 }
 
 func lifecycle(t *testing.T, kind fakecloud.Kind, config string, at provider.Placement, settings cloudvm.Settings) {
 	o := provider.Owner{Installation: "integration-test", Cluster: "integration-test"}
-	opts := provider.Options{Name: "test", Owner: o, Window: provider.Window{Clock: clock.RealClock{}, CallTimeout: 30 * time.Second, Skew: 5 * time.Second}}
-	p, err := kind.Build(config, opts, settings)
-	must(t, err)
-	t.Cleanup(func() { p.(*cloudvm.Provider).Close() })
+	p := connect(t, kind, config, o, settings)
 	if s := p.(provider.Checker).Check(t.Context())[0]; !s.Ready {
 		t.Fatalf("the health check says %s: %s", s.Reason, s.Message)
 	}
@@ -95,11 +118,17 @@ func lifecycle(t *testing.T, kind fakecloud.Kind, config string, at provider.Pla
 		}
 		return err
 	})
-	ref.RequestedAt = time.Time{} // The only creation has been seen, so the cleanup need not wait for the window.
-	await("listed", func(ctx context.Context) error {
+	must(t, p.Create(t.Context(), req, provider.Ref{ID: id, UID: req.UID, Attempt: 1, RequestedAt: time.Now()})) // A repetition changes nothing.
+	ref.RequestedAt = time.Time{}                                                                                // The only creation has been seen, so the cleanup need not wait for the window.
+	stranger := connect(t, kind, config, provider.Owner{Installation: "another", Cluster: o.Cluster}, settings)
+	if err := stranger.Delete(t.Context(), ref); err != nil {
+		wantClass(t, "Delete by another installation", err, provider.ErrConflict, "")
+	}
+	must(t, p.Delete(t.Context(), provider.Ref{ID: id, UID: req.UID, Attempt: 2}))
+	await("listed as running after two deletions that were not for it", func(ctx context.Context) error {
 		listing, err := p.ListByTag(ctx)
 		for _, inst := range listing.Instances {
-			if inst.ID == id {
+			if inst.ID == id && inst.State == provider.StateRunning {
 				return nil
 			}
 		}

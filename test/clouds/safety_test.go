@@ -1,6 +1,7 @@
 package clouds
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -131,16 +132,48 @@ func TestCreate_ErrorHidesWhatTheCloudQuotes(t *testing.T) {
 }
 
 func TestPlan_RejectsOpenProxies(t *testing.T) {
+	const unused = "cloudInit does not use ${PROXY_PASSWORD}"
 	eachCloud(t, fakecloud.Options{}, func(t *testing.T, w *world) {
+		existing := w.create(w.provider(), w.request())
 		w.extra = ""
 		p, req := w.provider(), w.request()
-		for _, req.Credentials = range []*provider.Credentials{nil, {Username: "u", Password: "unused"}} {
-			if _, err := p.Plan(t.Context(), req); provider.Reason(err) != provider.ReasonOpenProxyRefused {
-				t.Errorf("Plan = %v, want OpenProxyRefused", err)
+		req.CloudInit = "user: crawler"
+		for credentials, text := range map[*provider.Credentials]string{
+			nil: "spec.auth is missing", {Username: "crawler"}: unused, {Username: "crawler", Password: "sentinel"}: unused,
+		} {
+			req.Credentials = credentials
+			_, err := p.Plan(t.Context(), req)
+			wantClass(t, "Plan", err, provider.ErrPermanent, text)
+			if text := fmt.Sprint(err); provider.Reason(err) != provider.ReasonOpenProxyRefused || !strings.Contains(text, "firewall.manage") || strings.Contains(text, "sentinel") {
+				t.Errorf("Plan = %v, want OpenProxyRefused with a remedy and without the password", err)
 			}
 		}
-		req.CloudInit = "password: unused"
+		_, err := p.Plan(t.Context(), request(provider.Placement{}))
+		wantClass(t, "Plan of an open proxy with another mistake", err, provider.ErrPermanent, "placement.")
+		must(t, p.Delete(t.Context(), existing))
+		req.Credentials, req.CloudInit = &provider.Credentials{Username: "crawler", Password: "sentinel"}, "password: sentinel"
 		w.create(p, req)
+	})
+}
+
+func TestCreate_SendsNothingThatIsInvalidOrNeedless(t *testing.T) {
+	eachCloud(t, fakecloud.Options{}, func(t *testing.T, w *world) {
+		p, req := w.provider(), w.request()
+		otherUID, noAttempt, old := w.ref(req), w.ref(req), w.ref(req)
+		otherUID.UID, noAttempt.Attempt, old.RequestedAt = "another", 0, old.RequestedAt.Add(-w.window.CallTimeout)
+		wantClass(t, "Create for another UID", p.Create(t.Context(), req, otherUID), provider.ErrPermanent, "")
+		wantClass(t, "Create without an attempt", p.Create(t.Context(), req, noAttempt), provider.ErrPermanent, "")
+		if err := p.Create(t.Context(), req, old); provider.Reason(err) != provider.ReasonWindowClosed || len(w.Requests()) > 0 {
+			t.Errorf("Create after the window = %v, with %d requests", err, len(w.Requests()))
+		}
+		ended, cancel := context.WithCancel(t.Context())
+		cancel()
+		_, err := p.Plan(ended, req)
+		wantClass(t, "Plan with an ended context", err, provider.ErrTransient, "")
+		w.create(p, req)
+		if w.create(w.provider(), req); w.count(fakecloud.OpCreate) != 1 {
+			t.Error("the creation of an existing machine was sent again")
+		}
 	})
 }
 

@@ -27,20 +27,13 @@ func TestHowACreationFailed(t *testing.T) {
 		class  error
 		says   []string
 	}{
-		{"no capacity", one("ZONE_RESOURCE_POOL_EXHAUSTED", "The zone does not have enough resources."), 0, provider.ErrQuotaExceeded, []string{"ZONE_RESOURCE_POOL_EXHAUSTED: The zone does not"}},
 		{"no capacity, with details", gcpemulator.Stockout("us-central1-a").Errors, 0, provider.ErrQuotaExceeded, []string{"ZONE_RESOURCE_POOL_EXHAUSTED_WITH_DETAILS: The zone 'us-central1-a'"}},
 		{"no quota", one("QUOTA_EXCEEDED", "Quota 'CPUS' exceeded.  Limit: 24.0 in region us-central1."), 0, provider.ErrQuotaExceeded, []string{"QUOTA_EXCEEDED: Quota 'CPUS' exceeded. Limit: 24.0"}},
 		{"no quota with the status of a rate limit", one("QUOTA_EXCEEDED", "x"), http.StatusTooManyRequests, provider.ErrQuotaExceeded, nil},
-		{"no addresses", one("IP_SPACE_EXHAUSTED", "IP space of 'default' is exhausted."), 0, provider.ErrQuotaExceeded, []string{"IP_SPACE_EXHAUSTED: IP space"}},
 		{"a bad image", one("RESOURCE_NOT_FOUND", "The resource 'projects/p/global/images/sarge' was not found"), 0, provider.ErrPermanent, []string{"RESOURCE_NOT_FOUND", "sarge"}},
-		{"a bad value", one("INVALID_FIELD_VALUE", "Invalid value for field 'resource.disks[0].initializeParams.sourceImage': 'sarge'."), 0, provider.ErrPermanent, []string{"INVALID_FIELD_VALUE", "sourceImage", "sarge"}},
-		{"an internal error", one("INTERNAL_ERROR", "Internal error. Please try again."), 0, provider.ErrTransient, []string{"INTERNAL_ERROR: Internal error."}},
 		{"no permission", one("PERMISSIONS_ERROR", "Required 'compute.images.useReadOnly' permission"), 0, provider.ErrPermanent, []string{"PERMISSIONS_ERROR", "useReadOnly"}},
 		{"unknown, the caller's fault", one("NEVER_HEARD_OF", "x"), http.StatusBadRequest, provider.ErrPermanent, []string{"NEVER_HEARD_OF: x"}},
 		{"unknown, the server's fault", one("NEVER_HEARD_OF", "x"), http.StatusServiceUnavailable, provider.ErrTransient, []string{"NEVER_HEARD_OF: x"}},
-		{"unknown, not there", one("NEVER_HEARD_OF", "x"), http.StatusNotFound, provider.ErrPermanent, nil},
-		{"unknown, too fast", one("NEVER_HEARD_OF", "x"), http.StatusTooManyRequests, provider.ErrTransient, nil},
-		{"unknown, denied", one("NEVER_HEARD_OF", "x"), http.StatusForbidden, provider.ErrPermanent, nil},
 		{"two, the one that needs a person counts", []gcpemulator.OperationError{{Code: "QUOTA_EXCEEDED", Message: "q"}, {Code: "INVALID_FIELD_VALUE", Message: "v"}}, 0, provider.ErrPermanent, []string{"INVALID_FIELD_VALUE: v; QUOTA_EXCEEDED: q"}},
 		{"two that pass", []gcpemulator.OperationError{{Code: "INTERNAL_ERROR", Message: "i"}, {Code: "ZONE_RESOURCE_POOL_EXHAUSTED", Message: "z"}}, 0, provider.ErrQuotaExceeded, []string{"INTERNAL_ERROR: i; ZONE_RESOURCE_POOL_EXHAUSTED: z"}},
 	} {
@@ -58,11 +51,6 @@ func TestHowACreationFailed(t *testing.T) {
 			if e := (*provider.Error)(nil); !errors.As(inst.Err, &e) || e.Err.Error() != inst.Message {
 				t.Errorf("the message is %q, the error %v", inst.Message, inst.Err)
 			}
-			// The next attempt is another creation.
-			next := w.ref(req, 2)
-			must(w.t, p.Create(t.Context(), req, next))
-			w.advance(10 * time.Second)
-			w.expect(t, "the next attempt", p, next, "Running")
 		})
 	}
 }

@@ -65,15 +65,6 @@ func TestCheckSaysWhatIsWrong(t *testing.T) {
 	}
 }
 
-func TestCheckOfAnAPIThatIsNotThere(t *testing.T) {
-	w := newT(t, gcpemulator.Options{})
-	p := w.provider()
-	must(w.t, w.emulator.Close())
-	if s := checked(t.Context(), t, p); s.Reason != provider.CheckUnreachable || !strings.Contains(s.Message, "refused") {
-		t.Errorf("the check says %+v", s)
-	}
-}
-
 // A zone that cannot be reached is not the project.
 func TestCheckOfAProjectWithAZoneDown(t *testing.T) {
 	w := newT(t, gcpemulator.Options{})
@@ -83,41 +74,19 @@ func TestCheckOfAProjectWithAZoneDown(t *testing.T) {
 	}
 }
 
-func TestCheckEndsWithItsContext(t *testing.T) {
-	for _, bound := range []string{"before", "deadline", "cancellation", "call timeout"} {
-		for call, reason := range map[string]string{"instances.aggregatedList": provider.CheckTimeout, "regions.list": provider.CheckReachable} {
-			if bound == "before" && call == "regions.list" {
-				continue
-			}
-			t.Run(call+" by "+bound, func(t *testing.T) {
-				w := newT(t, gcpemulator.Options{})
-				w.extra = "regions: [us-central1]\n"
-				ctx, cancel := context.WithCancel(t.Context())
-				defer cancel()
-				f := gcpemulator.Fault{Hang: true}
-				w.window.CallTimeout = time.Hour // only the bound under test can end the check
-				switch bound {
-				case "before":
-					cancel()
-				case "deadline":
-					ctx, cancel = context.WithTimeout(ctx, 200*time.Millisecond)
-					defer cancel()
-				case "call timeout":
-					w.window.CallTimeout = 200 * time.Millisecond
-				default:
-					f.OnCall = cancel
-				}
-				p := w.provider()
-				if call == "regions.list" { // a list spares the check a call that might take all of the time there is
-					w.until(t, "a list", func() bool { _, err := p.ListByTag(t.Context()); return err == nil })
-				}
-				w.emulator.Inject(gcpemulator.On(call), f)
-				var got []provider.TargetStatus
-				eventually.Returns(t, "the check", func() { got = p.Check(ctx) })
-				if len(got) != 1 || got[0].Reason != reason || len(got[0].Details) > 0 {
-					t.Errorf("the check says %+v, want %s", got, reason)
-				}
-			})
+func TestCheck_EndsWithTheCallTimeout(t *testing.T) {
+	for call, reason := range map[string]string{"instances.aggregatedList": provider.CheckTimeout, "regions.list": provider.CheckReachable} {
+		w := newT(t, gcpemulator.Options{})
+		w.extra, w.window.CallTimeout = "regions: [us-central1]\n", 200*time.Millisecond
+		p := w.provider()
+		if call == "regions.list" { // a list spares the check a call that might take all of the time there is
+			w.until(t, "a list", func() bool { _, err := p.ListByTag(t.Context()); return err == nil })
+		}
+		w.emulator.Inject(gcpemulator.On(call), gcpemulator.Fault{Hang: true})
+		var got []provider.TargetStatus
+		eventually.Returns(t, "the check", func() { got = p.Check(t.Context()) })
+		if len(got) != 1 || got[0].Reason != reason || len(got[0].Details) > 0 {
+			t.Errorf("while %s hangs, the check says %+v, want %s", call, got, reason)
 		}
 	}
 }

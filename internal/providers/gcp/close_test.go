@@ -6,8 +6,6 @@ import (
 	"net/http/httptest"
 	"sync"
 	"testing"
-
-	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
 )
 
 // connections counts those that a server has open.
@@ -59,6 +57,9 @@ func TestCloseLeavesNothingOpen(t *testing.T) {
 	idle, err := w.open(entry, owner, config)
 	must(w.t, err)
 	must(w.t, idle.Close())
+	if toAPI.count()+toTokens.count() > 0 {
+		t.Error("a provider that was never called has connected")
+	}
 	p, err := w.open(entry, owner, config)
 	must(w.t, err)
 	ref, _ := w.create(p)
@@ -74,15 +75,4 @@ func TestCloseLeavesNothingOpen(t *testing.T) {
 	w.expect(t, "after it was closed", p, ref, "Running")
 	must(w.t, p.Close())
 	<-toAPI.gone
-}
-
-// To construct one takes neither the API nor credentials.
-func TestNewAsksNobody(t *testing.T) {
-	w := newT(t, gcpemulator.Options{})
-	p, err := w.open(entry, owner, "project: project-a\ncredentialsFile: /does/not/exist\nendpoint: http://127.0.0.1:1\n")
-	must(w.t, err)
-	must(w.t, p.Close())
-	if n := w.sent(); n != 0 {
-		t.Errorf("%d calls", n)
-	}
 }

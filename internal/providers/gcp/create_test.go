@@ -32,6 +32,10 @@ func (w *world) shape(ref provider.Ref) shape {
 	must(w.t, err)
 	s.disk, s.size = strings.TrimPrefix(disk.Type, api+"zones/us-central1-a/diskTypes/"), disk.SizeGb
 	s.model, s.action = vm.Scheduling.ProvisioningModel, vm.Scheduling.InstanceTerminationAction
+	// Compute Engine accepts a spot VM only if it neither migrates nor restarts.
+	if at := vm.Scheduling; s.model == "SPOT" && (at.OnHostMaintenance != "TERMINATE" || at.AutomaticRestart == nil || *at.AutomaticRestart) || len(vm.Metadata.Items) > 0 {
+		w.t.Errorf("without cloud-init, the VM has the scheduling %+v and the metadata %+v", at, vm.Metadata)
+	}
 	for _, a := range vm.ServiceAccounts {
 		s.account, s.scopes = a.Email, a.Scopes
 	}
@@ -109,23 +113,5 @@ func TestIdentityIsKeptToTheLetter(t *testing.T) {
 	l, err := p.ListByTag(t.Context())
 	if err != nil || len(l.Instances) != 1 || fmt.Sprintf("%+v", l.Instances[0]) != fmt.Sprintf("%+v", *inst) {
 		t.Errorf("listed is %+v, %v, want %+v", l.Instances, err, inst)
-	}
-}
-
-func TestWithoutCloudInitThereIsNoMetadata(t *testing.T) {
-	w := newT(t, gcpemulator.Options{})
-	ref, _ := w.create(w.provider())
-	if vm := w.vm(ref); len(vm.Metadata.Items) > 0 || len(vm.ServiceAccounts) > 0 {
-		t.Errorf("metadata %+v, accounts %+v", vm.Metadata.Items, vm.ServiceAccounts)
-	}
-}
-
-// Compute Engine takes spot VMs only so.
-func TestSpotVMsNeitherMigrateNorComeBack(t *testing.T) {
-	w := newT(t, gcpemulator.Options{})
-	w.extra = "provisioning: spot\n"
-	ref, _ := w.create(w.provider())
-	if s := w.vm(ref).Scheduling; s.OnHostMaintenance != "TERMINATE" || s.AutomaticRestart == nil || *s.AutomaticRestart {
-		t.Errorf("%+v", s)
 	}
 }

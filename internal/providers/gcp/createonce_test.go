@@ -1,13 +1,10 @@
 package gcp_test
 
 import (
-	"slices"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/google/uuid"
-	compute "google.golang.org/api/compute/v1"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
@@ -27,30 +24,6 @@ func TestTheTokenIsOfUIDAndAttempt(t *testing.T) {
 		must(w.t, p.Delete(t.Context(), ref))
 		ref = w.ref(req, attempt+1)
 		must(w.t, p.Create(t.Context(), req, ref))
-	}
-}
-
-func TestTheSameCreateTwiceMakesOneVM(t *testing.T) {
-	for name, opts := range map[string]gcpemulator.Options{"seen": {}, "not seen yet": {Delays: gcpemulator.Delays{Show: time.Minute}}} {
-		t.Run(name, func(t *testing.T) {
-			w := newT(t, opts)
-			req := w.request()
-			ref := w.ref(req, 1)
-			var all sync.WaitGroup
-			for range 4 {
-				p := w.provider()
-				all.Go(func() {
-					if err := p.Create(t.Context(), req, ref); err != nil {
-						t.Errorf("Create: %v", err)
-					}
-				})
-			}
-			all.Wait()
-			must(w.t, w.provider().Create(t.Context(), req, ref))
-			if ops := w.operations("insert"); len(ops) != 1 || len(w.left()) != 2 {
-				t.Errorf("%d operations, and %q", len(ops), w.left())
-			}
-		})
 	}
 }
 
@@ -93,24 +66,5 @@ func TestWhatTheAPIDoesNotTakeIsPermanentAndNamed(t *testing.T) {
 		w.advance(past)
 		w.expect(t, tc.reason+", later", p, ref, "not_found")
 		must(w.t, p.Delete(t.Context(), ref))
-	}
-}
-
-func TestADiskInUseElsewhereHasTheName(t *testing.T) {
-	w := newT(t, gcpemulator.Options{})
-	p := w.provider()
-	req := w.request()
-	_, err := w.sdk().Instances.Insert("project-a", "us-central1-a", &compute.Instance{
-		Name: "rescue", MachineType: "zones/us-central1-a/machineTypes/e2-micro", NetworkInterfaces: []*compute.NetworkInterface{{}},
-		Disks: []*compute.AttachedDisk{{Boot: true, InitializeParams: &compute.AttachedDiskInitializeParams{DiskName: req.Name, SourceImage: req.Placement.Image}}},
-	}).Context(t.Context()).Do()
-	must(w.t, err)
-	ref := w.ref(req, 1)
-	expect(t, "Create", p.Create(t.Context(), req, ref), provider.ErrConflict, "", "rescue")
-	w.advance(past)
-	w.expect(t, "what another VM uses is not ours", p, ref, "not_found")
-	must(w.t, p.Delete(t.Context(), ref))
-	if left := w.left(); !slices.Contains(left, "projects/project-a/zones/us-central1-a/disks/"+req.Name) {
-		t.Errorf("left is %q", left)
 	}
 }

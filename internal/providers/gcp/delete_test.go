@@ -139,23 +139,6 @@ func TestADiskThatIsLeft(t *testing.T) {
 	}
 }
 
-// Between the look and the effect another VM can have taken the name; it has another number.
-func TestDeleteSparesWhatHasTakenTheName(t *testing.T) {
-	w := newT(t, gcpemulator.Options{})
-	p := w.provider()
-	ref, req := w.create(p)
-	w.emulator.InjectOnce(gcpemulator.On("instances.delete"), gcpemulator.Fault{OnCall: func() {
-		w.emulator.Vanish(ref.ID)
-		if err := w.provider().Create(t.Context(), req, w.ref(req, 2)); err != nil {
-			t.Errorf("Create: %v", err)
-		}
-	}})
-	must(w.t, p.Delete(t.Context(), ref))
-	if inst := w.get(p, ref); inst.Marks.Attempt != 2 || inst.State != provider.StateRunning {
-		t.Errorf("it is %+v", inst)
-	}
-}
-
 // Reads may be behind: what they still show after its removal has ended is not removed once more.
 func TestAReadThatIsBehindRemovesNothing(t *testing.T) {
 	w := newT(t, gcpemulator.Options{})

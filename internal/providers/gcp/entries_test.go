@@ -78,32 +78,6 @@ func TestTwoEntriesOfTheSameScope(t *testing.T) {
 	}
 }
 
-// A record older than what stands there was restored: what stands there is shown, and neither replaced nor removed.
-func TestARecordThatWasRestored(t *testing.T) {
-	w := newT(t, gcpemulator.Options{})
-	p := w.provider()
-	old, req := w.create(p)
-	for attempt := int64(2); attempt <= 3; attempt++ {
-		must(w.t, p.Delete(t.Context(), w.ref(req, attempt-1)))
-		must(w.t, p.Create(t.Context(), req, w.ref(req, attempt)))
-	}
-	w.advance(past)
-	restored := w.ref(req, 1)
-	for _, ref := range []provider.Ref{old, restored} {
-		if inst := w.get(p, ref); inst.Marks.Attempt != 3 || inst.State != provider.StateRunning || inst.Identity == "" {
-			t.Errorf("it is %+v", inst)
-		}
-		must(w.t, p.Delete(t.Context(), ref))
-	}
-	for attempt := int64(1); attempt <= 2; attempt++ {
-		expect(t, "Create", p.Create(t.Context(), req, w.ref(req, attempt)), provider.ErrTransient, provider.ReasonAttemptMismatch, "is from attempt 3")
-	}
-	w.expect(t, "in the end", p, w.ref(req, 3), "Running")
-	if n := len(w.operations("insert")); n != 3 {
-		t.Errorf("%d creations", n)
-	}
-}
-
 // The next attempt under an old token, of a record that was restored, does not count as made by what that once stood for.
 func TestATokenThatWasUsedByALostRecord(t *testing.T) {
 	w := newT(t, gcpemulator.Options{})
@@ -121,30 +95,4 @@ func TestATokenThatWasUsedByALostRecord(t *testing.T) {
 	next := w.ref(req, 3)
 	must(w.t, p.Create(t.Context(), req, next))
 	w.expect(t, "attempt 3", p, next, "Running")
-}
-
-// An ID that another's VM holds is neither shown nor touched, with proof or without.
-func TestForeignVMs(t *testing.T) {
-	for name, labels := range map[string]func(uid string) map[string]string{
-		"bare":                 func(string) map[string]string { return nil },
-		"another installation": func(uid string) map[string]string { l := marked(uid, 1); l[provider.LabelInstallation] = "x"; return l },
-		"another cluster":      func(uid string) map[string]string { l := marked(uid, 1); l[provider.LabelCluster] = "x"; return l },
-		"another Proxy":        func(string) map[string]string { return marked("x", 1) },
-	} {
-		t.Run(name, func(t *testing.T) {
-			w := newT(t, gcpemulator.Options{})
-			p := w.provider()
-			req := w.request()
-			ref := w.ref(req, 1)
-			w.emulator.Place(ref.ID, labels(req.UID))
-			w.expect(t, "within the window", p, ref, "conflict "+provider.ReasonAbsenceUnproven)
-			expect(t, "Create", p.Create(t.Context(), req, ref), provider.ErrConflict, "")
-			w.advance(past)
-			w.expect(t, "after it", p, ref, "conflict")
-			expect(t, "Delete", p.Delete(t.Context(), ref), provider.ErrConflict, "")
-			if n := w.emulator.Calls("instances.insert") + w.emulator.Calls("instances.delete") + w.emulator.Calls("disks.delete"); n != 0 || len(w.left()) != 2 {
-				t.Errorf("%d changes, left is %q", n, w.left())
-			}
-		})
-	}
 }

@@ -32,6 +32,7 @@ func TestNothingDependsOnFilters(t *testing.T) {
 	w.extra = "provisioning: spot\n"
 	p := w.unfiltered(t)
 	w.foreign(3)
+	w.emulator.Place(gcpemulator.ID("project-b", "us-central1-a", provider.NameFromUID("x")), marked("x", 1))
 	other := owner
 	other.Installation = "another"
 	w.create(w.providerOf(entry, other))

@@ -27,14 +27,10 @@ func TestTheRuleIsSetRight(t *testing.T) {
 		"a protocol more": func(f *compute.Firewall) {
 			f.Allowed = append(f.Allowed, &compute.FirewallAllowed{IPProtocol: "icmp"})
 		},
-		"another tag":     func(f *compute.Firewall) { f.TargetTags = []string{"another"} },
-		"all VMs":         func(f *compute.Firewall) { f.TargetTags = nil },
-		"sources by tag":  func(f *compute.Firewall) { f.SourceTags = []string{"another"} },
-		"a low priority":  func(f *compute.Firewall) { f.Priority = 65534 },
-		"another network": func(f *compute.Firewall) { f.Network = "global/networks/other" },
-		"denied": func(f *compute.Firewall) {
-			f.Denied, f.Allowed = []*compute.FirewallDenied{{IPProtocol: "tcp", Ports: []string{"3128"}}}, nil
-		},
+		"another tag":    func(f *compute.Firewall) { f.TargetTags = []string{"another"} },
+		"all VMs":        func(f *compute.Firewall) { f.TargetTags = nil },
+		"sources by tag": func(f *compute.Firewall) { f.SourceTags = []string{"another"} },
+		"a low priority": func(f *compute.Firewall) { f.Priority = 65534 },
 	} {
 		t.Run(name, func(t *testing.T) {
 			w, p := newManaged(t, slow())

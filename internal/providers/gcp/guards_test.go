@@ -10,40 +10,6 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
 )
 
-// Nothing is asked for under a record that is not of the request, is none, or is too old.
-func TestRecordsThatNothingIsCreatedUnder(t *testing.T) {
-	for _, tc := range []struct {
-		reason string
-		change func(*provider.Ref)
-		class  error
-		why    string
-	}{
-		{"another UID", func(r *provider.Ref) { r.UID = "another" }, provider.ErrPermanent, ""},
-		{"another place", func(r *provider.Ref) { r.ID += "x" }, provider.ErrPermanent, ""},
-		{"no attempt", func(r *provider.Ref) { r.Attempt = 0 }, provider.ErrPermanent, ""},
-		{"too old", func(r *provider.Ref) { r.RequestedAt = r.RequestedAt.Add(-30 * time.Second) }, provider.ErrTransient, provider.ReasonWindowClosed},
-	} {
-		w := newT(t, gcpemulator.Options{})
-		req := w.request()
-		ref := w.ref(req, 1)
-		tc.change(&ref)
-		expect(t, tc.reason, w.provider().Create(t.Context(), req, ref), tc.class, tc.why)
-		if calls := w.emulator.AllCalls(); len(calls) > 0 {
-			t.Errorf("%s: there were calls: %v", tc.reason, calls)
-		}
-	}
-}
-
-// What stands there is not asked for again, whoever asks.
-func TestWhatStandsIsAskedForOnce(t *testing.T) {
-	w := newT(t, gcpemulator.Options{})
-	ref, req := w.create(w.provider())
-	must(w.t, w.provider().Create(t.Context(), req, ref))
-	if n := w.emulator.Calls("instances.insert"); n != 1 {
-		t.Errorf("%d insertions", n)
-	}
-}
-
 // The disk that an earlier attempt has left is a rest, also while the next one may be on its way.
 func TestTheDiskOfAnotherAttempt(t *testing.T) {
 	w := newT(t, gcpemulator.Options{})

@@ -112,10 +112,12 @@ func TestCopiesAreLeftAlone(t *testing.T) {
 func TestADiskThatAnotherVMUses(t *testing.T) {
 	w := newT(t, gcpemulator.Options{})
 	p := w.provider()
-	ref := w.ref(w.request(), 1)
+	req := w.request()
+	ref := w.ref(req, 1)
 	w.insert("us-central1-a", &compute.Instance{Name: "rescue", Disks: []*compute.AttachedDisk{{
 		Boot: true, InitializeParams: &compute.AttachedDiskInitializeParams{DiskName: provider.NameFromUID(ref.UID), Labels: marked(ref.UID, 1)},
 	}}})
+	expect(t, "Create", p.Create(t.Context(), req, ref), provider.ErrConflict, "", "rescue")
 	w.advance(past)
 	if shown, _ := w.list(p); len(shown) > 0 {
 		t.Errorf("listed is %q", shown)

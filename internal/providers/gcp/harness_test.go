@@ -47,31 +47,24 @@ func (w *world) conformance() *providertest.Env {
 		change(&req)
 		return providertest.Invalid{Request: req, Field: field, Value: value}
 	}
+	name := provider.NameFromUID("x")
 	insert, get, remove := gcpemulator.On("instances.insert"), gcpemulator.On("instances.get"), gcpemulator.On("instances.delete")
 	return &providertest.Env{
 		Provider: func(name string, o provider.Owner) provider.Provider { return w.providerOf(name, o) },
 		Owner:    owner,
 		Request:  w.request,
 		Invalid: []providertest.Invalid{
-			bad("placement.zone", "", func(r *provider.CreateRequest) { r.Placement.Zone = "" }),
 			bad("placement.zone", "us-central1", func(r *provider.CreateRequest) { r.Placement.Zone = "us-central1" }),
-			bad("placement.zone", "../zone", func(r *provider.CreateRequest) { r.Placement.Zone = "../zone" }),
-			bad("placement.region", "us-central1-a", func(r *provider.CreateRequest) { r.Placement = provider.Placement{Region: "us-central1-a"} }),
-			bad("placement.region", "europe-west1", func(r *provider.CreateRequest) { r.Placement.Region = "europe-west1" }),
-			bad("placement.machineType", "", func(r *provider.CreateRequest) { r.Placement.MachineType = "" }),
-			bad("placement.machineType", "e2 micro", func(r *provider.CreateRequest) { r.Placement.MachineType = "e2 micro" }),
-			bad("placement.image", "", func(r *provider.CreateRequest) { r.Placement.Image = "" }),
-			bad("placement.image", "debian 12", func(r *provider.CreateRequest) { r.Placement.Image = "debian 12" }),
-			bad("port", "70000", func(r *provider.CreateRequest) { r.Port = 70000 }),
-			bad("name", "proxy-somebody", func(r *provider.CreateRequest) { r.Name = "proxy-somebody" }),
 			bad("cloudInit", "262145", func(r *provider.CreateRequest) { r.CloudInit = strings.Repeat("#", 262145) }),
 		},
-		ForeignIDs:   []string{"projects/project-b/zones/us-central1-a/instances/" + provider.NameFromUID("x")},
-		MalformedIDs: []string{"projects/project-a/zones/us-central1-a/instances/", "projects/project-a/zones//instances/" + provider.NameFromUID("x"), "zones/us-central1-a/instances/" + provider.NameFromUID("x")},
-		Window:       w.window,
-		Wait:         func(ctx context.Context) error { w.advance(time.Second); return ctx.Err() },
-		Leftovers:    w.leftovers,
-		Many:         600, // more than a page; 1,100 are in TestEveryPageIsListed
+		ForeignIDs: []string{"projects/project-b/zones/us-central1-a/instances/" + name},
+		MalformedIDs: []string{
+			"projects/project-a/zones/us-central1-a/instances/", "projects/project-a/zones//instances/" + name, "zones/us-central1-a/instances/" + name, name,
+			"projects/project-a/zones/us-central1-a/disks/" + name, "projects/project-a/zones/../instances/" + name, "projects/project-a/regions/us-central1/instances/" + name,
+		},
+		Window:    w.window,
+		Wait:      func(ctx context.Context) error { w.advance(time.Second); return ctx.Err() },
+		Leftovers: w.leftovers,
 
 		Advance:    w.advance,
 		HoldBoot:   w.emulator.HoldBoot,

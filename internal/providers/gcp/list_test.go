@@ -3,7 +3,6 @@ package gcp_test
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -179,21 +178,5 @@ func TestTheVMCountsBeforeItsDisk(t *testing.T) {
 	must(w.t, err)
 	if len(l.Instances) != 1 || l.Instances[0].State != provider.StateRunning || l.Instances[0].Marks.Attempt != 2 {
 		t.Errorf("listed is %+v", l.Instances)
-	}
-}
-
-func TestTheListAsksForItsOwnAlone(t *testing.T) {
-	w := newT(t, gcpemulator.Options{DensePages: true})
-	w.foreign(2)
-	ref, req := w.create(w.provider())
-	w.emulator.Place(gcpemulator.ID("project-b", "us-central1-a", req.Name), marked(req.UID, 1))
-	other := owner
-	other.Cluster = "cluster-b"
-	theirs, _ := w.create(w.providerOf(entry, other))
-	for id, o := range map[string]provider.Owner{ref.ID: owner, theirs.ID: other} {
-		shown, _ := w.list(w.providerOf(entry, o))
-		if len(shown) != 1 || !strings.HasSuffix(shown[0], id) {
-			t.Errorf("listed is %q, want %s", shown, id)
-		}
 	}
 }

@@ -1,31 +1,12 @@
 package gcp_test
 
 import (
-	"context"
 	"strings"
 	"testing"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
 )
-
-func TestPlanNamesTheWholePlace(t *testing.T) {
-	w := newT(t, gcpemulator.Options{})
-	for _, extra := range []string{"", "regions: [us-central1]\n"} {
-		w.extra = extra
-		for _, region := range []string{"", "us-central1"} {
-			req := w.request()
-			req.Placement.Region = region
-			id, err := w.provider().Plan(t.Context(), req)
-			if want := "projects/project-a/zones/us-central1-a/instances/" + provider.NameFromUID(req.UID); err != nil || id != want {
-				t.Errorf("%q in region %q: %s, %v, want %s", extra, region, id, err, want)
-			}
-		}
-	}
-	if calls := w.emulator.AllCalls(); len(calls) > 0 {
-		t.Errorf("Plan has made calls: %v", calls)
-	}
-}
 
 // What a person has written is named with its field and value.
 func TestPlanSaysWhatIsWrongWithAPlacement(t *testing.T) {
@@ -69,6 +50,11 @@ func TestPlanSaysWhatIsWrongWithAPlacement(t *testing.T) {
 		}
 		expect(t, tc.reason+", created", p.Create(t.Context(), req, w.ref(req, 1)), provider.ErrPermanent, "", tc.says...)
 	}
+	req := w.request()
+	req.Placement.Region = "us-central1"
+	if id, err := p.Plan(t.Context(), req); err != nil || id != w.ref(req, 1).ID {
+		t.Errorf("a zone with its region is planned as %q, %v", id, err)
+	}
 	if calls := w.emulator.AllCalls(); len(calls) > 0 {
 		t.Errorf("there were calls: %v", calls)
 	}
@@ -81,36 +67,5 @@ func TestTheLargestCloudInitArrives(t *testing.T) {
 	ref, _ := w.create(p, func(r *provider.CreateRequest) { r.CloudInit = want })
 	if got := w.vm(ref).Metadata.Items; len(got) != 1 || *got[0].Value != want {
 		t.Errorf("%d items", len(got))
-	}
-}
-
-func TestPlanEndsWithItsContext(t *testing.T) {
-	w := newT(t, gcpemulator.Options{})
-	ctx, cancel := context.WithCancel(t.Context())
-	cancel()
-	_, err := w.provider().Plan(ctx, w.request())
-	expect(t, "Plan", err, provider.ErrTransient, "")
-}
-
-// IDs are read strictly, and those outside of the entry's scope are not absent.
-func TestIDsOutsideOfTheScope(t *testing.T) {
-	w := newT(t, gcpemulator.Options{})
-	w.extra = "regions: [us-central1]\n"
-	p := w.provider()
-	name := provider.NameFromUID("x")
-	for _, id := range []string{
-		"", "/", name, "projects/project-a/zones/us-central1-a/instances/" + name + "/", "/projects/project-a/zones/us-central1-a/instances/" + name,
-		"projects/project-a/zones/us-central1-a/instances/other", "projects/project-a/zones/us-central1-a/disks/" + name,
-		"projects/project-a/zones/../instances/" + name, "projects//zones/us-central1-a/instances/" + name,
-		"projects/project-b/zones/us-central1-a/instances/" + name, "projects/project-a/zones/europe-west1-b/instances/" + name,
-		"projects/project-a/regions/us-central1/instances/" + name, "projects/project-a/zones/us-central1/instances/" + name,
-	} {
-		ref := provider.Ref{ID: id, UID: "x", Attempt: 1}
-		_, err := p.Get(t.Context(), ref)
-		expect(t, "Get "+id, err, provider.ErrPermanent, provider.ReasonScopeMismatch)
-		expect(t, "Delete "+id, p.Delete(t.Context(), ref), provider.ErrPermanent, provider.ReasonScopeMismatch)
-	}
-	if calls := w.emulator.AllCalls(); len(calls) > 0 {
-		t.Errorf("there were calls: %v", calls)
 	}
 }

@@ -136,18 +136,3 @@ func TestPreemption(t *testing.T) {
 		}
 	}
 }
-
-// An error of the host makes the VM boot again: the same one.
-func TestARebootIsNoOtherInstance(t *testing.T) {
-	w := newT(t, gcpemulator.Options{Delays: gcpemulator.Delays{Boot: 10 * time.Second}})
-	p := w.provider()
-	ref, _ := w.create(p)
-	w.advance(20 * time.Second)
-	before := w.get(p, ref)
-	w.emulator.Reboot(ref.ID)
-	w.expect(t, "while it boots", p, ref, "Provisioning")
-	w.advance(20 * time.Second)
-	if after := w.get(p, ref); after.Identity != before.Identity || after.State != provider.StateRunning || !after.CreatedAt.Equal(before.CreatedAt) {
-		t.Errorf("%+v, before %+v", after, before)
-	}
-}

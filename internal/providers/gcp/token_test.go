@@ -81,4 +81,9 @@ func TestWaitingForATokenEndsWithTheCall(t *testing.T) {
 	t.Cleanup(func() { _ = p.Close() })
 	eventually.Returns(t, "Get", func() { _, err = p.Get(t.Context(), w.ref(w.request(), 1)) })
 	expect(t, "Get", err, provider.ErrTransient, "")
+	eventually.Returns(t, "Check", func() {
+		if s := p.Check(t.Context())[0]; s.Reason != provider.CheckTimeout {
+			t.Errorf("the check says %+v", s)
+		}
+	})
 }

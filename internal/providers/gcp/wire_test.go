@@ -3,6 +3,7 @@ package gcp_test
 import (
 	"context"
 	"net/http"
+	"strings"
 	"testing"
 	"time"
 
@@ -132,4 +133,7 @@ func TestAnAPIThatIsNotThere(t *testing.T) {
 	must(w.t, w.emulator.Close())
 	_, err := p.Get(t.Context(), w.ref(w.request(), 1))
 	expect(t, "Get", err, provider.ErrTransient, provider.ReasonUnreachable, "refused")
+	if s := checked(t.Context(), t, p); s.Reason != provider.CheckUnreachable || !strings.Contains(s.Message, "refused") {
+		t.Errorf("the check says %+v", s)
+	}
 }
