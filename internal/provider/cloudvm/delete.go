@@ -8,7 +8,7 @@ import (
 )
 
 func (p *protocol) Delete(ctx context.Context, ref provider.Ref) error {
-	if err := inScope(p.driver, p.name, OpDelete, ref.ID); err != nil {
+	if err := InScope(p.driver, p.name, OpDelete, ref.ID); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, p.window.CallTimeout)

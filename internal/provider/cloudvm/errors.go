@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
@@ -81,9 +82,16 @@ func classOfStatus(status int, write bool) error {
 	return provider.ErrPermanent
 }
 
+// RetryAfter reads a Retry-After header in seconds, and returns 0 for any other value. The result is at most an hour, because a
+// longer wait would look like a fault of the operator.
+func RetryAfter(header string) time.Duration {
+	seconds, _ := strconv.ParseInt(strings.TrimSpace(header), 10, 64) // It returns 0 for bad syntax, and clamps what is out of range.
+	return time.Duration(min(max(seconds, 0), 3600)) * time.Second
+}
+
 func retryAfter(x *exchange) time.Duration {
-	if seconds, err := strconv.Atoi(x.retryAfter); err == nil && seconds > 0 {
-		return time.Duration(min(seconds, 3600)) * time.Second
+	if wait := RetryAfter(x.retryAfter); wait > 0 {
+		return wait
 	}
 	if x.status == http.StatusTooManyRequests {
 		return 10 * time.Second // Hetzner sends only the time at which its whole bucket is full again.

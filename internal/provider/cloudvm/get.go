@@ -13,7 +13,7 @@ const (
 )
 
 func (p *protocol) Get(ctx context.Context, ref provider.Ref) (*provider.Instance, error) {
-	if err := inScope(p.driver, p.name, OpGet, ref.ID); err != nil {
+	if err := InScope(p.driver, p.name, OpGet, ref.ID); err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, p.window.CallTimeout)

@@ -30,7 +30,8 @@ func (p *protocol) fail(class error, op Op, id string, err error) *provider.Erro
 	return provider.Wrap(class, string(op), p.name, id, err)
 }
 
-func inScope(d Driver, name string, op Op, id string) error {
+// InScope returns the error with which op rejects an ID that d does not accept, or nil. name is that of the provider.
+func InScope(d Driver, name string, op Op, id string) error {
 	if err := d.InScope(id); err != nil {
 		return provider.Wrap(provider.ErrPermanent, string(op), name, id, err).WithReason(provider.ReasonScopeMismatch)
 	}

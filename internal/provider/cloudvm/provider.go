@@ -77,7 +77,7 @@ func Factory(build Constructor) func(context.Context, provider.Options) (provide
 func (p *Provider) Target(provider.Ref) string { return p.driver.spec.Target }
 
 // InScope implements provider.Scoper.
-func (p *Provider) InScope(id string) error { return inScope(p.driver, p.name, OpGet, id) }
+func (p *Provider) InScope(id string) error { return InScope(p.driver, p.name, OpGet, id) }
 
 // Sites returns nothing, because an ID names its account and the credentials are verified against it.
 func (p *Provider) Sites(string) []string { return nil }

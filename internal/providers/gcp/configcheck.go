@@ -3,8 +3,10 @@ package gcp
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider/cloudvm"
 )
 
 func checkScope(block provider.Block, c Config) error {
@@ -71,7 +73,7 @@ func checkLabels(block provider.Block, c Config) error {
 		switch {
 		case !labelKey.MatchString(key):
 			return block.Errorf("labels", "%q: want a key of 1 to 63 characters of a-z, 0-9, '_' and '-', beginning with a letter", key)
-		case reserved(key):
+		case strings.HasPrefix(key, cloudvm.LabelPrefix):
 			return block.Errorf("labels", "%q is reserved for the operator", key)
 		case !labelValue.MatchString(value):
 			return block.Errorf("labels."+key, "%q: want at most 63 characters of a-z, 0-9, '_' and '-'", value)

@@ -5,13 +5,12 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
-	"strconv"
-	"strings"
 	"time"
 
 	"google.golang.org/api/googleapi"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider/cloudvm"
 )
 
 // verdict is what a failure means.
@@ -66,7 +65,7 @@ func classify(err error) verdict {
 		}
 		meaning := ofStatus(answer.Code, v, reasonsOf(answer))
 		if errors.Is(meaning.class, provider.ErrTransient) {
-			meaning.retry = retryAfter(answer.Header)
+			meaning.retry = cloudvm.RetryAfter(answer.Header.Get("Retry-After"))
 		}
 		return meaning
 	}
@@ -111,16 +110,4 @@ func reasonsOf(e *googleapi.Error) []string {
 		all = append(all, item.Reason)
 	}
 	return all
-}
-
-// maxRetryAfter bounds what is taken from a server: a day would look like a fault of the operator's.
-const maxRetryAfter = time.Hour
-
-// retryAfter reads a delay in seconds; 0 where there is none or none that makes sense.
-func retryAfter(h http.Header) time.Duration {
-	seconds, err := strconv.ParseInt(strings.TrimSpace(h.Get("Retry-After")), 10, 64)
-	if err != nil && !errors.Is(err, strconv.ErrRange) || seconds <= 0 {
-		return 0
-	}
-	return min(time.Duration(min(seconds, 1<<20))*time.Second, maxRetryAfter)
 }

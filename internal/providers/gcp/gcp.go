@@ -41,6 +41,7 @@ type Provider struct {
 var (
 	_ provider.Provider = (*Provider)(nil)
 	_ provider.Checker  = (*Provider)(nil)
+	_ provider.Scoper   = (*Provider)(nil)
 	_ io.Closer         = (*Provider)(nil)
 )
 
@@ -122,3 +123,16 @@ func (p *Provider) inRegions(zone string) bool {
 
 // Target is the project: quotas and outages of the API are its own.
 func (p *Provider) Target(provider.Ref) string { return p.config.Project }
+
+// InScope implements provider.Scoper.
+func (p *Provider) InScope(id string) error {
+	return cloudvm.InScope(driver{p}, p.name, cloudvm.OpGet, id)
+}
+
+func (p driver) InScope(id string) error {
+	_, err := p.placeOf(id)
+	return err
+}
+
+// Sites is nothing: a project is one and the same, whichever endpoint leads to it.
+func (p *Provider) Sites(string) []string { return nil }

@@ -7,20 +7,16 @@ import (
 	"strings"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider/cloudvm"
 )
 
 const (
-	// labelPort is where the proxy on the VM listens.
-	labelPort = "proxy-operator-port"
 	// labelAddress is which address crawlers connect to, external or internal: a VM keeps the one that it was made with.
-	labelAddress  = "proxy-operator-address"
-	labelReserved = "proxy-operator-"
+	labelAddress = cloudvm.LabelPrefix + "address"
 	// described is what descriptions begin with; namespace and name of the Proxy follow. Labels cannot hold them: they may be
 	// longer, and have dots.
 	described = "crawl.example.com/proxy "
 )
-
-func reserved(key string) bool { return strings.HasPrefix(key, labelReserved) }
 
 // labels are the marks, port and kind of address, and what the entry adds.
 func (p *Provider) labels(m provider.Marks, port int32) map[string]string {
@@ -33,7 +29,7 @@ func (p *Provider) labels(m provider.Marks, port int32) map[string]string {
 			all[key] = value
 		}
 	}
-	all[labelPort], all[labelAddress] = strconv.Itoa(int(port)), p.config.AddressType
+	all[cloudvm.LabelPort], all[labelAddress] = strconv.Itoa(int(port)), p.config.AddressType
 	return all
 }
 
@@ -53,7 +49,7 @@ func marksOf(labels map[string]string, description string) provider.Marks {
 }
 
 func portOf(labels map[string]string) int32 {
-	port, err := strconv.ParseInt(labels[labelPort], 10, 32)
+	port, err := strconv.ParseInt(labels[cloudvm.LabelPort], 10, 32)
 	if err != nil || port < 1 || port > 65535 {
 		return 0
 	}

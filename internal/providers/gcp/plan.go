@@ -5,22 +5,21 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider/cloudvm"
 )
 
 const (
 	// metadataKey is where cloud-init looks for user-data.
 	metadataKey = "user-data"
-	// maxMetadataValue and maxMetadata are in bytes, see https://cloud.google.com/compute/docs/metadata/overview. Keys count.
+	// maxMetadataValue is in bytes, see https://cloud.google.com/compute/docs/metadata/overview.
 	maxMetadataValue = 256 << 10
-	maxMetadata      = 512 << 10
 )
 
 // Plan checks req and returns projects/<project>/zones/<zone>/instances/<name>.
 func (p driver) Plan(req provider.CreateRequest) (string, error) {
-	return p.planned(req).String(), cmp.Or(p.checkIdentity(req), p.checkPlace(req.Placement), checkMachineType(req.Placement), checkContent(req))
+	return p.planned(req).String(), cmp.Or(p.checkIdentity(req), p.checkPlace(req.Placement), checkMachineType(req.Placement), cloudvm.CheckUserData(req.CloudInit, maxMetadataValue))
 }
 
 func (p *Provider) planned(req provider.CreateRequest) place {
@@ -65,19 +64,6 @@ func checkMachineType(at provider.Placement) error {
 		return errors.New("placement.image is missing: want one such as projects/ubuntu-os-cloud/global/images/family/ubuntu-2404-lts-amd64")
 	case !resourceURL.MatchString(at.Image):
 		return fmt.Errorf("placement.image %q is not a full or partial image URL", at.Image)
-	}
-	return nil
-}
-
-func checkContent(req provider.CreateRequest) error {
-	if n := len(req.CloudInit); n > maxMetadataValue {
-		return fmt.Errorf("cloudInit has %d bytes, at most %d fit into a metadata value", n, maxMetadataValue)
-	}
-	if !utf8.ValidString(req.CloudInit) {
-		return errors.New("cloudInit is not valid UTF-8, which a metadata value requires")
-	}
-	if n := len(req.CloudInit) + len(metadataKey); n > maxMetadata {
-		return fmt.Errorf("metadata has %d bytes in total, at most %d are allowed", n, maxMetadata)
 	}
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	compute "google.golang.org/api/compute/v1"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider/cloudvm"
 )
 
 // condition is what a VM's status means.
@@ -64,7 +65,7 @@ func (p *Provider) running(vm *compute.Instance) condition {
 	case c.ip == "":
 		return condition{state: provider.StateProvisioning, message: "the VM is running but has no " + kind + " address"}
 	case portOf(vm.Labels) == 0:
-		return condition{state: provider.StateUnknown, message: "the VM's label " + labelPort + " is not a port"}
+		return condition{state: provider.StateUnknown, message: "the VM's label " + cloudvm.LabelPort + " is not a port"}
 	}
 	return c
 }

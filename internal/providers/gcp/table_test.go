@@ -6,6 +6,8 @@ import (
 	"time"
 
 	compute "google.golang.org/api/compute/v1"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider/cloudvm"
 )
 
 func TestTimesAreReadAsTheAPIWritesThem(t *testing.T) {
@@ -78,7 +80,7 @@ func TestScopesThatCouldNotBeRead(t *testing.T) {
 
 func TestPortsOfLabels(t *testing.T) {
 	for text, want := range map[string]int32{"1": 1, "65535": 65535, "0": 0, "65536": 0, "-1": 0, "": 0, "x": 0, "3128-3130": 0, "99999999999": 0} {
-		if got := portOf(map[string]string{labelPort: text}); got != want {
+		if got := portOf(map[string]string{cloudvm.LabelPort: text}); got != want {
 			t.Errorf("%q is %d, want %d", text, got, want)
 		}
 	}

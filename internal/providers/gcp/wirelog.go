@@ -37,7 +37,7 @@ func (w *wireLog) RoundTrip(r *http.Request) (*http.Response, error) {
 	asked := []any{"query", r.URL.RawQuery, "bytes", r.ContentLength}
 	if w.payloads && r.GetBody != nil {
 		if body, err := r.GetBody(); err == nil {
-			data, _ := io.ReadAll(io.LimitReader(body, maxPayload+maxMetadata))
+			data, _ := io.ReadAll(io.LimitReader(body, maxPayload+2*maxMetadataValue))
 			asked = append(asked, "body", shown(data))
 		}
 	}
