@@ -56,6 +56,10 @@ linters:
           files: ["**/internal/**", "**/cmd/**", "**/pkg/**", "**/api/**", "!**/internal/operator/*.go", "!**/internal/providers/**", "!$test"]
           deny:
             - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/providers/, desc: only internal/operator knows the providers}
+        tools:
+          files: ["**/internal/**", "**/cmd/**", "**/pkg/**", "**/api/**"]
+          deny:
+            - {pkg: github.com/egress-proxies/egress-proxies-operator/hack/, desc: the tools use the product and its test helpers; not the reverse}
         controllers:
           files: ["**/internal/provider/**", "**/internal/providers/**"]
           deny:

@@ -10,6 +10,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/hack/cluster/node"
 	"github.com/egress-proxies/egress-proxies-operator/hack/isolation"
 	"github.com/egress-proxies/egress-proxies-operator/hack/needs"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/controlplane/assets"
 )
 
 func main() {

@@ -15,7 +15,7 @@ import (
 	"os/signal"
 	"runtime"
 
-	"github.com/egress-proxies/egress-proxies-operator/hack/controlplane/assets"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/controlplane/assets"
 )
 
 func main() {

@@ -27,7 +27,7 @@ import (
 	ctrllog "sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
-	"github.com/egress-proxies/egress-proxies-operator/hack/controlplane/assets"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/controlplane/assets"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/egress-proxies/egress-proxies-operator/hack/controlplane/assets"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/controlplane/assets"
 )
 
 const module = "github.com/egress-proxies/egress-proxies-operator"

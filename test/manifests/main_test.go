@@ -14,8 +14,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
-	"github.com/egress-proxies/egress-proxies-operator/hack/controlplane/assets"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/controlplane"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/controlplane/assets"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 

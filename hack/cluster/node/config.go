@@ -27,7 +27,7 @@ type Config struct {
 	Dir string
 	// Logs is a folder for one file per component and, in pods/, for those of Pods.
 	Logs string
-	// ControlPlane and Node are the folders of binaries, of hack/controlplane/assets.
+	// ControlPlane and Node are the folders of binaries, of internal/testutil/controlplane/assets.
 	ControlPlane, Node string
 	// Pause is the archive, in the form of `docker save`, of the image that holds the namespaces of a Pod.
 	Pause string

@@ -13,7 +13,7 @@ import (
 	"k8s.io/client-go/rest"
 	"sigs.k8s.io/controller-runtime/pkg/envtest"
 
-	"github.com/egress-proxies/egress-proxies-operator/hack/controlplane/assets"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/controlplane/assets"
 )
 
 // New returns an environment that is not started yet, with this repository's CRDs.

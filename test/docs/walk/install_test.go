@@ -22,8 +22,8 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/egress-proxies/egress-proxies-operator/hack/controlplane/assets"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/controlplane"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/controlplane/assets"
 )
 
 // TestTheWaysToInstall follows each way of docs/getting-started/install.md and that of the quickstart with kind on a real node, from an empty cluster to

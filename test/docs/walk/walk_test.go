@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/egress-proxies/egress-proxies-operator/hack/controlplane/assets"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/controlplane/assets"
 )
 
 // python is Debian's, which is the one that Debian's packages are for.
