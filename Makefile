@@ -251,8 +251,8 @@ bench-gateway: ## Compare the gateway's CPU time and memory with Squid's and HAP
 	GOGC=100 $(GO) run ./hack/bench/gateway
 
 .PHONY: bench-fleet
-bench-fleet: controlplane ## Measure the operator and two gateways with FLEET (10000) Proxies and a tenth of that; needs hack/install bench.
-	GOGC=100 $(GO) run ./hack/bench/fleet -n $(or $(FLEET),10000) $(FLEETFLAGS)
+bench-fleet: controlplane ## Measure the operator and two gateways with FLEET (2000) Proxies and a tenth of that; needs hack/install bench.
+	GOGC=100 $(GO) run ./hack/bench/fleet -n $(or $(FLEET),2000) $(FLEETFLAGS)
 
 .PHONY: soak
 soak: controlplane ## Crawl for SOAK (30m, at least 4m) while proxies, gateways, the leader and Valkey are killed, and fail on a loss or leak.

@@ -6,14 +6,16 @@ package main
 import (
 	"bufio"
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 )
 
 const runs = "5"
@@ -21,10 +23,11 @@ const runs = "5"
 // line is a benchmark's own: name, iterations, then pairs of value and unit.
 var line = regexp.MustCompile(`^Benchmark(\S+?)(?:-\d+)?\s+\d+\s+(.+)$`)
 
-func main() {
+func main() { harness.Main(run) }
+
+func run(context.Context) error {
 	if packages := os.Args[1:]; len(packages) > 0 {
-		measure(packages...)
-		return
+		return measure(packages...)
 	}
 	// A missed bound does not hide the figures that come after it.
 	var errs []error
@@ -35,24 +38,20 @@ func main() {
 			errs = append(errs, fmt.Errorf("%s: %w", whole, err))
 		}
 	}
-	if err := errors.Join(append(errs, promises())...); err != nil {
-		fmt.Fprintln(os.Stderr, "bench:", err)
-		os.Exit(1)
-	}
+	return errors.Join(append(errs, promises())...)
 }
 
 // measure runs the benchmarks that args of go test name.
-func measure(args ...string) {
+func measure(args ...string) error {
 	args = append([]string{"test", "-run", "^$", "-bench", ".", "-benchmem", "-benchtime", "200ms", "-count", runs}, args...)
 	cmd := exec.Command("go", args...)
 	var out bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, os.Stderr
 	if err := cmd.Run(); err != nil {
-		fmt.Fprintf(os.Stderr, "%sbench: %v\n", out.String(), err)
-		os.Exit(1)
+		return fmt.Errorf("%w\n%s", err, &out)
 	}
-	values := map[string][]float64{}
-	var order []string
+	values := harness.Figures{}
+	var order []harness.Figure
 	for s := bufio.NewScanner(&out); s.Scan(); {
 		m := line.FindStringSubmatch(s.Text())
 		if m == nil {
@@ -66,18 +65,13 @@ func measure(args ...string) {
 			}
 			name := m[1] + "_" + strings.NewReplacer("/", "_per_", "-", "_").Replace(fields[i+1])
 			if values[name] == nil {
-				order = append(order, name)
+				order = append(order, harness.Unbounded(name, fields[i+1]))
 			}
-			values[name] = append(values[name], v)
+			values.Add(name, v)
 		}
 	}
 	if len(order) == 0 {
-		fmt.Fprintln(os.Stderr, "bench: no benchmark printed anything")
-		os.Exit(1)
+		return errors.New("no benchmark printed anything")
 	}
-	for _, name := range order {
-		v := values[name]
-		slices.Sort(v)
-		fmt.Printf("bench %s %s\n", name, strconv.FormatFloat(v[len(v)/2], 'g', 5, 64))
-	}
+	return values.Report(order...)
 }

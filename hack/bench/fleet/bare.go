@@ -12,13 +12,14 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 )
 
-// maxSample is how many objects the bare client writes to find its best number of workers.
-const maxSample = 500
+// bareWorkers is enough to keep the API server busy.
+const bareWorkers = 32
 
 // bare returns how many writes to Proxies a second a client makes that does nothing else: the ones that the operator makes until a Proxy is
-// Ready, and so many Events for each Proxy besides, for a whole fleet, with the best of 1, 10 and 100 workers.
+// Ready, and so many Events for each Proxy besides, for a whole fleet.
 func (w *world) bare(ctx context.Context, events float64) (float64, error) {
 	var samples [2]*v1alpha1.Proxy // a pool's member and an imported Proxy
 	_, err := w.list(ctx, func(p *v1alpha1.Proxy) {
@@ -32,44 +33,27 @@ func (w *world) bare(ctx context.Context, events float64) (float64, error) {
 		return 0, errors.Join(errors.New("the bare client has no Ready Proxies to copy"), err)
 	}
 	lives := [2][]write{lifeOf(samples[0]), lifeOf(samples[1])}
-	made := 0
-	rate := func(n, workers int) (float64, error) {
-		objects := make([]*v1alpha1.Proxy, n)
-		err := each(n, 32, func(i int) error {
-			like := samples[i%2].DeepCopy()
-			objects[i] = &v1alpha1.Proxy{Spec: like.Spec, ObjectMeta: metav1.ObjectMeta{
-				Namespace: bareNamespace, Name: fmt.Sprint("proxy-", made+i), Labels: like.Labels, Annotations: like.Annotations, OwnerReferences: like.OwnerReferences,
-			}}
-			if like.Managed() {
-				return nil // creating it is a part of its life
-			}
-			// The import is another field manager than the operator, and each manager makes a write more expensive.
-			return w.client.Create(ctx, objects[i], client.FieldOwner("import"))
-		})
-		if err != nil {
-			return 0, err
+	objects := make([]*v1alpha1.Proxy, w.n)
+	err = harness.Each(ctx, w.n, bareWorkers, func(i int) error {
+		like := samples[i%2].DeepCopy()
+		objects[i] = &v1alpha1.Proxy{Spec: like.Spec, ObjectMeta: metav1.ObjectMeta{
+			Namespace: bareNamespace, Name: fmt.Sprint("proxy-", i), Labels: like.Labels, Annotations: like.Annotations, OwnerReferences: like.OwnerReferences,
+		}}
+		if like.Managed() {
+			return nil // creating it is a part of its life
 		}
-		made += n
-		began, cpu := time.Now(), readCPU()
-		err = each(n, workers, func(i int) error {
-			due := int(float64(i+1)*events) - int(float64(i)*events)
-			return errors.Join(w.live(ctx, objects[i], lives[i%2]), w.announce(ctx, objects[i], due))
-		})
-		got := float64(n/2*(len(lives[0])+len(lives[1]))) / time.Since(began).Seconds()
-		note("bare client, %d Proxies, %d workers: %.0f writes a second; CPU: %v", n, workers, got, readCPU().since(cpu))
-		return got, err
+		// The import is another field manager than the operator, and each manager makes a write more expensive.
+		return w.client.Create(ctx, objects[i], client.FieldOwner("import"))
+	})
+	if err != nil {
+		return 0, err
 	}
-	best, most := 0, 0.0
-	for _, workers := range []int{1, 10, 100} {
-		got, err := rate(min(maxSample, w.n/4), workers)
-		if err != nil {
-			return 0, err
-		}
-		if got > most {
-			best, most = workers, got
-		}
-	}
-	return rate(w.n, best)
+	began := time.Now()
+	err = harness.Each(ctx, w.n, bareWorkers, func(i int) error {
+		due := int(float64(i+1)*events) - int(float64(i)*events)
+		return errors.Join(w.live(ctx, objects[i], lives[i%2]), w.announce(ctx, objects[i], due))
+	})
+	return float64(w.n/2*(len(lives[0])+len(lives[1]))) / time.Since(began).Seconds(), err
 }
 
 // write sets finalizers or a status. With neither, it creates the Proxy.

@@ -4,10 +4,11 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"net/http"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 )
 
 const (
@@ -29,43 +30,36 @@ func (o options) tunnelRate() float64 { return float64(o.n) / 100 }
 type load struct {
 	ctx    context.Context //nolint:containedctx // the load lasts as long as it does
 	cancel context.CancelFunc
-	rate   float64
 	all    sync.WaitGroup
-	began  time.Time
 	// ready is how many Proxies the last scrape has shown as Ready.
 	ready   atomic.Int64
 	granted atomic.Int64
-
-	mu     sync.Mutex
-	took   []time.Duration
-	status map[int]int
-	// kept counts the leases whose report or release failed.
-	kept int
-	// gets and failed count scrapes and lists.
-	gets, failed int
+	// leases has the short leases, and the failures of scrapes and lists. Failures are expected until the fleet is Ready.
+	leases results
 }
 
-func (w *world) load(ctx context.Context, o *operator) *load {
+func (w *world) startLoad(ctx context.Context, o *operator) *load {
 	ctx, cancel := context.WithCancel(ctx)
-	l := &load{ctx: ctx, cancel: cancel, rate: w.leaseRate(), began: time.Now(), status: map[int]int{}}
-	due := make(chan time.Time, int(10*l.rate)+1)
+	l := &load{ctx: ctx, cancel: cancel}
+	w.OnClose(func() error { l.end(); return nil })
+	due := make(chan time.Time, int(10*w.leaseRate())+1)
 	for range crawlers {
-		l.all.Go(func() { l.crawl(ctx, &crawler{address: o.api}, due) })
+		l.all.Go(func() { l.crawl(ctx, &crawler{address: w.api}, due) })
 	}
-	l.atRate(l.rate, func(context.Context, int) {
+	l.atRate(w.leaseRate(), func(context.Context, int) {
 		select {
 		case due <- time.Now():
-		default: // the rate of leases shows it
+		default: // fleet_leases_percent shows it
 		}
 	})
 	l.every(ctx, scrapeEvery, func() {
-		_, rest, _ := bytes.Cut(l.asked(ctx, "http://"+o.metrics+"/metrics"), []byte(`proxy_operator_proxies{phase="Ready"}`))
+		_, rest, _ := bytes.Cut(l.read(ctx, "http://"+o.metrics+"/metrics"), []byte(`proxy_operator_proxies{phase="Ready"}`))
 		var ready float64
 		if _, err := fmt.Fscan(bytes.NewReader(rest), &ready); err == nil {
 			l.ready.Store(int64(ready))
 		}
 	})
-	l.every(ctx, listEvery, func() { l.asked(ctx, "http://"+o.api+"/v1/proxies?healthy=true&limit=500") })
+	l.every(ctx, listEvery, func() { l.read(ctx, "http://"+w.api+"/v1/proxies?healthy=true&limit=500") })
 	return l
 }
 
@@ -80,20 +74,17 @@ func (l *load) atRate(rate float64, f func(ctx context.Context, i int)) {
 }
 
 // fill takes the leases and starts the cooldowns that last for the rest of the run. Each cooldown is for another pair of proxy and site.
-func (w *world) fill() error {
-	return each(crawlers, crawlers, func(first int) error {
+func (w *world) fill(ctx context.Context) error {
+	return harness.Each(ctx, crawlers, crawlers, func(first int) (err error) {
 		c := &crawler{address: w.api}
 		defer c.hangUp()
-		for i := first; i < leasesPerProxy*w.n; i += crawlers {
-			id, status := c.acquire(countries()[i/leasesPerProxy%len(countries())], fmt.Sprintf("www.site-%d.example", i%101), time.Hour)
-			if status != http.StatusCreated {
-				return fmt.Errorf("a lease request got the status %d: %s", status, &c.body)
-			}
-			if i%leasesPerProxy == 0 && c.ban(id, time.Hour) != http.StatusNoContent {
-				return fmt.Errorf("a report failed: %s", &c.body)
+		for i := first; i < leasesPerProxy*w.n && err == nil; i += crawlers {
+			err = c.acquire(ctx, countries()[i/leasesPerProxy%len(countries())], fmt.Sprintf("www.site-%d.example", i%101), time.Hour)
+			if err == nil && i%leasesPerProxy == 0 {
+				err = c.ban(ctx, time.Hour)
 			}
 		}
-		return nil
+		return err
 	})
 }
 
@@ -112,15 +103,10 @@ func (l *load) every(ctx context.Context, d time.Duration, f func()) {
 	})
 }
 
-// asked reads what is read now and then. That it fails while the operator starts is no surprise; later it would make the load
-// another one, so it is told.
-func (l *load) asked(ctx context.Context, url string) []byte {
+func (l *load) read(ctx context.Context, url string) []byte {
 	body, err := get(ctx, url)
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.gets++
-	if err != nil && ctx.Err() == nil {
-		l.failed++
+	if err != nil {
+		l.leases.add(0, err)
 	}
 	return body
 }
@@ -133,19 +119,15 @@ func (l *load) crawl(ctx context.Context, c *crawler, due <-chan time.Time) {
 		case <-ctx.Done():
 			return
 		case began := <-due:
-			id, status := c.acquire("de", "shop.example", time.Minute)
+			err := c.acquire(ctx, "de", "shop.example", time.Minute)
 			took := time.Since(began)
-			kept := status == http.StatusCreated && l.granted.Add(1)%reportEvery == 0 && c.ban(id, time.Minute) != http.StatusNoContent
-			kept = status == http.StatusCreated && c.release(id) != http.StatusNoContent || kept
-			l.mu.Lock()
-			l.status[status]++
-			if status == http.StatusCreated {
-				l.took = append(l.took, took)
+			if err == nil && l.granted.Add(1)%reportEvery == 0 {
+				err = c.ban(ctx, time.Minute)
 			}
-			if kept {
-				l.kept++
+			if err == nil {
+				err = c.release(ctx)
 			}
-			l.mu.Unlock()
+			l.leases.add(took, err)
 		}
 	}
 }

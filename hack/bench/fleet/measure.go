@@ -3,143 +3,155 @@ package main
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 )
 
-// measure brings up one fleet after the other, each in a new world, and keeps the last one running. Shared cores change their speed
-// within minutes, so each start is compared with the bare client that follows it, and the last start with the one before.
-func measure(ctx context.Context, o options) (figures, error) {
-	f := figures{}
-	var seconds, rates, ratios []float64
-	for i := range o.starts {
-		err := inWorld(ctx, o, func(w *world) error {
-			last := i == o.starts-1
-			ready, up, err := w.start(ctx, f, last)
-			if err == nil && !last {
-				var rate float64
-				rate, err = w.bare(ctx, float64(up.accepted("events"))/float64(w.n))
-				rates = append(rates, rate)
-			}
-			if seconds = append(seconds, ready.Seconds()); err != nil || len(rates) == 0 {
-				return err
-			}
-			bare := float64(up.accepted("proxies"))/rates[len(rates)-1] + creation.Seconds()
-			ratios = append(ratios, ready.Seconds()/bare)
-			note("start %d of %d: %.1f s against %.1f s, a ratio of %.2f", i+1, o.starts, seconds[i], bare, ratios[i])
-			return nil
-		})
-		if err != nil {
-			return nil, err
-		}
-	}
-	if f["fleet_ready_seconds"] = median(seconds); len(rates) > 0 {
-		f["fleet_bare_writes_per_second"], f["fleet_ready_ratio"], f["fleet_ready_ratio_worst"] = median(rates), median(ratios), slices.Max(ratios)
-	}
-	return f, nil
-}
-
-// measureEmpty measures an operator without Proxies.
-func measureEmpty(ctx context.Context, o options) (figures, error) {
-	f := figures{}
-	return f, inWorld(ctx, o, func(w *world) error {
-		op, err := w.operator(ctx)
-		if err != nil {
+// measure takes one fleet through its phases, in a world of its own.
+func measure(ctx context.Context, o options, programs *harness.Sandbox) (harness.Figures, error) {
+	r := &run{f: harness.Figures{"fleet_proxies": {float64(o.n)}}}
+	return r.f, harness.InSandbox(func(s *harness.Sandbox) (err error) {
+		if r.world, err = newWorld(ctx, o, s, programs); err != nil {
 			return err
 		}
-		return errors.Join(op.lives(ctx, 5*time.Second), op.account(ctx, f), op.stop())
+		for _, phase := range []func(context.Context) error{r.empty, r.start, r.work, r.restart, r.compareStart} {
+			if err := phase(ctx); err != nil {
+				return err
+			}
+		}
+		return nil
 	})
 }
 
-// start brings the fleet up under load, and returns how long that took and what was written for it. A fleet that lives on then gets
-// its full load, and restarts. No operator runs afterwards.
-func (w *world) start(ctx context.Context, f figures, livesOn bool) (ready time.Duration, up tally, err error) {
-	note("declaring %d Proxies", w.n)
-	if err := w.create(ctx); err != nil {
-		return 0, nil, err
-	}
-	before, err := w.writes()
+// run is what one phase leaves to the next.
+type run struct {
+	*world
+	f        harness.Figures
+	operator *operator
+	gateways []*gateway
+	load     *load
+	// declared had been written when the operator started, and up was written from then until all Proxies were Ready.
+	declared, up tally
+}
+
+// empty measures an operator without Proxies.
+func (r *run) empty(ctx context.Context) error {
+	op, err := r.startOperator(ctx)
 	if err != nil {
-		return 0, nil, err
+		return err
 	}
-	cpu := readCPU()
-	op, err := w.operator(ctx)
+	if err := op.Lives(ctx, 5*time.Second); err != nil {
+		return err
+	}
+	families, err := scrape(ctx, op.metrics)
+	r.f.Add("fleet_empty_heap_mib", liveHeapMiB(families))
+	r.f.Add("fleet_empty_rss_mib", op.PeakMiB())
+	return errors.Join(err, op.Stop())
+}
+
+// start declares the fleet and brings it up under load.
+func (r *run) start(ctx context.Context) (err error) {
+	harness.Note("declaring %d Proxies", r.n)
+	if err := r.create(ctx); err != nil {
+		return err
+	}
+	if r.declared, err = r.writes(nil); err != nil {
+		return err
+	}
+	if r.operator, err = r.startOperator(ctx); err != nil {
+		return err
+	}
+	if r.gateways, err = r.startGateways(ctx); err != nil {
+		return err
+	}
+	r.load = r.startLoad(ctx, r.operator)
+	ready, err := r.untilReady(ctx, r.operator, r.load)
 	if err != nil {
-		return 0, nil, err
+		return err
 	}
-	gateways, err := w.gateways(ctx)
-	if err != nil {
-		return 0, nil, err
-	}
-	load := w.load(ctx, op)
-	defer load.end()
-	if ready, err = w.untilReady(ctx, op, load); err != nil {
-		return 0, nil, err
-	}
-	note("%d Ready after %.1f s; CPU in %.0f s: %v", w.reachable(), ready.Seconds(), time.Since(op.began).Seconds(), readCPU().since(cpu))
-	if up, err = w.writes(); err != nil {
-		return 0, nil, err
-	}
-	up = up.since(before)
-	note("written: %v", up)
-	err = errors.Join(op.account(ctx, f), w.saveProfiles(ctx, op, "ready"))
-	if err == nil && livesOn {
-		err = w.work(ctx, op, gateways, load, before, f)
-	}
-	load.end()
-	slack := 0.2
-	if livesOn && w.settle >= settleTime {
-		slack = 0.02 // 20 s of a quarter of an hour
-	}
-	if err := errors.Join(err, load.report(f, slack)); err != nil {
-		return 0, nil, err
-	}
-	if livesOn {
-		err = w.restarts(ctx, op, f)
-	} else {
-		err = op.stop()
-	}
-	for _, g := range gateways { // a new operator sends them the whole fleet again
-		err = errors.Join(err, g.peak(f, "fleet_gateway_rss_mib"), g.stop())
-	}
-	return ready, up, err
+	r.f.Add("fleet_ready_seconds", ready.Seconds())
+	r.up, err = r.writes(r.declared)
+	harness.Note("%d are Ready after %.0f s; written: %v", r.reachable(), ready.Seconds(), r.up)
+	return errors.Join(err, r.saveProfiles(ctx, r.operator, "ready"))
 }
 
 // work adds the lasting leases and cooldowns and the traffic of the gateways, lets the fleet settle, and then watches it while
-// no Proxy changes. before is what had been written when the operator started.
-func (w *world) work(ctx context.Context, op *operator, gateways []*gateway, load *load, before tally, f figures) error {
-	if err := w.fill(); err != nil {
+// no Proxy changes.
+func (r *run) work(ctx context.Context) error {
+	defer r.load.end()
+	if err := r.fill(ctx); err != nil {
 		return err
 	}
-	traffic, err := w.browse(ctx, load, gateways)
+	tunnels, err := r.browse(ctx, r.load, r.gateways)
 	if err != nil {
 		return err
 	}
-	note("settling for %s", w.settle)
-	if err := op.lives(ctx, w.settle); err != nil {
+	harness.Note("settling for %s, then watching for %s", r.settle, r.idle)
+	if err := r.operator.Lives(ctx, r.settle); err != nil {
 		return err
 	}
-	settled, err := w.writes()
+	settled, err := r.writes(r.declared)
 	if err != nil {
 		return err
 	}
-	written := settled.since(before)
-	note("written until now: %v; watching for %s", written, w.idle)
-	f["fleet_writes_per_proxy"] = float64(written.total()) / float64(w.n)
-	f["fleet_writes_per_managed"] = float64(written.in(poolsNamespace)) / float64(w.n/2)
-	f["fleet_writes_per_external"] = float64(written.in(importedNamespace)) / float64(w.n/2)
-	cpu := readCPU()
-	if err := op.lives(ctx, w.idle); err != nil {
+	r.load.leases.reset()
+	operatorCPU, gatewayCPU := r.operator.CPUSeconds(), r.gateways[0].CPUSeconds()
+	if err := r.operator.Lives(ctx, r.idle); err != nil {
 		return err
 	}
-	cpu = readCPU().since(cpu)
-	idle, err := w.writes()
+	r.f.Add("fleet_operator_cores", (r.operator.CPUSeconds()-operatorCPU)/r.idle.Seconds())
+	r.f.Add("fleet_gateway_cores", (r.gateways[0].CPUSeconds()-gatewayCPU)/r.idle.Seconds())
+	written, err := r.writes(r.declared)
 	if err != nil {
 		return err
 	}
-	note("written meanwhile: %v; CPU: %v", idle.since(settled), cpu)
-	f["fleet_idle_writes_per_minute"] = float64(idle.since(settled).total()) / w.idle.Minutes()
-	f["fleet_operator_cores"], f["fleet_gateway_cores"] = cpu["operator"]/w.idle.Seconds(), cpu["egress-gateway"]/gatewayCount/w.idle.Seconds()
-	_, err = w.lastReady(ctx)
-	return errors.Join(err, w.loaded(ctx, op), op.account(ctx, f), traffic.report(ctx, w, gateways, f), w.saveProfiles(ctx, op, "idle"))
+	harness.Note("written: %v", written)
+	r.f.Add("fleet_writes_per_proxy", written.changes()/float64(r.n))
+	r.f.Add("fleet_writes_per_managed", written.changesIn(poolsNamespace)/float64(r.n/2))
+	r.f.Add("fleet_writes_per_external", written.changesIn(importedNamespace)/float64(r.n/2))
+	r.f.Add("fleet_latency_corrections", written.count(func(w request) bool { return w.correction }))
+	r.f.Add("fleet_idle_writes_per_minute", (written.changes()-settled.changes())/r.idle.Minutes())
+	r.f.Add("fleet_tunnels_percent", tunnels.percentOf(r.tunnelRate()))
+	r.f.Add("fleet_leases_percent", r.load.leases.percentOf(r.leaseRate()))
+	r.f.Add("fleet_lease_p99_millis", r.load.leases.p99Millis())
+	_, err = r.lastReady(ctx)
+	return errors.Join(err, r.load.leases.err(), tunnels.err(), r.account(ctx, r.operator, r.f), r.checkGateways(ctx, r.gateways),
+		r.saveProfiles(ctx, r.operator, "idle"))
+}
+
+// restart measures the time from a clean stop to the first lease, and the peak memory of all programs. It then stops them.
+func (r *run) restart(ctx context.Context) error {
+	listed, err := r.list(ctx, func(*v1alpha1.Proxy) {})
+	if err != nil {
+		return err
+	}
+	peak, began := r.operator.PeakMiB(), time.Now()
+	if err := r.operator.Stop(); err != nil {
+		return err
+	}
+	next, err := r.startOperator(ctx)
+	if err != nil {
+		return err
+	}
+	c := &crawler{address: r.api}
+	defer c.hangUp()
+	if err := next.Await(ctx, 2*time.Minute, func() error { return c.acquire(ctx, "de", "shop.example", time.Minute) }); err != nil {
+		return err
+	}
+	r.f.Add("fleet_restart_seconds", time.Since(began).Seconds())
+	r.f.Add("fleet_restart_ratio", time.Since(began).Seconds()/listed.Seconds())
+	// The memory of the first reconciles counts, and a new operator sends the gateways the whole fleet again.
+	err = next.Lives(ctx, time.Duration(r.n)*2*time.Millisecond)
+	r.f.Add("fleet_rss_mib", max(peak, next.PeakMiB()))
+	r.f.Add("fleet_gateway_rss_mib", max(r.gateways[0].PeakMiB(), r.gateways[1].PeakMiB()))
+	return errors.Join(err, next.Stop(), r.gateways[0].Stop(), r.gateways[1].Stop())
+}
+
+// compareStart compares the start with a bare client that makes the same writes on an otherwise idle machine.
+func (r *run) compareStart(ctx context.Context) error {
+	rate, err := r.bare(ctx, r.up.accepted("events")/float64(r.n))
+	r.f.Add("fleet_ready_ratio", r.f.Median("fleet_ready_seconds")/(r.up.accepted("proxies")/rate+creation.Seconds()))
+	return err
 }

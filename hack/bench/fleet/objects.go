@@ -6,14 +6,13 @@ import (
 	"os"
 	"os/exec"
 	"strings"
-	"sync"
-	"sync/atomic"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 )
 
 const (
@@ -33,7 +32,7 @@ func (w *world) create(ctx context.Context) error {
 			return err
 		}
 	}
-	return each(len(countries()), len(countries()), func(i int) error { return w.importList(ctx, i) })
+	return harness.Each(ctx, len(countries()), len(countries()), func(i int) error { return w.importList(ctx, i) })
 }
 
 func (w *world) pool(i int) *v1alpha1.ProxyPool {
@@ -54,10 +53,10 @@ func (w *world) importList(ctx context.Context, list int) error {
 	for i := list * size; i < (list+1)*size; i++ {
 		fmt.Fprintf(&text, "http://customer-%[1]d:password-of-customer-%[1]d@%s:%d\n", i/proxiesPerSecret, address(externalNet, i), w.port)
 	}
-	if err := os.WriteFile(w.file(country+".txt"), []byte(text.String()), 0o600); err != nil {
+	if err := os.WriteFile(w.File(country+".txt"), []byte(text.String()), 0o600); err != nil {
 		return err
 	}
-	out, err := exec.CommandContext(ctx, w.program("epx"), "import", w.file(country+".txt"), "--kubeconfig", w.file("kubeconfig"),
+	out, err := exec.CommandContext(ctx, w.programs.File("epx"), "import", w.File(country+".txt"), "--kubeconfig", w.File("kubeconfig"),
 		"--namespace", importedNamespace, "--source", "vendor-"+country, "--attr", "country="+country, "--probe-url", w.probeURL).CombinedOutput()
 	if err != nil {
 		return fmt.Errorf("epx import: %w: %s", err, out)
@@ -72,28 +71,4 @@ func (w *world) createNamespaces(ctx context.Context) error {
 		}
 	}
 	return nil
-}
-
-// each calls f for 0 to n-1 in so many goroutines, and returns the first error.
-func each(n, workers int, f func(i int) error) error {
-	var next atomic.Int64
-	var all sync.WaitGroup
-	errs := make(chan error, workers)
-	for range workers {
-		all.Go(func() {
-			for {
-				i := int(next.Add(1)) - 1
-				if i >= n {
-					return
-				}
-				if err := f(i); err != nil {
-					errs <- err
-					return
-				}
-			}
-		})
-	}
-	all.Wait()
-	close(errs)
-	return <-errs
 }

@@ -14,29 +14,31 @@ import (
 	dto "github.com/prometheus/client_model/go"
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
+
+	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 )
 
 // operator is the process under test.
 type operator struct {
-	*process
-	api, metrics string
-	pprof        string // with -profile
+	*harness.Program
+	metrics string
+	pprof   string // with -profile
 }
 
-// operator starts one. Every operator of a world has the same API address, so that the gateways find it.
-func (w *world) operator(ctx context.Context) (o *operator, err error) {
-	o = &operator{api: w.api, pprof: "0"}
-	if o.metrics, err = w.reserve(); err == nil && w.profile != "" {
-		o.pprof, err = w.reserve()
+// startOperator starts one. Every operator of a world has the same API address, so that the gateways find it.
+func (w *world) startOperator(ctx context.Context) (o *operator, err error) {
+	o = &operator{pprof: "0"}
+	if o.metrics, err = w.Address(); err == nil && w.profile != "" {
+		o.pprof, err = w.Address()
 	}
 	if err != nil {
 		return nil, err
 	}
-	env := []string{"KUBECONFIG=" + w.file("kubeconfig"), "DISCOVERY_TOKEN=" + token, "GATEWAY_TOKEN=" + gatewayToken, "SSL_CERT_FILE=" + w.file("ca.pem")}
+	env := []string{"KUBECONFIG=" + w.File("kubeconfig"), "DISCOVERY_TOKEN=" + harness.Token, "GATEWAY_TOKEN=" + gatewayToken, "SSL_CERT_FILE=" + w.File("ca.pem")}
 	if w.profile != "" {
 		env = append(env, "GODEBUG=memprofilerate=32768") // the default misjudges a part of a few MiB by a third
 	}
-	o.process, err = w.launch(ctx, "operator", env, "--providers-config", w.file("providers.yaml"), "--discovery-bind-address", o.api,
+	o.Program, err = w.Launch(ctx, w.programs.File("operator"), env, "--providers-config", w.File("providers.yaml"), "--discovery-bind-address", w.api,
 		"--metrics-bind-address", o.metrics, "--metrics-secure=false", "--health-probe-bind-address", "0", "--pprof-bind-address", o.pprof,
 		"--external-allow-cidrs", "127.0.0.0/8", "--gc-interval", w.gcInterval().String(), "--lease-store", "valkey://"+w.valkey,
 		"--leader-elect", "--leader-election-namespace", "default")
@@ -77,7 +79,7 @@ func get(ctx context.Context, url string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	req.Header.Set("Authorization", "Bearer "+token)
+	req.Header.Set("Authorization", "Bearer "+harness.Token)
 	res, err := http.DefaultClient.Do(req)
 	if err != nil {
 		return nil, err
@@ -98,38 +100,27 @@ func value(f *dto.MetricFamily) float64 {
 	return math.NaN()
 }
 
-// loaded fails unless the operator holds and has done what the figures are said to include.
-func (w *world) loaded(ctx context.Context, o *operator) error {
+func liveHeapMiB(families map[string]*dto.MetricFamily) float64 {
+	return value(families["go_gc_heap_live_bytes"]) / (1 << 20)
+}
+
+// account records the operator's heap and garbage collection. It fails unless the operator holds and has done what the figures are
+// said to include.
+func (w *world) account(ctx context.Context, o *operator, f harness.Figures) error {
 	families, err := scrape(ctx, o.metrics)
 	if err != nil {
 		return err
 	}
+	f.Add("fleet_heap_mib", liveHeapMiB(families))
+	// The parts of Go's own account are comparable to each other, and not to the kernel's.
+	class := func(name string) float64 { return value(families["go_cpu_classes_"+name+"_cpu_seconds_total"]) }
+	f.Add("fleet_gc_cpu_percent", 100*class("gc_total")/(class("total")-class("idle")))
 	for name, least := range map[string]int{
-		"gc_last_sweep_timestamp_seconds": int(o.began.Unix()), "leases_active": leasesPerProxy * w.n, "lease_cooldowns": w.n, "lease_store_up": 1,
+		"gc_last_sweep_timestamp_seconds": int(o.Began.Unix()), "leases_active": leasesPerProxy * w.n, "lease_cooldowns": w.n, "lease_store_up": 1,
 	} {
 		if got := value(families["proxy_operator_"+name]); math.IsNaN(got) || got < float64(least) {
 			err = errors.Join(err, fmt.Errorf("the operator's %s is %g, want at least %d", name, got, least))
 		}
 	}
 	return err
-}
-
-// account notes what the process has used so far.
-func (o *operator) account(ctx context.Context, f figures) error {
-	families, err := scrape(ctx, o.metrics)
-	if err != nil {
-		return err
-	}
-	if err := o.peak(f, "fleet_rss_mib"); err != nil {
-		return err
-	}
-	f["fleet_heap_mib"] = value(families["go_gc_heap_live_bytes"]) / (1 << 20)
-	// Go's own account, whose parts are comparable to each other and not to the kernel's.
-	class := func(name string) float64 { return value(families["go_cpu_classes_"+name+"_cpu_seconds_total"]) }
-	busy := class("total") - class("idle")
-	f["fleet_gc_cpu_percent"] = 100 * class("gc_total") / busy
-	note("peak %.0f MiB, live heap %.0f MiB, allocated %.0f MiB, CPU %.1f s; %.0f collections took %.1f of %.1f s by Go's account, %.1f s of them on idle cores",
-		f["fleet_rss_mib"], f["fleet_heap_mib"], value(families["go_gc_heap_allocs_bytes_total"])/(1<<20), value(families["process_cpu_seconds_total"]),
-		value(families["go_gc_cycles_total_gc_cycles_total"]), class("gc_total"), busy, class("gc_mark_idle"))
-	return nil
 }

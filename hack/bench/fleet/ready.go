@@ -2,13 +2,17 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 )
 
 // readyLimit is when a fleet that does not come up is given up.
@@ -19,19 +23,19 @@ const readyLimit = 20 * time.Minute
 // a watch or more scrapes would take from the cores that are being measured.
 func (w *world) untilReady(ctx context.Context, o *operator, l *load) (time.Duration, error) {
 	for told := int64(0); int(l.ready.Load()) < w.reachable(); {
-		if time.Since(o.began) > readyLimit {
+		if time.Since(o.Began) > readyLimit {
 			return 0, fmt.Errorf("%d of %d Proxies are Ready after %s", l.ready.Load(), w.reachable(), readyLimit)
 		}
 		if now := l.ready.Load(); now != told {
 			told = now
-			note("%d Ready", now)
+			harness.Note("%d Ready", now)
 		}
-		if err := o.lives(ctx, time.Second); err != nil {
+		if err := o.Lives(ctx, time.Second); err != nil {
 			return 0, err
 		}
 	}
 	last, err := w.lastReady(ctx)
-	return last.Add(time.Second).Sub(o.began), err
+	return last.Add(time.Second).Sub(o.Began), err
 }
 
 // lastReady returns when the last Proxy became Ready, and an error unless all are that can be.
@@ -48,4 +52,31 @@ func (w *world) lastReady(ctx context.Context) (last time.Time, err error) {
 		err = fmt.Errorf("%d Proxies are Ready, want %d", ready, w.reachable())
 	}
 	return last, err
+}
+
+// list takes as long as a new client takes for reading the fleet in pages of 500, as informers do.
+func (w *world) list(ctx context.Context, see func(*v1alpha1.Proxy)) (time.Duration, error) {
+	began := time.Now()
+	c, err := client.New(w.config, client.Options{Scheme: w.client.Scheme()})
+	if err != nil {
+		return 0, err
+	}
+	n := 0
+	for more := ""; ; {
+		var l v1alpha1.ProxyList
+		if err := c.List(ctx, &l, client.Limit(500), client.Continue(more)); err != nil {
+			return 0, err
+		}
+		n += len(l.Items)
+		for i := range l.Items {
+			see(&l.Items[i])
+		}
+		if more = l.Continue; more == "" {
+			break
+		}
+	}
+	if n < w.reachable() { // the pool of the project that never responds need not be complete
+		return 0, errors.New("not all are listed")
+	}
+	return time.Since(began), nil
 }

@@ -1,19 +1,18 @@
 package main
 
 import (
+	"bufio"
 	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"io"
 	"net"
+	"net/netip"
 	"os"
-	"os/exec"
-	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
-	"github.com/redis/go-redis/v9/logging"
 	corev1 "k8s.io/api/core/v1"
 	eventsv1 "k8s.io/api/events/v1"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -21,11 +20,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
-	"github.com/egress-proxies/egress-proxies-operator/hack/bench/ca"
-	"github.com/egress-proxies/egress-proxies-operator/hack/controlplane/assets"
-	"github.com/egress-proxies/egress-proxies-operator/internal/platform/freeport"
+	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/controlplane"
-	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/valkeytest"
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
 )
 
@@ -34,84 +30,43 @@ const (
 	projects = 20
 	// creation is how long a VM takes from the request until it runs.
 	creation     = 2 * time.Second
-	token        = "token-of-the-bench"
 	gatewayToken = "token-of-the-gateways"
 )
 
 // world is everything that the operator works with.
 type world struct {
 	options
-	dir    string
-	config *rest.Config
-	client client.Client
+	*harness.Sandbox
+	programs *harness.Sandbox
+	config   *rest.Config
+	client   client.Client
 	// probeURL is what probes fetch, and site is the address that clients of the gateways connect to.
 	probeURL, site string
 	// port is that of the one egress-proxy, which serves at the loopback address of every Proxy.
 	port        int
 	valkey, api string
-	closers     []func() error
 }
 
-// gcInterval lets sweeps fall into every phase: a fifth of the default for the full fleet, and down to the flag's least for a small one.
+// gcInterval lets sweeps fall into every phase: a fifth of the default for 10,000 Proxies, and down to the flag's least for a small one.
 func (o options) gcInterval() time.Duration {
-	return max(2*time.Minute*time.Duration(o.n)/fullFleet, 10*time.Second)
+	return max(2*time.Minute*time.Duration(o.n)/10_000, 10*time.Second)
 }
 
-// build puts the programs into dir, as they are shipped.
-func build(ctx context.Context, dir string) error {
-	root, err := assets.Repository(ctx)
-	if err != nil {
-		return err
+func newWorld(ctx context.Context, o options, s, programs *harness.Sandbox) (w *world, err error) {
+	w = &world{options: o, Sandbox: s, programs: programs}
+	if o.verbose {
+		s.Output = os.Stderr
 	}
-	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-tags=grpcnotrace", "-ldflags", "-s -w", "-o", dir+"/", "./cmd/...")
-	cmd.Dir, cmd.Env, cmd.Stderr = root, append(os.Environ(), "CGO_ENABLED=0"), os.Stderr
-	if err := cmd.Run(); err != nil {
-		return fmt.Errorf("building: %w", err)
-	}
-	return nil
-}
-
-// inWorld calls use with a new world, and removes the world afterwards.
-func inWorld(ctx context.Context, o options, use func(*world) error) (err error) {
-	w := &world{options: o}
-	if w.dir, err = os.MkdirTemp(o.programs, "world-"); err != nil {
-		return err
-	}
-	defer func() {
-		for _, closer := range slices.Backward(w.closers) {
-			err = errors.Join(err, closer())
-		}
-		err = errors.Join(err, os.RemoveAll(w.dir))
-	}()
-	for _, step := range []func(context.Context) error{w.startControlPlane, w.createNamespaces, w.serveSites, w.startProxy, w.startValkey, w.emulate} {
+	for _, step := range []func(context.Context) error{w.startControlPlane, w.createNamespaces, w.serveSites, w.startProxy, w.emulate} {
 		if err := step(ctx); err != nil {
-			return err
+			return nil, err
 		}
 	}
-	if w.api, err = w.reserve(); err != nil {
-		return err
+	if w.valkey, err = w.Valkey(); err != nil {
+		return nil, err
 	}
-	return use(w)
-}
-
-func (w *world) onClose(closer func() error) { w.closers = append(w.closers, closer) }
-
-func (w *world) file(name string) string { return filepath.Join(w.dir, name) }
-
-func (w *world) program(name string) string { return filepath.Join(w.programs, name) }
-
-func (w *world) reservePort() (int, error) {
-	port, release, err := freeport.Reserve()
-	if err == nil {
-		w.onClose(func() error { release(); return nil })
-	}
-	return port, err
-}
-
-// reserve returns a loopback address for a child process.
-func (w *world) reserve() (string, error) {
-	port, err := w.reservePort()
-	return fmt.Sprint("127.0.0.1:", port), err
+	w.api, err = w.Address()
+	return w, err
 }
 
 func (w *world) startControlPlane(ctx context.Context) error {
@@ -125,19 +80,19 @@ func (w *world) startControlPlane(ctx context.Context) error {
 	if w.config, err = env.Start(); err != nil {
 		return err
 	}
-	w.onClose(env.Stop)
+	w.OnClose(env.Stop)
 	w.config.QPS, w.config.Burst = -1, -1 // the server's own fairness is enough
 	scheme := runtime.NewScheme()
 	if err := errors.Join(v1alpha1.AddToScheme(scheme), corev1.AddToScheme(scheme), eventsv1.AddToScheme(scheme)); err != nil {
 		return err
 	}
 	w.client, err = client.New(w.config, client.Options{Scheme: scheme})
-	return errors.Join(err, os.WriteFile(w.file("kubeconfig"), env.KubeConfig, 0o600))
+	return errors.Join(err, os.WriteFile(w.File("kubeconfig"), env.KubeConfig, 0o600))
 }
 
 // serveSites serves HTTPS to probes, and plain HTTP to the clients of the gateways, for which a tunnel's content makes no difference.
 func (w *world) serveSites(ctx context.Context) error {
-	cert, authority, err := ca.Issue("127.0.0.1")
+	cert, authority, err := harness.Issue("127.0.0.1")
 	if err != nil {
 		return err
 	}
@@ -146,34 +101,41 @@ func (w *world) serveSites(ctx context.Context) error {
 		if listeners[i], err = new(net.ListenConfig).Listen(ctx, "tcp4", "127.0.0.1:0"); err != nil {
 			return err
 		}
-		w.onClose(listeners[i].Close)
+		w.OnClose(listeners[i].Close)
 	}
 	w.site, w.probeURL = listeners[0].Addr().String(), "https://"+listeners[1].Addr().String()+"/"
 	go serveSite(listeners[0])
 	go serveSite(tls.NewListener(listeners[1], &tls.Config{Certificates: []tls.Certificate{cert}, MinVersion: tls.VersionTLS13, SessionTicketsDisabled: true}))
-	return os.WriteFile(w.file("ca.pem"), authority, 0o600)
+	return os.WriteFile(w.File("ca.pem"), authority, 0o600)
 }
 
-func (w *world) startProxy(ctx context.Context) (err error) {
-	if w.port, err = w.reservePort(); err != nil {
-		return err
+// serveSite responds to requests without a body with 204, until l is closed. It costs less than net/http's server.
+func serveSite(l net.Listener) {
+	for {
+		conn, err := l.Accept()
+		if err != nil {
+			return
+		}
+		go func() {
+			defer func() { _ = conn.Close() }()
+			for lines := bufio.NewScanner(conn); lines.Scan(); {
+				if len(lines.Bytes()) == 0 {
+					_, _ = io.WriteString(conn, "HTTP/1.1 204 No Content\r\n\r\n") // if it fails, so does the next read
+				}
+			}
+		}()
 	}
-	_, err = w.launch(ctx, "egress-proxy", nil, "--listen", fmt.Sprint("0.0.0.0:", w.port), "--allow-clients", "127.0.0.0/8",
-		"--allow-destinations", "127.0.0.0/8", "--max-connections", "65536")
-	return err
 }
 
-func (w *world) startValkey(context.Context) (err error) {
-	if w.valkey, err = w.reserve(); err != nil {
-		return err
-	}
-	logging.Disable()                                    // the client logs its attempts to connect while the server starts
-	server, err := valkeytest.Start(w.dir, w.valkey, "") //nolint:contextcheck // it has a time limit of its own
+func (w *world) startProxy(ctx context.Context) error {
+	address, err := w.Address()
 	if err != nil {
 		return err
 	}
-	w.onClose(func() error { server.Kill(); return server.Client.Close() })
-	return nil
+	w.port = int(netip.MustParseAddrPort(address).Port())
+	_, err = w.Launch(ctx, w.programs.File("egress-proxy"), nil, "--listen", fmt.Sprint("0.0.0.0:", w.port), "--allow-clients", "127.0.0.0/8",
+		"--allow-destinations", "127.0.0.0/8", "--max-connections", "65536")
+	return err
 }
 
 // emulate starts the cloud and writes the entries for it.
@@ -189,7 +151,7 @@ func (w *world) emulate(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	w.onClose(emulator.Close)
+	w.OnClose(emulator.Close)
 	emulator.Inject(gcpemulator.Match{Project: project(projects - 1)}, gcpemulator.Fault{Hang: true})
 	var b strings.Builder
 	b.WriteString("providers:\n")
@@ -197,7 +159,7 @@ func (w *world) emulate(ctx context.Context) error {
 		fmt.Fprintf(&b, "- name: %s\n  type: gcp\n  gcp: {project: %s, endpoint: %q, anonymous: true, firewall: {existingSourceRanges: [10.0.0.0/8]}}\n",
 			project(i), project(i), emulator.URL)
 	}
-	return os.WriteFile(w.file("providers.yaml"), []byte(b.String()), 0o600)
+	return os.WriteFile(w.File("providers.yaml"), []byte(b.String()), 0o600)
 }
 
 func project(i int) string { return fmt.Sprintf("project-%02d", i) }

@@ -18,6 +18,9 @@ const auditPolicy = `apiVersion: audit.k8s.io/v1
 kind: Policy
 omitStages: [RequestReceived]
 rules:
+- level: Request # The body shows whether it is a latency correction.
+  verbs: [patch]
+  resources: [{group: crawl.example.com, resources: [proxies/status]}]
 - level: Metadata
   verbs: [create, update, patch, delete]
   namespaces: [` + poolsNamespace + `, ` + importedNamespace + `]
@@ -31,36 +34,39 @@ rules:
 `
 
 func (w *world) audit(server *envtest.APIServer) error {
-	server.Configure().Set("audit-policy-file", w.file("audit.yaml")).Set("audit-log-path", w.file("audit.log")).Set("audit-log-maxsize", "10000")
-	return os.WriteFile(w.file("audit.yaml"), []byte(auditPolicy), 0o600)
+	server.Configure().Set("audit-policy-file", w.File("audit.yaml")).Set("audit-log-path", w.File("audit.log")).Set("audit-log-maxsize", "10000")
+	return os.WriteFile(w.File("audit.yaml"), []byte(auditPolicy), 0o600)
 }
 
 // request is a kind of write.
 type request struct {
 	namespace, verb, resource string
 	code                      int
+	// correction is set for a latency correction. How many there are depends on how busy the machine was during the first probes.
+	correction bool
 }
 
 // tally counts writes.
 type tally map[request]int
 
-func (t tally) count(match func(request) bool) (n int) {
+func (t tally) count(match func(request) bool) (n float64) {
 	for r, times := range t {
 		if match(r) {
-			n += times
+			n += float64(times)
 		}
 	}
 	return n
 }
 
-func (t tally) total() int { return t.count(func(request) bool { return true }) }
+// changes counts everything but latency corrections.
+func (t tally) changes() float64 { return t.count(func(r request) bool { return !r.correction }) }
 
-func (t tally) in(namespace string) int {
-	return t.count(func(r request) bool { return r.namespace == namespace })
+func (t tally) changesIn(namespace string) float64 {
+	return t.count(func(r request) bool { return !r.correction && r.namespace == namespace })
 }
 
 // accepted leaves out rejected writes, because a bare client would not have to make them.
-func (t tally) accepted(resource string) int {
+func (t tally) accepted(resource string) float64 {
 	return t.count(func(r request) bool { return r.code < 300 && strings.HasPrefix(r.resource, resource) })
 }
 
@@ -74,9 +80,9 @@ func (t tally) since(before tally) tally {
 	return out
 }
 
-// writes reads from the audit log what has been written so far.
-func (w *world) writes() (tally, error) {
-	log, err := os.Open(w.file("audit.log"))
+// writes reads from the audit log what has been written since an earlier tally, which may be nil.
+func (w *world) writes(before tally) (tally, error) {
+	log, err := os.Open(w.File("audit.log"))
 	if err != nil {
 		return nil, err
 	}
@@ -85,13 +91,13 @@ func (w *world) writes() (tally, error) {
 	for lines := bufio.NewReader(log); ; {
 		line, err := lines.ReadBytes('\n')
 		if errors.Is(err, io.EOF) {
-			return t, nil
+			return t.since(before), nil
 		}
 		var e auditEvent
 		if err := errors.Join(err, json.Unmarshal(line, &e)); err != nil {
 			return nil, fmt.Errorf("reading the audit log: %w", err)
 		}
-		t[request{e.ObjectRef.Namespace, e.Verb, strings.TrimSuffix(e.ObjectRef.Resource+"/"+e.ObjectRef.Subresource, "/"), e.ResponseStatus.Code}]++
+		t[request{e.ObjectRef.Namespace, e.Verb, strings.TrimSuffix(e.ObjectRef.Resource+"/"+e.ObjectRef.Subresource, "/"), e.ResponseStatus.Code, e.correctsLatency()}]++
 	}
 }
 
@@ -99,4 +105,15 @@ type auditEvent struct {
 	Verb           string
 	ObjectRef      struct{ Namespace, Resource, Subresource string }
 	ResponseStatus struct{ Code int }
+	RequestObject  struct{ Status map[string]any }
+}
+
+// correctsLatency reports whether the request patches nothing but the latency and the time of its probe.
+func (e auditEvent) correctsLatency() bool {
+	for field := range e.RequestObject.Status {
+		if field != "latencyMillis" && field != "lastHealthCheckTime" {
+			return false
+		}
+	}
+	return e.RequestObject.Status["latencyMillis"] != nil
 }

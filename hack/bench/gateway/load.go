@@ -1,17 +1,13 @@
 package main
 
 import (
-	"bufio"
 	"context"
-	"encoding/base64"
+	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
-	"slices"
-	"time"
 
-	"golang.org/x/sync/errgroup"
+	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 )
 
 const (
@@ -27,70 +23,29 @@ var workloads = []struct {
 }{
 	{"connect", 0.9, func(ctx context.Context, c client) (int, error) {
 		const each = 150
-		return clients * each, together(ctx, clients, each, func(int, int) error { return c.fetchOnce() })
+		return clients * each, harness.Each(ctx, clients*each, clients, func(int) error { return c.fetchInTunnel(ctx, page) })
 	}},
 	{"plain", 0.5, func(ctx context.Context, c client) (int, error) {
 		const each = 500
-		return clients * each, together(ctx, clients, 1, func(int, int) error { return c.fetchPlain(each) })
+		return clients * each, harness.Each(ctx, clients, clients, func(int) error { return c.fetchPlain(ctx, each, func(int) string { return c.authorization }) })
 	}},
 	{"bulk", 0.4, func(ctx context.Context, c client) (int, error) {
 		const tunnels, mib = 4, 256
-		return tunnels * mib, together(ctx, tunnels, 1, func(int, int) error { return c.fetchInTunnel(mib << 20) })
+		return tunnels * mib, harness.Each(ctx, tunnels, tunnels, func(int) error { return c.fetchInTunnel(ctx, mib<<20) })
 	}},
-}
-
-// together has each of the workers call do the given number of times.
-func together(ctx context.Context, workers, times int, do func(worker, i int) error) error {
-	group, ctx := errgroup.WithContext(ctx)
-	for worker := range workers {
-		group.Go(func() (err error) {
-			for i := 0; i < times && err == nil; i++ {
-				if err = ctx.Err(); err == nil {
-					err = do(worker, i)
-				}
-			}
-			return err
-		})
-	}
-	return group.Wait()
 }
 
 type client struct{ proxy, site, authorization string }
 
-func authorization(username, password string) string {
-	return "Proxy-Authorization: Basic " + base64.StdEncoding.EncodeToString([]byte(username+":"+password)) + "\r\n"
-}
-
-type conn struct {
-	net.Conn
-	in *bufio.Reader
-}
-
-func (c client) dial() (*conn, error) {
-	socket, err := net.Dial("tcp", c.proxy)
-	if err != nil {
-		return nil, err
-	}
-	return &conn{socket, bufio.NewReader(socket)}, socket.SetDeadline(time.Now().Add(5 * time.Minute))
-}
-
-func (c *conn) close() {
-	if c != nil {
-		_ = c.Close()
-	}
-}
-
-// exchange sends a request, and checks that the response has status 200 and size bytes.
-func (c *conn) exchange(line, host, fields string, size int) error {
-	if _, err := io.WriteString(c, line+" HTTP/1.1\r\nHost: "+host+"\r\n"+fields+"\r\n"); err != nil {
-		return err
-	}
-	resp, err := http.ReadResponse(c.in, nil) //nolint:bodyclose // it is read to its end, or is a tunnel
+// fetch asks for size bytes. prefix goes before the path, and fields into the header.
+func (c client) fetch(conn *harness.Conn, prefix, fields string, size int) error {
+	request := fmt.Appendf(nil, "GET %s/%d HTTP/1.1\r\nHost: %s\r\n%s\r\n", prefix, size, c.site, fields)
+	resp, err := conn.Send(request, http.StatusOK) //nolint:bodyclose // it is read to its end
 	if err != nil {
 		return err
 	}
-	if resp.StatusCode != http.StatusOK || size > 0 && resp.ContentLength != int64(size) {
-		return fmt.Errorf("%s: %s with %d bytes", line, resp.Status, resp.ContentLength)
+	if resp.ContentLength != int64(size) {
+		return fmt.Errorf("got %d bytes, want %d", resp.ContentLength, size)
 	}
 	for buffer := make([]byte, min(size, 1<<20)); size > 0 && err == nil; size -= len(buffer) {
 		_, err = io.ReadFull(resp.Body, buffer)
@@ -98,83 +53,37 @@ func (c *conn) exchange(line, host, fields string, size int) error {
 	return err
 }
 
-// tunnel opens a tunnel and fetches size bytes through it. The result can always be closed.
-func (c client) tunnel(size int) (*conn, error) {
-	t, err := c.dial()
-	if err == nil {
-		err = t.exchange("CONNECT "+c.site, c.site, c.authorization, 0)
+// tunnel opens a tunnel and fetches size bytes through it.
+func (c client) tunnel(ctx context.Context, size int) (*harness.Conn, error) {
+	conn, err := harness.Dial(ctx, c.proxy)
+	if err != nil {
+		return nil, err
 	}
-	if err == nil {
-		err = t.exchange(fmt.Sprint("GET /", size), c.site, "", size)
+	if err = conn.Tunnel(c.site, c.authorization); err == nil {
+		err = c.fetch(conn, "", "", size)
 	}
-	return t, err
-}
-
-func (c client) fetchInTunnel(size int) error {
-	t, err := c.tunnel(size)
-	t.close()
-	return err
-}
-
-func (c client) fetchOnce() error { return c.fetchInTunnel(page) }
-
-func (c client) getPlain(t *conn) error {
-	return t.exchange(fmt.Sprint("GET http://", c.site, "/", page), c.site, c.authorization, page)
-}
-
-func (c client) fetchPlain(n int) error {
-	t, err := c.dial()
-	defer t.close()
-	for ; n > 0 && err == nil; n-- {
-		err = c.getPlain(t)
+	if err != nil {
+		return nil, errors.Join(err, conn.Close())
 	}
-	return err
+	return conn, nil
 }
 
-// openIdle opens n tunnels that have each carried one request.
-func (c client) openIdle(n int) (closeAll func(), err error) {
-	var open []*conn
-	for ; n > 0 && err == nil; n-- {
-		var t *conn
-		t, err = c.tunnel(page)
-		open = append(open, t)
-	}
-	return func() {
-		for _, t := range open {
-			t.close()
-		}
-	}, err
-}
-
-func (c client) useSessions(ctx context.Context, password string, n int) error {
-	return together(ctx, clients, 1, func(worker, _ int) error {
-		t, err := c.dial()
-		defer t.close()
-		for i, c := worker, c; i < n && err == nil; i += clients {
-			c.authorization = authorization(fmt.Sprintf("default,session=%032d", i), password)
-			err = c.getPlain(t)
-		}
+func (c client) fetchInTunnel(ctx context.Context, size int) error {
+	conn, err := c.tunnel(ctx, size)
+	if err != nil {
 		return err
-	})
+	}
+	return conn.Close()
 }
 
-// latencies returns the 99th percentile in microseconds for each client. They take turns.
-func latencies(all ...client) ([]float64, error) {
-	const n = 3000
-	micros := make([][]float64, len(all))
-	for range n {
-		for i, c := range all {
-			start := time.Now()
-			if err := c.fetchOnce(); err != nil {
-				return nil, err
-			}
-			micros[i] = append(micros[i], float64(time.Since(start).Microseconds()))
-		}
+// fetchPlain fetches n pages over one connection, without a tunnel.
+func (c client) fetchPlain(ctx context.Context, n int, authorization func(i int) string) error {
+	conn, err := harness.Dial(ctx, c.proxy)
+	if err != nil {
+		return err
 	}
-	p99 := make([]float64, len(all))
-	for i := range micros {
-		slices.Sort(micros[i])
-		p99[i] = micros[i][n*99/100]
+	for i := 0; i < n && err == nil; i++ {
+		err = c.fetch(conn, "http://"+c.site, authorization(i), page)
 	}
-	return p99, nil
+	return errors.Join(err, conn.Close())
 }

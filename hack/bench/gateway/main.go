@@ -6,154 +6,158 @@ package main
 
 import (
 	"context"
-	"errors"
 	"flag"
 	"fmt"
-	"os"
 	"os/exec"
-	"os/signal"
-	"path/filepath"
 	"regexp"
-	"slices"
 	"strconv"
-	"syscall"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 )
 
 var rounds = flag.Int("rounds", 5, "how often each workload runs for each program; the median counts")
 
 func main() {
 	flag.Parse()
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	err := run(ctx)
-	stop()
-	if err != nil {
-		fmt.Fprintln(os.Stderr, "bench:", err)
-		os.Exit(1)
-	}
+	harness.Main(func(ctx context.Context) error {
+		return harness.InSandbox(func(s *harness.Sandbox) error { return run(ctx, s) })
+	})
 }
 
-// results prints figures and remembers the bounds that were missed.
-type results struct{ missed []error }
-
-func (r *results) print(name string, value float64) { fmt.Printf("bench %s %.4g\n", name, value) }
-
-func (r *results) atMost(name string, value, bound float64) {
-	if r.print(name, value); !(value > 0 && value <= bound) { // zero means that /proc could not be read
-		r.missed = append(r.missed, fmt.Errorf("%s is %.4g, but must be above 0 and at most %g", name, value, bound))
-	}
+// step is one measurement. It starts its programs afresh in a sandbox of its own, because memory that an earlier workload has freed
+// would hide growth.
+type step struct {
+	*world
+	sandbox *harness.Sandbox
+	f       harness.Figures
 }
 
-func median(values []float64) float64 { return slices.Sorted(slices.Values(values))[len(values)/2] }
-
-func run(ctx context.Context) error {
-	w, err := newWorld(ctx)
-	defer w.close()
+func run(ctx context.Context, s *harness.Sandbox) error {
+	w, err := newWorld(ctx, s)
 	if err != nil {
 		return err
 	}
-	var r results
-	for _, step := range []func(context.Context, *world, *results) error{measureCPU, measureLatency, measureIdle, measureSessions, measurePick} {
-		if err := step(ctx, w, &r); err != nil {
+	f := harness.Figures{}
+	for _, measure := range []func(step, context.Context) error{step.cpu, step.latency, step.idle, step.sessions, step.pick} {
+		if err := harness.InSandbox(func(s *harness.Sandbox) error { return measure(step{w, s, f}, ctx) }); err != nil {
 			return err
 		}
 	}
-	return errors.Join(r.missed...)
+	return f.Report(figures()...)
 }
 
-// measureCPU runs the programs in turn within each round, so that a change in the machine's speed affects all of them.
-func measureCPU(ctx context.Context, w *world, r *results) error {
-	programs, err := w.startAll(ctx)
-	defer stopAll(programs)
+func figures() (all []harness.Figure) {
+	for _, load := range workloads {
+		for _, name := range []string{"gateway", "squid", "haproxy"} {
+			all = append(all, harness.Unbounded(name+"_"+load.name+"_cpu_micros", "CPU time per connection, request or MiB"))
+		}
+		all = append(all, harness.AtMost("gateway_"+load.name+"_ratio_to_squid", load.bound, "the gateway's CPU time ÷ Squid's"))
+	}
+	return append(all,
+		harness.Unbounded("gateway_added_p99_micros", "what the gateway adds to the 99th percentile of a new tunnel"),
+		harness.AtMost("gateway_idle_tunnel_kib", 16, "resident memory per idle tunnel"),
+		harness.Unbounded("squid_idle_tunnel_kib", "the same for Squid"),
+		harness.Unbounded("haproxy_idle_tunnel_kib", "the same for HAProxy"),
+		harness.Unbounded("gateway_20000_sessions_resident_mib", "resident memory with 20,000 sessions"),
+		harness.Unbounded("gateway_pick_nanos", "time to admit a connection and pick one of 10 proxies"),
+		harness.AtMost("gateway_pick_growth", 1.5, "the same with 10,000 proxies ÷ with 10"),
+	)
+}
+
+// cpu runs the programs in turn within each round, so that a change in the machine's speed affects all of them.
+func (s step) cpu(ctx context.Context) error {
+	programs, err := s.startAll(ctx)
 	if err != nil {
 		return err
 	}
 	for _, load := range workloads {
-		micros, ratios := make([][]float64, len(programs)), []float64(nil)
 		for round := range *rounds + 1 {
-			for i, p := range programs {
-				before := p.cpu()
-				units, err := load.run(ctx, p.client(w))
+			micros := map[string]float64{}
+			for _, p := range programs {
+				before := p.CPUSeconds()
+				units, err := load.run(ctx, p.client)
 				if err != nil {
-					return fmt.Errorf("%s through %s: %w", load.name, p.name, err)
+					return fmt.Errorf("%s through %s: %w", load.name, p.Name, err)
 				}
-				if round > 0 { // the first round warms up
-					micros[i] = append(micros[i], float64((p.cpu()-before).Microseconds())/float64(units))
-				}
+				micros[p.Name] = (p.CPUSeconds() - before) * 1e6 / float64(units)
 			}
-			if round > 0 {
-				ratios = append(ratios, micros[0][round-1]/micros[1][round-1])
+			if round == 0 {
+				continue // The first round warms up.
 			}
+			for name, value := range micros {
+				s.f.Add(name+"_"+load.name+"_cpu_micros", value)
+			}
+			s.f.Add("gateway_"+load.name+"_ratio_to_squid", micros["gateway"]/micros["squid"])
 		}
-		for i, p := range programs {
-			r.print(p.name+"_"+load.name+"_cpu_micros", median(micros[i]))
-		}
-		r.atMost("gateway_"+load.name+"_ratio_to_squid", median(ratios), load.bound)
 	}
 	return nil
 }
 
-// measureLatency compares one client's new tunnels through the gateway with those straight to an upstream proxy.
-func measureLatency(ctx context.Context, w *world, r *results) error {
-	p, err := w.startGateway(ctx)
-	defer p.stop()
+// latency compares one client's new tunnels through the gateway with those straight to an upstream proxy. They take turns.
+func (s step) latency(ctx context.Context) error {
+	p, err := s.startGateway(ctx)
 	if err != nil {
 		return err
 	}
-	p99, err := latencies(p.client(w), client{proxy: w.upstreams[0], site: w.site})
-	if err == nil {
-		r.print("gateway_added_p99_micros", p99[0]-p99[1])
+	var took [2][]time.Duration
+	for range 3000 {
+		for i, c := range []client{p.client, {proxy: s.upstreams[0], site: s.site}} {
+			began := time.Now()
+			if err := c.fetchInTunnel(ctx, page); err != nil {
+				return err
+			}
+			took[i] = append(took[i], time.Since(began))
+		}
 	}
-	return err
+	s.f.Add("gateway_added_p99_micros", float64((harness.P99(took[0]) - harness.P99(took[1])).Microseconds()))
+	return nil
 }
 
-// measureIdle starts each program afresh, because memory that an earlier workload has freed would hide the growth.
-func measureIdle(ctx context.Context, w *world, r *results) error {
+func (s step) idle(ctx context.Context) error {
 	const tunnels = 2000
-	programs, err := w.startAll(ctx)
-	defer stopAll(programs)
+	programs, err := s.startAll(ctx)
 	if err != nil {
 		return err
 	}
 	for _, p := range programs {
-		before := p.residentKiB()
-		closeAll, err := p.client(w).openIdle(tunnels)
-		each := (p.residentKiB() - before) / tunnels
-		if closeAll(); err != nil {
-			return fmt.Errorf("idle tunnels through %s: %w", p.name, err)
+		before := p.ResidentKiB()
+		for range tunnels {
+			conn, err := p.client.tunnel(ctx, page)
+			if err != nil {
+				return fmt.Errorf("idle tunnels through %s: %w", p.Name, err)
+			}
+			s.sandbox.OnClose(conn.Close)
 		}
-		if p == programs[0] {
-			r.atMost("gateway_idle_tunnel_kib", each, 16)
-		} else {
-			r.print(p.name+"_idle_tunnel_kib", each)
-		}
+		s.f.Add(p.Name+"_idle_tunnel_kib", (p.ResidentKiB()-before)/tunnels)
 	}
 	return nil
 }
 
-func measureSessions(ctx context.Context, w *world, r *results) error {
-	p, err := w.startGateway(ctx)
-	defer p.stop()
+func (s step) sessions(ctx context.Context) error {
+	const sessions = 20_000
+	p, err := s.startGateway(ctx)
 	if err != nil {
 		return err
 	}
-	const sessions = 20_000
-	if err := p.client(w).useSessions(ctx, w.password, sessions); err != nil {
-		return err
+	err = harness.Each(ctx, clients, clients, func(worker int) error {
+		return p.client.fetchPlain(ctx, sessions/clients, func(i int) string {
+			return harness.ProxyAuthorization(fmt.Sprintf("default,session=%032d", i*clients+worker), s.password)
+		})
+	})
+	if live := s.ledger.Live(); err == nil && live != sessions {
+		err = fmt.Errorf("the ledger has %d leases for %d sessions", live, sessions)
 	}
-	if live := w.ledger.Live(); live != sessions {
-		return fmt.Errorf("the ledger has %d leases for %d sessions", live, sessions)
-	}
-	r.print("gateway_20000_sessions_resident_mib", p.residentKiB()/1024)
-	return nil
+	s.f.Add("gateway_20000_sessions_resident_mib", p.ResidentKiB()/1024)
+	return err
 }
 
-// measurePick runs a Go benchmark, because the picker cannot be reached from outside without sockets.
-func measurePick(ctx context.Context, w *world, r *results) error {
-	binary := filepath.Join(w.dir, "gateway.test")
+// pick runs a Go benchmark, because the picker cannot be reached from outside without sockets.
+func (s step) pick(ctx context.Context) error {
+	binary := s.sandbox.File("gateway.test")
 	if out, err := exec.CommandContext(ctx, "go", "test", "-vet=off", "-c", "-o", binary, "./internal/dataplane/gateway").CombinedOutput(); err != nil {
 		return fmt.Errorf("go test -c: %w\n%s", err, out)
 	}
-	var nanos, ratios []float64
 	for range 3 * *rounds {
 		out, err := exec.CommandContext(ctx, binary, "-test.run=^$", "-test.bench=Pick", "-test.benchtime=200000x", "-test.cpu=1").CombinedOutput()
 		found := regexp.MustCompile(`([\d.]+) ns/op`).FindAllStringSubmatch(string(out), -1)
@@ -162,9 +166,8 @@ func measurePick(ctx context.Context, w *world, r *results) error {
 		}
 		few, _ := strconv.ParseFloat(found[0][1], 64)
 		many, _ := strconv.ParseFloat(found[1][1], 64)
-		nanos, ratios = append(nanos, few), append(ratios, many/few)
+		s.f.Add("gateway_pick_nanos", few)
+		s.f.Add("gateway_pick_growth", many/few)
 	}
-	r.print("gateway_pick_nanos", median(nanos))
-	r.atMost("gateway_pick_growth", median(ratios), 1.5)
 	return nil
 }

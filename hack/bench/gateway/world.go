@@ -2,67 +2,53 @@ package main
 
 import (
 	"context"
-	"fmt"
 	"net"
 	"net/http"
 	"net/netip"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"strconv"
 
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/clock"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
 	"github.com/egress-proxies/egress-proxies-operator/internal/server"
 	api "github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
-const apiToken, gatewayToken = "token-of-the-benchmark", "token-of-its-gateways"
+const gatewayToken = "token-of-its-gateways"
 
 // world is what the programs under test have in common.
 type world struct {
-	dir, site, api, password string
-	upstreams                []string
-	ledger                   *lease.Ledger
-	cleanup                  []func()
+	*harness.Sandbox
+	site, api, password string
+	upstreams           []string
+	ledger              *lease.Ledger
 }
 
-func (w *world) close() {
-	for _, f := range w.cleanup {
-		defer f()
-	}
-}
-
-func newWorld(ctx context.Context) (w *world, err error) {
-	w = &world{}
-	if w.dir, err = os.MkdirTemp("", "bench-gateway-"); err != nil {
+func newWorld(ctx context.Context, s *harness.Sandbox) (*world, error) {
+	w := &world{Sandbox: s}
+	if err := w.Build(ctx, "./cmd/egress-proxy", "./cmd/egress-gateway"); err != nil {
 		return w, err
-	}
-	ctx, cancel := context.WithCancel(ctx)
-	w.cleanup = append(w.cleanup, func() { _ = os.RemoveAll(w.dir) }, cancel)
-	if out, err := exec.CommandContext(ctx, "go", "build", "-o", w.dir+"/", "./cmd/egress-proxy", "./cmd/egress-gateway").CombinedOutput(); err != nil {
-		return w, fmt.Errorf("go build: %w\n%s", err, out)
 	}
 	if err := w.startSite(); err != nil {
 		return w, err
 	}
 	store := fleet.NewStore()
 	for i := range 4 {
-		p, err := start(ctx, "upstream", func(address string) (*exec.Cmd, error) {
-			return exec.Command(filepath.Join(w.dir, "egress-proxy"), "--listen", address, "--allow-destinations=127.0.0.1/32", "--max-connections=8192", "--idle-timeout=1h"), nil
+		p, err := w.launch(ctx, s, w.File("egress-proxy"), func(address string) ([]string, error) {
+			return []string{"--listen", address, "--allow-destinations=127.0.0.1/32", "--max-connections=8192", "--idle-timeout=1h"}, nil
 		})
-		if w.cleanup = append(w.cleanup, p.stop); err != nil {
+		if err != nil {
 			return w, err
 		}
-		w.upstreams = append(w.upstreams, p.address)
+		w.upstreams = append(w.upstreams, p.client.proxy)
 		key := types.NamespacedName{Namespace: "bench", Name: strconv.Itoa(i)}
 		store.Apply(&fleet.Proxy{
 			Key: key, UID: key.Name, Mode: v1alpha1.ModeManaged, Provisioned: true,
-			Endpoint: fleet.Endpoint{Scheme: "http", Host: "127.0.0.1", Port: int32(netip.MustParseAddrPort(p.address).Port())},
+			Endpoint: fleet.Endpoint{Scheme: "http", Host: "127.0.0.1", Port: int32(netip.MustParseAddrPort(p.client.proxy).Port())},
 		})
 		store.SetVerdict(key, fleet.Verdict{Subject: store.Get(key).Subject(), Health: fleet.Healthy})
 	}
@@ -86,7 +72,8 @@ func (w *world) startSite() error {
 		}
 	})}
 	go func() { _ = s.Serve(l) }()
-	w.site, w.cleanup = l.Addr().String(), append(w.cleanup, func() { _ = s.Close() })
+	w.OnClose(s.Close)
+	w.site = l.Addr().String()
 	return nil
 }
 
@@ -95,7 +82,7 @@ func (w *world) startAPI(ctx context.Context, store *fleet.Store) (err error) {
 		return err
 	}
 	s, err := server.New(server.Options{
-		BindAddress: "127.0.0.1:0", Token: apiToken, Fleet: store, Ledger: w.ledger, Clock: clock.RealClock{}, Gateway: server.GatewayOptions{Token: gatewayToken},
+		BindAddress: "127.0.0.1:0", Token: harness.Token, Fleet: store, Ledger: w.ledger, Clock: clock.RealClock{}, Gateway: server.GatewayOptions{Token: gatewayToken},
 	})
 	if err != nil {
 		return err
@@ -107,7 +94,7 @@ func (w *world) startAPI(ctx context.Context, store *fleet.Store) (err error) {
 		return err
 	}
 	w.api = "http://" + address.String()
-	c, err := api.New(api.Options{BaseURL: w.api, Token: apiToken})
+	c, err := api.New(api.Options{BaseURL: w.api, Token: harness.Token})
 	if err != nil {
 		return err
 	}

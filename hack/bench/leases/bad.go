@@ -3,7 +3,6 @@ package main
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"io"
 	"math/rand/v2"
@@ -13,6 +12,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 )
 
 const (
@@ -38,7 +39,7 @@ var badKinds = []struct {
 	{"idle", func(_ context.Context, c *net.TCPConn) bool { return write(c, healthz) == nil && ended(c) }},
 }
 
-var healthz = request(http.MethodGet, "/healthz", "")
+var healthz = harness.Request(http.MethodGet, "/healthz", "")
 
 // siege is what the orchestrator tells the bad clients: Conns of them connect to Addr; none let go.
 type siege struct {
@@ -55,21 +56,12 @@ type toll struct {
 
 // besiege is the process of the bad clients. It ends with its standard input.
 func besiege(ctx context.Context) error {
-	in, out := json.NewDecoder(os.Stdin), json.NewEncoder(os.Stdout)
 	leave := func() toll { return toll{} }
-	for {
-		var s siege
-		if err := in.Decode(&s); errors.Is(err, io.EOF) {
-			return nil
-		} else if err != nil {
-			return err
-		}
+	return harness.Obey(harness.Nothing{}, func(s siege) (toll, error) {
 		t := leave()
 		leave = lay(ctx, s)
-		if err := out.Encode(t); err != nil {
-			return err
-		}
-	}
+		return t, nil
+	})
 }
 
 // lay returns when every client is connected. They come one after the other, and so does what they do later.

@@ -7,6 +7,8 @@ import (
 	"math"
 	"os"
 	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 )
 
 const (
@@ -16,7 +18,7 @@ const (
 )
 
 // measureGrowth fills in the figures that come from picker and ledger alone.
-func measureGrowth(ctx context.Context, f figures) error {
+func measureGrowth(ctx context.Context, f harness.Figures) error {
 	few, err := start(ctx, "growth", fewProxies)
 	if err != nil {
 		return err
@@ -27,9 +29,9 @@ func measureGrowth(ctx context.Context, f figures) error {
 	}
 	worst, allocs := 0.0, make([]float64, runs)
 	for i, s := range shapes() {
-		ratios := figures{}
+		ratios := harness.Figures{}
 		// The first request of a class builds its ranking; what is measured is all others.
-		for _, p := range []*process{few, many} {
+		for _, p := range []*harness.Role{few, many} {
 			if _, err := run(p, task{Shape: i, Prepare: true, CPU: 1}); err != nil {
 				return err
 			}
@@ -43,26 +45,24 @@ func measureGrowth(ctx context.Context, f figures) error {
 			if err != nil {
 				return err
 			}
-			ratios.add("growth", float64(b.CPU)/float64(a.CPU))
-			ratios.add("few", float64(a.CPU))
-			ratios.add("many", float64(b.CPU))
+			ratios.Add("growth", float64(b.CPU)/float64(a.CPU))
+			ratios.Add("few", float64(a.CPU))
+			ratios.Add("many", float64(b.CPU))
 			allocs[r] = max(allocs[r], a.Allocs, b.Allocs)
 		}
-		fmt.Fprintf(os.Stderr, "# growth %s: %.2f (%.0f ns at %s, %.0f ns at %s; runs: %s)\n", s.name, ratios.median("growth"),
-			ratios.median("few"), fewProxies, ratios.median("many"), manyProxies, ratios.all("growth"))
+		fmt.Fprintf(os.Stderr, "# growth %s: %.2f (%.0f ns at %s, %.0f ns at %s; runs: %.3g)\n", s.name, ratios.Median("growth"),
+			ratios.Median("few"), fewProxies, ratios.Median("many"), manyProxies, ratios["growth"])
 		// The worst case by its median, not the worst of each run: that would add up what goes wrong with any.
-		if m := ratios.median("growth"); m > worst {
+		if m := ratios.Median("growth"); m > worst {
 			worst, f["lease_growth"] = m, ratios["growth"]
 		}
 	}
 	f["lease_allocs"] = allocs
-	return errors.Join(few.end(), many.end())
+	return errors.Join(few.End(), many.End())
 }
 
-func run(p *process, t task) (c cost, err error) {
-	if err = p.tell(t, &c); err == nil && c.Error != "" {
-		err = errors.New(c.Error)
-	}
+func run(p *harness.Role, t task) (c cost, err error) {
+	err = p.Tell(t, &c)
 	if err == nil && (c.CPU <= 0 || math.IsNaN(c.Allocs)) {
 		err = fmt.Errorf("nothing was measured: %+v", c)
 	}

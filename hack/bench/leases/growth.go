@@ -2,16 +2,14 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"os"
 	"runtime"
 	"time"
 
 	"k8s.io/utils/clock"
 
+	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
 	"github.com/egress-proxies/egress-proxies-operator/internal/operator"
@@ -78,7 +76,6 @@ type task struct {
 type cost struct {
 	CPU    time.Duration
 	Allocs float64
-	Error  string
 }
 
 // grow is a process that acquires and releases in a fleet of n proxies. It ends with its standard input.
@@ -90,30 +87,16 @@ func grow(ctx context.Context, n int) error {
 	}
 	step := 0
 	churn := func() { changeVerdict(store, step); step++ }
-	in, out := json.NewDecoder(os.Stdin), json.NewEncoder(os.Stdout)
-	for {
-		var t task
-		if err := in.Decode(&t); errors.Is(err, io.EOF) {
-			return nil
-		} else if err != nil {
-			return err
-		}
+	return harness.Obey(harness.Nothing{}, func(t task) (cost, error) {
 		s := shapes()[t.Shape]
 		if t.Prepare && s.prepare != nil {
-			err = s.prepare(ctx, ledger, store)
+			if err := s.prepare(ctx, ledger, store); err != nil {
+				return cost{}, fmt.Errorf("preparing %s: %w", s.name, err)
+			}
 			runtime.GC()
 		}
-		var c cost
-		if err == nil {
-			c, err = s.measure(ctx, ledger, churn, t.CPU)
-		}
-		if err != nil {
-			c.Error = fmt.Sprintf("%s: %v", s.name, err)
-		}
-		if err := out.Encode(c); err != nil {
-			return err
-		}
-	}
+		return s.measure(ctx, ledger, churn, t.CPU)
+	})
 }
 
 // measure acquires and releases one by one; a refusal counts as both. A verdict changes before every tenth acquisition, and the cost
@@ -121,13 +104,13 @@ func grow(ctx context.Context, n int) error {
 func (s *shape) measure(ctx context.Context, l *lease.Ledger, churn func(), atLeast time.Duration) (c cost, err error) {
 	const batch = 1000
 	before, times := meters(), 0
-	for start := cpuTime(); times == 0 || cpuTime()-start < atLeast; times += batch {
+	for start := harness.CPUTime(); times == 0 || harness.CPUTime()-start < atLeast; times += batch {
 		for i := range batch {
 			if i%10 == 0 {
 				churn()
 			}
 			if err := s.once(ctx, l); err != nil {
-				return c, err
+				return c, fmt.Errorf("%s: %w", s.name, err)
 			}
 		}
 	}

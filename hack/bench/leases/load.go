@@ -2,13 +2,12 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
-	"io"
 	"net/http"
-	"os"
 	"sync"
 	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 )
 
 // The operations of a load.
@@ -44,41 +43,25 @@ type result struct {
 	Took      time.Duration
 	Latencies []time.Duration
 	Bytes     int
-	Error     string
 }
 
 // generator is the load generator process.
 type generator struct {
-	conns map[string][]*conn
+	conns map[string][]*harness.Conn
 	// kept are the leases acquired and not released.
 	kept []string
 }
 
 // generate obeys orders until standard input ends.
 func generate(ctx context.Context) error {
-	g := &generator{conns: map[string][]*conn{}}
-	in, out := json.NewDecoder(os.Stdin), json.NewEncoder(os.Stdout)
-	for {
-		var o order
-		if err := in.Decode(&o); errors.Is(err, io.EOF) {
-			return nil
-		} else if err != nil {
-			return err
-		}
-		r, err := g.run(ctx, o)
-		if err != nil {
-			r.Error = err.Error()
-		}
-		if err := out.Encode(r); err != nil {
-			return err
-		}
-	}
+	g := &generator{conns: map[string][]*harness.Conn{}}
+	return harness.Obey(harness.Nothing{}, func(o order) (result, error) { return g.run(ctx, o) })
 }
 
 // connected returns n connections to addr, those of earlier orders first.
-func (g *generator) connected(ctx context.Context, addr string, n int) ([]*conn, error) {
+func (g *generator) connected(ctx context.Context, addr string, n int) ([]*harness.Conn, error) {
 	for len(g.conns[addr]) < n {
-		c, err := dial(ctx, addr)
+		c, err := harness.Dial(ctx, addr)
 		if err != nil {
 			return nil, err
 		}
@@ -112,7 +95,7 @@ func (g *generator) run(ctx context.Context, o order) (result, error) {
 }
 
 // list asks for lists at a rate until ctx ends.
-func list(ctx context.Context, c *conn, rate float64) error {
+func list(ctx context.Context, c *harness.Conn, rate float64) error {
 	if rate <= 0 {
 		return nil
 	}
@@ -124,7 +107,7 @@ func list(ctx context.Context, c *conn, rate float64) error {
 			return nil
 		case <-tick.C:
 		}
-		if err := c.call(request(http.MethodGet, listPath, ""), http.StatusOK); err != nil {
+		if err := c.Call(harness.Request(http.MethodGet, listPath, ""), http.StatusOK); err != nil {
 			return err
 		}
 	}

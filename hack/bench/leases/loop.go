@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 )
 
 // loop is one order being carried out by several connections.
@@ -46,8 +48,8 @@ func (l *loop) result() result {
 }
 
 // work does operations on c until the order is carried out.
-func (l *loop) work(ctx context.Context, c *conn) error {
-	w := worker{loop: l, conn: c}
+func (l *loop) work(ctx context.Context, c *harness.Conn) error {
+	w := worker{loop: l, Conn: c}
 	defer func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
@@ -85,18 +87,26 @@ func (l *loop) arrival(i int64) time.Time {
 // worker is what one connection does and finds out.
 type worker struct {
 	*loop
-	*conn
+	*harness.Conn
 	latencies []time.Duration
 	ops       int64
 	kept      []string
 	bytes     int
 }
 
+const (
+	largeBody = `{"selector":{"pool":"large"},"namespace":"crawl","ttlSeconds":300,"target":"shop.example","prefer":"latency"}`
+	smallBody = `{"selector":{"pool":"small"},"namespace":"crawl","ttlSeconds":300,"target":"shop.example","prefer":"latency"}`
+	// holdBody takes what nobody gives back during the measurement.
+	holdBody = `{"selector":{"pool":"small"},"namespace":"crawl","ttlSeconds":3600,"target":"shop.example","prefer":"latency"}`
+	listPath = "/v1/proxies?limit=500"
+)
+
 var (
-	acquireLarge = request(http.MethodPost, "/v1/leases", largeBody)
-	acquireSmall = request(http.MethodPost, "/v1/leases", smallBody)
-	acquireHeld  = request(http.MethodPost, "/v1/leases", holdBody)
-	listPage     = request(http.MethodGet, listPath, "")
+	acquireLarge = harness.Request(http.MethodPost, "/v1/leases", largeBody)
+	acquireSmall = harness.Request(http.MethodPost, "/v1/leases", smallBody)
+	acquireHeld  = harness.Request(http.MethodPost, "/v1/leases", holdBody)
+	listPage     = harness.Request(http.MethodGet, listPath, "")
 )
 
 // operate does one operation; the first call counts since from.
@@ -104,13 +114,13 @@ func (w *worker) operate(ctx context.Context, from time.Time, i int64) error {
 	var err error
 	switch w.Op {
 	case opPair, opTwice, opAcquire:
-		err = w.call(acquireLarge, http.StatusCreated)
+		err = w.Call(acquireLarge, http.StatusCreated)
 	case opHold:
 		err = w.hold(ctx)
 	case opRefused:
-		err = w.call(acquireSmall, http.StatusConflict)
+		err = w.Call(acquireSmall, http.StatusConflict)
 	case opList:
-		err = w.call(listPage, http.StatusOK)
+		err = w.Call(listPage, http.StatusOK)
 	case opRelease:
 		err = w.release(w.g.kept[i])
 	}
@@ -120,16 +130,16 @@ func (w *worker) operate(ctx context.Context, from time.Time, i int64) error {
 	if w.Rate > 0 {
 		w.latencies = append(w.latencies, time.Since(from))
 	}
-	w.ops, w.bytes = w.ops+1, w.body.Len()
+	w.ops, w.bytes = w.ops+1, w.Body.Len()
 	switch w.Op {
 	case opTwice:
-		return w.call(acquireLarge, http.StatusCreated)
+		return w.Call(acquireLarge, http.StatusCreated)
 	case opAcquire:
-		id, err := w.leaseID()
+		id, err := w.LeaseID()
 		w.kept = append(w.kept, id)
 		return err
 	case opPair:
-		id, err := w.leaseID()
+		id, err := w.LeaseID()
 		if err != nil {
 			return err
 		}
@@ -142,13 +152,13 @@ func (w *worker) operate(ctx context.Context, from time.Time, i int64) error {
 // the one that judge has just made unhealthy.
 func (w *worker) hold(ctx context.Context) error {
 	for {
-		err := w.call(acquireHeld, http.StatusCreated)
-		if w.status != http.StatusConflict || ctx.Err() != nil {
+		err := w.Call(acquireHeld, http.StatusCreated)
+		if w.Status != http.StatusConflict || ctx.Err() != nil {
 			return err
 		}
 	}
 }
 
 func (w *worker) release(id string) error {
-	return w.call(request(http.MethodDelete, "/v1/leases/"+id, ""), http.StatusNoContent)
+	return w.Call(harness.Request(http.MethodDelete, "/v1/leases/"+id, ""), http.StatusNoContent)
 }

@@ -9,75 +9,47 @@
 //
 // It also compares servers with each lease store to one without (stores.go), which needs valkey-server or redis-server.
 //
-// It ends with 1 when something could not be measured. Figures over their bound are marked with a line
-// `bench-over <name> <value> > <bound>`; they are a failure too. BENCH_FULL=1 measures three times as long.
-// BENCH_PROFILE=path writes CPU profiles of both servers to path.api and path.reference.
+// It exits with 1 when a figure could not be measured or misses its bound. BENCH_FULL=1 measures three times as long, and
+// BENCH_PROFILE=path writes a CPU profile of each role.
 package main
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"os"
 	"strconv"
-	"strings"
+
+	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 )
 
-func main() {
-	ctx := context.Background()
+func main() { harness.Main(play) }
+
+// play is the process in the role that its arguments name.
+func play(ctx context.Context) error {
 	args := append(os.Args[1:], "", "")
-	var err error
 	switch args[0] {
 	case "api", "reference", "besieged":
-		err = serve(ctx, args[0], args[1])
+		return serve(ctx, args[0], args[1])
 	case "load":
-		err = generate(ctx)
+		return generate(ctx)
 	case "bad":
-		err = besiege(ctx)
+		return besiege(ctx)
 	case "growth":
-		var n int
-		if n, err = strconv.Atoi(args[1]); err == nil {
-			err = grow(ctx, n)
+		n, err := strconv.Atoi(args[1])
+		if err != nil {
+			return err
 		}
-	default:
-		err = measure(ctx)
+		return grow(ctx, n)
 	}
-	if err != nil {
-		fmt.Fprintln(os.Stderr, "bench:", err)
-		os.Exit(1)
+	f := harness.Figures{}
+	for _, measure := range []func(context.Context, harness.Figures) error{measureServers, measureBad, measureGrowth, measureStores} {
+		if err := measure(ctx, f); err != nil {
+			return err
+		}
 	}
+	return f.Report(figures()...)
 }
 
-// measure measures everything and prints it.
-func measure(ctx context.Context) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	f := figures{}
-	fmt.Fprintln(os.Stderr, "# load average before:", loadAverage())
-	if err := measureServers(ctx, f); err != nil {
-		return err
-	}
-	if err := measureBad(ctx, f); err != nil {
-		return err
-	}
-	if err := measureGrowth(ctx, f); err != nil {
-		return err
-	}
-	if err := measureStores(ctx, f); err != nil {
-		return err
-	}
-	within := f.print()
-	fmt.Fprintln(os.Stderr, "# load average after:", loadAverage())
-	if !within {
-		return errors.New("a figure is over its bound")
-	}
-	return nil
-}
-
-func loadAverage() string {
-	text, err := os.ReadFile("/proc/loadavg")
-	if err != nil {
-		return "unknown"
-	}
-	return strings.TrimSpace(string(text))
+// start starts a role that has nothing to tell when it is ready.
+func start(ctx context.Context, args ...string) (*harness.Role, error) {
+	return harness.StartRole(ctx, &harness.Nothing{}, args...)
 }

@@ -4,8 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 )
 
 const (
@@ -24,18 +25,10 @@ const (
 	turnsPerList    = int(time.Second / listsPerSecond / cpuTurn)
 )
 
-// span is d, or three times that with BENCH_FULL.
-func span(d time.Duration) time.Duration {
-	if os.Getenv("BENCH_FULL") == "1" {
-		return 3 * d
-	}
-	return d
-}
-
 // server is a server process and how the load generator reaches it.
 type server struct {
-	*process
-	load *process
+	*harness.Role
+	load *harness.Role
 	addr string
 	// idle is what a second without lease calls costs.
 	idle struct{ cpu, alloc float64 }
@@ -67,14 +60,10 @@ func (w *window) divide(op string) error {
 	return nil
 }
 
-func startServer(ctx context.Context, load *process, args ...string) (*server, error) {
-	p, err := start(ctx, args...)
-	if err != nil {
-		return nil, err
-	}
+func startServer(ctx context.Context, load *harness.Role, args ...string) (*server, error) {
 	var ready reading
-	err = p.tell(nil, &ready)
-	return &server{process: p, load: load, addr: ready.Addr}, err
+	p, err := harness.StartRole(ctx, &ready, args...)
+	return &server{Role: p, load: load, addr: ready.Addr}, err
 }
 
 // do measures an order with the usual lists beside it.
@@ -90,17 +79,14 @@ func (s *server) measure(o order) (w window, err error) {
 		o.For = time.Minute
 	}
 	var before, after reading
-	if err := s.tell(command{}, &before); err != nil {
+	if err := s.Tell(command{}, &before); err != nil {
 		return w, err
 	}
-	if err := s.load.tell(o, &w.result); err != nil {
+	if err := s.load.Tell(o, &w.result); err != nil {
 		return w, err
 	}
-	if err := s.tell(command{}, &after); err != nil {
+	if err := s.Tell(command{}, &after); err != nil {
 		return w, err
-	}
-	if w.Error != "" {
-		return w, errors.New(w.Error)
 	}
 	seconds := w.Took.Seconds()
 	w.cpu = float64((after.CPU - before.CPU).Microseconds()) - seconds*s.idle.cpu
@@ -119,13 +105,13 @@ func (s *server) each(o order) (window, error) {
 
 func (s *server) measureIdle() error {
 	s.idle = struct{ cpu, alloc float64 }{}
-	w, err := s.do(order{Op: opNone, For: span(time.Second)})
+	w, err := s.do(order{Op: opNone, For: harness.Longer(time.Second)})
 	s.idle.cpu, s.idle.alloc = w.cpu/w.Took.Seconds(), w.alloc/w.Took.Seconds()
 	return err
 }
 
 // measureServers fills in the figures that come from whole servers.
-func measureServers(ctx context.Context, f figures) error {
+func measureServers(ctx context.Context, f harness.Figures) error {
 	load, err := start(ctx, "load")
 	if err != nil {
 		return err
@@ -138,7 +124,7 @@ func measureServers(ctx context.Context, f figures) error {
 	if err != nil {
 		return err
 	}
-	b := bench{figures: f, api: api, ref: ref}
+	b := bench{Figures: f, api: api, ref: ref}
 	if err := b.warm(); err != nil {
 		return err
 	}
@@ -149,5 +135,5 @@ func measureServers(ctx context.Context, f figures) error {
 			}
 		}
 	}
-	return errors.Join(load.end(), api.end(), ref.end())
+	return errors.Join(load.End(), api.End(), ref.End())
 }

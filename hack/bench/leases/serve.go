@@ -2,24 +2,20 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
-	"os"
 	"runtime"
 	"runtime/debug"
-	"runtime/pprof"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/clock"
 
+	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
 	"github.com/egress-proxies/egress-proxies-operator/internal/operator"
@@ -27,10 +23,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/telemetry/metrics"
 )
 
-const (
-	benchToken = "bench-token"
-	pageSize   = 500
-)
+const pageSize = 500
 
 // command is what the orchestrator tells a server on its standard input: read the meters, after encoding a list Marshal
 // times.
@@ -47,35 +40,13 @@ type reading struct {
 func meters() reading {
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
-	return reading{CPU: cpuTime(), Alloc: m.TotalAlloc, Mallocs: m.Mallocs}
-}
-
-// cpuTime is what all threads of this process have used so far.
-func cpuTime() time.Duration {
-	var u syscall.Rusage
-	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
-		panic(err)
-	}
-	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
+	return reading{CPU: harness.CPUTime(), Alloc: m.TotalAlloc, Mallocs: m.Mallocs}
 }
 
 // serve is a server process, of the API or of the reference. It ends with its standard input.
-func serve(ctx context.Context, mode, place string) (failure error) {
+func serve(ctx context.Context, mode, place string) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	if path := os.Getenv("BENCH_PROFILE"); path != "" {
-		f, err := os.Create(path + "." + mode)
-		if err != nil {
-			return err
-		}
-		if err := pprof.StartCPUProfile(f); err != nil {
-			return errors.Join(err, f.Close())
-		}
-		defer func() {
-			pprof.StopCPUProfile()
-			failure = errors.Join(failure, f.Close())
-		}()
-	}
 	store := newFleet(fleetSize, smallPool, 0)
 	list := preparedList(store, nil)
 	leading := operator.LeadingFor(24 * time.Hour)
@@ -89,27 +60,13 @@ func serve(ctx context.Context, mode, place string) (failure error) {
 	}
 	go judge(ctx, store)
 	runtime.GC()
-	in, out := json.NewDecoder(os.Stdin), json.NewEncoder(os.Stdout)
-	for first := true; ; first = false {
-		var c command
-		if !first {
-			if err := in.Decode(&c); errors.Is(err, io.EOF) {
-				return storeProblem(ledger)
-			} else if err != nil {
-				return err
-			}
-		}
-		if err := marshalList(list, c.Marshal); err != nil {
-			return err
-		}
+	err = harness.Obey(reading{Addr: addr}, func(c command) (reading, error) {
+		err := marshalList(list, c.Marshal)
 		// Turning the collector off waits for a running cycle, whose cost would otherwise fall between two short turns.
 		debug.SetGCPercent(debug.SetGCPercent(-1))
-		m := meters()
-		m.Addr = addr
-		if err := out.Encode(m); err != nil {
-			return err
-		}
-	}
+		return meters(), err
+	})
+	return errors.Join(err, storeProblem(ledger))
 }
 
 func listen(ctx context.Context, mode string, store *fleet.Store, ledger *lease.Ledger, leading func() bool, list referenceList) (string, error) {
@@ -126,7 +83,7 @@ func listen(ctx context.Context, mode string, store *fleet.Store, ledger *lease.
 		return "", err
 	}
 	o := apiserver.Options{
-		BindAddress: "127.0.0.1:0", Token: benchToken, RequireAuth: true, Fleet: store, Ledger: ledger, Clock: clock.RealClock{},
+		BindAddress: "127.0.0.1:0", Token: harness.Token, RequireAuth: true, Fleet: store, Ledger: ledger, Clock: clock.RealClock{},
 		Metrics: m, Leading: func() bool { return leading() && ledger.Ready() },
 	}
 	if mode == "besieged" {

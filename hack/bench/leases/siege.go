@@ -7,6 +7,8 @@ import (
 	"os"
 	"strings"
 	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 )
 
 const (
@@ -20,7 +22,7 @@ const (
 )
 
 // measureBad fills in the figures of good clients beside bad ones.
-func measureBad(ctx context.Context, f figures) error {
+func measureBad(ctx context.Context, f harness.Figures) error {
 	load, err := start(ctx, "load")
 	if err != nil {
 		return err
@@ -37,7 +39,7 @@ func measureBad(ctx context.Context, f figures) error {
 		return err
 	}
 	// A quarter of what the other open loops had: the question is who keeps good clients waiting, not how much there is room for.
-	rate := f.median("lease_rate") / 4
+	rate := f.Median("lease_rate") / 4
 	total := map[string]int{}
 	for range runs {
 		if err := besieged(f, api, bad, rate, total); err != nil {
@@ -52,22 +54,22 @@ func measureBad(ctx context.Context, f figures) error {
 		}
 	}
 	fmt.Fprintf(os.Stderr, "# bad_clients: %d of them in %d turns of %s each, cut off by the server: %s\n",
-		badClients, runs, 2*span(siegeTurn), strings.Join(cut, ", "))
-	return errors.Join(load.end(), bad.end(), api.end())
+		badClients, runs, 2*harness.Longer(siegeTurn), strings.Join(cut, ", "))
+	return errors.Join(load.End(), bad.End(), api.End())
 }
 
 // besieged is one run: a turn without the bad clients, two turns with them, one without.
-func besieged(f figures, api *server, bad *process, rate float64, total map[string]int) error {
+func besieged(f harness.Figures, api *server, bad *harness.Role, rate float64, total map[string]int) error {
 	var alone, beside []time.Duration
 	for turn, seed := range []uint64{0, 0, 1, 1} {
 		var t toll
 		switch turn {
 		case 1:
-			if err := bad.tell(siege{Addr: api.addr, Conns: badClients}, &t); err != nil {
+			if err := bad.Tell(siege{Addr: api.addr, Conns: badClients}, &t); err != nil {
 				return err
 			}
 		case 3:
-			if err := bad.tell(siege{}, &t); err != nil {
+			if err := bad.Tell(siege{}, &t); err != nil {
 				return err
 			}
 			if t.Held < badClients/2 {
@@ -77,7 +79,7 @@ func besieged(f figures, api *server, bad *process, rate float64, total map[stri
 				total[kind] += n
 			}
 		}
-		w, err := api.each(order{Op: opPair, Conns: 64, For: span(siegeTurn), Rate: rate, Seed: seed})
+		w, err := api.each(order{Op: opPair, Conns: 64, For: harness.Longer(siegeTurn), Rate: rate, Seed: seed})
 		if err != nil {
 			return err
 		}
@@ -87,9 +89,9 @@ func besieged(f figures, api *server, bad *process, rate float64, total map[stri
 			alone = append(alone, w.Latencies...)
 		}
 	}
-	with, without := percentile99(beside), percentile99(alone)
-	f.add("bad_clients_p99_ratio", float64(with)/float64(without))
-	f.add("bad_clients_p99_micros", float64(with.Microseconds()))
-	f.add("no_bad_clients_p99_micros", float64(without.Microseconds()))
+	with, without := harness.P99(beside), harness.P99(alone)
+	f.Add("bad_clients_p99_ratio", float64(with)/float64(without))
+	f.Add("bad_clients_p99_micros", float64(with.Microseconds()))
+	f.Add("no_bad_clients_p99_micros", float64(without.Microseconds()))
 	return nil
 }

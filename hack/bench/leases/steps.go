@@ -4,13 +4,14 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"slices"
 	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 )
 
 // bench measures the two servers. Of its steps, each one run's, first says which server has its turn first.
 type bench struct {
-	figures
+	harness.Figures
 	api, ref *server
 	// rate is half of the operations a second that the slower can do.
 	rate float64
@@ -56,7 +57,7 @@ func (b *bench) idle(int) error {
 // long turn for each server would measure them at different speeds.
 func (b *bench) cpu(first int) error {
 	var api, ref window
-	for turn := range int(span(cpuRun) / cpuTurn) {
+	for turn := range int(harness.Longer(cpuRun) / cpuTurn) {
 		o := order{Conns: clients, For: cpuTurn}
 		if turn%turnsPerList == 0 {
 			o.Lists = 1.5 / cpuTurn.Seconds() // exactly one list falls into this turn
@@ -78,9 +79,9 @@ func (b *bench) cpu(first int) error {
 	if err := errors.Join(api.divide(opPair), ref.divide(opTwice)); err != nil {
 		return err
 	}
-	b.add("lease_cpu_ratio", api.cpu/ref.cpu)
-	b.add("lease_cpu_micros", api.cpu)
-	b.add("reference_cpu_micros", ref.cpu)
+	b.Add("lease_cpu_ratio", api.cpu/ref.cpu)
+	b.Add("lease_cpu_micros", api.cpu)
+	b.Add("reference_cpu_micros", ref.cpu)
 	b.rate = min(float64(api.Ops)/api.Took.Seconds(), float64(ref.Ops)/ref.Took.Seconds()) / 2
 	return nil
 }
@@ -89,7 +90,7 @@ func (b *bench) cpu(first int) error {
 func (b *bench) p99(first int) error {
 	var ofAPI, ofRef []time.Duration
 	for turn := range turns {
-		o := order{Conns: 64, For: span(250 * time.Millisecond), Rate: b.rate, Seed: uint64(turn)}
+		o := order{Conns: 64, For: harness.Longer(250 * time.Millisecond), Rate: b.rate, Seed: uint64(turn)}
 		pair, twice := o, o
 		pair.Op, twice.Op = opPair, opTwice
 		api, ref, err := b.both((first+turn)%2, pair, twice)
@@ -98,35 +99,30 @@ func (b *bench) p99(first int) error {
 		}
 		ofAPI, ofRef = append(ofAPI, api.Latencies...), append(ofRef, ref.Latencies...)
 	}
-	api, ref := percentile99(ofAPI), percentile99(ofRef)
-	b.add("lease_p99_ratio", float64(api)/float64(ref))
-	b.add("lease_p99_micros", float64(api.Microseconds()))
-	b.add("reference_p99_micros", float64(ref.Microseconds()))
-	b.add("lease_rate", b.rate)
+	api, ref := harness.P99(ofAPI), harness.P99(ofRef)
+	b.Add("lease_p99_ratio", float64(api)/float64(ref))
+	b.Add("lease_p99_micros", float64(api.Microseconds()))
+	b.Add("reference_p99_micros", float64(ref.Microseconds()))
+	b.Add("lease_rate", b.rate)
 	return nil
-}
-
-func percentile99(latencies []time.Duration) time.Duration {
-	slices.Sort(latencies)
-	return latencies[len(latencies)*99/100]
 }
 
 func (b *bench) lists(int) error {
 	var before, after reading
-	if err := b.ref.tell(command{}, &before); err != nil {
+	if err := b.ref.Tell(command{}, &before); err != nil {
 		return err
 	}
-	if err := b.ref.tell(command{Marshal: marshalTimes}, &after); err != nil {
+	if err := b.ref.Tell(command{Marshal: marshalTimes}, &after); err != nil {
 		return err
 	}
 	encoding := float64((after.CPU - before.CPU).Microseconds()) / marshalTimes
-	w, err := b.api.each(order{Op: opList, Conns: 1, For: span(time.Second)})
+	w, err := b.api.each(order{Op: opList, Conns: 1, For: harness.Longer(time.Second)})
 	if err != nil {
 		return err
 	}
-	b.add("list_cpu_ratio", w.cpu/encoding)
-	b.add("list_proxy_micros", w.cpu/pageSize)
-	b.add("list_heap_kib", w.alloc/1024)
+	b.Add("list_cpu_ratio", w.cpu/encoding)
+	b.Add("list_proxy_micros", w.cpu/pageSize)
+	b.Add("list_heap_kib", w.alloc/1024)
 	return nil
 }
 
@@ -150,8 +146,8 @@ func (b *bench) refusals(first int) error {
 			}
 		}
 	}
-	b.add("refusal_cpu_ratio", refused/granted)
-	b.add("refused_cpu_micros", refused)
-	b.add("granted_cpu_micros", granted)
+	b.Add("refusal_cpu_ratio", refused/granted)
+	b.Add("refused_cpu_micros", refused)
+	b.Add("granted_cpu_micros", granted)
 	return nil
 }

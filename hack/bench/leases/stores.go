@@ -4,9 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
-	"os"
-	"path/filepath"
 	"runtime"
 	"strings"
 	"time"
@@ -14,12 +11,12 @@ import (
 	"golang.org/x/sync/errgroup"
 	"k8s.io/utils/clock"
 
+	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease/store"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease/store/file"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease/store/valkey"
-	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/valkeytest"
 )
 
 const storeClients, loadedLeases = 64, 100_000
@@ -36,38 +33,27 @@ func openStore(place, installation string) store.Store {
 }
 
 // measureStores compares servers with a store to one without, and times the loading of each store.
-func measureStores(ctx context.Context, f figures) (err error) {
-	dir, err := os.MkdirTemp("", "bench-store-")
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	free, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
-	if err != nil {
-		return err
-	}
-	if err := free.Close(); err != nil {
-		return err
-	}
-	server, err := valkeytest.Start(dir, free.Addr().String(), "")
-	if err != nil {
-		return err
-	}
-	defer server.Kill()
-	for _, s := range []struct{ name, place string }{{"valkey", server.Address}, {"file", filepath.Join(dir, "leases")}} {
-		if err := errors.Join(measureLoad(ctx, f, s.name, s.place), compareStore(ctx, f, s.name, s.place)); err != nil {
-			return fmt.Errorf("%s: %w", s.name, err)
+func measureStores(ctx context.Context, f harness.Figures) error {
+	return harness.InSandbox(func(sandbox *harness.Sandbox) error {
+		address, err := sandbox.Valkey()
+		if err != nil {
+			return err
 		}
-	}
-	return nil
+		for _, s := range []struct{ name, place string }{{"valkey", address}, {"file", sandbox.File("leases")}} {
+			if err := errors.Join(measureLoad(ctx, f, s.name, s.place), compareStore(ctx, f, s.name, s.place)); err != nil {
+				return fmt.Errorf("%s: %w", s.name, err)
+			}
+		}
+		return nil
+	})
 }
 
-func compareStore(ctx context.Context, f figures, name, place string) error {
+func compareStore(ctx context.Context, f harness.Figures, name, place string) error {
 	load, err := start(ctx, "load")
 	if err != nil {
 		return err
 	}
-	b := bench{figures: f}
+	b := bench{Figures: f}
 	if b.api, err = startServer(ctx, load, "api", place); err != nil {
 		return err
 	}
@@ -75,28 +61,28 @@ func compareStore(ctx context.Context, f figures, name, place string) error {
 		return err
 	}
 	for i := range runs + 1 {
-		closed := order{Op: opPair, Conns: storeClients, For: span(time.Second)}
+		closed := order{Op: opPair, Conns: storeClients, For: harness.Longer(time.Second)}
 		with, without, err := b.both(i%2, closed, closed)
 		if err != nil {
 			return err
 		}
 		rate := float64(with.Ops) / with.Took.Seconds()
-		open := order{Op: opPair, Conns: storeClients, For: span(time.Second), Rate: rate / 2, Seed: uint64(i)}
+		open := order{Op: opPair, Conns: storeClients, For: harness.Longer(time.Second), Rate: rate / 2, Seed: uint64(i)}
 		slow, fast, err := b.both(i%2, open, open)
 		if err != nil {
 			return err
 		}
 		if i > 0 { // the first round warms up
-			f.add(name+"_throughput_ratio", rate/(float64(without.Ops)/without.Took.Seconds()))
-			f.add(name+"_rate", rate)
-			f.add(name+"_added_p99_micros", float64((percentile99(slow.Latencies) - percentile99(fast.Latencies)).Microseconds()))
+			f.Add(name+"_throughput_ratio", rate/(float64(without.Ops)/without.Took.Seconds()))
+			f.Add(name+"_rate", rate)
+			f.Add(name+"_added_p99_micros", float64((harness.P99(slow.Latencies) - harness.P99(fast.Latencies)).Microseconds()))
 		}
 	}
-	return errors.Join(load.end(), b.api.end(), b.ref.end())
+	return errors.Join(load.End(), b.api.End(), b.ref.End())
 }
 
 // measureLoad fills a store with live leases, and times how long successors take until they serve.
-func measureLoad(ctx context.Context, f figures, name, place string) error {
+func measureLoad(ctx context.Context, f harness.Figures, name, place string) error {
 	proxies := newFleet(fleetSize, smallPool, 0)
 	err := withLedger(ctx, proxies, place, func(l *lease.Ledger) error {
 		var workers errgroup.Group
@@ -113,8 +99,8 @@ func measureLoad(ctx context.Context, f figures, name, place string) error {
 	for i := 0; i < runs && err == nil; i++ {
 		before, began := liveHeap(), time.Now()
 		err = withLedger(ctx, proxies, place, func(l *lease.Ledger) error {
-			f.add(name+"_load_seconds", time.Since(began).Seconds())
-			if f.add("lease_heap_bytes", float64(liveHeap()-before)/loadedLeases); l.Live() != loadedLeases {
+			f.Add(name+"_load_seconds", time.Since(began).Seconds())
+			if f.Add("lease_heap_bytes", float64(liveHeap()-before)/loadedLeases); l.Live() != loadedLeases {
 				return fmt.Errorf("%d of %d leases were loaded", l.Live(), loadedLeases)
 			}
 			return nil

@@ -4,8 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 )
 
 const (
@@ -16,29 +17,21 @@ const (
 	rest = 1500 * time.Millisecond
 )
 
-// longer is n, or three times that with BENCH_FULL.
-func longer[T int | time.Duration](n T) T {
-	if os.Getenv("BENCH_FULL") == "1" {
-		return 3 * n
-	}
-	return n
-}
-
 // measureCPU fills in what a probe costs and what the engine costs beside it.
-func measureCPU(ctx context.Context, s *site, f figures) error {
+func measureCPU(ctx context.Context, s *site, f harness.Figures) error {
 	arg, err := s.arg()
 	if err != nil {
 		return err
 	}
 	c := contest{f: f}
-	if c.idle, err = start(ctx, new(meter), "idle"); err != nil {
+	if c.idle, err = harness.StartRole(ctx, new(meter), "idle"); err != nil {
 		return err
 	}
 	for i, role := range []string{roleProber, roleReference} {
-		if c.probers[i], err = start(ctx, new(nothing), role, arg); err != nil {
+		if c.probers[i], err = harness.StartRole(ctx, new(harness.Nothing), role, arg); err != nil {
 			return err
 		}
-		if err := c.probers[i].tell(round{Probes: probes}, new(spent)); err != nil {
+		if err := c.probers[i].Tell(round{Probes: probes}, new(spent)); err != nil {
 			return err
 		}
 	}
@@ -47,15 +40,15 @@ func measureCPU(ctx context.Context, s *site, f figures) error {
 			return err
 		}
 	}
-	return errors.Join(c.probers[0].end(), c.probers[1].end(), c.idle.end())
+	return errors.Join(c.probers[0].End(), c.probers[1].End(), c.idle.End())
 }
 
 // contest is the two probers, ours first, and an engine with 10,000 targets that is at work all the while. Its 333 probes
 // a second are a small part of a core.
 type contest struct {
-	f       figures
-	probers [2]*process
-	idle    *process
+	f       harness.Figures
+	probers [2]*harness.Role
+	idle    *harness.Role
 }
 
 // run lets the probers take turns. What the engine uses meanwhile is its overhead: the reference is then no better off,
@@ -63,7 +56,7 @@ type contest struct {
 // depends on the machine. That is measured as well, as a figure without a bound.
 func (c *contest) run(r int) error {
 	alone, err := c.overhead(func() error {
-		<-time.After(longer(rest))
+		<-time.After(harness.Longer(rest))
 		return nil
 	})
 	if err != nil {
@@ -71,11 +64,11 @@ func (c *contest) run(r int) error {
 	}
 	var cpu [2]time.Duration
 	overhead, err := c.overhead(func() error {
-		for turn := range 2 * longer(turns) {
+		for turn := range 2 * harness.Longer(turns) {
 			// Each goes first as often as the other.
 			i := (turn + turn/2 + r) % 2
 			var s spent
-			if err := c.probers[i].tell(round{Probes: probes}, &s); err != nil {
+			if err := c.probers[i].Tell(round{Probes: probes}, &s); err != nil {
 				return err
 			}
 			cpu[i] += s.CPU
@@ -85,27 +78,27 @@ func (c *contest) run(r int) error {
 	if err != nil {
 		return err
 	}
-	made := int64(longer(turns) * probes)
+	made := int64(harness.Longer(turns) * probes)
 	ours, reference := micros(cpu[0], made), micros(cpu[1], made)
-	c.f.add("probe_cpu_ratio", ours/reference)
-	c.f.add("probe_overhead_ratio", overhead/reference)
-	c.f.add("probe_cpu_micros", ours)
-	c.f.add("reference_probe_cpu_micros", reference)
-	c.f.add("probe_overhead_micros", overhead)
-	c.f.add("probe_overhead_rest_micros", alone)
+	c.f.Add("probe_cpu_ratio", ours/reference)
+	c.f.Add("probe_overhead_ratio", overhead/reference)
+	c.f.Add("probe_cpu_micros", ours)
+	c.f.Add("reference_probe_cpu_micros", reference)
+	c.f.Add("probe_overhead_micros", overhead)
+	c.f.Add("probe_overhead_rest_micros", alone)
 	return nil
 }
 
 // overhead returns the microseconds that the engine uses for each probe that is due while f runs.
 func (c *contest) overhead(f func() error) (float64, error) {
 	var before, after meter
-	if err := c.idle.tell(nothing{}, &before); err != nil {
+	if err := c.idle.Tell(harness.Nothing{}, &before); err != nil {
 		return 0, err
 	}
 	if err := f(); err != nil {
 		return 0, err
 	}
-	if err := c.idle.tell(nothing{}, &after); err != nil {
+	if err := c.idle.Tell(harness.Nothing{}, &after); err != nil {
 		return 0, err
 	}
 	due := after.Probes - before.Probes

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 	"github.com/egress-proxies/egress-proxies-operator/internal/health"
 )
 
@@ -30,38 +31,38 @@ type (
 )
 
 // measureGrowth fills in the figures that come from the engine without a network.
-func measureGrowth(ctx context.Context, f figures) error {
-	var engines [2]*process
+func measureGrowth(ctx context.Context, f harness.Figures) error {
+	var engines [2]*harness.Role
 	for i, n := range []int{few, many} {
 		var err error
-		if engines[i], err = start(ctx, new(cost), "growth", strconv.Itoa(n)); err != nil {
+		if engines[i], err = harness.StartRole(ctx, new(cost), "growth", strconv.Itoa(n)); err != nil {
 			return err
 		}
 	}
 	for r := range runs {
 		var nanos [2]float64
-		for turn := range 2 * longer(growthTurns) {
+		for turn := range 2 * harness.Longer(growthTurns) {
 			i := (turn + r) % 2
 			var c cost
-			if err := engines[i].tell(task{CPU: growthCPU}, &c); err != nil {
+			if err := engines[i].Tell(task{CPU: growthCPU}, &c); err != nil {
 				return err
 			}
-			nanos[i] += c.Nanos / float64(longer(growthTurns))
+			nanos[i] += c.Nanos / float64(harness.Longer(growthTurns))
 		}
-		f.add("schedule_growth", nanos[1]/nanos[0])
-		f.add("schedule_few_nanos", nanos[0])
-		f.add("schedule_many_nanos", nanos[1])
+		f.Add("schedule_growth", nanos[1]/nanos[0])
+		f.Add("schedule_few_nanos", nanos[0])
+		f.Add("schedule_many_nanos", nanos[1])
 		var c cost
-		fresh, err := start(ctx, &c, "growth", strconv.Itoa(fleetSize))
+		fresh, err := harness.StartRole(ctx, &c, "growth", strconv.Itoa(fleetSize))
 		if err != nil {
 			return err
 		}
-		f.add("target_bytes", c.TargetBytes)
-		if err := fresh.end(); err != nil {
+		f.Add("target_bytes", c.TargetBytes)
+		if err := fresh.End(); err != nil {
 			return err
 		}
 	}
-	return errors.Join(engines[0].end(), engines[1].end())
+	return errors.Join(engines[0].End(), engines[1].End())
 }
 
 // grow is an engine with n targets under a clock that goes as fast as the engine can follow. It says how much memory they
@@ -81,14 +82,14 @@ func grow(ctx context.Context, n int) error {
 		clock.advance()
 	}
 	ready := cost{TargetBytes: (memory() - before) / float64(n)}
-	return obey(ready, func(t task) (cost, error) {
-		first, begin := prober.count.Load(), cpuTime()
-		for cpuTime()-begin < t.CPU {
+	return harness.Obey(ready, func(t task) (cost, error) {
+		first, begin := prober.count.Load(), harness.CPUTime()
+		for harness.CPUTime()-begin < t.CPU {
 			for range 100 {
 				clock.advance()
 			}
 		}
-		took, done := cpuTime()-begin, prober.count.Load()-first
+		took, done := harness.CPUTime()-begin, prober.count.Load()-first
 		if done < 1000 {
 			return cost{}, fmt.Errorf("only %d probes were due in %s", done, took)
 		}

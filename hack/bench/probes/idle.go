@@ -9,6 +9,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 	"github.com/egress-proxies/egress-proxies-operator/internal/health"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
 	"github.com/egress-proxies/egress-proxies-operator/internal/telemetry/metrics"
@@ -52,5 +53,7 @@ func probeNothing(ctx context.Context) error {
 	for prober.count.Load() < fleetSize/100 {
 		<-time.After(10 * time.Millisecond)
 	}
-	return obey(meter{}, func(nothing) (meter, error) { return meter{CPU: cpuTime(), Probes: prober.count.Load()}, nil })
+	return harness.Obey(meter{}, func(harness.Nothing) (meter, error) {
+		return meter{CPU: harness.CPUTime(), Probes: prober.count.Load()}, nil
+	})
 }

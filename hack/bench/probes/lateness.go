@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"os"
 	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 )
 
 const (
@@ -17,41 +19,41 @@ const (
 
 // measureLateness fills in how late probes of live targets begin. All probes are real ones: TLS through a tunnel, 333 a
 // second, for which the three processes take about a quarter of two cores.
-func measureLateness(ctx context.Context, s *site, f figures) error {
+func measureLateness(ctx context.Context, s *site, f harness.Figures) error {
 	arg, err := s.arg()
 	if err != nil {
 		return err
 	}
-	live, err := start(ctx, new(nothing), "live", arg)
+	live, err := harness.StartRole(ctx, new(harness.Nothing), "live", arg)
 	if err != nil {
 		return err
 	}
-	if _, err := lateness(live, "warm-up, all live", longer(warmUp)); err != nil {
+	if _, err := lateness(live, "warm-up, all live", harness.Longer(warmUp)); err != nil {
 		return err
 	}
-	if err := s.proxy.tell(nothing{}, new(nothing)); err != nil {
+	if err := s.proxy.Tell(harness.Nothing{}, new(harness.Nothing)); err != nil {
 		return err
 	}
 	first, err := lateness(live, "shock, 30 % dead", shock)
 	if err != nil {
 		return err
 	}
-	later, err := lateness(live, "after it, 30 % dead", longer(calm))
+	later, err := lateness(live, "after it, 30 % dead", harness.Longer(calm))
 	if err != nil {
 		return err
 	}
 	if first.DeadFailed == 0 || later.DeadFailed == 0 {
 		return fmt.Errorf("nothing died: %+v, %+v", first, later)
 	}
-	f.add("live_lateness_shock_p99_ms", first.P99)
-	f.add("live_lateness_p99_ms", later.P99)
-	return live.end()
+	f.Add("live_lateness_shock_p99_ms", first.P99)
+	f.Add("live_lateness_p99_ms", later.P99)
+	return live.End()
 }
 
 // lateness lets time pass and returns how late probes have begun meanwhile.
-func lateness(live *process, what string, d time.Duration) (w watched, err error) {
+func lateness(live *harness.Role, what string, d time.Duration) (w watched, err error) {
 	<-time.After(d)
-	if err := live.tell(nothing{}, &w); err != nil {
+	if err := live.Tell(harness.Nothing{}, &w); err != nil {
 		return w, err
 	}
 	fmt.Fprintf(os.Stderr, "# lateness, %s: p50 %.1f ms, p99 %.1f ms, max %.1f ms of %d live probes (%d failed, %d overdue), %d dead, %.2f cores\n",

@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"k8s.io/utils/clock"
 
+	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/health"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
@@ -80,7 +81,7 @@ func (w *watch) report() watched {
 		}
 	}
 	w.mu.Unlock()
-	cpu := cpuTime()
+	cpu := harness.CPUTime()
 	out.CPU, w.cpu = cpu-w.cpu, cpu
 	if len(late) > 0 {
 		slices.Sort(late)
@@ -112,7 +113,7 @@ func probeFleet(ctx context.Context, arg string) error {
 	for i := range w.began {
 		w.began[i] = time.Now().Add(interval - longestPause)
 	}
-	w.cpu = cpuTime()
+	w.cpu = harness.CPUTime()
 	go func() { _ = e.Start(ctx) }()
-	return obey(nothing{}, func(nothing) (watched, error) { return w.report(), nil })
+	return harness.Obey(harness.Nothing{}, func(harness.Nothing) (watched, error) { return w.report(), nil })
 }

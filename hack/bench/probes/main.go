@@ -8,43 +8,23 @@
 // one with the frozen reference (reference.go), an engine whose probes do nothing, engines under a clock that the
 // benchmark moves, and one that probes a fleet for real. All of them keep to two cores' worth of threads.
 //
-// It ends with 1 when something could not be measured. Figures over their bound are marked with a line
-// `bench-over <name> <value> > <bound>`; they are a failure too. BENCH_FULL=1 measures three times as
-// long. BENCH_PROFILE=path writes a CPU profile of each role to path.role.
+// It exits with 1 when a figure could not be measured or misses its bound. BENCH_FULL=1 measures three times as long, and
+// BENCH_PROFILE=path writes a CPU profile of each role.
 package main
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"os"
-	"runtime/pprof"
 	"strconv"
-	"strings"
+
+	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 )
 
-func main() {
-	if err := play(context.Background(), append(os.Args[1:], "", "")); err != nil {
-		fmt.Fprintln(os.Stderr, "bench:", err)
-		os.Exit(1)
-	}
-}
+func main() { harness.Main(play) }
 
-// play is the process in the role that args name.
-func play(ctx context.Context, args []string) (failure error) {
-	if path := os.Getenv("BENCH_PROFILE"); path != "" && args[0] != "" {
-		f, err := os.Create(path + "." + args[0] + sizeOf(args))
-		if err != nil {
-			return err
-		}
-		if err := pprof.StartCPUProfile(f); err != nil {
-			return errors.Join(err, f.Close())
-		}
-		defer func() {
-			pprof.StopCPUProfile()
-			failure = errors.Join(failure, f.Close())
-		}()
-	}
+// play is the process in the role that its arguments name.
+func play(ctx context.Context) error {
+	args := append(os.Args[1:], "", "")
 	switch args[0] {
 	case "origin":
 		return serveOrigin(ctx)
@@ -66,20 +46,12 @@ func play(ctx context.Context, args []string) (failure error) {
 	return measure(ctx)
 }
 
-// sizeOf returns the role's argument when it is a number of targets.
-func sizeOf(args []string) string {
-	if _, err := strconv.Atoi(args[1]); err != nil {
-		return ""
-	}
-	return args[1]
-}
-
 // measure measures everything and prints it.
 func measure(ctx context.Context) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	f := figures{}
-	fmt.Fprintln(os.Stderr, "# load average before:", loadAverage())
+	if err := os.Setenv("GOMAXPROCS", "2"); err != nil { // for the roles
+		return err
+	}
+	f := harness.Figures{}
 	s, err := startSite(ctx)
 	if err != nil {
 		return err
@@ -94,18 +66,5 @@ func measure(ctx context.Context) error {
 			return err
 		}
 	}
-	within := f.print()
-	fmt.Fprintln(os.Stderr, "# load average after:", loadAverage())
-	if !within {
-		return errors.New("a figure is over its bound")
-	}
-	return nil
-}
-
-func loadAverage() string {
-	text, err := os.ReadFile("/proc/loadavg")
-	if err != nil {
-		return "unknown"
-	}
-	return strings.TrimSpace(string(text))
+	return f.Report(figures()...)
 }

@@ -9,7 +9,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/hack/bench/ca"
+	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 )
 
 // originHost is the name that probes ask for. Every proxy leads to the origin, whatever it is asked for.
@@ -23,7 +23,7 @@ type originReady struct {
 
 // serveOrigin is the process of the target: it answers every request with 204, over TLS.
 func serveOrigin(ctx context.Context) error {
-	cert, authority, err := ca.Issue(originHost)
+	cert, authority, err := harness.Issue(originHost)
 	if err != nil {
 		return err
 	}
@@ -38,5 +38,5 @@ func serveOrigin(ctx context.Context) error {
 		ErrorLog:          log.New(io.Discard, "", 0), // of handshakes that were under way when a prober ended
 	}
 	go func() { _ = s.ServeTLS(l, "", "") }()
-	return obey(originReady{Addr: l.Addr().String(), CA: authority}, func(nothing) (nothing, error) { return nothing{}, nil })
+	return harness.Obey(originReady{Addr: l.Addr().String(), CA: authority}, func(harness.Nothing) (harness.Nothing, error) { return harness.Nothing{}, nil })
 }

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"syscall"
 
+	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
 )
 
@@ -76,9 +77,9 @@ func serveProxies(ctx context.Context, origin string) error {
 	}
 	go func() { _ = server.Serve(&silence{Listener: proxy, dark: dark}) }()
 	go func() { _ = server.Serve(&deafness{Listener: deaf, dark: dark}) }()
-	return obey(ports{Proxy: portOf(proxy), Deaf: portOf(deaf)}, func(nothing) (nothing, error) {
+	return harness.Obey(ports{Proxy: portOf(proxy), Deaf: portOf(deaf)}, func(harness.Nothing) (harness.Nothing, error) {
 		dark.Store(true)
-		return nothing{}, shrink(deaf)
+		return harness.Nothing{}, shrink(deaf)
 	})
 }
 

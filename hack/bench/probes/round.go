@@ -4,10 +4,9 @@ import (
 	"context"
 	"crypto/x509"
 	"errors"
-	"sync"
-	"sync/atomic"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/health"
 )
@@ -33,20 +32,10 @@ func probeInRounds(ctx context.Context, role, arg string) error {
 	if err != nil {
 		return err
 	}
-	return obey(nothing{}, func(r round) (spent, error) {
-		var next atomic.Int64
-		var workers sync.WaitGroup
-		errs := make([]error, width)
-		before := cpuTime()
-		for i := range errs {
-			workers.Go(func() {
-				for errs[i] == nil && next.Add(1) <= r.Probes {
-					errs[i] = once()
-				}
-			})
-		}
-		workers.Wait()
-		return spent{CPU: cpuTime() - before}, errors.Join(errs...)
+	return harness.Obey(harness.Nothing{}, func(r round) (spent, error) {
+		before := harness.CPUTime()
+		err := harness.Each(ctx, int(r.Probes), width, func(int) error { return once() })
+		return spent{CPU: harness.CPUTime() - before}, err
 	})
 }
 

@@ -4,12 +4,14 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+
+	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 )
 
 // site is what is probed: the process of the proxies and that of the origin behind them.
 type site struct {
 	route
-	origin, proxy *process
+	origin, proxy *harness.Role
 }
 
 // route is what a process that probes must know of the site.
@@ -25,15 +27,15 @@ func startSite(ctx context.Context) (*site, error) {
 	s := &site{}
 	var ready originReady
 	var err error
-	if s.origin, err = start(ctx, &ready, "origin"); err != nil {
+	if s.origin, err = harness.StartRole(ctx, &ready, "origin"); err != nil {
 		return nil, err
 	}
 	s.CA = ready.CA
-	s.proxy, err = start(ctx, &s.ports, "proxy", ready.Addr)
+	s.proxy, err = harness.StartRole(ctx, &s.ports, "proxy", ready.Addr)
 	return s, err
 }
 
-func (s *site) end() error { return errors.Join(s.proxy.end(), s.origin.end()) }
+func (s *site) end() error { return errors.Join(s.proxy.End(), s.origin.End()) }
 
 // arg is the route as an argument of a process.
 func (r *route) arg() (string, error) {

@@ -1,5 +1,4 @@
-// Package ca issues the certificates of the sites that benchmarks probe.
-package ca
+package harness
 
 import (
 	"crypto/ecdsa"

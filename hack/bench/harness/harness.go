@@ -1,0 +1,56 @@
+// Package harness is what the benchmarks have in common: figures and their bounds, child processes, and a cheap HTTP client.
+package harness
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/signal"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+)
+
+// Main runs a benchmark until it ends or is interrupted, and exits with 1 if it returns an error.
+func Main(run func(context.Context) error) {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	err := run(ctx)
+	stop()
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "bench:", err)
+		os.Exit(1)
+	}
+}
+
+// Note tells the user what is happening, on standard error.
+func Note(format string, args ...any) {
+	fmt.Fprintf(os.Stderr, "# %s: %s\n", time.Now().Format(time.TimeOnly), fmt.Sprintf(format, args...))
+}
+
+// Longer returns n, or three times that with BENCH_FULL=1.
+func Longer[T int | time.Duration](n T) T {
+	if os.Getenv("BENCH_FULL") == "1" {
+		return 3 * n
+	}
+	return n
+}
+
+// Each calls do for 0 to n-1 in so many goroutines. It stops at the first error, and returns it.
+func Each(ctx context.Context, n, workers int, do func(i int) error) error {
+	var next atomic.Int64
+	group, ctx := errgroup.WithContext(ctx)
+	for range workers {
+		group.Go(func() error {
+			for i := int(next.Add(1)) - 1; i < n; i = int(next.Add(1)) - 1 {
+				if err := errors.Join(ctx.Err(), do(i)); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+	}
+	return group.Wait()
+}
