@@ -32,7 +32,7 @@ const gcPercent = 60
 func Run(ctx context.Context, args []string, env func(string) (string, bool), stdout, stderr io.Writer) int {
 	if len(args) == 2 && args[0] == installations.DestroyCommand {
 		ctrl.SetLogger(logr.Discard())
-		return destroyInstallations(ctx, args[1], env, stderr)
+		return destroyInstallations(ctx, args[1], env, stderr) //nolint:gosec // the length is checked above
 	}
 	o, err := parse(args, env, stderr)
 	switch {
