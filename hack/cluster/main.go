@@ -10,7 +10,6 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/hack/cluster/node"
 	"github.com/egress-proxies/egress-proxies-operator/hack/isolation"
 	"github.com/egress-proxies/egress-proxies-operator/hack/needs"
-	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/controlplane/assets"
 )
 
 func main() {

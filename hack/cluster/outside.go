@@ -16,8 +16,8 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/hack/cluster/node"
 	"github.com/egress-proxies/egress-proxies-operator/hack/components"
-	"github.com/egress-proxies/egress-proxies-operator/hack/controlplane/assets"
 	"github.com/egress-proxies/egress-proxies-operator/hack/isolation"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/controlplane/assets"
 )
 
 const kind = isolation.Kind("cluster")
