@@ -114,7 +114,7 @@ func (g *gateway) connect(parameters, want string) (*tunnel, error) {
 	must(g.t, conn.SetDeadline(time.Now().Add(time.Minute)))
 	login := base64.StdEncoding.EncodeToString([]byte(g.access.Username + parameters + ":" + g.access.Password.Reveal()))
 	fmt.Fprintf(conn, "CONNECT %s HTTP/1.1\r\nHost: %[1]s\r\nProxy-Authorization: Basic %s\r\n\r\n", g.site, login)
-	res, err := http.ReadResponse(c.in, &http.Request{Method: http.MethodConnect}) //nolint:bodyclose // the body is the tunnel
+	res, err := http.ReadResponse(c.in, &http.Request{Method: http.MethodConnect})
 	if err == nil && !strings.HasPrefix(res.Status, want) {
 		err = fmt.Errorf("%s: got %s, want %s", parameters, res.Status, want)
 	}

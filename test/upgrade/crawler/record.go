@@ -38,7 +38,8 @@ func classify(err error) string {
 		return "unknown_lease"
 	case errors.Is(err, client.ErrEpochChanged):
 		return "epoch_changed"
-	case strings.Contains(err.Error(), "no answer from the server"): // the release does not export this error
+	// The first release does not export this error, and later ones word it differently.
+	case strings.Contains(err.Error(), "no answer from the server"), strings.Contains(err.Error(), "no response from the server"):
 		return "no_response"
 	}
 	return "other"
