@@ -130,6 +130,20 @@ func TestRateLimit_AClientThatKeepsItsTunnelGetsAnotherExit(t *testing.T) {
 	r.want("the next tunnel", g.via("shop.test", ",session=s"), map[string]string{"a": "b", "b": "a"}[kept.proxy])
 }
 
+func TestRateLimit_ATunnelThatNeverPausesIsClosedToo(t *testing.T) {
+	r := newRig(t)
+	r.addProxy("a")
+	g, clock := r.startStoppedGateway()
+	busy := g.connect("shop.test", ",session=s")
+	timers := clock.Waiters()
+	r.must(r.ledger.ReportSession(t.Context(), "s", key("a"), nil, lease.Report{Principal: "default", Result: lease.ResultRateLimited}))
+	eventually.True(t, "the gateway knows of the rate limit", func() bool { return clock.Waiters() > timers })
+	eventually.True(t, "the tunnel is closed", func() bool {
+		clock.Step(100 * time.Millisecond)
+		return !busy.works()
+	})
+}
+
 func TestCap_ALongSessionIsUsedOnlyWhileTheOperatorConfirmsIt(t *testing.T) {
 	r := newRig(t)
 	r.addProxy("a", capped)

@@ -20,6 +20,9 @@ func (g *Gateway) reviewTriesLocked(now time.Time) (unsettled bool) {
 			t.cutOff()
 			continue
 		}
+		if !t.closeWhenQuiet {
+			t.limitedAt = now.Sub(g.started)
+		}
 		t.closeWhenQuiet = !exit.KeepsIdleConnection()
 		unsettled = unsettled || t.closeWhenQuiet && t.idle()
 	}
@@ -53,10 +56,16 @@ func (g *Gateway) settledVersionLocked() uint64 {
 	return g.version
 }
 
-// closeQuietLocked closes the quiet tunnels whose exit is still in cooldown for their host.
+// closeQuietLocked closes the quiet tunnels whose exit is still in cooldown for their host. It also closes those on which the
+// client keeps sending, because a fast crawler never lets its tunnel become quiet.
 func (g *Gateway) closeQuietLocked(now time.Time) {
 	g.cutLocked(func(t *try) bool {
-		if !t.closeWhenQuiet || !t.idle() || now.Sub(g.started)-time.Duration(t.moved.Load()) < quietTime {
+		if !t.closeWhenQuiet {
+			return false
+		}
+		quiet := t.idle() && now.Sub(g.started)-time.Duration(t.moved.Load()) >= quietTime
+		keepsSending := time.Duration(t.sent.Load()) > t.limitedAt+quietTime
+		if !quiet && !keepsSending {
 			return false
 		}
 		return !policy.Exit{Cooldown: g.cooldownOf(t.proxy, t.host, now)}.KeepsIdleConnection()

@@ -180,8 +180,13 @@ func (r *route) Relaying(status int) {
 // Count implements forwardproxy.Route.
 func (r *route) Count(up, down int) {
 	r.try.count(up, down)
-	if r.tunnel {
-		r.try.moved.Store(int64(r.g.o.Clock.Since(r.g.started)))
+	if !r.tunnel {
+		return
+	}
+	now := int64(r.g.o.Clock.Since(r.g.started))
+	r.try.moved.Store(now)
+	if up > 0 {
+		r.try.sent.Store(now)
 	}
 }
 

@@ -31,16 +31,18 @@ type try struct {
 	responded atomic.Bool
 	// reachedSite says that this comes from the site, and established that the try is the client's open tunnel.
 	reachedSite, established atomic.Bool
-	// awaiting says that the client has sent the last data. moved is when a tunnel last carried any, counted from Gateway.started.
-	awaiting atomic.Bool
-	moved    atomic.Int64
+	// awaiting says that the client has sent the last data. moved is when a tunnel last carried any, and sent when it last carried the
+	// client's, both counted from Gateway.started.
+	awaiting    atomic.Bool
+	moved, sent atomic.Int64
 
 	// The gateway's mutex guards the remaining fields.
 	conn *wire.Conn
 	// cut says that the gateway has closed the connection, or will close it once it exists.
 	cut bool
-	// closeWhenQuiet says that the exit has gone into cooldown for the host.
+	// closeWhenQuiet says that the exit has gone into cooldown for the host, at limitedAt, which counts like moved.
 	closeWhenQuiet bool
+	limitedAt      time.Duration
 	// counted says that the request is in the usage, blamed that the try is there as a failure of the proxy, and credited that its
 	// response has cleared the proxy of earlier failures.
 	counted, blamed, credited bool
