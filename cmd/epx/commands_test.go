@@ -6,6 +6,7 @@ import (
 	"bufio"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -114,7 +115,20 @@ func banAndUnban(u *user) {
 }
 
 func repeatedSessionBan(u *user) {
-	via := u.epx("url", "--pool", "de", "--session", "shared", "--target", "shared.example")
+	// The site has its own address, so that the cooldown does not affect the other tests.
+	const host = "127.0.82.1"
+	l, err := net.Listen("tcp", host+":0")
+	if err != nil {
+		u.t.Fatal(err)
+	}
+	site := &httptest.Server{Listener: l, Config: &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		exit, _, _ := net.SplitHostPort(r.RemoteAddr)
+		fmt.Fprint(w, exit)
+	})}}
+	site.Start()
+	defer site.Close()
+	u.origin = site.URL
+	via := u.epx("url", "--pool", "de", "--session", "shared")
 	banned := u.mustExit(via)
 	proxies := u.ready(3, "--pool", "de")
 	name := "default/" + proxies[slices.IndexFunc(proxies, func(p proxy) bool { return p.ExitAddress == banned })].Name
@@ -126,7 +140,7 @@ func repeatedSessionBan(u *user) {
 		})
 	}
 	var cooldowns []struct{ Proxy string }
-	u.decode(&cooldowns, "get", "cooldowns", "--target", "shared.example")
+	u.decode(&cooldowns, "get", "cooldowns", "--target", host)
 	if len(cooldowns) != 1 || cooldowns[0].Proxy != name {
 		u.t.Errorf("the cooldowns are %v, want only %s", cooldowns, name)
 	}
