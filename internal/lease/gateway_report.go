@@ -16,7 +16,7 @@ type GatewayReport struct {
 	Gateway string
 	// Version is that of the last Changes that the gateway had applied, which was before it counted Open.
 	Version uint64
-	// Uncounted says that Open and Unleased are left out. The earlier ones then stay in force.
+	// Uncounted says that Open and Unleased are left out. The earlier counts then still apply.
 	Uncounted bool
 	// Open counts connections by fleet.LeaseKey.ID.
 	Open map[string]int
