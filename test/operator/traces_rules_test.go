@@ -92,12 +92,17 @@ func ruleOf(s otlptest.Span) rule {
 	}
 }
 
-// httpStatus is that of a client's span by the semantic conventions: an error is no answer, or one from 400 on.
+// httpStatus returns the status that the semantic conventions give a client's span. No response, a status from 400 on and a body that
+// was cut off are errors. The operator cuts off a body when it stops between a response's header and its end.
 func httpStatus(s otlptest.Span) []string {
-	if code := value(s, "http.response.status_code"); code != "" && code < "400" {
+	switch code := value(s, "http.response.status_code"); {
+	case code == "" || code >= "400":
+		return []string{"Error"}
+	case value(s, "error.type") != "":
+		return []string{"Error context canceled"}
+	default:
 		return []string{"Unset"}
 	}
-	return []string{"Error"}
 }
 
 // ids are what IDs of instances look like.
