@@ -21,6 +21,7 @@ func TestRun_FailsUnlessEverythingPassed(t *testing.T) {
 	}{
 		"two commands pass": {[]string{pass, result("pass", "TestB", 2)}, true, "2.0s p TestB\n   1.0s p TestA\n2 passed, 0 failed, 0 skipped\n"},
 		"a test fails":      {[]string{pass, result("fail", "TestB", 2)}, false, "1 passed, 1 failed"},
+		"a failure's message is repeated at the end": {[]string{`echo '{"Action":"output","Package":"p","Test":"TestB","Output":"wrong"}';` + result("fail", "TestB", 2)}, false, "failed: p TestB\n    wrong\n0 passed"},
 		"a command dies":    {[]string{pass + "exit 3"}, false, "1 passed, 0 failed"},
 		"nothing runs":      {[]string{result("skip", "TestA", 0)}, false, "0 passed, 0 failed, 1 skipped"},
 		"a test never ends": {[]string{pass + `echo '{"Action":"output","Package":"p","Test":"TestB","Output":"timed out"}';` + result("fail", "", 1)}, false, "timed out"},

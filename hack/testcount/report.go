@@ -25,6 +25,7 @@ type report struct {
 	out                     io.Writer
 	output                  map[id][]byte // of tests and packages that have not ended
 	ended                   []event       // top-level tests
+	failures                []string      // the name and the first lines of each test that failed
 	passed, failed, skipped int
 }
 
@@ -84,6 +85,7 @@ func (r *report) endTest(e event, output string) {
 		r.passed++
 	case "fail":
 		r.failed++
+		r.failures = append(r.failures, e.Package+" "+e.Test+"\n"+firstLines(output))
 		fmt.Fprint(r.out, output)
 	case "skip":
 		r.skipped++
@@ -100,6 +102,10 @@ func (r *report) finish() error {
 	for _, e := range r.ended[:min(10, len(r.ended))] {
 		fmt.Fprintf(r.out, "%6.1fs %s %s\n", e.Elapsed, e.Package, e.Test)
 	}
+	// A CI service may keep only the end of the output, and a failed test's logs can push its message out of that.
+	for _, failure := range r.failures[:min(10, len(r.failures))] {
+		fmt.Fprint(r.out, "failed: ", failure)
+	}
 	fmt.Fprintf(r.out, "%d passed, %d failed, %d skipped\n", r.passed, r.failed, r.skipped)
 	switch {
 	case r.failed > 0:
@@ -110,10 +116,25 @@ func (r *report) finish() error {
 	return nil
 }
 
+// firstLines returns the first five lines that a test printed itself, each cut to 300 characters.
+func firstLines(output string) string {
+	var first []string
+	for line := range strings.Lines(output) {
+		if line = strings.TrimSpace(line); len(first) < 5 && !fromRunner(line) {
+			first = append(first, fmt.Sprintf("    %.300s\n", line))
+		}
+	}
+	return strings.Join(first, "")
+}
+
+func fromRunner(line string) bool {
+	return strings.HasPrefix(line, "=== ") || strings.HasPrefix(line, "--- ")
+}
+
 // lastWords returns the last line that a test printed itself. For a skipped test that is the reason.
 func lastWords(output string) (last string) {
 	for line := range strings.Lines(output) {
-		if line = strings.TrimSpace(line); !strings.HasPrefix(line, "=== ") && !strings.HasPrefix(line, "--- ") {
+		if line = strings.TrimSpace(line); !fromRunner(line) {
 			last = line
 		}
 	}
