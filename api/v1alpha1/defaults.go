@@ -78,6 +78,10 @@ func (s *ProxySpec) Probe() Probe {
 	if out.ExpectedStatus == 0 && strings.EqualFold(out.URL, DefaultProbeURL) {
 		out.ExpectedStatus = 204
 	}
+	if s.Rotating != nil {
+		out.Interval = DefaultRotatingProbeInterval
+		out.ObserveExit = false
+	}
 	if hc.Interval != nil {
 		out.Interval = hc.Interval.Duration.Duration
 	}

@@ -123,6 +123,10 @@ type ProxySpec struct {
 	// +optional
 	Auth *Auth `json:"auth,omitempty"`
 
+	// rotating declares that the endpoint of an External proxy has many exits, as those of residential and mobile vendors do.
+	// +optional
+	Rotating *Rotating `json:"rotating,omitempty"`
+
 	// healthCheck configures how the proxy is probed. If it is absent, null or empty, the defaults apply.
 	// +nullable
 	// +optional

@@ -41,6 +41,7 @@ func FromObject(p *v1alpha1.Proxy, creds *provider.Credentials) *Proxy {
 		// The spec is what an External proxy is: the status only repeats it, perhaps that of an older generation.
 		out.Endpoint = Endpoint{Scheme: e.Scheme, Host: e.Host, Port: e.Port}
 		out.TLS, out.Provisioned = e.TLS, true
+		out.Rotating = RotatingSpec(p.Spec.Rotating)
 	}
 	if out.Endpoint.Scheme == "" {
 		out.Endpoint.Scheme = v1alpha1.DefaultEndpointScheme

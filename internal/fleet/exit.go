@@ -36,8 +36,11 @@ type ExitKey struct {
 func (k ExitKey) String() string { return k.Namespace + "/" + k.ID }
 
 // ExitKeys returns the key of the exit address of p and, for an External proxy, the key of its endpoint and credentials. Either
-// can be zero.
+// can be zero. A rotating proxy has neither, because its exits get no cooldowns.
 func (p *Proxy) ExitKeys() (keys [2]ExitKey) {
+	if p.Rotating != nil {
+		return keys
+	}
 	if address := p.Exit(); address != "" {
 		keys[0] = ExitKey{p.Key.Namespace, address}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/rotating"
 )
 
 // Endpoint is where clients reach a proxy.
@@ -125,6 +126,8 @@ type Proxy struct {
 	// ExitAddress is the one that the provider reports; see Exit.
 	ExitAddress string
 	Attributes  map[string]string
+	// Rotating is nil unless the endpoint has many exits.
+	Rotating *rotating.Spec
 	// Pool and Source name the pool and the imported list that the proxy belongs to, if any. They come from its labels.
 	Pool, Source string
 	// Cap bounds the leases at one time; 0 for no bound.
@@ -226,7 +229,12 @@ func (p *Proxy) Serving() bool {
 	return uncordoned.Withheld() == WithheldNot
 }
 
-// Matches reports whether p carries every attribute of selector with that value. An empty selector matches all.
+// Matches reports whether p has every pair of selector as an attribute or among its choices. An empty selector matches all.
 func (p *Proxy) Matches(selector map[string]string) bool {
-	return policy.Filter{Selector: selector}.Matches(p.Key.Namespace, p.Attributes)
+	return p.Passes(policy.Filter{Selector: selector})
+}
+
+// Passes reports whether f selects p.
+func (p *Proxy) Passes(f policy.Filter) bool {
+	return f.Matches(p.Key.Namespace, p.Attributes, p.Rotating.Selectable())
 }

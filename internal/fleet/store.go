@@ -13,10 +13,12 @@ import (
 
 // Store holds the snapshots. All methods are safe for concurrent use and block only on the store's own lock.
 type Store struct {
-	mu       sync.RWMutex
-	proxies  map[types.NamespacedName]*Proxy
-	sorted   *btree.BTreeG[types.NamespacedName] // the keys of proxies, by namespace and name
-	byAttr   map[attribute]map[types.NamespacedName]struct{}
+	mu      sync.RWMutex
+	proxies map[types.NamespacedName]*Proxy
+	sorted  *btree.BTreeG[types.NamespacedName] // the keys of proxies, by namespace and name
+	byAttr  map[attribute]map[types.NamespacedName]struct{}
+	// choosing has the proxies with choices, which can match selectors that their attributes do not. They are not in byAttr.
+	choosing map[types.NamespacedName]struct{}
 	byAddr   map[Endpoint][]types.NamespacedName
 	counts   map[Scope]Count
 	watchers []*Watcher
@@ -30,11 +32,12 @@ type attribute struct{ key, value string }
 // NewStore returns an empty store.
 func NewStore() *Store {
 	return &Store{
-		proxies: map[types.NamespacedName]*Proxy{},
-		sorted:  btree.NewG(degree, func(a, b types.NamespacedName) bool { return compareKeys(a, b) < 0 }),
-		byAttr:  map[attribute]map[types.NamespacedName]struct{}{},
-		byAddr:  map[Endpoint][]types.NamespacedName{},
-		counts:  map[Scope]Count{},
+		proxies:  map[types.NamespacedName]*Proxy{},
+		sorted:   btree.NewG(degree, func(a, b types.NamespacedName) bool { return compareKeys(a, b) < 0 }),
+		byAttr:   map[attribute]map[types.NamespacedName]struct{}{},
+		choosing: map[types.NamespacedName]struct{}{},
+		byAddr:   map[Endpoint][]types.NamespacedName{},
+		counts:   map[Scope]Count{},
 	}
 }
 
@@ -97,12 +100,10 @@ func (s *Store) SetVerdict(key types.NamespacedName, v Verdict) bool {
 // put swaps old for next (either may be nil), keeps the indices right and tells the watchers. s.mu is held.
 func (s *Store) put(old, next *Proxy) {
 	s.count(old, next)
-	reindex := old == nil || next == nil || !sameAttributes(old.Attributes, next.Attributes)
+	reindex := old == nil || next == nil || !sameAttributes(old.Attributes, next.Attributes) || old.hasChoices() != next.hasChoices()
 	if old != nil {
 		if reindex {
-			for k, v := range old.Attributes {
-				drop(s.byAttr, attribute{k, v}, old.Key)
-			}
+			s.unindex(old)
 		}
 		s.unclaim(old)
 	}
@@ -115,9 +116,7 @@ func (s *Store) put(old, next *Proxy) {
 			s.sorted.ReplaceOrInsert(next.Key)
 		}
 		if reindex {
-			for k, v := range next.Attributes {
-				add(s.byAttr, attribute{k, v}, next.Key)
-			}
+			s.index(next)
 		}
 		if next.claims() {
 			s.byAddr[next.Endpoint] = append(s.byAddr[next.Endpoint], next.Key)
@@ -129,6 +128,25 @@ func (s *Store) put(old, next *Proxy) {
 	}
 	if next != nil {
 		s.settleClaims(next.Endpoint)
+	}
+}
+
+func (p *Proxy) hasChoices() bool { return len(p.Rotating.Selectable()) > 0 }
+
+func (s *Store) index(p *Proxy) {
+	if p.hasChoices() {
+		s.choosing[p.Key] = struct{}{}
+		return
+	}
+	for k, v := range p.Attributes {
+		add(s.byAttr, attribute{k, v}, p.Key)
+	}
+}
+
+func (s *Store) unindex(p *Proxy) {
+	delete(s.choosing, p.Key)
+	for k, v := range p.Attributes {
+		drop(s.byAttr, attribute{k, v}, p.Key)
 	}
 }
 
@@ -168,7 +186,7 @@ func (s *Store) Fewest(selector map[string]string) int {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	if smallest, ok := s.smallest(selector); ok {
-		return len(smallest)
+		return len(smallest) + len(s.choosing)
 	}
 	return len(s.proxies)
 }
@@ -211,8 +229,8 @@ func (s *Store) Page(after *types.NamespacedName, selector map[string]string, li
 		page = append(page, p)
 		return true
 	}
-	if few, ok := s.smallest(selector); ok && len(few) < len(s.proxies)/8 {
-		for _, key := range behind(after, few) {
+	if few, ok := s.smallest(selector); ok && len(few)+len(s.choosing) < len(s.proxies)/8 {
+		for _, key := range behind(after, s.withChoosing(few)) {
 			if !take(key) {
 				break
 			}
@@ -228,8 +246,7 @@ func (s *Store) Page(after *types.NamespacedName, selector map[string]string, li
 }
 
 // behind returns those of keys that come after, sorted.
-func behind(after *types.NamespacedName, keys map[types.NamespacedName]struct{}) []types.NamespacedName {
-	out := make([]types.NamespacedName, 0, len(keys))
+func behind(after *types.NamespacedName, keys iter.Seq[types.NamespacedName]) (out []types.NamespacedName) {
 	for key := range keys {
 		if after == nil || compareKeys(key, *after) > 0 {
 			out = append(out, key)
@@ -251,9 +268,22 @@ func (s *Store) candidates(selector map[string]string) iter.Seq[*Proxy] {
 	}
 	smallest, _ := s.smallest(selector)
 	return func(yield func(*Proxy) bool) {
-		for key := range smallest {
+		for key := range s.withChoosing(smallest) {
 			if !yield(s.proxies[key]) {
 				return
+			}
+		}
+	}
+}
+
+// withChoosing yields the keys of an index entry, and those of the proxies with choices.
+func (s *Store) withChoosing(entry map[types.NamespacedName]struct{}) iter.Seq[types.NamespacedName] {
+	return func(yield func(types.NamespacedName) bool) {
+		for _, keys := range [...]map[types.NamespacedName]struct{}{entry, s.choosing} {
+			for key := range keys {
+				if !yield(key) {
+					return
+				}
 			}
 		}
 	}

@@ -10,15 +10,40 @@ type Filter struct {
 	Selector map[string]string
 }
 
-// Matches reports whether f selects a proxy with that namespace and those attributes.
-func (f Filter) Matches(namespace string, attributes map[string]string) bool {
+// Matches reports whether f selects a proxy with that namespace, those attributes and those choices.
+func (f Filter) Matches(namespace string, attributes map[string]string, choices Choices) bool {
 	if len(f.Namespaces) > 0 && !slices.Contains(f.Namespaces, namespace) {
 		return false
 	}
 	for key, want := range f.Selector {
-		if got, ok := attributes[key]; !ok || got != want {
+		if got, ok := attributes[key]; (!ok || got != want) && !choices.Admits(key, want) {
 			return false
 		}
 	}
 	return true
+}
+
+// AnyValue among the values of a choice admits every value of letters and digits. Vendors separate parameters by other characters.
+const AnyValue = "*"
+
+// Choices are the selectors that a rotating proxy satisfies by passing their values on to its vendor.
+type Choices map[string][]string
+
+// Admits reports whether a client may select that value.
+func (c Choices) Admits(key, value string) bool {
+	for _, admitted := range c[key] {
+		if admitted == AnyValue && alphanumeric(value) || admitted != AnyValue && admitted == value {
+			return true
+		}
+	}
+	return false
+}
+
+func alphanumeric(s string) bool {
+	for _, c := range []byte(s) {
+		if (c|0x20 < 'a' || c|0x20 > 'z') && (c < '0' || c > '9') {
+			return false
+		}
+	}
+	return s != ""
 }

@@ -30,7 +30,7 @@ const DefaultPrincipal = "default"
 
 // sees reports whether p exists as far as the principal is concerned.
 func (pr *Principal) sees(p *fleet.Proxy) bool {
-	return policy.Filter{Namespaces: pr.Namespaces, Selector: pr.Selector}.Matches(p.Key.Namespace, p.Attributes)
+	return p.Passes(policy.Filter{Namespaces: pr.Namespaces, Selector: pr.Selector})
 }
 
 // observed returns the principal whose usage and leases this one may list, or "" for all.

@@ -85,6 +85,11 @@ func builtIn(response *http1.Head) Verdict {
 // known is false for a result that a later release of the operator has added.
 func (r Result) known() bool { return r == OK || r == Banned || r == RateLimited }
 
+// Matches reports whether m selects the response to a request for target. body is as in Classify.
+func (m *Match) Matches(target string, response *http1.Head, body func() []byte) bool {
+	return m.matchesHead(target, response) && (m.BodyContains == "" || bytes.Contains(decode(response, body()), []byte(m.BodyContains)))
+}
+
 // matchesHead checks every condition except the one on the body.
 func (m *Match) matchesHead(target string, response *http1.Head) bool {
 	return (len(m.Status) == 0 || slices.Contains(m.Status, response.Status)) &&

@@ -9,6 +9,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/rotating"
 )
 
 // The routes. Each takes the gateway's random ID as the query parameter id.
@@ -87,7 +88,7 @@ type Filter struct {
 
 // Matches reports whether f selects p.
 func (f *Filter) Matches(p *Proxy) bool {
-	return policy.Filter(*f).Matches(p.Namespace, p.Attributes)
+	return policy.Filter(*f).Matches(p.Namespace, p.Attributes, p.Rotating.Selectable())
 }
 
 // Proxy is the state of one proxy.
@@ -108,6 +109,10 @@ type Proxy struct {
 	Serving   bool `json:"serving,omitzero"`
 	// Unhealthy says that its probes fail.
 	Unhealthy bool `json:"unhealthy,omitzero"`
+	// Rotating is nil unless the endpoint has many exits. Upstream then has the credentials that its templates are filled with.
+	Rotating *rotating.Spec `json:"rotating,omitzero"`
+	// Exhausted is the message of a probe that has found the vendor's account exhausted.
+	Exhausted string `json:"exhausted,omitzero"`
 }
 
 // Cooldown applies to the proxies that have Owner as their ID or among their Exits. An empty Target means every target.

@@ -42,10 +42,10 @@ func (e *RefusedError) Error() string {
 // Tunnel asks the proxy on c for a tunnel to address, which is host:port. It blocks until the proxy responds or c's deadline
 // passes. Afterwards, c is the tunnel. fields are further header fields for CONNECT, each with its line break.
 //
-// Errors: ErrAuth, *RefusedError, ErrInterim, ErrNotSOCKS, ErrTooLong, those of package http1, and the connection's.
+// Errors: *VendorError, ErrAuth, *RefusedError, ErrInterim, ErrNotSOCKS, ErrTooLong, those of package http1, and the connection's.
 func Tunnel(c *wire.Conn, p *Proxy, address, fields string) error {
 	if p.Scheme == SOCKS5 {
-		return socksTunnel(c, p, address)
+		return p.explainSOCKS(socksTunnel(c, p, address))
 	}
 	if _, err := c.Write([]byte("CONNECT " + address + " HTTP/1.1\r\nHost: " + address + "\r\n" + fields + p.Authorization() + "\r\n")); err != nil {
 		return err
@@ -57,17 +57,25 @@ func Tunnel(c *wire.Conn, p *Proxy, address, fields string) error {
 			return err
 		}
 		left -= h.Size
-		switch {
-		case h.Interim():
-		case h.Status/100 == 2:
+		if h.Status/100 == 2 {
 			return nil
-		case h.Status == http.StatusProxyAuthRequired:
-			return ErrAuth
-		default:
-			status := h.Find("Proxy-Status")
-			return &RefusedError{Status: h.Status, Busy: h.Status == http.StatusPaymentRequired || h.Status == http.StatusTooManyRequests ||
-				status != nil && strings.Contains(status.Value, "connection_limit_reached")}
+		}
+		if !h.Interim() {
+			return p.refusal(c, &h)
 		}
 	}
 	return ErrInterim
+}
+
+// refusal returns the error for a final response to CONNECT that has opened no tunnel.
+func (p *Proxy) refusal(c *wire.Conn, h *http1.Head) error {
+	if err := p.explain(c, h, true); err != nil {
+		return err
+	}
+	if h.Status == http.StatusProxyAuthRequired {
+		return ErrAuth
+	}
+	status := h.Find("Proxy-Status")
+	return &RefusedError{Status: h.Status, Busy: h.Status == http.StatusPaymentRequired || h.Status == http.StatusTooManyRequests ||
+		status != nil && strings.Contains(status.Value, "connection_limit_reached")}
 }

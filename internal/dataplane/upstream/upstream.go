@@ -36,6 +36,8 @@ type Proxy struct {
 	ServerName string `json:"serverName,omitzero"`
 	// External says that a tenant chose the address, so Dialer.Policy applies to it.
 	External bool `json:"external,omitzero"`
+	// Errors explain the error responses of a vendor.
+	Errors []ErrorRule `json:"-"`
 }
 
 // Address returns host:port.

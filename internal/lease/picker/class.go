@@ -19,17 +19,19 @@ type Class struct {
 	Schemes Schemes
 	// Uncapped excludes proxies that have a cap.
 	Uncapped bool
+	// ForSession excludes endpoints that rotate by themselves.
+	ForSession bool
 }
 
 // Matches reports whether p belongs to the class, whatever its status.
 func (c *Class) Matches(p *fleet.Proxy) bool {
-	return c.Schemes.contains(p.Endpoint.Scheme) && (!c.Uncapped || p.Cap == 0) && c.Filter.Matches(p.Key.Namespace, p.Attributes)
+	return c.Schemes.contains(p.Endpoint.Scheme) && (!c.Uncapped || p.Cap == 0) && (!c.ForSession || p.Rotating.KeepsSessions()) && p.Passes(c.Filter)
 }
 
 // Clone returns a copy that shares no memory with c.
 func (c *Class) Clone() Class {
 	filter := policy.Filter{Namespaces: slices.Clone(c.Namespaces), Selector: maps.Clone(c.Selector)}
-	return Class{Filter: filter, Prefer: c.Prefer, Schemes: c.Schemes, Uncapped: c.Uncapped}
+	return Class{Filter: filter, Prefer: c.Prefer, Schemes: c.Schemes, Uncapped: c.Uncapped, ForSession: c.ForSession}
 }
 
 // ClassName returns a map key that identifies c. The order of the namespaces does not affect it.
@@ -43,6 +45,9 @@ func (p *Picker[T]) writeName(c *Class, target policy.Target) {
 	b := append(append(p.name[:0], '0'+byte(c.Schemes)), c.Prefer...)
 	if c.Uncapped {
 		b = append(b, '+')
+	}
+	if c.ForSession {
+		b = append(b, '=')
 	}
 	p.keys = append(p.keys[:0], c.Namespaces...)
 	slices.Sort(p.keys)

@@ -1,0 +1,148 @@
+package v1alpha1
+
+import "time"
+
+// Defaults of Rotating, which are never stored.
+const (
+	DefaultIDLength int32 = 8
+	DefaultMaxAge         = 10 * time.Minute
+	// DefaultRotatingProbeInterval is long because vendors charge for the traffic of probes.
+	DefaultRotatingProbeInterval = 5 * time.Minute
+)
+
+// ReasonAccountExhausted is the reason of the Healthy condition while a rule of Rotating.Errors with the meaning Exhausted matches the
+// vendor's response to probes.
+const ReasonAccountExhausted = "AccountExhausted"
+
+// Rotating describes an endpoint with many exits. If neither template has {id} and ports is unset, the vendor chooses another exit for
+// each connection.
+type Rotating struct {
+	// username is the template of the user name, such as "{username}[-cc-{country}]-sessid-{id}". {username} is the Secret's value, {id}
+	// the ID of the exit, and any other placeholder a key of choices, whose value comes from the client's selector. {country:upper} gives
+	// capitals. A part in brackets is left out if one of its values is missing. Defaults to "{username}".
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=256
+	// +optional
+	Username string `json:"username,omitempty"`
+	// password is the template of the password. It can also have {password}. Defaults to "{password}".
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=256
+	// +optional
+	Password string `json:"password,omitempty"`
+	// id is the form of {id}. Defaults to 8 digits.
+	// +optional
+	ID *RotatingID `json:"id,omitempty"`
+	// ports takes the place of {id} for a vendor that has one port for each exit.
+	// +optional
+	Ports *PortRange `json:"ports,omitempty"`
+	// maxAge is how long the vendor keeps the exit of an ID. An older ID is replaced. Defaults to 10m.
+	// +optional
+	MaxAge *Duration `json:"maxAge,omitempty"`
+	// choices are further selectors that the Proxy satisfies, with the values that it admits for each. "*" admits any value of letters and
+	// digits. Outside brackets, a placeholder that the client has not selected gets the first value.
+	// +kubebuilder:validation:MaxProperties=8
+	// +optional
+	Choices map[string]ChoiceValues `json:"choices,omitempty"`
+	// errors give a meaning to the vendor's own responses. The first match decides.
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=32
+	// +optional
+	Errors []VendorError `json:"errors,omitempty"`
+}
+
+// ChoiceValues are the values that a client may select for one key.
+// +listType=atomic
+// +kubebuilder:validation:MinItems=1
+// +kubebuilder:validation:MaxItems=256
+// +kubebuilder:validation:items:MaxLength=63
+// +kubebuilder:validation:items:Pattern=`^([*]|([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])$`
+type ChoiceValues []string
+
+// Alphabet is the set of characters of an ID.
+// +kubebuilder:validation:Enum=Digits;Alphanumeric
+type Alphabet string
+
+const (
+	// AlphabetDigits gives IDs without a leading zero.
+	AlphabetDigits Alphabet = "Digits"
+	// AlphabetAlphanumeric gives IDs of digits and lower-case letters.
+	AlphabetAlphanumeric Alphabet = "Alphanumeric"
+)
+
+// RotatingID is the form of the IDs that select exits.
+type RotatingID struct {
+	// length is the number of characters. Defaults to 8.
+	// +kubebuilder:validation:Minimum=4
+	// +kubebuilder:validation:Maximum=12
+	// +optional
+	Length *int32 `json:"length,omitempty"`
+	// alphabet is Digits (without a leading zero) or Alphanumeric (digits and lower-case letters). Defaults to Digits.
+	// +optional
+	Alphabet Alphabet `json:"alphabet,omitempty"`
+}
+
+// PortRange includes both of its ends.
+// +kubebuilder:validation:XValidation:rule="self.from < self.to",message="to must be greater than from",fieldPath=".to"
+type PortRange struct {
+	// from is the first port.
+	// +kubebuilder:validation:Minimum=1
+	// +kubebuilder:validation:Maximum=65535
+	// +required
+	From int32 `json:"from"`
+	// to is the last port.
+	// +kubebuilder:validation:Minimum=1
+	// +kubebuilder:validation:Maximum=65535
+	// +required
+	To int32 `json:"to"`
+}
+
+// Meaning is what a response of a vendor means.
+// +kubebuilder:validation:Enum=Exhausted;NoExit;SiteProhibited
+type Meaning string
+
+const (
+	// MeaningExhausted makes the Proxy unavailable until a probe succeeds.
+	MeaningExhausted Meaning = "Exhausted"
+	// MeaningNoExit has another ID tried.
+	MeaningNoExit Meaning = "NoExit"
+	// MeaningSiteProhibited blocks the Proxy's group for the site.
+	MeaningSiteProhibited Meaning = "SiteProhibited"
+)
+
+// VendorError gives a meaning to the responses of a vendor that it matches.
+type VendorError struct {
+	// match selects responses. All of its conditions must hold.
+	// +required
+	Match VendorMatch `json:"match"`
+	// meaning is Exhausted (the account has no traffic left), NoExit (another ID may work) or SiteProhibited (the vendor does not allow the
+	// site).
+	// +required
+	Meaning Meaning `json:"meaning"`
+}
+
+// VendorMatch selects error responses of a vendor. The response to a plain HTTP request can also be the site's, so a match with only
+// status applies to it only for 402 and 407.
+// +kubebuilder:validation:MinProperties=1
+type VendorMatch struct {
+	// status lists status codes from 400 to 599, of which the response must have one.
+	// +listType=atomic
+	// +kubebuilder:validation:MinItems=1
+	// +kubebuilder:validation:MaxItems=32
+	// +kubebuilder:validation:items:Minimum=400
+	// +kubebuilder:validation:items:Maximum=599
+	// +optional
+	Status []int32 `json:"status,omitempty"`
+	// header is a header field that the response must have.
+	// +optional
+	Header *HeaderMatch `json:"header,omitempty"`
+	// reasonContains is a text that must follow the status code in the status line, in any case.
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=256
+	// +optional
+	ReasonContains string `json:"reasonContains,omitempty"`
+	// bodyContains is a text that the first 64 KiB of the decompressed body must contain. Case matters.
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=256
+	// +optional
+	BodyContains string `json:"bodyContains,omitempty"`
+}

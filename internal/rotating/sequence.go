@@ -1,0 +1,45 @@
+package rotating
+
+import "math/rand/v2"
+
+// Sequence gives out the numbers of IDs in a cycle, so that one returns only after all others. It begins at a random place, because the
+// operator and each gateway have their own. The zero value is ready for use.
+type Sequence struct {
+	started bool
+	next    uint64
+	// held counts the holders of each number.
+	held map[uint64]int
+}
+
+// Next returns a number of ids that is not held, or any if all are.
+func (q *Sequence) Next(ids IDs) uint64 {
+	if ids.Count == 0 {
+		return 0
+	}
+	if !q.started {
+		q.started = true
+		q.next = rand.Uint64N(ids.Count) //nolint:gosec // an ID is no secret
+	}
+	n := q.next % ids.Count
+	for uint64(len(q.held)) < ids.Count && q.held[n] > 0 {
+		n = (n + 1) % ids.Count
+	}
+	q.next = n + 1
+	return n
+}
+
+// Hold keeps Next from returning n until Release has been called as often.
+func (q *Sequence) Hold(n uint64) {
+	if q.held == nil {
+		q.held = map[uint64]int{}
+	}
+	q.held[n]++
+}
+
+// Release undoes one Hold.
+func (q *Sequence) Release(n uint64) {
+	q.held[n]--
+	if q.held[n] == 0 {
+		delete(q.held, n)
+	}
+}
