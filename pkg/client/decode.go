@@ -103,6 +103,7 @@ func printable(s string) string {
 type wireLease struct {
 	LeaseID    string    `json:"leaseID"`
 	Proxy      wireProxy `json:"proxy"`
+	Exit       string    `json:"exit"`
 	ExpiresAt  string    `json:"expiresAt"`
 	TTLSeconds *int64    `json:"ttlSeconds"`
 	Epoch      string    `json:"epoch"`
@@ -112,6 +113,7 @@ type wireLease struct {
 type grant struct {
 	id, epoch string
 	proxy     Proxy
+	exit      string
 	ttl       time.Duration
 }
 
@@ -140,7 +142,7 @@ func (a *answer) grant() (grant, error) {
 	case p.URL == "":
 		return grant{}, wrong("proxy.url", "is missing")
 	}
-	return grant{id: w.LeaseID, epoch: w.Epoch, proxy: p, ttl: time.Duration(*w.TTLSeconds) * time.Second}, nil
+	return grant{id: w.LeaseID, epoch: w.Epoch, proxy: p, exit: w.Exit, ttl: time.Duration(*w.TTLSeconds) * time.Second}, nil
 }
 
 func visible(s string, most int) bool {
@@ -166,6 +168,8 @@ type wireProxy struct {
 	Cordoned            bool              `json:"cordoned"`
 	Unavailable         string            `json:"unavailable"`
 	OpenConnections     int               `json:"openConnections"`
+	Rotating            *Rotating         `json:"rotating"`
+	Exhausted           string            `json:"exhausted"`
 	Auth                *struct {
 		Username string `json:"username"`
 		Password string `json:"password"`
@@ -194,7 +198,7 @@ func (w *wireProxy) proxy(at string) (Proxy, error) {
 		Namespace: w.Namespace, Name: w.Name, URL: w.URL, IP: w.IP, Port: w.Port, Provider: w.Provider, Mode: w.Mode,
 		Attributes: w.Attributes, Phase: w.Phase, Healthy: w.Healthy, ExitAddress: w.ExitAddress,
 		ActiveLeases: w.ActiveLeases, MaxConcurrentLeases: w.MaxConcurrentLeases, Cordoned: w.Cordoned,
-		Unavailable: w.Unavailable, OpenConnections: w.OpenConnections,
+		Unavailable: w.Unavailable, OpenConnections: w.OpenConnections, Rotating: w.Rotating, Exhausted: w.Exhausted,
 	}
 	if w.URL == "" && w.Scheme == "socks5" && w.IP != "" { // lists leave it out for the sake of older clients
 		p.URL = "socks5://" + net.JoinHostPort(w.IP, strconv.Itoa(w.Port))

@@ -83,12 +83,15 @@ func (c *Client) Session(ctx context.Context, id string) (LeaseInfo, error) {
 	return w.info()
 }
 
-// ReportSession sends a report about a session's proxy. After a ban, the session moves with its next connection. Set r.Proxy, or a
-// repeated report of the same ban applies to the session's next proxy. It blocks for up to three requests and their retries (10 s
-// each). Errors: ErrUnknownLease, one that names the argument, *APIError, ctx's.
+// ReportSession sends a report about a session's proxy. After a ban, the session moves with its next connection. Set r.Proxy and
+// r.Exit, or a repeated report of the same ban applies to the session's next exit. It blocks for up to three requests and their retries
+// (10 s each). Errors: ErrUnknownLease, one that names the argument, *APIError, ctx's.
 func (c *Client) ReportSession(ctx context.Context, id string, r Report) error {
 	if namespace, name, _ := strings.Cut(r.Proxy, "/"); r.Proxy != "" && objectName(namespace, name) != nil {
 		return errors.New("client: Report.Proxy must have the form namespace/name")
+	}
+	if r.Exit != "" && r.Proxy == "" {
+		return errors.New("client: Report.Exit requires Report.Proxy")
 	}
 	path := sessionPath(id) + "/report"
 	err := c.report(ctx, path, r.Proxy, r)

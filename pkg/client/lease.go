@@ -24,6 +24,7 @@ import (
 type Lease struct {
 	c         *Client
 	id, epoch string
+	exit      string
 	req       Request
 
 	done, ending chan struct{}
@@ -50,7 +51,7 @@ type Lease struct {
 
 func newLease(c *Client, g grant, req Request, since time.Time) *Lease {
 	l := &Lease{
-		c: c, id: g.id, epoch: g.epoch, req: req, proxy: g.proxy, url: g.proxy.proxyURL(), given: g.ttl, expires: since.Add(g.ttl),
+		c: c, id: g.id, epoch: g.epoch, exit: g.exit, req: req, proxy: g.proxy, url: g.proxy.proxyURL(), given: g.ttl, expires: since.Add(g.ttl),
 		done: make(chan struct{}), ending: make(chan struct{}), stopped: make(chan struct{}), releasing: make(chan struct{}, 1),
 		stopExpiry: func() bool { return true },
 	}
@@ -63,6 +64,9 @@ func (l *Lease) ID() string { return l.id }
 
 // Target is the host name the lease was asked for, in canonical form; empty for none in particular.
 func (l *Lease) Target() string { return l.req.Target }
+
+// Exit returns the opaque name of the exit that the lease has on a rotating proxy. It is empty on any other proxy.
+func (l *Lease) Exit() string { return l.exit }
 
 // Proxy returns the proxy as of the last renewal: credentials may change while the lease lasts. It does not block.
 func (l *Lease) Proxy() Proxy {

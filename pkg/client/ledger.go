@@ -17,6 +17,8 @@ import (
 type LeaseInfo struct {
 	ID    string
 	Proxy Proxy
+	// Exit is the opaque name of the exit on a rotating proxy, and otherwise empty.
+	Exit string
 	// Target and Session are empty if the lease was requested without them.
 	Target, Session string
 	// ExpiresAt is on the server's clock.
@@ -32,6 +34,7 @@ func (c *Client) Leases(ctx context.Context) iter.Seq2[LeaseInfo, error] {
 type wireLeaseInfo struct {
 	LeaseID   string    `json:"leaseID"`
 	Proxy     wireProxy `json:"proxy"`
+	Exit      string    `json:"exit"`
 	Target    string    `json:"target"`
 	Session   string    `json:"session"`
 	ExpiresAt time.Time `json:"expiresAt"`
@@ -40,7 +43,7 @@ type wireLeaseInfo struct {
 func (w wireLeaseInfo) info() (LeaseInfo, error) {
 	w.Proxy.Auth = nil
 	p, err := w.Proxy.proxy("proxy.")
-	return LeaseInfo{ID: w.LeaseID, Proxy: p, Target: w.Target, Session: w.Session, ExpiresAt: w.ExpiresAt}, err
+	return LeaseInfo{ID: w.LeaseID, Proxy: p, Exit: w.Exit, Target: w.Target, Session: w.Session, ExpiresAt: w.ExpiresAt}, err
 }
 
 // Cooldown says that a proxy is not leased for a target, because of a report about it or about another proxy with its exit.

@@ -38,6 +38,19 @@ type Proxy struct {
 	OpenConnections int
 	// Auth is what the proxy asks of its clients. nil when it asks nothing, when the API is open, and outside of leases.
 	Auth *Credentials
+	// Rotating is nil unless the proxy is a vendor's endpoint with many exits.
+	Rotating *Rotating
+	// Exhausted is the probe's message while the vendor's account is exhausted, and otherwise empty.
+	Exhausted string
+}
+
+// Rotating describes an endpoint with many exits.
+type Rotating struct {
+	// Choices are the selectors that the proxy satisfies besides its attributes, with the values that it admits for each. "*" admits any
+	// value of letters and digits.
+	Choices map[string][]string `json:"choices,omitempty"`
+	// Sessions is false if the vendor chooses another exit for each connection.
+	Sessions bool `json:"sessions"`
 }
 
 // Credentials are a user name and password for a proxy (HTTP Basic).

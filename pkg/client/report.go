@@ -11,7 +11,8 @@ import (
 type Result string
 
 // The results. ResultRateLimited and ResultBanned put the proxy and its exit in cooldown for the target, for 10 minutes by
-// default; ResultOK changes nothing. ResultNone is no report at all; only a Classify function may return it.
+// default. On a rotating proxy they drop the exit's ID instead. ResultOK changes nothing. ResultNone is no report at all; only a
+// Classify function may return it.
 const (
 	ResultNone        Result = ""
 	ResultOK          Result = "ok"
@@ -33,10 +34,15 @@ type Report struct {
 	// Proxy is read only by Client.ReportSession. It names the proxy that got the response, as namespace/name from the gateway's
 	// X-Egress-Proxy header or from Client.Session. If it is empty, the report applies to the proxy that the session is on now.
 	Proxy string
+	// Exit names the exit of a rotating proxy that got the response, from the gateway's X-Egress-Exit header or from Client.Session. A
+	// ban then drops only that exit, however often it is reported. Client.ReportSession reads it together with Proxy, and
+	// Client.ReportProxy reads it too. A report through a lease applies to the lease's own exit.
+	Exit string
 }
 
 type wireReport struct {
 	Proxy           string `json:"proxy,omitempty"`
+	Exit            string `json:"exit,omitempty"`
 	Result          Result `json:"result"`
 	Target          string `json:"target,omitempty"`
 	CooldownSeconds int64  `json:"cooldownSeconds,omitempty"`
@@ -63,11 +69,15 @@ func (c *Client) ReportProxy(ctx context.Context, namespace, name string, r Repo
 	return c.report(ctx, "/v1/cooldowns", namespace+"/"+name, r)
 }
 
+// report sends r.Exit only with a proxy, because the name of an exit means nothing without it.
 func (c *Client) report(ctx context.Context, path, proxy string, r Report) (err error) {
 	if r.Result != ResultOK && !r.Result.bad() {
 		return fmt.Errorf("client: result %q is none of %s, %s and %s", r.Result, ResultOK, ResultRateLimited, ResultBanned)
 	}
 	w := wireReport{Proxy: proxy, Result: r.Result}
+	if proxy != "" {
+		w.Exit = r.Exit
+	}
 	if r.Cooldown > 0 {
 		w.CooldownSeconds = int64((r.Cooldown-1)/time.Second) + 1
 	}
