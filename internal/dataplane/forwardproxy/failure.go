@@ -21,6 +21,8 @@ type Failure struct {
 	Text string
 	// RetryAfter is in seconds; 0 omits the field.
 	RetryAfter int
+	// Fields are further header fields, with their line breaks.
+	Fields string
 }
 
 // Failures that backends use too.
@@ -96,7 +98,7 @@ func (s *Server) appendFailure(b []byte, f *Failure, method, connection string) 
 	case f.RetryAfter > 0:
 		b = fmt.Appendf(b, "Retry-After: %d\r\n", f.RetryAfter)
 	}
-	b = append(b, "\r\n"...)
+	b = append(append(b, f.Fields...), "\r\n"...)
 	if method != http.MethodHead {
 		b = append(append(b, f.Text...), '\n')
 	}
