@@ -65,6 +65,10 @@ type ProxyList struct {
 // +kubebuilder:validation:XValidation:rule="self.mode != 'External' || !has(self.cloudInit)",message="cloudInit is forbidden when mode is External",reason=FieldValueForbidden,fieldPath=".cloudInit"
 // +kubebuilder:validation:XValidation:rule="self.mode != 'External' || !has(self.port)",message="port is forbidden when mode is External: it is part of endpoint",reason=FieldValueForbidden,fieldPath=".port"
 // +kubebuilder:validation:XValidation:rule="self.mode != 'External' || !has(self.replaceUnhealthyAfter)",message="replaceUnhealthyAfter is forbidden when mode is External",reason=FieldValueForbidden,fieldPath=".replaceUnhealthyAfter"
+// +kubebuilder:validation:XValidation:rule="self.mode != 'Managed' || !has(self.rotating)",message="rotating is forbidden when mode is Managed",reason=FieldValueForbidden,fieldPath=".rotating"
+// +kubebuilder:validation:XValidation:rule="!has(self.rotating) || !(has(self.rotating.username) || has(self.rotating.password)) || has(self.auth)",message="auth is required when rotating has a username or password template",reason=FieldValueRequired,fieldPath=".auth"
+// +kubebuilder:validation:XValidation:rule="!has(self.rotating) || !has(self.rotating.choices) || !has(self.attributes) || self.rotating.choices.all(k, !(k in self.attributes))",message="a key of choices must not also be an attribute",messageExpression="'the key %s of choices must not also be an attribute'.format([self.rotating.choices.filter(k, k in self.attributes)[0]])",fieldPath=".rotating.choices"
+// +kubebuilder:validation:XValidation:rule="!has(self.rotating) || !has(self.healthCheck) || !has(self.healthCheck.observeExit) || !self.healthCheck.observeExit",message="observeExit is forbidden with rotating, because the endpoint has many exits",reason=FieldValueForbidden,fieldPath=".healthCheck.observeExit"
 type ProxySpec struct {
 	// mode is Managed if the operator creates the proxy, or External if it already exists elsewhere. It cannot be changed.
 	// +kubebuilder:default=Managed
@@ -250,7 +254,7 @@ type SecretRef struct {
 }
 
 // HealthCheck says how a proxy is probed.
-// +kubebuilder:validation:XValidation:rule="!has(self.timeout) || !self.timeout.matches('^([0-9]{1,4}([.][0-9]+)?h|[0-9]{1,7}([.][0-9]+)?(ms|m|s)){1,4}$') || duration(self.timeout) > duration('24h') || (has(self.interval) && (!self.interval.matches('^([0-9]{1,4}([.][0-9]+)?h|[0-9]{1,7}([.][0-9]+)?(ms|m|s)){1,4}$') || duration(self.interval) < duration('1s'))) || duration(self.timeout) <= duration(has(self.interval) ? self.interval : '30s')",message="timeout must not be longer than interval",messageExpression="'timeout ' + self.timeout + ' must not be longer than interval ' + (has(self.interval) ? self.interval : '30s, the default')",fieldPath=".timeout"
+// +kubebuilder:validation:XValidation:rule="!has(self.timeout) || !self.timeout.matches('^([0-9]{1,4}([.][0-9]+)?h|[0-9]{1,7}([.][0-9]+)?(ms|m|s)){1,4}$') || duration(self.timeout) > duration('24h') || (has(self.interval) && (!self.interval.matches('^([0-9]{1,4}([.][0-9]+)?h|[0-9]{1,7}([.][0-9]+)?(ms|m|s)){1,4}$') || duration(self.interval) < duration('1s'))) || duration(self.timeout) <= duration(has(self.interval) ? self.interval : '30s')",message="timeout must not be longer than interval",messageExpression="'timeout ' + self.timeout + ' must not be longer than ' + (has(self.interval) ? 'interval ' + self.interval : '30s unless interval is set')",fieldPath=".timeout"
 // +kubebuilder:validation:XValidation:rule="!has(self.observeExit) || !self.observeExit || has(self.url)",message="observeExit needs a url that returns the caller's address",fieldPath=".observeExit"
 type HealthCheck struct {
 	// url is the URL that probes fetch through the proxy. Defaults to https://www.gstatic.com/generate_204.
@@ -264,7 +268,7 @@ type HealthCheck struct {
 	// +kubebuilder:validation:Maximum=599
 	// +optional
 	ExpectedStatus *int32 `json:"expectedStatus,omitempty"`
-	// interval is the time between probes. Defaults to 30s.
+	// interval is the time between probes. Defaults to 30s, or to 5m for a rotating Proxy.
 	// +kubebuilder:validation:XValidation:rule="!self.matches('^([0-9]{1,4}([.][0-9]+)?h|[0-9]{1,7}([.][0-9]+)?(ms|m|s)){1,4}$') || (duration(self) >= duration('1s') && duration(self) <= duration('24h'))",message="interval must be between 1s and 24h"
 	// +optional
 	Interval *Duration `json:"interval,omitempty"`

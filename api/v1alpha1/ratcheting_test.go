@@ -54,6 +54,9 @@ func TestStoredViolationsCanBeFinalised(t *testing.T) {
 		{name: "Secret name", obj: managed(set("auth.secretRef.name", "NS/x"))},
 		{name: "cloudInit both", obj: managed(set("cloudInit", map[string]any{"inline": "x", "secretRef": map[string]any{"name": "a"}}))},
 		{name: "mode", obj: managed(set("mode", "Auto"))},
+		{name: "rotating maxAge that CEL cannot read", obj: external(set("rotating.maxAge", "1 week"))},
+		{name: "rotating template", obj: external(set("auth.secretRef.name", "a"), set("rotating.username", "[{id"))},
+		{name: "rotating choice without values", obj: external(set("rotating.choices", map[string]any{"a(": []any{}}))},
 		{name: "External with provider", obj: external(set("provider", "local")), wholeSpec: true},
 		{name: "External without endpoint", obj: external(unset("endpoint")), wholeSpec: true},
 		{name: "Managed without provider", obj: managed(unset("provider")), wholeSpec: true},
@@ -178,6 +181,9 @@ func strip(s *apiextensionsv1.JSONSchemaProps) {
 	s.MinProperties, s.MaxProperties, s.MinItems, s.MaxItems = nil, nil, nil, nil
 	for name := range s.Properties {
 		loosen(s, name)
+	}
+	if s.Items != nil && s.Items.Schema != nil {
+		strip(s.Items.Schema)
 	}
 	if s.AdditionalProperties != nil && s.AdditionalProperties.Schema != nil {
 		strip(s.AdditionalProperties.Schema)

@@ -16,17 +16,30 @@ const ReasonAccountExhausted = "AccountExhausted"
 
 // Rotating describes an endpoint with many exits. If neither template has {id} and ports is unset, the vendor chooses another exit for
 // each connection.
+//
+// +kubebuilder:validation:XValidation:rule="!has(self.username) || self.username.findAll('[{][^][{}]*[}]').all(p, p in ['{username}', '{username:upper}', '{id}', '{id:upper}'] || (has(self.choices) && self.choices.exists(k, p in ['{' + k + '}', '{' + k + ':upper}'])))",message="username has an unknown placeholder; it can have {username}, {id} and the keys of choices, each also with :upper",messageExpression="'username has the unknown placeholder %s; it can have {username}, {id} and the keys of choices, each also with :upper'.format([self.username.findAll('[{][^][{}]*[}]').filter(p, !(p in ['{username}', '{username:upper}', '{id}', '{id:upper}'] || (has(self.choices) && self.choices.exists(k, p in ['{' + k + '}', '{' + k + ':upper}']))))[0]])",fieldPath=".username"
+// +kubebuilder:validation:XValidation:rule="!has(self.password) || self.password.findAll('[{][^][{}]*[}]').all(p, p in ['{username}', '{username:upper}', '{password}', '{password:upper}', '{id}', '{id:upper}'] || (has(self.choices) && self.choices.exists(k, p in ['{' + k + '}', '{' + k + ':upper}'])))",message="password has an unknown placeholder; it can have {username}, {password}, {id} and the keys of choices, each also with :upper",messageExpression="'password has the unknown placeholder %s; it can have {username}, {password}, {id} and the keys of choices, each also with :upper'.format([self.password.findAll('[{][^][{}]*[}]').filter(p, !(p in ['{username}', '{username:upper}', '{password}', '{password:upper}', '{id}', '{id:upper}'] || (has(self.choices) && self.choices.exists(k, p in ['{' + k + '}', '{' + k + ':upper}']))))[0]])",fieldPath=".password"
+// +kubebuilder:validation:XValidation:rule="!has(self.id) || has(self.ports) || ((has(self.username) ? self.username : '') + ' ' + (has(self.password) ? self.password : '')).matches('[{]id(:upper)?[}]')",message="id is set, but neither username nor password has {id}",fieldPath=".id"
+// +kubebuilder:validation:XValidation:rule="!has(self.ports) || !(has(self.id) || ((has(self.username) ? self.username : '') + ' ' + (has(self.password) ? self.password : '')).matches('[{]id(:upper)?[}]'))",message="ports cannot be combined with id or {id}",fieldPath=".ports"
+// +kubebuilder:validation:XValidation:rule="!has(self.choices) || self.choices.all(k, k.matches('^[a-z][a-z0-9]{0,31}$') && !(k in ['username', 'password', 'id']))",message="a key of choices must be a lower-case letter and up to 31 more lower-case letters and digits, other than username, password and id",messageExpression="'the key %s of choices must be a lower-case letter and up to 31 more lower-case letters and digits, other than username, password and id'.format([self.choices.filter(k, !(k.matches('^[a-z][a-z0-9]{0,31}$') && !(k in ['username', 'password', 'id'])))[0]])",fieldPath=".choices"
+// +kubebuilder:validation:XValidation:rule="!has(self.choices) || self.choices.all(k, !(k.matches('^[a-z][a-z0-9]{0,31}$') && !(k in ['username', 'password', 'id'])) || ((has(self.username) ? self.username : '') + ' ' + (has(self.password) ? self.password : '')).contains('{' + k + '}') || ((has(self.username) ? self.username : '') + ' ' + (has(self.password) ? self.password : '')).contains('{' + k + ':upper}'))",message="choices has a key that neither username nor password uses",messageExpression="'choices has the key %s, which neither username nor password uses'.format([self.choices.filter(k, !(!(k.matches('^[a-z][a-z0-9]{0,31}$') && !(k in ['username', 'password', 'id'])) || ((has(self.username) ? self.username : '') + ' ' + (has(self.password) ? self.password : '')).contains('{' + k + '}') || ((has(self.username) ? self.username : '') + ' ' + (has(self.password) ? self.password : '')).contains('{' + k + ':upper}')))[0]])",fieldPath=".choices"
+// +kubebuilder:validation:XValidation:rule="!has(self.choices) || self.choices.all(k, size(self.choices[k]) == 0 || self.choices[k][0] != '*' || !((has(self.username) ? self.username : '') + ' ' + (has(self.password) ? self.password : '')).findAll('[[][^]]*[]]|[{][^}]*[}]').exists(p, p in ['{' + k + '}', '{' + k + ':upper}']))",message="a placeholder outside brackets needs a default: put it in brackets, or list a value before * in choices",messageExpression="'{%s} is outside brackets and needs a default: put it in brackets, or list a value before * in choices'.format([self.choices.filter(k, !(size(self.choices[k]) == 0 || self.choices[k][0] != '*' || !((has(self.username) ? self.username : '') + ' ' + (has(self.password) ? self.password : '')).findAll('[[][^]]*[]]|[{][^}]*[}]').exists(p, p in ['{' + k + '}', '{' + k + ':upper}'])))[0]])",fieldPath=".choices"
 type Rotating struct {
 	// username is the template of the user name, such as "{username}[-cc-{country}]-sessid-{id}". {username} is the Secret's value, {id}
 	// the ID of the exit, and any other placeholder a key of choices, whose value comes from the client's selector. {country:upper} gives
 	// capitals. A part in brackets is left out if one of its values is missing. Defaults to "{username}".
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=256
+	// +kubebuilder:validation:XValidation:rule="self.matches('^[ -~]*$')",message="username must have only printable ASCII characters"
+	// +kubebuilder:validation:XValidation:rule="self.matches('^([^][{}]|[{][^][{}]*[}]|[[]([^][{}]|[{][^][{}]*[}])*[]])*$')",message="username has an unbalanced or nested bracket or brace"
+	// +kubebuilder:validation:XValidation:rule="self.matches('^([^:{]|[{][^}]*([}]|$))*$')",message="username must not have a colon outside a placeholder, because a colon ends the user name in Basic authentication"
 	// +optional
 	Username string `json:"username,omitempty"`
 	// password is the template of the password. It can also have {password}. Defaults to "{password}".
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=256
+	// +kubebuilder:validation:XValidation:rule="self.matches('^[ -~]*$')",message="password must have only printable ASCII characters"
+	// +kubebuilder:validation:XValidation:rule="self.matches('^([^][{}]|[{][^][{}]*[}]|[[]([^][{}]|[{][^][{}]*[}])*[]])*$')",message="password has an unbalanced or nested bracket or brace"
 	// +optional
 	Password string `json:"password,omitempty"`
 	// id is the form of {id}. Defaults to 8 digits.
@@ -36,10 +49,12 @@ type Rotating struct {
 	// +optional
 	Ports *PortRange `json:"ports,omitempty"`
 	// maxAge is how long the vendor keeps the exit of an ID. An older ID is replaced. Defaults to 10m.
+	// +kubebuilder:validation:XValidation:rule="!self.matches('^([0-9]{1,4}([.][0-9]+)?h|[0-9]{1,7}([.][0-9]+)?(ms|m|s)){1,4}$') || (duration(self) >= duration('10s') && duration(self) <= duration('168h'))",message="maxAge must be between 10s and 168h"
 	// +optional
 	MaxAge *Duration `json:"maxAge,omitempty"`
 	// choices are further selectors that the Proxy satisfies, with the values that it admits for each. "*" admits any value of letters and
-	// digits. Outside brackets, a placeholder that the client has not selected gets the first value.
+	// digits. Outside brackets, a placeholder that the client has not selected gets the first value. A key is a lower-case word that a
+	// template uses and that is not an attribute.
 	// +kubebuilder:validation:MaxProperties=8
 	// +optional
 	Choices map[string]ChoiceValues `json:"choices,omitempty"`

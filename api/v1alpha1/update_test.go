@@ -70,7 +70,7 @@ func TestUpdates(t *testing.T) {
 			change: patch(mergePatch(`{"spec":{"healthCheck":{"interval":"10s"}}}`)), field: "spec.healthCheck.timeout", want: "timeout 20s must not be longer than interval 10s"},
 		{name: "interval dropped below the stored timeout", reason: "the default interval is 30s",
 			stored: managed(set("healthCheck", map[string]any{"interval": "2m", "timeout": "1m"})),
-			change: patch(mergePatch(`{"spec":{"healthCheck":{"interval":null}}}`)), field: "spec.healthCheck.timeout", want: "than interval 30s, the default"},
+			change: patch(mergePatch(`{"spec":{"healthCheck":{"interval":null}}}`)), field: "spec.healthCheck.timeout", want: "than 30s unless interval is set"},
 		{name: "endpoint of External", reason: "it moved", stored: external(), change: patch(mergePatch(`{"spec":{"endpoint":{"host":"192.0.2.8"}}}`))},
 		{name: "everything mutable of Managed", reason: "drift is repaired by replacement", stored: managed(),
 			change: replace(managed(set("placement.zone", "b"), set("cloudInit.inline", "x"), set("port", 8080), set("attributes.a", "b"),

@@ -86,7 +86,7 @@ func TestHealthCheckTimeoutAndInterval(t *testing.T) {
 			field: "spec.healthCheck.timeout", want: "timeout 60001ms must not be longer than interval 1m"},
 		{name: "timeout 30s alone", reason: "the default interval is 30s", obj: hc(map[string]any{"timeout": "30s"})},
 		{name: "timeout 31s alone", reason: "the default interval is 30s", obj: hc(map[string]any{"timeout": "31s"}),
-			field: "spec.healthCheck.timeout", want: "timeout 31s must not be longer than interval 30s, the default"},
+			field: "spec.healthCheck.timeout", want: "timeout 31s must not be longer than 30s unless interval is set"},
 		{name: "interval 2s alone", reason: "the default timeout follows it down", obj: hc(map[string]any{"interval": "2s"})},
 		{name: "both at the top", reason: "the highest bound", obj: hc(map[string]any{"interval": "24h", "timeout": "24h"})},
 		{name: "both at the bottom", reason: "the lowest bound", obj: hc(map[string]any{"interval": "1s", "timeout": "1s"})},

@@ -90,7 +90,7 @@ func TestNullParents(t *testing.T) {
 			set("healthCheck.interval", nil), set("healthCheck.timeout", nil), set("healthCheck.expectedStatus", nil))},
 		{name: "timeout over the default interval with interval null", reason: "null means the default of 30s",
 			obj:   managed(set("healthCheck.interval", nil), set("healthCheck.timeout", "31s")),
-			field: "spec.healthCheck.timeout", want: "timeout 31s must not be longer than interval 30s"},
+			field: "spec.healthCheck.timeout", want: "timeout 31s must not be longer than 30s"},
 		{name: "port null", reason: "null means the default", obj: managed(set("port", nil))},
 		{name: "port null on External", reason: "null means absent", obj: external(set("port", nil))},
 		{name: "attributes null", reason: "null means none", obj: managed(set("attributes", nil))},

@@ -237,7 +237,7 @@ spec:
                     type: integer
                   interval:
                     description: interval is the time between probes. Defaults to
-                      30s.
+                      30s, or to 5m for a rotating Proxy.
                     maxLength: 32
                     type: string
                     x-kubernetes-validations:
@@ -314,8 +314,8 @@ spec:
                 - fieldPath: .timeout
                   message: timeout must not be longer than interval
                   messageExpression: '''timeout '' + self.timeout + '' must not be
-                    longer than interval '' + (has(self.interval) ? self.interval
-                    : ''30s, the default'')'
+                    longer than '' + (has(self.interval) ? ''interval '' + self.interval
+                    : ''30s unless interval is set'')'
                   rule: '!has(self.timeout) || !self.timeout.matches(''^([0-9]{1,4}([.][0-9]+)?h|[0-9]{1,7}([.][0-9]+)?(ms|m|s)){1,4}$'')
                     || duration(self.timeout) > duration(''24h'') || (has(self.interval)
                     && (!self.interval.matches(''^([0-9]{1,4}([.][0-9]+)?h|[0-9]{1,7}([.][0-9]+)?(ms|m|s)){1,4}$'')
@@ -400,6 +400,264 @@ spec:
                 - message: must be a duration such as 90s, 1.5h or 1h30m, in the units
                     h, m, s and ms and at most 9999h
                   rule: self.matches('^([0-9]{1,4}([.][0-9]+)?h|[0-9]{1,7}([.][0-9]+)?(ms|m|s)){1,4}$')
+              rotating:
+                description: rotating declares that the endpoint of an External proxy
+                  has many exits, as those of residential and mobile vendors do.
+                properties:
+                  choices:
+                    additionalProperties:
+                      description: ChoiceValues are the values that a client may select
+                        for one key.
+                      items:
+                        maxLength: 63
+                        pattern: ^([*]|([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])$
+                        type: string
+                      maxItems: 256
+                      minItems: 1
+                      type: array
+                      x-kubernetes-list-type: atomic
+                    description: |-
+                      choices are further selectors that the Proxy satisfies, with the values that it admits for each. "*" admits any value of letters and
+                      digits. Outside brackets, a placeholder that the client has not selected gets the first value. A key is a lower-case word that a
+                      template uses and that is not an attribute.
+                    maxProperties: 8
+                    type: object
+                  errors:
+                    description: errors give a meaning to the vendor's own responses.
+                      The first match decides.
+                    items:
+                      description: VendorError gives a meaning to the responses of
+                        a vendor that it matches.
+                      properties:
+                        match:
+                          description: match selects responses. All of its conditions
+                            must hold.
+                          minProperties: 1
+                          properties:
+                            bodyContains:
+                              description: bodyContains is a text that the first 64
+                                KiB of the decompressed body must contain. Case matters.
+                              maxLength: 256
+                              minLength: 1
+                              type: string
+                            header:
+                              description: header is a header field that the response
+                                must have.
+                              properties:
+                                contains:
+                                  description: contains is a text that the field's
+                                    value must contain, in any case. Without it, every
+                                    value matches.
+                                  maxLength: 256
+                                  type: string
+                                name:
+                                  description: name is the field's name, in any case.
+                                  maxLength: 128
+                                  type: string
+                                  x-kubernetes-validations:
+                                  - message: name must be the name of a header field,
+                                      without a colon
+                                    rule: self.matches('^[A-Za-z0-9_.-]+$')
+                              required:
+                              - name
+                              type: object
+                            reasonContains:
+                              description: reasonContains is a text that must follow
+                                the status code in the status line, in any case.
+                              maxLength: 256
+                              minLength: 1
+                              type: string
+                            status:
+                              description: status lists status codes from 400 to 599,
+                                of which the response must have one.
+                              items:
+                                format: int32
+                                maximum: 599
+                                minimum: 400
+                                type: integer
+                              maxItems: 32
+                              minItems: 1
+                              type: array
+                              x-kubernetes-list-type: atomic
+                          type: object
+                        meaning:
+                          description: |-
+                            meaning is Exhausted (the account has no traffic left), NoExit (another ID may work) or SiteProhibited (the vendor does not allow the
+                            site).
+                          enum:
+                          - Exhausted
+                          - NoExit
+                          - SiteProhibited
+                          type: string
+                      required:
+                      - match
+                      - meaning
+                      type: object
+                    maxItems: 32
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  id:
+                    description: id is the form of {id}. Defaults to 8 digits.
+                    properties:
+                      alphabet:
+                        description: alphabet is Digits (without a leading zero) or
+                          Alphanumeric (digits and lower-case letters). Defaults to
+                          Digits.
+                        enum:
+                        - Digits
+                        - Alphanumeric
+                        type: string
+                      length:
+                        description: length is the number of characters. Defaults
+                          to 8.
+                        format: int32
+                        maximum: 12
+                        minimum: 4
+                        type: integer
+                    type: object
+                  maxAge:
+                    description: maxAge is how long the vendor keeps the exit of an
+                      ID. An older ID is replaced. Defaults to 10m.
+                    maxLength: 32
+                    type: string
+                    x-kubernetes-validations:
+                    - message: maxAge must be between 10s and 168h
+                      rule: '!self.matches(''^([0-9]{1,4}([.][0-9]+)?h|[0-9]{1,7}([.][0-9]+)?(ms|m|s)){1,4}$'')
+                        || (duration(self) >= duration(''10s'') && duration(self)
+                        <= duration(''168h''))'
+                    - message: must be a duration such as 90s, 1.5h or 1h30m, in the
+                        units h, m, s and ms and at most 9999h
+                      rule: self.matches('^([0-9]{1,4}([.][0-9]+)?h|[0-9]{1,7}([.][0-9]+)?(ms|m|s)){1,4}$')
+                  password:
+                    description: password is the template of the password. It can
+                      also have {password}. Defaults to "{password}".
+                    maxLength: 256
+                    minLength: 1
+                    type: string
+                    x-kubernetes-validations:
+                    - message: password must have only printable ASCII characters
+                      rule: self.matches('^[ -~]*$')
+                    - message: password has an unbalanced or nested bracket or brace
+                      rule: self.matches('^([^][{}]|[{][^][{}]*[}]|[[]([^][{}]|[{][^][{}]*[}])*[]])*$')
+                  ports:
+                    description: ports takes the place of {id} for a vendor that has
+                      one port for each exit.
+                    properties:
+                      from:
+                        description: from is the first port.
+                        format: int32
+                        maximum: 65535
+                        minimum: 1
+                        type: integer
+                      to:
+                        description: to is the last port.
+                        format: int32
+                        maximum: 65535
+                        minimum: 1
+                        type: integer
+                    required:
+                    - from
+                    - to
+                    type: object
+                    x-kubernetes-validations:
+                    - fieldPath: .to
+                      message: to must be greater than from
+                      rule: self.from < self.to
+                  username:
+                    description: |-
+                      username is the template of the user name, such as "{username}[-cc-{country}]-sessid-{id}". {username} is the Secret's value, {id}
+                      the ID of the exit, and any other placeholder a key of choices, whose value comes from the client's selector. {country:upper} gives
+                      capitals. A part in brackets is left out if one of its values is missing. Defaults to "{username}".
+                    maxLength: 256
+                    minLength: 1
+                    type: string
+                    x-kubernetes-validations:
+                    - message: username must have only printable ASCII characters
+                      rule: self.matches('^[ -~]*$')
+                    - message: username has an unbalanced or nested bracket or brace
+                      rule: self.matches('^([^][{}]|[{][^][{}]*[}]|[[]([^][{}]|[{][^][{}]*[}])*[]])*$')
+                    - message: username must not have a colon outside a placeholder,
+                        because a colon ends the user name in Basic authentication
+                      rule: self.matches('^([^:{]|[{][^}]*([}]|$))*$')
+                type: object
+                x-kubernetes-validations:
+                - fieldPath: .username
+                  message: username has an unknown placeholder; it can have {username},
+                    {id} and the keys of choices, each also with :upper
+                  messageExpression: '''username has the unknown placeholder %s; it
+                    can have {username}, {id} and the keys of choices, each also with
+                    :upper''.format([self.username.findAll(''[{][^][{}]*[}]'').filter(p,
+                    !(p in [''{username}'', ''{username:upper}'', ''{id}'', ''{id:upper}'']
+                    || (has(self.choices) && self.choices.exists(k, p in [''{'' +
+                    k + ''}'', ''{'' + k + '':upper}'']))))[0]])'
+                  rule: '!has(self.username) || self.username.findAll(''[{][^][{}]*[}]'').all(p,
+                    p in [''{username}'', ''{username:upper}'', ''{id}'', ''{id:upper}'']
+                    || (has(self.choices) && self.choices.exists(k, p in [''{'' +
+                    k + ''}'', ''{'' + k + '':upper}''])))'
+                - fieldPath: .password
+                  message: password has an unknown placeholder; it can have {username},
+                    {password}, {id} and the keys of choices, each also with :upper
+                  messageExpression: '''password has the unknown placeholder %s; it
+                    can have {username}, {password}, {id} and the keys of choices,
+                    each also with :upper''.format([self.password.findAll(''[{][^][{}]*[}]'').filter(p,
+                    !(p in [''{username}'', ''{username:upper}'', ''{password}'',
+                    ''{password:upper}'', ''{id}'', ''{id:upper}''] || (has(self.choices)
+                    && self.choices.exists(k, p in [''{'' + k + ''}'', ''{'' + k +
+                    '':upper}'']))))[0]])'
+                  rule: '!has(self.password) || self.password.findAll(''[{][^][{}]*[}]'').all(p,
+                    p in [''{username}'', ''{username:upper}'', ''{password}'', ''{password:upper}'',
+                    ''{id}'', ''{id:upper}''] || (has(self.choices) && self.choices.exists(k,
+                    p in [''{'' + k + ''}'', ''{'' + k + '':upper}''])))'
+                - fieldPath: .id
+                  message: id is set, but neither username nor password has {id}
+                  rule: '!has(self.id) || has(self.ports) || ((has(self.username)
+                    ? self.username : '''') + '' '' + (has(self.password) ? self.password
+                    : '''')).matches(''[{]id(:upper)?[}]'')'
+                - fieldPath: .ports
+                  message: ports cannot be combined with id or {id}
+                  rule: '!has(self.ports) || !(has(self.id) || ((has(self.username)
+                    ? self.username : '''') + '' '' + (has(self.password) ? self.password
+                    : '''')).matches(''[{]id(:upper)?[}]''))'
+                - fieldPath: .choices
+                  message: a key of choices must be a lower-case letter and up to
+                    31 more lower-case letters and digits, other than username, password
+                    and id
+                  messageExpression: '''the key %s of choices must be a lower-case
+                    letter and up to 31 more lower-case letters and digits, other
+                    than username, password and id''.format([self.choices.filter(k,
+                    !(k.matches(''^[a-z][a-z0-9]{0,31}$'') && !(k in [''username'',
+                    ''password'', ''id''])))[0]])'
+                  rule: '!has(self.choices) || self.choices.all(k, k.matches(''^[a-z][a-z0-9]{0,31}$'')
+                    && !(k in [''username'', ''password'', ''id'']))'
+                - fieldPath: .choices
+                  message: choices has a key that neither username nor password uses
+                  messageExpression: '''choices has the key %s, which neither username
+                    nor password uses''.format([self.choices.filter(k, !(!(k.matches(''^[a-z][a-z0-9]{0,31}$'')
+                    && !(k in [''username'', ''password'', ''id''])) || ((has(self.username)
+                    ? self.username : '''') + '' '' + (has(self.password) ? self.password
+                    : '''')).contains(''{'' + k + ''}'') || ((has(self.username) ?
+                    self.username : '''') + '' '' + (has(self.password) ? self.password
+                    : '''')).contains(''{'' + k + '':upper}'')))[0]])'
+                  rule: '!has(self.choices) || self.choices.all(k, !(k.matches(''^[a-z][a-z0-9]{0,31}$'')
+                    && !(k in [''username'', ''password'', ''id''])) || ((has(self.username)
+                    ? self.username : '''') + '' '' + (has(self.password) ? self.password
+                    : '''')).contains(''{'' + k + ''}'') || ((has(self.username) ?
+                    self.username : '''') + '' '' + (has(self.password) ? self.password
+                    : '''')).contains(''{'' + k + '':upper}''))'
+                - fieldPath: .choices
+                  message: 'a placeholder outside brackets needs a default: put it
+                    in brackets, or list a value before * in choices'
+                  messageExpression: '''{%s} is outside brackets and needs a default:
+                    put it in brackets, or list a value before * in choices''.format([self.choices.filter(k,
+                    !(size(self.choices[k]) == 0 || self.choices[k][0] != ''*'' ||
+                    !((has(self.username) ? self.username : '''') + '' '' + (has(self.password)
+                    ? self.password : '''')).findAll(''[[][^]]*[]]|[{][^}]*[}]'').exists(p,
+                    p in [''{'' + k + ''}'', ''{'' + k + '':upper}''])))[0]])'
+                  rule: '!has(self.choices) || self.choices.all(k, size(self.choices[k])
+                    == 0 || self.choices[k][0] != ''*'' || !((has(self.username) ?
+                    self.username : '''') + '' '' + (has(self.password) ? self.password
+                    : '''')).findAll(''[[][^]]*[]]|[{][^}]*[}]'').exists(p, p in [''{''
+                    + k + ''}'', ''{'' + k + '':upper}'']))'
             type: object
             x-kubernetes-validations:
             - fieldPath: .provider
@@ -434,6 +692,27 @@ spec:
               message: replaceUnhealthyAfter is forbidden when mode is External
               reason: FieldValueForbidden
               rule: self.mode != 'External' || !has(self.replaceUnhealthyAfter)
+            - fieldPath: .rotating
+              message: rotating is forbidden when mode is Managed
+              reason: FieldValueForbidden
+              rule: self.mode != 'Managed' || !has(self.rotating)
+            - fieldPath: .auth
+              message: auth is required when rotating has a username or password template
+              reason: FieldValueRequired
+              rule: '!has(self.rotating) || !(has(self.rotating.username) || has(self.rotating.password))
+                || has(self.auth)'
+            - fieldPath: .rotating.choices
+              message: a key of choices must not also be an attribute
+              messageExpression: '''the key %s of choices must not also be an attribute''.format([self.rotating.choices.filter(k,
+                k in self.attributes)[0]])'
+              rule: '!has(self.rotating) || !has(self.rotating.choices) || !has(self.attributes)
+                || self.rotating.choices.all(k, !(k in self.attributes))'
+            - fieldPath: .healthCheck.observeExit
+              message: observeExit is forbidden with rotating, because the endpoint
+                has many exits
+              reason: FieldValueForbidden
+              rule: '!has(self.rotating) || !has(self.healthCheck) || !has(self.healthCheck.observeExit)
+                || !self.healthCheck.observeExit'
           status:
             description: status is the state that the operator last observed.
             properties:

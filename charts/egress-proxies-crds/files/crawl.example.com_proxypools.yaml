@@ -419,7 +419,7 @@ spec:
                             type: integer
                           interval:
                             description: interval is the time between probes. Defaults
-                              to 30s.
+                              to 30s, or to 5m for a rotating Proxy.
                             maxLength: 32
                             type: string
                             x-kubernetes-validations:
@@ -498,8 +498,8 @@ spec:
                         - fieldPath: .timeout
                           message: timeout must not be longer than interval
                           messageExpression: '''timeout '' + self.timeout + '' must
-                            not be longer than interval '' + (has(self.interval) ?
-                            self.interval : ''30s, the default'')'
+                            not be longer than '' + (has(self.interval) ? ''interval
+                            '' + self.interval : ''30s unless interval is set'')'
                           rule: '!has(self.timeout) || !self.timeout.matches(''^([0-9]{1,4}([.][0-9]+)?h|[0-9]{1,7}([.][0-9]+)?(ms|m|s)){1,4}$'')
                             || duration(self.timeout) > duration(''24h'') || (has(self.interval)
                             && (!self.interval.matches(''^([0-9]{1,4}([.][0-9]+)?h|[0-9]{1,7}([.][0-9]+)?(ms|m|s)){1,4}$'')
