@@ -51,7 +51,7 @@ data directory. Flags other than --demo apply only to this run.`,
 	}
 	f := cmd.Flags()
 	f.BoolVarP(&detach, "detach", "d", false, "run in the background, and return when everything is ready")
-	f.BoolVar(&o.Demo, "demo", false, "give a new data directory loopback exits, a vendor's list and a site to crawl")
+	f.BoolVar(&o.Demo, "demo", false, "give a new data directory loopback exits, mock vendors and a site to crawl")
 	f.Var(&listen, "listen", "address of the gateway; port 0 picks one (default 127.0.0.1:3180, or the next free port at the first start)")
 	f.Var(&apiListen, "api-listen", "address of the API; port 0 picks one (default 127.0.0.1:8090, or the next free port at the first start)")
 	f.StringArrayVar(&o.OperatorArgs, "operator-arg", nil, "pass `ARGUMENT` to the operator; can be repeated")
@@ -165,7 +165,8 @@ func (a *app) envCommand() *cobra.Command {
 		Short: "Print the variables that lead other programs to epx up",
 		Long: `Print KUBECONFIG, EGRESS_API, DISCOVERY_TOKEN and EGRESS_GATEWAY as export lines.
 EGRESS_GATEWAY is a proxy URL with credentials. A demo adds ORIGIN, its site,
-HTTPS_ORIGIN, the same site with HTTPS, and HTTPS_ORIGIN_CA, its certificate.`,
+HTTPS_ORIGIN, the same site with HTTPS, HTTPS_ORIGIN_CA, its certificate, and
+ROTATING_VENDOR, the endpoint of a mock vendor.`,
 		Example: `  eval "$(epx env)"`,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -188,6 +189,7 @@ HTTPS_ORIGIN, the same site with HTTPS, and HTTPS_ORIGIN_CA, its certificate.`,
 				vars["ORIGIN"] = up.Site
 				vars["HTTPS_ORIGIN"] = up.HTTPSSite
 				vars["HTTPS_ORIGIN_CA"] = dir.DemoCertificate()
+				vars["ROTATING_VENDOR"] = up.RotatingVendor
 			}
 			return a.print(w, vars, func() {
 				for _, name := range slices.Sorted(maps.Keys(vars)) {

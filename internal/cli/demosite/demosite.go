@@ -1,4 +1,4 @@
-// Package demosite is what epx up --demo crawls: a site that shows and bans addresses, and a vendor with three proxies.
+// Package demosite is what epx up --demo crawls: a site that shows and bans addresses, a vendor with three proxies, and a rotating vendor.
 package demosite
 
 import (
@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/demovendor"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
 )
 
@@ -19,18 +20,21 @@ const (
 	ListPath = "/vendor.txt"
 
 	// httpsAddress is not 127.0.0.1, which epx run tells clients to reach directly because the API is there.
-	httpsAddress = "127.0.81.200"
+	httpsAddress    = "127.0.81.200"
+	rotatingAddress = "127.0.81.110"
 	// The vendor's proxies reach only the site, so their credentials protect nothing.
 	username, password = "customer", "demo-password"
 )
 
 var vendorAddresses = []string{"127.0.81.100", "127.0.81.101", "127.0.81.102"}
 
-// Site serves on one port of 127.0.0.1, and the vendor's proxies on that port of their own addresses.
+// Site serves on one port of 127.0.0.1, and the vendors on that port of their own addresses.
 type Site struct {
 	Port int
 	// HTTPS serves the same pages on another address. Its port differs at each start.
 	HTTPS *HTTPS
+	// Rotating is the vendor with one endpoint and many exits.
+	Rotating *demovendor.Vendor
 
 	closers []func()
 }
@@ -73,6 +77,10 @@ func (s *Site) start(ctx context.Context) error {
 		return err
 	}
 	s.closers = append(s.closers, s.HTTPS.Close)
+	if s.Rotating, err = demovendor.Start(ctx, demovendor.Options{Listen: s.address(rotatingAddress)}); err != nil {
+		return err
+	}
+	s.closers = append(s.closers, s.Rotating.Close)
 
 	for _, exit := range vendorAddresses {
 		l, err := listen(exit)

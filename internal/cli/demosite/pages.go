@@ -1,6 +1,8 @@
 package demosite
 
 import (
+	"crypto/sha256"
+	"encoding/binary"
 	"fmt"
 	"net"
 	"net/http"
@@ -15,6 +17,8 @@ import (
 const (
 	// Shop responds with 403 to an address after 30 requests.
 	Shop = "/shop/"
+	// Market is like Shop, but also responds with 403 to three addresses in ten from their first request.
+	Market = "/market/"
 	// Catalog responds with status 200 and Captcha to an address after 50 requests.
 	Catalog = "/catalog/"
 	// Archive responds with 403 for each page whose name ends in 7, whichever address asks.
@@ -53,12 +57,19 @@ func sections() map[string]section {
 	search, feed := lastSecond{}, lastSecond{}
 	return map[string]section{
 		Shop:    {func(v visit) bool { return v.ofAddress > 30 }, forbid},
+		Market:  {func(v visit) bool { return v.ofAddress > 30 || disreputable(v.address) }, forbid},
 		Catalog: {func(v visit) bool { return v.ofAddress > 50 }, showCaptcha},
 		Archive: {func(v visit) bool { return strings.HasSuffix(v.path, "7") }, forbid},
 		Outlet:  {func(v visit) bool { return v.total > 100 }, forbid},
 		Search:  {func(v visit) bool { return !search.admit(v.address, SearchRate) }, slowDown},
 		Feed:    {func(visit) bool { return !feed.admit("", FeedRate) }, slowDown},
 	}
+}
+
+// disreputable selects three addresses in ten. It uses a hash, so that several of a vendor's consecutive exits can be among them.
+func disreputable(address string) bool {
+	sum := sha256.Sum256([]byte(address))
+	return binary.BigEndian.Uint32(sum[:])%10 < 3
 }
 
 // lastSecond has the times of the requests that were admitted in a sliding window, for each client.

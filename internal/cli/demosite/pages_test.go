@@ -51,6 +51,18 @@ func TestEachSectionBlocksInItsOwnWay(t *testing.T) {
 	}
 }
 
+func TestTheMarketBlocksThreeFreshAddressesInTen(t *testing.T) {
+	pages := NewPages()
+	for i := range 1000 {
+		r := httptest.NewRequest(http.MethodGet, Market+"a", nil)
+		r.RemoteAddr = fmt.Sprintf("127.128.%d.%d:1", i/256, i%256)
+		pages.ServeHTTP(httptest.NewRecorder(), r)
+	}
+	if got := pages.Counts(Market).Blocked; got < 270 || got > 330 {
+		t.Errorf("%d of 1,000 addresses were blocked, want about 300", got)
+	}
+}
+
 func TestRateLimitsHoldInEverySecond(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for section, want := range map[string]int{Search: 3 * 2 * SearchRate, Feed: 3 * FeedRate} {

@@ -38,6 +38,8 @@ type Running struct {
 	Site string `json:"site,omitempty"`
 	// HTTPSSite is the URL of the same site with HTTPS.
 	HTTPSSite string `json:"httpsSite,omitempty"`
+	// RotatingVendor is the host and port of the demo's rotating vendor.
+	RotatingVendor string `json:"rotatingVendor,omitempty"`
 	// Token opens the API.
 	Token string `json:"-"`
 

@@ -167,6 +167,7 @@ func (s *supervisor) configure(ctx context.Context) (gateway, api netip.AddrPort
 		s.onStop(site.Close)
 		s.state.SitePort, s.running.Site = site.Port, "http://"+loopback(site.Port)
 		s.running.HTTPSSite = site.HTTPS.URL
+		s.running.RotatingVendor = site.Rotating.Address.String()
 		if err := writeFile(s.dir.DemoCertificate(), site.HTTPS.Certificate); err != nil {
 			return gateway, api, err
 		}
