@@ -140,6 +140,9 @@ func (e *Engine) rulesIn(st *state) rules {
 	if c := st.cause; c != nil {
 		by.held, by.confirmed = c.held, c.confirmed
 	}
+	if st.judge.exhausted() {
+		by.successThreshold = 1
+	}
 	by.held = by.held || st.traffic.awaitsReport()
 	return by
 }

@@ -107,13 +107,18 @@ func (x *exchange) get(rw io.ReadWriter, uri, authorization string) (got answer,
 	if err != nil {
 		return answer{}, responseFailure(stageAnswer, limited.cause(err))
 	}
+	limited.left = maxBodyBytes
+	if !inTunnel {
+		if failed := explainPlain(x.via, resp); failed != nil {
+			return answer{}, failed
+		}
+	}
 	switch {
 	case !inTunnel && resp.StatusCode == http.StatusProxyAuthRequired:
 		return answer{}, proxyAuthFailure(x.via)
 	case !expected(resp.StatusCode, x.target.Probe.ExpectedStatus):
 		return answer{}, statusFailure(resp.StatusCode, x.target.Probe.ExpectedStatus, inTunnel)
 	}
-	limited.left = maxBodyBytes
 	var body bytes.Buffer
 	to := io.Discard
 	if x.target.Probe.ObserveExit {

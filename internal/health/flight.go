@@ -6,6 +6,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 )
 
@@ -44,6 +45,9 @@ func (e *Engine) land(ctx context.Context, j *job, r Result, rotated bool) {
 		} else {
 			e.schedule(st, e.now()+e.opts.Tick)
 		}
+		if j.repeat {
+			e.probeEarly(st)
+		}
 		e.wakeFor(st.next)
 	} else {
 		e.wakeFor(never)
@@ -62,6 +66,12 @@ func (e *Engine) record(st *state, r Result) (told []types.NamespacedName, laten
 	e.opts.Metrics.ObserveProbe(key.Namespace, key.Name, r.Latency, r.OK, r.Reason)
 	if c, ok := e.opts.Metrics.(TargetRefusalRecorder); ok && r.TargetRefused {
 		c.ObserveTargetRefusal(key.Namespace, key.Name)
+	}
+	if r.Reason == v1alpha1.ReasonAccountExhausted {
+		if e.recordExhausted(st, r) {
+			told = append(told, key)
+		}
+		return told, false
 	}
 	e.count(st, r.OK)
 	told = e.weigh(st.cause, e.now())
@@ -86,12 +96,17 @@ func (e *Engine) record(st *state, r Result) (told []types.NamespacedName, laten
 	}
 	switch v := st.judge.verdict; {
 	case v.Health != before.Health || v.Held != before.Held || v.Health == fleet.Healthy && v.Reason != before.Reason:
-		e.opts.Logger.Info("Health changed", "namespace", key.Namespace, "proxy", key.Name,
-			"healthy", v.Health == fleet.Healthy, "reason", v.Reason, "message", v.Message)
+		e.logChange(st)
 	case r.OK && !exitChanged:
 		return told, true
 	}
 	return append(told, key), false
+}
+
+func (e *Engine) logChange(st *state) {
+	key, v := st.proxy.Key, &st.judge.verdict
+	e.opts.Logger.Info("Health changed", "namespace", key.Namespace, "proxy", key.Name,
+		"healthy", v.Health == fleet.Healthy, "reason", v.Reason, "message", v.Message)
 }
 
 // followLatency keeps the picker's latency current between two reports. It takes the faster of the last two probes, so that one stall

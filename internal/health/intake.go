@@ -125,6 +125,9 @@ func (e *Engine) scheduleFirstProbe(st *state) {
 		// Otherwise the last to be probed would lapse before they are.
 		span /= 2
 	}
+	if st.proxy.Rotating != nil && st.judge.verdict.Health != fleet.Healthy {
+		span = min(span, undecidedInterval)
+	}
 	e.schedule(st, st.seededAt+e.fraction(span))
 }
 
@@ -143,7 +146,7 @@ func (e *Engine) refresh(st *state, p *fleet.Proxy) {
 	st.proxy = p
 	now := e.now()
 	switch {
-	case !sameAim(old.Probe, p.Probe), !reflect.DeepEqual(old.TLS, p.TLS):
+	case !sameAim(old.Probe, p.Probe), !reflect.DeepEqual(old.TLS, p.TLS), !reflect.DeepEqual(old.Rotating, p.Rotating):
 		// What was counted and what is under way is about another target. The verdict stands until there is a full
 		// run about the new one.
 		st.judge.oks, st.judge.fails, st.flight = 0, 0, nil

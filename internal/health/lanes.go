@@ -34,6 +34,8 @@ type job struct {
 	began time.Duration
 	lane  laneName
 	young *list.Element
+	// repeat asks for an early probe after this one, which may have begun before the failure that a gateway has reported.
+	repeat bool
 }
 
 // lanes counts the probes under way, so that dead targets never keep live ones waiting.

@@ -17,6 +17,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/rotating"
 )
 
 // Prober makes one probe.
@@ -34,6 +35,8 @@ type Target struct {
 	Endpoint    fleet.Endpoint
 	TLS         *v1alpha1.EndpointTLS
 	Credentials *provider.Credentials
+	// Rotating is nil unless the endpoint has many exits.
+	Rotating *rotating.Spec
 	// External: the endpoint was named by whoever wrote the Proxy, so the prober's DialPolicy applies to it.
 	External bool
 	Probe    v1alpha1.Probe
@@ -46,6 +49,7 @@ func TargetOf(p *fleet.Proxy) Target {
 		Endpoint:    p.Endpoint,
 		TLS:         p.TLS,
 		Credentials: p.Credentials,
+		Rotating:    p.Rotating,
 		External:    p.Mode == v1alpha1.ModeExternal,
 		Probe:       p.Probe,
 	}
@@ -60,7 +64,7 @@ type Result struct {
 	Reason string
 	// Message is the same for the same outcome, free of secrets, valid UTF-8 and at most MaxMessageBytes long.
 	Message string
-	// Latency is how long the whole probe took.
+	// Latency is how long the whole probe took, or its last try if it went through several exits of a rotating proxy.
 	Latency time.Duration
 	// Exit is the address that the response named, if Probe.ObserveExit asked for it.
 	Exit string
@@ -106,8 +110,7 @@ func NewProber(o ProberOptions) *TunnelProber {
 
 // Probe implements Prober. The connection is closed when it returns.
 func (p *TunnelProber) Probe(ctx context.Context, t Target) Result {
-	begin := p.clock.Now()
-	got, failed := p.probe(ctx, t)
+	got, begin, failed := p.probe(ctx, &t)
 	r := Result{OK: true, Reason: v1alpha1.ReasonProbeSucceeded, Message: answered(got.status), Exit: got.exit}
 	if t.Probe.ObserveExit && got.exit == "" {
 		r.Message += noExit
@@ -126,30 +129,45 @@ func (p *TunnelProber) Probe(ctx context.Context, t Target) Result {
 	return r
 }
 
-func (p *TunnelProber) probe(parent context.Context, t Target) (got answer, failed *failure) {
+func (p *TunnelProber) probe(ctx context.Context, t *Target) (got answer, began time.Time, failed *failure) {
+	timeout := t.Probe.Timeout
+	if timeout <= 0 {
+		timeout = v1alpha1.DefaultProbeTimeout
+	}
+	deadline := time.Now().Add(timeout)
+	if sooner, ok := ctx.Deadline(); ok && sooner.Before(deadline) {
+		deadline = sooner
+	}
+	via := t.Endpoint.Upstream(t.TLS, t.Credentials, t.External)
+	if t.Rotating != nil {
+		return p.tryExits(ctx, t, via, deadline)
+	}
+	began = p.clock.Now()
+	got, failed = p.try(ctx, t, via, deadline)
+	return got, began, failed
+}
+
+// try fetches the probe URL over one connection to via.
+func (p *TunnelProber) try(parent context.Context, t *Target, via upstream.Proxy, deadline time.Time) (got answer, failed *failure) {
 	a, err := p.aimAt(t.Probe.URL)
 	if err != nil {
 		// Not wrapped: the URL's query may hold a token.
 		return answer{}, &failure{reason: v1alpha1.ReasonBadResponse, message: "spec.healthCheck.url is not a valid http or https URL"}
 	}
-	timeout := t.Probe.Timeout
-	if timeout <= 0 {
-		timeout = v1alpha1.DefaultProbeTimeout
-	}
-	ctx, cancel := context.WithTimeout(parent, timeout)
+	ctx, cancel := context.WithDeadline(parent, deadline)
 	defer cancel()
-	deadline, _ := ctx.Deadline()
-	via := t.Endpoint.Upstream(t.TLS, t.Credentials, t.External)
+	dialled := t.Endpoint
+	dialled.Port = int32(via.Port)
 	conn, err := p.dialer.Dial(ctx, &via, deadline)
 	if err != nil {
-		failed = dialFailure(parent, t.Endpoint, err)
+		failed = dialFailure(parent, dialled, err)
 		failed.atProxy = true
 		return answer{}, failed
 	}
 	defer conn.Cut()
 	// The deadline of the socket ends everything that follows without a goroutine that waits for it.
 	if err := conn.SetDeadline(deadline); err != nil {
-		return answer{}, dialFailure(parent, t.Endpoint, err)
+		return answer{}, dialFailure(parent, dialled, err)
 	}
 	defer interruptWith(parent, conn)()
 
@@ -158,7 +176,7 @@ func (p *TunnelProber) probe(parent context.Context, t Target) (got answer, fail
 		reader = bufio.NewReader(nil)
 	}
 	defer func() { reader.Reset(nil); p.readers.Put(reader) }()
-	x := &exchange{conn: conn, via: &via, answer: reader, aim: a, target: t, roots: &p.roots, now: p.clock.Now}
+	x := &exchange{conn: conn, via: &via, answer: reader, aim: a, target: *t, roots: &p.roots, now: p.clock.Now}
 	got, failed = x.run()
 	if failed != nil && parent.Err() != nil {
 		return answer{}, interrupted()

@@ -144,7 +144,7 @@ func TestDocsHaveTheWordsOfEveryMessage(t *testing.T) {
 	d := readDocs(t)
 	words := 0
 	for _, path := range []string{
-		"reasons.go", "exit.go", "../dataplane/upstream/dialpolicy.go", "probe.go", "judge.go", "cause.go",
+		"reasons.go", "exit.go", "../dataplane/upstream/dialpolicy.go", "probe.go", "judge.go", "cause.go", "vendor.go",
 		"../controller/proxy/health.go", "../controller/proxy/unhealthy.go",
 	} {
 		for _, literal := range stringsOf(t, path) {
@@ -251,6 +251,9 @@ func failures(t *testing.T) (all []failure) {
 		add(tunnelFailure(&upstream.Proxy{}, &upstream.RefusedError{Status: status}))
 		add(statusFailure(status, 0, true))
 		add(statusFailure(status, 204, false))
+	}
+	for _, meaning := range []upstream.Meaning{upstream.Exhausted, upstream.NoExit, upstream.SiteProhibited} {
+		add(tunnelFailure(&upstream.Proxy{}, &upstream.VendorError{Meaning: meaning, Reason: "status 402"}))
 	}
 	r := NewProber(ProberOptions{}).Probe(t.Context(), Target{Probe: v1alpha1.Probe{URL: "ftp://example.com"}})
 	add(&failure{reason: r.Reason, message: r.Message})

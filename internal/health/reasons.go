@@ -31,6 +31,8 @@ type failure struct {
 	targetRefused bool
 	atProxy       bool
 	inconclusive  bool
+	// everyExit says that the vendor would respond in the same way for any other exit.
+	everyExit bool
 }
 
 // stage is where in a probe something went wrong. The reason follows from the stage, save for timeouts.
@@ -193,7 +195,10 @@ func proxyTLSFailure(err error) *failure {
 
 func tunnelFailure(via *upstream.Proxy, err error) *failure {
 	var refused *upstream.RefusedError
+	var explained *upstream.VendorError
 	switch {
+	case errors.As(err, &explained):
+		return vendorFailure(explained)
 	case errors.Is(err, upstream.ErrAuth):
 		return proxyAuthFailure(via)
 	case errors.Is(err, upstream.ErrTooLong):

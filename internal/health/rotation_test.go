@@ -12,15 +12,15 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// rotating is a rig with one healthy proxy that asks for credentials of the revision in takes.
-type rotating struct {
+// rotationRig is a rig with one healthy proxy that asks for credentials of the revision in takes.
+type rotationRig struct {
 	*rig
 	takes atomic.Value
 }
 
-func underRotation(t *testing.T, f func(*rotating)) {
+func underRotation(t *testing.T, f func(*rotationRig)) {
 	t.Helper()
-	o := &rotating{}
+	o := &rotationRig{}
 	o.takes.Store("old")
 	underTest(t, nil, func(r *rig) {
 		o.rig = r
@@ -41,14 +41,14 @@ func underRotation(t *testing.T, f func(*rotating)) {
 }
 
 // secret makes the spec name credentials of that revision.
-func (o *rotating) secret(revision string, change ...func(*fleet.Proxy)) {
+func (o *rotationRig) secret(revision string, change ...func(*fleet.Proxy)) {
 	o.store.Apply(proxy("a", append(change, func(p *fleet.Proxy) {
 		p.Probe.Interval = 5 * time.Minute
 		p.Credentials = &provider.Credentials{Username: "u", Password: "p", Revision: revision}
 	})...))
 }
 
-func (o *rotating) offered() string {
+func (o *rotationRig) offered() string {
 	p := o.store.Get(keyOf("a"))
 	if p.Withheld() != fleet.WithheldNot {
 		return ""
@@ -57,7 +57,7 @@ func (o *rotating) offered() string {
 }
 
 // over returns with what the proxy was offered in the meantime, in turn.
-func (o *rotating) over(d time.Duration) string {
+func (o *rotationRig) over(d time.Duration) string {
 	var seen []string
 	for end := o.clock.Now().Add(d); o.clock.Now().Before(end); {
 		if now := o.offered(); len(seen) == 0 || seen[len(seen)-1] != now {
@@ -69,7 +69,7 @@ func (o *rotating) over(d time.Duration) string {
 }
 
 func TestARotationTakesNothingOffOffer(t *testing.T) {
-	underRotation(t, func(o *rotating) {
+	underRotation(t, func(o *rotationRig) {
 		o.secret("new")
 		if got := o.over(time.Minute); got != `["old"]` {
 			t.Errorf("before the proxy takes the new ones it is offered with %s", got)
@@ -97,7 +97,7 @@ func TestARotationTakesNothingOffOffer(t *testing.T) {
 
 // The reconciler may have read the Secret before the engine, and then has found no verdict about what it knew.
 func TestAVerdictThatGoesOverToOtherCredentialsIsTold(t *testing.T) {
-	underRotation(t, func(o *rotating) {
+	underRotation(t, func(o *rotationRig) {
 		for _, c := range []struct {
 			revision string
 			told     int
@@ -113,7 +113,7 @@ func TestAVerdictThatGoesOverToOtherCredentialsIsTold(t *testing.T) {
 }
 
 func TestNewCredentialsThatWorkAreTakenSoon(t *testing.T) {
-	underRotation(t, func(o *rotating) {
+	underRotation(t, func(o *rotationRig) {
 		o.takes.Store("new")
 		o.secret("new")
 		if got := o.over(11 * time.Second); got != `["old" "new"]` && got != `["new"]` {
@@ -125,7 +125,7 @@ func TestNewCredentialsThatWorkAreTakenSoon(t *testing.T) {
 // A proxy that is not ours, or that takes the old ones no longer either, has two minutes.
 func TestOldCredentialsLastTwoMinutes(t *testing.T) {
 	outside := func(p *fleet.Proxy) { p.Mode, p.Attempt = v1alpha1.ModeExternal, 0 }
-	underRotation(t, func(o *rotating) {
+	underRotation(t, func(o *rotationRig) {
 		o.secret("old", outside)
 		o.over(10 * time.Minute)
 		o.secret("new", outside)
@@ -141,7 +141,7 @@ func TestOldCredentialsLastTwoMinutes(t *testing.T) {
 
 // One of ours goes on until it is handed the new ones, however long that takes, and is not probed faster for it.
 func TestOldCredentialsLastUntilTheHandover(t *testing.T) {
-	underRotation(t, func(o *rotating) {
+	underRotation(t, func(o *rotationRig) {
 		o.secret("new")
 		o.over(rotationTime)
 		o.mu.Lock()
@@ -169,7 +169,7 @@ func TestOldCredentialsLastUntilTheHandover(t *testing.T) {
 }
 
 func TestARotationTakenBack(t *testing.T) {
-	underRotation(t, func(o *rotating) {
+	underRotation(t, func(o *rotationRig) {
 		o.secret("new")
 		o.over(30 * time.Second)
 		o.secret("old")
@@ -183,7 +183,7 @@ func TestARotationTakenBack(t *testing.T) {
 }
 
 func TestAnotherRotationMeanwhile(t *testing.T) {
-	underRotation(t, func(o *rotating) {
+	underRotation(t, func(o *rotationRig) {
 		o.secret("new")
 		o.over(time.Minute)
 		o.secret("newer")
@@ -199,13 +199,13 @@ func TestAnotherRotationMeanwhile(t *testing.T) {
 
 // What does not work, or is another instance by now, has nothing that could go on.
 func TestOnlyWhatWorksIsRotatedGently(t *testing.T) {
-	underRotation(t, func(o *rotating) {
+	underRotation(t, func(o *rotationRig) {
 		o.secret("new", attempt(2))
 		if got := o.offered(); got != "" {
 			t.Errorf("a new instance is offered with %q", got)
 		}
 	})
-	underRotation(t, func(o *rotating) {
+	underRotation(t, func(o *rotationRig) {
 		o.takes.Store("neither")
 		if got := o.over(time.Hour); got != `["old" ""]` {
 			t.Errorf("before the change it is offered with %s", got)
@@ -224,7 +224,7 @@ func TestOnlyWhatWorksIsRotatedGently(t *testing.T) {
 
 // A proxy need not say 407 to credentials that it does not know.
 func TestNewCredentialsThatAreDroppedLeaveTheOldOnes(t *testing.T) {
-	underRotation(t, func(o *rotating) {
+	underRotation(t, func(o *rotationRig) {
 		o.mu.Lock()
 		o.auto = func(t Target) Result {
 			if t.Credentials.Revision != "old" {
@@ -242,7 +242,7 @@ func TestNewCredentialsThatAreDroppedLeaveTheOldOnes(t *testing.T) {
 
 // While nothing can be known, the time for the old ones does not run out.
 func TestAnOutageEndsNoRotation(t *testing.T) {
-	underRotation(t, func(o *rotating) {
+	underRotation(t, func(o *rotationRig) {
 		o.secret("new")
 		o.mu.Lock()
 		o.auto = func(Target) Result { return bad(v1alpha1.ReasonTimeout) }
@@ -256,7 +256,7 @@ func TestAnOutageEndsNoRotation(t *testing.T) {
 
 // A success with credentials that were taken back meanwhile is about nothing.
 func TestASuccessThatComesTooLateForItsCredentials(t *testing.T) {
-	underRotation(t, func(o *rotating) {
+	underRotation(t, func(o *rotationRig) {
 		o.mu.Lock()
 		o.auto = nil
 		o.mu.Unlock()

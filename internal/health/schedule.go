@@ -40,6 +40,9 @@ func (e *Engine) delay(st *state) time.Duration {
 	if d > maxBackoff*whole {
 		d = maxBackoff * whole
 	}
+	if st.proxy.Rotating != nil {
+		d = e.rotatingDelay(st, d)
+	}
 	if st.proxy.Next != nil && e.now()-st.rotatedAt < rotationTime {
 		d = min(d, rotationProbe)
 	}
@@ -74,6 +77,9 @@ func (e *Engine) ProbeSoon(key types.NamespacedName) {
 		return
 	}
 	st.traffic.failed = true
+	if st.flight != nil && st.proxy.Rotating != nil { // its next regular probe is minutes away
+		st.flight.repeat = true
+	}
 	e.probeEarly(st)
 }
 
