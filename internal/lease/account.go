@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/rotating"
 )
 
 // account is what the ledger keeps for one lease key. The ledger's mutex guards it.
@@ -24,6 +25,8 @@ type account struct {
 	// exits are the last known exits of the proxy.
 	exits [2]fleet.ExitKey
 	bans  banList
+	// ids gives out the exits of a rotating proxy, and holds those of its live leases.
+	ids rotating.Sequence
 	// strayUntil is when an account whose key the fleet does not hold is dropped.
 	strayUntil time.Time
 	inStrays   int

@@ -30,6 +30,7 @@
 // An ended lease is remembered for the cooldown window, because the report that matters most comes late: the ban was
 // noticed while the lease ran out. Leases belong to a fleet.LeaseKey, thus to one instance (or one External endpoint).
 // A cooldown applies to that key and to its exits (fleet.ExitKey), so it reaches a successor only if that has the same exit.
+// A lease on a rotating proxy has an exit of its own instead, which gets no cooldown (vendor.go).
 //
 // Time never runs backwards here: a lease that expired stays expired when the clock is set back.
 //

@@ -20,6 +20,7 @@ type Feed struct {
 	cooldowns map[*cooldown]struct{}
 	retired   []Retired
 	unbans    []Unban
+	spent     []SpentExit
 }
 
 // Changes are the current states of what has changed.
@@ -32,6 +33,7 @@ type Changes struct {
 	Cooldowns []CooldownState
 	Retired   []Retired
 	Unbans    []Unban
+	Spent     []SpentExit
 }
 
 // ProxyState is a proxy with what the ledger adds to it.
@@ -98,7 +100,7 @@ func (f *Feed) Take() Changes {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := l.begin()
-	out := Changes{Version: l.feeds.version, Retired: f.retired, Unbans: f.unbans}
+	out := Changes{Version: l.feeds.version, Retired: f.retired, Unbans: f.unbans, Spent: f.spent}
 	for name := range f.proxies {
 		if s := l.roster.seats[name]; s != nil {
 			out.Proxies = append(out.Proxies, ProxyState{s.proxy, s.withdrawn()})
@@ -119,6 +121,7 @@ func (f *Feed) Take() Changes {
 	out.Cooldowns = append(out.Cooldowns, active...)
 	f.proxies, f.cooldowns, f.retired = map[types.NamespacedName]struct{}{}, map[*cooldown]struct{}{}, nil
 	f.unbans = nil
+	f.spent = nil
 	return out
 }
 
@@ -168,6 +171,15 @@ func (fs *feedSet) unbanned(u Unban) {
 	fs.urgent = fs.version
 	for _, f := range fs.all {
 		f.unbans = append(f.unbans, u)
+		f.ring()
+	}
+}
+
+func (fs *feedSet) exitSpent(e SpentExit) {
+	fs.version++
+	fs.urgent = fs.version
+	for _, f := range fs.all {
+		f.spent = append(f.spent, e)
 		f.ring()
 	}
 }

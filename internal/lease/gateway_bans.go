@@ -23,7 +23,7 @@ type GatewayBan struct {
 func (ro *roster) applyBans(r *GatewayReport, now time.Time) (started []Cooldown) {
 	for _, b := range r.Bans {
 		s := ro.seats[b.Proxy]
-		if s == nil || s.key.ID() != b.ID || s.cooldownFor(policy.Target{Host: b.Host}, now).Banned {
+		if s == nil || s.key.ID() != b.ID || s.proxy.Rotating != nil || s.cooldownFor(policy.Target{Host: b.Host}, now).Banned {
 			continue
 		}
 		report := Report{Principal: b.Principal, Shared: r.Shared, Result: ResultBanned, Target: b.Host}

@@ -32,6 +32,8 @@ type GatewayReport struct {
 	// Bans are applied like reports, with Shared as in Report. ReportGateway does not wait until they are stored.
 	Bans   []GatewayBan
 	Shared bool
+	// Spent are exits of sessions that the gateway has given up.
+	Spent []SpentExit
 	// Blocked replaces the gateway's blocks, unless the report is Uncounted.
 	Blocked []Block
 }
@@ -57,6 +59,9 @@ func (l *Ledger) ReportGateway(ctx context.Context, r GatewayReport) (map[string
 		}
 		for _, id := range r.Release {
 			l.leases.releaseBy(id, r.Gateway, now)
+		}
+		for _, e := range r.Spent {
+			l.leases.spend(e)
 		}
 		started = l.roster.applyBans(&r, now)
 		l.reports[ResultBanned] += uint64(len(started))

@@ -33,6 +33,8 @@ type claim struct {
 	target policy.Target
 	// leaseTarget is the default target of reports on the lease.
 	leaseTarget string
+	// restored is the exit that the lease must get, or nil for a new one.
+	restored *VendorExit
 }
 
 func (c *claim) query() picker.Query { return picker.Query{Class: c.class(), Target: c.target} }

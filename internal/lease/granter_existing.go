@@ -61,7 +61,7 @@ func (g *granter) resumeSession(c *claim, now time.Time) (_ outcome, decided boo
 // canStay reports whether c can use its session's lease r, which is on p.
 func canStay(c *claim, r *record, p *fleet.Proxy, now time.Time) bool {
 	s := r.account.seat()
-	if s == nil || !c.matches(p) {
+	if s == nil || !c.matches(p) || !r.exitWorks(p, now) {
 		return false
 	}
 	state := policy.Exit{
@@ -81,13 +81,23 @@ func (g *granter) restoreSession(c *claim, now time.Time) (_ outcome, decided bo
 	if _, ended := g.sessions.leftProxy(c.keyName()); ended {
 		return outcome{}, false
 	}
-	if result, decided := g.grantNamed(previous, c, now); decided {
-		return result, true
+	back := *c
+	back.restored = c.Session.PreviousExit
+	if !g.lostExit(previous, back.restored, now) {
+		if result, decided := g.grantNamed(previous, &back, now); decided {
+			return result, true
+		}
 	}
 	if c.Session.Strict {
 		return outcome{err: ErrSessionLost}, true
 	}
 	return outcome{}, false
+}
+
+// lostExit reports whether the named proxy rotates, and a session that had e there cannot get it back.
+func (g *granter) lostExit(name types.NamespacedName, e *VendorExit, now time.Time) bool {
+	s := g.roster.seats[name]
+	return s != nil && s.proxy.Rotating != nil && (e == nil || !e.Expires.After(now))
 }
 
 // moveSession puts a session on the proxy that a gateway has tested for it. The slot of the test passes to the session, even if other

@@ -90,6 +90,13 @@ type Request struct {
 	Avoid []types.NamespacedName
 }
 
+// class is Query.class for the request.
+func (r *Request) class() picker.Class {
+	class := r.Query.class()
+	class.ForSession = r.Session.ID != ""
+	return class
+}
+
 // Session asks for the one lease that a principal holds under an ID. The ledger moves a session only if, at that moment, its current
 // proxy cannot serve the request. Gateways that ask at the same time therefore get the same lease.
 type Session struct {
@@ -102,6 +109,8 @@ type Session struct {
 	Strict bool
 	// Previous is the proxy that a gateway last knew the session to be on. It is used if the ledger has forgotten the session.
 	Previous types.NamespacedName
+	// PreviousExit is the session's exit on that proxy, if it rotates and the exit still works.
+	PreviousExit *VendorExit
 	// MoveTo is the proxy that the session should get if it has to move. Replaces is a lease that the gateway gives back for it.
 	MoveTo   types.NamespacedName
 	Replaces string
@@ -115,6 +124,8 @@ type Lease struct {
 	Key fleet.LeaseKey
 	// Proxy is the snapshot of the proxy as of the call.
 	Proxy *fleet.Proxy
+	// Exit is nil unless the lease has an exit of a rotating proxy.
+	Exit *VendorExit
 	// Live counts the leases held on Key, this one included.
 	Live int
 	// Target and Principal are those of the request.

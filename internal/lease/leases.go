@@ -20,9 +20,11 @@ type leaseTable struct {
 	byID map[string]*record
 	// byKey has the leases whose request had an idempotency key.
 	byKey map[keyName]*record
-	live  queue[*record]
-	held  fair.Counts
-	ended tombstoneTable
+	// byExit has the leases with an exit of a rotating proxy, by its name.
+	byExit map[string]*record
+	live   queue[*record]
+	held   fair.Counts
+	ended  tombstoneTable
 	// grants numbers the grants, and endings counts the ends.
 	grants  uint64
 	endings Ended
@@ -31,10 +33,11 @@ type leaseTable struct {
 func newLeaseTable(o *Options, roster *roster, sessions *sessionTable, feeds *feedSet, journal *journal) *leaseTable {
 	return &leaseTable{
 		o: o, roster: roster, sessions: sessions, feeds: feeds, journal: journal,
-		byID:  map[string]*record{},
-		byKey: map[keyName]*record{},
-		live:  newQueue(func(r *record) time.Time { return r.expires }, func(r *record) *int { return &r.inLive }),
-		ended: newTombstoneTable(o.MaxRemembered, o.Clock.Now()),
+		byID:   map[string]*record{},
+		byKey:  map[keyName]*record{},
+		byExit: map[string]*record{},
+		live:   newQueue(func(r *record) time.Time { return r.expires }, func(r *record) *int { return &r.inLive }),
+		ended:  newTombstoneTable(o.MaxRemembered, o.Clock.Now()),
 	}
 }
 
@@ -45,6 +48,7 @@ func (t *leaseTable) grant(s *seat, c *claim, now time.Time) *record {
 		id: rand.Text(), principal: c.Principal, target: c.leaseTarget, account: t.roster.account(s.key),
 		proxy: s.proxy.Key, start: now, expires: now.Add(ttl), ttl: ttl,
 	}
+	r.exit = exitFor(s.proxy, r.account, c, now)
 	r.heldBy(c.Gateway, now)
 	if c.Session.ID != "" {
 		if previous := t.sessions.bind(r, c.keyName(), c.Session.Selector); previous != nil {
@@ -67,6 +71,7 @@ func (t *leaseTable) add(r *record, now time.Time) {
 	if r.key != (keyName{}) {
 		t.byKey[r.key] = r
 	}
+	t.addExit(r)
 	t.live.push(r)
 	t.held.Add(r.principal, 1)
 	r.account.held.push(r)
@@ -165,6 +170,7 @@ func (t *leaseTable) end(r *record, how ending, now time.Time) {
 	if r.key != (keyName{}) {
 		delete(t.byKey, r.key)
 	}
+	t.removeExit(r)
 	t.live.remove(r)
 	t.held.Add(r.principal, -1)
 	r.account.held.remove(r)

@@ -127,6 +127,12 @@ func (ls *lines) firstFor(s *seat, now time.Time) *waiter {
 			})
 		}
 	}
+	if len(s.proxy.Rotating.Selectable()) > 0 { // it can match pairs that are not among its attributes
+		for under := range ls.byPair {
+			consider(under)
+		}
+		return first
+	}
 	consider(pair{})
 	for k, v := range s.proxy.Attributes {
 		consider(pair{k, v})

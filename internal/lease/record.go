@@ -31,6 +31,9 @@ type record struct {
 	start     time.Time
 	expires   time.Time
 	ttl       time.Duration
+	// exit is nil unless the proxy rotates. spent says that the exit must not get new connections.
+	exit  *VendorExit
+	spent bool
 	// credentials are those that the holder was last given.
 	credentials *provider.Credentials
 	// key is set where the request had one; body goes with it.
@@ -61,7 +64,7 @@ func (r *record) lease(p *fleet.Proxy) Lease {
 	}
 	r.credentials = p.Credentials
 	lease := Lease{
-		ID: r.id, Key: r.account.key, Proxy: p, Live: r.account.held.Len(), Target: r.target, Principal: r.principal,
+		ID: r.id, Key: r.account.key, Proxy: p, Exit: r.exit, Live: r.account.held.Len(), Target: r.target, Principal: r.principal,
 		Start: r.start, ExpiresAt: r.expires, GatewayUntil: earlier(r.gatewayUntil, r.expires), TTL: r.ttl, version: r.version,
 	}
 	if r.session != nil {

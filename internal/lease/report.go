@@ -19,11 +19,14 @@ type Report struct {
 	Target string
 	// Cooldown is how long the cooldown lasts, at most Options.MaxCooldown. Zero means Options.CooldownWindow.
 	Cooldown time.Duration
+	// Exit is the name of an exit of a rotating proxy, or empty.
+	Exit string
 }
 
 // Report records r for the lease id, which may have ended up to the cooldown window ago. The cooldown applies to the proxy and to
 // its exits, and only to the exits if the instance has left the fleet. If there is no room for another target, the cooldown applies
 // to every target; but if r.Shared is set, it displaces one of the principal that has the most. A report never shortens a cooldown otherwise.
+// A report on a rotating proxy starts none, and takes one exit out of use.
 //
 // Errors: ErrUnknownLease, ErrResult, ErrMayNotGrant, ctx's error.
 func (l *Ledger) Report(ctx context.Context, id string, r Report) error {
@@ -93,7 +96,11 @@ func (l *Ledger) report(ctx context.Context, r Report, find func(now time.Time) 
 			return err
 		}
 		l.reports[r.Result]++
-		if r.Result != ResultOK {
+		switch {
+		case r.Result == ResultOK:
+		case r.Exit != "" || about.account.rotates():
+			l.leases.reportExit(r, about)
+		default:
 			started = l.roster.applyReport(r, about, now)
 		}
 		return nil

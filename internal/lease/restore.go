@@ -10,6 +10,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease/store"
+	"github.com/egress-proxies/egress-proxies-operator/internal/rotating"
 )
 
 // restorer merges stored entries into a ledger. The ledger may have been serving without its store, and an entry may come twice, so
@@ -127,6 +128,10 @@ func (r *restorer) liveLease(rec *record, v *storedLease, now time.Time) {
 	if s := rec.account.seat(); s != nil {
 		rec.proxy = s.proxy.Key
 		rec.credentials = s.proxy.Credentials
+	}
+	if e := v.VendorExit; e != nil {
+		rec.exit = &VendorExit{Exit: rotating.Exit{Name: e.Name, Number: e.Number, Choices: e.Choices}, Expires: timeOf(e.Expires)}
+		rec.spent = e.Spent
 	}
 	if name := (keyName{v.Principal, v.Key}); v.Key != "" && l.leases.byKey[name] == nil {
 		rec.key = name

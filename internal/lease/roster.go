@@ -2,6 +2,7 @@ package lease
 
 import (
 	"maps"
+	"slices"
 	"time"
 
 	"k8s.io/apimachinery/pkg/types"
@@ -70,7 +71,7 @@ func (ro *roster) takeIn(name types.NamespacedName, p *fleet.Proxy, now time.Tim
 	}
 	ro.feeds.proxyChanged(name)
 	sameKey := s != nil && p != nil && s.key == p.LeaseKey()
-	if sameKey && maps.Equal(s.proxy.Attributes, p.Attributes) && (s.proxy.Cap == 0) == (p.Cap == 0) {
+	if sameKey && matchAlike(s.proxy, p) {
 		ro.updateSeat(s, p, now)
 		return
 	}
@@ -83,6 +84,12 @@ func (ro *roster) takeIn(name types.NamespacedName, p *fleet.Proxy, now time.Tim
 	if p != nil {
 		ro.addSeat(p, now)
 	}
+}
+
+// matchAlike reports whether a and b belong to the same classes of the picker.
+func matchAlike(a, b *fleet.Proxy) bool {
+	return maps.Equal(a.Attributes, b.Attributes) && (a.Cap == 0) == (b.Cap == 0) && a.Rotating.KeepsSessions() == b.Rotating.KeepsSessions() &&
+		maps.EqualFunc(a.Rotating.Selectable(), b.Rotating.Selectable(), slices.Equal)
 }
 
 func (ro *roster) addSeat(p *fleet.Proxy, now time.Time) {

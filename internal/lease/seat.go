@@ -9,9 +9,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 )
 
-// seat is the ledger's record of one proxy of the fleet. A proxy gets a new seat when its attributes or lease key change, or
-// when it gains or loses a cap, because the picker requires an entry to keep matching the same queries. The ledger's mutex
-// guards it.
+// seat is the ledger's record of one proxy of the fleet. A proxy gets a new seat when its lease key or anything in matchAlike changes,
+// because the picker requires an entry to keep matching the same queries. The ledger's mutex guards it.
 type seat struct {
 	entry picker.Entry[*seat]
 	// gone: the seat has left.

@@ -88,6 +88,9 @@ func (w *writer) storedLease(r *record, end leaseEnd) *storedLease {
 		if len(r.gateways) > 0 && r.gatewayUntil.Before(r.expires) {
 			v.GatewayUntil = millis(r.gatewayUntil)
 		}
+		if e := r.exit; e != nil {
+			v.VendorExit = &storedVendorExit{Name: e.Name, Number: e.Number, Choices: e.Choices, Expires: millis(e.Expires), Spent: r.spent}
+		}
 		if s := r.session; s != nil {
 			v.Session, v.Selector = s.id, s.selector
 		}

@@ -67,6 +67,17 @@ type storedLease struct {
 	Retired  bool     `json:"retired,omitzero"`
 	// GatewayUntil is absent if gateways may use the lease until it expires.
 	GatewayUntil int64 `json:"gatewayUntil,omitzero"`
+	// VendorExit is absent unless the lease has an exit of a rotating proxy.
+	VendorExit *storedVendorExit `json:"vendorExit,omitzero"`
+}
+
+// storedVendorExit has no credentials, only what they are finished with.
+type storedVendorExit struct {
+	Name    string            `json:"name"`
+	Number  uint64            `json:"number"`
+	Choices map[string]string `json:"choices,omitempty"`
+	Expires int64             `json:"expires"`
+	Spent   bool              `json:"spent,omitzero"`
 }
 
 const endedReleased, endedGone = "released", "gone"

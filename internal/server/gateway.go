@@ -15,6 +15,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/connlimit"
+	"github.com/egress-proxies/egress-proxies-operator/internal/rotating"
 	"github.com/egress-proxies/egress-proxies-operator/internal/usage"
 )
 
@@ -123,6 +124,9 @@ func (s *Server) leaseForGateway(x *exchange, r *http.Request, gateway string) {
 		req.Session = lease.Session{
 			ID: in.Session, Selector: fingerprint(req.Query), Target: in.Target, Strict: in.Strict, Previous: previous, MoveTo: moveTo, Replaces: in.Replaces,
 		}
+		if e := in.PreviousExit; e != nil {
+			req.Session.PreviousExit = &lease.VendorExit{Exit: e.Exit, Expires: x.began.Add(e.Left.Duration())}
+		}
 	}
 	var granted lease.Lease
 	var err error = &lease.NoMatchError{}
@@ -145,6 +149,9 @@ func (s *Server) answerGateway(x *exchange, granted lease.Lease, err error) {
 		out = gatewayapi.LeaseResponse{
 			Epoch: s.o.Ledger.Epoch(), ID: granted.ID, Proxy: granted.Key.ID(), Name: granted.Proxy.Key.String(),
 			Valid: gatewayapi.MillisOf(granted.GatewayUntil.Sub(x.began)),
+		}
+		if e := granted.Exit; e != nil {
+			out.Exit = &gatewayapi.VendorExit{Exit: e.Exit, Left: gatewayapi.MillisOf(e.Expires.Sub(s.o.Clock.Now()))}
 		}
 	case errors.As(err, &refused):
 		s.o.Metrics.NoMatch(causeOf(refused))
@@ -176,6 +183,11 @@ func (s *Server) takeReport(x *exchange, r *http.Request, gateway string) {
 	report := lease.GatewayReport{
 		Gateway: gateway, Uncounted: in.Uncounted, Open: in.Open, Unleased: in.Unleased, Release: in.Release, Leaving: in.Leaving,
 		Extend: map[string]time.Duration{}, Bans: bansOf(&in), Blocked: blocksOf(&in), Shared: s.auth.shared(),
+	}
+	for _, e := range in.Spent {
+		if rotating.ValidName(e.Name) {
+			report.Spent = append(report.Spent, lease.SpentExit{Name: e.Name, Principal: e.Principal})
+		}
 	}
 	for _, u := range in.Usage {
 		if key, ok := object(u.Proxy); ok {

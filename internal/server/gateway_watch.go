@@ -83,6 +83,13 @@ func (s *Server) update(changes lease.Changes) *gatewayapi.Update {
 	for _, unban := range changes.Unbans {
 		u.Unbans = append(u.Unbans, gatewayapi.Unban{Name: unban.Proxy.String(), Target: unban.Target})
 	}
+	for _, e := range changes.Spent {
+		spent := gatewayapi.SpentExit{Name: e.Name, Principal: e.Principal, Target: e.Target, Banned: e.Banned}
+		if e.Name == "" {
+			spent.Proxy = e.Proxy.String()
+		}
+		u.Spent = append(u.Spent, spent)
+	}
 	return u
 }
 
@@ -90,7 +97,7 @@ func gatewayProxy(p lease.ProxyState) gatewayapi.Proxy {
 	out := gatewayapi.Proxy{
 		Namespace: p.Key.Namespace, Name: p.Key.String(), ID: p.LeaseKey().ID(), Attributes: p.Attributes, Capped: p.Cap > 0,
 		Available: !p.Withdrawn && p.Withheld() == fleet.WithheldNot, Serving: !p.Withdrawn && p.Serving(),
-		Unhealthy: p.Verdict.Health == fleet.Unhealthy, Group: p.Group().ID(),
+		Unhealthy: p.Verdict.Health == fleet.Unhealthy, Group: p.Group().ID(), Rotating: p.Rotating, Exhausted: p.Exhausted(),
 	}
 	if out.Serving {
 		out.Upstream = p.Endpoint.Upstream(p.TLS, p.Credentials, p.Mode == v1alpha1.ModeExternal)

@@ -9,11 +9,13 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
+	"github.com/egress-proxies/egress-proxies-operator/internal/rotating"
 )
 
 type reportBody struct {
 	Result          *string        `json:"result"`
 	Target          *string        `json:"target"`
+	Exit            *string        `json:"exit"`
 	CooldownSeconds jsontext.Value `json:"cooldownSeconds"`
 }
 
@@ -31,6 +33,12 @@ func (b *reportBody) read(x *exchange, r *http.Request, body any) (report lease.
 			return report, failure
 		}
 		report.Target = *b.Target
+	}
+	if b.Exit != nil {
+		if !rotating.ValidName(*b.Exit) {
+			return report, invalid("field /exit must be the value of X-Egress-Exit or of a lease's field exit")
+		}
+		report.Exit = *b.Exit
 	}
 	seconds, present, failure := wholeNumber("cooldownSeconds", b.CooldownSeconds)
 	if present && seconds < 1 {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
@@ -33,9 +34,25 @@ type proxyView struct {
 	// MaxConcurrentLeases is left out when there is no bound.
 	MaxConcurrentLeases int32 `json:"maxConcurrentLeases,omitzero"`
 	Cordoned            bool  `json:"cordoned"`
+	// Rotating is left out for a proxy with one exit.
+	Rotating *rotatingView `json:"rotating,omitzero"`
 	// Only the routes under /v1/proxies set these.
 	Unavailable     string `json:"unavailable,omitzero"`
+	Exhausted       string `json:"exhausted,omitzero"`
 	OpenConnections int    `json:"openConnections,omitzero"`
+}
+
+type rotatingView struct {
+	Choices  choices `json:"choices"`
+	Sessions bool    `json:"sessions"`
+}
+
+// choices are encoded sorted by key, so that a list's entity tag stays the same.
+type choices map[string][]string
+
+// MarshalJSONTo implements json.MarshalerTo.
+func (c choices) MarshalJSONTo(e *jsontext.Encoder) error {
+	return json.MarshalEncode(e, map[string][]string(c), json.Deterministic(true))
 }
 
 func healthy(p *fleet.Proxy) bool {
@@ -46,6 +63,7 @@ func healthy(p *fleet.Proxy) bool {
 func listedProxy(p *fleet.Proxy, live, open int) proxyView {
 	v := viewProxy(p, live)
 	v.Unavailable, v.OpenConnections = string(p.Withheld()), open
+	v.Exhausted = p.Exhausted()
 	if v.Scheme == upstream.SOCKS5 {
 		v.URL = ""
 	}
@@ -65,6 +83,9 @@ func viewProxy(p *fleet.Proxy, live int) proxyView {
 	if p.Endpoint.Scheme != upstream.HTTP {
 		v.Scheme = p.Endpoint.Scheme
 	}
+	if spec := p.Rotating; spec != nil {
+		v.Rotating = &rotatingView{Choices: choices(spec.Choices), Sessions: spec.KeepsSessions()}
+	}
 	if p.Latency() > 0 && p.Verdict.Subject == p.Subject() {
 		millis := p.Latency().Milliseconds()
 		v.LatencyMillis = &millis
@@ -78,6 +99,8 @@ type leaseView struct {
 	Proxy   leasedProxy `json:"proxy"`
 	Target  string      `json:"target,omitzero"`
 	Session string      `json:"session,omitzero"`
+	// Exit names the exit of a rotating proxy.
+	Exit string `json:"exit,omitzero"`
 	// ExpiresAt is cut to the millisecond, so a client that trusts it never trusts a dead lease.
 	ExpiresAt  string `json:"expiresAt"`
 	TTLSeconds int64  `json:"ttlSeconds"`
@@ -99,8 +122,15 @@ func (s *Server) viewLease(l lease.Lease) *leaseView {
 		LeaseID: l.ID, Target: l.Target, Session: l.Session, Proxy: leasedProxy{proxyView: viewProxy(l.Proxy, l.Live)},
 		ExpiresAt: timestamp(l.ExpiresAt), TTLSeconds: max(1, int64(l.TTL/time.Second)), Epoch: s.o.Ledger.Epoch(),
 	}
-	if c := l.Proxy.Credentials; c != nil && s.auth.required() {
-		v.Proxy.Auth = &authView{Username: c.Username, Password: c.Password}
+	via := l.Proxy.Endpoint.Upstream(nil, l.Proxy.Credentials, false)
+	if spec := l.Proxy.Rotating; spec != nil && l.Exit != nil {
+		via = spec.Finish(via, l.Exit.Exit)
+		v.Exit = l.Exit.Name
+		v.Proxy.URL = via.String()
+		v.Proxy.Port = int32(via.Port)
+	}
+	if l.Proxy.Credentials != nil && s.auth.required() {
+		v.Proxy.Auth = &authView{Username: via.Username, Password: via.Password}
 	}
 	return v
 }

@@ -50,8 +50,9 @@ type Update struct {
 	Cooldowns []Cooldown `json:"cooldowns,omitempty"`
 	Retired   []Retired  `json:"retired,omitempty"`
 	// Sites is set in the snapshot and whenever one changes. An older operator never sets it.
-	Sites  *Sites  `json:"sites,omitzero"`
-	Unbans []Unban `json:"unbans,omitempty"`
+	Sites  *Sites      `json:"sites,omitzero"`
+	Unbans []Unban     `json:"unbans,omitempty"`
+	Spent  []SpentExit `json:"spent,omitempty"`
 }
 
 // Settings are the parts of the operator's configuration that gateways apply.
@@ -78,6 +79,16 @@ type Login struct {
 type Principal struct {
 	Name string `json:"name"`
 	Filter
+}
+
+// Contradicts reports whether f asks for another value of a key than the principal is restricted to.
+func (p *Principal) Contradicts(f *Filter) bool {
+	for key, allowed := range p.Selector {
+		if asked, ok := f.Selector[key]; ok && asked != allowed {
+			return true
+		}
+	}
+	return false
 }
 
 // Filter selects proxies. Empty fields select all.
@@ -148,6 +159,8 @@ type LeaseRequest struct {
 	Strict  bool   `json:"strict,omitzero"`
 	// Previous names the proxy that the gateway has cached for the session.
 	Previous string `json:"previous,omitzero"`
+	// PreviousExit is the session's exit on that proxy, unless it is spent.
+	PreviousExit *VendorExit `json:"previousExit,omitzero"`
 	// MoveTo names the proxy that the session should get if it has to move. Replaces is the lease under which the gateway has tested
 	// that proxy, if it needed one, and which it gives back.
 	MoveTo   string `json:"moveTo,omitzero"`
@@ -174,6 +187,8 @@ type LeaseResponse struct {
 	// Proxy is the ID of the leased proxy, and Name its name.
 	Proxy string `json:"proxy,omitzero"`
 	Name  string `json:"name,omitzero"`
+	// Exit is set for a session on a rotating proxy.
+	Exit *VendorExit `json:"exit,omitzero"`
 	// Valid counts from the arrival of the request.
 	Valid Millis `json:"valid,omitzero"`
 }
@@ -198,6 +213,8 @@ type Report struct {
 	Usage   []Usage  `json:"usage,omitempty"`
 	Leaving bool     `json:"leaving,omitzero"`
 	Bans    []Ban    `json:"bans,omitempty"`
+	// Spent names exits of sessions that a site has refused, or that the vendor cannot serve.
+	Spent []SpentExit `json:"spent,omitempty"`
 	// Blocked replaces the groups that the gateway has reported as blocked. It is left out of a report that is Uncounted.
 	Blocked []BlockedGroup `json:"blocked,omitempty"`
 }

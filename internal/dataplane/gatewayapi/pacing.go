@@ -70,7 +70,7 @@ type Line struct {
 	Waited Millis `json:"waited,omitzero"`
 	// Inspected says that a learned rate applies.
 	Inspected bool `json:"inspected,omitzero"`
-	// Exits are the IDs of proxies, the preferred one first.
+	// Exits are the IDs of proxies or the names of their exits, the preferred one first.
 	Exits []string `json:"exits"`
 }
 
