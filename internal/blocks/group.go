@@ -55,22 +55,36 @@ func (g *groupState) setAside(e Exit) {
 
 // checkBlocked reports whether g, the group of e, is blocked. It also blocks a group that has shrunk to the exits that were set aside.
 func (s *Site) checkBlocked(g *groupState, e Exit, now time.Time) bool {
-	limit := asideToBlock
-	if g.worked {
+	limit := min(asideToBlock, e.GroupSize)
+	switch {
+	case e.Disposable: // another try costs little, and many of a vendor's exits are blocked by chance
 		limit = asideToBlockWorkingGroup
+	case g.worked:
+		limit = min(asideToBlockWorkingGroup, e.GroupSize)
 	}
-	if len(g.aside) == 0 || len(g.aside) < min(limit, e.GroupSize) {
-		return g.blocked()
+	if len(g.aside) > 0 && len(g.aside) >= limit {
+		s.block(g, e.Group, firstInterval, now)
 	}
+	return g.blocked()
+}
+
+// block blocks g, which has that name, with the first trial after interval.
+func (s *Site) block(g *groupState, name string, interval time.Duration, now time.Time) {
 	for id := range g.aside { // the block keeps them out of use from now on
-		s.exit(id, now).excluded = time.Time{}
+		if x := s.exits[id]; x != nil {
+			x.excluded = time.Time{}
+		}
 	}
 	g.aside = nil
 	g.blockedAt = now
-	g.interval = firstInterval
-	g.nextTrial = now.Add(g.interval)
-	s.table.blocked[g] = blockedGroup{s, e.Group}
-	return true
+	g.interval = interval
+	g.nextTrial = now.Add(interval)
+	s.table.blocked[g] = blockedGroup{s, name}
+}
+
+// Prohibit blocks the named group because its vendor does not allow the site. That rarely changes, so no request waits for a trial.
+func (s *Site) Prohibit(group string, now time.Time) {
+	s.block(s.group(group, now), group, longestInterval, now)
 }
 
 func (s *Site) unblock(g *groupState) {

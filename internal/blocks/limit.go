@@ -73,7 +73,11 @@ func pauseAfter(retryAfter time.Duration, earlier int) time.Duration {
 }
 
 // Resume ends the pause of e, because a control request has shown that the limit was only for one URL.
-func (s *Site) Resume(e Exit, now time.Time) { s.exit(e.ID, now).tolerance = tolerance{} }
+func (s *Site) Resume(e Exit) {
+	if x := s.exits[e.ID]; x != nil {
+		x.tolerance = tolerance{}
+	}
+}
 
 // Doubts reports whether a control request should test l, the limit that r has just met. Otherwise one URL that always gets 429 could
 // keep every exit paused. The first limit of a request is always believed.

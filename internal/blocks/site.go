@@ -26,6 +26,8 @@ type Exit struct {
 	// GroupSize counts the available members of the group, and Joined is when this one became available.
 	GroupSize int
 	Joined    time.Time
+	// Disposable says that the group has any number of exits like this one, which is dropped once it is refused. GroupSize and Joined are unset then.
+	Disposable bool
 }
 
 // Standing says whether an exit may take a request for a site.
@@ -71,7 +73,7 @@ const (
 	StaticControlBlocked
 )
 
-// Outcome is a verdict, and the exits that must be banned now. Each of them must be passed to Site.Exclude.
+// Outcome is a verdict, and the exits that must be banned now. Each of them that is not disposable must be passed to Site.Exclude.
 type Outcome struct {
 	Verdict Verdict
 	Bans    []Exit
@@ -251,6 +253,13 @@ func (s *Site) Exclude(id string, until, now time.Time) { s.exit(id, now).exclud
 func (s *Site) Shorten(id string, until time.Time) {
 	if x := s.exits[id]; x != nil && x.excluded.After(until) {
 		x.excluded = until
+	}
+}
+
+// Forget drops the evidence about an exit that will not be used again. s can be nil.
+func (s *Site) Forget(id string) {
+	if s != nil {
+		delete(s.exits, id)
 	}
 }
 

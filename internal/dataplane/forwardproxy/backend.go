@@ -102,15 +102,25 @@ type Hop struct {
 	// Authorization and ResponseFields are header fields with their line breaks. The client gets ResponseFields with a response
 	// that is not a Failure.
 	Authorization, ResponseFields string
+	// Explain, if set, returns an error for a response that is the proxy's own.
+	Explain func(*wire.Conn, *http1.Head) error
 	// ResponseTimeout bounds the wait for the head of the response. With 0, only the idle timeout does.
 	ResponseTimeout time.Duration
 	// Withheld is a response that the client gets after all, in which case no request is sent. Conn has its body.
 	Withheld *http1.Head
 }
 
-// RejectedBy reports whether a response with that status is taken for the hop's own rejection of the credentials or the account.
-func (h *Hop) RejectedBy(status int) bool {
-	return h.Proxy && (status == http.StatusProxyAuthRequired || status == http.StatusPaymentRequired)
+// Rejection returns an error if response is taken for the hop's own and not the destination's: that of Explain, or ErrProxyRejected.
+func (h *Hop) Rejection(response *http1.Head) error {
+	if h.Explain != nil {
+		if err := h.Explain(h.Conn, response); err != nil {
+			return err
+		}
+	}
+	if h.Proxy && (response.Status == http.StatusProxyAuthRequired || response.Status == http.StatusPaymentRequired) {
+		return ErrProxyRejected
+	}
+	return nil
 }
 
 // Attempt describes a plain request that failed before a response was relayed.

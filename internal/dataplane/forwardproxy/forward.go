@@ -148,9 +148,10 @@ func (x *exchange) readResponse(t target, hop Hop) (interim int, err error) {
 		}
 		x.idle.touch()
 		x.route.Count(0, h.Size)
+		if err := hop.Rejection(h); err != nil {
+			return interim, err
+		}
 		switch {
-		case hop.RejectedBy(h.Status):
-			return interim, ErrProxyRejected
 		case h.Status == http.StatusSwitchingProtocols && !t.upgrades(), h.Status == http.StatusProxyAuthRequired && t.Inside == NoTunnel:
 			// Upgrade was not forwarded, and outside a tunnel a destination's 407 would look like wrong credentials.
 			return interim, errNotRelayable

@@ -105,16 +105,26 @@ func (p *Pool) evictLocked() {
 func (p *Pool) Drop(which func(key string) bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for key, conns := range p.idle {
-		if !which(key) {
-			continue
+	for key := range p.idle {
+		if which(key) {
+			p.dropLocked(key)
 		}
-		for _, c := range conns {
-			c.conn.Cut()
-		}
-		p.count -= len(conns)
-		delete(p.idle, key)
 	}
+}
+
+// DropKey closes the connections of one key.
+func (p *Pool) DropKey(key string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.dropLocked(key)
+}
+
+func (p *Pool) dropLocked(key string) {
+	for _, c := range p.idle[key] {
+		c.conn.Cut()
+	}
+	p.count -= len(p.idle[key])
+	delete(p.idle, key)
 }
 
 // sweep closes the connections that would expire before the next sweep.

@@ -24,6 +24,9 @@ type pendingBan struct {
 // banLocked bans exits for the site of t. It takes effect in this gateway at once, also while the operator is away.
 func (g *Gateway) banLocked(t *try, exits []blocks.Exit, now time.Time) {
 	for _, e := range exits {
+		if e.Disposable { // it was given up when it was refused
+			continue
+		}
 		cooldown := g.cooldown
 		if t.site.Spec != nil {
 			cooldown = cmp.Or(t.site.Spec.Cooldown(), cooldown)
@@ -36,6 +39,14 @@ func (g *Gateway) banLocked(t *try, exits []blocks.Exit, now time.Time) {
 		}
 		g.reportSoon()
 	}
+}
+
+// carryOutLocked acts on the outcome of a blocked response to t.
+func (g *Gateway) carryOutLocked(t *try, outcome blocks.Outcome, now time.Time) {
+	if outcome.Verdict == blocks.Refused {
+		g.giveUpLocked(t.exit)
+	}
+	g.banLocked(t, outcome.Bans, now)
 }
 
 // pendingBansLocked returns the bans for the next report. They stay pending until confirmBansLocked.

@@ -64,9 +64,13 @@ func (r *route) choose(ctx context.Context) (*try, *failure) {
 			resp, err := r.put(ctx, c.question)
 			c = g.settle(r, c.question, resp, err, deadline)
 		}
-		if c.action != wait || !g.pause(ctx, c.changed, deadline.Add(c.overtime)) || r.from.Left() {
-			return c.try, c.failure
+		if c.action == wait && g.pause(ctx, c.changed, deadline.Add(c.overtime)) && !r.from.Left() {
+			continue
 		}
+		if c.failure == nothingFree {
+			return nil, g.explainShortage(r.client)
+		}
+		return c.try, c.failure
 	}
 }
 
@@ -111,11 +115,13 @@ func (g *Gateway) decide(r *route, left time.Duration, asked bool, now time.Time
 		return rejectWith(notReady)
 	case login == nil:
 		return rejectWith(invalidCredentials)
+	case login.Contradicts(&r.filter): // the choices of a proxy could satisfy each of the two
+		return rejectWith(refusals[gatewayapi.NothingMatches])
 	case r.session == "" && r.page != nil && g.outlooks.recent(r, now) != nil:
 		r.page.hindered = true
 	case r.session == "":
 		if p := g.pickLocked(r, login, now); p != nil {
-			return useTry(g.beginLocked(r, p, nil))
+			return useTry(g.beginLocked(r, p, nil, now))
 		}
 	default:
 		if c := g.resumeLocked(r, !g.connected, left, now); c.action != ask {
@@ -153,7 +159,7 @@ func (g *Gateway) pickLocked(r *route, login *gatewayapi.Principal, now time.Tim
 	}
 	class := g.class(login, &r.parameters)
 	if r.page != nil {
-		return class.pick(r.host, now, func(p *proxy) bool { return suits(p) && r.isOpenLocked(p, now) })
+		return class.pick(r.host, now, func(p *proxy) bool { return suits(p) && r.isOpenLocked(outlet{proxy: p}, now) })
 	}
 	if g.known.CountBlocked() > 0 {
 		unblocked := func(p *proxy) bool {
@@ -176,7 +182,7 @@ func (g *Gateway) resumeLocked(r *route, alone bool, left time.Duration, now tim
 	switch {
 	case h == nil && r.account.sessions >= g.o.MaxSessions:
 		return rejectWith(tooManySessions)
-	case h == nil, !h.alive(now), !alone && (h.doubted || h.runningOut(now)):
+	case h == nil, !h.alive(now), !alone && (h.doubted || h.runningOut(now) || h.exitTooOld(now)):
 	case h.selector != r.selector:
 		return rejectWith(sessionMismatch)
 	case g.usableLocked(r, h, now):
@@ -189,9 +195,12 @@ func (g *Gateway) resumeLocked(r *route, alone bool, left time.Duration, now tim
 // usableLocked reports whether, by the view, r can use the lease h.
 func (g *Gateway) usableLocked(r *route, h *hold, now time.Time) bool {
 	p := h.proxy
-	if !g.sees(r.client, p) || !r.filter.Matches(&p.spec.Proxy) || p.spec.Capped && !h.granted.After(now) {
+	if !g.sees(r.client, p) || !r.wants(p) || p.spec.Capped && !h.granted.After(now) {
 		return false
 	}
-	exit := policy.Exit{Serving: p.spec.Serving && !p.removed, Cooldown: g.cooldownOf(p, r.host, now), Failed: r.hasTried(p)}
+	if r.session != "" && (h.exit == nil) != (p.spec.Rotating == nil) { // the proxy has begun or ceased to rotate
+		return false
+	}
+	exit := policy.Exit{Serving: p.spec.Serving && !p.removed, Cooldown: g.cooldownOn(h.outlet, r.host, now), Failed: r.hasTried(p)}
 	return exit.KeepsSession()
 }

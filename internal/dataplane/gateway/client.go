@@ -20,6 +20,11 @@ type account struct{ clients, sessions int }
 
 func (c *client) sessionKey() sessionKey { return sessionKey{c.principal, c.session} }
 
+// wants reports whether the user name of c selects p.
+func (c *client) wants(p *proxy) bool {
+	return c.filter.Matches(&p.spec.Proxy) && (c.session == "" || p.spec.Rotating.KeepsSessions())
+}
+
 // Admit implements forwardproxy.Backend.
 func (g *Gateway) Admit(username, password string, ok bool) (forwardproxy.Route, *forwardproxy.Failure) {
 	if !ok {

@@ -44,7 +44,7 @@ type reply struct {
 
 // followUpLocked begins a try for an errand through the exit of from, under h if that is not nil.
 func (g *Gateway) followUpLocked(from *try, h *hold) *try {
-	t := &try{client: from.client, host: from.host, proxy: from.proxy, spec: from.spec, hold: h, inspected: true, site: from.site, errand: true}
+	t := &try{client: from.client, host: from.host, outlet: from.outlet, spec: from.spec, hold: h, inspected: true, site: from.site, errand: true}
 	t.cut = g.stopped || g.life.Err() != nil || from.cut
 	g.registerLocked(t)
 	return t
@@ -108,7 +108,7 @@ func exchange(t *try, hop forwardproxy.Hop, request []byte, limit time.Duration)
 			return nil, err
 		}
 		t.count(0, head.Size)
-		if head.Status == http.StatusSwitchingProtocols || hop.RejectedBy(head.Status) {
+		if head.Status == http.StatusSwitchingProtocols || hop.Rejection(head) != nil {
 			break
 		}
 		if !head.Interim() {

@@ -6,6 +6,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/issuer"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 )
 
 type failure = forwardproxy.Failure
@@ -55,4 +56,20 @@ var (
 
 func invalidParameter(key, problem string) *failure {
 	return fail(http.StatusBadRequest, "invalid_parameter", key+" in the user name "+problem)
+}
+
+func accountExhausted(reason string) *failure {
+	return &failure{Status: http.StatusServiceUnavailable, Code: "account_exhausted", Text: reason, RetryAfter: 30}
+}
+
+// vendorFailure passes on what a vendor has said, and assigns the blame.
+func vendorFailure(e *upstream.VendorError) (*failure, blame) {
+	switch e.Meaning {
+	case upstream.Exhausted:
+		return accountExhausted("the vendor's account is exhausted: " + e.Error()), blameProxy
+	case upstream.NoExit:
+		return fail(http.StatusBadGateway, "no_exit", "the vendor has no exit for this request: "+e.Error()), blameExit
+	default:
+		return fail(http.StatusBadGateway, "site_prohibited", "the vendor does not allow this site: "+e.Error()), blameProhibition
+	}
 }

@@ -13,6 +13,8 @@
 // response and withholds a blocked one, inquiry.go sends control requests (errand.go), standing.go keeps requests from exits that are held
 // back, and bans.go tells the operator. Package blocks makes the decisions.
 //
+// A try leaves through an outlet (outlet.go): a proxy and, if that rotates, one of its exits. Inspected requests reuse the idle ones (shelves.go).
+//
 // A request for a paced site is queued (lines.go) until it has a turn, which is a time and an exit (turn.go). The pacer (pacer.go) gets
 // the turns from the operator.
 package gateway
@@ -91,6 +93,7 @@ type Gateway struct {
 	mu sync.Mutex
 	view
 	holds
+	exits    vendorExits
 	accounts map[string]*account
 	// tries are those that are under way.
 	tries map[*try]struct{}
@@ -123,7 +126,7 @@ func New(o Options) *Gateway {
 		reportDue: make(chan struct{}, 1), view: newView(), holds: newHolds(), accounts: map[string]*account{}, tries: map[*try]struct{}{},
 		failing: map[string]struct{}{}, working: map[string]struct{}{}, started: o.Clock.Now(),
 		sitePool: forwardproxy.NewPool(maxIdleToSites, maxIdlePerProxy, idleTime), known: blocks.NewTable(), inquiries: map[inquiryKey]*inquiry{},
-		pacing: newPacing(),
+		pacing: newPacing(), exits: newVendorExits(),
 	}
 	g.life, g.end = context.WithCancel(context.Background())
 	g.issuer = issuer.New(issuer.Options{Clock: o.Clock, Log: o.Log, Sign: g.operator.sign})

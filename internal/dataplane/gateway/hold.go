@@ -37,8 +37,9 @@ type sessionKey struct{ principal, id string }
 
 // hold is one lease.
 type hold struct {
-	id    string
-	proxy *proxy
+	id string
+	// outlet has an exit only for a session.
+	outlet
 	// session has no id unless this is the current lease of a session. Any other lease is released with its last connection.
 	session  sessionKey
 	selector string
@@ -63,6 +64,8 @@ func (h *hold) runningOut(now time.Time) bool {
 	return h.proxy.spec.Capped && h.users == 0 && h.granted.Sub(now) < min(h.ttl, connectionTTL)*2/3
 }
 
+func (h *hold) exitTooOld(now time.Time) bool { return h.exit != nil && !h.exit.expires.After(now) }
+
 func newHolds() holds {
 	return holds{
 		leases: map[string]*hold{}, sessions: map[sessionKey]*hold{}, binding: map[sessionKey]chan struct{}{}, retired: map[string]time.Time{},
@@ -84,7 +87,11 @@ func (g *Gateway) acceptLocked(r *route, q *question, resp *gatewayapi.LeaseResp
 		g.leases[h.id] = h
 	}
 	h.proxy = p
-	h.doubted = false
+	if resp.Exit != nil && h.exit == nil {
+		h.exit = g.sessionExitLocked(resp.Exit, p, r.principal, now)
+	}
+	// The notice that the exit is spent can have overtaken the response.
+	h.doubted = h.exit != nil && q.notices != g.exits.notices
 	if r.session != "" {
 		g.joinSessionLocked(h, r.client, now)
 	}
@@ -212,6 +219,8 @@ func (g *Gateway) dropIfUnusedLocked(h *hold) {
 
 func (g *Gateway) forgetLocked(h *hold) {
 	delete(g.leases, h.id)
+	g.releaseExitLocked(h.exit, g.o.Clock.Now())
+	h.exit = nil
 	if h.expiry != nil {
 		h.expiry.Stop()
 	}

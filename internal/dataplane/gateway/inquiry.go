@@ -17,8 +17,8 @@ type inquiry struct {
 }
 
 type inquiryKey struct {
-	site  blocks.Key
-	proxy *proxy
+	site   blocks.Key
+	outlet outlet
 }
 
 func decided(v blocks.Verdict) *inquiry {
@@ -56,14 +56,14 @@ func controlFor(known *blocks.Site, t *try, d forwardproxy.Destination, now time
 
 // suspectLocked takes the blocked response of t, which has not ended yet, to a request for d.
 func (g *Gateway) suspectLocked(t *try, d forwardproxy.Destination, now time.Time) *inquiry {
-	if g.cooldownOf(t.proxy, t.host, now).Banned { // the request was sent before the ban
+	if g.cooldownOf(t.proxy, t.host, now).Banned || t.exit != nil && t.exit.spent { // the request was sent before the ban
 		return decided(blocks.Refused)
 	}
 	known := g.openSiteLocked(t, now)
 	control, ok := controlFor(known, t, d, now)
-	outcome := known.Suspect(g.exitOf(t.proxy), d.Path, ok && t.site.MaxTries() > 1, now)
+	outcome := known.Suspect(g.exitOf(t.outlet), d.Path, ok && t.site.MaxTries() > 1, now)
 	if outcome.Verdict != blocks.Undecided {
-		g.banLocked(t, outcome.Bans, now)
+		g.carryOutLocked(t, outcome, now)
 		g.announceLocked()
 		return decided(outcome.Verdict)
 	}
@@ -73,14 +73,14 @@ func (g *Gateway) suspectLocked(t *try, d forwardproxy.Destination, now time.Tim
 // reopenLocked repeats a request through the exit of its earlier try t, because it has succeeded through another since.
 func (g *Gateway) reopenLocked(t *try, e *errand, now time.Time) {
 	p := t.proxy
-	if p.removed || !p.spec.Available || g.cooldownOf(p, t.host, now).Active() {
+	if p.removed || !p.spec.Available || g.cooldownOn(t.outlet, t.host, now).Active() {
 		return
 	}
 	known := g.openSiteLocked(t, now)
 	switch {
-	case !known.Reopen(g.exitOf(p), now):
+	case !known.Reopen(g.exitOf(t.outlet), now):
 	case p.spec.Capped: // its lease has been given back
-		g.banLocked(t, known.Refuse(g.exitOf(p), now).Bans, now)
+		g.carryOutLocked(t, known.Refuse(g.exitOf(t.outlet), now), now)
 	default:
 		g.inquireLocked(t, nil, e)
 	}
@@ -88,7 +88,7 @@ func (g *Gateway) reopenLocked(t *try, e *errand, now time.Time) {
 
 // inquireLocked returns the inquiry about the exit of suspect, and starts it with e if there is none.
 func (g *Gateway) inquireLocked(suspect *try, h *hold, e *errand) *inquiry {
-	key := inquiryKey{suspect.siteKey(), suspect.proxy}
+	key := inquiryKey{suspect.siteKey(), suspect.outlet}
 	if q := g.inquiries[key]; q != nil {
 		return q
 	}
@@ -121,15 +121,15 @@ func (g *Gateway) weigh(t *try, q *inquiry, f blocks.Finding) (undecided bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	now := g.o.Clock.Now()
-	known, exit := g.openSiteLocked(t, now), g.exitOf(t.proxy)
+	known, exit := g.openSiteLocked(t, now), g.exitOf(t.outlet)
 	outcome := known.Weigh(exit, f, now)
 	if outcome.Verdict == blocks.Undecided {
 		return true
 	}
 	known.End(exit, now)
-	g.banLocked(t, outcome.Bans, now)
+	g.carryOutLocked(t, outcome, now)
 	g.endLocked(t, now)
-	delete(g.inquiries, inquiryKey{t.siteKey(), t.proxy})
+	delete(g.inquiries, inquiryKey{t.siteKey(), t.outlet})
 	q.verdict = outcome.Verdict
 	close(q.done)
 	g.announceLocked()

@@ -23,7 +23,7 @@ func (r *route) noteLimit(head *http1.Head, mayRepeat bool) (pause time.Duration
 		return p.retry.OwnPause(retryAfter), nil
 	}
 	known := g.openSiteLocked(t, now)
-	l := known.Limit(g.exitOf(t.proxy), retryAfter, now)
+	l := known.Limit(g.exitOf(t.outlet), retryAfter, now)
 	if l.Accepted > 0 {
 		p.limit = &limitSeen{site: t.siteKey(), at: now, Limit: gatewayapi.Limit{
 			Accepted: l.Accepted, Span: gatewayapi.MillisOf(l.Span), Pause: gatewayapi.MillisOf(l.Pause), Announced: retryAfter > 0,
@@ -32,8 +32,8 @@ func (r *route) noteLimit(head *http1.Head, mayRepeat bool) (pause time.Duration
 			g.pacing.noteLimit(p.limit, now)
 		}
 	}
-	if l.Began && !slices.Contains(p.paused, t.proxy) {
-		p.paused = append(p.paused, t.proxy)
+	if l.Began && !slices.Contains(p.paused, t.outlet) {
+		p.paused = append(p.paused, t.outlet)
 	}
 	control, ok := controlFor(known, t, p.to, now)
 	if !ok || !p.retry.Doubts(l) {
@@ -54,7 +54,7 @@ func (g *Gateway) checkLimitLocked(p *page, from *try, e *errand) {
 		if finding == blocks.ControlNormal {
 			p.onlyURLLimited = true
 			for _, paused := range p.paused {
-				g.openSiteLocked(t, now).Resume(g.exitOf(paused), now)
+				g.openSiteLocked(t, now).Resume(g.exitOf(paused))
 			}
 			g.announceLocked()
 		}

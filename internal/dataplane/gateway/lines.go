@@ -57,8 +57,8 @@ type limitSeen struct {
 type lineKey struct {
 	login     gatewayapi.Digest
 	inspected bool
-	// pinned is the only proxy of the line. Otherwise it has those of selector, without the ones in left.
-	pinned             *proxy
+	// pinned is the only outlet of the line. Otherwise it has the proxies of selector, without the ones in left.
+	pinned             outlet
 	selector, left     string
 	errand, lastResort bool
 }
@@ -179,7 +179,7 @@ func (pc *pacing) dismiss(k *ticket) {
 func (pc *pacing) addDemand(load map[string]int) {
 	for s := range pc.busy {
 		for _, ln := range s.lines {
-			if !s.exitBound || ln.key.pinned != nil {
+			if !s.exitBound || ln.key.pinned.proxy != nil {
 				continue
 			}
 			for i, p := range ln.offered {

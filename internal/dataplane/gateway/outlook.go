@@ -77,7 +77,7 @@ func (g *Gateway) outlookLocked(r *route, now time.Time) *outlook {
 func (g *Gateway) candidatesLocked(c *client) iter.Seq[*proxy] {
 	return func(yield func(*proxy) bool) {
 		for _, p := range g.proxies {
-			if c.filter.Matches(&p.spec.Proxy) && g.sees(c, p) && !yield(p) {
+			if c.wants(p) && g.sees(c, p) && !yield(p) {
 				return
 			}
 		}
@@ -92,7 +92,7 @@ func (g *Gateway) surveyLocked(r *route, now time.Time) *outlook {
 			continue
 		}
 		o.groupLeft = o.groupLeft || !g.knownLocked(p.spec.Namespace, r.host).IsBlocked(p.spec.Group)
-		standing, until := g.standingLocked(r, p, now)
+		standing, until := g.standingLocked(r, outlet{proxy: p}, now)
 		if standing == blocks.Blocked {
 			o.trial = earliest(o.trial, until)
 		}
@@ -113,6 +113,23 @@ func (g *Gateway) surveyLocked(r *route, now time.Time) *outlook {
 		}
 	}
 	return o
+}
+
+// explainShortage returns the response to a request for which no proxy is free. It names the vendor's reason if all are exhausted.
+func (g *Gateway) explainShortage(c *client) *failure {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	explained := nothingFree
+	if g.exhausted == 0 {
+		return explained
+	}
+	for p := range g.candidatesLocked(c) {
+		if p.spec.Exhausted == "" {
+			return nothingFree
+		}
+		explained = accountExhausted(p.spec.Name + ": " + p.spec.Exhausted)
+	}
+	return explained
 }
 
 func earliest(a, b time.Time) time.Time {

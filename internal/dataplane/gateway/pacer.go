@@ -118,7 +118,7 @@ func (g *Gateway) demandLocked(s *pacedSite, lines []*line, now time.Time) gatew
 			Principal: ln.client.principal, Waiting: ln.tickets.Len(), Waited: gatewayapi.MillisOf(now.Sub(ln.first().arrived)), Inspected: ln.key.inspected,
 		}
 		for _, p := range ln.offered {
-			out.Exits = append(out.Exits, p.spec.ID)
+			out.Exits = append(out.Exits, outlet{p, ln.key.pinned.exit}.id())
 		}
 		d.Lines = append(d.Lines, out)
 	}
@@ -138,7 +138,7 @@ func (g *Gateway) offerLocked(ln *line, now time.Time) (more bool) {
 	k := ln.first()
 	ln.offered = nil
 	login := g.loginOf(ln.client)
-	switch p := ln.key.pinned; {
+	switch p := ln.key.pinned.proxy; {
 	case login == nil:
 		return false
 	case p != nil && k.suits(p, now):
@@ -262,7 +262,7 @@ func (g *Gateway) serveLocked(ln *line, turns []gatewayapi.Turn, now time.Time) 
 // least interval later. If a pool could help by growing, a request waits for as long as it may.
 func (g *Gateway) refuseLateLocked(ln *line, next, interval time.Duration, now time.Time) {
 	inPool := func(p *proxy) bool { return strings.HasPrefix(p.spec.Group, gatewayapi.PoolGroup) }
-	mayImprove := ln.site.exitBound && ln.key.pinned == nil && slices.ContainsFunc(ln.offered, inPool)
+	mayImprove := ln.site.exitBound && ln.key.pinned.proxy == nil && slices.ContainsFunc(ln.offered, inPool)
 	for e := ln.tickets.Front(); e != nil; {
 		k, _ := e.Value.(*ticket)
 		e = e.Next()

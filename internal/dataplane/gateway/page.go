@@ -28,8 +28,10 @@ type page struct {
 	step      blocks.Step
 	inquiry   *inquiry
 	notBefore time.Time
-	// passed names the proxies whose blocked response may have been about the URL, and unproven has the tries that had no control.
-	passed   []string
+	// passed names the proxies whose blocked response may have been about the URL, and passedExits has such exits of rotating ones.
+	passed      []string
+	passedExits []*vendorExit
+	// unproven has the tries that had no control.
 	unproven []*try
 
 	// limit is the last rate limit that the request has met. It counts only once the request has succeeded, because some URLs always get 429.
@@ -37,7 +39,7 @@ type page struct {
 	// onlyURLLimited says that a control request got through when this one was limited, and paused has the exits that
 	// its limits have paused. The gateway's mutex guards both.
 	onlyURLLimited bool
-	paused         []*proxy
+	paused         []outlet
 	// hindered says that the request has met an exit that is held back for the site.
 	hindered bool
 	// lastResort says that the request is sent once more, through an exit of any standing, and that the client gets the response.
@@ -85,6 +87,7 @@ func (r *route) dialPage(ctx context.Context) (forwardproxy.Hop, *failure) {
 		p.lastResort = true
 		p.step = blocks.TryAnother
 		p.passed = nil
+		p.passedExits = nil
 		r.history = history{}
 		return r.dialPage(ctx)
 	}
@@ -121,7 +124,11 @@ func (r *route) awaitStep(ctx context.Context) {
 func (r *route) conclude(v blocks.Verdict) {
 	p := r.page
 	p.step = p.retry.After(v, r.g.o.Clock.Now())
-	if v != blocks.Refused {
+	switch {
+	case v == blocks.Refused:
+	case r.try.exit != nil:
+		p.passedExits = append(p.passedExits, r.try.exit)
+	default:
 		p.passed = append(p.passed, r.try.spec.Name)
 	}
 	if v == blocks.Unknown {

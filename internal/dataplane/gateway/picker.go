@@ -6,6 +6,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/rotating"
 )
 
 const (
@@ -23,6 +24,8 @@ type picker struct {
 	slots   int
 	// groupSizes counts the available proxies of each group.
 	groupSizes map[groupKey]int
+	// exhausted counts the proxies whose vendor's account is exhausted.
+	exhausted int
 }
 
 // proxy is one instance. It outlives its entry in the view while connections use it.
@@ -38,6 +41,8 @@ type proxy struct {
 	removed    bool
 	// joined is when the proxy first became available, or zero.
 	joined time.Time
+	// ids gives out the gateway's own exits of a rotating proxy.
+	ids rotating.Sequence
 }
 
 type classKey struct {
@@ -95,6 +100,9 @@ func (k *picker) remove(name string) {
 }
 
 func (k *picker) countMember(s *spec, n int) {
+	if s != nil && s.Exhausted != "" {
+		k.exhausted += n
+	}
 	if s == nil || !s.Available {
 		return
 	}

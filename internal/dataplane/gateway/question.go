@@ -18,6 +18,8 @@ type question struct {
 	sent    time.Time
 	// changed is closed with the first change of the view after it was made.
 	changed <-chan struct{}
+	// notices is vendorExits.notices at that time.
+	notices uint64
 }
 
 func (g *Gateway) mayQueueLocked(c *client) bool {
@@ -47,6 +49,9 @@ func (g *Gateway) questionLocked(r *route, login *gatewayapi.Principal, avoid []
 		req.TTL = gatewayapi.MillisOf(max(r.ttl, shortestTTL))
 		if h := g.sessions[r.sessionKey()]; h != nil && h.selector == r.selector && h.alive(now) {
 			req.Previous = h.proxy.spec.Name
+			if e := h.exit; e != nil && !e.spent {
+				req.PreviousExit = &gatewayapi.VendorExit{Exit: e.Exit, Left: gatewayapi.MillisOf(e.expires.Sub(now))}
+			}
 		}
 		if t := r.scouted; t != nil {
 			req.MoveTo = t.spec.Name
@@ -56,7 +61,7 @@ func (g *Gateway) questionLocked(r *route, login *gatewayapi.Principal, avoid []
 		}
 		g.binding[r.sessionKey()] = make(chan struct{})
 	}
-	return &question{request: req, sent: now, changed: g.changed}
+	return &question{request: req, sent: now, changed: g.changed, notices: g.exits.notices}
 }
 
 // put sends q to the operator. It leaves the operator's queue if the client leaves.

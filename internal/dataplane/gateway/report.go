@@ -114,6 +114,8 @@ func (g *Gateway) compose(kind reportKind, now time.Time) *gatewayapi.Report {
 		clear(g.working)
 	}
 	r.Bans = g.pendingBansLocked(now)
+	r.Spent = g.exits.spent
+	g.exits.spent = nil
 	r.Release = g.released
 	g.released = nil
 	return r
@@ -125,6 +127,7 @@ func (g *Gateway) sweepLocked(now time.Time) {
 		g.swept = now
 		g.known.Sweep(now)
 		g.pacing.sweep(now)
+		g.sweepExitsLocked(now)
 	}
 }
 
@@ -145,5 +148,6 @@ func (g *Gateway) keepLocked(r *gatewayapi.Report) {
 	if len(g.released) < maxReleased {
 		g.released = append(g.released, r.Release...)
 	}
+	g.exits.spent = append(g.exits.spent, r.Spent...) // a session gets no further exit while the operator is away
 	g.usage.putBack(r.Usage, g.shared)
 }

@@ -87,7 +87,7 @@ func (r *route) reviewPage(resp forwardproxy.Response) forwardproxy.Review {
 
 // isOwnField keeps a site from speaking for the gateway.
 func isOwnField(f http1.Field) bool {
-	return f.Is("X-Egress-Proxy") || f.Is("X-Egress-Tries") || f.Is("X-Egress-Result")
+	return f.Is("X-Egress-Proxy") || f.Is("X-Egress-Exit") || f.Is("X-Egress-Tries") || f.Is("X-Egress-Result")
 }
 
 // fields returns the header fields that tell the client what has happened to its request.
@@ -143,7 +143,7 @@ func (r *route) noteNormal(head *http1.Head) {
 	if known.IsBlocked(t.spec.Group) { // this response unblocks it
 		g.announceLocked()
 	}
-	g.banLocked(t, known.Normal(g.exitOf(t.proxy), fetched.Static, now), now)
+	g.banLocked(t, known.Normal(g.exitOf(t.outlet), fetched.Static, now), now)
 	if succeeded && p.to.Request.Method == http.MethodGet && t.site.MaxTries() > 1 {
 		switch audience := audienceOf(t, p.to); {
 		case !slices.ContainsFunc(p.to.Request.Fields, isPrivate):

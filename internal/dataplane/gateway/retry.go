@@ -12,6 +12,8 @@ import (
 const (
 	// maxTries bounds the proxies that may fail one request, and also the tries that the gateway itself cuts.
 	maxTries = 3
+	// maxUnserved bounds the IDs that one request tries although their vendor has no exit for them.
+	maxUnserved = 5
 	// triesTimeouts is how many dial timeouts all tries of one request may take together.
 	triesTimeouts = 2
 )
@@ -31,8 +33,9 @@ type setback struct {
 	tunnel, inspected, session, strict bool
 	// spent says that the inspected request has been sent as often as its Site allows.
 	spent bool
-	// failures counts the proxies that have failed the request before, and cuts its earlier tries that were cut.
-	failures, cuts int
+	// failures counts the outlets that have failed the request before, cuts its earlier tries that were cut, and unserved those for
+	// which a vendor had no exit.
+	failures, cuts, unserved int
 	// late says that too little time is left for another try, and abandoned that the client has left.
 	late, abandoned bool
 }
@@ -50,7 +53,13 @@ const (
 	// blameSuspected is the same, but the proxy is also avoided and probed at once. A slow site and a frozen proxy look alike.
 	blameSuspected
 	blameProxy
+	// blameExit is for an ID that its vendor cannot serve, and blameProhibition for a site that the vendor does not allow.
+	blameExit
+	blameProhibition
 )
+
+// certain reports whether the setback is known not to be the site's.
+func (b blame) certain() bool { return b == blameProxy || b == blameExit || b == blameProhibition }
 
 // remedy is what follows a setback.
 type remedy uint8
@@ -85,13 +94,15 @@ func judge(s setback) verdict {
 		if s.cuts+1 < maxTries {
 			v.remedy = startOver
 		}
-	case s.inspected && s.Sent && cause != blameProxy:
+	case cause == blameExit && s.unserved+1 < maxUnserved && !s.late:
+		v.remedy = startOver
+	case s.inspected && s.Sent && !cause.certain():
 		if !s.spent && !s.session {
 			v.remedy = tryAnother
 		}
 	case s.failures+1 >= maxTries, s.late, s.session && s.strict:
 		v.remedy = giveUp
-	case !s.session, cause == blameProxy:
+	case !s.session, cause.certain():
 		v.remedy = tryAnother
 	case s.tunnel:
 		v.remedy = scoutFirst
@@ -107,9 +118,12 @@ func diagnose(s setback) (*failure, blame) {
 	garbled := forwardproxy.Classify(s.Err) == forwardproxy.ProtocolError
 	_, handshake := errors.AsType[*handshakeError](s.Err)
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](s.Err)
+	explained, isExplained := errors.AsType[*upstream.VendorError](s.Err)
 	switch {
 	case s.cut:
 		return upstreamFailed, blameNobody
+	case isExplained:
+		return vendorFailure(explained)
 	case handshake && untrusted:
 		return siteUntrusted, blameSite
 	case timeout && (handshake || s.inspected && s.Sent):

@@ -39,6 +39,8 @@ type history struct {
 	last  *failure
 	// suspects are the failed tries that count against their proxies if another proxy reaches the site.
 	suspects []*try
+	// failedExits counts the exits of rotating proxies that have failed the request, and unserved the IDs that a vendor had no exit for.
+	failedExits, unserved int
 	// cuts counts the tries that the gateway itself has ended.
 	cuts int
 	// noReuse keeps the next try from using an idle connection.
@@ -46,6 +48,8 @@ type history struct {
 	// deadline is when the tries must be over.
 	deadline time.Time
 }
+
+func (h *history) failures() int { return len(h.tried) + h.failedExits }
 
 // Dial implements forwardproxy.Route.
 func (r *route) Dial(ctx context.Context, from forwardproxy.Client, d forwardproxy.Destination) (forwardproxy.Hop, *failure) {
@@ -97,7 +101,7 @@ func (r *route) dial(ctx context.Context, d forwardproxy.Destination) (forwardpr
 // timeForTry returns how long the try that begins now may take. The time for all tries counts from the first one that fails.
 func (r *route) timeForTry() time.Duration {
 	now, limit := r.g.o.Clock.Now(), r.g.o.DialTimeout
-	if len(r.tried) == 0 {
+	if r.failures()+r.unserved == 0 {
 		r.deadline = now.Add(triesTimeouts * limit)
 	}
 	return min(max(r.deadline.Sub(now), limit/3), limit)
@@ -120,6 +124,7 @@ func (r *route) scout(ctx context.Context, d forwardproxy.Destination) bool {
 	r.g.mu.Lock()
 	defer r.g.mu.Unlock()
 	r.g.endLocked(s.try, r.g.o.Clock.Now())
+	r.g.giveUpLocked(r.try.exit)
 	return true
 }
 
@@ -133,7 +138,7 @@ func (r *route) fail(a forwardproxy.Attempt, stopping bool) verdict {
 	g.endLocked(t, now)
 	s := setback{
 		Attempt: a, connected: t.connected, reused: t.reused, cut: t.cut, socks: t.spec.Upstream.Scheme == upstream.SOCKS5,
-		tunnel: r.tunnel, session: r.session != "", strict: r.strict, failures: len(r.tried), cuts: r.cuts,
+		tunnel: r.tunnel, session: r.session != "", strict: r.strict, failures: r.failures(), cuts: r.cuts, unserved: r.unserved,
 		late: r.deadline.Sub(now) < g.o.DialTimeout/3, abandoned: abandoned,
 	}
 	if p := r.page; p != nil {
@@ -145,16 +150,23 @@ func (r *route) fail(a forwardproxy.Attempt, stopping bool) verdict {
 		s.spent = a.Sent && !t.cut && !closedWhileIdle && !p.retry.Spend()
 	}
 	v := judge(s)
+	r.assignLocked(v, a.Sent, now)
+	return v
+}
+
+// assignLocked holds the failure of the current try against whoever v blames, and adds it to the history.
+func (r *route) assignLocked(v verdict, sent bool, now time.Time) {
+	g, t := r.g, r.try
 	switch v.blame {
 	case blameNobody:
 		r.noReuse = true
 		if t.cut {
 			r.cuts++
 		}
-		if t.cut && a.Sent { // the client has been waiting already
+		if t.cut && sent { // the client has been waiting already
 			r.last = v.response
 		}
-		return v
+		return
 	case blameSite:
 	case blameUnclear:
 		r.suspects = append(r.suspects, t)
@@ -164,10 +176,26 @@ func (r *route) fail(a forwardproxy.Attempt, stopping bool) verdict {
 	case blameProxy:
 		g.avoidLocked(t.proxy, now)
 		g.blameLocked(t)
+	case blameExit:
+		g.giveUpLocked(t.exit)
+		r.unserved++
+		if v.remedy == startOver {
+			return
+		}
+	case blameProhibition:
+		g.openSiteLocked(t, now).Prohibit(t.spec.Group, now)
+		g.announceLocked()
 	}
 	r.last = v.response
-	r.tried = append(r.tried, t.spec.Name)
-	return v
+	if t.exit == nil || v.blame.certain() {
+		r.tried = append(r.tried, t.spec.Name)
+		return
+	}
+	// Single exits of a vendor often fail, so the proxy stays a candidate. A session keeps its exit until another has reached the site.
+	r.failedExits++
+	if r.session == "" && v.blame != blameSite {
+		g.giveUpLocked(t.exit)
+	}
 }
 
 // reachedSite notes that the current try has reached the site, so that earlier failures were not the site's.
@@ -182,7 +210,9 @@ func (r *route) reachedSite() {
 	now := g.o.Clock.Now()
 	for _, t := range r.suspects {
 		g.blameLocked(t)
-		g.strikeLocked(t, now)
+		if t.exit == nil || t.proxy != r.try.proxy {
+			g.strikeLocked(t, now)
+		}
 	}
 	r.suspects = nil
 }
@@ -230,7 +260,10 @@ func (r *route) LogValues() []any {
 		values = append(values, "session", r.session)
 	}
 	if r.try != nil {
-		values = append(values, "proxy", r.try.spec.Name, "failedTries", len(r.tried))
+		values = append(values, "proxy", r.try.spec.Name, "failedTries", r.failures()+r.unserved)
+	}
+	if r.try != nil && r.try.exit != nil {
+		values = append(values, "exit", r.try.exit.Name)
 	}
 	if p := r.page; p != nil && p.tries > 0 {
 		values = append(values, "tries", p.tries, "result", p.verdict.Result, "rule", p.verdict.Rule)

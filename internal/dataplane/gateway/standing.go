@@ -15,9 +15,13 @@ const (
 	hinderedWait = time.Second
 )
 
-func (g *Gateway) exitOf(p *proxy) blocks.Exit {
-	s := p.spec
-	return blocks.Exit{ID: s.ID, Name: s.Name, Group: s.Group, GroupSize: g.groupSizes[s.groupKey()], Joined: p.joined}
+// exitOf describes o. A rotating proxy without an exit stands for a new one.
+func (g *Gateway) exitOf(o outlet) blocks.Exit {
+	s := o.proxy.spec
+	if s.Rotating != nil || o.exit != nil {
+		return blocks.Exit{ID: o.id(), Name: s.Name, Group: s.Group, Disposable: true}
+	}
+	return blocks.Exit{ID: s.ID, Name: s.Name, Group: s.Group, GroupSize: g.groupSizes[s.groupKey()], Joined: o.proxy.joined}
 }
 
 // knownLocked returns what is known about the exits of a namespace for host, which can be nil.
@@ -32,13 +36,13 @@ func (g *Gateway) openSiteLocked(t *try, now time.Time) *blocks.Site {
 	return g.known.Open(t.siteKey(), t.host, t.client.principal, now)
 }
 
-// standingLocked says whether the inspected request r may go through p.
-func (g *Gateway) standingLocked(r *route, p *proxy, now time.Time) (blocks.Standing, time.Time) {
-	known := g.knownLocked(p.spec.Namespace, r.host)
+// standingLocked says whether the inspected request r may go through o.
+func (g *Gateway) standingLocked(r *route, o outlet, now time.Time) (blocks.Standing, time.Time) {
+	known := g.knownLocked(o.proxy.spec.Namespace, r.host)
 	if known == nil || r.page.lastResort {
 		return blocks.Open, now
 	}
-	standing, until := known.Standing(g.exitOf(p), now)
+	standing, until := known.Standing(g.exitOf(o), now)
 	if r.page.retry.Strict && refused(standing) { // it has no other exit
 		return blocks.Open, now
 	}
@@ -49,10 +53,12 @@ func (g *Gateway) standingLocked(r *route, p *proxy, now time.Time) (blocks.Stan
 func refused(s blocks.Standing) bool { return s == blocks.Excluded || s == blocks.Blocked }
 
 // beginPageLocked adds to a new try what an inspected request needs.
-func (g *Gateway) beginPageLocked(r *route, t *try) {
-	now := g.o.Clock.Now()
+func (g *Gateway) beginPageLocked(r *route, t *try, now time.Time) {
 	t.inspected = true
-	known, exit := g.known.Get(t.siteKey()), g.exitOf(t.proxy)
+	if t.exit != nil {
+		t.exit.sites = addTrace(t.exit.sites, t.siteKey())
+	}
+	known, exit := g.known.Get(t.siteKey()), g.exitOf(t.outlet)
 	if !known.IsBlocked(exit.Group) {
 		return
 	}
@@ -103,11 +109,11 @@ func (g *Gateway) awaitPauseLocked(resume time.Time, left time.Duration, now tim
 func (g *Gateway) useLeaseLocked(r *route, h *hold, left time.Duration, now time.Time) choice {
 	standing, until := blocks.Open, now
 	if r.page != nil {
-		standing, until = g.standingLocked(r, h.proxy, now)
+		standing, until = g.standingLocked(r, h.outlet, now)
 	}
 	switch {
 	case standing == blocks.Open:
-		return useTry(g.beginLocked(r, h.proxy, h))
+		return useTry(g.beginLocked(r, h.proxy, h, now))
 	case r.session == "" || refused(standing):
 		g.dropIfUnusedLocked(h)
 		return choice{action: ask}

@@ -17,8 +17,8 @@ import (
 type try struct {
 	client *client
 	host   string
-	proxy  *proxy
-	// spec is the state of the proxy when it was chosen.
+	outlet
+	// spec is the state of the proxy when it was chosen, with the credentials of the exit.
 	spec *spec
 	// hold is the lease under which the proxy is used, or nil.
 	hold *hold
@@ -71,11 +71,12 @@ func (t *try) count(up, down int) {
 }
 
 // beginLocked starts a try for r through p, under h if that is not nil.
-func (g *Gateway) beginLocked(r *route, p *proxy, h *hold) *try {
-	t := &try{client: r.client, host: r.host, proxy: p, spec: p.spec, hold: h}
+func (g *Gateway) beginLocked(r *route, p *proxy, h *hold, now time.Time) *try {
+	o := g.outletLocked(r, p, h, now)
+	t := &try{client: r.client, host: r.host, outlet: o, spec: o.currentSpec(), hold: h}
 	t.site = g.sites.Load().Find(t.spec.Namespace, t.host)
 	if r.page != nil {
-		g.beginPageLocked(r, t)
+		g.beginPageLocked(r, t, now)
 	}
 	t.paced = g.pacedLocked(t)
 	g.registerLocked(t)
@@ -85,6 +86,7 @@ func (g *Gateway) beginLocked(r *route, p *proxy, h *hold) *try {
 func (g *Gateway) registerLocked(t *try) {
 	g.tries[t] = struct{}{}
 	t.proxy.addLoad(1)
+	g.exits.use(t.exit)
 	if t.hold != nil {
 		t.hold.users++
 	}
@@ -100,9 +102,10 @@ func (g *Gateway) endLocked(t *try, now time.Time) {
 		g.unuseLocked(t.hold, now)
 	}
 	if t.testing {
-		g.openSiteLocked(t, now).End(g.exitOf(t.proxy), now)
+		g.openSiteLocked(t, now).End(g.exitOf(t.outlet), now)
 		g.announceLocked()
 	}
+	g.releaseExitLocked(t.exit, now)
 }
 
 // connect opens a connection to the proxy of t, and a tunnel if the request needs one, within limit. reuse allows an idle connection.
@@ -112,6 +115,9 @@ func (g *Gateway) connect(ctx context.Context, t *try, d forwardproxy.Destinatio
 	if via.Scheme != upstream.SOCKS5 && d.Inside == forwardproxy.NoTunnel {
 		hop.Proxy = true
 		hop.Authorization = t.spec.authorization
+		if len(via.Errors) > 0 {
+			hop.Explain = via.Explain
+		}
 	}
 	switch {
 	case t.inspected:
@@ -120,6 +126,9 @@ func (g *Gateway) connect(ctx context.Context, t *try, d forwardproxy.Destinatio
 		t.poolKey = t.spec.ID
 	default:
 		t.poolKey = t.spec.ID + " " + d.Address
+	}
+	if t.exit != nil { // the vendor keeps a connection on the exit that it has opened it for
+		t.poolKey += " " + t.exit.Name
 	}
 	if reuse && !d.Tunnel {
 		hop.Conn = g.poolOf(t).Get(t.poolKey)
@@ -175,6 +184,9 @@ func (g *Gateway) recycleLocked(t *try, idle *wire.Conn) {
 	if t.cut || current.Capped || !current.Serving || t.proxy.removed { // a capped proxy has no connection without a lease
 		idle.Cut()
 		return
+	}
+	if t.exit != nil {
+		t.exit.poolKeys = addTrace(t.exit.poolKeys, t.poolKey)
 	}
 	g.poolOf(t).Put(t.poolKey, idle)
 }

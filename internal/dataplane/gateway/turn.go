@@ -49,8 +49,8 @@ func (r *route) chooseInTurn(ctx context.Context) (*try, *failure) {
 	}
 }
 
-// queue gets a ticket for the request of t. A try under a lease, and a trial, keeps its proxy. Any other ends, so that it does not count
-// as load while it waits, and the request gets the first exit that is free.
+// queue gets a ticket for the request of t. A try under a lease or through a rotating proxy, and a trial, keeps its outlet. Any other
+// ends, so that it does not count as load while it waits, and the request gets the first exit that is free.
 func (r *route) queue(t *try) *ticket {
 	g := r.g
 	g.mu.Lock()
@@ -63,15 +63,14 @@ func (r *route) queue(t *try) *ticket {
 	if r.page != nil {
 		k.deadline = r.page.retry.Deadline
 	}
-	if t.hold != nil || t.testing {
+	if t.hold != nil || t.exit != nil || t.testing {
 		k.suits = func(p *proxy, now time.Time) bool { return t.testing || r.mayGoOnLocked(t, now) }
-		g.enqueueLocked(t, k, lineKey{pinned: t.proxy})
+		g.enqueueLocked(t, k, lineKey{pinned: t.outlet})
 		return k
 	}
 	g.endLocked(t, now)
 	k.suits = func(p *proxy, now time.Time) bool {
-		exit := policy.Exit{Available: p.spec.Available && !p.removed && !p.spec.Capped, Cooldown: g.cooldownOf(p, r.host, now), Failed: r.hasTried(p)}
-		return p.spec.Namespace == t.spec.Namespace && exit.Suits() && r.isOpenLocked(p, now)
+		return p.spec.Namespace == t.spec.Namespace && p.spec.Rotating == nil && r.mayTakeLocked(outlet{proxy: p}, now)
 	}
 	key := lineKey{selector: r.selector, left: strings.Join(r.tried, " ")}
 	if r.page != nil {
@@ -82,17 +81,27 @@ func (r *route) queue(t *try) *ticket {
 	return k
 }
 
-func (r *route) isOpenLocked(p *proxy, now time.Time) bool {
+// mayTakeLocked reports whether r could use o without a lease.
+func (r *route) mayTakeLocked(o outlet, now time.Time) bool {
+	p := o.proxy
+	exit := policy.Exit{Available: p.spec.Available && !p.removed && !p.spec.Capped, Cooldown: r.g.cooldownOn(o, r.host, now), Failed: r.hasTried(p)}
+	return exit.Suits() && r.isOpenLocked(o, now)
+}
+
+func (r *route) isOpenLocked(o outlet, now time.Time) bool {
 	if r.page == nil {
 		return true
 	}
-	standing, _ := r.g.standingLocked(r, p, now)
+	standing, _ := r.g.standingLocked(r, o, now)
 	return standing == blocks.Open
 }
 
-// mayGoOnLocked reports whether t, which has kept its lease while it has waited, may still connect.
+// mayGoOnLocked reports whether t, which has kept its outlet while it has waited, may still connect.
 func (r *route) mayGoOnLocked(t *try, now time.Time) bool {
-	return !t.cut && r.g.usableLocked(r, t.hold, now) && r.isOpenLocked(t.proxy, now)
+	if t.hold == nil {
+		return !t.cut && r.mayTakeLocked(t.outlet, now)
+	}
+	return !t.cut && r.g.usableLocked(r, t.hold, now) && r.isOpenLocked(t.outlet, now)
 }
 
 // takeTurn returns the try for the turn of k, which was queued for t. It returns nil if there is none, or if its exit has become unusable.
@@ -104,7 +113,7 @@ func (r *route) takeTurn(t *try, k *ticket, due bool) *try {
 	usable := due && k.proxy != nil && k.suits(k.proxy, now) && g.sees(r.client, k.proxy) && g.freshLocked(now)
 	switch {
 	case usable && t.ended:
-		return g.beginLocked(r, k.proxy, nil)
+		return g.beginLocked(r, k.proxy, nil, now)
 	case usable:
 		return t
 	case !t.ended:
@@ -153,7 +162,7 @@ func (g *Gateway) queueErrand(t *try) *ticket {
 	}
 	now := g.o.Clock.Now()
 	k := &ticket{arrived: now, deadline: now.Add(maxInspectedWait), suits: func(*proxy, time.Time) bool { return !t.cut }}
-	g.enqueueLocked(t, k, lineKey{pinned: t.proxy, errand: true})
+	g.enqueueLocked(t, k, lineKey{pinned: t.outlet, errand: true})
 	return k
 }
 

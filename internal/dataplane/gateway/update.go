@@ -51,20 +51,30 @@ func (g *Gateway) apply(u *gatewayapi.Update, snapshot bool) {
 	for _, r := range u.Retired {
 		g.retireLocked(r, now)
 	}
+	for _, e := range u.Spent {
+		g.applySpentLocked(e)
+	}
 	g.unbanLocked(u.Unbans)
-	if recheck {
+	if recheck || len(u.Spent) > 0 {
 		unsettled := g.reviewTriesLocked(now)
-		if unsettled && slices.ContainsFunc(u.Cooldowns, func(c gatewayapi.Cooldown) bool { return c.Left > 0 && !c.Banned }) {
+		if unsettled && limitsRate(u) {
 			g.delayAcknowledgementLocked(before)
 		}
 	}
 	g.countDue = g.countDue || withdrawn
-	if withdrawn || len(u.Cooldowns)+len(u.Retired)+len(u.Unbans) > 0 {
+	urgent := len(u.Cooldowns)+len(u.Retired)+len(u.Unbans)+len(u.Spent) > 0
+	if withdrawn || urgent {
 		g.reportSoon() // a drain, or the client that caused the change, waits for the acknowledgement
 	}
-	if snapshot || u.Settings != nil || len(u.Proxies)+len(u.Cooldowns)+len(u.Retired)+len(u.Unbans) > 0 {
+	if snapshot || u.Settings != nil || len(u.Proxies) > 0 || urgent {
 		g.announceLocked()
 	}
+}
+
+// limitsRate reports whether u has a rate limit, after which tunnels are closed only between two requests.
+func limitsRate(u *gatewayapi.Update) bool {
+	return slices.ContainsFunc(u.Cooldowns, func(c gatewayapi.Cooldown) bool { return c.Left > 0 && !c.Banned }) ||
+		slices.ContainsFunc(u.Spent, func(e gatewayapi.SpentExit) bool { return !e.Banned })
 }
 
 // leavingLocked returns the IDs of the proxies that u takes out of service.
