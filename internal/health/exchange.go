@@ -129,7 +129,7 @@ func (x *exchange) get(rw io.ReadWriter, uri, authorization string) (got answer,
 	}
 	got.status = resp.StatusCode
 	if body.Len() > 0 {
-		got.exit = exitIn(body.Bytes())
+		got.exit = ExitIn(body.Bytes())
 	}
 	return got, nil
 }

@@ -18,8 +18,8 @@ const (
 	stableExit     = 20
 )
 
-// exitIn returns the caller's address from the body of a "what is my IP" service in canonical form, or "".
-func exitIn(body []byte) string {
+// ExitIn returns the caller's address from the body of a "what is my IP" service in canonical form, or "".
+func ExitIn(body []byte) string {
 	body = bytes.TrimPrefix(body, []byte("\ufeff"))
 	var fields struct{ IP, Origin string }
 	if json.Unmarshal(body, &fields) == nil {

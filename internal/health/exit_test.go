@@ -22,8 +22,8 @@ func TestExitIn_ReadsTheFormatsOfAddressServices(t *testing.T) {
 		"fe80::1%<script>":                             "",
 		"0.0.0.0":                                      "",
 	} {
-		if got := exitIn([]byte(body)); got != want {
-			t.Errorf("exitIn(%q) = %q, want %q", body, got, want)
+		if got := ExitIn([]byte(body)); got != want {
+			t.Errorf("ExitIn(%q) = %q, want %q", body, got, want)
 		}
 	}
 }
