@@ -16,6 +16,8 @@ const (
 	LabelProxyAuth = Group + "/proxy-auth"
 	// LabelSource names the imported list that a Proxy or Secret comes from.
 	LabelSource = Group + "/source"
+	// LabelVendor names the vendor for which epx create vendor has made a Proxy or Secret.
+	LabelVendor = Group + "/vendor"
 	// LabelValueTrue is the only value with which the labels above count.
 	LabelValueTrue = "true"
 )

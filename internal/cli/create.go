@@ -72,7 +72,7 @@ the pool with --dry-run, edit it and use epx apply.`,
 	f.BoolVar(&p.dryRun, "dry-run", false, "print the objects instead of creating them; epx apply --dry-run checks them")
 	cmd.MarkFlagsMutuallyExclusive("auth-secret", "no-auth")
 	_ = cmd.RegisterFlagCompletionFunc("provider", a.complete(&v1alpha1.ProviderHealthList{}))
-	return parent("create", "Create a pool of proxies, or describe a site", cmd, a.createSiteCommand())
+	return parent("create", "Create a pool of proxies, add a vendor, or describe a site", cmd, a.createVendorCommand(), a.createSiteCommand())
 }
 
 func (a *app) createPool(cmd *cobra.Command, name string, p *poolFlags) error {
@@ -150,17 +150,11 @@ func (p *poolFlags) pool(cmd *cobra.Command, name string) (*v1alpha1.ProxyPool, 
 		}
 		return value
 	}
-	duration := func(flag string, value time.Duration) *v1alpha1.Duration {
-		if !cmd.Flags().Changed(flag) {
-			return nil
-		}
-		return v1alpha1.NewDuration(value)
-	}
 	spec := v1alpha1.ProxyTemplateSpec{
 		Provider: p.provider, Port: number("port", &p.port), MaxConcurrentLeases: number("max-concurrent-leases", &p.maxLeases),
 		Attributes:  map[string]v1alpha1.AttributeValue{},
 		Placement:   unlessZero(p.placement),
-		HealthCheck: unlessZero(v1alpha1.HealthCheck{URL: p.probeURL, Interval: duration("probe-interval", p.probeInterval), ObserveExit: p.observeExit}),
+		HealthCheck: unlessZero(v1alpha1.HealthCheck{URL: p.probeURL, Interval: givenDuration(cmd, "probe-interval", p.probeInterval), ObserveExit: p.observeExit}),
 	}
 	for key, value := range p.attributes {
 		spec.Attributes[key] = v1alpha1.AttributeValue(value)
@@ -169,7 +163,7 @@ func (p *poolFlags) pool(cmd *cobra.Command, name string) (*v1alpha1.ProxyPool, 
 		TypeMeta:   metav1.TypeMeta{APIVersion: v1alpha1.GroupVersion().String(), Kind: v1alpha1.KindProxyPool},
 		ObjectMeta: metav1.ObjectMeta{Name: name},
 		Spec: v1alpha1.ProxyPoolSpec{Template: v1alpha1.ProxyTemplate{Spec: spec}, Rotation: unlessZero(v1alpha1.Rotation{
-			AfterBans: number("rotate-after-bans", &p.afterBans), MaxPerHour: number("rotate-max-per-hour", &p.maxPerHour), MaxAge: duration("rotate-after", p.maxAge),
+			AfterBans: number("rotate-after-bans", &p.afterBans), MaxPerHour: number("rotate-max-per-hour", &p.maxPerHour), MaxAge: givenDuration(cmd, "rotate-after", p.maxAge),
 		})},
 	}
 	return pool, p.apply(cmd, &pool.Spec)

@@ -17,6 +17,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/through"
+	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
@@ -168,17 +169,22 @@ func (d *doctor) checkSelector(context.Context) (string, error) {
 // selectProxies applies one condition after the other, to name the one that leaves no proxy.
 func (d *doctor) selectProxies() (string, error) {
 	if len(d.proxies) == 0 {
-		return "", errors.New("there are no proxies that this token may use; add some with epx create pool or epx import")
+		return "", errors.New("there are no proxies that this token may use; add some with epx create pool, epx create vendor or epx import")
 	}
-	narrow := func(key, want string, of func(client.Proxy) (string, bool)) error {
+	// of returns the values that a proxy has or admits for key.
+	narrow := func(key, want string, of func(client.Proxy) []string) error {
 		values := map[string]bool{}
 		d.proxies = slices.DeleteFunc(d.proxies, func(p client.Proxy) bool {
-			value, ok := of(p)
-			if ok {
+			own := of(p)
+			for _, value := range own {
 				values[value] = true
 			}
-			return !ok || value != want
+			return !policy.Choices{key: own}.Admits(key, want)
 		})
+		if values[policy.AnyValue] {
+			delete(values, policy.AnyValue)
+			values["any of letters and digits"] = true
+		}
 		known := slices.Sorted(maps.Keys(values))
 		switch {
 		case len(d.proxies) > 0:
@@ -189,16 +195,26 @@ func (d *doctor) selectProxies() (string, error) {
 		return fmt.Errorf("the selector matches no proxy: none has %s=%s; the values are %s", key, want, strings.Join(known[:min(10, len(known))], ", "))
 	}
 	if d.namespace != "" {
-		if err := narrow("namespace", d.namespace, func(p client.Proxy) (string, bool) { return p.Namespace, true }); err != nil {
+		if err := narrow("namespace", d.namespace, func(p client.Proxy) []string { return []string{p.Namespace} }); err != nil {
 			return "", err
 		}
 	}
 	for _, key := range slices.Sorted(maps.Keys(d.selection.attributes)) {
-		if err := narrow(key, d.selection.attributes[key], func(p client.Proxy) (string, bool) { v, ok := p.Attributes[key]; return v, ok }); err != nil {
+		if err := narrow(key, d.selection.attributes[key], func(p client.Proxy) []string { return selectableValues(p, key) }); err != nil {
 			return "", err
 		}
 	}
 	return "matches " + counted(len(d.proxies), "proxy", "proxies"), nil
+}
+
+func selectableValues(p client.Proxy, key string) []string {
+	if value, ok := p.Attributes[key]; ok {
+		return []string{value}
+	}
+	if p.Rotating == nil {
+		return nil
+	}
+	return p.Rotating.Choices[key]
 }
 
 func (d *doctor) checkCooldowns(ctx context.Context) (string, error) {
@@ -246,40 +262,19 @@ func (d *doctor) checkGateway(ctx context.Context) (_ string, err error) {
 	}
 }
 
-// gatewayAdvice is what to do about the gateway's own responses.
-var gatewayAdvice = map[string]string{
-	"destination_prohibited":  "the gateway rejects local and private addresses that its --allow-destinations does not list",
-	"no_match":                "every matching proxy is at its lease limit or in cooldown",
-	"upstream_refused":        "the proxy rejected its credentials or this destination, or is over its quota",
-	"upstream_failed":         "the gateway cannot connect to the proxy, although the operator could",
-	"destination_unavailable": "the proxy cannot connect to the site",
-}
-
 func (d *doctor) checkSite(ctx context.Context) (string, error) {
 	if d.site == nil {
 		return "not checked; pass a URL", nil
 	}
-	var proxy string
-	// rejection tells the gateway's own responses from those of the site.
-	rejection := func(res *http.Response) error {
-		if proxy = cmp.Or(proxy, res.Header.Get("X-Egress-Proxy")); proxy != "" || res.StatusCode < 400 {
-			return nil
-		}
-		r := through.Rejection(res)
-		return fmt.Errorf("%w: %s", r, cmp.Or(gatewayAdvice[r.Code], "see the gateway's reference"))
-	}
-	res, err := fetch(ctx, d.site, &http.Transport{ //nolint:bodyclose // fetch closes it
-		Proxy:                  http.ProxyURL(&url.URL{Scheme: "http", Host: "gateway", User: d.gateway.url.User}),
-		DialContext:            func(ctx context.Context, _, _ string) (net.Conn, error) { return d.dial(ctx) },
-		OnProxyConnectResponse: func(_ context.Context, _ *url.URL, _ *http.Request, res *http.Response) error { return rejection(res) },
-	})
+	var answer gatewayAnswer
+	res, err := fetch(ctx, d.site, answer.transport(d.gateway.url.User, d.dial)) //nolint:bodyclose // fetch closes it
 	if err == nil {
-		err = rejection(res)
+		err = answer.read(res)
 	}
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", shown(d.site), err)
 	}
-	message := fmt.Sprintf("%s responded with %d through %s", shown(d.site), res.StatusCode, d.shorten(proxy))
+	message := fmt.Sprintf("%s responded with %d through %s", shown(d.site), res.StatusCode, d.shorten(answer.proxy))
 	switch {
 	case res.Header.Get("Proxy-Status") != "" && res.StatusCode >= 400 || res.StatusCode >= 500:
 		return "", fmt.Errorf("%s; the site is down, or the proxy cannot or may not connect to it", message)

@@ -66,13 +66,15 @@ func (d *doctor) diagnose(ctx context.Context, p client.Proxy) string {
 	switch {
 	case p.Cordoned:
 		return name + " is cordoned"
+	case object == nil && p.Exhausted != "":
+		return name + ": " + p.Exhausted
 	case object == nil:
 		return fmt.Sprintf("%s is %s, and kubectl describe proxy says why", name, cmp.Or(p.Phase, "Pending"))
 	}
 	message := fmt.Sprintf("%s is not Ready: %s", name, whyNotReady(object))
 	healthy := meta.FindStatusCondition(object.Status.Conditions, v1alpha1.ConditionHealthy)
 	if healthy == nil || !meta.IsStatusConditionTrue(object.Status.Conditions, v1alpha1.ConditionProvisioned) ||
-		slices.Contains([]string{v1alpha1.ReasonProbeSucceeded, v1alpha1.ReasonDialFailed, v1alpha1.ReasonProxyAuthFailed}, healthy.Reason) {
+		slices.Contains([]string{v1alpha1.ReasonProbeSucceeded, v1alpha1.ReasonDialFailed, v1alpha1.ReasonProxyAuthFailed, v1alpha1.ReasonAccountExhausted}, healthy.Reason) {
 		return message
 	}
 	probe := object.Spec.Probe()

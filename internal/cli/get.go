@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"slices"
 	"strings"
@@ -38,11 +39,14 @@ type (
 		MaxConcurrentLeases int               `json:"maxConcurrentLeases,omitempty"`
 		Cooldowns           int               `json:"cooldowns"`
 		Attributes          map[string]string `json:"attributes,omitempty"`
+		Rotating            *client.Rotating  `json:"rotating,omitempty"`
+		Exhausted           string            `json:"exhausted,omitempty"`
 	}
 	leaseItem struct {
 		LeaseID     string    `json:"leaseID"`
 		Proxy       string    `json:"proxy"`
 		ExitAddress string    `json:"exitAddress,omitempty"`
+		Exit        string    `json:"exit,omitempty"`
 		Session     string    `json:"session,omitempty"`
 		Target      string    `json:"target,omitempty"`
 		ExpiresAt   time.Time `json:"expiresAt"`
@@ -61,6 +65,8 @@ func (a *app) getCommand() *cobra.Command {
 	var target string
 	proxies := &cobra.Command{
 		Use: "proxies [NAME...]", Aliases: []string{"proxy"}, Short: "List proxies with their exits, load and cooldowns",
+		Long: `List proxies with their exits, load and cooldowns. The attributes of a rotating
+proxy include the values that clients can choose, as in country=de|us.`,
 		ValidArgsFunction: a.complete(&v1alpha1.ProxyList{}),
 		RunE:              func(cmd *cobra.Command, names []string) error { return a.getProxies(cmd, &s, names) },
 	}
@@ -70,7 +76,7 @@ func (a *app) getCommand() *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.getCooldowns(cmd, target) },
 	}
 	cooldowns.Flags().StringVar(&target, "target", "", "list only the cooldowns that apply to this `HOST`")
-	return parent("get", "List proxies, pools, sites, leases or cooldowns", proxies, cooldowns, a.getSitesCommand(),
+	return parent("get", "List proxies, pools, sites, leases, cooldowns or presets", proxies, cooldowns, a.getSitesCommand(), a.getPresetsCommand(),
 		&cobra.Command{
 			Use: "pools [NAME...]", Aliases: []string{"pool"}, Short: "List pools with their size and state",
 			ValidArgsFunction: a.complete(&v1alpha1.ProxyPoolList{}), RunE: a.getPools,
@@ -150,10 +156,10 @@ func (a *app) getProxies(cmd *cobra.Command, s *selection, names []string) error
 	for _, p := range proxies {
 		items = append(items, proxyItem{
 			p.Namespace, p.Name, p.Mode, p.Provider, p.Phase, p.Healthy, p.Cordoned, p.IP, p.Port, p.ExitAddress, p.Latency.Milliseconds(),
-			p.ActiveLeases, p.MaxConcurrentLeases, cooling[[2]string{p.Namespace, p.Name}], p.Attributes,
+			p.ActiveLeases, p.MaxConcurrentLeases, cooling[[2]string{p.Namespace, p.Name}], p.Attributes, p.Rotating, p.Exhausted,
 		})
 	}
-	return list(a, cmd.OutOrStdout(), items, "No proxy matches. Add proxies with epx create pool or epx import.",
+	return list(a, cmd.OutOrStdout(), items, "No proxy matches. Add proxies with epx create pool, epx create vendor or epx import.",
 		"NAME STATE PROVIDER ADDRESS EXIT LATENCY LEASES COOLDOWNS ATTRIBUTES", func(p proxyItem) []any {
 			state, latency, leases := cmp.Or(p.Phase, "Pending"), "", fmt.Sprint(p.ActiveLeases)
 			address := ""
@@ -163,14 +169,40 @@ func (a *app) getProxies(cmd *cobra.Command, s *selection, names []string) error
 			if p.Cordoned {
 				state += ",Cordoned"
 			}
+			if p.Exhausted != "" {
+				state += ",Exhausted"
+			}
+			exit := p.ExitAddress
+			if p.Rotating != nil {
+				exit = "rotating"
+			}
 			if p.LatencyMillis > 0 {
 				latency = fmt.Sprint(p.LatencyMillis, "ms")
 			}
 			if p.MaxConcurrentLeases > 0 {
 				leases += fmt.Sprint("/", p.MaxConcurrentLeases)
 			}
-			return []any{a.displayName(p.Namespace, p.Name), state, p.Provider, address, p.ExitAddress, latency, leases, p.Cooldowns, pairs(p.Attributes)}
+			return []any{a.displayName(p.Namespace, p.Name), state, p.Provider, address, exit, latency, leases, p.Cooldowns, pairs(p.selectors())}
 		})
+}
+
+// shownChoices bounds the values of one choice in a table.
+const shownChoices = 5
+
+// selectors returns the attributes, and the choices in the form de|us.
+func (p *proxyItem) selectors() map[string]string {
+	if p.Rotating == nil {
+		return p.Attributes
+	}
+	selectors := map[string]string{}
+	maps.Copy(selectors, p.Attributes)
+	for key, values := range p.Rotating.Choices {
+		selectors[key] = strings.Join(values[:min(len(values), shownChoices)], "|")
+		if len(values) > shownChoices {
+			selectors[key] += "|..."
+		}
+	}
+	return selectors
 }
 
 func remaining(until time.Time) string { return duration.HumanDuration(max(0, time.Until(until))) }
@@ -186,11 +218,11 @@ func (a *app) getLeases(cmd *cobra.Command) error {
 			return err
 		}
 		if a.namespace == "" || a.namespace == l.Proxy.Namespace {
-			items = append(items, leaseItem{l.ID, l.Proxy.Namespace + "/" + l.Proxy.Name, l.Proxy.ExitAddress, l.Session, l.Target, l.ExpiresAt})
+			items = append(items, leaseItem{l.ID, l.Proxy.Namespace + "/" + l.Proxy.Name, l.Proxy.ExitAddress, l.Exit, l.Session, l.Target, l.ExpiresAt})
 		}
 	}
 	return list(a, cmd.OutOrStdout(), items, "There are no leases or sessions.", "PROXY EXIT SESSION TARGET EXPIRES", func(l leaseItem) []any {
-		return []any{a.shorten(l.Proxy), l.ExitAddress, l.Session, l.Target, remaining(l.ExpiresAt)}
+		return []any{a.shorten(l.Proxy), cmp.Or(l.Exit, l.ExitAddress), l.Session, l.Target, remaining(l.ExpiresAt)}
 	})
 }
 

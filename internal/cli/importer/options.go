@@ -127,7 +127,7 @@ func (o *options) loadCredentials() error {
 			return invalidf("%s: %w", origin, withoutPath(err))
 		}
 		defer func() { _ = f.Close() }()
-		data, err := io.ReadAll(io.LimitReader(f, 8192)) // more than any valid credentials
+		data, err := io.ReadAll(io.LimitReader(f, proxylist.MaxLoginBytes))
 		if err != nil {
 			return invalidf("%s: %w", origin, withoutPath(err))
 		}
@@ -135,11 +135,8 @@ func (o *options) loadCredentials() error {
 	} else if text == "" {
 		return nil
 	}
-	username, password, found := strings.Cut(strings.TrimSpace(strings.TrimPrefix(text, "\ufeff")), ":")
-	if !found || username == "" {
-		return invalidf("%s must hold one line user:pass, or user: if there is no password", origin)
-	}
-	if err := proxylist.CheckCredentials(o.list.Scheme, username, password); err != nil {
+	username, password, err := proxylist.ParseLogin([]byte(text), o.list.Scheme)
+	if err != nil {
 		return invalidf("%s: %w", origin, err)
 	}
 	o.list.Username, o.list.Password = username, password

@@ -1,0 +1,168 @@
+package preset_test
+
+import (
+	"errors"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/preset"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
+	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/rotating"
+)
+
+func presets(t *testing.T) map[string]*preset.Preset {
+	t.Helper()
+	all, err := preset.All()
+	if err != nil {
+		t.Fatal(err)
+	}
+	byName := map[string]*preset.Preset{}
+	for i := range all {
+		byName[all[i].Name] = &all[i]
+	}
+	return byName
+}
+
+// finish returns the credentials of the exit with the ID 12345678 for an account with the preset's example login.
+func finish(p *preset.Preset, maxAge *v1alpha1.Duration, country string) string {
+	spec := fleet.RotatingSpec(p.Spec(maxAge))
+	username, password, _ := strings.Cut(p.Login, ":")
+	via := spec.Finish(upstream.Proxy{Username: username, Password: password}, spec.NewExit(2345678, map[string]string{"country": country}))
+	return via.Username + ":" + via.Password
+}
+
+func TestPresets_FollowTheVendorsGrammars(t *testing.T) {
+	grammars := map[string]struct{ anywhere, germany string }{
+		"apify":       {"groups-GROUP,session-12345678:PASSWORD", "groups-GROUP,session-12345678,country-DE:PASSWORD"},
+		"brightdata":  {"brd-customer-CUSTOMER-zone-ZONE-session-12345678:PASSWORD", "brd-customer-CUSTOMER-zone-ZONE-country-de-session-12345678:PASSWORD"},
+		"dataimpulse": {"USER__sessid.12345678:PASSWORD", "USER__cr.de;sessid.12345678:PASSWORD"},
+		"iproyal":     {"USER:PASSWORD_session-12345678_lifetime-10m", "USER:PASSWORD_country-de_session-12345678_lifetime-10m"},
+		"netnut":      {"USER-res-any-sid-12345678:PASSWORD", "USER-res-de-sid-12345678:PASSWORD"},
+		"oxylabs":     {"customer-USER-sessid-12345678-sesstime-10:PASSWORD", "customer-USER-cc-DE-sessid-12345678-sesstime-10:PASSWORD"},
+		"soax":        {"package-NUMBER-sessionid-12345678-sessionlength-600:PASSWORD", "package-NUMBER-country-de-sessionid-12345678-sessionlength-600:PASSWORD"},
+		"webshare":    {"USER-12345678:PASSWORD", "USER-de-12345678:PASSWORD"},
+		"zyte":        {"KEY:", "KEY:"},
+	}
+	all := presets(t)
+	if len(all) != len(grammars) {
+		t.Errorf("there are %d presets and %d grammars", len(all), len(grammars))
+	}
+	for name, p := range all {
+		want := grammars[name]
+		for country, want := range map[string]string{"": want.anywhere, "de": want.germany, "de-sessid-1": want.anywhere} {
+			if got := finish(p, nil, country); got != want {
+				t.Errorf("%s with country=%s: got %s, want %s", name, country, got, want)
+			}
+		}
+		if len(p.Sources) == 0 || !strings.HasPrefix(p.Sources[0], "https://") {
+			t.Errorf("%s has the sources %q", name, p.Sources)
+		}
+	}
+}
+
+func TestPresets_AskForALifetimeOfAtLeastMaxAge(t *testing.T) {
+	all := presets(t)
+	for name, want := range map[string]string{"oxylabs": "-sesstime-2:", "iproyal": "_lifetime-2m", "soax": "-sessionlength-90:"} {
+		if got := finish(all[name], v1alpha1.NewDuration(90*time.Second), ""); !strings.Contains(got, want) {
+			t.Errorf("%s: %s lacks %s", name, got, want)
+		}
+	}
+}
+
+func TestPresets_WebshareAdmitsOnlyCountries(t *testing.T) {
+	choices := fleet.RotatingSpec(presets(t)["webshare"].Spec(nil)).Choices
+	for value, want := range map[string]bool{"us": true, "no": true, "rotate": false, "1234": false} {
+		if got := choices.Admits("country", value); got != want {
+			t.Errorf("country=%s is admitted: %v", value, got)
+		}
+	}
+}
+
+// meaningOf returns what a preset makes of a response to a plain request, or "".
+func meaningOf(t *testing.T, p *preset.Preset, response string) upstream.Meaning {
+	t.Helper()
+	via := fleet.RotatingSpec(p.Spec(nil)).Finish(upstream.Proxy{}, rotating.Exit{})
+	conn := wire.Replay([]byte("HTTP/1.1 " + response + "\r\nContent-Length: 0\r\n\r\n"))
+	var head http1.Head
+	if err := head.ReadResponse(conn, http.MethodGet, upstream.MaxHeaderBytes); err != nil {
+		t.Fatal(err)
+	}
+	return meaningIn(via.Explain(conn, &head))
+}
+
+func meaningIn(err error) upstream.Meaning {
+	if explained, ok := errors.AsType[*upstream.VendorError](err); ok {
+		return explained.Meaning
+	}
+	return ""
+}
+
+func TestPresets_ExplainTheVendorsErrors(t *testing.T) {
+	all := presets(t)
+	for _, c := range []struct {
+		preset, response string
+		want             upstream.Meaning
+	}{
+		{"brightdata", "407 Auth failed\r\nx-brd-err-code: client_10020", upstream.Exhausted},
+		{"brightdata", "502 Proxy Error\r\nx-brd-err-code: client_10100", upstream.Exhausted},
+		{"brightdata", "502 Proxy Error\r\nProxy-Status: brd; details=\"client_10100\"", upstream.Exhausted},
+		{"brightdata", "400 Bad Request\r\nx-brd-err-code: client_10061", upstream.NoExit},
+		{"brightdata", "400 Bad Request\r\nx-brd-err-code: client_10062", upstream.NoExit},
+		{"brightdata", "502 Proxy Error\r\nx-brd-err-code: peer_30030", upstream.NoExit},
+		{"brightdata", "502 Proxy Error: No peers available", upstream.NoExit},
+		{"brightdata", "403 Forbidden\r\nx-brd-err-code: policy_20050", upstream.SiteProhibited},
+		{"brightdata", "402 Payment Required\r\nx-brd-err-code: policy_20130", upstream.SiteProhibited},
+		{"dataimpulse", "407 TRAFFIC_EXHAUSTED", upstream.Exhausted},
+		{"dataimpulse", "407 THREADS_EXHAUSTED", ""},
+		{"dataimpulse", "503 NO_RAY", upstream.NoExit},
+		{"dataimpulse", "403 SITE_PERMANENTLY_BLOCKED", upstream.SiteProhibited},
+		{"dataimpulse", "403 HOST_BLOCKED", upstream.SiteProhibited},
+		{"dataimpulse", "403 PORT_BLOCKED", upstream.SiteProhibited},
+		{"oxylabs", "407 Proxy Authentication Required\r\nX-Error-Description: Traffic limit reached", upstream.Exhausted},
+		{"oxylabs", "403 Forbidden\r\nX-Error-Description: Restricted target", upstream.SiteProhibited},
+		{"webshare", "402 Payment Required\r\nX-Webshare-Reason: bandwidthlimit", upstream.Exhausted},
+		{"webshare", "407 Proxy Authentication Required\r\nX-Webshare-Reason: no_proxies_allocated", upstream.NoExit},
+		{"webshare", "403 Forbidden\r\nX-Webshare-Error-Reason: client_connect_forbidden_host", upstream.SiteProhibited},
+	} {
+		if got := meaningOf(t, all[c.preset], c.response); got != c.want {
+			t.Errorf("%s, %q: got %q, want %q", c.preset, c.response, got, c.want)
+		}
+	}
+}
+
+func TestPresets_LeaveAWrongPasswordAndTheSitesErrorsAlone(t *testing.T) {
+	for name, p := range presets(t) {
+		for _, response := range []string{"407 Proxy Authentication Required", "402 Payment Required", "403 Forbidden", "502 Bad Gateway", "503 Service Unavailable"} {
+			if got := meaningOf(t, p, response); got != "" {
+				t.Errorf("%s takes %s for %s", name, response, got)
+			}
+		}
+	}
+}
+
+func TestPresets_ExplainABareStatusOnlyForATunnel(t *testing.T) {
+	all := presets(t)
+	for name, statuses := range map[string][]int{"oxylabs": {502, 525}, "iproyal": {503, 504}} {
+		for _, status := range statuses {
+			vendor := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) }))
+			defer vendor.Close()
+			conn, err := net.Dial("tcp", vendor.Listener.Addr().String())
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer conn.Close()
+			via := fleet.RotatingSpec(all[name].Spec(nil)).Finish(upstream.Proxy{}, rotating.Exit{})
+			if err := upstream.Tunnel(wire.New(conn), &via, "shop.example:443", ""); meaningIn(err) != upstream.NoExit {
+				t.Errorf("%s, %d: got %v, want no exit", name, status, err)
+			}
+		}
+	}
+}

@@ -1,0 +1,43 @@
+package proxylist
+
+import (
+	"errors"
+	"net"
+	"strings"
+)
+
+// MaxLoginBytes is more than any valid credentials take, in any encoding.
+const MaxLoginBytes = 16 << 10
+
+// ParseLogin reads one line of the form user:pass for a proxy of that scheme. Its errors quote nothing of data.
+func ParseLogin(data []byte, scheme string) (username, password string, err error) {
+	text, legacy, err := decode(data)
+	if err != nil || legacy {
+		return "", "", errors.New("it must be text in UTF-8 or UTF-16")
+	}
+	text = strings.TrimSpace(text)
+	username, password, found := strings.Cut(text, ":")
+	if !found || username == "" || strings.Contains(text, "\n") {
+		return "", "", errors.New("it must hold one line user:pass, or user: if there is no password")
+	}
+	return username, password, CheckCredentials(scheme, username, password)
+}
+
+// ParseEndpoint reads [SCHEME://]HOST:PORT into an Entry without credentials. Its errors quote nothing of text, which may have some.
+func ParseEndpoint(text string) (e Entry, err error) {
+	e.Scheme = schemeHTTP
+	if scheme, rest, found := strings.Cut(text, "://"); found {
+		if e.Scheme, found = parseScheme(scheme); !found {
+			return e, errScheme
+		}
+		text = strings.TrimSuffix(rest, "/")
+	}
+	host, port, err := net.SplitHostPort(text)
+	var hostOK, portOK bool
+	e.Host, hostOK = parseHost(host, true)
+	e.Port, portOK = parsePort(port)
+	if err != nil || !hostOK || !portOK {
+		return e, errors.New("it must be HOST:PORT or SCHEME://HOST:PORT, without credentials")
+	}
+	return e, nil
+}

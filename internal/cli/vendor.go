@@ -1,0 +1,217 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"net/url"
+
+	"github.com/spf13/cobra"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
+	kube "sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+)
+
+// vendorOptions are the resolved flags of create vendor.
+type vendorOptions struct {
+	waiting
+	proxy *v1alpha1.Proxy
+	// credentials are the data of the Secret, or nil to keep it.
+	credentials map[string][]byte
+	// check is nil without --check-url.
+	check *url.URL
+}
+
+func (a *app) createVendorCommand() *cobra.Command {
+	var v vendorFlags
+	cmd := &cobra.Command{
+		Use:   "vendor NAME --endpoint HOST:PORT",
+		Short: "Add a vendor's endpoint with many exits",
+		Long: `Add a residential or mobile vendor's endpoint as a rotating Proxy with the
+attribute source=NAME, and wait for its first health check. The account's
+user:pass comes from ` + envVendorCredentials + ` or --credentials-file, and goes
+into the Secret NAME-auth.
+
+Other flags override the preset. Without {id} in a template and without --ports,
+the vendor is taken to choose another exit for each connection. A RESPONSE is a
+status, which can be followed by a part of the reason phrase or by HEADER: TEXT.
+
+Running the command again updates the vendor to the flags that it then has. The
+credentials stay unless you give new ones, and so do other fields that you have
+set on the Proxy, such as a cordon.`,
+		Example: `  epx create vendor acme --preset oxylabs --endpoint gate.vendor.example:7777 --credentials-file acme.txt
+  epx create vendor other --endpoint socks5://gate.other.example:1080 --credentials-file other.txt \
+    --username-template '{username}[-country-{country}]-session-{id}' --choice country=de,us \
+    --exhausted '407 X-Error: traffic limit'`,
+		Args:              cobra.ExactArgs(1),
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			if err := a.demoDefaults(cmd); err != nil {
+				return err
+			}
+			o := vendorOptions{waiting: v.waiting}
+			if o.proxy, err = v.proxy(cmd, args[0]); err != nil {
+				return err
+			}
+			if o.check, err = v.check(cmd); err != nil {
+				return err
+			}
+			if v.dryRun {
+				if a.output == "" {
+					a.output = "yaml"
+				}
+				return a.print(cmd.OutOrStdout(), manifestOf(o.proxy), nil)
+			}
+			if o.credentials, err = v.credentials(cmd, &o.proxy.Spec); err != nil {
+				return err
+			}
+			return a.createVendor(cmd, &o)
+		},
+	}
+	v.register(cmd)
+	return cmd
+}
+
+// manifestOf leaves out the status.
+func manifestOf(p *v1alpha1.Proxy) map[string]any {
+	return map[string]any{"apiVersion": p.APIVersion, "kind": p.Kind, "metadata": p.ObjectMeta, "spec": p.Spec}
+}
+
+func (a *app) createVendor(cmd *cobra.Command, o *vendorOptions) error {
+	ctx := cmd.Context()
+	c, namespace, err := a.kube(ctx)
+	if err != nil {
+		return err
+	}
+	p := o.proxy
+	p.Namespace = namespace
+	existed, err := vendorExists(ctx, c, p)
+	if err != nil {
+		return err
+	}
+	if _, err := applyVendor(ctx, c, p, kube.DryRunAll); err != nil {
+		return err
+	}
+	var secret *corev1.Secret
+	if p.Spec.Auth != nil {
+		if secret, err = writeVendorSecret(ctx, c, p, o.credentials); err != nil {
+			return err
+		}
+	}
+	if p, err = applyVendor(ctx, c, p); err != nil {
+		return err
+	}
+	a.noteAboutVendor(ctx, c, p)
+	result := "Created the vendor " + p.Name + "."
+	if existed {
+		result = "Updated the vendor " + p.Name + "."
+	}
+	if !o.no {
+		fmt.Fprintln(a.notes, result, "Waiting for its health check.")
+		err := a.await(ctx, o.timeout, func(ctx context.Context) (progress, error) {
+			if err := c.Get(ctx, kube.ObjectKeyFromObject(p), p); err != nil {
+				return progress{}, err
+			}
+			return vendorProgress(p, secret, existed)
+		})
+		if err != nil {
+			return err
+		}
+		result = fmt.Sprintf("The vendor %s is ready. Select it with %s=%[1]s.", p.Name, attributeSource)
+	}
+	if o.check != nil {
+		if err := a.checkVendor(ctx, p, o.check); err != nil {
+			return fmt.Errorf("the vendor %s exists, but failed the check with %s: %w", p.Name, shown(o.check), err)
+		}
+	}
+	p.TypeMeta = o.proxy.TypeMeta
+	p.ManagedFields = nil
+	return a.print(cmd.OutOrStdout(), p, func() { fmt.Fprintln(cmd.OutOrStdout(), result) })
+}
+
+// vendorExists returns an error if the name of p belongs to a Proxy that this command must not change.
+func vendorExists(ctx context.Context, c kube.Client, p *v1alpha1.Proxy) (bool, error) {
+	var existing v1alpha1.Proxy
+	err := c.Get(ctx, kube.ObjectKeyFromObject(p), &existing)
+	if apierrors.IsNotFound(err) {
+		return false, nil
+	}
+	if err == nil && existing.Labels[v1alpha1.LabelVendor] != p.Name {
+		err = fmt.Errorf("the proxy %s exists and was not made by epx create vendor; change it with epx apply, or choose another name", p.Name)
+	}
+	return true, err
+}
+
+// applyVendor returns the stored Proxy. A server-side apply under its own name removes the fields of flags that are no longer given, and
+// keeps those that others have set.
+func applyVendor(ctx context.Context, c kube.Client, p *v1alpha1.Proxy, options ...kube.ApplyOption) (*v1alpha1.Proxy, error) {
+	fields, err := runtime.DefaultUnstructuredConverter.ToUnstructured(p)
+	if err != nil {
+		return nil, err
+	}
+	delete(fields, "status")
+	object := &unstructured.Unstructured{Object: fields}
+	options = append(options, kube.FieldOwner("epx-vendor"), kube.ForceOwnership)
+	if err := c.Apply(ctx, kube.ApplyConfigurationFromUnstructured(object), options...); err != nil {
+		return nil, err
+	}
+	var stored v1alpha1.Proxy
+	return &stored, runtime.DefaultUnstructuredConverter.FromUnstructured(object.Object, &stored)
+}
+
+// noteAboutVendor names what is valid but may not be what the user meant.
+func (a *app) noteAboutVendor(ctx context.Context, c kube.Client, p *v1alpha1.Proxy) {
+	if !fleet.RotatingSpec(p.Spec.Rotating).KeepsSessions() {
+		fmt.Fprintf(a.notes, "Without {id} in a template or --ports, sessions do not use %s, because the vendor chooses each exit.\n", p.Name)
+	}
+	var imported v1alpha1.ProxyList
+	err := c.List(ctx, &imported, kube.InNamespace(p.Namespace), kube.MatchingLabels{v1alpha1.LabelSource: p.Name}, kube.Limit(1))
+	if err == nil && len(imported.Items) > 0 {
+		fmt.Fprintf(a.notes, "Warning: %s=%s also selects an imported list. Delete that with epx delete source %[2]s.\n", attributeSource, p.Name)
+	}
+}
+
+// vendorProgress waits for a verdict about the credentials in secret, which can be nil. A bad verdict ends the wait at once only for a new
+// Proxy, because that of an existing one can be older than the change.
+func vendorProgress(p *v1alpha1.Proxy, secret *corev1.Secret, existed bool) (progress, error) {
+	healthy := meta.FindStatusCondition(p.Status.Conditions, v1alpha1.ConditionHealthy)
+	if healthy == nil || p.Status.ObservedGeneration < p.Generation {
+		return progress{text: "the operator has not seen the change yet"}, nil
+	}
+	text := fmt.Sprintf("the vendor %s is not ready: %s", p.Name, whyNotReady(p))
+	switch {
+	case !meta.IsStatusConditionTrue(p.Status.Conditions, v1alpha1.ConditionProvisioned):
+		return progress{text: text, stuck: true}, nil
+	case healthy.Status == metav1.ConditionUnknown:
+		return progress{text: healthy.Message}, nil
+	case secret != nil && !verdictIsAbout(p, secret):
+		return progress{text: "the new credentials have not passed a health check; the old ones stay in use for up to two minutes"}, nil
+	case healthy.Status == metav1.ConditionTrue:
+		return progress{done: true}, nil
+	case existed:
+		return progress{text: text, stuck: true}, nil
+	}
+	return progress{}, &exitError{exitFailed, fmt.Errorf("%s\nThe operator keeps trying. Run this command again to change the vendor", text)}
+}
+
+func verdictIsAbout(p *v1alpha1.Proxy, secret *corev1.Secret) bool {
+	credentials, _, err := fleet.CredentialsOf(p, secret, nil)
+	return err == nil && credentials.Revision == p.Status.CredentialRevision
+}
+
+func findVendor(ctx context.Context, c kube.Client, namespace, name string) (doomed, error) {
+	var p v1alpha1.Proxy
+	if err := get(ctx, c, namespace, name, &p); err != nil {
+		return doomed{}, err
+	}
+	if p.Labels[v1alpha1.LabelVendor] != p.Name {
+		return doomed{}, notFoundf("the proxy %s was not made by epx create vendor; use epx delete proxy", p.Name)
+	}
+	return doomed{[]kube.Object{&p}, kube.MatchingLabels{v1alpha1.LabelVendor: p.Name}}, nil
+}

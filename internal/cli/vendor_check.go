@@ -1,0 +1,119 @@
+package cli
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/through"
+	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/health"
+)
+
+const (
+	// otherExits is how many further exits must equal the first to fail the check. Two IDs can get the same address by chance.
+	otherExits = 3
+	// maxAddressPage bounds the response of --check-url.
+	maxAddressPage = 64 << 10
+)
+
+// vendorCheck fetches a page that shows the caller's address, through the gateway and one vendor.
+type vendorCheck struct {
+	proxy   *v1alpha1.Proxy
+	page    *url.URL
+	gateway *gateway
+	dial    through.DialFunc
+}
+
+// checkVendor finds templates that a vendor accepts but does not understand, which a probe cannot.
+func (a *app) checkVendor(ctx context.Context, p *v1alpha1.Proxy, page *url.URL) (err error) {
+	c := vendorCheck{proxy: p, page: page}
+	if c.gateway, err = a.gateway(ctx, &route{}); err != nil {
+		return err
+	}
+	if c.dial, err = a.dialer(ctx, c.gateway); err != nil {
+		return err
+	}
+	sessions := fleet.RotatingSpec(p.Spec.Rotating).KeepsSessions()
+	first, err := c.newExit(ctx, sessions, sessions)
+	if err != nil {
+		return err
+	}
+	for range otherExits {
+		other, err := c.newExit(ctx, sessions, false)
+		switch {
+		case err != nil:
+			return err
+		case other == first:
+			continue
+		case sessions:
+			fmt.Fprintf(a.notes, "One ID kept the exit %s, and another got %s.\n", first, other)
+		default:
+			fmt.Fprintf(a.notes, "Two connections got the exits %s and %s.\n", first, other)
+		}
+		return nil
+	}
+	return fmt.Errorf("%d exits in a row had the address %s; compare the endpoint and the templates with the vendor's documentation", otherExits+1, first)
+}
+
+// newExit returns the address of a new session, or of a connection without one. With twice, it also checks that the session keeps it.
+func (c *vendorCheck) newExit(ctx context.Context, inSession, twice bool) (string, error) {
+	parameters := []string{"namespace=" + c.proxy.Namespace, attributeSource + "=" + c.proxy.Name}
+	if inSession {
+		session := "epx-check-" + rand.Text()
+		parameters = append(parameters, "session="+session, "ttl=60")
+		defer c.gateway.api.EndSession(ctx, session) //nolint:errcheck // its ttl ends it otherwise
+	}
+	address, name, err := c.fetch(ctx, parameters)
+	if err != nil || !twice {
+		return address, err
+	}
+	again, nameAgain, err := c.fetch(ctx, parameters)
+	switch {
+	case err != nil:
+		return "", err
+	case nameAgain != name:
+		return "", errors.New("the vendor could not serve an ID twice, so the gateway replaced it; try again")
+	case again != address:
+		return "", fmt.Errorf("one ID got the exits %s and %s, so the vendor does not keep sessions; compare the templates with its documentation", address, again)
+	}
+	return address, nil
+}
+
+// fetch returns the address on the page, and the gateway's name of the exit.
+func (c *vendorCheck) fetch(ctx context.Context, parameters []string) (address, exit string, err error) {
+	via, err := c.gateway.access.ProxyURL(parameters...)
+	if err != nil {
+		return "", "", err
+	}
+	var answer gatewayAnswer
+	transport := answer.transport(via.User, c.dial)
+	defer transport.CloseIdleConnections()
+	ctx, cancel := context.WithTimeout(ctx, 2*checkTimeout)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, c.page.String(), nil)
+	if err != nil {
+		return "", "", errors.New("the URL is invalid")
+	}
+	res, err := transport.RoundTrip(req)
+	if err != nil {
+		return "", "", err
+	}
+	defer res.Body.Close() //nolint:errcheck // only read
+	if err := answer.read(res); err != nil {
+		return "", "", err
+	}
+	if answer.proxy != c.proxy.Namespace+"/"+c.proxy.Name {
+		return "", "", fmt.Errorf("the proxy %s also has %s=%s, and got the request", answer.proxy, attributeSource, c.proxy.Name)
+	}
+	body, err := io.ReadAll(io.LimitReader(res.Body, maxAddressPage))
+	if address = health.ExitIn(body); err == nil && (address == "" || res.StatusCode != http.StatusOK) {
+		err = fmt.Errorf("the response has the status %d, but must have 200 and the address as plain text, as the JSON field ip or origin, or as a line ip=ADDRESS", res.StatusCode)
+	}
+	return address, answer.exit, err
+}

@@ -1,0 +1,93 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	kube "sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/proxylist"
+)
+
+const envVendorCredentials = "EGRESS_VENDOR_CREDENTIALS"
+
+func vendorSecretName(vendor string) string { return vendor + "-auth" }
+
+// credentials returns the data of the Secret for spec, or nil if the user has given none.
+func (v *vendorFlags) credentials(cmd *cobra.Command, spec *v1alpha1.ProxySpec) (_ map[string][]byte, err error) {
+	origin := envVendorCredentials
+	data := []byte(os.Getenv(envVendorCredentials))
+	if cmd.Flags().Changed("credentials-file") {
+		origin = "--credentials-file"
+		data, err = readFile(cmd, v.credentialsFile, proxylist.MaxLoginBytes)
+	} else if len(data) == 0 || v.noAuth {
+		return nil, nil
+	}
+	if pathErr, ok := errors.AsType[*fs.PathError](err); ok {
+		err = pathErr.Err // The user may have given the credentials in place of a path.
+	}
+	if err != nil {
+		return nil, usagef("%s: %w", origin, err)
+	}
+	username, password, err := proxylist.ParseLogin(data, spec.Endpoint.Scheme)
+	if err == nil {
+		err = checkAccountLogin(username+":"+password, spec)
+	}
+	if err != nil {
+		return nil, usagef("%s: %w", origin, err)
+	}
+	// Dashboards show the user name both with and without a prefix such as "customer-".
+	if prefix, _, found := strings.Cut(spec.Rotating.Username, "{username}"); found && username != prefix {
+		username = strings.TrimPrefix(username, prefix)
+	}
+	return map[string][]byte{corev1.BasicAuthUsernameKey: []byte(username), corev1.BasicAuthPasswordKey: []byte(password)}, nil
+}
+
+// idParameter finds the name of the parameter that has the ID in a template, such as "sessid-".
+var idParameter = regexp.MustCompile(`([A-Za-z]{3,}[-_.=])\{id[:}]`)
+
+// checkAccountLogin rejects a line of the vendor's proxy list, which has the endpoint or a session ID besides the account's credentials.
+func checkAccountLogin(login string, spec *v1alpha1.ProxySpec) error {
+	if strings.Contains(strings.ToLower(login), spec.Endpoint.Host+":"+strconv.Itoa(int(spec.Endpoint.Port))) {
+		return errors.New("it must hold only user:pass, without the endpoint")
+	}
+	m := idParameter.FindStringSubmatch(spec.Rotating.Username + " " + spec.Rotating.Password)
+	if m != nil && regexp.MustCompile(`[-_,;]`+regexp.QuoteMeta(m[1])).MatchString(login) {
+		return fmt.Errorf("the credentials have the parameter %q, which the template adds; give those of the account, without parameters", m[1])
+	}
+	return nil
+}
+
+// writeVendorSecret creates or updates the Secret of p, and returns it. Without data, it requires an earlier one.
+func writeVendorSecret(ctx context.Context, c kube.Client, p *v1alpha1.Proxy, data map[string][]byte) (*corev1.Secret, error) {
+	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: p.Namespace, Name: vendorSecretName(p.Name)}}
+	err := c.Get(ctx, kube.ObjectKeyFromObject(secret), secret)
+	switch {
+	case apierrors.IsNotFound(err) && data == nil:
+		return nil, usagef("put user:pass into %s or --credentials-file, or pass --no-auth if the vendor needs none", envVendorCredentials)
+	case apierrors.IsNotFound(err):
+		secret.Labels = map[string]string{v1alpha1.LabelProxyAuth: v1alpha1.LabelValueTrue, v1alpha1.LabelVendor: p.Name}
+		secret.Type = corev1.SecretTypeBasicAuth
+		secret.Data = data
+		return secret, c.Create(ctx, secret)
+	case err != nil:
+		return nil, err
+	case secret.Labels[v1alpha1.LabelVendor] != p.Name:
+		return nil, fmt.Errorf("the Secret %s exists and does not belong to this vendor; choose another name for the vendor", secret.Name)
+	case data == nil:
+		return secret, nil
+	}
+	secret.Data = data
+	return secret, c.Update(ctx, secret)
+}
