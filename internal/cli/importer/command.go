@@ -81,6 +81,7 @@ func run(cmd *cobra.Command, env Env, o *options, args []string) error {
 		return err
 	}
 	notify(stderr, countryNotice(entries))
+	notify(stderr, rotatingNotice(entries))
 	if parseOnly {
 		notify(stderr, sizeNotice(len(entries)))
 		return out.entries(entries, o.showSecrets)

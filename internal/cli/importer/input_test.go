@@ -76,6 +76,39 @@ func TestImport_SaysWhatASelectorOrALoginWouldMiss(t *testing.T) {
 	}
 }
 
+func TestImport_PointsToCreateVendorForOneEndpointWithManyExits(t *testing.T) {
+	for _, c := range []struct {
+		line   string
+		count  int
+		notice string
+	}{
+		{"gate.example:7777:customer-zzz-cc-DE-sessid-a%d-sesstime-10:zzz", 3, "3 entries are one endpoint with different session IDs"},
+		{"gate.example:7777:u:zzz_country-de_session-a%d_lifetime-10m", 3, "session IDs"},
+		{"gate.example:7777:groups-DC,session-job_%d:zzz", 3, "session IDs"},
+		{"gate.example:7777:u__cr.de;sessid.%d:zzz", 3, "session IDs"},
+		{"gate.example:7777:u-res-nl-sid-%d:zzz", 3, "session IDs"},
+		{"gate.example:7777:u-us-%d:zzz", 3, "session IDs"},
+		{"gate.example:1000%d:u:zzz", 10, "epx create vendor with --ports"},
+		{"gate.example:1000%d:u:zzz", 9, ""},
+		{"gate.example:7777:u-session-%d:zzz", 2, ""},
+		{"gate.example:7777:u-ip-198.51.100.%d:zzz", 10, ""},
+		{"gate.example:7777:user%d:zzz", 10, ""},
+		{"192.0.2.%d:7777:u-session-%[1]d:zzz", 10, ""},
+	} {
+		var list strings.Builder
+		for i := range c.count {
+			fmt.Fprintf(&list, c.line+"\n", i)
+		}
+		r := offline(t, "json", list.String(), "-", "--dry-run")
+		if r.err != nil || strings.Count(r.stdout, `"host"`) != c.count {
+			t.Errorf("%s: got %+v, want %d entries", c.line, r, c.count)
+		}
+		if !strings.Contains(r.stderr, c.notice) || (c.notice == "") != (r.stderr == "") || strings.Contains(r.stderr, "zzz") {
+			t.Errorf("%d times %s: got the notice %q, want %q", c.count, c.line, r.stderr, c.notice)
+		}
+	}
+}
+
 func TestCredentials_ComeFromTheFileOrTheEnvironment(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "credentials")
 	must(t, os.WriteFile(file, []byte("\ufeffu:from:file\r\n"), 0o600))
