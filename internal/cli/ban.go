@@ -12,6 +12,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/rotating"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
@@ -27,7 +28,10 @@ and a pool with --rotate-after-bans replaces it.
 
 --session alone reports the exit that the session is on now. If several workers
 share the session, also name the exit that was banned, so that a late report
-does not hit the next one.`,
+does not hit the next one.
+
+A rotating proxy gets no cooldown. The reported exit is dropped for every site.
+Name it with --exit, because all of its exits have the same proxy.`,
 		Example: `  epx ban --session cart
   epx ban --session cart default/de-x7k2p
   epx ban 203.0.113.9 --target shop.example --for 1h`,
@@ -37,6 +41,8 @@ does not hit the next one.`,
 			switch {
 			case session == "" && len(args) == 0:
 				return usagef("name a proxy, an exit address or --session")
+			case cmd.Flags().Changed("exit") && (len(args) == 0 || !rotating.ValidName(r.Exit)):
+				return usagef("--exit needs a proxy, and must be the name of an exit from X-Egress-Exit or epx get leases")
 			case session != "" && !gatewayapi.ValidSession(session):
 				return errSessionID
 			case cmd.Flags().Changed("for") && r.Cooldown <= 0:
@@ -63,17 +69,42 @@ does not hit the next one.`,
 				if err := c.ReportProxy(cmd.Context(), p.Namespace, p.Name, r); err != nil {
 					return err
 				}
-				fmt.Fprintf(cmd.OutOrStdout(), "%s is in cooldown for %s.\n", a.displayName(p.Namespace, p.Name), cmp.Or(r.Target, "every site"))
+				fmt.Fprintln(cmd.OutOrStdout(), a.displayName(p.Namespace, p.Name), effectOfBan(p, r))
 			}
 			return nil
 		},
 	}
 	f := cmd.Flags()
 	f.StringVar(&session, "session", "", "report the exit of the session `ID`")
+	f.StringVar(&r.Exit, "exit", "", "`NAME` of the banned exit of a rotating proxy, from X-Egress-Exit or epx get leases")
 	f.StringVar(&r.Target, "target", "", "`HOST` of the site (default: the session's site, or else every site)")
 	f.DurationVar(&r.Cooldown, "for", 0, "length of the cooldown (default: the operator's --cooldown-window; at most its --max-cooldown)")
 	f.BoolVar(&rateLimited, "rate-limited", false, "report a rate limit, which never replaces the proxy")
 	return cmd
+}
+
+// effectOfBan completes a sentence about p after a report without a session.
+func effectOfBan(p client.Proxy, r client.Report) string {
+	target := cmp.Or(r.Target, "every site")
+	switch {
+	case p.Rotating == nil:
+		return "is in cooldown for " + target + "."
+	case !p.Rotating.Sessions:
+		return "changes its exit with each connection, so no cooldown starts."
+	case r.Exit != "":
+		return "rotates, so no cooldown starts. The exit " + r.Exit + " is dropped."
+	}
+	return "rotates, so no cooldown starts. The exits that you use without a session are dropped for " + target + "."
+}
+
+// rotates reports whether the proxy namespace/name, or without one that of the session, is known to rotate.
+func rotates(ctx context.Context, c *api, session, proxy string) bool {
+	if namespace, name, named := strings.Cut(proxy, "/"); named {
+		p, err := c.Proxy(ctx, namespace, name)
+		return err == nil && p.Rotating != nil
+	}
+	lease, err := c.Session(ctx, session)
+	return err == nil && lease.Exit != ""
 }
 
 // banSession reports the exit that args name, or without args the one that the session is on.
@@ -85,6 +116,10 @@ func (a *app) banSession(cmd *cobra.Command, c *api, session string, args []stri
 		}
 		exit += " " + printable(args[0], "")
 	}
+	effect := "is in cooldown"
+	if rotates(cmd.Context(), c, session, r.Proxy) {
+		effect = "is dropped. The proxy rotates, so no cooldown starts"
+	}
 	err = c.ReportSession(cmd.Context(), session, r)
 	switch {
 	case errors.Is(err, client.ErrUnknownLease) && r.Proxy != "":
@@ -94,7 +129,7 @@ func (a *app) banSession(cmd *cobra.Command, c *api, session string, args []stri
 	case err != nil:
 		return err
 	}
-	fmt.Fprintf(cmd.OutOrStdout(), "%s of the session %s is in cooldown.\n", exit, session)
+	fmt.Fprintf(cmd.OutOrStdout(), "%s of the session %s %s.\n", exit, session, effect)
 	return nil
 }
 

@@ -38,9 +38,17 @@ type status struct {
 	blocking
 	// PacedSites has the longest queue first.
 	PacedSites []client.PacedTarget `json:"pacedSites"`
-	Problems   []string             `json:"problems"`
+	// ExhaustedAccounts are the rotating proxies whose vendor has no traffic left for them.
+	ExhaustedAccounts []exhaustedAccount `json:"exhaustedAccounts"`
+	Problems          []string           `json:"problems"`
 
 	pools []v1alpha1.ProxyPool
+}
+
+type exhaustedAccount struct {
+	Namespace string `json:"namespace"`
+	Name      string `json:"name"`
+	Reason    string `json:"reason"`
 }
 
 func available(p client.Proxy) bool {
@@ -56,7 +64,7 @@ func (a *app) statusCommand() *cobra.Command {
 
 A site needs attention if at least ten of its inspected requests in the last five
 to ten minutes, and a fifth of them, ended with a ban or a rate limit, or if it
-blocks a whole pool or list.
+blocks a whole pool or list. So does a vendor whose account is exhausted.
 
 Paced sites are listed with their stated rates, the rate per exit that was
 learned from 429 responses, and the requests that wait for their turn.`,
@@ -80,7 +88,7 @@ func (a *app) status(ctx context.Context) (*status, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &status{API: c.where, Problems: append([]string{}, storage.problems...)}
+	s := &status{API: c.where, ExhaustedAccounts: []exhaustedAccount{}, Problems: append([]string{}, storage.problems...)}
 	unhealthy, withoutSecret := 0, 0
 	used := map[string]int{}
 	for p, err := range c.Proxies(ctx, client.ListOptions{Namespace: a.namespace, PageSize: 1000}) {
@@ -91,6 +99,9 @@ func (a *app) status(ctx context.Context) (*status, error) {
 		used[p.Provider]++
 		if available(p) {
 			s.Available++
+		} else if p.Exhausted != "" {
+			s.ExhaustedAccounts = append(s.ExhaustedAccounts, exhaustedAccount{p.Namespace, p.Name, p.Exhausted})
+			s.Problems = append(s.Problems, fmt.Sprintf("proxy %s: %s", a.displayName(p.Namespace, p.Name), p.Exhausted))
 		} else if p.Phase == string(v1alpha1.PhaseUnhealthy) || p.Phase == string(v1alpha1.PhaseFailed) {
 			unhealthy++
 		} else if p.Unavailable == string(fleet.WithheldCredentials) {
@@ -200,7 +211,7 @@ func (a *app) printStatus(w io.Writer, s *status) {
 		fmt.Fprintln(w)
 		table(w, "POOL"+poolHeader[len("NAME"):], s.pools, a.poolRow)
 	} else if s.Proxies == 0 {
-		fmt.Fprintln(w, "\nAdd proxies with epx create pool or epx import.")
+		fmt.Fprintln(w, "\nAdd proxies with epx create pool, epx create vendor or epx import.")
 	}
 	a.printPacedSites(w, s.PacedSites)
 	if len(s.Problems) > 0 {
