@@ -65,7 +65,7 @@ func proxyFindings(v *view, proxies []client.Proxy) (found []finding) {
 		state, key := stateOf(p), p.Namespace+"/"+p.Name
 		if unnamed[state]--; state != stateStarting || causes[key] != "" {
 			what := map[badge]string{stateFailed: " has failed", stateUnhealthy: " is unhealthy", stateStarting: " cannot start"}[state]
-			found = append(found, finding{"warn", "Proxy " + p.Name + what, cmp.Or(causes[key], "Unavailable: "+p.Unavailable), v.To("/proxies/" + key)})
+			found = append(found, finding{"warn", "Proxy " + p.Name + what, cmp.Or(p.Exhausted, causes[key], "Unavailable: "+p.Unavailable), v.To("/proxies/" + key)})
 		}
 	}
 	for _, state := range []badge{stateFailed, stateUnhealthy} {

@@ -72,7 +72,7 @@ func connectPage(v *view) any {
 	}
 }
 
-// choicesOf offers the attributes that proxies have. It keeps a chosen one that none has, because dropping it would widen the selection.
+// choicesOf offers the attributes and choices that proxies have. It keeps a chosen one that none has, because dropping it would widen the selection.
 // Only keys and values with the shape of labels pass, so the query cannot add other text to a snippet.
 func choicesOf(v *view, proxies []client.Proxy) (choices []choice) {
 	all := map[string]map[string]bool{}
@@ -85,6 +85,11 @@ func choicesOf(v *view, proxies []client.Proxy) (choices []choice) {
 	for i := range proxies {
 		for key, value := range proxies[i].Attributes {
 			add(key, value)
+		}
+		for key, values := range selectable(&proxies[i]) {
+			for _, value := range values {
+				add(key, value)
+			}
 		}
 	}
 	for name := range v.Query {
@@ -122,7 +127,7 @@ func matching(v *view, proxies []client.Proxy, choices []choice, site string) (n
 	}
 	for i := range proxies {
 		p := &proxies[i]
-		if p.Unavailable == "" && !slices.ContainsFunc(choices, func(c choice) bool { return c.Chosen != "" && p.Attributes[c.Key] != c.Chosen }) {
+		if p.Unavailable == "" && !slices.ContainsFunc(choices, func(c choice) bool { return c.Chosen != "" && !satisfies(p, c.Key, c.Chosen) }) {
 			if n++; cold[[2]string{p.Namespace, p.Name}] {
 				cooling++
 			}

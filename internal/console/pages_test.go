@@ -15,6 +15,7 @@ import (
 	kube "sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
@@ -245,4 +246,32 @@ func TestTimeline_BinsUsageAndLeavesOutABinThatJustBegan(t *testing.T) {
 	if !strings.HasPrefix(traffic.Line, "0.0,75.0 ") || !strings.HasSuffix(traffic.Line, " 100.0,0.0 ") || traffic.YLabels[0] != "4" || bans.Bins[19].Tip != "02:59: 2 bans" {
 		t.Errorf("got %+v and %+v", traffic, bans.Bins[19])
 	}
+}
+
+func TestRotatingProxy_ShowsItsChoicesAndAnExhaustedAccount(t *testing.T) {
+	t.Parallel()
+	x := newRig(t)
+	x.put("fixed", "192.0.2.1")
+	vendor := func(p *fleet.Proxy) {
+		p.Mode, p.Attributes = v1alpha1.ModeExternal, nil
+		p.Rotating = fleet.RotatingSpec(&v1alpha1.Rotating{
+			Username: "{username}-{id}", Choices: map[string]v1alpha1.ChoiceValues{"country": {"de", "us"}, "city": {"*"}},
+		})
+	}
+	x.put("acme", "", vendor)
+	spent := x.put("spent", "", vendor)
+	x.fleet.SetVerdict(spent.Key, fleet.Verdict{
+		Subject: spent.Subject(), Health: fleet.Unhealthy, Reason: v1alpha1.ReasonAccountExhausted, Message: "<b>no traffic</b> is left",
+	})
+	x.open(nil)
+	x.shows("/proxies/crawl/acme", "Exit rotating, one for each session or lease", "city=* country=de|us")
+	x.shows("/proxies/crawl/spent", "<b>no traffic</b> is left")
+	x.shows("/", "Proxy spent is unhealthy", "<b>no traffic</b> is left")
+	for query, want := range map[string]string{"country%3Dde": "All 3", "country%3Dus": "All 2", "city%3Dulm": "All 2", "US": "All 2", "country%3Dfr": "All 0"} {
+		x.shows("/proxies?q="+query, want)
+	}
+	if page := x.shows("/connect"); !strings.Contains(page, "<option>us") || strings.Contains(page, "<option>*") {
+		t.Error("the form must offer the listed values, and not the wildcard")
+	}
+	x.shows("/connect?attr.country=us&attr.city=ulm", "default,city=ulm,country=us:", "1 available proxy matches")
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
@@ -73,25 +74,47 @@ func proxyRows(v *view) []*proxyRow {
 // Bytes counts both directions.
 func (r *proxyRow) Bytes() int64 { return r.Usage.BytesUp + r.Usage.BytesDown }
 
-// Tags returns at most limit attributes as key=value, sorted.
-func (r *proxyRow) Tags(limit int) (tags []string) {
-	for _, key := range slices.Sorted(maps.Keys(r.Attributes))[:min(limit, len(r.Attributes))] {
+// Tags returns the attributes as key=value and the choices as key=value|value, sorted.
+func (r *proxyRow) Tags() (tags []string) {
+	for _, key := range slices.Sorted(maps.Keys(r.Attributes)) {
 		tags = append(tags, key+"="+r.Attributes[key])
+	}
+	choices := selectable(r.Proxy)
+	for _, key := range slices.Sorted(maps.Keys(choices)) {
+		tags = append(tags, key+"="+strings.Join(choices[key], "|"))
 	}
 	return tags
 }
 
-// matches reports whether r fits every term: key=value is an exact attribute, namespace or provider, and anything else is part of any name.
+// selectable returns the choices of a rotating proxy, and nil for any other.
+func selectable(p *client.Proxy) policy.Choices {
+	if p.Rotating == nil {
+		return nil
+	}
+	return p.Rotating.Choices
+}
+
+// satisfies reports whether the selector key=value matches p, by an attribute or by a choice.
+func satisfies(p *client.Proxy, key, value string) bool {
+	got, has := p.Attributes[key]
+	return has && got == value || selectable(p).Admits(key, value)
+}
+
+// matches reports whether r fits every term: key=value is an exact attribute, choice, namespace or provider, and anything else is part of any name.
 func (r *proxyRow) matches(terms []string) bool {
 	return !slices.ContainsFunc(terms, func(term string) bool {
 		if key, value, exact := strings.Cut(term, "="); exact {
-			got, has := r.Attributes[key]
-			return (!has || got != value) && (key != "namespace" || r.Namespace != value) && (key != "provider" || r.Provider != value)
+			return !satisfies(r.Proxy, key, value) && (key != "namespace" || r.Namespace != value) && (key != "provider" || r.Provider != value)
 		}
 		term = strings.ToLower(term)
 		contains := func(text string) bool { return strings.Contains(strings.ToLower(text), term) }
 		for _, value := range r.Attributes {
 			if contains(value) {
+				return false
+			}
+		}
+		for _, values := range selectable(r.Proxy) {
+			if slices.ContainsFunc(values, contains) {
 				return false
 			}
 		}
