@@ -24,6 +24,9 @@ func (s *slot) send(req *http.Request) (resp *http.Response, again bool, err err
 	if err == nil {
 		resp, err = refused(resp)
 	}
+	if s.lease.Exit() != "" && exitFailed(req, resp, err) {
+		s.t.retire(s)
+	}
 	result := s.t.o.Classify(resp, err)
 	if s.t.note(s, result) {
 		// The next request must not get the same exit.
@@ -58,6 +61,8 @@ func (s *slot) useless(req *http.Request, err error, sent bool) bool {
 		return false
 	case s.lease.Err() != nil:
 		return !s.closed()
+	case s.lease.Exit() != "" && !sent:
+		return true // vendors differ in the status with which they refuse a tunnel through a bad exit
 	}
 	return dead(req, err, sent)
 }

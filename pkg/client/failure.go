@@ -61,6 +61,15 @@ func dead(req *http.Request, err error, sent bool) bool {
 	return broken(err) && (!sent || req.URL.Scheme == "http")
 }
 
+// exitFailed reports whether the outcome of req may be the fault of a rotating proxy's exit. The operator probes only the endpoint, so
+// nothing else would end a lease on an exit that has gone offline.
+func exitFailed(req *http.Request, resp *http.Response, err error) bool {
+	if err != nil {
+		return !errors.Is(req.Context().Err(), context.Canceled)
+	}
+	return resp.TLS == nil && resp.StatusCode >= http.StatusBadGateway
+}
+
 func broken(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) ||
 		errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)

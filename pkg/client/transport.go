@@ -64,7 +64,8 @@ type TransportOptions struct {
 //
 // When a proxy turns out to be dead (it cannot be reached, refuses the credentials, has no room, or breaks off), its lease is
 // replaced and the request sent once more through another, provided that its body can be rewound and that the request was not
-// sent yet or may be repeated (GET, HEAD, OPTIONS, TRACE, or an Idempotency-Key).
+// sent yet or may be repeated (GET, HEAD, OPTIONS, TRACE, or an Idempotency-Key). On a rotating proxy, every lease has an exit of
+// its own, and any failure replaces the lease.
 //
 // A lease is held until the bodies of its responses are closed. A caller that holds bodies of MaxLeases hosts open and then
 // asks for another waits for itself: give requests a deadline. All methods are safe for concurrent use.
