@@ -1,0 +1,119 @@
+package cli
+
+import (
+	"encoding/json"
+	"path/filepath"
+	"reflect"
+	"strings"
+	"testing"
+
+	"sigs.k8s.io/yaml"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+)
+
+// offline runs epx where it finds no operator and no cluster.
+func offline(t *testing.T, stdin string, args ...string) (code int, stdout, stderr string) {
+	t.Helper()
+	t.Setenv("EPX_DATA_DIR", t.TempDir())
+	t.Setenv("KUBECONFIG", filepath.Join(t.TempDir(), "none"))
+	for _, name := range []string{"EGRESS_API", "KUBERNETES_SERVICE_HOST", envVendorCredentials} {
+		t.Setenv(name, "")
+	}
+	var out, errOut strings.Builder
+	code = Run(append([]string{"epx"}, args...), strings.NewReader(stdin), &out, &errOut)
+	return code, out.String(), errOut.String()
+}
+
+func createAcme(flags ...string) []string {
+	return append([]string{"create", "vendor", "acme", "--endpoint", "127.0.0.1:7777"}, flags...)
+}
+
+func TestCreateVendor_FlagsOverrideThePreset(t *testing.T) {
+	for _, c := range []struct {
+		flags    []string
+		rotating string
+	}{
+		{nil, `{}`},
+		{[]string{"--ports", "10000-19999", "--max-age", "30m"}, `{ports: {from: 10000, to: 19999}, maxAge: 30m}`},
+		{
+			[]string{"--password-template", "{password}[_{country}]_s-{id}", "--choice", "country=de,us", "--choice", "country=fr", "--id-length", "6", "--id-letters"},
+			`{password: "{password}[_{country}]_s-{id}", choices: {country: [de, us, fr]}, id: {length: 6, alphabet: Alphanumeric}}`,
+		},
+		{
+			[]string{"--exhausted", "407 X-Error: traffic limit", "--no-exit", "502", "--site-prohibited", "403 Proxy error: blocked"},
+			`{errors: [{meaning: Exhausted, match: {status: [407], header: {name: X-Error, contains: traffic limit}}},
+			  {meaning: NoExit, match: {status: [502]}}, {meaning: SiteProhibited, match: {status: [403], reasonContains: "Proxy error: blocked"}}]}`,
+		},
+		{
+			[]string{"--preset", "soax", "--max-age", "1h", "--choice", "country=de"},
+			`{username: "{username}[-country-{country}]-sessionid-{id}-sessionlength-3600", maxAge: 1h, choices: {country: [de]}}`,
+		},
+		{
+			[]string{"--preset", "iproyal", "--password-template", "{password}_session-{id}", "--exhausted", "503 Spent"},
+			`{password: "{password}_session-{id}", id: {length: 8},
+			  errors: [{meaning: Exhausted, match: {status: [503], reasonContains: Spent}}, {meaning: NoExit, match: {status: [503, 504]}}]}`,
+		},
+	} {
+		var want v1alpha1.Rotating
+		if err := yaml.UnmarshalStrict([]byte(c.rotating), &want); err != nil {
+			t.Fatal(err)
+		}
+		code, stdout, stderr := offline(t, "", createAcme(append(c.flags, "--dry-run")...)...)
+		var got v1alpha1.Proxy
+		if err := yaml.UnmarshalStrict([]byte(stdout), &got); code != 0 || err != nil {
+			t.Fatalf("%q: exit code %d, %v: %s", c.flags, code, err, stderr)
+		}
+		if !reflect.DeepEqual(got.Spec.Rotating, &want) || got.Spec.Attributes["source"] != "acme" {
+			t.Errorf("%q: got\n%s\nwant source=acme and %s", c.flags, stdout, c.rotating)
+		}
+	}
+}
+
+func TestCreateVendor_BadInputNamesTheFlagAndNoSecret(t *testing.T) {
+	fromStdin := createAcme("--preset", "oxylabs", "--credentials-file", "-")
+	for _, c := range []struct {
+		args        []string
+		stdin, want string
+	}{
+		{args: []string{"create", "vendor", "acme", "--preset", "oxylabs"}, want: `"endpoint" not set`},
+		{args: []string{"create", "vendor", "Acme", "--endpoint", "127.0.0.1:7777"}, want: "NAME must be"},
+		{args: createAcme("--endpoint", "http://u:zzz@127.0.0.1:7777"), want: "--endpoint: it must be HOST:PORT"},
+		{args: createAcme("--endpoint", "127.0.0.1"), want: "--endpoint: it must be HOST:PORT"},
+		{args: createAcme("--preset", "oxy"), want: `there is no preset "oxy"; choose apify,`},
+		{args: createAcme("--preset", ""), want: "there is no preset"},
+		{args: createAcme("--ports", "10000"), want: "FROM-TO"},
+		{args: createAcme("--choice", "country=de,city=bonn"), want: "with one key"},
+		{args: createAcme("--exhausted", "200 OK"), want: "from 400 to 599"},
+		{args: createAcme("--attr", "source=other"), want: "--attr cannot set source"},
+		{args: createAcme("--preset", "oxylabs", "--attr", "country=de"), want: "use --choice country=de"},
+		{args: createAcme("--check-url", "127.0.0.1/ip"), want: "--check-url must begin"},
+		{args: createAcme("--credentials-file", "u:zzz"), want: "--credentials-file: no such file"},
+		{args: fromStdin, stdin: "zzz", want: "one line user:pass"},
+		{args: fromStdin, stdin: "u:zzz\nv:zzz\n", want: "one line user:pass"},
+		{args: fromStdin, stdin: "127.0.0.1:7777:u:zzz", want: "without the endpoint"},
+		{args: fromStdin, stdin: "customer-u-sessid-1:zzz", want: `the parameter "sessid-"`},
+	} {
+		code, stdout, stderr := offline(t, c.stdin, c.args...)
+		if code != exitInvalid || stdout != "" || !strings.Contains(stderr, c.want) || strings.Contains(stderr, "zzz") {
+			t.Errorf("%q with the input %q: exit code %d and %q, want 2 and %q", c.args, c.stdin, code, stdout+stderr, c.want)
+		}
+	}
+}
+
+func TestGetPresets_NamesSourcesAndSaysThatTheyAreUntested(t *testing.T) {
+	_, stdout, stderr := offline(t, "", "get", "presets")
+	for _, want := range []string{"-sessid-{id}-sesstime-10:{password}", "https://developers.oxylabs.io/", "No preset has run against the real vendor"} {
+		if !strings.Contains(stdout+stderr, want) {
+			t.Errorf("%q is missing from\n%s%s", want, stdout, stderr)
+		}
+	}
+	_, stdout, _ = offline(t, "", "get", "presets", "zyte", "-o", "json")
+	var presets []map[string]any
+	if err := json.Unmarshal([]byte(stdout), &presets); err != nil || len(presets) != 1 || presets[0]["tested"] != false {
+		t.Errorf("got %s (%v), want one untested preset", stdout, err)
+	}
+	if code, _, stderr := offline(t, "", "get", "presets", "oxy"); code != exitNotFound {
+		t.Errorf("an unknown preset: exit code %d and %q", code, stderr)
+	}
+}
