@@ -83,6 +83,10 @@ func threatTests() map[string][]string {
 			"TestGateway_NarrowedOrRevokedTokenLosesItsConnections", "TestGateway_StopsServingAfterMaxStale", "TestGateway_LimitsApplyToOnePrincipal",
 			"TestForward_AmbiguousChunksNeverEndARequest", "TestServer_SilentConnectionsDoNotKeepClientsOut", "TestAccessLogHoldsNoSecret",
 		},
+		"Misuse of a vendor's account": {
+			"TestChoices_AnyValueAdmitsOnlyLettersAndDigits", "TestVendor_OnlyAdmittedValuesReachTheVendor", "TestPresets_WebshareAdmitsOnlyCountries",
+			"TestVendor_ASessionKeepsItsIDAndEachTunnelGetsAnother", "TestVendorError_OverHTTP", "TestCreateVendor_BadInputNamesTheFlagAndNoSecret",
+		},
 		"Access to the internal network": {
 			"TestPolicyRefusesWhatIsNotPublic", "TestDialerJudgesTheAddressThatANameLeadsTo", "TestDestinationsAreRefusedUnlessAllowed",
 			"TestSquidRefusesWhatTheLocalProxyRefuses", "TestRealSquidRefusesDestinations", "TestClusterNetworksAreRefusedUnlessAllowed",
