@@ -611,13 +611,13 @@ spec:
                 - fieldPath: .id
                   message: id is set, but neither username nor password has {id}
                   rule: '!has(self.id) || has(self.ports) || ((has(self.username)
-                    ? self.username : '''') + '' '' + (has(self.password) ? self.password
-                    : '''')).matches(''[{]id(:upper)?[}]'')'
+                    ? self.username : '' '') + '' '' + (has(self.password) ? self.password
+                    : '' '')).matches(''[{]id(:upper)?[}]'')'
                 - fieldPath: .ports
                   message: ports cannot be combined with id or {id}
                   rule: '!has(self.ports) || !(has(self.id) || ((has(self.username)
-                    ? self.username : '''') + '' '' + (has(self.password) ? self.password
-                    : '''')).matches(''[{]id(:upper)?[}]''))'
+                    ? self.username : '' '') + '' '' + (has(self.password) ? self.password
+                    : '' '')).matches(''[{]id(:upper)?[}]''))'
                 - fieldPath: .choices
                   message: a key of choices must be a lower-case letter and up to
                     31 more lower-case letters and digits, other than username, password
@@ -634,30 +634,30 @@ spec:
                   messageExpression: '''choices has the key %s, which neither username
                     nor password uses''.format([self.choices.filter(k, !(!(k.matches(''^[a-z][a-z0-9]{0,31}$'')
                     && !(k in [''username'', ''password'', ''id''])) || ((has(self.username)
-                    ? self.username : '''') + '' '' + (has(self.password) ? self.password
-                    : '''')).contains(''{'' + k + ''}'') || ((has(self.username) ?
-                    self.username : '''') + '' '' + (has(self.password) ? self.password
-                    : '''')).contains(''{'' + k + '':upper}'')))[0]])'
+                    ? self.username : '' '') + '' '' + (has(self.password) ? self.password
+                    : '' '')).contains(''{'' + k + ''}'') || ((has(self.username)
+                    ? self.username : '' '') + '' '' + (has(self.password) ? self.password
+                    : '' '')).contains(''{'' + k + '':upper}'')))[0]])'
                   rule: '!has(self.choices) || self.choices.all(k, !(k.matches(''^[a-z][a-z0-9]{0,31}$'')
                     && !(k in [''username'', ''password'', ''id''])) || ((has(self.username)
-                    ? self.username : '''') + '' '' + (has(self.password) ? self.password
-                    : '''')).contains(''{'' + k + ''}'') || ((has(self.username) ?
-                    self.username : '''') + '' '' + (has(self.password) ? self.password
-                    : '''')).contains(''{'' + k + '':upper}''))'
+                    ? self.username : '' '') + '' '' + (has(self.password) ? self.password
+                    : '' '')).contains(''{'' + k + ''}'') || ((has(self.username)
+                    ? self.username : '' '') + '' '' + (has(self.password) ? self.password
+                    : '' '')).contains(''{'' + k + '':upper}''))'
                 - fieldPath: .choices
                   message: 'a placeholder outside brackets needs a default: put it
                     in brackets, or list a value before * in choices'
                   messageExpression: '''{%s} is outside brackets and needs a default:
                     put it in brackets, or list a value before * in choices''.format([self.choices.filter(k,
                     !(size(self.choices[k]) == 0 || self.choices[k][0] != ''*'' ||
-                    !((has(self.username) ? self.username : '''') + '' '' + (has(self.password)
-                    ? self.password : '''')).findAll(''[[][^]]*[]]|[{][^}]*[}]'').exists(p,
+                    !((has(self.username) ? self.username : '' '') + '' '' + (has(self.password)
+                    ? self.password : '' '')).findAll(''[[][^]]*[]]|[{][^}]*[}]'').exists(p,
                     p in [''{'' + k + ''}'', ''{'' + k + '':upper}''])))[0]])'
                   rule: '!has(self.choices) || self.choices.all(k, size(self.choices[k])
                     == 0 || self.choices[k][0] != ''*'' || !((has(self.username) ?
-                    self.username : '''') + '' '' + (has(self.password) ? self.password
-                    : '''')).findAll(''[[][^]]*[]]|[{][^}]*[}]'').exists(p, p in [''{''
-                    + k + ''}'', ''{'' + k + '':upper}'']))'
+                    self.username : '' '') + '' '' + (has(self.password) ? self.password
+                    : '' '')).findAll(''[[][^]]*[]]|[{][^}]*[}]'').exists(p, p in
+                    [''{'' + k + ''}'', ''{'' + k + '':upper}'']))'
             type: object
             x-kubernetes-validations:
             - fieldPath: .provider
