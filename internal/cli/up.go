@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/demosite"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/demovendor"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/standalone"
 )
 
@@ -156,6 +157,8 @@ func (a *app) announce(cmd *cobra.Command, dir standalone.Dir, up *standalone.Ru
 		}
 		fmt.Fprintf(w, "  Demo site %s (a vendor's list is at %s)\n", up.Site, demosite.ListPath)
 		fmt.Fprintf(w, "\n%s\n  %s create pool first --replicas 3\n  curl --noproxy '' -x \"$(%[2]s url)\" %s/\n", next, self, up.Site)
+		fmt.Fprintf(w, "\nTo add the mock of a rotating vendor, run:\n  %s=%s:%s %s create vendor acme --preset %s --endpoint %s\n",
+			envVendorCredentials, demovendor.Username, demovendor.Password, self, demovendor.Preset, up.RotatingVendor)
 	})
 }
 

@@ -23,6 +23,9 @@ const (
 	Password = "demo-password"
 )
 
+// Preset names the preset of epx create vendor that has this vendor's grammar and errors.
+const Preset = "oxylabs"
+
 // maxUsernames bounds the record of user names.
 const maxUsernames = 1 << 14
 
