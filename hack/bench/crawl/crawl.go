@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/netip"
 	"net/url"
+	"os"
 	"strconv"
 	"strings"
 	"sync"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/demosite"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/demovendor"
 )
 
 const (
@@ -34,12 +36,14 @@ type crawl struct {
 	addresses netip.Prefix
 	served    *demosite.Pages
 	server    *demosite.HTTPS
+	// rotating is nil unless the row has a vendor. It is the crawl's own, and therefore counts only its connections.
+	rotating *demovendor.Vendor
 	// route and user are set by prepare. user is the user name of the default principal, with the options of the crawl.
 	route route
 	user  string
 }
 
-// newCrawls starts a site for each row and each value of inspect.
+// newCrawls starts a site, and a vendor if needed, for each row and each value of inspect.
 func newCrawls(ctx context.Context, s *harness.Sandbox, rows []row, modes ...bool) (crawls []*crawl, err error) {
 	for _, r := range rows {
 		for _, inspect := range modes {
@@ -52,6 +56,12 @@ func newCrawls(ctx context.Context, s *harness.Sandbox, rows []row, modes ...boo
 				return nil, err
 			}
 			s.OnClose(func() error { c.server.Close(); return nil })
+			if r.vendor {
+				if c.rotating, err = demovendor.Start(ctx, demovendor.Options{}); err != nil {
+					return nil, err
+				}
+				s.OnClose(func() error { c.rotating.Close(); return nil })
+			}
 			crawls = append(crawls, c)
 		}
 	}
@@ -65,10 +75,10 @@ func (c *crawl) name() string {
 	return c.row.name + "_tunnels"
 }
 
-// object is the name of the crawl's provider, pool and Site.
+// object is the name of the crawl's provider, Site, and pool or vendor.
 func (c *crawl) object() string { return strings.ReplaceAll(c.name(), "_", "-") }
 
-// prepare creates the Site and the pool, and finds the route to the site.
+// prepare creates the Site and the exits, and finds the route to the site.
 func (c *crawl) prepare(ctx context.Context, s *system) error {
 	if c.site != "" {
 		const manifest = "{apiVersion: crawl.example.com/v1alpha1, kind: Site, metadata: {name: %s}, spec: {hosts: [%s], %s}}"
@@ -76,12 +86,15 @@ func (c *crawl) prepare(ctx context.Context, s *system) error {
 			return err
 		}
 	}
-	_, err := s.epx(ctx, "create", "pool", c.object(), "--provider", c.object(), "--replicas", strconv.Itoa(c.exits),
-		"--rotate-after-bans", "1", "--rotate-max-per-hour", "100")
+	create := c.createPool
+	if c.vendor {
+		create = c.createVendor
+	}
+	selector, err := create(ctx, s)
 	if err != nil {
 		return err
 	}
-	address, err := s.epx(ctx, "url", "--pool", c.object(), "--inspect="+strconv.FormatBool(c.inspect))
+	address, err := s.epx(ctx, "url", selector, "--inspect="+strconv.FormatBool(c.inspect))
 	if err != nil {
 		return err
 	}
@@ -104,6 +117,25 @@ func (c *crawl) prepare(ctx context.Context, s *system) error {
 	return nil
 }
 
+// createPool returns the flag of epx url that selects the pool.
+func (c *crawl) createPool(ctx context.Context, s *system) (selector string, err error) {
+	_, err = s.epx(ctx, "create", "pool", c.object(), "--provider", c.object(), "--replicas", strconv.Itoa(c.exits),
+		"--rotate-after-bans", "1", "--rotate-max-per-hour", "100")
+	return "--pool=" + c.object(), err
+}
+
+// createVendor returns the flag of epx url that selects the vendor.
+func (c *crawl) createVendor(ctx context.Context, s *system) (selector string, err error) {
+	credentials := s.sandbox.File(c.object() + ".txt")
+	if err := os.WriteFile(credentials, []byte(demovendor.Username+":"+demovendor.Password), 0o600); err != nil {
+		return "", err
+	}
+	// Probes count as connections, so they get the interval that they have outside a demo.
+	_, err = s.epx(ctx, "create", "vendor", c.object(), "--preset", demovendor.Preset, "--endpoint", c.rotating.Address.String(),
+		"--credentials-file", credentials, "--probe-url", s.up.Site+"/healthy", "--probe-interval", "5m")
+	return "--attr=source=" + c.object(), err
+}
+
 func (c *crawl) run(ctx context.Context, s *system) (o outcome, err error) {
 	began := time.Now()
 	o.pages = c.fetchAll(ctx, s)
@@ -114,6 +146,9 @@ func (c *crawl) run(ctx context.Context, s *system) (o outcome, err error) {
 		return o, ctx.Err()
 	}
 	o.site = c.served.Counts(c.section)
+	if c.vendor {
+		o.connections = c.rotating.Connections()
+	}
 	if o.cooldowns, err = s.cooldowns(ctx, c.host.String()); err != nil {
 		return o, err
 	}

@@ -1,8 +1,8 @@
 // Command crawl measures how many pages a crawler without retries or reports gets from HTTPS sites that block it, with inspection and
 // with plain round-robin tunnels. It prints each figure as `bench <name> <value>` and exits with 1 if a bound is missed. It needs Linux.
 //
-// This process is the sites and the crawlers. Everything else is one epx up. The crawls run side by side, each with a site, a pool and
-// exit addresses of its own. That is sound because the bounds are counts and shares. The modes limits and sites measure what else pacing
+// This process is the sites, the vendors and the crawlers. Everything else is one epx up. The crawls run side by side, each with a site and
+// exits of its own. That is sound because the bounds are counts and shares. The modes limits and sites measure what else pacing
 // promises.
 package main
 

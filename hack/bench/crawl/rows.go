@@ -14,8 +14,9 @@ type row struct {
 	section string
 	// site has the fields of a Site's spec apart from its hosts, in YAML. Without it, there is no Site.
 	site string
-	// exits is the size of the pool.
-	exits int
+	// exits is the size of the pool. A row with vendor has a rotating vendor instead.
+	exits  int
+	vendor bool
 	// A crawl asks for so many pages. If it has afterBlock instead, it goes on for that long after the site's first block.
 	pages      int
 	afterBlock time.Duration
@@ -50,6 +51,7 @@ func rows() []row {
 		},
 		{name: "learned", section: demosite.Search, exits: 8, pages: 1000, rate: 8 * demosite.SearchRate, measures: learned},
 		{name: "total", section: demosite.Feed, exits: 8, pages: 1000, rate: demosite.FeedRate, measures: learned},
+		{name: "vendor", section: demosite.Market, vendor: true, pages: 1000, measures: []measure{pages().atLeast(990), connectionsPerPage().atMost(0.2), requests()}},
 	}
 }
 
@@ -58,6 +60,8 @@ type outcome struct {
 	pages                   int
 	site                    demosite.Counts
 	cooldowns, replacements int
+	// connections are those that the vendor has accepted.
+	connections int
 	// ofRate is the pages a second as a part of the row's rate.
 	ofRate float64
 }
@@ -92,6 +96,12 @@ func requests() measure {
 func blockedPerBan() measure {
 	return measure{name: "blocked_per_ban", what: "requests that the site blocked ÷ addresses that it banned", of: func(o outcome) float64 {
 		return float64(o.site.Blocked) / float64(o.site.BlockedAddresses)
+	}}
+}
+
+func connectionsPerPage() measure {
+	return measure{name: "connections_per_page", what: "connections that the vendor accepted ÷ pages that the crawler got", of: func(o outcome) float64 {
+		return float64(o.connections) / float64(o.pages)
 	}}
 }
 

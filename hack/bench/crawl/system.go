@@ -38,7 +38,7 @@ type system struct {
 // startSystem passes flags to epx up, and prepares the crawls. It gives each a provider of its own, because a pool replaces a member whose
 // address another crawl has had banned.
 func startSystem(ctx context.Context, sandbox *harness.Sandbox, crawls []*crawl, flags ...string) (*system, error) {
-	harness.Note("starting epx up and %d pools", len(crawls))
+	harness.Note("starting epx up for %d crawls", len(crawls))
 	s := &system{sandbox: sandbox, dir: sandbox.File("data")}
 	providers, certificates := []byte("providers:\n"), []byte{}
 	for _, c := range crawls {
