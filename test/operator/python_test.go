@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/demovendor"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
 )
 
@@ -40,6 +41,7 @@ func TestPython_PackagePassesItsTestsFromAWheel(t *testing.T) {
 				x.add(fmt.Sprint("fixed", n), x.localProxy(), rarelyProbed, attribute("kind", "fixed"))
 			}
 			x.createVendorProxy()
+			x.createRotatingProxy()
 			x.allReady()
 			g := x.startGateway()
 			site := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -89,4 +91,21 @@ func (x *crawl) createVendorProxy() {
 	fatal(x.T, x.c.Create(x.Context(), x.credentials(username, password)))
 	spec := v1alpha1.ProxySpec{Mode: v1alpha1.ModeExternal, Endpoint: &v1alpha1.Endpoint{Host: "127.0.0.1", Port: int32(port)}, MaxConcurrentLeases: new(int32(1))}
 	x.add("vendor", spec, rarelyProbed, authenticated, attribute("kind", "vendor"))
+}
+
+// createRotatingProxy adds the endpoint of a rotating vendor.
+func (x *crawl) createRotatingProxy() {
+	vendor, err := demovendor.Start(x.Context(), demovendor.Options{})
+	fatal(x.T, err)
+	x.Cleanup(vendor.Close)
+	secret := x.credentials(demovendor.Username, demovendor.Password)
+	secret.Name = "rotating"
+	fatal(x.T, x.c.Create(x.Context(), secret))
+	spec := v1alpha1.ProxySpec{
+		Mode:     v1alpha1.ModeExternal,
+		Endpoint: &v1alpha1.Endpoint{Host: "127.0.0.1", Port: int32(vendor.Address.Port())},
+		Auth:     &v1alpha1.Auth{SecretRef: v1alpha1.SecretRef{Name: secret.Name}},
+		Rotating: &v1alpha1.Rotating{Username: "customer-{username}-sessid-{id}"},
+	}
+	x.add("rotating", spec, rarelyProbed, attribute("kind", "rotating"))
 }

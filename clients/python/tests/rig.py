@@ -2,9 +2,10 @@
 
 make test-python starts the operator and a gateway (test/operator/python_test.go) with these proxies:
 
-    kind=fixed    five local proxies
-    pool=de       a pool of five, which replaces a member after one ban
-    kind=vendor   one External proxy with non-ASCII credentials and a limit of one lease, which refuses refused.test
+    kind=fixed     five local proxies
+    pool=de        a pool of five, which replaces a member after one ban
+    kind=vendor    one External proxy with non-ASCII credentials and a limit of one lease, which refuses refused.test
+    kind=rotating  the endpoint of a vendor with an exit for each ID in the user name
 """
 
 import itertools

@@ -193,6 +193,8 @@ class Lease:
     ttl: int
     deadline: float
     """The expiry on time.monotonic(). It counts from before the request, so it is never later than the server's."""
+    exit: str | None = None
+    """The opaque name of the lease's own exit on a rotating proxy. It is None on any other proxy."""
 
     @property
     def remaining(self) -> float:
@@ -227,7 +229,12 @@ def decode_lease(response: dict[str, Any], sent: float) -> Lease:
         exit_address=required(proxy, "exitAddress", str) if proxy.get("exitAddress") else None,
         ttl=ttl,
         deadline=sent + ttl,
+        exit=decode_exit(response),
     )
+
+
+def decode_exit(response: dict[str, Any]) -> str | None:
+    return required(response, "exit", str) if response.get("exit") else None
 
 
 def target_of(host: str) -> str:
@@ -433,8 +440,13 @@ class Client:
 
     def session_proxy(self, session: str) -> str:
         """Return the proxy that a gateway session is on, as namespace/name. The session must have been used."""
-        proxy = required(self.call("GET", _session_path(session)), "proxy", dict)
-        return f"{required(proxy, 'namespace', str)}/{required(proxy, 'name', str)}"
+        return self.session_exit(session)[0]
+
+    def session_exit(self, session: str) -> tuple[str, str | None]:
+        """Return a session's proxy and exit for report_session. The exit is None unless the proxy is a rotating one."""
+        response = self.call("GET", _session_path(session))
+        proxy = required(response, "proxy", dict)
+        return f"{required(proxy, 'namespace', str)}/{required(proxy, 'name', str)}", decode_exit(response)
 
     def report_session(
         self,
@@ -444,14 +456,17 @@ class Client:
         target: str | None = None,
         cooldown: int | None = None,
         proxy: str | None = None,
+        exit: str | None = None,
     ) -> None:
         """Report on the proxy of a gateway session. After a ban, the session moves to another one.
 
-        proxy names the one that got the response, from the X-Egress-Proxy header or from session_proxy. Without it, a
-        repeated report of the same ban applies to the session's next proxy.
+        proxy and exit name what got the response, from the headers X-Egress-Proxy and X-Egress-Exit or from
+        session_exit. Without them, a repeated report of the same ban applies to the session's next exit.
         """
+        if exit and not proxy:
+            raise ValueError("exit requires proxy")
         try:
-            self._report(_session_path(session), result, target, cooldown, proxy or None)
+            self._report(_session_path(session), result, target, cooldown, proxy=proxy or None, exit=exit or None)
         except ApiError as error:
             if error.body.get("message") != "unknown field /proxy":
                 raise
@@ -467,11 +482,9 @@ class Client:
                 raise
             return error.code == "proxy_gone"
 
-    def _report(
-        self, path: str, result: Result, target: str | None, cooldown: int | None, proxy: str | None = None
-    ) -> None:
+    def _report(self, path: str, result: Result, target: str | None, cooldown: int | None, **names: str | None) -> None:
         target = target_of(target) if target else None
-        body = {"result": result, "target": target, "cooldownSeconds": cooldown, "proxy": proxy}
+        body = {"result": result, "target": target, "cooldownSeconds": cooldown, **names}
         self.call("POST", path + "/report", {name: value for name, value in body.items() if value is not None})
 
 
@@ -892,6 +905,11 @@ class Attempt:
     cache: Any
 
 
+def _is_plain_through_vendor(request: Request, held: HeldLease) -> bool:
+    """Return whether a request goes through an exit of a rotating proxy without a tunnel."""
+    return held.lease.exit is not None and urlparse_cached(request).scheme == "http"
+
+
 class LeaseMiddleware:
     """Sends each request through the lease for its host, reports bans, and retries through another proxy.
 
@@ -960,6 +978,9 @@ class LeaseMiddleware:
         if held.lease.auth:
             request.headers["Proxy-Authorization"] = b"Basic " + base64.b64encode(":".join(held.lease.auth).encode())
             request.meta["_auth_proxy"] = held.lease.url
+        if _is_plain_through_vendor(request, held):
+            # Scrapy pools these connections by the proxy's address alone, and a vendor may bind one to its first exit.
+            request.headers["Connection"] = "close"
         return None
 
     async def process_response(
@@ -973,6 +994,8 @@ class LeaseMiddleware:
             self._count("proxy_errors")
             self._finish(request, retire=True)
             return self._retry(request, response, "proxy_error")
+        # The operator probes only a vendor's endpoint, so nothing else ends a lease on an exit that has gone offline.
+        exit_failed = response.status >= 502 and _is_plain_through_vendor(request, attempt.held)
         try:
             result = await self._detector.result(request, response, self._spider)
             if result != "ok":
@@ -981,7 +1004,7 @@ class LeaseMiddleware:
             elif 200 <= response.status < 300 or response.status == 304:
                 self._blame.fetched(request, attempt.held)
         finally:
-            self._finish(request)
+            self._finish(request, retire=exit_failed)
         if result != "ok":
             return self._retry(request, response, result)
         if attempt.cache:
@@ -1013,6 +1036,8 @@ class LeaseMiddleware:
                 request.meta.pop("dont_cache", None)
             held, attempt.held = attempt.held, None  # Copies of the request share the attempt.
             if held:
+                if _is_plain_through_vendor(request, held):
+                    request.headers.pop("Connection", None)
                 self._keeper.give_back(held, retire=retire)
 
     def _retry(self, request: Request, response: Response, reason: str) -> Request | Response:

@@ -10,7 +10,7 @@ from typing import Any, Literal
 from urllib.parse import quote
 
 from ._gateway import Gateway
-from ._lease import Lease, decode_lease, required, target_of
+from ._lease import Lease, decode_exit, decode_lease, required, target_of
 from ._transport import ApiError, Cancellation, Transport
 
 Result = Literal["ok", "banned", "rate_limited"]
@@ -112,8 +112,13 @@ class Client:
 
     def session_proxy(self, session: str) -> str:
         """Return the proxy that a gateway session is on, as namespace/name. The session must have been used."""
-        proxy = required(self.call("GET", _session_path(session)), "proxy", dict)
-        return f"{required(proxy, 'namespace', str)}/{required(proxy, 'name', str)}"
+        return self.session_exit(session)[0]
+
+    def session_exit(self, session: str) -> tuple[str, str | None]:
+        """Return a session's proxy and exit for report_session. The exit is None unless the proxy is a rotating one."""
+        response = self.call("GET", _session_path(session))
+        proxy = required(response, "proxy", dict)
+        return f"{required(proxy, 'namespace', str)}/{required(proxy, 'name', str)}", decode_exit(response)
 
     def report_session(
         self,
@@ -123,14 +128,17 @@ class Client:
         target: str | None = None,
         cooldown: int | None = None,
         proxy: str | None = None,
+        exit: str | None = None,
     ) -> None:
         """Report on the proxy of a gateway session. After a ban, the session moves to another one.
 
-        proxy names the one that got the response, from the X-Egress-Proxy header or from session_proxy. Without it, a
-        repeated report of the same ban applies to the session's next proxy.
+        proxy and exit name what got the response, from the headers X-Egress-Proxy and X-Egress-Exit or from
+        session_exit. Without them, a repeated report of the same ban applies to the session's next exit.
         """
+        if exit and not proxy:
+            raise ValueError("exit requires proxy")
         try:
-            self._report(_session_path(session), result, target, cooldown, proxy or None)
+            self._report(_session_path(session), result, target, cooldown, proxy=proxy or None, exit=exit or None)
         except ApiError as error:
             if error.body.get("message") != "unknown field /proxy":
                 raise
@@ -146,11 +154,9 @@ class Client:
                 raise
             return error.code == "proxy_gone"
 
-    def _report(
-        self, path: str, result: Result, target: str | None, cooldown: int | None, proxy: str | None = None
-    ) -> None:
+    def _report(self, path: str, result: Result, target: str | None, cooldown: int | None, **names: str | None) -> None:
         target = target_of(target) if target else None
-        body = {"result": result, "target": target, "cooldownSeconds": cooldown, "proxy": proxy}
+        body = {"result": result, "target": target, "cooldownSeconds": cooldown, **names}
         self.call("POST", path + "/report", {name: value for name, value in body.items() if value is not None})
 
 

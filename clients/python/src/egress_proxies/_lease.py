@@ -28,6 +28,8 @@ class Lease:
     ttl: int
     deadline: float
     """The expiry on time.monotonic(). It counts from before the request, so it is never later than the server's."""
+    exit: str | None = None
+    """The opaque name of the lease's own exit on a rotating proxy. It is None on any other proxy."""
 
     @property
     def remaining(self) -> float:
@@ -62,7 +64,12 @@ def decode_lease(response: dict[str, Any], sent: float) -> Lease:
         exit_address=required(proxy, "exitAddress", str) if proxy.get("exitAddress") else None,
         ttl=ttl,
         deadline=sent + ttl,
+        exit=decode_exit(response),
     )
+
+
+def decode_exit(response: dict[str, Any]) -> str | None:
+    return required(response, "exit", str) if response.get("exit") else None
 
 
 def target_of(host: str) -> str:

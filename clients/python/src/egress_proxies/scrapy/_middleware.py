@@ -38,6 +38,11 @@ class Attempt:
     cache: Any
 
 
+def _is_plain_through_vendor(request: Request, held: HeldLease) -> bool:
+    """Return whether a request goes through an exit of a rotating proxy without a tunnel."""
+    return held.lease.exit is not None and urlparse_cached(request).scheme == "http"
+
+
 class LeaseMiddleware:
     """Sends each request through the lease for its host, reports bans, and retries through another proxy.
 
@@ -106,6 +111,9 @@ class LeaseMiddleware:
         if held.lease.auth:
             request.headers["Proxy-Authorization"] = b"Basic " + base64.b64encode(":".join(held.lease.auth).encode())
             request.meta["_auth_proxy"] = held.lease.url
+        if _is_plain_through_vendor(request, held):
+            # Scrapy pools these connections by the proxy's address alone, and a vendor may bind one to its first exit.
+            request.headers["Connection"] = "close"
         return None
 
     async def process_response(
@@ -119,6 +127,8 @@ class LeaseMiddleware:
             self._count("proxy_errors")
             self._finish(request, retire=True)
             return self._retry(request, response, "proxy_error")
+        # The operator probes only a vendor's endpoint, so nothing else ends a lease on an exit that has gone offline.
+        exit_failed = response.status >= 502 and _is_plain_through_vendor(request, attempt.held)
         try:
             result = await self._detector.result(request, response, self._spider)
             if result != "ok":
@@ -127,7 +137,7 @@ class LeaseMiddleware:
             elif 200 <= response.status < 300 or response.status == 304:
                 self._blame.fetched(request, attempt.held)
         finally:
-            self._finish(request)
+            self._finish(request, retire=exit_failed)
         if result != "ok":
             return self._retry(request, response, result)
         if attempt.cache:
@@ -159,6 +169,8 @@ class LeaseMiddleware:
                 request.meta.pop("dont_cache", None)
             held, attempt.held = attempt.held, None  # Copies of the request share the attempt.
             if held:
+                if _is_plain_through_vendor(request, held):
+                    request.headers.pop("Connection", None)
                 self._keeper.give_back(held, retire=retire)
 
     def _retry(self, request: Request, response: Response, reason: str) -> Request | Response:
