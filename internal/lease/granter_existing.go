@@ -44,11 +44,16 @@ func (g *granter) resumeSession(c *claim, now time.Time) (_ outcome, decided boo
 		return outcome{err: ErrSessionMismatch}, true
 	}
 	r, p, err := g.leases.find(s.lastID, c.Principal, now)
-	stays := err == nil && r == s.lease && canStay(c, r, p, now)
+	live := err == nil && r == s.lease
+	stays := live && canStay(c, r, p, now)
 	switch {
 	case !stays && c.Session.Strict:
 		return outcome{err: ErrSessionLost}, true
 	case !stays:
+		if live && !r.exitWorks(p, now) && p.Cap > 0 && r.account.held.Len() >= int(p.Cap) {
+			// The proxy can give the session another exit, but only in the slot of this lease.
+			g.leases.retire(r, finishConnections, now)
+		}
 		return outcome{}, false
 	case g.journal.withholds(p):
 		return outcome{err: ErrStoreUnavailable}, true
