@@ -66,6 +66,8 @@ func vendorMistakes(u *user) {
 	}
 	// The vendor accepts this user name, but reads no ID from it.
 	customer.expect(1, "does not keep sessions", append(create, "--username-template", "customer-{username}-sesstime-{id}", "--id-length", "4", "--check-url", u.origin)...)
+	u.expect(0, "can be older than the change", append(create, "--username-template", "user-{username}")...)
+	u.expect(2, "epx ban --session", "rotate", "proxy", "typo")
 	u.epx("delete", "vendor", "typo")
 
 	member := u.ready(3, "--pool", "de")[0].Name

@@ -66,6 +66,9 @@ func (a *app) rotateProxy(cmd *cobra.Command, name string, w waiting) error {
 	if err := get(cmd.Context(), c, namespace, name, &proxy); err != nil {
 		return err
 	}
+	if proxy.Spec.Rotating != nil {
+		return usagef("%s rotates and has no single exit to replace; epx ban --session moves a session to another exit", name)
+	}
 	if !proxy.Managed() {
 		return usagef("%s is an External proxy, which only its vendor can replace; epx ban takes it out of use", name)
 	}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -91,10 +91,11 @@ func (a *app) createVendor(cmd *cobra.Command, o *vendorOptions) error {
 	}
 	p := o.proxy
 	p.Namespace = namespace
-	existed, err := vendorExists(ctx, c, p)
+	before, err := existingVendor(ctx, c, p)
 	if err != nil {
 		return err
 	}
+	existed := before != nil
 	if _, err := applyVendor(ctx, c, p, kube.DryRunAll); err != nil {
 		return err
 	}
@@ -123,7 +124,11 @@ func (a *app) createVendor(cmd *cobra.Command, o *vendorOptions) error {
 		if err != nil {
 			return err
 		}
-		result = fmt.Sprintf("The vendor %s is ready. Select it with %s=%[1]s.", p.Name, attributeSource)
+		if o.check == nil && keepsOldVerdict(before, p) {
+			result += " Its last health check can be older than the change, so test it with --check-url or epx doctor."
+		} else {
+			result = fmt.Sprintf("The vendor %s is ready. Select it with %s=%[1]s.", p.Name, attributeSource)
+		}
 	}
 	if o.check != nil {
 		if err := a.checkVendor(ctx, p, o.check); err != nil {
@@ -135,17 +140,22 @@ func (a *app) createVendor(cmd *cobra.Command, o *vendorOptions) error {
 	return a.print(cmd.OutOrStdout(), p, func() { fmt.Fprintln(cmd.OutOrStdout(), result) })
 }
 
-// vendorExists returns an error if the name of p belongs to a Proxy that this command must not change.
-func vendorExists(ctx context.Context, c kube.Client, p *v1alpha1.Proxy) (bool, error) {
+// existingVendor returns the stored Proxy with the name of p, or nil. One that this command must not change is an error.
+func existingVendor(ctx context.Context, c kube.Client, p *v1alpha1.Proxy) (*v1alpha1.Proxy, error) {
 	var existing v1alpha1.Proxy
-	err := c.Get(ctx, kube.ObjectKeyFromObject(p), &existing)
-	if apierrors.IsNotFound(err) {
-		return false, nil
+	if err := c.Get(ctx, kube.ObjectKeyFromObject(p), &existing); err != nil {
+		return nil, kube.IgnoreNotFound(err)
 	}
-	if err == nil && existing.Labels[v1alpha1.LabelVendor] != p.Name {
-		err = fmt.Errorf("the proxy %s exists and was not made by epx create vendor; change it with epx apply, or choose another name", p.Name)
+	if existing.Labels[v1alpha1.LabelVendor] != p.Name {
+		return nil, fmt.Errorf("the proxy %s exists and was not made by epx create vendor; change it with epx apply, or choose another name", p.Name)
 	}
-	return true, err
+	return &existing, nil
+}
+
+// keepsOldVerdict reports whether after can be Healthy without a probe of its templates, because a change of them resets no verdict.
+func keepsOldVerdict(before, after *v1alpha1.Proxy) bool {
+	return before != nil && meta.IsStatusConditionTrue(before.Status.Conditions, v1alpha1.ConditionHealthy) &&
+		!equality.Semantic.DeepEqual(before.Spec.Rotating, after.Spec.Rotating)
 }
 
 // applyVendor returns the stored Proxy. A server-side apply under its own name removes the fields of flags that are no longer given, and
