@@ -86,6 +86,7 @@ func threatTests() map[string][]string {
 		"Misuse of a vendor's account": {
 			"TestChoices_AnyValueAdmitsOnlyLettersAndDigits", "TestVendor_OnlyAdmittedValuesReachTheVendor", "TestPresets_WebshareAdmitsOnlyCountries",
 			"TestVendor_ASessionKeepsItsIDAndEachTunnelGetsAnother", "TestVendorError_OverHTTP", "TestCreateVendor_BadInputNamesTheFlagAndNoSecret",
+			"TestVendor_CredentialsAreShownNowhere",
 		},
 		"Access to the internal network": {
 			"TestPolicyRefusesWhatIsNotPublic", "TestDialerJudgesTheAddressThatANameLeadsTo", "TestDestinationsAreRefusedUnlessAllowed",
