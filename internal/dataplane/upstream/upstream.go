@@ -90,12 +90,12 @@ func (d *Dialer) Dial(ctx context.Context, p *Proxy, deadline time.Time) (*wire.
 	if p.Scheme != HTTPS {
 		return wire.New(conn), nil
 	}
-	secure, err := d.handshake(ctx, conn, p, deadline)
+	secure, err := d.handshake(ctx, wire.New(conn), p, deadline)
 	if err != nil {
 		_ = conn.Close()
 		return nil, &TLSError{err}
 	}
-	return wire.New(secure), nil
+	return secure, nil
 }
 
 func (d *Dialer) connect(ctx context.Context, p *Proxy, deadline time.Time) (net.Conn, error) {
@@ -119,7 +119,7 @@ func (d *Dialer) check(_ context.Context, _, address string, _ syscall.RawConn) 
 	return nil
 }
 
-func (d *Dialer) handshake(ctx context.Context, conn net.Conn, p *Proxy, deadline time.Time) (*tls.Conn, error) {
+func (d *Dialer) handshake(ctx context.Context, conn *wire.Conn, p *Proxy, deadline time.Time) (*wire.Conn, error) {
 	roots, err := d.roots.Pool(p.CABundle)
 	if err != nil {
 		return nil, err
@@ -130,6 +130,10 @@ func (d *Dialer) handshake(ctx context.Context, conn net.Conn, p *Proxy, deadlin
 	}
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
-	secure := tls.Client(conn, config)
-	return secure, secure.HandshakeContext(ctx)
+	stop := context.AfterFunc(ctx, conn.Cut)
+	secure, err := wire.Secure(conn, config)
+	if !stop() {
+		return nil, ctx.Err()
+	}
+	return secure, err
 }

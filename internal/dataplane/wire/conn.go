@@ -9,6 +9,7 @@ import (
 	"net"
 	"os"
 	"sync"
+	"sync/atomic"
 	"syscall"
 )
 
@@ -27,6 +28,8 @@ type Conn struct {
 	// buf[start:] is unread. buf is nil when nothing is.
 	buf   []byte
 	start int
+	// sent and received count the bytes since the last TakeTraffic, unless the connection has a transport.
+	sent, received atomic.Int64
 
 	// The callbacks of raw and their results are kept here, because a closure would be allocated for each call.
 	onReadable, onWritable func(fd uintptr) bool
@@ -80,6 +83,7 @@ func (c *Conn) Fill() error {
 		return c.fillFromRecords()
 	}
 	n, err := io.ReadAtLeast(c.Conn, c.space(), 1)
+	c.received.Add(int64(n))
 	c.filled(n)
 	return err
 }
@@ -114,6 +118,7 @@ func (c *Conn) filled(n int) {
 
 func (c *Conn) tryRead(fd uintptr) (done bool) {
 	n, errno := read(fd, c.space())
+	c.received.Add(int64(n))
 	c.filled(n)
 	switch {
 	case errno == syscall.EAGAIN:
@@ -132,7 +137,9 @@ func (c *Conn) tryRead(fd uintptr) (done bool) {
 func (c *Conn) Read(p []byte) (int, error) {
 	if c.buf == nil {
 		if c.transport == nil {
-			return c.Conn.Read(p)
+			n, err := c.Conn.Read(p)
+			c.received.Add(int64(n))
+			return n, err
 		}
 		if err := c.Fill(); err != nil {
 			return 0, err
@@ -149,7 +156,9 @@ func (c *Conn) Write(p []byte) (int, error) {
 		return c.writeRecords(p)
 	}
 	if c.raw == nil {
-		return c.Conn.Write(p)
+		n, err := c.Conn.Write(p)
+		c.sent.Add(int64(n))
+		return n, err
 	}
 	c.unwritten, c.writeErr = p, nil
 	err := c.raw.Write(c.onWritable)
@@ -171,6 +180,7 @@ func (c *Conn) tryWrite(fd uintptr) (done bool) {
 			c.writeErr = os.NewSyscallError("write", errno)
 			break
 		}
+		c.sent.Add(int64(n))
 		c.unwritten = c.unwritten[n:]
 	}
 	return true
@@ -183,15 +193,28 @@ func (c *Conn) CloseWrite() bool {
 	return ok && !errors.Is(half.CloseWrite(), errors.ErrUnsupported)
 }
 
+// lowest returns the connection below any TLS that Accept or Secure have added.
+func (c *Conn) lowest() *Conn {
+	for c.transport != nil {
+		c = c.transport.below
+	}
+	return c
+}
+
 // socket returns the connection below any TLS.
 func (c *Conn) socket() net.Conn {
-	if c.transport != nil {
-		return c.transport.below.socket()
-	}
-	if secure, ok := c.Conn.(*tls.Conn); ok {
+	conn := c.lowest().Conn
+	if secure, ok := conn.(*tls.Conn); ok {
 		return secure.NetConn()
 	}
-	return c.Conn
+	return conn
+}
+
+// TakeTraffic returns the bytes that were sent and received since its last call, with the records and handshakes of Accept and Secure.
+// Any goroutine may call it, also after the connection is closed.
+func (c *Conn) TakeTraffic() (sent, received int64) {
+	c = c.lowest()
+	return c.sent.Swap(0), c.received.Swap(0)
 }
 
 // Cut closes the connection without blocking. Close can block while it sends a TLS alert.

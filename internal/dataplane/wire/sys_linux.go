@@ -123,12 +123,14 @@ func splice(dst, src *Conn, limit int64, m Meter) (n int, ok bool, err error) {
 	case n == 0:
 		return 0, true, io.EOF
 	}
+	src.received.Add(int64(n))
 	m.Moved(n)
 	left := n
 	err = dst.raw.Write(func(fd uintptr) bool {
 		for errno = 0; left > 0 && errno == 0; {
 			var moved int
 			moved, errno = spliceFD(p.r, fd, left)
+			dst.sent.Add(int64(moved))
 			left -= moved
 			if moved > 0 && left > 0 {
 				m.Moved(0)
