@@ -16,7 +16,8 @@ func GroupVersion() schema.GroupVersion {
 
 // AddToScheme registers the kinds of this package in s. It is idempotent.
 func AddToScheme(s *runtime.Scheme) error {
-	s.AddKnownTypes(GroupVersion(), &Proxy{}, &ProxyList{}, &ProxyPool{}, &ProxyPoolList{}, &ProviderHealth{}, &ProviderHealthList{}, &Site{}, &SiteList{})
+	s.AddKnownTypes(GroupVersion(), &Proxy{}, &ProxyList{}, &ProxyPool{}, &ProxyPoolList{}, &ProviderHealth{}, &ProviderHealthList{}, &Site{}, &SiteList{},
+		&Budget{}, &BudgetList{})
 	metav1.AddToGroupVersion(s, GroupVersion())
 	return nil
 }

@@ -113,6 +113,16 @@ type ProxySpec struct {
 	// +optional
 	MaxConcurrentLeases *int32 `json:"maxConcurrentLeases,omitempty"`
 
+	// tier orders proxies by cost. A request gets the lowest tier that has a usable exit for its site. Defaults to 0.
+	// +kubebuilder:validation:Minimum=0
+	// +kubebuilder:validation:Maximum=9
+	// +optional
+	Tier int32 `json:"tier,omitempty"`
+
+	// price is what the proxy costs, for usage and Budgets.
+	// +optional
+	Price *Price `json:"price,omitempty"`
+
 	// cordoned stops new leases on the proxy. The proxy keeps running and is still probed.
 	// +optional
 	Cordoned bool `json:"cordoned,omitempty"`

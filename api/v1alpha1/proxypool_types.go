@@ -167,6 +167,15 @@ type ProxyTemplateSpec struct {
 	// +kubebuilder:validation:Maximum=1000000
 	// +optional
 	MaxConcurrentLeases *int32 `json:"maxConcurrentLeases,omitempty"`
+	// tier orders proxies by cost. A request gets the lowest tier that has a usable exit for its site. Defaults to 0. A change
+	// replaces no member.
+	// +kubebuilder:validation:Minimum=0
+	// +kubebuilder:validation:Maximum=9
+	// +optional
+	Tier int32 `json:"tier,omitempty"`
+	// price is what each member costs, for usage and Budgets. A change replaces no member.
+	// +optional
+	Price *Price `json:"price,omitempty"`
 	// replaceUnhealthyAfter is how long a member that has been Ready may stay Unhealthy before the pool replaces it. Defaults to 5m.
 	// +kubebuilder:validation:XValidation:rule="!self.matches('^([0-9]{1,4}([.][0-9]+)?h|[0-9]{1,7}([.][0-9]+)?(ms|m|s)){1,4}$') || (duration(self) >= duration('1m') && duration(self) <= duration('720h'))",message="replaceUnhealthyAfter must be between 1m and 720h"
 	// +optional

@@ -83,6 +83,12 @@ type SiteSpec struct {
 	// direct leases are not paced. A lower rate that is learned from rate_limited responses applies as well.
 	// +optional
 	RateLimit SiteRateLimit `json:"rateLimit,omitempty,omitzero"`
+	// maxTier is the highest tier of the proxies that these hosts may use, through the gateway and with a lease. If unset, every
+	// tier may be used.
+	// +kubebuilder:validation:Minimum=0
+	// +kubebuilder:validation:Maximum=9
+	// +optional
+	MaxTier *int32 `json:"maxTier,omitempty"`
 }
 
 // SiteRateLimit has the highest rates at which a site gets requests.

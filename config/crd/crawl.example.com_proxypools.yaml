@@ -561,6 +561,32 @@ spec:
                         maximum: 65535
                         minimum: 1
                         type: integer
+                      price:
+                        description: price is what each member costs, for usage and
+                          Budgets. A change replaces no member.
+                        properties:
+                          perGB:
+                            description: perGB is the price of 1,000,000,000 bytes
+                              to or from the proxy, such as "4.5".
+                            maxLength: 32
+                            type: string
+                            x-kubernetes-validations:
+                            - message: must be a decimal number in quotes without
+                                sign or currency, such as "4" or "0.006", with at
+                                most nine digits on each side of the point
+                              rule: self.matches('^[0-9]{1,9}([.][0-9]{1,9})?$')
+                          perHour:
+                            description: perHour is the price of each hour in which
+                              the instance exists, or the Proxy if it is External,
+                              such as "0.006".
+                            maxLength: 32
+                            type: string
+                            x-kubernetes-validations:
+                            - message: must be a decimal number in quotes without
+                                sign or currency, such as "4" or "0.006", with at
+                                most nine digits on each side of the point
+                              rule: self.matches('^[0-9]{1,9}([.][0-9]{1,9})?$')
+                        type: object
                       provider:
                         description: provider is the name of a provider in the operator's
                           providers file. A change replaces the members.
@@ -581,6 +607,14 @@ spec:
                         - message: must be a duration such as 90s, 1.5h or 1h30m,
                             in the units h, m, s and ms and at most 9999h
                           rule: self.matches('^([0-9]{1,4}([.][0-9]+)?h|[0-9]{1,7}([.][0-9]+)?(ms|m|s)){1,4}$')
+                      tier:
+                        description: |-
+                          tier orders proxies by cost. A request gets the lowest tier that has a usable exit for its site. Defaults to 0. A change
+                          replaces no member.
+                        format: int32
+                        maximum: 9
+                        minimum: 0
+                        type: integer
                     type: object
                 required:
                 - spec

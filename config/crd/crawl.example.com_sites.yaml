@@ -108,6 +108,14 @@ spec:
                 minItems: 1
                 type: array
                 x-kubernetes-list-type: atomic
+              maxTier:
+                description: |-
+                  maxTier is the highest tier of the proxies that these hosts may use, through the gateway and with a lease. If unset, every
+                  tier may be used.
+                format: int32
+                maximum: 9
+                minimum: 0
+                type: integer
               maxTries:
                 description: maxTries limits how often an inspected request is sent.
                   Defaults to 4. The value 1 turns retries and control requests off.
