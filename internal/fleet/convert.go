@@ -9,6 +9,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/money"
+	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
@@ -24,6 +26,8 @@ func FromObject(p *v1alpha1.Proxy, creds *provider.Credentials) *Proxy {
 		Pool:       p.Labels[v1alpha1.LabelPool],
 		Source:     p.Labels[v1alpha1.LabelSource],
 		Cap:        p.Spec.LeaseCap(),
+		Tier:       policy.Tier(p.Spec.Tier), //nolint:gosec // admission allows 0 to 9
+		Price:      priceOf(p.Spec.Price),
 		Cordoned:   p.Spec.Cordoned,
 		Deleting:   !p.DeletionTimestamp.IsZero(),
 		Draining:   p.Status.DrainingSince != nil,
@@ -48,6 +52,14 @@ func FromObject(p *v1alpha1.Proxy, creds *provider.Credentials) *Proxy {
 	}
 	out.Reported = reported(p, out)
 	return out
+}
+
+func priceOf(p *v1alpha1.Price) (price money.Price) {
+	if p != nil { // admission has checked the amounts, so only an absent one fails to parse, and that means 0
+		price.PerGB, _ = money.Parse(string(p.PerGB))
+		price.PerHour, _ = money.Parse(string(p.PerHour))
+	}
+	return price
 }
 
 func (p *Proxy) fromManaged(o *v1alpha1.Proxy, provisioned *metav1.Condition) {

@@ -8,6 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/money"
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/rotating"
@@ -130,6 +131,8 @@ type Proxy struct {
 	Rotating *rotating.Spec
 	// Pool and Source name the pool and the imported list that the proxy belongs to, if any. They come from its labels.
 	Pool, Source string
+	Tier         policy.Tier
+	Price        money.Price
 	// Cap bounds the leases at one time; 0 for no bound.
 	Cap      int32
 	Cordoned bool
@@ -232,6 +235,11 @@ func (p *Proxy) Serving() bool {
 // Matches reports whether p has every pair of selector as an attribute or among its choices. An empty selector matches all.
 func (p *Proxy) Matches(selector map[string]string) bool {
 	return p.Passes(policy.Filter{Selector: selector})
+}
+
+// Clears reports whether none of bars applies to p.
+func (p *Proxy) Clears(bars policy.Bars) bool {
+	return bars.Allow(p.Key.Namespace, p.Attributes, p.Tier)
 }
 
 // Passes reports whether f selects p.

@@ -21,6 +21,7 @@ func (p Prefer) Valid() bool { return p == PreferLatency || p == PreferRotation 
 
 // Rank holds the values by which free proxies are ordered.
 type Rank struct {
+	Tier Tier
 	Load int
 	// LastUse is a sequence number that is higher for a more recent use, and 0 if the proxy was never used.
 	LastUse uint64
@@ -29,12 +30,16 @@ type Rank struct {
 	Name, Namespace string
 }
 
-// Level is the part of the order that holds for every preference: a lower level always wins. An index can keep one list per level.
+// Level is the part of the order within a tier that holds for every preference: a lower level always wins. An index can keep one list
+// per tier and level.
 func (r *Rank) Level() int { return r.Load }
 
 // Compare returns a negative number if a is picked before b, and a positive one if b is picked first. Ties are broken by name, so the
 // order is total.
 func (p Prefer) Compare(a, b *Rank) int {
+	if a.Tier != b.Tier {
+		return cmp.Compare(a.Tier, b.Tier)
+	}
 	if c := cmp.Compare(a.Level(), b.Level()); c != 0 {
 		return c
 	}

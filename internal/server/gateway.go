@@ -224,6 +224,7 @@ func (s *Server) takeReport(x *exchange, r *http.Request, gateway string) {
 		s.o.Usage.AddTraffic(u.Principal, u.Proxy, u.Target, requests, tries)
 	}
 	out := gatewayapi.ReportResponse{Extended: map[string]gatewayapi.Millis{}, Gateways: int(s.watchers.Load())}
+	out.Allowances = s.o.Budgets.Settle(gateway, in.Spending, in.Leaving, s.o.Clock.Now())
 	for id, ttl := range extended {
 		out.Extended[id] = gatewayapi.MillisOf(ttl)
 	}

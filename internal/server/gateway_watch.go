@@ -9,6 +9,7 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/budget"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
@@ -20,6 +21,10 @@ const updateTime = 10 * time.Second
 
 // watch streams the fleet to a gateway until either side stops or this replica no longer leads.
 func (s *Server) watch(x *exchange, r *http.Request, gateway string) {
+	if s.o.Budgets.Budgets() == nil { // the gateway would use proxies without counting
+		x.fail(notLeader())
+		return
+	}
 	feed := s.o.Ledger.Follow(gateway)
 	defer feed.Close()
 	s.watchers.Add(1)
@@ -31,6 +36,7 @@ func (s *Server) watch(x *exchange, r *http.Request, gateway string) {
 	defer heartbeat.Stop()
 	var sent *gatewayapi.Settings
 	var sentSites *site.Index
+	var sentBudgets *budget.Set
 	for beat := true; s.o.Leading(); {
 		update := s.update(feed.Take())
 		if beat {
@@ -46,6 +52,11 @@ func (s *Server) watch(x *exchange, r *http.Request, gateway string) {
 			update.Sites = &gatewayapi.Sites{All: sites.Specs()}
 			sentSites = sites
 		}
+		budgets, budgetsChanged := s.o.Budgets.Watch()
+		if budgets != sentBudgets {
+			update.Budgets = budgets
+			sentBudgets = budgets
+		}
 		_ = control.SetWriteDeadline(time.Now().Add(updateTime))
 		if json.MarshalEncode(encoder, update) != nil || control.Flush() != nil {
 			return
@@ -54,6 +65,8 @@ func (s *Server) watch(x *exchange, r *http.Request, gateway string) {
 		case <-feed.Ready():
 			beat = false
 		case <-sitesChanged:
+			beat = false
+		case <-budgetsChanged:
 			beat = false
 		case <-heartbeat.C:
 			beat = true
@@ -98,6 +111,7 @@ func gatewayProxy(p lease.ProxyState) gatewayapi.Proxy {
 		Namespace: p.Key.Namespace, Name: p.Key.String(), ID: p.LeaseKey().ID(), Attributes: p.Attributes, Capped: p.Cap > 0,
 		Available: !p.Withdrawn && p.Withheld() == fleet.WithheldNot, Serving: !p.Withdrawn && p.Serving(),
 		Unhealthy: p.Verdict.Health == fleet.Unhealthy, Group: p.Group().ID(), Rotating: p.Rotating, Exhausted: p.Exhausted(),
+		Tier: p.Tier, PerGB: p.Price.PerGB,
 	}
 	if out.Serving {
 		out.Upstream = p.Endpoint.Upstream(p.TLS, p.Credentials, p.Mode == v1alpha1.ModeExternal)

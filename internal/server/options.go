@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/clock"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/budget"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
 	"github.com/egress-proxies/egress-proxies-operator/internal/pace"
@@ -96,6 +97,8 @@ type Options struct {
 	OnPace func()
 	// Sites may be nil.
 	Sites *site.Holder
+	// Budgets may be nil.
+	Budgets *budget.Book
 	// Fleet and Ledger are required.
 	Fleet  *fleet.Store
 	Ledger Ledger

@@ -12,8 +12,8 @@ type Index struct {
 	specs []*Spec
 	// winners has an entry for each host that a Site names, including AnyHost.
 	winners map[scopedHost]Site
-	// passthrough lists the namespaces that have a Site with Passthrough.
-	passthrough []string
+	// passthrough lists the namespaces that have a Site with Passthrough, and barring those that have one with BarredTiers.
+	passthrough, barring []string
 }
 
 type scopedHost struct{ namespace, host string }
@@ -41,6 +41,7 @@ func NewIndex(specs []*Spec) *Index {
 		x.add(spec)
 	}
 	x.passthrough = slices.Compact(x.passthrough)
+	x.barring = slices.Compact(x.barring)
 	return x
 }
 
@@ -59,6 +60,9 @@ func (x *Index) add(spec *Spec) {
 	}
 	if spec.Passthrough {
 		x.passthrough = append(x.passthrough, spec.Namespace)
+	}
+	if spec.BarredTiers != 0 {
+		x.barring = append(x.barring, spec.Namespace)
 	}
 }
 
@@ -99,6 +103,19 @@ func (x *Index) PassthroughNamespaces(host string) []string {
 		}
 	}
 	return namespaces
+}
+
+// Bars returns what keeps requests for a canonical host from the tiers that its Sites do not allow, ordered by namespace.
+func (x *Index) Bars(host string) (bars policy.Bars) {
+	if x == nil || host == "" {
+		return nil
+	}
+	for _, namespace := range x.barring {
+		if spec := x.Find(namespace, host).Spec; spec != nil && spec.BarredTiers != 0 {
+			bars = append(bars, policy.Bar{Namespace: namespace, Tiers: spec.BarredTiers})
+		}
+	}
+	return bars
 }
 
 // MaxTries returns how often a request may be sent, which is at least once.

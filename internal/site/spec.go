@@ -2,7 +2,11 @@
 // means. It does no I/O and imports no Kubernetes package.
 package site
 
-import "time"
+import (
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
+)
 
 // DefaultMaxTries applies to a host without a Site, and to a Site that sets no limit.
 const DefaultMaxTries = 4
@@ -30,6 +34,8 @@ type Spec struct {
 	ControlPath string    `json:"controlPath,omitzero"`
 	Passthrough bool      `json:"passthrough,omitzero"`
 	RateLimit   RateLimit `json:"rateLimit,omitzero"`
+	// BarredTiers are those above the Site's maxTier.
+	BarredTiers policy.Tiers `json:"barredTiers,omitzero"`
 }
 
 // Cooldown returns how long a ban lasts, or 0 for the operator's default.

@@ -9,6 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
 
@@ -25,6 +26,9 @@ func specOf(s *v1alpha1.Site) *site.Spec {
 	}
 	if s.Spec.MaxTries != nil {
 		spec.MaxTries = int(*s.Spec.MaxTries)
+	}
+	if s.Spec.MaxTier != nil {
+		spec.BarredTiers = policy.Above(policy.Tier(*s.Spec.MaxTier)) //nolint:gosec // admission allows 0 to 9
 	}
 	// Admission has checked the rates, so only an absent one fails to parse, and that means no limit.
 	spec.RateLimit.Total, _ = site.ParseRate(string(s.Spec.RateLimit.Total))

@@ -7,7 +7,9 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/budget"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
+	"github.com/egress-proxies/egress-proxies-operator/internal/money"
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/rotating"
 )
@@ -53,6 +55,8 @@ type Update struct {
 	Sites  *Sites      `json:"sites,omitzero"`
 	Unbans []Unban     `json:"unbans,omitempty"`
 	Spent  []SpentExit `json:"spent,omitempty"`
+	// Budgets is set in the snapshot and whenever one changes. An older operator never sets it.
+	Budgets *budget.Set `json:"budgets,omitzero"`
 }
 
 // Settings are the parts of the operator's configuration that gateways apply.
@@ -115,6 +119,8 @@ type Proxy struct {
 	Upstream   upstream.Proxy    `json:"upstream"`
 	Attributes map[string]string `json:"attributes,omitempty"`
 	Capped     bool              `json:"capped,omitzero"`
+	Tier       policy.Tier       `json:"tier,omitzero"`
+	PerGB      money.Amount      `json:"perGB,omitzero"`
 	// Available says that the proxy takes new users, and Serving that sessions may stay on it.
 	Available bool `json:"available,omitzero"`
 	Serving   bool `json:"serving,omitzero"`
@@ -153,6 +159,9 @@ type LeaseRequest struct {
 	Avoid []string `json:"avoid,omitempty"`
 	// WaitForOther makes Wait apply although Avoid is set. Without it, and with an older operator, such a request is refused at once.
 	WaitForOther bool `json:"waitForOther,omitzero"`
+	// Bars stand for the Budgets that are spent, and for the tiers that the request has left or does not need yet. The operator adds those
+	// of the host's Sites.
+	Bars policy.Bars `json:"bars,omitempty"`
 
 	Session string `json:"session,omitzero"`
 	Target  string `json:"target,omitzero"`
@@ -217,9 +226,26 @@ type Report struct {
 	Spent []SpentExit `json:"spent,omitempty"`
 	// Blocked replaces the groups that the gateway has reported as blocked. It is left out of a report that is Uncounted.
 	Blocked []BlockedGroup `json:"blocked,omitempty"`
+	// MovedUp replaces what the gateway has reported before, and is left out like Blocked.
+	MovedUp  []MovedUp         `json:"movedUp,omitempty"`
+	Spending []budget.Spending `json:"spending,omitempty"`
 }
 
-// Usage is the traffic since the last report. Connections and Failures count each request once, under the proxy of its last try.
+// MovedUp counts connections without a lease that use a higher tier although a lower one might serve them, if it had more exits.
+type MovedUp struct {
+	// Principal, Filter and Host are as in a LeaseRequest, and Tier is the one in use.
+	Principal Principal   `json:"principal"`
+	Filter    Filter      `json:"filter"`
+	Host      string      `json:"host"`
+	Tier      policy.Tier `json:"tier"`
+	Count     int         `json:"count"`
+}
+
+// MaxMovedUp bounds Report.MovedUp.
+const MaxMovedUp = 256
+
+// Usage is the traffic since the last report. Connections and Failures count each request once, under the proxy of its last try. The
+// bytes are those on the connection to the proxy.
 type Usage struct {
 	Proxy       string `json:"proxy"`
 	Principal   string `json:"principal"`
@@ -231,6 +257,12 @@ type Usage struct {
 	// OfProxy is what counts for the proxy. Older gateways leave it out, and count every try in the fields above.
 	OfProxy *Tries  `json:"ofProxy,omitzero"`
 	Results Results `json:"results,omitzero"`
+	// Group is the namespace of the proxy, a slash and its Proxy.Group. Older gateways leave it out, as they do the following fields.
+	Group string `json:"group,omitzero"`
+	// Cost is that of the bytes.
+	Cost money.Amount `json:"cost,omitzero"`
+	// Latency adds up how long the inspected requests in Results took until their client got a response.
+	Latency Millis `json:"latency,omitzero"`
 }
 
 // Tries counts the last try of each request and every try that a proxy is to blame for. Failures counts only the latter.
@@ -247,6 +279,8 @@ type ReportResponse struct {
 	Extended map[string]Millis `json:"extended,omitempty"`
 	// Gateways counts those that are connected.
 	Gateways int `json:"gateways,omitzero"`
+	// Allowances respond to Report.Spending, by the ID of the Budget.
+	Allowances map[string]budget.Allowance `json:"allowances,omitempty"`
 }
 
 // ValidSession reports whether id is 1 to 64 URL-safe characters. It rejects . and .., which cannot be part of a URL's path.

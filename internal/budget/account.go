@@ -1,0 +1,107 @@
+package budget
+
+import (
+	"maps"
+	"time"
+)
+
+const (
+	// silence is how long a gateway may go without a report before its reserve is withheld from the others.
+	silence = time.Second
+	// reserveHeld is how long a reserve is withheld. The margin is for the time that a gateway takes to close its connections.
+	reserveHeld = reserveValidity + 5*time.Second
+	// gatewayMemory is how long the total of a silent gateway is remembered.
+	gatewayMemory = time.Hour
+)
+
+// account is what the operator knows of one Budget. It is stored as JSON.
+type account struct {
+	// Both periods are counted, so that a change of the Budget's period forgets nothing.
+	Day      tally             `json:"day"`
+	Month    tally             `json:"month"`
+	Gateways map[string]*share `json:"gateways,omitempty"`
+}
+
+// tally is what has been spent in the period that began at Start.
+type tally struct {
+	Start time.Time `json:"start"`
+	Spent Spend     `json:"spent,omitzero"`
+}
+
+// share is the part of one gateway in an account.
+type share struct {
+	Seen  time.Time `json:"seen"`
+	Total Spend     `json:"total,omitzero"`
+	// Reserve is the most that the gateway may spend without another response.
+	Measure Measure `json:"measure"`
+	Reserve int64   `json:"reserve,omitzero"`
+}
+
+// current returns the tally of period p, and begins a new one if that has ended. A clock that is set back refills nothing.
+func (a *account) current(p Period, now time.Time) *tally {
+	t := &a.Day
+	if p == Month {
+		t = &a.Month
+	}
+	if start, _ := p.Around(now); start.After(t.Start) {
+		*t = tally{Start: start}
+	}
+	return t
+}
+
+func (a *account) charge(s Spend, now time.Time) {
+	for _, p := range []Period{Day, Month} {
+		t := a.current(p, now)
+		t.Spent = t.Spent.plus(s)
+	}
+}
+
+func (a *account) remaining(spec *Spec, now time.Time) int64 {
+	return max(spec.Limit-spec.Measure.Of(a.current(spec.Period, now).Spent), 0)
+}
+
+// settle counts what a gateway has spent since its last report, and returns what it may spend next.
+func (a *account) settle(spec *Spec, gateway string, s Spending, now time.Time) Allowance {
+	maps.DeleteFunc(a.Gateways, func(_ string, sh *share) bool { return now.Sub(sh.Seen) > gatewayMemory })
+	counted := s.Confirmed
+	if known := a.Gateways[gateway]; known != nil {
+		counted = known.Total
+	}
+	more := s.Total.beyond(counted)
+	a.charge(more, now)
+	allowance := a.allow(spec, gateway, now)
+	if a.Gateways == nil {
+		a.Gateways = map[string]*share{}
+	}
+	a.Gateways[gateway] = &share{Seen: now, Total: counted.plus(more), Measure: spec.Measure, Reserve: max(allowance.Reserve, s.Reserve)}
+	return allowance
+}
+
+// allow divides what remains. One part more than there are gateways is left unreserved, so that the successor of a gateway that was
+// killed can work before that one's reserve has lapsed.
+func (a *account) allow(spec *Spec, gateway string, now time.Time) Allowance {
+	left := a.remaining(spec, now)
+	unreserved := left
+	parts := int64(2)
+	for id, other := range a.Gateways {
+		quiet := now.Sub(other.Seen)
+		if id == gateway || quiet > reserveHeld || other.Measure != spec.Measure {
+			continue
+		}
+		unreserved = max(unreserved-other.Reserve, 0)
+		if quiet > silence {
+			left = max(left-other.Reserve, 0)
+		} else {
+			parts++
+		}
+	}
+	return Allowance{Measure: spec.Measure, Left: left, Reserve: min(left/parts, unreserved)}
+}
+
+// release gives back the reserve of a gateway that is exiting.
+func (a *account) release(gateway string) {
+	if sh := a.Gateways[gateway]; sh != nil {
+		sh.Reserve = 0
+		sh.Measure = ""
+	}
+}
