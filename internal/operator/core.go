@@ -13,6 +13,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/budget"
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/gc"
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/observe"
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/pool"
@@ -20,6 +21,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/health"
+	"github.com/egress-proxies/egress-proxies-operator/internal/keeper"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
 	"github.com/egress-proxies/egress-proxies-operator/internal/pace"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
@@ -85,6 +87,10 @@ type Core struct {
 	Sites site.Holder
 	// Pace gives out the turns for paced sites.
 	Pace pace.Scheduler
+	// Budgets has the Budgets and what they have spent.
+	Budgets budget.Book
+	// Keeper saves the accounts of Budgets and the usage.
+	Keeper *keeper.Keeper
 
 	store   *fleet.Store
 	workers int
@@ -103,10 +109,15 @@ func NewCore(o *Options, env Environment) (c *Core, err error) {
 	}
 	c = &Core{Triggers: proxy.NewTriggers(), Usage: usage.New(env.Clock), store: env.Store, workers: o.workers}
 	c.Releaser = proxy.NewReleaser(proxy.ReleaserOptions{Store: env.Store, Clock: env.Clock, Wake: c.Triggers.Wake, Random: env.Random})
-	newStore, err := o.leaseStore.build()
+	newStores, err := o.leaseStore.build()
 	if err != nil {
 		return nil, err
 	}
+	stores := newStores(env.Owner.Installation)
+	c.Keeper = keeper.New(keeper.Options{
+		Store: stores.usage, Leading: env.Leading, Clock: env.Clock, Log: env.Log.WithName("usage"),
+		Parts: []keeper.Part{{Content: &c.Budgets, Every: 2 * time.Second}},
+	})
 	mayGrant := env.Leading
 	if o.leaseStore.url != memoryStore {
 		// The store is loaded after the fleet, and the engine starts after the fleet too.
@@ -114,7 +125,7 @@ func NewCore(o *Options, env Environment) (c *Core, err error) {
 	}
 	bans := &banCounter{usage: c.Usage, fleet: env.Store, wakePool: c.Pools.Wake, log: env.Log.WithName("lease")}
 	c.Ledger, err = lease.New(lease.Options{
-		Store: newStore(env.Owner.Installation), StoreSecret: env.Owner.Cluster, Log: env.Log.WithName("lease"), MaxLive: o.maxLeases, MaxCooldowns: o.maxCooldowns,
+		Store: stores.leases, StoreSecret: env.Owner.Cluster, Log: env.Log.WithName("lease"), MaxLive: o.maxLeases, MaxCooldowns: o.maxCooldowns,
 		Fleet: env.Store, Clock: env.Clock, CooldownWindow: o.cooldownWindow, MaxLifetime: o.maxLeaseLife, MayGrant: mayGrant,
 		MaxCooldown: o.maxCooldown, StartupHold: o.startupHold, GatewayGrace: o.gatewayGrace(), OnCooldown: bans.observe, OnDemand: c.Pools.Wake,
 		Sites: c.Sites.Index,
@@ -193,7 +204,7 @@ func (c *Core) AddTo(ctx context.Context, mgr manager.Manager, cloudInit, auth c
 		return nil, err
 	}
 	// The engine adopts the stored verdicts of the Proxies that it finds at its start, so the fleet must be read first.
-	return synced, add(mgr, early{cloudInit}, early{auth}, feed, c.Ledger, c.Collector,
+	return synced, add(mgr, early{cloudInit}, early{auth}, feed, c.Ledger, c.Keeper, c.Collector,
 		&after{synced, c.Engine}, &after{synced, first}, &after{first.over, c.Observer}, &after{synced, c.Releaser})
 }
 

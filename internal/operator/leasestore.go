@@ -21,18 +21,25 @@ type leaseStoreOptions struct {
 	password                  string // from LEASE_STORE_PASSWORD alone
 }
 
-// build checks the settings, and returns the function that makes the store of an installation. That returns nil for memory.
-func (o *leaseStoreOptions) build() (func(installation string) store.Store, error) {
+// stores are those of one installation. Both are nil for memory.
+type stores struct {
+	leases store.Store
+	// usage also has the accounts of Budgets. It is separate, so that it does not delay the first lease of a new leader.
+	usage store.Store
+}
+
+// build checks the settings, and returns the function that makes the stores of an installation.
+func (o *leaseStoreOptions) build() (func(installation string) stores, error) {
 	path, isFile := strings.CutPrefix(o.url, "file://")
 	switch {
 	case (o.url == memoryStore || isFile) && o.passwordFile+o.caFile != "":
 		return nil, errors.New("--lease-store-password-file and --lease-store-ca-file require a Valkey URL in --lease-store")
 	case o.url == memoryStore:
-		return func(string) store.Store { return nil }, nil
+		return func(string) stores { return stores{} }, nil
 	case isFile && (!filepath.IsAbs(path) || strings.HasSuffix(path, "/")):
 		return nil, errors.New("--lease-store: a file needs an absolute path, as in file:///var/lib/egress-proxies/leases.db")
 	case isFile:
-		return func(string) store.Store { return file.New(path) }, nil
+		return func(string) stores { return stores{leases: file.New(path), usage: file.New(path + ".usage")} }, nil
 	}
 	c, err := valkey.ParseURL(o.url)
 	if err != nil {
@@ -48,7 +55,9 @@ func (o *leaseStoreOptions) build() (func(installation string) store.Store, erro
 	if c.Roots, err = o.roots(c.TLS); err != nil {
 		return nil, fmt.Errorf("--lease-store-ca-file: %w", err)
 	}
-	return func(installation string) store.Store { return valkey.New(c, installation) }, nil
+	return func(installation string) stores {
+		return stores{leases: valkey.New(c, installation), usage: valkey.New(c, installation+":usage")}
+	}, nil
 }
 
 func (o *leaseStoreOptions) readPassword() (string, error) {

@@ -23,6 +23,7 @@ const (
 	providersFile  = "providers.yaml"
 	kubeconfigFile = "kubeconfig"
 	leasesFile     = "leases.db"
+	usageFile      = leasesFile + ".usage" // the operator derives this name
 	etcdDir        = "etcd"
 	socketDir      = "sockets"
 	keysDir        = "keys"
@@ -142,7 +143,7 @@ func (d Dir) wipe() (kept []string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	own := []string{etcdDir, leasesFile, socketDir, keysDir, logsDir, proxiesDir, kubeconfigFile, runningFile, installationsFile}
+	own := []string{etcdDir, leasesFile, usageFile, socketDir, keysDir, logsDir, proxiesDir, kubeconfigFile, runningFile, installationsFile}
 	if data, err := os.ReadFile(d.Providers()); err == nil && digest(data) == s.ProvidersDigest {
 		own = append(own, providersFile)
 	}
