@@ -106,7 +106,7 @@ func (a *acquisition) giveUp(because error) error {
 		a.giveBack(result.lease.ID, now)
 	}
 	if best, refusal := l.roster.pick(a.claim.query(), nil, now); best == nil {
-		return errors.Join(because, l.granter.noMatch(&a.claim, refusal))
+		return errors.Join(because, l.granter.noMatch(&a.claim, refusal, now))
 	}
 	return because
 }

@@ -49,6 +49,8 @@ type NoMatchError struct {
 	FreeAt time.Time
 	// Expected says that no proxy matched, but a pool that grows on demand can create one.
 	Expected bool
+	// Barred says that the bars of a direct request exclude a free proxy, or all that match otherwise. Those are not counted above.
+	Barred bool
 }
 
 // Temporary reports whether waiting can help.

@@ -10,6 +10,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease/picker"
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
 
 // maxPicks bounds how often one acquisition picks again because the fleet has changed meanwhile.
@@ -26,7 +27,7 @@ type granter struct {
 	journal  *journal
 }
 
-// claim is a request together with the targets that follow from it and from its session.
+// claim is a request together with the targets that follow from it and from its session. Its Bars include those of their Sites.
 type claim struct {
 	Request
 	// target is what a new proxy must suit. The proxy that a session already has must suit only target.Host.
@@ -50,7 +51,7 @@ type outcome struct {
 	err   error
 }
 
-// claimOf works out the targets of req.
+// claimOf works out the targets and the bars of req.
 func (g *granter) claimOf(req Request, now time.Time) claim {
 	c := claim{Request: req, leaseTarget: cmp.Or(req.Session.Target, req.Target)}
 	if s := g.sessions.alive(req.keyName(), now); s != nil {
@@ -60,7 +61,14 @@ func (g *granter) claimOf(req Request, now time.Time) claim {
 	if req.Gateway != "" && c.leaseTarget != c.target.Host {
 		c.target.Site = c.leaseTarget
 	}
+	c.Bars = withSiteBars(c.Bars, g.o.Sites(), c.target)
 	return c
+}
+
+// withSiteBars returns bars and those of the Sites of target. It does not change bars.
+func withSiteBars(bars policy.Bars, sites *site.Index, target policy.Target) policy.Bars {
+	bars = append(slices.Clip(bars), sites.Bars(target.Host)...)
+	return append(bars, sites.Bars(target.Site)...)
 }
 
 // acquire grants or refuses c, without waiting.
@@ -93,7 +101,7 @@ func (g *granter) grantBest(c *claim, now time.Time) outcome {
 	for picks := 0; picks < maxPicks; picks++ {
 		best, refusal := g.pick(c, now)
 		if best == nil {
-			err = g.noMatch(c, refusal)
+			err = g.noMatch(c, refusal, now)
 			// A refusal must be true of one instant: nothing may have changed since the fleet was last taken in.
 			if !g.roster.follow(now) {
 				break
@@ -128,33 +136,55 @@ func (g *granter) pick(c *claim, now time.Time) (*seat, picker.Refusal) {
 	return g.pickAmong(c.query(), c, now)
 }
 
-// pickAmong picks among the proxies of q. After EndSession, it prefers another proxy than the session had.
+// pickAmong picks among the proxies of q. After EndSession, it prefers another proxy than the session had, within a tier.
 func (g *granter) pickAmong(q picker.Query, c *claim, now time.Time) (*seat, picker.Refusal) {
+	var other *seat
 	if left, ended := g.sessions.leftProxy(c.keyName()); ended {
-		if best, _ := g.pickExcept(q, c, append(slices.Clip(c.Avoid), left), now); best != nil {
-			return best, picker.Refusal{}
-		}
+		other, _ = g.pickExcept(q, c, append(slices.Clip(c.Avoid), left), now)
 	}
-	return g.pickExcept(q, c, c.Avoid, now)
+	return unlessDearer(other, func() (*seat, picker.Refusal) { return g.pickExcept(q, c, c.Avoid, now) })
 }
 
-// pickExcept leaves out the proxies in avoid. For a gateway, it prefers a proxy without a cap, as the gateway itself does.
+// pickExcept leaves out the proxies in avoid. For a gateway, it prefers a proxy without a cap within a tier, as the gateway itself does.
 func (g *granter) pickExcept(q picker.Query, c *claim, avoid []types.NamespacedName, now time.Time) (*seat, picker.Refusal) {
+	var preferred *seat
 	if c.Gateway != "" {
 		uncapped := q
 		uncapped.Uncapped = true
-		if best, _ := g.roster.pick(uncapped, avoid, now); best != nil {
-			return best, picker.Refusal{}
-		}
+		preferred, _ = g.roster.pick(uncapped, avoid, now)
 	}
-	return g.roster.pick(q, avoid, now)
+	return unlessDearer(preferred, func() (*seat, picker.Refusal) { return g.roster.pick(q, avoid, now) })
 }
 
-func (g *granter) noMatch(c *claim, refusal picker.Refusal) *NoMatchError {
+// unlessDearer returns preferred, unless it is nil or pickAny finds a seat of a lower tier.
+func unlessDearer(preferred *seat, pickAny func() (*seat, picker.Refusal)) (*seat, picker.Refusal) {
+	if preferred != nil && preferred.proxy.Tier == 0 {
+		return preferred, picker.Refusal{}
+	}
+	best, refusal := pickAny()
+	if preferred != nil && (best == nil || preferred.proxy.Tier <= best.proxy.Tier) {
+		return preferred, picker.Refusal{}
+	}
+	return best, refusal
+}
+
+func (g *granter) noMatch(c *claim, refusal picker.Refusal, now time.Time) *NoMatchError {
 	return &NoMatchError{
 		Considered: refusal.Considered, AtCapacity: refusal.Full, InCooldown: refusal.Cooling, Unhealthy: refusal.Unavailable,
 		FreeAt: refusal.FreeAt, Expected: refusal.Considered == 0 && g.demand.poolFor(c.class(), canGrow) != nil,
+		Barred: g.barred(c, refusal, now),
 	}
+}
+
+// barred reports whether the bars of a direct request are the reason for refusal. A gateway knows its own reasons.
+func (g *granter) barred(c *claim, refusal picker.Refusal, now time.Time) bool {
+	if len(c.Bars) == 0 || c.Gateway != "" {
+		return false
+	}
+	q := c.query()
+	q.Bars = nil
+	best, without := g.roster.pick(q, c.Avoid, now)
+	return best != nil || refusal.Considered == 0 && (without.Considered > 0 || g.demand.poolFor(q.Class, canGrow) != nil)
 }
 
 // grantOn grants a lease on exactly the instance at s. It decides nothing if that is not free.

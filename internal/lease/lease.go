@@ -88,12 +88,15 @@ type Request struct {
 	Gateway string
 	// Avoid are proxies that must not be leased.
 	Avoid []types.NamespacedName
+	// Bars exclude proxies because of what they cost, including the one that the session is on. The ledger adds those of the target's Sites.
+	Bars policy.Bars
 }
 
 // class is Query.class for the request.
 func (r *Request) class() picker.Class {
 	class := r.Query.class()
 	class.ForSession = r.Session.ID != ""
+	class.Bars = r.Bars
 	return class
 }
 

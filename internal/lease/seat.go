@@ -72,7 +72,7 @@ func (s *seat) withdrawn() bool { return s.account != nil && s.account.withdrawn
 
 // rank returns the values by which s is ordered.
 func (s *seat) rank() policy.Rank {
-	rank := policy.Rank{Latency: s.proxy.Latency(), Name: s.proxy.Key.Name, Namespace: s.proxy.Key.Namespace}
+	rank := policy.Rank{Tier: s.proxy.Tier, Latency: s.proxy.Latency(), Name: s.proxy.Key.Name, Namespace: s.proxy.Key.Namespace}
 	if s.account != nil {
 		rank.Load = s.account.held.Len()
 		rank.LastUse = s.account.lastLeased

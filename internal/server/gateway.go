@@ -110,6 +110,7 @@ func (s *Server) leaseForGateway(x *exchange, r *http.Request, gateway string) {
 			Namespaces: in.Filter.Namespaces, Selector: in.Filter.Selector, Target: in.Host, Prefer: lease.PreferRotation, Schemes: lease.AllSchemes,
 		},
 		Principal: in.Principal.Name, Shared: s.auth.shared(), Gateway: gateway, TTL: in.TTL.Duration(), Wait: min(in.Wait.Duration(), maxGatewayWait),
+		Bars: in.Bars,
 	}
 	if len(in.Avoid) > 0 && !in.WaitForOther {
 		req.Wait = 0

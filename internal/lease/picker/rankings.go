@@ -34,7 +34,7 @@ func (p *Picker[T]) affords(c *Class, target policy.Target) bool {
 	if effort <= p.limits.FreeEffort {
 		return true
 	}
-	if target == noTarget && len(c.Selector) == 0 && len(c.Namespaces) == 0 {
+	if target == noTarget && len(c.Selector) == 0 && len(c.Namespaces) == 0 && len(c.Bars) == 0 {
 		return true // glance needs this ranking anyway
 	}
 	p.budget = min(p.budget+p.limits.EffortPerPick, len(p.entries))
