@@ -61,6 +61,25 @@ func TestRollout_ChangesInPlaceNeedNoNewMember(t *testing.T) {
 		"2 true [kept  renamed ]")
 }
 
+func TestRollout_TierAndPriceChangeInPlace(t *testing.T) {
+	t.Parallel()
+	w := started(t, `{replicas: 3, template: {spec: {tier: 1, price: {perHour: "0.006"}}}}`)
+	hash := w.proxies[w.names(isReady)[0]].Labels[v1alpha1.LabelPoolTemplateHash]
+	for _, step := range []struct{ edit, want string }{
+		{`port: null`, "1 &{ 0.006}"},
+		{`tier: 2`, "2 &{ 0.006}"},
+		{`price: {perGB: "4.5"}`, "2 &{4.5 0.006}"},
+		{`tier: null, price: null`, "0 <nil>"},
+	} {
+		w.edit(`template: {spec: {` + step.edit + `}}`)
+		w.settle()
+		want(t, "members that follow "+step.edit, w.count(func(p *v1alpha1.Proxy) bool {
+			return fmt.Sprint(p.Spec.Tier, p.Spec.Price) == step.want && p.Labels[v1alpha1.LabelPoolTemplateHash] == hash
+		}), 3)
+	}
+	want(t, "members created", len(w.created), 0)
+}
+
 func TestRollout_AHealthCheckIsTriedOnOneNewMember(t *testing.T) {
 	t.Parallel()
 	w := started(t, `replicas: 8`)

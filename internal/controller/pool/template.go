@@ -52,7 +52,7 @@ func newTemplate(pool *v1alpha1.ProxyPool, p v1alpha1.PoolPlacement) *template {
 		spec: v1alpha1.ProxySpec{
 			Mode: v1alpha1.ModeManaged, Provider: cmp.Or(p.Provider, from.Provider), Placement: overlay(from.Placement, p.Placement),
 			CloudInit: from.CloudInit, Port: from.Port, Auth: from.Auth, MaxConcurrentLeases: from.MaxConcurrentLeases, HealthCheck: from.HealthCheck,
-			Attributes: map[string]v1alpha1.AttributeValue{},
+			Tier: from.Tier, Price: from.Price, Attributes: map[string]v1alpha1.AttributeValue{},
 		},
 	}
 	maps.Copy(t.spec.Attributes, from.Attributes)
@@ -119,11 +119,11 @@ func (t *template) sameCheck(p *v1alpha1.Proxy) bool {
 	return reflect.DeepEqual(p.Spec.HealthCheck, t.spec.HealthCheck) || equality.Semantic.DeepEqual(p.Spec.Probe(), t.spec.Probe())
 }
 
-// updated returns a copy of p with the template's labels, annotations, attributes and cap, and also its health check if withCheck is set.
-// It returns nil if that would change nothing. Keys that did not come from the template are kept.
+// updated returns a copy of p with the template's labels, annotations, attributes, cap, tier and price, and also its health check if
+// withCheck is set. It returns nil if that would change nothing. Keys that did not come from the template are kept.
 func (t *template) updated(p *v1alpha1.Proxy, withCheck bool) *v1alpha1.Proxy {
 	if !withCheck && contains(p.Labels, t.labels) && contains(p.Annotations, t.annotations) && contains(p.Spec.Attributes, t.spec.Attributes) &&
-		p.Spec.LeaseCap() == t.spec.LeaseCap() {
+		p.Spec.LeaseCap() == t.spec.LeaseCap() && p.Spec.Tier == t.spec.Tier && ptr.Equal(p.Spec.Price, t.spec.Price) {
 		return nil
 	}
 	var old templateKeys
@@ -131,6 +131,8 @@ func (t *template) updated(p *v1alpha1.Proxy, withCheck bool) *v1alpha1.Proxy {
 	next, spec := p.DeepCopy(), t.spec.DeepCopy()
 	next.Labels, next.Annotations = merged(next.Labels, old.Labels, t.labels), merged(next.Annotations, old.Annotations, t.annotations)
 	next.Spec.Attributes, next.Spec.MaxConcurrentLeases = merged(next.Spec.Attributes, old.Attributes, spec.Attributes), spec.MaxConcurrentLeases
+	next.Spec.Tier = spec.Tier
+	next.Spec.Price = spec.Price
 	if withCheck {
 		next.Spec.HealthCheck = spec.HealthCheck
 	}

@@ -2,6 +2,7 @@ package proxy_test
 
 import (
 	"fmt"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -64,6 +65,30 @@ func TestADriftedInstanceIsDrainedAndReplaced(t *testing.T) {
 			t.Fatalf("%+v", p.Status)
 		}
 	})
+}
+
+func TestTierAndPriceChangeWithoutANewInstance(t *testing.T) {
+	t.Parallel()
+	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
+	key := x.managed("a")
+	x.health.say(x.untilRunning(key), fleet.Healthy, v1alpha1.ReasonProbeSucceeded, time.Millisecond)
+	x.pass(key)
+	before := x.get(key)
+	x.edit(key, func(p *v1alpha1.Proxy) {
+		p.Spec.Tier = 3
+		p.Spec.Price = &v1alpha1.Price{PerGB: "4.5", PerHour: "0.006"}
+	})
+	for range 3 {
+		x.pass(key)
+		p := x.get(key)
+		if p.Status.Phase != v1alpha1.PhaseReady || p.Status.ObservedGeneration != p.Generation || !reflect.DeepEqual(p.Status.Instance, before.Status.Instance) {
+			t.Fatalf("%+v", p.Status)
+		}
+		x.step(time.Minute)
+	}
+	if n := x.backend.Calls(providertest.OpDelete); n != 0 {
+		t.Errorf("%d deletions", n)
+	}
 }
 
 // Its ledger is empty, and knows nothing of the leases that its successor has granted.

@@ -1,0 +1,83 @@
+package budgets
+
+import (
+	"fmt"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/budget"
+)
+
+// exhausted leaves the amount out of the message, because a changed condition is written at once.
+func exhausted(b *v1alpha1.Budget, f facts, l level) metav1.Condition {
+	field, limit := "maxCost", string(b.Spec.MaxCost)
+	if f.spec.Measure == budget.Bytes {
+		field, limit = "maxBytes", string(b.Spec.MaxBytes)
+	}
+	_, end := f.spec.Period.Around(f.account.PeriodStart)
+	refill := end.Format(time.RFC3339)
+	c := metav1.Condition{Type: v1alpha1.BudgetConditionExhausted, Status: metav1.ConditionFalse}
+	switch l {
+	case available:
+		c.Reason = v1alpha1.BudgetReasonAvailable
+		c.Message = fmt.Sprintf("less than 80%% of %s is spent; the Budget refills at %s", limit, refill)
+	case nearlySpent:
+		c.Reason = v1alpha1.BudgetReasonNearlySpent
+		c.Message = fmt.Sprintf("at least 80%% of %s is spent; raise spec.%s if the rest will not last until %s", limit, field, refill)
+	case spent:
+		c.Status = metav1.ConditionTrue
+		c.Reason = v1alpha1.BudgetReasonSpent
+		c.Message = fmt.Sprintf("all of %s is spent, so the traffic that the Budget covers is stopped until %s; raise spec.%s to resume it sooner", limit, refill, field)
+	}
+	return c
+}
+
+func effective(f facts) metav1.Condition {
+	c := metav1.Condition{Type: v1alpha1.BudgetConditionEffective, Status: metav1.ConditionFalse}
+	switch {
+	case !f.coverage.matches && len(f.spec.Selector) == 0:
+		c.Reason = v1alpha1.BudgetReasonNoProxies
+		c.Message = "the namespace has no proxies; create the Budget in the namespace of the proxies that it should limit"
+	case !f.coverage.matches:
+		c.Reason = v1alpha1.BudgetReasonNoProxies
+		c.Message = "no proxy of the namespace has all attributes of spec.selector; compare it with spec.attributes of the proxies"
+	case f.spec.Measure == budget.Cost && f.coverage.unpriced != nil:
+		c.Reason = v1alpha1.BudgetReasonNoPrice
+		c.Message = noPriceMessage(f.coverage)
+	default:
+		c.Status = metav1.ConditionTrue
+		c.Reason = v1alpha1.BudgetReasonInUse
+		c.Message = "the Budget counts the traffic of every proxy that it covers"
+	}
+	return c
+}
+
+// noPriceMessage names the pool instead of a member, because the pool would undo an edit of the member.
+func noPriceMessage(c coverage) string {
+	subject, field := "the proxy "+c.unpriced.Key.Name, "spec.price.perGB"
+	if c.unpriced.Pool != "" {
+		subject, field = "the pool "+c.unpriced.Pool, "spec.template."+field
+	}
+	return fmt.Sprintf("%s has no price per GB, so its traffic does not count towards maxCost; set its %s, narrow spec.selector, or use maxBytes", subject, field)
+}
+
+func durable(f facts) metav1.Condition {
+	c := metav1.Condition{Type: v1alpha1.BudgetConditionDurable, Status: metav1.ConditionFalse, Reason: v1alpha1.BudgetReasonStoreUnavailable}
+	const remedy = "; restore the store of --lease-store, whose error is in the operator's log"
+	switch {
+	case f.storage == noStore:
+		c.Reason = v1alpha1.BudgetReasonNoLeaseStore
+		c.Message = "a restart of the operator would refill the Budget; set --lease-store to a file or to Valkey"
+	case f.account == nil:
+		c.Message = "what has been spent cannot be loaded, so gateways stop the traffic that the Budget covers once their reserves end" + remedy
+	case f.storage == storeFails:
+		c.Message = "what is being spent cannot be saved, so a restart of the operator would forget it" + remedy
+	default:
+		c.Status = metav1.ConditionTrue
+		c.Reason = v1alpha1.BudgetReasonStored
+		c.Message = "what has been spent survives a restart of the operator"
+	}
+	return c
+}
