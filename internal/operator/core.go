@@ -62,6 +62,8 @@ type Environment struct {
 	Log     logr.Logger
 	// Leading reports whether this process may act now. Nil means always.
 	Leading func() bool
+	// WatchesBudgets says that the caller sets Core.Budgets. Otherwise there are none.
+	WatchesBudgets bool
 	// Prober and Fetch replace the probes through proxies and the request to --judge-url.
 	Prober health.Prober
 	Fetch  func(ctx context.Context, url string) error
@@ -108,6 +110,9 @@ func NewCore(o *Options, env Environment) (c *Core, err error) {
 		}
 	}
 	c = &Core{Triggers: proxy.NewTriggers(), Usage: usage.New(env.Clock), store: env.Store, workers: o.workers}
+	if !env.WatchesBudgets {
+		c.Budgets.SetBudgets(nil)
+	}
 	c.Releaser = proxy.NewReleaser(proxy.ReleaserOptions{Store: env.Store, Clock: env.Clock, Wake: c.Triggers.Wake, Random: env.Random})
 	newStores, err := o.leaseStore.build()
 	if err != nil {

@@ -22,6 +22,7 @@ import (
 	metricsserver "sigs.k8s.io/controller-runtime/pkg/metrics/server"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/controller/budgets"
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/pool"
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/sites"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
@@ -198,7 +199,7 @@ func (a *app) addCore(ctx context.Context, m *metrics.Metrics) (synced <-chan st
 	a.core, err = NewCore(a.o, Environment{
 		Client: a.mgr.GetClient(), Live: a.mgr.GetAPIReader(), CloudInit: cloudInit, Auth: auth,
 		Store: a.store, Providers: a.providers, Owner: a.owner, Clock: a.clock, Events: a.events,
-		Metrics: m, Log: a.mgr.GetLogger(), Leading: a.leading,
+		Metrics: m, Log: a.mgr.GetLogger(), Leading: a.leading, WatchesBudgets: true,
 	})
 	if err != nil {
 		return nil, err
@@ -207,8 +208,11 @@ func (a *app) addCore(ctx context.Context, m *metrics.Metrics) (synced <-chan st
 		return nil, err
 	}
 	a.paced = sites.NewSignal()
-	err = a.mgr.Add(&sites.Controller{
+	err = add(a.mgr, &sites.Controller{
 		Manager: a.mgr, Namespace: a.o.namespace, Holder: &a.core.Sites, Pace: &a.core.Pace, Paced: a.paced, Clock: a.clock, Leading: a.leading,
+	}, &budgets.Controller{
+		Manager: a.mgr, Namespace: a.o.namespace, Book: &a.core.Budgets, Keeper: a.core.Keeper, Fleet: a.store, Synced: synced,
+		Events: a.events, Clock: a.clock, Leading: a.leading,
 	})
 	if err != nil {
 		return nil, err
@@ -248,12 +252,13 @@ func (a *app) serveAPI(m *metrics.Metrics) error {
 		},
 		Usage:       a.core.Usage,
 		Sites:       &a.core.Sites,
+		Budgets:     &a.core.Budgets,
 		Pace:        &a.core.Pace,
 		OnPace:      a.paced.Notify,
 		TLS:         https,
 		BindAddress: o.discoveryAddress, Token: o.discoveryToken, Tokens: principals.tokens(), RequireAuth: o.requireAuth, Fleet: a.store, Ledger: a.core.Ledger,
 		// Until the engine has synced, every proxy would seem absent or unhealthy, and clients take that response as final.
-		Leading: func() bool { return a.leading() && a.core.Engine.Synced() && a.core.Ledger.Ready() },
+		Leading: func() bool { return a.leading() && a.core.Engine.Synced() && a.core.Ledger.Ready() && a.budgetsKnown() },
 		Metrics: m, Log: a.mgr.GetLogger().WithName("discovery"), Clock: a.clock,
 		TTL: o.defaultLeaseTTL, MaxTTL: o.maxLeaseTTL, Prefer: lease.Prefer(o.leasePrefer), MaxConnections: o.maxConnections,
 	})
@@ -315,3 +320,6 @@ func (a *app) leading() bool {
 		return false
 	}
 }
+
+// budgetsKnown does not block. Until it is true, a lease could escape a Budget.
+func (a *app) budgetsKnown() bool { return a.core.Budgets.Budgets() != nil }

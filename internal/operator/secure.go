@@ -99,10 +99,15 @@ func (a *app) serveProbes(ctx context.Context, synced <-chan struct{}) error {
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) {
 		select {
 		case <-synced:
-			ok(w, r)
 		default:
 			http.Error(w, "Proxies and their credentials have not been read yet", http.StatusServiceUnavailable)
+			return
 		}
+		if !a.budgetsKnown() {
+			http.Error(w, "Budgets have not been read yet", http.StatusServiceUnavailable)
+			return
+		}
+		ok(w, r)
 	})
 	return servePort(ctx, a.mgr, "health-probe-bind-address", a.o.probesAddress, nil, mux)
 }

@@ -48,10 +48,11 @@ func TestSamples_PoolsAreAdmitted(t *testing.T) {
 	}
 }
 
-func TestSamples_TheSiteIsAdmitted(t *testing.T) {
-	const file = "config/samples/site.yaml"
-	if err := dryRun(t, documents(t, file, read(t, file))[0]); err != nil {
-		t.Error(err)
+func TestSamples_TheSiteAndTheBudgetAreAdmitted(t *testing.T) {
+	for _, file := range []string{"config/samples/site.yaml", "config/samples/budget.yaml"} {
+		if err := dryRun(t, documents(t, file, read(t, file))[0]); err != nil {
+			t.Errorf("%s: %v", file, err)
+		}
 	}
 }
 

@@ -189,6 +189,13 @@ func (l *lives) live(o objects) {
 		must(t, c.Get(t.Context(), client.ObjectKeyFromObject(site), site))
 		return site.Status.ObservedGeneration > 0
 	})
+	budget := &v1alpha1.Budget{ObjectMeta: metav1.ObjectMeta{Namespace: l.ns, Name: "daily"}}
+	budget.Spec = v1alpha1.BudgetSpec{Principals: []string{"another"}, Period: v1alpha1.BudgetPeriodDay, MaxBytes: "1G"}
+	must(t, c.Create(t.Context(), budget))
+	l.until("the status of the Budget", func() bool {
+		must(t, c.Get(t.Context(), client.ObjectKeyFromObject(budget), budget))
+		return budget.Status.ObservedGeneration > 0
+	})
 	l.until("a lease", func() bool { return lease(t, op) })
 	l.until("metrics", func() bool { code, _ := scrape(t, op.metrics, op.scraper); return code == http.StatusOK })
 	l.until("the health of all providers", func() bool {

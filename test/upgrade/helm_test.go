@@ -56,7 +56,7 @@ kubectl create clusterrolebinding upgrade-scraper --clusterrole=upgrade-scraper 
 const uninstall = `kubectl delete proxies --all --timeout=3m
 helm uninstall egress-proxies-operator egress-proxies-crds --namespace egress-proxies-system --ignore-not-found
 kubectl delete --ignore-not-found --timeout=3m secret/login secret/squid clusterrole/upgrade-scraper clusterrolebinding/upgrade-scraper \
-  namespace/egress-proxies-system namespace/egress-proxies-pods crd/{proxypools,proxies,sites,providerhealths}.crawl.example.com`
+  namespace/egress-proxies-system namespace/egress-proxies-pods crd/{proxypools,proxies,sites,budgets,providerhealths}.crawl.example.com`
 
 const (
 	inSystem     = "kubectl -n egress-proxies-system "

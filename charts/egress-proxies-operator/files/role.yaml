@@ -34,6 +34,22 @@ rules:
 - apiGroups:
   - crawl.example.com
   resources:
+  - budgets
+  - sites
+  verbs:
+  - list
+  - watch
+- apiGroups:
+  - crawl.example.com
+  resources:
+  - budgets/status
+  - proxies/status
+  - sites/status
+  verbs:
+  - patch
+- apiGroups:
+  - crawl.example.com
+  resources:
   - providerhealths
   verbs:
   - create
@@ -62,25 +78,11 @@ rules:
 - apiGroups:
   - crawl.example.com
   resources:
-  - proxies/status
-  - sites/status
-  verbs:
-  - patch
-- apiGroups:
-  - crawl.example.com
-  resources:
   - proxypools
   verbs:
   - get
   - list
   - patch
-  - watch
-- apiGroups:
-  - crawl.example.com
-  resources:
-  - sites
-  verbs:
-  - list
   - watch
 - apiGroups:
   - events.k8s.io

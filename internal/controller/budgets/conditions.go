@@ -8,6 +8,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/budget"
+	"github.com/egress-proxies/egress-proxies-operator/internal/keeper"
 )
 
 // exhausted leaves the amount out of the message, because a changed condition is written at once.
@@ -67,12 +68,12 @@ func durable(f facts) metav1.Condition {
 	c := metav1.Condition{Type: v1alpha1.BudgetConditionDurable, Status: metav1.ConditionFalse, Reason: v1alpha1.BudgetReasonStoreUnavailable}
 	const remedy = "; restore the store of --lease-store, whose error is in the operator's log"
 	switch {
-	case f.storage == noStore:
+	case f.storage == keeper.NoStore:
 		c.Reason = v1alpha1.BudgetReasonNoLeaseStore
 		c.Message = "a restart of the operator would refill the Budget; set --lease-store to a file or to Valkey"
 	case f.account == nil:
 		c.Message = "what has been spent cannot be loaded, so gateways stop the traffic that the Budget covers once their reserves end" + remedy
-	case f.storage == storeFails:
+	case f.storage == keeper.Unavailable:
 		c.Message = "what is being spent cannot be saved, so a restart of the operator would forget it" + remedy
 	default:
 		c.Status = metav1.ConditionTrue

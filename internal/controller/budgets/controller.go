@@ -20,6 +20,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/budget"
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/optional"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/keeper"
 )
 
 // +kubebuilder:rbac:groups=crawl.example.com,resources=budgets,verbs=list;watch
@@ -27,16 +28,16 @@ import (
 
 const loggerName = "budgets"
 
-// Controller is a runnable of Manager. All fields except Namespace and StoreErr are required.
+// Controller is a runnable of Manager. All fields except Namespace are required.
 type Controller struct {
 	Manager manager.Manager
 	// Namespace is empty for all namespaces.
 	Namespace string
 	// Book gets its first Budgets when the cache has synced, or when the cluster does not allow them to be watched.
 	Book *budget.Book
-	// StoreErr returns why the Book cannot be loaded or saved now, or nil. It must not block, and is nil itself if there is no store.
-	StoreErr func() error
-	Fleet    *fleet.Store
+	// Keeper loads and saves the Book.
+	Keeper *keeper.Keeper
+	Fleet  *fleet.Store
 	// Synced is closed once Fleet has every Proxy.
 	Synced <-chan struct{}
 	Events events.EventRecorder

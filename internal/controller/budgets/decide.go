@@ -11,6 +11,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/budget"
+	"github.com/egress-proxies/egress-proxies-operator/internal/keeper"
 	"github.com/egress-proxies/egress-proxies-operator/internal/money"
 )
 
@@ -33,22 +34,13 @@ func specOf(b *v1alpha1.Budget) *budget.Spec {
 	return spec
 }
 
-// storage is the state of the store that keeps the accounts.
-type storage uint8
-
-const (
-	noStore storage = iota
-	storeWorks
-	storeFails
-)
-
 // facts are what the status of one Budget is decided from.
 type facts struct {
 	spec *budget.Spec
 	// account is nil while the stored accounts are not loaded.
 	account  *budget.Status
 	coverage coverage
-	storage  storage
+	storage  keeper.State
 	// amountsDue says that the status may be written even if only the amounts have changed.
 	amountsDue bool
 	now        time.Time
@@ -64,7 +56,7 @@ type warning struct{ reason, note string }
 
 // decide returns nil if there is nothing to write now.
 func decide(b *v1alpha1.Budget, f facts) *plan {
-	if f.account == nil && f.storage != storeFails {
+	if f.account == nil && f.storage != keeper.Unavailable {
 		return nil // the accounts are about to be loaded
 	}
 	p := &plan{status: *b.Status.DeepCopy()}

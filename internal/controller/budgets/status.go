@@ -111,7 +111,7 @@ func (c *Controller) writeStatuses(ctx context.Context, all []v1alpha1.Budget, c
 	writes.SetLimit(writers)
 	for i := range all {
 		b := &all[i]
-		f := facts{spec: specOf(b), coverage: covered[revisionOf(b)], storage: c.storage(), amountsDue: amountsDue, now: c.Clock.Now()}
+		f := facts{spec: specOf(b), coverage: covered[revisionOf(b)], storage: c.Keeper.State(), amountsDue: amountsDue, now: c.Clock.Now()}
 		if account, loaded := c.Book.Status(f.spec, f.now); loaded {
 			f.account = &account
 		}
@@ -121,16 +121,6 @@ func (c *Controller) writeStatuses(ctx context.Context, all []v1alpha1.Budget, c
 		}
 	}
 	return wrote, writes.Wait()
-}
-
-func (c *Controller) storage() storage {
-	switch {
-	case c.StoreErr == nil:
-		return noStore
-	case c.StoreErr() != nil:
-		return storeFails
-	}
-	return storeWorks
 }
 
 // apply does nothing if the Budget has changed since b, so a stale cache cannot repeat an Event.

@@ -16,8 +16,12 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/manager"
 )
 
-// retry is how often the operator checks whether it can watch the kind now.
-const retry = 10 * time.Second
+const (
+	// retry is how often the operator checks whether it can watch the kind now.
+	retry = 10 * time.Second
+	// retryAfterFault follows any other error. It is short, because the operator serves no leases until it knows the Budgets.
+	retryAfterFault = time.Second
+)
 
 // Kind is a kind and where to watch it.
 type Kind struct {
@@ -30,8 +34,10 @@ type Kind struct {
 	Transform toolscache.TransformFunc
 	// Warning is logged once each time that the kind becomes unavailable.
 	Warning string
-	Log     logr.Logger
-	Clock   clock.PassiveClock
+	// Unavailable, if set, is called after each try that finds the CRD or the permissions missing.
+	Unavailable func(err error)
+	Log         logr.Logger
+	Clock       clock.PassiveClock
 }
 
 // Use works with a cache that has synced. It blocks until ctx ends, which also happens when the kind becomes unavailable.
@@ -49,12 +55,19 @@ func (k Kind) Watch(ctx context.Context, mgr manager.Manager, use Use) {
 		if k.Clock.Since(started) >= retry {
 			told = false
 		}
-		if unavailable(err) && !told {
-			told = true
-			k.Log.Info(k.Warning, "error", err.Error())
+		wait := retryAfterFault
+		if unavailable(err) {
+			wait = retry
+			if !told {
+				told = true
+				k.Log.Info(k.Warning, "error", err.Error())
+			}
+			if k.Unavailable != nil {
+				k.Unavailable(err)
+			}
 		}
 		select {
-		case <-time.After(retry):
+		case <-time.After(wait):
 		case <-ctx.Done():
 			return
 		}
