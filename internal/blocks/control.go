@@ -98,8 +98,11 @@ func (b *controlBook) remove(a Audience) {
 
 func (a Audience) size() int { return 2*unit + len(a.Address) + len(a.ServerName) + len(a.Host) }
 
+// IsRobots reports whether path is that of robots.txt, which sites treat unlike their pages.
+func IsRobots(path string) bool { return strings.HasPrefix(path, "/robots.txt") }
+
 func usableAsControl(a Audience, path string) bool {
-	return strings.HasPrefix(path, "/") && !strings.HasPrefix(path, "/robots.txt") && len(path)+len(a.Host) <= maxControlBytes
+	return strings.HasPrefix(path, "/") && !IsRobots(path) && len(path)+len(a.Host) <= maxControlBytes
 }
 
 // Learn offers the URL of a GET without cookies and authorization that has got a normal 2xx response.

@@ -1,9 +1,17 @@
 package blocks
 
-import "time"
+import (
+	"time"
 
-// maxForbidden is through how many exits a URL is tried although their controls are normal. The second try gets past a random 403.
-const maxForbidden = 2
+	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
+)
+
+const (
+	// maxForbidden is through how many exits a URL is tried although their controls are normal. The second try gets past a random 403.
+	maxForbidden = 2
+	// triesPerTier is after how many blocked tries that have refused no exit a request moves up, if there is a higher tier.
+	triesPerTier = 2
+)
 
 // Request decides whether one request that may be repeated is tried again.
 type Request struct {
@@ -16,6 +24,16 @@ type Request struct {
 
 	// spent counts the tries that count against MaxTries, and the others the verdicts and rate limits.
 	spent, forbidden, limited int
+	// inTier counts the verdicts that have refused no exit since the request last moved up. forbiddenIn is the tier of the first Forbidden.
+	inTier      int
+	forbiddenIn policy.Tier
+}
+
+// Rank says where a try stands among the tiers.
+type Rank struct {
+	Tier policy.Tier
+	// HasDearer says that a higher tier has an exit for the request.
+	HasDearer bool
 }
 
 // Step is what a request does after a blocked response.
@@ -28,6 +46,8 @@ const (
 	TryAnother
 	// AwaitExit tries any usable exit, and waits for one until the deadline.
 	AwaitExit
+	// MoveUp is TryAnother in a higher tier.
+	MoveUp
 )
 
 // MayRetry reports whether any verdict could lead to another try.
@@ -39,10 +59,20 @@ func (r *Request) Spend() bool {
 	return r.spent < r.MaxTries
 }
 
+// Exceeds reports whether the URL was found to be forbidden in a lower tier than that. It gets one try there, because it costs more.
+func (r *Request) Exceeds(tier policy.Tier) bool { return r.forbidden > 0 && tier > r.forbiddenIn }
+
 // After decides what follows the verdict about a blocked response.
-func (r *Request) After(v Verdict, now time.Time) Step {
+func (r *Request) After(v Verdict, rank Rank, now time.Time) Step {
+	extra := r.Exceeds(rank.Tier)
+	if v == Forbidden && r.forbidden == 0 {
+		r.forbiddenIn = rank.Tier
+	}
 	if v == Forbidden {
 		r.forbidden++
+	}
+	if v != Refused {
+		r.inTier++
 	}
 	switch {
 	case !r.MayRetry():
@@ -51,7 +81,11 @@ func (r *Request) After(v Verdict, now time.Time) Step {
 		if now.Before(r.Deadline) || r.Spend() {
 			return AwaitExit
 		}
-	case r.Spend() && !r.Session && r.forbidden < maxForbidden:
+	case !r.Spend() || r.Session || extra:
+	case rank.HasDearer && (r.inTier >= triesPerTier || r.spent+1 == r.MaxTries):
+		r.inTier = 0
+		return MoveUp
+	case r.forbidden < maxForbidden:
 		return TryAnother
 	}
 	return Deliver
@@ -59,14 +93,17 @@ func (r *Request) After(v Verdict, now time.Time) Step {
 
 // AfterLimit decides what follows a rate limit that has paused the exit for that long. After every second one, the request itself waits
 // for the pause, because the limit may not be per address. It returns when the next try may begin.
-func (r *Request) AfterLimit(pause time.Duration, now time.Time) (Step, time.Time) {
+func (r *Request) AfterLimit(pause time.Duration, rank Rank, now time.Time) (Step, time.Time) {
 	r.limited++
 	resume := now
 	if r.Session || r.limited%2 == 0 {
 		resume = now.Add(pause)
 	}
-	if r.MaxTries == 1 || resume.After(now) && resume.After(r.Deadline) {
+	switch late := resume.After(now) && resume.After(r.Deadline); {
+	case r.MaxTries == 1, late && !rank.HasDearer:
 		return Deliver, now
+	case late:
+		return MoveUp, now
 	}
 	return AwaitExit, resume
 }

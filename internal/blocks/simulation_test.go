@@ -171,7 +171,7 @@ func (c *crawl) fetch(path string) {
 		if verdict == blocks.Unknown {
 			unproven = append(unproven, m)
 		}
-		step = request.After(verdict, time.Now())
+		step = request.After(verdict, blocks.Rank{}, time.Now())
 	}
 }
 

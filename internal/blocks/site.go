@@ -202,6 +202,9 @@ func (s *Site) Reopen(e Exit, now time.Time) bool {
 	return true
 }
 
+// Proven reports whether e, which has been reopened, has had so many blocked responses in a row that a control could add nothing.
+func (s *Site) Proven(e Exit) bool { return s.exits[e.ID].streak >= proof }
+
 // Weigh takes the finding of a control request through e. If the verdict is Undecided, another one must follow.
 func (s *Site) Weigh(e Exit, f Finding, now time.Time) Outcome {
 	x := s.exit(e.ID, now)

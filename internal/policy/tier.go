@@ -12,6 +12,9 @@ type Tiers uint16
 // AllTiers has every tier.
 const AllTiers Tiers = 1<<(TopTier+1) - 1
 
+// Only returns the set that has nothing but t.
+func Only(t Tier) Tiers { return 1 << t }
+
 // Below returns the tiers that are lower than t.
 func Below(t Tier) Tiers { return (1<<t - 1) & AllTiers }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/budget"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 )
@@ -68,7 +69,7 @@ func (r *route) choose(ctx context.Context) (*try, *failure) {
 			continue
 		}
 		if c.failure == nothingFree {
-			return nil, g.explainShortage(r.client)
+			return nil, g.explainShortage(r)
 		}
 		return c.try, c.failure
 	}
@@ -117,11 +118,9 @@ func (g *Gateway) decide(r *route, left time.Duration, asked bool, now time.Time
 		return rejectWith(invalidCredentials)
 	case login.Contradicts(&r.filter): // the choices of a proxy could satisfy each of the two
 		return rejectWith(refusals[gatewayapi.NothingMatches])
-	case r.session == "" && r.page != nil && g.outlooks.recent(r, now) != nil:
-		r.page.hindered = true
 	case r.session == "":
-		if p := g.pickLocked(r, login, now); p != nil {
-			return useTry(g.beginLocked(r, p, nil, now))
+		if c := g.pickLocked(r, login, left, now); c.action != ask {
+			return c
 		}
 	default:
 		if c := g.resumeLocked(r, !g.connected, left, now); c.action != ask {
@@ -140,7 +139,7 @@ func (g *Gateway) decide(r *route, left time.Duration, asked bool, now time.Time
 		}
 	}
 	if !g.connected {
-		return waitFor(g.changed, 0, notReady)
+		return g.aloneLocked(r, g.changed, now)
 	}
 	if asked && left > 0 && !g.mayQueueLocked(r.client) { // it would only be refused again
 		return waitFor(g.changed, 0, nothingFree)
@@ -148,28 +147,28 @@ func (g *Gateway) decide(r *route, left time.Duration, asked bool, now time.Time
 	return choice{action: ask, question: g.questionLocked(r, login, avoid, left, now)}
 }
 
-// pickLocked returns the best uncapped proxy for r, or nil.
-func (g *Gateway) pickLocked(r *route, login *gatewayapi.Principal, now time.Time) *proxy {
+// pickLocked uses the best uncapped proxy for r, waits for a cheaper one, or says to ask.
+func (g *Gateway) pickLocked(r *route, login *gatewayapi.Principal, left time.Duration, now time.Time) choice {
 	var few [4]map[owner]policy.Cooldown
 	cooldowns := g.cooldownsFor(r.host, few[:0])
 	suits := func(p *proxy) bool {
 		// A class has only available proxies. Not reading the spec saves a cache miss.
 		exit := policy.Exit{Available: true, Cooldown: cooldowns.sum(p, now), Failed: r.hasTried(p)}
-		return exit.Suits()
+		return exit.Suits() && r.affordsLocked(p, now)
 	}
 	class := g.class(login, &r.parameters)
 	if r.page != nil {
-		return class.pick(r.host, now, func(p *proxy) bool { return suits(p) && r.isOpenLocked(outlet{proxy: p}, now) })
+		return g.climbLocked(r, class, func(p *proxy) bool { return suits(p) && r.isOpenLocked(outlet{proxy: p}, now) }, left, now)
 	}
 	if g.known.CountBlocked() > 0 {
 		unblocked := func(p *proxy) bool {
 			return suits(p) && !g.knownLocked(p.spec.Namespace, r.host).IsBlocked(p.spec.Group)
 		}
-		if p := class.pick(r.host, now, unblocked); p != nil {
-			return p
+		if c := g.climbLocked(r, class, unblocked, left, now); c.action != ask {
+			return c
 		}
 	}
-	return class.pick(r.host, now, suits)
+	return g.climbLocked(r, class, suits, left, now)
 }
 
 func (r *route) hasTried(p *proxy) bool {
@@ -182,6 +181,8 @@ func (g *Gateway) resumeLocked(r *route, alone bool, left time.Duration, now tim
 	switch {
 	case h == nil && r.account.sessions >= g.o.MaxSessions:
 		return rejectWith(tooManySessions)
+	case h != nil && h.alive(now) && r.awaitsBudget(h, now):
+		return g.unpaidLocked(h.proxy.closedPurse(r.principal, now), now)
 	case h == nil, !h.alive(now), !alone && (h.doubted || h.runningOut(now) || h.exitTooOld(now)):
 	case h.selector != r.selector:
 		return rejectWith(sessionMismatch)
@@ -192,10 +193,16 @@ func (g *Gateway) resumeLocked(r *route, alone bool, left time.Duration, now tim
 	return choice{action: ask}
 }
 
+// awaitsBudget reports whether the session of r stays on the proxy of h, although a Budget keeps it from using that now.
+func (r *route) awaitsBudget(h *hold, now time.Time) bool {
+	closed := h.proxy.closedPurse(r.principal, now)
+	return closed != nil && (r.strict || closed.State(now) == budget.Unfunded)
+}
+
 // usableLocked reports whether, by the view, r can use the lease h.
 func (g *Gateway) usableLocked(r *route, h *hold, now time.Time) bool {
 	p := h.proxy
-	if !g.sees(r.client, p) || !r.wants(p) || p.spec.Capped && !h.granted.After(now) {
+	if !g.sees(r.client, p) || !r.wants(p) || !r.affordsLocked(p, now) || p.spec.Capped && !h.granted.After(now) {
 		return false
 	}
 	if r.session != "" && (h.exit == nil) != (p.spec.Rotating == nil) { // the proxy has begun or ceased to rotate

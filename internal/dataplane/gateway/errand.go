@@ -45,7 +45,7 @@ type reply struct {
 // followUpLocked begins a try for an errand through the exit of from, under h if that is not nil.
 func (g *Gateway) followUpLocked(from *try, h *hold) *try {
 	t := &try{client: from.client, host: from.host, outlet: from.outlet, spec: from.spec, hold: h, inspected: true, site: from.site, errand: true}
-	t.cut = g.stopped || g.life.Err() != nil || from.cut
+	t.cut = g.stopped || g.life.Err() != nil || from.cut || t.overBudget(g.o.Clock.Now())
 	g.registerLocked(t)
 	return t
 }
@@ -84,11 +84,10 @@ func (g *Gateway) fetch(t *try, e *errand, reuse bool) (reply, error) {
 	g.countResponseLocked(t, got.result)
 	g.totals.controls++
 	if complete && !head.Close && !forwardproxy.BoundToConnection(e.to.Request) {
-		g.recycleLocked(t, hop.Conn)
+		g.recycleLocked(t, hop.Conn, g.o.Clock.Now())
 	} else {
 		hop.Conn.Cut()
 	}
-	t.conn = nil
 	return got, nil
 }
 

@@ -2,7 +2,9 @@ package gateway
 
 import (
 	"net/http"
+	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/budget"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/issuer"
@@ -31,6 +33,7 @@ var (
 	shareUsedUp        = retryLater("overloaded", "this principal has its share of --max-connections")
 	tooManySessions    = retryLater("overloaded", "this principal has reached --max-sessions; reuse session IDs or lower ttl")
 	nothingFree        = retryLater("no_match", "every matching proxy is at capacity, in cooldown or unavailable")
+	aboveMaxTier       = fail(http.StatusServiceUnavailable, "no_match", "every matching proxy is in a higher tier than the maxTier of the host's Site")
 	sessionMismatch    = invalidParameter("session", "was started with a different selector; use another ID")
 
 	noAuthority    = fail(http.StatusBadRequest, "invalid_parameter", issuer.ErrNoAuthority.Error())
@@ -60,6 +63,18 @@ func invalidParameter(key, problem string) *failure {
 
 func accountExhausted(reason string) *failure {
 	return &failure{Status: http.StatusServiceUnavailable, Code: "account_exhausted", Text: reason, RetryAfter: 30}
+}
+
+const codeBudgetExhausted = "budget_exhausted"
+
+func budgetExhausted(p *purse, now time.Time) *failure {
+	name := p.Spec.Namespace + "/" + p.Spec.Name
+	if p.State(now) != budget.Spent {
+		return retryLater(codeBudgetExhausted, "the gateway has used its part of the Budget "+name+", and gets no more while the operator or its lease store is unavailable")
+	}
+	_, end := p.Spec.Period.Around(now)
+	text := "the Budget " + name + " is spent; it refills at " + end.Format(time.RFC3339) + ", or when its limit is raised"
+	return &failure{Status: http.StatusServiceUnavailable, Code: codeBudgetExhausted, Text: text, RetryAfter: 60}
 }
 
 // vendorFailure passes on what a vendor has said, and assigns the blame.

@@ -15,6 +15,8 @@
 //
 // A try leaves through an outlet (outlet.go): a proxy and, if that rotates, one of its exits. Inspected requests reuse the idle ones (shelves.go).
 //
+// A request gets the lowest tier that has a usable exit (tiers.go). The bytes of each try count against the Budgets of its proxy (budgets.go).
+//
 // A request for a paced site is queued (lines.go) until it has a turn, which is a time and an exit (turn.go). The pacer (pacer.go) gets
 // the turns from the operator.
 package gateway
@@ -108,6 +110,10 @@ type Gateway struct {
 	inquiries map[inquiryKey]*inquiry
 	bans      []pendingBan
 	pacing    pacing
+	climbs    climbs
+	// purses has one for each Budget. spendingDue says that even a prompt report must ask for their allowances.
+	purses      []*purse
+	spendingDue bool
 	// unsettled has, for each update whose tunnels may still have to be closed, the version before it. The oldest comes first.
 	unsettled []uint64
 	totals    totals
@@ -126,7 +132,7 @@ func New(o Options) *Gateway {
 		reportDue: make(chan struct{}, 1), view: newView(), holds: newHolds(), accounts: map[string]*account{}, tries: map[*try]struct{}{},
 		failing: map[string]struct{}{}, working: map[string]struct{}{}, started: o.Clock.Now(),
 		sitePool: forwardproxy.NewPool(maxIdleToSites, maxIdlePerProxy, idleTime), known: blocks.NewTable(), inquiries: map[inquiryKey]*inquiry{},
-		pacing: newPacing(), exits: newVendorExits(),
+		pacing: newPacing(), exits: newVendorExits(), climbs: climbs{byKey: map[climbKey]*climb{}},
 	}
 	g.life, g.end = context.WithCancel(context.Background())
 	g.issuer = issuer.New(issuer.Options{Clock: o.Clock, Log: o.Log, Sign: g.operator.sign})
@@ -140,6 +146,7 @@ func (g *Gateway) Run(ctx context.Context) {
 	running.Go(func() { g.follow(ctx) })
 	running.Go(func() { g.issuer.Run(ctx) })
 	running.Go(func() { (&pacer{g: g}).run(ctx) })
+	running.Go(func() { g.enforceBudgets(ctx) })
 	g.reportRegularly(ctx)
 	running.Wait()
 	g.stopErrands()

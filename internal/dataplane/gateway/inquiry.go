@@ -61,6 +61,10 @@ func (g *Gateway) suspectLocked(t *try, d forwardproxy.Destination, now time.Tim
 	}
 	known := g.openSiteLocked(t, now)
 	control, ok := controlFor(known, t, d, now)
+	if t.extra && !ok { // the URL is forbidden in a lower tier, so the response is no evidence against this group
+		g.giveUpLocked(t.exit)
+		return decided(blocks.Unknown)
+	}
 	outcome := known.Suspect(g.exitOf(t.outlet), d.Path, ok && t.site.MaxTries() > 1, now)
 	if outcome.Verdict != blocks.Undecided {
 		g.carryOutLocked(t, outcome, now)
@@ -79,8 +83,9 @@ func (g *Gateway) reopenLocked(t *try, e *errand, now time.Time) {
 	known := g.openSiteLocked(t, now)
 	switch {
 	case !known.Reopen(g.exitOf(t.outlet), now):
-	case p.spec.Capped: // its lease has been given back
+	case p.spec.Capped, known.Proven(g.exitOf(t.outlet)): // the lease of a capped one has been given back
 		g.carryOutLocked(t, known.Refuse(g.exitOf(t.outlet), now), now)
+		g.announceLocked()
 	default:
 		g.inquireLocked(t, nil, e)
 	}

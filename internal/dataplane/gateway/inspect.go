@@ -38,8 +38,8 @@ func (r *route) Exempt(host string) bool {
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	for p := range g.candidatesLocked(r.client) {
-		if slices.Contains(namespaces, p.spec.Namespace) {
+	for _, p := range g.proxies {
+		if slices.Contains(namespaces, p.spec.Namespace) && r.wants(p) && g.sees(r.client, p) {
 			return true
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/blocks"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/pace"
+	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 )
 
 const (
@@ -57,9 +58,10 @@ type limitSeen struct {
 type lineKey struct {
 	login     gatewayapi.Digest
 	inspected bool
-	// pinned is the only outlet of the line. Otherwise it has the proxies of selector, without the ones in left.
+	// pinned is the only outlet of the line. Otherwise it has the proxies of selector in tier, without the ones in left.
 	pinned             outlet
 	selector, left     string
+	tier               policy.Tier
 	errand, lastResort bool
 }
 

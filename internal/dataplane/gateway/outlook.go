@@ -1,18 +1,19 @@
 package gateway
 
 import (
-	"iter"
+	"cmp"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/blocks"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 )
 
 // outlookLifetime is for how long requests share an outlook without an open exit. Otherwise each waiting request would go through the
 // whole fleet again and again, under the mutex that all principals need.
 const outlookLifetime = 100 * time.Millisecond
 
-// outlook sums up the exits that an inspected request could have.
+// outlook sums up the exits that an inspected request could have in some tiers.
 type outlook struct {
 	// open says that the operator may have an exit for the request. avoid names those that it must not choose.
 	open  bool
@@ -21,6 +22,8 @@ type outlook struct {
 	suspected, cooling, groupLeft bool
 	// resume is the first end of a pause, and trial the first trial of a blocked group. Each is zero if there is none.
 	resume, trial time.Time
+	// unpaid is a Budget that keeps the request from some exit, or nil. Such exits count for nothing else.
+	unpaid *purse
 }
 
 // outlooks are the recent ones without an open exit. They are from since or later, and no change was announced after them.
@@ -33,28 +36,29 @@ type outlookKey struct {
 	login          gatewayapi.Digest
 	selector, host string
 	session        bool
+	tiers          policy.Tiers
 }
 
 // outlookKey returns false if the outlook of r is its own.
-func (r *route) outlookKey() (outlookKey, bool) {
+func (r *route) outlookKey(tiers policy.Tiers) (outlookKey, bool) {
 	p := r.page
 	common := len(r.tried) == 0 && len(p.passed) == 0 && !p.lastResort && !p.retry.Strict
-	return outlookKey{login: r.digest, selector: r.selector, host: r.host, session: r.session != ""}, common
+	return outlookKey{login: r.digest, selector: r.selector, host: r.host, session: r.session != "", tiers: tiers}, common
 }
 
 // recent returns the outlook that a request like r has just had, if it had no open exit, and otherwise nil.
-func (all *outlooks) recent(r *route, now time.Time) *outlook {
+func (all *outlooks) recent(r *route, tiers policy.Tiers, now time.Time) *outlook {
 	if all.byKey != nil && now.Sub(all.since) > outlookLifetime {
 		all.byKey = nil
 	}
-	if key, common := r.outlookKey(); common {
+	if key, common := r.outlookKey(tiers); common {
 		return all.byKey[key]
 	}
 	return nil
 }
 
-func (all *outlooks) keep(r *route, o *outlook, now time.Time) {
-	key, common := r.outlookKey()
+func (all *outlooks) keep(r *route, tiers policy.Tiers, o *outlook, now time.Time) {
+	key, common := r.outlookKey(tiers)
 	if !common || o.open || len(o.avoid) == 0 {
 		return
 	}
@@ -64,31 +68,28 @@ func (all *outlooks) keep(r *route, o *outlook, now time.Time) {
 	all.byKey[key] = o
 }
 
-func (g *Gateway) outlookLocked(r *route, now time.Time) *outlook {
-	o := g.outlooks.recent(r, now)
+func (g *Gateway) outlookLocked(r *route, tiers policy.Tiers, now time.Time) *outlook {
+	o := g.outlooks.recent(r, tiers, now)
 	if o == nil {
-		o = g.surveyLocked(r, now)
-		g.outlooks.keep(r, o, now)
+		o = g.surveyLocked(r, tiers, now)
+		g.outlooks.keep(r, tiers, o, now)
 	}
 	return o
 }
 
-// candidatesLocked yields the proxies that c may use and has asked for.
-func (g *Gateway) candidatesLocked(c *client) iter.Seq[*proxy] {
-	return func(yield func(*proxy) bool) {
-		for _, p := range g.proxies {
-			if c.wants(p) && g.sees(c, p) && !yield(p) {
-				return
-			}
-		}
-	}
-}
-
-// surveyLocked takes time in proportion to the fleet.
-func (g *Gateway) surveyLocked(r *route, now time.Time) *outlook {
+// surveyLocked sums up the exits of r in those tiers. It takes time in proportion to their number.
+func (g *Gateway) surveyLocked(r *route, tiers policy.Tiers, now time.Time) *outlook {
 	o := &outlook{}
-	for p := range g.candidatesLocked(r.client) {
-		if !p.spec.Available {
+	login := g.loginOf(r.client)
+	if login == nil {
+		return o
+	}
+	for p := range g.class(login, &r.parameters).members(tiers) {
+		if !r.wants(p) || !g.siteAllows(p, r.host) {
+			continue
+		}
+		if closed := p.closedPurse(r.principal, now); closed != nil {
+			o.unpaid = cmp.Or(o.unpaid, closed)
 			continue
 		}
 		o.groupLeft = o.groupLeft || !g.knownLocked(p.spec.Namespace, r.host).IsBlocked(p.spec.Group)
@@ -113,23 +114,6 @@ func (g *Gateway) surveyLocked(r *route, now time.Time) *outlook {
 		}
 	}
 	return o
-}
-
-// explainShortage returns the response to a request for which no proxy is free. It names the vendor's reason if all are exhausted.
-func (g *Gateway) explainShortage(c *client) *failure {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	explained := nothingFree
-	if g.exhausted == 0 {
-		return explained
-	}
-	for p := range g.candidatesLocked(c) {
-		if p.spec.Exhausted == "" {
-			return nothingFree
-		}
-		explained = accountExhausted(p.spec.Name + ": " + p.spec.Exhausted)
-	}
-	return explained
 }
 
 func earliest(a, b time.Time) time.Time {

@@ -149,7 +149,7 @@ func (g *Gateway) offerLocked(ln *line, now time.Time) (more bool) {
 	}
 	most := min(16+2*ln.tickets.Len(), gatewayapi.MaxOffered)
 	var avoided []*proxy
-	for p := range g.class(login, &ln.client.parameters).all() {
+	for p := range g.class(login, &ln.client.parameters).members(policy.Only(ln.key.tier)) {
 		switch {
 		case !k.suits(p, now):
 		case p.reputation.avoided(ln.site.host, now):
@@ -259,7 +259,7 @@ func (g *Gateway) serveLocked(ln *line, turns []gatewayapi.Turn, now time.Time) 
 }
 
 // refuseLateLocked refuses the requests of ln whose turn cannot come in time. The first turn is after next, and each further one at
-// least interval later. If a pool could help by growing, a request waits for as long as it may.
+// least interval later. If more exits would help, a request moves up a tier, or else waits for as long as it may for a pool to grow.
 func (g *Gateway) refuseLateLocked(ln *line, next, interval time.Duration, now time.Time) {
 	inPool := func(p *proxy) bool { return strings.HasPrefix(p.spec.Group, gatewayapi.PoolGroup) }
 	mayImprove := ln.site.exitBound && ln.key.pinned.proxy == nil && slices.ContainsFunc(ln.offered, inPool)
@@ -267,6 +267,11 @@ func (g *Gateway) refuseLateLocked(ln *line, next, interval time.Duration, now t
 		k, _ := e.Value.(*ticket)
 		e = e.Next()
 		late := now.Add(next).After(k.deadline.Add(pace.Far))
+		if late && ln.site.exitBound && k.mayMoveUp {
+			k.movesUp = true
+			g.pacing.dismiss(k)
+			continue
+		}
 		if late && (!mayImprove || now.After(k.deadline)) {
 			k.refusal = rateLimited(next)
 			g.pacing.dismiss(k)

@@ -52,6 +52,9 @@ type page struct {
 	resend   bool
 	// delivered says that the client gets a response of the site.
 	delivered bool
+	// arrived is when the request did, and took how long it was from then until that response.
+	arrived time.Time
+	took    time.Duration
 	// afterwards, if set, runs under the gateway's mutex when the client has had its response, before the try ends.
 	afterwards func(now time.Time)
 }
@@ -66,8 +69,9 @@ type withheld struct {
 }
 
 func (r *route) newPage(d forwardproxy.Destination) *page {
-	return &page{to: d, step: blocks.AwaitExit, retry: blocks.Request{
-		Session: r.session != "", Strict: r.session != "" && r.strict, Deadline: r.g.o.Clock.Now().Add(r.wait),
+	now := r.g.o.Clock.Now()
+	return &page{to: d, arrived: now, step: blocks.AwaitExit, retry: blocks.Request{
+		Session: r.session != "", Strict: r.session != "" && r.strict, Deadline: now.Add(r.wait),
 	}}
 }
 
@@ -88,15 +92,22 @@ func (r *route) dialPage(ctx context.Context) (forwardproxy.Hop, *failure) {
 		p.step = blocks.TryAnother
 		p.passed = nil
 		p.passedExits = nil
+		r.floor = 0
 		r.history = history{}
 		return r.dialPage(ctx)
 	}
 	if w := p.withheld; w != nil {
-		p.delivered = true
+		r.deliver()
 		p.verdict = w.verdict
 		return forwardproxy.Hop{Conn: wire.Replay(w.body), Withheld: w.head, ResponseFields: w.proxyField + p.fields()}, nil
 	}
 	return forwardproxy.Hop{}, cmp.Or(failed, nothingFree)
+}
+
+// deliver notes that the client gets a response of the site.
+func (r *route) deliver() {
+	r.page.delivered = true
+	r.page.took = r.g.o.Clock.Since(r.page.arrived)
 }
 
 // awaitStep waits until it is clear what follows the last blocked response, and until that may begin.
@@ -123,7 +134,7 @@ func (r *route) awaitStep(ctx context.Context) {
 // conclude decides what follows the verdict about the last try.
 func (r *route) conclude(v blocks.Verdict) {
 	p := r.page
-	p.step = p.retry.After(v, r.g.o.Clock.Now())
+	r.follow(p.retry.After(v, r.rank(), r.g.o.Clock.Now()))
 	switch {
 	case v == blocks.Refused:
 	case r.try.exit != nil:
@@ -133,6 +144,14 @@ func (r *route) conclude(v blocks.Verdict) {
 	}
 	if v == blocks.Unknown {
 		p.unproven = append(p.unproven, r.try)
+	}
+}
+
+// follow makes step the next one.
+func (r *route) follow(step blocks.Step) {
+	r.page.step = step
+	if step == blocks.MoveUp {
+		r.leaveTier(r.try)
 	}
 }
 

@@ -1,23 +1,20 @@
 package gateway
 
 import (
-	"iter"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/money"
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/rotating"
 )
 
-const (
-	// Beyond these bounds all classes are dropped, and rebuilt as they are used. A slot takes 48 bytes.
-	maxClasses, maxSlots = 1024, 200_000
-	// passedInPlace is how many proxies a pick passes over before it starts moving them to the end of their bucket.
-	passedInPlace = 16
-)
+// Beyond these bounds all classes are dropped, and rebuilt as they are used. A slot takes 48 bytes.
+const maxClasses, maxSlots = 1024, 200_000
 
-// picker is an index of the uncapped proxies in the order of policy.PreferRotation, and finds the first in constant time. For each class
-// of requests, it keeps the matching proxies in one list per level. A proxy joins a list at its end whenever a use begins or ends.
+// picker is an index of the available proxies in the order of policy.PreferRotation, and finds the first uncapped one in constant time. For
+// each class of requests, it keeps the matching proxies in one list per tier and level. A proxy joins a list at its end whenever a use begins
+// or ends.
 type picker struct {
 	proxies map[string]*proxy
 	classes map[classKey]*class
@@ -34,9 +31,15 @@ type proxy struct {
 	first slot
 	slots *slot
 	load  int
+	// tier and capped repeat the spec, for the same reason.
+	tier   policy.Tier
+	capped bool
 	// owners stand for the proxy and its exits.
-	owners     [3]owner
-	spec       *spec
+	owners [3]owner
+	spec   *spec
+	// purses are the Budgets that cover the proxy, and till prices its traffic.
+	purses     []*purse
+	till       money.Till
 	reputation reputation
 	removed    bool
 	// joined is when the proxy first became available, or zero.
@@ -48,21 +51,6 @@ type proxy struct {
 type classKey struct {
 	login    *gatewayapi.Principal
 	selector string
-}
-
-type class struct {
-	login  *gatewayapi.Principal
-	filter gatewayapi.Filter
-	// buckets are circular lists by level, each with an empty slot as its head. None below lowest has an entry.
-	buckets []*slot
-	lowest  int
-}
-
-type slot struct {
-	prev, next *slot
-	proxy      *proxy
-	class      *class
-	sibling    *slot
 }
 
 func newPicker() picker {
@@ -81,6 +69,8 @@ func (k *picker) put(s *spec) {
 	k.countMember(p.spec, -1)
 	k.countMember(s, 1)
 	p.spec = s
+	p.tier = min(s.Tier, policy.TopTier)
+	p.capped = s.Capped
 	p.owners = [3]owner{ownerOf(s.ID)}
 	for i, exit := range s.Exits[:min(len(s.Exits), 2)] {
 		p.owners[1+i] = ownerOf(exit)
@@ -121,7 +111,7 @@ func (k *picker) leaveClasses(p *proxy) {
 
 // offer adds p to c if it belongs there.
 func (k *picker) offer(c *class, p *proxy) {
-	if s := &p.spec.Proxy; s.Available && !s.Capped && c.filter.Matches(s) && c.login.Matches(s) {
+	if s := &p.spec.Proxy; s.Available && c.filter.Matches(s) && c.login.Matches(s) {
 		entry := &p.first
 		if p.slots != nil {
 			entry = new(slot)
@@ -157,45 +147,6 @@ func (k *picker) class(login *gatewayapi.Principal, p *parameters) *class {
 	return c
 }
 
-// pick returns the first proxy for which usable is true, or nil. It takes one that is avoided for host only if no other is left.
-func (c *class) pick(host string, now time.Time, usable func(*proxy) bool) (avoided *proxy) {
-	passed := 0
-	for level := c.lowest; level < len(c.buckets); level++ {
-		head := c.buckets[level]
-		if head.next == head && level == c.lowest {
-			c.lowest++
-		}
-		for s := head.next; s != head; s = s.next {
-			switch p := s.proxy; {
-			case !usable(p):
-			case !p.reputation.avoided(host, now):
-				if passed > passedInPlace { // so that the next pick does not pass over them again
-					head.unlink()
-					head.insertBefore(s)
-				}
-				return p
-			case avoided == nil:
-				avoided = p
-			}
-			passed++
-		}
-	}
-	return avoided
-}
-
-// all yields the proxies of c in their order.
-func (c *class) all() iter.Seq[*proxy] {
-	return func(yield func(*proxy) bool) {
-		for _, head := range c.buckets[c.lowest:] {
-			for s := head.next; s != head; s = s.next {
-				if !yield(s.proxy) {
-					return
-				}
-			}
-		}
-	}
-}
-
 // addLoad moves p to the end of the bucket for its new level in every class.
 func (p *proxy) addLoad(n int) {
 	p.load += n
@@ -204,22 +155,3 @@ func (p *proxy) addLoad(n int) {
 		s.link()
 	}
 }
-
-func (s *slot) link() {
-	rank := policy.Rank{Load: s.proxy.load}
-	c, level := s.class, rank.Level()
-	for len(c.buckets) <= level {
-		head := &slot{}
-		head.prev, head.next = head, head
-		c.buckets = append(c.buckets, head)
-	}
-	c.lowest = min(c.lowest, level)
-	s.insertBefore(c.buckets[level])
-}
-
-func (s *slot) insertBefore(next *slot) {
-	s.prev, s.next = next.prev, next
-	s.prev.next, next.prev = s, s
-}
-
-func (s *slot) unlink() { s.prev.next, s.next.prev = s.next, s.prev }

@@ -11,7 +11,17 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 )
+
+func pickFrom(c *class, usable func(*proxy) bool) *proxy {
+	for _, r := range c.ladder(policy.AllTiers) {
+		if p := r.pick("", time.Time{}, usable); p != nil {
+			return p
+		}
+	}
+	return nil
+}
 
 func TestPicker_AgreesWithAScan(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
@@ -22,6 +32,7 @@ func TestPicker_AgreesWithAScan(t *testing.T) {
 			k.put(&spec{Proxy: gatewayapi.Proxy{
 				Name: fmt.Sprint(i), ID: fmt.Sprint(i, rapid.Bool().Draw(t, "replaced")), Available: rapid.IntRange(0, 9).Draw(t, "available") < 9,
 				Attributes: map[string]string{"country": countries.Draw(t, "country")},
+				Tier:       rapid.SampledFrom([]policy.Tier{0, 0, 1, 9}).Draw(t, "tier"), Capped: rapid.IntRange(0, 9).Draw(t, "capped") == 9,
 			}})
 		}
 		for i := range names.Draw(t, "fleet") {
@@ -47,15 +58,17 @@ func TestPicker_AgreesWithAScan(t *testing.T) {
 				usable := func(p *proxy) bool { return strings.HasSuffix(p.spec.Name, only) }
 				var candidates []*proxy
 				for _, c := range k.proxies {
-					if c.spec.Available && p.filter.Matches(&c.spec.Proxy) && usable(c) {
+					if c.spec.Available && !c.spec.Capped && p.filter.Matches(&c.spec.Proxy) && usable(c) {
 						candidates = append(candidates, c)
 					}
 				}
-				got := k.class(login, &p).pick("", time.Time{}, usable)
+				got := pickFrom(k.class(login, &p), usable)
 				if got == nil && len(candidates) == 0 {
 					return
 				}
-				if !slices.Contains(candidates, got) || slices.ContainsFunc(candidates, func(c *proxy) bool { return c.load < got.load }) {
+				if !slices.Contains(candidates, got) || slices.ContainsFunc(candidates, func(c *proxy) bool {
+					return c.spec.Tier < got.spec.Tier || c.spec.Tier == got.spec.Tier && c.load < got.load
+				}) {
 					t.Fatalf("picked %+v of %d candidates", got, len(candidates))
 				}
 				got.addLoad(1)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 )
 
 // maxQueued bounds the requests that wait in the operator's queue, where each takes a connection. Further ones wait here.
@@ -20,6 +21,8 @@ type question struct {
 	changed <-chan struct{}
 	// notices is vendorExits.notices at that time.
 	notices uint64
+	// budgeted says that the request leaves out the proxies of some Budget.
+	budgeted bool
 }
 
 func (g *Gateway) mayQueueLocked(c *client) bool {
@@ -29,14 +32,19 @@ func (g *Gateway) mayQueueLocked(c *client) bool {
 // questionLocked prepares the request for a lease for r. It takes a slot of the operator's queue if r may wait and one is free, and makes
 // other connections of the session wait for the response. avoid names further proxies to leave out.
 func (g *Gateway) questionLocked(r *route, login *gatewayapi.Principal, avoid []string, left time.Duration, now time.Time) *question {
-	if len(avoid) > 0 {
+	bars := g.budgetBarsLocked(r.principal, now)
+	budgeted := len(bars) > 0
+	if r.floor > 0 {
+		bars = append(bars, policy.Bar{Tiers: policy.Below(r.floor)})
+	}
+	if len(avoid) > 0 || budgeted {
 		left = min(left, hinderedWait)
 	}
 	avoid = append(avoid, r.tried...)
 	if r.page != nil && r.session == "" {
 		avoid = append(avoid, r.page.passed...)
 	}
-	req := gatewayapi.LeaseRequest{Principal: *login, Filter: r.filter, Host: r.host, Avoid: avoid, TTL: gatewayapi.MillisOf(connectionTTL)}
+	req := gatewayapi.LeaseRequest{Principal: *login, Filter: r.filter, Host: r.host, Avoid: avoid, Bars: bars, TTL: gatewayapi.MillisOf(connectionTTL)}
 	if left > 0 && g.mayQueueLocked(r.client) {
 		g.queued.Add(r.principal, 1)
 		req.Wait = gatewayapi.MillisOf(left) + 1
@@ -61,7 +69,7 @@ func (g *Gateway) questionLocked(r *route, login *gatewayapi.Principal, avoid []
 		}
 		g.binding[r.sessionKey()] = make(chan struct{})
 	}
-	return &question{request: req, sent: now, changed: g.changed, notices: g.exits.notices}
+	return &question{request: req, sent: now, changed: g.changed, notices: g.exits.notices, budgeted: budgeted}
 }
 
 // put sends q to the operator. It leaves the operator's queue if the client leaves.
@@ -106,7 +114,7 @@ func (g *Gateway) settle(r *route, q *question, resp *gatewayapi.LeaseResponse, 
 				return c
 			}
 		}
-		return waitFor(q.changed, 0, notReady)
+		return g.aloneLocked(r, q.changed, now)
 	}
 	switch resp.Refusal {
 	case "":
@@ -121,6 +129,8 @@ func (g *Gateway) settle(r *route, q *question, resp *gatewayapi.LeaseResponse, 
 		}
 		// The ledger is ahead of the view, or behind it, and the update is on its way.
 		return waitFor(q.changed, callTimeout, nothingFree)
+	case gatewayapi.NothingMatches:
+		return g.nothingMatchesLocked(r, q, now)
 	case gatewayapi.NothingFree:
 		return waitFor(q.changed, 0, nothingFree)
 	default:

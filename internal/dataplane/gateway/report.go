@@ -67,8 +67,10 @@ func (g *Gateway) report(ctx context.Context, kind reportKind) {
 	defer g.mu.Unlock()
 	if err != nil {
 		g.keepLocked(r)
+		g.fundLocked(r.Spending, nil, sent)
 		return
 	}
+	g.fundLocked(r.Spending, resp.Allowances, sent)
 	now := g.o.Clock.Now()
 	if g.connected { // an operator that is stopping counts too few
 		g.replicas = resp.Gateways
@@ -101,6 +103,7 @@ func (g *Gateway) compose(kind reportKind, now time.Time) *gatewayapi.Report {
 		r.Open, r.Unleased = g.countTriesLocked()
 		g.pacing.addDemand(r.Unleased)
 		r.Blocked = g.blockedGroupsLocked(now)
+		r.MovedUp = g.movedUpLocked()
 	}
 	if kind != promptReport {
 		for t := range g.tries {
@@ -112,6 +115,9 @@ func (g *Gateway) compose(kind reportKind, now time.Time) *gatewayapi.Report {
 		r.Working = slices.Collect(maps.Keys(g.working))
 		clear(g.failing)
 		clear(g.working)
+	}
+	if kind != promptReport || g.spendingDue {
+		r.Spending = g.spendingLocked(now)
 	}
 	r.Bans = g.pendingBansLocked(now)
 	r.Spent = g.exits.spent

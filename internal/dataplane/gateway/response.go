@@ -67,7 +67,9 @@ func (r *route) reviewPage(resp forwardproxy.Response) forwardproxy.Review {
 		r.noteNormal(resp.Head)
 	case site.RateLimited:
 		pause, check := r.noteLimit(resp.Head, mayRepeat && t.site.MaxTries() > 1)
-		p.step, p.notBefore = p.retry.AfterLimit(pause, r.g.o.Clock.Now())
+		step, notBefore := p.retry.AfterLimit(pause, r.rank(), r.g.o.Clock.Now())
+		r.follow(step)
+		p.notBefore = notBefore
 		if mayRepeat && p.step != blocks.Deliver {
 			r.withhold(b, check)
 			return forwardproxy.Review{Withhold: true}
@@ -81,7 +83,7 @@ func (r *route) reviewPage(resp forwardproxy.Response) forwardproxy.Review {
 		}
 		p.afterwards = suspect // a control request must not exceed the proxy's cap while this response is relayed
 	}
-	p.delivered = true
+	r.deliver()
 	return forwardproxy.Review{Fields: p.fields()}
 }
 
@@ -117,7 +119,7 @@ func (r *route) withhold(b *body, then func(now time.Time)) {
 	defer g.mu.Unlock()
 	now := g.o.Clock.Now()
 	if complete && !b.head.Close && !forwardproxy.BoundToConnection(p.to.Request) {
-		g.recycleLocked(t, b.conn)
+		g.recycleLocked(t, b.conn, now)
 	} else {
 		b.conn.Cut()
 	}
@@ -155,7 +157,10 @@ func (r *route) noteNormal(head *http1.Head) {
 	}
 	if succeeded || head.Status/100 == 3 {
 		for _, earlier := range p.unproven {
-			g.reopenLocked(earlier, newErrand(p.to, fetched, asSent), now)
+			// Some sites keep their robots.txt from data centres and still serve them pages.
+			if earlier.spec.Tier == t.spec.Tier || !blocks.IsRobots(p.to.Path) {
+				g.reopenLocked(earlier, newErrand(p.to, fetched, asSent), now)
+			}
 		}
 	}
 }

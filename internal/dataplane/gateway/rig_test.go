@@ -22,6 +22,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/budget"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
@@ -55,6 +56,7 @@ type rig struct {
 	ca              atomic.Pointer[authority.Authority]
 	trusted         *x509.CertPool
 	sites           site.Holder
+	budgets         budget.Book
 }
 
 func (r *rig) Principal(hash [sha256.Size]byte) (server.Principal, bool) {
@@ -94,6 +96,8 @@ func newRig(t *testing.T, change ...func(*lease.Options)) *rig {
 	ca, trusted := r.newCA()
 	r.ca.Store(ca)
 	r.trusted = trusted
+	r.budgets.SetBudgets(nil)
+	r.budgets.Loaded()
 	r.startOperator(change...)
 	r.client, r.access = r.login(apiToken)
 	return r
@@ -118,7 +122,7 @@ func (r *rig) background(f func(context.Context)) (stop func()) {
 
 // startOperator starts a new ledger on the same address.
 func (r *rig) startOperator(change ...func(*lease.Options)) {
-	o := lease.Options{Fleet: r.fleet, Clock: clock.RealClock{}}
+	o := lease.Options{Fleet: r.fleet, Clock: clock.RealClock{}, Sites: r.sites.Index}
 	for _, c := range change {
 		c(&o)
 	}
@@ -130,7 +134,7 @@ func (r *rig) startOperator(change ...func(*lease.Options)) {
 	}
 	api, err := server.New(server.Options{
 		BindAddress: r.api, Token: apiToken, Tokens: r, Fleet: r.fleet, Ledger: ledger, Clock: clock.RealClock{}, ShutdownTimeout: time.Millisecond,
-		Inspection: inspection, Sites: &r.sites,
+		Inspection: inspection, Sites: &r.sites, Budgets: &r.budgets,
 		Gateway: server.GatewayOptions{
 			Token: gatewayToken, ExternalAllow: []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")},
 			Probe:   func(key types.NamespacedName) { r.probed.Store(key.Name, true) },

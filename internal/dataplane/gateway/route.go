@@ -7,8 +7,10 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
+	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 )
 
 // route carries one tunnel or plain request of a client, through as many tries as that takes. It implements forwardproxy.Route.
@@ -25,6 +27,8 @@ type route struct {
 	page *page
 	// queued is when the request first waited for a turn, or zero.
 	queued time.Time
+	// floor is the lowest tier that further tries may use.
+	floor policy.Tier
 	// try is the current or last one. It is nil before the first.
 	try *try
 	history
@@ -80,6 +84,9 @@ func (r *route) Dial(ctx context.Context, from forwardproxy.Client, d forwardpro
 func (r *route) dial(ctx context.Context, d forwardproxy.Destination) (forwardproxy.Hop, *failure) {
 	for {
 		t, rejected := r.chooseInTurn(ctx)
+		if rejected != nil && rejected.Code == codeBudgetExhausted { // it may be why the last try was cut
+			return forwardproxy.Hop{}, rejected
+		}
 		if rejected != nil {
 			return forwardproxy.Hop{}, cmp.Or(r.last, rejected)
 		}
@@ -151,6 +158,9 @@ func (r *route) fail(a forwardproxy.Attempt, stopping bool) verdict {
 	}
 	v := judge(s)
 	r.assignLocked(v, a.Sent, now)
+	if v.remedy == tryAnother && r.failures() >= failuresPerTier && r.hasDearerLocked(t.spec.Tier, now) {
+		r.leaveTier(t)
+	}
 	return v
 }
 
@@ -285,16 +295,17 @@ func (r *route) Close(idle *wire.Conn) {
 	g.countRequestLocked(t)
 	if p := r.page; p != nil && p.delivered {
 		g.countResultLocked(t, p.verdict.Result)
+		g.usageOfLocked(t).Latency += gatewayapi.MillisOf(p.took.Round(time.Millisecond))
 	} else if t.ended {
 		g.usageOfLocked(t).Failures++
 	}
 	if t.ended {
 		return
 	}
-	if idle != nil {
-		g.recycleLocked(t, idle)
-	}
 	now := g.o.Clock.Now()
+	if idle != nil {
+		g.recycleLocked(t, idle, now)
+	}
 	if r.page != nil && r.page.afterwards != nil {
 		r.page.afterwards(now)
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/blocks"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 )
 
 const (
@@ -55,6 +56,7 @@ func refused(s blocks.Standing) bool { return s == blocks.Excluded || s == block
 // beginPageLocked adds to a new try what an inspected request needs.
 func (g *Gateway) beginPageLocked(r *route, t *try, now time.Time) {
 	t.inspected = true
+	t.extra = r.page.retry.Exceeds(t.spec.Tier)
 	if t.exit != nil {
 		t.exit.sites = addTrace(t.exit.sites, t.siteKey())
 	}
@@ -66,7 +68,7 @@ func (g *Gateway) beginPageLocked(r *route, t *try, now time.Time) {
 		return
 	}
 	mayBuy := func() bool {
-		return strings.HasPrefix(exit.Group, gatewayapi.PoolGroup) && !g.surveyLocked(r, now).groupLeft
+		return strings.HasPrefix(exit.Group, gatewayapi.PoolGroup) && !g.surveyLocked(r, policy.AllTiers, now).groupLeft
 	}
 	t.testing = known.Begin(exit, mayBuy, now)
 }
@@ -74,12 +76,14 @@ func (g *Gateway) beginPageLocked(r *route, t *try, now time.Time) {
 // holdBackLocked says what a request does that has met an exit that is held back, and has found no other in the view. left is how long
 // it may still wait. If the choice is to ask, the operator must leave out the proxies in avoid.
 func (g *Gateway) holdBackLocked(r *route, left time.Duration, now time.Time) (c choice, avoid []string) {
-	o := g.outlookLocked(r, now)
+	o := g.outlookLocked(r, r.tiers(), now)
 	switch {
 	case o.open, len(o.avoid) == 0:
 		return choice{action: ask}, o.avoid
 	case o.suspected:
 		return g.awaitInquiryLocked(r, left, now), nil
+	case !o.groupLeft && o.unpaid != nil:
+		return g.unpaidLocked(o.unpaid, now), nil
 	case !o.groupLeft && o.trial.Sub(now) > left && r.page.tries == 0:
 		r.page.lastResort = true
 		return again, nil

@@ -30,14 +30,16 @@ type try struct {
 	paced bool
 	// testing says that the try goes through a group that is blocked for the site.
 	testing bool
+	// extra says that a lower tier has found the URL forbidden, and that this is the one try in a higher tier.
+	extra bool
+	// climb counts the try as demand for lower tiers, unless it is nil.
+	climb *climb
 	// poolKey says which idle connections the try can use. Its first word is the ID of the proxy.
 	poolKey string
 	// connected says that the proxy has accepted the connection, and reused that it was an idle one.
 	connected, reused bool
-	// up and down count the bytes that are not in the gateway's usage yet.
-	up, down atomic.Int64
-	// responded says that the proxy has sent something for the client.
-	responded atomic.Bool
+	// responded says that the proxy has sent something for the client, and progressed that it has since the try was last metered.
+	responded, progressed atomic.Bool
 	// reachedSite says that this comes from the site, and established that the try is the client's open tunnel.
 	reachedSite, established atomic.Bool
 	// awaiting says that the client has sent the last data. moved is when a tunnel last carried any, and sent when it last carried the
@@ -46,6 +48,7 @@ type try struct {
 	moved, sent atomic.Int64
 
 	// The gateway's mutex guards the remaining fields.
+	// conn is nil once it is idle, because its further bytes are another try's.
 	conn *wire.Conn
 	// cut says that the gateway has closed the connection, or will close it once it exists.
 	cut bool
@@ -60,11 +63,10 @@ type try struct {
 
 func (t *try) count(up, down int) {
 	if up > 0 {
-		t.up.Add(int64(up))
 		t.awaiting.Store(true)
 	}
 	if down > 0 {
-		t.down.Add(int64(down))
+		t.progressed.Store(true)
 		t.responded.Store(true)
 		t.awaiting.Store(false)
 	}
@@ -77,6 +79,9 @@ func (g *Gateway) beginLocked(r *route, p *proxy, h *hold, now time.Time) *try {
 	t.site = g.sites.Load().Find(t.spec.Namespace, t.host)
 	if r.page != nil {
 		g.beginPageLocked(r, t, now)
+	}
+	if p.tier > 0 && h == nil && !t.extra {
+		t.climb = g.climbs.begin(t, g.shared)
 	}
 	t.paced = g.pacedLocked(t)
 	g.registerLocked(t)
@@ -100,6 +105,9 @@ func (g *Gateway) endLocked(t *try, now time.Time) {
 	t.proxy.addLoad(-1)
 	if t.hold != nil {
 		g.unuseLocked(t.hold, now)
+	}
+	if t.climb != nil {
+		t.climb.open--
 	}
 	if t.testing {
 		g.openSiteLocked(t, now).End(g.exitOf(t.outlet), now)
@@ -169,6 +177,7 @@ func (g *Gateway) poolOf(t *try) *forwardproxy.Pool {
 func (g *Gateway) adopt(t *try, conn *wire.Conn) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	g.meterBytesLocked(t) // of the connection before, if an errand has had one
 	t.conn = conn
 	t.connected = true
 	if t.cut {
@@ -179,9 +188,11 @@ func (g *Gateway) adopt(t *try, conn *wire.Conn) error {
 }
 
 // recycleLocked keeps the idle connection of t for another request, or closes it.
-func (g *Gateway) recycleLocked(t *try, idle *wire.Conn) {
+func (g *Gateway) recycleLocked(t *try, idle *wire.Conn, now time.Time) {
+	g.meterLocked(t, now)
+	t.conn = nil
 	current := t.proxy.spec
-	if t.cut || current.Capped || !current.Serving || t.proxy.removed { // a capped proxy has no connection without a lease
+	if t.cut || current.Capped || !current.Serving || t.proxy.removed || t.overBudget(now) { // a capped proxy has no connection without a lease
 		idle.Cut()
 		return
 	}

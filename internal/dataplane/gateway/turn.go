@@ -24,6 +24,8 @@ type ticket struct {
 	proxy   *proxy
 	at      time.Time
 	refusal *failure
+	// mayMoveUp says that a higher tier has an exit for the request, and movesUp that it goes there because its turn would be too late.
+	mayMoveUp, movesUp bool
 
 	line    *line
 	element *list.Element
@@ -43,6 +45,9 @@ func (r *route) chooseInTurn(ctx context.Context) (*try, *failure) {
 		}
 		k := r.queue(t)
 		refusal := r.g.awaitTurn(ctx, k, r.from.Left)
+		if k.movesUp {
+			r.leaveTier(t)
+		}
 		if t = r.takeTurn(t, k, refusal == nil); t != nil || refusal != nil {
 			return t, refusal
 		}
@@ -59,7 +64,7 @@ func (r *route) queue(t *try) *ticket {
 	if r.queued.IsZero() {
 		r.queued = now
 	}
-	k := &ticket{arrived: r.queued, deadline: r.queued.Add(r.wait)}
+	k := &ticket{arrived: r.queued, deadline: r.queued.Add(r.wait), mayMoveUp: r.hasDearerLocked(t.spec.Tier, now)}
 	if r.page != nil {
 		k.deadline = r.page.retry.Deadline
 	}
@@ -72,7 +77,7 @@ func (r *route) queue(t *try) *ticket {
 	k.suits = func(p *proxy, now time.Time) bool {
 		return p.spec.Namespace == t.spec.Namespace && p.spec.Rotating == nil && r.mayTakeLocked(outlet{proxy: p}, now)
 	}
-	key := lineKey{selector: r.selector, left: strings.Join(r.tried, " ")}
+	key := lineKey{selector: r.selector, tier: t.spec.Tier, left: strings.Join(r.tried, " ")}
 	if r.page != nil {
 		key.left += "," + strings.Join(r.page.passed, " ")
 		key.lastResort = r.page.lastResort
@@ -85,7 +90,7 @@ func (r *route) queue(t *try) *ticket {
 func (r *route) mayTakeLocked(o outlet, now time.Time) bool {
 	p := o.proxy
 	exit := policy.Exit{Available: p.spec.Available && !p.removed && !p.spec.Capped, Cooldown: r.g.cooldownOn(o, r.host, now), Failed: r.hasTried(p)}
-	return exit.Suits() && r.isOpenLocked(o, now)
+	return exit.Suits() && r.affordsLocked(p, now) && r.isOpenLocked(o, now)
 }
 
 func (r *route) isOpenLocked(o outlet, now time.Time) bool {

@@ -29,6 +29,9 @@ func (g *Gateway) apply(u *gatewayapi.Update, snapshot bool) {
 	if u.Settings != nil {
 		g.applySettingsLocked(u.Settings)
 	}
+	if u.Budgets != nil {
+		g.setBudgetsLocked(u.Budgets, now)
+	}
 	g.dropIdleLocked(g.leavingLocked(u))
 	withdrawn, recheck := len(u.Removed) > 0, u.Settings != nil
 	for _, name := range u.Removed {
@@ -38,7 +41,11 @@ func (g *Gateway) apply(u *gatewayapi.Update, snapshot bool) {
 		if old := g.proxies[p.Name]; old == nil || !reflect.DeepEqual(old.spec.Proxy, p) {
 			withdrawn = withdrawn || !p.Serving
 			recheck = recheck || old != nil && old.load > 0
-			g.put(&spec{Proxy: p, authorization: p.Upstream.Authorization(), responseFields: "X-Egress-Proxy: " + p.Name + "\r\n"})
+			g.put(&spec{
+				Proxy: p, authorization: p.Upstream.Authorization(), responseFields: "X-Egress-Proxy: " + p.Name + "\r\n",
+				usageGroup: p.Namespace + "/" + p.Group,
+			})
+			g.assignPursesLocked(g.proxies[p.Name])
 		}
 		if known := g.proxies[p.Name]; p.Available && known.joined.IsZero() {
 			known.joined = now
@@ -66,7 +73,7 @@ func (g *Gateway) apply(u *gatewayapi.Update, snapshot bool) {
 	if withdrawn || urgent {
 		g.reportSoon() // a drain, or the client that caused the change, waits for the acknowledgement
 	}
-	if snapshot || u.Settings != nil || len(u.Proxies) > 0 || urgent {
+	if snapshot || u.Settings != nil || u.Sites != nil || u.Budgets != nil || len(u.Proxies) > 0 || urgent {
 		g.announceLocked()
 	}
 }

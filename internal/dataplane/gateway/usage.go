@@ -3,6 +3,7 @@ package gateway
 import (
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/budget"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
@@ -11,7 +12,7 @@ import (
 // maxUsage bounds the rows of one report.
 const maxUsage = 10_000
 
-type usageKey struct{ proxy, principal, target string }
+type usageKey struct{ proxy, group, principal, target string }
 
 // usageLog has the traffic that the operator has not been told of yet. The zero value is empty.
 type usageLog struct {
@@ -27,6 +28,7 @@ func (log *usageLog) row(key usageKey, shared bool) *gatewayapi.Usage {
 		key.target = gatewayapi.Other
 		if !log.counts.HasRoom(key.principal, 2*maxUsage, shared) {
 			key.proxy = gatewayapi.Other
+			key.group = gatewayapi.Other
 		}
 		u = log.rows[key]
 	}
@@ -36,7 +38,7 @@ func (log *usageLog) row(key usageKey, shared bool) *gatewayapi.Usage {
 	if log.rows == nil {
 		log.rows = map[usageKey]*gatewayapi.Usage{}
 	}
-	u = &gatewayapi.Usage{Proxy: key.proxy, Principal: key.principal, Target: key.target, OfProxy: &gatewayapi.Tries{}}
+	u = &gatewayapi.Usage{Proxy: key.proxy, Group: key.group, Principal: key.principal, Target: key.target, OfProxy: &gatewayapi.Tries{}}
 	log.rows[key] = u
 	log.counts.Add(key.principal, 1)
 	return u
@@ -54,7 +56,7 @@ func (log *usageLog) take() (rows []gatewayapi.Usage) {
 // putBack adds rows that could not be delivered.
 func (log *usageLog) putBack(rows []gatewayapi.Usage, shared bool) {
 	for _, lost := range rows {
-		u := log.row(usageKey{lost.Proxy, lost.Principal, lost.Target}, shared)
+		u := log.row(usageKey{lost.Proxy, lost.Group, lost.Principal, lost.Target}, shared)
 		u.Connections += lost.Connections
 		u.Failures += lost.Failures
 		u.OfProxy.Connections += lost.OfProxy.Connections
@@ -62,11 +64,13 @@ func (log *usageLog) putBack(rows []gatewayapi.Usage, shared bool) {
 		u.BytesUp += lost.BytesUp
 		u.BytesDown += lost.BytesDown
 		u.Results.Add(lost.Results)
+		u.Cost = u.Cost.Plus(lost.Cost)
+		u.Latency += lost.Latency
 	}
 }
 
 func (g *Gateway) usageOfLocked(t *try) *gatewayapi.Usage {
-	return g.usage.row(usageKey{t.spec.Name, t.client.principal, t.host}, g.shared)
+	return g.usage.row(usageKey{t.spec.Name, t.spec.usageGroup, t.client.principal, t.host}, g.shared)
 }
 
 // countRequestLocked counts the request of t, once, as a connection of its proxy. t is its last try.
@@ -122,16 +126,27 @@ func (g *Gateway) meterLocked(t *try, now time.Time) {
 	if t.established.Load() {
 		g.countRequestLocked(t)
 	}
-	up, down := t.up.Swap(0), t.down.Swap(0)
+	g.meterBytesLocked(t)
+	if t.progressed.Swap(false) {
+		g.noteDataLocked(t, now)
+	}
+}
+
+// meterBytesLocked counts what has crossed the socket to the proxy, because that is what a vendor bills.
+func (g *Gateway) meterBytesLocked(t *try) {
+	if t.conn == nil {
+		return
+	}
+	up, down := t.conn.TakeTraffic()
 	if up+down == 0 {
 		return
 	}
+	cost := t.proxy.till.Bytes(up+down, t.proxy.spec.PerGB)
+	t.charge(budget.Spend{Bytes: up + down, Cost: cost})
 	u := g.usageOfLocked(t)
 	u.BytesUp += up
 	u.BytesDown += down
+	u.Cost = u.Cost.Plus(cost)
 	g.totals.up += up
 	g.totals.down += down
-	if down > 0 {
-		g.noteDataLocked(t, now)
-	}
 }

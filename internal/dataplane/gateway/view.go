@@ -43,6 +43,8 @@ func ownerOf(id string) owner { return owner(maphash.String(ownerSeed, id)) }
 type spec struct {
 	gatewayapi.Proxy
 	authorization, responseFields string
+	// usageGroup is its gatewayapi.Usage.Group.
+	usageGroup string
 }
 
 // groupKey names a group.

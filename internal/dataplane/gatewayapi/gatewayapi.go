@@ -159,8 +159,7 @@ type LeaseRequest struct {
 	Avoid []string `json:"avoid,omitempty"`
 	// WaitForOther makes Wait apply although Avoid is set. Without it, and with an older operator, such a request is refused at once.
 	WaitForOther bool `json:"waitForOther,omitzero"`
-	// Bars stand for the Budgets that are spent, and for the tiers that the request has left or does not need yet. The operator adds those
-	// of the host's Sites.
+	// Bars stand for the Budgets that are spent, and for the tiers that the request has left. The operator adds those of the host's Sites.
 	Bars policy.Bars `json:"bars,omitempty"`
 
 	Session string `json:"session,omitzero"`
