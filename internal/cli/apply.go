@@ -27,17 +27,18 @@ import (
 
 const maxManifestBytes = 16 << 20
 
-// appliedKinds are in the order in which they are applied, so that each object finds what it refers to.
-var appliedKinds = []string{"Namespace", "Secret", v1alpha1.KindSite, "Proxy", v1alpha1.KindProxyPool}
+// appliedKinds are in the order in which they are applied, so that each object finds what it refers to, and no traffic goes
+// uncounted.
+var appliedKinds = []string{"Namespace", "Secret", v1alpha1.KindSite, v1alpha1.KindBudget, "Proxy", v1alpha1.KindProxyPool}
 
 func (a *app) applyCommand() *cobra.Command {
 	var files []string
 	var dryRun bool
 	cmd := &cobra.Command{
 		Use:   "apply -f FILE",
-		Short: "Create or update pools, proxies and sites from YAML or JSON",
-		Long: `Create or update the ProxyPools, Proxies, Sites, Secrets and Namespaces in YAML
-or JSON files. All objects are checked before the first is written.`,
+		Short: "Create or update pools, proxies, sites and budgets from YAML or JSON",
+		Long: `Create or update the ProxyPools, Proxies, Sites, Budgets, Secrets and Namespaces
+in YAML or JSON files. All objects are checked before the first is written.`,
 		Example: `  epx create pool de --provider cloud --dry-run > de.yaml
   epx apply -f de.yaml`,
 		Args: cobra.NoArgs,
@@ -198,7 +199,7 @@ func objectsOf(document []byte) ([]*unstructured.Unstructured, error) {
 
 func checkObject(o *unstructured.Unstructured) error {
 	kind, version := slices.Index(appliedKinds, o.GetKind()), "v1"
-	if strings.HasPrefix(o.GetKind(), "Proxy") || o.GetKind() == v1alpha1.KindSite {
+	if strings.HasPrefix(o.GetKind(), "Proxy") || o.GetKind() == v1alpha1.KindSite || o.GetKind() == v1alpha1.KindBudget {
 		version = v1alpha1.GroupVersion().String()
 	}
 	switch {

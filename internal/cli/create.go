@@ -21,7 +21,11 @@ import (
 	kube "sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/pricing"
 )
+
+// strictFields makes the API server reject a field that an older CustomResourceDefinition lacks, instead of dropping it.
+const strictFields = kube.FieldValidation(metav1.FieldValidationStrict)
 
 // poolFlags are the flags of create pool.
 type poolFlags struct {
@@ -30,6 +34,7 @@ type poolFlags struct {
 	provider, cloudInit, authSecret, probeURL string
 	placement                                 v1alpha1.Placement
 	attributes                                attributes
+	prices                                    pricing.Flags
 	port, maxLeases, afterBans, maxPerHour    int32
 	maxAge, probeInterval                     time.Duration
 	observeExit, noAuth, dryRun               bool
@@ -63,6 +68,7 @@ the pool with --dry-run, edit it and use epx apply.`,
 	f.StringVar(&p.authSecret, "auth-secret", "", "take the credentials from the Secret `NAME` instead of generating them")
 	f.BoolVar(&p.noAuth, "no-auth", false, "give the proxies no credentials; the provider must restrict their clients")
 	f.Int32Var(&p.maxLeases, "max-concurrent-leases", 0, "maximum `NUMBER` of concurrent leases on each proxy (default: no limit)")
+	p.prices.Register(f)
 	f.Int32Var(&p.afterBans, "rotate-after-bans", 0, "replace a proxy after this `NUMBER` of reported bans")
 	f.DurationVar(&p.maxAge, "rotate-after", 0, "replace a proxy at this age")
 	f.Int32Var(&p.maxPerHour, "rotate-max-per-hour", 0, "maximum `NUMBER` of replacements per hour (default: the pool's size, and at least 10)")
@@ -72,7 +78,7 @@ the pool with --dry-run, edit it and use epx apply.`,
 	f.BoolVar(&p.dryRun, "dry-run", false, "print the objects instead of creating them; epx apply --dry-run checks them")
 	cmd.MarkFlagsMutuallyExclusive("auth-secret", "no-auth")
 	_ = cmd.RegisterFlagCompletionFunc("provider", a.complete(&v1alpha1.ProviderHealthList{}))
-	return parent("create", "Create a pool of proxies, add a vendor, or describe a site", cmd, a.createVendorCommand(), a.createSiteCommand())
+	return parent("create", "Create a pool of proxies, a vendor, a site or a budget", cmd, a.createVendorCommand(), a.createSiteCommand(), a.createBudgetCommand())
 }
 
 func (a *app) createPool(cmd *cobra.Command, name string, p *poolFlags) error {
@@ -108,7 +114,7 @@ func (a *app) createPool(cmd *cobra.Command, name string, p *poolFlags) error {
 		return a.printObjects(cmd.OutOrStdout(), pool, secret)
 	}
 	pool.Namespace = namespace
-	if err := c.Create(ctx, pool.DeepCopy(), kube.DryRunAll); apierrors.IsAlreadyExists(err) {
+	if err := c.Create(ctx, pool.DeepCopy(), kube.DryRunAll, strictFields); apierrors.IsAlreadyExists(err) {
 		return fmt.Errorf("the pool %s already exists; change it with epx scale or epx apply, or choose another name", name)
 	} else if err != nil {
 		return err
@@ -153,6 +159,8 @@ func (p *poolFlags) pool(cmd *cobra.Command, name string) (*v1alpha1.ProxyPool, 
 	spec := v1alpha1.ProxyTemplateSpec{
 		Provider: p.provider, Port: number("port", &p.port), MaxConcurrentLeases: number("max-concurrent-leases", &p.maxLeases),
 		Attributes:  map[string]v1alpha1.AttributeValue{},
+		Tier:        p.prices.SpecTier(),
+		Price:       p.prices.SpecPrice(),
 		Placement:   unlessZero(p.placement),
 		HealthCheck: unlessZero(v1alpha1.HealthCheck{URL: p.probeURL, Interval: givenDuration(cmd, "probe-interval", p.probeInterval), ObserveExit: p.observeExit}),
 	}
@@ -237,12 +245,16 @@ func chooseProvider(ctx context.Context, c kube.Client, name string) (string, er
 	return "", usagef("--provider must be %s; a provider that you just added appears within a few seconds", either(names))
 }
 
-// printObjects prints what epx apply and kubectl apply take.
 func (a *app) printObjects(w io.Writer, pool *v1alpha1.ProxyPool, secret *corev1.Secret) error {
 	items := []any{map[string]any{"apiVersion": pool.APIVersion, "kind": pool.Kind, "metadata": pool.ObjectMeta, "spec": pool.Spec}}
 	if secret != nil {
 		items = slices.Insert(items, 0, any(secret))
 	}
+	return a.printManifests(w, items...)
+}
+
+// printManifests prints what epx apply and kubectl apply take.
+func (a *app) printManifests(w io.Writer, items ...any) error {
 	if a.output == "json" {
 		return a.print(w, map[string]any{"apiVersion": "v1", "kind": "List", "items": items}, nil)
 	}

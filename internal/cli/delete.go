@@ -21,6 +21,8 @@ type doomed struct {
 	objects []kube.Object
 	// labels select the Proxies to report progress on, and the generated Secrets to delete afterwards.
 	labels kube.MatchingLabels
+	// budget is deleted after the objects, so that it counts their last traffic. It can be nil.
+	budget *v1alpha1.Budget
 }
 
 func (a *app) deleteCommand() *cobra.Command {
@@ -45,12 +47,14 @@ func (a *app) deleteCommand() *cobra.Command {
 		w.register(cmd)
 		return cmd
 	}
-	return parent("delete", "Delete pools, proxies, vendors, sites or an imported list",
+	return parent("delete", "Delete pools, proxies, vendors, sites, budgets or an imported list",
 		command("pool", "Delete pools and their proxies", "Proxies in use are drained first.\nThe generated Secret is deleted last, so --no-wait leaves it.",
 			a.complete(&v1alpha1.ProxyPoolList{}), findPool),
 		command("proxy", "Delete proxies", "A pool replaces a member that you delete.", a.complete(&v1alpha1.ProxyList{}), findProxy),
-		command("vendor", "Delete rotating vendors", "Their Secrets are deleted last, so --no-wait leaves them.", a.complete(&v1alpha1.ProxyList{}), findVendor),
+		command("vendor", "Delete rotating vendors", "Their Secrets and the budgets of --budget are deleted\nlast, so --no-wait leaves them.",
+			a.complete(&v1alpha1.ProxyList{}), findVendor),
 		command("site", "Delete sites", "Cooldowns that have begun stay.", a.complete(&v1alpha1.SiteList{}), findSite),
+		command("budget", "Delete budgets", "What they have spent is forgotten.", a.complete(&v1alpha1.BudgetList{}), findBudget),
 		command("source", "Delete the proxies of imported lists", "Their Secrets are deleted last, so --no-wait leaves them.", cobra.NoFileCompletions, findSource),
 	)
 }
@@ -58,7 +62,7 @@ func (a *app) deleteCommand() *cobra.Command {
 func findPool(ctx context.Context, c kube.Client, namespace, name string) (doomed, error) {
 	var pool v1alpha1.ProxyPool
 	err := get(ctx, c, namespace, name, &pool)
-	return doomed{[]kube.Object{&pool}, kube.MatchingLabels{v1alpha1.LabelPool: pool.Name}}, err
+	return doomed{objects: []kube.Object{&pool}, labels: kube.MatchingLabels{v1alpha1.LabelPool: pool.Name}}, err
 }
 
 func findProxy(ctx context.Context, c kube.Client, namespace, name string) (doomed, error) {
@@ -108,6 +112,11 @@ func (a *app) delete(cmd *cobra.Command, c kube.Client, kind string, names []str
 		}
 		if err := d.deleteSecrets(ctx, c, namespace); err != nil {
 			return err
+		}
+		if d.budget != nil {
+			if err := c.Delete(ctx, d.budget, kube.Preconditions{UID: &d.budget.UID}); kube.IgnoreNotFound(err) != nil {
+				return err
+			}
 		}
 		fmt.Fprintf(cmd.OutOrStdout(), "Deleted the %s %s.\n", kind, names[i])
 	}

@@ -9,6 +9,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/standalone"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
@@ -70,6 +71,8 @@ func explain(ctx context.Context, err error) (code int, message string) {
 		code, err = exitUnreachable, errWrongToken
 	case apierrors.IsUnauthorized(err), apierrors.IsForbidden(err):
 		code = exitUnreachable
+	case lacksKind(err, v1alpha1.KindBudget):
+		code, err = exitUnreachable, errNoBudgets
 	case meta.IsNoMatchError(err):
 		code, hint = exitUnreachable, "; install the operator's CustomResourceDefinitions in this cluster, or run epx up"
 	case errors.As(err, &network) && network.Op == "dial":
@@ -81,5 +84,12 @@ func explain(ctx context.Context, err error) (code int, message string) {
 	}
 	return code, printable(err.Error(), "\n") + hint
 }
+
+func lacksKind(err error, kind string) bool {
+	missing, ok := errors.AsType[*meta.NoKindMatchError](err)
+	return ok && missing.GroupKind.Kind == kind
+}
+
+var errNoBudgets = errors.New("the cluster has no CustomResourceDefinition for Budgets; apply those of this release and upgrade the operator and the gateways, or restart epx up")
 
 var errWrongToken = errors.New(`the API rejected the token; set DISCOVERY_TOKEN to a valid one, or unset it to use that of epx up or of the cluster`)

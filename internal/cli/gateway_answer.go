@@ -19,6 +19,7 @@ var gatewayAdvice = map[string]string{
 	"upstream_failed":         "the gateway cannot connect to the proxy, although the operator could",
 	"destination_unavailable": "the proxy cannot connect to the site",
 	"account_exhausted":       "the vendor's account has no traffic left; epx status shows the vendor's reason",
+	"budget_exhausted":        "a budget keeps the request from every matching proxy; see epx get budgets",
 	"no_exit":                 "the vendor has no exit for this selector, or cannot connect to the site",
 	"site_prohibited":         "the vendor does not allow this site",
 }

@@ -76,7 +76,8 @@ proxy include the values that clients can choose, as in country=de|us.`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.getCooldowns(cmd, target) },
 	}
 	cooldowns.Flags().StringVar(&target, "target", "", "list only the cooldowns that apply to this `HOST`")
-	return parent("get", "List proxies, pools, sites, leases, cooldowns or presets", proxies, cooldowns, a.getSitesCommand(), a.getPresetsCommand(),
+	return parent("get", "List proxies, pools, sites, budgets, leases, cooldowns or presets",
+		proxies, cooldowns, a.getSitesCommand(), a.getBudgetsCommand(), a.getPresetsCommand(),
 		&cobra.Command{
 			Use: "pools [NAME...]", Aliases: []string{"pool"}, Short: "List pools with their size and state",
 			ValidArgsFunction: a.complete(&v1alpha1.ProxyPoolList{}), RunE: a.getPools,
@@ -273,7 +274,19 @@ func (a *app) getPools(cmd *cobra.Command, names []string) error {
 		pools[i].SetGroupVersionKind(v1alpha1.GroupVersion().WithKind(v1alpha1.KindProxyPool))
 		pools[i].ManagedFields = nil
 	}
-	return list(a, cmd.OutOrStdout(), pools, "There are no pools. Add one with epx create pool.", poolHeader, a.poolRow)
+	header, row := withColumns(pools, poolHeader, a.poolRow, priceHeader, func(p v1alpha1.ProxyPool) ([]any, bool) {
+		return priceCells(int(p.Spec.Template.Spec.Tier), p.Spec.Template.Spec.Price)
+	})
+	return list(a, cmd.OutOrStdout(), pools, "There are no pools. Add one with epx create pool.", header, row)
+}
+
+const priceHeader = "TIER PER-GB PER-HOUR"
+
+func priceCells(tier int, price *v1alpha1.Price) (cells []any, set bool) {
+	if price == nil {
+		return []any{tier, "", ""}, tier != 0
+	}
+	return []any{tier, price.PerGB, price.PerHour}, true
 }
 
 const poolHeader = "NAME READY SIZE PROVIDER STATE ROLLOUT ROTATION AGE"

@@ -18,7 +18,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 )
 
-// get reads the pool, Site or Proxy that an argument names, as NAME or NAMESPACE/NAME.
+// get reads the pool, Site, Budget or Proxy that an argument names, as NAME or NAMESPACE/NAME.
 func get(ctx context.Context, c kube.Client, namespace, arg string, into kube.Object) error {
 	kind, list := "proxy", "proxies"
 	switch into.(type) {
@@ -26,6 +26,8 @@ func get(ctx context.Context, c kube.Client, namespace, arg string, into kube.Ob
 		kind, list = "pool", "pools"
 	case *v1alpha1.Site:
 		kind, list = "site", "sites"
+	case *v1alpha1.Budget:
+		kind, list = "budget", "budgets"
 	}
 	key := kube.ObjectKey{Namespace: namespace, Name: arg}
 	if namespace, name, ok := strings.Cut(arg, "/"); ok {

@@ -51,6 +51,19 @@ func table[T any](w io.Writer, header string, items []T, row func(T) []any) {
 	_ = t.Flush()
 }
 
+// withColumns adds columns to a table if one of the items has a value for them. They come last, so that the others keep their numbers.
+func withColumns[T any](items []T, header string, row func(T) []any, more string, cells func(T) (_ []any, set bool)) (string, func(T) []any) {
+	for _, item := range items {
+		if _, set := cells(item); set {
+			return header + " " + more, func(item T) []any {
+				added, _ := cells(item)
+				return append(row(item), added...)
+			}
+		}
+	}
+	return header, row
+}
+
 // printable keeps text from servers and files from controlling the terminal.
 func printable(text, allowed string) string {
 	return strings.Map(func(r rune) rune {

@@ -15,6 +15,7 @@ import (
 	kube "sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/pricing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
 
@@ -70,6 +71,7 @@ The rates hold across all gateways. An uninspected tunnel counts as one request.
 	f.BoolVar(&s.spec.Passthrough, "passthrough", false, "never inspect TLS connections to the site")
 	f.Func("rate", "highest `RATE` of requests through all exits together, such as 20/s, 30/m, 100/h or 7/2s", setRate(&s.spec.RateLimit.Total))
 	f.Func("rate-per-exit", "highest `RATE` of requests through each exit", setRate(&s.spec.RateLimit.PerExit))
+	f.Func("max-tier", "highest `TIER` of the proxies that the site may use, from 0 to 9 (default: every tier)", pricing.SetTier(&s.spec.MaxTier))
 	f.BoolVar(&s.dryRun, "dry-run", false, "print the Site instead of creating it; epx apply --dry-run checks it")
 	return cmd
 }
@@ -135,7 +137,7 @@ func (a *app) createSite(cmd *cobra.Command, s *v1alpha1.Site, w waiting) error 
 		return err
 	}
 	s.Namespace = namespace
-	if err := c.Create(cmd.Context(), s); apierrors.IsAlreadyExists(err) {
+	if err := c.Create(cmd.Context(), s, strictFields); apierrors.IsAlreadyExists(err) {
 		return fmt.Errorf("the site %s already exists; change it with epx apply, or delete it first", s.Name)
 	} else if err != nil {
 		return err
@@ -178,8 +180,15 @@ func (a *app) getSites(cmd *cobra.Command, names []string) error {
 	for i := range sites {
 		printableSite(&sites[i])
 	}
-	return list(a, cmd.OutOrStdout(), sites, "There are no sites, so the built-in rules apply. Add one with epx create site.",
-		"NAME HOSTS RULES COOLDOWN RATE PER-EXIT LEARNED WAITING STATE SHADOWED-BY AGE", a.siteRow)
+	header, row := withColumns(sites, "NAME HOSTS RULES COOLDOWN RATE PER-EXIT LEARNED WAITING STATE SHADOWED-BY AGE", a.siteRow, "MAX-TIER", maxTierCell)
+	return list(a, cmd.OutOrStdout(), sites, "There are no sites, so the built-in rules apply. Add one with epx create site.", header, row)
+}
+
+func maxTierCell(s v1alpha1.Site) (cells []any, set bool) {
+	if s.Spec.MaxTier == nil {
+		return []any{""}, false
+	}
+	return []any{*s.Spec.MaxTier}, true
 }
 
 func (a *app) siteRow(s v1alpha1.Site) []any {

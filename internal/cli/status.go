@@ -64,7 +64,8 @@ func (a *app) statusCommand() *cobra.Command {
 
 A site needs attention if at least ten of its inspected requests in the last five
 to ten minutes, and a fifth of them, ended with a ban or a rate limit, or if it
-blocks a whole pool or list. So does a vendor whose account is exhausted.
+blocks a whole pool or list. So does a vendor whose account is exhausted, and a
+budget that is at least 80% spent or cannot limit all that it should.
 
 Paced sites are listed with their stated rates, the rate per exit that was
 learned from 429 responses, and the requests that wait for their turn.`,
@@ -144,6 +145,7 @@ func (a *app) status(ctx context.Context) (*status, error) {
 		var problems []string
 		s.pools, problems = a.objectProblems(ctx, used)
 		s.Problems = append(s.Problems, problems...)
+		s.Problems = append(s.Problems, a.budgetProblems(ctx)...)
 	}
 	return s, nil
 }

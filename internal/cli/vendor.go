@@ -26,6 +26,10 @@ type vendorOptions struct {
 	credentials map[string][]byte
 	// check is nil without --check-url.
 	check *url.URL
+	// budget is nil without --budget.
+	budget *v1alpha1.Budget
+	// metered says that the flags give a price per GB.
+	metered bool
 }
 
 func (a *app) createVendorCommand() *cobra.Command {
@@ -43,9 +47,10 @@ the vendor is taken to choose another exit for each connection. A RESPONSE is a
 status, which can be followed by a part of the reason phrase or by HEADER: TEXT.
 
 Running the command again updates the vendor to the flags that it then has. The
-credentials stay unless you give new ones, and so do other fields that you have
-set on the Proxy, such as a cordon.`,
-		Example: `  epx create vendor acme --preset oxylabs --endpoint gate.vendor.example:7777 --credentials-file acme.txt
+credentials and the budget stay unless you give new ones, and so do other fields
+that you have set on the Proxy, such as a cordon.`,
+		Example: `  epx create vendor acme --preset oxylabs --endpoint gate.vendor.example:7777 --credentials-file acme.txt \
+    --price-per-gb 4 --budget 20/day
   epx create vendor other --endpoint socks5://gate.other.example:1080 --credentials-file other.txt \
     --username-template '{username}[-country-{country}]-session-{id}' --choice country=de,us \
     --exhausted '407 X-Error: traffic limit'`,
@@ -55,12 +60,18 @@ set on the Proxy, such as a cordon.`,
 			if err := a.demoDefaults(cmd); err != nil {
 				return err
 			}
-			o := vendorOptions{waiting: v.waiting}
+			o := vendorOptions{waiting: v.waiting, metered: v.prices.Metered()}
 			if o.proxy, err = v.proxy(cmd, args[0]); err != nil {
 				return err
 			}
 			if o.check, err = v.check(cmd); err != nil {
 				return err
+			}
+			if o.budget, err = v.budget(args[0]); err != nil {
+				return err
+			}
+			if v.dryRun && o.budget != nil {
+				return a.printManifests(cmd.OutOrStdout(), o.budget, manifestOf(o.proxy))
 			}
 			if v.dryRun {
 				if a.output == "" {
@@ -99,9 +110,20 @@ func (a *app) createVendor(cmd *cobra.Command, o *vendorOptions) error {
 	if _, err := applyVendor(ctx, c, p, kube.DryRunAll); err != nil {
 		return err
 	}
+	earlier, err := existingVendorBudget(ctx, c, o)
+	if err != nil {
+		return err
+	}
 	var secret *corev1.Secret
 	if p.Spec.Auth != nil {
 		if secret, err = writeVendorSecret(ctx, c, p, o.credentials); err != nil {
+			return err
+		}
+	}
+	// The Budget comes first, so that no traffic goes uncounted.
+	if o.budget != nil {
+		o.budget.Namespace = namespace
+		if _, err := writeBudget(ctx, c, earlier, o.budget); err != nil {
 			return err
 		}
 	}
@@ -109,6 +131,7 @@ func (a *app) createVendor(cmd *cobra.Command, o *vendorOptions) error {
 		return err
 	}
 	a.noteAboutVendor(ctx, c, p)
+	a.noteAboutCosts(o, before, p, earlier)
 	result := "Created the vendor " + p.Name + "."
 	if existed {
 		result = "Updated the vendor " + p.Name + "."
@@ -223,5 +246,6 @@ func findVendor(ctx context.Context, c kube.Client, namespace, name string) (doo
 	if p.Labels[v1alpha1.LabelVendor] != p.Name {
 		return doomed{}, notFoundf("the proxy %s was not made by epx create vendor; use epx delete proxy", p.Name)
 	}
-	return doomed{[]kube.Object{&p}, kube.MatchingLabels{v1alpha1.LabelVendor: p.Name}}, nil
+	budget, err := vendorBudget(ctx, c, &p)
+	return doomed{objects: []kube.Object{&p}, labels: kube.MatchingLabels{v1alpha1.LabelVendor: p.Name}, budget: budget}, err
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/preset"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/pricing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/proxylist"
 )
 
@@ -30,6 +31,8 @@ type vendorFlags struct {
 	preset, endpoint, credentialsFile string
 	probeURL, checkURL                string
 	attributes                        attributes
+	prices                            pricing.Flags
+	limit                             pricing.Limit
 	maxAge, probeInterval             time.Duration
 	idLength, maxLeases               int32
 	alphanumeric, noAuth, dryRun      bool
@@ -54,10 +57,12 @@ func (v *vendorFlags) register(cmd *cobra.Command) {
 	f.Func("site-prohibited", "`RESPONSE` of the vendor for a site that it does not allow; can be repeated", v.addError(v1alpha1.MeaningSiteProhibited))
 	f.Var(&v.attributes, "attr", "further attribute by which crawlers select this vendor; can be repeated")
 	f.Int32Var(&v.maxLeases, "max-concurrent-leases", 0, "maximum `NUMBER` of concurrent leases on the whole account (default: no limit)")
+	v.prices.Register(f)
+	f.Var(&v.limit, "budget", "stop the vendor's traffic at this cost or volume, such as 20/day or 50G/month; see epx create budget")
 	f.StringVar(&v.probeURL, "probe-url", "", "`URL` that health checks fetch through the vendor")
 	f.DurationVar(&v.probeInterval, "probe-interval", 0, "time between health checks (default 5m)")
 	f.StringVar(&v.checkURL, "check-url", "", "`URL` that returns the caller's address, to check that one ID keeps its exit and two IDs differ")
-	f.BoolVar(&v.dryRun, "dry-run", false, "print the Proxy, without its Secret, instead of creating it; epx apply --dry-run checks it")
+	f.BoolVar(&v.dryRun, "dry-run", false, "print the Proxy and the Budget, without the Secret, instead of creating them; epx apply --dry-run checks them")
 	_ = cmd.MarkFlagRequired("endpoint")
 	cmd.MarkFlagsMutuallyExclusive("credentials-file", "no-auth")
 	cmd.MarkFlagsMutuallyExclusive("check-url", "no-wait")
@@ -123,6 +128,8 @@ func (v *vendorFlags) proxy(cmd *cobra.Command, name string) (*v1alpha1.Proxy, e
 		Mode:       v1alpha1.ModeExternal,
 		Endpoint:   &v1alpha1.Endpoint{Scheme: endpoint.Scheme, Host: endpoint.Host, Port: endpoint.Port},
 		Attributes: map[string]v1alpha1.AttributeValue{attributeSource: v1alpha1.AttributeValue(name)},
+		Tier:       v.prices.SpecTier(),
+		Price:      v.prices.SpecPrice(),
 	}
 	if spec.Rotating, err = v.rotatingSpec(cmd); err != nil {
 		return nil, err

@@ -147,6 +147,8 @@ func (c *cluster) apply(ctx context.Context, p *plan) error {
 // run starts no write after the first error, and lets those in flight finish so that none lands after the command has ended.
 func (c *cluster) run(ctx context.Context, kube client.Client, s step) error {
 	kube = client.WithFieldOwner(kube, fieldOwner)
+	// An older CustomResourceDefinition would drop a tier or a price silently.
+	kube = client.WithFieldValidation(kube, metav1.FieldValidationStrict)
 	progress := newProgress(c.stderr, s.title, s.count)
 	group, running := errgroup.WithContext(ctx)
 	group.SetLimit(concurrency)

@@ -36,7 +36,9 @@ becomes a Secret. The list can be lines, CSV or JSON. If any entry is invalid or
 ambiguous, nothing is applied.
 
 Importing the same list again changes nothing, and your own edits to a Proxy are
-kept. Proxies that have left the list stay until you pass --prune.
+kept. Proxies that have left the list stay until you pass --prune. The tier and
+the prices stay until you give others, and new entries get those of the source's
+newest Proxy. A price of 0 ends the charge.
 
 These environment variables keep secrets off the command line:
 

@@ -50,6 +50,7 @@ func (o *options) register(cmd *cobra.Command) {
 	f.StringVar(&o.list.Scheme, "scheme", "", "`SCHEME` of entries that name none or several: http (default), https or socks5")
 	f.StringVar(&o.credentialsFile, "credentials-file", "", "`FILE` with user:pass for entries without credentials; overrides "+envCredentials)
 	f.Int32Var(&o.settings.MaxLeases, "max-concurrent-leases", 0, "maximum `NUMBER` of concurrent leases on each Proxy (default: no limit)")
+	o.settings.Pricing.Register(f)
 	f.StringVar(&o.settings.ProbeURL, "probe-url", "", "`URL` that health checks fetch through each Proxy")
 	f.DurationVar(&o.settings.ProbeInterval, "probe-interval", 0, "time between health checks, from 1s to 24h (default 30s)")
 	f.BoolVar(&o.settings.ObserveExit, "observe-exit", false, "learn each exit address from --probe-url, which must return the caller's address")

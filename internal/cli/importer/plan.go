@@ -128,6 +128,7 @@ func (p *plan) planProxies(o *options, current state, list []wanted) []*v1alpha1
 		}
 	}
 	free := newNames(current.proxyNames)
+	inherited := sourcePricing(current.proxies)
 	for _, w := range missing {
 		if candidates := reusable[w.base]; len(candidates) > 0 {
 			reusable[w.base] = candidates[1:]
@@ -136,6 +137,7 @@ func (p *plan) planProxies(o *options, current state, list []wanted) []*v1alpha1
 			continue
 		}
 		proxy := newProxy(p.namespace, free.claim(w.base), p.source)
+		w.settings.Pricing = w.settings.Pricing.Or(inherited)
 		w.applyTo(proxy)
 		p.createProxies = append(p.createProxies, proxy)
 	}

@@ -2,12 +2,14 @@ package importer
 
 import (
 	"encoding/json"
+	"slices"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/pricing"
 )
 
 // annotationImported records the settings of the last import as JSON, so that the next one can tell them from a user's edits.
@@ -20,13 +22,29 @@ type settings struct {
 	ProbeURL      string            `json:"probeURL,omitempty"`
 	ProbeInterval time.Duration     `json:"probeInterval,omitempty"`
 	ObserveExit   bool              `json:"observeExit,omitempty"`
+	// Pricing outlasts an import without its flags, because a lost tier or price would cost money unnoticed.
+	Pricing pricing.Flags `json:"pricing,omitzero"`
+}
+
+// lastImport returns the settings that p was last imported with. Without a readable record, every setting counts as new.
+func lastImport(p *v1alpha1.Proxy) (last settings) {
+	_ = json.Unmarshal([]byte(p.Annotations[annotationImported]), &last)
+	return last
+}
+
+// sourcePricing returns the tier and prices that the newest of the proxies was last imported with.
+func sourcePricing(proxies []*v1alpha1.Proxy) pricing.Flags {
+	if len(proxies) == 0 {
+		return pricing.Flags{}
+	}
+	newest := slices.MaxFunc(proxies, func(x, y *v1alpha1.Proxy) int { return x.CreationTimestamp.Compare(y.CreationTimestamp.Time) })
+	return lastImport(newest).Pricing
 }
 
 // applyTo changes the fields of p in which s differs from the last import.
 func (s settings) applyTo(p *v1alpha1.Proxy) {
-	var last settings
-	// Without a readable record, every setting counts as new.
-	_ = json.Unmarshal([]byte(p.Annotations[annotationImported]), &last)
+	last := lastImport(p)
+	s.Pricing = s.Pricing.Or(last.Pricing)
 	record, _ := json.Marshal(s) //nolint:errchkjson // strings and numbers always encode
 	metav1.SetMetaDataAnnotation(&p.ObjectMeta, annotationImported, string(record))
 
@@ -48,6 +66,16 @@ func (s settings) applyTo(p *v1alpha1.Proxy) {
 	limit := merge(spec.LeaseCap(), last.MaxLeases, s.MaxLeases)
 	if spec.MaxConcurrentLeases = nil; limit != 0 {
 		spec.MaxConcurrentLeases = &limit
+	}
+
+	if tier := s.Pricing.SpecTier(); tier != last.Pricing.SpecTier() {
+		spec.Tier = tier
+	}
+	price := ptr.Deref(spec.Price, v1alpha1.Price{})
+	price.PerGB = merge(price.PerGB, last.Pricing.PerGB, s.Pricing.PerGB)
+	price.PerHour = merge(price.PerHour, last.Pricing.PerHour, s.Pricing.PerHour)
+	if price != (v1alpha1.Price{}) {
+		spec.Price = &price
 	}
 
 	before := ptr.Deref(spec.HealthCheck, v1alpha1.HealthCheck{})

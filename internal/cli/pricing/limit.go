@@ -1,0 +1,71 @@
+package pricing
+
+import (
+	"cmp"
+	"errors"
+	"regexp"
+	"strings"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+)
+
+// Limit is what a Budget allows, and the value of a flag such as 20/day or 50G/month. The zero value is a flag that was not given.
+type Limit struct {
+	Period v1alpha1.BudgetPeriod
+	// One of MaxCost and MaxBytes is set.
+	MaxCost  v1alpha1.Amount
+	MaxBytes v1alpha1.Size
+}
+
+var (
+	periods = map[string]v1alpha1.BudgetPeriod{"day": v1alpha1.BudgetPeriodDay, "month": v1alpha1.BudgetPeriodMonth}
+	// size needs a suffix, because a bare number is a cost.
+	size = regexp.MustCompile(`^([0-9]{1,6}(?:\.[0-9]{1,3})?(?:k|M|G|T|Ki|Mi|Gi|Ti))B?$`)
+)
+
+// LimitOf returns the limit of a Budget.
+func LimitOf(spec *v1alpha1.BudgetSpec) Limit {
+	return Limit{Period: spec.Period, MaxCost: spec.MaxCost, MaxBytes: spec.MaxBytes}
+}
+
+// ApplyTo replaces the limit of a Budget.
+func (l *Limit) ApplyTo(spec *v1alpha1.BudgetSpec) {
+	spec.Period = l.Period
+	spec.MaxCost = l.MaxCost
+	spec.MaxBytes = l.MaxBytes
+}
+
+// Set implements pflag.Value.
+func (l *Limit) Set(text string) error {
+	quantity, unit, _ := strings.Cut(text, "/")
+	period, known := periods[strings.ToLower(unit)]
+	if !known {
+		return errors.New("must end with /day or /month, as in 20/day or 50G/month")
+	}
+	if parts := size.FindStringSubmatch(quantity); parts != nil {
+		*l = Limit{Period: period, MaxBytes: v1alpha1.Size(parts[1])}
+		return nil
+	}
+	cost, err := parseAmount(quantity)
+	if err != nil {
+		return errors.New("must begin with a cost without currency, such as 20 or 0.5, or a size with k, M, G, T, Ki, Mi, Gi or Ti, such as 50G")
+	}
+	*l = Limit{Period: period, MaxCost: cost}
+	return nil
+}
+
+// String implements pflag.Value.
+func (l *Limit) String() string {
+	if l.Period == "" {
+		return ""
+	}
+	quantity := cmp.Or(string(l.MaxCost), string(l.MaxBytes))
+	// A manifest can give a plain number of bytes, which would read as a cost.
+	if l.MaxBytes != "" && !size.MatchString(quantity) {
+		quantity += "B"
+	}
+	return quantity + "/" + strings.ToLower(string(l.Period))
+}
+
+// Type implements pflag.Value.
+func (*Limit) Type() string { return "LIMIT" }
