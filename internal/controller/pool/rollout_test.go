@@ -69,7 +69,7 @@ func TestRollout_TierAndPriceChangeInPlace(t *testing.T) {
 		{`port: null`, "1 &{ 0.006}"},
 		{`tier: 2`, "2 &{ 0.006}"},
 		{`price: {perGB: "4.5"}`, "2 &{4.5 0.006}"},
-		{`tier: null, price: null`, "0 <nil>"},
+		{`tier: 0, price: null`, "0 <nil>"},
 	} {
 		w.edit(`template: {spec: {` + step.edit + `}}`)
 		w.settle()

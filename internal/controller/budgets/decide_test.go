@@ -1,0 +1,126 @@
+package budgets
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/budget"
+	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/keeper"
+	"github.com/egress-proxies/egress-proxies-operator/internal/money"
+	"github.com/egress-proxies/egress-proxies-operator/internal/rotating"
+)
+
+var noon = time.Date(2027, 1, 31, 12, 0, 0, 0, time.UTC)
+
+func daily(spec v1alpha1.BudgetSpec) *v1alpha1.Budget {
+	spec.Period = v1alpha1.BudgetPeriodDay
+	return &v1alpha1.Budget{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "b", UID: "uid", Generation: 1}, Spec: spec}
+}
+
+func TestDecide_WritesChangedConditionsAtOnceAndWarnsOncePerLevel(t *testing.T) {
+	b, book, now := daily(v1alpha1.BudgetSpec{MaxCost: "10"}), &budget.Book{}, noon
+	book.Loaded()
+	for _, step := range []struct {
+		what       string
+		gigabytes  int64
+		limit      v1alpha1.Amount
+		wait       time.Duration
+		amountsDue bool
+		want       string
+	}{
+		{what: "a new Budget", want: "0 Available Jan 31 []"},
+		{what: "no change", amountsDue: true},
+		{what: "an amount that is not due", gigabytes: 7},
+		{what: "an amount that is due", amountsDue: true, want: "7 Available Jan 31 []"},
+		{what: "80%", gigabytes: 1, want: "8 NearlySpent Jan 31 [NearlySpent]"},
+		{what: "90%", gigabytes: 1, amountsDue: true, want: "9 NearlySpent Jan 31 []"},
+		{what: "100%", gigabytes: 1, want: "10 Spent Jan 31 [Spent]"},
+		{what: "an overshoot", gigabytes: 1, amountsDue: true, want: "11 Spent Jan 31 []"},
+		{what: "a higher limit", limit: "12.5", want: "11 NearlySpent Jan 31 []"},
+		{what: "a new day that is spent between two passes", wait: 12 * time.Hour, gigabytes: 13, want: "13 Spent Feb 1 [NearlySpent Spent]"},
+		{what: "a new day without traffic", wait: 24 * time.Hour, want: "0 Available Feb 2 []"},
+		{what: "a limit of zero", limit: "0", want: "0 Spent Feb 2 [NearlySpent Spent]"},
+	} {
+		if step.limit != "" {
+			b.Spec.MaxCost = step.limit
+			b.Generation++
+		}
+		now = now.Add(step.wait)
+		spec := specOf(b)
+		book.SetBudgets([]*budget.Spec{spec})
+		book.ChargeProbe("ns", nil, money.Unit, step.gigabytes*1e9, now)
+		account, _ := book.Status(spec, now)
+		got := ""
+		if p := decide(b, facts{spec: spec, account: &account, amountsDue: step.amountsDue, now: now}); p != nil {
+			b.Status = p.status
+			var warned []string
+			for _, w := range p.warnings {
+				warned = append(warned, w.reason)
+			}
+			exhausted := meta.FindStatusCondition(p.status.Conditions, v1alpha1.BudgetConditionExhausted)
+			got = fmt.Sprintf("%s %s %s %v", p.status.SpentCost, exhausted.Reason, p.status.PeriodStart.Format("Jan 2"), warned)
+		}
+		if got != step.want {
+			t.Fatalf("%s: wrote %q, want %q", step.what, got, step.want)
+		}
+	}
+}
+
+func TestDecide_KeepsTheAmountsWhileTheStoreCannotBeLoaded(t *testing.T) {
+	b := daily(v1alpha1.BudgetSpec{MaxBytes: "1Ki"})
+	f := facts{spec: specOf(b), account: &budget.Status{Spent: budget.Spend{Bytes: 1024}}, storage: keeper.Stored, now: noon}
+	b.Status = decide(b, f).status
+	f.account = nil
+	if p := decide(b, f); p != nil {
+		t.Errorf("wrote %+v during the load", p.status)
+	}
+	f.storage = keeper.Unavailable
+	status := decide(b, f).status
+	durable := meta.FindStatusCondition(status.Conditions, v1alpha1.BudgetConditionDurable)
+	if status.SpentBytes != 1024 || !meta.IsStatusConditionTrue(status.Conditions, v1alpha1.BudgetConditionExhausted) || durable.Reason != v1alpha1.BudgetReasonStoreUnavailable {
+		t.Errorf("%+v", status)
+	}
+}
+
+func TestEffective_NamesWhatEscapesTheBudget(t *testing.T) {
+	proxies := fleet.NewStore()
+	add := func(namespace, name, group string, p fleet.Proxy) {
+		p.Key = types.NamespacedName{Namespace: namespace, Name: name}
+		p.Attributes = map[string]string{"group": group}
+		proxies.Apply(&p)
+	}
+	priced := fleet.Proxy{Price: money.Price{PerGB: 1}}
+	add("ns", "paid", "paid", priced)
+	add("ns", "a", "mixed", priced)
+	add("ns", "b", "mixed", fleet.Proxy{Price: money.Price{PerHour: 1}})
+	add("ns", "c", "mixed", fleet.Proxy{})
+	add("ns", "de-1", "pool", fleet.Proxy{Pool: "de"})
+	add("ns", "vendor", "vendor", fleet.Proxy{Rotating: &rotating.Spec{Choices: map[string][]string{"country": {"de"}}}})
+	add("other", "a", "foreign", priced)
+	for _, c := range []struct {
+		key, value string
+		maxBytes   v1alpha1.Size
+		want       string
+	}{
+		{"group", "paid", "", "True InUse"},
+		{"group", "mixed", "1G", "True InUse"},
+		{"group", "mixed", "", "False NoPrice the proxy b has no price"},
+		{"group", "pool", "", "False NoPrice the pool de has no price"},
+		{"group", "foreign", "", "False NoProxies"},
+		{"country", "de", "", "False NoProxies"},
+	} {
+		spec := specOf(daily(v1alpha1.BudgetSpec{Selector: map[string]v1alpha1.AttributeValue{c.key: v1alpha1.AttributeValue(c.value)}, MaxBytes: c.maxBytes}))
+		got := effective(facts{spec: spec, coverage: coverageOf(spec, proxies)})
+		if !strings.HasPrefix(fmt.Sprint(got.Status, " ", got.Reason, " ", got.Message), c.want) {
+			t.Errorf("%s=%s: got %+v, want %s", c.key, c.value, got, c.want)
+		}
+	}
+}
