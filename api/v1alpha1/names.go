@@ -71,6 +71,8 @@ const (
 
 	ReasonNotProbed            = "NotProbed"
 	ReasonSharedCauseSuspected = "SharedCauseSuspected"
+	// ReasonProbesPaused says that a proxy that is not Healthy cannot become so, because a spent Budget has stopped its probes.
+	ReasonProbesPaused = "ProbesPaused"
 )
 
 // ReasonReady is the reason of the Ready condition when it is True; otherwise it carries the reason of the first of

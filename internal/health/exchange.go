@@ -42,6 +42,8 @@ type exchange struct {
 type answer struct {
 	status int
 	exit   string
+	// bytes is the traffic, and is set after a failure too.
+	bytes int64
 }
 
 func (x *exchange) run() (got answer, failed *failure) {

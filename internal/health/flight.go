@@ -18,6 +18,7 @@ func (e *Engine) launch(ctx context.Context, st *state, lane laneName, now time.
 		return false
 	}
 	st.flight, st.began, st.next = j, now, never
+	e.unpause(st, now)
 	e.jobs.Go(func() {
 		r, rotated := e.probe(ctx, j)
 		e.land(ctx, j, r, rotated)

@@ -41,6 +41,8 @@ type state struct {
 	rotatedAt time.Duration
 	// flight is the probe whose result is awaited. Results of others are dropped.
 	flight *job
+	// paused says that the last probe that was due has been skipped.
+	paused bool
 }
 
 // takeIn brings the states of keys up to date with the store. atStart allows verdicts to be seeded from the status:
@@ -95,6 +97,9 @@ func (e *Engine) takeInOne(key types.NamespacedName, atStart bool) (tell bool) {
 	if p.Suspended != nil && p.Suspended.Subject == p.Subject() {
 		e.reinstate(st, probedUntil)
 		return true
+	}
+	if atStart && p.Reported.Reason == v1alpha1.ReasonProbesPaused {
+		st.judge.pause() // the Budgets may not be loaded yet, and a pool would take NotProbed for a member that has failed to start
 	}
 	e.schedule(st, e.now())
 	return shown(p)

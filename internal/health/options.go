@@ -57,6 +57,7 @@ type Options struct {
 	// MinReportInterval is the least time between two reports about a proxy whose health does not change.
 	MinReportInterval time.Duration
 	Metrics           Recorder
+	Meter             Meter
 	Logger            logr.Logger
 	// OnTransition is called after the store has a new verdict, and when a verdict that the status still shows no
 	// longer stands. It must not block; no lock is held.
@@ -108,6 +109,9 @@ func (o *Options) complete() error {
 	}
 	if o.Metrics == nil {
 		o.Metrics = noRecorder{}
+	}
+	if o.Meter == nil {
+		o.Meter = noMeter{}
 	}
 	if o.OnTransition == nil {
 		o.OnTransition = func(types.NamespacedName) {}

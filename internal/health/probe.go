@@ -66,6 +66,8 @@ type Result struct {
 	Message string
 	// Latency is how long the whole probe took, or its last try if it went through several exits of a rotating proxy.
 	Latency time.Duration
+	// Bytes counts what all tries have sent to the proxy and received from it.
+	Bytes int64
 	// Exit is the address that the response named, if Probe.ObserveExit asked for it.
 	Exit string
 	// TargetRefused: the proxy forwarded and the target answered 401, 403 or 429. It is a failure, but one that says
@@ -125,6 +127,7 @@ func (p *TunnelProber) Probe(ctx context.Context, t Target) Result {
 		}
 	}
 	r.Message = unique.Make(clean(r.Message)).Value() // verdicts keep it, and most have the same
+	r.Bytes = got.bytes
 	r.Latency = p.clock.Since(begin)
 	return r
 }
@@ -164,7 +167,11 @@ func (p *TunnelProber) try(parent context.Context, t *Target, via upstream.Proxy
 		failed.atProxy = true
 		return answer{}, failed
 	}
-	defer conn.Cut()
+	defer func() {
+		conn.Cut()
+		sent, received := conn.TakeTraffic()
+		got.bytes = sent + received
+	}()
 	// The deadline of the socket ends everything that follows without a goroutine that waits for it.
 	if err := conn.SetDeadline(deadline); err != nil {
 		return answer{}, dialFailure(parent, dialled, err)

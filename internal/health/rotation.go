@@ -24,18 +24,24 @@ func (e *Engine) probe(ctx context.Context, j *job) (r Result, rotated bool) {
 	t := TargetOf(j.proxy)
 	t.Due = e.base.Add(j.due)
 	if j.proxy.Next == nil {
-		return e.opts.Prober.Probe(ctx, t), false
+		return e.probeOnce(ctx, j, t), false
 	}
 	old := make(chan Result, 1)
-	go func(t Target) { old <- e.opts.Prober.Probe(ctx, t) }(t) // captured, it would be on the heap for every probe
+	go func(t Target) { old <- e.probeOnce(ctx, j, t) }(t) // captured, it would be on the heap for every probe
 	next := t
 	next.Credentials = j.proxy.Next
-	r = e.opts.Prober.Probe(ctx, next)
+	r = e.probeOnce(ctx, j, next)
 	// Whatever is wrong with the new ones: a proxy need not say 407 to those that it does not know.
 	if other := <-old; !r.OK {
 		return other, false
 	}
 	return r, true
+}
+
+func (e *Engine) probeOnce(ctx context.Context, j *job, t Target) Result {
+	r := e.opts.Prober.Probe(ctx, t)
+	e.opts.Meter.Charge(j.proxy, r.Bytes)
+	return r
 }
 
 // rotate puts the new credentials of st into force once they have worked, or when the time for the old ones is over. It is

@@ -109,6 +109,13 @@ func (e *Engine) look(ctx context.Context) (wait time.Duration) {
 				next = min(next, first.at)
 				break
 			}
+			if e.opts.Meter.Spent(first.st.proxy) {
+				q.pop()
+				if e.skip(first.st, now) {
+					told = append(told, first.st.proxy.Key)
+				}
+				continue
+			}
 			if !e.launch(ctx, first.st, laneName(lane), now) {
 				e.blocked[lane] = true
 				break
@@ -138,7 +145,7 @@ func (e *Engine) endLapsed(now time.Duration) (told []types.NamespacedName) {
 		}
 		e.lapses.pop()
 		st := first.st
-		if c := st.cause; c != nil && c.held {
+		if c := st.cause; st.paused || c != nil && c.held {
 			st.seededAt = now
 			e.scheduleLapse(st)
 			continue

@@ -31,7 +31,9 @@ func (p *TunnelProber) tryExits(ctx context.Context, t *Target, via upstream.Pro
 	for range exitsPerProbe {
 		began = p.clock.Now()
 		exit := t.Rotating.NewExit(rand.Uint64()) //nolint:gosec // an ID is no secret
+		earlier := got.bytes
 		got, failed = p.try(ctx, t, t.Rotating.Finish(via, exit), deadline)
+		got.bytes += earlier
 		if failed == nil || !failed.dependsOnExit() {
 			break
 		}

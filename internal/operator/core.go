@@ -144,7 +144,7 @@ func NewCore(o *Options, env Environment) (c *Core, err error) {
 		Store: env.Store, Prober: env.Prober, Clock: env.Clock, Rand: env.ProbeRand,
 		Workers: o.healthWorkers, Tick: o.healthTick, MinReportInterval: o.minReportInterval, Metrics: env.Metrics,
 		Logger: env.Log.WithName("health"), OnTransition: c.Triggers.Wake, OnLatency: c.Triggers.WakeLast,
-		JudgeURL: o.judgeURL, Fetch: env.Fetch,
+		JudgeURL: o.judgeURL, Fetch: env.Fetch, Meter: probeMeter{c, env.Clock},
 	})
 	if err != nil {
 		return nil, err

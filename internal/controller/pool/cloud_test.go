@@ -27,6 +27,8 @@ type cloud struct {
 	// broken are the Proxies that fail their probes, and drifted those whose instance no longer matches their spec.
 	broken, drifted map[string]bool
 	cannotDelete    bool
+	// probesPaused keeps Proxies that are not Ready from becoming so.
+	probesPaused bool
 }
 
 func newCloud() cloud {
@@ -91,6 +93,10 @@ func (w *world) provision(p *v1alpha1.Proxy, used map[string]int) {
 			st.IP, st.Port, st.ExitAddress = string(p.UID), 3128, w.exit(w.launched)
 		}
 		set(true, map[bool]string{true: v1alpha1.ReasonOutdated, false: v1alpha1.ReasonCreated}[w.drifted[p.Name]], v1alpha1.ConditionProvisioned)
+		if w.probesPaused && !isReady(p) {
+			set(false, v1alpha1.ReasonProbesPaused, v1alpha1.ConditionHealthy, v1alpha1.ConditionReady)
+			return
+		}
 		if w.failsProbes(p) {
 			set(false, v1alpha1.ReasonDialFailed, v1alpha1.ConditionHealthy, v1alpha1.ConditionReady)
 			return

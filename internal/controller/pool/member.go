@@ -75,6 +75,9 @@ func (m *member) ready() bool { return m.readiness.Status == metav1.ConditionTru
 // held reports whether the health verdict is suspended because the failure seems to lie outside the proxies.
 func (m *member) held() bool { return m.readiness.Reason == v1alpha1.ReasonSharedCauseSuspected }
 
+// paused reports whether the member cannot become Ready because a spent Budget has stopped its probes. A replacement could not either.
+func (m *member) paused() bool { return m.readiness.Reason == v1alpha1.ReasonProbesPaused }
+
 // serving reports whether crawlers get the member. That includes one that was healthy when its verdict was suspended.
 func (m *member) serving() bool { return m.ready() || m.held() && m.Status.LatencyMillis != nil }
 
@@ -109,7 +112,7 @@ func (m *member) needsSecret() bool {
 
 // failing reports whether the member is not Ready because of a fault, and not merely because it is starting.
 func (m *member) failing() bool {
-	return !m.ready() && (m.refused() || m.needsSecret() || m.failsProbes() || m.held())
+	return !m.ready() && (m.refused() || m.needsSecret() || m.failsProbes() || m.held() || m.paused())
 }
 
 func count(members []*member, match func(*member) bool) (n int) {

@@ -91,3 +91,20 @@ func TestHealth_ReplacesUnhealthyMembersUnlessMostAre(t *testing.T) {
 		}
 	}
 }
+
+func TestRotation_MembersAreKeptWhileABudgetPausesTheirProbes(t *testing.T) {
+	t.Parallel()
+	w := started(t, `replicas: 3`)
+	w.broken[w.names(isReady)[0]] = true
+	w.run(time.Minute)
+	w.probesPaused = true
+	w.edit(`replicas: 4`)
+	w.run(3 * time.Hour)
+	want(t, "members created and deleted", []int{len(w.created), len(w.deleted)}, []int{1, 0})
+	w.wantReason(v1alpha1.ConditionReady, v1alpha1.PoolReasonMembersFailing, v1alpha1.ReasonProbesPaused)
+
+	w.probesPaused = false
+	w.run(10 * time.Minute)
+	want(t, "deletions", w.deleted, map[string]int{"unhealthy": 1})
+	want(t, "Ready members", w.count(isReady), 4)
+}
