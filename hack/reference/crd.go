@@ -20,6 +20,8 @@ var objects = []subject{
 [Troubleshooting](../operations/troubleshooting.md#what-the-conditions-say) explains its conditions. Examples are in [config/samples](../../config/samples).`},
 	{"crawl.example.com_proxypools.yaml", "proxypool.md", `[Run a pool of proxies](../guides/pools.md) explains how the fields work together.`},
 	{"crawl.example.com_sites.yaml", "site.md", `[Retry blocked requests](../guides/inspection.md#describe-a-sites-blocks) has the built-in rules and an example.`},
+	{"crawl.example.com_budgets.yaml", "budget.md", `[config/samples/budget.yaml](../../config/samples/budget.yaml) is an example, and
+[Troubleshooting](../operations/troubleshooting.md#budget-conditions-and-events) explains the conditions.`},
 	{"crawl.example.com_providerhealths.yaml", "providerhealth.md", `The operator maintains one of these objects for each configured provider.
 [Provider health](../providers/health.md) explains how to read them.`},
 }

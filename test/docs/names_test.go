@@ -85,7 +85,7 @@ func namesIn(s string) []string {
 // TestFields: a span that begins with spec or status is a member of one of the kinds of objects, by the generated reference.
 func TestFields(t *testing.T) {
 	known := map[string]bool{}
-	for _, p := range []string{"docs/reference/proxy.md", "docs/reference/proxypool.md", "docs/reference/site.md", "docs/reference/providerhealth.md"} {
+	for _, p := range []string{"docs/reference/proxy.md", "docs/reference/proxypool.md", "docs/reference/site.md", "docs/reference/budget.md", "docs/reference/providerhealth.md"} {
 		for _, m := range regexp.MustCompile("(?m)^\\| `([^`]+)`").FindAllStringSubmatch(read(t, p), -1) {
 			known[m[1]] = true
 		}
