@@ -24,6 +24,7 @@ func (a *app) gauges(engine *health.Engine, api *server.Server, p principals) er
 		metrics.RegisterPacing(r, func() map[types.NamespacedName]usage.Pacing {
 			return usage.PacingBySite(a.core.Pace.Statuses(a.clock.Now()), a.core.Sites.Index())
 		}),
+		metrics.RegisterBudgets(r, &a.core.Budgets, a.clock, a.leading),
 		metrics.RegisterSpans(r, a.spans),
 		metrics.RegisterProcess(r, metrics.Build{Version: version.Text(), Revision: version.Commit()}, a.leading),
 	}

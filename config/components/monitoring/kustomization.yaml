@@ -11,6 +11,7 @@ resources:
 - health.yaml
 - reconciler.yaml
 - pools.yaml
+- budgets.yaml
 - providers.yaml
 - collector.yaml
 - process.yaml

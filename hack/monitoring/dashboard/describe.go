@@ -83,7 +83,7 @@ func Internals() Board {
 	return Board{
 		File: "config/monitoring/dashboard/egress-proxies.json", UID: "egress-proxies-operator", Title: "Egress proxies: internals",
 		Description: "egress-proxies-operator: leases, proxy health, providers and the operator process.",
-		Rows:        []Row{glance(), leases(), api(), leaseStore(), fleet(), pools(), bans(), sites(), health(), providers(), reconciler(), collector(), configuration(), process()},
+		Rows:        []Row{glance(), leases(), api(), leaseStore(), fleet(), pools(), bans(), sites(), budgets(), health(), providers(), reconciler(), collector(), configuration(), process()},
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/budget"
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/gc"
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/observe"
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/proxy"
@@ -260,7 +261,11 @@ func (spans) Dropped() uint64 { return 9 }
 func (f *fixture) gauges(t *testing.T, l lanes) {
 	t.Helper()
 	guarded := instrument.WithGuard(idle{}, "cloud", clock.RealClock{})
+	book := &budget.Book{}
+	book.SetBudgets([]*budget.Spec{{Namespace: "ns", Name: "acme", Limit: 1}})
+	book.Loaded()
 	for _, err := range []error{
+		metrics.RegisterBudgets(f.noting, book, clock.RealClock{}, func() bool { return true }),
 		metrics.RegisterEngine(f.noting, l),
 		metrics.RegisterGuards(f.noting, entries{{Name: "cloud", Provider: guarded}, {Name: "bare", Provider: idle{}}}),
 		metrics.RegisterManaged(f.noting, f.store, func(namespace, provider string) bool { return namespace == "ns" && provider == "cloud" }),

@@ -37,7 +37,8 @@ On a standby replica, only the fleet, configuration and process metrics are mean
 The label ` + "`provider`" + ` is a provider's name, ` + "`target`" + ` is one of its backends, and ` + "`lane`" + ` is a probe worker pool. ` + "`namespace`" + ` and ` + "`proxy`" + ` identify
 a Proxy, ` + "`pool`" + ` names a ProxyPool, and ` + "`site`" + ` names a Site or is empty for all hosts without one.
 The ` + "`site_`" + ` metrics cover the 500 Sites with the longest queues among those that have a learned rate or have had paced requests in the last minute.
-All other labels have few values, and none comes from a request. A series is removed when its Proxy, pool, provider or backend is removed.
+The label ` + "`budget`" + ` names one of the 500 most spent Budgets.
+All other labels have few values, and none comes from a request. A series is removed when its Proxy, pool, Budget, provider or backend is removed.
 
 | Metric | Type | Labels | Meaning |
 |---|---|---|---|
