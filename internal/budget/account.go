@@ -8,7 +8,8 @@ import (
 const (
 	// silence is how long a gateway may go without a report before its reserve is withheld from the others.
 	silence = time.Second
-	// reserveHeld is how long a reserve is withheld. The margin is for the time that a gateway takes to close its connections.
+	// reserveHeld is how long a reserve is withheld. The margin is for the time that a gateway takes to close its connections. A gateway
+	// that is silent for longer is taken for dead. If it was only cut off, what it has spent meanwhile can be spent again.
 	reserveHeld = reserveValidity + 5*time.Second
 	// gatewayMemory is how long the total of a silent gateway is remembered.
 	gatewayMemory = time.Hour
@@ -17,9 +18,9 @@ const (
 // account is what the operator knows of one Budget. It is stored as JSON.
 type account struct {
 	// Both periods are counted, so that a change of the Budget's period forgets nothing.
-	Day      tally             `json:"day"`
-	Month    tally             `json:"month"`
-	Gateways map[string]*share `json:"gateways,omitempty"`
+	Day      tally            `json:"day"`
+	Month    tally            `json:"month"`
+	Gateways map[string]share `json:"gateways,omitempty"`
 }
 
 // tally is what has been spent in the period that began at Start.
@@ -35,6 +36,8 @@ type share struct {
 	// Reserve is the most that the gateway may spend without another response.
 	Measure Measure `json:"measure"`
 	Reserve int64   `json:"reserve,omitzero"`
+	// unanswered is that of its last Spending.
+	unanswered bool
 }
 
 // current returns the tally of period p, and begins a new one if that has ended. A clock that is set back refills nothing.
@@ -56,32 +59,42 @@ func (a *account) charge(s Spend, now time.Time) {
 	}
 }
 
+// plausible reports whether a has no negative amount, which would raise the limit.
+func (a *account) plausible() bool {
+	for _, sh := range a.Gateways {
+		if sh.Reserve < 0 || sh.Total.Bytes < 0 {
+			return false
+		}
+	}
+	return a.Day.Spent.Bytes >= 0 && a.Month.Spent.Bytes >= 0
+}
+
 func (a *account) remaining(spec *Spec, now time.Time) int64 {
 	return max(spec.Limit-spec.Measure.Of(a.current(spec.Period, now).Spent), 0)
 }
 
 // settle counts what a gateway has spent since its last report, and returns what it may spend next.
 func (a *account) settle(spec *Spec, gateway string, s Spending, now time.Time) Allowance {
-	maps.DeleteFunc(a.Gateways, func(_ string, sh *share) bool { return now.Sub(sh.Seen) > gatewayMemory })
+	maps.DeleteFunc(a.Gateways, func(_ string, sh share) bool { return now.Sub(sh.Seen) > gatewayMemory })
 	counted := s.Confirmed
-	if known := a.Gateways[gateway]; known != nil {
-		counted = known.Total
+	if sh, known := a.Gateways[gateway]; known {
+		counted = sh.Total
 	}
 	more := s.Total.beyond(counted)
 	a.charge(more, now)
 	allowance := a.allow(spec, gateway, now)
 	if a.Gateways == nil {
-		a.Gateways = map[string]*share{}
+		a.Gateways = map[string]share{}
 	}
-	a.Gateways[gateway] = &share{Seen: now, Total: counted.plus(more), Measure: spec.Measure, Reserve: max(allowance.Reserve, s.Reserve)}
+	a.Gateways[gateway] = share{Seen: now, Total: counted.plus(more), Measure: spec.Measure, Reserve: max(allowance.Reserve, s.Reserve), unanswered: s.Unanswered}
 	return allowance
 }
 
 // allow divides what remains. One part more than there are gateways is left unreserved, so that the successor of a gateway that was
 // killed can work before that one's reserve has lapsed.
 func (a *account) allow(spec *Spec, gateway string, now time.Time) Allowance {
-	left := a.remaining(spec, now)
-	unreserved := left
+	remaining := a.remaining(spec, now)
+	left, unreserved := remaining, remaining
 	parts := int64(2)
 	for id, other := range a.Gateways {
 		quiet := now.Sub(other.Seen)
@@ -89,19 +102,18 @@ func (a *account) allow(spec *Spec, gateway string, now time.Time) Allowance {
 			continue
 		}
 		unreserved = max(unreserved-other.Reserve, 0)
-		if quiet > silence {
+		if quiet > silence || other.unanswered {
 			left = max(left-other.Reserve, 0)
 		} else {
 			parts++
 		}
 	}
-	return Allowance{Measure: spec.Measure, Left: left, Reserve: min(left/parts, unreserved)}
+	return Allowance{Measure: spec.Measure, Left: left, Reserve: min(left/parts, unreserved), Withheld: left < remaining}
 }
 
 // release gives back the reserve of a gateway that is exiting.
 func (a *account) release(gateway string) {
-	if sh := a.Gateways[gateway]; sh != nil {
-		sh.Reserve = 0
-		sh.Measure = ""
+	if sh, known := a.Gateways[gateway]; known {
+		a.Gateways[gateway] = share{Seen: sh.Seen, Total: sh.Total}
 	}
 }

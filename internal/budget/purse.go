@@ -17,6 +17,8 @@ type Spending struct {
 	Confirmed Spend `json:"confirmed,omitzero"`
 	// Reserve is what the gateway still holds of an earlier Allowance, and keeps if the response to this report is lost.
 	Reserve int64 `json:"reserve,omitzero"`
+	// Unanswered says that its recent reports have got no response, so that it is spending that reserve.
+	Unanswered bool `json:"unanswered,omitzero"`
 }
 
 // Allowance says what a gateway may spend beyond the Total that it has reported.
@@ -24,16 +26,20 @@ type Allowance struct {
 	Measure Measure `json:"measure"`
 	Left    int64   `json:"left,omitzero"`
 	Reserve int64   `json:"reserve,omitzero"`
+	// Withheld says that Left lacks the reserve of a gateway that does not report.
+	Withheld bool `json:"withheld,omitzero"`
 }
 
 // State says whether a gateway may send traffic that a Budget covers.
 type State uint8
 
-// The states. Unfunded means that the Budget may have something left, but the operator has not given this gateway any of it.
+// The states. Unfunded means that the Budget may have something left, but the operator has not given this gateway any of it. Withheld
+// means that what is left is the reserve of a gateway that does not report.
 const (
 	Open State = iota
 	Spent
 	Unfunded
+	Withheld
 )
 
 // Purse is one gateway's account of one Budget. It is not safe for concurrent use.
@@ -63,6 +69,8 @@ func (p *Purse) State(now time.Time) State {
 	switch {
 	case p.asked.IsZero():
 		return Unfunded
+	case p.used() >= p.allowance.Left && p.allowance.Withheld:
+		return Withheld
 	case p.used() >= p.allowance.Left:
 		return Spent
 	case now.Sub(p.asked) < leftValidity, p.reserve(now) > 0:
@@ -73,7 +81,7 @@ func (p *Purse) State(now time.Time) State {
 
 // Spending returns what the next report says.
 func (p *Purse) Spending(now time.Time) Spending {
-	s := Spending{Budget: p.Spec.ID, Total: p.total, Confirmed: p.confirmed}
+	s := Spending{Budget: p.Spec.ID, Total: p.total, Confirmed: p.confirmed, Unanswered: now.Sub(p.asked) >= leftValidity}
 	if p.allowance.Measure == p.Spec.Measure {
 		s.Reserve = p.reserve(now)
 	}

@@ -22,7 +22,7 @@ func (b *Book) Restore(entries []store.Entry) {
 	defer b.mu.Unlock()
 	for _, e := range entries {
 		var stored account
-		if id, own := strings.CutPrefix(e.Key, keyPrefix); own && json.Unmarshal(e.Value, &stored) == nil {
+		if id, own := strings.CutPrefix(e.Key, keyPrefix); own && json.Unmarshal(e.Value, &stored) == nil && stored.plausible() {
 			*b.accountLocked(id) = stored // it replaces the few probes that were counted meanwhile
 		}
 	}
