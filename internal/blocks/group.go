@@ -1,6 +1,9 @@
 package blocks
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 const (
 	// A group is blocked when so many of its exits in a row were set aside, or as many as it has.
@@ -26,6 +29,10 @@ const (
 type groupState struct {
 	seen   time.Time
 	worked bool
+	// streak counts the blocked responses through its exits since the last normal one.
+	streak int
+	// reopened are the exits that were suspected again while the group was unpromising. Their verdicts may block it.
+	reopened []*exitState
 	// aside has the exits that were set aside since the group's last normal response, by ID.
 	aside map[string]Exit
 	// blockedAt is zero unless the group is blocked. onTrial is the exit of the trial that is under way.
@@ -45,6 +52,22 @@ func (s *Site) group(name string, now time.Time) *groupState {
 }
 
 func (g *groupState) blocked() bool { return !g.blockedAt.IsZero() }
+
+// Unpromising reports whether the named group has never worked for the site, and has had several blocked responses in a row. s can be nil.
+func (s *Site) Unpromising(group string) bool {
+	return s != nil && s.groups[group].unpromising()
+}
+
+func (g *groupState) unpromising() bool { return g != nil && !g.worked && g.streak >= proof }
+
+// awaitsVerdict reports whether new requests should wait before they use any exit of g, which can be nil.
+func (g *groupState) awaitsVerdict() bool {
+	if g == nil || len(g.reopened) == 0 {
+		return false
+	}
+	g.reopened = slices.DeleteFunc(g.reopened, func(x *exitState) bool { return !x.suspected })
+	return len(g.reopened) > 0 && g.unpromising()
+}
 
 func (g *groupState) setAside(e Exit) {
 	if g.aside == nil {

@@ -32,8 +32,8 @@ type Request struct {
 // Rank says where a try stands among the tiers.
 type Rank struct {
 	Tier policy.Tier
-	// HasDearer says that a higher tier has an exit for the request.
-	HasDearer bool
+	// HasDearer says that a higher tier has an exit for the request. Unpromising is Site.Unpromising for the group of the try.
+	HasDearer, Unpromising bool
 }
 
 // Step is what a request does after a blocked response.
@@ -82,7 +82,7 @@ func (r *Request) After(v Verdict, rank Rank, now time.Time) Step {
 			return AwaitExit
 		}
 	case !r.Spend() || r.Session || extra:
-	case rank.HasDearer && (r.inTier >= triesPerTier || r.spent+1 == r.MaxTries):
+	case rank.HasDearer && (rank.Unpromising || r.inTier >= triesPerTier || r.spent+1 == r.MaxTries):
 		r.inTier = 0
 		return MoveUp
 	case r.forbidden < maxForbidden:

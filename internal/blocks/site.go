@@ -122,6 +122,14 @@ func (s *Site) Standing(e Exit, now time.Time) (Standing, time.Time) {
 	if s == nil {
 		return Open, now
 	}
+	standing, until := s.ownStanding(e, now)
+	if standing == Open && s.groups[e.Group].awaitsVerdict() {
+		return Suspected, now
+	}
+	return standing, until
+}
+
+func (s *Site) ownStanding(e Exit, now time.Time) (Standing, time.Time) {
 	x := s.exits[e.ID]
 	if x == nil {
 		x = &unknownExit
@@ -158,6 +166,7 @@ func (s *Site) Normal(e Exit, static bool, now time.Time) (bans []Exit) {
 	if g.blocked() {
 		s.unblock(g)
 	}
+	g.streak = 0
 	delete(g.aside, e.ID)
 	if static && !s.guardsStatic {
 		return nil
@@ -176,11 +185,12 @@ var urlSeed = maphash.MakeSeed()
 // is Undecided for further responses too, and they share it.
 func (s *Site) Suspect(e Exit, url string, control bool, now time.Time) Outcome {
 	x := s.exit(e.ID, now)
-	g := s.groups[e.Group]
-	if !x.suspected && (x.excluded.After(now) || g != nil && g.blocked() && x.role == noRole) { // the request was sent before
+	g := s.group(e.Group, now)
+	if !x.suspected && (x.excluded.After(now) || g.blocked() && x.role == noRole) { // the request was sent before
 		return Outcome{Verdict: Refused}
 	}
 	x.streak++
+	g.streak++
 	if hash := maphash.String(urlSeed, url); len(x.urls) < proofWithoutControl && !slices.Contains(x.urls, hash) {
 		x.urls = append(x.urls, hash)
 	}
@@ -195,10 +205,13 @@ func (s *Site) Suspect(e Exit, url string, control bool, now time.Time) Outcome 
 // now. Reopen reports false if the question has been settled since.
 func (s *Site) Reopen(e Exit, now time.Time) bool {
 	x := s.exit(e.ID, now)
-	if standing, _ := s.Standing(e, now); standing != Open || x.streak == 0 {
+	if standing, _ := s.ownStanding(e, now); standing != Open || x.streak == 0 {
 		return false
 	}
 	x.suspected = true
+	if g := s.groups[e.Group]; g.unpromising() {
+		g.reopened = append(g.reopened, x)
+	}
 	return true
 }
 
@@ -218,7 +231,7 @@ func (s *Site) Weigh(e Exit, f Finding, now time.Time) Outcome {
 		}
 	case ControlBlocked, StaticControlBlocked:
 		x.streak++
-		if x.streak < proof && x.role == noRole {
+		if x.streak < proof && x.role == noRole && !s.group(e.Group, now).blocked() {
 			x.suspected = true
 			return Outcome{Verdict: Undecided}
 		}

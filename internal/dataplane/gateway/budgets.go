@@ -64,6 +64,7 @@ func (g *Gateway) setBudgetsLocked(set *budget.Set, now time.Time) {
 	if len(g.purses) > 0 {
 		g.spendingDue = true
 		g.reportSoon()
+		signal(g.budgetsSet)
 	}
 }
 
@@ -151,23 +152,24 @@ func (g *Gateway) coveredLocked(purse *purse) map[string]bool {
 
 // enforceBudgets closes the connections that a Budget no longer allows, until ctx ends.
 func (g *Gateway) enforceBudgets(ctx context.Context) {
-	ticker := g.o.Clock.NewTicker(meterInterval)
-	defer ticker.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-ticker.C():
-			g.checkBudgets()
+		case <-g.budgetsSet:
+		}
+		for g.checkBudgets() && ctx.Err() == nil {
+			g.pause(ctx, nil, g.o.Clock.Now().Add(meterInterval))
 		}
 	}
 }
 
-func (g *Gateway) checkBudgets() {
+// checkBudgets reports whether there are any.
+func (g *Gateway) checkBudgets() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if len(g.purses) == 0 {
-		return
+		return false
 	}
 	now := g.o.Clock.Now()
 	for t := range g.tries {
@@ -177,4 +179,5 @@ func (g *Gateway) checkBudgets() {
 	}
 	g.cutLocked(func(t *try) bool { return !t.cut && t.overBudget(now) })
 	g.announceBudgetsLocked(now)
+	return true
 }

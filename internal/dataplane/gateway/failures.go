@@ -69,7 +69,11 @@ const codeBudgetExhausted = "budget_exhausted"
 
 func budgetExhausted(p *purse, now time.Time) *failure {
 	name := p.Spec.Namespace + "/" + p.Spec.Name
-	if p.State(now) != budget.Spent {
+	state := p.State(now)
+	if state == budget.Withheld {
+		return retryLater(codeBudgetExhausted, "the rest of the Budget "+name+" is reserved for a gateway that has stopped reporting, for at most five minutes")
+	}
+	if state != budget.Spent {
 		return retryLater(codeBudgetExhausted, "the gateway has used its part of the Budget "+name+", and gets no more while the operator or its lease store is unavailable")
 	}
 	_, end := p.Spec.Period.Around(now)

@@ -89,8 +89,8 @@ type Gateway struct {
 	life    context.Context //nolint:containedctx // errands outlive the requests that cause them
 	end     context.CancelFunc
 	errands sync.WaitGroup
-	// reportDue asks for a report now.
-	reportDue chan struct{}
+	// reportDue asks for a report now, and budgetsSet for Budgets to be enforced.
+	reportDue, budgetsSet chan struct{}
 
 	mu sync.Mutex
 	view
@@ -132,7 +132,7 @@ func New(o Options) *Gateway {
 		reportDue: make(chan struct{}, 1), view: newView(), holds: newHolds(), accounts: map[string]*account{}, tries: map[*try]struct{}{},
 		failing: map[string]struct{}{}, working: map[string]struct{}{}, started: o.Clock.Now(),
 		sitePool: forwardproxy.NewPool(maxIdleToSites, maxIdlePerProxy, idleTime), known: blocks.NewTable(), inquiries: map[inquiryKey]*inquiry{},
-		pacing: newPacing(), exits: newVendorExits(), climbs: climbs{byKey: map[climbKey]*climb{}},
+		budgetsSet: make(chan struct{}, 1), pacing: newPacing(), exits: newVendorExits(), climbs: climbs{byKey: map[climbKey]*climb{}},
 	}
 	g.life, g.end = context.WithCancel(context.Background())
 	g.issuer = issuer.New(issuer.Options{Clock: o.Clock, Log: o.Log, Sign: g.operator.sign})

@@ -101,8 +101,10 @@ func (r *route) hasDearerLocked(tier policy.Tier, now time.Time) bool {
 func (r *route) rank() blocks.Rank {
 	r.g.mu.Lock()
 	defer r.g.mu.Unlock()
-	tier := r.try.spec.Tier
-	return blocks.Rank{Tier: tier, HasDearer: r.hasDearerLocked(tier, r.g.o.Clock.Now())}
+	t := r.try
+	return blocks.Rank{
+		Tier: t.spec.Tier, HasDearer: r.hasDearerLocked(t.spec.Tier, r.g.o.Clock.Now()), Unpromising: r.g.known.Get(t.siteKey()).Unpromising(t.spec.Group),
+	}
 }
 
 // leaveTier keeps the further tries of r above the tier of t.

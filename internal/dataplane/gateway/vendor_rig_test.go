@@ -22,6 +22,8 @@ type vendor struct {
 	// refusal returns the status line and header fields of an error, or "".
 	refusal atomic.Pointer[func(user, host string) string]
 	open    atomic.Int32
+	// bytes counts what has crossed its sockets to the gateways.
+	bytes atomic.Int64
 
 	mu    sync.Mutex
 	users []string
@@ -51,13 +53,15 @@ const (
 func (w *web) addVendor(spec *v1alpha1.Rotating, change ...func(*fleet.Proxy)) *vendor {
 	v := &vendor{}
 	v.refuse(func(string, string) string { return "" })
-	s := httptest.NewServer(http.HandlerFunc(func(rw http.ResponseWriter, req *http.Request) {
+	s := httptest.NewUnstartedServer(http.HandlerFunc(func(rw http.ResponseWriter, req *http.Request) {
 		client, _, _ := http.NewResponseController(rw).Hijack()
 		defer client.Close()
 		v.open.Add(1)
 		defer v.open.Add(-1)
 		v.serve(w, client, req)
 	}))
+	s.Listener = countingListener{s.Listener, &v.bytes}
+	s.Start()
 	w.Cleanup(s.Close)
 	w.put(&fleet.Proxy{
 		Key: key("vendor"), UID: "vendor", Mode: v1alpha1.ModeExternal, Provisioned: true, Attributes: map[string]string{"name": "vendor"},
@@ -129,3 +133,30 @@ func (t *tunnel) seenAs() string {
 }
 
 func (t *tunnel) exitName() string { return t.Header.Get("X-Egress-Exit") }
+
+type countingListener struct {
+	net.Listener
+	bytes *atomic.Int64
+}
+
+func (l countingListener) Accept() (net.Conn, error) {
+	c, err := l.Listener.Accept()
+	return countingConn{c, l.bytes}, err
+}
+
+type countingConn struct {
+	net.Conn
+	bytes *atomic.Int64
+}
+
+func (c countingConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	c.bytes.Add(int64(n))
+	return n, err
+}
+
+func (c countingConn) Write(p []byte) (int, error) {
+	n, err := c.Conn.Write(p)
+	c.bytes.Add(int64(n))
+	return n, err
+}
