@@ -59,7 +59,7 @@ func (a *acquisition) start(req Request) outcome {
 		a.waiter = l.waiters.join(c, l.roster.picker.ClassName(c.class()), l.o.Fleet.Fewest)
 	}
 	if a.waiter != nil {
-		l.demand.noteWaiting(c.class())
+		l.demand.noteWaiting(c.need())
 	} else {
 		l.demand.noteRefused(c.class(), now)
 	}

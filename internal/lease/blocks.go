@@ -82,12 +82,17 @@ func (t blockTable) has(key blockKey) bool {
 	return false
 }
 
+// covers reports whether group is blocked for target.
+func (t blockTable) covers(sites *site.Index, group fleet.Group, target policy.Target) bool {
+	if len(t) == 0 || target.Host == "" {
+		return false
+	}
+	return t.has(keyOfBlock(sites, group, target.Host)) || target.Site != "" && t.has(keyOfBlock(sites, group, target.Site))
+}
+
 // blockedFor returns a function that reports whether a proxy's group is blocked for target.
 func (t blockTable) blockedFor(sites *site.Index, target policy.Target) func(*fleet.Proxy) bool {
-	return func(p *fleet.Proxy) bool {
-		group := p.Group()
-		return t.has(keyOfBlock(sites, group, target.Host)) || target.Site != "" && t.has(keyOfBlock(sites, group, target.Site))
-	}
+	return func(p *fleet.Proxy) bool { return t.covers(sites, p.Group(), target) }
 }
 
 // of returns the blocks that principal has met, or all if it is empty. Of several gateways' blocks, the one with the first trial counts.

@@ -21,6 +21,7 @@ type gateway struct {
 type counts struct {
 	countedAt      uint64
 	open, unleased map[string]int
+	moved          []move
 }
 
 func (g *gateway) silent(now time.Time) bool { return now.Sub(g.seen) > gatewaySilence }
@@ -54,8 +55,8 @@ func (t *gatewayTable) connect(id string, now time.Time) {
 	}
 }
 
-// record takes the version and the counts from r.
-func (t *gatewayTable) record(r *GatewayReport, now time.Time) {
+// record takes the version and the counts from r, of which moved are the moves.
+func (t *gatewayTable) record(r *GatewayReport, moved []move, now time.Time) {
 	g := t.byID[r.Gateway]
 	if g == nil {
 		g = &gateway{}
@@ -64,7 +65,7 @@ func (t *gatewayTable) record(r *GatewayReport, now time.Time) {
 	g.seen = now
 	g.version = r.Version
 	if !r.Uncounted {
-		g.counts = counts{countedAt: r.Version, open: r.Open, unleased: r.Unleased}
+		g.counts = counts{countedAt: r.Version, open: r.Open, unleased: r.Unleased, moved: moved}
 	}
 	if r.Leaving {
 		delete(t.byID, r.Gateway)

@@ -36,6 +36,8 @@ type GatewayReport struct {
 	Spent []SpentExit
 	// Blocked replaces the gateway's blocks, unless the report is Uncounted.
 	Blocked []Block
+	// MovedUp replaces what the gateway has reported before, unless the report is Uncounted.
+	MovedUp []MovedUp
 }
 
 // ReportGateway applies r, and returns for how long the gateway may use each lease in r.Extend; a lease that has ended is left out. A lease is
@@ -50,8 +52,12 @@ func (l *Ledger) ReportGateway(ctx context.Context, r GatewayReport) (map[string
 		if r.Version > l.feeds.version {
 			r.Version = 0 // it is from the last leader
 		}
-		l.gateways.record(&r, now)
+		moved := movesOf(r.MovedUp, l.o.Sites())
+		l.gateways.record(&r, moved, now)
 		l.roster.blocks.record(&r, l.o.Sites(), now)
+		for i := range moved {
+			l.demand.noteMove(&moved[i], now)
+		}
 		for _, name := range r.Used {
 			if s := l.roster.seats[name]; s != nil {
 				s.lastUsed = now

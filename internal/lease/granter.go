@@ -40,6 +40,8 @@ type claim struct {
 
 func (c *claim) query() picker.Query { return picker.Query{Class: c.class(), Target: c.target} }
 
+func (c *claim) need() need { return need{class: c.class(), target: c.target, count: 1} }
+
 func (c *claim) matches(p *fleet.Proxy) bool {
 	class := c.class()
 	return class.Matches(p)
@@ -171,7 +173,7 @@ func unlessDearer(preferred *seat, pickAny func() (*seat, picker.Refusal)) (*sea
 func (g *granter) noMatch(c *claim, refusal picker.Refusal, now time.Time) *NoMatchError {
 	return &NoMatchError{
 		Considered: refusal.Considered, AtCapacity: refusal.Full, InCooldown: refusal.Cooling, Unhealthy: refusal.Unavailable,
-		FreeAt: refusal.FreeAt, Expected: refusal.Considered == 0 && g.demand.poolFor(c.class(), canGrow) != nil,
+		FreeAt: refusal.FreeAt, Expected: refusal.Considered == 0 && g.demand.expects(c.class()),
 		Barred: g.barred(c, refusal, now),
 	}
 }
@@ -184,7 +186,7 @@ func (g *granter) barred(c *claim, refusal picker.Refusal, now time.Time) bool {
 	q := c.query()
 	q.Bars = nil
 	best, without := g.roster.pick(q, c.Avoid, now)
-	return best != nil || refusal.Considered == 0 && (without.Considered > 0 || g.demand.poolFor(q.Class, canGrow) != nil)
+	return best != nil || refusal.Considered == 0 && (without.Considered > 0 || g.demand.expects(q.Class))
 }
 
 // grantOn grants a lease on exactly the instance at s. It decides nothing if that is not free.
@@ -205,5 +207,17 @@ func (g *granter) grantOn(s *seat, c *claim, now time.Time) (_ outcome, decided 
 	if !g.o.MayGrant() {
 		return outcome{err: ErrMayNotGrant}, true
 	}
-	return outcome{lease: g.leases.grant(s, c, now).lease(s.proxy)}, true
+	r := g.leases.grant(s, c, now)
+	if s.proxy.Tier > 0 {
+		g.countMove(r, &move{need: c.need(), tier: s.proxy.Tier}, now)
+	}
+	return outcome{lease: r.lease(s.proxy)}, true
+}
+
+// countMove makes the new lease r count as m for as long as it lives, if a pool of a lower tier could have served it.
+func (g *granter) countMove(r *record, m *move, now time.Time) {
+	if g.demand.noteMove(m, now) {
+		m.className = g.roster.picker.ClassName(m.class)
+		r.moved = g.leases.moved.add(m)
+	}
 }

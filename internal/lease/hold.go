@@ -74,8 +74,8 @@ func (l *Ledger) SessionLease(principal, id string) string {
 	return ""
 }
 
-// EndSession ends a session, and has gateways close its connections. Its next use gets another proxy if one is free. Ending an
-// unknown session changes nothing. Errors: ErrMayNotGrant, ctx's error.
+// EndSession ends a session, and has gateways close its connections. Its next use gets another proxy if one is free and of no higher
+// tier. Ending an unknown session changes nothing. Errors: ErrMayNotGrant, ctx's error.
 func (l *Ledger) EndSession(ctx context.Context, principal, id string) error {
 	return l.commit(ctx, func(now time.Time) error {
 		s := l.sessions.byName[sessionName(principal, id)]

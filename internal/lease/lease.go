@@ -143,6 +143,8 @@ type Lease struct {
 	GatewayUntil time.Time
 	// TTL is what the grant or the last renewal gave.
 	TTL time.Duration
+	// Direct says that it was granted to a client, and not only to gateways.
+	Direct bool
 
 	// version is the change of the journal that the store must have before the lease is handed out.
 	version uint64

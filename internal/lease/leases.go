@@ -24,6 +24,7 @@ type leaseTable struct {
 	byExit map[string]*record
 	live   queue[*record]
 	held   fair.Counts
+	moved  moveTable
 	ended  tombstoneTable
 	// grants numbers the grants, and endings counts the ends.
 	grants  uint64
@@ -37,6 +38,7 @@ func newLeaseTable(o *Options, roster *roster, sessions *sessionTable, feeds *fe
 		byKey:  map[keyName]*record{},
 		byExit: map[string]*record{},
 		live:   newQueue(func(r *record) time.Time { return r.expires }, func(r *record) *int { return &r.inLive }),
+		moved:  moveTable{},
 		ended:  newTombstoneTable(o.MaxRemembered, o.Clock.Now()),
 	}
 }
@@ -173,6 +175,7 @@ func (t *leaseTable) end(r *record, how ending, now time.Time) {
 	t.removeExit(r)
 	t.live.remove(r)
 	t.held.Add(r.principal, -1)
+	t.moved.remove(r.moved)
 	r.account.held.remove(r)
 	t.roster.refresh(r.account.seat(), now)
 	t.sessions.unbind(r, how, at)

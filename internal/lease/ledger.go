@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 )
 
 // Ledger knows who holds what. All methods are safe for concurrent use; those without a context block only on the ledger's
@@ -60,6 +61,9 @@ func New(o Options) (*Ledger, error) {
 	l.roster = newRoster(&l.o, l.cooldowns, l.feeds, l.waiters, l.journal)
 	l.leases = newLeaseTable(&l.o, l.roster, l.sessions, l.feeds, l.journal)
 	l.roster.onDrop = l.leases.endAllOn
+	l.demand.blocked = func(group fleet.Group, target policy.Target) bool {
+		return l.roster.blocks.covers(o.Sites(), group, target)
+	}
 	l.granter = &granter{o: &l.o, roster: l.roster, leases: l.leases, sessions: l.sessions, waiters: l.waiters, demand: l.demand, journal: l.journal}
 	return l, nil
 }

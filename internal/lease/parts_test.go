@@ -57,8 +57,8 @@ func TestSessionTable_ALostSessionStaysAliveUntilItWouldHaveExpired(t *testing.T
 
 func TestGatewayTable_ASilentGatewayStopsCounting(t *testing.T) {
 	table, key := newGatewayTable(0), fleet.LeaseKey{UID: "a"}
-	table.record(&GatewayReport{Gateway: "informed", Version: 7, Open: map[string]int{key.ID(): 3}}, epoch)
-	table.record(&GatewayReport{Gateway: "behind", Version: 6}, epoch.Add(time.Second))
+	table.record(&GatewayReport{Gateway: "informed", Version: 7, Open: map[string]int{key.ID(): 3}}, nil, epoch)
+	table.record(&GatewayReport{Gateway: "behind", Version: 6}, nil, epoch.Add(time.Second))
 	for after, want := range map[time.Duration]int{gatewaySilence: 4, gatewaySilence + time.Second: 1, gatewaySilence + 2*time.Second: 0} {
 		if got := table.users(key, 7, epoch.Add(after)); got != want {
 			t.Errorf("after %s a drain waits for %d users, want %d", after, got, want)
@@ -85,14 +85,15 @@ func TestWaiters_ARepeatedRequestGetsTheLeaseOfTheFirst(t *testing.T) {
 func TestDemandTable_WakesAPoolOncePerObservation(t *testing.T) {
 	var woken []string
 	table := &demandTable{onDemand: func(key types.NamespacedName) { woken = append(woken, key.Name) }}
+	table.blocked = func(fleet.Group, policy.Target) bool { return false }
 	placements := map[string]map[string]string{"only": nil}
 	table.set(Pool{Key: name("full"), Placements: placements, Full: true})
 	table.set(Pool{Key: name("growing"), Placements: placements})
-	table.noteWaiting(picker.Class{})
-	table.noteWaiting(picker.Class{})
-	table.observe(name("growing"), new(newLines()))
+	table.noteWaiting(need{})
+	table.noteWaiting(need{})
+	table.observe(name("growing"), new(newLines()), slices.Values([]*move{}))
 	table.noteRefused(picker.Class{}, epoch) // it counts only for an empty pool
-	table.noteWaiting(picker.Class{})
+	table.noteWaiting(need{})
 	if want := []string{"growing", "growing"}; !slices.Equal(woken, want) {
 		t.Errorf("woke %v, want %v", woken, want)
 	}

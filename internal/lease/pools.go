@@ -7,8 +7,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// maxLinesChecked bounds the lines of waiting requests that are compared with every member of a pool while the lock is held.
-const maxLinesChecked = 16
+// maxNeedsChecked bounds the needs that are compared with every member of a pool while the lock is held.
+const maxNeedsChecked = 16
 
 // Use is what the ledger knows of one member of a pool.
 type Use struct {
@@ -20,7 +20,7 @@ type Use struct {
 	Bans int
 	// ExitBannedSince is the start of the oldest ban of its exit that was reported on another proxy, or zero.
 	ExitBannedSince time.Time
-	// Unusable says that it cannot serve waiting requests, because of a cooldown or its attributes.
+	// Unusable says that it cannot serve requests that wait or have moved up, because of a cooldown or its attributes.
 	Unusable bool
 }
 
@@ -44,8 +44,8 @@ func (l *Ledger) Observe(key types.NamespacedName, members []string) (Demand, []
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := l.begin()
-	demand, waiting := l.demand.observe(key, &l.waiters.lines)
-	waiting = waiting[:min(len(waiting), maxLinesChecked)]
+	demand, needs := l.demand.observe(key, &l.waiters.lines, l.moves(now))
+	needs = needs[:min(len(needs), maxNeedsChecked)]
 	uses := make([]Use, len(members))
 	for i, name := range members {
 		s := l.roster.seats[types.NamespacedName{Namespace: key.Namespace, Name: name}]
@@ -56,8 +56,8 @@ func (l *Ledger) Observe(key types.NamespacedName, members []string) (Demand, []
 			Load:            s.rank().Load + l.gateways.unleasedOn(s.key, now),
 			LastUsed:        s.lastUsed,
 			ExitBannedSince: s.exitBannedSince(),
-			Unusable: slices.ContainsFunc(waiting, func(ln *line) bool {
-				return !ln.group.class.Matches(s.proxy) || s.cooldownFor(ln.target, now).Active()
+			Unusable: slices.ContainsFunc(needs, func(n need) bool {
+				return !n.class.Matches(s.proxy) || s.cooldownFor(n.target, now).Active()
 			}),
 		}
 		if s.account != nil {

@@ -17,11 +17,11 @@ import (
 )
 
 // scan picks as naively as possible: it looks at every proxy of the fleet.
-func scan(f *fixture, q Query) (best *fleet.Proxy, refused NoMatchError) {
+func scan(f *fixture, q Query, bars policy.Bars) (best *fleet.Proxy, refused NoMatchError) {
 	l, now := f.ledger, f.clock.Now()
 	var first *seat
 	for _, p := range f.fleet.Select("", nil) {
-		if (len(q.Namespaces) > 0 && !slices.Contains(q.Namespaces, p.Key.Namespace)) || !p.Matches(q.Selector) {
+		if (len(q.Namespaces) > 0 && !slices.Contains(q.Namespaces, p.Key.Namespace)) || !p.Matches(q.Selector) || !p.Clears(bars) {
 			continue
 		}
 		refused.Considered++
@@ -78,10 +78,18 @@ func TestRankingsPickWhatALookAtEveryProxyWould(t *testing.T) {
 		anyName := rapid.SampledFrom(names)
 		targets := rapid.SampledFrom([]string{"", "x.example", "www.x.example", "y.example"})
 		countries := rapid.SampledFrom([]string{"de", "fr"})
+		covering := func(country string) policy.Bar {
+			return policy.Bar{Namespace: "ns", Selector: map[string]string{"country": country}, Tiers: policy.AllTiers}
+		}
+		anyBars := rapid.SampledFrom([]policy.Bars{
+			nil, nil, nil, {{Tiers: policy.Above(0)}}, {{Tiers: policy.Below(1)}}, {{Namespace: "other", Tiers: policy.Above(0)}},
+			{covering("de")}, {covering("fr")}, {covering("de"), {Tiers: policy.Above(1)}},
+		})
 		put := func(t *rapid.T) {
 			n := anyName.Draw(t, "name")
 			f.put(n, withCap(int32(rapid.IntRange(0, 2).Draw(t, "cap"))), func(p *fleet.Proxy) {
 				p.Attributes = map[string]string{"country": countries.Draw(t, "country"), "tier": rapid.SampledFrom([]string{"a", "b"}).Draw(t, "tier")}
+				p.Tier = policy.Tier(rapid.IntRange(0, 2).Draw(t, "tier number"))
 				p.Attempt = int64(rapid.IntRange(1, 2).Draw(t, "attempt"))
 				p.Cordoned = rapid.IntRange(0, 9).Draw(t, "cordoned") == 0
 			})
@@ -102,8 +110,11 @@ func TestRankingsPickWhatALookAtEveryProxyWould(t *testing.T) {
 				q.Selector = map[string]string{"country": countries.Draw(t, "country")}
 			}
 			f.ledger.Live()
-			want, refusal := scan(f, q)
-			l, err := f.ledger.Acquire(context.Background(), Request{Query: q, Principal: "crawler", TTL: time.Duration(rapid.IntRange(1, 90).Draw(t, "ttl")) * time.Second})
+			bars := anyBars.Draw(t, "bars")
+			want, refusal := scan(f, q, bars)
+			unbarred, without := scan(f, q, nil)
+			refusal.Barred = unbarred != nil || refusal.Considered == 0 && without.Considered > 0
+			l, err := f.ledger.Acquire(context.Background(), Request{Query: q, Bars: bars, Principal: "crawler", TTL: time.Duration(rapid.IntRange(1, 90).Draw(t, "ttl")) * time.Second})
 			var refused *NoMatchError
 			switch {
 			case err == nil && want == nil:

@@ -41,6 +41,8 @@ type record struct {
 	body [32]byte
 	// session is the one whose current lease this is, or nil.
 	session *session
+	// moved is set if the lease counts as demand for a lower tier.
+	moved *move
 	// gateways may have connections under the lease. direct says that a client without a gateway has been given it.
 	gateways []string
 	direct   bool
@@ -65,7 +67,7 @@ func (r *record) lease(p *fleet.Proxy) Lease {
 	r.credentials = p.Credentials
 	lease := Lease{
 		ID: r.id, Key: r.account.key, Proxy: p, Exit: r.exit, Live: r.account.held.Len(), Target: r.target, Principal: r.principal,
-		Start: r.start, ExpiresAt: r.expires, GatewayUntil: earlier(r.gatewayUntil, r.expires), TTL: r.ttl, version: r.version,
+		Start: r.start, ExpiresAt: r.expires, GatewayUntil: earlier(r.gatewayUntil, r.expires), TTL: r.ttl, Direct: r.direct, version: r.version,
 	}
 	if r.session != nil {
 		lease.Session = r.session.id

@@ -183,7 +183,7 @@ func (s *Server) takeReport(x *exchange, r *http.Request, gateway string) {
 	}
 	report := lease.GatewayReport{
 		Gateway: gateway, Uncounted: in.Uncounted, Open: in.Open, Unleased: in.Unleased, Release: in.Release, Leaving: in.Leaving,
-		Extend: map[string]time.Duration{}, Bans: bansOf(&in), Blocked: blocksOf(&in), Shared: s.auth.shared(),
+		Extend: map[string]time.Duration{}, Bans: bansOf(&in), Blocked: blocksOf(&in), MovedUp: movedUpOf(&in), Shared: s.auth.shared(),
 	}
 	for _, e := range in.Spent {
 		if rotating.ValidName(e.Name) {

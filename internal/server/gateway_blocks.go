@@ -4,6 +4,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
+	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 )
 
 // bansOf returns the bans of a report. It leaves out malformed ones, because the rest of the report keeps leases alive.
@@ -25,4 +26,19 @@ func blocksOf(in *gatewayapi.Report) (blocks []lease.Block) {
 		}
 	}
 	return blocks
+}
+
+// maxMovedCount bounds one count of connections, so that their sum cannot overflow.
+const maxMovedCount = 1 << 20
+
+// movedUpOf returns the connections of a report that have moved up, without malformed entries.
+func movedUpOf(in *gatewayapi.Report) (moved []lease.MovedUp) {
+	for _, m := range in.MovedUp[:min(len(in.MovedUp), gatewayapi.MaxMovedUp)] {
+		who := Principal{Namespaces: m.Principal.Namespaces, Selector: m.Principal.Selector}
+		q := lease.Query{Namespaces: m.Filter.Namespaces, Selector: m.Filter.Selector, Target: m.Host, Schemes: lease.AllSchemes}
+		if m.Count > 0 && m.Tier <= policy.TopTier && canonicalHost(m.Host) && who.admits(&q) {
+			moved = append(moved, lease.MovedUp{Query: q, Tier: m.Tier, Count: min(m.Count, maxMovedCount)})
+		}
+	}
+	return moved
 }

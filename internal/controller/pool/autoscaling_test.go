@@ -4,8 +4,12 @@ import (
 	"testing"
 	"time"
 
+	"k8s.io/apimachinery/pkg/types"
+
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
+	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
@@ -47,6 +51,41 @@ func TestAutoscaling_WakesFromZeroInThePlacementThatMatches(t *testing.T) {
 	want(t, "members within the delay", len(w.proxies), 1)
 	w.run(3 * time.Minute)
 	want(t, "members after the delay", len(w.proxies), 0)
+}
+
+func TestAutoscaling_ARequestThatMovesUpWakesACheaperPool(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		vendorTier policy.Tier
+		blocked    []lease.Block
+		want       int
+	}{
+		"beside a dearer vendor":           {vendorTier: 2, want: 1},
+		"beside a vendor of the same tier": {vendorTier: 1},
+		"blocked by the site":              {vendorTier: 2, blocked: []lease.Block{{Group: fleet.GroupWithID("crawl", "pool/de"), Host: "shop.example"}}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w := started(t, `{autoscaling: {maxReplicas: 5}, template: {spec: {tier: 1}}}`)
+			vendor := &fleet.Proxy{
+				Key: types.NamespacedName{Namespace: "crawl", Name: "vendor"}, UID: "vendor", Mode: v1alpha1.ModeExternal, Tier: c.vendorTier,
+				Endpoint: fleet.Endpoint{Scheme: "http", Host: "vendor.test", Port: 8080}, Provisioned: true, Phase: v1alpha1.PhaseReady,
+			}
+			w.store.Apply(vendor)
+			w.store.SetVerdict(vendor.Key, fleet.Verdict{Subject: vendor.Subject(), Health: fleet.Healthy})
+			var last lease.Lease
+			for range 8 {
+				w.clock.Step(time.Second)
+				_, err := w.ledger.ReportGateway(t.Context(), lease.GatewayReport{Gateway: "g", Blocked: c.blocked})
+				want(t, "error", err, nil)
+				last, err = w.ledger.Acquire(t.Context(), lease.Request{Query: lease.Query{Target: "shop.example"}, TTL: time.Hour})
+				want(t, "error", err, nil)
+				w.step(10 * time.Second) // less than the time after which a gateway's blocks lapse
+			}
+			want(t, "members created", len(w.created), c.want)
+			want(t, "the last lease is on the pool", last.Proxy.Key != vendor.Key, c.want > 0)
+		})
+	}
 }
 
 func TestAutoscaling_ShortRequestsKeepThePoolAwake(t *testing.T) {

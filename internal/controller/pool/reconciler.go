@@ -17,6 +17,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
+	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 )
 
 const (
@@ -222,6 +223,7 @@ func (r *run) offer(status *v1alpha1.ProxyPoolStatus) {
 		return
 	}
 	p := lease.Pool{Key: r.key, Placements: map[string]map[string]string{}, Empty: status.ReadyReplicas == 0, Full: status.DesiredReplicas >= a.MaxReplicas}
+	p.Tier = policy.Tier(r.pool.Spec.Template.Spec.Tier) //nolint:gosec // admission allows 0 to 9
 	for _, t := range templatesOf(r.pool) {
 		p.Placements[t.name] = t.spec.AttributeMap()
 	}

@@ -40,7 +40,8 @@ func TestPicker_AgreesWithAScanAndKeepsItsCounts(t *testing.T) {
 			key := keys.Draw(t, "key")
 			i := items[key]
 			if i == nil {
-				i = &item{proxy: &fleet.Proxy{Key: key}, rank: policy.Rank{Name: key.Name, Namespace: key.Namespace}}
+				tier := policy.Tier(rapid.IntRange(0, 2).Draw(t, "tier"))
+				i = &item{proxy: &fleet.Proxy{Key: key, Tier: tier}, rank: policy.Rank{Tier: tier, Name: key.Name, Namespace: key.Namespace}}
 				items[key] = i
 				p.Add(&i.entry, i, i.proxy, i.rank)
 			}
@@ -52,6 +53,7 @@ func TestPicker_AgreesWithAScanAndKeepsItsCounts(t *testing.T) {
 			q := Query{Class: Class{
 				Filter: policy.Filter{Namespaces: rapid.SampledFrom([][]string{nil, {"a"}, {"b"}, {"b", "a"}}).Draw(t, "namespaces")},
 				Prefer: rapid.SampledFrom([]policy.Prefer{policy.PreferLatency, policy.PreferRotation}).Draw(t, "prefer"),
+				Bars:   rapid.SampledFrom([]policy.Bars{nil, {{Tiers: policy.Above(0)}}, {{Tiers: policy.Below(2)}}, {{Namespace: "a", Tiers: policy.Above(0)}}}).Draw(t, "bars"),
 			}}
 			var want *item
 			var count [policy.Hindrances]int
