@@ -13,6 +13,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/connlimit"
+	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 )
 
 const (
@@ -31,6 +32,7 @@ type acquireBody struct {
 	WaitSeconds jsontext.Value     `json:"waitSeconds"`
 	Session     *string            `json:"session"`
 	Schemes     []string           `json:"schemes"`
+	MaxTier     jsontext.Value     `json:"maxTier"`
 }
 
 func (s *Server) acquireLease(x *exchange, r *http.Request) {
@@ -44,6 +46,12 @@ func (s *Server) acquireLease(x *exchange, r *http.Request) {
 		s.noneMatches(x, &lease.NoMatchError{})
 		return
 	}
+	budgets := s.o.Budgets.Budgets()
+	if budgets == nil { // any proxy may turn out to be covered
+		s.answerAcquire(x, lease.Lease{}, lease.ErrMayNotGrant)
+		return
+	}
+	req.Bars = append(req.Bars, budgets.Bars(x.principal.Name)...) // the traffic of a direct lease cannot be metered
 	req.Principal = x.principal.Name
 	req.Shared = x.shared
 	if x.waits = req.Wait > 0; x.waits {
@@ -73,7 +81,8 @@ func (s *Server) acquireWaiting(x *exchange, r *http.Request, req lease.Request)
 	now, presented, ok := s.auth.principal(r.Header.Values("Authorization"))
 	isNew := err == nil && x.principal.sees(granted.Proxy) // otherwise it is an earlier lease, by its key
 	lost := now.Name != x.principal.Name || isNew && !now.sees(granted.Proxy)
-	if isNew && lost {
+	covered := err == nil && granted.Proxy.Clears(req.Bars) && s.metered(granted) // by a Budget that was created during the wait
+	if isNew && (lost || covered) {
 		// Should this fail, the ledger grants no longer and its leases are as good as gone.
 		_ = s.o.Ledger.Release(granted.ID, req.Principal)
 	}
@@ -83,6 +92,8 @@ func (s *Server) acquireWaiting(x *exchange, r *http.Request, req lease.Request)
 		x.unauthorized(presented)
 	case lost:
 		s.noneMatches(x, &lease.NoMatchError{})
+	case covered:
+		s.noneMatches(x, &lease.NoMatchError{Barred: true})
 	default:
 		s.answerAcquire(x, granted, err)
 	}
@@ -176,6 +187,9 @@ func (s *Server) parseAcquire(r *http.Request) (req lease.Request, failure *apiE
 	if req.Schemes, failure = schemes(body.Schemes); failure != nil {
 		return req, failure
 	}
+	if req.Bars, failure = body.bars(); failure != nil {
+		return req, failure
+	}
 	if body.Session != nil {
 		if !gatewayapi.ValidSession(*body.Session) {
 			return req, invalid("field /session must be 1 to 64 letters, digits and characters of ._~-")
@@ -215,6 +229,18 @@ func (b *acquireBody) wait() (time.Duration, *apiError) {
 		return 0, failure
 	}
 	return time.Duration(n) * time.Second, nil
+}
+
+// bars returns what keeps the request from the tiers above its maxTier.
+func (b *acquireBody) bars() (policy.Bars, *apiError) {
+	n, given, failure := wholeNumber("maxTier", b.MaxTier)
+	switch {
+	case failure != nil || !given:
+		return nil, failure
+	case n < 0 || n > int64(policy.TopTier):
+		return nil, invalid("field /maxTier must be between 0 and %d", policy.TopTier)
+	}
+	return policy.Bars{{Tiers: policy.Above(policy.Tier(n))}}, nil
 }
 
 // idempotencyKey returns the key that the request is sent under, if any.

@@ -46,6 +46,11 @@ func proxyGone() *apiError {
 	return &apiError{http.StatusGone, "proxy_gone", "the leased proxy was replaced or deleted, or your token no longer has access to it; request a new lease"}
 }
 
+// coveredByBudget has the code on which released clients move to a new lease.
+func coveredByBudget() *apiError {
+	return &apiError{http.StatusConflict, "draining", "a Budget covers the leased proxy, so only the gateway may use it; the lease stays valid until it expires"}
+}
+
 // ofLedger translates what the ledger refused with.
 func ofLedger(err error) *apiError {
 	switch {

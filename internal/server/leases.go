@@ -54,7 +54,30 @@ func (s *Server) answerLease(x *exchange, l lease.Lease) {
 		x.fail(proxyGone())
 		return
 	}
-	x.json(http.StatusOK, s.viewLease(l))
+	v := s.viewLease(l)
+	if !l.Direct && s.metered(l) { // with the credentials, the principal could bypass the gateway that meters it
+		v.Proxy.Auth = nil
+	}
+	x.json(http.StatusOK, v)
+}
+
+// metered reports whether a Budget covers the traffic of l, or may do so because the Budgets are not known yet.
+func (s *Server) metered(l lease.Lease) bool {
+	budgets := s.o.Budgets.Budgets()
+	return budgets == nil || !l.Proxy.Clears(budgets.Bars(l.Principal))
+}
+
+// checkRenewal returns why principal must not renew l, or nil.
+func (s *Server) checkRenewal(principal *Principal, l lease.Lease) *apiError {
+	switch {
+	case !principal.sees(l.Proxy):
+		return proxyGone()
+	case s.o.Budgets.Budgets() == nil:
+		return notLeader()
+	case s.metered(l):
+		return coveredByBudget()
+	}
+	return nil
 }
 
 type renewBody struct {
@@ -73,9 +96,11 @@ func (s *Server) renewLease(x *exchange, r *http.Request) {
 		return
 	}
 	id := r.PathValue("id")
-	if l, err := s.o.Ledger.Get(id, x.principal.Name); err == nil && !x.principal.sees(l.Proxy) {
-		x.fail(proxyGone())
-		return
+	if l, err := s.o.Ledger.Get(id, x.principal.Name); err == nil {
+		if failure = s.checkRenewal(&x.principal, l); failure != nil {
+			x.fail(failure)
+			return
+		}
 	}
 	l, err := s.o.Ledger.Renew(r.Context(), id, x.principal.Name, ttl)
 	if err != nil {

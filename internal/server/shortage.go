@@ -15,6 +15,9 @@ const (
 	retrySpread = 3
 )
 
+const barredMessage = "the proxies that could serve the request now are above the maxTier of the request or of its Site, or are covered by a Budget; " +
+	"raise maxTier, or use the gateway, which can meter a Budget"
+
 type noMatchBody struct {
 	errorBody
 	Considered int    `json:"considered"`
@@ -42,6 +45,9 @@ func (s *Server) noMatch(x *exchange, refused *lease.NoMatchError) {
 			body.FreeAt = timestamp(refused.FreeAt.Add(time.Millisecond - time.Nanosecond))
 		}
 		x.Header().Set("Retry-After", retryAfter(wait))
+	}
+	if refused.Barred {
+		body.Message = barredMessage
 	}
 	x.json(http.StatusConflict, body)
 }

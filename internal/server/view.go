@@ -11,6 +11,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
+	"github.com/egress-proxies/egress-proxies-operator/internal/money"
+	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 )
 
 // proxyView is a proxy as clients see it. Members without a value are left out.
@@ -36,10 +38,18 @@ type proxyView struct {
 	Cordoned            bool  `json:"cordoned"`
 	// Rotating is left out for a proxy with one exit.
 	Rotating *rotatingView `json:"rotating,omitzero"`
+	Tier     policy.Tier   `json:"tier,omitzero"`
+	Price    priceView     `json:"price,omitzero"`
 	// Only the routes under /v1/proxies set these.
 	Unavailable     string `json:"unavailable,omitzero"`
 	Exhausted       string `json:"exhausted,omitzero"`
 	OpenConnections int    `json:"openConnections,omitzero"`
+}
+
+// priceView has decimal strings. A price of 0 is left out.
+type priceView struct {
+	PerGB   money.Amount `json:"perGB,omitzero"`
+	PerHour money.Amount `json:"perHour,omitzero"`
 }
 
 type rotatingView struct {
@@ -75,7 +85,7 @@ func viewProxy(p *fleet.Proxy, live int) proxyView {
 		Namespace: p.Key.Namespace, Name: p.Key.Name,
 		Provider: p.Provider, Mode: string(p.Mode), Attributes: p.Attributes, Phase: string(p.Phase),
 		Healthy: healthy(p), ExitAddress: p.Exit(),
-		ActiveLeases: live, MaxConcurrentLeases: p.Cap, Cordoned: p.Cordoned,
+		ActiveLeases: live, MaxConcurrentLeases: p.Cap, Cordoned: p.Cordoned, Tier: p.Tier, Price: priceView(p.Price),
 	}
 	if p.Endpoint.Host != "" && p.Endpoint.Port != 0 {
 		v.URL, v.IP, v.Port = p.Endpoint.URL(), p.Endpoint.Host, p.Endpoint.Port
