@@ -25,7 +25,7 @@ var (
 	ErrMethodNotAllowed = errors.New("method not allowed")
 	// ErrNoMatch: no proxy can be leased now (409).
 	ErrNoMatch = errors.New("no match")
-	// ErrDraining: the proxy is about to be replaced; its leases end, but are not renewed (409).
+	// ErrDraining: the proxy is about to be replaced, or a Budget covers it; its leases end, but are not renewed (409).
 	ErrDraining = errors.New("draining")
 	// ErrExpired: the lease ran out, on the server (410) or by the client's own clock.
 	ErrExpired = errors.New("expired")

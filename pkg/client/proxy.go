@@ -42,6 +42,17 @@ type Proxy struct {
 	Rotating *Rotating
 	// Exhausted is the probe's message while the vendor's account is exhausted, and otherwise empty.
 	Exhausted string
+	// Tier is from 0 to 9. Requests get the lowest tier that has an available proxy.
+	Tier int
+	// Price is what the proxy costs.
+	Price Price
+}
+
+// Price has exact decimal numbers such as "0.006", in the currency that the installation uses. An empty one means 0.
+type Price struct {
+	// PerGB is the price of 1,000,000,000 bytes, and PerHour that of one hour.
+	PerGB   string `json:"perGB,omitempty"`
+	PerHour string `json:"perHour,omitempty"`
 }
 
 // Rotating describes an endpoint with many exits.

@@ -11,6 +11,8 @@ const (
 	maxSlice = 30 * time.Second
 	// MaxWait bounds Request.Wait.
 	MaxWait = 24 * time.Hour
+	// topTier is the highest tier.
+	topTier = 9
 )
 
 // Prefer decides between proxies that hold equally many leases.
@@ -47,6 +49,8 @@ type Request struct {
 	// Schemes lists the proxy protocols that the caller can use: http, https and socks5. Empty means http only. net/http and
 	// Transport support all three.
 	Schemes []string
+	// MaxTier is the highest tier that may be leased, from 0 to 9, or nil for any. A server that has no tiers rejects it.
+	MaxTier *int
 }
 
 // checked returns r in canonical form.
@@ -58,6 +62,8 @@ func (r Request) checked() (Request, error) {
 		return r, fmt.Errorf("client: Wait %v is not within 0 and %v", r.Wait, MaxWait)
 	case r.Prefer != PreferDefault && r.Prefer != PreferLatency && r.Prefer != PreferRotation:
 		return r, fmt.Errorf("client: Prefer %q is neither %s nor %s", r.Prefer, PreferLatency, PreferRotation)
+	case r.MaxTier != nil && (*r.MaxTier < 0 || *r.MaxTier > topTier):
+		return r, fmt.Errorf("client: MaxTier %d is not within 0 and %d", *r.MaxTier, topTier)
 	}
 	if r.Target != "" {
 		target, err := CanonicalTarget(r.Target)
@@ -78,13 +84,14 @@ type wireRequest struct {
 	WaitSeconds int64             `json:"waitSeconds,omitempty"`
 	Session     string            `json:"session,omitempty"`
 	Schemes     []string          `json:"schemes,omitempty"`
+	MaxTier     *int              `json:"maxTier,omitempty"`
 }
 
 // body encodes r, asking the server to wait for up to slice.
 func (r Request) body(slice time.Duration) []byte {
 	return encode(wireRequest{
 		Selector: r.Selector, Namespace: r.Namespace, TTLSeconds: int64(r.TTL / time.Second), Target: r.Target,
-		Prefer: r.Prefer, WaitSeconds: int64(slice / time.Second), Session: r.Session, Schemes: r.Schemes,
+		Prefer: r.Prefer, WaitSeconds: int64(slice / time.Second), Session: r.Session, Schemes: r.Schemes, MaxTier: r.MaxTier,
 	})
 }
 

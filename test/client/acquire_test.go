@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/money"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
@@ -40,13 +41,25 @@ func TestALeaseSaysWhatIsLeased(t *testing.T) {
 	}
 }
 
+func TestMaxTierZeroKeepsALeaseFromADearerProxy(t *testing.T) {
+	r := newRig(t)
+	r.put("vendor", func(p *fleet.Proxy) { p.Tier, p.Price.PerGB = 1, money.Unit*9/2 })
+	c := r.client()
+	_, err := c.Acquire(t.Context(), client.Request{MaxTier: new(0)})
+	wantIs(t, err, client.ErrNoMatch)
+	if p := r.acquire(c, client.Request{}).Proxy(); p.Tier != 1 || p.Price != (client.Price{PerGB: "4.5"}) {
+		t.Errorf("the proxy has the tier %d and the price %+v", p.Tier, p.Price)
+	}
+}
+
 func TestRequestsOutOfBoundsNameTheField(t *testing.T) {
 	c := newRig(t).client()
 	for field, req := range map[string]client.Request{
-		"TTL":    {TTL: 1500 * time.Millisecond},
-		"Wait":   {Wait: -1},
-		"Prefer": {Prefer: "cheap"},
-		"target": {Target: "https://shop.example/"},
+		"MaxTier": {MaxTier: new(10)},
+		"TTL":     {TTL: 1500 * time.Millisecond},
+		"Wait":    {Wait: -1},
+		"Prefer":  {Prefer: "cheap"},
+		"target":  {Target: "https://shop.example/"},
 	} {
 		if _, err := c.Acquire(t.Context(), req); err == nil || !strings.Contains(err.Error(), field) {
 			t.Errorf("%s: error is %v", field, err)

@@ -4,6 +4,7 @@ import base64
 import http.client
 import os
 from contextlib import closing
+from unittest import mock
 from urllib.parse import unquote, urlsplit
 
 from rig import API, Case, client
@@ -37,6 +38,14 @@ class Leases(Case):
         with self.assertRaises(ApiError) as raised:
             client.acquire(site.host, selector={"kind": "vendor"}, wait=0)
         self.assertEqual((raised.exception.code, raised.exception.body["inCooldown"]), ("no_match", 1))
+
+    def test_max_tier_reaches_the_api_even_if_it_is_zero(self):
+        with mock.patch.object(client._transport, "exchange", wraps=client._transport.exchange) as exchange:
+            lease = client.acquire(selector={"kind": "fixed"}, max_tier=0)
+        client.release(lease)
+        self.assertEqual(exchange.call_args_list[0].args[2]["maxTier"], 0)
+        with self.assertRaisesRegex(ApiError, "maxTier"):
+            client.acquire(max_tier=10)
 
     def test_invalid_arguments_are_named_and_not_shown(self):
         for name, base, token in (

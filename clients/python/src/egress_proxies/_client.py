@@ -40,6 +40,7 @@ class Client:
         namespace: str | None = None,
         prefer: Literal["latency", "rotation"] | None = None,
         schemes: Sequence[Literal["http", "https", "socks5"]] | None = None,
+        max_tier: int | None = None,
         ttl: int = 300,
         wait: float = 30,
         wait_per_try: int = 20,
@@ -50,7 +51,7 @@ class Client:
 
         It tries for wait seconds while every matching proxy is busy or the API is unavailable, and passes each error
         that it retries to on_retry. If no proxy matches at all, it fails at once. A lost response never causes a
-        second lease.
+        second lease. max_tier is the highest tier that may be leased, from 0 to 9.
         """
         cancellation = cancellation or Cancellation()
         request = {
@@ -59,8 +60,9 @@ class Client:
             "namespace": namespace,
             "prefer": prefer,
             "schemes": schemes,
+            "maxTier": max_tier,
         }
-        request = {name: value for name, value in request.items() if value}
+        request = {name: value for name, value in request.items() if value or value == 0}
         give_up, key = time.monotonic() + wait, ""
         while True:
             if not key:
