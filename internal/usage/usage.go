@@ -1,4 +1,5 @@
-// Package usage keeps 24 hours of traffic totals in memory, by principal and by proxy or target.
+// Package usage adds up the traffic that gateways report. A Store has the last 24 hours in fine steps, in memory. An Archive has 35
+// days with their cost, and survives a restart.
 package usage
 
 import (

@@ -1,0 +1,138 @@
+package usage
+
+import (
+	"bytes"
+	"cmp"
+	"compress/flate"
+	"encoding/binary"
+	"errors"
+	"io"
+	"math"
+	"slices"
+	"strings"
+	"unicode/utf8"
+)
+
+// A block has the series of one hour or day, and is the same in memory and in the store. It is the byte blockVersion followed by
+// this, compressed with DEFLATE:
+//
+//	the number of series
+//	for each series, its principal and its key, each as a length and that many bytes of UTF-8
+//	for each of Figures.columns, its value in each series
+//
+// Every number is an unsigned varint. Similar values are next to each other, so a series takes about 30 bytes with its name.
+const blockVersion = 1
+
+// maxBlock bounds a block after decompression. A full sheet takes less than a quarter of it.
+const maxBlock = 16 << 20
+
+var errBlock = errors.New("the value is damaged or has another version")
+
+// pack returns the block of lines, which it sorts, or nil if there are none.
+func pack(lines []line) []byte {
+	if len(lines) == 0 {
+		return nil
+	}
+	slices.SortFunc(lines, func(a, b line) int {
+		return cmp.Or(strings.Compare(a.principal, b.principal), strings.Compare(a.key, b.key))
+	})
+	out := bytes.NewBuffer([]byte{blockVersion})
+	w, _ := flate.NewWriter(out, flate.DefaultCompression) // the level is valid, and a buffer accepts every write
+	part := binary.AppendUvarint(nil, uint64(len(lines)))
+	for i := range lines {
+		part = appendText(part, lines[i].principal)
+		part = appendText(part, lines[i].key)
+	}
+	for column := range columnCount {
+		_, _ = w.Write(part)
+		_ = w.Flush() // each column gets a code of its own
+		part = part[:0]
+		for i := range lines {
+			part = binary.AppendUvarint(part, uint64(*lines[i].columns()[column])) //nolint:gosec // no figure is negative
+		}
+	}
+	_, _ = w.Write(part)
+	_ = w.Close()
+	return bytes.Clone(out.Bytes()) // without the buffer's spare capacity
+}
+
+func appendText(to []byte, text string) []byte {
+	return append(binary.AppendUvarint(to, uint64(len(text))), text...)
+}
+
+// unpacker reads blocks, and reuses its memory from one to the next. The zero value is ready.
+type unpacker struct {
+	plain bytes.Buffer
+	lines []line
+	// rest is what has not been read yet, and failed says that something could not be.
+	rest   []byte
+	failed bool
+}
+
+// unpack returns the series of a block, which are valid until the next call. It returns none with an error.
+func (u *unpacker) unpack(block []byte) ([]line, error) {
+	if len(block) == 0 || block[0] != blockVersion {
+		return nil, errBlock
+	}
+	u.plain.Reset()
+	if n, err := u.plain.ReadFrom(io.LimitReader(flate.NewReader(bytes.NewReader(block[1:])), maxBlock)); err != nil || n == maxBlock {
+		return nil, errBlock
+	}
+	u.rest = u.plain.Bytes()
+	u.failed = false
+	count := u.number()
+	if count > int64(len(u.rest)/(2+columnCount)) {
+		return nil, errBlock
+	}
+	u.lines = slices.Grow(u.lines[:0], int(count))[:count]
+	principal := ""
+	for i := range u.lines {
+		if next := u.text(); string(next) != principal {
+			principal = string(next)
+		}
+		u.lines[i].principal = principal
+		u.lines[i].key = string(u.text())
+	}
+	for column := range columnCount {
+		for i := range u.lines {
+			*u.lines[i].columns()[column] = u.number()
+		}
+	}
+	if u.failed || len(u.rest) > 0 {
+		return nil, errBlock
+	}
+	return u.lines, nil
+}
+
+func (u *unpacker) number() int64 {
+	value, n := binary.Uvarint(u.rest)
+	if n <= 0 || value > math.MaxInt64 {
+		u.failed = true
+		return 0
+	}
+	u.rest = u.rest[n:]
+	return int64(value)
+}
+
+func (u *unpacker) text() []byte {
+	n := u.number()
+	if n > min(maxName, int64(len(u.rest))) || !utf8.Valid(u.rest[:n]) {
+		u.failed = true
+		return nil
+	}
+	text := u.rest[:n]
+	u.rest = u.rest[n:]
+	return text
+}
+
+// combine returns the block that has the sum of blocks and lines. The blocks must be valid or nil.
+func combine(lines []line, blocks ...[]byte) []byte {
+	var sum sheet
+	var u unpacker
+	for _, block := range blocks {
+		known, _ := u.unpack(block)
+		sum.addLines(known)
+	}
+	sum.addLines(lines)
+	return pack(sum.lines())
+}

@@ -1,0 +1,112 @@
+package usage
+
+import (
+	"cmp"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+)
+
+// ErrNotLoaded says that the stored usage has not been read yet, so a report would be incomplete.
+var ErrNotLoaded = errors.New("the stored usage has not been loaded")
+
+// Query asks an Archive for a Report.
+type Query struct {
+	// By is BySite, ByGroup or ByPrincipal.
+	By By
+	// Principal is empty for all.
+	Principal string
+	// Since and Until are zero for no bound.
+	Since, Until time.Time
+}
+
+// Report has the usage from Since to Until. That is the range of the query, widened to the hours and days in which usage is kept, and
+// limited to the last 35 days.
+type Report struct {
+	Since, Until time.Time
+	// Sums has as many keys as one hour can have. The smallest beyond that count as gatewayapi.Other.
+	Sums map[string]*Figures
+}
+
+// Report takes time in proportion to the series in the range, but does not block other calls meanwhile. Its only error is ErrNotLoaded.
+func (a *Archive) Report(q Query) (Report, error) {
+	s, err := a.selected(q)
+	if err != nil {
+		return Report{}, err
+	}
+	var sum sheet
+	add := func(lines []line) {
+		for i := range lines {
+			if l := &lines[i]; q.Principal == "" || l.principal == q.Principal {
+				sum.add(l.principal, l.key, &l.Figures)
+			}
+		}
+	}
+	var u unpacker
+	for _, p := range slices.SortedFunc(maps.Keys(s.blocks), func(a, b period) int { return cmp.Compare(a.start, b.start) }) {
+		lines, _ := u.unpack(s.blocks[p]) // Loaded has checked the stored ones
+		add(lines)
+	}
+	add(s.current)
+	r := Report{Since: s.since, Until: s.until, Sums: map[string]*Figures{}}
+	for _, l := range sum.lines() {
+		if q.By == ByPrincipal {
+			l.key = l.principal
+		}
+		if r.Sums[l.key] == nil {
+			r.Sums[l.key] = &Figures{}
+		}
+		r.Sums[l.key].Add(&l.Figures)
+	}
+	return r, nil
+}
+
+// selection is what a query has to add up.
+type selection struct {
+	since, until time.Time
+	blocks       map[period][]byte
+	current      []line
+}
+
+func (a *Archive) selected(q Query) (selection, error) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if !a.saving.loaded {
+		return selection{}, ErrNotLoaded
+	}
+	now := later(a.clock.Now(), a.current.start)
+	a.updateLocked(now)
+	by := q.By
+	if by == ByPrincipal {
+		by = ByGroup // both have every principal's total, and there are usually fewer groups
+	}
+	s := selection{blocks: map[period][]byte{}}
+	s.since, s.until = a.widenLocked(q.Since, cmp.Or(q.Until, a.current.end()))
+	covers := func(start time.Time) bool { return !start.Before(s.since) && start.Before(s.until) }
+	for p, block := range a.blocks {
+		if p.by == by && covers(time.Unix(p.start, 0)) {
+			s.blocks[p] = block
+		}
+	}
+	if covers(a.current.start) {
+		s.current = a.current.settled()[by]
+	}
+	s.since = earlier(s.since, now)
+	s.until = earlier(s.until, now)
+	return s, nil
+}
+
+// widenLocked moves both ends of a range outwards to where blocks begin. The last day ends where the hours begin.
+func (a *Archive) widenLocked(since, until time.Time) (_, _ time.Time) {
+	firstHour := a.firstHourLocked()
+	since = later(since, a.firstDayLocked()).Truncate(time.Hour)
+	if since.Before(firstHour) {
+		since = since.Truncate(day)
+	}
+	until = until.Add(time.Hour - 1).Truncate(time.Hour)
+	if until.Before(firstHour) {
+		until = earlier(until.Add(day-1).Truncate(day), firstHour)
+	}
+	return since, later(since, until)
+}
