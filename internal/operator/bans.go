@@ -16,6 +16,7 @@ import (
 // banCounter passes the ledger's cooldowns on to the usage, the pools and the log.
 type banCounter struct {
 	usage    *usage.Store
+	archive  *usage.Archive
 	fleet    *fleet.Store
 	wakePool func(types.NamespacedName)
 	log      logr.Logger
@@ -30,7 +31,9 @@ func (b *banCounter) observe(cd lease.Cooldown) {
 		return
 	}
 	b.usage.Add(cd.Principal, cd.Proxy.String(), cmp.Or(cd.Target, gatewayapi.Other), usage.Totals{Bans: 1})
-	if p := b.fleet.Get(cd.Proxy); p != nil && p.Attributes[v1alpha1.AttributePool] != "" {
+	p := b.fleet.Get(cd.Proxy)
+	b.archive.Add(cd.Principal, cd.Target, usage.GroupOf(p), usage.Figures{Totals: usage.Totals{Bans: 1}})
+	if p != nil && p.Attributes[v1alpha1.AttributePool] != "" {
 		b.wakePool(types.NamespacedName{Namespace: cd.Proxy.Namespace, Name: p.Attributes[v1alpha1.AttributePool]})
 	}
 }

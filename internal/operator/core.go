@@ -83,6 +83,7 @@ type Core struct {
 	Releaser   *proxy.Releaser
 	Triggers   *proxy.Triggers
 	Usage      *usage.Store
+	Archive    *usage.Archive
 	// Pools asks for the reconcile of a ProxyPool.
 	Pools pool.Waker
 	// Sites holds the current Sites.
@@ -119,16 +120,17 @@ func NewCore(o *Options, env Environment) (c *Core, err error) {
 		return nil, err
 	}
 	stores := newStores(env.Owner.Installation)
+	c.Archive = usage.NewArchive(env.Clock, env.Log.WithName("usage"))
 	c.Keeper = keeper.New(keeper.Options{
 		Store: stores.usage, Leading: env.Leading, Clock: env.Clock, Log: env.Log.WithName("usage"),
-		Parts: []keeper.Part{{Content: &c.Budgets, Every: 2 * time.Second}},
+		Parts: []keeper.Part{{Content: &c.Budgets, Every: 2 * time.Second}, {Content: c.Archive, Every: 10 * time.Second}},
 	})
 	mayGrant := env.Leading
 	if o.leaseStore.url != memoryStore {
 		// The store is loaded after the fleet, and the engine starts after the fleet too.
 		mayGrant = func() bool { return (env.Leading == nil || env.Leading()) && c.Engine.Synced() }
 	}
-	bans := &banCounter{usage: c.Usage, fleet: env.Store, wakePool: c.Pools.Wake, log: env.Log.WithName("lease")}
+	bans := &banCounter{usage: c.Usage, archive: c.Archive, fleet: env.Store, wakePool: c.Pools.Wake, log: env.Log.WithName("lease")}
 	c.Ledger, err = lease.New(lease.Options{
 		Store: stores.leases, StoreSecret: env.Owner.Cluster, Log: env.Log.WithName("lease"), MaxLive: o.maxLeases, MaxCooldowns: o.maxCooldowns,
 		Fleet: env.Store, Clock: env.Clock, CooldownWindow: o.cooldownWindow, MaxLifetime: o.maxLeaseLife, MayGrant: mayGrant,
@@ -210,7 +212,8 @@ func (c *Core) AddTo(ctx context.Context, mgr manager.Manager, cloudInit, auth c
 	}
 	// The engine adopts the stored verdicts of the Proxies that it finds at its start, so the fleet must be read first.
 	return synced, add(mgr, early{cloudInit}, early{auth}, feed, c.Ledger, c.Keeper, c.Collector,
-		&after{synced, c.Engine}, &after{synced, first}, &after{first.over, c.Observer}, &after{synced, c.Releaser})
+		&after{synced, c.Engine}, &after{synced, first}, &after{first.over, c.Observer}, &after{synced, c.Releaser},
+		&after{synced, &usage.Meter{Archive: c.Archive, Fleet: c.store}})
 }
 
 // Decorate wraps a provider in the metrics, tracing and circuit breaker that every configured provider gets.

@@ -90,7 +90,7 @@ func (o *Options) groups() (groups []flagGroup) {
 		"A report makes one for the proxy and one for each known exit (1 to 10000000).")
 
 	f = group("Lease store")
-	f.StringVar(&o.leaseStore.url, "lease-store", memoryStore, "Where leases, sessions and cooldowns are kept, as a `URL`: memory (lost at a restart), file:///path (one replica), "+
+	f.StringVar(&o.leaseStore.url, "lease-store", memoryStore, "Where leases, sessions, cooldowns, usage and the spending of Budgets are kept, as a `URL`: memory (lost at a restart), file:///path (one replica), "+
 		"or valkey://[user@]host[:port][/database] (valkeys:// for TLS). With ?sentinel=NAME, the hosts are a comma-separated list of Sentinels.")
 	f.StringVar(&o.leaseStore.passwordFile, "lease-store-password-file", "", "The `file` with the Valkey password, read for each new connection. LEASE_STORE_PASSWORD is the alternative.")
 	f.StringVar(&o.leaseStore.caFile, "lease-store-ca-file", "", "The `file` with the PEM certificates that verify a valkeys:// server. The default is the system's roots.")

@@ -14,6 +14,7 @@ type probeMeter struct {
 
 func (m probeMeter) Charge(p *fleet.Proxy, bytes int64) {
 	m.core.Budgets.ChargeProbe(p.Key.Namespace, p.Attributes, p.Price.PerGB, bytes, m.clock.Now())
+	m.core.Archive.AddProbe(p, bytes)
 }
 
 func (m probeMeter) Spent(p *fleet.Proxy) bool {

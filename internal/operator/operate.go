@@ -251,6 +251,7 @@ func (a *app) serveAPI(m *metrics.Metrics) error {
 			Probe: a.core.Engine.ProbeSoon, Working: a.core.Engine.Working,
 		},
 		Usage:       a.core.Usage,
+		Archive:     a.core.Archive,
 		Sites:       &a.core.Sites,
 		Budgets:     &a.core.Budgets,
 		Pace:        &a.core.Pace,

@@ -215,6 +215,8 @@ func (col *collector) crowdedLists() {
 	for range maxLists {
 		f.server.lists.all <- struct{}{}
 	}
+	f.server.o.Archive.Add("default", "shop.example", "ns/pool/own", usage.Figures{TrafficCost: 1})
+	col.get(f, call("GET /v1/usage?by=site", ""))
 	col.get(f, call("GET /v1/holders", ""))
 	col.get(f, call("GET /v1/leases", ""))
 	col.get(f, call("GET /v1/cooldowns", ""))

@@ -16,7 +16,6 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/connlimit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/rotating"
-	"github.com/egress-proxies/egress-proxies-operator/internal/usage"
 )
 
 const (
@@ -217,12 +216,7 @@ func (s *Server) takeReport(x *exchange, r *http.Request, gateway string) {
 		}
 	}
 	for _, u := range in.Usage {
-		requests := usage.Totals{Connections: u.Connections, BytesUp: u.BytesUp, BytesDown: u.BytesDown, Failures: u.Failures, Results: usage.Results(u.Results)}
-		tries := requests
-		if u.OfProxy != nil {
-			tries.Connections, tries.Failures = u.OfProxy.Connections, u.OfProxy.Failures
-		}
-		s.o.Usage.AddTraffic(u.Principal, u.Proxy, u.Target, requests, tries)
+		s.countUsage(&u)
 	}
 	out := gatewayapi.ReportResponse{Extended: map[string]gatewayapi.Millis{}, Gateways: int(s.watchers.Load())}
 	out.Allowances = s.o.Budgets.Settle(gateway, in.Spending, in.Leaving, s.o.Clock.Now())

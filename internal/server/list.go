@@ -27,9 +27,9 @@ const (
 var pieces = sync.Pool{New: func() any { return bytes.NewBuffer(make([]byte, 0, pieceBuffer)) }}
 
 // writeList answers with a page of a list, {name:[…],"count":count,"continue":next}, of which the last member is left out
-// when next is empty. item returns the view of each entry.
+// when next is empty. item returns the view of each entry, and more has further fields as JSON.
 // It is made piece by piece as the client reads it, for somebody who does not must cost little.
-func (s *Server) writeList(x *exchange, r *http.Request, name string, count int, item func(i int) any, next string) {
+func (s *Server) writeList(x *exchange, r *http.Request, name string, count int, item func(i int) any, next string, more ...string) {
 	// Where it cannot be set there is no connection, or none any more.
 	_ = http.NewResponseController(x).SetWriteDeadline(time.Now().Add(min(listTime, s.o.WriteTimeout)))
 	b, _ := pieces.Get().(*bytes.Buffer)
@@ -72,6 +72,9 @@ func (s *Server) writeList(x *exchange, r *http.Request, name string, count int,
 	}
 	b.WriteString(`],"count":`)
 	b.Write(strconv.AppendInt(b.AvailableBuffer(), int64(count), 10))
+	for _, field := range more {
+		b.WriteString("," + field)
+	}
 	if next != "" {
 		b.WriteString(`,"continue":"` + next + `"`) // of letters that JSON need not escape
 	}

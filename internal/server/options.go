@@ -89,8 +89,9 @@ type Options struct {
 	Gateway GatewayOptions
 	// Inspection configures the CA that signs the gateways' intermediates.
 	Inspection InspectionOptions
-	// Usage may be nil.
-	Usage *usage.Store
+	// Usage and Archive may be nil.
+	Usage   *usage.Store
+	Archive *usage.Archive
 	// Pace gives out the turns for paced sites. It may be nil.
 	Pace *pace.Scheduler
 	// OnPace is called after a gateway has asked for turns. It may be nil, and must not block.
@@ -147,6 +148,10 @@ func (o *Options) complete() error {
 	}
 	if o.Usage == nil {
 		o.Usage = usage.New(o.Clock)
+	}
+	if o.Archive == nil {
+		o.Archive = usage.NewArchive(o.Clock, o.Log)
+		o.Archive.Loaded()
 	}
 	defaulted(&o.BindAddress, DefaultBindAddress)
 	defaulted(&o.TTL, DefaultTTL)

@@ -22,6 +22,7 @@ type Server struct {
 	auth    authenticator
 	handler http.Handler
 	lists   *readers
+	reports *usageReports
 	running runningRequests
 	// watchers counts the gateways that are connected.
 	watchers atomic.Int32
@@ -42,7 +43,7 @@ func New(o Options) (*Server, error) {
 	if err := o.complete(); err != nil {
 		return nil, err
 	}
-	s := &Server{o: o, auth: newAuthenticator(o.Token, o.Tokens), bound: make(chan struct{}), lists: newReaders(maxLists), stopping: make(chan struct{})}
+	s := &Server{o: o, auth: newAuthenticator(o.Token, o.Tokens), bound: make(chan struct{}), lists: newReaders(maxLists), reports: newUsageReports(), stopping: make(chan struct{})}
 	s.handler = s.recovered(s.withGateways(s.measured(s.traced(s.logged(s.bounded(s.authenticated(s.divided(s.routes()))))))))
 	return s, nil
 }

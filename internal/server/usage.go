@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/usage"
 )
 
@@ -21,15 +22,47 @@ type usageQuery struct {
 	by     usage.By
 	window time.Duration
 	proxy  string
+	// ranged says that the query is for the usage that lasts. since and until are zero for no bound.
+	ranged       bool
+	since, until time.Time
 	// from is the first key of the page.
 	from  string
 	limit int
+}
+
+// page returns the part of the sorted keys that q asks for, and the token for the rest.
+func (q *usageQuery) page(keys []string) (_ []string, next string) {
+	first, _ := slices.BinarySearch(keys, q.from)
+	if keys = keys[first:]; len(keys) > q.limit {
+		return keys[:q.limit], continueAfter(keys[q.limit])
+	}
+	return keys, ""
+}
+
+// countUsage records one row of a gateway's report.
+func (s *Server) countUsage(u *gatewayapi.Usage) {
+	requests := usage.Totals{Connections: u.Connections, BytesUp: u.BytesUp, BytesDown: u.BytesDown, Failures: u.Failures, Results: usage.Results(u.Results)}
+	tries := requests
+	if u.OfProxy != nil {
+		tries.Connections, tries.Failures = u.OfProxy.Connections, u.OfProxy.Failures
+	}
+	s.o.Usage.AddTraffic(u.Principal, u.Proxy, u.Target, requests, tries)
+	group := u.Group
+	if group == "" { // the gateway is older
+		key, _ := object(u.Proxy)
+		group = usage.GroupOf(s.o.Fleet.Get(key))
+	}
+	s.o.Archive.Add(u.Principal, u.Target, group, usage.Figures{Totals: requests, LatencyMillis: int64(u.Latency), TrafficCost: u.Cost})
 }
 
 func (s *Server) listUsage(x *exchange, r *http.Request) {
 	q, failure := parseUsage(r.URL.RawQuery)
 	if failure != nil {
 		x.fail(failure)
+		return
+	}
+	if q.ranged {
+		s.listUsageRange(x, r, q)
 		return
 	}
 	var sums map[string]usage.Totals
@@ -43,36 +76,25 @@ func (s *Server) listUsage(x *exchange, r *http.Request) {
 		paced = s.pacedSitesOf(&x.principal)
 		paced.addTargets(sums)
 	}
-	keys, next := slices.Sorted(maps.Keys(sums)), ""
-	first, _ := slices.BinarySearch(keys, q.from)
-	if keys = keys[first:]; len(keys) > q.limit {
-		keys, next = keys[:q.limit], continueAfter(keys[q.limit])
-	}
+	keys, next := q.page(slices.Sorted(maps.Keys(sums)))
 	s.writeList(x, r, "usage", len(keys), func(i int) any { return &usageView{keys[i], sums[keys[i]], paced.views(keys[i])} }, next)
 }
 
 func parseUsage(raw string) (q usageQuery, failure *apiError) {
-	params, failure := parameters(raw, "", "by", "proxy", "window", "limit", "continue")
+	params, failure := parameters(raw, "", "by", "proxy", "window", "since", "until", "limit", "continue")
 	if failure != nil {
 		return q, failure
 	}
-	q.by, q.window = usage.ByProxy, time.Hour
-	if by, given := params["by"]; given {
-		if q.by = usage.By(by); !slices.Contains([]usage.By{usage.ByProxy, usage.ByPrincipal, usage.ByTarget, byTime}, q.by) {
-			return q, invalid("by must be proxy, principal, target or time")
-		}
+	_, since := params["since"]
+	_, until := params["until"]
+	by := usage.By(params["by"])
+	if q.ranged = since || until || by == usage.BySite || by == usage.ByGroup; q.ranged {
+		failure = q.parseRange(params)
+	} else {
+		failure = q.parseWindow(params)
 	}
-	if proxy, given := params["proxy"]; given {
-		if _, ok := object(proxy); !ok || q.by != byTime {
-			return q, invalid("proxy must be namespace/name, and needs by=time")
-		}
-		q.proxy = proxy
-	}
-	if window, given := params["window"]; given {
-		var err error
-		if q.window, err = time.ParseDuration(window); err != nil || q.window < time.Second || q.window > usage.Retention {
-			return q, invalid("window must be a duration between 1s and 24h, such as 15m")
-		}
+	if failure != nil {
+		return q, failure
 	}
 	if token, given := params["continue"]; given {
 		if q.from = position(token); q.from == "" {
@@ -81,4 +103,60 @@ func parseUsage(raw string) (q usageQuery, failure *apiError) {
 	}
 	q.limit, failure = pageLimit(params)
 	return q, failure
+}
+
+func (q *usageQuery) parseWindow(params map[string]string) *apiError {
+	q.by, q.window = usage.ByProxy, time.Hour
+	if by, given := params["by"]; given {
+		if q.by = usage.By(by); !slices.Contains([]usage.By{usage.ByProxy, usage.ByPrincipal, usage.ByTarget, byTime}, q.by) {
+			return invalid("by must be proxy, principal, target, time, site or group")
+		}
+	}
+	if proxy, given := params["proxy"]; given {
+		if _, ok := object(proxy); !ok || q.by != byTime {
+			return invalid("proxy must be namespace/name, and needs by=time")
+		}
+		q.proxy = proxy
+	}
+	if window, given := params["window"]; given {
+		var err error
+		if q.window, err = time.ParseDuration(window); err != nil || q.window < time.Second || q.window > usage.Retention {
+			return invalid("window must be a duration between 1s and 24h, such as 15m")
+		}
+	}
+	return nil
+}
+
+func (q *usageQuery) parseRange(params map[string]string) (failure *apiError) {
+	for _, name := range []string{"window", "proxy"} {
+		if _, given := params[name]; given {
+			return invalid("%s cannot be combined with since, until, by=site or by=group", name)
+		}
+	}
+	q.by = usage.BySite
+	if by, given := params["by"]; given {
+		if q.by = usage.By(by); !slices.Contains([]usage.By{usage.BySite, usage.ByGroup, usage.ByPrincipal}, q.by) {
+			return invalid("with since or until, by must be site, group or principal")
+		}
+	}
+	if q.since, failure = timeParameter(params, "since"); failure != nil {
+		return failure
+	}
+	if q.until, failure = timeParameter(params, "until"); failure != nil {
+		return failure
+	}
+	if _, given := params["until"]; given && !q.until.After(q.since) {
+		return invalid("until must be later than since")
+	}
+	return nil
+}
+
+// timeParameter returns the zero time if the parameter is absent.
+func timeParameter(params map[string]string, name string) (time.Time, *apiError) {
+	text, given := params[name]
+	t, err := time.Parse(time.RFC3339, text)
+	if given && err != nil {
+		return t, invalid("%s must be a time in RFC 3339, such as 2030-01-31T00:00:00Z", name)
+	}
+	return t.UTC(), nil
 }

@@ -1,0 +1,72 @@
+package client
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"strconv"
+	"time"
+)
+
+// The groupings that only UsageReport has. It also takes UsageByPrincipal.
+const (
+	UsageBySite  UsageBy = "site"
+	UsageByGroup UsageBy = "group"
+)
+
+// UsageReport is the usage of a time range, and what it has cost.
+type UsageReport struct {
+	// Since and Until are the range that was asked for, widened to the hours and days in which the operator keeps usage.
+	Since time.Time `json:"since"`
+	Until time.Time `json:"until"`
+	// Usage is sorted by key.
+	Usage []UsageCost `json:"usage"`
+}
+
+// UsageCost is the usage of one site, group or principal. The Key of a group is namespace/kind/name, where kind is pool, source or proxy.
+// The keys "(idle)" and "(probes)" have the costs that no request has caused, and "(other)" has the smallest of too many entries.
+type UsageCost struct {
+	Usage
+	// LatencyMillis adds up how long the requests in Results took until their client got a response.
+	LatencyMillis int64 `json:"latencyMillis"`
+	// Cost is the sum of TrafficCost, from prices per GB, and HourlyCost, from prices per hour. All are exact decimal numbers.
+	Cost        string `json:"cost"`
+	TrafficCost string `json:"trafficCost"`
+	HourlyCost  string `json:"hourlyCost"`
+}
+
+// UsageReport returns the usage from since to until. The operator keeps 35 days, and a zero time sets no bound. It blocks for all pages
+// and their retries (10 s each). Errors: *APIError (ErrInvalidRequest also if the operator is too old), ErrBadAnswer, ctx's.
+func (c *Client) UsageReport(ctx context.Context, by UsageBy, since, until time.Time) (UsageReport, error) {
+	query := url.Values{"by": {string(by)}, "since": {since.UTC().Format(time.RFC3339Nano)}, "limit": {strconv.Itoa(maxPageSize)}}
+	if !until.IsZero() {
+		query.Set("until", until.UTC().Format(time.RFC3339Nano))
+	}
+	report := UsageReport{Usage: []UsageCost{}}
+	for {
+		var page struct {
+			UsageReport
+			Continue string `json:"continue"`
+		}
+		a, err := c.do(ctx, call{method: http.MethodGet, path: "/v1/usage", query: query}, http.StatusOK)
+		if err == nil {
+			err = decode(a.body, &page)
+		}
+		if err != nil {
+			return UsageReport{}, err
+		}
+		if page.Since.IsZero() {
+			return UsageReport{}, wrong("since", "is missing")
+		}
+		report.Since = page.Since
+		report.Until = page.Until
+		report.Usage = append(report.Usage, page.Usage...)
+		switch page.Continue {
+		case "":
+			return report, nil
+		case query.Get("continue"):
+			return UsageReport{}, wrong("continue", "repeats the previous page")
+		}
+		query.Set("continue", page.Continue)
+	}
+}
