@@ -13,6 +13,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -54,9 +55,13 @@ type app struct {
 	closers []func()
 }
 
-func (a *app) checkFlags() error {
-	if a.output != "" && a.output != "json" && a.output != "yaml" {
-		return usagef("--output must be json or yaml")
+func (a *app) checkFlags(csv bool) error {
+	formats := []string{"json", "yaml"}
+	if csv {
+		formats = append(formats, printsCSV)
+	}
+	if a.output != "" && !slices.Contains(formats, a.output) {
+		return usagef("--output must be %s", either(formats))
 	}
 	if a.namespace != "" && len(validation.IsDNS1123Label(a.namespace)) > 0 {
 		return usagef("--namespace must be 1 to 63 lowercase letters, digits and hyphens")

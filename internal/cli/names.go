@@ -75,7 +75,7 @@ func (a *app) complete(list kube.ObjectList) cobra.CompletionFunc {
 		defer cancel()
 		a.notes = io.Discard
 		var names []string
-		if a.checkFlags() == nil {
+		if a.checkFlags(false) == nil {
 			if c, namespace, err := a.kube(ctx); err == nil {
 				names, _ = namesIn(ctx, c, list, namespace)
 			}

@@ -1,0 +1,126 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
+)
+
+// printsCSV is the annotation of a command that accepts --output csv.
+const printsCSV = "csv"
+
+var usageGroupings = []string{string(client.UsageBySite), string(client.UsageByGroup), string(client.UsageByPrincipal)}
+
+type usageFlags struct{ since, until, by string }
+
+type usageOptions struct {
+	since, until time.Time
+	by           client.UsageBy
+}
+
+func (a *app) usageCommand() *cobra.Command {
+	var f usageFlags
+	cmd := &cobra.Command{
+		Use:   "usage",
+		Short: "Show pages, traffic and cost by site, group or principal",
+		Long: `Show the traffic through gateways and its cost, with the largest cost first.
+A group is a pool, an imported source or a single proxy. The operator keeps
+hours for two days and UTC days for 35 days, and widens the range to those.
+
+PAGES counts the inspected requests that got a normal response, and BLOCKED is
+the share of inspected requests that ended banned or rate limited. A tunnel
+without inspection counts as one request, with its bytes and cost, but has no
+pages. COST/1000 divides the whole cost of a row by its pages.
+
+Hourly prices are shared by requests. (idle) has the hours without any, and
+(probes) the operator's health probes. -o csv and -o json give exact amounts.`,
+		Example: `  epx usage --since 7d --by site
+  epx usage --since 2030-01-01 --until 2030-02-01 --by principal -o csv`,
+		Args:        cobra.NoArgs,
+		Annotations: map[string]string{printsCSV: "true"},
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if a.namespace != "" {
+				return usagef("usage is not kept by namespace; use --by group, whose names begin with it")
+			}
+			o, err := f.resolve(time.Now())
+			if err != nil {
+				return err
+			}
+			return a.usage(cmd, o)
+		},
+	}
+	cmd.Flags().StringVar(&f.since, "since", "24h", "begin at this `TIME`: an age such as 12h or 7d, a date in UTC, or RFC 3339")
+	cmd.Flags().StringVar(&f.until, "until", "", "end before this `TIME` (default now)")
+	cmd.Flags().StringVar(&f.by, "by", usageGroupings[0], "print a row for each `KIND`: "+either(usageGroupings))
+	_ = cmd.RegisterFlagCompletionFunc("by", cobra.FixedCompletions(usageGroupings, cobra.ShellCompDirectiveNoFileComp))
+	return cmd
+}
+
+func (f usageFlags) resolve(now time.Time) (o usageOptions, err error) {
+	o.by = client.UsageBy(f.by)
+	if o.by != client.UsageBySite && o.by != client.UsageByGroup && o.by != client.UsageByPrincipal {
+		return o, usagef("--by must be %s", either(usageGroupings))
+	}
+	if o.since, err = pastTime("--since", f.since, now); err != nil {
+		return o, err
+	}
+	if o.since.After(now) {
+		return o, usagef("--since is in the future")
+	}
+	if f.until == "" {
+		return o, nil
+	}
+	if o.until, err = pastTime("--until", f.until, now); err != nil {
+		return o, err
+	}
+	if !o.since.Before(o.until) {
+		return o, usagef("--until must be later than --since, which is %s", f.since)
+	}
+	return o, nil
+}
+
+// pastTime reads an age, a date or a time.
+func pastTime(flag, text string, now time.Time) (time.Time, error) {
+	number, inDays := strings.CutSuffix(text, "d")
+	if days, err := strconv.ParseUint(number, 10, 16); inDays && err == nil {
+		return now.UTC().AddDate(0, 0, -int(days)), nil
+	}
+	if age, err := time.ParseDuration(text); err == nil && age >= 0 {
+		return now.Add(-age), nil
+	}
+	for _, layout := range []string{time.DateOnly, time.RFC3339} {
+		if t, err := time.Parse(layout, text); err == nil {
+			return t, nil
+		}
+	}
+	return time.Time{}, usagef("%s must be an age such as 12h or 7d, a date such as 2030-01-31, or a time such as 2030-01-31T15:00:00Z", flag)
+}
+
+func (a *app) usage(cmd *cobra.Command, o usageOptions) error {
+	c, err := a.api(cmd.Context())
+	if err != nil {
+		return err
+	}
+	report, err := c.UsageReport(cmd.Context(), o.by, o.since, o.until)
+	if errors.Is(err, client.ErrInvalidRequest) { // the flags have been checked
+		return fmt.Errorf("this operator keeps no usage by time range, so upgrade it: %w", err)
+	}
+	if err != nil {
+		return err
+	}
+	bill, err := billOf(report, o.by)
+	if err != nil {
+		return err
+	}
+	w := cmd.OutOrStdout()
+	if a.output == printsCSV {
+		return bill.writeCSV(w)
+	}
+	return a.print(w, bill, func() { bill.writeTable(w, a.notes) })
+}
