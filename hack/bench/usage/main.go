@@ -1,0 +1,155 @@
+// Command usage measures what 35 days of usage for 10,000 sites take: room in each store, the operator's heap, and the time for which
+// epx usage runs. Every site has traffic, blocks and both kinds of cost in every hour and day that is kept.
+package main
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"runtime"
+	"strconv"
+	"time"
+
+	"github.com/go-logr/logr"
+	"github.com/redis/go-redis/v9"
+	"k8s.io/utils/clock"
+
+	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
+	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
+	"github.com/egress-proxies/egress-proxies-operator/internal/lease/store"
+	"github.com/egress-proxies/egress-proxies-operator/internal/lease/store/file"
+	"github.com/egress-proxies/egress-proxies-operator/internal/lease/store/valkey"
+	"github.com/egress-proxies/egress-proxies-operator/internal/server"
+	"github.com/egress-proxies/egress-proxies-operator/internal/usage"
+)
+
+const (
+	mebibyte = 1 << 20
+	token    = "token-of-the-benchmark"
+	runs     = 5
+)
+
+func main() {
+	harness.Main(func(ctx context.Context) error {
+		return harness.InSandbox(func(box *harness.Sandbox) error { return run(ctx, box) })
+	})
+}
+
+func run(ctx context.Context, box *harness.Sandbox) error {
+	if err := box.Build(ctx, "./cmd/epx"); err != nil {
+		return err
+	}
+	address, err := box.Valkey()
+	if err != nil {
+		return err
+	}
+	remote := redis.NewClient(&redis.Options{Addr: address})
+	box.OnClose(remote.Close)
+	path := box.File("leases.db.usage")
+	stores := []store.Store{file.New(path), valkey.New(valkey.Config{Addresses: []string{address}}, "bench:usage")}
+	c := newCrawl()
+	harness.Note("writing 35 days")
+	if err := c.fill(ctx, stores); err != nil {
+		return err
+	}
+	figures := harness.Figures{}
+	info, err := os.Stat(path)
+	if err != nil {
+		return err
+	}
+	figures.Add("usage_file_mib", float64(info.Size())/mebibyte)
+	used, err := strconv.ParseFloat(remote.InfoMap(ctx, "memory").Item("Memory", "used_memory"), 64)
+	if err != nil {
+		return fmt.Errorf("reading the memory of Valkey: %w", err)
+	}
+	figures.Add("usage_valkey_mib", used/mebibyte)
+	var archive *usage.Archive
+	for _, s := range stores {
+		if archive, err = restart(ctx, s, c, figures); err != nil {
+			return err
+		}
+	}
+	if err := timeCommand(ctx, box, archive, figures); err != nil {
+		return err
+	}
+	return figures.Report(
+		harness.AtMost("usage_file_mib", 200, "MiB of the file"),
+		harness.AtMost("usage_valkey_mib", 200, "MiB of Valkey's memory"),
+		harness.AtMost("usage_heap_mib", 30, "MiB of live heap, with the current hour"),
+		harness.Unbounded("usage_load_seconds", "seconds to load a store"),
+		harness.AtMost("usage_epx_seconds", 2, "seconds of epx usage --since 35d"),
+	)
+}
+
+// restart loads a store as a new leader does, and counts an hour on top of it.
+func restart(ctx context.Context, s store.Store, c *crawl, figures harness.Figures) (*usage.Archive, error) {
+	before := liveHeap()
+	began := time.Now()
+	archive := usage.NewArchive(clock.RealClock{}, logr.Discard())
+	_, err := s.Load(ctx, archive.Restore)
+	if err := errors.Join(err, s.Close()); err != nil {
+		return nil, err
+	}
+	archive.Loaded()
+	figures.Add("usage_load_seconds", time.Since(began).Seconds())
+	archive.SetFleet(c.fleet)
+	c.count(archive, 1)
+	archive.Changes(false, time.Now())
+	figures.Add("usage_heap_mib", (liveHeap()-before)/mebibyte)
+	return archive, nil
+}
+
+func liveHeap() float64 {
+	runtime.GC()
+	runtime.GC() // the second empties the pools
+	var m runtime.MemStats
+	runtime.ReadMemStats(&m)
+	return float64(m.HeapAlloc)
+}
+
+// timeCommand runs the built epx against an API that serves archive.
+func timeCommand(ctx context.Context, box *harness.Sandbox, archive *usage.Archive, figures harness.Figures) error {
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	address, err := serve(ctx, archive)
+	if err != nil {
+		return err
+	}
+	for range runs {
+		cmd := exec.CommandContext(ctx, box.File("epx"), "usage", "--since", "35d")
+		cmd.Env = []string{"EGRESS_API=http://" + address, "DISCOVERY_TOKEN=" + token, "HOME=" + box.Dir}
+		cmd.Stderr = os.Stderr
+		began := time.Now()
+		out, err := cmd.Output()
+		if err != nil {
+			return err
+		}
+		figures.Add("usage_epx_seconds", time.Since(began).Seconds())
+		if n := bytes.Count(out, []byte(".example")); n != sites {
+			return fmt.Errorf("epx usage has printed %d of %d sites", n, sites)
+		}
+	}
+	return nil
+}
+
+func serve(ctx context.Context, archive *usage.Archive) (address string, _ error) {
+	proxies := fleet.NewStore()
+	ledger, err := lease.New(lease.Options{Fleet: proxies, Clock: clock.RealClock{}})
+	if err != nil {
+		return "", err
+	}
+	api, err := server.New(server.Options{BindAddress: "127.0.0.1:0", Token: token, Fleet: proxies, Ledger: ledger, Clock: clock.RealClock{}, Archive: archive})
+	if err != nil {
+		return "", err
+	}
+	go api.Start(ctx) //nolint:errcheck // Addr or the requests fail too
+	bound, err := api.Addr(ctx)
+	if err != nil {
+		return "", err
+	}
+	return bound.String(), nil
+}
