@@ -262,6 +262,7 @@ func failures(t *testing.T) (all []failure) {
 	add(&failure{reason: v1alpha1.ReasonTrafficSucceeded, message: messageTraffic})
 	add(&failure{reason: v1alpha1.ReasonNotProbed, message: messageNotProbed})
 	add(&failure{reason: v1alpha1.ReasonNotProbed, message: messageLapsed})
+	add(&failure{reason: v1alpha1.ReasonProbesPaused, message: messagePaused})
 	for _, literal := range stringsOf(t, "../controller/proxy/health.go") {
 		if strings.Contains(literal, " ") {
 			add(&failure{reason: v1alpha1.ReasonNotProbed, message: literal})
