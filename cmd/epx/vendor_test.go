@@ -40,7 +40,7 @@ func vendorLifecycle(u *user) {
 	if i < 0 {
 		u.t.Fatalf("the session is not among %v", leases)
 	}
-	u.expect(0, "no cooldown starts", "ban", "--session", "resi-cart", "resi", "--exit", leases[i].Exit)
+	u.expect(0, "no cooldown starts", "ban", "--session", "resi-cart", "--exit", leases[i].Exit)
 	eventually.True(u.t, "the session moving", func() bool {
 		exit, err := u.exit(session)
 		return err == nil && exit != first

@@ -41,8 +41,8 @@ Name it with --exit, because all of its exits have the same proxy.`,
 			switch {
 			case session == "" && len(args) == 0:
 				return usagef("name a proxy, an exit address or --session")
-			case cmd.Flags().Changed("exit") && (len(args) == 0 || !rotating.ValidName(r.Exit)):
-				return usagef("--exit needs a proxy, and must be the name of an exit from X-Egress-Exit or epx get leases")
+			case cmd.Flags().Changed("exit") && !rotating.ValidName(r.Exit):
+				return usagef("--exit must be the name of an exit from X-Egress-Exit or epx get leases")
 			case session != "" && !gatewayapi.ValidSession(session):
 				return errSessionID
 			case cmd.Flags().Changed("for") && r.Cooldown <= 0:
@@ -114,7 +114,14 @@ func (a *app) banSession(cmd *cobra.Command, c *api, session string, args []stri
 		if r.Proxy, err = a.fullName(cmd.Context(), c, args[0]); err != nil {
 			return err
 		}
-		exit += " " + printable(args[0], "")
+		exit += " " + printable(cmp.Or(r.Exit, args[0]), "")
+	} else if r.Exit != "" { // a report names an exit together with its proxy
+		lease, err := c.Session(cmd.Context(), session)
+		if err != nil {
+			return fmt.Errorf("finding the proxy of the session %s: %w", session, err)
+		}
+		r.Proxy = lease.Proxy.Namespace + "/" + lease.Proxy.Name
+		exit += " " + r.Exit
 	}
 	effect := "is in cooldown"
 	if rotates(cmd.Context(), c, session, r.Proxy) {

@@ -102,7 +102,7 @@ func (g *granter) restoreSession(c *claim, now time.Time) (_ outcome, decided bo
 // lostExit reports whether the named proxy rotates, and a session that had e there cannot get it back.
 func (g *granter) lostExit(name types.NamespacedName, e *VendorExit, now time.Time) bool {
 	s := g.roster.seats[name]
-	return s != nil && s.proxy.Rotating != nil && (e == nil || !e.Expires.After(now))
+	return s != nil && s.proxy.Rotating != nil && (e == nil || !e.Expires.After(now) || !s.proxy.Rotating.Has(e.Exit))
 }
 
 // moveSession puts a session on the proxy that a gateway has tested for it. The slot of the test passes to the session, even if other

@@ -130,7 +130,7 @@ func (r *restorer) liveLease(rec *record, v *storedLease, now time.Time) {
 		rec.credentials = s.proxy.Credentials
 	}
 	if e := v.VendorExit; e != nil {
-		rec.exit = &VendorExit{Exit: rotating.Exit{Name: e.Name, Number: e.Number, Choices: e.Choices}, Expires: timeOf(e.Expires)}
+		rec.exit = &VendorExit{Exit: rotating.Exit{Name: e.Name, Number: e.Number, IDs: e.IDs, Choices: e.Choices}, Expires: timeOf(e.Expires)}
 		rec.spent = e.Spent
 	}
 	if name := (keyName{v.Principal, v.Key}); v.Key != "" && l.leases.byKey[name] == nil {

@@ -89,7 +89,7 @@ func (w *writer) storedLease(r *record, end leaseEnd) *storedLease {
 			v.GatewayUntil = millis(r.gatewayUntil)
 		}
 		if e := r.exit; e != nil {
-			v.VendorExit = &storedVendorExit{Name: e.Name, Number: e.Number, Choices: e.Choices, Expires: millis(e.Expires), Spent: r.spent}
+			v.VendorExit = &storedVendorExit{Name: e.Name, Number: e.Number, IDs: e.IDs, Choices: e.Choices, Expires: millis(e.Expires), Spent: r.spent}
 		}
 		if s := r.session; s != nil {
 			v.Session, v.Selector = s.id, s.selector

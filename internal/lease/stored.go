@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/rotating"
 )
 
 // This file is version 1 of the stored format (store.Format). Fields and kinds of entries can be added, and older operators ignore
@@ -75,6 +76,7 @@ type storedLease struct {
 type storedVendorExit struct {
 	Name    string            `json:"name"`
 	Number  uint64            `json:"number"`
+	IDs     rotating.IDs      `json:"ids,omitzero"`
 	Choices map[string]string `json:"choices,omitempty"`
 	Expires int64             `json:"expires"`
 	Spent   bool              `json:"spent,omitzero"`

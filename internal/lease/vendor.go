@@ -46,7 +46,7 @@ func (r *record) exitWorks(p *fleet.Proxy, now time.Time) bool {
 	if r.exit == nil || p.Rotating == nil {
 		return r.exit == nil && p.Rotating == nil
 	}
-	return !r.spent && r.exit.Expires.After(now)
+	return !r.spent && r.exit.Expires.After(now) && p.Rotating.Has(r.exit.Exit)
 }
 
 // addExit indexes the exit of r, which has become live.

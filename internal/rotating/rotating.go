@@ -66,8 +66,9 @@ func Words(length, base int) IDs {
 type Exit struct {
 	// Name is random. It stands for the exit in responses and reports.
 	Name string `json:"name"`
-	// Number is the position of the ID in Spec.IDs.
+	// Number is the position of the ID in IDs, which are those of the Spec when the exit was made.
 	Number uint64 `json:"number,omitzero"`
+	IDs    IDs    `json:"ids,omitzero"`
 	// Choices are the values that the client has selected.
 	Choices map[string]string `json:"choices,omitempty"`
 }
@@ -83,7 +84,7 @@ func ValidName(name string) bool {
 // NewExit returns the exit with that number for a request with these selectors. It takes only the values that the choices admit, so a
 // client cannot add parameters to the credentials.
 func (s *Spec) NewExit(number uint64, selectors ...map[string]string) Exit {
-	e := Exit{Name: rand.Text()[:nameLength], Number: number}
+	e := Exit{Name: rand.Text()[:nameLength], Number: number, IDs: s.IDs}
 	for key := range s.Choices {
 		for _, selector := range selectors {
 			value := selector[key]
@@ -98,6 +99,9 @@ func (s *Spec) NewExit(number uint64, selectors ...map[string]string) Exit {
 	}
 	return e
 }
+
+// Has reports whether e still leads to the same address, which it does not once the form of the IDs has changed. s can be nil.
+func (s *Spec) Has(e Exit) bool { return s != nil && s.IDs == e.IDs }
 
 // Finish returns how to reach e through the proxy p, which has the Secret's credentials. The spec may have changed since e was made.
 func (s *Spec) Finish(p upstream.Proxy, e Exit) upstream.Proxy {

@@ -205,7 +205,7 @@ func (g *Gateway) usableLocked(r *route, h *hold, now time.Time) bool {
 	if !g.sees(r.client, p) || !r.wants(p) || !r.affordsLocked(p, now) || p.spec.Capped && !h.granted.After(now) {
 		return false
 	}
-	if r.session != "" && (h.exit == nil) != (p.spec.Rotating == nil) { // the proxy has begun or ceased to rotate
+	if r.session != "" && !h.current() {
 		return false
 	}
 	exit := policy.Exit{Serving: p.spec.Serving && !p.removed, Cooldown: g.cooldownOn(h.outlet, r.host, now), Failed: r.hasTried(p)}

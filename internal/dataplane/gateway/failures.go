@@ -40,9 +40,9 @@ var (
 	noIntermediate = retryLater("not_ready", issuer.ErrNoIntermediate.Error())
 
 	refusals = map[gatewayapi.Refusal]*failure{
-		gatewayapi.NothingMatches:  fail(http.StatusServiceUnavailable, "no_match", "no proxy matches the selector in the user name"),
+		gatewayapi.NothingMatches:  fail(http.StatusServiceUnavailable, "no_match", "no proxy matches the selector in the user name; values are case-sensitive, and a session cannot use a vendor without IDs"),
 		gatewayapi.SessionMismatch: sessionMismatch,
-		gatewayapi.SessionLost:     fail(http.StatusServiceUnavailable, "session_lost", "the proxy of this strict session is gone or in cooldown; use another ID"),
+		gatewayapi.SessionLost:     fail(http.StatusServiceUnavailable, "session_lost", "the proxy of this strict session is gone or in cooldown, or its vendor's exit was dropped or is too old; use another ID"),
 		gatewayapi.Overloaded:      retryLater("overloaded", "the operator has reached --max-leases, or this principal has its share of it"),
 	}
 

@@ -28,6 +28,14 @@ func (o outlet) id() string {
 	return o.proxy.spec.ID
 }
 
+// current reports whether o fits its proxy, which may have begun or ceased to rotate, or changed the form of its IDs.
+func (o outlet) current() bool {
+	if o.exit == nil {
+		return o.proxy.spec.Rotating == nil
+	}
+	return o.proxy.spec.Rotating.Has(o.exit.Exit)
+}
+
 // vendorExit is one exit of a rotating proxy. A session gets its exit from the operator, and the gateway makes all others. The gateway's
 // mutex guards it.
 type vendorExit struct {
@@ -132,7 +140,7 @@ func (g *Gateway) reusableLocked(r *route, shelf shelfKey, now time.Time) *vendo
 	for _, e := range slices.Backward(g.exits.shelves.byKey[shelf]) {
 		o := outlet{e.proxy, e}
 		standing, _ := known.Standing(g.exitOf(o), now)
-		if e.expires.After(now) && standing != blocks.Paused && !slices.Contains(r.page.passedExits, e) {
+		if e.expires.After(now) && o.current() && standing != blocks.Paused && !slices.Contains(r.page.passedExits, e) {
 			return e
 		}
 	}

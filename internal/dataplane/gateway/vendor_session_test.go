@@ -13,6 +13,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
+	"github.com/egress-proxies/egress-proxies-operator/internal/rotating"
 	"github.com/egress-proxies/egress-proxies-operator/internal/server"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
@@ -183,6 +184,23 @@ func TestVendor_ASessionGetsAnIDWhenItsProxyBeginsToRotate(t *testing.T) {
 	eventually.True(t, "the session has an ID", func() bool { return strings.Contains(g.openPlain(",session=a").seenAs(), "-id-") })
 	w.put(w.fleet.Get(key("vendor")), func(p *fleet.Proxy) { p.Rotating = nil })
 	eventually.True(t, "the session has none", func() bool { return regexp.MustCompile(`^acme\d+$`).MatchString(g.openPlain(",session=a").seenAs()) })
+}
+
+func TestVendor_AStrictSessionIsLostWhenTheFormOfTheIDsChanges(t *testing.T) {
+	w := newWeb(t, echoExit)
+	w.addVendor(sticky())
+	g := w.startGateway()
+	first := g.openPlain(",session=a,strict=true").seenAs()
+	w.put(w.fleet.Get(key("vendor")), func(p *fleet.Proxy) {
+		p.Rotating = fleet.RotatingSpec(sticky())
+		p.Rotating.IDs = rotating.Words(6, 10)
+	})
+	var next string
+	eventually.True(t, "the change has arrived", func() bool {
+		next = g.openPlain(",session=a,strict=true").seenAs()
+		return next != first
+	})
+	w.want("the session", next, "503 session_lost")
 }
 
 func TestVendor_AnEndpointThatRotatesByItselfHasNoSessionsAndNoCooldowns(t *testing.T) {
