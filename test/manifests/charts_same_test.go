@@ -124,7 +124,7 @@ func TestTheChartIsTheKustomization(t *testing.T) {
 
 func TestTheChartOfDefinitionsHasThemAll(t *testing.T) {
 	want, got := plain(t, kustomize(t, "crd")), plain(t, decode(t, mustHelm(t, "template", "crds", crdsChart)))
-	if d := diff.Diff(want, got); d != "" || len(want) != 3 {
+	if d := diff.Diff(want, got); d != "" || len(want) != 5 {
 		t.Errorf("%d definitions; kustomize (-) and Helm (+) differ:\n%s", len(want), d)
 	}
 }
