@@ -19,6 +19,8 @@ type MovedUp struct {
 	// Tier is the one in use.
 	Tier  policy.Tier
 	Count int
+	// Bars are those of spent Budgets, for whose proxies there is no demand.
+	Bars policy.Bars
 }
 
 // need is a number of requests that want the same proxies for the same target.
@@ -77,7 +79,7 @@ func movesOf(reported []MovedUp, sites *site.Index) []move {
 	moves := make([]move, len(reported))
 	for i, r := range reported {
 		moves[i] = move{need: need{class: r.class(), target: policy.Target{Host: r.Target}, count: r.Count}, tier: r.Tier}
-		moves[i].class.Bars = sites.Bars(r.Target)
+		moves[i].class.Bars = append(sites.Bars(r.Target), r.Bars...)
 	}
 	return moves
 }

@@ -37,7 +37,7 @@ func movedUpOf(in *gatewayapi.Report) (moved []lease.MovedUp) {
 		who := Principal{Namespaces: m.Principal.Namespaces, Selector: m.Principal.Selector}
 		q := lease.Query{Namespaces: m.Filter.Namespaces, Selector: m.Filter.Selector, Target: m.Host, Schemes: lease.AllSchemes}
 		if m.Count > 0 && m.Tier <= policy.TopTier && canonicalHost(m.Host) && who.admits(&q) {
-			moved = append(moved, lease.MovedUp{Query: q, Tier: m.Tier, Count: min(m.Count, maxMovedCount)})
+			moved = append(moved, lease.MovedUp{Query: q, Tier: m.Tier, Count: min(m.Count, maxMovedCount), Bars: m.Bars})
 		}
 	}
 	return moved

@@ -1,6 +1,8 @@
 package gateway
 
 import (
+	"time"
+
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
@@ -41,10 +43,12 @@ func (all *climbs) begin(t *try, shared bool) *climb {
 }
 
 // movedUpLocked returns the counts for a report. Requests that have come and gone since the last one count as one.
-func (g *Gateway) movedUpLocked() (counts []gatewayapi.MovedUp) {
+func (g *Gateway) movedUpLocked(now time.Time) (counts []gatewayapi.MovedUp) {
 	for key, c := range g.climbs.byKey {
 		if login := g.loginOf(c.client); login != nil {
-			counts = append(counts, gatewayapi.MovedUp{Principal: *login, Filter: c.client.filter, Host: key.host, Tier: key.tier, Count: max(c.open, 1)})
+			counts = append(counts, gatewayapi.MovedUp{
+				Principal: *login, Filter: c.client.filter, Host: key.host, Tier: key.tier, Count: max(c.open, 1), Bars: g.budgetBarsLocked(login.Name, now),
+			})
 		}
 		if c.open == 0 {
 			delete(g.climbs.byKey, key)

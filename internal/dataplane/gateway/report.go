@@ -103,7 +103,7 @@ func (g *Gateway) compose(kind reportKind, now time.Time) *gatewayapi.Report {
 		r.Open, r.Unleased = g.countTriesLocked()
 		g.pacing.addDemand(r.Unleased)
 		r.Blocked = g.blockedGroupsLocked(now)
-		r.MovedUp = g.movedUpLocked()
+		r.MovedUp = g.movedUpLocked(now)
 	}
 	if kind != promptReport {
 		for t := range g.tries {

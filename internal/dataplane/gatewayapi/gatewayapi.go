@@ -232,12 +232,13 @@ type Report struct {
 
 // MovedUp counts connections without a lease that use a higher tier although a lower one might serve them, if it had more exits.
 type MovedUp struct {
-	// Principal, Filter and Host are as in a LeaseRequest, and Tier is the one in use.
+	// Principal, Filter, Host and Bars are as in a LeaseRequest, and Tier is the one in use.
 	Principal Principal   `json:"principal"`
 	Filter    Filter      `json:"filter"`
 	Host      string      `json:"host"`
 	Tier      policy.Tier `json:"tier"`
 	Count     int         `json:"count"`
+	Bars      policy.Bars `json:"bars,omitempty"`
 }
 
 // MaxMovedUp bounds Report.MovedUp.
