@@ -39,6 +39,8 @@ func TestCommands(t *testing.T) {
 		"CreateGetAndDeleteSites":          siteLifecycle,
 		"CreateBanAndDeleteAVendor":        vendorLifecycle,
 		"CreateVendorFindsMistakes":        vendorMistakes,
+		"AVendorKeepsToItsBudget":          vendorBudget,
+		"CreateGetAndDeleteBudgets":        budgetLifecycle,
 		"EveryPresetIsAdmitted":            presetsAreAdmitted,
 		"ApplyChecksEverythingFirst":       applyChecksFirst,
 		"RunSetsTheProxyVariables":         runSetsVariables,

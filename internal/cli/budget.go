@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -70,12 +71,15 @@ func (b *budgetFlags) budget(name string) (*v1alpha1.Budget, error) {
 	if len(validation.IsDNS1123Subdomain(name)) > 0 {
 		return nil, usagef("NAME must be lowercase letters, digits, hyphens and dots, and begin and end with a letter or digit")
 	}
+	if slices.Contains(b.principals, "") {
+		return nil, usagef("--principal is empty")
+	}
 	selector, err := b.selector()
 	if err != nil {
 		return nil, err
 	}
 	object := newBudget(name, selector, b.limit)
-	object.Spec.Principals = b.principals
+	object.Spec.Principals = slices.Compact(slices.Sorted(slices.Values(b.principals)))
 	return object, nil
 }
 

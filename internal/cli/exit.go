@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"strings"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -77,6 +78,8 @@ func explain(ctx context.Context, err error) (code int, message string) {
 		code, hint = exitUnreachable, "; install the operator's CustomResourceDefinitions in this cluster, or run epx up"
 	case errors.As(err, &network) && network.Op == "dial":
 		code, hint = exitUnreachable, "; run epx doctor to find the cause"
+	case apierrors.IsBadRequest(err) && strings.Contains(err.Error(), "strict decoding error"): // It has no reason of its own.
+		code, hint = exitUnreachable, "; the cluster's CustomResourceDefinitions are older than epx, so upgrade the installation, or restart epx up"
 	case apierrors.IsInvalid(err), apierrors.IsBadRequest(err), errors.Is(err, client.ErrInvalidRequest):
 		code = exitInvalid
 	case apierrors.IsNotFound(err), errors.Is(err, client.ErrNotFound):

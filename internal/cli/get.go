@@ -41,6 +41,8 @@ type (
 		Attributes          map[string]string `json:"attributes,omitempty"`
 		Rotating            *client.Rotating  `json:"rotating,omitempty"`
 		Exhausted           string            `json:"exhausted,omitempty"`
+		Tier                int               `json:"tier"`
+		Price               client.Price      `json:"price,omitzero"`
 	}
 	leaseItem struct {
 		LeaseID     string    `json:"leaseID"`
@@ -66,7 +68,8 @@ func (a *app) getCommand() *cobra.Command {
 	proxies := &cobra.Command{
 		Use: "proxies [NAME...]", Aliases: []string{"proxy"}, Short: "List proxies with their exits, load and cooldowns",
 		Long: `List proxies with their exits, load and cooldowns. The attributes of a rotating
-proxy include the values that clients can choose, as in country=de|us.`,
+proxy include the values that clients can choose, as in country=de|us. Tiers and
+prices are shown if a proxy has any.`,
 		ValidArgsFunction: a.complete(&v1alpha1.ProxyList{}),
 		RunE:              func(cmd *cobra.Command, names []string) error { return a.getProxies(cmd, &s, names) },
 	}
@@ -157,34 +160,38 @@ func (a *app) getProxies(cmd *cobra.Command, s *selection, names []string) error
 	for _, p := range proxies {
 		items = append(items, proxyItem{
 			p.Namespace, p.Name, p.Mode, p.Provider, p.Phase, p.Healthy, p.Cordoned, p.IP, p.Port, p.ExitAddress, p.Latency.Milliseconds(),
-			p.ActiveLeases, p.MaxConcurrentLeases, cooling[[2]string{p.Namespace, p.Name}], p.Attributes, p.Rotating, p.Exhausted,
+			p.ActiveLeases, p.MaxConcurrentLeases, cooling[[2]string{p.Namespace, p.Name}], p.Attributes, p.Rotating, p.Exhausted, p.Tier, p.Price,
 		})
 	}
-	return list(a, cmd.OutOrStdout(), items, "No proxy matches. Add proxies with epx create pool, epx create vendor or epx import.",
-		"NAME STATE PROVIDER ADDRESS EXIT LATENCY LEASES COOLDOWNS ATTRIBUTES", func(p proxyItem) []any {
-			state, latency, leases := cmp.Or(p.Phase, "Pending"), "", fmt.Sprint(p.ActiveLeases)
-			address := ""
-			if p.IP != "" {
-				address = net.JoinHostPort(p.IP, fmt.Sprint(p.Port))
-			}
-			if p.Cordoned {
-				state += ",Cordoned"
-			}
-			if p.Exhausted != "" {
-				state += ",Exhausted"
-			}
-			exit := p.ExitAddress
-			if p.Rotating != nil {
-				exit = "rotating"
-			}
-			if p.LatencyMillis > 0 {
-				latency = fmt.Sprint(p.LatencyMillis, "ms")
-			}
-			if p.MaxConcurrentLeases > 0 {
-				leases += fmt.Sprint("/", p.MaxConcurrentLeases)
-			}
-			return []any{a.displayName(p.Namespace, p.Name), state, p.Provider, address, exit, latency, leases, p.Cooldowns, pairs(p.selectors())}
-		})
+	header, row := withColumns(items, "NAME STATE PROVIDER ADDRESS EXIT LATENCY LEASES COOLDOWNS ATTRIBUTES", a.proxyRow, priceHeader, func(p proxyItem) ([]any, bool) {
+		return []any{p.Tier, p.Price.PerGB, p.Price.PerHour}, p.Tier != 0 || p.Price != client.Price{}
+	})
+	return list(a, cmd.OutOrStdout(), items, "No proxy matches. Add proxies with epx create pool, epx create vendor or epx import.", header, row)
+}
+
+func (a *app) proxyRow(p proxyItem) []any {
+	state, latency, leases := cmp.Or(p.Phase, "Pending"), "", fmt.Sprint(p.ActiveLeases)
+	address := ""
+	if p.IP != "" {
+		address = net.JoinHostPort(p.IP, fmt.Sprint(p.Port))
+	}
+	if p.Cordoned {
+		state += ",Cordoned"
+	}
+	if p.Exhausted != "" {
+		state += ",Exhausted"
+	}
+	exit := p.ExitAddress
+	if p.Rotating != nil {
+		exit = "rotating"
+	}
+	if p.LatencyMillis > 0 {
+		latency = fmt.Sprint(p.LatencyMillis, "ms")
+	}
+	if p.MaxConcurrentLeases > 0 {
+		leases += fmt.Sprint("/", p.MaxConcurrentLeases)
+	}
+	return []any{a.displayName(p.Namespace, p.Name), state, p.Provider, address, exit, latency, leases, p.Cooldowns, pairs(p.selectors())}
 }
 
 // shownChoices bounds the values of one choice in a table.
@@ -274,19 +281,18 @@ func (a *app) getPools(cmd *cobra.Command, names []string) error {
 		pools[i].SetGroupVersionKind(v1alpha1.GroupVersion().WithKind(v1alpha1.KindProxyPool))
 		pools[i].ManagedFields = nil
 	}
-	header, row := withColumns(pools, poolHeader, a.poolRow, priceHeader, func(p v1alpha1.ProxyPool) ([]any, bool) {
-		return priceCells(int(p.Spec.Template.Spec.Tier), p.Spec.Template.Spec.Price)
-	})
+	header, row := withColumns(pools, poolHeader, a.poolRow, priceHeader, poolPriceCells)
 	return list(a, cmd.OutOrStdout(), pools, "There are no pools. Add one with epx create pool.", header, row)
 }
 
 const priceHeader = "TIER PER-GB PER-HOUR"
 
-func priceCells(tier int, price *v1alpha1.Price) (cells []any, set bool) {
-	if price == nil {
-		return []any{tier, "", ""}, tier != 0
+func poolPriceCells(p v1alpha1.ProxyPool) (cells []any, set bool) {
+	spec := &p.Spec.Template.Spec
+	if spec.Price == nil {
+		return []any{spec.Tier, "", ""}, spec.Tier != 0
 	}
-	return []any{tier, price.PerGB, price.PerHour}, true
+	return []any{spec.Tier, spec.Price.PerGB, spec.Price.PerHour}, true
 }
 
 const poolHeader = "NAME READY SIZE PROVIDER STATE ROLLOUT ROTATION AGE"

@@ -99,6 +99,29 @@ func TestImport_KeepsEditsUntilItsOwnValueChanges(t *testing.T) {
 	w.run(0, a, "--attr=edited=1", "--attr=changed=2")
 }
 
+func TestImport_KeepsTiersAndPricesUntilItGetsOthers(t *testing.T) {
+	w := newWorld(t)
+	want := func(entry string, tier int32, price v1alpha1.Price) {
+		t.Helper()
+		if spec := w.proxies()[line(entry)].Spec; spec.Tier != tier || spec.Price == nil || *spec.Price != price {
+			t.Errorf("%s has tier %d and the price %+v, want %d and %+v", line(entry), spec.Tier, spec.Price, tier, price)
+		}
+	}
+	w.run(2, a, "--price-per-gb=4", "--price-per-hour=0.01")
+	w.run(0, a)
+	w.run(1, a+b)
+	want(b, 1, v1alpha1.Price{PerGB: "4", PerHour: "0.01"})
+
+	w.edit(line(a), func(p *v1alpha1.Proxy) { p.Spec.Tier = 5 })
+	w.run(2, a+b, "--price-per-gb=3")
+	want(a, 5, v1alpha1.Price{PerGB: "3", PerHour: "0.01"})
+	w.run(2, a+b, "--price-per-gb=0")
+	want(b, 0, v1alpha1.Price{PerGB: "0", PerHour: "0.01"})
+	w.run(2, a+b, "--tier=2")
+	w.run(2, a+b, "--price-per-gb=8")
+	want(b, 2, v1alpha1.Price{PerGB: "8", PerHour: "0.01"})
+}
+
 func TestImport_NewPasswordReplacesTheOldOnlyWithPrune(t *testing.T) {
 	w := newWorld(t)
 	w.run(3, a+b)
