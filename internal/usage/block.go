@@ -62,8 +62,9 @@ func appendText(to []byte, text string) []byte {
 
 // unpacker reads blocks, and reuses its memory from one to the next. The zero value is ready.
 type unpacker struct {
-	plain bytes.Buffer
-	lines []line
+	plain   bytes.Buffer
+	lines   []line
+	numbers []int64
 	// rest is what has not been read yet, and failed says that something could not be.
 	rest   []byte
 	failed bool
@@ -93,15 +94,23 @@ func (u *unpacker) unpack(block []byte) ([]line, error) {
 		u.lines[i].principal = principal
 		u.lines[i].key = string(u.text())
 	}
-	for column := range columnCount {
-		for i := range u.lines {
-			*u.lines[i].columns()[column] = u.number()
-		}
-	}
+	u.readColumns()
 	if u.failed || len(u.rest) > 0 {
 		return nil, errBlock
 	}
 	return u.lines, nil
+}
+
+func (u *unpacker) readColumns() {
+	u.numbers = slices.Grow(u.numbers[:0], columnCount*len(u.lines))
+	for range columnCount * len(u.lines) {
+		u.numbers = append(u.numbers, u.number())
+	}
+	for i := range u.lines {
+		for column, to := range u.lines[i].columns() {
+			*to = u.numbers[column*len(u.lines)+i]
+		}
+	}
 }
 
 func (u *unpacker) number() int64 {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 )
 
@@ -35,20 +36,15 @@ func (a *Archive) Report(q Query) (Report, error) {
 	if err != nil {
 		return Report{}, err
 	}
-	var sum sheet
-	add := func(lines []line) {
-		for i := range lines {
-			if l := &lines[i]; q.Principal == "" || l.principal == q.Principal {
-				sum.add(l.principal, l.key, &l.Figures)
-			}
-		}
-	}
-	var u unpacker
-	for _, p := range slices.SortedFunc(maps.Keys(s.blocks), func(a, b period) int { return cmp.Compare(a.start, b.start) }) {
-		lines, _ := u.unpack(s.blocks[p]) // Loaded has checked the stored ones
-		add(lines)
-	}
-	add(s.current)
+	// Most of the time goes into decompression, so two goroutines share the blocks.
+	order := slices.SortedFunc(maps.Keys(s.blocks), func(a, b period) int { return cmp.Compare(a.start, b.start) })
+	var sum, older sheet
+	var wg sync.WaitGroup
+	wg.Go(func() { s.addBlocks(&older, order[:len(order)/2], q.Principal) })
+	s.addBlocks(&sum, order[len(order)/2:], q.Principal)
+	wg.Wait()
+	sum.addLines(older.lines())
+	sum.addLines(ofPrincipal(s.current, q.Principal))
 	r := Report{Since: s.since, Until: s.until, Sums: map[string]*Figures{}}
 	for _, l := range sum.lines() {
 		if q.By == ByPrincipal {
@@ -67,6 +63,22 @@ type selection struct {
 	since, until time.Time
 	blocks       map[period][]byte
 	current      []line
+}
+
+func (s *selection) addBlocks(to *sheet, periods []period, principal string) {
+	var u unpacker
+	for _, p := range periods {
+		lines, _ := u.unpack(s.blocks[p]) // Loaded has checked the stored ones
+		to.addLines(ofPrincipal(lines, principal))
+	}
+}
+
+// ofPrincipal removes the lines of other principals, unless principal is empty.
+func ofPrincipal(lines []line, principal string) []line {
+	if principal == "" {
+		return lines
+	}
+	return slices.DeleteFunc(lines, func(l line) bool { return l.principal != principal })
 }
 
 func (a *Archive) selected(q Query) (selection, error) {
