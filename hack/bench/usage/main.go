@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"runtime"
 	"strconv"
+	"syscall"
 	"time"
 
 	"github.com/go-logr/logr"
@@ -82,6 +83,7 @@ func run(ctx context.Context, box *harness.Sandbox) error {
 		harness.AtMost("usage_heap_mib", 30, "MiB of live heap, with the current hour"),
 		harness.Unbounded("usage_load_seconds", "seconds to load a store"),
 		harness.AtMost("usage_epx_seconds", 2, "seconds of epx usage --since 35d"),
+		harness.Unbounded("usage_epx_cpu_seconds", "CPU seconds of that in epx and the API together"),
 	)
 }
 
@@ -122,18 +124,25 @@ func timeCommand(ctx context.Context, box *harness.Sandbox, archive *usage.Archi
 	for range runs {
 		cmd := exec.CommandContext(ctx, box.File("epx"), "usage", "--since", "35d")
 		cmd.Env = []string{"EGRESS_API=http://" + address, "DISCOVERY_TOKEN=" + token, "HOME=" + box.Dir}
-		cmd.Stderr = os.Stderr
 		began := time.Now()
-		out, err := cmd.Output()
+		before := ownCPU()
+		out, err := cmd.CombinedOutput()
 		if err != nil {
-			return err
+			return fmt.Errorf("%w\n%s", err, out)
 		}
+		figures.Add("usage_epx_cpu_seconds", (ownCPU() - before + cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()).Seconds())
 		figures.Add("usage_epx_seconds", time.Since(began).Seconds())
 		if n := bytes.Count(out, []byte(".example")); n != sites {
 			return fmt.Errorf("epx usage has printed %d of %d sites", n, sites)
 		}
 	}
 	return nil
+}
+
+func ownCPU() time.Duration {
+	var u syscall.Rusage
+	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &u) // it fails only on invalid arguments
+	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
 func serve(ctx context.Context, archive *usage.Archive) (address string, _ error) {
