@@ -58,7 +58,7 @@ type Vendor struct {
 	server             *forwardproxy.Server
 	exits              exits
 	faults             atomic.Pointer[Faults]
-	connections        atomic.Int64
+	meter              meter
 
 	mu        sync.Mutex
 	usernames []string
@@ -78,7 +78,7 @@ func Start(ctx context.Context, o Options) (*Vendor, error) {
 		return nil, err
 	}
 	v.Address = netip.MustParseAddrPort(l.Addr().String())
-	l = countingListener{l, &v.connections}
+	l = meteredListener{l, &v.meter}
 	if o.Certificate != nil {
 		l = tls.NewListener(l, &tls.Config{Certificates: []tls.Certificate{*o.Certificate}, MinVersion: tls.VersionTLS12})
 	}
@@ -97,7 +97,10 @@ func (v *Vendor) Close() {
 func (v *Vendor) SetFaults(f Faults) { v.faults.Store(&f) }
 
 // Connections returns the number of connections that have been accepted.
-func (v *Vendor) Connections() int { return int(v.connections.Load()) }
+func (v *Vendor) Connections() int { return int(v.meter.connections.Load()) }
+
+// Bytes returns what has been read from and written to the sockets of clients, including the handshakes of TLS, HTTP and SOCKS5.
+func (v *Vendor) Bytes() int64 { return v.meter.bytes.Load() }
 
 // Usernames returns the user name of each tunnel and plain request, including rejected ones, oldest first. Only the latest 16,384 are kept.
 func (v *Vendor) Usernames() []string {
@@ -113,17 +116,4 @@ func (v *Vendor) record(username string) {
 	if len(v.usernames) > maxUsernames {
 		v.usernames = v.usernames[1:]
 	}
-}
-
-type countingListener struct {
-	net.Listener
-	accepted *atomic.Int64
-}
-
-func (l countingListener) Accept() (net.Conn, error) {
-	c, err := l.Listener.Accept()
-	if err == nil {
-		l.accepted.Add(1)
-	}
-	return c, err
 }

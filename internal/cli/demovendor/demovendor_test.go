@@ -3,6 +3,7 @@ package demovendor
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/base64"
 	"fmt"
 	"io"
 	"net"
@@ -65,6 +66,23 @@ func TestAnIDKeepsItsExitOverEveryProtocol(t *testing.T) {
 				t.Errorf("the vendor saw %d connections of %v, want one for each of %v", v.Connections(), v.Usernames(), names)
 			}
 		})
+	}
+}
+
+func TestBytesAreThoseOnTheSocket(t *testing.T) {
+	site := httptest.NewServer(http.HandlerFunc(showAddress))
+	defer site.Close()
+	v := start(t, Options{})
+	c, err := net.Dial("tcp", v.Address.String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	login := base64.StdEncoding.EncodeToString([]byte("customer-demo:" + Password))
+	sent, _ := fmt.Fprintf(c, "GET %s/ HTTP/1.1\r\nHost: site\r\nProxy-Authorization: Basic %s\r\nConnection: close\r\n\r\n", site.URL, login)
+	received, _ := io.ReadAll(c)
+	if want := int64(sent + len(received)); v.Bytes() != want || !strings.HasSuffix(string(received), "127.128.0.1") {
+		t.Errorf("the vendor counted %d bytes, want %d for the response %q", v.Bytes(), want, received)
 	}
 }
 
