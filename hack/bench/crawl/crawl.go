@@ -38,6 +38,8 @@ type crawl struct {
 	server    *demosite.HTTPS
 	// rotating is nil unless the row has a vendor. It is the crawl's own, and therefore counts only its connections.
 	rotating *demovendor.Vendor
+	// web is nil unless the row has tiers.
+	web web
 	// route and user are set by prepare. user is the user name of the default principal, with the options of the crawl.
 	route route
 	user  string
@@ -62,6 +64,11 @@ func newCrawls(ctx context.Context, s *harness.Sandbox, rows []row, modes ...boo
 				}
 				s.OnClose(func() error { c.rotating.Close(); return nil })
 			}
+			if r.tiers {
+				if c.web, err = startWeb(ctx, s, netip.AddrFrom4([4]byte{127, 84, n, 200})); err != nil {
+					return nil, err
+				}
+			}
 			crawls = append(crawls, c)
 		}
 	}
@@ -75,8 +82,11 @@ func (c *crawl) name() string {
 	return c.row.name + "_tunnels"
 }
 
-// object is the name of the crawl's provider, Site, and pool or vendor.
+// object is the name of the crawl's provider, Site and pool.
 func (c *crawl) object() string { return strings.ReplaceAll(c.name(), "_", "-") }
+
+// certificates returns those of the crawl's sites, in PEM form.
+func (c *crawl) certificates() []byte { return append(c.web.certificates(), c.server.Certificate...) }
 
 // prepare creates the Site and the exits, and finds the route to the site.
 func (c *crawl) prepare(ctx context.Context, s *system) error {
@@ -86,11 +96,7 @@ func (c *crawl) prepare(ctx context.Context, s *system) error {
 			return err
 		}
 	}
-	create := c.createPool
-	if c.vendor {
-		create = c.createVendor
-	}
-	selector, err := create(ctx, s)
+	selector, err := c.createExits(ctx, s)
 	if err != nil {
 		return err
 	}
@@ -106,7 +112,7 @@ func (c *crawl) prepare(ctx context.Context, s *system) error {
 	if c.inspect {
 		roots.AppendCertsFromPEM(s.authority)
 	} else {
-		roots.AppendCertsFromPEM(c.server.Certificate)
+		roots.AppendCertsFromPEM(c.certificates())
 	}
 	c.user = gateway.User.Username()
 	password, _ := gateway.User.Password()
@@ -117,23 +123,40 @@ func (c *crawl) prepare(ctx context.Context, s *system) error {
 	return nil
 }
 
+// createExits returns the flag of epx url that selects them.
+func (c *crawl) createExits(ctx context.Context, s *system) (selector string, err error) {
+	switch {
+	case c.tiers:
+		return c.createTiers(ctx, s)
+	case c.vendor:
+		return c.createVendor(ctx, s)
+	}
+	return c.createPool(ctx, s)
+}
+
 // createPool returns the flag of epx url that selects the pool.
-func (c *crawl) createPool(ctx context.Context, s *system) (selector string, err error) {
-	_, err = s.epx(ctx, "create", "pool", c.object(), "--provider", c.object(), "--replicas", strconv.Itoa(c.exits),
-		"--rotate-after-bans", "1", "--rotate-max-per-hour", "100")
+func (c *crawl) createPool(ctx context.Context, s *system, flags ...string) (selector string, err error) {
+	args := []string{
+		"create", "pool", c.object(), "--provider", c.object(), "--replicas", strconv.Itoa(c.exits), "--rotate-after-bans", "1", "--rotate-max-per-hour", "100",
+	}
+	_, err = s.epx(ctx, append(args, flags...)...)
 	return "--pool=" + c.object(), err
 }
 
 // createVendor returns the flag of epx url that selects the vendor.
-func (c *crawl) createVendor(ctx context.Context, s *system) (selector string, err error) {
-	credentials := s.sandbox.File(c.object() + ".txt")
+func (c *crawl) createVendor(ctx context.Context, s *system, flags ...string) (selector string, err error) {
+	name := c.object() + "-vendor" // A pool of the same name would need the same Secret.
+	credentials := s.sandbox.File(name + ".txt")
 	if err := os.WriteFile(credentials, []byte(demovendor.Username+":"+demovendor.Password), 0o600); err != nil {
 		return "", err
 	}
 	// Probes count as connections, so they get the interval that they have outside a demo.
-	_, err = s.epx(ctx, "create", "vendor", c.object(), "--preset", demovendor.Preset, "--endpoint", c.rotating.Address.String(),
-		"--credentials-file", credentials, "--probe-url", s.up.Site+"/healthy", "--probe-interval", "5m")
-	return "--attr=source=" + c.object(), err
+	args := []string{
+		"create", "vendor", name, "--preset", demovendor.Preset, "--endpoint", c.rotating.Address.String(),
+		"--credentials-file", credentials, "--probe-url", s.up.Site + "/healthy", "--probe-interval", "5m",
+	}
+	_, err = s.epx(ctx, append(args, flags...)...)
+	return "--attr=source=" + name, err
 }
 
 func (c *crawl) run(ctx context.Context, s *system) (o outcome, err error) {
@@ -145,9 +168,17 @@ func (c *crawl) run(ctx context.Context, s *system) (o outcome, err error) {
 	if !wait(ctx, settling) {
 		return o, ctx.Err()
 	}
-	o.site = c.served.Counts(c.section)
 	if c.vendor {
 		o.connections = c.rotating.Connections()
+	}
+	if c.tiers {
+		o.web = c.web.counts()
+		o.vendorBytes = c.rotating.Bytes()
+		if o.leastVendorBytes, err = c.web.leastVendorBytes(ctx); err != nil {
+			return o, err
+		}
+	} else {
+		o.site = c.served.Counts(c.section)
 	}
 	if o.cooldowns, err = s.cooldowns(ctx, c.host.String()); err != nil {
 		return o, err
@@ -159,6 +190,9 @@ func (c *crawl) run(ctx context.Context, s *system) (o outcome, err error) {
 
 // fetchAll asks for each page once, and returns how many arrived.
 func (c *crawl) fetchAll(ctx context.Context, s *system) int {
+	if c.tiers {
+		return c.web.fetchAll(ctx, c.route)
+	}
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	var asked, got atomic.Int64

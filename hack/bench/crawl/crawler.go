@@ -32,16 +32,22 @@ type crawler struct {
 
 // fetch asks for a page once, and reports whether it arrived. A page of the demo's site is an address.
 func (c *crawler) fetch(ctx context.Context, path string) bool {
+	status, body := c.ask(ctx, path)
+	_, err := netip.ParseAddr(string(body))
+	return status == http.StatusOK && err == nil
+}
+
+// ask returns the status 0 if the connection fails.
+func (c *crawler) ask(ctx context.Context, path string) (status int, body []byte) {
 	status, body, err := c.get(ctx, path)
 	if err != nil {
 		if ctx.Err() == nil {
 			harness.Note("lost %s%s: %v", c.site, path, err)
 		}
 		c.disconnect()
-		return false
+		return 0, nil
 	}
-	_, err = netip.ParseAddr(string(body))
-	return status == http.StatusOK && err == nil
+	return status, body
 }
 
 func (c *crawler) get(ctx context.Context, path string) (status int, body []byte, err error) {

@@ -107,6 +107,9 @@ func report(crawls []*crawl, outcomes []outcome) error {
 				figures = append(figures, harness.Unbounded(name, m.what))
 			}
 		}
+		if c.tiers && !c.inspect {
+			figures = append(figures, peerFigures(values)...)
+		}
 	}
 	return values.Report(figures...)
 }

@@ -14,9 +14,11 @@ type row struct {
 	section string
 	// site has the fields of a Site's spec apart from its hosts, in YAML. Without it, there is no Site.
 	site string
-	// exits is the size of the pool. A row with vendor has a rotating vendor instead.
+	// exits is the size of the pool, or 0 for none. vendor adds a rotating vendor.
 	exits  int
 	vendor bool
+	// tiers gives the vendor a price, and crawls ten sites in place of the demo's.
+	tiers bool
 	// A crawl asks for so many pages. If it has afterBlock instead, it goes on for that long after the site's first block.
 	pages      int
 	afterBlock time.Duration
@@ -52,6 +54,7 @@ func rows() []row {
 		{name: "learned", section: demosite.Search, exits: 8, pages: 1000, rate: 8 * demosite.SearchRate, measures: learned},
 		{name: "total", section: demosite.Feed, exits: 8, pages: 1000, rate: demosite.FeedRate, measures: learned},
 		{name: "vendor", section: demosite.Market, vendor: true, pages: 1000, measures: []measure{pages().atLeast(990), connectionsPerPage().atMost(0.2), requests()}},
+		tiersRow(),
 	}
 }
 
@@ -64,6 +67,9 @@ type outcome struct {
 	connections int
 	// ofRate is the pages a second as a part of the row's rate.
 	ofRate float64
+	// web and the bytes on the vendor's sockets are for a row with tiers.
+	web                           tierCounts
+	vendorBytes, leastVendorBytes int64
 }
 
 // measure is one figure of a row.

@@ -44,7 +44,7 @@ func startSystem(ctx context.Context, sandbox *harness.Sandbox, crawls []*crawl,
 	for _, c := range crawls {
 		const entry = "- {name: %s, type: local, local: {host: bench, stateDir: %q, allowDestinations: [127.0.0.0/8], pool: [{listen: %s}]}}\n"
 		providers = fmt.Appendf(providers, entry, c.object(), sandbox.File(c.object()), c.addresses)
-		certificates = append(certificates, c.server.Certificate...)
+		certificates = append(certificates, c.certificates()...)
 	}
 	sites := sandbox.File(siteCertificates)
 	err := errors.Join(os.Mkdir(s.dir, 0o700), os.WriteFile(filepath.Join(s.dir, "providers.yaml"), providers, 0o600), os.WriteFile(sites, certificates, 0o600))
