@@ -147,10 +147,12 @@ func TestStore_APausedLeaderGrantsAndWritesNothingAfterATakeover(t *testing.T) {
 	if after.Proxy.Name != "second" || after.Epoch != before.Epoch {
 		t.Fatalf("the successor granted %+v after %+v", after, before)
 	}
-	keys := server.Client.DBSize(t.Context()).Val()
+	// The successor keeps writing to the usage store, so only the keys of the lease store count.
+	count := func() int { return len(server.Client.Keys(t.Context(), "egress-proxies:"+r.ns+":entry:*").Val()) }
+	keys := count()
 	held := "POST /v1/leases/" + before.LeaseID
 	first.wakeDeposed(t, map[string]string{"POST /v1/leases": "{}", held + "/renew": "{}", held + "/report": `{"result":"banned"}`})
-	if now := server.Client.DBSize(t.Context()).Val(); now != keys {
+	if now := count(); now != keys || keys == 0 {
 		t.Errorf("the store has %d keys, and had %d", now, keys)
 	}
 	if r := second.send(http.MethodPost, "/v1/leases/"+before.LeaseID+"/renew", "", "{}"); r.status != http.StatusOK {
