@@ -235,7 +235,7 @@ func (w *world) send(g *replica, c *crawler) {
 		}}
 	}
 	c.request.Deadline = w.time().Add(time.Hour)
-	_, resume := c.request.AfterLimit(l.Pause, w.time())
+	_, resume := c.request.AfterLimit(l.Pause, blocks.Rank{}, w.time())
 	c.busy = max(c.busy, resume.Sub(epoch))
 }
 
