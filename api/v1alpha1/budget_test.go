@@ -96,6 +96,7 @@ func TestBudget_RejectsBadValuesWithTheFieldName(t *testing.T) {
 		{`maxCost: "1", maxBytes: 1G`, "spec", "exactly one of maxCost and maxBytes"},
 		{`maxCost: "1", selector: {"a b": c}`, "spec.selector", "keys must have the form"},
 		{`maxCost: "1", principals: [""]`, "spec.principals[0]", "at least 1"},
+		{`maxCost: "1", principals: [Shop Team]`, "spec.principals[0]", "should match"},
 		{`maxCost: "1", principals: [a, a]`, "spec.principals[1]", "Duplicate value"},
 	} {
 		_, err := create(t, ns, budget(t, c.fields))

@@ -15,10 +15,12 @@ const (
 	BudgetConditionDurable = "Durable"
 )
 
-// Reasons of the Exhausted condition of a Budget. BudgetReasonNearlySpent applies from 80% on.
+// Reasons of the Exhausted condition of a Budget. BudgetReasonNearlySpent applies from 80% on, and BudgetReasonReserved while all that
+// is left is withheld for a gateway that has stopped reporting.
 const (
 	BudgetReasonAvailable   = "Available"
 	BudgetReasonNearlySpent = "NearlySpent"
+	BudgetReasonReserved    = "Reserved"
 	BudgetReasonSpent       = "Spent"
 )
 
@@ -80,10 +82,12 @@ type BudgetSpec struct {
 	// +optional
 	Selector map[string]AttributeValue `json:"selector,omitempty"`
 	// principals limits the Budget to the traffic of these principals together. If it is empty, all traffic counts, and so do probes.
+	// The names are not compared with the token file.
 	// +listType=set
 	// +kubebuilder:validation:MaxItems=64
 	// +kubebuilder:validation:items:MinLength=1
-	// +kubebuilder:validation:items:MaxLength=253
+	// +kubebuilder:validation:items:MaxLength=63
+	// +kubebuilder:validation:items:Pattern=`^[a-z0-9]([-a-z0-9]*[a-z0-9])?$`
 	// +optional
 	Principals []string `json:"principals,omitempty"`
 	// period is Day or Month. The Budget refills at the beginning of each, in UTC.

@@ -1,9 +1,6 @@
 package budget
 
-import (
-	"maps"
-	"time"
-)
+import "time"
 
 const (
 	// silence is how long a gateway may go without a report before its reserve is withheld from the others.
@@ -36,6 +33,7 @@ type share struct {
 	// Reserve is the most that the gateway may spend without another response.
 	Measure Measure `json:"measure"`
 	Reserve int64   `json:"reserve,omitzero"`
+	Place   string  `json:"place,omitzero"`
 	// unanswered is that of its last Spending.
 	unanswered bool
 }
@@ -75,7 +73,14 @@ func (a *account) remaining(spec *Spec, now time.Time) int64 {
 
 // settle counts what a gateway has spent since its last report, and returns what it may spend next.
 func (a *account) settle(spec *Spec, gateway string, s Spending, now time.Time) Allowance {
-	maps.DeleteFunc(a.Gateways, func(_ string, sh share) bool { return now.Sub(sh.Seen) > gatewayMemory })
+	for id, sh := range a.Gateways {
+		switch quiet := now.Sub(sh.Seen); {
+		case quiet > gatewayMemory:
+			delete(a.Gateways, id)
+		case quiet > silence && id != gateway && sh.Place != "" && sh.Place == s.Place:
+			a.release(id)
+		}
+	}
 	counted := s.Confirmed
 	if sh, known := a.Gateways[gateway]; known {
 		counted = sh.Total
@@ -86,7 +91,9 @@ func (a *account) settle(spec *Spec, gateway string, s Spending, now time.Time) 
 	if a.Gateways == nil {
 		a.Gateways = map[string]share{}
 	}
-	a.Gateways[gateway] = share{Seen: now, Total: counted.plus(more), Measure: spec.Measure, Reserve: max(allowance.Reserve, s.Reserve), unanswered: s.Unanswered}
+	a.Gateways[gateway] = share{
+		Seen: now, Total: counted.plus(more), Measure: spec.Measure, Reserve: max(allowance.Reserve, s.Reserve), Place: s.Place, unanswered: s.Unanswered,
+	}
 	return allowance
 }
 
@@ -111,7 +118,7 @@ func (a *account) allow(spec *Spec, gateway string, now time.Time) Allowance {
 	return Allowance{Measure: spec.Measure, Left: left, Reserve: min(left/parts, unreserved), Withheld: left < remaining}
 }
 
-// release gives back the reserve of a gateway that is exiting.
+// release gives back the reserve of a gateway that is exiting or dead.
 func (a *account) release(gateway string) {
 	if sh, known := a.Gateways[gateway]; known {
 		a.Gateways[gateway] = share{Seen: sh.Seen, Total: sh.Total}

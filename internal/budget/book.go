@@ -144,6 +144,8 @@ type Status struct {
 	// Remaining is in the Budget's measure, and 0 once the Budget is spent.
 	Remaining   int64
 	PeriodStart time.Time
+	// Reserved says that all that remains is withheld for gateways that have stopped reporting.
+	Reserved bool
 }
 
 // Status returns the state of a Budget. known is false while the stored accounts are not loaded.
@@ -152,5 +154,6 @@ func (b *Book) Status(spec *Spec, now time.Time) (_ Status, known bool) {
 	defer b.mu.Unlock()
 	a := b.accountLocked(spec.ID)
 	t := a.current(spec.Period, now)
-	return Status{Spent: t.Spent, Remaining: a.remaining(spec, now), PeriodStart: t.Start}, b.loaded
+	newcomer := a.allow(spec, "", now)
+	return Status{Spent: t.Spent, Remaining: a.remaining(spec, now), PeriodStart: t.Start, Reserved: newcomer.Withheld && newcomer.Left == 0}, b.loaded
 }

@@ -40,6 +40,7 @@ type gateway struct {
 	id    string
 	phase int
 	rate  int64
+	place string
 	link  link
 }
 
@@ -95,6 +96,7 @@ func (w *world) report(g *gateway, leaving bool) {
 		return
 	}
 	s := g.Spending(w.now)
+	s.Place = g.place
 	if a, granted := w.book.Settle(g.id, []budget.Spending{s}, leaving, w.now)[s.Budget]; granted && g.link == connected {
 		g.Grant(s, a, w.now)
 	}
@@ -168,11 +170,25 @@ func TestTheReserveOfAKilledGatewayIsWithheldOnlyUntilItLapses(t *testing.T) {
 		w.report(w.gateways[0], leaving)
 		w.gateways[0] = w.newGateway(1)
 		w.run(4 * time.Minute)
-		if withheld := w.gateways[0].State(w.now) == budget.Withheld; w.billed != usable || withheld == leaving {
+		if withheld := w.gateways[0].State(w.now) == budget.Withheld; w.billed != usable || withheld == leaving || w.status().Reserved == leaving {
 			t.Errorf("leaving is %t: the successor has sent %d bytes, want %d", leaving, w.billed, usable)
 		}
 		if w.run(3 * time.Minute); w.billed != 1000 {
 			t.Errorf("leaving is %t: in the end it has sent %d bytes", leaving, w.billed)
+		}
+	}
+}
+
+func TestASuccessorInTheSamePlaceGetsTheReserveOfAKilledGateway(t *testing.T) {
+	for place, usable := range map[string]int64{"here": 1000, "elsewhere": 500} {
+		w := newWorld(1000, 0)
+		w.gateways[0].place = "here"
+		w.run(2 * time.Second)
+		w.restartOperator()
+		w.gateways[0] = w.newGateway(10)
+		w.gateways[0].place = place
+		if w.run(time.Minute); w.billed != usable {
+			t.Errorf("%s: the successor has sent %d bytes, want %d", place, w.billed, usable)
 		}
 	}
 }
@@ -229,7 +245,7 @@ func TestAStoredAccountOpensWhole(t *testing.T) {
 		"month": {"start": "2027-01-01T00:00:00Z", "spent": {"bytes": 700, "cost": "3"}},
 		"gateways": {
 			"a": {"seen": "2027-01-30T11:59:00Z", "total": {"bytes": 40, "cost": "0.1"}, "measure": "bytes", "reserve": 300},
-			"b": {"seen": "2027-01-30T11:59:00Z", "total": {"bytes": 60, "cost": "0.15"}, "measure": "bytes", "reserve": 200}}}`)}
+			"b": {"seen": "2027-01-30T11:59:00Z", "total": {"bytes": 60, "cost": "0.15"}, "measure": "bytes", "reserve": 200, "place": "x"}}}`)}
 	w.restartOperator()
 	allowed := w.book.Settle("a", []budget.Spending{{Budget: "uid", Total: budget.Spend{Bytes: 50, Cost: money.Unit / 5}}}, false, w.now)
 	day := w.status().Spent

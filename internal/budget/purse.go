@@ -19,6 +19,8 @@ type Spending struct {
 	Reserve int64 `json:"reserve,omitzero"`
 	// Unanswered says that its recent reports have got no response, so that it is spending that reserve.
 	Unanswered bool `json:"unanswered,omitzero"`
+	// Place is equal only for gateways that cannot serve at the same time, such as one that was killed and its successor. It can be empty.
+	Place string `json:"place,omitzero"`
 }
 
 // Allowance says what a gateway may spend beyond the Total that it has reported.

@@ -97,12 +97,13 @@ spec:
                 - Month
                 type: string
               principals:
-                description: principals limits the Budget to the traffic of these
-                  principals together. If it is empty, all traffic counts, and so
-                  do probes.
+                description: |-
+                  principals limits the Budget to the traffic of these principals together. If it is empty, all traffic counts, and so do probes.
+                  The names are not compared with the token file.
                 items:
-                  maxLength: 253
+                  maxLength: 63
                   minLength: 1
+                  pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                   type: string
                 maxItems: 64
                 type: array

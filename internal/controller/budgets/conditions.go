@@ -35,6 +35,13 @@ func exhausted(b *v1alpha1.Budget, f facts, l level) metav1.Condition {
 	return c
 }
 
+func reserved() metav1.Condition {
+	return metav1.Condition{
+		Type: v1alpha1.BudgetConditionExhausted, Status: metav1.ConditionTrue, Reason: v1alpha1.BudgetReasonReserved,
+		Message: "all that is left is reserved for a gateway that has stopped reporting; traffic resumes within five minutes, or when the limit is raised",
+	}
+}
+
 func effective(f facts) metav1.Condition {
 	c := metav1.Condition{Type: v1alpha1.BudgetConditionEffective, Status: metav1.ConditionFalse}
 	switch {

@@ -65,7 +65,11 @@ func decide(b *v1alpha1.Budget, f facts) *plan {
 	if f.account != nil {
 		p.status.PeriodStart = new(metav1.NewTime(f.account.PeriodStart))
 		p.warnings = warnings(b, f)
-		conditions = slices.Insert(conditions, 0, exhausted(b, f, levelOf(f)))
+		state := exhausted(b, f, levelOf(f))
+		if f.account.Reserved {
+			state = reserved()
+		}
+		conditions = slices.Insert(conditions, 0, state)
 	}
 	for _, c := range conditions {
 		c.ObservedGeneration = b.Generation
@@ -110,7 +114,7 @@ func announcedLevel(b *v1alpha1.Budget, f facts) level {
 		return available
 	case c.Reason == v1alpha1.BudgetReasonSpent:
 		return spent
-	case c.Reason == v1alpha1.BudgetReasonNearlySpent:
+	case c.Reason == v1alpha1.BudgetReasonNearlySpent, c.Reason == v1alpha1.BudgetReasonReserved:
 		return nearlySpent
 	}
 	return available

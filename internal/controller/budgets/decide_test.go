@@ -90,6 +90,15 @@ func TestDecide_KeepsTheAmountsWhileTheStoreCannotBeLoaded(t *testing.T) {
 	}
 }
 
+func TestDecide_SaysWhenTheRestIsReserved(t *testing.T) {
+	b := daily(v1alpha1.BudgetSpec{MaxBytes: "1000"})
+	f := facts{spec: specOf(b), account: &budget.Status{Spent: budget.Spend{Bytes: 500}, Remaining: 500, Reserved: true}, storage: keeper.Stored, now: noon}
+	c := meta.FindStatusCondition(decide(b, f).status.Conditions, v1alpha1.BudgetConditionExhausted)
+	if c.Status != "True" || c.Reason != v1alpha1.BudgetReasonReserved {
+		t.Errorf("%+v", c)
+	}
+}
+
 func TestEffective_NamesWhatEscapesTheBudget(t *testing.T) {
 	proxies := fleet.NewStore()
 	add := func(namespace, name, group string, p fleet.Proxy) {

@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/signal"
 	"runtime"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -81,6 +82,7 @@ type process struct {
 func (p *process) run(stop <-chan os.Signal) (err error) {
 	p.o.gateway.Log = p.log
 	p.o.gateway.MaxConnections = p.o.server.MaxConnections
+	p.o.gateway.Place = place(p.o.listen)
 	p.gateway, p.failed = gateway.New(p.o.gateway), make(chan error, 3)
 	m := newMetrics(p.gateway, func() int { return p.server.Connections() })
 	config := p.o.server
@@ -159,4 +161,14 @@ func (p *process) drain(stop <-chan os.Signal) {
 	if p.server.Shutdown(ctx) != nil {
 		p.log.Info("the remaining connections were closed")
 	}
+}
+
+// place names where a gateway listens, so that the operator can tell that an earlier one there has died. It is empty if that is unknown.
+func place(listen string) string {
+	host, err := os.Hostname()
+	if err != nil || listen == "" || strings.HasSuffix(listen, ":0") {
+		return ""
+	}
+	boot, _ := os.ReadFile("/proc/sys/kernel/random/boot_id") // it tells machines of one name apart
+	return host + " " + listen + " " + strings.TrimSpace(string(boot))
 }

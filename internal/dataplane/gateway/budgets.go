@@ -103,7 +103,9 @@ func (g *Gateway) budgetBarsLocked(principal string, now time.Time) (bars policy
 func (g *Gateway) spendingLocked(now time.Time) (all []budget.Spending) {
 	g.spendingDue = false
 	for _, p := range g.purses {
-		all = append(all, p.Spending(now))
+		s := p.Spending(now)
+		s.Place = g.o.Place
+		all = append(all, s)
 	}
 	return all
 }

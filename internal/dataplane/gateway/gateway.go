@@ -49,7 +49,7 @@ const (
 	maxIdleToSites = 2048
 )
 
-// Options configure a Gateway. All but TLS, SiteRoots, Destinations, Clock and Log are required.
+// Options configure a Gateway. All but TLS, SiteRoots, Destinations, Place, Clock and Log are required.
 type Options struct {
 	// API is the operator's URL, Token is GATEWAY_TOKEN, and TLS applies to an https URL.
 	API, Token string
@@ -66,6 +66,8 @@ type Options struct {
 	MaxPerPrincipal, MaxSessions int
 	// MaxConnections is the limit of the server, of which each of several principals gets a share.
 	MaxConnections int
+	// Place is budget.Spending.Place.
+	Place string
 	// Clock times everything but the deadlines of sockets and of calls to the operator. It defaults to the real clock.
 	Clock clock.WithTickerAndDelayedExecution
 	Log   logr.Logger
