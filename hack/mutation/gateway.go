@@ -5,7 +5,7 @@ func gatewayMutants() []mutant {
 	const dir, pkg = "internal/dataplane/gateway/", "./internal/dataplane/gateway"
 	return []mutant{
 		{rule: "R38", what: "a capped proxy is picked without a lease", file: dir + "picker.go",
-			from: "s.Available && !s.Capped &&", to: "s.Available &&", pkg: pkg, test: "TestGateway_RotatesPlainRequestsOverEverySchemeAndCountsThem"},
+			from: "p.capped = s.Capped", to: "p.capped = false", pkg: pkg, test: "TestGateway_RotatesPlainRequestsOverEverySchemeAndCountsThem"},
 		{rule: "R38", what: "a slot is reused while a connection is open", file: "internal/lease/leases.go",
 			from: "|| !r.account.capped() ||", to: "|| r.account != nil ||", pkg: pkg, test: "TestCap_SlotIsReusedOnlyAfterItsConnectionsAreClosed"},
 		{rule: "R38", what: "connections outlive their lease", file: dir + "hold.go",
@@ -32,5 +32,13 @@ func gatewayMutants() []mutant {
 			from: "return blocks.ControlNormal", to: "return blocks.ControlBlocked", pkg: pkg, test: "TestBlocks_AForbiddenURLBansNothingAndTheClientGetsTheSitesResponse"},
 		{rule: "R51", what: "an exit that never worked is banned", file: "internal/blocks/site.go",
 			from: "case worked:", to: "case worked || !worked:", pkg: "./internal/blocks", test: "TestSimulation_ALastingBlockOfEveryAddressBuysOneExitPerTrial"},
+		{rule: "R52", what: "a Site's maxTier is ignored", file: dir + "tiers.go",
+			from: "spec == nil || !spec.BarredTiers.Has(p.tier)", to: "spec == nil || p.tier > 0", pkg: pkg, test: "TestTiers_MaxTierKeepsASiteFromTheVendor"},
+		{rule: "R52", what: "robots.txt counts against the lower tier", file: dir + "response.go",
+			from: "|| !blocks.IsRobots(p.to.Path)", to: "|| succeeded", pkg: pkg, test: "TestTiers_AForbiddenRobotsFileSendsNoPageToTheVendor"},
+		{rule: "R53", what: "open connections outlast the Budget", file: dir + "budgets.go",
+			from: "!t.cut && t.overBudget(now)", to: "t.cut && t.overBudget(now)", pkg: pkg, test: "TestBudget_OnceSpentItClosesConnectionsAndNamesItselfUntilItIsRaised"},
+		{rule: "R53", what: "each gateway reserves all that is left", file: "internal/budget/account.go",
+			from: "min(left/parts, unreserved)", to: "max(left, unreserved/parts)", pkg: "./internal/budget", test: "TestABudgetIsExceededByAtMostTwoSecondsOfTrafficAndIsUsedUp"},
 	}
 }

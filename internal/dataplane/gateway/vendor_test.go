@@ -27,7 +27,8 @@ func TestVendor_ACrawlGetsEveryPageAndReusesTheIDsThatWork(t *testing.T) {
 	if got := g.crawler("").crawl(600, numbered); got[http.StatusOK] != 600 {
 		t.Errorf("the responses are %v", got)
 	}
-	if all := v.connections(); len(all) > 60 || distinct(all) != len(all) {
+	// A control request opens a second connection through an ID if that has gone on to another request meanwhile.
+	if all := v.connections(); len(all) > 60 || distinct(all) < 600/30 {
 		t.Errorf("600 pages took %d connections through %d IDs", len(all), distinct(all))
 	}
 	w.wantNoBan(600)

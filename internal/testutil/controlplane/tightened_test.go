@@ -158,16 +158,23 @@ func await(t *testing.T, kube client.Client, obj *unstructured.Unstructured, wan
 // strip removes every rule from the named property of s and keeps its shape.
 func strip(s *apiextensionsv1.JSONSchemaProps, property string) {
 	p := s.Properties[property]
+	stripAll(&p)
+	s.Properties[property] = p
+}
+
+func stripAll(p *apiextensionsv1.JSONSchemaProps) {
 	p.XValidations, p.Pattern, p.Enum, p.Format, p.Required = nil, "", nil, "", nil
 	p.Minimum, p.Maximum, p.MinLength, p.MaxLength = nil, nil, nil, nil
 	p.MinProperties, p.MaxProperties, p.MinItems, p.MaxItems = nil, nil, nil, nil
 	for name := range p.Properties {
-		strip(&p, name)
+		strip(p, name)
 	}
 	if p.AdditionalProperties != nil && p.AdditionalProperties.Schema != nil {
-		p.AdditionalProperties = &apiextensionsv1.JSONSchemaPropsOrBool{Allows: true, Schema: &apiextensionsv1.JSONSchemaProps{Type: p.AdditionalProperties.Schema.Type}}
+		stripAll(p.AdditionalProperties.Schema)
 	}
-	s.Properties[property] = p
+	if p.Items != nil && p.Items.Schema != nil {
+		stripAll(p.Items.Schema)
+	}
 }
 
 // operator is the reconciler with a backend in memory, on the real API server.
