@@ -57,6 +57,8 @@ type Update struct {
 	Spent  []SpentExit `json:"spent,omitempty"`
 	// Budgets is set in the snapshot and whenever one changes. An older operator never sets it.
 	Budgets *budget.Set `json:"budgets,omitzero"`
+	// Recent asks for one RecentResponse each. An older gateway sends none.
+	Recent []RecentQuery `json:"recent,omitempty"`
 }
 
 // Settings are the parts of the operator's configuration that gateways apply.

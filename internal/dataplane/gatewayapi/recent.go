@@ -1,0 +1,91 @@
+package gatewayapi
+
+import "github.com/egress-proxies/egress-proxies-operator/internal/policy"
+
+// RecentPath takes a RecentResponse. Gateways keep their recent requests to themselves until an Update has a RecentQuery, so that nothing
+// is encoded while nobody is looking.
+const RecentPath = Prefix + "recent"
+
+// Bounds of RecentQuery.Limit, of RecentRequest.Tries, and of the bytes of RecentRequest.Path.
+const (
+	MaxRecent      = 1000
+	MaxRecentTries = 16
+	MaxRecentPath  = 256
+)
+
+// RecentQuery asks a gateway for the requests that have ended last. Empty fields select all.
+type RecentQuery struct {
+	// ID is repeated in the response.
+	ID        string `json:"id"`
+	Principal string `json:"principal,omitzero"`
+	// Site is a canonical host, and selects its subdomains too.
+	Site    string  `json:"site,omitzero"`
+	Result  Outcome `json:"result,omitzero"`
+	Session string  `json:"session,omitzero"`
+	// After is the Last of an earlier response of this gateway.
+	After uint64 `json:"after,omitzero"`
+	Limit int    `json:"limit"`
+}
+
+// RecentResponse has the newest requests that match a query, the oldest first.
+type RecentResponse struct {
+	ID       string          `json:"id"`
+	Requests []RecentRequest `json:"requests,omitempty"`
+	// Last is the number of the last request that has ended in this gateway.
+	Last uint64 `json:"last,omitzero"`
+}
+
+// Outcome says how a request or one of its tries has ended.
+type Outcome string
+
+// The outcomes. The first three are those of an inspected response. Relayed is for a tunnel or a response that was not inspected, and
+// Failed for one without a response of the site.
+const (
+	OK          Outcome = "ok"
+	Banned      Outcome = "banned"
+	RateLimited Outcome = "rate_limited"
+	Relayed     Outcome = "relayed"
+	Failed      Outcome = "failed"
+)
+
+// RecentRequest is one request of a client. It has no query, header field, body or credential.
+type RecentRequest struct {
+	// Age is how long ago it ended, and Took how long it had lasted.
+	Age       Millis `json:"age"`
+	Took      Millis `json:"took"`
+	Principal string `json:"principal"`
+	Session   string `json:"session,omitzero"`
+	// Method is CONNECT for a tunnel that was relayed, which has no Path.
+	Method string `json:"method"`
+	Host   string `json:"host"`
+	Path   string `json:"path,omitzero"`
+	// Ending is what the client got.
+	Ending
+	// Tries are the last ones, and Omitted counts those before them. A request that got no proxy has none.
+	Tries   []RecentTry `json:"tries,omitempty"`
+	Omitted int         `json:"omitted,omitzero"`
+}
+
+// Ending is the end of a request or a try.
+type Ending struct {
+	Result Outcome `json:"result"`
+	// Status is the site's, or the gateway's own if Error is set. It is 0 for a tunnel that was opened.
+	Status int `json:"status,omitzero"`
+	// Rule names the rule that gave an inspected response its result.
+	Rule string `json:"rule,omitzero"`
+	// Error is the gateway's error code.
+	Error string `json:"error,omitzero"`
+}
+
+// RecentTry is one use of one exit.
+type RecentTry struct {
+	// Proxy is namespace/name, Group is as in Proxy, and Exit is set for a rotating proxy.
+	Proxy string      `json:"proxy"`
+	Group string      `json:"group"`
+	Exit  string      `json:"exit,omitzero"`
+	Tier  policy.Tier `json:"tier,omitzero"`
+	Ending
+	// Verdict says what a banned response turned out to mean: refused (the exit), forbidden (the URL) or unknown. It is empty if the
+	// request did not wait for that.
+	Verdict string `json:"verdict,omitzero"`
+}
