@@ -118,11 +118,12 @@ func (s *Server) leaseForGateway(x *exchange, r *http.Request, gateway string) {
 		key, _ := object(name)
 		req.Avoid = append(req.Avoid, key)
 	}
+	req.Session.MoveTo, _ = object(in.MoveTo)
 	if in.Session != "" {
 		previous, _ := object(in.Previous)
-		moveTo, _ := object(in.MoveTo)
 		req.Session = lease.Session{
-			ID: in.Session, Selector: fingerprint(req.Query), Target: in.Target, Strict: in.Strict, Previous: previous, MoveTo: moveTo, Replaces: in.Replaces,
+			ID: in.Session, Selector: fingerprint(req.Query), Target: in.Target, Strict: in.Strict, Previous: previous, Replaces: in.Replaces,
+			MoveTo: req.Session.MoveTo,
 		}
 		if e := in.PreviousExit; e != nil {
 			req.Session.PreviousExit = &lease.VendorExit{Exit: e.Exit, Expires: x.began.Add(e.Left.Duration())}

@@ -48,7 +48,7 @@ func (s *Server) countUsage(u *gatewayapi.Usage) {
 	}
 	s.o.Usage.AddTraffic(u.Principal, u.Proxy, u.Target, requests, tries)
 	group := u.Group
-	if group == "" { // the gateway is older
+	if group == "" && u.Proxy != "" { // the gateway is older
 		key, _ := object(u.Proxy)
 		group = usage.GroupOf(s.o.Fleet.Get(key))
 	}

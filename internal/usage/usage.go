@@ -103,7 +103,7 @@ func (s *Store) Add(principal, proxy, target string, t Totals) {
 }
 
 // AddTraffic records requests for the principal and the target, and tries for the proxy. They differ because one request can take several
-// tries, and because not every failed request is the proxy's fault.
+// tries, and because not every failed request is the proxy's fault. proxy is empty for requests that got none.
 func (s *Store) AddTraffic(principal, proxy, target string, requests, tries Totals) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -116,7 +116,9 @@ func (s *Store) AddTraffic(principal, proxy, target string, requests, tries Tota
 	}
 	s.addRecent(principal, now, requests)
 	start := now.Truncate(fine)
-	s.proxies.add(principal, proxy, bucket{start.Unix(), start.Add(fine).Unix(), tries})
+	if proxy != "" {
+		s.proxies.add(principal, proxy, bucket{start.Unix(), start.Add(fine).Unix(), tries})
+	}
 	s.targets.add(principal, target, bucket{start.Unix(), start.Add(fine).Unix(), requests})
 }
 

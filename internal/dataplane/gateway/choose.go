@@ -118,6 +118,10 @@ func (g *Gateway) decide(r *route, left time.Duration, asked bool, now time.Time
 		return rejectWith(invalidCredentials)
 	case login.Contradicts(&r.filter): // the choices of a proxy could satisfy each of the two
 		return rejectWith(refusals[gatewayapi.NothingMatches])
+	case r.pin != "":
+		if c := g.pinnedLocked(r, now); c.action != ask {
+			return c
+		}
 	case r.session == "":
 		if c := g.pickLocked(r, login, left, now); c.action != ask {
 			return c
@@ -208,6 +212,6 @@ func (g *Gateway) usableLocked(r *route, h *hold, now time.Time) bool {
 	if r.session != "" && !h.current() {
 		return false
 	}
-	exit := policy.Exit{Serving: p.spec.Serving && !p.removed, Cooldown: g.cooldownOn(h.outlet, r.host, now), Failed: r.hasTried(p)}
+	exit := policy.Exit{Serving: p.spec.Serving && !p.removed, Cooldown: g.cooldownFor(r.client, h.outlet, r.host, now), Failed: r.hasTried(p)}
 	return exit.KeepsSession()
 }

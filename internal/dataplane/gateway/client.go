@@ -15,14 +15,17 @@ type client struct {
 	account *account
 }
 
-// account counts what one principal uses. The gateway's mutex guards it.
-type account struct{ clients, sessions int }
+// account counts what one principal uses, and has its recent requests. The gateway's mutex guards it.
+type account struct {
+	clients, sessions int
+	recent            recent
+}
 
 func (c *client) sessionKey() sessionKey { return sessionKey{c.principal, c.session} }
 
 // wants reports whether the user name of c selects p.
 func (c *client) wants(p *proxy) bool {
-	return c.filter.Matches(&p.spec.Proxy) && (c.session == "" || p.spec.Rotating.KeepsSessions())
+	return c.filter.Matches(&p.spec.Proxy) && (c.session == "" || p.spec.Rotating.KeepsSessions()) && (c.pin == "" || c.pin == p.spec.Name)
 }
 
 // Admit implements forwardproxy.Backend.

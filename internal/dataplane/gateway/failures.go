@@ -34,6 +34,8 @@ var (
 	tooManySessions    = retryLater("overloaded", "this principal has reached --max-sessions; reuse session IDs or lower ttl")
 	nothingFree        = retryLater("no_match", "every matching proxy is at capacity, in cooldown or unavailable")
 	aboveMaxTier       = fail(http.StatusServiceUnavailable, "no_match", "every matching proxy is in a higher tier than the maxTier of the host's Site")
+	pinUnknown         = fail(http.StatusServiceUnavailable, "no_match", "the pinned proxy does not exist, or the principal or the selector excludes it")
+	pinUnavailable     = retryLater("no_match", "the pinned proxy is not available")
 	sessionMismatch    = invalidParameter("session", "was started with a different selector; use another ID")
 
 	noAuthority    = fail(http.StatusBadRequest, "invalid_parameter", issuer.ErrNoAuthority.Error())

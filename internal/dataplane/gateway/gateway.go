@@ -17,6 +17,8 @@
 //
 // A request gets the lowest tier that has a usable exit (tiers.go). The bytes of each try count against the Budgets of its proxy (budgets.go).
 //
+// A route notes what happens to its request (story.go), and each principal's last ones are kept for the operator to ask for (recent.go).
+//
 // A request for a paced site is queued (lines.go) until it has a turn, which is a time and an exit (turn.go). The pacer (pacer.go) gets
 // the turns from the operator.
 package gateway
@@ -36,6 +38,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/blocks"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/issuer"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
@@ -93,6 +96,8 @@ type Gateway struct {
 	errands sync.WaitGroup
 	// reportDue asks for a report now, and budgetsSet for Budgets to be enforced.
 	reportDue, budgetsSet chan struct{}
+	// queries are the operator's, for recent requests.
+	queries chan gatewayapi.RecentQuery
 
 	mu sync.Mutex
 	view
@@ -119,7 +124,9 @@ type Gateway struct {
 	// unsettled has, for each update whose tunnels may still have to be closed, the version before it. The oldest comes first.
 	unsettled []uint64
 	totals    totals
-	stopped   bool
+	// remembered counts the requests that have become recent ones.
+	remembered uint64
+	stopped    bool
 	// countDue says that a proxy has been withdrawn since connections were last counted.
 	countDue bool
 }
@@ -134,6 +141,7 @@ func New(o Options) *Gateway {
 		reportDue: make(chan struct{}, 1), view: newView(), holds: newHolds(), accounts: map[string]*account{}, tries: map[*try]struct{}{},
 		failing: map[string]struct{}{}, working: map[string]struct{}{}, started: o.Clock.Now(),
 		sitePool: forwardproxy.NewPool(maxIdleToSites, maxIdlePerProxy, idleTime), known: blocks.NewTable(), inquiries: map[inquiryKey]*inquiry{},
+		queries:    make(chan gatewayapi.RecentQuery, maxRecentQueries),
 		budgetsSet: make(chan struct{}, 1), pacing: newPacing(), exits: newVendorExits(), climbs: climbs{byKey: map[climbKey]*climb{}},
 	}
 	g.life, g.end = context.WithCancel(context.Background())
@@ -149,6 +157,7 @@ func (g *Gateway) Run(ctx context.Context) {
 	running.Go(func() { g.issuer.Run(ctx) })
 	running.Go(func() { (&pacer{g: g}).run(ctx) })
 	running.Go(func() { g.enforceBudgets(ctx) })
+	running.Go(func() { g.answerQueries(ctx) })
 	g.reportRegularly(ctx)
 	running.Wait()
 	g.stopErrands()

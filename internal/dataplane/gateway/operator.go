@@ -124,6 +124,10 @@ func (o *operator) report(ctx context.Context, r *gatewayapi.Report) (*gatewayap
 	return &resp, o.post(ctx, o.control, gatewayapi.ReportPath, 0, r, &resp)
 }
 
+func (o *operator) recent(ctx context.Context, r *gatewayapi.RecentResponse) error {
+	return o.post(ctx, o.leases, gatewayapi.RecentPath, 0, r, &struct{}{})
+}
+
 // watch passes updates to apply until the stream fails or ctx ends.
 func (o *operator) watch(ctx context.Context, apply func(u *gatewayapi.Update, snapshot bool)) error {
 	ctx, cancel := context.WithCancelCause(ctx)

@@ -120,7 +120,7 @@ func (g *Gateway) outletLocked(r *route, p *proxy, h *hold, now time.Time) outle
 		return h.outlet
 	}
 	var shelf shelfKey
-	if r.page != nil {
+	if r.page != nil && r.pin == "" {
 		shelf = shelfKey{proxy: p, login: r.digest, selector: r.selector, site: g.sites.Load().Find(p.spec.Namespace, r.host).Key}
 		if e := g.reusableLocked(r, shelf, now); e != nil {
 			return outlet{p, e}

@@ -70,7 +70,7 @@ type withheld struct {
 
 func (r *route) newPage(d forwardproxy.Destination) *page {
 	now := r.g.o.Clock.Now()
-	return &page{to: d, arrived: now, step: blocks.AwaitExit, retry: blocks.Request{
+	return &page{to: d, arrived: now, step: blocks.AwaitExit, lastResort: r.pin != "", retry: blocks.Request{
 		Session: r.session != "", Strict: r.session != "" && r.strict, Deadline: now.Add(r.wait),
 	}}
 }
@@ -99,6 +99,7 @@ func (r *route) dialPage(ctx context.Context) (forwardproxy.Hop, *failure) {
 	if w := p.withheld; w != nil {
 		r.deliver()
 		p.verdict = w.verdict
+		r.story.ending = p.ending(w.head.Status)
 		return forwardproxy.Hop{Conn: wire.Replay(w.body), Withheld: w.head, ResponseFields: w.proxyField + p.fields()}, nil
 	}
 	return forwardproxy.Hop{}, cmp.Or(failed, nothingFree)
@@ -134,6 +135,7 @@ func (r *route) awaitStep(ctx context.Context) {
 // conclude decides what follows the verdict about the last try.
 func (r *route) conclude(v blocks.Verdict) {
 	p := r.page
+	r.story.conclude(v)
 	r.follow(p.retry.After(v, r.rank(), r.g.o.Clock.Now()))
 	switch {
 	case v == blocks.Refused:

@@ -45,10 +45,14 @@ func (g *Gateway) questionLocked(r *route, login *gatewayapi.Principal, avoid []
 		avoid = append(avoid, r.page.passed...)
 	}
 	req := gatewayapi.LeaseRequest{Principal: *login, Filter: r.filter, Host: r.host, Avoid: avoid, Bars: bars, TTL: gatewayapi.MillisOf(connectionTTL)}
-	if left > 0 && g.mayQueueLocked(r.client) {
+	if left > 0 && r.pin == "" && g.mayQueueLocked(r.client) {
 		g.queued.Add(r.principal, 1)
 		req.Wait = gatewayapi.MillisOf(left) + 1
 		req.WaitForOther = r.page != nil
+	}
+	if r.pin != "" { // without a host, no site's cooldown applies
+		req.Host = ""
+		req.MoveTo = r.pin
 	}
 	if r.session != "" {
 		req.Session = r.session

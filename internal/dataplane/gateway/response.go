@@ -61,6 +61,10 @@ func (r *route) reviewPage(resp forwardproxy.Response) forwardproxy.Review {
 		p.verdict = t.site.Classify(p.to.Path, resp.Head, b.content)
 	}
 	resp.Head.Fields = slices.DeleteFunc(resp.Head.Fields, isOwnField)
+	r.story.add(t, p.ending(resp.Head.Status))
+	if r.pin != "" {
+		return r.reviewPinned()
+	}
 	mayRepeat := resp.Repeatable && !p.lastResort
 	switch p.verdict.Result {
 	case site.OK:
@@ -89,7 +93,7 @@ func (r *route) reviewPage(resp forwardproxy.Response) forwardproxy.Review {
 
 // isOwnField keeps a site from speaking for the gateway.
 func isOwnField(f http1.Field) bool {
-	return f.Is("X-Egress-Proxy") || f.Is("X-Egress-Exit") || f.Is("X-Egress-Tries") || f.Is("X-Egress-Result")
+	return f.Is("X-Egress-Proxy") || f.Is("X-Egress-Exit") || f.Is("X-Egress-Tries") || f.Is("X-Egress-Result") || f.Is("X-Egress-Rule")
 }
 
 // fields returns the header fields that tell the client what has happened to its request.

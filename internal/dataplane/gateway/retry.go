@@ -38,6 +38,8 @@ type setback struct {
 	failures, cuts, unserved int
 	// late says that too little time is left for another try, and abandoned that the client has left.
 	late, abandoned bool
+	// pinned says that the request must be tried only once.
+	pinned bool
 }
 
 // blame says who has caused a setback.
@@ -88,7 +90,7 @@ func judge(s setback) verdict {
 	response, cause := diagnose(s)
 	v := verdict{response: response, blame: cause}
 	switch {
-	case s.abandoned, s.Sent && !s.Repeatable, cause == blameSite:
+	case s.abandoned, s.pinned && cause != blameNobody, s.Sent && !s.Repeatable, cause == blameSite:
 		v.remedy = giveUp
 	case cause == blameNobody:
 		if s.cuts+1 < maxTries {

@@ -13,7 +13,7 @@ const quietTime = 250 * time.Millisecond
 // would otherwise not reach them. It reports whether idle tunnels are left that must be closed once they are quiet.
 func (g *Gateway) reviewTriesLocked(now time.Time) (unsettled bool) {
 	for t := range g.tries {
-		exit := policy.Exit{Cooldown: g.cooldownOn(t.outlet, t.host, now)}
+		exit := policy.Exit{Cooldown: g.cooldownFor(t.client, t.outlet, t.host, now)}
 		// A frozen proxy would keep the client waiting until the idle timeout.
 		frozen := t.proxy.spec.Unhealthy && !t.responded.Load()
 		if t.inspected { // its response may finish, and the next request chooses again
@@ -71,6 +71,6 @@ func (g *Gateway) closeQuietLocked(now time.Time) {
 		if !quiet && !keepsSending {
 			return false
 		}
-		return !policy.Exit{Cooldown: g.cooldownOn(t.outlet, t.host, now)}.KeepsIdleConnection()
+		return !policy.Exit{Cooldown: g.cooldownFor(t.client, t.outlet, t.host, now)}.KeepsIdleConnection()
 	})
 }

@@ -32,6 +32,7 @@ type route struct {
 	// try is the current or last one. It is nil before the first.
 	try *try
 	history
+	story story
 	// scouted is the try through which another proxy has reached the site, if the session is to move there.
 	scouted *try
 }
@@ -57,6 +58,18 @@ func (h *history) failures() int { return len(h.tried) + h.failedExits }
 
 // Dial implements forwardproxy.Route.
 func (r *route) Dial(ctx context.Context, from forwardproxy.Client, d forwardproxy.Destination) (forwardproxy.Hop, *failure) {
+	if r.story.arrived.IsZero() {
+		r.story.begin(d, r.g.o.Clock.Now())
+	}
+	hop, failed := r.reach(ctx, from, d)
+	if failed != nil {
+		r.story.ending = failedWith(failed)
+	}
+	return hop, failed
+}
+
+// reach returns the next hop of the request.
+func (r *route) reach(ctx context.Context, from forwardproxy.Client, d forwardproxy.Destination) (forwardproxy.Hop, *failure) {
 	r.from = from
 	r.host = canonical(d.Host)
 	r.tunnel = d.Tunnel
@@ -76,6 +89,7 @@ func (r *route) Dial(ctx context.Context, from forwardproxy.Client, d forwardpro
 	if failed == nil && r.tunnel {
 		r.Count(0, 0) // the tunnel is not quiet before the client could use it
 		r.try.established.Store(true)
+		r.story.add(r.try, gatewayapi.Ending{Result: gatewayapi.Relayed})
 	}
 	return hop, failed
 }
@@ -146,7 +160,7 @@ func (r *route) fail(a forwardproxy.Attempt, stopping bool) verdict {
 	s := setback{
 		Attempt: a, connected: t.connected, reused: t.reused, cut: t.cut, socks: t.spec.Upstream.Scheme == upstream.SOCKS5,
 		tunnel: r.tunnel, session: r.session != "", strict: r.strict, failures: r.failures(), cuts: r.cuts, unserved: r.unserved,
-		late: r.deadline.Sub(now) < g.o.DialTimeout/3, abandoned: abandoned,
+		late: r.deadline.Sub(now) < g.o.DialTimeout/3, abandoned: abandoned, pinned: r.pin != "",
 	}
 	if p := r.page; p != nil {
 		s.inspected = true
@@ -157,6 +171,7 @@ func (r *route) fail(a forwardproxy.Attempt, stopping bool) verdict {
 		s.spent = a.Sent && !t.cut && !closedWhileIdle && !p.retry.Spend()
 	}
 	v := judge(s)
+	r.story.add(t, failedWith(v.response))
 	r.assignLocked(v, a.Sent, now)
 	if v.remedy == tryAnother && r.failures() >= failuresPerTier && r.hasDearerLocked(t.spec.Tier, now) {
 		r.leaveTier(t)
@@ -193,6 +208,9 @@ func (r *route) assignLocked(v verdict, sent bool, now time.Time) {
 			return
 		}
 	case blameProhibition:
+		if r.pin != "" {
+			break
+		}
 		g.openSiteLocked(t, now).Prohibit(t.spec.Group, now)
 		g.announceLocked()
 	}
@@ -247,6 +265,7 @@ func (r *route) Review(resp forwardproxy.Response) forwardproxy.Review {
 	if r.page != nil {
 		return r.reviewPage(resp)
 	}
+	r.story.add(r.try, gatewayapi.Ending{Result: gatewayapi.Relayed, Status: resp.Head.Status})
 	return forwardproxy.Review{}
 }
 
@@ -289,7 +308,12 @@ func (r *route) Close(idle *wire.Conn) {
 	if !r.inside {
 		g.dismissLocked(r.client)
 	}
+	now := g.o.Clock.Now()
+	if r.story.ending.Result != "" { // an inspected tunnel has no story of its own
+		g.rememberLocked(r, now)
+	}
 	if t == nil {
+		g.countUnservedLocked(r)
 		return
 	}
 	g.countRequestLocked(t)
@@ -302,7 +326,6 @@ func (r *route) Close(idle *wire.Conn) {
 	if t.ended {
 		return
 	}
-	now := g.o.Clock.Now()
 	if idle != nil {
 		g.recycleLocked(t, idle, now)
 	}

@@ -83,7 +83,7 @@ func (g *Gateway) stayLocked(r *route, tier policy.Tier, rung *rung, left time.D
 func (r *route) hasDearerLocked(tier policy.Tier, now time.Time) bool {
 	g := r.g
 	login := g.loginOf(r.client)
-	if login == nil || r.session != "" {
+	if login == nil || r.session != "" || r.pin != "" {
 		return false
 	}
 	for p := range g.class(login, &r.parameters).members(policy.Above(tier)) {

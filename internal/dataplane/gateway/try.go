@@ -80,7 +80,7 @@ func (g *Gateway) beginLocked(r *route, p *proxy, h *hold, now time.Time) *try {
 	if r.page != nil {
 		g.beginPageLocked(r, t, now)
 	}
-	if p.tier > 0 && h == nil && !t.extra {
+	if p.tier > 0 && h == nil && !t.extra && r.pin == "" {
 		t.climb = g.climbs.begin(t, g.shared)
 	}
 	t.paced = g.pacedLocked(t)

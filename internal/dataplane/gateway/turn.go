@@ -54,8 +54,8 @@ func (r *route) chooseInTurn(ctx context.Context) (*try, *failure) {
 	}
 }
 
-// queue gets a ticket for the request of t. A try under a lease or through a rotating proxy, and a trial, keeps its outlet. Any other
-// ends, so that it does not count as load while it waits, and the request gets the first exit that is free.
+// queue gets a ticket for the request of t. A try under a lease or through a rotating proxy, a trial and a pinned request keep their
+// outlet. Any other ends, so that it does not count as load while it waits, and the request gets the first exit that is free.
 func (r *route) queue(t *try) *ticket {
 	g := r.g
 	g.mu.Lock()
@@ -68,7 +68,7 @@ func (r *route) queue(t *try) *ticket {
 	if r.page != nil {
 		k.deadline = r.page.retry.Deadline
 	}
-	if t.hold != nil || t.exit != nil || t.testing {
+	if t.hold != nil || t.exit != nil || t.testing || r.pin != "" {
 		k.suits = func(p *proxy, now time.Time) bool { return t.testing || r.mayGoOnLocked(t, now) }
 		g.enqueueLocked(t, k, lineKey{pinned: t.outlet})
 		return k
@@ -89,7 +89,7 @@ func (r *route) queue(t *try) *ticket {
 // mayTakeLocked reports whether r could use o without a lease.
 func (r *route) mayTakeLocked(o outlet, now time.Time) bool {
 	p := o.proxy
-	exit := policy.Exit{Available: p.spec.Available && !p.removed && !p.spec.Capped, Cooldown: r.g.cooldownOn(o, r.host, now), Failed: r.hasTried(p)}
+	exit := policy.Exit{Available: p.spec.Available && !p.removed && !p.spec.Capped, Cooldown: r.g.cooldownFor(r.client, o, r.host, now), Failed: r.hasTried(p)}
 	return exit.Suits() && r.affordsLocked(p, now) && r.isOpenLocked(o, now)
 }
 

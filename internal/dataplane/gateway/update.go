@@ -12,6 +12,7 @@ import (
 
 // apply takes in one update. A snapshot replaces everything that was known.
 func (g *Gateway) apply(u *gatewayapi.Update, snapshot bool) {
+	g.queueQueries(u.Recent)
 	if u.Sites != nil {
 		g.sites.Store(site.NewIndex(u.Sites.All))
 	}

@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"net/http"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/budget"
@@ -84,6 +85,16 @@ func (g *Gateway) countRequestLocked(t *try) {
 	if !t.blamed {
 		u.OfProxy.Connections++
 	}
+}
+
+// countUnservedLocked counts the request of r, which has had no try, if it has failed for want of a proxy.
+func (g *Gateway) countUnservedLocked(r *route) {
+	if r.story.ending.Status != http.StatusServiceUnavailable {
+		return
+	}
+	u := g.usage.row(usageKey{principal: r.principal, target: r.host}, g.shared)
+	u.Connections++
+	u.Failures++
 }
 
 // countResponseLocked counts a response to the inspected try t, whether or not the client gets it.

@@ -22,13 +22,15 @@ const (
 	maxAttributes                          = 32
 )
 
-// parameters are what a user name of the form PRINCIPAL[,inspect][,key=value]… says.
+// parameters are what a user name of the form PRINCIPAL[,inspect][,pin/NAMESPACE/NAME][,key=value]… says.
 type parameters struct {
 	principal string
 	filter    gatewayapi.Filter
 	// selector is filter as text. It is equal for equal filters.
 	selector        string
 	session, target string
+	// pin is the namespace/name of the only proxy to use, or empty.
+	pin string
 	// ttl is 0 if it is not given.
 	ttl, wait       time.Duration
 	strict, inspect bool
@@ -54,6 +56,12 @@ func (p *parameters) parse(username string) *failure {
 			continue
 		}
 		key, value, ok := strings.Cut(pair, "=")
+		if proxy, pinned := strings.CutPrefix(pair, pinPrefix); pinned && !ok {
+			if invalid := p.setPin(proxy); invalid != nil {
+				return invalid
+			}
+			continue
+		}
 		name := strings.TrimPrefix(key, "attr.")
 		switch {
 		case len(content.IsLabelKey(name)) > 0: // it is not repeated in the response, because it can be anything
@@ -75,6 +83,9 @@ func (p *parameters) parse(username string) *failure {
 		if !known || key == "namespace" {
 			selector = append(selector, key+"="+value)
 		}
+	}
+	if p.pin != "" && p.session != "" {
+		return invalidParameter("pin", "cannot be combined with session")
 	}
 	slices.Sort(selector)
 	p.selector = strings.Join(selector, ",")

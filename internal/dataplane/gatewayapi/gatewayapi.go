@@ -171,8 +171,8 @@ type LeaseRequest struct {
 	Previous string `json:"previous,omitzero"`
 	// PreviousExit is the session's exit on that proxy, unless it is spent.
 	PreviousExit *VendorExit `json:"previousExit,omitzero"`
-	// MoveTo names the proxy that the session should get if it has to move. Replaces is the lease under which the gateway has tested
-	// that proxy, if it needed one, and which it gives back.
+	// MoveTo names the proxy that the session should get if it has to move, or that a pinned connection needs. Replaces is the lease under
+	// which the gateway has tested that proxy, if it needed one, and which it gives back.
 	MoveTo   string `json:"moveTo,omitzero"`
 	Replaces string `json:"replaces,omitzero"`
 }
@@ -247,7 +247,7 @@ type MovedUp struct {
 const MaxMovedUp = 256
 
 // Usage is the traffic since the last report. Connections and Failures count each request once, under the proxy of its last try. The
-// bytes are those on the connection to the proxy.
+// bytes are those on the connection to the proxy. Proxy and Group are empty for requests that got none.
 type Usage struct {
 	Proxy       string `json:"proxy"`
 	Principal   string `json:"principal"`
