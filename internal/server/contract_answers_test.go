@@ -69,6 +69,7 @@ var sample = map[string][2]string{
 	"GET /v1/access":                        {"GET /v1/access", ""},
 	"GET /v1/status":                        {"GET /v1/status", ""},
 	"GET /v1/holders":                       {"GET /v1/holders", ""},
+	"GET /v1/requests":                      {"GET /v1/requests", ""},
 	"GET /v1/usage":                         {"GET /v1/usage", ""},
 	"other methods":                         {"PATCH /v1/leases", ""},
 	"other paths":                           {"GET /v1/nothing", ""},

@@ -61,7 +61,7 @@ func (s *Server) withGateways(next handler) handler {
 	want := sha256.Sum256([]byte(s.o.Gateway.Token))
 	routes := map[string]func(x *exchange, r *http.Request, gateway string){
 		"GET " + gatewayapi.WatchPath: s.watch, "POST " + gatewayapi.LeasePath: s.leaseForGateway, "POST " + gatewayapi.ReportPath: s.takeReport,
-		"POST " + gatewayapi.SignPath: s.signForGateway, "POST " + gatewayapi.PacePath: s.grantTurns,
+		"POST " + gatewayapi.SignPath: s.signForGateway, "POST " + gatewayapi.PacePath: s.grantTurns, "POST " + gatewayapi.RecentPath: s.takeRecent,
 	}
 	return func(x *exchange, r *http.Request) {
 		if !strings.HasPrefix(r.URL.Path, gatewayapi.Prefix) {

@@ -29,6 +29,8 @@ func (s *Server) watch(x *exchange, r *http.Request, gateway string) {
 	defer feed.Close()
 	s.watchers.Add(1)
 	defer s.watchers.Add(-1)
+	queries := s.recent.subscribe(gateway)
+	defer s.recent.unsubscribe(gateway, queries)
 	control, encoder := http.NewResponseController(x), jsontext.NewEncoder(x)
 	_ = control.SetReadDeadline(time.Time{}) // it would end the stream
 	x.isJSON()
@@ -37,8 +39,11 @@ func (s *Server) watch(x *exchange, r *http.Request, gateway string) {
 	var sent *gatewayapi.Settings
 	var sentSites *site.Index
 	var sentBudgets *budget.Set
+	var asked []gatewayapi.RecentQuery
 	for beat := true; s.o.Leading(); {
 		update := s.update(feed.Take())
+		update.Recent = asked
+		asked = nil
 		if beat {
 			settings := &gatewayapi.Settings{Logins: s.logins(), ExternalAllow: s.o.Gateway.ExternalAllow, MaxTTL: gatewayapi.MillisOf(s.o.MaxTTL)}
 			settings.Cooldown = gatewayapi.MillisOf(s.o.Ledger.CooldownWindow())
@@ -67,6 +72,9 @@ func (s *Server) watch(x *exchange, r *http.Request, gateway string) {
 		case <-sitesChanged:
 			beat = false
 		case <-budgetsChanged:
+			beat = false
+		case query := <-queries:
+			asked = append(asked, query)
 			beat = false
 		case <-heartbeat.C:
 			beat = true

@@ -26,6 +26,7 @@ func (s *Server) table() map[string]methods {
 		"/v1/access":                     {http.MethodGet: s.plain(s.getAccess)},
 		"/v1/status":                     {http.MethodGet: s.plain(s.getStatus)},
 		"/v1/holders":                    {http.MethodGet: s.bodyless(s.listHolders)},
+		"/v1/requests":                   {http.MethodGet: s.bodyless(s.listRequests)},
 		"/v1/usage":                      {http.MethodGet: s.bodyless(s.listUsage)},
 		"/v1/cooldowns":                  {http.MethodGet: s.bodyless(s.listCooldowns), http.MethodPost: s.reportProxy, http.MethodDelete: s.bodyless(s.clearCooldowns)},
 		"/v1/targets/{target}/cooldowns": {http.MethodDelete: s.bodyless(s.clearTarget)},

@@ -23,6 +23,7 @@ type Server struct {
 	handler http.Handler
 	lists   *readers
 	reports *usageReports
+	recent  *recentQueries
 	running runningRequests
 	// watchers counts the gateways that are connected.
 	watchers atomic.Int32
@@ -44,6 +45,7 @@ func New(o Options) (*Server, error) {
 		return nil, err
 	}
 	s := &Server{o: o, auth: newAuthenticator(o.Token, o.Tokens), bound: make(chan struct{}), lists: newReaders(maxLists), reports: newUsageReports(), stopping: make(chan struct{})}
+	s.recent = newRecentQueries()
 	s.handler = s.recovered(s.withGateways(s.measured(s.traced(s.logged(s.bounded(s.authenticated(s.divided(s.routes()))))))))
 	return s, nil
 }

@@ -2,6 +2,7 @@ package client
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,7 +13,7 @@ import (
 	"time"
 )
 
-// maxAnswerBytes bounds every answer that is read.
+// maxAnswerBytes bounds every answer that is read, unless the call has a bound of its own.
 const maxAnswerBytes = 1 << 20
 
 var errAnswerTooLarge = fmt.Errorf("%w: it is larger than %d bytes", ErrBadAnswer, maxAnswerBytes)
@@ -29,6 +30,8 @@ type call struct {
 	// extra is what the server may take longer than other requests; within, when set, another bound than RequestTimeout if
 	// that is longer.
 	extra, within time.Duration
+	// maxBytes replaces maxAnswerBytes if it is set.
+	maxBytes int
 }
 
 // answer is a response that was read to its end.
@@ -97,11 +100,12 @@ func (c *Client) send(ctx context.Context, r call, token string) (*answer, error
 	}
 	defer resp.Body.Close() //nolint:errcheck // it was read, or is given up
 	a.status, a.header = resp.StatusCode, resp.Header
-	a.body, err = io.ReadAll(io.LimitReader(resp.Body, maxAnswerBytes+1))
+	maxBytes := cmp.Or(r.maxBytes, maxAnswerBytes)
+	a.body, err = io.ReadAll(io.LimitReader(resp.Body, int64(maxBytes)+1))
 	switch {
 	case err != nil:
 		return nil, gaveUp(whole, err)
-	case len(a.body) > maxAnswerBytes:
+	case len(a.body) > maxBytes:
 		return nil, errAnswerTooLarge
 	}
 	return a, nil
