@@ -17,6 +17,7 @@ import (
 type banCounter struct {
 	usage    *usage.Store
 	archive  *usage.Archive
+	activity *usage.Activity
 	fleet    *fleet.Store
 	wakePool func(types.NamespacedName)
 	log      logr.Logger
@@ -32,7 +33,11 @@ func (b *banCounter) observe(cd lease.Cooldown) {
 	}
 	b.usage.Add(cd.Principal, cd.Proxy.String(), cmp.Or(cd.Target, gatewayapi.Other), usage.Totals{Bans: 1})
 	p := b.fleet.Get(cd.Proxy)
-	b.archive.Add(cd.Principal, cd.Target, usage.GroupOf(p), usage.Figures{Totals: usage.Totals{Bans: 1}})
+	ban := usage.Figures{Totals: usage.Totals{Bans: 1}}
+	b.archive.Add(cd.Principal, cd.Target, usage.GroupOf(p), ban)
+	b.activity.Add(&usage.Traffic{
+		Principal: cd.Principal, Host: cd.Target, Proxy: cd.Proxy.String(), Group: usage.GroupOf(p), Through: p, Recent: usage.Recent{Figures: ban},
+	})
 	if p != nil && p.Attributes[v1alpha1.AttributePool] != "" {
 		b.wakePool(types.NamespacedName{Namespace: cd.Proxy.Namespace, Name: p.Attributes[v1alpha1.AttributePool]})
 	}

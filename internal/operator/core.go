@@ -84,6 +84,7 @@ type Core struct {
 	Triggers   *proxy.Triggers
 	Usage      *usage.Store
 	Archive    *usage.Archive
+	Activity   *usage.Activity
 	// Pools asks for the reconcile of a ProxyPool.
 	Pools pool.Waker
 	// Sites holds the current Sites.
@@ -120,6 +121,7 @@ func NewCore(o *Options, env Environment) (c *Core, err error) {
 		return nil, err
 	}
 	stores := newStores(env.Owner.Installation)
+	c.Activity = usage.NewActivity(env.Clock)
 	c.Archive = usage.NewArchive(env.Clock, env.Log.WithName("usage"))
 	c.Keeper = keeper.New(keeper.Options{
 		Store: stores.usage, Leading: env.Leading, Clock: env.Clock, Log: env.Log.WithName("usage"),
@@ -130,7 +132,7 @@ func NewCore(o *Options, env Environment) (c *Core, err error) {
 		// The store is loaded after the fleet, and the engine starts after the fleet too.
 		mayGrant = func() bool { return (env.Leading == nil || env.Leading()) && c.Engine.Synced() }
 	}
-	bans := &banCounter{usage: c.Usage, archive: c.Archive, fleet: env.Store, wakePool: c.Pools.Wake, log: env.Log.WithName("lease")}
+	bans := &banCounter{usage: c.Usage, archive: c.Archive, activity: c.Activity, fleet: env.Store, wakePool: c.Pools.Wake, log: env.Log.WithName("lease")}
 	c.Ledger, err = lease.New(lease.Options{
 		Store: stores.leases, StoreSecret: env.Owner.Cluster, Log: env.Log.WithName("lease"), MaxLive: o.maxLeases, MaxCooldowns: o.maxCooldowns,
 		Fleet: env.Store, Clock: env.Clock, CooldownWindow: o.cooldownWindow, MaxLifetime: o.maxLeaseLife, MayGrant: mayGrant,

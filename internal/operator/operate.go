@@ -252,6 +252,7 @@ func (a *app) serveAPI(m *metrics.Metrics) error {
 		},
 		Usage:       a.core.Usage,
 		Archive:     a.core.Archive,
+		Activity:    a.core.Activity,
 		Sites:       &a.core.Sites,
 		Budgets:     &a.core.Budgets,
 		Pace:        &a.core.Pace,

@@ -68,6 +68,7 @@ var sample = map[string][2]string{
 	"POST /v1/sessions/{id}/report":         {"POST /v1/sessions/x/report", `{"result":"ok"}`},
 	"GET /v1/access":                        {"GET /v1/access", ""},
 	"GET /v1/status":                        {"GET /v1/status", ""},
+	"GET /v1/activity":                      {"GET /v1/activity", ""},
 	"GET /v1/holders":                       {"GET /v1/holders", ""},
 	"GET /v1/requests":                      {"GET /v1/requests", ""},
 	"GET /v1/usage":                         {"GET /v1/usage", ""},
@@ -218,6 +219,11 @@ func (col *collector) crowdedLists() {
 	}
 	f.server.o.Archive.Add("default", "shop.example", "ns/pool/own", usage.Figures{TrafficCost: 1})
 	col.get(f, call("GET /v1/usage?by=site", ""))
+	for i := range 300 {
+		f.server.o.Activity.Add(&usage.Traffic{Principal: "default", Host: fmt.Sprintf("site%d.example", i)})
+	}
+	col.get(f, call("GET /v1/activity?limit=1", ""))
+	col.get(f, call("GET /v1/activity", ""))
 	col.get(f, call("GET /v1/holders", ""))
 	col.get(f, call("GET /v1/leases", ""))
 	col.get(f, call("GET /v1/cooldowns", ""))

@@ -89,9 +89,10 @@ type Options struct {
 	Gateway GatewayOptions
 	// Inspection configures the CA that signs the gateways' intermediates.
 	Inspection InspectionOptions
-	// Usage and Archive may be nil.
-	Usage   *usage.Store
-	Archive *usage.Archive
+	// Usage, Archive and Activity may be nil.
+	Activity *usage.Activity
+	Usage    *usage.Store
+	Archive  *usage.Archive
 	// Pace gives out the turns for paced sites. It may be nil.
 	Pace *pace.Scheduler
 	// OnPace is called after a gateway has asked for turns. It may be nil, and must not block.
@@ -148,6 +149,9 @@ func (o *Options) complete() error {
 	}
 	if o.Usage == nil {
 		o.Usage = usage.New(o.Clock)
+	}
+	if o.Activity == nil {
+		o.Activity = usage.NewActivity(o.Clock)
 	}
 	if o.Archive == nil {
 		o.Archive = usage.NewArchive(o.Clock, o.Log)

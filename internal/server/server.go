@@ -23,8 +23,10 @@ type Server struct {
 	handler http.Handler
 	lists   *readers
 	reports *usageReports
-	recent  *recentQueries
-	running runningRequests
+	// summaries bounds the requests for the activity.
+	summaries *readers
+	recent    *recentQueries
+	running   runningRequests
 	// watchers counts the gateways that are connected.
 	watchers atomic.Int32
 	// stopping is closed when the shutdown begins.
@@ -44,7 +46,7 @@ func New(o Options) (*Server, error) {
 	if err := o.complete(); err != nil {
 		return nil, err
 	}
-	s := &Server{o: o, auth: newAuthenticator(o.Token, o.Tokens), bound: make(chan struct{}), lists: newReaders(maxLists), reports: newUsageReports(), stopping: make(chan struct{})}
+	s := &Server{o: o, auth: newAuthenticator(o.Token, o.Tokens), bound: make(chan struct{}), lists: newReaders(maxLists), reports: newUsageReports(), summaries: newReaders(maxSummaries), stopping: make(chan struct{})}
 	s.recent = newRecentQueries()
 	s.handler = s.recovered(s.withGateways(s.measured(s.traced(s.logged(s.bounded(s.authenticated(s.divided(s.routes()))))))))
 	return s, nil

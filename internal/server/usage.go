@@ -52,7 +52,9 @@ func (s *Server) countUsage(u *gatewayapi.Usage) {
 		key, _ := object(u.Proxy)
 		group = usage.GroupOf(s.o.Fleet.Get(key))
 	}
-	s.o.Archive.Add(u.Principal, u.Target, group, usage.Figures{Totals: requests, LatencyMillis: int64(u.Latency), TrafficCost: u.Cost})
+	figures := usage.Figures{Totals: requests, LatencyMillis: int64(u.Latency), TrafficCost: u.Cost}
+	s.o.Archive.Add(u.Principal, u.Target, group, figures)
+	s.countActivity(u, group, figures)
 }
 
 func (s *Server) listUsage(x *exchange, r *http.Request) {

@@ -265,6 +265,9 @@ type Usage struct {
 	Cost money.Amount `json:"cost,omitzero"`
 	// Latency adds up how long the inspected requests in Results took until their client got a response.
 	Latency Millis `json:"latency,omitzero"`
+	// RateLimitedTries is the part of Results.BlockedTries that was rate limited. Rule names the rule of the latest one that was banned.
+	RateLimitedTries int64  `json:"rateLimitedTries,omitzero"`
+	Rule             string `json:"rule,omitzero"`
 }
 
 // Tries counts the last try of each request and every try that a proxy is to blame for. Failures counts only the latter.

@@ -1,0 +1,175 @@
+package server
+
+import (
+	"bytes"
+	"maps"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
+	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/usage"
+)
+
+// maxSummaries bounds the summaries that are added up at one time, half of them for one principal.
+const maxSummaries = 2
+
+// countActivity records one row of a gateway's report, which has the given figures.
+func (s *Server) countActivity(u *gatewayapi.Usage, group string, f usage.Figures) {
+	namespace, name, _ := strings.Cut(u.Proxy, "/")
+	s.o.Activity.Add(&usage.Traffic{
+		Principal: u.Principal, Host: u.Target, Proxy: u.Proxy, Group: group, OfProxy: u.OfProxy,
+		Through: s.o.Fleet.Get(types.NamespacedName{Namespace: namespace, Name: name}),
+		Recent:  usage.Recent{Figures: f, RateLimitedTries: u.RateLimitedTries, Rule: u.Rule},
+	})
+}
+
+func (s *Server) listActivity(x *exchange, r *http.Request) {
+	q, failure := parseActivity(r.URL.RawQuery)
+	if failure != nil {
+		x.fail(failure)
+		return
+	}
+	summary, rows, ok := s.summarize(r, &x.principal, q)
+	if !ok {
+		x.Header().Set("Retry-After", retryAfter(time.Second))
+		x.fail(&apiError{http.StatusServiceUnavailable, "overloaded", "too many activity requests are in progress; retry later"})
+		return
+	}
+	total := bytes.NewBufferString(`"total":`)
+	encode(total, activityViewOf(&summary.Total, summary.Window))
+	window := `"windowSeconds":` + strconv.FormatFloat(summary.Window.Seconds(), 'f', 1, 64)
+	s.writeList(x, r, "activity", len(rows), func(i int) any { return rows[i] }, "", `"omitted":`+strconv.Itoa(summary.Omitted), window, total.String())
+}
+
+func parseActivity(raw string) (q usage.ActivityQuery, failure *apiError) {
+	params, failure := parameters(raw, "", "by", "site", "limit")
+	if failure != nil {
+		return q, failure
+	}
+	q.By = usage.BySite
+	if by, given := params["by"]; given {
+		if q.By = usage.By(by); !slices.Contains([]usage.By{usage.BySite, usage.ByExit, usage.ByPrincipal}, q.By) {
+			return q, invalid("by must be site, exit or principal")
+		}
+	}
+	if host, given := params["site"]; given {
+		if failure = target("site", host); failure != nil {
+			return q, failure
+		}
+		q.Host = host
+	}
+	q.Limit, failure = pageLimit(params)
+	return q, failure
+}
+
+// summarize returns the summary for q and the views of its rows. It returns false if too many others are being added up.
+func (s *Server) summarize(r *http.Request, principal *Principal, q usage.ActivityQuery) (usage.Summary, []*activityView, bool) {
+	leave, ok := s.summaries.enter(r.Context(), principal.Name, listPatience)
+	if !ok {
+		return usage.Summary{}, nil, false
+	}
+	defer leave()
+	q.Principal = principal.observed()
+	q.PerHour = s.o.Archive.PerHour()
+	var held heldSites
+	if q.By == usage.BySite {
+		held = heldSites{s.pacedSitesOf(principal), s.o.Ledger.Blocks(q.Principal, principal.sees)}
+		q.Waiting = held.waiting(q.Host)
+	}
+	summary := s.o.Activity.Summary(q)
+	rows := make([]*activityView, len(summary.Rows))
+	for i, row := range summary.Rows {
+		rows[i] = activityViewOf(row, summary.Window)
+	}
+	switch {
+	case q.By == usage.BySite:
+		s.describeSites(rows, principal, &held)
+	case q.By == usage.ByExit && q.Host != "":
+		s.describeExits(rows, principal, q.Host)
+	}
+	return summary, rows, true
+}
+
+// heldSites are the sites whose requests may have to wait, for their pace or for the trial of a blocked group.
+type heldSites struct {
+	paced  pacedSites
+	blocks []lease.Block
+}
+
+// waiting returns their hosts, or only the given one, each with the requests that wait for their turn.
+func (h *heldSites) waiting(only string) map[string]int {
+	hosts := map[string]usage.Totals{}
+	h.paced.addTargets(hosts)
+	waiting := map[string]int{}
+	for host := range hosts {
+		if only != "" && host != only {
+			continue
+		}
+		for _, view := range h.paced.views(host) {
+			if view.Waiting > 0 {
+				waiting[host] += view.Waiting
+			}
+		}
+	}
+	for _, b := range h.blocks {
+		if only == "" || b.Host == only {
+			waiting[b.Host] += 0
+		}
+	}
+	return waiting
+}
+
+// describeSites adds what the scheduler and the ledger know about each site.
+func (s *Server) describeSites(rows []*activityView, principal *Principal, held *heldSites) {
+	index := s.o.Sites.Index()
+	now := s.o.Clock.Now()
+	// A block names one host, and holds for all hosts of its Site.
+	blocked := map[string]map[string][]blockedGroupView{}
+	for _, b := range held.blocks {
+		namespace := b.Group.Namespace
+		if blocked[namespace] == nil {
+			blocked[namespace] = map[string][]blockedGroupView{}
+		}
+		key := index.Find(namespace, b.Host).Key
+		view := blockedGroupView{Namespace: namespace, Group: b.Group.ID(), Target: b.Host, NextTrialAt: timestamp(now.Add(b.NextTrial))}
+		blocked[namespace][key] = append(blocked[namespace][key], view)
+	}
+	namespaces := slices.Sorted(maps.Keys(blocked))
+	hosts := make([]string, len(rows))
+	for i, row := range rows {
+		hosts[i] = row.Key
+		row.Pacing = held.paced.views(row.Key)
+		for _, namespace := range namespaces {
+			views := blocked[namespace][index.Find(namespace, row.Key).Key]
+			row.BlockedGroups = append(row.BlockedGroups, views[:min(len(views), maxRowGroups-len(row.BlockedGroups))]...)
+		}
+	}
+	for i, count := range s.o.Ledger.InCooldown(hosts, principal.sees) {
+		rows[i].ExitsInCooldown = count
+	}
+}
+
+// describeExits adds until when each exit is in cooldown for host.
+func (s *Server) describeExits(rows []*activityView, principal *Principal, host string) {
+	listed := map[string]*activityView{}
+	for _, row := range rows {
+		listed[row.Key] = row
+	}
+	// A proxy has at most one cooldown for each name that covers the host.
+	names := len(slices.Collect(policy.Target{Host: host}.Names()))
+	keep := func(p *fleet.Proxy) bool { return listed[p.Key.String()] != nil && principal.sees(p) }
+	cooldowns, _ := s.o.Ledger.Cooldowns(lease.CooldownQuery{Keep: keep, Target: host, Limit: len(rows) * names})
+	for _, c := range cooldowns {
+		if row := listed[c.Proxy.Key.String()]; c.Until.After(row.CooldownUntil) {
+			row.CooldownUntil = c.Until.UTC()
+		}
+	}
+}
