@@ -8,6 +8,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"math"
 	"os/exec"
 	"regexp"
 	"slices"
@@ -71,6 +72,7 @@ func figures() (all []harness.Figure) {
 		harness.Unbounded("gateway_20000_sessions_resident_mib", "resident memory with 20,000 sessions"),
 		harness.Unbounded("gateway_pick_nanos", "time to admit a connection and pick one of 10 proxies"),
 		harness.AtMost("gateway_pick_growth", 1.5, "the same with 10,000 proxies ÷ with 10"),
+		harness.AtMost("gateway_recent_cpu_share", 0.05, "time to keep a recent request ÷ the gateway's CPU time in its cheapest workload"),
 	)
 }
 
@@ -173,22 +175,33 @@ func (s step) sessions(ctx context.Context) error {
 	return err
 }
 
-// pick runs a Go benchmark, because the picker cannot be reached from outside without sockets.
+// pick runs Go benchmarks, because the picker and the buffer of recent requests cannot be reached from outside without sockets.
 func (s step) pick(ctx context.Context) error {
 	binary := s.sandbox.File("gateway.test")
 	if out, err := exec.CommandContext(ctx, "go", "test", "-vet=off", "-c", "-o", binary, "./internal/dataplane/gateway").CombinedOutput(); err != nil {
 		return fmt.Errorf("go test -c: %w\n%s", err, out)
 	}
 	for range 3 * *rounds {
-		out, err := exec.CommandContext(ctx, binary, "-test.run=^$", "-test.bench=Pick", "-test.benchtime=200000x", "-test.cpu=1").CombinedOutput()
+		out, err := exec.CommandContext(ctx, binary, "-test.run=^$", "-test.bench=Pick|Remember", "-test.benchtime=200000x", "-test.cpu=1").CombinedOutput()
 		found := regexp.MustCompile(`([\d.]+) ns/op`).FindAllStringSubmatch(string(out), -1)
-		if err != nil || len(found) != 2 {
-			return fmt.Errorf("the benchmark of picks failed:\n%s", out)
+		if err != nil || len(found) != 3 {
+			return fmt.Errorf("the benchmarks of picks and recent requests failed:\n%s", out)
 		}
 		few, _ := strconv.ParseFloat(found[0][1], 64)
 		many, _ := strconv.ParseFloat(found[1][1], 64)
 		s.f.Add("gateway_pick_nanos", few)
 		s.f.Add("gateway_pick_growth", many/few)
+		remember, _ := strconv.ParseFloat(found[2][1], 64)
+		s.f.Add("gateway_recent_cpu_share", remember/1000/s.cheapestMicros())
 	}
 	return nil
+}
+
+// cheapestMicros returns the gateway's least CPU time per unit of a workload. The step cpu must have run.
+func (s step) cheapestMicros() float64 {
+	least := math.Inf(1)
+	for _, load := range workloads {
+		least = min(least, s.f.Median("gateway_"+load.name+"_cpu_micros"))
+	}
+	return least
 }
