@@ -138,6 +138,53 @@ func TestUsage_ByTime(t *testing.T) {
 	observer.want(t, http.StatusBadRequest, http.MethodGet, "/v1/usage?by=target&proxy=ns/x", "")
 }
 
+func TestUsage_ByTimeForOneTarget(t *testing.T) {
+	observer, narrow := newFixture(t), newFixture(t, open, newRing("a", "ns").use)
+	for _, f := range []*fixture{observer, narrow} {
+		for _, pause := range []time.Duration{2 * time.Hour, 30 * time.Second, 0} { // the clock starts at 03:04:05
+			f.server.o.Usage.Add("a", "ns/x", "shop.example", usage.Totals{Connections: 1})
+			f.server.o.Usage.Add("b", "ns/x", "shop.example", usage.Totals{Connections: 10})
+			f.server.o.Usage.Add("a", "ns/x", "www.shop.example", usage.Totals{Connections: 100})
+			f.clock.Step(pause)
+		}
+	}
+	for _, c := range []struct {
+		f      *fixture
+		window time.Duration
+		want   string
+	}{
+		{observer, 15 * time.Minute, "05:04:00=11 05:04:30=11"},
+		{observer, time.Hour, "05:00:00=22"},
+		{observer, 24 * time.Hour, "03:00:00=11 05:00:00=22"},
+		{narrow, 15 * time.Minute, "05:04:00=1 05:04:30=1"},
+		{narrow, time.Hour, "05:00:00=2"},
+	} {
+		var got []string
+		for _, step := range collected(t, c.f.goClient(t).TargetHistory(t.Context(), "shop.example", c.window)) {
+			got = append(got, fmt.Sprint(step.Start.Format(time.TimeOnly), "=", step.Connections))
+		}
+		if strings.Join(got, " ") != c.want {
+			t.Errorf("window %s: got %v, want %s", c.window, got, c.want)
+		}
+	}
+	for _, query := range []string{"by=time&target=", "by=time&target=Shop", "target=shop", "by=time&target=shop&proxy=ns/x", "by=site&target=shop"} {
+		if got := observer.want(t, http.StatusBadRequest, http.MethodGet, "/v1/usage?"+query, "").text; !strings.Contains(got, "target") {
+			t.Errorf("%s: %s", query, got)
+		}
+	}
+}
+
+func TestProxies_NameTheirGroup(t *testing.T) {
+	f := newFixture(t)
+	f.put("alone")
+	f.put("imported", func(p *fleet.Proxy) { p.Source = "acme" })
+	f.put("member", func(p *fleet.Proxy) { p.Pool = "own" })
+	got := collected(t, f.goClient(t).Proxies(t.Context(), client.ListOptions{}))
+	if got[0].Group != "" || got[1].Group != "source/acme" || got[2].Group != "pool/own" {
+		t.Errorf("got %+v", got)
+	}
+}
+
 func TestProxies_ShowWhyTheyAreUnavailableAndTheirConnections(t *testing.T) {
 	f := newFixture(t)
 	f.put("busy")

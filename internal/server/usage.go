@@ -21,7 +21,8 @@ const byTime usage.By = "time"
 type usageQuery struct {
 	by     usage.By
 	window time.Duration
-	proxy  string
+	// At most one of proxy and target is set.
+	proxy, target string
 	// ranged says that the query is for the usage that lasts. since and until are zero for no bound.
 	ranged       bool
 	since, until time.Time
@@ -68,9 +69,12 @@ func (s *Server) listUsage(x *exchange, r *http.Request) {
 		return
 	}
 	var sums map[string]usage.Totals
-	if q.by == byTime {
+	switch {
+	case q.target != "":
+		sums = s.o.Usage.TargetHistory(x.principal.observed(), q.target, q.window)
+	case q.by == byTime:
 		sums = s.o.Usage.History(x.principal.observed(), q.proxy, q.window)
-	} else {
+	default:
 		sums = s.o.Usage.Sum(q.by, x.principal.observed(), q.window)
 	}
 	var paced pacedSites
@@ -83,7 +87,7 @@ func (s *Server) listUsage(x *exchange, r *http.Request) {
 }
 
 func parseUsage(raw string) (q usageQuery, failure *apiError) {
-	params, failure := parameters(raw, "", "by", "proxy", "window", "since", "until", "limit", "continue")
+	params, failure := parameters(raw, "", "by", "proxy", "target", "window", "since", "until", "limit", "continue")
 	if failure != nil {
 		return q, failure
 	}
@@ -120,6 +124,15 @@ func (q *usageQuery) parseWindow(params map[string]string) *apiError {
 		}
 		q.proxy = proxy
 	}
+	if host, given := params["target"]; given {
+		if q.by != byTime || q.proxy != "" {
+			return invalid("target needs by=time, and cannot be combined with proxy")
+		}
+		if failure := target("target", host); failure != nil {
+			return failure
+		}
+		q.target = host
+	}
 	if window, given := params["window"]; given {
 		var err error
 		if q.window, err = time.ParseDuration(window); err != nil || q.window < time.Second || q.window > usage.Retention {
@@ -130,7 +143,7 @@ func (q *usageQuery) parseWindow(params map[string]string) *apiError {
 }
 
 func (q *usageQuery) parseRange(params map[string]string) (failure *apiError) {
-	for _, name := range []string{"window", "proxy"} {
+	for _, name := range []string{"window", "proxy", "target"} {
 		if _, given := params[name]; given {
 			return invalid("%s cannot be combined with since, until, by=site or by=group", name)
 		}

@@ -44,6 +44,7 @@ type proxyView struct {
 	Unavailable     string `json:"unavailable,omitzero"`
 	Exhausted       string `json:"exhausted,omitzero"`
 	OpenConnections int    `json:"openConnections,omitzero"`
+	Group           string `json:"group,omitzero"`
 }
 
 // priceView has decimal strings. A price of 0 is left out.
@@ -74,6 +75,9 @@ func listedProxy(p *fleet.Proxy, live, open int) proxyView {
 	v := viewProxy(p, live)
 	v.Unavailable, v.OpenConnections = string(p.Withheld()), open
 	v.Exhausted = p.Exhausted()
+	if group := p.Group(); group.Kind != fleet.GroupProxy {
+		v.Group = group.ID()
+	}
 	if v.Scheme == upstream.SOCKS5 {
 		v.URL = ""
 	}

@@ -6,8 +6,14 @@ import (
 	"time"
 )
 
-// recentStep is the resolution of the last hour of each principal's history.
-const recentStep = 10 * time.Second
+const (
+	// recentStep is the resolution of the last hour of each principal's history.
+	recentStep = 10 * time.Second
+	// latestStep is the resolution of the last latestSpan of each target's history, which takes at most 7 KiB.
+	latestStep, latestSpan = 30 * time.Second, 15 * time.Minute
+)
+
+type ownedTarget struct{ principal, target string }
 
 // addRecent records t in the history of principal. s.mu is held.
 func (s *Store) addRecent(principal string, now time.Time, t Totals) {
@@ -15,39 +21,63 @@ func (s *Store) addRecent(principal string, now time.Time, t Totals) {
 	s.recent[principal] = merge(s.recent[principal], bucket{start.Unix(), start.Add(recentStep).Unix(), t})
 }
 
-// compactRecent drops what is older than an hour. s.mu is held.
-func (s *Store) compactRecent(now time.Time) {
-	for principal, buckets := range s.recent {
-		s.recent[principal] = slices.DeleteFunc(buckets, func(b bucket) bool { return b.end <= now.Add(-time.Hour).Unix() })
+// addLatest records t in the history of a target, if there was room for its series. s.mu is held.
+func (s *Store) addLatest(key ownedTarget, now time.Time, t Totals) {
+	if s.targets.series[key.principal][key.target] == nil {
+		return
 	}
-	maps.DeleteFunc(s.recent, func(_ string, buckets []bucket) bool { return len(buckets) == 0 })
+	start := now.Truncate(latestStep)
+	s.latest[key] = merge(s.latest[key], bucket{start.Unix(), start.Add(latestStep).Unix(), t})
+}
+
+// dropUntil drops the buckets that have ended by then, and the series that are left empty.
+func dropUntil[K comparable](series map[K][]bucket, then time.Time) {
+	for key, buckets := range series {
+		series[key] = slices.DeleteFunc(buckets, func(b bucket) bool { return b.end <= then.Unix() })
+	}
+	maps.DeleteFunc(series, func(_ K, buckets []bucket) bool { return len(buckets) == 0 })
 }
 
 // History returns the totals of the last window by the start of their step, in RFC 3339. Empty values of principal and proxy select
 // all. Steps last ten seconds if the window is at most an hour and no proxy is named, and are otherwise those of Sum.
 func (s *Store) History(principal, proxy string, window time.Duration) map[string]Totals {
+	return s.history(principal, window, func(owner string) [][]bucket {
+		switch {
+		case proxy != "":
+			return [][]bucket{s.proxies.series[owner][proxy]}
+		case window <= time.Hour:
+			return [][]bucket{s.recent[owner]}
+		}
+		return slices.Collect(maps.Values(s.targets.series[owner]))
+	})
+}
+
+// TargetHistory is History for one target. Steps last 30 seconds if the window is at most 15 minutes, and are otherwise those of Sum.
+func (s *Store) TargetHistory(principal, target string, window time.Duration) map[string]Totals {
+	return s.history(principal, window, func(owner string) [][]bucket {
+		if window <= latestSpan {
+			return [][]bucket{s.latest[ownedTarget{owner, target}]}
+		}
+		return [][]bucket{s.targets.series[owner][target]}
+	})
+}
+
+// history adds up the series of one principal or of all. It holds s.mu while it calls seriesOf.
+func (s *Store) history(principal string, window time.Duration, seriesOf func(owner string) [][]bucket) map[string]Totals {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	since, sums := s.clock.Now().Add(-window).Unix(), map[int64]Totals{}
-	add := func(buckets []bucket) {
-		for _, b := range buckets {
-			if b.end > since {
-				sum := sums[b.start]
-				sum.add(b.Totals)
-				sums[b.start] = sum
-			}
+	for owner := range s.targets.series {
+		if principal != "" && owner != principal {
+			continue
 		}
-	}
-	for owner, targets := range s.targets.series {
-		switch {
-		case principal != "" && owner != principal:
-		case proxy != "":
-			add(s.proxies.series[owner][proxy])
-		case window <= time.Hour:
-			add(s.recent[owner])
-		default:
-			for _, buckets := range targets {
-				add(buckets)
+		for _, buckets := range seriesOf(owner) {
+			for _, b := range buckets {
+				if b.end > since {
+					sum := sums[b.start]
+					sum.add(b.Totals)
+					sums[b.start] = sum
+				}
 			}
 		}
 	}

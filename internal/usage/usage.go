@@ -71,7 +71,9 @@ type Store struct {
 	mu               sync.Mutex
 	proxies, targets table
 	// recent is the last hour of each principal, for History.
-	recent    map[string][]bucket
+	recent map[string][]bucket
+	// latest is the last quarter of an hour of each series in targets, for TargetHistory.
+	latest    map[ownedTarget][]bucket
 	compacted time.Time
 }
 
@@ -92,6 +94,7 @@ func New(c clock.PassiveClock) *Store {
 	return &Store{
 		clock:   c,
 		recent:  map[string][]bucket{},
+		latest:  map[ownedTarget][]bucket{},
 		proxies: table{series: map[string]map[string][]bucket{}, most: maxProxies, mostPerOne: maxProxies},
 		targets: table{series: map[string]map[string][]bucket{}, most: maxTargets, mostPerOne: maxTargetsPerPrincipal},
 	}
@@ -112,7 +115,8 @@ func (s *Store) AddTraffic(principal, proxy, target string, requests, tries Tota
 		s.compacted = now
 		s.proxies.compact(now)
 		s.targets.compact(now)
-		s.compactRecent(now)
+		dropUntil(s.recent, now.Add(-time.Hour))
+		dropUntil(s.latest, now.Add(-latestSpan))
 	}
 	s.addRecent(principal, now, requests)
 	start := now.Truncate(fine)
@@ -120,6 +124,7 @@ func (s *Store) AddTraffic(principal, proxy, target string, requests, tries Tota
 		s.proxies.add(principal, proxy, bucket{start.Unix(), start.Add(fine).Unix(), tries})
 	}
 	s.targets.add(principal, target, bucket{start.Unix(), start.Add(fine).Unix(), requests})
+	s.addLatest(ownedTarget{principal, target}, now, requests)
 }
 
 func (t *table) add(principal, key string, b bucket) {

@@ -32,6 +32,9 @@ func TestSum_CoversTheWindowAndForgetsAfterADay(t *testing.T) {
 	if n := len(s.recent["a"]); n > 60+5 {
 		t.Errorf("the history has %d buckets", n)
 	}
+	if n := len(s.latest[ownedTarget{"a", "shop.example"}]); n > 15+5 {
+		t.Errorf("the history of a target has %d buckets", n)
+	}
 	clock.Step(Retention + time.Hour)
 	if s.Add("c", "ns/q", "", Totals{}); s.proxies.count != 1 {
 		t.Errorf("%d series are left", s.proxies.count)
@@ -47,6 +50,9 @@ func TestAdd_BroadCrawlLosesNoTotalAndLeavesRoom(t *testing.T) {
 	got := s.Sum(ByTarget, "", time.Hour)
 	if len(got) != maxTargetsPerPrincipal+2 || got[gatewayapi.Other].Connections != 2*maxTargets-maxTargetsPerPrincipal || got["shop.example"].Connections != 1 {
 		t.Errorf("%d targets, with %+v under other", len(got), got[gatewayapi.Other])
+	}
+	if len(s.latest) > len(got) {
+		t.Errorf("%d targets have a history", len(s.latest))
 	}
 }
 

@@ -170,6 +170,7 @@ type wireProxy struct {
 	OpenConnections     int               `json:"openConnections"`
 	Rotating            *Rotating         `json:"rotating"`
 	Exhausted           string            `json:"exhausted"`
+	Group               string            `json:"group"`
 	Tier                int               `json:"tier"`
 	Price               Price             `json:"price"`
 	Auth                *struct {
@@ -201,7 +202,7 @@ func (w *wireProxy) proxy(at string) (Proxy, error) {
 		Attributes: w.Attributes, Phase: w.Phase, Healthy: w.Healthy, ExitAddress: w.ExitAddress,
 		ActiveLeases: w.ActiveLeases, MaxConcurrentLeases: w.MaxConcurrentLeases, Cordoned: w.Cordoned,
 		Unavailable: w.Unavailable, OpenConnections: w.OpenConnections, Rotating: w.Rotating, Exhausted: w.Exhausted,
-		Tier: w.Tier, Price: w.Price,
+		Group: w.Group, Tier: w.Tier, Price: w.Price,
 	}
 	if w.URL == "" && w.Scheme == "socks5" && w.IP != "" { // lists leave it out for the sake of older clients
 		p.URL = "socks5://" + net.JoinHostPort(w.IP, strconv.Itoa(w.Port))

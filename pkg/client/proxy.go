@@ -42,6 +42,8 @@ type Proxy struct {
 	Rotating *Rotating
 	// Exhausted is the probe's message while the vendor's account is exhausted, and otherwise empty.
 	Exhausted string
+	// Group is pool/NAME or source/NAME. It is empty in a lease, and for a proxy that is a group of its own.
+	Group string
 	// Tier is from 0 to 9. Requests get the lowest tier that has an available proxy.
 	Tier int
 	// Price is what the proxy costs.
