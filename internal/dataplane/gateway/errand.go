@@ -81,7 +81,7 @@ func (g *Gateway) fetch(t *try, e *errand, reuse bool) (reply, error) {
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.countResponseLocked(t, got.result)
+	g.countResponseLocked(t, site.Verdict{Result: got.result})
 	g.totals.controls++
 	if complete && !head.Close && !forwardproxy.BoundToConnection(e.to.Request) {
 		g.recycleLocked(t, hop.Conn, g.o.Clock.Now())

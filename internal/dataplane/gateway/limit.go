@@ -17,7 +17,7 @@ func (r *route) noteLimit(head *http1.Head, mayRepeat bool) (pause time.Duration
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	now := g.o.Clock.Now()
-	g.countResponseLocked(t, site.RateLimited)
+	g.countResponseLocked(t, site.Verdict{Result: site.RateLimited})
 	retryAfter, _ := site.RetryAfter(head, now)
 	if p.onlyURLLimited {
 		return p.retry.OwnPause(retryAfter), nil

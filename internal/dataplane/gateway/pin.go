@@ -53,7 +53,7 @@ func (r *route) reviewPinned() forwardproxy.Review {
 	}
 	r.g.mu.Lock()
 	defer r.g.mu.Unlock()
-	r.g.countResponseLocked(r.try, r.page.verdict.Result)
+	r.g.countResponseLocked(r.try, r.page.verdict)
 	return forwardproxy.Review{Fields: fields}
 }
 

@@ -141,7 +141,7 @@ func (r *route) noteNormal(head *http1.Head) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	now := g.o.Clock.Now()
-	g.countResponseLocked(t, site.OK)
+	g.countResponseLocked(t, site.Verdict{Result: site.OK})
 	if p.limit != nil && !p.onlyURLLimited {
 		g.pacing.noteLimit(p.limit, now)
 	}
@@ -174,8 +174,9 @@ func (r *route) noteBlock() func(now time.Time) {
 	g, p, t := r.g, r.page, r.try
 	to := p.to
 	to.Request = to.Request.Clone()
+	banned := site.Verdict{Result: site.Banned, Rule: p.verdict.Rule}
 	return func(now time.Time) {
-		g.countResponseLocked(t, site.Banned)
+		g.countResponseLocked(t, banned)
 		if !p.lastResort {
 			p.inquiry = g.suspectLocked(t, to, now)
 		}

@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"net/http"
+	"cmp"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/budget"
@@ -67,6 +68,8 @@ func (log *usageLog) putBack(rows []gatewayapi.Usage, shared bool) {
 		u.Results.Add(lost.Results)
 		u.Cost = u.Cost.Plus(lost.Cost)
 		u.Latency += lost.Latency
+		u.RateLimitedTries += lost.RateLimitedTries
+		u.Rule = cmp.Or(u.Rule, lost.Rule)
 	}
 }
 
@@ -98,10 +101,16 @@ func (g *Gateway) countUnservedLocked(r *route) {
 }
 
 // countResponseLocked counts a response to the inspected try t, whether or not the client gets it.
-func (g *Gateway) countResponseLocked(t *try, result site.Result) {
+func (g *Gateway) countResponseLocked(t *try, verdict site.Verdict) {
 	counted := gatewayapi.Results{Tries: 1}
-	if result != site.OK {
+	if verdict.Result != site.OK {
 		counted.BlockedTries = 1
+		u := g.usageOfLocked(t)
+		if verdict.Result == site.RateLimited {
+			u.RateLimitedTries++
+		} else {
+			u.Rule = cmp.Or(verdict.Rule, u.Rule)
+		}
 	}
 	g.addResultsLocked(t, counted)
 }
