@@ -13,6 +13,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/site/siteobject"
 )
 
 // record is all that the operator keeps of a Site. The informer stores it in place of the object, which is several times as large. It is
@@ -48,7 +49,7 @@ func (c *catalog) compact(object any) (any, error) {
 	if !isSite {
 		return object, nil
 	}
-	r := &record{spec: specOf(s), resourceVersion: s.ResourceVersion, generation: s.Generation, status: s.Status}
+	r := &record{spec: siteobject.Spec(s), resourceVersion: s.ResourceVersion, generation: s.Generation, status: s.Status}
 	r.spec.Namespace = unique.Make(s.Namespace).Value()
 	r.status.Conditions = slices.Clone(s.Status.Conditions) // the decoder has left room for more
 	for i := range r.status.Conditions {
