@@ -40,6 +40,8 @@ type doctor struct {
 	selection selection
 	// site is what the last check fetches.
 	site *url.URL
+	// comparison has the flags of --compare.
+	comparison comparisonFlags
 
 	client  *api
 	proxies []client.Proxy
@@ -58,13 +60,22 @@ func (a *app) doctorCommand() *cobra.Command {
 		Long: `Check the API, the token, the lease store and the disk of epx up, the selector,
 the proxies' health, cooldowns and the gateway, and then fetch URL through it.
 The default is the proxies' probe URL. It stops at the first broken link, names
-the cause and exits with 1.`,
-		Example:           `  epx doctor --attr country=de https://shop.example/`,
+the cause and exits with 1.
+
+With --compare, find out how a site blocks. It fetches URL with and without
+inspection through three exits of each pool, source or single proxy, or five
+pairs of IDs of a rotating vendor, for at most eight such groups. An exit that
+is blocked also fetches the Site's controlPath, or /. Nothing is retried or
+banned, but Budgets, maxTier and a Site's rates apply. It prints a finding and
+the next step, and exits with 1 unless the finding is that the URL works.`,
+		Example: `  epx doctor --attr country=de https://shop.example/
+  epx doctor --compare --header 'User-Agent: shop-crawler' https://shop.example/item/7`,
 		Args:              cobra.MaximumNArgs(1),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE:              d.run,
 	}
 	d.selection.register(a, cmd)
+	d.comparison.register(cmd)
 	return cmd
 }
 
@@ -76,6 +87,12 @@ func (d *doctor) run(cmd *cobra.Command, args []string) (err error) {
 	}
 	if _, err := d.selection.selector(); err != nil {
 		return err
+	}
+	if d.comparison.enabled {
+		return d.compare(cmd)
+	}
+	if d.comparison.given() {
+		return usagef("--header and --inspect-allow-http need --compare")
 	}
 	var findings []finding
 	var result error
@@ -240,12 +257,17 @@ func (d *doctor) checkCooldowns(ctx context.Context) (string, error) {
 	return fmt.Sprintf("%d of %d available proxies can be used for %s", usable, len(d.proxies), d.site.Hostname()), nil
 }
 
-func (d *doctor) checkGateway(ctx context.Context) (_ string, err error) {
+func (d *doctor) checkGateway(ctx context.Context) (string, error) {
+	return d.reachGateway(ctx, "wait=0")
+}
+
+// reachGateway sets d.gateway, whose user name has the selector and more, and d.dial.
+func (d *doctor) reachGateway(ctx context.Context, more ...string) (_ string, err error) {
 	parameters, err := (&route{selection: d.selection}).parameters(d.namespace)
 	if err != nil {
 		return "", err
 	}
-	if d.gateway, err = gatewayOf(ctx, d.client, append(parameters, "wait=0")); err != nil {
+	if d.gateway, err = gatewayOf(ctx, d.client, append(parameters, more...)); err != nil {
 		return "", err
 	}
 	if d.dial, err = d.dialer(ctx, d.gateway); err != nil {

@@ -47,12 +47,15 @@ func get(ctx context.Context, c kube.Client, namespace, arg string, into kube.Ob
 func (a *app) displayName(namespace, name string) string { return a.shorten(namespace + "/" + name) }
 
 // shorten is displayName for NAMESPACE/NAME.
-func (a *app) shorten(key string) string {
+func (a *app) shorten(key string) string { return strings.TrimPrefix(key, a.homeNamespace()+"/") }
+
+// homeNamespace returns the namespace in which a name needs no prefix.
+func (a *app) homeNamespace() string {
 	if a.home == "" {
 		_, home, _ := a.kubeConfig() // With only an API URL, there is no context.
 		a.home = cmp.Or(a.namespace, home, "default")
 	}
-	return strings.TrimPrefix(key, a.home+"/")
+	return a.home
 }
 
 func namesIn(ctx context.Context, c kube.Client, list kube.ObjectList, namespace string) (names []string, err error) {

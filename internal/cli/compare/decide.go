@@ -1,0 +1,124 @@
+package compare
+
+import (
+	"slices"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
+)
+
+// Question is what was compared.
+type Question struct {
+	// URL is fit to be shown, and Host is canonical.
+	URL, Host string
+	TLS       bool
+	// Partial says that the principal has proxies that were left out.
+	Partial bool
+	// Home is the namespace that commands need not name.
+	Home string
+}
+
+// Decide returns what the responses of the groups mean. It does no I/O and does not change its arguments.
+func Decide(q Question, groups []Group) Report {
+	r := Report{URL: q.URL, Groups: slices.Clone(groups)}
+	served := false
+	for i := range r.Groups {
+		g := &r.Groups[i]
+		g.Finding = findingOf(g, q.TLS)
+		served = served || g.serves()
+	}
+	for i := range r.Groups {
+		g := &r.Groups[i]
+		if g.Finding == ForbidsURL && served {
+			g.Finding = BlocksGroup // Many sites serve their home page to addresses that they block.
+		}
+		if g.Finding == NoResponse {
+			g.Reason = g.failure().Message
+		}
+	}
+	r.Finding = NoResponse
+	// The first is the one that costs the most pages or money if it is overlooked.
+	for _, f := range []Finding{BlocksHandshake, ForbidsURL, BlocksGroup, BlocksSomeExits, RateLimited, Works} {
+		if len(r.having(f)) > 0 {
+			r.Finding = f
+			break
+		}
+	}
+	if len(r.having(BlocksGroup)) == len(r.Groups) && r.Finding == BlocksGroup && !q.Partial {
+		r.Finding = BlocksEveryone
+	}
+	r.explain(q)
+	return r
+}
+
+// tally counts responses by their result.
+type tally map[site.Result]int
+
+func findingOf(g *Group, overTLS bool) Finding {
+	inspected, uninspected, all := tally{}, tally{}, tally{}
+	refusedHandshakes, normalControls := 0, 0
+	for _, e := range g.Exits {
+		inspected[e.Inspected.Result]++
+		uninspected[e.Uninspected.Result]++
+		all[e.Inspected.Result]++
+		all[e.Uninspected.Result]++
+		if e.Uninspected.Result == site.OK && e.Inspected.refused() {
+			refusedHandshakes++
+		}
+		// The gateway's own controls are pages that have worked, which is better evidence than the home page.
+		if e.Control.Result == site.OK && !e.Banned && !g.Blocked {
+			normalControls++
+		}
+	}
+	switch {
+	case g.needsInspection():
+		return Works
+	case overTLS && inspected[site.OK] == 0 && refusedHandshakes > uninspected[site.Banned]:
+		return BlocksHandshake
+	case all[site.Banned] > 0 && all[site.OK]+all[site.RateLimited] == 0:
+		if normalControls > 0 {
+			return ForbidsURL
+		}
+		return BlocksGroup
+	case all[site.Banned] > 0:
+		return BlocksSomeExits
+	case all[site.RateLimited] > 0:
+		return RateLimited
+	case all[site.OK] > 0:
+		return Works
+	}
+	return NoResponse
+}
+
+// needsInspection reports whether the site serves only inspected requests. One exit cannot show that, because its ban may just have begun.
+func (g *Group) needsInspection() bool {
+	differs := func(e Exit) bool { return e.Inspected.Result != site.OK || e.Uninspected.Result != site.Banned }
+	return len(g.Exits) > 1 && !slices.ContainsFunc(g.Exits, differs)
+}
+
+// refused reports whether the site has turned a request away. Some sites end a handshake that they dislike, or never respond after it.
+func (r Response) refused() bool {
+	return r.Result == site.Banned || slices.Contains([]string{"tls_protocol_error", "connection_terminated", "http_response_timeout"}, r.Error)
+}
+
+// serves reports whether the site serves the URL to some exits of the group, at some rate.
+func (g *Group) serves() bool {
+	return slices.Contains([]Finding{Works, BlocksSomeExits, RateLimited, BlocksHandshake}, g.Finding)
+}
+
+// failure returns the first failure of the group. It prefers one with a code, because the gateway explains those.
+func (g *Group) failure() Response {
+	first := Response{Message: g.unavailable}
+	for _, r := range g.responses() {
+		if r.Error != "" {
+			return r
+		}
+		if first.Message == "" {
+			first = r
+		}
+	}
+	return first
+}
+
+func (r *Report) having(f Finding) []Group {
+	return slices.DeleteFunc(slices.Clone(r.Groups), func(g Group) bool { return g.Finding != f })
+}

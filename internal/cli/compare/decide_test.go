@@ -1,0 +1,124 @@
+package compare
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
+)
+
+var responses = map[rune]Response{
+	'-': {},
+	'o': {Result: site.OK, Status: 200},
+	'b': {Result: site.Banned, Status: 403, Rule: "status 403"},
+	'c': {Result: site.Banned, Status: 200, Rule: "rules[0]"},
+	'l': {Result: site.RateLimited, Status: 429, Rule: "status 429"},
+	'u': {Result: Unknown, Status: 200},
+	'h': {Result: Failed, Error: "tls_protocol_error", Message: "the handshake failed"},
+	'x': {Result: Failed, Error: "tls_certificate_error", Message: "the certificate is expired"},
+	'$': {Result: Failed, Error: "budget_exhausted", Message: "the Budget is spent"},
+	'n': {Result: Failed, Error: "no_match", Message: "no proxy matches"},
+}
+
+// pool has an exit for each word, whose letters are the inspected, the uninspected and the control response.
+func pool(name, exits string, changes ...func(*Group)) Group {
+	g := Group{Namespace: "default", ID: "pool/" + name}
+	for word := range strings.FieldsSeq(exits) {
+		r := []rune(word + "-")
+		g.Exits = append(g.Exits, Exit{Inspected: responses[r[0]], Uninspected: responses[r[1]], Control: responses[r[2]]})
+	}
+	for _, change := range changes {
+		change(&g)
+	}
+	return g
+}
+
+func governedBy(host string) func(*Group) {
+	return func(g *Group) {
+		g.Site = "shop"
+		g.spec = &site.Spec{Hosts: []string{host}, ControlPath: "/start", BarredTiers: policy.Above(0)}
+	}
+}
+
+func TestDecide(t *testing.T) {
+	const requests, address = "epx requests --site shop.example", "https://shop.example/item/7"
+	shop := governedBy("shop.example")
+	for name, c := range map[string]struct {
+		groups         []Group
+		plain, partial bool
+		want           Finding
+		text, next     string
+	}{
+		"every exit gets the page": {groups: []Group{pool("a", "oo oo")}, want: Works, text: "with the status 200", next: requests},
+		"no CA":                    {groups: []Group{pool("a", "-o -o")}, want: Works},
+		"only inspection works":    {groups: []Group{pool("a", "ob ob")}, want: Works, text: "blocks epx's own connections"},
+		"an untested group":        {groups: []Group{pool("a", "oo"), pool("b", "$$")}, want: Works, text: "no result for the pool b: the Budget is spent"},
+		"a block that has ended":   {groups: []Group{pool("a", "oo", func(g *Group) { g.Blocked = true })}, want: Works, text: "epx unban --target shop.example"},
+
+		"one exit is banned":           {groups: []Group{pool("a", "oo bbo oo")}, want: BlocksSomeExits, text: "[status 403]", next: requests},
+		"a ban between two requests":   {groups: []Group{pool("a", "ob")}, want: BlocksSomeExits},
+		"a captcha":                    {groups: []Group{pool("a", "oo cco", shop)}, want: BlocksSomeExits, text: "rules[0] of the Site shop"},
+		"most IDs of a vendor are bad": {groups: []Group{pool("a", "bo bbb bbo bbb bbb")}, want: BlocksSomeExits},
+		"a ban and a limit":            {groups: []Group{pool("a", "ll bbb")}, want: BlocksSomeExits},
+
+		"another group works":       {groups: []Group{pool("a", "bbb bbb"), pool("b", "oo")}, want: BlocksGroup, text: "blocks the pool a, but not the pool b", next: "epx usage --by site"},
+		"the block spares the home": {groups: []Group{pool("a", "bbo bbo"), pool("b", "oo bbo")}, want: BlocksGroup},
+		"a selector":                {groups: []Group{pool("a", "bbb")}, partial: true, want: BlocksGroup, next: "epx doctor --compare " + address},
+		"a spent Budget":            {groups: []Group{pool("a", "bbb"), pool("b", "$$")}, want: BlocksGroup, next: "epx get budgets"},
+		"maxTier":                   {groups: []Group{pool("a", "bbb"), pool("b", "nn", shop, func(g *Group) { g.Tier = 1 })}, want: BlocksGroup, next: "kubectl edit site shop"},
+
+		"every group is blocked":    {groups: []Group{pool("a", "bbb"), pool("b", "bbb")}, want: BlocksEveryone, next: "epx run -- curl -i " + address},
+		"the URL is the control":    {groups: []Group{pool("a", "bb bb")}, want: BlocksEveryone},
+		"an unreadable Site":        {groups: []Group{pool("a", "cuc cuc")}, want: BlocksEveryone, text: "[rules[0]]"},
+		"the gateway knows better":  {groups: []Group{pool("a", "bbo", func(g *Group) { g.Blocked = true })}, want: BlocksEveryone, text: "on other pages too"},
+		"the gateway has banned it": {groups: []Group{pool("a", "bbo", func(g *Group) { g.Exits[0].Banned = true })}, want: BlocksEveryone},
+
+		"the control works":      {groups: []Group{pool("a", "bbo bbb"), pool("b", "bbb")}, want: ForbidsURL, text: "but / works", next: "epx create site shop.example --forbidden-path /item/7"},
+		"a captcha for one page": {groups: []Group{pool("a", "cco", shop)}, want: ForbidsURL, text: "but /start works", next: requests},
+
+		"some requests are limited": {groups: []Group{pool("a", "ol oo"), pool("b", "oo")}, want: RateLimited, text: "through the pool a.", next: "epx create site shop.example --rate 1/s"},
+		"a Site for every host":     {groups: []Group{pool("a", "ll", governedBy("*"))}, want: RateLimited, next: "epx create site shop.example --rate 1/s"},
+
+		"inspected requests get 403": {groups: []Group{pool("a", "bo bo bbb")}, want: BlocksHandshake, next: "epx create site shop.example --passthrough"},
+		"the handshake fails":        {groups: []Group{pool("a", "ho", shop, func(g *Group) { g.Namespace = "team" })}, want: BlocksHandshake, next: "kubectl edit site shop --namespace team"},
+		"plain HTTP has none":        {groups: []Group{pool("a", "bo")}, plain: true, want: BlocksSomeExits},
+		"an untrusted certificate":   {groups: []Group{pool("a", "xo")}, want: Works, text: "failed: the certificate is expired"},
+
+		"nothing responds": {groups: []Group{pool("a", "xx")}, want: NoResponse, next: "epx doctor " + address},
+		"no proxy is up":   {groups: []Group{{ID: "pool/a", unavailable: "it is down"}}, want: NoResponse, text: "it is down"},
+	} {
+		r := Decide(Question{URL: address, Host: "shop.example", TLS: !c.plain, Partial: c.partial, Home: "default"}, c.groups)
+		text, next := fmt.Sprint(r.Message, r.Rules, r.Notes), strings.Join(r.Next.Command, " ")
+		if r.Finding != c.want || !strings.Contains(text, c.text) || c.next != "" && next != c.next {
+			t.Errorf("%s: got %s, %q and %q; want %s, %q and %q", name, r.Finding, text, next, c.want, c.text, c.next)
+		}
+	}
+}
+
+func TestSample_IsBoundedAndKeepsPoolsAndVendors(t *testing.T) {
+	f := Fleet{
+		Host:      "shop.example",
+		Available: []client.Proxy{{Name: "vendor", Tier: 1, Rotating: &client.Rotating{}, Price: client.Price{PerGB: "0.40"}}},
+		Cooldowns: []client.Cooldown{{Name: "own-90", Target: "shop.example", Result: client.ResultBanned}},
+		Blocked:   []client.BlockedGroup{{Group: "pool/own", Target: "shop.example"}, {Group: "proxy/vendor", Target: "news.example"}},
+	}
+	for i := range 100 {
+		member := client.Proxy{Name: fmt.Sprint("own-", i), Group: "pool/own", Price: client.Price{PerGB: "0.0"}}
+		f.Available = append(f.Available, client.Proxy{Name: fmt.Sprint("a-", i)}, member)
+	}
+	groups, omitted := Sample(f)
+	if len(groups) != MaxGroups || omitted != 102-MaxGroups {
+		t.Fatalf("got %d groups, and %d were omitted", len(groups), omitted)
+	}
+	own, vendor := groups[0], groups[MaxGroups-1]
+	if want := []Exit{{Proxy: "own-0"}, {Proxy: "own-1"}, {Proxy: "own-90", Banned: true}}; !slices.Equal(own.Exits, want) || own.Metered || !own.Blocked {
+		t.Errorf("the pool is %+v", own)
+	}
+	if vendor.ID != "proxy/vendor" || len(vendor.Exits) != idsPerVendor || !vendor.Metered || vendor.Blocked {
+		t.Errorf("the vendor is %+v", vendor)
+	}
+}

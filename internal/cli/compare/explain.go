@@ -1,0 +1,182 @@
+package compare
+
+import (
+	"fmt"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
+)
+
+// explain puts the finding into words.
+func (r *Report) explain(q Question) {
+	r.Rules = r.matchedRules()
+	r.Notes = r.notes(q)
+	found := r.having(r.Finding)
+	requests := []string{"epx", "requests", "--site", q.Host}
+	switch r.Finding {
+	case Works:
+		r.Message = fmt.Sprintf("%s works through %s, with the status %s.", q.URL, q.names(found), statuses(found))
+		r.Next = step("A few requests do not provoke a limit or a ban, and a captcha counts as a page without a rule. See how the crawl fares", requests...)
+	case BlocksSomeExits:
+		r.Message = fmt.Sprintf("%s bans by address: it blocks some exits of %s, but not all.", q.Host, q.names(found))
+		r.Next = step("With inspection, the gateway retries through the other exits and bans the blocked ones. Check that the crawl's requests end well", requests...)
+	case BlocksGroup:
+		r.explainBlockedGroups(q, found)
+	case BlocksEveryone:
+		r.Message = fmt.Sprintf("%s blocks every exit that was tried, of %s. It refuses these networks or the request itself, so new addresses are unlikely to help.",
+			q.Host, q.names(r.Groups))
+		r.Next = step("Try your crawler's own client and headers. If that is blocked too, stop the crawl or add another network", "epx", "run", "--", "curl", "-i", q.URL)
+	case ForbidsURL:
+		g := &found[0]
+		r.Message = fmt.Sprintf("%s forbids only this URL: no exit gets it, but %s works through the same exits.", q.Host, g.controlPath())
+		r.Next = q.setInSite(g, "Leave the URL out of the crawl, or save its retries", "a rule with the result ok", "--forbidden-path", pathOf(q.URL))
+		if !slices.ContainsFunc(g.responses(), func(r Response) bool { return r.Rule == "status 403" }) {
+			r.Next = step("Leave the URL out of the crawl, and check whether other pages are blocked", requests...)
+		}
+	case RateLimited:
+		r.Message = fmt.Sprintf("%s limits the rate of requests through %s. It has banned no exit that was tried.", q.Host, q.names(found))
+		r.Next = q.setInSite(&found[0], "With inspection, the gateway learns the rate and epx top shows it. To stay below it, state your own", "spec.rateLimit", "--rate", "1/s")
+	case BlocksHandshake:
+		r.Message = fmt.Sprintf("%s blocks only the gateway's handshake: through %s, it serves the URL without inspection, and not with it.", q.Host, q.names(found))
+		r.Next = q.setInSite(&found[0], "Leave the handshake to the crawler", "spec.passthrough", "--passthrough")
+	case NoResponse:
+		r.Message = fmt.Sprintf("No request for %s got a response that shows whether it is blocked.", q.URL)
+		r.Next = q.afterFailure(found)
+	}
+}
+
+func (r *Report) explainBlockedGroups(q Question, blocked []Group) {
+	r.Message = fmt.Sprintf("%s blocks %s", q.Host, q.names(blocked))
+	serving := slices.DeleteFunc(slices.Clone(r.Groups), func(g Group) bool { return !g.serves() })
+	untested := r.having(NoResponse)
+	switch {
+	case len(serving) > 0:
+		r.Message += fmt.Sprintf(", but not %s.", q.names(serving))
+		r.Next = step("With inspection, the gateway moves the site to the other groups that the crawl's selector allows. See what that costs", "epx", "usage", "--by", "site")
+	case len(untested) > 0:
+		r.Message += ". No other group could be tested."
+		r.Next = q.afterFailure(untested)
+	default:
+		r.Message += ". The other proxies were not tried."
+		r.Next = step("Compare other groups, without a selector or with another one", "epx", "doctor", "--compare", q.URL)
+	}
+}
+
+func (q Question) afterFailure(groups []Group) Step {
+	for _, g := range groups {
+		switch code := g.failure().Error; {
+		case g.Barred():
+			return q.editSite(&g, "Allow the tier "+strconv.Itoa(g.Tier), "spec.maxTier")
+		case code == "budget_exhausted":
+			return step("Raise the Budget, or wait until it refills", "epx", "get", "budgets")
+		case code == "rate_limited":
+			return step("The crawl uses all of the site's rate. See its queue", "epx", "top")
+		}
+	}
+	return step("Check each link from the API to the site", "epx", "doctor", q.URL)
+}
+
+// setInSite returns the step that gives the host a setting, which is field in a manifest and flag for epx create site.
+func (q Question) setInSite(g *Group, purpose, field string, flag ...string) Step {
+	// The Site for every other host would apply the setting to all of them.
+	if g.spec != nil && !slices.Contains(g.spec.Hosts, site.AnyHost) {
+		return q.editSite(g, purpose, field)
+	}
+	name := []string{q.Host}
+	if !strings.Contains(q.Host, ".") || strings.ContainsAny(q.Host, ":_") {
+		name = []string{"NAME", "--host", q.Host}
+	}
+	return step(purpose, slices.Concat([]string{"epx", "create", "site"}, name, q.namespaceFlag(g), flag)...)
+}
+
+func (q Question) editSite(g *Group, purpose, field string) Step {
+	return step(fmt.Sprintf("%s: set %s in the Site", purpose, field), append([]string{"kubectl", "edit", "site", g.Site}, q.namespaceFlag(g)...)...)
+}
+
+func (q Question) namespaceFlag(g *Group) []string {
+	if g.Namespace == q.Home {
+		return nil
+	}
+	return []string{"--namespace", g.Namespace}
+}
+
+func (r *Report) matchedRules() []string {
+	rules := []string{}
+	for _, g := range r.Groups {
+		for _, response := range g.responses() {
+			switch {
+			case isSiteRule(response.Rule) && g.Site != "":
+				rules = append(rules, response.Rule+" of the Site "+g.Site)
+			case response.Rule != "":
+				rules = append(rules, response.Rule)
+			}
+		}
+	}
+	slices.Sort(rules)
+	return slices.Compact(rules)
+}
+
+// notes returns what the finding leaves out about single groups.
+func (r *Report) notes(q Question) []string {
+	notes := []string{}
+	for _, g := range r.Groups {
+		name := q.names([]Group{g})
+		if g.Finding == NoResponse {
+			notes = append(notes, fmt.Sprintf("There is no result for %s: %s.", name, g.Reason))
+		} else if failure := g.failure(); failure.Result == Failed {
+			notes = append(notes, fmt.Sprintf("A request through %s failed: %s.", name, failure.Message))
+		}
+		if g.Blocked && g.serves() {
+			notes = append(notes, fmt.Sprintf("The gateway skips %s until its next trial, or until epx unban --target %s.", name, q.Host))
+		} else if g.Blocked {
+			notes = append(notes, fmt.Sprintf("The gateway has found that the site blocks %s on other pages too.", name))
+		}
+		if g.needsInspection() {
+			notes = append(notes, fmt.Sprintf("Through %s, the site blocks epx's own connections, but not those of the gateway.", name))
+		}
+		if g.spec != nil && g.spec.Passthrough && q.TLS {
+			notes = append(notes, fmt.Sprintf("The Site %s has passthrough, so nothing was inspected through %s.", g.Site, name))
+		}
+	}
+	return notes
+}
+
+// names returns a phrase such as "the pool own and the proxy team/acme".
+func (q Question) names(groups []Group) string {
+	var names []string
+	for _, g := range groups {
+		kind, name, _ := strings.Cut(g.ID, "/")
+		if g.Namespace != q.Home {
+			name = g.Namespace + "/" + name
+		}
+		names = append(names, "the "+kind+" "+name)
+	}
+	if last := len(names) - 1; last > 0 {
+		return strings.Join(names[:last], ", ") + " and " + names[last]
+	}
+	return strings.Join(names, "")
+}
+
+func statuses(groups []Group) string {
+	var codes []string
+	for _, g := range groups {
+		for _, r := range g.responses() {
+			if r.Result == site.OK {
+				codes = append(codes, strconv.Itoa(r.Status))
+			}
+		}
+	}
+	slices.Sort(codes)
+	return strings.Join(slices.Compact(codes), " or ")
+}
+
+func pathOf(address string) string {
+	u, err := url.Parse(address)
+	if err != nil {
+		return "PATH"
+	}
+	return u.RequestURI()
+}

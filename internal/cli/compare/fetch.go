@@ -1,0 +1,201 @@
+package compare
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/through"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
+)
+
+const (
+	// A request may wait for its turn at a paced site, which leaves it as long again for the response.
+	waitParameter  = "wait=10"
+	requestTimeout = 20 * time.Second
+	// No exit of a group is begun after groupTimeout.
+	groupTimeout = time.Minute
+	// bodyTimeout is how long the gateway waits for a body that a rule needs.
+	bodyTimeout     = time.Second
+	maxHeadBytes    = 256 << 10
+	maxMessageBytes = 300
+)
+
+// ErrNoPin is the error for a gateway that rejects the pin.
+var ErrNoPin = errors.New("the gateway is too old to send a request through a chosen proxy; upgrade it, or use epx doctor without --compare")
+
+// Fetcher sends pinned requests, which the gateway neither repeats nor learns from.
+type Fetcher struct {
+	URL    *url.URL
+	Header http.Header
+	Dial   through.DialFunc
+	// User has the gateway's credentials, with the selector.
+	User *url.Userinfo
+	// Roots verify the site and the gateway's certificates for it.
+	Roots *x509.CertPool
+	// Inspect is false without a CA.
+	Inspect bool
+	// ReadsSites is false if the groups may have a Site that epx does not know.
+	ReadsSites bool
+}
+
+// Fetch fills in the responses of the groups. It blocks for at most two minutes, and has one request under way for each group. Errors:
+// ErrNoPin, ctx's.
+func (f *Fetcher) Fetch(ctx context.Context, groups []Group) error {
+	var running sync.WaitGroup
+	began := time.Now()
+	for i := range groups {
+		running.Go(func() {
+			g := &groups[i]
+			for j := 0; j < len(g.Exits) && time.Since(began) < groupTimeout; j++ {
+				f.try(ctx, g, &g.Exits[j])
+			}
+		})
+	}
+	running.Wait()
+	for _, g := range groups {
+		// The gateway has accepted the rest of the user name before.
+		if slices.ContainsFunc(g.Exits, func(e Exit) bool { return e.Uninspected.Error == "invalid_parameter" }) {
+			return ErrNoPin
+		}
+	}
+	return ctx.Err()
+}
+
+// try sends the inspected request first. A ban that begins between the two then cannot look like a block of the handshake.
+func (f *Fetcher) try(ctx context.Context, g *Group, e *Exit) {
+	pin := "pin/" + g.Namespace + "/" + e.Proxy
+	passthrough := g.spec != nil && g.spec.Passthrough && f.URL.Scheme == "https"
+	if f.Inspect && !passthrough {
+		e.Inspected = f.get(ctx, g, f.URL, pin, client.Inspect)
+	}
+	e.Uninspected = f.get(ctx, g, f.URL, pin)
+	if !f.ReadsSites && isSiteRule(e.Inspected.Rule) && e.Uninspected.Status == e.Inspected.Status {
+		e.Uninspected = Response{Result: Unknown, Status: e.Uninspected.Status}
+	}
+	control, err := url.Parse(f.URL.Scheme + "://" + f.URL.Host + g.controlPath())
+	switch {
+	case err != nil || control.RequestURI() == f.URL.RequestURI():
+	case e.Inspected.Result == site.OK || e.Uninspected.Result == site.OK:
+	case e.Uninspected.Result == site.Banned:
+		e.Control = f.get(ctx, g, control, pin)
+	case e.Inspected.Result == site.Banned:
+		e.Control = f.get(ctx, g, control, pin, client.Inspect)
+	}
+}
+
+func isSiteRule(rule string) bool { return strings.HasPrefix(rule, "rules[") }
+
+// get sends one request on a connection of its own, and follows no redirect.
+func (f *Fetcher) get(ctx context.Context, g *Group, u *url.URL, words ...string) Response {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, u.String(), nil)
+	if err != nil {
+		return Response{Result: Failed, Message: "the URL is invalid"}
+	}
+	req.Header = f.Header
+	transport := f.transport(words)
+	defer transport.CloseIdleConnections()
+	res, err := transport.RoundTrip(req)
+	var rejected *rejectedError
+	switch {
+	case errors.As(err, &rejected):
+		return rejected.Response
+	case errors.Is(err, context.DeadlineExceeded):
+		return Response{Result: Failed, Message: fmt.Sprintf("there was no response within %s", requestTimeout)}
+	case err != nil:
+		return Response{Result: Failed, Message: brief(err.Error())}
+	}
+	defer res.Body.Close() //nolint:errcheck // only read
+	defer time.AfterFunc(bodyTimeout, cancel).Stop()
+	if errorCode(res) != "" {
+		return rejection(res)
+	}
+	r := Response{Status: res.StatusCode}
+	if slices.Contains(words, client.Inspect) && res.Header.Get("X-Egress-Tries") != "" {
+		r.Result = cmp.Or(site.Result(res.Header.Get("X-Egress-Result")), site.OK)
+		r.Rule = brief(res.Header.Get("X-Egress-Rule"))
+	} else {
+		verdict := classify(g.spec, u, res)
+		r.Result = verdict.Result
+		r.Rule = verdict.Rule
+	}
+	if r.Result == site.OK && r.Rule == "" && r.Status >= http.StatusInternalServerError {
+		r.Result = Failed
+		r.Message = fmt.Sprintf("the site responded with %d", r.Status)
+	}
+	return r
+}
+
+// transport offers HTTP/2 like most clients, and unlike the gateway.
+func (f *Fetcher) transport(words []string) *http.Transport {
+	password, _ := f.User.Password()
+	name := f.User.Username() + "," + strings.Join(words, ",") + "," + waitParameter
+	return &http.Transport{
+		Proxy:       http.ProxyURL(&url.URL{Scheme: "http", Host: "gateway", User: url.UserPassword(name, password)}),
+		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return f.Dial(ctx) },
+		OnProxyConnectResponse: func(_ context.Context, _ *url.URL, _ *http.Request, res *http.Response) error {
+			if res.StatusCode == http.StatusOK {
+				return nil
+			}
+			return &rejectedError{rejection(res)}
+		},
+		TLSClientConfig:        &tls.Config{RootCAs: f.Roots, MinVersion: tls.VersionTLS12},
+		ForceAttemptHTTP2:      true,
+		MaxResponseHeaderBytes: maxHeadBytes,
+	}
+}
+
+// rejectedError is a response to CONNECT other than success.
+type rejectedError struct{ Response }
+
+func (e *rejectedError) Error() string { return e.Message }
+
+// errorCode returns the code of a response that comes from the gateway or a proxy, and not from the site.
+func errorCode(res *http.Response) string {
+	_, code, found := strings.Cut(res.Header.Get("Proxy-Status"), "error=")
+	if !found || res.StatusCode < http.StatusBadRequest {
+		return ""
+	}
+	code, _, _ = strings.Cut(code, ";")
+	return brief(code)
+}
+
+func rejection(res *http.Response) Response {
+	text, _ := io.ReadAll(io.LimitReader(res.Body, maxMessageBytes)) // The code suffices.
+	return Response{Result: Failed, Error: errorCode(res), Message: brief(cmp.Or(string(text), res.Status))}
+}
+
+// brief returns the beginning of the first line of a text from a server.
+func brief(text string) string {
+	text, _, _ = strings.Cut(text[:min(len(text), maxMessageBytes)], "\n")
+	return strings.ToValidUTF8(strings.TrimSpace(text), "")
+}
+
+// classify applies the rules that the gateway would have applied.
+func classify(spec *site.Spec, u *url.URL, res *http.Response) site.Verdict {
+	head := &http1.Head{Status: res.StatusCode}
+	for name, values := range res.Header {
+		for _, value := range values {
+			head.Fields = append(head.Fields, http1.Field{Name: name, Value: value})
+		}
+	}
+	return site.Site{Spec: spec}.Classify(u.RequestURI(), head, func() []byte {
+		body, _ := io.ReadAll(io.LimitReader(res.Body, site.BodyLimit)) // The rules read what has arrived.
+		return body
+	})
+}
