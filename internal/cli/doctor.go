@@ -133,8 +133,8 @@ func (d *doctor) logOf(program string) string {
 	if err := d.checkSpace(); err != nil {
 		return "; " + err.Error()
 	}
-	if dir, up, _ := d.local(); up != nil {
-		return fmt.Sprintf("; epx up restarts it, and %s/%s.log says why it stopped", dir.Logs(), program)
+	if _, up, _ := d.local(); up != nil {
+		return fmt.Sprintf("; epx up restarts it, and %s logs %s says why it stopped", d.self(), program)
 	}
 	return "; check that " + program + " is running"
 }

@@ -152,7 +152,7 @@ func (a *app) status(ctx context.Context) (*status, error) {
 
 // checkLocalGateway returns an error if the gateway of epx up is down. That of a cluster need not be reachable from this host.
 func (a *app) checkLocalGateway(ctx context.Context) error {
-	dir, up, _ := a.local()
+	_, up, _ := a.local()
 	if up == nil {
 		return nil
 	}
@@ -162,7 +162,7 @@ func (a *app) checkLocalGateway(ctx context.Context) error {
 	}
 	conn, err := dialURL(ctx, u)
 	if err != nil {
-		return fmt.Errorf("the gateway is not reachable; %s/egress-gateway.log says why it stopped", dir.Logs())
+		return fmt.Errorf("the gateway is not reachable; %s logs gateway says why it stopped", a.self())
 	}
 	return conn.Close()
 }

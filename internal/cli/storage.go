@@ -30,7 +30,7 @@ func (a *app) storage(ctx context.Context, c *api) (s storage, err error) {
 	case !store.Available:
 		s.failing = true
 		s.problems = append(s.problems, "the lease store is failing, so capped proxies cannot be leased and a restart would lose recent "+
-			"sessions and cooldowns; the operator's log has the error")
+			"sessions and cooldowns; "+a.self()+" logs operator shows the error")
 	case time.Since(store.LostAt) < recentLoss:
 		s.problems = append(s.problems, fmt.Sprintf("the lease store was found damaged or empty at %s, so earlier leases, sessions and cooldowns may be lost",
 			store.LostAt.Local().Format(time.TimeOnly)))

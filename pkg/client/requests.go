@@ -15,7 +15,7 @@ const maxRequestsBytes = 16 << 20
 type RequestsQuery struct {
 	// Site is a host name as CanonicalTarget takes it. It selects its subdomains too.
 	Site string
-	// Result is ok, banned, rate_limited, relayed or failed.
+	// Result is ok, banned, rate_limited, relayed or failed. It also selects a request of which only a try had it.
 	Result  string
 	Session string
 	// Limit is 1 to 1000, and 100 when 0.

@@ -1,0 +1,220 @@
+package cli
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+
+	"sigs.k8s.io/yaml"
+
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
+)
+
+const (
+	requestRow = "%-8s  %-16s %6s  %s\n"
+	// requestWidth is where the details of a request wrap. Its URL stays on one line, so that it can be searched for and copied.
+	requestWidth = 80
+)
+
+var verdictTexts = map[string]string{
+	"refused":   "the site refuses this exit",
+	"forbidden": "the site forbids this URL",
+	"unknown":   "the cause is unknown",
+}
+
+// requestPrinter prints requests in batches, and says on notes when some may be missing.
+type requestPrinter struct {
+	w, notes io.Writer
+	format   string
+	zone     *time.Location
+	// day is the date of the previous request, and at first today's.
+	day    string
+	headed bool
+	// trouble is the last note, or empty if all gateways respond.
+	trouble string
+}
+
+func newRequestPrinter(w, notes io.Writer, format string, now time.Time) *requestPrinter {
+	return &requestPrinter{w: w, notes: notes, format: format, zone: now.Location(), day: now.Format(time.DateOnly)}
+}
+
+func (p *requestPrinter) noteGateways(page *client.RecentRequests) {
+	switch {
+	case page.Gateways == 0:
+		p.note("No gateway is connected to the operator.", "")
+	case page.SilentGateways > 0:
+		p.note(fmt.Sprintf("No response from %d of %s, which may be busy or of an older release.",
+			page.SilentGateways, counted(page.Gateways, "gateway", "gateways")), "")
+	case p.trouble != "":
+		fmt.Fprintln(p.notes, "All connected gateways respond again.")
+		p.trouble = ""
+	}
+}
+
+func (p *requestPrinter) noteOutage(err error) {
+	p.note("The operator is not available; retrying.", " The error was: "+printable(err.Error(), ""))
+}
+
+// note prints each trouble once while it lasts.
+func (p *requestPrinter) note(trouble, detail string) {
+	if trouble != p.trouble {
+		fmt.Fprintln(p.notes, trouble+detail)
+	}
+	p.trouble = trouble
+}
+
+// stream prints requests in a form to which more can be appended.
+func (p *requestPrinter) stream(requests []client.RecentRequest) error {
+	var b strings.Builder
+	for _, r := range requests {
+		switch p.format {
+		case "json":
+			e := json.NewEncoder(&b)
+			e.SetEscapeHTML(false)
+			if err := e.Encode(r); err != nil {
+				return err
+			}
+		case "yaml":
+			data, err := yaml.Marshal(r)
+			if err != nil {
+				return err
+			}
+			b.WriteString("---\n" + string(data))
+		default:
+			p.describe(&b, r)
+		}
+	}
+	_, err := io.WriteString(p.w, b.String())
+	return err
+}
+
+func (p *requestPrinter) text(requests []client.RecentRequest) string {
+	var b strings.Builder
+	for _, r := range requests {
+		p.describe(&b, r)
+	}
+	return b.String()
+}
+
+func (p *requestPrinter) describe(b *strings.Builder, r client.RecentRequest) {
+	if !p.headed {
+		fmt.Fprintf(b, requestRow, "TIME", "RESULT", "TOOK", "REQUEST")
+		p.headed = true
+	}
+	ended := r.Time.In(p.zone)
+	if day := ended.Format(time.DateOnly); day != p.day {
+		fmt.Fprintln(b, day)
+		p.day = day
+	}
+	fmt.Fprintf(b, requestRow, ended.Format(time.TimeOnly), printable(resultText(r.RequestEnding), ""), tookText(r.DurationMillis), r.Method+" "+r.Host+r.Path)
+	writePhrases(b, "  ", requestPhrases(r))
+	for i, try := range r.Tries {
+		writePhrases(b, fmt.Sprintf("  %d. ", r.OmittedTries+i+1), tryPhrases(try))
+	}
+}
+
+// requestPhrases leaves out what the last try says too.
+func requestPhrases(r client.RecentRequest) (phrases []string) {
+	if r.Principal != "default" {
+		phrases = append(phrases, "principal "+r.Principal)
+	}
+	if r.Session != "" {
+		phrases = append(phrases, "session "+r.Session)
+	}
+	if n := len(r.Tries); n == 0 || r.Tries[n-1].Rule != r.Rule || r.Tries[n-1].Error != r.Error {
+		phrases = append(phrases, causePhrases(r.RequestEnding)...)
+	}
+	if r.OmittedTries > 0 {
+		phrases = append(phrases, counted(r.OmittedTries, "earlier try", "earlier tries")+" not kept")
+	}
+	return phrases
+}
+
+func tryPhrases(t client.RecentTry) []string {
+	exit := t.Proxy
+	if t.Exit != "" {
+		exit += " exit " + t.Exit
+	}
+	if t.Tier > 0 {
+		exit += fmt.Sprintf(" (tier %d)", t.Tier)
+	}
+	phrases := append([]string{exit + ": " + resultText(t.RequestEnding)}, causePhrases(t.RequestEnding)...)
+	if text := verdictTexts[t.Verdict]; text != "" {
+		phrases = append(phrases, text)
+	}
+	return phrases
+}
+
+func causePhrases(e client.RequestEnding) (phrases []string) {
+	if e.Error != "" {
+		phrases = append(phrases, "error "+e.Error)
+	}
+	if e.Rule != "" {
+		phrases = append(phrases, "rule "+e.Rule)
+	}
+	return phrases
+}
+
+func resultText(e client.RequestEnding) string {
+	if e.Status == 0 {
+		return e.Result
+	}
+	return e.Result + " " + strconv.Itoa(e.Status)
+}
+
+func tookText(millis int64) string {
+	switch {
+	case millis < 1000:
+		return fmt.Sprintf("%dms", millis)
+	case millis < 1000_000:
+		return fmt.Sprintf("%.1fs", float64(millis)/1000)
+	}
+	return fmt.Sprintf("%dm", millis/60_000)
+}
+
+// writePhrases joins phrases with commas, and wraps between them.
+func writePhrases(b *strings.Builder, lead string, phrases []string) {
+	if len(phrases) == 0 {
+		return
+	}
+	line := lead + printable(phrases[0], "")
+	for _, phrase := range phrases[1:] {
+		phrase = printable(phrase, "")
+		if len(line+", "+phrase) < requestWidth {
+			line += ", " + phrase
+			continue
+		}
+		b.WriteString(line + ",\n")
+		line = strings.Repeat(" ", len(lead)) + phrase
+	}
+	b.WriteString(line + "\n")
+}
+
+// escapeRequests percent-encodes what a client could use to control the terminal. JSON would let some of those characters through.
+func escapeRequests(requests []client.RecentRequest) []client.RecentRequest {
+	escaped := make([]client.RecentRequest, len(requests))
+	for i, r := range requests {
+		r.Method = percentEncoded(r.Method)
+		r.Host = percentEncoded(r.Host)
+		r.Path = percentEncoded(r.Path)
+		escaped[i] = r
+	}
+	return escaped
+}
+
+func percentEncoded(text string) string {
+	var b strings.Builder
+	for _, r := range text {
+		if unicode.IsPrint(r) {
+			b.WriteRune(r)
+		} else {
+			b.WriteString(url.PathEscape(string(r)))
+		}
+	}
+	return b.String()
+}

@@ -1,0 +1,86 @@
+package cli
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
+)
+
+func TestRequests_Text(t *testing.T) {
+	now := time.Date(2030, 1, 2, 3, 4, 5, 0, time.UTC)
+	ok := client.RequestEnding{Result: "ok", Status: 200}
+	requests := []client.RecentRequest{
+		{
+			Time: now.Add(-4 * time.Hour), DurationMillis: 30_000, Principal: "default", Method: "CONNECT", Host: "shop.example",
+			RequestEnding: client.RequestEnding{Result: "failed", Status: 503, Error: "no_proxy"},
+		},
+		{
+			Time: now, DurationMillis: 87, Principal: "team", Session: "cart", Method: "GET", Host: "shop.example", Path: "/é\x1b[2J\u009b\u202e",
+			RequestEnding: ok, OmittedTries: 1,
+			Tries: []client.RecentTry{
+				{Proxy: "default/own-x7k2p", RequestEnding: client.RequestEnding{Result: "banned", Status: 200, Rule: "default/shop\x1b#1"}, Verdict: "refused"},
+				{Proxy: "default/acme", Exit: "k3j2", Tier: 1, RequestEnding: ok},
+			},
+		},
+	}
+	const want = `TIME      RESULT             TOOK  REQUEST
+2030-01-01
+23:04:05  failed 503        30.0s  CONNECT shop.example
+  error no_proxy
+2030-01-02
+03:04:05  ok 200             87ms  GET shop.example/é%1B[2J%C2%9B%E2%80%AE
+  principal team, session cart, 1 earlier try not kept
+  2. default/own-x7k2p: banned 200, rule default/shop #1,
+     the site refuses this exit
+  3. default/acme exit k3j2 (tier 1): ok 200
+`
+	var out strings.Builder
+	p := newRequestPrinter(&out, nil, "", now)
+	p.stream(escapeRequests(requests[:1]))
+	p.stream(escapeRequests(requests[1:]))
+	if out.String() != want {
+		t.Errorf("got\n%s\nwant\n%s", &out, want)
+	}
+}
+
+func TestRequests_NotesEachTroubleOnce(t *testing.T) {
+	var notes strings.Builder
+	p := newRequestPrinter(nil, &notes, "", time.Time{})
+	p.noteGateways(&client.RecentRequests{Gateways: 2})
+	p.noteOutage(errors.New("reset"))
+	p.noteOutage(errors.New("refused"))
+	for _, page := range []client.RecentRequests{{}, {}, {Gateways: 2, SilentGateways: 1}, {Gateways: 2}, {Gateways: 2}} {
+		p.noteGateways(&page)
+	}
+	const want = `The operator is not available; retrying. The error was: reset
+No gateway is connected to the operator.
+No response from 1 of 2 gateways, which may be busy or of an older release.
+All connected gateways respond again.
+`
+	if notes.String() != want {
+		t.Errorf("got\n%s", &notes)
+	}
+}
+
+func TestRequestsAndLogs_NameTheInvalidInput(t *testing.T) {
+	for args, want := range map[string]string{
+		"requests --site=":                 "--site must",
+		"requests --site=a/b":              "--site must",
+		"requests --result=blocked":        "--result must be ok, banned, rate_limited, relayed or failed",
+		"requests --session=a/b":           "--session must",
+		"requests --limit=1001":            "--limit must",
+		"logs ../keys/x":                   "operator, gateway, epx, etcd or kube-apiserver",
+		"logs etcd --kubeconfig=not-there": "in a cluster, PROGRAM must be operator or gateway",
+		"logs --tail=-2":                   "--tail must",
+		"logs -o json":                     "--output does not apply",
+	} {
+		var out strings.Builder
+		code := Run(append([]string{"epx", "--data-dir", t.TempDir()}, strings.Fields(args)...), nil, &out, &out)
+		if code != exitInvalid || !strings.Contains(out.String(), want) {
+			t.Errorf("%s: %d, %s", args, code, &out)
+		}
+	}
+}
