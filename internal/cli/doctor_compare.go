@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/x509"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -142,10 +141,14 @@ func (d *doctor) fleetFor(ctx context.Context, host string) (f compare.Fleet, er
 	f.Available = slices.DeleteFunc(slices.Clone(d.proxies), func(p client.Proxy) bool { return !available(p) })
 	f.Unavailable = slices.DeleteFunc(slices.Clone(d.proxies), available)
 	f.Sites = d.readSites(ctx)
-	var blockedErr error
-	f.Blocked, blockedErr = d.client.BlockedGroups(ctx)
+	if f.Blocked, err = d.client.BlockedGroups(ctx); err != nil {
+		return f, err
+	}
+	if f.Paced, err = d.client.PacedTargets(ctx); err != nil {
+		return f, err
+	}
 	f.Cooldowns, err = d.cooldowns(ctx, d.client, host)
-	return f, errors.Join(err, blockedErr)
+	return f, err
 }
 
 // readSites returns nil if there may be Sites that the user cannot read.

@@ -63,8 +63,10 @@ type Group struct {
 	// Site names the Site that governs the host in the namespace, if epx can read it.
 	Site string `json:"site,omitempty"`
 	// Blocked says that a gateway had already found that the site blocks the group.
-	Blocked bool    `json:"blockedInGateway"`
-	Finding Finding `json:"finding"`
+	Blocked bool `json:"blockedInGateway"`
+	// LearnedRate is the rate per exit that the operator has learned from the site's rate limits, if any.
+	LearnedRate string  `json:"learnedPerExit,omitempty"`
+	Finding     Finding `json:"finding"`
 	// Reason explains NoResponse.
 	Reason string `json:"reason,omitempty"`
 	Exits  []Exit `json:"exits"`

@@ -83,6 +83,8 @@ func findingOf(g *Group, overTLS bool) Finding {
 		return BlocksSomeExits
 	case all[site.RateLimited] > 0:
 		return RateLimited
+	case all[site.OK] > 0 && g.LearnedRate != "":
+		return RateLimited // A few requests need not meet the limit, but the crawl has.
 	case all[site.OK] > 0:
 		return Works
 	}

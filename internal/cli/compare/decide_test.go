@@ -81,6 +81,7 @@ func TestDecide(t *testing.T) {
 		"a captcha for one page": {groups: []Group{pool("a", "cco", shop)}, want: ForbidsURL, text: "but /start works", next: requests},
 
 		"some requests are limited": {groups: []Group{pool("a", "ol oo"), pool("b", "oo")}, want: RateLimited, text: "through the pool a.", next: "epx create site shop.example --rate 1/s"},
+		"the pace hides the limit":  {groups: []Group{pool("a", "oo", func(g *Group) { g.LearnedRate = "4/s" })}, want: RateLimited, text: "a learned 4/s per exit"},
 		"a Site for every host":     {groups: []Group{pool("a", "ll", governedBy("*"))}, want: RateLimited, next: "epx create site shop.example --rate 1/s"},
 
 		"inspected requests get 403": {groups: []Group{pool("a", "bo bo bbb")}, want: BlocksHandshake, next: "epx create site shop.example --passthrough"},
@@ -104,6 +105,7 @@ func TestSample_IsBoundedAndKeepsPoolsAndVendors(t *testing.T) {
 		Host:      "shop.example",
 		Available: []client.Proxy{{Name: "vendor", Tier: 1, Rotating: &client.Rotating{}, Price: client.Price{PerGB: "0.40"}}},
 		Cooldowns: []client.Cooldown{{Name: "own-90", Target: "shop.example", Result: client.ResultBanned}},
+		Paced:     []client.PacedTarget{{Target: "shop.example", LearnedPerExit: "4/s"}, {Target: "news.example", LearnedPerExit: "9/s"}},
 		Blocked:   []client.BlockedGroup{{Group: "pool/own", Target: "shop.example"}, {Group: "proxy/vendor", Target: "news.example"}},
 	}
 	for i := range 100 {
@@ -115,7 +117,7 @@ func TestSample_IsBoundedAndKeepsPoolsAndVendors(t *testing.T) {
 		t.Fatalf("got %d groups, and %d were omitted", len(groups), omitted)
 	}
 	own, vendor := groups[0], groups[MaxGroups-1]
-	if want := []Exit{{Proxy: "own-0"}, {Proxy: "own-1"}, {Proxy: "own-90", Banned: true}}; !slices.Equal(own.Exits, want) || own.Metered || !own.Blocked {
+	if want := []Exit{{Proxy: "own-0"}, {Proxy: "own-1"}, {Proxy: "own-90", Banned: true}}; !slices.Equal(own.Exits, want) || own.Metered || !own.Blocked || own.LearnedRate != "4/s" {
 		t.Errorf("the pool is %+v", own)
 	}
 	if vendor.ID != "proxy/vendor" || len(vendor.Exits) != idsPerVendor || !vendor.Metered || vendor.Blocked {

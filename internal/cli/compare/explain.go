@@ -134,6 +134,12 @@ func (r *Report) notes(q Question) []string {
 		} else if g.Blocked {
 			notes = append(notes, fmt.Sprintf("The gateway has found that the site blocks %s on other pages too.", name))
 		}
+		if g.LearnedRate != "" {
+			notes = append(notes, fmt.Sprintf("After the site's rate limits, the gateway paces %s at a learned %s per exit.", name, g.LearnedRate))
+		}
+		if g.spec != nil && g.spec.RateLimit != (site.RateLimit{}) {
+			notes = append(notes, fmt.Sprintf("The rateLimit of the Site %s paces %s.", g.Site, name))
+		}
 		if g.needsInspection() {
 			notes = append(notes, fmt.Sprintf("Through %s, the site blocks epx's own connections, but not those of the gateway.", name))
 		}

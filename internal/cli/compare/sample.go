@@ -27,6 +27,7 @@ type Fleet struct {
 	// Cooldowns are those that apply to Host.
 	Cooldowns []client.Cooldown
 	Blocked   []client.BlockedGroup
+	Paced     []client.PacedTarget
 	// Sites is nil if epx cannot read them.
 	Sites *site.Index
 }
@@ -104,6 +105,11 @@ func (f Fleet) group(key groupKey, proxies []client.Proxy, banned map[proxyKey]b
 	g.Blocked = slices.ContainsFunc(f.Blocked, func(b client.BlockedGroup) bool {
 		return b.Namespace == key.namespace && b.Group == key.id && f.Sites.Find(b.Namespace, b.Target).Key == governing.Key
 	})
+	for _, p := range f.Paced {
+		if p.Namespace == key.namespace && f.Sites.Find(p.Namespace, p.Target).Key == governing.Key {
+			g.LearnedRate = p.LearnedPerExit
+		}
+	}
 	return g
 }
 
