@@ -111,8 +111,8 @@ func (c *Client) ReportSession(ctx context.Context, id string, r Report) error {
 	return c.report(ctx, path, "", r)
 }
 
-// EndSession closes the connections of a session, whose next use gets another proxy if one is free. Ending an unknown session is
-// no error. It blocks for the request and its retries (10 s). Errors: *APIError, ctx's.
+// EndSession closes the connections of a session, whose next use gets another proxy if one of that tier is free. Ending an unknown
+// session is no error. It blocks for the request and its retries (10 s). Errors: *APIError, ctx's.
 func (c *Client) EndSession(ctx context.Context, id string) error {
 	_, err := c.do(ctx, call{method: http.MethodDelete, path: sessionPath(id)}, http.StatusNoContent)
 	return err

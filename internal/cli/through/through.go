@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
@@ -43,7 +44,7 @@ func Check(ctx context.Context, dial DialFunc, c client.Credentials) error {
 	defer conn.Close() //nolint:errcheck // nothing is buffered
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 	// No proxy has this attribute, so a gateway that gets as far as picking one responds with no_match.
-	request := "CONNECT check.invalid:443 HTTP/1.1\r\nHost: check.invalid:443\r\n" +
+	request := "CONNECT " + gatewayapi.CheckHost + ":443 HTTP/1.1\r\nHost: " + gatewayapi.CheckHost + ":443\r\n" +
 		authorization(c.Username+",wait=0,epx-check=none", c.Password.Reveal()) + "\r\n"
 	if _, err := conn.Write([]byte(request)); err != nil {
 		return err

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/server"
@@ -78,7 +79,9 @@ func TestPin_GivesNoFurtherRights(t *testing.T) {
 
 func TestUsage_ARequestThatGetsNoProxyCountsAsFailed(t *testing.T) {
 	r := newRig(t)
-	r.startGateway().connect("shop.test", "")
+	g := r.startGateway()
+	g.connect(gatewayapi.CheckHost, "").closed()
+	g.connect("shop.test", "")
 	eventually.True(t, "the site has the failure", func() bool {
 		for u, err := range r.client.Usage(r.Context(), client.UsageByTarget, time.Hour) {
 			r.must(err)

@@ -308,6 +308,9 @@ func (r *route) Close(idle *wire.Conn) {
 	if !r.inside {
 		g.dismissLocked(r.client)
 	}
+	if t == nil && r.host == gatewayapi.CheckHost {
+		return
+	}
 	now := g.o.Clock.Now()
 	if r.story.ending.Result != "" { // an inspected tunnel has no story of its own
 		g.rememberLocked(r, now)

@@ -276,6 +276,9 @@ type Tries struct {
 	Failures    int64 `json:"failures,omitzero"`
 }
 
+// CheckHost is what epx asks a gateway for to see whether it is ready. Such a request is left out of the usage and the recent requests.
+const CheckHost = "check.invalid"
+
 // Other stands for the proxies or targets of a Usage that there was no room to tell apart.
 const Other = "(other)"
 
