@@ -78,9 +78,11 @@ func (r *Recent) add(more *Recent) {
 
 // cells is one table of a step. The zero value is empty.
 type cells struct {
-	all    []cell
-	index  map[cellKey]int
-	counts fair.Counts
+	all   []cell
+	index map[cellKey]int
+	// named counts the cells that have a host, and spare the others. They are apart so that one principal's spare cells take no names
+	// from another.
+	named, spare fair.Counts
 }
 
 // Traffic is one entry for an Activity.
@@ -138,11 +140,13 @@ func (a *Activity) Add(t *Traffic) {
 
 func (t *cells) add(c *cell, most int) {
 	i, known := t.index[c.cellKey]
-	if !known && !t.counts.HasRoom(c.principal, most, true) {
+	counts := &t.named
+	if !known && !counts.HasRoom(c.principal, most, true) {
+		counts = &t.spare
 		c.host = gatewayapi.Other
 		i, known = t.index[c.cellKey]
 	}
-	if !known && !t.counts.HasRoom(c.principal, most+spareCells, true) {
+	if !known && counts == &t.spare && !counts.HasRoom(c.principal, spareCells, true) {
 		*c = cell{cellKey: cellKey{c.principal, gatewayapi.Other, gatewayapi.Other, gatewayapi.Other}, Recent: c.Recent}
 		i, known = t.index[c.cellKey]
 	}
@@ -153,7 +157,7 @@ func (t *cells) add(c *cell, most int) {
 		i = len(t.all)
 		t.index[c.cellKey] = i
 		t.all = append(t.all, cell{cellKey: c.cellKey})
-		t.counts.Add(c.principal, 1)
+		counts.Add(c.principal, 1)
 	}
 	sum := &t.all[i]
 	sum.add(&c.Recent)
