@@ -53,6 +53,9 @@ func statusShowsABlockedCrawl(u *user) {
 	for _, text := range []string{"40 banned, 0 rate limited", host + " has blocked 40 of 40 recent requests", host + " blocks the pool de; the next trial is at"} {
 		u.expect(0, text, "status")
 	}
+	for _, text := range []string{"! " + host + " blocks the pool de", "blocks every address of the pool de"} {
+		u.expect(0, text, "top", "--site", host)
+	}
 	u.expect(0, "Ended 0 cooldowns.", "unban", "--target", host)
 	eventually.True(u.t, "the block ending", func() bool {
 		var s status
@@ -99,9 +102,59 @@ func statusShowsALearnedRate(u *user) {
 		return rate
 	}
 	eventually.True(u.t, "the status showing a learned rate", func() bool { return learned() != "" })
+	var sample client.Activity
+	eventually.Succeeds(u.t, "epx top showing the rate limit", func() error {
+		u.decode(&sample, "top", "--site", host)
+		if seen := sample.Total.Inspected; seen == nil || seen.RateLimitedShare == 0 || seen.BannedShare > 0 {
+			return fmt.Errorf("%+v", seen)
+		}
+		return nil
+	})
 	u.expect(0, learned(), "status")
 	u.epx("unban", "--target", host)
 	if rate := learned(); rate != "" {
 		u.t.Errorf("the rate is %s after epx unban", rate)
 	}
+}
+
+// topNamesForbiddenURLsAndBans crawls a site with one forbidden URL, which then starts to ban an address.
+func topNamesForbiddenURLsAndBans(u *user) {
+	const host = "127.0.82.17"
+	l, err := net.Listen("tcp", host+":0")
+	if err != nil {
+		u.t.Fatal(err)
+	}
+	var banned, latest atomic.Value
+	site := &httptest.Server{Listener: l, Config: &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		exit, _, _ := net.SplitHostPort(r.RemoteAddr)
+		if r.URL.Path == "/private" || banned.Load() == exit {
+			w.WriteHeader(http.StatusForbidden)
+			return
+		}
+		latest.Store(exit)
+	})}}
+	site.Start()
+	defer site.Close()
+	via, _ := url.Parse(u.epx("url", "--inspect", "--pool", "de"))
+	crawler := &http.Client{Transport: &http.Transport{Proxy: http.ProxyURL(via)}}
+	defer crawler.CloseIdleConnections()
+	crawlUntil := func(finding string, paths ...string) {
+		eventually.Succeeds(u.t, "epx top naming the cause", func() error {
+			for _, path := range paths {
+				resp, err := crawler.Get(site.URL + path)
+				if err != nil {
+					return err
+				}
+				resp.Body.Close()
+			}
+			if text := u.epx("top", "--site", host); !strings.Contains(text, finding) {
+				return fmt.Errorf("%q is not in:\n%s", finding, text)
+			}
+			return nil
+		})
+	}
+	crawlUntil("end blocked (status 403) but no exit is banned", "/1", "/2", "/3", "/private")
+	banned.Store(latest.Load())
+	crawlUntil("(status 403); 1 ban; 1 exit is in cooldown", "/1", "/2", "/3")
+	u.epx("unban", "--target", host)
 }

@@ -33,6 +33,7 @@ func TestCommands(t *testing.T) {
 		"ImportAddsAndDeleteRemovesAList":  importAndDelete,
 		"BanAndUnban":                      banAndUnban,
 		"RepeatedSessionBanHitsOneExit":    repeatedSessionBan,
+		"TopNamesForbiddenURLsAndBans":     topNamesForbiddenURLsAndBans,
 		"StatusShowsABlockedCrawl":         statusShowsABlockedCrawl,
 		"ScaleRotateAndDeleteAPool":        poolLifecycle,
 		"StatusShowsALearnedRate":          statusShowsALearnedRate,

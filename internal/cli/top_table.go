@@ -1,0 +1,163 @@
+package cli
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
+)
+
+// topTable turns an activity into printable text.
+type topTable struct {
+	query    client.ActivityQuery
+	activity *client.Activity
+	// shorten drops the namespace that needs no mention from NAMESPACE/NAME.
+	shorten func(string) string
+}
+
+type topColumn struct {
+	title string
+	cell  func(*client.ActivityRow) string
+	// text is aligned to the left, and numbers to the right.
+	text bool
+
+	cells []string
+	width int
+}
+
+// narrowestKey is the width below which a key is shortened only once no other column can be dropped.
+const narrowestKey = 16
+
+// topDropOrder names the columns that a narrow terminal loses first. A site's findings repeat the first two.
+var topDropOrder = []string{"VIA", "PACE", "LATENCY", "TRIES", "QUEUE", "BANS", "TIER", "COST/H", "FAILED", "LIMITED"}
+
+func (t topTable) columns() []*topColumn {
+	inspected := func(cell func(*client.InspectedActivity) string) func(*client.ActivityRow) string {
+		return func(r *client.ActivityRow) string {
+			if r.Inspected == nil {
+				return ""
+			}
+			return cell(r.Inspected)
+		}
+	}
+	columns := []*topColumn{
+		{title: strings.ToUpper(string(t.query.By)), cell: t.keyCell, text: true},
+		{title: "PAGES/S", cell: rateCell},
+		{title: "FAILED", cell: func(r *client.ActivityRow) string { return strconv.FormatInt(r.Failures, 10) }},
+		{title: "BANNED", cell: inspected(func(i *client.InspectedActivity) string { return triesShareCell(i, i.BannedShare) })},
+		{title: "LIMITED", cell: inspected(func(i *client.InspectedActivity) string { return triesShareCell(i, i.RateLimitedShare) })},
+		{title: "TRIES", cell: inspected(triesCell)},
+		{title: "LATENCY", cell: inspected(latencyCell)},
+	}
+	if t.query.By == client.ActivityBySite {
+		columns = append(columns, &topColumn{title: "PACE", cell: paceCell}, &topColumn{title: "QUEUE", cell: queueCell})
+	} else {
+		columns = append(columns, &topColumn{title: "BANS", cell: func(r *client.ActivityRow) string { return strconv.FormatInt(r.Bans, 10) }})
+	}
+	return append(columns, &topColumn{title: "TIER", cell: tierCell}, &topColumn{title: "COST/H", cell: costCell}, &topColumn{title: "VIA", cell: t.viaCell, text: true})
+}
+
+// lines returns the header, and for each row its line and those of its findings. None is wider than width, unless that is tiny.
+func (t topTable) lines(width int) (header string, rows [][]string) {
+	columns := t.columns()
+	for _, c := range columns {
+		c.width = len(c.title)
+		for i := range t.activity.Rows {
+			cell := printable(c.cell(&t.activity.Rows[i]), "")
+			if cell == "" {
+				cell = "-"
+			}
+			c.cells = append(c.cells, cell)
+			c.width = max(c.width, utf8.RuneCountInString(cell))
+		}
+	}
+	columns, gap := fitColumns(columns, width)
+	line := func(cell func(*topColumn) string) string {
+		cells := make([]string, len(columns))
+		for i, c := range columns {
+			cells[i] = c.pad(cell(c))
+		}
+		return strings.TrimRight(strings.Join(cells, strings.Repeat(" ", gap)), " ")
+	}
+	for i := range t.activity.Rows {
+		own := line(func(c *topColumn) string { return c.cells[i] })
+		rows = append(rows, append([]string{own}, wrapText(t.findings(&t.activity.Rows[i]), "  ", width)...))
+	}
+	return line(func(c *topColumn) string { return c.title }), rows
+}
+
+// fitColumns drops columns and narrows the first until they fit into width, and returns the gap between two.
+func fitColumns(columns []*topColumn, width int) (_ []*topColumn, gap int) {
+	key := columns[0]
+	roomForKey := func(gap int) int {
+		room := width
+		for _, c := range columns[1:] {
+			room -= gap + c.width
+		}
+		return room
+	}
+	for _, title := range topDropOrder {
+		if roomForKey(1) < min(key.width, narrowestKey) {
+			columns = slices.DeleteFunc(columns, func(c *topColumn) bool { return c.title == title })
+		}
+	}
+	if roomForKey(2) >= key.width {
+		return columns, 2
+	}
+	key.width = max(min(key.width, roomForKey(1)), len(key.title))
+	return columns, 1
+}
+
+// pad gives cell the column's width. It keeps the end of a long one, because that tells both hosts and a pool's members apart.
+func (c *topColumn) pad(cell string) string {
+	if runes := []rune(cell); len(runes) > c.width {
+		return ".." + string(runes[len(runes)-c.width+2:])
+	}
+	if c.text {
+		return fmt.Sprintf("%-*s", c.width, cell)
+	}
+	return fmt.Sprintf("%*s", c.width, cell)
+}
+
+// wrapText breaks printable text between words. The first line begins with prefix, and the others with as many blanks.
+func wrapText(text, prefix string, width int) (lines []string) {
+	for word := range strings.FieldsSeq(printable(text, "")) {
+		last := len(lines) - 1
+		if last >= 0 && utf8.RuneCountInString(lines[last])+1+utf8.RuneCountInString(word) <= width {
+			lines[last] += " " + word
+			continue
+		}
+		lines = append(lines, prefix+word)
+		prefix = strings.Repeat(" ", len(prefix))
+	}
+	return lines
+}
+
+// summary describes the whole activity in one sentence.
+func (t topTable) summary() string {
+	a := t.activity
+	scope := ""
+	if t.query.Site != "" {
+		scope = " for " + t.query.Site
+	}
+	if len(a.Rows) == 0 {
+		return "No requests" + scope + " have passed a gateway in the last 30 seconds."
+	}
+	rows := counted(len(a.Rows)+a.Omitted, string(t.query.By), string(t.query.By)+"s")
+	if a.Omitted > 0 {
+		rows = fmt.Sprintf("The busiest %d of %s", len(a.Rows), rows)
+	}
+	return fmt.Sprintf("%s%s in the last %.0fs: %s pages/s, %d failed, %s, %s per hour", rows, scope, a.WindowSeconds,
+		rateText(a.Total.PerSecond), a.Total.Failures, counted(int(a.Total.Bans), "ban", "bans"), costCell(&a.Total))
+}
+
+// legend explains the mark of rateCell if a row has it.
+func (t topTable) legend() string {
+	if slices.ContainsFunc(t.activity.Rows, func(r client.ActivityRow) bool { return onlyTunnels(&r) }) {
+		return "* counts tunnels. To see pages and blocks, crawl with epx run --inspect."
+	}
+	return ""
+}
