@@ -31,18 +31,24 @@ func (t topTable) blockFinding(row *client.ActivityRow) string {
 	}
 	rule := ruleNote(seen.Rule)
 	ended := seen.OK + seen.Banned + seen.RateLimited
-	onlyVendors := len(row.Groups) > 0 && !slices.ContainsFunc(row.Groups, func(g client.GroupActivity) bool { return !g.Rotating })
+	// A vendor's exits are replaced without a ban, so its pages say nothing about how long an exit lasts.
+	bannable := seen.OK
+	for _, g := range row.Groups {
+		if g.Rotating {
+			bannable -= g.Requests
+		}
+	}
 	bans := counted(int(row.Bans), "ban", "bans")
 	switch {
 	case len(row.BlockedGroups) > 0 && len(openGroups(row)) == 0:
 		return "blocks every address of " + t.blockedNames(row) + rule + ", and no other group serves it"
 	case len(row.BlockedGroups) > 0:
 		return "blocks " + t.blockedNames(row) + rule
-	case row.Bans > 0 && seen.OK >= row.Bans && seen.BannedShare > 0:
-		return fmt.Sprintf("bans an exit about every %s%s; %s", counted(int(seen.OK/row.Bans), "page", "pages"), rule, bans)
+	case row.Bans > 0 && bannable >= row.Bans && seen.BannedShare > 0:
+		return fmt.Sprintf("bans an exit about every %s%s; %s", counted(int(bannable/row.Bans), "page", "pages"), rule, bans)
 	case row.Bans > 0:
 		return bans + rule
-	case seen.Banned > 0 && (seen.OK == 0 || onlyVendors):
+	case seen.Banned > 0 && bannable <= 0:
 		return fmt.Sprintf("%s of the requests end blocked%s", shareText(float64(seen.Banned)/float64(ended)), rule)
 	case seen.Banned > 0:
 		return fmt.Sprintf("%s of the requests end blocked%s but no exit is banned, so those URLs are probably forbidden",

@@ -43,7 +43,10 @@ func TestTop_TellsTheCausesApart(t *testing.T) {
 			row{Inspected: &inspected{OK: 300}, Groups: groups{vendor}, BlockedGroups: blocked},
 			"blocks the pool own; 100% of the requests have moved up to tier 1, the vendor acme",
 		},
-		{row{Requests: 600, Groups: groups{own, vendor}}, "50% of the requests have moved up to tier 1, the vendor acme"},
+		{
+			row{Requests: 600, Bans: 10, Inspected: &inspected{OK: 600, BannedShare: 0.1}, Groups: groups{own, vendor}},
+			"bans an exit about every 30 pages; 10 bans; 50% of the requests have moved up to tier 1, the vendor acme",
+		},
 		{
 			row{Inspected: &inspected{OK: 300, BannedShare: 0.004}, Groups: groups{vendor}},
 			"<1% of the tries are blocked and sent again through another exit; 100% of the requests use the vendor acme",

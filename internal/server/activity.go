@@ -80,9 +80,12 @@ func (s *Server) summarize(r *http.Request, principal *Principal, q usage.Activi
 	q.Principal = principal.observed()
 	q.PerHour = s.o.Archive.PerHour()
 	var held heldSites
-	if q.By == usage.BySite {
+	switch {
+	case q.By == usage.BySite:
 		held = heldSites{s.pacedSitesOf(principal), s.o.Ledger.Blocks(q.Principal, principal.sees)}
 		q.Waiting = held.waiting(q.Host)
+	case q.By == usage.ByExit && q.Host != "":
+		q.Waiting = s.exitsInCooldown(principal, q.Host)
 	}
 	summary := s.o.Activity.Summary(q)
 	rows := make([]*activityView, len(summary.Rows))
@@ -155,6 +158,16 @@ func (s *Server) describeSites(rows []*activityView, principal *Principal, held 
 	for i, count := range s.o.Ledger.InCooldown(hosts, principal.sees) {
 		rows[i].ExitsInCooldown = count
 	}
+}
+
+// exitsInCooldown returns up to maxLimit exits that have no traffic for host because of a cooldown, each with 0.
+func (s *Server) exitsInCooldown(principal *Principal, host string) map[string]int {
+	exits := map[string]int{}
+	cooldowns, _ := s.o.Ledger.Cooldowns(lease.CooldownQuery{Keep: principal.sees, Target: host, Limit: maxLimit})
+	for _, c := range cooldowns {
+		exits[c.Proxy.Key.String()] = 0
+	}
+	return exits
 }
 
 // describeExits adds until when each exit is in cooldown for host.

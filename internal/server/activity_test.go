@@ -93,6 +93,9 @@ func TestActivity_SumsUpWhatGatewaysReport(t *testing.T) {
 	if got := requestsByKey(f.activityOf(t, testToken, client.ActivityQuery{})); got != "" {
 		t.Errorf("after 32 seconds: %s", got)
 	}
+	if got := requestsByKey(f.activityOf(t, testToken, client.ActivityQuery{By: client.ActivityByExit, Site: "shop.example"})); got != "ns/a=0" {
+		t.Errorf("the exits in cooldown: %s", got)
+	}
 }
 
 func TestActivity_ListsStalledSitesOnlyToTheirPrincipal(t *testing.T) {
