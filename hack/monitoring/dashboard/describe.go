@@ -47,6 +47,8 @@ func one(title, unit, expr, legend, description string) Panel {
 
 func (p Panel) stacked() Panel { p.Stacked = true; return p }
 
+func (p Panel) wide(columns int) Panel { p.Width = columns; return p }
+
 func (p Panel) read(page string) Panel { p.Page = page; return p }
 
 func (p Panel) also(expr, legend string) Panel {
@@ -74,7 +76,7 @@ type Board struct {
 func Overview() Board {
 	return Board{
 		File: "config/monitoring/dashboard/egress-proxies-overview.json", UID: "egress-proxies-overview", Title: "Egress proxies: overview",
-		Description: "Capacity, traffic, bans, errors and pools.", Rows: overview(),
+		Description: "Results, blocks, pacing, Budgets, capacity and pools.", Rows: overview(),
 	}
 }
 
@@ -83,7 +85,7 @@ func Internals() Board {
 	return Board{
 		File: "config/monitoring/dashboard/egress-proxies.json", UID: "egress-proxies-operator", Title: "Egress proxies: internals",
 		Description: "egress-proxies-operator: leases, proxy health, providers and the operator process.",
-		Rows:        []Row{glance(), leases(), api(), leaseStore(), fleet(), pools(), bans(), sites(), budgets(), health(), providers(), reconciler(), collector(), configuration(), process()},
+		Rows:        []Row{glance(), leases(), api(), leaseStore(), fleet(), pools(), bans(), pacing(), health(), providers(), reconciler(), collector(), configuration(), process()},
 	}
 }
 
