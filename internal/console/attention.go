@@ -9,6 +9,13 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
+const (
+	// A site needs attention if one request in troubleShare is blocked or fails, and at least minTrouble do.
+	troubleShare, minTrouble = 5, 10
+	// longWait is the number of seconds in a queue from which it needs attention. Shorter queues are the purpose of pacing.
+	longWait = 10
+)
+
 // finding is something that needs a person.
 type finding struct{ Tone, What, Cause, Link string }
 
@@ -21,21 +28,46 @@ func needsAttention(v *view, proxies []client.Proxy, pools []poolRow, sites []*s
 			found = append(found, finding{"bad", "Provider " + p.Name + ": " + c.Reason, c.Message, v.To("/providers", "provider", p.Name)})
 		}
 	}
-	for _, s := range sites {
-		if s.Exits > 0 && s.Named() && s.Tone() != "ok" {
-			cause := fmt.Sprintf("%s of %s are in cooldown after bans or rate limits.", count(float64(s.Exits-s.Usable)), plural(s.Exits, "exit", "exits"))
-			found = append(found, finding{s.Tone(), s.Key + " has " + plural(s.Usable, "usable exit", "usable exits"), cause, v.To("/sites", "q", s.Key)})
-		}
+	for _, b := range peek(v, v.c.feeds.budgets).value {
+		found = append(found, b.findings(v.To("/costs"))...)
 	}
-	for _, g := range fromAPI(v, v.c.feeds.blocked) {
-		cause := "The site has refused several of its exits in a row, so requests use other proxies if there are any."
-		found = append(found, finding{"bad", g.Target + " blocks " + g.Group, cause, v.To("/sites", "q", g.Target)})
+	for _, s := range sites {
+		found = append(found, s.findings(v)...)
 	}
 	for _, p := range pools {
 		found = append(found, p.findings(v.To("/pools", "pool", p.Key()))...)
 	}
 	found = append(found, proxyFindings(v, proxies)...)
 	slices.SortStableFunc(found, func(a, b finding) int { return cmp.Compare(a.Tone, b.Tone) }) // "bad" sorts before "warn"
+	return found
+}
+
+// findings says why the crawl of a site is blocked or slow. It says nothing about exits unless they have been counted.
+func (s *siteRow) findings(v *view) (found []finding) {
+	note := func(tone, what, cause string) {
+		if isHost(s.Key) {
+			found = append(found, finding{tone, what, cause, v.To("/sites/" + s.Key)})
+		}
+	}
+	for _, g := range s.Blocked {
+		note("bad", s.Key+" blocks "+groupInWords(g.Group), "It has refused several of these exits in a row, so requests use other proxies if there are any.")
+	}
+	if s.Exits > 0 && s.Tone() != "ok" && len(s.Blocked) == 0 {
+		cause := fmt.Sprintf("%s of %s are in cooldown after bans or rate limits.", count(float64(s.Exits-s.Usable)), plural(s.Exits, "exit", "exits"))
+		note(s.Tone(), s.Key+" has "+plural(s.Usable, "usable exit", "usable exits"), cause)
+	}
+	if r := s.Results; r.Blocked() >= minTrouble && r.Blocked()*troubleShare >= r.Requests() {
+		cause := fmt.Sprintf("Of %s inspected requests, %s ended banned and %s rate limited.", count(float64(r.Requests())), count(float64(r.Banned)), count(float64(r.RateLimited)))
+		note("warn", s.Key+" blocks "+percent(float64(r.Blocked()), float64(r.Requests()))+" of the requests", cause)
+	}
+	if s.Failures >= minTrouble && s.Failures*troubleShare >= s.Connections {
+		cause := "The gateway returned an error. The recent requests show which."
+		note("warn", percent(float64(s.Failures), float64(s.Connections))+" of the requests to "+s.Key+" fail", cause)
+	}
+	if q := s.Queue(); q != nil && q.WaitSeconds >= longWait {
+		cause := fmt.Sprintf("The queue has %s, and the first has waited for %.0f seconds.", plural(int(q.Waiting), "request", "requests"), q.WaitSeconds)
+		note("warn", "Requests to "+s.Key+" wait for its rate limit", cause)
+	}
 	return found
 }
 

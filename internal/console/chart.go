@@ -45,6 +45,11 @@ func add(to *client.Usage, u client.Usage) {
 	to.BytesDown += u.BytesDown
 	to.Failures += u.Failures
 	to.Bans += u.Bans
+	to.Results.OK += u.Results.OK
+	to.Results.Banned += u.Results.Banned
+	to.Results.RateLimited += u.Results.RateLimited
+	to.Results.Tries += u.Results.Tries
+	to.Results.BlockedTries += u.Results.BlockedTries
 }
 
 // chart is drawn in a box of 100 by 100, which the browser stretches. Its labels are HTML, so they keep their size.
@@ -55,11 +60,17 @@ type chart struct {
 	// Line and FailureLine are points of a polyline. A chart without them has bars.
 	Line, FailureLine string
 	Bins              []bin
+	// Legend is set if the bars have several colours.
+	Legend []badge
 }
 
 type bin struct {
-	X, Width, BarX, BarWidth, Y, Height, Tip string
+	X, Width, BarX, BarWidth, Tip string
+	Bars                          []bar
 }
+
+// bar has the tone of its chart unless it has its own.
+type bar struct{ Tone, Y, Height string }
 
 // Traffic charts connections and failures per second.
 func (t timeline) Traffic() chart {
@@ -103,15 +114,21 @@ func (t timeline) bars(what string, of func(client.Usage) (value int64, tip stri
 		value, tip := of(u)
 		values[i], tips[i] = float64(value), tip
 	}
-	per := map[time.Duration]string{10 * time.Second: "10 seconds", time.Minute: "minute", 5 * time.Minute: "5 minutes", time.Hour: "hour"}
 	top := roundUp(values, 4)
-	c := t.frame(what+" per "+per[t.step], top, tips)
+	c := t.frame(t.per(what), top, tips)
 	for i, value := range values {
 		if value > 0 {
-			c.Bins[i].Y, c.Bins[i].Height = coordinate(100-100*value/top), coordinate(100*value/top)
+			c.Bins[i].Bars = []bar{{Y: coordinate(100 - 100*value/top), Height: coordinate(100 * value / top)}}
 		}
 	}
 	return c
+}
+
+// per completes the label of a bar chart.
+func (t timeline) per(what string) string {
+	return what + " per " + map[time.Duration]string{
+		10 * time.Second: "10 seconds", 30 * time.Second: "30 seconds", time.Minute: "minute", 5 * time.Minute: "5 minutes", time.Hour: "hour",
+	}[t.step]
 }
 
 func trafficTip(u client.Usage) string {

@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// maxNamespaces bounds the requests for a user who may list pools only namespace by namespace.
+	// maxNamespaces bounds the requests for a user who may list objects only namespace by namespace.
 	maxNamespaces = 20
 	// maxCauses is for how many proxies the overview looks up why they are not Ready.
 	maxCauses = 4
@@ -26,25 +26,32 @@ const (
 var errNoCluster = errors.New("this console has no access to Kubernetes; pass --kubeconfig or --context")
 
 func (c *Console) listPools(ctx context.Context) ([]v1alpha1.ProxyPool, error) {
+	return listPermitted(ctx, c, func(in kube.InNamespace) ([]v1alpha1.ProxyPool, error) {
+		var list v1alpha1.ProxyPoolList
+		err := c.o.Kube.List(ctx, &list, in)
+		return list.Items, err
+	})
+}
+
+// listPermitted lists namespace by namespace if the user may not list cluster-wide.
+func listPermitted[T any](ctx context.Context, c *Console, list func(kube.InNamespace) ([]T, error)) ([]T, error) {
 	if c.o.Kube == nil {
 		return nil, errNoCluster
 	}
-	var list v1alpha1.ProxyPoolList
-	err := c.o.Kube.List(ctx, &list, kube.InNamespace(c.o.Namespace))
+	all, err := list(kube.InNamespace(c.o.Namespace))
 	if !apierrors.IsForbidden(err) || c.o.Namespace != "" {
-		return list.Items, err
+		return all, err
 	}
-	var pools []v1alpha1.ProxyPool
 	for _, namespace := range c.knownNamespaces(ctx) {
-		var list v1alpha1.ProxyPoolList
-		switch failure := c.o.Kube.List(ctx, &list, kube.InNamespace(namespace)); {
+		switch items, failure := list(kube.InNamespace(namespace)); {
 		case failure == nil:
-			pools, err = append(pools, list.Items...), nil
+			all = append(all, items...)
+			err = nil
 		case !apierrors.IsForbidden(failure):
 			return nil, failure
 		}
 	}
-	return pools, err
+	return all, err
 }
 
 func (c *Console) knownNamespaces(ctx context.Context) []string {

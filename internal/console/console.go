@@ -26,11 +26,11 @@ var files embed.FS
 type Options struct {
 	// API is required.
 	API *client.Client
-	// Kube must know core/v1 and v1alpha1. Without it the console has no pools, providers, conditions or Events, and cannot change them.
+	// Kube must know core/v1 and v1alpha1. Without it the console has no pools, Budgets, providers, conditions or Events, and cannot change them.
 	Kube kube.Client
 	// Namespace, if set, hides the proxies and pools of all others.
 	Namespace string
-	// HomeNamespace is where to look for pools, besides the namespaces of proxies, if the user may not list them cluster-wide.
+	// HomeNamespace is where to look for pools and Budgets, besides the namespaces of proxies, if the user may not list them cluster-wide.
 	HomeNamespace string
 	// Key verifies the links that Link makes. It is required and secret.
 	Key []byte
@@ -43,11 +43,13 @@ type Options struct {
 
 // Console is an http.Handler.
 type Console struct {
-	o       Options
-	mux     *http.ServeMux
-	feeds   feeds
-	details details
-	links   links
+	o     Options
+	mux   *http.ServeMux
+	feeds feeds
+	// proxyFeeds and siteFeeds are by the proxy and the host of a page.
+	proxyFeeds details[kube.ObjectKey, proxyFeeds]
+	siteFeeds  details[string, siteFeeds]
+	links      links
 	// session is the value of the cookie, and csrf the token of every action. Both last as long as the process.
 	session, csrf string
 }
@@ -67,6 +69,8 @@ func New(o Options) (*Console, error) {
 	c.mux.Handle("GET /proxies", c.page("proxies", "Proxies", proxiesPage))
 	c.mux.Handle("GET /proxies/{namespace}/{name}", c.page("proxy", "Proxies", proxyPage))
 	c.mux.Handle("GET /sites", c.page("sites", "Sites", sitesPage))
+	c.mux.Handle("GET /sites/{host}", c.page("site", "Sites", sitePage))
+	c.mux.Handle("GET /costs", c.page("costs", "Costs", costsPage))
 	c.mux.Handle("GET /clients", c.page("clients", "Clients", clientsPage))
 	c.mux.Handle("GET /providers", c.page("providers", "Providers", providersPage))
 	c.mux.Handle("GET /connect", c.page("connect", "Connect", connectPage))

@@ -26,6 +26,8 @@ type feed[T any] struct {
 	// what names the list in messages.
 	what  string
 	fetch func(context.Context) (T, error)
+	// leastPause, if set, spares the operator a list that is expensive for it.
+	leastPause time.Duration
 
 	mu         sync.Mutex
 	last       reading[T]
@@ -75,7 +77,7 @@ func (f *feed[T]) refresh(ctx context.Context) {
 	pause := minPause
 	if f.last.err = err; err == nil {
 		f.last.value, f.last.at = value, time.Now()
-		pause = min(max(4*time.Since(began), minPause), maxPause)
+		pause = max(min(4*time.Since(began), maxPause), minPause, f.leastPause)
 	}
 	f.due = time.Now().Add(pause)
 	close(f.fetching)

@@ -22,11 +22,14 @@ type feeds struct {
 	cooldowns *feed[[]client.Cooldown]
 	holders   *feed[[]client.Holder]
 	blocked   *feed[[]client.BlockedGroup]
+	paced     *feed[[]client.PacedTarget]
 	// access has no password.
 	access *feed[client.Access]
 	// usage is by window.Name.
 	usage map[string]usageFeeds
+	bills map[billKey]*feed[bill]
 
+	budgets   *feed[[]budgetRow]
 	pools     *feed[[]v1alpha1.ProxyPool]
 	providers *feed[[]v1alpha1.ProviderHealth]
 	causes    *feed[map[string]string]
@@ -51,6 +54,7 @@ func (c *Console) newFeeds() feeds {
 			return collect(api.Holders(ctx), func(h client.Holder) bool { return c.shows(h.Namespace) })
 		}},
 		blocked: &feed[[]client.BlockedGroup]{what: "blocked groups", fetch: c.listBlockedGroups},
+		paced:   &feed[[]client.PacedTarget]{what: "paced sites", fetch: api.PacedTargets},
 		access: &feed[client.Access]{what: "the gateway's address", fetch: func(ctx context.Context) (client.Access, error) {
 			access, err := api.Access(ctx)
 			if access.Password = (client.Secret{}); errors.Is(err, client.ErrNotFound) { // there is no gateway
@@ -59,6 +63,8 @@ func (c *Console) newFeeds() feeds {
 			return access, err
 		}},
 		usage:     map[string]usageFeeds{},
+		bills:     map[billKey]*feed[bill]{},
+		budgets:   &feed[[]budgetRow]{what: "Budgets", fetch: c.listBudgets},
 		pools:     &feed[[]v1alpha1.ProxyPool]{what: "pools", fetch: c.listPools},
 		providers: &feed[[]v1alpha1.ProviderHealth]{what: "providers", fetch: c.listProviders},
 		causes:    &feed[map[string]string]{what: "conditions", fetch: c.findCauses},
@@ -71,6 +77,11 @@ func (c *Console) newFeeds() feeds {
 			history: &feed[[]client.UsageStep]{what: "traffic history", fetch: func(ctx context.Context) ([]client.UsageStep, error) {
 				return collect(api.UsageHistory(ctx, "", w.length), nil)
 			}},
+		}
+	}
+	for _, p := range periods() {
+		for _, b := range breakdowns() {
+			f.bills[billKey{p.Name, b.By}] = c.billFeed(p, b.By)
 		}
 	}
 	return f

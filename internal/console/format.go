@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"fmt"
 	"html/template"
 	"reflect"
@@ -9,6 +10,9 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/util/duration"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/money"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
 // maxText bounds text that others wrote, and with it the size of a page.
@@ -17,19 +21,29 @@ const maxText = 240
 // functions returns what templates can call. None of them returns HTML, so html/template escapes every value.
 func functions() template.FuncMap {
 	return template.FuncMap{
-		"count":   func(n any) string { return count(number(n)) },
-		"size":    func(n any) string { return size(number(n)) },
-		"percent": func(part, whole any) string { return percent(number(part), number(whole)) },
-		"share":   func(part, whole any) int { return int(min(100, 100*number(part)/max(1, number(whole)))) },
-		"plural":  func(n any, one, many string) string { return plural(int(number(n)), one, many) },
-		"ago":     func(t time.Time) string { return duration.HumanDuration(max(0, time.Since(t))) + " ago" },
-		"left":    func(t time.Time) string { return duration.HumanDuration(max(0, time.Until(t))) },
-		"span":    duration.HumanDuration,
-		"latency": latency,
-		"clip":    clip,
-		"lower":   strings.ToLower,
-		"windows": windows,
-		"list":    func(values ...any) []any { return values },
+		"count":        func(n any) string { return count(number(n)) },
+		"size":         func(n any) string { return size(number(n)) },
+		"percent":      func(part, whole any) string { return percent(number(part), number(whole)) },
+		"share":        func(part, whole any) int { return int(min(100, 100*number(part)/max(1, number(whole)))) },
+		"plural":       func(n any, one, many string) string { return plural(int(number(n)), one, many) },
+		"ago":          func(t time.Time) string { return duration.HumanDuration(max(0, time.Since(t))) + " ago" },
+		"left":         left,
+		"span":         duration.HumanDuration,
+		"latency":      latency,
+		"millis":       func(n any) string { return latency(max(1, time.Duration(number(n))*time.Millisecond)) },
+		"decimal":      count,
+		"cost":         cost,
+		"price":        price,
+		"tries":        func(r client.UsageResults) string { return count(float64(r.Tries) / float64(max(1, r.Requests()))) },
+		"blockedShare": func(a *client.InspectedActivity) string { return percent(a.BannedShare+a.RateLimitedShare, 1) },
+		"result":       resultBadge,
+		"verdict":      verdictInWords,
+		"isHost":       isHost,
+		"nameOf":       func(key string) string { return key[strings.Index(key, "/")+1:] },
+		"clip":         clip,
+		"lower":        strings.ToLower,
+		"windows":      windows,
+		"list":         func(values ...any) []any { return values },
 	}
 }
 
@@ -83,6 +97,32 @@ func latency(d time.Duration) string {
 		return "<1 ms"
 	}
 	return count(float64(d.Milliseconds())) + " ms"
+}
+
+func left(until time.Time) string { return duration.HumanDuration(max(0, time.Until(until))) }
+
+// cost has four decimals, as in epx usage, and never shows a cost as free.
+func cost(a money.Amount) string {
+	const step = money.Unit / 10_000
+	switch steps := a.Plus(step/2) / step; {
+	case a == 0:
+		return "0"
+	case steps == 0:
+		return "<0.0001"
+	default:
+		return fmt.Sprintf("%d.%04d", steps/10_000, steps%10_000)
+	}
+}
+
+func price(p client.Price) string {
+	var parts []string
+	if p.PerGB != "" {
+		parts = append(parts, p.PerGB+" per GB")
+	}
+	if p.PerHour != "" {
+		parts = append(parts, p.PerHour+" per hour")
+	}
+	return cmp.Or(strings.Join(parts, ", "), "–")
 }
 
 func clip(text string) string {

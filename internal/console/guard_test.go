@@ -121,7 +121,7 @@ func TestPages_KeepForeignTextAsText(t *testing.T) {
 	x.populate(hostile)
 	x.open(nil)
 	query := url.Values{}
-	for _, name := range []string{"q", "state", "sort", "page", "window", "pool", "provider", "principal", "session", "url", "client", "attr.note"} {
+	for _, name := range []string{"q", "state", "sort", "page", "window", "pool", "provider", "principal", "session", "url", "client", "attr.note", "result", "period", "by"} {
 		query.Set(name, hostile)
 	}
 	check := func(path string, texts ...string) {
@@ -135,6 +135,7 @@ func TestPages_KeepForeignTextAsText(t *testing.T) {
 		}
 	}
 	check("/proxies/crawl/"+url.PathEscape(hostile), "There is no proxy "+hostile)
+	check("/sites/"+url.PathEscape(hostile), hostile+" is not a host name")
 	// Snippets are pasted into a shell, where escaping for HTML does not help.
 	check("/connect?"+query.Encode(), "--proxy 'http://default: PASSWORD @gateway.test:3128' \\ 'https://example.com/' Copy", "The session must", "The URL must")
 	resp, _ := x.send("GET /", "")

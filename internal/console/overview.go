@@ -8,8 +8,9 @@ import (
 func overviewPage(v *view) any {
 	proxies, pools := fromAPI(v, v.c.feeds.proxies), poolRows(v)
 	sites := readSites(v, proxies)
-	// Counting takes time for each site, so only those with the most cooldowns are checked.
-	worst := sites.countExits(sites.rows[:min(len(sites.rows), 25)])
+	rows := sites.sorted()
+	// Counting takes time for each site, so only the first have their exits checked.
+	worst := sites.countExits(rows[:min(len(rows), 25)])
 	available, leases, open := 0, 0, 0
 	for i := range proxies {
 		if proxies[i].Unavailable == "" {
@@ -17,10 +18,12 @@ func overviewPage(v *view) any {
 		}
 		leases, open = leases+proxies[i].ActiveLeases, open+proxies[i].OpenConnections
 	}
-	attention := needsAttention(v, proxies, pools, worst)
+	attention := needsAttention(v, proxies, pools, rows)
+	budgets := peek(v, v.c.feeds.budgets).value
 	return map[string]any{
 		"Empty": len(proxies)+len(pools) == 0, "Available": available, "Desired": desired(proxies, pools), "Leases": leases, "Open": open,
 		"Cooldowns": len(sites.cooldowns), "Sites": worst[:min(len(worst), 6)], "Attention": pageOf(v, "attention", attention, 5),
+		"Today": today(v, client.UsageBySite), "Budgets": budgets[:min(len(budgets), 1)],
 		"Timeline": newTimeline(readAPI(v, v.usage().history), v.Window.length, v.Window.step),
 	}
 }

@@ -17,7 +17,6 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
-	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 	"github.com/egress-proxies/egress-proxies-operator/internal/usage"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
@@ -29,7 +28,7 @@ func TestPages_SayWhatToDoFirst(t *testing.T) {
 	x.open(nil)
 	for path, text := range map[string]string{
 		"/": "epx create pool", "/pools": "epx create pool", "/proxies": "epx import", "/sites": "Connect a crawler", "/clients": "Connect a crawler",
-		"/providers": "providers.yaml", "/connect": "0 available proxies match",
+		"/costs": "epx create budget", "/providers": "providers.yaml", "/connect": "0 available proxies match",
 	} {
 		x.shows(path, text)
 	}
@@ -42,7 +41,7 @@ func TestPages_ShowCausesAndBudgets(t *testing.T) {
 	x.open(nil)
 	page := x.shows("/", "1 of 3 desired", "Provider cloud: Broken because", "Pool shop: Broken because", "Proxy b has failed Broken: because",
 		"shop.example has 0 usable exits 1 of 1 exit")
-	for _, link := range []string{"/providers?provider=cloud", "/pools?pool=crawl%2Fshop", "/proxies/crawl/b", "/sites?q=shop.example"} {
+	for _, link := range []string{"/providers?provider=cloud", "/pools?pool=crawl%2Fshop", "/proxies/crawl/b", "/sites/shop.example"} {
 		if !strings.Contains(page, `<a href="`+link+`"><b`) {
 			t.Errorf("no finding links to %s", link)
 		}
@@ -67,19 +66,6 @@ func TestSites_CountExitsAsTheGatewayUsesThem(t *testing.T) {
 	x.open(nil)
 	x.shows("/sites", " www.shop.example 1 of 4", " shop.example 2 of 4", " myshop.example 3 of 4", "6 active")
 	x.shows("/sites?q=myshop.example", "1 site", "1 active")
-}
-
-func TestSites_ShowACrawlThatIsBeingBlocked(t *testing.T) {
-	t.Parallel()
-	x := newRig(t)
-	p := x.put("a", "192.0.2.1", func(p *fleet.Proxy) { p.Pool = "shop" })
-	x.usage.Add("default", "crawl/a", "shop.example", usage.Totals{Connections: 8, Results: usage.Results{OK: 6, Banned: 1, RateLimited: 1}})
-	block := lease.Block{Group: p.Group(), Host: "shop.example", Principal: "default", NextTrial: 5*time.Hour + 30*time.Second}
-	_, err := x.ledger.ReportGateway(t.Context(), lease.GatewayReport{Gateway: "g", Blocked: []lease.Block{block}})
-	x.must(err)
-	x.open(nil)
-	x.shows("/sites", "shop.example 1 of 1 8 0% 25%", "shop.example pool/shop crawl 5h")
-	x.shows("/", "shop.example blocks pool/shop")
 }
 
 func TestProxies_SearchFilterSortAndPage(t *testing.T) {
@@ -189,6 +175,7 @@ func TestPermissions_LimitWhatIsShownAndDone(t *testing.T) {
 		})
 	})
 	x.shows("/pools", "shop crawl")
+	x.shows("/costs", "limit crawl")
 	x.shows("/providers", "Cannot read providers: things is forbidden")
 	if page := x.shows("/", "1 of 3 desired"); strings.Contains(page, "Cannot read") {
 		t.Error("the overview complains about providers")
@@ -206,7 +193,7 @@ func TestNamespace_HidesAndProtectsTheOthers(t *testing.T) {
 	x.open(func(o *Options) { o.Namespace = "team" })
 	x.shows("/proxies", "192.0.2.9")
 	x.shows("/connect", "default,namespace=team:")
-	for _, path := range pages() {
+	for _, path := range append(pages(), "/costs?by=group") {
 		if page := x.shows(path); strings.Contains(page, "crawl/") {
 			t.Errorf("%s shows another namespace", path)
 		}
@@ -225,6 +212,7 @@ func TestWithoutKubeconfig_ShowsWhatTheAPIHas(t *testing.T) {
 	x.populate("text")
 	x.open(func(o *Options) { o.Kube = nil })
 	x.shows("/", "1 of 2 desired", "Proxy b has failed Unavailable: not provisioned")
+	x.shows("/costs", "Cannot read Budgets: this console has no access to Kubernetes", "Total 0 11 requests")
 	x.shows("/pools", "Cannot read pools: this console has no access to Kubernetes")
 	if page := x.shows("/proxies/crawl/a", "192.0.2.1", "Clear"); strings.Contains(page, "/cordon") {
 		t.Error("the page offers to cordon")
@@ -266,6 +254,7 @@ func TestRotatingProxy_ShowsItsChoicesAndAnExhaustedAccount(t *testing.T) {
 	x.open(nil)
 	x.shows("/proxies/crawl/acme", "Exit rotating, one for each session or lease", "city=* country=de|us")
 	x.shows("/proxies/crawl/spent", "<b>no traffic</b> is left")
+	x.shows("/providers", "spent crawl Exhausted rotating", "<b>no traffic</b> is left")
 	x.shows("/", "Proxy spent is unhealthy", "<b>no traffic</b> is left")
 	for query, want := range map[string]string{"country%3Dde": "All 3", "country%3Dus": "All 2", "city%3Dulm": "All 2", "US": "All 2", "country%3Dfr": "All 0"} {
 		x.shows("/proxies?q="+query, want)

@@ -7,6 +7,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
 type providerRow struct {
@@ -39,8 +40,8 @@ type backendRow struct {
 }
 
 func providersPage(v *view) any {
-	proxies := map[string]int{}
-	for _, p := range peek(v, v.c.feeds.proxies).value {
+	proxies, all := map[string]int{}, peek(v, v.c.feeds.proxies).value
+	for _, p := range all {
 		proxies[p.Provider]++
 	}
 	var rows []providerRow
@@ -59,5 +60,8 @@ func providersPage(v *view) any {
 			}
 		}
 	}
-	return map[string]any{"Providers": pageOf(v, "page", rows, 25), "Backends": pageOf(v, "backends", append(failing, ready...), 10)}
+	return map[string]any{
+		"Providers": pageOf(v, "page", rows, 25), "Backends": pageOf(v, "backends", append(failing, ready...), 10),
+		"Vendors": pageOf(v, "vendors", vendorRows(all), 10), "Today": today(v, client.UsageByGroup), "Budgets": peek(v, v.c.feeds.budgets).value,
+	}
 }

@@ -100,11 +100,11 @@ func satisfies(p *client.Proxy, key, value string) bool {
 	return has && got == value || selectable(p).Admits(key, value)
 }
 
-// matches reports whether r fits every term: key=value is an exact attribute, choice, namespace or provider, and anything else is part of any name.
+// matches reports whether r fits every term: key=value is an exact attribute, choice, group, namespace or provider, and anything else is part of any name.
 func (r *proxyRow) matches(terms []string) bool {
 	return !slices.ContainsFunc(terms, func(term string) bool {
 		if key, value, exact := strings.Cut(term, "="); exact {
-			return !satisfies(r.Proxy, key, value) && (key != "namespace" || r.Namespace != value) && (key != "provider" || r.Provider != value)
+			return !satisfies(r.Proxy, key, value) && r.Group != key+"/"+value && (key != "namespace" || r.Namespace != value) && (key != "provider" || r.Provider != value)
 		}
 		term = strings.ToLower(term)
 		contains := func(text string) bool { return strings.Contains(strings.ToLower(text), term) }
@@ -159,6 +159,7 @@ func sortProxies(rows []*proxyRow, order string) {
 		"name":      func(a, b *proxyRow) int { return cmp.Compare(a.Name, b.Name) },
 		"state":     func(a, b *proxyRow) int { return cmp.Compare(a.State.Label, b.State.Label) },
 		"exit":      func(a, b *proxyRow) int { return cmp.Compare(a.ExitAddress, b.ExitAddress) },
+		"tier":      func(a, b *proxyRow) int { return cmp.Compare(a.Tier, b.Tier) },
 		"latency":   func(a, b *proxyRow) int { return cmp.Compare(a.Latency, b.Latency) },
 		"leases":    func(a, b *proxyRow) int { return cmp.Compare(a.ActiveLeases, b.ActiveLeases) },
 		"open":      func(a, b *proxyRow) int { return cmp.Compare(a.OpenConnections, b.OpenConnections) },

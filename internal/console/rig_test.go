@@ -24,6 +24,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
@@ -35,6 +36,7 @@ import (
 
 const (
 	apiToken      = "token-SENTINEL-of-the-test"
+	gatewayToken  = "SENTINEL-of-the-gateways"
 	proxyPassword = "password-SENTINEL"
 )
 
@@ -47,6 +49,7 @@ type rig struct {
 	usage  *usage.Store
 	kube   kube.WithWatch
 	api    *client.Client
+	apiURL string
 	// standby makes the API respond as it does while there is no leader.
 	standby atomic.Bool
 
@@ -62,14 +65,15 @@ func newRig(t *testing.T) *rig {
 	x.must(err)
 	s, err := server.New(server.Options{
 		BindAddress: "127.0.0.1:0", Token: apiToken, Fleet: x.fleet, Ledger: x.ledger, Usage: x.usage, Clock: clock.RealClock{},
-		Gateway: server.GatewayOptions{Token: "SENTINEL-of-the-gateways", URL: "http://gateway.test:3128"},
+		Gateway: server.GatewayOptions{Token: gatewayToken, URL: "http://gateway.test:3128"},
 		Leading: func() bool { return !x.standby.Load() },
 	})
 	x.must(err)
 	go s.Start(t.Context())
 	address, err := s.Addr(t.Context())
 	x.must(err)
-	x.api, err = client.New(client.Options{BaseURL: "http://" + address.String(), Token: apiToken})
+	x.apiURL = "http://" + address.String()
+	x.api, err = client.New(client.Options{BaseURL: x.apiURL, Token: apiToken})
 	x.must(err)
 	t.Cleanup(func() { x.api.Close(context.Background()) })
 	scheme := runtime.NewScheme()
@@ -139,7 +143,13 @@ func (x *rig) populate(text string) {
 	x.ban(x.put("a", "192.0.2.1", func(p *fleet.Proxy) { p.Attributes["note"] = text }), "shop.example")
 	x.put("b", "", func(p *fleet.Proxy) { p.Provisioned, p.Phase = false, v1alpha1.PhaseFailed })
 	x.hold(text, text)
-	x.usage.Add(text, "crawl/a", text, usage.Totals{Connections: 10, Failures: 1, BytesDown: 5000})
+	x.carry(gatewayapi.Usage{Principal: text, Proxy: "crawl/a", Target: text, Connections: 10, Failures: 1, BytesDown: 5000},
+		gatewayapi.Usage{Principal: "default", Proxy: "crawl/a", Target: "shop.example", Connections: 1})
+	ending := gatewayapi.Ending{Result: gatewayapi.Banned, Rule: text}
+	x.remember(gatewayapi.RecentRequest{
+		Principal: text, Session: text, Method: text, Host: "shop.example", Path: text, Ending: ending,
+		Tries: []gatewayapi.RecentTry{{Proxy: "crawl/a", Exit: text, Ending: ending}},
+	})
 	in := func(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Namespace: "crawl", Name: name} }
 	failing := []metav1.Condition{{Type: v1alpha1.ConditionReady, Status: metav1.ConditionFalse, Reason: "Broken", Message: text}}
 	for _, object := range []kube.Object{
@@ -155,6 +165,10 @@ func (x *rig) populate(text string) {
 				}},
 			},
 		},
+		&v1alpha1.Budget{
+			ObjectMeta: in("limit"), Spec: v1alpha1.BudgetSpec{Selector: map[string]v1alpha1.AttributeValue{"note": v1alpha1.AttributeValue(text)}, Principals: []string{text}},
+			Status: v1alpha1.BudgetStatus{Conditions: failing},
+		},
 		&v1alpha1.ProviderHealth{ObjectMeta: metav1.ObjectMeta{Name: "cloud"}, Status: v1alpha1.ProviderHealthStatus{
 			Conditions: failing, Targets: []v1alpha1.ProviderTarget{{Target: text, Message: text, Details: map[string]v1alpha1.ProviderDetail{text: v1alpha1.ProviderDetail(text)}}},
 		}},
@@ -164,7 +178,7 @@ func (x *rig) populate(text string) {
 }
 
 func pages() []string {
-	return []string{"/", "/pools", "/proxies", "/proxies/crawl/a", "/proxies/crawl/b", "/sites", "/clients", "/providers", "/connect"}
+	return []string{"/", "/pools", "/proxies", "/proxies/crawl/a", "/proxies/crawl/b", "/sites", "/sites/shop.example", "/costs", "/clients", "/providers", "/connect"}
 }
 
 // send makes the request "METHOD /path". headers are names and values.

@@ -3,18 +3,21 @@ package console
 import (
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
+	"github.com/egress-proxies/egress-proxies-operator/internal/money"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/timing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/usage"
 )
 
-// Each proxy has traffic, a session and a cooldown. Every page is requested for two seconds, so that its feeds are being fetched
-// during some of the requests, and the slowest request counts.
+// Each proxy has traffic, a session and a cooldown.
 func TestPages_StayQuickAndSmallWith10000Proxies(t *testing.T) {
 	tier.Full(t, "it polls a fleet of 10,000 proxies for 20 s")
 	x := newRig(t)
@@ -33,28 +36,72 @@ func TestPages_StayQuickAndSmallWith10000Proxies(t *testing.T) {
 	x.shows("/proxies", "of 10,002")
 	for _, c := range [][2]string{
 		{"overview", "/"}, {"pools", "/pools"}, {"proxies", "/proxies"}, {"proxies_sorted", "/proxies?q=europe+de&sort=-bytes&page=100"},
-		{"proxy", "/proxies/crawl/residential-europe-west-09999"}, {"sites", "/sites"}, {"clients", "/clients"}, {"providers", "/providers"}, {"connect", "/connect"},
+		{"proxy", "/proxies/crawl/residential-europe-west-09999"}, {"sites", "/sites"}, {"site", "/sites/www.site-1.example"},
+		{"clients", "/clients"}, {"providers", "/providers"}, {"connect", "/connect"},
 	} {
-		name, path := "console_"+c[0], c[1]
-		x.shows(path)
-		var slowest time.Duration
-		largest, tick := 0, time.NewTicker(100*time.Millisecond)
-		for range 20 {
-			<-tick.C
-			began := time.Now()
-			_, page := x.send("GET "+path, "")
-			slowest, largest = max(slowest, time.Since(began)), max(largest, len(page))
-			if !strings.Contains(page, `id="head"`) {
-				t.Fatalf("%s has no content: %s", path, page)
-			}
-		}
-		tick.Stop()
-		if largest >= 200_000 {
-			t.Errorf("%s has %d bytes", path, largest)
-		}
-		if os.Getenv("BENCH") != "" {
-			fmt.Printf("bench %s_bytes %d\n", name, largest)
-		}
-		timing.AtMost(t, name, slowest, 300*time.Millisecond)
+		timing.AtMost(t, "console_"+c[0], x.slowestOf("console_"+c[0], c[1]), 300*time.Millisecond)
 	}
+}
+
+// Each site has traffic, a cost and a cooldown, and one in ten blocks the pool. The operator keeps the recent traffic of at most 4,000
+// sites apart, so the others are in the list of sites for their cooldowns.
+func TestPages_StayQuickAndSmallWith10000Sites(t *testing.T) {
+	tier.Full(t, "it polls the pages of 10,000 sites for 12 s")
+	x := newRig(t)
+	members := make([]*fleet.Proxy, 100)
+	for i := range members {
+		members[i] = x.put(fmt.Sprint("own-", i), fmt.Sprint("192.0.2.", i), func(p *fleet.Proxy) { p.Pool = "own" })
+	}
+	var traffic []gatewayapi.Usage
+	var blocks []lease.Block
+	for i := range int64(10_000) {
+		p, host := members[i%100], fmt.Sprintf("www.site-%d.example", i)
+		x.ban(p, host)
+		traffic = append(traffic, gatewayapi.Usage{
+			Principal: fmt.Sprint("crawler-", i%10), Proxy: p.Key.String(), Target: host, Connections: 100, BytesDown: i * 7919, Cost: money.Amount(i*7919) % 1e6,
+			Results: gatewayapi.Results{OK: 50, Banned: 50, Tries: 200, BlockedTries: 150},
+		})
+		if i%10 == 0 {
+			blocks = append(blocks, lease.Block{Group: p.Group(), Host: host, Principal: "default", NextTrial: time.Hour})
+		}
+	}
+	x.block(blocks...)
+	for part := range slices.Chunk(traffic, 500) {
+		x.carry(part...)
+	}
+	tries := slices.Repeat([]gatewayapi.RecentTry{{Proxy: "crawl/own-1", Ending: gatewayapi.Ending{Result: gatewayapi.Banned, Status: 403}}}, gatewayapi.MaxRecentTries)
+	x.remember(slices.Repeat([]gatewayapi.RecentRequest{{
+		Principal: "default", Method: "GET", Host: "www.site-0.example", Path: strings.Repeat("/", gatewayapi.MaxRecentPath), Ending: tries[0].Ending, Tries: tries,
+	}}, recentRequests)...)
+	x.open(nil)
+	for _, c := range [][3]string{
+		{"overview", "/", "blocks the pool own"}, {"list", "/sites", "10,000 sites"}, {"search", "/sites?q=9&page=50", "Blocked groups"},
+		{"site", "/sites/www.site-0.example", "own-1 403"}, {"costs", "/costs", "of 10,000"}, {"costs_search", "/costs?period=month&q=9&page=50", "of 3,439"},
+	} {
+		x.shows(c[1], c[2])
+		timing.AtMost(t, "console_10000_sites_"+c[0], x.slowestOf("console_10000_sites_"+c[0], c[1]), 300*time.Millisecond)
+	}
+}
+
+// slowestOf requests a page for two seconds, so that its feeds are being fetched during some of the requests. It checks the page's size.
+func (x *rig) slowestOf(name, path string) (slowest time.Duration) {
+	x.shows(path)
+	largest, tick := 0, time.NewTicker(100*time.Millisecond)
+	defer tick.Stop()
+	for range 20 {
+		<-tick.C
+		began := time.Now()
+		_, page := x.send("GET "+path, "")
+		slowest, largest = max(slowest, time.Since(began)), max(largest, len(page))
+		if !strings.Contains(page, `id="head"`) {
+			x.Fatalf("%s has no content: %s", path, page)
+		}
+	}
+	if largest >= 200_000 {
+		x.Errorf("%s has %d bytes", path, largest)
+	}
+	if os.Getenv("BENCH") != "" {
+		fmt.Printf("bench %s_bytes %d\n", name, largest)
+	}
+	return slowest
 }

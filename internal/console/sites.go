@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
@@ -18,6 +19,17 @@ type siteRow struct {
 	Cooldowns int
 	// Usable counts the exits that the gateway can use for the site, out of the Exits of all available proxies.
 	Usable, Exits int
+	Blocked       []client.BlockedGroup
+	// Pacing has an entry for each namespace in which the site is paced.
+	Pacing []client.PacedTarget
+}
+
+// Queue returns the pacing with the longest wait, or nil if the site is not paced.
+func (s *siteRow) Queue() *client.PacedTarget {
+	if len(s.Pacing) == 0 {
+		return nil
+	}
+	return new(slices.MaxFunc(s.Pacing, func(a, b client.PacedTarget) int { return cmp.Compare(a.WaitSeconds, b.WaitSeconds) }))
 }
 
 // Tone says how bad the loss of exits is.
@@ -34,20 +46,20 @@ func (s *siteRow) Tone() string {
 // Named is false for the row that stands for all sites beyond the operator's limits.
 func (s *siteRow) Named() bool { return s.Key != gatewayapi.Other }
 
-// sites joins traffic and cooldowns by target.
+// sites joins traffic, cooldowns, blocked groups and pacing by target.
 type sites struct {
-	// rows have the most cooldowns first, then the most connections.
-	rows      []*siteRow
+	byHost    map[string]*siteRow
 	cooldowns []client.Cooldown
 	// Available proxies and their exits are numbered. exits counts the proxies of each exit, and exitOf has the exit of each proxy.
 	exits  []int
 	exitOf []int
-	// cooling has the available proxies in cooldown by target.
+	// cooling has the available proxies in cooldown by target, and members has all of them by group.
 	cooling map[string][]int
+	members map[fleet.Group][]int
 }
 
 func readSites(v *view, proxies []client.Proxy) *sites {
-	s := &sites{cooldowns: fromAPI(v, v.c.feeds.cooldowns), cooling: map[string][]int{}}
+	s := &sites{byHost: map[string]*siteRow{}, members: map[fleet.Group][]int{}, cooldowns: fromAPI(v, v.c.feeds.cooldowns), cooling: map[string][]int{}}
 	type name struct{ namespace, name string }
 	available, exits := make(map[name]int, len(proxies)), make(map[string]int, len(proxies))
 	for i := range proxies {
@@ -58,37 +70,60 @@ func readSites(v *view, proxies []client.Proxy) *sites {
 				exits[p.ExitAddress] = exit
 			}
 			s.exits[exit]++
+			group := groupOf(p)
+			s.members[group] = append(s.members[group], len(s.exitOf))
 			available[name{p.Namespace, p.Name}], s.exitOf = len(s.exitOf), append(s.exitOf, exit)
 		}
 	}
-	rows := map[string]*siteRow{}
-	for target, u := range fromAPI(v, v.usage().byTarget) {
-		rows[target] = &siteRow{Usage: u}
+	for _, u := range fromAPI(v, v.usage().byTarget) {
+		s.row(u.Key).Usage = u
 	}
 	for _, cd := range s.cooldowns {
 		if i, ok := available[name{cd.Namespace, cd.Name}]; ok {
 			s.cooling[cd.Target] = append(s.cooling[cd.Target], i)
 		}
 		if cd.Target != "" {
-			rows[cd.Target] = cmp.Or(rows[cd.Target], &siteRow{Usage: client.Usage{Key: cd.Target}})
-			rows[cd.Target].Cooldowns++
+			s.row(cd.Target).Cooldowns++
 		}
 	}
-	s.rows = slices.SortedFunc(maps.Values(rows), func(a, b *siteRow) int {
-		return cmp.Or(cmp.Compare(b.Cooldowns, a.Cooldowns), cmp.Compare(b.Connections, a.Connections), cmp.Compare(a.Key, b.Key))
-	})
+	for _, g := range fromAPI(v, v.c.feeds.blocked) {
+		row := s.row(g.Target)
+		row.Blocked = append(row.Blocked, g)
+	}
+	for _, p := range fromAPI(v, v.c.feeds.paced) {
+		if v.c.shows(p.Namespace) {
+			row := s.row(p.Target)
+			row.Pacing = append(row.Pacing, p)
+		}
+	}
 	return s
 }
 
-// countExits fills in Usable and Exits. Like the gateway, it applies the cooldowns for a site, for its parent domains and for all sites.
+// row returns the row of a host, which it adds if there is none.
+func (s *sites) row(host string) *siteRow {
+	if s.byHost[host] == nil {
+		s.byHost[host] = &siteRow{Usage: client.Usage{Key: host}}
+	}
+	return s.byHost[host]
+}
+
+// sorted returns the sites that block a group first, then those with the most cooldowns, and then the busiest.
+func (s *sites) sorted() []*siteRow {
+	return slices.SortedFunc(maps.Values(s.byHost), func(a, b *siteRow) int {
+		return cmp.Or(cmp.Compare(len(b.Blocked), len(a.Blocked)), cmp.Compare(b.Cooldowns, a.Cooldowns), cmp.Compare(b.Connections, a.Connections), cmp.Compare(a.Key, b.Key))
+	})
+}
+
+// countExits fills in Usable and Exits. Like the gateway, it skips blocked groups, and applies the cooldowns for a site, for its parent
+// domains and for all sites.
 func (s *sites) countExits(rows []*siteRow) []*siteRow {
 	free, seen := make([]int, len(s.exits)), make([]bool, len(s.exitOf))
 	for _, row := range rows {
 		copy(free, s.exits)
 		clear(seen)
 		row.Usable, row.Exits = len(s.exits), len(s.exits)
-		for target := range (policy.Target{Host: row.Key}).Names() {
-			for _, proxy := range s.cooling[target] {
+		exclude := func(proxies []int) {
+			for _, proxy := range proxies {
 				if exit := s.exitOf[proxy]; !seen[proxy] {
 					if seen[proxy], free[exit] = true, free[exit]-1; free[exit] == 0 {
 						row.Usable--
@@ -96,8 +131,27 @@ func (s *sites) countExits(rows []*siteRow) []*siteRow {
 				}
 			}
 		}
+		for target := range (policy.Target{Host: row.Key}).Names() {
+			exclude(s.cooling[target])
+		}
+		for _, g := range row.Blocked {
+			exclude(s.members[fleet.GroupWithID(g.Namespace, g.Group)])
+		}
 	}
 	return rows
+}
+
+// cooldownsWhere returns the cooldowns whose target keep accepts, the longest first.
+func (s *sites) cooldownsWhere(keep func(target string) bool) (kept []*client.Cooldown) {
+	for i := range s.cooldowns {
+		if keep(s.cooldowns[i].Target) {
+			kept = append(kept, &s.cooldowns[i])
+		}
+	}
+	slices.SortFunc(kept, func(a, b *client.Cooldown) int {
+		return cmp.Or(b.Until.Compare(a.Until), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Target, b.Target))
+	})
+	return kept
 }
 
 func (c *Console) listBlockedGroups(ctx context.Context) ([]client.BlockedGroup, error) {
@@ -107,16 +161,10 @@ func (c *Console) listBlockedGroups(ctx context.Context) ([]client.BlockedGroup,
 
 func sitesPage(v *view) any {
 	s, search := readSites(v, fromAPI(v, v.c.feeds.proxies)), strings.ToLower(strings.TrimSpace(v.Query.Get("q")))
-	page := pageOf(v, "page", slices.DeleteFunc(s.rows, func(r *siteRow) bool { return !strings.Contains(r.Key, search) }), 25)
+	page := pageOf(v, "page", slices.DeleteFunc(s.sorted(), func(r *siteRow) bool { return !strings.Contains(r.Key, search) }), 25)
 	s.countExits(page.Rows)
-	var cooldowns []*client.Cooldown
-	for i, cd := range s.cooldowns {
-		if strings.Contains(cd.Target, search) || (policy.Target{Host: search}).CoveredBy(cd.Target) {
-			cooldowns = append(cooldowns, &s.cooldowns[i])
-		}
-	}
-	slices.SortFunc(cooldowns, func(a, b *client.Cooldown) int {
-		return cmp.Or(b.Until.Compare(a.Until), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Target, b.Target))
+	cooldowns := s.cooldownsWhere(func(target string) bool {
+		return strings.Contains(target, search) || policy.Target{Host: search}.CoveredBy(target)
 	})
 	var blocked []client.BlockedGroup
 	for _, g := range fromAPI(v, v.c.feeds.blocked) {
@@ -124,5 +172,7 @@ func sitesPage(v *view) any {
 			blocked = append(blocked, g)
 		}
 	}
-	return map[string]any{"Sites": page, "Blocked": pageOf(v, "blocked", blocked, 25), "Cooldowns": pageOf(v, "cooldowns", cooldowns, 25)}
+	return map[string]any{
+		"Sites": page, "Today": today(v, client.UsageBySite), "Blocked": pageOf(v, "blocked", blocked, 25), "Cooldowns": pageOf(v, "cooldowns", cooldowns, 25),
+	}
 }

@@ -17,16 +17,17 @@ const patience = 100 * time.Millisecond
 
 // window is a period that traffic can be shown for.
 type window struct {
-	Name, Label  string
-	length, step time.Duration
+	Name, Label string
+	// step is that of charts, and siteStep that of one site, whose history is coarser.
+	length, step, siteStep time.Duration
 }
 
 // windows returns the choices. The first is the default.
 func windows() []window {
 	return []window{
-		{"15m", "15 minutes", 15 * time.Minute, 10 * time.Second},
-		{"1h", "hour", time.Hour, time.Minute},
-		{"24h", "24 hours", 24 * time.Hour, time.Hour},
+		{"15m", "15 minutes", 15 * time.Minute, 10 * time.Second, 30 * time.Second},
+		{"1h", "hour", time.Hour, time.Minute, 5 * time.Minute},
+		{"24h", "24 hours", 24 * time.Hour, time.Hour, time.Hour},
 	}
 }
 

@@ -9,6 +9,8 @@ function patch(node, fresh) {
     if (node.data !== fresh.data) node.data = fresh.data;
     return;
   }
+  // data-hold names a checkbox with which the user pauses this part.
+  if (node.dataset.hold && document.getElementById(node.dataset.hold).checked) return;
   if ('keep' in node.dataset || node.isEqualNode(fresh)) return;
   for (const name of node.getAttributeNames()) if (!fresh.hasAttribute(name)) node.removeAttribute(name);
   for (const { name, value } of fresh.attributes) if (node.getAttribute(name) !== value) node.setAttribute(name, value);

@@ -1,0 +1,123 @@
+package console
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
+	"github.com/egress-proxies/egress-proxies-operator/internal/money"
+	"github.com/egress-proxies/egress-proxies-operator/internal/usage"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
+)
+
+// putTiers adds the pool own, which shop.example blocks, and the vendor acme, which has carried its traffic.
+func (x *rig) putTiers() {
+	member := x.put("own-1", "192.0.2.1", func(p *fleet.Proxy) { p.Pool = "own" })
+	x.put("own-2", "192.0.2.2", func(p *fleet.Proxy) { p.Pool = "own" })
+	x.put("gate", "", func(p *fleet.Proxy) {
+		p.Mode, p.Source, p.Attributes = v1alpha1.ModeExternal, "acme", map[string]string{"source": "acme"}
+		p.Tier, p.Price.PerGB = 1, 4*money.Unit
+		p.Rotating = fleet.RotatingSpec(&v1alpha1.Rotating{Username: "{username}-{id}"})
+	})
+	x.carry(gatewayapi.Usage{
+		Proxy: "crawl/gate", Group: "crawl/source/acme", Principal: "default", Target: "shop.example", Connections: 100, BytesDown: 205e6,
+		Cost: money.Unit * 82 / 100, Latency: 25_000, Results: gatewayapi.Results{OK: 80, Banned: 15, RateLimited: 5, Tries: 150, BlockedTries: 60},
+	}, gatewayapi.Usage{Proxy: "crawl/own-1", Group: "crawl/pool/own", Principal: "reader", Target: "news.example", Connections: 40, Failures: 10, BytesDown: 1000})
+	x.block(lease.Block{Group: member.Group(), Host: "shop.example", Principal: "default", NextTrial: 5*time.Hour + 30*time.Second})
+}
+
+func (x *rig) putBudget(name, reason string, spec v1alpha1.BudgetSpec, status v1alpha1.BudgetStatus) {
+	exhausted := metav1.Condition{Type: v1alpha1.BudgetConditionExhausted, Status: metav1.ConditionFalse, Reason: reason}
+	if reason == v1alpha1.BudgetReasonSpent {
+		exhausted.Status = metav1.ConditionTrue
+	}
+	status.Conditions = append(status.Conditions, exhausted)
+	x.must(x.kube.Create(x.Context(), &v1alpha1.Budget{ObjectMeta: metav1.ObjectMeta{Namespace: "crawl", Name: name}, Spec: spec, Status: status}))
+}
+
+func TestSite_ShowsWhyItsCrawlIsBlockedSlowAndExpensive(t *testing.T) {
+	t.Parallel()
+	x := newRig(t)
+	x.putTiers()
+	x.post(gatewayapi.PacePath, gatewayapi.PaceRequest{Sites: []gatewayapi.SiteDemand{{
+		Namespace: "crawl", Site: "shop.example", Host: "shop.example", Limits: []gatewayapi.Limit{{Accepted: 10, Span: 1000, Pause: 9000, Announced: true}},
+		Lines: []gatewayapi.Line{{Principal: "default", Waiting: 3, Inspected: true}},
+	}}})
+	refused, ok := gatewayapi.Ending{Result: gatewayapi.Banned, Status: 403, Rule: "status 403"}, gatewayapi.Ending{Result: gatewayapi.OK, Status: 200}
+	x.remember(gatewayapi.RecentRequest{
+		Age: 1000, Took: 250, Principal: "default", Session: "cart", Method: "GET", Host: "shop.example", Path: "/shoes", Ending: ok,
+		Tries: []gatewayapi.RecentTry{{Proxy: "crawl/own-1", Ending: refused, Verdict: "refused"}, {Proxy: "crawl/gate", Exit: "1234", Ending: ok}},
+	}, gatewayapi.RecentRequest{
+		Principal: "default", Method: "CONNECT", Host: "shop.example", Ending: gatewayapi.Ending{Result: gatewayapi.Failed, Status: 503, Error: "budget_exhausted"},
+	})
+	x.open(nil)
+	page := x.shows("/sites/shop.example", "shop.example blocks the pool own.", "shop.example blocks 20% of the requests.",
+		"Blocked responses 40% 1.5 tries a request 20 requests ended blocked", "Usable exits 1 of 3", "Cost today 0.8200 10.2500 per 1,000 pages",
+		"OK 80, Rate limited 5, Banned 15", "Blocked 60, Normal 90", "Learned per exit None crawl",
+		"own pool Blocked trial in 5h 0% 0 of 2 0 – acme source Available 100% – 1 4 per GB", "gate 100 40% 250 ms",
+		"GET /shoes OK 200 own-1 403 status 403 exit refused gate 1234 200 250 ms default cart", "CONNECT shop.example Failed 503 budget_exhausted No proxy")
+	if strings.Index(page, "CONNECT") > strings.Index(page, "/shoes") {
+		t.Error("the newest request is not the first")
+	}
+	if page := x.shows("/sites/shop.example?result=failed", "budget_exhausted"); strings.Contains(page, "/shoes") {
+		t.Error("the filter lets a good request through")
+	}
+	x.shows("/sites", "shop.example 1 of 3 100 0% 20% 1.5", "per exit, learned", "205 MB 0 0.8200", "shop.example pool/own crawl 5h")
+	x.shows("/sites/news.example", "25% of the requests to news.example fail.", "Not inspected 30, Failed 10", "Only inspected requests show this")
+	x.shows("/sites/quiet.example", "Usable exits 3 of 3", "No exit is in use", "no such request")
+	x.shows("/sites/(other)", "(other) is not a host name")
+}
+
+func TestSite_NeedsAttentionOnlyForRealTrouble(t *testing.T) {
+	t.Parallel()
+	x := newRig(t)
+	x.put("a", "")
+	x.usage.Add("default", "crawl/a", "few.example", usage.Totals{Connections: 18, Failures: 9, Results: usage.Results{Banned: 9}})
+	x.usage.Add("default", "crawl/a", "rare.example", usage.Totals{Connections: 120, Failures: 20, Results: usage.Results{OK: 81, Banned: 19}})
+	x.usage.Add("default", "crawl/a", gatewayapi.Other, usage.Totals{Connections: 50, Failures: 50})
+	x.open(nil)
+	x.shows("/", "Nothing needs attention")
+	for seconds, want := range map[float64]int{9: 0, 10: 1} {
+		row := siteRow{Usage: client.Usage{Key: "slow.example"}, Pacing: []client.PacedTarget{{}, {Waiting: 3, WaitSeconds: seconds}}}
+		if got := row.findings(&view{}); len(got) != want {
+			t.Errorf("after a wait of %v s, the findings are %v", seconds, got)
+		}
+	}
+}
+
+func TestCosts_ShowBudgetsAndWhoHasSpentThem(t *testing.T) {
+	t.Parallel()
+	x := newRig(t)
+	x.putTiers()
+	acme := map[string]v1alpha1.AttributeValue{"source": "acme"}
+	x.putBudget("acme", v1alpha1.BudgetReasonNearlySpent, v1alpha1.BudgetSpec{Selector: acme, Period: "Day", MaxCost: "1"}, v1alpha1.BudgetStatus{SpentCost: "0.82999"})
+	x.putBudget("team", v1alpha1.BudgetReasonSpent, v1alpha1.BudgetSpec{Principals: []string{"reader"}, Period: "Month", MaxBytes: "2G"}, v1alpha1.BudgetStatus{SpentBytes: 2e9})
+	x.open(nil)
+	x.shows("/costs", "Total 0.8200 140 requests", "Per 1,000 pages 10.2500", "team crawl Spent 100% 2 GB of 2 GB a month", "All proxies for reader",
+		"acme crawl Nearly spent 82% 0.8300 of 1 a day", "shop.example 0.8200 100% 100 80 205 MB 0.8200 0 10.2500 news.example 0 0% 40 – 1 kB")
+	x.shows("/costs?by=group&period=month", "crawl/source/acme 0.8200", "crawl/pool/own 0")
+	x.shows("/costs?by=principal&period=7d&q=READ", "pages reader 0 0% 40")
+	x.shows("/", "shop.example blocks the pool own", "82% of today’s budget acme is spent", "All of this month’s budget team is spent", "Cost today 0.8200")
+	x.shows("/providers", "Message acme crawl Available rotating 1 4 per GB 100 205 MB 0.8200 – No providers")
+	x.shows("/proxies/crawl/gate", "Tier 1, at 4 per GB")
+	x.shows("/proxies?q=pool%3Down", "All 2")
+
+	x.putBudget("tight", v1alpha1.BudgetReasonSpent, v1alpha1.BudgetSpec{Selector: acme, Period: "Day", MaxCost: "0"}, v1alpha1.BudgetStatus{})
+	x.shows("/providers", "acme crawl Budget spent")
+	x.shows("/sites/news.example", "own pool Available", "acme source Budget spent")
+}
+
+func TestCost_RoundsAndNeverLooksFree(t *testing.T) {
+	t.Parallel()
+	for amount, want := range map[money.Amount]string{0: "0", 1: "<0.0001", 50_000: "0.0001", 12*money.Unit - 1: "12.0000"} {
+		if got := cost(amount); got != want {
+			t.Errorf("%s: got %s, want %s", amount, got, want)
+		}
+	}
+}
