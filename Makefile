@@ -251,7 +251,7 @@ test-console: controlplane ## Use every page and action of the web console in Ch
 	BENCH=1 $(GO) test -count=1 -v -timeout 20m ./test/console -run TestConsole
 
 .PHONY: console-screenshot
-console-screenshot: controlplane ## Crawl for six minutes, write pictures of the console to dist/console, and update docs/images/console.png.
+console-screenshot: controlplane ## Crawl for five minutes, write pictures of the console to dist/console, and update docs/images/console.png.
 	$(GO) test -count=1 -timeout 20m ./test/console -run TestScreenshots -screenshots $(CURDIR)/dist/console
 	cp dist/console/overview-light.png docs/images/console.png
 

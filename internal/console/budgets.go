@@ -97,9 +97,18 @@ func (b budgetRow) Tags() (tags []string) {
 	return tags
 }
 
-// stops reports whether b keeps all traffic from p.
-func (b budgetRow) stops(p *client.Proxy) bool {
-	if b.Namespace != p.Namespace || len(b.Spec.Principals) > 0 || b.State().Tone != "bad" {
+// stopping returns the Budgets that are spent for every principal.
+func stopping(budgets []budgetRow) []budgetRow {
+	return slices.DeleteFunc(slices.Clone(budgets), func(b budgetRow) bool { return len(b.Spec.Principals) > 0 || b.State().Tone != "bad" })
+}
+
+// covered reports whether any of budgets covers p.
+func covered(p *client.Proxy, budgets []budgetRow) bool {
+	return slices.ContainsFunc(budgets, func(b budgetRow) bool { return b.covers(p) })
+}
+
+func (b budgetRow) covers(p *client.Proxy) bool {
+	if b.Namespace != p.Namespace {
 		return false
 	}
 	for key, value := range b.Spec.Selector {

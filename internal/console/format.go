@@ -37,6 +37,7 @@ func functions() template.FuncMap {
 		"tries":        func(r client.UsageResults) string { return count(float64(r.Tries) / float64(max(1, r.Requests()))) },
 		"blockedShare": func(a *client.InspectedActivity) string { return percent(a.BannedShare+a.RateLimitedShare, 1) },
 		"result":       resultBadge,
+		"cause":        causeOf,
 		"verdict":      verdictInWords,
 		"isHost":       isHost,
 		"nameOf":       func(key string) string { return key[strings.Index(key, "/")+1:] },

@@ -65,11 +65,9 @@ func (g *groupRow) add(p *client.Proxy) {
 
 // State says whether the group can carry traffic, whatever the site.
 func (g *groupRow) State(budgets []budgetRow) badge {
-	uncovered := func(p *client.Proxy) bool {
-		return !slices.ContainsFunc(budgets, func(b budgetRow) bool { return b.stops(p) })
-	}
+	spent := stopping(budgets)
 	switch {
-	case !slices.ContainsFunc(g.proxies, uncovered):
+	case !slices.ContainsFunc(g.proxies, func(p *client.Proxy) bool { return !covered(p, spent) }):
 		return badge{"Budget spent", "bad"}
 	case g.Available > 0:
 		return stateAvailable

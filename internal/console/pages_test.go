@@ -48,6 +48,7 @@ func TestPages_ShowCausesAndBudgets(t *testing.T) {
 	}
 	x.shows("/pools", "4 of 10 used in the last hour", "Bans before rotation: 2", "QuotaExceeded because")
 	x.shows("/proxies/crawl/b", "Ready False Broken because", "Happened because")
+	x.shows("/sites/shop.example", "a proxy Cooldown")
 	x.shows("/clients", "because 1 1 1 10 10% 5 kB")
 }
 

@@ -3,6 +3,7 @@ package console
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -12,7 +13,7 @@ import (
 )
 
 // busiestExits and recentRequests are the numbers of rows on the page of a site.
-const busiestExits, recentRequests = 8, 20
+const busiestExits, recentRequests = 5, 20
 
 // isHost reports whether key is a host in its canonical spelling. Keys such as (other) are not.
 func isHost(key string) bool {
@@ -78,6 +79,14 @@ func resultBadge(result string) badge {
 	return cmp.Or(known[result], badge{result, "idle"})
 }
 
+// causeOf returns the error or the rule behind an ending, unless the rule only repeats the status.
+func causeOf(e client.RequestEnding) string {
+	if e.Rule == fmt.Sprint("status ", e.Status) {
+		return e.Error
+	}
+	return cmp.Or(e.Error, e.Rule)
+}
+
 // verdictInWords says what a banned response has turned out to mean, or nothing if that is unknown.
 func verdictInWords(verdict string) string {
 	return map[string]string{"refused": "exit refused", "forbidden": "URL forbidden"}[verdict]
@@ -88,9 +97,21 @@ type siteGroup struct {
 	*groupRow
 	// NextTrial is zero unless the site blocks the group.
 	NextTrial time.Time
-	// Cooling counts the proxies in cooldown for the site, and Requests what the group has carried in the last seconds.
+	// Cooling counts the available proxies in cooldown for the site, and Requests what the group has carried in the last seconds.
 	Cooling  int
 	Requests int64
+}
+
+// State says whether the group can carry the site's traffic.
+func (g siteGroup) State(budgets []budgetRow) badge {
+	switch state := g.groupRow.State(budgets); {
+	case !g.NextTrial.IsZero():
+		return badge{"Blocked", "bad"}
+	case state == stateAvailable && g.Cooling == g.Available:
+		return stateCooldown
+	default:
+		return state
+	}
 }
 
 // siteGroups returns the blocked groups first, then those in use, and then the others. Each part has the lowest tier first.
@@ -111,7 +132,7 @@ func siteGroups(groups []*groupRow, site *siteRow, cooldowns []*client.Cooldown,
 	for _, g := range groups {
 		row := siteGroup{groupRow: g, NextTrial: trials[g.Key], Requests: requests[g.Key]}
 		for _, p := range g.proxies {
-			if cooling[name{p.Namespace, p.Name}] {
+			if p.Unavailable == "" && cooling[name{p.Namespace, p.Name}] {
 				row.Cooling++
 			}
 		}

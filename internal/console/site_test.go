@@ -52,16 +52,19 @@ func TestSite_ShowsWhyItsCrawlIsBlockedSlowAndExpensive(t *testing.T) {
 	refused, ok := gatewayapi.Ending{Result: gatewayapi.Banned, Status: 403, Rule: "status 403"}, gatewayapi.Ending{Result: gatewayapi.OK, Status: 200}
 	x.remember(gatewayapi.RecentRequest{
 		Age: 1000, Took: 250, Principal: "default", Session: "cart", Method: "GET", Host: "shop.example", Path: "/shoes", Ending: ok,
-		Tries: []gatewayapi.RecentTry{{Proxy: "crawl/own-1", Ending: refused, Verdict: "refused"}, {Proxy: "crawl/gate", Exit: "1234", Ending: ok}},
+		Tries: []gatewayapi.RecentTry{
+			{Proxy: "crawl/own-2", Ending: gatewayapi.Ending{Result: gatewayapi.Banned, Status: 200, Rule: "captcha"}},
+			{Proxy: "crawl/own-1", Ending: refused, Verdict: "refused"}, {Proxy: "crawl/gate", Exit: "1234", Ending: ok},
+		},
 	}, gatewayapi.RecentRequest{
 		Principal: "default", Method: "CONNECT", Host: "shop.example", Ending: gatewayapi.Ending{Result: gatewayapi.Failed, Status: 503, Error: "budget_exhausted"},
 	})
 	x.open(nil)
 	page := x.shows("/sites/shop.example", "shop.example blocks the pool own.", "shop.example blocks 20% of the requests.",
 		"Blocked responses 40% 1.5 tries a request 20 requests ended blocked", "Usable exits 1 of 3", "Cost today 0.8200 10.2500 per 1,000 pages",
-		"OK 80, Rate limited 5, Banned 15", "Blocked 60, Normal 90", "Learned per exit None crawl",
+		"OK 80, Rate limited 5, Banned 15", "Blocked 60, Normal 90", "Pace in the namespace crawl Rate limit – none is set",
 		"own pool Blocked trial in 5h 0% 0 of 2 0 – acme source Available 100% – 1 4 per GB", "gate 100 40% 250 ms",
-		"GET /shoes OK 200 own-1 403 status 403 exit refused gate 1234 200 250 ms default cart", "CONNECT shop.example Failed 503 budget_exhausted No proxy")
+		"GET /shoes OK 200 own-2 200 captcha own-1 403 exit refused gate 1234 200 250 ms default cart", "CONNECT shop.example Failed 503 budget_exhausted No proxy")
 	if strings.Index(page, "CONNECT") > strings.Index(page, "/shoes") {
 		t.Error("the newest request is not the first")
 	}
@@ -110,7 +113,7 @@ func TestCosts_ShowBudgetsAndWhoHasSpentThem(t *testing.T) {
 
 	x.putBudget("tight", v1alpha1.BudgetReasonSpent, v1alpha1.BudgetSpec{Selector: acme, Period: "Day", MaxCost: "0"}, v1alpha1.BudgetStatus{})
 	x.shows("/providers", "acme crawl Budget spent")
-	x.shows("/sites/news.example", "own pool Available", "acme source Budget spent")
+	x.shows("/sites/news.example", "Usable exits 2 of 2", "own pool Available", "acme source Budget spent")
 }
 
 func TestCost_RoundsAndNeverLooksFree(t *testing.T) {

@@ -17,7 +17,7 @@ type siteRow struct {
 	client.Usage
 	// Cooldowns counts those that name the site itself.
 	Cooldowns int
-	// Usable counts the exits that the gateway can use for the site, out of the Exits of all available proxies.
+	// Usable counts the exits that the gateway can use for the site, out of the Exits of all available proxies that no Budget has stopped.
 	Usable, Exits int
 	Blocked       []client.BlockedGroup
 	// Pacing has an entry for each namespace in which the site is paced.
@@ -62,8 +62,9 @@ func readSites(v *view, proxies []client.Proxy) *sites {
 	s := &sites{byHost: map[string]*siteRow{}, members: map[fleet.Group][]int{}, cooldowns: fromAPI(v, v.c.feeds.cooldowns), cooling: map[string][]int{}}
 	type name struct{ namespace, name string }
 	available, exits := make(map[name]int, len(proxies)), make(map[string]int, len(proxies))
+	spent := stopping(peek(v, v.c.feeds.budgets).value)
 	for i := range proxies {
-		if p := &proxies[i]; p.Unavailable == "" {
+		if p := &proxies[i]; p.Unavailable == "" && !covered(p, spent) {
 			exit, known := exits[p.ExitAddress]
 			if !known || p.ExitAddress == "" { // an unknown exit counts as one of its own
 				exit, s.exits = len(s.exits), append(s.exits, 0)

@@ -21,7 +21,7 @@ import (
 
 var (
 	screenshots = flag.String("screenshots", "", "write a picture of every page to this `directory`")
-	crawlFor    = flag.Duration("crawl", 6*time.Minute, "how long to crawl before the screenshots")
+	crawlFor    = flag.Duration("crawl", 5*time.Minute, "how long to crawl before the screenshots")
 )
 
 // TestScreenshots crawls imaginary sites through epx up, and then takes pictures in both themes, wide and at phone width.
@@ -31,7 +31,7 @@ func TestScreenshots(t *testing.T) {
 	}
 	w := newWorld(t, 4)
 	w.must(os.MkdirAll(*screenshots, 0o755))
-	w.addSites(20, refusals(time.Now().Add(*crawlFor*2/5)))
+	w.addSites(20, refusals())
 	w.crawl()
 	<-time.After(*crawlFor)
 	b := w.browse(linkPattern.FindString(w.epx("console")))
@@ -49,7 +49,7 @@ func TestScreenshots(t *testing.T) {
 		width       int64
 	}{{"light", "light", 1440}, {"dark", "dark", 1440}, {"phone-light", "light", 390}, {"phone-dark", "dark", 390}} {
 		b.yields("localStorage.theme = '"+look.theme+"'", look.theme)
-		b.do(chromedp.EmulateViewport(look.width, 844, chromedp.EmulateScale(1.5)))
+		b.do(chromedp.EmulateViewport(look.width, 872, chromedp.EmulateScale(1.5)))
 		for _, page := range pages {
 			b.visit(page[1])
 			b.sees("#head", "")
@@ -59,9 +59,9 @@ func TestScreenshots(t *testing.T) {
 	b.checkQuiet()
 }
 
-// refusals describes the sites. shop.example forbids /account/, and blocks the whole datacenter from a given time on. flights.example bans
+// refusals describes the sites. shop.example forbids /account/, and blocks the whole datacenter. flights.example bans
 // an exit for a minute after about 80 requests.
-func refusals(shopBlocksFrom time.Time) func(*http.Request, string, bool) bool {
+func refusals() func(*http.Request, string, bool) bool {
 	var mu sync.Mutex
 	bannedUntil := map[string]time.Time{}
 	return func(r *http.Request, exit string, byVendor bool) bool {
@@ -69,7 +69,7 @@ func refusals(shopBlocksFrom time.Time) func(*http.Request, string, bool) bool {
 		defer mu.Unlock()
 		switch {
 		case r.Host == "shop.example":
-			return strings.HasPrefix(r.URL.Path, "/account/") || !byVendor && time.Now().After(shopBlocksFrom)
+			return strings.HasPrefix(r.URL.Path, "/account/") || !byVendor
 		case r.Host == "flights.example" && !byVendor && rand.IntN(80) == 0:
 			bannedUntil[exit] = time.Now().Add(time.Minute)
 		}
@@ -85,7 +85,10 @@ func (w *world) crawl() {
 	for i, site := range []struct {
 		below string
 		pause time.Duration // in milliseconds
-	}{{"shop.example/shoes/", 30}, {"shop.example/account/", 700}, {"flights.example/fares/", 70}, {"jobs.example/offers/", 110}, {"maps.example/tiles/", 200}} {
+	}{
+		{"shop.example/shoes/", 30}, {"shop.example/account/", 700}, {"flights.example/fares/", 70}, {"jobs.example/offers/", 110},
+		{"maps.example/tiles/", 200}, {"hotels.example/rooms/", 400},
+	} {
 		w.repeat(site.pause*time.Millisecond, func() {
 			if t := time.Since(began).Seconds(); rand.Float64() <= 0.5+t/1000+0.17*math.Sin(t/23)+0.06*math.Sin(t/7+float64(i)) {
 				w.inspect("http://" + site.below)
