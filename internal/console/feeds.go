@@ -17,8 +17,10 @@ const pingTimeout = 3 * time.Second
 
 // feeds are everything that the pages show.
 type feeds struct {
-	ping      *feed[struct{}]
-	proxies   *feed[[]client.Proxy]
+	ping    *feed[struct{}]
+	proxies *feed[[]client.Proxy]
+	// groups is derived from proxies.
+	groups    *feed[[]*groupRow]
 	cooldowns *feed[[]client.Cooldown]
 	holders   *feed[[]client.Holder]
 	blocked   *feed[[]client.BlockedGroup]
@@ -47,6 +49,7 @@ func (c *Console) newFeeds() feeds {
 		proxies: &feed[[]client.Proxy]{what: "proxies", fetch: func(ctx context.Context) ([]client.Proxy, error) {
 			return collect(api.Proxies(ctx, client.ListOptions{Namespace: c.o.Namespace, PageSize: 1000}), nil)
 		}},
+		groups: &feed[[]*groupRow]{what: "groups", fetch: c.listGroups},
 		cooldowns: &feed[[]client.Cooldown]{what: "cooldowns", fetch: func(ctx context.Context) ([]client.Cooldown, error) {
 			return collect(api.Cooldowns(ctx, client.CooldownOptions{}), func(cd client.Cooldown) bool { return c.shows(cd.Namespace) })
 		}},

@@ -2,6 +2,7 @@ package console
 
 import (
 	"cmp"
+	"context"
 	"slices"
 	"strings"
 
@@ -32,9 +33,10 @@ func groupOf(p *client.Proxy) fleet.Group {
 	return fleet.GroupWithID(p.Namespace, p.Group)
 }
 
-// groupRows returns the groups of proxies, the lowest tier first.
-func groupRows(proxies []client.Proxy) (rows []*groupRow) {
-	known := map[fleet.Group]*groupRow{}
+// listGroups returns the lowest tier first.
+func (c *Console) listGroups(ctx context.Context) (rows []*groupRow, _ error) {
+	got := c.feeds.proxies.get(ctx)
+	proxies, known := got.value, map[fleet.Group]*groupRow{}
 	for i := range proxies {
 		p := &proxies[i]
 		group := groupOf(p)
@@ -47,7 +49,7 @@ func groupRows(proxies []client.Proxy) (rows []*groupRow) {
 	slices.SortFunc(rows, func(a, b *groupRow) int {
 		return cmp.Or(cmp.Compare(a.First.Tier, b.First.Tier), cmp.Compare(a.Key, b.Key))
 	})
-	return rows
+	return rows, got.err
 }
 
 func (g *groupRow) add(p *client.Proxy) {
@@ -89,8 +91,8 @@ func (g *groupRow) Link(v *view) string {
 func groupInWords(id string) string { return "the " + strings.Replace(id, "/", " ", 1) }
 
 // vendorRows returns the imported sources, and the other External proxies that rotate or have a price.
-func vendorRows(proxies []client.Proxy) []*groupRow {
-	return slices.DeleteFunc(groupRows(proxies), func(g *groupRow) bool {
+func vendorRows(groups []*groupRow) []*groupRow {
+	return slices.DeleteFunc(slices.Clone(groups), func(g *groupRow) bool {
 		plain := g.Kind == fleet.GroupProxy && g.First.Rotating == nil && g.First.Price == client.Price{}
 		return plain || g.First.Mode != string(v1alpha1.ModeExternal)
 	})

@@ -40,8 +40,8 @@ type backendRow struct {
 }
 
 func providersPage(v *view) any {
-	proxies, all := map[string]int{}, peek(v, v.c.feeds.proxies).value
-	for _, p := range all {
+	proxies := map[string]int{}
+	for _, p := range peek(v, v.c.feeds.proxies).value {
 		proxies[p.Provider]++
 	}
 	var rows []providerRow
@@ -62,6 +62,6 @@ func providersPage(v *view) any {
 	}
 	return map[string]any{
 		"Providers": pageOf(v, "page", rows, 25), "Backends": pageOf(v, "backends", append(failing, ready...), 10),
-		"Vendors": pageOf(v, "vendors", vendorRows(all), 10), "Today": today(v, client.UsageByGroup), "Budgets": peek(v, v.c.feeds.budgets).value,
+		"Vendors": pageOf(v, "vendors", vendorRows(peek(v, v.c.feeds.groups).value), 10), "Today": today(v, client.UsageByGroup), "Budgets": peek(v, v.c.feeds.budgets).value,
 	}
 }

@@ -44,7 +44,7 @@ func TestPages_StayQuickAndSmallWith10000Proxies(t *testing.T) {
 }
 
 // Each site has traffic, a cost and a cooldown, and one in ten blocks the pool. The operator keeps the recent traffic of at most 4,000
-// sites apart, so the others are in the list of sites for their cooldowns.
+// sites apart, so the others are in the list of sites for their cooldowns, as is (other).
 func TestPages_StayQuickAndSmallWith10000Sites(t *testing.T) {
 	tier.Full(t, "it polls the pages of 10,000 sites for 12 s")
 	x := newRig(t)
@@ -75,7 +75,7 @@ func TestPages_StayQuickAndSmallWith10000Sites(t *testing.T) {
 	}}, recentRequests)...)
 	x.open(nil)
 	for _, c := range [][3]string{
-		{"overview", "/", "blocks the pool own"}, {"list", "/sites", "10,000 sites"}, {"search", "/sites?q=9&page=50", "Blocked groups"},
+		{"overview", "/", "blocks the pool own"}, {"list", "/sites", "10,001 sites"}, {"search", "/sites?q=9&page=50", "Blocked groups"},
 		{"site", "/sites/www.site-0.example", "own-1 403"}, {"costs", "/costs", "of 10,000"}, {"costs_search", "/costs?period=month&q=9&page=50", "of 3,439"},
 	} {
 		x.shows(c[1], c[2])

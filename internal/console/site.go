@@ -157,15 +157,14 @@ func sitePage(v *view) any {
 	}
 	f := v.c.siteFeeds.get(host, v.c.newSiteFeeds)
 	result := chosen(resultFilters(), func(r string) bool { return r == v.Query.Get("result") })
-	proxies := fromAPI(v, v.c.feeds.proxies)
-	all := readSites(v, proxies)
+	all := readSites(v, fromAPI(v, v.c.feeds.proxies))
 	site := all.countExits([]*siteRow{all.row(host)})[0]
 	cooldowns := all.cooldownsWhere(policy.Target{Host: host}.CoveredBy)
 	now := fromAPI(v, f.exits)
 	return map[string]any{
 		"Site": site, "Findings": site.findings(v), "Now": now, "Today": today(v, client.UsageBySite).Of(host),
 		"Timeline": newTimeline(readAPI(v, f.history[v.Window.Name]), v.Window.length, v.Window.siteStep),
-		"Groups":   pageOf(v, "groups", siteGroups(groupRows(proxies), site, cooldowns, now.Total.Groups), 8),
+		"Groups":   pageOf(v, "groups", siteGroups(fromAPI(v, v.c.feeds.groups), site, cooldowns, now.Total.Groups), 8),
 		"Budgets":  peek(v, v.c.feeds.budgets).value, "Cooldowns": pageOf(v, "cooldowns", cooldowns, 10),
 		"Recent": fromAPI(v, f.requests[result]), "Result": result, "Results": resultFilters(),
 	}

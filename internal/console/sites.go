@@ -53,7 +53,7 @@ type sites struct {
 	// Available proxies and their exits are numbered. exits counts the proxies of each exit, and exitOf has the exit of each proxy.
 	exits  []int
 	exitOf []int
-	// cooling has the available proxies in cooldown by target, and members has all of them by group.
+	// cooling has the available proxies in cooldown by target, and members those of each group that a site blocks.
 	cooling map[string][]int
 	members map[fleet.Group][]int
 }
@@ -62,6 +62,11 @@ func readSites(v *view, proxies []client.Proxy) *sites {
 	s := &sites{byHost: map[string]*siteRow{}, members: map[fleet.Group][]int{}, cooldowns: fromAPI(v, v.c.feeds.cooldowns), cooling: map[string][]int{}}
 	type name struct{ namespace, name string }
 	available, exits := make(map[name]int, len(proxies)), make(map[string]int, len(proxies))
+	for _, g := range fromAPI(v, v.c.feeds.blocked) {
+		row := s.row(g.Target)
+		row.Blocked = append(row.Blocked, g)
+		s.members[fleet.GroupWithID(g.Namespace, g.Group)] = []int{}
+	}
 	spent := stopping(peek(v, v.c.feeds.budgets).value)
 	for i := range proxies {
 		if p := &proxies[i]; p.Unavailable == "" && !covered(p, spent) {
@@ -71,8 +76,9 @@ func readSites(v *view, proxies []client.Proxy) *sites {
 				exits[p.ExitAddress] = exit
 			}
 			s.exits[exit]++
-			group := groupOf(p)
-			s.members[group] = append(s.members[group], len(s.exitOf))
+			if group := groupOf(p); s.members[group] != nil {
+				s.members[group] = append(s.members[group], len(s.exitOf))
+			}
 			available[name{p.Namespace, p.Name}], s.exitOf = len(s.exitOf), append(s.exitOf, exit)
 		}
 	}
@@ -86,10 +92,6 @@ func readSites(v *view, proxies []client.Proxy) *sites {
 		if cd.Target != "" {
 			s.row(cd.Target).Cooldowns++
 		}
-	}
-	for _, g := range fromAPI(v, v.c.feeds.blocked) {
-		row := s.row(g.Target)
-		row.Blocked = append(row.Blocked, g)
 	}
 	for _, p := range fromAPI(v, v.c.feeds.paced) {
 		if v.c.shows(p.Namespace) {

@@ -99,14 +99,14 @@ func (b *browser) followBlockedSite() {
 	b.sees("#budgets", "acme default Available")
 	b.sees("#bill", "shop.example 0.")
 	b.click("#bill a[href*='by=group']")
-	b.sees("#bill", "default/source/acme 0.")
+	b.sees("#bill", "default/proxy/acme 0.")
 	b.epx("create", "budget", "acme", "--limit", "0.0001/day")
 	b.sees("#budgets", "acme default Spent 100%")
 
 	b.do(chromedp.EmulateViewport(375, 800))
 	for _, page := range [][3]string{
 		{"/", "#attention", "All of today’s budget acme is spent"}, {"/providers", "#vendors", "acme default Budget spent rotating 1 4 per GB"},
-		{"/sites", "#sites", "5/s"}, {"/sites/shop.example", "#groups", "acme source Budget spent"}, {"/costs?period=month", "#bill", "shop.example"},
+		{"/sites", "#sites", "5/s"}, {"/sites/shop.example", "#groups", "acme proxy Budget spent"}, {"/costs?period=month", "#bill", "shop.example"},
 	} {
 		b.visit(page[0])
 		b.sees(page[1], page[2])
