@@ -75,6 +75,14 @@ func (r costRow) Per1000() money.Amount { return new(money.Till).Share(r.Cost(),
 // Of returns the row with that key, or an empty one.
 func (b bill) Of(key string) *costRow { return cmp.Or(b.byKey[key], &costRow{}) }
 
+// CostOf is ready to be shown. It does not pass off a bill that could not be fetched as free.
+func (b bill) CostOf(key string) string {
+	if b.byKey == nil {
+		return "–"
+	}
+	return cost(b.Of(key).Cost())
+}
+
 func (c *Console) billFeed(p period, by client.UsageBy) *feed[bill] {
 	return &feed[bill]{what: "costs", leastPause: p.pause, fetch: func(ctx context.Context) (bill, error) {
 		report, err := c.o.API.UsageReport(ctx, by, p.since(time.Now()), time.Time{})
@@ -112,9 +120,9 @@ func today(v *view, by client.UsageBy) bill {
 	return peek(v, v.c.feeds.bills[billKey{periods()[0].Name, by}]).value
 }
 
-// chosen returns the first of choices that is, or else the first of all.
-func chosen[T any](choices []T, is func(T) bool) T {
-	return choices[max(0, slices.IndexFunc(choices, is))]
+// chosen returns the first choice that matches, or else the default, which is the first of all.
+func chosen[T any](choices []T, matches func(T) bool) T {
+	return choices[max(0, slices.IndexFunc(choices, matches))]
 }
 
 func costsPage(v *view) any {

@@ -67,7 +67,7 @@ func (c *Console) newFeeds() feeds {
 		}},
 		usage:     map[string]usageFeeds{},
 		bills:     map[billKey]*feed[bill]{},
-		budgets:   &feed[[]budgetRow]{what: "Budgets", fetch: c.listBudgets},
+		budgets:   &feed[[]budgetRow]{what: "Budgets", leastPause: time.Second, fetch: c.listBudgets},
 		pools:     &feed[[]v1alpha1.ProxyPool]{what: "pools", fetch: c.listPools},
 		providers: &feed[[]v1alpha1.ProviderHealth]{what: "providers", fetch: c.listProviders},
 		causes:    &feed[map[string]string]{what: "conditions", fetch: c.findCauses},

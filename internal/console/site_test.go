@@ -123,4 +123,7 @@ func TestCost_RoundsAndNeverLooksFree(t *testing.T) {
 			t.Errorf("%s: got %s, want %s", amount, got, want)
 		}
 	}
+	if got := (bill{}).CostOf("shop.example"); got != "–" {
+		t.Errorf("an unknown cost is shown as %s", got)
+	}
 }

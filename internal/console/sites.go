@@ -59,7 +59,9 @@ type sites struct {
 }
 
 func readSites(v *view, proxies []client.Proxy) *sites {
-	s := &sites{byHost: map[string]*siteRow{}, members: map[fleet.Group][]int{}, cooldowns: fromAPI(v, v.c.feeds.cooldowns), cooling: map[string][]int{}}
+	s := &sites{members: map[fleet.Group][]int{}, cooldowns: fromAPI(v, v.c.feeds.cooldowns), cooling: map[string][]int{}}
+	traffic := fromAPI(v, v.usage().byTarget)
+	s.byHost = make(map[string]*siteRow, len(traffic)+len(s.cooldowns))
 	type name struct{ namespace, name string }
 	available, exits := make(map[name]int, len(proxies)), make(map[string]int, len(proxies))
 	for _, g := range fromAPI(v, v.c.feeds.blocked) {
@@ -82,7 +84,7 @@ func readSites(v *view, proxies []client.Proxy) *sites {
 			available[name{p.Namespace, p.Name}], s.exitOf = len(s.exitOf), append(s.exitOf, exit)
 		}
 	}
-	for _, u := range fromAPI(v, v.usage().byTarget) {
+	for _, u := range traffic {
 		s.row(u.Key).Usage = u
 	}
 	for _, cd := range s.cooldowns {
