@@ -61,7 +61,7 @@ func TestSite_ShowsWhyItsCrawlIsBlockedSlowAndExpensive(t *testing.T) {
 	})
 	x.open(nil)
 	page := x.shows("/sites/shop.example", "shop.example blocks the pool own.", "shop.example blocks 20% of the requests.",
-		"Blocked responses 40% 1.5 tries a request 20 requests ended blocked", "Usable exits 1 of 3", "Cost today 0.8200 10.2500 per 1,000 pages",
+		"Blocked responses 40% 1.50 tries a request 20 requests ended blocked", "Usable exits 1 of 3", "Cost today 0.8200 10.2500 per 1,000 pages",
 		"OK 80, Rate limited 5, Banned 15", "Blocked 60, Normal 90", "Pace in the namespace crawl Rate limit – none is set",
 		"own pool Blocked trial in 5h 0% 0 of 2 0 – acme source Available 100% – 1 4 per GB", "gate 100 40% 250 ms",
 		"GET /shoes OK 200 own-2 200 captcha own-1 403 exit refused gate 1234 200 250 ms default cart", "CONNECT shop.example Failed 503 budget_exhausted No proxy")
@@ -71,7 +71,7 @@ func TestSite_ShowsWhyItsCrawlIsBlockedSlowAndExpensive(t *testing.T) {
 	if page := x.shows("/sites/shop.example?result=failed", "budget_exhausted"); strings.Contains(page, "/shoes") {
 		t.Error("the filter lets a good request through")
 	}
-	x.shows("/sites", "shop.example 1 of 3 100 0% 20% 1.5", "per exit, learned", "205 MB 0 0.8200", "shop.example pool/own crawl 5h")
+	x.shows("/sites", "shop.example 1 of 3 100 0% 20% 1.50", "per exit, learned", "205 MB 0 0.8200", "shop.example pool/own crawl 5h")
 	x.shows("/sites/news.example", "25% of the requests to news.example fail.", "Not inspected 30, Failed 10", "Only inspected requests show this")
 	x.shows("/sites/quiet.example", "Usable exits 3 of 3", "No exit is in use", "no such request")
 	x.shows("/sites/(other)", "(other) is not a host name")

@@ -49,7 +49,7 @@ func TestScreenshots(t *testing.T) {
 		width       int64
 	}{{"light", "light", 1440}, {"dark", "dark", 1440}, {"phone-light", "light", 390}, {"phone-dark", "dark", 390}} {
 		b.yields("localStorage.theme = '"+look.theme+"'", look.theme)
-		b.do(chromedp.EmulateViewport(look.width, 872, chromedp.EmulateScale(1.5)))
+		b.do(chromedp.EmulateViewport(look.width, 882, chromedp.EmulateScale(1.5)))
 		for _, page := range pages {
 			b.visit(page[1])
 			b.sees("#head", "")
