@@ -68,6 +68,8 @@ func (b budgetRow) State() badge {
 	switch exhausted := meta.FindStatusCondition(b.Status.Conditions, v1alpha1.BudgetConditionExhausted); {
 	case exhausted == nil || exhausted.Status == metav1.ConditionUnknown:
 		return badge{"Unknown", "idle"}
+	case exhausted.Reason == v1alpha1.BudgetReasonReserved:
+		return badge{"Reserved", "bad"}
 	case exhausted.Status == metav1.ConditionTrue:
 		return badge{"Spent", "bad"}
 	case exhausted.Reason == v1alpha1.BudgetReasonNearlySpent:
