@@ -141,3 +141,21 @@ func TestScheduler_TenThousandSitesAreSmallAndAreForgottenWhenIdle(t *testing.T)
 	}
 	runtime.KeepAlive(&s)
 }
+
+func TestPinned_OneExitGetsTheLearnedTurnsOfAllButNoMoreThanIsStated(t *testing.T) {
+	turns := func(pinned bool, stated site.Rate) int {
+		var s pace.Scheduler
+		now := time.Now()
+		d := &gatewayapi.SiteDemand{
+			RateLimit: site.RateLimit{PerExit: stated}, Lines: []gatewayapi.Line{{Inspected: true, Exits: strings.Fields("a b c d e f g h")}},
+			Limits: []gatewayapi.Limit{{Accepted: 4, Pause: 1000, Announced: true}},
+		}
+		s.Grant(pace.Caller{}, d, now)
+		d.Limits = nil
+		d.Lines = []gatewayapi.Line{{Inspected: true, Pinned: pinned, Waiting: 100, Exits: []string{"a"}}}
+		return len(s.Grant(pace.Caller{}, d, now).Lines[0].Turns)
+	}
+	if got := fmt.Sprint(turns(false, site.Rate{}), turns(true, site.Rate{}), turns(true, site.Rate{Count: 1, Seconds: 1})); got != "2 9 1" {
+		t.Errorf("the turns within 300 ms, unpinned, pinned, and pinned with a stated rate, are %s", got)
+	}
+}

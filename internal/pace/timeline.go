@@ -80,6 +80,9 @@ func (t *timeline) grant(gateway string, d *gatewayapi.SiteDemand, now time.Time
 	t.learn(gateway, d.Limits, now)
 	for i := range bids {
 		bids[i].spacing = t.spacingFor(bids[i].Inspected)
+		if bids[i].Pinned {
+			bids[i].spacing.perExit = t.stated().perExit
+		}
 	}
 	for t.grantOne(bids, now) {
 	}

@@ -67,6 +67,9 @@ type Group struct {
 	// LearnedRate is the rate per exit that the operator has learned from the site's rate limits, if any.
 	LearnedRate string  `json:"learnedPerExit,omitempty"`
 	Finding     Finding `json:"finding"`
+	// Burst is nil unless one was sent, and Scope is what it has shown about the rate limit, if anything.
+	Burst *Burst `json:"burst,omitempty"`
+	Scope Scope  `json:"limitScope,omitempty"`
 	// Reason explains NoResponse.
 	Reason string `json:"reason,omitempty"`
 	Exits  []Exit `json:"exits"`

@@ -24,6 +24,7 @@ func Decide(q Question, groups []Group) Report {
 	for i := range r.Groups {
 		g := &r.Groups[i]
 		g.Finding = findingOf(g, q.TLS)
+		g.Scope = scopeOf(g)
 		served = served || g.serves()
 	}
 	for i := range r.Groups {

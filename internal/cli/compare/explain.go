@@ -38,6 +38,7 @@ func (r *Report) explain(q Question) {
 		}
 	case RateLimited:
 		r.Message = fmt.Sprintf("%s limits the rate of requests through %s. It has banned no exit that was tried.", q.Host, q.names(found))
+		r.Message += explainScope(found)
 		r.Next = q.setInSite(&found[0], "With inspection, the gateway learns the rate and epx top shows it. To stay below it, state your own", "spec.rateLimit", "--rate", "1/s")
 	case BlocksHandshake:
 		r.Message = fmt.Sprintf("%s blocks only the gateway's handshake: through %s, it serves the URL without inspection, and not with it.", q.Host, q.names(found))
@@ -46,6 +47,20 @@ func (r *Report) explain(q Question) {
 		r.Message = fmt.Sprintf("No request for %s got a response that shows whether it is blocked.", q.URL)
 		r.Next = q.afterFailure(found)
 	}
+}
+
+// explainScope returns a further sentence if a Burst has shown what the limit counts.
+func explainScope(limited []Group) string {
+	for _, g := range limited {
+		switch g.Scope {
+		case PerAddress:
+			return fmt.Sprintf(" The limit is per address, so more exits help: one exit alone had %d of %d quick requests limited.", g.Burst.RateLimited, burstRequests)
+		case InTotal:
+			return fmt.Sprintf(" The limit seems to be for all addresses together, so more exits are unlikely to help: one exit alone got %d quick requests through, at %.0f a second.",
+				g.Burst.OK, g.Burst.PerSecond)
+		}
+	}
+	return ""
 }
 
 func (r *Report) explainBlockedGroups(q Question, blocked []Group) {

@@ -52,8 +52,8 @@ type Fetcher struct {
 	ReadsSites bool
 }
 
-// Fetch fills in the responses of the groups. It blocks for at most two minutes, and has one request under way for each group. Errors:
-// ErrNoPin, ctx's.
+// Fetch fills in the responses of the groups. It blocks for at most three minutes, and has one request under way for each group, apart
+// from one Burst. Errors: ErrNoPin, ctx's.
 func (f *Fetcher) Fetch(ctx context.Context, groups []Group) error {
 	var running sync.WaitGroup
 	began := time.Now()
@@ -72,12 +72,15 @@ func (f *Fetcher) Fetch(ctx context.Context, groups []Group) error {
 			return ErrNoPin
 		}
 	}
+	if i := slices.IndexFunc(groups, func(g Group) bool { return g.wantsBurst() }); i >= 0 {
+		groups[i].Burst = f.burst(ctx, &groups[i])
+	}
 	return ctx.Err()
 }
 
 // try sends the inspected request first. A ban that begins between the two then cannot look like a block of the handshake.
 func (f *Fetcher) try(ctx context.Context, g *Group, e *Exit) {
-	pin := "pin/" + g.Namespace + "/" + e.Proxy
+	pin := pinTo(g, e)
 	passthrough := g.spec != nil && g.spec.Passthrough && f.URL.Scheme == "https"
 	if f.Inspect && !passthrough {
 		e.Inspected = f.get(ctx, g, f.URL, pin, client.Inspect)
@@ -96,6 +99,8 @@ func (f *Fetcher) try(ctx context.Context, g *Group, e *Exit) {
 		e.Control = f.get(ctx, g, control, pin, client.Inspect)
 	}
 }
+
+func pinTo(g *Group, e *Exit) string { return "pin/" + g.Namespace + "/" + e.Proxy }
 
 func isSiteRule(rule string) bool { return strings.HasPrefix(rule, "rules[") }
 

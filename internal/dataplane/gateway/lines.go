@@ -63,6 +63,8 @@ type lineKey struct {
 	selector, left     string
 	tier               policy.Tier
 	errand, lastResort bool
+	// comparing says that the user name has a pin.
+	comparing bool
 }
 
 // line has tickets in the order of their arrival.
@@ -143,6 +145,7 @@ func (g *Gateway) enqueueLocked(t *try, k *ticket, key lineKey) {
 	s.host = t.host
 	key.login = t.client.digest
 	key.inspected = t.inspected
+	key.comparing = t.client.pin != ""
 	ln := s.lines[key]
 	if ln == nil {
 		ln = &line{key: key, site: s, client: t.client}

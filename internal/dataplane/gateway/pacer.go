@@ -116,6 +116,7 @@ func (g *Gateway) demandLocked(s *pacedSite, lines []*line, now time.Time) gatew
 	for _, ln := range lines {
 		out := gatewayapi.Line{
 			Principal: ln.client.principal, Waiting: ln.tickets.Len(), Waited: gatewayapi.MillisOf(now.Sub(ln.first().arrived)), Inspected: ln.key.inspected,
+			Pinned: ln.key.comparing,
 		}
 		for _, p := range ln.offered {
 			out.Exits = append(out.Exits, outlet{p, ln.key.pinned.exit}.id())

@@ -70,6 +70,8 @@ type Line struct {
 	Waited Millis `json:"waited,omitzero"`
 	// Inspected says that a learned rate applies.
 	Inspected bool `json:"inspected,omitzero"`
+	// Pinned says that the learned rate applies only to all exits together, so that the requests can show whether the limit is per address.
+	Pinned bool `json:"pinned,omitzero"`
 	// Exits are the IDs of proxies or the names of their exits, the preferred one first.
 	Exits []string `json:"exits"`
 }
