@@ -173,7 +173,7 @@ func (s *scene) declare() {
 	paced := &v1alpha1.Site{Spec: v1alpha1.SiteSpec{Hosts: []v1alpha1.SiteHost{"*"}, RateLimit: v1alpha1.SiteRateLimit{Total: "100/s"}}}
 	paced.Namespace, paced.Name = s.ns, "paced"
 	fatal(s.T, s.c.Create(s.Context(), paced))
-	s.createBudget("french", `{selector: {country: fr}, period: Day, maxBytes: 1T}`)
+	s.createBudget("french", `{selector: {country: fr}, principals: [other], period: Day, maxBytes: 1T}`)
 
 	// Over HTTPS it is certain that a 429 is the target's and not the proxy's.
 	strict := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusTooManyRequests) }))
