@@ -31,7 +31,8 @@ each are its tries, with the exit, the result and the rule that decided it.
 
 Only inspected requests are ok, banned or rate_limited. Other traffic is
 relayed, and an HTTPS tunnel shows as one CONNECT when it closes. A request
-without a response of the site is failed.
+without a response of the site is failed. The result ok means not blocked, also
+for a status of 500.
 
 You see your own requests, or everyone's with an observer's token. Queries,
 header fields and bodies are never kept. A gateway that restarts forgets its

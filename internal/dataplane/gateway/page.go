@@ -50,8 +50,8 @@ type page struct {
 	// withheld is the last blocked response that fitted in memory. resend says that a later one did not, or did not come in time.
 	withheld *withheld
 	resend   bool
-	// delivered says that the client gets a response of the site.
-	delivered bool
+	// delivered says that the client gets a response, and unreachable that this is the error page of a proxy and not from the site.
+	delivered, unreachable bool
 	// arrived is when the request did, and took how long it was from then until that response.
 	arrived time.Time
 	took    time.Duration

@@ -51,9 +51,6 @@ func (r *route) reviewPinned() forwardproxy.Review {
 	if rule := r.page.verdict.Rule; rule != "" {
 		fields += "X-Egress-Rule: " + rule + "\r\n"
 	}
-	r.g.mu.Lock()
-	defer r.g.mu.Unlock()
-	r.g.countResponseLocked(r.try, r.page.verdict)
 	return forwardproxy.Review{Fields: fields}
 }
 

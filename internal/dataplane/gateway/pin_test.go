@@ -42,7 +42,8 @@ func TestPin_SendsOnceThroughOneProxyAndTeachesNothing(t *testing.T) {
 			}
 			w.want("requests at the site", fmt.Sprint(len(w.seen())), "4")
 			w.want("an ordinary request", g.crawler(",name=a,wait=20").get("/").String(), "200 1")
-			w.wantNoBan(5)
+			w.wantNoBan(1)
+			w.want("counted results", fmt.Sprintf("%+v", g.Stats().Results), "{OK:1 Banned:0 RateLimited:0 Tries:1 BlockedTries:0}")
 
 			w.ban("a", "shop.test")
 			w.want("in cooldown", pinned.get("/").exit(), "a")
@@ -92,4 +93,18 @@ func TestUsage_ARequestThatGetsNoProxyCountsAsFailed(t *testing.T) {
 	for u := range r.client.Usage(r.Context(), client.UsageByProxy, time.Hour) {
 		t.Errorf("there is a row for the proxy %q", u.Key)
 	}
+}
+
+func TestUsage_AProxysErrorPageCountsAsAFailureAndNotAsAPage(t *testing.T) {
+	r := newRig(t)
+	r.addProxy("a")
+	g := r.startGateway()
+	r.want("the response", fmt.Sprint(g.send("GET http://down.test/", g.credentials(",inspect")).StatusCode), "502")
+	eventually.True(t, "the site has a failure and no page", func() bool {
+		for u, err := range r.client.Usage(r.Context(), client.UsageByTarget, time.Hour) {
+			r.must(err)
+			return u.Failures == 1 && g.Stats().Results.OK == 0
+		}
+		return false
+	})
 }

@@ -10,7 +10,9 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/blocks"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
@@ -61,6 +63,12 @@ func (r *route) reviewPage(resp forwardproxy.Response) forwardproxy.Review {
 		p.verdict = t.site.Classify(p.to.Path, resp.Head, b.content)
 	}
 	resp.Head.Fields = slices.DeleteFunc(resp.Head.Fields, isOwnField)
+	if p.verdict.Result == site.OK && r.isProxysError(resp.Head) {
+		p.unreachable = true
+		r.story.add(t, gatewayapi.Ending{Result: gatewayapi.Failed, Status: resp.Head.Status, Error: siteUnreachable.Code})
+		r.deliver()
+		return forwardproxy.Review{Fields: p.fields()}
+	}
 	r.story.add(t, p.ending(resp.Head.Status))
 	if r.pin != "" {
 		return r.reviewPinned()
@@ -89,6 +97,15 @@ func (r *route) reviewPage(resp forwardproxy.Response) forwardproxy.Review {
 	}
 	r.deliver()
 	return forwardproxy.Review{Fields: p.fields()}
+}
+
+// isProxysError reports whether an HTTP proxy has marked the response to a plain request as its own, because it could not reach the site.
+func (r *route) isProxysError(head *http1.Head) bool {
+	if r.inside || head.Status < http.StatusInternalServerError || r.try.spec.Upstream.Scheme == upstream.SOCKS5 {
+		return false
+	}
+	status := head.Find("Proxy-Status")
+	return status != nil && strings.Contains(status.Value, "error=") || head.Find("X-Squid-Error") != nil
 }
 
 // isOwnField keeps a site from speaking for the gateway.

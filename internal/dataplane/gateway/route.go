@@ -65,6 +65,9 @@ func (r *route) Dial(ctx context.Context, from forwardproxy.Client, d forwardpro
 	if failed != nil {
 		r.story.ending = failedWith(failed)
 	}
+	if failed != nil && failed.Status == http.StatusServiceUnavailable && from.Left() {
+		r.story.ending = gatewayapi.Ending{Result: gatewayapi.Failed, Error: "client_left"}
+	}
 	return hop, failed
 }
 
@@ -319,13 +322,7 @@ func (r *route) Close(idle *wire.Conn) {
 		g.countUnservedLocked(r)
 		return
 	}
-	g.countRequestLocked(t)
-	if p := r.page; p != nil && p.delivered {
-		g.countResultLocked(t, p.verdict.Result)
-		g.usageOfLocked(t).Latency += gatewayapi.MillisOf(p.took.Round(time.Millisecond))
-	} else if t.ended {
-		g.usageOfLocked(t).Failures++
-	}
+	g.countEndLocked(r)
 	if t.ended {
 		return
 	}

@@ -1,8 +1,8 @@
 package gateway
 
 import (
-	"net/http"
 	"cmp"
+	"net/http"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/budget"
@@ -77,9 +77,10 @@ func (g *Gateway) usageOfLocked(t *try) *gatewayapi.Usage {
 	return g.usage.row(usageKey{t.spec.Name, t.spec.usageGroup, t.client.principal, t.host}, g.shared)
 }
 
-// countRequestLocked counts the request of t, once, as a connection of its proxy. t is its last try.
+// countRequestLocked counts the request of t, once, as a connection of its proxy. t is its last try. A pinned request counts only with its
+// bytes, because it would distort the figures of the crawl that it is meant to explain.
 func (g *Gateway) countRequestLocked(t *try) {
-	if t.counted {
+	if t.counted || t.client.pin != "" {
 		return
 	}
 	t.counted = true
@@ -90,9 +91,23 @@ func (g *Gateway) countRequestLocked(t *try) {
 	}
 }
 
+// countEndLocked counts the request of r, which has had a try.
+func (g *Gateway) countEndLocked(r *route) {
+	t, p := r.try, r.page
+	g.countRequestLocked(t)
+	switch {
+	case r.pin != "":
+	case p != nil && p.delivered && !p.unreachable:
+		g.countResultLocked(t, p.verdict.Result)
+		g.usageOfLocked(t).Latency += gatewayapi.MillisOf(p.took.Round(time.Millisecond))
+	case t.ended, p != nil && p.unreachable:
+		g.usageOfLocked(t).Failures++
+	}
+}
+
 // countUnservedLocked counts the request of r, which has had no try, if it has failed for want of a proxy.
 func (g *Gateway) countUnservedLocked(r *route) {
-	if r.story.ending.Status != http.StatusServiceUnavailable {
+	if r.story.ending.Status != http.StatusServiceUnavailable || r.pin != "" {
 		return
 	}
 	u := g.usage.row(usageKey{principal: r.principal, target: r.host}, g.shared)
