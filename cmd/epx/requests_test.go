@@ -40,10 +40,10 @@ func TestRequestsAndLogs(t *testing.T) {
 		eventually.True(t, "the gateway having a proxy", func() bool { return u.sendRaw(gateway, "/ready") == http.StatusOK })
 	}
 
-	t.Run("RequestsOfAllGatewaysWithoutSecrets", func(t *testing.T) { requestsOfAllGateways(u.in(t), first, &second) })
-	t.Run("LogsOfPods", func(t *testing.T) { logsOfPods(u.in(t)) })
-	t.Run("FollowingSurvivesRestarts", func(t *testing.T) { followingSurvivesRestarts(u.in(t), first, &second) })
-	t.Run("LogsOfAStoppedUp", func(t *testing.T) { logsOfAStoppedUp(u.in(t)) })
+	requestsOfAllGateways(u, first, &second)
+	logsOfPods(u)
+	followingSurvivesRestarts(u, first, &second)
+	logsOfAStoppedUp(u)
 }
 
 // startSecondGateway returns its address. It runs outside the data directory, so that u.signal spares it.

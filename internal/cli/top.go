@@ -132,7 +132,7 @@ func printTop(w io.Writer, t topTable, problems []string) {
 // isScreen reports whether a person can watch out and type into in.
 func isScreen(in io.Reader, out io.Writer) bool {
 	for _, stream := range []any{in, out} {
-		if f, ok := stream.(*os.File); !ok || !term.IsTerminal(int(f.Fd())) { //nolint:gosec // a descriptor fits into an int
+		if f, ok := stream.(*os.File); !ok || !term.IsTerminal(int(f.Fd())) {
 			return false
 		}
 	}

@@ -84,12 +84,12 @@ func (w *world) crawl() {
 	began := time.Now()
 	for i, site := range []struct {
 		below string
-		pause time.Duration // in milliseconds
+		pause int // in milliseconds
 	}{
 		{"shop.example/shoes/", 30}, {"shop.example/account/", 700}, {"flights.example/fares/", 70}, {"jobs.example/offers/", 110},
 		{"maps.example/tiles/", 200}, {"hotels.example/rooms/", 400},
 	} {
-		w.repeat(site.pause*time.Millisecond, func() {
+		w.repeat(time.Duration(site.pause)*time.Millisecond, func() {
 			if t := time.Since(began).Seconds(); rand.Float64() <= 0.5+t/1000+0.17*math.Sin(t/23)+0.06*math.Sin(t/7+float64(i)) {
 				w.inspect("http://" + site.below)
 			}

@@ -115,7 +115,7 @@ func (r *podReader) follow(parent context.Context, pods []corev1.Pod) error {
 		select {
 		case <-ctx.Done():
 			if parent.Err() != nil {
-				return nil //nolint:nilerr // this is how following ends
+				return nil // This is how following ends.
 			}
 			return context.Cause(ctx)
 		case <-time.After(podInterval):
