@@ -19,6 +19,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
@@ -26,6 +27,7 @@ const teamToken = "token-of-the-team-0123456789"
 
 // TestRequestsAndLogs has an epx up of its own with a second gateway, because it restarts the programs.
 func TestRequestsAndLogs(t *testing.T) {
+	tier.Full(t, "it starts an epx up of its own, and restarts its programs")
 	t.Parallel()
 	u := newUser(t)
 	tokens := filepath.Join(u.home, "tokens.yaml")
