@@ -90,7 +90,10 @@ func BenchmarkAcquire(b *testing.B) {
 // bigFixture has n proxies in 100 classes of one percent each, with twenty attributes.
 func bigFixture(b *testing.B, n int, limit int32) *fixture {
 	b.Helper()
-	f := newFixture(b, func(o *Options) { o.Clock = clock.RealClock{} })
+	f := newFixture(b, func(o *Options) {
+		o.Clock = clock.RealClock{}
+		o.MaxLive = 4 * n
+	})
 	for i := range n {
 		f.put(fmt.Sprintf("proxy-%06d", i), withCap(limit), func(p *fleet.Proxy) {
 			p.Attributes = map[string]string{
