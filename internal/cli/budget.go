@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -130,6 +131,16 @@ func (a *app) createBudget(cmd *cobra.Command, wanted *v1alpha1.Budget, w waitin
 		verb = "Updated"
 	}
 	return a.print(cmd.OutOrStdout(), printableBudget(b), func() { fmt.Fprintf(cmd.OutOrStdout(), "%s the budget %s.\n", verb, b.Name) })
+}
+
+// awaitCoverage waits until the operator says that a Budget, which was created before its proxy, covers one.
+func (a *app) awaitCoverage(ctx context.Context, c kube.Client, wanted *v1alpha1.Budget, timeout time.Duration) error {
+	return a.await(ctx, timeout, func(ctx context.Context) (progress, error) {
+		var b v1alpha1.Budget
+		err := c.Get(ctx, kube.ObjectKeyFromObject(wanted), &b)
+		effective := currentCondition(&b, v1alpha1.BudgetConditionEffective)
+		return progress{done: effective != nil && effective.Reason != v1alpha1.BudgetReasonNoProxies, text: "the Budget does not cover the vendor yet"}, err
+	})
 }
 
 // existingBudget returns nil if there is none.

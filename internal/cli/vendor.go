@@ -144,6 +144,9 @@ func (a *app) createVendor(cmd *cobra.Command, o *vendorOptions) error {
 			}
 			return vendorProgress(p, secret, existed)
 		})
+		if err == nil && o.budget != nil {
+			err = a.awaitCoverage(ctx, c, o.budget, o.timeout)
+		}
 		if err != nil {
 			return err
 		}

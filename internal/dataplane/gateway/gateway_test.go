@@ -248,6 +248,7 @@ func TestGateway_NarrowedOrRevokedTokenLosesItsConnections(t *testing.T) {
 		t.Error("narrowing must close exactly the tunnels through proxies that the token no longer sees")
 	}
 	r.want("a hidden proxy", g.via("shop.test", ",name=a"), "503 no_match")
+	r.want("without a selector", g.connect("shop.test", "").proxy+g.connect("shop.test", "").proxy+g.connect("shop.test", "").proxy, "bbb")
 	r.team.Store(nil)
 	if !b.closed() || !bystander.works() {
 		t.Error("revoking must close exactly that token's tunnels")
