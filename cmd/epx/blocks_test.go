@@ -3,6 +3,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -45,12 +46,16 @@ func statusShowsABlockedCrawl(u *user) {
 	}
 	eventually.Succeeds(u.t, "the status showing the block", func() error {
 		var s status
-		if u.decode(&s, "status"); s.LastHour.Results.Banned != pages || len(s.BlockedGroups) != 1 {
+		// The totals include the other subtests, so only the site's own line has an exact count.
+		if u.decode(&s, "status"); s.LastHour.Results.Banned < pages || len(s.BlockedGroups) != 1 {
 			return fmt.Errorf("%+v", s)
+		}
+		if text := u.epx("status"); !strings.Contains(text, host+" has blocked 40 of 40 recent requests") {
+			return errors.New(text)
 		}
 		return nil
 	})
-	for _, text := range []string{"40 banned, 0 rate limited", host + " has blocked 40 of 40 recent requests", host + " blocks the pool de; the next trial is at"} {
+	for _, text := range []string{" banned, 0 rate limited", host + " blocks the pool de; the next trial is at"} {
 		u.expect(0, text, "status")
 	}
 	for _, text := range []string{"! " + host + " blocks the pool de", "blocks every address of the pool de"} {
