@@ -43,6 +43,48 @@ func ClientsWarning(key string, networks []netip.Prefix) string {
 	return ""
 }
 
+// The errors that CheckPublicClients wraps.
+var (
+	ErrDocumentationRange = errors.New("is reserved for documentation, so no client has such an address")
+	ErrOnlyPrivateRanges  = errors.New("all networks are private, but clients reach the proxies from public addresses")
+)
+
+var (
+	// documentationRanges are those of RFC 5737, RFC 3849 and RFC 9637.
+	documentationRanges = prefixes("192.0.2.0/24", "198.51.100.0/24", "203.0.113.0/24", "2001:db8::/32", "3fff::/20")
+	// privateRanges include carrier-grade NAT, which VPNs such as Tailscale use too, and loopback and link-local addresses.
+	privateRanges = prefixes("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "127.0.0.0/8", "169.254.0.0/16",
+		"fc00::/7", "fe80::/10", "::1/128")
+)
+
+func prefixes(texts ...string) (networks []netip.Prefix) {
+	for _, text := range texts {
+		networks = append(networks, netip.MustParsePrefix(text))
+	}
+	return networks
+}
+
+func within(network netip.Prefix, ranges []netip.Prefix) bool {
+	return slices.ContainsFunc(ranges, func(r netip.Prefix) bool { return r.Bits() <= network.Bits() && r.Contains(network.Addr()) })
+}
+
+// CheckPublicClients judges the client networks of proxies that are reached at a public address. It returns an error if one
+// network is a documentation range, or if all are private, and nil for an empty list. A provider only warns of the error, because
+// earlier releases accepted such networks.
+func CheckPublicClients(networks []netip.Prefix) error {
+	allPrivate := len(networks) > 0
+	for _, network := range networks {
+		if within(network, documentationRanges) {
+			return fmt.Errorf("%s %w", network, ErrDocumentationRange)
+		}
+		allPrivate = allPrivate && within(network, privateRanges)
+	}
+	if allPrivate {
+		return ErrOnlyPrivateRanges
+	}
+	return nil
+}
+
 // MergeNetworks returns the fewest networks that cover the same addresses, sorted. The networks must be valid and have no host
 // bits set.
 func MergeNetworks(networks []netip.Prefix) (merged []netip.Prefix) {

@@ -1,6 +1,7 @@
 package provider_test
 
 import (
+	"errors"
 	"net/netip"
 	"strings"
 	"testing"
@@ -42,6 +43,33 @@ func TestClientsWarning_JudgesWhatNetworksCoverTogether(t *testing.T) {
 		got := provider.ClientsWarning("clients", networks)
 		if want == "" && got != "" || want != "" && !strings.HasPrefix(got, "clients: "+want+" ") {
 			t.Errorf("%s: got %q, want a warning about %q", list, got, want)
+		}
+	}
+}
+
+func TestCheckPublicClients(t *testing.T) {
+	for list, want := range map[string]error{
+		"":                               nil,
+		"198.18.0.7/32":                  nil,
+		"10.0.0.0/8 198.18.0.7/32":       nil,
+		"172.0.0.0/8":                    nil,
+		"192.0.2.0/23":                   nil,
+		"192.0.2.0/24":                   provider.ErrDocumentationRange,
+		"198.18.0.7/32 203.0.113.7/32":   provider.ErrDocumentationRange,
+		"10.0.0.0/8 198.51.100.0/25":     provider.ErrDocumentationRange,
+		"2001:db8:1::/48":                provider.ErrDocumentationRange,
+		"192.168.1.20/32":                provider.ErrOnlyPrivateRanges,
+		"10.0.0.0/8 172.31.0.0/16":       provider.ErrOnlyPrivateRanges,
+		"100.101.102.103/32 fd00::/16":   provider.ErrOnlyPrivateRanges,
+		"127.0.0.1/32 169.254.10.0/24":   provider.ErrOnlyPrivateRanges,
+		"192.168.1.20/32 100.128.0.0/16": nil,
+	} {
+		var networks []netip.Prefix
+		for text := range strings.FieldsSeq(list) {
+			networks = append(networks, netip.MustParsePrefix(text))
+		}
+		if got := provider.CheckPublicClients(networks); !errors.Is(got, want) {
+			t.Errorf("%s: got %v, want %v", list, got, want)
 		}
 	}
 }
