@@ -91,7 +91,7 @@ func (a *app) awaitPool(cmd *cobra.Command, c kube.Client, pool *v1alpha1.ProxyP
 			return poolProgress(pool), err
 		})
 		if err != nil {
-			return err
+			return a.withBillingNotice(cmd.Context(), c, pool, err)
 		}
 	}
 	pool.SetGroupVersionKind(v1alpha1.GroupVersion().WithKind(v1alpha1.KindProxyPool))

@@ -48,7 +48,7 @@ func (a *app) createCommand() *cobra.Command {
 		Long: `Create a pool of proxies and wait until it is ready. The proxies get generated
 credentials, in the Secret NAME-auth. For the fields that have no flag, print
 the pool with --dry-run, edit it and use epx apply.`,
-		Example: `  epx create pool de --provider hetzner --region fsn1 --replicas 20 --attr country=de --rotate-after-bans 1
+		Example: `  epx create pool de --provider hetzner --region fsn1 --replicas 3 --attr country=de --rotate-after-bans 1
   epx create pool burst --min 0 --max 50`,
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: cobra.NoFileCompletions,
@@ -126,7 +126,7 @@ func (a *app) createPool(cmd *cobra.Command, name string, p *poolFlags) error {
 		}
 	}
 	if err := c.Create(ctx, pool); err != nil {
-		return err
+		return a.writeFailed(ctx, c, pool, err)
 	}
 	return a.awaitPool(cmd, c, pool, p.waiting, "Created")
 }

@@ -108,7 +108,7 @@ func (a *app) delete(cmd *cobra.Command, c kube.Client, kind string, names []str
 		}
 		namespace := kube.InNamespace(d.objects[0].GetNamespace())
 		if err := a.await(ctx, w.timeout, func(ctx context.Context) (progress, error) { return d.poll(ctx, c, namespace) }); err != nil {
-			return err
+			return a.stillBilled(ctx, c, all[i:], err)
 		}
 		if err := d.deleteSecrets(ctx, c, namespace); err != nil {
 			return err
@@ -121,6 +121,21 @@ func (a *app) delete(cmd *cobra.Command, c kube.Client, kind string, names []str
 		fmt.Fprintf(cmd.OutOrStdout(), "Deleted the %s %s.\n", kind, names[i])
 	}
 	return nil
+}
+
+// stillBilled adds to err what the pools and Managed proxies among left still have running.
+func (a *app) stillBilled(ctx context.Context, c kube.Client, left []doomed, err error) error {
+	for _, d := range left {
+		switch o := d.objects[0].(type) {
+		case *v1alpha1.ProxyPool:
+			err = a.withBillingNotice(ctx, c, o, err)
+		case *v1alpha1.Proxy:
+			if o.Managed() {
+				err = a.withBillingNotice(ctx, c, o, err)
+			}
+		}
+	}
+	return err
 }
 
 func (d doomed) poll(ctx context.Context, c kube.Client, namespace kube.InNamespace) (progress, error) {

@@ -52,7 +52,7 @@ func (a *app) rotatePool(cmd *cobra.Command, name string, w waiting) error {
 	}
 	template.Annotations[v1alpha1.AnnotationReplace] = v1alpha1.AnnotationValue(replaceRequest())
 	if err := c.Patch(cmd.Context(), &pool, patch); err != nil {
-		return err
+		return a.writeFailed(cmd.Context(), c, &pool, err)
 	}
 	return a.awaitPool(cmd, c, &pool, w, "Started to rotate")
 }
@@ -75,7 +75,7 @@ func (a *app) rotateProxy(cmd *cobra.Command, name string, w waiting) error {
 	patch, request := kube.MergeFrom(proxy.DeepCopy()), replaceRequest()
 	metav1.SetMetaDataAnnotation(&proxy.ObjectMeta, v1alpha1.AnnotationReplace, request)
 	if err := c.Patch(cmd.Context(), &proxy, patch); err != nil {
-		return err
+		return a.writeFailed(cmd.Context(), c, billedAs(&proxy), err)
 	}
 	if w.no {
 		fmt.Fprintf(cmd.OutOrStdout(), "Started to replace the proxy %s.\n", name)
@@ -88,13 +88,35 @@ func (a *app) rotateProxy(cmd *cobra.Command, name string, w waiting) error {
 		case proxy.PoolRef() != nil && apierrors.IsNotFound(err):
 			return progress{done: true}, nil
 		case proxy.PoolRef() != nil:
-			return progress{done: now.DeletionTimestamp != nil, text: "waiting for a new member of the pool " + proxy.PoolRef().Name}, err
+			return progress{done: now.DeletionTimestamp != nil, text: awaitedMember(ctx, c, &proxy)}, err
 		}
 		replaced := now.Status.Instance != nil && (proxy.Status.Instance == nil || now.Status.Instance.Attempt > proxy.Status.Instance.Attempt)
 		return progress{done: replaced && now.Status.Phase == v1alpha1.PhaseReady, text: whyNotReady(&now)}, err
 	})
-	if err == nil {
-		fmt.Fprintf(cmd.OutOrStdout(), "Replaced the proxy %s.\n", name)
+	if err != nil {
+		return a.withBillingNotice(cmd.Context(), c, billedAs(&proxy), err)
 	}
-	return err
+	fmt.Fprintf(cmd.OutOrStdout(), "Replaced the proxy %s.\n", name)
+	return nil
+}
+
+// awaitedMember says that the pool of p has not replaced it yet, and why if the pool reports a fault.
+func awaitedMember(ctx context.Context, c kube.Client, p *v1alpha1.Proxy) string {
+	var pool v1alpha1.ProxyPool
+	text := "waiting for a new member of the pool " + p.PoolRef().Name
+	if c.Get(ctx, kube.ObjectKey{Namespace: p.Namespace, Name: p.PoolRef().Name}, &pool) != nil {
+		return text
+	}
+	if fault := poolFault(&pool); fault != nil {
+		text += ": " + fault.Message
+	}
+	return text
+}
+
+// billedAs returns what must be deleted to be rid of the instance of p. A pool would replace a deleted member.
+func billedAs(p *v1alpha1.Proxy) kube.Object {
+	if ref := p.PoolRef(); ref != nil {
+		return &v1alpha1.ProxyPool{ObjectMeta: metav1.ObjectMeta{Namespace: p.Namespace, Name: ref.Name}}
+	}
+	return p
 }

@@ -68,7 +68,7 @@ func (a *app) scaleCommand() *cobra.Command {
 				return err
 			}
 			if err := c.Patch(cmd.Context(), &pool, patch); err != nil {
-				return err
+				return a.writeFailed(cmd.Context(), c, &pool, err)
 			}
 			return a.awaitPool(cmd, c, &pool, w, "Scaled")
 		},

@@ -1,0 +1,138 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	kube "sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+)
+
+// billingTimeout bounds the count of instances, which delays the exit after an interrupt.
+const billingTimeout = 5 * time.Second
+
+// instanceCount counts the instances of a pool or Proxy.
+type instanceCount struct {
+	// running have been seen at their provider. requested have been asked for, and may still be starting.
+	running, requested int
+	// free says that every provider involved is known to rent nothing.
+	free bool
+}
+
+// withBillingNotice returns err followed by how many instances the ProxyPool or Proxy leaves running, and by the command that deletes
+// them. The exit code stays that of err, and nil stays nil. It also works after ctx has ended.
+func (a *app) withBillingNotice(ctx context.Context, c kube.Client, owner kube.Object, err error) error {
+	if err == nil {
+		return nil
+	}
+	code, message := explain(ctx, err)
+	if code == exitNotFound { // Somebody has deleted it.
+		return err
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), billingTimeout)
+	defer cancel()
+	kind := "proxy"
+	if _, ok := owner.(*v1alpha1.ProxyPool); ok {
+		kind = "pool"
+	}
+	subject := "the " + kind + " " + owner.GetName()
+	notice := "The instances of " + subject + " could not be counted. Cloud VMs are billed until they are deleted."
+	if n, err := countInstances(ctx, c, owner); err == nil {
+		notice = n.describe(subject)
+	}
+	return &exitError{code, fmt.Errorf("%s\n%s\nTo delete the %s and its instances, run: %s", message, notice, kind, a.deleteCommandLine(kind, owner))}
+}
+
+// writeFailed returns the error of a request that changes owner. Unless the API server has rejected it, the change may have been made.
+func (a *app) writeFailed(ctx context.Context, c kube.Client, owner kube.Object, err error) error {
+	var status apierrors.APIStatus
+	if errors.As(err, &status) && status.Status().Code < http.StatusInternalServerError {
+		return err
+	}
+	return a.withBillingNotice(ctx, c, owner, err)
+}
+
+func countInstances(ctx context.Context, c kube.Client, owner kube.Object) (instanceCount, error) {
+	var proxies v1alpha1.ProxyList
+	var which kube.ListOption = kube.MatchingFields{"metadata.name": owner.GetName()}
+	providers := map[string]bool{}
+	if pool, ok := owner.(*v1alpha1.ProxyPool); ok {
+		which = kube.MatchingLabels{v1alpha1.LabelPool: pool.Name}
+		for _, name := range providersOf(pool) {
+			providers[name] = true
+		}
+		delete(providers, "") // The caller may know only the pool's name.
+	}
+	if err := c.List(ctx, &proxies, kube.InNamespace(owner.GetNamespace()), which); err != nil {
+		return instanceCount{}, err
+	}
+	var n instanceCount
+	for i := range proxies.Items {
+		p := &proxies.Items[i]
+		providers[p.Spec.Provider] = true
+		switch {
+		case p.Status.Instance == nil || refused(p.Status.Latch):
+		case p.Status.Instance.Ran:
+			n.running++
+		default:
+			n.requested++
+		}
+	}
+	n.free = len(providers) > 0
+	for name := range providers {
+		var health v1alpha1.ProviderHealth
+		_ = c.Get(ctx, kube.ObjectKey{Name: name}, &health) // A provider of an unknown type may be a cloud.
+		n.free = n.free && (health.Status.Type == "local" || health.Status.Type == "kubernetes" || health.Status.Type == "kvm")
+	}
+	return n, nil
+}
+
+// refused reports whether the provider has rejected the latest request for an instance. After a transient error, one may still appear.
+func refused(l *v1alpha1.Latch) bool {
+	return l != nil && l.NextRetryTime != nil && l.Reason != v1alpha1.ReasonProvisioning
+}
+
+func (n instanceCount) describe(subject string) string {
+	subject = strings.ToUpper(subject[:1]) + subject[1:]
+	text := subject + " has " + counted(n.running, "running instance", "running instances")
+	if n.requested > 0 {
+		text += fmt.Sprintf(" and has requested %d more", n.requested)
+	}
+	switch {
+	case n.free:
+		return text + "."
+	case n.running+n.requested == 0:
+		return text + ". Any that the operator still creates will be billed."
+	}
+	return text + ". Each is billed until it is deleted, even if it is not ready."
+}
+
+// deleteCommandLine returns the command that deletes o, with the flags by which this run has found it.
+func (a *app) deleteCommandLine(kind string, o kube.Object) string {
+	line := a.self() + " delete " + kind + " " + o.GetName()
+	for _, flag := range [][2]string{{"kubeconfig", a.kubeconfig}, {"context", a.context}, {"namespace", a.namespace}} {
+		if flag[1] != "" {
+			line += " --" + flag[0] + " " + shellQuote(flag[1])
+		}
+	}
+	return line
+}
+
+// providersOf returns the provider of each placement of pool.
+func providersOf(pool *v1alpha1.ProxyPool) []string {
+	if len(pool.Spec.Placements) == 0 {
+		return []string{pool.Spec.Template.Spec.Provider}
+	}
+	var names []string
+	for _, p := range pool.Spec.Placements {
+		names = append(names, cmp.Or(p.Provider, pool.Spec.Template.Spec.Provider))
+	}
+	return names
+}
