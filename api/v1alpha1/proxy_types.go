@@ -65,6 +65,7 @@ type ProxyList struct {
 // +kubebuilder:validation:XValidation:rule="self.mode != 'External' || !has(self.cloudInit)",message="cloudInit is forbidden when mode is External",reason=FieldValueForbidden,fieldPath=".cloudInit"
 // +kubebuilder:validation:XValidation:rule="self.mode != 'External' || !has(self.port)",message="port is forbidden when mode is External: it is part of endpoint",reason=FieldValueForbidden,fieldPath=".port"
 // +kubebuilder:validation:XValidation:rule="self.mode != 'External' || !has(self.replaceUnhealthyAfter)",message="replaceUnhealthyAfter is forbidden when mode is External",reason=FieldValueForbidden,fieldPath=".replaceUnhealthyAfter"
+// +kubebuilder:validation:XValidation:rule="self.mode != 'External' || !has(self.tls)",message="tls is forbidden when mode is External: use endpoint.scheme and endpoint.tls",reason=FieldValueForbidden,fieldPath=".tls"
 // +kubebuilder:validation:XValidation:rule="self.mode != 'Managed' || !has(self.rotating)",message="rotating is forbidden when mode is Managed",reason=FieldValueForbidden,fieldPath=".rotating"
 // +kubebuilder:validation:XValidation:rule="!has(self.rotating) || !(has(self.rotating.username) || has(self.rotating.password)) || has(self.auth)",message="auth is required when rotating has a username or password template",reason=FieldValueRequired,fieldPath=".auth"
 // +kubebuilder:validation:XValidation:rule="!has(self.rotating) || !has(self.rotating.choices) || !has(self.attributes) || self.rotating.choices.all(k, !(k in self.attributes))",message="a key of choices must not also be an attribute",messageExpression="'the key %s of choices must not also be an attribute'.format([self.rotating.choices.filter(k, k in self.attributes)[0]])",fieldPath=".rotating.choices"
@@ -136,6 +137,10 @@ type ProxySpec struct {
 	// auth refers to the credentials that clients must send to the proxy.
 	// +optional
 	Auth *Auth `json:"auth,omitempty"`
+
+	// tls makes a Managed proxy speak only TLS. A change, also of its Secret, replaces the instance.
+	// +optional
+	TLS *ProxyTLS `json:"tls,omitempty"`
 
 	// rotating declares that the endpoint of an External proxy has many exits, as those of residential and mobile vendors do.
 	// +optional
@@ -250,6 +255,14 @@ type EndpointTLS struct {
 type Auth struct {
 	// secretRef refers to a Secret of type kubernetes.io/basic-auth in the namespace of the Proxy. The Secret must have
 	// the label crawl.example.com/proxy-auth: "true".
+	// +required
+	SecretRef SecretRef `json:"secretRef"`
+}
+
+// ProxyTLS names the certificate of a Managed proxy. Probes and gateways accept no other, and ignore its names and dates.
+type ProxyTLS struct {
+	// secretRef refers to a Secret of type kubernetes.io/tls in the namespace of the Proxy. The Secret must have the label
+	// crawl.example.com/proxy-auth: "true".
 	// +required
 	SecretRef SecretRef `json:"secretRef"`
 }

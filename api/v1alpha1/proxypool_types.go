@@ -183,6 +183,9 @@ type ProxyTemplateSpec struct {
 	// auth refers to the credentials that clients must send to the members. Naming another Secret replaces the members.
 	// +optional
 	Auth *Auth `json:"auth,omitempty"`
+	// tls makes the members speak only TLS. A change, also of its Secret, replaces the members.
+	// +optional
+	TLS *ProxyTLS `json:"tls,omitempty"`
 	// healthCheck configures how the members are probed. A change reaches the existing members after a new member has passed it.
 	// +nullable
 	// +optional

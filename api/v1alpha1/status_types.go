@@ -151,6 +151,10 @@ type InstanceRecord struct {
 	// --max-replacing.
 	// +optional
 	Ran bool `json:"ran,omitempty"`
+	// certificate is the PEM certificate that the instance was given through spec.tls.
+	// +kubebuilder:validation:MaxLength=16384
+	// +optional
+	Certificate string `json:"certificate,omitempty"`
 }
 
 // Latch holds back further attempts after a failure until something changes or its time comes.

@@ -689,6 +689,26 @@ spec:
                 maximum: 9
                 minimum: 0
                 type: integer
+              tls:
+                description: tls makes a Managed proxy speak only TLS. A change, also
+                  of its Secret, replaces the instance.
+                properties:
+                  secretRef:
+                    description: |-
+                      secretRef refers to a Secret of type kubernetes.io/tls in the namespace of the Proxy. The Secret must have the label
+                      crawl.example.com/proxy-auth: "true".
+                    properties:
+                      name:
+                        description: name is the name of the Secret.
+                        maxLength: 253
+                        pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                        type: string
+                    required:
+                    - name
+                    type: object
+                required:
+                - secretRef
+                type: object
             type: object
             x-kubernetes-validations:
             - fieldPath: .provider
@@ -723,6 +743,11 @@ spec:
               message: replaceUnhealthyAfter is forbidden when mode is External
               reason: FieldValueForbidden
               rule: self.mode != 'External' || !has(self.replaceUnhealthyAfter)
+            - fieldPath: .tls
+              message: 'tls is forbidden when mode is External: use endpoint.scheme
+                and endpoint.tls'
+              reason: FieldValueForbidden
+              rule: self.mode != 'External' || !has(self.tls)
             - fieldPath: .rotating
               message: rotating is forbidden when mode is Managed
               reason: FieldValueForbidden
@@ -868,6 +893,11 @@ spec:
                     format: int64
                     minimum: 1
                     type: integer
+                  certificate:
+                    description: certificate is the PEM certificate that the instance
+                      was given through spec.tls.
+                    maxLength: 16384
+                    type: string
                   ran:
                     description: |-
                       ran is true once the instance has been seen running. If it fails after that, its replacement counts against

@@ -37,7 +37,7 @@ type poolFlags struct {
 	prices                                    pricing.Flags
 	port, maxLeases, afterBans, maxPerHour    int32
 	maxAge, probeInterval                     time.Duration
-	observeExit, noAuth, dryRun               bool
+	observeExit, noAuth, tls, dryRun          bool
 }
 
 func (a *app) createCommand() *cobra.Command {
@@ -67,6 +67,7 @@ the pool with --dry-run, edit it and use epx apply.`,
 	f.Int32Var(&p.port, "port", 0, "`PORT` on which the proxies listen (default 3128)")
 	f.StringVar(&p.authSecret, "auth-secret", "", "take the credentials from the Secret `NAME` instead of generating them")
 	f.BoolVar(&p.noAuth, "no-auth", false, "give the proxies no credentials; the provider must restrict their clients")
+	f.BoolVar(&p.tls, "tls", false, "encrypt the connections to the proxies, with a certificate that is generated into the Secret NAME-tls")
 	f.Int32Var(&p.maxLeases, "max-concurrent-leases", 0, "maximum `NUMBER` of concurrent leases on each proxy (default: no limit)")
 	p.prices.Register(f)
 	f.Int32Var(&p.afterBans, "rotate-after-bans", 0, "replace a proxy after this `NUMBER` of reported bans")
@@ -93,12 +94,16 @@ func (a *app) createPool(cmd *cobra.Command, name string, p *poolFlags) error {
 	if err != nil {
 		return err
 	}
-	secret := p.credentials(pool)
+	certificate, err := p.encryption(pool)
+	if err != nil {
+		return err
+	}
+	secrets := slices.DeleteFunc([]*corev1.Secret{p.credentials(pool), certificate}, func(s *corev1.Secret) bool { return s == nil })
 	if p.dryRun && p.provider != "" {
 		if err := a.completeVM(cmd, p, &pool.Spec.Template.Spec); err != nil {
 			return err
 		}
-		return a.printObjects(cmd.OutOrStdout(), pool, secret)
+		return a.printObjects(cmd.OutOrStdout(), pool, secrets)
 	}
 	c, namespace, err := a.kube(ctx)
 	if err != nil {
@@ -110,8 +115,11 @@ func (a *app) createPool(cmd *cobra.Command, name string, p *poolFlags) error {
 	if err := a.completeVM(cmd, p, &pool.Spec.Template.Spec); err != nil {
 		return err
 	}
+	if err := a.checkEncryption(cmd, &pool.Spec.Template.Spec); err != nil {
+		return err
+	}
 	if p.dryRun {
-		return a.printObjects(cmd.OutOrStdout(), pool, secret)
+		return a.printObjects(cmd.OutOrStdout(), pool, secrets)
 	}
 	pool.Namespace = namespace
 	if err := c.Create(ctx, pool.DeepCopy(), kube.DryRunAll, strictFields); apierrors.IsAlreadyExists(err) {
@@ -119,7 +127,7 @@ func (a *app) createPool(cmd *cobra.Command, name string, p *poolFlags) error {
 	} else if err != nil {
 		return err
 	}
-	if secret != nil {
+	for _, secret := range secrets {
 		secret.Namespace = namespace
 		if err := ensureSecret(ctx, c, secret); err != nil {
 			return err
@@ -211,10 +219,13 @@ func ensureSecret(ctx context.Context, c kube.Client, secret *corev1.Secret) err
 	}
 	var existing corev1.Secret
 	err := c.Get(ctx, kube.ObjectKeyFromObject(secret), &existing)
-	if err == nil && existing.Labels[v1alpha1.LabelPool] != secret.Labels[v1alpha1.LabelPool] {
-		return fmt.Errorf("the Secret %s already exists; pass --auth-secret %[1]s to use it, or choose another name for the pool", secret.Name)
+	switch {
+	case err != nil || existing.Labels[v1alpha1.LabelPool] == secret.Labels[v1alpha1.LabelPool]:
+		return err
+	case secret.Type == corev1.SecretTypeTLS:
+		return fmt.Errorf("the Secret %s already exists; choose another name for the pool", secret.Name)
 	}
-	return err
+	return fmt.Errorf("the Secret %s already exists; pass --auth-secret %[1]s to use it, or choose another name for the pool", secret.Name)
 }
 
 // chooseProvider checks a provider's name, or returns the only provider. A user who may not list providers is taken at their word.
@@ -245,11 +256,12 @@ func chooseProvider(ctx context.Context, c kube.Client, name string) (string, er
 	return "", usagef("--provider must be %s; a provider that you just added appears within a few seconds", either(names))
 }
 
-func (a *app) printObjects(w io.Writer, pool *v1alpha1.ProxyPool, secret *corev1.Secret) error {
-	items := []any{map[string]any{"apiVersion": pool.APIVersion, "kind": pool.Kind, "metadata": pool.ObjectMeta, "spec": pool.Spec}}
-	if secret != nil {
-		items = slices.Insert(items, 0, any(secret))
+func (a *app) printObjects(w io.Writer, pool *v1alpha1.ProxyPool, secrets []*corev1.Secret) error {
+	var items []any
+	for _, secret := range secrets {
+		items = append(items, secret)
 	}
+	items = append(items, map[string]any{"apiVersion": pool.APIVersion, "kind": pool.Kind, "metadata": pool.ObjectMeta, "spec": pool.Spec})
 	return a.printManifests(w, items...)
 }
 

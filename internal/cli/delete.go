@@ -176,16 +176,19 @@ func (d doomed) deleteSecrets(ctx context.Context, c kube.Client, namespace kube
 		return err
 	}
 	used := map[string]bool{}
-	use := func(auth *v1alpha1.Auth) {
+	use := func(auth *v1alpha1.Auth, tls *v1alpha1.ProxyTLS) {
+		if tls != nil {
+			used[tls.SecretRef.Name] = true
+		}
 		if auth != nil {
 			used[auth.SecretRef.Name] = true
 		}
 	}
 	for _, p := range proxies.Items {
-		use(p.Spec.Auth)
+		use(p.Spec.Auth, p.Spec.TLS)
 	}
 	for _, p := range pools.Items {
-		use(p.Spec.Template.Spec.Auth)
+		use(p.Spec.Template.Spec.Auth, p.Spec.Template.Spec.TLS)
 	}
 	for _, s := range secrets.Items {
 		if !used[s.Name] && s.Labels[v1alpha1.LabelProxyAuth] == v1alpha1.LabelValueTrue {

@@ -9,9 +9,17 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 )
 
+// socket is the part of an endpoint that two instances cannot share, whatever their schemes and certificates.
+type socket struct {
+	host string
+	port int32
+}
+
+func (e Endpoint) socket() socket { return socket{e.Host, e.Port} }
+
 // settleClaims leaves an endpoint claimed by several Managed Proxies to the one observed last: the others' addresses
 // are older knowledge. s.mu is held.
-func (s *Store) settleClaims(e Endpoint) {
+func (s *Store) settleClaims(e socket) {
 	var winner *Proxy
 	for _, key := range s.byAddr[e] {
 		p := s.proxies[key]
@@ -32,10 +40,10 @@ func (s *Store) settleClaims(e Endpoint) {
 
 // unclaim takes p's claim back, if it has one. s.mu is held.
 func (s *Store) unclaim(p *Proxy) {
-	if rest := slices.DeleteFunc(s.byAddr[p.Endpoint], func(key types.NamespacedName) bool { return key == p.Key }); len(rest) > 0 {
-		s.byAddr[p.Endpoint] = rest
+	if rest := slices.DeleteFunc(s.byAddr[p.Endpoint.socket()], func(key types.NamespacedName) bool { return key == p.Key }); len(rest) > 0 {
+		s.byAddr[p.Endpoint.socket()] = rest
 	} else {
-		delete(s.byAddr, p.Endpoint)
+		delete(s.byAddr, p.Endpoint.socket())
 	}
 }
 
@@ -58,7 +66,7 @@ func claimsBefore(a, b *Proxy) bool {
 // which they were written, so this one is the latest. s.mu is held.
 func (s *Store) latestClaim(p *Proxy) time.Time {
 	at := p.ObservedAt
-	for _, key := range s.byAddr[p.Endpoint] {
+	for _, key := range s.byAddr[p.Endpoint.socket()] {
 		if other := s.proxies[key]; key != p.Key && !other.ObservedAt.Before(at) {
 			at = other.ObservedAt.Add(1)
 		}

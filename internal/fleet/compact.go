@@ -51,6 +51,9 @@ func compact(parts *lru.Cache, p *v1alpha1.Proxy) {
 		share(parts, &s.Endpoint.TLS)
 	}
 	intern(&p.APIVersion, &p.Kind, &p.Namespace, &s.Provider, (*string)(&s.Mode), (*string)(&p.Status.Phase))
+	if rec := p.Status.Instance; rec != nil && rec.Certificate != "" {
+		intern(&rec.Certificate)
+	}
 	p.Status.Conditions = slices.Clone(p.Status.Conditions) // the decoder has left room for more
 	for i := range p.Status.Conditions {
 		c := &p.Status.Conditions[i]

@@ -20,6 +20,8 @@ type Endpoint struct {
 	// Host is an address without brackets or a DNS name; empty while there is none.
 	Host string
 	Port int32
+	// Certificate is the only one that a Managed proxy with the scheme https may present, in PEM. It is empty for all others.
+	Certificate string
 }
 
 // Address returns host:port with brackets where IPv6 needs them.

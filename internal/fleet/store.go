@@ -19,7 +19,7 @@ type Store struct {
 	byAttr  map[attribute]map[types.NamespacedName]struct{}
 	// choosing has the proxies with choices, which can match selectors that their attributes do not. They are not in byAttr.
 	choosing map[types.NamespacedName]struct{}
-	byAddr   map[Endpoint][]types.NamespacedName
+	byAddr   map[socket][]types.NamespacedName
 	counts   map[Scope]Count
 	watchers []*Watcher
 }
@@ -36,7 +36,7 @@ func NewStore() *Store {
 		sorted:   btree.NewG(degree, func(a, b types.NamespacedName) bool { return compareKeys(a, b) < 0 }),
 		byAttr:   map[attribute]map[types.NamespacedName]struct{}{},
 		choosing: map[types.NamespacedName]struct{}{},
-		byAddr:   map[Endpoint][]types.NamespacedName{},
+		byAddr:   map[socket][]types.NamespacedName{},
 		counts:   map[Scope]Count{},
 	}
 }
@@ -61,7 +61,7 @@ func (s *Store) Apply(next *Proxy) {
 	}
 	if old != nil && old.UID == next.UID && !next.ObservedAt.After(old.ObservedAt) {
 		next.ObservedAt = old.ObservedAt
-		if next.claims() && next.Endpoint != old.Endpoint {
+		if next.claims() && next.Endpoint.socket() != old.Endpoint.socket() {
 			next.ObservedAt = s.latestClaim(next)
 		}
 	}
@@ -119,15 +119,15 @@ func (s *Store) put(old, next *Proxy) {
 			s.index(next)
 		}
 		if next.claims() {
-			s.byAddr[next.Endpoint] = append(s.byAddr[next.Endpoint], next.Key)
+			s.byAddr[next.Endpoint.socket()] = append(s.byAddr[next.Endpoint.socket()], next.Key)
 		}
 	}
 	s.notify(keyOf(old, next))
 	if old != nil && (next == nil || old.Endpoint != next.Endpoint) {
-		s.settleClaims(old.Endpoint)
+		s.settleClaims(old.Endpoint.socket())
 	}
 	if next != nil {
-		s.settleClaims(next.Endpoint)
+		s.settleClaims(next.Endpoint.socket())
 	}
 }
 

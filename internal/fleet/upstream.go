@@ -9,6 +9,7 @@ import (
 // Upstream returns how to connect through the proxy at e. tls and creds can be nil.
 func (e Endpoint) Upstream(tls *v1alpha1.EndpointTLS, creds *provider.Credentials, external bool) upstream.Proxy {
 	p := upstream.Proxy{Scheme: e.Scheme, Host: e.Host, Port: uint16(e.Port), External: external} //nolint:gosec // the schema bounds it
+	p.Certificate = e.Certificate
 	if tls != nil {
 		p.CABundle, p.ServerName = tls.CABundle, tls.ServerName
 	}

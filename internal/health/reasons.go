@@ -183,6 +183,8 @@ func proxyTLSFailure(err error) *failure {
 	switch {
 	case isTimeout(err):
 		return timedOut(stageDial)
+	case errors.Is(err, upstream.ErrOtherCertificate):
+		f.message = "the proxy's certificate is not the one from spec.tls"
 	case errors.Is(err, upstream.ErrNoCertificate):
 		f.message = "spec.endpoint.tls.caBundle contains no PEM certificate"
 	case errors.As(err, &invalid):

@@ -24,6 +24,8 @@ type Pool struct {
 	Placements map[string]map[string]string
 	// Empty says that no member is Ready, and Full that the pool has its largest size.
 	Empty, Full bool
+	// Encrypted says that new members have the scheme https.
+	Encrypted bool
 }
 
 // Demand is what requests want from a pool beyond the leases and connections of its members.
@@ -49,7 +51,11 @@ type pool struct {
 
 // matches reports whether a member with those attributes would match c.
 func (p *pool) matches(c *picker.Class, attributes map[string]string) bool {
-	return c.Matches(&fleet.Proxy{Key: p.Key, Endpoint: fleet.Endpoint{Scheme: upstream.HTTP}, Attributes: attributes, Tier: p.Tier})
+	scheme := upstream.HTTP
+	if p.Encrypted {
+		scheme = upstream.HTTPS
+	}
+	return c.Matches(&fleet.Proxy{Key: p.Key, Endpoint: fleet.Endpoint{Scheme: scheme}, Attributes: attributes, Tier: p.Tier})
 }
 
 // serves reports whether the members of some placement would match c.

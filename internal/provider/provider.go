@@ -132,6 +132,18 @@ func (c Credentials) String() string { return "Credentials{hidden}" }
 // GoString hides the credentials from %#v.
 func (c Credentials) GoString() string { return c.String() }
 
+// KeyPair is the certificate chain and the private key of a proxy, both in PEM. The key must never be logged or put into an error.
+type KeyPair struct {
+	Certificate string
+	Key         string
+}
+
+// String hides the key from careless formatting.
+func (k KeyPair) String() string { return "KeyPair{hidden}" }
+
+// GoString hides the key from %#v.
+func (k KeyPair) GoString() string { return k.String() }
+
 // CreateRequest is everything an instance is made from.
 type CreateRequest struct {
 	// Name is NameFromUID(UID): 22 characters, a DNS label.
@@ -147,6 +159,9 @@ type CreateRequest struct {
 	Port int32
 	// Credentials, where not nil, are required of every client.
 	Credentials *Credentials
+	// TLS, where not nil, makes the proxy speak only TLS. CloudInit already contains it. A provider that takes no cloud-init
+	// must give it to the proxy or reject the request.
+	TLS *KeyPair
 	// Spec is the desired spec mark (see SpecMark), stored at the instance as it is.
 	Spec string
 }

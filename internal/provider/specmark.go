@@ -25,6 +25,8 @@ type SpecInput struct {
 	// CredentialRevision is empty without credentials, and the same for all credentials where the provider implements
 	// CredentialUpdater and the template uses none.
 	CredentialRevision string
+	// Certificate is empty without spec.tls.
+	Certificate string
 }
 
 // SpecMark returns the mark of in: the version and 16 hex digits of a hash keyed with the UID, so that equal marks of
@@ -69,5 +71,8 @@ func specMark(version string, in SpecInput, values map[string]string) string {
 		put(values[name])
 	}
 	put(in.CredentialRevision)
+	if in.Certificate != "" { // Instances without TLS keep the marks that they have.
+		put(in.Certificate)
+	}
 	return version + "-" + hex.EncodeToString(h.Sum(nil)[:8])
 }

@@ -123,7 +123,8 @@ type leaseView struct {
 
 type leasedProxy struct {
 	proxyView
-	Auth *authView `json:"auth,omitzero"`
+	Auth        *authView `json:"auth,omitzero"`
+	Certificate string    `json:"certificate,omitzero"`
 }
 
 type authView struct {
@@ -136,6 +137,7 @@ func (s *Server) viewLease(l lease.Lease) *leaseView {
 		LeaseID: l.ID, Target: l.Target, Session: l.Session, Proxy: leasedProxy{proxyView: viewProxy(l.Proxy, l.Live)},
 		ExpiresAt: timestamp(l.ExpiresAt), TTLSeconds: max(1, int64(l.TTL/time.Second)), Epoch: s.o.Ledger.Epoch(),
 	}
+	v.Proxy.Certificate = l.Proxy.Endpoint.Certificate
 	via := l.Proxy.Endpoint.Upstream(nil, l.Proxy.Credentials, false)
 	if spec := l.Proxy.Rotating; spec != nil && l.Exit != nil {
 		via = spec.Finish(via, l.Exit.Exit)

@@ -23,10 +23,15 @@ func DefaultClassify(resp *http.Response, err error) Result {
 // byProxy reports whether the leased proxy made the answer: the operator's own proxies say so as in RFC 9209, Squid in a
 // field of its own. It can only be so where no tunnel is in between.
 func byProxy(resp *http.Response) bool {
-	if resp.TLS != nil {
+	if tunnelled(resp) {
 		return false
 	}
 	return resp.StatusCode == http.StatusProxyAuthRequired || resp.Header.Get("X-Squid-Error") != "" || ownProxyError(resp)
+}
+
+// tunnelled reports whether resp came through a tunnel. With an https proxy, resp.TLS is set for plain requests too.
+func tunnelled(resp *http.Response) bool {
+	return resp.TLS != nil && (resp.Request == nil || resp.Request.URL == nil || resp.Request.URL.Scheme != "http")
 }
 
 func ownProxyError(resp *http.Response) bool {

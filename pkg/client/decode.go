@@ -173,6 +173,7 @@ type wireProxy struct {
 	Group               string            `json:"group"`
 	Tier                int               `json:"tier"`
 	Price               Price             `json:"price"`
+	Certificate         string            `json:"certificate"`
 	Auth                *struct {
 		Username string `json:"username"`
 		Password string `json:"password"`
@@ -202,7 +203,7 @@ func (w *wireProxy) proxy(at string) (Proxy, error) {
 		Attributes: w.Attributes, Phase: w.Phase, Healthy: w.Healthy, ExitAddress: w.ExitAddress,
 		ActiveLeases: w.ActiveLeases, MaxConcurrentLeases: w.MaxConcurrentLeases, Cordoned: w.Cordoned,
 		Unavailable: w.Unavailable, OpenConnections: w.OpenConnections, Rotating: w.Rotating, Exhausted: w.Exhausted,
-		Group: w.Group, Tier: w.Tier, Price: w.Price,
+		Group: w.Group, Tier: w.Tier, Price: w.Price, Certificate: w.Certificate,
 	}
 	if w.URL == "" && w.Scheme == "socks5" && w.IP != "" { // lists leave it out for the sake of older clients
 		p.URL = "socks5://" + net.JoinHostPort(w.IP, strconv.Itoa(w.Port))

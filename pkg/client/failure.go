@@ -67,7 +67,7 @@ func exitFailed(req *http.Request, resp *http.Response, err error) bool {
 	if err != nil {
 		return !errors.Is(req.Context().Err(), context.Canceled)
 	}
-	return resp.TLS == nil && resp.StatusCode >= http.StatusBadGateway
+	return !tunnelled(resp) && resp.StatusCode >= http.StatusBadGateway
 }
 
 func broken(err error) bool {

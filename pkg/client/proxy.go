@@ -38,6 +38,9 @@ type Proxy struct {
 	OpenConnections int
 	// Auth is what the proxy asks of its clients. nil when it asks nothing, when the API is open, and outside of leases.
 	Auth *Credentials
+	// Certificate is the only one that an encrypted Managed proxy may present, in PEM. It does not name the proxy's address. It is
+	// empty for other proxies and outside of leases. Transport checks it.
+	Certificate string
 	// Rotating is nil unless the proxy is a vendor's endpoint with many exits.
 	Rotating *Rotating
 	// Exhausted is the probe's message while the vendor's account is exhausted, and otherwise empty.

@@ -116,6 +116,10 @@ func (s *slot) connect() {
 	s.http.DialContext = s.conns.DialContext
 	// These would go before it.
 	s.http.Dial, s.http.DialTLS, s.http.DialTLSContext = nil, nil, nil //nolint:staticcheck // deprecated, but obeyed
+	if certificate := s.lease.Proxy().Certificate; certificate != "" {
+		// With a proxy, net/http uses this for the first hop only, and TLSClientConfig for the target.
+		s.http.DialTLSContext = pinned(s.conns.DialContext, certificate)
+	}
 }
 
 // watch returns when the slot takes no further request, for which it looks after the time.

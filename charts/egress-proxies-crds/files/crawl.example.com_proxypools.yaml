@@ -615,6 +615,26 @@ spec:
                         maximum: 9
                         minimum: 0
                         type: integer
+                      tls:
+                        description: tls makes the members speak only TLS. A change,
+                          also of its Secret, replaces the members.
+                        properties:
+                          secretRef:
+                            description: |-
+                              secretRef refers to a Secret of type kubernetes.io/tls in the namespace of the Proxy. The Secret must have the label
+                              crawl.example.com/proxy-auth: "true".
+                            properties:
+                              name:
+                                description: name is the name of the Secret.
+                                maxLength: 253
+                                pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                                type: string
+                            required:
+                            - name
+                            type: object
+                        required:
+                        - secretRef
+                        type: object
                     type: object
                 required:
                 - spec

@@ -224,6 +224,7 @@ func (r *run) offer(status *v1alpha1.ProxyPoolStatus) {
 	}
 	p := lease.Pool{Key: r.key, Placements: map[string]map[string]string{}, Empty: status.ReadyReplicas == 0, Full: status.DesiredReplicas >= a.MaxReplicas}
 	p.Tier = policy.Tier(r.pool.Spec.Template.Spec.Tier) //nolint:gosec // admission allows 0 to 9
+	p.Encrypted = r.pool.Spec.Template.Spec.TLS != nil
 	for _, t := range templatesOf(r.pool) {
 		p.Placements[t.name] = t.spec.AttributeMap()
 	}

@@ -52,7 +52,7 @@ func newTemplate(pool *v1alpha1.ProxyPool, p v1alpha1.PoolPlacement) *template {
 		spec: v1alpha1.ProxySpec{
 			Mode: v1alpha1.ModeManaged, Provider: cmp.Or(p.Provider, from.Provider), Placement: overlay(from.Placement, p.Placement),
 			CloudInit: from.CloudInit, Port: from.Port, Auth: from.Auth, MaxConcurrentLeases: from.MaxConcurrentLeases, HealthCheck: from.HealthCheck,
-			Tier: from.Tier, Price: from.Price, Attributes: map[string]v1alpha1.AttributeValue{},
+			TLS: from.TLS, Tier: from.Tier, Price: from.Price, Attributes: map[string]v1alpha1.AttributeValue{},
 		},
 	}
 	maps.Copy(t.spec.Attributes, from.Attributes)
@@ -84,6 +84,9 @@ func instanceHash(s *v1alpha1.ProxySpec, replace string) string {
 		init.Inline, secret.Name, secret.SecretKey(), auth.SecretRef.Name, replace,
 	} {
 		fmt.Fprintf(h, "%d:%s", len(field), field)
+	}
+	if s.TLS != nil {
+		fmt.Fprintf(h, "tls:%s", s.TLS.SecretRef.Name)
 	}
 	return fmt.Sprintf("%.8x", h.Sum(nil))
 }

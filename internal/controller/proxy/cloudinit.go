@@ -1,9 +1,14 @@
 package proxy
 
 import (
+	"encoding/base64"
 	"fmt"
 	"regexp"
 	"strings"
+
+	"k8s.io/utils/ptr"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
 // Names of the variables that a cloud-init template may use.
@@ -11,23 +16,33 @@ const (
 	varPort     = "PROXY_PORT"
 	varUsername = "PROXY_USERNAME"
 	varPassword = "PROXY_PASSWORD"
+	varTLSCert  = "PROXY_TLS_CERT"
+	varTLSKey   = "PROXY_TLS_KEY"
 )
 
 var (
-	variable  = regexp.MustCompile(`\$?\$\{(PROXY_PORT|PROXY_USERNAME|PROXY_PASSWORD)\}`)
+	variable  = regexp.MustCompile(`\$?\$\{(PROXY_PORT|PROXY_USERNAME|PROXY_PASSWORD|PROXY_TLS_CERT|PROXY_TLS_KEY)\}`)
 	safeValue = regexp.MustCompile(`^[A-Za-z0-9._~-]{1,128}$`)
 )
 
 // render fills values into template. `$${PROXY_PORT}` yields a literal `${PROXY_PORT}`; any other `${…}` is left alone.
 // used holds the values that the template really depends on. Errors name the variable, never its value: a value that
 // a shell or YAML would read as more than a word is refused instead of quoted, for no quoting fits both.
-func render(template string, values map[string]string) (out string, used map[string]string, err error) {
+//
+// The variables for TLS hold pair in base64, and are empty if it is nil, so that one template serves both cases. They are not in used.
+func render(template string, values map[string]string, pair *provider.KeyPair) (out string, used map[string]string, err error) {
 	used = map[string]string{}
+	encoded := encodePair(pair)
+	delivered := map[string]bool{}
 	out = variable.ReplaceAllStringFunc(template, func(m string) string {
 		if strings.HasPrefix(m, "$$") {
 			return m[1:]
 		}
 		name := m[2 : len(m)-1]
+		if value, ok := encoded[name]; ok {
+			delivered[name] = true
+			return value
+		}
 		value, ok := values[name]
 		switch {
 		case err != nil:
@@ -42,5 +57,16 @@ func render(template string, values map[string]string) (out string, used map[str
 	if err != nil {
 		return "", nil, err
 	}
+	if pair != nil && template != "" && len(delivered) < len(encoded) {
+		return "", nil, fmt.Errorf("spec.tls is set, but the cloud-init template does not use both ${%s} and ${%s}, as the built-in user-data-v2 does", varTLSCert, varTLSKey)
+	}
 	return out, used, nil
+}
+
+func encodePair(pair *provider.KeyPair) map[string]string {
+	given := ptr.Deref(pair, provider.KeyPair{})
+	return map[string]string{
+		varTLSCert: base64.StdEncoding.EncodeToString([]byte(given.Certificate)),
+		varTLSKey:  base64.StdEncoding.EncodeToString([]byte(given.Key)),
+	}
 }

@@ -26,7 +26,7 @@ func TestRender(t *testing.T) {
 		"bad value that is not used": {template: "x", want: "x", values: map[string]string{varPassword: "a b"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			got, used, err := render(c.template, c.values)
+			got, used, err := render(c.template, c.values, nil)
 			if c.err != "" {
 				if err == nil || !strings.Contains(err.Error(), c.err) || (c.secret != "" && strings.Contains(err.Error(), c.secret)) {
 					t.Fatalf("error %v", err)

@@ -87,7 +87,7 @@ func (ps *pass) create(ctx context.Context, attempt int64, recordedID string) ou
 	}
 	st := &ps.p.Status
 	st.ProviderID = id
-	st.Instance = &v1alpha1.InstanceRecord{Attempt: attempt, RequestedAt: ps.now()}
+	st.Instance = &v1alpha1.InstanceRecord{Attempt: attempt, RequestedAt: ps.now(), Certificate: ps.want.input.Certificate}
 	if st.Latch != nil {
 		st.Latch.NextRetryTime = nil
 	}

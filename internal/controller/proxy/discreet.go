@@ -30,6 +30,9 @@ func (ps *pass) discreetAbout(ctx context.Context, known *pass) context.Context 
 	if known.creds != nil {
 		words = []string{known.creds.Password}
 	}
+	if known.want.tls != nil {
+		words = append(words, known.want.tls.Key, encodePair(known.want.tls)[varTLSKey])
+	}
 	if len(words) == 0 && known.want.cloudInit == "" {
 		return ctx
 	}

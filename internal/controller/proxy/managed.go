@@ -10,7 +10,9 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
 // managed is the pass over a living Managed Proxy.
@@ -139,6 +141,14 @@ func (ps *pass) takeAddress() {
 	}
 	st.Latch = nil
 	st.Instance.Ran = true
+	if ps.want.known && provider.SameSpec(ps.inst.Marks.Spec, ps.want.input) {
+		// A status that was restored from a backup can hold the certificate of an earlier instance.
+		st.Instance.Certificate = ps.want.input.Certificate
+	}
+	st.Scheme = ""
+	if st.Instance.Certificate != "" {
+		st.Scheme = upstream.HTTPS
+	}
 }
 
 // overdue reports whether a visible instance has not come up within the provisioning time-out: since it was requested or,
@@ -257,6 +267,7 @@ func (ps *pass) takeOver(ctx context.Context) outcome {
 func (ps *pass) withdraw() {
 	st := &ps.p.Status
 	st.IP, st.Port, st.ExitAddress, st.ExitObserved = "", 0, "", false
+	st.Scheme = ""
 }
 
 // describe adds the provider's words to what.

@@ -21,6 +21,7 @@ type desired struct {
 	input     provider.SpecInput
 	mark      string
 	cloudInit string
+	tls       *provider.KeyPair
 }
 
 // blockedError says that the Proxy cannot be acted upon until somebody mends what it names.
@@ -66,21 +67,26 @@ func (ps *pass) resolveDesired(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	identity, err := ps.resolveTLS(ctx)
+	if err != nil {
+		return err
+	}
 	values := map[string]string{varPort: fmt.Sprint(ps.p.Spec.ListenPort())}
 	if ps.creds != nil {
 		values[varUsername], values[varPassword] = ps.creds.Username, ps.creds.Password
 	}
-	rendered, used, err := render(template, values)
+	rendered, used, err := render(template, values, identity.pair)
 	if err != nil {
 		return block(v1alpha1.ReasonCloudInitError, "%v", err)
 	}
 	place := ptr.Deref(ps.p.Spec.Placement, v1alpha1.Placement{})
 	in := provider.SpecInput{
-		UID:       string(ps.p.UID),
-		Placement: provider.Placement{Region: place.Region, Zone: place.Zone, MachineType: place.MachineType, Image: place.Image},
-		Port:      ps.p.Spec.ListenPort(),
-		Template:  template,
-		Values:    used,
+		UID:         string(ps.p.UID),
+		Placement:   provider.Placement{Region: place.Region, Zone: place.Zone, MachineType: place.MachineType, Image: place.Image},
+		Port:        ps.p.Spec.ListenPort(),
+		Template:    template,
+		Values:      used,
+		Certificate: identity.leaf,
 	}
 	if ps.configured && ps.creds != nil {
 		in.CredentialRevision = ps.creds.Revision
@@ -90,7 +96,7 @@ func (ps *pass) resolveDesired(ctx context.Context) error {
 			in.CredentialRevision = "rotating"
 		}
 	}
-	ps.want = desired{known: ps.configured, input: in, mark: provider.SpecMark(in), cloudInit: rendered}
+	ps.want = desired{known: ps.configured, input: in, mark: provider.SpecMark(in), cloudInit: rendered, tls: identity.pair}
 	return nil
 }
 
@@ -153,6 +159,6 @@ func (ps *pass) request() provider.CreateRequest {
 		Name: provider.NameFromUID(string(ps.p.UID)), UID: string(ps.p.UID),
 		Namespace: ps.key.Namespace, ProxyName: ps.key.Name,
 		Placement: ps.want.input.Placement, CloudInit: ps.want.cloudInit, Port: ps.want.input.Port,
-		Credentials: ps.creds, Spec: ps.want.mark,
+		Credentials: ps.creds, TLS: ps.want.tls, Spec: ps.want.mark,
 	}
 }

@@ -37,27 +37,33 @@ type getter func(ctx context.Context, key client.ObjectKey, obj client.Object, o
 
 // AddIndices registers the indices that the reconciler lists by. It does not block.
 func AddIndices(ctx context.Context, indexer client.FieldIndexer) error {
-	fields := map[string]func(*v1alpha1.Proxy) string{
-		IndexProvider: func(p *v1alpha1.Proxy) string { return p.Spec.Provider },
-		IndexCloudInitSecret: func(p *v1alpha1.Proxy) string {
-			if ci := p.Spec.CloudInit; ci != nil && ci.SecretRef != nil {
-				return ci.SecretRef.Name
+	fields := map[string]func(*v1alpha1.Proxy) []string{
+		IndexProvider: func(p *v1alpha1.Proxy) []string {
+			if p.Spec.Provider == "" {
+				return nil
 			}
-			return ""
+			return []string{p.Spec.Provider}
 		},
-		IndexAuthSecret: func(p *v1alpha1.Proxy) string {
-			if p.Spec.Auth == nil {
-				return ""
+		IndexCloudInitSecret: func(p *v1alpha1.Proxy) []string {
+			if ci := p.Spec.CloudInit; ci != nil && ci.SecretRef != nil {
+				return []string{ci.SecretRef.Name}
 			}
-			return p.Spec.Auth.SecretRef.Name
+			return nil
+		},
+		// The Secrets of spec.auth and spec.tls have the same label, and so the same cache.
+		IndexAuthSecret: func(p *v1alpha1.Proxy) (names []string) {
+			if p.Spec.Auth != nil {
+				names = append(names, p.Spec.Auth.SecretRef.Name)
+			}
+			if p.Spec.TLS != nil {
+				names = append(names, p.Spec.TLS.SecretRef.Name)
+			}
+			return names
 		},
 	}
 	for name, field := range fields {
 		err := indexer.IndexField(ctx, &v1alpha1.Proxy{}, name, func(o client.Object) []string {
-			if v := field(o.(*v1alpha1.Proxy)); v != "" { //nolint:forcetypeassert // the index is over Proxies
-				return []string{v}
-			}
-			return nil
+			return field(o.(*v1alpha1.Proxy)) //nolint:forcetypeassert // the index is over Proxies
 		})
 		if err != nil {
 			return err

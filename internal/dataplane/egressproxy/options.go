@@ -18,7 +18,7 @@ const maxShutdownGrace = 10 * time.Minute
 // options are the flags; validate fills in what is derived from them.
 type options struct {
 	listen, exit, destinations, clients string
-	authFile, stateFile                 string
+	authFile, tlsFile, stateFile        string
 	readyFD                             int
 	grace                               time.Duration
 	accessLog, version                  bool
@@ -39,6 +39,7 @@ func parse(args []string, stderr io.Writer) (*options, error) {
 	fs.StringVar(&o.destinations, "allow-destinations", "", "comma-separated `CIDRs` allowed besides public addresses")
 	fs.StringVar(&o.clients, "allow-clients", "", "comma-separated `CIDRs` that may connect; empty means any")
 	fs.StringVar(&o.authFile, "auth-file", "", "`file` with one username:password line, readable by its owner only; reloaded when it changes")
+	fs.StringVar(&o.tlsFile, "tls-file", "", "PEM `file` with a certificate and its key; the proxy then speaks only TLS")
 	fs.StringVar(&o.stateFile, "state-file", "", "`file` to keep locked while running; the proxy exits when it is deleted")
 	fs.IntVar(&o.readyFD, "ready-fd", -1, "inherited pipe or socket `descriptor` (3 or more) to report \"ready\" or \"error: …\" on")
 	fs.DurationVar(&o.grace, "shutdown-grace", 10*time.Second, "how long running requests and tunnels may take to finish, 0 to 10m")

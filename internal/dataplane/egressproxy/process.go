@@ -2,6 +2,7 @@ package egressproxy
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -47,9 +48,9 @@ func (p *process) serve(watch func(context.Context) error) error {
 	if err != nil {
 		return err
 	}
-	listener, err := net.ListenTCP("tcp", p.opts.listenAddr)
+	listener, err := p.listen()
 	if err != nil {
-		return fmt.Errorf("--listen %q: %w", p.opts.listen, err)
+		return err
 	}
 	p.log.Info("listening", "address", listener.Addr().String())
 	p.ready.ready()
@@ -71,6 +72,25 @@ func (p *process) serve(watch func(context.Context) error) error {
 	p.shutDown(server)
 	running.Wait()
 	return err
+}
+
+func (p *process) listen() (net.Listener, error) {
+	var config *tls.Config
+	if path := p.opts.tlsFile; path != "" {
+		pair, err := tls.LoadX509KeyPair(path, path)
+		if err != nil {
+			return nil, fmt.Errorf("--tls-file %q: %w", path, err)
+		}
+		config = &tls.Config{Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS12, NextProtos: []string{"http/1.1"}}
+	}
+	listener, err := net.ListenTCP("tcp", p.opts.listenAddr)
+	if err != nil {
+		return nil, fmt.Errorf("--listen %q: %w", p.opts.listen, err)
+	}
+	if config == nil {
+		return listener, nil
+	}
+	return tls.NewListener(listener, config), nil
 }
 
 func (p *process) newServer() (*forwardproxy.Server, error) {

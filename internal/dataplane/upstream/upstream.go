@@ -3,9 +3,12 @@
 package upstream
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"encoding/base64"
+	"encoding/pem"
 	"errors"
 	"net"
 	"net/netip"
@@ -34,6 +37,8 @@ type Proxy struct {
 	// CABundle holds PEM certificates to trust in addition to the system's. ServerName replaces Host in the TLS handshake.
 	CABundle   []byte `json:"caBundle,omitzero"`
 	ServerName string `json:"serverName,omitzero"`
+	// Certificate, in PEM, is the only one that the proxy may present. If it is set, roots, names and dates do not matter.
+	Certificate string `json:"certificate,omitzero"`
 	// External says that a tenant chose the address, so Dialer.Policy applies to it.
 	External bool `json:"external,omitzero"`
 	// Errors explain the error responses of a vendor.
@@ -120,13 +125,9 @@ func (d *Dialer) check(_ context.Context, _, address string, _ syscall.RawConn) 
 }
 
 func (d *Dialer) handshake(ctx context.Context, conn *wire.Conn, p *Proxy, deadline time.Time) (*wire.Conn, error) {
-	roots, err := d.roots.Pool(p.CABundle)
+	config, err := d.tlsConfig(p)
 	if err != nil {
 		return nil, err
-	}
-	config := &tls.Config{ServerName: p.ServerName, RootCAs: roots, NextProtos: []string{"http/1.1"}, MinVersion: tls.VersionTLS12, Time: d.Now}
-	if config.ServerName == "" {
-		config.ServerName = p.Host
 	}
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
@@ -136,4 +137,26 @@ func (d *Dialer) handshake(ctx context.Context, conn *wire.Conn, p *Proxy, deadl
 		return nil, ctx.Err()
 	}
 	return secure, err
+}
+
+// ErrOtherCertificate says that the proxy presented another certificate than Proxy.Certificate.
+var ErrOtherCertificate = errors.New("the proxy presented another certificate than the one that it was given")
+
+func (d *Dialer) tlsConfig(p *Proxy) (*tls.Config, error) {
+	config := &tls.Config{ServerName: cmp.Or(p.ServerName, p.Host), NextProtos: []string{"http/1.1"}, MinVersion: tls.VersionTLS12, Time: d.Now}
+	if p.Certificate == "" {
+		var err error
+		config.RootCAs, err = d.roots.Pool(p.CABundle)
+		return config, err
+	}
+	pinned, _ := pem.Decode([]byte(p.Certificate))
+	// The certificate is made before the instance has an address, so it cannot name it. The handshake still proves possession of the key.
+	config.InsecureSkipVerify = true
+	config.VerifyConnection = func(s tls.ConnectionState) error {
+		if pinned == nil || !bytes.Equal(s.PeerCertificates[0].Raw, pinned.Bytes) {
+			return ErrOtherCertificate
+		}
+		return nil
+	}
+	return config, nil
 }

@@ -38,6 +38,8 @@ func (p *Provider) check(op, id string, req provider.CreateRequest) error {
 		return permanent("port %d: want 1 to 65535", req.Port)
 	case req.CloudInit != "":
 		return permanent("cloudInit: not supported for Pods; remove spec.cloudInit")
+	case req.TLS != nil:
+		return permanent("tls: not supported for Pods; remove spec.tls")
 	case invalidLabel(place.Region):
 		return permanent("placement.region %q: is not a valid node label value", place.Region)
 	case invalidLabel(place.Zone):

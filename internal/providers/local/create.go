@@ -63,16 +63,17 @@ func (p *Provider) create(ctx context.Context, req provider.CreateRequest, ref p
 	r := record{
 		Version: recordVersion, Host: p.host, Name: req.Name, Identity: uuid.NewString(), CreatedAt: p.window.Clock.Now().UTC(),
 		Marks: p.owner.MarksFor(req, ref), Listen: s.listen, Port: req.Port, Exit: s.exit, Authenticated: req.Credentials != nil,
+		Encrypted: req.TLS != nil,
 	}
 	p.history.use(p.folder, s.exit) // Delete does not learn the exit of a record that was removed by hand.
-	if err := p.bringUp(ctx, r, req.Credentials); err != nil {
+	if err := p.bringUp(ctx, r, req.Credentials, req.TLS); err != nil {
 		return p.fail(op, ref.ID, err)
 	}
 	return nil
 }
 
 // bringUp makes the instance of r, the record first. After an error nothing of it is left, unless the error says so.
-func (p *Provider) bringUp(ctx context.Context, r record, creds *provider.Credentials) error {
+func (p *Provider) bringUp(ctx context.Context, r record, creds *provider.Credentials, pair *provider.KeyPair) error {
 	if err := p.write(r); err != nil {
 		return fmt.Errorf("writing the record: %w", err)
 	}
@@ -83,6 +84,11 @@ func (p *Provider) bringUp(ctx context.Context, r record, creds *provider.Creden
 			err = fmt.Errorf("writing the credentials: %w", err)
 		}
 		p.step("authorized")
+	}
+	if err == nil && pair != nil {
+		if err = p.writeKeyPair(r.Name, *pair); err != nil {
+			err = fmt.Errorf("writing the certificate: %w", err)
+		}
 	}
 	if err == nil {
 		err = hostCall(ctx, "start", func() error { return p.start(ctx, r) })

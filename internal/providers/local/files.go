@@ -157,7 +157,7 @@ func (p *Provider) sweep() error {
 // ours reports whether suffix is one that this package gives its files.
 func ours(suffix string) bool {
 	switch strings.TrimSuffix(suffix, tmpSuffix) {
-	case recordSuffix, authSuffix, logSuffix:
+	case recordSuffix, authSuffix, tlsSuffix, logSuffix:
 		return true
 	}
 	return false

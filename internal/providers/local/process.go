@@ -71,6 +71,9 @@ func (p *Provider) arguments(r record) []string {
 	if r.Authenticated {
 		args = append(args, "--auth-file="+filepath.Join(p.dir, r.Name+authSuffix))
 	}
+	if r.Encrypted {
+		args = append(args, "--tls-file="+filepath.Join(p.dir, r.Name+tlsSuffix))
+	}
 	if len(p.config.AllowClients) > 0 {
 		args = append(args, "--allow-clients="+join(p.config.AllowClients))
 	}

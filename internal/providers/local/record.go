@@ -21,6 +21,7 @@ const (
 	maxRecord = 64 << 10
 
 	recordSuffix, authSuffix, logSuffix, tmpSuffix = ".json", ".auth", ".log", ".tmp"
+	tlsSuffix                                      = ".pem"
 )
 
 // record is the contents of an instance's state file. It holds no secret and never changes: its file is what the process
@@ -38,6 +39,8 @@ type record struct {
 	Exit      netip.Addr     `json:"exit"`
 	// Authenticated: the process was started with a credentials file.
 	Authenticated bool `json:"authenticated"`
+	// Encrypted says that the process was started with a certificate.
+	Encrypted bool `json:"encrypted,omitempty"`
 }
 
 // valid reports whether r is a record of the instance name on host.
@@ -99,11 +102,19 @@ func (p *Provider) write(r record) error {
 }
 
 func (p *Provider) writeAuth(name string, creds provider.Credentials) error {
-	tmp, err := p.writeTemp(name+authSuffix, []byte(creds.Username+":"+creds.Password+"\n"))
+	return p.replaceFile(name+authSuffix, creds.Username+":"+creds.Password+"\n")
+}
+
+func (p *Provider) writeKeyPair(name string, pair provider.KeyPair) error {
+	return p.replaceFile(name+tlsSuffix, pair.Certificate+"\n"+pair.Key)
+}
+
+func (p *Provider) replaceFile(file, content string) error {
+	tmp, err := p.writeTemp(file, []byte(content))
 	if err != nil {
 		return err
 	}
-	if err := p.folder.Rename(tmp, name+authSuffix); err != nil {
+	if err := p.folder.Rename(tmp, file); err != nil {
 		_ = p.folder.Remove(tmp)
 		return err
 	}
@@ -112,7 +123,7 @@ func (p *Provider) writeAuth(name string, creds provider.Credentials) error {
 
 // remove takes away everything of the instance, the record last: as long as anything is left, the instance exists.
 func (p *Provider) remove(name string) error {
-	for _, suffix := range []string{authSuffix, logSuffix, recordSuffix} {
+	for _, suffix := range []string{authSuffix, tlsSuffix, logSuffix, recordSuffix} {
 		p.step("remove" + suffix)
 		if err := p.removeFile(name + suffix); err != nil {
 			return err

@@ -30,6 +30,8 @@ class Lease:
     """The expiry on time.monotonic(). It counts from before the request, so it is never later than the server's."""
     exit: str | None = None
     """The opaque name of the lease's own exit on a rotating proxy. It is None on any other proxy."""
+    certificate: str | None = field(default=None, repr=False)
+    """The PEM certificate of an encrypted Managed proxy. Trust only this one, and do not check its host name."""
 
     @property
     def remaining(self) -> float:
@@ -65,6 +67,7 @@ def decode_lease(response: dict[str, Any], sent: float) -> Lease:
         ttl=ttl,
         deadline=sent + ttl,
         exit=decode_exit(response),
+        certificate=required(proxy, "certificate", str) if proxy.get("certificate") else None,
     )
 
 
