@@ -15,5 +15,10 @@ var SampleProviders string
 
 // CloudInit is the cloud-init template that installs a proxy on the VMs of any provider.
 //
-//go:embed cloud-init/user-data.yaml
+//go:embed cloud-init/user-data-v2.yaml
 var CloudInit string
+
+// CloudInitV1 is the previous version of CloudInit, which existing pools keep. It cannot listen with TLS.
+//
+//go:embed cloud-init/user-data.yaml
+var CloudInitV1 string

@@ -66,7 +66,9 @@ func TestCreatePool_CloudInit(t *testing.T) {
 		{flags: "--provider local --no-auth"},
 		{flags: "--provider cloud --kubeconfig missing", warns: true},
 		{flags: "--provider cloud --kubeconfig tenant --zone us-central1-a", warns: true},
-		{flags: "--provider cloud --kubeconfig tenant --cloud-init default", template: config.CloudInit},
+		{flags: "--provider cloud --kubeconfig tenant --cloud-init default", template: config.CloudInitV1},
+		{flags: "--provider cloud --kubeconfig missing --cloud-init default", template: config.CloudInitV1},
+		{flags: "--provider cloud --kubeconfig missing --cloud-init default --tls", template: config.CloudInit},
 	} {
 		r := u.run("", strings.Fields("create pool de --dry-run -o json "+c.flags)...)
 		var list struct{ Items []v1alpha1.ProxyPool }
@@ -84,6 +86,29 @@ func TestCreatePool_CloudInit(t *testing.T) {
 			t.Errorf("%s: printed %q, want a warning to be %t", c.flags, r.stderr, c.warns)
 		}
 	}
+
+	// A script that applies the output of --dry-run changes no pool of an earlier epx, in whichever namespace.
+	old, err := json.Marshal(config.CloudInitV1)
+	check(err)
+	check(os.WriteFile(filepath.Join(u.home, "old.yaml"), fmt.Appendf(nil, `{apiVersion: v1, kind: Namespace, metadata: {name: team}}
+---
+apiVersion: crawl.example.com/v1alpha1
+kind: ProxyPool
+metadata: {name: old, namespace: team}
+spec: {replicas: 0, template: {spec: {provider: cloud, cloudInit: {inline: %s}}}}
+`, old), 0o600))
+	u.epx("apply", "-f", "old.yaml")
+	for flags, keeps := range map[string]bool{"old --namespace team": true, "old": true, "new --namespace team": false} {
+		r := u.run("", strings.Fields("create pool --provider cloud --dry-run -o json "+flags)...)
+		var list struct{ Items []v1alpha1.ProxyPool }
+		check(json.Unmarshal([]byte(r.stdout), &list))
+		got := list.Items[len(list.Items)-1].Spec.Template.Spec.CloudInit.Inline
+		if (got == config.CloudInitV1) != keeps || strings.Contains(r.stderr, "version 1") != keeps {
+			t.Errorf("%s: printed %q and a template of %d bytes, want version 1 to be %t", flags, r.stderr, len(got), keeps)
+		}
+	}
+	u.expect(1, "already exists", "create", "pool", "old", "--namespace", "team", "--provider", "cloud", "--zone", "us-central1-a")
+	u.epx("delete", "pool", "old", "--namespace", "team")
 
 	create := []string{"create", "pool", "de", "--provider", "cloud", "--zone", "us-central1-a", "--no-wait"}
 	u.expect(2, "--no-auth needs --cloud-init", append(create, "--no-auth")...)

@@ -2,13 +2,14 @@
 #
 #   kubectl apply -k config/cloud-init
 #
-# Applying a changed template replaces every VM that uses the Secret. See docs/providers/cloud-init.md.
+# A changed template replaces every VM that uses it, so a released file never changes. See docs/providers/cloud-init.md.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 secretGenerator:
 - name: proxy-cloud-init
   files:
   - user-data=user-data.yaml
+  - user-data-v2=user-data-v2.yaml
   options:
     disableNameSuffixHash: true
     labels:

@@ -3,8 +3,10 @@ package cli
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/utils/ptr"
 	kube "sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -52,6 +54,10 @@ func (a *app) completeVM(cmd *cobra.Command, p *poolFlags, spec *v1alpha1.ProxyT
 	if err != nil {
 		return err
 	}
+	if choice == cloudInitDefault && p.dryRun && spec.TLS == nil && a.mayHaveCloudInitV1(cmd) {
+		fmt.Fprintln(a.notes, "Printing version 1 of the cloud-init template, because a pool with this name may use it and version 2 would replace its VMs.")
+		template.Inline = config.CloudInitV1
+	}
 	defaults := placementDefaults[providerType]
 	if template == nil {
 		defaults.Image = "" // The default image contains no proxy.
@@ -67,6 +73,29 @@ func (a *app) completeVM(cmd *cobra.Command, p *poolFlags, spec *v1alpha1.ProxyT
 	at.MachineType, at.Image = cmp.Or(at.MachineType, defaults.MachineType), cmp.Or(at.Image, defaults.Image)
 	spec.CloudInit, spec.Placement = template, unlessZero(at)
 	return nil
+}
+
+// mayHaveCloudInitV1 reports whether the output of a dry run may be applied to a pool that has the previous built-in template.
+// It is true if the pool cannot be read.
+func (a *app) mayHaveCloudInitV1(cmd *cobra.Command) bool {
+	name := cmd.Flags().Arg(0)
+	hasV1 := func(pool v1alpha1.ProxyPool) bool {
+		return ptr.Deref(pool.Spec.Template.Spec.CloudInit, v1alpha1.CloudInit{}).Inline == config.CloudInitV1
+	}
+	c, namespace, err := a.kube(cmd.Context())
+	if err != nil {
+		return true
+	}
+	var pool v1alpha1.ProxyPool
+	if err := c.Get(cmd.Context(), kube.ObjectKey{Namespace: namespace, Name: name}, &pool); !apierrors.IsNotFound(err) {
+		return err != nil || hasV1(pool)
+	}
+	// The output names no namespace, so it may be applied in another one. A user who cannot list them all is taken to mean their own.
+	var pools v1alpha1.ProxyPoolList
+	if err := c.List(cmd.Context(), &pools, kube.MatchingFields{"metadata.name": name}); err != nil {
+		return !apierrors.IsForbidden(err)
+	}
+	return slices.ContainsFunc(pools.Items, hasV1)
 }
 
 // providerType returns "" if the type cannot be read: a dry run needs no cluster, a user may lack the permission, and a new

@@ -1,6 +1,8 @@
 package manifests
 
 import (
+	"crypto/sha256"
+	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
@@ -12,9 +14,22 @@ import (
 	shipped "github.com/egress-proxies/egress-proxies-operator/config"
 )
 
+// The spec hash covers the text of a template, so even a changed comment would replace every VM. A new text needs a new file and key.
+func TestCloudInit_ReleasedTemplateNeverChanges(t *testing.T) {
+	const released = "c6730a682b45731b6503d9a3556cdb016f8aabc975f4581d0ec1d2a2be763a72"
+	file, err := os.ReadFile(filepath.Join(root, "config", "cloud-init", "user-data.yaml"))
+	must(t, err)
+	secret := find[corev1.Secret](t, kustomize(t, "cloud-init"), "Secret", "proxy-cloud-init")
+	for where, text := range map[string][]byte{"the file": file, "the Secret": secret.Data["user-data"], "epx": []byte(shipped.CloudInitV1)} {
+		if got := fmt.Sprintf("%x", sha256.Sum256(text)); got != released {
+			t.Errorf("version 1 in %s has the SHA-256 hash %s, want %s", where, got, released)
+		}
+	}
+}
+
 func TestCloudInit_SamplesReferToTheSecretWithTheTemplate(t *testing.T) {
 	secret := find[corev1.Secret](t, kustomize(t, "cloud-init"), "Secret", "proxy-cloud-init")
-	if secret.Labels[v1alpha1.LabelCloudInit] != v1alpha1.LabelValueTrue || string(secret.Data[v1alpha1.DefaultCloudInitKey]) != shipped.CloudInit {
+	if secret.Labels[v1alpha1.LabelCloudInit] != v1alpha1.LabelValueTrue || string(secret.Data["user-data-v2"]) != shipped.CloudInit {
 		t.Errorf("the Secret lacks the label or the template: %+v", secret)
 	}
 	files, err := filepath.Glob(filepath.Join(root, "config", "samples", "proxy*.yaml"))
@@ -32,6 +47,9 @@ func TestCloudInit_SamplesReferToTheSecretWithTheTemplate(t *testing.T) {
 				users++
 				if name, _, _ := unstructured.NestedString(cloudInit, "secretRef", "name"); name != secret.Name {
 					t.Errorf("%s refers to the Secret %q, want %s", file, name, secret.Name)
+				}
+				if key, found, _ := unstructured.NestedString(cloudInit, "secretRef", "key"); found {
+					t.Errorf("%s refers to the key %q, so applying it again would replace the VMs of its earlier version", file, key)
 				}
 			}
 		}

@@ -2,7 +2,10 @@ package vmsamples
 
 import (
 	"bufio"
+	"bytes"
+	"crypto/tls"
 	"encoding/base64"
+	"encoding/pem"
 	"fmt"
 	"net"
 	"net/http"
@@ -18,8 +21,6 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
-
-const username, password = "crawler", "change-me"
 
 func TestNftables_RestrictOnlySquid(t *testing.T) {
 	guest, _ := newNetwork(t)
@@ -40,7 +41,7 @@ func TestNftables_RestrictOnlySquid(t *testing.T) {
 }
 
 func TestSquid_ForwardsCacheControlUnchanged(t *testing.T) {
-	client := startSquid(t)
+	client := startSquid(t, withoutTLS)
 	for _, sent := range []string{"", "no-cache", "max-age=0", "no-store, no-transform", `extension="a b%"`} {
 		header := ""
 		if sent != "" {
@@ -55,27 +56,53 @@ func TestSquid_ForwardsCacheControlUnchanged(t *testing.T) {
 
 // A tunnel takes two descriptors, so systemd's default of 1,024 is enough for about 500.
 func TestSquid_HoldsAThousandTunnels(t *testing.T) {
-	client := startSquid(t)
+	client := startSquid(t, withoutTLS)
 	for range 1000 {
 		request(t, client, "CONNECT "+public4+":80", "")
 	}
 }
 
+// An operator that predates spec.tls leaves its variables in the user data.
+func TestSquid_ServesPlainHTTPIfTheTLSVariablesAreNotSubstituted(t *testing.T) {
+	request(t, startSquid(t, nil), "GET http://"+public4+"/", "")
+}
+
+func TestSquid_SpeaksOnlyTLSWithACertificate(t *testing.T) {
+	for name, key := range map[string][]string{"ECDSA": ecdsaKey, "RSA": {"rsa:2048"}} {
+		t.Run(name, func(t *testing.T) {
+			cert := newCertificate(t, key...)
+			client := startSquid(t, cert.variables())
+			secure := func() net.Conn {
+				conn := tls.Client(connect(t, client), &tls.Config{InsecureSkipVerify: true})
+				must(t, conn.HandshakeContext(t.Context()))
+				if block, _ := pem.Decode(cert.cert); !bytes.Equal(conn.ConnectionState().PeerCertificates[0].Raw, block.Bytes) {
+					t.Fatal("Squid presents another certificate")
+				}
+				return conn
+			}
+			// The gateway keeps spare connections, which are used after later ones.
+			spare := secure()
+			_, err := send(secure(), "GET http://"+public4+"/", "")
+			must(t, err)
+			_, err = send(spare, "CONNECT "+public4+":80", "")
+			must(t, err)
+			_, err = send(spare, "GET /", "")
+			must(t, err)
+			if _, err := send(connect(t, client), "GET http://"+public4+"/", ""); err == nil {
+				t.Error("Squid serves a request without TLS")
+			}
+		})
+	}
+}
+
 // startSquid starts Squid in a guest as systemd does: as root, with a soft limit of 1,024 descriptors. It returns the namespace
 // from which clients connect.
-func startSquid(t *testing.T) *namespace {
+func startSquid(t *testing.T, variables []string) *namespace {
 	t.Helper()
 	guest, client := newNetwork(t)
-	dir, err := os.MkdirTemp("", "epx-sample-") //nolint:usetesting // Squid's user cannot enter t.TempDir
-	must(t, err)
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	must(t, os.Chmod(dir, 0o755))
-	hash, err := exec.CommandContext(t.Context(), "openssl", "passwd", "-6", password).Output()
-	must(t, err)
-	passwd, config := filepath.Join(dir, "passwd"), filepath.Join(dir, "squid.conf")
-	must(t, os.WriteFile(passwd, append([]byte(username+":"), hash...), 0o644))
-	must(t, os.WriteFile(config, []byte(strings.ReplaceAll(templateFile(t, "/etc/squid/squid.conf"), "/etc/squid/passwd", passwd)+
-		"pid_filename none\naccess_log none\ncache_log /dev/null\nnetdb_filename none\ndns_nameservers 127.0.0.1\n"), 0o644))
+	config := filepath.Join(boot(t, variables, nil), "test.conf")
+	must(t, os.WriteFile(config, []byte("include "+filepath.Join(filepath.Dir(config), "squid.conf")+
+		"\npid_filename none\naccess_log none\ncache_log /dev/null\nnetdb_filename none\ndns_nameservers 127.0.0.1\n"), 0o644))
 
 	var log strings.Builder
 	cmd := exec.CommandContext(t.Context(), "sh", "-c", `ulimit -Sn 1024 && exec squid -N -d 1 -f "$0"`, config)
@@ -96,20 +123,36 @@ func startSquid(t *testing.T) *namespace {
 	return client
 }
 
-// request sends a request to Squid on a new connection, which stays open, and returns the headers of its 200 response.
-func request(t *testing.T, client *namespace, line, headers string) http.Header {
+func connect(t *testing.T, client *namespace) net.Conn {
 	t.Helper()
 	conn, err := client.dial(t, 0, net.JoinHostPort(guest4, squidPort))
 	must(t, err)
 	must(t, conn.SetDeadline(time.Now().Add(30*time.Second)))
-	_, err = fmt.Fprintf(conn, "%s HTTP/1.1\r\nHost: %s\r\nProxy-Authorization: Basic %s\r\n%s\r\n",
+	return conn
+}
+
+// request sends a request to Squid on a new connection, which stays open, and returns the headers of its 200 response.
+func request(t *testing.T, client *namespace, line, headers string) http.Header {
+	t.Helper()
+	header, err := send(connect(t, client), line, headers)
+	must(t, err)
+	return header
+}
+
+// send fails unless the response has the status 200.
+func send(conn net.Conn, line, headers string) (http.Header, error) {
+	_, err := fmt.Fprintf(conn, "%s HTTP/1.1\r\nHost: %s\r\nProxy-Authorization: Basic %s\r\n%s\r\n",
 		line, public4, base64.StdEncoding.EncodeToString([]byte(username+":"+password)), headers)
-	must(t, err)
+	if err != nil {
+		return nil, err
+	}
 	response, err := http.ReadResponse(bufio.NewReader(conn), &http.Request{Method: http.MethodHead}) // No body is read.
-	must(t, err)
+	if err != nil {
+		return nil, err
+	}
 	defer response.Body.Close()
 	if response.StatusCode != http.StatusOK {
-		t.Fatalf("%s: %s", line, response.Status)
+		return nil, fmt.Errorf("%s: %s", line, response.Status)
 	}
-	return response.Header
+	return response.Header, nil
 }

@@ -2,7 +2,6 @@ package vmsamples
 
 import (
 	"net/netip"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -10,14 +9,10 @@ import (
 	"testing"
 	"unicode"
 
-	"sigs.k8s.io/yaml"
-
 	"github.com/egress-proxies/egress-proxies-operator/config"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
-
-const squidPort = "3128"
 
 func must(t *testing.T, err error) {
 	t.Helper()
@@ -26,26 +21,12 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// templateFile returns a file that the template writes.
-func templateFile(t *testing.T, path string) string {
-	t.Helper()
-	var cloudInit struct {
-		Files []struct{ Path, Content string } `json:"write_files"`
-	}
-	must(t, yaml.Unmarshal([]byte(config.CloudInit), &cloudInit))
-	for _, f := range cloudInit.Files {
-		if f.Path == path {
-			return strings.ReplaceAll(f.Content, "${PROXY_PORT}", squidPort)
-		}
-	}
-	t.Fatalf("the template does not write %s", path)
-	return ""
-}
-
 // EC2 has the lowest limit for user data, and DigitalOcean has lost Droplets whose user data was not ASCII.
 func TestTemplate_FitsEveryCloud(t *testing.T) {
 	longest := strings.Repeat("x", 128)
-	userData := strings.NewReplacer("${PROXY_PORT}", "65535", "${PROXY_USERNAME}", longest, "${PROXY_PASSWORD}", longest).Replace(config.CloudInit)
+	// These are the sizes of a 4,096-bit RSA key and its certificate.
+	userData := strings.NewReplacer("${PROXY_PORT}", "65535", "${PROXY_USERNAME}", longest, "${PROXY_PASSWORD}", longest,
+		"${PROXY_TLS_CERT}", strings.Repeat("x", 2800), "${PROXY_TLS_KEY}", strings.Repeat("x", 4400)).Replace(config.CloudInit)
 	if !strings.HasPrefix(userData, "#cloud-config\n") {
 		t.Error("the first line is not #cloud-config")
 	}
@@ -65,15 +46,16 @@ func TestSquid_ParsesTheConfigurationWithoutWarnings(t *testing.T) {
 	if _, err := exec.LookPath("squid"); err != nil {
 		t.Skip("squid is not installed; run hack/install")
 	}
-	file := filepath.Join(t.TempDir(), "squid.conf")
-	must(t, os.WriteFile(file, []byte(templateFile(t, "/etc/squid/squid.conf")), 0o600))
-	out, err := exec.CommandContext(t.Context(), "squid", "-k", "parse", "-f", file).CombinedOutput()
-	if err != nil {
-		t.Errorf("%v\n%s", err, out)
-	}
-	for line := range strings.Lines(string(out)) {
-		if strings.Contains(line, "WARNING") && !strings.Contains(line, "HTTP requires the use of Via") || strings.Contains(line, "ERROR") || strings.Contains(line, "FATAL") {
-			t.Error(line)
+	for name, variables := range map[string][]string{"plain": withoutTLS, "TLS": newCertificate(t, ecdsaKey...).variables()} {
+		file := filepath.Join(boot(t, variables, nil), "squid.conf")
+		out, err := exec.CommandContext(t.Context(), "squid", "-k", "parse", "-f", file).CombinedOutput()
+		if err != nil {
+			t.Errorf("%s: %v\n%s", name, err, out)
+		}
+		for line := range strings.Lines(string(out)) {
+			if strings.Contains(line, "WARNING") && !strings.Contains(line, "HTTP requires the use of Via") || strings.Contains(line, "ERROR") || strings.Contains(line, "FATAL") {
+				t.Errorf("%s: %s", name, line)
+			}
 		}
 	}
 }
