@@ -110,7 +110,8 @@ func (c *Cloud) routeAWS(q *call) (Op, func() response) {
 	case "DescribeSubnets":
 		id := f.Get("SubnetId.1")
 		return OpOther, func() response {
-			return ok(tag("subnetSet", tag("item", text("subnetId", id), text("vpcId", "vpc-00000001"), text("availabilityZone", zoneOf(id)))))
+			return ok(tag("subnetSet", tag("item", text("subnetId", id), text("vpcId", "vpc-00000001"), text("availabilityZone", zoneOf(id)),
+				text("assignIpv6AddressOnCreation", c.account.IPv6Subnets))))
 		}
 	case "DescribeInstanceTypes":
 		arch := map[bool]string{true: "arm64", false: "x86_64"}[strings.Contains(f.Get("InstanceType.1"), "g.")]
@@ -202,6 +203,9 @@ func (c *Cloud) instance(m *Machine) string {
 		code := cmp.Or(reasons[m.failure], "Server.InternalError")
 		extra = tag("stateReason", text("code", code), text("message", code+": the instance was terminated"))
 	}
+	if m.IPv6 {
+		extra += tag("networkInterfaceSet", tag("item", tag("ipv6AddressesSet", tag("item", text("ipv6Address", fmt.Sprintf("2001:db8::%x", m.ID))))))
+	}
 	if strings.Contains(m.Request, "MarketType=spot") {
 		extra += text("instanceLifecycle", "spot")
 	}
@@ -219,7 +223,8 @@ func (c *Cloud) runInstance(q *call, f form) response {
 		Zone: zoneOf(f.Get("NetworkInterface.1.SubnetId")), Image: f.Get("ImageId"), UserData: string(userData), Token: f.Get("ClientToken"),
 		Labels: f.tags(), Request: q.body,
 	}
-	m.Name = m.Labels["Name"]
+	m.Name, m.Type = m.Labels["Name"], f.Get("InstanceType")
+	m.IPv6 = c.account.IPv6Subnets && f.Get("NetworkInterface.1.Ipv6AddressCount") != "0"
 	for _, earlier := range c.machines {
 		switch {
 		case m.Token == "" || earlier.Token != m.Token || earlier.Zone != m.Zone:
@@ -230,6 +235,9 @@ func (c *Cloud) runInstance(q *call, f form) response {
 		default:
 			return response{}
 		}
+	}
+	if p := c.obstacle(m); p.code != "" {
+		return rejectAWS(q, p)
 	}
 	for _, p := range f.each("NetworkInterface.1.SecurityGroupId", "") {
 		m.Firewalls = append(m.Firewalls, f.Get(p))

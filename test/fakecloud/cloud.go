@@ -42,6 +42,9 @@ const (
 type Machine struct {
 	ID                                     int
 	Name, Zone, Image, UserData, Token, IP string
+	Type                                   string
+	// IPv6 is set if the machine also has an IPv6 address.
+	IPv6 bool
 	// Labels are DigitalOcean's tags without values.
 	Labels    map[string]string
 	Firewalls []string
@@ -77,6 +80,7 @@ type Cloud struct {
 	tags      map[string]bool
 	delayed   []delayed
 	holdBoot  bool
+	account   Account
 	hook      func(Op) Fault
 	requests  []Request
 }

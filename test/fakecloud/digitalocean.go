@@ -1,6 +1,7 @@
 package fakecloud
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -41,10 +42,12 @@ func (c *Cloud) routeDigitalOcean(q *call) (Op, func() response) {
 		return OpOther, func() response {
 			return jsonResponse(http.StatusOK, object{"account": object{
 				"uuid": "b6fr89dbf6d9156cace5f3c78dc9851d957381ef", "email": "crawlers@example.com", "email_verified": true, "status": "active",
-				"status_message": "", "droplet_limit": 1000, "floating_ip_limit": 3,
+				"status_message": "", "droplet_limit": cmp.Or(c.account.Limit, 1000), "floating_ip_limit": 3,
 				"team": object{"name": "crawlers", "uuid": map[bool]string{false: team, true: strings.Repeat("0", 40)}[q.other]},
 			}})
 		}
+	case "GET sizes":
+		return OpOther, func() response { return c.sizes(q) }
 	case "GET droplets":
 		if q.URL.Query().Has("name") {
 			return OpFind, func() response { return c.droplets(q) }
@@ -107,6 +110,17 @@ func (c *Cloud) digitalOceanList(q *call, key string, items []object) response {
 	return jsonResponse(http.StatusOK, object{key: page, "links": object{}, "meta": object{"total": len(items)}})
 }
 
+func (c *Cloud) sizes(q *call) response {
+	var sizes []object
+	for _, t := range c.Kind.Types() {
+		regions := c.inStock(t.Name)
+		sizes = append(sizes, object{
+			"slug": t.Name, "vcpus": t.VCPUs, "memory": t.MemoryMiB, "price_monthly": json.Number(t.Monthly), "regions": regions, "available": len(regions) > 0,
+		})
+	}
+	return c.digitalOceanList(q, "sizes", sizes)
+}
+
 func (c *Cloud) tagsOf(m *Machine) []string {
 	if c.now.Before(m.labelled) {
 		return []string{}
@@ -141,15 +155,20 @@ func (c *Cloud) droplets(q *call) response {
 
 func (c *Cloud) createDroplet(q *call) response {
 	var in struct {
-		Name, Region string
-		Image        any
-		UserData     string `json:"user_data"`
-		Tags         []string
+		Name, Region, Size string
+		IPv6               bool
+		Image              any
+		UserData           string `json:"user_data"`
+		Tags               []string
 	}
 	if err := json.Unmarshal([]byte(q.body), &in); err != nil || len(in.UserData) > 64<<10 {
 		return c.refuse(q, Invalid, "invalid request")
 	}
 	m := Machine{Name: in.Name, Zone: in.Region, Image: fmt.Sprint(in.Image), UserData: in.UserData, Labels: map[string]string{}, Request: q.body}
+	m.Type, m.IPv6 = in.Size, in.IPv6
+	if p := c.obstacle(m); p.code != "" {
+		return rejectDigitalOcean(q, p)
+	}
 	for _, tag := range in.Tags {
 		if !tagForm.MatchString(tag) {
 			return c.refuse(q, Invalid, "invalid tag")

@@ -53,6 +53,8 @@ func (c *Cloud) routeHetzner(q *call) (Op, func() response) {
 			return OpFind, func() response { return c.servers(q) }
 		}
 		return OpList, func() response { return c.servers(q) }
+	case "GET /server_types":
+		return OpOther, func() response { return c.serverTypes(q) }
 	case "GET /servers/actions":
 		return OpOther, func() response { return c.serverActions(q, id) }
 	case "POST /servers":
@@ -97,7 +99,7 @@ func (c *Cloud) server(m *Machine) object {
 	status := map[string]string{Invisible: "initializing", Starting: "off", Running: "running", Stopped: "off", Strange: "migrating", Deleting: "deleting"}
 	return object{
 		"id": m.ID, "name": m.Name, "status": status[c.phase(m)], "created": m.created, "labels": m.Labels,
-		"location": object{"name": m.Zone}, "public_net": object{"ipv4": object{"ip": m.IP}},
+		"location": object{"name": m.Zone}, "server_type": object{"name": m.Type}, "public_net": object{"ipv4": object{"ip": m.IP}},
 	}
 }
 
@@ -113,6 +115,25 @@ func (c *Cloud) servers(q *call) response {
 		}
 	}
 	return c.hetznerList(q, "servers", found)
+}
+
+func (c *Cloud) serverTypes(q *call) response {
+	var found []object
+	for i, t := range c.Kind.Types() {
+		if name := q.URL.Query().Get("name"); name != "" && name != t.Name {
+			continue
+		}
+		var locations, prices []object
+		for _, place := range c.Kind.Places() {
+			locations = append(locations, object{"name": place, "available": slices.Contains(c.inStock(t.Name), place)})
+			prices = append(prices, object{"location": place, "price_monthly": object{"net": t.Monthly, "gross": t.Monthly}})
+		}
+		found = append(found, object{
+			"id": i + 1, "name": t.Name, "cores": t.VCPUs, "memory": t.MemoryMiB / 1024, "locations": locations, "prices": prices,
+			"architecture": map[bool]string{true: "arm", false: "x86"}[t.ARM],
+		})
+	}
+	return c.hetznerList(q, "server_types", found)
 }
 
 func (c *Cloud) serverActions(q *call, id int) response {
@@ -136,6 +157,10 @@ func (c *Cloud) createServer(q *call) response {
 		UserData       string `json:"user_data"`
 		Labels         map[string]string
 		Firewalls      []struct{ Firewall int }
+		Type           string `json:"server_type"`
+		PublicNet      *struct {
+			IPv6 bool `json:"enable_ipv6"`
+		} `json:"public_net"`
 	}
 	if err := json.Unmarshal([]byte(q.body), &in); err != nil || len(in.UserData) > 32<<10 {
 		return c.refuse(q, Invalid, "")
@@ -149,6 +174,10 @@ func (c *Cloud) createServer(q *call) response {
 		return rejectHetzner(q, problem{409, "uniqueness_error", "server name is already used"})
 	}
 	m := Machine{Name: in.Name, Zone: in.Location, Image: fmt.Sprint(in.Image), UserData: in.UserData, Labels: in.Labels, Request: q.body}
+	m.Type, m.IPv6 = in.Type, in.PublicNet == nil || in.PublicNet.IPv6
+	if p := c.obstacle(m); p.code != "" {
+		return rejectHetzner(q, p)
+	}
 	for _, f := range in.Firewalls {
 		m.Firewalls = append(m.Firewalls, strconv.Itoa(f.Firewall))
 	}
