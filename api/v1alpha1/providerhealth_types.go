@@ -48,6 +48,11 @@ type ProviderHealthStatus struct {
 	// +kubebuilder:validation:MaxLength=64
 	// +optional
 	Revision string `json:"revision,omitempty"`
+	// maxInstances is the provider's limit on instances. It is absent if there is none.
+	// +kubebuilder:validation:Minimum=0
+	// +kubebuilder:validation:Maximum=1000000
+	// +optional
+	MaxInstances int32 `json:"maxInstances,omitempty"`
 	// checkedTime is when the reported check finished.
 	// +kubebuilder:validation:Type=string
 	// +kubebuilder:validation:Format=date-time

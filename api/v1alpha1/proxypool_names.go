@@ -64,3 +64,6 @@ func (p *Proxy) PoolRef() *metav1.OwnerReference {
 	}
 	return nil
 }
+
+// DefaultMaxSurge applies if strategy.maxSurge is not set.
+const DefaultMaxSurge = "25%"

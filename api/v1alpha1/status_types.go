@@ -116,6 +116,10 @@ type ProxyStatus struct {
 	// one.
 	// +optional
 	Recreations *Recreations `json:"recreations,omitempty"`
+	// previousProbeFailure is why the previous instance failed its probes. It is removed when the next one has a health check result.
+	// +kubebuilder:validation:MaxLength=1024
+	// +optional
+	PreviousProbeFailure string `json:"previousProbeFailure,omitempty"`
 	// conditions are Provisioned, Healthy and Ready.
 	// +kubebuilder:validation:XValidation:rule="self.all(c, c.lastTransitionTime >= timestamp('0001-01-01T00:00:00Z'))",message="lastTransitionTime must be a time in the form 2006-01-02T15:04:05Z"
 	// +listType=map

@@ -156,6 +156,13 @@ spec:
                 x-kubernetes-validations:
                 - message: lastTransitionTime must be a time in the form 2006-01-02T15:04:05Z
                   rule: self.all(c, c.lastTransitionTime >= timestamp('0001-01-01T00:00:00Z'))
+              maxInstances:
+                description: maxInstances is the provider's limit on instances. It
+                  is absent if there is none.
+                format: int32
+                maximum: 1000000
+                minimum: 0
+                type: integer
               revision:
                 description: revision identifies the provider configuration that was
                   checked.

@@ -983,6 +983,11 @@ spec:
                 maximum: 65535
                 minimum: 0
                 type: integer
+              previousProbeFailure:
+                description: previousProbeFailure is why the previous instance failed
+                  its probes. It is removed when the next one has a health check result.
+                maxLength: 1024
+                type: string
               providerID:
                 description: providerID is the full ID of the instance at the backend.
                   The operator writes it before it creates the instance.

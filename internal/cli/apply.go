@@ -18,6 +18,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
 	utilyaml "k8s.io/apimachinery/pkg/util/yaml"
 	kube "sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
@@ -124,6 +125,10 @@ func (a *app) warnAbout(ctx context.Context, c kube.Client, objects []*unstructu
 		inTemplate, _, _ := unstructured.NestedString(o.Object, "spec", "template", "spec", "provider")
 		if provider += inTemplate; provider != "" && len(providers) > 0 && !slices.Contains(providers, provider) {
 			fmt.Fprintf(a.notes, "Warning: %s %s names the provider %s, but the operator has only %s.\n", o.GetKind(), o.GetName(), provider, strings.Join(providers, ", "))
+		}
+		var pool v1alpha1.ProxyPool
+		if o.GetKind() == v1alpha1.KindProxyPool && runtime.DefaultUnstructuredConverter.FromUnstructured(o.Object, &pool) == nil {
+			a.warnAboutProvider(ctx, c, &pool)
 		}
 		if labels := o.GetLabels(); o.GetKind() == "Secret" && labels[v1alpha1.LabelProxyAuth]+labels[v1alpha1.LabelCloudInit] == "" {
 			fmt.Fprintf(a.notes, "Warning: Proxies cannot use the Secret %s without the label %s or %s.\n", o.GetName(), v1alpha1.LabelProxyAuth, v1alpha1.LabelCloudInit)

@@ -115,9 +115,21 @@ func poolProgress(pool *v1alpha1.ProxyPool) progress {
 		p.text += ": " + c.Message
 		// Members on a VM fail their probes until they have booted, so that alone does not end the wait.
 		p.stuck = c.Reason != v1alpha1.PoolReasonMembersFailing && c.Reason != v1alpha1.PoolReasonDeletionBacklog
+	} else if f := retriedFailure(pool); f != nil {
+		p.text += "; an earlier member failed: " + f.Reason + ": " + f.Message
 	}
 	p.done = s.ReadyReplicas == s.DesiredReplicas && s.Replicas == s.DesiredReplicas && s.UpdatedReplicas == s.DesiredReplicas
 	return p
+}
+
+// retriedFailure returns the last failure of a placement whose new members are starting, unless it was only a quota.
+func retriedFailure(pool *v1alpha1.ProxyPool) *v1alpha1.PlacementFailure {
+	for _, p := range pool.Status.Placements {
+		if p.Failure != nil && p.Failure.Reason != v1alpha1.ReasonQuotaExceeded && p.ReadyReplicas < p.Replicas {
+			return p.Failure
+		}
+	}
+	return nil
 }
 
 // poolFault returns the condition that says why a pool is not Ready or not up to date, unless it only needs time.

@@ -127,6 +127,7 @@ func (a *app) createPool(cmd *cobra.Command, name string, p *poolFlags) error {
 	} else if err != nil {
 		return err
 	}
+	a.warnAboutProvider(ctx, c, pool)
 	for _, secret := range secrets {
 		secret.Namespace = namespace
 		if err := ensureSecret(ctx, c, secret); err != nil {

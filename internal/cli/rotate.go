@@ -51,6 +51,7 @@ func (a *app) rotatePool(cmd *cobra.Command, name string, w waiting) error {
 		template.Annotations = map[string]v1alpha1.AnnotationValue{}
 	}
 	template.Annotations[v1alpha1.AnnotationReplace] = v1alpha1.AnnotationValue(replaceRequest())
+	a.warnAboutProvider(cmd.Context(), c, &pool)
 	if err := c.Patch(cmd.Context(), &pool, patch); err != nil {
 		return a.writeFailed(cmd.Context(), c, &pool, err)
 	}

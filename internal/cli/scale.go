@@ -67,6 +67,7 @@ func (a *app) scaleCommand() *cobra.Command {
 			if err := s.apply(cmd, &pool.Spec); err != nil {
 				return err
 			}
+			a.warnAboutProvider(cmd.Context(), c, &pool)
 			if err := c.Patch(cmd.Context(), &pool, patch); err != nil {
 				return a.writeFailed(cmd.Context(), c, &pool, err)
 			}

@@ -65,6 +65,21 @@ const (
 	Unhealthy
 )
 
+// Symptom is how the probe of a Managed proxy has failed, as far as that points to a cause.
+type Symptom uint8
+
+// The symptoms.
+const (
+	// SymptomNone is that of a success, of an External proxy, and of a verdict that was restored from the status.
+	SymptomNone Symptom = iota
+	SymptomOther
+	SymptomNoAnswer
+	SymptomRefused
+	SymptomCertificate
+	SymptomNoTLS
+	SymptomCredentials
+)
+
 // Verdict is what the health engine says of one subject.
 type Verdict struct {
 	Subject Subject
@@ -73,6 +88,8 @@ type Verdict struct {
 	Held bool
 	// ExitVaries says that Exit is empty because it keeps changing.
 	ExitVaries bool
+	// Symptom classifies the failure that Message describes.
+	Symptom Symptom
 	// Reason is one of the reasons of the Healthy condition.
 	Reason string
 	// Message is deterministic and free of secrets.

@@ -2,6 +2,7 @@ package health
 
 import (
 	"cmp"
+	"strings"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
@@ -126,6 +127,7 @@ func (j *judge) observe(r Result, at time.Time, by rules) (report bool) {
 	}
 	j.seeded, j.verdict.Held = false, false
 	j.verdict.Health, j.verdict.Reason, j.verdict.Message, j.verdict.At = health, r.Reason, r.Message, at
+	j.verdict.Symptom = r.Symptom
 	j.moved, j.stood = 0, false
 	if r.OK {
 		j.verdict.Latency = r.Latency
@@ -167,7 +169,7 @@ func (j *judge) hasMoved() bool {
 }
 
 // refreshes reports whether r, which changes nothing about the health, makes the last report too stale to stand: the
-// latency of a healthy proxy is another for good, or an unhealthy one now fails for another reason.
+// latency of a healthy proxy is another for good, or an unhealthy one now fails for another reason or with another symptom.
 func (j *judge) refreshes(r Result, tookBefore time.Duration, at time.Time, by rules) bool {
 	since := at.Sub(j.verdict.At)
 	if since >= 0 && since < by.minReport {
@@ -178,7 +180,9 @@ func (j *judge) refreshes(r Result, tookBefore time.Duration, at time.Time, by r
 		agrees := j.side(r.Latency)*j.moved > 0 && j.side(min(r.Latency, tookBefore))*j.moved > 0
 		return j.hasMoved() && agrees && (since < 0 || since >= latencyReports*by.minReport)
 	case j.verdict.Health == fleet.Unhealthy && !r.OK:
-		return r.Reason != j.verdict.Reason
+		// A verdict that was restored from the status has no symptom, but its message begins with that of the probe.
+		otherSymptom := r.Symptom != j.verdict.Symptom && !strings.HasPrefix(j.verdict.Message, r.Message)
+		return r.Reason != j.verdict.Reason || otherSymptom
 	}
 	return false
 }

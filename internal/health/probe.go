@@ -75,6 +75,8 @@ type Result struct {
 	TargetRefused bool
 	// AtProxy says that the proxy could not be reached or rejected the credentials, which the probe URL cannot be the cause of.
 	AtProxy bool
+	// Symptom is set for each failure of a Managed proxy.
+	Symptom fleet.Symptom
 	// Inconclusive: the probe was interrupted or this process ran out of descriptors. It says nothing about the proxy.
 	Inconclusive bool
 }
@@ -125,6 +127,9 @@ func (p *TunnelProber) Probe(ctx context.Context, t Target) Result {
 			AtProxy:       failed.atProxy || failed.reason == v1alpha1.ReasonProxyAuthFailed,
 			Inconclusive:  failed.inconclusive,
 		}
+		if !t.External {
+			r.addSymptom(failed)
+		}
 	}
 	r.Message = unique.Make(clean(r.Message)).Value() // verdicts keep it, and most have the same
 	r.Bytes = got.bytes
@@ -164,7 +169,7 @@ func (p *TunnelProber) try(parent context.Context, t *Target, via upstream.Proxy
 	conn, err := p.dialer.Dial(ctx, &via, deadline)
 	if err != nil {
 		failed = dialFailure(parent, dialled, err)
-		failed.atProxy = true
+		failed.atProxy, failed.dialErr = true, err
 		return answer{}, failed
 	}
 	defer func() {

@@ -238,7 +238,7 @@ func failures(t *testing.T) (all []failure) {
 		add(tlsFailure("example.com", err))
 	}
 	add(&failure{reason: v1alpha1.ReasonTLSFailed, message: "spec.healthCheck.tls." + upstream.ErrNoCertificate.Error()})
-	for _, err := range []error{upstream.ErrNoCertificate, io.EOF, &tls.CertificateVerificationError{Err: x509.HostnameError{}}} {
+	for _, err := range []error{upstream.ErrNoCertificate, upstream.ErrOtherCertificate, io.EOF, &tls.CertificateVerificationError{Err: x509.HostnameError{}}} {
 		add(proxyTLSFailure(err))
 	}
 	for _, via := range []upstream.Proxy{{}, {Username: "u"}, {Scheme: upstream.SOCKS5}, {Scheme: upstream.SOCKS5, Username: "u"}} {
@@ -258,6 +258,7 @@ func failures(t *testing.T) (all []failure) {
 	r := NewProber(ProberOptions{}).Probe(t.Context(), Target{Probe: v1alpha1.Probe{URL: "ftp://example.com"}})
 	add(&failure{reason: r.Reason, message: r.Message})
 
+	add(&failure{reason: v1alpha1.ReasonTLSFailed, message: messageNoTLS})
 	add(&failure{reason: v1alpha1.ReasonSharedCauseSuspected, message: messageHeld})
 	add(&failure{reason: v1alpha1.ReasonTrafficSucceeded, message: messageTraffic})
 	add(&failure{reason: v1alpha1.ReasonNotProbed, message: messageNotProbed})

@@ -33,6 +33,8 @@ type failure struct {
 	inconclusive  bool
 	// everyExit says that the vendor would respond in the same way for any other exit.
 	everyExit bool
+	// dialErr is why no connection to the proxy came about, or nil.
+	dialErr error
 }
 
 // stage is where in a probe something went wrong. The reason follows from the stage, save for timeouts.

@@ -2,6 +2,7 @@ package pool
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -97,6 +98,22 @@ func TestRollout_CorrectingAHealthCheckRepairsTheMembersInPlace(t *testing.T) {
 	w.edit(`template: {spec: {healthCheck: null}}`)
 	w.run(time.Minute)
 	want(t, "members created and Ready", []int{len(w.created), w.count(isReady)}, []int{3, 3})
+}
+
+func TestPool_KeepsShowingWhyAMemberFailedWhileItsReplacementStarts(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, `{replicas: 1, template: {spec: {placement: {image: bad}}}}`)
+	w.run(2 * bootTime)
+	starting := false
+	for range 180 {
+		w.step(10 * time.Second)
+		c := w.condition(v1alpha1.ConditionReady)
+		starting = starting || c.Reason == v1alpha1.PoolReasonStarting
+		if !strings.Contains(c.Message, "DialFailed: simulated") {
+			t.Fatalf("Ready is %s: %s", c.Reason, c.Message)
+		}
+	}
+	want(t, "a replacement was seen starting", starting, true)
 }
 
 func TestRollout_ReplacesDriftedMembers(t *testing.T) {

@@ -11,6 +11,15 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
 )
 
+func TestRotation_BehindAQuotaNamesTheRemedies(t *testing.T) {
+	t.Parallel()
+	w := started(t, `{replicas: 3, rotation: {afterBans: 1}}`)
+	w.quota[""] = 3
+	w.report(w.names(isReady)[0], lease.ResultBanned)
+	w.run(time.Minute)
+	w.wantReason(v1alpha1.ConditionRotationBlocked, v1alpha1.PoolReasonNoRoomToSurge, "raise the provider's maxInstances or the cloud's quota")
+}
+
 func TestRotation_CountsBansOncePerLeaseWithinTheWindow(t *testing.T) {
 	t.Parallel()
 	w := started(t, `{replicas: 1, rotation: {afterBans: 2}}`)

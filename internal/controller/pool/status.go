@@ -25,7 +25,8 @@ func (d *decision) whyClosed() explanation {
 	}
 	if d.noRoom() && len(d.members)+len(d.creations) >= d.desired {
 		p := d.placements[slices.IndexFunc(d.placements, (*placement).atQuota)]
-		return explanation{v1alpha1.PoolReasonNoRoomToSurge, fmt.Sprintf("there is no room for an extra member; raise the quota, or set strategy.maxUnavailable "+
+		return explanation{v1alpha1.PoolReasonNoRoomToSurge, fmt.Sprintf("no member can be replaced, because there is no room for an extra one; "+
+			"raise the provider's maxInstances or the cloud's quota, make the pool smaller, or set strategy.maxUnavailable "+
 			"to delete members before their replacements are Ready (placement %s: %s)", p.name, p.failure.Message)}
 	}
 	p := d.placements[0]
@@ -42,6 +43,17 @@ func (d *decision) trouble() explanation {
 		return explanation{v1alpha1.PoolReasonMembersFailing, fmt.Sprintf("member %s is not Ready: %s: %s", m.Name, m.readiness.Reason, m.readiness.Message)}
 	}
 	return d.creationBlock
+}
+
+// earlierFailure returns a suffix that says why the predecessor of a starting member failed, or "". The new one is likely to fail in the
+// same way, but takes minutes to show it. That does not hold for a quota, which has let the new member through.
+func (d *decision) earlierFailure() string {
+	for _, m := range d.members {
+		if p := m.placement; p != nil && !m.everReady() && p.failure != nil && p.failure.Reason != v1alpha1.ReasonQuotaExceeded {
+			return fmt.Sprintf("; an earlier member of placement %s failed: %s: %s", p.name, p.failure.Reason, p.failure.Message)
+		}
+	}
+	return ""
 }
 
 // summarize fills in the status as it will be once the deletions are done. New members are counted when they are seen.
@@ -69,13 +81,13 @@ func (d *decision) summarize() {
 	case st.ReadyReplicas >= st.DesiredReplicas:
 		d.condition(v1alpha1.ConditionReady, true, explanation{v1alpha1.ReasonReady, "the desired number of members is Ready"})
 	default:
-		d.condition(v1alpha1.ConditionReady, false, cmp.Or(trouble, explanation{v1alpha1.PoolReasonStarting, "waiting for members to become Ready"}))
+		d.condition(v1alpha1.ConditionReady, false, cmp.Or(trouble, explanation{v1alpha1.PoolReasonStarting, "waiting for members to become Ready" + d.earlierFailure()}))
 	}
 
 	if st.UpdatedReplicas == st.Replicas && len(d.updates) == 0 {
 		d.condition(v1alpha1.ConditionUpToDate, true, explanation{v1alpha1.PoolReasonUpToDate, "every member matches the template"})
 	} else {
-		d.condition(v1alpha1.ConditionUpToDate, false, cmp.Or(trouble, explanation{v1alpha1.PoolReasonRollingOut, "members are being updated or replaced"}))
+		d.condition(v1alpha1.ConditionUpToDate, false, cmp.Or(trouble, explanation{v1alpha1.PoolReasonRollingOut, "members are being updated or replaced" + d.earlierFailure()}))
 	}
 
 	if slices.ContainsFunc(d.members, budgeted) && (trouble.reason != v1alpha1.PoolReasonMembersFailing || slices.ContainsFunc(d.members, stuckReplacement)) {

@@ -28,6 +28,7 @@ const (
 func (e *entry) status(problem string, tooLate string, now time.Time) v1alpha1.ProviderHealthStatus {
 	s := v1alpha1.ProviderHealthStatus{
 		Type: cut(e.handle.Type, 63), Revision: cut(e.handle.Revision, 64), TargetsTotal: count(len(e.targets)), Targets: shown(e.targets),
+		MaxInstances: e.handle.MaxInstances,
 	}
 	if !e.ended.unsupported {
 		at := metav1.NewTime(e.checked)

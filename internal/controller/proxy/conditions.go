@@ -69,7 +69,7 @@ func (ps *pass) notReady(because *metav1.Condition, otherwise string) {
 	if because != nil {
 		reason, message = because.Reason, because.Message
 	}
-	ps.condition(v1alpha1.ConditionReady, metav1.ConditionFalse, reason, message)
+	ps.condition(v1alpha1.ConditionReady, metav1.ConditionFalse, reason, ps.withPreviousFailure(message))
 }
 
 // phase sums p up for people.

@@ -31,6 +31,7 @@ func (ps *pass) health() {
 		if now.Endpoint.Host == "" {
 			message = "the proxy has no address to probe yet"
 		}
+		ps.keepProbeFailure(last)
 		ps.verdict(fleet.Verdict{Reason: v1alpha1.ReasonNotProbed, Message: message})
 	}
 	// Otherwise the engine has not got to it yet, after a restart: what is on record stands until it has.
@@ -54,11 +55,12 @@ func (ps *pass) verdict(v fleet.Verdict) {
 	if reason == "" {
 		reason = v1alpha1.ReasonNotProbed
 	}
-	ps.condition(v1alpha1.ConditionHealthy, status, reason, v.Message)
+	ps.condition(v1alpha1.ConditionHealthy, status, reason, ps.explained(v))
 	st := &ps.p.Status
 	st.LatencyMillis, st.LastHealthCheckTime, st.CredentialRevision = nil, nil, ""
 	if v.Health != fleet.HealthUnknown {
 		st.CredentialRevision = cmp.Or(v.StandIn, v.Subject.CredentialRevision)
+		st.PreviousProbeFailure = ""
 	}
 	if v.Health == fleet.Healthy {
 		if st.ReplacingSince != nil && st.DrainingSince == nil {

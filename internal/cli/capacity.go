@@ -1,0 +1,105 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/util/intstr"
+	"k8s.io/utils/ptr"
+	kube "sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+)
+
+// warnAboutProvider prints what the provider of pool is known to have against it, so it belongs before the write that rents instances.
+// It prints nothing for a pool with several providers, or for a user who may not read the ProviderHealth.
+func (a *app) warnAboutProvider(ctx context.Context, c kube.Client, pool *v1alpha1.ProxyPool) {
+	var health v1alpha1.ProviderHealth
+	name := onlyProvider(pool)
+	if name == "" || c.Get(ctx, kube.ObjectKey{Name: name}, &health) != nil {
+		return
+	}
+	for _, target := range health.Status.Targets {
+		if warning, ok := strings.CutPrefix(target.Message, provider.WarningPrefix); ok {
+			fmt.Fprintf(a.notes, "Warning: provider %s: %s.\n", name, printable(warning, ""))
+			break
+		}
+	}
+	if limit := int(health.Status.MaxInstances); limit > 0 {
+		if warning := capacityWarning(pool, limit, takenByOtherPools(ctx, c, pool)); warning != "" {
+			fmt.Fprintf(a.notes, "Warning: %s.\n", warning)
+		}
+	}
+}
+
+// onlyProvider returns the provider of all placements of pool, or "" if they differ.
+func onlyProvider(pool *v1alpha1.ProxyPool) string {
+	if names := slices.Compact(providersOf(pool)); len(names) == 1 {
+		return names[0]
+	}
+	return ""
+}
+
+// takenByOtherPools returns how many members the other pools that the user may list have, or are about to have, at the provider of pool.
+func takenByOtherPools(ctx context.Context, c kube.Client, pool *v1alpha1.ProxyPool) (n int) {
+	var pools v1alpha1.ProxyPoolList
+	if err := c.List(ctx, &pools); apierrors.IsForbidden(err) {
+		_ = c.List(ctx, &pools, kube.InNamespace(pool.Namespace)) // Without the list, the warning covers only this pool.
+	}
+	name := onlyProvider(pool)
+	for i := range pools.Items {
+		if other := &pools.Items[i]; kube.ObjectKeyFromObject(other) != kube.ObjectKeyFromObject(pool) {
+			n += membersAt(other, name)
+		}
+	}
+	return n
+}
+
+func membersAt(pool *v1alpha1.ProxyPool, providerName string) (n int) {
+	if onlyProvider(pool) == providerName {
+		return int(ptr.Deref(pool.Spec.Replicas, pool.Status.DesiredReplicas))
+	}
+	providers := providersOf(pool)
+	for _, status := range pool.Status.Placements {
+		i := slices.IndexFunc(pool.Spec.Placements, func(p v1alpha1.PoolPlacement) bool { return p.Name == status.Name })
+		if i >= 0 && providers[i] == providerName {
+			n += int(status.Replicas)
+		}
+	}
+	return n
+}
+
+// capacityWarning says how a maxInstances of limit, of which other pools have taken some, holds pool back. It returns "" if it does not.
+func capacityWarning(pool *v1alpha1.ProxyPool, limit, taken int) string {
+	size := int(ptr.Deref(pool.Spec.Replicas, 0))
+	if pool.Spec.Autoscaling != nil {
+		size = int(pool.Spec.Autoscaling.MaxReplicas)
+	}
+	strategy := ptr.Deref(pool.Spec.Strategy, v1alpha1.Strategy{})
+	// The API server rejects the values for which these fail.
+	surge, _ := intstr.GetScaledValueFromIntOrPercent(cmp.Or(strategy.MaxSurge, ptr.To(intstr.FromString(v1alpha1.DefaultMaxSurge))), size, true)
+	unavailable, _ := intstr.GetScaledValueFromIntOrPercent(strategy.MaxUnavailable, size, false)
+	room := max(limit-taken, 0)
+	var effect string
+	switch {
+	case size > room:
+		effect = fmt.Sprintf("can have only %d of its %s", room, counted(size, "proxy", "proxies"))
+	case size+surge <= room || unavailable > 0:
+		return ""
+	case size == room:
+		effect = fmt.Sprintf("cannot rotate while it has %s, because each replacement starts before the old proxy is deleted", counted(size, "proxy", "proxies"))
+	default:
+		effect = fmt.Sprintf("can replace only %s at a time instead of %d", counted(room-size, "proxy", "proxies"), surge)
+	}
+	others := ""
+	if taken > 0 {
+		others = fmt.Sprintf(" and other pools take %d", taken)
+	}
+	return fmt.Sprintf("the provider %s has maxInstances %d%s, so the pool %s %s. Raise maxInstances to %d in the providers file, or make the pool smaller",
+		onlyProvider(pool), limit, others, pool.Name, effect, taken+size+surge)
+}

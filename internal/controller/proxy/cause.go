@@ -1,0 +1,83 @@
+package proxy
+
+import (
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+)
+
+// advice is where the user of one type of provider has to look.
+type advice struct {
+	// unanswered is the likely cause if no packet is answered, and log is where the proxy reports its start.
+	unanswered, log string
+	// installs says that cloud-init installs the proxy after the instance has started.
+	installs bool
+}
+
+func adviceFor(providerType string) advice {
+	vm := advice{log: "/var/log/cloud-init-output.log on the VM", installs: true}
+	switch providerType {
+	case "local":
+		return advice{unanswered: "this host's firewall drops the packets, or the process hangs", log: "the proxy's log in the provider's stateDir"}
+	case "kubernetes":
+		return advice{unanswered: "a NetworkPolicy drops the packets; check that it admits the operator's Pod", log: "the log of the proxy's Pod"}
+	case "aws", "digitalocean", "gcp", "hetzner":
+		vm.unanswered = "a firewall drops the packets; check that the provider's firewall.sourceRanges, or your own firewall, " +
+			"admits the operator's public address to the proxy's port"
+	default:
+		vm.unanswered = "a firewall drops the packets, or the operator has no route to the VM's network"
+	}
+	return vm
+}
+
+// likelyCause returns the likeliest cause of a symptom and where to look, or "" if the symptom suggests none.
+func likelyCause(symptom fleet.Symptom, a advice) string {
+	switch {
+	case symptom == fleet.SymptomNoAnswer:
+		return "no packet was answered, so " + a.unanswered
+	case symptom == fleet.SymptomRefused && a.installs:
+		return "the proxy is still being installed, or it failed to install or has stopped; if this lasts for minutes, read " + a.log
+	case symptom == fleet.SymptomRefused:
+		return "the proxy is still starting or has stopped; read " + a.log
+	case symptom == fleet.SymptomCertificate && a.installs:
+		return "the cloud-init template does not install ${PROXY_TLS_CERT} and ${PROXY_TLS_KEY}, or another server answers at this address"
+	case symptom == fleet.SymptomCertificate:
+		return "another server answers at this address; read " + a.log
+	case symptom == fleet.SymptomNoTLS && a.installs:
+		return "the proxy speaks plain HTTP although spec.tls is set, or its TLS setup failed; check the cloud-init template, and read " + a.log
+	case symptom == fleet.SymptomNoTLS:
+		return "the proxy speaks plain HTTP although spec.tls is set, or its TLS setup failed; read " + a.log
+	case symptom == fleet.SymptomCredentials && a.installs:
+		return "the VM has other credentials than spec.auth; check that its image or cloud-init template uses ${PROXY_USERNAME} and ${PROXY_PASSWORD}"
+	case symptom == fleet.SymptomCredentials:
+		return "the proxy has other credentials than spec.auth; read " + a.log
+	}
+	return ""
+}
+
+// explained returns the message of v with its likely cause. A verdict that was restored from the status has no symptom, and its
+// message already has the cause.
+func (ps *pass) explained(v fleet.Verdict) string {
+	cause := likelyCause(v.Symptom, adviceFor(ps.handle.Type))
+	if cause == "" || v.Health != fleet.Unhealthy || v.Held {
+		return v.Message
+	}
+	return v.Message + "; likely cause: " + cause
+}
+
+// keepProbeFailure saves the Healthy condition of an instance that has lost its address, before that condition is reset.
+func (ps *pass) keepProbeFailure(healthy *metav1.Condition) {
+	failed := healthy != nil && healthy.Status == metav1.ConditionFalse && healthy.Reason != v1alpha1.ReasonProbesPaused
+	if failed && ps.p.Managed() && ps.p.Status.IP == "" {
+		ps.p.Status.PreviousProbeFailure = healthy.Message
+	}
+}
+
+// withPreviousFailure adds to the message of a Proxy that waits for its next instance why the previous one never worked.
+func (ps *pass) withPreviousFailure(message string) string {
+	if failure := ps.p.Status.PreviousProbeFailure; failure != "" && ps.p.DeletionTimestamp.IsZero() {
+		return message + "; the previous instance failed its probes: " + failure
+	}
+	return message
+}
