@@ -21,6 +21,7 @@ import (
 var (
 	rounds        = flag.Int("rounds", 5, "how often each workload runs for each program; the median counts")
 	onlyInspected = flag.Bool("inspected", false, "measure only inspected traffic")
+	onlyDistant   = flag.Bool("distant", false, "measure only the tunnels through a distant proxy")
 )
 
 func main() {
@@ -45,9 +46,12 @@ func run(ctx context.Context, s *harness.Sandbox) error {
 	}
 	f := harness.Figures{}
 	steps, wanted := []func(step, context.Context) error{step.inspectedCPU, step.inspectedIdle}, inspectedFigures()
-	if !*onlyInspected {
-		steps = slices.Insert(steps, 0, step.cpu, step.latency, step.idle, step.sessions, step.pick)
-		wanted = append(figures(), wanted...)
+	switch {
+	case *onlyDistant:
+		steps, wanted = []func(step, context.Context) error{step.distant}, distantFigures()
+	case !*onlyInspected:
+		steps = slices.Insert(steps, 0, step.cpu, step.latency, step.distant, step.idle, step.sessions, step.pick)
+		wanted = slices.Concat(figures(), distantFigures(), wanted)
 	}
 	for _, measure := range steps {
 		if err := harness.InSandbox(func(s *harness.Sandbox) error { return measure(step{w, s, f}, ctx) }); err != nil {

@@ -14,6 +14,7 @@
 // back, and bans.go tells the operator. Package blocks makes the decisions.
 //
 // A try leaves through an outlet (outlet.go): a proxy and, if that rotates, one of its exits. Inspected requests reuse the idle ones (shelves.go).
+// A tunnel through a busy proxy starts on a connection that was opened in advance (spares.go).
 //
 // A request gets the lowest tier that has a usable exit (tiers.go). The bytes of each try count against the Budgets of its proxy (budgets.go).
 //
@@ -90,7 +91,7 @@ type Gateway struct {
 	sites          atomic.Pointer[site.Index]
 	// totalWait is the time that requests have waited for their turns.
 	totalWait atomic.Int64
-	// life ends with Run, which then waits for errands.
+	// life ends with Run, which then waits for errands, and for spares that are connecting.
 	life    context.Context //nolint:containedctx // errands outlive the requests that cause them
 	end     context.CancelFunc
 	errands sync.WaitGroup
@@ -106,6 +107,8 @@ type Gateway struct {
 	accounts map[string]*account
 	// tries are those that are under way.
 	tries map[*try]struct{}
+	// spares are those of all proxies.
+	spares map[*spare]struct{}
 	// clients counts the admitted clients, and queued the requests in the operator's queue.
 	clients, queued fair.Counts
 	// usage, failing and working have not been reported yet. The last two have the names of proxies.
@@ -141,7 +144,7 @@ func New(o Options) *Gateway {
 		reportDue: make(chan struct{}, 1), view: newView(), holds: newHolds(), accounts: map[string]*account{}, tries: map[*try]struct{}{},
 		failing: map[string]struct{}{}, working: map[string]struct{}{}, started: o.Clock.Now(),
 		sitePool: forwardproxy.NewPool(maxIdleToSites, maxIdlePerProxy, idleTime), known: blocks.NewTable(), inquiries: map[inquiryKey]*inquiry{},
-		queries:    make(chan gatewayapi.RecentQuery, maxRecentQueries),
+		queries: make(chan gatewayapi.RecentQuery, maxRecentQueries), spares: map[*spare]struct{}{},
 		budgetsSet: make(chan struct{}, 1), pacing: newPacing(), exits: newVendorExits(), climbs: climbs{byKey: map[climbKey]*climb{}},
 	}
 	g.life, g.end = context.WithCancel(context.Background())
@@ -171,6 +174,7 @@ func (g *Gateway) stopErrands() {
 	g.end()
 	g.mu.Lock()
 	g.cutLocked(func(t *try) bool { return t.errand })
+	g.reviewSparesLocked(true)
 	g.mu.Unlock()
 	g.errands.Wait()
 }
@@ -199,4 +203,5 @@ func (g *Gateway) CutAll() {
 	defer g.mu.Unlock()
 	g.stopped = true
 	g.cutLocked(func(*try) bool { return true })
+	g.reviewSparesLocked(true)
 }

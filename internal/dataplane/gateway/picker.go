@@ -46,6 +46,8 @@ type proxy struct {
 	joined time.Time
 	// ids gives out the gateway's own exits of a rotating proxy.
 	ids rotating.Sequence
+	// stock is nil before the first tunnel that could have used a spare.
+	stock *stock
 }
 
 type classKey struct {

@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"context"
+	"errors"
 	"net"
 	"strings"
 	"sync/atomic"
@@ -26,6 +27,8 @@ type try struct {
 	// inspected says that the try carries one inspected request, or is an errand.
 	inspected, errand bool
 	site              site.Site
+	// first says that no try of the request has failed, so that there is time for a spare that turns out to be dead.
+	first bool
 	// paced says that the try must wait for a turn before it connects.
 	paced bool
 	// testing says that the try goes through a group that is blocked for the site.
@@ -75,7 +78,7 @@ func (t *try) count(up, down int) {
 // beginLocked starts a try for r through p, under h if that is not nil.
 func (g *Gateway) beginLocked(r *route, p *proxy, h *hold, now time.Time) *try {
 	o := g.outletLocked(r, p, h, now)
-	t := &try{client: r.client, host: r.host, outlet: o, spec: o.currentSpec(), hold: h}
+	t := &try{client: r.client, host: r.host, outlet: o, spec: o.currentSpec(), hold: h, first: r.failures()+r.unserved == 0}
 	t.site = g.sites.Load().Find(t.spec.Namespace, t.host)
 	if r.page != nil {
 		g.beginPageLocked(r, t, now)
@@ -145,25 +148,50 @@ func (g *Gateway) connect(ctx context.Context, t *try, d forwardproxy.Destinatio
 	if t.reused {
 		return hop, g.adopt(t, hop.Conn)
 	}
-	start := time.Now() //nolint:forbidigo // the deadlines of sockets are in real time
-	conn, err := g.dialer.Dial(ctx, via, start.Add(g.o.DialTimeout/3))
-	if err != nil {
-		return hop, err
-	}
-	err = g.adopt(t, conn)
-	if err == nil && (d.Tunnel || !hop.Proxy) {
-		_ = conn.SetDeadline(start.Add(limit))
-		err = upstream.Tunnel(conn, via, d.Address, "")
-		_ = conn.SetDeadline(time.Time{})
-	}
+	conn, deadline, err := g.open(ctx, t, d.Address, d.Tunnel || !hop.Proxy, limit)
 	if err == nil && d.Inside == forwardproxy.TLSTunnel {
-		conn, err = g.secure(conn, d.ServerName, start.Add(limit))
+		conn, err = g.secure(conn, d.ServerName, deadline)
 	}
-	if err != nil {
+	if err != nil && conn != nil {
 		conn.Cut()
 	}
 	hop.Conn = conn
 	return hop, err
+}
+
+// open gives t a connection that has carried nothing yet and, if tunnel is set, opens a tunnel to address. It also returns when limit ends.
+// The time that a dead spare has taken does not count, so that it cannot make the proxy seem slow.
+func (g *Gateway) open(ctx context.Context, t *try, address string, tunnel bool, limit time.Duration) (conn *wire.Conn, deadline time.Time, err error) {
+	var k *stock
+	if tunnel && t.first {
+		k, conn = g.takeSpare(t, g.o.Clock.Now())
+	}
+	if conn != nil {
+		deadline = socketDeadline(limit)
+		if err = g.tunnelOverSpare(t, k, conn, address); !errors.Is(err, errSpareDead) {
+			return conn, deadline, err
+		}
+	}
+	deadline = socketDeadline(limit)
+	conn, err = g.dial(ctx, &t.spec.Upstream, k)
+	if err == nil {
+		err = g.adopt(t, conn)
+	}
+	if err == nil && tunnel {
+		err = openTunnel(conn, &t.spec.Upstream, address, deadline)
+	}
+	return conn, deadline, err
+}
+
+func socketDeadline(limit time.Duration) time.Time {
+	return time.Now().Add(limit) //nolint:forbidigo // the deadlines of sockets are in real time
+}
+
+func openTunnel(conn *wire.Conn, via *upstream.Proxy, address string, deadline time.Time) error {
+	_ = conn.SetDeadline(deadline)
+	err := upstream.Tunnel(conn, via, address, "")
+	_ = conn.SetDeadline(time.Time{})
+	return err
 }
 
 func (g *Gateway) poolOf(t *try) *forwardproxy.Pool {

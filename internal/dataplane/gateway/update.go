@@ -63,6 +63,7 @@ func (g *Gateway) apply(u *gatewayapi.Update, snapshot bool) {
 		g.applySpentLocked(e)
 	}
 	g.unbanLocked(u.Unbans)
+	g.reviewSparesLocked(u.Settings != nil) // the settings say which addresses may be dialled
 	if recheck || len(u.Spent) > 0 {
 		unsettled := g.reviewTriesLocked(now)
 		if unsettled && limitsRate(u) {

@@ -1,0 +1,116 @@
+package main
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"net"
+	"net/netip"
+	"time"
+
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
+	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+)
+
+const (
+	roundTrip = 50 * time.Millisecond
+	// idleTime is just below the time after which egress-proxy itself closes a connection without a request.
+	idleTime = 9 * time.Second
+)
+
+func distantFigures() []harness.Figure {
+	return []harness.Figure{
+		harness.AtLeast("gateway_first_tunnel_round_trips", 3, "the first tunnel through a TLS proxy that is 50 ms away: TCP, TLS and CONNECT"),
+		harness.AtMost("gateway_busy_tunnel_round_trips", 1.3, "the mean of new tunnels once that proxy is busy"),
+		harness.AtMost("gateway_idle_proxy_connections", 0, "connections to that proxy 9 seconds after its last tunnel"),
+	}
+}
+
+// distant measures how long a client waits for the response to CONNECT if the gateway's only proxy speaks TLS and is far away.
+func (s step) distant(ctx context.Context) error {
+	const workers, each = 4, 10
+	network, store, err := s.startDistantProxy(ctx)
+	if err != nil {
+		return err
+	}
+	own := *s.world // with an API for that proxy
+	s.world = &own
+	if err := s.startAPI(ctx, store); err != nil {
+		return err
+	}
+	p, err := s.startGateway(ctx)
+	if err != nil {
+		return err
+	}
+	for round := range *rounds + 1 {
+		var took [workers * each]time.Duration
+		err := harness.Each(ctx, len(took), workers, func(i int) (err error) {
+			took[i], err = p.client.timeTunnel(ctx)
+			return err
+		})
+		if err != nil {
+			return err
+		}
+		var sum time.Duration
+		for _, d := range took {
+			sum += d
+		}
+		if round > 0 { // The first round makes the proxy busy.
+			s.f.Add("gateway_busy_tunnel_round_trips", sum.Seconds()/float64(len(took))/roundTrip.Seconds())
+		}
+	}
+	if err := p.Lives(ctx, idleTime); err != nil {
+		return err
+	}
+	s.f.Add("gateway_idle_proxy_connections", float64(network.open.Load()))
+	took, err := p.client.timeTunnel(ctx)
+	s.f.Add("gateway_first_tunnel_round_trips", took.Seconds()/roundTrip.Seconds())
+	return err
+}
+
+// startDistantProxy puts TLS and then a delay in front of an upstream proxy, and returns the relay that delays and a fleet of that proxy.
+func (s step) startDistantProxy(ctx context.Context) (*relay, *fleet.Store, error) {
+	certificate, ca, err := harness.Issue("127.0.0.1")
+	if err != nil {
+		return nil, nil, err
+	}
+	secure, err := tls.Listen("tcp", "127.0.0.1:0", &tls.Config{Certificates: []tls.Certificate{certificate}})
+	if err != nil {
+		return nil, nil, err
+	}
+	s.sandbox.OnClose(secure.Close)
+	go (&relay{Listener: secure, target: s.upstreams[0]}).serve(ctx)
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		return nil, nil, err
+	}
+	s.sandbox.OnClose(l.Close)
+	network := &relay{Listener: l, target: secure.Addr().String(), roundTrip: roundTrip}
+	go network.serve(ctx)
+
+	store, key := fleet.NewStore(), types.NamespacedName{Namespace: "bench", Name: "distant"}
+	store.Apply(&fleet.Proxy{
+		Key: key, UID: key.Name, Mode: v1alpha1.ModeManaged, Provisioned: true, TLS: &v1alpha1.EndpointTLS{CABundle: ca},
+		Endpoint: fleet.Endpoint{Scheme: "https", Host: "127.0.0.1", Port: int32(netip.MustParseAddrPort(l.Addr().String()).Port())},
+	})
+	store.SetVerdict(key, fleet.Verdict{Subject: store.Get(key).Subject(), Health: fleet.Healthy})
+	return network, store, nil
+}
+
+// timeTunnel fetches a page through a new tunnel, and returns how long it took to open that.
+func (c client) timeTunnel(ctx context.Context) (time.Duration, error) {
+	began := time.Now()
+	conn, err := harness.Dial(ctx, c.proxy)
+	if err != nil {
+		return 0, err
+	}
+	err = conn.Tunnel(c.site, c.authorization)
+	took := time.Since(began)
+	if err == nil {
+		err = c.fetch(conn, "", "", page)
+	}
+	return took, errors.Join(err, conn.Close())
+}
