@@ -93,6 +93,8 @@ func grow(ctx context.Context, n int) error {
 			if err := s.prepare(ctx, ledger, store); err != nil {
 				return cost{}, fmt.Errorf("preparing %s: %w", s.name, err)
 			}
+		}
+		if t.Prepare { // A collection of the large fleet would outlast all runs of the shape that it falls into.
 			runtime.GC()
 		}
 		return s.measure(ctx, ledger, churn, t.CPU)
