@@ -34,6 +34,15 @@ func TestAnAddressBelongsToWhoWasObservedLast(t *testing.T) {
 	}
 }
 
+func TestAnAddressHasOneOwnerWhateverTheScheme(t *testing.T) {
+	s := fleet.NewStore()
+	s.Apply(managed("a", at("x.test", epoch)))
+	encrypted := managed("b", at("x.test", epoch.Add(time.Second)))
+	encrypted.Endpoint.Scheme, encrypted.Endpoint.Certificate = "https", "PEM"
+	s.Apply(encrypted)
+	wantClaim(t, s, "b came later", true, false)
+}
+
 func TestEqualClaimsDoNotDependOnTheOrderOfEvents(t *testing.T) {
 	for _, order := range [][]string{{"a", "b"}, {"b", "a"}} {
 		s := fleet.NewStore()

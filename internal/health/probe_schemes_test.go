@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/proxytls"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
@@ -119,6 +120,20 @@ func TestProbe_WorksThroughRealProxiesOfEachScheme(t *testing.T) {
 			if r.Reason != tc.want || r.OK && r.Exit != "198.51.100.7" {
 				t.Errorf("%s, %s: got %+v, want %s", name, url, r, tc.want)
 			}
+		}
+	}
+
+	other, err := proxytls.NewSecret("")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for pinned, want := range map[string]string{string(ca): ok, string(other.Data["tls.crt"]): v1alpha1.ReasonTLSFailed} {
+		r := NewProber(ProberOptions{}).Probe(t.Context(), Target{
+			Endpoint: fleet.Endpoint{Scheme: "https", Host: "127.0.0.1", Port: overTLS, Certificate: pinned},
+			Probe:    v1alpha1.Probe{URL: plain.URL, Timeout: eventually.DefaultLimit},
+		})
+		if r.Reason != want {
+			t.Errorf("with a pinned certificate: got %+v, want %s", r, want)
 		}
 	}
 }

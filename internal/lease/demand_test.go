@@ -84,6 +84,22 @@ func TestDemand_ARefusalWakesOnlyAnEmptyPool(t *testing.T) {
 	}
 }
 
+func TestDemand_AnEncryptedPoolGrowsOnlyForRequestsThatCanUseIt(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	pool := poolIn("de", "a")
+	pool.Encrypted = true
+	f.ledger.SetPool(pool)
+	req := askIn("de")
+	if refused := f.refused(t, req); refused.Expected || !refused.OtherScheme {
+		t.Errorf("a request for http got %#v", refused)
+	}
+	req.Schemes = SchemeHTTPS
+	if refused := f.refused(t, req); !refused.Expected || refused.OtherScheme {
+		t.Errorf("a request for https got %#v", refused)
+	}
+}
+
 func TestUse_ClearingACooldownForgetsItsBans(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)

@@ -51,6 +51,8 @@ type NoMatchError struct {
 	Expected bool
 	// Barred says that the bars of a direct request exclude a free proxy, or all that match otherwise. Those are not counted above.
 	Barred bool
+	// OtherScheme says that no proxy matched, but one would with other schemes.
+	OtherScheme bool
 }
 
 // Temporary reports whether waiting can help.

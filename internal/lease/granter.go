@@ -174,8 +174,19 @@ func (g *granter) noMatch(c *claim, refusal picker.Refusal, now time.Time) *NoMa
 	return &NoMatchError{
 		Considered: refusal.Considered, AtCapacity: refusal.Full, InCooldown: refusal.Cooling, Unhealthy: refusal.Unavailable,
 		FreeAt: refusal.FreeAt, Expected: refusal.Considered == 0 && g.demand.expects(c.class()),
-		Barred: g.barred(c, refusal, now),
+		Barred: g.barred(c, refusal, now), OtherScheme: refusal.Considered == 0 && g.otherScheme(c, now),
 	}
+}
+
+// otherScheme reports whether c would match something if it accepted every scheme.
+func (g *granter) otherScheme(c *claim, now time.Time) bool {
+	q := c.query()
+	if q.Schemes == AllSchemes || g.demand.expects(q.Class) {
+		return false
+	}
+	q.Schemes = AllSchemes
+	best, refusal := g.roster.pick(q, c.Avoid, now)
+	return best != nil || refusal.Considered > 0 || g.demand.expects(q.Class)
 }
 
 // barred reports whether the bars of a direct request are the reason for refusal. A gateway knows its own reasons.

@@ -46,6 +46,9 @@ func (s *Server) noMatch(x *exchange, refused *lease.NoMatchError) {
 		}
 		x.Header().Set("Retry-After", retryAfter(wait))
 	}
+	if refused.OtherScheme {
+		body.Message = "the proxies that match have a scheme that the request does not list; add it to schemes (https for encrypted proxies), or use the gateway"
+	}
 	if refused.Barred {
 		body.Message = barredMessage
 	}

@@ -19,6 +19,15 @@ func TestTemplate_HashAndNamesNeverChange(t *testing.T) {
 	want(t, "hash", w.proxies[name].Labels[v1alpha1.LabelPoolTemplateHash], "f2c38479780213b6")
 }
 
+func TestRollout_EncryptionReplacesTheMembers(t *testing.T) {
+	t.Parallel()
+	w := started(t, `{replicas: 1}`)
+	w.edit(`template: {spec: {tls: {secretRef: {name: certificate}}}}`)
+	w.run(10 * time.Minute)
+	want(t, "Ready members", w.names(isReady), []string{"de-2d6f-2"})
+	want(t, "Secret", w.proxies["de-2d6f-2"].Spec.TLS.SecretRef.Name, "certificate")
+}
+
 func TestRollout_ABadTemplateKeepsEveryReadyMember(t *testing.T) {
 	t.Parallel()
 	for edit, reason := range map[string]string{

@@ -3,6 +3,8 @@ package proxy
 import (
 	"strings"
 	"testing"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
 func TestRender(t *testing.T) {
@@ -37,6 +39,16 @@ func TestRender(t *testing.T) {
 				t.Fatalf("%q, %d used, %v", got, len(used), err)
 			}
 		})
+	}
+}
+
+func TestRender_GivesTheKeyPairInBase64(t *testing.T) {
+	const template = "${PROXY_TLS_CERT}:${PROXY_TLS_KEY}"
+	for want, pair := range map[string]*provider.KeyPair{":": nil, "Y2VydAo=:a2V5Cg==": {Certificate: "cert\n", Key: "key\n"}} {
+		// The oldest spec hashes depend on the used values.
+		if got, used, err := render(template, nil, pair); err != nil || got != want || len(used) > 0 {
+			t.Errorf("got %q, %v and %v, want %q", got, used, err, want)
+		}
 	}
 }
 

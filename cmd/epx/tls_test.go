@@ -1,0 +1,67 @@
+//go:build linux
+
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
+)
+
+func TestEncryptedPool_ServesThroughAChangeOfItsCertificate(t *testing.T) {
+	tier.Full(t, "it starts an installation of its own")
+	t.Parallel()
+	u := startDemo(t)
+	u.epx("create", "pool", "safe", "--replicas", "2", "--tls")
+	members := func() []v1alpha1.Proxy {
+		var list v1alpha1.ProxyList
+		if err := json.Unmarshal([]byte(u.kubeGet("/apis/crawl.example.com/v1alpha1/proxies?labelSelector="+v1alpha1.LabelPool+"%3Dsafe")), &list); err != nil {
+			t.Fatal(err)
+		}
+		return list.Items
+	}
+	first := members()[0].Status
+	if first.Scheme != "https" {
+		t.Errorf("the scheme is %q", first.Scheme)
+	}
+	if exit, err := u.exit(fmt.Sprintf("http://%s:%d", first.IP, first.Port)); err == nil || strings.Contains(err.Error(), http.StatusText(http.StatusProxyAuthRequired)) {
+		t.Errorf("plain HTTP got %q and %v", exit, err)
+	}
+
+	gateway := u.epx("url", "--attr", "pool=safe")
+	u.mustExit(gateway)
+	var generated struct{ Items []json.RawMessage }
+	u.decode(&generated, "create", "pool", "safe", "--tls", "--dry-run")
+	if r := u.run(string(generated.Items[1]), "apply", "-f", "-"); r.code != 0 {
+		t.Fatalf("%+v", r)
+	}
+	eventually.True(t, "all members have the new certificate", func() bool {
+		u.mustExit(gateway)
+		now := members()
+		for _, p := range now {
+			if p.Status.Phase != v1alpha1.PhaseReady || p.Status.Instance.Certificate == first.Instance.Certificate {
+				return false
+			}
+		}
+		return len(now) == 2
+	})
+
+	u.epx("delete", "pool", "safe")
+	if secrets := u.kubeGet("/api/v1/secrets"); strings.Contains(secrets, "safe-tls") {
+		t.Error("the Secret is left")
+	}
+	filepath.WalkDir(u.dir, func(path string, _ os.DirEntry, _ error) error {
+		if name := filepath.Base(path); strings.HasPrefix(name, "proxy-") && strings.HasSuffix(name, ".pem") {
+			t.Errorf("%s is left", path)
+		}
+		return nil
+	})
+}
