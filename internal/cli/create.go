@@ -100,7 +100,7 @@ func (a *app) createPool(cmd *cobra.Command, name string, p *poolFlags) error {
 	}
 	secrets := slices.DeleteFunc([]*corev1.Secret{p.credentials(pool), certificate}, func(s *corev1.Secret) bool { return s == nil })
 	if p.dryRun && p.provider != "" {
-		if err := a.completeVM(cmd, p, &pool.Spec.Template.Spec); err != nil {
+		if err := a.completeTemplate(cmd, p, &pool.Spec.Template.Spec); err != nil {
 			return err
 		}
 		return a.printObjects(cmd.OutOrStdout(), pool, secrets)
@@ -112,10 +112,7 @@ func (a *app) createPool(cmd *cobra.Command, name string, p *poolFlags) error {
 	if pool.Spec.Template.Spec.Provider, err = chooseProvider(ctx, c, p.provider); err != nil {
 		return err
 	}
-	if err := a.completeVM(cmd, p, &pool.Spec.Template.Spec); err != nil {
-		return err
-	}
-	if err := a.checkEncryption(cmd, &pool.Spec.Template.Spec); err != nil {
+	if err := a.completeTemplate(cmd, p, &pool.Spec.Template.Spec); err != nil {
 		return err
 	}
 	if p.dryRun {
@@ -138,6 +135,14 @@ func (a *app) createPool(cmd *cobra.Command, name string, p *poolFlags) error {
 		return a.writeFailed(ctx, c, pool, err)
 	}
 	return a.awaitPool(cmd, c, pool, p.waiting, "Created")
+}
+
+// completeTemplate adds and checks what depends on the type of the provider.
+func (a *app) completeTemplate(cmd *cobra.Command, p *poolFlags, spec *v1alpha1.ProxyTemplateSpec) error {
+	if err := a.completeVM(cmd, p, spec); err != nil {
+		return err
+	}
+	return a.checkEncryption(cmd, spec)
 }
 
 // demoDefaults makes the demo's site the default probe URL, because the demo's exits reach nothing else. The site's port is the
