@@ -2,10 +2,12 @@ package main
 
 import (
 	"context"
-	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
 	"errors"
 	"net"
 	"net/netip"
+	"os"
 	"time"
 
 	"k8s.io/apimachinery/pkg/types"
@@ -71,30 +73,42 @@ func (s step) distant(ctx context.Context) error {
 	return err
 }
 
-// startDistantProxy puts TLS and then a delay in front of an upstream proxy, and returns the relay that delays and a fleet of that proxy.
+// startTLSProxy starts egress-proxy with TLS, and returns its address and its certificate in PEM.
+func (s step) startTLSProxy(ctx context.Context) (address string, certificate []byte, err error) {
+	pair, _, err := harness.Issue("127.0.0.1")
+	if err != nil {
+		return "", nil, err
+	}
+	key, keyErr := x509.MarshalPKCS8PrivateKey(pair.PrivateKey)
+	address, addressErr := s.sandbox.Address()
+	certificate = pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: pair.Certificate[0]})
+	file := s.sandbox.File("proxy.pem")
+	err = os.WriteFile(file, append(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}), certificate...), 0o600)
+	if err := errors.Join(keyErr, addressErr, err); err != nil {
+		return "", nil, err
+	}
+	_, err = s.sandbox.Launch(ctx, s.File("egress-proxy"), nil, "--listen", address, "--tls-file", file, "--allow-destinations=127.0.0.1/32")
+	return address, certificate, err
+}
+
+// startDistantProxy returns the relay in front of a new proxy, and a fleet of that proxy.
 func (s step) startDistantProxy(ctx context.Context) (*relay, *fleet.Store, error) {
-	certificate, ca, err := harness.Issue("127.0.0.1")
+	address, certificate, err := s.startTLSProxy(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
-	secure, err := tls.Listen("tcp", "127.0.0.1:0", &tls.Config{Certificates: []tls.Certificate{certificate}})
-	if err != nil {
-		return nil, nil, err
-	}
-	s.sandbox.OnClose(secure.Close)
-	go (&relay{Listener: secure, target: s.upstreams[0]}).serve(ctx)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return nil, nil, err
 	}
 	s.sandbox.OnClose(l.Close)
-	network := &relay{Listener: l, target: secure.Addr().String(), roundTrip: roundTrip}
+	network := &relay{Listener: l, target: address, roundTrip: roundTrip}
 	go network.serve(ctx)
 
 	store, key := fleet.NewStore(), types.NamespacedName{Namespace: "bench", Name: "distant"}
 	store.Apply(&fleet.Proxy{
-		Key: key, UID: key.Name, Mode: v1alpha1.ModeManaged, Provisioned: true, TLS: &v1alpha1.EndpointTLS{CABundle: ca},
-		Endpoint: fleet.Endpoint{Scheme: "https", Host: "127.0.0.1", Port: int32(netip.MustParseAddrPort(l.Addr().String()).Port())},
+		Key: key, UID: key.Name, Mode: v1alpha1.ModeManaged, Provisioned: true,
+		Endpoint: fleet.Endpoint{Scheme: "https", Host: "127.0.0.1", Port: int32(netip.MustParseAddrPort(l.Addr().String()).Port()), Certificate: string(certificate)},
 	})
 	store.SetVerdict(key, fleet.Verdict{Subject: store.Get(key).Subject(), Health: fleet.Healthy})
 	return network, store, nil
