@@ -244,7 +244,7 @@ func failures(t *testing.T) (all []failure) {
 	for _, via := range []upstream.Proxy{{}, {Username: "u"}, {Scheme: upstream.SOCKS5}, {Scheme: upstream.SOCKS5, Username: "u"}} {
 		add(tunnelFailure(&via, upstream.ErrAuth))
 	}
-	for _, err := range []error{upstream.ErrTooLong, upstream.ErrNotSOCKS, os.ErrDeadlineExceeded, &upstream.RefusedError{Reply: "host unreachable"}} {
+	for _, err := range []error{upstream.ErrEmptyPassword, upstream.ErrTooLong, upstream.ErrNotSOCKS, os.ErrDeadlineExceeded, &upstream.RefusedError{Reply: "host unreachable"}} {
 		add(tunnelFailure(&upstream.Proxy{Scheme: upstream.SOCKS5}, err))
 	}
 	for _, status := range []int{http.StatusForbidden, 799} {

@@ -203,6 +203,8 @@ func tunnelFailure(via *upstream.Proxy, err error) *failure {
 	switch {
 	case errors.As(err, &explained):
 		return vendorFailure(explained)
+	case errors.Is(err, upstream.ErrEmptyPassword):
+		return &failure{reason: v1alpha1.ReasonProxyAuthFailed, message: "the SOCKS5 proxy rejected a login with an empty password; check the spec.auth Secret"}
 	case errors.Is(err, upstream.ErrAuth):
 		return proxyAuthFailure(via)
 	case errors.Is(err, upstream.ErrTooLong):

@@ -3,6 +3,8 @@ package upstream
 import (
 	"encoding/binary"
 	"errors"
+	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"net/netip"
@@ -15,6 +17,9 @@ import (
 var (
 	ErrNotSOCKS = errors.New("the response is not valid SOCKS5")
 	ErrTooLong  = errors.New("SOCKS5 allows at most 255 bytes for a user name, password or host name")
+	// ErrEmptyPassword accompanies ErrAuth or io.EOF. RFC 1929 requires a password, but an empty one is sent as it is: some vendors
+	// take only an API key as the user name, and a server that compares passwords would reject a substitute.
+	ErrEmptyPassword = errors.New("the password is empty, which a strict SOCKS5 server rejects")
 )
 
 // Values of RFC 1928 and RFC 1929. golang.org/x/net/proxy is not used because its errors can be told apart only by their text.
@@ -93,7 +98,10 @@ func socksLogin(c *wire.Conn, p *Proxy) error {
 	}
 	_, status, err := ask(c, appendCounted(appendCounted([]byte{authVersion}, p.Username), p.Password))
 	if err == nil && status != 0 {
-		return ErrAuth
+		err = ErrAuth
+	}
+	if p.Password == "" && (errors.Is(err, ErrAuth) || errors.Is(err, io.EOF)) {
+		return fmt.Errorf("%w, and %w", err, ErrEmptyPassword)
 	}
 	return err
 }
