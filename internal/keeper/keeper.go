@@ -120,7 +120,7 @@ func (k *Keeper) load(ctx context.Context) (bool, error) {
 		found, err := k.o.Store.Load(ctx, k.restore)
 		var format *store.FormatError
 		switch {
-		case errors.As(err, &format), errors.Is(err, store.ErrInUse):
+		case errors.As(err, &format), errors.Is(err, store.ErrInUse), errors.Is(err, store.ErrClusterMode):
 			return false, err
 		case err == nil:
 			if found.SetAside != "" {

@@ -205,6 +205,17 @@ func TestKeeper_OnlyTheLeaderLoadsAndWrites(t *testing.T) {
 	}
 }
 
+func TestKeeper_StopsAtClusterMode(t *testing.T) {
+	t.Parallel()
+	server := valkeytest.NewCluster(t)
+	k := keeper.New(keeper.Options{Store: openValkey(server), Clock: stopped{}, Parts: []keeper.Part{{Content: &budget.Book{}, Every: time.Hour}}})
+	eventually.Returns(t, "the keeper", func() {
+		if err := k.Start(t.Context()); !errors.Is(err, store.ErrClusterMode) {
+			t.Errorf("the keeper ended with %v", err)
+		}
+	})
+}
+
 func TestKeeper_StopsAtAnotherFormat(t *testing.T) {
 	t.Parallel()
 	server := valkeytest.New(t, "")

@@ -107,7 +107,7 @@ func (w *writer) load(ctx context.Context) (bool, error) {
 		stop()
 		var format *store.FormatError
 		switch {
-		case errors.As(err, &format), errors.Is(err, store.ErrInUse):
+		case errors.As(err, &format), errors.Is(err, store.ErrInUse), errors.Is(err, store.ErrClusterMode):
 			return false, err
 		case err == nil:
 			w.loadedAs(found, r, time.Since(start))

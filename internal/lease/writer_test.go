@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	clocktesting "k8s.io/utils/clock/testing"
+
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease/store"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease/store/valkey"
@@ -184,6 +186,15 @@ func (s *failsOnce) Load(ctx context.Context, each func([]store.Entry)) (store.L
 		return store.Loaded{}, errInjected
 	}
 	return s.Store.Load(ctx, each)
+}
+
+func TestStore_ClusterModeStopsTheLedger(t *testing.T) {
+	t.Parallel()
+	s := valkey.New(valkey.Config{Addresses: []string{valkeytest.NewCluster(t).Address}}, "test")
+	l, err := New(Options{Fleet: fleet.NewStore(), Clock: clocktesting.NewFakeClock(epoch), Store: s, StoreSecret: "cluster", StoreTimeout: time.Minute})
+	wantErr(t, "New", err, nil)
+	eventually.Returns(t, "the ledger", func() { err = l.Start(t.Context()) })
+	wantErr(t, "Start", err, store.ErrClusterMode)
 }
 
 func TestStore_ALeaderWhoseStoreHangsAtTheStartServesWithoutIt(t *testing.T) {

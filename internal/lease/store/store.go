@@ -38,8 +38,8 @@ type Loaded struct {
 // Store is used by one goroutine at a time.
 type Store interface {
 	// Load makes the caller the only writer, and passes every entry that has not expired to each, in portions and in no order. An entry
-	// can be passed twice. It fails with a *FormatError if another version wrote the store, and with ErrInUse if it cannot
-	// displace the present writer. After any other error it can be repeated.
+	// can be passed twice. It fails with a *FormatError if another version wrote the store, with ErrInUse if it cannot
+	// displace the present writer, and with ErrClusterMode. After any other error it can be repeated.
 	Load(ctx context.Context, each func([]Entry)) (Loaded, error)
 	// Write returns nil once the store has the batch. An empty batch only checks the store.
 	//
@@ -54,6 +54,8 @@ var (
 	ErrFenced = errors.New("another operator has taken over the lease store")
 	// ErrInUse says that another process has the store open, and that this kind of store cannot be taken over.
 	ErrInUse = errors.New("another process is using the lease store, and only one replica can use a file")
+	// ErrClusterMode says that the server splits its keys over slots, so that it cannot write a batch atomically.
+	ErrClusterMode = errors.New("the server of --lease-store runs in cluster mode, which is not supported; use a standalone server or Sentinel")
 	// ErrLost says that the store lacks its epoch or an acknowledged batch. It accepts only a batch with an epoch.
 	ErrLost = errors.New("the lease store has lost data")
 )

@@ -170,3 +170,21 @@ func TestValkey_FollowsASentinelFailover(t *testing.T) {
 	})
 	wantContent(t, openValkey(t, replica.Address), "epoch", content{"a": "1", "b": "2"})
 }
+
+func TestValkey_ClusterModeIsRejectedBeforeAnythingIsWritten(t *testing.T) {
+	t.Parallel()
+	server := valkeytest.NewCluster(t)
+	load := func(database int) {
+		t.Helper()
+		s := closed(t, valkey.New(valkey.Config{Addresses: []string{server.Address}, Database: database}, "test"))
+		_, err := s.Load(t.Context(), func([]store.Entry) {})
+		wantIs(t, err, store.ErrClusterMode)
+	}
+	load(0) // The cluster is not formed yet.
+	server.Do(t, "CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+	load(0)
+	load(1)
+	if keys := server.Do(t, "DBSIZE"); keys != int64(0) {
+		t.Errorf("the server has %v keys", keys)
+	}
+}

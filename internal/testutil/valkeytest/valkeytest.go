@@ -53,6 +53,12 @@ func New(t testing.TB, config string, args ...string) *Server {
 	return s
 }
 
+// NewCluster is like New, but the server runs in cluster mode, and has no slots yet.
+func NewCluster(t testing.TB) *Server {
+	t.Helper()
+	return New(t, fmt.Sprintf("cluster-enabled yes\ncluster-port %d", ports.Reserve(t)))
+}
+
 // Start starts a server with its files in dir and further lines of configuration, and waits until it responds.
 func Start(dir, address, config string, args ...string) (*Server, error) {
 	host, port, err := net.SplitHostPort(address)

@@ -67,6 +67,9 @@ func New(c Config, installation string) *Store {
 
 // Load implements store.Store.
 func (s *Store) Load(ctx context.Context, each func([]store.Entry)) (store.Loaded, error) {
+	if err := s.checkMode(ctx); err != nil {
+		return store.Loaded{}, err
+	}
 	reply, err := s.takeOver.Run(ctx, s.client, []string{s.meta}, store.Format, time.Now().UnixMilli()).StringSlice()
 	switch {
 	case err != nil:
@@ -94,6 +97,18 @@ func (s *Store) Load(ctx context.Context, each func([]store.Entry)) (store.Loade
 		return store.Loaded{}, errors.Join(errors.New("the store changed while it was loaded"), err)
 	}
 	return store.Loaded{Epoch: reply[2]}, nil
+}
+
+// checkMode reads two keys of different hash slots, which only a server in cluster mode rejects. Asking with INFO or CLUSTER
+// would need another ACL permission.
+func (s *Store) checkMode(ctx context.Context) error {
+	err := s.client.MGet(ctx, s.meta+"{a}", s.meta+"{b}").Err()
+	for _, prefix := range []string{"CROSSSLOT", "CLUSTERDOWN", "MOVED", "SELECT is not allowed in cluster mode"} {
+		if redis.HasErrorPrefix(err, prefix) {
+			return store.ErrClusterMode
+		}
+	}
+	return err
 }
 
 func (s *Store) read(ctx context.Context, keys []string, each func([]store.Entry)) error {
