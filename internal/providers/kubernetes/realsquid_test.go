@@ -196,6 +196,9 @@ func TestRealSquidTellsTargetsNothing(t *testing.T) {
 			t.Errorf("the target saw %s", name)
 		}
 	}
+	if got := resp.Header.Values("Cache-Status"); len(got) > 0 {
+		t.Errorf("the client saw Cache-Status %q", got)
+	}
 }
 
 func TestRealSquidStopsFastAndStaysSmall(t *testing.T) {

@@ -69,6 +69,7 @@ func (s squidSettings) config() string {
 	line("httpd_suppress_version_string on")
 	line("reply_header_access X-Cache deny all")
 	line("reply_header_access X-Cache-Lookup deny all")
+	line("reply_header_access Cache-Status deny all")
 	// Squid adds a max-age to plain HTTP requests. Send the client's own Cache-Control instead, or none.
 	line("acl has_cache_control req_header Cache-Control .")
 	line("request_header_access Cache-Control deny all")

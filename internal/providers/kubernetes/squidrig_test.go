@@ -223,6 +223,7 @@ func origin(t *testing.T, address string) *httptest.Server {
 		for name := range r.Header {
 			w.Header().Add("Saw", name)
 		}
+		w.Header().Set("Cache-Status", "origin") // Squid adds this field itself from version 6.
 	})}}
 	s.Start()
 	t.Cleanup(s.Close)
