@@ -283,7 +283,7 @@ func TestFirewall_IsCreatedAttachedAndCorrected(t *testing.T) {
 			var all []fakecloud.Firewall
 			w.Firewalls(func(f *fakecloud.Firewall) { all = append(all, *f) })
 			if len(all) != 1 || !slices.Contains(w.Machines()[0].Firewalls, all[0].ID) ||
-				!slices.Equal(slices.Sorted(slices.Values(all[0].Inbound)), []string{"tcp 3128 192.0.2.0/24", "tcp 3128 203.0.113.7/32"}) {
+				!slices.Equal(slices.Sorted(slices.Values(all[0].Inbound)), []string{"tcp 3128 198.19.0.0/24", "tcp 3128 198.19.7.7/32"}) {
 				t.Fatalf("%s, the firewalls are %+v and the machine has %q", when, all, w.Machines()[0].Firewalls)
 			}
 		}
@@ -294,7 +294,7 @@ func TestFirewall_IsCreatedAttachedAndCorrected(t *testing.T) {
 		}
 
 		w.Firewalls(func(f *fakecloud.Firewall) {
-			f.Inbound = []string{"tcp 3128 0.0.0.0/0", "tcp 3128 192.0.2.0/24", "tcp 22 192.0.2.0/24"}
+			f.Inbound = []string{"tcp 3128 0.0.0.0/0", "tcp 3128 198.19.0.0/24", "tcp 22 198.19.0.0/24"}
 		})
 		w.clock.Step(10 * time.Minute)
 		restore := w.always(fakecloud.OpFirewall, fakecloud.Fault{Refuse: fakecloud.Forbidden})

@@ -22,8 +22,8 @@ import (
 var owner = provider.Owner{Installation: "mine", Cluster: "here"}
 
 const (
-	declared = "firewall: {existingSourceRanges: [192.0.2.0/24]}"
-	managed  = "firewall: {manage: true, sourceRanges: [192.0.2.0/24, 203.0.113.7/32]}"
+	declared = "firewall: {existingSourceRanges: [198.19.0.0/24]}"
+	managed  = "firewall: {manage: true, sourceRanges: [198.19.0.0/24, 198.19.7.7/32]}"
 )
 
 func TestMain(m *testing.M) {

@@ -46,6 +46,8 @@ type Late struct {
 	// Leaves is what an insert that fails leaves. A deletion that fails leaves the instance as it was, or, with
 	// LeavesDisk, its disk.
 	Leaves Leaves
+	// ZonesAvailable are named in the details of a stock-out.
+	ZonesAvailable []string
 }
 
 // Leaves is what an operation that failed leaves behind.

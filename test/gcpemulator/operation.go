@@ -89,7 +89,7 @@ func (op *operation) end(at time.Time, late *Late) {
 	op.pb.Error = &computepb.Error{}
 	for _, e := range late.Errors {
 		op.pb.Error.Errors = append(op.pb.Error.Errors, &computepb.Errors{
-			Code: proto.String(e.Code), Message: proto.String(e.Message), ErrorDetails: op.details(e.Code),
+			Code: proto.String(e.Code), Message: proto.String(e.Message), ErrorDetails: op.details(e.Code, late),
 		})
 	}
 }

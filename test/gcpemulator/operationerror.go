@@ -2,14 +2,15 @@ package gcpemulator
 
 import (
 	"net/http"
+	"strings"
 
 	"cloud.google.com/go/compute/apiv1/computepb"
 	"google.golang.org/protobuf/proto"
 )
 
-// Stockout is how the operation of an insert ends in a zone that has no room.
-func Stockout(zone string) *Late {
-	return &Late{Errors: []OperationError{{
+// Stockout is how the operation of an insert ends in a zone that has no room, while the zones in available have some.
+func Stockout(zone string, available ...string) *Late {
+	return &Late{ZonesAvailable: available, Errors: []OperationError{{
 		"ZONE_RESOURCE_POOL_EXHAUSTED_WITH_DETAILS",
 		"The zone '" + zone + "' does not have enough resources available to fulfill the request.  '(resource type:compute)'.",
 	}}}
@@ -48,7 +49,7 @@ func httpMessage(status int32) string {
 
 // details are what the API attaches to an error of that code: https://github.com/kubernetes/k8s.io/issues/9834 and
 // https://github.com/CCExtractor/sample-platform/issues/901 show some in full.
-func (op *operation) details(code string) []*computepb.ErrorDetails {
+func (op *operation) details(code string, late *Late) []*computepb.ErrorDetails {
 	switch code {
 	case "ZONE_RESOURCE_POOL_EXHAUSTED", "ZONE_RESOURCE_POOL_EXHAUSTED_WITH_DETAILS":
 		return []*computepb.ErrorDetails{
@@ -60,7 +61,7 @@ func (op *operation) details(code string) []*computepb.ErrorDetails {
 			}},
 			{ErrorInfo: &computepb.ErrorInfo{
 				Domain: proto.String("compute.googleapis.com"), Reason: proto.String("resource_availability"),
-				Metadatas: map[string]string{"zone": last(op.scope), "zonesAvailable": "", "attachment": ""},
+				Metadatas: map[string]string{"zone": last(op.scope), "zonesAvailable": strings.Join(late.ZonesAvailable, ","), "attachment": ""},
 			}},
 		}
 	case "QUOTA_EXCEEDED":

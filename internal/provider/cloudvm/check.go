@@ -22,6 +22,10 @@ func (p *Provider) Check(ctx context.Context) []provider.TargetStatus {
 	} else if warning := p.driver.warning.Load(); warning != nil {
 		s.Warn(*warning)
 	}
+	s.Warn(p.driver.spec.Firewall.warning())
+	if w, ok := p.driver.Cloud.(Warner); ok {
+		s.Warn(w.Warning())
+	}
 	s.Message = message.Clean(s.Message)
 	return []provider.TargetStatus{s}
 }

@@ -22,6 +22,12 @@ type Cloud interface {
 	SyncFirewall(ctx context.Context, want Rules) (id string, err error)
 }
 
+// Warner is a Cloud that can notice a problem with its machines.
+type Warner interface {
+	// Warning returns a text for TargetStatus.Warn, or "". It sends no request.
+	Warning() string
+}
+
 // Spec describes a provider to New.
 type Spec struct {
 	// Type is the provider type, and Target names the account or project in health reports.
@@ -68,8 +74,12 @@ type Constructor func(provider.Options, Settings) (provider.Provider, error)
 
 // Factory returns a registry.Factory that calls build with the operator's settings.
 func Factory(build Constructor) func(context.Context, provider.Options) (provider.Provider, error) {
-	return func(_ context.Context, opts provider.Options) (provider.Provider, error) {
-		return build(opts, Settings{})
+	return func(ctx context.Context, opts provider.Options) (provider.Provider, error) {
+		built, err := build(opts, Settings{})
+		if p, ok := built.(*Provider); ok {
+			LogWarning(ctx, p.name, p.driver.spec.Firewall.warning())
+		}
+		return built, err
 	}
 }
 

@@ -65,6 +65,8 @@ type driver struct {
 	mu     sync.Mutex
 	chain  awssdk.CredentialsProvider // the SDK's default chain, once it is loaded
 	images map[[2]string]image        // by placement.image and instance type
+	// withIPv6 has the Proxies whose instances had an IPv6 address in the last list.
+	withIPv6 []string
 }
 
 // New returns the provider of one configuration entry. It neither connects nor looks for credentials.

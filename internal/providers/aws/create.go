@@ -60,6 +60,7 @@ func (d *driver) Prepare(ctx context.Context, req provider.CreateRequest, ref pr
 		ImageId: &image.id, InstanceType: types.InstanceType(at.MachineType), BlockDeviceMappings: image.volumes,
 		NetworkInterfaces: []types.InstanceNetworkInterfaceSpecification{{
 			DeviceIndex: new(int32(0)), SubnetId: subnet.SubnetId, Groups: groups, AssociatePublicIpAddress: new(true), DeleteOnTermination: new(true),
+			Ipv6AddressCount: ipv6Count(subnet),
 		}},
 		// The metadata service holds the user data. IMDSv2 keeps a plain request through the proxy from reading it.
 		MetadataOptions: &types.InstanceMetadataOptionsRequest{HttpTokens: types.HttpTokensStateRequired, HttpPutResponseHopLimit: new(int32(1))},

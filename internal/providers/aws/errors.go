@@ -22,6 +22,7 @@ var classes = map[string]error{
 	"SpotMaxPriceTooLow":                  provider.ErrQuotaExceeded,
 	"Server.InsufficientInstanceCapacity": provider.ErrQuotaExceeded,
 	"Client.VolumeLimitExceeded":          provider.ErrQuotaExceeded,
+	"PendingVerification":                 provider.ErrQuotaExceeded, // A first launch in a region can be held for hours.
 
 	"RequestLimitExceeded":        provider.ErrTransient,
 	"Throttling":                  provider.ErrTransient,
@@ -45,6 +46,10 @@ func (d *driver) Explain(err error) (code, message string, class error) {
 	if e, ok := errors.AsType[smithy.APIError](err); ok {
 		// The encoded message differs in every response, and would rewrite the Proxy's status each time.
 		message, _, _ = strings.Cut(e.ErrorMessage(), " Encoded authorization failure message")
+		// The zone does not offer the type, or takes no more launches. As in a stock-out, the message names the zones that do.
+		if e.ErrorCode() == "Unsupported" && strings.Contains(message, "Availability Zone") {
+			return e.ErrorCode(), message, provider.ErrQuotaExceeded
+		}
 		return e.ErrorCode(), message, classes[e.ErrorCode()]
 	}
 	return "", "", nil

@@ -110,11 +110,19 @@ func (d *driver) own() []types.Filter {
 }
 
 func (d *driver) List(ctx context.Context) (listing provider.Listing, err error) {
+	var withIPv6 []string
 	err = d.each(ctx, func(i types.Instance) {
-		if inst := d.describe(i); inst.State != provider.StateTerminated {
+		inst := d.describe(i)
+		if inst.State != provider.StateTerminated {
 			listing.Instances = append(listing.Instances, inst)
 		}
+		if inst.State == provider.StateRunning && inst.Marks.UID != "" && hasIPv6(i) {
+			withIPv6 = append(withIPv6, inst.Marks.Namespace+"/"+inst.Marks.Name)
+		}
 	}, d.own()...)
+	if err == nil {
+		d.noteIPv6(withIPv6)
+	}
 	return listing, err
 }
 

@@ -55,9 +55,13 @@ func (d *driver) Prepare(ctx context.Context, req provider.CreateRequest, ref pr
 	}
 	d.keepTags(create.Tags)
 	return func(ctx context.Context) error {
-		return d.api.Do(ctx, cloudvm.Request{Name: "create Droplet", Write: true}, func(ctx context.Context) error {
+		err := d.api.Do(ctx, cloudvm.Request{Name: "create Droplet", Write: true}, func(ctx context.Context) error {
 			_, _, err := d.client.Droplets.Create(ctx, create)
 			return err
 		})
+		if soldOut(err) {
+			return d.stock.Advise(ctx, err, create.Size, create.Region)
+		}
+		return err
 	}, nil
 }

@@ -41,6 +41,7 @@ type driver struct {
 	scope  string
 	api    *cloudvm.API
 	client *godo.Client
+	stock  *cloudvm.Stock
 
 	// The rest only saves requests and removes unused tags. A restart may lose it.
 	mu       sync.Mutex
@@ -58,6 +59,7 @@ func New(opts provider.Options, settings cloudvm.Settings) (provider.Provider, e
 	opts.Window.Visibility = Visibility
 	d := &driver{config: c, owner: opts.Owner, window: opts.Window, scope: "teams/" + c.Team + "/droplets/", deleting: map[string]time.Time{}}
 	d.api = cloudvm.NewAPI(settings, d, budget)
+	d.stock = cloudvm.NewStock(d.api, opts.Window.Clock, d.offers)
 	endpoint := strings.TrimSuffix(cmp.Or(c.Endpoint, defaultEndpoint), "/") + "/"
 	if d.client, err = godo.New(d.api.Client, godo.SetBaseURL(endpoint), godo.SetUserAgent("egress-proxies-operator")); err != nil {
 		return nil, err

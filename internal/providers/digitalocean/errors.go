@@ -3,6 +3,7 @@ package digitalocean
 import (
 	"errors"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/digitalocean/godo"
@@ -11,16 +12,25 @@ import (
 )
 
 // classes classifies status 422 by its message. DigitalOcean uses that status and one code for quotas, stock-outs and invalid
-// input alike. A message that is not listed is permanent.
+// input alike. A message that is neither listed nor a stock-out is permanent.
 var classes = []struct {
 	phrase string
 	class  error
 }{
 	{"droplet limit", provider.ErrQuotaExceeded},
-	{"size is not available", provider.ErrQuotaExceeded},
-	{"size is unavailable", provider.ErrQuotaExceeded},
-	{"region is not available", provider.ErrQuotaExceeded},
 	{"pending event", provider.ErrTransient},
+}
+
+// stockOuts are the phrases that say that the size cannot be ordered in the region. A new account gets the last for larger sizes.
+var stockOuts = []string{"size is not available", "size is unavailable", "region is not available", "size is currently restricted"}
+
+func says(err error, phrase string) bool {
+	e, ok := errors.AsType[*godo.ErrorResponse](err)
+	return ok && e.Response.StatusCode == http.StatusUnprocessableEntity && strings.Contains(strings.ToLower(e.Message), phrase)
+}
+
+func soldOut(err error) bool {
+	return slices.ContainsFunc(stockOuts, func(phrase string) bool { return says(err, phrase) })
 }
 
 func (d *driver) Explain(err error) (code, message string, class error) {
@@ -28,8 +38,11 @@ func (d *driver) Explain(err error) (code, message string, class error) {
 	if !ok {
 		return "", "", nil
 	}
+	if soldOut(err) {
+		return "", e.Message, provider.ErrQuotaExceeded
+	}
 	for _, row := range classes {
-		if e.Response.StatusCode == http.StatusUnprocessableEntity && strings.Contains(strings.ToLower(e.Message), row.phrase) {
+		if says(err, row.phrase) {
 			return "", e.Message, row.class
 		}
 	}

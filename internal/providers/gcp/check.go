@@ -61,6 +61,7 @@ func (p *Provider) Check(ctx context.Context) []provider.TargetStatus {
 	}
 	s.Warn(provider.ClientsWarning("firewall.sourceRanges", p.config.Firewall.SourceRanges))
 	s.Warn(provider.ClientsWarning("firewall.existingSourceRanges", p.config.Firewall.ExistingSourceRanges))
+	s.Warn(p.config.rangesWarning())
 	p.headroom(ctx, s.Details)
 	return []provider.TargetStatus{s}
 }

@@ -6,6 +6,7 @@ import (
 	"regexp"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider/cloudvm"
 )
 
 // projectOf finds the project in a network's URL or a part of one.
@@ -30,6 +31,10 @@ func checkFirewall(block provider.Block, c Config) error {
 		return err
 	}
 	return checkRanges(block, "firewall.existingSourceRanges", f.ExistingSourceRanges)
+}
+
+func (c Config) rangesWarning() string {
+	return cloudvm.RangesWarning(c.Firewall.SourceRanges, c.Firewall.ExistingSourceRanges, c.AddressType == internal)
 }
 
 func checkRanges(block provider.Block, list string, ranges []netip.Prefix) error {

@@ -15,7 +15,7 @@ import (
 const (
 	managed = "firewall: {manage: true, sourceRanges: [198.51.100.0/24, 192.0.2.0/24]}\n"
 	// restricted is what an administrator declares who keeps the rule.
-	restricted = "firewall: {existingSourceRanges: [192.0.2.0/24]}\n"
+	restricted = "firewall: {existingSourceRanges: [198.19.0.0/24]}\n"
 )
 
 func newManaged(t *testing.T, opts gcpemulator.Options) (*world, *gcp.Provider) {

@@ -57,7 +57,7 @@ func New(ctx context.Context, opts provider.Options) (provider.Provider, error) 
 }
 
 // New is the package's New with these settings.
-func (o Settings) New(_ context.Context, opts provider.Options) (provider.Provider, error) {
+func (o Settings) New(ctx context.Context, opts provider.Options) (provider.Provider, error) {
 	c, err := decode(opts.Block)
 	if err != nil {
 		return nil, err
@@ -75,6 +75,7 @@ func (o Settings) New(_ context.Context, opts provider.Options) (provider.Provid
 	p := &Provider{name: opts.Name, config: c, api: s, owner: opts.Owner, window: opts.Window, rule: newRule(opts.Owner, opts.Name, c)}
 	restricted := c.AddressType == internal || c.Firewall.Manage || len(c.Firewall.ExistingSourceRanges) > 0
 	p.Provider = cloudvm.NewProtocol(Type, opts, driver{p}, restricted)
+	cloudvm.LogWarning(ctx, p.name, c.rangesWarning())
 	return p, nil
 }
 

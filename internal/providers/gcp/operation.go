@@ -9,6 +9,7 @@ import (
 	compute "google.golang.org/api/compute/v1"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider/cloudvm"
 )
 
 const operationDone = "DONE"
@@ -82,11 +83,12 @@ func failed(o *compute.Operation) error {
 		return nil
 	}
 	e := &operationError{status: int(o.HttpErrorStatusCode)}
-	var said []string
+	var said, zones []string
 	if o.Error != nil {
 		for _, one := range o.Error.Errors {
 			e.codes = append(e.codes, one.Code)
 			said = append(said, one.Code+": "+one.Message)
+			zones = append(zones, zonesAvailable(one.ErrorDetails)...)
 		}
 	}
 	if len(said) == 0 {
@@ -94,8 +96,22 @@ func failed(o *compute.Operation) error {
 	}
 	slices.Sort(e.codes)
 	slices.Sort(said)
+	slices.Sort(zones)
+	if text := cloudvm.FirstNames(zones); text != "" {
+		said = append(said, "listed as available: "+text)
+	}
 	e.text = strings.Join(said, "; ")
 	return e
+}
+
+// zonesAvailable returns the zones that had room for the machine type at the time of a stock-out.
+func zonesAvailable(details []*compute.OperationErrorErrorsErrorDetails) (zones []string) {
+	for _, d := range details {
+		if d != nil && d.ErrorInfo != nil {
+			zones = append(zones, strings.Split(d.ErrorInfo.Metadatas["zonesAvailable"], ",")...)
+		}
+	}
+	return zones
 }
 
 // deletion returns the last deletion of the thing with that numeric ID, nil where the API knows of none.

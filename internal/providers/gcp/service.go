@@ -17,7 +17,8 @@ import (
 const (
 	instanceFields  = "id,name,zone,status,statusMessage,description,labels,creationTimestamp,tags/items,scheduling(provisioningModel),networkInterfaces(networkIP,accessConfigs(natIP))"
 	diskFields      = "id,name,zone,status,description,labels,creationTimestamp,users"
-	operationFields = "name,operationType,clientOperationId,targetId,status,insertTime,httpErrorStatusCode,error(errors(code,message)),warnings(code)"
+	operationFields = "name,operationType,clientOperationId,targetId,status,insertTime,httpErrorStatusCode," +
+		"error(errors(code,message,errorDetails(errorInfo))),warnings(code)"
 )
 
 const (

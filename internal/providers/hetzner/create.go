@@ -3,6 +3,7 @@ package hetzner
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"regexp"
@@ -58,6 +59,9 @@ func (d *driver) Prepare(ctx context.Context, req provider.CreateRequest, ref pr
 		})
 		if cloudvm.Response(err).Code == string(hcloud.ErrorCodeUniquenessError) {
 			return fmt.Errorf("%w, but no server with that name is visible", cloudvm.ErrNameTaken)
+		}
+		if e, _ := errors.AsType[hcloud.Error](err); soldOut(e.Code, e.Message) {
+			return d.stock.Advise(ctx, err, req.Placement.MachineType, req.Placement.Region)
 		}
 		return err
 	}, nil

@@ -21,10 +21,15 @@ var classes = map[hcloud.ErrorCode]error{
 	hcloud.ErrorCodeInvalidServerType:     provider.ErrPermanent,
 	hcloud.ErrorCodeProtected:             provider.ErrPermanent,
 	hcloud.ErrorCodeUnauthorized:          provider.ErrDenied,
-	hcloud.ErrorCodeTokenReadonly:         provider.ErrDenied,
+	// From v2.51.0, the SDK's constant for this code equals "forbidden". That code can concern a single request, so it is left to
+	// the status: a forbidden read stops the provider, and a forbidden creation only its Proxy.
+	"token_readonly": provider.ErrDenied,
 }
 
 func (d *driver) Explain(err error) (code, message string, class error) {
 	e, _ := errors.AsType[hcloud.Error](err)
+	if soldOut(e.Code, e.Message) {
+		return string(e.Code), e.Message, provider.ErrQuotaExceeded
+	}
 	return string(e.Code), e.Message, classes[e.Code]
 }

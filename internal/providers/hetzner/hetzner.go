@@ -35,6 +35,7 @@ type driver struct {
 	scope  string
 	api    *cloudvm.API
 	client *hcloud.Client
+	stock  *cloudvm.Stock
 }
 
 // New returns the provider of one configuration entry. It neither connects nor reads the token.
@@ -45,6 +46,7 @@ func New(opts provider.Options, settings cloudvm.Settings) (provider.Provider, e
 	}
 	d := &driver{config: c, owner: opts.Owner, scope: "projects/" + c.Project + "/servers/"}
 	d.api = cloudvm.NewAPI(settings, d, budget)
+	d.stock = cloudvm.NewStock(d.api, opts.Window.Clock, d.offers)
 	d.client = hcloud.NewClient(
 		hcloud.WithEndpoint(cmp.Or(c.Endpoint, hcloud.Endpoint)), hcloud.WithHTTPClient(d.api.Client),
 		hcloud.WithRetryOpts(hcloud.RetryOpts{MaxRetries: 0}), hcloud.WithApplication("egress-proxies-operator", ""),

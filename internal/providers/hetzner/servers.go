@@ -83,6 +83,9 @@ func (d *driver) explainOff(ctx context.Context, s *hcloud.Server, inst *provide
 			if class := classes[hcloud.ErrorCode(a.ErrorCode)]; class != nil {
 				inst.Err = cloudvm.Classified(class, inst.Err)
 			}
+			if soldOut(hcloud.ErrorCode(a.ErrorCode), a.ErrorMessage) && s.ServerType != nil && s.Location != nil {
+				inst.Err = d.stock.Advise(ctx, inst.Err, s.ServerType.Name, s.Location.Name)
+			}
 		}
 	}
 	if inst.State != provider.StateStopped {
