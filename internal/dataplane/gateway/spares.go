@@ -24,8 +24,8 @@ const (
 	nearby = 5 * time.Millisecond
 )
 
-// spare is a connection to a proxy that is opened ahead of a tunnel. Only tunnels use spares, because nothing of the client is sent before
-// the proxy has responded, so a dead spare loses nothing.
+// spare is a connection to a proxy that is opened, and with SOCKS5 logged in, ahead of a tunnel.
+// Only tunnels use spares, because nothing of the client is sent before the proxy has responded, so a dead spare loses nothing.
 type spare struct {
 	stock *stock
 	// conn is nil while the spare is connecting, which cancel ends.
@@ -117,7 +117,13 @@ func (g *Gateway) orderSpareLocked(k *stock) {
 }
 
 func (g *Gateway) connectSpare(ctx context.Context, s *spare) {
-	conn, err := g.dial(ctx, &s.stock.spec.Upstream, s.stock)
+	via := &s.stock.spec.Upstream
+	conn, err := g.dial(ctx, via, s.stock)
+	if err == nil {
+		stop := context.AfterFunc(ctx, conn.Cut) // the spare's expiry bounds the login
+		err = upstream.Login(conn, via)
+		stop()
+	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	s.conn = conn
@@ -154,7 +160,7 @@ func (g *Gateway) tunnelOverSpare(t *try, k *stock, conn *wire.Conn, address str
 	}
 	err := errSpareDead
 	if !conn.PeerClosed() { // Quiet would take the session tickets of TLS 1.3 for a response
-		err = openTunnel(conn, &t.spec.Upstream, address, socketDeadline(g.o.DialTimeout/3))
+		err = within(conn, socketDeadline(g.o.DialTimeout/3), func() error { return upstream.TunnelAfterLogin(conn, &t.spec.Upstream, address, "") })
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -63,7 +63,7 @@ func newFront(t *testing.T, scheme string, change ...func(*gateway.Options)) *fr
 	go func() {
 		for c, err := l.Accept(); err == nil; c, err = l.Accept() {
 			f.accepted.Add(1)
-			go f.relay(c, behind)
+			go f.relay(c, behind, scheme)
 		}
 	}()
 	r.put(r.fleet.Get(key("vendor")), func(p *fleet.Proxy) {
@@ -75,16 +75,29 @@ func newFront(t *testing.T, scheme string, change ...func(*gateway.Options)) *fr
 	return f
 }
 
-func (f *front) relay(c net.Conn, behind string) {
+func (f *front) relay(c net.Conn, behind, scheme string) {
 	defer c.Close()
 	if secure, is := c.(*tls.Conn); is && secure.Handshake() != nil {
 		return
+	}
+	proxy, err := net.Dial("tcp", behind)
+	if err != nil {
+		return
+	}
+	defer proxy.Close()
+	if scheme == "socks5" { // the greeting and the login are not yet a request
+		for _, size := range []int{4, 3 + len("vendor") + len("secret")} {
+			if _, err := io.CopyN(proxy, c, int64(size)); err != nil {
+				return
+			}
+			io.CopyN(c, proxy, 2)
+		}
 	}
 	f.mu.Lock()
 	f.unused[c] = nil
 	f.mu.Unlock()
 	first := make([]byte, 1)
-	_, err := io.ReadFull(c, first)
+	_, err = io.ReadFull(c, first)
 	f.mu.Lock()
 	fault := f.unused[c]
 	delete(f.unused, c)
@@ -96,11 +109,6 @@ func (f *front) relay(c net.Conn, behind string) {
 		fault(c)
 		return
 	}
-	proxy, err := net.Dial("tcp", behind)
-	if err != nil {
-		return
-	}
-	defer proxy.Close()
 	proxy.Write(first)
 	go io.Copy(c, proxy)
 	io.Copy(proxy, c)
@@ -162,7 +170,6 @@ func TestSpares_CarryTheTunnelsOfABusyProxyAndCloseWhenItIsIdle(t *testing.T) {
 		t.Run(scheme, func(t *testing.T) {
 			f := newFront(t, scheme)
 			f.makeBusy()
-			// Without the use of spares, or without a bound, their number would grow with each tunnel.
 			const tunnels, most = 30, 8
 			f.tunnels(tunnels)
 			f.mu.Lock()
@@ -234,7 +241,7 @@ func TestSpares_CloseWhenTheProxyChangesOrTheGatewayStops(t *testing.T) {
 	for name, change := range map[string]func(*front){
 		"endpoint": changing(func(p *fleet.Proxy) { p.Endpoint.Scheme = "socks5" }),
 		"certificate": changing(func(p *fleet.Proxy) {
-			p.TLS = &v1alpha1.EndpointTLS{CABundle: p.TLS.CABundle, ServerName: "example.com"}
+			p.Endpoint.Certificate = string(p.TLS.CABundle)
 		}),
 		"instance": changing(func(p *fleet.Proxy) { p.UID = "another" }),
 		"cordon":   changing(func(p *fleet.Proxy) { p.Cordoned = true }),

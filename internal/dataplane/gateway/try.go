@@ -178,7 +178,7 @@ func (g *Gateway) open(ctx context.Context, t *try, address string, tunnel bool,
 		err = g.adopt(t, conn)
 	}
 	if err == nil && tunnel {
-		err = openTunnel(conn, &t.spec.Upstream, address, deadline)
+		err = within(conn, deadline, func() error { return upstream.Tunnel(conn, &t.spec.Upstream, address, "") })
 	}
 	return conn, deadline, err
 }
@@ -187,9 +187,10 @@ func socketDeadline(limit time.Duration) time.Time {
 	return time.Now().Add(limit) //nolint:forbidigo // the deadlines of sockets are in real time
 }
 
-func openTunnel(conn *wire.Conn, via *upstream.Proxy, address string, deadline time.Time) error {
+// within bounds an exchange on conn.
+func within(conn *wire.Conn, deadline time.Time, exchange func() error) error {
 	_ = conn.SetDeadline(deadline)
-	err := upstream.Tunnel(conn, via, address, "")
+	err := exchange()
 	_ = conn.SetDeadline(time.Time{})
 	return err
 }

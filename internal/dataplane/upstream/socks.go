@@ -41,7 +41,31 @@ var socksReplies = map[byte]RefusedError{
 	8: {Status: http.StatusBadGateway, Reply: "address type not supported"},
 }
 
+// Login does the part of Tunnel that does not depend on the destination, which is nothing unless p speaks SOCKS5. It blocks and fails
+// like Tunnel.
+func Login(c *wire.Conn, p *Proxy) error {
+	if p.Scheme != SOCKS5 {
+		return nil
+	}
+	return p.explainSOCKS(socksLogin(c, p))
+}
+
+// TunnelAfterLogin does the rest of Tunnel, in one round trip.
+func TunnelAfterLogin(c *wire.Conn, p *Proxy, address, fields string) error {
+	if p.Scheme != SOCKS5 {
+		return Tunnel(c, p, address, fields)
+	}
+	return p.explainSOCKS(socksRequest(c, address))
+}
+
 func socksTunnel(c *wire.Conn, p *Proxy, address string) error {
+	if err := socksLogin(c, p); err != nil {
+		return err
+	}
+	return socksRequest(c, address)
+}
+
+func socksRequest(c *wire.Conn, address string) error {
 	host, portText, err := net.SplitHostPort(address)
 	if err != nil {
 		return err
@@ -50,11 +74,8 @@ func socksTunnel(c *wire.Conn, p *Proxy, address string) error {
 	if err != nil {
 		return err
 	}
-	if max(len(host), len(p.Username), len(p.Password)) > 255 {
+	if len(host) > 255 {
 		return ErrTooLong
-	}
-	if err := socksLogin(c, p); err != nil {
-		return err
 	}
 	request := []byte{socksVersion, commandConnect, 0}
 	switch ip, err := netip.ParseAddr(host); {
@@ -78,6 +99,9 @@ func socksTunnel(c *wire.Conn, p *Proxy, address string) error {
 }
 
 func socksLogin(c *wire.Conn, p *Proxy) error {
+	if max(len(p.Username), len(p.Password)) > 255 {
+		return ErrTooLong
+	}
 	greeting := []byte{socksVersion, 1, methodNone}
 	if p.Username != "" {
 		// A server that accepts both takes the first, and vendors select the exit by the user name.
@@ -107,7 +131,7 @@ func socksLogin(c *wire.Conn, p *Proxy) error {
 }
 
 func appendCounted(b []byte, s string) []byte {
-	return append(append(b, byte(len(s))), s...) //nolint:gosec // socksTunnel checks the length
+	return append(append(b, byte(len(s))), s...) //nolint:gosec // the callers check the length
 }
 
 // ask sends a message and reads the first two bytes of the reply.
