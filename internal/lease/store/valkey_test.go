@@ -178,7 +178,10 @@ func TestValkey_ClusterModeIsRejectedBeforeAnythingIsWritten(t *testing.T) {
 		t.Helper()
 		s := closed(t, valkey.New(valkey.Config{Addresses: []string{server.Address}, Database: database}, "test"))
 		_, err := s.Load(t.Context(), func([]store.Entry) {})
-		wantIs(t, err, store.ErrClusterMode)
+		// Valkey 9 has databases in cluster mode, and rejects a missing one as a standalone server does.
+		if database == 0 || !strings.Contains(fmt.Sprint(err), "DB index is out of range") {
+			wantIs(t, err, store.ErrClusterMode)
+		}
 	}
 	load(0) // The cluster is not formed yet.
 	server.Do(t, "CLUSTER", "ADDSLOTSRANGE", 0, 16383)
