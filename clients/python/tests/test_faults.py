@@ -32,7 +32,8 @@ class Faults(Case):
         return self.serve(respond)
 
     def test_a_wrong_setting_stops_the_start_and_is_named(self):
-        for name, value in ("EGRESS_RESULTS", {"403": "ban"}), ("EGRESS_SELECTOR", "pool=de"):
+        wrong = {"EGRESS_RESULTS": {"403": "ban"}, "EGRESS_SELECTOR": "pool=de", "TWISTED_REACTOR_ENABLED": False}
+        for name, value in wrong.items():
             process = self.start(["http://site.test/"], EGRESS_API=self.api().url, **{name: value})
             self.assertNotEqual(process.wait(LIMIT), 0)
             self.assertIn(f"{name} must", self.log())

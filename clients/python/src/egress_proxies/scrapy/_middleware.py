@@ -53,6 +53,8 @@ class LeaseMiddleware:
     def __init__(self, crawler: Crawler) -> None:
         if not crawler.settings.get("EGRESS_API"):
             raise NotConfigured("EGRESS_API is not set")
+        if not crawler.settings.getbool("TWISTED_REACTOR_ENABLED", True):
+            raise ValueError("TWISTED_REACTOR_ENABLED must be True, because LeaseMiddleware needs Twisted's reactor")
         self.crawler = crawler
         self._keeper = LeaseKeeper(crawler.settings, self._count)
         self._detector = BanDetector(crawler)
