@@ -66,8 +66,8 @@ providers:
 #     networkTag: egress-proxy
 #     firewall:
 #       manage: true
-#       # The networks of the crawlers and of the operator, which sends the probes.
-#       sourceRanges: [198.51.100.0/24, 203.0.113.7/32]
+#       # Required: the public networks of the crawlers, the gateways and the operator, each as ADDRESS/BITS.
+#       sourceRanges: []
 #     # A key or a workload identity configuration. The default is application default credentials.
 #     # credentialsFile: /etc/gcp/credentials.json
 # A Hetzner Cloud server for each Proxy: docs/providers/hetzner.md.
@@ -80,8 +80,8 @@ providers:
 #     tokenFile: /etc/hetzner/token
 #     firewall:
 #       manage: true
-#       # The networks of the crawlers, the gateways and the operator, which sends the probes.
-#       sourceRanges: [198.51.100.0/24, 203.0.113.7/32]
+#       # Required: the public networks of the crawlers, the gateways and the operator, each as ADDRESS/BITS.
+#       sourceRanges: []
 # An EC2 instance for each Proxy: docs/providers/aws.md.
 # - name: aws
 #   type: aws
@@ -96,8 +96,8 @@ providers:
 #     credentialsFile: /etc/aws/credentials
 #     firewall:
 #       manage: true
-#       # The networks of the crawlers, the gateways and the operator, which sends the probes.
-#       sourceRanges: [198.51.100.0/24, 203.0.113.7/32]
+#       # Required: the public networks of the crawlers, the gateways and the operator, each as ADDRESS/BITS.
+#       sourceRanges: []
 # A DigitalOcean Droplet for each Proxy: docs/providers/digitalocean.md.
 # - name: digitalocean
 #   type: digitalocean
@@ -108,5 +108,5 @@ providers:
 #     sshKeys: ["3b:16:bf:e4:8b:00:8b:b8:59:8c:a9:d3:f0:19:45:fa"]
 #     firewall:
 #       manage: true
-#       # The networks of the crawlers, the gateways and the operator, which sends the probes.
-#       sourceRanges: [198.51.100.0/24, 203.0.113.7/32]
+#       # Required: the public networks of the crawlers, the gateways and the operator, each as ADDRESS/BITS.
+#       sourceRanges: []

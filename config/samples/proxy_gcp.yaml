@@ -9,8 +9,8 @@
 #       regions: [europe-west3]
 #       firewall:
 #         manage: true
-#         # The networks of the crawlers, the gateway and the operator, which sends the probes.
-#         sourceRanges: [198.51.100.0/24, 203.0.113.7/32]
+#         # Required: the public networks of the crawlers, the gateways and the operator, each as ADDRESS/BITS.
+#         sourceRanges: []
 #
 # To use your own rule, set firewall: {existingSourceRanges: [its networks]}. The Proxy is rejected unless a rule restricts
 # clients, or it has spec.auth and a template that uses ${PROXY_PASSWORD}, as this one does.

@@ -1,10 +1,12 @@
-# Four EC2 instances with Ubuntu 24.04 in two zones. docs/providers/aws.md shows how to create the provider and the two Secrets.
+# Two EC2 instances with Ubuntu 24.04 in two zones. docs/providers/aws.md shows how to create the provider and the two Secrets.
 apiVersion: crawl.example.com/v1alpha1
 kind: ProxyPool
 metadata:
   name: sample-aws
 spec:
-  replicas: 4
+  replicas: 2
+  # A new account's quota fits only two instances, so a member is deleted before it is replaced. Remove this once the quota is higher.
+  strategy: {maxSurge: 0, maxUnavailable: 1}
   template:
     spec:
       provider: aws

@@ -1,10 +1,10 @@
-# Four DigitalOcean Droplets with Ubuntu 24.04 in two regions. docs/providers/digitalocean.md shows how to create the provider and the two Secrets.
+# Two DigitalOcean Droplets with Ubuntu 24.04 in two regions. docs/providers/digitalocean.md shows how to create the provider and the two Secrets.
 apiVersion: crawl.example.com/v1alpha1
 kind: ProxyPool
 metadata:
   name: sample-digitalocean
 spec:
-  replicas: 4
+  replicas: 2 # with one replacement, this fits the three Droplets of a new account
   template:
     spec:
       provider: digitalocean

@@ -4,7 +4,7 @@ kind: ProxyPool
 metadata:
   name: sample-hetzner
 spec:
-  replicas: 4
+  replicas: 4 # with one replacement, this fits the five servers of a new account
   template:
     spec:
       provider: hetzner
@@ -21,6 +21,9 @@ spec:
     placement: {region: fsn1}
   - name: nbg1
     placement: {region: nbg1}
+  - name: fallback
+    weight: 0 # used only while cx23 is sold out in both regions, because it costs twice as much
+    placement: {region: fsn1, machineType: cpx12}
   rotation:
     afterBans: 2
     maxPerHour: 10 # each replacement costs money

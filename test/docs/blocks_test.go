@@ -149,6 +149,7 @@ func registryOf(t *testing.T, text string) (*registry.Registry, error) {
 	t.Setenv("PATH", dir+string(os.PathListSeparator)+os.Getenv("PATH"))
 	t.Setenv("KUBECONFIG", controlplane.Kubeconfig(t))
 	text = stateDir.ReplaceAllString(text, "${1}"+filepath.Join(dir, "state"))
+	text = strings.ReplaceAll(text, "sourceRanges: []", "sourceRanges: [198.19.0.7/32]") // The reader has to fill it in.
 	entries, err := registry.Parse([]byte(text), registry.Types(factories()))
 	if err != nil {
 		return nil, err

@@ -1,8 +1,13 @@
 package operator
 
 import (
+	"encoding/json"
 	"fmt"
+	"os"
+	"slices"
 	"testing"
+
+	"sigs.k8s.io/yaml"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
@@ -51,4 +56,31 @@ func TestPool_OverThreeCloudsSurvivesAStockOutAndRevokedCredentials(t *testing.T
 	clouds[fakecloud.DigitalOcean].OnRequest(nil)
 	fatal(t, x.c.Delete(t.Context(), pool))
 	eventually.True(t, "all machines are deleted", func() bool { return machines() == "0 0 0" })
+}
+
+func TestPool_HetznerSampleFallsBackWhileItsTypeIsSoldOut(t *testing.T) {
+	tier.Full(t, "it runs an operator against a cloud")
+	t.Parallel()
+	x := &crawl{world: newWorld(t)}
+	cloud := fakecloud.New(fakecloud.Hetzner, fakecloud.Options{Addresses: x.machines(232, 5, handling(t, noContent))})
+	account := fakecloud.Hetzner.NewAccount()
+	account.Withdrawn = []string{"cx23"}
+	cloud.SetAccount(account)
+	server, file := serve(t, cloud.ServeHTTP), tempFile(t, "token", fakecloud.Secret)
+	config := fakecloud.Hetzner.Config(server.URL, file, "firewall: {existingSourceRanges: [198.19.0.7/32]}")
+	x.operator = startOperator(t, fmt.Sprintf("providers: [{name: %s, type: hetzner, hetzner: %s}]", x.ns, config),
+		"--namespace", x.ns, "--installation-id", x.ns, "--drift-poll=1s")
+
+	var sample v1alpha1.ProxyPool
+	data, err := os.ReadFile("../../config/samples/proxypool_hetzner.yaml")
+	fatal(t, err)
+	fatal(t, yaml.UnmarshalStrict(data, &sample))
+	placements, err := json.Marshal(sample.Spec.Placements)
+	fatal(t, err)
+	x.createPool(fmt.Sprintf("{replicas: %d, template: {spec: {placement: {machineType: %s}}}, placements: %s}",
+		*sample.Spec.Replicas, sample.Spec.Template.Spec.Placement.MachineType, placements))
+	machines := cloud.Machines()
+	if len(machines) != 4 || slices.ContainsFunc(machines, func(m fakecloud.Machine) bool { return m.Type != "cpx12" }) {
+		t.Errorf("the machines are %+v, want four of type cpx12", machines)
+	}
 }

@@ -9,8 +9,8 @@ providers:
     tokenFile: /etc/hetzner/token
     firewall:
       manage: true
-      # The networks of the crawlers, the gateways and the operator, which sends the probes.
-      sourceRanges: [198.51.100.0/24, 203.0.113.7/32]
+      # Required: the public networks of the crawlers, the gateways and the operator, each as ADDRESS/BITS.
+      sourceRanges: []
 - name: aws
   type: aws
   maxInstances: 20 # instances cost money
@@ -24,8 +24,8 @@ providers:
     credentialsFile: /etc/aws/credentials
     firewall:
       manage: true
-      # The networks of the crawlers, the gateways and the operator, which sends the probes.
-      sourceRanges: [198.51.100.0/24, 203.0.113.7/32]
+      # Required: the public networks of the crawlers, the gateways and the operator, each as ADDRESS/BITS.
+      sourceRanges: []
 - name: digitalocean
   type: digitalocean
   maxInstances: 20 # Droplets cost money
@@ -35,5 +35,5 @@ providers:
     sshKeys: ["3b:16:bf:e4:8b:00:8b:b8:59:8c:a9:d3:f0:19:45:fa"]
     firewall:
       manage: true
-      # The networks of the crawlers, the gateways and the operator, which sends the probes.
-      sourceRanges: [198.51.100.0/24, 203.0.113.7/32]
+      # Required: the public networks of the crawlers, the gateways and the operator, each as ADDRESS/BITS.
+      sourceRanges: []

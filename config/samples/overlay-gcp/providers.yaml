@@ -9,7 +9,7 @@ providers:
     networkTag: egress-proxy
     firewall:
       manage: true
-      # The networks of the crawlers and of the operator, which sends the probes.
-      sourceRanges: [198.51.100.0/24, 203.0.113.7/32]
+      # Required: the public networks of the crawlers, the gateways and the operator, each as ADDRESS/BITS.
+      sourceRanges: []
     # Remove this key and the component if the operator gets credentials from the metadata server.
     credentialsFile: /etc/gcp/credentials.json
