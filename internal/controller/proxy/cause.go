@@ -1,11 +1,15 @@
 package proxy
 
 import (
+	"strings"
+
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 )
+
+const causeSeparator = "; likely cause: "
 
 // advice is where the user of one type of provider has to look.
 type advice struct {
@@ -63,7 +67,19 @@ func (ps *pass) explained(v fleet.Verdict) string {
 	if cause == "" || v.Health != fleet.Unhealthy || v.Held {
 		return v.Message
 	}
-	return v.Message + "; likely cause: " + cause
+	return v.Message + causeSeparator + cause
+}
+
+// hideSecrets returns message without secrets. It leaves one of our own causes at its end intact: that names files and variables
+// which the cloud-init data names too, and would be taken for a quotation from it.
+func (ps *pass) hideSecrets(message string) string {
+	seen, cause, found := strings.Cut(message, causeSeparator)
+	for symptom := fleet.SymptomNoAnswer; found && symptom <= fleet.SymptomCredentials; symptom++ {
+		if cause == likelyCause(symptom, adviceFor(ps.handle.Type)) {
+			return ps.secrets.Hide(seen) + causeSeparator + cause
+		}
+	}
+	return ps.secrets.Hide(message)
 }
 
 // keepProbeFailure saves the Healthy condition of an instance that has lost its address, before that condition is reset.
@@ -74,7 +90,7 @@ func (ps *pass) keepProbeFailure(healthy *metav1.Condition) {
 	}
 }
 
-// withPreviousFailure adds to the message of a Proxy that waits for its next instance why the previous one never worked.
+// withPreviousFailure adds to the message of a Proxy that waits for its next instance why the previous one failed.
 func (ps *pass) withPreviousFailure(message string) string {
 	if failure := ps.p.Status.PreviousProbeFailure; failure != "" && ps.p.DeletionTimestamp.IsZero() {
 		return message + "; the previous instance failed its probes: " + failure

@@ -43,7 +43,10 @@ func TestTheLikelyCauseFitsTheProviderAndIsWrittenOnce(t *testing.T) {
 	} {
 		x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
 		x.configure(registry.Handle{Revision: "1", Type: c.providerType})
-		key := x.managed("a")
+		// The template shares words with the cause, which must not be hidden as a quotation from it.
+		key := x.managed("a", func(p *v1alpha1.Proxy) {
+			p.Spec.CloudInit = &v1alpha1.CloudInit{Inline: "#cloud-config\noutput: {all: '>> /var/log/cloud-init-output.log'}\n"}
+		})
 		x.health.fail(x.untilRunning(key), c.symptom, "no luck")
 		x.pass(key)
 		p := x.get(key)
