@@ -63,7 +63,7 @@ func (a *app) await(ctx context.Context, timeout time.Duration, poll func(contex
 			lastFine = time.Now()
 		}
 		if time.Since(lastFine) > stuckFor {
-			return fmt.Errorf("%s\nThe operator keeps trying. Run %s doctor for more", p.text, a.self())
+			return fmt.Errorf("%s\nThe operator keeps trying. Run %s doctor for more.", p.text, a.self())
 		}
 		if time.Since(start) > timeout {
 			return fmt.Errorf("not finished after %s (--timeout): %s", timeout, p.text)

@@ -87,6 +87,8 @@ func capacityWarning(pool *v1alpha1.ProxyPool, limit, taken int) string {
 	room := max(limit-taken, 0)
 	var effect string
 	switch {
+	case size > 0 && room == 0:
+		effect = "can have no proxy"
 	case size > room:
 		effect = fmt.Sprintf("can have only %d of its %s", room, counted(size, "proxy", "proxies"))
 	case size+surge <= room || unavailable > 0:

@@ -22,7 +22,7 @@ func TestCapacityWarning(t *testing.T) {
 		{spec: "replicas: 17", limit: 20, says: "can replace only 3 proxies at a time instead of 5. Raise maxInstances to 22"},
 		{spec: "replicas: 20", limit: 20, says: "cannot rotate while it has 20 proxies"},
 		{spec: "autoscaling: {maxReplicas: 30}", limit: 20, says: "can have only 20 of its 30 proxies"},
-		{spec: "replicas: 3", limit: 20, taken: 25, says: "can have only 0 of its 3 proxies. Raise maxInstances to 29"},
+		{spec: "replicas: 3", limit: 20, taken: 25, says: "can have no proxy. Raise maxInstances to 29"},
 	} {
 		var pool v1alpha1.ProxyPool
 		if err := yaml.UnmarshalStrict([]byte(c.spec), &pool.Spec); err != nil {
