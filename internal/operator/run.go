@@ -19,6 +19,7 @@ import (
 	ctrl "sigs.k8s.io/controller-runtime"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/installations"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/providersetup"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/scratch"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/version"
 	"github.com/egress-proxies/egress-proxies-operator/internal/telemetry/tracing/export"
@@ -33,6 +34,10 @@ func Run(ctx context.Context, args []string, env func(string) (string, bool), st
 	if len(args) == 2 && args[0] == installations.DestroyCommand {
 		ctrl.SetLogger(logr.Discard())
 		return destroyInstallations(ctx, args[1], env, stderr) //nolint:gosec // the length is checked above
+	}
+	if len(args) == 1 && args[0] == providersetup.Command {
+		ctrl.SetLogger(logr.Discard())
+		return setUpProvider(ctx, os.Stdin, stdout, stderr)
 	}
 	o, err := parse(args, env, stderr)
 	switch {

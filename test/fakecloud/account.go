@@ -19,6 +19,8 @@ type Account struct {
 	Limit int
 	// PendingVerification, FreePlan and IPv6Subnets apply only to AWS.
 	PendingVerification, FreePlan, IPv6Subnets bool
+	// NoSSHKey applies to Hetzner and DigitalOcean, and NoDefaultVPC to AWS.
+	NoSSHKey, NoDefaultVPC bool
 }
 
 // NewAccount returns the limits of an account that has just been opened.

@@ -108,10 +108,13 @@ func (c *Cloud) routeAWS(q *call) (Op, func() response) {
 			return ok()
 		}
 	case "DescribeSubnets":
-		id := f.Get("SubnetId.1")
 		return OpOther, func() response {
-			return ok(tag("subnetSet", tag("item", text("subnetId", id), text("vpcId", "vpc-00000001"), text("availabilityZone", zoneOf(id)),
-				text("assignIpv6AddressOnCreation", c.account.IPv6Subnets))))
+			var items []string
+			for _, id := range c.subnetIDs(f) {
+				items = append(items, tag("item", text("subnetId", id), text("vpcId", "vpc-00000001"), text("availabilityZone", zoneOf(id)),
+					text("assignIpv6AddressOnCreation", c.account.IPv6Subnets)))
+			}
+			return ok(tag("subnetSet", items...))
 		}
 	case "DescribeInstanceTypes":
 		arch := map[bool]string{true: "arm64", false: "x86_64"}[strings.Contains(f.Get("InstanceType.1"), "g.")]

@@ -83,6 +83,8 @@ type Cloud struct {
 	account   Account
 	hook      func(Op) Fault
 	requests  []Request
+	// addedProjects are the labels of the SSH keys that requests have added.
+	addedProjects []string
 }
 
 type delayed struct {

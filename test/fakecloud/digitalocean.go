@@ -39,6 +39,9 @@ func (c *Cloud) routeDigitalOcean(q *call) (Op, func() response) {
 	notFound := rejectDigitalOcean(q, problem{404, "not_found", "The resource you requested could not be found."})
 	switch q.Method + " " + collection {
 	case "GET account":
+		if id == "keys" {
+			return OpOther, func() response { return c.digitalOceanKeys(q) }
+		}
 		return OpOther, func() response {
 			return jsonResponse(http.StatusOK, object{"account": object{
 				"uuid": "b6fr89dbf6d9156cace5f3c78dc9851d957381ef", "email": "crawlers@example.com", "email_verified": true, "status": "active",

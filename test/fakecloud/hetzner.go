@@ -41,13 +41,9 @@ func (c *Cloud) routeHetzner(q *call) (Op, func() response) {
 	notFound := rejectHetzner(q, problem{404, "not_found", "not found"})
 	switch q.Method + " " + path.Clean(strings.Replace(q.URL.Path, "/"+number+"/", "/", 1)) {
 	case "GET /ssh_keys":
-		return OpOther, func() response {
-			var keys []object
-			if q.URL.Query().Get("label_selector") == "proxy-operator-project="+hetznerProject {
-				keys = []object{{"id": 7, "name": "crawlers"}}
-			}
-			return c.hetznerList(q, "ssh_keys", keys)
-		}
+		return OpOther, func() response { return c.hetznerKeys(q) }
+	case "POST /ssh_keys":
+		return OpKey, func() response { return c.addHetznerKey(q) }
 	case "GET /servers":
 		if q.URL.Query().Has("name") {
 			return OpFind, func() response { return c.servers(q) }

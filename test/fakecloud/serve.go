@@ -24,6 +24,7 @@ const (
 	OpDelete   Op = "delete"
 	OpFirewall Op = "change firewall"
 	OpTag      Op = "change tag"
+	OpKey      Op = "add SSH key"
 	OpOther    Op = "other read"
 )
 

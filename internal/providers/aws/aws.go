@@ -77,6 +77,15 @@ func New(opts provider.Options, settings cloudvm.Settings) (provider.Provider, e
 	}
 	d := &driver{config: c, owner: opts.Owner, clock: opts.Window.Clock, writes: settings.Limiter(writeBudget), images: map[[2]string]image{}}
 	d.api = cloudvm.NewAPI(settings, d, readBudget)
+	d.connect()
+	return cloudvm.New(opts, cloudvm.Spec{
+		Type: Type, Target: c.Account + "/" + c.Region, Cloud: d, API: d.api, Firewall: c.Firewall, Visibility: Visibility,
+	}), nil
+}
+
+// connect makes the SDK's clients, which send through d.api.
+func (d *driver) connect() {
+	c := d.config
 	var endpoint *string
 	if c.Endpoint != "" {
 		endpoint = &c.Endpoint
@@ -88,9 +97,6 @@ func New(opts provider.Options, settings cloudvm.Settings) (provider.Provider, e
 		images: e.DescribeImages, subnets: e.DescribeSubnets, groups: e.DescribeSecurityGroups, createGroup: e.CreateSecurityGroup,
 		authorize: e.AuthorizeSecurityGroupIngress, revoke: e.RevokeSecurityGroupIngress, callerIdentity: s.GetCallerIdentity,
 	}
-	return cloudvm.New(opts, cloudvm.Spec{
-		Type: Type, Target: c.Account + "/" + c.Region, Cloud: d, API: d.api, Firewall: c.Firewall, Visibility: Visibility,
-	}), nil
 }
 
 // send makes one request. Every action that does not begin with Describe or Get changes something.

@@ -32,6 +32,8 @@ type Config struct {
 	// CredentialsFile is the absolute path of a shared credentials file with a default profile, and is reloaded when it changes.
 	// By default the operator uses the SDK's credential chain, which includes IRSA and EKS Pod Identity.
 	CredentialsFile string `json:"credentialsFile"`
+	// Profile names a profile in the operator's AWS configuration to use instead of the chain. It cannot be combined with CredentialsFile.
+	Profile string `json:"profile"`
 	// Endpoint overrides the base URL of both EC2 and STS, for an emulator.
 	Endpoint string `json:"endpoint"`
 }
@@ -61,6 +63,8 @@ func decode(block provider.Block) (c Config, err error) {
 		err = block.Errorf("account", `%q: want the 12 digits of an account ID, such as "123456789012"`, c.Account)
 	case !regionName.MatchString(c.Region):
 		err = block.Errorf("region", "%q: want a region such as eu-central-1", c.Region)
+	case c.CredentialsFile != "" && c.Profile != "":
+		err = block.Errorf("profile", "cannot be combined with credentialsFile")
 	case c.CredentialsFile != "":
 		err = cloudvm.CheckPath(block, "credentialsFile", c.CredentialsFile)
 	}

@@ -46,7 +46,7 @@ func (d *driver) fromChain(ctx context.Context) (awssdk.Credentials, error) {
 	chain := d.chain
 	d.mu.Unlock()
 	if chain == nil {
-		loaded, err := config.LoadDefaultConfig(ctx, config.WithRegion(d.config.Region))
+		loaded, err := config.LoadDefaultConfig(ctx, config.WithRegion(d.config.Region), config.WithSharedConfigProfile(d.config.Profile))
 		if err != nil {
 			return awssdk.Credentials{}, err
 		}

@@ -60,13 +60,19 @@ func New(opts provider.Options, settings cloudvm.Settings) (provider.Provider, e
 	d := &driver{config: c, owner: opts.Owner, window: opts.Window, scope: "teams/" + c.Team + "/droplets/", deleting: map[string]time.Time{}}
 	d.api = cloudvm.NewAPI(settings, d, budget)
 	d.stock = cloudvm.NewStock(d.api, opts.Window.Clock, d.offers)
-	endpoint := strings.TrimSuffix(cmp.Or(c.Endpoint, defaultEndpoint), "/") + "/"
-	if d.client, err = godo.New(d.api.Client, godo.SetBaseURL(endpoint), godo.SetUserAgent("egress-proxies-operator")); err != nil {
+	if err := d.connect(); err != nil {
 		return nil, err
 	}
 	return cloudvm.New(opts, cloudvm.Spec{
 		Type: Type, Target: c.Team, Cloud: d, API: d.api, Firewall: c.Firewall, Visibility: Visibility, SendOnce: true,
 	}), nil
+}
+
+// connect makes the SDK's client, which sends through d.api.
+func (d *driver) connect() (err error) {
+	endpoint := strings.TrimSuffix(cmp.Or(d.config.Endpoint, defaultEndpoint), "/") + "/"
+	d.client, err = godo.New(d.api.Client, godo.SetBaseURL(endpoint), godo.SetUserAgent("egress-proxies-operator"))
+	return err
 }
 
 func (d *driver) InScope(id string) error {
@@ -79,18 +85,25 @@ func (d *driver) Credentials(context.Context) (cloudvm.Credentials, error) {
 }
 
 func (d *driver) Verify(ctx context.Context) error {
-	var account *godo.Account
-	err := d.api.Do(ctx, cloudvm.Request{Name: "read account"}, func(ctx context.Context) (err error) {
-		if account, _, err = d.client.Account.Get(ctx); err == nil && (account == nil || account.Team == nil) {
-			err = errors.New("the response names no team")
-		}
-		return err
-	})
-	if err == nil && account.Team.UUID != d.config.Team {
+	team, err := d.team(ctx)
+	if err == nil && team != d.config.Team {
 		// Messages in conditions lose whole UUIDs, which are taken for request IDs.
-		return cloudvm.WrongAccount("the token belongs to team %.8s…, not %.8s…", account.Team.UUID, d.config.Team)
+		return cloudvm.WrongAccount("the token belongs to team %.8s…, not %.8s…", team, d.config.Team)
 	}
 	return err
+}
+
+// team returns the UUID of the token's team.
+func (d *driver) team(ctx context.Context) (uuid string, err error) {
+	err = d.api.Do(ctx, cloudvm.Request{Name: "read account"}, func(ctx context.Context) error {
+		account, _, err := d.client.Account.Get(ctx)
+		if err != nil || account == nil || account.Team == nil {
+			return cmp.Or(err, errors.New("the response names no team"))
+		}
+		uuid = account.Team.UUID
+		return nil
+	})
+	return uuid, err
 }
 
 // lister is a list method of the SDK.

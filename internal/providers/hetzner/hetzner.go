@@ -47,11 +47,16 @@ func New(opts provider.Options, settings cloudvm.Settings) (provider.Provider, e
 	d := &driver{config: c, owner: opts.Owner, scope: "projects/" + c.Project + "/servers/"}
 	d.api = cloudvm.NewAPI(settings, d, budget)
 	d.stock = cloudvm.NewStock(d.api, opts.Window.Clock, d.offers)
+	d.connect()
+	return cloudvm.New(opts, cloudvm.Spec{Type: Type, Target: c.Project, Cloud: d, API: d.api, Firewall: c.Firewall, Visibility: Visibility}), nil
+}
+
+// connect makes the SDK's client, which sends through d.api.
+func (d *driver) connect() {
 	d.client = hcloud.NewClient(
-		hcloud.WithEndpoint(cmp.Or(c.Endpoint, hcloud.Endpoint)), hcloud.WithHTTPClient(d.api.Client),
+		hcloud.WithEndpoint(cmp.Or(d.config.Endpoint, hcloud.Endpoint)), hcloud.WithHTTPClient(d.api.Client),
 		hcloud.WithRetryOpts(hcloud.RetryOpts{MaxRetries: 0}), hcloud.WithApplication("egress-proxies-operator", ""),
 	)
-	return cloudvm.New(opts, cloudvm.Spec{Type: Type, Target: c.Project, Cloud: d, API: d.api, Firewall: c.Firewall, Visibility: Visibility}), nil
 }
 
 func (d *driver) InScope(id string) error {
