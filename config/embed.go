@@ -8,11 +8,6 @@ import "embed"
 //go:embed crd/crawl.example.com_*.yaml
 var CRDs embed.FS
 
-// SampleProviders is the annotated sample of a providers file.
-//
-//go:embed samples/providers-config.yaml
-var SampleProviders string
-
 // CloudInit is the cloud-init template that installs a proxy on the VMs of any provider.
 //
 //go:embed cloud-init/user-data-v2.yaml

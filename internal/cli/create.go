@@ -79,7 +79,8 @@ the pool with --dry-run, edit it and use epx apply.`,
 	f.BoolVar(&p.dryRun, "dry-run", false, "print the objects instead of creating them; epx apply --dry-run checks them")
 	cmd.MarkFlagsMutuallyExclusive("auth-secret", "no-auth")
 	_ = cmd.RegisterFlagCompletionFunc("provider", a.complete(&v1alpha1.ProviderHealthList{}))
-	return parent("create", "Create a pool of proxies, a vendor, a site or a budget", cmd, a.createVendorCommand(), a.createSiteCommand(), a.createBudgetCommand())
+	return parent("create", "Create a pool of proxies, a provider, a vendor, a site or a budget",
+		cmd, a.createProviderCommand(), a.createVendorCommand(), a.createSiteCommand(), a.createBudgetCommand())
 }
 
 func (a *app) createPool(cmd *cobra.Command, name string, p *poolFlags) error {

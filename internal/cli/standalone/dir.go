@@ -27,6 +27,7 @@ const (
 	etcdDir        = "etcd"
 	socketDir      = "sockets"
 	keysDir        = "keys"
+	credentialsDir = "credentials"
 	logsDir        = "logs"
 	proxiesDir     = "proxies"
 

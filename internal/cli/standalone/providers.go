@@ -13,8 +13,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-
-	"github.com/egress-proxies/egress-proxies-operator/config"
 )
 
 // maxExits is the most items that the local provider's pool may have.
@@ -25,29 +23,37 @@ func digest(data []byte) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// writeProviders writes a providers file unless there is one.
+// writeProviders writes a providers file unless there is one. It first lets a running epx create provider finish.
 func (s *supervisor) writeProviders(ctx context.Context) error {
+	unlock, err := s.dir.LockProviders(ctx, s.Notes)
+	if err != nil {
+		return err
+	}
+	defer unlock()
 	if _, err := os.Lstat(s.dir.Providers()); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	pool, note := "    allowDestinations: [127.0.0.0/8]\n    pool:\n    - listen: 127.0.81.0/26\n", "The demo has 62 exits on loopback addresses, which reach only this host."
-	if !s.state.Demo {
-		pool, note = poolOf(hostAddresses(ctx))
-	}
-	text := []byte(providersText(s.dir, pool))
+	text, note := firstProviders(ctx, s.dir, s.state.Demo)
 	s.state.ProvidersDigest = digest(text)
 	if err := writeFile(s.dir.Providers(), text); err != nil {
 		return err
 	}
-	fmt.Fprintf(s.Notes, "%s\nFor more exits, add a provider to %s or run epx import.\n", note, s.dir.Providers())
+	fmt.Fprintf(s.Notes, "%s\nFor more exits, run epx create provider or epx import.\n", note)
 	return nil
 }
 
+// firstProviders returns the providers file of a new data directory, and a note about its exits.
+func firstProviders(ctx context.Context, dir Dir, demo bool) (text []byte, note string) {
+	pool, note := "    allowDestinations: [127.0.0.0/8]\n    pool:\n    - listen: 127.0.81.0/26\n", "The demo has 62 exits on loopback addresses, which reach only this host."
+	if !demo {
+		pool, note = poolOf(hostAddresses(ctx))
+	}
+	return []byte(providersText(dir, pool)), note
+}
+
 func providersText(dir Dir, pool string) string {
-	// The sample's entry for Pods is left out, because this API server has no nodes.
-	const firstVM = "# A VM on your own hypervisor"
-	_, others, _ := strings.Cut(config.SampleProviders, firstVM)
 	return `# The providers that create proxies. The operator reloads this file when you save it.
+# Add a cloud with epx create provider, or a hypervisor as docs/providers/kvm.md describes.
 providers:
 # A process on this host for each Proxy: docs/providers/local.md.
 - name: local
@@ -55,7 +61,7 @@ providers:
   local:
     # Do not change host or stateDir while proxies exist.
     host: localhost
-    stateDir: ` + strconv.Quote(dir.path(proxiesDir)) + "\n" + pool + firstVM + others
+    stateDir: ` + strconv.Quote(dir.path(proxiesDir)) + "\n" + pool
 }
 
 // hostAddresses returns the addresses from which this host could reach a site, and the IPv4 address of its default route.

@@ -62,9 +62,6 @@ func TestPoolOf_CountsOnlyAddressesThatGiveAnExit(t *testing.T) {
 		if strings.Join(exits, " ") != c.exits || !strings.Contains(note, c.note) || file.Providers[0].Local.StateDir != "/a dir: #1/proxies" {
 			t.Errorf("%s: the note is %q and the file is\n%s", c.name, note, text)
 		}
-		if !strings.Contains(text, "#   type: gcp") || !strings.Contains(text, "#   type: kvm") {
-			t.Errorf("the entries for other providers are missing:\n%s", text)
-		}
 	}
 }
 

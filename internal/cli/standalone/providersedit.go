@@ -1,0 +1,158 @@
+package standalone
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"syscall"
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/wait"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/filewatch"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/providersetup"
+)
+
+// maxProvidersBytes is the largest providers file that the operator reads.
+const maxProvidersBytes = 1 << 20
+
+// LockProviders creates d if necessary, and blocks until no other process changes the providers file or writes the first one.
+func (d Dir) LockProviders(ctx context.Context, notes io.Writer) (unlock func(), err error) {
+	if err := d.create(); err != nil {
+		return nil, err
+	}
+	// The lock is on the directory, because the file is replaced.
+	f, err := os.Open(string(d))
+	if err != nil {
+		return nil, err
+	}
+	notice := "Waiting for another epx that is changing the providers file.\n"
+	err = wait.PollUntilContextCancel(ctx, 50*time.Millisecond, true, func(context.Context) (bool, error) {
+		err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
+		if !errors.Is(err, syscall.EWOULDBLOCK) {
+			return true, err
+		}
+		fmt.Fprint(notes, notice)
+		notice = ""
+		return false, nil
+	})
+	if err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return func() { _ = f.Close() }, nil
+}
+
+// ReadProviders returns the providers file, or the one that the first start would write.
+func (d Dir) ReadProviders(ctx context.Context) ([]byte, error) {
+	if _, err := os.Lstat(d.Providers()); !errors.Is(err, fs.ErrNotExist) {
+		data, err := filewatch.Read(d.Providers(), maxProvidersBytes)
+		if err != nil {
+			return nil, fmt.Errorf("reading the providers file: %w", err)
+		}
+		return data, nil
+	}
+	s, err := d.load()
+	text, _ := firstProviders(ctx, d, s.Demo)
+	return text, err
+}
+
+// ReplaceProviders replaces the providers file atomically, unless it differs from before. It keeps the file's mode and follows a
+// symbolic link. The caller holds the lock.
+func (d Dir) ReplaceProviders(before, after []byte) error {
+	path, err := filepath.EvalSymlinks(d.Providers())
+	if errors.Is(err, fs.ErrNotExist) {
+		return writeFile(d.Providers(), after)
+	} else if err != nil || bytes.Equal(before, after) {
+		return err
+	}
+	// A rename would ignore that the file is read-only.
+	current, err := os.OpenFile(path, os.O_RDWR, 0)
+	if err != nil {
+		return err
+	}
+	defer current.Close() //nolint:errcheck // not written
+	info, err := current.Stat()
+	if err != nil {
+		return err
+	}
+	f, err := os.CreateTemp(filepath.Dir(path), ".providers-*.partial")
+	if err != nil {
+		return err
+	}
+	defer os.Remove(f.Name()) //nolint:errcheck // gone after the rename
+	_, err = f.Write(after)
+	if err := errors.Join(err, f.Chmod(info.Mode().Perm()), f.Sync(), f.Close()); err != nil {
+		return err
+	}
+	now, err := filewatch.Read(path, maxProvidersBytes)
+	if err != nil {
+		return err
+	}
+	if !bytes.Equal(now, before) {
+		return fmt.Errorf("another program has just changed %s; repeat the command", d.Providers())
+	}
+	return os.Rename(f.Name(), path)
+}
+
+// generatedName tells the files of NewCredentialsPath from those that a user has put beside them.
+var generatedName = regexp.MustCompile(`-[a-z2-7]{8}\.secret$`)
+
+// NewCredentialsPath returns an unused path for the credentials of a provider.
+func (d Dir) NewCredentialsPath(provider string) string {
+	return d.path(credentialsDir, provider+"-"+strings.ToLower(rand.Text()[:8])+".secret")
+}
+
+// WriteCredentials writes a file at a path from NewCredentialsPath, with mode 0600.
+func (d Dir) WriteCredentials(path string, data []byte) error {
+	// The lock file marks the directory as ours before the first start.
+	mark, err := os.OpenFile(d.path(lockFile), os.O_CREATE|os.O_RDONLY, 0o600)
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(mark.Close(), os.MkdirAll(d.path(credentialsDir), 0o700)); err != nil {
+		return err
+	}
+	return writeFile(path, data)
+}
+
+// RemoveUnusedCredentials removes a file that WriteCredentials wrote, unless the providers file may still name it.
+func (d Dir) RemoveUnusedCredentials(path string) {
+	data, err := filewatch.Read(d.Providers(), maxProvidersBytes)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) || !generatedName.MatchString(path) || filepath.Dir(path) != d.path(credentialsDir) {
+		return
+	}
+	// Without its zero bytes, ASCII in UTF-16 reads like UTF-8.
+	if !bytes.Contains(bytes.ReplaceAll(data, []byte{0}, nil), []byte(filepath.Base(path))) {
+		_ = os.Remove(path) // A file that stays does no harm.
+	}
+}
+
+// SetUpProvider has the operator's program run one step, which may call the cloud. The request goes through a pipe.
+func (d Dir) SetUpProvider(ctx context.Context, req providersetup.Request) (resp providersetup.Response, err error) {
+	paths, _, err := findOwnPrograms()
+	if err != nil {
+		return resp, err
+	}
+	input, err := json.Marshal(req)
+	if err != nil {
+		return resp, err
+	}
+	cmd := exec.CommandContext(ctx, paths["operator"], providersetup.Command) //nolint:gosec // our own program
+	cmd.Stdin, cmd.WaitDelay = bytes.NewReader(input), time.Second
+	output, err := cmd.Output()
+	if err != nil {
+		return resp, fmt.Errorf("running %s, which must be of the same release as epx: %w", paths["operator"], err)
+	}
+	err = json.Unmarshal(output, &resp)
+	return resp, err
+}
