@@ -8,6 +8,7 @@ import (
 	"maps"
 	"net/url"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -17,6 +18,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
@@ -200,7 +202,20 @@ func (a *app) objectProblems(ctx context.Context, used map[string]int) (_ []v1al
 			problems = append(problems, fmt.Sprintf("pool %s: %s", a.displayName(p.Namespace, p.Name), c.Message))
 		}
 	}
-	return pools.Items, problems
+	return pools.Items, append(problems, providerWarnings(providers.Items)...)
+}
+
+// providerWarnings returns the first warning of each provider.
+func providerWarnings(providers []v1alpha1.ProviderHealth) (warnings []string) {
+	for _, p := range providers {
+		for _, target := range p.Status.Targets {
+			if text, ok := strings.CutPrefix(target.Message, provider.WarningPrefix); ok {
+				warnings = append(warnings, fmt.Sprintf("provider %s: %s", p.Name, text))
+				break
+			}
+		}
+	}
+	return warnings
 }
 
 func (a *app) printStatus(w io.Writer, s *status) {
