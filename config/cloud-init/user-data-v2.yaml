@@ -80,7 +80,7 @@ write_files:
         nameserver/*) nft add element inet egress_proxy resolvers4 "{ $address }" ;;
       esac
     done </etc/resolv.conf
-- path: /etc/systemd/system/squid.service.d/egress-proxy.conf
+- path: /etc/systemd/system/squid.service.d/inside.conf
   content: |
     [Unit]
     # The package would start Squid before it is configured.

@@ -25,8 +25,12 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/config"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/proxytls"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
+
+// encrypted is the name of the Proxy that has spec.tls.
+const encrypted = "b"
 
 // userData returns the shipped template with a comment that tells versions apart.
 func userData(version string) string { return config.CloudInit + "# " + version + "\n" }
@@ -46,6 +50,14 @@ func (r *rig) secrets(t *testing.T, name, password string) {
 
 func (r *rig) create(t *testing.T, name string) {
 	t.Helper()
+	var encryption *v1alpha1.ProxyTLS
+	if name == encrypted {
+		secret, err := proxytls.NewSecret(name + "-tls")
+		must(t, err)
+		secret.Namespace = "default"
+		must(t, r.client.Create(t.Context(), secret))
+		encryption = &v1alpha1.ProxyTLS{SecretRef: v1alpha1.SecretRef{Name: secret.Name}}
+	}
 	must(t, r.client.Create(t.Context(), &v1alpha1.Proxy{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name},
 		Spec: v1alpha1.ProxySpec{
@@ -53,6 +65,7 @@ func (r *rig) create(t *testing.T, name string) {
 			Placement:  &v1alpha1.Placement{Zone: "hv1", MachineType: "small", Image: "debian"},
 			CloudInit:  &v1alpha1.CloudInit{SecretRef: &v1alpha1.SecretKeyRef{Name: name + "-data"}},
 			Auth:       &v1alpha1.Auth{SecretRef: v1alpha1.SecretRef{Name: name + "-auth"}},
+			TLS:        encryption,
 			Attributes: map[string]v1alpha1.AttributeValue{"name": v1alpha1.AttributeValue(name)},
 			HealthCheck: &v1alpha1.HealthCheck{
 				URL: "http://" + siteAddress + "/healthy", ExpectedStatus: ptr.To[int32](204),
@@ -162,6 +175,35 @@ func (r *rig) powerCut(t *testing.T, p *v1alpha1.Proxy) {
 func (r *rig) uuidOf(t *testing.T, p *v1alpha1.Proxy) string {
 	t.Helper()
 	return r.domains(t)[provider.NameFromUID(string(p.UID))]
+}
+
+// inGuest runs a shell command in a Proxy's guest through its agent, and fails if the command does.
+func (r *rig) inGuest(t *testing.T, p *v1alpha1.Proxy, command string) {
+	t.Helper()
+	r.connected(t)
+	domain, err := r.libvirt.DomainLookupByName(provider.NameFromUID(string(p.UID)))
+	must(t, err)
+	var response struct {
+		Return struct {
+			PID, ExitCode int
+			Exited        bool
+		}
+	}
+	ask := func(format string, argument any) {
+		text, err := r.libvirt.QEMUDomainAgentCommand(domain, fmt.Sprintf(format, argument), 60, 0)
+		must(t, err)
+		must(t, json.Unmarshal([]byte(strings.Join(text, "")), &response))
+	}
+	ask(`{"execute": "guest-exec", "arguments": {"path": "/bin/sh", "arg": ["-c", %q]}}`, command)
+	wait(t, time.Minute, command, func() string {
+		if ask(`{"execute": "guest-exec-status", "arguments": {"pid": %d}}`, response.Return.PID); !response.Return.Exited {
+			return "still running"
+		}
+		return ""
+	})
+	if code := response.Return.ExitCode; code != 0 {
+		t.Errorf("%s in %s: exit code %d", command, p.Name, code)
+	}
 }
 
 // A crawler.

@@ -3,6 +3,7 @@
 package kvm
 
 import (
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"net/http"
@@ -76,7 +77,11 @@ func TestStory(t *testing.T) {
 	// Leases, and requests through the guests.
 	crawler := o.crawler()
 	for name, p := range map[string]*v1alpha1.Proxy{"a": a, "b": b} {
-		l, err := crawler.Acquire(t.Context(), epx.Request{Namespace: "default", Selector: map[string]string{"name": name}, Wait: epx.MaxWait})
+		scheme := "http"
+		if name == encrypted {
+			scheme = "https"
+		}
+		l, err := crawler.Acquire(t.Context(), epx.Request{Namespace: "default", Selector: map[string]string{"name": name}, Schemes: []string{scheme}, Wait: epx.MaxWait})
 		must(t, err)
 		for _, site := range []string{"http://" + siteAddress + "/", "https://" + siteAddress + "/"} {
 			status, seen, err := fetch(t.Context(), l.HTTPProxy, site)
@@ -92,12 +97,24 @@ func TestStory(t *testing.T) {
 				t.Errorf("%s through %s: %d, %v, want 403", inside, name, status, err)
 			}
 		}
-		bare := &url.URL{Scheme: "http", Host: fmt.Sprintf("%s:%d", p.Status.IP, 3128)}
+		bare := &url.URL{Scheme: scheme, Host: fmt.Sprintf("%s:%d", p.Status.IP, 3128)}
 		if status, _, err := fetch(t.Context(), http.ProxyURL(bare), "http://"+siteAddress+"/"); err != nil || status != http.StatusProxyAuthRequired {
 			t.Errorf("without credentials: %d, %v, want 407", status, err)
 		}
+		// The image's guest.conf clears ExecStartPre, so the template's drop-in has to sort after it.
+		r.inGuest(t, p, "nft list table inet egress_proxy")
+		if name == encrypted {
+			r.inGuest(t, p, `[ "$(stat -c '%U:%G %a' /etc/squid/tls.key)" = 'root:proxy 640' ]`)
+			plain, err := l.HTTPProxy(nil)
+			must(t, err)
+			plain.Scheme = "http"
+			if status, _, err := fetch(t.Context(), http.ProxyURL(plain), "http://"+siteAddress+"/"); err == nil {
+				t.Errorf("%s responds to plain HTTP with %d", name, status)
+			}
+		}
 		must(t, l.Release(t.Context()))
 	}
+	proved(t, "the guest with spec.tls passes probes that pin its certificate, serves pages over TLS and rejects plain HTTP")
 	proved(t, "lease, HTTP and CONNECT through the guests' Squid with the guest's own address, 407 without credentials, 403 to what is inside; configured by the template in config/cloud-init")
 
 	// libvirtd restarts under a fleet that runs.
@@ -177,7 +194,9 @@ func TestStory(t *testing.T) {
 	o.stop()
 	text, err := os.ReadFile(o.log)
 	must(t, err)
-	for _, secret := range []string{passwords["a"], passwords["b"], "basic_ncsa_auth", token} {
+	// The second string is the start of the key in base64, as the user data has it.
+	key := []string{"PRIVATE KEY", base64.StdEncoding.EncodeToString([]byte("-----BEGIN PRIVATE"))}
+	for _, secret := range append(key, passwords["a"], passwords["b"], "basic_ncsa_auth", token) {
 		if strings.Contains(string(text), secret) {
 			t.Errorf("the operator's log has %q", secret)
 		}
