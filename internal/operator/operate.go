@@ -23,6 +23,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/budgets"
+	"github.com/egress-proxies/egress-proxies-operator/internal/controller/expiry"
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/pool"
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/sites"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
@@ -31,6 +32,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/version"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/cloudvm"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider/preflight"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/aws"
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/digitalocean"
@@ -207,6 +209,9 @@ func (a *app) addCore(ctx context.Context, m *metrics.Metrics) (synced <-chan st
 	if synced, err = a.core.AddTo(ctx, a.mgr, cloudInit, auth); err != nil {
 		return nil, err
 	}
+	if err := a.mgr.Add(&expiry.Sweeper{Client: a.mgr.GetClient(), Clock: a.clock, Log: a.mgr.GetLogger().WithName("expiry")}); err != nil {
+		return nil, err
+	}
 	a.paced = sites.NewSignal()
 	err = add(a.mgr, &sites.Controller{
 		Manager: a.mgr, Namespace: a.o.namespace, Holder: &a.core.Sites, Pace: &a.core.Pace, Paced: a.paced, Clock: a.clock, Leading: a.leading,
@@ -257,6 +262,7 @@ func (a *app) serveAPI(m *metrics.Metrics) error {
 		Budgets:     &a.core.Budgets,
 		Pace:        &a.core.Pace,
 		OnPace:      a.paced.Notify,
+		Providers:   &preflight.Runner{Lookup: a.providers.Lookup},
 		TLS:         https,
 		BindAddress: o.discoveryAddress, Token: o.discoveryToken, Tokens: principals.tokens(), RequireAuth: o.requireAuth, Fleet: a.store, Ledger: a.core.Ledger,
 		// Until the engine has synced, every proxy would seem absent or unhealthy, and clients take that response as final.

@@ -68,6 +68,7 @@ var sample = map[string][2]string{
 	"POST /v1/sessions/{id}/report":         {"POST /v1/sessions/x/report", `{"result":"ok"}`},
 	"GET /v1/access":                        {"GET /v1/access", ""},
 	"GET /v1/status":                        {"GET /v1/status", ""},
+	"GET /v1/providers/{name}/check":        {"GET /v1/providers/cloud/check", ""},
 	"GET /v1/activity":                      {"GET /v1/activity", ""},
 	"GET /v1/holders":                       {"GET /v1/holders", ""},
 	"GET /v1/requests":                      {"GET /v1/requests", ""},
@@ -111,6 +112,7 @@ func TestEveryAnswerOfTheContractIsGiven(t *testing.T) {
 	col.crowdedLists()
 	col.sessions()
 	col.narrowed()
+	col.providerChecks()
 
 	var missing []string
 	for _, want := range col.c.everyAnswer() {

@@ -101,6 +101,8 @@ type Options struct {
 	Sites *site.Holder
 	// Budgets may be nil.
 	Budgets *budget.Book
+	// Providers may be nil.
+	Providers ProviderChecker
 	// Fleet and Ledger are required.
 	Fleet  *fleet.Store
 	Ledger Ledger

@@ -25,6 +25,7 @@ func (s *Server) table() map[string]methods {
 		"/v1/sessions/{id}/report":       {http.MethodPost: s.reportSession},
 		"/v1/access":                     {http.MethodGet: s.plain(s.getAccess)},
 		"/v1/status":                     {http.MethodGet: s.plain(s.getStatus)},
+		"/v1/providers/{name}/check":     {http.MethodGet: s.bodyless(s.checkProvider)},
 		"/v1/activity":                   {http.MethodGet: s.bodyless(s.listActivity)},
 		"/v1/holders":                    {http.MethodGet: s.bodyless(s.listHolders)},
 		"/v1/requests":                   {http.MethodGet: s.bodyless(s.listRequests)},

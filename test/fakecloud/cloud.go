@@ -85,6 +85,7 @@ type Cloud struct {
 	requests  []Request
 	// addedProjects are the labels of the SSH keys that requests have added.
 	addedProjects []string
+	denied        []string
 }
 
 type delayed struct {

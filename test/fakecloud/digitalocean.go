@@ -119,6 +119,7 @@ func (c *Cloud) sizes(q *call) response {
 		regions := c.inStock(t.Name)
 		sizes = append(sizes, object{
 			"slug": t.Name, "vcpus": t.VCPUs, "memory": t.MemoryMiB, "price_monthly": json.Number(t.Monthly), "regions": regions, "available": len(regions) > 0,
+			"disk": 25, "price_hourly": json.Number("0.00893"),
 		})
 	}
 	return c.digitalOceanList(q, "sizes", sizes)

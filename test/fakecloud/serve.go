@@ -143,7 +143,7 @@ func read(r *http.Request) *call {
 
 // OpOf returns the meaning of a request without handling it.
 func (c *Cloud) OpOf(r *http.Request) Op {
-	op, _ := c.Kind.front().route(c, read(r))
+	op, _ := c.route(read(r))
 	return op
 }
 
@@ -152,7 +152,7 @@ var errReset = errors.New("connection reset by peer")
 // RoundTrip handles a request without a socket.
 func (c *Cloud) RoundTrip(r *http.Request) (*http.Response, error) {
 	front, q := c.Kind.front(), read(r)
-	op, handle := front.route(c, q)
+	op, handle := c.route(q)
 	unlock := c.lock()
 	c.requests = append(c.requests, Request{c.now, op})
 	hook := c.hook

@@ -76,6 +76,9 @@ type Request struct {
 // Do runs send, which must make exactly one request with the context that it gets. Do waits for the rate limiter, at most until
 // ctx ends. Its errors are of the kind that a Driver returns.
 func (a *API) Do(ctx context.Context, r Request, send func(context.Context) error) error {
+	if r.Write && ctx.Value(readOnlyKey{}) != nil {
+		return &withheldError{r.Name}
+	}
 	ctx, err := a.authenticate(ctx)
 	if err != nil {
 		return err

@@ -45,6 +45,7 @@ type client struct {
 	terminate      call[ec2.TerminateInstancesInput, ec2.TerminateInstancesOutput, ec2.Options]
 	instances      call[ec2.DescribeInstancesInput, ec2.DescribeInstancesOutput, ec2.Options]
 	instanceTypes  call[ec2.DescribeInstanceTypesInput, ec2.DescribeInstanceTypesOutput, ec2.Options]
+	offerings      call[ec2.DescribeInstanceTypeOfferingsInput, ec2.DescribeInstanceTypeOfferingsOutput, ec2.Options]
 	images         call[ec2.DescribeImagesInput, ec2.DescribeImagesOutput, ec2.Options]
 	subnets        call[ec2.DescribeSubnetsInput, ec2.DescribeSubnetsOutput, ec2.Options]
 	groups         call[ec2.DescribeSecurityGroupsInput, ec2.DescribeSecurityGroupsOutput, ec2.Options]
@@ -96,6 +97,7 @@ func (d *driver) connect() {
 		run: e.RunInstances, terminate: e.TerminateInstances, instances: e.DescribeInstances, instanceTypes: e.DescribeInstanceTypes,
 		images: e.DescribeImages, subnets: e.DescribeSubnets, groups: e.DescribeSecurityGroups, createGroup: e.CreateSecurityGroup,
 		authorize: e.AuthorizeSecurityGroupIngress, revoke: e.RevokeSecurityGroupIngress, callerIdentity: s.GetCallerIdentity,
+		offerings: e.DescribeInstanceTypeOfferings,
 	}
 }
 
