@@ -42,6 +42,8 @@ type doctor struct {
 	site *url.URL
 	// comparison has the flags of --compare.
 	comparison comparisonFlags
+	// provider has the flags of --provider.
+	provider providerCheckFlags
 
 	client  *api
 	proxies []client.Proxy
@@ -69,15 +71,23 @@ is blocked also fetches the Site's controlPath, or /. If the gateway has
 learned a rate, 24 more requests through one exit show whether the limit is per
 address. Nothing is retried or banned, but Budgets, maxTier and a Site's rates
 apply. It prints a finding and the next step, and exits with 1 unless the
-finding is that the URL works.`,
+finding is that the URL works.
+
+With --provider, the operator checks a cloud's credentials, permissions,
+firewall, quota, location, machine type, stock and image, with calls that cost
+nothing. Other providers show their health check. --create also rents one VM,
+fetches URL through it, deletes it and prints a report without secrets, account
+IDs or addresses. It exits with 1 if a check fails.`,
 		Example: `  epx doctor --attr country=de https://shop.example/
-  epx doctor --compare --header 'User-Agent: shop-crawler' https://shop.example/item/7`,
+  epx doctor --compare --header 'User-Agent: shop-crawler' https://shop.example/item/7
+  epx doctor --provider hetzner --region fsn1 --create > report.txt`,
 		Args:              cobra.MaximumNArgs(1),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE:              d.run,
 	}
 	d.selection.register(a, cmd)
 	d.comparison.register(cmd)
+	d.provider.register(a, cmd)
 	return cmd
 }
 
@@ -86,6 +96,12 @@ func (d *doctor) run(cmd *cobra.Command, args []string) (err error) {
 		if d.site, err = url.Parse(args[0]); err != nil || d.site.Hostname() == "" || d.site.Scheme != "http" && d.site.Scheme != "https" {
 			return usagef("URL must begin with http:// or https://")
 		}
+	}
+	if err := d.provider.check(cmd, d.site != nil); err != nil {
+		return err
+	}
+	if d.provider.name != "" {
+		return d.checkProvider(cmd)
 	}
 	if _, err := d.selection.selector(); err != nil {
 		return err
