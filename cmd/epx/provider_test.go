@@ -123,11 +123,16 @@ func TestCreateProvider_FromATokenToAVM(t *testing.T) {
 
 	// One provider precedes the first start, and the others meet a running operator. It never has their variables.
 	results := []result{u.createProvider(hetzner.env(fakecloud.Secret), 0, "up --detach", "hetzner --type hetzner"+home)}
+	// The file is a link from here on. The timeout below ends before the operator's first poll of it.
+	file, target := filepath.Join(u.dir, "providers.yaml"), filepath.Join(u.home, "providers.yaml")
+	if os.Rename(file, target) != nil || os.Symlink(target, file) != nil {
+		t.Fatal("cannot link the file")
+	}
 	up()
 	u.save(".aws/config", "[profile crawl]\nregion = eu-central-1\ncredential_process = sh -c 'cat \"$HOME/login.json\"'\n")
 	u.save("login.json", fmt.Sprintf(`{"Version": 1, "AccessKeyId": %q, "SecretAccessKey": %[1]q, "Expiration": "2999-01-01T00:00:00Z"}`, fakecloud.Secret))
 	results = append(results,
-		u.createProvider([]string{"AWS_ENDPOINT_URL=" + aws.url, "AWS_PROFILE=crawl"}, 0, "uses the profile itself", "aws --type aws"+home),
+		u.createProvider([]string{"AWS_ENDPOINT_URL=" + aws.url, "AWS_PROFILE=crawl"}, 0, "uses the profile itself", "aws --type aws --timeout 40s"+home),
 		u.createProvider(ocean.env(fakecloud.Secret), 0, "its check passed", "ocean --type digitalocean"+home),
 		u.createProvider(googleEnv, 0, "its check passed", "google --type gcp --region us-central1"+home))
 	_, credentials := u.providers()

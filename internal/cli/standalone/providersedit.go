@@ -101,7 +101,12 @@ func (d Dir) ReplaceProviders(before, after []byte) error {
 	if !bytes.Equal(now, before) {
 		return fmt.Errorf("another program has just changed %s; repeat the command", d.Providers())
 	}
-	return os.Rename(f.Name(), path)
+	if err := os.Rename(f.Name(), path); err != nil {
+		return err
+	}
+	// The operator watches d, and would notice a change behind a link only at its next poll.
+	_ = os.Chtimes(string(d), time.Time{}, time.Now())
+	return nil
 }
 
 // generatedName tells the files of NewCredentialsPath from those that a user has put beside them.
