@@ -290,7 +290,7 @@ lint: ## Run the linters of .golangci.yml and of .github/workflows, and ruff and
 	  "$$tools/bin/python" bundle.py --check
 
 .PHONY: generate
-generate: ## Generate deep copies, CRDs, RBAC and the references of objects, flags, metrics and configuration.
+generate: ## Generate deep copies, CRDs, RBAC and the references of objects, flags, metrics, configuration and Helm values.
 	hack/tool controller-gen object crd paths=./api/... output:crd:dir=config/crd
 	hack/tool controller-gen rbac:roleName=egress-proxies-operator paths=./internal/operator/... paths=./internal/controller/... paths=./internal/fleet \
 	  output:rbac:dir=config/rbac

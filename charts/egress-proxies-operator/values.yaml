@@ -1,14 +1,17 @@
+# `make generate` builds docs/reference/helm-values.md from this file. A comment covers all values up to the next comment.
+
 # Object names begin with the release name, unless it equals the chart name. Do not change them while instances exist.
 nameOverride: ""
 fullnameOverride: ""
 
 image:
-  # `make image` builds egress-proxies-operator:<version>. Push it to a registry and set the repository here.
+  # `make image` builds `egress-proxies-operator:<version>`. Push it to a registry and set the repository here.
   repository: egress-proxies-operator
   # Defaults to the chart's appVersion.
   tag: ""
   # A digest (sha256:…) overrides the tag.
   digest: ""
+  # How the image is pulled. Each Secret is given as `{name: …}`.
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
@@ -17,16 +20,16 @@ replicas: 1
 
 # Where leases, sessions and cooldowns are kept (docs/operations/high-availability.md).
 leaseStore:
-  # memory loses them at every restart. file needs a volume and allows one replica. valkey needs an existing Valkey or Redis.
+  # `memory` loses them at every restart. `file` needs a volume and allows one replica. `valkey` needs an existing Valkey or Redis.
   type: memory
   file:
     # Your own PersistentVolumeClaim. If empty, the chart creates one, and deletes it with the release.
     existingClaim: ""
+    # The claim that the chart creates. Without a class, the cluster's default is used.
     size: 1Gi
-    # If empty, the cluster's default class is used.
     storageClassName: ""
   valkey:
-    # valkey://[user@]host[:port][/database], or valkeys:// for TLS. With ?sentinel=NAME, list the Sentinels, separated by commas.
+    # `valkey://[user@]host[:port][/database]`, or `valkeys://` for TLS. With `?sentinel=NAME`, list the Sentinels, separated by commas.
     url: ""
     password:
       # A Secret with the key `password`. If empty, no password is sent.
@@ -38,8 +41,8 @@ leaseStore:
 
 providers:
   # The providers file, reloaded without a restart (docs/operations/configuration.md). If empty, only External proxies work.
+  # The type `local` is not supported, because it would run proxies in the operator's Pod.
   entries: []
-  # Permissions and Secrets for each provider type. The type local is not supported, because it would run proxies in the operator's Pod.
   kubernetes:
     # Grant permissions on Pods and Secrets. Creating Pods in a namespace gives access to its Secrets and service accounts.
     enabled: false
@@ -48,29 +51,29 @@ providers:
     # Create these namespaces with the restricted Pod security level. They are kept when the release is uninstalled.
     createNamespaces: false
   kvm:
-    # Mount the Secret (`key` and `known_hosts`, see `make kvm-ssh-secret`) at /etc/kvm-ssh. The operator starts even if it is missing.
+    # Mount the Secret (`key` and `known_hosts`, see `make kvm-ssh-secret`) at /etc/kvm-ssh.
+    # The operator starts even if the Secret of a provider is missing.
     enabled: false
     existingSecret: kvm-ssh
   gcp:
-    # Mount the Secret (`credentials.json`) at /etc/gcp. The operator starts even if it is missing.
-    # Leave this off to use credentials from the metadata server, as on GKE.
+    # Mount the Secret (`credentials.json`) at /etc/gcp. Leave this off to use credentials from the metadata server, as on GKE.
     enabled: false
     existingSecret: gcp-credentials
   aws:
-    # Mount the Secret (`credentials`) at /etc/aws. The operator starts even if it is missing. Leave this off to use IRSA or Pod Identity.
+    # Mount the Secret (`credentials`) at /etc/aws. Leave this off to use IRSA or Pod Identity.
     enabled: false
     existingSecret: aws-credentials
   digitalocean:
-    # Mount the Secret (`token`) at /etc/digitalocean. The operator starts even if it is missing.
+    # Mount the Secret (`token`) at /etc/digitalocean.
     enabled: false
     existingSecret: digitalocean-credentials
   hetzner:
-    # Mount the Secret (`token`) at /etc/hetzner. The operator starts even if it is missing.
+    # Mount the Secret (`token`) at /etc/hetzner.
     enabled: false
     existingSecret: hetzner-credentials
 
 discovery:
-  # Require an API token. If false, anyone who can reach the API can lease proxies.
+  # Require an API token. If false, anyone who can reach the API can lease proxies, and leases omit credentials.
   requireAuth: true
   token:
     # Your own Secret with the key `token`. If empty, the chart generates a token once and keeps it.
@@ -82,13 +85,14 @@ discovery:
   # Serve the API over HTTPS: a Secret with tls.crt and tls.key, for example from cert-manager. It is reloaded when it changes.
   tls:
     existingSecret: ""
+  # The API's Service.
   service:
     type: ClusterIP
     port: 8090
     annotations: {}
 
-# One proxy URL in front of all proxies (docs/getting-started/install.md#gateway). It requires discovery.requireAuth.
-# Its Pods share image, imagePullSecrets, podLabels, nodeSelector, tolerations and priorityClassName with the operator.
+# One proxy URL in front of all proxies (docs/reference/gateway.md). It requires discovery.requireAuth.
+# Its Pods share `image`, `imagePullSecrets`, `podLabels`, `nodeSelector`, `tolerations` and `priorityClassName` with the operator.
 gateway:
   enabled: false
   replicas: 2
@@ -104,6 +108,7 @@ gateway:
     url: ""
     # The key in discovery.tls.existingSecret that holds the CA certificate. If empty, the gateway trusts the public CAs.
     caKey: ca.crt
+  # The gateway's Service.
   service:
     type: ClusterIP
     port: 3128
@@ -112,14 +117,14 @@ gateway:
   drainSeconds: 60
   # Flags of egress-gateway without the leading dashes, such as `access-log: true`.
   flags: {}
+  # The gateway's Pods. A replica accepts up to 20,000 connections. Each takes about 10 KiB, or up to 64 KiB if it is inspected.
   resources:
-    # A connection takes about 10 KiB, and a replica accepts up to 20,000.
     requests: {cpu: 100m, memory: 64Mi}
     limits: {memory: 512Mi}
   podAnnotations: {}
   affinity: {}
 
-# Lets the gateway inspect HTTPS for clients that ask for it (docs/getting-started/install.md#inspection). It requires gateway.enabled.
+# Lets the gateway inspect HTTPS for clients that ask for it (docs/guides/inspection.md). It requires gateway.enabled.
 # The chart generates each of the two Secrets once and keeps it. Provide both with Argo CD or `helm template`.
 inspection:
   enabled: false
@@ -135,15 +140,17 @@ inspection:
     existingConfigMap: ""
 
 # Operator flags (docs/reference/flags.md) without the leading dashes, such as `drain-timeout: 5m`.
-# Flags that the chart sets itself are not allowed.
+# Flags that the chart sets itself are not allowed. Ranges are checked when the new Pod starts. If that fails, the old Pod keeps serving,
+# except with the file store, where it has already stopped.
 flags: {}
 
 monitoring:
-  # podMonitor and rules require the Prometheus operator's CRDs. See docs/operations/monitoring.md.
+  # Scrape the metrics (docs/operations/monitoring.md). This requires the Prometheus operator's CRDs.
   podMonitor:
     enabled: false
     interval: 30s
     labels: {}
+  # Load the alerts. This requires the same CRDs.
   rules:
     enabled: false
     labels: {}
@@ -153,16 +160,17 @@ monitoring:
     namespace: ""
     labels: {grafana_dashboard: "1"}
 
-# Allow only namespaces with these labels to reach the operator and the gateway. This requires a network plugin that enforces policies.
+# Allow only labelled namespaces to reach the operator and the gateway. This requires a network plugin that enforces policies.
 networkPolicy:
   enabled: false
-  # The defaults are set in the template, because Helm would otherwise merge them with your labels.
-  crawlers: {} # crawl.example.com/crawlers: "true" when empty
-  monitoring: {} # crawl.example.com/monitoring: "true" when empty
+  # If empty, the labels are `crawl.example.com/crawlers: "true"` and `crawl.example.com/monitoring: "true"`.
+  # The template sets these defaults, because Helm would otherwise merge them with your labels.
+  crawlers: {}
+  monitoring: {}
 
+# Limit evictions. minAvailable is not offered, because it would block draining the node of a single replica.
 podDisruptionBudget:
   enabled: false
-  # minAvailable is not offered, because it would block draining the node of a single replica.
   maxUnavailable: 1
 
 serviceAccount:
@@ -170,12 +178,13 @@ serviceAccount:
   annotations: {}
 
 resources:
-  # Do not set a CPU limit: throttling makes proxies appear slow.
+  # Give the memory limit in Mi or Gi. Do not set a CPU limit: throttling makes proxies appear slow.
   requests: {cpu: 50m, memory: 128Mi}
   limits: {memory: 128Mi}
 # Go's soft memory limit (GOMEMLIMIT), which helps avoid OOM kills. Defaults to 92% of the memory limit.
 goMemLimit: ""
 
+# The metadata and scheduling of the operator's Pods.
 podAnnotations: {}
 podLabels: {}
 nodeSelector: {kubernetes.io/os: linux}
@@ -183,7 +192,7 @@ tolerations: []
 affinity: {}
 topologySpreadConstraints: []
 priorityClassName: ""
-# For example, OTEL_* variables, or HTTPS_PROXY for cloud APIs.
+# Additions to the operator's Pods, such as `OTEL_*` variables, `HTTPS_PROXY` for cloud APIs, or another cluster's kubeconfig.
 extraEnv: []
 extraVolumes: []
 extraVolumeMounts: []

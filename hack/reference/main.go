@@ -1,6 +1,6 @@
 // Command reference writes docs/reference from the code: the members of the objects from their CustomResourceDefinitions, those of
-// the providers' configuration from the structs that it is decoded into. The references of flags and metrics are written by the
-// tests beside them.
+// the providers' configuration from the structs that it is decoded into, and the Helm values from the charts' comments. The
+// references of flags and metrics are written by the tests beside them.
 //
 //	go run ./hack/reference
 package main
@@ -49,6 +49,10 @@ func pages(root string) (map[string]string, error) {
 		all[o.page] = text
 	}
 	text, err := providersConfig(root)
+	if err != nil {
+		return nil, err
+	}
 	all["providers-config.md"] = text
+	all["helm-values.md"], err = helmValues(root)
 	return all, err
 }

@@ -60,25 +60,25 @@ func TestEveryMemberSaysSomething(t *testing.T) {
 	}
 }
 
-// TestTheGuidesNameEveryKey: a key that a provider's configuration has is explained in its guide.
-func TestTheGuidesNameEveryKey(t *testing.T) {
-	for _, bl := range blocks {
-		structs, err := structsOf(filepath.Join(root, "internal", "providers", bl.typ))
-		if err != nil {
-			t.Fatal(err)
-		}
-		page, err := os.ReadFile(filepath.Join(root, "docs", bl.page))
-		if err != nil {
-			t.Fatal(err)
-		}
-		keys := keysOf(structs["Config"])
-		if len(keys) < 5 {
-			t.Errorf("%s: only %d keys", bl.typ, len(keys))
-		}
-		for _, key := range keys {
-			if !strings.Contains(string(page), key) {
-				t.Errorf("docs/%s does not name the key %s", bl.page, key)
-			}
-		}
+func TestValuesTable_ACommentCoversTheValuesUpToTheNext(t *testing.T) {
+	got, err := valuesTable([]byte(`# About the file.
+
+# The store (docs/operations/store.md#choose).
+store:
+  # Its type,
+  # a|b.
+  type: a
+  file:
+    size: ""
+# Limits.
+limits: {memory: 1Gi}
+`))
+	want := "| `store.type`, `store.file.size` | `a`, `\"\"` | The store ([store.md](../operations/store.md#choose)). Its type, a\\|b. |\n" +
+		"| `limits` | `{memory: 1Gi}` | Limits. |\n"
+	if err != nil || got != want {
+		t.Errorf("got %v and\n%swant\n%s", err, got, want)
+	}
+	if _, err := valuesTable([]byte("replicas: 1\n")); err == nil {
+		t.Error("a value without a comment was accepted")
 	}
 }

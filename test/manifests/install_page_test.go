@@ -2,9 +2,6 @@ package manifests
 
 import (
 	"context"
-	"os"
-	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -16,7 +13,6 @@ import (
 	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/yaml"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/controlplane"
 )
@@ -132,40 +128,5 @@ func empty(t *testing.T, c client.Client) {
 				t.Errorf("left is %s %s", kind, o.Name)
 			}
 		}
-	}
-}
-
-// TestThePageHasEveryValue: each of values.yaml is in the table, and nothing else is.
-func TestThePageHasEveryValue(t *testing.T) {
-	data, err := os.ReadFile(filepath.Join(root, operatorChart, "values.yaml"))
-	must(t, err)
-	var values map[string]any
-	must(t, yaml.Unmarshal(data, &values))
-	want := map[string]bool{}
-	// What is a map of the user's own, or of Kubernetes', is one value.
-	var walk func(path string, v any)
-	walk = func(path string, v any) {
-		m, ok := v.(map[string]any)
-		if !ok || len(m) == 0 || strings.HasSuffix(path, "resources") || path == "nodeSelector" || strings.HasSuffix(path, ".labels") {
-			want[path] = true
-			return
-		}
-		for key, inner := range m {
-			walk(strings.TrimPrefix(path+"."+key, "."), inner)
-		}
-	}
-	walk("", values)
-	_, table, _ := strings.Cut(page(t), "\n### Values\n")
-	table, _, _ = strings.Cut(table, "\n### ")
-	for _, row := range regexp.MustCompile("(?m)^\\| (`[^|]+`) \\|").FindAllStringSubmatch(table, -1) {
-		for _, path := range regexp.MustCompile("`([^`]+)`").FindAllStringSubmatch(row[1], -1) {
-			if !want[path[1]] {
-				t.Errorf("the page has %s, the chart has not", path[1])
-			}
-			delete(want, path[1])
-		}
-	}
-	for path := range want {
-		t.Errorf("the page has no %s", path)
 	}
 }
