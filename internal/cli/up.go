@@ -14,7 +14,6 @@ import (
 	"syscall"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/sys/unix"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/demosite"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/demovendor"
@@ -97,7 +96,7 @@ func logTo(path string) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(unix.Dup2(int(f.Fd()), unix.Stderr), f.Close())
+	return errors.Join(replaceStderr(f), f.Close())
 }
 
 func (a *app) upDetached(cmd *cobra.Command, dir standalone.Dir) error {
@@ -118,7 +117,7 @@ func (a *app) startDetached(ctx context.Context, dir standalone.Dir, args []stri
 		return nil, err
 	}
 	child := exec.Command(self, append(args, "--"+detachedFlag, "--data-dir="+string(dir))...) //nolint:gosec,noctx // this program, which outlives the call
-	child.Dir, child.SysProcAttr = "/", &syscall.SysProcAttr{Setsid: true}
+	child.Dir, child.SysProcAttr = "/", ownSession()
 	progress, err := child.StderrPipe()
 	if err != nil {
 		return nil, err

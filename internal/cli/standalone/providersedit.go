@@ -38,7 +38,7 @@ func (d Dir) LockProviders(ctx context.Context, notes io.Writer) (unlock func(),
 	}
 	notice := "Waiting for another epx that is changing the providers file.\n"
 	err = wait.PollUntilContextCancel(ctx, 50*time.Millisecond, true, func(context.Context) (bool, error) {
-		err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
+		err := tryFlock(f)
 		if !errors.Is(err, syscall.EWOULDBLOCK) {
 			return true, err
 		}

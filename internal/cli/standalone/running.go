@@ -24,9 +24,6 @@ var (
 	ErrStarting   = errors.New("epx up is still starting or is stopping")
 )
 
-// skipDrainsSignal makes the supervisor restart the operator without a drain timeout.
-const skipDrainsSignal = syscall.SIGUSR1
-
 // Running describes a supervisor that has become ready.
 type Running struct {
 	PID int `json:"pid"`
@@ -110,7 +107,7 @@ func (d Dir) signal(sig syscall.Signal) error {
 	if err != nil {
 		return err
 	}
-	return syscall.Kill(pid, sig)
+	return kill(pid, sig)
 }
 
 // SkipDrains makes deletions stop waiting for leases and connections, until the supervisor ends. Errors: ErrNotRunning.
