@@ -77,7 +77,7 @@ func TestTheWaysOfThePage(t *testing.T) {
 		newReader(t, adminKubeconfig(t)).follow(all)
 		mustHelm(t, "uninstall", "egress-proxies-crds")
 	})
-	both := append(commands(t, "With Helm"), commands(t, "With kustomize")...)
+	both := slices.Concat(commands(t, "With Helm"), commands(t, "With kustomize"), commands(t, "Check the installation"))
 	for _, n := range needNodes {
 		if !slices.ContainsFunc(both, func(c string) bool { return strings.Contains(c, n) }) {
 			t.Errorf("no command has %q any more", n)

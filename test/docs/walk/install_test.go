@@ -26,14 +26,13 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/controlplane/assets"
 )
 
-// TestTheWaysToInstall follows each way of docs/getting-started/install.md and that of the quickstart with kind on a real node, from an empty cluster to
+// TestTheWaysToInstall follows each way of docs/getting-started/install.md on a real node, from an empty cluster to
 // a request through a leased proxy and back. The cluster reaches neither registry nor internet, so the images are there beforehand under
 // the pages' names, and the sample is probed through a website on the node, which its entry allows.
 func TestTheWaysToInstall(t *testing.T) {
 	root := onTheNode(t)
 	for name, image := range map[string]string{
 		"registry.example.com/egress-proxies-operator:v0.1.0": "E2E_OPERATOR_IMAGE",
-		"docker.io/library/egress-proxies-operator:v0.1.0":    "E2E_OPERATOR_IMAGE",
 		"docker.io/ubuntu/squid:6.6-24.04_beta":               "E2E_SQUID_IMAGE",
 	} {
 		output(t, root, "ctr", "--namespace", "k8s.io", "images", "tag", "--force", "docker.io/library/"+os.Getenv(image), name)
@@ -44,29 +43,25 @@ func TestTheWaysToInstall(t *testing.T) {
 	must(t, err)
 	defer controlplane.HurryDefinitions(t.Context(), c)()
 	site, env := newWebsite(t, os.Getenv("E2E_NODE_IP")), installerEnvironment(t, root)
-	for _, way := range []struct {
-		page, heading string
-		// undo stands for `kind delete cluster`.
-		undo string
-	}{
-		{"docs/getting-started/install.md", "With Helm", ""},
-		{"docs/getting-started/install.md", "With kustomize", ""},
-		{"docs/getting-started/quickstart.md", "With kind", "kubectl delete -f config/samples/proxy_kubernetes.yaml && kubectl delete -k config/samples/mine"},
-	} {
-		ok := t.Run(way.heading, func(t *testing.T) {
-			steps, err := stepsUnder(filepath.Join(root, way.page), way.heading)
+	const page = "docs/getting-started/install.md"
+	check, err := stepsUnder(filepath.Join(root, page), "Check the installation")
+	must(t, err)
+	for _, way := range []string{"With Helm", "With kustomize"} {
+		ok := t.Run(way, func(t *testing.T) {
+			steps, err := stepsUnder(filepath.Join(root, page), way)
 			must(t, err)
-			steps = slices.DeleteFunc(steps, func(st step) bool { return makesTheCluster.MatchString(st.command) })
+			installed := slices.IndexFunc(steps, func(st step) bool { return strings.HasPrefix(st.command, "kubectl wait ") })
+			if installed < 0 {
+				t.Fatal("the page does not wait for the sample proxy")
+			}
+			steps = slices.Insert(steps, installed+1, check...)
 			sh := newShell(t, site.clone(t, root), env)
 			site.follow(t, sh, steps, "")
-			if way.undo != "" {
-				typeIn(t, sh, way.undo)
-			}
 			left := typeIn(t, sh, "kubectl get namespaces,crds,clusterroles,clusterrolebindings,secrets,networkpolicies -A -o name")
 			if ours := regexp.MustCompile(`(?m)^\S+/\S*(egress-proxies|sample|crawl\.example\.com)\S*$`).FindAllString(left, -1); ours != nil {
 				t.Fatalf("left behind: %q", ours)
 			}
-			fmt.Printf("proved: %d commands of %s, %q, on this cluster: installed, a request through a leased Pod, removed\n", len(steps), way.page, way.heading)
+			fmt.Printf("proved: %d commands of %s, %q, on this cluster: installed, a request through a leased Pod, removed\n", len(steps), page, way)
 		})
 		if !ok {
 			return // the cluster is not empty
@@ -84,9 +79,6 @@ func onTheNode(t *testing.T) string {
 	must(t, err)
 	return root
 }
-
-// makesTheCluster matches the commands that hack/cluster stands in for.
-var makesTheCluster = regexp.MustCompile(`^(kind|make image) `)
 
 // stepsUnder reads all blocks of language console in the part of a page that has this heading of the second level.
 func stepsUnder(path, heading string) ([]step, error) {
@@ -145,7 +137,7 @@ func (w website) clone(t *testing.T, root string) string {
 	dir := t.TempDir()
 	output(t, root, "cp", "-r", "Makefile", "charts", "config", dir)
 	for _, sample := range []string{
-		"proxy_kubernetes.yaml", "overlay/providers.yaml", "overlay-one-namespace/providers.yaml", "proxy_local.yaml", "providers-config.yaml",
+		"proxy_kubernetes.yaml", "overlay-one-namespace/providers.yaml", "proxy_local.yaml", "providers-config.yaml",
 	} {
 		path := filepath.Join(dir, "config", "samples", sample)
 		data, err := os.ReadFile(path)

@@ -23,12 +23,12 @@ var pages = []struct {
 	needs []string
 	also  []string
 }{
+	{"docs/getting-started/quickstart.md", []string{"curl"}, nil},
 	{
-		"docs/getting-started/quickstart.md",
+		"docs/getting-started/kubernetes.md",
 		[]string{"curl", "jq", python, "/usr/lib/python3/dist-packages/requests/__init__.py"},
 		[]string{python + " docs/examples/run_api_md.py bash python go"},
 	},
-	{"docs/guides/standalone.md", []string{"curl"}, nil},
 	{"docs/guides/pools.md", []string{"curl"}, nil},
 	{"docs/guides/vendors.md", []string{"curl"}, nil},
 	{"docs/guides/costs.md", []string{"curl"}, nil},
