@@ -1,4 +1,4 @@
-# Two EC2 instances with Ubuntu 24.04 in two zones. docs/providers/aws.md shows how to create the provider and the two Secrets.
+# Two EC2 instances with Ubuntu 24.04 in two zones. docs/providers/clouds.md shows how to create the provider and the two Secrets.
 apiVersion: crawl.example.com/v1alpha1
 kind: ProxyPool
 metadata:

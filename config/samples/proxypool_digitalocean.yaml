@@ -1,4 +1,4 @@
-# Two DigitalOcean Droplets with Ubuntu 24.04 in two regions. docs/providers/digitalocean.md shows how to create the provider and the two Secrets.
+# Two DigitalOcean Droplets with Ubuntu 24.04 in two regions. docs/providers/clouds.md shows how to create the provider and the two Secrets.
 apiVersion: crawl.example.com/v1alpha1
 kind: ProxyPool
 metadata:

@@ -1,4 +1,4 @@
-# Four Hetzner Cloud servers with Ubuntu 24.04 in two regions. docs/providers/hetzner.md shows how to create the provider and the two Secrets.
+# Four Hetzner Cloud servers with Ubuntu 24.04 in two regions. docs/providers/clouds.md shows how to create the provider and the two Secrets.
 apiVersion: crawl.example.com/v1alpha1
 kind: ProxyPool
 metadata:

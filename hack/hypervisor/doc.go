@@ -29,7 +29,12 @@
 //
 // Whether KVM works is for the command to find out; /dev/kvm being there says little. Type qemu always works.
 //
-// A terminal works as ever: -- bash looks around in there.
+// To explore it with a guest image, open a shell in it:
+//
+//	go run ./hack/hypervisor -image $(go run ./hack/hypervisor/image) -- bash
+//
+// There, serve E2E_KVM_IMAGE over HTTP, and give each Proxy a healthCheck.url of your own. The guest runs only write_files and runcmd
+// from cloud-init, which is enough for the shipped template.
 //
 // The exit code is the command's; 2 when something is missing or misused, 1 when the hypervisor does not come up.
 package main

@@ -15,8 +15,7 @@ import (
 func TestSamples_LeaveTheClientNetworksToTheReader(t *testing.T) {
 	for _, file := range []string{
 		"config/samples/providers-config.yaml", "config/samples/proxy_gcp.yaml", "config/samples/overlay-gcp/providers.yaml",
-		"config/samples/overlay-clouds/providers.yaml", "docs/providers/aws.md", "docs/providers/digitalocean.md", "docs/providers/gcp.md",
-		"docs/providers/hetzner.md",
+		"config/samples/overlay-clouds/providers.yaml", "docs/providers/clouds.md",
 	} {
 		if found := regexp.MustCompile(`\bsourceRanges: \[[0-9].*`).FindString(read(t, file)); found != "" {
 			t.Errorf("%s has %q", file, found)

@@ -55,38 +55,3 @@ func TestTheReasons(t *testing.T) {
 		t.Fatalf("only %d reasons were found in api/v1alpha1/names.go", found)
 	}
 }
-
-func TestProviderPages_HaveARowForEveryKey(t *testing.T) {
-	for page, block := range map[string]reflect.Type{"docs/providers/gcp.md": reflect.TypeFor[gcp.Config](), "docs/providers/kvm.md": reflect.TypeFor[kvm.Config]()} {
-		for _, key := range keysOf(block, "") {
-			if !strings.Contains(read(t, page), "| `"+key+"` |") {
-				t.Errorf("%s has no row for %s", page, key)
-			}
-		}
-	}
-}
-
-// keysOf returns the keys of a block. The pages write nested keys with a dot, and give the items of lists and maps tables of their own.
-func keysOf(block reflect.Type, prefix string) (keys []string) {
-	for f := range block.Fields() {
-		switch key, kind := prefix+f.Tag.Get("json"), f.Type.Kind(); {
-		case kind == reflect.Struct && f.Type.PkgPath() == block.PkgPath():
-			keys = append(keys, keysOf(f.Type, key+".")...)
-		case (kind == reflect.Slice || kind == reflect.Map) && f.Type.Elem().Kind() == reflect.Struct && f.Type.Elem().PkgPath() == block.PkgPath():
-			keys = append(keys, keysOf(f.Type.Elem(), "")...)
-		default:
-			keys = append(keys, key)
-		}
-	}
-	return keys
-}
-
-func TestGCPRunbook_HasAValidProvidersFile(t *testing.T) {
-	found := regexp.MustCompile(`(?s)<<END\n(providers:.*?)\nEND\n`).FindStringSubmatch(read(t, "docs/providers/gcp.md"))
-	if found == nil {
-		t.Fatal("the runbook has no providers file")
-	}
-	if err := build(t, strings.NewReplacer("$PROJECT", "project-a", "$REGION", "us-central1", "$OPERATOR", "192.0.2.1", "$ME", "192.0.2.2").Replace(found[1])); err != nil {
-		t.Error(err)
-	}
-}

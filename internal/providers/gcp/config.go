@@ -30,26 +30,26 @@ const (
 
 // Config is the entry's `gcp` block.
 type Config struct {
-	// Project is the project's ID. Required.
+	// Project is the project's ID, not its number. Required.
 	Project string `json:"project"`
 	// Regions limits where Proxies may run and selects the quotas that the health check reports. Empty allows all regions and
 	// reports no quotas.
 	Regions []string `json:"regions"`
-	// Network is the full or partial URL of the VPC network, such as global/networks/default. A bare name is rejected.
+	// Network is the full or partial URL of the VPC network, by default global/networks/default. A bare name is rejected.
 	Network string `json:"network"`
 	// Subnetworks maps each region to a full or partial subnetwork URL. Custom-mode networks require it.
 	Subnetworks map[string]string `json:"subnetworks"`
 	// NetworkTag is added to every VM for use in firewall rules. It defaults to "egress-proxy".
 	NetworkTag string `json:"networkTag"`
-	// AddressType is external (crawlers connect to each VM's own public address, which is also its exit) or internal (crawlers
+	// AddressType is external (default: crawlers connect to each VM's own public address, which is also its exit) or internal (crawlers
 	// connect to the internal address, and traffic leaves through the network, for example Cloud NAT).
 	AddressType string `json:"addressType"`
-	// NetworkTier is PREMIUM or STANDARD and applies to external addresses.
+	// NetworkTier is PREMIUM (default) or STANDARD and applies to external addresses.
 	NetworkTier string `json:"networkTier"`
-	// DiskSizeGB and DiskType describe the boot disk. An empty type selects the zone's default.
+	// DiskSizeGB and DiskType describe the boot disk, which has 10 GB by default. An empty type selects the zone's default.
 	DiskSizeGB int64  `json:"diskSizeGb"`
 	DiskType   string `json:"diskType"`
-	// Provisioning is standard or spot. A spot VM that is preempted is replaced.
+	// Provisioning is standard (default) or spot. A spot VM that is preempted is replaced.
 	Provisioning string `json:"provisioning"`
 	// ServiceAccount is the identity that VMs run as. By default they have none.
 	ServiceAccount ServiceAccount `json:"serviceAccount"`

@@ -15,6 +15,8 @@
 // libvirt forgets calls as soon as they are answered, and one whose caller has died may still run. So absence is proven only
 // once everything that was ever sent has come to its end (provider.Window).
 //
+// The domain's metadata can be read with `virsh metadata <domain> https://crawl.example.com/xmlns/egress-proxies-operator/1`.
+//
 // A file for each concern, from the contract down to the wire:
 //
 //	kvm, plan, create, get, list, delete, check   the contract's methods

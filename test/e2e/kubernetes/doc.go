@@ -5,6 +5,14 @@
 //
 //	KUBECONFIG=... E2E_OPERATOR_IMAGE=... E2E_SQUID_IMAGE=... E2E_TARGET_IMAGE=... go test -tags e2e -v ./test/e2e/kubernetes
 //
-// The nodes must have the three images, see docs/providers/kubernetes.md. What was proven is printed in lines that begin with
-// "proved:".
+// Nothing else may run on that cluster, because the tests cordon nodes, and no operator may be installed. The nodes must have the three
+// images, which these commands build and load on a host that has the package squid:
+//
+//	go run ./hack/image operator -version e2e -o dist/operator.tar  # egress-proxies-operator:e2e
+//	go run ./hack/image squid -o dist/squid.tar                     # egress-proxies-squid:e2e
+//	go run ./hack/image target -o dist/target.tar                   # egress-proxies-target:e2e
+//	for i in operator squid target; do kind load image-archive dist/$i.tar; done
+//
+// The tests reach Pods through the API server, unless E2E_DIRECT=1 says that they run inside the Pod network. Lines that begin with
+// "proved:" say what was tested.
 package kubernetes
