@@ -82,3 +82,17 @@ limits: {memory: 1Gi}
 		t.Error("a value without a comment was accepted")
 	}
 }
+
+func TestWithoutName(t *testing.T) {
+	for comment, want := range map[string]string{
+		"port is the port of the proxy.": "The port of the proxy.",
+		"port defaults to 3128.":         "Defaults to 3128.",
+		"port is http or https.":         "`port` is http or https.",
+		"port and host name the proxy.":  "`port` and host name the proxy.",
+		"ports are the open ones.":       "ports are the open ones.",
+	} {
+		if got := withoutName("port", comment); got != want {
+			t.Errorf("%q became %q, want %q", comment, got, want)
+		}
+	}
+}

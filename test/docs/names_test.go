@@ -7,6 +7,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
+	"sigs.k8s.io/yaml"
 )
 
 var (
@@ -82,13 +85,15 @@ func namesIn(s string) []string {
 	return nil
 }
 
-// TestFields: a span that begins with spec or status is a member of one of the kinds of objects, by the generated reference.
+// TestFields: a span that begins with spec or status is a member of one of the kinds of objects, by their CRDs.
 func TestFields(t *testing.T) {
 	known := map[string]bool{}
-	for _, p := range []string{"docs/reference/proxy.md", "docs/reference/proxypool.md", "docs/reference/site.md", "docs/reference/budget.md", "docs/reference/providerhealth.md"} {
-		for _, m := range regexp.MustCompile("(?m)^\\| `([^`]+)`").FindAllStringSubmatch(read(t, p), -1) {
-			known[m[1]] = true
+	for _, plural := range []string{"proxies", "proxypools", "sites", "budgets", "providerhealths"} {
+		var crd apiextensionsv1.CustomResourceDefinition
+		if err := yaml.Unmarshal([]byte(read(t, "config/crd/crawl.example.com_"+plural+".yaml")), &crd); err != nil {
+			t.Fatal(err)
 		}
+		addFields(known, "", crd.Spec.Versions[0].Schema.OpenAPIV3Schema)
 	}
 	checked := 0
 	for _, p := range pages(t) {
@@ -104,6 +109,17 @@ func TestFields(t *testing.T) {
 	}
 	if checked < 100 {
 		t.Fatalf("only %d members were found", checked)
+	}
+}
+
+// addFields adds the path of each field below a schema.
+func addFields(known map[string]bool, prefix string, schema *apiextensionsv1.JSONSchemaProps) {
+	for name, field := range schema.Properties {
+		known[prefix+name] = true
+		addFields(known, prefix+name+".", &field)
+		if field.Items != nil {
+			addFields(known, prefix+name+"[].", field.Items.Schema)
+		}
 	}
 }
 
@@ -139,6 +155,11 @@ func ownFlags(t *testing.T) map[string]bool {
 	generated := read(t, "docs/reference/flags.md") + read(t, "docs/reference/gateway.md") + read(t, "docs/reference/epx.md")
 	for _, m := range regexp.MustCompile("(?m)^\\| `(--[a-z0-9-]+)`").FindAllStringSubmatch(generated, -1) {
 		flags[m[1]] = true
+	}
+	for _, line := range regexp.MustCompile("(?m)^Flags: .*").FindAllString(generated, -1) {
+		for _, name := range regexp.MustCompile("--[a-z0-9-]+").FindAllString(line, -1) {
+			flags[name] = true
+		}
 	}
 	if len(flags) < 30 {
 		t.Fatalf("docs/reference/flags.md has only %d flags", len(flags))

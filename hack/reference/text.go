@@ -1,0 +1,48 @@
+package main
+
+import (
+	"regexp"
+	"strings"
+)
+
+// sentence puts a comment on one line.
+func sentence(s string) string { return strings.Join(strings.Fields(s), " ") }
+
+// cell makes text fit into a table.
+func cell(s string) string { return strings.ReplaceAll(strings.TrimSpace(s), "|", `\|`) }
+
+func code(names []string) []string {
+	out := make([]string, len(names))
+	for i, n := range names {
+		out[i] = "`" + n + "`"
+	}
+	return out
+}
+
+// enumerate returns "`a`, `b` and `c`".
+func enumerate(names []string) string {
+	all := code(names)
+	if len(all) < 2 {
+		return strings.Join(all, "")
+	}
+	return strings.Join(all[:len(all)-1], ", ") + " and " + all[len(all)-1]
+}
+
+var (
+	nounPhrase = regexp.MustCompile(`^(?:is|are) ((?:the|an?|how|when|what|why|true) .*)`)
+	verbPhrase = regexp.MustCompile(`^[a-z]{2,}s `)
+)
+
+// withoutName drops the field's name from the start of its Go comment, where the rest reads well without it.
+func withoutName(name, comment string) string {
+	rest, ok := strings.CutPrefix(comment, name+" ")
+	if !ok {
+		return comment
+	}
+	if m := nounPhrase.FindStringSubmatch(rest); m != nil {
+		rest = m[1]
+	} else if !verbPhrase.MatchString(rest) {
+		return "`" + strings.Trim(name, "`") + "` " + rest
+	}
+	return strings.ToUpper(rest[:1]) + rest[1:]
+}
