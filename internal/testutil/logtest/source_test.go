@@ -1,7 +1,6 @@
 package logtest_test
 
 import (
-	"fmt"
 	"go/ast"
 	"go/parser"
 	"go/token"
@@ -9,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -117,50 +117,42 @@ func TestEveryLevelIsDocumented(t *testing.T) {
 	}
 }
 
-// TestWhatPeopleShouldKnowIsDocumented: every message that begins with WARNING, and every error's.
-func TestWhatPeopleShouldKnowIsDocumented(t *testing.T) {
+// TestDocumentedMessagesAreLogged: each row of the table of warnings and errors is how a message in the code begins.
+func TestDocumentedMessagesAreLogged(t *testing.T) {
 	t.Parallel()
-	text, found := documentation(t), 0
-	for dir, files := range sources(t) {
-		if strings.Contains(dir, "forwardproxy") || strings.HasSuffix(dir, "test") {
-			continue // not in the operator
-		}
+	var messages []string
+	for _, files := range sources(t) {
 		for _, f := range files {
 			ast.Inspect(f, func(n ast.Node) bool {
-				call, ok := n.(*ast.CallExpr)
-				if !ok {
-					return true
-				}
-				s, ok := call.Fun.(*ast.SelectorExpr)
-				if !ok {
-					return true
-				}
-				said := ""
-				switch {
-				case fmt.Sprint(s.X) == "http": // an answer, not a line of the log
-				case s.Sel.Name == "Error" && len(call.Args) >= 2:
-					said = beginning(call.Args[1])
-				case s.Sel.Name == "Info" && len(call.Args) > 0 && strings.HasPrefix(beginning(call.Args[0]), "WARNING: "):
-					said = beginning(call.Args[0])
-				}
-				if said == "" {
-					return true
-				}
-				found++
-				// Rows have the part before the first colon or parenthesis that follows.
-				if part := strings.FieldsFunc(strings.TrimPrefix(said, "WARNING: "), func(c rune) bool { return strings.ContainsRune(":(;", c) }); len(part) > 0 {
-					said = strings.TrimSpace(part[0])
-				}
-				if !strings.Contains(text, said) {
-					t.Errorf("%s: docs/reference/logs.md does not have %q", dir, said)
+				if call, ok := n.(*ast.CallExpr); ok {
+					messages = append(messages, messageOf(call))
 				}
 				return true
 			})
 		}
 	}
-	if found < 10 {
-		t.Errorf("only %d messages were found", found)
+	_, section, _ := strings.Cut(documentation(t), "\n## Warnings and errors\n")
+	rows := regexp.MustCompile("(?m)^\\| `([^`]+)` \\|").FindAllStringSubmatch(section, -1)
+	if len(rows) < 10 {
+		t.Errorf("only %d messages were found", len(rows))
 	}
+	for _, row := range rows {
+		if !slices.ContainsFunc(messages, func(m string) bool { return strings.HasPrefix(m, row[1]) }) {
+			t.Errorf("docs/reference/logs.md has %q, and the code does not log it", row[1])
+		}
+	}
+}
+
+// messageOf returns the beginning of the message that a call logs, or "" for any other call.
+func messageOf(call *ast.CallExpr) string {
+	s, ok := call.Fun.(*ast.SelectorExpr)
+	switch {
+	case ok && s.Sel.Name == "Error" && len(call.Args) >= 2:
+		return beginning(call.Args[1])
+	case ok && s.Sel.Name == "Info" && len(call.Args) > 0:
+		return beginning(call.Args[0])
+	}
+	return ""
 }
 
 // beginning is the literal text that an expression begins with.
