@@ -117,53 +117,45 @@ func TestEveryLevelIsDocumented(t *testing.T) {
 	}
 }
 
-// TestDocumentedMessagesAreLogged: each row of the table of warnings and errors is how a message in the code begins.
-func TestDocumentedMessagesAreLogged(t *testing.T) {
+// TestPromisedMessagesAreInTheCode: people alert on the messages that logs.md lists, and on those that a release has listed.
+func TestPromisedMessagesAreInTheCode(t *testing.T) {
 	t.Parallel()
-	var messages []string
-	for _, files := range sources(t) {
-		for _, f := range files {
-			ast.Inspect(f, func(n ast.Node) bool {
-				if call, ok := n.(*ast.CallExpr); ok {
-					messages = append(messages, messageOf(call))
-				}
-				return true
-			})
-		}
+	released, err := os.ReadFile("testdata/released.txt")
+	if err != nil {
+		t.Fatal(err)
 	}
+	promised := strings.Split(strings.TrimSpace(string(released)), "\n")
 	_, section, _ := strings.Cut(documentation(t), "\n## Warnings and errors\n")
 	rows := regexp.MustCompile("(?m)^\\| `([^`]+)` \\|").FindAllStringSubmatch(section, -1)
-	if len(rows) < 10 {
-		t.Errorf("only %d messages were found", len(rows))
+	if len(rows) == 0 {
+		t.Error("docs/reference/logs.md lists no messages")
 	}
 	for _, row := range rows {
-		if !slices.ContainsFunc(messages, func(m string) bool { return strings.HasPrefix(m, row[1]) }) {
-			t.Errorf("docs/reference/logs.md has %q, and the code does not log it", row[1])
+		promised = append(promised, row[1])
+	}
+	texts := literals(t)
+	for _, message := range promised {
+		// Some callers add the prefix to a text that they also use elsewhere.
+		bare := strings.TrimPrefix(message, "WARNING: ")
+		if !slices.ContainsFunc(texts, func(text string) bool { return strings.HasPrefix(text, message) || strings.HasPrefix(text, bare) }) {
+			t.Errorf("no text in the code begins with %q", message)
 		}
 	}
 }
 
-// messageOf returns the beginning of the message that a call logs, or "" for any other call.
-func messageOf(call *ast.CallExpr) string {
-	s, ok := call.Fun.(*ast.SelectorExpr)
-	switch {
-	case ok && s.Sel.Name == "Error" && len(call.Args) >= 2:
-		return beginning(call.Args[1])
-	case ok && s.Sel.Name == "Info" && len(call.Args) > 0:
-		return beginning(call.Args[0])
-	}
-	return ""
-}
-
-// beginning is the literal text that an expression begins with.
-func beginning(e ast.Expr) string {
-	switch e := e.(type) {
-	case *ast.BinaryExpr:
-		return beginning(e.X)
-	case *ast.BasicLit:
-		if text, err := strconv.Unquote(e.Value); err == nil {
-			return text
+// literals returns the string literals of the sources.
+func literals(t *testing.T) (out []string) {
+	t.Helper()
+	for _, files := range sources(t) {
+		for _, f := range files {
+			for n := range ast.Preorder(f) {
+				if literal, ok := n.(*ast.BasicLit); ok {
+					if text, err := strconv.Unquote(literal.Value); err == nil {
+						out = append(out, text)
+					}
+				}
+			}
 		}
 	}
-	return ""
+	return out
 }

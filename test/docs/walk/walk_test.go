@@ -27,7 +27,7 @@ var pages = []struct {
 	{
 		"docs/getting-started/kubernetes.md",
 		[]string{"curl", "jq", python, "/usr/lib/python3/dist-packages/requests/__init__.py"},
-		[]string{python + " docs/examples/run_api_md.py bash python go"},
+		[]string{python + " docs/examples/run_api_md.py"},
 	},
 	{"docs/guides/pools.md", []string{"curl"}, nil},
 	{"docs/guides/vendors.md", []string{"curl"}, nil},
