@@ -65,11 +65,10 @@ func endless(w io.Writer, text, more string) {
 
 // A connection that is reset before anything is said counts as none, or as one that broke: that is up to the kernel.
 func TestResetAtOnce(t *testing.T) {
-	docs := readDocs(t)
 	e := serve(t, reset)
 	for range 20 {
 		r := NewProber(ProberOptions{}).Probe(t.Context(), Target{Endpoint: e, Probe: v1alpha1.Probe{URL: "https://example.com/", Timeout: enough}})
-		if (r.Reason != v1alpha1.ReasonDialFailed && r.Reason != v1alpha1.ReasonBadResponse) || !docs.has(r.Reason, r.Message) {
+		if (r.Reason != v1alpha1.ReasonDialFailed && r.Reason != v1alpha1.ReasonBadResponse) || !knownMessage(r.Reason, r.Message) {
 			t.Errorf("got %+v", r)
 		}
 	}

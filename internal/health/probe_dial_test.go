@@ -36,14 +36,13 @@ func TestProbeCannotConnect(t *testing.T) {
 		{"resolver fails", named("dead.test"), broken, ": the host name cannot be resolved"},
 		{"an address of nobody's", fleet.Endpoint{Scheme: "http", Host: "255.255.255.255", Port: 1}, nil, "cannot connect to 255.255.255.255:1: "},
 	}
-	docs := readDocs(t)
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
 			r := NewProber(ProberOptions{Resolver: c.resolver}).Probe(t.Context(), Target{
 				Endpoint: c.endpoint, Probe: v1alpha1.Probe{URL: "https://example.com/", Timeout: enough},
 			})
 			checkMessage(t, r)
-			if r.OK || r.Reason != v1alpha1.ReasonDialFailed || !strings.Contains(r.Message, c.says) || !docs.has(r.Reason, r.Message) {
+			if r.OK || r.Reason != v1alpha1.ReasonDialFailed || !strings.Contains(r.Message, c.says) || !knownMessage(r.Reason, r.Message) {
 				t.Errorf("got %+v, want %s with %q", r, v1alpha1.ReasonDialFailed, c.says)
 			}
 		})
@@ -81,13 +80,12 @@ func TestDialPolicy(t *testing.T) {
 	names := resolves(t, map[string][]string{"inside.test": {"127.0.0.1"}, "mapped.test": {"::ffff:127.0.0.1"}})
 	probe := v1alpha1.Probe{URL: "http://target.test/", Timeout: enough}
 	strict := NewProber(ProberOptions{DialPolicy: upstream.RefuseInternal(nil), Resolver: names})
-	docs := readDocs(t)
 	for host, kind := range map[string]string{
 		e.Host: "a loopback", "localhost": "a loopback", "inside.test": "a loopback", "mapped.test": "a loopback",
 		"0.0.0.0": "the unspecified",
 	} {
 		r := strict.Probe(t.Context(), Target{Endpoint: fleet.Endpoint{Scheme: "http", Host: host, Port: e.Port}, External: true, Probe: probe})
-		if r.Reason != v1alpha1.ReasonProxyRefused || !strings.Contains(r.Message, "resolves to "+kind+" address") || !docs.has(r.Reason, r.Message) {
+		if r.Reason != v1alpha1.ReasonProxyRefused || !strings.Contains(r.Message, "resolves to "+kind+" address") || !knownMessage(r.Reason, r.Message) {
 			t.Errorf("%s: %+v", host, r)
 		}
 	}

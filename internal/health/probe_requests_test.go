@@ -29,7 +29,6 @@ var odd = map[string]provider.Credentials{
 func TestCredentials(t *testing.T) {
 	t.Parallel()
 	address, ca := tlsOrigin(t, status(204))
-	docs := readDocs(t)
 	for name, c := range odd {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -52,7 +51,7 @@ func TestCredentials(t *testing.T) {
 						Endpoint: e, Credentials: try.with, Probe: v1alpha1.Probe{URL: url, ExpectedStatus: 204, Timeout: enough, CABundle: ca},
 					})
 					checkMessage(t, r)
-					if r.Reason != try.want || !strings.Contains(r.Message, try.says) || (!r.OK && !docs.has(r.Reason, r.Message)) {
+					if r.Reason != try.want || !strings.Contains(r.Message, try.says) || (!r.OK && !knownMessage(r.Reason, r.Message)) {
 						t.Errorf("%s with %+v: %+v, want %s with %q", url, try.with, r, try.want, try.says)
 					}
 				}

@@ -113,7 +113,6 @@ func (c row) target(t testing.TB) Target {
 
 func TestProbe(t *testing.T) {
 	t.Parallel()
-	documented := readDocs(t)
 	for _, c := range rows() {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
@@ -129,8 +128,8 @@ func TestProbe(t *testing.T) {
 				if r.Latency <= 0 || r.Latency >= enough+slack {
 					t.Errorf("latency %v", r.Latency)
 				}
-				if !r.OK && !documented.has(r.Reason, r.Message) {
-					t.Errorf("docs/operations/health-checks.md does not list %q under %s", r.Message, r.Reason)
+				if !r.OK && !knownMessage(r.Reason, r.Message) {
+					t.Errorf("%q is not listed under %s", r.Message, r.Reason)
 				}
 			}
 		})

@@ -18,4 +18,4 @@ spec:
       annotations:
         summary: At least 80% of a Budget is spent.
         description: Budget {{ $labels.namespace }}/{{ $labels.budget }} is {{ $value | humanizePercentage }} spent. At 100%, the traffic that it covers stops until its period ends.
-        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressBudgetNearlySpent.md
+        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/README.md#egressbudgetnearlyspent

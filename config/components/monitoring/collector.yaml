@@ -19,7 +19,7 @@ spec:
       annotations:
         summary: A large set of orphaned instances needs approval for deletion.
         description: Garbage collection is holding {{ $value }} orphans of provider {{ $labels.provider }}. Review them, then approve digest {{ $labels.digest }} to delete them.
-        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressOrphanBreakerHeld.md
+        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/README.md#egressorphanbreakerheld
     # The stamp of a former leader counts for as long as it is younger than an hour.
     - alert: EgressCollectorNotSweeping
       expr: |
@@ -32,7 +32,7 @@ spec:
       annotations:
         summary: Garbage collection has not finished a sweep for an hour.
         description: Orphaned instances of {{ $labels.job }} are not being found or deleted. Check the leader's log.
-        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressCollectorNotSweeping.md
+        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/README.md#egresscollectornotsweeping
     - alert: EgressCollectorSkipping
       expr: sum by (job) (increase(proxy_operator_gc_failures_total{op="proxies"}[1h])) >= 3
       for: 10m
@@ -41,7 +41,7 @@ spec:
       annotations:
         summary: Garbage collection is being skipped.
         description: Garbage collection was skipped {{ $value | printf "%.0f" }} times in the last hour because the Proxies could not be listed. Check the API server and RBAC permissions.
-        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressCollectorSkipping.md
+        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/README.md#egresscollectorskipping
     - alert: EgressCollectorFailing
       expr: |
         sum by (job, provider, op) (increase(proxy_operator_gc_failures_total{op!="proxies"}[1h])) >= 3
@@ -53,7 +53,7 @@ spec:
       annotations:
         summary: Garbage collection is failing for a provider.
         description: The {{ $labels.op }} operation failed {{ $value | printf "%.0f" }} times in the last hour for provider {{ $labels.provider }}. Check the leader's log.
-        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressCollectorFailing.md
+        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/README.md#egresscollectorfailing
     - alert: EgressOrphansStay
       expr: max by (job, provider) (proxy_operator_gc_orphans) > 0
       for: 2h
@@ -62,4 +62,4 @@ spec:
       annotations:
         summary: Orphaned instances are not being deleted.
         description: Provider {{ $labels.provider }} has had orphans for two hours and now has {{ $value }}. Check for a pending approval or failed deletions.
-        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressOrphansStay.md
+        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/README.md#egressorphansstay

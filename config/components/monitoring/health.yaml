@@ -24,7 +24,7 @@ spec:
       annotations:
         summary: More than 25% of proxies are Unhealthy.
         description: '{{ $value | humanizePercentage }} of all proxies are failing their probes and cannot be leased. Look for a shared provider or probe URL.'
-        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressManyUnhealthy.md
+        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/README.md#egressmanyunhealthy
     - alert: EgressSharedCauseSuspected
       expr: max by (job) (proxy_operator_healthcheck_shared_causes) > 0
       for: 1m
@@ -33,7 +33,7 @@ spec:
       annotations:
         summary: Most proxies and the control URL are failing together.
         description: Proxies that use {{ $value }} probe URLs keep their previous availability and may be broken. Check those URLs and the operator's network.
-        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressSharedCauseSuspected.md
+        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/README.md#egresssharedcausesuspected
     - alert: EgressJudgeUnreachable
       expr: max by (job) (proxy_operator_healthcheck_judge_up) == 0
       for: 15m
@@ -42,7 +42,7 @@ spec:
       annotations:
         summary: The control URL (--judge-url) is unreachable.
         description: The operator cannot tell a probe URL outage from proxy failures. Check the control URL and the operator's network.
-        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressJudgeUnreachable.md
+        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/README.md#egressjudgeunreachable
     - alert: EgressProbesLate
       expr: max by (job, lane) (proxy_operator_healthcheck_delay_seconds) > 30
       for: 5m
@@ -51,4 +51,4 @@ spec:
       annotations:
         summary: Health probes are starting late.
         description: A probe in the {{ $labels.lane }} worker pool is {{ $value | humanizeDuration }} overdue, so dead proxies stay available longer. Check whether the worker pool is full.
-        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressProbesLate.md
+        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/README.md#egressprobeslate

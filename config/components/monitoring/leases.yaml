@@ -32,7 +32,7 @@ spec:
       annotations:
         summary: Crawlers are getting 409s because no matching proxy is free.
         description: In the last 10 minutes, {{ $value | humanizePercentage }} of lease requests matched proxies that were all at capacity, in cooldown or unavailable.
-        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressPoolStarved.md
+        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/README.md#egresspoolstarved
     - alert: EgressNothingOnOffer
       expr: |
         sum by (job) (job_state:proxy_operator_lease_proxies:leader{state=~"free|at_capacity|cooling"}) == 0
@@ -44,7 +44,7 @@ spec:
       annotations:
         summary: No proxy is available for leasing.
         description: Every proxy of {{ $labels.job }} is withheld, so every lease request gets a 409. Check proxy_operator_proxies_withheld for the reason.
-        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressNothingOnOffer.md
+        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/README.md#egressnothingonoffer
     # Proxies without a cap are always free, so this says nothing of a fleet of such.
     - alert: EgressPoolNearlyFull
       expr: |
@@ -61,7 +61,7 @@ spec:
       annotations:
         summary: Fewer than 10% of available proxies are free.
         description: Only {{ $value | humanizePercentage }} of available proxies can take another lease. Add proxies, or crawlers will soon wait or get 409s.
-        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressPoolNearlyFull.md
+        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/README.md#egresspoolnearlyfull
     - alert: EgressLeaseMatchesNothing
       expr: sum by (job) (increase(proxy_operator_lease_no_match_total{cause="no_proxy"}[15m])) >= 20
       for: 15m
@@ -70,7 +70,7 @@ spec:
       annotations:
         summary: Lease requests do not match any proxy.
         description: In the last 15 minutes, {{ $value | printf "%.0f" }} lease requests matched no proxy by namespace and selector. Compare the selectors with spec.attributes.
-        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressLeaseMatchesNothing.md
+        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/README.md#egressleasematchesnothing
     # Some crawlers report bans alone. So the share is that of all reports or of all leases, whichever are more.
     - alert: EgressBanWave
       expr: |
@@ -91,7 +91,7 @@ spec:
       annotations:
         summary: Target sites are banning or rate limiting many proxies.
         description: '{{ $value | humanizePercentage }} of recent reports or leases resulted in banned or rate_limited. Slow the crawlers or rotate proxies.'
-        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressBanWave.md
+        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/README.md#egressbanwave
     # Against the day before: how many targets there are, and so how many rests are usual, is not known here.
     - alert: EgressCooldownsPileUp
       expr: |
@@ -106,7 +106,7 @@ spec:
       annotations:
         summary: Unusually many proxies are in cooldown.
         description: There are {{ $value }} active cooldowns, at least twice the usual number. Check the crawlers for bans.
-        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressCooldownsPileUp.md
+        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/README.md#egresscooldownspileup
     # Only requests that did not ask to wait.
     - alert: EgressLeaseSlow
       expr: |
@@ -119,7 +119,7 @@ spec:
       annotations:
         summary: The lease API is responding slowly.
         description: The 99th-percentile latency of lease requests without waitSeconds is {{ $value | humanizeDuration }}. Check the operator's CPU and memory.
-        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressLeaseSlow.md
+        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/README.md#egressleaseslow
     - alert: EgressLeaseOverloaded
       expr: sum by (job) (increase(proxy_operator_lease_requests_total{outcome="overloaded"}[10m])) >= 5
       for: 2m
@@ -128,7 +128,7 @@ spec:
       annotations:
         summary: The lease API is overloaded and is rejecting requests.
         description: In the last 10 minutes, {{ $value | printf "%.0f" }} lease requests returned 503 overloaded. Check the lease store, and look for a client that does not release its leases.
-        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressLeaseOverloaded.md
+        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/README.md#egressleaseoverloaded
     # A standby always reports 0, and --lease-store=memory has neither series.
     - alert: EgressLeaseStoreFailing
       expr: |
@@ -141,7 +141,7 @@ spec:
       annotations:
         summary: The lease store is unavailable or has lost its content.
         description: The leader of {{ $labels.job }} cannot write to its lease store, or found it damaged or empty in the last 15 minutes. Check its log.
-        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressLeaseStoreFailing.md
+        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/README.md#egressleasestorefailing
     - alert: EgressWaitersPileUp
       expr: |
         max by (job) (proxy_operator_lease_requests_waiting) >= 20
@@ -153,7 +153,7 @@ spec:
       annotations:
         summary: Many lease requests are queued.
         description: '{{ $value }} lease requests are waiting for a free proxy, more than half the number of active leases.'
-        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressWaitersPileUp.md
+        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/README.md#egresswaiterspileup
     - alert: EgressDiscoveryErrors
       expr: |
         (
@@ -169,7 +169,7 @@ spec:
       annotations:
         summary: The lease API is returning server errors.
         description: '{{ $value | humanizePercentage }} of API requests return a 5xx status. Check that there is a leader and that clients use the Service.'
-        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressDiscoveryErrors.md
+        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/README.md#egressdiscoveryerrors
     # Of the 4096 of --discovery-max-connections; with another value this needs another threshold.
     - alert: EgressDiscoveryConnectionsHigh
       expr: max by (job, instance) (proxy_operator_discovery_connections) > 3500
@@ -179,4 +179,4 @@ spec:
       annotations:
         summary: The lease API is close to its connection limit.
         description: '{{ $labels.instance }} has {{ $value }} open connections. Crawlers will time out once --discovery-max-connections is reached.'
-        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressDiscoveryConnectionsHigh.md
+        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/README.md#egressdiscoveryconnectionshigh

@@ -29,7 +29,7 @@ spec:
       annotations:
         summary: A ProxyPool has too few Ready members.
         description: Only {{ $value | humanizePercentage }} of the desired members of pool {{ $labels.namespace }}/{{ $labels.pool }} are Ready. Its Ready condition gives the reason.
-        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressProxyPoolDegraded.md
+        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/README.md#egressproxypooldegraded
     # The condition's reason changes with each failed attempt, so this looks at progress instead. resets() counts decreases.
     - alert: EgressProxyPoolRolloutStalled
       expr: |
@@ -42,7 +42,7 @@ spec:
       annotations:
         summary: The rollout of a ProxyPool is not making progress.
         description: Pool {{ $labels.namespace }}/{{ $labels.pool }} has {{ $value }} outdated members and has not replaced any for 30 minutes. Its UpToDate condition gives the reason.
-        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressProxyPoolRolloutStalled.md
+        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/README.md#egressproxypoolrolloutstalled
     # The range bridges the moments in which a pool at its limit replaces one member.
     - alert: EgressProxyPoolRotationBlocked
       expr: max by (job, namespace, pool, reason) (max_over_time(proxy_operator_pool_condition{condition="RotationBlocked", status="True"}[5m])) == 1
@@ -52,4 +52,4 @@ spec:
       annotations:
         summary: A ProxyPool is not replacing banned, old or unhealthy members.
         description: Rotation of pool {{ $labels.namespace }}/{{ $labels.pool }} is blocked with reason {{ $labels.reason }}. Its RotationBlocked condition has the details.
-        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressProxyPoolRotationBlocked.md
+        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/README.md#egressproxypoolrotationblocked

@@ -18,7 +18,7 @@ spec:
       annotations:
         summary: The operator has no leader.
         description: No replica of {{ $labels.job }} is granting leases, probing proxies or managing instances. Check the Pods and the election Lease.
-        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressNoLeader.md
+        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/README.md#egressnoleader
     # A hand-over can look like two for as long as two scrapes are apart.
     - alert: EgressTwoLeaders
       expr: count by (job) (proxy_operator_leader == 1) > 1
@@ -28,7 +28,7 @@ spec:
       annotations:
         summary: More than one replica is acting as leader.
         description: '{{ $value }} replicas of {{ $labels.job }} are granting leases independently, so concurrency limits can be exceeded. Check that --leader-elect is set.'
-        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressTwoLeaders.md
+        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/README.md#egresstwoleaders
     - alert: EgressOperatorDown
       expr: up == 0 and on (job, instance) max_over_time(proxy_operator_build_info[1d])
       for: 5m
@@ -37,7 +37,7 @@ spec:
       annotations:
         summary: Prometheus cannot scrape an operator replica.
         description: '{{ $labels.instance }} of {{ $labels.job }} is not responding. Check its Pod.'
-        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressOperatorDown.md
+        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/README.md#egressoperatordown
     - alert: EgressOperatorAbsent
       expr: absent(proxy_operator_build_info)
       for: 5m
@@ -46,7 +46,7 @@ spec:
       annotations:
         summary: Prometheus has no metrics from the operator.
         description: No replica is being scraped, so no other alert can fire. Check the Deployment and the PodMonitor.
-        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressOperatorAbsent.md
+        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/README.md#egressoperatorabsent
     - alert: EgressCertificateRefused
       expr: min by (job, use) (proxy_operator_certificate_last_reload_successful) == 0
       for: 5m
@@ -55,7 +55,7 @@ spec:
       annotations:
         summary: The operator cannot load a changed TLS certificate.
         description: A replica of {{ $labels.job }} is still serving the previous certificate. Check that the new certificate and key match.
-        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressCertificateRefused.md
+        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/README.md#egresscertificaterefused
     # Four days: issuers renew when a third of the time is left, of 30 days or more as a rule.
     - alert: EgressCertificateExpires
       expr: min by (job, use) (proxy_operator_certificate_expiry_timestamp_seconds) - time() < 345600
@@ -65,4 +65,4 @@ spec:
       annotations:
         summary: A TLS certificate is about to expire.
         description: The {{ $labels.use }} certificate expires in {{ $value | humanizeDuration }}. Renew it.
-        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressCertificateExpires.md
+        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/README.md#egresscertificateexpires

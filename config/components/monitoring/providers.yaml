@@ -19,7 +19,7 @@ spec:
       annotations:
         summary: All backends of a provider are down.
         description: Provider {{ $labels.provider }} cannot create, replace or delete instances. Running proxies are still probed and leased. Check its ProviderHealth.
-        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressProviderDown.md
+        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/README.md#egressproviderdown
     - alert: EgressProviderTargetDown
       expr: max by (job, provider, target) (proxy_operator_provider_target_up) == 0
       for: 10m
@@ -28,7 +28,7 @@ spec:
       annotations:
         summary: A backend of a provider is down.
         description: Backend {{ $labels.target }} of provider {{ $labels.provider }} is failing its check. Its ProviderHealth gives the reason.
-        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressProviderTargetDown.md
+        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/README.md#egressprovidertargetdown
     - alert: EgressProviderGateShut
       expr: max by (job, provider, cause) (proxy_operator_provider_gates_shut) > 0
       for: 10m
@@ -37,7 +37,7 @@ spec:
       annotations:
         summary: The circuit breaker is open for a provider backend.
         description: Calls to {{ $value }} backends of provider {{ $labels.provider }} are paused ({{ $labels.cause }}), and their Proxies wait with ProviderUnavailable. Check credentials and connectivity.
-        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressProviderGateShut.md
+        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/README.md#egressprovidergateshut
     - alert: EgressProviderConfigRefused
       expr: min by (job) (proxy_operator_provider_config_last_reload_successful) == 0
       for: 5m
@@ -46,7 +46,7 @@ spec:
       annotations:
         summary: The operator rejected all or part of the providers file.
         description: A replica is still using the previous configuration. Its log names the error to fix.
-        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressProviderConfigRefused.md
+        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/README.md#egressproviderconfigrefused
     - alert: EgressTokenFileRefused
       expr: min by (job) (proxy_operator_token_file_last_reload_successful) == 0
       for: 5m
@@ -55,7 +55,7 @@ spec:
       annotations:
         summary: The operator cannot load the token file.
         description: A replica is still using the previous tokens, so new tokens are rejected and revoked ones still work. Its log names the error to fix.
-        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressTokenFileRefused.md
+        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/README.md#egresstokenfilerefused
     # An entry that was removed has no series any more, but counters are still looked back at: hence what asks whether there is one.
     - alert: EgressProxiesUnmanaged
       expr: max by (job) (proxy_operator_proxies_unmanaged) > 0
@@ -65,7 +65,7 @@ spec:
       annotations:
         summary: Proxies refer to a provider that is not configured.
         description: '{{ $value }} Managed Proxies name a provider that is missing or does not allow their namespace. Their instances cannot be created, replaced or deleted until you restore it.'
-        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressProxiesUnmanaged.md
+        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/README.md#egressproxiesunmanaged
     # The second half: a provider whose first list has never succeeded has no time of the last one.
     - alert: EgressObservationStale
       expr: |
@@ -82,7 +82,7 @@ spec:
       annotations:
         summary: The instance list of a provider is out of date.
         description: The operator has not listed the instances of provider {{ $labels.provider }} recently, so lost instances go unnoticed. Check its ProviderHealth.
-        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressObservationStale.md
+        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/README.md#egressobservationstale
     - alert: EgressProviderChecksStale
       expr: time() - max by (job, provider) (proxy_operator_provider_check_timestamp_seconds) > 900
       for: 5m
@@ -91,7 +91,7 @@ spec:
       annotations:
         summary: Health checks of a provider have stopped.
         description: Provider {{ $labels.provider }} was last checked {{ $value | humanizeDuration }} ago, so its reported health is out of date.
-        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressProviderChecksStale.md
+        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/README.md#egressproviderchecksstale
     - alert: EgressProviderErrors
       expr: |
         (
@@ -109,4 +109,4 @@ spec:
       annotations:
         summary: Many calls to a provider are failing.
         description: '{{ $value | humanizePercentage }} of calls to provider {{ $labels.provider }} are failing. Check its ProviderHealth.'
-        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressProviderErrors.md
+        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/README.md#egressprovidererrors

@@ -44,8 +44,7 @@ func Build(b Board) Document {
 		Editable:    true, GraphTooltip: 1, Refresh: "30s", SchemaVersion: 39, Tags: []string{tag},
 		Links: []Link{
 			{Title: "Dashboards", Type: "dashboards", Icon: "dashboard", Tags: []string{tag}, IncludeVars: true, KeepTime: true},
-			page("Diagnosing with metrics", "operations/symptoms.md"),
-			page("Runbooks", "runbooks"),
+			page("Runbooks", "runbooks/README.md"),
 			page("Metrics reference", "reference/metrics.md"),
 		},
 		Time: Span{From: "now-1h", To: "now"}, Timezone: "browser", Title: b.Title, UID: b.UID, Version: 1,
@@ -103,7 +102,11 @@ func (p Panel) draw() Drawn {
 		}
 	}
 	if p.Page != "" {
-		d.Links = []Link{page(strings.TrimSuffix(path.Base(p.Page), ".md"), p.Page)}
+		title := strings.TrimSuffix(path.Base(p.Page), ".md")
+		if path.Dir(p.Page) == "runbooks" {
+			title = "Runbook"
+		}
+		d.Links = []Link{page(title, p.Page)}
 	}
 	for i, q := range p.Queries {
 		d.Targets = append(d.Targets, Target{

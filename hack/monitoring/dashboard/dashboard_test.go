@@ -188,8 +188,13 @@ func TestLinksLeadToPagesThatExist(t *testing.T) {
 		}
 		for _, l := range links {
 			path, ok := strings.CutPrefix(l.URL, prefix)
-			if _, err := os.Stat(filepath.Join(root, path)); !ok || err != nil {
+			path, anchor, _ := strings.Cut(path, "#")
+			page, err := os.ReadFile(filepath.Join(root, path))
+			if !ok || err != nil {
 				t.Errorf("%s: %v", l.URL, err)
+			}
+			if anchor != "" && !strings.Contains(strings.ToLower(string(page)), "# "+anchor+"\n") {
+				t.Errorf("%s: the page has no such heading", l.URL)
 			}
 		}
 	})

@@ -1,7 +1,7 @@
 package dashboard
 
 func leaseStore() Row {
-	const runbook = "runbooks/EgressLeaseStoreFailing.md"
+	const runbook = "runbooks/README.md#egressleasestorefailing"
 	return Row{Title: "Lease store", Panels: []Panel{
 		one("State of the store", "short", `max(proxy_operator_lease_store_up{@})`, "up",
 			"up: the leader can write to the store. lost: it found the store damaged or empty. This row is empty with --lease-store=memory.").

@@ -8,7 +8,7 @@ func configuration() Row {
 		wide(one("Last reload succeeded", "short", `min by (instance) (proxy_operator_provider_config_last_reload_successful{@})`, "providers {{instance}}",
 			"0 means that the current file was rejected and the previous contents remain active. Token and certificate files appear if they are configured.").
 			also(`min by (instance, use) (proxy_operator_certificate_last_reload_successful{@})`, "certificate of {{use}} {{instance}}").
-			also(`min by (instance) (proxy_operator_token_file_last_reload_successful{@})`, "tokens {{instance}}").read("runbooks/EgressProviderConfigRefused.md")),
+			also(`min by (instance) (proxy_operator_token_file_last_reload_successful{@})`, "tokens {{instance}}").read("runbooks/README.md#egressproviderconfigrefused")),
 		wide(one("Rejected provider changes", "short", `max by (instance) (proxy_operator_provider_config_refused_entries{@})`, "{{instance}}",
 			"Providers whose new settings were rejected because they are in use or invalid.").read("operations/configuration.md")),
 		wide(one("Age of the active configuration", "s", `time() - max by (instance) (proxy_operator_provider_config_last_reload_success_timestamp_seconds{@})`, "{{instance}}",
@@ -18,7 +18,7 @@ func configuration() Row {
 
 func process() Row {
 	return Row{Title: "Process", Panels: []Panel{
-		one("Leader", "short", `max by (instance) (proxy_operator_leader{@})`, "{{instance}}", "1 for the replica that is the leader.").stacked().read("runbooks/EgressNoLeader.md"),
+		one("Leader", "short", `max by (instance) (proxy_operator_leader{@})`, "{{instance}}", "1 for the replica that is the leader.").stacked().read("runbooks/README.md#egressnoleader"),
 		one("Memory, by replica", "bytes", `sum by (instance) (process_resident_memory_bytes{@})`, "{{instance}}", "Resident memory and Go heap in use. The default limit is 128 MiB.").
 			also(`sum by (instance) (go_memstats_heap_inuse_bytes{@})`, "heap {{instance}}"),
 		one("CPU, by replica", "short", `sum by (instance) (rate(process_cpu_seconds_total{@}[r]))`, "{{instance}}", "CPUs in use."),
@@ -26,7 +26,7 @@ func process() Row {
 		one("Builds, by version", "short", `sum by (version, revision, goversion) (proxy_operator_build_info{@})`, "{{version}} {{revision}} {{goversion}}", "Replicas per build. Two builds appear during a rollout.").stacked(),
 		one("Events suppressed, by type", "ops", `sum by (type) (rate(proxy_operator_events_suppressed_total{@}[r]))`, "{{type}}", "Kubernetes Events dropped by rate limiting.").stacked(),
 		one("Time until certificate expiry, by use", "s", `min by (use) (proxy_operator_certificate_expiry_timestamp_seconds{@}) - time()`, "{{use}}",
-			"Covers the certificates that are loaded from files.").read("runbooks/EgressCertificateExpires.md"),
+			"Covers the certificates that are loaded from files.").read("runbooks/README.md#egresscertificateexpires"),
 		one("Trace spans, by result", "ops", `sum by (result) (rate(proxy_operator_trace_spans_total{@}[r]))`, "{{result}}",
 			"Refused and dropped spans are lost.").stacked().read("operations/configuration.md"),
 		one("Uptime", "s", `time() - max by (instance) (process_start_time_seconds{@})`, "{{instance}}", "A restart of the leader discards all leases and cooldowns."),

@@ -16,7 +16,7 @@ func sites() Row {
 			"The share of reports is meaningful only if crawlers also report ok. epx top and the console name the sites.").
 		also(share(`egress_gateway_inspected_requests_total{@g,result!="ok"}`, `egress_gateway_inspected_requests_total{@g}`), "of requests").
 		also(share(`proxy_operator_lease_reports_total{@,result=~"banned|rate_limited"}`, `proxy_operator_lease_reports_total{@}`), "of reports").
-		read("runbooks/EgressBanWave.md")
+		read("runbooks/README.md#egressbanwave")
 	return Row{Title: "Sites and Budgets", Panels: []Panel{results.wide(12), blocked.wide(12), rateLimits(), queues(), budgets()}}
 }
 
@@ -39,5 +39,5 @@ func queues() Panel {
 
 func budgets() Panel {
 	return one("Spent share, by Budget", "percentunit", `topk(10, max by (namespace, budget) (proxy_operator_budget_spent_ratio{@}))`, "{{namespace}}/{{budget}}",
-		"The ten most spent Budgets in their current periods. At 100%, the traffic that a Budget covers is stopped.").read("runbooks/EgressBudgetNearlySpent.md")
+		"The ten most spent Budgets in their current periods. At 100%, the traffic that a Budget covers is stopped.").read("runbooks/README.md#egressbudgetnearlyspent")
 }

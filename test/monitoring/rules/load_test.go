@@ -13,7 +13,7 @@ import (
 const (
 	root      = "../../.."
 	component = root + "/config/components/monitoring"
-	runbooks  = root + "/docs/runbooks"
+	runbooks  = root + "/docs/runbooks/README.md"
 )
 
 // rule is what a PrometheusRule has of a rule.

@@ -26,9 +26,7 @@ func TestNothingSpeaksOfAMetricThatThereIsNot(t *testing.T) {
 			}
 		}
 	}
-	for _, path := range append(glob(t, runbooks, "*.md"), root+"/docs/operations/symptoms.md") {
-		texts[path] = string(read(t, path))
-	}
+	texts[runbooks] = string(read(t, runbooks))
 	of := regexp.MustCompile(`_(bucket|sum|count)$`)
 	for where, text := range texts {
 		for _, m := range name.FindAllString(text, -1) {

@@ -25,7 +25,7 @@ spec:
       annotations:
         summary: Proxy reconciles are failing.
         description: '{{ $value | humanizePercentage }} of reconciles failed, which delays changes to instances. Check the API server, RBAC permissions and CRD versions.'
-        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressReconcileErrors.md
+        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/README.md#egressreconcileerrors
     # ProviderUnavailable is a gate that is shut, which has an alert of its own.
     - alert: EgressBackendFailures
       expr: |
@@ -38,7 +38,7 @@ spec:
       annotations:
         summary: A provider is failing repeatedly.
         description: Provider {{ $labels.provider }} failed {{ $value | printf "%.0f" }} times in 30 minutes with reason {{ $labels.reason }}. The Provisioned condition of its Proxies gives the error.
-        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressBackendFailures.md
+        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/README.md#egressbackendfailures
     - alert: EgressProxiesNotProvisioned
       expr: max by (job, reason) (proxy_operator_proxies_not_provisioned{reason!~"Provisioning|Draining|Replacing|Deleting|Unobserved"}) > 0
       for: 30m
@@ -47,7 +47,7 @@ spec:
       annotations:
         summary: Managed Proxies have no usable instance.
         description: '{{ $value }} Managed Proxies have had no instance for 30 minutes, with reason {{ $labels.reason }}. Their Provisioned condition gives the error.'
-        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressProxiesNotProvisioned.md
+        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/README.md#egressproxiesnotprovisioned
     # Urgent work (priority 0) goes before routine (-100). All workers are busy whenever one looks, and something of this
     # priority is always left.
     - alert: EgressQueueStarved
@@ -65,7 +65,7 @@ spec:
       annotations:
         summary: The reconcile queue is not draining.
         description: All workers of the {{ $labels.controller }} controller are busy, and at least {{ $value }} items of priority {{ $labels.priority }} remain queued. Check for slow provider calls.
-        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressQueueStarved.md
+        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/README.md#egressqueuestarved
     - alert: EgressQueueSlow
       expr: |
         histogram_quantile(0.99, sum by (job, controller, le) (
@@ -79,7 +79,7 @@ spec:
       annotations:
         summary: Proxies wait a long time to be reconciled.
         description: The 99th-percentile wait in the queue of the {{ $labels.controller }} controller is {{ $value | humanizeDuration }}. Check for slow provider calls.
-        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressQueueSlow.md
+        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/README.md#egressqueueslow
     # A counter that was not there half an hour ago began at 0: increase() does not see its first step.
     - alert: EgressInstancesLost
       expr: |
@@ -99,4 +99,4 @@ spec:
       annotations:
         summary: Instances are disappearing unexpectedly.
         description: Provider {{ $labels.provider }} lost {{ $value | printf "%.0f" }} instances in 30 minutes that the operator did not delete. Check the backend's audit log.
-        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/EgressInstancesLost.md
+        runbook_url: https://github.com/egress-proxies/egress-proxies-operator/blob/main/docs/runbooks/README.md#egressinstanceslost
