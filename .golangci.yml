@@ -52,6 +52,9 @@ linters:
         policy:
           files: ["**/internal/policy/*.go", "!$test"]
           allow: [$gostd]
+        client: # crawlers compile whatever it imports
+          files: ["**/pkg/client/*.go", "!$test"]
+          allow: [$gostd, golang.org/x/net/idna]
         providers:
           files: ["**/internal/**", "**/cmd/**", "**/pkg/**", "**/api/**", "!**/internal/operator/*.go", "!**/internal/providers/**", "!$test"]
           deny:
