@@ -52,26 +52,11 @@ func describeCommands(b *strings.Builder, parent *cobra.Command) {
 		if text == "" {
 			text = c.Short + "."
 		}
-		fmt.Fprintf(b, "\n## %s\n\n`%s`\n\n%s\n", c.CommandPath(), strings.TrimSuffix(c.UseLine(), " [flags]"), text)
-		listFlags(b, c.LocalNonPersistentFlags())
-	}
-}
-
-// listFlags names the flags of a command, and leaves their meanings to --help.
-func listFlags(b *strings.Builder, flags *pflag.FlagSet) {
-	var names []string
-	flags.VisitAll(func(f *pflag.Flag) {
-		if f.Hidden {
-			return
+		fmt.Fprintf(b, "\n## %s\n\n`%s`\n\n%s\n", c.CommandPath(), c.UseLine(), text)
+		if c.Example != "" {
+			fmt.Fprintf(b, "\n```sh\n%s\n```\n", strings.TrimPrefix(strings.ReplaceAll("\n"+c.Example, "\n  ", "\n"), "\n"))
 		}
-		name := "--" + f.Name
-		if value, _ := pflag.UnquoteUsage(f); f.Value.Type() != "bool" {
-			name += " " + strings.ToUpper(value)
-		}
-		names = append(names, "`"+name+"`")
-	})
-	if len(names) > 0 {
-		fmt.Fprintf(b, "\nFlags: %s.\n", strings.Join(names, ", "))
+		describeFlags(b, c.LocalNonPersistentFlags())
 	}
 }
 
