@@ -156,11 +156,6 @@ func ownFlags(t *testing.T) map[string]bool {
 	for _, m := range regexp.MustCompile("(?m)^\\| `(--[a-z0-9-]+)`").FindAllStringSubmatch(generated, -1) {
 		flags[m[1]] = true
 	}
-	for _, line := range regexp.MustCompile("(?m)^Flags: .*").FindAllString(generated, -1) {
-		for _, name := range regexp.MustCompile("--[a-z0-9-]+").FindAllString(line, -1) {
-			flags[name] = true
-		}
-	}
 	if len(flags) < 30 {
 		t.Fatalf("docs/reference/flags.md has only %d flags", len(flags))
 	}
