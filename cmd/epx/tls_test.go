@@ -5,6 +5,7 @@ package main
 import (
 	"encoding/json"
 	"fmt"
+	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -32,7 +33,7 @@ func TestEncryptedPool_ServesThroughAChangeOfItsCertificate(t *testing.T) {
 	if first.Scheme != "https" {
 		t.Errorf("the scheme is %q", first.Scheme)
 	}
-	if exit, err := u.exit(fmt.Sprintf("http://%s:%d", first.IP, first.Port)); err == nil || strings.Contains(err.Error(), http.StatusText(http.StatusProxyAuthRequired)) {
+	if exit, err := u.exit("http://" + net.JoinHostPort(first.IP, fmt.Sprint(first.Port))); err == nil || strings.Contains(err.Error(), http.StatusText(http.StatusProxyAuthRequired)) {
 		t.Errorf("plain HTTP got %q and %v", exit, err)
 	}
 

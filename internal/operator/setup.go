@@ -41,7 +41,8 @@ func setUpProvider(ctx context.Context, stdin io.Reader, stdout, stderr io.Write
 	} else if err != nil {
 		resp = providersetup.Response{Error: message.Clean(provider.Cause(err))}
 	}
-	if json.NewEncoder(stdout).Encode(resp) != nil {
+	if err := json.NewEncoder(stdout).Encode(resp); err != nil {
+		fmt.Fprintln(stderr, "operator:", err)
 		return 1
 	}
 	return 0

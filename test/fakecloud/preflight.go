@@ -17,8 +17,11 @@ const (
 	MissingType  = "missing.type"
 )
 
-// OwnGroup is the security group in Kind.Config. It opens OwnGroupPort.
-const OwnGroup, OwnGroupPort = "sg-0000000f", 3128
+// The security group in Kind.Config, and the port that it opens.
+const (
+	OwnGroup     = "sg-0000000f"
+	OwnGroupPort = 3128
+)
 
 // Deny makes the cloud forbid the requests that begin with one of the prefixes, such as "POST /" or an AWS action.
 func (c *Cloud) Deny(prefixes ...string) {

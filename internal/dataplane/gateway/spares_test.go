@@ -164,7 +164,7 @@ func (f *front) wantNoBlame() {
 	}
 }
 
-func TestSpares_CarryTheTunnelsOfABusyProxyAndCloseWhenItIsIdle(t *testing.T) {
+func TestSpares_CarryTheTunnelsOfABusyProxyAndCloseWhenItIsIdle(t *testing.T) { //nolint:tparallel // the rig calls t.Parallel
 	t.Parallel()
 	for _, scheme := range []string{"http", "https", "socks5"} {
 		t.Run(scheme, func(t *testing.T) {
@@ -197,7 +197,7 @@ func TestSpares_CarryTheTunnelsOfABusyProxyAndCloseWhenItIsIdle(t *testing.T) {
 	}
 }
 
-func TestSpares_ADeadOneLosesNoRequestAndBlamesNoProxy(t *testing.T) {
+func TestSpares_ADeadOneLosesNoRequestAndBlamesNoProxy(t *testing.T) { //nolint:tparallel // the rig calls t.Parallel
 	t.Parallel()
 	respond := func(status int) func(net.Conn) {
 		return func(c net.Conn) {
@@ -233,7 +233,7 @@ func TestSpares_ADeadOneLosesNoRequestAndBlamesNoProxy(t *testing.T) {
 	})
 }
 
-func TestSpares_CloseWhenTheProxyChangesOrTheGatewayStops(t *testing.T) {
+func TestSpares_CloseWhenTheProxyChangesOrTheGatewayStops(t *testing.T) { //nolint:tparallel // the rig calls t.Parallel
 	t.Parallel()
 	changing := func(change func(*fleet.Proxy)) func(*front) {
 		return func(f *front) { f.put(f.fleet.Get(key("vendor")), change) }
@@ -259,7 +259,7 @@ func TestSpares_CloseWhenTheProxyChangesOrTheGatewayStops(t *testing.T) {
 	}
 }
 
-func TestSpares_AreNotOpenedWhereTheyWouldCostMoreThanTheySave(t *testing.T) {
+func TestSpares_AreNotOpenedWhereTheyWouldCostMoreThanTheySave(t *testing.T) { //nolint:tparallel // the rig calls t.Parallel
 	t.Parallel()
 	const requests = 10
 	// with changes the proxy, and continues with a gateway that knows of that.
