@@ -29,13 +29,17 @@ type archive struct{ url, sha512 string }
 // archiveFor returns the zero archive for a platform without a pinned checksum. New checksums are in the file
 // envtest-releases.yaml of kubernetes-sigs/controller-tools.
 func archiveFor(platform string) archive {
-	if platform != "linux-amd64" {
+	sum := map[string]string{
+		"linux-amd64": "1d1c453633b72c161a5d5a886cde7ac850be1a2ac796a9e1d4ffacacc64868295bdd2d57aa66cd0c158f5ce510f5dfe3fbc61ac21bd3dcfb875bd70658aa663a",
+		"linux-arm64": "ae6a670502988200b0131c943758cfd3d3a58cf4e6247ef7f0e6a6467f1cd9a333c802e86101f0446b1b92a0e327387224e1e44fe1a4693da0929c6e529cfe9a",
+	}[platform]
+	if sum == "" {
 		return archive{}
 	}
 	const name = "envtest-" + downloadVersion
 	return archive{
 		url:    "https://github.com/kubernetes-sigs/controller-tools/releases/download/" + name + "/" + name + "-" + platform + ".tar.gz",
-		sha512: "1d1c453633b72c161a5d5a886cde7ac850be1a2ac796a9e1d4ffacacc64868295bdd2d57aa66cd0c158f5ce510f5dfe3fbc61ac21bd3dcfb875bd70658aa663a",
+		sha512: sum,
 	}
 }
 
