@@ -25,8 +25,8 @@ const detachedFlag = "detached"
 
 func (a *app) upCommand() *cobra.Command {
 	var o standalone.Options
-	var listen, apiListen address
-	var detach, detached bool
+	var listen, apiListen, consoleListen address
+	var detach, detached, container, contained bool
 	cmd := &cobra.Command{
 		Use:   "up",
 		Short: "Run everything on this host, without a cluster",
@@ -42,11 +42,22 @@ data directory. Flags other than --demo apply only to this run.`,
 			if err != nil {
 				return err
 			}
-			if detach && !detached {
+			o.Listen, o.APIListen, o.ConsoleListen = listen.AddrPort, apiListen.AddrPort, consoleListen.AddrPort
+			switch {
+			case contained:
+				return a.upContained(cmd, dir, o)
+			case container && detach:
+				return usagef("--detach would end the container; pass it to docker run, before the image's name")
+			case container:
+				return a.containerInit(dir)
+			case detached:
+				return a.up(cmd, dir, o, func(*standalone.Running) error { return logTo(filepath.Join(dir.Logs(), "epx.log")) })
+			case detach:
 				return a.upDetached(cmd, dir)
 			}
-			o.Listen, o.APIListen = listen.AddrPort, apiListen.AddrPort
-			return a.up(cmd, dir, o, detached)
+			return a.up(cmd, dir, o, func(up *standalone.Running) error {
+				return a.announce(cmd, dir, up, "Press Ctrl-C to stop. In another terminal, run:")
+			})
 		},
 	}
 	f := cmd.Flags()
@@ -54,26 +65,23 @@ data directory. Flags other than --demo apply only to this run.`,
 	f.BoolVar(&o.Demo, "demo", false, "give a new data directory loopback exits, mock vendors and a site to crawl")
 	f.Var(&listen, "listen", "address of the gateway; port 0 picks one (default 127.0.0.1:3180, or the next free port at the first start)")
 	f.Var(&apiListen, "api-listen", "address of the API; port 0 picks one (default 127.0.0.1:8090, or the next free port at the first start)")
+	f.Var(&consoleListen, "console-listen", "address of the console; port 0 picks one (default 127.0.0.1:0)")
 	f.StringArrayVar(&o.OperatorArgs, "operator-arg", nil, "pass `ARGUMENT` to the operator; can be repeated")
 	f.StringArrayVar(&o.GatewayArgs, "gateway-arg", nil, "pass `ARGUMENT` to the gateway; can be repeated")
-	f.BoolVar(&detached, detachedFlag, false, "")
-	_ = f.MarkHidden(detachedFlag)
+	for name, value := range map[string]*bool{detachedFlag: &detached, containerFlag: &container, containedFlag: &contained} {
+		f.BoolVar(value, name, false, "")
+		_ = f.MarkHidden(name)
+	}
 	return cmd
 }
 
-func (a *app) up(cmd *cobra.Command, dir standalone.Dir, o standalone.Options, detached bool) error {
+func (a *app) up(cmd *cobra.Command, dir standalone.Dir, o standalone.Options, ready func(*standalone.Running) error) error {
 	// A closed terminal stops it in order, and a closed pipe does not stop it.
 	ctx, stop := signal.NotifyContext(cmd.Context(), syscall.SIGHUP)
 	defer stop()
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 	a.useOnly(dir)
-	o.Notes = a.notes
-	o.Ready = func(up *standalone.Running) error {
-		if detached {
-			return logTo(filepath.Join(dir.Logs(), "epx.log"))
-		}
-		return a.announce(cmd, dir, up, "Press Ctrl-C to stop. In another terminal, run:")
-	}
+	o.Notes, o.Ready = a.notes, ready
 	o.Stopping = func() {
 		fmt.Fprintln(a.notes, "Stopping.")
 		a.sayWhatStays(context.WithoutCancel(ctx), a.notes)

@@ -1,10 +1,12 @@
 package standalone
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -22,7 +24,7 @@ func (r *Running) ConsoleLink() string { return console.Link(r.Console, r.consol
 // consoleKey signs the console's links. It is not the API's token, because crawlers have that and the console can change Kubernetes objects.
 func (s state) consoleKey() []byte { return []byte(s.KubeToken) }
 
-// startConsole serves the console on a free loopback port until ctx ends.
+// startConsole serves the console at ConsoleListen or on a free loopback port until ctx ends.
 func (s *supervisor) startConsole(ctx context.Context) error {
 	config, err := clientcmd.BuildConfigFromFlags("", s.dir.Kubeconfig())
 	if err != nil {
@@ -43,11 +45,13 @@ func (s *supervisor) startConsole(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", loopback(0))
+	listen := cmp.Or(s.ConsoleListen, netip.MustParseAddrPort(loopback(0)))
+	l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", listen.String())
 	if err != nil {
-		return fmt.Errorf("starting the console: %w", err)
+		return fmt.Errorf("starting the console: %w; choose another address with --console-listen", err)
 	}
-	s.running.Console, s.running.consoleKey = "http://"+l.Addr().String(), o.Key
+	bound, _ := netip.ParseAddrPort(l.Addr().String())
+	s.running.Console, s.running.consoleKey = urlOf(netip.AddrPortFrom(listen.Addr(), bound.Port())), o.Key
 	go func() {
 		if err := c.Serve(ctx, l); err != nil {
 			fmt.Fprintln(s.Notes, "The console has stopped:", err)

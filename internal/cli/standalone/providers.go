@@ -23,14 +23,17 @@ func digest(data []byte) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// writeProviders writes a providers file unless there is one. It first lets a running epx create provider finish.
+// writeProviders writes a providers file unless there is one, whose exit it then updates. It first lets a running epx create provider finish.
 func (s *supervisor) writeProviders(ctx context.Context) error {
 	unlock, err := s.dir.LockProviders(ctx, s.Notes)
 	if err != nil {
 		return err
 	}
 	defer unlock()
-	if _, err := os.Lstat(s.dir.Providers()); !errors.Is(err, fs.ErrNotExist) {
+	if _, err := os.Lstat(s.dir.Providers()); err == nil {
+		s.updateExit(ctx)
+		return nil
+	} else if !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	text, note := firstProviders(ctx, s.dir, s.state.Demo)
@@ -110,11 +113,13 @@ func poolOf(all []netip.Addr, preferred netip.Addr) (pool, note string) {
 	listen, names := netip.MustParseAddr("127.80.0.1"), []string{}
 	for _, a := range all {
 		listen = listen.Next()
-		comment := "# "
-		if slices.Contains(exits, a) {
-			comment = ""
+		item := fmt.Sprintf("- {listen: %s, exit: %q}", listen, a.String())
+		if !slices.Contains(exits, a) {
+			item = "# " + item
+		} else if !public(a) {
+			item += updatedComment
 		}
-		pool += fmt.Sprintf("    %s- {listen: %s, exit: %q}\n", comment, listen, a.String())
+		pool += "    " + item + "\n"
 		names = append(names, a.String())
 	}
 	if len(names) > 8 {

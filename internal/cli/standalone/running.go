@@ -54,7 +54,8 @@ func (d Dir) lock() (unlock func(), err error) {
 		err = fmt.Errorf("%w in %s", ErrRunning, d)
 	}
 	if err == nil {
-		_, err = fmt.Fprintf(f, "%-10d\n", os.Getpid()) // A fixed width overwrites the previous ID in one write.
+		// Fixed widths overwrite the previous text in one write. The first line fills the 16 bytes that supervisor reads.
+		_, err = fmt.Fprintf(f, "%-15d\n%-31s\n", os.Getpid(), pidNamespace())
 	}
 	if err != nil {
 		unlock()
@@ -107,7 +108,21 @@ func (d Dir) signal(sig syscall.Signal) error {
 	if err != nil {
 		return err
 	}
+	data, err := os.ReadFile(d.path(lockFile))
+	if err != nil {
+		return err
+	}
+	// Through a shared volume, the ID would name an unrelated process.
+	if words := strings.Fields(string(data)); len(words) > 1 && words[1] != pidNamespace() {
+		return fmt.Errorf("the epx up of %s runs in another container or outside of this one; run this command there", d)
+	}
 	return kill(pid, sig)
+}
+
+// pidNamespace names the namespace in which this process's ID is valid. It is empty if that is unknown.
+func pidNamespace() string {
+	name, _ := os.Readlink("/proc/self/ns/pid")
+	return name
 }
 
 // SkipDrains makes deletions stop waiting for leases and connections, until the supervisor ends. Errors: ErrNotRunning.
@@ -115,6 +130,7 @@ func (d Dir) SkipDrains() error { return d.signal(skipDrainsSignal) }
 
 // Stop ends the supervisor and blocks until it and its children have exited. Errors: ErrNotRunning.
 func (d Dir) Stop(ctx context.Context) error {
+	d.keepContainer()
 	if err := d.signal(syscall.SIGTERM); err != nil {
 		return err
 	}

@@ -65,6 +65,32 @@ func TestPoolOf_CountsOnlyAddressesThatGiveAnExit(t *testing.T) {
 	}
 }
 
+func TestWithExit_ReplacesOnlyAMarkedAddressThatIsGone(t *testing.T) {
+	first, next := netip.MustParseAddr("172.17.0.2"), netip.MustParseAddr("172.17.0.3")
+	generated, _ := poolOf([]netip.Addr{first, next}, first)
+	for _, c := range []struct {
+		name, file string
+		all        []netip.Addr
+		preferred  netip.Addr
+		replaced   bool
+	}{
+		{"another address", generated, []netip.Addr{next}, next, true},
+		{"another route", generated, []netip.Addr{first, next}, next, false},
+		{"no network", generated, nil, netip.Addr{}, false},
+		{"the comment was removed", strings.ReplaceAll(generated, updatedComment, ""), []netip.Addr{next}, next, false},
+		{"the exit was disabled", strings.ReplaceAll(generated, "  - {", "  # - {"), []netip.Addr{next}, next, false},
+		{"the new address is an exit", strings.ReplaceAll(generated, "# - {", "- {"), []netip.Addr{next}, next, false},
+	} {
+		want := c.file
+		if c.replaced {
+			want = strings.ReplaceAll(want, first.String(), next.String())
+		}
+		if got := string(withExit([]byte(c.file), c.all, c.preferred)); got != want {
+			t.Errorf("%s: got\n%s\nwant\n%s", c.name, got, want)
+		}
+	}
+}
+
 func TestDownload_InstallsOnlyAnArchiveWithThePinnedChecksum(t *testing.T) {
 	var packed bytes.Buffer
 	zipped := gzip.NewWriter(&packed)

@@ -24,6 +24,8 @@ type Options struct {
 	// Listen and APIListen are the addresses of the gateway and the API. The default is loopback, with the ports of earlier runs.
 	// Port 0 picks a free port.
 	Listen, APIListen netip.AddrPort
+	// ConsoleListen is the address of the console. The default is a free loopback port.
+	ConsoleListen netip.AddrPort
 	// OperatorArgs and GatewayArgs follow the supervisor's own arguments, and so override them.
 	OperatorArgs, GatewayArgs []string
 	// Notes gets progress and restarts.
