@@ -69,7 +69,8 @@ func describes(c cdx.Component, m shipped.Module) error {
 	if c.Version != m.Version {
 		return fmt.Errorf("in it with version %q", c.Version)
 	}
-	if u, err := packageurl.FromString(c.PackageURL); err != nil || u.String() != purl(m.Path, m.Version) {
+	// The text is compared, because the parser puts the module's path into lower case.
+	if _, err := packageurl.FromString(c.PackageURL); err != nil || c.PackageURL != purl(m.Path, m.Version) {
 		return fmt.Errorf("in it with package URL %q", c.PackageURL)
 	}
 	if c.Licenses == nil || len(*c.Licenses) == 0 || (*c.Licenses)[0] == (cdx.LicenseChoice{}) {
