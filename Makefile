@@ -48,6 +48,14 @@ image: ## Write the operator's image to dist/operator-image.tar, without a conta
 image-all: ## Write the operator's image for amd64 and arm64 to dist/operator-image-all.tar, an OCI image layout.
 	$(GO) run ./hack/image operator-index $(STAMP) -o dist/operator-image-all.tar
 
+.PHONY: image-all-in-one
+image-all-in-one: ## Write the image that runs epx up to dist/all-in-one-image.tar, without a container engine; ARCH=arm64 for another platform.
+	$(GO) run ./hack/image all-in-one $(STAMP) $(if $(ARCH),-arch $(ARCH)) -o dist/all-in-one-image.tar
+
+.PHONY: test-image
+test-image: image-all-in-one ## Unpack the all-in-one image, and start, kill and restart it in namespaces (needs root, iproute2 and curl).
+	TEST_IMAGE=$(CURDIR)/dist/all-in-one-image.tar $(GO) test -count=1 -v -timeout 20m ./test/image
+
 .PHONY: push
 push: ## Push ARCHIVE (of make image-all) to IMAGE:VERSION, with its digest.
 	@hack/push '$(or $(ARCHIVE),dist/operator-image-all.tar)' '$(IMAGE):$(VERSION)'
@@ -120,7 +128,7 @@ test-quick: ## Run the tests that need no control plane and no child process. Un
 test: controlplane ## Also test against a real API server and the built programs, with the race detector where it matters.
 	@$(COUNT) $(call over,$(GOTEST),$(filter-out $(CONCURRENT),$(TESTED))) $(call over,$(GOTEST_RACE),$(filter $(CONCURRENT),$(TESTED)))
 
-ALL_PARTS := test-race test-crash test-scale test-manifests test-mutation test-python test-docs test-console demo-gcp monitoring supply e2e-kubernetes e2e-kvm
+ALL_PARTS := test-race test-crash test-scale test-manifests test-mutation test-python test-docs test-console demo-gcp monitoring supply test-image e2e-kubernetes e2e-kvm
 
 .PHONY: test-all
 test-all: ## Run every test. Each part is a target of its own; the end-to-end tests need root and hack/install.

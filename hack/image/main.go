@@ -2,13 +2,15 @@
 //
 //	go run ./hack/image operator -o FILE [-arch ARCH] [-version V] [-revision R] [-date D] [-ca FILE]
 //	go run ./hack/image operator-index -o FILE [-version V] [-revision R] [-date D] [-ca FILE]
+//	go run ./hack/image all-in-one -o FILE [-arch ARCH] [-version V] [-revision R] [-date D] [-ca FILE]
+//	go run ./hack/image all-in-one-index -o FILE [-version V] [-revision R] [-date D] [-ca FILE]
 //	go run ./hack/image programs -o FOLDER [-arch ARCH] [-version V] [-revision R] [-date D] [-ca FILE]
 //	go run ./hack/image pause -o FILE [-arch ARCH]
 //	go run ./hack/image squid -o FILE
 //	go run ./hack/image target -o FILE [-arch ARCH]
 //
-// They have the form of `docker save`, which `docker load`, `kind load image-archive` and `ctr images import` read; the index
-// is an OCI image layout with the operator's image for each architecture. The same sources, Go version and CA certificates give
+// They have the form of `docker save`, which `docker load`, `kind load image-archive` and `ctr images import` read; an index
+// is an OCI image layout with the image for each architecture. The all-in-one image runs epx up. The same sources, Go version and CA certificates give
 // the same file. programs are what the image has in it of this project: the binaries, and papers about them. All after them are for clusters that tests run:
 // squid comes from this host's package.
 package main
@@ -22,6 +24,7 @@ import (
 	"os"
 	"os/signal"
 	"runtime"
+	"strings"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
@@ -29,7 +32,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/hack/image/layer"
 )
 
-const known = "operator, operator-index, programs, pause, squid or target"
+const known = "operator, operator-index, all-in-one, all-in-one-index, programs, pause, squid or target"
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
@@ -58,20 +61,23 @@ func run(ctx context.Context, args []string, stdout io.Writer) error {
 	roots := func() {
 		f.StringVar(&o.Roots, "ca", "", "PEM file of the CA certificates to trust; Mozilla's when empty")
 	}
-	operatorTag := func() string { return images.OperatorName + ":" + o.Version }
+	name, image := images.OperatorName, images.Operator
+	if strings.HasPrefix(args[0], "all-in-one") {
+		name, image = images.AllInOneName, images.AllInOne
+	}
 	var write func() (what string, err error)
 	switch args[0] {
-	case "operator":
+	case "operator", "all-in-one":
 		arch()
 		stamp()
 		roots()
 		write = func() (string, error) {
-			return save(*out, operatorTag(), func() (v1.Image, error) { return images.Operator(ctx, o) })
+			return save(*out, name+":"+o.Version, func() (v1.Image, error) { return image(ctx, o) })
 		}
-	case "operator-index":
+	case "operator-index", "all-in-one-index":
 		stamp()
 		roots()
-		write = func() (string, error) { return saveIndex(ctx, *out, operatorTag(), o) }
+		write = func() (string, error) { return saveIndex(ctx, *out, name+":"+o.Version, image, o) }
 	case "programs":
 		arch()
 		stamp()
@@ -132,8 +138,8 @@ func save(file, tag string, assemble func() (v1.Image, error)) (string, error) {
 	return fmt.Sprintf("%s, image %s", tag, digest), err
 }
 
-func saveIndex(ctx context.Context, file, tag string, o images.OperatorOptions) (string, error) {
-	index, err := images.OperatorIndex(ctx, o, "amd64", "arm64")
+func saveIndex(ctx context.Context, file, tag string, image images.Maker, o images.OperatorOptions) (string, error) {
+	index, err := images.Index(ctx, image, o, "amd64", "arm64")
 	if err != nil {
 		return "", err
 	}

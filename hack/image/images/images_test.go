@@ -2,6 +2,7 @@ package images
 
 import (
 	"archive/tar"
+	"context"
 	"crypto/rand"
 	"crypto/rsa"
 	"crypto/x509"
@@ -187,6 +188,17 @@ func TestTheOperatorsImage(t *testing.T) {
 		if data, err := os.ReadFile(filepath.Join(root, at)); err != nil || !strings.Contains(string(data), want) {
 			t.Errorf("%s: %q, %v", at, data, err)
 		}
+	}
+}
+
+func TestAnIndexHasEachArchitectureAndTheImagesAnnotations(t *testing.T) {
+	image := func(_ context.Context, o OperatorOptions) (v1.Image, error) { return operatorOf(t, o, ""), nil }
+	index, err := Index(t.Context(), image, OperatorOptions{Stamp: Stamp{Version: "v1.2.3"}}, "amd64", "arm64")
+	must(t, err)
+	m, err := index.IndexManifest()
+	must(t, err)
+	if len(m.Manifests) != 2 || m.Manifests[1].Platform.Architecture != "arm64" || m.Annotations["org.opencontainers.image.version"] != "v1.2.3" {
+		t.Errorf("the index is %+v", m)
 	}
 }
 

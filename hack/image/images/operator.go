@@ -6,6 +6,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
@@ -46,6 +47,11 @@ func shippedIn(dir string) (paths []string) {
 // Programs compiles the shipped programs into dir, and writes their Papers beside them. It blocks
 // for as long as the compiler takes, minutes where nothing is cached.
 func Programs(ctx context.Context, dir string, o OperatorOptions) error {
+	return programsWith(ctx, dir, o, func() ([]string, error) { return nil, nil })
+}
+
+// programsWith is Programs with further programs, which add puts into dir and names. The bill of materials lists them as files.
+func programsWith(ctx context.Context, dir string, o OperatorOptions, add func() ([]string, error)) error {
 	// First what is quickly said to be wrong.
 	if err := o.check(); err != nil {
 		return err
@@ -57,7 +63,11 @@ func Programs(ctx context.Context, dir string, o OperatorOptions) error {
 	if err := build(ctx, dir, o.Arch, o.Stamp, shippedIn("cmd")...); err != nil {
 		return err
 	}
-	return describe(ctx, dir, o.Stamp, certificates)
+	others, err := add()
+	if err != nil {
+		return err
+	}
+	return describe(ctx, dir, o.Stamp, certificates, others)
 }
 
 // Operator returns the image of what Programs makes. It blocks as long.
@@ -73,8 +83,13 @@ func Operator(ctx context.Context, o OperatorOptions) (v1.Image, error) {
 	return operatorImage(o, dir)
 }
 
-// operatorImage puts the programs and papers that lie in dir on top of what they need around them.
+// operatorImage makes the operator's image of the programs and papers in dir.
 func operatorImage(o OperatorOptions, dir string) (v1.Image, error) {
+	return assemble(o, dir, layer.Spec{Labels: o.labels(), Entrypoint: []string{programs + "/operator"}})
+}
+
+// assemble completes spec, and puts the programs and papers in dir on top of the files that they need and the layers between.
+func assemble(o OperatorOptions, dir string, spec layer.Spec, between ...v1.Layer) (v1.Image, error) {
 	certificates, err := readRoots(o.Roots)
 	if err != nil {
 		return nil, err
@@ -94,30 +109,34 @@ func operatorImage(o OperatorOptions, dir string) (v1.Image, error) {
 	if err != nil {
 		return nil, err
 	}
-	created, err := o.created()
-	if err != nil {
+	if spec.Created, err = o.created(); err != nil {
 		return nil, err
 	}
-	labels := o.labels()
-	return layer.Image(layer.Spec{
-		Created: created, Labels: labels, Annotations: labels,
-		Arch: o.Arch, User: OperatorUser, Entrypoint: []string{programs + "/operator"},
-		Env: []string{"PATH=" + programs + ":/usr/bin:/bin"},
-	}, base, top)
+	spec.Arch, spec.User, spec.Annotations = o.Arch, OperatorUser, spec.Labels
+	spec.Env = append([]string{"PATH=" + programs + ":/usr/bin:/bin"}, spec.Env...)
+	return layer.Image(spec, slices.Concat([]v1.Layer{base}, between, []v1.Layer{top})...)
 }
 
-// OperatorIndex is the operator's image for each of the architectures.
-func OperatorIndex(ctx context.Context, o OperatorOptions, archs ...string) (v1.ImageIndex, error) {
+// Maker is Operator or AllInOne.
+type Maker func(context.Context, OperatorOptions) (v1.Image, error)
+
+// Index returns an image for each of the architectures.
+func Index(ctx context.Context, image Maker, o OperatorOptions, archs ...string) (v1.ImageIndex, error) {
 	var all []v1.Image
+	var annotations map[string]string
 	for _, arch := range archs {
 		o.Arch = arch
-		img, err := Operator(ctx, o)
+		img, err := image(ctx, o)
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, img)
+		manifest, err := img.Manifest()
+		if err != nil {
+			return nil, err
+		}
+		all, annotations = append(all, img), manifest.Annotations
 	}
-	return layer.Index(o.labels(), all...)
+	return layer.Index(annotations, all...)
 }
 
 // operatorBase is what static programs of Go need around them.

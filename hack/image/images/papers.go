@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path"
 	"path/filepath"
 	"strings"
 )
@@ -17,8 +18,8 @@ const papers = "/usr/share/doc/" + OperatorName
 func Papers() []string { return []string{"LICENSE", "THIRD-PARTY-NOTICES", "sbom.cdx.json"} }
 
 // describe writes the papers of the programs that lie in dir, and of their image, beside them. It fails when a module in them has a licence that
-// this project does not take. certificates are whom the image trusts.
-func describe(ctx context.Context, dir string, s Stamp, certificates []byte) error {
+// this project does not take. certificates are whom the image trusts, and others names further programs in dir.
+func describe(ctx context.Context, dir string, s Stamp, certificates []byte, others []string) error {
 	dir, err := filepath.Abs(dir) // the program below has another working folder
 	if err != nil {
 		return err
@@ -43,12 +44,16 @@ func describe(ctx context.Context, dir string, s Stamp, certificates []byte) err
 	if err := os.WriteFile(filepath.Join(dir, "LICENSE"), licence, 0o644); err != nil {
 		return err
 	}
-	// In a module of its own: what it requires, the operator does not.
-	args := []string{
-		"-C", filepath.Join(root, "hack", "supply"), "run", ".", "describe", "-root", root, "-o", dir,
-		"-version", s.Version, "-date", s.Date, "-file", roots + "=" + trusted,
+	args := []string{"-root", root, "-o", dir, "-version", s.Version, "-date", s.Date, "-file", roots + "=" + trusted}
+	for _, name := range others {
+		args = append(args, "-file", path.Join(programs, name)+"="+filepath.Join(dir, name))
 	}
-	cmd := exec.CommandContext(ctx, "go", append(args, shippedIn(dir)...)...)
+	return runDescribe(ctx, root, append(args, shippedIn(dir)...)...)
+}
+
+// runDescribe runs hack/supply, which is a module of its own so that the operator does not get its requirements.
+func runDescribe(ctx context.Context, root string, args ...string) error {
+	cmd := exec.CommandContext(ctx, "go", append([]string{"-C", filepath.Join(root, "hack", "supply"), "run", ".", "describe"}, args...)...)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("describing the programs: %w\n%s", err, strings.TrimSpace(string(out)))
 	}

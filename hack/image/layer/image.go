@@ -25,6 +25,9 @@ type Spec struct {
 	Entrypoint []string
 	Env        []string
 	Labels     map[string]string
+	// Volumes are paths, and Ports have the form "3180/tcp".
+	Volumes, Ports []string
+	Healthcheck    *v1.HealthConfig
 	// Annotations are of the manifest, where registries look: labels are in the configuration.
 	Annotations map[string]string
 	// Created is the beginning of Unix's time when zero.
@@ -40,7 +43,10 @@ func Image(s Spec, layers ...v1.Layer) (v1.Image, error) {
 	base := mutate.ConfigMediaType(mutate.MediaType(empty.Image, types.OCIManifestSchema1), types.OCIConfigJSON)
 	img, err := mutate.ConfigFile(base, &v1.ConfigFile{
 		OS: "linux", Architecture: s.Arch, Created: v1.Time{Time: created}, RootFS: v1.RootFS{Type: "layers"},
-		Config: v1.Config{User: s.User, Entrypoint: s.Entrypoint, Env: s.Env, Labels: s.Labels, WorkingDir: "/"},
+		Config: v1.Config{
+			User: s.User, Entrypoint: s.Entrypoint, Env: s.Env, Labels: s.Labels, WorkingDir: "/",
+			Volumes: set(s.Volumes), ExposedPorts: set(s.Ports), Healthcheck: s.Healthcheck,
+		},
 	})
 	if err != nil {
 		return nil, err
@@ -53,6 +59,14 @@ func Image(s Spec, layers ...v1.Layer) (v1.Image, error) {
 		return nil, errors.New("an image with annotations is no image")
 	}
 	return annotated, nil
+}
+
+func set(members []string) map[string]struct{} {
+	out := map[string]struct{}{}
+	for _, m := range members {
+		out[m] = struct{}{}
+	}
+	return out
 }
 
 // Save writes the image to file in the form of `docker save`, which docker, kind and containerd load. Missing folders are
