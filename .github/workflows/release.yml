@@ -11,7 +11,7 @@ jobs:
   # What compiles the release holds no right to publish; what publishes compiles nothing but what pushes the image.
   build:
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 90
     env:
       VERSION: ${{ github.ref_name }}
     steps:
@@ -71,6 +71,10 @@ jobs:
       run: |
         name=$(make push ARCHIVE="dist/release/egress-proxies-operator_${VERSION}_image.oci.tar")
         echo "digest=${name##*@}" >>"$GITHUB_OUTPUT"
+    - id: all-in-one
+      run: |
+        name=$(make push IMAGE="${IMAGE%-operator}" ARCHIVE="dist/release/egress-proxies-operator_${VERSION}_all-in-one_image.oci.tar")
+        printf 'name=%s\ndigest=%s\n' "${IMAGE%-operator}" "${name##*@}" >>"$GITHUB_OUTPUT"
     - uses: actions/attest-build-provenance@v3
       with:
         subject-path: dist/release/*
@@ -78,6 +82,11 @@ jobs:
       with:
         subject-name: ${{ env.IMAGE }}
         subject-digest: ${{ steps.image.outputs.digest }}
+        push-to-registry: true
+    - uses: actions/attest-build-provenance@v3
+      with:
+        subject-name: ${{ steps.all-in-one.outputs.name }}
+        subject-digest: ${{ steps.all-in-one.outputs.digest }}
         push-to-registry: true
     - run: gh release create "$VERSION" --verify-tag --prerelease="$PRERELEASE" --title "$VERSION" --notes "See CHANGELOG.md." dist/release/*
       env:

@@ -38,6 +38,7 @@ func TestASnapshotCanBePublished(t *testing.T) {
 	if !strings.Contains(pushed, "/operator@sha256:") {
 		t.Fatalf("the workflow takes the digest from %q", pushed)
 	}
+	allInOne := run(t, root, "hack/push", "dist/release/egress-proxies-operator_"+version+"_all-in-one_image.oci.tar", server.Listener.Addr().String()+"/all:"+version)
 	for arch, machine := range map[string]elf.Machine{"amd64": elf.EM_X86_64, "arm64": elf.EM_AARCH64} {
 		pulled := filepath.Join(t.TempDir(), "root.tar")
 		run(t, root, "hack/tool", "crane", "export", "--platform", "linux/"+arch, pushed, pulled)
@@ -50,12 +51,20 @@ func TestASnapshotCanBePublished(t *testing.T) {
 		}; !slices.Equal(got, want) {
 			t.Fatalf("%s has %q, want %q", arch, got, want)
 		}
-		for _, program := range []string{"operator", "egress-proxy", "egress-gateway", "epx"} {
-			f, err := elf.NewFile(bytes.NewReader(files["/usr/local/bin/"+program]))
-			must(t, err)
-			if dynamic := f.Section(".interp") != nil; f.Machine != machine || dynamic {
-				t.Errorf("%s of %s is for %s; it needs a loader: %t", program, arch, f.Machine, dynamic)
-			}
+		checkPrograms(t, files, machine, "operator", "egress-proxy", "egress-gateway", "epx")
+		run(t, root, "hack/tool", "crane", "export", "--platform", "linux/"+arch, allInOne, pulled+".all")
+		checkPrograms(t, filesOf(t, pulled+".all"), machine, "operator", "egress-proxy", "egress-gateway", "epx", "etcd", "kube-apiserver")
+	}
+}
+
+// checkPrograms checks that an image's files include the programs, statically linked for the machine.
+func checkPrograms(t *testing.T, files map[string][]byte, machine elf.Machine, programs ...string) {
+	t.Helper()
+	for _, program := range programs {
+		f, err := elf.NewFile(bytes.NewReader(files["/usr/local/bin/"+program]))
+		must(t, err)
+		if dynamic := f.Section(".interp") != nil; f.Machine != machine || dynamic {
+			t.Errorf("%s is for %s, want %s; it needs a loader: %t", program, f.Machine, machine, dynamic)
 		}
 	}
 }
