@@ -8,7 +8,6 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"syscall"
 )
 
 // ProxyError is an answer of the leased proxy itself in place of one of the target: it refused its client, could not reach
@@ -71,8 +70,7 @@ func exitFailed(req *http.Request, resp *http.Response, err error) bool {
 }
 
 func broken(err error) bool {
-	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) ||
-		errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
+	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || wasReset(err)
 }
 
 // repeatable reports whether req may be sent again after it was, perhaps, sent: as net/http sees it.
