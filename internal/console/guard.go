@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/netip"
 	"net/url"
+	"path"
 	"strings"
 )
 
@@ -14,6 +15,9 @@ const (
 		"base-uri 'none'; frame-ancestors 'none'"
 	maxFormBytes = 4 << 10
 )
+
+// staticTypes replaces the host's table. On Windows, any program can change that table, and a browser rejects a style sheet of another type.
+var staticTypes = map[string]string{".css": "text/css; charset=utf-8", ".js": "text/javascript; charset=utf-8", ".svg": "image/svg+xml"}
 
 // ServeHTTP checks who is asking, and then serves a page or an action.
 func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -32,6 +36,9 @@ func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case origin != "" && origin != "http://"+r.Host:
 		http.Error(w, "The Origin header does not name this console.", http.StatusForbidden)
 	case reads && strings.HasPrefix(r.URL.Path, "/static/"):
+		if kind, ok := staticTypes[path.Ext(r.URL.Path)]; ok {
+			h.Set("Content-Type", kind)
+		}
 		http.FileServerFS(files).ServeHTTP(w, r)
 	case r.Method == http.MethodGet && r.URL.Path == "/login":
 		c.login(w, r)
