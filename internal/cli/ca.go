@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"runtime"
 
 	"github.com/spf13/cobra"
 
@@ -92,15 +94,16 @@ func (a *app) setTrustVariables(g *gateway, source caSource) error {
 	if err != nil {
 		return err
 	}
-	const failure = "--inspect: storing the CA bundle: %w; set XDG_CACHE_HOME or HOME to a writable directory"
+	const failure = "--inspect: storing the CA bundle: %w; set %s to a writable directory"
+	setting := cmp.Or(map[string]string{"darwin": "HOME", "windows": "LocalAppData"}[runtime.GOOS], "XDG_CACHE_HOME or HOME")
 	cache, err := os.UserCacheDir()
 	if err != nil {
-		return fmt.Errorf(failure, err)
+		return fmt.Errorf(failure, err, setting)
 	}
 	trust := through.Trust{CA: ca, Roots: through.SystemRoots(), Getenv: os.Getenv, Dir: filepath.Join(cache, "epx", "trust")}
 	variables, notices, err := trust.Variables()
 	if err != nil {
-		return fmt.Errorf(failure, err)
+		return fmt.Errorf(failure, err, setting)
 	}
 	return a.setVariables(variables, notices)
 }

@@ -49,6 +49,8 @@ type app struct {
 	home string
 	// plugin says that kubectl runs this program, so the user means kubectl's cluster.
 	plugin bool
+	// clientOnly says that epx up does not run on this system.
+	clientOnly bool
 	// started says that the command line was accepted.
 	started bool
 	notes   io.Writer
@@ -67,6 +69,10 @@ func (a *app) checkFlags(csv bool) error {
 		return usagef("--namespace must be 1 to 63 lowercase letters, digits and hyphens")
 	}
 	a.dataDir = cmp.Or(a.dataDir, os.Getenv("EPX_DATA_DIR"))
+	if a.clientOnly && a.dataDir != "" {
+		// A command that was meant for epx up must not change a cluster instead.
+		return usagef("--data-dir and EPX_DATA_DIR apply only to epx up.\n%w", errClientOnly)
+	}
 	a.apiURL = strings.TrimRight(cmp.Or(a.apiURL, os.Getenv("EGRESS_API")), "/")
 	return nil
 }
@@ -78,6 +84,9 @@ func (a *app) close() {
 }
 
 func (a *app) dir() (standalone.Dir, error) {
+	if a.clientOnly {
+		return "", errClientOnly
+	}
 	if a.dataDir == "" {
 		return standalone.DefaultDir()
 	}
@@ -93,7 +102,7 @@ func (a *app) local() (standalone.Dir, *standalone.Running, error) {
 	}
 	dir, err := a.dir()
 	if err != nil || a.kubeconfig+a.context != "" || a.plugin && a.dataDir == "" {
-		return "", nil, nil //nolint:nilerr // without a home directory, there is no epx up to find
+		return "", nil, nil //nolint:nilerr // without a home directory or Linux, there is no epx up to find
 	}
 	up, err := dir.Running()
 	switch {
@@ -122,9 +131,12 @@ func (a *app) kubeConfig() (*rest.Config, string, error) {
 	}
 	loader := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules, &clientcmd.ConfigOverrides{CurrentContext: a.context})
 	config, err := loader.ClientConfig()
-	if clientcmd.IsEmptyConfig(err) {
+	switch {
+	case clientcmd.IsEmptyConfig(err) && a.clientOnly:
+		return nil, "", a.noKubeconfig()
+	case clientcmd.IsEmptyConfig(err):
 		return nil, "", unreachablef("found neither a running epx up nor a kubeconfig; run epx up, or set KUBECONFIG to use a cluster")
-	} else if err != nil {
+	case err != nil:
 		return nil, "", unreachablef("reading the kubeconfig: %w", err)
 	}
 	config.QPS, config.UserAgent = -1, "epx"

@@ -49,6 +49,8 @@ list Pods and get pods/log in --operator-namespace.`,
 				return usagef("use --operator-namespace to say where the operator runs")
 			case o.Tail < -1:
 				return usagef("--tail must be a number of lines, or -1 for all")
+			case a.clientOnly && len(args) == 1 && slices.Contains(standalonePrograms, args[0]) && !slices.Contains(clusterPrograms, args[0]):
+				return errClientOnly
 			}
 			dir, err := a.logsDir()
 			if err != nil {

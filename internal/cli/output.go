@@ -96,14 +96,6 @@ func counted(n int, one, many string) string {
 	return fmt.Sprintf("%d %s", n, many)
 }
 
-// shellQuote makes text one word of a POSIX shell.
-func shellQuote(text string) string {
-	if text != "" && strings.Trim(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/:@._-") == "" {
-		return text
-	}
-	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
-}
-
 // collect reads a paged list. The result is not nil, so that an empty list is [] in JSON.
 func collect[T any](list iter.Seq2[T, error]) ([]T, error) {
 	items := []T{}

@@ -19,8 +19,15 @@ func (a *app) createProviderCommand() *cobra.Command {
 	})
 }
 
+var errClusterProviders = usagef(`this command changes the providers file of epx up, and a cluster has its own
+In a cluster, store the credentials in a Secret, and add the provider to the chart value providers.entries or to your
+kustomize overlay's providers.yaml. docs/providers/ has the steps for each cloud. For epx up, pass --data-dir and no cluster.`)
+
 // providersHost pins epx to its data directory, which need not exist yet, unless the command line means a cluster.
 func (a *app) providersHost() (createprovider.Host, error) {
+	if a.kubeconfig+a.context != "" || a.dataDir == "" && a.plugin {
+		return nil, errClusterProviders
+	}
 	dir, err := a.dir()
 	if err != nil {
 		return nil, err
@@ -28,10 +35,8 @@ func (a *app) providersHost() (createprovider.Host, error) {
 	up, _ := dir.Running()
 	// EGRESS_API outlives the epx up whose epx env has set it.
 	otherAPI := a.apiURL != "" && (up == nil && !dir.Used() || up != nil && up.API != a.apiURL)
-	if a.kubeconfig+a.context != "" || a.dataDir == "" && (a.plugin || otherAPI) {
-		return nil, usagef(`this command changes the providers file of epx up, and a cluster has its own
-In a cluster, store the credentials in a Secret, and add the provider to the chart value providers.entries or to your
-kustomize overlay's providers.yaml. docs/providers/ has the steps for each cloud. For epx up, pass --data-dir and no cluster.`)
+	if a.dataDir == "" && otherAPI {
+		return nil, errClusterProviders
 	}
 	a.useOnly(dir)
 	return dir, nil

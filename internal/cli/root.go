@@ -7,7 +7,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
-	"path/filepath"
+	"runtime"
 	"syscall"
 
 	"github.com/go-logr/logr"
@@ -21,6 +21,10 @@ import (
 
 // Run runs epx with the arguments of a process, including its name, and returns the exit code.
 func Run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
+	return runOn(runtime.GOOS, args, stdin, stdout, stderr)
+}
+
+func runOn(goos string, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	// What these libraries log reaches the user as a returned error.
 	klog.SetLogger(logr.Discard())
 	ctrllog.SetLogger(logr.Discard())
@@ -29,10 +33,8 @@ func Run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	// A second signal ends the process at once.
 	defer context.AfterFunc(ctx, stop)()
 
-	a := &app{name: args[0], args: args[1:], plugin: filepath.Base(args[0]) == "kubectl-epx"}
-	if a.plugin {
-		a.name = "kubectl-epx"
-	}
+	a := &app{args: args[1:], clientOnly: goos != "linux"}
+	a.name, a.plugin = programName(goos, args[0])
 	defer a.close()
 	root := a.command()
 	root.SetArgs(args[1:])

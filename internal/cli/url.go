@@ -2,14 +2,10 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"net/netip"
 	"os"
-	"os/exec"
-	"os/signal"
-	"syscall"
 
 	"github.com/spf13/cobra"
 
@@ -64,7 +60,9 @@ With --inspect, it also makes curl, wget, git, Python, Node and Go trust the
 gateway. It sets SSL_CERT_FILE, CURL_CA_BUNDLE, REQUESTS_CA_BUNDLE,
 GIT_SSL_CAINFO, NODE_EXTRA_CA_CERTS and SYSTEM_WGETRC to use a bundle in your
 cache directory, which has the system's roots, the certificates that the first
-five named before, and those of epx ca.`,
+five named before, and those of epx ca. On Windows, Mozilla's roots take the
+place of the system's. Clients that leave verification to macOS or Windows, such
+as Go programs and the curl and git of Windows, ignore these variables.`,
 		Example: `  epx run --attr country=de -- scrapy crawl shop
   epx run --inspect -- curl https://shop.example/`,
 		Args: cobra.MinimumNArgs(1),
@@ -125,39 +123,6 @@ func (a *app) setVariables(variables map[string]string, notices []string) error 
 		}
 	}
 	return nil
-}
-
-// runWith runs a command. It replaces this process, unless that has to stay for a port-forward.
-func runWith(cmd *cobra.Command, args []string, stay bool) error {
-	path, err := exec.LookPath(args[0])
-	if err != nil {
-		return &exitError{127, err}
-	}
-	if !stay {
-		return &exitError{126, fmt.Errorf("%s: %w", args[0], syscall.Exec(path, args, os.Environ()))} //nolint:gosec // the user's own command
-	}
-	child := exec.Command(path, args[1:]...) //nolint:gosec,noctx // the user's own command, which decides how to end
-	child.Stdin, child.Stdout, child.Stderr = cmd.InOrStdin(), cmd.OutOrStdout(), cmd.ErrOrStderr()
-	signals := make(chan os.Signal, 1)
-	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
-	if err := child.Start(); err != nil {
-		return &exitError{126, err}
-	}
-	go func() {
-		for s := range signals {
-			if s == syscall.SIGTERM { // The terminal sends Ctrl-C to the command itself.
-				_ = child.Process.Signal(s)
-			}
-		}
-	}()
-	var exit *exec.ExitError
-	if err = child.Wait(); !errors.As(err, &exit) {
-		return err
-	}
-	if status, ok := exit.Sys().(syscall.WaitStatus); ok && status.Signaled() {
-		return &exitError{code: 128 + int(status.Signal())}
-	}
-	return &exitError{code: exit.ExitCode()}
 }
 
 func (a *app) gatewayFailed(err error) {

@@ -1,6 +1,7 @@
 package through
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"encoding/pem"
 	"errors"
@@ -17,11 +18,6 @@ const maxTrustBytes = 8 << 20
 // bundleVariables name a file of trusted certificates for OpenSSL, httpx, aiohttp and Go; curl; requests; git; and Node.
 func bundleVariables() []string {
 	return []string{"SSL_CERT_FILE", "CURL_CA_BUNDLE", "REQUESTS_CA_BUNDLE", "GIT_SSL_CAINFO", "NODE_EXTRA_CA_CERTS"}
-}
-
-// SystemRoots are the files in which Linux distributions and macOS keep the public roots.
-func SystemRoots() []string {
-	return []string{"/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/ca-bundle.pem", "/etc/ssl/cert.pem"}
 }
 
 // Trust describes how a command is to trust the CA of inspection, in addition to what it trusts already.
@@ -46,7 +42,7 @@ func (t Trust) Variables() (variables map[string]string, notices []string, err e
 	// wget with GnuTLS reads no variable for certificates. Replacing its system file leaves the user's .wgetrc in effect.
 	system := t.Getenv("SYSTEM_WGETRC")
 	if system == "" {
-		system = "/etc/wgetrc"
+		system = systemWgetrc
 	}
 	wgetrc, err := t.write(".wgetrc", fmt.Appendf(readTrust(system), "\nca_certificate = %s\n", bundle))
 	if err != nil {
@@ -66,6 +62,9 @@ func (t Trust) trusted() (certificates, notices []string) {
 		if certificates = certificatesIn(readTrust(path)); len(certificates) > 0 {
 			break
 		}
+	}
+	if len(certificates) == 0 {
+		certificates = builtInRoots()
 	}
 	for _, name := range bundleVariables() {
 		path := t.Getenv(name)
@@ -129,5 +128,9 @@ func (t Trust) write(extension string, content []byte) (path string, err error) 
 	}
 	sum := sha256.Sum256(content)
 	path = filepath.Join(t.Dir, fmt.Sprintf("%x%s", sum[:12], extension))
-	return path, os.Rename(f.Name(), path)
+	// Windows does not replace a file that a command has open. It then already has this content.
+	if err := os.Rename(f.Name(), path); err != nil && !bytes.Equal(readTrust(path), content) {
+		return "", err
+	}
+	return path, nil
 }

@@ -1,0 +1,52 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"os/signal"
+	"runtime"
+	"syscall"
+
+	"github.com/spf13/cobra"
+)
+
+// runWith runs a command. It replaces this process, unless that has to stay for a port-forward or the system cannot replace one.
+func runWith(cmd *cobra.Command, args []string, stay bool) error {
+	path, err := exec.LookPath(args[0])
+	if err != nil {
+		return &exitError{127, err}
+	}
+	if !stay && runtime.GOOS != "windows" {
+		return &exitError{126, fmt.Errorf("%s: %w", args[0], syscall.Exec(path, args, os.Environ()))} //nolint:gosec // the user's own command
+	}
+	child := exec.Command(path, args[1:]...) //nolint:gosec,noctx // the user's own command, which decides how to end
+	child.Stdin, child.Stdout, child.Stderr = cmd.InOrStdin(), cmd.OutOrStdout(), cmd.ErrOrStderr()
+	finished, err := prepareChild(child)
+	if err != nil {
+		return &exitError{126, fmt.Errorf("%s: %w", args[0], err)}
+	}
+	defer finished()
+	signals := make(chan os.Signal, 1)
+	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
+	if err := child.Start(); err != nil {
+		return &exitError{126, err}
+	}
+	go func() {
+		for s := range signals {
+			// The terminal sends Ctrl-C to the command itself. So does Windows with what Go calls SIGTERM, the closing of the console.
+			if s == syscall.SIGTERM {
+				_ = child.Process.Signal(s)
+			}
+		}
+	}()
+	var exit *exec.ExitError
+	if err = child.Wait(); !errors.As(err, &exit) {
+		return err
+	}
+	if status, ok := exit.Sys().(syscall.WaitStatus); ok && status.Signaled() {
+		return &exitError{code: 128 + int(status.Signal())}
+	}
+	return &exitError{code: exit.ExitCode()}
+}

@@ -1,0 +1,37 @@
+package cli
+
+import (
+	"path"
+	"strings"
+)
+
+// errClientOnly is the error of everything that needs a data directory, on a system other than Linux.
+var errClientOnly = usagef(`epx up runs only on Linux. On this system, start the all-in-one image instead:
+  docker run -d --name epx -v epx:/data -p 127.0.0.1:3180:3180 -p 127.0.0.1:8090:8090 -p 127.0.0.1:8091:8091 egress-proxies:local
+Run commands inside it, and stop it, with:
+  docker exec -i epx epx status
+  docker exec epx epx logs
+  docker stop epx
+To crawl from here, set EGRESS_API and DISCOVERY_TOKEN as docker exec epx epx env prints them.
+docs/getting-started/quickstart.md says how to build the image.`)
+
+// noKubeconfig is the error for a missing kubeconfig on a system other than Linux.
+func (a *app) noKubeconfig() error {
+	if a.apiURL != "" {
+		return unreachablef("this command needs the Kubernetes API, and there is no kubeconfig; set KUBECONFIG to use a cluster, " +
+			"or run the command in the all-in-one image with docker exec -i epx epx")
+	}
+	return unreachablef("found no installation; set EGRESS_API and DISCOVERY_TOKEN, or set KUBECONFIG to use a cluster.\n%w", errClientOnly)
+}
+
+// programName returns how the user runs this program, given its first argument, and whether kubectl runs it as a plugin.
+func programName(goos, first string) (name string, plugin bool) {
+	if goos == "windows" {
+		// PowerShell passes the full path whatever the user has typed, and would not run that path in quotes.
+		first = strings.TrimSuffix(strings.ToLower(path.Base(strings.ReplaceAll(first, `\`, "/"))), ".exe")
+	}
+	if path.Base(first) == "kubectl-epx" {
+		return "kubectl-epx", true
+	}
+	return first, false
+}
