@@ -2,9 +2,11 @@ package forge
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"strings"
 	"syscall"
@@ -15,21 +17,26 @@ import (
 
 const module = "github.com/egress-proxies/egress-proxies-operator"
 
-// firstSteps is what a new user types. It prints the exits that the site sees.
+// firstSteps is what a new user types, around the quickstart's commands for its pool and its crawl. It prints the result of the crawl, and
+// then the exits of a vendor that the site sees.
 const firstSteps = `set -e
 trap 'epx down --destroy --timeout 2m >&2' EXIT
 epx up --demo --detach --listen 127.0.0.1:0 --api-listen 127.0.0.1:0 >&2
-site=$(epx env | sed -n 's/^export ORIGIN=//p')
-epx create pool first --replicas 2 --timeout 2m >&2
-curl -sS "$site/vendor.txt" >vendor.txt
-epx import vendor.txt --source acme >&2
-url=$(epx url)
+eval "$(epx env)"
+%s >&2
+%s
+curl -sS "$ORIGIN/vendor.txt" >vendor.txt
+epx import vendor.txt --source acme --attr country=us >&2
+url=$(epx url --attr country=us)
 for _ in $(seq 1000); do
-  curl -sS --fail -w '\n' -x "$url" "$site" >>exits
-  [ "$(sort -u exits | wc -l)" != 5 ] || break
+  curl -sS --fail -w '\n' -x "$url" "$ORIGIN" >>exits
+  [ "$(sort -u exits | wc -l)" != 3 ] || break
 done
 sort -u exits
 `
+
+// quickstartCrawl matches the quickstart's pool, its crawl with inspection, and the number of pages that the crawl asks for.
+var quickstartCrawl = regexp.MustCompile(`(?ms)^\$ (epx create pool [^\n]*).*?^\$ (epx run --inspect [^\n]*/shop/\[1-(\d+)\][^\n]*)`)
 
 // home returns a directory outside the repository that any user can enter.
 func home(t *testing.T) string {
@@ -44,15 +51,20 @@ func home(t *testing.T) string {
 // takeFirstSteps runs them as a user other than root, who has nothing but the programs in bin.
 func takeFirstSteps(t *testing.T, home, bin string, env ...string) {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), "sh", "-c", firstSteps)
+	found := quickstartCrawl.FindStringSubmatch(read(t, "docs/getting-started/quickstart.md"))
+	if found == nil {
+		t.Fatalf("the quickstart does not match %s", quickstartCrawl)
+	}
+	pool, crawl, pages := found[1], found[2], found[3]
+	cmd := exec.CommandContext(t.Context(), "sh", "-c", fmt.Sprintf(firstSteps, pool, crawl))
 	var said strings.Builder
 	cmd.Dir, cmd.Stderr, cmd.Env = home, &said, append(env, "HOME="+home, "PATH="+bin+":/usr/bin:/bin")
 	if os.Geteuid() == 0 {
 		cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: 65534, Gid: 65534}}
 	}
 	out, err := cmd.Output()
-	if want := "127.0.81.1\n127.0.81.100\n127.0.81.101\n127.0.81.102\n127.0.81.2\n"; err != nil || string(out) != want {
-		t.Errorf("the site saw %q (%v), want %q\n%s", out, err, want, &said)
+	if want := pages + "\n127.0.81.100\n127.0.81.101\n127.0.81.102\n"; err != nil || string(out) != want {
+		t.Errorf("the pages and exits are %q (%v), want %q\n%s", out, err, want, &said)
 	}
 }
 
