@@ -71,6 +71,16 @@ programs:
 
 SUPPLY := $(GO) -C hack/supply run .
 
+# The systems on which epx is only a client.
+CLIENTS := darwin_amd64 darwin_arm64 windows_amd64
+
+.PHONY: epx-clients
+epx-clients: ## Build epx for macOS and Windows into dist/<os>_<arch>, with licences and bills of materials; CLIENTS=darwin_arm64 selects one.
+	for client in $(CLIENTS); do at='$(abspath $(DIST))'/$$client; \
+	  GOOS=$${client%_*} GOARCH=$${client#*_} $(GO) build -buildvcs=false -ldflags '$(LDFLAGS)' -o "$$at/" ./cmd/epx; cp LICENSE "$$at/"; \
+	  $(SUPPLY) describe -root '$(CURDIR)' -o "$$at" -version '$(VERSION)' -date '$(DATE)' "$$at"/epx*; \
+	  $(SUPPLY) verify -sbom "$$at/sbom.cdx.json" "$$at"/epx*; done
+
 .PHONY: sbom
 sbom: programs ## Write the bills of materials to dist/linux_<arch>/sbom.cdx.json, in CycloneDX, and check them against the programs.
 	for arch in amd64 arm64; do at=$(CURDIR)/dist/linux_$$arch; $(SUPPLY) verify -sbom $$at/sbom.cdx.json $$at/{epx,operator,egress-proxy,egress-gateway}; done
@@ -96,7 +106,7 @@ release: ## Write the release VERSION, which must be the tag of this commit, to 
 .PHONY: test-release
 test-release: ## Build a snapshot release, push its image to a registry on loopback, and run its archive and go install as a user.
 	$(MAKE) --no-print-directory release SNAPSHOT=1
-	SNAPSHOT=1 $(GO) test -count=1 -timeout 30m -run '^(TestASnapshotCanBePublished|TestInstall_.*)$$' ./test/forge
+	SNAPSHOT=1 $(GO) test -count=1 -timeout 30m -run '^(TestASnapshot.*|TestInstall_.*)$$' ./test/forge
 
 .PHONY: controlplane
 controlplane: ## Prepare etcd and kube-apiserver for tests and demo (once; five to fifteen minutes when built).
@@ -319,11 +329,13 @@ generate: ## Generate deep copies, CRDs, RBAC and the references of objects, fla
 	$(GO) test ./internal/controller/proxy -run TestStateTableReference -update
 
 .PHONY: verify
-verify: ## Check that generated files, modules and formatting are up to date.
+verify: ## Check that generated files, modules and formatting are up to date, and that epx compiles for macOS and Windows.
 	$(GO) mod verify
 	$(GO) mod tidy -diff
 	@test -z "$$(gofmt -l api cmd docs hack internal pkg test 2>/dev/null)" || { echo 'not formatted:'; gofmt -l api cmd docs hack internal pkg test; exit 1; }
 	$(GO) vet ./...
+	@# This compiles without linking, into the cache that make epx-clients uses.
+	for client in darwin_arm64 windows_amd64; do GOOS=$${client%_*} GOARCH=$${client#*_} $(GO) list -export ./cmd/epx >/dev/null; done
 	@before=$$(hack/checksum); $(MAKE) --no-print-directory generate; after=$$(hack/checksum); \
 	  test "$$before" = "$$after" || { echo 'generated files were out of date; they are regenerated now:'; git --no-pager diff --stat -- api charts config docs; exit 1; }
 
