@@ -24,7 +24,6 @@ func prepareChild(child *exec.Cmd) (finished func(), err error) {
 			return nil, err
 		}
 		child.Path = filepath.Join(system, "cmd.exe")
-		child.Env = append(child.Environ(), through.PercentVariable+"=%")
 		child.SysProcAttr = &syscall.SysProcAttr{CmdLine: line}
 	}
 	return tieChildren(), nil

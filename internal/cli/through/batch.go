@@ -7,10 +7,6 @@ import (
 	"strings"
 )
 
-// PercentVariable must be set to % for a line of BatchCommandLine. A command line of cmd.exe has no escape for that character, but the
-// value of a variable is not expanded again.
-const PercentVariable = "EPX_PERCENT"
-
 // IsBatchFile reports whether Windows runs file with cmd.exe, as it does npm, npx and yarn.
 func IsBatchFile(file string) bool {
 	extension := strings.ToLower(path.Ext(file))
@@ -41,5 +37,6 @@ func BatchCommandLine(file string, args []string) (string, error) {
 
 func quoteForBatch(text string) string {
 	text = beforeQuote.ReplaceAllString(text, "$1$1$2$2")
-	return `"` + strings.ReplaceAll(text, "%", "%"+PercentVariable+"%") + `"`
+	// A command line has no escape for %. An empty substring of the variable cd after it keeps it from starting a variable's name.
+	return `"` + strings.ReplaceAll(text, "%", "%%cd:~,%") + `"`
 }

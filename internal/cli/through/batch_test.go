@@ -16,7 +16,7 @@ func TestBatchCommandLine_KeepsEachArgumentOneWord(t *testing.T) {
 		`C:\my pages\`:                  `"C:\my pages\\"`,
 		`say "a|b"`:                     `"say ""a|b"""`,
 		`a\"b`:                          `"a\\""b"`,
-		`%PATH%`:                        `"%EPX_PERCENT%PATH%EPX_PERCENT%"`,
+		`%PATH%`:                        `"%%cd:~,%PATH%%cd:~,%"`,
 	} {
 		want = `cmd.exe /e:on /v:off /d /s /c ""` + file + `" ` + want + `"`
 		if got, err := BatchCommandLine(file, []string{arg}); got != want || err != nil {
