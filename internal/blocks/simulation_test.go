@@ -44,6 +44,7 @@ type member struct {
 type inquiry struct {
 	done    chan struct{}
 	verdict blocks.Verdict
+	waiters int
 }
 
 const poolSize = 5
@@ -63,6 +64,7 @@ func simulate(t *testing.T, setUp func(*crawl), check func(*crawl) error) {
 			var clients sync.WaitGroup
 			for client := range 8 {
 				clients.Go(func() {
+					inTurn(client)
 					for n := client; n < 1000; n += 8 {
 						c.fetch(fmt.Sprint("/page/", n))
 					}
@@ -77,6 +79,9 @@ func simulate(t *testing.T, setUp func(*crawl), check func(*crawl) error) {
 	}
 }
 
+// inTurn orders goroutines that would wake at the same instant, so that the seed decides the whole run.
+func inTurn(turn int) { <-time.After(time.Duration(turn)) }
+
 func (c *crawl) site() *blocks.Site {
 	return c.table.Open(blocks.Key{Site: "shop.test"}, "shop.test", audience.Principal, time.Now())
 }
@@ -85,9 +90,14 @@ func (c *crawl) exit(m *member) blocks.Exit {
 	return blocks.Exit{ID: m.id, Group: audience.Group, GroupSize: poolSize, Joined: m.joined}
 }
 
+// after fires after between d and twice d. The mutex is held.
+func (c *crawl) after(d time.Duration) <-chan time.Time {
+	return time.After(d + time.Duration(c.random.Int64N(int64(d))))
+}
+
 // pass lets between d and twice d pass. The mutex is held before and after.
 func (c *crawl) pass(d time.Duration) {
-	timer := time.After(d + time.Duration(c.random.Int64N(int64(d))))
+	timer := c.after(d)
 	c.mu.Unlock()
 	defer c.mu.Lock()
 	<-timer
@@ -108,6 +118,7 @@ func (c *crawl) send(m *member, path string) bool {
 }
 
 func (c *crawl) ban(exits []blocks.Exit) {
+	slices.SortFunc(exits, func(a, b blocks.Exit) int { return strings.Compare(a.ID, b.ID) })
 	for _, e := range exits {
 		c.site().Exclude(e.ID, time.Now().Add(time.Hour), time.Now())
 		i := slices.IndexFunc(c.members, func(m *member) bool { return m.id == e.ID })
@@ -116,10 +127,11 @@ func (c *crawl) ban(exits []blocks.Exit) {
 		}
 		c.members[i].banned = true
 		c.purchases = append(c.purchases, time.Since(c.start).Round(time.Second))
+		replaced := c.after(3 * time.Second)
 		c.replacing.Go(func() {
+			<-replaced
 			c.mu.Lock()
 			defer c.mu.Unlock()
-			c.pass(3 * time.Second)
 			c.members[i] = &member{id: e.ID + "'", joined: time.Now()}
 		})
 	}
@@ -200,9 +212,12 @@ func (c *crawl) suspect(m *member, path string) blocks.Verdict {
 
 func (c *crawl) inquire(m *member, control blocks.Control) blocks.Verdict {
 	if q := c.inquiries[m]; q != nil {
+		q.waiters++
+		turn := q.waiters
 		c.mu.Unlock()
 		defer c.mu.Lock()
 		<-q.done
+		inTurn(turn)
 		return q.verdict
 	}
 	q := &inquiry{done: make(chan struct{})}
