@@ -48,6 +48,8 @@ func startCrawl(t *testing.T, proxyURL, site, trusted string) *steadyCrawl {
 	for i := range c.pages {
 		running.Go(func() {
 			kept := c.transport(via)
+			// On a busy machine net/http can drop a connection. The next one must be checked against the roots of that time.
+			kept.TLSClientConfig = &tls.Config{InsecureSkipVerify: true, VerifyConnection: c.verify}
 			defer kept.CloseIdleConnections()
 			tick := time.NewTicker(50 * time.Millisecond)
 			defer tick.Stop()
@@ -77,7 +79,16 @@ func (c *steadyCrawl) transport(via *url.URL) *http.Transport {
 	return &http.Transport{Proxy: http.ProxyURL(via), TLSClientConfig: &tls.Config{RootCAs: c.roots.Load()}}
 }
 
-// fetch returns the CA that has vouched for the page.
+func (c *steadyCrawl) verify(s tls.ConnectionState) error {
+	intermediates := x509.NewCertPool()
+	for _, certificate := range s.PeerCertificates[1:] {
+		intermediates.AddCert(certificate)
+	}
+	_, err := s.PeerCertificates[0].Verify(x509.VerifyOptions{DNSName: "127.0.0.1", Roots: c.roots.Load(), Intermediates: intermediates})
+	return err
+}
+
+// fetch returns the CA that has vouched for the page, unless the transport does its own verification.
 func (c *steadyCrawl) fetch(via *http.Transport, page string) *x509.Certificate {
 	resp, err := (&http.Client{Transport: via, Timeout: 30 * time.Second}).Get(page)
 	if err != nil {
@@ -87,6 +98,9 @@ func (c *steadyCrawl) fetch(via *http.Transport, page string) *x509.Certificate 
 	defer resp.Body.Close()
 	if body, err := io.ReadAll(resp.Body); err != nil || resp.StatusCode != http.StatusOK {
 		c.t.Errorf("%s: %s, %q, %v", page, resp.Status, body, err)
+	}
+	if len(resp.TLS.VerifiedChains) == 0 {
+		return nil
 	}
 	chain := resp.TLS.VerifiedChains[0]
 	return chain[len(chain)-1]
