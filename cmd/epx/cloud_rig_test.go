@@ -40,7 +40,7 @@ type emulatedCloud struct {
 	u *user
 	// endpoint is the URL of the API, and credentials a file that it accepts.
 	endpoint, credentials string
-	// port is the demo's default for proxies.
+	// port is that of the demo's site, and so is free on the machines' addresses.
 	port      string
 	addresses []string
 }
@@ -92,6 +92,11 @@ func (c *emulatedCloud) place() string {
 		return "--zone=" + at.Zone
 	}
 	return "--region=" + at.Region
+}
+
+// loopback returns the flags that keep a pool or a trial to this test's own sockets.
+func (c *emulatedCloud) loopback() []string {
+	return []string{"--port=" + c.port, "--probe-url=" + c.u.origin + "/"}
 }
 
 // listen opens the proxy port of each machine.

@@ -82,6 +82,9 @@ func TestCreatePool_CloudInit(t *testing.T) {
 		if at := ptr.Deref(spec.Placement, v1alpha1.Placement{}); at.MachineType != c.machineType || at.Image != c.image {
 			t.Errorf("%s: the placement is %+v, want the machine type %q and the image %q", c.flags, at, c.machineType, c.image)
 		}
+		if local := spec.Provider == "local"; (spec.Port != nil) != local || (spec.HealthCheck != nil) != local {
+			t.Errorf("%s: the port is %v and the health check %+v, want the demo's only for its own exits", c.flags, spec.Port, spec.HealthCheck)
+		}
 		if strings.Contains(r.stderr, "--cloud-init default") != c.warns {
 			t.Errorf("%s: printed %q, want a warning to be %t", c.flags, r.stderr, c.warns)
 		}
@@ -110,7 +113,7 @@ spec: {replicas: 0, template: {spec: {provider: cloud, cloudInit: {inline: %s}}}
 	u.expect(1, "already exists", "create", "pool", "old", "--namespace", "team", "--provider", "cloud", "--zone", "us-central1-a")
 	u.epx("delete", "pool", "old", "--namespace", "team")
 
-	create := []string{"create", "pool", "de", "--provider", "cloud", "--zone", "us-central1-a", "--no-wait"}
+	create := []string{"create", "pool", "de", "--provider", "cloud", "--zone", "us-central1-a", "--no-wait", "--probe-url", u.origin, "--port", u.origin[strings.LastIndex(u.origin, ":")+1:]}
 	u.expect(2, "--no-auth needs --cloud-init", append(create, "--no-auth")...)
 	u.expect(2, "the file is empty", append(create, "--cloud-init", "-")...)
 	u.expect(2, "pass --cloud-init default", append(create, "--kubeconfig", "tenant")...)

@@ -14,6 +14,7 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -85,9 +86,14 @@ func readReport(t *testing.T, r result) (report providerReport, steps string) {
 	return report, strings.TrimSpace(steps)
 }
 
+// trial returns the arguments that rent a VM.
+func (c *emulatedCloud) trial(provider string, flags ...string) []string {
+	return slices.Concat([]string{"doctor", "--provider", provider, c.place(), "--create"}, c.loopback(), flags)
+}
+
 // startTrial returns once the VM is running, which never serves.
 func (c *emulatedCloud) startTrial(name string) (cmd *exec.Cmd, stdout, stderr *bytes.Buffer) {
-	cmd = c.u.command("doctor", "--provider", name, c.place(), "--create", "--yes", "-o", "json", "-n", "default")
+	cmd = c.u.command(c.trial(name, "--yes", "-o", "json", "-n", "default")...)
 	stdout, stderr = new(bytes.Buffer), new(bytes.Buffer)
 	cmd.Stdout, cmd.Stderr = stdout, stderr
 	c.check(cmd.Start())
@@ -127,7 +133,9 @@ func TestDoctorProvider(t *testing.T) {
 
 	run("checks", func(t *testing.T) {
 		u, c := newCloud(t, "checked")
-		check := func(flags ...string) []string { return append([]string{"doctor", "--provider=checked"}, flags...) }
+		check := func(flags ...string) []string {
+			return append([]string{"doctor", "--provider=checked", "--port=" + c.port}, flags...)
+		}
 		u.expect(0, "not checked  stock         this needs a placement", check()...)
 		u.expect(0, "ok           stock         cx23 is listed as available in fsn1", check(c.place())...)
 		u.expect(0, "is reachable", "doctor", "--provider=local")
@@ -137,19 +145,20 @@ func TestDoctorProvider(t *testing.T) {
 		u.expect(2, "needs --region", check("--create")...)
 		u.expect(2, "--yes needs", check("--yes")...)
 		u.expect(2, "cannot be combined", check("--pool=a")...)
-		if r := u.run("no\n", check(c.place(), "--create")...); r.code != 1 || !strings.Contains(r.stderr, "0.0088 EUR an hour") || !strings.Contains(r.stderr, "nothing was rented") {
+		if r := u.run("no\n", c.trial("checked")...); r.code != 1 || !strings.Contains(r.stderr, "0.0088 EUR an hour") || !strings.Contains(r.stderr, "nothing was rented") {
 			t.Errorf("declined: %+v", r)
 		}
-		u.expect(1, "pass --yes", check(c.place(), "--create")...)
+		u.expect(1, "pass --yes", c.trial("checked")...)
 
-		u.epx("create", "pool", "idle", "--provider=checked", "--region=nbg1", "--machine-type=cax11", "--replicas=0")
+		u.epx(append([]string{"create", "pool", "idle", "--provider=checked", "--region=nbg1", "--machine-type=cax11", "--replicas=0"}, c.loopback()...)...)
+		u.expect(1, "the pool idle has no ready member: it is scaled to zero", "doctor", "--pool=idle", u.origin)
 		var report providerReport
 		if u.decode(&report, check()...); !report.Passed || len(report.Placements) != 1 || report.Placements[0].MachineType != "cax11" {
 			t.Errorf("with a pool: %+v", report)
 		}
 		c.SetAccount(fakecloud.Account{SoldOut: []string{"cx23 fsn1"}})
 		u.expect(1, "failed       stock         cx23 is not available in fsn1, but in nbg1", check(c.place())...)
-		u.expect(1, "Nothing was rented, because a check failed", check(c.place(), "--create", "--yes")...)
+		u.expect(1, "Nothing was rented, because a check failed", c.trial("checked", "--yes")...)
 		for _, r := range c.Requests() {
 			if r.Op == fakecloud.OpCreate {
 				t.Error("a VM was requested")
@@ -169,7 +178,7 @@ func TestDoctorProvider(t *testing.T) {
 	run("a VM that works", func(t *testing.T) {
 		u, c := newCloud(t, "working")
 		c.boot()
-		r := u.run("y\n", "doctor", "--provider=working", c.place(), "--create", "-o", "json")
+		r := u.run("y\n", c.trial("working", "-o", "json")...)
 		if report, steps := readReport(t, r); r.code != 0 || !report.Passed || steps != "create=ok probe=ok fetch=ok password=ok delete=ok leftovers=ok" {
 			t.Errorf("%+v", r)
 		}
@@ -183,7 +192,7 @@ func TestDoctorProvider(t *testing.T) {
 
 	run("a VM that never serves", func(t *testing.T) {
 		u, c := newCloud(t, "silent")
-		r := u.run("", "doctor", "--provider=silent", c.place(), "--create", "--yes", "--timeout=1m")
+		r := u.run("", c.trial("silent", "--yes", "--timeout=1m")...)
 		if r.code != 1 || !regexp.MustCompile(`failed +probe .*DialFailed.*likely cause: .*cloud-init-output.log.*\nok +delete .*\nok +leftovers `).MatchString(r.stdout) || strings.Contains(r.stdout, "127.") {
 			t.Errorf("%+v", r)
 		}
@@ -211,11 +220,14 @@ func TestDoctorProvider(t *testing.T) {
 		if trials := u.kubeGet(trialsPath); name == nil || !strings.Contains(trials, `lifetime":"15m0s"`) || !strings.Contains(trials, `"cordoned":true`) {
 			t.Fatalf("%s\n%.2000s", stderr, trials)
 		}
-		u.expect(0, "the Proxy "+name[1]+" of another run still exists", "doctor", "--provider=killed")
+		u.expect(0, "the Proxy "+name[1]+" of another run still exists", "doctor", "--provider=killed", "--port="+c.port)
 		proxies := dynamic.NewForConfigOrDie(u.kubeConfig()).Resource(v1alpha1.GroupVersion().WithResource("proxies")).Namespace("default")
 		shorten := []byte(`{"metadata":{"labels":{"` + v1alpha1.LabelLifetime + `":"1s"}}}`)
 		_, err := proxies.Patch(t.Context(), name[1], types.MergePatchType, shorten, metav1.PatchOptions{})
 		c.check(err)
 		eventually.Within(2*time.Minute).True(t, "the operator deleting the VM", func() bool { return len(c.Machines()) == 0 })
+		eventually.Within(3*time.Minute).True(t, "the Proxy being gone", func() bool { return !strings.Contains(u.kubeGet(trialsPath), name[1]) })
+		u.epx("doctor", "--provider=killed", "--port="+c.port)
+		nothingLeft(t, c, result{stderr: stderr.String()})
 	})
 }

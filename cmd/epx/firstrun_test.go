@@ -11,6 +11,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -64,7 +65,7 @@ func (r result) reads(t *testing.T, code int, texts ...string) {
 
 // createPool returns the arguments that create a pool with the name of its provider.
 func (c *emulatedCloud) createPool(name string, flags ...string) []string {
-	return append([]string{"create", "pool", name, "--provider", name, c.place(), "--probe-interval=1s"}, flags...)
+	return slices.Concat([]string{"create", "pool", name, "--provider", name, c.place(), "--probe-interval=1s"}, c.loopback(), flags)
 }
 
 // The subtests are the mishaps that a first pool on a real cloud is most likely to meet.
@@ -86,6 +87,15 @@ func TestCreatePool_FirstRunOnACloud(t *testing.T) {
 		c.addProvider("stock", 0, publicRange)
 		u.run("", c.createPool("stock")...).reads(t, 1, "epx: 0 of 1 members are ready", "QuotaExceeded", "cpx12",
 			"The pool stock has 0 running instances. Any that the operator still creates will be billed.", "epx delete pool stock\n")
+		// The other subtests have failing pools too.
+		eventually.Succeeds(t, "doctor naming only this pool's cause", func() error {
+			r := u.run("", "doctor", "--pool=stock", u.origin)
+			_, failure, _ := strings.Cut(r.stdout, "failed   ")
+			if !strings.Contains(r.stdout, "providers  pool stock: ") || strings.Count(r.stdout, " pool ") != strings.Count(r.stdout, " pool stock") || !strings.Contains(failure, "cpx12") {
+				return fmt.Errorf("%+v", r)
+			}
+			return nil
+		})
 	})
 
 	mishap("the firewall admits nobody", fakecloud.Hetzner, func(t *testing.T, u *user, c *emulatedCloud) {
@@ -107,9 +117,16 @@ func TestCreatePool_FirstRunOnACloud(t *testing.T) {
 		c.addProvider("full", 3, publicRange)
 		u.run("", c.createPool("full", "--replicas=3", "--rotate-after-bans=1")...).reads(t, 0,
 			"Warning: the provider full has maxInstances 3, so the pool full cannot rotate", "Raise maxInstances to 4", "Created the pool")
+		again := u.run("", c.createPool("full", "--replicas=3", "--dry-run")...)
+		again.reads(t, 0, "Leaving out the Secret full-auth")
+		if r := u.run(again.stdout, "apply", "--dry-run", "-f", "-"); r.code != 0 || strings.Contains(again.stdout, "kind: Secret") || strings.Contains(r.stderr, "replaces") {
+			t.Errorf("%+v after\n%s", r, again.stdout)
+		}
+		const password = "{apiVersion: v1, kind: Secret, metadata: {name: full-auth}, type: kubernetes.io/basic-auth, stringData: {password: other}}"
+		u.run(password, "apply", "--dry-run", "-f", "-").reads(t, 0, "Warning: applying the Secret full-auth replaces 3 running proxies.")
 		u.run("", "rotate", "pool", "full").reads(t, 1, "cannot rotate", "epx: 3 of 3 members are ready",
 			"raise the provider's maxInstances", "its limit of 3 instances", "The pool full has 3 running instances. Each is billed")
-		u.run("", "create", "pool", "more", "--provider=full", c.place(), "--no-wait").reads(t, 0,
+		u.run("", c.createPool("more", "--provider=full", "--no-wait")...).reads(t, 0,
 			"other pools take 3, so the pool more can have no proxy")
 	})
 

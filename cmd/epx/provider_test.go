@@ -144,7 +144,7 @@ func TestCreateProvider_FromATokenToAVM(t *testing.T) {
 
 	// Without an operator that knows the instances, the account must stay.
 	u.epx("down")
-	u.createProvider(ocean.env(fakecloud.OtherSecret), 1, "start epx up and repeat", "ocean")
+	u.createProvider(ocean.env(fakecloud.OtherSecret), 1, "start epx up and repeat", "ocean --type digitalocean")
 	if err := os.Remove(filepath.Join(u.home, "key.json")); err != nil {
 		t.Fatal(err)
 	}
@@ -179,7 +179,7 @@ func TestCreateProvider_FromATokenToAVM(t *testing.T) {
 	}
 
 	// The operator rejects another account while a VM exists, and a file in which another provider is wrong.
-	u.createProvider(ocean.env(fakecloud.OtherSecret), 1, "is in use", "ocean")
+	u.createProvider(ocean.env(fakecloud.OtherSecret), 1, "is in use", "ocean --type digitalocean").reads(t, 1, "epx: with DIGITALOCEAN_TOKEN, the provider ocean moves")
 	u.createProvider(nil, 0, "its check passed", "ocean --max-instances 5")
 	text, _ := u.providers()
 	u.save(".local/share/epx/providers.yaml", text+"- {name: broken, type: hetzner}\n")
@@ -260,6 +260,14 @@ func TestCreateProvider_WithoutARunningOperator(t *testing.T) {
 	if info, err := os.Stat(target); err != nil || info.Mode() != 0o640 || info.Size() != int64(len(text)) {
 		t.Errorf("the link's target is %v, %v", info, err)
 	}
+
+	// A token that is left in the shell neither moves a provider nor writes to its project.
+	other := newAccount(t, fakecloud.Hetzner, fakecloud.Account{NoSSHKey: true})
+	u.createProvider(other.env(fakecloud.Secret), 2, "with HCLOUD_TOKEN and HCLOUD_ENDPOINT, the provider p0 moves", "p0"+home)
+	if keys := other.Projects(); len(keys) > 0 {
+		t.Errorf("the other project got the SSH keys %q", keys)
+	}
+	u.createProvider(other.env(fakecloud.Secret), 0, "Updated the provider", "p0 --type hetzner")
 
 	u.save("dotfiles/providers.yaml", "providers: []\n---\nproviders: []\n")
 	u.createProvider(token, 2, "line 2: a second document", "a --type hetzner"+home)

@@ -12,6 +12,10 @@ import (
 	"strings"
 	"testing"
 
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/dynamic"
+
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
@@ -40,10 +44,15 @@ func TestEncryptedPool_ServesThroughAChangeOfItsCertificate(t *testing.T) {
 	gateway := u.epx("url", "--attr", "pool=safe")
 	u.mustExit(gateway)
 	var generated struct{ Items []json.RawMessage }
-	u.decode(&generated, "create", "pool", "safe", "--tls", "--dry-run")
-	if r := u.run(string(generated.Items[1]), "apply", "-f", "-"); r.code != 0 {
-		t.Fatalf("%+v", r)
+	if u.decode(&generated, "create", "pool", "safe", "--tls", "--dry-run"); len(generated.Items) != 1 {
+		t.Fatalf("the dry run has %d objects, want only the pool", len(generated.Items))
 	}
+	secrets := dynamic.NewForConfigOrDie(u.kubeConfig()).Resource(corev1.SchemeGroupVersion.WithResource("secrets")).Namespace("default")
+	if err := secrets.Delete(t.Context(), "safe-tls", metav1.DeleteOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	u.decode(&generated, "create", "pool", "safe", "--tls", "--dry-run")
+	u.run(string(generated.Items[0]), "apply", "-f", "-").reads(t, 0, "applying the Secret safe-tls replaces 2 running proxies")
 	eventually.True(t, "all members have the new certificate", func() bool {
 		u.mustExit(gateway)
 		now := members()

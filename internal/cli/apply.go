@@ -75,8 +75,9 @@ func (a *app) apply(cmd *cobra.Command, objects []*unstructured.Unstructured, dr
 	})
 	write := func(o *unstructured.Unstructured, options ...kube.ApplyOption) error {
 		options = append(options, kube.FieldOwner("epx"), kube.ForceOwnership)
-		return c.Apply(cmd.Context(), kube.ApplyConfigurationFromUnstructured(o.DeepCopy()), options...)
+		return c.Apply(cmd.Context(), kube.ApplyConfigurationFromUnstructured(o), options...)
 	}
+	var secrets []*unstructured.Unstructured
 	var newNamespaces []string
 	for _, o := range objects {
 		switch {
@@ -87,7 +88,11 @@ func (a *app) apply(cmd *cobra.Command, objects []*unstructured.Unstructured, dr
 		case a.namespace != "" && o.GetNamespace() != a.namespace:
 			return usagef("%s %s: metadata.namespace differs from --namespace", o.GetKind(), o.GetName())
 		}
-		err := write(o, kube.DryRunAll)
+		merged := o.DeepCopy()
+		err := write(merged, kube.DryRunAll)
+		if err == nil && o.GetKind() == "Secret" {
+			secrets = append(secrets, merged)
+		}
 		if apierrors.IsNotFound(err) && slices.Contains(newNamespaces, o.GetNamespace()) {
 			elsewhere := o.DeepCopy()
 			elsewhere.SetNamespace(corev1.NamespaceDefault)
@@ -105,6 +110,7 @@ func (a *app) apply(cmd *cobra.Command, objects []*unstructured.Unstructured, dr
 		}
 	}
 	a.warnAbout(cmd.Context(), c, objects)
+	a.warnOfReplacements(cmd, c, secrets)
 	for _, o := range objects {
 		result := "is valid"
 		if !dryRun {

@@ -13,6 +13,7 @@ import (
 	kube "sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/standalone"
 )
 
 // waiting holds the flags of a command that waits for its effect.
@@ -46,6 +47,7 @@ const (
 func (a *app) await(ctx context.Context, timeout time.Duration, poll func(context.Context) (progress, error)) error {
 	start, lastFine := time.Now(), time.Now()
 	said, saidAt := "", start
+	dir, up, _ := a.local()
 	for pause := 50 * time.Millisecond; ; pause = min(pause+pause/8, time.Second) {
 		p, err := poll(ctx)
 		var status apierrors.APIStatus
@@ -61,8 +63,13 @@ func (a *app) await(ctx context.Context, timeout time.Duration, poll func(contex
 		}
 		if !p.stuck {
 			lastFine = time.Now()
+		} else if up != nil && stopped(dir) {
+			return unreachablef("epx up has stopped, so nothing changes until you run %s up", a.self())
 		}
 		if time.Since(lastFine) > stuckFor {
+			if err != nil {
+				return fmt.Errorf("%s\nThe result is unknown. Run %s doctor for more.", p.text, a.self())
+			}
 			return fmt.Errorf("%s\nThe operator keeps trying. Run %s doctor for more.", p.text, a.self())
 		}
 		if time.Since(start) > timeout {
@@ -77,6 +84,11 @@ func (a *app) await(ctx context.Context, timeout time.Duration, poll func(contex
 		case <-time.After(pause):
 		}
 	}
+}
+
+func stopped(dir standalone.Dir) bool {
+	_, err := dir.Running()
+	return errors.Is(err, standalone.ErrNotRunning)
 }
 
 // awaitPool waits until a pool has its desired members, all Ready and up to date, and prints the result.
@@ -142,6 +154,23 @@ func poolFault(pool *v1alpha1.ProxyPool) *metav1.Condition {
 		}
 	}
 	return nil
+}
+
+// poolProblem returns what holds a pool back, or "".
+func poolProblem(pool *v1alpha1.ProxyPool) string {
+	if c := poolFault(pool); c != nil {
+		return c.Message
+	}
+	if c := meta.FindStatusCondition(pool.Status.Conditions, v1alpha1.ConditionRotationBlocked); c != nil && c.Status == metav1.ConditionTrue {
+		return c.Message
+	}
+	// While the pool tries a placement again, its conditions only say that members are starting.
+	for _, p := range pool.Status.Placements {
+		if p.Failure != nil && pool.Status.ReadyReplicas < pool.Status.DesiredReplicas {
+			return "an earlier member failed: " + p.Failure.Reason + ": " + p.Failure.Message
+		}
+	}
+	return ""
 }
 
 // whyNotReady returns the reason and message of a Proxy's Ready condition.

@@ -78,7 +78,7 @@ func countInstances(ctx context.Context, c kube.Client, owner kube.Object) (inst
 		p := &proxies.Items[i]
 		providers[p.Spec.Provider] = true
 		switch {
-		case p.Status.Instance == nil || refused(p.Status.Latch):
+		case !hasInstance(p):
 		case p.Status.Instance.Ran:
 			n.running++
 		default:
@@ -93,6 +93,9 @@ func countInstances(ctx context.Context, c kube.Client, owner kube.Object) (inst
 	}
 	return n, nil
 }
+
+// hasInstance reports whether p has an instance, or has requested one that may still appear.
+func hasInstance(p *v1alpha1.Proxy) bool { return p.Status.Instance != nil && !refused(p.Status.Latch) }
 
 // refused reports whether the provider has rejected the latest request for an instance. After a transient error, one may still appear.
 func refused(l *v1alpha1.Latch) bool {

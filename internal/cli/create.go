@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -47,7 +48,8 @@ func (a *app) createCommand() *cobra.Command {
 		Short: "Create a pool of proxies and wait until it is ready",
 		Long: `Create a pool of proxies and wait until it is ready. The proxies get generated
 credentials, in the Secret NAME-auth. For the fields that have no flag, print
-the pool with --dry-run, edit it and use epx apply.`,
+the pool with --dry-run, edit it and use epx apply. A dry run leaves out the
+Secrets that exist.`,
 		Example: `  epx create pool de --provider hetzner --region fsn1 --replicas 3 --attr country=de --rotate-after-bans 1
   epx create pool burst --min 0 --max 50`,
 		Args:              cobra.ExactArgs(1),
@@ -88,9 +90,6 @@ func (a *app) createPool(cmd *cobra.Command, name string, p *poolFlags) error {
 	if len(validation.IsDNS1123Label(name)) > 0 {
 		return usagef("NAME must be lowercase letters, digits and hyphens, and begin and end with a letter or digit")
 	}
-	if err := a.demoDefaults(cmd); err != nil {
-		return err
-	}
 	pool, err := p.pool(cmd, name)
 	if err != nil {
 		return err
@@ -104,7 +103,7 @@ func (a *app) createPool(cmd *cobra.Command, name string, p *poolFlags) error {
 		if err := a.completeTemplate(cmd, p, &pool.Spec.Template.Spec); err != nil {
 			return err
 		}
-		return a.printObjects(cmd.OutOrStdout(), pool, secrets)
+		return a.printObjects(cmd, pool, secrets)
 	}
 	c, namespace, err := a.kube(ctx)
 	if err != nil {
@@ -117,7 +116,7 @@ func (a *app) createPool(cmd *cobra.Command, name string, p *poolFlags) error {
 		return err
 	}
 	if p.dryRun {
-		return a.printObjects(cmd.OutOrStdout(), pool, secrets)
+		return a.printObjects(cmd, pool, secrets)
 	}
 	pool.Namespace = namespace
 	if err := c.Create(ctx, pool.DeepCopy(), kube.DryRunAll, strictFields); apierrors.IsAlreadyExists(err) {
@@ -140,10 +139,26 @@ func (a *app) createPool(cmd *cobra.Command, name string, p *poolFlags) error {
 
 // completeTemplate adds and checks what depends on the type of the provider.
 func (a *app) completeTemplate(cmd *cobra.Command, p *poolFlags, spec *v1alpha1.ProxyTemplateSpec) error {
+	if a.isDemoExit(cmd, spec.Provider) {
+		if err := a.demoDefaults(cmd); err != nil {
+			return err
+		}
+		spec.Port, spec.HealthCheck = p.probing(cmd)
+	}
 	if err := a.completeVM(cmd, p, spec); err != nil {
 		return err
 	}
 	return a.checkEncryption(cmd, spec)
+}
+
+// isDemoExit reports whether a provider is of the type local in a demo. The instances of other types cannot reach the demo's site.
+func (a *app) isDemoExit(cmd *cobra.Command, provider string) bool {
+	dir, up, _ := a.local()
+	if up == nil || up.Site == "" {
+		return false
+	}
+	// A provider has no ProviderHealth until its first check ends.
+	return cmp.Or(a.providerType(cmd, provider), providerTypes(cmd.Context(), dir)[provider]) == "local"
 }
 
 // demoDefaults makes the demo's site the default probe URL, because the demo's exits reach nothing else. The site's port is the
@@ -172,13 +187,13 @@ func (p *poolFlags) pool(cmd *cobra.Command, name string) (*v1alpha1.ProxyPool, 
 		return value
 	}
 	spec := v1alpha1.ProxyTemplateSpec{
-		Provider: p.provider, Port: number("port", &p.port), MaxConcurrentLeases: number("max-concurrent-leases", &p.maxLeases),
-		Attributes:  map[string]v1alpha1.AttributeValue{},
-		Tier:        p.prices.SpecTier(),
-		Price:       p.prices.SpecPrice(),
-		Placement:   unlessZero(p.placement),
-		HealthCheck: unlessZero(v1alpha1.HealthCheck{URL: p.probeURL, Interval: givenDuration(cmd, "probe-interval", p.probeInterval), ObserveExit: p.observeExit}),
+		Provider: p.provider, MaxConcurrentLeases: number("max-concurrent-leases", &p.maxLeases),
+		Attributes: map[string]v1alpha1.AttributeValue{},
+		Tier:       p.prices.SpecTier(),
+		Price:      p.prices.SpecPrice(),
+		Placement:  unlessZero(p.placement),
 	}
+	spec.Port, spec.HealthCheck = p.probing(cmd)
 	for key, value := range p.attributes {
 		spec.Attributes[key] = v1alpha1.AttributeValue(value)
 	}
@@ -190,6 +205,14 @@ func (p *poolFlags) pool(cmd *cobra.Command, name string) (*v1alpha1.ProxyPool, 
 		})},
 	}
 	return pool, p.apply(cmd, &pool.Spec)
+}
+
+// probing returns the fields for which a demo has other defaults.
+func (p *poolFlags) probing(cmd *cobra.Command) (port *int32, check *v1alpha1.HealthCheck) {
+	if cmd.Flags().Changed("port") {
+		port = &p.port
+	}
+	return port, unlessZero(v1alpha1.HealthCheck{URL: p.probeURL, Interval: givenDuration(cmd, "probe-interval", p.probeInterval), ObserveExit: p.observeExit})
 }
 
 func unlessZero[T comparable](value T) *T {
@@ -263,13 +286,25 @@ func chooseProvider(ctx context.Context, c kube.Client, name string) (string, er
 	return "", usagef("--provider must be %s; a provider that you just added appears within a few seconds", either(names))
 }
 
-func (a *app) printObjects(w io.Writer, pool *v1alpha1.ProxyPool, secrets []*corev1.Secret) error {
+// printObjects leaves out the Secrets that exist, because new values would replace the instances that use them.
+func (a *app) printObjects(cmd *cobra.Command, pool *v1alpha1.ProxyPool, secrets []*corev1.Secret) error {
 	var items []any
 	for _, secret := range secrets {
+		c, namespace, err := a.kube(cmd.Context())
+		if err == nil {
+			err = c.Get(cmd.Context(), kube.ObjectKey{Namespace: namespace, Name: secret.Name}, &metav1.PartialObjectMetadata{TypeMeta: secret.TypeMeta})
+		}
+		if err == nil {
+			fmt.Fprintf(a.notes, "Leaving out the Secret %s, which exists in the namespace %s and keeps its values.\n", secret.Name, namespace)
+			continue
+		}
+		if !apierrors.IsNotFound(err) {
+			fmt.Fprintf(a.notes, "Cannot tell whether the Secret %s exists. If it does, remove it from the output, because new values can replace the proxies.\n", secret.Name)
+		}
 		items = append(items, secret)
 	}
 	items = append(items, map[string]any{"apiVersion": pool.APIVersion, "kind": pool.Kind, "metadata": pool.ObjectMeta, "spec": pool.Spec})
-	return a.printManifests(w, items...)
+	return a.printManifests(cmd.OutOrStdout(), items...)
 }
 
 // printManifests prints what epx apply and kubectl apply take.

@@ -21,7 +21,11 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
-const checkTimeout = 20 * time.Second
+const (
+	checkTimeout = 20 * time.Second
+	// maxProblems is how many problems of providers and pools fit in one finding.
+	maxProblems = 3
+)
 
 // finding is the result of one check, and the form of epx doctor -o json.
 type finding struct {
@@ -180,25 +184,56 @@ func (d *doctor) checkProviders(ctx context.Context) (string, error) {
 		return "not checked without access to Kubernetes", nil
 	}
 	var problems []string
-	if d.pools, problems = d.objectProblems(ctx, nil); len(problems) > 0 {
-		return "", warningError{errors.New(strings.Join(problems[:min(3, len(problems))], "; "))}
+	pool := d.selection.attributes[v1alpha1.AttributePool]
+	d.pools, problems = d.objectProblems(ctx, nil, pool)
+	switch {
+	case len(problems) > maxProblems:
+		return "", warningError{fmt.Errorf("%s; and %d more, see %s status", strings.Join(problems[:maxProblems], "; "), len(problems)-maxProblems, d.self())}
+	case len(problems) > 0:
+		return "", warningError{errors.New(strings.Join(problems, "; "))}
+	case pool != "":
+		return "no problem is reported for the pool " + pool + " or its providers", nil
 	}
 	return "no provider or pool reports a problem", nil
 }
 
 func (d *doctor) checkSelector(context.Context) (string, error) {
 	message, err := d.selectProxies()
+	if err == nil {
+		return message, nil
+	}
 	for _, p := range d.pools {
-		matches := err != nil && p.Spec.Autoscaling != nil && p.Status.DesiredReplicas == 0
-		for key, value := range d.selection.attributes {
-			matches = matches && (key == v1alpha1.AttributePool && value == p.Name || string(p.Spec.Template.Spec.Attributes[key]) == value)
-		}
-		if matches {
+		if d.selects(&p) && p.Spec.Autoscaling != nil && p.Status.DesiredReplicas == 0 {
 			d.asleep = p.Name
 			return fmt.Sprintf("matches the pool %s, which is scaled to zero and starts with the first request", p.Name), nil
 		}
 	}
-	return message, err
+	return "", cmp.Or(d.emptyPool(), err)
+}
+
+// selects reports whether the selector would match the members of a pool.
+func (d *doctor) selects(p *v1alpha1.ProxyPool) bool {
+	for key, value := range d.selection.attributes {
+		if (key != v1alpha1.AttributePool || value != p.Name) && string(p.Spec.Template.Spec.Attributes[key]) != value {
+			return false
+		}
+	}
+	return true
+}
+
+// emptyPool says why a pool that the selector means has no ready member. It returns nil if there is no such pool.
+func (d *doctor) emptyPool() error {
+	for _, p := range d.pools {
+		if !d.selects(&p) || p.Status.ReadyReplicas > 0 {
+			continue
+		}
+		why := poolProblem(&p)
+		if why == "" && p.Status.ObservedGeneration == p.Generation && p.Status.DesiredReplicas == 0 {
+			why = "it is scaled to zero"
+		}
+		return fmt.Errorf("the pool %s has no ready member: %s", d.displayName(p.Namespace, p.Name), cmp.Or(why, poolProgress(&p).text))
+	}
+	return nil
 }
 
 // selectProxies applies one condition after the other, to name the one that leaves no proxy.

@@ -105,7 +105,8 @@ func (d *doctor) prepareComparison(ctx context.Context) (*comparison, error) {
 	}
 	visible := len(d.proxies)
 	if _, err := d.selectProxies(); err != nil {
-		return nil, err
+		_, _ = d.checkProviders(ctx) // It lists the pools.
+		return nil, cmp.Or(d.emptyPool(), err)
 	}
 	if _, err := d.reachGateway(ctx); err != nil {
 		return nil, err

@@ -36,15 +36,23 @@ func (d *doctor) checkHealth(ctx context.Context) (string, error) {
 	if len(others) == 0 {
 		return message, nil
 	}
-	// One that fails says more than one that is starting or cordoned.
-	example := others[max(0, slices.IndexFunc(others, func(p client.Proxy) bool {
-		return p.Phase == string(v1alpha1.PhaseUnhealthy) || p.Phase == string(v1alpha1.PhaseFailed)
-	}))]
+	example := slices.MaxFunc(others, func(x, y client.Proxy) int { return telling(x) - telling(y) })
 	err := fmt.Errorf("%s; %s", message, d.diagnose(ctx, example))
 	if len(d.proxies) > 0 {
 		return "", warningError{err}
 	}
 	return "", err
+}
+
+// telling ranks how much an unavailable proxy says about the cause. One that fails says more than one that is starting or cordoned.
+func telling(p client.Proxy) int {
+	switch p.Phase {
+	case string(v1alpha1.PhaseUnhealthy), string(v1alpha1.PhaseFailed):
+		return 2
+	case string(v1alpha1.PhaseDeleting), "":
+		return 0
+	}
+	return 1
 }
 
 // object returns nil if the user cannot read the Proxy.
@@ -62,6 +70,12 @@ func (d *doctor) object(ctx context.Context, p client.Proxy) *v1alpha1.Proxy {
 // diagnose says why a proxy is not available. If its probe got as far as the site, it fetches the probe URL without the proxy, to
 // tell a dead URL from a dead proxy.
 func (d *doctor) diagnose(ctx context.Context, p client.Proxy) string {
+	// A pool deletes a member that failed, and keeps the reason.
+	for _, pool := range d.pools {
+		if problem := poolProblem(&pool); problem != "" && telling(p) == 0 && pool.Namespace == p.Namespace && pool.Name == p.Attributes[v1alpha1.AttributePool] {
+			return fmt.Sprintf("pool %s: %s", d.displayName(pool.Namespace, pool.Name), problem)
+		}
+	}
 	name, object := d.displayName(p.Namespace, p.Name), d.object(ctx, p)
 	switch {
 	case p.Cordoned:

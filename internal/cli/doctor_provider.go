@@ -117,6 +117,7 @@ func (d *doctor) providerOptions(cmd *cobra.Command) (o cloudcheck.Options, err 
 		return o, err
 	}
 	d.warnOfTrials(ctx, c)
+	cloudcheck.SweepSecrets(ctx, c, namespace)
 	placed, portGiven := p.placement != v1alpha1.Placement{}, p.port != 0
 	providerType := d.providerType(cmd, p.name)
 	if _, cloud := placementDefaults[providerType]; !cloud && providerType != "" {
@@ -132,9 +133,6 @@ func (d *doctor) providerOptions(cmd *cobra.Command) (o cloudcheck.Options, err 
 			fmt.Fprintf(d.notes, "The pools could not be listed: %s\n", printable(err.Error(), ""))
 		}
 		o.Targets = cloudcheck.PoolTargets(pools.Items, p.name)
-	}
-	if err := d.demoDefaults(cmd); err != nil {
-		return o, err
 	}
 	for i := range o.Targets {
 		if portGiven {

@@ -76,7 +76,7 @@ func (a *app) sayWhatStays(ctx context.Context, w io.Writer) {
 	}
 	instances := map[string]int{}
 	for _, p := range proxies {
-		if p.Status.ProviderID != "" {
+		if hasInstance(&p) {
 			instances[p.Spec.Provider]++
 		}
 	}
@@ -111,11 +111,17 @@ func (a *app) destroy(ctx context.Context, w io.Writer, dir standalone.Dir, time
 	if err := dir.Stop(ctx); err != nil {
 		return err
 	}
+	types := providerTypes(ctx, dir)
 	kept, err := dir.Destroy(ctx, timeout)
 	if err != nil {
 		return err
 	}
 	fmt.Fprintln(w, "Deleted all instances and data.")
+	for _, name := range slices.Sorted(maps.Keys(types)) {
+		if _, cloud := placementDefaults[types[name]]; cloud {
+			fmt.Fprintf(w, "Kept at the cloud of the provider %s: any firewall and SSH key that were created for it. They cost nothing.\n", printable(name, ""))
+		}
+	}
 	if len(kept) > 0 {
 		fmt.Fprintf(w, "Kept in %s: %s.\n", dir, printable(strings.Join(kept, ", "), ""))
 	}

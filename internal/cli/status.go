@@ -13,7 +13,6 @@ import (
 
 	"github.com/spf13/cobra"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
@@ -145,7 +144,7 @@ func (a *app) status(ctx context.Context) (*status, error) {
 	}
 	if c.hasKube {
 		var problems []string
-		s.pools, problems = a.objectProblems(ctx, used)
+		s.pools, problems = a.objectProblems(ctx, used, "")
 		s.Problems = append(s.Problems, problems...)
 		s.Problems = append(s.Problems, a.budgetProblems(ctx)...)
 	}
@@ -170,14 +169,20 @@ func (a *app) checkLocalGateway(ctx context.Context) error {
 }
 
 // objectProblems returns the pools, and what is wrong with providers and pools. used counts proxies by provider. It
-// leaves out what the user may not read.
-func (a *app) objectProblems(ctx context.Context, used map[string]int) (_ []v1alpha1.ProxyPool, problems []string) {
+// leaves out what the user may not read. With onlyPool, it leaves out the other pools and the providers that only they use.
+func (a *app) objectProblems(ctx context.Context, used map[string]int, onlyPool string) (_ []v1alpha1.ProxyPool, problems []string) {
 	var providers v1alpha1.ProviderHealthList
 	var pools v1alpha1.ProxyPoolList
 	if err := a.listVisible(ctx, &providers); err != nil && !apierrors.IsForbidden(err) {
 		return nil, []string{"the Kubernetes API failed: " + err.Error()}
 	}
 	_ = a.listVisible(ctx, &pools)
+	if onlyPool != "" {
+		pools.Items = slices.DeleteFunc(pools.Items, func(p v1alpha1.ProxyPool) bool { return p.Name != onlyPool })
+		providers.Items = slices.DeleteFunc(providers.Items, func(h v1alpha1.ProviderHealth) bool {
+			return !slices.ContainsFunc(pools.Items, func(p v1alpha1.ProxyPool) bool { return slices.Contains(providersOf(&p), h.Name) })
+		})
+	}
 	said := map[string]bool{} // Every provider repeats an error that concerns the whole file.
 	for _, p := range providers.Items {
 		delete(used, p.Name)
@@ -194,12 +199,8 @@ func (a *app) objectProblems(ctx context.Context, used map[string]int) (_ []v1al
 		}
 	}
 	for _, p := range pools.Items {
-		c := poolFault(&p)
-		if c == nil && meta.IsStatusConditionTrue(p.Status.Conditions, v1alpha1.ConditionRotationBlocked) {
-			c = meta.FindStatusCondition(p.Status.Conditions, v1alpha1.ConditionRotationBlocked)
-		}
-		if c != nil {
-			problems = append(problems, fmt.Sprintf("pool %s: %s", a.displayName(p.Namespace, p.Name), c.Message))
+		if problem := poolProblem(&p); problem != "" {
+			problems = append(problems, fmt.Sprintf("pool %s: %s", a.displayName(p.Namespace, p.Name), problem))
 		}
 	}
 	return pools.Items, append(problems, providerWarnings(providers.Items)...)

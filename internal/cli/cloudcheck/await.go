@@ -88,7 +88,7 @@ func (t *trial) await(ctx context.Context, condition string) error {
 	})
 }
 
-// awaitDeletion deletes the Proxy and blocks until the operator has removed its finalizer.
+// awaitDeletion deletes the Proxy and blocks until the operator has removed its finalizer, or the user leaves.
 func (t *trial) awaitDeletion(ctx context.Context) error {
 	accepted := false
 	return t.poll(ctx, unreachableFor, func() state {
@@ -101,7 +101,10 @@ func (t *trial) awaitDeletion(ctx context.Context) error {
 				t.note("Waiting for the cloud to confirm the deletion, which can take six minutes. The operator finishes it if you interrupt epx.")
 			}
 		}
+		t.left = accepted && !apierrors.IsNotFound(err) && t.leaves()
 		switch {
+		case t.left:
+			return state{done: true}
 		case err != nil:
 			return state{done: apierrors.IsNotFound(err), text: err.Error(), stuck: true, final: apierrors.IsForbidden(err)}
 		case p.Status.Phase != v1alpha1.PhaseDeleting:

@@ -65,7 +65,7 @@ type Trial struct {
 }
 
 // Run returns the report, which is nil if there is nothing to show. A check that fails is not an error. After an interrupt, Run
-// blocks until the VM is deleted, and returns both the report and the error of ctx.
+// returns both the report and the error of ctx. It first waits until the VM is deleted, unless that wait is what was interrupted.
 func Run(ctx context.Context, o Options) (*Report, error) {
 	r := &Report{EpxVersion: version.Line("epx"), Date: time.Now().UTC().Format(time.DateOnly)}
 	if len(o.Targets) > maxTargets {
@@ -96,7 +96,7 @@ func Run(ctx context.Context, o Options) (*Report, error) {
 			return nil, err
 		}
 		r.Steps, err = o.try(ctx)
-		r.Passed = r.passed() && err == nil
+		r.Passed, r.Interrupted = r.passed() && err == nil, errors.Is(err, context.Canceled)
 	} else {
 		o.note("Nothing was rented, because a check failed.")
 	}

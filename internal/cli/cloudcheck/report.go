@@ -23,6 +23,7 @@ const (
 type Report struct {
 	// Passed says that nothing failed. Some checks may not have been possible.
 	Passed          bool      `json:"passed"`
+	Interrupted     bool      `json:"interrupted,omitempty"`
 	Type            string    `json:"type"`
 	Date            string    `json:"date"`
 	EpxVersion      string    `json:"epxVersion"`
@@ -83,6 +84,8 @@ func (r *Report) Print(w io.Writer) {
 	verdict := "Failed"
 	if r.Passed {
 		verdict = "Passed"
+	} else if r.Interrupted {
+		verdict = "Interrupted"
 	}
 	fmt.Fprintf(w, "%s: %d ok, %d failed, %d with a warning, %d not checked.\n", verdict, counts[resultOK], counts[resultFailed], counts[resultWarning], counts[resultUnchecked])
 }

@@ -35,8 +35,11 @@ type trial struct {
 	proxy       *v1alpha1.Proxy
 	login, cert *corev1.Secret
 	// sent says that the Proxy may exist.
-	sent  bool
-	steps []Step
+	sent bool
+	// leaves reports whether the user has interrupted the deletion, and left that this has ended the wait for it.
+	leaves func() bool
+	left   bool
+	steps  []Step
 }
 
 func (t *Trial) lifetime() time.Duration { return (t.Timeout + grace).Round(time.Second) }
@@ -76,20 +79,22 @@ func (o Options) try(ctx context.Context) ([]Step, error) {
 	if err != nil {
 		return nil, err
 	}
-	t.sweepSecrets(ctx)
 	o.note("Creating the Proxy %s. To delete it yourself, run: %s", t.proxy.Name, o.Trial.DeleteCommand(t.proxy))
 	waiting, cancel := context.WithTimeoutCause(ctx, o.Trial.Timeout, fmt.Errorf("not finished after %s (--timeout)", o.Trial.Timeout))
 	defer cancel()
 	if t.step(waiting, "create", t.create) && t.step(waiting, "probe", t.awaitReady) && t.step(ctx, "fetch", t.fetch) {
 		t.step(ctx, "password", t.fetchWithoutPassword)
 	}
-	if ctx.Err() != nil {
+	interrupted := ctx.Err() != nil
+	if interrupted {
 		o.note("Interrupted. Deleting the VM first.")
 	}
+	t.leaves = func() bool { return !interrupted && ctx.Err() != nil }
 	cleanup, cancel := context.WithTimeoutCause(context.WithoutCancel(ctx), cleanupTimeout, fmt.Errorf("not finished after %s", cleanupTimeout))
 	defer cancel()
-	switch {
-	case !t.step(cleanup, "delete", t.remove):
+	switch deleted := t.step(cleanup, "delete", t.remove); {
+	case t.left:
+	case !deleted:
 		o.note("The Proxy %s, its Secrets and its VM may be left, and the VM is billed until it is deleted. To delete it, run: %s",
 			t.proxy.Name, o.Trial.DeleteCommand(t.proxy))
 	case t.proxy.UID != "" && !t.step(cleanup, "leftovers", t.confirmGone):
@@ -158,6 +163,11 @@ func (t *trial) create(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	for _, secret := range []*corev1.Secret{t.login, t.cert} {
+		owned := secret.DeepCopy()
+		owned.OwnerReferences = []metav1.OwnerReference{{APIVersion: v1alpha1.GroupVersion().String(), Kind: "Proxy", Name: t.proxy.Name, UID: t.proxy.UID}}
+		_ = t.Trial.Kube.Patch(ctx, owned, kube.MergeFrom(secret)) // Without an owner, it is swept after its lifetime.
+	}
 	return "the VM is running and has an address", t.await(ctx, v1alpha1.ConditionProvisioned)
 }
 
@@ -178,6 +188,9 @@ func (t *trial) remove(ctx context.Context) (string, error) {
 			t.note("The Secret %s is left, and costs nothing: %v", secret.Name, err)
 		}
 	}
+	if t.left {
+		return "", uncheckedError{errors.New("interrupted; the operator finishes the deletion")}
+	}
 	return message, nil
 }
 
@@ -192,14 +205,17 @@ func (t *trial) confirmGone(ctx context.Context) (string, error) {
 	return check.Findings[0].Message, nil
 }
 
-// sweepSecrets deletes the Secrets of earlier trials that were killed. They cost nothing, so errors are ignored.
-func (t *trial) sweepSecrets(ctx context.Context) {
+// SweepSecrets deletes the Secrets of trials that were killed, because epx up has no garbage collector. They cost nothing, so errors
+// are ignored.
+func SweepSecrets(ctx context.Context, c kube.Client, namespace string) {
 	var secrets corev1.SecretList
-	_ = t.Trial.Kube.List(ctx, &secrets, kube.InNamespace(t.Trial.Namespace), kube.HasLabels{v1alpha1.LabelLifetime})
+	_ = c.List(ctx, &secrets, kube.InNamespace(namespace), kube.HasLabels{v1alpha1.LabelLifetime})
 	for _, s := range secrets.Items {
 		owner := kube.ObjectKey{Namespace: s.Namespace, Name: strings.TrimSuffix(strings.TrimSuffix(s.Name, "-auth"), "-tls")}
-		if strings.HasPrefix(s.Name, namePrefix) && v1alpha1.Expired(&s, time.Now()) && apierrors.IsNotFound(t.Trial.Kube.Get(ctx, owner, &v1alpha1.Proxy{})) {
-			_ = t.Trial.Kube.Delete(ctx, &s)
+		// A young Secret without an owner may belong to a trial that is about to create its Proxy.
+		due := len(s.OwnerReferences) > 0 || v1alpha1.Expired(&s, time.Now())
+		if due && strings.HasPrefix(s.Name, namePrefix) && apierrors.IsNotFound(c.Get(ctx, owner, &v1alpha1.Proxy{})) {
+			_ = c.Delete(ctx, &s)
 		}
 	}
 }

@@ -19,19 +19,21 @@ type cloud struct {
 	fileKey string
 	// variable is the usual source of the credentials.
 	variable string
+	// endpointVariable can name another API.
+	endpointVariable string
 	// read returns what the environment says. For an existing provider, it uses only credentials that a variable names.
 	read func(env variables, isNew bool) (account, error)
 }
 
 var clouds = map[string]cloud{
-	"hetzner": {"tokenFile", "HCLOUD_TOKEN", func(env variables, isNew bool) (account, error) {
+	"hetzner": {"tokenFile", "HCLOUD_TOKEN", "HCLOUD_ENDPOINT", func(env variables, isNew bool) (account, error) {
 		return env.token(isNew, env.first("HCLOUD_ENDPOINT"), "HCLOUD_TOKEN")
 	}},
-	"digitalocean": {"tokenFile", "DIGITALOCEAN_ACCESS_TOKEN", func(env variables, isNew bool) (account, error) {
+	"digitalocean": {"tokenFile", "DIGITALOCEAN_ACCESS_TOKEN", "DIGITALOCEAN_API_URL", func(env variables, isNew bool) (account, error) {
 		return env.token(isNew, env.first("DIGITALOCEAN_API_URL"), "DIGITALOCEAN_ACCESS_TOKEN", "DIGITALOCEAN_TOKEN")
 	}},
-	"aws": {"credentialsFile", "AWS_PROFILE, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY", readAWS},
-	"gcp": {"credentialsFile", "GOOGLE_APPLICATION_CREDENTIALS", readGCP},
+	"aws": {"credentialsFile", "AWS_PROFILE, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY", "AWS_ENDPOINT_URL", readAWS},
+	"gcp": {"credentialsFile", "GOOGLE_APPLICATION_CREDENTIALS", "CLOUDSDK_API_ENDPOINT_OVERRIDES_COMPUTE", readGCP},
 }
 
 // account is what the environment says about a cloud.

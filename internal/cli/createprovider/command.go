@@ -66,7 +66,8 @@ A Hetzner project gets an SSH key with a label that identifies it, unless it has
 one. An AWS profile with temporary credentials is named instead of copied.
 
 Running the command again updates the provider from the flags that you pass and
-from the variables for credentials and endpoints. All other keys and comments stay.`,
+from the variables for credentials and endpoints. All other keys and comments stay.
+Moving it to another account, project, region or endpoint needs --type.`,
 		Example: `  HCLOUD_TOKEN=... epx create provider hetzner --type hetzner --source-range "$MY_ADDRESS"
 
   # After your address has changed

@@ -2,11 +2,13 @@ package createprovider
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"maps"
+	"strings"
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -30,6 +32,8 @@ type change struct {
 	// source names the origin of new credentials. secret is the content of their file, and nil if no file is to be written.
 	source string
 	secret []byte
+	// move says what takes the provider to another account, project, region or endpoint, and is empty if it stays.
+	move string
 }
 
 func (r *run) note(format string, args ...any) {
@@ -106,27 +110,52 @@ func (r *run) prepare(ctx context.Context, keepScope bool) (c change, err error)
 		return c, err
 	}
 	keepScope = keepScope && c.old != nil
+	// Credentials that are only left over in the shell must neither move the provider nor write to their account.
+	unasked := c.old != nil && r.kind == ""
 	found, err := r.ask(ctx, c, providersetup.Request{
-		Step: providersetup.Discover, Credentials: a.credentials, Profile: a.profile, Subnets: r.subnets, DryRun: r.dryRun || keepScope,
+		Step: providersetup.Discover, Credentials: a.credentials, Profile: a.profile, Subnets: r.subnets, DryRun: r.dryRun || keepScope || unasked,
 	})
 	if err != nil {
 		return c, err
 	}
 	maps.Copy(c.entry.block(), found.Keys)
-	moves := c.old != nil && !sameScope(c.old, c.entry)
-	if moves && keepScope {
-		return c, fmt.Errorf("this would move the provider %s to another account, project, region or endpoint, and lose any VMs that it has; "+
-			"start epx up and repeat the command, or choose another name", r.name)
+	if c.old != nil && !sameScope(c.old, c.entry) {
+		c.move = fmt.Sprintf("with %s, the provider %s moves to another account, project, region or endpoint", r.causes(c), r.name)
+	}
+	switch {
+	case c.move != "" && unasked:
+		return c, invalidf("%s; pass --type %s if you mean that\nThe providers file is unchanged.", c.move, kind)
+	case c.move != "" && keepScope:
+		return c, fmt.Errorf("%s, and would lose any VMs that it has; start epx up and repeat the command, or choose another name", c.move)
 	}
 	r.notes(found)
-	if moves {
-		r.note("This moves the provider to another account, project, region or endpoint.")
+	if c.move != "" {
+		r.note("Warning: %s.", c.move)
 	}
 	if found.Credentials.KeyID != "" {
 		a.file = awsFile(found.Credentials)
 	}
 	c.secret = r.useCredentials(c.entry.block(), c.cloud.fileKey, a)
 	return c, nil
+}
+
+// causes names the variables and flags that can have moved the provider.
+func (r *run) causes(c change) string {
+	var causes []string
+	differs := func(key string) bool { return c.old.block().text(key) != c.entry.block().text(key) }
+	if c.source != "" {
+		causes = append(causes, c.source)
+	}
+	if differs("endpoint") {
+		causes = append(causes, c.cloud.endpointVariable)
+	}
+	if r.region != "" && differs("region") {
+		causes = append(causes, "--region")
+	}
+	if r.project != "" && differs("project") {
+		causes = append(causes, "--project")
+	}
+	return cmp.Or(strings.Join(causes, " and "), "the stored credentials")
 }
 
 // useCredentials makes block refer to the credentials of a, if it has any. It returns the content of the file to write for them.
@@ -208,6 +237,9 @@ func (r *run) save(ctx context.Context, kube client.Client, c change) error {
 	ready, err := w.accepted(ctx, r.timeout)
 	if err == nil {
 		return r.report(c, w.changed, ready)
+	}
+	if c.move != "" && ctx.Err() == nil {
+		err = fmt.Errorf("%s, but %w", c.move, err)
 	}
 	if undo := r.host.ReplaceProviders(after, c.data); undo != nil {
 		return errors.Join(err, fmt.Errorf("the providers file could not be restored: %w", undo))

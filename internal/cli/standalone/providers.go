@@ -1,6 +1,7 @@
 package standalone
 
 import (
+	"bytes"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -32,7 +33,7 @@ func (s *supervisor) writeProviders(ctx context.Context) error {
 	defer unlock()
 	if _, err := os.Lstat(s.dir.Providers()); err == nil {
 		s.updateExit(ctx)
-		return nil
+		return s.adoptProviders(ctx)
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
@@ -42,6 +43,26 @@ func (s *supervisor) writeProviders(ctx context.Context) error {
 		return err
 	}
 	fmt.Fprintf(s.Notes, "%s\nFor more exits, run epx create provider or epx import.\n", note)
+	return nil
+}
+
+// adoptProviders gives a file from before the first start the exits of this start, if its local provider is still as generated.
+// epx create provider cannot know whether a demo will follow.
+func (s *supervisor) adoptProviders(ctx context.Context) error {
+	before, err := s.dir.ReadProviders(ctx)
+	if err != nil || s.dir.hasObjects() {
+		return nil //nolint:nilerr // the operator reports a file that cannot be read
+	}
+	text, note := firstProviders(ctx, s.dir, s.state.Demo)
+	other, _ := firstProviders(ctx, s.dir, !s.state.Demo)
+	rest, generated := bytes.CutPrefix(before, other)
+	switch {
+	case generated && !bytes.HasPrefix(rest, []byte(" ")): // An indented line would continue the local provider.
+		fmt.Fprintln(s.Notes, note)
+		return s.dir.ReplaceProviders(before, append(text, rest...))
+	case s.state.Demo && !bytes.HasPrefix(before, text):
+		fmt.Fprintf(s.Notes, "The demo uses the providers in %s instead of its own 62 exits.\n", s.dir.Providers())
+	}
 	return nil
 }
 

@@ -1,0 +1,85 @@
+package cli
+
+import (
+	"bytes"
+	"context"
+	"encoding/pem"
+	"fmt"
+
+	"github.com/spf13/cobra"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
+	kube "sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+)
+
+// warnOfReplacements says how many instances the operator will replace because of Secrets, which are the results of a dry run.
+// It says nothing to a user who may not list Proxies.
+func (a *app) warnOfReplacements(cmd *cobra.Command, c kube.Client, secrets []*unstructured.Unstructured) {
+	proxies := map[string][]v1alpha1.Proxy{}
+	types := map[string]string{}
+	for _, o := range secrets {
+		var before, after corev1.Secret
+		if runtime.DefaultUnstructuredConverter.FromUnstructured(o.Object, &after) != nil {
+			continue
+		}
+		if _, listed := proxies[after.Namespace]; !listed {
+			proxies[after.Namespace] = proxiesWithInstances(cmd.Context(), c, after.Namespace)
+		}
+		if len(proxies[after.Namespace]) == 0 {
+			continue
+		}
+		unless := ""
+		if c.Get(cmd.Context(), kube.ObjectKeyFromObject(&after), &before) != nil {
+			unless = ", unless it has the values with which they were created"
+		}
+		n := 0
+		for _, p := range proxies[after.Namespace] {
+			if _, known := types[p.Spec.Provider]; !known {
+				types[p.Spec.Provider] = a.providerType(cmd, p.Spec.Provider)
+			}
+			if replaces(&p.Spec, types[p.Spec.Provider], &before, &after) {
+				n++
+			}
+		}
+		if n > 0 {
+			fmt.Fprintf(a.notes, "Warning: applying the Secret %s replaces %s%s.\n", after.Name, counted(n, "running proxy", "running proxies"), unless)
+		}
+	}
+}
+
+func proxiesWithInstances(ctx context.Context, c kube.Client, namespace string) (found []v1alpha1.Proxy) {
+	var list v1alpha1.ProxyList
+	_ = c.List(ctx, &list, kube.InNamespace(namespace))
+	for _, p := range list.Items {
+		if hasInstance(&p) && p.DeletionTimestamp == nil {
+			found = append(found, p)
+		}
+	}
+	return found
+}
+
+// replaces reports whether the change of a Secret makes the operator replace the instance of a Managed Proxy.
+func replaces(spec *v1alpha1.ProxySpec, providerType string, before, after *corev1.Secret) bool {
+	changed := func(key string) bool { return !bytes.Equal(before.Data[key], after.Data[key]) }
+	takesNewCredentials := providerType == "local" || providerType == "kubernetes"
+	switch {
+	case spec.TLS != nil && spec.TLS.SecretRef.Name == after.Name:
+		return !bytes.Equal(leafOf(before), leafOf(after))
+	case spec.CloudInit != nil && spec.CloudInit.SecretRef != nil && spec.CloudInit.SecretRef.Name == after.Name && changed(spec.CloudInit.SecretRef.SecretKey()):
+		return true
+	case spec.Auth != nil && spec.Auth.SecretRef.Name == after.Name:
+		return !takesNewCredentials && (changed(corev1.BasicAuthUsernameKey) || changed(corev1.BasicAuthPasswordKey))
+	}
+	return false
+}
+
+// leafOf returns the first certificate of a Secret, or nil.
+func leafOf(s *corev1.Secret) []byte {
+	if block, _ := pem.Decode(s.Data[corev1.TLSCertKey]); block != nil {
+		return block.Bytes
+	}
+	return nil
+}
