@@ -60,6 +60,8 @@ type Response struct {
 type Review struct {
 	// Withhold, which needs Response.Repeatable, gives the hop's connection back to the route and has Dial called again.
 	Withhold bool
+	// Err, which needs Response.Repeatable, says that the body has broken off. The attempt then fails as if no response had come.
+	Err error
 	// Fields are further header fields for the client, with their line breaks.
 	Fields string
 }

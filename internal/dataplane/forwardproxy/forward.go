@@ -47,11 +47,14 @@ func (x *exchange) forwardTo(t target) next {
 		attempt := x.roundTrip(t, hop)
 		if attempt.Err == nil {
 			review := x.route.Review(Response{Head: &x.response, Conn: hop.Conn, Repeatable: attempt.Repeatable})
-			if !review.Withhold {
+			if review.Withhold {
+				x.returnHop()
+				continue
+			}
+			if review.Err == nil {
 				return x.relay(hop, review.Fields)
 			}
-			x.returnHop()
-			continue
+			attempt.Err = review.Err
 		}
 		_, f = x.dropHop(false)
 		if _, clientFailed := x.endUpload(hop.Conn); f == nil && clientFailed {

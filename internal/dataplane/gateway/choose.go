@@ -53,7 +53,8 @@ func waitFor(changed <-chan struct{}, overtime time.Duration, otherwise *failure
 	return choice{action: wait, changed: changed, overtime: overtime, failure: otherwise}
 }
 
-// choose begins a try. It waits up to the client's wait for a proxy, but not after a failed try or once the client has left.
+// choose begins a try. It waits up to the client's wait for a proxy, but not once the client has left, and after a failed try
+// only if r is patient.
 func (r *route) choose(ctx context.Context) (*try, *failure) {
 	g := r.g
 	now := g.o.Clock.Now()
@@ -78,7 +79,7 @@ func (r *route) choose(ctx context.Context) (*try, *failure) {
 // waitsUntil returns until when the try that is being chosen may wait for a proxy.
 func (r *route) waitsUntil(now time.Time) time.Time {
 	switch {
-	case r.last != nil:
+	case r.last != nil && !r.patient:
 		return now
 	case r.page == nil:
 		return now.Add(r.wait)

@@ -47,7 +47,7 @@ type page struct {
 	// timedOut says that a try has got no response in time. Later ones may take longer, because the page may just be slow.
 	timedOut bool
 
-	// withheld is the last blocked response that fitted in memory. resend says that a later one did not, or did not come in time.
+	// withheld is the last blocked response that fitted in memory. resend says that a later one did not, broke off or did not come in time.
 	withheld *withheld
 	resend   bool
 	// delivered says that the client gets a response, and unreachable that this is the error page of a proxy and not from the site.

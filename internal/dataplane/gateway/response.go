@@ -40,6 +40,15 @@ func (b *body) peek() *http1.Prefix {
 
 func (b *body) content() []byte { return b.peek().Content }
 
+// awaitEnd waits for the end of a body that may be short enough to hold back, and returns an error if it breaks off meanwhile.
+func (b *body) awaitEnd() error {
+	arrived := b.head.Length >= 0 && b.head.Length <= int64(len(b.conn.Buffered()))
+	if arrived || b.head.Length > site.BodyLimit || b.head.Status == http.StatusSwitchingProtocols {
+		return nil
+	}
+	return b.peek().Err
+}
+
 // take consumes a body that is complete, and returns it with its framing.
 func (b *body) take(t *try) (raw []byte, complete bool) {
 	prefix := b.peek()
@@ -69,11 +78,17 @@ func (r *route) reviewPage(resp forwardproxy.Response) forwardproxy.Review {
 		r.deliver()
 		return forwardproxy.Review{Fields: p.fields()}
 	}
+	mayRepeat := resp.Repeatable && !p.lastResort
+	if p.verdict.Result == site.OK && mayRepeat && t.site.MaxTries() > 1 {
+		if err := b.awaitEnd(); err != nil {
+			p.resend = true // some sites end every response too early, and some clients accept that
+			return forwardproxy.Review{Err: err}
+		}
+	}
 	r.story.add(t, p.ending(resp.Head.Status))
 	if r.pin != "" {
 		return r.reviewPinned()
 	}
-	mayRepeat := resp.Repeatable && !p.lastResort
 	switch p.verdict.Result {
 	case site.OK:
 		r.noteNormal(resp.Head)

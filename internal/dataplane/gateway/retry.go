@@ -83,12 +83,15 @@ type verdict struct {
 	response *failure
 	blame    blame
 	remedy   remedy
+	// patient says that the next try may wait for an exit, because nothing suggests that the site is down.
+	patient bool
 }
 
 // judge decides what follows from a failed try. All rules for retries are here.
 func judge(s setback) verdict {
 	response, cause := diagnose(s)
-	v := verdict{response: response, blame: cause}
+	broke := response == siteReset || response == siteHandshake
+	v := verdict{response: response, blame: cause, patient: s.inspected && (broke || cause == blameProxy || cause == blameNobody)}
 	switch {
 	case s.abandoned, s.pinned && cause != blameNobody, s.Sent && !s.Repeatable, cause == blameSite:
 		v.remedy = giveUp
@@ -97,6 +100,10 @@ func judge(s setback) verdict {
 			v.remedy = startOver
 		}
 	case cause == blameExit && s.unserved+1 < maxUnserved && !s.late:
+		v.remedy = startOver
+	case response == siteReset && s.session && !s.spent:
+		// A new connection through the same exit shows whether the proxy has died, and then moves the session.
+		v.blame = blameNobody
 		v.remedy = startOver
 	case s.inspected && s.Sent && !cause.certain():
 		if !s.spent && !s.session {

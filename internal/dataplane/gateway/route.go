@@ -48,6 +48,8 @@ type history struct {
 	failedExits, unserved int
 	// cuts counts the tries that the gateway itself has ended.
 	cuts int
+	// patient says that the next try waits for an exit, although one has failed.
+	patient bool
 	// noReuse keeps the next try from using an idle connection.
 	noReuse bool
 	// deadline is when the tries must be over.
@@ -176,10 +178,22 @@ func (r *route) fail(a forwardproxy.Attempt, stopping bool) verdict {
 	v := judge(s)
 	r.story.add(t, failedWith(v.response))
 	r.assignLocked(v, a.Sent, now)
+	r.patient = v.patient && r.hasUntriedLocked()
 	if v.remedy == tryAnother && r.failures() >= failuresPerTier && r.hasDearerLocked(t.spec.Tier, now) {
 		r.leaveTier(t)
 	}
 	return v
+}
+
+// hasUntriedLocked reports whether a proxy that has not failed r could serve it, now or later.
+func (r *route) hasUntriedLocked() bool {
+	g := r.g
+	for _, p := range g.proxies {
+		if r.wants(p) && g.sees(r.client, p) && !r.hasTried(p) && p.tier >= r.floor && g.siteAllows(p, r.host) {
+			return true
+		}
+	}
+	return false
 }
 
 // assignLocked holds the failure of the current try against whoever v blames, and adds it to the history.

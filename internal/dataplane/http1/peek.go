@@ -18,6 +18,8 @@ type Prefix struct {
 	// Complete says that the whole body is buffered, in the first Size bytes.
 	Complete bool
 	Size     int
+	// Err is set if the connection has ended or failed before the body was complete.
+	Err error
 }
 
 // Peek buffers a body of the given Head.Length until it is complete, limit bytes of content have arrived, or the deadline has passed.
@@ -36,9 +38,12 @@ func Peek(c *wire.Conn, length int64, limit int, deadline time.Time) Prefix {
 		switch {
 		case err == nil:
 			continue
+		case errors.Is(err, io.EOF) && length == UntilClose:
+			scan.Complete = true
 		case errors.Is(err, io.EOF):
-			scan.Complete = length == UntilClose
+			scan.Err = io.ErrUnexpectedEOF
 		case !errors.Is(err, os.ErrDeadlineExceeded):
+			scan.Err = err
 			c.Cut() // the next read would take a reset for the end of the body
 		}
 		break

@@ -61,8 +61,8 @@ func FuzzPeek_SeesWhatForwardSendsAndConsumesNothing(f *testing.F) {
 		if body.Forward(length) != nil {
 			return
 		}
-		if !prefix.Complete || !bytes.Equal(content, sent.written) {
-			t.Fatalf("Peek saw %q (complete: %t), and Forward sent %q", content, prefix.Complete, sent.written)
+		if !prefix.Complete || prefix.Err != nil || !bytes.Equal(content, sent.written) {
+			t.Fatalf("Peek saw %q (complete: %t, error: %v), and Forward sent %q", content, prefix.Complete, prefix.Err, sent.written)
 		}
 		replayed := http1.Body{Dst: wire.New(&collector{}), Src: wire.Replay(bytes.Clone(data[:prefix.Size])), Meter: sent}
 		if err := replayed.Forward(length); err != nil || len(replayed.Src.Buffered()) > 0 {
