@@ -89,7 +89,11 @@ type gatewayProcess struct {
 }
 
 func (x *crawl) startGateway(args ...string) *gatewayProcess {
-	g := &gatewayProcess{crawl: x, address: ports.Address(x.T), status: ports.Address(x.T)}
+	return x.startGatewayAt(ports.Address(x.T), args...)
+}
+
+func (x *crawl) startGatewayAt(address string, args ...string) *gatewayProcess {
+	g := &gatewayProcess{crawl: x, address: address, status: ports.Address(x.T)}
 	g.process = launch(x.T, filepath.Join(binaries, "egress-gateway"), []string{gatewayToken}, append(args,
 		"--api", x.operator.url(), "--listen", g.address, "--metrics-listen", g.status, "--allow-destinations=127.0.0.0/8", "--access-log")...)
 	x.Cleanup(func() {

@@ -2,6 +2,7 @@ package operator
 
 import (
 	"context"
+	"crypto/x509"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -20,8 +21,10 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/proxytls"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/valkeytest"
 )
 
@@ -50,6 +53,17 @@ type soak struct {
 	replicas [2]atomic.Pointer[operatorProcess]
 	// outages last from the kill of a leader until its successor responds.
 	outages []period
+	// leaderless is true during one.
+	leaderless atomic.Bool
+	// killedGateways has each *gatewayProcess from just before its kill.
+	killedGateways sync.Map
+
+	// ca signs for inspection, and roots trusts it.
+	ca      caFiles
+	roots   *x509.CertPool
+	web     *soakWeb
+	vendors *meteredCrawl
+	budgets [2]*soakBudget
 
 	mu     sync.Mutex
 	counts map[string]float64
@@ -68,8 +82,7 @@ func TestSoak(t *testing.T) {
 		t.Fatalf("-soak (SOAK) is %q, and must be a duration of at least 4m", *soakFor)
 	}
 	t.Setenv("REQUIRE_VALKEY", "1")
-	s, pool := startSoak(t)
-	s.length = length
+	s, pool := startSoak(t, length)
 	defer s.checkAlive()
 	ctx, cancel := context.WithTimeout(t.Context(), length)
 	var running sync.WaitGroup
@@ -82,6 +95,7 @@ func TestSoak(t *testing.T) {
 	for worker := range soakHolders {
 		running.Go(func() { s.holdCapped(ctx, worker, holds) })
 	}
+	s.startInspectedClients(ctx, &running)
 	running.Go(func() { s.watch(ctx, usage) })
 	lastTakeover := s.killInTurn(ctx)
 	running.Wait()
@@ -92,18 +106,28 @@ func TestSoak(t *testing.T) {
 	s.print("slowest_page_seconds", s.counts["slowest_page_seconds"])
 	s.checkBans(sites)
 	s.checkCaps(holds)
+	s.checkInspected()
+	s.checkPace()
+	s.checkTiers()
 	s.checkFlat("gateway", usage[s.gateways[0].Load().status], lastTakeover)
 	s.checkFlat("leader", usage[s.replicas[0].Load().metrics], lastTakeover)
 	s.checkFlat("standby", usage[s.replicas[1].Load().metrics], lastTakeover)
+	s.checkBudgets()
 	s.checkLeaks(pool)
 }
 
-func startSoak(t *testing.T) (*soak, *v1alpha1.ProxyPool) {
-	s := &soak{valkey: valkeytest.New(t, ""), counts: map[string]float64{}}
+func startSoak(t *testing.T, length time.Duration) (*soak, *v1alpha1.ProxyPool) {
+	s := &soak{length: length, valkey: valkeytest.New(t, ""), ca: writeCA(t, t.TempDir()), counts: map[string]float64{}}
 	s.crawl = startCrawl(t, 212, 2, func(spec *v1alpha1.ProxySpec) {
 		spec.MaxConcurrentLeases, spec.Attributes = ptr.To[int32](soakCap), map[string]v1alpha1.AttributeValue{"kind": "capped"}
 	})
-	pool := s.createPool(`{autoscaling: {minReplicas: 2, maxReplicas: 8, loadPerProxy: 6, scaleDownDelay: 5s}, rotation: {afterBans: 2, maxPerHour: 100000}}`)
+	certificate, err := proxytls.NewSecret("pool-tls")
+	fatal(t, err)
+	certificate.Namespace = s.ns
+	fatal(t, s.c.Create(t.Context(), certificate))
+	pool := s.createPool(`{
+		autoscaling: {minReplicas: 2, maxReplicas: 8, loadPerProxy: 6, scaleDownDelay: 5s}, rotation: {afterBans: 2, maxPerHour: 100000},
+		template: {spec: {tls: {secretRef: {name: pool-tls}}, attributes: {crawl: mixed}}}}`)
 	fatal(t, s.operator.stop(t))
 
 	s.providers += "    - listen: 127.0.213.0/25\n"
@@ -112,15 +136,22 @@ func startSoak(t *testing.T) (*soak, *v1alpha1.ProxyPool) {
 	s.replicas[0].Store(s.startReplica())
 	s.operator.eventually(t, "/v1/proxies", http.StatusOK)
 	s.replicas[1].Store(s.startReplica())
+	s.use(s.operator)
+	s.roots, err = s.access.RootCAs()
+	fatal(t, err)
+	s.web = s.startWeb()
+	s.addPacedSite()
+	s.addVendors()
 	for i := range s.gateways {
-		s.gateways[i].Store(s.startGateway())
+		s.gateways[i].Store(s.startGatewayAt(ports.Address(t), "--site-ca-file", s.web.caFile))
 	}
 	s.began = time.Now()
 	return s, pool
 }
 
 func (s *soak) startReplica() *operatorProcess {
-	return s.service.replica(s.startOperator, "--lease-store=valkey://"+s.valkey.Address, "--cooldown-window", soakCooldown.String())
+	args := append(s.ca.flags(), loopbackAllowed, "--lease-store=valkey://"+s.valkey.Address, "--cooldown-window", soakCooldown.String())
+	return s.service.replica(s.startOperator, args...)
 }
 
 // killInTurn kills one process at a time until ctx ends, and returns when the last leader took over. That leader lives through the
@@ -146,25 +177,30 @@ func (s *soak) killInTurn(ctx context.Context) (lastTakeover time.Time) {
 	return lastTakeover
 }
 
-// killProxy kills a Ready member of the pool. The operator has to replace it.
+// killProxy kills a Ready member of the pool. The operator has to replace it. The first kills wait for a member that is in the middle
+// of a page, so that a short run has that case too.
 func (s *soak) killProxy() {
+	aimed := time.Since(s.began) < 3*time.Minute
 	eventually.True(s.T, "a member to kill", func() bool {
 		members := s.members()
 		p := members[rand.N(len(members))]
 		return p.Status.Phase == v1alpha1.PhaseReady && slices.ContainsFunc(s.processes(), func(pid int) bool {
 			cmdline, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
-			return strings.Contains(string(cmdline), provider.NameFromUID(string(p.UID))) && syscall.Kill(pid, syscall.SIGKILL) == nil
+			due := !aimed || s.web.slow.isSendingThrough(p.Status.IP)
+			return due && strings.Contains(string(cmdline), provider.NameFromUID(string(p.UID))) && syscall.Kill(pid, syscall.SIGKILL) == nil
 		})
 	})
 }
 
+// killGateway starts the successor on the same address. Otherwise a part of each Budget would be withheld for five minutes.
 func (s *soak) killGateway() {
 	g := s.gateways[1].Load()
+	s.killedGateways.Store(g, true)
 	if g.kill(s.T); g.ProcessState.Exited() {
 		s.Errorf("the second gateway had exited by itself: %s", g.ProcessState)
 	}
 	idle(s.Context(), 2*time.Second)
-	s.gateways[1].Store(s.startGateway())
+	s.gateways[1].Store(s.startGatewayAt(g.address, "--site-ca-file", s.web.caFile))
 }
 
 // killValkey restarts Valkey empty the first time, and later with the content that it had after the previous restart.
@@ -185,8 +221,10 @@ func (s *soak) killValkey() {
 func (s *soak) killLeader() {
 	leader, standby, killed := s.replicas[0].Load(), s.replicas[1].Load(), time.Now()
 	leader.kill(s.T)
+	s.leaderless.Store(true)
 	s.replicas[0].Store(standby)
 	standby.eventually(s.T, "/v1/proxies", http.StatusOK)
+	s.leaderless.Store(false)
 	s.outages = append(s.outages, period{killed, time.Now()})
 	s.replicas[1].Store(s.startReplica())
 }
@@ -203,10 +241,11 @@ func (s *soak) checkAlive() {
 	}
 }
 
-// checkLeaks deletes the capped Proxies and the pool, and counts the processes and state files that are left.
+// checkLeaks deletes the capped Proxies, the vendors and the pool, and counts the processes and state files that are left.
 func (s *soak) checkLeaks(pool *v1alpha1.ProxyPool) {
 	fatal(s.T, s.c.Delete(s.Context(), pool))
 	s.remove("p0", "p1")
+	s.remove(vendorSchemes...)
 	// A lease whose holder could not release it delays a drain until it expires.
 	eventually.Within(2*soakLeaseTTL).True(s.T, "the pool and all Proxies are gone", func() bool {
 		var proxies v1alpha1.ProxyList
@@ -242,6 +281,13 @@ func (s *soak) count(name string, n float64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.counts[name] += n
+}
+
+// raise keeps the highest value of a figure.
+func (s *soak) raise(name string, value float64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.counts[name] = max(s.counts[name], value)
 }
 
 func (s *soak) print(name string, value float64) {
