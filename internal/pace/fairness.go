@@ -122,6 +122,17 @@ func (cs *claims) share(gateway string, now time.Time) float64 {
 	return own / max(all, 1)
 }
 
+// gateways counts those that are present.
+func (cs *claims) gateways(now time.Time) int {
+	present := map[string]struct{}{}
+	for _, c := range cs.all {
+		if c.present(now) {
+			present[c.gateway] = struct{}{}
+		}
+	}
+	return len(present)
+}
+
 func (cs *claims) expire(now time.Time) {
 	cs.all = slices.DeleteFunc(cs.all, func(c *claim) bool { return now.Sub(c.asked) > memory })
 }

@@ -37,8 +37,9 @@ type pacedSite struct {
 	// learning says that the site has limited a request, and that the operator has not forgotten its rate since.
 	learning bool
 	limits   []limitSeen
-	// known is from the operator's last response, at answered.
+	// known and sharers are from the operator's last response, at answered.
 	known    pace.Handover
+	sharers  int
 	answered time.Time
 	used     time.Time
 	// aloneShare is the part of the rates with which the gateway paces the site alone, or 0.

@@ -177,6 +177,23 @@ func TestPace_AGatewayGoesOnPacingWithoutTheOperator(t *testing.T) {
 	w.want("that host again", c.get("https://other.test/").String(), "503 rate_limited")
 }
 
+func TestPace_WithoutTheOperatorAGatewayLeavesATenthForOneThatHadNoTraffic(t *testing.T) {
+	w := newWeb(t, echoExit)
+	w.addExit("a")
+	w.setSite(site.Spec{RateLimit: site.RateLimit{Total: onceAnHour}})
+	w.startInspector()
+	c := w.startInspector().crawler("")
+	for n := range 2 { // the response to the first report has told it of the other gateway
+		c.get("https://other.test/")
+		w.wantNoBan(n + 1)
+	}
+	w.want("before", c.get("/").String(), "200 1")
+	w.stopAPI()
+	if after, _ := strconv.Atoi(c.get("/").Header.Get("Retry-After")); after < 3800 {
+		t.Errorf("the next turn is in %d s, and nine tenths of the rate make that 4000 s", after)
+	}
+}
+
 func TestPace_ABanIsConfirmedAndRetriedInTurns(t *testing.T) {
 	w := newWeb(t, blockAfter(3))
 	w.addExits("a", "new")

@@ -17,8 +17,8 @@ const (
 	askGap, askPeriod = 5 * time.Millisecond, 50 * time.Millisecond
 	// paceTimeout bounds a question. After a failure the gateway paces alone for aloneTime, or until it has connected again.
 	paceTimeout, aloneTime = time.Second, 5 * time.Second
-	// shareValidity is how old a share may be when the operator is lost. Without one, the gateways that share a site may be using all of
-	// its rate, so the others together take only spareShare.
+	// shareValidity is how old a share may be when the operator is lost. The gateways without one together take spareShare, which the
+	// others leave them.
 	shareValidity, spareShare = 2 * pace.MaxSilence, 0.1
 )
 
@@ -206,6 +206,9 @@ func (p *pacer) handover(s *pacedSite) pace.Handover {
 	h := s.known
 	switch {
 	case h.Share > 0 && p.lostAt.Sub(s.answered) <= shareValidity:
+		if g.replicas > max(s.sharers, 1) {
+			h.Share *= 1 - spareShare
+		}
 	case g.replicas <= 1:
 		h.Share = 1
 	default:
@@ -228,6 +231,7 @@ func (p *pacer) settle(q *round, turns []gatewayapi.SiteTurns) {
 		if !q.alone {
 			s.known.Share = granted.Share
 			s.known.Learned = granted.Learned
+			s.sharers = granted.Sharers
 			s.answered = now
 			s.aloneShare = 0
 		}
