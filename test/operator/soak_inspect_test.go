@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net/http"
 	"sync"
 	"time"
@@ -17,8 +18,9 @@ import (
 const (
 	// poolOnly selects the pool, and poolOrVendor also the vendor in the next tier.
 	poolOnly, poolOrVendor = "pool=de", "crawl=mixed"
-	// inspectedPages is how many pages a client gets over one connection, and in one session.
-	inspectedPages = 20
+	// inspectedVisit bounds how long a client keeps a connection and a session. It varies, so that a restarted gateway meets some
+	// takeovers with traffic for a site, and others without.
+	inspectedVisit = 20 * time.Second
 	// inspectedPatience is longer than the default wait of an inspected request.
 	inspectedPatience = 3 * time.Minute
 )
@@ -78,10 +80,11 @@ func (s *soak) startInspectedClients(ctx context.Context, running *sync.WaitGrou
 
 func (c *inspectedClient) crawl(ctx context.Context, name string) {
 	defer c.disconnect()
-	var sent time.Time
+	var sent, visitEnds time.Time
 	for n := 0; idle(ctx, c.period-time.Since(sent)); n++ {
 		sent = time.Now()
-		if n%inspectedPages == 0 {
+		if sent.After(visitEnds) {
+			visitEnds = sent.Add(rand.N(inspectedVisit))
 			c.disconnect()
 			c.session = fmt.Sprint(name, "-", n)
 		}

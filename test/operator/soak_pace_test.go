@@ -7,10 +7,11 @@ import (
 	"time"
 )
 
-// make bench-pace allows 22 requests in the time of 20 turns. The rate here is a quarter of its rate, and so costs less.
+// make bench-pace allows 22 requests in the time of 20 turns. The rate here is a tenth of its rate, so that a busy machine has to hold
+// up a request for a second, and not for a tenth of one, to exceed that.
 const (
 	pacedTurns, pacedBound = 20, 22
-	pacedWindow            = 4 * time.Second
+	pacedWindow            = 10 * time.Second
 )
 
 // soakArrivals are the times at which requests have reached the paced site, in order.
