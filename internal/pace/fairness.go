@@ -13,6 +13,8 @@ const (
 	memory = time.Minute
 	// halfLife is that of the turns from which a gateway's share is computed.
 	halfLife = 2 * time.Second
+	// leastLeft keeps a rounding error from becoming a share.
+	leastLeft = 0.001
 )
 
 // claims say who wants turns of one site, and who has had how many. A site has few, so they are a list.
@@ -26,6 +28,8 @@ type claim struct {
 	queue     Queue
 	// served orders the claims of one principal. recent counts the turns until asked, with a decay.
 	served, recent float64
+	// promised is the share that the gateway was last told. Only its latest claim has it.
+	promised float64
 }
 
 // principal is shared by the claims of one. served orders the principals.
@@ -122,15 +126,37 @@ func (cs *claims) share(gateway string, now time.Time) float64 {
 	return own / max(all, 1)
 }
 
-// gateways counts those that are present.
-func (cs *claims) gateways(now time.Time) int {
-	present := map[string]struct{}{}
+// promise returns the share of gateway, but no more than the others have left. Each learns its share just after its own turns, so
+// the shares of a slow site would otherwise add up to more than the whole.
+func (cs *claims) promise(gateway string, now time.Time) float64 {
+	left := 1.0
+	var latest *claim
 	for _, c := range cs.all {
-		if c.present(now) {
-			present[c.gateway] = struct{}{}
+		switch {
+		case c.gateway == gateway:
+			c.promised = 0
+			if latest == nil || c.asked.After(latest.asked) {
+				latest = c
+			}
+		case c.present(now):
+			left -= c.promised
 		}
 	}
-	return len(present)
+	if latest == nil || left < leastLeft {
+		return 0
+	}
+	latest.promised = min(cs.share(gateway, now), left)
+	return latest.promised
+}
+
+// sharers counts the gateways that have a share.
+func (cs *claims) sharers(now time.Time) (n int) {
+	for _, c := range cs.all {
+		if c.present(now) && c.promised > 0 {
+			n++
+		}
+	}
+	return n
 }
 
 func (cs *claims) expire(now time.Time) {

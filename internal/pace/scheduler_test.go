@@ -90,6 +90,19 @@ func TestStated_AGatewayThatDiesCostsTheOthersNoTurn(t *testing.T) {
 	}
 }
 
+func TestStated_TheSharesOfTheGatewaysNeverExceedTheWhole(t *testing.T) {
+	var s pace.Scheduler
+	var shares [2]float64
+	for n := range 100 {
+		d := gatewayapi.SiteDemand{Site: "shop.test", RateLimit: site.RateLimit{Total: site.Rate{Count: 2, Seconds: 1}}}
+		d.Lines = []gatewayapi.Line{{Principal: "team", Waiting: 1, Exits: []string{"a"}}}
+		shares[n%2] = s.Grant(pace.Caller{Gateway: fmt.Sprint(n % 2)}, &d, epoch.Add(time.Duration(n)*500*time.Millisecond)).Share
+		if sum := shares[0] + shares[1]; sum > 1.001 || n > 10 && (sum < 0.95 || min(shares[0], shares[1]) < 0.4) {
+			t.Fatalf("after %d questions, the shares are %.2f", n+1, shares)
+		}
+	}
+}
+
 func TestStated_ANewOperatorLeavesRoomForGatewaysThatStillPaceAlone(t *testing.T) {
 	var s pace.Scheduler
 	ask := func(gateway string, r *gatewayapi.Return, at time.Duration) string {

@@ -91,8 +91,8 @@ func (t *timeline) grant(gateway string, d *gatewayapi.SiteDemand, now time.Time
 	}
 	t.claims.limitLag(2 + t.capacity()*Far.Seconds())
 	out.Learned = t.estimate.rate()
-	out.Share = t.claims.share(gateway, now)
-	out.Sharers = t.claims.gateways(now)
+	out.Share = t.claims.promise(gateway, now)
+	out.Sharers = t.claims.sharers(now)
 	out.ExitBound = t.exitBound()
 	return out
 }

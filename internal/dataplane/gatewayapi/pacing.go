@@ -99,7 +99,7 @@ type SiteTurns struct {
 	Learned float64 `json:"learned,omitzero"`
 	// Share is the gateway's part of the recent turns. It keeps that part of the rates while the operator is away.
 	Share float64 `json:"share"`
-	// Sharers counts the gateways whose shares make up the whole.
+	// Sharers counts the gateways that have a share. Together those are at most 1.
 	Sharers int `json:"sharers,omitzero"`
 	// ExitBound says that more exits would shorten the wait.
 	ExitBound bool `json:"exitBound,omitzero"`
