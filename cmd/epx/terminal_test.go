@@ -90,30 +90,28 @@ func (term *terminal) written() string {
 
 func (term *terminal) press(keys string) { term.master.WriteString(keys) }
 
-// terminalToken is a control sequence, an operating system command, another escape sequence or a character.
-var terminalToken = regexp.MustCompile(`(?s)\x1b\[([0-?]*)[ -/]*([@-~])|\x1b\][^\a\x1b]*(?:\a|\x1b\\)|\x1b[ -/]*[0-~]|.`)
+// terminalToken is a control sequence, an operating system command, another escape sequence or a run of text.
+var terminalToken = regexp.MustCompile(`(?s)\x1b\[([0-?]*)[ -/]*([@-~])|\x1b\][^\a\x1b]*(?:\a|\x1b\\)|\x1b[ -/]*[0-~]|[^\x1b]+|.`)
 
 // screen returns the text on the screen. It knows what tcell uses to place text: moving the cursor to a position, and clearing.
 func (term *terminal) screen() string {
 	var rows [][]rune
 	x, y := 0, 0
 	for _, token := range terminalToken.FindAllStringSubmatch(term.written(), -1) {
-		switch r := []rune(token[0])[0]; {
+		switch {
 		case token[2] == "H":
 			x, y = 1, 1
 			fmt.Sscanf(token[1], "%d;%d", &y, &x)
 			x, y = x-1, y-1
 		case token[2] == "J":
 			rows = nil
-		case r >= ' ':
-			for len(rows) <= y {
-				rows = append(rows, nil)
+		case token[0][0] != '\x1b':
+			for _, r := range token[0] {
+				if r >= ' ' {
+					rows = put(rows, x, y, r)
+					x++
+				}
 			}
-			for len(rows[y]) <= x {
-				rows[y] = append(rows[y], ' ')
-			}
-			rows[y][x] = r
-			x++
 		}
 	}
 	lines := make([]string, len(rows))
@@ -121,6 +119,17 @@ func (term *terminal) screen() string {
 		lines[i] = strings.TrimRight(string(row), " ")
 	}
 	return strings.Join(lines, "\n")
+}
+
+func put(rows [][]rune, x, y int, r rune) [][]rune {
+	for len(rows) <= y {
+		rows = append(rows, nil)
+	}
+	for len(rows[y]) <= x {
+		rows[y] = append(rows[y], ' ')
+	}
+	rows[y][x] = r
+	return rows
 }
 
 // shows waits until the screen matches each pattern, in which ^ and $ are the ends of a line, and returns it.
