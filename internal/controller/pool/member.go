@@ -106,8 +106,10 @@ func (m *member) refused() bool {
 }
 
 // needsSecret reports whether the member waits for a Secret to be created or corrected. A replacement would wait too.
-func (m *member) needsSecret() bool {
-	return m.provisioned.Reason == v1alpha1.ReasonCloudInitError || m.provisioned.Reason == v1alpha1.ReasonAuthError
+func (m *member) needsSecret() bool { return aboutSecret(m.provisioned.Reason) }
+
+func aboutSecret(reason string) bool {
+	return reason == v1alpha1.ReasonCloudInitError || reason == v1alpha1.ReasonAuthError
 }
 
 // failing reports whether the member is not Ready because of a fault, and not merely because it is starting.

@@ -4,12 +4,18 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 )
+
+// quotaAdvice covers limits and stock-outs, because both have the reason QuotaExceeded.
+const quotaAdvice = "; if that is a limit, raise the cloud's quota or the provider's maxInstances, or make the pool smaller with epx scale pool; " +
+	"if the type is sold out, change machineType, region or zone in the pool's placement with epx apply, or delete the pool and create it " +
+	"with another --machine-type, --region or --zone"
 
 // explanation is the reason and message of a condition. The zero value says that there is nothing to explain.
 type explanation struct{ reason, message string }
@@ -30,7 +36,22 @@ func (d *decision) whyClosed() explanation {
 			"to delete members before their replacements are Ready (placement %s: %s)", p.name, p.failure.Message)}
 	}
 	p := d.placements[0]
-	return explanation{v1alpha1.PoolReasonNoPlacement, fmt.Sprintf("every placement is skipped after a failure (placement %s: %s: %s)", p.name, p.failure.Reason, p.failure.Message)}
+	message := fmt.Sprintf("every placement is skipped after a failure (placement %s: %s: %s)", p.name, p.failure.Reason, p.failure.Message)
+	if p.atQuota() {
+		message += quotaAdvice
+	}
+	return explanation{v1alpha1.PoolReasonNoPlacement, message}
+}
+
+// brokenSecret explains that a running member could not be replaced, because a Secret that the template names is missing or invalid.
+func (d *decision) brokenSecret() explanation {
+	for _, m := range d.members {
+		reason, _, _ := strings.Cut(m.provisioned.Message, ": ")
+		if m.current() && m.provisioned.Reason == v1alpha1.ReasonUpdateBlocked && aboutSecret(reason) {
+			return explanation{v1alpha1.PoolReasonMembersFailing, fmt.Sprintf("no member can be added or replaced until a Secret is corrected; member %s reports %s", m.Name, m.provisioned.Message)}
+		}
+	}
+	return explanation{}
 }
 
 // trouble explains what keeps members that match the template from becoming Ready, if anything but time does.
@@ -93,6 +114,7 @@ func (d *decision) summarize() {
 	if slices.ContainsFunc(d.members, budgeted) && (trouble.reason != v1alpha1.PoolReasonMembersFailing || slices.ContainsFunc(d.members, stuckReplacement)) {
 		d.rotationBlock = cmp.Or(d.rotationBlock, trouble)
 	}
+	d.rotationBlock = cmp.Or(d.brokenSecret(), d.rotationBlock)
 	d.condition(v1alpha1.ConditionRotationBlocked, d.rotationBlock.reason != "",
 		cmp.Or(d.rotationBlock, explanation{v1alpha1.PoolReasonNotBlocked, "no replacement is held back"}))
 }
