@@ -20,7 +20,7 @@ type advice struct {
 }
 
 func adviceFor(providerType string) advice {
-	vm := advice{log: "/var/log/cloud-init-output.log on the VM", installs: true}
+	vm := advice{log: cloudInitLog(providerType), installs: true}
 	switch providerType {
 	case "local":
 		return advice{unanswered: "this host's firewall drops the packets, or the process hangs", log: "the proxy's log in the provider's stateDir"}
@@ -33,6 +33,25 @@ func adviceFor(providerType string) advice {
 		vm.unanswered = "a firewall drops the packets, or the operator has no route to the VM's network"
 	}
 	return vm
+}
+
+// cloudInitLog says how to read cloud-init's output without SSH, which the managed firewalls block.
+func cloudInitLog(providerType string) string {
+	const file = "/var/log/cloud-init-output.log"
+	how := file + " on the VM"
+	switch providerType {
+	case "aws":
+		how = "the VM's console output with aws ec2 get-console-output --latest"
+	case "gcp":
+		how = "the VM's console output with gcloud compute instances get-serial-port-output"
+	case "digitalocean":
+		how = file + " in the Droplet's Recovery Console, after resetting its root password in the control panel"
+	case "hetzner":
+		how = file + " in the server's web console, after resetting its root password in the Hetzner Console"
+	case "kvm":
+		how = "the VM's console with virsh console, or " + file + " with virt-cat"
+	}
+	return how + " (see docs/providers/cloud-init.md#read-the-log)"
 }
 
 // likelyCause returns the likeliest cause of a symptom and where to look, or "" if the symptom suggests none.

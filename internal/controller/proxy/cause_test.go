@@ -39,6 +39,10 @@ func TestTheLikelyCauseFitsTheProviderAndIsWrittenOnce(t *testing.T) {
 		{"kvm", fleet.SymptomNoAnswer, "no route to the VM's network"},
 		{"kubernetes", fleet.SymptomNoAnswer, "NetworkPolicy"},
 		{"kvm", fleet.SymptomRefused, "cloud-init-output.log"},
+		{"aws", fleet.SymptomRefused, "get-console-output"},
+		{"gcp", fleet.SymptomRefused, "get-serial-port-output"},
+		{"hetzner", fleet.SymptomRefused, "root password"},
+		{"digitalocean", fleet.SymptomNoTLS, "Recovery Console"},
 		{"local", fleet.SymptomRefused, "stateDir"},
 	} {
 		x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
