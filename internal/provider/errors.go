@@ -35,8 +35,8 @@ const (
 	ReasonWindowClosed = "WindowClosed"
 	// ReasonUnreachable, with ErrTransient: the part of the backend that the call is for does not answer.
 	ReasonUnreachable = "Unreachable"
-	// ReasonBusy, with ErrTransient: the call was not made because too many are in flight. It says nothing of the
-	// backend, is no failure, and is worth another try soon.
+	// ReasonBusy, with ErrTransient: the call was not made because too many are in flight or, with a RetryAfter, to
+	// save the request budget. It says nothing of the backend, is no failure, and is worth another try soon.
 	ReasonBusy = "Busy"
 	// ReasonCreatedWithoutCredentials, with ErrPermanent from UpdateCredentials: only another instance can ask for any.
 	ReasonCreatedWithoutCredentials = "CreatedWithoutCredentials"

@@ -120,7 +120,7 @@ func TestPreflightFinds(t *testing.T) {
 		{"own rules", only(hetzner, ocean), func(*scene) {}, "unchecked firewall", "does not manage"},
 		{"an own group", only(aws), func(*scene) {}, "ok firewall", fakecloud.OwnGroup},
 		{"a closed own group", only(aws), func(s *scene) { s.req.Port = 8080 }, "failed firewall", "8080"},
-		{"a closed port", nil, func(s *scene) { s.extra, s.req.Port = reachable, 8080 }, "failed firewall", "firewall.ports"},
+		{"a closed port", nil, func(s *scene) { s.extra, s.req.Port = reachable, 8080 }, "failed firewall", "firewall.ports [3128]; use one of those ports"},
 		{"documentation ranges", nil, func(s *scene) { s.extra = strings.Replace(reachable, "198.18.0", "192.0.2", 1) }, "failed firewall", "documentation"},
 		{"no firewall yet", nil, func(s *scene) { s.extra = reachable }, "warning firewall", "not as configured"},
 		{"an edited firewall", nil, func(s *scene) {

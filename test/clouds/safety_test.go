@@ -310,7 +310,7 @@ func TestFirewall_IsCreatedAttachedAndCorrected(t *testing.T) {
 
 		req.Port = 8080
 		_, err := p.Plan(t.Context(), req)
-		wantClass(t, "Plan with a closed port", err, provider.ErrPermanent, "firewall.ports")
+		wantClass(t, "Plan with a closed port", err, provider.ErrPermanent, "firewall.ports [3128]; use one of those ports (spec.port, or --port")
 	})
 }
 

@@ -18,6 +18,9 @@ func (c *Collector) collect(ctx context.Context, h registry.Handle, l listing, l
 	r := ProviderReport{Name: h.Name, Err: l.err}
 	m := c.memory[h.Name]
 	log := ctrl.LoggerFrom(ctx)
+	if provider.Postponed(l.err) {
+		return r // This only makes the interval longer, so what the last sweep saw still counts.
+	}
 	if l.err != nil {
 		m.dead = nil // a gap
 		log.Info("listing instances failed; the provider is left out of this sweep",

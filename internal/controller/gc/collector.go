@@ -140,7 +140,7 @@ func (c *Collector) list(ctx context.Context, handles []registry.Handle) []listi
 		defer line.Wait(ctx)()
 		ctx, cancel := context.WithTimeout(ctx, c.o.CallTimeout)
 		defer cancel()
-		answers[i].Listing, answers[i].err = h.Provider.ListByTag(ctx)
+		answers[i].Listing, answers[i].err = h.Provider.ListByTag(provider.WithRoutine(ctx, provider.RoutineSweep))
 	})
 	return answers
 }

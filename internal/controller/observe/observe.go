@@ -71,8 +71,11 @@ type Observer struct {
 
 // answer is one list of one provider.
 type answer struct {
+	// at is when the list began, or when the provider last postponed the next one.
 	at    time.Time
 	byUID map[string][]provider.Instance
+	// failed says that a later list has failed.
+	failed bool
 }
 
 // New returns an observer.
@@ -149,7 +152,11 @@ func (o *Observer) look(ctx context.Context, h registry.Handle) {
 	ctx, cancel := context.WithTimeout(ctx, o.o.CallTimeout)
 	defer cancel()
 	at := o.o.Clock.Now() // before the call: what the list shows is at least that new
-	listing, err := h.Provider.ListByTag(ctx)
+	listing, err := h.Provider.ListByTag(provider.WithRoutine(ctx, provider.RoutineDrift))
+	if provider.Postponed(err) {
+		o.postponed(h, at)
+		return
+	}
 	if err != nil {
 		o.failed(ctx, h)
 		ctrl.LoggerFrom(ctx).V(1).Info("listing instances failed", "provider", h.Name, "class", provider.ClassName(err), "error", err.Error())
@@ -184,15 +191,30 @@ func (o *Observer) look(ctx context.Context, h registry.Handle) {
 	}
 }
 
+// postponed keeps the last list in use while the provider saves its request budget. Each reconcile would otherwise spend a request.
+func (o *Observer) postponed(h registry.Handle, at time.Time) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if a, ok := o.seen[h.Name]; ok && !a.failed && o.current[h.Name] == h.Provider {
+		a.at = at
+		o.seen[h.Name] = a
+	}
+}
+
 // failed counts a list that failed, unless the operator is stopping or the entry was rebuilt or taken out meanwhile.
 func (o *Observer) failed(ctx context.Context, h registry.Handle) {
 	if errors.Is(ctx.Err(), context.Canceled) {
 		return
 	}
-	o.mu.RLock()
-	defer o.mu.RUnlock()
-	if o.current[h.Name] == h.Provider {
-		o.o.Metrics.ListFailed(h.Name)
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.current[h.Name] != h.Provider {
+		return
+	}
+	o.o.Metrics.ListFailed(h.Name)
+	if a, ok := o.seen[h.Name]; ok {
+		a.failed = true
+		o.seen[h.Name] = a
 	}
 }
 
@@ -228,7 +250,7 @@ func differs(p *fleet.Proxy, inst provider.Instance) bool {
 }
 
 // Seen returns what the last list of the provider showed of uid's instance under id, or what the provider told of it
-// since. ok is false when that is older than two intervals, when it was not there, or when nothing is known. It does not
+// since. ok is false when that is older than two intervals in which lists were not postponed, when it was not there, or when nothing is known. It does not
 // block.
 func (o *Observer) Seen(providerName, uid, id string) (inst provider.Instance, ok bool) {
 	for _, inst := range o.last(providerName, uid) {

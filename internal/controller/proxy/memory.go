@@ -27,6 +27,8 @@ type entry struct {
 	failedLate bool
 	// notBefore is until when a backend has asked to be left alone.
 	notBefore time.Time
+	// postponedSince is since when the provider has postponed every poll, or zero.
+	postponedSince time.Time
 	// refused counts busy passes in a row.
 	refused int
 	// streak counts the errors that leave no latch, such as those of a Get.

@@ -39,6 +39,7 @@ func (ps *pass) get(ctx context.Context, ref provider.Ref) {
 	defer cancel()
 	ps.inst, ps.err = ps.handle.Provider.Get(ctx, ref)
 	ps.seen, ps.listed = look(ref, ps.inst, ps.err), false
+	ps.notePostponement()
 	if ps.err == nil && ps.inst.Identity != "" && ps.inst.Marks.Attempt == ref.Attempt {
 		// To have seen the instance is an answer to its creation: once it is gone again, the attempt is over, and what
 		// comes next gets a number of its own (leases and verdicts belong to it).

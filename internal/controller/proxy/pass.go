@@ -43,6 +43,8 @@ type pass struct {
 
 	// unsure: the instance has been Unhealthy for too long, but perhaps through no fault of its own.
 	unsure bool
+	// longPostponed says that the poll has to wait long for the provider's request budget.
+	longPostponed bool
 
 	// queuedFor is the budget that has no slot for this Proxy, or nil. holders are the Proxies that hold its slots.
 	queuedFor *budget

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	ctrl "sigs.k8s.io/controller-runtime"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
@@ -15,18 +16,55 @@ import (
 // A pass that finds its target busy comes back after queueFirst, doubling up to queueLimit.
 const queueFirst, queueLimit = 100 * time.Millisecond, 5 * time.Second
 
+// longWait is the wait for a provider's request budget from which a Proxy reports it.
+const longWait = 30 * time.Second
+
 // busy reports whether a call was not made for lack of a place.
 func busy(err error) bool { return provider.Reason(err) == provider.ReasonBusy }
 
 // queue ends a pass whose target is busy; the worker is free for Proxies of other targets. That is no failure and nothing
-// to tell: only another health or a lost address is written.
+// to tell: only another health or a lost address is written, or a long wait for the request budget.
 func (ps *pass) queue() outcome {
-	return outcome{write: writeUrgent, requeue: func() ctrl.Result {
+	write := writeUrgent
+	if c := ps.progressCondition(); c != nil && ps.longPostponed {
+		write = writeChanges
+		ps.provisioned(c.Status, c.Reason, provider.Cause(ps.err))
+	}
+	return outcome{write: write, requeue: func() ctrl.Result {
 		if left := provider.RetryAfter(ps.err); left > 0 {
-			return after(left)
+			return ps.within(left)
 		}
 		return ps.again(backoff{queueFirst, queueLimit}.wait(ps.r.memory.crowded(ps.key)))
 	}}
+}
+
+// notePostponement records, after a poll, for how long the provider has been postponing polls.
+func (ps *pass) notePostponement() {
+	now, left := ps.r.Clock.Now(), provider.RetryAfter(ps.err)
+	ps.r.memory.with(ps.key, func(e *entry) {
+		switch {
+		case !busy(ps.err):
+			e.postponedSince = time.Time{}
+		case left > 0:
+			if e.postponedSince.IsZero() {
+				e.postponedSince = now
+			}
+			ps.longPostponed = now.Sub(e.postponedSince)+left >= longWait
+		}
+	})
+}
+
+// progressCondition returns the Provisioned condition if it only says that an instance is starting or being removed, and otherwise nil.
+func (ps *pass) progressCondition() *metav1.Condition {
+	c := meta.FindStatusCondition(ps.p.Status.Conditions, v1alpha1.ConditionProvisioned)
+	if c == nil || c.Status != metav1.ConditionFalse || isStuck(c) || !ps.fresh() {
+		return nil
+	}
+	switch c.Reason {
+	case v1alpha1.ReasonProvisioning, v1alpha1.ReasonReplacing, v1alpha1.ReasonDeleting:
+		return c
+	}
+	return nil
 }
 
 // news reports whether the staged status says other things than before of what is offered.

@@ -14,12 +14,15 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/message"
 )
 
-// Settings let tests run a provider without sockets and without waiting. The operator uses the zero value.
+// Settings let tests run a provider without sockets and without waiting. The operator sets neither.
 type Settings struct {
 	// Transport replaces the network.
 	Transport http.RoundTripper
 	// Unthrottled turns the rate limiters off, which run on real time.
 	Unthrottled bool
+
+	// accounts is shared by the providers of one Factory.
+	accounts *accounts
 }
 
 // Budget is a token bucket for requests.
@@ -55,12 +58,15 @@ type API struct {
 
 	account  Account
 	limiter  *rate.Limiter
+	accounts *accounts
 	verified atomic.Pointer[Credentials]
+	// cutOff is set if the last request was denied or got no response.
+	cutOff atomic.Bool
 }
 
 // NewAPI returns an API that keeps within budget. It does not connect.
 func NewAPI(s Settings, account Account, budget Budget) *API {
-	return &API{Client: newClient(s.Transport), account: account, limiter: s.Limiter(budget)}
+	return &API{Client: newClient(s.Transport), account: account, limiter: s.Limiter(budget), accounts: s.accounts}
 }
 
 // Request describes one request to the cloud.
@@ -81,6 +87,9 @@ func (a *API) Do(ctx context.Context, r Request, send func(context.Context) erro
 	}
 	ctx, err := a.authenticate(ctx)
 	if err != nil {
+		if errors.Is(provider.Class(err), provider.ErrDenied) {
+			a.cutOff.Store(true)
+		}
 		return err
 	}
 	if r.Limiter == nil {
@@ -92,12 +101,17 @@ func (a *API) Do(ctx context.Context, r Request, send func(context.Context) erro
 		}
 		return Classified(provider.ErrTransient, fmt.Errorf("%s: %w", r.Name, err))
 	}
+	if charge, routine := ctx.Value(chargeKey{}).(func()); routine {
+		charge()
+	}
 	x := &exchange{}
 	if err := send(context.WithValue(ctx, exchangeKey{}, x)); err != nil {
 		e := a.classify(ctx, r, x, err)
+		a.cutOff.Store(x.unanswered || errors.Is(e.Class, provider.ErrDenied))
 		calllog.Logger(ctx).V(1).Info("API call failed", "request", r.Name, "class", provider.ClassName(e), "error", provider.Cause(e))
 		return e
 	}
+	a.cutOff.Store(false)
 	calllog.Logger(ctx).V(2).Info("API call", "request", r.Name)
 	return nil
 }

@@ -10,16 +10,12 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/message"
 )
 
-// Check implements provider.Checker with one request.
+// Check implements provider.Checker with at most one request.
 func (p *Provider) Check(ctx context.Context) []provider.TargetStatus {
 	ctx, cancel := context.WithTimeout(calllog.Begin(ctx, p.driver.spec.Type, p.name, "check", ""), p.timeout)
 	defer cancel()
-	began := time.Now()
-	err := p.driver.Probe(ctx)
-	s := provider.TargetStatus{Target: p.driver.spec.Target, Ready: err == nil, Reason: checkReason(ctx, err), Latency: time.Since(began)}
-	if err != nil {
-		s.Message = provider.Cause(err)
-	} else if warning := p.driver.warning.Load(); warning != nil {
+	s := p.probe(ctx)
+	if warning := p.driver.warning.Load(); warning != nil {
 		s.Warn(*warning)
 	}
 	s.Warn(p.driver.spec.Firewall.warning())
@@ -28,6 +24,28 @@ func (p *Provider) Check(ctx context.Context) []provider.TargetStatus {
 	}
 	s.Message = message.Clean(s.Message)
 	return []provider.TargetStatus{s}
+}
+
+type probeResult struct {
+	status provider.TargetStatus
+	cutOff bool
+}
+
+// probe asks the cloud. While checks have used up their share, it repeats the last result unless another request has contradicted it.
+func (p *Provider) probe(ctx context.Context) provider.TargetStatus {
+	api := p.driver.spec.API
+	ctx, wait := p.driver.rations.admit(ctx, routineCheck)
+	if last := p.lastProbe.Load(); wait > 0 && last != nil && last.cutOff == api.cutOff.Load() {
+		return last.status
+	}
+	began := time.Now()
+	err := p.driver.Probe(ctx)
+	s := provider.TargetStatus{Target: p.driver.spec.Target, Ready: err == nil, Reason: checkReason(ctx, err), Latency: time.Since(began)}
+	if err != nil {
+		s.Message = provider.Cause(err)
+	}
+	p.lastProbe.Store(&probeResult{s, api.cutOff.Load()})
+	return s
 }
 
 func checkReason(ctx context.Context, err error) string {

@@ -63,7 +63,7 @@ func (p *Provider) inspectFirewall(ctx context.Context, port int32, f *provider.
 	lastFailure := p.driver.warning.Load()
 	switch {
 	case !slices.Contains(rules.Ports, port):
-		f.Fail(subject, "port %d is not in the provider's firewall.ports %v", port, rules.Ports)
+		f.Fail(subject, "%v", closedPort(port, rules.Ports))
 	case f.AdmitsNobody(rules.Sources):
 	case differs && lastFailure != nil && *lastFailure != "":
 		f.Fail(subject, "%s", *lastFailure)

@@ -1,8 +1,8 @@
 package cloudvm
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sync/atomic"
@@ -49,6 +49,8 @@ type Provider struct {
 	name    string
 	timeout time.Duration
 	driver  *managed
+	// lastProbe is what Check repeats while it has used up its share of the requests.
+	lastProbe atomic.Pointer[probeResult]
 }
 
 var (
@@ -62,6 +64,10 @@ var (
 func New(opts provider.Options, s Spec) *Provider {
 	opts.Window.Visibility = s.Visibility
 	d := &managed{Cloud: s.Cloud, spec: s, clock: opts.Window.Clock}
+	d.rations = &rations{
+		limiter: s.API.limiter, accounts: cmp.Or(s.API.accounts, &accounts{}), user: accountUser{s.Target, opts.Name},
+		paidAt: map[provider.Routine]time.Time{},
+	}
 	if s.Firewall.Manage {
 		d.firewall = newFirewall(s.Firewall, opts)
 	}
@@ -74,8 +80,9 @@ type Constructor func(provider.Options, Settings) (provider.Provider, error)
 
 // Factory returns a registry.Factory that calls build with the operator's settings.
 func Factory(build Constructor) func(context.Context, provider.Options) (provider.Provider, error) {
+	settings := Settings{accounts: &accounts{}}
 	return func(ctx context.Context, opts provider.Options) (provider.Provider, error) {
-		built, err := build(opts, Settings{})
+		built, err := build(opts, settings)
 		if p, ok := built.(*Provider); ok {
 			LogWarning(ctx, p.name, p.driver.spec.Firewall.warning())
 		}
@@ -101,11 +108,12 @@ func (p *Provider) Close() error {
 	return nil
 }
 
-// managed adds the firewall and the rationing of polls to a Cloud.
+// managed adds the firewall and the rationing of polls and routine lists to a Cloud.
 type managed struct {
 	Cloud
 	spec     Spec
 	clock    clock.PassiveClock
+	rations  *rations
 	firewall *firewall // nil unless it is managed
 	// warning is why the firewall could not be synchronized after the last list.
 	warning atomic.Pointer[string]
@@ -113,17 +121,20 @@ type managed struct {
 
 func (m *managed) Plan(req provider.CreateRequest) (string, error) {
 	if m.firewall != nil && !slices.Contains(m.firewall.rules.Ports, req.Port) {
-		return "", fmt.Errorf("port %d is not in the provider's firewall.ports %v", req.Port, m.firewall.rules.Ports)
+		return "", closedPort(req.Port, m.firewall.rules.Ports)
 	}
 	return m.Cloud.Plan(req)
+}
+
+func closedPort(port int32, open []int32) error {
+	return fmt.Errorf("port %d is not in the provider's firewall.ports %v; use one of those ports (spec.port, or --port in epx), or add it to that list", port, open)
 }
 
 // Find postpones a poll while the budget is low. The reconciler queues it without holding a worker.
 func (m *managed) Find(ctx context.Context, op Op, ref provider.Ref) (Found, error) {
 	if missing := m.spec.API.shortfall(); op == OpGet && missing > 0 {
 		wait := time.Duration(missing / float64(m.spec.API.limiter.Limit()) * float64(time.Second))
-		return Found{}, Classified(provider.ErrTransient, errors.New("waiting for the provider's share of the cloud's rate limit")).
-			WithReason(provider.ReasonBusy).WithRetryAfter(max(wait, time.Second))
+		return Found{}, postponed(wait)
 	}
 	return m.Cloud.Find(ctx, op, ref)
 }
@@ -142,6 +153,10 @@ func (m *managed) Prepare(ctx context.Context, req provider.CreateRequest, ref p
 
 // List also corrects the firewall. A failure of that does not fail the list, and Check reports it.
 func (m *managed) List(ctx context.Context) (provider.Listing, error) {
+	ctx, wait := m.rations.admit(ctx, provider.RoutineOf(ctx))
+	if wait > 0 {
+		return provider.Listing{}, postponed(wait)
+	}
 	listing, err := m.Cloud.List(ctx)
 	if err == nil && m.firewall != nil {
 		warning := ""
