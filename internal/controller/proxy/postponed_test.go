@@ -28,7 +28,7 @@ func (r *rationed) Get(ctx context.Context, ref provider.Ref) (*provider.Instanc
 
 func TestALongWaitForTheRequestBudgetIsWrittenOnce(t *testing.T) {
 	t.Parallel()
-	for _, wait := range []time.Duration{2 * time.Second, 5 * time.Minute} {
+	for _, wait := range []time.Duration{10 * time.Second, 5 * time.Minute} {
 		x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
 		h := x.entries[x.entry]
 		r := &rationed{Provider: h.Provider}
