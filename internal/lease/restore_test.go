@@ -40,17 +40,30 @@ func state(l *Ledger, ids []string) map[string]string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for id, r := range l.leases.byID {
-		out["lease "+id] = fmt.Sprint(r.proxy, r.account.key, r.target, r.start.Unix(), r.expires.Unix(), r.ttl, r.key, r.body, r.gateways, r.direct, r.retired, l.leases.byKey[r.key] == r)
+		out["lease "+id] = fmt.Sprint(r.proxy, releasedKey(r.account.key), r.target, r.start.Unix(), r.expires.Unix(), r.ttl, r.key, r.body, r.gateways, r.direct, r.retired, l.leases.byKey[r.key] == r)
 	}
 	for _, s := range l.sessions.byName {
 		out["session "+s.id] = fmt.Sprint(s.selector, s.target, s.lastID, s.lease != nil, s.left, s.lostUntil.Unix())
 	}
 	for _, id := range ids {
 		if a, left := l.leases.ended.find(id, "crawler", l.last); a != nil {
-			out["ended "+id] = fmt.Sprintf("%v %v {crawler %s %d}", a.key, a.exits, left.target, left.how)
+			out["ended "+id] = fmt.Sprintf("%v %v {crawler %s %d}", releasedKey(a.key), a.exits, left.target, left.how)
 		}
 	}
 	return out
+}
+
+// releasedKey has the fields of k that are stored, so that it prints as in the fixtures. A certificate is never part of a key.
+func releasedKey(k fleet.LeaseKey) any {
+	type endpoint struct {
+		scheme, host string
+		port         int32
+	}
+	return struct {
+		uid      string
+		attempt  int64
+		endpoint endpoint
+	}{k.UID, k.Attempt, endpoint{k.Endpoint.Scheme, k.Endpoint.Host, k.Endpoint.Port}}
 }
 
 func bought(p *fleet.Proxy) {

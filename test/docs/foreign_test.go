@@ -21,7 +21,7 @@ var (
 	foreignFlags = []string{
 		"--cascade", "--delete-emptydir-data", // kubectl
 		"--reset-then-reuse-values",                                                              // Helm
-		"--proxy-user", "--cacert", "--insecure", "--connect-timeout", "--noproxy", "--max-time", // curl
+		"--proxy-user", "--proxy-pinnedpubkey", "--cacert", "--insecure", "--connect-timeout", "--noproxy", "--max-time", // curl
 	}
 
 	// foreignGroups are those of kinds that a bare API server does not have.

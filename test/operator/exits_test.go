@@ -16,7 +16,9 @@ import (
 func TestObserveExit_BanFollowsTheObservedAddress(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	who := w.start().crawler(t, testToken)
+	operator := w.start()
+	operator.eventually(t, "/v1/proxies", http.StatusOK) // A Proxy can be Ready before the API serves.
+	who := operator.crawler(t, testToken)
 	add := func(name string, exit func() string) *v1alpha1.Proxy {
 		spec := w.external(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintf(w, `{"ip":%q}`, exit()) })
 		p := w.add(name, spec, func(s *v1alpha1.ProxySpec) { s.HealthCheck.ObserveExit, s.MaxConcurrentLeases = true, nil })

@@ -145,8 +145,11 @@ func TestEncryption_AProxyWithAnotherCertificateIsNeverUsed(t *testing.T) {
 			t.Errorf("a tunnel through %s got %s", name, got.Status)
 		}
 	}
-	for range 5 {
-		r.want("a tunnel through any proxy", g.via("shop.test", ""), "good")
+	r.want("a tunnel through the genuine proxy", g.via("shop.test", ",name=good"), "good")
+	for range 5 { // There are more impostors than one request has tries.
+		if got := g.via("shop.test", ""); got != "good" && got != "502 upstream_failed" {
+			t.Errorf("a tunnel through any proxy got %s", got)
+		}
 	}
 	for name, c := range impostors {
 		if c.logins.Load() > 0 || c.shows(capturedLogin) {
