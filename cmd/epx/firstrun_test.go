@@ -11,6 +11,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -91,7 +92,8 @@ func TestCreatePool_FirstRunOnACloud(t *testing.T) {
 		eventually.Succeeds(t, "doctor naming only this pool's cause", func() error {
 			r := u.run("", "doctor", "--pool=stock", u.origin)
 			_, failure, _ := strings.Cut(r.stdout, "failed   ")
-			if !strings.Contains(r.stdout, "providers  pool stock: ") || strings.Count(r.stdout, " pool ") != strings.Count(r.stdout, " pool stock") || !strings.Contains(failure, "cpx12") {
+			named := regexp.MustCompile(` pool \S+: `).FindAllString(r.stdout, -1)
+			if !strings.Contains(r.stdout, "providers  pool stock: ") || len(named) != strings.Count(r.stdout, " pool stock: ") || !strings.Contains(failure, "cpx12") {
 				return fmt.Errorf("%+v", r)
 			}
 			return nil
