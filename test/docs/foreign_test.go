@@ -20,7 +20,7 @@ var (
 
 	foreignFlags = []string{
 		"--cascade", "--delete-emptydir-data", // kubectl
-		"--reset-then-reuse-values",                                                              // Helm
+		"--reset-then-reuse-values",                                                                                      // Helm
 		"--proxy-user", "--proxy-pinnedpubkey", "--cacert", "--insecure", "--connect-timeout", "--noproxy", "--max-time", // curl
 	}
 
