@@ -72,6 +72,9 @@ func (a *answer) failure() error {
 	if min(e.Considered, e.AtCapacity, e.InCooldown, e.Unhealthy) < 0 {
 		return wrong("considered", "or one of its parts is negative")
 	}
+	if e.Considered == 0 && w.Message != nothingMatches {
+		e.Hint = printable(w.Message)
+	}
 	if w.FreeAt != nil {
 		at, err := time.Parse(time.RFC3339, *w.FreeAt)
 		if err != nil {

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
@@ -146,12 +147,16 @@ type NoMatchError struct {
 	FreeAt time.Time
 	// RetryAfter is what the server asked to wait before the next try; 0 when it named nothing.
 	RetryAfter time.Duration
+	// Hint is the server's explanation when Considered is 0 for a reason other than the selector, such as Schemes or MaxTier.
+	Hint string
 }
+
+const nothingMatches = "no proxy matches the request"
 
 // Error implements error.
 func (e *NoMatchError) Error() string {
 	if e.Considered == 0 {
-		return "no proxy matches the request"
+		return cmp.Or(e.Hint, nothingMatches)
 	}
 	return fmt.Sprintf("no proxy is free: %d match, %d at capacity, %d in cooldown, %d unhealthy or unavailable",
 		e.Considered, e.AtCapacity, e.InCooldown, e.Unhealthy)

@@ -1,6 +1,7 @@
 package gateway_test
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -112,8 +113,8 @@ func TestGateway_RotatesPlainRequestsOverEverySchemeAndCountsThem(t *testing.T) 
 func TestLeases_OtherSchemesNeedToBeAskedFor(t *testing.T) {
 	r := newRig(t)
 	r.addProxy("socks", func(p *fleet.Proxy) { p.Endpoint.Scheme = "socks5" })
-	if _, err := r.client.Acquire(t.Context(), client.Request{}); err == nil {
-		t.Error("a request without schemes got a socks5 proxy")
+	if _, err := r.client.Acquire(t.Context(), client.Request{}); !errors.Is(err, client.ErrNoMatch) || !strings.Contains(err.Error(), "add it to schemes") {
+		t.Errorf("a request without schemes ended with %v", err)
 	}
 	l, err := r.client.Acquire(t.Context(), client.Request{Schemes: []string{"http", "socks5"}})
 	r.must(err)
