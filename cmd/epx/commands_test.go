@@ -44,6 +44,7 @@ func TestCommands(t *testing.T) {
 		"CreateGetAndDeleteBudgets":        budgetLifecycle,
 		"EveryPresetIsAdmitted":            presetsAreAdmitted,
 		"ApplyChecksEverythingFirst":       applyChecksFirst,
+		"ApplySaysWhatItCannotCheck":       applySaysWhatItCannotCheck,
 		"RunSetsTheProxyVariables":         runSetsVariables,
 		"ForwardNeedsNoPassword":           forwardNeedsNoPassword,
 		"InspectTrustsTheGeneratedCA":      inspectTrustsTheCA,

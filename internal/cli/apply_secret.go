@@ -16,7 +16,6 @@ import (
 )
 
 // warnOfReplacements says how many instances the operator will replace because of Secrets, which are the results of a dry run.
-// It says nothing to a user who may not list Proxies.
 func (a *app) warnOfReplacements(cmd *cobra.Command, c kube.Client, secrets []*unstructured.Unstructured) {
 	proxies := map[string][]v1alpha1.Proxy{}
 	types := map[string]string{}
@@ -26,7 +25,11 @@ func (a *app) warnOfReplacements(cmd *cobra.Command, c kube.Client, secrets []*u
 			continue
 		}
 		if _, listed := proxies[after.Namespace]; !listed {
-			proxies[after.Namespace] = proxiesWithInstances(cmd.Context(), c, after.Namespace)
+			found, err := proxiesWithInstances(cmd.Context(), c, after.Namespace)
+			if err != nil {
+				fmt.Fprintf(a.notes, "Warning: applying a Secret may replace running proxies, and those in %s cannot be listed: %s\n", after.Namespace, printable(err.Error(), ""))
+			}
+			proxies[after.Namespace] = found
 		}
 		if len(proxies[after.Namespace]) == 0 {
 			continue
@@ -50,15 +53,18 @@ func (a *app) warnOfReplacements(cmd *cobra.Command, c kube.Client, secrets []*u
 	}
 }
 
-func proxiesWithInstances(ctx context.Context, c kube.Client, namespace string) (found []v1alpha1.Proxy) {
+func proxiesWithInstances(ctx context.Context, c kube.Client, namespace string) ([]v1alpha1.Proxy, error) {
 	var list v1alpha1.ProxyList
-	_ = c.List(ctx, &list, kube.InNamespace(namespace))
+	if err := c.List(ctx, &list, kube.InNamespace(namespace)); err != nil {
+		return nil, err
+	}
+	var found []v1alpha1.Proxy
 	for _, p := range list.Items {
 		if hasInstance(&p) && p.DeletionTimestamp == nil {
 			found = append(found, p)
 		}
 	}
-	return found
+	return found, nil
 }
 
 // replaces reports whether the change of a Secret makes the operator replace the instance of a Managed Proxy.
