@@ -231,7 +231,7 @@ func TestRetry_StopsWhenTheClientHasLeft(t *testing.T) {
 	r.want("the tries", fmt.Sprint(tries.Load()), "1")
 }
 
-func TestWait_EndsWhenTheClientHasLeft(t *testing.T) {
+func TestWait_EndsAsAFailureWhenTheClientHasLeft(t *testing.T) {
 	r := newRig(t)
 	r.addProxy("a")
 	r.ban("a", "")
@@ -244,6 +244,14 @@ func TestWait_EndsWhenTheClientHasLeft(t *testing.T) {
 	if n := r.ledger.Live(); n != 0 {
 		t.Errorf("%d leases are live", n)
 	}
+	eventually.True(t, "the request counts as failed", func() bool {
+		clock.Step(time.Second)
+		for u, err := range r.client.Usage(t.Context(), client.UsageByPrincipal, time.Hour) {
+			r.must(err)
+			return u.Connections == 1 && u.Failures == 1
+		}
+		return false
+	})
 }
 
 func TestUsage_CountsARequestOnceAndBlamesNoProxyForASiteThatIsDown(t *testing.T) {

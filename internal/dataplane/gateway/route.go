@@ -68,7 +68,7 @@ func (r *route) Dial(ctx context.Context, from forwardproxy.Client, d forwardpro
 		r.story.ending = failedWith(failed)
 	}
 	if failed != nil && failed.Status == http.StatusServiceUnavailable && from.Left() {
-		r.story.ending = gatewayapi.Ending{Result: gatewayapi.Failed, Error: "client_left"}
+		r.story.ending = gatewayapi.Ending{Result: gatewayapi.Failed, Error: codeClientLeft}
 	}
 	return hop, failed
 }

@@ -11,6 +11,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
 )
 
+// codeClientLeft ends the story of a request whose client gave up while it waited.
+const codeClientLeft = "client_left"
+
 // story is what has happened to a request, for the list of recent ones. It begins with the first Dial.
 type story struct {
 	arrived      time.Time

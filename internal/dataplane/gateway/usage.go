@@ -107,7 +107,8 @@ func (g *Gateway) countEndLocked(r *route) {
 
 // countUnservedLocked counts the request of r, which has had no try, if it has failed for want of a proxy.
 func (g *Gateway) countUnservedLocked(r *route) {
-	if r.story.ending.Status != http.StatusServiceUnavailable || r.pin != "" {
+	unserved := r.story.ending.Status == http.StatusServiceUnavailable || r.story.ending.Error == codeClientLeft
+	if !unserved || r.pin != "" {
 		return
 	}
 	u := g.usage.row(usageKey{principal: r.principal, target: r.host}, g.shared)
