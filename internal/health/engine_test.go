@@ -199,6 +199,23 @@ func TestSeededVerdict(t *testing.T) {
 	})
 }
 
+func TestRejectedCredentialsAreReportedOnceBeforeTheVerdict(t *testing.T) {
+	underTest(t, nil, func(r *rig) {
+		r.store.Apply(proxy("a"))
+		r.start()
+		for _, want := range [][]string{{"a Unknown NotProbed"}, nil, {"a Unhealthy ProxyAuthFailed"}} {
+			for len(r.pending) == 0 {
+				r.pass(100 * time.Millisecond)
+			}
+			r.end(r.take(), bad(v1alpha1.ReasonProxyAuthFailed))
+			r.expect(want...)
+			if v, _ := r.engine.Verdict(keyOf("a")); !strings.HasSuffix(v.Message, "broken") {
+				t.Errorf("the message is %q", v.Message)
+			}
+		}
+	})
+}
+
 func TestSeededVerdictLapses(t *testing.T) {
 	for _, seed := range []fleet.Health{fleet.Healthy, fleet.Unhealthy} {
 		underTest(t, nil, func(r *rig) {

@@ -10,8 +10,9 @@ import (
 )
 
 const (
-	messageNotProbed = "waiting for enough consecutive probes to reach successThreshold or failureThreshold"
-	messageLapsed    = "the health state from before the operator restarted has expired; waiting for new probes"
+	messageNotProbed    = "waiting for enough consecutive probes to reach successThreshold or failureThreshold"
+	messageLapsed       = "the health state from before the operator restarted has expired; waiting for new probes"
+	messageFirstFailure = "there is no verdict yet, but a probe has failed: "
 )
 
 const (
@@ -118,6 +119,10 @@ func (j *judge) observe(r Result, at time.Time, by rules) (report bool) {
 		if j.before = nil; health == fleet.Unhealthy {
 			j.before = new(j.verdict)
 		}
+	case r.Reason == v1alpha1.ReasonProxyAuthFailed && j.verdict.Message == messageNotProbed:
+		// A wrong password does not get better, so its owner should not have to wait for the verdict.
+		j.verdict.Message = messageFirstFailure + r.Message
+		return true
 	case r.OK && j.verdict.Reason == v1alpha1.ReasonTrafficSucceeded:
 	case !j.refreshes(r, tookBefore, at, by):
 		j.stood = j.stood || j.oks >= latencyRun && !j.hasMoved() && at.Sub(j.verdict.At) >= latencyReports*by.minReport

@@ -100,6 +100,7 @@ var messages = map[string][]string{
 		"the proxy has no address to probe yet",
 		"waiting for the first health check result",
 		"waiting for enough consecutive probes to reach successThreshold or failureThreshold",
+		"there is no verdict yet, but a probe has failed: …",
 		"the health state from before the operator restarted has expired; waiting for new probes",
 	},
 	v1alpha1.ReasonProbesPaused: {
@@ -227,6 +228,7 @@ func failures(t *testing.T) (all []failure) {
 	add(&failure{reason: v1alpha1.ReasonTrafficSucceeded, message: messageTraffic})
 	add(&failure{reason: v1alpha1.ReasonNotProbed, message: messageNotProbed})
 	add(&failure{reason: v1alpha1.ReasonNotProbed, message: messageLapsed})
+	add(&failure{reason: v1alpha1.ReasonNotProbed, message: messageFirstFailure + "the proxy responded with 407"})
 	add(&failure{reason: v1alpha1.ReasonProbesPaused, message: messagePaused})
 	for _, literal := range stringsOf(t, "../controller/proxy/health.go") {
 		if strings.Contains(literal, " ") {
