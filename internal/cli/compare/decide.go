@@ -98,6 +98,12 @@ func (g *Group) needsInspection() bool {
 	return len(g.Exits) > 1 && !slices.ContainsFunc(g.Exits, differs)
 }
 
+// usedUp reports whether every exit of the group is banned, although the gateway has not found that the site blocks its new addresses.
+// Sample chooses an exit without a ban if there is one.
+func (g *Group) usedUp() bool {
+	return !g.Blocked && !slices.ContainsFunc(g.Exits, func(e Exit) bool { return !e.Banned })
+}
+
 // refused reports whether the site has turned a request away. Some sites end a handshake that they dislike, or never respond after it.
 func (r Response) refused() bool {
 	return r.Result == site.Banned || slices.Contains([]string{"tls_protocol_error", "connection_terminated", "http_response_timeout"}, r.Error)

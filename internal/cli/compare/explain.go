@@ -26,9 +26,7 @@ func (r *Report) explain(q Question) {
 	case BlocksGroup:
 		r.explainBlockedGroups(q, found)
 	case BlocksEveryone:
-		r.Message = fmt.Sprintf("%s blocks every exit that was tried, of %s. It refuses these networks or the request itself, so new addresses are unlikely to help.",
-			q.Host, q.names(r.Groups))
-		r.Next = step("Try your crawler's own client and headers. If that is blocked too, stop the crawl or add another network", "epx", "run", "--", "curl", "-i", q.URL)
+		r.explainTotalBlock(q)
 	case ForbidsURL:
 		g := &found[0]
 		r.Message = fmt.Sprintf("%s forbids only this URL: no exit gets it, but %s works through the same exits.", q.Host, g.controlPath())
@@ -61,6 +59,19 @@ func explainScope(limited []Group) string {
 		}
 	}
 	return ""
+}
+
+func (r *Report) explainTotalBlock(q Question) {
+	r.Message = fmt.Sprintf("%s blocks every exit that was tried, of %s.", q.Host, q.names(r.Groups))
+	usedUp := slices.DeleteFunc(slices.Clone(r.Groups), func(g Group) bool { return !g.usedUp() })
+	if len(usedUp) > 0 {
+		r.Message += fmt.Sprintf(" Every exit of %s was already in cooldown after a ban, so no fresh address of it could be tried. "+
+			"If the site bans an address after some pages, more addresses or a lower rate help.", q.names(usedUp))
+		r.Next = step("See how many pages the exits got before their bans", "epx", "usage", "--by", "site")
+		return
+	}
+	r.Message += " It refuses these networks or the request itself, so new addresses are unlikely to help."
+	r.Next = step("Try your crawler's own client and headers. If that is blocked too, stop the crawl or add another network", "epx", "run", "--", "curl", "-i", q.URL)
 }
 
 func (r *Report) explainBlockedGroups(q Question, blocked []Group) {
