@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/timing"
 )
@@ -181,7 +182,7 @@ func TestUp_InTheForegroundStopsAtCtrlCAndDestroyStartsItAgain(t *testing.T) {
 		t.Errorf("%q printed %q", suggested, got)
 	}
 	_ = cmd.Process.Signal(os.Interrupt)
-	if err := cmd.Wait(); err != nil || !strings.Contains(stderr.String(), "Not deleted: 3 instances of the provider local") {
+	if err := cmd.Wait(); err != nil || !strings.Contains(stderr.String(), "Not deleted: 3 instances of the provider local.\n") {
 		t.Errorf("after Ctrl-C: %v\n%s", err, &stderr)
 	}
 	if left := u.processes(); len(left) != 1 || len(left["egress-proxy"]) != 3 {
@@ -237,7 +238,17 @@ func TestUp_RefusesWhatItCannotUse(t *testing.T) {
 	}
 	u.expect(1, "format version 2", "up", "--detach", "--data-dir", write("newer/epx.json", `{"version":2}`))
 	u.expect(1, "is damaged", "up", "--data-dir", write("damaged/epx.json", `{"version":1,"discoveryTok`))
+	if os.Geteuid() == 0 {
+		foreign := write("foreign/epx.json", `{"version":1}`)
+		if err := os.Chown(filepath.Join(foreign, "epx.json"), 65532, 65532); err != nil {
+			t.Fatal(err)
+		}
+		u.expect(1, "belongs to the user 65532", "up", "--detach", "--data-dir", foreign)
+	} else {
+		u.expect(1, "who must own /epx", "up", "--detach", "--data-dir", "/epx")
+	}
 	u.expect(3, "found neither a running epx up nor a kubeconfig", "status")
+	u.expect(3, "this command needs the Kubernetes API", "get", "sites", "--api", "http://"+ports.Address(t))
 
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -41,7 +41,7 @@ func (a *app) warnOfReplacements(cmd *cobra.Command, c kube.Client, secrets []*u
 		n := 0
 		for _, p := range proxies[after.Namespace] {
 			if _, known := types[p.Spec.Provider]; !known {
-				types[p.Spec.Provider] = a.providerType(cmd, p.Spec.Provider)
+				types[p.Spec.Provider] = a.providerType(cmd.Context(), p.Spec.Provider)
 			}
 			if replaces(&p.Spec, types[p.Spec.Provider], &before, &after) {
 				n++

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 
@@ -34,7 +35,7 @@ var placementDefaults = map[string]v1alpha1.Placement{
 // completeVM gives the members of a pool their cloud-init, and the placement defaults of their provider's type. The template is
 // copied into the pool, so a newer epx or a changed Secret replaces no member, and deleting the pool leaves nothing behind.
 func (a *app) completeVM(cmd *cobra.Command, p *poolFlags, spec *v1alpha1.ProxyTemplateSpec) error {
-	providerType := a.providerType(cmd, spec.Provider)
+	providerType := a.providerType(cmd.Context(), spec.Provider)
 	choice := p.cloudInit
 	if choice == "" {
 		switch providerType {
@@ -100,9 +101,9 @@ func (a *app) mayHaveCloudInitV1(cmd *cobra.Command) bool {
 
 // providerType returns "" if the type cannot be read: a dry run needs no cluster, a user may lack the permission, and a new
 // provider has no ProviderHealth until its first check ends.
-func (a *app) providerType(cmd *cobra.Command, name string) string {
+func (a *app) providerType(ctx context.Context, name string) string {
 	var health v1alpha1.ProviderHealth
-	if c, _, err := a.kube(cmd.Context()); err != nil || c.Get(cmd.Context(), kube.ObjectKey{Name: name}, &health) != nil {
+	if c, _, err := a.kube(ctx); err != nil || c.Get(ctx, kube.ObjectKey{Name: name}, &health) != nil {
 		return ""
 	}
 	return health.Status.Type

@@ -51,6 +51,8 @@ type app struct {
 	plugin bool
 	// clientOnly says that epx up does not run on this system.
 	clientOnly bool
+	// contained says that this is the epx up of the all-in-one image.
+	contained bool
 	// started says that the command line was accepted.
 	started bool
 	notes   io.Writer
@@ -132,7 +134,7 @@ func (a *app) kubeConfig() (*rest.Config, string, error) {
 	loader := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules, &clientcmd.ConfigOverrides{CurrentContext: a.context})
 	config, err := loader.ClientConfig()
 	switch {
-	case clientcmd.IsEmptyConfig(err) && a.clientOnly:
+	case clientcmd.IsEmptyConfig(err) && (a.clientOnly || a.apiURL != ""):
 		return nil, "", a.noKubeconfig()
 	case clientcmd.IsEmptyConfig(err):
 		return nil, "", unreachablef("found neither a running epx up nor a kubeconfig; run epx up, or set KUBECONFIG to use a cluster")

@@ -75,7 +75,7 @@ Secrets that exist.`,
 	f.Int32Var(&p.afterBans, "rotate-after-bans", 0, "replace a proxy after this `NUMBER` of reported bans")
 	f.DurationVar(&p.maxAge, "rotate-after", 0, "replace a proxy at this age")
 	f.Int32Var(&p.maxPerHour, "rotate-max-per-hour", 0, "maximum `NUMBER` of replacements per hour (default: the pool's size, and at least 10)")
-	f.StringVar(&p.probeURL, "probe-url", "", "`URL` that health checks fetch through each proxy")
+	f.StringVar(&p.probeURL, "probe-url", "", "`URL` that health checks fetch through each proxy (default "+v1alpha1.DefaultProbeURL+")")
 	f.DurationVar(&p.probeInterval, "probe-interval", 0, "time between health checks (default 30s)")
 	f.BoolVar(&p.observeExit, "observe-exit", false, "learn each exit address from --probe-url, which must return the caller's address")
 	f.BoolVar(&p.dryRun, "dry-run", false, "print the objects instead of creating them; epx apply --dry-run checks them")
@@ -158,7 +158,7 @@ func (a *app) isDemoExit(cmd *cobra.Command, provider string) bool {
 		return false
 	}
 	// A provider has no ProviderHealth until its first check ends.
-	return cmp.Or(a.providerType(cmd, provider), providerTypes(cmd.Context(), dir)[provider]) == "local"
+	return cmp.Or(a.providerType(cmd.Context(), provider), providerTypes(cmd.Context(), dir)[provider]) == "local"
 }
 
 // demoDefaults makes the demo's site the default probe URL, because the demo's exits reach nothing else. The site's port is the

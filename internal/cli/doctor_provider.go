@@ -39,7 +39,7 @@ func (p *providerCheckFlags) register(a *app, cmd *cobra.Command) {
 	f.Int32Var(&p.port, "port", 0, "`PORT` that the firewall must open (default 3128)")
 	f.BoolVar(&p.create, "create", false, "also rent one VM from the provider, test it and delete it")
 	f.BoolVarP(&p.yes, "yes", "y", false, "rent the VM without asking")
-	f.StringVar(&p.probeURL, "probe-url", "", "`URL` that health checks fetch through the VM")
+	f.StringVar(&p.probeURL, "probe-url", "", "`URL` that health checks fetch through the VM (default "+v1alpha1.DefaultProbeURL+")")
 	f.DurationVar(&p.timeout, "timeout", 10*time.Minute, "how long to wait for the VM to become ready")
 	_ = cmd.RegisterFlagCompletionFunc("provider", a.complete(&v1alpha1.ProviderHealthList{}))
 }
@@ -119,7 +119,7 @@ func (d *doctor) providerOptions(cmd *cobra.Command) (o cloudcheck.Options, err 
 	d.warnOfTrials(ctx, c)
 	cloudcheck.SweepSecrets(ctx, c, namespace)
 	placed, portGiven := p.placement != v1alpha1.Placement{}, p.port != 0
-	providerType := d.providerType(cmd, p.name)
+	providerType := d.providerType(cmd.Context(), p.name)
 	if _, cloud := placementDefaults[providerType]; !cloud && providerType != "" {
 		if placed || portGiven || p.create {
 			return o, usagef("a provider of the type %s has only a health check; --create and the placement flags are for cloud providers", providerType)

@@ -80,15 +80,25 @@ func (a *app) sayWhatStays(ctx context.Context, w io.Writer) {
 			instances[p.Spec.Provider]++
 		}
 	}
+	const billed = " Cloud VMs keep costing money."
 	var parts []string
+	warning := ""
 	for _, provider := range slices.Sorted(maps.Keys(instances)) {
+		local := a.providerType(ctx, provider) == "local"
+		if local && a.contained {
+			continue // They stop with the container.
+		}
+		if !local {
+			warning = billed
+		}
 		parts = append(parts, fmt.Sprintf("%s of the provider %s", counted(instances[provider], "instance", "instances"), provider))
 	}
 	if err != nil {
 		parts = []string{"all instances, which could not be counted"}
+		warning = billed
 	}
 	if len(parts) > 0 {
-		fmt.Fprintf(w, "Not deleted: %s. Cloud VMs keep costing money.\nTo delete them, run %s down --destroy.\n", strings.Join(parts, ", "), a.self())
+		fmt.Fprintf(w, "Not deleted: %s.%s\nTo delete them and all data, run %s down --destroy.\n", strings.Join(parts, ", "), warning, a.self())
 	}
 }
 

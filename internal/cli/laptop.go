@@ -19,7 +19,7 @@ docs/getting-started/quickstart.md says how to build the image.`)
 func (a *app) noKubeconfig() error {
 	if a.apiURL != "" {
 		return unreachablef("this command needs the Kubernetes API, and there is no kubeconfig; set KUBECONFIG to use a cluster, " +
-			"or run the command in the all-in-one image with docker exec -i epx epx")
+			"or run the command where epx up runs, in the all-in-one image with docker exec -i epx epx")
 	}
 	return unreachablef("found no installation; set EGRESS_API and DISCOVERY_TOKEN, or set KUBECONFIG to use a cluster.\n%w", errClientOnly)
 }

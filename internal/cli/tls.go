@@ -27,7 +27,7 @@ func (p *poolFlags) encryption(pool *v1alpha1.ProxyPool) (*corev1.Secret, error)
 
 // checkEncryption rejects --tls where the certificate cannot reach the proxies, and warns of cloud VMs without it.
 func (a *app) checkEncryption(cmd *cobra.Command, spec *v1alpha1.ProxyTemplateSpec) error {
-	providerType := a.providerType(cmd, spec.Provider)
+	providerType := a.providerType(cmd.Context(), spec.Provider)
 	switch {
 	case spec.TLS == nil:
 		if slices.Contains([]string{"aws", "digitalocean", "gcp", "hetzner"}, providerType) {

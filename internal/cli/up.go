@@ -160,6 +160,7 @@ func (a *app) announce(cmd *cobra.Command, dir standalone.Dir, up *standalone.Ru
 		fmt.Fprintf(w, "  Console   %s (works once; %s console prints another)\n", up.ConsoleLink(), self)
 		if up.Site == "" {
 			fmt.Fprintf(w, "\n%s\n  %s create pool first --provider local\n  curl -x \"$(%[2]s url)\" https://example.com/\n", next, self)
+			fmt.Fprintf(w, "\nTo use a list of proxies instead of this host, run:\n  %s import FILE --source NAME\n", self)
 			return
 		}
 		fmt.Fprintf(w, "  Demo site %s (a vendor's list is at %s)\n", up.Site, demosite.ListPath)

@@ -32,6 +32,7 @@ func (a *app) upContained(cmd *cobra.Command, dir standalone.Dir, o standalone.O
 	o.APIListen = cmp.Or(o.APIListen, netip.MustParseAddrPort("0.0.0.0:8090"))
 	o.ConsoleListen = cmp.Or(o.ConsoleListen, netip.MustParseAddrPort("0.0.0.0:8091"))
 	a.name = "epx"
+	a.contained = true
 	return a.up(cmd, dir, o, func(up *standalone.Running) error {
 		w := cmd.OutOrStdout()
 		if err := a.print(w, up, func() { announceContainer(w, up) }); err != nil {
@@ -52,11 +53,11 @@ func announceContainer(w io.Writer, up *standalone.Running) {
 	const epx = "docker exec CONTAINER epx"
 	fmt.Fprintf(w, "\nepx is ready. These URLs work on the host if each port is published under its own number.\n")
 	fmt.Fprintf(w, "  Gateway   %s (%s url adds the credentials)\n", up.Gateway, epx)
-	fmt.Fprintf(w, "  API       %s\n", up.API)
+	fmt.Fprintf(w, "  API       %s (%s env prints its token)\n", up.API, epx)
 	fmt.Fprintf(w, "  Console   %s (%s console prints a link)\n\n", up.Console, epx)
 	if up.Site == "" {
 		fmt.Fprintf(w, "Next, run:\n  docker exec -i CONTAINER epx import - --source acme <list.txt\n  curl -x \"$(%s url)\" https://example.com/\n\n", epx)
 		return
 	}
-	fmt.Fprintf(w, "Next, run:\n  %s create pool first --replicas 3\n  curl --noproxy '' -x \"$(%[1]s url)\" %s/\n\n", epx, up.Site)
+	fmt.Fprintf(w, "This volume is a demo. Next, run:\n  %s create pool first --replicas 3\n  curl --noproxy '' -x \"$(%[1]s url)\" %s/\n\n", epx, up.Site)
 }

@@ -59,7 +59,7 @@ func (v *vendorFlags) register(cmd *cobra.Command) {
 	f.Int32Var(&v.maxLeases, "max-concurrent-leases", 0, "maximum `NUMBER` of concurrent leases on the whole account (default: no limit)")
 	v.prices.Register(f)
 	f.Var(&v.limit, "budget", "stop the vendor's traffic at this cost or volume, such as 20/day or 50G/month; see epx create budget")
-	f.StringVar(&v.probeURL, "probe-url", "", "`URL` that health checks fetch through the vendor")
+	f.StringVar(&v.probeURL, "probe-url", "", "`URL` that health checks fetch through the vendor (default "+v1alpha1.DefaultProbeURL+")")
 	f.DurationVar(&v.probeInterval, "probe-interval", 0, "time between health checks (default 5m)")
 	f.StringVar(&v.checkURL, "check-url", "", "`URL` that returns the caller's address, to check that one ID keeps its exit and two IDs differ")
 	f.BoolVar(&v.dryRun, "dry-run", false, "print the Proxy and the Budget, without the Secret, instead of creating them; epx apply --dry-run checks them")

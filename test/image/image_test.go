@@ -58,6 +58,9 @@ func TestImage_RunsTheDemoAndKeepsItsStateAcrossContainers(t *testing.T) {
 			if code != 0 {
 				t.Errorf("SIGTERM ended the container with %d", code)
 			}
+			if strings.Contains(c.printed(), "Not deleted") {
+				t.Error("the container says that its local proxies remain")
+			}
 		}
 		began = time.Now()
 		c = h.run()

@@ -12,6 +12,8 @@ const skipDrainsSignal = syscall.Signal(0)
 
 func kill(int, syscall.Signal) error { return errors.ErrUnsupported }
 
+func ownerOf(os.FileInfo) int { return os.Geteuid() }
+
 func tryFlock(*os.File) error { return errors.ErrUnsupported }
 
 func childAttributes() *syscall.SysProcAttr { return nil }

@@ -56,8 +56,11 @@ func Up(ctx context.Context, dir Dir, o Options) error {
 			stop()
 		}
 	}()
-	if err := dir.create(); err != nil {
+	if err := dir.checkOwner(); err != nil {
 		return err
+	}
+	if err := dir.create(); err != nil {
+		return dir.withOwnerAdvice(err)
 	}
 	// A directory with objects is started even on a full disk, because deleting its instances needs that.
 	space := dir.CheckSpace()
@@ -65,7 +68,7 @@ func Up(ctx context.Context, dir Dir, o Options) error {
 		return space
 	}
 	if err := s.open(); err != nil {
-		return errors.Join(err, space)
+		return errors.Join(dir.withOwnerAdvice(err), space)
 	}
 	if err := s.start(ctx); err != nil {
 		return errors.Join(err, dir.CheckSpace())
@@ -102,7 +105,7 @@ func (s *supervisor) open() error {
 	case s.state.DiscoveryToken == "":
 		s.state = newState(s.Demo)
 	case s.Demo && !s.state.Demo:
-		return fmt.Errorf("%s is in use and is not a demo; pass another --data-dir with --demo", s.dir)
+		return fmt.Errorf("%s is in use and is not a demo; pass another --data-dir with --demo, or give the container another volume", s.dir)
 	}
 	for _, name := range []string{socketDir, keysDir, logsDir} {
 		if err := os.MkdirAll(s.dir.path(name), 0o700); err != nil {
