@@ -74,7 +74,9 @@ func (r *runner) baseline(ctx context.Context, m mutant) (time.Duration, error) 
 
 func (r *runner) test(ctx context.Context, m mutant, limit time.Duration) (output string, failed bool) {
 	cmd := exec.CommandContext(ctx, "go", "test", "-v", "-count=1", "-vet=off", "-failfast", "-timeout="+limit.String(), "-run", "^"+m.test+"$"+m.sub, m.pkg)
-	cmd.Dir, cmd.Env = r.dir, append(os.Environ(), "TEST_ALL=1")
+	mark := "MUTATION_DIR=" + r.dir
+	defer killOrphans(mark)
+	cmd.Dir, cmd.Env = r.dir, append(os.Environ(), "TEST_ALL=1", mark)
 	out, err := cmd.CombinedOutput()
 	return string(out), err != nil
 }

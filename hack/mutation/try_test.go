@@ -3,10 +3,12 @@ package main
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
@@ -43,4 +45,36 @@ func TestSkipped(t *testing.T) { t.Skip() }
 			t.Errorf("%s%s with %q: got %v, want %q", c.test, c.sub, c.to, err, c.want)
 		}
 	}
+}
+
+func TestTry_EndsWhatATestLeavesRunning(t *testing.T) {
+	tier.Full(t, "it compiles and runs a test")
+	if _, err := os.Stat("/proc/self/environ"); err != nil {
+		t.Skip("it needs /proc")
+	}
+	r := &runner{dir: t.TempDir()}
+	for name, text := range map[string]string{
+		"go.mod": "module m\n",
+		"m_test.go": `package m
+import ("fmt"; "os/exec"; "testing")
+func TestLeaves(t *testing.T) {
+	server := exec.Command("sleep", "100")
+	if err := server.Start(); err != nil { t.Fatal(err) }
+	fmt.Printf("started /proc/%d/cmdline\n", server.Process.Pid)
+}
+`,
+	} {
+		if err := os.WriteFile(filepath.Join(r.dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	out, failed := r.test(t.Context(), mutant{pkg: ".", test: "TestLeaves"}, time.Minute)
+	path := regexp.MustCompile(`/proc/\d+/cmdline`).FindString(out)
+	if failed || path == "" {
+		t.Fatal(out)
+	}
+	eventually.True(t, "the end of the server", func() bool {
+		command, _ := os.ReadFile(path)
+		return len(command) == 0
+	})
 }
