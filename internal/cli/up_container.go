@@ -28,6 +28,9 @@ func (a *app) containerInit(dir standalone.Dir) error {
 
 // upContained listens on fixed ports of all addresses, because published ports do not reach loopback. Each of them needs credentials.
 func (a *app) upContained(cmd *cobra.Command, dir standalone.Dir, o standalone.Options) error {
+	if err := dir.CheckOwner(); err != nil {
+		return err
+	}
 	o.Listen = cmp.Or(o.Listen, netip.MustParseAddrPort("0.0.0.0:3180"))
 	o.APIListen = cmp.Or(o.APIListen, netip.MustParseAddrPort("0.0.0.0:8090"))
 	o.ConsoleListen = cmp.Or(o.ConsoleListen, netip.MustParseAddrPort("0.0.0.0:8091"))

@@ -148,6 +148,18 @@ func checkReaping(t *testing.T, c *container) {
 	patience.True(t, "two orphans to be reaped", func() bool { return len(children(c.process.Pid, "egress-proxy")) <= 1 })
 }
 
+// checkOtherUsers starts the volume of a stopped container as root and as a stranger. Both must fail, and say whose it has to be.
+func checkOtherUsers(t *testing.T, h *host) {
+	owner := h.id
+	defer func() { h.id = owner }()
+	for id, want := range map[string]string{"0": "belongs to the user " + owner, "1000": "runs as the user 1000, who must own /data/epx"} {
+		h.id = id
+		if c := h.start(); c.wait() != 1 || !strings.Contains(c.printed(), want) {
+			t.Errorf("as the user %s, the container ended with %d and printed %q, want %q", id, c.wait(), c.printed(), want)
+		}
+	}
+}
+
 func TestImage_ExitsFromEachContainersAddressAsAnyUser(t *testing.T) {
 	h := newHost(t)
 	h.id = "4321"
@@ -167,6 +179,7 @@ func TestImage_ExitsFromEachContainersAddressAsAnyUser(t *testing.T) {
 	// An edit of the providers file must not keep its exit from being updated.
 	h.shell(`echo "    allowDestinations: [$2/32]" >>"$1/epx/providers.yaml"`, h.volume, hostAddress)
 	c.end(syscall.SIGTERM)
+	checkOtherUsers(t, h)
 	c = h.run(allow)
 	c.epx("create", "pool", "own", "--probe-url", site.URL, "--timeout", "3m")
 	gateway := c.epx("url")

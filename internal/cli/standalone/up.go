@@ -56,9 +56,6 @@ func Up(ctx context.Context, dir Dir, o Options) error {
 			stop()
 		}
 	}()
-	if err := dir.checkOwner(); err != nil {
-		return err
-	}
 	if err := dir.create(); err != nil {
 		return dir.withOwnerAdvice(err)
 	}
