@@ -49,7 +49,7 @@ func TestDown_SaysWhatStaysAtACloud(t *testing.T) {
 	waiting.Stderr = &stderr
 	c.check(waiting.Start())
 	eventually.True(t, "the VM being rented", func() bool { return len(slow.Machines()) == 1 })
-	u.expect(0, fmt.Sprintf(", %d instances of the provider small.", len(c.Machines())), "down")
+	u.expect(0, fmt.Sprintf(", %d instances of the provider small. Cloud VMs keep costing money.", len(c.Machines())), "down")
 	_ = waiting.Wait() // The exit code tells.
 	result{stderr: stderr.String(), code: waiting.ProcessState.ExitCode()}.reads(t, 3, "epx: epx up has stopped", "billed")
 }

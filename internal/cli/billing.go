@@ -88,10 +88,15 @@ func countInstances(ctx context.Context, c kube.Client, owner kube.Object) (inst
 	n.free = len(providers) > 0
 	for name := range providers {
 		var health v1alpha1.ProviderHealth
-		_ = c.Get(ctx, kube.ObjectKey{Name: name}, &health) // A provider of an unknown type may be a cloud.
-		n.free = n.free && (health.Status.Type == "local" || health.Status.Type == "kubernetes" || health.Status.Type == "kvm")
+		_ = c.Get(ctx, kube.ObjectKey{Name: name}, &health) // The type then stays unknown.
+		n.free = n.free && !mayBill(health.Status.Type)
 	}
 	return n, nil
+}
+
+// mayBill reports whether the instances of a provider's type may cost money. Those of an unknown type may.
+func mayBill(providerType string) bool {
+	return providerType != "local" && providerType != "kubernetes" && providerType != "kvm"
 }
 
 // hasInstance reports whether p has an instance, or has requested one that may still appear.

@@ -84,11 +84,11 @@ func (a *app) sayWhatStays(ctx context.Context, w io.Writer) {
 	var parts []string
 	warning := ""
 	for _, provider := range slices.Sorted(maps.Keys(instances)) {
-		local := a.providerType(ctx, provider) == "local"
-		if local && a.contained {
+		providerType := a.providerType(ctx, provider)
+		if providerType == "local" && a.contained {
 			continue // They stop with the container.
 		}
-		if !local {
+		if mayBill(providerType) {
 			warning = billed
 		}
 		parts = append(parts, fmt.Sprintf("%s of the provider %s", counted(instances[provider], "instance", "instances"), provider))
