@@ -134,16 +134,26 @@ func (a *app) kubeConfig() (*rest.Config, string, error) {
 	loader := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules, &clientcmd.ConfigOverrides{CurrentContext: a.context})
 	config, err := loader.ClientConfig()
 	switch {
-	case clientcmd.IsEmptyConfig(err) && (a.clientOnly || a.apiURL != ""):
-		return nil, "", a.noKubeconfig()
 	case clientcmd.IsEmptyConfig(err):
-		return nil, "", unreachablef("found neither a running epx up nor a kubeconfig; run epx up, or set KUBECONFIG to use a cluster")
+		return nil, "", a.noKubeconfig()
 	case err != nil:
 		return nil, "", unreachablef("reading the kubeconfig: %w", err)
 	}
 	config.QPS, config.UserAgent = -1, "epx"
 	namespace, _, err := loader.Namespace()
 	return config, cmp.Or(a.namespace, namespace), err
+}
+
+// noKubeconfig is the error for a missing kubeconfig.
+func (a *app) noKubeconfig() error {
+	switch {
+	case a.apiURL != "":
+		return unreachablef("this command needs the Kubernetes API, and there is no kubeconfig; set KUBECONFIG to use a cluster, " +
+			"or run the command where epx up runs. For the all-in-one image, use docker exec -i epx epx")
+	case a.clientOnly:
+		return unreachablef("found no installation; set EGRESS_API and DISCOVERY_TOKEN, or set KUBECONFIG to use a cluster.\n%w", errClientOnly)
+	}
+	return unreachablef("found neither a running epx up nor a kubeconfig; run epx up, or set KUBECONFIG to use a cluster")
 }
 
 // kube connects to the Kubernetes API, and returns the namespace for changes.

@@ -15,15 +15,6 @@ Run commands inside it, and stop it, with:
 To crawl from here, set EGRESS_API and DISCOVERY_TOKEN as docker exec epx epx env prints them.
 docs/getting-started/quickstart.md says how to build the image.`)
 
-// noKubeconfig is the error for a missing kubeconfig on a system other than Linux.
-func (a *app) noKubeconfig() error {
-	if a.apiURL != "" {
-		return unreachablef("this command needs the Kubernetes API, and there is no kubeconfig; set KUBECONFIG to use a cluster, " +
-			"or run the command where epx up runs, in the all-in-one image with docker exec -i epx epx")
-	}
-	return unreachablef("found no installation; set EGRESS_API and DISCOVERY_TOKEN, or set KUBECONFIG to use a cluster.\n%w", errClientOnly)
-}
-
 // programName returns how the user runs this program, given its first argument, and whether kubectl runs it as a plugin.
 func programName(goos, first string) (name string, plugin bool) {
 	if goos == "windows" {
