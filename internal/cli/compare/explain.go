@@ -65,7 +65,7 @@ func (r *Report) explainTotalBlock(q Question) {
 	r.Message = fmt.Sprintf("%s blocks every exit that was tried, of %s.", q.Host, q.names(r.Groups))
 	usedUp := slices.DeleteFunc(slices.Clone(r.Groups), func(g Group) bool { return !g.usedUp() })
 	if len(usedUp) > 0 {
-		r.Message += fmt.Sprintf(" Every exit of %s was already in cooldown after a ban, so no fresh address of it could be tried. "+
+		r.Message += fmt.Sprintf(" Every exit of %s was already in cooldown after a ban, so no unused address could be tried. "+
 			"If the site bans an address after some pages, more addresses or a lower rate help.", q.names(usedUp))
 		r.Next = step("See how many pages the exits got before their bans", "epx", "usage", "--by", "site")
 		return
