@@ -183,8 +183,8 @@ func TestRejectedCredentialsAreReportedOnceBeforeTheVerdict(t *testing.T) {
 		r.store.Apply(proxy("a"))
 		r.start()
 		for _, want := range [][]string{{"a Unknown NotProbed"}, nil, {"a Unhealthy ProxyAuthFailed"}} {
-			for len(r.pending) == 0 {
-				r.pass(100 * time.Millisecond)
+			for waited := time.Duration(0); len(r.pending) == 0 && waited < time.Minute; waited += time.Second {
+				r.pass(time.Second)
 			}
 			r.end(r.take(), bad(v1alpha1.ReasonProxyAuthFailed))
 			r.expect(want...)
