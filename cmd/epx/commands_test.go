@@ -11,7 +11,6 @@ import (
 	"net/http/httptest"
 	"net/url"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -209,9 +208,6 @@ func runSetsVariables(u *user) {
 	u.expect(127, "no-such-program", "run", "--", "no-such-program")
 	if got := u.epx("run", "printenv", "NODE_USE_ENV_PROXY"); got != "1" {
 		u.t.Errorf("NODE_USE_ENV_PROXY is %q", got)
-	}
-	if _, err := exec.LookPath("curl"); err != nil {
-		u.t.Skip("the rest needs curl")
 	}
 	// No proxy has this attribute, so the gateway rejects whatever reaches it.
 	status := func(u *user, address string) result {

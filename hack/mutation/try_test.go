@@ -50,7 +50,7 @@ func TestSkipped(t *testing.T) { t.Skip() }
 func TestTry_EndsWhatATestLeavesRunning(t *testing.T) {
 	tier.Full(t, "it compiles and runs a test")
 	if _, err := os.Stat("/proc/self/environ"); err != nil {
-		t.Skip("it needs /proc")
+		t.Skip("orphans are found through /proc, which only Linux has")
 	}
 	r := &runner{dir: t.TempDir()}
 	for name, text := range map[string]string{
