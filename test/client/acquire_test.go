@@ -78,7 +78,7 @@ func TestNoMatchSaysWhy(t *testing.T) {
 	c := r.client()
 	_, err := c.Acquire(t.Context(), client.Request{Wait: time.Hour})
 	var none *client.NoMatchError
-	if !errors.As(err, &none) || none.Considered != 0 || none.RetryAfter != 0 {
+	if !errors.As(err, &none) || *none != (client.NoMatchError{}) {
 		t.Fatalf("error is %v, want a NoMatchError at once: waiting is no use", err)
 	}
 	r.put("a")
