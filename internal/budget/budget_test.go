@@ -139,6 +139,43 @@ func TestABudgetIsExceededByAtMostTwoSecondsOfTrafficAndIsUsedUp(t *testing.T) {
 	})
 }
 
+func TestNoGatewayIsStoppedEarlyWhileAllGetResponses(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		w := newWorld(rapid.Int64Range(1, 20_000).Draw(t, "limit"))
+		t.Repeat(map[string]func(*rapid.T){
+			"start": func(t *rapid.T) {
+				g := w.newGateway(rapid.Int64Range(0, 1000).Draw(t, "rate"))
+				w.gateways = append(w.gateways, g)
+				w.report(g, false)
+			},
+			"tick": func(*rapid.T) { w.run(tick) },
+			"": func(t *rapid.T) {
+				for _, g := range w.gateways {
+					if state := g.State(w.now); state != budget.Open && w.billed < w.spec.Limit {
+						t.Fatalf("gateway %s has state %d after %d of %d bytes", g.id, state, w.billed, w.spec.Limit)
+					}
+				}
+			},
+		})
+	})
+}
+
+func TestNothingIsWithheldForAGatewayThatReturnsWithoutAReserve(t *testing.T) {
+	w := newWorld(1000, 10)
+	w.run(time.Second)
+	returning := w.gateways[0]
+	returning.link = cutOff
+	w.run(time.Minute)
+	returning.link = connected
+	w.report(returning, false)
+
+	other := w.newGateway(0)
+	allowed := w.book.Settle(other.id, []budget.Spending{other.Spending(w.now)}, false, w.now)["uid"]
+	if allowed.Withheld || allowed.Left != w.spec.Limit-w.billed {
+		t.Errorf("after %d bytes, another gateway is allowed %+v", w.billed, allowed)
+	}
+}
+
 func TestABudgetRefillsAtTheEndOfItsPeriodInUTC(t *testing.T) {
 	for period, end := range map[budget.Period]time.Time{
 		budget.Day: time.Date(2027, 1, 31, 0, 0, 0, 0, time.UTC), budget.Month: time.Date(2027, 2, 1, 0, 0, 0, 0, time.UTC),

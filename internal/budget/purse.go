@@ -17,7 +17,8 @@ type Spending struct {
 	Confirmed Spend `json:"confirmed,omitzero"`
 	// Reserve is what the gateway still holds of an earlier Allowance, and keeps if the response to this report is lost.
 	Reserve int64 `json:"reserve,omitzero"`
-	// Unanswered says that its recent reports have got no response, so that it is spending that reserve.
+	// Unanswered says that its recent reports have got no response, so that it is spending that reserve. A gateway without a reserve,
+	// such as a new one, spends nothing until it gets a response, so nothing needs to be withheld for it.
 	Unanswered bool `json:"unanswered,omitzero"`
 	// Place is equal only for gateways that cannot serve at the same time, such as one that was killed and its successor. It can be empty.
 	Place string `json:"place,omitzero"`
@@ -83,9 +84,10 @@ func (p *Purse) State(now time.Time) State {
 
 // Spending returns what the next report says.
 func (p *Purse) Spending(now time.Time) Spending {
-	s := Spending{Budget: p.Spec.ID, Total: p.total, Confirmed: p.confirmed, Unanswered: now.Sub(p.asked) >= leftValidity}
+	reserve := p.reserve(now)
+	s := Spending{Budget: p.Spec.ID, Total: p.total, Confirmed: p.confirmed, Unanswered: reserve > 0 && now.Sub(p.asked) >= leftValidity}
 	if p.allowance.Measure == p.Spec.Measure {
-		s.Reserve = p.reserve(now)
+		s.Reserve = reserve
 	}
 	return s
 }
