@@ -216,7 +216,7 @@ func (s *Server) takeReport(x *exchange, r *http.Request, gateway string) {
 			s.o.Gateway.Working(key)
 		}
 	}
-	for _, u := range in.Usage {
+	for _, u := range s.receipts.uncounted(gateway, &in, s.o.Clock.Now()) {
 		s.countUsage(&u)
 	}
 	out := gatewayapi.ReportResponse{Extended: map[string]gatewayapi.Millis{}, Gateways: int(s.watchers.Load())}

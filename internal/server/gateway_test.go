@@ -15,6 +15,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
 const gatewayToken = "gateway-token-SENTINEL"
@@ -107,6 +108,33 @@ func TestReport_ABanCountsOnceAndOnlyForTheCurrentInstance(t *testing.T) {
 	_, uses := f.ledger.Observe(pool, []string{"a", "b"})
 	if reports := f.ledger.Stats().Reports[lease.ResultBanned]; uses[0].Bans != 1 || uses[1].Bans != 0 || reports != 1 {
 		t.Errorf("the pool sees %+v, and the metric counts %d", uses, reports)
+	}
+}
+
+func TestReport_EachNumberedRowOfUsageCountsOnce(t *testing.T) {
+	f := newFixture(t, withGateways)
+	for _, step := range []struct {
+		what        string
+		first       uint64
+		connections []int64
+		want        string
+	}{
+		{"a gateway that has reported to an earlier leader", 7, []int64{1, 10}, "11"},
+		{"the same rows and a new one", 7, []int64{1, 10, 100}, "111"},
+		{"a report that has been overtaken", 7, []int64{1, 10}, "111"},
+		{"the longer report again", 7, []int64{1, 10, 100}, "111"},
+		{"the next row", 10, []int64{1000}, "1111"},
+		{"an older gateway, which has no numbers", 0, []int64{1}, "1112"},
+		{"its next report", 0, []int64{1}, "1113"},
+	} {
+		report := gatewayapi.Report{FirstUsage: step.first}
+		for _, n := range step.connections {
+			report.Usage = append(report.Usage, gatewayapi.Usage{Principal: "team", Target: "shop.example", Connections: n})
+		}
+		f.asGateway(t, http.MethodPost, gatewayapi.ReportPath, report)
+		if got := requestsByKey(f.activityOf(t, testToken, client.ActivityQuery{})); got != "shop.example="+step.want {
+			t.Errorf("after %s: got %s, want %s", step.what, got, step.want)
+		}
 	}
 }
 

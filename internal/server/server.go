@@ -27,6 +27,7 @@ type Server struct {
 	summaries *readers
 	recent    *recentQueries
 	running   runningRequests
+	receipts  usageReceipts
 	// watchers counts the gateways that are connected.
 	watchers atomic.Int32
 	// stopping is closed when the shutdown begins.

@@ -70,6 +70,7 @@ func (g *Gateway) report(ctx context.Context, kind reportKind) {
 		g.fundLocked(r.Spending, nil, sent)
 		return
 	}
+	g.outbox.confirm(r)
 	g.fundLocked(r.Spending, resp.Allowances, sent)
 	now := g.o.Clock.Now()
 	if g.connected { // an operator that is stopping counts too few
@@ -109,7 +110,7 @@ func (g *Gateway) compose(kind reportKind, now time.Time) *gatewayapi.Report {
 		for t := range g.tries {
 			g.meterLocked(t, now)
 		}
-		r.Usage = g.usage.take()
+		g.outbox.fill(r, &g.usage)
 		r.Extend = g.tendHoldsLocked(now)
 		r.Probe = slices.Collect(maps.Keys(g.failing))
 		r.Working = slices.Collect(maps.Keys(g.working))
@@ -155,5 +156,4 @@ func (g *Gateway) keepLocked(r *gatewayapi.Report) {
 		g.released = append(g.released, r.Release...)
 	}
 	g.exits.spent = append(g.exits.spent, r.Spent...) // a session gets no further exit while the operator is away
-	g.usage.putBack(r.Usage, g.shared)
 }

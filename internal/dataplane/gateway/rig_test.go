@@ -206,6 +206,8 @@ type replica struct {
 	*gateway.Gateway
 	server  *forwardproxy.Server
 	address string
+	// stop returns when the gateway has sent its last report.
+	stop func()
 }
 
 func (r *rig) startGateway(change ...func(*gateway.Options)) *replica {
@@ -214,7 +216,7 @@ func (r *rig) startGateway(change ...func(*gateway.Options)) *replica {
 		c(&o)
 	}
 	g := &replica{rig: r, Gateway: gateway.New(o)}
-	r.background(g.Run)
+	g.stop = r.background(g.Run)
 	g.server, g.address, _ = r.serve(forwardproxy.Config{Backend: g.Gateway, MaxConnections: o.MaxConnections, DisplaceIdle: g.Shared, Name: "egress-gateway", CodeAsReason: true, SOCKS5: true, IdleTimeout: time.Hour})
 	if o.Token == gatewayToken {
 		eventually.True(r, "the gateway is ready", g.Ready)

@@ -55,21 +55,27 @@ func (log *usageLog) take() (rows []gatewayapi.Usage) {
 	return rows
 }
 
-// putBack adds rows that could not be delivered.
-func (log *usageLog) putBack(rows []gatewayapi.Usage, shared bool) {
-	for _, lost := range rows {
-		u := log.row(usageKey{lost.Proxy, lost.Group, lost.Principal, lost.Target}, shared)
-		u.Connections += lost.Connections
-		u.Failures += lost.Failures
-		u.OfProxy.Connections += lost.OfProxy.Connections
-		u.OfProxy.Failures += lost.OfProxy.Failures
-		u.BytesUp += lost.BytesUp
-		u.BytesDown += lost.BytesDown
-		u.Results.Add(lost.Results)
-		u.Cost = u.Cost.Plus(lost.Cost)
-		u.Latency += lost.Latency
-		u.RateLimitedTries += lost.RateLimitedTries
-		u.Rule = cmp.Or(u.Rule, lost.Rule)
+// usageOutbox has the rows that have been sent without a response so far. The operator may have counted them, so they are sent again
+// unchanged and with the same numbers.
+type usageOutbox struct {
+	rows []gatewayapi.Usage
+	// confirmed counts the rows before them.
+	confirmed uint64
+}
+
+// fill puts the rows into r. Newer traffic stays in log, where it is bounded, until they are confirmed or the gateway is exiting.
+func (o *usageOutbox) fill(r *gatewayapi.Report, log *usageLog) {
+	if len(o.rows) == 0 || r.Leaving {
+		o.rows = append(o.rows, log.take()...)
+	}
+	r.Usage = o.rows
+	r.FirstUsage = o.confirmed + 1
+}
+
+// confirm drops the rows of r, which has got a response.
+func (o *usageOutbox) confirm(r *gatewayapi.Report) {
+	if len(r.Usage) > 0 {
+		*o = usageOutbox{confirmed: o.confirmed + uint64(len(r.Usage))}
 	}
 }
 

@@ -219,10 +219,13 @@ type Report struct {
 	// Working names proxies through which a site has sent data since the last report.
 	Working []string `json:"working,omitempty"`
 	// Probe names proxies that have failed.
-	Probe   []string `json:"probe,omitempty"`
-	Usage   []Usage  `json:"usage,omitempty"`
-	Leaving bool     `json:"leaving,omitzero"`
-	Bans    []Ban    `json:"bans,omitempty"`
+	Probe []string `json:"probe,omitempty"`
+	Usage []Usage  `json:"usage,omitempty"`
+	// FirstUsage is the number of the first row of Usage. A gateway numbers its rows from 1, and repeats them until it gets a response.
+	// Older gateways leave it out.
+	FirstUsage uint64 `json:"firstUsage,omitzero"`
+	Leaving    bool   `json:"leaving,omitzero"`
+	Bans       []Ban  `json:"bans,omitempty"`
 	// Spent names exits of sessions that a site has refused, or that the vendor cannot serve.
 	Spent []SpentExit `json:"spent,omitempty"`
 	// Blocked replaces the groups that the gateway has reported as blocked. It is left out of a report that is Uncounted.
