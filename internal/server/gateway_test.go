@@ -30,11 +30,16 @@ func member(pool, exit string) func(*fleet.Proxy) {
 // asGateway sends a message of the gateways' protocol, and returns a decoder for the response.
 func (f *fixture) asGateway(t *testing.T, method, path string, message any) *jsontext.Decoder {
 	t.Helper()
+	return f.asNamedGateway(t, "g", method, path, message)
+}
+
+func (f *fixture) asNamedGateway(t *testing.T, id, method, path string, message any) *jsontext.Decoder {
+	t.Helper()
 	var body bytes.Buffer
 	if message != nil {
 		json.MarshalWrite(&body, message)
 	}
-	req, _ := http.NewRequestWithContext(t.Context(), method, "http://"+f.addr+path+"?id=g", &body)
+	req, _ := http.NewRequestWithContext(t.Context(), method, "http://"+f.addr+path+"?id="+id, &body)
 	req.Header.Set("Authorization", "Bearer "+gatewayToken)
 	resp, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(req)
 	if err != nil || resp.StatusCode != http.StatusOK {
@@ -134,6 +139,23 @@ func TestReport_EachNumberedRowOfUsageCountsOnce(t *testing.T) {
 		f.asGateway(t, http.MethodPost, gatewayapi.ReportPath, report)
 		if got := requestsByKey(f.activityOf(t, testToken, client.ActivityQuery{})); got != "shop.example="+step.want {
 			t.Errorf("after %s: got %s, want %s", step.what, got, step.want)
+		}
+	}
+}
+
+func TestReport_ANewGatewayMakesTheOperatorForgetOnlyOldReceipts(t *testing.T) {
+	for silence, want := range map[time.Duration]string{receiptMemory: "new=1", receiptMemory + time.Second: "new=1 old=1"} {
+		f := newFixture(t, withGateways)
+		report := func(gateway string) {
+			row := gatewayapi.Usage{Principal: "team", Target: gateway, Connections: 1}
+			f.asNamedGateway(t, gateway, http.MethodPost, gatewayapi.ReportPath, gatewayapi.Report{Usage: []gatewayapi.Usage{row}, FirstUsage: 1})
+		}
+		report("old")
+		f.clock.Step(silence) // The activity no longer shows that report.
+		report("new")
+		report("old")
+		if got := requestsByKey(f.activityOf(t, testToken, client.ActivityQuery{})); got != want {
+			t.Errorf("after %s: got %s, want %s", silence, got, want)
 		}
 	}
 }
