@@ -114,7 +114,8 @@ type Gateway struct {
 	// usage, failing and working have not been reported yet. The last two have the names of proxies.
 	usage            usageLog
 	failing, working map[string]struct{}
-	outbox           usageOutbox
+	// outbox has the usage that has been reported, but not confirmed.
+	outbox usageOutbox
 	// known is what inspected responses have shown, as of the last sweep at swept.
 	known     *blocks.Table
 	swept     time.Time
