@@ -176,6 +176,21 @@ func TestNothingIsWithheldForAGatewayThatReturnsWithoutAReserve(t *testing.T) {
 	}
 }
 
+func TestTheReserveOfAGatewayThatGetsNoResponsesIsWithheld(t *testing.T) {
+	w := newWorld(1000, 0)
+	w.run(time.Second)
+	unanswered := w.gateways[0]
+	unanswered.link = responsesLost
+	w.run(2 * time.Second)
+
+	w.gateways = append(w.gateways, w.newGateway(10))
+	w.run(time.Minute)
+	unanswered.rate = 10 // It has not heard of what the other one has spent.
+	if w.run(time.Minute); w.billed != w.spec.Limit {
+		t.Errorf("%d bytes were sent, want %d", w.billed, w.spec.Limit)
+	}
+}
+
 func TestABudgetRefillsAtTheEndOfItsPeriodInUTC(t *testing.T) {
 	for period, end := range map[budget.Period]time.Time{
 		budget.Day: time.Date(2027, 1, 31, 0, 0, 0, 0, time.UTC), budget.Month: time.Date(2027, 2, 1, 0, 0, 0, 0, time.UTC),
