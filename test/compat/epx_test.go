@@ -6,10 +6,12 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"reflect"
 	"regexp"
 	"strings"
 	"testing"
 
+	"github.com/go-logr/logr"
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -18,9 +20,13 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cloudcheck"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/compare"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/importer"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/authority"
 	"github.com/egress-proxies/egress-proxies-operator/internal/server"
 	"github.com/egress-proxies/egress-proxies-operator/internal/usage"
+	api "github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
 func epx(args ...string) (stdout string, code int) {
@@ -67,26 +73,42 @@ func epxCommands(*testing.T) (out []string) {
 	return out
 }
 
-// epxOutput lists the exit codes and JSON fields of commands against a real API. test/upgrade covers the commands that need epx up.
-func epxOutput(t *testing.T) (out []string) {
+// serveAPI points epx at a real API, which has the leases of the samples, some usage and a CA.
+func serveAPI(t *testing.T) {
 	l := startLedger(t, nil, 0)
 	l.fill()
-	api, err := server.New(server.Options{
+	archive := usage.NewArchive(l.clock, logr.Discard())
+	archive.Loaded()
+	archive.Add(principal, site, "crawl/pool/own", figures(1))
+	certificate, key, err := authority.Generate(sampleTime())
+	must(t, err)
+	ca, err := authority.Parse(certificate, key)
+	must(t, err)
+	s, err := server.New(server.Options{
 		BindAddress: "127.0.0.1:0", Token: "token", Fleet: l.fleet, Ledger: l.Ledger, Clock: l.clock, Usage: usage.New(l.clock),
 		Gateway: server.GatewayOptions{Token: "token-of-the-gateways", URL: "http://gateway.test:3128"},
+		Archive: archive, Activity: usage.NewActivity(l.clock), Inspection: server.InspectionOptions{Authority: func() *authority.Authority { return ca }},
 	})
 	must(t, err)
-	background(t, api.Start)
-	address, err := api.Addr(t.Context())
+	background(t, s.Start)
+	address, err := s.Addr(t.Context())
 	must(t, err)
 	t.Setenv("EGRESS_API", "http://"+address.String())
 	t.Setenv("EPX_DATA_DIR", t.TempDir())
 	t.Setenv("KUBECONFIG", t.TempDir()+"/none")
 	t.Setenv("DISCOVERY_TOKEN", "token")
+}
+
+// epxOutput lists the exit codes and JSON fields of commands against a real API. test/upgrade covers the commands that need epx up.
+func epxOutput(t *testing.T) (out []string) {
+	serveAPI(t)
 	for _, command := range []string{
 		"status", "get proxies", "get leases", "get cooldowns", "url --session cart", "doctor --attr name=nobody",
 		"import - --dry-run --show-secrets --attr country=de", "ban crawl/plain --target shop.example", "unban crawl/plain",
 		"get proxies nobody", "ban --session nobody", "get nothing", "url --no-such-flag", "env",
+		"ca", "url --inspect", "usage --since 2020-01-01", "top", "requests", "get presets", "get presets nobody",
+		"create site shop.example --dry-run --banned-text captcha --rate 20/s", "create budget acme --dry-run --limit 20/day",
+		"create vendor acme --dry-run --preset oxylabs --endpoint vendor.test:7777 --probe-url http://probe.test/ --budget 50G/month",
 	} {
 		text, code := epx(strings.Fields(command + " -o json")...)
 		out = append(out, fmt.Sprintf("epx %s: exits with %d", command, code))
@@ -94,6 +116,33 @@ func epxOutput(t *testing.T) (out []string) {
 		if json.Unmarshal([]byte(text), &value) == nil {
 			out = append(out, fieldsOf("epx "+command+": ", value)...)
 		}
+	}
+	table, _ := epx("usage", "--since", "2020-01-01", "-o", "csv")
+	header, _, _ := strings.Cut(table, "\n")
+	for i, column := range strings.Split(header, ",") {
+		out = append(out, fmt.Sprintf("epx usage -o csv: column %d is %s", i+1, column))
+	}
+	presets, _ := epx("get", "presets", "-o", "json")
+	var all []struct{ Name string }
+	must(t, json.Unmarshal([]byte(presets), &all))
+	for _, preset := range all {
+		out = append(out, "epx create vendor --preset "+preset.Name)
+	}
+	return append(out, epxReports()...)
+}
+
+// epxReports lists the JSON fields that only traffic through a gateway or a cloud would fill, from the types that the commands print.
+func epxReports() (out []string) {
+	for command, report := range map[string]any{
+		"top": api.Activity{}, "requests": []api.RecentRequest{}, "doctor --compare": compare.Report{}, "doctor --provider": cloudcheck.Report{},
+	} {
+		out = append(out, encoded("epx "+command+" prints ", reflect.TypeOf(report))...)
+	}
+	for _, value := range []any{
+		compare.Works, compare.BlocksSomeExits, compare.BlocksGroup, compare.BlocksEveryone, compare.ForbidsURL, compare.RateLimited,
+		compare.BlocksHandshake, compare.NoResponse, compare.Failed, compare.Unknown, compare.PerAddress, compare.InTotal,
+	} {
+		out = append(out, fmt.Sprint("epx doctor --compare prints the value ", value))
 	}
 	return out
 }

@@ -10,8 +10,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/budget"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/egressgateway"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
+	sites "github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
 
 func gatewayFlags(*testing.T) []string {
@@ -32,6 +35,9 @@ func gatewayNames(t *testing.T) (out []string) {
 	}
 	for _, m := range matches(t, reference, "(?m)^\\| (?:Any other key, or )?`([a-z]+\\.?)(?:KEY)?` \\|") {
 		add("user name key", m[1])
+	}
+	for _, m := range matches(t, reference, "`(inspect|pin/)(?:NAMESPACE/NAME)?`") {
+		add("user name word", m[1])
 	}
 	for _, row := range matches(t, reference, `(?m)^\| ([0-9, ]+) \|([^|]+)\|`) {
 		for status := range strings.SplitSeq(row[1], ", ") {
@@ -54,12 +60,17 @@ func gatewayProtocol(*testing.T) (out []string) {
 	for name, message := range map[string]any{
 		"update": gatewayapi.Update{}, "lease request": gatewayapi.LeaseRequest{}, "lease response": gatewayapi.LeaseResponse{},
 		"report": gatewayapi.Report{}, "report response": gatewayapi.ReportResponse{},
+		"sign request": gatewayapi.SignRequest{}, "sign response": gatewayapi.SignResponse{},
+		"pace request": gatewayapi.PaceRequest{}, "pace response": gatewayapi.PaceResponse{}, "recent response": gatewayapi.RecentResponse{},
 	} {
 		out = append(out, encoded(name+" ", reflect.TypeOf(message))...)
 	}
 	for _, value := range []any{
 		gatewayapi.WatchPath, gatewayapi.LeasePath, gatewayapi.ReportPath, gatewayapi.Heartbeat, gatewayapi.Other,
 		gatewayapi.NothingMatches, gatewayapi.NothingFree, gatewayapi.SessionMismatch, gatewayapi.SessionLost, gatewayapi.Overloaded,
+		gatewayapi.SignPath, gatewayapi.PacePath, gatewayapi.RecentPath, gatewayapi.PoolGroup, gatewayapi.CheckHost, gatewayapi.CappedValidity,
+		gatewayapi.OK, gatewayapi.Banned, gatewayapi.RateLimited, gatewayapi.Relayed, gatewayapi.Failed,
+		budget.Day, budget.Month, budget.Cost, budget.Bytes, sites.AnyHost, upstream.Exhausted, upstream.NoExit, upstream.SiteProhibited,
 	} {
 		out = append(out, fmt.Sprint("constant ", value))
 	}
@@ -81,6 +92,9 @@ func encoded(path string, typ reflect.Type) (out []string) {
 	case reflect.Struct:
 		for field := range typ.Fields() {
 			name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
+			if name == "-" || !field.IsExported() && !field.Anonymous {
+				continue
+			}
 			if name != "" {
 				name = "." + name
 			}

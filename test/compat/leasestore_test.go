@@ -10,9 +10,11 @@ import (
 	"strings"
 	"testing"
 	"time"
+	"unicode/utf8"
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease/store"
@@ -21,20 +23,77 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/valkeytest"
 )
 
-var samples = flag.String("samples", "", "write samples of the lease stores to this directory")
+var samples = flag.String("samples", "", "write samples of the lease and usage stores to this directory")
 
 // storeSample is what the clients of a stored ledger know.
 type storeSample struct {
 	Epoch  string
 	Leases map[string]string
-	// Commands fill a Valkey. One server cannot read the RDB files of every other.
+	// Exit describes the vendor's exit that the session "exit" has. It is empty for releases without rotating proxies.
+	Exit string `json:",omitempty"`
+	valkeyDump
+}
+
+// valkeyDump is the content of a Valkey. One server cannot read the RDB files of every other.
+type valkeyDump struct {
 	Commands [][]any `json:",omitempty"`
+	// Binary has the values that a JSON string cannot hold, by key.
+	Binary map[string][]byte `json:",omitempty"`
+}
+
+func dump(t *testing.T, server *valkeytest.Server) valkeyDump {
+	d := valkeyDump{Binary: map[string][]byte{}}
+	for _, key := range server.Client.Keys(t.Context(), "*").Val() {
+		for field, value := range server.Client.HGetAll(t.Context(), key).Val() {
+			d.Commands = append(d.Commands, []any{"HSET", key, field, value})
+		}
+		value, err := server.Client.Get(t.Context(), key).Result()
+		switch {
+		case err != nil: // it is a hash
+		case utf8.ValidString(value):
+			d.Commands = append(d.Commands, []any{"SET", key, value})
+		default:
+			d.Binary[key] = []byte(value)
+		}
+	}
+	return d
+}
+
+// serve starts a Valkey with this content.
+func (d valkeyDump) serve(t *testing.T) *valkeytest.Server {
+	server := valkeytest.New(t, "")
+	for _, command := range d.Commands {
+		server.Do(t, command...)
+	}
+	for key, value := range d.Binary {
+		server.Do(t, "SET", key, value)
+	}
+	return server
 }
 
 func fillStore(t *testing.T, s store.Store) storeSample {
 	l := startLedger(t, s, century)
 	defer l.stop()
-	return storeSample{Leases: l.fill(), Epoch: l.Epoch()}
+	sample := storeSample{Leases: l.fill(), Epoch: l.Epoch()}
+	granted, err := l.Get(sample.Leases["exit"], principal)
+	must(t, err)
+	sample.Exit = describeExit(granted)
+	return sample
+}
+
+// describeExit returns the name of the exit of a lease, the user name that the vendor sees, and the end of its ID.
+func describeExit(l lease.Lease) string {
+	if l.Exit == nil {
+		return "none"
+	}
+	login := l.Proxy.Rotating.Finish(upstream.Proxy{Username: "customer"}, l.Exit.Exit)
+	return fmt.Sprint(l.Exit.Name, " ", login.Username, " ", l.Exit.Expires.UTC().Format(time.RFC3339))
+}
+
+func writeSample(t *testing.T, name string, sample any) {
+	text, err := json.MarshalIndent(sample, "", " ")
+	must(t, err)
+	must(t, os.WriteFile(filepath.Join(*samples, name), append(text, '\n'), 0o644))
 }
 
 func valkeyStore(server *valkeytest.Server) store.Store {
@@ -45,23 +104,11 @@ func TestLeaseStores_WriteSamples(t *testing.T) {
 	if *samples == "" {
 		t.Skip("runs at a release, with -samples")
 	}
-	write := func(name string, sample storeSample) {
-		text, err := json.MarshalIndent(sample, "", " ")
-		must(t, err)
-		must(t, os.WriteFile(filepath.Join(*samples, name), append(text, '\n'), 0o644))
-	}
-	write("leases-file.json", fillStore(t, file.New(filepath.Join(*samples, "leases.db"))))
+	writeSample(t, "leases-file.json", fillStore(t, file.New(filepath.Join(*samples, "leases.db"))))
 	server := valkeytest.New(t, "")
 	sample := fillStore(t, valkeyStore(server))
-	for _, key := range server.Client.Keys(t.Context(), "*").Val() {
-		for field, value := range server.Client.HGetAll(t.Context(), key).Val() {
-			sample.Commands = append(sample.Commands, []any{"HSET", key, field, value})
-		}
-		if value, err := server.Client.Get(t.Context(), key).Result(); err == nil {
-			sample.Commands = append(sample.Commands, []any{"SET", key, value})
-		}
-	}
-	write("leases-valkey.json", sample)
+	sample.valkeyDump = dump(t, server)
+	writeSample(t, "leases-valkey.json", sample)
 }
 
 // storedNames lists the kinds of entries that the ledger writes, with their fields.
@@ -82,19 +129,14 @@ func storedNames(t *testing.T) (out []string) {
 
 func TestFileStore_OpensWhole(t *testing.T) {
 	eachRelease(t, "leases.db", func(t *testing.T, r release) {
-		path := filepath.Join(t.TempDir(), "leases.db")
-		must(t, os.WriteFile(path, []byte(read(t, r.file("leases.db"))), 0o600))
-		checkStore(t, file.New(path), decode[storeSample](t, r.file("leases-file.json")))
+		checkStore(t, file.New(r.copyOf(t, "leases.db")), decode[storeSample](t, r.file("leases-file.json")))
 	})
 }
 
 func TestValkeyStore_OpensWhole(t *testing.T) {
 	eachRelease(t, "leases-valkey.json", func(t *testing.T, r release) {
-		server, sample := valkeytest.New(t, ""), decode[storeSample](t, r.file("leases-valkey.json"))
-		for _, command := range sample.Commands {
-			server.Do(t, command...)
-		}
-		checkStore(t, valkeyStore(server), sample)
+		sample := decode[storeSample](t, r.file("leases-valkey.json"))
+		checkStore(t, valkeyStore(sample.serve(t)), sample)
 	})
 }
 
@@ -115,6 +157,9 @@ func checkStore(t *testing.T, s store.Store, sample storeSample) {
 	l.checkRepeatedRequests()
 	l.checkDormantSessions()
 	l.checkLateReport()
+	if sample.Exit != "" {
+		l.checkVendorSessions(sample.Exit)
+	}
 	l.checkHold()
 }
 
@@ -212,6 +257,17 @@ func (l restored) checkDormantSessions() {
 func (l restored) checkLateReport() {
 	must(l.t, l.Report(l.t.Context(), l.ids["gone"], lease.Report{Principal: principal, Result: lease.ResultBanned, Target: "late.example"}))
 	l.want("the cooldowns after a report on a proxy that is gone", l.cooldowns("late.example"), []string{"gone-twin late.example banned 2129"})
+}
+
+func (l restored) checkVendorSessions(exit string) {
+	again, err := l.Acquire(l.t.Context(), requests()["exit"])
+	must(l.t, err)
+	l.want("the lease of a vendor's session", again.ID, l.ids["exit"])
+	l.want("the exit of that session", describeExit(again), exit)
+
+	spent := requests()["spent"]
+	spent.Session.Strict = true
+	l.wantRejected("a strict session whose exit was banned", spent, lease.ErrSessionLost)
 }
 
 func (l restored) checkHold() {

@@ -13,7 +13,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease/store"
+	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/rotating"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
@@ -61,6 +63,7 @@ func startLedger(t *testing.T, s store.Store, hold time.Duration) *ledger {
 	l.put("gone-twin", proxyOptions{exit: "192.0.2.2"})
 	l.put("fast", proxyOptions{group: "pair"})
 	l.put("slow", proxyOptions{group: "pair", latency: time.Second})
+	l.put("rotating", proxyOptions{external: true, rotating: true})
 	var err error
 	l.Ledger, err = lease.New(lease.Options{
 		Fleet: l.fleet, Clock: l.clock, Store: s, StoreSecret: "sample", StoreTimeout: time.Minute,
@@ -77,6 +80,7 @@ type proxyOptions struct {
 	cap         int32
 	latency     time.Duration
 	external    bool
+	rotating    bool
 }
 
 func named(name string) types.NamespacedName {
@@ -93,6 +97,13 @@ func (l *ledger) put(name string, o proxyOptions) {
 		p.Mode, p.Provider, p.Attempt = v1alpha1.ModeExternal, "", 0
 		p.Endpoint.Host = "vendor.test"
 		p.Credentials = &provider.Credentials{Username: "customer", Password: "password", Revision: "1"}
+	}
+	if o.rotating {
+		p.Endpoint.Host = "rotating.test"
+		p.Rotating = &rotating.Spec{
+			Username: "{username}[-cc-{country}]-{id}", Password: "{password}", IDs: rotating.Words(8, 36),
+			MaxAgeSeconds: int64(century / time.Second), Choices: policy.Choices{"country": {"de", "us"}},
+		}
 	}
 	subject := p.Subject()
 	l.fleet.Apply(p)
@@ -112,6 +123,8 @@ func requests() map[string]lease.Request {
 		"external": {attribute: "name", value: "vendor"},
 		"released": {attribute: "group", value: "pair", session: "ended"},
 		"gone":     {attribute: "name", value: "gone", session: "lost"},
+		"exit":     {attribute: "country", value: "us", session: "exit"},
+		"spent":    {attribute: "country", value: "de", session: "spent"},
 	} {
 		req := lease.Request{TTL: century, Principal: principal, Key: r.key, Gateway: r.gateway}
 		req.Target = site
@@ -145,5 +158,6 @@ func (l *ledger) fill() map[string]string {
 	must(t, l.Report(ctx, ids["banned"], lease.Report{Principal: principal, Result: lease.ResultBanned}))
 	must(t, l.Report(ctx, ids["external"], lease.Report{Principal: principal, Result: lease.ResultRateLimited}))
 	must(t, l.ReportProxy(ctx, l.key("plain"), lease.Report{Principal: principal, Result: lease.ResultRateLimited, Target: "other.example"}))
+	must(t, l.Report(ctx, ids["spent"], lease.Report{Principal: principal, Result: lease.ResultBanned}))
 	return ids
 }

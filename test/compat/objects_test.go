@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"reflect"
-	"slices"
 	"testing"
 	"time"
 
@@ -21,6 +21,7 @@ import (
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
+	"sigs.k8s.io/yaml"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
@@ -39,6 +40,13 @@ func TestMain(m *testing.M) {
 type release string
 
 func (r release) file(name string) string { return filepath.Join(string(r), name) }
+
+// copyOf returns the path of a copy that the test may change.
+func (r release) copyOf(t *testing.T, name string) string {
+	path := filepath.Join(t.TempDir(), name)
+	must(t, os.WriteFile(path, []byte(read(t, r.file(name))), 0o600))
+	return path
+}
 
 func (r release) owner(t *testing.T) provider.Owner {
 	return decode[struct {
@@ -63,26 +71,36 @@ func eachRelease(t *testing.T, sample string, test func(*testing.T, release)) {
 func TestObjects_PassThroughTheAPIServerWhole(t *testing.T) {
 	c, err := client.New(controlplane.Config(t), client.Options{FieldValidation: metav1.FieldValidationStrict})
 	must(t, err)
-	eachRelease(t, "proxies.yaml", func(t *testing.T, r release) {
-		ns := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{GenerateName: "stored-"}}
-		must(t, c.Create(t.Context(), ns))
-		decode[[]v1alpha1.Proxy](t, r.file("proxies.yaml"))
-		decode[[]v1alpha1.ProviderHealth](t, r.file("providerhealths.yaml"))
-		for _, stored := range slices.Concat(decode[[]object](t, r.file("proxies.yaml")), decode[[]object](t, r.file("providerhealths.yaml"))) {
-			u := &unstructured.Unstructured{Object: runtime.DeepCopyJSON(stored)}
-			u.SetNamespace(ns.Name)
-			u.SetName(ns.Name + "-" + u.GetName())
-			u.SetResourceVersion("")
-			must(t, c.Create(t.Context(), u))
-			u.Object["status"] = stored["status"]
-			must(t, c.Status().Update(t.Context(), u))
-			for _, part := range []string{"spec", "status"} {
-				if lost := missing(part, stored[part], u.Object[part]); lost != "" {
-					t.Errorf("%s %s: %s", u.GetKind(), u.GetName(), lost)
-				}
+	for sample, typed := range map[string]any{
+		"proxies.yaml": &[]v1alpha1.Proxy{}, "providerhealths.yaml": &[]v1alpha1.ProviderHealth{},
+	} {
+		t.Run(sample, func(t *testing.T) {
+			eachRelease(t, sample, func(t *testing.T, r release) {
+				must(t, yaml.UnmarshalStrict([]byte(read(t, r.file(sample))), typed))
+				passThrough(t, c, decode[[]object](t, r.file(sample)))
+			})
+		})
+	}
+}
+
+// passThrough creates the objects with their status, and checks that the API server has kept every field.
+func passThrough(t *testing.T, c client.Client, objects []object) {
+	ns := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{GenerateName: "stored-"}}
+	must(t, c.Create(t.Context(), ns))
+	for _, stored := range objects {
+		u := &unstructured.Unstructured{Object: runtime.DeepCopyJSON(stored)}
+		u.SetNamespace(ns.Name)
+		u.SetName(ns.Name + "-" + u.GetName())
+		u.SetResourceVersion("")
+		must(t, c.Create(t.Context(), u))
+		u.Object["status"] = stored["status"]
+		must(t, c.Status().Update(t.Context(), u))
+		for _, part := range []string{"spec", "status"} {
+			if lost := missing(part, stored[part], u.Object[part]); lost != "" {
+				t.Errorf("%s %s: %s", u.GetKind(), u.GetName(), lost)
 			}
 		}
-	})
+	}
 }
 
 // missing names the first value of want that got lacks. got may have more fields, such as new defaults.
@@ -132,10 +150,10 @@ func (b unchanged) Delete(_ context.Context, ref provider.Ref) error {
 	return b.reject("Delete", ref.ID)
 }
 
-// rotating changes credentials in place, as the local provider does. That enters the spec hash.
-type rotating struct{ unchanged }
+// updating changes credentials in place, as the local provider does. That enters the spec hash.
+type updating struct{ unchanged }
 
-func (rotating) UpdateCredentials(context.Context, provider.Ref, provider.Credentials) error {
+func (updating) UpdateCredentials(context.Context, provider.Ref, provider.Credentials) error {
 	return nil
 }
 
@@ -162,7 +180,7 @@ func TestUpgrade_ReplacesNoInstance(t *testing.T) {
 		clock, store := clocktesting.NewFakeClock(proxies[0].CreationTimestamp.Add(time.Hour)), fleet.NewStore()
 		core, err := operator.NewCore(options, operator.Environment{
 			Client: c, Live: c, CloudInit: c, Auth: c, Store: store, Owner: r.owner(t), Clock: clock, Events: &events.FakeRecorder{},
-			Providers: backends{"host": rotating{unchanged{t: t, instances: instances["host"]}}, "cloud": unchanged{t: t, instances: instances["cloud"]}},
+			Providers: backends{"host": updating{unchanged{t: t, instances: instances["host"]}}, "cloud": unchanged{t: t, instances: instances["cloud"]}},
 		})
 		must(t, err)
 		for _, stored := range proxies {

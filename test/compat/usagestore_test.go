@@ -1,0 +1,194 @@
+package compat
+
+import (
+	"errors"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	"k8s.io/client-go/tools/events"
+	clocktesting "k8s.io/utils/clock/testing"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/budget"
+	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/lease/store"
+	"github.com/egress-proxies/egress-proxies-operator/internal/lease/store/file"
+	"github.com/egress-proxies/egress-proxies-operator/internal/money"
+	"github.com/egress-proxies/egress-proxies-operator/internal/operator"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/valkeytest"
+	"github.com/egress-proxies/egress-proxies-operator/internal/usage"
+)
+
+const (
+	// usageSpan is how long a sample was written for. Its first hour is then stored as part of a day.
+	usageSpan = 72 * time.Hour
+	// hourlyPrice gives each second a cost that needs no rounding.
+	hourlyPrice = 36 * money.Unit
+)
+
+// usageStore is an operator's core with a loaded usage store. The samples depend on what it writes, so only add to that.
+type usageStore struct {
+	*operator.Core
+	t              *testing.T
+	clock          *clocktesting.FakeClock
+	daily, monthly *budget.Spec
+	stop           func()
+}
+
+// openUsageStore takes the value of --lease-store, so that the operator also has to find the store where the release has put it.
+func openUsageStore(t *testing.T, url string, now time.Time) *usageStore {
+	s := &usageStore{
+		t: t, clock: clocktesting.NewFakeClock(now),
+		daily:   &budget.Spec{ID: "uid-daily", Period: budget.Day, Measure: budget.Cost, Limit: int64(20 * money.Unit)},
+		monthly: &budget.Spec{ID: "uid-monthly", Period: budget.Month, Measure: budget.Bytes, Limit: 50_000},
+	}
+	options, err := operator.ParseFlags("--lease-store=" + url)
+	must(t, err)
+	c := fake.NewFakeClient()
+	s.Core, err = operator.NewCore(options, operator.Environment{
+		Client: c, Live: c, CloudInit: c, Auth: c, Store: fleet.NewStore(), Providers: backends{}, Clock: s.clock, Events: &events.FakeRecorder{},
+		Owner: provider.Owner{Installation: "sample", Cluster: "sample"},
+	})
+	must(t, err)
+	s.Budgets.SetBudgets([]*budget.Spec{s.daily, s.monthly})
+	s.stop = background(t, s.Keeper.Start)
+	eventually.True(t, "the usage store being loaded", func() bool {
+		_, known := s.Budgets.Status(s.daily, now)
+		_, err := s.Archive.Report(usage.Query{By: usage.BySite})
+		return known && err == nil
+	})
+	return s
+}
+
+// figures has another multiple of n in each column.
+func figures(n int64) usage.Figures {
+	return usage.Figures{
+		Totals: usage.Totals{
+			Connections: 100 * n, BytesUp: 2000 * n, BytesDown: 30_000 * n, Failures: 4 * n, Bans: 5 * n,
+			Results: usage.Results{OK: 60 * n, Banned: 7 * n, RateLimited: 8 * n, Tries: 90 * n, BlockedTries: 20 * n},
+		},
+		LatencyMillis: 1100 * n, TrafficCost: money.Amount(n) * money.Unit / 8,
+	}
+}
+
+// spend returns n kilobytes at a cost of n.
+func spend(n int64) budget.Spend {
+	return budget.Spend{Bytes: 1000 * n, Cost: money.Amount(n) * money.Unit}
+}
+
+// settle reports the running total of a gateway for both Budgets, and returns its allowance for the monthly one.
+func (s *usageStore) settle(gateway, place string, total budget.Spend) budget.Allowance {
+	reported := []budget.Spending{{Budget: s.daily.ID, Total: total, Place: place}, {Budget: s.monthly.ID, Total: total, Place: place}}
+	return s.Budgets.Settle(gateway, reported, false, s.clock.Now())[s.monthly.ID]
+}
+
+// rent makes the fleet one proxy with an hourly price.
+func (s *usageStore) rent() {
+	p := &fleet.Proxy{Key: named("rented"), Mode: v1alpha1.ModeExternal, Endpoint: fleet.Endpoint{Host: "rented.test"}}
+	p.Price.PerHour = hourlyPrice
+	s.Archive.SetFleet([]*fleet.Proxy{p})
+}
+
+func fillUsageStore(t *testing.T, url string) {
+	s := openUsageStore(t, url, sampleTime())
+	defer s.stop()
+	s.rent()
+	s.Archive.Add("shop-crawler", site, "crawl/pool/own", figures(1))
+	s.settle("earlier", "", spend(2))
+	s.clock.Step(usageSpan)
+	s.Archive.Add("news-crawler", "news.example", "crawl/source/acme", figures(3))
+	s.settle("gateway", "place", spend(3))
+}
+
+// keepForACentury writes the entries of a file again, because the file store expires them by the real clock.
+func keepForACentury(t *testing.T, path string) {
+	s := file.New(path)
+	var batch store.Batch
+	_, err := s.Load(t.Context(), func(entries []store.Entry) {
+		for _, e := range entries {
+			batch.Entries = append(batch.Entries, store.Entry{Key: e.Key, Value: slices.Clone(e.Value), TTL: century})
+		}
+	})
+	must(t, err)
+	must(t, errors.Join(s.Write(t.Context(), batch), s.Close()))
+}
+
+func TestUsageStores_WriteSamples(t *testing.T) {
+	if *samples == "" {
+		t.Skip("runs at a release, with -samples")
+	}
+	fillUsageStore(t, "file://"+filepath.Join(*samples, "leases.db"))
+	keepForACentury(t, filepath.Join(*samples, "leases.db.usage"))
+	server := valkeytest.New(t, "")
+	fillUsageStore(t, "valkey://"+server.Address)
+	writeSample(t, "usage-valkey.json", dump(t, server))
+}
+
+func TestUsageFile_OpensWhole(t *testing.T) {
+	eachRelease(t, "leases.db.usage", func(t *testing.T, r release) {
+		checkUsageStore(t, "file://"+strings.TrimSuffix(r.copyOf(t, "leases.db.usage"), ".usage"))
+	})
+}
+
+func TestUsageInValkey_OpensWhole(t *testing.T) {
+	eachRelease(t, "usage-valkey.json", func(t *testing.T, r release) {
+		checkUsageStore(t, "valkey://"+decode[valkeyDump](t, r.file("usage-valkey.json")).serve(t).Address)
+	})
+}
+
+// checkUsageStore checks that the store has all that fillUsageStore made. It opens it once the gateway counts as silent.
+func checkUsageStore(t *testing.T, url string) {
+	s := openUsageStore(t, url, sampleTime().Add(usageSpan+10*time.Second))
+	s.checkSpending("after the load")
+	s.checkGateway()
+	s.checkUsage()
+}
+
+func (s *usageStore) checkSpending(when string) {
+	for spec, want := range map[*budget.Spec]budget.Spend{s.daily: spend(3), s.monthly: spend(5)} {
+		if got, _ := s.Budgets.Status(spec, s.clock.Now()); got.Spent != want {
+			s.t.Errorf("%s, the Budget %s has spent %+v, want %+v", when, spec.ID, got.Spent, want)
+		}
+	}
+}
+
+func (s *usageStore) checkGateway() {
+	if got := s.settle("other", "", budget.Spend{}); !got.Withheld {
+		s.t.Errorf("the reserve of the silent gateway is not withheld from another: %+v", got)
+	}
+	if got := s.settle("successor", "place", budget.Spend{}); got.Withheld {
+		s.t.Errorf("the reserve of the silent gateway is withheld from its successor: %+v", got)
+	}
+	s.settle("gateway", "", spend(3))
+	s.checkSpending("after the gateway has repeated its report")
+}
+
+func (s *usageStore) checkUsage() {
+	// The new leader charges the hour since the release stopped.
+	s.clock.SetTime(sampleTime().Add(usageSpan + time.Hour))
+	s.rent()
+	first, last := figures(1), figures(3)
+	hours := func(n money.Amount) *usage.Figures { return &usage.Figures{HourlyCost: n * hourlyPrice} }
+	lastHour := sampleTime().Add(usageSpan).Truncate(time.Hour)
+	for query, want := range map[usage.Query]map[string]*usage.Figures{
+		{By: usage.BySite}:      {site: &first, "news.example": &last, "(idle)": hours(73)},
+		{By: usage.ByGroup}:     {"crawl/pool/own": &first, "crawl/source/acme": &last, "crawl/proxy/rented": hours(73)},
+		{By: usage.ByPrincipal}: {"shop-crawler": &first, "news-crawler": &last, "(idle)": hours(73)},
+
+		{By: usage.BySite, Principal: "shop-crawler", Until: sampleTime()}:  {site: &first},
+		{By: usage.BySite, Since: lastHour, Until: lastHour.Add(time.Hour)}: {"news.example": &last, "(idle)": hours(1)},
+	} {
+		got, err := s.Archive.Report(query)
+		must(s.t, err)
+		if diff := cmp.Diff(want, got.Sums); diff != "" {
+			s.t.Errorf("the usage for %+v (-want +got):\n%s", query, diff)
+		}
+	}
+}
