@@ -9,10 +9,10 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/money"
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/proxyspec"
 )
 
 // FromObject returns the snapshot of p with the credentials that its spec names. creds is nil when the spec names none
@@ -71,7 +71,7 @@ func (p *Proxy) fromManaged(o *v1alpha1.Proxy, provisioned *metav1.Condition) {
 	p.Replacing, p.Recovering = o.Status.ReplacingSince != nil, o.Status.RecoveringSince != nil
 	p.Endpoint = Endpoint{Host: o.Status.IP, Port: o.Status.Port}
 	if rec := o.Status.Instance; rec != nil && rec.Certificate != "" {
-		p.Endpoint.Scheme, p.Endpoint.Certificate = upstream.HTTPS, rec.Certificate
+		p.Endpoint.Scheme, p.Endpoint.Certificate = proxyspec.HTTPS, rec.Certificate
 	}
 	p.ExitAddress = ProviderExit(&o.Status)
 	if provisioned != nil {

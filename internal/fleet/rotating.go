@@ -7,8 +7,8 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/proxyspec"
 	"github.com/egress-proxies/egress-proxies-operator/internal/rotating"
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
@@ -50,8 +50,8 @@ func wordsOf(id v1alpha1.RotatingID) rotating.IDs {
 	return rotating.Words(int(ptr.Deref(id.Length, v1alpha1.DefaultIDLength)), base)
 }
 
-func errorRuleOf(e *v1alpha1.VendorError) upstream.ErrorRule {
-	rule := upstream.ErrorRule{Match: site.Match{BodyContains: e.Match.BodyContains}, ReasonContains: e.Match.ReasonContains, Meaning: upstream.Meaning(e.Meaning)}
+func errorRuleOf(e *v1alpha1.VendorError) proxyspec.ErrorRule {
+	rule := proxyspec.ErrorRule{Match: site.Match{BodyContains: e.Match.BodyContains}, ReasonContains: e.Match.ReasonContains, Meaning: proxyspec.Meaning(e.Meaning)}
 	for _, status := range e.Match.Status {
 		rule.Match.Status = append(rule.Match.Status, int(status))
 	}

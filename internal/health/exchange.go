@@ -13,6 +13,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
+	"github.com/egress-proxies/egress-proxies-operator/internal/proxyspec"
 )
 
 const userAgent = "egress-proxies-operator"
@@ -30,7 +31,7 @@ const (
 // exchange is one probe over one connection to the proxy. Everything in it ends with the connection's deadline.
 type exchange struct {
 	conn   *wire.Conn
-	via    *upstream.Proxy
+	via    *proxyspec.Proxy
 	answer *bufio.Reader // for that of the target
 	aim    aim
 	target Target
@@ -69,7 +70,7 @@ func (x *exchange) run() (got answer, failed *failure) {
 	return x.get(inner, x.aim.path, "")
 }
 
-func (x *exchange) tunnelled() bool { return x.aim.https || x.via.Scheme == upstream.SOCKS5 }
+func (x *exchange) tunnelled() bool { return x.aim.https || x.via.Scheme == proxyspec.SOCKS5 }
 
 func (x *exchange) tlsConfig() (*tls.Config, error) {
 	roots, err := x.roots.Pool(x.target.Probe.CABundle)

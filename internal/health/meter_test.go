@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/proxyspec"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
@@ -59,7 +59,7 @@ func (c counting) Write(p []byte) (int, error) {
 
 func TestProbe_CountsTheBytesOnTheWireOfEveryTry(t *testing.T) {
 	origin, ca := tlsOrigin(t, status(http.StatusNoContent))
-	for _, scheme := range []string{upstream.HTTP, upstream.HTTPS, upstream.SOCKS5} {
+	for _, scheme := range []string{proxyspec.HTTP, proxyspec.HTTPS, proxyspec.SOCKS5} {
 		vendor, target := startVendor(t, scheme)
 		vendor.SetFaults(firstExitsFail(2))
 		var passed atomic.Int64

@@ -17,6 +17,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/proxyspec"
 	"github.com/egress-proxies/egress-proxies-operator/internal/rotating"
 )
 
@@ -156,7 +157,7 @@ func (p *TunnelProber) probe(ctx context.Context, t *Target) (got answer, began 
 }
 
 // try fetches the probe URL over one connection to via.
-func (p *TunnelProber) try(parent context.Context, t *Target, via upstream.Proxy, deadline time.Time) (got answer, failed *failure) {
+func (p *TunnelProber) try(parent context.Context, t *Target, via proxyspec.Proxy, deadline time.Time) (got answer, failed *failure) {
 	a, err := p.aimAt(t.Probe.URL)
 	if err != nil {
 		// Not wrapped: the URL's query may hold a token.

@@ -24,6 +24,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/proxyspec"
 )
 
 // messages lists every message of the Healthy condition by its reason; … stands for anything. A message outside this list
@@ -206,19 +207,19 @@ func failures(t *testing.T) (all []failure) {
 	for _, err := range []error{upstream.ErrNoCertificate, upstream.ErrOtherCertificate, io.EOF, &tls.CertificateVerificationError{Err: x509.HostnameError{}}} {
 		add(proxyTLSFailure(err))
 	}
-	for _, via := range []upstream.Proxy{{}, {Username: "u"}, {Scheme: upstream.SOCKS5}, {Scheme: upstream.SOCKS5, Username: "u"}} {
+	for _, via := range []proxyspec.Proxy{{}, {Username: "u"}, {Scheme: proxyspec.SOCKS5}, {Scheme: proxyspec.SOCKS5, Username: "u"}} {
 		add(tunnelFailure(&via, upstream.ErrAuth))
 	}
 	for _, err := range []error{upstream.ErrEmptyPassword, upstream.ErrTooLong, upstream.ErrNotSOCKS, os.ErrDeadlineExceeded, &upstream.RefusedError{Reply: "host unreachable"}} {
-		add(tunnelFailure(&upstream.Proxy{Scheme: upstream.SOCKS5}, err))
+		add(tunnelFailure(&proxyspec.Proxy{Scheme: proxyspec.SOCKS5}, err))
 	}
 	for _, status := range []int{http.StatusForbidden, 799} {
-		add(tunnelFailure(&upstream.Proxy{}, &upstream.RefusedError{Status: status}))
+		add(tunnelFailure(&proxyspec.Proxy{}, &upstream.RefusedError{Status: status}))
 		add(statusFailure(status, 0, true))
 		add(statusFailure(status, 204, false))
 	}
-	for _, meaning := range []upstream.Meaning{upstream.Exhausted, upstream.NoExit, upstream.SiteProhibited} {
-		add(tunnelFailure(&upstream.Proxy{}, &upstream.VendorError{Meaning: meaning, Reason: "status 402"}))
+	for _, meaning := range []proxyspec.Meaning{proxyspec.Exhausted, proxyspec.NoExit, proxyspec.SiteProhibited} {
+		add(tunnelFailure(&proxyspec.Proxy{}, &proxyspec.VendorError{Meaning: meaning, Reason: "status 402"}))
 	}
 	r := NewProber(ProberOptions{}).Probe(t.Context(), Target{Probe: v1alpha1.Probe{URL: "ftp://example.com"}})
 	add(&failure{reason: r.Reason, message: r.Message})

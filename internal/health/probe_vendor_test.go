@@ -11,9 +11,9 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/demovendor"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/proxyspec"
 	"github.com/egress-proxies/egress-proxies-operator/internal/rotating"
 )
 
@@ -36,10 +36,10 @@ func startVendor(t *testing.T, scheme string) (*demovendor.Vendor, Target) {
 		vendorRule(v1alpha1.MeaningSiteProhibited, 403, "restricted target"),
 	}
 	switch scheme {
-	case upstream.HTTPS:
+	case proxyspec.HTTPS:
 		options.Certificate = new(certificate(t, nil))
 		target.TLS = &v1alpha1.EndpointTLS{CABundle: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: options.Certificate.Certificate[0]})}
-	case upstream.SOCKS5:
+	case proxyspec.SOCKS5:
 		for i := range rules {
 			rules[i].Match.Header = nil
 		}
@@ -68,7 +68,7 @@ func TestProbe_OfARotatingProxyUsesNewIDsAndNamesTheVendorsReason(t *testing.T) 
 	plain := httptest.NewServer(status(http.StatusNoContent))
 	t.Cleanup(plain.Close)
 	secure, ca := tlsOrigin(t, status(http.StatusNoContent))
-	for _, scheme := range []string{upstream.HTTP, upstream.HTTPS, upstream.SOCKS5} {
+	for _, scheme := range []string{proxyspec.HTTP, proxyspec.HTTPS, proxyspec.SOCKS5} {
 		for _, url := range []string{plain.URL, "https://" + secure} {
 			vendor, target := startVendor(t, scheme)
 			target.Probe = v1alpha1.Probe{URL: url, CABundle: ca, Timeout: enough}
@@ -111,7 +111,7 @@ func TestProbe_TriesAnotherExitIfTheProbeURLBlocksOne(t *testing.T) {
 			w.WriteHeader(http.StatusForbidden)
 		}
 	})
-	_, target := startVendor(t, upstream.HTTP)
+	_, target := startVendor(t, proxyspec.HTTP)
 	target.Probe = v1alpha1.Probe{URL: "https://" + origin, CABundle: ca, Timeout: enough}
 	if r := NewProber(ProberOptions{}).Probe(t.Context(), target); !r.OK || requests.Load() != 2 {
 		t.Errorf("got %+v after %d requests", r, requests.Load())
@@ -119,7 +119,7 @@ func TestProbe_TriesAnotherExitIfTheProbeURLBlocksOne(t *testing.T) {
 }
 
 func TestProbe_PointsToTheTemplatesIfTheVendorRejectsTheUserName(t *testing.T) {
-	vendor, target := startVendor(t, upstream.HTTP)
+	vendor, target := startVendor(t, proxyspec.HTTP)
 	target.Rotating.Username = "{username}-session-{id}"
 	target.Probe = v1alpha1.Probe{URL: "http://127.0.0.1:1/", Timeout: enough}
 	r := NewProber(ProberOptions{}).Probe(t.Context(), target)

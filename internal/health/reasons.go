@@ -18,6 +18,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/proxyspec"
 )
 
 // MaxMessageBytes bounds the message of a Result.
@@ -197,9 +198,9 @@ func proxyTLSFailure(err error) *failure {
 	return f
 }
 
-func tunnelFailure(via *upstream.Proxy, err error) *failure {
+func tunnelFailure(via *proxyspec.Proxy, err error) *failure {
 	var refused *upstream.RefusedError
-	var explained *upstream.VendorError
+	var explained *proxyspec.VendorError
 	switch {
 	case errors.As(err, &explained):
 		return vendorFailure(explained)
@@ -213,7 +214,7 @@ func tunnelFailure(via *upstream.Proxy, err error) *failure {
 		return &failure{reason: v1alpha1.ReasonProxyRefused, message: "the SOCKS5 proxy rejected the connection: " + refused.Reply}
 	case errors.As(err, &refused):
 		return &failure{reason: v1alpha1.ReasonProxyRefused, message: "the proxy rejected CONNECT with " + statusText(refused.Status)}
-	case via.Scheme != upstream.SOCKS5:
+	case via.Scheme != proxyspec.SOCKS5:
 		return firstResponseFailure(stageConnect, err)
 	case isTimeout(err): // an HTTP proxy waits for the rest of a request line
 		return &failure{reason: v1alpha1.ReasonTimeout, message: "timed out while waiting for a SOCKS5 response; check that the port is a SOCKS5 port"}
@@ -221,9 +222,9 @@ func tunnelFailure(via *upstream.Proxy, err error) *failure {
 	return &failure{reason: v1alpha1.ReasonBadResponse, message: "the proxy did not complete the SOCKS5 handshake; check that the port is a SOCKS5 port"}
 }
 
-func proxyAuthFailure(via *upstream.Proxy) *failure {
+func proxyAuthFailure(via *proxyspec.Proxy) *failure {
 	f := &failure{reason: v1alpha1.ReasonProxyAuthFailed}
-	switch socks := via.Scheme == upstream.SOCKS5; {
+	switch socks := via.Scheme == proxyspec.SOCKS5; {
 	case socks && via.Username == "":
 		f.message = "the SOCKS5 proxy requires credentials, but spec.auth is not set"
 	case socks:

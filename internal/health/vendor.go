@@ -10,10 +10,9 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http1"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/proxyspec"
 )
 
 const (
@@ -27,7 +26,7 @@ const (
 
 // tryExits probes a rotating proxy through one new exit after another, until one works or another could not help. began is when the
 // last try began.
-func (p *TunnelProber) tryExits(ctx context.Context, t *Target, via upstream.Proxy, deadline time.Time) (got answer, began time.Time, failed *failure) {
+func (p *TunnelProber) tryExits(ctx context.Context, t *Target, via proxyspec.Proxy, deadline time.Time) (got answer, began time.Time, failed *failure) {
 	for range exitsPerProbe {
 		began = p.clock.Now()
 		exit := t.Rotating.NewExit(rand.Uint64()) //nolint:gosec // an ID is no secret
@@ -49,34 +48,34 @@ func (f *failure) dependsOnExit() bool {
 	return !f.everyExit && !f.inconclusive && f.reason != v1alpha1.ReasonProxyAuthFailed && f.reason != v1alpha1.ReasonTimeout
 }
 
-func vendorFailure(e *upstream.VendorError) *failure {
-	f := &failure{reason: v1alpha1.ReasonProxyRefused, everyExit: e.Meaning != upstream.NoExit}
+func vendorFailure(e *proxyspec.VendorError) *failure {
+	f := &failure{reason: v1alpha1.ReasonProxyRefused, everyExit: e.Meaning != proxyspec.NoExit}
 	switch e.Meaning {
-	case upstream.Exhausted:
+	case proxyspec.Exhausted:
 		f.reason = v1alpha1.ReasonAccountExhausted
 		f.message = "the vendor's account is exhausted (" + e.Reason + "); add traffic or credit to it, and the proxy returns by itself"
-	case upstream.NoExit:
+	case proxyspec.NoExit:
 		f.message = "the vendor has no exit available (" + e.Reason + ")"
-	case upstream.SiteProhibited:
+	case proxyspec.SiteProhibited:
 		f.message = "the vendor does not allow the probe URL (" + e.Reason + "); choose another spec.healthCheck.url"
 	}
 	return f
 }
 
 // explainPlain applies the vendor's rules to the response to a plain request, and returns nil if none matches. It may consume the body.
-func explainPlain(via *upstream.Proxy, resp *http.Response) *failure {
+func explainPlain(via *proxyspec.Proxy, resp *http.Response) *failure {
 	if len(via.Errors) == 0 || resp.StatusCode < http.StatusBadRequest {
 		return nil
 	}
 	body, _ := io.ReadAll(io.LimitReader(resp.Body, maxBodyBytes)) // the bytes before an error count
 	_, reason, _ := strings.Cut(resp.Status, " ")
-	head := http1.Head{Status: resp.StatusCode, Reason: reason, Length: int64(len(body))}
+	head := message.Head{Status: resp.StatusCode, Reason: reason, Length: int64(len(body))}
 	for name, values := range resp.Header {
 		for _, value := range values {
-			head.Fields = append(head.Fields, http1.Field{Name: name, Value: value})
+			head.Fields = append(head.Fields, message.Field{Name: name, Value: value})
 		}
 	}
-	if explained, ok := errors.AsType[*upstream.VendorError](via.Explain(wire.Replay(body), &head)); ok {
+	if explained, ok := errors.AsType[*proxyspec.VendorError](via.Explain(&head, func() []byte { return body })); ok {
 		return vendorFailure(explained)
 	}
 	return nil

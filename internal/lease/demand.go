@@ -10,10 +10,10 @@ import (
 
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease/picker"
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/proxyspec"
 )
 
 // Pool is a pool that grows on demand. Requests that it could serve may wait even if no proxy matches them yet.
@@ -51,9 +51,9 @@ type pool struct {
 
 // matches reports whether a member with those attributes would match c.
 func (p *pool) matches(c *picker.Class, attributes map[string]string) bool {
-	scheme := upstream.HTTP
+	scheme := proxyspec.HTTP
 	if p.Encrypted {
-		scheme = upstream.HTTPS
+		scheme = proxyspec.HTTPS
 	}
 	return c.Matches(&fleet.Proxy{Key: p.Key, Endpoint: fleet.Endpoint{Scheme: scheme}, Attributes: attributes, Tier: p.Tier})
 }

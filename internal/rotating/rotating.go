@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/proxyspec"
 )
 
 // Spec is spec.rotating of a Proxy, with its defaults applied. It does not change once it is shared.
@@ -20,10 +20,10 @@ type Spec struct {
 	Username Template `json:"username"`
 	Password Template `json:"password"`
 	// IDs is zero for an endpoint that rotates by itself.
-	IDs           IDs                  `json:"ids,omitzero"`
-	MaxAgeSeconds int64                `json:"maxAgeSeconds"`
-	Choices       policy.Choices       `json:"choices,omitempty"`
-	Errors        []upstream.ErrorRule `json:"errors,omitempty"`
+	IDs           IDs                   `json:"ids,omitzero"`
+	MaxAgeSeconds int64                 `json:"maxAgeSeconds"`
+	Choices       policy.Choices        `json:"choices,omitempty"`
+	Errors        []proxyspec.ErrorRule `json:"errors,omitempty"`
 }
 
 // MaxAge returns how long an ID may be used.
@@ -104,7 +104,7 @@ func (s *Spec) NewExit(number uint64, selectors ...map[string]string) Exit {
 func (s *Spec) Has(e Exit) bool { return s != nil && s.IDs == e.IDs }
 
 // Finish returns how to reach e through the proxy p, which has the Secret's credentials. The spec may have changed since e was made.
-func (s *Spec) Finish(p upstream.Proxy, e Exit) upstream.Proxy {
+func (s *Spec) Finish(p proxyspec.Proxy, e Exit) proxyspec.Proxy {
 	values := values{username: p.Username, password: p.Password, selected: e.Choices, choices: s.Choices}
 	if ids := s.IDs; ids.Count > 0 {
 		id := ids.First + e.Number%ids.Count

@@ -7,13 +7,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/proxyspec"
 	"github.com/egress-proxies/egress-proxies-operator/internal/rotating"
 )
 
-func account() upstream.Proxy {
-	return upstream.Proxy{Scheme: upstream.HTTP, Host: "gate.test", Port: 7777, Username: "user", Password: "secret"}
+func account() proxyspec.Proxy {
+	return proxyspec.Proxy{Scheme: proxyspec.HTTP, Host: "gate.test", Port: 7777, Username: "user", Password: "secret"}
 }
 
 func TestFinish_FillsTheTemplates(t *testing.T) {

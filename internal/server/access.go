@@ -8,7 +8,7 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
 )
 
 type accessView struct {

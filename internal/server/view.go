@@ -8,11 +8,11 @@ import (
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
 	"github.com/egress-proxies/egress-proxies-operator/internal/money"
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/proxyspec"
 )
 
 // proxyView is a proxy as clients see it. Members without a value are left out.
@@ -78,7 +78,7 @@ func listedProxy(p *fleet.Proxy, live, open int) proxyView {
 	if group := p.Group(); group.Kind != fleet.GroupProxy {
 		v.Group = group.ID()
 	}
-	if v.Scheme == upstream.SOCKS5 {
+	if v.Scheme == proxyspec.SOCKS5 {
 		v.URL = ""
 	}
 	return v
@@ -94,7 +94,7 @@ func viewProxy(p *fleet.Proxy, live int) proxyView {
 	if p.Endpoint.Host != "" && p.Endpoint.Port != 0 {
 		v.URL, v.IP, v.Port = p.Endpoint.URL(), p.Endpoint.Host, p.Endpoint.Port
 	}
-	if p.Endpoint.Scheme != upstream.HTTP {
+	if p.Endpoint.Scheme != proxyspec.HTTP {
 		v.Scheme = p.Endpoint.Scheme
 	}
 	if spec := p.Rotating; spec != nil {

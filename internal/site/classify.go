@@ -7,11 +7,11 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 )
 
-// Verdict is what a response means, and why.
-type Verdict struct {
+// Classification is what a response means, and why.
+type Classification struct {
 	Result Result
 	// Rule names the deciding rule for logs, such as "rules[0]" or "status 403". It is empty if no rule matched, and never contains
 	// text of the request or the response.
@@ -40,7 +40,7 @@ var ruleNames = func() (names [MaxRules]string) {
 // body returns the first bytes of the content as it was sent: without chunk framing, still compressed, and cut anywhere. It is called
 // at most once, and only if the other conditions of a body rule match. Classify does not change or keep those bytes, and allocates
 // only to decode them.
-func (s Site) Classify(path string, response *http1.Head, body func() []byte) Verdict {
+func (s Site) Classify(path string, response *message.Head, body func() []byte) Classification {
 	if s.Spec == nil {
 		return builtIn(response)
 	}
@@ -60,38 +60,38 @@ func (s Site) Classify(path string, response *http1.Head, body func() []byte) Ve
 				continue
 			}
 		}
-		return Verdict{Result: rule.Result, Rule: ruleNames[min(i, MaxRules-1)]}
+		return Classification{Result: rule.Result, Rule: ruleNames[min(i, MaxRules-1)]}
 	}
 	return builtIn(response)
 }
 
-func builtIn(response *http1.Head) Verdict {
+func builtIn(response *message.Head) Classification {
 	for i := range challenges {
 		if challenges[i].matches(response) {
-			return Verdict{Result: Banned, Rule: challenges[i].Name}
+			return Classification{Result: Banned, Rule: challenges[i].Name}
 		}
 	}
 	switch {
 	case response.Status == http.StatusTooManyRequests:
-		return Verdict{Result: RateLimited, Rule: "status 429"}
+		return Classification{Result: RateLimited, Rule: "status 429"}
 	case response.Status == http.StatusServiceUnavailable && response.Find("Retry-After") != nil:
-		return Verdict{Result: RateLimited, Rule: "status 503 with Retry-After"}
+		return Classification{Result: RateLimited, Rule: "status 503 with Retry-After"}
 	case response.Status == http.StatusForbidden:
-		return Verdict{Result: Banned, Rule: "status 403"}
+		return Classification{Result: Banned, Rule: "status 403"}
 	}
-	return Verdict{Result: OK}
+	return Classification{Result: OK}
 }
 
 // known is false for a result that a later release of the operator has added.
 func (r Result) known() bool { return r == OK || r == Banned || r == RateLimited }
 
 // Matches reports whether m selects the response to a request for target. body is as in Classify.
-func (m *Match) Matches(target string, response *http1.Head, body func() []byte) bool {
+func (m *Match) Matches(target string, response *message.Head, body func() []byte) bool {
 	return m.matchesHead(target, response) && (m.BodyContains == "" || bytes.Contains(decode(response, body()), []byte(m.BodyContains)))
 }
 
 // matchesHead checks every condition except the one on the body.
-func (m *Match) matchesHead(target string, response *http1.Head) bool {
+func (m *Match) matchesHead(target string, response *message.Head) bool {
 	return (len(m.Status) == 0 || slices.Contains(m.Status, response.Status)) &&
 		(m.PathPrefix == "" || hasPathPrefix(target, m.PathPrefix)) &&
 		(m.Header == nil || m.Header.matches(response))
@@ -114,7 +114,7 @@ func hasPathPrefix(target, prefix string) bool {
 	return strings.HasPrefix(strings.TrimPrefix(afterHost, "/"), strings.TrimPrefix(prefix, "/"))
 }
 
-func (h *HeaderMatch) matches(response *http1.Head) bool {
+func (h *HeaderMatch) matches(response *message.Head) bool {
 	for i := range response.Fields {
 		if f := &response.Fields[i]; f.Is(h.Name) && containsFold(f.Value, h.Contains) {
 			return true

@@ -5,37 +5,37 @@ import (
 	"testing"
 	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 )
 
-func head(status int, lines ...string) *http1.Head {
-	h := &http1.Head{Status: status}
+func head(status int, lines ...string) *message.Head {
+	h := &message.Head{Status: status}
 	for _, line := range lines {
 		name, value, _ := strings.Cut(line, ": ")
-		h.Fields = append(h.Fields, http1.Field{Line: line, Name: name, Value: value})
+		h.Fields = append(h.Fields, message.Field{Line: line, Name: name, Value: value})
 	}
 	return h
 }
 
 func TestBuiltInRules(t *testing.T) {
 	for _, c := range []struct {
-		response *http1.Head
-		want     Verdict
+		response *message.Head
+		want     Classification
 	}{
-		{head(200, "Server: cloudflare", "X-DataDome: protected"), Verdict{OK, ""}},
-		{head(401), Verdict{OK, ""}},
-		{head(404), Verdict{OK, ""}},
-		{head(503), Verdict{OK, ""}},
-		{head(301, "Retry-After: 5"), Verdict{OK, ""}},
-		{head(403), Verdict{Banned, "status 403"}},
-		{head(403, "Retry-After: 5"), Verdict{Banned, "status 403"}},
-		{head(429), Verdict{RateLimited, "status 429"}},
-		{head(503, "retry-after: 5"), Verdict{RateLimited, "status 503 with Retry-After"}},
-		{head(429, "Cf-Mitigated: challenge"), Verdict{Banned, "cf-mitigated"}},
-		{head(202, "x-amzn-waf-action: challenge"), Verdict{Banned, "x-amzn-waf-action"}},
-		{head(405, "x-amzn-waf-action: captcha"), Verdict{Banned, "x-amzn-waf-action"}},
-		{head(429, "X-Vercel-Mitigated: challenge"), Verdict{Banned, "x-vercel-mitigated"}},
-		{head(401, "X-DD-B: 1"), Verdict{Banned, "x-dd-b"}},
+		{head(200, "Server: cloudflare", "X-DataDome: protected"), Classification{OK, ""}},
+		{head(401), Classification{OK, ""}},
+		{head(404), Classification{OK, ""}},
+		{head(503), Classification{OK, ""}},
+		{head(301, "Retry-After: 5"), Classification{OK, ""}},
+		{head(403), Classification{Banned, "status 403"}},
+		{head(403, "Retry-After: 5"), Classification{Banned, "status 403"}},
+		{head(429), Classification{RateLimited, "status 429"}},
+		{head(503, "retry-after: 5"), Classification{RateLimited, "status 503 with Retry-After"}},
+		{head(429, "Cf-Mitigated: challenge"), Classification{Banned, "cf-mitigated"}},
+		{head(202, "x-amzn-waf-action: challenge"), Classification{Banned, "x-amzn-waf-action"}},
+		{head(405, "x-amzn-waf-action: captcha"), Classification{Banned, "x-amzn-waf-action"}},
+		{head(429, "X-Vercel-Mitigated: challenge"), Classification{Banned, "x-vercel-mitigated"}},
+		{head(401, "X-DD-B: 1"), Classification{Banned, "x-dd-b"}},
 	} {
 		if got := (Site{}).Classify("/", c.response, nil); got != c.want {
 			t.Errorf("%d %v: got %v, want %v", c.response.Status, c.response.Fields, got, c.want)
@@ -54,24 +54,24 @@ func TestTheFirstMatchingRuleDecidesAndTheBodyIsReadOnlyIfNeeded(t *testing.T) {
 	}}}
 	for _, c := range []struct {
 		path     string
-		response *http1.Head
+		response *message.Head
 		body     string
-		want     Verdict
+		want     Classification
 		reads    int
 	}{
-		{"/account/1", head(403, "cf-mitigated: challenge"), "", Verdict{OK, "rules[0]"}, 0},
-		{"http://shop.example/account/1", head(403), "", Verdict{OK, "rules[0]"}, 0},
-		{"http://shop.example?next=/account/", head(403), "", Verdict{Banned, "status 403"}, 0},
-		{"/go?to=http://shop.example/account/", head(403), "captcha", Verdict{Banned, "status 403"}, 0},
-		{"http://shop.example", head(418), "", Verdict{Banned, "rules[4]"}, 0},
-		{"*", head(418), "", Verdict{OK, ""}, 0},
-		{"/", head(302, "Location: /", "Location: /sorry/index"), "", Verdict{Banned, "rules[1]"}, 0},
-		{"/", head(302, "Location: /"), "", Verdict{OK, ""}, 0},
-		{"/", head(200), "slow down or get a captcha", Verdict{Banned, "rules[2]"}, 1},
-		{"/", head(200), "slow down", Verdict{RateLimited, "rules[3]"}, 1},
-		{"/", head(200), "CAPTCHA", Verdict{OK, ""}, 1},
-		{"/", head(200), "", Verdict{OK, ""}, 1},
-		{"/", head(429), "", Verdict{RateLimited, "status 429"}, 0},
+		{"/account/1", head(403, "cf-mitigated: challenge"), "", Classification{OK, "rules[0]"}, 0},
+		{"http://shop.example/account/1", head(403), "", Classification{OK, "rules[0]"}, 0},
+		{"http://shop.example?next=/account/", head(403), "", Classification{Banned, "status 403"}, 0},
+		{"/go?to=http://shop.example/account/", head(403), "captcha", Classification{Banned, "status 403"}, 0},
+		{"http://shop.example", head(418), "", Classification{Banned, "rules[4]"}, 0},
+		{"*", head(418), "", Classification{OK, ""}, 0},
+		{"/", head(302, "Location: /", "Location: /sorry/index"), "", Classification{Banned, "rules[1]"}, 0},
+		{"/", head(302, "Location: /"), "", Classification{OK, ""}, 0},
+		{"/", head(200), "slow down or get a captcha", Classification{Banned, "rules[2]"}, 1},
+		{"/", head(200), "slow down", Classification{RateLimited, "rules[3]"}, 1},
+		{"/", head(200), "CAPTCHA", Classification{OK, ""}, 1},
+		{"/", head(200), "", Classification{OK, ""}, 1},
+		{"/", head(429), "", Classification{RateLimited, "status 429"}, 0},
 	} {
 		reads := 0
 		got := s.Classify(c.path, c.response, func() []byte {

@@ -12,7 +12,7 @@ import (
 	"github.com/klauspost/compress/zlib"
 	"github.com/klauspost/compress/zstd"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 )
 
 const (
@@ -28,7 +28,7 @@ const (
 type decoder func(encoded []byte) []byte
 
 // decode undoes the content codings of the response, and returns at most BodyLimit bytes.
-func decode(response *http1.Head, body []byte) []byte {
+func decode(response *message.Head, body []byte) []byte {
 	decoders := make([]decoder, 0, maxCodings)
 	for i := range response.Fields {
 		f := &response.Fields[i]

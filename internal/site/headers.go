@@ -7,13 +7,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 )
 
 // RetryAfter returns how long the response asks the client to wait. The result is never negative, and the caller must cap it. It
 // returns false if the field is missing or unreadable. A date counts from the response's Date if there is one, so that the site's
 // clock need not be right, and otherwise from now.
-func RetryAfter(response *http1.Head, now time.Time) (time.Duration, bool) {
+func RetryAfter(response *message.Head, now time.Time) (time.Duration, bool) {
 	f := response.Find("Retry-After")
 	if f == nil {
 		return 0, false
@@ -36,7 +36,7 @@ func RetryAfter(response *http1.Head, now time.Time) (time.Duration, bool) {
 
 // FromCache reports whether a cache served the response: its Age is above zero, or a cache's header field says HIT. Such a response
 // does not show whether the site accepts the exit.
-func FromCache(response *http1.Head) bool {
+func FromCache(response *message.Head) bool {
 	for i := range response.Fields {
 		f := &response.Fields[i]
 		if f.Is("Age") && isNumber(f.Value) && strings.Trim(f.Value, "0") != "" {

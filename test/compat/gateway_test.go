@@ -12,8 +12,8 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/budget"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/egressgateway"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
+	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/proxyspec"
 	sites "github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
 
@@ -70,7 +70,7 @@ func gatewayProtocol(*testing.T) (out []string) {
 		gatewayapi.NothingMatches, gatewayapi.NothingFree, gatewayapi.SessionMismatch, gatewayapi.SessionLost, gatewayapi.Overloaded,
 		gatewayapi.SignPath, gatewayapi.PacePath, gatewayapi.RecentPath, gatewayapi.PoolGroup, gatewayapi.CheckHost, gatewayapi.CappedValidity,
 		gatewayapi.OK, gatewayapi.Banned, gatewayapi.RateLimited, gatewayapi.Relayed, gatewayapi.Failed,
-		budget.Day, budget.Month, budget.Cost, budget.Bytes, sites.AnyHost, upstream.Exhausted, upstream.NoExit, upstream.SiteProhibited,
+		budget.Day, budget.Month, budget.Cost, budget.Bytes, sites.AnyHost, proxyspec.Exhausted, proxyspec.NoExit, proxyspec.SiteProhibited,
 	} {
 		out = append(out, fmt.Sprint("constant ", value))
 	}

@@ -14,12 +14,12 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease/store"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease/store/file"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease/store/valkey"
+	"github.com/egress-proxies/egress-proxies-operator/internal/proxyspec"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/valkeytest"
 )
 
@@ -86,7 +86,7 @@ func describeExit(l lease.Lease) string {
 	if l.Exit == nil {
 		return "none"
 	}
-	login := l.Proxy.Rotating.Finish(upstream.Proxy{Username: "customer"}, l.Exit.Exit)
+	login := l.Proxy.Rotating.Finish(proxyspec.Proxy{Username: "customer"}, l.Exit.Exit)
 	return fmt.Sprint(l.Exit.Name, " ", login.Username, " ", l.Exit.Expires.UTC().Format(time.RFC3339))
 }
 

@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/through"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
@@ -192,11 +192,11 @@ func brief(text string) string {
 }
 
 // classify applies the rules that the gateway would have applied.
-func classify(spec *site.Spec, u *url.URL, res *http.Response) site.Verdict {
-	head := &http1.Head{Status: res.StatusCode}
+func classify(spec *site.Spec, u *url.URL, res *http.Response) site.Classification {
+	head := &message.Head{Status: res.StatusCode}
 	for name, values := range res.Header {
 		for _, value := range values {
-			head.Fields = append(head.Fields, http1.Field{Name: name, Value: value})
+			head.Fields = append(head.Fields, message.Field{Name: name, Value: value})
 		}
 	}
 	return site.Site{Spec: spec}.Classify(u.RequestURI(), head, func() []byte {

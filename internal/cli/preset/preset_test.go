@@ -15,6 +15,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/proxyspec"
 	"github.com/egress-proxies/egress-proxies-operator/internal/rotating"
 )
 
@@ -35,7 +36,7 @@ func presets(t *testing.T) map[string]*preset.Preset {
 func finish(p *preset.Preset, maxAge *v1alpha1.Duration, country string) string {
 	spec := fleet.RotatingSpec(p.Spec(maxAge))
 	username, password, _ := strings.Cut(p.Login, ":")
-	via := spec.Finish(upstream.Proxy{Username: username, Password: password}, spec.NewExit(2345678, map[string]string{"country": country}))
+	via := spec.Finish(proxyspec.Proxy{Username: username, Password: password}, spec.NewExit(2345678, map[string]string{"country": country}))
 	return via.Username + ":" + via.Password
 }
 
@@ -87,19 +88,19 @@ func TestPresets_WebshareAdmitsOnlyCountries(t *testing.T) {
 }
 
 // meaningOf returns what a preset makes of a response to a plain request, or "".
-func meaningOf(t *testing.T, p *preset.Preset, response string) upstream.Meaning {
+func meaningOf(t *testing.T, p *preset.Preset, response string) proxyspec.Meaning {
 	t.Helper()
-	via := fleet.RotatingSpec(p.Spec(nil)).Finish(upstream.Proxy{}, rotating.Exit{})
+	via := fleet.RotatingSpec(p.Spec(nil)).Finish(proxyspec.Proxy{}, rotating.Exit{})
 	conn := wire.Replay([]byte("HTTP/1.1 " + response + "\r\nContent-Length: 0\r\n\r\n"))
 	var head http1.Head
 	if err := head.ReadResponse(conn, http.MethodGet, upstream.MaxHeaderBytes); err != nil {
 		t.Fatal(err)
 	}
-	return meaningIn(via.Explain(conn, &head))
+	return meaningIn(via.Explain(&head.Head, upstream.ErrorBody(conn, &head.Head)))
 }
 
-func meaningIn(err error) upstream.Meaning {
-	if explained, ok := errors.AsType[*upstream.VendorError](err); ok {
+func meaningIn(err error) proxyspec.Meaning {
+	if explained, ok := errors.AsType[*proxyspec.VendorError](err); ok {
 		return explained.Meaning
 	}
 	return ""
@@ -109,28 +110,28 @@ func TestPresets_ExplainTheVendorsErrors(t *testing.T) {
 	all := presets(t)
 	for _, c := range []struct {
 		preset, response string
-		want             upstream.Meaning
+		want             proxyspec.Meaning
 	}{
-		{"brightdata", "407 Auth failed\r\nx-brd-err-code: client_10020", upstream.Exhausted},
-		{"brightdata", "502 Proxy Error\r\nx-brd-err-code: client_10100", upstream.Exhausted},
-		{"brightdata", "502 Proxy Error\r\nProxy-Status: brd; details=\"client_10100\"", upstream.Exhausted},
-		{"brightdata", "400 Bad Request\r\nx-brd-err-code: client_10061", upstream.NoExit},
-		{"brightdata", "400 Bad Request\r\nx-brd-err-code: client_10062", upstream.NoExit},
-		{"brightdata", "502 Proxy Error\r\nx-brd-err-code: peer_30030", upstream.NoExit},
-		{"brightdata", "502 Proxy Error: No peers available", upstream.NoExit},
-		{"brightdata", "403 Forbidden\r\nx-brd-err-code: policy_20050", upstream.SiteProhibited},
-		{"brightdata", "402 Payment Required\r\nx-brd-err-code: policy_20130", upstream.SiteProhibited},
-		{"dataimpulse", "407 TRAFFIC_EXHAUSTED", upstream.Exhausted},
+		{"brightdata", "407 Auth failed\r\nx-brd-err-code: client_10020", proxyspec.Exhausted},
+		{"brightdata", "502 Proxy Error\r\nx-brd-err-code: client_10100", proxyspec.Exhausted},
+		{"brightdata", "502 Proxy Error\r\nProxy-Status: brd; details=\"client_10100\"", proxyspec.Exhausted},
+		{"brightdata", "400 Bad Request\r\nx-brd-err-code: client_10061", proxyspec.NoExit},
+		{"brightdata", "400 Bad Request\r\nx-brd-err-code: client_10062", proxyspec.NoExit},
+		{"brightdata", "502 Proxy Error\r\nx-brd-err-code: peer_30030", proxyspec.NoExit},
+		{"brightdata", "502 Proxy Error: No peers available", proxyspec.NoExit},
+		{"brightdata", "403 Forbidden\r\nx-brd-err-code: policy_20050", proxyspec.SiteProhibited},
+		{"brightdata", "402 Payment Required\r\nx-brd-err-code: policy_20130", proxyspec.SiteProhibited},
+		{"dataimpulse", "407 TRAFFIC_EXHAUSTED", proxyspec.Exhausted},
 		{"dataimpulse", "407 THREADS_EXHAUSTED", ""},
-		{"dataimpulse", "503 NO_RAY", upstream.NoExit},
-		{"dataimpulse", "403 SITE_PERMANENTLY_BLOCKED", upstream.SiteProhibited},
-		{"dataimpulse", "403 HOST_BLOCKED", upstream.SiteProhibited},
-		{"dataimpulse", "403 PORT_BLOCKED", upstream.SiteProhibited},
-		{"oxylabs", "407 Proxy Authentication Required\r\nX-Error-Description: Traffic limit reached", upstream.Exhausted},
-		{"oxylabs", "403 Forbidden\r\nX-Error-Description: Restricted target", upstream.SiteProhibited},
-		{"webshare", "402 Payment Required\r\nX-Webshare-Reason: bandwidthlimit", upstream.Exhausted},
-		{"webshare", "407 Proxy Authentication Required\r\nX-Webshare-Reason: no_proxies_allocated", upstream.NoExit},
-		{"webshare", "403 Forbidden\r\nX-Webshare-Error-Reason: client_connect_forbidden_host", upstream.SiteProhibited},
+		{"dataimpulse", "503 NO_RAY", proxyspec.NoExit},
+		{"dataimpulse", "403 SITE_PERMANENTLY_BLOCKED", proxyspec.SiteProhibited},
+		{"dataimpulse", "403 HOST_BLOCKED", proxyspec.SiteProhibited},
+		{"dataimpulse", "403 PORT_BLOCKED", proxyspec.SiteProhibited},
+		{"oxylabs", "407 Proxy Authentication Required\r\nX-Error-Description: Traffic limit reached", proxyspec.Exhausted},
+		{"oxylabs", "403 Forbidden\r\nX-Error-Description: Restricted target", proxyspec.SiteProhibited},
+		{"webshare", "402 Payment Required\r\nX-Webshare-Reason: bandwidthlimit", proxyspec.Exhausted},
+		{"webshare", "407 Proxy Authentication Required\r\nX-Webshare-Reason: no_proxies_allocated", proxyspec.NoExit},
+		{"webshare", "403 Forbidden\r\nX-Webshare-Error-Reason: client_connect_forbidden_host", proxyspec.SiteProhibited},
 	} {
 		if got := meaningOf(t, all[c.preset], c.response); got != c.want {
 			t.Errorf("%s, %q: got %q, want %q", c.preset, c.response, got, c.want)
@@ -159,8 +160,8 @@ func TestPresets_ExplainABareStatusOnlyForATunnel(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer conn.Close()
-			via := fleet.RotatingSpec(all[name].Spec(nil)).Finish(upstream.Proxy{}, rotating.Exit{})
-			if err := upstream.Tunnel(wire.New(conn), &via, "shop.example:443", ""); meaningIn(err) != upstream.NoExit {
+			via := fleet.RotatingSpec(all[name].Spec(nil)).Finish(proxyspec.Proxy{}, rotating.Exit{})
+			if err := upstream.Tunnel(wire.New(conn), &via, "shop.example:443", ""); meaningIn(err) != proxyspec.NoExit {
 				t.Errorf("%s, %d: got %v, want no exit", name, status, err)
 			}
 		}

@@ -10,9 +10,9 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/proxyspec"
 )
 
 // managed is the pass over a living Managed Proxy.
@@ -147,7 +147,7 @@ func (ps *pass) takeAddress() {
 	}
 	st.Scheme = ""
 	if st.Instance.Certificate != "" {
-		st.Scheme = upstream.HTTPS
+		st.Scheme = proxyspec.HTTPS
 	}
 }
 

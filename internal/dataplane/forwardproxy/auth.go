@@ -6,7 +6,7 @@ import (
 	"encoding/base64"
 	"strings"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 )
 
 // EqualCredentials compares two pairs in a time that depends on neither's
@@ -30,10 +30,10 @@ func StaticCredentials(username, password string) AuthorizeFunc {
 // parseProxyAuthorization reads RFC 7617 Basic credentials. Anything but exactly
 // one well-formed field is no credentials: of two fields, another hop could
 // believe the other one.
-func parseProxyAuthorization(h *http1.Head) (username, password string, ok bool) {
+func parseProxyAuthorization(h *message.Head) (username, password string, ok bool) {
 	value, count := "", 0
 	for i := range h.Fields {
-		if f := &h.Fields[i]; f.Kind == http1.ProxyAuthorization {
+		if f := &h.Fields[i]; f.Kind == message.ProxyAuthorization {
 			value, count = f.Value, count+1
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 )
 
 func TestAuthenticationSpellings(t *testing.T) {
@@ -96,10 +96,10 @@ func TestEqualCredentials(t *testing.T) {
 	}
 }
 
-func authorizations(values ...string) *http1.Head {
-	h := &http1.Head{}
+func authorizations(values ...string) *message.Head {
+	h := &message.Head{}
 	for _, v := range values {
-		h.Fields = append(h.Fields, http1.Field{Kind: http1.ProxyAuthorization, Value: v})
+		h.Fields = append(h.Fields, message.Field{Kind: message.ProxyAuthorization, Value: v})
 	}
 	return h
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 )
 
 // Backend decides whom a Server serves and how destinations are reached. It is safe for concurrent use.
@@ -79,7 +80,7 @@ type Destination struct {
 	// Tunnel is false for a plain HTTP request.
 	Tunnel bool
 	// Request is the head of a plain request, and Path its target in origin form. Both are valid until the route is closed.
-	Request *http1.Head
+	Request *message.Head
 	Path    string
 	// Inside says what a plain request has come through. ServerName is set for a TLSTunnel: the client's, or else Host.
 	Inside     Enclosure
@@ -105,7 +106,7 @@ type Hop struct {
 	// that is not a Failure.
 	Authorization, ResponseFields string
 	// Explain, if set, returns an error for a response that is the proxy's own.
-	Explain func(*wire.Conn, *http1.Head) error
+	Explain func(*wire.Conn, *message.Head) error
 	// ResponseTimeout bounds the wait for the head of the response. With 0, only the idle timeout does.
 	ResponseTimeout time.Duration
 	// Withheld is a response that the client gets after all, in which case no request is sent. Conn has its body.
@@ -113,7 +114,7 @@ type Hop struct {
 }
 
 // Rejection returns an error if response is taken for the hop's own and not the destination's: that of Explain, or ErrProxyRejected.
-func (h *Hop) Rejection(response *http1.Head) error {
+func (h *Hop) Rejection(response *message.Head) error {
 	if h.Explain != nil {
 		if err := h.Explain(h.Conn, response); err != nil {
 			return err

@@ -116,7 +116,7 @@ func (c *conn) request(timed bool) next {
 	if err := x.readHead(timed); err != nil {
 		return x.refuseHead(err)
 	}
-	if f := c.authenticate(parseProxyAuthorization(&x.request)); f != nil {
+	if f := c.authenticate(parseProxyAuthorization(&x.request.Head)); f != nil {
 		x.request.Close = true // idle connections without credentials would take the slots of those with them
 		return x.refuse(f)
 	}

@@ -7,10 +7,11 @@ import (
 	"strings"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 )
 
 // appendRequest appends the head that the hop gets: the client's, without hop-by-hop fields.
-func appendRequest(b []byte, h *http1.Head, t target, hop Hop) []byte {
+func appendRequest(b []byte, h *message.Head, t target, hop Hop) []byte {
 	uri := t.path
 	if hop.Proxy {
 		uri = h.Target
@@ -22,21 +23,21 @@ func appendRequest(b []byte, h *http1.Head, t target, hop Hop) []byte {
 	trailers := false
 	for i := range h.Fields {
 		switch f := &h.Fields[i]; f.Kind {
-		case http1.EndToEnd, http1.Framing:
+		case message.EndToEnd, message.Framing:
 			b = f.Append(b)
-		case http1.Host:
+		case message.Host:
 			// The URL decides where a request goes (RFC 9112, section 3.2.2). Another spelling of the same host is kept. In a
 			// tunnel, the field is only a matter between the client and the site.
 			if t.Inside == NoTunnel && f.Value != t.authority && !t.sameAs(f.Value) {
 				f.SetValue(t.authority)
 			}
 			b = f.Append(b)
-		case http1.Connection:
+		case message.Connection:
 			// A site that is reached through a tunnel sees this field of every client that sends it.
 			if t.Inside != NoTunnel && f.Is("Connection") && strings.EqualFold(f.Value, "keep-alive") {
 				b = f.Append(b)
 			}
-		case http1.TE:
+		case message.TE:
 			if !trailers && f.Lists("trailers") { // the only option that is not about one connection
 				f.SetValue("trailers")
 				b, trailers = f.Append(b), true
@@ -54,7 +55,7 @@ func appendRequest(b []byte, h *http1.Head, t target, hop Hop) []byte {
 }
 
 // appendUpgrade appends the fields that ask for another protocol or confirm it.
-func appendUpgrade(b []byte, h *http1.Head) []byte {
+func appendUpgrade(b []byte, h *message.Head) []byte {
 	for i := range h.Fields {
 		if f := &h.Fields[i]; f.Is("Upgrade") {
 			b = f.Append(b)
@@ -64,10 +65,10 @@ func appendUpgrade(b []byte, h *http1.Head) []byte {
 }
 
 // AppendGet appends a GET for path on the site of d, with the header fields of d.Request for which keep is true.
-func AppendGet(b []byte, d Destination, hop Hop, path string, keep func(*http1.Field) bool) []byte {
-	get := &http1.Head{Method: http.MethodGet}
+func AppendGet(b []byte, d Destination, hop Hop, path string, keep func(*message.Field) bool) []byte {
+	get := &message.Head{Method: http.MethodGet}
 	for _, f := range d.Request.Fields {
-		if f.Kind == http1.Host || f.Kind == http1.Connection || f.Kind == http1.EndToEnd && keep(&f) {
+		if f.Kind == message.Host || f.Kind == message.Connection || f.Kind == message.EndToEnd && keep(&f) {
 			get.Fields = append(get.Fields, f)
 		}
 	}
@@ -86,11 +87,11 @@ func appendResponse(b []byte, h *http1.Head, chunked bool) []byte {
 	b = strconv.AppendInt(append(b, "HTTP/1.1 "...), int64(h.Status), 10)
 	b = append(append(append(b, ' '), h.Reason...), "\r\n"...)
 	for i := range h.Fields {
-		if f := &h.Fields[i]; f.Kind < http1.HopByHop && (chunked || !f.Is("Transfer-Encoding")) {
+		if f := &h.Fields[i]; f.Kind < message.HopByHop && (chunked || !f.Is("Transfer-Encoding")) {
 			b = f.Append(b)
 		}
 	}
-	if chunked && h.Length == http1.UntilClose {
+	if chunked && h.Length == message.UntilClose {
 		b = append(b, "Transfer-Encoding: chunked\r\n"...)
 	}
 	return b
@@ -98,8 +99,8 @@ func appendResponse(b []byte, h *http1.Head, chunked bool) []byte {
 
 // BoundToConnection recognises authentication schemes whose outcome belongs to
 // the connection: reusing it for another client would hand over an identity.
-func BoundToConnection(h *http1.Head) bool {
-	return slices.ContainsFunc(h.Fields, func(f http1.Field) bool {
+func BoundToConnection(h *message.Head) bool {
+	return slices.ContainsFunc(h.Fields, func(f message.Field) bool {
 		scheme, _, _ := strings.Cut(f.Value, " ")
 		return f.Is("Authorization") && (strings.EqualFold(scheme, "NTLM") || strings.EqualFold(scheme, "Negotiate"))
 	})
@@ -112,7 +113,7 @@ func Idempotent(method string) bool {
 
 // lastHop applies Max-Forwards to OPTIONS (RFC 9110 §7.6.2): it counts one hop
 // and reports whether the proxy is where the request ends.
-func lastHop(h *http1.Head) bool {
+func lastHop(h *message.Head) bool {
 	if h.Method != http.MethodOptions {
 		return false
 	}

@@ -26,13 +26,13 @@ func (x *exchange) forward() next {
 
 // forwardTo sends the request over the route's hops until the route lets the client have a response.
 func (x *exchange) forwardTo(t target) next {
-	t.Request = &x.request
+	t.Request = &x.request.Head
 	t.Path = t.path
 	x.rec.destination = t.Address
 	if x.request.Method == http.MethodTrace { // its response would expose header fields such as cookies to scripts
 		return x.refuse(traceDenied)
 	}
-	if lastHop(&x.request) {
+	if lastHop(&x.request.Head) {
 		return x.answerOptions()
 	}
 	for {
@@ -81,7 +81,7 @@ func (x *exchange) answerOptions() next {
 
 // roundTrip sends the request and reads the head of the final response.
 func (x *exchange) roundTrip(t target, hop Hop) Attempt {
-	x.out = appendRequest(x.out[:0], &x.request, t, hop)
+	x.out = appendRequest(x.out[:0], &x.request.Head, t, hop)
 	headSize, length := len(x.out), x.request.Length
 	// A body that has arrived whole goes out with the head, and stays in the buffer in case the request is repeated.
 	whole := length >= 0 && length <= int64(len(x.Buffered()))
@@ -151,7 +151,7 @@ func (x *exchange) readResponse(t target, hop Hop) (interim int, err error) {
 		}
 		x.idle.touch()
 		x.route.Count(0, h.Size)
-		if err := hop.Rejection(h); err != nil {
+		if err := hop.Rejection(&h.Head); err != nil {
 			return interim, err
 		}
 		switch {
@@ -190,7 +190,7 @@ func (x *exchange) relay(hop Hop, fields string) next {
 	err := body.Forward(h.Length)
 	x.out = body.Out
 	complete, _ := x.endUpload(hop.Conn)
-	x.finish(err == nil && complete && !h.Close && !BoundToConnection(&x.request))
+	x.finish(err == nil && complete && !h.Close && !BoundToConnection(&x.request.Head))
 	if err == nil {
 		return then
 	}

@@ -204,7 +204,7 @@ func (c *conn) inspectedRequest(timed bool) next {
 // switchProtocols passes a 101 on. The connection is relayed from then on.
 func (x *exchange) switchProtocols(hop Hop, fields string) next {
 	x.out = appendResponse(x.out[:0], &x.response, true)
-	x.out = appendUpgrade(x.out, &x.response)
+	x.out = appendUpgrade(x.out, &x.response.Head)
 	x.out = append(x.out, hop.ResponseFields...)
 	x.out = append(x.out, fields...)
 	x.out = append(x.out, "\r\n"...)

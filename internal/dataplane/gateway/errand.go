@@ -10,6 +10,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
 
@@ -17,23 +18,23 @@ import (
 type errand struct {
 	to      forwardproxy.Destination
 	control blocks.Control
-	keep    func(*http1.Field) bool
+	keep    func(*message.Field) bool
 }
 
-func newErrand(to forwardproxy.Destination, control blocks.Control, keep func(*http1.Field) bool) *errand {
-	to.Request = to.Request.Clone()
+func newErrand(to forwardproxy.Destination, control blocks.Control, keep func(*message.Field) bool) *errand {
+	to.Request = new(to.Request.Clone())
 	return &errand{to: to, control: control, keep: keep}
 }
 
-func isPrivate(f http1.Field) bool { return f.Is("Cookie") || f.Is("Authorization") }
+func isPrivate(f message.Field) bool { return f.Is("Cookie") || f.Is("Authorization") }
 
 // forControl leaves out who the client is, and what applies only to the client's own URL or body.
-func forControl(f *http1.Field) bool {
+func forControl(f *message.Field) bool {
 	name := strings.ToLower(f.Name)
 	return !isPrivate(*f) && name != "range" && name != "expect" && !strings.HasPrefix(name, "if-") && !strings.HasPrefix(name, "content-")
 }
 
-func asSent(*http1.Field) bool { return true }
+func asSent(*message.Field) bool { return true }
 
 // reply is the response to an errand. result is empty if there was none.
 type reply struct {
@@ -74,14 +75,14 @@ func (g *Gateway) fetch(t *try, e *errand, reuse bool) (reply, error) {
 	}
 	b := &body{conn: hop.Conn, head: head}
 	path := e.control.Path
-	got := reply{result: t.site.Classify(path, head, b.content).Result, status: head.Status, static: site.Static(path, head)}
+	got := reply{result: t.site.Classify(path, &head.Head, b.content).Result, status: head.Status, static: site.Static(path, &head.Head)}
 	complete := false
 	if head.Length <= site.BodyLimit { // the rest of a large body would only cost traffic
 		_, complete = b.take(t)
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.countResponseLocked(t, site.Verdict{Result: got.result})
+	g.countResponseLocked(t, site.Classification{Result: got.result})
 	g.totals.controls++
 	if complete && !head.Close && !forwardproxy.BoundToConnection(e.to.Request) {
 		g.recycleLocked(t, hop.Conn, g.o.Clock.Now())
@@ -107,7 +108,7 @@ func exchange(t *try, hop forwardproxy.Hop, request []byte, limit time.Duration)
 			return nil, err
 		}
 		t.count(0, head.Size)
-		if head.Status == http.StatusSwitchingProtocols || hop.Rejection(head) != nil {
+		if head.Status == http.StatusSwitchingProtocols || hop.Rejection(&head.Head) != nil {
 			break
 		}
 		if !head.Interim() {

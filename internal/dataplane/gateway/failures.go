@@ -6,9 +6,9 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/budget"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/issuer"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
+	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/proxyspec"
 )
 
 type failure = forwardproxy.Failure
@@ -84,11 +84,11 @@ func budgetExhausted(p *purse, now time.Time) *failure {
 }
 
 // vendorFailure passes on what a vendor has said, and assigns the blame.
-func vendorFailure(e *upstream.VendorError) (*failure, blame) {
+func vendorFailure(e *proxyspec.VendorError) (*failure, blame) {
 	switch e.Meaning {
-	case upstream.Exhausted:
+	case proxyspec.Exhausted:
 		return accountExhausted("the vendor's account is exhausted: " + e.Error()), blameProxy
-	case upstream.NoExit:
+	case proxyspec.NoExit:
 		return fail(http.StatusBadGateway, "no_exit", "the vendor has no exit for this request: "+e.Error()), blameExit
 	default:
 		return fail(http.StatusBadGateway, "site_prohibited", "the vendor does not allow this site: "+e.Error()), blameProhibition

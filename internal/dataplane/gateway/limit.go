@@ -5,19 +5,19 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/blocks"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
 
 // noteLimit records a rate limit, and returns how long the pause is. check, unless it is nil, starts a control request that can end the
 // pause. It must run under the mutex, before the try ends.
-func (r *route) noteLimit(head *http1.Head, mayRepeat bool) (pause time.Duration, check func(time.Time)) {
+func (r *route) noteLimit(head *message.Head, mayRepeat bool) (pause time.Duration, check func(time.Time)) {
 	g, p, t := r.g, r.page, r.try
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	now := g.o.Clock.Now()
-	g.countResponseLocked(t, site.Verdict{Result: site.RateLimited})
+	g.countResponseLocked(t, site.Classification{Result: site.RateLimited})
 	retryAfter, _ := site.RetryAfter(head, now)
 	if p.onlyURLLimited {
 		return p.retry.OwnPause(retryAfter), nil

@@ -22,7 +22,7 @@ type page struct {
 	retry blocks.Request
 	// tries counts how often the request was sent and got a response, and verdict is the meaning of the last one.
 	tries   int
-	verdict site.Verdict
+	verdict site.Classification
 
 	// step says what follows the last blocked response, once inquiry has ended and notBefore has come.
 	step      blocks.Step
@@ -63,7 +63,7 @@ type page struct {
 type withheld struct {
 	head    *http1.Head
 	body    []byte
-	verdict site.Verdict
+	verdict site.Classification
 	// proxyField names the exit.
 	proxyField string
 }

@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 )
 
 var escaped *story
@@ -14,7 +14,7 @@ var escaped *story
 func BenchmarkRemember(b *testing.B) {
 	g := New(Options{})
 	r := &route{g: g, host: "www.shop.example", client: &client{account: &account{}, parameters: parameters{session: "cart-0123456789"}}}
-	d := forwardproxy.Destination{Request: &http1.Head{Method: "GET"}, Path: "/catalogue/shoes/running/a-product-with-a-long-name-123456?colour=red"}
+	d := forwardproxy.Destination{Request: &message.Head{Method: "GET"}, Path: "/catalogue/shoes/running/a-product-with-a-long-name-123456?colour=red"}
 	t := &try{spec: &spec{}}
 	for b.Loop() {
 		escaped = new(story)

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 )
 
 func TestRecent_AFastCrawlPushesOutOnlyItsOwnSmoothRequests(t *testing.T) {
@@ -16,7 +16,7 @@ func TestRecent_AFastCrawlPushesOutOnlyItsOwnSmoothRequests(t *testing.T) {
 	remember := func(principal, host string, tries ...gatewayapi.Outcome) {
 		r := &route{g: g, host: host, client: &client{account: g.accounts[principal]}}
 		path := strconv.FormatUint(g.remembered+1, 10)
-		r.story.begin(forwardproxy.Destination{Request: &http1.Head{Method: "GET"}, Path: path}, g.o.Clock.Now())
+		r.story.begin(forwardproxy.Destination{Request: &message.Head{Method: "GET"}, Path: path}, g.o.Clock.Now())
 		for _, result := range tries {
 			r.story.ending = gatewayapi.Ending{Result: result}
 			r.story.add(&try{spec: &spec{}}, r.story.ending)

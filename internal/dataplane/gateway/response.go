@@ -10,10 +10,11 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/blocks"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http1"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
+	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/proxyspec"
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
 
@@ -67,9 +68,9 @@ func (r *route) reviewPage(resp forwardproxy.Response) forwardproxy.Review {
 	b := &body{conn: resp.Conn, head: resp.Head}
 	p.tries++
 	p.retry.MaxTries = t.site.MaxTries()
-	p.verdict = site.Verdict{Result: site.OK}
+	p.verdict = site.Classification{Result: site.OK}
 	if resp.Head.Status != http.StatusSwitchingProtocols {
-		p.verdict = t.site.Classify(p.to.Path, resp.Head, b.content)
+		p.verdict = t.site.Classify(p.to.Path, &resp.Head.Head, b.content)
 	}
 	resp.Head.Fields = slices.DeleteFunc(resp.Head.Fields, isOwnField)
 	if p.verdict.Result == site.OK && r.isProxysError(resp.Head) {
@@ -93,7 +94,7 @@ func (r *route) reviewPage(resp forwardproxy.Response) forwardproxy.Review {
 	case site.OK:
 		r.noteNormal(resp.Head)
 	case site.RateLimited:
-		pause, check := r.noteLimit(resp.Head, mayRepeat && t.site.MaxTries() > 1)
+		pause, check := r.noteLimit(&resp.Head.Head, mayRepeat && t.site.MaxTries() > 1)
 		step, notBefore := p.retry.AfterLimit(pause, r.rank(), r.g.o.Clock.Now())
 		r.follow(step)
 		p.notBefore = notBefore
@@ -116,7 +117,7 @@ func (r *route) reviewPage(resp forwardproxy.Response) forwardproxy.Review {
 
 // isProxysError reports whether an HTTP proxy has marked the response to a plain request as its own, because it could not reach the site.
 func (r *route) isProxysError(head *http1.Head) bool {
-	if r.inside || head.Status < http.StatusInternalServerError || r.try.spec.Upstream.Scheme == upstream.SOCKS5 {
+	if r.inside || head.Status < http.StatusInternalServerError || r.try.spec.Upstream.Scheme == proxyspec.SOCKS5 {
 		return false
 	}
 	status := head.Find("Proxy-Status")
@@ -124,7 +125,7 @@ func (r *route) isProxysError(head *http1.Head) bool {
 }
 
 // isOwnField keeps a site from speaking for the gateway.
-func isOwnField(f http1.Field) bool {
+func isOwnField(f message.Field) bool {
 	return f.Is("X-Egress-Proxy") || f.Is("X-Egress-Exit") || f.Is("X-Egress-Tries") || f.Is("X-Egress-Result") || f.Is("X-Egress-Rule")
 }
 
@@ -146,7 +147,7 @@ func (r *route) withhold(b *body, then func(now time.Time)) {
 	raw, complete := b.take(t)
 	p.resend = !complete
 	if complete {
-		head := b.head.Clone()
+		head := &http1.Head{Head: b.head.Clone()}
 		head.Close = true // the connection that it is replayed from
 		p.withheld = &withheld{head: head, body: raw, verdict: p.verdict, proxyField: t.spec.responseFields}
 	}
@@ -168,12 +169,12 @@ func (r *route) withhold(b *body, then func(now time.Time)) {
 // noteNormal records a normal response, and what it shows about the URL and about the exits that were blocked before.
 func (r *route) noteNormal(head *http1.Head) {
 	g, p, t := r.g, r.page, r.try
-	fetched := blocks.Control{Path: p.to.Path, Static: site.Static(p.to.Path, head)}
+	fetched := blocks.Control{Path: p.to.Path, Static: site.Static(p.to.Path, &head.Head)}
 	succeeded := head.Status/100 == 2
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	now := g.o.Clock.Now()
-	g.countResponseLocked(t, site.Verdict{Result: site.OK})
+	g.countResponseLocked(t, site.Classification{Result: site.OK})
 	if p.limit != nil && !p.onlyURLLimited {
 		g.pacing.noteLimit(p.limit, now)
 	}
@@ -205,8 +206,8 @@ func (r *route) noteNormal(head *http1.Head) {
 func (r *route) noteBlock() func(now time.Time) {
 	g, p, t := r.g, r.page, r.try
 	to := p.to
-	to.Request = to.Request.Clone()
-	banned := site.Verdict{Result: site.Banned, Rule: p.verdict.Rule}
+	to.Request = new(to.Request.Clone())
+	banned := site.Classification{Result: site.Banned, Rule: p.verdict.Rule}
 	return func(now time.Time) {
 		g.countResponseLocked(t, banned)
 		if !p.lastResort {

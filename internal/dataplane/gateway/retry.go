@@ -7,6 +7,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
+	"github.com/egress-proxies/egress-proxies-operator/internal/proxyspec"
 )
 
 const (
@@ -127,7 +128,7 @@ func diagnose(s setback) (*failure, blame) {
 	garbled := forwardproxy.Classify(s.Err) == forwardproxy.ProtocolError
 	_, handshake := errors.AsType[*handshakeError](s.Err)
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](s.Err)
-	explained, isExplained := errors.AsType[*upstream.VendorError](s.Err)
+	explained, isExplained := errors.AsType[*proxyspec.VendorError](s.Err)
 	switch {
 	case s.cut:
 		return upstreamFailed, blameNobody

@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
+	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/proxyspec"
 )
 
 // route carries one tunnel or plain request of a client, through as many tries as that takes. It implements forwardproxy.Route.
@@ -163,7 +163,7 @@ func (r *route) fail(a forwardproxy.Attempt, stopping bool) verdict {
 	now := g.o.Clock.Now()
 	g.endLocked(t, now)
 	s := setback{
-		Attempt: a, connected: t.connected, reused: t.reused, cut: t.cut, socks: t.spec.Upstream.Scheme == upstream.SOCKS5,
+		Attempt: a, connected: t.connected, reused: t.reused, cut: t.cut, socks: t.spec.Upstream.Scheme == proxyspec.SOCKS5,
 		tunnel: r.tunnel, session: r.session != "", strict: r.strict, failures: r.failures(), cuts: r.cuts, unserved: r.unserved,
 		late: r.deadline.Sub(now) < g.o.DialTimeout/3, abandoned: abandoned, pinned: r.pin != "",
 	}
@@ -276,7 +276,7 @@ func (r *route) Failed(a forwardproxy.Attempt) *failure {
 
 // Review implements forwardproxy.Route. Outside a tunnel, an error status can be from an HTTP proxy itself.
 func (r *route) Review(resp forwardproxy.Response) forwardproxy.Review {
-	if r.inside || resp.Head.Status < http.StatusBadRequest || r.try.spec.Upstream.Scheme == upstream.SOCKS5 {
+	if r.inside || resp.Head.Status < http.StatusBadRequest || r.try.spec.Upstream.Scheme == proxyspec.SOCKS5 {
 		r.reachedSite()
 	}
 	if r.page != nil {

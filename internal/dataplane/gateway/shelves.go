@@ -4,7 +4,7 @@ import (
 	"container/list"
 	"slices"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
 )
 
 // maxShelved bounds the idle exits of one principal.

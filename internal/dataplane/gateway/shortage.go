@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/budget"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
 )
 
 // costBars says which of the available proxies of a request are out of its reach because of what they cost.

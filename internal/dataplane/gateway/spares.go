@@ -11,6 +11,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
+	"github.com/egress-proxies/egress-proxies-operator/internal/proxyspec"
 )
 
 const (
@@ -137,7 +138,7 @@ func (g *Gateway) connectSpare(ctx context.Context, s *spare) {
 }
 
 // dial opens a connection to a proxy, and notes in k, which can be nil, how long that has taken.
-func (g *Gateway) dial(ctx context.Context, via *upstream.Proxy, k *stock) (*wire.Conn, error) {
+func (g *Gateway) dial(ctx context.Context, via *proxyspec.Proxy, k *stock) (*wire.Conn, error) {
 	began := g.o.Clock.Now()
 	conn, err := g.dialer.Dial(ctx, via, socketDeadline(g.o.DialTimeout/3))
 	if err != nil || k == nil {

@@ -3,7 +3,7 @@ package gateway
 import (
 	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
 )
 
 // totals only grow. The gateway's mutex guards them.

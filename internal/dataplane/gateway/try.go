@@ -11,6 +11,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/proxyspec"
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
 
@@ -123,11 +125,11 @@ func (g *Gateway) endLocked(t *try, now time.Time) {
 func (g *Gateway) connect(ctx context.Context, t *try, d forwardproxy.Destination, limit time.Duration, reuse bool) (forwardproxy.Hop, error) {
 	via := &t.spec.Upstream
 	hop := forwardproxy.Hop{ResponseFields: t.spec.responseFields}
-	if via.Scheme != upstream.SOCKS5 && d.Inside == forwardproxy.NoTunnel {
+	if via.Scheme != proxyspec.SOCKS5 && d.Inside == forwardproxy.NoTunnel {
 		hop.Proxy = true
 		hop.Authorization = t.spec.authorization
 		if len(via.Errors) > 0 {
-			hop.Explain = via.Explain
+			hop.Explain = func(c *wire.Conn, h *message.Head) error { return via.Explain(h, upstream.ErrorBody(c, h)) }
 		}
 	}
 	switch {

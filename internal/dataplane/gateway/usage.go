@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/budget"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
@@ -123,7 +123,7 @@ func (g *Gateway) countUnservedLocked(r *route) {
 }
 
 // countResponseLocked counts a response to the inspected try t, whether or not the client gets it.
-func (g *Gateway) countResponseLocked(t *try, verdict site.Verdict) {
+func (g *Gateway) countResponseLocked(t *try, verdict site.Classification) {
 	counted := gatewayapi.Results{Tries: 1}
 	if verdict.Result != site.OK {
 		counted.BlockedTries = 1

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 )
 
 const (
@@ -33,9 +34,9 @@ type Body struct {
 // Forward forwards a body of the given Head.Length. It returns a *wire.WriteError if Dst fails; any other error is Src's.
 func (b *Body) Forward(length int64) (err error) {
 	switch length {
-	case Chunked:
+	case message.Chunked:
 		err = b.chunks()
-	case UntilClose:
+	case message.UntilClose:
 		err = b.untilClose()
 	default:
 		err = b.content(length)
@@ -184,7 +185,7 @@ func (b *Body) trailer() error {
 		}
 		b.beginChunk(0)
 		for _, f := range fields {
-			if b.Chunked && f.Kind == EndToEnd {
+			if b.Chunked && f.Kind == message.EndToEnd {
 				b.Out = f.Append(b.Out)
 			}
 		}

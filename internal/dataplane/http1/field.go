@@ -1,71 +1,22 @@
 package http1
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+)
 
 // maxFields bounds the fields of one head or trailer.
 const maxFields = 1024
 
-// Kind says what a field means to a proxy.
-type Kind uint8
-
-// The kinds. A proxy forwards EndToEnd fields as they are, and never forwards those of the kinds from HopByHop on.
-const (
-	EndToEnd Kind = iota
-	Host
-	// Framing is the one Content-Length or Transfer-Encoding field that determines the length.
-	Framing
-	HopByHop
-	Connection
-	TE
-	ProxyAuthorization
-)
-
-// Field is one header field.
-type Field struct {
-	// Line is the field as it was sent, without the line break. Value has no surrounding white space.
-	Line, Name, Value string
-	Kind              Kind
-}
-
-// Is compares the name of the field, ignoring case.
-func (f *Field) Is(name string) bool {
-	return len(f.Name) == len(name) && strings.EqualFold(f.Name, name)
-}
-
-// SetValue replaces the value and keeps the spelling of the name.
-func (f *Field) SetValue(value string) { f.Line, f.Value = f.Name+": "+value, value }
-
-// Append appends the field and a line break to b.
-func (f *Field) Append(b []byte) []byte { return append(append(b, f.Line...), "\r\n"...) }
-
-// Lists reports whether the comma-separated value contains token, ignoring case.
-func (f *Field) Lists(token string) bool {
-	for item := range strings.SplitSeq(f.Value, ",") {
-		if strings.EqualFold(trim(item), token) {
-			return true
-		}
-	}
-	return false
-}
-
-// Find returns the first field with the given name, or nil.
-func (h *Head) Find(name string) *Field {
-	for i := range h.Fields {
-		if h.Fields[i].Is(name) {
-			return &h.Fields[i]
-		}
-	}
-	return nil
-}
-
 var kinds = [...]struct {
 	name string
-	kind Kind
+	kind message.Kind
 }{
-	{"Host", Host}, {"Content-Length", Framing}, {"Transfer-Encoding", Framing},
-	{"Connection", Connection}, {"Proxy-Connection", Connection}, {"TE", TE}, {"Proxy-Authorization", ProxyAuthorization},
-	{"Keep-Alive", HopByHop}, {"Upgrade", HopByHop}, {"HTTP2-Settings", HopByHop},
-	{"Proxy-Authenticate", HopByHop}, {"Proxy-Authentication-Info", HopByHop},
+	{"Host", message.Host}, {"Content-Length", message.Framing}, {"Transfer-Encoding", message.Framing},
+	{"Connection", message.Connection}, {"Proxy-Connection", message.Connection}, {"TE", message.TE}, {"Proxy-Authorization", message.ProxyAuthorization},
+	{"Keep-Alive", message.HopByHop}, {"Upgrade", message.HopByHop}, {"HTTP2-Settings", message.HopByHop},
+	{"Proxy-Authenticate", message.HopByHop}, {"Proxy-Authentication-Info", message.HopByHop},
 }
 
 // tolerance says what happens to a line that is not a valid field.
@@ -80,7 +31,7 @@ const (
 )
 
 // parseFields appends the fields in text, up to the first empty line.
-func parseFields(fields []Field, text string, t tolerance) ([]Field, error) {
+func parseFields(fields []message.Field, text string, t tolerance) ([]message.Field, error) {
 	for {
 		var line string
 		if line, text = cutLine(text); line == "" {
@@ -89,7 +40,7 @@ func parseFields(fields []Field, text string, t tolerance) ([]Field, error) {
 		line, rest, folded := unfold(line, text)
 		text = rest
 		name, value, found := strings.Cut(line, ":")
-		f := Field{Line: line, Name: trim(name), Value: trim(value)}
+		f := message.Field{Line: line, Name: trim(name), Value: trim(value)}
 		for _, known := range &kinds {
 			if f.Is(known.name) {
 				f.Kind = known.kind
@@ -99,7 +50,7 @@ func parseFields(fields []Field, text string, t tolerance) ([]Field, error) {
 		switch {
 		case len(fields) == maxFields:
 			return fields, ErrTooLarge
-		case f.Kind == Framing && (padded || folded || invalid):
+		case f.Kind == message.Framing && (padded || folded || invalid):
 			return fields, ErrFraming
 		case !safe(line), t == rejectInvalid && (padded || invalid), t == rejectColonless && !found:
 			return fields, ErrMalformed

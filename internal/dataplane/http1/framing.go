@@ -3,6 +3,8 @@ package http1
 import (
 	"strconv"
 	"strings"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 )
 
 // maxConnectionOptions bounds the names in Connection fields, each of which is compared with every field.
@@ -10,17 +12,17 @@ const maxConnectionOptions = 64
 
 // interpret sets Length and Close from the fields, and marks those that Connection names as hop-by-hop.
 func (h *Head) interpret(request bool) error {
-	h.Length = UntilClose
+	h.Length = message.UntilClose
 	hosts, options, keepAlive := 0, 0, false
 	for i := range h.Fields {
 		switch f := &h.Fields[i]; f.Kind {
-		case Host:
+		case message.Host:
 			hosts++
-		case Framing:
+		case message.Framing:
 			if err := h.frame(f); err != nil {
 				return err
 			}
-		case Connection:
+		case message.Connection:
 			for option := range strings.SplitSeq(f.Value, ",") {
 				options++
 				if options > maxConnectionOptions {
@@ -37,7 +39,7 @@ func (h *Head) interpret(request bool) error {
 	if request && hosts > 1 {
 		return ErrMalformed
 	}
-	if request && h.Length == UntilClose {
+	if request && h.Length == message.UntilClose {
 		h.Length = 0
 	}
 	h.Close = h.Close || h.HTTP10 && !keepAlive
@@ -47,40 +49,40 @@ func (h *Head) interpret(request bool) error {
 // markHopByHop leaves Host and the framing field alone: without them, the next hop would read another message.
 func (h *Head) markHopByHop(name string) {
 	for i := range h.Fields {
-		if f := &h.Fields[i]; f.Kind == EndToEnd && f.Is(name) {
-			f.Kind = HopByHop
+		if f := &h.Fields[i]; f.Kind == message.EndToEnd && f.Is(name) {
+			f.Kind = message.HopByHop
 		}
 	}
 }
 
 // frame takes the length from f. A length may be repeated, and is then forwarded once.
-func (h *Head) frame(f *Field) error {
-	first := h.Length == UntilClose
+func (h *Head) frame(f *message.Field) error {
+	first := h.Length == message.UntilClose
 	if f.Is("Transfer-Encoding") {
-		if !first || h.HTTP10 || !f.is("chunked") {
+		if !first || h.HTTP10 || !hasValue(f, "chunked") {
 			return ErrFraming
 		}
-		h.Length = Chunked
+		h.Length = message.Chunked
 		return nil
 	}
 	for item := range strings.SplitSeq(f.Value, ",") {
 		n, err := strconv.ParseUint(trim(item), 10, 62)
 		length := int64(n)
-		if err != nil || h.Length != UntilClose && h.Length != length {
+		if err != nil || h.Length != message.UntilClose && h.Length != length {
 			return ErrFraming
 		}
 		h.Length = length
 	}
 	if !first {
-		f.Kind = HopByHop
+		f.Kind = message.HopByHop
 	} else if strings.Contains(f.Value, ",") {
 		f.SetValue(strconv.FormatInt(h.Length, 10))
 	}
 	return nil
 }
 
-// is compares the value with an ASCII token. The lengths are compared because EqualFold takes the Kelvin sign for a k.
-func (f *Field) is(token string) bool {
+// hasValue compares the value with an ASCII token. The lengths are compared because EqualFold takes the Kelvin sign for a k.
+func hasValue(f *message.Field, token string) bool {
 	return len(f.Value) == len(token) && strings.EqualFold(f.Value, token)
 }
 
@@ -90,9 +92,9 @@ func (h *Head) interpretResponse(method string) error {
 	}
 	if method == "HEAD" || h.Status < 200 || h.Status == 204 || h.Status == 304 {
 		// A peer that announces a body where none is allowed may also send it, in place of the next response.
-		h.Close = h.Close || h.Status == 204 && h.Length != 0 && h.Length != UntilClose
+		h.Close = h.Close || h.Status == 204 && h.Length != 0 && h.Length != message.UntilClose
 		h.Length = 0
 	}
-	h.Close = h.Close || h.Length == UntilClose
+	h.Close = h.Close || h.Length == message.UntilClose
 	return nil
 }

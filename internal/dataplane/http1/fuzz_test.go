@@ -11,6 +11,7 @@ import (
 	"testing/iotest"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 )
 
 type stream struct {
@@ -40,9 +41,9 @@ func forward(in io.Reader, request bool) (out string, content int, err error) {
 		return "", 0, err
 	}
 	var n counter
-	body := Body{Dst: c, Src: c, Out: []byte(start), Meter: &n, Chunked: h.Length == Chunked, Strict: request}
+	body := Body{Dst: c, Src: c, Out: []byte(start), Meter: &n, Chunked: h.Length == message.Chunked, Strict: request}
 	for _, f := range h.Fields {
-		if f.Kind == EndToEnd || f.Kind == Framing {
+		if f.Kind == message.EndToEnd || f.Kind == message.Framing {
 			body.Out = f.Append(body.Out)
 		}
 	}

@@ -8,11 +8,11 @@ package http1
 import (
 	"bytes"
 	"errors"
-	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 )
 
 // Errors of parsing. Their texts never repeat the input.
@@ -22,24 +22,11 @@ var (
 	ErrTooLarge  = errors.New("the header is too large")
 )
 
-// Values of Head.Length for bodies whose length is not known in advance.
-const (
-	Chunked    = -1
-	UntilClose = -2
-)
-
-// Head is the start line and the header fields of a request or response. A Head can be reused for the next message.
+// Head is the head of an HTTP/1 message. It can be reused for the next message.
 type Head struct {
-	// Method and Target are set in requests.
-	Method, Target string
-	// Status and Reason are set in responses.
-	Status int
-	Reason string
+	message.Head
 	// HTTP10 says that the sender speaks HTTP/1.0.
 	HTTP10 bool
-	Fields []Field
-	// Length is the number of bytes in the body, Chunked or UntilClose.
-	Length int64
 	// Close says that the connection cannot carry another message.
 	Close bool
 	// Size is the number of bytes that the head took.
@@ -53,7 +40,7 @@ func (h *Head) ReadRequest(c *wire.Conn, limit int) error {
 		return err
 	}
 	line, rest := cutLine(strings.TrimLeft(text, "\r\n"))
-	*h = Head{Fields: h.Fields[:0], Size: len(text)}
+	*h = Head{Head: message.Head{Fields: h.Fields[:0]}, Size: len(text)}
 	if !h.parseRequestLine(line) {
 		return ErrMalformed
 	}
@@ -70,7 +57,7 @@ func (h *Head) ReadResponse(c *wire.Conn, method string, limit int) error {
 		return err
 	}
 	line, rest := cutLine(strings.TrimLeft(text, "\r\n"))
-	*h = Head{Fields: h.Fields[:0], Size: len(text)}
+	*h = Head{Head: message.Head{Fields: h.Fields[:0]}, Size: len(text)}
 	if !h.parseStatusLine(line) {
 		return ErrMalformed
 	}
@@ -86,16 +73,6 @@ func (h *Head) ReadResponse(c *wire.Conn, method string, limit int) error {
 	}
 	return h.interpretResponse(method)
 }
-
-// Clone returns a copy that stays valid when h is reused.
-func (h *Head) Clone() *Head {
-	clone := *h
-	clone.Fields = slices.Clone(h.Fields)
-	return &clone
-}
-
-// Interim reports whether another response to the same request follows.
-func (h *Head) Interim() bool { return h.Status < 200 && h.Status != 101 }
 
 // Complete reports whether data contains a whole head.
 func Complete(data []byte) bool { return headEnd(bytes.TrimLeft(data, "\r\n"), 0) > 0 }
@@ -123,9 +100,9 @@ func readHead(c *wire.Conn, limit int, plausible func([]byte) bool) (string, err
 	)
 	for scanned := 0; ; {
 		data := c.Buffered()
-		message := bytes.TrimLeft(data, "\r\n")
-		blank := len(data) - len(message)
-		end := headEnd(message, scanned)
+		start := bytes.TrimLeft(data, "\r\n")
+		blank := len(data) - len(start)
+		end := headEnd(start, scanned)
 		switch {
 		case blank > maxBlank:
 			return "", ErrMalformed
@@ -135,10 +112,10 @@ func readHead(c *wire.Conn, limit int, plausible func([]byte) bool) (string, err
 			return text, nil
 		case len(data) >= limit:
 			return "", ErrTooLarge
-		case len(message) > 0 && scanned < checked && !plausible(message):
+		case len(start) > 0 && scanned < checked && !plausible(start):
 			return "", ErrMalformed
 		}
-		scanned = len(message)
+		scanned = len(start)
 		if err := c.Fill(); err != nil {
 			return "", err
 		}

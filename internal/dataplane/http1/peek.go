@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 )
 
 // Prefix is the beginning of a body that has not been consumed.
@@ -38,7 +39,7 @@ func Peek(c *wire.Conn, length int64, limit int, deadline time.Time) Prefix {
 		switch {
 		case err == nil:
 			continue
-		case errors.Is(err, io.EOF) && length == UntilClose:
+		case errors.Is(err, io.EOF) && length == message.UntilClose:
 			scan.Complete = true
 		case errors.Is(err, io.EOF):
 			scan.Err = io.ErrUnexpectedEOF
@@ -74,7 +75,7 @@ const (
 
 func (s *bodyScan) advance(data []byte) {
 	switch {
-	case s.length == Chunked:
+	case s.length == message.Chunked:
 		s.chunks(data)
 		return
 	case s.length >= 0 && int64(len(data)) >= s.length:

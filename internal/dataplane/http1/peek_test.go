@@ -9,6 +9,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 )
 
 // collector is a connection that keeps what is written to it.
@@ -44,12 +45,12 @@ func (c *trickle) Read(p []byte) (int, error) {
 
 func FuzzPeek_SeesWhatForwardSendsAndConsumesNothing(f *testing.F) {
 	for _, seed := range []string{"3\r\nabc\r\n2;x=y\nde\n0\r\nA: b\r\n\r\nrest", "3\r\nabcd\r\n", "g\r\n", "5\r\nab", ""} {
-		for _, length := range []int8{http1.Chunked, http1.UntilClose, 4} {
+		for _, length := range []int8{message.Chunked, message.UntilClose, 4} {
 			f.Add([]byte(seed), length, uint8(2))
 		}
 	}
 	f.Fuzz(func(t *testing.T, data []byte, short int8, piece uint8) {
-		length := max(int64(short), http1.UntilClose)
+		length := max(int64(short), message.UntilClose)
 		src := wire.New(&trickle{data: data, piece: int(piece) + 1})
 		prefix := http1.Peek(src, length, 1<<20, time.Time{})
 		content := bytes.Clone(prefix.Content)

@@ -11,6 +11,7 @@ import (
 	"strconv"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
+	"github.com/egress-proxies/egress-proxies-operator/internal/proxyspec"
 )
 
 // Errors of Tunnel for SOCKS5 proxies.
@@ -43,22 +44,22 @@ var socksReplies = map[byte]RefusedError{
 
 // Login does the part of Tunnel that does not depend on the destination, which is nothing unless p speaks SOCKS5. It blocks and fails
 // like Tunnel.
-func Login(c *wire.Conn, p *Proxy) error {
-	if p.Scheme != SOCKS5 {
+func Login(c *wire.Conn, p *proxyspec.Proxy) error {
+	if p.Scheme != proxyspec.SOCKS5 {
 		return nil
 	}
-	return p.explainSOCKS(socksLogin(c, p))
+	return explainSOCKS(p, socksLogin(c, p))
 }
 
 // TunnelAfterLogin does the rest of Tunnel, in one round trip.
-func TunnelAfterLogin(c *wire.Conn, p *Proxy, address, fields string) error {
-	if p.Scheme != SOCKS5 {
+func TunnelAfterLogin(c *wire.Conn, p *proxyspec.Proxy, address, fields string) error {
+	if p.Scheme != proxyspec.SOCKS5 {
 		return Tunnel(c, p, address, fields)
 	}
-	return p.explainSOCKS(socksRequest(c, address))
+	return explainSOCKS(p, socksRequest(c, address))
 }
 
-func socksTunnel(c *wire.Conn, p *Proxy, address string) error {
+func socksTunnel(c *wire.Conn, p *proxyspec.Proxy, address string) error {
 	if err := socksLogin(c, p); err != nil {
 		return err
 	}
@@ -98,7 +99,7 @@ func socksRequest(c *wire.Conn, address string) error {
 	return skipBoundAddress(c)
 }
 
-func socksLogin(c *wire.Conn, p *Proxy) error {
+func socksLogin(c *wire.Conn, p *proxyspec.Proxy) error {
 	if max(len(p.Username), len(p.Password)) > 255 {
 		return ErrTooLong
 	}

@@ -8,6 +8,8 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/proxyspec"
 )
 
 // Bounds of a proxy's response to CONNECT.
@@ -42,10 +44,10 @@ func (e *RefusedError) Error() string {
 // Tunnel asks the proxy on c for a tunnel to address, which is host:port. It blocks until the proxy responds or c's deadline
 // passes. Afterwards, c is the tunnel. fields are further header fields for CONNECT, each with its line break.
 //
-// Errors: *VendorError, ErrAuth, *RefusedError, ErrInterim, ErrNotSOCKS, ErrTooLong, those of package http1, and the connection's.
-func Tunnel(c *wire.Conn, p *Proxy, address, fields string) error {
-	if p.Scheme == SOCKS5 {
-		return p.explainSOCKS(socksTunnel(c, p, address))
+// Errors: *proxyspec.VendorError, ErrAuth, *RefusedError, ErrInterim, ErrNotSOCKS, ErrTooLong, those of package http1, and the connection's.
+func Tunnel(c *wire.Conn, p *proxyspec.Proxy, address, fields string) error {
+	if p.Scheme == proxyspec.SOCKS5 {
+		return explainSOCKS(p, socksTunnel(c, p, address))
 	}
 	if _, err := c.Write([]byte("CONNECT " + address + " HTTP/1.1\r\nHost: " + address + "\r\n" + fields + p.Authorization() + "\r\n")); err != nil {
 		return err
@@ -61,15 +63,15 @@ func Tunnel(c *wire.Conn, p *Proxy, address, fields string) error {
 			return nil
 		}
 		if !h.Interim() {
-			return p.refusal(c, &h)
+			return refusal(c, p, &h.Head)
 		}
 	}
 	return ErrInterim
 }
 
 // refusal returns the error for a final response to CONNECT that has opened no tunnel.
-func (p *Proxy) refusal(c *wire.Conn, h *http1.Head) error {
-	if err := p.explain(c, h, true); err != nil {
+func refusal(c *wire.Conn, p *proxyspec.Proxy, h *message.Head) error {
+	if err := p.ExplainOwn(h, ErrorBody(c, h)); err != nil {
 		return err
 	}
 	if h.Status == http.StatusProxyAuthRequired {

@@ -7,60 +7,16 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
-	"encoding/base64"
 	"encoding/pem"
 	"errors"
 	"net"
 	"net/netip"
-	"strconv"
 	"syscall"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
+	"github.com/egress-proxies/egress-proxies-operator/internal/proxyspec"
 )
-
-// The schemes of a Proxy.
-const (
-	HTTP   = "http"
-	HTTPS  = "https"
-	SOCKS5 = "socks5"
-)
-
-// Proxy says how to reach a proxy.
-type Proxy struct {
-	Scheme string `json:"scheme"`
-	Host   string `json:"host"`
-	Port   uint16 `json:"port"`
-	// Username is empty if the proxy needs no credentials.
-	Username string `json:"username,omitzero"`
-	Password string `json:"password,omitzero"`
-	// CABundle holds PEM certificates to trust in addition to the system's. ServerName replaces Host in the TLS handshake.
-	CABundle   []byte `json:"caBundle,omitzero"`
-	ServerName string `json:"serverName,omitzero"`
-	// Certificate, in PEM, is the only one that the proxy may present. If it is set, roots, names and dates do not matter.
-	Certificate string `json:"certificate,omitzero"`
-	// External says that a tenant chose the address, so Dialer.Policy applies to it.
-	External bool `json:"external,omitzero"`
-	// Errors explain the error responses of a vendor.
-	Errors []ErrorRule `json:"-"`
-}
-
-// Address returns host:port.
-func (p *Proxy) Address() string { return net.JoinHostPort(p.Host, strconv.Itoa(int(p.Port))) }
-
-// String hides the credentials from careless formatting.
-func (p Proxy) String() string { return p.Scheme + "://" + p.Address() }
-
-// GoString hides the credentials from %#v.
-func (p Proxy) GoString() string { return p.String() }
-
-// Authorization returns the Proxy-Authorization field with its line break, or "" without credentials.
-func (p *Proxy) Authorization() string {
-	if p.Username == "" {
-		return ""
-	}
-	return "Proxy-Authorization: Basic " + base64.StdEncoding.EncodeToString([]byte(p.Username+":"+p.Password)) + "\r\n"
-}
 
 // PolicyError says that Dialer.Policy rejected the proxy's address.
 type PolicyError struct{ Err error }
@@ -87,12 +43,12 @@ type Dialer struct {
 
 // Dial connects to p and, for HTTPS, completes the TLS handshake. It blocks until then, the deadline, or the end of ctx. The
 // connection has no deadline. Errors: *PolicyError, *TLSError, and those of net.Dialer.
-func (d *Dialer) Dial(ctx context.Context, p *Proxy, deadline time.Time) (*wire.Conn, error) {
+func (d *Dialer) Dial(ctx context.Context, p *proxyspec.Proxy, deadline time.Time) (*wire.Conn, error) {
 	conn, err := d.connect(ctx, p, deadline)
 	if err != nil {
 		return nil, err
 	}
-	if p.Scheme != HTTPS {
+	if p.Scheme != proxyspec.HTTPS {
 		return wire.New(conn), nil
 	}
 	secure, err := d.handshake(ctx, wire.New(conn), p, deadline)
@@ -103,7 +59,7 @@ func (d *Dialer) Dial(ctx context.Context, p *Proxy, deadline time.Time) (*wire.
 	return secure, nil
 }
 
-func (d *Dialer) connect(ctx context.Context, p *Proxy, deadline time.Time) (net.Conn, error) {
+func (d *Dialer) connect(ctx context.Context, p *proxyspec.Proxy, deadline time.Time) (net.Conn, error) {
 	// Callers bound idle time themselves, and keep-alive probes cost four system calls per connection.
 	dialer := net.Dialer{KeepAlive: -1, Resolver: d.Resolver, Deadline: deadline}
 	if p.External && d.Policy != nil {
@@ -124,7 +80,7 @@ func (d *Dialer) check(_ context.Context, _, address string, _ syscall.RawConn) 
 	return nil
 }
 
-func (d *Dialer) handshake(ctx context.Context, conn *wire.Conn, p *Proxy, deadline time.Time) (*wire.Conn, error) {
+func (d *Dialer) handshake(ctx context.Context, conn *wire.Conn, p *proxyspec.Proxy, deadline time.Time) (*wire.Conn, error) {
 	config, err := d.tlsConfig(p)
 	if err != nil {
 		return nil, err
@@ -142,7 +98,7 @@ func (d *Dialer) handshake(ctx context.Context, conn *wire.Conn, p *Proxy, deadl
 // ErrOtherCertificate says that the proxy presented another certificate than Proxy.Certificate.
 var ErrOtherCertificate = errors.New("the proxy presented another certificate than the one that it was given")
 
-func (d *Dialer) tlsConfig(p *Proxy) (*tls.Config, error) {
+func (d *Dialer) tlsConfig(p *proxyspec.Proxy) (*tls.Config, error) {
 	config := &tls.Config{ServerName: cmp.Or(p.ServerName, p.Host), NextProtos: []string{"http/1.1"}, MinVersion: tls.VersionTLS12, Time: d.Now}
 	if p.Certificate == "" {
 		var err error

@@ -14,6 +14,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
+	"github.com/egress-proxies/egress-proxies-operator/internal/proxyspec"
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
 
@@ -24,15 +25,15 @@ func (scripted) Write(p []byte) (int, error) { return len(p), nil }
 
 func responding(response string) *wire.Conn { return wire.New(scripted{wire.Replay([]byte(response))}) }
 
-func vendor(scheme string) *upstream.Proxy {
-	return &upstream.Proxy{Scheme: scheme, Username: "user-SENTINEL", Password: "SENTINEL", Errors: []upstream.ErrorRule{
+func vendor(scheme string) *proxyspec.Proxy {
+	return &proxyspec.Proxy{Scheme: scheme, Username: "user-SENTINEL", Password: "SENTINEL", Errors: []proxyspec.ErrorRule{
 		{Meaning: "AddedLater", Match: site.Match{Status: []int{500}}},
-		{Meaning: upstream.Exhausted, Match: site.Match{Status: []int{407}, Header: &site.HeaderMatch{Name: "X-Error", Contains: "traffic limit"}}},
-		{Meaning: upstream.Exhausted, Match: site.Match{Status: []int{402}}},
-		{Meaning: upstream.Exhausted, Match: site.Match{BodyContains: "Guthaben\nüberschritten"}},
-		{Meaning: upstream.SiteProhibited, Match: site.Match{Header: &site.HeaderMatch{Name: "X-Policy"}}},
-		{Meaning: upstream.SiteProhibited, ReasonContains: "not allowed"},
-		{Meaning: upstream.NoExit, Match: site.Match{Status: []int{502}}},
+		{Meaning: proxyspec.Exhausted, Match: site.Match{Status: []int{407}, Header: &site.HeaderMatch{Name: "X-Error", Contains: "traffic limit"}}},
+		{Meaning: proxyspec.Exhausted, Match: site.Match{Status: []int{402}}},
+		{Meaning: proxyspec.Exhausted, Match: site.Match{BodyContains: "Guthaben\nüberschritten"}},
+		{Meaning: proxyspec.SiteProhibited, Match: site.Match{Header: &site.HeaderMatch{Name: "X-Policy"}}},
+		{Meaning: proxyspec.SiteProhibited, ReasonContains: "not allowed"},
+		{Meaning: proxyspec.NoExit, Match: site.Match{Status: []int{502}}},
 	}}
 }
 
@@ -42,7 +43,7 @@ func describe(t *testing.T, err error) string {
 	if text := fmt.Sprintf("%v %#v", err, err); strings.Contains(text, "SENTINEL") {
 		t.Errorf("the error repeats the response or the credentials: %s", text)
 	}
-	if e, ok := errors.AsType[*upstream.VendorError](err); ok {
+	if e, ok := errors.AsType[*proxyspec.VendorError](err); ok {
 		return string(e.Meaning) + ": " + e.Reason
 	}
 	return ""
@@ -83,7 +84,7 @@ func TestVendorError_OverHTTP(t *testing.T) {
 		"unknown meaning":         {response: "500 No\r\n\r\n"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			response, p := "HTTP/1.1 "+tc.response, vendor(upstream.HTTP)
+			response, p := "HTTP/1.1 "+tc.response, vendor(proxyspec.HTTP)
 			if got := describe(t, upstream.Tunnel(responding(response), p, "site.test:443", "")); got != tc.want {
 				t.Errorf("CONNECT: got %q, want %q", got, tc.want)
 			}
@@ -95,7 +96,7 @@ func TestVendorError_OverHTTP(t *testing.T) {
 			if err := head.ReadResponse(c, http.MethodGet, upstream.MaxHeaderBytes); err != nil {
 				t.Fatal(err)
 			}
-			if got := describe(t, p.Explain(c, &head)); got != tc.want {
+			if got := describe(t, p.Explain(&head.Head, upstream.ErrorBody(c, &head.Head))); got != tc.want {
 				t.Errorf("GET: got %q, want %q", got, tc.want)
 			}
 			if rest, _ := io.ReadAll(c); string(rest) != response[head.Size:] {
@@ -108,10 +109,10 @@ func TestVendorError_OverHTTP(t *testing.T) {
 func TestVendorError_OverSOCKS5(t *testing.T) {
 	reply := func(code byte) string { return "\x05\x02\x01\x00\x05" + string(code) + "\x00\x03\x08SENTINEL\x00\x00" }
 	const rejected = "\x05\x02\x01\x01"
-	tunnel := func(p *upstream.Proxy, response string) error {
+	tunnel := func(p *proxyspec.Proxy, response string) error {
 		return upstream.Tunnel(responding(response), p, "site.test:443", "")
 	}
-	p := vendor(upstream.SOCKS5)
+	p := vendor(proxyspec.SOCKS5)
 	for code, want := range map[byte]string{2: `SiteProhibited: status 403 and "not allowed"`, 4: "NoExit: status 502"} {
 		if got := describe(t, tunnel(p, reply(code))); got != want {
 			t.Errorf("reply %d: got %q, want %q", code, got, want)
@@ -125,7 +126,7 @@ func TestVendorError_OverSOCKS5(t *testing.T) {
 	if err := tunnel(p, reply(6)); !errors.As(err, new(*upstream.RefusedError)) {
 		t.Errorf("a reply without a rule: got %v", err)
 	}
-	p.Errors = []upstream.ErrorRule{{Meaning: upstream.Exhausted, Match: site.Match{Status: []int{407}}}}
+	p.Errors = []proxyspec.ErrorRule{{Meaning: proxyspec.Exhausted, Match: site.Match{Status: []int{407}}}}
 	if got := describe(t, tunnel(p, rejected)); got != "Exhausted: status 407" {
 		t.Errorf("rejected credentials: got %q", got)
 	}

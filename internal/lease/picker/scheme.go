@@ -1,6 +1,6 @@
 package picker
 
-import "github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
+import "github.com/egress-proxies/egress-proxies-operator/internal/proxyspec"
 
 // Schemes is a set of proxy schemes. The zero value contains only http, because released clients reject other URLs.
 type Schemes uint8
@@ -16,12 +16,12 @@ const (
 // SchemeNamed returns the scheme with that name, and whether there is one.
 func SchemeNamed(name string) (_ Schemes, ok bool) {
 	switch name {
-	case upstream.HTTPS:
+	case proxyspec.HTTPS:
 		return SchemeHTTPS, true
-	case upstream.SOCKS5:
+	case proxyspec.SOCKS5:
 		return SchemeSOCKS5, true
 	}
-	return SchemeHTTP, name == upstream.HTTP
+	return SchemeHTTP, name == proxyspec.HTTP
 }
 
 func (s Schemes) contains(name string) bool {

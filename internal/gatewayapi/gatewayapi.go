@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/budget"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/money"
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/proxyspec"
 	"github.com/egress-proxies/egress-proxies-operator/internal/rotating"
 )
 
@@ -118,7 +118,7 @@ type Proxy struct {
 	Group string `json:"group,omitzero"`
 	// Exits are further owners of cooldowns that apply to the proxy.
 	Exits      []string          `json:"exits,omitempty"`
-	Upstream   upstream.Proxy    `json:"upstream"`
+	Upstream   proxyspec.Proxy   `json:"upstream"`
 	Attributes map[string]string `json:"attributes,omitempty"`
 	Capped     bool              `json:"capped,omitzero"`
 	Tier       policy.Tier       `json:"tier,omitzero"`

@@ -1,0 +1,57 @@
+package message
+
+import "strings"
+
+// Kind says what a field means to a proxy.
+type Kind uint8
+
+// The kinds. A proxy forwards EndToEnd fields as they are, and never forwards those of the kinds from HopByHop on.
+const (
+	EndToEnd Kind = iota
+	Host
+	// Framing is the one Content-Length or Transfer-Encoding field that determines the length.
+	Framing
+	HopByHop
+	Connection
+	TE
+	ProxyAuthorization
+)
+
+// Field is one header field.
+type Field struct {
+	// Line is the field as it was sent, without the line break. It is empty for a field that the proxy has made. Value has no
+	// surrounding white space.
+	Line, Name, Value string
+	Kind              Kind
+}
+
+// Is compares the name of the field, ignoring case.
+func (f *Field) Is(name string) bool {
+	return len(f.Name) == len(name) && strings.EqualFold(f.Name, name)
+}
+
+// SetValue replaces the value and keeps the spelling of the name.
+func (f *Field) SetValue(value string) {
+	f.Line = ""
+	f.Value = value
+}
+
+// Append appends the field as a line of text to b.
+func (f *Field) Append(b []byte) []byte {
+	if f.Line != "" {
+		b = append(b, f.Line...)
+	} else {
+		b = append(append(append(b, f.Name...), ": "...), f.Value...)
+	}
+	return append(b, "\r\n"...)
+}
+
+// Lists reports whether the comma-separated value contains token, ignoring case.
+func (f *Field) Lists(token string) bool {
+	for item := range strings.SplitSeq(f.Value, ",") {
+		if strings.EqualFold(strings.Trim(item, " \t"), token) {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,43 @@
+// Package message has HTTP requests and responses whose fields keep their order and letter case, which net/http loses. Sites
+// fingerprint requests by both. The package knows no sockets and no HTTP version.
+package message
+
+import "slices"
+
+// Values of Head.Length for bodies whose length is not known in advance. UntilClose is for a sender that has announced no framing.
+const (
+	Chunked    = -1
+	UntilClose = -2
+)
+
+// Head is the start line and the header fields of a request or response.
+type Head struct {
+	// Method and Target are set in requests.
+	Method, Target string
+	// Status and Reason are set in responses.
+	Status int
+	Reason string
+	Fields []Field
+	// Length is the number of bytes in the body, Chunked or UntilClose.
+	Length int64
+}
+
+// Find returns the first field with the given name, or nil.
+func (h *Head) Find(name string) *Field {
+	for i := range h.Fields {
+		if h.Fields[i].Is(name) {
+			return &h.Fields[i]
+		}
+	}
+	return nil
+}
+
+// Clone returns a copy that stays valid when h is reused.
+func (h *Head) Clone() Head {
+	clone := *h
+	clone.Fields = slices.Clone(h.Fields)
+	return clone
+}
+
+// Interim reports whether another response to the same request follows.
+func (h *Head) Interim() bool { return h.Status < 200 && h.Status != 101 }
