@@ -215,8 +215,11 @@ func (s *Site) Reopen(e Exit, now time.Time) bool {
 	return true
 }
 
-// Proven reports whether e, which has been reopened, has had so many blocked responses in a row that a control could add nothing.
-func (s *Site) Proven(e Exit) bool { return s.exits[e.ID].streak >= proof }
+// Proven reports whether e has had so many blocked responses in a row that a control could add nothing.
+func (s *Site) Proven(e Exit) bool {
+	x := s.exits[e.ID]
+	return x != nil && x.streak >= proof
+}
 
 // Weigh takes the finding of a control request through e. If the verdict is Undecided, another one must follow.
 func (s *Site) Weigh(e Exit, f Finding, now time.Time) Outcome {

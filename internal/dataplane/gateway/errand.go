@@ -3,6 +3,7 @@ package gateway
 import (
 	"errors"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -34,7 +35,13 @@ func forControl(f *message.Field) bool {
 	return !isPrivate(*f) && name != "range" && name != "expect" && !strings.HasPrefix(name, "if-") && !strings.HasPrefix(name, "content-")
 }
 
-func asSent(*message.Field) bool { return true }
+// asControl returns the errand that repeats a request as it was sent, or nil unless that is a GET without cookies and authorization.
+func asControl(to forwardproxy.Destination, fetched blocks.Control) *errand {
+	if to.Request.Method != http.MethodGet || slices.ContainsFunc(to.Request.Fields, isPrivate) {
+		return nil
+	}
+	return newErrand(to, fetched, func(*message.Field) bool { return true })
+}
 
 // reply is the response to an errand. result is empty if there was none.
 type reply struct {

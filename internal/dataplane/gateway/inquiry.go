@@ -75,6 +75,7 @@ func (g *Gateway) suspectLocked(t *try, d forwardproxy.Destination, now time.Tim
 }
 
 // reopenLocked repeats a request through the exit of its earlier try t, because it has succeeded through another since.
+// If e is nil, the request must not be repeated.
 func (g *Gateway) reopenLocked(t *try, e *errand, now time.Time) {
 	p := t.proxy
 	if p.removed || !p.spec.Available || g.cooldownOn(t.outlet, t.host, now).Active() {
@@ -82,6 +83,7 @@ func (g *Gateway) reopenLocked(t *try, e *errand, now time.Time) {
 	}
 	known := g.openSiteLocked(t, now)
 	switch {
+	case e == nil && !p.spec.Capped && !known.Proven(g.exitOf(t.outlet)):
 	case !known.Reopen(g.exitOf(t.outlet), now):
 	case p.spec.Capped, known.Proven(g.exitOf(t.outlet)): // the lease of a capped one has been given back
 		g.carryOutLocked(t, known.Refuse(g.exitOf(t.outlet), now), now)

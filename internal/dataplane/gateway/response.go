@@ -175,6 +175,9 @@ func (r *route) noteNormal(head *http1.Head) {
 	defer g.mu.Unlock()
 	now := g.o.Clock.Now()
 	g.countResponseLocked(t, site.Classification{Result: site.OK})
+	if head.Status >= http.StatusInternalServerError { // a site that refuses the exit can fail too
+		return
+	}
 	if p.limit != nil && !p.onlyURLLimited {
 		g.pacing.noteLimit(p.limit, now)
 	}
@@ -196,7 +199,7 @@ func (r *route) noteNormal(head *http1.Head) {
 		for _, earlier := range p.unproven {
 			// Some sites keep their robots.txt from data centres and still serve them pages.
 			if earlier.spec.Tier == t.spec.Tier || !blocks.IsRobots(p.to.Path) {
-				g.reopenLocked(earlier, newErrand(p.to, fetched, asSent), now)
+				g.reopenLocked(earlier, asControl(p.to, fetched), now)
 			}
 		}
 	}
