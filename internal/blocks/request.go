@@ -11,6 +11,8 @@ const (
 	maxForbidden = 2
 	// triesPerTier is after how many blocked tries that have refused no exit a request moves up, if there is a higher tier.
 	triesPerTier = 2
+	// limitsBeforeBackoff is from which of its rate limits on a request waits twice as long each time, whatever the site asks for.
+	limitsBeforeBackoff = 4
 )
 
 // Request decides whether one request that may be repeated is tried again.
@@ -98,6 +100,9 @@ func (r *Request) AfterLimit(pause time.Duration, rank Rank, now time.Time) (Ste
 	resume := now
 	if r.Session || r.limited%2 == 0 {
 		resume = now.Add(pause)
+	}
+	if r.limited >= limitsBeforeBackoff { // the site may repeat the same short Retry-After for ever
+		resume = policy.Later(resume, now.Add(pauseAfter(0, r.limited-limitsBeforeBackoff)))
 	}
 	switch late := resume.After(now) && resume.After(r.Deadline); {
 	case r.MaxTries == 1, late && !rank.HasDearer:
