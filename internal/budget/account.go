@@ -10,6 +10,9 @@ const (
 	reserveHeld = reserveValidity + 5*time.Second
 	// gatewayMemory is how long the total of a silent gateway is remembered.
 	gatewayMemory = time.Hour
+	// AbsentMemory is how long a gateway must keep its total for a Budget that has left the published set. If the Budget returned and the
+	// gateway counted from zero, the operator would still subtract the old total.
+	AbsentMemory = 2 * gatewayMemory
 )
 
 // account is what the operator knows of one Budget. It is stored as JSON.

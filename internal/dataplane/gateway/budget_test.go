@@ -140,3 +140,26 @@ func TestBudget_ABlockedPoolDoesNotHideIt(t *testing.T) {
 	w.setBudget(1)
 	eventually.True(t, "requests are told of the Budget", func() bool { return c.get("/").String() == "503 budget_exhausted" })
 }
+
+func TestBudget_GoesOnCountingWhenItReturnsToThePublishedSet(t *testing.T) {
+	w := newWeb(t, servePages)
+	v := w.addVendor(sticky())
+	spec := w.setBudget(1e9)
+	g := w.startInspector()
+	c := g.crawler("")
+	c.crawl(20, numbered)
+	eventually.True(t, "the pages are counted", func() bool { return w.spent(spec).Bytes == v.bytes.Load() })
+
+	// Another Budget that is spent shows when the gateway has the set without the first.
+	other := *spec
+	other.ID = "other"
+	other.Limit = 0
+	w.budgets.SetBudgets([]*budget.Spec{&other})
+	eventually.True(t, "the Budget has left", func() bool { return c.get("/").String() == "503 budget_exhausted" })
+	eventually.True(t, "the vendor has no connection", func() bool { return v.open.Load() == 0 })
+	uncovered := v.bytes.Load() - w.spent(spec).Bytes
+
+	w.setBudget(1e9)
+	eventually.True(t, "the Budget has returned", func() bool { return c.get("/").StatusCode == http.StatusOK })
+	eventually.True(t, "the last page is counted", func() bool { return w.spent(spec).Bytes >= v.bytes.Load()-uncovered })
+}

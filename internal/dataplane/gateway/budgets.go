@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -19,6 +20,8 @@ type purse struct {
 	reported bool
 	// announced is the state that waiting requests were last told of.
 	announced budget.State
+	// left is when the Budget was last in the published set.
+	left time.Time
 }
 
 // stops reports whether the traffic of principal must end, or go elsewhere.
@@ -45,8 +48,10 @@ func (g *Gateway) setBudgetsLocked(set *budget.Set, now time.Time) {
 	for t := range g.tries { // what has flowed so far counts for the old ones
 		g.meterLocked(t, now)
 	}
-	old := map[string]*purse{}
+	old := g.absent
+	maps.DeleteFunc(old, func(_ string, p *purse) bool { return now.Sub(p.left) > budget.AbsentMemory })
 	for _, p := range g.purses {
+		p.left = now
 		old[p.Spec.ID] = p
 	}
 	g.purses = nil
@@ -55,6 +60,8 @@ func (g *Gateway) setBudgetsLocked(set *budget.Set, now time.Time) {
 		if p == nil {
 			p = &purse{announced: budget.Unfunded}
 		}
+		p.reported = p.reported && p.left.Equal(now)
+		delete(old, spec.ID)
 		p.Spec = spec
 		g.purses = append(g.purses, p)
 	}

@@ -126,6 +126,8 @@ type Gateway struct {
 	// purses has one for each Budget. spendingDue says that even a prompt report must ask for their allowances.
 	purses      []*purse
 	spendingDue bool
+	// absent has those whose Budget has left the published set, by ID.
+	absent map[string]*purse
 	// unsettled has, for each update whose tunnels may still have to be closed, the version before it. The oldest comes first.
 	unsettled []uint64
 	totals    totals
@@ -147,7 +149,7 @@ func New(o Options) *Gateway {
 		failing: map[string]struct{}{}, working: map[string]struct{}{}, started: o.Clock.Now(),
 		sitePool: forwardproxy.NewPool(maxIdleToSites, maxIdlePerProxy, idleTime), known: blocks.NewTable(), inquiries: map[inquiryKey]*inquiry{},
 		queries: make(chan gatewayapi.RecentQuery, maxRecentQueries), spares: map[*spare]struct{}{},
-		budgetsSet: make(chan struct{}, 1), pacing: newPacing(), exits: newVendorExits(), climbs: climbs{byKey: map[climbKey]*climb{}},
+		absent: map[string]*purse{}, budgetsSet: make(chan struct{}, 1), pacing: newPacing(), exits: newVendorExits(), climbs: climbs{byKey: map[climbKey]*climb{}},
 	}
 	g.life, g.end = context.WithCancel(context.Background())
 	g.issuer = issuer.New(issuer.Options{Clock: o.Clock, Log: o.Log, Sign: g.operator.sign})
