@@ -55,6 +55,12 @@ func newMetrics(g *gateway.Gateway, connections func() int) *metrics {
 	m.registry.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
 		Namespace: namespace, Name: "pace_wait_seconds_total", Help: "Time that requests have waited for their turn at a paced site.",
 	}, func() float64 { return g.Stats().TotalWait.Seconds() }))
+	for call := range g.Stats().FailedCalls {
+		m.registry.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
+			Namespace: namespace, Name: "operator_call_failures_total", ConstLabels: prometheus.Labels{"call": call},
+			Help: "Requests to the operator that failed, by call: report, pace, lease, sign or recent.",
+		}, func() float64 { return float64(g.Stats().FailedCalls[call]) }))
+	}
 	gauge("pace_waiting_requests", "Requests that wait for their turn at a paced site.", func() float64 { return float64(g.Stats().Queued) })
 	gauge("blocked_groups", "Groups of exits that a site refuses, counted once for each site.", func() float64 { return float64(g.Stats().BlockedGroups) })
 	gauge("connections", "Open client connections.", func() float64 { return float64(connections()) })

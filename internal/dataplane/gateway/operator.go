@@ -33,6 +33,7 @@ type operator struct {
 	url, query, authorization string
 	// leases has a connection limit of its own, so that requests for leases cannot hold up the watch or a report.
 	leases, control *http.Client
+	calls           *callLog
 }
 
 func newOperator(o Options, id string) *operator {
@@ -47,6 +48,7 @@ func newOperator(o Options, id string) *operator {
 	}
 	return &operator{
 		url: strings.TrimSuffix(o.API, "/"), query: "?id=" + id, authorization: "Bearer " + o.Token, leases: client(maxQueued + 64), control: client(4),
+		calls: newCallLog(o.Clock, o.Log),
 	}
 }
 
@@ -80,7 +82,8 @@ func (o *operator) do(ctx context.Context, client *http.Client, method, path str
 	return nil, fmt.Errorf("the operator responded with status %d: %s", resp.StatusCode, problem.Message)
 }
 
-func (o *operator) post(ctx context.Context, client *http.Client, path string, wait time.Duration, in, out any) error {
+func (o *operator) post(ctx context.Context, client *http.Client, path string, wait time.Duration, in, out any) (err error) {
+	defer func() { o.calls.note(strings.TrimPrefix(path, gatewayapi.Prefix), err) }()
 	ctx, cancel := context.WithTimeout(ctx, wait+callTimeout)
 	defer cancel()
 	message, err := json.Marshal(in)

@@ -29,6 +29,8 @@ type Stats struct {
 	// Queued counts the requests that wait for their turn at a paced site. TotalWait, which only grows, is how long earlier ones have waited.
 	Queued    int
 	TotalWait time.Duration
+	// FailedCalls counts the requests to the operator that have failed, by their kind. It has every kind.
+	FailedCalls map[string]int64
 }
 
 // Stats takes time in proportion to the fleet.
@@ -36,6 +38,7 @@ func (g *Gateway) Stats() Stats {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	s := Stats{Connected: g.connected, Sessions: len(g.sessions), BytesUp: g.totals.up, BytesDown: g.totals.down, UpstreamFailures: g.totals.upstreamFailures}
+	s.FailedCalls = g.operator.calls.failures()
 	s.Results = g.totals.results
 	s.Controls = g.totals.controls
 	s.BlockedGroups = g.known.CountBlocked()

@@ -1,32 +1,42 @@
 package gateway_test
 
 import (
+	"cmp"
+	"context"
+	"fmt"
 	"io"
 	"log"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
+	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
+
+	"github.com/go-logr/logr/funcr"
+	clocktesting "k8s.io/utils/clock/testing"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway"
 	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
-// lossyLink passes all requests of a gateway to the operator. While losing is set, it loses the responses to reports.
+// lossyLink passes all requests of a gateway to the operator. While losing is set, it loses the responses for path, or else to reports.
 type lossyLink struct {
+	path   string
 	losing atomic.Bool
 	lost   atomic.Int32
 }
 
-func (r *rig) startGatewayBehind(link *lossyLink) *replica {
+func (r *rig) startGatewayBehind(link *lossyLink, change ...func(*gateway.Options)) *replica {
 	relay := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: r.api})
 	relay.ErrorLog = log.New(io.Discard, "", 0)
 	relay.ModifyResponse = func(resp *http.Response) error {
-		if resp.Request.URL.Path != gatewayapi.ReportPath || !link.losing.Load() {
+		if resp.Request.URL.Path != cmp.Or(link.path, gatewayapi.ReportPath) || !link.losing.Load() {
 			return nil
 		}
 		link.lost.Add(1)
@@ -34,7 +44,7 @@ func (r *rig) startGatewayBehind(link *lossyLink) *replica {
 	}
 	s := httptest.NewServer(relay)
 	r.Cleanup(s.Close)
-	return r.startGateway(func(o *gateway.Options) { o.API = s.URL })
+	return r.startGateway(append(change, func(o *gateway.Options) { o.API = s.URL })...)
 }
 
 func TestUsage_CountsOnceWhenResponsesToReportsAreLost(t *testing.T) {
@@ -62,6 +72,51 @@ func TestUsage_CountsOnceWhenResponsesToReportsAreLost(t *testing.T) {
 			r.wantUsage(client.UsageByPrincipal, "default 5 0\n")
 			g.stop()
 			r.wantUsage(client.UsageByPrincipal, "default 5 0\n")
+		})
+	}
+}
+
+func TestOperator_CallsThatFailAreCountedAndLoggedOnce(t *testing.T) {
+	t.Parallel()
+	for call, path := range map[string]string{"report": gatewayapi.ReportPath, "pace": gatewayapi.PacePath, "lease": gatewayapi.LeasePath} {
+		t.Run(call, func(t *testing.T) {
+			w := newWeb(t, echoExit)
+			w.addExit("a")
+			w.setSite(site.Spec{RateLimit: site.RateLimit{Total: site.Rate{Count: 1000, Seconds: 1}}})
+			link, lines := lossyLink{path: path}, make(chan string, 100)
+			clock := clocktesting.NewFakeClock(time.Now())
+			g := w.startGatewayBehind(&link, func(o *gateway.Options) {
+				o.Clock = clock
+				o.Log = funcr.New(func(_, line string) {
+					if strings.Contains(line, `"call"="`+call+`"`) {
+						lines <- line
+					}
+				}, funcr.Options{})
+			})
+			sessions := 0
+			cause := func() {
+				sessions++
+				g.via("shop.test", fmt.Sprint(",wait=0,session=", sessions))
+			}
+			w.background(func(ctx context.Context) {
+				eventually.Within(time.Hour).Holds(func() bool {
+					clock.Step(time.Second)
+					return ctx.Err() != nil
+				})
+			})
+			link.losing.Store(true)
+			eventually.True(t, "three failures are counted", func() bool {
+				cause()
+				return g.Stats().FailedCalls[call] >= 3
+			})
+			link.losing.Store(false)
+			eventually.True(t, "the recovery is logged", func() bool {
+				cause()
+				return len(lines) >= 2
+			})
+			if first, second := <-lines, <-lines; !strings.Contains(first, "status 502") || !strings.Contains(second, "succeed again") {
+				t.Errorf("the log has %s and %s", first, second)
+			}
 		})
 	}
 }
