@@ -27,6 +27,17 @@ const (
 // decoder returns at most BodyLimit bytes. If the input is cut or invalid, it returns what it has decoded before that.
 type decoder func(encoded []byte) []byte
 
+// apply treats a panic as invalid input. The bytes are a site's or a vendor's, and control requests and probes decode them on goroutines
+// of their own, where a fault in a library would end the process.
+func (d decoder) apply(encoded []byte) (decoded []byte) {
+	defer func() {
+		if recover() != nil {
+			decoded = nil
+		}
+	}()
+	return d(encoded)
+}
+
 // decode undoes the content codings of the response, and returns at most BodyLimit bytes.
 func decode(response *message.Head, body []byte) []byte {
 	decoders := make([]decoder, 0, maxCodings)
@@ -48,7 +59,7 @@ func decode(response *message.Head, body []byte) []byte {
 	}
 	for _, d := range slices.Backward(decoders) {
 		if len(body) > 0 {
-			body = d(body)
+			body = d.apply(body)
 		}
 	}
 	return body[:min(len(body), BodyLimit)]

@@ -150,3 +150,10 @@ func FuzzClassify(f *testing.F) {
 		}
 	})
 }
+
+func TestDecode_ADecoderThatPanicsYieldsNothing(t *testing.T) {
+	faulty := decoder(func(encoded []byte) []byte { return encoded[len(encoded)+1:] })
+	if got := faulty.apply(make([]byte, 3)); got != nil {
+		t.Errorf("got %q", got)
+	}
+}
