@@ -266,7 +266,9 @@ func (a *app) serveAPI(m *metrics.Metrics) error {
 		TLS:         https,
 		BindAddress: o.discoveryAddress, Token: o.discoveryToken, Tokens: principals.tokens(), RequireAuth: o.requireAuth, Fleet: a.store, Ledger: a.core.Ledger,
 		// Until the engine has synced, every proxy would seem absent or unhealthy, and clients take that response as final.
-		Leading: func() bool { return a.leading() && a.core.Engine.Synced() && a.core.Ledger.Ready() && a.budgetsKnown() },
+		Leading: func() bool {
+			return a.leading() && a.core.Engine.Synced() && a.core.Ledger.Ready() && a.budgetsKnown() && a.sitesKnown()
+		},
 		Metrics: m, Log: a.mgr.GetLogger().WithName("discovery"), Clock: a.clock,
 		TTL: o.defaultLeaseTTL, MaxTTL: o.maxLeaseTTL, Prefer: lease.Prefer(o.leasePrefer), MaxConnections: o.maxConnections,
 	})
@@ -328,6 +330,9 @@ func (a *app) leading() bool {
 		return false
 	}
 }
+
+// sitesKnown does not block. Until it is true, a gateway would send requests without their Site's limits, and a lease could exceed maxTier.
+func (a *app) sitesKnown() bool { return a.core.Sites.Index() != nil }
 
 // budgetsKnown does not block. Until it is true, a lease could escape a Budget.
 func (a *app) budgetsKnown() bool { return a.core.Budgets.Budgets() != nil }

@@ -103,6 +103,10 @@ func (a *app) serveProbes(ctx context.Context, synced <-chan struct{}) error {
 			http.Error(w, "Proxies and their credentials have not been read yet", http.StatusServiceUnavailable)
 			return
 		}
+		if !a.sitesKnown() {
+			http.Error(w, "Sites have not been read yet", http.StatusServiceUnavailable)
+			return
+		}
 		if !a.budgetsKnown() {
 			http.Error(w, "Budgets have not been read yet", http.StatusServiceUnavailable)
 			return

@@ -68,7 +68,7 @@ func (w *world) awaitSitesForGateways(p *operatorProcess, want string) {
 	})
 }
 
-func TestSite_ReachesGatewaysOnceAllAreKnownAndSaysWhetherItIsShadowed(t *testing.T) {
+func TestSite_NobodyIsServedBeforeAllAreKnownAndEachSaysWhetherItIsShadowed(t *testing.T) {
 	t.Parallel()
 	w, answer := newWorld(t), make(chan struct{})
 	env := through(t, func(r *http.Request) func() {
@@ -84,11 +84,10 @@ func TestSite_ReachesGatewaysOnceAllAreKnownAndSaysWhetherItIsShadowed(t *testin
 		rateLimit: {total: 20/s, perExit: 7/2m},
 		rules: [{match: {status: [200], pathPrefix: /p, header: {name: h, contains: v}, bodyContains: b}, result: rate_limited}]}`)
 	operator := w.startWith(env, gatewayURL)
-	operator.eventually(t, "/v1/proxies", http.StatusOK)
-	if got := sitesForGateways(t, operator); got != "" {
-		t.Errorf("gateways got %s before the cache had synced", got)
-	}
+	eventually.True(t, "the operator waits only for Sites", func() bool { return strings.Contains(page(operator.probes, "/readyz"), "Sites have not been read") })
+	operator.eventually(t, "/v1/proxies", http.StatusServiceUnavailable)
 	close(answer)
+	operator.eventually(t, "/v1/proxies", http.StatusOK)
 	w.awaitSitesForGateways(operator, `{"namespace":"ns","name":"shop","hosts":["shop.example","*"],"rules":[{"match":{"status":[200],"pathPrefix":"/p",`+
 		`"header":{"name":"h","contains":"v"},"bodyContains":"b"},"result":"rate_limited"}],"cooldownSeconds":1800,"maxTries":2,"controlPath":"/c","passthrough":true,`+
 		`"rateLimit":{"total":{"count":20,"seconds":1},"perExit":{"count":7,"seconds":120}}}`)

@@ -19,7 +19,7 @@ import (
 const (
 	// retry is how often the operator checks whether it can watch the kind now.
 	retry = 10 * time.Second
-	// retryAfterFault follows any other error. It is short, because the operator serves no leases until it knows the Budgets.
+	// retryAfterFault follows any other error. It is short, because the operator serves no leases until it knows the Budgets and Sites.
 	retryAfterFault = time.Second
 )
 

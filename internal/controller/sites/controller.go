@@ -49,7 +49,8 @@ type Controller struct {
 	Manager manager.Manager
 	// Namespace is empty for all namespaces.
 	Namespace string
-	// Holder gets its first index when the cache has synced, and keeps the last one while Sites cannot be watched.
+	// Holder gets its first index when the cache has synced, or when the cluster does not allow Sites to be watched. It keeps the last
+	// one while they cannot be.
 	Holder *site.Holder
 	Pace   *pace.Scheduler
 	// Paced is notified when Pace is in use. Without that, the controller has no timer.
@@ -68,11 +69,19 @@ func (*Controller) NeedLeaderElection() bool { return false }
 func (c *Controller) Start(ctx context.Context) error {
 	kind := optional.Kind{
 		Object: &v1alpha1.Site{}, List: &v1alpha1.SiteList{}, Namespace: c.Namespace, Log: c.Manager.GetLogger().WithName(loggerName), Clock: c.Clock,
-		Transform: c.catalog.compact,
-		Warning:   "WARNING: Sites are ignored until their CRD is installed and the operator may list and watch them",
+		Transform:   c.catalog.compact,
+		Warning:     "WARNING: Sites are ignored until their CRD is installed and the operator may list and watch them",
+		Unavailable: c.unavailable,
 	}
 	kind.Watch(ctx, c.Manager, c.run)
 	return nil
+}
+
+// unavailable lets the operator serve without Sites.
+func (c *Controller) unavailable(error) {
+	if c.Holder.Index() == nil {
+		c.Holder.Set(site.NewIndex(nil))
+	}
 }
 
 // run has separate loops, so that slow writes of the status do not delay the rules on their way to the gateways.
