@@ -21,11 +21,6 @@ const (
 	// Beyond these numbers of cells in one step, new hosts count as gatewayapi.Other. A busy site keeps its name, because it is among
 	// the first of every step. With spareCells more, proxies and groups lose their names too. A cell takes about 400 bytes.
 	maxSiteCells, maxExitCells, spareCells = 20_000, 10_000, 4_000
-	// banMemory is for how long a site stays listed after a ban. Its requests may wait that long for a new exit, and are counted only
-	// when they end.
-	banMemory = 5 * time.Minute
-	// maxBannedSites bounds the sites that are remembered for that reason.
-	maxBannedSites = 1_000
 )
 
 // NoProxy is the exit of the requests that got none.
@@ -37,12 +32,9 @@ type Activity struct {
 
 	mu sync.Mutex
 	// steps has the newest last. The others never change, so a query reads them without the lock.
-	steps        []*step
-	banned       map[ownSite]time.Time
-	bannedCounts fair.Counts
+	steps  []*step
+	banned recentBans
 }
-
-type ownSite struct{ principal, host string }
 
 type step struct {
 	start time.Time
@@ -99,7 +91,7 @@ type Traffic struct {
 
 // NewActivity returns an empty Activity.
 func NewActivity(c clock.PassiveClock) *Activity {
-	return &Activity{clock: c, banned: map[ownSite]time.Time{}}
+	return &Activity{clock: c, banned: recentBans{}}
 }
 
 // Add records t at the current time.
@@ -134,7 +126,7 @@ func (a *Activity) Add(t *Traffic) {
 	s.sites.add(&c, maxSiteCells)
 	s.exits.add(&exit, maxExitCells)
 	if t.Bans > 0 {
-		a.rememberBanLocked(ownSite{c.principal, c.host}, now)
+		a.banned.add(c.principal, c.host, now)
 	}
 }
 
@@ -165,16 +157,6 @@ func (t *cells) add(c *cell, most int) {
 	sum.rotating = sum.rotating || c.rotating
 }
 
-func (a *Activity) rememberBanLocked(site ownSite, now time.Time) {
-	if _, known := a.banned[site]; !known {
-		if !a.bannedCounts.HasRoom(site.principal, maxBannedSites, true) {
-			return
-		}
-		a.bannedCounts.Add(site.principal, 1)
-	}
-	a.banned[site] = now
-}
-
 // advanceLocked drops what is too old, and returns the current step. If the clock has been set back, it starts again.
 func (a *Activity) advanceLocked(now time.Time) *step {
 	start := now.Truncate(activityStep)
@@ -189,12 +171,7 @@ func (a *Activity) advanceLocked(now time.Time) *step {
 	a.steps = slices.DeleteFunc(a.steps, func(s *step) bool {
 		return !s.start.Before(start) || start.Sub(s.start) >= activitySteps*activityStep
 	})
-	for site, at := range a.banned {
-		if now.Sub(at) > banMemory {
-			delete(a.banned, site)
-			a.bannedCounts.Add(site.principal, -1)
-		}
-	}
+	a.banned.expire(now)
 	s := &step{start: start, first: map[string]time.Time{}}
 	a.steps = append(a.steps, s)
 	return s

@@ -125,9 +125,11 @@ func (a *Activity) selected(q *ActivityQuery) (tables [][]cell, banned []string,
 			}
 		}
 	}
-	for site := range a.banned {
-		if q.By == BySite && q.selects(site.principal, site.host) {
-			banned = append(banned, site.host)
+	for principal, hosts := range a.banned {
+		for host := range hosts {
+			if q.By == BySite && q.selects(principal, host) {
+				banned = append(banned, host)
+			}
 		}
 	}
 	return tables, banned, max(window, time.Second)

@@ -289,3 +289,17 @@ func TestArchive_TooManyPairsOfSiteAndGroupLoseNoCost(t *testing.T) {
 		t.Errorf("(other) has %+v", other)
 	}
 }
+
+func TestArchive_ABusySiteGetsItsHourlyCostAfterABroadCrawl(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.SetFleet([]*fleet.Proxy{member("own", money.Unit)})
+	for i := range maxShares / 2 {
+		r.Add("a", fmt.Sprint("site", i), vendor, requests(1))
+	}
+	r.Add("a", "busy.example", own, requests(1000))
+	r.clock.Step(time.Hour)
+	if busy := r.report(Query{By: BySite}).Sums["busy.example"]; busy == nil || busy.HourlyCost != money.Unit {
+		t.Errorf("the busy site has %+v", busy)
+	}
+}

@@ -38,13 +38,17 @@ func (f *Figures) Add(more *Figures) {
 // Cost returns the sum of both costs.
 func (f *Figures) Cost() money.Amount { return f.TrafficCost.Plus(f.HourlyCost) }
 
-// size says how much a series matters, in bytes. A request counts like a small page, and a byte that costs 1 per GB like a hundred
-// free ones, so that a series that is large in any of these respects keeps its name.
+// size says how much a series matters, in bytes. A request or a ban counts like a small page.
+func (t *Totals) size() int64 {
+	const requestBytes = 10_000
+	requests := min(plus(t.Connections, t.Bans), math.MaxInt64/requestBytes) * requestBytes
+	return plus(plus(t.BytesUp, t.BytesDown), requests)
+}
+
+// size also counts a byte that costs 1 per GB like a hundred free ones, so that an expensive series keeps its name.
 func (f *Figures) size() int64 {
-	const requestBytes, costFactor = 10_000, 100
-	requests := min(f.Connections, math.MaxInt64/requestBytes) * requestBytes
-	cost := min(int64(f.Cost()), math.MaxInt64/costFactor) * costFactor
-	return plus(plus(f.BytesUp, f.BytesDown), plus(requests, cost))
+	const costFactor = 100
+	return plus(f.Totals.size(), min(int64(f.Cost()), math.MaxInt64/costFactor)*costFactor)
 }
 
 func plus(a, b int64) int64 { return a + min(max(b, 0), math.MaxInt64-a) }

@@ -13,19 +13,14 @@ const (
 	latestStep, latestSpan = 30 * time.Second, 15 * time.Minute
 )
 
-type ownedTarget struct{ principal, target string }
-
 // addRecent records t in the history of principal. s.mu is held.
 func (s *Store) addRecent(principal string, now time.Time, t Totals) {
 	start := now.Truncate(recentStep)
 	s.recent[principal] = merge(s.recent[principal], bucket{start.Unix(), start.Add(recentStep).Unix(), t})
 }
 
-// addLatest records t in the history of a target, if there was room for its series. s.mu is held.
-func (s *Store) addLatest(key ownedTarget, now time.Time, t Totals) {
-	if s.targets.series[key.principal][key.target] == nil {
-		return
-	}
+// addLatest records t in the history of a target. s.mu is held.
+func (s *Store) addLatest(key ownedKey, now time.Time, t Totals) {
 	start := now.Truncate(latestStep)
 	s.latest[key] = merge(s.latest[key], bucket{start.Unix(), start.Add(latestStep).Unix(), t})
 }
@@ -56,7 +51,7 @@ func (s *Store) History(principal, proxy string, window time.Duration) map[strin
 func (s *Store) TargetHistory(principal, target string, window time.Duration) map[string]Totals {
 	return s.history(principal, window, func(owner string) [][]bucket {
 		if window <= latestSpan {
-			return [][]bucket{s.latest[ownedTarget{owner, target}]}
+			return [][]bucket{s.latest[ownedKey{owner, target}]}
 		}
 		return [][]bucket{s.targets.series[owner][target]}
 	})

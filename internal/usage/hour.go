@@ -8,7 +8,6 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/money"
-	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 )
 
 // maxShares bounds the pairs of a site and a group in one hour. Beyond it, hourly costs go to gatewayapi.Other.
@@ -21,8 +20,6 @@ type hour struct {
 	// rent is what the hourly prices of each group have cost so far.
 	rent  map[string]money.Amount
 	tills map[string]money.Till
-	// shares counts the entries in the via of the sites, including those that have been folded.
-	shares fair.Counts
 }
 
 // share is how many requests for a site went through one group.
@@ -61,10 +58,10 @@ func (h *hour) add(principal, site, group string, f *Figures) {
 	_, known := r.via.find(group)
 	switch {
 	case known:
-	case h.rent[group] == 0 && !h.shares.HasRoom(principal, maxShares/2, true):
+	case h.rent[group] == 0 && !h.sites.shares.HasRoom(principal, maxShares/2, true):
 		return // a group may still get a price in this hour, but those that have one come first
-	case h.shares.HasRoom(principal, maxShares, true):
-		h.shares.Add(principal, 1)
+	case h.sites.shares.HasRoom(principal, maxShares, true):
+		h.sites.shares.Add(principal, 1)
 	default:
 		r = h.sites.add(principal, gatewayapi.Other, &Figures{})
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 )
 
 const (
@@ -27,6 +28,8 @@ type line struct {
 type sheet struct {
 	pages  map[string]*page
 	weight int
+	// shares counts the entries in the via of the rows, apart from those that folding has added to gatewayapi.Other.
+	shares fair.Counts
 }
 
 // page has the series of one principal.
@@ -93,17 +96,20 @@ func (s *sheet) page(principal string) *page {
 
 // trim gives each principal an equal part of trimmedWeight. What one does not need goes to the others.
 func (s *sheet) trim() {
-	pages := slices.SortedFunc(maps.Values(s.pages), func(a, b *page) int { return cmp.Compare(a.weight, b.weight) })
+	principals := slices.SortedFunc(maps.Keys(s.pages), func(a, b string) int { return cmp.Compare(s.pages[a].weight, s.pages[b].weight) })
 	s.weight = 0
-	for i, p := range pages {
-		p.trim((trimmedWeight - s.weight) / (len(pages) - i))
+	for i, principal := range principals {
+		p := s.pages[principal]
+		freed := p.trim((trimmedWeight - s.weight) / (len(principals) - i))
+		s.shares.Add(principal, -freed)
 		s.weight += p.weight
 	}
 }
 
-func (p *page) trim(weight int) {
+// trim returns how many shares the folded rows had.
+func (p *page) trim(weight int) (freed int) {
 	if p.weight <= weight {
-		return
+		return 0
 	}
 	type ranked struct {
 		key  string
@@ -119,9 +125,10 @@ func (p *page) trim(weight int) {
 	other := p.rows[gatewayapi.Other]
 	for _, smallest := range order {
 		if p.weight <= weight {
-			return
+			break
 		}
 		r := p.rows[smallest.key]
+		freed += len(r.via)
 		other.Add(&r.Figures)
 		for _, s := range r.via {
 			other.via.add(s.group, s.requests)
@@ -130,6 +137,7 @@ func (p *page) trim(weight int) {
 		p.weight -= weightOf(smallest.key)
 		p.floor = max(p.floor, smallest.rank)
 	}
+	return freed
 }
 
 // lines returns a copy of the series that are not empty, in no order.

@@ -3,7 +3,6 @@
 package usage
 
 import (
-	"cmp"
 	"slices"
 	"sync"
 	"time"
@@ -11,7 +10,6 @@ import (
 	"k8s.io/utils/clock"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
-	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 )
 
 // Retention is how long totals are kept.
@@ -20,7 +18,7 @@ const Retention = 24 * time.Hour
 const (
 	// The last hour is kept in steps of fine, and older totals in steps of an hour.
 	fine = 5 * time.Minute
-	// Beyond these numbers of series, new proxies and targets count as gatewayapi.Other. A series takes at most 4 KiB.
+	// Beyond these numbers of series, the least busy proxies and targets count as gatewayapi.Other. A series takes at most 4 KiB.
 	maxProxies, maxTargets = 10_000, 4_000
 	// maxTargetsPerPrincipal keeps one broad crawl from using up the series of all principals.
 	maxTargetsPerPrincipal = 1_000
@@ -73,20 +71,8 @@ type Store struct {
 	// recent is the last hour of each principal, for History.
 	recent map[string][]bucket
 	// latest is the last quarter of an hour of each series in targets, for TargetHistory.
-	latest    map[ownedTarget][]bucket
+	latest    map[ownedKey][]bucket
 	compacted time.Time
-}
-
-type table struct {
-	// series are by principal, then by proxy or target.
-	series                  map[string]map[string][]bucket
-	count, most, mostPerOne int
-}
-
-type bucket struct {
-	// start and end are Unix times.
-	start, end int64
-	Totals
 }
 
 // New returns an empty store.
@@ -94,7 +80,7 @@ func New(c clock.PassiveClock) *Store {
 	return &Store{
 		clock:   c,
 		recent:  map[string][]bucket{},
-		latest:  map[ownedTarget][]bucket{},
+		latest:  map[ownedKey][]bucket{},
 		proxies: table{series: map[string]map[string][]bucket{}, most: maxProxies, mostPerOne: maxProxies},
 		targets: table{series: map[string]map[string][]bucket{}, most: maxTargets, mostPerOne: maxTargetsPerPrincipal},
 	}
@@ -121,86 +107,14 @@ func (s *Store) AddTraffic(principal, proxy, target string, requests, tries Tota
 	s.addRecent(principal, now, requests)
 	start := now.Truncate(fine)
 	if proxy != "" {
+		s.proxies.makeRoom(principal, proxy, now)
 		s.proxies.add(principal, proxy, bucket{start.Unix(), start.Add(fine).Unix(), tries})
 	}
+	for _, folded := range s.targets.makeRoom(principal, target, now) {
+		delete(s.latest, folded)
+	}
 	s.targets.add(principal, target, bucket{start.Unix(), start.Add(fine).Unix(), requests})
-	s.addLatest(ownedTarget{principal, target}, now, requests)
-}
-
-func (t *table) add(principal, key string, b bucket) {
-	series := t.series[principal]
-	if series == nil {
-		series = map[string][]bucket{}
-		t.series[principal] = series
-	}
-	if series[key] == nil && (len(series) >= t.mostPerOne || t.count >= t.most && !t.makeRoom(principal)) {
-		key = gatewayapi.Other
-	}
-	if series[key] == nil {
-		t.count++
-	}
-	series[key] = merge(series[key], b)
-}
-
-// makeRoom folds a series of the principal that has the most into its gatewayapi.Other, unless that would leave it with fewer than asking.
-func (t *table) makeRoom(asking string) bool {
-	series := t.series[fair.Largest(t.series, func(own map[string][]bucket) int { return len(own) }, asking)]
-	if len(series) <= len(t.series[asking])+2 {
-		return false
-	}
-	for key, buckets := range series {
-		if key == gatewayapi.Other {
-			continue
-		}
-		if series[gatewayapi.Other] != nil {
-			t.count--
-		}
-		buckets = append(buckets, series[gatewayapi.Other]...)
-		slices.SortFunc(buckets, func(a, b bucket) int { return cmp.Compare(a.start, b.start) })
-		var merged []bucket
-		for _, b := range buckets {
-			merged = merge(merged, b)
-		}
-		delete(series, key)
-		series[gatewayapi.Other] = merged
-		break
-	}
-	return true
-}
-
-// merge adds b to the last bucket if that starts at the same time, and otherwise appends it.
-func merge(buckets []bucket, b bucket) []bucket {
-	if n := len(buckets); n > 0 && buckets[n-1].start >= b.start {
-		buckets[n-1].add(b.Totals)
-		buckets[n-1].end = max(buckets[n-1].end, b.end)
-		return buckets
-	}
-	return append(buckets, b)
-}
-
-// compact drops what is past the retention, and merges what is older than an hour into one bucket per hour.
-func (t *table) compact(now time.Time) {
-	const hour = int64(time.Hour / time.Second)
-	for principal, series := range t.series {
-		for key, buckets := range series {
-			kept := buckets[:0]
-			for _, b := range buckets {
-				if b.end <= now.Unix()-hour {
-					b.start -= b.start % hour
-				}
-				if b.end > now.Add(-Retention).Unix() {
-					kept = merge(kept, b)
-				}
-			}
-			if series[key] = kept; len(kept) == 0 {
-				delete(series, key)
-				t.count--
-			}
-		}
-		if len(series) == 0 {
-			delete(t.series, principal)
-		}
-	}
+	s.addLatest(ownedKey{principal, target}, now, requests)
 }
 
 // Sum returns the totals of the last window for one principal, or for all if principal is empty. The window starts at the beginning

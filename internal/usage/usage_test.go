@@ -32,7 +32,7 @@ func TestSum_CoversTheWindowAndForgetsAfterADay(t *testing.T) {
 	if n := len(s.recent["a"]); n > 60+5 {
 		t.Errorf("the history has %d buckets", n)
 	}
-	if n := len(s.latest[ownedTarget{"a", "shop.example"}]); n > 15+5 {
+	if n := len(s.latest[ownedKey{"a", "shop.example"}]); n > 15+5 {
 		t.Errorf("the history of a target has %d buckets", n)
 	}
 	clock.Step(Retention + time.Hour)
@@ -48,7 +48,8 @@ func TestAdd_BroadCrawlLosesNoTotalAndLeavesRoom(t *testing.T) {
 	}
 	s.Add("narrow", "ns/p", "shop.example", Totals{Connections: 1})
 	got := s.Sum(ByTarget, "", time.Hour)
-	if len(got) != maxTargetsPerPrincipal+2 || got[gatewayapi.Other].Connections != 2*maxTargets-maxTargetsPerPrincipal || got["shop.example"].Connections != 1 {
+	named := len(got) - 2
+	if named > maxTargetsPerPrincipal || got[gatewayapi.Other].Connections != int64(2*maxTargets-named) || got["shop.example"].Connections != 1 {
 		t.Errorf("%d targets, with %+v under other", len(got), got[gatewayapi.Other])
 	}
 	if len(s.latest) > len(got) {
@@ -78,6 +79,68 @@ func TestAdd_AFullTableMakesRoomForAnotherPrincipalAndLosesNoTraffic(t *testing.
 		}
 		if connections != maxProxies+10 || series > most+4 { // each principal's (other) comes on top
 			t.Errorf("by %s, there are %d connections in %d series", by, connections, series)
+		}
+	}
+}
+
+func TestAdd_ABusySiteDisplacesIdleOnes(t *testing.T) {
+	clock := clocktesting.NewFakeClock(midnight)
+	s := New(clock)
+	s.Add("a", "ns/p", "largest.example", Totals{Connections: 1e6})
+	for i := range maxTargetsPerPrincipal {
+		s.Add("a", "ns/p", fmt.Sprint("earlier", i), Totals{Connections: 1000})
+	}
+	clock.Step(time.Hour)
+	const rounds = 3 * maxTargetsPerPrincipal / 50
+	for round := range rounds {
+		s.Add("a", "ns/p", "busy.example", Totals{Connections: 2})
+		s.Add("a", "ns/p", "leased.example", Totals{Bans: 2})
+		for i := range 50 {
+			s.Add("a", "ns/p", fmt.Sprint("once", round, "-", i), Totals{Connections: 1})
+		}
+	}
+	got := s.Sum(ByTarget, "a", Retention)
+	for host, want := range map[string]Totals{
+		"busy.example": {Connections: 2 * rounds}, "leased.example": {Bans: 2 * rounds}, "largest.example": {Connections: 1e6},
+	} {
+		if got[host] != want {
+			t.Errorf("%s has %+v, want %+v", host, got[host], want)
+		}
+	}
+	if history := s.TargetHistory("a", "busy.example", latestSpan); history["2030-01-01T01:00:00Z"].Connections != 2*rounds {
+		t.Errorf("the history of the busy site is %v", history)
+	}
+}
+
+func TestAdd_ANewProxyDisplacesReplacedOnes(t *testing.T) {
+	clock := clocktesting.NewFakeClock(midnight)
+	s := New(clock)
+	for i := range maxProxies {
+		s.Add("a", fmt.Sprint("ns/replaced", i), "shop.example", Totals{Connections: 5})
+	}
+	clock.Step(time.Hour)
+	s.Add("a", "ns/new", "shop.example", Totals{Connections: 1})
+	if got := s.Sum(ByProxy, "a", time.Minute); len(got) != 1 || got["ns/new"].Connections != 1 {
+		t.Errorf("the last minute has %v", got)
+	}
+}
+
+func TestActivity_ANewBanDisplacesTheOldestOfTheLargestPrincipal(t *testing.T) {
+	clock := clocktesting.NewFakeClock(midnight)
+	a := NewActivity(clock)
+	ban := func(principal, host string) {
+		a.Add(&Traffic{Principal: principal, Host: host, Recent: Recent{Figures: Figures{Totals: Totals{Bans: 1}}}})
+		clock.Step(time.Millisecond)
+	}
+	ban("narrow", "shop.example")
+	for i := range maxBannedSites {
+		ban("broad", fmt.Sprint("site", i))
+	}
+	ban("broad", "last.example")
+	clock.Step(time.Minute)
+	for host, want := range map[string]int{"shop.example": 1, "last.example": 1, "site0": 0} {
+		if rows := a.Summary(ActivityQuery{By: BySite, Host: host, Limit: 1}).Rows; len(rows) != want {
+			t.Errorf("%s has %d rows, want %d", host, len(rows), want)
 		}
 	}
 }
