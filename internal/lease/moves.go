@@ -9,8 +9,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
 
-// maxMoves bounds the kinds of lease that count as demand for a lower tier, because each Observe examines all of them. Leases of
-// further kinds are not counted.
+// maxMoves bounds the kinds of lease that count as demand for a lower tier, because each Observe examines all of them. A further
+// kind displaces one that has a single lease, which is then not counted.
 const maxMoves = 1024
 
 // MovedUp counts connections of a gateway that have no lease, and use a higher tier although a lower one might serve them.
@@ -53,7 +53,7 @@ type moveTable map[moveKey]*move
 func (t moveTable) add(m *move) *move {
 	counted := t[m.key()]
 	if counted == nil {
-		if len(t) >= maxMoves {
+		if len(t) >= maxMoves && !t.dropSingle() {
 			return nil
 		}
 		counted = &move{need: need{class: m.class.Clone(), target: m.target}, tier: m.tier, className: m.className}
@@ -63,13 +63,24 @@ func (t moveTable) add(m *move) *move {
 	return counted
 }
 
+// dropSingle drops a kind that has a single lease, and reports whether there was one.
+func (t moveTable) dropSingle() bool {
+	for key, m := range t {
+		if m.count == 1 {
+			delete(t, key)
+			return true
+		}
+	}
+	return false
+}
+
 // remove counts one lease less. m can be nil.
 func (t moveTable) remove(m *move) {
 	if m == nil {
 		return
 	}
 	m.count--
-	if m.count == 0 {
+	if m.count == 0 && t[m.key()] == m {
 		delete(t, m.key())
 	}
 }
