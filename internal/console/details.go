@@ -1,25 +1,31 @@
 package console
 
-import "sync"
+import (
+	"sync"
+
+	"k8s.io/utils/lru"
+)
 
 // maxDetails is for how many proxies, and for how many sites, the feeds are kept.
 const maxDetails = 64
 
-// details holds the feeds of the pages that were looked at. The zero value is ready.
+// details holds the feeds of the pages that were looked at last. The zero value is ready.
 type details[K comparable, F any] struct {
 	mu    sync.Mutex
-	byKey map[K]*F
+	byKey *lru.Cache
 }
 
 func (d *details[K, F]) get(key K, create func(K) *F) *F {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if f := d.byKey[key]; f != nil {
-		return f
+	if d.byKey == nil {
+		d.byKey = lru.New(maxDetails)
 	}
-	if d.byKey == nil || len(d.byKey) >= maxDetails {
-		d.byKey = map[K]*F{}
+	cached, _ := d.byKey.Get(key)
+	f, known := cached.(*F)
+	if !known {
+		f = create(key)
+		d.byKey.Add(key, f)
 	}
-	d.byKey[key] = create(key)
-	return d.byKey[key]
+	return f
 }
