@@ -37,7 +37,7 @@ type status struct {
 		Results     client.UsageResults `json:"results"`
 	} `json:"lastHour"`
 	blocking
-	// PacedSites has the longest queue first.
+	// PacedSites has the longest queue first, and then the busiest site.
 	PacedSites []client.PacedTarget `json:"pacedSites"`
 	// ExhaustedAccounts are the rotating proxies whose vendor has no traffic left for them.
 	ExhaustedAccounts []exhaustedAccount `json:"exhaustedAccounts"`
@@ -135,11 +135,15 @@ func (a *app) status(ctx context.Context) (*status, error) {
 		h.Connections, h.Failures, h.Bytes, h.Bans = h.Connections+u.Connections, h.Failures+u.Failures, h.Bytes+u.BytesUp+u.BytesDown, h.Bans+u.Bans
 		addResults(&h.Results, u.Results)
 	}
-	if s.blocking, err = a.blocking(ctx, c); err != nil {
+	recent, err := collect(c.Usage(ctx, client.UsageByTarget, recentTraffic))
+	if err != nil {
+		return nil, err
+	}
+	if s.blocking, err = a.blocking(ctx, c, recent); err != nil {
 		return nil, err
 	}
 	s.Problems = append(s.Problems, a.blockingProblems(s.blocking)...)
-	if s.PacedSites, err = a.pacedSites(ctx, c); err != nil {
+	if s.PacedSites, err = a.pacedSites(ctx, c, recent); err != nil {
 		return nil, err
 	}
 	if c.hasKube {
@@ -223,7 +227,7 @@ func (a *app) printStatus(w io.Writer, s *status) {
 	h := s.LastHour
 	fmt.Fprintf(w, "API         %s\nGateway     %s\n", s.API, printable(cmp.Or(s.Gateway, "none"), ""))
 	fmt.Fprintf(w, "Proxies     %d of %d available\nLeases      %d, including sessions\nCooldowns   %d\n", s.Available, s.Proxies, s.Leases, s.Cooldowns)
-	fmt.Fprintf(w, "Last hour   %s (%d failed), %.1f MB, %s\n", counted(int(h.Connections), "connection", "connections"), h.Failures, float64(h.Bytes)/1e6, counted(int(h.Bans), "ban", "bans"))
+	fmt.Fprintf(w, "Last hour   %s (%d failed), %.1f MB, %s\n", counted(int(h.Connections), "request", "requests"), h.Failures, float64(h.Bytes)/1e6, counted(int(h.Bans), "ban", "bans"))
 	printResults(w, h.Results)
 	if len(s.pools) > 0 {
 		fmt.Fprintln(w)

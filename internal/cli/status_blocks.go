@@ -36,12 +36,9 @@ type blocking struct {
 	BlockedGroups []client.BlockedGroup `json:"blockedGroups"`
 }
 
-func (a *app) blocking(ctx context.Context, c *api) (blocking, error) {
+func (a *app) blocking(ctx context.Context, c *api, recent []client.Usage) (blocking, error) {
 	b := blocking{BlockedSites: []blockedSite{}, BlockedGroups: []client.BlockedGroup{}}
-	for u, err := range c.Usage(ctx, client.UsageByTarget, recentTraffic) {
-		if err != nil {
-			return b, err
-		}
+	for _, u := range recent {
 		if r := u.Results; r.Blocked() >= fewestBlocked && r.Blocked()*blockedShare >= r.Requests() {
 			b.BlockedSites = append(b.BlockedSites, blockedSite{Target: u.Key, Requests: r.Requests(), Blocked: r.Blocked()})
 		}

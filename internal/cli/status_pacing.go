@@ -13,7 +13,7 @@ import (
 // mostPaced bounds the paced sites that the status prints.
 const mostPaced = 10
 
-func (a *app) pacedSites(ctx context.Context, c *api) ([]client.PacedTarget, error) {
+func (a *app) pacedSites(ctx context.Context, c *api, recent []client.Usage) ([]client.PacedTarget, error) {
 	all, err := c.PacedTargets(ctx)
 	paced := []client.PacedTarget{}
 	for _, p := range all {
@@ -21,7 +21,13 @@ func (a *app) pacedSites(ctx context.Context, c *api) ([]client.PacedTarget, err
 			paced = append(paced, p)
 		}
 	}
-	slices.SortStableFunc(paced, func(x, y client.PacedTarget) int { return cmp.Compare(y.Waiting, x.Waiting) })
+	requests := make(map[string]int64, len(recent))
+	for _, u := range recent {
+		requests[u.Key] = u.Connections
+	}
+	slices.SortStableFunc(paced, func(x, y client.PacedTarget) int {
+		return cmp.Or(cmp.Compare(y.Waiting, x.Waiting), cmp.Compare(requests[y.Target], requests[x.Target]))
+	})
 	return paced, err
 }
 
