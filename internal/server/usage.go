@@ -94,7 +94,8 @@ func parseUsage(raw string) (q usageQuery, failure *apiError) {
 	_, since := params["since"]
 	_, until := params["until"]
 	by := usage.By(params["by"])
-	if q.ranged = since || until || by == usage.BySite || by == usage.ByGroup; q.ranged {
+	q.ranged = since || until || by == usage.BySite || by == usage.ByGroup || by == usage.ByDay
+	if q.ranged {
 		failure = q.parseRange(params)
 	} else {
 		failure = q.parseWindow(params)
@@ -115,7 +116,7 @@ func (q *usageQuery) parseWindow(params map[string]string) *apiError {
 	q.by, q.window = usage.ByProxy, time.Hour
 	if by, given := params["by"]; given {
 		if q.by = usage.By(by); !slices.Contains([]usage.By{usage.ByProxy, usage.ByPrincipal, usage.ByTarget, byTime}, q.by) {
-			return invalid("by must be proxy, principal, target, time, site or group")
+			return invalid("by must be proxy, principal, target, time, site, group or day")
 		}
 	}
 	if proxy, given := params["proxy"]; given {
@@ -145,13 +146,13 @@ func (q *usageQuery) parseWindow(params map[string]string) *apiError {
 func (q *usageQuery) parseRange(params map[string]string) (failure *apiError) {
 	for _, name := range []string{"window", "proxy", "target"} {
 		if _, given := params[name]; given {
-			return invalid("%s cannot be combined with since, until, by=site or by=group", name)
+			return invalid("%s cannot be combined with since, until, by=site, by=group or by=day", name)
 		}
 	}
 	q.by = usage.BySite
 	if by, given := params["by"]; given {
-		if q.by = usage.By(by); !slices.Contains([]usage.By{usage.BySite, usage.ByGroup, usage.ByPrincipal}, q.by) {
-			return invalid("with since or until, by must be site, group or principal")
+		if q.by = usage.By(by); !slices.Contains([]usage.By{usage.BySite, usage.ByGroup, usage.ByPrincipal, usage.ByDay}, q.by) {
+			return invalid("with since or until, by must be site, group, principal or day")
 		}
 	}
 	if q.since, failure = timeParameter(params, "since"); failure != nil {

@@ -28,6 +28,7 @@ func TestUsageRange_ReturnsWhatGatewaysReport(t *testing.T) {
 	const rest = `"bytesUp":0,"bytesDown":0,"failures":0,"bans":0`
 	for query, want := range map[string]string{
 		"by=site":  `{"usage":[{"key":"shop.example","connections":3,` + rest + `,"latencyMillis":70,"cost":"0.125","trafficCost":"0.125","hourlyCost":"0"}],"count":1,`,
+		"by=day":   `{"usage":[{"key":"2030-01-02","connections":3,`,
 		"by=group": `{"key":"ns/pool/own","connections":1,`,
 		"by=principal&since=2000-01-01T00:00:00Z": `{"key":"b","connections":2,`,
 		"since=2030-01-02T05:30:00%2B01:00":       `{"usage":[],"count":0,"since":"2030-01-02T04:00:00Z","until":"2030-01-02T05:04:05Z"}`,
@@ -43,7 +44,7 @@ func TestUsageRange_ReturnsWhatGatewaysReport(t *testing.T) {
 		"until=":                              "until must be a time",
 		"by=site&window=1h":                   "window cannot be combined",
 		"by=group&proxy=ns/a":                 "proxy cannot be combined",
-		"by=proxy&since=2030-01-01T00:00:00Z": "by must be site, group or principal",
+		"by=proxy&since=2030-01-01T00:00:00Z": "by must be site, group, principal or day",
 		"since=2030-01-01T00:00:00Z&until=2030-01-01T00:00:00Z": "until must be later",
 	} {
 		if a := f.want(t, http.StatusBadRequest, http.MethodGet, "/v1/usage?"+query, ""); !strings.Contains(a.text, want) {

@@ -34,6 +34,8 @@ const (
 const (
 	BySite  By = "site"
 	ByGroup By = "group"
+	// ByDay has UTC dates such as 2030-01-31 as its keys.
+	ByDay By = "day"
 )
 
 // Archive keeps 35 days of usage and its cost, by principal and site and by principal and group. It is a keeper.Content, and is safe

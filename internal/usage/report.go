@@ -14,7 +14,7 @@ var ErrNotLoaded = errors.New("the stored usage has not been loaded")
 
 // Query asks an Archive for a Report.
 type Query struct {
-	// By is BySite, ByGroup or ByPrincipal.
+	// By is BySite, ByGroup, ByPrincipal or ByDay.
 	By By
 	// Principal is empty for all.
 	Principal string
@@ -40,11 +40,11 @@ func (a *Archive) Report(q Query) (Report, error) {
 	order := slices.SortedFunc(maps.Keys(s.blocks), func(a, b period) int { return cmp.Compare(a.start, b.start) })
 	var sum, older sheet
 	var wg sync.WaitGroup
-	wg.Go(func() { s.addBlocks(&older, order[:len(order)/2], q.Principal) })
-	s.addBlocks(&sum, order[len(order)/2:], q.Principal)
+	wg.Go(func() { s.addBlocks(&older, order[:len(order)/2], &q) })
+	s.addBlocks(&sum, order[len(order)/2:], &q)
 	wg.Wait()
 	sum.addLines(older.lines())
-	sum.addLines(ofPrincipal(s.current, q.Principal))
+	sum.addLines(q.selectLines(s.current, s.currentStart))
 	r := Report{Since: s.since, Until: s.until, Sums: map[string]*Figures{}}
 	for _, l := range sum.lines() {
 		if q.By == ByPrincipal {
@@ -63,22 +63,30 @@ type selection struct {
 	since, until time.Time
 	blocks       map[period][]byte
 	current      []line
+	currentStart time.Time
 }
 
-func (s *selection) addBlocks(to *sheet, periods []period, principal string) {
+func (s *selection) addBlocks(to *sheet, periods []period, q *Query) {
 	var u unpacker
 	for _, p := range periods {
 		lines, _ := u.unpack(s.blocks[p]) // Loaded has checked the stored ones
-		to.addLines(ofPrincipal(lines, principal))
+		to.addLines(q.selectLines(lines, time.Unix(p.start, 0)))
 	}
 }
 
-// ofPrincipal removes the lines of other principals, unless principal is empty.
-func ofPrincipal(lines []line, principal string) []line {
-	if principal == "" {
-		return lines
+// selectLines turns the lines of the hour or day that begins at start into those that q adds up. It changes them in place.
+func (q *Query) selectLines(lines []line, start time.Time) []line {
+	if q.Principal != "" {
+		lines = slices.DeleteFunc(lines, func(l line) bool { return l.principal != q.Principal })
 	}
-	return slices.DeleteFunc(lines, func(l line) bool { return l.principal != principal })
+	if q.By == ByDay {
+		date := start.UTC().Format(time.DateOnly)
+		for i := range lines {
+			lines[i].principal = "" // so that many principals cannot fill the sheet
+			lines[i].key = date
+		}
+	}
+	return lines
 }
 
 func (a *Archive) selected(q Query) (selection, error) {
@@ -90,10 +98,10 @@ func (a *Archive) selected(q Query) (selection, error) {
 	now := later(a.clock.Now(), a.current.start)
 	a.updateLocked(now)
 	by := q.By
-	if by == ByPrincipal {
+	if by != BySite {
 		by = ByGroup // both have every principal's total, and there are usually fewer groups
 	}
-	s := selection{blocks: map[period][]byte{}}
+	s := selection{blocks: map[period][]byte{}, currentStart: a.current.start}
 	s.since, s.until = a.widenLocked(q.Since, cmp.Or(q.Until, a.current.end()))
 	covers := func(start time.Time) bool { return !start.Before(s.since) && start.Before(s.until) }
 	for p, block := range a.blocks {

@@ -12,6 +12,8 @@ import (
 const (
 	UsageBySite  UsageBy = "site"
 	UsageByGroup UsageBy = "group"
+	// UsageByDay has UTC dates such as 2030-01-31 as its keys.
+	UsageByDay UsageBy = "day"
 )
 
 // UsageReport is the usage of a time range, and what it has cost.
@@ -23,7 +25,7 @@ type UsageReport struct {
 	Usage []UsageCost `json:"usage"`
 }
 
-// UsageCost is the usage of one site, group or principal. The Key of a group is namespace/kind/name, where kind is pool, source or proxy.
+// UsageCost is the usage of one site, group, principal or day. The Key of a group is namespace/kind/name, where kind is pool, source or proxy.
 // The keys "(idle)" and "(probes)" have the costs that no request has caused, and "(other)" has the smallest of too many entries.
 type UsageCost struct {
 	Usage
