@@ -102,13 +102,15 @@ func tierCell(r *client.ActivityRow) string {
 	return fmt.Sprintf("%d-%d", lowest, highest)
 }
 
-// costCell rounds to hundredths, or to thousandths below 1.
+// costCell rounds to hundredths, or to thousandths below 1. Bytes at no cost had no price.
 func costCell(r *client.ActivityRow) string {
 	const thousandth = money.Unit / 1000
 	cost, err := money.Parse(r.CostPerHour)
 	switch {
 	case err != nil:
 		return r.CostPerHour
+	case cost == 0 && r.BytesUp+r.BytesDown > 0:
+		return "unknown"
 	case cost == 0:
 		return "0"
 	case cost < thousandth:

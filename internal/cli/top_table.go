@@ -150,7 +150,7 @@ func (t topTable) summary() string {
 	if a.Omitted > 0 {
 		rows = fmt.Sprintf("The busiest %d of %s", len(a.Rows), rows)
 	}
-	return fmt.Sprintf("%s%s in the last %.0fs: %s pages/s, %d failed, %s, cost %s/h", rows, scope, a.WindowSeconds,
+	return fmt.Sprintf("%s%s in the last %.0fs: %s pages/s, %d failed, %s, hourly cost %s", rows, scope, a.WindowSeconds,
 		rateText(a.Total.PerSecond), a.Total.Failures, counted(int(a.Total.Bans), "ban", "bans"), costCell(&a.Total))
 }
 

@@ -65,6 +65,9 @@ func TestTop_TellsTheCausesApart(t *testing.T) {
 }
 
 func TestTop_RoundsCosts(t *testing.T) {
+	if got := costCell(&client.ActivityRow{CostPerHour: "0", BytesDown: 1}); got != "unknown" {
+		t.Errorf("traffic without a price costs %s", got)
+	}
 	for cost, want := range map[string]string{"0": "0", "0.0004": "<0.001", "0.0185": "0.019", "0.9999": "1.000", "12.345": "12.35"} {
 		if got := costCell(&client.ActivityRow{CostPerHour: cost}); got != want {
 			t.Errorf("%s is shown as %s, want %s", cost, got, want)

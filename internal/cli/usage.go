@@ -3,6 +3,7 @@ package cli
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -15,23 +16,31 @@ import (
 // printsCSV is the annotation of a command that accepts --output csv.
 const printsCSV = "csv"
 
-var usageGroupings = []string{string(client.UsageBySite), string(client.UsageByGroup), string(client.UsageByPrincipal)}
+var usageGroupings = []string{string(client.UsageBySite), string(client.UsageByGroup), string(client.UsageByPrincipal), string(client.UsageByDay)}
 
-type usageFlags struct{ since, until, by string }
+// tableRows is the default of --limit for a table. It lets the largest costs fit on a screen.
+const tableRows = 20
+
+type usageFlags struct {
+	since, until, by string
+	limit            int
+}
 
 type usageOptions struct {
 	since, until time.Time
 	by           client.UsageBy
+	// limit is 0 for all rows.
+	limit int
 }
 
 func (a *app) usageCommand() *cobra.Command {
 	var f usageFlags
 	cmd := &cobra.Command{
 		Use:   "usage",
-		Short: "Show pages, traffic and cost by site, group or principal",
-		Long: `Show the traffic through gateways and its cost, with the largest cost first.
-A group is a pool, an imported source or a single proxy. The operator keeps
-hours for two days and UTC days for 35 days, and widens the range to those.
+		Short: "Show pages, traffic and cost by site, group, principal or day",
+		Long: `Show the traffic through gateways and its cost, with the largest cost first, or
+by UTC day. A group is a pool, an imported source or a single proxy. The operator
+keeps hours for two days and days for 35 days, and widens the range to those.
 
 PAGES counts the inspected requests that got a normal response, and BLOCKED is
 the share of inspected requests that ended banned or rate limited. A tunnel
@@ -39,8 +48,10 @@ without inspection counts as one request, with its bytes and cost, but has no
 pages. COST/1000 divides the whole cost of a row by its pages.
 
 Hourly prices are shared by requests. (idle) has the hours without any, and
-(probes) the operator's health probes. -o csv and -o json give exact amounts.`,
-		Example: `  epx usage --since 7d --by site
+(probes) the operator's health probes. A row whose traffic had no price above 0
+has an unknown cost. -o csv and -o json give exact amounts.`,
+		Example: `  epx usage --since 7d --by site --limit 5
+  epx usage --since 30d --by day
   epx usage --since 2030-01-01 --until 2030-02-01 --by principal -o csv`,
 		Args:        cobra.NoArgs,
 		Annotations: map[string]string{printsCSV: "true"},
@@ -52,20 +63,28 @@ Hourly prices are shared by requests. (idle) has the hours without any, and
 			if err != nil {
 				return err
 			}
+			if !cmd.Flags().Changed("limit") && a.output == "" && o.by != client.UsageByDay {
+				o.limit = tableRows
+			}
 			return a.usage(cmd, o)
 		},
 	}
 	cmd.Flags().StringVar(&f.since, "since", "24h", "begin at this `TIME`: an age such as 12h or 7d, a date in UTC, or RFC 3339")
 	cmd.Flags().StringVar(&f.until, "until", "", "end before this `TIME` (default now)")
 	cmd.Flags().StringVar(&f.by, "by", usageGroupings[0], "print a row for each `KIND`: "+either(usageGroupings))
+	cmd.Flags().IntVar(&f.limit, "limit", 0, fmt.Sprintf("print only this `NUMBER` of the costliest rows or latest days; 0 prints all (default %d in a table, except by day)", tableRows))
 	_ = cmd.RegisterFlagCompletionFunc("by", cobra.FixedCompletions(usageGroupings, cobra.ShellCompDirectiveNoFileComp))
 	return cmd
 }
 
 func (f usageFlags) resolve(now time.Time) (o usageOptions, err error) {
 	o.by = client.UsageBy(f.by)
-	if o.by != client.UsageBySite && o.by != client.UsageByGroup && o.by != client.UsageByPrincipal {
+	if !slices.Contains(usageGroupings, f.by) {
 		return o, usagef("--by must be %s", either(usageGroupings))
+	}
+	o.limit = f.limit
+	if o.limit < 0 {
+		return o, usagef("--limit must be 0 or more")
 	}
 	if o.since, err = pastTime("--since", f.since, now); err != nil {
 		return o, err
@@ -109,18 +128,28 @@ func (a *app) usage(cmd *cobra.Command, o usageOptions) error {
 	}
 	report, err := c.UsageReport(cmd.Context(), o.by, o.since, o.until)
 	if errors.Is(err, client.ErrInvalidRequest) { // the flags have been checked
-		return fmt.Errorf("this operator keeps no usage by time range, so upgrade it: %w", err)
+		return fmt.Errorf("this operator cannot report a time range by %s, so upgrade it: %w", o.by, err)
 	}
 	if err != nil {
 		return err
 	}
-	bill, err := billOf(report, o.by)
+	groups := report
+	if o.by != client.UsageByGroup {
+		if groups, err = c.UsageReport(cmd.Context(), client.UsageByGroup, o.since, o.until); err != nil {
+			return err
+		}
+	}
+	bill, err := billOf(report, o.by, unpricedGroups(groups))
 	if err != nil {
 		return err
 	}
+	bill.keep(o.limit)
 	w := cmd.OutOrStdout()
 	if a.output == printsCSV {
-		return bill.writeCSV(w)
+		err = bill.writeCSV(w)
+	} else {
+		err = a.print(w, bill, func() { bill.writeTable(w, a.notes) })
 	}
-	return a.print(w, bill, func() { bill.writeTable(w, a.notes) })
+	bill.noteGaps(a.notes, o.since)
+	return err
 }

@@ -19,7 +19,11 @@ type bill struct {
 	Until time.Time      `json:"until"`
 	By    client.UsageBy `json:"by"`
 	Rows  []billRow      `json:"rows"`
-	Total billRow        `json:"total"`
+	// Omitted counts the rows beyond --limit, which Total includes.
+	Omitted int     `json:"omitted"`
+	Total   billRow `json:"total"`
+	// UnpricedGroups have carried traffic that is in no cost.
+	UnpricedGroups []string `json:"unpricedGroups"`
 }
 
 type billRow struct {
@@ -36,13 +40,28 @@ type billRow struct {
 	TrafficCost   money.Amount `json:"trafficCost"`
 	HourlyCost    money.Amount `json:"hourlyCost"`
 	Cost          money.Amount `json:"cost"`
-	// BlockedShare is nil without inspected requests, and CostPer1000 without pages.
+	// CostUnknown says that Cost is 0 only because the traffic had no price.
+	CostUnknown bool `json:"costUnknown"`
+	// BlockedShare is nil without inspected requests, and CostPer1000 without pages or a known cost.
 	BlockedShare *float64      `json:"blockedShare"`
 	CostPer1000  *money.Amount `json:"costPer1000Pages"`
 }
 
-func billOf(report client.UsageReport, by client.UsageBy) (*bill, error) {
-	b := &bill{Since: report.Since, Until: report.Until, By: by, Rows: make([]billRow, len(report.Usage)), Total: billRow{Name: "(total)"}}
+// unpricedGroups returns the groups that have carried bytes at no cost. The operator does not tell a price of 0 from none.
+func unpricedGroups(byGroup client.UsageReport) []string {
+	groups := []string{}
+	for _, u := range byGroup.Usage {
+		if u.Cost == "0" && u.BytesUp+u.BytesDown > 0 {
+			groups = append(groups, u.Key)
+		}
+	}
+	return groups
+}
+
+func billOf(report client.UsageReport, by client.UsageBy, unpriced []string) (*bill, error) {
+	b := &bill{
+		Since: report.Since, Until: report.Until, By: by, Rows: make([]billRow, len(report.Usage)), Total: billRow{Name: "(total)"}, UnpricedGroups: unpriced,
+	}
 	for i, u := range report.Usage {
 		r := &b.Rows[i]
 		*r = billRow{
@@ -52,14 +71,49 @@ func billOf(report client.UsageReport, by client.UsageBy) (*bill, error) {
 		if err := cmp.Or(r.TrafficCost.UnmarshalText([]byte(u.TrafficCost)), r.HourlyCost.UnmarshalText([]byte(u.HourlyCost))); err != nil {
 			return nil, fmt.Errorf("%w: a cost %w", client.ErrBadAnswer, err)
 		}
-		r.derive()
+		b.derive(r)
 		b.Total.add(r)
 	}
-	b.Total.derive()
+	b.derive(&b.Total)
+	if by == client.UsageByDay { // the report is sorted by date
+		return b, nil
+	}
 	slices.SortFunc(b.Rows, func(x, y billRow) int {
 		return cmp.Or(cmp.Compare(y.Cost, x.Cost), cmp.Compare(y.Bytes, x.Bytes), strings.Compare(x.Name, y.Name))
 	})
 	return b, nil
+}
+
+// keep drops the rows beyond limit, unless that is 0. Of days, it drops the earliest.
+func (b *bill) keep(limit int) {
+	if limit == 0 || len(b.Rows) <= limit {
+		return
+	}
+	b.Omitted = len(b.Rows) - limit
+	if b.By == client.UsageByDay {
+		b.Rows = b.Rows[b.Omitted:]
+	} else {
+		b.Rows = b.Rows[:limit]
+	}
+}
+
+// noteGaps says what the bill leaves out of the range that begins at since.
+func (b *bill) noteGaps(notes io.Writer, since time.Time) {
+	if b.Since.After(since) {
+		fmt.Fprintf(notes, "Warning: the range begins on %s, because the operator keeps no earlier usage.\n", b.Since.UTC().Format(time.DateOnly))
+	}
+	if b.Omitted > 0 {
+		fmt.Fprintln(notes, counted(b.Omitted, "more row is", "more rows are"), "listed with --limit 0.")
+	}
+	if len(b.UnpricedGroups) == 0 {
+		return
+	}
+	named := b.UnpricedGroups[:min(len(b.UnpricedGroups), mostNamed)]
+	groups := printable(strings.Join(named, ", "), "")
+	if more := len(b.UnpricedGroups) - len(named); more > 0 {
+		groups += " and " + counted(more, "more group", "more groups")
+	}
+	fmt.Fprintf(notes, "The costs leave out the traffic through %s, which had no price.\n", groups)
 }
 
 func (r *billRow) add(more *billRow) {
@@ -75,12 +129,13 @@ func (r *billRow) add(more *billRow) {
 	r.HourlyCost = r.HourlyCost.Plus(more.HourlyCost)
 }
 
-func (r *billRow) derive() {
+func (b *bill) derive(r *billRow) {
 	r.Cost = r.TrafficCost.Plus(r.HourlyCost)
+	r.CostUnknown = r.Cost == 0 && r.Bytes > 0 && len(b.UnpricedGroups) > 0
 	if inspected := r.Pages + r.Blocked; inspected > 0 {
 		r.BlockedShare = new(float64(r.Blocked) / float64(inspected))
 	}
-	if r.Pages > 0 {
+	if r.Pages > 0 && !r.CostUnknown {
 		r.CostPer1000 = new(new(money.Till).Share(r.Cost, 1000, r.Pages))
 	}
 }
@@ -98,7 +153,11 @@ func (b *bill) writeTable(w, notes io.Writer) {
 		if r.CostPer1000 != nil {
 			per1000 = roundedCost(*r.CostPer1000)
 		}
-		return []any{r.Name, r.Requests, pages, blocked, roundedBytes(r.Bytes), roundedCost(r.Cost), per1000}
+		cost := roundedCost(r.Cost)
+		if r.CostUnknown {
+			cost = "unknown"
+		}
+		return []any{r.Name, r.Requests, pages, blocked, roundedBytes(r.Bytes), cost, per1000}
 	})
 	if slices.ContainsFunc(b.Rows, func(r billRow) bool { return r.BlockedShare == nil && r.Requests > r.Failures }) {
 		fmt.Fprintln(notes, "Pages and blocks are known only for inspected requests. A tunnel without inspection counts as one request.")
@@ -135,7 +194,10 @@ func (b *bill) writeCSV(w io.Writer) error {
 		"trafficCost", "hourlyCost", "cost", "costPer1000Pages",
 	}}
 	for _, r := range b.Rows {
-		var share, per1000 string
+		var share, cost, per1000 string
+		if !r.CostUnknown {
+			cost = r.Cost.String()
+		}
 		if r.BlockedShare != nil {
 			share = fmt.Sprintf("%.4f", *r.BlockedShare)
 		}
@@ -144,7 +206,7 @@ func (b *bill) writeCSV(w io.Writer) error {
 		}
 		record := []string{csvText(r.Name)}
 		for _, value := range []any{
-			r.Requests, r.Pages, r.Blocked, share, r.Tries, r.BlockedTries, r.Failures, r.Bytes, r.LatencyMillis, r.TrafficCost, r.HourlyCost, r.Cost, per1000,
+			r.Requests, r.Pages, r.Blocked, share, r.Tries, r.BlockedTries, r.Failures, r.Bytes, r.LatencyMillis, r.TrafficCost, r.HourlyCost, cost, per1000,
 		} {
 			record = append(record, fmt.Sprint(value))
 		}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -21,7 +22,10 @@ import (
 
 // serveUsage starts an API at noon on 2020-01-02, and points epx at it.
 func serveUsage(t *testing.T) *usage.Archive {
-	clock := clocktesting.NewFakeClock(time.Date(2020, 1, 2, 12, 0, 0, 0, time.UTC))
+	return serveUsageAt(t, clocktesting.NewFakeClock(time.Date(2020, 1, 2, 12, 0, 0, 0, time.UTC)))
+}
+
+func serveUsageAt(t *testing.T, clock *clocktesting.FakeClock) *usage.Archive {
 	archive := usage.NewArchive(clock, logr.Discard())
 	archive.Loaded()
 	proxies := fleet.NewStore()
@@ -97,6 +101,77 @@ easy.example,500,500,0,0.0000,500,0,0,999999,0,0.00000002,0,0.00000002,0.0000000
 	}
 }
 
+func costing(units money.Amount) usage.Figures {
+	return usage.Figures{Totals: usage.Totals{Connections: 1, BytesDown: 1000, Results: usage.Results{OK: 1}}, TrafficCost: units * money.Unit}
+}
+
+// wantUsage compares the output without its header line, and with single blanks.
+func wantUsage(t *testing.T, args, rows, note string) {
+	t.Helper()
+	got, notes, code := runUsage("usage " + args)
+	_, got, _ = strings.Cut(got, "\n")
+	if got = strings.Join(strings.Fields(got), " "); got != rows || code != 0 || !strings.Contains(notes, note) {
+		t.Errorf("%s exits with %d and prints\n%s\n%swant\n%s\n%s", args, code, got, notes, rows, note)
+	}
+}
+
+func TestUsage_SaysInEveryFormatThatTheRangeIsCut(t *testing.T) {
+	serveUsage(t)
+	for _, format := range []string{"", "-o csv", "-o json"} {
+		if _, notes, _ := runUsage("usage --since 2019-11-01 " + format); !strings.Contains(notes, "the range begins on 2019-11-28") {
+			t.Errorf("%q: the notes are %q", format, notes)
+		}
+		if _, notes, _ := runUsage("usage --since 2019-11-28 " + format); strings.Contains(notes, "Warning") {
+			t.Errorf("%q: the notes for a whole range are %q", format, notes)
+		}
+	}
+}
+
+func TestUsage_LimitsOnlyATableByDefault(t *testing.T) {
+	archive := serveUsage(t)
+	for i := range money.Amount(30) {
+		archive.Add("a", fmt.Sprint("site", int(i)), "ns/source/acme", costing(i+1))
+	}
+	wantUsage(t, "--since 2020-01-02 --limit 1", "site29 1 1 0.0% 1.0kB 30.0000 30000.0000 (total) 30 30 0.0% 30.0kB 465.0000 15500.0000", "29 more rows")
+	for flags, want := range map[string]int{"": tableRows, "--limit 0": 30, "-o csv": 30, "-o json": 30, "-o csv --limit 3": 3} {
+		got, _, _ := runUsage("usage --since 2020-01-02 " + flags)
+		if rows := strings.Count(got, "site") - strings.Count(got, "site,") - strings.Count(got, `"site"`); rows != want {
+			t.Errorf("%q prints %d rows, want %d", flags, rows, want)
+		}
+	}
+}
+
+func TestUsage_ByDayIsInTheOrderOfTime(t *testing.T) {
+	clock := clocktesting.NewFakeClock(time.Date(2020, 1, 2, 23, 0, 0, 0, time.UTC))
+	archive := serveUsageAt(t, clock)
+	// The first entry ends up in a day, the second in an hour, and the last two in the current hour.
+	archive.Add("a", "shop.example", "ns/source/acme", costing(1))
+	clock.Step(49 * time.Hour)
+	archive.Add("a", "shop.example", "ns/source/acme", costing(5))
+	clock.Step(24 * time.Hour)
+	archive.Add("a", "shop.example", "ns/source/acme", costing(1))
+	archive.Add("b", "news.example", "ns/source/other", costing(1))
+	const first, rest = "2020-01-02 1 1 0.0% 1.0kB 1.0000 1000.0000 ",
+		"2020-01-05 1 1 0.0% 1.0kB 5.0000 5000.0000 2020-01-06 2 2 0.0% 2.0kB 2.0000 1000.0000 (total) 4 4 0.0% 4.0kB 8.0000 2000.0000"
+	wantUsage(t, "--since 2020-01-01 --by day", first+rest, "")
+	wantUsage(t, "--since 2020-01-01 --by day --limit 2", rest, "1 more row")
+}
+
+func TestUsage_TrafficWithoutAPriceHasAnUnknownCost(t *testing.T) {
+	archive := serveUsage(t)
+	archive.Add("a", "mixed.example", "ns/source/acme", costing(2))
+	archive.Add("a", "mixed.example", "ns/proxy/other", costing(0))
+	archive.Add("a", "shop.example", "ns/proxy/other", costing(0))
+	const note = "leave out the traffic through ns/proxy/other, which had no price"
+	wantUsage(t, "--since 2020-01-02",
+		"mixed.example 2 2 0.0% 2.0kB 2.0000 1000.0000 shop.example 1 1 0.0% 1.0kB unknown - (total) 3 3 0.0% 3.0kB 2.0000 666.6667", note)
+	wantUsage(t, "--since 2020-01-02 --by group -o csv",
+		"ns/source/acme,1,1,0,0.0000,0,0,0,1000,0,2,0,2,2000 ns/proxy/other,2,2,0,0.0000,0,0,0,2000,0,0,0,,", note)
+	if got, _, _ := runUsage("usage --since 2020-01-02 -o json"); strings.Count(got, `"costUnknown": true`) != 1 || !strings.Contains(got, `"cost": "0"`) {
+		t.Errorf("got %s", got)
+	}
+}
+
 func TestUsage_BadFlagsAreNamed(t *testing.T) {
 	serveUsage(t)
 	for args, want := range map[string]string{
@@ -105,7 +180,8 @@ func TestUsage_BadFlagsAreNamed(t *testing.T) {
 		"usage --since 9999-01-01":    "--since is in the future",
 		"usage --until 7d":            "--until must be later than --since, which is 24h",
 		"usage --since 7d --until 1w": "--until must be an age",
-		"usage --by proxy":            "--by must be site, group or principal",
+		"usage --by proxy":            "--by must be site, group, principal or day",
+		"usage --limit -1":            "--limit must be 0 or more",
 		"usage -n crawl":              "not kept by namespace",
 		"usage -o xml":                "--output must be json, yaml or csv",
 		"status -o csv":               "--output must be json or yaml",
