@@ -72,19 +72,20 @@ type bin struct {
 // bar has the tone of its chart unless it has its own.
 type bar struct{ Tone, Y, Height string }
 
-// Traffic charts connections and failures per second.
+// Traffic charts requests and failures per second.
 func (t timeline) Traffic() chart {
-	var connections, failures []float64
+	var requests, failures []float64
 	var tips []string
 	for i, u := range t.bins {
 		// A bin that has only just begun would show a dip that never happened.
 		if elapsed := min(t.step, t.now.Sub(t.start)-time.Duration(i)*t.step).Seconds(); elapsed >= 10 {
-			connections, failures = append(connections, float64(u.Connections)/elapsed), append(failures, float64(u.Failures)/elapsed)
+			requests = append(requests, float64(u.Connections)/elapsed)
+			failures = append(failures, float64(u.Failures)/elapsed)
 			tips = append(tips, trafficTip(u))
 		}
 	}
-	top := roundUp(connections, 0.1)
-	c := t.frame("Connections per second", top, tips)
+	top := roundUp(requests, 0.1)
+	c := t.frame("Requests per second", top, tips)
 	points := func(values []float64) string {
 		var b strings.Builder
 		for i, value := range values {
@@ -92,7 +93,7 @@ func (t timeline) Traffic() chart {
 		}
 		return b.String()
 	}
-	if c.Line = points(connections); t.Total.Failures > 0 {
+	if c.Line = points(requests); t.Total.Failures > 0 {
 		c.FailureLine = points(failures)
 	}
 	return c
@@ -103,9 +104,9 @@ func (t timeline) Bans() chart {
 	return t.bars("Bans", func(u client.Usage) (int64, string) { return u.Bans, plural(int(u.Bans), "ban", "bans") })
 }
 
-// Connections charts the connections of each bin. It suits bins that are too few for a line.
-func (t timeline) Connections() chart {
-	return t.bars("Connections", func(u client.Usage) (int64, string) { return u.Connections, trafficTip(u) })
+// Requests charts the requests of each bin. It suits bins that are too few for a line.
+func (t timeline) Requests() chart {
+	return t.bars("Requests", func(u client.Usage) (int64, string) { return u.Connections, trafficTip(u) })
 }
 
 func (t timeline) bars(what string, of func(client.Usage) (value int64, tip string)) chart {
@@ -132,7 +133,7 @@ func (t timeline) per(what string) string {
 }
 
 func trafficTip(u client.Usage) string {
-	return fmt.Sprintf("%s, %s failed, %s", plural(int(u.Connections), "connection", "connections"), count(float64(u.Failures)), size(float64(u.BytesUp+u.BytesDown)))
+	return fmt.Sprintf("%s, %s failed, %s", plural(int(u.Connections), "request", "requests"), count(float64(u.Failures)), size(float64(u.BytesUp+u.BytesDown)))
 }
 
 // frame returns a chart with its axes and one bin for each tip.

@@ -66,6 +66,14 @@ type costRow struct {
 // Cost is the sum of both costs.
 func (r costRow) Cost() money.Amount { return r.Traffic.Plus(r.Hourly) }
 
+// Shown is the cost, ready to be shown. Bytes at no cost had no price, unless they are those of probes, which get no share of hourly prices.
+func (r costRow) Shown() string {
+	if r.Cost() == 0 && r.Bytes() > 0 && r.Key != "(probes)" {
+		return "unknown"
+	}
+	return cost(r.Cost())
+}
+
 // Bytes counts both directions.
 func (r costRow) Bytes() int64 { return r.BytesUp + r.BytesDown }
 
@@ -80,7 +88,7 @@ func (b bill) CostOf(key string) string {
 	if b.byKey == nil {
 		return "–"
 	}
-	return cost(b.Of(key).Cost())
+	return b.Of(key).Shown()
 }
 
 func (c *Console) billFeed(p period, by client.UsageBy) *feed[bill] {

@@ -1,6 +1,8 @@
 package console
 
 import (
+	"slices"
+
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
@@ -19,7 +21,8 @@ func overviewPage(v *view) any {
 		leases, open = leases+proxies[i].ActiveLeases, open+proxies[i].OpenConnections
 	}
 	attention := needsAttention(v, proxies, pools, rows)
-	budgets := peek(v, v.c.feeds.budgets).value
+	// The Budget of a few principals says little about the whole day's cost. It needs attention once it is nearly spent.
+	budgets := slices.DeleteFunc(slices.Clone(peek(v, v.c.feeds.budgets).value), func(b budgetRow) bool { return len(b.Spec.Principals) > 0 })
 	return map[string]any{
 		"Empty": len(proxies)+len(pools) == 0, "Available": available, "Desired": desired(proxies, pools), "Leases": leases, "Open": open,
 		"Cooldowns": len(sites.cooldowns), "Sites": worst[:min(len(worst), 6)], "Attention": pageOf(v, "attention", attention, 5),

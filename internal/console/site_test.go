@@ -103,9 +103,9 @@ func TestCosts_ShowBudgetsAndWhoHasSpentThem(t *testing.T) {
 	x.putBudget("team", v1alpha1.BudgetReasonSpent, v1alpha1.BudgetSpec{Principals: []string{"reader"}, Period: "Month", MaxBytes: "2G"}, v1alpha1.BudgetStatus{SpentBytes: 2e9})
 	x.open(nil)
 	x.shows("/costs", "Total 0.8200 140 requests", "Per 1,000 pages 10.2500", "team crawl Spent 100% 2 GB of 2 GB a month", "All proxies for reader",
-		"acme crawl Nearly spent 82% 0.8300 of 1 a day", "shop.example 0.8200 100% 100 80 205 MB 0.8200 0 10.2500 news.example 0 0% 40 – 1 kB")
-	x.shows("/costs?by=group&period=month", "crawl/source/acme 0.8200", "crawl/pool/own 0")
-	x.shows("/costs?by=principal&period=7d&q=READ", "pages reader 0 0% 40")
+		"acme crawl Nearly spent 82% 0.8300 of 1 a day", "shop.example 0.8200 100% 100 80 205 MB 0.8200 0 10.2500 news.example unknown 0% 40 – 1 kB")
+	x.shows("/costs?by=group&period=month", "crawl/source/acme 0.8200", "crawl/pool/own unknown")
+	x.shows("/costs?by=principal&period=7d&q=READ", "pages reader unknown 0% 40")
 	x.shows("/", "shop.example blocks the pool own", "82% of today’s budget acme is spent", "All of this month’s budget team is spent", "Cost today 0.8200")
 	x.shows("/providers", "Message acme crawl Available rotating 1 4 per GB 100 205 MB 0.8200 – No providers")
 	x.shows("/proxies/crawl/gate", "Tier 1, at 4 per GB")
@@ -114,6 +114,21 @@ func TestCosts_ShowBudgetsAndWhoHasSpentThem(t *testing.T) {
 	x.putBudget("tight", v1alpha1.BudgetReasonSpent, v1alpha1.BudgetSpec{Selector: acme, Period: "Day", MaxCost: "0"}, v1alpha1.BudgetStatus{})
 	x.shows("/providers", "acme crawl Budget spent")
 	x.shows("/sites/news.example", "Usable exits 2 of 2", "own pool Available", "acme source Budget spent")
+}
+
+func TestOverview_NamesItsBudgetAndCountsRequests(t *testing.T) {
+	t.Parallel()
+	x := newRig(t)
+	x.putTiers()
+	x.putBudget("all", v1alpha1.BudgetReasonAvailable, v1alpha1.BudgetSpec{Period: "Month", MaxCost: "100"}, v1alpha1.BudgetStatus{SpentCost: "12"})
+	x.putBudget("team", v1alpha1.BudgetReasonSpent, v1alpha1.BudgetSpec{Principals: []string{"reader"}, Period: "Day", MaxBytes: "1k"}, v1alpha1.BudgetStatus{SpentBytes: 1000})
+	x.open(nil)
+	x.shows("/", "Requests 140 7.1% failed 0 open connections", "Cost today 0.8200 Budget all: 12.0000 of 100 a month", "All of today’s budget team is spent")
+	for _, path := range []string{"/", "/sites", "/clients", "/proxies/crawl/gate"} {
+		if strings.Contains(x.shows(path, "Requests"), "Connections") {
+			t.Errorf("%s calls requests connections", path)
+		}
+	}
 }
 
 func TestCost_RoundsAndNeverLooksFree(t *testing.T) {

@@ -84,7 +84,7 @@ func (b *browser) visitEveryPage() {
 	b.visit("/")
 	b.yields(background, "rgb(13, 15, 22)")
 	b.yields("parseInt(document.querySelector('#tiles a:nth-child(2) b').innerText) > 0", "true")
-	b.sees("#tiles", "1 open now, 1 lease")
+	b.sees("#tiles", "1 open connection, 1 lease")
 }
 
 // findAndClearBan returns how long the open page took to show the ban. It then uses only the keyboard.
