@@ -25,7 +25,7 @@ func serveUsage(t *testing.T) *usage.Archive {
 	return serveUsageAt(t, clocktesting.NewFakeClock(time.Date(2020, 1, 2, 12, 0, 0, 0, time.UTC)))
 }
 
-func serveUsageAt(t *testing.T, clock *clocktesting.FakeClock) *usage.Archive {
+func serveUsageAt(t *testing.T, clock *clocktesting.FakeClock, changes ...func(*server.Options)) *usage.Archive {
 	archive := usage.NewArchive(clock, logr.Discard())
 	archive.Loaded()
 	proxies := fleet.NewStore()
@@ -33,7 +33,11 @@ func serveUsageAt(t *testing.T, clock *clocktesting.FakeClock) *usage.Archive {
 	if err != nil {
 		t.Fatal(err)
 	}
-	api, err := server.New(server.Options{BindAddress: "127.0.0.1:0", Token: "token", Fleet: proxies, Ledger: ledger, Clock: clock, Archive: archive})
+	o := server.Options{BindAddress: "127.0.0.1:0", Token: "token", Fleet: proxies, Ledger: ledger, Clock: clock, Archive: archive}
+	for _, change := range changes {
+		change(&o)
+	}
+	api, err := server.New(o)
 	if err != nil {
 		t.Fatal(err)
 	}
