@@ -6,7 +6,10 @@ import (
 	"regexp"
 	"strings"
 
+	"k8s.io/apimachinery/pkg/api/resource"
+
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/money"
 )
 
 // Limit is what a Budget allows, and the value of a flag such as 20/day or 50G/month. The zero value is a flag that was not given.
@@ -20,7 +23,7 @@ type Limit struct {
 var (
 	periods = map[string]v1alpha1.BudgetPeriod{"day": v1alpha1.BudgetPeriodDay, "month": v1alpha1.BudgetPeriodMonth}
 	// size needs a suffix, because a bare number is a cost.
-	size = regexp.MustCompile(`^([0-9]{1,6}(?:\.[0-9]{1,3})?(?:k|M|G|T|Ki|Mi|Gi|Ti))B?$`)
+	size = regexp.MustCompile(`^([0-9]{1,6}(?:\.[0-9]{1,3})?) *(k|M|G|T|Ki|Mi|Gi|Ti)B?$`)
 )
 
 // LimitOf returns the limit of a Budget.
@@ -35,15 +38,36 @@ func (l *Limit) ApplyTo(spec *v1alpha1.BudgetSpec) {
 	spec.MaxBytes = l.MaxBytes
 }
 
+// Bytes returns the limit on the volume, or 0 for a limit on the cost.
+func (l *Limit) Bytes() int64 {
+	bytes, _ := resource.ParseQuantity(string(l.MaxBytes))
+	return bytes.Value()
+}
+
+// Within reports whether l is sure to allow no more than other. A cost and a volume cannot be compared.
+func (l *Limit) Within(other Limit) bool {
+	if (l.MaxCost == "") != (other.MaxCost == "") {
+		return false
+	}
+	days := int64(1)
+	if l.Period == v1alpha1.BudgetPeriodDay && other.Period == v1alpha1.BudgetPeriodMonth {
+		days = 31
+	}
+	cost, _ := money.Parse(string(l.MaxCost))
+	otherCost, _ := money.Parse(string(other.MaxCost))
+	return int64(cost) <= int64(otherCost)/days && l.Bytes() <= other.Bytes()/days
+}
+
 // Set implements pflag.Value.
 func (l *Limit) Set(text string) error {
 	quantity, unit, _ := strings.Cut(text, "/")
-	period, known := periods[strings.ToLower(unit)]
+	quantity = strings.TrimSpace(quantity)
+	period, known := periods[strings.ToLower(strings.TrimSpace(unit))]
 	if !known {
 		return errors.New("must end with /day or /month, as in 20/day or 50G/month")
 	}
 	if parts := size.FindStringSubmatch(quantity); parts != nil {
-		*l = Limit{Period: period, MaxBytes: v1alpha1.Size(parts[1])}
+		*l = Limit{Period: period, MaxBytes: v1alpha1.Size(parts[1] + parts[2])}
 		return nil
 	}
 	cost, err := parseAmount(quantity)

@@ -13,12 +13,14 @@ import (
 func TestLimit_ReadsCostsAndSizes(t *testing.T) {
 	const day, month = v1alpha1.BudgetPeriodDay, v1alpha1.BudgetPeriodMonth
 	for text, want := range map[string]Limit{
-		"20/day":     {Period: day, MaxCost: "20"},
-		"0.50/Month": {Period: month, MaxCost: "0.5"},
-		"0/day":      {Period: day, MaxCost: "0"},
-		"50G/month":  {Period: month, MaxBytes: "50G"},
-		"1.5TB/day":  {Period: day, MaxBytes: "1.5T"},
-		"512MiB/day": {Period: day, MaxBytes: "512Mi"},
+		"20/day":      {Period: day, MaxCost: "20"},
+		"0.50/Month":  {Period: month, MaxCost: "0.5"},
+		"0/day":       {Period: day, MaxCost: "0"},
+		"50G/month":   {Period: month, MaxBytes: "50G"},
+		"1.5TB/day":   {Period: day, MaxBytes: "1.5T"},
+		"512MiB/day":  {Period: day, MaxBytes: "512Mi"},
+		"20 / day":    {Period: day, MaxCost: "20"},
+		"50 GB/month": {Period: month, MaxBytes: "50G"},
 	} {
 		var got Limit
 		if err := got.Set(text); err != nil || got != want {
@@ -30,12 +32,25 @@ func TestLimit_ReadsCostsAndSizes(t *testing.T) {
 func TestLimit_SaysWhichPartIsWrong(t *testing.T) {
 	for want, texts := range map[string][]string{
 		"must end with":   {"", "20", "20/", "20/week", "20/day/day"},
-		"must begin with": {"/day", "$20/day", "-1/day", "1,5/day", "1e3/day", "50g/day", "50m/day", "50B/day", "1000000000/day", "1000000G/day"},
+		"must begin with": {"/day", "$20/day", "-1/day", "1,5/day", "1e3/day", "50g/day", "50m/day", "50B/day", "1000000000/day", "1000000G/day", "1 000/day"},
 	} {
 		for _, text := range texts {
 			if err := new(Limit).Set(text); err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("%q: got %v, want %q", text, err, want)
 			}
+		}
+	}
+}
+
+func TestLimit_Within(t *testing.T) {
+	for pair, want := range map[[2]string]bool{
+		{"5/day", "20/day"}: true, {"5/day", "5/day"}: true, {"20/day", "5/day"}: false,
+		{"5/month", "5/day"}: true, {"5/day", "100/month"}: false, {"1/day", "31/month"}: true,
+		{"1G/day", "1Gi/day"}: true, {"1Gi/day", "1G/day"}: false, {"1/day", "1T/day"}: false, {"1k/day", "9/day"}: false,
+	} {
+		var limit, other Limit
+		if limit.Set(pair[0]) != nil || other.Set(pair[1]) != nil || limit.Within(other) != want {
+			t.Errorf("%s within %s: want %t", pair[0], pair[1], want)
 		}
 	}
 }

@@ -20,6 +20,16 @@ func ParseLogin(data []byte, scheme string) (username, password string, err erro
 	if !found || username == "" || strings.Contains(text, "\n") {
 		return "", "", errors.New("it must hold one line user:pass, or user: if there is no password")
 	}
+	// These are not removed, because a password can contain them.
+	_, isScheme := parseScheme(username)
+	switch {
+	case strings.TrimLeft(username, "\"'`“„‘") != username:
+		return "", "", errors.New("it must hold user:pass without quotes")
+	case strings.TrimSpace(username) != username || strings.TrimSpace(password) != password:
+		return "", "", errors.New("it must hold user:pass without spaces around the colon")
+	case isScheme && strings.HasPrefix(password, "//"):
+		return "", "", errors.New("it must hold only user:pass, and not a URL")
+	}
 	return username, password, CheckCredentials(scheme, username, password)
 }
 
