@@ -180,7 +180,7 @@ func TestCreateProvider_FromATokenToAVM(t *testing.T) {
 
 	// The operator rejects another account while a VM exists, and a file in which another provider is wrong.
 	u.createProvider(ocean.env(fakecloud.OtherSecret), 1, "is in use", "ocean --type digitalocean").reads(t, 1, "epx: with DIGITALOCEAN_TOKEN, the provider ocean moves")
-	u.createProvider(nil, 0, "its check passed", "ocean --max-instances 5")
+	u.createProvider(nil, 0, "its check passed", "ocean --max-instances 5").reads(t, 0, "provider ocean: maxInstances: ", " -> 5")
 	text, _ := u.providers()
 	u.save(".local/share/epx/providers.yaml", text+"- {name: broken, type: hetzner}\n")
 	u.createProvider(hetzner.env(fakecloud.Secret), 1, `provider "broken"`, "second --type hetzner"+home)

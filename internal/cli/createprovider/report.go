@@ -4,6 +4,8 @@ import (
 	"fmt"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	changes "github.com/egress-proxies/egress-proxies-operator/internal/cli/change"
 )
 
 // result is the output with -o json.
@@ -26,6 +28,9 @@ func (r *run) report(c change, changed bool, check *metav1.Condition) error {
 		res.Result, headline = "unchanged", "The provider %s in %s is up to date.\n"
 	case c.old != nil:
 		res.Result, headline = "updated", "Updated the provider %s in %s.\n"
+		for _, setting := range changes.Settings(c.old, c.entry) {
+			r.note("provider %s: %s", r.name, setting)
+		}
 	}
 	self := r.env.Self()
 	failed := check != nil && check.Status != metav1.ConditionTrue

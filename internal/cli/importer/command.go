@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/change"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/proxylist"
 )
 
@@ -109,6 +110,9 @@ func (o *options) importEntries(ctx context.Context, c *cluster, entries []proxy
 			len(p.deleteProxies), len(current.proxies), o.source)
 	} else {
 		err = c.check(ctx, p)
+	}
+	if err == nil {
+		change.Report(ctx, c.client, c.stderr, p.edits()...)
 	}
 	if o.dryRun {
 		return errors.Join(out.plan(p), err)

@@ -9,6 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/change"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/proxylist"
 )
 
@@ -38,6 +39,20 @@ type plan struct {
 }
 
 type update struct{ before, after *v1alpha1.Proxy }
+
+// edits returns the changes to Proxies.
+func (p *plan) edits() (edits []change.Edit) {
+	for _, proxy := range p.createProxies {
+		edits = append(edits, change.Edit{After: proxy})
+	}
+	for _, u := range p.updateProxies {
+		edits = append(edits, change.Edit{Before: u.before, After: u.after})
+	}
+	for _, proxy := range p.deleteProxies {
+		edits = append(edits, change.Edit{Before: proxy})
+	}
+	return edits
+}
 
 // wanted is an entry of the list with the name of its Secret.
 type wanted struct {

@@ -9,11 +9,9 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/change"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/pricing"
 )
-
-// annotationImported records the settings of the last import as JSON, so that the next one can tell them from a user's edits.
-const annotationImported = v1alpha1.Group + "/imported"
 
 // settings are the fields of a Proxy that both an import and a user can set. A zero value is not set.
 type settings struct {
@@ -28,7 +26,7 @@ type settings struct {
 
 // lastImport returns the settings that p was last imported with. Without a readable record, every setting counts as new.
 func lastImport(p *v1alpha1.Proxy) (last settings) {
-	_ = json.Unmarshal([]byte(p.Annotations[annotationImported]), &last)
+	_ = json.Unmarshal([]byte(p.Annotations[change.AnnotationImported]), &last)
 	return last
 }
 
@@ -46,7 +44,7 @@ func (s settings) applyTo(p *v1alpha1.Proxy) {
 	last := lastImport(p)
 	s.Pricing = s.Pricing.Or(last.Pricing)
 	record, _ := json.Marshal(s) //nolint:errchkjson // strings and numbers always encode
-	metav1.SetMetaDataAnnotation(&p.ObjectMeta, annotationImported, string(record))
+	metav1.SetMetaDataAnnotation(&p.ObjectMeta, change.AnnotationImported, string(record))
 
 	spec := &p.Spec
 	if spec.Attributes == nil {
