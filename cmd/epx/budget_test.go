@@ -50,13 +50,14 @@ func vendorBudget(u *user) {
 }
 
 func budgetLifecycle(u *user) {
-	u.expect(0, "Warning: budget team: no proxy", "create", "budget", "team", "--attr", "source=nobody", "--principal", "shop", "--limit", "50GB/month")
+	u.run("", "create", "budget", "team", "--attr", "source=nobody", "--principal", "shop", "--limit", "50GB/month").reads(u.t, 0,
+		"Warning: the principal shop has had no traffic", "Warning: budget team: no proxy")
 	row := strings.Fields(u.epx("get", "budgets", "team"))
 	row = slices.Delete(row[len(row)-8:], 4, 5) // when it refills
 	if want := "team 0 50G/month 0% Available,NoProxies source=nobody shop"; strings.Join(row, " ") != want {
 		u.t.Errorf("got %q, want %q", row, want)
 	}
-	manifest := u.epx("create", "budget", "team", "--limit", "9G/day", "--dry-run")
+	manifest := u.epx("create", "budget", "team", "--attr", "source=nobody", "--limit", "9G/day", "--dry-run")
 	if r := u.run(manifest, "apply", "-f", "-"); r.code != 0 || u.budget("team").Spec.MaxBytes != "9G" {
 		u.t.Errorf("applying %s: %+v", manifest, r)
 	}
@@ -66,6 +67,6 @@ func budgetLifecycle(u *user) {
 	customer.expect(1, "does not belong to this vendor", append(create, "--budget", "1G/day")...)
 	customer.epx(append(create, "--no-wait")...)
 	u.epx("delete", "vendor", "team")
-	u.expect(0, "Deleted the budget team.", "delete", "budget", "team")
+	u.run("", "delete", "budget", "team").reads(u.t, 0, "the deleted budget team had spent 0 of 9G/day")
 	u.expect(4, "there is no budget team", "delete", "budget", "team")
 }

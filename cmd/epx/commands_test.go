@@ -43,6 +43,10 @@ func TestCommands(t *testing.T) {
 		"CreateGetAndDeleteBudgets":        budgetLifecycle,
 		"EveryPresetIsAdmitted":            presetsAreAdmitted,
 		"ApplyChecksEverythingFirst":       applyChecksFirst,
+		"ApplyReplacesTheSpec":             applyReplacesTheSpec,
+		"ApplyTakesTheOutputOfGet":         applyTakesTheOutputOfGet,
+		"EditChangesAnObject":              editChangesAnObject,
+		"ARepeatedVendorNamesItsChanges":   repeatedVendorNamesItsChanges,
 		"ApplySaysWhatItCannotCheck":       applySaysWhatItCannotCheck,
 		"RunSetsTheProxyVariables":         runSetsVariables,
 		"ForwardNeedsNoPassword":           forwardNeedsNoPassword,
@@ -95,7 +99,8 @@ func importAndDelete(u *user) {
 	u.epx("import", u.origin+"/vendor.txt", "--source", "acme")
 	u.ready(3, "--attr", "source=acme")
 	u.expect(0, "is in cooldown for vendor.example", "ban", "127.0.81.101", "--target", "vendor.example")
-	u.epx("import", u.origin+"/vendor.txt", "--source", "acme", "--observe-exit")
+	u.expect(0, "acme   ", "get", "sources", "acme")
+	u.expect(0, "spec.healthCheck.observeExit: (unset) -> true", "import", u.origin+"/vendor.txt", "--source", "acme", "--observe-exit")
 	eventually.True(u.t, "the exits being observed", func() bool {
 		return !slices.ContainsFunc(u.ready(3, "--attr", "source=acme"), func(p proxy) bool { return p.ExitAddress == "" })
 	})
@@ -157,7 +162,8 @@ func repeatedSessionBan(u *user) {
 }
 
 func poolLifecycle(u *user) {
-	u.expect(0, "has 1 ready proxy", "create", "pool", "fr")
+	u.run("", "create", "pool", "fr", "--rotate-after", "1h").reads(u.t, 0, "replaces at most 10 proxies an hour")
+	u.ready(1, "--pool", "fr")
 	u.expect(1, "already exists", "create", "pool", "fr")
 	u.expect(0, "has 2 ready proxies", "scale", "pool", "fr", "--replicas", "2")
 	before := u.ready(2, "--pool", "fr")
@@ -167,7 +173,7 @@ func poolLifecycle(u *user) {
 			u.t.Errorf("the exit %s was not replaced", p.ExitAddress)
 		}
 	}
-	u.epx("scale", "pool", "fr", "--min", "2", "--max", "4")
+	u.expect(0, "pool fr: spec.replicas: 2 -> (unset)", "scale", "pool", "fr", "--min", "2", "--max", "4")
 	u.expect(0, "2..4", "get", "pools", "fr")
 	u.expect(4, "there is no pool typo", "delete", "pool", "fr", "typo")
 	u.expect(0, "Ready", "get", "pools", "fr")

@@ -8,20 +8,19 @@ import (
 
 	"github.com/spf13/cobra"
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/runtime"
 	kube "sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/change"
 )
 
-// warnOfReplacements says how many instances the operator will replace because of Secrets, which are the results of a dry run.
-func (a *app) warnOfReplacements(cmd *cobra.Command, c kube.Client, secrets []*unstructured.Unstructured) {
+// warnOfReplacements says how many instances the operator will replace because of the Secrets among edits.
+func (a *app) warnOfReplacements(cmd *cobra.Command, c kube.Client, edits []change.Edit) {
 	proxies := map[string][]v1alpha1.Proxy{}
 	types := map[string]string{}
-	for _, o := range secrets {
-		var before, after corev1.Secret
-		if runtime.DefaultUnstructuredConverter.FromUnstructured(o.Object, &after) != nil {
+	for _, e := range edits {
+		after, ok := e.After.(*corev1.Secret)
+		if !ok {
 			continue
 		}
 		if _, listed := proxies[after.Namespace]; !listed {
@@ -35,7 +34,9 @@ func (a *app) warnOfReplacements(cmd *cobra.Command, c kube.Client, secrets []*u
 			continue
 		}
 		unless := ""
-		if c.Get(cmd.Context(), kube.ObjectKeyFromObject(&after), &before) != nil {
+		before, ok := e.Before.(*corev1.Secret)
+		if !ok {
+			before = &corev1.Secret{}
 			unless = ", unless it has the values with which they were created"
 		}
 		n := 0
@@ -43,7 +44,7 @@ func (a *app) warnOfReplacements(cmd *cobra.Command, c kube.Client, secrets []*u
 			if _, known := types[p.Spec.Provider]; !known {
 				types[p.Spec.Provider] = a.providerType(cmd.Context(), p.Spec.Provider)
 			}
-			if replaces(&p.Spec, types[p.Spec.Provider], &before, &after) {
+			if replaces(&p.Spec, types[p.Spec.Provider], before, after) {
 				n++
 			}
 		}

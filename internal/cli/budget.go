@@ -15,6 +15,7 @@ import (
 	kube "sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/change"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/pricing"
 )
 
@@ -49,6 +50,7 @@ selector and the principals stay unless you give new ones.`,
 			if err != nil {
 				return err
 			}
+			warn(a.notes, smallVolumeWarnings(object)...)
 			if b.dryRun {
 				a.output = cmp.Or(a.output, "yaml")
 				return a.print(cmd.OutOrStdout(), object, nil)
@@ -116,6 +118,10 @@ func (a *app) createBudget(cmd *cobra.Command, wanted *v1alpha1.Budget, w waitin
 	if err != nil {
 		return err
 	}
+	if before != nil || w.no { // Otherwise the operator says below whether the new Budget covers anything.
+		change.Report(ctx, c, a.notes, change.Of(before, b))
+	}
+	warn(a.notes, principalWarnings(ctx, a.api, wanted.Spec.Principals)...)
 	if !w.no {
 		err := a.await(ctx, w.timeout, func(ctx context.Context) (progress, error) {
 			err := c.Get(ctx, kube.ObjectKeyFromObject(b), b)
@@ -124,7 +130,7 @@ func (a *app) createBudget(cmd *cobra.Command, wanted *v1alpha1.Budget, w waitin
 		if err != nil {
 			return err
 		}
-		a.warnAboutBudget(b)
+		warn(a.notes, a.budgetWarnings(b)...)
 	}
 	verb := "Created"
 	if before != nil {
@@ -161,6 +167,9 @@ func writeBudget(ctx context.Context, c kube.Client, before, wanted *v1alpha1.Bu
 	b := before.DeepCopy()
 	limit := pricing.LimitOf(&wanted.Spec)
 	limit.ApplyTo(&b.Spec)
+	for key, value := range wanted.Annotations {
+		metav1.SetMetaDataAnnotation(&b.ObjectMeta, key, value)
+	}
 	if len(wanted.Spec.Selector) > 0 {
 		b.Spec.Selector = wanted.Spec.Selector
 	}

@@ -43,7 +43,7 @@ func (a *app) getBudgets(cmd *cobra.Command, names []string) error {
 		"NAME SPENT LIMIT SHARE REFILLS STATE SELECTOR PRINCIPALS", a.budgetRow)
 	if a.output == "" {
 		for i := range budgets {
-			a.warnAboutBudget(&budgets[i])
+			warn(a.notes, a.budgetWarnings(&budgets[i])...)
 		}
 	}
 	return err
@@ -86,6 +86,13 @@ func spending(b *v1alpha1.Budget) (spent, share string) {
 		shown -= cost % cent
 	}
 	return shown.String(), percent(int64(cost), int64(limit))
+}
+
+// forgottenSpending says what is lost with a deleted Budget.
+func forgottenSpending(b *v1alpha1.Budget) string {
+	spent, share := spending(b)
+	limit := pricing.LimitOf(&b.Spec)
+	return fmt.Sprintf("the deleted budget %s had spent %s of %s (%s), and a new one begins at zero", b.Name, spent, &limit, share)
 }
 
 // percent rounds down, so that only a spent Budget shows 100%.
@@ -139,12 +146,6 @@ func (a *app) budgetWarnings(b *v1alpha1.Budget) (warnings []string) {
 		add(c)
 	}
 	return warnings
-}
-
-func (a *app) warnAboutBudget(b *v1alpha1.Budget) {
-	for _, warning := range a.budgetWarnings(b) {
-		fmt.Fprintf(a.notes, "Warning: %s.\n", printable(warning, ""))
-	}
 }
 
 // budgetProblems leaves out what the user may not read.

@@ -120,7 +120,7 @@ func (a *app) createPool(cmd *cobra.Command, name string, p *poolFlags) error {
 	}
 	pool.Namespace = namespace
 	if err := c.Create(ctx, pool.DeepCopy(), kube.DryRunAll, strictFields); apierrors.IsAlreadyExists(err) {
-		return fmt.Errorf("the pool %s already exists; change it with epx scale or epx apply, or choose another name", name)
+		return fmt.Errorf("the pool %s already exists; change it with epx scale or epx edit, or choose another name", name)
 	} else if err != nil {
 		return err
 	}
@@ -134,6 +134,7 @@ func (a *app) createPool(cmd *cobra.Command, name string, p *poolFlags) error {
 	if err := c.Create(ctx, pool); err != nil {
 		return a.writeFailed(ctx, c, pool, err)
 	}
+	noteRotationLimit(a.notes, pool, "--rotate-max-per-hour")
 	return a.awaitPool(cmd, c, pool, p.waiting, "Created")
 }
 

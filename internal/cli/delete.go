@@ -13,6 +13,7 @@ import (
 	kube "sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/change"
 )
 
 // doomed is what one argument of epx delete stands for.
@@ -51,7 +52,7 @@ func (a *app) deleteCommand() *cobra.Command {
 		command("pool", "Delete pools and their proxies", "Proxies in use are drained first.\nThe generated Secret is deleted last, so --no-wait leaves it.",
 			a.complete(&v1alpha1.ProxyPoolList{}), findPool),
 		command("proxy", "Delete proxies", "A pool replaces a member that you delete.", a.complete(&v1alpha1.ProxyList{}), findProxy),
-		command("vendor", "Delete rotating vendors", "Their Secrets and the budgets of --budget are deleted\nlast, so --no-wait leaves them.",
+		command("vendor", "Delete rotating vendors", "Their Secrets and the budgets of --budget are deleted\nlast, so --no-wait leaves them. What such a budget has spent is forgotten.",
 			a.complete(&v1alpha1.ProxyList{}), findVendor),
 		command("site", "Delete sites", "Cooldowns that have begun stay.", a.complete(&v1alpha1.SiteList{}), findSite),
 		command("budget", "Delete budgets", "What they have spent is forgotten.", a.complete(&v1alpha1.BudgetList{}), findBudget),
@@ -90,17 +91,26 @@ func findSource(ctx context.Context, c kube.Client, namespace, name string) (doo
 
 func (a *app) delete(cmd *cobra.Command, c kube.Client, kind string, names []string, all []doomed, w waiting) error {
 	ctx := cmd.Context()
+	var edits []change.Edit
 	for _, d := range all {
+		if d.budget != nil && !w.no {
+			edits = append(edits, change.Edit{Before: d.budget})
+		}
 		for i, o := range d.objects {
+			edits = append(edits, change.Edit{Before: o})
 			uid := o.GetUID()
 			if err := c.Delete(ctx, o, kube.Preconditions{UID: &uid}); kube.IgnoreNotFound(err) != nil {
 				return err
+			}
+			if b, ok := o.(*v1alpha1.Budget); ok {
+				warn(a.notes, forgottenSpending(b))
 			}
 			if i%1000 == 999 {
 				fmt.Fprintf(a.notes, "  deleted %d of %d proxies\n", i+1, len(d.objects))
 			}
 		}
 	}
+	change.Report(ctx, c, a.notes, edits...)
 	for i, d := range all {
 		if w.no {
 			fmt.Fprintf(cmd.OutOrStdout(), "Started to delete the %s %s.\n", kind, names[i])
@@ -117,6 +127,7 @@ func (a *app) delete(cmd *cobra.Command, c kube.Client, kind string, names []str
 			if err := c.Delete(ctx, d.budget, kube.Preconditions{UID: &d.budget.UID}); kube.IgnoreNotFound(err) != nil {
 				return err
 			}
+			warn(a.notes, forgottenSpending(d.budget))
 		}
 		fmt.Fprintf(cmd.OutOrStdout(), "Deleted the %s %s.\n", kind, names[i])
 	}

@@ -79,8 +79,8 @@ prices are shown if a proxy has any.`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.getCooldowns(cmd, target) },
 	}
 	cooldowns.Flags().StringVar(&target, "target", "", "list only the cooldowns that apply to this `HOST`")
-	return parent("get", "List proxies, pools, sites, budgets, leases, cooldowns or presets",
-		proxies, cooldowns, a.getSitesCommand(), a.getBudgetsCommand(), a.getPresetsCommand(),
+	return parent("get", "List proxies, pools, vendors, sites, budgets and more",
+		proxies, cooldowns, a.getSitesCommand(), a.getBudgetsCommand(), a.getPresetsCommand(), getVendorsCommand(a), getSourcesCommand(a), getProvidersCommand(a),
 		&cobra.Command{
 			Use: "pools [NAME...]", Aliases: []string{"pool"}, Short: "List pools with their size and state",
 			ValidArgsFunction: a.complete(&v1alpha1.ProxyPoolList{}), RunE: a.getPools,
@@ -257,13 +257,13 @@ func (a *app) getCooldowns(cmd *cobra.Command, target string) error {
 }
 
 // listVisible lists in all namespaces unless --namespace is set, or in the context's if the user may not.
-func (a *app) listVisible(ctx context.Context, into kube.ObjectList) error {
+func (a *app) listVisible(ctx context.Context, into kube.ObjectList, options ...kube.ListOption) error {
 	c, home, err := a.kube(ctx)
 	if err != nil {
 		return err
 	}
-	if err = c.List(ctx, into, kube.InNamespace(a.namespace)); apierrors.IsForbidden(err) && a.namespace == "" {
-		return c.List(ctx, into, kube.InNamespace(home))
+	if err = c.List(ctx, into, append(options, kube.InNamespace(a.namespace))...); apierrors.IsForbidden(err) && a.namespace == "" {
+		return c.List(ctx, into, append(options, kube.InNamespace(home))...)
 	}
 	return err
 }

@@ -74,6 +74,13 @@ func printable(text, allowed string) string {
 	}, text)
 }
 
+// warn prints each warning as a sentence.
+func warn(w io.Writer, warnings ...string) {
+	for _, warning := range warnings {
+		fmt.Fprintf(w, "Warning: %s.\n", printable(warning, ""))
+	}
+}
+
 func pairs(m map[string]string) string {
 	var out []string
 	for _, key := range slices.Sorted(maps.Keys(m)) {

@@ -110,7 +110,7 @@ through a running "epx up", else through the kubeconfig by port-forward.`,
 		}
 	}
 	group("Run without a cluster", a.upCommand(), a.downCommand(), a.envCommand())
-	group("Manage pools and proxies", a.createCommand(), a.scaleCommand(), a.rotateCommand(), a.deleteCommand(), a.applyCommand(), a.importCommand())
+	group("Manage pools and proxies", a.createCommand(), editCommand(a), a.scaleCommand(), a.rotateCommand(), a.deleteCommand(), a.applyCommand(), a.importCommand())
 	group("Crawl", a.urlCommand(), a.runCommand(), a.forwardCommand(), a.caCommand(), a.banCommand(), a.unbanCommand())
 	group("Inspect", a.statusCommand(), a.topCommand(), a.getCommand(), a.usageCommand(), a.requestsCommand(), a.logsCommand(), a.doctorCommand(), a.consoleCommand())
 	root.InitDefaultCompletionCmd()

@@ -5,6 +5,7 @@ import (
 	kube "sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/change"
 )
 
 // size holds the flags for a fixed or an autoscaled pool.
@@ -63,14 +64,15 @@ func (a *app) scaleCommand() *cobra.Command {
 			if err := get(cmd.Context(), c, namespace, args[0], &pool); err != nil {
 				return err
 			}
-			patch := kube.MergeFrom(pool.DeepCopy())
+			before := pool.DeepCopy()
 			if err := s.apply(cmd, &pool.Spec); err != nil {
 				return err
 			}
 			a.warnAboutProvider(cmd.Context(), c, &pool)
-			if err := c.Patch(cmd.Context(), &pool, patch); err != nil {
+			if err := c.Patch(cmd.Context(), &pool, kube.MergeFrom(before)); err != nil {
 				return a.writeFailed(cmd.Context(), c, &pool, err)
 			}
+			change.Report(cmd.Context(), c, a.notes, change.Of(before, &pool))
 			return a.awaitPool(cmd, c, &pool, w, "Scaled")
 		},
 	}

@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"regexp"
 	"strings"
 	"time"
 
@@ -52,6 +53,7 @@ The rates hold across all gateways. An uninspected tunnel counts as one request.
 			if err != nil {
 				return err
 			}
+			warn(a.notes, wildcardWarnings(object)...)
 			if s.dryRun {
 				if a.output == "" {
 					a.output = "yaml"
@@ -76,8 +78,12 @@ The rates hold across all gateways. An uninspected tunnel counts as one request.
 	return cmd
 }
 
+// typedRate matches a rate as people write it, such as "10 / s" or "7/2 seconds". A stored rate has only one form.
+var typedRate = regexp.MustCompile(`^\s*(\d+)\s*/\s*(\d*)\s*(?:(s)(?:ec|econds?)?|(m)(?:in|inutes?)?|(h)(?:ours?)?)\s*$`)
+
 func setRate(rate *v1alpha1.Rate) func(string) error {
 	return func(text string) error {
+		text = typedRate.ReplaceAllString(text, "$1/$2$3$4$5")
 		*rate = v1alpha1.Rate(text)
 		_, err := site.ParseRate(text)
 		return err
@@ -138,7 +144,7 @@ func (a *app) createSite(cmd *cobra.Command, s *v1alpha1.Site, w waiting) error 
 	}
 	s.Namespace = namespace
 	if err := c.Create(cmd.Context(), s, strictFields); apierrors.IsAlreadyExists(err) {
-		return fmt.Errorf("the site %s already exists; change it with epx apply, or delete it first", s.Name)
+		return fmt.Errorf("the site %s already exists; change it with epx edit site %[1]s", s.Name)
 	} else if err != nil {
 		return err
 	}

@@ -52,5 +52,9 @@ func matchHeader(field string) (v1alpha1.ResponseMatch, error) {
 }
 
 func matchForbiddenPath(prefix string) (v1alpha1.ResponseMatch, error) {
+	// A prefix already matches whatever follows it.
+	if strings.HasPrefix(prefix, "/") {
+		prefix = strings.TrimRight(prefix, "*")
+	}
 	return v1alpha1.ResponseMatch{Status: []int32{403}, PathPrefix: prefix}, nil
 }

@@ -10,11 +10,10 @@ import (
 	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/runtime"
 	kube "sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/pricing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 )
 
@@ -28,8 +27,10 @@ type vendorOptions struct {
 	check *url.URL
 	// budget is nil without --budget.
 	budget *v1alpha1.Budget
-	// metered says that the flags give a price per GB.
-	metered bool
+	// prices are the tier and the prices as given.
+	prices pricing.Flags
+	// preset is empty without --preset.
+	preset string
 }
 
 func (a *app) createVendorCommand() *cobra.Command {
@@ -46,9 +47,10 @@ Other flags override the preset. Without {id} in a template and without --ports,
 the vendor is taken to choose another exit for each connection. A RESPONSE is a
 status, which can be followed by a part of the reason phrase or by HEADER: TEXT.
 
-Running the command again updates the vendor to the flags that it then has. The
-credentials and the budget stay unless you give new ones, and so do other fields
-that you have set on the Proxy, such as a cordon.`,
+Running the command again updates the vendor to the flags that it then has, and
+prints what changes. The credentials and the budget stay unless you give new ones,
+and so do other fields that you have set on the Proxy, such as a cordon. Repeating
+the same --budget does not undo a lower limit. To change one setting, use epx edit.`,
 		Example: `  epx create vendor acme --preset oxylabs --endpoint gate.vendor.example:7777 --credentials-file acme.txt \
     --price-per-gb 4 --budget 20/day
   epx create vendor other --endpoint socks5://gate.other.example:1080 --credentials-file other.txt \
@@ -60,7 +62,7 @@ that you have set on the Proxy, such as a cordon.`,
 			if err := a.demoDefaults(cmd); err != nil {
 				return err
 			}
-			o := vendorOptions{waiting: v.waiting, metered: v.prices.Metered()}
+			o := vendorOptions{waiting: v.waiting, prices: v.prices, preset: v.preset}
 			if o.proxy, err = v.proxy(cmd, args[0]); err != nil {
 				return err
 			}
@@ -69,6 +71,9 @@ that you have set on the Proxy, such as a cordon.`,
 			}
 			if o.budget, err = v.budget(args[0]); err != nil {
 				return err
+			}
+			if o.budget != nil {
+				warn(a.notes, smallVolumeWarnings(o.budget)...)
 			}
 			if v.dryRun && o.budget != nil {
 				return a.printManifests(cmd.OutOrStdout(), o.budget, manifestOf(o.proxy))
@@ -100,38 +105,18 @@ func (a *app) createVendor(cmd *cobra.Command, o *vendorOptions) error {
 	if err != nil {
 		return err
 	}
-	p := o.proxy
-	p.Namespace = namespace
-	before, err := existingVendor(ctx, c, p)
+	o.proxy.Namespace = namespace
+	before, err := existingVendor(ctx, c, o.proxy)
 	if err != nil {
 		return err
 	}
 	existed := before != nil
-	if _, err := applyVendor(ctx, c, p, kube.DryRunAll); err != nil {
-		return err
-	}
-	earlier, err := existingVendorBudget(ctx, c, o)
+	p, secret, err := writeVendor(ctx, c, a.notes, o, before)
 	if err != nil {
 		return err
 	}
-	var secret *corev1.Secret
-	if p.Spec.Auth != nil {
-		if secret, err = writeVendorSecret(ctx, c, p, o.credentials); err != nil {
-			return err
-		}
-	}
-	// The Budget comes first, so that no traffic goes uncounted.
-	if o.budget != nil {
-		o.budget.Namespace = namespace
-		if _, err := writeBudget(ctx, c, earlier, o.budget); err != nil {
-			return err
-		}
-	}
-	if p, err = applyVendor(ctx, c, p); err != nil {
-		return err
-	}
 	a.noteAboutVendor(ctx, c, p)
-	a.noteAboutCosts(o, before, p, earlier)
+	warn(a.notes, vendorWarnings(o, before, p, budgetsCovering(ctx, c, p))...)
 	result := "Created the vendor " + p.Name + "."
 	if existed {
 		result = "Updated the vendor " + p.Name + "."
@@ -173,7 +158,7 @@ func existingVendor(ctx context.Context, c kube.Client, p *v1alpha1.Proxy) (*v1a
 		return nil, kube.IgnoreNotFound(err)
 	}
 	if existing.Labels[v1alpha1.LabelVendor] != p.Name {
-		return nil, fmt.Errorf("the proxy %s exists and was not made by epx create vendor; change it with epx apply, or choose another name", p.Name)
+		return nil, fmt.Errorf("the proxy %s exists and was not made by epx create vendor; change it with epx edit, or choose another name", p.Name)
 	}
 	return &existing, nil
 }
@@ -182,23 +167,6 @@ func existingVendor(ctx context.Context, c kube.Client, p *v1alpha1.Proxy) (*v1a
 func keepsOldVerdict(before, after *v1alpha1.Proxy) bool {
 	return before != nil && meta.IsStatusConditionTrue(before.Status.Conditions, v1alpha1.ConditionHealthy) &&
 		!equality.Semantic.DeepEqual(before.Spec.Rotating, after.Spec.Rotating)
-}
-
-// applyVendor returns the stored Proxy. A server-side apply under its own name removes the fields of flags that are no longer given, and
-// keeps those that others have set.
-func applyVendor(ctx context.Context, c kube.Client, p *v1alpha1.Proxy, options ...kube.ApplyOption) (*v1alpha1.Proxy, error) {
-	fields, err := runtime.DefaultUnstructuredConverter.ToUnstructured(p)
-	if err != nil {
-		return nil, err
-	}
-	delete(fields, "status")
-	object := &unstructured.Unstructured{Object: fields}
-	options = append(options, kube.FieldOwner("epx-vendor"), kube.ForceOwnership)
-	if err := c.Apply(ctx, kube.ApplyConfigurationFromUnstructured(object), options...); err != nil {
-		return nil, err
-	}
-	var stored v1alpha1.Proxy
-	return &stored, runtime.DefaultUnstructuredConverter.FromUnstructured(object.Object, &stored)
 }
 
 // noteAboutVendor names what is valid but may not be what the user meant.

@@ -3,10 +3,13 @@ package cli
 import (
 	"context"
 	"fmt"
+	"io"
+	"slices"
 
 	kube "sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/change"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/pricing"
 )
 
@@ -20,6 +23,7 @@ func (v *vendorFlags) budget(name string) (*v1alpha1.Budget, error) {
 	}
 	b := newBudget(name, map[string]string{attributeSource: name}, v.limit)
 	b.Labels = map[string]string{v1alpha1.LabelVendor: name}
+	b.Annotations = map[string]string{change.AnnotationVendorBudget: v.limit.String()}
 	return b, nil
 }
 
@@ -33,7 +37,7 @@ func existingVendorBudget(ctx context.Context, c kube.Client, o *vendorOptions) 
 	case b == nil:
 		return nil, err
 	case b.Labels[v1alpha1.LabelVendor] == b.Name:
-		if o.budget == nil && b.Spec.MaxCost != "" && !o.metered {
+		if o.budget == nil && b.Spec.MaxCost != "" && !o.prices.Metered() {
 			return nil, usagef("--price-per-gb is required, because the budget %s limits the vendor's cost; epx delete budget %[1]s lifts the limit", b.Name)
 		}
 		return b, nil
@@ -43,18 +47,59 @@ func existingVendorBudget(ctx context.Context, c kube.Client, o *vendorOptions) 
 	return nil, nil
 }
 
-// noteAboutCosts says what a repeated command has done to the tier, the price and the Budget, where a flag may have been forgotten.
-func (a *app) noteAboutCosts(o *vendorOptions, before, after *v1alpha1.Proxy, earlier *v1alpha1.Budget) {
+// limitStays reports whether the Budget of an earlier run keeps its limit. It does without --budget, when wanted is nil, and also if the
+// same --budget as last time would undo a stricter limit that the user has set since.
+func limitStays(earlier, wanted *v1alpha1.Budget) bool {
+	if earlier == nil || wanted == nil {
+		return earlier != nil
+	}
+	given := pricing.LimitOf(&wanted.Spec)
+	return earlier.Annotations[change.AnnotationVendorBudget] == given.String() && !given.Within(pricing.LimitOf(&earlier.Spec))
+}
+
+func noteKeptLimit(w io.Writer, earlier, wanted *v1alpha1.Budget) {
+	limit := pricing.LimitOf(&earlier.Spec)
+	if wanted == nil {
+		fmt.Fprintf(w, "The budget of %s stays. Remove it with epx delete budget %s.\n", &limit, earlier.Name)
+		return
+	}
+	given := pricing.LimitOf(&wanted.Spec)
+	fmt.Fprintf(w, "The budget of %s stays, because it was set after --budget %s. To go back, run epx create budget %s --limit %[2]s.\n", &limit, &given, earlier.Name)
+}
+
+// budgetsCovering returns the names of the Budgets that cover p. A user who may not list Budgets gets none.
+func budgetsCovering(ctx context.Context, c kube.Client, p *v1alpha1.Proxy) []string {
+	var all v1alpha1.BudgetList
+	_ = c.List(ctx, &all, kube.InNamespace(p.Namespace))
+	return coveringNames(all.Items, p)
+}
+
+func coveringNames(budgets []v1alpha1.Budget, p *v1alpha1.Proxy) (names []string) {
+	for _, b := range budgets {
+		if b.Namespace == p.Namespace && change.Selects(&b, p.Spec.Attributes) {
+			names = append(names, b.Name)
+		}
+	}
+	return names
+}
+
+// vendorWarnings names the flags that the user may have forgotten. before is nil for a new vendor.
+func vendorWarnings(o *vendorOptions, before, after *v1alpha1.Proxy, budgets []string) (warnings []string) {
+	add := func(format string, args ...any) { warnings = append(warnings, fmt.Sprintf(format, args...)) }
 	if before != nil && after.Spec.Tier < before.Spec.Tier {
-		fmt.Fprintf(a.notes, "Warning: %s has moved from tier %d to tier %d, so it can get more traffic.\n", after.Name, before.Spec.Tier, after.Spec.Tier)
+		add("%s has moved from tier %d to tier %d, so it can get more traffic", after.Name, before.Spec.Tier, after.Spec.Tier)
 	}
-	if before != nil && before.Spec.Price != nil && after.Spec.Price == nil {
-		fmt.Fprintf(a.notes, "Warning: %s no longer has a price, because the command gave none.\n", after.Name)
+	if slices.ContainsFunc(change.Of(before, after).Settings(), func(s change.Setting) bool { return s.New == change.Unset }) {
+		add("the settings that are now %s had no flag in this command; to change only some settings, use epx edit vendor %s", change.Unset, after.Name)
 	}
-	if earlier != nil && o.budget == nil {
-		limit := pricing.LimitOf(&earlier.Spec)
-		fmt.Fprintf(a.notes, "The budget of %s stays. Remove it with epx delete budget %s.\n", &limit, earlier.Name)
+	if after.Spec.Tier == 0 && o.prices.Tier == nil && o.prices.PerGB == "" {
+		add("%s has no price per GB and no tier, so it shares all traffic with your other proxies; "+
+			"pass --price-per-gb or --tier 1 to use it only where those are blocked", after.Name)
 	}
+	if len(budgets) == 0 {
+		add("no budget limits the traffic of %s; set one with --budget, as in 50G/month", after.Name)
+	}
+	return warnings
 }
 
 // vendorBudget returns the Budget that epx create vendor has made for p, or nil.

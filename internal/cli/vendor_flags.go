@@ -71,8 +71,8 @@ func (v *vendorFlags) register(cmd *cobra.Command) {
 
 func (v *vendorFlags) setPorts(text string) error {
 	first, last, _ := strings.Cut(text, "-")
-	from, fromErr := strconv.ParseUint(first, 10, 16)
-	to, toErr := strconv.ParseUint(last, 10, 16)
+	from, fromErr := strconv.ParseUint(strings.TrimSpace(first), 10, 16)
+	to, toErr := strconv.ParseUint(strings.TrimSpace(last), 10, 16)
 	if fromErr != nil || toErr != nil {
 		return errors.New("use the form FROM-TO, as in 10000-19999")
 	}
@@ -88,7 +88,9 @@ func (v *vendorFlags) addChoice(text string) error {
 	if v.rotating.Choices == nil {
 		v.rotating.Choices = map[string]v1alpha1.ChoiceValues{}
 	}
-	v.rotating.Choices[key] = append(v.rotating.Choices[key], strings.Split(values, ",")...)
+	for value := range strings.SplitSeq(values, ",") {
+		v.rotating.Choices[key] = append(v.rotating.Choices[key], strings.TrimSpace(value))
+	}
 	return nil
 }
 
@@ -184,6 +186,9 @@ func (v *vendorFlags) rotatingSpec(cmd *cobra.Command) (_ *v1alpha1.Rotating, er
 		id.Alphabet = v1alpha1.AlphabetAlphanumeric
 	}
 	r.ID = cmp.Or(unlessZero(id), r.ID)
+	if r.Username+r.Password == "" && (len(r.Choices) > 0 || r.ID != nil) {
+		return nil, usagef("--choice, --id-length and --id-letters need --preset, --username-template or --password-template")
+	}
 	return r, nil
 }
 

@@ -69,25 +69,26 @@ func checkAccountLogin(login string, spec *v1alpha1.ProxySpec) error {
 	return nil
 }
 
-// writeVendorSecret creates or updates the Secret of p, and returns it. Without data, it requires an earlier one.
-func writeVendorSecret(ctx context.Context, c kube.Client, p *v1alpha1.Proxy, data map[string][]byte) (*corev1.Secret, error) {
+// writeVendorSecret creates or updates the Secret of p. before is nil for a new one. Without data, it requires an earlier one.
+func writeVendorSecret(ctx context.Context, c kube.Client, p *v1alpha1.Proxy, data map[string][]byte) (before, after *corev1.Secret, err error) {
 	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: p.Namespace, Name: vendorSecretName(p.Name)}}
-	err := c.Get(ctx, kube.ObjectKeyFromObject(secret), secret)
+	err = c.Get(ctx, kube.ObjectKeyFromObject(secret), secret)
 	switch {
 	case apierrors.IsNotFound(err) && data == nil:
-		return nil, usagef("put user:pass into %s or --credentials-file, or pass --no-auth if the vendor needs none", envVendorCredentials)
+		return nil, nil, usagef("put user:pass into %s or --credentials-file, or pass --no-auth if the vendor needs none", envVendorCredentials)
 	case apierrors.IsNotFound(err):
 		secret.Labels = map[string]string{v1alpha1.LabelProxyAuth: v1alpha1.LabelValueTrue, v1alpha1.LabelVendor: p.Name}
 		secret.Type = corev1.SecretTypeBasicAuth
 		secret.Data = data
-		return secret, c.Create(ctx, secret)
+		return nil, secret, c.Create(ctx, secret)
 	case err != nil:
-		return nil, err
+		return nil, nil, err
 	case secret.Labels[v1alpha1.LabelVendor] != p.Name:
-		return nil, fmt.Errorf("the Secret %s exists and does not belong to this vendor; choose another name for the vendor", secret.Name)
+		return nil, nil, fmt.Errorf("the Secret %s exists and does not belong to this vendor; choose another name for the vendor", secret.Name)
 	case data == nil:
-		return secret, nil
+		return secret, secret, nil
 	}
-	secret.Data = data
-	return secret, c.Update(ctx, secret)
+	after = secret.DeepCopy()
+	after.Data = data
+	return secret, after, c.Update(ctx, after)
 }
