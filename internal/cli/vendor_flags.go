@@ -189,6 +189,9 @@ func (v *vendorFlags) rotatingSpec(cmd *cobra.Command) (_ *v1alpha1.Rotating, er
 	if r.Username+r.Password == "" && (len(r.Choices) > 0 || r.ID != nil) {
 		return nil, usagef("--choice, --id-length and --id-letters need --preset, --username-template or --password-template")
 	}
+	if err := v.limits().Check(r); err != nil {
+		return nil, usagef("%w", err)
+	}
 	return r, nil
 }
 

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"regexp"
 	"strconv"
 	"strings"
 
@@ -44,6 +43,9 @@ func (v *vendorFlags) credentials(cmd *cobra.Command, spec *v1alpha1.ProxySpec) 
 	if err == nil {
 		err = checkAccountLogin(username+":"+password, spec)
 	}
+	if err == nil {
+		err = v.checkParameters(cmd.ErrOrStderr(), username, password, spec.Rotating)
+	}
 	if err != nil {
 		return nil, usagef("%s: %w", origin, err)
 	}
@@ -54,17 +56,10 @@ func (v *vendorFlags) credentials(cmd *cobra.Command, spec *v1alpha1.ProxySpec) 
 	return map[string][]byte{corev1.BasicAuthUsernameKey: []byte(username), corev1.BasicAuthPasswordKey: []byte(password)}, nil
 }
 
-// idParameter finds the name of the parameter that has the ID in a template, such as "sessid-".
-var idParameter = regexp.MustCompile(`([A-Za-z]{3,}[-_.=])\{id[:}]`)
-
-// checkAccountLogin rejects a line of the vendor's proxy list, which has the endpoint or a session ID besides the account's credentials.
+// checkAccountLogin rejects a line of the vendor's proxy list, which has the endpoint besides the account's credentials.
 func checkAccountLogin(login string, spec *v1alpha1.ProxySpec) error {
 	if strings.Contains(strings.ToLower(login), spec.Endpoint.Host+":"+strconv.Itoa(int(spec.Endpoint.Port))) {
 		return errors.New("it must hold only user:pass, without the endpoint")
-	}
-	m := idParameter.FindStringSubmatch(spec.Rotating.Username + " " + spec.Rotating.Password)
-	if m != nil && regexp.MustCompile(`[-_,;]`+regexp.QuoteMeta(m[1])).MatchString(login) {
-		return fmt.Errorf("the credentials have the parameter %q, which the template adds; give those of the account, without parameters", m[1])
 	}
 	return nil
 }

@@ -25,8 +25,9 @@ type Preset struct {
 	Sources []string `json:"sources"`
 	// Tested says that the preset has run against the real vendor.
 	Tested bool `json:"tested"`
-	// Rotating can have {minutes} and {seconds} in its templates, which Spec replaces.
+	// Rotating can have {minutes} and {seconds} in its templates, and {countries} among its choices, which Spec replaces.
 	Rotating v1alpha1.Rotating `json:"rotating"`
+	Limits   Limits            `json:"limits,omitzero"`
 }
 
 // All returns the presets in the order of their names. The result is the caller's own.
@@ -52,5 +53,8 @@ func (p *Preset) Spec(maxAge *v1alpha1.Duration) *v1alpha1.Rotating {
 	lifetime := strings.NewReplacer("{minutes}", roundedUp(time.Minute), "{seconds}", roundedUp(time.Second))
 	r.Username = lifetime.Replace(r.Username)
 	r.Password = lifetime.Replace(r.Password)
+	for key, values := range r.Choices {
+		r.Choices[key] = p.Limits.withCountries(values)
+	}
 	return r
 }

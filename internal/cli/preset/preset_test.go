@@ -87,6 +87,24 @@ func TestPresets_WebshareAdmitsOnlyCountries(t *testing.T) {
 	}
 }
 
+func TestPresets_NetnutKnowsBritainOnlyAsUK(t *testing.T) {
+	choices := fleet.RotatingSpec(presets(t)["netnut"].Spec(nil)).Choices
+	for value, want := range map[string]bool{"uk": true, "any": true, "no": true, "gb": false} {
+		if got := choices.Admits("country", value); got != want {
+			t.Errorf("country=%s is admitted: %v", value, got)
+		}
+	}
+}
+
+func TestPresets_KeepTheirOwnLimits(t *testing.T) {
+	for name, p := range presets(t) {
+		username, _, _ := strings.Cut(p.Login, ":")
+		if err := errors.Join(p.Limits.Check(p.Spec(nil)), p.Limits.CheckUsername(username)); err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
 // meaningOf returns what a preset makes of a response to a plain request, or "".
 func meaningOf(t *testing.T, p *preset.Preset, response string) proxyspec.Meaning {
 	t.Helper()
@@ -115,6 +133,11 @@ func TestPresets_ExplainTheVendorsErrors(t *testing.T) {
 		{"brightdata", "407 Auth failed\r\nx-brd-err-code: client_10020", proxyspec.Exhausted},
 		{"brightdata", "502 Proxy Error\r\nx-brd-err-code: client_10100", proxyspec.Exhausted},
 		{"brightdata", "502 Proxy Error\r\nProxy-Status: brd; details=\"client_10100\"", proxyspec.Exhausted},
+		{"brightdata", "502 Proxy Error\r\nx-brd-err-code: client-10100", proxyspec.Exhausted},
+		{"brightdata", "502 Proxy Error\r\nProxy-Status: brd; details=\"client-10100: limit\"", proxyspec.Exhausted},
+		{"brightdata", "502 Proxy Error\r\nProxy-Status: brd; details=\"peer-30030\"", proxyspec.NoExit},
+		{"brightdata", "403 Forbidden\r\nProxy-Status: brd; details=\"policy-20050\"", proxyspec.SiteProhibited},
+		{"brightdata", "502 Proxy Error\r\nProxy-Status: brd; next-hop=\"shop.example:10100\"", ""},
 		{"brightdata", "400 Bad Request\r\nx-brd-err-code: client_10061", proxyspec.NoExit},
 		{"brightdata", "400 Bad Request\r\nx-brd-err-code: client_10062", proxyspec.NoExit},
 		{"brightdata", "502 Proxy Error\r\nx-brd-err-code: peer_30030", proxyspec.NoExit},

@@ -2,7 +2,7 @@
 # its sources, and is tested only against the examples there.
 #
 # login says what the credentials of the account look like. rotating becomes spec.rotating of the Proxy, after {minutes} and {seconds}
-# have been replaced by maxAge.
+# have been replaced by maxAge, and {countries} by the codes of ISO 3166-1. limits has what the vendor does not accept.
 
 - name: apify
   login: groups-GROUP:PASSWORD
@@ -22,25 +22,33 @@
     username: "{username}[-country-{country}]-session-{id}"
     choices: {country: ["*"]}
     errors:
-      - {meaning: Exhausted, match: {header: {name: x-brd-err-code, contains: client_10020}}}
-      - {meaning: Exhausted, match: {header: {name: x-brd-err-code, contains: client_10100}}}
-      - {meaning: NoExit, match: {header: {name: x-brd-err-code, contains: client_10061}}}
-      - {meaning: NoExit, match: {header: {name: x-brd-err-code, contains: client_10062}}}
-      - {meaning: NoExit, match: {header: {name: x-brd-err-code, contains: peer_30030}}}
-      - {meaning: SiteProhibited, match: {status: [402, 403], header: {name: x-brd-err-code, contains: policy_}}}
-      # The vendor is replacing its own headers with Proxy-Status. These rules assume that the codes stay.
+      # The documentation spells the codes both as client_10100 and as client-10100.
+      - {meaning: Exhausted, match: {header: {name: x-brd-err-code, contains: "10020"}}}
+      - {meaning: Exhausted, match: {header: {name: x-brd-err-code, contains: "10100"}}}
+      - {meaning: NoExit, match: {header: {name: x-brd-err-code, contains: "10061"}}}
+      - {meaning: NoExit, match: {header: {name: x-brd-err-code, contains: "10062"}}}
+      - {meaning: NoExit, match: {header: {name: x-brd-err-code, contains: "30030"}}}
+      - {meaning: SiteProhibited, match: {status: [402, 403], header: {name: x-brd-err-code, contains: policy}}}
+      # The vendor is replacing its own headers with Proxy-Status. That also has free text, in which a number alone could be a port.
       - {meaning: Exhausted, match: {header: {name: Proxy-Status, contains: client_10020}}}
+      - {meaning: Exhausted, match: {header: {name: Proxy-Status, contains: client-10020}}}
       - {meaning: Exhausted, match: {header: {name: Proxy-Status, contains: client_10100}}}
+      - {meaning: Exhausted, match: {header: {name: Proxy-Status, contains: client-10100}}}
       - {meaning: NoExit, match: {header: {name: Proxy-Status, contains: client_10061}}}
+      - {meaning: NoExit, match: {header: {name: Proxy-Status, contains: client-10061}}}
       - {meaning: NoExit, match: {header: {name: Proxy-Status, contains: client_10062}}}
+      - {meaning: NoExit, match: {header: {name: Proxy-Status, contains: client-10062}}}
       - {meaning: NoExit, match: {header: {name: Proxy-Status, contains: peer_30030}}}
+      - {meaning: NoExit, match: {header: {name: Proxy-Status, contains: peer-30030}}}
       - {meaning: SiteProhibited, match: {status: [402, 403], header: {name: Proxy-Status, contains: policy_}}}
+      - {meaning: SiteProhibited, match: {status: [402, 403], header: {name: Proxy-Status, contains: policy-20}}}
       # This text is known only from the vendor's proxy manager.
       - {meaning: NoExit, match: {status: [502], reasonContains: No peers available}}
 
 - name: dataimpulse
   login: USER:PASSWORD
   sources: [https://docs.dataimpulse.com/proxies/parameters/session-id, https://docs.dataimpulse.com/errors]
+  limits: {maxAge: 30m}
   rotating:
     username: "{username}__[cr.{country};]sessid.{id}"
     maxAge: 30m
@@ -58,6 +66,7 @@
   sources:
     - https://docs.iproyal.com/proxies/residential/proxy/rotation
     - https://docs.iproyal.com/proxies/residential/proxy/making-requests/response-codes
+  limits: {idLength: 8}
   rotating:
     password: "{password}[_country-{country}]_session-{id}_lifetime-{minutes}m"
     id: {length: 8}
@@ -68,16 +77,23 @@
 - name: netnut
   login: USER:PASSWORD
   sources: [https://help.netnut.io/netnut-documentation/netnut-proxies/residential-proxies/curl-request-parameters]
+  limits:
+    maxAge: 30m
+    maxIDLength: 8
+    digitsOnly: true
+    countries: {gb: uk}
+    usernameParameter: {pattern: "-(res|stc|dc|mob)(_sc)?-[a-z]{2}", example: -res-any}
   rotating:
     username: "{username}-res-{country}-sid-{id}"
     maxAge: 30m
-    choices: {country: [any, "*"]} # Britain is uk.
+    choices: {country: [any, "{countries}"]} # "*" would admit gb.
 
 - name: oxylabs
   login: USER:PASSWORD
   sources:
     - https://developers.oxylabs.io/products/proxies/residential-proxies/session-control
     - https://developers.oxylabs.io/products/proxies/residential-proxies/additional-information
+  limits: {maxAge: 24h}
   rotating:
     username: "customer-{username}[-cc-{country:upper}]-sessid-{id}-sesstime-{minutes}"
     choices: {country: ["*"]}
@@ -96,19 +112,12 @@
 - name: webshare
   login: USER:PASSWORD
   sources: [https://apidocs.webshare.io/proxy-connection]
+  limits:
+    usernameParameter: {pattern: "-(rotate|[0-9]+)$", example: -rotate}
   rotating:
     username: "{username}[-{country}]-{id}"
-    choices:
-      # The parameters have no names, so "*" would let a client pass "rotate" or an ID as the country. These are the codes of ISO 3166-1.
-      country: [
-        ad, ae, af, ag, ai, al, am, ao, aq, ar, as, at, au, aw, ax, az, ba, bb, bd, be, bf, bg, bh, bi, bj, bl, bm, bn, bo, bq, br, bs,
-        bt, bv, bw, by, bz, ca, cc, cd, cf, cg, ch, ci, ck, cl, cm, cn, co, cr, cu, cv, cw, cx, cy, cz, de, dj, dk, dm, do, dz, ec, ee,
-        eg, eh, er, es, et, fi, fj, fk, fm, fo, fr, ga, gb, gd, ge, gf, gg, gh, gi, gl, gm, gn, gp, gq, gr, gs, gt, gu, gw, gy, hk, hm,
-        hn, hr, ht, hu, id, ie, il, im, in, io, iq, ir, is, it, je, jm, jo, jp, ke, kg, kh, ki, km, kn, kp, kr, kw, ky, kz, la, lb, lc,
-        li, lk, lr, ls, lt, lu, lv, ly, ma, mc, md, me, mf, mg, mh, mk, ml, mm, mn, mo, mp, mq, mr, ms, mt, mu, mv, mw, mx, my, mz, na,
-        nc, ne, nf, ng, ni, nl, "no", np, nr, nu, nz, om, pa, pe, pf, pg, ph, pk, pl, pm, pn, pr, ps, pt, pw, py, qa, re, ro, rs, ru,
-        rw, sa, sb, sc, sd, se, sg, sh, si, sj, sk, sl, sm, sn, so, sr, ss, st, sv, sx, sy, sz, tc, td, tf, tg, th, tj, tk, tl, tm, tn,
-        to, tr, tt, tv, tw, tz, ua, ug, um, us, uy, uz, va, vc, ve, vg, vi, vn, vu, wf, ws, ye, yt, za, zm, zw]
+    # The parameters have no names, so "*" would let a client pass "rotate" or an ID as the country.
+    choices: {country: ["{countries}"]}
     errors:
       # The vendor documents the first header name and client_connect_forbidden_host. The rest is known only from customers' code.
       - {meaning: Exhausted, match: {header: {name: X-Webshare-Error-Reason, contains: bandwidthlimit}}}

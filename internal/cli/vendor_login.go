@@ -1,0 +1,50 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"regexp"
+	"strings"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/preset"
+)
+
+var (
+	// templateParameter finds the names of the parameters in a template without brackets, such as "sessid-".
+	templateParameter = regexp.MustCompile(`[-_,;]([A-Za-z]{2,}[-_.=])[{0-9]`)
+	optionalPart      = regexp.MustCompile(`\[[^]]*]`)
+)
+
+// limits returns what the preset's vendor forbids. A template from a flag may be for another of its products, so it lifts them.
+func (v *vendorFlags) limits() *preset.Limits {
+	p, err := presetNamed(v.preset)
+	if err != nil || v.rotating.Username != "" || v.rotating.Password != "" {
+		return &preset.Limits{}
+	}
+	return &p.Limits
+}
+
+// checkParameters rejects credentials that have a parameter which the templates always add. It warns of one that they add only if a
+// client selects it, because such credentials work until then.
+func (v *vendorFlags) checkParameters(notes io.Writer, username, password string, r *v1alpha1.Rotating) error {
+	for _, part := range []struct{ value, template string }{{username, r.Username}, {password, r.Password}} {
+		if name := repeatedParameter(part.value, optionalPart.ReplaceAllString(part.template, "")); name != "" {
+			return fmt.Errorf("the credentials have the parameter %q, which the template adds; give those of the account, without parameters", name)
+		}
+		if name := repeatedParameter(part.value, strings.NewReplacer("[", "", "]", "").Replace(part.template)); name != "" {
+			fmt.Fprintf(notes, "Warning: the credentials have the parameter %q, which the template adds again if a client selects it.\n", name)
+		}
+	}
+	return v.limits().CheckUsername(username)
+}
+
+// repeatedParameter returns the name of a parameter that both value and template have, or "".
+func repeatedParameter(value, template string) string {
+	for _, m := range templateParameter.FindAllStringSubmatch(template, -1) {
+		if regexp.MustCompile(`[-_,;]` + regexp.QuoteMeta(m[1])).MatchString(value) {
+			return m[1]
+		}
+	}
+	return ""
+}
