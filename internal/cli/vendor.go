@@ -124,10 +124,7 @@ func (a *app) createVendor(cmd *cobra.Command, o *vendorOptions) error {
 	if !o.no {
 		fmt.Fprintln(a.notes, result, "Waiting for its health check.")
 		err := a.await(ctx, o.timeout, func(ctx context.Context) (progress, error) {
-			if err := c.Get(ctx, kube.ObjectKeyFromObject(p), p); err != nil {
-				return progress{}, err
-			}
-			return vendorProgress(p, secret, existed)
+			return pollVendor(ctx, c, p, secret, existed)
 		})
 		if err == nil && o.budget != nil {
 			err = a.awaitCoverage(ctx, c, o.budget, o.timeout)
