@@ -113,6 +113,7 @@ func (a *app) apply(cmd *cobra.Command, objects []manifest.Object, dryRun bool) 
 // warnAbout names what is valid but will not work yet. It is no error, because a provider or a label can be added later.
 func (a *app) warnAbout(ctx context.Context, c kube.Client, edits []change.Edit) {
 	providers, _ := namesIn(ctx, c, &v1alpha1.ProviderHealthList{}, "") // Without the list, no provider is checked.
+	var principals []string
 	for _, e := range edits {
 		provider := ""
 		switch o := e.After.(type) {
@@ -131,7 +132,7 @@ func (a *app) warnAbout(ctx context.Context, c kube.Client, edits []change.Edit)
 			warn(a.notes, wildcardWarnings(o)...)
 		case *v1alpha1.Budget:
 			warn(a.notes, smallVolumeWarnings(o)...)
-			warn(a.notes, principalWarnings(ctx, a.api, o.Spec.Principals)...)
+			principals = append(principals, o.Spec.Principals...)
 		case *corev1.Secret:
 			if o.Labels[v1alpha1.LabelProxyAuth]+o.Labels[v1alpha1.LabelCloudInit] == "" {
 				warn(a.notes, fmt.Sprintf("Proxies cannot use the Secret %s without the label %s or %s", o.Name, v1alpha1.LabelProxyAuth, v1alpha1.LabelCloudInit))
@@ -141,4 +142,6 @@ func (a *app) warnAbout(ctx context.Context, c kube.Client, edits []change.Edit)
 			warn(a.notes, fmt.Sprintf("the %s names the provider %s, but the operator has only %s", change.Name(e.After), provider, strings.Join(providers, ", ")))
 		}
 	}
+	slices.Sort(principals)
+	warn(a.notes, principalWarnings(ctx, a.api, slices.Compact(principals))...)
 }

@@ -93,11 +93,12 @@ func losses(name string, before, after state) (warnings []string) {
 	was, is := before.coveredBy(old), after.coveredBy(now)
 	var unselected, unpriced []string
 	for _, subject := range slices.Sorted(maps.Keys(was)) {
-		switch {
-		case after[subject] == nil:
-		case is[subject].share < was[subject].share:
+		if after[subject] != nil && is[subject].share < was[subject].share {
 			unselected = append(unselected, subject)
-		case was[subject].counted && !is[subject].counted:
+		}
+	}
+	for _, subject := range slices.Sorted(maps.Keys(is)) {
+		if is[subject].unpriced && !was[subject].unpriced {
 			unpriced = append(unpriced, subject)
 		}
 	}
@@ -105,7 +106,7 @@ func losses(name string, before, after state) (warnings []string) {
 		warn("no longer covers %s", some(unselected))
 	}
 	if unpriced != nil {
-		warn("limits a cost, so without a price per GB it no longer counts %s", some(unpriced))
+		warn("limits a cost, so without a price per GB it does not count %s", some(unpriced))
 	}
 	if len(is) == 0 && (len(was) > 0 || old == nil || !maps.Equal(old.Spec.Selector, now.Spec.Selector)) {
 		warn("covers no proxy")
@@ -126,8 +127,8 @@ func losses(name string, before, after state) (warnings []string) {
 type coverage struct {
 	// share is the part of a pool's placements that the selector matches, and 1 for a Proxy.
 	share float64
-	// counted is false if the Budget limits a cost and the traffic has no price.
-	counted bool
+	// unpriced says that the Budget limits a cost and the traffic has no price.
+	unpriced bool
 }
 
 // coveredBy returns what b covers, which is nothing if b is nil. A pool stands for its members, which follow a change only later.
@@ -150,7 +151,7 @@ func (s state) coveredBy(b *v1alpha1.Budget) map[string]coverage {
 			price = o.Spec.Price
 		}
 		if c.share > 0 {
-			c.counted = b.Spec.MaxCost == "" || metered(price)
+			c.unpriced = b.Spec.MaxCost != "" && !metered(price)
 			covered[name] = c
 		}
 	}

@@ -101,13 +101,17 @@ func TestReport_WarnsIfABudgetCoversLess(t *testing.T) {
 	for _, c := range []struct{ before, after, want string }{
 		{vendor, "proxy acme {attributes: {source: acme, kind: resi}, price: {perGB: '5'}}", ""},
 		{vendor, "proxy acme {attributes: {source: acme}, price: {perGB: '4'}}", "the budget cost no longer covers proxy acme. the budget cost covers no proxy."},
-		{vendor, "proxy acme {attributes: {source: acme, kind: resi}}", "the budget cost limits a cost, so without a price per GB it no longer counts proxy acme."},
+		{vendor, "proxy acme {attributes: {source: acme, kind: resi}}", "the budget cost limits a cost, so without a price per GB it does not count proxy acme."},
 		{vendor, "", "the budget cost covers no proxy."},
 		{pool, "pool own {placements: [{name: a, attributes: {country: de}}, {name: b}]}", "the budget volume no longer covers pool own."},
 		{all, "budget all {selector: {pool: own}, maxBytes: 1G}", "the budget all no longer covers proxy acme."},
-		{all, "budget all {maxCost: '5'}", "the budget all limits a cost, so without a price per GB it no longer counts pool own."},
+		{all, "budget all {maxCost: '5'}", "the budget all limits a cost, so without a price per GB it does not count pool own."},
 		{all, "budget all {principals: [shop], maxBytes: 1G}", "the budget all now covers only the traffic of shop."},
 		{"budget all {principals: [a, b]}", "budget all {principals: [b, c]}", "the budget all no longer covers the traffic of a."},
+		{
+			cost, "budget cost {selector: {pool: own}, maxCost: '20'}",
+			"the budget cost no longer covers proxy acme. the budget cost limits a cost, so without a price per GB it does not count pool own.",
+		},
 		{volume, "budget volume {maxBytes: 1G}", ""},
 		{"", "budget new {selector: {source: typo}}", "the budget new covers no proxy."},
 	} {

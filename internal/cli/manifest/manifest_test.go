@@ -94,3 +94,13 @@ func TestParse_TakesTheOutputOfGet(t *testing.T) {
 		}
 	}
 }
+
+func TestParse_TakesEveryEscapeOfJSON(t *testing.T) {
+	const site = `{"apiVersion": "crawl.example.com\/v1alpha1", "kind": "Site", "metadata": {"name": "s"}, "spec": {"controlPath": "\ud83d\ude00"%s}}`
+	if _, err := Parse(fmt.Appendf(nil, site, "")); err != nil {
+		t.Error(err)
+	}
+	if _, err := Parse(fmt.Appendf(nil, site, `, "controlPath": "/"`)); err == nil {
+		t.Error("a repeated key was accepted")
+	}
+}

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/go-json-experiment/json/jsontext"
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
 	corev1 "k8s.io/api/core/v1"
@@ -69,7 +70,7 @@ func Parse(data []byte) (objects []Object, err error) {
 			break
 		}
 		if err == nil {
-			document, err = yaml.YAMLToJSONStrict(document)
+			document, err = toJSON(document)
 		}
 		if err != nil {
 			where := ""
@@ -88,6 +89,15 @@ func Parse(data []byte) (objects []Object, err error) {
 		return nil, errors.New("the file contains no object")
 	}
 	return objects, nil
+}
+
+// toJSON also takes the escapes of JSON that the YAML parser rejects, such as \/ and surrogate pairs.
+func toJSON(document []byte) ([]byte, error) {
+	converted, err := yaml.YAMLToJSONStrict(document)
+	if err != nil && jsontext.Value(document).IsValid() {
+		return document, nil
+	}
+	return converted, err
 }
 
 func objectsOf(document []byte) (objects []Object, err error) {
