@@ -72,7 +72,8 @@ func TestObjects_PassThroughTheAPIServerWhole(t *testing.T) {
 	c, err := client.New(controlplane.Config(t), client.Options{FieldValidation: metav1.FieldValidationStrict})
 	must(t, err)
 	for sample, typed := range map[string]any{
-		"proxies.yaml": &[]v1alpha1.Proxy{}, "providerhealths.yaml": &[]v1alpha1.ProviderHealth{},
+		"proxies.yaml": &[]v1alpha1.Proxy{}, "providerhealths.yaml": &[]v1alpha1.ProviderHealth{}, "proxypools.yaml": &[]v1alpha1.ProxyPool{},
+		"sites.yaml": &[]v1alpha1.Site{}, "budgets.yaml": &[]v1alpha1.Budget{},
 	} {
 		t.Run(sample, func(t *testing.T) {
 			eachRelease(t, sample, func(t *testing.T, r release) {

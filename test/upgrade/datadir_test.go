@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"sigs.k8s.io/yaml"
+
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/controlplane/assets"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/isolated"
@@ -43,7 +45,8 @@ func newStandalone(t *testing.T) shell {
 	if !isolated.Inside() {
 		t.Fatal("this would hide the host's /srv")
 	}
-	sh := newShell(t).with("/srv/bin", "EPX_DATA_DIR="+dataDir, "KUBECONFIG="+dataDir+"/kubeconfig", "KUBECACHEDIR=/srv/cache", "EGRESS_API=", "DISCOVERY_TOKEN=")
+	sh := newShell(t).with("/srv/bin", "EPX_DATA_DIR="+dataDir, "KUBECONFIG="+dataDir+"/kubeconfig", "KUBECACHEDIR=/srv/cache", "XDG_CACHE_HOME=/srv/cache",
+		"EGRESS_API=", "DISCOVERY_TOKEN=")
 	sh.run(newDisk)
 	t.Cleanup(func() {
 		if t.Failed() {
@@ -57,10 +60,12 @@ func newStandalone(t *testing.T) shell {
 // observe returns what a user sees of a running epx up, which has printed up.
 func observe(sh shell, up string) fields {
 	sh.t.Helper()
-	f := read(sh, "proxypools,proxies,secrets")
-	for command, text := range map[string]string{
-		"up": up, "env": sh.run("epx env -o json"), "console": sh.run("epx console -o json"), "get pools": sh.run("epx get pools -o json"),
-	} {
+	f := read(sh, "proxypools,proxies,sites,budgets,secrets")
+	outputs := map[string]string{"up": up}
+	for _, command := range []string{"env", "console", "ca", "get pools", "get sites", "get budgets"} {
+		outputs[command] = sh.run("epx " + command + " -o json")
+	}
+	for command, text := range outputs {
 		var value any
 		must(sh.t, json.Unmarshal([]byte(text), &value))
 		f.add("epx "+command+": ", value)
@@ -91,11 +96,15 @@ func TestDataDirectory_OpensWhole(t *testing.T) {
 			after := observe(sh, sh.run("epx up --detach -o json"))
 			before.keptIn(t, after)
 			sh.run("epx create site added.example --timeout 2m") // The kind can be newer than the directory.
-			for _, selector := range []string{"--pool=first", "--attr=source=acme"} {
+			selectors := sh.run(`kubectl get proxypools -o jsonpath='{range .items[*]}--pool={.metadata.name}{"\n"}{end}'
+				kubectl get proxies -o jsonpath='{range .items[?(@.spec.attributes.source)]}--attr=source={.spec.attributes.source}{"\n"}{end}' | sort -u`)
+			for selector := range strings.FieldsSeq(selectors) {
 				eventually.Within(2*time.Minute).True(t, "a request through "+selector, func() bool {
 					return sh.run(`epx doctor "$1" >/dev/null && echo works || true`, selector) == "works"
 				})
 			}
+			// observe has compared the CA, so this shows that its key still signs.
+			sh.run(`eval "$(epx env)"; epx run --inspect -- curl -fsS --noproxy '' "$HTTPS_ORIGIN/shop/1"`)
 		})
 	}
 }
@@ -111,11 +120,33 @@ func TestDataDirectory_WriteSample(t *testing.T) {
 	sh := newStandalone(t)
 	up := sh.run("epx up --demo --detach -o json")
 	sh.run("epx create pool first --replicas 2 --attr name=pooled --rotate-after-bans 3")
+	sh.run("epx create pool secure --tls --price-per-hour 0.006")
+	sh.run(`eval "$(epx env)"
+		echo demo:demo-password | epx create vendor rotating --preset oxylabs --endpoint "$ROTATING_VENDOR" --credentials-file - \
+			--probe-url "$ORIGIN/" --price-per-gb 4 --budget 20/day
+		epx create budget team --principal default --pool secure --limit 50G/month
+		epx create site shop.example --banned-text captcha --banned-header X-Block:yes --rate-limited-status 503 --forbidden-path /account/ \
+			--control-path / --cooldown 30m --max-tier 1 --max-tries 3 --rate 20/s --rate-per-exit 30/m
+		epx create site shop.shadowed --host shop.example --passthrough
+		epx doctor --attr source=rotating "$ORIGIN/"`)
 	writeImport(sh)
 	sh.run(`kubectl wait --for=condition=Ready proxy --all --timeout=2m; epx ban "$(kubectl get proxy -o jsonpath='{.items[0].metadata.name}')" --target shop.example`)
+	writeObjects(sh)
 	writeJSON(t, dataDir+"/observed.json", observe(sh, up))
 	// The logs are left out, because they name paths of this host.
 	sh.run(`epx down && tar -cS -C `+dataDir+` --exclude=./logs . | gzip -9 >"$1/epx-data.tar.gz"`, *samples)
+}
+
+// writeObjects writes the samples of objects for test/compat.
+func writeObjects(sh shell) {
+	sh.run("kubectl wait --for=jsonpath={.status.spentBytes} budget rotating --timeout=2m")
+	for _, kind := range []string{"proxies", "proxypools", "sites", "budgets"} {
+		var list struct{ Items []any }
+		must(sh.t, json.Unmarshal([]byte(sh.run(`kubectl get "$1" -o json`, kind)), &list))
+		text, err := yaml.Marshal(list.Items)
+		must(sh.t, err)
+		write(sh.t, filepath.Join(*samples, kind+".yaml"), string(text))
+	}
 }
 
 // writeImport imports the demo's list, and writes the sample of that for test/compat.
