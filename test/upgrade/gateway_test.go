@@ -23,23 +23,35 @@ import (
 // In a rolling upgrade, the operator is replaced first. The gateway of the release keeps running through all of this test.
 func TestUpgrade_TheGatewayOfAReleaseWorksWithTheNewOperator(t *testing.T) {
 	tier.Full(t, "builds the release")
-	const release = "95653cd" // the first with a gateway
-	h := newHost(t, release)
+	eachReleaseSince(t, "95653cd", upgradeUnderAGateway) // the first with a gateway
+}
+
+// startReleaseWithGateway builds the gateway too, and starts the release's operator with a lease store and the given flags. upgrade
+// replaces the CRDs and the operator, and leaves the gateway's program as it is.
+func startReleaseWithGateway(t *testing.T, release string, flags ...string) (h *host, upgrade func()) {
+	h = newHost(t, release)
 	h.sh.run(`test/upgrade/build "$1" "$2" gateway`, release, h.dir)
 	h.sh.in(h.dir).run("kubectl apply -k config/crd && kubectl wait --for=condition=Established crd --all --timeout=2m")
-	flags := []string{"--lease-store=file://" + filepath.Join(h.dir, "leases.db"), "--drain-timeout=1h"}
+	flags = append(flags, "--lease-store=file://"+filepath.Join(h.dir, "leases.db"), "--drain-timeout=1h")
 	stop := h.startOperator("old.log", flags...)
+	return h, func() {
+		h.sh.run(`kubectl apply -k config/crd && mv "$1"/new/* "$1"/bin/`, h.dir)
+		stop()
+		h.startOperator("new.log", flags...)
+	}
+}
+
+func upgradeUnderAGateway(t *testing.T, release string) {
+	h, upgrade := startReleaseWithGateway(t, release)
 	site, local := startSite(t, "127.0.0.1"), fmt.Sprintf("provider: host, port: %d", h.port)
 	createProxies(h.sh, site, map[string]string{"a": local + withLogin, "b": local, "capped": local + ", maxConcurrentLeases: 1"})
-	g := startGateway(h, site)
+	g := startGateway(h, site, "gateway.log")
 	cart := g.await(",session=cart,namespace=default", "200")
 	session, err := g.api.Session(t.Context(), "cart")
 	must(t, err)
 	keyed := acquireWithKey(t, "http://"+h.api, crawlerToken, "a", "key")
 
-	h.sh.run(`kubectl apply -k config/crd && mv "$1"/new/* "$1"/bin/`, h.dir)
-	stop()
-	h.startOperator("new.log", flags...)
+	upgrade()
 
 	g.await(",session=first-of-the-new-operator,name=a", "200").close()
 	cart.fetch()
@@ -82,9 +94,9 @@ type gateway struct {
 	access        client.Access
 }
 
-func startGateway(h *host, site string) *gateway {
+func startGateway(h *host, site, log string, flags ...string) *gateway {
 	g := &gateway{host: h, address: ports.Address(h.t), site: strings.TrimPrefix(site, "http://")}
-	h.start("egress-gateway", "gateway.log", "--api=http://"+h.api, "--listen="+g.address, "--allow-destinations=127.0.0.0/8")
+	h.start("egress-gateway", log, append(flags, "--api=http://"+h.api, "--listen="+g.address, "--allow-destinations=127.0.0.0/8")...)
 	var err error
 	g.api, err = client.New(client.Options{BaseURL: "http://" + h.api, Token: crawlerToken})
 	must(h.t, err)

@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -57,7 +58,13 @@ type host struct {
 
 // eachRelease runs test for the commits that count as released.
 func eachRelease(t *testing.T, test func(t *testing.T, release string)) {
-	for _, release := range []string{"c9625f6", "95653cd"} {
+	eachReleaseSince(t, "c9625f6", test)
+}
+
+// eachReleaseSince leaves out the releases before first.
+func eachReleaseSince(t *testing.T, first string, test func(t *testing.T, release string)) {
+	releases := []string{"c9625f6", "95653cd", "d928ec2"}
+	for _, release := range releases[slices.Index(releases, first):] {
 		t.Run(release, func(t *testing.T) { test(t, release) })
 	}
 }
