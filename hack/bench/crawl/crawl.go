@@ -6,7 +6,6 @@ import (
 	"crypto/x509"
 	"fmt"
 	"net/netip"
-	"net/url"
 	"os"
 	"strconv"
 	"strings"
@@ -41,7 +40,7 @@ type crawl struct {
 	// web is nil unless the row has tiers.
 	web web
 	// route and user are set by prepare. user is the user name of the default principal, with the options of the crawl.
-	route route
+	route harness.Route
 	user  string
 }
 
@@ -100,25 +99,21 @@ func (c *crawl) prepare(ctx context.Context, s *system) error {
 	if err != nil {
 		return err
 	}
-	address, err := s.epx(ctx, "url", selector, "--inspect="+strconv.FormatBool(c.inspect))
-	if err != nil {
-		return err
-	}
-	gateway, err := url.Parse(address)
+	gateway, err := s.URL(ctx, selector, c.inspect)
 	if err != nil {
 		return err
 	}
 	roots := x509.NewCertPool()
 	if c.inspect {
-		roots.AppendCertsFromPEM(s.authority)
+		roots.AppendCertsFromPEM(s.Authority)
 	} else {
 		roots.AppendCertsFromPEM(c.certificates())
 	}
 	c.user = gateway.User.Username()
 	password, _ := gateway.User.Password()
-	c.route = route{
-		gateway: gateway.Host, authorization: harness.ProxyAuthorization(c.user, password),
-		site: strings.TrimPrefix(c.server.URL, "https://"), tls: &tls.Config{RootCAs: roots, ServerName: c.host.String()},
+	c.route = harness.Route{
+		Gateway: gateway.Host, Authorization: harness.ProxyAuthorization(c.user, password),
+		Site: strings.TrimPrefix(c.server.URL, "https://"), TLS: &tls.Config{RootCAs: roots, ServerName: c.host.String()},
 	}
 	return nil
 }
@@ -139,23 +134,23 @@ func (c *crawl) createPool(ctx context.Context, s *system, flags ...string) (sel
 	args := []string{
 		"create", "pool", c.object(), "--provider", c.object(), "--replicas", strconv.Itoa(c.exits), "--rotate-after-bans", "1", "--rotate-max-per-hour", "100",
 	}
-	_, err = s.epx(ctx, append(args, flags...)...)
+	_, err = s.Epx(ctx, append(args, flags...)...)
 	return "--pool=" + c.object(), err
 }
 
 // createVendor returns the flag of epx url that selects the vendor.
 func (c *crawl) createVendor(ctx context.Context, s *system, flags ...string) (selector string, err error) {
 	name := c.object() + "-vendor" // A pool of the same name would need the same Secret.
-	credentials := s.sandbox.File(name + ".txt")
+	credentials := s.Sandbox.File(name + ".txt")
 	if err := os.WriteFile(credentials, []byte(demovendor.Username+":"+demovendor.Password), 0o600); err != nil {
 		return "", err
 	}
 	// Probes count as connections, so they get the interval that they have outside a demo.
 	args := []string{
 		"create", "vendor", name, "--preset", demovendor.Preset, "--endpoint", c.rotating.Address.String(),
-		"--credentials-file", credentials, "--probe-url", s.up.Site + "/healthy", "--probe-interval", "5m",
+		"--credentials-file", credentials, "--probe-url", s.Up.Site + "/healthy", "--probe-interval", "5m",
 	}
-	_, err = s.epx(ctx, append(args, flags...)...)
+	_, err = s.Epx(ctx, append(args, flags...)...)
 	return "--attr=source=" + name, err
 }
 
@@ -165,7 +160,7 @@ func (c *crawl) run(ctx context.Context, s *system) (o outcome, err error) {
 	took := time.Since(began).Seconds()
 	o.ofRate = float64(o.pages) / took / c.rate
 	harness.Note("%s got %d pages in %.1f s", c.name(), o.pages, took)
-	if !wait(ctx, settling) {
+	if !harness.Wait(ctx, settling) {
 		return o, ctx.Err()
 	}
 	if c.vendor {
@@ -183,7 +178,7 @@ func (c *crawl) run(ctx context.Context, s *system) (o outcome, err error) {
 	if o.cooldowns, err = s.cooldowns(ctx, c.host.String()); err != nil {
 		return o, err
 	}
-	created, err := s.members.createdIn(c.object())
+	created, err := s.createdIn(c.object())
 	o.replacements = created - c.exits
 	return o, err
 }
@@ -199,11 +194,11 @@ func (c *crawl) fetchAll(ctx context.Context, s *system) int {
 	var running sync.WaitGroup
 	for i := range clients {
 		running.Go(func() {
-			own := crawler{route: c.route}
+			own := newCrawler(c.route)
 			if c.twoGateways && i%2 == 1 {
-				own.gateway = s.second.address
+				own.Gateway = s.second.address
 			}
-			defer own.disconnect()
+			defer own.Disconnect()
 			for page := asked.Add(1); c.wants(ctx, int(page)); page = asked.Add(1) {
 				if own.fetch(ctx, fmt.Sprint(c.section, page)) {
 					got.Add(1)
@@ -213,7 +208,7 @@ func (c *crawl) fetchAll(ctx context.Context, s *system) int {
 	}
 	if c.afterBlock > 0 {
 		c.awaitBlock(ctx)
-		wait(ctx, c.afterBlock)
+		harness.Wait(ctx, c.afterBlock)
 		stop()
 	}
 	running.Wait()
@@ -223,25 +218,15 @@ func (c *crawl) fetchAll(ctx context.Context, s *system) int {
 // wants reports whether the crawl includes a page, once it is time to ask for it.
 func (c *crawl) wants(ctx context.Context, page int) bool {
 	if c.afterBlock > 0 {
-		return wait(ctx, pause)
+		return harness.Wait(ctx, pause)
 	}
 	return page <= c.pages && ctx.Err() == nil
 }
 
 func (c *crawl) awaitBlock(ctx context.Context) {
 	for c.served.Counts(c.section).Blocked == 0 {
-		if !wait(ctx, 10*time.Millisecond) {
+		if !harness.Wait(ctx, 10*time.Millisecond) {
 			return
 		}
-	}
-}
-
-// wait reports whether d has passed before ctx ended.
-func wait(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
 	}
 }

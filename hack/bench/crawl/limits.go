@@ -99,12 +99,12 @@ func measureScaling(ctx context.Context, s *system, perExit, total *crawl, r *re
 		return err
 	}
 	defer l.stop()
-	wait(ctx, phase)
-	grown, err := s.members.createdIn(perExit.object())
+	harness.Wait(ctx, phase)
+	grown, err := s.createdIn(perExit.object())
 	if err != nil {
 		return err
 	}
-	kept, err := s.members.createdIn(total.object())
+	kept, err := s.createdIn(total.object())
 	r.atLeast("per_exit_members", float64(grown), 6, "members of a pool of 1 to 6 whose requests wait for perExit")
 	r.atMost("total_members", float64(kept), 1, "members of a pool of 1 to 6 whose requests wait for total")
 	requests := func(c *crawl) float64 { return float64(len(l.seen[c].between(time.Time{}, time.Now()).all)) }
@@ -129,9 +129,9 @@ func measureTotal(ctx context.Context, s *system, crawls []*crawl, r *results) e
 		return err
 	}
 	defer l.stop()
-	wait(ctx, warmUp)
+	harness.Wait(ctx, warmUp)
 	lasts := func(err error) error {
-		wait(ctx, phase)
+		harness.Wait(ctx, phase)
 		return err
 	}
 	for _, step := range []struct {
@@ -188,12 +188,12 @@ func startLoad(ctx context.Context, s *system, crawls ...*crawl) (*load, error) 
 		_, options, _ := strings.Cut(c.user, ",")
 		for i, t := range teams() {
 			for j := range t.clients {
-				own := crawler{route: c.route}
-				own.authorization = harness.ProxyAuthorization(logins[i].Username+","+options, logins[i].Password.Reveal())
+				own := newCrawler(c.route)
+				own.Authorization = harness.ProxyAuthorization(logins[i].Username+","+options, logins[i].Password.Reveal())
 				if c.twoGateways && j%2 == 0 || !c.twoGateways && i == 0 {
-					own.gateway = s.second.address
+					own.Gateway = s.second.address
 				}
-				l.running.Go(func() { own.keepAsking(ctx, recordedSection+t.name, c.route.gateway) })
+				l.running.Go(func() { own.keepAsking(ctx, recordedSection+t.name, c.route.Gateway) })
 			}
 		}
 	}
@@ -207,18 +207,17 @@ func (l *load) stop() {
 
 // keepAsking asks for a page until ctx ends. If its connection fails it moves to the fallback, as it would behind a Service.
 func (c *crawler) keepAsking(ctx context.Context, path, fallback string) {
-	defer c.disconnect()
+	defer c.Disconnect()
 	for ctx.Err() == nil {
-		if _, _, err := c.get(ctx, path); err != nil {
-			c.disconnect()
-			c.gateway = fallback
-			wait(ctx, pause)
+		if _, err := c.Get(ctx, path); err != nil {
+			c.Gateway = fallback
+			harness.Wait(ctx, pause)
 		}
 	}
 }
 
 func (s *system) login(ctx context.Context, token string) (client.Credentials, error) {
-	api, err := client.New(client.Options{BaseURL: s.up.API, Token: token})
+	api, err := client.New(client.Options{BaseURL: s.Up.API, Token: token})
 	if err != nil {
 		return client.Credentials{}, err
 	}

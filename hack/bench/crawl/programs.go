@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/hack/bench/epxup"
 	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 )
 
@@ -24,20 +25,20 @@ type gateway struct {
 
 func (s *system) startSecondGateway(ctx context.Context) error {
 	var state struct{ GatewayToken string }
-	text, err := os.ReadFile(filepath.Join(s.dir, "epx.json"))
+	text, err := os.ReadFile(filepath.Join(string(s.Dir), "epx.json"))
 	if err := errors.Join(err, json.Unmarshal(text, &state)); err != nil {
 		return err
 	}
-	address, err := s.sandbox.Address()
+	address, err := s.Sandbox.Address()
 	if err != nil {
 		return err
 	}
-	status, err := s.sandbox.Address()
+	status, err := s.Sandbox.Address()
 	if err != nil {
 		return err
 	}
-	program, err := s.sandbox.Launch(ctx, s.sandbox.File("egress-gateway"), []string{"GATEWAY_TOKEN=" + state.GatewayToken}, "--api", s.up.API,
-		"--listen", address, "--metrics-listen", status, "--allow-destinations", "127.0.0.0/8", "--site-ca-file", s.sandbox.File(siteCertificates))
+	program, err := s.Sandbox.Launch(ctx, s.Sandbox.File("egress-gateway"), []string{"GATEWAY_TOKEN=" + state.GatewayToken}, "--api", s.Up.API,
+		"--listen", address, "--metrics-listen", status, "--allow-destinations", "127.0.0.0/8", "--site-ca-file", s.Sandbox.File(epxup.SiteCertificates))
 	if err != nil {
 		return err
 	}
@@ -53,7 +54,7 @@ func (s *system) startSecondGateway(ctx context.Context) error {
 
 // operator finds the operator among the children of epx up.
 func (s *system) operator() (harness.Process, error) {
-	lists, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", s.up.PID))
+	lists, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", s.Up.PID))
 	for _, list := range lists {
 		children, _ := os.ReadFile(list) // A thread may have exited.
 		for child := range strings.FieldsSeq(string(children)) {
@@ -72,13 +73,13 @@ func (s *system) stopOperator(ctx context.Context, d time.Duration) error {
 	if err != nil {
 		return err
 	}
-	if err := syscall.Kill(s.up.PID, syscall.SIGSTOP); err != nil {
+	if err := syscall.Kill(s.Up.PID, syscall.SIGSTOP); err != nil {
 		return err
 	}
 	err = syscall.Kill(int(operator), syscall.SIGTERM)
-	wait(ctx, d)
+	harness.Wait(ctx, d)
 	if _, absent := s.operator(); absent == nil {
 		err = errors.Join(err, errors.New("the operator is still running"))
 	}
-	return errors.Join(err, syscall.Kill(s.up.PID, syscall.SIGCONT))
+	return errors.Join(err, syscall.Kill(s.Up.PID, syscall.SIGCONT))
 }

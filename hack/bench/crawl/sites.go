@@ -14,7 +14,6 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
-	"github.com/egress-proxies/egress-proxies-operator/internal/cli/standalone"
 )
 
 const (
@@ -74,14 +73,14 @@ type idleCost struct{ residentMiB, cpuPercent float64 }
 
 func measureIdle(ctx context.Context, operator harness.Process) idleCost {
 	harness.Note("measuring the idle operator")
-	wait(ctx, settling)
+	harness.Wait(ctx, settling)
 	before := operator.CPUSeconds()
-	wait(ctx, idleTime)
+	harness.Wait(ctx, idleTime)
 	return idleCost{residentMiB: operator.ResidentKiB() / 1024, cpuPercent: 100 * (operator.CPUSeconds() - before) / idleTime.Seconds()}
 }
 
 func (s *system) kubeClient() (kube.Client, error) {
-	config, err := clientcmd.BuildConfigFromFlags("", standalone.Dir(s.dir).Kubeconfig())
+	config, err := clientcmd.BuildConfigFromFlags("", s.Dir.Kubeconfig())
 	if err != nil {
 		return nil, err
 	}
@@ -111,7 +110,7 @@ func createSites(ctx context.Context, c kube.Client) error {
 		return c.Create(ctx, s)
 	})
 	for done := map[string]string{}; err == nil && len(done) < siteCount; {
-		wait(ctx, 15*time.Second)
+		harness.Wait(ctx, 15*time.Second)
 		done, err = siteVersions(ctx, c)
 		harness.Note("%d have a status", len(done))
 	}

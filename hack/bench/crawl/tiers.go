@@ -58,10 +58,10 @@ func (w web) counts() (total tierCounts) {
 }
 
 // crawlerBy returns a crawler of s that has the proxy, the login and the roots of r.
-func (s webSite) crawlerBy(r route) *crawler {
-	r.site = strings.TrimPrefix(s.server.URL, "https://")
-	r.tls = &tls.Config{RootCAs: r.tls.RootCAs, ServerName: s.host.String()}
-	return &crawler{route: r}
+func (s webSite) crawlerBy(r harness.Route) *crawler {
+	r.Site = strings.TrimPrefix(s.server.URL, "https://")
+	r.TLS = &tls.Config{RootCAs: r.TLS.RootCAs, ServerName: s.host.String()}
+	return newCrawler(r)
 }
 
 // fetchPage asks for a path once, and reports whether a whole page has arrived.
@@ -71,7 +71,7 @@ func (c *crawler) fetchPage(ctx context.Context, path string) bool {
 }
 
 // fetchAll asks for every path once, taking the sites in turn, and returns how many pages arrived. Each client has a connection to each site.
-func (w web) fetchAll(ctx context.Context, r route) int {
+func (w web) fetchAll(ctx context.Context, r harness.Route) int {
 	paths := pathsOfSite(pagesPerSite)
 	var asked, got atomic.Int64
 	var running sync.WaitGroup
@@ -80,7 +80,7 @@ func (w web) fetchAll(ctx context.Context, r route) int {
 			own := make([]*crawler, len(w))
 			for i, site := range w {
 				own[i] = site.crawlerBy(r)
-				defer own[i].disconnect()
+				defer own[i].Disconnect()
 			}
 			for n := int(asked.Add(1) - 1); n < len(w)*len(paths) && ctx.Err() == nil; n = int(asked.Add(1) - 1) {
 				if own[n%len(w)].fetchPage(ctx, paths[n/len(w)]) {
@@ -103,16 +103,16 @@ func (w web) leastVendorBytes(ctx context.Context) (int64, error) {
 	defer vendor.Close()
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(w.certificates())
-	direct := route{
-		gateway: vendor.Address.String(), authorization: harness.ProxyAuthorization("customer-"+demovendor.Username, demovendor.Password),
-		tls: &tls.Config{RootCAs: roots},
+	direct := harness.Route{
+		Gateway: vendor.Address.String(), Authorization: harness.ProxyAuthorization("customer-"+demovendor.Username, demovendor.Password),
+		TLS: &tls.Config{RootCAs: roots},
 	}
 	for _, site := range w {
 		if !site.blocksPool {
 			continue
 		}
 		own := site.crawlerBy(direct)
-		defer own.disconnect()
+		defer own.Disconnect()
 		for _, path := range pathsOfSite(pagesPerSite) {
 			if path != robotsPath && !own.fetchPage(ctx, path) {
 				return 0, fmt.Errorf("the vendor did not deliver %s%s", site.server.URL, path)

@@ -47,13 +47,16 @@ func AtLeast(name string, least float64, what string) Figure {
 	return Figure{name, fmt.Sprintf("%s, at least %g", what, least), least, math.Inf(1)}
 }
 
+// Print prints one figure.
+func Print(name string, value float64) { fmt.Printf("bench %s %.4g\n", name, value) }
+
 // Report prints `bench <name> <median>` for each figure, and its meaning and runs on standard error. It returns an error for each
 // figure that was not measured or misses its bound.
 func (f Figures) Report(figures ...Figure) (missed error) {
 	for _, figure := range figures {
 		value := f.Median(figure.name)
 		fmt.Fprintf(os.Stderr, "# %s: %s (runs: %.4g)\n", figure.name, figure.what, f[figure.name])
-		fmt.Printf("bench %s %.4g\n", figure.name, value)
+		Print(figure.name, value)
 		if math.IsNaN(value) {
 			missed = errors.Join(missed, fmt.Errorf("%s was not measured", figure.name))
 		} else if value < figure.least || value > figure.most {

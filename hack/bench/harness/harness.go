@@ -54,3 +54,13 @@ func Each(ctx context.Context, n, workers int, do func(i int) error) error {
 	}
 	return group.Wait()
 }
+
+// Wait reports whether d has passed before ctx ended.
+func Wait(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}

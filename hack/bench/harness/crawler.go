@@ -1,0 +1,96 @@
+package harness
+
+import (
+	"bufio"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"time"
+)
+
+// patience is Scrapy's default timeout.
+const patience = 180 * time.Second
+
+// Route leads through a gateway to one HTTPS site.
+type Route struct {
+	// Gateway and Site are addresses with ports. Authorization is a line from ProxyAuthorization.
+	Gateway, Authorization, Site string
+	TLS                          *tls.Config
+}
+
+// Crawler has one keep-alive connection. It is not net/http's client, because that repeats a request whose connection was closed.
+type Crawler struct {
+	Route
+	conn *tls.Conn
+	in   *bufio.Reader
+}
+
+// Response is what a Crawler has received.
+type Response struct {
+	// Status is the code with its reason phrase.
+	Status string
+	Code   int
+	Header http.Header
+	Body   []byte
+}
+
+// Get asks for a path once, and blocks until it has the whole response. After an error, the next call opens a new connection.
+func (c *Crawler) Get(ctx context.Context, path string) (Response, error) {
+	resp, err := c.get(ctx, path)
+	if err != nil {
+		c.Disconnect()
+		return Response{}, err
+	}
+	return resp, nil
+}
+
+func (c *Crawler) get(ctx context.Context, path string) (Response, error) {
+	if c.conn == nil {
+		if err := c.connect(ctx); err != nil {
+			return Response{}, err
+		}
+	}
+	conn := c.conn
+	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+	if err := conn.SetDeadline(time.Now().Add(patience)); err != nil {
+		return Response{}, err
+	}
+	if _, err := fmt.Fprintf(conn, "GET %s HTTP/1.1\r\nHost: %s\r\nUser-Agent: bench\r\n\r\n", path, c.Site); err != nil {
+		return Response{}, err
+	}
+	resp, err := http.ReadResponse(c.in, nil)
+	if err != nil {
+		return Response{}, err
+	}
+	body, err := io.ReadAll(resp.Body)
+	err = errors.Join(err, resp.Body.Close())
+	if resp.Close {
+		c.Disconnect()
+	}
+	return Response{Status: resp.Status, Code: resp.StatusCode, Header: resp.Header, Body: body}, err
+}
+
+func (c *Crawler) connect(ctx context.Context) error {
+	tunnel, err := Dial(ctx, c.Gateway)
+	if err != nil {
+		return err
+	}
+	defer context.AfterFunc(ctx, func() { _ = tunnel.Close() })()
+	c.conn = tls.Client(tunnel, c.TLS)
+	c.in = bufio.NewReader(c.conn)
+	if err := tunnel.Tunnel(c.Site, c.Authorization); err != nil {
+		return fmt.Errorf("CONNECT: %w", err)
+	}
+	return nil
+}
+
+// Disconnect closes the connection, if there is one.
+func (c *Crawler) Disconnect() {
+	if c.conn != nil {
+		_ = c.conn.Close()
+		c.conn = nil
+	}
+}
