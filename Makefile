@@ -285,6 +285,10 @@ bench-gateway: ## Compare the gateway's CPU time and memory with those of Squid,
 bench-crawl: controlplane ## Crawl HTTPS sites that block, with inspection and with plain tunnels, and fail on a missed bound; ROW selects one row.
 	$(GO) run ./hack/bench/crawl -row '$(ROW)'
 
+.PHONY: bench-real
+bench-real: controlplane ## Crawl nginx, HAProxy, Apache and fail2ban, and fail on a missed bound; ROW=a,b selects rows (needs root and hack/install servers).
+	$(GO) run ./hack/bench/real -row '$(ROW)' $(REALFLAGS)
+
 .PHONY: bench-pace
 bench-pace: controlplane ## Measure a Site's total rate under faults, autoscaling for paced sites and the cost of 10,000 Sites, and fail on a missed bound.
 	$(GO) run ./hack/bench/crawl -mode limits

@@ -1,0 +1,161 @@
+//go:build linux
+
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/hack/bench/epxup"
+	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
+	"github.com/egress-proxies/egress-proxies-operator/hack/isolation"
+)
+
+const (
+	// longestRun bounds a run, apart from building the programs. longestCrawl leaves enough of it for the start.
+	longestRun   = 9 * time.Minute
+	longestCrawl = 7 * time.Minute
+	// preparers is how many crawls are prepared at a time.
+	preparers = 12
+	// spacing is the time between the starts of two crawls. If all began at once, they would be too short of CPU time to exceed the limits.
+	spacing = 750 * time.Millisecond
+)
+
+// measure runs inside the namespaces. It stops nothing, because every process ends with them.
+func measure(ctx context.Context, o options, p plan) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, longestRun, errors.New("the benchmark has taken too long"))
+	defer cancel()
+	crawls, err := newCrawls(o, p)
+	if err != nil {
+		return err
+	}
+	system := epxup.New(&harness.Sandbox{Dir: p.Dir})
+	defer func() {
+		if err := os.CopyFS(filepath.Join(p.Logs, "epx"), os.DirFS(system.Dir.Logs())); err != nil {
+			harness.Note("cannot keep the logs of epx up: %v", err)
+		}
+	}()
+	err = prepareAll(ctx, o, system, crawls)
+	if err == nil {
+		err = crawlAll(ctx, o, system, crawls)
+	}
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	return report(crawls)
+}
+
+// newCrawls also makes the sites' host names resolve.
+func newCrawls(o options, p plan) (crawls []*crawl, err error) {
+	rows, err := loadRows(o.file, o.rows)
+	if err != nil {
+		return nil, err
+	}
+	suffixes := []string{""}
+	if o.tunnels {
+		suffixes = append(suffixes, "-tunnels")
+	}
+	hosts := []byte("127.0.0.1 localhost\n")
+	for _, r := range rows {
+		for _, suffix := range suffixes {
+			s, err := newSite(r, strings.ReplaceAll(r.Name, "_", "-")+suffix, len(crawls)+1, p)
+			if err != nil {
+				return nil, err
+			}
+			crawls = append(crawls, &crawl{site: s, inspect: suffix == ""})
+			for i := range s.Hosts {
+				hosts = fmt.Appendln(hosts, s.Address, s.host(i))
+			}
+		}
+	}
+	file := filepath.Join(p.Dir, "hosts")
+	if err := os.WriteFile(file, hosts, 0o644); err != nil {
+		return nil, err
+	}
+	return crawls, isolation.Bind(file, "/etc/hosts")
+}
+
+// prepareAll starts epx up, and prepares the crawls.
+func prepareAll(ctx context.Context, o options, system *epxup.System, crawls []*crawl) error {
+	exits := map[string]netip.Prefix{}
+	var authorities []byte
+	for _, c := range crawls {
+		exits[c.Object] = c.exits
+		authorities = append(authorities, c.authority...)
+	}
+	if err := system.Start(ctx, exits, authorities, fmt.Sprint("--gateway-arg=--access-log=", o.logs != "")); err != nil {
+		return err
+	}
+	harness.Note("starting the servers and pools")
+	return harness.Each(ctx, len(crawls), preparers, func(i int) error { return crawls[i].prepare(ctx, system) })
+}
+
+func crawlAll(ctx context.Context, o options, system *epxup.System, crawls []*crawl) error {
+	harness.Note("crawling")
+	defer watch(ctx, system, o.watch, "status")()
+	longestFirst := slices.Clone(crawls)
+	slices.SortStableFunc(longestFirst, func(a, b *crawl) int { return cmp.Compare(b.Bounds.Seconds, a.Bounds.Seconds) })
+	return harness.Each(ctx, len(crawls), len(crawls), func(i int) error {
+		c := longestFirst[i]
+		if !harness.Wait(ctx, time.Duration(i)*spacing) {
+			return ctx.Err()
+		}
+		if !c.inspect {
+			return c.run(ctx)
+		}
+		top := []string{"top", "--site", c.Host}
+		if c.Hosts > 1 {
+			top = []string{"top"}
+		}
+		stopWatching := watch(ctx, system, o.watch, top...)
+		err := errors.Join(c.run(ctx), c.collect(ctx, system))
+		stopWatching()
+		if err != nil {
+			return err
+		}
+		c.explain()
+		if o.logs == "" {
+			return nil
+		}
+		requests, err := system.Epx(ctx, "requests", "--site", c.Host, "--limit", "1000")
+		return errors.Join(err, os.WriteFile(filepath.Join(c.Logs, "epx-requests.txt"), []byte(requests+"\n"), 0o644))
+	})
+}
+
+// watch prints the output of an epx command at an interval, and once more when stop is called. With an interval of 0 it does nothing.
+func watch(ctx context.Context, system *epxup.System, interval time.Duration, args ...string) (stop func()) {
+	if interval <= 0 {
+		return func() {}
+	}
+	waiting, cancel := context.WithCancel(ctx)
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		for more := true; more; {
+			more = harness.Wait(waiting, interval)
+			out, err := system.Epx(ctx, args...)
+			if ctx.Err() != nil {
+				return
+			}
+			if err != nil {
+				out = err.Error()
+			}
+			harness.Note("epx %s%s", strings.Join(args, " "), strings.ReplaceAll("\n"+out, "\n", "\n#   | "))
+		}
+	}()
+	return func() {
+		cancel()
+		<-ended
+	}
+}

@@ -1,0 +1,72 @@
+//go:build linux
+
+package main
+
+import (
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/egress-proxies/egress-proxies-operator/hack/bench/epxup"
+	"github.com/egress-proxies/egress-proxies-operator/hack/needs"
+)
+
+func TestTheInstallerHasWhatTheRowsNeed(t *testing.T) {
+	rows, err := loadRows("", "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	script, err := os.ReadFile("../../install")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if unknown := needs.Unknown(string(script), needed(rows)); len(unknown) > 0 {
+		t.Errorf("hack/install lacks %v", unknown)
+	}
+}
+
+func TestBadRowsAreRejected(t *testing.T) {
+	for text, want := range map[string]string{
+		"":                                   "1 to 100 rows",
+		"{name: A}":                          "name must",
+		"{name: a}\n---\n{name: a}":          "same name",
+		"{name: a, bounds: {page: 1}}":       "field page not found",
+		"{name: a, nginx: {}, apache: x}":    "only one",
+		"{name: a, bounds: {seconds: .inf}}": "bounds.seconds",
+	} {
+		if _, err := parseRows([]byte(text)); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: got %v, want %q", text, err, want)
+		}
+	}
+}
+
+func TestOnlyRequestsOfExitsWithoutAPageAreRejected(t *testing.T) {
+	const log = "127.0.0.1 503 -\n127.85.1.1 200 page\n127.85.1.1 200 -\n127.85.1.2 444 -\n127.85.1.2 499 -\n"
+	requests, rejected := countRequests(log)
+	if want := "1 × 200, 1 × 444"; requests != 4 || rejected.String() != want {
+		t.Errorf("got %d requests and %s, want 4 and %s", requests, rejected, want)
+	}
+}
+
+func TestEachBoundCanBeMissed(t *testing.T) {
+	rows, err := parseRows([]byte("{name: a, nginx: {}, fail2ban: x, bounds: {bought: 1, slowest: 5}}"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for want, change := range map[string]func(*result){
+		"":                                     func(*result) {},
+		"pages 199 < 200":                      func(r *result) { r.pages-- },
+		"rejected 81 > 80":                     func(r *result) { r.rejected = tally{"503": 81} },
+		"seconds 151 > 150":                    func(r *result) { r.seconds = 151 },
+		"slowest_seconds 6 > 5":                func(r *result) { r.slowest = 6 },
+		"replaced_in_vain 1 > 0":               func(r *result) { r.members[0] = epxup.Member{Address: "127.85.1.2", Removed: true} },
+		"bought 2 > 1; replaced_in_vain 1 > 0": func(r *result) { r.members = make([]epxup.Member, poolSize+2) },
+		"the server rejected nothing, so the row tests nothing": func(r *result) { r.firewalled = nil },
+	} {
+		got := result{pages: 200, members: make([]epxup.Member, poolSize), firewalled: firewalled("NOTICE  [a] Ban 127.85.1.1\n")}
+		change(&got)
+		if missed := strings.Join(rows[0].missed(got), "; "); missed != want {
+			t.Errorf("got %q, want %q", missed, want)
+		}
+	}
+}

@@ -1,0 +1,149 @@
+//go:build linux
+
+package main
+
+import (
+	"fmt"
+	"maps"
+	"math"
+	"os"
+	"slices"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/egress-proxies/egress-proxies-operator/hack/bench/epxup"
+	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
+)
+
+// tally counts statuses.
+type tally map[string]int
+
+func (t tally) total() (n int) {
+	for _, count := range t {
+		n += count
+	}
+	return n
+}
+
+func (t tally) String() string {
+	var parts []string
+	for _, status := range slices.Sorted(maps.Keys(t)) {
+		parts = append(parts, fmt.Sprintf("%d × %s", t[status], strings.TrimSpace(status)))
+	}
+	if len(parts) == 0 {
+		return "none"
+	}
+	return strings.Join(parts, ", ")
+}
+
+// result is what the crawler, the servers and the pool have seen of one crawl.
+type result struct {
+	pages            int
+	statuses         tally
+	seconds, slowest float64
+	// requests and rejected come from the access log, which has nothing that a firewall or a stopped server has turned away.
+	requests   int
+	rejected   tally
+	firewalled []string
+	members    []epxup.Member
+}
+
+func (r result) bought() int { return len(r.members) - poolSize }
+
+// replacedInVain counts the replaced exits that were not firewalled. A replacement can exist before the old exit begins to drain.
+func (r result) replacedInVain() (n int) {
+	for _, member := range r.members {
+		if member.Removed && !slices.Contains(r.firewalled, member.Address) {
+			n++
+		}
+	}
+	return max(n, r.bought()-len(r.firewalled))
+}
+
+// figure is a measured value and its bounds.
+type figure struct {
+	name               string
+	value, least, most float64
+}
+
+// figures returns those of a row's crawl with inspection.
+func (r row) figures(got result) []figure {
+	none := math.Inf(1)
+	all := []figure{
+		{"pages", float64(got.pages), float64(r.Pages) - r.Bounds.Lost, none},
+		{"rejected", float64(got.rejected.total()), 0, r.Bounds.Rejected},
+		{"bought", float64(got.bought()), 0, r.Bounds.Bought},
+		{"seconds", got.seconds, 0, r.Bounds.Seconds},
+		{"slowest_seconds", got.slowest, 0, r.Bounds.Slowest},
+	}
+	if r.Fail2ban != "" {
+		all = append(all, figure{"firewalled", float64(len(got.firewalled)), 0, none}, figure{"replaced_in_vain", float64(got.replacedInVain()), 0, 0})
+	}
+	return all
+}
+
+// missed describes each bound that a crawl with inspection has missed.
+func (r row) missed(got result) (missed []string) {
+	for _, f := range r.figures(got) {
+		if f.value < f.least {
+			missed = append(missed, fmt.Sprintf("%s %.4g < %g", f.name, f.value, f.least))
+		}
+		if f.value > f.most {
+			missed = append(missed, fmt.Sprintf("%s %.4g > %g", f.name, f.value, f.most))
+		}
+	}
+	if len(r.servers()) > 0 && !r.Outage.Stop && got.rejected.total()+len(got.firewalled) == 0 {
+		missed = append(missed, "the server rejected nothing, so the row tests nothing")
+	}
+	return missed
+}
+
+// explain says what happened in a crawl with inspection.
+func (c *crawl) explain() {
+	got := c.result
+	missed := c.missed(got)
+	summary := fmt.Sprintf("%d of %d pages in %.1f s, %d rejected, %d bought", got.pages, c.Pages, got.seconds, got.rejected.total(), got.bought())
+	if len(missed) == 0 {
+		harness.Note("ok %s: %s", c.Name, summary)
+		return
+	}
+	harness.Note("FAIL %s: %s\n#     missed: %s\n#     the client got: %s\n#     the server logged %d requests, and rejected: %s",
+		c.Name, summary, strings.Join(missed, "; "), got.statuses, got.requests, got.rejected)
+}
+
+// report prints the figures and a table of them. It returns an error if a row has missed a bound.
+func report(crawls []*crawl) error {
+	tunnels := map[string]int{}
+	for _, c := range crawls {
+		if !c.inspect {
+			tunnels[c.Name] = c.result.pages
+		}
+	}
+	table := tabwriter.NewWriter(os.Stderr, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(table, "# ROW\tPAGES\tREJECTED\tBOUGHT\tSECONDS\tTUNNEL PAGES\tMISSED")
+	var failed []string
+	for _, c := range crawls {
+		if !c.inspect {
+			continue
+		}
+		got := c.result
+		for _, f := range c.figures(got) {
+			harness.Print(c.Name+"_"+f.name, f.value)
+		}
+		tunnelPages := "-"
+		if pages, measured := tunnels[c.Name]; measured {
+			harness.Print(c.Name+"_tunnel_pages", float64(pages))
+			tunnelPages = fmt.Sprint(pages)
+		}
+		missed := c.missed(got)
+		if len(missed) > 0 {
+			failed = append(failed, c.Name)
+		}
+		fmt.Fprintf(table, "# %s\t%d/%d\t%d\t%d\t%.1f\t%s\t%s\n",
+			c.Name, got.pages, c.Pages, got.rejected.total(), got.bought(), got.seconds, tunnelPages, strings.Join(missed, "; "))
+	}
+	if err := table.Flush(); err != nil || len(failed) == 0 {
+		return err
+	}
+	return fmt.Errorf("these rows miss a bound: %s", strings.Join(failed, ","))
+}

@@ -1,0 +1,148 @@
+//go:build linux
+
+package main
+
+import (
+	"bytes"
+	_ "embed"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"text/template"
+	"time"
+
+	"go.yaml.in/yaml/v3"
+)
+
+//go:embed rows.yaml
+var builtInRows []byte
+
+// mostRows is how many rows the addresses of one run are enough for.
+const mostRows = 100
+
+// row is one way in which a server pushes back, and what a crawl of it must achieve. It has at most one of Nginx, HAProxy and Apache.
+// Without any, its hosts refuse connections. Their lines go into configs.tmpl, and can use the exported fields of site.
+type row struct {
+	Name string
+	// Nginx has lines for these blocks. Upstream replaces the application's server line.
+	Nginx *struct{ HTTP, Upstream, Server, Location string }
+	// HAProxy has lines for the frontend, and Apache for the main server.
+	HAProxy, Apache string
+	// Fail2ban has lines for a jail that counts every line of the access log.
+	Fail2ban string
+	// Outage creates the file {{.Dir}}/outage for some time, after so many requests have reached the application. With Stop, the
+	// server does not run during that time.
+	Outage struct {
+		After int64
+		For   time.Duration
+		Stop  bool
+	}
+	// Pages is how many the crawler asks for, and Hosts the number of host names that they are spread over.
+	Pages, Hosts int
+	// Path is a template for the path of a page, given its number from 1.
+	Path string
+	// PageTime is how long the application takes.
+	PageTime time.Duration `yaml:"pageTime"`
+	// Rotate lets the pool replace banned exits.
+	Rotate bool
+	// Bounds are upper limits, and .inf turns one off. Lost counts the pages that do not arrive, and Slowest is the seconds of one request.
+	Bounds struct{ Lost, Rejected, Bought, Seconds, Slowest float64 }
+}
+
+func defaultRow() row {
+	r := row{Pages: 200, Hosts: 1, Path: "/page/{{.}}", PageTime: 40 * time.Millisecond, Rotate: true}
+	r.Bounds.Rejected = 80
+	r.Bounds.Seconds = 150
+	r.Bounds.Slowest = math.Inf(1)
+	return r
+}
+
+// loadRows returns the rows of a file, or the built-in ones. names selects some of them, and is separated by commas.
+func loadRows(file, names string) (rows []row, err error) {
+	text := builtInRows
+	if file != "" {
+		if text, err = os.ReadFile(file); err != nil {
+			return nil, err
+		}
+	}
+	if rows, err = parseRows(text); err != nil || names == "" {
+		return rows, err
+	}
+	var known []string
+	for _, r := range rows {
+		known = append(known, r.Name)
+	}
+	wanted := strings.Split(names, ",")
+	for _, name := range wanted {
+		if !slices.Contains(known, name) {
+			return nil, fmt.Errorf("there is no row %q; the rows are %s", name, strings.Join(known, ", "))
+		}
+	}
+	return slices.DeleteFunc(rows, func(r row) bool { return !slices.Contains(wanted, r.Name) }), nil
+}
+
+func parseRows(text []byte) (rows []row, err error) {
+	documents := yaml.NewDecoder(bytes.NewReader(text))
+	documents.KnownFields(true)
+	for {
+		r := defaultRow()
+		err := documents.Decode(&r)
+		if errors.Is(err, io.EOF) {
+			break
+		}
+		if err == nil {
+			err = r.validate(rows)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("row %d (%s): %w", len(rows)+1, r.Name, err)
+		}
+		rows = append(rows, r)
+	}
+	if len(rows) == 0 || len(rows) > mostRows {
+		return nil, fmt.Errorf("there must be 1 to %d rows", mostRows)
+	}
+	return rows, nil
+}
+
+func (r row) validate(earlier []row) error {
+	switch {
+	case !regexp.MustCompile(`^[a-z][a-z0-9_]{0,29}$`).MatchString(r.Name):
+		return errors.New("name must have up to 30 lower-case letters, digits and underscores, and begin with a letter")
+	case slices.ContainsFunc(earlier, func(other row) bool { return other.Name == r.Name }):
+		return errors.New("an earlier row has the same name")
+	case len(r.servers()) > 1:
+		return errors.New("only one of nginx, haproxy and apache can be set")
+	case len(r.servers()) == 0 && (r.Fail2ban != "" || r.Outage.For > 0):
+		return errors.New("fail2ban and outage need one of nginx, haproxy and apache")
+	case r.Pages < 1 || r.Hosts < 1:
+		return errors.New("pages and hosts must be at least 1")
+	case r.Hosts > 1 && len(r.servers()) > 0:
+		return errors.New("only a row without a server can have several hosts")
+	case r.Bounds.Seconds <= 0 || r.Bounds.Seconds > longestCrawl.Seconds():
+		return fmt.Errorf("bounds.seconds must be above 0 and at most %g", longestCrawl.Seconds())
+	}
+	_, err := r.paths()
+	return err
+}
+
+// paths returns the path of each page.
+func (r row) paths() ([]string, error) {
+	t, err := template.New("path").Parse(r.Path)
+	if err != nil {
+		return nil, err
+	}
+	paths := make([]string, r.Pages)
+	for i := range paths {
+		var path strings.Builder
+		if err := t.Execute(&path, i+1); err != nil {
+			return nil, err
+		}
+		paths[i] = path.String()
+	}
+	return paths, nil
+}

@@ -1,0 +1,166 @@
+# The rows of make bench-real. The type row in rows.go describes the fields and their defaults.
+name: nginx_503
+nginx:
+  http: limit_req_zone $binary_remote_addr zone=one:1m rate=5r/s;
+  location: limit_req zone=one burst=10 nodelay;
+---
+name: nginx_444
+nginx:
+  http: limit_req_zone $binary_remote_addr zone=one:1m rate=5r/s;
+  location: limit_req zone=one burst=10 nodelay; limit_req_status 444;
+---
+name: nginx_403
+nginx:
+  http: limit_req_zone $binary_remote_addr zone=one:1m rate=5r/s;
+  location: limit_req zone=one burst=10 nodelay; limit_req_status 403;
+---
+name: nginx_no_burst
+nginx:
+  http: limit_req_zone $binary_remote_addr zone=one:1m rate=10r/s;
+  location: limit_req zone=one; limit_req_status 429;
+---
+name: nginx_conn_503
+pageTime: 100ms
+nginx:
+  http: limit_conn_zone $binary_remote_addr zone=addr:1m;
+  location: limit_conn addr 1;
+---
+name: nginx_conn_429
+pageTime: 100ms
+nginx:
+  http: limit_conn_zone $binary_remote_addr zone=addr:1m;
+  location: limit_conn addr 1; limit_conn_status 429;
+---
+name: haproxy_tarpit
+haproxy: |
+  stick-table type ip size 100k expire 30s store http_req_rate(10s)
+  timeout tarpit 5s
+  http-request track-sc0 src
+  http-request tarpit if { sc_http_req_rate(0) gt 20 }
+---
+name: haproxy_403
+rotate: false
+haproxy: |
+  stick-table type ip size 100k expire 30s store http_req_rate(10s)
+  http-request track-sc0 src
+  http-request deny if { sc_http_req_rate(0) gt 20 }
+---
+name: evasive
+path: /index.php?id={{.}}
+apache: |
+  LoadModule evasive20_module /usr/lib/apache2/modules/mod_evasive20.so
+  DOSLogDir {{.Dir}}
+bounds: {seconds: 200}
+---
+name: fail2ban_reject
+pageTime: 400ms
+nginx: {}
+fail2ban: |
+  maxretry = 30
+  findtime = 60
+  bantime = 600
+  action = nftables[table=%(__name__)s, port=443, blocktype=reject]
+bounds: {seconds: 300, bought: .inf}
+---
+name: fail2ban_drop
+pageTime: 400ms
+nginx: {}
+fail2ban: |
+  maxretry = 30
+  findtime = 60
+  bantime = 600
+  action = nftables[table=%(__name__)s, port=443, blocktype=drop]
+bounds: {seconds: 300, bought: .inf}
+---
+name: ban_cache
+pages: 300
+nginx:
+  http: |
+    proxy_cache_path {{.Dir}}/cache keys_zone=pages:1m;
+    limit_req_zone $http_x_forwarded_for zone=ban:1m rate=1r/m;
+    server {
+      listen {{.Address}}:8081;
+      limit_req zone=ban burst=39 nodelay;
+      limit_req_status 403;
+      location / { proxy_pass http://{{.Application}}; }
+    }
+  upstream: server {{.Address}}:8081;
+  location: proxy_cache pages; proxy_cache_valid 200 10m; proxy_set_header X-Forwarded-For $remote_addr;
+bounds: {bought: 7}
+---
+name: ban_redirect
+pages: 300
+nginx:
+  http: limit_req_zone $binary_remote_addr zone=ban:1m rate=1r/m;
+  server: location @ban { return 302 /sorry/index; }
+  location: limit_req zone=ban burst=39 nodelay; error_page 503 = @ban;
+bounds: {bought: 7}
+---
+name: ban_430
+pages: 300
+nginx:
+  http: limit_req_zone $binary_remote_addr zone=ban:1m rate=1r/m;
+  server: location @ban { return 430; }
+  location: limit_req zone=ban burst=39 nodelay; error_page 503 = @ban;
+bounds: {bought: 7}
+---
+name: ban_999
+pages: 300
+nginx:
+  http: limit_req_zone $binary_remote_addr zone=ban:1m rate=1r/m;
+  server: location @ban { return 999; }
+  location: limit_req zone=ban burst=39 nodelay; error_page 503 = @ban;
+bounds: {bought: 7}
+---
+name: ban_marker
+pages: 300
+nginx:
+  http: limit_req_zone $binary_remote_addr zone=ban:1m rate=1r/m;
+  server: location @ban { return 200 '<!DOCTYPE html><html><head><title>CrowdSec Captcha</title></head><body></body></html>'; }
+  location: limit_req zone=ban burst=39 nodelay; error_page 503 = @ban;
+bounds: {bought: 7}
+---
+name: modsecurity
+path: /page/{{.}}{{if le . 40}}?file=../../docs{{end}}
+apache: |
+  LoadModule unique_id_module /usr/lib/apache2/modules/mod_unique_id.so
+  LoadModule security2_module /usr/lib/apache2/modules/mod_security2.so
+  SecRuleEngine On
+  SecDataDir {{.Dir}}
+  Include /usr/share/modsecurity-crs/owasp-crs.load
+bounds: {lost: 40, rejected: .inf}
+---
+name: overload
+pageTime: 200ms
+nginx:
+  upstream: server {{.Application}} max_conns=3;
+---
+name: maintenance
+outage: {after: 40, for: 20s}
+nginx:
+  location: if (-f {{.Dir}}/outage) { return 503; }
+bounds: {seconds: 90}
+---
+name: maintenance_retry_after
+outage: {after: 40, for: 20s}
+nginx:
+  location: if (-f {{.Dir}}/outage) { add_header Retry-After 20 always; return 503; }
+bounds: {seconds: 90}
+---
+name: restart
+outage: {after: 40, for: 20s, stop: true}
+nginx: {}
+bounds: {seconds: 90}
+---
+name: random_errors
+pages: 1000
+nginx:
+  http: split_clients $request_id $unlucky { 5% 1; * 0; }
+  server: location ~ ^/page/\d*0$ { return 500; }
+  location: if ($unlucky) { return 502; }
+bounds: {lost: 100, rejected: .inf, seconds: 60}
+---
+name: dead_hosts
+pages: 100
+hosts: 100
+bounds: {lost: 100, rejected: .inf, slowest: 5}

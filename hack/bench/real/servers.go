@@ -1,0 +1,116 @@
+//go:build linux
+
+package main
+
+import (
+	"context"
+	_ "embed"
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"text/template"
+
+	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
+	"github.com/egress-proxies/egress-proxies-operator/hack/needs"
+)
+
+//go:embed configs.tmpl
+var configs string
+
+// server is a program of Debian, and how to run it in the foreground.
+type server struct {
+	needs.Need
+	// files are the templates in configs.tmpl that it reads. args is a template too.
+	files []string
+	args  string
+	// output is the log that gets its standard output and error.
+	output string
+}
+
+// servers returns the web servers that the row configures.
+func (r row) servers() (found []server) {
+	if r.Nginx != nil {
+		found = append(found, server{needs.Need{Program: "nginx", Package: "nginx"}, []string{"nginx.conf"}, "-e stderr -c {{.Dir}}/nginx.conf", "error.log"})
+	}
+	if r.HAProxy != "" {
+		found = append(found, server{needs.Need{Program: "haproxy", Package: "haproxy"}, []string{"haproxy.cfg"}, "-db -f {{.Dir}}/haproxy.cfg", accessLog})
+	}
+	if r.Apache != "" {
+		found = append(found, server{needs.Need{Program: "apache2", Package: "apache2-bin"}, []string{"apache.conf"}, "-DFOREGROUND -f {{.Dir}}/apache.conf", "error.log"})
+	}
+	return found
+}
+
+func fail2ban() server {
+	return server{needs.Need{Program: "fail2ban-server", Package: "fail2ban"}, []string{"fail2ban.conf", "jail.conf"}, "-f -c {{.Dir}} start", fail2banLog}
+}
+
+// needed returns the programs and files without which the rows cannot run.
+func needed(rows []row) []needs.Need {
+	all := []needs.Need{{Program: "ip", Package: "iproute2"}}
+	modules := []needs.Need{
+		{Program: "/usr/lib/apache2/modules/mod_evasive20.so", Package: "libapache2-mod-evasive"},
+		{Program: "/usr/lib/apache2/modules/mod_security2.so", Package: "libapache2-mod-security2"},
+		{Program: "/usr/share/modsecurity-crs/owasp-crs.load", Package: "modsecurity-crs"},
+	}
+	add := func(n needs.Need) {
+		if !slices.Contains(all, n) {
+			all = append(all, n)
+		}
+	}
+	for _, r := range rows {
+		for _, s := range r.servers() {
+			add(s.Need)
+		}
+		for _, module := range modules {
+			if strings.Contains(r.Apache, module.Program) {
+				add(module)
+			}
+		}
+		if r.Fail2ban != "" {
+			add(fail2ban().Need)
+			add(needs.Need{Program: "nft", Package: "nftables"})
+		}
+	}
+	return all
+}
+
+// launch writes the server's files for a site, and starts it.
+func (v server) launch(ctx context.Context, s *site) (*harness.Program, error) {
+	for _, name := range v.files {
+		text, err := s.expand(`{{template "` + name + `" .}}`)
+		if err != nil {
+			return nil, err
+		}
+		if err := os.WriteFile(filepath.Join(s.Dir, name), []byte(text), 0o644); err != nil {
+			return nil, err
+		}
+	}
+	args, err := s.expand(v.args)
+	if err != nil {
+		return nil, err
+	}
+	output, err := os.OpenFile(filepath.Join(s.Logs, v.output), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
+	if err != nil {
+		return nil, err
+	}
+	sandbox := harness.Sandbox{Dir: s.Dir, Output: output}
+	program, err := sandbox.Launch(ctx, v.Program, []string{"PATH=" + os.Getenv("PATH")}, strings.Fields(args)...)
+	return program, errors.Join(err, output.Close())
+}
+
+// expand executes a template for the site.
+func (s *site) expand(text string) (string, error) {
+	t, err := template.New("configs").Funcs(template.FuncMap{"expand": s.expand}).Parse(configs)
+	if err != nil {
+		return "", err
+	}
+	if t, err = t.New("row").Parse(text); err != nil {
+		return "", err
+	}
+	var out strings.Builder
+	err = t.Execute(&out, s)
+	return out.String(), err
+}

@@ -1,0 +1,193 @@
+//go:build linux
+
+package main
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
+)
+
+const (
+	// exitNetwork begins the address of every exit.
+	exitNetwork = "127.85."
+	// pageMark is the value of the header X-Page, by which an access log tells the application's pages from a server's own responses.
+	pageMark = "page"
+	// startTime is how long a server may take to start.
+	startTime = 30 * time.Second
+)
+
+// site is a row's servers and the application behind them, for one crawl.
+type site struct {
+	row
+	// Object is the name of the crawl's provider, pool and jail. Host is the site's first host name.
+	Object, Host string
+	// Address is where the site listens, and Application the address and port of the application.
+	Address, Application string
+	// Dir has the servers' files, and Logs their logs.
+	Dir, Logs string
+	exits     netip.Prefix
+	// authority has signed the site's certificate, and is in PEM form.
+	authority []byte
+	web       *harness.Program
+	requests  atomic.Int64
+	// outageDue is closed by the request after which the outage begins.
+	outageDue chan struct{}
+}
+
+// newSite prepares the files of the site with the number n, from 1.
+func newSite(r row, object string, n int, p plan) (*site, error) {
+	s := &site{
+		row: r, Object: object, Host: object + ".test", Address: fmt.Sprint("127.86.0.", n),
+		Dir: filepath.Join(p.Dir, "sites", object), Logs: filepath.Join(p.Logs, object),
+		exits: netip.MustParsePrefix(fmt.Sprint(exitNetwork, n, ".0/25")), outageDue: make(chan struct{}),
+	}
+	s.Application = net.JoinHostPort(s.Address, "8080")
+	// Apache's workers write there as another user.
+	if err := errors.Join(os.MkdirAll(s.Logs, 0o755), os.MkdirAll(s.Dir, 0o755), os.Chmod(s.Dir, 0o777|os.ModeSticky)); err != nil {
+		return nil, err
+	}
+	return s, s.issueCertificate()
+}
+
+func (s *site) issueCertificate() error {
+	leaf, authority, err := harness.Issue(s.Host)
+	if err != nil {
+		return err
+	}
+	s.authority = authority
+	key, err := x509.MarshalPKCS8PrivateKey(leaf.PrivateKey)
+	if err != nil {
+		return err
+	}
+	text := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: leaf.Certificate[0]})
+	text = append(text, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})...)
+	return os.WriteFile(filepath.Join(s.Dir, "site.pem"), text, 0o600)
+}
+
+// host returns the host name of the page with the index i.
+func (s *site) host(i int) string {
+	if i%s.Hosts == 0 {
+		return s.Host
+	}
+	return fmt.Sprintf("%s-%d.test", s.Object, i%s.Hosts)
+}
+
+// start blocks until the site serves its front page, which is then in its cache if it has one.
+func (s *site) start(ctx context.Context) (err error) {
+	if len(s.servers()) == 0 {
+		return nil
+	}
+	defer func() {
+		if err != nil {
+			err = fmt.Errorf("%s: %w\n%s", s.Name, err, s.readLog(s.servers()[0].output)+s.readLog(fail2banLog))
+		}
+	}()
+	listener, err := net.Listen("tcp", s.Application)
+	if err != nil {
+		return err
+	}
+	go func() { _ = http.Serve(listener, s) }() // It ends with the process.
+	if s.web, err = s.servers()[0].launch(ctx, s); err != nil {
+		return err
+	}
+	if err := s.web.Await(ctx, startTime, s.visit); err != nil || s.Fail2ban == "" {
+		return err
+	}
+	return s.startFail2ban(ctx)
+}
+
+// visit fetches the front page without an exit.
+func (s *site) visit() error {
+	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: trust(s.authority)}, DisableKeepAlives: true}
+	client := http.Client{Transport: transport, Timeout: startTime}
+	resp, err := client.Get("https://" + s.Host + "/")
+	if err != nil {
+		return err
+	}
+	body, err := io.ReadAll(resp.Body)
+	if string(body) != page("/") {
+		err = errors.Join(err, fmt.Errorf("the front page is missing, and the status is %s", resp.Status))
+	}
+	return errors.Join(err, resp.Body.Close())
+}
+
+func (s *site) startFail2ban(ctx context.Context) error {
+	for _, shipped := range []string{"action.d", "filter.d"} {
+		if err := os.Symlink(filepath.Join("/etc/fail2ban", shipped), filepath.Join(s.Dir, shipped)); err != nil {
+			return err
+		}
+	}
+	program, err := fail2ban().launch(ctx, s)
+	if err != nil {
+		return err
+	}
+	return program.Await(ctx, startTime, func() error {
+		if !strings.Contains(s.readLog(fail2banLog), "Jail '"+s.Object+"' started") {
+			return errors.New("the jail has not started")
+		}
+		return nil
+	})
+}
+
+// ServeHTTP is the application. Every path is a page.
+func (s *site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	// The first request is the visit at the start.
+	if s.requests.Add(1) == s.Outage.After+1 {
+		close(s.outageDue)
+	}
+	harness.Wait(r.Context(), s.PageTime)
+	w.Header().Set("Content-Type", "text/html")
+	w.Header().Set("X-Page", pageMark)
+	fmt.Fprint(w, page(r.RequestURI))
+}
+
+// page names its path, so that the crawler notices if it gets another one.
+func page(path string) string {
+	return fmt.Sprintf("<!DOCTYPE html>\n<title>Page %x</title>\n%s", path, strings.Repeat("<p>This is the text of the page.</p>\n", 50))
+}
+
+// runOutage blocks until the row's outage is over or ctx ends. The server runs until life ends.
+func (s *site) runOutage(ctx, life context.Context) (err error) {
+	if s.Outage.For == 0 {
+		return nil
+	}
+	select {
+	case <-s.outageDue:
+	case <-ctx.Done():
+		return nil
+	}
+	file := filepath.Join(s.Dir, "outage")
+	if err := os.WriteFile(file, nil, 0o644); err != nil {
+		return err
+	}
+	if s.Outage.Stop {
+		_ = s.web.Stop() // HAProxy reports the signal as its exit status. A server that goes on running fails the next start.
+	}
+	harness.Wait(ctx, s.Outage.For)
+	if err := os.Remove(file); err != nil || !s.Outage.Stop {
+		return err
+	}
+	s.web, err = s.servers()[0].launch(life, s)
+	return err
+}
+
+func trust(certificates []byte) *x509.CertPool {
+	pool := x509.NewCertPool()
+	pool.AppendCertsFromPEM(certificates)
+	return pool
+}
