@@ -49,6 +49,55 @@ linters:
           deny:
             - {pkg: k8s.io/client-go, desc: the data plane has no access to Kubernetes}
             - {pkg: sigs.k8s.io/controller-runtime, desc: the data plane has no access to Kubernetes}
+        shared: # what the operator and the gateway share is below both
+          files: ["**/internal/message/*.go", "**/internal/proxyspec/*.go", "**/internal/gatewayapi/*.go", "**/internal/site/*.go", "**/internal/blocks/*.go", "**/internal/pace/*.go", "**/internal/budget/*.go", "**/internal/rotating/*.go", "!$test"]
+          deny:
+            - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/}
+            - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/server}
+            - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/lease$}
+        frontend: # a front end and the protocols know nothing of retries and exits
+          files: ["**/internal/dataplane/forwardproxy/*.go", "**/internal/dataplane/http1/*.go", "**/internal/dataplane/wire/*.go", "**/internal/dataplane/upstream/*.go", "!$test"]
+          deny:
+            - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway}
+            - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi}
+        transport: # it knows neither why a request is sent nor how its exit was chosen
+          files: ["**/internal/dataplane/gateway/transport/*.go", "!$test"]
+          deny:
+            - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy}
+            - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi}
+            - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/blocks}
+            - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits}
+            - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/accounting}
+            - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pacing}
+        exits: # exits and what it uses know no HTTP and no sockets
+          files: ["**/internal/dataplane/gateway/exits/*.go", "**/internal/dataplane/gateway/accounting/*.go", "**/internal/dataplane/gateway/pacing/*.go", "**/internal/dataplane/gateway/requestlog/*.go", "!$test"]
+          deny:
+            - {pkg: net$}
+            - {pkg: net/http}
+            - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/message}
+            - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy}
+            - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http1}
+            - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire}
+            - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream}
+        stages: # the stages know messages, but no sockets and no HTTP version
+          files: ["**/internal/dataplane/gateway/retry/*.go", "**/internal/dataplane/gateway/filter/*.go", "**/internal/dataplane/gateway/control/*.go", "**/internal/dataplane/gateway/pipeline/*.go", "!$test"]
+          deny:
+            - {pkg: net$}
+            - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy}
+            - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http1}
+            - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire}
+            - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream}
+        retry: # it has no state that requests share
+          files: ["**/internal/dataplane/gateway/retry/*.go", "!$test"]
+          deny:
+            - {pkg: sync}
+            - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/filter}
+        filter: # a filter does not know how an exit is chosen
+          files: ["**/internal/dataplane/gateway/filter/*.go", "!$test"]
+          deny:
+            - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/retry}
+            - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport}
+            - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pacing}
         policy:
           files: ["**/internal/policy/*.go", "!$test"]
           allow: [$gostd]

@@ -120,8 +120,8 @@ GOTEST_RACE = CGO_ENABLED=1 $(GOTEST) -race -exec "env CGO_ENABLED=0" -gcflags=g
 COUNT := $(GO) run ./hack/testcount
 
 # The packages in which goroutines share state. make test runs them under the race detector.
-CONCURRENT := $(addprefix $(MODULE)/,pkg/% test/client $(addprefix internal/,console controller/gc controller/observe controller/providerhealth dataplane/% \
-  cli/importer fleet health lease% operator% platform/% provider/instrument provider/registry providers/kvm/% server% telemetry/%))
+CONCURRENT := $(addprefix $(MODULE)/,pkg/% test/client $(addprefix internal/,budget console controller/gc controller/observe controller/providerhealth dataplane/% \
+  cli/importer fleet health keeper lease% operator% pace platform/% provider/instrument provider/registry providers/kvm/% server% telemetry/% usage))
 TESTED = $(shell $(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' $(PKG))
 # $(call over,COMMAND,PACKAGES) is a quoted command for COUNT, or nothing without packages.
 over = $(if $(2),'$(1) -count=1 $$GO_TEST_FLAGS $(2)')

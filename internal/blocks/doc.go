@@ -11,6 +11,5 @@
 // An exit that is set aside is banned when its group next gets a normal response, which shows that another address helps. If too many are
 // set aside first, the group is blocked, and only trials go through it (group.go).
 //
-// A Site (site.go) is that evidence for one site in one namespace, and a Table (table.go) holds a bounded number of them. A Request
-// (request.go) decides whether one request is tried again.
+// A Site (site.go) is that evidence for one site in one namespace, and a Table (table.go) holds a bounded number of them.
 package blocks

@@ -11,8 +11,6 @@ const (
 	firstPause, maxPause = 2 * time.Second, 5 * time.Minute
 	// idleGap is a time without requests that says nothing about the site's limit, so the count starts again after it.
 	idleGap = 10 * time.Second
-	// longPause is a pause that is worth a control request.
-	longPause = 10 * time.Second
 )
 
 // tolerance is how much a site has accepted from one exit before it has limited the rate.
@@ -54,7 +52,7 @@ func (s *Site) Limit(e Exit, retryAfter time.Duration, now time.Time) Limit {
 	if fresh {
 		t.pauses++
 	}
-	l := Limit{Pause: pauseAfter(retryAfter, max(t.pauses-1, 0)), Began: fresh}
+	l := Limit{Pause: Pause(retryAfter, max(t.pauses-1, 0)), Began: fresh}
 	t.paused = policy.Later(t.paused, now.Add(l.Pause))
 	if !fresh || t.accepted == 0 {
 		return l
@@ -65,7 +63,8 @@ func (s *Site) Limit(e Exit, retryAfter time.Duration, now time.Time) Limit {
 	return l
 }
 
-func pauseAfter(retryAfter time.Duration, earlier int) time.Duration {
+// Pause returns how long to wait after a rate limit that follows so many others. retryAfter is 0 if the site has not said.
+func Pause(retryAfter time.Duration, earlier int) time.Duration {
 	if retryAfter <= 0 {
 		return min(firstPause<<min(earlier, 8), maxPause)
 	}
@@ -77,15 +76,4 @@ func (s *Site) Resume(e Exit) {
 	if x := s.exits[e.ID]; x != nil {
 		x.tolerance = tolerance{}
 	}
-}
-
-// Doubts reports whether a control request should test l, the limit that r has just met. Otherwise one URL that always gets 429 could
-// keep every exit paused. The first limit of a request is always believed.
-func (r *Request) Doubts(l Limit) bool {
-	return l.Began && r.MaxTries > 1 && (r.limited > 1 || r.limited == 1 && l.Pause >= longPause)
-}
-
-// OwnPause is the pause after a limit that is only for the URL of r, and pauses no exit.
-func (r *Request) OwnPause(retryAfter time.Duration) time.Duration {
-	return pauseAfter(retryAfter, r.limited/2)
 }

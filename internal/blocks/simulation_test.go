@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/retry"
 )
 
 // crawl is eight clients, a gateway and a pool that replaces each banned member, in simulated time.
@@ -157,10 +159,10 @@ func (c *crawl) pick(passed []*member, patient bool, deadline time.Time) (best *
 func (c *crawl) fetch(path string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	request := blocks.Request{MaxTries: 4, Deadline: time.Now().Add(170 * time.Second)}
+	state := retry.NewState(retry.Request{Mode: retry.InspectedInTunnel, Repeat: retry.Always, Deadline: time.Now().Add(170 * time.Second)})
 	var passed, unproven []*member
-	for step := blocks.AwaitExit; step != blocks.Deliver; {
-		m, wait := c.pick(passed, step == blocks.AwaitExit, request.Deadline)
+	for next := (retry.Action{Step: retry.Retry}); next.Step == retry.Retry; {
+		m, wait := c.pick(passed, state.Need().Wait != exits.NoWait, state.Deadline)
 		if m == nil && !wait {
 			return
 		}
@@ -183,7 +185,7 @@ func (c *crawl) fetch(path string) {
 		if verdict == blocks.Unknown {
 			unproven = append(unproven, m)
 		}
-		step = request.After(verdict, blocks.Rank{}, time.Now())
+		state, next = retry.Decide(state, retry.Outcome{Kind: retry.Judged, Verdict: verdict, MaxTries: 4, Now: time.Now()})
 	}
 }
 

@@ -36,7 +36,7 @@ const (
 )
 
 type gateway struct {
-	budget.Purse
+	budget.Balance
 	id    string
 	phase int
 	rate  int64
@@ -58,7 +58,7 @@ func newWorld(limit int64, rates ...int64) *world {
 
 func (w *world) newGateway(rate int64) *gateway {
 	w.started++
-	return &gateway{Purse: budget.Purse{Spec: w.spec}, id: fmt.Sprint(w.started), phase: 2 * w.started, rate: rate}
+	return &gateway{Balance: budget.Balance{Spec: w.spec}, id: fmt.Sprint(w.started), phase: 2 * w.started, rate: rate}
 }
 
 func (w *world) restartOperator() {

@@ -1,6 +1,6 @@
 // Package budget limits what the traffic through some proxies may cost in a day or a month.
 //
-// The operator's Book (book.go) adds up what has been spent. Each gateway counts its own traffic in a Purse (purse.go) for each Budget,
+// The operator's Book (book.go) adds up what has been spent. Each gateway counts its own traffic in a Balance (balance.go) for each Budget,
 // tells the operator its running total twice a second, and gets two amounts that it may spend beyond that total:
 //
 //   - Left is all that remains, and is valid for a second. Gateways that spend it together overshoot by a second of their traffic.

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/retry"
 	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/pace"
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
@@ -110,7 +112,7 @@ type crawler struct {
 	// busy is until when it waits for a response or a pause. Its turn is at sendAt through exit, which is -1 if it has none.
 	busy, sendAt time.Duration
 	exit         int
-	request      blocks.Request
+	request      retry.State
 	limit        *limitAt
 }
 
@@ -234,9 +236,10 @@ func (w *world) send(g *replica, c *crawler) {
 			Accepted: l.Accepted, Span: gatewayapi.MillisOf(l.Span), Pause: gatewayapi.MillisOf(l.Pause), Announced: w.announces,
 		}}
 	}
-	c.request.Deadline = w.time().Add(time.Hour)
-	_, resume := c.request.AfterLimit(l.Pause, blocks.Rank{}, w.time())
-	c.busy = max(c.busy, resume.Sub(epoch))
+	c.request.Request = retry.Request{Mode: retry.InspectedInTunnel, Repeat: retry.Always, Deadline: w.time().Add(time.Hour)}
+	var next retry.Action
+	c.request, next = retry.Decide(c.request, retry.Outcome{Kind: retry.Limited, Limit: exits.Limit{Pause: l.Pause}, MaxTries: site.DefaultMaxTries, Now: w.time()})
+	c.busy = max(c.busy, next.NotBefore.Sub(epoch))
 }
 
 func (w *world) serve(exit int) (accepted bool, retryAfter time.Duration) {

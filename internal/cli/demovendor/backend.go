@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 )
 
 const (
@@ -27,8 +27,8 @@ var (
 	restricted = failure(http.StatusForbidden, "http_request_denied", "Access denied: restricted target")
 )
 
-func failure(status int, code, description string) *forwardproxy.Failure {
-	return &forwardproxy.Failure{Status: status, Code: code, Text: description, Fields: "X-Error-Description: " + description + "\r\n"}
+func failure(status int, code, description string) *message.Failure {
+	return &message.Failure{Status: status, Code: code, Text: description, Fields: []message.Field{{Name: "X-Error-Description", Value: description}}}
 }
 
 // ID returns the ID in a user name, or "" if it has none.
@@ -49,7 +49,7 @@ func parse(username string) (user, id string) {
 type backend struct{ *Vendor }
 
 // Admit implements forwardproxy.Backend.
-func (b backend) Admit(username, password string, ok bool) (forwardproxy.Route, *forwardproxy.Failure) {
+func (b backend) Admit(username, password string, ok bool) (forwardproxy.Route, *message.Failure) {
 	if !ok || len(username) > maxUsernameLength {
 		return nil, forwardproxy.Unauthenticated
 	}
@@ -62,51 +62,30 @@ func (b backend) Admit(username, password string, ok bool) (forwardproxy.Route, 
 	if faults.Exhausted {
 		return nil, exhausted
 	}
-	return route{exits: &b.exits, faults: faults, id: id}, nil
+	return &route{exits: &b.exits, faults: faults, id: id}, nil
 }
 
 // route makes one connection for one tunnel or plain request.
 type route struct {
+	forwardproxy.Direct
 	exits  *exits
 	faults *Faults
 	id     string
 }
 
-func (r route) Dial(ctx context.Context, _ forwardproxy.Client, d forwardproxy.Destination) (forwardproxy.Hop, *forwardproxy.Failure) {
+// RoundTrip implements forwardproxy.Route.
+func (r *route) RoundTrip(ctx context.Context, req *message.Request) (*message.Response, *message.Failure) {
 	switch {
-	case strings.EqualFold(d.Host, r.faults.Restricted):
-		return forwardproxy.Hop{}, restricted
+	case strings.EqualFold(req.Host, r.faults.Restricted):
+		return nil, restricted
 	case r.faults.NoExit != nil && r.faults.NoExit(r.id):
-		return forwardproxy.Hop{}, noExit
-	case !isLoopback(d.Host):
-		return forwardproxy.Hop{}, forwardproxy.Classify(forwardproxy.ErrDestinationRefused)
+		return nil, noExit
+	case !isLoopback(req.Host):
+		return nil, forwardproxy.Classify(forwardproxy.ErrDestinationRefused)
 	}
-	c, err := forwardproxy.NewDialer(loopback, r.exits.of(r.id), dialTimeout)(ctx, "tcp", d.Address)
-	if err != nil {
-		return forwardproxy.Hop{}, forwardproxy.Classify(err)
-	}
-	return forwardproxy.Hop{Conn: wire.New(c)}, nil
+	r.Direct = forwardproxy.Direct{Dial: forwardproxy.NewDialer(loopback, r.exits.of(r.id), 0), Timeout: dialTimeout}
+	return r.Direct.RoundTrip(ctx, req)
 }
 
 // isLoopback resolves no name, so that not even a DNS query leaves the host.
 func isLoopback(host string) bool { return host == "localhost" || net.ParseIP(host).IsLoopback() }
-
-func (route) Inspect(context.Context, forwardproxy.Destination) (forwardproxy.Inspection, *forwardproxy.Failure) {
-	return nil, nil
-}
-
-func (route) Failed(a forwardproxy.Attempt) *forwardproxy.Failure {
-	return forwardproxy.Classify(a.Err)
-}
-
-func (route) Review(forwardproxy.Response) forwardproxy.Review { return forwardproxy.Review{} }
-
-func (route) Count(_, _ int) {}
-
-func (route) LogValues() []any { return nil }
-
-func (route) Close(idle *wire.Conn) {
-	if idle != nil {
-		idle.Cut()
-	}
-}

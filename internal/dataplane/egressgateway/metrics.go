@@ -8,9 +8,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway"
 	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
 
@@ -76,7 +76,7 @@ func newMetrics(g *gateway.Gateway, connections func() int) *metrics {
 	return m
 }
 
-func (m *metrics) observe(f *forwardproxy.Failure) {
+func (m *metrics) observe(f *message.Failure) {
 	if f == nil {
 		m.ok.Inc()
 		return

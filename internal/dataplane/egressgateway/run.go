@@ -24,6 +24,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/certfile"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/version"
 )
@@ -87,7 +88,7 @@ func (p *process) run(stop <-chan os.Signal) (err error) {
 	m := newMetrics(p.gateway, func() int { return p.server.Connections() })
 	config := p.o.server
 	config.Backend, config.Name, config.CodeAsReason, config.SOCKS5 = p.gateway, "egress-gateway", true, true
-	config.Overloaded, config.Observe, config.Log = gateway.Overloaded, m.observe, p.log
+	config.Overloaded, config.Observe, config.Log = failure.Overloaded, m.observe, p.log
 	config.DisplaceIdle = p.gateway.Shared
 	config.HalfClosedTimeout = 2 * time.Second // such a tunnel would keep a slot and hold up a drain
 	if p.server, err = forwardproxy.New(config); err != nil {

@@ -3,6 +3,8 @@ package forwardproxy
 import (
 	"sync/atomic"
 	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 )
 
 // maxLoggedMethod cuts methods, which a client may make up at any length.
@@ -15,7 +17,7 @@ type record struct {
 	method      string
 	destination string // host:port, empty until the target proved well-formed
 	status      int
-	failure     *Failure
+	failure     *message.Failure
 	up, down    atomic.Int64 // body or tunnel bytes, to the destination and to the client
 	start       time.Time
 }
@@ -26,7 +28,7 @@ func (c *conn) begin(method string) {
 }
 
 // answered records the outcome before the client can see it. f is nil unless the proxy itself responds with a failure.
-func (c *conn) answered(status int, f *Failure) {
+func (c *conn) answered(status int, f *message.Failure) {
 	c.rec.status, c.rec.failure = status, f
 	c.server.cfg.Observe(f)
 }

@@ -1,11 +1,13 @@
 package forwardproxy
 
 import (
+	"context"
 	"net"
 	"net/netip"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 )
 
 const (
@@ -39,8 +41,9 @@ func (s *Server) admit(socket net.Conn) {
 	default:
 		s.conns[c] = struct{}{}
 		if s.cfg.MaxAnonymous > 0 {
-			c.anonymous, c.displaceable = s.anonymous.PushBack(c), deadline(anonymousGrace)
+			c.anonymous, c.displaceable = s.anonymous.PushBack(c), wire.Deadline(anonymousGrace)
 		}
+		c.ctx, c.cancel = context.WithCancel(context.WithoutCancel(s.killed)) // Shutdown aborts each connection
 		s.running.Add(1)
 		go c.run(c.serve)
 	}
@@ -114,7 +117,7 @@ func clientAllowed(allow []netip.Prefix, remote net.Addr) bool {
 }
 
 // turnAway responds without reading a request first. s.mu is held.
-func (s *Server) turnAway(c *wire.Conn, f *Failure) {
+func (s *Server) turnAway(c *wire.Conn, f *message.Failure) {
 	s.cfg.Observe(f)
 	if s.refusals >= maxRefusals {
 		c.Cut()
@@ -122,7 +125,7 @@ func (s *Server) turnAway(c *wire.Conn, f *Failure) {
 	}
 	s.refusals++
 	s.running.Go(func() {
-		_ = c.SetDeadline(deadline(lingerTime))
+		_ = c.SetDeadline(wire.Deadline(lingerTime))
 		if _, err := c.Write(s.appendFailure(nil, f, "", connectionClose)); err == nil {
 			linger(c, lingerTime)
 		}
@@ -135,16 +138,16 @@ func (s *Server) turnAway(c *wire.Conn, f *Failure) {
 
 // linger ends the sending half and gives the client up to limit to finish sending and to read the response.
 func linger(c *wire.Conn, limit time.Duration) {
-	end := deadline(limit)
-	_ = c.SetDeadline(deadline(lingerTime))
+	end := wire.Deadline(limit)
+	_ = c.SetDeadline(wire.Deadline(lingerTime))
 	if !c.CloseWrite() {
 		return
 	}
-	for deadline(0).Before(end) {
+	for wire.Deadline(0).Before(end) {
 		c.Discard(len(c.Buffered()))
 		if c.Fill() != nil {
 			return
 		}
-		_ = c.SetReadDeadline(deadline(lingerTime))
+		_ = c.SetReadDeadline(wire.Deadline(lingerTime))
 	}
 }

@@ -10,6 +10,8 @@ import (
 
 	"github.com/go-logr/logr"
 	"k8s.io/utils/clock"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 )
 
 // DialFunc opens a connection to address ("host:port"); network is "tcp". It
@@ -82,7 +84,7 @@ type Config struct {
 	// go on with another proxy.
 	MaxConnections int
 	// Overloaded replaces that response.
-	Overloaded *Failure
+	Overloaded *message.Failure
 	// MaxAnonymous bounds the connections that have not authenticated yet; 0 means no bound of its own.
 	MaxAnonymous int
 	// DisplaceIdle says whether, at MaxConnections, a connection that is between two requests is closed for a new one. Nil means never.
@@ -94,7 +96,7 @@ type Config struct {
 	// Log gets one V(1) line per request; the zero value discards.
 	Log logr.Logger
 	// Observe is called for each response, with nil unless the proxy itself failed the request. It must not block.
-	Observe func(*Failure)
+	Observe func(*message.Failure)
 }
 
 // withDefaults fills in what is unset and checks the rest.
@@ -106,7 +108,7 @@ func (c Config) withDefaults() (Config, error) {
 	c.MaxConnections = orDefault(c.MaxConnections, DefaultMaxConnections)
 	c.Name, c.Overloaded = cmp.Or(c.Name, "egress-proxy"), cmp.Or(c.Overloaded, tooManyClients)
 	if c.Observe == nil {
-		c.Observe = func(*Failure) {}
+		c.Observe = func(*message.Failure) {}
 	}
 	if c.Clock == nil {
 		c.Clock = clock.RealClock{}

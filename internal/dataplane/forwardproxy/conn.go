@@ -2,6 +2,7 @@ package forwardproxy
 
 import (
 	"container/list"
+	"context"
 	"fmt"
 	"runtime/debug"
 	"sync"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 )
 
 // answerTime is how long a client whose connection was aborted may take to receive the reason.
@@ -28,18 +30,24 @@ type conn struct {
 	waiting atomic.Bool
 	idle    idleWatch
 
-	// route and rec belong to the current tunnel or request.
-	route Route
-	rec   record
+	// ctx ends with abort.
+	ctx    context.Context //nolint:containedctx // it lasts as long as the connection
+	cancel context.CancelFunc
+
+	// route and rec belong to the current tunnel or request, and body and tunnelMeter to its response.
+	route       Route
+	body        message.Body
+	tunnelMeter message.TunnelMeter
+	rec         record
 	// inspected is nil unless the connection is a tunnel that its route wants to inspect.
 	inspected *inspected
 	// directions counts the directions of a tunnel that have not ended.
 	directions atomic.Int32
 
 	mu sync.Mutex
-	// hop is the current connection towards the destination, and aborted the reason for which abort was called.
+	// hop is the other end of a tunnel, and aborted the reason for which abort was called.
 	hop     *wire.Conn
-	aborted *Failure
+	aborted *message.Failure
 }
 
 // next is what happens to a connection after a request.
@@ -81,7 +89,7 @@ func (c *conn) run(phase func() next) {
 
 // serve handles requests until the connection ends or becomes a tunnel.
 func (c *conn) serve() next {
-	_ = c.SetDeadline(deadline(c.server.cfg.HeaderTimeout))
+	_ = c.SetDeadline(wire.Deadline(c.server.cfg.HeaderTimeout))
 	if c.Fill() != nil {
 		return closeNow
 	}
@@ -127,7 +135,7 @@ func (c *conn) request(timed bool) next {
 }
 
 // authenticate gives the connection a route for its current request, or returns why the backend rejects it.
-func (c *conn) authenticate(username, password string, ok bool) *Failure {
+func (c *conn) authenticate(username, password string, ok bool) *message.Failure {
 	route, f := c.server.cfg.Backend.Admit(username, password, ok)
 	if f != nil {
 		return f
@@ -154,79 +162,92 @@ func (c *conn) setDeadline(d time.Duration) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.aborted == nil {
-		_ = c.SetDeadline(deadline(d))
+		_ = c.SetDeadline(wire.Deadline(d))
 	}
 	return c.aborted == nil
 }
 
-// dial asks the route for a hop. The route bounds the time that this takes.
-func (c *conn) dial(d Destination) (Hop, *Failure) {
-	c.idle.suspend()
-	hop, f := c.route.Dial(c.server.killed, c, d)
-	c.idle.touch()
+// roundTrip passes req to the route, which bounds the time until it sends the request. finish closes the response.
+func (c *conn) roundTrip(req *message.Request) (*message.Response, *message.Failure) {
+	req.Client = c
+	c.Suspend()
+	resp, f := c.route.RoundTrip(c.ctx, req)
+	c.Touch()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.hop = hop.Conn
-	if c.aborted != nil {
-		return hop, c.aborted
+	if resp != nil {
+		c.body = resp.Body
+		c.tunnelMeter = resp.Meter
 	}
-	return hop, f
+	if resp != nil && resp.Tunnel != nil {
+		c.hop = wire.New(resp.Tunnel)
+	}
+	if c.aborted != nil {
+		return nil, c.aborted
+	}
+	return resp, f
 }
 
-// Left implements Client.
+// Left implements message.Client.
 func (c *conn) Left() bool { return c.socket.PeerClosed() }
+
+// Aborted implements message.Client.
+func (c *conn) Aborted() *message.Failure {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.aborted
+}
+
+// Suspend implements message.Client.
+func (c *conn) Suspend() { c.idle.suspend() }
+
+// Touch implements message.Client.
+func (c *conn) Touch() { c.idle.touch() }
 
 func (c *conn) onIdle() { c.abort(noResponse) }
 
 // abort makes everything that the connection waits for fail soon. It does not block.
-func (c *conn) abort(why *Failure) {
+func (c *conn) abort(why *message.Failure) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.aborted == nil {
 		c.aborted = why
 	}
-	_, _ = c.socket.SetReadDeadline(deadline(0)), c.socket.SetWriteDeadline(deadline(answerTime))
+	_, _ = c.socket.SetReadDeadline(wire.Deadline(0)), c.socket.SetWriteDeadline(wire.Deadline(answerTime))
+	c.cancel()
 	if c.hop != nil {
 		c.hop.Cut()
 	}
 }
 
-// returnHop detaches the hop, which belongs to the route again.
-func (c *conn) returnHop() {
+func (c *conn) dropHop() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.hop = nil
-}
-
-// dropHop detaches the hop, and returns it if keep is set and it is still usable. Otherwise it closes it.
-func (c *conn) dropHop(keep bool) (idle *wire.Conn, aborted *Failure) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	idle = c.hop
-	c.hop = nil
-	if idle != nil && (!keep || c.aborted != nil) {
-		idle.Cut()
-		idle = nil
-	}
-	return idle, c.aborted
 }
 
 // finish ends the current request or tunnel, if there is one.
-func (c *conn) finish(keepHop bool) {
-	idle, _ := c.dropHop(keepHop)
+func (c *conn) finish() {
+	c.dropHop()
+	if body := c.body; body != nil {
+		c.body = nil
+		c.tunnelMeter = nil
+		body.Close()
+	}
 	c.logRequest()
 	if c.route != nil && (c.inspected == nil || c.route != c.inspected.tunnel) {
-		c.route.Close(idle)
+		c.route.Close()
 	}
 	c.route = nil
 }
 
 func (c *conn) close(how next) {
-	c.finish(false)
+	c.finish()
 	if c.inspected != nil {
-		c.inspected.tunnel.Close(nil)
+		c.inspected.tunnel.Close()
 	}
 	c.idle.stop()
+	c.cancel()
 	if how == closeGently {
 		linger(c.Conn, maxLingerTime)
 	}
@@ -243,13 +264,17 @@ type (
 // Moved implements wire.Meter.
 func (m *sent) Moved(n int) {
 	m.rec.up.Add(int64(n))
-	m.route.Count(n, 0)
+	if m.tunnelMeter != nil {
+		m.tunnelMeter.Moved(n, 0)
+	}
 	m.idle.touch()
 }
 
 // Moved implements wire.Meter.
 func (m *received) Moved(n int) {
 	m.rec.down.Add(int64(n))
-	m.route.Count(0, n)
+	if m.tunnelMeter != nil {
+		m.tunnelMeter.Moved(0, n)
+	}
 	m.idle.touch()
 }

@@ -4,7 +4,9 @@ import (
 	"context"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 )
 
 const (
@@ -12,65 +14,88 @@ const (
 	maxIdlePerUpstream = 16
 )
 
-// direct is the backend that connects to destinations itself.
-type direct struct {
+// directBackend lets every authorized client use one Direct.
+type directBackend struct {
 	authorize AuthorizeFunc
-	dial      DialFunc
-	timeout   time.Duration
-	pool      *Pool
+	route     *Direct
 }
 
 // Admit implements Backend.
-func (b *direct) Admit(username, password string, ok bool) (Route, *Failure) {
+func (b directBackend) Admit(username, password string, ok bool) (Route, *message.Failure) {
 	if b.authorize != nil && !b.authorize(username, password, ok) {
 		return nil, Unauthenticated
 	}
-	return &directRoute{direct: b}, nil
+	return b.route, nil
 }
 
-type directRoute struct {
-	*direct
-	address         string
-	reused, retried bool
+// Direct is a Route that connects to destinations itself. It can carry any number of requests at once.
+type Direct struct {
+	Dial DialFunc
+	// Timeout bounds Dial.
+	Timeout time.Duration
+	// pool has the idle connections by address. It is nil if none are kept.
+	pool *wire.Pool[string]
 }
 
-func (r *directRoute) Dial(ctx context.Context, _ Client, d Destination) (Hop, *Failure) {
-	r.address, r.reused = d.Address, false
-	if !d.Tunnel && !r.retried {
-		if c := r.pool.Get(d.Address); c != nil {
-			r.reused = true
-			return Hop{Conn: c}, nil
+// RoundTrip implements Route. It repeats a request on a new connection if the destination may have closed an idle one just as it was reused.
+func (d *Direct) RoundTrip(ctx context.Context, req *message.Request) (*message.Response, *message.Failure) {
+	if idle := d.takeIdle(req); idle != nil {
+		resp, failed := d.send(ctx, req, idle)
+		if failed == nil {
+			return resp, nil
 		}
+		harmless := failed.Progress == http1.NotSent || failed.Progress == http1.Sent && req.Repeatable()
+		if !harmless || http1.IsGarbled(failed.Err) || ctx.Err() != nil {
+			return nil, Classify(failed.Err)
+		}
+		req.Client.Suspend()
 	}
-	ctx, cancel := context.WithTimeout(ctx, r.timeout)
+	dialing, cancel := context.WithTimeout(ctx, d.Timeout)
 	defer cancel()
-	c, err := r.dial(ctx, "tcp", d.Address)
+	c, err := d.Dial(dialing, "tcp", req.Address)
 	if err != nil {
-		return Hop{}, Classify(err)
+		return nil, Classify(err)
 	}
-	return Hop{Conn: wire.New(c)}, nil
+	if req.IsTunnel() {
+		return wire.Established(wire.New(c)), nil
+	}
+	resp, failed := d.send(ctx, req, wire.New(c))
+	if failed != nil {
+		return nil, Classify(failed.Err)
+	}
+	return resp, nil
 }
 
-// Failed repeats a request on a new connection if the destination may have closed an idle one just as it was reused.
-func (r *directRoute) Failed(a Attempt) *Failure {
-	f := Classify(a.Err)
-	if r.reused && (!a.Sent || a.Repeatable) && f != ProtocolError {
-		r.retried = true
+func (d *Direct) takeIdle(req *message.Request) *wire.Conn {
+	if d.pool == nil || req.IsTunnel() {
 		return nil
 	}
-	return f
+	return d.pool.Get(req.Address)
 }
 
-func (r *directRoute) Inspect(context.Context, Destination) (Inspection, *Failure) { return nil, nil }
-
-func (r *directRoute) Review(Response) Review { return Review{} }
-
-func (r *directRoute) Count(_, _ int) {}
-
-func (r *directRoute) LogValues() []any { return nil }
-
-func (r *directRoute) Close(idle *wire.Conn) {
-	if idle != nil {
-		r.pool.Put(r.address, idle)
+func (d *Direct) send(ctx context.Context, req *message.Request, c *wire.Conn) (*message.Response, *http1.RoundTripError) {
+	hop := http1.Hop{Conn: c}
+	if d.pool != nil {
+		hop.Keeper = poolEntry{d.pool, req.Address}
 	}
+	return http1.RoundTrip(ctx, req, hop)
 }
+
+type poolEntry struct {
+	pool    *wire.Pool[string]
+	address string
+}
+
+// Keep implements http1.Keeper.
+func (e poolEntry) Keep(idle *wire.Conn) { e.pool.Put(e.address, idle) }
+
+// Inspect implements Route.
+func (*Direct) Inspect(context.Context, *message.Request) (Inspection, *message.Failure) {
+	return nil, nil
+}
+
+// LogValues implements Route.
+func (*Direct) LogValues() []any { return nil }
+
+// Close implements Route.
+func (*Direct) Close() {}

@@ -15,7 +15,7 @@
 //	                                             ▼ until the context ends
 //	                                            all closed, no goroutine left
 //
-// Every [Failure] has a short text and a Proxy-Status field (RFC 9209), by which a crawler tells the proxy's own 403 from the
+// Every [message.Failure] has a short text and a Proxy-Status field (RFC 9209), by which a crawler tells the proxy's own 403 from the
 // destination's:
 //
 //	400  malformed target or request, or ambiguous framing

@@ -7,6 +7,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 )
 
 const (
@@ -17,16 +18,24 @@ const (
 // exchange is the working memory of one HTTP request. It is pooled, so idle connections and tunnels hold none.
 type exchange struct {
 	*conn
-	request, response http1.Head
-	out               []byte
+	request http1.Head
+	// outgoing is the request as the route gets it, and buffered its body if that has arrived whole.
+	outgoing message.Request
+	buffered message.Buffer
+	// inform is relayInterim, which would otherwise be allocated for each request.
+	inform func(*message.Head) error
+	out    []byte
+	writer http1.Writer
 
 	// bodyRead says that nothing of the request is left to read from the client.
 	bodyRead atomic.Bool
-	// uploaded receives the result of the goroutine that streams the request body. It is nil if there is none.
-	uploaded chan error
 }
 
-var exchanges = sync.Pool{New: func() any { return new(exchange) }}
+var exchanges = sync.Pool{New: func() any {
+	x := new(exchange)
+	x.inform = x.relayInterim
+	return x
+}}
 
 func newExchange(c *conn) *exchange {
 	x, _ := exchanges.Get().(*exchange)
@@ -36,8 +45,10 @@ func newExchange(c *conn) *exchange {
 }
 
 func (x *exchange) recycle() {
-	if x.uploaded == nil && cap(x.out) <= 2*wire.BufferSize {
+	if x.outgoing.Client == nil && cap(x.out) <= 2*wire.BufferSize { // a request that has switched protocols is still in use
 		x.conn = nil
+		x.buffered = message.Buffer{}
+		x.writer = http1.Writer{}
 		exchanges.Put(x)
 	}
 }
@@ -45,7 +56,7 @@ func (x *exchange) recycle() {
 // readHead reads the head of the request, within the header timeout if timed is set.
 func (x *exchange) readHead(timed bool) error {
 	if timed && x.idle.started() { // conn.serve has set the deadline of the first request
-		_ = x.SetReadDeadline(deadline(x.server.cfg.HeaderTimeout))
+		_ = x.SetReadDeadline(wire.Deadline(x.server.cfg.HeaderTimeout))
 	}
 	if err := x.request.ReadRequest(x.Conn, x.server.cfg.MaxHeaderBytes); err != nil {
 		return err
@@ -56,12 +67,18 @@ func (x *exchange) readHead(timed bool) error {
 
 // refuseHead ends the connection after an error of readHead.
 func (x *exchange) refuseHead(err error) next {
-	if !malformed(err) {
+	if !http1.IsGarbled(err) {
 		return closeNow
 	}
 	x.begin("")
 	x.request = http1.Head{Close: true}
 	return x.refuse(badRequest(err))
+}
+
+// finish ends the request.
+func (x *exchange) finish() {
+	x.conn.finish()
+	x.outgoing = message.Request{}
 }
 
 // serve carries out the request over the connection's route. It does not look at credentials.
@@ -87,14 +104,14 @@ func (x *exchange) connection() (field string, then next) {
 }
 
 // refuse responds with f and ends the request.
-func (x *exchange) refuse(f *Failure) next {
-	if _, aborted := x.dropHop(false); aborted != nil {
+func (x *exchange) refuse(f *message.Failure) next {
+	if x.Aborted() != nil {
 		x.request.Close = true
 	}
 	field, then := x.connection()
 	x.answered(f.Status, f)
 	x.rec.down.Add(int64(len(f.Text) + 1))
-	x.finish(false)
+	x.finish()
 	x.out = x.server.appendFailure(x.out[:0], f, x.request.Method, field)
 	if _, err := x.Write(x.out); err != nil {
 		return closeNow

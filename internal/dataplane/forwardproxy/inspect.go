@@ -10,6 +10,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 )
 
 const (
@@ -25,7 +26,7 @@ var (
 	errServerName    = errors.New("the TLS server name is not a valid host name")
 	errNestedConnect = errors.New("CONNECT is not supported inside an inspected tunnel")
 
-	handshakeFailed = &Failure{
+	handshakeFailed = &message.Failure{
 		Status: http.StatusBadRequest, Code: "client_handshake_failed",
 		Text: "the client did not complete the TLS handshake; it may not trust the inspection CA",
 	}
@@ -35,23 +36,31 @@ var (
 type inspected struct {
 	Inspection
 	// to is the destination that the client connected to. No field of a request changes it.
-	to Destination
+	to message.Destination
 	// tunnel is the route that admitted the client. It stays open until the connection ends.
 	tunnel Route
 }
 
-// open prepares a tunnel to d. It connects to d at once, unless the route wants to inspect the tunnel.
-func (c *conn) open(d Destination) (Hop, next, *Failure) {
-	inspection, f := c.route.Inspect(c.server.killed, d)
+func tunnelTo(d message.Destination) *message.Request {
+	return &message.Request{Head: message.Head{Method: http.MethodConnect}, Destination: d}
+}
+
+// open prepares a tunnel to d, and returns the fields for the client. It connects to d at once, unless the route wants to inspect the tunnel.
+func (c *conn) open(d message.Destination) ([]message.Field, next, *message.Failure) {
+	req := tunnelTo(d)
+	inspection, f := c.route.Inspect(c.ctx, req)
 	if f != nil {
-		return Hop{}, closeNow, f
+		return nil, closeNow, f
 	}
 	if inspection != nil {
 		c.inspected = &inspected{Inspection: inspection, to: d, tunnel: c.route}
-		return Hop{}, startInspection, nil
+		return nil, startInspection, nil
 	}
-	hop, f := c.dial(d)
-	return hop, startTunnel, f
+	resp, f := c.roundTrip(req)
+	if f != nil {
+		return nil, closeNow, f
+	}
+	return resp.Fields, startTunnel, nil
 }
 
 // startInspection looks at what the client sends first, and ends its TLS if it has any. A tunnel that carries another protocol is relayed.
@@ -61,17 +70,16 @@ func (c *conn) startInspection() next {
 		return then
 	}
 	to := in.to
-	to.Tunnel = false
 	start, err := c.sniff()
 	switch {
 	case err != nil:
 		return closeNow
 	case start == http1.Request:
-		to.Inside = PlainTunnel
+		to.Inside = message.PlainTunnel
 	case c.Buffered()[0] != tlsHandshake:
 		return c.relayUninspected()
 	default:
-		to.Inside = TLSTunnel
+		to.Inside = message.TLSTunnel
 		to.ServerName, err = c.endTLS()
 	}
 	if errors.Is(err, wire.ErrDeclined) {
@@ -82,7 +90,7 @@ func (c *conn) startInspection() next {
 		return closeNow
 	}
 	c.clearDeadline()
-	c.finish(false)
+	c.finish()
 	in.to = to
 	return serveInspected
 }
@@ -99,7 +107,7 @@ func (c *conn) awaitFirstByte() (then next, spoke bool) {
 		}
 		switch err := c.Fill(); {
 		case err == nil:
-		case !IsTimeout(err), c.hop == nil && c.relayUninspected() != startTunnel:
+		case !wire.IsTimeout(err), c.hop == nil && c.relayUninspected() != startTunnel:
 			return closeNow, false
 		case !c.hop.Quiet():
 			c.clearDeadline()
@@ -107,7 +115,7 @@ func (c *conn) awaitFirstByte() (then next, spoke bool) {
 		}
 	}
 	if c.hop != nil {
-		c.finish(false)
+		c.finish()
 	}
 	return closeNow, true
 }
@@ -120,7 +128,7 @@ func (c *conn) sniff() (http1.Start, error) {
 		if start != http1.TooShort || len(c.Buffered()) >= c.server.cfg.MaxHeaderBytes {
 			return start, nil
 		}
-		if err := c.Fill(); IsTimeout(err) {
+		if err := c.Fill(); wire.IsTimeout(err) {
 			return http1.OtherProtocol, nil
 		} else if err != nil {
 			return start, err
@@ -164,7 +172,7 @@ var http11 = []string{"http/1.1"}
 func (c *conn) relayUninspected() next {
 	c.clearDeadline()
 	c.route = c.inspected.Request()
-	if _, f := c.dial(c.inspected.to); f != nil {
+	if _, f := c.roundTrip(tunnelTo(c.inspected.to)); f != nil {
 		c.answered(f.Status, f)
 		return closeNow
 	}
@@ -202,13 +210,11 @@ func (c *conn) inspectedRequest(timed bool) next {
 }
 
 // switchProtocols passes a 101 on. The connection is relayed from then on.
-func (x *exchange) switchProtocols(hop Hop, fields string) next {
-	x.out = appendResponse(x.out[:0], &x.response, true)
-	x.out = appendUpgrade(x.out, &x.response.Head)
-	x.out = append(x.out, hop.ResponseFields...)
-	x.out = append(x.out, fields...)
+func (x *exchange) switchProtocols(resp *message.Response) next {
+	x.out = http1.AppendResponse(x.out[:0], &resp.Head, true)
+	x.out = http1.AppendUpgrade(x.out, &resp.Head)
 	x.out = append(x.out, "\r\n"...)
-	x.answered(x.response.Status, nil)
+	x.answered(resp.Status, nil)
 	if _, err := x.Write(x.out); err != nil {
 		return closeNow
 	}

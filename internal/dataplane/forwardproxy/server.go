@@ -8,13 +8,15 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
 )
 
 // Server is one forward proxy. See the package documentation for its life.
 type Server struct {
 	cfg Config
 	// pool is that of the direct backend, or nil.
-	pool *Pool
+	pool *wire.Pool[string]
 
 	// killed ends when Shutdown stops waiting.
 	killed context.Context //nolint:containedctx // the life of the server, which no call brings along
@@ -43,8 +45,8 @@ func New(cfg Config) (*Server, error) {
 	s := &Server{cfg: cfg, conns: map[*conn]struct{}{}, anonymousLeft: make(chan struct{}, 1)}
 	s.killed, s.kill = context.WithCancel(context.Background())
 	if cfg.Backend == nil {
-		s.pool = NewPool(maxIdleUpstreams, maxIdlePerUpstream, cfg.IdleTimeout)
-		s.cfg.Backend = &direct{authorize: cfg.Authorize, dial: cfg.Dial, timeout: cfg.DialTimeout, pool: s.pool}
+		s.pool = wire.NewPool[string](maxIdleUpstreams, maxIdlePerUpstream, cfg.IdleTimeout)
+		s.cfg.Backend = directBackend{cfg.Authorize, &Direct{Dial: cfg.Dial, Timeout: cfg.DialTimeout, pool: s.pool}}
 	}
 	return s, nil
 }
@@ -136,7 +138,3 @@ func (s *Server) Shutdown(ctx context.Context) (err error) {
 	}
 	return err
 }
-
-// deadline is the one place where the proxy reads real time: the kernel's
-// deadlines know no injected clock.
-func deadline(d time.Duration) time.Time { return time.Now().Add(d) }

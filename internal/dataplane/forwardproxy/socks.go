@@ -8,6 +8,8 @@ import (
 	"net/http"
 	"net/netip"
 	"strconv"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 )
 
 // Values of RFC 1928 and RFC 1929.
@@ -85,7 +87,7 @@ func (c *conn) socks() next {
 	return then
 }
 
-func (r *socksReader) request() (d Destination, reply byte) {
+func (r *socksReader) request() (d message.Destination, reply byte) {
 	head := r.bytes(4)
 	var host string
 	switch head[3] {
@@ -99,7 +101,6 @@ func (r *socksReader) request() (d Destination, reply byte) {
 		return d, socksBadAddress
 	}
 	d, ok := destination(net.JoinHostPort(host, strconv.Itoa(int(binary.BigEndian.Uint16(r.bytes(2))))), "")
-	d.Tunnel = true
 	switch {
 	case head[0] != socksVersion, head[1] != socksConnect:
 		return d, socksBadCommand
@@ -109,7 +110,7 @@ func (r *socksReader) request() (d Destination, reply byte) {
 	return d, socksSucceeded
 }
 
-func replyFor(f *Failure) byte {
+func replyFor(f *message.Failure) byte {
 	switch f.Status {
 	case http.StatusForbidden:
 		return socksNotAllowed
@@ -124,9 +125,9 @@ func replyFor(f *Failure) byte {
 // socksReply has no bound address, which would describe the proxy's own network.
 func socksReply(code byte) []byte { return []byte{socksVersion, code, 0, socksIPv4, 0, 0, 0, 0, 0, 0} }
 
-func (c *conn) refuseSOCKS(f *Failure, reply ...byte) next {
+func (c *conn) refuseSOCKS(f *message.Failure, reply ...byte) next {
 	c.answered(f.Status, f)
-	c.finish(false)
+	c.finish()
 	_, _ = c.Write(reply)
 	return closeGently
 }

@@ -7,6 +7,8 @@ import (
 	"net/netip"
 	"strconv"
 	"strings"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 )
 
 const maxNameBytes = 254 // 253 and a trailing dot
@@ -24,7 +26,7 @@ var (
 
 // target is a URL in absolute form, taken apart without decoding anything.
 type target struct {
-	Destination
+	message.Destination
 	// authority is the value for Host, and path the request target for the destination itself.
 	authority, path string
 }
@@ -56,11 +58,6 @@ func parseTarget(method, uri string) (t target, err error) {
 	return t, nil
 }
 
-// upgrades reports whether the request may switch to another protocol, which needs a tunnel.
-func (t *target) upgrades() bool {
-	return t.Inside != NoTunnel && t.Request.Length == 0 && t.Request.Find("Upgrade") != nil
-}
-
 // ParseHost checks a name or an address without a port, and returns it without brackets.
 func ParseHost(host string) (string, bool) {
 	d, ok := destination(host+":1", "")
@@ -75,13 +72,13 @@ func (t *target) sameAs(host string) bool {
 
 // destination splits and checks host[:port]. An absent or empty port means
 // the default; without a default it is an error.
-func destination(authority, defaultPort string) (Destination, bool) {
+func destination(authority, defaultPort string) (message.Destination, bool) {
 	var host, rest string
 	bracketed := strings.HasPrefix(authority, "[")
 	if bracketed {
 		inner, after, found := strings.Cut(authority[1:], "]")
 		if !found {
-			return Destination{}, false
+			return message.Destination{}, false
 		}
 		host, rest = inner, after
 	} else if i := strings.IndexByte(authority, ':'); i >= 0 {
@@ -91,18 +88,18 @@ func destination(authority, defaultPort string) (Destination, bool) {
 	}
 	port := strings.TrimPrefix(rest, ":")
 	if rest != "" && port == rest {
-		return Destination{}, false
+		return message.Destination{}, false
 	}
 	if port == "" {
 		port = defaultPort
 	}
 	n, err := strconv.ParseUint(port, 10, 16)
 	if err != nil || n == 0 || !validHost(host, bracketed) {
-		return Destination{}, false
+		return message.Destination{}, false
 	}
 	// Host is a part of the new string, so that a tunnel does not keep the whole request head in memory.
 	address := net.JoinHostPort(host, strconv.FormatUint(n, 10))
-	return Destination{Host: strings.TrimPrefix(address, "[")[:len(host)], Address: address}, true
+	return message.Destination{Host: strings.TrimPrefix(address, "[")[:len(host)], Address: address}, true
 }
 
 // validHost accepts IPv6 in brackets, without a zone, and otherwise names and

@@ -1,7 +1,6 @@
 package forwardproxy
 
 import (
-	"errors"
 	"net/http"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
@@ -17,18 +16,22 @@ func (x *exchange) connect() next {
 	if !ok {
 		return x.refuse(badRequest(errConnectTarget))
 	}
-	x.rec.method, x.rec.destination, d.Tunnel = http.MethodConnect, d.Address, true
+	x.rec.method, x.rec.destination = http.MethodConnect, d.Address
 	// Content of a CONNECT has no meaning (RFC 9110 §9.3.6); if it were taken
 	// for the tunnel's first bytes, two hops could disagree on where it begins.
 	if x.request.Length != 0 {
 		return x.refuse(badRequest(errConnectContent))
 	}
-	hop, then, f := x.open(d)
+	fields, then, f := x.open(d)
 	if f != nil {
 		return x.refuse(f)
 	}
 	x.answered(http.StatusOK, nil)
-	x.out = append(append(append(x.out[:0], established...), hop.ResponseFields...), "\r\n"...)
+	x.out = append(x.out[:0], established...)
+	for i := range fields {
+		x.out = fields[i].Append(x.out)
+	}
+	x.out = append(x.out, "\r\n"...)
 	if _, err := x.Write(x.out); err != nil {
 		return closeNow
 	}
@@ -56,7 +59,7 @@ func (c *conn) endDirection(dst, src *wire.Conn, err error) {
 		if dst == c.Conn {
 			c.idle.shorten(c.server.cfg.HalfClosedTimeout)
 		}
-	case isWriteError(err): // dst may have sent its last bytes before it closed, and the other direction still delivers them
+	case wire.IsWriteError(err): // dst may have sent its last bytes before it closed, and the other direction still delivers them
 	default:
 		dst.Cut()
 		src.Cut()
@@ -64,9 +67,4 @@ func (c *conn) endDirection(dst, src *wire.Conn, err error) {
 	if c.directions.Add(-1) == 0 {
 		c.close(closeNow)
 	}
-}
-
-func isWriteError(err error) bool {
-	_, is := errors.AsType[*wire.WriteError](err)
-	return is
 }

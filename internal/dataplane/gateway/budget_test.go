@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/budget"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/money"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
@@ -73,7 +73,7 @@ func TestBudget_OnceSpentItClosesConnectionsAndNamesItselfUntilItIsRaised(t *tes
 	idle := other.openPlain("")
 	strict := other.crawler(",session=s,strict=true")
 	w.want("a strict session", strict.get("/").String(), "200 1")
-	if _, err := io.Copy(io.Discard, one.openPlain("").ask(http.MethodGet, "/endless", "Host: shop.test\r\n").Body); err == nil || forwardproxy.IsTimeout(err) {
+	if _, err := io.Copy(io.Discard, one.openPlain("").ask(http.MethodGet, "/endless", "Host: shop.test\r\n").Body); err == nil || wire.IsTimeout(err) {
 		t.Fatalf("the download ended with %v", err)
 	}
 	w.want("the other gateway's tunnel is closed", fmt.Sprint(idle.closed()), "true")

@@ -2,158 +2,93 @@ package gateway
 
 import (
 	"context"
-	"maps"
-	"slices"
 	"time"
 
+	"k8s.io/utils/clock"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/accounting"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/operatorclient"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pacing"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
 )
 
 const (
 	reportInterval = 500 * time.Millisecond
 	sweepInterval  = 5 * time.Minute
-	// maxReleased bounds the releases that are kept while the operator is away.
-	maxReleased = 100_000
 )
 
-func (g *Gateway) reportSoon() { signal(g.reportDue) }
+// reporter tells the operator what the parts have to say, and gives them its response. One goroutine runs it.
+type reporter struct {
+	operator *operatorclient.Client
+	exits    *exits.Manager
+	pacing   *pacing.Queue
+	usage    *accounting.Usage
+	budgets  *accounting.Budgets
+	// due asks for a prompt report.
+	due   timing.Signal
+	clock clock.WithTicker
+	// swept is when old knowledge was last dropped.
+	swept time.Time
+}
 
-func (g *Gateway) reportRegularly(ctx context.Context) {
-	ticker := g.o.Clock.NewTicker(reportInterval)
+func (r *reporter) run(ctx context.Context) {
+	ticker := r.clock.NewTicker(reportInterval)
 	defer ticker.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-ticker.C():
-			g.report(ctx, regularReport)
-		case <-g.reportDue:
-			g.report(ctx, promptReport)
+			r.sweep()
+			r.report(ctx, exits.Regular)
+		case <-r.due:
+			r.report(ctx, exits.Prompt)
 		}
 	}
 }
 
-// leave gives back all leases, so that drains and capped proxies do not wait for this gateway. Sessions stay in the ledger.
-func (g *Gateway) leave(ctx context.Context) {
-	g.mu.Lock()
-	for _, h := range g.leases {
-		g.disownLocked(h)
-	}
-	g.mu.Unlock()
-	g.report(ctx, lastReport)
-}
-
-// reportKind says what a report contains.
-type reportKind uint8
-
-const (
-	// promptReport acknowledges an update or releases a lease. It can be sent very often, so it leaves the other leases and the usage
-	// alone, and counts connections only if a drain may be waiting for that.
-	promptReport reportKind = iota
-	regularReport
-	// lastReport is a regular one that also says that the gateway is exiting.
-	lastReport
-)
-
-func (g *Gateway) report(ctx context.Context, kind reportKind) {
-	sent := g.o.Clock.Now()
-	r := g.compose(kind, sent)
-	if r == nil {
-		return
-	}
-	resp, err := g.operator.report(ctx, r)
-
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if err != nil {
-		g.keepLocked(r)
-		g.fundLocked(r.Spending, nil, sent)
-		return
-	}
-	g.outbox.confirm(r)
-	g.fundLocked(r.Spending, resp.Allowances, sent)
-	now := g.o.Clock.Now()
-	if g.connected { // an operator that is stopping counts too few
-		g.replicas = resp.Gateways
-	}
-	g.confirmBansLocked(len(r.Bans), now)
-	for id := range r.Extend {
-		h := g.leases[id]
-		if ttl, ok := resp.Extended[id]; h != nil && ok {
-			g.grantLocked(h, sent, r.Extend[id], ttl, now)
-		} else if h != nil {
-			g.loseLocked(h)
-		}
+func (r *reporter) sweep() {
+	if now := r.clock.Now(); now.Sub(r.swept) >= sweepInterval {
+		r.swept = now
+		r.exits.Sweep()
+		r.pacing.Sweep()
 	}
 }
 
-// compose returns the next report, or nil before the first snapshot.
-func (g *Gateway) compose(kind reportKind, now time.Time) *gatewayapi.Report {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if g.epoch == "" {
+func (r *reporter) report(ctx context.Context, kind exits.ReportKind) {
+	sent := r.clock.Now()
+	report := r.compose(kind, sent)
+	if report == nil {
+		return
+	}
+	resp, err := r.operator.Report(ctx, report)
+	if err != nil { // the client has logged and counted it
+		r.exits.Undelivered(report)
+		r.budgets.Fund(report.Spending, nil, sent)
+	} else {
+		r.exits.Delivered(report, resp, sent)
+		r.budgets.Fund(report.Spending, resp.Allowances, sent)
+		r.usage.Confirm(report)
+		r.pacing.SetReplicas(resp.Gateways)
+	}
+	r.exits.ReviewBudgets()
+}
+
+// compose returns nil before the first snapshot. It takes the usage first, so that no request is reported before a ban that it has caused.
+func (r *reporter) compose(kind exits.ReportKind, now time.Time) *gatewayapi.Report {
+	report := &gatewayapi.Report{Leaving: kind == exits.Last}
+	if kind != exits.Prompt {
+		r.exits.Meter()
+		r.usage.Fill(report)
+	}
+	if !r.exits.Report(report, kind) {
 		return nil
 	}
-	r := &gatewayapi.Report{Epoch: g.epoch, Version: g.settledVersionLocked(), Uncounted: kind == promptReport && !g.countDue, Leaving: kind == lastReport}
-	if kind == regularReport {
-		g.closeQuietLocked(now)
-		g.sweepLocked(now)
+	if !report.Uncounted {
+		r.pacing.AddDemand(report.Unleased)
 	}
-	if !r.Uncounted {
-		g.countDue = false
-		r.Open, r.Unleased = g.countTriesLocked()
-		g.pacing.addDemand(r.Unleased)
-		r.Blocked = g.blockedGroupsLocked(now)
-		r.MovedUp = g.movedUpLocked(now)
-	}
-	if kind != promptReport {
-		for t := range g.tries {
-			g.meterLocked(t, now)
-		}
-		g.outbox.fill(r, &g.usage)
-		r.Extend = g.tendHoldsLocked(now)
-		r.Probe = slices.Collect(maps.Keys(g.failing))
-		r.Working = slices.Collect(maps.Keys(g.working))
-		clear(g.failing)
-		clear(g.working)
-	}
-	if kind != promptReport || g.spendingDue {
-		r.Spending = g.spendingLocked(now)
-	}
-	r.Bans = g.pendingBansLocked(now)
-	r.Spent = g.exits.spent
-	g.exits.spent = nil
-	r.Release = g.released
-	g.released = nil
-	return r
-}
-
-// sweepLocked drops old knowledge about sites from time to time.
-func (g *Gateway) sweepLocked(now time.Time) {
-	if now.Sub(g.swept) >= sweepInterval {
-		g.swept = now
-		g.known.Sweep(now)
-		g.pacing.sweep(now)
-		g.sweepExitsLocked(now)
-	}
-}
-
-// countTriesLocked counts all connections, and those without a lease, by proxy ID.
-func (g *Gateway) countTriesLocked() (open, unleased map[string]int) {
-	open, unleased = map[string]int{}, map[string]int{}
-	for t := range g.tries {
-		open[t.proxy.spec.ID]++
-		if t.hold == nil {
-			unleased[t.proxy.spec.ID]++
-		}
-	}
-	return open, unleased
-}
-
-// keepLocked puts back what a report failed to deliver.
-func (g *Gateway) keepLocked(r *gatewayapi.Report) {
-	if len(g.released) < maxReleased {
-		g.released = append(g.released, r.Release...)
-	}
-	g.exits.spent = append(g.exits.spent, r.Spent...) // a session gets no further exit while the operator is away
+	report.Spending = r.budgets.Spending(kind == exits.Prompt, now)
+	return report
 }

@@ -25,6 +25,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/budget"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/authority"
@@ -286,7 +287,7 @@ func (t *tunnel) works() bool {
 // closed waits for the other side to close the tunnel.
 func (t *tunnel) closed() bool {
 	_, err := t.in.ReadByte()
-	return err != nil && !forwardproxy.IsTimeout(err)
+	return err != nil && !wire.IsTimeout(err)
 }
 
 func (r *rig) want(what, got, want string) {

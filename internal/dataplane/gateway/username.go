@@ -1,7 +1,6 @@
 package gateway
 
 import (
-	"net/netip"
 	"net/url"
 	"slices"
 	"strconv"
@@ -11,42 +10,40 @@ import (
 	"k8s.io/apimachinery/pkg/api/validate/content"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
 	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 )
 
 const (
 	defaultTTL, longestTTL = 600 * time.Second, 24 * time.Hour
 	defaultWait, maxWait   = 10 * time.Second, 30 * time.Second
 	// An inspected request can wait for a new VM. The default is just below Scrapy's timeout.
-	defaultInspectedWait, maxInspectedWait = 170 * time.Second, 300 * time.Second
+	defaultInspectedWait, maxInspectedWait = 170 * time.Second, exits.MaxWait
 	maxAttributes                          = 32
 )
 
-// parameters are what a user name of the form PRINCIPAL[,inspect][,pin/NAMESPACE/NAME][,key=value]… says.
+// pinPrefix begins the word of a user name that sets exits.Client.Pin. The word has no =, because that would be a selector.
+const pinPrefix = "pin/"
+
+// parameters are what a user name of the form PRINCIPAL[,inspect][,pin/NAMESPACE/NAME][,key=value]… says. TTL is 0 if it is not given.
 type parameters struct {
-	principal string
-	filter    gatewayapi.Filter
-	// selector is filter as text. It is equal for equal filters.
-	selector        string
-	session, target string
-	// pin is the namespace/name of the only proxy to use, or empty.
-	pin string
-	// ttl is 0 if it is not given.
-	ttl, wait       time.Duration
-	strict, inspect bool
+	exits.Client
+	inspect bool
 }
 
-// parse reads username. It sets principal even if a parameter is invalid, so that only a client with a valid password learns why.
-func (p *parameters) parse(username string) *failure {
+// parse reads username. It sets Principal even if a parameter is invalid, so that only a client with a valid password learns why.
+func (p *parameters) parse(username string) *message.Failure {
 	// Some clients, such as axios, send the user name as it stands in the URL. No valid name has a percent sign of its own.
 	if decoded, err := url.PathUnescape(username); err == nil {
 		username = decoded
 	}
 	principal, rest, more := strings.Cut(username, ",")
-	p.principal, p.wait = principal, defaultWait
+	p.Principal, p.Wait = principal, defaultWait
 	// The word is bare, because inspect=true would be an attribute selector. It comes first here, because it changes the limit of wait.
 	if p.inspect = strings.Contains(","+rest+",", ",inspect,"); p.inspect {
-		p.wait = defaultInspectedWait
+		p.Wait = defaultInspectedWait
 	}
 	var seen, selector []string
 	for more {
@@ -65,9 +62,9 @@ func (p *parameters) parse(username string) *failure {
 		name := strings.TrimPrefix(key, "attr.")
 		switch {
 		case len(content.IsLabelKey(name)) > 0: // it is not repeated in the response, because it can be anything
-			return invalidParameter("a key", "is not valid; write PRINCIPAL,key=value,key=value")
+			return failure.InvalidParameter("a key", "is not valid; write PRINCIPAL,key=value,key=value")
 		case !ok:
-			return invalidParameter(key, "needs a value, as in "+key+"=VALUE")
+			return failure.InvalidParameter(key, "needs a value, as in "+key+"=VALUE")
 		}
 		known, problem := p.set(key, value)
 		if !known {
@@ -77,18 +74,30 @@ func (p *parameters) parse(username string) *failure {
 			problem = "appears twice"
 		}
 		if problem != "" {
-			return invalidParameter(name, problem)
+			return failure.InvalidParameter(name, problem)
 		}
 		seen = append(seen, key)
 		if !known || key == "namespace" {
 			selector = append(selector, key+"="+value)
 		}
 	}
-	if p.pin != "" && p.session != "" {
-		return invalidParameter("pin", "cannot be combined with session")
+	if p.Pin != "" && p.Session != "" {
+		return failure.InvalidParameter("pin", "cannot be combined with session")
 	}
 	slices.Sort(selector)
-	p.selector = strings.Join(selector, ",")
+	p.Selector = strings.Join(selector, ",")
+	return nil
+}
+
+func (p *parameters) setPin(name string) *message.Failure {
+	namespace, proxy, _ := strings.Cut(name, "/")
+	switch {
+	case p.Pin != "":
+		return failure.InvalidParameter("pin", "appears twice")
+	case len(content.IsDNS1123Label(namespace))+len(content.IsDNS1123Subdomain(proxy)) > 0:
+		return failure.InvalidParameter("pin", "must have the form pin/NAMESPACE/NAME")
+	}
+	p.Pin = name
 	return nil
 }
 
@@ -97,21 +106,21 @@ func (p *parameters) set(key, value string) (known bool, problem string) {
 	var ok bool
 	switch key {
 	case "session":
-		p.session, ok, problem = value, gatewayapi.ValidSession(value), "must be 1 to 64 letters, digits and characters of ._~-"
+		p.Session, ok, problem = value, gatewayapi.ValidSession(value), "must be 1 to 64 letters, digits and characters of ._~-"
 	case "ttl":
-		p.ttl, ok = seconds(value, time.Second, longestTTL)
+		p.TTL, ok = seconds(value, time.Second, longestTTL)
 		problem = "must be a number of seconds from 1 to the operator's --max-lease-ttl"
 	case "wait":
-		p.wait, ok = seconds(value, 0, maxInspectedWait)
-		ok = ok && (p.inspect || p.wait <= maxWait)
+		p.Wait, ok = seconds(value, 0, maxInspectedWait)
+		ok = ok && (p.inspect || p.Wait <= maxWait)
 		problem = "must be a number of seconds from 0 to 30, or to 300 with inspect"
 	case "strict":
-		p.strict, ok, problem = value == "true", value == "true" || value == "false", "must be true or false"
+		p.Strict, ok, problem = value == "true", value == "true" || value == "false", "must be true or false"
 	case "target":
 		d, valid := forwardproxy.ParseHost(value)
-		p.target, ok, problem = canonical(d), valid, "must be a host name without scheme and port"
+		p.Target, ok, problem = message.CanonicalHost(d), valid, "must be a host name without scheme and port"
 	case "namespace":
-		p.filter.Namespaces, ok, problem = []string{value}, len(content.IsDNS1123Label(value)) == 0, "must be the name of a namespace"
+		p.Filter.Namespaces, ok, problem = []string{value}, len(content.IsDNS1123Label(value)) == 0, "must be the name of a namespace"
 	default:
 		return false, ""
 	}
@@ -125,12 +134,12 @@ func (p *parameters) setAttribute(name, value string) (problem string) {
 	switch {
 	case len(content.IsLabelValue(value)) > 0:
 		return "must have at most 63 letters, digits and characters of ._-"
-	case len(p.filter.Selector) == maxAttributes:
+	case len(p.Filter.Selector) == maxAttributes:
 		return "is one attribute more than the 32 that are allowed"
-	case p.filter.Selector == nil:
-		p.filter.Selector = map[string]string{}
+	case p.Filter.Selector == nil:
+		p.Filter.Selector = map[string]string{}
 	}
-	p.filter.Selector[name] = value
+	p.Filter.Selector[name] = value
 	return ""
 }
 
@@ -138,33 +147,4 @@ func seconds(value string, least, most time.Duration) (time.Duration, bool) {
 	n, err := strconv.ParseUint(value, 10, 32)
 	d := time.Duration(n) * time.Second
 	return d, err == nil && d >= least && d <= most
-}
-
-// canonical returns the spelling of host under which cooldowns are kept.
-func canonical(host string) string {
-	if strings.Contains(host, ":") {
-		if a, err := netip.ParseAddr(host); err == nil {
-			return a.Unmap().String()
-		}
-	}
-	return strings.ToLower(strings.TrimSuffix(host, "."))
-}
-
-// internal reports whether a canonical host names a local or private destination without a DNS lookup. The upstream proxy judges
-// what other names resolve to.
-func internal(host string, policy forwardproxy.DestinationPolicy) bool {
-	last := host[strings.LastIndexByte(host, '.')+1:]
-	if last == "localhost" {
-		return policy.Internal(netip.AddrFrom4([4]byte{127, 0, 0, 1}))
-	}
-	// Resolvers read a name that ends in a number, such as 127.1 or 0x7f000001, as an address.
-	digits := "0123456789"
-	if hex, is := strings.CutPrefix(last, "0x"); is {
-		last, digits = hex, "0123456789abcdef"
-	}
-	if strings.Trim(last, digits) != "" && !strings.Contains(host, ":") {
-		return false
-	}
-	a, err := netip.ParseAddr(host)
-	return err != nil || policy.Internal(a)
 }

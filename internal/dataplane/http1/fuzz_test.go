@@ -41,14 +41,14 @@ func forward(in io.Reader, request bool) (out string, content int, err error) {
 		return "", 0, err
 	}
 	var n counter
-	body := Body{Dst: c, Src: c, Out: []byte(start), Meter: &n, Chunked: h.Length == message.Chunked, Strict: request}
+	body := Writer{Conn: c, Out: []byte(start), Meter: &n, Chunked: h.Length == message.Chunked}
 	for _, f := range h.Fields {
 		if f.Kind == message.EndToEnd || f.Kind == message.Framing {
 			body.Out = f.Append(body.Out)
 		}
 	}
 	body.Out = append(body.Out, "\r\n"...)
-	err = body.Forward(h.Length)
+	err = (&Reader{Conn: c, Length: h.Length, Strict: request}).Stream(&body)
 	return s.out.String(), int(n), err
 }
 

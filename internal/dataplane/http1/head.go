@@ -165,3 +165,8 @@ func (h *Head) parseVersion(version string) bool {
 	h.HTTP10 = minor == "0"
 	return ok && len(minor) == 1 && minor[0] >= '0' && minor[0] <= '9'
 }
+
+// IsGarbled reports whether err says that the peer has sent something that cannot be passed on.
+func IsGarbled(err error) bool {
+	return errors.Is(err, ErrMalformed) || errors.Is(err, ErrFraming) || errors.Is(err, ErrTooLarge) || errors.Is(err, errNotRelayable)
+}

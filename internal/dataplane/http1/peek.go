@@ -12,20 +12,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 )
 
-// Prefix is the beginning of a body that has not been consumed.
-type Prefix struct {
-	// Content has no chunk framing. It is valid until the connection is read again.
-	Content []byte
-	// Complete says that the whole body is buffered, in the first Size bytes.
-	Complete bool
-	Size     int
-	// Err is set if the connection has ended or failed before the body was complete.
-	Err error
-}
-
 // Peek buffers a body of the given Head.Length until it is complete, limit bytes of content have arrived, or the deadline has passed.
-// It consumes nothing, so Body.Forward still forwards all of the body. If the connection fails, Peek closes it.
-func Peek(c *wire.Conn, length int64, limit int, deadline time.Time) Prefix {
+// It consumes nothing, so a Reader still gets all of the body. If the connection fails, Peek closes it.
+func Peek(c *wire.Conn, length int64, limit int, deadline time.Time) message.Prefix {
 	scan := bodyScan{length: length}
 	waited := false
 	// Tiny chunks take much more room than their content.
@@ -55,9 +44,10 @@ func Peek(c *wire.Conn, length int64, limit int, deadline time.Time) Prefix {
 	return scan.Prefix
 }
 
-// bodyScan finds the content in the growing beginning of a body. Size is how far it has got.
+// bodyScan finds the content in the growing beginning of a body. size is how far it has got.
 type bodyScan struct {
-	Prefix
+	message.Prefix
+	size   int
 	length int64
 	// left counts the missing bytes of the current chunk, and expect says what follows them.
 	left   int64
@@ -83,21 +73,21 @@ func (s *bodyScan) advance(data []byte) {
 		s.Complete = true
 	}
 	s.Content = data
-	s.Size = len(data)
+	s.size = len(data)
 }
 
 func (s *bodyScan) chunks(data []byte) {
 	for !s.Complete && !s.broken {
-		n := int(min(s.left, int64(len(data)-s.Size)))
-		s.Content = append(s.Content, data[s.Size:s.Size+n]...)
-		s.Size += n
+		n := int(min(s.left, int64(len(data)-s.size)))
+		s.Content = append(s.Content, data[s.size:s.size+n]...)
+		s.size += n
 		s.left -= int64(n)
-		line, _, found := bytes.Cut(data[s.Size:], []byte("\n"))
+		line, _, found := bytes.Cut(data[s.size:], []byte("\n"))
 		if !found {
 			s.broken = len(line) >= maxLine
 			return
 		}
-		s.Size += len(line) + 1
+		s.size += len(line) + 1
 		s.takeLine(bytes.TrimSuffix(line, []byte("\r")))
 	}
 }

@@ -12,19 +12,6 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 )
 
-// collector is a connection that keeps what is written to it.
-type collector struct {
-	net.Conn
-	written []byte
-}
-
-func (c *collector) Write(p []byte) (int, error) {
-	c.written = append(c.written, p...)
-	return len(p), nil
-}
-
-func (*collector) Moved(int) {}
-
 // trickle is a connection that returns its data in small pieces.
 type trickle struct {
 	net.Conn
@@ -43,7 +30,7 @@ func (c *trickle) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-func FuzzPeek_SeesWhatForwardSendsAndConsumesNothing(f *testing.F) {
+func FuzzPeek_SeesWhatStreamSendsAndConsumesNothing(f *testing.F) {
 	for _, seed := range []string{"3\r\nabc\r\n2;x=y\nde\n0\r\nA: b\r\n\r\nrest", "3\r\nabcd\r\n", "g\r\n", "5\r\nab", ""} {
 		for _, length := range []int8{message.Chunked, message.UntilClose, 4} {
 			f.Add([]byte(seed), length, uint8(2))
@@ -57,17 +44,12 @@ func FuzzPeek_SeesWhatForwardSendsAndConsumesNothing(f *testing.F) {
 		if !bytes.HasPrefix(data, src.Buffered()) {
 			t.Fatal("Peek has consumed data")
 		}
-		sent := &collector{}
-		body := http1.Body{Dst: wire.New(sent), Src: src, Meter: sent}
-		if body.Forward(length) != nil {
+		var streamed message.Buffer
+		if (&http1.Reader{Conn: src, Length: length}).Stream(&streamed) != nil {
 			return
 		}
-		if !prefix.Complete || prefix.Err != nil || !bytes.Equal(content, sent.written) {
-			t.Fatalf("Peek saw %q (complete: %t, error: %v), and Forward sent %q", content, prefix.Complete, prefix.Err, sent.written)
-		}
-		replayed := http1.Body{Dst: wire.New(&collector{}), Src: wire.Replay(bytes.Clone(data[:prefix.Size])), Meter: sent}
-		if err := replayed.Forward(length); err != nil || len(replayed.Src.Buffered()) > 0 {
-			t.Fatalf("the first %d bytes are not the whole body: %v", prefix.Size, err)
+		if !prefix.Complete || prefix.Err != nil || !bytes.Equal(content, streamed.Content) {
+			t.Fatalf("Peek saw %q (complete: %t, error: %v), and Stream sent %q", content, prefix.Complete, prefix.Err, streamed.Content)
 		}
 	})
 }

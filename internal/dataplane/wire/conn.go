@@ -3,6 +3,7 @@
 package wire
 
 import (
+	"context"
 	"crypto/tls"
 	"errors"
 	"io"
@@ -11,6 +12,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"syscall"
+	"time"
 )
 
 // BufferSize is the most that one read returns, unless a caller lets unread data accumulate.
@@ -37,8 +39,11 @@ type Conn struct {
 	unwritten              []byte
 }
 
-// New wraps c.
+// New wraps c, unless that is a *Conn already.
 func New(c net.Conn) *Conn {
+	if w, ok := c.(*Conn); ok {
+		return w
+	}
 	w := &Conn{Conn: c}
 	if tcp, ok := c.(*net.TCPConn); ok {
 		w.raw, _ = tcp.SyscallConn() // it fails only for a nil connection
@@ -252,4 +257,13 @@ func (c *Conn) PeerClosed() bool {
 	raw, err := tcp.SyscallConn()
 	closed := false
 	return err != nil || raw.Control(func(fd uintptr) { closed = hungUp(fd) }) != nil || closed
+}
+
+// Deadline returns the deadline of a socket after d. It is in real time, because the kernel knows no injected clock.
+func Deadline(d time.Duration) time.Time { return time.Now().Add(d) }
+
+// IsTimeout reports whether err says that a deadline has passed.
+func IsTimeout(err error) bool {
+	var timeout net.Error
+	return errors.As(err, &timeout) && timeout.Timeout() || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded)
 }

@@ -63,3 +63,9 @@ func copyOnce(dst, src *Conn, limit int64, m Meter) (int, error) {
 	}
 	return n, nil
 }
+
+// IsWriteError reports whether err is or wraps a *WriteError.
+func IsWriteError(err error) bool {
+	_, is := errors.AsType[*WriteError](err)
+	return is
+}

@@ -38,6 +38,9 @@ func (c *Counts) Add(principal string, n int) {
 	}
 }
 
+// Held returns the count of principal.
+func (c *Counts) Held(principal string) int { return c.held[principal] }
+
 // HasRoom is Share.HasRoom for principal.
 func (c *Counts) HasRoom(principal string, limit int, shared bool) bool {
 	return Share{Limit: limit, Used: c.total, Held: c.held[principal], Shared: shared}.HasRoom()

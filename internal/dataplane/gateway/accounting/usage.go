@@ -1,0 +1,199 @@
+// Package accounting counts the gateway's traffic: as usage for the operator, and against Budgets. Its types are safe for concurrent use,
+// and none of their methods blocks.
+package accounting
+
+import (
+	"cmp"
+	"sync"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/money"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
+)
+
+// maxRows bounds the rows of one report.
+const maxRows = 10_000
+
+// Key names a row of the usage. Group is as in gatewayapi.Usage. Proxy and Group are empty for a request that got none.
+type Key struct{ Proxy, Group, Principal, Target string }
+
+// Totals only grow.
+type Totals struct {
+	BytesUp, BytesDown, UpstreamFailures int64
+	// Results counts inspected requests, and Controls the gateway's own.
+	Results  gatewayapi.Results
+	Controls int64
+}
+
+// Usage has the traffic that the operator has not confirmed yet.
+type Usage struct {
+	// shared reports whether there are several principals.
+	shared func() bool
+
+	mu     sync.Mutex
+	rows   map[Key]*gatewayapi.Usage
+	counts fair.Counts
+	// sent has the rows that have been reported without a response so far. The operator may have counted them, so they are sent again
+	// unchanged and with the same numbers. confirmed counts the rows before them.
+	sent      []gatewayapi.Usage
+	confirmed uint64
+	till      money.Till
+	totals    Totals
+}
+
+// NewUsage returns an empty Usage. shared must not block.
+func NewUsage(shared func() bool) *Usage {
+	return &Usage{shared: shared, rows: map[Key]*gatewayapi.Usage{}}
+}
+
+// rowLocked returns the row for key. If its principal has too many, it is one that several targets or proxies share.
+func (u *Usage) rowLocked(key Key) *gatewayapi.Usage {
+	row := u.rows[key]
+	if row == nil && !u.counts.HasRoom(key.Principal, maxRows, u.shared()) {
+		key.Target = gatewayapi.Other
+		if !u.counts.HasRoom(key.Principal, 2*maxRows, u.shared()) {
+			key.Proxy = gatewayapi.Other
+			key.Group = gatewayapi.Other
+		}
+		row = u.rows[key]
+	}
+	if row == nil {
+		row = &gatewayapi.Usage{Proxy: key.Proxy, Group: key.Group, Principal: key.Principal, Target: key.Target, OfProxy: &gatewayapi.Tries{}}
+		u.rows[key] = row
+		u.counts.Add(key.Principal, 1)
+	}
+	return row
+}
+
+// AddTraffic counts bytes on the socket to a proxy, because that is what a vendor bills. It returns their cost.
+func (u *Usage) AddTraffic(key Key, up, down int64, perGB money.Amount) money.Amount {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	cost := u.till.Bytes(up+down, perGB)
+	row := u.rowLocked(key)
+	row.BytesUp += up
+	row.BytesDown += down
+	row.Cost = row.Cost.Plus(cost)
+	u.totals.BytesUp += up
+	u.totals.BytesDown += down
+	return cost
+}
+
+// AddUnused counts bytes that belong to no request.
+func (u *Usage) AddUnused(up, down int64) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.totals.BytesUp += up
+	u.totals.BytesDown += down
+}
+
+// AddFailedTry counts a connection that its proxy is to blame for.
+func (u *Usage) AddFailedTry(key Key) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	row := u.rowLocked(key)
+	row.OfProxy.Connections++
+	row.OfProxy.Failures++
+	u.totals.UpstreamFailures++
+}
+
+// AddResponse counts the response to an inspected try, whether or not the client gets it.
+func (u *Usage) AddResponse(key Key, c site.Classification) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.addResponseLocked(key, c)
+}
+
+// AddControl counts the response to a control request.
+func (u *Usage) AddControl(key Key, result site.Result) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.addResponseLocked(key, site.Classification{Result: result})
+	u.totals.Controls++
+}
+
+func (u *Usage) addResponseLocked(key Key, c site.Classification) {
+	row, counted := u.rowLocked(key), gatewayapi.Results{Tries: 1}
+	switch c.Result {
+	case site.OK:
+	case site.RateLimited:
+		counted.BlockedTries = 1
+		row.RateLimitedTries++
+	case site.Banned:
+		counted.BlockedTries = 1
+		row.Rule = cmp.Or(c.Rule, row.Rule)
+	}
+	row.Results.Add(counted)
+	u.totals.Results.Add(counted)
+}
+
+// Request is how the request of a client has ended.
+type Request struct {
+	// Result is that of the response which the client got, and Took how long it was until then.
+	Result gatewayapi.Outcome
+	Took   time.Duration
+	// Blamed says that its last try was passed to AddFailedTry.
+	Blamed bool
+}
+
+// AddRequest counts a request under the key of its last try.
+func (u *Usage) AddRequest(key Key, r Request) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	row := u.rowLocked(key)
+	row.Connections++
+	if key.Proxy != "" && !r.Blamed {
+		row.OfProxy.Connections++
+	}
+	var counted gatewayapi.Results
+	switch r.Result {
+	case gatewayapi.Relayed:
+		return
+	case gatewayapi.Failed:
+		row.Failures++
+		return
+	case gatewayapi.OK:
+		counted.OK = 1
+	case gatewayapi.Banned:
+		counted.Banned = 1
+	case gatewayapi.RateLimited:
+		counted.RateLimited = 1
+	}
+	row.Latency += gatewayapi.MillisOf(r.Took.Round(time.Millisecond))
+	row.Results.Add(counted)
+	u.totals.Results.Add(counted)
+}
+
+// Fill puts the rows into r. While earlier ones are not confirmed, newer traffic stays in the bounded table, unless the gateway is exiting.
+func (u *Usage) Fill(r *gatewayapi.Report) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if len(u.sent) == 0 || r.Leaving {
+		for _, row := range u.rows {
+			u.sent = append(u.sent, *row)
+		}
+		u.rows = map[Key]*gatewayapi.Usage{}
+		u.counts = fair.Counts{}
+	}
+	r.Usage = u.sent
+	r.FirstUsage = u.confirmed + 1
+}
+
+// Confirm drops the rows of r, which has got a response.
+func (u *Usage) Confirm(r *gatewayapi.Report) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if len(r.Usage) > 0 {
+		u.confirmed += uint64(len(r.Usage))
+		u.sent = nil
+	}
+}
+
+// Totals returns what has been counted since the gateway began.
+func (u *Usage) Totals() Totals {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.totals
+}

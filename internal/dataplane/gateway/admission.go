@@ -1,0 +1,70 @@
+package gateway
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"strings"
+	"sync"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
+)
+
+// admission decides who is served, and counts the admitted clients of each principal.
+type admission struct {
+	exits                           *exits.Manager
+	maxPerPrincipal, maxConnections int
+
+	mu      sync.Mutex
+	clients fair.Counts
+}
+
+func newAdmission(o Options, all *exits.Manager) *admission {
+	return &admission{exits: all, maxPerPrincipal: o.MaxPerPrincipal, maxConnections: o.MaxConnections}
+}
+
+// admit checks the credentials and the principal's limits. The client counts against those until dismiss.
+func (a *admission) admit(username, password string) (*parameters, *message.Failure) {
+	p := &parameters{Client: exits.Client{Password: sha256.Sum256([]byte(password))}}
+	invalid := p.parse(username)
+	login, refusal := a.exits.Authenticate(&p.Client)
+	switch {
+	case refusal != nil:
+		return nil, failure.OfRefusal(refusal)
+	case invalid != nil && strings.Contains(invalid.Text, password):
+		return nil, failure.InvalidParameter("a key", "is the password; separate the two with a colon")
+	case invalid != nil:
+		return nil, invalid
+	case p.inspect && !login.MayInspect:
+		return nil, failure.NoAuthority
+	case p.TTL > login.MaxTTL:
+		return nil, failure.InvalidParameter("ttl", "must not exceed the operator's --max-lease-ttl of "+login.MaxTTL.String())
+	}
+	p.Principal = login.Principal
+	p.TTL = cmp.Or(p.TTL, min(defaultTTL, login.MaxTTL))
+	if full := a.count(p.Principal); full != nil {
+		return nil, full
+	}
+	return p, nil
+}
+
+func (a *admission) count(principal string) *message.Failure {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	switch {
+	case a.clients.Held(principal) >= a.maxPerPrincipal:
+		return failure.TooManyOfPrincipal
+	case a.exits.Shared() && !a.clients.HasRoom(principal, a.maxConnections, true):
+		return failure.ShareUsedUp
+	}
+	a.clients.Add(principal, 1)
+	return nil
+}
+
+func (a *admission) dismiss(p *parameters) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.clients.Add(p.Principal, -1)
+}

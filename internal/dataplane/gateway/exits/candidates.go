@@ -1,0 +1,156 @@
+package exits
+
+import (
+	"slices"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
+)
+
+// request is the state of a Search. It says which exits suit the request.
+type request struct {
+	m     *Manager
+	query Query
+	need  Need
+	// client is that of the query, without its session while the request scouts.
+	client *Client
+	// floor is the lowest tier that further tries may use.
+	floor      policy.Tier
+	lastResort bool
+	// hindered says that the request has met an exit that is held back for the site.
+	hindered bool
+	// queued is when the request first waited for a turn, or zero.
+	queued time.Time
+
+	failed failedTries
+	passed passedExits
+	limits rateLimits
+	// leaving is the last failed try of the session, and scouted the one through which another proxy has reached the site since.
+	leaving, scouted *Try
+}
+
+// aim prepares for the next try.
+func (r *request) aim(need Need) {
+	if r.need.Scout && !need.Scout {
+		r.floor = 0
+	}
+	r.need = need
+	r.client = r.query.Client
+	if need.Scout {
+		alone := *r.client
+		alone.Session = ""
+		r.client = &alone
+	}
+}
+
+// inspected reports whether the standing of exits matters for the next try.
+func (r *request) inspected() bool { return r.query.Page.Address != "" && !r.need.Scout }
+
+func (r *request) strict() bool { return r.client.Session != "" && r.client.Strict }
+
+// tiers returns those that r has not left behind.
+func (r *request) tiers() policy.Tiers { return policy.AllTiers &^ policy.Below(r.floor) }
+
+func (r *request) hasTried(p *proxy) bool {
+	return len(r.failed.proxies) > 0 && slices.Contains(r.failed.proxies, p.spec.Name) ||
+		len(r.passed.proxies) > 0 && r.inspected() && slices.Contains(r.passed.proxies, p.spec.Name)
+}
+
+// mayUseTier reports whether r has not left the tier behind, and its Site in that namespace allows it.
+func (r *request) mayUseTier(namespace string, tier policy.Tier) bool {
+	return tier >= r.floor && r.m.view.siteAllows(namespace, r.query.Host, tier)
+}
+
+// affords reports whether the tier and the Budgets of p allow r to use it.
+func (r *request) affords(p *proxy, now time.Time) bool {
+	allowed := p.tier == 0 && r.floor == 0 || r.mayUseTier(p.spec.Namespace, p.tier) // not reading the spec saves a cache miss
+	return allowed && p.closedBudget(r.client.Principal, now) == nil
+}
+
+// standing says whether the evidence lets r go through e.
+func (r *request) standing(e exit, now time.Time) (blocks.Standing, time.Time) {
+	if !r.inspected() || r.lastResort {
+		return blocks.Open, now
+	}
+	known := r.m.evidence.about(e.proxy.spec.Namespace, r.query.Host)
+	if known == nil {
+		return blocks.Open, now
+	}
+	standing, until := known.Standing(r.m.evidence.describe(e), now)
+	if r.strict() && refused(standing) { // it has no other exit
+		return blocks.Open, now
+	}
+	r.hindered = r.hindered || standing != blocks.Open
+	return standing, until
+}
+
+func refused(s blocks.Standing) bool { return s == blocks.Excluded || s == blocks.Blocked }
+
+func (r *request) isOpen(e exit, now time.Time) bool {
+	standing, _ := r.standing(e, now)
+	return standing == blocks.Open
+}
+
+// mayTake reports whether r could use e without a lease.
+func (r *request) mayTake(e exit, now time.Time) bool {
+	p := e.proxy
+	state := policy.Exit{
+		Available: p.spec.Available && !p.removed && !p.spec.Capped, Cooldown: r.m.view.cooldownFor(r.client, e, r.query.Host, now), Failed: r.hasTried(p),
+	}
+	return state.Suits() && r.affords(p, now) && r.isOpen(e, now)
+}
+
+// mayUse reports whether, by the view, r can use the lease l.
+func (r *request) mayUse(l *lease, now time.Time) bool {
+	p, v := l.proxy, r.m.view
+	if !v.sees(r.client, p) || !r.client.wants(p) || !r.affords(p, now) || p.spec.Capped && !l.granted.After(now) {
+		return false
+	}
+	if r.client.Session != "" && !l.current() {
+		return false
+	}
+	state := policy.Exit{Serving: p.spec.Serving && !p.removed, Cooldown: v.cooldownFor(r.client, l.exit, r.query.Host, now), Failed: r.hasTried(p)}
+	return state.KeepsSession()
+}
+
+// hasUntried reports whether a proxy that has not failed r could serve it, now or later.
+func (r *request) hasUntried() bool {
+	v, untried := r.m.view, 0
+	for k, n := range v.kinds(r.client) {
+		if r.mayUseTier(k.namespace, k.tier) {
+			untried += n
+		}
+	}
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(r.failed.proxies, r.passed.proxies)))) {
+		p := v.picker.proxies[name]
+		if p != nil && r.hasTried(p) && r.client.wants(p) && v.sees(r.client, p) && r.mayUseTier(p.spec.Namespace, p.tier) {
+			untried--
+		}
+	}
+	return untried > 0
+}
+
+// hasDearer reports whether r could use a proxy in a higher tier than that. A session stays where it is.
+func (r *request) hasDearer(tier policy.Tier, now time.Time) bool {
+	v, ev := r.m.view, r.m.evidence
+	matching := v.classOf(r.client)
+	if matching == nil || r.client.Session != "" || r.client.Pin != "" {
+		return false
+	}
+	var affordable policy.Tiers
+	for k := range matching.census {
+		if k.available && r.mayUseTier(k.namespace, k.tier) && k.coverage.Closed(r.client.Principal, now) == nil {
+			affordable |= policy.Only(k.tier)
+		}
+	}
+	for p := range matching.members(policy.Above(tier) & affordable) {
+		if r.hasTried(p) || !r.affords(p, now) || v.cooldowns.of(p, r.query.Host, now).Active() {
+			continue
+		}
+		if standing, _ := ev.about(p.spec.Namespace, r.query.Host).Standing(ev.describe(exit{proxy: p}), now); !refused(standing) {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,228 @@
+package exits
+
+import (
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/budget"
+	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
+)
+
+// action is what a request that needs an exit does next.
+type action uint8
+
+const (
+	// ask sends choice.call to the operator. Inside a chooser, it means that the next source is tried.
+	ask action = iota
+	// use starts choice.try.
+	use
+	// reject gives up with choice.refusal.
+	reject
+	// wait chooses again when choice.changed is closed. If the time runs out first, it gives up with choice.refusal.
+	wait
+)
+
+// choice is an action with what it needs.
+type choice struct {
+	action  action
+	try     *Try
+	refusal *Refusal
+	changed <-chan struct{}
+	// overtime is how long the request waits beyond its own limit, for something that is already on its way.
+	overtime time.Duration
+	call     *leaseCall
+}
+
+// again chooses again at once.
+var again = func() choice {
+	closed := make(chan struct{})
+	close(closed)
+	return waitFor(closed, callTimeout, because(NothingFree))
+}()
+
+func useTry(t *Try) choice         { return choice{action: use, try: t} }
+func rejectWith(r *Refusal) choice { return choice{action: reject, refusal: r} }
+
+func waitFor(changed <-chan struct{}, overtime time.Duration, otherwise *Refusal) choice {
+	return choice{action: wait, changed: changed, overtime: overtime, refusal: otherwise}
+}
+
+// chooser makes one choice for a request, at one moment.
+type chooser struct {
+	r   *request
+	v   *view
+	now time.Time
+	// left is how long the request may still wait.
+	left time.Duration
+}
+
+func (r *request) chooser(deadline time.Time) chooser {
+	now := r.m.o.Clock.Now()
+	return chooser{r: r, v: r.m.view, now: now, left: deadline.Sub(now)}
+}
+
+// decide says what the request does next, by the gateway's own view. asked says that it has asked the operator before.
+func (c *chooser) decide(asked bool) choice {
+	r := c.r
+	login := c.v.loginOf(r.client)
+	var local choice
+	switch {
+	case !c.v.fresh(c.now):
+		return rejectWith(because(NotReady))
+	case login == nil:
+		return rejectWith(because(InvalidCredentials))
+	case login.Contradicts(&r.client.Filter): // the choices of a proxy could satisfy each of the two
+		return rejectWith(because(NothingMatches))
+	case r.client.Pin != "":
+		local = c.pinned()
+	case r.client.Session == "":
+		local = c.pick(c.v.picker.class(login, r.client))
+	default:
+		local = c.session()
+	}
+	if local.action != ask {
+		return local
+	}
+	var avoid []string
+	if r.inspected() && r.hindered {
+		found := r.survey(r.tiers(), c.now)
+		if held := c.heldBack(found); held.action != ask {
+			return held
+		}
+		avoid = found.avoid
+	}
+	if !c.v.connected {
+		return c.alone(c.v.changed)
+	}
+	if asked && c.left > 0 && !c.mayQueue() { // it would only be refused again
+		return waitFor(c.v.changed, 0, because(NothingFree))
+	}
+	return choice{action: ask, call: c.prepareCall(login, avoid)}
+}
+
+// pinned uses the proxy that the request is pinned to.
+func (c *chooser) pinned() choice {
+	r := c.r
+	p := c.v.picker.proxies[r.client.Pin]
+	switch {
+	case p == nil || !c.v.sees(r.client, p) || !r.client.wants(p):
+		return rejectWith(because(PinUnknown))
+	case !p.spec.Available:
+		return rejectWith(because(PinUnavailable))
+	case !c.v.siteAllows(p.spec.Namespace, r.query.Host, p.tier):
+		return rejectWith(because(AboveMaxTier))
+	}
+	if closed := p.closedBudget(r.client.Principal, c.now); closed != nil {
+		return c.unpaid(closed)
+	}
+	if p.capped {
+		return choice{action: ask}
+	}
+	return useTry(r.begin(p, nil, c.now))
+}
+
+// pick uses the best uncapped proxy, or waits for a cheaper one.
+func (c *chooser) pick(matching *class) choice {
+	r, now := c.r, c.now
+	var few [4]map[owner]policy.Cooldown
+	cooling := c.v.cooldowns.forHost(r.query.Host, few[:0])
+	suits := func(p *proxy) bool {
+		// The lists have only available proxies. Not reading the spec saves a cache miss.
+		state := policy.Exit{Available: true, Cooldown: cooling.sum(p, now), Failed: r.hasTried(p)}
+		return state.Suits() && r.affords(p, now)
+	}
+	if r.inspected() {
+		return c.lowestTier(matching, func(p *proxy) bool { return suits(p) && r.isOpen(exit{proxy: p}, now) })
+	}
+	if ev := r.m.evidence; ev.known.CountBlocked() > 0 {
+		unblocked := func(p *proxy) bool {
+			return suits(p) && !ev.about(p.spec.Namespace, r.query.Host).IsBlocked(p.spec.Group)
+		}
+		if found := c.lowestTier(matching, unblocked); found.action != ask {
+			return found
+		}
+	}
+	return c.lowestTier(matching, suits)
+}
+
+// session resumes the session, or waits for another of its connections that is asking already. That is worth it even with wait=0.
+func (c *chooser) session() choice {
+	resumed := c.resume(c.v.connected)
+	if binding := c.r.m.leases.binding[c.r.client.sessionKey()]; resumed.action == ask && binding != nil {
+		return waitFor(binding, callTimeout, because(NothingFree))
+	}
+	return resumed
+}
+
+// resume uses the cached lease of the session. mayAsk says that the operator could confirm it first.
+func (c *chooser) resume(mayAsk bool) choice {
+	r, all := c.r, c.r.m.leases
+	l := all.sessions[r.client.sessionKey()]
+	if l == nil && all.perPrincipal[r.client.Principal] >= r.m.o.MaxSessions {
+		return rejectWith(because(TooManySessions))
+	}
+	if l == nil || !l.alive(c.now) {
+		return choice{action: ask}
+	}
+	closed := l.proxy.closedBudget(r.client.Principal, c.now)
+	switch {
+	case closed != nil && (r.client.Strict || closed.Status(c.now).State == budget.Unfunded): // the session stays on its proxy
+		return c.unpaid(closed)
+	case mayAsk && l.needsConfirmation(c.now):
+	case l.selector != r.client.Selector:
+		return rejectWith(because(SessionMismatch))
+	case r.mayUse(l, c.now):
+		l.ttl = r.client.TTL
+		return c.useLease(l)
+	}
+	return choice{action: ask}
+}
+
+// useLease starts a try under l, unless its exit is held back for an inspected request.
+func (c *chooser) useLease(l *lease) choice {
+	switch standing, until := c.r.standing(l.exit, c.now); {
+	case standing == blocks.Open:
+		return useTry(c.r.begin(l.proxy, l, c.now))
+	case c.r.client.Session == "" || refused(standing):
+		c.r.m.leases.dropIfUnused(l)
+		return choice{action: ask}
+	case standing == blocks.Suspected:
+		return c.awaitCheck()
+	default:
+		return c.awaitPause(until)
+	}
+}
+
+// heldBack says what a request does that has met an exit that is held back, and has found no other in the view.
+func (c *chooser) heldBack(s *survey) choice {
+	noTrialInTime := !s.groupLeft && s.trial.Sub(c.now) > c.left
+	switch {
+	case s.open, len(s.avoid) == 0:
+		return choice{action: ask}
+	case s.suspected:
+		return c.awaitCheck()
+	case !s.groupLeft && s.unpaid != nil:
+		return c.unpaid(s.unpaid)
+	case noTrialInTime && !c.r.need.Responded:
+		c.r.lastResort = true
+		return again
+	case noTrialInTime:
+		return rejectWith(because(NothingFree))
+	case !s.resume.IsZero() && !s.cooling && s.trial.IsZero():
+		return c.awaitPause(s.resume)
+	}
+	return waitFor(c.v.changed, 0, because(NothingFree))
+}
+
+// awaitCheck waits for a control request, even if the request would not wait for a new exit.
+func (c *chooser) awaitCheck() choice {
+	return waitFor(c.v.changed, max(c.r.query.Page.Deadline.Sub(c.now)-c.left, 0)+callTimeout, because(NothingFree))
+}
+
+func (c *chooser) awaitPause(resume time.Time) choice {
+	pause := resume.Sub(c.now)
+	if pause > c.left {
+		return rejectWith(rateLimited(pause))
+	}
+	return waitFor(c.v.changed, 0, rateLimited(pause))
+}

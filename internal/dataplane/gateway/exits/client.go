@@ -1,0 +1,29 @@
+package exits
+
+import (
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
+)
+
+// Client is who makes a request, and what its user name asks for. It does not change once it has been admitted.
+type Client struct {
+	Principal string
+	Password  gatewayapi.Digest
+	Filter    gatewayapi.Filter
+	// Selector is Filter as text. It is equal for equal filters.
+	Selector        string
+	Session, Target string
+	// Strict says that the session must never change its exit.
+	Strict bool
+	// Pin is the namespace/name of the only proxy to use, or empty. That is used whatever is held against it, and nothing is learned.
+	Pin       string
+	TTL, Wait time.Duration
+}
+
+func (c *Client) sessionKey() sessionKey { return sessionKey{c.Principal, c.Session} }
+
+// wants reports whether the user name of c selects p.
+func (c *Client) wants(p *proxy) bool {
+	return c.Filter.Matches(&p.spec.Proxy) && (c.Session == "" || p.spec.Rotating.KeepsSessions()) && (c.Pin == "" || c.Pin == p.spec.Name)
+}

@@ -1,0 +1,18 @@
+// Package exits decides which exit a request leaves through, and keeps what the requests show about the exits. It knows no HTTP.
+//
+// A Manager (manager.go) follows the operator's view (update.go, view.go) and reports to it (report.go). For one request, a Search
+// (search.go) hands out a Try (try.go) at a time, and takes it back with its outcome (responses.go, failures.go). Where an outcome is
+// unclear, it asks for a control request with a Check (check.go).
+//
+// choose.go has the order in which an exit is looked for:
+//
+//  1. A session resumes its lease (leases.go).
+//  2. Any other request gets the least loaded uncapped proxy (picker.go) of the lowest tier that is worth it (tiers.go), without asking.
+//  3. If the site holds exits back, a survey of them (survey.go) says what to wait for.
+//  4. Otherwise the operator is asked for a lease (ask.go), so that all replicas agree on sessions and caps.
+//
+// A request for a paced site then waits for its turn (turn.go). candidates.go says which proxies suit a request at all.
+//
+// One mutex guards all of this, because a choice reads the view, the leases and the evidence together. Only methods of Manager, Search,
+// Try and Check take it. The other types are its parts, and expect it to be held.
+package exits

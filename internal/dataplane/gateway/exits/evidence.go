@@ -1,0 +1,153 @@
+package exits
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
+	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
+	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
+)
+
+// confirmationTime is how long an exit stays out of use after the operator has taken its ban, until the cooldown is in the view.
+const confirmationTime = time.Second
+
+// evidence is what inspected responses have shown about the exits. Package blocks draws the conclusions, and evidence carries them out.
+type evidence struct {
+	view      *view
+	vendor    *vendorExits
+	reportDue timing.Signal
+
+	known *blocks.Table
+	// bans are those that the operator has not taken yet.
+	bans []pendingBan
+	// verdicts are those that a control request is under way for.
+	verdicts map[verdictKey]*pendingVerdict
+}
+
+type pendingBan struct {
+	gatewayapi.Ban
+	site  blocks.Key
+	until time.Time
+}
+
+func newEvidence(o Options, known *blocks.Table, v *view, vendor *vendorExits) *evidence {
+	return &evidence{view: v, vendor: vendor, reportDue: o.ReportDue, known: known, verdicts: map[verdictKey]*pendingVerdict{}}
+}
+
+// describe describes e to package blocks. A rotating proxy without a vendor's exit stands for a new one.
+func (ev *evidence) describe(e exit) blocks.Exit {
+	s := e.proxy.spec
+	if s.Rotating != nil || e.vendor != nil {
+		return blocks.Exit{ID: e.id(), Name: s.Name, Group: s.Group, Disposable: true}
+	}
+	return blocks.Exit{ID: s.ID, Name: s.Name, Group: s.Group, GroupSize: ev.view.picker.groupSizes[s.groupKey()], Joined: e.proxy.joined}
+}
+
+// about returns what is known about the exits of a namespace for host, which can be nil.
+func (ev *evidence) about(namespace, host string) *blocks.Site {
+	return ev.known.Get(blocks.Key{Namespace: namespace, Site: ev.view.siteOf(namespace, host).Key})
+}
+
+// open returns what is known about the site of t, for adding to it.
+func (ev *evidence) open(t *Try, now time.Time) *blocks.Site {
+	return ev.known.Open(t.siteKey(), t.host, t.client.Principal, now)
+}
+
+// ban bans exits for the site of t. It takes effect in this gateway at once, also while the operator is away.
+func (ev *evidence) ban(t *Try, exits []blocks.Exit, now time.Time) {
+	for _, e := range exits {
+		if e.Disposable { // it was given up when it was refused
+			continue
+		}
+		cooldown := ev.view.cooldown
+		if t.site.Spec != nil {
+			cooldown = cmp.Or(t.site.Spec.Cooldown(), cooldown)
+		}
+		until := now.Add(cooldown)
+		ev.open(t, now).Exclude(e.ID, until, now)
+		if len(ev.bans) < gatewayapi.MaxBans {
+			ban := gatewayapi.Ban{Name: e.Name, ID: e.ID, Principal: t.client.Principal, Host: t.host}
+			ev.bans = append(ev.bans, pendingBan{Ban: ban, site: t.siteKey(), until: until})
+		}
+		ev.reportDue.Send()
+	}
+}
+
+// carryOut acts on the outcome of a blocked response to t.
+func (ev *evidence) carryOut(t *Try, outcome blocks.Outcome, now time.Time) {
+	if outcome.Verdict == blocks.Refused {
+		ev.vendor.giveUp(t.vendor)
+	}
+	ev.ban(t, outcome.Bans, now)
+	ev.view.announce()
+}
+
+// pendingBans returns the bans for the next report. They stay pending until confirmBans.
+func (ev *evidence) pendingBans(now time.Time) (bans []gatewayapi.Ban) {
+	ev.bans = slices.DeleteFunc(ev.bans, func(b pendingBan) bool { return !b.until.After(now) })
+	for _, b := range ev.bans {
+		bans = append(bans, b.Ban)
+	}
+	return bans
+}
+
+// confirmBans notes that the operator has taken the first n pending bans.
+func (ev *evidence) confirmBans(n int, now time.Time) {
+	for _, b := range ev.bans[:n] {
+		if known := ev.known.Get(b.site); known != nil {
+			known.Shorten(b.ID, now.Add(confirmationTime))
+		}
+	}
+	ev.bans = slices.Delete(ev.bans, 0, n)
+}
+
+// blockedGroups returns the blocked groups for a report. With several principals, each gets its share of the room.
+func (ev *evidence) blockedGroups(now time.Time) (groups []gatewayapi.BlockedGroup) {
+	var counts fair.Counts
+	for b := range ev.known.Blocked() {
+		if counts.HasRoom(b.Principal, gatewayapi.MaxBlockedGroups, ev.view.shared) {
+			counts.Add(b.Principal, 1)
+			groups = append(groups, gatewayapi.BlockedGroup{
+				Namespace: b.Namespace, Group: b.Group, Host: b.Host, Principal: b.Principal, NextTrial: gatewayapi.MillisOf(max(b.NextTrial.Sub(now), 0)),
+			})
+		}
+	}
+	return groups
+}
+
+// forgiven are the exits and groups of one namespace that were unbanned for one target.
+type forgiven struct{ exits, groups map[string]bool }
+
+// unban forgets what is held against the proxies of unbans and against their groups.
+func (ev *evidence) unban(unbans []gatewayapi.Unban) {
+	if len(unbans) == 0 {
+		return
+	}
+	byTarget := map[blocks.Key]forgiven{}
+	for _, u := range unbans {
+		p := ev.view.picker.proxies[u.Name]
+		if p == nil {
+			continue
+		}
+		// The second key finds the other hosts of the target's Site.
+		for _, name := range [...]string{u.Target, ev.view.siteOf(p.spec.Namespace, u.Target).Key} {
+			key := blocks.Key{Namespace: p.spec.Namespace, Site: name}
+			if byTarget[key].exits == nil {
+				byTarget[key] = forgiven{exits: map[string]bool{}, groups: map[string]bool{}}
+			}
+			byTarget[key].exits[p.spec.ID] = true
+			byTarget[key].groups[p.spec.Group] = true
+		}
+	}
+	for key, known := range ev.known.All() {
+		for name := range (policy.Target{Host: known.Host()}).Names() {
+			f := byTarget[blocks.Key{Namespace: key.Namespace, Site: name}]
+			known.Forgive(f.exits, f.groups)
+		}
+		known.Forgive(byTarget[key].exits, byTarget[key].groups)
+	}
+}

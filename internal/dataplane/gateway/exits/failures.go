@@ -1,0 +1,127 @@
+package exits
+
+import "time"
+
+// Blame says who has caused a try to fail.
+type Blame uint8
+
+// The kinds of blame.
+const (
+	// BlameNobody is for an idle connection that was closed as it was reused, for a try that was cut, and for the client's own faults.
+	BlameNobody Blame = iota
+	BlameSite
+	// BlameUnclear is for a proxy that says that it cannot or will not reach the site. It counts against the proxy only if another one
+	// then reaches the site.
+	BlameUnclear
+	// BlameSuspected is the same, but the proxy is also avoided and probed at once. A slow site and a frozen proxy look alike.
+	BlameSuspected
+	BlameProxy
+	// BlameID is for an ID that its vendor cannot serve, and BlameAllIDs for one after which the request gives up on the vendor.
+	BlameID
+	BlameAllIDs
+	// BlameProhibition is for a site that the vendor does not allow.
+	BlameProhibition
+)
+
+// Certain reports whether the failure is known not to be the site's.
+func (b Blame) Certain() bool { return b >= BlameProxy }
+
+// failedTries is what the failures since the last response have left.
+type failedTries struct {
+	// proxies names those that have failed the request.
+	proxies []string
+	// suspects count against their proxies if another proxy reaches the site.
+	suspects []*Try
+}
+
+// Fail is End for a try that has got no usable response.
+func (t *Try) Fail(blame Blame) {
+	t.meter()
+	m := t.m
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	now := m.o.Clock.Now()
+	m.end(t, now)
+	t.request.noteFailure(t, blame, now)
+}
+
+func (r *request) noteFailure(t *Try, blame Blame, now time.Time) {
+	m := r.m
+	if t.client.Session != "" {
+		r.leaving = t
+	}
+	switch blame {
+	case BlameNobody:
+		return
+	case BlameSite:
+	case BlameUnclear:
+		r.failed.suspects = append(r.failed.suspects, t)
+	case BlameSuspected:
+		r.failed.suspects = append(r.failed.suspects, t)
+		m.health.avoid(t.proxy, now)
+	case BlameProxy:
+		m.health.avoid(t.proxy, now)
+		t.blame()
+	case BlameID:
+		m.vendor.giveUp(t.vendor)
+		return
+	case BlameAllIDs:
+		m.vendor.giveUp(t.vendor)
+	case BlameProhibition:
+		if t.client.Pin == "" {
+			m.evidence.open(t, now).Prohibit(t.spec.Group, now)
+			m.view.announce()
+		}
+	}
+	switch {
+	case t.vendor == nil || blame.Certain():
+		r.failed.proxies = append(r.failed.proxies, t.spec.Name)
+	case t.client.Session == "" && blame != BlameSite:
+		// Single exits of a vendor often fail, so the proxy stays a candidate. A session keeps its exit until another has reached the site.
+		m.vendor.giveUp(t.vendor)
+	}
+}
+
+func (t *Try) blame() {
+	t.blamed = true
+	t.m.o.Usage.AddFailedTry(t.UsageKey())
+}
+
+// ReachedSite notes that the site has responded through t, so that the earlier failures of the request were not the site's.
+func (t *Try) ReachedSite() {
+	t.activity.reach.Store(reachedSite)
+	failed := &t.request.failed
+	if len(failed.suspects) == 0 {
+		return
+	}
+	m := t.m
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	now := m.o.Clock.Now()
+	for _, suspect := range failed.suspects {
+		suspect.blame()
+		if suspect.vendor == nil || suspect.proxy != t.proxy {
+			m.health.strike(suspect, now)
+		}
+	}
+	failed.suspects = nil
+}
+
+// Opened is ReachedSite for a try that is the client's tunnel from now on.
+func (t *Try) Opened() {
+	t.ReachedSite()
+	t.Moved(0, 0) // the tunnel is not quiet before the client could use it
+	t.activity.reach.Store(openTunnel)
+}
+
+// Scouted is End for a try that Need.Scout has asked for, and that has opened its tunnel. The session moves to its proxy.
+func (t *Try) Scouted() {
+	t.ReachedSite()
+	t.meter()
+	m, r := t.m, t.request
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.end(t, m.o.Clock.Now())
+	m.vendor.giveUp(r.leaving.vendor)
+	r.scouted = t
+}

@@ -1,0 +1,164 @@
+package exits
+
+import (
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"k8s.io/utils/clock"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/accounting"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/operatorclient"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pacing"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
+)
+
+// callTimeout is how long a request waits beyond its own limit for something that is already on its way from the operator.
+const callTimeout = operatorclient.CallTimeout
+
+// Options configure a Manager. All are required.
+type Options struct {
+	Operator  *operatorclient.Client
+	Transport *transport.Transport
+	Pacing    *pacing.Queue
+	Usage     *accounting.Usage
+	Budgets   *accounting.Budgets
+	Sites     *site.Holder
+	// ReportDue is sent when something should be reported without delay.
+	ReportDue timing.Signal
+	// MaxStale is how long the view is used after the operator was last heard from.
+	MaxStale time.Duration
+	// MaxSessions bounds the sessions of one principal.
+	MaxSessions int
+	Clock       clock.WithTickerAndDelayedExecution
+}
+
+// Manager has all exits of one gateway. It is safe for concurrent use, and none of its methods blocks.
+type Manager struct {
+	o       Options
+	started time.Time
+	// shared repeats view.shared for those who do not hold the mutex.
+	shared atomic.Bool
+
+	mu       sync.Mutex
+	view     *view
+	tries    *openTries
+	vendor   *vendorExits
+	leases   *leases
+	evidence *evidence
+	surveys  surveyCache
+	demand   tierDemand
+	health   healthReport
+	acks     acknowledgements
+	// queued counts the requests in the operator's queue.
+	queued fair.Counts
+}
+
+// New returns a Manager that has no exit until it gets a snapshot.
+func New(o Options) *Manager {
+	m := &Manager{o: o, started: o.Clock.Now(), view: newView(o), tries: newOpenTries(), demand: newTierDemand(), health: newHealthReport()}
+	known := blocks.NewTable()
+	m.vendor = newVendorExits(o, known)
+	m.leases = newLeases(o, m.tries, m.vendor, m.expire)
+	m.evidence = newEvidence(o, known, m.view, m.vendor)
+	return m
+}
+
+// Ready reports whether the view is recent enough to serve from.
+func (m *Manager) Ready() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.view.fresh(m.o.Clock.Now())
+}
+
+// Shared reports whether the gateway serves more than one principal.
+func (m *Manager) Shared() bool { return m.shared.Load() }
+
+// Login is what the operator allows a client.
+type Login struct {
+	// Principal equals that of the client, but does not keep its whole user name in memory.
+	Principal string
+	// MaxTTL bounds sessions.
+	MaxTTL time.Duration
+	// MayInspect says that the operator has a CA.
+	MayInspect bool
+}
+
+// Authenticate checks the principal and the password of c.
+func (m *Manager) Authenticate(c *Client) (Login, *Refusal) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	login := m.view.loginOf(c)
+	switch {
+	case !m.view.fresh(m.o.Clock.Now()):
+		return Login{}, because(NotReady)
+	case login == nil:
+		return Login{}, because(InvalidCredentials)
+	}
+	return Login{Principal: login.Name, MaxTTL: m.view.maxTTL, MayInspect: m.view.hasAuthority}, nil
+}
+
+// HasExitIn reports whether c could get an exit of one of those namespaces, now or later.
+func (m *Manager) HasExitIn(c *Client, namespaces []string) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for k := range m.view.kinds(c) {
+		if slices.Contains(namespaces, k.namespace) {
+			return true
+		}
+	}
+	return false
+}
+
+// CutChecks makes the control requests that are under way fail.
+func (m *Manager) CutChecks() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.tries.cut(func(t *Try) bool { return t.purpose == forCheck })
+}
+
+// CutAll makes every try fail, including those that are still connecting, and allows no new one.
+func (m *Manager) CutAll() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.view.stopped = true
+	m.tries.cut(func(*Try) bool { return true })
+}
+
+// expire closes the connections under a lease on a capped proxy that could not be extended.
+func (m *Manager) expire(l *lease) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if l.proxy.spec.Capped && !l.granted.After(m.o.Clock.Now()) {
+		m.leases.cut(l)
+	}
+}
+
+// Stats are figures for metrics.
+type Stats struct {
+	// Connected says that the operator is delivering updates. ViewAge is the time since the last one, or 0 before the first.
+	Connected bool
+	ViewAge   time.Duration
+	// Available counts the proxies that take new connections, and Sessions those that are cached.
+	Available, Sessions int
+	// BlockedGroups counts a group once for each site that blocks it.
+	BlockedGroups int
+}
+
+// Stats returns the present figures.
+func (m *Manager) Stats() Stats {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	s := Stats{
+		Connected: m.view.connected, Available: m.view.picker.available, Sessions: len(m.leases.sessions), BlockedGroups: m.evidence.known.CountBlocked(),
+	}
+	if !m.view.heard.IsZero() {
+		s.ViewAge = m.o.Clock.Since(m.view.heard)
+	}
+	return s
+}

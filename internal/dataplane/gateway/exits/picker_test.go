@@ -1,0 +1,88 @@
+package exits
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"pgregory.net/rapid"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
+)
+
+func pickFrom(c *class, usable func(*proxy) bool) *proxy {
+	for _, r := range c.byTier(policy.AllTiers) {
+		if p := r.pick("", time.Time{}, usable); p != nil {
+			return p
+		}
+	}
+	return nil
+}
+
+func TestPicker_AgreesWithAScan(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		k, login := newPicker(), &gatewayapi.Principal{}
+		var open []*proxy
+		names, countries := rapid.IntRange(0, 40), rapid.SampledFrom([]string{"", "de", "fr"})
+		put := func(t *rapid.T, i int) {
+			k.put(&spec{Proxy: gatewayapi.Proxy{
+				Name: fmt.Sprint(i), ID: fmt.Sprint(i, rapid.Bool().Draw(t, "replaced")), Available: rapid.IntRange(0, 9).Draw(t, "available") < 9,
+				Attributes: map[string]string{"country": countries.Draw(t, "country")},
+				Tier:       rapid.SampledFrom([]policy.Tier{0, 0, 1, 9}).Draw(t, "tier"), Capped: rapid.IntRange(0, 9).Draw(t, "capped") == 9,
+			}}, nil)
+		}
+		for i := range names.Draw(t, "fleet") {
+			put(t, i)
+		}
+		t.Repeat(map[string]func(*rapid.T){
+			"put":    func(t *rapid.T) { put(t, names.Draw(t, "name")) },
+			"remove": func(t *rapid.T) { k.remove(fmt.Sprint(names.Draw(t, "name"))) },
+			"forget": func(*rapid.T) { k.forgetClasses() },
+			"close": func(t *rapid.T) {
+				if len(open) > 0 {
+					i := rapid.IntRange(0, len(open)-1).Draw(t, "connection")
+					open[i].addLoad(-1)
+					open = slices.Delete(open, i, i+1)
+				}
+			},
+			"pick": func(t *rapid.T) {
+				p := Client{Selector: countries.Draw(t, "country")}
+				if p.Selector != "" {
+					p.Filter.Selector = map[string]string{"country": p.Selector}
+				}
+				only := rapid.SampledFrom([]string{"", "", "3", "17"}).Draw(t, "usable")
+				usable := func(p *proxy) bool { return strings.HasSuffix(p.spec.Name, only) }
+				var candidates []*proxy
+				for _, c := range k.proxies {
+					if c.spec.Available && !c.spec.Capped && p.Filter.Matches(&c.spec.Proxy) && usable(c) {
+						candidates = append(candidates, c)
+					}
+				}
+				census := map[kind]int{}
+				for _, c := range k.proxies {
+					if p.Filter.Matches(&c.spec.Proxy) {
+						census[c.kind()]++
+					}
+				}
+				if counted := k.class(login, &p).census; !maps.Equal(counted, census) {
+					t.Fatalf("the class has counted %v, and a scan %v", counted, census)
+				}
+				got := pickFrom(k.class(login, &p), usable)
+				if got == nil && len(candidates) == 0 {
+					return
+				}
+				if !slices.Contains(candidates, got) || slices.ContainsFunc(candidates, func(c *proxy) bool {
+					return c.spec.Tier < got.spec.Tier || c.spec.Tier == got.spec.Tier && c.load < got.load
+				}) {
+					t.Fatalf("picked %+v of %d candidates", got, len(candidates))
+				}
+				got.addLoad(1)
+				open = append(open, got)
+			},
+		})
+	})
+}

@@ -1,0 +1,101 @@
+package exits
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
+	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
+)
+
+const (
+	// maxStrikes is for how many hosts in a row a proxy may fail before it is avoided for all.
+	maxStrikes = 3
+	// maxAvoidedHosts bounds the hosts for which one proxy is avoided.
+	maxAvoidedHosts = 64
+)
+
+// reputation is what this gateway's own traffic has shown about a proxy. It only changes the order: a proxy that is avoided is still used
+// when no other is left.
+type reputation struct {
+	everywhere timing.Backoff
+	byHost     map[string]*timing.Backoff
+	// strikes counts the hosts that were added to byHost since the last response through the proxy.
+	strikes int
+}
+
+func (rep *reputation) avoided(host string, now time.Time) bool {
+	if rep.everywhere.Active(now) {
+		return true
+	}
+	b := rep.byHost[host]
+	return b != nil && b.Active(now)
+}
+
+// strike avoids the proxy for host, and reports whether it seems to fail for every host.
+func (rep *reputation) strike(host string, now time.Time) (everywhere bool) {
+	b := rep.byHost[host]
+	if b == nil {
+		if len(rep.byHost) == 0 || len(rep.byHost) >= maxAvoidedHosts {
+			rep.byHost = map[string]*timing.Backoff{}
+		}
+		b = &timing.Backoff{}
+		rep.byHost[strings.Clone(host)] = b
+		rep.strikes++
+	}
+	b.Fail(now)
+	return rep.strikes >= maxStrikes
+}
+
+// credit notes a response from host.
+func (rep *reputation) credit(host string, now time.Time) {
+	rep.strikes = 0
+	rep.everywhere.Succeed(now)
+	if b := rep.byHost[host]; b != nil && !b.Active(now) {
+		delete(rep.byHost, host)
+	}
+}
+
+// healthReport has the names of the proxies that have failed or worked since the last report.
+type healthReport struct{ failing, working map[string]struct{} }
+
+func newHealthReport() healthReport {
+	return healthReport{failing: map[string]struct{}{}, working: map[string]struct{}{}}
+}
+
+// avoid avoids p for every host, and asks the operator to probe it.
+func (h *healthReport) avoid(p *proxy, now time.Time) {
+	p.reputation.everywhere.Fail(now)
+	h.failing[p.spec.Name] = struct{}{}
+}
+
+// strike avoids the proxy of t for its host, or for every host if it has failed several.
+func (h *healthReport) strike(t *Try, now time.Time) {
+	if everywhere := t.proxy.reputation.strike(t.host, now); everywhere {
+		h.avoid(t.proxy, now)
+	}
+}
+
+// noteData credits the proxy of t with what the site has sent since the last call. While new connections to a proxy fail, an old one
+// does not vouch for it.
+func (h *healthReport) noteData(t *Try, now time.Time) {
+	if !t.activity.hasNews() {
+		return
+	}
+	rep := &t.proxy.reputation
+	if first := t.activity.takeNews(); first {
+		rep.credit(t.host, now)
+	}
+	if !rep.everywhere.Active(now) && !t.proxy.removed {
+		h.working[t.spec.Name] = struct{}{}
+	}
+}
+
+func (h *healthReport) fill(r *gatewayapi.Report) {
+	r.Probe = slices.Collect(maps.Keys(h.failing))
+	r.Working = slices.Collect(maps.Keys(h.working))
+	clear(h.failing)
+	clear(h.working)
+}

@@ -1,0 +1,126 @@
+package exits
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/accounting"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
+	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
+)
+
+const (
+	// surveyLifetime is for how long requests share a survey without an open exit. Otherwise each waiting request would go through the
+	// whole fleet again and again, under the mutex that all principals need.
+	surveyLifetime = 100 * time.Millisecond
+	// maxAvoided bounds the proxies that one request for a lease names.
+	maxAvoided = 1000
+)
+
+// survey sums up the exits that an inspected request could have in some tiers.
+type survey struct {
+	// open says that the operator may have an exit for the request. avoid names those that it must not choose.
+	open  bool
+	avoid []string
+	// suspected and cooling say that some exit is, and groupLeft that some is not in a blocked group.
+	suspected, cooling, groupLeft bool
+	// resume is the first end of a pause, and trial the first trial of a blocked group. Each is zero if there is none.
+	resume, trial time.Time
+	// unpaid is a Budget that keeps the request from some exit, or nil. Such exits count for nothing else.
+	unpaid *accounting.BudgetAccount
+}
+
+// surveyCache has the recent surveys without an open exit. They are from since or later, and valid while changed is that of the view.
+type surveyCache struct {
+	byKey   map[surveyKey]*survey
+	since   time.Time
+	changed <-chan struct{}
+}
+
+type surveyKey struct {
+	login          gatewayapi.Digest
+	selector, host string
+	session        bool
+	tiers          policy.Tiers
+}
+
+// surveyKey returns false if the survey of r is its own.
+func (r *request) surveyKey(tiers policy.Tiers) (surveyKey, bool) {
+	common := len(r.failed.proxies) == 0 && len(r.passed.proxies) == 0 && !r.lastResort && !r.strict()
+	return surveyKey{login: r.client.Password, selector: r.client.Selector, host: r.query.Host, session: r.client.Session != "", tiers: tiers}, common
+}
+
+// find returns the survey that a request like r has just had, if it had no open exit, and otherwise nil.
+func (all *surveyCache) find(r *request, tiers policy.Tiers, now time.Time) *survey {
+	if all.byKey == nil {
+		return nil
+	}
+	if now.Sub(all.since) > surveyLifetime || all.changed != r.m.view.changed {
+		all.byKey = nil
+	}
+	if key, common := r.surveyKey(tiers); common {
+		return all.byKey[key]
+	}
+	return nil
+}
+
+func (all *surveyCache) keep(r *request, tiers policy.Tiers, s *survey, now time.Time) {
+	key, common := r.surveyKey(tiers)
+	if !common || s.open || len(s.avoid) == 0 {
+		return
+	}
+	if all.byKey == nil {
+		*all = surveyCache{byKey: map[surveyKey]*survey{}, since: now, changed: r.m.view.changed}
+	}
+	all.byKey[key] = s
+}
+
+func (r *request) survey(tiers policy.Tiers, now time.Time) *survey {
+	s := r.m.surveys.find(r, tiers, now)
+	if s == nil {
+		s = r.takeSurvey(tiers, now)
+		r.m.surveys.keep(r, tiers, s, now)
+	}
+	return s
+}
+
+// takeSurvey sums up the exits of r in those tiers. It takes time in proportion to their number.
+func (r *request) takeSurvey(tiers policy.Tiers, now time.Time) *survey {
+	s, v, host := &survey{}, r.m.view, r.query.Host
+	matching := v.classOf(r.client)
+	if matching == nil {
+		return s
+	}
+	for p := range matching.members(tiers) {
+		if !r.client.wants(p) || !v.siteAllows(p.spec.Namespace, host, p.tier) {
+			continue
+		}
+		if closed := p.closedBudget(r.client.Principal, now); closed != nil {
+			s.unpaid = cmp.Or(s.unpaid, closed)
+			continue
+		}
+		s.groupLeft = s.groupLeft || !r.m.evidence.about(p.spec.Namespace, host).IsBlocked(p.spec.Group)
+		standing, until := r.standing(exit{proxy: p}, now)
+		if standing == blocks.Blocked {
+			s.trial = timing.Earliest(s.trial, until)
+		}
+		switch {
+		case r.hasTried(p):
+		case v.cooldowns.of(p, host, now).Active():
+			s.cooling = true
+		case standing == blocks.Open, r.client.Session != "" && !refused(standing): // a session waits for its exit rather than move
+			s.open = true
+		default:
+			s.suspected = s.suspected || standing == blocks.Suspected
+			if standing == blocks.Paused {
+				s.resume = timing.Earliest(s.resume, until)
+			}
+			if len(s.avoid) < maxAvoided {
+				s.avoid = append(s.avoid, p.spec.Name)
+			}
+		}
+	}
+	return s
+}

@@ -1,0 +1,62 @@
+package exits
+
+import (
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/accounting"
+	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
+	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
+)
+
+// tierDemand counts the tries above tier 0 that have no lease, so that a pool of a lower tier can grow for them.
+type tierDemand struct {
+	byKey map[demandKey]*demand
+	// entries counts those of each principal.
+	entries fair.Counts
+}
+
+type demandKey struct {
+	login          gatewayapi.Digest
+	selector, host string
+	tier           policy.Tier
+}
+
+type demand struct {
+	client *Client
+	open   int
+}
+
+func newTierDemand() tierDemand { return tierDemand{byKey: map[demandKey]*demand{}} }
+
+// begin counts t, and returns the entry that must be told of its end. It returns nil if there is no room.
+func (all *tierDemand) begin(t *Try, shared bool) *demand {
+	key := demandKey{login: t.client.Password, selector: t.client.Selector, host: t.host, tier: t.spec.Tier}
+	d := all.byKey[key]
+	if d == nil {
+		if !all.entries.HasRoom(t.client.Principal, gatewayapi.MaxMovedUp, shared) {
+			return nil
+		}
+		d = &demand{client: t.client}
+		all.byKey[key] = d
+		all.entries.Add(t.client.Principal, 1)
+	}
+	d.open++
+	return d
+}
+
+// report returns the counts for a report. Requests that have come and gone since the last one count as one.
+func (all *tierDemand) report(v *view, budgets *accounting.Budgets, now time.Time) (counts []gatewayapi.MovedUp) {
+	for key, d := range all.byKey {
+		if login := v.loginOf(d.client); login != nil {
+			counts = append(counts, gatewayapi.MovedUp{
+				Principal: *login, Filter: d.client.Filter, Host: key.host, Tier: key.tier, Count: max(d.open, 1), Bars: budgets.Bars(login.Name, now),
+			})
+		}
+		if d.open == 0 {
+			delete(all.byKey, key)
+			all.entries.Add(d.client.Principal, -1)
+		}
+	}
+	return counts
+}

@@ -1,0 +1,61 @@
+package exits
+
+import (
+	"cmp"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
+)
+
+// lowestTier goes up the tiers of matching until one has a proxy for which suits is true, or is worth waiting for. A proxy that has failed
+// recently is the last choice of all tiers. If the choice is to ask, the operator may have a capped proxy, or else there is none.
+func (c *chooser) lowestTier(matching *class, suits func(*proxy) bool) choice {
+	r := c.r
+	var avoided *proxy
+	for tier, proxies := range matching.byTier(r.tiers()) {
+		var p *proxy
+		if !c.knownHeldBack(tier) {
+			p = proxies.pick(r.query.Host, c.now, suits)
+		}
+		if p != nil && !p.reputation.avoided(r.query.Host, c.now) {
+			return useTry(r.begin(p, nil, c.now))
+		}
+		avoided = cmp.Or(avoided, p)
+		if matching.isTop(tier) {
+			break
+		}
+		if stay, worthIt := c.stay(tier, proxies); worthIt {
+			return stay
+		}
+	}
+	if avoided != nil {
+		return useTry(r.begin(avoided, nil, c.now))
+	}
+	return choice{action: ask}
+}
+
+// knownHeldBack reports whether a request like this one has just found every exit of that tier held back, which saves a search.
+func (c *chooser) knownHeldBack(tier policy.Tier) bool {
+	r, recent := c.r, &c.r.m.surveys
+	if !r.inspected() || recent.find(r, r.tiers(), c.now) == nil && recent.find(r, policy.Only(tier), c.now) == nil {
+		return false
+	}
+	r.hindered = true
+	return true
+}
+
+// stay decides whether the request does better to wait for a tier in which the gateway has no proxy for it, or to ask for one, than to
+// pay more.
+func (c *chooser) stay(tier policy.Tier, proxies *tierList) (_ choice, worthIt bool) {
+	if c.r.inspected() && c.r.hindered {
+		switch s := c.r.survey(policy.Only(tier), c.now); {
+		case s.open:
+		case s.suspected:
+			return c.awaitCheck(), true
+		case !s.resume.IsZero() && s.resume.Sub(c.now) < c.left:
+			return c.awaitPause(s.resume), true
+		default:
+			return choice{}, false
+		}
+	}
+	return choice{action: ask}, proxies.hasCapped() && c.v.connected
+}

@@ -1,0 +1,180 @@
+package exits
+
+import (
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/accounting"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
+	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
+)
+
+// Try is one use of one exit for one host. It implements transport.User and message.TunnelMeter, whose methods any goroutine may call.
+// The others belong to the goroutine of its request.
+type Try struct {
+	m *Manager
+	// request is nil for a check, which can outlive it.
+	request *request
+	client  *Client
+	host    string
+	exit
+	// spec is the state of the proxy when it was chosen, with the credentials of the exit.
+	spec *spec
+	site site.Site
+	// lease is the one under which the proxy is used, or nil.
+	lease   *lease
+	purpose purpose
+	// stock and failing are as in transport.Route.
+	stock   *transport.Stock
+	failing bool
+
+	link     link
+	activity activity
+
+	// position is that in openTries.
+	position int
+	// trial says that the try goes through a group that is blocked for the site.
+	trial bool
+	// demand counts the try for lower tiers, unless it is nil.
+	demand *demand
+	// blamed says that the try is in the usage as a failure of the proxy.
+	blamed bool
+	// sequel is what End does about the response, and verdict what it has turned out to mean.
+	sequel  sequel
+	verdict *pendingVerdict
+}
+
+// purpose is what a try is for.
+type purpose uint8
+
+const (
+	// forRelay is for a tunnel, and for a plain request that is not inspected.
+	forRelay purpose = iota
+	forInspection
+	forCheck
+)
+
+// Proxy returns the state of the proxy when it was chosen. The caller must not change it.
+func (t *Try) Proxy() *gatewayapi.Proxy { return &t.spec.Proxy }
+
+// ExitName returns the name of the vendor's exit, or "" unless the proxy rotates.
+func (t *Try) ExitName() string {
+	if t.vendor == nil {
+		return ""
+	}
+	return t.vendor.Name
+}
+
+// Site returns what governs the host for this exit.
+func (t *Try) Site() site.Site { return t.site }
+
+func (t *Try) siteKey() blocks.Key { return blocks.Key{Namespace: t.spec.Namespace, Site: t.site.Key} }
+
+// UsageKey names the row of the usage that t counts in.
+func (t *Try) UsageKey() accounting.Key {
+	return accounting.Key{Proxy: t.spec.Name, Group: t.spec.usageGroup, Principal: t.client.Principal, Target: t.host}
+}
+
+// Blamed reports whether t is in the usage as a failure of its proxy.
+func (t *Try) Blamed() bool { return t.blamed }
+
+// Route says how to send the request. The connections of inspected requests are never shared between principals or sessions.
+func (t *Try) Route() transport.Route {
+	r := transport.Route{
+		ProxyID: t.spec.ID, Exit: t.ExitName(), Proxy: &t.spec.Upstream, Authorization: t.spec.authorization, Stock: t.stock, Failing: t.failing, User: t,
+	}
+	if t.purpose != forRelay {
+		r.Owner = transport.Owner{Principal: t.client.Principal, Session: t.client.Session}
+	}
+	return r
+}
+
+// Attach implements transport.User.
+func (t *Try) Attach(s transport.Stream) bool {
+	t.meter()
+	return t.link.set(s)
+}
+
+// Detach implements transport.User.
+func (t *Try) Detach(keep func()) bool {
+	t.meter()
+	t.m.mu.Lock()
+	defer t.m.mu.Unlock()
+	intact, current := t.link.set(nil), t.proxy.spec
+	// A capped proxy has no connection without a lease.
+	if !intact || current.Capped || !current.Serving || t.proxy.removed || t.overBudget(t.m.o.Clock.Now()) {
+		return false
+	}
+	keep()
+	return true
+}
+
+// Cut closes the connection of t, now or once it exists.
+func (t *Try) Cut() { t.link.cut() }
+
+// WasCut implements transport.User. The gateway cuts a try because of a ban, a failed probe, a Budget or the end of a lease.
+func (t *Try) WasCut() bool { return t.link.wasCut() }
+
+// Received implements transport.User.
+func (t *Try) Received() { t.activity.received.Add(1) }
+
+// Moved implements message.TunnelMeter.
+func (t *Try) Moved(up, down int) {
+	a, uptime := &t.activity, int64(t.m.o.Clock.Since(t.m.started))
+	a.moved.Store(uptime)
+	if up > 0 {
+		a.awaiting.Store(true)
+		a.sent.Store(uptime)
+	}
+	if down > 0 {
+		a.received.Add(1)
+		a.awaiting.Store(false)
+	}
+}
+
+// End gives the exit back, after the response has been closed. It returns the control request that the response calls for, or nil. That
+// begins only now, so that it does not exceed the proxy's cap.
+func (t *Try) End() *Check {
+	t.meter()
+	m := t.m
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	now := m.o.Clock.Now()
+	check := m.followUp(t, now)
+	if t.activity.mute() && !t.link.wasCut() {
+		m.health.strike(t, now)
+	}
+	m.end(t, now)
+	return check
+}
+
+// register counts t as under way.
+func (m *Manager) register(t *Try, now time.Time) {
+	t.stock = t.proxy.openStock()
+	t.failing = t.proxy.reputation.everywhere.Active(now)
+	m.tries.add(t)
+	t.proxy.addLoad(1)
+	m.vendor.use(t.vendor)
+	if t.lease != nil {
+		t.lease.users++
+	}
+}
+
+// end undoes register. The traffic of t has been metered, and its connection is closed or idle.
+func (m *Manager) end(t *Try, now time.Time) {
+	m.health.noteData(t, now)
+	m.tries.remove(t)
+	t.proxy.addLoad(-1)
+	if t.lease != nil {
+		m.leases.unuse(t.lease, now)
+	}
+	if t.demand != nil {
+		t.demand.open--
+	}
+	if t.trial {
+		m.evidence.open(t, now).End(m.evidence.describe(t.exit), now)
+		m.view.announce()
+	}
+	m.vendor.release(t.vendor, now)
+}

@@ -1,0 +1,181 @@
+package exits
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pacing"
+	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
+)
+
+// paced reports whether t must wait for a turn. The queue calls back into the Manager, so its mutex must not be held.
+func (t *Try) paced() bool {
+	return t.m.o.Pacing.Applies(t.siteKey(), t.site.RateLimit(), t.purpose != forRelay)
+}
+
+// ticket is the place in the queue for a try that has found its site paced.
+type ticket struct {
+	pacing.Request
+	t *Try
+	// keepsExit says that the try stays open while it waits. Otherwise it has ended, so that it does not count as load, and its request
+	// gets the first exit that is free.
+	keepsExit bool
+}
+
+// awaitTurn returns the try for the turn of the request, which has been given t. It returns nothing if the request must choose again.
+func (s *Search) awaitTurn(ctx context.Context, t *Try) (*Try, *Refusal) {
+	k := s.newTicket(t)
+	turn := s.r.m.o.Pacing.Await(ctx, &k.Request, s.r.query.Peer.Left)
+	granted := s.takeTurn(k, turn)
+	switch turn.Result {
+	case pacing.MoveUp:
+		s.MoveUp(t)
+	case pacing.TooLate:
+		return nil, rateLimited(turn.RetryAfter)
+	case pacing.Granted, pacing.Unsuited:
+	}
+	return granted, nil
+}
+
+// newTicket lets a try under a lease or through a rotating proxy, a trial and a pinned request keep their exit.
+func (s *Search) newTicket(t *Try) *ticket {
+	r, m := &s.r, s.r.m
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	now := m.o.Clock.Now()
+	if r.queued.IsZero() {
+		r.queued = now
+	}
+	k := ticketFor(t, r.queued, r.queued.Add(r.client.Wait))
+	k.MayMoveUp = r.hasDearer(t.spec.Tier, now)
+	if r.inspected() {
+		k.Deadline = r.query.Page.Deadline
+	}
+	if t.lease != nil || t.vendor != nil || t.trial || r.client.Pin != "" {
+		k.keepExit()
+		return k
+	}
+	m.end(t, now)
+	k.Line.Selector = r.client.Selector
+	k.Line.Tier = t.spec.Tier
+	k.Line.Without = strings.Join(r.failed.proxies, " ")
+	if r.inspected() {
+		k.Line.Without += "," + strings.Join(r.passed.proxies, " ")
+	}
+	if r.inspected() && r.lastResort {
+		k.Line.Priority = pacing.LastResort
+	}
+	return k
+}
+
+func ticketFor(t *Try, arrived, deadline time.Time) *ticket {
+	k := &ticket{t: t}
+	k.Request = pacing.Request{
+		Site: t.siteKey(), Host: t.host, Principal: t.client.Principal, Arrived: arrived, Deadline: deadline,
+		Line:  pacing.Line{Login: t.client.Password, Inspected: t.purpose != forRelay, Pinned: t.client.Pin != ""},
+		Offer: func(most int) ([]pacing.Exit, bool) { return t.m.offer(k, most) },
+	}
+	return k
+}
+
+func (k *ticket) keepExit() {
+	k.keepsExit = true
+	k.Line.Exit = k.t.exit.id()
+}
+
+// suits reports whether the turn may be one of p.
+func (k *ticket) suits(p *proxy, now time.Time) bool {
+	switch t, r := k.t, k.t.request; {
+	case !k.keepsExit:
+		return p.spec.Namespace == t.spec.Namespace && p.spec.Rotating == nil && r.mayTake(exit{proxy: p}, now)
+	case t.trial:
+		return true
+	case t.link.wasCut():
+		return false
+	case t.purpose == forCheck:
+		return true
+	case t.lease == nil:
+		return r.mayTake(t.exit, now)
+	default:
+		return r.mayUse(t.lease, now) && r.isOpen(t.exit, now)
+	}
+}
+
+func pacedExit(e exit) pacing.Exit {
+	s := e.proxy.spec
+	return pacing.Exit{ID: e.id(), Proxy: s.Name, ProxyID: s.ID, InPool: s.inPool()}
+}
+
+// offer is pacing.Request.Offer. Proxies that have failed recently are a last choice.
+func (m *Manager) offer(k *ticket, most int) (offered []pacing.Exit, more bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	t, now := k.t, m.o.Clock.Now()
+	switch {
+	case m.view.loginOf(t.client) == nil, k.keepsExit && !k.suits(t.proxy, now):
+		return nil, false
+	case k.keepsExit:
+		return []pacing.Exit{pacedExit(t.exit)}, false
+	}
+	var preferred, avoided []*proxy
+	for p := range m.view.classOf(t.client).members(policy.Only(k.Line.Tier)) {
+		switch {
+		case !k.suits(p, now):
+		case p.reputation.avoided(t.host, now):
+			avoided = append(avoided, p)
+		default:
+			preferred = append(preferred, p)
+		}
+		if more = len(preferred) == most; more {
+			break
+		}
+	}
+	for _, p := range preferred {
+		p.addLoad(0) // the next offer begins with other proxies
+	}
+	if len(preferred) == 0 {
+		preferred = avoided[:min(len(avoided), most)]
+	}
+	for _, p := range preferred {
+		offered = append(offered, pacedExit(exit{proxy: p}))
+	}
+	return offered, more
+}
+
+// takeTurn returns the try for turn. It returns nil if none was granted, or its exit has become unusable.
+func (s *Search) takeTurn(k *ticket, turn pacing.Turn) *Try {
+	r, m := &s.r, s.r.m
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	p, now := k.t.proxy, m.o.Clock.Now()
+	if !k.keepsExit {
+		p = m.view.picker.proxies[turn.Exit.Proxy]
+	}
+	granted := turn.Result == pacing.Granted && p != nil && p.spec.ID == turn.Exit.ProxyID
+	switch suits := granted && k.suits(p, now) && m.view.sees(r.client, p) && m.view.fresh(now); {
+	case suits && k.keepsExit:
+		return k.t
+	case suits:
+		return r.begin(p, nil, now)
+	case k.keepsExit:
+		m.end(k.t, now)
+	}
+	return nil
+}
+
+// AwaitTurn waits for a turn of the exit of c if its site is paced. It reports false if there is none.
+func (c *Check) AwaitTurn(ctx context.Context) bool {
+	return !c.Try.paced() || c.Try.m.o.Pacing.Await(ctx, &c.newTicket().Request, func() bool { return false }).Result == pacing.Granted
+}
+
+func (c *Check) newTicket() *ticket {
+	m := c.Try.m
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	now := m.o.Clock.Now()
+	k := ticketFor(c.Try, now, now.Add(MaxWait))
+	k.keepExit()
+	k.Line.Priority = pacing.Control
+	return k
+}

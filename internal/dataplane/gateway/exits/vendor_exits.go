@@ -1,0 +1,170 @@
+package exits
+
+import (
+	"container/list"
+	"slices"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
+	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/rotating"
+)
+
+// maxSitesPerExit bounds the sites whose evidence is removed with an exit. At further ones it expires by itself.
+const maxSitesPerExit = 8
+
+// vendorExit is one exit of a rotating proxy. A session gets its exit from the operator, and the gateway makes all others.
+type vendorExit struct {
+	rotating.Exit
+	proxy     *proxy
+	principal string
+	// host is the one that the exit was made for, or empty if it is a session's.
+	host    string
+	expires time.Time
+	// users counts the tries and leases that have the exit.
+	users int
+	state vendorExitState
+	// reuse is zero if no other request may have the exit. idle is nil while it is in use.
+	reuse reuseKey
+	idle  *list.Element
+	// sites have evidence about the exit.
+	sites []blocks.Key
+	// spec is base with the finished credentials.
+	base, spec *spec
+}
+
+type vendorExitState uint8
+
+const (
+	usable vendorExitState = iota
+	// spent means that the exit must not be used again, and banned also that its connections must be closed at once.
+	spent
+	banned
+)
+
+func (e *vendorExit) addSite(key blocks.Key) {
+	if len(e.sites) < maxSitesPerExit && !slices.Contains(e.sites, key) {
+		e.sites = append(e.sites, key)
+	}
+}
+
+// vendorExits are the exits that are in use or idle.
+type vendorExits struct {
+	known     *blocks.Table
+	transport *transport.Transport
+	reportDue timing.Signal
+
+	byName map[string]*vendorExit
+	idle   idleExits
+	// givenUp has the exits of sessions for the next report, and notices counts those that the operator has announced as spent.
+	givenUp []gatewayapi.SpentExit
+	notices uint64
+}
+
+func newVendorExits(o Options, known *blocks.Table) *vendorExits {
+	return &vendorExits{known: known, transport: o.Transport, reportDue: o.ReportDue, byName: map[string]*vendorExit{}, idle: newIdleExits()}
+}
+
+func (all *vendorExits) add(e *vendorExit) *vendorExit {
+	all.byName[e.Name] = e
+	e.proxy.ids.Hold(e.Number)
+	return e
+}
+
+// use counts a user of e, which can be nil.
+func (all *vendorExits) use(e *vendorExit) {
+	if e != nil {
+		all.idle.remove(e)
+		e.users++
+	}
+}
+
+// useGranted returns the exit that the operator has given a session on p, and counts a user of it.
+func (all *vendorExits) useGranted(granted *gatewayapi.VendorExit, p *proxy, principal string, now time.Time) *vendorExit {
+	e := all.byName[granted.Name]
+	if e == nil {
+		e = all.add(&vendorExit{Exit: granted.Exit, proxy: p, principal: principal, expires: now.Add(granted.Left.Duration())})
+	}
+	all.use(e)
+	return e
+}
+
+// release undoes use. An exit without users becomes idle or is forgotten.
+func (all *vendorExits) release(e *vendorExit, now time.Time) {
+	if e == nil {
+		return
+	}
+	e.users--
+	switch {
+	case e.users > 0:
+	case e.state != usable || e.reuse == (reuseKey{}) || !e.expires.After(now):
+		all.forget(e)
+	default:
+		if oldest := all.idle.put(e); oldest != nil {
+			all.forget(oldest)
+		}
+	}
+}
+
+// forget removes all that is kept about e, which has no users.
+func (all *vendorExits) forget(e *vendorExit) {
+	e.state = max(e.state, spent)
+	all.idle.remove(e)
+	delete(all.byName, e.Name)
+	e.proxy.ids.Release(e.Number)
+	for _, key := range e.sites {
+		all.known.Get(key).Forget(e.Name)
+	}
+	all.transport.DropExit(e.Name)
+}
+
+// sweep forgets the idle exits that are too old.
+func (all *vendorExits) sweep(now time.Time) {
+	for _, e := range all.byName {
+		if e.idle != nil && !e.expires.After(now) {
+			all.forget(e)
+		}
+	}
+}
+
+// giveUp takes e, which can be nil, out of use because of what this gateway has seen. The operator then moves its session, if any.
+func (all *vendorExits) giveUp(e *vendorExit) {
+	if e == nil || e.state != usable {
+		return
+	}
+	all.retire(e, spent)
+	if e.host == "" {
+		all.givenUp = append(all.givenUp, gatewayapi.SpentExit{Name: e.Name, Principal: e.principal})
+		all.reportDue.Send()
+	}
+}
+
+func (all *vendorExits) retire(e *vendorExit, state vendorExitState) {
+	e.state = max(e.state, state)
+	if e.idle != nil {
+		all.forget(e)
+	}
+}
+
+// apply takes the exits that the operator has announced out of use.
+func (all *vendorExits) apply(s gatewayapi.SpentExit) {
+	all.notices++
+	state := spent
+	if s.Banned {
+		state = banned
+	}
+	if s.Name != "" {
+		if e := all.byName[s.Name]; e != nil && e.principal == s.Principal {
+			all.retire(e, state)
+		}
+		return
+	}
+	for _, e := range all.byName {
+		if e.host != "" && e.principal == s.Principal && e.proxy.spec.Name == s.Proxy && (policy.Target{Host: e.host}).CoveredBy(s.Target) {
+			all.retire(e, state)
+		}
+	}
+}

@@ -1,0 +1,67 @@
+package exits
+
+import (
+	"crypto/sha256"
+	"runtime"
+	"testing"
+	"time"
+
+	"k8s.io/utils/clock"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/accounting"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pacing"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
+	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
+)
+
+// A million connections would take too long, so the test drives the searches without sockets. Of every three IDs, the site refuses one
+// that has worked and one that has not, and a client reports the third.
+func TestVendor_MemoryIsFlatOverAMillionBannedIDs(t *testing.T) {
+	tier.Full(t, "it uses a million IDs")
+	sites := &site.Holder{}
+	m := New(Options{
+		Transport: transport.New(transport.Options{}), Pacing: pacing.New(pacing.Options{}), Budgets: accounting.NewBudgets(""), Sites: sites, Clock: clock.RealClock{},
+	})
+	client := &Client{Password: sha256.Sum256(nil)}
+	m.Apply(&gatewayapi.Update{
+		Epoch: "e", Settings: &gatewayapi.Settings{Logins: []gatewayapi.Login{{Digest: sha256.Sum256(nil)}}, Authority: "ca"},
+		Proxies: []gatewayapi.Proxy{
+			{Name: "ns/vendor", ID: "vendor", Available: true, Rotating: fleet.RotatingSpec(&v1alpha1.Rotating{Username: "u-{id}"})},
+			{Name: "ns/banned", ID: "banned", Available: true},
+		},
+		Cooldowns: []gatewayapi.Cooldown{{Owner: "banned", Target: "shop.test", Banned: true, Left: 3_600_000}},
+	}, true)
+	use := func(ids int) (heap int64) {
+		for n := range ids {
+			var search Search
+			search.Begin(m, Query{Client: client, Host: "shop.test", Page: Page{Address: "shop.test:443"}})
+			try, refusal := search.Acquire(t.Context(), Need{})
+			if refusal != nil || try.ExitName() == "" {
+				t.Fatalf("request %d got %+v and %+v, want an exit of the vendor", n, try, refusal)
+			}
+			if n%3 != 1 {
+				try.Normal(site.Summary{Grade: site.Served})
+			}
+			if now := time.Now(); n%3 == 2 {
+				m.Apply(&gatewayapi.Update{Epoch: "e", Spent: []gatewayapi.SpentExit{{Name: try.ExitName(), Banned: true}}}, false)
+			} else {
+				m.evidence.carryOut(try, m.evidence.open(try, now).Refuse(m.evidence.describe(try.exit), now), now)
+			}
+			try.End()
+		}
+		runtime.GC()
+		var stats runtime.MemStats
+		runtime.ReadMemStats(&stats)
+		return int64(stats.HeapAlloc)
+	}
+	before := use(1000)
+	grown := use(1_000_000) - before
+	t.Logf("the heap has grown by %d bytes", grown)
+	if grown > 1<<20 || m.vendor.notices != 333_666 || len(m.evidence.bans) > 0 {
+		t.Errorf("the heap has grown by %d bytes, with %d notices and %d pending bans", grown, m.vendor.notices, len(m.evidence.bans))
+	}
+}

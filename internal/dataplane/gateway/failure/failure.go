@@ -1,0 +1,128 @@
+// Package failure has the responses that the gateway itself gives. docs/reference/gateway.md lists their codes.
+package failure
+
+import (
+	"math"
+	"net/http"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/budget"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/accounting"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/issuer"
+	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/proxyspec"
+)
+
+func of(status int, code, text string) *message.Failure {
+	return &message.Failure{Status: status, Code: code, Text: text}
+}
+
+func retryLater(code, text string) *message.Failure {
+	return &message.Failure{Status: http.StatusServiceUnavailable, Code: code, Text: text, RetryAfter: 2}
+}
+
+// The responses to a client that is not admitted.
+var (
+	// InvalidCredentials is no 407, which would make browsers hang.
+	InvalidCredentials = of(http.StatusForbidden, "invalid_credentials", "the user name or password is wrong; get them from /v1/access, because an API token is not a gateway password")
+	Overloaded         = retryLater("overloaded", "the gateway has reached --max-connections")
+	TooManyOfPrincipal = retryLater("overloaded", "this principal has reached --max-connections-per-principal")
+	ShareUsedUp        = retryLater("overloaded", "this principal has its share of --max-connections")
+	NoAuthority        = of(http.StatusBadRequest, "invalid_parameter", issuer.ErrNoAuthority.Error())
+	NoIntermediate     = retryLater("not_ready", issuer.ErrNoIntermediate.Error())
+)
+
+// InvalidParameter says what is wrong with a key of the user name.
+func InvalidParameter(key, problem string) *message.Failure {
+	return of(http.StatusBadRequest, "invalid_parameter", key+" in the user name "+problem)
+}
+
+// Prohibited is the response of the filter for internal destinations.
+var Prohibited = of(http.StatusForbidden, "destination_prohibited", "the destination is a local or private address that --allow-destinations does not allow")
+
+// The responses to a request whose last try has failed.
+var (
+	UpstreamFailed  = of(http.StatusBadGateway, "upstream_failed", "the upstream proxy could not be reached or closed the connection")
+	UpstreamRefused = of(http.StatusBadGateway, "upstream_refused", "the upstream proxy rejected its credentials or this destination, or it or the site asked for payment (402)")
+	UpstreamTimeout = of(http.StatusGatewayTimeout, "upstream_timeout", "the upstream proxy did not respond in time")
+	SiteUnreachable = of(http.StatusBadGateway, "destination_unavailable", "the upstream proxy cannot reach the destination")
+	SiteUntrusted   = of(http.StatusBadGateway, "tls_certificate_error", "the site's certificate is expired, is for another name, or does not lead to a public root or to the gateway's --site-ca-file; no request was sent")
+	SiteHandshake   = of(http.StatusBadGateway, "tls_protocol_error", "the TLS handshake with the site failed; a Site with passthrough leaves the handshake to the client")
+	SiteSilent      = of(http.StatusGatewayTimeout, "http_response_timeout", "the site did not respond in time")
+	SiteReset       = of(http.StatusBadGateway, "connection_terminated", "the site or the proxy closed the connection without a response")
+	SiteTimeout     = of(http.StatusGatewayTimeout, "connection_timeout", "the upstream proxy timed out reaching the destination")
+)
+
+// OfVendor passes on what a vendor has said.
+func OfVendor(e *proxyspec.VendorError) *message.Failure {
+	switch e.Meaning {
+	case proxyspec.Exhausted:
+		return accountExhausted("the vendor's account is exhausted: " + e.Error())
+	case proxyspec.NoExit:
+		return of(http.StatusBadGateway, "no_exit", "the vendor has no exit for this request: "+e.Error())
+	default:
+		return of(http.StatusBadGateway, "site_prohibited", "the vendor does not allow this site: "+e.Error())
+	}
+}
+
+// NothingFree is the response to a request that has found no exit in time.
+var NothingFree = retryLater("no_match", "every matching proxy is at capacity, in cooldown or unavailable")
+
+var byReason = map[exits.Reason]*message.Failure{
+	exits.NothingFree:        NothingFree,
+	exits.NothingMatches:     of(http.StatusServiceUnavailable, "no_match", "no proxy matches the selector in the user name; values are case-sensitive, and a session cannot use a vendor without IDs"),
+	exits.NotReady:           retryLater("not_ready", "the gateway cannot reach the operator, or the operator cannot reach its lease store"),
+	exits.InvalidCredentials: InvalidCredentials,
+	exits.TooManySessions:    retryLater("overloaded", "this principal has reached --max-sessions; reuse session IDs or lower ttl"),
+	exits.TooManyLeases:      retryLater("overloaded", "the operator has reached --max-leases, or this principal has its share of it"),
+	exits.SessionMismatch:    InvalidParameter("session", "was started with a different selector; use another ID"),
+	exits.SessionLost:        of(http.StatusServiceUnavailable, "session_lost", "the proxy of this strict session is gone or in cooldown, or its vendor's exit was dropped or is too old; use another ID"),
+	exits.PinUnknown:         of(http.StatusServiceUnavailable, "no_match", "the pinned proxy does not exist, or the principal or the selector excludes it"),
+	exits.PinUnavailable:     retryLater("no_match", "the pinned proxy is not available"),
+	exits.AboveMaxTier:       of(http.StatusServiceUnavailable, "no_match", "every matching proxy is in a higher tier than the maxTier of the host's Site"),
+}
+
+// OfRefusal explains why a request gets no exit.
+func OfRefusal(r *exits.Refusal) *message.Failure {
+	switch r.Reason {
+	case exits.RateLimited:
+		return &message.Failure{
+			Status: http.StatusServiceUnavailable, Code: "rate_limited", RetryAfter: max(int(math.Ceil(r.RetryAfter.Seconds())), 1),
+			Text: "the site's rate limit leaves this request no turn within its wait",
+		}
+	case exits.OverBudget:
+		return budgetExhausted(r.Budget)
+	case exits.AccountExhausted:
+		return accountExhausted(r.Detail)
+	default:
+		return byReason[r.Reason]
+	}
+}
+
+func accountExhausted(reason string) *message.Failure {
+	return &message.Failure{Status: http.StatusServiceUnavailable, Code: "account_exhausted", Text: reason, RetryAfter: 30}
+}
+
+// CodeBudgetExhausted is that of the responses which name a Budget.
+const CodeBudgetExhausted = "budget_exhausted"
+
+func budgetExhausted(b accounting.BudgetStatus) *message.Failure {
+	name := b.Spec.Namespace + "/" + b.Spec.Name
+	switch b.State {
+	case budget.Withheld:
+		return retryLater(CodeBudgetExhausted, "the rest of the Budget "+name+" is reserved for a gateway that has stopped reporting, for at most five minutes")
+	case budget.Spent:
+		_, end := b.Spec.Period.Around(b.At)
+		text := "the Budget " + name + " is spent; it refills at " + end.Format(time.RFC3339) + ", or when its limit is raised"
+		return &message.Failure{Status: http.StatusServiceUnavailable, Code: CodeBudgetExhausted, Text: text, RetryAfter: 60}
+	default:
+		return retryLater(CodeBudgetExhausted, "the gateway has used its part of the Budget "+name+", and gets no more while the operator or its lease store is unavailable")
+	}
+}
+
+// Ending describes f for the log of requests.
+func Ending(f *message.Failure) gatewayapi.Ending {
+	return gatewayapi.Ending{Result: gatewayapi.Failed, Status: f.Status, Error: f.Code}
+}

@@ -1,0 +1,37 @@
+package filter
+
+import (
+	"net/netip"
+	"strings"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+)
+
+// publicDestination rejects a host that is local or private without a DNS lookup. The upstream proxy judges what other names resolve to.
+func publicDestination(internal func(netip.Addr) bool) Filter {
+	return func(req *pipeline.Request) *message.Failure {
+		if isInternal(message.CanonicalHost(req.Host), internal) {
+			return failure.Prohibited
+		}
+		return nil
+	}
+}
+
+func isInternal(host string, internal func(netip.Addr) bool) bool {
+	last := host[strings.LastIndexByte(host, '.')+1:]
+	if last == "localhost" {
+		return internal(netip.AddrFrom4([4]byte{127, 0, 0, 1}))
+	}
+	// Resolvers read a name that ends in a number, such as 127.1 or 0x7f000001, as an address.
+	digits := "0123456789"
+	if hex, is := strings.CutPrefix(last, "0x"); is {
+		last, digits = hex, "0123456789abcdef"
+	}
+	if strings.Trim(last, digits) != "" && !strings.Contains(host, ":") {
+		return false
+	}
+	a, err := netip.ParseAddr(host)
+	return err != nil || internal(a)
+}

@@ -1,0 +1,50 @@
+// Package filter decides what a client may fetch. A request that a filter rejects costs no exit, turn or Budget.
+package filter
+
+import (
+	"context"
+	"net/netip"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+)
+
+// Filter returns the response to a request that must not be sent, and otherwise nil. It does not block.
+type Filter func(*pipeline.Request) *message.Failure
+
+// Options configure the filters.
+type Options struct {
+	// Internal reports whether clients must not ask for an address.
+	Internal func(netip.Addr) bool
+}
+
+// Stage applies the filters to each request, and passes it on if none rejects it.
+type Stage struct {
+	filters []Filter
+	next    pipeline.Stage
+}
+
+// New returns the stage with all filters, in their order.
+func New(o Options, next pipeline.Stage) *Stage {
+	return &Stage{next: next, filters: []Filter{
+		publicDestination(o.Internal),
+	}}
+}
+
+// Check returns the response of the first filter that rejects req, or nil. It is also for a tunnel that is opened only to be inspected.
+func (s *Stage) Check(req *pipeline.Request) *message.Failure {
+	for _, filter := range s.filters {
+		if rejected := filter(req); rejected != nil {
+			return rejected
+		}
+	}
+	return nil
+}
+
+// RoundTrip implements pipeline.Stage.
+func (s *Stage) RoundTrip(ctx context.Context, req *pipeline.Request) (*message.Response, *message.Failure) {
+	if rejected := s.Check(req); rejected != nil {
+		return nil, rejected
+	}
+	return s.next.RoundTrip(ctx, req)
+}

@@ -1,0 +1,157 @@
+// Package operatorclient is the gateway's side of the protocol in package gatewayapi.
+package operatorclient
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/go-json-experiment/json"
+	"github.com/go-logr/logr"
+	"k8s.io/utils/clock"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
+)
+
+const (
+	// CallTimeout bounds a request to the operator, apart from the time that it asks to wait.
+	CallTimeout = 3 * time.Second
+	// MaxQueued is how many requests for leases may wait in the operator's queue, where each takes a connection.
+	MaxQueued = 256
+	// paceTimeout bounds a request for turns.
+	paceTimeout      = time.Second
+	maxResponseBytes = 16 << 20
+)
+
+// Options configure a Client.
+type Options struct {
+	// API is the operator's URL, Token is GATEWAY_TOKEN, and TLS applies to an https URL.
+	API, Token string
+	TLS        *tls.Config
+	Clock      clock.Clock
+	Log        logr.Logger
+}
+
+// Client is safe for concurrent use. Its calls block until the operator has responded, their time is over, or ctx ends. It logs and
+// counts those that fail.
+type Client struct {
+	url, query, authorization string
+	// leases has a connection limit of its own, so that requests for leases cannot hold up the watch or a report.
+	leases, control *http.Client
+	calls           *callLog
+	clock           clock.Clock
+	log             logr.Logger
+}
+
+// New returns the client of a gateway with a new random ID.
+func New(o Options) *Client {
+	client := func(connections int) *http.Client {
+		return &http.Client{
+			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+			Transport: &http.Transport{
+				DialContext: (&net.Dialer{Timeout: CallTimeout}).DialContext, TLSClientConfig: o.TLS, TLSHandshakeTimeout: CallTimeout,
+				MaxConnsPerHost: connections, MaxIdleConnsPerHost: 32, IdleConnTimeout: time.Minute,
+			},
+		}
+	}
+	return &Client{
+		url: strings.TrimSuffix(o.API, "/"), query: "?id=" + rand.Text(), authorization: "Bearer " + o.Token, leases: client(MaxQueued + 64), control: client(4),
+		calls: newCallLog(o.Clock, o.Log), clock: o.Clock, log: o.Log,
+	}
+}
+
+// FailedCalls counts the calls that have failed, by their kind. It has every kind.
+func (c *Client) FailedCalls() map[string]int64 { return c.calls.failures() }
+
+// Close closes the idle connections. The client stays usable.
+func (c *Client) Close() {
+	c.leases.CloseIdleConnections()
+	c.control.CloseIdleConnections()
+}
+
+// do returns the body of a successful response.
+func (c *Client) do(ctx context.Context, client *http.Client, method, path string, body []byte) (io.ReadCloser, error) {
+	req, err := http.NewRequestWithContext(ctx, method, c.url+path+c.query, bytes.NewReader(body))
+	if err != nil {
+		return nil, err
+	}
+	req.Header.Set("Authorization", c.authorization)
+	resp, err := client.Do(req)
+	if err != nil {
+		return nil, errors.Unwrap(err) // without the URL
+	}
+	if resp.StatusCode == http.StatusOK {
+		return resp.Body, nil
+	}
+	defer func() { _ = resp.Body.Close() }()
+	if resp.StatusCode == http.StatusUnauthorized {
+		return nil, errors.New("the operator rejected GATEWAY_TOKEN; it must be the same for both, and the operator must support gateways")
+	}
+	var problem struct {
+		Message string `json:"message"`
+	}
+	_ = json.UnmarshalRead(io.LimitReader(resp.Body, 1024), &problem)
+	return nil, fmt.Errorf("the operator responded with status %d: %s", resp.StatusCode, problem.Message)
+}
+
+func (c *Client) post(ctx context.Context, client *http.Client, path string, wait time.Duration, in, out any) (err error) {
+	defer func() { c.calls.note(strings.TrimPrefix(path, gatewayapi.Prefix), err) }()
+	ctx, cancel := context.WithTimeout(ctx, wait+CallTimeout)
+	defer cancel()
+	message, err := json.Marshal(in)
+	if err != nil {
+		return err
+	}
+	body, err := c.do(ctx, client, http.MethodPost, path, message)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = body.Close() }()
+	return json.UnmarshalRead(io.LimitReader(body, maxResponseBytes), out)
+}
+
+// Lease asks for a lease.
+func (c *Client) Lease(ctx context.Context, req *gatewayapi.LeaseRequest) (*gatewayapi.LeaseResponse, error) {
+	var resp gatewayapi.LeaseResponse
+	return &resp, c.post(ctx, c.leases, gatewayapi.LeasePath, req.Wait.Duration(), req, &resp)
+}
+
+// Sign asks for an intermediate certificate, and returns its chain.
+func (c *Client) Sign(ctx context.Context, publicKey []byte) ([][]byte, error) {
+	var resp gatewayapi.SignResponse
+	err := c.post(ctx, c.control, gatewayapi.SignPath, 0, gatewayapi.SignRequest{PublicKey: publicKey}, &resp)
+	return resp.Chain, err
+}
+
+// Pace asks for turns. The result has an entry for each site and line of req.
+func (c *Client) Pace(ctx context.Context, req *gatewayapi.PaceRequest) ([]gatewayapi.SiteTurns, error) {
+	ctx, cancel := context.WithTimeout(ctx, paceTimeout)
+	defer cancel()
+	var resp gatewayapi.PaceResponse
+	if err := c.post(ctx, c.control, gatewayapi.PacePath, 0, req, &resp); err != nil {
+		return nil, err
+	}
+	if !resp.Answers(req) {
+		return nil, errors.New("the operator's turns do not match the request")
+	}
+	return resp.Sites, nil
+}
+
+// Report sends a report.
+func (c *Client) Report(ctx context.Context, r *gatewayapi.Report) (*gatewayapi.ReportResponse, error) {
+	var resp gatewayapi.ReportResponse
+	return &resp, c.post(ctx, c.control, gatewayapi.ReportPath, 0, r, &resp)
+}
+
+// Recent responds to a query for recent requests.
+func (c *Client) Recent(ctx context.Context, r *gatewayapi.RecentResponse) error {
+	return c.post(ctx, c.leases, gatewayapi.RecentPath, 0, r, &struct{}{})
+}

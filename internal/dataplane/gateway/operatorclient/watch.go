@@ -1,0 +1,76 @@
+package operatorclient
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"net/http"
+	"time"
+
+	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
+)
+
+const (
+	// watchTimeout is how long a watch may be silent.
+	watchTimeout = 5 * gatewayapi.Heartbeat
+	// maxReconnectDelay is short because a new leader acknowledges bans without waiting for gateways that it does not know yet.
+	firstReconnectDelay, maxReconnectDelay = 50 * time.Millisecond, 400 * time.Millisecond
+)
+
+var errSilent = errors.New("the operator stopped sending updates")
+
+// Follow keeps a watch open until ctx ends. It passes each update to apply, and calls lost whenever a watch has ended or could not begin.
+func (c *Client) Follow(ctx context.Context, apply func(u *gatewayapi.Update, snapshot bool), lost func()) {
+	logged := ""
+	for delay := firstReconnectDelay; ; delay = min(2*delay, maxReconnectDelay) {
+		err := c.watch(ctx, func(u *gatewayapi.Update, snapshot bool) {
+			apply(u, snapshot)
+			if snapshot {
+				c.log.Info("connected to the operator", "proxies", len(u.Proxies), "epoch", u.Epoch)
+				logged = ""
+				delay = firstReconnectDelay
+			}
+		})
+		lost()
+		if ctx.Err() != nil {
+			return
+		}
+		if err.Error() != logged {
+			logged = err.Error()
+			c.log.Error(err, "not connected to the operator; retrying")
+		}
+		c.Close()                                            // its connections may lead to a replica that no longer leads
+		timer := c.clock.NewTimer(delay/2 + rand.N(delay/2)) //nolint:gosec // spreads reconnections
+		select {
+		case <-timer.C():
+		case <-ctx.Done():
+			timer.Stop()
+		}
+	}
+}
+
+// watch passes updates to apply until the stream fails or ctx ends.
+func (c *Client) watch(ctx context.Context, apply func(u *gatewayapi.Update, snapshot bool)) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	silence := time.AfterFunc(watchTimeout, func() { cancel(errSilent) }) //nolint:forbidigo // a network timeout, like those of the transport
+	defer silence.Stop()
+	body, err := c.do(ctx, c.control, http.MethodGet, gatewayapi.WatchPath, nil)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = body.Close() }()
+	decoder := jsontext.NewDecoder(body)
+	for snapshot := true; ; snapshot = false {
+		var u gatewayapi.Update
+		if err := json.UnmarshalDecode(decoder, &u); err != nil || u.Epoch == "" || snapshot && u.Settings == nil {
+			// The decoder's error can quote a password.
+			return errors.Join(errors.New("the stream of updates ended or is not valid"), context.Cause(ctx))
+		}
+		silence.Reset(watchTimeout)
+		apply(&u, snapshot)
+	}
+}

@@ -1,0 +1,177 @@
+package pacing
+
+import (
+	"container/list"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/pace"
+	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
+)
+
+const (
+	// maxPacedSites bounds the sites that are remembered without a waiting request.
+	maxPacedSites = 20_000
+	// pacedRetention is how long such a site is remembered. Only a site with a learned rate needs more than a moment.
+	pacedRetention, learningRetention = time.Minute, time.Hour
+)
+
+// pacedSites has the requests that wait for their turn.
+type pacedSites struct {
+	byKey map[blocks.Key]*pacedSite
+	// busy are the sites that have lines.
+	busy    map[*pacedSite]struct{}
+	waiting int
+}
+
+type pacedSite struct {
+	key   blocks.Key
+	host  string
+	lines map[Line]*line
+	// askAt is when the operator is asked next.
+	askAt time.Time
+	// learning says that the site has limited a request, and that the operator has not forgotten its rate since.
+	learning bool
+	limits   []Limit
+	// known and sharers are from the operator's last response, at answered.
+	known    pace.Handover
+	sharers  int
+	answered time.Time
+	used     time.Time
+	// aloneShare is the part of the rates with which the gateway paces the site alone, or 0.
+	aloneShare float64
+	// exitBound says that more exits would shorten the wait.
+	exitBound bool
+}
+
+// line has tickets in the order of their arrival.
+type line struct {
+	key       Line
+	site      *pacedSite
+	principal string
+	tickets   list.List
+	// offered are the exits that the operator was last asked about.
+	offered []Exit
+}
+
+// ticket is the place of a request in its line.
+type ticket struct {
+	*Request
+	// done is closed when turn is set, and line is nil from then on.
+	done    chan struct{}
+	turn    Turn
+	line    *line
+	element *list.Element
+}
+
+func ticketOf(e *list.Element) *ticket {
+	k, _ := e.Value.(*ticket)
+	return k
+}
+
+func (ln *line) first() *ticket { return ticketOf(ln.tickets.Front()) }
+
+// since orders the lines of a site.
+func (ln *line) since() time.Time {
+	if ln.key.Priority == Control {
+		return time.Time{}
+	}
+	return ln.first().Arrived
+}
+
+func newPacedSites() pacedSites {
+	return pacedSites{byKey: map[blocks.Key]*pacedSite{}, busy: map[*pacedSite]struct{}{}}
+}
+
+func (all *pacedSites) open(key blocks.Key, now time.Time) *pacedSite {
+	s := all.byKey[key]
+	if s == nil {
+		all.makeRoom()
+		s = &pacedSite{key: key, lines: map[Line]*line{}}
+		all.byKey[key] = s
+	}
+	s.used = now
+	return s
+}
+
+// makeRoom forgets a site without lines if there are too many. That costs at most another rate limit.
+func (all *pacedSites) makeRoom() {
+	for key, s := range all.byKey {
+		if len(all.byKey)-len(all.busy) < maxPacedSites {
+			return
+		}
+		if len(s.lines) == 0 {
+			delete(all.byKey, key)
+		}
+	}
+}
+
+func (all *pacedSites) sweep(now time.Time) {
+	maps.DeleteFunc(all.byKey, func(_ blocks.Key, s *pacedSite) bool {
+		unused := now.Sub(s.used)
+		return len(s.lines) == 0 && (unused > learningRetention || unused > pacedRetention && !s.learning)
+	})
+}
+
+// add gives r a ticket for s.
+func (all *pacedSites) add(s *pacedSite, r *Request) *ticket {
+	ln := s.lines[r.Line]
+	if ln == nil {
+		ln = &line{key: r.Line, site: s, principal: r.Principal}
+		s.lines[r.Line] = ln
+		all.busy[s] = struct{}{}
+	}
+	k := &ticket{Request: r, done: make(chan struct{}), line: ln}
+	k.element = ln.tickets.PushBack(k)
+	for e := k.element.Prev(); e != nil && ticketOf(e).Arrived.After(k.Arrived); e = k.element.Prev() {
+		ln.tickets.MoveBefore(k.element, e)
+	}
+	all.waiting++
+	return k
+}
+
+// dismiss takes k out of its line and wakes its request.
+func (all *pacedSites) dismiss(k *ticket, turn Turn) {
+	ln, s := k.line, k.line.site
+	ln.tickets.Remove(k.element)
+	k.line = nil
+	k.turn = turn
+	close(k.done)
+	all.waiting--
+	if ln.tickets.Len() == 0 {
+		delete(s.lines, ln.key)
+	}
+	if len(s.lines) == 0 {
+		delete(all.busy, s)
+	}
+}
+
+// serve gives turns to the first requests of ln.
+func (all *pacedSites) serve(ln *line, turns []gatewayapi.Turn, now time.Time) {
+	for _, turn := range turns[:min(len(turns), ln.tickets.Len())] {
+		at := now.Add(turn.After.Duration())
+		ln.site.known.LastTurn = policy.Later(ln.site.known.LastTurn, at)
+		all.dismiss(ln.first(), Turn{Result: Granted, Exit: ln.offered[turn.Exit], at: at})
+	}
+}
+
+// refuseLate refuses the requests of ln whose turn cannot come in time. The first turn is after next, and each further one at least
+// interval later. If more exits would help, a request moves up a tier, or else waits for as long as it may for a pool to grow.
+func (all *pacedSites) refuseLate(ln *line, next, interval time.Duration, now time.Time) {
+	mayImprove := ln.site.exitBound && ln.key.Exit == "" && slices.ContainsFunc(ln.offered, func(e Exit) bool { return e.InPool })
+	for e := ln.tickets.Front(); e != nil; {
+		k := ticketOf(e)
+		e = e.Next()
+		switch late := now.Add(next).After(k.Deadline.Add(pace.Far)); {
+		case late && ln.site.exitBound && k.MayMoveUp:
+			all.dismiss(k, Turn{Result: MoveUp})
+		case late && (!mayImprove || now.After(k.Deadline)):
+			all.dismiss(k, Turn{Result: TooLate, RetryAfter: next})
+		default:
+			next += interval
+		}
+	}
+}

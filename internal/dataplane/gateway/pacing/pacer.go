@@ -1,0 +1,226 @@
+package pacing
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
+	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/pace"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
+)
+
+const (
+	// askGap is the least time between two rounds, and askPeriod the least between two about the same lines.
+	askGap, askPeriod = 5 * time.Millisecond, 50 * time.Millisecond
+	// After a failed call the gateway paces alone for aloneTime, or until it has connected again.
+	aloneTime = 5 * time.Second
+	// shareValidity is how old a share may be when the operator is lost. The gateways without one together take spareShare, which the
+	// others leave them.
+	shareValidity, spareShare = 2 * pace.MaxSilence, 0.1
+)
+
+// pacer asks for the turns of waiting requests. One goroutine runs it.
+type pacer struct {
+	q *Queue
+	// own is nil while the operator gives out the turns. It was lost at lostAt.
+	own    *pace.Scheduler
+	lostAt time.Time
+}
+
+// round is one request for turns, with the sites and lines that it is about.
+type round struct {
+	request gatewayapi.PaceRequest
+	sites   []*pacedSite
+	lines   [][]*line
+	// partial says, for each site, that a line has further exits, which the next round offers.
+	partial []bool
+	// alone says that the operator is not asked.
+	alone bool
+}
+
+// Run gives out turns until ctx ends.
+func (q *Queue) Run(ctx context.Context) {
+	p := &pacer{q: q}
+	for ctx.Err() == nil {
+		r, next := p.compose()
+		switch {
+		case len(r.sites) > 0:
+			p.settle(r, p.ask(ctx, r))
+			timing.Wait(ctx, q.o.Clock, nil, q.o.Clock.Now().Add(askGap))
+		case !next.IsZero():
+			timing.Wait(ctx, q.o.Clock, q.due, next)
+		default:
+			select {
+			case <-q.due:
+			case <-ctx.Done():
+			}
+		}
+	}
+}
+
+// compose returns the round about the sites that are due, and when the next one is. That is zero if no request waits.
+func (p *pacer) compose() (r *round, next time.Time) {
+	q := p.q
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	now := q.o.Clock.Now()
+	r = &round{alone: !q.connected || now.Before(q.retryAt)}
+	lines := 0
+	for s := range q.sites.busy {
+		if !s.askAt.After(now) && lines < gatewayapi.MaxLines/2 {
+			lines += p.addSiteLocked(r, s, now)
+		}
+		next = timing.Earliest(next, s.askAt)
+	}
+	return r, next
+}
+
+// addSiteLocked adds the lines of s to r, and returns their number. It dismisses the requests of a line without a usable exit.
+func (p *pacer) addSiteLocked(r *round, s *pacedSite, now time.Time) int {
+	var lines []*line
+	var counts fair.Counts
+	partial := false
+	for _, ln := range s.lines {
+		if !counts.HasRoom(ln.principal, gatewayapi.MaxLines/2, p.q.o.Shared()) {
+			partial = true
+			continue
+		}
+		offered, more := ln.first().Offer(min(16+2*ln.tickets.Len(), gatewayapi.MaxOffered))
+		ln.offered = offered
+		partial = partial || more
+		for len(offered) == 0 && ln.tickets.Len() > 0 {
+			p.q.sites.dismiss(ln.first(), Turn{Result: Unsuited})
+		}
+		if len(offered) > 0 {
+			counts.Add(ln.principal, 1)
+			lines = append(lines, ln)
+		}
+	}
+	if len(lines) == 0 {
+		return 0
+	}
+	slices.SortFunc(lines, func(a, b *line) int { return a.since().Compare(b.since()) })
+	s.askAt = now.Add(pace.MaxSilence)
+	stated := p.q.o.Sites.Index().Find(s.key.Namespace, s.host).RateLimit()
+	r.request.Sites = append(r.request.Sites, s.demand(lines, stated, now))
+	r.sites = append(r.sites, s)
+	r.lines = append(r.lines, lines)
+	r.partial = append(r.partial, partial)
+	return len(lines)
+}
+
+// demand describes lines of s to the operator, and hands over the limits of s.
+func (s *pacedSite) demand(lines []*line, stated site.RateLimit, now time.Time) gatewayapi.SiteDemand {
+	d := gatewayapi.SiteDemand{Namespace: s.key.Namespace, Site: s.key.Site, Host: s.host, RateLimit: stated}
+	for _, ln := range lines {
+		out := gatewayapi.Line{
+			Principal: ln.principal, Waiting: ln.tickets.Len(), Waited: gatewayapi.MillisOf(now.Sub(ln.first().Arrived)),
+			Inspected: ln.key.Inspected, Pinned: ln.key.Pinned,
+		}
+		for _, exit := range ln.offered {
+			out.Exits = append(out.Exits, exit.ID)
+		}
+		d.Lines = append(d.Lines, out)
+	}
+	for _, l := range s.limits {
+		l.Age = gatewayapi.MillisOf(now.Sub(l.At))
+		d.Limits = append(d.Limits, l.Limit)
+	}
+	s.limits = nil
+	if s.aloneShare > 0 {
+		d.Return = &gatewayapi.Return{Share: s.aloneShare, Ahead: gatewayapi.MillisOf(s.known.LastTurn.Sub(now))}
+	}
+	return d
+}
+
+// ask returns the turns for r from the operator, or else from the gateway's own share.
+func (p *pacer) ask(ctx context.Context, r *round) []gatewayapi.SiteTurns {
+	sent := p.q.o.Clock.Now()
+	if !r.alone {
+		turns, err := p.q.o.Ask(ctx, &r.request)
+		if err == nil {
+			p.own = nil
+			return turns
+		}
+		r.alone = true
+		p.backOff()
+	}
+	if p.own == nil {
+		p.own = &pace.Scheduler{}
+		p.lostAt = sent
+	}
+	now := p.q.o.Clock.Now()
+	var turns []gatewayapi.SiteTurns
+	for i, s := range r.sites {
+		d := &r.request.Sites[i]
+		d.Return = nil
+		p.own.TakeOver(d, p.handover(s), now)
+		turns = append(turns, p.own.Grant(pace.Caller{}, d, now))
+	}
+	return turns
+}
+
+func (p *pacer) backOff() {
+	q := p.q
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.retryAt = q.o.Clock.Now().Add(aloneTime)
+}
+
+func (p *pacer) handover(s *pacedSite) pace.Handover {
+	q := p.q
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	h := s.known
+	switch {
+	case h.Share > 0 && p.lostAt.Sub(s.answered) <= shareValidity:
+		if q.replicas > max(s.sharers, 1) {
+			h.Share *= 1 - spareShare
+		}
+	case q.replicas <= 1:
+		h.Share = 1
+	default:
+		h.Share = spareShare / float64(q.replicas-1)
+	}
+	s.aloneShare = h.Share
+	return h
+}
+
+// settle gives the turns to the first requests of their lines.
+func (p *pacer) settle(r *round, turns []gatewayapi.SiteTurns) {
+	q := p.q
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	now := q.o.Clock.Now()
+	for i, s := range r.sites {
+		granted, soonest := turns[i], pace.MaxSilence
+		s.learning = granted.Learned > 0 || len(s.limits) > 0
+		s.exitBound = granted.ExitBound
+		if !r.alone {
+			s.known.Share = granted.Share
+			s.known.Learned = granted.Learned
+			s.sharers = granted.Sharers
+			s.answered = now
+			s.aloneShare = 0
+		}
+		for j, ln := range r.lines[i] {
+			q.sites.serve(ln, granted.Lines[j].Turns, now)
+			if ln.tickets.Len() == 0 {
+				continue
+			}
+			next := granted.Lines[j].Next.Duration()
+			limit := r.request.Sites[i].RateLimit
+			interval := max(limit.Total.Interval(), limit.PerExit.Interval()/time.Duration(len(ln.offered)))
+			if r.partial[i] && s.exitBound { // another exit may be free
+				next = 0
+				interval = limit.Total.Interval()
+			}
+			q.sites.refuseLate(ln, next, interval, now)
+			soonest = min(soonest, max(next-pace.Far, askPeriod))
+		}
+		s.askAt = timing.Earliest(s.askAt, now.Add(soonest))
+	}
+}

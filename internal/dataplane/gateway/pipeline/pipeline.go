@@ -1,0 +1,44 @@
+// Package pipeline has the interface that the stages of the gateway share. Package gateway builds their chain.
+package pipeline
+
+import (
+	"context"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/requestlog"
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
+)
+
+// Stage handles a request, usually by passing it on to the next stage. It is safe for concurrent use, and otherwise like
+// message.RoundTripper. The response to a CONNECT has the tunnel.
+type Stage interface {
+	RoundTrip(ctx context.Context, req *Request) (*message.Response, *message.Failure)
+}
+
+// Request is the request of an admitted client.
+type Request struct {
+	*message.Request
+	From *exits.Client
+	// SiteHost is the canonical name of the site: the TLS server name if there is one, and otherwise the host.
+	SiteHost string
+	// Inspected says that the responses are classified, and blocked ones retried.
+	Inspected bool
+	// The stages add what happens to the request.
+	Progress
+}
+
+// Progress is what has happened to a request, for the usage and the logs.
+type Progress struct {
+	Record requestlog.Record
+	// LastTry is nil if the request has had none.
+	LastTry *exits.Try
+	// FailedTries counts those since the last response.
+	FailedTries int
+	// Responses counts those to an inspected request, and Classification is that of the last, or of the one that the client has got.
+	Responses      int
+	Classification site.Classification
+	// Took is how long it was until the client got the response to an inspected request.
+	Took time.Duration
+}

@@ -1,0 +1,169 @@
+package requestlog
+
+import (
+	"bytes"
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
+)
+
+// maxMethod bounds the method of a recent request, and maxHost its host.
+const maxMethod, maxHost = 16, 253
+
+// Log is safe for concurrent use. The zero value is empty.
+type Log struct {
+	mu          sync.Mutex
+	byPrincipal map[string]*recent
+	// last is the number of the last request that has ended.
+	last uint64
+}
+
+// recent has the last requests of one principal. Those that had trouble are kept apart, so that a fast crawl does not push them out.
+type recent struct{ smooth, troubled ring }
+
+// ring has at most gatewayapi.MaxRecent entries. Once it is full, next is the oldest.
+type ring struct {
+	entries []entry
+	next    int
+}
+
+// entry is a request that has ended. Its successor in the ring reuses its slices, so that keeping a request allocates nothing.
+type entry struct {
+	number         uint64
+	arrived, ended time.Time
+	// The texts are copies, because the originals would keep the whole head of the request in memory.
+	method, host, path, session []byte
+	ending                      gatewayapi.Ending
+	tries                       []try
+	omitted                     int
+}
+
+func (r *ring) push() *entry {
+	if len(r.entries) < gatewayapi.MaxRecent {
+		r.entries = append(r.entries, entry{})
+		return &r.entries[len(r.entries)-1]
+	}
+	e := &r.entries[r.next]
+	r.next = (r.next + 1) % len(r.entries)
+	return e
+}
+
+// Add keeps a request that has ended.
+func (l *Log) Add(principal, session, host string, r *Record, now time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	own := l.byPrincipal[principal]
+	if own == nil {
+		own = &recent{}
+		if l.byPrincipal == nil {
+			l.byPrincipal = map[string]*recent{}
+		}
+		l.byPrincipal[principal] = own
+	}
+	kept := &own.troubled
+	if result := r.Ending.Result; len(r.tries) == 1 && (result == gatewayapi.OK || result == gatewayapi.Relayed) {
+		kept = &own.smooth
+	}
+	l.last++
+	e := kept.push()
+	e.number = l.last
+	e.arrived = r.Arrived
+	e.ended = now
+	e.method = append(e.method[:0], r.method[:min(len(r.method), maxMethod)]...)
+	e.host = append(e.host[:0], host[:min(len(host), maxHost)]...)
+	e.path = append(e.path[:0], r.path...)
+	e.session = append(e.session[:0], session...)
+	e.ending = r.Ending
+	e.tries = append(e.tries[:0], r.tries...)
+	e.omitted = r.omitted
+}
+
+// matches also accepts a request of which only a try has the result, so that blocks show although retries have hidden them from the client.
+func (e *entry) matches(q *gatewayapi.RecentQuery) bool {
+	subdomain, within := bytes.CutSuffix(e.host, []byte(q.Site))
+	switch {
+	case q.Site != "" && (!within || len(subdomain) > 0 && subdomain[len(subdomain)-1] != '.'):
+		return false
+	case q.Session != "" && q.Session != string(e.session):
+		return false
+	}
+	return q.Result == "" || e.ending.Result == q.Result || slices.ContainsFunc(e.tries, func(t try) bool { return t.Result == q.Result })
+}
+
+var verdictNames = map[blocks.Verdict]string{blocks.Refused: "refused", blocks.Forbidden: "forbidden", blocks.Unknown: "unknown"}
+
+func (e *entry) describe(principal string, now time.Time) gatewayapi.RecentRequest {
+	text := func(b []byte) string { return strings.ToValidUTF8(string(b), "\uFFFD") }
+	out := gatewayapi.RecentRequest{
+		Age: gatewayapi.MillisOf(now.Sub(e.ended)), Took: gatewayapi.MillisOf(e.ended.Sub(e.arrived)), Principal: principal, Session: string(e.session),
+		Method: text(e.method), Host: text(e.host), Path: text(e.path), Ending: e.ending, Omitted: e.omitted,
+	}
+	for _, t := range e.tries {
+		out.Tries = append(out.Tries, gatewayapi.RecentTry{
+			Proxy: t.proxy.Name, Group: t.proxy.Group, Exit: t.exit, Tier: t.proxy.Tier, Ending: t.Ending, Verdict: verdictNames[t.verdict],
+		})
+	}
+	return out
+}
+
+// match is a request that matches a query.
+type match struct {
+	number uint64
+	gatewayapi.RecentRequest
+}
+
+// Search responds to q. It takes the mutex once for each principal.
+func (l *Log) Search(q gatewayapi.RecentQuery, now time.Time) *gatewayapi.RecentResponse {
+	principals, last := l.principals()
+	q.Limit = min(max(q.Limit, 1), gatewayapi.MaxRecent)
+	var found []match
+	for _, principal := range principals {
+		if q.Principal != "" && q.Principal != principal {
+			continue
+		}
+		found = append(found, l.recentOf(principal, &q, last, now)...)
+		slices.SortFunc(found, func(a, b match) int { return cmp.Compare(a.number, b.number) })
+		if surplus := len(found) - q.Limit; surplus > 0 {
+			q.After = found[surplus-1].number
+			found = found[surplus:]
+		}
+	}
+	resp := &gatewayapi.RecentResponse{ID: q.ID, Last: last}
+	for _, f := range found {
+		resp.Requests = append(resp.Requests, f.RecentRequest)
+	}
+	return resp
+}
+
+// principals returns those that have requests, and the number of the last request that has ended.
+func (l *Log) principals() (names []string, last uint64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.Collect(maps.Keys(l.byPrincipal)), l.last
+}
+
+// recentOf returns the newest requests of principal that match q, up to the number last. It can return twice the limit.
+func (l *Log) recentOf(principal string, q *gatewayapi.RecentQuery, last uint64, now time.Time) (found []match) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	all := l.byPrincipal[principal]
+	for _, r := range []*ring{&all.smooth, &all.troubled} {
+		most := len(found) + q.Limit
+		for i := len(r.entries) - 1; i >= 0 && len(found) < most; i-- {
+			e := &r.entries[(r.next+i)%len(r.entries)]
+			if e.number <= q.After {
+				break
+			}
+			if e.number <= last && e.matches(q) {
+				found = append(found, match{e.number, e.describe(principal, now)})
+			}
+		}
+	}
+	return found
+}

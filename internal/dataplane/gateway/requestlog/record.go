@@ -1,0 +1,56 @@
+// Package requestlog keeps the last requests of each principal, with their tries, until the operator asks for them.
+package requestlog
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
+)
+
+// Record is what has happened to one request. It is not safe for concurrent use, and must not be copied after Begin.
+type Record struct {
+	Arrived      time.Time
+	method, path string
+	// tries are the last ones, and omitted counts those before them. first saves an allocation for most requests.
+	tries   []try
+	first   [1]try
+	omitted int
+	// Ending is what the client has got.
+	Ending gatewayapi.Ending
+}
+
+// try is one that has failed or got a response.
+type try struct {
+	proxy *gatewayapi.Proxy
+	exit  string
+	gatewayapi.Ending
+	verdict blocks.Verdict
+}
+
+// Begin starts the record. It leaves the query of path out.
+func (r *Record) Begin(method, path string, now time.Time) {
+	r.Arrived = now
+	r.tries = r.first[:0]
+	r.method = method
+	r.path = path[:min(len(path), gatewayapi.MaxRecentPath)]
+	if i := strings.IndexAny(r.path, "?#;"); i >= 0 { // some servers put a session ID after a semicolon
+		r.path = r.path[:i]
+	}
+}
+
+// AddTry notes how a try has ended. The client gets the same unless something else follows. proxy must not change, and exit is empty
+// unless it rotates.
+func (r *Record) AddTry(proxy *gatewayapi.Proxy, exit string, e gatewayapi.Ending) {
+	if len(r.tries) == gatewayapi.MaxRecentTries {
+		r.tries = slices.Delete(r.tries, 0, 1)
+		r.omitted++
+	}
+	r.tries = append(r.tries, try{proxy: proxy, exit: exit, Ending: e})
+	r.Ending = e
+}
+
+// SetVerdict notes what the response to the last try has turned out to mean.
+func (r *Record) SetVerdict(v blocks.Verdict) { r.tries[len(r.tries)-1].verdict = v }

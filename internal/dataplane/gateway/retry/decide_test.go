@@ -1,0 +1,181 @@
+package retry
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/proxyspec"
+)
+
+var start = time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
+
+const dialTimeout = 15 * time.Second
+
+// event is an outcome, with what the loop adds after it: whether a withheld response has fitted in memory.
+type event struct {
+	Outcome
+	tooLarge bool
+}
+
+func (e event) with(change func(*event)) event {
+	change(&e)
+	return e
+}
+
+func (e event) dearer() event { return e.with(func(e *event) { e.Rank.HasDearer = true }) }
+func (e event) left() event   { return e.with(func(e *event) { e.ClientLeft = true }) }
+func (e event) large() event  { return e.with(func(e *event) { e.tooLarge = true }) }
+func (e event) after(d time.Duration) event {
+	return e.with(func(e *event) { e.Now = start.Add(d) })
+}
+
+func fault(cause transport.Cause, progress transport.Progress) event {
+	return event{Outcome: Outcome{Kind: Failed, Fault: transport.Fault{Cause: cause, Progress: progress}}}
+}
+
+func vendor(m proxyspec.Meaning) event {
+	return fault(transport.Explained, transport.Connected).with(func(e *event) { e.Fault.Vendor = &proxyspec.VendorError{Meaning: m} })
+}
+
+func judged(v blocks.Verdict) event { return event{Outcome: Outcome{Kind: Judged, Verdict: v}} }
+
+func limited(pause time.Duration) event {
+	return event{Outcome: Outcome{Kind: Limited, Limit: exits.Limit{Pause: pause, Began: true}}}
+}
+
+var (
+	stepNames  = map[Step]string{Fail: "fail", Relay: "relay", Replay: "replay", Retry: "retry", LastResort: "last resort", AwaitVerdict: "verdict"}
+	blameNames = map[exits.Blame]string{
+		exits.BlameNobody: "nobody", exits.BlameSite: "site", exits.BlameUnclear: "unclear", exits.BlameSuspected: "suspected", exits.BlameProxy: "proxy",
+		exits.BlameID: "ID", exits.BlameAllIDs: "all IDs", exits.BlameProhibition: "prohibition",
+	}
+)
+
+// play passes events to Decide as the loop does, and describes each action.
+func play(r Request, maxTries int, events []event) string {
+	r.Deadline = start.Add(time.Minute)
+	r.DialTimeout = dialTimeout
+	s := NewState(r)
+	var steps []string
+	for _, e := range events {
+		s.attempt(maxTries, start)
+		e.MaxTries = maxTries
+		e.Now = policy.Later(e.Now, start)
+		var a Action
+		s, a = Decide(s, e.Outcome)
+		if (e.Kind == Blocked || e.Kind == Limited) && a.Step != Relay {
+			s.withheld(!e.tooLarge)
+		}
+		words := stepNames[a.Step]
+		add := func(applies bool, text ...any) {
+			if applies {
+				words += " " + fmt.Sprint(text...)
+			}
+		}
+		if a.Step == Fail {
+			add(true, a.Response.Code)
+		}
+		add(a.NotBefore.After(e.Now), "in ", a.NotBefore.Sub(e.Now))
+		add(a.MoveUp, "higher")
+		add(a.VerifyLimit, "verifying")
+		add(a.Step == Retry && s.Need().Scout, "scouting")
+		add(a.Step == Retry && s.Need().Wait == exits.NoWait, "if free")
+		add(a.Cause != nil, "(", blameNames[a.Blame], ")")
+		steps = append(steps, words)
+	}
+	return strings.Join(steps, ", ")
+}
+
+func TestDecide(t *testing.T) {
+	var (
+		tunnel = Request{Mode: Tunnel}
+		get    = Request{Mode: Plain, Repeat: Always}
+		post   = Request{Mode: Plain}
+		page   = Request{Mode: InspectedInTunnel, Repeat: Always}
+		order  = Request{Mode: InspectedInTunnel}
+		bound  = func(r Request, b Binding) Request { r.Binding = b; return r }
+
+		opened, normal, blocked = event{Outcome: Outcome{Kind: Opened}}, event{Outcome: Outcome{Kind: Normal}}, event{Outcome: Outcome{Kind: Blocked}}
+		noExit                  = event{Outcome: Outcome{Kind: NoExit, Refusal: failure.NothingFree}}
+		noMoney                 = event{Outcome: Outcome{Kind: NoExit, Refusal: &message.Failure{Code: failure.CodeBudgetExhausted}}}
+		dead, reset, silence    = fault(transport.Closed, transport.Dialing), fault(transport.Closed, transport.Sent), fault(transport.TimedOut, transport.Sent)
+		unreachable             = fault(transport.TunnelRefused, transport.Connected).with(func(e *event) { e.Fault.Status = 502 })
+		stale                   = reset.with(func(e *event) { e.Fault.Reused = true })
+		cut                     = reset.with(func(e *event) { e.Cut = true })
+		brokenOff               = reset.with(func(e *event) { e.Kind = BrokenOff })
+		noID                    = vendor(proxyspec.NoExit)
+		refused, forbidden      = judged(blocks.Refused), judged(blocks.Forbidden)
+		unknown, short          = judged(blocks.Unknown), limited(time.Second)
+	)
+	for name, c := range map[string]struct {
+		request  Request
+		maxTries int
+		events   []event
+		want     string
+	}{
+		"a tunnel that opens":              {tunnel, 4, []event{opened}, "relay"},
+		"no exit":                          {tunnel, 4, []event{noExit}, "fail no_match"},
+		"three dead proxies":               {tunnel, 4, []event{dead, dead, dead}, "retry if free (proxy), retry if free (proxy), fail upstream_failed (proxy)"},
+		"a failure outranks a shortage":    {tunnel, 4, []event{dead, noExit}, "retry if free (proxy), fail upstream_failed"},
+		"a Budget outranks a failure":      {get, 4, []event{cut, noMoney}, "retry if free (nobody), fail budget_exhausted"},
+		"no time for another try":          {tunnel, 4, []event{dead.after(26 * time.Second)}, "fail upstream_failed (proxy)"},
+		"the client has left":              {tunnel, 4, []event{dead.left()}, "fail upstream_failed (proxy)"},
+		"two failures move up":             {tunnel, 4, []event{unreachable.dearer(), unreachable.dearer()}, "retry if free (unclear), retry higher if free (unclear)"},
+		"a pinned request":                 {bound(tunnel, Pinned), 4, []event{dead}, "fail upstream_failed (proxy)"},
+		"a strict session":                 {bound(tunnel, StrictSession), 4, []event{dead}, "fail upstream_failed (proxy)"},
+		"a session leaves a dead proxy":    {bound(tunnel, Session), 4, []event{dead, opened}, "retry if free (proxy), relay"},
+		"a session moves after a scout":    {bound(tunnel, Session), 4, []event{unreachable, opened, opened}, "retry scouting if free (unclear), retry if free, relay"},
+		"a scout fails too":                {bound(tunnel, Session), 4, []event{unreachable, dead, noExit}, "retry scouting if free (unclear), retry scouting if free (proxy), fail destination_unavailable"},
+		"five IDs without an exit":         {bound(tunnel, StrictSession), 4, []event{noID, noID, noID, noID, noID}, "retry (ID), retry (ID), retry (ID), retry (ID), fail no_exit (all IDs)"},
+		"a site that the vendor prohibits": {tunnel, 4, []event{vendor(proxyspec.SiteProhibited)}, "retry if free (prohibition)"},
+
+		"a GET without a response":       {get, 4, []event{reset, normal}, "retry if free (suspected), relay"},
+		"a POST without a response":      {post, 4, []event{reset}, "fail upstream_failed (suspected)"},
+		"a POST that was not sent":       {post, 4, []event{dead}, "retry if free (proxy)"},
+		"a POST on a stale connection":   {post, 4, []event{stale}, "fail upstream_failed (nobody)"},
+		"a GET on a stale connection":    {bound(get, StrictSession), 4, []event{stale}, "retry (nobody)"},
+		"three cuts":                     {get, 4, []event{cut, cut, cut}, "retry if free (nobody), retry if free (nobody), fail upstream_failed (nobody)"},
+		"a 402 that may be the site's":   {get, 4, []event{fault(transport.Rejected, transport.Answered)}, "fail upstream_refused (suspected)"},
+		"a proxy at its limit":           {get, 4, []event{fault(transport.Rejected, transport.Sent)}, "retry if free (proxy)"},
+		"a garbled response":             {get, 4, []event{fault(transport.Garbled, transport.Sent)}, "fail http_protocol_error (site)"},
+		"a body that the client garbles": {post, 4, []event{fault(transport.BadRequestBody, transport.Sent)}, "fail http_request_error (nobody)"},
+
+		"a page waits for a living proxy":   {page, 4, []event{dead}, "retry (proxy)"},
+		"resets spend maxTries":             {page, 2, []event{reset, reset}, "retry (unclear), fail connection_terminated (unclear)"},
+		"a session tries its exit again":    {bound(page, Session), 4, []event{reset}, "retry (nobody)"},
+		"a certificate that is not valid":   {page, 4, []event{fault(transport.Untrusted, transport.Connected)}, "fail tls_certificate_error (site)"},
+		"a slow page gets a last resort":    {page, 4, []event{silence, noExit, silence}, "retry if free (unclear), last resort, retry if free (unclear)"},
+		"a page that always breaks off":     {page, 2, []event{brokenOff, brokenOff, normal}, "retry (unclear), last resort (unclear), relay"},
+		"refused exits cost no tries":       {page, 2, []event{blocked, refused, blocked, refused, blocked, refused}, "verdict, retry, verdict, retry, verdict, retry"},
+		"but they do after the wait":        {page, 2, []event{blocked, refused.after(time.Hour), blocked, refused.after(time.Hour)}, "verdict, retry, verdict, replay"},
+		"a forbidden URL gets two tries":    {page, 4, []event{blocked, forbidden, blocked, forbidden}, "verdict, retry if free, verdict, replay"},
+		"and one in a session":              {bound(page, Session), 4, []event{blocked, forbidden}, "verdict, replay"},
+		"and one in a higher tier":          {page, 9, []event{blocked, forbidden.dearer(), blocked, forbidden.dearer(), blocked, unknown.with(func(e *event) { e.Tier = 1 })}, "verdict, retry if free, verdict, retry higher if free, verdict, replay"},
+		"no verdict in time":                {page, 4, []event{blocked, judged(blocks.Undecided)}, "verdict, replay"},
+		"a block that was too large":        {page, 4, []event{blocked.large(), unknown, noExit, blocked}, "verdict, retry if free, last resort, relay"},
+		"a block outranks later failures":   {page, 4, []event{blocked, refused, dead, noExit}, "verdict, retry, retry (proxy), replay"},
+		"a response resets the failures":    {page, 4, []event{dead, dead, blocked, refused, dead, dead}, "retry (proxy), retry (proxy), verdict, retry, retry (proxy), retry (proxy)"},
+		"blocks and resets share maxTries":  {page, 3, []event{blocked, unknown, reset, blocked, unknown}, "verdict, retry if free, retry if free (unclear), verdict, replay"},
+		"a blocked POST":                    {order, 4, []event{blocked}, "relay"},
+		"a blocked strict session":          {bound(page, StrictSession), 4, []event{blocked}, "relay"},
+		"a block after an interim response": {page, 4, []event{blocked.with(func(e *event) { e.Informed = true })}, "relay"},
+		"maxTries 1":                        {page, 1, []event{short}, "relay"},
+		"a limited POST":                    {order, 4, []event{short}, "relay"},
+		"the pauses grow":                   {page, 4, []event{short, short, short, short, short, short}, "retry, retry in 1s, retry verifying, retry in 2s verifying, retry in 4s verifying, retry in 8s verifying"},
+		"a session waits each time":         {bound(page, Session), 4, []event{short}, "retry in 1s"},
+		"a pause beyond the wait":           {page, 4, []event{limited(time.Hour), limited(time.Hour)}, "retry, relay verifying"},
+		"or a higher tier":                  {page, 4, []event{limited(time.Hour), limited(time.Hour).dearer()}, "retry, retry higher verifying if free"},
+	} {
+		if got := play(c.request, c.maxTries, c.events); got != c.want {
+			t.Errorf("%s:\n got %s\nwant %s", name, got, c.want)
+		}
+	}
+}

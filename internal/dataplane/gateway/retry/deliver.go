@@ -1,0 +1,94 @@
+package retry
+
+import (
+	"strconv"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
+	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
+)
+
+// The header fields with which the gateway tells the client what has happened to its request.
+const (
+	fieldProxy  = "X-Egress-Proxy"
+	fieldExit   = "X-Egress-Exit"
+	fieldTries  = "X-Egress-Tries"
+	fieldResult = "X-Egress-Result"
+	fieldRule   = "X-Egress-Rule"
+)
+
+// isOwnField keeps a site from speaking for the gateway.
+func isOwnField(f message.Field) bool {
+	return f.Is(fieldProxy) || f.Is(fieldExit) || f.Is(fieldTries) || f.Is(fieldResult) || f.Is(fieldRule)
+}
+
+// withheld is a whole response in memory, with the try that has got it.
+type withheld struct {
+	response       *message.Response
+	try            *exits.Try
+	classification site.Classification
+}
+
+// withhold closes the response of the current try, and keeps it if it fits in memory.
+func (r *run) withhold() {
+	kept := r.response.Copy(site.BodyLimit)
+	r.response.Body.Close()
+	r.state.withheld(kept != nil)
+	if kept != nil {
+		r.withheld = &withheld{response: kept, try: r.current, classification: r.req.Classification}
+	}
+}
+
+// replay gives the client the withheld response.
+func (r *run) replay() *message.Response {
+	w := r.withheld
+	r.req.Classification = w.classification
+	r.req.Record.Ending = ending(w.classification, w.response.Status)
+	r.describe(w.response, w.try)
+	return w.response
+}
+
+// relay gives the client the response of the current try, which ends when its body is closed.
+func (r *run) relay() *message.Response {
+	resp, t := r.response, r.current
+	if r.req.IsTunnel() {
+		t.Opened()
+		r.record(gatewayapi.Ending{Result: gatewayapi.Relayed})
+	}
+	if resp.Tunnel != nil {
+		resp.Meter = t
+	}
+	r.describe(resp, t)
+	r.Body = resp.Body
+	resp.Body = r
+	return resp
+}
+
+// Close implements message.Body.
+func (r *run) Close() {
+	r.Body.Close()
+	r.o.Controls.Start(r.current.End(), r.req.Request)
+}
+
+// describe adds the gateway's fields to the response that t has got.
+func (r *run) describe(resp *message.Response, t *exits.Try) {
+	add := func(name, value string) {
+		if value != "" {
+			resp.Fields = append(resp.Fields, message.Field{Name: name, Value: value})
+		}
+	}
+	add(fieldProxy, t.Proxy().Name)
+	add(fieldExit, t.ExitName())
+	if !r.req.Inspected {
+		return
+	}
+	r.req.Took = r.o.Clock.Since(r.req.Record.Arrived)
+	add(fieldTries, strconv.Itoa(r.req.Responses))
+	if result := r.req.Classification.Result; result != site.OK {
+		add(fieldResult, string(result))
+	}
+	if r.state.Binding == Pinned {
+		add(fieldRule, r.req.Classification.Rule)
+	}
+}

@@ -1,0 +1,110 @@
+// Package retry sends a request until the client can have a response. loop.go has the only loop, and Decide (decide.go) is the pure
+// function that says what follows each try, whether that has got a response or has failed. The package has no sockets and no locks.
+package retry
+
+import (
+	"context"
+	"time"
+
+	"k8s.io/utils/clock"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/accounting"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/control"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
+)
+
+// Options configure a Stage. All are required.
+type Options struct {
+	Exits     *exits.Manager
+	Transport *transport.Transport
+	Controls  *control.Sender
+	Usage     *accounting.Usage
+	// DialTimeout is as in Request.
+	DialTimeout time.Duration
+	Clock       clock.Clock
+}
+
+// Stage is the last stage of the pipeline.
+type Stage struct{ o Options }
+
+// New returns the stage.
+func New(o Options) *Stage { return &Stage{o} }
+
+// RoundTrip implements pipeline.Stage.
+func (s *Stage) RoundTrip(ctx context.Context, req *pipeline.Request) (*message.Response, *message.Failure) {
+	r := newRun(&s.o, req)
+	outcome := r.try(ctx)
+	for {
+		var next Action
+		r.state, next = Decide(r.state, outcome)
+		if next.VerifyLimit {
+			r.current.VerifyLimit()
+		}
+		if next.Step == Relay {
+			return r.relay(), nil
+		}
+		r.endTry(outcome, next)
+		switch next.Step {
+		case Replay:
+			return r.replay(), nil
+		case Fail:
+			return nil, next.Response
+		case AwaitVerdict:
+			outcome = r.awaitVerdict(ctx)
+		default:
+			outcome = r.tryAgain(ctx, next)
+		}
+	}
+}
+
+// endTry gives the exit of the last try back, unless that has happened already.
+func (r *run) endTry(outcome Outcome, next Action) {
+	t := r.current
+	switch outcome.Kind {
+	case Failed, BrokenOff:
+		r.record(failure.Ending(next.Cause))
+		t.Fail(next.Blame)
+	case Limited, Blocked:
+		r.withhold()
+		r.o.Controls.Start(t.End(), r.req.Request)
+	case Opened: // by a scout
+		r.response.Body.Close()
+		t.Scouted()
+	case NoExit, Normal, Judged:
+	}
+	r.req.FailedTries = r.state.failures.counted()
+	if next.MoveUp {
+		r.search.MoveUp(t)
+	}
+}
+
+// awaitVerdict waits until it is clear what the last blocked response means.
+func (r *run) awaitVerdict(ctx context.Context) Outcome {
+	r.req.Client.Suspend()
+	deadline := policy.Later(r.state.Deadline, r.o.Clock.Now().Add(r.o.DialTimeout))
+	verdict := r.current.AwaitVerdict(ctx, deadline)
+	r.req.Record.SetVerdict(verdict)
+	outcome := r.outcome(ctx, Judged)
+	outcome.Verdict = verdict
+	return outcome
+}
+
+// tryAgain waits until the next try may begin, and makes it.
+func (r *run) tryAgain(ctx context.Context, next Action) Outcome {
+	r.req.Client.Suspend()
+	if next.Step == LastResort {
+		r.search.UseLastResort()
+	}
+	for !next.NotBefore.IsZero() && !r.req.Client.Left() && timing.Wait(ctx, r.o.Clock, nil, next.NotBefore) {
+	}
+	if r.clientLeft(ctx) {
+		return Outcome{Kind: NoExit, Refusal: failure.NothingFree, ClientLeft: true}
+	}
+	return r.try(ctx)
+}

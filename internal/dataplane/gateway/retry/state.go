@@ -1,0 +1,187 @@
+package retry
+
+import (
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
+)
+
+// Request is what does not change between the tries of a request.
+type Request struct {
+	Mode    Mode
+	Binding Binding
+	Repeat  Repeat
+	// Deadline is when an inspected request stops waiting.
+	Deadline time.Time
+	// DialTimeout bounds one try to open a tunnel.
+	DialTimeout time.Duration
+}
+
+// Mode says what the gateway does with a request.
+type Mode uint8
+
+// The modes. The first two are relayed without a look at the response.
+const (
+	Tunnel Mode = iota
+	Plain
+	InspectedPlain
+	InspectedInTunnel
+)
+
+// Binding says how free a request is to change its exit.
+type Binding uint8
+
+// The bindings.
+const (
+	// Unbound may use any exit.
+	Unbound Binding = iota
+	// Session keeps its exit while that works, and StrictSession always.
+	Session
+	StrictSession
+	// Pinned is sent once, through one proxy.
+	Pinned
+)
+
+// Repeat says when a request may be sent again.
+type Repeat uint8
+
+// The values of Repeat.
+const (
+	// Never is for a request that can have an effect, or whose body is gone.
+	Never Repeat = iota
+	// IfUnanswered is for a safe one with a body, unless that is inspected.
+	IfUnanswered
+	Always
+)
+
+// State is what the earlier tries of a request have left.
+type State struct {
+	Request
+	phase    phase
+	failures failures
+	blocked  blockedTries
+	// kept says that a withheld response is in memory.
+	kept bool
+	// slow says that a try has got no response in time. Later ones may take longer, because the page may just be slow.
+	slow bool
+}
+
+// phase says what the client gets if no try succeeds.
+type phase uint8
+
+const (
+	// trying ends with the withheld response, or else with a failure.
+	trying phase = iota
+	// owingResponse means that the last response did not fit in memory, broke off or did not come in time. A last resort follows.
+	owingResponse
+	// lastResort sends the request once more, through an exit of any standing, and the client gets whatever comes.
+	lastResort
+)
+
+// failures is about the tries that have failed since the last response.
+type failures struct {
+	// exits counts those that have failed the request, unserved the IDs that a vendor had no exit for, and cuts the tries that the gateway
+	// itself has ended.
+	exits, unserved, cuts int
+	// last is what the client gets for them, and wait says whether the next try waits for an exit despite that.
+	last *message.Failure
+	wait exits.Wait
+	// stale says that an idle connection has turned out to be closed, so that the next try opens a new one.
+	stale bool
+	// deadline is when the tries must be over.
+	deadline time.Time
+	// scoutFor, unless it is nil, is the failure of a session's exit, because of which the tries look for another that reaches the site.
+	scoutFor *message.Failure
+}
+
+func (f *failures) counted() int { return f.exits + f.unserved }
+
+// blockedTries is about the tries that have reached the site.
+type blockedTries struct {
+	// spent counts those that count against the Site's maxTries, and the others the responses, the verdicts and the rate limits.
+	spent, responses, forbidden, limited int
+	// inTier counts the verdicts that have refused no exit since the request last moved up. forbiddenIn is the tier of the first Forbidden.
+	inTier      int
+	forbiddenIn policy.Tier
+	// wait says whether the next try waits for an exit.
+	wait exits.Wait
+}
+
+// extra returns the tiers above the one in which the URL was found to be forbidden. It gets one try there, because it costs more.
+func (b *blockedTries) extra() policy.Tiers {
+	if b.forbidden == 0 {
+		return 0
+	}
+	return policy.Above(b.forbiddenIn)
+}
+
+// spend counts a try, and reports whether another may follow.
+func (b *blockedTries) spend(maxTries int) bool {
+	b.spent++
+	return b.spent < maxTries
+}
+
+// NewState returns the state before the first try.
+func NewState(r Request) State {
+	s := State{Request: r, blocked: blockedTries{wait: exits.WaitForAny}}
+	if r.Binding == Pinned {
+		s.phase = lastResort
+	}
+	return s
+}
+
+func (s *State) scouting() bool { return s.failures.scoutFor != nil }
+
+// inspected and inSession describe the next try. A scout is neither.
+func (s *State) inspected() bool { return s.Mode >= InspectedPlain && !s.scouting() }
+func (s *State) inSession() bool {
+	return (s.Binding == Session || s.Binding == StrictSession) && !s.scouting()
+}
+
+// Need says which exit the next try needs.
+func (s *State) Need() exits.Need {
+	need := exits.Need{Wait: exits.WaitForAny, Scout: s.scouting(), Responded: s.blocked.responses > 0}
+	if s.inspected() {
+		need.Wait = s.blocked.wait
+		need.Extra = s.blocked.extra()
+	}
+	if s.failures.last != nil {
+		need.Wait = min(need.Wait, s.failures.wait)
+	}
+	return need
+}
+
+// attempt returns the limits of the try that begins now, without its route. The time for all tries counts from the first one that fails.
+func (s *State) attempt(maxTries int, now time.Time) *transport.Attempt {
+	f, first := &s.failures, s.failures.counted() == 0
+	if first {
+		f.deadline = now.Add(connectTimeouts * s.DialTimeout)
+	}
+	a := &transport.Attempt{ConnectTimeout: min(max(f.deadline.Sub(now), s.DialTimeout/3), s.DialTimeout), Reuse: !f.stale, Spare: first}
+	if s.boundsResponse(maxTries) {
+		a.ResponseTimeout = responseTimeouts * s.DialTimeout
+	}
+	return a
+}
+
+// boundsResponse reports whether silence ends a try, which is only worth it if the request could go through another exit.
+func (s *State) boundsResponse(maxTries int) bool {
+	return s.inspected() && s.mayRepeat(false, maxTries) && !s.slow && !s.inSession()
+}
+
+// mayRepeat reports whether a response may be kept from the client. informed says that the client has got an interim one.
+func (s *State) mayRepeat(informed bool, maxTries int) bool {
+	return s.Repeat == Always && !informed && s.phase != lastResort && maxTries > 1
+}
+
+// withheld notes that a response was kept from the client, and whether all of it is in memory.
+func (s *State) withheld(whole bool) {
+	s.phase = owingResponse
+	if whole {
+		s.phase = trying
+		s.kept = true
+	}
+}

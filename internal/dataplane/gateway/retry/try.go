@@ -1,0 +1,197 @@
+package retry
+
+import (
+	"context"
+	"net/http"
+	"slices"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/control"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
+	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
+)
+
+// run is one request on its way through the loop. Once the client has a response, it is also the body of that.
+type run struct {
+	o      *Options
+	req    *pipeline.Request
+	state  State
+	search exits.Search
+
+	// current is the last try, and response its response until that is closed.
+	current  *exits.Try
+	response *message.Response
+	// withheld is the last blocked response that fitted in memory.
+	withheld *withheld
+	// Body is that of the response which the client gets.
+	message.Body
+}
+
+func newRun(o *Options, req *pipeline.Request) *run {
+	r := &run{o: o, req: req}
+	r.state = NewState(Request{
+		Mode: modeOf(req), Binding: bindingOf(req.From), Repeat: repeatOf(req.Request),
+		Deadline: req.Record.Arrived.Add(req.From.Wait), DialTimeout: o.DialTimeout,
+	})
+	query := exits.Query{Client: req.From, Host: req.SiteHost, Peer: req.Client}
+	if req.Inspected {
+		query.Page = exits.Page{Address: req.Address, ServerName: req.ServerName, Path: req.Path, Use: control.PageUse(req.Request), Deadline: r.state.Deadline}
+		if host := req.Find("Host"); host != nil {
+			query.Page.Authority = host.Value
+		}
+	}
+	r.search.Begin(o.Exits, query)
+	return r
+}
+
+func modeOf(req *pipeline.Request) Mode {
+	switch {
+	case req.IsTunnel():
+		return Tunnel
+	case !req.Inspected:
+		return Plain
+	case req.Inside == message.NoTunnel:
+		return InspectedPlain
+	}
+	return InspectedInTunnel
+}
+
+func bindingOf(c *exits.Client) Binding {
+	switch {
+	case c.Pin != "":
+		return Pinned
+	case c.Session == "":
+		return Unbound
+	case c.Strict:
+		return StrictSession
+	}
+	return Session
+}
+
+func repeatOf(req *message.Request) Repeat {
+	switch {
+	case !req.Repeatable():
+		return Never
+	case req.Length != 0:
+		return IfUnanswered
+	}
+	return Always
+}
+
+// try gets an exit, sends the request through it, and says what has come of that.
+func (r *run) try(ctx context.Context) Outcome {
+	t, refusal := r.search.Acquire(ctx, r.state.Need())
+	if r.search.IsLastResort() {
+		r.state.phase = lastResort
+	}
+	if refusal != nil {
+		return Outcome{Kind: NoExit, Refusal: failure.OfRefusal(refusal), ClientLeft: r.clientLeft(ctx)}
+	}
+	r.current = t
+	req := r.req.Request
+	if r.state.scouting() { // no data of the client passes, but the handshake with an inspected site must work too
+		req = &message.Request{Head: message.Head{Method: http.MethodConnect}, Destination: req.Destination}
+	} else {
+		r.req.LastTry = t
+	}
+	attempt := r.state.attempt(t.Site().MaxTries(), r.o.Clock.Now())
+	attempt.Route = t.Route()
+	var fault *transport.Fault
+	r.response, fault = r.o.Transport.RoundTrip(ctx, req, attempt)
+	switch {
+	case fault != nil:
+		return r.failed(ctx, Failed, fault)
+	case req.IsTunnel():
+		return Outcome{Kind: Opened}
+	}
+	if attempt.IsSurelySites(req, &r.response.Head) {
+		t.ReachedSite()
+	}
+	if r.req.Inspected {
+		return r.inspect(ctx, attempt)
+	}
+	r.record(gatewayapi.Ending{Result: gatewayapi.Relayed, Status: r.response.Status})
+	return Outcome{Kind: Normal}
+}
+
+// inspect classifies the response, and tells the exit what it shows.
+func (r *run) inspect(ctx context.Context, attempt *transport.Attempt) Outcome {
+	t, resp := r.current, r.response
+	summary := t.Site().Summarize(r.req.Path, resp, r.o.Clock.Now())
+	r.req.Responses++
+	r.req.Classification = summary.Classification
+	resp.Fields = slices.DeleteFunc(resp.Fields, isOwnField)
+	if summary.Result == site.OK && attempt.IsProxysError(r.req.Request, &resp.Head) {
+		r.record(gatewayapi.Ending{Result: gatewayapi.Failed, Status: resp.Status, Error: failure.SiteUnreachable.Code})
+		return Outcome{Kind: Normal}
+	}
+	mayRepeat := r.state.mayRepeat(resp.Informed, t.Site().MaxTries())
+	if summary.Result == site.OK && mayRepeat {
+		if err := awaitEnd(resp); err != nil {
+			resp.Body.Close()
+			return r.failed(ctx, BrokenOff, attempt.Broken(err))
+		}
+	}
+	r.record(ending(summary.Classification, resp.Status))
+	if r.state.Binding == Pinned { // it would distort the figures of the crawl that it is meant to explain
+		return Outcome{Kind: Normal}
+	}
+	r.o.Usage.AddResponse(t.UsageKey(), summary.Classification)
+	if summary.Result == site.OK {
+		for _, check := range t.Normal(summary) {
+			r.o.Controls.Start(check, r.req.Request)
+		}
+		return Outcome{Kind: Normal}
+	}
+	outcome := r.outcome(ctx, Blocked)
+	outcome.Informed = resp.Informed
+	if summary.Result == site.RateLimited {
+		outcome.Kind = Limited
+		outcome.RetryAfter = summary.RetryAfter
+		outcome.Limit = t.Limited(summary.RetryAfter, !mayRepeat)
+	} else {
+		t.Blocked()
+	}
+	return outcome
+}
+
+// awaitEnd waits for the end of a body that may be short enough to hold back, and returns an error if it breaks off meanwhile.
+func awaitEnd(resp *message.Response) error {
+	if resp.Length > site.BodyLimit || resp.Tunnel != nil {
+		return nil
+	}
+	return resp.Peek(site.BodyLimit).Err
+}
+
+func (r *run) failed(ctx context.Context, kind Kind, fault *transport.Fault) Outcome {
+	outcome := r.outcome(ctx, kind)
+	outcome.Fault = *fault
+	outcome.Cut = r.current.WasCut()
+	outcome.Aborted = r.req.Client.Aborted()
+	return outcome
+}
+
+// outcome returns what every outcome of the current try has that can lead to another.
+func (r *run) outcome(ctx context.Context, kind Kind) Outcome {
+	t := r.current
+	return Outcome{
+		Kind: kind, Now: r.o.Clock.Now(), ClientLeft: r.clientLeft(ctx), MaxTries: t.Site().MaxTries(), Tier: t.Proxy().Tier, Rank: r.search.Rank(t),
+	}
+}
+
+func (r *run) clientLeft(ctx context.Context) bool { return ctx.Err() != nil || r.req.Client.Left() }
+
+// record notes how the current try has ended, unless it was a scout.
+func (r *run) record(e gatewayapi.Ending) {
+	if t := r.current; t == r.req.LastTry {
+		r.req.Record.AddTry(t.Proxy(), t.ExitName(), e)
+	}
+}
+
+func ending(c site.Classification, status int) gatewayapi.Ending {
+	return gatewayapi.Ending{Result: gatewayapi.Outcome(c.Result), Status: status, Rule: c.Rule}
+}

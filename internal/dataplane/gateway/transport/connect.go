@@ -1,0 +1,125 @@
+package transport
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"net"
+	"net/http"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+)
+
+// connect returns the connection for req, which the user of a has been given.
+func (t *Transport) connect(ctx context.Context, req *message.Request, a *Attempt, viaTunnel bool) (*wire.Conn, error) {
+	if a.Reuse && !req.IsTunnel() {
+		if conn := t.idle.get(a.key); conn != nil {
+			a.reused = true
+			return conn, a.attach(conn)
+		}
+	}
+	conn, deadline, err := t.open(ctx, a, req.Address, viaTunnel)
+	if err == nil && req.Inside == message.TLSTunnel {
+		conn, err = t.secure(conn, req.ServerName, deadline)
+	}
+	if err != nil && conn != nil {
+		conn.Cut()
+	}
+	return conn, err
+}
+
+func (a *Attempt) attach(conn *wire.Conn) error {
+	a.progress = Connected
+	if !a.User.Attach(conn) {
+		conn.Cut()
+		return net.ErrClosed
+	}
+	return nil
+}
+
+// open returns a connection that has carried nothing yet and, if tunnel is set, opens a tunnel to address. It also returns when the time
+// to connect ends. The time that a dead spare has taken does not count, so that it cannot make the proxy seem slow.
+func (t *Transport) open(ctx context.Context, a *Attempt, address string, tunnel bool) (conn *wire.Conn, deadline time.Time, err error) {
+	var stock *Stock
+	if tunnel && a.Spare && a.Stock != nil {
+		stock = a.Stock
+		conn = t.spares.take(stock, a.Failing)
+	}
+	if conn != nil {
+		deadline = wire.Deadline(a.ConnectTimeout)
+		if err = t.tunnelOverSpare(a, conn, address); !errors.Is(err, errSpareDead) {
+			return conn, deadline, err
+		}
+	}
+	deadline = wire.Deadline(a.ConnectTimeout)
+	conn, err = t.spares.dial(ctx, a.Proxy, stock)
+	if err == nil {
+		err = a.attach(conn)
+	}
+	if err == nil && tunnel {
+		err = within(conn, deadline, func() error { return upstream.Tunnel(conn, a.Proxy, address, "") })
+	}
+	return conn, deadline, err
+}
+
+// within bounds an exchange on conn.
+func within(conn *wire.Conn, deadline time.Time, exchange func() error) error {
+	_ = conn.SetDeadline(deadline)
+	err := exchange()
+	_ = conn.SetDeadline(time.Time{})
+	return err
+}
+
+// errSpareDead says that a spare has failed in a way that a new connection might not.
+var errSpareDead = errors.New("the spare connection is dead")
+
+// tunnelOverSpare asks for the tunnel on conn, which is from the stock of a. It waits as long as connecting to the proxy may take.
+func (t *Transport) tunnelOverSpare(a *Attempt, conn *wire.Conn, address string) error {
+	if err := a.attach(conn); err != nil {
+		return err
+	}
+	err := errSpareDead
+	if !conn.PeerClosed() { // Quiet would take the session tickets of TLS 1.3 for a response
+		err = within(conn, wire.Deadline(t.o.ConnectTimeout), func() error { return upstream.TunnelAfterLogin(conn, a.Proxy, address, "") })
+	}
+	if a.User.WasCut() || answersRequest(err) {
+		t.spares.worked(a.Stock)
+		return err
+	}
+	conn.Cut()
+	a.progress = Dialing
+	t.spares.died(a.Stock)
+	return errSpareDead
+}
+
+// answersRequest reports whether err, the result of asking for a tunnel, would be the same on a new connection. A proxy can be busy
+// because of the spares themselves.
+func answersRequest(err error) bool {
+	if refused, is := errors.AsType[*upstream.RefusedError](err); is {
+		return !refused.Busy && refused.Status != http.StatusRequestTimeout
+	}
+	return err == nil || errors.Is(err, upstream.ErrAuth)
+}
+
+// handshakeError says that the tunnel was open, but the TLS handshake with the site has failed.
+type handshakeError struct{ err error }
+
+func (e *handshakeError) Error() string { return "TLS to the site: " + e.err.Error() }
+func (e *handshakeError) Unwrap() error { return e.err }
+
+// secure starts TLS with the site over tunnel, and verifies the site. Sessions are not resumed, because a ticket would tell the site that two
+// exits belong together.
+func (t *Transport) secure(tunnel *wire.Conn, name string, deadline time.Time) (*wire.Conn, error) {
+	_ = tunnel.SetDeadline(deadline)
+	conn, err := wire.Secure(tunnel, &tls.Config{
+		ServerName: message.CanonicalHost(name), RootCAs: t.o.SiteRoots, NextProtos: []string{"http/1.1"}, MinVersion: tls.VersionTLS12,
+	})
+	if err != nil {
+		return tunnel, &handshakeError{err}
+	}
+	_ = tunnel.SetDeadline(time.Time{})
+	return conn, nil
+}

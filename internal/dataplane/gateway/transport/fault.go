@@ -1,0 +1,94 @@
+package transport
+
+import (
+	"crypto/tls"
+	"errors"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
+	"github.com/egress-proxies/egress-proxies-operator/internal/proxyspec"
+)
+
+// Fault says why a request has got no response, in terms that hold for every protocol.
+type Fault struct {
+	Cause    Cause
+	Progress Progress
+	// Reused says that the connection had carried an earlier request.
+	Reused bool
+	// SOCKS says that the proxy speaks SOCKS5, so that whatever comes through the connection is from the site.
+	SOCKS bool
+	// Status is set for TunnelRefused, and Vendor for Explained.
+	Status int
+	Vendor *proxyspec.VendorError
+}
+
+// Cause is what has gone wrong.
+type Cause uint8
+
+// The causes.
+const (
+	// Closed is for a connection that could not be opened, or has ended.
+	Closed Cause = iota
+	TimedOut
+	// Garbled is for a response that is not valid.
+	Garbled
+	// Rejected is for a proxy that serves no destination now, because of its credentials, its quota or its load.
+	Rejected
+	// TunnelRefused is for a proxy that cannot or will not reach the site, and Explained for one whose vendor's rules say why.
+	TunnelRefused
+	Explained
+	// Untrusted and the two causes after it are about TLS with the site.
+	Untrusted
+	HandshakeFailed
+	HandshakeTimedOut
+	// BadRequestBody is the client's fault.
+	BadRequestBody
+)
+
+// Progress says how far a request has got. Each value includes those before it.
+type Progress uint8
+
+// The steps of a request.
+const (
+	// Dialing means that the proxy has not accepted a connection.
+	Dialing Progress = iota
+	Connected
+	// Sent means that at least one byte of the request was sent.
+	Sent
+	// Answered means that the client has got an interim response, or that the site may have responded.
+	Answered
+)
+
+// Broken explains why the body of the response to a has broken off.
+func (a *Attempt) Broken(err error) *Fault { return a.fault(err) }
+
+func (a *Attempt) fault(err error) *Fault {
+	f := &Fault{Progress: a.progress, Reused: a.reused, SOCKS: a.Proxy.Scheme == proxyspec.SOCKS5}
+	refused, isRefused := errors.AsType[*upstream.RefusedError](err)
+	_, handshake := errors.AsType[*handshakeError](err)
+	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
+	f.Vendor, _ = errors.AsType[*proxyspec.VendorError](err)
+	switch {
+	case errors.Is(err, http1.ErrRequestBody):
+		f.Cause = BadRequestBody
+	case f.Vendor != nil:
+		f.Cause = Explained
+	case handshake && untrusted:
+		f.Cause = Untrusted
+	case handshake && wire.IsTimeout(err):
+		f.Cause = HandshakeTimedOut
+	case handshake:
+		f.Cause = HandshakeFailed
+	case errors.Is(err, upstream.ErrAuth), errors.Is(err, http1.ErrProxyRejected), isRefused && refused.Busy:
+		f.Cause = Rejected
+	case isRefused:
+		f.Cause = TunnelRefused
+		f.Status = refused.Status
+	case wire.IsTimeout(err):
+		f.Cause = TimedOut
+	case http1.IsGarbled(err):
+		f.Cause = Garbled
+	}
+	return f
+}

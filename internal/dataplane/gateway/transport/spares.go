@@ -1,0 +1,217 @@
+package transport
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"k8s.io/utils/clock"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
+	"github.com/egress-proxies/egress-proxies-operator/internal/proxyspec"
+)
+
+const (
+	// maxSpares and maxSparesPerProxy include those that are still connecting.
+	maxSpares, maxSparesPerProxy = 1024, 8
+	// spareLife is shorter than the time that a proxy waits for the first request: 10 seconds for egress-proxy, and 5 minutes for Squid.
+	spareLife = 8 * time.Second
+	// A proxy is busy after busyStreak tunnels in a row that are at most busyGap apart.
+	busyStreak, busyGap = 3, spareLife / 2
+	// nearby is the time to connect below which a spare is not worth its CPU time.
+	nearby = 5 * time.Millisecond
+)
+
+// spare is a connection to a proxy that is opened, and with SOCKS5 logged in, ahead of a tunnel.
+// Only tunnels use spares, because nothing of the client is sent before the proxy has responded, so a dead spare loses nothing.
+type spare struct {
+	stock *Stock
+	// conn is nil while the spare is connecting, which cancel ends.
+	conn   *wire.Conn
+	cancel context.CancelFunc
+	expiry clock.Timer
+}
+
+// Stock has the spares for one state of a proxy. Each tunnel through a busy proxy orders one spare, and nothing else does. The stock
+// therefore grows whenever a tunnel finds it empty, and shrinks as spares expire.
+type Stock struct {
+	proxy *proxyspec.Proxy
+	// spares has the oldest first.
+	spares []*spare
+	// streak counts the tunnels in a row, up to busyStreak, and last is when the last one began.
+	streak int
+	last   time.Time
+	// fastest is the shortest time that connecting has taken, if measured is set. Longer times can be due to the gateway's own load.
+	fastest  time.Duration
+	measured bool
+	// pause follows a spare that has failed.
+	pause  timing.Backoff
+	closed bool
+}
+
+// NewStock returns an empty stock for proxy, which must not change.
+func NewStock(proxy *proxyspec.Proxy) *Stock { return &Stock{proxy: proxy} }
+
+// CloseStock closes the spares of k, and allows no new one.
+func (t *Transport) CloseStock(k *Stock) {
+	all := t.spares
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	k.closed = true
+	all.emptyLocked(k)
+}
+
+func (k *Stock) countTunnel(now time.Time) {
+	if now.Sub(k.last) > busyGap {
+		k.streak = 0
+	}
+	k.streak = min(k.streak+1, busyStreak)
+	k.last = now
+}
+
+func (k *Stock) wantsSpare(now time.Time) bool {
+	return k.streak == busyStreak && k.fastest >= nearby && len(k.spares) < maxSparesPerProxy && !k.pause.Active(now) && !k.closed
+}
+
+// spares are those of all proxies.
+type spares struct {
+	o      Options
+	dialer *upstream.Dialer
+	// life ends with stop.
+	life       context.Context //nolint:containedctx // spares outlive the requests that order them
+	end        context.CancelFunc
+	connecting sync.WaitGroup
+
+	// mu also guards every Stock.
+	mu  sync.Mutex
+	all map[*spare]struct{}
+}
+
+func newSpares(o Options, dialer *upstream.Dialer) *spares {
+	s := &spares{o: o, dialer: dialer, all: map[*spare]struct{}{}}
+	s.life, s.end = context.WithCancel(context.Background())
+	return s
+}
+
+// take counts a tunnel, and orders a spare for a later one unless the proxy is failing. It returns a connection from k, or nil.
+func (s *spares) take(k *Stock, failing bool) (conn *wire.Conn) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	now := s.o.Clock.Now()
+	k.countTunnel(now)
+	if i := slices.IndexFunc(k.spares, func(ready *spare) bool { return ready.conn != nil }); i >= 0 {
+		conn = k.spares[i].conn
+		s.removeLocked(k.spares[i])
+	}
+	if k.wantsSpare(now) && !failing && len(s.all) < maxSpares && s.life.Err() == nil {
+		s.orderLocked(k)
+	}
+	return conn
+}
+
+func (s *spares) orderLocked(k *Stock) {
+	ctx, cancel := context.WithCancel(s.life)
+	ordered := &spare{stock: k, cancel: cancel}
+	ordered.expiry = s.o.Clock.AfterFunc(spareLife, func() { go s.expire(ordered) }) // a fake clock holds its own lock during the callback
+	k.spares = append(k.spares, ordered)
+	s.all[ordered] = struct{}{}
+	s.connecting.Go(func() { s.connect(ctx, ordered) })
+}
+
+func (s *spares) connect(ctx context.Context, ordered *spare) {
+	k := ordered.stock
+	conn, err := s.dial(ctx, k.proxy, k)
+	if err == nil {
+		stop := context.AfterFunc(ctx, conn.Cut) // the spare's expiry bounds the login
+		err = upstream.Login(conn, k.proxy)
+		stop()
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	ordered.conn = conn
+	switch {
+	case ctx.Err() != nil:
+		s.discardLocked(ordered)
+	case err != nil:
+		s.discardLocked(ordered)
+		k.pause.Fail(s.o.Clock.Now())
+	}
+}
+
+// dial opens a connection to a proxy, and notes in k, which can be nil, how long that has taken.
+func (s *spares) dial(ctx context.Context, proxy *proxyspec.Proxy, k *Stock) (*wire.Conn, error) {
+	began := s.o.Clock.Now()
+	conn, err := s.dialer.Dial(ctx, proxy, wire.Deadline(s.o.ConnectTimeout))
+	if err != nil || k == nil {
+		return conn, err
+	}
+	took := s.o.Clock.Since(began)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !k.measured || took < k.fastest {
+		k.fastest = took
+	}
+	k.measured = true
+	return conn, nil
+}
+
+// worked notes that a spare from k was alive.
+func (s *spares) worked(k *Stock) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	k.pause.Succeed(s.o.Clock.Now())
+}
+
+// died notes that a spare from k was dead. The others have probably died with it.
+func (s *spares) died(k *Stock) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	k.pause.Fail(s.o.Clock.Now())
+	s.emptyLocked(k)
+}
+
+func (s *spares) expire(old *spare) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if _, unused := s.all[old]; unused {
+		s.discardLocked(old)
+	}
+}
+
+func (s *spares) stop() {
+	s.end()
+	s.discardAll()
+}
+
+func (s *spares) discardAll() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for unused := range s.all {
+		s.discardLocked(unused)
+	}
+}
+
+func (s *spares) emptyLocked(k *Stock) {
+	for len(k.spares) > 0 {
+		s.discardLocked(k.spares[0])
+	}
+}
+
+// discardLocked closes unused, now or once it has connected.
+func (s *spares) discardLocked(unused *spare) {
+	s.removeLocked(unused)
+	if unused.conn != nil {
+		unused.conn.Cut()
+		s.o.Unused(unused.conn.TakeTraffic())
+	}
+}
+
+func (s *spares) removeLocked(gone *spare) {
+	gone.cancel()
+	gone.expiry.Stop()
+	gone.stock.spares = slices.DeleteFunc(gone.stock.spares, func(other *spare) bool { return other == gone })
+	delete(s.all, gone)
+}

@@ -1,0 +1,194 @@
+// Package transport sends one request through one proxy. It has all connections to proxies and sites: it opens them, secures them, and
+// keeps idle and spare ones. It knows neither why a request is sent nor how its proxy was chosen.
+//
+// RoundTrip is where an HTTP version is chosen for a connection. Its callers see only messages, a Stream and a Fault.
+package transport
+
+import (
+	"context"
+	"crypto/x509"
+	"net/http"
+	"net/netip"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"k8s.io/utils/clock"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/proxyspec"
+)
+
+const (
+	// Idle connections are closed before most proxies would close them.
+	maxIdle, maxIdlePerKey, idleTime = 4096, 128, 30 * time.Second
+	// maxIdleToSites bounds the idle connections for inspected requests, each of which has up to 64 KiB of TLS buffers.
+	maxIdleToSites = 2048
+)
+
+// Options configure a Transport.
+type Options struct {
+	// SiteRoots verify sites. Nil means the system's.
+	SiteRoots *x509.CertPool
+	// ConnectTimeout bounds connecting to a proxy.
+	ConnectTimeout time.Duration
+	// Unused is told of the bytes of spare connections that have carried no request. It must not block.
+	Unused func(up, down int64)
+	Clock  clock.WithDelayedExecution
+}
+
+// Transport is safe for concurrent use.
+type Transport struct {
+	o      Options
+	dialer upstream.Dialer
+	// external is the dial policy for External proxies.
+	external atomic.Pointer[func(netip.Addr) error]
+	idle     *idleConnections
+	spares   *spares
+}
+
+// New returns a transport that connects to no External proxy in an internal network.
+func New(o Options) *Transport {
+	t := &Transport{o: o, idle: newIdleConnections()}
+	t.dialer.Policy = func(a netip.Addr) error { return (*t.external.Load())(a) }
+	t.spares = newSpares(o, &t.dialer)
+	t.AllowExternal(nil)
+	return t
+}
+
+// AllowExternal sets the internal networks in which External proxies may be. It closes the spares that were opened under other rules.
+func (t *Transport) AllowExternal(allowed []netip.Prefix) {
+	t.external.Store(new(upstream.RefuseInternal(allowed)))
+	t.spares.discardAll()
+}
+
+// CloseSpares closes the spare connections, and allows no new one.
+func (t *Transport) CloseSpares() { t.spares.stop() }
+
+// Close closes the connections that carry no request, and waits for spares that are connecting.
+func (t *Transport) Close() {
+	t.spares.stop()
+	t.spares.connecting.Wait()
+	t.idle.close()
+}
+
+// Route is the way from the gateway to a site.
+type Route struct {
+	// ProxyID differs between two instances of a proxy. Exit is empty unless the proxy rotates, and Proxy then has its credentials.
+	ProxyID, Exit string
+	Proxy         *proxyspec.Proxy
+	// Authorization is Proxy.Authorization().
+	Authorization string
+	// Owner is who may reuse the connection, or zero for everybody. A site can tell the requests on one connection together.
+	Owner Owner
+	// Stock is nil unless the proxy may have spare connections, and Failing says that it has just failed.
+	Stock   *Stock
+	Failing bool
+	User    User
+}
+
+// Owner is a principal and its session, if any.
+type Owner struct{ Principal, Session string }
+
+// Stream is what carries one request. Its methods do not block, and any goroutine may call them.
+type Stream interface {
+	// Cut makes the request fail.
+	Cut()
+	// TakeTraffic returns the bytes on the socket to the proxy since its last call.
+	TakeTraffic() (sent, received int64)
+}
+
+// User is the try that a request is sent for. Its methods do not block.
+type User interface {
+	// Attach gives the try its stream, in place of any earlier one. It reports false if the try has been cut.
+	Attach(Stream) bool
+	// Detach takes the stream back after a complete response. If another request may use its connection, Detach calls keep and reports true.
+	Detach(keep func()) bool
+	// WasCut reports whether the try has cut its stream.
+	WasCut() bool
+	// Received is told when a part of the response arrives.
+	Received()
+}
+
+// Attempt is one use of a Route.
+type Attempt struct {
+	Route
+	// ConnectTimeout bounds all that precedes the request. ResponseTimeout then bounds the wait for the response's head, unless it is 0.
+	ConnectTimeout, ResponseTimeout time.Duration
+	// Reuse allows an idle connection. Spare allows a spare one, for which there must be time in case it is dead.
+	Reuse, Spare bool
+
+	idle     *idleConnections
+	key      idleKey
+	reused   bool
+	progress Progress
+}
+
+// RoundTrip sends req, or opens its tunnel. It blocks until the head of the response has arrived, and returns soon after ctx ends or the
+// stream is cut. a must not change until the response's body is closed.
+func (t *Transport) RoundTrip(ctx context.Context, req *message.Request, a *Attempt) (*message.Response, *Fault) {
+	// An HTTP proxy gets a plain request as it is. Everything else needs a tunnel.
+	viaTunnel := req.IsTunnel() || req.Inside != message.NoTunnel || a.Proxy.Scheme == proxyspec.SOCKS5
+	a.idle = t.idle
+	a.key = keyOf(req, &a.Route, viaTunnel)
+	conn, err := t.connect(ctx, req, a, viaTunnel)
+	if err != nil {
+		return nil, a.fault(err)
+	}
+	if req.IsTunnel() {
+		return wire.Established(conn), nil
+	}
+	hop := http1.Hop{Conn: conn, Timeout: a.ResponseTimeout, Meter: (*exchange)(a), Keeper: (*exchange)(a)}
+	if !viaTunnel {
+		hop.Proxy = true
+		hop.Authorization = a.Authorization
+		hop.Explain = (*exchange)(a).explain
+	}
+	resp, failed := http1.RoundTrip(ctx, req, hop)
+	if failed != nil {
+		a.progress = progressOf[failed.Progress]
+		return nil, a.fault(failed.Err)
+	}
+	a.progress = Sent
+	return resp, nil
+}
+
+var progressOf = [...]Progress{http1.NotSent: Connected, http1.Sent: Sent, http1.Answered: Answered}
+
+// exchange is an attempt whose request is on its connection.
+type exchange Attempt
+
+// Moved implements wire.Meter.
+func (x *exchange) Moved(int) { x.User.Received() }
+
+// Keep implements http1.Keeper.
+func (x *exchange) Keep(conn *wire.Conn) {
+	if !x.User.Detach(func() { x.idle.put(x.key, conn) }) {
+		conn.Cut()
+	}
+}
+
+// explain returns an error if the response to a plain request is the proxy's own.
+func (x *exchange) explain(conn *wire.Conn, response *message.Head) error {
+	if response.Status < http.StatusBadRequest {
+		return nil
+	}
+	return x.Proxy.Explain(response, upstream.ErrorBody(conn, response))
+}
+
+// IsProxysError reports whether an HTTP proxy has marked the response to a plain request as its own, because it could not reach the site.
+func (r *Route) IsProxysError(req *message.Request, response *message.Head) bool {
+	if r.IsSurelySites(req, response) || response.Status < http.StatusInternalServerError {
+		return false
+	}
+	status := response.Find("Proxy-Status")
+	return status != nil && strings.Contains(status.Value, "error=") || response.Find("X-Squid-Error") != nil
+}
+
+// IsSurelySites reports whether the response to req cannot be the proxy's own. Outside a tunnel, an error status can be.
+func (r *Route) IsSurelySites(req *message.Request, response *message.Head) bool {
+	return req.Inside != message.NoTunnel || r.Proxy.Scheme == proxyspec.SOCKS5 || response.Status < http.StatusBadRequest
+}

@@ -1,0 +1,24 @@
+package wire
+
+import (
+	"net/http"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+)
+
+// Established returns the response to a CONNECT whose tunnel is c.
+func Established(c *Conn) *message.Response {
+	t := &tunnel{conn: c}
+	t.response = message.Response{Head: message.Head{Status: http.StatusOK, Reason: "Connection established"}, Body: t, Tunnel: c}
+	return &t.response
+}
+
+// tunnel is the empty body of such a response.
+type tunnel struct {
+	message.Buffer
+	conn     *Conn
+	response message.Response
+}
+
+// Close implements message.Body.
+func (t *tunnel) Close() { t.conn.Cut() }

@@ -1,0 +1,98 @@
+package message
+
+import (
+	"context"
+	"net/http"
+	"net/netip"
+	"strings"
+)
+
+// RoundTripper sends a request and returns the head of its response. Exactly one of the results is nil. It blocks until then, and
+// returns soon after ctx ends, which also breaks off the response's body. The request must not change until that body is closed.
+type RoundTripper interface {
+	RoundTrip(ctx context.Context, req *Request) (*Response, *Failure)
+}
+
+// Request is a request on its way to a site. One with the method CONNECT asks for a tunnel, and has no fields.
+type Request struct {
+	Head
+	Destination
+	// Authority is the value for Host, and Path the request target for the site itself.
+	Authority, Path string
+	// Body is nil if there is none. Only a *Buffer can be sent twice.
+	Body   Body
+	Client Client
+	// Inform, unless it is nil, passes an interim response on to the client.
+	Inform func(*Head) error
+}
+
+// Destination is where a client wants to go.
+type Destination struct {
+	// Host is a name or an address without brackets, and Address is host:port.
+	Host, Address string
+	// Inside says what the request has come through. ServerName is set for a TLSTunnel: the client's, or else Host.
+	Inside     Enclosure
+	ServerName string
+}
+
+// Enclosure is what a request has come through, and must be sent on through.
+type Enclosure uint8
+
+// The enclosures.
+const (
+	NoTunnel Enclosure = iota
+	PlainTunnel
+	TLSTunnel
+)
+
+// Client is the connection that a request has come from. Its methods do not block, and any goroutine may call them.
+type Client interface {
+	// Left reports whether the client has closed the connection, or its sending half.
+	Left() bool
+	// Aborted returns the response that the client gets because its front end has ended the request's context, or nil.
+	Aborted() *Failure
+	// Suspend says that the request waits for the proxy itself, so that the connection does not count as idle until the next Touch.
+	Suspend()
+	// Touch says that the request has made progress.
+	Touch()
+}
+
+// NoClient is the Client of a request that the proxy sends on its own.
+type NoClient struct{}
+
+// Left implements Client.
+func (NoClient) Left() bool { return false }
+
+// Aborted implements Client.
+func (NoClient) Aborted() *Failure { return nil }
+
+// Suspend implements Client.
+func (NoClient) Suspend() {}
+
+// Touch implements Client.
+func (NoClient) Touch() {}
+
+// IsTunnel reports whether r asks for a tunnel.
+func (r *Request) IsTunnel() bool { return r.Method == http.MethodConnect }
+
+// Upgrades reports whether r may switch to another protocol, which it can only inside a tunnel.
+func (r *Request) Upgrades() bool {
+	return r.Inside != NoTunnel && r.Length == 0 && r.Find("Upgrade") != nil
+}
+
+// Repeatable reports whether the method of r is safe, and all of r is at hand.
+func (r *Request) Repeatable() bool {
+	_, buffered := r.Body.(*Buffer)
+	safe := r.Method == http.MethodGet || r.Method == http.MethodHead || r.Method == http.MethodOptions
+	return safe && (r.Body == nil || buffered)
+}
+
+// CanonicalHost returns the spelling of host under which all state about it is kept.
+func CanonicalHost(host string) string {
+	if strings.Contains(host, ":") {
+		if a, err := netip.ParseAddr(host); err == nil {
+			return a.Unmap().String()
+		}
+	}
+	return strings.ToLower(strings.TrimSuffix(host, "."))
+}
