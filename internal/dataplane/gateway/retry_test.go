@@ -329,3 +329,27 @@ func TestGateway_AClientThatSendsALargeBodyFirstStillGetsItsRejection(t *testing
 		}
 	}
 }
+
+func TestRetry_APlainRequestLeavesAProxyThatSaysItIsFull(t *testing.T) {
+	for _, status := range []int{429, 503} {
+		for name, parameters := range map[string]string{"relayed": "", "inspected": ",inspect"} {
+			t.Run(fmt.Sprint(name, " after ", status), func(t *testing.T) {
+				r := newRig(t)
+				requests := r.addFaulty("full", func(c net.Conn, _ *http.Request, _ int) bool {
+					fmt.Fprintf(c, "HTTP/1.1 %d Full\r\nProxy-Status: vendor; error=connection_limit_reached\r\nContent-Length: 0\r\n\r\n", status)
+					return true
+				})
+				r.addProxy("free")
+				g, _ := r.startStoppedGateway()
+				g.connect("shop.test", ",name=free") // the full proxy now has the lower load
+				for range 5 {
+					got := g.send("GET http://shop.test/", g.credentials(parameters))
+					r.want("the response", got.Status+" through "+got.proxy, "200 OK through free")
+				}
+				r.want("requests to the full proxy", fmt.Sprint(requests.Load()), "1")
+				r.want("a POST", g.send("POST http://shop.test/", g.credentials(parameters+",name=full")).Status, "502 upstream_refused")
+				r.want("paused or limited tries", fmt.Sprint(g.Stats().Results.BlockedTries), "0")
+			})
+		}
+	}
+}

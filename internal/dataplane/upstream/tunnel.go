@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http1"
@@ -77,7 +78,12 @@ func refusal(c *wire.Conn, p *proxyspec.Proxy, h *message.Head) error {
 	if h.Status == http.StatusProxyAuthRequired {
 		return ErrAuth
 	}
-	status := h.Find("Proxy-Status")
-	return &RefusedError{Status: h.Status, Busy: h.Status == http.StatusPaymentRequired || h.Status == http.StatusTooManyRequests ||
-		status != nil && strings.Contains(status.Value, "connection_limit_reached")}
+	return &RefusedError{Status: h.Status, Busy: h.Status == http.StatusPaymentRequired || h.Status == http.StatusTooManyRequests || SaysFull(h)}
+}
+
+// SaysFull reports whether a proxy has marked an error response as its own, because it has too many connections (RFC 9209).
+func SaysFull(response *message.Head) bool {
+	return slices.ContainsFunc(response.Fields, func(f message.Field) bool {
+		return f.Is("Proxy-Status") && strings.Contains(f.Value, "connection_limit_reached")
+	})
 }

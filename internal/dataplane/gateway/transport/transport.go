@@ -176,7 +176,11 @@ func (x *exchange) explain(conn *wire.Conn, response *message.Head) error {
 	if response.Status < http.StatusBadRequest {
 		return nil
 	}
-	return x.Proxy.Explain(response, upstream.ErrorBody(conn, response))
+	err := x.Proxy.Explain(response, upstream.ErrorBody(conn, response))
+	if err == nil && upstream.SaysFull(response) {
+		return &upstream.RefusedError{Status: response.Status, Busy: true}
+	}
+	return err
 }
 
 // IsProxysError reports whether an HTTP proxy has marked the response to a plain request as its own, because it could not reach the site.
