@@ -233,6 +233,13 @@ type Report struct {
 	// MovedUp replaces what the gateway has reported before, and is left out like Blocked.
 	MovedUp  []MovedUp         `json:"movedUp,omitempty"`
 	Spending []budget.Spending `json:"spending,omitempty"`
+	// Findings, Waiting and Pauses replace what the gateway has reported before, and are left out like Blocked.
+	Findings []Finding `json:"findings,omitempty"`
+	Waiting  []Waiting `json:"waiting,omitempty"`
+	Pauses   []Pause   `json:"pauses,omitempty"`
+	// Lifted names exits that this gateway has banned, and that work again. The operator ends such a cooldown, unless a client has
+	// reported the exit too.
+	Lifted []Ban `json:"lifted,omitempty"`
 }
 
 // MovedUp counts connections without a lease that use a higher tier although a lower one might serve them, if it had more exits.
@@ -271,6 +278,14 @@ type Usage struct {
 	// RateLimitedTries is the part of Results.BlockedTries that was rate limited. Rule names the rule of the latest one that was banned.
 	RateLimitedTries int64  `json:"rateLimitedTries,omitzero"`
 	Rule             string `json:"rule,omitzero"`
+	// Rejections counts the inspected tries and control requests that were not normal, by their sign. That is a status such as "503", the
+	// name of a challenge or rule, or one of "no connection", "reset" and "timeout".
+	Rejections map[string]int64 `json:"rejections,omitempty"`
+	// Controls counts the gateway's own requests. Forbidden is the part of Results.Banned whose URL was to blame, and ServerErrors the
+	// part of Failures in which the client got a 5xx of the site.
+	Controls     int64 `json:"controls,omitzero"`
+	Forbidden    int64 `json:"forbidden,omitzero"`
+	ServerErrors int64 `json:"serverErrors,omitzero"`
 }
 
 // Tries counts the last try of each request and every try that a proxy is to blame for. Failures counts only the latter.
@@ -292,6 +307,8 @@ type ReportResponse struct {
 	Gateways int `json:"gateways,omitzero"`
 	// Allowances respond to Report.Spending, by the ID of the Budget.
 	Allowances map[string]budget.Allowance `json:"allowances,omitempty"`
+	// Pauses are those that other gateways keep. They are in every response.
+	Pauses []Pause `json:"pauses,omitempty"`
 }
 
 // ValidSession reports whether id is 1 to 64 URL-safe characters. It rejects . and .., which cannot be part of a URL's path.

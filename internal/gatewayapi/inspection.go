@@ -31,6 +31,9 @@ type Ban struct {
 	ID        string `json:"id"`
 	Principal string `json:"principal"`
 	Host      string `json:"host"`
+	// Trial says that no exit can reach the site, and that only a new address can tell a firewall from an outage. The operator ignores
+	// such a ban within TrialInterval of the last one in the same pool.
+	Trial bool `json:"trial,omitzero"`
 }
 
 // BlockedGroup says that a site refuses every exit of a group.

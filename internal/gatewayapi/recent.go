@@ -39,7 +39,7 @@ type RecentResponse struct {
 type Outcome string
 
 // The outcomes. The first three are those of an inspected response. Relayed is for a tunnel or a response that was not inspected, and
-// Failed for one without a response of the site.
+// Failed for one without a response of the site, or with a server error of an inspected site.
 const (
 	OK          Outcome = "ok"
 	Banned      Outcome = "banned"
@@ -85,7 +85,7 @@ type RecentTry struct {
 	Exit  string      `json:"exit,omitzero"`
 	Tier  policy.Tier `json:"tier,omitzero"`
 	Ending
-	// Verdict says what a banned response turned out to mean: refused (the exit), forbidden (the URL) or unknown. It is empty if the
-	// request did not wait for that.
+	// Verdict says what a try that was not normal turned out to mean: refused or paused (the exit), forbidden (the URL), occasional (the
+	// URL or chance) or unknown. It is empty if the request did not wait for that.
 	Verdict string `json:"verdict,omitzero"`
 }

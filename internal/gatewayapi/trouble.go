@@ -1,0 +1,86 @@
+package gatewayapi
+
+import "time"
+
+// Bounds of Report.Findings, Report.Waiting and Report.Pauses, and of Usage.Rejections.
+const (
+	MaxFindings   = 1000
+	MaxWaiting    = 1000
+	MaxPauses     = 1000
+	MaxRejections = 8
+)
+
+// Finding is what a gateway has concluded about a site. A site can have several, with different conclusions.
+type Finding struct {
+	Namespace string `json:"namespace"`
+	// Host is one host of the site, and Principal has made its last request.
+	Host       string     `json:"host"`
+	Principal  string     `json:"principal"`
+	Conclusion Conclusion `json:"conclusion"`
+	// Sign is how the site shows it, as in Usage.Rejections.
+	Sign string `json:"sign"`
+	// For is how long it has been so, and Exits counts those that are paused because of it.
+	For   Millis `json:"for"`
+	Exits int    `json:"exits,omitzero"`
+}
+
+// Conclusion is what a site does.
+type Conclusion string
+
+// The conclusions. The first three hold now, and the others have been seen in the last minutes.
+const (
+	// Down means that every exit that was tried since the last normal response has failed or cannot connect.
+	Down Conclusion = "down"
+	// Failing means that some exits keep failing or cannot connect, while others work.
+	Failing Conclusion = "failing"
+	// Testing means that the site refuses some exits, and that it is not clear yet whether that lasts.
+	Testing Conclusion = "testing"
+	// Recovered means that the site was down, or refused every exit, and works again. For is how long ago it came back.
+	Recovered Conclusion = "recovered"
+	// Limits means that the site rejects requests that come too fast, or too many at once.
+	Limits Conclusion = "limits"
+	// Bans and Firewalls mean that it shuts addresses out for long, with a response or without one.
+	Bans      Conclusion = "bans"
+	Firewalls Conclusion = "firewalls"
+	// Forbids means that it refuses some URLs through exits that work, and Errs that some URLs or random requests fail.
+	Forbids Conclusion = "forbids"
+	Errs    Conclusion = "errs"
+	// RejectsClient means that it challenges the crawler itself, so that no other exit helps.
+	RejectsClient Conclusion = "rejects_client"
+)
+
+// Waiting counts the requests of a principal that wait for an exit for one host. Those that wait for a turn at a paced site are not
+// among them.
+type Waiting struct {
+	Principal string    `json:"principal"`
+	Host      string    `json:"host"`
+	Cause     WaitCause `json:"cause"`
+	Count     int       `json:"count"`
+	// Longest is for how long the first of them has waited.
+	Longest Millis `json:"longest"`
+}
+
+// WaitCause is what a request waits for.
+type WaitCause string
+
+const (
+	// ForPause is the end of a pause or of a control request.
+	ForPause WaitCause = "pause"
+	// ForExit is an exit: all are in cooldown, in a blocked group, at capacity or unavailable.
+	ForExit WaitCause = "exit"
+	// ForBudget is an allowance of a Budget, and ForOperator the operator's return.
+	ForBudget   WaitCause = "budget"
+	ForOperator WaitCause = "operator"
+)
+
+// Pause says that a gateway sends nothing through an exit to a site, apart from its tests. Some sites extend a block with each request,
+// so the other gateways must do the same. The first to report a pause keeps it for as long as its counted reports have it.
+type Pause struct {
+	Namespace string `json:"namespace"`
+	// Site is a site.Site.Key, and Exit the ID of a proxy.
+	Site string `json:"site"`
+	Exit string `json:"exit"`
+}
+
+// TrialInterval is the least time between two bans of one pool that have Ban.Trial.
+const TrialInterval = 10 * time.Minute
