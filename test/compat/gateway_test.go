@@ -27,7 +27,7 @@ func gatewayFlags(*testing.T) []string {
 // counts only if the source has it too. The gateway's own tests check what each does.
 func gatewayNames(t *testing.T) (out []string) {
 	const reference = "docs/reference/gateway.md"
-	code := source(t, "internal/dataplane")
+	code := source(t, "internal/dataplane") + source(t, "internal/message")
 	add := func(kind, name string) {
 		if regexp.MustCompile(`[^:]"` + regexp.QuoteMeta(name) + `[":]`).MatchString(code) { // a struct tag does not count
 			out = append(out, kind+" "+name)
