@@ -58,7 +58,7 @@ func (t blockTable) record(r *GatewayReport, sites *site.Index, now time.Time) {
 // expire forgets the blocks of silent gateways.
 func (t blockTable) expire(now time.Time) {
 	if len(t) > 0 {
-		maps.DeleteFunc(t, func(_ string, r reportedBlocks) bool { return now.Sub(r.at) > gatewaySilence })
+		maps.DeleteFunc(t, func(_ string, r reportedBlocks) bool { return now.Sub(r.at) > GatewaySilence })
 	}
 }
 

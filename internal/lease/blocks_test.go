@@ -87,8 +87,8 @@ func TestABlockLastsWhileAGatewayReportsIt(t *testing.T) {
 		remains bool
 	}{
 		"an uncounted report":      {then: GatewayReport{Gateway: "g", Uncounted: true}, remains: true},
-		"another gateway's report": {then: GatewayReport{Gateway: "h"}, after: gatewaySilence, remains: true},
-		"silence":                  {then: GatewayReport{Gateway: "h"}, after: gatewaySilence + time.Second},
+		"another gateway's report": {then: GatewayReport{Gateway: "h"}, after: GatewaySilence, remains: true},
+		"silence":                  {then: GatewayReport{Gateway: "h"}, after: GatewaySilence + time.Second},
 		"a report without it":      {then: GatewayReport{Gateway: "g"}},
 		"the gateway's exit":       {then: GatewayReport{Gateway: "g", Leaving: true, Blocked: ownBlocked}},
 	} {
@@ -148,4 +148,20 @@ func TestALateReportCoversTheSiteOnTheSuccessorWithThatExit(t *testing.T) {
 	f.put("a", exit, attempt(2))
 	f.report(t, l, "")
 	f.refused(t, ask("cdn.example"))
+}
+
+func TestOnlyAGatewaysBanIsLiftedAfterARestart(t *testing.T) {
+	t.Parallel()
+	f := newStoredFixture(t, inFile(t.TempDir()))
+	defer f.crash()
+	key := f.put("a")
+	f.start(false)
+	bans := []GatewayBan{{Proxy: name("a"), ID: key.ID(), Host: "shop.example"}, {Proxy: name("a"), ID: key.ID(), Host: "news.example"}}
+	f.reportGateway(t, GatewayReport{Gateway: "g", Bans: bans})
+	wantErr(t, "ReportProxy", f.ledger.ReportProxy(t.Context(), key, Report{Result: ResultBanned, Target: "news.example"}), nil)
+	f.shutDown()
+	f.start(false)
+	f.reportGateway(t, GatewayReport{Gateway: "g", Lifted: bans})
+	f.next(t, ask("shop.example"))
+	f.refused(t, ask("news.example"))
 }

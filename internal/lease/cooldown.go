@@ -18,6 +18,8 @@ type cooldown struct {
 	since, until time.Time
 	// principal is the one that a cooldown for a single target counts for.
 	principal string
+	// liftable says that only gateways' bans have asked for it, so that a gateway may end it.
+	liftable bool
 	// place and amongOwn are its positions among all cooldowns and among those of its principal.
 	place, amongOwn int
 }
@@ -102,6 +104,7 @@ type cooldownRequest struct {
 	target    string
 	result    Result
 	until     time.Time
+	liftable  bool
 }
 
 // start starts or extends a cooldown of set, and returns it. displaced is the cooldown that it has removed to make room, or nil.
@@ -124,7 +127,7 @@ func (t *cooldownTable) start(set *cooldownSet, req cooldownRequest, now time.Ti
 		t.extend(c, req)
 		return c, nil
 	}
-	c = &cooldown{owner: set, target: req.target, result: req.result, since: now, until: req.until, principal: req.principal}
+	c = &cooldown{owner: set, target: req.target, result: req.result, since: now, until: req.until, principal: req.principal, liftable: req.liftable}
 	t.add(c)
 	return c, displaced
 }
@@ -136,6 +139,7 @@ func (t *cooldownTable) extend(c *cooldown, req cooldownRequest) {
 	if req.until.After(c.until) {
 		c.until = req.until
 	}
+	c.liftable = c.liftable && req.liftable
 	if req.result == ResultBanned { // a later rate limit does not hide a ban
 		c.result = req.result
 	}

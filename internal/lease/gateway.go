@@ -7,8 +7,11 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 )
 
-// A gateway that has stopped reporting holds up drains for gatewaySilence, and responses to reports for gatewayLag.
-const gatewaySilence, gatewayLag = 15 * time.Second, 3 * time.Second
+// GatewaySilence is for how long the last report of a gateway stays valid, and so holds up drains.
+const GatewaySilence = 15 * time.Second
+
+// gatewayLag is for how long a gateway that has stopped reporting holds up responses to reports.
+const gatewayLag = 3 * time.Second
 
 // gateway is what a gateway last reported.
 type gateway struct {
@@ -24,7 +27,7 @@ type counts struct {
 	moved          []move
 }
 
-func (g *gateway) silent(now time.Time) bool { return now.Sub(g.seen) > gatewaySilence }
+func (g *gateway) silent(now time.Time) bool { return now.Sub(g.seen) > GatewaySilence }
 
 // gatewayTable has what each gateway last reported.
 type gatewayTable struct {

@@ -32,6 +32,8 @@ type GatewayReport struct {
 	// Bans are applied like reports, with Shared as in Report. ReportGateway does not wait until they are stored.
 	Bans   []GatewayBan
 	Shared bool
+	// Lifted are bans of exits that work again. They are applied before Bans, so that an exit which is in both stays banned.
+	Lifted []GatewayBan
 	// Spent are exits of sessions that the gateway has given up.
 	Spent []SpentExit
 	// Blocked replaces the gateway's blocks, unless the report is Uncounted.
@@ -69,6 +71,7 @@ func (l *Ledger) ReportGateway(ctx context.Context, r GatewayReport) (map[string
 		for _, e := range r.Spent {
 			l.leases.spend(e)
 		}
+		l.roster.liftBans(r.Lifted, now)
 		started = l.roster.applyBans(&r, now)
 		l.reports[ResultBanned] += uint64(len(started))
 		granted = l.leases.extend(r.Gateway, r.Extend, now)

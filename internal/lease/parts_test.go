@@ -59,7 +59,7 @@ func TestGatewayTable_ASilentGatewayStopsCounting(t *testing.T) {
 	table, key := newGatewayTable(0), fleet.LeaseKey{UID: "a"}
 	table.record(&GatewayReport{Gateway: "informed", Version: 7, Open: map[string]int{key.ID(): 3}}, nil, epoch)
 	table.record(&GatewayReport{Gateway: "behind", Version: 6}, nil, epoch.Add(time.Second))
-	for after, want := range map[time.Duration]int{gatewaySilence: 4, gatewaySilence + time.Second: 1, gatewaySilence + 2*time.Second: 0} {
+	for after, want := range map[time.Duration]int{GatewaySilence: 4, GatewaySilence + time.Second: 1, GatewaySilence + 2*time.Second: 0} {
 		if got := table.users(key, 7, epoch.Add(after)); got != want {
 			t.Errorf("after %s a drain waits for %d users, want %d", after, got, want)
 		}

@@ -21,6 +21,8 @@ type Report struct {
 	Cooldown time.Duration
 	// Exit is the name of an exit of a rotating proxy, or empty.
 	Exit string
+
+	fromGateway bool
 }
 
 // Report records r for the lease id, which may have ended up to the cooldown window ago. The cooldown applies to the proxy and to

@@ -176,7 +176,7 @@ func (r *restorer) cooldown(v *storedCooldown, now time.Time) {
 	} else {
 		set = &r.accountOf(v.Proxy, now).cooldowns
 	}
-	req := cooldownRequest{principal: v.Principal, overflow: exceed, target: v.Target, result: v.Result, until: timeOf(v.Until)}
+	req := cooldownRequest{principal: v.Principal, overflow: exceed, target: v.Target, result: v.Result, until: timeOf(v.Until), liftable: v.Liftable}
 	c := roster.startCooldown(set, req, now)
 	if timeOf(v.Since).Before(c.since) {
 		c.since = timeOf(v.Since)

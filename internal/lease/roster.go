@@ -34,6 +34,7 @@ type roster struct {
 	strays queue[*account]
 	hold   hold
 	blocks blockTable
+	trials trialTable
 }
 
 func newRoster(o *Options, cooldowns *cooldownTable, feeds *feedSet, waiters *waiters, journal *journal) *roster {
@@ -43,6 +44,7 @@ func newRoster(o *Options, cooldowns *cooldownTable, feeds *feedSet, waiters *wa
 		known:    map[fleet.LeaseKey]*seat{},
 		exits:    exitTable{},
 		blocks:   blockTable{},
+		trials:   trialTable{},
 		accounts: map[fleet.LeaseKey]*account{},
 		strays:   newQueue(func(a *account) time.Time { return a.strayUntil }, func(a *account) *int { return &a.inStrays }),
 	}

@@ -22,6 +22,7 @@ func (ro *roster) applyReport(r Report, about subject, now time.Time) *Cooldown 
 	}
 	until := now.Add(cmp.Or(min(length, ro.o.MaxCooldown), ro.o.CooldownWindow))
 	req := cooldownRequest{principal: r.Principal, result: r.Result, until: until}
+	req.liftable = r.fromGateway && length == 0 // A Site's cooldown is kept as it is.
 	if r.Shared {
 		req.overflow = displace
 	}
@@ -78,11 +79,15 @@ func anyTarget(string) bool { return true }
 func (ro *roster) clearCooldowns(set *cooldownSet, selected func(target string) bool, now time.Time) {
 	for _, c := range slices.Clone(set.byTarget) {
 		if selected(c.target) {
-			ro.cooldowns.remove(c)
-			ro.journal.cooldown(c)
-			ro.cooldownEnded(c, now)
+			ro.endCooldown(c, now)
 		}
 	}
+}
+
+func (ro *roster) endCooldown(c *cooldown, now time.Time) {
+	ro.cooldowns.remove(c)
+	ro.journal.cooldown(c)
+	ro.cooldownEnded(c, now)
 }
 
 func (ro *roster) expireCooldowns(now time.Time) {

@@ -100,6 +100,7 @@ func (w *writer) storedLease(r *record, end leaseEnd) *storedLease {
 
 func (w *writer) cooldownSnapshot(c *cooldown, now time.Time) snapshot {
 	v, owner := &storedCooldown{Target: c.target, Principal: c.principal, Result: c.result, Since: millis(c.since), Until: millis(c.until)}, c.owner.id
+	v.Liftable = c.liftable
 	if e := c.owner.exit; e != nil {
 		v.Namespace, v.Exit = e.key.Namespace, w.cipher.seal(e.key.ID)
 		owner = v.Namespace + "/" + v.Exit

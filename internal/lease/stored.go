@@ -107,6 +107,7 @@ type storedCooldown struct {
 	Result    Result      `json:"result"`
 	Since     int64       `json:"since"`
 	Until     int64       `json:"until"`
+	Liftable  bool        `json:"liftable,omitzero"`
 }
 
 type storedBans struct {

@@ -175,7 +175,7 @@ func TestDemand_ReportedMovesAreReplacedAndLapse(t *testing.T) {
 		f.reportGateway(t, step.report)
 		f.wantDemand(t, "after "+step.what, map[string]int{"own": step.want})
 	}
-	f.clock.Step(gatewaySilence + time.Second)
+	f.clock.Step(GatewaySilence + time.Second)
 	f.wantDemand(t, "after a silence", map[string]int{"own": 0})
 }
 

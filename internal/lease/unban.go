@@ -7,6 +7,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
 
 // Unban tells gateways that the cooldowns of a proxy were cleared. An empty Target means every target.
@@ -43,12 +44,17 @@ func (l *Ledger) ClearTarget(ctx context.Context, target string, keep func(*flee
 	})
 }
 
+// sameSite returns a function that reports whether a target belongs to the site of host.
+func sameSite(sites *site.Index, namespace, host string) func(target string) bool {
+	key := sites.Find(namespace, host).Key
+	return func(target string) bool { return sites.Find(namespace, target).Key == key }
+}
+
 func (ro *roster) unban(s *seat, target string, now time.Time) {
 	sites, namespace := ro.o.Sites(), s.proxy.Key.Namespace
 	selected := anyTarget
 	if target != "" {
-		key := sites.Find(namespace, target).Key
-		selected = func(other string) bool { return sites.Find(namespace, other).Key == key }
+		selected = sameSite(sites, namespace, target)
 	}
 	for set := range s.cooldownSets() {
 		ro.clearCooldowns(set, selected, now)

@@ -2,7 +2,6 @@ package server
 
 import (
 	"bytes"
-	"maps"
 	"net/http"
 	"slices"
 	"strconv"
@@ -27,7 +26,10 @@ func (s *Server) countActivity(u *gatewayapi.Usage, group string, f usage.Figure
 	s.o.Activity.Add(&usage.Traffic{
 		Principal: u.Principal, Host: u.Target, Proxy: u.Proxy, Group: group, OfProxy: u.OfProxy,
 		Through: s.o.Fleet.Get(types.NamespacedName{Namespace: namespace, Name: name}),
-		Recent:  usage.Recent{Figures: f, RateLimitedTries: u.RateLimitedTries, Rule: u.Rule},
+		Recent: usage.Recent{
+			Figures: f, RateLimitedTries: u.RateLimitedTries, Rule: u.Rule,
+			Rejections: usage.RejectionsOf(u.Rejections), Controls: u.Controls, Forbidden: u.Forbidden, ServerErrors: u.ServerErrors,
+		},
 	})
 }
 
@@ -79,85 +81,29 @@ func (s *Server) summarize(r *http.Request, principal *Principal, q usage.Activi
 	defer leave()
 	q.Principal = principal.observed()
 	q.PerHour = s.o.Archive.PerHour()
-	var held heldSites
+	var states siteStates
 	switch {
 	case q.By == usage.BySite:
-		held = heldSites{s.pacedSitesOf(principal), s.o.Ledger.Blocks(q.Principal, principal.sees)}
-		q.Waiting = held.waiting(q.Host)
+		states = s.siteStatesOf(principal)
+		states.paced = s.pacedSitesOf(principal)
+		q.Waiting = states.hosts(q.Host)
 	case q.By == usage.ByExit && q.Host != "":
 		q.Waiting = s.exitsInCooldown(principal, q.Host)
 	}
 	summary := s.o.Activity.Summary(q)
 	rows := make([]*activityView, len(summary.Rows))
+	keys := make([]string, len(summary.Rows))
 	for i, row := range summary.Rows {
+		keys[i] = row.Key
 		rows[i] = activityViewOf(row, summary.Window)
 	}
 	switch {
 	case q.By == usage.BySite:
-		s.describeSites(rows, principal, &held)
+		states.describe(rows, s.o.Sites.Index(), s.o.Ledger.InCooldown(keys, principal.sees))
 	case q.By == usage.ByExit && q.Host != "":
 		s.describeExits(rows, principal, q.Host)
 	}
 	return summary, rows, true
-}
-
-// heldSites are the sites whose requests may have to wait, for their pace or for the trial of a blocked group.
-type heldSites struct {
-	paced  pacedSites
-	blocks []lease.Block
-}
-
-// waiting returns their hosts, or only the given one, each with the requests that wait for their turn.
-func (h *heldSites) waiting(only string) map[string]int {
-	hosts := map[string]usage.Totals{}
-	h.paced.addTargets(hosts)
-	waiting := map[string]int{}
-	for host := range hosts {
-		if only != "" && host != only {
-			continue
-		}
-		for _, view := range h.paced.views(host) {
-			if view.Waiting > 0 {
-				waiting[host] += view.Waiting
-			}
-		}
-	}
-	for _, b := range h.blocks {
-		if only == "" || b.Host == only {
-			waiting[b.Host] += 0
-		}
-	}
-	return waiting
-}
-
-// describeSites adds what the scheduler and the ledger know about each site.
-func (s *Server) describeSites(rows []*activityView, principal *Principal, held *heldSites) {
-	index := s.o.Sites.Index()
-	now := s.o.Clock.Now()
-	// A block names one host, and holds for all hosts of its Site.
-	blocked := map[string]map[string][]blockedGroupView{}
-	for _, b := range held.blocks {
-		namespace := b.Group.Namespace
-		if blocked[namespace] == nil {
-			blocked[namespace] = map[string][]blockedGroupView{}
-		}
-		key := index.Find(namespace, b.Host).Key
-		view := blockedGroupView{Namespace: namespace, Group: b.Group.ID(), Target: b.Host, NextTrialAt: timestamp(now.Add(b.NextTrial))}
-		blocked[namespace][key] = append(blocked[namespace][key], view)
-	}
-	namespaces := slices.Sorted(maps.Keys(blocked))
-	hosts := make([]string, len(rows))
-	for i, row := range rows {
-		hosts[i] = row.Key
-		row.Pacing = held.paced.views(row.Key)
-		for _, namespace := range namespaces {
-			views := blocked[namespace][index.Find(namespace, row.Key).Key]
-			row.BlockedGroups = append(row.BlockedGroups, views[:min(len(views), maxRowGroups-len(row.BlockedGroups))]...)
-		}
-	}
-	for i, count := range s.o.Ledger.InCooldown(hosts, principal.sees) {
-		rows[i].ExitsInCooldown = count
-	}
 }
 
 // exitsInCooldown returns up to maxLimit exits that have no traffic for host because of a cooldown, each with 0.

@@ -23,14 +23,19 @@ func (f *fixture) reportUsage(t *testing.T, rows ...gatewayapi.Usage) {
 	f.asGateway(t, http.MethodPost, gatewayapi.ReportPath, gatewayapi.Report{Usage: rows})
 }
 
-// activityOf returns what the principal with that token sees.
-func (f *fixture) activityOf(t *testing.T, token string, q client.ActivityQuery) client.Activity {
+func (f *fixture) clientOf(t *testing.T, token string) *client.Client {
 	t.Helper()
 	c, err := client.New(client.Options{BaseURL: "http://" + f.addr, Token: token, HTTPClient: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	activity, err := c.Activity(t.Context(), q)
+	return c
+}
+
+// activityOf returns what the principal with that token sees.
+func (f *fixture) activityOf(t *testing.T, token string, q client.ActivityQuery) client.Activity {
+	t.Helper()
+	activity, err := f.clientOf(t, token).Activity(t.Context(), q)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -69,6 +74,7 @@ func TestActivity_SumsUpWhatGatewaysReport(t *testing.T) {
 	want := []client.ActivityRow{{
 		// The vendor costs 0.01 in ten seconds, and the site has three quarters of the pool's requests.
 		Key: "shop.example", Requests: 45, Failures: 5, PerSecond: 3.8, BytesDown: 7, CostPerHour: "4.35", ExitsInCooldown: 1,
+		BannedGroups: []string{"ns/pool/own"},
 		Inspected: &client.InspectedActivity{
 			OK: 38, Banned: 2, Tries: 60, BannedShare: 0.2667, RateLimitedShare: 0.1, TriesPerRequest: 1.5, LatencyMillis: 100, Rule: "rules[0]",
 		},

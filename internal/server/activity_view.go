@@ -8,8 +8,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/usage"
 )
 
-// maxRowGroups bounds both lists of groups in one row.
-const maxRowGroups = 8
+// maxRowGroups bounds each list of groups in one row, and maxRowFindings its findings and its kinds of waiting requests.
+const maxRowGroups, maxRowFindings = 8, 16
 
 type activityView struct {
 	Key             string             `json:"key"`
@@ -26,6 +26,15 @@ type activityView struct {
 	BlockedGroups   []blockedGroupView `json:"blockedGroups,omitempty"`
 	ExitsInCooldown int                `json:"exitsInCooldown,omitzero"`
 	CooldownUntil   time.Time          `json:"cooldownUntil,omitzero"`
+	Rejections      []rejectionView    `json:"rejections,omitempty"`
+	Findings        []siteFindingView  `json:"findings,omitempty"`
+	Waiting         []waitingView      `json:"waiting,omitempty"`
+	BannedGroups    []string           `json:"bannedGroups,omitempty"`
+}
+
+type rejectionView struct {
+	Sign  string `json:"sign"`
+	Tries int64  `json:"tries"`
 }
 
 type inspectedView struct {
@@ -38,6 +47,9 @@ type inspectedView struct {
 	TriesPerRequest  float64 `json:"triesPerRequest"`
 	LatencyMillis    int64   `json:"latencyMillis"`
 	Rule             string  `json:"rule,omitzero"`
+	Forbidden        int64   `json:"forbidden,omitzero"`
+	ServerErrors     int64   `json:"serverErrors,omitzero"`
+	Controls         int64   `json:"controls,omitzero"`
 }
 
 type groupUseView struct {
@@ -56,12 +68,15 @@ func activityViewOf(row *usage.ActivityRow, window time.Duration) *activityView 
 	for _, use := range row.Groups[:min(len(row.Groups), maxRowGroups)] {
 		view.Groups = append(view.Groups, groupUseView{Group: use.Group, Tier: int(use.Tier), Rotating: use.Rotating, Requests: use.Requests})
 	}
+	for _, rejection := range row.Rejections {
+		view.Rejections = append(view.Rejections, rejectionView(rejection))
+	}
 	return view
 }
 
 func inspectedViewOf(recent *usage.Recent) *inspectedView {
 	r := recent.Results
-	if r == (usage.Results{}) {
+	if r == (usage.Results{}) && recent.ServerErrors == 0 && recent.Controls == 0 {
 		return nil
 	}
 	ended := float64(r.OK) + float64(r.Banned) + float64(r.RateLimited)
@@ -71,7 +86,10 @@ func inspectedViewOf(recent *usage.Recent) *inspectedView {
 		OK: r.OK, Banned: r.Banned, RateLimited: r.RateLimited, Tries: r.Tries, Rule: recent.Rule,
 		BannedShare:      ratio(float64(blocked-limited), float64(r.Tries)),
 		RateLimitedShare: ratio(float64(limited), float64(r.Tries)),
-		TriesPerRequest:  ratio(float64(r.Tries), ended),
+		TriesPerRequest:  ratio(float64(r.Tries), ended+float64(recent.ServerErrors)),
+		Forbidden:        min(recent.Forbidden, r.Banned),
+		ServerErrors:     min(recent.ServerErrors, recent.Failures),
+		Controls:         recent.Controls,
 	}
 	if ended > 0 {
 		view.LatencyMillis = recent.LatencyMillis / int64(min(ended, math.MaxInt32))

@@ -183,7 +183,8 @@ func (s *Server) takeReport(x *exchange, r *http.Request, gateway string) {
 	}
 	report := lease.GatewayReport{
 		Gateway: gateway, Uncounted: in.Uncounted, Open: in.Open, Unleased: in.Unleased, Release: in.Release, Leaving: in.Leaving,
-		Extend: map[string]time.Duration{}, Bans: bansOf(&in), Blocked: blocksOf(&in), MovedUp: movedUpOf(&in), Shared: s.auth.shared(),
+		Extend: map[string]time.Duration{}, Blocked: blocksOf(&in), MovedUp: movedUpOf(&in), Shared: s.auth.shared(),
+		Bans: bansOf(in.Bans), Lifted: bansOf(in.Lifted),
 	}
 	for _, e := range in.Spent {
 		if rotating.ValidName(e.Name) {
@@ -219,7 +220,9 @@ func (s *Server) takeReport(x *exchange, r *http.Request, gateway string) {
 	for _, u := range s.receipts.uncounted(gateway, &in, s.o.Clock.Now()) {
 		s.countUsage(&u)
 	}
+	s.findings.record(gateway, &in, s.o.Clock.Now())
 	out := gatewayapi.ReportResponse{Extended: map[string]gatewayapi.Millis{}, Gateways: int(s.watchers.Load())}
+	out.Pauses = s.pauses.exchange(gateway, &in, s.o.Clock.Now())
 	out.Allowances = s.o.Budgets.Settle(gateway, in.Spending, in.Leaving, s.o.Clock.Now())
 	for id, ttl := range extended {
 		out.Extended[id] = gatewayapi.MillisOf(ttl)

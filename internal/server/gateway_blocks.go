@@ -7,11 +7,11 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 )
 
-// bansOf returns the bans of a report. It leaves out malformed ones, because the rest of the report keeps leases alive.
-func bansOf(in *gatewayapi.Report) (bans []lease.GatewayBan) {
-	for _, b := range in.Bans[:min(len(in.Bans), gatewayapi.MaxBans)] {
+// bansOf converts the bans of a report. It leaves out malformed ones, because the rest of the report keeps leases alive.
+func bansOf(reported []gatewayapi.Ban) (bans []lease.GatewayBan) {
+	for _, b := range firstOf(reported, gatewayapi.MaxBans) {
 		if name, ok := object(b.Name); ok && canonicalHost(b.Host) {
-			bans = append(bans, lease.GatewayBan{Proxy: name, ID: b.ID, Principal: b.Principal, Host: b.Host})
+			bans = append(bans, lease.GatewayBan{Proxy: name, ID: b.ID, Principal: b.Principal, Host: b.Host, Trial: b.Trial})
 		}
 	}
 	return bans
@@ -28,8 +28,8 @@ func blocksOf(in *gatewayapi.Report) (blocks []lease.Block) {
 	return blocks
 }
 
-// maxMovedCount bounds one count of connections, so that their sum cannot overflow.
-const maxMovedCount = 1 << 20
+// maxReportedCount bounds one count of connections, requests or exits, so that their sum cannot overflow.
+const maxReportedCount = 1 << 20
 
 // movedUpOf returns the connections of a report that have moved up, without malformed entries.
 func movedUpOf(in *gatewayapi.Report) (moved []lease.MovedUp) {
@@ -37,7 +37,7 @@ func movedUpOf(in *gatewayapi.Report) (moved []lease.MovedUp) {
 		who := Principal{Namespaces: m.Principal.Namespaces, Selector: m.Principal.Selector}
 		q := lease.Query{Namespaces: m.Filter.Namespaces, Selector: m.Filter.Selector, Target: m.Host, Schemes: lease.AllSchemes}
 		if m.Count > 0 && m.Tier <= policy.TopTier && canonicalHost(m.Host) && who.admits(&q) {
-			moved = append(moved, lease.MovedUp{Query: q, Tier: m.Tier, Count: min(m.Count, maxMovedCount), Bars: m.Bars})
+			moved = append(moved, lease.MovedUp{Query: q, Tier: m.Tier, Count: min(m.Count, maxReportedCount), Bars: m.Bars})
 		}
 	}
 	return moved

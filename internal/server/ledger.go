@@ -30,7 +30,7 @@ type Ledger interface {
 	SessionLease(principal, id string) string
 	Leases(principal, after string, limit int) (page []lease.Lease, next string)
 	Cooldowns(lease.CooldownQuery) (page []lease.ProxyCooldown, more bool)
-	InCooldown(hosts []string, keep func(*fleet.Proxy) bool) []int
+	InCooldown(hosts []string, keep func(*fleet.Proxy) bool) []lease.HostCooldowns
 	Blocks(principal string, keep func(*fleet.Proxy) bool) []lease.Block
 	Holders(lease.HolderQuery) (page []lease.Holder, more bool)
 	OpenOnEach([]*fleet.Proxy) []int

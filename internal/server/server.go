@@ -28,6 +28,8 @@ type Server struct {
 	recent    *recentQueries
 	running   runningRequests
 	receipts  usageReceipts
+	pauses    pauseTable
+	findings  findingTable
 	// watchers counts the gateways that are connected.
 	watchers atomic.Int32
 	// stopping is closed when the shutdown begins.

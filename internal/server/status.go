@@ -8,6 +8,8 @@ import (
 type statusView struct {
 	LeaseStore    *leaseStoreView    `json:"leaseStore,omitzero"`
 	BlockedGroups []blockedGroupView `json:"blockedGroups,omitempty"`
+	Findings      []siteFindingView  `json:"findings,omitempty"`
+	Waiting       []waitingView      `json:"waiting,omitempty"`
 }
 
 type blockedGroupView struct {
@@ -27,12 +29,9 @@ func (s *Server) getStatus(x *exchange, _ *http.Request) {
 	if store := s.o.Ledger.Stats().Store; store != nil {
 		view.LeaseStore = &leaseStoreView{Available: store.Up, LostAt: store.LostAt.UTC()}
 	}
-	blocks := s.o.Ledger.Blocks(x.principal.observed(), x.principal.sees)
-	now := s.o.Clock.Now()
-	for _, b := range blocks[:min(len(blocks), maxLimit)] {
-		view.BlockedGroups = append(view.BlockedGroups, blockedGroupView{
-			Namespace: b.Group.Namespace, Group: b.Group.ID(), Target: b.Host, NextTrialAt: timestamp(now.Add(b.NextTrial)),
-		})
-	}
+	states := s.siteStatesOf(&x.principal)
+	view.BlockedGroups = firstOf(states.blocks, maxLimit)
+	view.Findings = firstOf(states.findings, maxLimit)
+	view.Waiting = firstOf(states.waiting, maxLimit)
 	x.json(http.StatusOK, view)
 }

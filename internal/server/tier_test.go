@@ -136,7 +136,7 @@ func TestReport_OnlyValidMovesThatThePrincipalMaySendToAPoolAreItsDemand(t *test
 		{Host: "Shop.Example", Tier: 1, Count: 1},
 		{Host: "shop.example", Tier: 1, Count: 1, Principal: gatewayapi.Principal{Filter: gatewayapi.Filter{Namespaces: []string{"elsewhere"}}}},
 	}
-	want := maxMovedCount + gatewayapi.MaxMovedUp - len(moved)
+	want := maxReportedCount + gatewayapi.MaxMovedUp - len(moved)
 	for range gatewayapi.MaxMovedUp {
 		moved = append(moved, valid)
 	}

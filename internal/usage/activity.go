@@ -19,7 +19,7 @@ const (
 	activityStep  = 8 * time.Second
 	activitySteps = 4
 	// Beyond these numbers of cells in one step, new hosts count as gatewayapi.Other. A busy site keeps its name, because it is among
-	// the first of every step. With spareCells more, proxies and groups lose their names too. A cell takes about 400 bytes.
+	// the first of every step. With spareCells more, proxies and groups lose their names too. A cell takes about 500 bytes.
 	maxSiteCells, maxExitCells, spareCells = 20_000, 10_000, 4_000
 )
 
@@ -60,12 +60,19 @@ type Recent struct {
 	RateLimitedTries int64
 	// Rule names a rule that has found a response to be banned.
 	Rule string
+	// Rejections, Controls, Forbidden and ServerErrors are as in gatewayapi.Usage.
+	Rejections                        Rejections
+	Controls, Forbidden, ServerErrors int64
 }
 
 func (r *Recent) add(more *Recent) {
 	r.Add(&more.Figures)
 	r.RateLimitedTries = plus(r.RateLimitedTries, more.RateLimitedTries)
 	r.Rule = cmp.Or(more.Rule, r.Rule)
+	r.Rejections = r.Rejections.plus(more.Rejections)
+	r.Controls = plus(r.Controls, more.Controls)
+	r.Forbidden = plus(r.Forbidden, more.Forbidden)
+	r.ServerErrors = plus(r.ServerErrors, more.ServerErrors)
 }
 
 // cells is one table of a step. The zero value is empty.

@@ -42,8 +42,8 @@ type ActivityRow struct {
 	// Key is a host, a proxy as namespace/name, or a principal. "(other)" has what there was no room to tell apart, and the exit "(none)"
 	// has the requests that got no proxy.
 	Key string `json:"key"`
-	// Requests counts inspected requests and uninspected tunnels, and Failures those for which the gateway returned an error. PerSecond
-	// is the rate of those that neither failed nor ended with a blocked response.
+	// Requests counts inspected requests and uninspected tunnels, and Failures those for which the gateway returned an error or an
+	// inspected site a server error. PerSecond is the rate of those that neither failed nor ended with a blocked response.
 	Requests  int64   `json:"requests"`
 	Failures  int64   `json:"failures"`
 	PerSecond float64 `json:"perSecond"`
@@ -57,10 +57,16 @@ type ActivityRow struct {
 	Inspected *InspectedActivity `json:"inspected,omitempty"`
 	// Groups has up to eight groups in use, the busiest first.
 	Groups []GroupActivity `json:"groups,omitempty"`
+	// Rejections has the most frequent sign first. Beyond eight signs, the rarest count as "(other)".
+	Rejections []Rejection `json:"rejections,omitempty"`
 
-	// Pacing and BlockedGroups are set only for a site.
-	Pacing        []PacedTarget  `json:"pacing,omitempty"`
-	BlockedGroups []BlockedGroup `json:"blockedGroups,omitempty"`
+	// Pacing, BlockedGroups, Findings, Waiting and BannedGroups are set only for a site.
+	Pacing        []PacedTarget     `json:"pacing,omitempty"`
+	BlockedGroups []BlockedGroup    `json:"blockedGroups,omitempty"`
+	Findings      []SiteFinding     `json:"findings,omitempty"`
+	Waiting       []WaitingRequests `json:"waiting,omitempty"`
+	// BannedGroups has up to eight pools and sources, as namespace/kind/name, whose available proxies are all in cooldown after a ban.
+	BannedGroups []string `json:"bannedGroups,omitempty"`
 	// ExitsInCooldown counts the proxies that are in cooldown for a site now.
 	ExitsInCooldown int `json:"exitsInCooldown,omitempty"`
 	// CooldownUntil is set for an exit that is in cooldown for ActivityQuery.Site.
@@ -82,6 +88,18 @@ type InspectedActivity struct {
 	LatencyMillis   int64   `json:"latencyMillis"`
 	// Rule names a rule that has recently found a response to be banned.
 	Rule string `json:"rule,omitempty"`
+	// Forbidden is the part of Banned whose URL was to blame, and not the exit. ServerErrors is the part of ActivityRow.Failures in which
+	// the client got a 5xx of the site. Controls counts the gateways' own requests.
+	Forbidden    int64 `json:"forbidden,omitempty"`
+	ServerErrors int64 `json:"serverErrors,omitempty"`
+	Controls     int64 `json:"controls,omitempty"`
+}
+
+// Rejection counts the inspected tries and control requests that did not get a normal response, and had the same sign.
+type Rejection struct {
+	// Sign is a status such as 503, the name of a challenge or a rule, or one of "no connection", "reset" and "timeout".
+	Sign  string `json:"sign"`
+	Tries int64  `json:"tries"`
 }
 
 // GroupActivity is the part of an ActivityRow that went through one group of proxies.

@@ -57,7 +57,8 @@ type RecentRequest struct {
 
 // RequestEnding says how a request or one of its tries has ended.
 type RequestEnding struct {
-	// Result is ok, banned or rate_limited for an inspected response, relayed for other traffic, and failed without a response of the site.
+	// Result is ok, banned or rate_limited for an inspected response, relayed for other traffic, and failed without a response of the site
+	// or with a server error of an inspected site.
 	Result string `json:"result"`
 	// Status is the site's, or the gateway's if Error is set. It is 0 for a tunnel that was opened.
 	Status int `json:"status,omitempty"`
@@ -75,8 +76,8 @@ type RecentTry struct {
 	Exit  string `json:"exit,omitempty"`
 	Tier  int    `json:"tier"`
 	RequestEnding
-	// Verdict says what a banned response turned out to mean: refused (the exit), forbidden (the URL) or unknown. It is empty if the
-	// request did not wait for that.
+	// Verdict says what a try that was not normal turned out to mean: refused or paused (the exit), forbidden (the URL), occasional (the
+	// URL or chance) or unknown. It is empty if the request did not wait for that.
 	Verdict string `json:"verdict,omitempty"`
 }
 

@@ -1,0 +1,101 @@
+package server
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/usage"
+)
+
+// siteStates is what one principal may know about sites, apart from their traffic and cooldowns.
+type siteStates struct {
+	paced    pacedSites
+	blocks   []blockedGroupView
+	findings []siteFindingView
+	waiting  []waitingView
+}
+
+// siteStatesOf returns everything but the paced sites.
+func (s *Server) siteStatesOf(principal *Principal) siteStates {
+	now := s.o.Clock.Now()
+	visible := func() map[string]bool { return s.namespacesWith(principal.sees) }
+	states := siteStates{findings: s.findings.findings(principal.observed(), visible, now), waiting: s.findings.waiting(principal.observed(), now)}
+	for _, b := range s.o.Ledger.Blocks(principal.observed(), principal.sees) {
+		view := blockedGroupView{Namespace: b.Group.Namespace, Group: b.Group.ID(), Target: b.Host, NextTrialAt: timestamp(now.Add(b.NextTrial))}
+		states.blocks = append(states.blocks, view)
+	}
+	return states
+}
+
+// hosts returns those to list even without traffic, or only the given one, each with the number of requests that wait.
+func (h *siteStates) hosts(only string) map[string]int {
+	waiting := map[string]int{}
+	add := func(host string, requests int) {
+		if only == "" || host == only {
+			waiting[host] += requests
+		}
+	}
+	paced := map[string]usage.Totals{}
+	h.paced.addTargets(paced)
+	for host := range paced {
+		for _, view := range h.paced.views(host) {
+			if view.Waiting > 0 {
+				add(host, view.Waiting)
+			}
+		}
+	}
+	for _, w := range h.waiting {
+		add(w.Target, w.Requests)
+	}
+	for _, b := range h.blocks {
+		add(b.Target, 0)
+	}
+	for _, f := range h.findings {
+		add(f.Target, 0)
+	}
+	return waiting
+}
+
+// describe adds the states to the rows of sites. cooldowns has an entry for each row.
+func (h *siteStates) describe(rows []*activityView, index *site.Index, cooldowns []lease.HostCooldowns) {
+	blocks := bySite(index, h.blocks, func(b blockedGroupView) (string, string) { return b.Namespace, b.Target })
+	findings := bySite(index, h.findings, func(f siteFindingView) (string, string) { return f.Namespace, f.Target })
+	waiting := map[string][]waitingView{}
+	for _, w := range h.waiting {
+		waiting[w.Target] = append(waiting[w.Target], w)
+	}
+	for i, row := range rows {
+		row.Pacing = h.paced.views(row.Key)
+		row.BlockedGroups = firstOf(blocks(row.Key), maxRowGroups)
+		row.Findings = firstOf(findings(row.Key), maxRowFindings)
+		row.Waiting = firstOf(waiting[row.Key], maxRowFindings)
+		row.ExitsInCooldown = cooldowns[i].Proxies
+		for _, group := range firstOf(cooldowns[i].BannedGroups, maxRowGroups) {
+			row.BannedGroups = append(row.BannedGroups, group.Namespace+"/"+group.ID())
+		}
+	}
+}
+
+// bySite returns a function that finds the entries for a host. An entry names one host, and holds for all hosts of its Site.
+func bySite[T any](index *site.Index, entries []T, about func(T) (namespace, host string)) func(host string) []T {
+	byNamespace := map[string]map[string][]T{}
+	for _, entry := range entries {
+		namespace, host := about(entry)
+		if byNamespace[namespace] == nil {
+			byNamespace[namespace] = map[string][]T{}
+		}
+		key := index.Find(namespace, host).Key
+		byNamespace[namespace][key] = append(byNamespace[namespace][key], entry)
+	}
+	namespaces := slices.Sorted(maps.Keys(byNamespace))
+	return func(host string) (found []T) {
+		for _, namespace := range namespaces {
+			found = append(found, byNamespace[namespace][index.Find(namespace, host).Key]...)
+		}
+		return found
+	}
+}
+
+func firstOf[T any](all []T, n int) []T { return all[:min(len(all), n)] }
