@@ -18,6 +18,10 @@ const (
 	ForbidsURL      Finding = "forbids_url"
 	RateLimited     Finding = "rate_limited"
 	BlocksHandshake Finding = "blocks_handshake"
+	// NoPage means a redirect or an error status that no rule recognizes, which may be a block.
+	NoPage Finding = "no_page"
+	// InCooldown means that the URL is served, but that the crawl cannot use some of the exits because of earlier bans.
+	InCooldown Finding = "in_cooldown"
 	// NoResponse means that no request got a response that says anything about blocks.
 	NoResponse Finding = "no_response"
 )

@@ -38,7 +38,7 @@ func Decide(q Question, groups []Group) Report {
 	}
 	r.Finding = NoResponse
 	// The first is the one that costs the most pages or money if it is overlooked.
-	for _, f := range []Finding{BlocksHandshake, ForbidsURL, BlocksGroup, BlocksSomeExits, RateLimited, Works} {
+	for _, f := range []Finding{BlocksHandshake, ForbidsURL, BlocksGroup, BlocksSomeExits, RateLimited, NoPage, InCooldown, Works} {
 		if len(r.having(f)) > 0 {
 			r.Finding = f
 			break
@@ -72,7 +72,7 @@ func findingOf(g *Group, overTLS bool) Finding {
 	}
 	switch {
 	case g.needsInspection():
-		return Works
+		return g.withoutBlock()
 	case overTLS && inspected[site.OK] == 0 && refusedHandshakes > uninspected[site.Banned]:
 		return BlocksHandshake
 	case all[site.Banned] > 0 && all[site.OK]+all[site.RateLimited] == 0:
@@ -87,7 +87,7 @@ func findingOf(g *Group, overTLS bool) Finding {
 	case all[site.OK] > 0 && g.LearnedRate != "":
 		return RateLimited // A few requests need not meet the limit, but the crawl has.
 	case all[site.OK] > 0:
-		return Works
+		return g.withoutBlock()
 	}
 	return NoResponse
 }
@@ -111,7 +111,10 @@ func (r Response) refused() bool {
 
 // serves reports whether the site serves the URL to some exits of the group, at some rate.
 func (g *Group) serves() bool {
-	return slices.Contains([]Finding{Works, BlocksSomeExits, RateLimited, BlocksHandshake}, g.Finding)
+	if g.Finding == NoPage {
+		return slices.ContainsFunc(g.responses(), Response.isPage)
+	}
+	return slices.Contains([]Finding{Works, InCooldown, BlocksSomeExits, RateLimited, BlocksHandshake}, g.Finding)
 }
 
 // failure returns the first failure of the group. It prefers one with a code, because the gateway explains those.

@@ -17,6 +17,9 @@ var responses = map[rune]Response{
 	'b': {Result: site.Banned, Status: 403, Rule: "status 403"},
 	'c': {Result: site.Banned, Status: 200, Rule: "rules[0]"},
 	'l': {Result: site.RateLimited, Status: 429, Rule: "status 429"},
+	'r': {Result: site.OK, Status: 302},
+	'k': {Result: site.OK, Status: 403, Rule: "rules[1]"},
+	'5': {Result: Failed, Status: 503, Message: "the site responded with 503"},
 	'u': {Result: Unknown, Status: 200},
 	'h': {Result: Failed, Error: "tls_protocol_error", Message: "the handshake failed"},
 	'x': {Result: Failed, Error: "tls_certificate_error", Message: "the certificate is expired"},
@@ -64,6 +67,13 @@ func TestDecide(t *testing.T) {
 		"only inspection works":    {groups: []Group{pool("a", "ob ob")}, want: Works, text: "blocks epx's own connections"},
 		"an untested group":        {groups: []Group{pool("a", "oo"), pool("b", "$$")}, want: Works, text: "no result for the pool b: the Budget is spent"},
 		"a block that has ended":   {groups: []Group{pool("a", "oo", func(g *Group) { g.Blocked = true })}, want: Works, text: "epx unban --target shop.example"},
+
+		"a rule allows the status":  {groups: []Group{pool("a", "kk")}, want: Works, text: "with the status 403"},
+		"a redirect":                {groups: []Group{pool("a", "rr rr")}, want: NoPage, text: "responds with 302 instead of a page. That can be a block", next: "epx run -- curl -i " + address},
+		"one group is redirected":   {groups: []Group{pool("a", "rr"), pool("b", "oo")}, want: NoPage, text: "Other requests get the page"},
+		"some server errors":        {groups: []Group{pool("a", "o5 oo")}, want: NoPage, text: "responds with 503", next: "epx top --site shop.example"},
+		"only server errors":        {groups: []Group{pool("a", "55")}, want: NoResponse, text: "the site responded with 503"},
+		"the exits are in cooldown": {groups: []Group{pool("a", "oo oo", cooling)}, want: InCooldown, next: "epx unban --target shop.example"},
 
 		"one exit is banned":           {groups: []Group{pool("a", "oo bbo oo")}, want: BlocksSomeExits, text: "[status 403]", next: requests},
 		"a ban between two requests":   {groups: []Group{pool("a", "ob")}, want: BlocksSomeExits},

@@ -18,8 +18,14 @@ func (r *Report) explain(q Question) {
 	requests := []string{"epx", "requests", "--site", q.Host}
 	switch r.Finding {
 	case Works:
-		r.Message = fmt.Sprintf("%s works through %s, with the status %s.", q.URL, q.names(found), statuses(found))
+		r.Message = fmt.Sprintf("%s works through %s, with the status %s.", q.URL, q.names(found), statuses(found, Response.isPage))
 		r.Next = step("A few requests do not provoke a limit or a ban, and a captcha counts as a page without a rule. See how the crawl fares", requests...)
+	case NoPage:
+		r.explainNoPage(q, found)
+	case InCooldown:
+		r.Message = fmt.Sprintf("%s is served now, but exits of %s are in cooldown after a ban, so the crawl cannot use them. "+
+			"The ban has ended, or applies only to other pages.", q.URL, q.names(found))
+		r.Next = step("Compare a URL that was blocked. If that is served too, end the cooldowns", "epx", "unban", "--target", q.Host)
 	case BlocksSomeExits:
 		r.Message = fmt.Sprintf("%s bans by address: it blocks some exits of %s, but not all.", q.Host, q.names(found))
 		r.Next = step("With inspection, the gateway retries through the other exits and bans the blocked ones. Check that the crawl's requests end well", requests...)
@@ -190,19 +196,6 @@ func (q Question) names(groups []Group) string {
 		return strings.Join(names[:last], ", ") + " and " + names[last]
 	}
 	return strings.Join(names, "")
-}
-
-func statuses(groups []Group) string {
-	var codes []string
-	for _, g := range groups {
-		for _, r := range g.responses() {
-			if r.Result == site.OK {
-				codes = append(codes, strconv.Itoa(r.Status))
-			}
-		}
-	}
-	slices.Sort(codes)
-	return strings.Join(slices.Compact(codes), " or ")
 }
 
 func pathOf(address string) string {
