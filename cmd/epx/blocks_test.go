@@ -55,7 +55,7 @@ func statusShowsABlockedCrawl(u *user) {
 		}
 		return nil
 	})
-	for _, text := range []string{" banned, 0 rate limited", host + " blocks the pool de; the next trial is at"} {
+	for _, text := range []string{" banned or forbidden, 0 rate limited", host + " blocks the pool de; the next trial is at"} {
 		u.expect(0, text, "status")
 	}
 	for _, text := range []string{"! " + host + " blocks the pool de", "blocks every address of the pool de"} {
@@ -158,8 +158,8 @@ func topNamesForbiddenURLsAndBans(u *user) {
 			return nil
 		})
 	}
-	crawlUntil("end blocked (status 403) but no exit is banned", "/1", "/2", "/3", "/private")
+	crawlUntil(" forbidden", "/1", "/2", "/3", "/private")
 	banned.Store(latest.Load())
-	crawlUntil("(status 403); 1 ban; 1 exit is in cooldown", "/1", "/2", "/3")
+	crawlUntil("; 1 exit is in cooldown", "/1", "/2", "/3")
 	u.epx("unban", "--target", host)
 }

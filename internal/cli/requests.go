@@ -13,8 +13,12 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
-// requestsInterval is the pause between two polls of epx requests --follow.
-const requestsInterval = 500 * time.Millisecond
+// requestsInterval is the pause between two polls of epx requests --follow. After each quietPolls without a request, it looks for a crawl
+// that has stalled.
+const (
+	requestsInterval = 500 * time.Millisecond
+	quietPolls       = 30
+)
 
 var requestResults = []string{
 	string(gatewayapi.OK), string(gatewayapi.Banned), string(gatewayapi.RateLimited), string(gatewayapi.Relayed), string(gatewayapi.Failed),
@@ -30,9 +34,12 @@ func (a *app) requestsCommand() *cobra.Command {
 each are its tries, with the exit, the result and the rule that decided it.
 
 Only inspected requests are ok, banned or rate_limited. Other traffic is
-relayed, and an HTTPS tunnel shows as one CONNECT when it closes. A request
-without a response of the site is failed. The result ok means not blocked, also
-for a status of 500.
+relayed, and an HTTPS tunnel shows as one CONNECT when it closes. A request is
+failed if the site did not respond, or an inspected site had a server error. A
+forbidden URL is shown as forbidden, but is banned for --result and in JSON.
+
+Notes on standard error say what the gateway has concluded about the sites, and
+count its control requests and the requests that still wait.
 
 You see your own requests, or everyone's with an observer's token. Queries,
 header fields and bodies are never kept. A gateway that restarts forgets its
@@ -52,6 +59,13 @@ requests. With --follow, -o json prints one object per line.`,
 				return err
 			}
 			out := newRequestPrinter(cmd.OutOrStdout(), a.notes, a.output, time.Now())
+			sites := siteNotes{
+				w: a.notes, site: q.Site,
+				read: func(ctx context.Context) (troubledSites, error) {
+					return readTroubledSites(ctx, c.Client, "", a.shorten)
+				},
+				problems: func(ctx context.Context) ([]string, error) { return a.topProblems(ctx, c) },
+			}
 			page, err := c.Requests(cmd.Context(), q)
 			switch {
 			case errors.Is(err, client.ErrNotFound):
@@ -59,14 +73,17 @@ requests. With --follow, -o json prints one object per line.`,
 			case err != nil:
 				return err
 			case follow:
-				return followRequests(cmd.Context(), c.Client, q, page, out)
+				return followRequests(cmd.Context(), c.Client, q, page, out, sites)
 			}
 			out.noteGateways(page)
 			if len(page.Requests) == 0 && page.Gateways > page.SilentGateways {
 				fmt.Fprintln(a.notes, "No recent request matches.")
 			}
 			requests := escapeRequests(page.Requests)
-			return a.print(out.w, requests, func() { fmt.Fprint(out.w, out.text(requests)) })
+			return a.print(out.w, requests, func() {
+				fmt.Fprint(out.w, out.text(requests))
+				sites.write(cmd.Context(), page.Requests)
+			})
 		},
 	}
 	f := cmd.Flags()
@@ -95,9 +112,14 @@ func checkRequestsQuery(q client.RequestsQuery, given func(flag string) bool) er
 }
 
 // followRequests prints page and the later requests until ctx ends.
-func followRequests(ctx context.Context, c *client.Client, q client.RequestsQuery, page *client.RecentRequests, out *requestPrinter) error {
+func followRequests(ctx context.Context, c *client.Client, q client.RequestsQuery, page *client.RecentRequests, out *requestPrinter, sites siteNotes) error {
 	q.Limit = gatewayapi.MaxRecent
-	for {
+	for quiet := 1; ; quiet++ {
+		if len(page.Requests) > 0 {
+			quiet = 0
+		} else if quiet%quietPolls == 0 {
+			sites.write(ctx, nil)
+		}
 		out.noteGateways(page)
 		if err := out.stream(escapeRequests(page.Requests)); err != nil {
 			return err

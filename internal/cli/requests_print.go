@@ -12,6 +12,7 @@ import (
 
 	"sigs.k8s.io/yaml"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/diagnosis"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
@@ -22,9 +23,11 @@ const (
 )
 
 var verdictTexts = map[string]string{
-	"refused":   "the site refuses this exit",
-	"forbidden": "the site forbids this URL",
-	"unknown":   "the cause is unknown",
+	"refused":    "the site refuses this exit",
+	"forbidden":  "the site forbids this URL",
+	"paused":     "the exit is paused until a test works",
+	"occasional": "the exit works, so the URL or chance is to blame",
+	"unknown":    "the cause is unknown",
 }
 
 // requestPrinter prints requests in batches, and says on notes when some may be missing.
@@ -106,6 +109,7 @@ func (p *requestPrinter) describe(b *strings.Builder, r client.RecentRequest) {
 		fmt.Fprintf(b, requestRow, "TIME", "RESULT", "TOOK", "REQUEST")
 		p.headed = true
 	}
+	r = diagnosis.MarkForbidden(r)
 	ended := r.Time.In(p.zone)
 	if day := ended.Format(time.DateOnly); day != p.day {
 		fmt.Fprintln(b, day)

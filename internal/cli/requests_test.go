@@ -12,6 +12,7 @@ import (
 func TestRequests_Text(t *testing.T) {
 	now := time.Date(2030, 1, 2, 3, 4, 5, 0, time.UTC)
 	ok := client.RequestEnding{Result: "ok", Status: 200}
+	refused := client.RequestEnding{Result: "banned", Status: 403}
 	requests := []client.RecentRequest{
 		{
 			Time: now.Add(-4 * time.Hour), DurationMillis: 30_000, Principal: "default", Method: "CONNECT", Host: "shop.example",
@@ -25,6 +26,14 @@ func TestRequests_Text(t *testing.T) {
 				{Proxy: "default/acme", Exit: "k3j2", Tier: 1, RequestEnding: ok},
 			},
 		},
+		{
+			Time: now, DurationMillis: 9, Principal: "default", Method: "GET", Host: "shop.example", Path: "/admin", RequestEnding: refused,
+			Tries: []client.RecentTry{
+				{Proxy: "default/a", RequestEnding: refused, Verdict: "paused"},
+				{Proxy: "default/b", RequestEnding: refused, Verdict: "forbidden"},
+				{Proxy: "default/c", RequestEnding: refused},
+			},
+		},
 	}
 	const want = `TIME      RESULT             TOOK  REQUEST
 2030-01-01
@@ -36,6 +45,10 @@ func TestRequests_Text(t *testing.T) {
   2. default/own-x7k2p: banned 200, rule default/shop #1,
      the site refuses this exit
   3. default/acme exit k3j2 (tier 1): ok 200
+03:04:05  forbidden 403       9ms  GET shop.example/admin
+  1. default/a: banned 403, the exit is paused until a test works
+  2. default/b: forbidden 403, the site forbids this URL
+  3. default/c: forbidden 403
 `
 	var out strings.Builder
 	p := newRequestPrinter(&out, nil, "", now)

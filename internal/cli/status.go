@@ -37,6 +37,7 @@ type status struct {
 		Results     client.UsageResults `json:"results"`
 	} `json:"lastHour"`
 	blocking
+	client.SiteStatus
 	// PacedSites has the longest queue first, and then the busiest site.
 	PacedSites []client.PacedTarget `json:"pacedSites"`
 	// ExhaustedAccounts are the rotating proxies whose vendor has no traffic left for them.
@@ -44,6 +45,7 @@ type status struct {
 	Problems          []string           `json:"problems"`
 
 	pools []v1alpha1.ProxyPool
+	sites troubledSites
 }
 
 type exhaustedAccount struct {
@@ -63,13 +65,15 @@ func (a *app) statusCommand() *cobra.Command {
 		Short: "Show capacity, traffic and what needs attention",
 		Long: `Show capacity, traffic and what needs attention.
 
-A site needs attention if at least ten of its inspected requests in the last five
-to ten minutes, and a fifth of them, ended with a ban or a rate limit, or if it
-blocks a whole pool or list. So does a vendor whose account is exhausted, and a
+A site needs attention if its crawl stands still, if a request has waited ten
+seconds for more than its turn, or if it blocks a whole pool or list. It also does
+if at least ten of its inspected requests in the last five to ten minutes, and a
+fifth of them, ended blocked. So does a vendor whose account is exhausted, and a
 budget that is at least 80% spent or cannot limit all that it should.
 
-Paced sites are listed with their stated rates, the rate per exit that was
-learned from 429 responses, and the requests that wait for their turn.`,
+Paced sites are listed with their stated rates, the learned rate per exit, and the
+requests that wait for their turn. Sites that limit, ban or fail are listed with
+what the gateway has concluded about them.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			s, err := a.status(cmd.Context())
@@ -143,6 +147,15 @@ func (a *app) status(ctx context.Context) (*status, error) {
 		return nil, err
 	}
 	s.Problems = append(s.Problems, a.blockingProblems(s.blocking)...)
+	if s.SiteStatus, err = readSiteStatus(ctx, c.Client, a.namespace); err != nil {
+		return nil, err
+	}
+	if s.sites, err = readTroubledSites(ctx, c.Client, a.namespace, a.shorten); err != nil {
+		return nil, err
+	}
+	stalled := s.sites.problems()
+	s.Problems = append(s.Problems, stalled...)
+	s.sites = s.sites[len(stalled):]
 	if s.PacedSites, err = a.pacedSites(ctx, c, recent); err != nil {
 		return nil, err
 	}
@@ -202,12 +215,17 @@ func (a *app) objectProblems(ctx context.Context, used map[string]int, onlyPool 
 				name, counted(used[name], "proxy", "proxies")))
 		}
 	}
-	for _, p := range pools.Items {
+	return pools.Items, slices.Concat(problems, poolProblems(pools.Items, a.displayName), providerWarnings(providers.Items))
+}
+
+// poolProblems says what holds each pool back.
+func poolProblems(pools []v1alpha1.ProxyPool, displayName func(namespace, name string) string) (problems []string) {
+	for _, p := range pools {
 		if problem := poolProblem(&p); problem != "" {
-			problems = append(problems, fmt.Sprintf("pool %s: %s", a.displayName(p.Namespace, p.Name), problem))
+			problems = append(problems, fmt.Sprintf("pool %s: %s", displayName(p.Namespace, p.Name), problem))
 		}
 	}
-	return pools.Items, append(problems, providerWarnings(providers.Items)...)
+	return problems
 }
 
 // providerWarnings returns the first warning of each provider.
@@ -236,6 +254,7 @@ func (a *app) printStatus(w io.Writer, s *status) {
 		fmt.Fprintln(w, "\nAdd proxies with epx create pool, epx create vendor or epx import.")
 	}
 	a.printPacedSites(w, s.PacedSites)
+	s.sites.write(w)
 	if len(s.Problems) > 0 {
 		fmt.Fprintln(w, "\nNeeds attention:")
 	}

@@ -80,7 +80,7 @@ func addResults(sum *client.UsageResults, more client.UsageResults) {
 
 func printResults(w io.Writer, r client.UsageResults) {
 	if r != (client.UsageResults{}) {
-		fmt.Fprintf(w, "Inspected   %s: %d ok, %d banned, %d rate limited; %d of %d tries were blocked\n",
+		fmt.Fprintf(w, "Inspected   %s: %d ok, %d banned or forbidden, %d rate limited; %d of %d tries were blocked\n",
 			counted(int(r.Requests()), "request", "requests"), r.OK, r.Banned, r.RateLimited, r.BlockedTries, r.Tries)
 	}
 }

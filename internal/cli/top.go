@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
@@ -35,16 +36,17 @@ func (a *app) topCommand() *cobra.Command {
 		Long: `Watch the busiest sites, exits or principals over about the last 30 seconds.
 Without a terminal, or with --output, it prints one sample.
 
-PAGES/S counts the requests that neither failed nor ended blocked, and FAILED
-those for which the gateway returned an error. BANNED and LIMITED are shares of
-all tries, so they include the blocks that retries hide from the crawler. TRIES
-and LATENCY are means per request. PACE is the stated rate, or a learned one after
-a ~, and QUEUE counts the requests that wait for it. COST/H is what an hour of such
+PAGES/S counts normal responses, and FAILED the errors of the gateway and the
+site's server errors. BANNED and LIMITED are shares of all tries, so they include
+the blocks that retries hide from the crawler. BANNED leaves out forbidden URLs.
+TRIES and LATENCY are means per request. PACE is the stated rate, or a learned one
+after a ~, and QUEUE counts the requests that wait. COST/H is what an hour of such
 traffic costs. Only inspected requests show blocks; for the others, PAGES/S counts
 tunnels. A narrow terminal leaves out some columns.
 
-A line below a site says what slows it down or makes it expensive. Blocked groups
-and budgets that are at least 80% spent are named above the table.
+The lines below a site say what it does, what that means for the crawl, and with
+which statuses it has rejected tries. Blocked groups, pools that cannot replace
+their members, and budgets that are at least 80% spent are named above the table.
 
 The keys s, e and p switch the view, the arrow keys scroll, Enter shows the exits
 of the selected site, Esc goes back, and q quits. While the operator is away, the
@@ -98,7 +100,7 @@ func (a *app) top(ctx context.Context, in io.Reader, out io.Writer, q client.Act
 	return a.print(out, s, func() { printTop(out, topTable{q, &s.Activity, a.shorten}, s.Problems) })
 }
 
-// topProblems describes the budgets and the blocked groups that need attention.
+// topProblems describes the pools, the budgets and the blocked groups that need attention.
 func (a *app) topProblems(ctx context.Context, c *api) ([]string, error) {
 	groups, err := c.BlockedGroups(ctx)
 	if err != nil {
@@ -106,6 +108,9 @@ func (a *app) topProblems(ctx context.Context, c *api) ([]string, error) {
 	}
 	problems := []string{}
 	if c.hasKube {
+		var pools v1alpha1.ProxyPoolList
+		_ = a.listVisible(ctx, &pools) // The user need not be allowed to read them.
+		problems = append(problems, poolProblems(pools.Items, a.displayName)...)
 		problems = append(problems, a.budgetProblems(ctx)...)
 	}
 	return append(problems, a.blockingProblems(blocking{BlockedGroups: groups})...), nil

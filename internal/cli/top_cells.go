@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/diagnosis"
 	"github.com/egress-proxies/egress-proxies-operator/internal/money"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
@@ -41,7 +42,7 @@ func triesShareCell(i *client.InspectedActivity, share float64) string {
 	if i.Tries == 0 {
 		return ""
 	}
-	return shareText(share)
+	return diagnosis.Share(share)
 }
 
 func triesCell(i *client.InspectedActivity) string {
@@ -64,9 +65,9 @@ func latencyCell(i *client.InspectedActivity) string {
 // paceCell shows one rate. The findings name all of them.
 func paceCell(r *client.ActivityRow) string {
 	for _, p := range r.Pacing {
-		switch {
-		case learnedApplies(p):
-			return "~" + p.LearnedPerExit + "/exit"
+		switch learned := diagnosis.LearnedRate(p); {
+		case learned != "":
+			return "~" + learned + "/exit"
 		case p.Total != "":
 			return p.Total
 		case p.PerExit != "":
@@ -77,14 +78,10 @@ func paceCell(r *client.ActivityRow) string {
 }
 
 func queueCell(r *client.ActivityRow) string {
-	if len(r.Pacing) == 0 {
+	if len(r.Pacing)+len(r.Waiting) == 0 {
 		return ""
 	}
-	var waiting int64
-	for _, p := range r.Pacing {
-		waiting += p.Waiting
-	}
-	return strconv.FormatInt(waiting, 10)
+	return strconv.FormatInt(diagnosis.Waiting(r), 10)
 }
 
 func tierCell(r *client.ActivityRow) string {
@@ -127,7 +124,7 @@ func (t topTable) viaCell(r *client.ActivityRow) string {
 	const mostNamed = 2
 	var names []string
 	for _, g := range r.Groups[:min(len(r.Groups), mostNamed)] {
-		_, name := t.groupName(g.Group)
+		_, name := diagnosis.GroupName(g.Group, t.shorten)
 		names = append(names, name)
 	}
 	if len(r.Groups) > mostNamed {

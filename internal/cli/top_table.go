@@ -5,8 +5,10 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 	"unicode/utf8"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/diagnosis"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
@@ -47,7 +49,7 @@ func (t topTable) columns() []*topColumn {
 		{title: strings.ToUpper(string(t.query.By)), cell: t.keyCell, text: true},
 		{title: "PAGES/S", cell: rateCell},
 		{title: "FAILED", cell: func(r *client.ActivityRow) string { return strconv.FormatInt(r.Failures, 10) }},
-		{title: "BANNED", cell: inspected(func(i *client.InspectedActivity) string { return triesShareCell(i, i.BannedShare) })},
+		{title: "BANNED", cell: inspected(func(i *client.InspectedActivity) string { return triesShareCell(i, diagnosis.BannedShare(i)) })},
 		{title: "LIMITED", cell: inspected(func(i *client.InspectedActivity) string { return triesShareCell(i, i.RateLimitedShare) })},
 		{title: "TRIES", cell: inspected(triesCell)},
 		{title: "LATENCY", cell: inspected(latencyCell)},
@@ -84,9 +86,21 @@ func (t topTable) lines(width int) (header string, rows [][]string) {
 	}
 	for i := range t.activity.Rows {
 		own := line(func(c *topColumn) string { return c.cells[i] })
-		rows = append(rows, append([]string{own}, wrapText(t.findings(&t.activity.Rows[i]), "  ", width)...))
+		row := &t.activity.Rows[i]
+		rows = append(rows, slices.Concat([]string{own}, wrapText(t.findings(row), "  ", width), wrapText(diagnosis.Evidence(row), "  ", width)))
 	}
 	return line(func(c *topColumn) string { return c.title }), rows
+}
+
+// findings says in words what slows down a row or makes it expensive. It is empty if nothing does.
+func (t topTable) findings(row *client.ActivityRow) string {
+	switch {
+	case t.query.By == client.ActivityBySite:
+		return diagnosis.Describe(row, t.shorten).Summary()
+	case !row.CooldownUntil.IsZero():
+		return "in cooldown until " + row.CooldownUntil.Local().Format(time.TimeOnly)
+	}
+	return ""
 }
 
 // fitColumns drops columns and narrows the first until they fit into width, and returns the gap between two.

@@ -32,6 +32,9 @@ func needsAttention(v *view, proxies []client.Proxy, pools []poolRow, sites []*s
 		found = append(found, b.findings(v.To("/costs"))...)
 	}
 	for _, s := range sites {
+		if t := s.Trouble; t != nil && t.Stalled {
+			found = append(found, finding{"bad", "The crawl of " + s.Key + " has stalled", t.Sentence() + ".", v.To("/sites/" + s.Key)})
+		}
 		found = append(found, s.findings(v)...)
 	}
 	for _, p := range pools {
@@ -57,11 +60,11 @@ func (s *siteRow) findings(v *view) (found []finding) {
 		note(s.Tone(), s.Key+" has "+plural(s.Usable, "usable exit", "usable exits"), cause)
 	}
 	if r := s.Results; r.Blocked() >= minTrouble && r.Blocked()*troubleShare >= r.Requests() {
-		cause := fmt.Sprintf("Of %s inspected requests, %s ended banned and %s rate limited.", count(float64(r.Requests())), count(float64(r.Banned)), count(float64(r.RateLimited)))
+		cause := fmt.Sprintf("Of %s inspected requests, %s ended banned or forbidden, and %s rate limited.", count(float64(r.Requests())), count(float64(r.Banned)), count(float64(r.RateLimited)))
 		note("warn", s.Key+" blocks "+percent(float64(r.Blocked()), float64(r.Requests()))+" of the requests", cause)
 	}
 	if s.Failures >= minTrouble && s.Failures*troubleShare >= s.Connections {
-		cause := "The gateway returned an error. The recent requests show which."
+		cause := "The gateway or the site returned an error. The recent requests show which."
 		note("warn", percent(float64(s.Failures), float64(s.Connections))+" of the requests to "+s.Key+" fail", cause)
 	}
 	if q := s.Queue(); q != nil && q.WaitSeconds >= longWait {

@@ -25,6 +25,8 @@ type feeds struct {
 	holders   *feed[[]client.Holder]
 	blocked   *feed[[]client.BlockedGroup]
 	paced     *feed[[]client.PacedTarget]
+	// troubled has the sites in trouble by host.
+	troubled *feed[map[string]*siteTrouble]
 	// access has no password.
 	access *feed[client.Access]
 	// usage is by window.Name.
@@ -56,8 +58,9 @@ func (c *Console) newFeeds() feeds {
 		holders: &feed[[]client.Holder]{what: "lease holders", fetch: func(ctx context.Context) ([]client.Holder, error) {
 			return collect(api.Holders(ctx), func(h client.Holder) bool { return c.shows(h.Namespace) })
 		}},
-		blocked: &feed[[]client.BlockedGroup]{what: "blocked groups", fetch: c.listBlockedGroups},
-		paced:   &feed[[]client.PacedTarget]{what: "paced sites", fetch: api.PacedTargets},
+		blocked:  &feed[[]client.BlockedGroup]{what: "blocked groups", fetch: c.listBlockedGroups},
+		paced:    &feed[[]client.PacedTarget]{what: "paced sites", fetch: api.PacedTargets},
+		troubled: &feed[map[string]*siteTrouble]{what: "current traffic", leastPause: time.Second, fetch: c.listTroubledSites},
 		access: &feed[client.Access]{what: "the gateway's address", fetch: func(ctx context.Context) (client.Access, error) {
 			access, err := api.Access(ctx)
 			if access.Password = (client.Secret{}); errors.Is(err, client.ErrNotFound) { // there is no gateway

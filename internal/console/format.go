@@ -11,6 +11,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/duration"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/diagnosis"
 	"github.com/egress-proxies/egress-proxies-operator/internal/money"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
@@ -37,18 +38,22 @@ func functions() template.FuncMap {
 		"tries": func(r client.UsageResults) string {
 			return fmt.Sprintf("%.2f", float64(r.Tries)/float64(max(1, r.Requests())))
 		},
-		"blockedShare": func(a *client.InspectedActivity) string { return percent(a.BannedShare+a.RateLimitedShare, 1) },
-		"result":       resultBadge,
-		"cause":        causeOf,
-		"verdict":      verdictInWords,
-		"isHost":       isHost,
-		"nameOf":       func(key string) string { return key[strings.Index(key, "/")+1:] },
-		"clip":         clip,
-		"lower":        strings.ToLower,
-		"windows":      windows,
-		"list":         func(values ...any) []any { return values },
+		"blockedShare": func(a *client.InspectedActivity) string {
+			return percent(diagnosis.BannedShare(a)+a.RateLimitedShare, 1)
+		},
+		"result":  resultBadge,
+		"cause":   causeOf,
+		"verdict": verdictInWords,
+		"isHost":  isHost,
+		"nameOf":  withoutNamespace,
+		"clip":    clip,
+		"lower":   strings.ToLower,
+		"windows": windows,
+		"list":    func(values ...any) []any { return values },
 	}
 }
+
+func withoutNamespace(key string) string { return key[strings.Index(key, "/")+1:] }
 
 // number converts any signed integer.
 func number(n any) float64 { return float64(reflect.ValueOf(n).Int()) }

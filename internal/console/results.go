@@ -20,7 +20,7 @@ func (t timeline) Results() chart {
 		{resultBadge("ok"), func(u client.Usage) int64 { return u.Results.OK }},
 		{badge{"Not inspected", "accent"}, func(u client.Usage) int64 { return max(0, u.Connections-u.Failures-u.Results.Requests()) }},
 		{resultBadge("rate_limited"), func(u client.Usage) int64 { return u.Results.RateLimited }},
-		{resultBadge("banned"), func(u client.Usage) int64 { return u.Results.Banned }},
+		{badge{"Banned or forbidden", "bad"}, func(u client.Usage) int64 { return u.Results.Banned }},
 		{badge{"Failed", "idle"}, func(u client.Usage) int64 { return u.Failures }},
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/diagnosis"
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
@@ -67,6 +68,9 @@ func (c *Console) listRequests(ctx context.Context, q client.RequestsQuery) (cli
 	recent.Requests = slices.DeleteFunc(recent.Requests, func(r client.RecentRequest) bool {
 		return slices.ContainsFunc(r.Tries, func(t client.RecentTry) bool { return c.hides(t.Proxy) })
 	})
+	for i, r := range recent.Requests {
+		recent.Requests[i] = diagnosis.MarkForbidden(r)
+	}
 	slices.Reverse(recent.Requests)
 	return *recent, nil
 }
@@ -75,6 +79,7 @@ func (c *Console) listRequests(ctx context.Context, q client.RequestsQuery) (cli
 func resultBadge(result string) badge {
 	known := map[string]badge{
 		"ok": {"OK", "ok"}, "banned": {"Banned", "bad"}, "rate_limited": {"Rate limited", "warn"}, "relayed": {"Relayed", "idle"}, "failed": {"Failed", "bad"},
+		diagnosis.Forbidden: {"Forbidden", "warn"},
 	}
 	return cmp.Or(known[result], badge{result, "idle"})
 }
@@ -87,9 +92,9 @@ func causeOf(e client.RequestEnding) string {
 	return cmp.Or(e.Error, e.Rule)
 }
 
-// verdictInWords says what a banned response has turned out to mean, or nothing if that is unknown.
+// verdictInWords says what a try that was not normal has turned out to mean, or nothing if that is unknown.
 func verdictInWords(verdict string) string {
-	return map[string]string{"refused": "exit refused", "forbidden": "URL forbidden"}[verdict]
+	return map[string]string{"refused": "exit refused", "paused": "exit paused", "forbidden": "URL forbidden", "occasional": "URL or chance"}[verdict]
 }
 
 // siteGroup is a group of proxies as one site sees it.
@@ -162,7 +167,7 @@ func sitePage(v *view) any {
 	cooldowns := all.cooldownsWhere(policy.Target{Host: host}.CoveredBy)
 	now := fromAPI(v, f.exits)
 	return map[string]any{
-		"Site": site, "Findings": site.findings(v), "Now": now, "Today": today(v, client.UsageBySite),
+		"Site": site, "Findings": append(site.findings(v), site.Trouble.poolFindings(v)...), "Now": now, "Today": today(v, client.UsageBySite),
 		"Timeline": newTimeline(readAPI(v, f.history[v.Window.Name]), v.Window.length, v.Window.siteStep),
 		"Groups":   pageOf(v, "groups", siteGroups(fromAPI(v, v.c.feeds.groups), site, cooldowns, now.Total.Groups), 8),
 		"Budgets":  peek(v, v.c.feeds.budgets).value, "Cooldowns": pageOf(v, "cooldowns", cooldowns, 10),

@@ -1,11 +1,13 @@
 package console
 
 import (
+	"net/http"
 	"strings"
 	"testing"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
@@ -62,7 +64,7 @@ func TestSite_ShowsWhyItsCrawlIsBlockedSlowAndExpensive(t *testing.T) {
 	x.open(nil)
 	page := x.shows("/sites/shop.example", "shop.example blocks the pool own.", "shop.example blocks 20% of the requests.",
 		"Blocked responses 40% 1.50 tries a request 20 requests ended blocked", "Usable exits 1 of 3", "Cost today 0.8200 10.2500 per 1,000 pages",
-		"OK 80, Rate limited 5, Banned 15", "Blocked 60, Normal 90", "Pace in the namespace crawl Rate limit – none is set",
+		"OK 80, Rate limited 5, Banned or forbidden 15", "Blocked 60, Normal 90", "Pace in the namespace crawl Rate limit – none is set",
 		"own pool Blocked trial in 5h 0% 0 of 2 0 – acme source Available 100% – 1 4 per GB", "gate 100 40% 250 ms",
 		"GET /shoes OK 200 own-2 200 captcha own-1 403 exit refused gate 1234 200 250 ms default cart", "CONNECT shop.example Failed 503 budget_exhausted No proxy")
 	if strings.Index(page, "CONNECT") > strings.Index(page, "/shoes") {
@@ -141,4 +143,30 @@ func TestCost_RoundsAndNeverLooksFree(t *testing.T) {
 	if got := (bill{}).CostOf("shop.example"); got != "–" {
 		t.Errorf("an unknown cost is shown as %s", got)
 	}
+}
+
+func TestSite_SaysWhatTheGatewayHasConcluded(t *testing.T) {
+	t.Parallel()
+	x := newRig(t)
+	x.put("a", "")
+	x.carry(gatewayapi.Usage{Proxy: "crawl/a", Principal: "default", Target: "shop.example", Controls: 2, Rejections: map[string]int64{"<b>": 7}})
+	go wait.Until(func() {
+		resp, err := x.asGateway(http.MethodPost, gatewayapi.ReportPath, gatewayapi.Report{
+			Findings: []gatewayapi.Finding{{Namespace: "crawl", Host: "shop.example", Principal: "default", Conclusion: gatewayapi.Down, Sign: "502", For: 40_000}},
+			Waiting:  []gatewayapi.Waiting{{Principal: "default", Host: "shop.example", Cause: gatewayapi.ForPause, Count: 8, Longest: 12_000}},
+		})
+		if err == nil {
+			resp.Body.Close()
+		}
+	}, time.Second, x.Context().Done())
+	forbidden := gatewayapi.Ending{Result: gatewayapi.Banned, Status: 403}
+	x.remember(gatewayapi.RecentRequest{
+		Principal: "default", Method: "GET", Host: "shop.example", Path: "/admin", Ending: forbidden,
+		Tries: []gatewayapi.RecentTry{{Proxy: "crawl/a", Ending: forbidden, Verdict: "forbidden"}},
+	})
+	x.open(nil)
+	const sentence = "has been down for 40 s (502); the crawl stands still: 8 requests have waited up to 12 s for a pause to end"
+	x.shows("/sites/shop.example", "shop.example "+sentence, "rejected tries: 7 with <b>; 2 control requests", "GET /admin Forbidden 403")
+	x.shows("/sites", sentence)
+	x.shows("/", "The crawl of shop.example has stalled")
 }

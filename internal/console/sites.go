@@ -22,6 +22,8 @@ type siteRow struct {
 	Blocked       []client.BlockedGroup
 	// Pacing has an entry for each namespace in which the site is paced.
 	Pacing []client.PacedTarget
+	// Trouble is nil unless the site is in trouble now.
+	Trouble *siteTrouble
 }
 
 // Queue returns the pacing with the longest wait, or nil if the site is not paced.
@@ -101,6 +103,9 @@ func readSites(v *view, proxies []client.Proxy) *sites {
 			row.Pacing = append(row.Pacing, p)
 		}
 	}
+	for host, trouble := range fromAPI(v, v.c.feeds.troubled) {
+		s.row(host).Trouble = trouble
+	}
 	return s
 }
 
@@ -177,7 +182,14 @@ func sitesPage(v *view) any {
 			blocked = append(blocked, g)
 		}
 	}
+	var troubled []*siteTrouble
+	for _, row := range page.Rows {
+		if row.Trouble != nil {
+			troubled = append(troubled, row.Trouble)
+		}
+	}
 	return map[string]any{
-		"Sites": page, "Today": today(v, client.UsageBySite), "Blocked": pageOf(v, "blocked", blocked, 25), "Cooldowns": pageOf(v, "cooldowns", cooldowns, 25),
+		"Troubled": troubled,
+		"Sites":    page, "Today": today(v, client.UsageBySite), "Blocked": pageOf(v, "blocked", blocked, 25), "Cooldowns": pageOf(v, "cooldowns", cooldowns, 25),
 	}
 }

@@ -1,0 +1,73 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/diagnosis"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
+)
+
+// mostSites bounds the sites whose behaviour a command prints.
+const mostSites = 10
+
+// troubledSites are those with a finding, with requests that wait for more than their turn, or with a group that is used up. Those whose
+// crawl has stalled come first, and then the busiest.
+type troubledSites []diagnosis.Site
+
+// readTroubledSites returns none if the operator is too old. It leaves out what concerns only other namespaces, unless namespace is empty.
+func readTroubledSites(ctx context.Context, c *client.Client, namespace string, shorten func(string) string) (troubledSites, error) {
+	activity, err := c.Activity(ctx, client.ActivityQuery{Limit: topSampleRows})
+	if err != nil && !errors.Is(err, client.ErrNotFound) {
+		return nil, err
+	}
+	var stalled, others troubledSites
+	for _, row := range activity.Rows {
+		row = diagnosis.InNamespace(row, namespace)
+		if !diagnosis.InTrouble(&row) {
+			continue
+		}
+		if site := diagnosis.Describe(&row, shorten); site.Stalled {
+			stalled = append(stalled, site)
+		} else {
+			others = append(others, site)
+		}
+	}
+	return append(stalled, others...), nil
+}
+
+// problems names the first few stalled crawls.
+func (sites troubledSites) problems() (problems []string) {
+	for _, site := range sites[:min(len(sites), mostNamed)] {
+		if site.Stalled {
+			problems = append(problems, site.Sentence())
+		}
+	}
+	return problems
+}
+
+func (sites troubledSites) write(w io.Writer) {
+	if len(sites) == 0 {
+		return
+	}
+	fmt.Fprintln(w, "\nSites:")
+	for _, site := range sites[:min(len(sites), mostSites)] {
+		fmt.Fprintln(w, "  "+printable(site.Sentence(), ""))
+		if site.Evidence != "" {
+			fmt.Fprintln(w, "    "+printable(site.Evidence, ""))
+		}
+	}
+	if more := len(sites) - mostSites; more > 0 {
+		fmt.Fprintln(w, "  "+counted(more, "more site is", "more sites are"), "listed by epx top")
+	}
+}
+
+// readSiteStatus returns lists that are not nil, so that they are [] in JSON.
+func readSiteStatus(ctx context.Context, c *client.Client, namespace string) (client.SiteStatus, error) {
+	s, err := c.SiteStatus(ctx)
+	findings := slices.DeleteFunc(s.Findings, func(f client.SiteFinding) bool { return namespace != "" && f.Namespace != namespace })
+	return client.SiteStatus{Findings: append([]client.SiteFinding{}, findings...), Waiting: append([]client.WaitingRequests{}, s.Waiting...)}, err
+}

@@ -1,0 +1,61 @@
+package diagnosis
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
+)
+
+// conclusions puts the gateways' findings into words, the gravest first. Of equal ones in several namespaces, the oldest counts.
+func (d describer) conclusions() (clauses []string) {
+	order := []gatewayapi.Conclusion{
+		gatewayapi.Down, gatewayapi.RejectsClient, gatewayapi.Firewalls, gatewayapi.Bans, gatewayapi.Limits, gatewayapi.Failing,
+		gatewayapi.Testing, gatewayapi.Recovered, gatewayapi.Forbids, gatewayapi.Errs,
+	}
+	rank := func(f client.SiteFinding) int { return slices.Index(order, gatewayapi.Conclusion(f.Conclusion)) }
+	findings := slices.SortedFunc(slices.Values(d.row.Findings), func(a, b client.SiteFinding) int {
+		return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.Conclusion, b.Conclusion), cmp.Compare(b.Seconds, a.Seconds))
+	})
+	for _, f := range slices.CompactFunc(findings, func(a, b client.SiteFinding) bool { return a.Conclusion == b.Conclusion }) {
+		clauses = append(clauses, d.conclusion(f))
+	}
+	return clauses
+}
+
+func (d describer) conclusion(f client.SiteFinding) string {
+	sign := note(f.Sign)
+	exits := "some exits"
+	if f.PausedExits > 0 {
+		exits = counted(f.PausedExits, "paused exit", "paused exits")
+	}
+	switch gatewayapi.Conclusion(f.Conclusion) {
+	case gatewayapi.Down:
+		return "has been down for " + span(f.Seconds) + sign
+	case gatewayapi.Failing:
+		return "has kept failing through " + exits + " for " + span(f.Seconds) + sign
+	case gatewayapi.Testing:
+		return "has refused " + exits + " for " + span(f.Seconds) + sign + ", and the gateway tests whether that lasts"
+	case gatewayapi.Recovered:
+		return "came back " + span(f.Seconds) + " ago, after rejecting every exit" + sign
+	case gatewayapi.Limits:
+		return "limits the rate" + sign
+	case gatewayapi.Bans:
+		return cmp.Or(d.pagesPerBan(), "bans addresses") + sign
+	case gatewayapi.Firewalls:
+		return "firewalls banned addresses" + sign
+	case gatewayapi.Forbids:
+		return "forbids some URLs" + sign + " through exits that work"
+	case gatewayapi.Errs:
+		return "fails for some URLs or at random" + sign
+	case gatewayapi.RejectsClient:
+		return "challenges the crawler itself" + sign + ", so other exits do not help"
+	}
+	return "has the finding " + f.Conclusion + sign
+}
+
+// concluded reports whether a gateway has come to one of those conclusions.
+func (d describer) concluded(wanted ...gatewayapi.Conclusion) bool {
+	return slices.ContainsFunc(d.row.Findings, func(f client.SiteFinding) bool { return slices.Contains(wanted, gatewayapi.Conclusion(f.Conclusion)) })
+}

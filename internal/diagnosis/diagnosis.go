@@ -1,0 +1,96 @@
+// Package diagnosis says in words what a site does to a crawl, for epx and the console. It does no I/O. Its texts contain names that
+// others have chosen, so callers must escape them.
+package diagnosis
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
+)
+
+// Site describes the recent traffic of one host.
+type Site struct {
+	Host string
+	// Behaviour says what the site does, without a subject, such as "limits the rate (503)". Effects says what that means for the crawl,
+	// and Evidence what the site has responded with. Each can be empty.
+	Behaviour, Effects, Evidence string
+	// Stalled says that the crawl stands still, or that its requests have waited for long.
+	Stalled bool
+}
+
+// Describe takes a row of the activity by site. shorten drops a namespace that needs no mention from NAMESPACE/NAME.
+func Describe(row *client.ActivityRow, shorten func(string) string) Site {
+	d := describer{row: row, shorten: shorten}
+	if row.Inspected != nil {
+		d.seen = *row.Inspected
+	}
+	return Site{
+		Host:      row.Key,
+		Behaviour: join(append(d.conclusions(), d.blockedGroups(), d.bannedGroups(), d.banRate())...),
+		Effects:   join(d.bans(), d.blockedRequests(), d.cooldowns(), d.pace(), d.tier(), d.unserved(), d.waits()),
+		Evidence:  Evidence(row),
+		Stalled:   d.standsStill() || d.longestWait() >= longWait,
+	}
+}
+
+// Summary joins the behaviour and the effects. It is empty if nothing slows the crawl down or makes it expensive.
+func (s Site) Summary() string { return join(s.Behaviour, s.Effects) }
+
+// Sentence is Summary with the host as its subject, and without a full stop.
+func (s Site) Sentence() string {
+	switch {
+	case s.Behaviour != "":
+		return s.Host + " " + s.Summary()
+	case s.Effects != "":
+		return s.Host + ": " + s.Effects
+	}
+	return ""
+}
+
+// Evidence counts the rejected tries and the control requests of any row. It is empty if there were none.
+func Evidence(row *client.ActivityRow) string {
+	var signs []string
+	for _, r := range row.Rejections {
+		signs = append(signs, fmt.Sprintf("%d with %s", r.Tries, r.Sign))
+	}
+	var rejected, controls string
+	if len(signs) > 0 {
+		rejected = "rejected tries: " + strings.Join(signs, ", ")
+	}
+	if i := row.Inspected; i != nil && i.Controls > 0 {
+		controls = counted(i.Controls, "control request", "control requests")
+	}
+	return join(rejected, controls)
+}
+
+// InTrouble reports whether a site has a finding, requests that wait for more than their turn, or a group that it has banned.
+func InTrouble(row *client.ActivityRow) bool {
+	return len(row.Findings)+len(row.Waiting)+len(row.BannedGroups) > 0
+}
+
+// InNamespace returns row without the findings and groups of other namespaces. An empty namespace selects all.
+func InNamespace(row client.ActivityRow, namespace string) client.ActivityRow {
+	if namespace == "" {
+		return row
+	}
+	foreign := func(group string) bool { return !strings.HasPrefix(group, namespace+"/") }
+	row.Findings = slices.DeleteFunc(slices.Clone(row.Findings), func(f client.SiteFinding) bool { return f.Namespace != namespace })
+	row.Pacing = slices.DeleteFunc(slices.Clone(row.Pacing), func(p client.PacedTarget) bool { return p.Namespace != namespace })
+	row.BlockedGroups = slices.DeleteFunc(slices.Clone(row.BlockedGroups), func(b client.BlockedGroup) bool { return b.Namespace != namespace })
+	row.BannedGroups = slices.DeleteFunc(slices.Clone(row.BannedGroups), foreign)
+	return row
+}
+
+// describer has one method for each clause, which is empty if it does not apply.
+type describer struct {
+	row *client.ActivityRow
+	// seen is zero if nothing was inspected.
+	seen    client.InspectedActivity
+	shorten func(string) string
+}
+
+func join(clauses ...string) string {
+	return strings.Join(slices.DeleteFunc(clauses, func(text string) bool { return text == "" }), "; ")
+}

@@ -1,0 +1,109 @@
+package diagnosis
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
+)
+
+func shorten(key string) string { return strings.TrimPrefix(key, "default/") }
+
+func TestDescribe_TellsTheCausesApart(t *testing.T) {
+	type (
+		row       = client.ActivityRow
+		inspected = client.InspectedActivity
+		groups    = []client.GroupActivity
+	)
+	own := client.GroupActivity{Group: "default/pool/own", Requests: 300}
+	vendor := client.GroupActivity{Group: "default/proxy/acme", Tier: 1, Rotating: true, Requests: 300}
+	blocked := []client.BlockedGroup{{Namespace: "default", Group: "pool/own"}}
+	for _, c := range []struct {
+		row  row
+		want string
+	}{
+		{row{Inspected: &inspected{OK: 300}, Groups: groups{own}}, ""},
+		{
+			row{Bans: 10, ExitsInCooldown: 2, Inspected: &inspected{OK: 300, BannedShare: 0.1, Rule: "status 403"}, Groups: groups{own}},
+			"bans an exit about every 30 pages (status 403); 10 bans; 2 exits are in cooldown",
+		},
+		{
+			row{Bans: 6, Inspected: &inspected{OK: 300, BannedShare: 0.1, Rule: "rules[0]"}, Groups: groups{own}},
+			"bans an exit about every 50 pages (rules[0] of its Site); 6 bans",
+		},
+		{row{Bans: 1, Groups: groups{own}}, "1 ban"},
+		{
+			row{Inspected: &inspected{OK: 270, Banned: 30, BannedShare: 0.15, Rule: "status 403"}, Groups: groups{own}},
+			"10% of the requests end blocked (status 403) but no exit is banned, so those URLs are probably forbidden",
+		},
+		{row{Inspected: &inspected{Banned: 300, BannedShare: 1}, Groups: groups{own}}, "100% of the requests end blocked"},
+		{
+			row{Bans: 5, Inspected: &inspected{OK: 100, Banned: 200}, Groups: groups{own}, BlockedGroups: blocked},
+			"blocks every address of the pool own, and no other group serves it",
+		},
+		{
+			row{Inspected: &inspected{OK: 300}, Groups: groups{vendor}, BlockedGroups: blocked},
+			"blocks the pool own; 100% of the requests have moved up to tier 1, the vendor acme",
+		},
+		{
+			row{Requests: 600, Bans: 10, Inspected: &inspected{OK: 600, BannedShare: 0.1}, Groups: groups{own, vendor}},
+			"bans an exit about every 30 pages; 10 bans; 50% of the requests have moved up to tier 1, the vendor acme",
+		},
+		{
+			row{Inspected: &inspected{OK: 300, BannedShare: 0.004}, Groups: groups{vendor}},
+			"<1% of the tries are blocked and sent again through another exit; 100% of the requests use the vendor acme",
+		},
+		{row{Groups: groups{own}, Pacing: []client.PacedTarget{{Total: "20/s", PerExit: "9/2s"}}}, "paced at a stated 20/s in total and a stated 9/2s per exit"},
+		{row{Groups: groups{own}, Pacing: []client.PacedTarget{{LearnedPerExit: "4/s"}}}, "paced at a learned 4/s per exit"},
+		{row{Groups: groups{own}, Pacing: []client.PacedTarget{{PerExit: "9/2s", LearnedPerExit: "43/s"}}}, "paced at a stated 9/2s per exit"},
+		{row{Failures: 300}, "300 requests got no proxy (epx requests --result failed says why)"},
+	} {
+		c.row.Requests = max(c.row.Requests, 300)
+		if got := Describe(&c.row, shorten).Summary(); got != c.want {
+			t.Errorf("got  %q\nwant %q", got, c.want)
+		}
+	}
+}
+
+func TestDescribe_SaysWhatTheGatewayHasConcluded(t *testing.T) {
+	type (
+		row       = client.ActivityRow
+		inspected = client.InspectedActivity
+	)
+	found := func(conclusion, sign string) []client.SiteFinding {
+		return []client.SiteFinding{{Conclusion: conclusion, Sign: sign, Seconds: 40, PausedExits: 2}}
+	}
+	waiting := func(cause string, seconds float64) []client.WaitingRequests {
+		return []client.WaitingRequests{{Cause: cause, Requests: 8, WaitSeconds: seconds}}
+	}
+	for _, c := range []struct {
+		row     row
+		want    string
+		stalled bool
+	}{
+		{row: row{Findings: found("limits", "503"), Pacing: []client.PacedTarget{{LearnedPerExit: "276/m"}}}, want: " limits the rate (503); paced at a learned 4.6/s per exit"},
+		{row: row{Findings: found("limits", "403"), Inspected: &inspected{OK: 9, BannedShare: 0.1}}, want: " limits the rate (403)"},
+		{row: row{Findings: found("firewalls", "timeout"), Bans: 2}, want: " firewalls banned addresses (timeout); 2 bans"},
+		{row: row{Findings: found("bans", "999"), Bans: 2, Inspected: &inspected{OK: 80, BannedShare: 0.1}}, want: " bans an exit about every 40 pages (999); 2 bans"},
+		{row: row{Findings: append(found("errs", "500"), append(found("down", "502"), found("down", "502")...)...)}, want: " has been down for 40 s (502); fails for some URLs or at random (500)"},
+		{row: row{Findings: found("testing", "403")}, want: " has refused 2 paused exits for 40 s (403), and the gateway tests whether that lasts"},
+		{row: row{Findings: found("later", "")}, want: " has the finding later"},
+		{
+			row:  row{Findings: found("forbids", "403"), Inspected: &inspected{OK: 160, Banned: 40, Forbidden: 40}},
+			want: " forbids some URLs (403) through exits that work; 20% of the requests are for forbidden URLs",
+		},
+		{row: row{Inspected: &inspected{OK: 90, ServerErrors: 10}}, want: ": 10% of the requests end with a server error"},
+		{row: row{Waiting: waiting("pause", 2), Failures: 1}, want: ": 8 requests have waited up to 2 s for a pause to end"},
+		{row: row{Waiting: waiting("budget", 300), PerSecond: 1}, want: ": 8 requests have waited up to 5 min for a Budget", stalled: true},
+		{
+			row:  row{Waiting: waiting("exit", 1), Failures: 8, BannedGroups: []string{"default/source/list"}},
+			want: " has banned every exit of the source list; the crawl stands still: 8 requests have waited up to 1 s for a usable exit", stalled: true,
+		},
+		{row: row{Failures: 8, BannedGroups: []string{"team/pool/own"}}, want: " has banned every exit of the pool team/own; the crawl stands still", stalled: true},
+	} {
+		c.row.Key = "shop.example"
+		if got := Describe(&c.row, shorten); got.Sentence() != c.row.Key+c.want || got.Stalled != c.stalled {
+			t.Errorf("got  %q, %v\nwant %q, %v", got.Sentence(), got.Stalled, c.row.Key+c.want, c.stalled)
+		}
+	}
+}
