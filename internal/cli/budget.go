@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -114,12 +115,16 @@ func (a *app) createBudget(cmd *cobra.Command, wanted *v1alpha1.Budget, w waitin
 	if err != nil {
 		return err
 	}
+	kept := keepScope(before, wanted)
 	b, err := writeBudget(ctx, c, before, wanted)
 	if err != nil {
 		return err
 	}
 	if before != nil || w.no { // Otherwise the operator says below whether the new Budget covers anything.
 		change.Report(ctx, c, a.notes, change.Of(before, b))
+	}
+	if kept != nil {
+		fmt.Fprintf(a.notes, "The budget %s still covers only %s. To cover more, use epx edit budget %[1]s.\n", b.Name, strings.Join(kept, " and "))
 	}
 	warn(a.notes, principalWarnings(ctx, a.api, wanted.Spec.Principals)...)
 	if !w.no {
@@ -158,6 +163,22 @@ func existingBudget(ctx context.Context, c kube.Client, key kube.ObjectKey) (*v1
 	return &b, nil
 }
 
+// keepScope gives wanted the selector and the principals of before, which can be nil, unless it has its own. It describes what it has kept.
+func keepScope(before, wanted *v1alpha1.Budget) (kept []string) {
+	if before == nil {
+		return nil
+	}
+	if len(wanted.Spec.Selector) == 0 && len(before.Spec.Selector) > 0 {
+		wanted.Spec.Selector = before.Spec.Selector
+		kept = append(kept, "the proxies with "+pairs(before.Spec.Selector))
+	}
+	if len(wanted.Spec.Principals) == 0 && len(before.Spec.Principals) > 0 {
+		wanted.Spec.Principals = before.Spec.Principals
+		kept = append(kept, "the traffic of "+strings.Join(before.Spec.Principals, ", "))
+	}
+	return kept
+}
+
 // writeBudget creates wanted, or changes before in place, because a new object would begin at zero. It returns the stored Budget.
 func writeBudget(ctx context.Context, c kube.Client, before, wanted *v1alpha1.Budget) (*v1alpha1.Budget, error) {
 	if before == nil {
@@ -165,16 +186,9 @@ func writeBudget(ctx context.Context, c kube.Client, before, wanted *v1alpha1.Bu
 		return b, c.Create(ctx, b)
 	}
 	b := before.DeepCopy()
-	limit := pricing.LimitOf(&wanted.Spec)
-	limit.ApplyTo(&b.Spec)
+	wanted.Spec.DeepCopyInto(&b.Spec)
 	for key, value := range wanted.Annotations {
 		metav1.SetMetaDataAnnotation(&b.ObjectMeta, key, value)
-	}
-	if len(wanted.Spec.Selector) > 0 {
-		b.Spec.Selector = wanted.Spec.Selector
-	}
-	if len(wanted.Spec.Principals) > 0 {
-		b.Spec.Principals = wanted.Spec.Principals
 	}
 	return b, c.Patch(ctx, b, kube.MergeFrom(before))
 }

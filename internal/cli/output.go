@@ -81,10 +81,10 @@ func warn(w io.Writer, warnings ...string) {
 	}
 }
 
-func pairs(m map[string]string) string {
+func pairs[V ~string](m map[string]V) string {
 	var out []string
 	for _, key := range slices.Sorted(maps.Keys(m)) {
-		out = append(out, key+"="+m[key])
+		out = append(out, key+"="+string(m[key]))
 	}
 	return strings.Join(out, ",")
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 
 	kube "sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -67,11 +68,11 @@ func noteKeptLimit(w io.Writer, earlier, wanted *v1alpha1.Budget) {
 	fmt.Fprintf(w, "The budget of %s stays, because it was set after --budget %s. To go back, run epx create budget %s --limit %[2]s.\n", &limit, &given, earlier.Name)
 }
 
-// budgetsCovering returns the names of the Budgets that cover p. A user who may not list Budgets gets none.
-func budgetsCovering(ctx context.Context, c kube.Client, p *v1alpha1.Proxy) []string {
+// budgetsCovering returns the Budgets that cover p. A user who may not list Budgets gets none.
+func budgetsCovering(ctx context.Context, c kube.Client, p *v1alpha1.Proxy) []v1alpha1.Budget {
 	var all v1alpha1.BudgetList
 	_ = c.List(ctx, &all, kube.InNamespace(p.Namespace))
-	return coveringNames(all.Items, p)
+	return slices.DeleteFunc(all.Items, func(b v1alpha1.Budget) bool { return !change.Selects(&b, p.Spec.Attributes) })
 }
 
 func coveringNames(budgets []v1alpha1.Budget, p *v1alpha1.Proxy) (names []string) {
@@ -84,7 +85,7 @@ func coveringNames(budgets []v1alpha1.Budget, p *v1alpha1.Proxy) (names []string
 }
 
 // vendorWarnings names the flags that the user may have forgotten. before is nil for a new vendor.
-func vendorWarnings(o *vendorOptions, before, after *v1alpha1.Proxy, budgets []string) (warnings []string) {
+func vendorWarnings(o *vendorOptions, before, after *v1alpha1.Proxy, budgets []v1alpha1.Budget) (warnings []string) {
 	add := func(format string, args ...any) { warnings = append(warnings, fmt.Sprintf(format, args...)) }
 	if before != nil && after.Spec.Tier < before.Spec.Tier {
 		add("%s has moved from tier %d to tier %d, so it can get more traffic", after.Name, before.Spec.Tier, after.Spec.Tier)
@@ -96,8 +97,24 @@ func vendorWarnings(o *vendorOptions, before, after *v1alpha1.Proxy, budgets []s
 		add("%s has no price per GB and no tier, so it shares all traffic with your other proxies; "+
 			"pass --price-per-gb or --tier 1 to use it only where those are blocked", after.Name)
 	}
+	return append(warnings, unlimitedWarnings(after.Name, budgets)...)
+}
+
+// unlimitedWarnings says whose traffic through a vendor is not limited by the Budgets that cover it.
+func unlimitedWarnings(vendor string, budgets []v1alpha1.Budget) (warnings []string) {
 	if len(budgets) == 0 {
-		add("no budget limits the traffic of %s; set one with --budget, as in 50G/month", after.Name)
+		return []string{fmt.Sprintf("no budget limits the traffic of %s; set one with --budget, as in 50G/month", vendor)}
+	}
+	for _, b := range budgets {
+		if len(b.Spec.Principals) == 0 {
+			return nil
+		}
+		remedy := "set one with --budget"
+		if b.Name == vendor {
+			remedy = "remove spec.principals with epx edit budget " + b.Name
+		}
+		warnings = append(warnings, fmt.Sprintf("the budget %s covers only the traffic of %s, and no budget limits all traffic of %s; %s",
+			b.Name, strings.Join(b.Spec.Principals, ", "), vendor, remedy))
 	}
 	return warnings
 }
