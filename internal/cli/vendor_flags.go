@@ -58,7 +58,7 @@ func (v *vendorFlags) register(cmd *cobra.Command) {
 	f.Var(&v.attributes, "attr", "further attribute by which crawlers select this vendor; can be repeated")
 	f.Int32Var(&v.maxLeases, "max-concurrent-leases", 0, "maximum `NUMBER` of concurrent leases on the whole account (default: no limit)")
 	v.prices.Register(f)
-	f.Var(&v.limit, "budget", "stop the vendor's traffic at this cost or volume, such as 20/day or 50G/month; see epx create budget")
+	f.Var(&v.limit, "budget", "stop the vendor's traffic for all principals at this cost or volume, such as 20/day or 50G/month; see epx create budget")
 	f.StringVar(&v.probeURL, "probe-url", "", "`URL` that health checks fetch through the vendor (default "+v1alpha1.DefaultProbeURL+")")
 	f.DurationVar(&v.probeInterval, "probe-interval", 0, "time between health checks (default 5m)")
 	f.StringVar(&v.checkURL, "check-url", "", "`URL` that returns the caller's address, to check that one ID keeps its exit and two IDs differ")
@@ -186,8 +186,8 @@ func (v *vendorFlags) rotatingSpec(cmd *cobra.Command) (_ *v1alpha1.Rotating, er
 		id.Alphabet = v1alpha1.AlphabetAlphanumeric
 	}
 	r.ID = cmp.Or(unlessZero(id), r.ID)
-	if r.Username+r.Password == "" && (len(r.Choices) > 0 || r.ID != nil) {
-		return nil, usagef("--choice, --id-length and --id-letters need --preset, --username-template or --password-template")
+	if err := v.checkPlaceholders(r); err != nil {
+		return nil, err
 	}
 	if err := v.limits().Check(r); err != nil {
 		return nil, usagef("%w", err)

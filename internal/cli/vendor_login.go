@@ -3,7 +3,9 @@ package cli
 import (
 	"fmt"
 	"io"
+	"maps"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
@@ -23,6 +25,27 @@ func (v *vendorFlags) limits() *preset.Limits {
 		return &preset.Limits{}
 	}
 	return &p.Limits
+}
+
+// checkPlaceholders rejects a flag that describes a placeholder which the templates of r lack.
+func (v *vendorFlags) checkPlaceholders(r *v1alpha1.Rotating) error {
+	templates := r.Username + r.Password
+	if templates == "" && v.preset == "" && (len(r.Choices) > 0 || r.ID != nil) {
+		return usagef("--choice, --id-length and --id-letters need --preset, --username-template or --password-template")
+	}
+	if templates == "" && r.ID != nil {
+		return usagef("--id-length and --id-letters cannot be used, because the preset %s sends no ID", v.preset)
+	}
+	for _, key := range slices.Sorted(maps.Keys(r.Choices)) {
+		switch {
+		case strings.Contains(templates, "{"+key+"}"), strings.Contains(templates, "{"+key+":"):
+		case v.rotating.Username+v.rotating.Password == "":
+			return usagef("--choice: the preset %s has no choice %q; epx get presets %[1]s shows its templates", v.preset, key)
+		default:
+			return usagef("--choice: no template has the placeholder %q", "{"+key+"}")
+		}
+	}
+	return nil
 }
 
 // checkParameters rejects credentials that have a parameter which the templates always add. It warns of one that they add only if a
