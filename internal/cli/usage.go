@@ -145,11 +145,12 @@ func (a *app) usage(cmd *cobra.Command, o usageOptions) error {
 	}
 	bill.keep(o.limit)
 	w := cmd.OutOrStdout()
-	if a.output == printsCSV {
+	switch {
+	case a.output == printsCSV:
 		err = bill.writeCSV(w)
-	} else {
+	case a.output != "" || !bill.beginsAfter(o.until): // A total of 0 would read as if there had been no traffic.
 		err = a.print(w, bill, func() { bill.writeTable(w, a.notes) })
 	}
-	bill.noteGaps(a.notes, o.since)
+	bill.noteGaps(a.notes, o.since, o.until)
 	return err
 }

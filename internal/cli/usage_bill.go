@@ -97,10 +97,16 @@ func (b *bill) keep(limit int) {
 	}
 }
 
-// noteGaps says what the bill leaves out of the range that begins at since.
-func (b *bill) noteGaps(notes io.Writer, since time.Time) {
-	if b.Since.After(since) {
-		fmt.Fprintf(notes, "Warning: the range begins on %s, because the operator keeps no earlier usage.\n", b.Since.UTC().Format(time.DateOnly))
+// beginsAfter reports whether the operator keeps nothing of a range that ends at until, which is zero for now.
+func (b *bill) beginsAfter(until time.Time) bool { return !until.IsZero() && !b.Since.Before(until) }
+
+// noteGaps says what the bill leaves out of the requested range.
+func (b *bill) noteGaps(notes io.Writer, since, until time.Time) {
+	firstDay := b.Since.UTC().Format(time.DateOnly)
+	if b.beginsAfter(until) {
+		fmt.Fprintf(notes, "Warning: nothing of that range is kept, because the operator keeps no usage from before %s.\n", firstDay)
+	} else if b.Since.After(since) {
+		fmt.Fprintf(notes, "Warning: the range begins on %s, because the operator keeps no earlier usage.\n", firstDay)
 	}
 	if b.Omitted > 0 {
 		fmt.Fprintln(notes, counted(b.Omitted, "more row is", "more rows are"), "listed with --limit 0.")

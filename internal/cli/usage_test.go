@@ -131,6 +131,20 @@ func TestUsage_SaysInEveryFormatThatTheRangeIsCut(t *testing.T) {
 	}
 }
 
+func TestUsage_SaysThatNothingOfAnOldRangeIsKept(t *testing.T) {
+	serveUsage(t)
+	const want = "Warning: nothing of that range is kept, because the operator keeps no usage from before 2019-11-28.\n"
+	for _, flags := range []string{"--until 2019-02-01", "--until 2019-11-28", "--until 2019-02-01 -o csv", "--until 2019-02-01 -o json"} {
+		got, notes, code := runUsage("usage --since 2019-01-01 " + flags)
+		if notes != want || code != 0 || (got != "") != strings.Contains(flags, "-o") {
+			t.Errorf("%s exits with %d and prints %q and %q", flags, code, got, notes)
+		}
+	}
+	if _, notes, _ := runUsage("usage --since 2019-01-01 --until 2019-11-29"); !strings.Contains(notes, "the range begins on 2019-11-28") {
+		t.Errorf("the notes for a range that is partly kept are %q", notes)
+	}
+}
+
 func TestUsage_LimitsOnlyATableByDefault(t *testing.T) {
 	archive := serveUsage(t)
 	for i := range money.Amount(30) {
