@@ -23,8 +23,24 @@ type Limit struct {
 var (
 	periods = map[string]v1alpha1.BudgetPeriod{"day": v1alpha1.BudgetPeriodDay, "month": v1alpha1.BudgetPeriodMonth}
 	// size needs a suffix, because a bare number is a cost.
-	size = regexp.MustCompile(`^([0-9]{1,6}(?:\.[0-9]{1,3})?) *(k|M|G|T|Ki|Mi|Gi|Ti)B?$`)
+	size     = regexp.MustCompile(`^([0-9]{1,6}(?:\.[0-9]{1,3})?) *([kKmMgGtT][iI]?)[bB]?$`)
+	suffixes = map[string]string{"k": "k", "m": "M", "g": "G", "t": "T", "ki": "Ki", "mi": "Mi", "gi": "Gi", "ti": "Ti"}
 )
+
+// ParseSize reads a size with a suffix as people write it, such as "50 GB" or "1.5gb". In either case, b means bytes.
+func ParseSize(text string) (_ v1alpha1.Size, ok bool) {
+	parts := size.FindStringSubmatch(text)
+	if parts == nil {
+		return "", false
+	}
+	return v1alpha1.Size(parts[1] + suffixes[strings.ToLower(parts[2])]), true
+}
+
+// ParsePeriod reads day or month in any case.
+func ParsePeriod(text string) (period v1alpha1.BudgetPeriod, ok bool) {
+	period, ok = periods[strings.ToLower(strings.TrimSpace(text))]
+	return period, ok
+}
 
 // LimitOf returns the limit of a Budget.
 func LimitOf(spec *v1alpha1.BudgetSpec) Limit {
@@ -62,12 +78,12 @@ func (l *Limit) Within(other Limit) bool {
 func (l *Limit) Set(text string) error {
 	quantity, unit, _ := strings.Cut(text, "/")
 	quantity = strings.TrimSpace(quantity)
-	period, known := periods[strings.ToLower(strings.TrimSpace(unit))]
+	period, known := ParsePeriod(unit)
 	if !known {
 		return errors.New("must end with /day or /month, as in 20/day or 50G/month")
 	}
-	if parts := size.FindStringSubmatch(quantity); parts != nil {
-		*l = Limit{Period: period, MaxBytes: v1alpha1.Size(parts[1] + parts[2])}
+	if bytes, ok := ParseSize(quantity); ok {
+		*l = Limit{Period: period, MaxBytes: bytes}
 		return nil
 	}
 	cost, err := parseAmount(quantity)

@@ -19,6 +19,10 @@ func TestLimit_ReadsCostsAndSizes(t *testing.T) {
 		"50G/month":   {Period: month, MaxBytes: "50G"},
 		"1.5TB/day":   {Period: day, MaxBytes: "1.5T"},
 		"512MiB/day":  {Period: day, MaxBytes: "512Mi"},
+		"1.5gb/Day":   {Period: day, MaxBytes: "1.5G"},
+		"50m/day":     {Period: day, MaxBytes: "50M"},
+		"500KB/day":   {Period: day, MaxBytes: "500k"},
+		"2 gib/DAY":   {Period: day, MaxBytes: "2Gi"},
 		"20 / day":    {Period: day, MaxCost: "20"},
 		"50 GB/month": {Period: month, MaxBytes: "50G"},
 	} {
@@ -32,7 +36,7 @@ func TestLimit_ReadsCostsAndSizes(t *testing.T) {
 func TestLimit_SaysWhichPartIsWrong(t *testing.T) {
 	for want, texts := range map[string][]string{
 		"must end with":   {"", "20", "20/", "20/week", "20/day/day"},
-		"must begin with": {"/day", "$20/day", "-1/day", "1,5/day", "1e3/day", "50g/day", "50m/day", "50B/day", "1000000000/day", "1000000G/day", "1 000/day"},
+		"must begin with": {"/day", "$20/day", "-1/day", "1,5/day", "1e3/day", "50gbit/day", "50i/day", "50B/day", "1000000000/day", "1000000G/day", "1 000/day"},
 	} {
 		for _, text := range texts {
 			if err := new(Limit).Set(text); err == nil || !strings.Contains(err.Error(), want) {
