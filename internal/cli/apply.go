@@ -28,7 +28,10 @@ the first is written, and each changed setting is printed.
 
 An object's spec becomes what the file says. A field that another tool manages
 stays unless the file sets it, and null removes it. Labels, annotations and the
-keys of a Secret are removed only if an earlier file has set them.`,
+keys of a Secret are removed only if an earlier file has set them.
+
+Prices, costs, sizes and rates can be written as in flags, such as 12.5, 50 GB
+or 9 / s. kubectl takes only the stored forms, such as "12.5", 50G and 9/s.`,
 		Example: `  epx create pool de --provider cloud --dry-run > de.yaml
   epx apply -f de.yaml`,
 		Args: cobra.NoArgs,

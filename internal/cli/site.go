@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"fmt"
-	"regexp"
 	"strings"
 	"time"
 
@@ -16,6 +15,7 @@ import (
 	kube "sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/manifest"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/pricing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
@@ -78,12 +78,9 @@ The rates hold across all gateways. An uninspected tunnel counts as one request.
 	return cmd
 }
 
-// typedRate matches a rate as people write it, such as "10 / s" or "7/2 seconds". A stored rate has only one form.
-var typedRate = regexp.MustCompile(`^\s*(\d+)\s*/\s*(\d*)\s*(?:(s)(?:ec|econds?)?|(m)(?:in|inutes?)?|(h)(?:ours?)?)\s*$`)
-
 func setRate(rate *v1alpha1.Rate) func(string) error {
 	return func(text string) error {
-		text = typedRate.ReplaceAllString(text, "$1/$2$3$4$5")
+		text = manifest.NormalizeRate(text)
 		*rate = v1alpha1.Rate(text)
 		_, err := site.ParseRate(text)
 		return err

@@ -117,6 +117,7 @@ func objectsOf(document []byte) (objects []Object, err error) {
 		if err := checkObject(o.Unstructured); err != nil {
 			return nil, err
 		}
+		normalize(o)
 		// What epx get prints can be applied again, also elsewhere.
 		for _, field := range []string{"managedFields", "resourceVersion", "uid", "creationTimestamp", "generation", "finalizers"} {
 			unstructured.RemoveNestedField(o.Object, "metadata", field)
