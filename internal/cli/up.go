@@ -32,7 +32,8 @@ func (a *app) upCommand() *cobra.Command {
 		Short: "Run everything on this host, without a cluster",
 		Long: `Run etcd, kube-apiserver, the operator and the gateway on this host, and restart
 any of them that dies. Pools, proxies, sessions and cooldowns are kept in the
-data directory. Flags other than --demo apply only to this run.`,
+data directory, and so are the default ports. Flags other than --demo apply only
+to this run, including the ports of --listen and --api-listen.`,
 		Example: `  epx up --detach
   epx up --demo --data-dir /tmp/epx-demo
   epx up --listen 0.0.0.0:3180 --operator-arg=--cooldown-window=30m`,
