@@ -115,14 +115,17 @@ func (b *Book) ChargeProbe(namespace string, attributes map[string]string, perGB
 	}
 }
 
-// StopsProbes reports whether a Budget that counts the probes of such a proxy is spent.
-func (b *Book) StopsProbes(namespace string, attributes map[string]string, now time.Time) bool {
+// StopsProbes reports whether a Budget that counts the probes of such a proxy is spent. Of several, it names the first in alphabetical
+// order, so that a message with the name stays the same.
+func (b *Book) StopsProbes(namespace string, attributes map[string]string, now time.Time) (name string, stops bool) {
 	for _, spec := range b.coveringProbes(namespace, attributes) {
-		if status, known := b.Status(spec, now); known && status.Remaining == 0 {
-			return true
+		status, known := b.Status(spec, now)
+		if known && status.Remaining == 0 && (!stops || spec.Name < name) {
+			name = spec.Name
+			stops = true
 		}
 	}
-	return false
+	return name, stops
 }
 
 func (b *Book) coveringProbes(namespace string, attributes map[string]string) (covering []*Spec) {

@@ -268,7 +268,7 @@ func TestNothingIsAllowedBeforeTheStoreIsLoaded(t *testing.T) {
 func TestProbesCountOnlyForBudgetsOfAllPrincipalsThatCoverTheProxy(t *testing.T) {
 	acme, now := map[string]string{"source": "acme"}, time.Now()
 	specs := []*budget.Spec{
-		{ID: "all", Namespace: "ns", Selector: acme, Measure: budget.Cost, Limit: 8000},
+		{ID: "all", Name: "daily", Namespace: "ns", Selector: acme, Measure: budget.Cost, Limit: 8000},
 		{ID: "team", Namespace: "ns", Principals: []string{"team"}, Limit: 0},
 		{ID: "elsewhere", Namespace: "other", Limit: 0},
 		{ID: "another source", Namespace: "ns", Selector: map[string]string{"source": "x"}, Limit: 0},
@@ -276,10 +276,10 @@ func TestProbesCountOnlyForBudgetsOfAllPrincipalsThatCoverTheProxy(t *testing.T)
 	var book budget.Book
 	book.SetBudgets(specs)
 	book.Loaded()
-	for _, want := range []bool{false, true} {
+	for _, want := range []string{"", "daily"} {
 		book.ChargeProbe("ns", acme, 4*money.Unit, 1000, now)
-		if got := book.StopsProbes("ns", acme, now); got != want {
-			t.Errorf("probes are stopped: got %t, want %t", got, want)
+		if got, stops := book.StopsProbes("ns", acme, now); got != want || stops != (want != "") {
+			t.Errorf("probes are stopped by %q (%t), want %q", got, stops, want)
 		}
 	}
 	for _, spec := range specs[1:] {

@@ -3,6 +3,7 @@ package health
 import (
 	"bytes"
 	"reflect"
+	"strings"
 	"time"
 
 	"k8s.io/apimachinery/pkg/types"
@@ -99,7 +100,9 @@ func (e *Engine) takeInOne(key types.NamespacedName, atStart bool) (tell bool) {
 		return true
 	}
 	if atStart && p.Reported.Reason == v1alpha1.ReasonProbesPaused {
-		st.judge.pause() // the Budgets may not be loaded yet, and a pool would take NotProbed for a member that has failed to start
+		// The Budgets may not be loaded yet, and a pool would take NotProbed for a member that has failed to start.
+		message, _, _ := strings.Cut(p.Reported.Message, lastFailure)
+		st.judge.pause(message)
 	}
 	e.schedule(st, e.now())
 	return shown(p)

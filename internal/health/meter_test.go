@@ -20,11 +20,17 @@ import (
 type meter struct {
 	bytes atomic.Int64
 	spent atomic.Bool
+	// monthly names another Budget as the cause.
+	monthly atomic.Bool
 }
 
 func (m *meter) Charge(_ *fleet.Proxy, bytes int64) { m.bytes.Add(bytes) }
-func (m *meter) Spent(p *fleet.Proxy) bool {
-	return m.spent.Load() && !strings.HasPrefix(p.Key.Name, "free")
+func (m *meter) Spent(p *fleet.Proxy) (string, bool) {
+	budget := "daily"
+	if m.monthly.Load() {
+		budget = "monthly"
+	}
+	return budget, m.spent.Load() && !strings.HasPrefix(p.Key.Name, "free")
 }
 
 func metered(t *testing.T, f func(*rig, *meter)) {
@@ -119,6 +125,24 @@ func TestMeter_PausedProxiesKeepTheirHealthAcrossARestartAndResume(t *testing.T)
 		r.answerAll(bad(v1alpha1.ReasonTimeout))
 		r.pass(time.Minute)
 		r.wantVerdict("healthy", "Unhealthy Timeout")
+	})
+}
+
+func TestMeter_TheMessageNamesTheBudgetThatIsSpentNow(t *testing.T) {
+	metered(t, func(r *rig, m *meter) {
+		r.answerAll(bad(v1alpha1.ReasonTimeout))
+		r.store.Apply(proxy("a"))
+		r.start()
+		r.pass(2 * time.Minute)
+		m.spent.Store(true)
+		for _, budget := range []string{"daily", "monthly"} {
+			m.monthly.Store(budget == "monthly")
+			r.pass(2 * time.Minute)
+			want := "probes are paused because the Budget " + budget + " is spent; raise its limit, or wait until it refills (the last probes failed with Timeout)"
+			if got := r.store.Get(keyOf("a")).Verdict.Message; got != want {
+				t.Errorf("got %q, want %q", got, want)
+			}
+		}
 	})
 }
 

@@ -105,7 +105,7 @@ var messages = map[string][]string{
 		"the health state from before the operator restarted has expired; waiting for new probes",
 	},
 	v1alpha1.ReasonProbesPaused: {
-		"probes are paused because a Budget that covers the proxy is spent…",
+		"probes are paused because the Budget … is spent…",
 	},
 	v1alpha1.ReasonTrafficSucceeded: {
 		"probes are failing (…), but real traffic succeeds through this proxy or through others that fail the same probe, so it stays available; check spec.healthCheck.url",
@@ -230,7 +230,7 @@ func failures(t *testing.T) (all []failure) {
 	add(&failure{reason: v1alpha1.ReasonNotProbed, message: messageNotProbed})
 	add(&failure{reason: v1alpha1.ReasonNotProbed, message: messageLapsed})
 	add(&failure{reason: v1alpha1.ReasonNotProbed, message: messageFirstFailure + "the proxy responded with 407"})
-	add(&failure{reason: v1alpha1.ReasonProbesPaused, message: messagePaused})
+	add(&failure{reason: v1alpha1.ReasonProbesPaused, message: messagePaused("daily")})
 	for _, literal := range stringsOf(t, "../controller/proxy/health.go") {
 		if strings.Contains(literal, " ") {
 			add(&failure{reason: v1alpha1.ReasonNotProbed, message: literal})

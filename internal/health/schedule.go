@@ -109,9 +109,9 @@ func (e *Engine) look(ctx context.Context) (wait time.Duration) {
 				next = min(next, first.at)
 				break
 			}
-			if e.opts.Meter.Spent(first.st.proxy) {
+			if budget, spent := e.opts.Meter.Spent(first.st.proxy); spent {
 				q.pop()
-				if e.skip(first.st, now) {
+				if e.skip(first.st, budget, now) {
 					told = append(told, first.st.proxy.Key)
 				}
 				continue

@@ -17,6 +17,6 @@ func (m probeMeter) Charge(p *fleet.Proxy, bytes int64) {
 	m.core.Archive.AddProbe(p, bytes)
 }
 
-func (m probeMeter) Spent(p *fleet.Proxy) bool {
+func (m probeMeter) Spent(p *fleet.Proxy) (budget string, spent bool) {
 	return m.core.Budgets.StopsProbes(p.Key.Namespace, p.Attributes, m.clock.Now())
 }
