@@ -120,6 +120,7 @@ func editChangesAnObject(u *user) {
 	edit("sed -i 's/name: s/name: t/'").reads(u.t, 2, "metadata.name")
 	edit("sed -i 's/maxTries: 2/maxTries: 3/; /passthrough/d'").reads(u.t, 0, "site s: spec.maxTries: 2 -> 3")
 	n.wantSpec("sites", "s", `{"hosts":["s.example"],"maxTries":3}`)
+	edit("sed -i '$a\\  rateLimit: {total: 9 / s}'").reads(u.t, 0, "spec.rateLimit.total: (unset) -> 9/s")
 
 	rejected := edit("sed -i 's/maxTries: 3/maxTries: 99/'")
 	rejected.reads(u.t, 2, "spec.maxTries", "Your file is kept")
@@ -134,11 +135,18 @@ func repeatedVendorNamesItsChanges(u *user) {
 	// Other subtests expect de to be the only country.
 	vendor := bare + "--preset oxylabs --choice country=de "
 	n.do("", vendor).reads(u.t, 0, "meter has no price per GB and no tier", "no budget limits the traffic of meter")
-	first := n.do("", vendor+"--price-per-gb 4 --budget 20/day --attr kind=resi --max-concurrent-leases 5 --max-age 5m --no-exit 503")
+	const settings = " --attr kind=resi --max-concurrent-leases 5 --max-age 5m --no-exit 503"
+	first := n.do("", vendor+"--price-per-gb 4 --budget 20/day"+settings)
 	if first.code != 0 || strings.Contains(first.stderr, "Warning") {
 		u.t.Errorf("got %+v, want no warning", first)
 	}
 	n.do("", "create budget resi --attr kind=resi --limit 1G/day --no-wait").reads(u.t, 0)
+	n.do("", "create budget meter --limit 10/day --principal nobody --no-wait").reads(u.t, 0, "still covers only the proxies with source=meter")
+	n.do("", vendor+"--price-per-gb 4 --budget 21/day"+settings).reads(u.t, 0, "budget meter: spec.principals", "nobody")
+	n.wantSpec("budgets", "meter", `{"maxCost":"21","period":"Day","selector":{"source":"meter"}}`)
+	n.do("", vendor+"--price-per-gb 4 --budget 20/day"+settings).reads(u.t, 0)
+	unquoted := "{apiVersion: crawl.example.com/v1alpha1, kind: Budget, metadata: {name: meter}, spec: {selector: {source: meter}, period: day, maxCost: 12.5}}"
+	n.do(unquoted, "apply --dry-run -f -").reads(u.t, 0, "spec.maxCost: 20 -> 12.5")
 	n.do("", "create budget meter --limit 0/day --no-wait").reads(u.t, 0, "budget meter: spec.maxCost: 20 -> 0")
 
 	n.do("", bare+"--price-per-gb 5").reads(u.t, 2, "repeat its --preset")
