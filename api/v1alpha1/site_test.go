@@ -28,7 +28,7 @@ func TestSite_AcceptsValidSpecs(t *testing.T) {
 		`hosts: ["*", localhost, a_b.example, 1password.example, xn--bcher-kva.example, 192.0.2.1, "2001:db8::1"]`,
 		`cooldown: 30m, maxTries: 1, controlPath: "/?page=1", passthrough: true, rules: []`,
 		`rateLimit: {total: 999999/999h, perExit: 7/2s}`,
-		`rules: [{match: {status: [200, 599], header: {name: X-A, contains: "b c"}, bodyContains: "Zugriff für Sie"}, result: rate_limited}]`,
+		`rules: [{match: {status: [200, 999], header: {name: X-A, contains: "b c"}, bodyContains: "Zugriff für Sie"}, result: rate_limited}]`,
 		`hosts: [` + strings.Repeat(strings.Repeat(long[:62]+".", 4)+"a,", 64) + `], rules: [` + strings.Repeat(largestRule, 32) + `]`,
 	} {
 		u, err := create(t, ns, site(t, fields))
@@ -69,7 +69,7 @@ func TestSite_RejectsBadValuesWithTheFieldName(t *testing.T) {
 		{`controlPath: "/#top"`, "controlPath", "no #"},
 		{rule(``), "rules[0].match", "at least 1"},
 		{rule(`status: []`), "rules[0].match.status", "at least 1"},
-		{rule(`status: [403, 4030]`), "rules[0].match.status[1]", "less than or equal to 599"},
+		{rule(`status: [403, 4030]`), "rules[0].match.status[1]", "less than or equal to 999"},
 		{rule(`bodyContains: ""`), "rules[0].match.bodyContains", "at least 1"},
 		{rule(`pathPrefix: account`), "rules[0].match.pathPrefix", "must begin with /"},
 		{rule(`header: {name: "Server:"}`), "rules[0].match.header.name", "without a colon"},

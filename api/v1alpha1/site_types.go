@@ -135,12 +135,12 @@ const (
 // ResponseMatch selects responses.
 // +kubebuilder:validation:MinProperties=1
 type ResponseMatch struct {
-	// status lists status codes from 200 to 599, of which the response must have one.
+	// status lists status codes from 200 to 999, of which the response must have one.
 	// +listType=atomic
 	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=32
 	// +kubebuilder:validation:items:Minimum=200
-	// +kubebuilder:validation:items:Maximum=599
+	// +kubebuilder:validation:items:Maximum=999
 	// +optional
 	Status []int32 `json:"status,omitempty"`
 	// pathPrefix is how the request's path and query must begin, as the client has sent them.

@@ -200,11 +200,11 @@ spec:
                               spaces and characters outside ASCII
                             rule: self.matches('^/[!-~]*$')
                         status:
-                          description: status lists status codes from 200 to 599,
+                          description: status lists status codes from 200 to 999,
                             of which the response must have one.
                           items:
                             format: int32
-                            maximum: 599
+                            maximum: 999
                             minimum: 200
                             type: integer
                           maxItems: 32
