@@ -18,21 +18,41 @@ const (
 type Audience struct {
 	Principal, Group          string
 	Address, ServerName, Host string
+	// exit is set for a control with a query that only this exit may use.
+	exit string
 }
 
-// Control is a URL that is known to work.
+// Control is a URL for a control request.
 type Control struct {
-	Path string
-	// Static says that the response was, as in site.Static.
-	Static bool
+	Path   string
+	Source Source
+	// Static and Large describe its response, as in site.Summary.
+	Static, Large bool
 }
+
+// Source says how a Control is known.
+type Source uint8
+
+// The sources.
+const (
+	None Source = iota
+	// FrontPage is not known to work.
+	FrontPage
+	// Fetched has worked for a client. Verified also says that the site accepts a random parameter, with which caches pass a request on.
+	Fetched
+	Verified
+	// Stated is a Site's controlPath, which is sent as it is written.
+	Stated
+)
+
+func hasQuery(path string) bool { return strings.Contains(path, "?") }
 
 // flaws orders controls. A static one cannot clear an exit, and a query may hold something that works only once.
 func (c Control) flaws() (n int) {
 	if c.Static {
 		n += 2
 	}
-	if strings.Contains(c.Path, "?") {
+	if hasQuery(c.Path) {
 		n++
 	}
 	return n
@@ -44,6 +64,8 @@ type controlState struct {
 	learned, seen time.Time
 	// offers counts the private URLs that were offered since the control was last improved.
 	offers uint
+	// verified says that a control has worked with a random parameter.
+	verified bool
 }
 
 // needs reports whether offer would be an improvement.
@@ -105,24 +127,34 @@ func usableAsControl(a Audience, path string) bool {
 	return strings.HasPrefix(path, "/") && !IsRobots(path) && len(path)+len(a.Host) <= maxControlBytes
 }
 
-// Learn offers the URL of a GET without cookies and authorization that has got a normal 2xx response.
-func (s *Site) Learn(a Audience, offer Control, now time.Time) {
+// Learn offers the URL of a GET without cookies and authorization that has got a normal 2xx response through e.
+func (s *Site) Learn(a Audience, e Exit, offer Control, now time.Time) {
 	if !usableAsControl(a, offer.Path) {
 		return
 	}
-	c := s.controls.open(a, now)
+	if best := s.controls.offer(a, offer, now); hasQuery(best.Path) && !e.Disposable {
+		a.exit = e.ID
+		s.controls.offer(a, offer, now)
+	}
+}
+
+// offer returns the best control for a.
+func (b *controlBook) offer(a Audience, offer Control, now time.Time) *controlState {
+	c := b.open(a, now)
 	if !c.needs(offer, now) && offer.flaws() > c.flaws() {
-		return
+		return c
 	}
 	if c.needs(offer, now) {
 		c.offers = 0
 	}
-	s.controls.size += len(offer.Path) - len(c.Path)
+	b.size += len(offer.Path) - len(c.Path)
 	if offer.Path != c.Path {
 		c.Path = strings.Clone(offer.Path)
 	}
 	c.Static = offer.Static
+	c.Large = offer.Large
 	c.learned = now
+	return c
 }
 
 // WantsTest is Learn for a GET that had cookies or authorization. It reports whether the URL should be fetched once without them, and
@@ -139,11 +171,30 @@ func (s *Site) WantsTest(a Audience, offer Control, now time.Time) bool {
 	return c.offers&(c.offers-1) == 0
 }
 
-// Control returns the control for a, if there is one.
-func (s *Site) Control(a Audience, now time.Time) (Control, bool) {
-	c := s.controls.byPrincipal[a.Principal][a]
-	if c == nil || now.Sub(c.learned) > controlLifetime {
-		return Control{}, false
+// Control returns the control for a and e. A URL with a query may be signed for the address that has fetched it, so no other exit gets it
+// unless that costs nothing to replace.
+func (s *Site) Control(a Audience, e Exit, now time.Time) Control {
+	own := s.controls.byPrincipal[a.Principal]
+	common := own[a]
+	c := common
+	if c != nil && hasQuery(c.Path) && !e.Disposable {
+		a.exit = e.ID
+		c = own[a]
 	}
-	return c.Control, true
+	if c == nil || now.Sub(c.learned) > controlLifetime {
+		return Control{Path: "/", Source: FrontPage, Large: true}
+	}
+	control := c.Control
+	control.Source = Fetched
+	if common.verified && !hasQuery(c.Path) {
+		control.Source = Verified
+	}
+	return control
+}
+
+// Verify notes that a control for a has worked with a random parameter.
+func (s *Site) Verify(a Audience) {
+	if c := s.controls.byPrincipal[a.Principal][a]; c != nil {
+		c.verified = true
+	}
 }

@@ -29,7 +29,7 @@ func TestSite_BlocksAVendorAfterTenRefusedExitsInARow(t *testing.T) {
 	for n := range 9 {
 		drop(s, disposable(n), now)
 	}
-	s.Normal(disposable(9), false, now)
+	s.Normal(disposable(9), blocks.Response{Sent: now}, now)
 	for n := 10; n < 20; n++ {
 		if standing, _ := s.Standing(disposable(n), now); standing != blocks.Open {
 			t.Fatalf("after %d refusals in a row, a new exit has the standing %d", n-10, standing)
@@ -48,7 +48,7 @@ func TestSite_BansOfExitsThatHaveWorkedNeverBlockAVendorAndLeaveNothing(t *testi
 	before := heapInUse()
 	for n := range 100_000 {
 		e := disposable(n)
-		s.Normal(e, false, now)
+		s.Normal(e, blocks.Response{Sent: now}, now)
 		if bans := s.Refuse(e, now).Bans; len(bans) != 1 || s.IsBlocked(e.Group) {
 			t.Fatalf("refusal %d banned %v; blocked: %t", n, bans, s.IsBlocked(e.Group))
 		}

@@ -1,15 +1,18 @@
-// Package blocks decides what follows when a site blocks an inspected request. It does no I/O and is given the time, so that it can be
+// Package blocks draws conclusions from how a site treats inspected requests. It does no I/O and is given the time, so that it can be
 // simulated. Nothing in it is safe for concurrent use.
 //
-// A ban can make a pool buy an address, so a blocked response is only a suspicion. The gateway first sends a control request through the
-// same exit (control.go), for a URL that is known to work:
+// A status is only a hint: the same 403 can be a ban, a rate limit or a forbidden URL. A ban can make a pool buy an address, so a Diagnosis
+// (diagnosis.go) asks two questions about a try that was not normal.
 //
-//	blocked response ──▶ control is normal  ──▶ Forbidden: the site forbids this URL, and the exit stays in use
-//	                 ──▶ control is blocked ──▶ Refused: the exit is banned if it has worked for the site, and else set aside
-//	                 ──▶ there is no control ─▶ Unknown, until ten different URLs in a row were blocked
+// Is it the URL or the exit? A control request (control.go) goes through the same exit, for a URL that is known to work. If that is normal,
+// the URL or chance is to blame, and the exit stays in use.
 //
-// An exit that is set aside is banned when its group next gets a normal response, which shows that another address helps. If too many are
-// set aside first, the group is blocked, and only trials go through it (group.go).
+// Is it brief or lasting? Otherwise the exit is paused and tested after growing pauses (hold.go). A normal test shows a limit, from which a
+// rate is learned (limit.go). A refusal that outlasts the tests is a ban, and so is a site that only this exit cannot reach.
 //
-// A Site (site.go) is that evidence for one site in one namespace, and a Table (table.go) holds a bounded number of them.
+// An exit that has never worked for the site is set aside instead. It is banned once its group gets a normal response, which shows that
+// another address helps. If too many are set aside first, the group is blocked, and only trials go through it (group.go).
+//
+// A Site (site.go) is that evidence for one site in one namespace, and a Table (table.go) holds a bounded number of them. findings.go puts
+// it into words for the operator.
 package blocks

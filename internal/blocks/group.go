@@ -31,14 +31,26 @@ type groupState struct {
 	worked bool
 	// streak counts the blocked responses through its exits since the last normal one.
 	streak int
+	// frontPageRefused says that "/" has been refused since then, so that it is no use as a control.
+	frontPageRefused bool
 	// reopened are the exits that were suspected again while the group was unpromising. Their verdicts may block it.
 	reopened []*exitState
 	// aside has the exits that were set aside since the group's last normal response, by ID.
-	aside map[string]Exit
+	aside map[string]asideExit
+	// holds counts the exits that were paused for failures since then, the last at heldAt. If they are many, pause is for the whole group.
+	holds  int
+	heldAt time.Time
+	pause  pause
 	// blockedAt is zero unless the group is blocked. onTrial is the exit of the trial that is under way.
 	blockedAt, nextTrial time.Time
 	interval             time.Duration
 	onTrial              *exitState
+}
+
+// asideExit is one that was set aside. proven says that waiting is known not to help it.
+type asideExit struct {
+	Exit
+	proven bool
 }
 
 func (s *Site) group(name string, now time.Time) *groupState {
@@ -65,15 +77,15 @@ func (g *groupState) awaitsVerdict() bool {
 	if g == nil || len(g.reopened) == 0 {
 		return false
 	}
-	g.reopened = slices.DeleteFunc(g.reopened, func(x *exitState) bool { return !x.suspected })
+	g.reopened = slices.DeleteFunc(g.reopened, func(x *exitState) bool { return !x.suspected() })
 	return len(g.reopened) > 0 && g.unpromising()
 }
 
-func (g *groupState) setAside(e Exit) {
+func (g *groupState) setAside(e Exit, proven bool) {
 	if g.aside == nil {
-		g.aside = map[string]Exit{}
+		g.aside = map[string]asideExit{}
 	}
-	g.aside[e.ID] = e
+	g.aside[e.ID] = asideExit{e, proven}
 }
 
 // checkBlocked reports whether g, the group of e, is blocked. It also blocks a group that has shrunk to the exits that were set aside.
@@ -156,7 +168,7 @@ func (s *Site) Begin(e Exit, mayBuy func() bool, now time.Time) (testing bool) {
 // End follows a try that has tested a blocked group. If that has neither shown anything nor led to a control request, it is repeated soon.
 func (s *Site) End(e Exit, now time.Time) {
 	x, g := s.exit(e.ID, now), s.group(e.Group, now)
-	if x.suspected {
+	if x.suspected() {
 		return
 	}
 	x.role = noRole

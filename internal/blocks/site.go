@@ -6,17 +6,11 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
 
-const (
-	// proof is how many blocked responses in a row, a control among them, show that an exit is refused. With two, a site that sends one
-	// random 403 in a hundred would cost an exit every 10,000 pages.
-	proof = 3
-	// proofWithoutControl is how many different blocked URLs in a row show the same.
-	proofWithoutControl = 10
-	// asideTime is how long an exit that was set aside is left alone while its group is not blocked.
-	asideTime = time.Minute
-)
+// asideTime is how long an exit that was set aside is left alone while its group is not blocked.
+const asideTime = time.Minute
 
 // Exit is a proxy as it matters here.
 type Exit struct {
@@ -28,6 +22,8 @@ type Exit struct {
 	Joined    time.Time
 	// Disposable says that the group has any number of exits like this one, which is dropped once it is refused. GroupSize and Joined are unset then.
 	Disposable bool
+	// Replaceable says that a ban could bring a new address.
+	Replaceable bool
 }
 
 // Standing says whether an exit may take a request for a site.
@@ -36,7 +32,7 @@ type Standing uint8
 // The standings.
 const (
 	Open Standing = iota
-	// Suspected lasts while a control request is under way, and Paused after a rate limit.
+	// Suspected lasts while a control request is under way, and Paused until the exit is tested again.
 	Suspected
 	Paused
 	// Excluded is for an exit that is set aside, or whose ban the operator has not confirmed yet.
@@ -45,38 +41,44 @@ const (
 	Blocked
 )
 
-// Verdict is what a blocked response has turned out to mean.
+// Verdict is what a try that was not normal has turned out to mean.
 type Verdict uint8
 
 // The verdicts.
 const (
-	// Undecided asks for a control request, whose finding must be passed to Site.Weigh.
+	// Undecided means that a control request is under way.
 	Undecided Verdict = iota
-	// Refused means that the site refuses the exit.
+	// Refused means that the site refuses the exit for long, and Held that the exit is paused.
 	Refused
+	Held
+	// Presumed is Held without a control request, because the site is known to limit requests in this way.
+	Presumed
 	// Forbidden means that the site refuses the URL.
 	Forbidden
+	// Occasional means that the URL or chance is to blame, so that a later try may succeed.
+	Occasional
 	// Unknown means that there is no control that could tell.
 	Unknown
 )
 
-// Finding is the result of a control request.
-type Finding uint8
-
-// The findings.
-const (
-	// Inconclusive is for a failure, a rate limit, a server error and a normal response that is static.
-	Inconclusive Finding = iota
-	ControlNormal
-	ControlBlocked
-	// StaticControlBlocked is for a blocked control whose response had been static. The site therefore blocks those too.
-	StaticControlBlocked
-)
-
-// Outcome is a verdict, and the exits that must be banned now. Each of them that is not disposable must be passed to Site.Exclude.
+// Outcome is all that follows from one observation.
 type Outcome struct {
 	Verdict Verdict
-	Bans    []Exit
+	// Unproven says that the exit may still be to blame, if the URL succeeds elsewhere.
+	Unproven bool
+	// Bans are the exits that must be banned now. Each that is not disposable must be passed to Site.Exclude. Trial is as in gatewayapi.Ban.
+	Bans  []Exit
+	Trial bool
+	// Retest are exits that were set aside, and must be passed to Site.Retest or else banned.
+	Retest []Exit
+	// Drop says that the disposable exit should be given up although it is not refused.
+	Drop bool
+	// Lift says that the banned exit works again, and Opened that some exit has become usable.
+	Lift, Opened bool
+	// Limit is what the site has been shown to accept, unless it is nil.
+	Limit *Limit
+	// Next is what a Diagnosis needs next.
+	Next Step
 }
 
 // Site is what is known about the exits of one namespace for one site. A nil *Site knows nothing, and supports Standing and Begin.
@@ -84,25 +86,59 @@ type Site struct {
 	entry
 	exits  map[string]*exitState
 	groups map[string]*groupState
+	// held has the exits that have been paused and have not worked since, by ID.
+	held map[string]*exitState
 	// guardsStatic says that even a static response shows that an exit works.
 	guardsStatic bool
 	controls     controlBook
+	history      history
+	signs        signMemory
+	notes        notes
 }
 
 type exitState struct {
 	seen time.Time
 	// served says that the exit has got a normal response since its last ban, and worked that one was not static.
 	served, worked bool
-	// streak counts its blocked responses in a row, and urls has the hashes of their different URLs.
-	streak    int
-	urls      []uint64
-	suspected bool
+	// reaching counts the normal responses since it last found the site unreachable.
+	reaching tally
+	streak   streak
+	// diagnosis is the one that is under way, or nil.
+	diagnosis *Diagnosis
 	// excluded is when the exit may be used again after a refusal.
 	excluded time.Time
-	tolerance
+	pause    pause
+	accepted tally
 	// role is that of the try that the exit has under way in a blocked group, and triedAt when it last had one.
 	role    role
 	triedAt time.Time
+}
+
+// streak is about the tries of an exit that have not been normal since its last normal one.
+type streak struct {
+	// count includes controls, which are the gateway's own requests.
+	count, controls int
+	// since is when the first ended, and last when the last did, with sign.
+	since, last time.Time
+	sign        site.Sign
+	// earlier is the last sign before that with another outcome, or zero.
+	earlier site.Sign
+	urls    urlSet
+	// before is what the site had accepted until then.
+	before Limit
+	// ended, unless it is nil, is set by the next normal response.
+	ended *time.Time
+}
+
+// urlSet has the hashes of the first few different URLs.
+type urlSet []uint64
+
+var urlSeed = maphash.MakeSeed()
+
+func (set *urlSet) add(url string) {
+	if hash := maphash.String(urlSeed, url); len(*set) < proofWithoutControl && !slices.Contains(*set, hash) {
+		*set = append(*set, hash)
+	}
 }
 
 func (s *Site) exit(id string, now time.Time) *exitState {
@@ -113,6 +149,13 @@ func (s *Site) exit(id string, now time.Time) *exitState {
 	}
 	x.seen = now
 	return x
+}
+
+func (x *exitState) suspected() bool { return x.diagnosis != nil && x.diagnosis.stage == confirming }
+
+// works reports whether the last try through x, which can be nil, was normal.
+func (x *exitState) works(now time.Time) bool {
+	return x != nil && x.served && x.streak.count == 0 && !x.excluded.After(now)
 }
 
 var unknownExit exitState
@@ -136,134 +179,111 @@ func (s *Site) ownStanding(e Exit, now time.Time) (Standing, time.Time) {
 	}
 	g := s.groups[e.Group]
 	blocked := g != nil && s.checkBlocked(g, e, now)
+	resume := x.pause.end()
+	if g != nil {
+		resume = policy.Later(resume, g.pause.end())
+	}
 	switch {
 	case blocked && g.roleFor(e, x, now) == noRole:
 		return Blocked, policy.Later(g.nextTrial, now)
-	case x.suspected:
+	case x.suspected():
 		return Suspected, now
-	case x.excluded.After(now):
+	case x.excluded.After(now), x.diagnosis != nil && !x.served:
 		return Excluded, now
-	case x.paused.After(now):
-		return Paused, x.paused
+	case x.diagnosis != nil, resume.After(now):
+		return Paused, policy.Later(resume, now)
 	}
 	return Open, now
 }
 
-// Normal records a normal response through e, and returns the exits that must be banned because of it. static is as in site.Static.
-func (s *Site) Normal(e Exit, static bool, now time.Time) (bans []Exit) {
-	x := s.exit(e.ID, now)
+// Response is a normal one.
+type Response struct {
+	// Static is as in site.Static.
+	Static bool
+	// Sent is when its request was.
+	Sent time.Time
+}
+
+// Normal records a normal response through e.
+func (s *Site) Normal(e Exit, r Response, now time.Time) (o Outcome) {
+	x, g := s.exit(e.ID, now), s.group(e.Group, now)
+	if aside, is := g.aside[e.ID]; is && !aside.proven { // a limit on connections can reject a request before the first one has succeeded
+		x.excluded = time.Time{}
+		o.Opened = true
+	}
 	if x.excluded.After(now) { // the request was sent before the refusal
-		return nil
+		return o
 	}
 	x.served = true
-	x.worked = x.worked || !static
-	x.accept(now)
-	if !x.suspected {
-		x.streak = 0
-		x.urls = nil
+	x.worked = x.worked || !r.Static
+	x.accepted.add(now)
+	s.noteNormal(r, now)
+	x.reaching.add(now)
+	if x.reaching.count >= proofWithoutControl && now.Sub(x.reaching.since) >= lastingAfter {
+		s.history.steady = r.Sent
 	}
-	g := s.group(e.Group, now)
+	if !r.Sent.Before(x.streak.since) && !x.pause.until.After(now) && x.diagnosis == nil {
+		s.release(e, x, &o, now)
+	}
 	if g.blocked() {
 		s.unblock(g)
+		o.Opened = true
+	}
+	if g.holds > 0 && !r.Sent.Before(g.heldAt) {
+		g.holds = 0
+		g.pause = pause{}
+		o.Opened = true
 	}
 	g.streak = 0
+	g.frontPageRefused = false
 	delete(g.aside, e.ID)
-	if static && !s.guardsStatic {
-		return nil
+	if r.Static && !s.guardsStatic {
+		return o
 	}
 	g.worked = true
 	for _, aside := range g.aside {
-		bans = append(bans, aside)
+		if aside.proven || aside.Disposable {
+			o.Bans = append(o.Bans, aside.Exit)
+		} else {
+			o.Retest = append(o.Retest, aside.Exit)
+		}
 	}
 	g.aside = nil
-	return bans
+	return o
 }
 
-var urlSeed = maphash.MakeSeed()
+// Refuse records that the site refuses e for long.
+func (s *Site) Refuse(e Exit, now time.Time) Outcome { return s.refuse(e, true, now) }
 
-// Suspect records a blocked response through e. control says that a control request could be sent. While one is under way, the verdict
-// is Undecided for further responses too, and they share it.
-func (s *Site) Suspect(e Exit, url string, control bool, now time.Time) Outcome {
-	x := s.exit(e.ID, now)
-	g := s.group(e.Group, now)
-	if !x.suspected && (x.excluded.After(now) || g.blocked() && x.role == noRole) { // the request was sent before
-		return Outcome{Verdict: Refused}
-	}
-	x.streak++
-	g.streak++
-	if hash := maphash.String(urlSeed, url); len(x.urls) < proofWithoutControl && !slices.Contains(x.urls, hash) {
-		x.urls = append(x.urls, hash)
-	}
-	if control || x.suspected {
-		x.suspected = true
-		return Outcome{Verdict: Undecided}
-	}
-	return s.Weigh(e, Inconclusive, now)
-}
-
-// Reopen suspects e again, because a request that it had no control for has succeeded through another exit. That request is the control
-// now. Reopen reports false if the question has been settled since.
-func (s *Site) Reopen(e Exit, now time.Time) bool {
-	x := s.exit(e.ID, now)
-	if standing, _ := s.ownStanding(e, now); standing != Open || x.streak == 0 {
-		return false
-	}
-	x.suspected = true
-	if g := s.groups[e.Group]; g.unpromising() {
-		g.reopened = append(g.reopened, x)
-	}
-	return true
-}
-
-// Proven reports whether e has had so many blocked responses in a row that a control could add nothing.
-func (s *Site) Proven(e Exit) bool {
-	x := s.exits[e.ID]
-	return x != nil && x.streak >= proof
-}
-
-// Weigh takes the finding of a control request through e. If the verdict is Undecided, another one must follow.
-func (s *Site) Weigh(e Exit, f Finding, now time.Time) Outcome {
-	x := s.exit(e.ID, now)
-	x.suspected = false
-	switch f {
-	case ControlNormal:
-		return Outcome{Verdict: Forbidden, Bans: s.Normal(e, false, now)}
-	case Inconclusive:
-		if len(x.urls) < proofWithoutControl && x.role == noRole {
-			return Outcome{Verdict: Unknown}
-		}
-	case ControlBlocked, StaticControlBlocked:
-		x.streak++
-		if x.streak < proof && x.role == noRole && !s.group(e.Group, now).blocked() {
-			x.suspected = true
-			return Outcome{Verdict: Undecided}
-		}
-		s.guardsStatic = s.guardsStatic || f == StaticControlBlocked
-	}
-	return s.Refuse(e, now)
-}
-
-// Refuse records that the site refuses e.
-func (s *Site) Refuse(e Exit, now time.Time) Outcome {
+// refuse bans e or sets it aside. proven says that waiting is known not to help.
+func (s *Site) refuse(e Exit, proven bool, now time.Time) Outcome {
 	x, g := s.exit(e.ID, now), s.group(e.Group, now)
-	worked := x.worked || x.served && s.guardsStatic
 	refused := Outcome{Verdict: Refused}
+	kept := exitState{seen: now, excluded: x.excluded, triedAt: x.triedAt}
 	switch {
 	case g.blocked():
-		if g.fail(x, now) {
+		if g.fail(x, now) && x.streak.sign.Outcome != site.Unreachable {
 			refused.Bans = []Exit{e}
 		}
-	case worked:
+	case s.hasWorked(x):
 		g.worked = true
 		refused.Bans = []Exit{e}
 	default:
 		x.excluded = now.Add(asideTime)
-		g.setAside(e)
+		g.setAside(e, proven)
 		s.checkBlocked(g, e, now)
+		kept.excluded = x.excluded
+		kept.streak = streak{since: x.streak.since, last: x.streak.last, sign: x.streak.sign}
 	}
-	*x = exitState{seen: now, excluded: x.excluded, triedAt: x.triedAt}
+	if len(refused.Bans) > 0 && proven {
+		s.note(conclusionOfBan(x.streak.sign), x.streak.sign, now)
+	}
+	*x = kept
+	delete(s.held, e.ID)
 	return refused
 }
+
+func (s *Site) hasWorked(x *exitState) bool { return x.worked || x.served && s.guardsStatic }
 
 // Exclude keeps the exit with that ID out of use until then. The gateway does that from a ban until the operator's cooldown has arrived.
 func (s *Site) Exclude(id string, until, now time.Time) { s.exit(id, now).excluded = until }
@@ -279,6 +299,7 @@ func (s *Site) Shorten(id string, until time.Time) {
 func (s *Site) Forget(id string) {
 	if s != nil {
 		delete(s.exits, id)
+		delete(s.held, id)
 	}
 }
 
@@ -287,9 +308,11 @@ func (s *Site) Forgive(exits, groups map[string]bool) {
 	if len(exits) == 0 {
 		return
 	}
+	s.signs = nil
 	for id, x := range s.exits {
-		if exits[id] {
-			*x = exitState{seen: x.seen, served: x.served, worked: x.worked, suspected: x.suspected}
+		if exits[id] && !x.suspected() {
+			*x = exitState{seen: x.seen, served: x.served, worked: x.worked}
+			delete(s.held, id)
 		}
 	}
 	for name, g := range s.groups {

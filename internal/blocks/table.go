@@ -26,6 +26,10 @@ type Table struct {
 	owners  map[string]*owner
 	size    int
 	blocked map[*groupState]blockedGroup
+	// troubled has the sites that have findings or paused exits.
+	troubled map[*Site]struct{}
+	// trials has when each pool last replaced an exit to tell a firewall from an outage. The key has its group in place of a site.
+	trials map[Key]time.Time
 }
 
 type owner struct {
@@ -53,7 +57,9 @@ type entry struct {
 
 // NewTable returns an empty table.
 func NewTable() *Table {
-	return &Table{sites: map[Key]*Site{}, owners: map[string]*owner{}, blocked: map[*groupState]blockedGroup{}}
+	return &Table{
+		sites: map[Key]*Site{}, owners: map[string]*owner{}, blocked: map[*groupState]blockedGroup{}, troubled: map[*Site]struct{}{}, trials: map[Key]time.Time{},
+	}
 }
 
 // Get returns the site, or nil. The result is valid until the next call of Open or Sweep.
@@ -96,7 +102,7 @@ func (t *Table) add(key Key, principal string) *Site {
 
 // estimate includes the first entries, which follow every Open of a new site.
 func (s *Site) estimate() int {
-	return unit*(12+len(s.exits)+len(s.groups)) + s.controls.size
+	return unit*(13+2*len(s.exits)+len(s.groups)+len(s.notes)) + s.controls.size
 }
 
 func (t *Table) resize(s *Site, size int) {
@@ -109,6 +115,7 @@ func (t *Table) remove(s *Site) {
 	t.resize(s, 0)
 	s.owner.sites.Remove(s.element)
 	delete(t.sites, s.key)
+	delete(t.troubled, s)
 	for _, g := range s.groups {
 		delete(t.blocked, g)
 	}
@@ -117,12 +124,14 @@ func (t *Table) remove(s *Site) {
 // Sweep forgets what has not been used for a long time, such as the exits that a pool has replaced. It takes time in proportion to the table.
 func (t *Table) Sweep(now time.Time) {
 	old := now.Add(-retention)
+	maps.DeleteFunc(t.trials, func(_ Key, at time.Time) bool { return at.Before(old) })
 	for _, s := range t.sites {
 		if s.seen.Before(old) {
 			t.remove(s)
 			continue
 		}
 		maps.DeleteFunc(s.exits, func(_ string, x *exitState) bool { return x.seen.Before(old) && x.role == noRole })
+		maps.DeleteFunc(s.held, func(id string, _ *exitState) bool { return s.exits[id] == nil })
 		maps.DeleteFunc(s.groups, func(_ string, g *groupState) bool { return g.seen.Before(old) && !g.blocked() })
 		for _, own := range s.controls.byPrincipal {
 			for a, c := range own {

@@ -18,8 +18,8 @@ func heapInUse() int64 {
 
 func visitOnce(table *blocks.Table, host, principal string, now time.Time) {
 	s := table.Open(blocks.Key{Site: host}, host, principal, now)
-	s.Normal(blocks.Exit{ID: "a", Group: "own"}, false, now)
-	s.Learn(blocks.Audience{Principal: principal, Group: "own", Address: host + ":443", Host: host}, blocks.Control{Path: "/page"}, now)
+	s.Normal(blocks.Exit{ID: "a", Group: "own"}, blocks.Response{Sent: now}, now)
+	s.Learn(blocks.Audience{Principal: principal, Group: "own", Address: host + ":443", Host: host}, blocks.Exit{}, blocks.Control{Path: "/page"}, now)
 }
 
 func TestTable_ABroadCrawlStaysBoundedAndLeavesTheSitesOfOthers(t *testing.T) {
@@ -58,7 +58,7 @@ func TestSite_BlocksALargeGroupAfterThreeExitsOrTenIfItHasWorked(t *testing.T) {
 		now := time.Now()
 		s := blocks.NewTable().Open(blocks.Key{}, "", "", now)
 		if worked {
-			s.Normal(blocks.Exit{ID: "first", Group: "own"}, false, now)
+			s.Normal(blocks.Exit{ID: "first", Group: "own"}, blocks.Response{Sent: now}, now)
 		}
 		refused := 0
 		for ; !s.IsBlocked("own") && refused < 100; refused++ {

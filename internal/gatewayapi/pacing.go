@@ -83,6 +83,12 @@ type Limit struct {
 	// Pause is how long the exit was paused, and Announced says that the site had asked for that.
 	Pause     Millis `json:"pause"`
 	Announced bool   `json:"announced,omitzero"`
+	// Closed is how long it was until the exit worked again, or 0 if it has not.
+	Closed Millis `json:"closed,omitzero"`
+	// Cycle is the time since the rejection before those requests, or 0 if there was none.
+	Cycle Millis `json:"cycle,omitzero"`
+	// Isolated says that it may have been a random failure with the sign of a limit.
+	Isolated bool `json:"isolated,omitzero"`
 	// Age is how long ago it happened.
 	Age Millis `json:"age,omitzero"`
 }

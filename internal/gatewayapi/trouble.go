@@ -63,6 +63,7 @@ type Waiting struct {
 // WaitCause is what a request waits for.
 type WaitCause string
 
+// The causes.
 const (
 	// ForPause is the end of a pause or of a control request.
 	ForPause WaitCause = "pause"

@@ -1,6 +1,7 @@
 package pace
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"time"
@@ -12,10 +13,15 @@ import (
 const (
 	// After a limit, the rate is this part of what it was: usually, while searching, and if the last limit was only a few windows ago.
 	backOff, backOffSearching, backOffRepeated = 0.92, 0.87, 0.7
-	backOffAgain                               = 0.5
+	backOffAgain, steepestFall                 = 0.5, 0.2
 	repeatedWithin                             = 2
 	// searchGrowth is the growth per window after a guess, which is the first estimate or a steep fall.
-	searchGrowth = 1.12
+	// It is up to fastestGrowth if the site has accepted so few requests that one more is a larger step.
+	searchGrowth, fastestGrowth = 1.12, 1.5
+	// longWindow is from which window on that is worth the risk.
+	longWindow = 3 * time.Second
+	// A limit that rejects only isolated requests would have stopped that at this part of the rate.
+	noiseBelow = 0.3
 	// Otherwise the rate rises by creep per window, and ever faster, so that it has doubled after doublingWindows.
 	creep, doublingWindows = 0.002, 60
 
@@ -40,14 +46,20 @@ type estimate struct {
 	limitedAt, incidentEnds time.Time
 	// first is nil once the first incident is over.
 	first *measurement
+	// step is the growth per window of the search, if that is above searchGrowth.
+	step float64
+	// isolatedAt is the highest rate that has met an isolated rejection since the last other limit. noisy says that a lower rate has
+	// not ended them, so that they are random failures.
+	isolatedAt float64
+	noisy      bool
 	scaling
 }
 
 // measurement sums up what a site accepted before its first limits.
 type measurement struct {
-	accepted int
-	span     time.Duration
-	gateways []string
+	accepted, limits int
+	span             time.Duration
+	gateways         []string
 }
 
 func newEstimate() *estimate { return &estimate{first: &measurement{}, searchUpTo: maxRate} }
@@ -61,7 +73,7 @@ func (e *estimate) rate() float64 {
 	progress := windows / doublingWindows
 	growth := 1 + creep*windows + progress*progress*progress
 	if e.searchUpTo > 0 {
-		growth = math.Pow(searchGrowth, windows)
+		growth = math.Pow(max(e.step, searchGrowth), windows)
 	}
 	return min(max(e.base*growth, minRate), maxRate)
 }
@@ -90,10 +102,13 @@ func (e *estimate) stale(now time.Time) bool {
 
 // limit takes a limit that gateway has met while so many exits were in use.
 func (e *estimate) limit(gateway string, l gatewayapi.Limit, exits int, now time.Time) {
+	if e.isNoise(l) {
+		return
+	}
 	// Without Retry-After, pauses double until one is enough, so the site needed more than half of their sum.
 	closed := l.Pause.Duration()
 	if !l.Announced {
-		closed = max(l.Age.Duration(), closed) / 2
+		closed = max(cmp.Or(l.Closed, l.Age).Duration(), closed) / 2
 	}
 	if l.Announced || e.first != nil {
 		e.window = min(max(e.window, closed, minWindow), maxWindow)
@@ -103,30 +118,52 @@ func (e *estimate) limit(gateway string, l gatewayapi.Limit, exits int, now time
 	case e.incidentEnds.IsZero():
 		e.incidentEnds = now.Add(Far + min(e.window, presence))
 	case now.Add(-l.Age.Duration()).After(e.incidentEnds):
-		e.lower(l.Age.Duration())
+		e.lower(l)
 		e.incidentEnds = now.Add(Far + e.window)
 		e.compare(exits, e.base*float64(exits))
 	}
 	if m := e.first; m != nil {
 		m.accepted += l.Accepted
+		m.limits++
 		m.span += l.Span.Duration() + closed
 		if !slices.Contains(m.gateways, gateway) {
 			m.gateways = append(m.gateways, gateway)
 		}
 		// Each gateway has seen only its own part of an exit's requests.
 		e.base = max(backOffSearching*float64(m.accepted*len(m.gateways))/m.span.Seconds(), minRate)
+		if e.window >= longWindow {
+			e.step = min(1+float64(m.limits)/float64(m.accepted*len(m.gateways)), fastestGrowth)
+		}
 	}
 }
 
-// lower follows a limit of that age.
-func (e *estimate) lower(age time.Duration) {
-	e.strained = max(e.strained-age, 0)
+// isNoise reports whether l is a random failure that has the sign of the site's limit.
+func (e *estimate) isNoise(l gatewayapi.Limit) bool {
+	switch rate := e.rate(); {
+	case !l.Isolated:
+		e.isolatedAt = 0
+		return false
+	case e.noisy:
+	case rate < noiseBelow*e.isolatedAt:
+		e.noisy = true
+		e.base = e.isolatedAt
+		e.strained = 0
+		e.searchUpTo = maxRate
+	case !e.incidentEnds.IsZero():
+		e.isolatedAt = max(e.isolatedAt, rate)
+	}
+	return e.noisy
+}
+
+// lower follows the first limit of an incident.
+func (e *estimate) lower(l gatewayapi.Limit) {
+	e.strained = max(e.strained-l.Age.Duration(), 0)
 	limited := e.rate()
 	searching := e.searchUpTo > 0
 	e.searchUpTo = 0
 	switch windows := e.windows(e.strained); {
 	case searching && windows >= 1:
-		e.base = backOffSearching * limited
+		e.base = min(backOffSearching, 1/max(e.step, 1)) * limited
 	case searching && e.first == nil: // the last steep fall was not enough
 		e.base = backOffAgain * limited
 		e.searchUpTo = backOffSearching * limited
@@ -136,9 +173,20 @@ func (e *estimate) lower(age time.Duration) {
 	default:
 		e.base = backOff * limited
 	}
+	// What the site has accepted between two rejections shows a rate that is far too high, as it is after a large burst.
+	if l.Cycle > 0 && !l.Isolated && l.Pause.Duration() < longWindow {
+		if accepted := float64(l.Accepted) / l.Cycle.Duration().Seconds(); accepted < backOffAgain*e.base {
+			e.base = max(accepted, steepestFall*limited)
+			e.searchUpTo = backOffSearching * limited
+		}
+	}
 	e.base = max(e.base, minRate)
 	e.strained = 0
 	e.first = nil
+	e.step = 0
+	if e.noisy { // they also come in clusters, so slow growth would never make up for the falls
+		e.searchUpTo = maxRate
+	}
 }
 
 // scaling finds out whether more exits raise the rate of all together.

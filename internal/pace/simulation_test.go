@@ -113,7 +113,7 @@ type crawler struct {
 	busy, sendAt time.Duration
 	exit         int
 	request      retry.State
-	limit        *limitAt
+	limit        *blocks.Met
 }
 
 var epoch = time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
@@ -221,20 +221,19 @@ func (w *world) send(g *replica, c *crawler) {
 		w.accepted++
 		w.by[c.principal]++
 		w.by[g.name]++
-		g.known.Normal(exitOf(exit), false, w.time())
+		g.known.Normal(exitOf(exit), blocks.Response{Sent: w.time()}, w.time())
 		if c.limit != nil {
-			g.limits = append(g.limits, *c.limit)
+			l := g.known.Recovered(*c.limit, "", w.time())
+			g.limits = append(g.limits, limitAt{l.Message(w.time()), l.At.Sub(epoch)})
 			g.learning = true
 		}
 		*c = crawler{principal: c.principal, busy: c.busy, exit: -1}
 		return
 	}
 	w.limited++
-	l := g.known.Limit(exitOf(exit), retryAfter, w.time())
+	l, _ := g.known.Limit(exitOf(exit), site.Summary{Sign: site.Sign{Outcome: site.Limited}, RetryAfter: retryAfter}, w.time())
 	if l.Accepted > 0 {
-		c.limit = &limitAt{at: w.now, Limit: gatewayapi.Limit{
-			Accepted: l.Accepted, Span: gatewayapi.MillisOf(l.Span), Pause: gatewayapi.MillisOf(l.Pause), Announced: w.announces,
-		}}
+		c.limit = &blocks.Met{Exit: exitOf(exit), Sign: site.Sign{Outcome: site.Limited}, Limit: l}
 	}
 	c.request.Request = retry.Request{Mode: retry.InspectedInTunnel, Repeat: retry.Always, Deadline: w.time().Add(time.Hour)}
 	var next retry.Action

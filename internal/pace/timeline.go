@@ -152,7 +152,7 @@ func (t *timeline) offer(id string, now time.Time) *exit {
 
 func (t *timeline) learn(gateway string, limits []gatewayapi.Limit, now time.Time) {
 	for _, l := range limits {
-		if l.Accepted <= 0 || l.Span < 0 || l.Pause <= 0 {
+		if l.Accepted <= 0 || l.Span < 0 || l.Pause <= 0 || l.Isolated && t.estimate == nil {
 			continue
 		}
 		if t.estimate == nil {

@@ -2,7 +2,6 @@ package site
 
 import (
 	"bytes"
-	"net/http"
 	"slices"
 	"strconv"
 	"strings"
@@ -18,15 +17,6 @@ type Classification struct {
 	Rule string
 }
 
-// challenges are the header fields with which bot defences mark their own responses, whatever the status.
-var challenges = [...]HeaderMatch{
-	{Name: "cf-mitigated", Contains: "challenge"},       // Cloudflare
-	{Name: "x-amzn-waf-action", Contains: "challenge"},  // AWS WAF, with status 202
-	{Name: "x-amzn-waf-action", Contains: "captcha"},    // AWS WAF, with status 405
-	{Name: "x-vercel-mitigated", Contains: "challenge"}, // Vercel, often with status 429
-	{Name: "x-dd-b"}, // DataDome, also with status 401
-}
-
 // ruleNames has the names of the rules that a Site can have, so that a match does not allocate.
 var ruleNames = func() (names [MaxRules]string) {
 	for i := range names {
@@ -38,13 +28,19 @@ var ruleNames = func() (names [MaxRules]string) {
 // Classify applies the Site's rules and then the built-in ones to the response to a request for path, which is the request target.
 //
 // body returns the first bytes of the content as it was sent: without chunk framing, still compressed, and cut anywhere. It is called
-// at most once, and only if the other conditions of a body rule match. Classify does not change or keep those bytes, and allocates
+// at most once, and only if the other conditions of a body rule match, or the response could be a small page with a challenge.
+// Classify does not change or keep those bytes, and allocates
 // only to decode them.
 func (s Site) Classify(path string, response *message.Head, body func() []byte) Classification {
+	c, _ := s.classify(path, response, body)
+	return c
+}
+
+func (s Site) classify(path string, response *message.Head, body func() []byte) (Classification, Sign) {
 	if s.Spec == nil {
-		return builtIn(response)
+		return builtIn(path, response, body)
 	}
-	var content []byte
+	var raw, content []byte
 	fetched := false
 	for i := range s.Spec.Rules {
 		rule := &s.Spec.Rules[i]
@@ -53,33 +49,21 @@ func (s Site) Classify(path string, response *message.Head, body func() []byte) 
 		}
 		if text := rule.Match.BodyContains; text != "" {
 			if !fetched {
-				content = decode(response, body())
+				raw = body()
+				content = decode(response, raw, BodyLimit)
 				fetched = true
 			}
 			if !bytes.Contains(content, []byte(text)) {
 				continue
 			}
 		}
-		return Classification{Result: rule.Result, Rule: ruleNames[min(i, MaxRules-1)]}
+		name := ruleNames[min(i, MaxRules-1)]
+		return Classification{Result: rule.Result, Rule: name}, Sign{Outcome: outcomeOf[rule.Result], Name: name, Final: rule.Result == Banned}
 	}
-	return builtIn(response)
-}
-
-func builtIn(response *message.Head) Classification {
-	for i := range challenges {
-		if challenges[i].matches(response) {
-			return Classification{Result: Banned, Rule: challenges[i].Name}
-		}
+	if fetched {
+		return builtIn(path, response, func() []byte { return raw })
 	}
-	switch {
-	case response.Status == http.StatusTooManyRequests:
-		return Classification{Result: RateLimited, Rule: "status 429"}
-	case response.Status == http.StatusServiceUnavailable && response.Find("Retry-After") != nil:
-		return Classification{Result: RateLimited, Rule: "status 503 with Retry-After"}
-	case response.Status == http.StatusForbidden:
-		return Classification{Result: Banned, Rule: "status 403"}
-	}
-	return Classification{Result: OK}
+	return builtIn(path, response, body)
 }
 
 // known is false for a result that a later release of the operator has added.
@@ -87,7 +71,7 @@ func (r Result) known() bool { return r == OK || r == Banned || r == RateLimited
 
 // Matches reports whether m selects the response to a request for target. body is as in Classify.
 func (m *Match) Matches(target string, response *message.Head, body func() []byte) bool {
-	return m.matchesHead(target, response) && (m.BodyContains == "" || bytes.Contains(decode(response, body()), []byte(m.BodyContains)))
+	return m.matchesHead(target, response) && (m.BodyContains == "" || bytes.Contains(decode(response, body(), BodyLimit), []byte(m.BodyContains)))
 }
 
 // matchesHead checks every condition except the one on the body.

@@ -28,7 +28,17 @@ func TestBuiltInRules(t *testing.T) {
 		{head(503), Classification{OK, ""}},
 		{head(301, "Retry-After: 5"), Classification{OK, ""}},
 		{head(403), Classification{Banned, "status 403"}},
-		{head(403, "Retry-After: 5"), Classification{Banned, "status 403"}},
+		{head(403, "Retry-After: 5"), Classification{RateLimited, "status 403 with Retry-After"}},
+		{head(403, "X-RateLimit-Remaining: 0"), Classification{RateLimited, "status 403 with no requests remaining"}},
+		{head(403, "RateLimit-Remaining: 0"), Classification{RateLimited, "status 403 with no requests remaining"}},
+		{head(403, "X-RateLimit-Remaining: 10"), Classification{Banned, "status 403"}},
+		{head(200, "X-RateLimit-Remaining: 0"), Classification{OK, ""}},
+		{head(430), Classification{Banned, "status 430"}},
+		{head(999), Classification{Banned, "status 999"}},
+		{head(302, "Location: https://www.shop.example/sorry/index?continue=1"), Classification{Banned, "redirect to sorry"}},
+		{head(303, "Location: /errors/validateCaptcha.html"), Classification{Banned, "redirect to validatecaptcha"}},
+		{head(301, "Location: /books/sorry-not-sorry"), Classification{OK, ""}},
+		{head(302, "Location: /search?q=/captcha/"), Classification{OK, ""}},
 		{head(429), Classification{RateLimited, "status 429"}},
 		{head(503, "retry-after: 5"), Classification{RateLimited, "status 503 with Retry-After"}},
 		{head(429, "Cf-Mitigated: challenge"), Classification{Banned, "cf-mitigated"}},
@@ -125,6 +135,33 @@ func TestFromCache(t *testing.T) {
 	} {
 		if got := FromCache(head(200, field)); got != want {
 			t.Errorf("%q: got %t", field, got)
+		}
+	}
+}
+
+func TestSummarize_NamesTheOutcome(t *testing.T) {
+	const html = "Content-Type: text/html"
+	loadsScript := `<script src="/_Incapsula_Resource"></script><iframe></iframe>` + strings.Repeat("text ", 1000)
+	for _, c := range []struct {
+		response *message.Head
+		body     string
+		want     Sign
+	}{
+		{head(404), "", Sign{}},
+		{head(501), "", Sign{}},
+		{head(503), "", Sign{Outcome: Failed, Name: "503"}},
+		{head(522), "", Sign{Outcome: Failed, Name: "522"}},
+		{head(403), "", Sign{Outcome: Refused, Name: "403"}},
+		{head(403, "Crawler-Error: StrongAuthRequired"), "", Sign{Outcome: Unwelcome, Name: "crawler-error", Final: true}},
+		{head(200, html), "<title>CrowdSec Captcha</title>", Sign{Outcome: Refused, Name: "CrowdSec", Final: true}},
+		{head(200, html), `<iframe src="/_Incapsula_Resource?x">`, Sign{Outcome: Refused, Name: "Imperva", Final: true}},
+		{head(200, html), loadsScript, Sign{}},
+		{head(200, html), `<script id="anubis_challenge">`, Sign{Outcome: Unwelcome, Name: "Anubis", Final: true}},
+		{head(200, "Content-Type: text/plain"), "<title>CrowdSec Captcha</title>", Sign{}},
+	} {
+		response := &message.Response{Head: *c.response, Body: &message.Buffer{Content: []byte(c.body)}}
+		if got := (Site{}).Summarize("/", response, time.Time{}).Sign; got != c.want {
+			t.Errorf("%d %v %.40q: got %+v, want %+v", c.response.Status, c.response.Fields, c.body, got, c.want)
 		}
 	}
 }

@@ -46,7 +46,7 @@ func (c coding) encode(content []byte) []byte {
 }
 
 func (c coding) decode(encoded []byte) []byte {
-	return decode(head(200, "Content-Encoding: "+c.header), encoded)
+	return decode(head(200, "Content-Encoding: "+c.header), encoded, BodyLimit)
 }
 
 func page(size int) []byte {
@@ -124,7 +124,7 @@ func TestCodingsAreUndoneInReverseOrder(t *testing.T) {
 		{[]string{"Content-Encoding: gzip,gzip,gzip,gzip"}, gz.encode(gz.encode(gz.encode(gz.encode(text)))), nil},
 		{nil, page(BodyLimit + 1), page(BodyLimit)},
 	} {
-		if got := decode(head(200, c.fields...), c.body); !bytes.Equal(got, c.want) {
+		if got := decode(head(200, c.fields...), c.body, BodyLimit); !bytes.Equal(got, c.want) {
 			t.Errorf("%v: got %.20q", c.fields, got)
 		}
 	}
@@ -140,7 +140,7 @@ func FuzzClassify(f *testing.F) {
 	}}}
 	f.Fuzz(func(t *testing.T, path, encoding string, body []byte) {
 		response := head(200, "Content-Encoding: "+encoding)
-		content := decode(response, body)
+		content := decode(response, body, BodyLimit)
 		if len(content) > BodyLimit {
 			t.Fatalf("decoded %d bytes", len(content))
 		}
@@ -152,8 +152,8 @@ func FuzzClassify(f *testing.F) {
 }
 
 func TestDecode_ADecoderThatPanicsYieldsNothing(t *testing.T) {
-	faulty := decoder(func(encoded []byte) []byte { return encoded[len(encoded)+1:] })
-	if got := faulty.apply(make([]byte, 3)); got != nil {
+	faulty := decoder(func(encoded []byte, _ int) []byte { return encoded[len(encoded)+1:] })
+	if got := faulty.apply(make([]byte, 3), BodyLimit); got != nil {
 		t.Errorf("got %q", got)
 	}
 }

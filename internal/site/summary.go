@@ -7,22 +7,62 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 )
 
-// Summary is all that a response shows about the exit that it has come through.
+// largePage is the length above which a page is too dear for a control request, where traffic is paid for.
+const largePage = 16 << 10
+
+// Summary is all that a try shows about the exit that it has gone through.
 type Summary struct {
 	Classification
-	// Grade and Static are set if the result is OK, and RetryAfter if it is RateLimited and the site has said for how long.
-	Grade      Grade
-	Static     bool
-	RetryAfter time.Duration
+	Sign
+	// Grade, Static and Large are set if the outcome is Normal, and RetryAfter if it is Limited and the site has said for how long.
+	Grade         Grade
+	Static, Large bool
+	RetryAfter    time.Duration
 }
+
+// Sign is the way in which a try has ended.
+type Sign struct {
+	Outcome Outcome
+	// Name is a status, the name of a rule or a challenge, or that of a failure. It never contains text of the request or the response.
+	Name string
+	// Final says that waiting does not end such a refusal.
+	Final bool
+}
+
+// Outcome is what a try suggests. Only further behaviour can tell whether the URL or the exit is the cause, and whether that lasts.
+type Outcome uint8
+
+// The outcomes.
+const (
+	Normal Outcome = iota
+	// Limited says that the requests come too fast.
+	Limited
+	// Refused may be a ban, a limit or a forbidden URL.
+	Refused
+	// Failed is a server error, which may also be a limit.
+	Failed
+	// Unreachable means that a proxy cannot connect to the site, or that the connection closes or times out before the response.
+	Unreachable
+	// Unwelcome is a refusal of the client itself, so that no other exit helps.
+	Unwelcome
+)
+
+var outcomeOf = map[Result]Outcome{OK: Normal, RateLimited: Limited, Banned: Refused}
+
+// The signs of a site that is unreachable.
+var (
+	NoConnection = Sign{Outcome: Unreachable, Name: "no connection"}
+	Reset        = Sign{Outcome: Unreachable, Name: "reset"}
+	Timeout      = Sign{Outcome: Unreachable, Name: "timeout"}
+)
 
 // Grade says how much a response that is not blocked shows. Each grade shows more than those before it.
 type Grade uint8
 
 // The grades.
 const (
-	// Failed is a server error. It shows nothing, because a site that refuses an exit can fail too.
-	Failed Grade = iota
+	// Erred is for a 5xx that is taken as it is. It shows nothing, because a site that refuses an exit can fail too.
+	Erred Grade = iota
 	// Answered shows that the exit works, Redirected also that the site does not forbid the URL, and Served that the URL works.
 	Answered
 	Redirected
@@ -32,7 +72,7 @@ const (
 func gradeOf(status int) Grade {
 	switch {
 	case status >= http.StatusInternalServerError:
-		return Failed
+		return Erred
 	case status/100 == 2:
 		return Served
 	case status/100 == 3:
@@ -45,15 +85,16 @@ func gradeOf(status int) Grade {
 func (s Site) Summarize(path string, response *message.Response, now time.Time) Summary {
 	summary := Summary{Classification: Classification{Result: OK}}
 	if response.Status != http.StatusSwitchingProtocols {
-		summary.Classification = s.Classify(path, &response.Head, func() []byte { return response.Peek(BodyLimit).Content })
+		summary.Classification, summary.Sign = s.classify(path, &response.Head, func() []byte { return response.Peek(BodyLimit).Content })
 	}
-	switch summary.Result {
-	case OK:
+	switch summary.Outcome {
+	case Normal:
 		summary.Grade = gradeOf(response.Status)
 		summary.Static = Static(path, &response.Head)
-	case RateLimited:
+		summary.Large = response.Length < 0 || response.Length > largePage
+	case Limited:
 		summary.RetryAfter, _ = RetryAfter(&response.Head, now)
-	case Banned:
+	default:
 	}
 	return summary
 }

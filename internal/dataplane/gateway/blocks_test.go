@@ -17,10 +17,12 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
-// blockAfter responds with 403 to an exit after so many requests, unless its name begins with "new".
+// blockAfter responds with a challenge to an exit after so many requests, unless its name begins with "new". A bare 403 takes 15 seconds
+// to tell from a limit, so test/pushback has that in simulated time.
 func blockAfter(requests int) func(http.ResponseWriter, visit) {
 	return func(w http.ResponseWriter, v visit) {
 		if v.earlier >= requests && !strings.HasPrefix(v.exit, "new") {
+			w.Header().Set("Cf-Mitigated", "challenge")
 			w.WriteHeader(http.StatusForbidden)
 		}
 		io.WriteString(w, v.exit)
@@ -163,7 +165,10 @@ func TestBlocks_AControlHasTheHeadersOfTheBlockedRequestButNoSecretsAndNoOtherPr
 	c.header = http.Header{"User-Agent": {"crawler"}, "Cookie": {"id=1"}, "Authorization": {"Bearer 1"}, "If-None-Match": {"x"}}
 	w.want("the forbidden page", c.get("/secret").String(), "403 1 banned")
 	control := w.seen()[6]
-	w.want("the control", fmt.Sprint(control.Host, control.URL, control.Header), "shop.test/known map[Accept-Encoding:[gzip] User-Agent:[crawler]]")
+	w.want("the control", fmt.Sprint(control.Host, control.URL.Path, " ", control.Header), "shop.test/known map[Accept-Encoding:[gzip] User-Agent:[crawler]]")
+	if len(control.URL.Query().Get("_")) == 0 {
+		t.Errorf("a cache could serve %s", control.URL)
+	}
 }
 
 func TestBlocks_RequestsThatMayNotBeRepeatedReachTheSiteOnce(t *testing.T) {

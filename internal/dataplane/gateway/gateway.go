@@ -9,9 +9,11 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"net/http"
 	"sync"
 	"time"
 
@@ -41,7 +43,7 @@ const (
 	maxRecentQueries = 64
 )
 
-// Options configure a Gateway. All but TLS, SiteRoots, Destinations, Place, Clock and Log are required.
+// Options configure a Gateway. All but TLS, SiteRoots, Destinations, Place, Clock, Log and Network are required.
 type Options struct {
 	// API is the operator's URL, Token is GATEWAY_TOKEN, and TLS applies to an https URL.
 	API, Token string
@@ -63,6 +65,15 @@ type Options struct {
 	// Clock times everything but the deadlines of sockets and of calls to the operator. It defaults to the real clock.
 	Clock clock.WithTickerAndDelayedExecution
 	Log   logr.Logger
+	// Network is zero outside a simulation.
+	Network Network
+}
+
+// Network replaces the sockets of a gateway, so that it can run in simulated time.
+type Network struct {
+	// Operator carries the calls to the API, and Sites the requests through proxies.
+	Operator http.RoundTripper
+	Sites    transport.Sender
 }
 
 // Gateway implements forwardproxy.Backend.
@@ -97,21 +108,22 @@ func New(o Options) *Gateway {
 	}
 	g := &Gateway{o: o, budgetsSet: timing.NewSignal(), queries: make(chan gatewayapi.RecentQuery, maxRecentQueries)}
 	reportDue := timing.NewSignal()
-	g.operator = operatorclient.New(operatorclient.Options{API: o.API, Token: o.Token, TLS: o.TLS, Clock: o.Clock, Log: o.Log})
+	g.operator = operatorclient.New(operatorclient.Options{API: o.API, Token: o.Token, TLS: o.TLS, Transport: o.Network.Operator, Clock: o.Clock, Log: o.Log})
 	g.issuer = issuer.New(issuer.Options{Clock: o.Clock, Log: o.Log, Sign: g.operator.Sign})
 	g.usage = accounting.NewUsage(g.Shared)
 	g.budgets = accounting.NewBudgets(o.Place)
 	g.transport = transport.New(transport.Options{SiteRoots: o.SiteRoots, ConnectTimeout: o.DialTimeout / 3, Unused: g.usage.AddUnused, Clock: o.Clock})
 	g.pacing = pacing.New(pacing.Options{Ask: g.operator.Pace, Sites: &g.sites, Shared: g.Shared, Clock: o.Clock})
 	g.exits = exits.New(exits.Options{
-		Operator: g.operator, Transport: g.transport, Pacing: g.pacing, Usage: g.usage, Budgets: g.budgets, Sites: &g.sites,
-		ReportDue: reportDue, MaxStale: o.MaxStale, MaxSessions: o.MaxSessions, Clock: o.Clock,
+		Lease: g.operator.Lease, Transport: g.transport, Pacing: g.pacing, Usage: g.usage, Budgets: g.budgets, Sites: &g.sites,
+		ReportDue: reportDue, Patience: o.DialTimeout * 2 / 3, MaxStale: o.MaxStale, MaxSessions: o.MaxSessions, Clock: o.Clock,
 	})
-	g.controls = control.NewSender(control.Options{Transport: g.transport, Usage: g.usage, Timeout: o.DialTimeout, Clock: o.Clock, Log: o.Log})
+	sender := cmp.Or[transport.Sender](o.Network.Sites, g.transport)
+	g.controls = control.NewSender(control.Options{Transport: sender, Usage: g.usage, Timeout: o.DialTimeout, Clock: o.Clock, Log: o.Log})
 	g.admission = newAdmission(o, g.exits)
 	g.reporter = &reporter{operator: g.operator, exits: g.exits, pacing: g.pacing, usage: g.usage, budgets: g.budgets, due: reportDue, clock: o.Clock}
 
-	tries := retry.New(retry.Options{Exits: g.exits, Transport: g.transport, Controls: g.controls, Usage: g.usage, DialTimeout: o.DialTimeout, Clock: o.Clock})
+	tries := retry.New(retry.Options{Exits: g.exits, Transport: sender, Controls: g.controls, Usage: g.usage, DialTimeout: o.DialTimeout, Clock: o.Clock})
 	g.filters = filter.New(filter.Options{Internal: o.Destinations.Internal}, tries)
 	return g
 }

@@ -331,6 +331,7 @@ func TestGateway_AClientThatSendsALargeBodyFirstStillGetsItsRejection(t *testing
 }
 
 func TestRetry_APlainRequestLeavesAProxyThatSaysItIsFull(t *testing.T) {
+	t.Parallel()
 	for _, status := range []int{429, 503} {
 		for name, parameters := range map[string]string{"relayed": "", "inspected": ",inspect"} {
 			t.Run(fmt.Sprint(name, " after ", status), func(t *testing.T) {

@@ -73,9 +73,9 @@ func (r *route) count() {
 	switch t := req.LastTry; {
 	case r.client.Pin != "":
 	case t != nil:
-		r.g.usage.AddRequest(t.UsageKey(), accounting.Request{Result: ending.Result, Took: req.Took, Blamed: t.Blamed()})
+		r.g.usage.AddRequest(t.UsageKey(), accounting.Request{Ending: ending, Took: req.Took, Blamed: t.Blamed(), Forbidden: req.Record.Forbidden()})
 	case ending.Status == http.StatusServiceUnavailable || ending.Error == codeClientLeft:
-		r.g.usage.AddRequest(accounting.Key{Principal: r.client.Principal, Target: req.SiteHost}, accounting.Request{Result: gatewayapi.Failed})
+		r.g.usage.AddRequest(accounting.Key{Principal: r.client.Principal, Target: req.SiteHost}, accounting.Request{Ending: ending})
 	}
 }
 

@@ -241,3 +241,28 @@ func TestVendor_ACappedProxyStillReusesItsIDs(t *testing.T) {
 		t.Errorf("the responses are %v, through %v", got, v.connections())
 	}
 }
+
+func TestVendor_ForbiddenURLsCostLessThanHalfAsMuchAsPagesAndAllIsCounted(t *testing.T) {
+	page := make([]byte, 100_000)
+	w := newWeb(t, func(rw http.ResponseWriter, v visit) {
+		if strings.HasPrefix(v.URL.Path, "/private") {
+			rw.WriteHeader(http.StatusForbidden)
+			return
+		}
+		rw.Write(page)
+	})
+	v := w.addVendor(sticky())
+	spec := w.setBudget(1e9)
+	c := w.startInspector().crawler("")
+	c.get("/")
+	before := v.bytes.Load()
+	for n := range 20 {
+		w.want("a forbidden URL", c.get(fmt.Sprint("/private/", n)).String(), "403 2 banned")
+	}
+	eventually.True(t, "the gateway counts what the vendor does", func() bool { return w.spent(spec).Bytes == v.bytes.Load() })
+	cost := v.bytes.Load() - before
+	t.Log("bytes:", cost)
+	if cost > 10*int64(len(page)) {
+		t.Errorf("twenty forbidden URLs have cost %d bytes", cost)
+	}
+}

@@ -99,31 +99,43 @@ func (u *Usage) AddFailedTry(key Key) {
 	u.totals.UpstreamFailures++
 }
 
-// AddResponse counts the response to an inspected try, whether or not the client gets it.
-func (u *Usage) AddResponse(key Key, c site.Classification) {
+// AddTry counts an inspected try, whether or not the client gets its response. responded is false if it has none.
+func (u *Usage) AddTry(key Key, s site.Summary, responded bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	u.addResponseLocked(key, c)
+	u.addTryLocked(u.rowLocked(key), s, responded)
 }
 
-// AddControl counts the response to a control request.
-func (u *Usage) AddControl(key Key, result site.Result) {
+// AddControl is AddTry for a control request.
+func (u *Usage) AddControl(key Key, s site.Summary, responded bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	u.addResponseLocked(key, site.Classification{Result: result})
+	row := u.rowLocked(key)
+	s.Rule = ""
+	u.addTryLocked(row, s, responded)
+	row.Controls++
 	u.totals.Controls++
 }
 
-func (u *Usage) addResponseLocked(key Key, c site.Classification) {
-	row, counted := u.rowLocked(key), gatewayapi.Results{Tries: 1}
-	switch c.Result {
+func (u *Usage) addTryLocked(row *gatewayapi.Usage, s site.Summary, responded bool) {
+	if s.Outcome != site.Normal && (row.Rejections[s.Name] > 0 || len(row.Rejections) < gatewayapi.MaxRejections) {
+		if row.Rejections == nil {
+			row.Rejections = map[string]int64{}
+		}
+		row.Rejections[s.Name]++
+	}
+	if !responded {
+		return
+	}
+	counted := gatewayapi.Results{Tries: 1}
+	switch s.Result {
 	case site.OK:
 	case site.RateLimited:
 		counted.BlockedTries = 1
 		row.RateLimitedTries++
 	case site.Banned:
 		counted.BlockedTries = 1
-		row.Rule = cmp.Or(c.Rule, row.Rule)
+		row.Rule = cmp.Or(s.Rule, row.Rule)
 	}
 	row.Results.Add(counted)
 	u.totals.Results.Add(counted)
@@ -131,11 +143,13 @@ func (u *Usage) addResponseLocked(key Key, c site.Classification) {
 
 // Request is how the request of a client has ended.
 type Request struct {
-	// Result is that of the response which the client got, and Took how long it was until then.
-	Result gatewayapi.Outcome
-	Took   time.Duration
+	// Ending is what the client got, and Took how long it was until then.
+	gatewayapi.Ending
+	Took time.Duration
 	// Blamed says that its last try was passed to AddFailedTry.
 	Blamed bool
+	// Forbidden says that the URL was found to be the cause of a refusal.
+	Forbidden bool
 }
 
 // AddRequest counts a request under the key of its last try.
@@ -153,11 +167,17 @@ func (u *Usage) AddRequest(key Key, r Request) {
 		return
 	case gatewayapi.Failed:
 		row.Failures++
+		if r.Error == "" {
+			row.ServerErrors++
+		}
 		return
 	case gatewayapi.OK:
 		counted.OK = 1
 	case gatewayapi.Banned:
 		counted.Banned = 1
+		if r.Forbidden {
+			row.Forbidden++
+		}
 	case gatewayapi.RateLimited:
 		counted.RateLimited = 1
 	}

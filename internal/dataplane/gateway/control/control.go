@@ -5,7 +5,9 @@ package control
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"runtime/debug"
+	"slices"
 	"sync"
 	"time"
 
@@ -19,11 +21,15 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
 
+// maxDrained is up to what length a page is read although nothing needs it. The vendor has sent and billed it by then, and the
+// connection stays usable.
+const maxDrained = 256 << 10
+
 // Options configure a Sender. All are required.
 type Options struct {
-	Transport *transport.Transport
+	Transport transport.Sender
 	Usage     *accounting.Usage
-	// Timeout bounds connecting, and again the wait for the response.
+	// Timeout bounds the wait for the response, unless the site is known to be slow. Two thirds of it bound connecting.
 	Timeout time.Duration
 	Clock   clock.PassiveClock
 	Log     logr.Logger
@@ -57,42 +63,68 @@ func (s *Sender) Start(check *exits.Check, from *message.Request) {
 	if check == nil {
 		return
 	}
-	req := controlRequest(from, check.Path, check.AsSent)
+	template := &message.Request{Head: from.Clone(), Destination: from.Destination, Authority: from.Authority}
+	template.Fields = slices.DeleteFunc(template.Fields, isSecret)
 	s.running.Go(func() {
-		for check.Report(s.send(check, req)) {
+		for c := check.Next(s.life); c != nil; c = check.Next(s.life) {
+			for _, further := range check.Report(s.send(c, template)) {
+				s.Start(further, template)
+			}
 		}
 	})
 }
 
-// send returns zero if there is no response. Apart from the queue of a paced site, it takes at most four timeouts.
-func (s *Sender) send(check *exits.Check, req *message.Request) (summary site.Summary) {
+// send returns what c shows, and false if that is nothing.
+func (s *Sender) send(c *exits.ControlRequest, template *message.Request) (summary site.Summary, conclusive bool) {
 	defer func() {
 		// A fault that one site's bytes trigger must not end the process.
 		if v := recover(); v != nil {
 			s.o.Log.Error(nil, "panic during a control request", "panic", fmt.Sprintf("%T", v), "stack", string(debug.Stack()))
-			check.Try.Cut()
-			summary = site.Summary{}
+			c.Try.Cut()
+			summary, conclusive = site.Summary{}, false
 		}
 	}()
-	if !check.AwaitTurn(s.life) {
-		return site.Summary{}
+	if c.Costly {
+		// Some servers do not implement HEAD, and some refuse it. Only a clear success saves the GET.
+		summary, conclusive = s.fetch(c, controlRequest(template, c, http.MethodHead))
+		if summary.Outcome == site.Normal && summary.Grade >= site.Redirected || summary.Outcome == site.Unreachable || !conclusive {
+			return summary, conclusive
+		}
 	}
-	resp, fault := s.roundTrip(check.Try, req, true)
-	if fault != nil && fault.Reused && fault.Cause != transport.TimedOut { // the site may have closed the idle connection just then
-		resp, fault = s.roundTrip(check.Try, req, false)
-	}
-	if fault != nil {
-		return site.Summary{}
-	}
-	defer resp.Body.Close()
-	summary = check.Try.Site().Summarize(req.Path, resp, s.o.Clock.Now())
-	s.o.Usage.AddControl(check.Try.UsageKey(), summary.Result)
-	if resp.Length <= site.BodyLimit { // reading it saves the connection, but the rest of a large body would only cost traffic
-		resp.Copy(site.BodyLimit)
-	}
-	return summary
+	return s.fetch(c, controlRequest(template, c, http.MethodGet))
 }
 
-func (s *Sender) roundTrip(t *exits.Try, req *message.Request, reuse bool) (*message.Response, *transport.Fault) {
-	return s.o.Transport.RoundTrip(s.life, req, &transport.Attempt{Route: t.Route(), ConnectTimeout: s.o.Timeout, ResponseTimeout: s.o.Timeout, Reuse: reuse})
+func (s *Sender) fetch(c *exits.ControlRequest, req *message.Request) (_ site.Summary, conclusive bool) {
+	t := c.Try
+	attempt := s.attempt(c, !c.Fresh)
+	resp, fault := s.o.Transport.RoundTrip(s.life, req, attempt)
+	if fault != nil && fault.Reused && fault.Cause != transport.TimedOut { // the site may have closed the idle connection just then
+		attempt = s.attempt(c, false)
+		resp, fault = s.o.Transport.RoundTrip(s.life, req, attempt)
+	}
+	if fault != nil {
+		summary := site.Summary{Sign: fault.Sign()}
+		s.o.Usage.AddControl(t.UsageKey(), summary, false)
+		return summary, summary.Outcome == site.Unreachable && !t.WasCut() && s.life.Err() == nil
+	}
+	defer resp.Body.Close()
+	summary := Summarize(t, attempt, req, resp, s.o.Clock.Now())
+	s.o.Usage.AddControl(t.UsageKey(), summary, true)
+	if resp.Length <= maxDrained {
+		resp.Copy(maxDrained)
+	}
+	return summary, true
+}
+
+func (s *Sender) attempt(c *exits.ControlRequest, reuse bool) *transport.Attempt {
+	return &transport.Attempt{Route: c.Try.Route(), ConnectTimeout: s.o.Timeout * 2 / 3, ResponseTimeout: max(s.o.Timeout, 2*c.Slowest), Reuse: reuse}
+}
+
+// Summarize says what the response to req shows, which has come through t. The error page of a proxy shows that the site is unreachable.
+func Summarize(t *exits.Try, a *transport.Attempt, req *message.Request, resp *message.Response, now time.Time) site.Summary {
+	summary := t.Site().Summarize(req.Path, resp, now)
+	if summary.Result == site.OK && a.IsProxysError(req, &resp.Head) {
+		return site.Summary{Classification: summary.Classification, Sign: site.NoConnection}
+	}
+	return summary
 }

@@ -1,6 +1,7 @@
 package control
 
 import (
+	"crypto/rand"
 	"net/http"
 	"slices"
 	"strings"
@@ -28,14 +29,22 @@ func isSpecific(f message.Field) bool {
 	return name == "range" || name == "expect" || strings.HasPrefix(name, "if-") || strings.HasPrefix(name, "content-")
 }
 
-// controlRequest returns a GET for path on the server of from. It never says who the client is. asSent says that path is that of from.
-func controlRequest(from *message.Request, path string, asSent bool) *message.Request {
-	req := &message.Request{
-		Head:        message.Head{Method: http.MethodGet, Target: "http://" + from.Authority + path},
-		Destination: from.Destination, Authority: from.Authority, Path: path, Client: message.NoClient{},
+// controlRequest returns c for the server of template, which has no secrets.
+func controlRequest(template *message.Request, c *exits.ControlRequest, method string) *message.Request {
+	path := c.Path
+	if c.Random {
+		separator := "?"
+		if strings.Contains(path, "?") {
+			separator = "&"
+		}
+		path += separator + "_=" + strings.ToLower(rand.Text()[:8])
 	}
-	for _, f := range from.Fields {
-		if f.Kind == message.Host || f.Kind == message.Connection || f.Kind == message.EndToEnd && !isSecret(f) && (asSent || !isSpecific(f)) {
+	req := &message.Request{
+		Head:        message.Head{Method: method, Target: "http://" + template.Authority + path},
+		Destination: template.Destination, Authority: template.Authority, Path: path, Client: message.NoClient{},
+	}
+	for _, f := range template.Fields {
+		if f.Kind == message.Host || f.Kind == message.Connection || f.Kind == message.EndToEnd && (c.AsSent || !isSpecific(f)) {
 			req.Fields = append(req.Fields, f)
 		}
 	}

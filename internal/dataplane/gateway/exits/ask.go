@@ -114,7 +114,7 @@ func (s *Search) send(ctx context.Context, call *leaseCall) (*gatewayapi.LeaseRe
 			}
 		}
 	}()
-	return s.r.m.o.Operator.Lease(ctx, &call.request)
+	return s.r.m.o.Lease(ctx, &call.request)
 }
 
 // settle turns the operator's response or err into a choice.

@@ -15,7 +15,10 @@ func (r *request) begin(p *proxy, l *lease, now time.Time) *Try {
 	t.site = m.view.siteOf(t.spec.Namespace, t.host)
 	if r.inspected() {
 		t.purpose = forInspection
-		t.trial = r.beginTrial(t, now)
+		known := m.evidence.known.Get(t.siteKey())
+		t.trial = r.beginTrial(t, known, now)
+		t.slowest = known.Slowest()
+		t.probe = !r.lastResort && known.NeedsProbe(e.id(), t.spec.Group)
 	}
 	if t.vendor != nil && r.inspected() {
 		t.vendor.addSite(t.siteKey())
@@ -28,8 +31,7 @@ func (r *request) begin(p *proxy, l *lease, now time.Time) *Try {
 }
 
 // beginTrial reports whether t tests a blocked group.
-func (r *request) beginTrial(t *Try, now time.Time) bool {
-	known := r.m.evidence.known.Get(t.siteKey())
+func (r *request) beginTrial(t *Try, known *blocks.Site, now time.Time) bool {
 	if !known.IsBlocked(t.spec.Group) {
 		return false
 	}

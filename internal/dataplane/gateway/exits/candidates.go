@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 )
 
@@ -22,10 +23,15 @@ type request struct {
 	hindered bool
 	// queued is when the request first waited for a turn, or zero.
 	queued time.Time
+	// waitsFor is empty unless the request waits for an exit, which it first did at waited.
+	waitsFor gatewayapi.WaitCause
+	waited   time.Time
 
 	failed failedTries
 	passed passedExits
 	limits rateLimits
+	// met has the first tries that were not normal. They show something about the site only once the request has succeeded.
+	met []blocks.Met
 	// leaving is the last failed try of the session, and scouted the one through which another proxy has reached the site since.
 	leaving, scouted *Try
 }

@@ -1,221 +1,190 @@
 package exits
 
 import (
+	"cmp"
+	"context"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
 
-// Check asks for a control request through the exit of Try. Its receiver must call Report until that returns false.
+// nobody is the peer of the searches that a Check makes.
+var nobody absentPeer
+
+type absentPeer struct{}
+
+func (absentPeer) Left() bool { return false }
+
+// Check asks for control requests to the server of the request that has caused it. Its receiver must call Next and Report in turn, until
+// Next returns nil.
 type Check struct {
-	Try *Try
-	// Path is on the server of the request that has caused the check.
+	m *Manager
+	// origin is the try whose exit is checked.
+	origin   *Try
+	audience blocks.Audience
+	control  blocks.Control
+	// asSent says that the control is the request that has caused the check.
+	asSent bool
+	// fresh asks for a new connection.
+	fresh bool
+
+	step blocks.Step
+	// try carries the next control request. It is nil during a pause, so that the check holds no lease and delays no drain.
+	try *Try
+	// diagnosis is nil for a check that asks a single question.
+	diagnosis *blocks.Diagnosis
+	// weigh takes a finding under the mutex.
+	weigh func(f blocks.Finding, now time.Time) blocks.Outcome
+}
+
+// ControlRequest is one request of a Check.
+type ControlRequest struct {
+	Try  *Try
 	Path string
-	// AsSent says that this is that request, which has no secrets, with all of its fields.
+	// Random asks for a random parameter, with which caches pass the request on.
+	Random bool
+	// AsSent says that this is the request that has caused the check, which has no secrets, with all of its fields.
 	AsSent bool
-
-	// static says that the response to Path has been, as in site.Static.
-	static bool
-	// conclude takes a response under the mutex, and reports whether another control request must follow.
-	conclude func(s site.Summary, now time.Time) (again bool)
+	// Fresh asks for a new connection. Costly says that traffic is paid for, that the page may be large, and that its head
+	// would be enough.
+	Fresh, Costly bool
+	// Slowest is about the longest time that the site's recent responses have taken.
+	Slowest time.Duration
 }
 
-// Report takes the response to the control request, which is zero if there was none. It reports whether another must follow.
-func (c *Check) Report(s site.Summary) (again bool) {
-	c.Try.meter()
-	m := c.Try.m
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	now := m.o.Clock.Now()
-	if c.conclude(s, now) {
-		return true
-	}
-	m.end(c.Try, now)
-	return false
-}
-
-// finding says what the response to c shows.
-func (c *Check) finding(s site.Summary) blocks.Finding {
-	switch {
-	case s.Result == site.Banned && c.static:
-		return blocks.StaticControlBlocked
-	case s.Result == site.Banned:
-		return blocks.ControlBlocked
-	case s.Result == site.OK && s.Grade != site.Failed && !s.Static:
-		return blocks.ControlNormal
-	}
-	return blocks.Inconclusive
-}
-
-// pendingVerdict is shared by all requests that a site has blocked through one exit while a control request is under way.
-type pendingVerdict struct {
-	// done is closed when verdict is set.
-	done    chan struct{}
-	verdict blocks.Verdict
-}
-
-type verdictKey struct {
-	site blocks.Key
-	exit exit
-}
-
-func decided(v blocks.Verdict) *pendingVerdict {
-	p := &pendingVerdict{done: make(chan struct{})}
-	p.decide(v)
-	return p
-}
-
-func (p *pendingVerdict) decide(v blocks.Verdict) {
-	p.verdict = v
-	close(p.done)
-}
-
-func (p *pendingVerdict) decided() bool {
-	select {
-	case <-p.done:
-		return true
-	default:
-		return false
-	}
-}
-
-func (t *Try) audience() blocks.Audience {
-	page := &t.request.query.Page
-	return blocks.Audience{Principal: t.client.Principal, Group: t.spec.Group, Address: page.Address, ServerName: page.ServerName, Host: page.Authority}
-}
-
-// controlFor returns the control for the request of t, if there is one.
-func (ev *evidence) controlFor(t *Try, now time.Time) (blocks.Control, bool) {
-	control, ok := ev.open(t, now).Control(t.audience(), now)
-	if spec := t.site.Spec; spec != nil && spec.ControlPath != "" {
-		control.Path = spec.ControlPath
-		ok = true
-	}
-	return control, ok
-}
-
-// newCheck begins a try for control through the exit of from, under l if that is not nil.
-func (m *Manager) newCheck(from *Try, l *lease, control blocks.Control, now time.Time) *Check {
-	t := &Try{m: m, client: from.client, host: from.host, exit: from.exit, spec: from.spec, site: from.site, lease: l, purpose: forCheck}
-	if m.view.stopped || from.link.wasCut() || t.overBudget(now) {
-		t.link.cut()
-	}
-	m.register(t, now)
-	return &Check{Try: t, Path: control.Path, static: control.Static}
-}
-
-// followUp returns the check that the response to t calls for, or nil. t has not ended yet, so the check can share its lease.
-func (m *Manager) followUp(t *Try, now time.Time) *Check {
-	switch t.sequel {
-	case testPage:
-		return m.checkPage(t, now)
-	case verifyLimit:
-		return m.checkLimit(t, now)
-	case suspectExit:
-		return m.suspect(t, now)
-	case noSequel:
+// Next blocks until the next control request may be sent, and returns nil if there is none. It returns soon after ctx ends.
+func (c *Check) Next(ctx context.Context) *ControlRequest {
+	for c.step.Kind != blocks.Stop {
+		switch {
+		case c.try == nil:
+			c.try = c.beginTest(ctx)
+		case c.step.Kind == blocks.SendControl && timing.Wait(ctx, c.m.o.Clock, nil, c.step.At):
+			continue
+		case !c.awaitTurn(ctx):
+			c.Report(site.Summary{}, false)
+			continue
+		}
+		if t := c.try; t != nil {
+			t.sent = c.m.o.Clock.Now()
+			metered := t.spec.PerGB > 0 || t.vendor != nil || t.proxy.coverage.Load() != nil
+			return &ControlRequest{
+				Try: t, Path: cmp.Or(c.step.Path, c.control.Path), Random: !c.step.AsFetched, AsSent: c.asSent, Fresh: c.fresh, Slowest: c.origin.slowest,
+				Costly: metered && c.control.Large && !c.origin.rejection.Sign.Final && c.step.Path == "",
+			}
+		}
 	}
 	return nil
 }
 
-func (m *Manager) checkPage(from *Try, now time.Time) *Check {
-	audience := from.audience()
-	c := m.newCheck(from, from.lease, blocks.Control{Path: from.request.query.Page.Path}, now)
-	c.conclude = func(s site.Summary, now time.Time) bool {
-		if s.Result == site.OK && s.Grade == site.Served {
-			m.evidence.open(c.Try, now).Learn(audience, blocks.Control{Path: c.Path, Static: s.Static}, now)
-		}
-		return false
+// Report takes what the control request has shown. conclusive is false if it has failed before it could show anything about the site. It
+// returns further checks.
+func (c *Check) Report(s site.Summary, conclusive bool) []*Check {
+	t, m := c.try, c.m
+	t.meter()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	now, finding := m.o.Clock.Now(), blocks.Finding{Summary: s}
+	if conclusive {
+		finding.Sent = t.sent
 	}
-	return c
+	var outcome blocks.Outcome
+	if t.exit == c.origin.exit {
+		outcome = c.weigh(finding, now)
+		c.step = outcome.Next
+	} else if finding.Normal() { // another exit reaches the site
+		outcome = m.evidence.open(t, now).Normal(m.evidence.describe(t.exit), blocks.Response{Static: s.Static, Sent: t.sent}, now)
+	}
+	further := m.conclude(t, c.audience, &outcome, now)
+	if c.step.Kind != blocks.SendControl {
+		m.end(t, now)
+		c.try = nil
+	}
+	return further
 }
 
-// checkLimit ends all pauses that the request of from has caused if the response to a control request is normal.
-func (m *Manager) checkLimit(from *Try, now time.Time) *Check {
-	control, ok := m.evidence.controlFor(from, now)
-	if !ok {
+// beginTest waits until the next test is due, and returns its try. It returns nil if the step has changed instead.
+func (c *Check) beginTest(ctx context.Context) *Try {
+	client := *c.origin.client
+	client.Session = ""
+	if c.step.Elsewhere {
+		c.step.Elsewhere = false
+		return c.acquire(ctx, &client, c.m.o.Clock.Now())
+	}
+	for due := c.due(); timing.Wait(ctx, c.m.o.Clock, nil, due); due = c.due() {
+	}
+	if !c.stillWanted(ctx) {
 		return nil
 	}
-	c, met := m.newCheck(from, from.lease, control, now), &from.request.limits
-	c.conclude = func(s site.Summary, now time.Time) bool {
-		if c.finding(s) == blocks.ControlNormal {
-			met.onlyURL = true
-			for _, paused := range met.paused {
-				m.evidence.open(c.Try, now).Resume(m.evidence.describe(paused))
-			}
-			m.view.announce()
-		}
-		return false
+	client.Pin = c.origin.spec.Name
+	t := c.acquire(ctx, &client, c.m.o.Clock.Now().Add(MaxWait))
+	if t != nil && t.exit != c.origin.exit { // the proxy has been replaced
+		t.End()
+		t = nil
 	}
-	return c
+	if t == nil {
+		c.abandon()
+	}
+	return t
 }
 
-// suspect takes the blocked response to t, and sets its verdict.
-func (m *Manager) suspect(t *Try, now time.Time) *Check {
-	ev, r := m.evidence, t.request
-	if m.view.cooldowns.of(t.proxy, t.host, now).Banned || t.vendor != nil && t.vendor.state != usable { // the request was sent before the ban
-		t.verdict = decided(blocks.Refused)
-		return nil
-	}
-	control, ok := ev.controlFor(t, now)
-	if r.need.Extra.Has(t.spec.Tier) && !ok { // the URL is forbidden in a lower tier, so the response is no evidence against this group
-		m.vendor.giveUp(t.vendor)
-		t.verdict = decided(blocks.Unknown)
-		return nil
-	}
-	outcome := ev.open(t, now).Suspect(ev.describe(t.exit), r.query.Page.Path, ok && t.site.MaxTries() > 1, now)
-	if outcome.Verdict != blocks.Undecided {
-		ev.carryOut(t, outcome, now)
-		t.verdict = decided(outcome.Verdict)
-		return nil
-	}
-	return m.checkExit(t, t.lease, control, now)
+func (c *Check) acquire(ctx context.Context, client *Client, deadline time.Time) *Try {
+	s := &Search{}
+	s.Begin(c.m, Query{Client: client, Host: c.origin.host, Peer: nobody, Page: Page{Address: c.audience.Address, Deadline: deadline}})
+	t, _ := s.Acquire(ctx, Need{Responded: true})
+	return t
 }
 
-// reopen suspects the exit of the earlier try t again, because its request has since fetched a page through another exit.
-func (m *Manager) reopen(t *Try, fetched blocks.Control, now time.Time) *Check {
-	p, ev := t.proxy, m.evidence
-	if p.removed || !p.spec.Available || m.view.cooldownFor(t.client, t.exit, t.host, now).Active() {
-		return nil
+// due returns when the next test is, or zero if there is none.
+func (c *Check) due() time.Time {
+	m, o := c.m, c.origin
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if o.proxy.removed {
+		return time.Time{}
 	}
-	known, e := ev.open(t, now), ev.describe(t.exit)
-	proven := p.spec.Capped || known.Proven(e) // the lease of a capped one has been given back
-	if !proven && t.request.query.Page.Use != AsSent || !known.Reopen(e, now) {
-		return nil
+	if c.step.Kind == blocks.TestAfterBan {
+		return c.step.At
 	}
-	if proven {
-		ev.carryOut(t, known.Refuse(e, now), now)
-		return nil
-	}
-	c := m.checkExit(t, nil, fetched, now)
-	if c != nil {
-		c.AsSent = true
-	}
-	return c
+	at, _ := m.evidence.known.Get(o.siteKey()).Due(m.evidence.describe(o.exit), c.diagnosis)
+	return at
 }
 
-// checkExit makes suspect wait for the verdict about its exit. It returns nil if a control request for that is under way already.
-func (m *Manager) checkExit(suspect *Try, l *lease, control blocks.Control, now time.Time) *Check {
-	ev, key := m.evidence, verdictKey{suspect.siteKey(), suspect.exit}
-	if suspect.verdict = ev.verdicts[key]; suspect.verdict != nil {
-		return nil
-	}
-	pending := &pendingVerdict{done: make(chan struct{})}
-	suspect.verdict = pending
-	ev.verdicts[key] = pending
-	c := m.newCheck(suspect, l, control, now)
-	c.conclude = func(s site.Summary, now time.Time) bool {
-		known, e := ev.open(c.Try, now), ev.describe(c.Try.exit)
-		outcome := known.Weigh(e, c.finding(s), now)
-		if outcome.Verdict == blocks.Undecided {
+// stillWanted reports whether the test that is due should be sent. Otherwise it changes the step.
+func (c *Check) stillWanted(ctx context.Context) bool {
+	m, o := c.m, c.origin
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	now, known, e := m.o.Clock.Now(), m.evidence.known.Get(o.siteKey()), m.evidence.describe(o.exit)
+	_, running := known.Due(e, c.diagnosis)
+	wanted := m.waiting.byHost[o.host] > 0
+	switch kind := c.step.Kind; {
+	case ctx.Err() != nil, o.proxy.removed:
+	case kind != blocks.TestAfterBan:
+		if running && (wanted || kind == blocks.Test) {
 			return true
 		}
-		known.End(e, now)
-		ev.carryOut(c.Try, outcome, now)
-		delete(ev.verdicts, key)
-		pending.decide(outcome.Verdict)
+	case !m.view.cooldowns.of(o.proxy, o.host, now).Active(), o.site.Spec != nil && o.site.Spec.Cooldown() > 0: // a Site's own is kept
+	case wanted:
+		return true
+	default:
+		c.step = c.diagnosis.Postpone(now)
 		return false
 	}
-	return c
+	c.abandonLocked()
+	return false
+}
+
+func (c *Check) abandon() {
+	c.m.mu.Lock()
+	defer c.m.mu.Unlock()
+	c.abandonLocked()
+}
+
+func (c *Check) abandonLocked() {
+	ev := c.m.evidence
+	ev.known.Get(c.origin.siteKey()).Abandon(ev.describe(c.origin.exit), c.diagnosis)
+	ev.view.announce()
+	c.step = blocks.Step{}
 }

@@ -5,6 +5,8 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/blocks"
 	"github.com/egress-proxies/egress-proxies-operator/internal/budget"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
+	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 )
 
@@ -31,6 +33,22 @@ type choice struct {
 	// overtime is how long the request waits beyond its own limit, for something that is already on its way.
 	overtime time.Duration
 	call     *leaseCall
+	// forCheck says that the wait is for a control request.
+	forCheck bool
+}
+
+// cause says what a request waits for that has made the choice to wait, or to ask.
+func (c *choice) cause() gatewayapi.WaitCause {
+	switch {
+	case c.action == ask:
+	case c.forCheck, c.refusal.Reason == RateLimited, c.refusal.Reason == SiteDown:
+		return gatewayapi.ForPause
+	case c.refusal.Reason == OverBudget:
+		return gatewayapi.ForBudget
+	case c.refusal.Reason == NotReady:
+		return gatewayapi.ForOperator
+	}
+	return gatewayapi.ForExit
 }
 
 // again chooses again at once.
@@ -189,7 +207,7 @@ func (c *chooser) useLease(l *lease) choice {
 	case standing == blocks.Suspected:
 		return c.awaitCheck()
 	default:
-		return c.awaitPause(until)
+		return c.awaitPause(until, c.r.m.evidence.about(l.proxy.spec.Namespace, c.r.query.Host).DownSince())
 	}
 }
 
@@ -208,21 +226,40 @@ func (c *chooser) heldBack(s *survey) choice {
 		return again
 	case noTrialInTime:
 		return rejectWith(because(NothingFree))
-	case !s.resume.IsZero() && !s.cooling && s.trial.IsZero():
-		return c.awaitPause(s.resume)
+	case s.resume.IsZero():
+	case !s.cooling && s.trial.IsZero(), !s.down.IsZero() && !s.replacing, c.left <= 0:
+		return c.awaitPause(s.resume, s.down)
+	default:
+		return waitFor(c.v.changed, 0, rateLimited(s.resume.Sub(c.now)))
 	}
 	return waitFor(c.v.changed, 0, because(NothingFree))
 }
 
 // awaitCheck waits for a control request, even if the request would not wait for a new exit.
 func (c *chooser) awaitCheck() choice {
-	return waitFor(c.v.changed, max(c.r.query.Page.Deadline.Sub(c.now)-c.left, 0)+callTimeout, because(NothingFree))
+	waiting := waitFor(c.v.changed, max(c.r.query.Page.Deadline.Sub(c.now)-c.left, 0)+callTimeout, because(NothingFree))
+	waiting.forCheck = true
+	return waiting
 }
 
-func (c *chooser) awaitPause(resume time.Time) choice {
-	pause := resume.Sub(c.now)
-	if pause > c.left {
-		return rejectWith(rateLimited(pause))
+// forPause returns how long the request may wait for a pause. A site that has been down since then holds its clients only once.
+func (c *chooser) forPause(down time.Time) time.Duration {
+	deadline := c.r.query.Page.Deadline
+	if !down.IsZero() {
+		deadline = timing.Earliest(deadline, down.Add(c.r.client.Wait))
 	}
-	return waitFor(c.v.changed, 0, rateLimited(pause))
+	return deadline.Sub(c.now)
+}
+
+// awaitPause waits for a pause that ends in time, even if the request would not wait for a new exit.
+func (c *chooser) awaitPause(resume, down time.Time) choice {
+	pause, patience := resume.Sub(c.now), c.forPause(down)
+	refusal := rateLimited(pause)
+	if !down.IsZero() {
+		refusal.Reason = SiteDown
+	}
+	if pause > patience {
+		return rejectWith(refusal)
+	}
+	return waitFor(c.v.changed, patience-c.left, refusal)
 }

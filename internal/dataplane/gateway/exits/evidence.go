@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pacing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
@@ -19,11 +20,18 @@ const confirmationTime = time.Second
 type evidence struct {
 	view      *view
 	vendor    *vendorExits
+	pacing    *pacing.Queue
 	reportDue timing.Signal
 
 	known *blocks.Table
 	// bans are those that the operator has not taken yet.
 	bans []pendingBan
+	// lifted are the bans that have ended since the last report.
+	lifted []gatewayapi.Ban
+	// shared are the pauses that other gateways keep.
+	shared []gatewayapi.Pause
+	// silent has the tries that wait for a control request because they have got no response so far.
+	silent map[verdictKey][]*Try
 	// verdicts are those that a control request is under way for.
 	verdicts map[verdictKey]*pendingVerdict
 }
@@ -35,7 +43,10 @@ type pendingBan struct {
 }
 
 func newEvidence(o Options, known *blocks.Table, v *view, vendor *vendorExits) *evidence {
-	return &evidence{view: v, vendor: vendor, reportDue: o.ReportDue, known: known, verdicts: map[verdictKey]*pendingVerdict{}}
+	return &evidence{
+		view: v, vendor: vendor, pacing: o.Pacing, reportDue: o.ReportDue, known: known,
+		silent: map[verdictKey][]*Try{}, verdicts: map[verdictKey]*pendingVerdict{},
+	}
 }
 
 // describe describes e to package blocks. A rotating proxy without a vendor's exit stands for a new one.
@@ -44,7 +55,7 @@ func (ev *evidence) describe(e exit) blocks.Exit {
 	if s.Rotating != nil || e.vendor != nil {
 		return blocks.Exit{ID: e.id(), Name: s.Name, Group: s.Group, Disposable: true}
 	}
-	return blocks.Exit{ID: s.ID, Name: s.Name, Group: s.Group, GroupSize: ev.view.picker.groupSizes[s.groupKey()], Joined: e.proxy.joined}
+	return blocks.Exit{ID: s.ID, Name: s.Name, Group: s.Group, GroupSize: ev.view.picker.groupSizes[s.groupKey()], Joined: e.proxy.joined, Replaceable: s.inPool()}
 }
 
 // about returns what is known about the exits of a namespace for host, which can be nil.
@@ -58,7 +69,7 @@ func (ev *evidence) open(t *Try, now time.Time) *blocks.Site {
 }
 
 // ban bans exits for the site of t. It takes effect in this gateway at once, also while the operator is away.
-func (ev *evidence) ban(t *Try, exits []blocks.Exit, now time.Time) {
+func (ev *evidence) ban(t *Try, exits []blocks.Exit, trial bool, now time.Time) {
 	for _, e := range exits {
 		if e.Disposable { // it was given up when it was refused
 			continue
@@ -70,20 +81,50 @@ func (ev *evidence) ban(t *Try, exits []blocks.Exit, now time.Time) {
 		until := now.Add(cooldown)
 		ev.open(t, now).Exclude(e.ID, until, now)
 		if len(ev.bans) < gatewayapi.MaxBans {
-			ban := gatewayapi.Ban{Name: e.Name, ID: e.ID, Principal: t.client.Principal, Host: t.host}
+			ban := gatewayapi.Ban{Name: e.Name, ID: e.ID, Principal: t.client.Principal, Host: t.host, Trial: trial}
 			ev.bans = append(ev.bans, pendingBan{Ban: ban, site: t.siteKey(), until: until})
 		}
 		ev.reportDue.Send()
 	}
 }
 
-// carryOut acts on the outcome of a blocked response to t.
-func (ev *evidence) carryOut(t *Try, outcome blocks.Outcome, now time.Time) {
-	if outcome.Verdict == blocks.Refused {
+// carryOut acts on what has followed from a try t, apart from the exits to retest.
+func (ev *evidence) carryOut(t *Try, o *blocks.Outcome, now time.Time) {
+	if o.Verdict == blocks.Refused || o.Drop {
 		ev.vendor.giveUp(t.vendor)
 	}
-	ev.ban(t, outcome.Bans, now)
-	ev.view.announce()
+	ev.ban(t, o.Bans, o.Trial, now)
+	if o.Limit != nil {
+		ev.pacing.Learn(t.siteKey(), *o.Limit)
+	}
+	if o.Lift && len(ev.lifted) < gatewayapi.MaxBans {
+		ev.lifted = append(ev.lifted, gatewayapi.Ban{Name: t.spec.Name, ID: t.spec.ID, Principal: t.client.Principal, Host: t.host})
+		ev.reportDue.Send()
+	}
+	if o.Opened || o.Verdict != blocks.Undecided || len(o.Bans) > 0 {
+		ev.view.announce()
+	}
+}
+
+// sharedValidity is how long the pause of another gateway holds without a further response of the operator.
+const sharedValidity = 2 * time.Second
+
+// share replaces the pauses that other gateways keep.
+func (ev *evidence) share(pauses []gatewayapi.Pause, now time.Time) {
+	for _, p := range ev.shared {
+		if known := ev.known.Get(blocks.Key{Namespace: p.Namespace, Site: p.Site}); known != nil {
+			known.ShareUntil(p.Exit, now, now)
+		}
+	}
+	for _, p := range pauses {
+		if known := ev.known.Get(blocks.Key{Namespace: p.Namespace, Site: p.Site}); known != nil { // otherwise this gateway has no requests for the site
+			known.ShareUntil(p.Exit, now.Add(sharedValidity), now)
+		}
+	}
+	if len(pauses) < len(ev.shared) {
+		ev.view.announce()
+	}
+	ev.shared = pauses
 }
 
 // pendingBans returns the bans for the next report. They stay pending until confirmBans.

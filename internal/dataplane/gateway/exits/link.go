@@ -14,6 +14,8 @@ type link struct {
 	stream transport.Stream
 	// severed says that the gateway has cut the stream, or will cut it once it exists.
 	severed bool
+	// silenced says that the cause was the silence of the site.
+	silenced atomic.Bool
 }
 
 // set replaces the stream, and reports false if the link has been cut.

@@ -1,6 +1,7 @@
 package exits
 
 import (
+	"context"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -14,6 +15,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pacing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
+	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
@@ -23,7 +25,8 @@ const callTimeout = operatorclient.CallTimeout
 
 // Options configure a Manager. All are required.
 type Options struct {
-	Operator  *operatorclient.Client
+	// Lease asks the operator for one.
+	Lease     func(context.Context, *gatewayapi.LeaseRequest) (*gatewayapi.LeaseResponse, error)
 	Transport *transport.Transport
 	Pacing    *pacing.Queue
 	Usage     *accounting.Usage
@@ -33,6 +36,8 @@ type Options struct {
 	ReportDue timing.Signal
 	// MaxStale is how long the view is used after the operator was last heard from.
 	MaxStale time.Duration
+	// Patience is for how long a site may be silent before a control request is sent, unless it is known to be slow.
+	Patience time.Duration
 	// MaxSessions bounds the sessions of one principal.
 	MaxSessions int
 	Clock       clock.WithTickerAndDelayedExecution
@@ -55,13 +60,14 @@ type Manager struct {
 	demand   tierDemand
 	health   healthReport
 	acks     acknowledgements
+	waiting  waitingRequests
 	// queued counts the requests in the operator's queue.
 	queued fair.Counts
 }
 
 // New returns a Manager that has no exit until it gets a snapshot.
 func New(o Options) *Manager {
-	m := &Manager{o: o, started: o.Clock.Now(), view: newView(o), tries: newOpenTries(), demand: newTierDemand(), health: newHealthReport()}
+	m := &Manager{o: o, started: o.Clock.Now(), view: newView(o), tries: newOpenTries(), demand: newTierDemand(), health: newHealthReport(), waiting: newWaitingRequests()}
 	known := blocks.NewTable()
 	m.vendor = newVendorExits(o, known)
 	m.leases = newLeases(o, m.tries, m.vendor, m.expire)
@@ -119,7 +125,7 @@ func (m *Manager) HasExitIn(c *Client, namespaces []string) bool {
 func (m *Manager) CutChecks() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.tries.cut(func(t *Try) bool { return t.purpose == forCheck })
+	m.tries.cut(func(t *Try) bool { return t.purpose == forCheck || t.request.query.Peer == nobody })
 }
 
 // CutAll makes every try fail, including those that are still connecting, and allows no new one.

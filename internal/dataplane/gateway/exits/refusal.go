@@ -10,7 +10,7 @@ import (
 // Refusal says why a request gets no exit.
 type Refusal struct {
 	Reason Reason
-	// RetryAfter is set for RateLimited, Budget for OverBudget, and Detail for AccountExhausted.
+	// RetryAfter is set for RateLimited and SiteDown, Budget for OverBudget, and Detail for AccountExhausted.
 	RetryAfter time.Duration
 	Budget     accounting.BudgetStatus
 	Detail     string
@@ -36,6 +36,8 @@ const (
 	PinUnavailable
 	AboveMaxTier
 	RateLimited
+	// SiteDown means that the site has failed through every exit for longer than the request may wait.
+	SiteDown
 	OverBudget
 	// AccountExhausted means that the vendors of all matching proxies have said so.
 	AccountExhausted

@@ -60,6 +60,8 @@ func (m *Manager) fill(r *gatewayapi.Report, kind ReportKind) (open []*Try, ok b
 		m.acks.countDue = false
 		open = m.tries.snapshot()
 		r.Blocked = m.evidence.blockedGroups(now)
+		m.evidence.known.Report(r, m.view.shared, now)
+		r.Waiting = m.waiting.report(m.view.shared, now)
 		r.MovedUp = m.demand.report(m.view, m.o.Budgets, now)
 	}
 	if kind != Prompt {
@@ -67,6 +69,8 @@ func (m *Manager) fill(r *gatewayapi.Report, kind ReportKind) (open []*Try, ok b
 		m.health.fill(r)
 	}
 	r.Bans = m.evidence.pendingBans(now)
+	r.Lifted = m.evidence.lifted
+	m.evidence.lifted = nil
 	r.Spent = m.vendor.givenUp
 	m.vendor.givenUp = nil
 	r.Release = m.leases.released
@@ -80,6 +84,7 @@ func (m *Manager) Delivered(r *gatewayapi.Report, resp *gatewayapi.ReportRespons
 	defer m.mu.Unlock()
 	now := m.o.Clock.Now()
 	m.evidence.confirmBans(len(r.Bans), now)
+	m.evidence.share(resp.Pauses, now)
 	m.leases.extend(r.Extend, resp.Extended, sent, now)
 }
 
@@ -90,6 +95,7 @@ func (m *Manager) Undelivered(r *gatewayapi.Report) {
 	if len(m.leases.released) < maxReleased {
 		m.leases.released = append(m.leases.released, r.Release...)
 	}
+	m.evidence.lifted = append(m.evidence.lifted, r.Lifted...)
 	m.vendor.givenUp = append(m.vendor.givenUp, r.Spent...) // a session gets no further exit while the operator is away
 }
 

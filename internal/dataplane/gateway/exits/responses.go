@@ -6,13 +6,14 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/blocks"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pacing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
-	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
 
-// sequel is the control request that may follow a response, once its try is over.
+// maxMet bounds the tries of one request that teach something once it has succeeded.
+const maxMet = 8
+
+// sequel is the control request that may follow a try, once it is over.
 type sequel uint8
 
 const (
@@ -21,15 +22,17 @@ const (
 	testPage
 	// verifyLimit finds out whether a rate limit is only for one URL.
 	verifyLimit
-	// suspectExit finds out whether the site refuses the exit.
+	// suspectExit finds out whether the exit is the cause of a rejection.
 	suspectExit
 )
 
-// passedExits is what the blocked responses of a request have left.
+// passedExits is what the verdicts of a request have left.
 type passedExits struct {
-	// proxies names those whose blocked response may have been about the URL, and vendorExits has such exits of rotating ones.
+	// proxies names those whose refusal may have been about the URL, and vendorExits has such exits of rotating ones.
 	proxies     []string
 	vendorExits []*vendorExit
+	// failing are those through which the request has failed by chance. They stay candidates.
+	failing []*proxy
 	// unproven has the tries that had no control.
 	unproven []*Try
 }
@@ -37,44 +40,34 @@ type passedExits struct {
 // rateLimits are those that a request has met.
 type rateLimits struct {
 	// last counts only once the request has succeeded, because some URLs always get 429.
-	last *pacing.Limit
+	last *blocks.Met
 	// onlyURL says that a control request got through when the request was limited.
 	onlyURL bool
 	// paused has the exits that the limits have paused.
 	paused []exit
 }
 
-// Normal records a response to an inspected request that is not blocked. It returns the control requests that can now show whether the
-// site refuses the exits of earlier tries.
+// Normal records a normal response to an inspected request. It returns the control requests that can now show whether the site refuses
+// other exits.
 func (t *Try) Normal(s site.Summary) []*Check {
-	if s.Grade == site.Failed {
+	if s.Grade == site.Erred {
 		return nil
 	}
-	checks, limit := t.noteNormal(s)
-	if limit != nil {
-		t.m.o.Pacing.Learn(limit)
-	}
-	return checks
-}
-
-func (t *Try) noteNormal(s site.Summary) (checks []*Check, _ *pacing.Limit) {
 	m, r := t.m, t.request
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	now, page := m.o.Clock.Now(), &r.query.Page
+	now, page, e := m.o.Clock.Now(), &r.query.Page, m.evidence.describe(t.exit)
 	known := m.evidence.open(t, now)
-	if known.IsBlocked(t.spec.Group) { // this response unblocks it
-		m.view.announce()
-	}
-	m.evidence.ban(t, known.Normal(m.evidence.describe(t.exit), s.Static, now), now)
-	fetched := blocks.Control{Path: page.Path, Static: s.Static}
+	outcome := known.Normal(e, blocks.Response{Static: s.Static, Sent: t.sent}, now)
+	fetched := blocks.Control{Path: page.Path, Source: blocks.Fetched, Static: s.Static, Large: s.Large}
 	switch {
 	case s.Grade != site.Served || t.site.MaxTries() == 1 || page.Use == NeverAgain:
 	case page.Use == AsSent:
-		known.Learn(t.audience(), fetched, now)
+		known.Learn(t.audience(), e, fetched, now)
 	case known.WantsTest(t.audience(), fetched, now):
 		t.sequel = testPage
 	}
+	checks := m.conclude(t, t.audience(), &outcome, now)
 	for _, earlier := range r.passed.unproven {
 		// Some sites keep their robots.txt from data centres and still serve them pages.
 		if s.Grade < site.Redirected || earlier.spec.Tier != t.spec.Tier && blocks.IsRobots(page.Path) {
@@ -84,10 +77,19 @@ func (t *Try) noteNormal(s site.Summary) (checks []*Check, _ *pacing.Limit) {
 			checks = append(checks, c)
 		}
 	}
-	if r.limits.onlyURL {
-		return checks, nil
+	if r.limits.last != nil && !r.limits.onlyURL {
+		r.met = append(r.met, *r.limits.last)
 	}
-	return checks, r.limits.last
+	for _, met := range r.met {
+		m.evidence.recovered(t, met, now)
+	}
+	return checks
+}
+
+func (ev *evidence) recovered(t *Try, met blocks.Met, now time.Time) {
+	if l := ev.open(t, now).Recovered(met, t.spec.Group, now); l != nil {
+		ev.pacing.Learn(t.siteKey(), *l)
+	}
 }
 
 // Limit is what a rate limit has done to the exit.
@@ -99,50 +101,59 @@ type Limit struct {
 	OnlyURL bool
 }
 
-// Limited records a rate limit. final says that the request will not be sent again, so that its success cannot be waited for.
-func (t *Try) Limited(retryAfter time.Duration, final bool) Limit {
-	limit, learned := t.noteLimit(retryAfter)
-	if final && learned != nil {
-		t.m.o.Pacing.Learn(learned)
-	}
-	return limit
-}
-
-func (t *Try) noteLimit(retryAfter time.Duration) (_ Limit, learned *pacing.Limit) {
-	m, met := t.m, &t.request.limits
+// Limited records a response that says that it is a rate limit. final says that the request will not be sent again, so that its success
+// cannot be waited for.
+func (t *Try) Limited(s site.Summary, final bool) Limit {
+	m, limits := t.m, &t.request.limits
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	t.request.failed = failedTries{}
-	if met.onlyURL {
-		return Limit{OnlyURL: true}, nil
+	if limits.onlyURL {
+		return Limit{OnlyURL: true}
 	}
-	now := m.o.Clock.Now()
-	l := m.evidence.open(t, now).Limit(m.evidence.describe(t.exit), retryAfter, now)
-	if l.Accepted > 0 {
-		learned = &pacing.Limit{Site: t.siteKey(), At: now, Limit: gatewayapi.Limit{
-			Accepted: l.Accepted, Span: gatewayapi.MillisOf(l.Span), Pause: gatewayapi.MillisOf(l.Pause), Announced: retryAfter > 0,
-		}}
-		met.last = learned
+	now, e := m.o.Clock.Now(), m.evidence.describe(t.exit)
+	l, began := m.evidence.open(t, now).Limit(e, s, now)
+	switch met := (blocks.Met{Exit: e, Sign: s.Sign, Limit: l}); {
+	case l.Accepted == 0:
+	case final:
+		m.evidence.recovered(t, met, now)
+	default:
+		limits.last = &met
 	}
-	if l.Began && !slices.Contains(met.paused, t.exit) {
-		met.paused = append(met.paused, t.exit)
+	if began && !slices.Contains(limits.paused, t.exit) {
+		limits.paused = append(limits.paused, t.exit)
 	}
-	return Limit{Pause: l.Pause, Began: l.Began}, learned
+	return Limit{Pause: l.Pause, Began: began}
 }
 
 // VerifyLimit has End test the rate limit with a control request, if there is one.
 func (t *Try) VerifyLimit() { t.sequel = verifyLimit }
 
-// Blocked records a blocked response. End makes the exit a suspect, unless the try was a last resort.
-func (t *Try) Blocked() {
-	t.request.failed = failedTries{}
-	if !t.request.lastResort {
-		t.sequel = suspectExit
-	}
+// Unwelcome records a response that refuses the client itself.
+func (t *Try) Unwelcome(sign site.Sign) {
+	m := t.m
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	now := m.o.Clock.Now()
+	m.evidence.open(t, now).Unwelcome(sign, now)
 }
 
-// AwaitVerdict follows End for a blocked try, and blocks until it is clear what the response means. It returns blocks.Undecided if the
-// deadline passes, ctx ends or the client leaves first. Further tries avoid an exit that is not refused, because the URL may be to blame.
+// Suspicion is a try that was refused, has failed or has found the site unreachable. The fields are as in blocks.Rejection.
+type Suspicion struct {
+	Sign                 site.Sign
+	MayGuess, MayPresume bool
+}
+
+// Suspect has End find out what s means.
+func (t *Try) Suspect(s Suspicion) {
+	t.request.failed = failedTries{}
+	t.sequel = suspectExit
+	page := &t.request.query.Page
+	t.rejection = blocks.Rejection{Sign: s.Sign, URL: page.Path, Repeatable: page.Use == AsSent, MayGuess: s.MayGuess, MayPresume: s.MayPresume}
+}
+
+// AwaitVerdict follows End for a suspected try, and blocks until it is clear what that means. It returns blocks.Undecided if the deadline
+// passes, ctx ends or the client leaves first. Further tries avoid an exit that is not the cause, because it has not helped.
 func (t *Try) AwaitVerdict(ctx context.Context, deadline time.Time) blocks.Verdict {
 	r, pending := t.request, t.verdict
 	for !pending.decided() && timing.Wait(ctx, t.m.o.Clock, pending.done, deadline) && !r.query.Peer.Left() {
@@ -150,15 +161,20 @@ func (t *Try) AwaitVerdict(ctx context.Context, deadline time.Time) blocks.Verdi
 	if !pending.decided() {
 		return blocks.Undecided
 	}
-	switch {
-	case pending.verdict == blocks.Refused:
+	switch v := pending.verdict; {
+	case v == blocks.Refused, v == blocks.Held, v == blocks.Presumed:
 	case t.vendor != nil:
 		r.passed.vendorExits = append(r.passed.vendorExits, t.vendor)
+	case v == blocks.Occasional:
+		r.passed.failing = append(r.passed.failing, t.proxy)
 	default:
 		r.passed.proxies = append(r.passed.proxies, t.spec.Name)
 	}
-	if pending.verdict == blocks.Unknown {
+	if pending.unproven {
 		r.passed.unproven = append(r.passed.unproven, t)
+	} else if len(r.met) < maxMet {
+		t.met.Verdict = pending.verdict
+		r.met = append(r.met, *t.met)
 	}
 	return pending.verdict
 }

@@ -2,14 +2,20 @@ package exits
 
 import (
 	"context"
+	"math/rand/v2"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
+	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
 
 // MaxWait bounds Client.Wait.
 const MaxWait = 300 * time.Second
+
+// maxJitter keeps the requests that have paused together from leaving together.
+const maxJitter = 200 * time.Millisecond
 
 // Query says what a Search is for.
 type Query struct {
@@ -81,17 +87,35 @@ func (s *Search) Acquire(ctx context.Context, need Need) (*Try, *Refusal) {
 	s.r.aim(need)
 	for {
 		t, refusal := s.choose(ctx)
-		if refusal != nil || !t.paced() {
-			return t, refusal
+		if refusal == nil && t.paced() {
+			t, refusal = s.awaitTurn(ctx, t)
 		}
-		if t, refusal = s.awaitTurn(ctx, t); t != nil || refusal != nil {
-			return t, refusal
+		if refusal != nil {
+			return nil, refusal
+		}
+		if t != nil && (!t.probe || t.mayProbe()) {
+			t.sent = s.r.m.o.Clock.Now()
+			return t, nil
 		}
 	}
 }
 
+// mayProbe ends t if another request is testing its exit.
+func (t *Try) mayProbe() bool {
+	m := t.m
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	now := m.o.Clock.Now()
+	first := m.evidence.open(t, now).Probe(m.evidence.describe(t.exit), now)
+	if !first {
+		m.end(t, now)
+	}
+	return first
+}
+
 // choose begins a try without regard to pacing.
 func (s *Search) choose(ctx context.Context) (*Try, *Refusal) {
+	defer s.stopWaiting()
 	clock := s.r.m.o.Clock
 	deadline := s.waitsUntil(clock.Now())
 	for asked := false; ; {
@@ -108,6 +132,35 @@ func (s *Search) choose(ctx context.Context) (*Try, *Refusal) {
 		}
 		return c.try, c.refusal
 	}
+}
+
+// Pause blocks until the request may be sent again at that time, but not once ctx has ended or the client has left.
+func (s *Search) Pause(ctx context.Context, until time.Time) {
+	clock := s.r.m.o.Clock
+	if !until.After(clock.Now()) {
+		return
+	}
+	until = until.Add(rand.N(maxJitter)) //nolint:gosec // it only keeps requests apart
+	s.beginPause()
+	defer s.stopWaiting()
+	for !s.r.query.Peer.Left() && timing.Wait(ctx, clock, nil, until) {
+	}
+}
+
+func (s *Search) beginPause() {
+	m := s.r.m
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.waiting.add(&s.r, gatewayapi.ForPause, m.o.Clock.Now())
+}
+
+func (s *Search) stopWaiting() {
+	if s.r.waitsFor == "" {
+		return
+	}
+	s.r.m.mu.Lock()
+	defer s.r.m.mu.Unlock()
+	s.r.m.waiting.remove(&s.r)
 }
 
 // waitsUntil returns until when the try that is being chosen may wait for an exit.
@@ -132,7 +185,11 @@ func (s *Search) decide(deadline time.Time, asked bool) choice {
 	s.r.m.mu.Lock()
 	defer s.r.m.mu.Unlock()
 	c := s.r.chooser(deadline)
-	return c.decide(asked)
+	next := c.decide(asked)
+	if next.action == wait || next.action == ask && next.call.request.Wait > 0 {
+		s.r.m.waiting.add(&s.r, next.cause(), c.now)
+	}
+	return next
 }
 
 func (s *Search) explainShortage() *Refusal {
@@ -141,10 +198,15 @@ func (s *Search) explainShortage() *Refusal {
 	return s.r.explainShortage(s.r.m.o.Clock.Now())
 }
 
-// Rank says where a try stands among the tiers.
+// Rank says where a try stands among the tiers, and what is known about its site.
 type Rank struct {
 	// HasDearer says that a higher tier has an exit for the request. Unpromising is blocks.Site.Unpromising for the group of the try.
 	HasDearer, Unpromising bool
+	// Watched says that the site has worked, so that control requests can tell why it is unreachable. ResetLimits says that it is known
+	// to limit requests by closing their connections.
+	Watched, ResetLimits bool
+	// Crowded is blocks.Site.Crowded for the rejection of the try.
+	Crowded bool
 }
 
 // Rank returns that of t.
@@ -152,7 +214,13 @@ func (s *Search) Rank(t *Try) Rank {
 	m := s.r.m
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return Rank{HasDearer: s.r.hasDearer(t.spec.Tier, m.o.Clock.Now()), Unpromising: m.evidence.known.Get(t.siteKey()).Unpromising(t.spec.Group)}
+	now, known := m.o.Clock.Now(), m.evidence.known.Get(t.siteKey())
+	return Rank{
+		HasDearer: s.r.hasDearer(t.spec.Tier, now), Unpromising: known.Unpromising(t.spec.Group),
+		// The single exits of a vendor often fail, and a session finds a better one sooner by scouting.
+		Watched: known.Reached() && (t.vendor == nil || t.client.Session == ""), ResetLimits: known.LimitsWith(site.Reset, now),
+		Crowded: known.Crowded(t.rejection.Sign, now),
+	}
 }
 
 // MoveUp keeps further tries above the tier of t.
@@ -165,6 +233,9 @@ func (s *Search) UseLastResort() {
 	s.r.failed = failedTries{}
 	s.r.passed = passedExits{unproven: s.r.passed.unproven}
 }
+
+// ForgetFailures lets the proxies that have failed the request be tried again.
+func (s *Search) ForgetFailures() { s.r.failed.proxies = nil }
 
 // IsLastResort reports whether tries ignore the standing of exits. Acquire begins to if the site refuses every group.
 func (s *Search) IsLastResort() bool { return s.r.lastResort }

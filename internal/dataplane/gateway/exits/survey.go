@@ -28,6 +28,9 @@ type survey struct {
 	suspected, cooling, groupLeft bool
 	// resume is the first end of a pause, and trial the first trial of a blocked group. Each is zero if there is none.
 	resume, trial time.Time
+	// down is blocks.Site.DownSince, and replacing says that a member of a pool is in cooldown, so that a new one may be on its way.
+	down      time.Time
+	replacing bool
 	// unpaid is a Budget that keeps the request from some exit, or nil. Such exits count for nothing else.
 	unpaid *accounting.BudgetAccount
 }
@@ -101,7 +104,8 @@ func (r *request) takeSurvey(tiers policy.Tiers, now time.Time) *survey {
 			s.unpaid = cmp.Or(s.unpaid, closed)
 			continue
 		}
-		s.groupLeft = s.groupLeft || !r.m.evidence.about(p.spec.Namespace, host).IsBlocked(p.spec.Group)
+		known := r.m.evidence.about(p.spec.Namespace, host)
+		s.groupLeft = s.groupLeft || !known.IsBlocked(p.spec.Group)
 		standing, until := r.standing(exit{proxy: p}, now)
 		if standing == blocks.Blocked {
 			s.trial = timing.Earliest(s.trial, until)
@@ -110,12 +114,14 @@ func (r *request) takeSurvey(tiers policy.Tiers, now time.Time) *survey {
 		case r.hasTried(p):
 		case v.cooldowns.of(p, host, now).Active():
 			s.cooling = true
+			s.replacing = s.replacing || p.spec.inPool()
 		case standing == blocks.Open, r.client.Session != "" && !refused(standing): // a session waits for its exit rather than move
 			s.open = true
 		default:
 			s.suspected = s.suspected || standing == blocks.Suspected
 			if standing == blocks.Paused {
 				s.resume = timing.Earliest(s.resume, until)
+				s.down = known.DownSince()
 			}
 			if len(s.avoid) < maxAvoided {
 				s.avoid = append(s.avoid, p.spec.Name)

@@ -2,6 +2,7 @@ package exits
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 )
@@ -14,7 +15,7 @@ func (c *chooser) lowestTier(matching *class, suits func(*proxy) bool) choice {
 	for tier, proxies := range matching.byTier(r.tiers()) {
 		var p *proxy
 		if !c.knownHeldBack(tier) {
-			p = proxies.pick(r.query.Host, c.now, suits)
+			p = c.pickIn(proxies, suits)
 		}
 		if p != nil && !p.reputation.avoided(r.query.Host, c.now) {
 			return useTry(r.begin(p, nil, c.now))
@@ -31,6 +32,16 @@ func (c *chooser) lowestTier(matching *class, suits func(*proxy) bool) choice {
 		return useTry(r.begin(avoided, nil, c.now))
 	}
 	return choice{action: ask}
+}
+
+// pickIn prefers a proxy through which the request has not failed yet.
+func (c *chooser) pickIn(proxies *tierList, suits func(*proxy) bool) *proxy {
+	if failing := c.r.passed.failing; len(failing) > 0 {
+		if p := proxies.pick(c.r.query.Host, c.now, func(p *proxy) bool { return !slices.Contains(failing, p) && suits(p) }); p != nil {
+			return p
+		}
+	}
+	return proxies.pick(c.r.query.Host, c.now, suits)
 }
 
 // knownHeldBack reports whether a request like this one has just found every exit of that tier held back, which saves a search.
@@ -51,8 +62,8 @@ func (c *chooser) stay(tier policy.Tier, proxies *tierList) (_ choice, worthIt b
 		case s.open:
 		case s.suspected:
 			return c.awaitCheck(), true
-		case !s.resume.IsZero() && s.resume.Sub(c.now) < c.left:
-			return c.awaitPause(s.resume), true
+		case !s.resume.IsZero() && s.resume.Sub(c.now) < c.forPause(s.down):
+			return c.awaitPause(s.resume, s.down), true
 		default:
 			return choice{}, false
 		}

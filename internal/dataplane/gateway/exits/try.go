@@ -32,6 +32,11 @@ type Try struct {
 	link     link
 	activity activity
 
+	// sent is when the request was about to be, and slowest is blocks.Site.Slowest at that time.
+	sent    time.Time
+	slowest time.Duration
+	// probe says that the exit has been paused, so that only one request at a time may test it.
+	probe bool
 	// position is that in openTries.
 	position int
 	// trial says that the try goes through a group that is blocked for the site.
@@ -41,8 +46,10 @@ type Try struct {
 	// blamed says that the try is in the usage as a failure of the proxy.
 	blamed bool
 	// sequel is what End does about the response, and verdict what it has turned out to mean.
-	sequel  sequel
-	verdict *pendingVerdict
+	sequel    sequel
+	rejection blocks.Rejection
+	met       *blocks.Met
+	verdict   *pendingVerdict
 }
 
 // purpose is what a try is for.
@@ -109,6 +116,12 @@ func (t *Try) Detach(keep func()) bool {
 	keep()
 	return true
 }
+
+// WasSilenced reports whether t was cut because neither it nor a control request got a response.
+func (t *Try) WasSilenced() bool { return t.link.silenced.Load() }
+
+// Patience returns for how long the site may be silent before Silent is worth calling.
+func (t *Try) Patience() time.Duration { return max(t.m.o.Patience, t.slowest*3/2) }
 
 // Cut closes the connection of t, now or once it exists.
 func (t *Try) Cut() { t.link.cut() }

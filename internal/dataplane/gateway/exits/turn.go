@@ -94,7 +94,7 @@ func (k *ticket) suits(p *proxy, now time.Time) bool {
 	case t.link.wasCut():
 		return false
 	case t.purpose == forCheck:
-		return true
+		return !t.m.evidence.known.Get(t.siteKey()).IsShared(t.exit.id(), now)
 	case t.lease == nil:
 		return r.mayTake(t.exit, now)
 	default:
@@ -164,17 +164,16 @@ func (s *Search) takeTurn(k *ticket, turn pacing.Turn) *Try {
 	return nil
 }
 
-// AwaitTurn waits for a turn of the exit of c if its site is paced. It reports false if there is none.
-func (c *Check) AwaitTurn(ctx context.Context) bool {
-	return !c.Try.paced() || c.Try.m.o.Pacing.Await(ctx, &c.newTicket().Request, func() bool { return false }).Result == pacing.Granted
+// awaitTurn waits for a turn of the exit of c if its site is paced. It reports false if there is none.
+func (c *Check) awaitTurn(ctx context.Context) bool {
+	return !c.try.paced() || c.m.o.Pacing.Await(ctx, &c.newTicket().Request, nobody.Left).Result == pacing.Granted
 }
 
 func (c *Check) newTicket() *ticket {
-	m := c.Try.m
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	now := m.o.Clock.Now()
-	k := ticketFor(c.Try, now, now.Add(MaxWait))
+	c.m.mu.Lock()
+	defer c.m.mu.Unlock()
+	now := c.m.o.Clock.Now()
+	k := ticketFor(c.try, now, now.Add(MaxWait))
 	k.keepExit()
 	k.Line.Priority = pacing.Control
 	return k

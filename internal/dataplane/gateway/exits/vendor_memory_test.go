@@ -49,7 +49,7 @@ func TestVendor_MemoryIsFlatOverAMillionBannedIDs(t *testing.T) {
 			if now := time.Now(); n%3 == 2 {
 				m.Apply(&gatewayapi.Update{Epoch: "e", Spent: []gatewayapi.SpentExit{{Name: try.ExitName(), Banned: true}}}, false)
 			} else {
-				m.evidence.carryOut(try, m.evidence.open(try, now).Refuse(m.evidence.describe(try.exit), now), now)
+				m.evidence.carryOut(try, new(m.evidence.open(try, now).Refuse(m.evidence.describe(try.exit), now)), now)
 			}
 			try.End()
 		}

@@ -23,6 +23,10 @@ func retryLater(code, text string) *message.Failure {
 	return &message.Failure{Status: http.StatusServiceUnavailable, Code: code, Text: text, RetryAfter: 2}
 }
 
+func retryAfter(d time.Duration, code, text string) *message.Failure {
+	return &message.Failure{Status: http.StatusServiceUnavailable, Code: code, Text: text, RetryAfter: max(int(math.Ceil(d.Seconds())), 1)}
+}
+
 // The responses to a client that is not admitted.
 var (
 	// InvalidCredentials is no 407, which would make browsers hang.
@@ -88,10 +92,9 @@ var byReason = map[exits.Reason]*message.Failure{
 func OfRefusal(r *exits.Refusal) *message.Failure {
 	switch r.Reason {
 	case exits.RateLimited:
-		return &message.Failure{
-			Status: http.StatusServiceUnavailable, Code: "rate_limited", RetryAfter: max(int(math.Ceil(r.RetryAfter.Seconds())), 1),
-			Text: "the site's rate limit leaves this request no turn within its wait",
-		}
+		return retryAfter(r.RetryAfter, "rate_limited", "the site's rate limit leaves this request no turn within its wait")
+	case exits.SiteDown:
+		return retryAfter(r.RetryAfter, "site_unavailable", "the site has failed or been unreachable for longer than this request may wait; the request was not sent")
 	case exits.OverBudget:
 		return budgetExhausted(r.Budget)
 	case exits.AccountExhausted:

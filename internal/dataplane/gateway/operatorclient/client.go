@@ -3,6 +3,7 @@ package operatorclient
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/tls"
@@ -36,8 +37,10 @@ type Options struct {
 	// API is the operator's URL, Token is GATEWAY_TOKEN, and TLS applies to an https URL.
 	API, Token string
 	TLS        *tls.Config
-	Clock      clock.Clock
-	Log        logr.Logger
+	// Transport is nil outside a simulation.
+	Transport http.RoundTripper
+	Clock     clock.Clock
+	Log       logr.Logger
 }
 
 // Client is safe for concurrent use. Its calls block until the operator has responded, their time is over, or ctx ends. It logs and
@@ -56,10 +59,10 @@ func New(o Options) *Client {
 	client := func(connections int) *http.Client {
 		return &http.Client{
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-			Transport: &http.Transport{
+			Transport: cmp.Or[http.RoundTripper](o.Transport, &http.Transport{
 				DialContext: (&net.Dialer{Timeout: CallTimeout}).DialContext, TLSClientConfig: o.TLS, TLSHandshakeTimeout: CallTimeout,
 				MaxConnsPerHost: connections, MaxIdleConnsPerHost: 32, IdleConnTimeout: time.Minute,
-			},
+			}),
 		}
 	}
 	return &Client{

@@ -35,7 +35,7 @@ type pacedSite struct {
 	askAt time.Time
 	// learning says that the site has limited a request, and that the operator has not forgotten its rate since.
 	learning bool
-	limits   []Limit
+	limits   []blocks.Limit
 	// known and sharers are from the operator's last response, at answered.
 	known    pace.Handover
 	sharers  int

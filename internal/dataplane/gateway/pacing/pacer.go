@@ -67,6 +67,7 @@ func (p *pacer) compose() (r *round, next time.Time) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	now := q.o.Clock.Now()
+	q.takeLearnedLocked()
 	r = &round{alone: !q.connected || now.Before(q.retryAt)}
 	lines := 0
 	for s := range q.sites.busy {
@@ -126,8 +127,7 @@ func (s *pacedSite) demand(lines []*line, stated site.RateLimit, now time.Time) 
 		d.Lines = append(d.Lines, out)
 	}
 	for _, l := range s.limits {
-		l.Age = gatewayapi.MillisOf(now.Sub(l.At))
-		d.Limits = append(d.Limits, l.Limit)
+		d.Limits = append(d.Limits, l.Message(now))
 	}
 	s.limits = nil
 	if s.aloneShare > 0 {

@@ -36,6 +36,8 @@ type Queue struct {
 	o Options
 	// due tells Run that a line is new.
 	due timing.Signal
+	// learned has the limits that are not in sites yet.
+	learned chan limit
 	// totalWait is the time that requests have waited for their turns.
 	totalWait atomic.Int64
 
@@ -49,7 +51,7 @@ type Queue struct {
 
 // New returns an empty queue.
 func New(o Options) *Queue {
-	return &Queue{o: o, due: timing.NewSignal(), sites: newPacedSites()}
+	return &Queue{o: o, due: timing.NewSignal(), learned: make(chan limit, 16*maxLimits), sites: newPacedSites()}
 }
 
 // Exit is one that a request could use.
@@ -127,6 +129,7 @@ func (q *Queue) Applies(key blocks.Key, stated site.RateLimit, inspected bool) b
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	q.takeLearnedLocked()
 	s := q.sites.byKey[key]
 	return s != nil && s.learning
 }
@@ -169,21 +172,29 @@ func (q *Queue) stillQueued(k *ticket, patient bool) bool {
 	return k.line != nil
 }
 
-// Limit is a rate limit that shows what a site accepts.
-type Limit struct {
-	gatewayapi.Limit
-	Site blocks.Key
-	At   time.Time
+// limit is a rate limit that shows what a site accepts.
+type limit struct {
+	blocks.Limit
+	site blocks.Key
 }
 
-// Learn has the site of l paced from now on, and keeps l for the operator.
-func (q *Queue) Learn(l *Limit) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	s := q.sites.open(l.Site, q.o.Clock.Now())
-	s.learning = true
-	if len(s.limits) < maxLimits {
-		s.limits = append(s.limits, *l)
+// Learn has a site paced from now on, and keeps l for the operator. Unlike the other methods, it may be called under a lock that
+// Request.Offer takes. If too many are waiting to be taken in, l is dropped.
+func (q *Queue) Learn(site blocks.Key, l blocks.Limit) {
+	select {
+	case q.learned <- limit{l, site}:
+	default:
+	}
+}
+
+func (q *Queue) takeLearnedLocked() {
+	for len(q.learned) > 0 {
+		l := <-q.learned
+		s := q.sites.open(l.site, q.o.Clock.Now())
+		s.learning = true
+		if len(s.limits) < maxLimits {
+			s.limits = append(s.limits, l.Limit)
+		}
 	}
 }
 

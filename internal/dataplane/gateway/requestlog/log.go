@@ -96,7 +96,9 @@ func (e *entry) matches(q *gatewayapi.RecentQuery) bool {
 	return q.Result == "" || e.ending.Result == q.Result || slices.ContainsFunc(e.tries, func(t try) bool { return t.Result == q.Result })
 }
 
-var verdictNames = map[blocks.Verdict]string{blocks.Refused: "refused", blocks.Forbidden: "forbidden", blocks.Unknown: "unknown"}
+var verdictNames = map[blocks.Verdict]string{
+	blocks.Refused: "refused", blocks.Held: "paused", blocks.Presumed: "paused", blocks.Forbidden: "forbidden", blocks.Occasional: "occasional", blocks.Unknown: "unknown",
+}
 
 func (e *entry) describe(principal string, now time.Time) gatewayapi.RecentRequest {
 	text := func(b []byte) string { return strings.ToValidUTF8(string(b), "\uFFFD") }

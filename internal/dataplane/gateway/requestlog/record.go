@@ -54,3 +54,13 @@ func (r *Record) AddTry(proxy *gatewayapi.Proxy, exit string, e gatewayapi.Endin
 
 // SetVerdict notes what the response to the last try has turned out to mean.
 func (r *Record) SetVerdict(v blocks.Verdict) { r.tries[len(r.tries)-1].verdict = v }
+
+// Forbidden reports whether the last verdict was that the site refuses the URL.
+func (r *Record) Forbidden() bool {
+	for _, t := range slices.Backward(r.tries) {
+		if t.verdict != blocks.Undecided {
+			return t.verdict == blocks.Forbidden || t.verdict == blocks.Occasional
+		}
+	}
+	return false
+}

@@ -7,8 +7,10 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/blocks"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
 	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
 
 const (
@@ -16,9 +18,8 @@ const (
 	maxFailedExits = 3
 	// maxUnserved bounds the IDs that one request tries although their vendor has no exit for them.
 	maxUnserved = 5
-	// connectTimeouts is how many dial timeouts those tries may take together. responseTimeouts is for how many a request that can be
-	// repeated waits for a response before it tries another exit.
-	connectTimeouts, responseTimeouts = 2, 2
+	// connectTimeouts is how many dial timeouts those tries may take together.
+	connectTimeouts = 2
 	// maxForbidden is through how many exits a URL is tried although their controls are normal. The second try gets past a random 403.
 	maxForbidden = 2
 	// triesPerTier is after how many tries that have failed, or were blocked without refusing an exit, a request moves up a tier. Some
@@ -26,6 +27,14 @@ const (
 	triesPerTier = 2
 	// limitsBeforeBackoff is from which of its rate limits on a request waits twice as long each time, whatever the site asks for.
 	limitsBeforeBackoff = 4
+	// firstBackoff is the first of those pauses. shortPause is the first before a try that may just have more luck, and doubles too.
+	firstBackoff, shortPause = 2 * time.Second, 250 * time.Millisecond
+	// maxPresumed is how often a request is taken to have met a limit without a control request.
+	maxPresumed = 3
+	// maxCrowded bounds the tries that are free because the site rejects many requests by chance just then.
+	maxCrowded = 3
+	// maxFree bounds the tries that do not count against maxTries, because their exit was the cause.
+	maxFree = 24
 	// longPause is a pause that is worth a control request.
 	longPause = 10 * time.Second
 )
@@ -43,8 +52,8 @@ func Decide(s State, o Outcome) (State, Action) {
 		a = s.afterSuccess()
 	case Limited:
 		a = s.afterLimit(&o)
-	case Blocked:
-		a = s.afterBlock(&o)
+	case Rejected:
+		a = s.afterRejection(&o)
 	case Judged:
 		a = s.afterVerdict(&o)
 	}
@@ -70,6 +79,10 @@ func (s *State) giveUp(o *Outcome, response *message.Failure) Action {
 func (s *State) afterRefusal(o *Outcome) Action {
 	if o.Refusal.Code == failure.CodeBudgetExhausted { // it may be why the last try was cut
 		return s.giveUp(o, o.Refusal)
+	}
+	if pause := s.failures.retry; pause > 0 && !o.ClientLeft && !s.scouting() && o.Now.Add(pause).Before(s.Deadline) {
+		s.failures.retry = 0
+		return Action{Step: Retry, SameExits: true, NotBefore: o.Now.Add(pause)}
 	}
 	return s.giveUp(o, cmp.Or(s.failures.last, o.Refusal))
 }
@@ -105,15 +118,20 @@ type failedTry struct {
 	sent, repeatable bool
 	// spent says that the request has been sent as often as its Site allows, and late that too little time is left for another try.
 	spent, late bool
+	// unreachable says that an inspected request without a session cannot reach its site, and nothing is known about that.
+	unreachable bool
 }
 
 func (s *State) afterFailure(o *Outcome) Action {
+	if o.Kind == Failed && o.Sign.Outcome == site.Unreachable && o.Rank.Watched && s.phase != lastResort {
+		return s.afterUnreachable(o)
+	}
 	t := s.describe(o)
 	if o.Kind == BrokenOff { // some sites end every response too early, and some clients accept that
 		s.blocked.responses++
 		s.phase = owingResponse
 	}
-	if o.Fault.Cause == transport.TimedOut && t.sent && t.repeatable && s.boundsResponse(o.MaxTries) {
+	if o.Fault.Cause == transport.TimedOut && t.sent && t.repeatable && s.checksSilence(o.MaxTries) {
 		s.slow = true
 		s.phase = owingResponse
 	}
@@ -132,6 +150,9 @@ func (s *State) afterFailure(o *Outcome) Action {
 	case sameExit:
 	case otherExit:
 		a.MoveUp = s.failures.exits >= triesPerTier && o.Rank.HasDearer
+		if t.unreachable && !a.MoveUp && s.failures.exits > 1 && o.Now.Add(s.failures.retry).Before(s.Deadline) {
+			a.NotBefore = o.Now.Add(s.failures.retry)
+		}
 	case scoutFirst:
 		s.failures.scoutFor = t.cause
 	}
@@ -140,15 +161,35 @@ func (s *State) afterFailure(o *Outcome) Action {
 	return a
 }
 
-// describe also counts the try against the Site's maxTries, unless the site cannot have got it.
-func (s *State) describe(o *Outcome) failedTry {
+func (s *State) assess(o *Outcome) failedTry {
 	f := &o.Fault
 	t := failedTry{Outcome: o, sent: f.Progress >= transport.Sent, late: s.failures.deadline.Sub(o.Now) < s.DialTimeout/3}
 	t.repeatable = f.Progress != transport.Answered && (s.Repeat == Always || s.Repeat == IfUnanswered && !s.inspected())
 	t.cause, t.blame = diagnose(&t, s.inspected())
-	closedWhileIdle := f.Reused && f.Cause != transport.TimedOut
-	t.spent = s.inspected() && t.sent && !o.Cut && !closedWhileIdle && !s.blocked.spend(o.MaxTries)
 	return t
+}
+
+// describe is assess, and counts the try against the Site's maxTries unless the site cannot have been the cause.
+func (s *State) describe(o *Outcome) failedTry {
+	t, f := s.assess(o), &o.Fault
+	closedWhileIdle := f.Reused && f.Cause != transport.TimedOut
+	t.unreachable = o.Kind == Failed && (o.Sign == site.NoConnection || o.Sign == site.Reset) && !s.inSession() && t.blame == exits.BlameUnclear
+	t.spent = s.inspected() && (t.sent || t.unreachable) && !o.Cut && !closedWhileIdle && !s.blocked.spend(o.MaxTries)
+	return t
+}
+
+// afterUnreachable has control requests find out why a site that has worked cannot be reached.
+func (s *State) afterUnreachable(o *Outcome) Action {
+	t := s.assess(o)
+	a := Action{Step: AwaitVerdict}
+	if t.sent && !t.repeatable || o.ClientLeft || o.MaxTries == 1 {
+		a = s.giveUp(o, t.cause)
+	} else {
+		s.failures = failures{last: t.cause, wait: exits.WaitForAny}
+	}
+	a.Suspect = s.suspicion(o, a.Step == AwaitVerdict)
+	a.Cause = t.cause
+	return a
 }
 
 // remedy can correct the blame of t.
@@ -166,7 +207,7 @@ func (s *State) remedy(t *failedTry) remedy {
 		// A new connection through the same exit shows whether the proxy has died, and then moves the session.
 		t.blame = exits.BlameNobody
 		return sameExit
-	case s.inspected() && t.sent && !t.blame.Certain():
+	case s.inspected() && (t.sent || t.unreachable) && !t.blame.Certain():
 		if !t.spent && !s.inSession() {
 			return otherExit
 		}
@@ -182,6 +223,10 @@ func (s *State) remedy(t *failedTry) remedy {
 // add counts t, and says whether the next try waits for an exit.
 func (f *failures) add(t *failedTry, help remedy, wait exits.Wait) {
 	f.wait = wait
+	f.retry = 0
+	if t.unreachable && help == otherExit {
+		f.retry = shortPause << min(f.exits, 4)
+	}
 	if t.blame == exits.BlameNobody {
 		f.stale = true
 		if t.Cut {
@@ -203,11 +248,19 @@ func (f *failures) add(t *failedTry, help remedy, wait exits.Wait) {
 	f.last = t.cause
 }
 
+// backoff returns the pause that a request owes for its limits, because a site may repeat the same short Retry-After for ever.
+func (b *blockedTries) backoff() time.Duration {
+	if b.limited < limitsBeforeBackoff {
+		return 0
+	}
+	return firstBackoff << min(b.limited-limitsBeforeBackoff, 8)
+}
+
 // afterLimit makes the request itself wait for the pause after every second limit, because the limit may not be per address.
 func (s *State) afterLimit(o *Outcome) Action {
 	b, pause := &s.blocked, o.Limit.Pause
 	if o.Limit.OnlyURL {
-		pause = blocks.Pause(o.RetryAfter, b.limited/2)
+		pause = max(blocks.Pause(o.RetryAfter, b.limited/2), time.Second)
 	}
 	// The first limit is always believed. Without a test of later ones, a URL that always gets 429 could keep every exit paused.
 	doubtful := o.Limit.Began && o.MaxTries > 1 && (b.limited > 1 || b.limited == 1 && pause >= longPause)
@@ -215,9 +268,7 @@ func (s *State) afterLimit(o *Outcome) Action {
 	if !s.inSession() && b.limited%2 == 1 {
 		pause = 0
 	}
-	if b.limited >= limitsBeforeBackoff { // the site may repeat the same short Retry-After for ever
-		pause = max(pause, blocks.Pause(0, b.limited-limitsBeforeBackoff))
-	}
+	pause = max(pause, b.backoff())
 	a := Action{Step: Retry, VerifyLimit: doubtful}
 	switch late := pause > 0 && o.Now.Add(pause).After(s.Deadline); {
 	case !s.mayRepeat(o.Informed, o.MaxTries), late && !o.Rank.HasDearer:
@@ -234,12 +285,24 @@ func (s *State) afterLimit(o *Outcome) Action {
 	return a
 }
 
-func (s *State) afterBlock(o *Outcome) Action {
-	if !s.mayRepeat(o.Informed, o.MaxTries) || s.Binding == StrictSession {
-		return Action{Step: Relay}
+func (s *State) afterRejection(o *Outcome) Action {
+	a := Action{Step: AwaitVerdict}
+	if !s.mayRepeat(o.Informed, o.MaxTries) || s.Binding == StrictSession && o.Sign.Outcome == site.Refused {
+		a.Step = Relay
+	} else {
+		s.noteResponse()
 	}
-	s.noteResponse()
-	return Action{Step: AwaitVerdict}
+	if s.phase != lastResort {
+		a.Suspect = s.suspicion(o, a.Step == AwaitVerdict)
+	}
+	return a
+}
+
+// suspicion spares a control request on every second failure, but never on the last try of a request that is awaited.
+func (s *State) suspicion(o *Outcome, awaited bool) *exits.Suspicion {
+	b := &s.blocked
+	b.sign = o.Sign
+	return &exits.Suspicion{Sign: o.Sign, MayGuess: !awaited || b.occasional%2 == 0 && b.spent+1 < o.MaxTries, MayPresume: awaited && b.presumed < maxPresumed}
 }
 
 // noteResponse follows a response that is withheld. It has shown that the site can be reached, so the earlier failures count no more.
@@ -249,6 +312,58 @@ func (s *State) noteResponse() {
 }
 
 func (s *State) afterVerdict(o *Outcome) Action {
+	switch o.Verdict {
+	case blocks.Undecided:
+		return s.abandon(o)
+	case blocks.Refused, blocks.Held, blocks.Presumed:
+		return s.afterExitsFault(o)
+	case blocks.Occasional:
+		return s.afterChance(o)
+	default:
+		return s.afterForbidden(o)
+	}
+}
+
+func (s *State) abandon(o *Outcome) Action {
+	return s.giveUp(o, cmp.Or(s.failures.last, failure.NothingFree))
+}
+
+// afterExitsFault makes the try free for as long as the request may wait, because it says nothing about the URL.
+func (s *State) afterExitsFault(o *Outcome) Action {
+	b := &s.blocked
+	b.free++
+	b.wait = exits.WaitForAny
+	if o.Verdict == blocks.Presumed {
+		b.presumed++
+	}
+	if o.Verdict != blocks.Refused {
+		b.limited++
+	}
+	a := Action{Step: Retry}
+	if pause := b.backoff(); o.Verdict != blocks.Refused && pause > 0 {
+		a.NotBefore = timing.Earliest(o.Now.Add(min(pause, longPause)), s.Deadline)
+	}
+	if free := o.Now.Before(s.Deadline) && b.free <= maxFree; !free && !b.spend(o.MaxTries) {
+		return s.abandon(o)
+	}
+	return a
+}
+
+// afterChance tries again after a short pause. Only a refusal may be better in a higher tier.
+func (s *State) afterChance(o *Outcome) Action {
+	b := &s.blocked
+	resume := o.Now.Add(shortPause << min(b.occasional, 4))
+	b.occasional++
+	b.wait = exits.WaitForAny
+	free := o.Rank.Crowded && b.occasional-b.spent <= maxCrowded
+	if !free && !b.spend(o.MaxTries) || resume.After(s.Deadline) {
+		return s.abandon(o)
+	}
+	return Action{Step: Retry, NotBefore: resume, MoveUp: b.sign.Outcome == site.Refused && o.Rank.HasDearer && b.spent+1 == o.MaxTries}
+}
+
+// afterForbidden follows a refusal for which the URL may be to blame.
+func (s *State) afterForbidden(o *Outcome) Action {
 	b := &s.blocked
 	extra := b.extra().Has(o.Tier)
 	if o.Verdict == blocks.Forbidden && b.forbidden == 0 {
@@ -257,24 +372,17 @@ func (s *State) afterVerdict(o *Outcome) Action {
 	if o.Verdict == blocks.Forbidden {
 		b.forbidden++
 	}
-	if o.Verdict != blocks.Refused {
-		b.inTier++
-	}
+	b.inTier++
 	b.wait = exits.NoWait
 	switch {
-	case o.Verdict == blocks.Undecided:
-	case o.Verdict == blocks.Refused:
-		// A refused exit says nothing about the URL, so the try is free for as long as the request may wait.
-		if o.Now.Before(s.Deadline) || b.spend(o.MaxTries) {
-			b.wait = exits.WaitForAny
-			return Action{Step: Retry}
-		}
 	case !b.spend(o.MaxTries) || s.inSession() || extra:
 	case o.Rank.HasDearer && (o.Rank.Unpromising || b.inTier >= triesPerTier || b.spent+1 == o.MaxTries):
 		b.inTier = 0
 		return Action{Step: Retry, MoveUp: true}
+	case o.Verdict == blocks.Unknown && b.forbidden < maxForbidden && !o.Rank.HasDearer: // it may be a limit that the controls have met too
+		return Action{Step: Retry, NotBefore: timing.Earliest(o.Now.Add(shortPause<<min(b.spent-1, 4)), s.Deadline)}
 	case b.forbidden < maxForbidden:
 		return Action{Step: Retry}
 	}
-	return s.giveUp(o, failure.NothingFree)
+	return s.abandon(o)
 }

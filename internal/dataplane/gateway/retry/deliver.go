@@ -28,6 +28,7 @@ type withheld struct {
 	response       *message.Response
 	try            *exits.Try
 	classification site.Classification
+	ending         gatewayapi.Ending
 }
 
 // withhold closes the response of the current try, and keeps it if it fits in memory.
@@ -36,7 +37,7 @@ func (r *run) withhold() {
 	r.response.Body.Close()
 	r.state.withheld(kept != nil)
 	if kept != nil {
-		r.withheld = &withheld{response: kept, try: r.current, classification: r.req.Classification}
+		r.withheld = &withheld{response: kept, try: r.current, classification: r.req.Classification, ending: r.req.Record.Ending}
 	}
 }
 
@@ -44,7 +45,7 @@ func (r *run) withhold() {
 func (r *run) replay() *message.Response {
 	w := r.withheld
 	r.req.Classification = w.classification
-	r.req.Record.Ending = ending(w.classification, w.response.Status)
+	r.req.Record.Ending = w.ending
 	r.describe(w.response, w.try)
 	return w.response
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
 	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
@@ -22,7 +21,7 @@ import (
 // Options configure a Stage. All are required.
 type Options struct {
 	Exits     *exits.Manager
-	Transport *transport.Transport
+	Transport transport.Sender
 	Controls  *control.Sender
 	Usage     *accounting.Usage
 	// DialTimeout is as in Request.
@@ -45,6 +44,9 @@ func (s *Stage) RoundTrip(ctx context.Context, req *pipeline.Request) (*message.
 		r.state, next = Decide(r.state, outcome)
 		if next.VerifyLimit {
 			r.current.VerifyLimit()
+		}
+		if next.Suspect != nil {
+			r.current.Suspect(*next.Suspect)
 		}
 		if next.Step == Relay {
 			return r.relay(), nil
@@ -69,8 +71,12 @@ func (r *run) endTry(outcome Outcome, next Action) {
 	switch outcome.Kind {
 	case Failed, BrokenOff:
 		r.record(failure.Ending(next.Cause))
-		t.Fail(next.Blame)
-	case Limited, Blocked:
+		if next.Suspect != nil {
+			r.o.Controls.Start(t.End(), r.req.Request)
+		} else {
+			t.Fail(next.Blame)
+		}
+	case Limited, Rejected:
 		r.withhold()
 		r.o.Controls.Start(t.End(), r.req.Request)
 	case Opened: // by a scout
@@ -84,7 +90,7 @@ func (r *run) endTry(outcome Outcome, next Action) {
 	}
 }
 
-// awaitVerdict waits until it is clear what the last blocked response means.
+// awaitVerdict waits until it is clear what the last rejection means.
 func (r *run) awaitVerdict(ctx context.Context) Outcome {
 	r.req.Client.Suspend()
 	deadline := policy.Later(r.state.Deadline, r.o.Clock.Now().Add(r.o.DialTimeout))
@@ -101,8 +107,10 @@ func (r *run) tryAgain(ctx context.Context, next Action) Outcome {
 	if next.Step == LastResort {
 		r.search.UseLastResort()
 	}
-	for !next.NotBefore.IsZero() && !r.req.Client.Left() && timing.Wait(ctx, r.o.Clock, nil, next.NotBefore) {
+	if next.SameExits {
+		r.search.ForgetFailures()
 	}
+	r.search.Pause(ctx, next.NotBefore)
 	if r.clientLeft(ctx) {
 		return Outcome{Kind: NoExit, Refusal: failure.NothingFree, ClientLeft: true}
 	}

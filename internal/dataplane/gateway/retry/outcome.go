@@ -8,12 +8,13 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
 	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
 
 // Outcome is what has come of a try, or of waiting.
 type Outcome struct {
 	Kind Kind
-	// The remaining fields are unset for Opened and Normal, and all but ClientLeft and Refusal for NoExit.
+	// The remaining fields are unset for Opened and Normal, and all but Now, ClientLeft and Refusal for NoExit.
 	Now        time.Time
 	ClientLeft bool
 	// MaxTries is that of the try's Site.
@@ -27,7 +28,9 @@ type Outcome struct {
 	Fault   transport.Fault
 	Cut     bool
 	Aborted *message.Failure
-	// Informed is set for Limited and Blocked as in message.Response, and Limit and RetryAfter for Limited.
+	// Sign is set for Rejected, and for a failure of an inspected request that the site may have caused.
+	Sign site.Sign
+	// Informed is set for Limited and Rejected as in message.Response, and Limit and RetryAfter for Limited.
 	Informed   bool
 	Limit      exits.Limit
 	RetryAfter time.Duration
@@ -45,12 +48,12 @@ const (
 	// Failed is a try without a response, and BrokenOff one whose response has ended too early.
 	Failed
 	BrokenOff
-	// Opened is a tunnel, and Normal any response that is not blocked.
+	// Opened is a tunnel, and Normal any response that no further try could improve.
 	Opened
 	Normal
 	Limited
-	// Blocked is a response that may mean a ban. Judged follows once it is clear what it means.
-	Blocked
+	// Rejected is a refusal or a server error. Judged follows once it is clear what that means, or why the site was unreachable.
+	Rejected
 	Judged
 )
 
@@ -62,6 +65,10 @@ type Action struct {
 	Response  *message.Failure
 	// MoveUp keeps further tries above the tier of this one.
 	MoveUp bool
+	// SameExits lets the exits that have failed be tried again.
+	SameExits bool
+	// Suspect, unless it is nil, asks what the try means for its exit.
+	Suspect *exits.Suspicion
 	// VerifyLimit asks for a control request that shows whether a rate limit is only for the URL.
 	VerifyLimit bool
 	// Cause and Blame explain a try that has failed.

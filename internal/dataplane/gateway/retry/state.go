@@ -7,6 +7,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
 	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
 
 // Request is what does not change between the tries of a request.
@@ -89,6 +90,9 @@ type failures struct {
 	// last is what the client gets for them, and wait says whether the next try waits for an exit despite that.
 	last *message.Failure
 	wait exits.Wait
+	// retry is set if the last was a site that has never worked being unreachable, and the request has tries left. It is the pause before
+	// the same exits get it again.
+	retry time.Duration
 	// stale says that an idle connection has turned out to be closed, so that the next try opens a new one.
 	stale bool
 	// deadline is when the tries must be over.
@@ -103,6 +107,10 @@ func (f *failures) counted() int { return f.exits + f.unserved }
 type blockedTries struct {
 	// spent counts those that count against the Site's maxTries, and the others the responses, the verdicts and the rate limits.
 	spent, responses, forbidden, limited int
+	// occasional and presumed count those verdicts, and free the tries that were not spent.
+	occasional, presumed, free int
+	// sign is that of the last rejection.
+	sign site.Sign
 	// inTier counts the verdicts that have refused no exit since the request last moved up. forbiddenIn is the tier of the first Forbidden.
 	inTier      int
 	forbiddenIn policy.Tier
@@ -155,21 +163,17 @@ func (s *State) Need() exits.Need {
 }
 
 // attempt returns the limits of the try that begins now, without its route. The time for all tries counts from the first one that fails.
-func (s *State) attempt(maxTries int, now time.Time) *transport.Attempt {
+func (s *State) attempt(now time.Time) *transport.Attempt {
 	f, first := &s.failures, s.failures.counted() == 0
 	if first {
 		f.deadline = now.Add(connectTimeouts * s.DialTimeout)
 	}
-	a := &transport.Attempt{ConnectTimeout: min(max(f.deadline.Sub(now), s.DialTimeout/3), s.DialTimeout), Reuse: !f.stale, Spare: first}
-	if s.boundsResponse(maxTries) {
-		a.ResponseTimeout = responseTimeouts * s.DialTimeout
-	}
-	return a
+	return &transport.Attempt{ConnectTimeout: min(max(f.deadline.Sub(now), s.DialTimeout/3), s.DialTimeout), Reuse: !f.stale, Spare: first}
 }
 
-// boundsResponse reports whether silence ends a try, which is only worth it if the request could go through another exit.
-func (s *State) boundsResponse(maxTries int) bool {
-	return s.inspected() && s.mayRepeat(false, maxTries) && !s.slow && !s.inSession()
+// checksSilence reports whether silence is looked into, which is only worth it if the request could be sent again.
+func (s *State) checksSilence(maxTries int) bool {
+	return s.inspected() && s.mayRepeat(false, maxTries) && !s.slow
 }
 
 // mayRepeat reports whether a response may be kept from the client. informed says that the client has got an interim one.

@@ -89,7 +89,7 @@ func (r *run) try(ctx context.Context) Outcome {
 		r.state.phase = lastResort
 	}
 	if refusal != nil {
-		return Outcome{Kind: NoExit, Refusal: failure.OfRefusal(refusal), ClientLeft: r.clientLeft(ctx)}
+		return Outcome{Kind: NoExit, Now: r.o.Clock.Now(), Refusal: failure.OfRefusal(refusal), ClientLeft: r.clientLeft(ctx)}
 	}
 	r.current = t
 	req := r.req.Request
@@ -98,8 +98,12 @@ func (r *run) try(ctx context.Context) Outcome {
 	} else {
 		r.req.LastTry = t
 	}
-	attempt := r.state.attempt(t.Site().MaxTries(), r.o.Clock.Now())
+	attempt := r.state.attempt(r.o.Clock.Now())
 	attempt.Route = t.Route()
+	if r.state.checksSilence(t.Site().MaxTries()) {
+		attempt.Patience = t.Patience()
+		attempt.Silent = func() { r.o.Controls.Start(t.Silent(), req) }
+	}
 	var fault *transport.Fault
 	r.response, fault = r.o.Transport.RoundTrip(ctx, req, attempt)
 	switch {
@@ -121,42 +125,43 @@ func (r *run) try(ctx context.Context) Outcome {
 // inspect classifies the response, and tells the exit what it shows.
 func (r *run) inspect(ctx context.Context, attempt *transport.Attempt) Outcome {
 	t, resp := r.current, r.response
-	summary := t.Site().Summarize(r.req.Path, resp, r.o.Clock.Now())
+	summary := control.Summarize(t, attempt, r.req.Request, resp, r.o.Clock.Now())
 	r.req.Responses++
 	r.req.Classification = summary.Classification
 	resp.Fields = slices.DeleteFunc(resp.Fields, isOwnField)
-	if summary.Result == site.OK && attempt.IsProxysError(r.req.Request, &resp.Head) {
-		r.record(gatewayapi.Ending{Result: gatewayapi.Failed, Status: resp.Status, Error: failure.SiteUnreachable.Code})
-		return Outcome{Kind: Normal}
-	}
 	mayRepeat := r.state.mayRepeat(resp.Informed, t.Site().MaxTries())
-	if summary.Result == site.OK && mayRepeat {
+	if summary.Outcome == site.Normal && mayRepeat {
 		if err := awaitEnd(resp); err != nil {
 			resp.Body.Close()
 			return r.failed(ctx, BrokenOff, attempt.Broken(err))
 		}
 	}
-	r.record(ending(summary.Classification, resp.Status))
+	r.record(ending(&summary, resp.Status))
 	if r.state.Binding == Pinned { // it would distort the figures of the crawl that it is meant to explain
 		return Outcome{Kind: Normal}
 	}
-	r.o.Usage.AddResponse(t.UsageKey(), summary.Classification)
-	if summary.Result == site.OK {
+	r.o.Usage.AddTry(t.UsageKey(), summary, summary.Outcome != site.Unreachable)
+	switch summary.Outcome {
+	case site.Normal:
 		for _, check := range t.Normal(summary) {
 			r.o.Controls.Start(check, r.req.Request)
 		}
 		return Outcome{Kind: Normal}
-	}
-	outcome := r.outcome(ctx, Blocked)
-	outcome.Informed = resp.Informed
-	if summary.Result == site.RateLimited {
-		outcome.Kind = Limited
+	case site.Unwelcome:
+		t.Unwelcome(summary.Sign)
+		return Outcome{Kind: Normal}
+	case site.Limited:
+		outcome := r.outcome(ctx, Limited)
+		outcome.Informed = resp.Informed
 		outcome.RetryAfter = summary.RetryAfter
-		outcome.Limit = t.Limited(summary.RetryAfter, !mayRepeat)
-	} else {
-		t.Blocked()
+		outcome.Limit = t.Limited(summary, !mayRepeat)
+		return outcome
+	default:
+		outcome := r.outcome(ctx, Rejected)
+		outcome.Informed = resp.Informed
+		outcome.Sign = summary.Sign
+		return outcome
 	}
-	return outcome
 }
 
 // awaitEnd waits for the end of a body that may be short enough to hold back, and returns an error if it breaks off meanwhile.
@@ -172,6 +177,17 @@ func (r *run) failed(ctx context.Context, kind Kind, fault *transport.Fault) Out
 	outcome.Fault = *fault
 	outcome.Cut = r.current.WasCut()
 	outcome.Aborted = r.req.Client.Aborted()
+	if r.current.WasSilenced() {
+		outcome.Cut = false
+		outcome.Fault.Cause = transport.TimedOut
+	}
+	closedWhileIdle := fault.Reused && outcome.Fault.Cause == transport.Closed && !outcome.Rank.ResetLimits
+	if sign := outcome.Fault.Sign(); r.state.inspected() && sign != (site.Sign{}) && !closedWhileIdle && !outcome.Cut && outcome.Aborted == nil {
+		outcome.Sign = sign
+	}
+	if outcome.Sign != (site.Sign{}) && r.state.Binding != Pinned {
+		r.o.Usage.AddTry(r.current.UsageKey(), site.Summary{Sign: outcome.Sign}, false)
+	}
 	return outcome
 }
 
@@ -192,6 +208,14 @@ func (r *run) record(e gatewayapi.Ending) {
 	}
 }
 
-func ending(c site.Classification, status int) gatewayapi.Ending {
-	return gatewayapi.Ending{Result: gatewayapi.Outcome(c.Result), Status: status, Rule: c.Rule}
+// ending describes a response with that status for the log of requests.
+func ending(s *site.Summary, status int) gatewayapi.Ending {
+	switch s.Outcome {
+	case site.Failed:
+		return gatewayapi.Ending{Result: gatewayapi.Failed, Status: status}
+	case site.Unreachable:
+		return gatewayapi.Ending{Result: gatewayapi.Failed, Status: status, Error: failure.SiteUnreachable.Code}
+	default:
+		return gatewayapi.Ending{Result: gatewayapi.Outcome(s.Result), Status: status, Rule: s.Rule}
+	}
 }

@@ -3,11 +3,13 @@ package transport
 import (
 	"crypto/tls"
 	"errors"
+	"net/http"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
 	"github.com/egress-proxies/egress-proxies-operator/internal/proxyspec"
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
 
 // Fault says why a request has got no response, in terms that hold for every protocol.
@@ -91,4 +93,17 @@ func (a *Attempt) fault(err error) *Fault {
 		f.Cause = Garbled
 	}
 	return f
+}
+
+// Sign says how f looks if the site is its cause. It is zero if the site cannot be, or if the client is.
+func (f *Fault) Sign() site.Sign {
+	switch {
+	case f.Cause == TunnelRefused && f.Status == http.StatusGatewayTimeout, f.Cause == HandshakeTimedOut, f.Cause == TimedOut && f.Progress >= Connected:
+		return site.Timeout
+	case f.Cause == TunnelRefused && f.Status >= http.StatusInternalServerError:
+		return site.NoConnection
+	case f.Cause == HandshakeFailed, f.Cause == Closed && f.Progress >= Sent:
+		return site.Reset
+	}
+	return site.Sign{}
 }

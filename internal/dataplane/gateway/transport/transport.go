@@ -40,6 +40,11 @@ type Options struct {
 	Clock  clock.WithDelayedExecution
 }
 
+// Sender sends requests. It is what the callers of a Transport need, so that they can also be run against a simulated site.
+type Sender interface {
+	RoundTrip(ctx context.Context, req *message.Request, a *Attempt) (*message.Response, *Fault)
+}
+
 // Transport is safe for concurrent use.
 type Transport struct {
 	o      Options
@@ -118,6 +123,9 @@ type Attempt struct {
 	Route
 	// ConnectTimeout bounds all that precedes the request. ResponseTimeout then bounds the wait for the response's head, unless it is 0.
 	ConnectTimeout, ResponseTimeout time.Duration
+	// Silent is called once if nothing has arrived Patience after the request was sent, unless that is 0. It must not block.
+	Patience time.Duration
+	Silent   func()
 	// Reuse allows an idle connection. Spare allows a spare one, for which there must be time in case it is dead.
 	Reuse, Spare bool
 
@@ -141,7 +149,7 @@ func (t *Transport) RoundTrip(ctx context.Context, req *message.Request, a *Atte
 	if req.IsTunnel() {
 		return wire.Established(conn), nil
 	}
-	hop := http1.Hop{Conn: conn, Timeout: a.ResponseTimeout, Meter: (*exchange)(a), Keeper: (*exchange)(a)}
+	hop := http1.Hop{Conn: conn, Timeout: a.ResponseTimeout, Patience: a.Patience, Silent: a.Silent, Meter: (*exchange)(a), Keeper: (*exchange)(a)}
 	if !viaTunnel {
 		hop.Proxy = true
 		hop.Authorization = a.Authorization
