@@ -1,0 +1,191 @@
+package pushback_test
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"net/http"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+)
+
+const pageBytes, headBytes = 100_000, 300
+
+// sites is the transport.Sender of all gateways. Every host has the same model.
+type sites struct {
+	model               model
+	roundTrip, pageTime time.Duration
+
+	mu      sync.Mutex
+	busy    map[string]int
+	allBusy int
+	// requests and rejected count what the model has seen. vendorPages and vendorBytes are what has passed the rotating proxy.
+	requests, rejected, vendorPages, vendorBytes int
+}
+
+// stream ends its context when it is cut.
+type stream struct {
+	cut      context.CancelFunc
+	received atomic.Int64
+}
+
+func (s *stream) Cut()                                { s.cut() }
+func (s *stream) TakeTraffic() (sent, received int64) { return 0, s.received.Swap(0) }
+
+// sleep lets simulated time pass, and reports false if ctx ends first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+func (s *sites) RoundTrip(ctx context.Context, req *message.Request, a *transport.Attempt) (*message.Response, *transport.Fault) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	conn, broken := &stream{cut: cancel}, &transport.Fault{Progress: transport.Sent}
+	if !a.User.Attach(conn) || !sleep(ctx, s.roundTrip/2) {
+		return nil, &transport.Fault{}
+	}
+	address, _, _ := strings.Cut(a.Proxy.Host, ".")
+	address += a.Exit
+	r := s.arrive(address, req)
+	size := 0
+	switch {
+	case r == nil:
+		sleep(ctx, s.pageTime)
+		size = s.leave(address, req)
+		r = status(http.StatusOK)
+	case r.drops:
+		return nil, silence(ctx, a)
+	}
+	switch {
+	case !sleep(ctx, r.delay+s.roundTrip/2):
+		return nil, broken
+	case r.refuses:
+		return nil, &transport.Fault{Cause: transport.TunnelRefused, Status: http.StatusBadGateway, Progress: transport.Connected}
+	case r.status == 0:
+		return nil, broken
+	}
+	s.count(address, size)
+	conn.received.Add(int64(headBytes + size))
+	a.User.Received()
+	// The content is left out, to save time.
+	return &message.Response{Head: message.Head{Status: r.status, Fields: r.with("Content-Type", "text/html").fields, Length: int64(size)}, Body: &message.Buffer{}}, nil
+}
+
+// silence is a firewall that drops packets. An open connection stays silent, and a new one times out.
+func silence(ctx context.Context, a *transport.Attempt) *transport.Fault {
+	if !a.Reuse {
+		sleep(ctx, a.ConnectTimeout)
+		return &transport.Fault{Cause: transport.TimedOut, Progress: transport.Connected}
+	}
+	timeout := a.ResponseTimeout
+	if timeout == 0 {
+		timeout = 2 * time.Minute
+	}
+	if a.Patience > 0 && sleep(ctx, a.Patience) {
+		a.Silent()
+	}
+	if sleep(ctx, timeout-a.Patience) {
+		return &transport.Fault{Cause: transport.TimedOut, Progress: transport.Sent}
+	}
+	return &transport.Fault{Progress: transport.Sent}
+}
+
+func (s *sites) arrive(address string, req *message.Request) *rejection {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.requests++
+	r := s.model(&visit{address: address, url: req.Path, now: time.Now(), busy: s.busy[address], allBusy: s.allBusy})
+	if r != nil {
+		s.rejected++
+		return r
+	}
+	s.busy[address]++
+	s.allBusy++
+	return nil
+}
+
+// leave returns the size of the body.
+func (s *sites) leave(address string, req *message.Request) int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.busy[address]--
+	s.allBusy--
+	if req.Method == http.MethodHead {
+		return 0
+	}
+	return pageBytes
+}
+
+func (s *sites) count(address string, size int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if strings.HasPrefix(address, vendorName) {
+		s.vendorPages += size / pageBytes
+		s.vendorBytes += headBytes + size
+	}
+}
+
+// inMemory calls a handler without a socket.
+type inMemory struct {
+	handler http.Handler
+	running *sync.WaitGroup
+}
+
+// responseWriter streams a response, which is sent on head once its status is known.
+type responseWriter struct {
+	*io.PipeWriter
+	response *http.Response
+	head     chan struct{}
+}
+
+func (w *responseWriter) Header() http.Header              { return w.response.Header }
+func (w *responseWriter) Flush()                           { w.WriteHeader(http.StatusOK) }
+func (w *responseWriter) SetReadDeadline(time.Time) error  { return nil }
+func (w *responseWriter) SetWriteDeadline(time.Time) error { return nil }
+
+func (w *responseWriter) WriteHeader(code int) {
+	if w.response.StatusCode == 0 {
+		w.response.StatusCode = code
+		close(w.head)
+	}
+}
+
+func (w *responseWriter) Write(p []byte) (int, error) {
+	w.Flush()
+	return w.PipeWriter.Write(p)
+}
+
+func (m inMemory) RoundTrip(req *http.Request) (*http.Response, error) {
+	in, out := io.Pipe()
+	w := &responseWriter{PipeWriter: out, response: &http.Response{Header: http.Header{}, Body: in}, head: make(chan struct{})}
+	received := req.Clone(req.Context())
+	received.RemoteAddr = "192.0.2.1:1"
+	if received.Body == nil {
+		received.Body = io.NopCloser(&bytes.Buffer{})
+	}
+	stop := context.AfterFunc(req.Context(), func() { out.CloseWithError(req.Context().Err()) })
+	m.running.Go(func() {
+		defer stop()
+		m.handler.ServeHTTP(w, received)
+		w.Flush()
+		out.Close()
+	})
+	<-w.head
+	if err := req.Context().Err(); err != nil {
+		in.Close()
+		return nil, err
+	}
+	return w.response, nil
+}

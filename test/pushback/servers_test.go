@@ -1,0 +1,215 @@
+package pushback_test
+
+import (
+	"cmp"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+)
+
+// visit is a request as a server sees it.
+type visit struct {
+	// address is the exit, and url has the query.
+	address, url string
+	now          time.Time
+	// busy counts the pages that are being served to the address, and allBusy those for everybody.
+	busy, allBusy int
+}
+
+func (v *visit) path() string {
+	path, _, _ := strings.Cut(v.url, "?")
+	return path
+}
+
+// page returns the number of the page, or -1.
+func (v *visit) page() int {
+	n, err := strconv.Atoi(strings.TrimPrefix(v.path(), "/page/"))
+	if err != nil {
+		return -1
+	}
+	return n
+}
+
+// rejection is a response that is not the page. Without a status, it is what happens to the connection.
+type rejection struct {
+	status int
+	fields []message.Field
+	delay  time.Duration
+	// refuses says that the proxy cannot connect, and drops that nothing comes back. Otherwise the connection is closed.
+	refuses, drops bool
+}
+
+var (
+	closed, refused, dropped = &rejection{}, &rejection{refuses: true}, &rejection{drops: true}
+	challenge                = status(403).with("Cf-Mitigated", "challenge")
+)
+
+func status(code int) *rejection { return &rejection{status: code} }
+
+func (r *rejection) with(name, value string) *rejection {
+	changed := *r
+	changed.fields = append(slices.Clone(r.fields), message.Field{Name: name, Value: value})
+	return &changed
+}
+
+func (r *rejection) after(d time.Duration) *rejection {
+	changed := *r
+	changed.delay = d
+	return &changed
+}
+
+// model is a server. It returns nil to serve the page.
+type model func(v *visit) *rejection
+
+// bucket is nginx's limit_req with nodelay.
+func bucket(rate, burst float64, r *rejection) model {
+	type level struct {
+		excess float64
+		at     time.Time
+	}
+	levels := map[string]level{}
+	return func(v *visit) *rejection {
+		l := levels[v.address]
+		excess := max(l.excess-rate*v.now.Sub(l.at).Seconds()+1, 0)
+		if excess > burst {
+			return r
+		}
+		levels[v.address] = level{excess, v.now}
+		return nil
+	}
+}
+
+// window accepts n requests in any period. HAProxy counts the rejected ones too.
+func window(n int, period time.Duration, countsRejected bool, r *rejection) model {
+	seen := map[string][]time.Time{}
+	return func(v *visit) *rejection {
+		times := slices.DeleteFunc(seen[v.address], func(at time.Time) bool { return v.now.Sub(at) >= period })
+		full := len(times) >= n
+		if countsRejected || !full {
+			times = append(times, v.now)
+		}
+		seen[v.address] = times
+		if full {
+			return r
+		}
+		return nil
+	}
+}
+
+// penalty blocks an address for a time after more than n requests in a second, and prolongs that with each request, as mod_evasive does.
+func penalty(n int, block time.Duration, r *rejection) model {
+	over, until := window(n, time.Second, false, r), map[string]time.Time{}
+	return func(v *visit) *rejection {
+		if !v.now.Before(until[v.address]) && over(v) == nil {
+			return nil
+		}
+		until[v.address] = v.now.Add(block)
+		return r
+	}
+}
+
+// inTotal counts all addresses as one.
+func inTotal(m model) model {
+	return func(v *visit) *rejection {
+		all := *v
+		all.address, all.busy = "", v.allBusy
+		return m(&all)
+	}
+}
+
+func when(applies func(*visit) bool, r *rejection) model {
+	return func(v *visit) *rejection {
+		if applies(v) {
+			return r
+		}
+		return nil
+	}
+}
+
+func connections(n int, r *rejection) model {
+	return when(func(v *visit) bool { return v.busy >= n }, r)
+}
+
+func always(r *rejection) model { return func(*visit) *rejection { return r } }
+
+// quota bans an address for good after n requests.
+func quota(n int, r *rejection) model {
+	counts := map[string]int{}
+	return when(func(v *visit) bool { counts[v.address]++; return counts[v.address] > n }, r)
+}
+
+// jail firewalls an address after so many rejections, as fail2ban does.
+func jail(strikes int, m model) model {
+	counts := map[string]int{}
+	return func(v *visit) *rejection {
+		if counts[v.address] >= strikes {
+			return refused
+		}
+		r := m(v)
+		if r != nil {
+			counts[v.address]++
+		}
+		return r
+	}
+}
+
+// escalate refuses an address while it has had more than so many rejections in a period, as HAProxy can by http_err_rate.
+func escalate(errors int, period time.Duration, m model) model {
+	seen := map[string][]time.Time{}
+	return func(v *visit) *rejection {
+		times, r := slices.DeleteFunc(seen[v.address], func(at time.Time) bool { return v.now.Sub(at) >= period }), status(403)
+		if len(times) <= errors {
+			r = m(v)
+		}
+		if r != nil {
+			times = append(times, v.now)
+		}
+		seen[v.address] = times
+		return r
+	}
+}
+
+// outage begins after 40 requests.
+func outage(d time.Duration, r *rejection) model {
+	count, began := 0, time.Time{}
+	return when(func(v *visit) bool {
+		if count++; count > 40 {
+			began = cmp.Or(began, v.now)
+		}
+		return v.now.Sub(began) < d
+	}, r)
+}
+
+func byChance(random *rand.Rand, share float64, r *rejection) model {
+	return when(func(*visit) bool { return random.Float64() < share }, r)
+}
+
+func pages(which func(page int) bool, r *rejection) model {
+	return when(func(v *visit) bool { return v.page() >= 0 && which(v.page()) }, r)
+}
+
+func either(first, second model) model {
+	return func(v *visit) *rejection {
+		if r := first(v); r != nil {
+			return r
+		}
+		return second(v)
+	}
+}
+
+// cached serves a URL that has been served before without asking m.
+func cached(m model) model {
+	stored := map[string]bool{}
+	return func(v *visit) *rejection {
+		if stored[v.url] {
+			return nil
+		}
+		r := m(v)
+		stored[v.url] = r == nil
+		return r
+	}
+}

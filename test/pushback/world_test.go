@@ -1,0 +1,338 @@
+package pushback_test
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"net/netip"
+	"os"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/utils/clock"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/budget"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway"
+	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/authority"
+	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/server"
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
+)
+
+const apiToken, gatewayToken, vendorName = "token-of-the-default-principal", "token-of-the-gateways", "vendor"
+
+// setup is what a case can change.
+type setup struct {
+	model  model
+	random *rand.Rand
+	// None of the clients that fetch the pages retries.
+	pages, clients int
+	// roundTrip is to the site, which takes pageTime for a page. newExit is how long the pool takes to replace a member.
+	roundTrip, pageTime, newExit time.Duration
+	// members are those of the pool.
+	members, gateways int
+	// vendor adds a rotating proxy in the tier above the pool.
+	vendor bool
+	// parameters are added to the user name. With sessions, each client has its own.
+	parameters string
+	sessions   bool
+	cookies    bool
+	// manyHosts puts each page on a host of its own.
+	manyHosts bool
+}
+
+// between returns a whole number from low to high.
+func (s *setup) between(low, high int) int { return low + s.random.IntN(high-low+1) }
+
+// result is what a crawl has come to.
+type result struct {
+	setup
+	delivered, requests, rejected, vendorPages, vendorBytes int
+	// purchases has when each exit was bought.
+	purchases []time.Duration
+	took      time.Duration
+	// findings are the conclusions that the operator has at the end.
+	findings []string
+	// slowest is the longest time for one page.
+	slowest time.Duration
+}
+
+func (r *result) String() string {
+	return fmt.Sprintf("%d of %d pages in %.0f s, %d rejected, %d other requests, %d bought, %d through the vendor, %v (round trip %v, new exit %v)",
+		r.delivered, r.pages, r.took.Seconds(), r.rejected, r.requests-r.rejected-r.delivered, len(r.purchases), r.vendorPages, r.findings, r.roundTrip, r.newExit)
+}
+
+// check returns what is wrong with a result, or nil.
+type check func(*result) error
+
+// simulate judges the median of three crawls for each seed, because the seed does not fix the order of goroutines. prepare completes the
+// setup.
+func simulate(t *testing.T, prepare func(*setup) check) {
+	t.Helper()
+	seeds, _ := strconv.Atoi(os.Getenv("PUSHBACK_SEEDS"))
+	for seed := range cmp.Or(seeds, 2) {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			var misses []error
+			for range 3 {
+				s := newSetup(seed)
+				if err := crawlOnce(t, s, prepare(s)); err != nil {
+					misses = append(misses, err)
+				}
+			}
+			if len(misses) > 1 {
+				t.Error(errors.Join(misses...))
+			}
+		})
+	}
+}
+
+// newSetup gives odd seeds a distant site and slow new exits.
+func newSetup(seed int) *setup {
+	s := &setup{
+		random: rand.New(rand.NewPCG(uint64(seed), 1)), pages: 200, clients: 8, members: 4, gateways: 1,
+		roundTrip: 4 * time.Millisecond, pageTime: 40 * time.Millisecond, newExit: time.Second,
+	}
+	if seed%2 == 1 {
+		s.roundTrip = time.Duration(s.between(30, 300)) * time.Millisecond
+		s.newExit = 90 * time.Second
+	}
+	return s
+}
+
+func crawlOnce(t *testing.T, s *setup, judge check) (miss error) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, *s)
+		defer w.stop()
+		r := w.crawl()
+		t.Log(r)
+		if err := judge(r); err != nil {
+			miss = fmt.Errorf("%v: %w", r, err)
+			t.Log("missed:", err)
+		}
+	})
+	return miss
+}
+
+// world is an operator with a pool, its gateways, and the sites.
+type world struct {
+	*testing.T
+	setup
+	sites   *sites
+	fleet   *fleet.Store
+	ledger  *lease.Ledger
+	client  *client.Client
+	access  client.Access
+	replica []*gateway.Gateway
+	began   time.Time
+	next    atomic.Int64
+
+	running sync.WaitGroup
+	// stops end the parts, which is done in reverse order.
+	stops []func()
+
+	mu     sync.Mutex
+	result result
+}
+
+func (w *world) must(err error) {
+	w.Helper()
+	if err != nil {
+		w.Fatal(err)
+	}
+}
+
+func (w *world) background(f func(context.Context)) {
+	ctx, cancel := context.WithCancel(context.Background())
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		f(ctx)
+	}()
+	w.stops = append(w.stops, func() { cancel(); <-done })
+}
+
+func (w *world) stop() {
+	for i := len(w.stops) - 1; i >= 0; i-- {
+		w.stops[i]()
+	}
+	w.running.Wait()
+}
+
+func newWorld(t *testing.T, s setup) *world {
+	w := &world{T: t, setup: s, fleet: fleet.NewStore(), result: result{setup: s}}
+	w.sites = &sites{model: s.model, roundTrip: s.roundTrip, pageTime: s.pageTime, busy: map[string]int{}}
+	api := w.startOperator()
+	for i := range s.members {
+		w.addMember(i)
+	}
+	if s.vendor {
+		w.add(&fleet.Proxy{UID: vendorName, Tier: 1, Rotating: fleet.RotatingSpec(&v1alpha1.Rotating{Username: "{username}-id-{id}"})})
+	}
+	for range s.gateways {
+		g := gateway.New(gateway.Options{
+			API: "http://operator", Token: gatewayToken, DialTimeout: 15 * time.Second, MaxStale: time.Hour, MaxPerPrincipal: 1000, MaxSessions: 1000,
+			MaxConnections: 2000, Network: gateway.Network{Operator: api, Sites: w.sites},
+		})
+		w.background(g.Run)
+		w.replica = append(w.replica, g)
+	}
+	synctest.Wait()
+	w.began = time.Now()
+	w.background(w.replaceBanned)
+	return w
+}
+
+func (w *world) startOperator() http.RoundTripper {
+	holder, budgets := &site.Holder{}, &budget.Book{}
+	budgets.SetBudgets(nil)
+	budgets.Loaded()
+	var err error
+	w.ledger, err = lease.New(lease.Options{Fleet: w.fleet, Clock: clock.RealClock{}, Sites: holder.Index})
+	w.must(err)
+	w.background(func(ctx context.Context) { w.ledger.Start(ctx) })
+	certificate, key, err := authority.Generate(time.Now())
+	w.must(err)
+	ca, err := authority.Parse(certificate, key)
+	w.must(err)
+	api, err := server.New(server.Options{
+		BindAddress: "127.0.0.1:0", Token: apiToken, Fleet: w.fleet, Ledger: w.ledger, Clock: clock.RealClock{}, Sites: holder, Budgets: budgets,
+		Inspection: server.InspectionOptions{Authority: func() *authority.Authority { return ca }},
+		Gateway: server.GatewayOptions{
+			Token: gatewayToken, ExternalAllow: []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")},
+			Probe: func(types.NamespacedName) {}, Working: func(types.NamespacedName) {},
+		},
+	})
+	w.must(err)
+	transport := inMemory{api.Handler(), &w.running}
+	c, err := client.New(client.Options{BaseURL: "http://127.0.0.1", Token: apiToken, HTTPClient: &http.Client{Transport: transport}})
+	w.must(err)
+	w.stops = append(w.stops, func() { c.Close(context.Background()) })
+	w.client = c
+	w.access, err = c.Access(w.Context())
+	w.must(err)
+	return transport
+}
+
+func (w *world) add(p *fleet.Proxy) {
+	p.Key = types.NamespacedName{Namespace: "ns", Name: p.UID}
+	p.Mode = v1alpha1.ModeExternal
+	p.Provisioned = true
+	p.Endpoint = fleet.Endpoint{Scheme: "http", Host: p.UID + ".test", Port: 3128}
+	p.Credentials = &provider.Credentials{Username: p.UID, Password: "secret"}
+	subject := p.Subject()
+	w.fleet.Apply(p)
+	w.fleet.SetVerdict(p.Key, fleet.Verdict{Subject: subject, Health: fleet.Healthy})
+}
+
+func (w *world) addMember(n int) { w.add(&fleet.Proxy{UID: fmt.Sprint("member-", n), Pool: "pool"}) }
+
+// replaceBanned is a pool with afterBans: 1. A banned member stays until its successor is ready.
+func (w *world) replaceBanned(ctx context.Context) {
+	replaced := map[string]bool{}
+	var successors sync.WaitGroup
+	defer successors.Wait()
+	for sleep(ctx, 250*time.Millisecond) {
+		cooling, _ := w.ledger.Cooldowns(lease.CooldownQuery{Limit: 100, Keep: func(p *fleet.Proxy) bool { return p.Pool != "" }})
+		for _, c := range cooling {
+			if c.Result != lease.ResultBanned || replaced[c.Proxy.UID] {
+				continue
+			}
+			successor := w.members + len(replaced)
+			replaced[c.Proxy.UID] = true
+			w.notePurchase()
+			successors.Go(func() {
+				if sleep(ctx, w.newExit) {
+					w.addMember(successor)
+					w.fleet.Remove(c.Proxy.Key, c.Proxy.UID)
+				}
+			})
+		}
+	}
+}
+
+func (w *world) notePurchase() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.result.purchases = append(w.result.purchases, time.Since(w.began))
+}
+
+func (w *world) crawl() *result {
+	var clients sync.WaitGroup
+	for n := range w.clients {
+		clients.Go(func() {
+			for page := int(w.next.Add(1) - 1); page < w.pages && time.Since(w.began) < time.Hour; page = int(w.next.Add(1) - 1) {
+				began := time.Now()
+				w.note(w.fetch(n, page), time.Since(began))
+				sleep(w.Context(), time.Millisecond)
+			}
+		})
+	}
+	clients.Wait()
+	took := time.Since(w.began)
+	sleep(w.Context(), time.Second) // for the next report
+	status, err := w.client.SiteStatus(w.Context())
+	w.must(err)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.sites.mu.Lock()
+	defer w.sites.mu.Unlock()
+	r, s := w.result, w.sites
+	r.took = took
+	for _, f := range status.Findings {
+		r.findings = append(r.findings, f.Conclusion)
+	}
+	r.requests, r.rejected, r.vendorPages, r.vendorBytes = s.requests, s.rejected, s.vendorPages, s.vendorBytes
+	return &r
+}
+
+func (w *world) note(delivered bool, took time.Duration) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.result.slowest = max(w.result.slowest, took)
+	if delivered {
+		w.result.delivered++
+	}
+}
+
+// fetch reports whether the client has got the page.
+func (w *world) fetch(client, page int) bool {
+	user, host, path := w.access.Username+",inspect"+w.parameters, "shop.test", fmt.Sprint("/page/", page)
+	if w.sessions {
+		user += fmt.Sprint(",session=s", client)
+	}
+	if w.manyHosts {
+		host = fmt.Sprintf("shop-%d.test", page)
+	}
+	route, rejected := w.replica[client%w.gateways].Admit(user, w.access.Password.Reveal(), true)
+	if rejected != nil {
+		w.Error(rejected.Text)
+		return false
+	}
+	defer route.Close()
+	req := &message.Request{
+		Head:        message.Head{Method: http.MethodGet, Target: "http://" + host + path, Fields: []message.Field{{Name: "Host", Value: host, Kind: message.Host}}},
+		Destination: message.Destination{Host: host, Address: host + ":80"}, Authority: host, Path: path, Client: message.NoClient{},
+	}
+	if w.cookies {
+		req.Fields = append(req.Fields, message.Field{Name: "Cookie", Value: "id=1"})
+	}
+	resp, failed := route.RoundTrip(w.Context(), req)
+	if failed != nil {
+		return false
+	}
+	defer resp.Body.Close()
+	return resp.Status == http.StatusOK
+}
