@@ -303,8 +303,11 @@ func (s *Site) weighAmbiguous(e Exit, d *Diagnosis, now time.Time) Outcome {
 	x := s.exit(e.ID, now)
 	urls := max(len(x.streak.urls), len(s.history.trouble.urls))
 	known := now.Sub(s.signs.of(x.streak.sign).ban) < memory
-	if hasQuery(d.control.Path) || urls < proofBehindCache && !known {
+	switch {
+	case hasQuery(d.control.Path):
 		return Outcome{Verdict: Unknown, Unproven: true}
+	case urls < proofBehindCache && !known: // other requests can settle it while this one pauses
+		return Outcome{Verdict: Occasional, Unproven: true}
 	}
 	d.asFetched = false
 	return s.hold(e, d, now)

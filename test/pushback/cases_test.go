@@ -163,6 +163,15 @@ func patient(s *setup) { s.parameters += ",wait=300" }
 
 func TestABanLosesNoPageAndBuysOnlyWhatIsUsedUp(t *testing.T) { bans.run(t, patient) }
 
+// The first requests are refused before there is enough evidence to tell a cache from a site that rejects the control's parameter.
+func TestABanBehindACacheLosesNoPageOfASlowCrawl(t *testing.T) {
+	cases{"403": bans["403 behind a cache"]}.run(t, func(s *setup) {
+		patient(s)
+		s.clients = 3
+		s.members = 2
+	})
+}
+
 func TestCookiesChangeNothingAboutABan(t *testing.T) {
 	cases{"403": bans["403"]}.run(t, func(s *setup) {
 		patient(s)

@@ -3,6 +3,7 @@ package exits
 import (
 	"context"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
@@ -90,6 +91,9 @@ func (s *Search) Acquire(ctx context.Context, need Need) (*Try, *Refusal) {
 		if refusal == nil && t.paced() {
 			t, refusal = s.awaitTurn(ctx, t)
 		}
+		if refusal != nil && s.r.need.Wait == NoWait && s.reconsider() {
+			continue
+		}
 		if refusal != nil {
 			return nil, refusal
 		}
@@ -98,6 +102,24 @@ func (s *Search) Acquire(ctx context.Context, need Need) (*Try, *Refusal) {
 			return t, nil
 		}
 	}
+}
+
+// reconsider lets the request wait for an exit after all, if one that has refused it for an unknown reason has since turned out to be the
+// cause.
+func (s *Search) reconsider() bool {
+	r, m := &s.r, s.r.m
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	now := m.o.Clock.Now()
+	atFault := func(t *Try) bool {
+		return t.proxy.removed || !r.isOpen(t.exit, now) || m.view.cooldownFor(t.client, t.exit, t.host, now).Active()
+	}
+	if r.floor > 0 || r.lastResort || !slices.ContainsFunc(r.passed.unproven, atFault) {
+		return false
+	}
+	r.need.Wait = WaitForAny
+	r.passed.proxies = nil
+	return true
 }
 
 // mayProbe ends t if another request is testing its exit.
