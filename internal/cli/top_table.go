@@ -160,6 +160,9 @@ func (t topTable) summary() string {
 	if len(a.Rows) == 0 {
 		return "No requests" + scope + " have passed a gateway in the last 30 seconds."
 	}
+	if a.Total.Requests+a.Total.Bans+a.Total.BytesDown == 0 {
+		return "No request" + scope + " has ended in the last 30 seconds."
+	}
 	rows := counted(len(a.Rows)+a.Omitted, string(t.query.By), string(t.query.By)+"s")
 	if a.Omitted > 0 {
 		rows = fmt.Sprintf("The busiest %d of %s", len(a.Rows), rows)
