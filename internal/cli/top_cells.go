@@ -38,8 +38,8 @@ func rateText(perSecond float64) string {
 	return fmt.Sprintf("%.1f", perSecond)
 }
 
-func triesShareCell(i *client.InspectedActivity, share float64) string {
-	if i.Tries == 0 {
+func triesShareCell(r *client.ActivityRow, share float64) string {
+	if r.Inspected == nil || r.Inspected.Tries == 0 {
 		return ""
 	}
 	return diagnosis.Share(share)

@@ -49,8 +49,8 @@ func (t topTable) columns() []*topColumn {
 		{title: strings.ToUpper(string(t.query.By)), cell: t.keyCell, text: true},
 		{title: "PAGES/S", cell: rateCell},
 		{title: "FAILED", cell: func(r *client.ActivityRow) string { return strconv.FormatInt(r.Failures, 10) }},
-		{title: "BANNED", cell: inspected(func(i *client.InspectedActivity) string { return triesShareCell(i, diagnosis.BannedShare(i)) })},
-		{title: "LIMITED", cell: inspected(func(i *client.InspectedActivity) string { return triesShareCell(i, i.RateLimitedShare) })},
+		{title: "BANNED", cell: func(r *client.ActivityRow) string { return triesShareCell(r, diagnosis.SharesOf(r).Banned) }},
+		{title: "LIMITED", cell: func(r *client.ActivityRow) string { return triesShareCell(r, diagnosis.SharesOf(r).Limited) }},
 		{title: "TRIES", cell: inspected(triesCell)},
 		{title: "LATENCY", cell: inspected(latencyCell)},
 	}

@@ -11,7 +11,6 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/duration"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/diagnosis"
 	"github.com/egress-proxies/egress-proxies-operator/internal/money"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
@@ -39,7 +38,7 @@ func functions() template.FuncMap {
 			return fmt.Sprintf("%.2f", float64(r.Tries)/float64(max(1, r.Requests())))
 		},
 		"blockedShare": func(a *client.InspectedActivity) string {
-			return percent(diagnosis.BannedShare(a)+a.RateLimitedShare, 1)
+			return percent(a.BannedShare+a.RateLimitedShare, 1)
 		},
 		"result":  resultBadge,
 		"cause":   causeOf,

@@ -28,13 +28,13 @@ func (d describer) conclusion(f client.SiteFinding) string {
 	sign := note(f.Sign)
 	exits := "some exits"
 	if f.PausedExits > 0 {
-		exits = counted(f.PausedExits, "paused exit", "paused exits")
+		exits = counted(f.PausedExits, "exit", "exits")
 	}
 	switch gatewayapi.Conclusion(f.Conclusion) {
 	case gatewayapi.Down:
 		return "has been down for " + span(f.Seconds) + sign
 	case gatewayapi.Failing:
-		return "has kept failing through " + exits + " for " + span(f.Seconds) + sign
+		return "has kept failing through " + exits + " for " + span(f.Seconds) + sign + ", which the gateway pauses"
 	case gatewayapi.Testing:
 		return "has refused " + exits + " for " + span(f.Seconds) + sign + ", and the gateway tests whether that lasts"
 	case gatewayapi.Recovered:

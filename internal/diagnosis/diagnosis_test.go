@@ -86,7 +86,11 @@ func TestDescribe_SaysWhatTheGatewayHasConcluded(t *testing.T) {
 		{row: row{Findings: found("firewalls", "timeout"), Bans: 2}, want: " firewalls banned addresses (timeout); 2 bans"},
 		{row: row{Findings: found("bans", "999"), Bans: 2, Inspected: &inspected{OK: 80, BannedShare: 0.1}}, want: " bans an exit about every 40 pages (999); 2 bans"},
 		{row: row{Findings: append(found("errs", "500"), append(found("down", "502"), found("down", "502")...)...)}, want: " has been down for 40 s (502); fails for some URLs or at random (500)"},
-		{row: row{Findings: found("testing", "403")}, want: " has refused 2 paused exits for 40 s (403), and the gateway tests whether that lasts"},
+		{row: row{Findings: found("testing", "403")}, want: " has refused 2 exits for 40 s (403), and the gateway tests whether that lasts"},
+		{
+			row:  row{Requests: 1, Failures: 1, Groups: []client.GroupActivity{{Requests: 1}}, Rejections: []client.Rejection{{Sign: "no connection", Tries: 4}}},
+			want: " fails every request (no connection)",
+		},
 		{row: row{Findings: found("later", "")}, want: " has the finding later"},
 		{
 			row:  row{Findings: found("forbids", "403"), Inspected: &inspected{OK: 160, Banned: 40, Forbidden: 40}},
@@ -104,6 +108,27 @@ func TestDescribe_SaysWhatTheGatewayHasConcluded(t *testing.T) {
 		c.row.Key = "shop.example"
 		if got := Describe(&c.row, shorten); got.Sentence() != c.row.Key+c.want || got.Stalled != c.stalled {
 			t.Errorf("got  %q, %v\nwant %q, %v", got.Sentence(), got.Stalled, c.row.Key+c.want, c.stalled)
+		}
+	}
+}
+
+func TestSharesOf_CountsOnlyBansAsBanned(t *testing.T) {
+	for name, c := range map[string]struct {
+		conclusion string
+		forbidden  int64
+		want       Shares
+	}{
+		"a ban":                       {"bans", 0, Shares{Banned: 0.25}},
+		"a ban and forbidden URLs":    {"bans", 10, Shares{Banned: 0.05}},
+		"only forbidden URLs":         {"forbids", 10, Shares{}},
+		"a limit with a ban's status": {"limits", 0, Shares{Limited: 0.25}},
+	} {
+		row := client.ActivityRow{
+			Findings:  []client.SiteFinding{{Conclusion: c.conclusion}},
+			Inspected: &client.InspectedActivity{Tries: 100, BannedShare: 0.25, Forbidden: c.forbidden},
+		}
+		if got := SharesOf(&row); got != c.want {
+			t.Errorf("%s: got %+v, want %+v", name, got, c.want)
 		}
 	}
 }

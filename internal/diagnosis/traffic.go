@@ -2,7 +2,6 @@ package diagnosis
 
 import (
 	"fmt"
-	"math"
 	"slices"
 	"strings"
 
@@ -11,23 +10,21 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
-// BannedShare returns the share of the tries that were banned, without those of forbidden URLs. Gateways count only the requests for
-// such URLs, and send each of them twice.
-func BannedShare(i *client.InspectedActivity) float64 {
-	const triesPerForbiddenURL = 2
-	if i.Forbidden == 0 || i.Tries == 0 {
-		return i.BannedShare
-	}
-	banned := math.Round(i.BannedShare * float64(i.Tries))
-	return max(0, banned-triesPerForbiddenURL*float64(i.Forbidden)) / float64(i.Tries)
-}
-
 // rule names the rule behind the banned responses, unless a conclusion has its own sign.
 func (d describer) rule() string {
 	if len(d.row.Findings) > 0 {
 		return ""
 	}
 	return note(d.seen.Rule)
+}
+
+// deadHost is for a site whose requests all fail, before a gateway has a finding about it.
+func (d describer) deadHost() string {
+	row := d.row
+	if len(row.Findings) > 0 || len(row.Rejections) == 0 || row.Failures == 0 || row.Failures < row.Requests {
+		return ""
+	}
+	return "fails every request" + note(row.Rejections[0].Sign)
 }
 
 func (d describer) blockedGroups() string {
