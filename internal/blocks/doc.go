@@ -7,8 +7,8 @@
 // Is it the URL or the exit? A control request (control.go) goes through the same exit, for a URL that is known to work. If that is normal,
 // the URL or chance is to blame, and the exit stays in use.
 //
-// Is it brief or lasting? Otherwise the exit is paused and tested after growing pauses (hold.go). A normal test shows a limit, from which a
-// rate is learned (limit.go). A refusal that outlasts the tests is a ban, and so is a site that only this exit cannot reach.
+// Is it brief or lasting? Otherwise the exit is paused (pause.go) and tested after growing times (hold.go). A normal test shows a limit, from which a
+// rate is learned (limit.go). A refusal that outlasts the tests is a ban, and so is a site that only this exit cannot reach (ban.go).
 //
 // An exit that has never worked for the site is set aside instead. It is banned once its group gets a normal response, which shows that
 // another address helps. If too many are set aside first, the group is blocked, and only trials go through it (group.go).

@@ -3,87 +3,14 @@ package blocks
 import (
 	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
-	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
 
-// pauses follow each other while an exit is rejected. Some servers extend a block of ten seconds with each request, so one is longer.
-var pauses = [...]time.Duration{250 * time.Millisecond, time.Second, 4 * time.Second, 11 * time.Second}
-
 const (
-	longestPause = len(pauses) - 1
 	// lastingAfter is how long a refusal must last to be a ban, and trialAfter how long a site must be unreachable through every exit
 	// before one of them is replaced.
 	lastingAfter, trialAfter = 15 * time.Second, 30 * time.Second
-	// probeTime is how long other requests wait for the one that tests an exit after its pause.
-	probeTime = time.Second
-	// After a long pause, so many requests leave with gaps that halve down to shortestGap.
-	staggeredRequests, shortestGap = 3, 100 * time.Millisecond
-	// holdsPerGroup is after how many paused exits in a row the others of the group pause too, so that a large one does not go on
-	// sending to a site that is down.
-	holdsPerGroup = 4
-	// A banned exit is first tested after lastingAfter, and then after twice as long each time, up to slowestRetest.
-	slowestRetest = 2 * time.Minute
 )
-
-// pause keeps requests from an exit or a group.
-type pause struct {
-	// level counts the pauses since the last normal response, and until is when the last one ends.
-	level int
-	until time.Time
-	// probed is until when a request tests the exit, and shared until when another gateway has it paused.
-	probed, shared time.Time
-	// staggered counts the requests that must still leave one by one after it.
-	staggered int
-	// confirmed says that a control request has shown the exit to be the cause.
-	confirmed bool
-}
-
-func (p *pause) end() time.Time { return policy.Later(p.until, policy.Later(p.probed, p.shared)) }
-
-func (s *Site) pauseExit(id string, x *exitState, d time.Duration, now time.Time) {
-	if !x.pause.until.After(now) { // requests that are rejected together count once
-		x.pause.level++
-	}
-	x.pause.until = policy.Later(x.pause.until, now.Add(d))
-	x.pause.probed = time.Time{}
-	if s.held == nil {
-		s.held = map[string]*exitState{}
-	}
-	s.held[id] = x
-	s.table.troubled[s] = struct{}{}
-}
-
-// NeedsProbe reports whether a request through the exit with that ID and group must be passed to Probe before it is sent. s can be nil.
-func (s *Site) NeedsProbe(id, group string) bool {
-	if s == nil {
-		return false
-	}
-	g := s.groups[group]
-	return s.held[id] != nil || g != nil && g.pause.level > 0
-}
-
-// Probe lets one request at a time through an exit or a group whose pause is over. It reports false if another has been quicker.
-func (s *Site) Probe(e Exit, now time.Time) bool {
-	x, g := s.exit(e.ID, now), s.group(e.Group, now)
-	if x.pause.end().After(now) || g.pause.end().After(now) {
-		return false
-	}
-	for _, p := range [...]*pause{&x.pause, &g.pause} {
-		if p.level > 0 {
-			p.probed = now.Add(probeTime + s.history.slowest)
-		}
-	}
-	if p := &x.pause; p.level == 0 && p.staggered > 0 {
-		p.staggered--
-		p.probed = now.Add(shortestGap << p.staggered)
-		if p.staggered == 0 {
-			delete(s.held, e.ID)
-		}
-	}
-	return true
-}
 
 // hold acts on an exit that has been shown to be the cause.
 func (s *Site) hold(e Exit, d *Diagnosis, now time.Time) Outcome {
@@ -120,14 +47,6 @@ func (s *Site) hold(e Exit, d *Diagnosis, now time.Time) Outcome {
 	d.stage = testing
 	x.diagnosis = d
 	return Outcome{Verdict: Held, Next: d.step(Test)}
-}
-
-func (s *Site) holdGroup(g *groupState, now time.Time) {
-	g.holds++
-	g.heldAt = now
-	if p := &g.pause; g.holds >= holdsPerGroup && !p.until.After(now) {
-		*p = pause{level: p.level + 1, until: now.Add(pauses[min(p.level, longestPause)])}
-	}
 }
 
 // Retest begins the tests of an exit that was set aside, now that its group has worked. It returns nil if that is not necessary any more.
@@ -187,16 +106,15 @@ func (s *Site) weighTest(e Exit, d *Diagnosis, f Finding, now time.Time) Outcome
 		s.reject(x, f.Sign, now)
 		k.controls++
 	}
-	// A test proves a firewall only if it was sent after another exit had reached the site.
-	lasted, alone := now.Sub(k.since), s.history.reachedSince(k.since, now)
-	byChance := unreachable && k.since.Sub(s.signs.of(k.sign).chance) < chanceMemory // a few tests can all be unlucky then
-	// Some sites punish a client that has met their limit for a while.
-	penalty := k.sign.Outcome == site.Refused && k.since.Sub(s.history.toldToWait) < chanceMemory
+	lasted := now.Sub(k.since)
+	alone := s.history.reachedSince(k.since, now)
+	// The test must have been sent after the other exit had reached the site. A reset may be a block that each request extends.
+	firewalled := alone && f.Sent.After(s.history.outage.ended) && (rested || f.Sign != site.Reset)
 	switch {
-	case !conclusive || lasted < lastingAfter, (byChance || penalty) && lasted < 4*lastingAfter:
-	case f.Outcome == site.Refused && rested, f.Outcome == site.Unreachable && alone && f.Sent.After(s.history.outage.ended) && (rested || f.Sign != site.Reset):
+	case !conclusive || lasted < s.lastingTime(k):
+	case f.Outcome == site.Refused && rested, f.Outcome == site.Unreachable && firewalled:
 		return s.ban(e, d, now)
-	case f.Outcome == site.Unreachable && !alone && lasted >= trialAfter && e.Replaceable && x.worked && s.table.mayTry(s.key.Namespace, e.Group, now):
+	case f.Outcome == site.Unreachable && !alone && lasted >= trialAfter && s.mayTry(e, now):
 		o := s.banAndRetest(e, d, false, now)
 		o.Trial = true
 		return o
@@ -211,57 +129,15 @@ func (s *Site) weighTest(e Exit, d *Diagnosis, f Finding, now time.Time) Outcome
 	return Outcome{Next: next}
 }
 
-// ban follows the proof that the site shuts e out for long. Further exits with the same sign are banned without tests.
-func (s *Site) ban(e Exit, d *Diagnosis, now time.Time) Outcome {
-	x := s.exit(e.ID, now)
-	if sign := x.streak.sign; !sign.Final {
-		*s.signs.open(sign) = meaning{ban: now}
+// lastingTime returns how long k must last to be a ban.
+func (s *Site) lastingTime(k *streak) time.Duration {
+	// If connections fail at random, a few tests can all be unlucky. Some sites punish a client for a while that has met their limit.
+	byChance := k.sign.Outcome == site.Unreachable && k.since.Sub(s.signs.of(k.sign).chance) < chanceMemory
+	penalty := k.sign.Outcome == site.Refused && k.since.Sub(s.history.toldToWait) < chanceMemory
+	if byChance || penalty {
+		return 4 * lastingAfter
 	}
-	x.worked = x.worked || s.group(e.Group, now).worked && d.stage == testing // the group's success has shown that another address helps
-	limit := s.learnFromFirewall(&x.streak, now)
-	o := s.banAndRetest(e, d, true, now)
-	o.Limit = limit
-	return o
-}
-
-func (s *Site) banAndRetest(e Exit, d *Diagnosis, proven bool, now time.Time) Outcome {
-	x := s.exit(e.ID, now)
-	d.stage = banned
-	d.sign = x.streak.sign
-	d.since = x.streak.since
-	o := s.refuse(e, proven, now)
-	if len(o.Bans) > 0 && d.control.Source != None && !e.Disposable {
-		o.Next = d.afterBan(now)
-	}
-	return o
-}
-
-func (d *Diagnosis) afterBan(now time.Time) Step {
-	next := d.step(TestAfterBan)
-	next.At = now.Add(min(lastingAfter<<min(d.level, 8), slowestRetest))
-	d.level++
-	return next
-}
-
-// Postpone returns the step that follows a TestAfterBan which no request has waited for.
-func (d *Diagnosis) Postpone(now time.Time) Step {
-	d.level--
-	return d.afterBan(now)
-}
-
-func (s *Site) weighAfterBan(e Exit, d *Diagnosis, f Finding, now time.Time) Outcome {
-	if !f.Normal() || f.Static && !s.guardsStatic && d.sign.Outcome == site.Refused {
-		return Outcome{Next: d.afterBan(now)}
-	}
-	x := s.exit(e.ID, now)
-	x.excluded = time.Time{}
-	s.signs.open(d.sign).ban = time.Time{} // waiting has helped after all
-	if d.sign.Outcome == site.Unreachable {
-		s.history.cameBack = now
-	}
-	o := s.Normal(e, Response{Static: f.Static, Sent: f.Sent}, now)
-	o.Lift = true
-	return o
+	return lastingAfter
 }
 
 // release follows a normal response to a request that was sent after the exit's streak began.
@@ -290,30 +166,5 @@ func (s *Site) release(e Exit, x *exitState, o *Outcome, now time.Time) {
 	}
 }
 
-// ShareUntil pauses the exit with that ID until then, because another gateway tests it.
-func (s *Site) ShareUntil(id string, until, now time.Time) {
-	x := s.exit(id, now)
-	x.pause.shared = until
-	if until.After(now) && !x.suspected() {
-		x.diagnosis = nil
-		x.pause.until = time.Time{}
-	}
-}
-
-// IsShared reports whether another gateway tests the exit with that ID. s can be nil.
-func (s *Site) IsShared(id string, now time.Time) bool {
-	return s != nil && s.exits[id] != nil && s.exits[id].pause.shared.After(now)
-}
-
 // cannotConnect reports whether a try with that sign has probably not got as far as the server.
 func cannotConnect(sign site.Sign) bool { return sign == site.NoConnection || sign == site.Timeout }
-
-// mayTry reports whether a pool may replace an exit to tell a firewall from an outage, and counts that.
-func (t *Table) mayTry(namespace, group string, now time.Time) bool {
-	key := Key{namespace, group}
-	if now.Sub(t.trials[key]) < gatewayapi.TrialInterval {
-		return false
-	}
-	t.trials[key] = now
-	return true
-}
