@@ -89,6 +89,8 @@ func (s *Site) findings(now time.Time) (all []gatewayapi.Finding) {
 		}
 	}
 	switch t := &s.history.trouble; {
+	case first == nil && !s.DownSince().IsZero() && now.Sub(t.since) >= pauses[1] && now.Sub(s.seen) < noteMemory:
+		add(gatewayapi.Down, t.held, t.since, 0) // nothing has shown that it is back
 	case first == nil:
 	case first.sign.Outcome == site.Refused:
 		add(gatewayapi.Testing, first.sign, first.since, exits)
@@ -130,7 +132,7 @@ func (t *Table) Report(r *gatewayapi.Report, shared bool, now time.Time) {
 				r.Pauses = append(r.Pauses, gatewayapi.Pause{Namespace: s.key.Namespace, Site: s.key.Site, Exit: id})
 			}
 		}
-		if !busy && len(s.notes) == 0 {
+		if !busy && len(found) == 0 && len(s.notes) == 0 {
 			delete(t.troubled, s)
 		}
 	}

@@ -1,6 +1,7 @@
 package blocks
 
 import (
+	"cmp"
 	"math/bits"
 	"time"
 
@@ -23,6 +24,8 @@ const (
 type history struct {
 	// reached is when the last request was sent that has got a normal response. It is zero if the site has never given one.
 	reached time.Time
+	// first is when the first such request was sent.
+	first time.Time
 	// cameBack is when an exit last reached the site again after several tries that could not.
 	cameBack time.Time
 	// steady is like reached, for an exit that had been reaching the site for lastingAfter.
@@ -55,6 +58,7 @@ type period struct{ began, ended time.Time }
 
 func (s *Site) noteNormal(r Response, now time.Time) {
 	h := &s.history
+	h.first = cmp.Or(h.first, r.Sent)
 	h.reached = policy.Later(h.reached, r.Sent)
 	h.slowest = max(h.slowest-h.slowest/16, now.Sub(r.Sent))
 	h.accepted.add(now)

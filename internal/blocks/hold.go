@@ -78,11 +78,14 @@ func (s *Site) Abandon(e Exit, d *Diagnosis) {
 	}
 }
 
-// hastenTests follows the first normal response after trouble. It has either ended, or is now known to be about some exits only.
+// hastenTests follows the first normal response after trouble. It has either ended, or is now known to be about some exits only. Each
+// exit gets one early test, because the failures of a single one also count as trouble.
 func (s *Site) hastenTests(now time.Time) {
 	for _, x := range s.held {
-		if soon := now.Add(pauses[0]); (x.streak.sign.Outcome == site.Failed || cannotConnect(x.streak.sign)) && x.pause.until.After(soon) {
-			x.pause.until = soon
+		p, sign := &x.pause, x.streak.sign
+		if soon := now.Add(pauses[0]); (sign.Outcome == site.Failed || cannotConnect(sign)) && p.until.After(soon) && !p.hastened {
+			p.until = soon
+			p.hastened = true
 		}
 	}
 }

@@ -139,6 +139,7 @@ func (s *Site) Recovered(m Met, group string, now time.Time) *Limit {
 		}
 		return s.learned(m.Sign, l, now)
 	case h.duringOutage(l.At), m.Exit.Group != group:
+	case l.At.Before(h.first): // the site had accepted nothing that could have exceeded a limit
 	case (m.Verdict == Held || cannotConnect(m.Sign)) && !x.works(now): // it may yet turn out to be banned
 	case m.Verdict == Presumed:
 		s.signs.open(m.Sign).limit = now

@@ -31,6 +31,8 @@ type pause struct {
 	staggered int
 	// confirmed says that a control request has shown the exit to be the cause.
 	confirmed bool
+	// hastened says that one of the pauses has been cut short.
+	hastened bool
 }
 
 func (p *pause) end() time.Time { return policy.Later(p.until, policy.Later(p.probed, p.shared)) }

@@ -56,7 +56,7 @@ func TestDescribe_TellsTheCausesApart(t *testing.T) {
 		{row{Groups: groups{own}, Pacing: []client.PacedTarget{{Total: "20/s", PerExit: "9/2s"}}}, "paced at a stated 20/s in total and a stated 9/2s per exit"},
 		{row{Groups: groups{own}, Pacing: []client.PacedTarget{{LearnedPerExit: "4/s"}}}, "paced at a learned 4/s per exit"},
 		{row{Groups: groups{own}, Pacing: []client.PacedTarget{{PerExit: "9/2s", LearnedPerExit: "43/s"}}}, "paced at a stated 9/2s per exit"},
-		{row{Failures: 300}, "300 requests got no proxy (epx requests --result failed says why)"},
+		{row{Failures: 300}, "300 requests failed before a try (epx requests --result failed says why)"},
 	} {
 		c.row.Requests = max(c.row.Requests, 300)
 		if got := Describe(&c.row, shorten).Summary(); got != c.want {

@@ -199,5 +199,5 @@ func (d describer) unserved() string {
 	if unserved <= 0 || len(d.row.Groups) >= mostListed {
 		return ""
 	}
-	return counted(unserved, "request", "requests") + " got no proxy (epx requests --result failed says why)"
+	return counted(unserved, "request", "requests") + " failed before a try (epx requests --result failed says why)"
 }

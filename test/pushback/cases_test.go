@@ -315,6 +315,35 @@ func TestASiteThatHasDiedHoldsTheCrawlerOnceAndBuysOneExit(t *testing.T) {
 	}
 }
 
+func TestAnExitThatKeepsFailingGetsFewRequests(t *testing.T) {
+	cases{"502": func(s *setup) bounds {
+		s.clients = 1
+		s.pageTime = 100 * time.Millisecond
+		s.model = when(func(v *visit) bool { return v.address == "member-1" && v.page() != 1 }, status(502))
+		return bounds{rejected: 60} // a request and its controls every 11 seconds
+	}}.run(t, unchanged)
+}
+
+func TestAnOutageIsNamedAlthoughNoRequestWaits(t *testing.T) {
+	simulate(t, func(s *setup) check {
+		s.parameters = ",wait=3"
+		s.afterwards = 20 * time.Second
+		s.model = outage(time.Hour, status(503))
+		return says("down")
+	})
+}
+
+func TestAnOutageAtTheStartTeachesNoRate(t *testing.T) {
+	simulate(t, func(s *setup) check {
+		began := time.Time{}
+		s.model = when(func(v *visit) bool {
+			began = cmp.Or(began, v.now)
+			return v.now.Sub(began) < 5*time.Second
+		}, status(503))
+		return says()
+	})
+}
+
 func TestDeadHostsFailQuickly(t *testing.T) {
 	simulate(t, func(s *setup) check {
 		s.manyHosts = true
@@ -396,14 +425,18 @@ func TestTheOperatorLearnsWhatTheSiteDoes(t *testing.T) {
 			simulate(t, func(s *setup) check {
 				s.pages = 300
 				s.model = m()
-				return func(r *result) error {
-					// The last exit may not have been diagnosed yet.
-					if settled := slices.DeleteFunc(r.findings, func(f string) bool { return f == "failing" }); !slices.Equal(settled, []string{want}) {
-						return errors.New("want only the finding " + want)
-					}
-					return nil
-				}
+				return says(want)
 			})
 		})
+	}
+}
+
+func says(want ...string) check {
+	return func(r *result) error {
+		// The last exit may not have been diagnosed yet.
+		if settled := slices.DeleteFunc(r.findings, func(f string) bool { return f == "failing" }); !slices.Equal(settled, want) {
+			return fmt.Errorf("want the findings %v", want)
+		}
+		return nil
 	}
 }

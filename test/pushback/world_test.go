@@ -50,6 +50,8 @@ type setup struct {
 	parameters string
 	sessions   bool
 	cookies    bool
+	// afterwards is the time between the crawl and the look at the findings.
+	afterwards time.Duration
 	// manyHosts puts each page on a host of its own.
 	manyHosts bool
 }
@@ -282,7 +284,7 @@ func (w *world) crawl() *result {
 	}
 	clients.Wait()
 	took := time.Since(w.began)
-	sleep(w.Context(), time.Second) // for the next report
+	sleep(w.Context(), w.afterwards+time.Second) // for the next report
 	status, err := w.client.SiteStatus(w.Context())
 	w.must(err)
 	w.mu.Lock()
