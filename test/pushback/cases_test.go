@@ -11,6 +11,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
 // bounds are what a crawl must keep to. A zero time is not checked.
@@ -389,9 +391,7 @@ func TestAJailForFiveRejectionsLosesNoPage(t *testing.T) {
 }
 
 func TestDeadHostsLeaveTheMemoryFlat(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it takes several seconds")
-	}
+	tier.Full(t, "it takes many seconds")
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, setup{model: always(refused), manyHosts: true, clients: 500, members: 4, gateways: 1, roundTrip: time.Millisecond})
 		defer w.stop()

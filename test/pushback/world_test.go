@@ -88,7 +88,7 @@ func simulate(t *testing.T, prepare func(*setup) check) {
 	for seed := range cmp.Or(seeds, 2) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			var misses []error
-			for range 3 {
+			for crawls := 0; crawls < 2 || crawls == 2 && len(misses) == 1; crawls++ { // two that agree settle it
 				s := newSetup(seed)
 				if err := crawlOnce(t, s, prepare(s)); err != nil {
 					misses = append(misses, err)
