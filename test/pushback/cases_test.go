@@ -58,7 +58,7 @@ func bucketWith(burst int, r *rejection) func(*setup) bounds {
 	return func(s *setup) bounds {
 		rate := float64(s.between(2, 10))
 		s.model = bucket(rate, float64(s.between(burst/2, burst)), r)
-		return bounds{rejected: 100, took: s.atRate(4 * rate)} // some rates are lower than those of the benchmark, which allows 80
+		return bounds{rejected: 80, took: s.atRate(4 * rate)}
 	}
 }
 
@@ -386,7 +386,7 @@ func TestASiteThatMisbehavesCostsBoundedTriesAndNoExit(t *testing.T) {
 func TestAJailForFiveRejectionsLosesNoPage(t *testing.T) {
 	cases{"503": func(s *setup) bounds {
 		s.model = jail(5, bucket(2, 5, status(503)))
-		return bounds{rejected: 200, bought: 16}
+		return bounds{rejected: 200, bought: 12}
 	}}.run(t, patient)
 }
 
