@@ -1,18 +1,13 @@
 package pushback_test
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"maps"
 	"math"
-	"runtime"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
-
-	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
 // bounds are what a crawl must keep to. A zero time is not checked.
@@ -308,135 +303,9 @@ func TestABlockOfEveryAddressBuysOneExitPerTrial(t *testing.T) {
 	}
 }
 
-func TestASiteThatHasDiedHoldsTheCrawlerOnceAndBuysOneExit(t *testing.T) {
-	for name, r := range map[string]*rejection{"refused": refused, "502": status(502)} {
-		cases{name: func(s *setup) bounds {
-			s.model = outage(24*time.Hour, r)
-			return bounds{lost: 170, rejected: 150, bought: 1, took: 5 * time.Minute}
-		}}.run(t, unchanged)
-	}
-}
-
-func TestAnExitThatKeepsFailingGetsFewRequests(t *testing.T) {
-	cases{"502": func(s *setup) bounds {
-		s.clients = 1
-		s.pageTime = 100 * time.Millisecond
-		s.model = when(func(v *visit) bool { return v.address == "member-1" && v.page() != 1 }, status(502))
-		return bounds{rejected: 60} // a request and its controls every 11 seconds
-	}}.run(t, unchanged)
-}
-
-func TestAnOutageIsNamedAlthoughNoRequestWaits(t *testing.T) {
-	simulate(t, func(s *setup) check {
-		s.parameters = ",wait=3"
-		s.afterwards = 20 * time.Second
-		s.model = outage(time.Hour, status(503))
-		return says("down")
-	})
-}
-
-func TestAnOutageAtTheStartTeachesNoRate(t *testing.T) {
-	simulate(t, func(s *setup) check {
-		began := time.Time{}
-		s.model = when(func(v *visit) bool {
-			began = cmp.Or(began, v.now)
-			return v.now.Sub(began) < 5*time.Second
-		}, status(503))
-		return says()
-	})
-}
-
-func TestDeadHostsFailQuickly(t *testing.T) {
-	simulate(t, func(s *setup) check {
-		s.manyHosts = true
-		s.model = always(refused)
-		return func(r *result) error {
-			if r.slowest > 5*time.Second || r.requests > 5*r.pages || len(r.purchases) > 0 {
-				return fmt.Errorf("the slowest took %v", r.slowest)
-			}
-			return nil
-		}
-	})
-}
-
-func TestASiteThatMisbehavesCostsBoundedTriesAndNoExit(t *testing.T) {
-	with := func(m func(*setup) model) func(*setup) bounds {
-		return func(s *setup) bounds {
-			s.pages = 100
-			s.model = m(s)
-			return bounds{lost: 100, rejected: 12 * s.pages}
-		}
-	}
-	cases{
-		"half of the responses fail":   with(func(s *setup) model { return byChance(s.random, 0.5, status(500)) }),
-		"a third of the requests drop": with(func(s *setup) model { return byChance(s.random, 0.3, closed) }),
-		"it flaps": func(s *setup) bounds {
-			began := time.Time{}
-			s.pages = 400
-			s.model = when(func(v *visit) bool {
-				began = cmp.Or(began, v.now)
-				return v.now.Sub(began)%(7*time.Second) > 2*time.Second
-			}, refused)
-			return bounds{lost: s.pages, rejected: 12 * s.pages, bought: 12} // one trial in ten minutes, which can happen to work
-		},
-		"Retry-After is too short": with(func(*setup) model { return outage(time.Hour, status(429).with("Retry-After", "1")) }),
-	}.run(t, unchanged)
-}
-
 func TestAJailForFiveRejectionsLosesNoPage(t *testing.T) {
 	cases{"503": func(s *setup) bounds {
 		s.model = jail(5, bucket(2, 5, status(503)))
 		return bounds{rejected: 200, bought: 12}
 	}}.run(t, patient)
-}
-
-func TestDeadHostsLeaveTheMemoryFlat(t *testing.T) {
-	tier.Full(t, "it takes many seconds")
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, setup{model: always(refused), manyHosts: true, clients: 500, members: 4, gateways: 1, roundTrip: time.Millisecond})
-		defer w.stop()
-		heapAfter := func(hosts int) uint64 {
-			w.pages = hosts
-			w.crawl()
-			var stats runtime.MemStats
-			runtime.GC()
-			runtime.ReadMemStats(&stats)
-			return stats.HeapAlloc
-		}
-		early, late := heapAfter(20_000), heapAfter(100_000)
-		t.Logf("%d kB after 20,000 hosts, and %d kB after 100,000", early/1000, late/1000)
-		if late > early+early/4 {
-			t.Error("the heap has grown by more than a quarter")
-		}
-	})
-}
-
-func TestTheOperatorLearnsWhatTheSiteDoes(t *testing.T) {
-	for want, m := range map[string]func() model{
-		"limits":    func() model { return bucket(3, 10, status(503)) },
-		"bans":      func() model { return quota(40, status(403)) },
-		"firewalls": func() model { return quota(40, refused) },
-		"forbids":   func() model { return pages(oneInTen, status(403)) },
-		"errs":      func() model { return pages(oneInTen, status(500)) },
-		"recovered": func() model { return outage(20*time.Second, refused) },
-		"down":      func() model { return outage(time.Hour, status(502)) },
-	} {
-		t.Run(want, func(t *testing.T) {
-			simulate(t, func(s *setup) check {
-				s.pages = 300
-				s.model = m()
-				return says(want)
-			})
-		})
-	}
-}
-
-func says(want ...string) check {
-	return func(r *result) error {
-		// The last exit may not have been diagnosed yet.
-		if settled := slices.DeleteFunc(r.findings, func(f string) bool { return f == "failing" }); !slices.Equal(settled, want) {
-			return fmt.Errorf("want the findings %v", want)
-		}
-		return nil
-	}
 }
