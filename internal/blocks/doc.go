@@ -1,5 +1,5 @@
 // Package blocks draws conclusions from how a site treats inspected requests. It does no I/O and is given the time, so that it can be
-// simulated. Nothing in it is safe for concurrent use.
+// simulated. Nothing in it is safe for concurrent use. The responses that count as blocks are listed in package site (builtin.go).
 //
 // A status is only a hint: the same 403 can be a ban, a rate limit or a forbidden URL. A ban can make a pool buy an address, so a Diagnosis
 // (diagnosis.go) asks two questions about a try that was not normal.
