@@ -11,7 +11,7 @@
 //  3. If the site holds exits back, a survey of them (survey.go) says what to wait for.
 //  4. Otherwise the operator is asked for a lease (ask.go), so that all replicas agree on sessions and caps.
 //
-// A request for a paced site then waits for its turn (turn.go). candidates.go says which proxies suit a request at all.
+// A request for a paced site is then queued (turn.go). candidates.go says which proxies suit a request at all.
 //
 // One mutex guards all of this, because a choice reads the view, the leases and the evidence together. Only methods of Manager, Search,
 // Try and Check take it. The other types are its parts, and expect it to be held.
