@@ -66,7 +66,7 @@ func (a *app) statusCommand() *cobra.Command {
 		Long: `Show capacity, traffic and what needs attention.
 
 A site needs attention if its crawl stands still, if a request has waited ten
-seconds for more than its turn, or if it blocks a whole pool or list. It also does
+seconds for anything but pacing, or if it blocks a whole pool or list. It also does
 if at least ten of its inspected requests in the last five to ten minutes, and a
 fifth of them, ended blocked. So does a vendor whose account is exhausted, and a
 budget that is at least 80% spent or cannot limit all that it should.
