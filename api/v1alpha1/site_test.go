@@ -67,6 +67,8 @@ func TestSite_RejectsBadValuesWithTheFieldName(t *testing.T) {
 		{`controlPath: "/ HTTP/1.1\r\nHost: other"`, "controlPath", "percent-encode"},
 		{`controlPath: "/\n"`, "controlPath", "percent-encode"},
 		{`controlPath: "/#top"`, "controlPath", "no #"},
+		{`repeatablePosts: [graphql]`, "repeatablePosts[0]", "must begin with /"},
+		{`repeatablePosts: [/search, ""]`, "repeatablePosts[1]", "must begin with /"},
 		{rule(``), "rules[0].match", "at least 1"},
 		{rule(`status: []`), "rules[0].match.status", "at least 1"},
 		{rule(`status: [403, 4030]`), "rules[0].match.status[1]", "less than or equal to 999"},

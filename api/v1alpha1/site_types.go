@@ -75,6 +75,12 @@ type SiteSpec struct {
 	// +kubebuilder:validation:XValidation:rule="self.matches('^/[!-~]*$') && !self.contains('#')",message="controlPath must begin with / and have no # in it; percent-encode spaces and characters outside ASCII"
 	// +optional
 	ControlPath string `json:"controlPath,omitempty"`
+	// repeatablePosts lists how the paths of POSTs begin that only read, such as /graphql or /search. The gateway retries those like
+	// a GET, if the body has at most 1 MiB. Every other POST reaches the site once.
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=32
+	// +optional
+	RepeatablePosts []PathPrefix `json:"repeatablePosts,omitempty"`
 	// passthrough makes the gateway relay TLS to these hosts unchanged, even if the client asks for inspection. Use it for clients
 	// that pin certificates, and for sites that block the gateway's handshake.
 	// +optional
@@ -90,6 +96,11 @@ type SiteSpec struct {
 	// +optional
 	MaxTier *int32 `json:"maxTier,omitempty"`
 }
+
+// PathPrefix is how a request's path and query begin, as the client has sent them.
+// +kubebuilder:validation:MaxLength=1024
+// +kubebuilder:validation:XValidation:rule="self.matches('^/[!-~]*$')",message="must begin with /; percent-encode spaces and characters outside ASCII"
+type PathPrefix string
 
 // SiteRateLimit has the highest rates at which a site gets requests.
 type SiteRateLimit struct {

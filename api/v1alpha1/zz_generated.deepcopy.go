@@ -1433,6 +1433,11 @@ func (in *SiteSpec) DeepCopyInto(out *SiteSpec) {
 		*out = new(int32)
 		**out = **in
 	}
+	if in.RepeatablePosts != nil {
+		in, out := &in.RepeatablePosts, &out.RepeatablePosts
+		*out = make([]PathPrefix, len(*in))
+		copy(*out, *in)
+	}
 	out.RateLimit = in.RateLimit
 	if in.MaxTier != nil {
 		in, out := &in.MaxTier, &out.MaxTier

@@ -10,10 +10,11 @@ import (
 func siteLifecycle(u *user) {
 	u.epx("create", "site", "books.example", "--forbidden-path", "/account/", "--banned-text", `id="captcha", a`, "--banned-header", "Location: /verify",
 		"--rate-limited-status", "420,503", "--cooldown", "30m", "--max-tries", "2", "--control-path", "/", "--rate", "20/s", "--rate-per-exit", "7/2s",
-		"--max-tier", "0")
+		"--max-tier", "0", "--repeat-posts", "/graphql", "--repeat-posts", "/s?a,b")
 	var sites []struct{ Spec any }
 	u.decode(&sites, "get", "sites", "books.example")
-	const want = "[{map[controlPath:/ cooldown:30m0s hosts:[books.example] maxTier:0 maxTries:2 rateLimit:map[perExit:7/2s total:20/s] rules:[" +
+	const want = "[{map[controlPath:/ cooldown:30m0s hosts:[books.example] maxTier:0 maxTries:2 rateLimit:map[perExit:7/2s total:20/s] " +
+		"repeatablePosts:[/graphql /s?a,b] rules:[" +
 		`map[match:map[pathPrefix:/account/ status:[403]] result:ok] map[match:map[bodyContains:id="captcha", a] result:banned] ` +
 		"map[match:map[header:map[contains:/verify name:Location]] result:banned] map[match:map[status:[420 503]] result:rate_limited]]]}]"
 	if got := fmt.Sprint(sites); got != want {

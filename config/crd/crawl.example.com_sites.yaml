@@ -151,6 +151,22 @@ spec:
                         or 7/2s, with at most 999999 requests in at most 999 units
                       rule: self.matches('^([1-9][0-9]{0,5})/([1-9][0-9]{0,2})?([smh])$')
                 type: object
+              repeatablePosts:
+                description: |-
+                  repeatablePosts lists how the paths of POSTs begin that only read, such as /graphql or /search. The gateway retries those like
+                  a GET, if the body has at most 1 MiB. Every other POST reaches the site once.
+                items:
+                  description: PathPrefix is how a request's path and query begin,
+                    as the client has sent them.
+                  maxLength: 1024
+                  type: string
+                  x-kubernetes-validations:
+                  - message: must begin with /; percent-encode spaces and characters
+                      outside ASCII
+                    rule: self.matches('^/[!-~]*$')
+                maxItems: 32
+                type: array
+                x-kubernetes-list-type: atomic
               rules:
                 description: rules classify the responses to inspected requests. The
                   first rule that matches decides, and the built-in rules follow.

@@ -70,6 +70,10 @@ The rates hold across all gateways. An uninspected tunnel counts as one request.
 	f.DurationVar(&s.cooldown, "cooldown", 0, "how long a banned exit is not used for the site (default: the operator's --cooldown-window)")
 	f.Int32Var(&s.maxTries, "max-tries", site.DefaultMaxTries, "maximum `NUMBER` of tries for a request; 1 turns retries and control requests off")
 	f.StringVar(&s.spec.ControlPath, "control-path", "", "`PATH` of a page that shows whether an exit is banned (default: one that was fetched recently)")
+	f.Func("repeat-posts", "path `PREFIX` of POSTs that only read and may be sent again, such as /graphql; can be repeated", func(prefix string) error {
+		s.spec.RepeatablePosts = append(s.spec.RepeatablePosts, v1alpha1.PathPrefix(prefix))
+		return nil
+	})
 	f.BoolVar(&s.spec.Passthrough, "passthrough", false, "never inspect TLS connections to the site")
 	f.Func("rate", "highest `RATE` of requests through all exits together, such as 20/s, 30/m, 100/h or 7/2s", setRate(&s.spec.RateLimit.Total))
 	f.Func("rate-per-exit", "highest `RATE` of requests through each exit", setRate(&s.spec.RateLimit.PerExit))

@@ -36,6 +36,8 @@ type Spec struct {
 	RateLimit   RateLimit `json:"rateLimit,omitzero"`
 	// BarredTiers are those above the Site's maxTier.
 	BarredTiers policy.Tiers `json:"barredTiers,omitzero"`
+	// RepeatablePosts are prefixes of a path with its query.
+	RepeatablePosts []string `json:"repeatablePosts,omitempty"`
 }
 
 // Cooldown returns how long a ban lasts, or 0 for the operator's default.

@@ -18,6 +18,9 @@ func Spec(s *v1alpha1.Site) *site.Spec {
 	for _, rule := range s.Spec.Rules {
 		spec.Rules = append(spec.Rules, site.Rule{Match: matchOf(rule.Match), Result: site.Result(rule.Result)})
 	}
+	for _, prefix := range s.Spec.RepeatablePosts {
+		spec.RepeatablePosts = append(spec.RepeatablePosts, string(prefix))
+	}
 	if s.Spec.Cooldown != nil {
 		spec.CooldownSeconds = int64(s.Spec.Cooldown.Round(time.Second) / time.Second)
 	}
