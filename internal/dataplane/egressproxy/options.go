@@ -43,7 +43,7 @@ func parse(args []string, stderr io.Writer) (*options, error) {
 	fs.StringVar(&o.stateFile, "state-file", "", "`file` to keep locked while running; the proxy exits when it is deleted")
 	fs.IntVar(&o.readyFD, "ready-fd", -1, "inherited pipe or socket `descriptor` (3 or more) to report \"ready\" or \"error: …\" on")
 	fs.DurationVar(&o.grace, "shutdown-grace", 10*time.Second, "how long running requests and tunnels may take to finish, 0 to 10m")
-	fs.IntVar(&o.limits.MaxHeaderBytes, "max-header-bytes", forwardproxy.DefaultMaxHeaderBytes, "maximum size of a request header in bytes, 8192 to 1048576")
+	fs.IntVar(&o.limits.MaxHeaderBytes, "max-header-bytes", 32<<10, "maximum size of a request header in bytes, 8192 to 1048576")
 	fs.DurationVar(&o.limits.HeaderTimeout, "header-timeout", forwardproxy.DefaultHeaderTimeout, "time limit for receiving a request header, 50ms to 5m")
 	fs.DurationVar(&o.limits.IdleTimeout, "idle-timeout", forwardproxy.DefaultIdleTimeout, "close connections that are idle for this long, 50ms to 24h")
 	fs.DurationVar(&o.limits.DialTimeout, "dial-timeout", forwardproxy.DefaultDialTimeout, "time limit for resolving and connecting to a destination, 50ms to 5m")

@@ -26,7 +26,7 @@ type AuthorizeFunc func(username, password string, ok bool) bool
 
 // Defaults of the limits in [Config].
 const (
-	DefaultMaxHeaderBytes = 32 << 10
+	DefaultMaxHeaderBytes = 64 << 10
 	DefaultHeaderTimeout  = 10 * time.Second
 	DefaultIdleTimeout    = 60 * time.Second
 	DefaultDialTimeout    = 10 * time.Second

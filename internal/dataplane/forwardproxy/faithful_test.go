@@ -66,14 +66,39 @@ func TestForward_HTTP10ClientGetsNoInterimResponseAndNoChunks(t *testing.T) {
 
 func TestForward_UnparsableResponseIsAProtocolError(t *testing.T) {
 	for _, response := range []string{
-		"SSH-2.0-x\r\n", "HTTP/1.1 20 OK\r\n\r\n", "HTTP/1.1 200 OK\r\nX: a\rb\r\n\r\n",
-		"HTTP/1.1 200 OK\r\nContent-Length: 5\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n",
+		"SSH-2.0-x\r\n", "HTTP/1.1 20 OK\r\n\r\n", "HTTP/1.1 2000 OK\r\n\r\n", "HTTP/1.1 200 OK\r\nX: a\x00b\r\n\r\n",
+		"HTTP/1.1 200 OK\r\nContent-Length: 5, 6\r\n\r\nhello!",
 	} {
 		client, origin := exchangeWith(t, Config{}, "GET", "\r\n")
 		origin.send(response)
 		if resp, _ := client.answer("GET"); resp.StatusCode != http.StatusBadGateway || !strings.HasSuffix(resp.Header.Get("Proxy-Status"), "error=http_protocol_error") {
 			t.Errorf("%q: got %s, %v", response, resp.Status, resp.Header)
 		}
+	}
+}
+
+func TestForward_AResponseWithUnclearFramingGetsOneLengthAndEndsItsConnection(t *testing.T) {
+	const chunks, chunked = "\r\n2\r\nok\r\n0\r\n\r\n", "Transfer-Encoding: chunked\r\n"
+	const length = "Content-Length: 2\r\n\r\nok"
+	for response, want := range map[string]string{
+		"1.1 200 OK\r\nContent-Length: 50\r\n" + chunked + chunks:                          chunked + chunks,
+		"1.1 200 OK\r\n" + chunked + "Content-Length: 1\r\nContent-Length: 2\r\n" + chunks: chunked + chunks,
+		"1.1 200 OK\r\n" + chunked + chunked + chunks:                                      chunked + chunks,
+		"1.1 200 OK\r\nTransfer-Encoding: chunked, identity\r\n" + chunks:                  chunked + chunks,
+		"1.1 200 OK\r\nTransfer-Encoding : chunked\r\n" + chunks:                           chunked + chunks,
+		"1.0 200 OK\r\nConnection: keep-alive\r\n" + chunked + chunks:                      chunked + chunks,
+		"1.1 200 OK\r\nTransfer-Encoding: gzip\r\n" + chunked + chunks:                     "Transfer-Encoding: gzip, chunked\r\n" + chunks,
+		"1.1 200 OK\r\nTransfer-Encoding: identity\r\n" + length:                           length,
+		"1.1 200 OK\r\nContent-Length: none\r\n" + length:                                  length,
+		"1.1 200 OK\r\nContent-Length : 2\r\n\r\nok":                                       length,
+		"1.1 200 OK\r\nX: a\rContent-Length: 50\r\n" + length:                              "X: a Content-Length: 50\r\n" + length,
+	} {
+		t.Run(response, func(t *testing.T) {
+			client, origin := exchangeWith(t, Config{}, "GET", "\r\n")
+			origin.send("HTTP/" + response)
+			client.expect("HTTP/1.1 200 OK\r\n" + want)
+			origin.expectClosed()
+		})
 	}
 }
 

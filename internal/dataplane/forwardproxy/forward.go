@@ -19,11 +19,6 @@ func (x *exchange) forward() next {
 	if host := x.request.Find("Host"); host != nil && host.Value != t.authority && !t.sameAs(host.Value) {
 		host.SetValue(t.authority)
 	}
-	return x.forwardTo(t)
-}
-
-// forwardTo passes the request to the route, and its response to the client.
-func (x *exchange) forwardTo(t target) next {
 	x.rec.destination = t.Address
 	if x.request.Method == http.MethodTrace { // its response would expose header fields such as cookies to scripts
 		return x.refuse(traceDenied)
@@ -31,6 +26,12 @@ func (x *exchange) forwardTo(t target) next {
 	if lastHop(&x.request.Head) {
 		return x.answerOptions()
 	}
+	return x.forwardTo(t)
+}
+
+// forwardTo passes the request to the route, and its response to the client.
+func (x *exchange) forwardTo(t target) next {
+	x.rec.destination = t.Address
 	x.outgoing = message.Request{Head: x.request.Head, Destination: t.Destination, Authority: t.authority, Path: t.path, Body: x.requestBody()}
 	if !x.request.HTTP10 {
 		x.outgoing.Inform = x.inform

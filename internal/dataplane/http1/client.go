@@ -118,14 +118,15 @@ type call struct {
 
 var calls = sync.Pool{New: func() any { return new(call) }}
 
-// send writes the head. A body in memory goes out with it, and any other is streamed while the response is read, because a site may
+// send writes the head. A small body in memory goes out with it, and any other is streamed while the response is read, because a site may
 // respond before it has read the body.
 func (c *call) send() *RoundTripError {
 	req, w := c.request, &c.writer
 	*w = Writer{Conn: c.hop.Conn, Out: appendRequest(w.Out[:0], req, &c.hop), Chunked: req.Length == message.Chunked}
 	var err error
 	buffer, inMemory := req.Body.(*message.Buffer)
-	if inMemory {
+	atOnce := inMemory && len(buffer.Content) <= wire.BufferSize
+	if atOnce {
 		err = buffer.Stream(w)
 	} else {
 		err = w.Flush()
@@ -135,7 +136,7 @@ func (c *call) send() *RoundTripError {
 		return &RoundTripError{Err: err, Progress: NotSent}
 	case err != nil:
 		return &RoundTripError{Err: err, Progress: Sent}
-	case req.Body != nil && !inMemory:
+	case req.Body != nil && !atOnce:
 		c.uploaded = make(chan error, 1)
 		go upload(req.Body, w, c.uploaded)
 	}

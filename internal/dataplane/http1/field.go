@@ -6,8 +6,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 )
 
-// maxFields bounds the fields of one head or trailer.
-const maxFields = 1024
+// maxFields bounds the fields of one head or trailer. Browsers bound only the size of a response's head, so a site may send more.
+const maxFields, maxSiteFields = 1024, 8192
 
 var kinds = [...]struct {
 	name string
@@ -30,15 +30,24 @@ const (
 	dropInvalid
 )
 
-// parseFields appends the fields in text, up to the first empty line.
-func parseFields(fields []message.Field, text string, t tolerance) ([]message.Field, error) {
+// parseFields appends the fields in text, up to the first empty line. It sets Close if it had to repair a field that decides where the
+// message ends.
+func (h *Head) parseFields(text string, t tolerance) error {
+	most := maxFields
+	if t == dropInvalid {
+		most = maxSiteFields
+	}
 	for {
 		var line string
 		if line, text = cutLine(text); line == "" {
-			return fields, nil
+			return nil
 		}
 		line, rest, folded := unfold(line, text)
 		text = rest
+		if t == dropInvalid && strings.IndexByte(line, '\r') >= 0 {
+			line = withoutReturns(line)
+			h.Close = true
+		}
 		name, value, found := strings.Cut(line, ":")
 		f := message.Field{Line: line, Name: trim(name), Value: trim(value)}
 		for _, known := range &kinds {
@@ -47,20 +56,27 @@ func parseFields(fields []message.Field, text string, t tolerance) ([]message.Fi
 			}
 		}
 		padded, invalid := f.Name != name, !found || !isToken(f.Name)
+		oddFraming := f.Kind == message.Framing && (padded || folded || invalid)
+		h.Close = h.Close || oddFraming
 		switch {
-		case len(fields) == maxFields:
-			return fields, ErrTooLarge
-		case f.Kind == message.Framing && (padded || folded || invalid):
-			return fields, ErrFraming
+		case len(h.Fields) == most:
+			return ErrTooLarge
+		case oddFraming && t != dropInvalid:
+			return ErrFraming
 		case !safe(line), t == rejectInvalid && (padded || invalid), t == rejectColonless && !found:
-			return fields, ErrMalformed
+			return ErrMalformed
 		case invalid:
 			continue
 		case padded: // a proxy must remove the white space from a response (RFC 9112, section 5.1)
 			f.SetValue(f.Value)
 		}
-		fields = append(fields, f)
+		h.Fields = append(h.Fields, f)
 	}
+}
+
+// withoutReturns replaces bare carriage returns, at which some clients would end the line (RFC 9112, section 2.2).
+func withoutReturns(line string) string {
+	return strings.ReplaceAll(strings.TrimRight(line, "\r"), "\r", " ")
 }
 
 // unfold joins line with the continuation lines at the start of text.

@@ -10,10 +10,10 @@ import (
 // maxConnectionOptions bounds the names in Connection fields, each of which is compared with every field.
 const maxConnectionOptions = 64
 
-// interpret sets Length and Close from the fields, and marks those that Connection names as hop-by-hop.
-func (h *Head) interpret(request bool) error {
+// interpretRequest sets Length and Close from the fields.
+func (h *Head) interpretRequest() error {
 	h.Length = message.UntilClose
-	hosts, options, keepAlive := 0, 0, false
+	hosts := 0
 	for i := range h.Fields {
 		switch f := &h.Fields[i]; f.Kind {
 		case message.Host:
@@ -22,25 +22,35 @@ func (h *Head) interpret(request bool) error {
 			if err := h.frame(f); err != nil {
 				return err
 			}
-		case message.Connection:
-			for option := range strings.SplitSeq(f.Value, ",") {
-				options++
-				if options > maxConnectionOptions {
-					return ErrTooLarge
-				}
-				option = trim(option)
-				h.Close = h.Close || strings.EqualFold(option, "close")
-				keepAlive = keepAlive || strings.EqualFold(option, "keep-alive")
-				h.markHopByHop(option)
-			}
 		default:
 		}
 	}
-	if request && hosts > 1 {
+	if hosts > 1 {
 		return ErrMalformed
 	}
-	if request && h.Length == message.UntilClose {
+	if h.Length == message.UntilClose {
 		h.Length = 0
+	}
+	return h.interpretConnection()
+}
+
+// interpretConnection sets Close if the sender asks for it, and marks the fields that Connection names as hop-by-hop.
+func (h *Head) interpretConnection() error {
+	options, keepAlive := 0, false
+	for i := range h.Fields {
+		if h.Fields[i].Kind != message.Connection {
+			continue
+		}
+		for option := range strings.SplitSeq(h.Fields[i].Value, ",") {
+			options++
+			if options > maxConnectionOptions {
+				return ErrTooLarge
+			}
+			option = trim(option)
+			h.Close = h.Close || strings.EqualFold(option, "close")
+			keepAlive = keepAlive || strings.EqualFold(option, "keep-alive")
+			h.markHopByHop(option)
+		}
 	}
 	h.Close = h.Close || h.HTTP10 && !keepAlive
 	return nil
@@ -87,7 +97,7 @@ func hasValue(f *message.Field, token string) bool {
 }
 
 func (h *Head) interpretResponse(method string) error {
-	if err := h.interpret(false); err != nil {
+	if err := h.frameResponse(); err != nil {
 		return err
 	}
 	if method == "HEAD" || h.Status < 200 || h.Status == 204 || h.Status == 304 {
@@ -96,5 +106,64 @@ func (h *Head) interpretResponse(method string) error {
 		h.Length = 0
 	}
 	h.Close = h.Close || h.Length == message.UntilClose
+	return h.interpretConnection()
+}
+
+// frameResponse sets Length, and leaves at most one field of the kind Framing. Chunks win over a length (RFC 9112, section 6.3), and
+// values that mean nothing are dropped. Only lengths that differ are an error, as in browsers.
+func (h *Head) frameResponse() error {
+	h.Length = message.UntilClose
+	for i := range h.Fields {
+		if f := &h.Fields[i]; f.Kind == message.Framing && f.Is("Transfer-Encoding") && f.Lists("chunked") {
+			h.frameByChunks(f)
+			return nil
+		}
+	}
+	for i := range h.Fields {
+		switch f := &h.Fields[i]; {
+		case f.Kind != message.Framing:
+		case f.Is("Content-Length") && isLength(f.Value):
+			if err := h.frame(f); err != nil {
+				return err
+			}
+		default:
+			f.Kind = message.HopByHop
+			h.Close = true
+		}
+	}
 	return nil
+}
+
+// frameByChunks makes coding the only framing field of a response.
+func (h *Head) frameByChunks(coding *message.Field) {
+	h.Length = message.Chunked
+	h.Close = h.Close || h.HTTP10
+	compressed := false
+	for i := range h.Fields {
+		f := &h.Fields[i]
+		if f.Kind != message.Framing {
+			continue
+		}
+		compressed = compressed || f.Is("Transfer-Encoding") && f.Lists("gzip")
+		if f != coding {
+			f.Kind = message.HopByHop
+			h.Close = true
+		}
+	}
+	switch {
+	case compressed: // the client must still undo that
+		coding.SetValue("gzip, chunked")
+	case hasValue(coding, "chunked"):
+		return
+	default:
+		coding.SetValue("chunked")
+	}
+	h.Close = true
+}
+
+// isLength reports whether value begins with a length.
+func isLength(value string) bool {
+	first, _, _ := strings.Cut(value, ",")
+	_, err := strconv.ParseUint(trim(first), 10, 62)
+	return err == nil
 }

@@ -58,6 +58,7 @@ func FuzzForward(f *testing.F) {
 	for _, rest := range []string{
 		"\r\n", "Content-Length: 2, 2\r\ncontent-length: 02\r\n\r\nabGET", "A: b\n c\nD : e\n\n", "Connection: a, Content-Length\r\nA: 1\r\nContent-Length: 1\r\n\r\nx",
 		"Transfer-Encoding: chunked\r\n\r\n1;a=\"b\"\r\nx\r\n0\r\nA: b\r\nContent-Length: 1\r\n\r\nGET", "Transfer-Encoding: chunked\r\nContent-Length: 1\r\n\r\n0\r\n\r\n",
+		"Transfer-Encoding : gzip,chunked\r\nContent-Length: x\r\r\n\r\n1\r\nx\r\n0\r\n", "Transfer-Encoding: identity\r\nA: b\rContent-Length: 2\r\nContent-Length:\r\n 1\r\n\r\nxy",
 	} {
 		f.Add("POST http://a/ HTTP/1.1\r\n"+rest, true)
 		f.Add("HTTP/1.1 200 OK\r\n"+rest, false)
@@ -70,6 +71,10 @@ func FuzzForward(f *testing.F) {
 		}
 		if err != nil {
 			return
+		}
+		head, _, _ := strings.Cut(strings.ToLower(out), "\r\n\r\n")
+		if strings.Count(head, "\ncontent-length:")+strings.Count(head, "\ntransfer-encoding:") > 1 || strings.Count(head, "\r") != strings.Count(head, "\r\n") {
+			t.Fatalf("forwarded %q, which two programs could read differently", out)
 		}
 		r := bufio.NewReader(strings.NewReader(out))
 		var body io.Reader

@@ -2,12 +2,14 @@
 // and it rejects request targets such as /sale-50%-off.
 //
 // The parser accepts what is unambiguous, such as bare line feeds and folded lines, and writes it out in the standard form. It
-// rejects every message whose length two programs could read differently.
+// rejects every request whose length two programs could read differently. Such a response is read as browsers read it, is passed on with
+// one clear length, and is the last on its connection.
 package http1
 
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"strconv"
 	"strings"
 
@@ -20,6 +22,8 @@ var (
 	ErrMalformed = errors.New("the message is not valid HTTP/1.1")
 	ErrFraming   = errors.New("the length of the message is invalid or ambiguous")
 	ErrTooLarge  = errors.New("the header is too large")
+	// ErrNoStatusLine is an ErrMalformed for data that does not even begin like a response.
+	ErrNoStatusLine = fmt.Errorf("%w", ErrMalformed)
 )
 
 // Head is the head of an HTTP/1 message. It can be reused for the next message.
@@ -44,28 +48,31 @@ func (h *Head) ReadRequest(c *wire.Conn, limit int) error {
 	if !h.parseRequestLine(line) {
 		return ErrMalformed
 	}
-	if h.Fields, err = parseFields(h.Fields, rest, rejectInvalid); err != nil {
+	if err := h.parseFields(rest, rejectInvalid); err != nil {
 		return err
 	}
-	return h.interpret(true)
+	return h.interpretRequest()
 }
 
 // ReadResponse reads the head of one response, which can be an interim one, to a request with the given method.
 func (h *Head) ReadResponse(c *wire.Conn, method string, limit int) error {
 	text, err := readHead(c, limit, plausibleResponse)
+	if errors.Is(err, ErrMalformed) {
+		return ErrNoStatusLine
+	}
 	if err != nil {
 		return err
 	}
 	line, rest := cutLine(strings.TrimLeft(text, "\r\n"))
 	*h = Head{Head: message.Head{Fields: h.Fields[:0]}, Size: len(text)}
 	if !h.parseStatusLine(line) {
-		return ErrMalformed
+		return ErrNoStatusLine
 	}
 	t := dropInvalid
 	if method == "CONNECT" {
 		t = rejectColonless
 	}
-	if h.Fields, err = parseFields(h.Fields, rest, t); err != nil {
+	if err := h.parseFields(rest, t); err != nil {
 		return err
 	}
 	if method == "CONNECT" && h.Status/100 == 2 {
@@ -154,10 +161,13 @@ func (h *Head) parseRequestLine(line string) bool {
 
 func (h *Head) parseStatusLine(line string) bool {
 	version, rest, _ := strings.Cut(line, " ")
-	code, reason, _ := strings.Cut(strings.TrimLeft(rest, " "), " ")
+	rest = strings.TrimLeft(rest, " ")
+	reason := strings.TrimLeft(rest, "0123456789") // IIS sends codes such as 403.6
+	code := rest[:len(rest)-len(reason)]
 	status, err := strconv.Atoi(code)
-	h.Status, h.Reason = status, reason
-	return err == nil && len(code) == 3 && status >= 100 && safe(reason) && h.parseVersion(version)
+	h.Status = status
+	h.Reason = withoutReturns(strings.TrimPrefix(reason, " "))
+	return err == nil && len(code) == 3 && status >= 100 && safe(h.Reason) && h.parseVersion(version)
 }
 
 func (h *Head) parseVersion(version string) bool {

@@ -28,7 +28,7 @@ func Peek(c *wire.Conn, length int64, limit int, deadline time.Time) message.Pre
 		switch {
 		case err == nil:
 			continue
-		case errors.Is(err, io.EOF) && length == message.UntilClose:
+		case errors.Is(err, io.EOF) && (length == message.UntilClose || scan.expect == trailerField):
 			scan.Complete = true
 		case errors.Is(err, io.EOF):
 			scan.Err = io.ErrUnexpectedEOF

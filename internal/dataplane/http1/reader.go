@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	maxLine    = 8 << 10
+	maxLine    = 16 << 10
 	maxTrailer = 32 << 10
 )
 
@@ -152,21 +152,26 @@ func (r *Reader) chunks() (trailer []message.Field, _ error) {
 	}
 }
 
+// trailer reads what follows the last chunk. A site may close the connection instead, and its content is still complete (RFC 9112, section 8).
 func (r *Reader) trailer() ([]message.Field, error) {
+	t := dropInvalid
+	if r.Strict {
+		t = rejectInvalid
+	}
 	var text strings.Builder
 	for {
 		line, err := r.line()
 		switch {
-		case err != nil:
+		case err != nil && (r.Strict || !errors.Is(err, io.ErrUnexpectedEOF)):
 			return nil, err
 		case text.Len()+len(line) > maxTrailer:
 			return nil, ErrTooLarge
 		case line != "":
 			text.WriteString(line + "\n")
-		case r.Strict:
-			return parseFields(nil, text.String(), rejectInvalid)
 		default:
-			return parseFields(nil, text.String(), dropInvalid)
+			var trailer Head
+			err := trailer.parseFields(text.String(), t)
+			return trailer.Fields, err
 		}
 	}
 }
