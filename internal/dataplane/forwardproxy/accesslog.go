@@ -35,13 +35,14 @@ func (c *conn) answered(status int, f *message.Failure) {
 
 func (c *conn) logRequest() {
 	r, cfg := &c.rec, &c.server.cfg
-	open := r.open
+	open, method := r.open, r.method
 	r.open = false
+	r.method = "" // it is a part of the request's head, which an idle connection would keep in memory
 	if !open || !cfg.Log.V(1).Enabled() {
 		return
 	}
 	values := []any{
-		"method", r.method, "destination", r.destination, "status", r.status,
+		"method", method, "destination", r.destination, "status", r.status,
 		"bytesUp", r.up.Load(), "bytesDown", r.down.Load(), "duration", cfg.Clock.Since(r.start).String(),
 	}
 	if r.failure != nil {

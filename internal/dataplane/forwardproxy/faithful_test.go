@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -179,6 +180,27 @@ func TestServer_RejectsAnotherProtocolWithoutWaiting(t *testing.T) {
 		if resp, _ := client.answer("GET"); resp.StatusCode != http.StatusBadRequest {
 			t.Errorf("%q: got %s", greeting, resp.Status)
 		}
+	}
+}
+
+func TestServer_AnIdleConnectionDoesNotKeepItsLastRequestInMemory(t *testing.T) {
+	const connections, size = 100, 60_000
+	heap := func() int64 {
+		var stats runtime.MemStats
+		runtime.GC()
+		runtime.GC() // a sync.Pool keeps its items for one cycle
+		runtime.ReadMemStats(&stats)
+		return int64(stats.HeapAlloc)
+	}
+	_, address := startProxy(t, Config{})
+	before := heap()
+	for range connections {
+		client := dialPeer(t, address)
+		client.send("OPTIONS http://a.example/ HTTP/1.1\r\nMax-Forwards: 0\r\nCookie: " + strings.Repeat("a", size) + "\r\n\r\n")
+		client.expect("HTTP/1.1 200 OK\r\n")
+	}
+	if each := (heap() - before) / connections; each > size/3 {
+		t.Errorf("each idle connection takes %d bytes", each)
 	}
 }
 
