@@ -27,6 +27,7 @@ var (
 const (
 	socksVersion, authVersion                        = 5, 1
 	methodNone, methodPassword, methodRejected       = 0, 2, 0xff
+	replyGeneralFailure                              = 1
 	commandConnect                                   = 1
 	addressIPv4, addressName, addressIPv6      uint8 = 1, 3, 4
 )

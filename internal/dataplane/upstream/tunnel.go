@@ -42,6 +42,11 @@ func (e *RefusedError) Error() string {
 	return fmt.Sprintf("the proxy responded with status %d", e.Status)
 }
 
+// Vague reports whether the proxy has not said that it has tried to reach the site. Proxies with too many connections send 403, 503 and more.
+func (e *RefusedError) Vague() bool {
+	return e.Status != http.StatusBadGateway && e.Status != http.StatusGatewayTimeout || *e == socksReplies[replyGeneralFailure]
+}
+
 // Tunnel asks the proxy on c for a tunnel to address, which is host:port. It blocks until the proxy responds or c's deadline
 // passes. Afterwards, c is the tunnel. fields are further header fields for CONNECT, each with its line break.
 //

@@ -100,32 +100,6 @@ func (p *Pool[K]) evictLocked() {
 	p.set(oldestKey, slices.Delete(oldest, 0, 1))
 }
 
-// Drop closes the connections of the keys for which which is true.
-func (p *Pool[K]) Drop(which func(key K) bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for key := range p.idle {
-		if which(key) {
-			p.dropLocked(key)
-		}
-	}
-}
-
-// DropKey closes the connections of one key.
-func (p *Pool[K]) DropKey(key K) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.dropLocked(key)
-}
-
-func (p *Pool[K]) dropLocked(key K) {
-	for _, c := range p.idle[key] {
-		c.conn.Cut()
-	}
-	p.count -= len(p.idle[key])
-	delete(p.idle, key)
-}
-
 // sweep closes the connections that would expire before the next sweep.
 func (p *Pool[K]) sweep() {
 	p.mu.Lock()

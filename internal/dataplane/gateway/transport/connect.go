@@ -13,14 +13,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 )
 
-// connect returns the connection for req, which the user of a has been given.
+// connect returns a new connection for req, which the user of a has been given.
 func (t *Transport) connect(ctx context.Context, req *message.Request, a *Attempt, viaTunnel bool) (*wire.Conn, error) {
-	if a.Reuse && !req.IsTunnel() {
-		if conn := t.idle.get(a.key); conn != nil {
-			a.reused = true
-			return conn, a.attach(conn)
-		}
-	}
 	conn, deadline, err := t.open(ctx, a, req.Address, viaTunnel)
 	if err == nil && req.Inside == message.TLSTunnel {
 		conn, err = t.secure(conn, req.ServerName, deadline)

@@ -23,6 +23,8 @@ type Fault struct {
 	// Status is set for TunnelRefused, and Vendor for Explained.
 	Status int
 	Vendor *proxyspec.VendorError
+	// vague says that a proxy has refused a tunnel without pointing at the site.
+	vague bool
 }
 
 // Cause is what has gone wrong.
@@ -87,8 +89,11 @@ func (a *Attempt) fault(err error) *Fault {
 	case isRefused:
 		f.Cause = TunnelRefused
 		f.Status = refused.Status
+		f.vague = refused.Vague()
 	case wire.IsTimeout(err):
 		f.Cause = TimedOut
+	case a.reused && errors.Is(err, http1.ErrNoStatusLine): // the rest of an earlier response that was longer than it said
+		f.Cause = Closed
 	case http1.IsGarbled(err):
 		f.Cause = Garbled
 	}

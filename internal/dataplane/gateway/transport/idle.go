@@ -3,13 +3,21 @@ package transport
 import (
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
 	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 )
 
-// maxKeysPerExit bounds the kinds of idle connection that are closed with their exit. Further ones expire by themselves.
-const maxKeysPerExit = 8
+const (
+	// idleTime is shorter than the time after which most proxies close an idle connection.
+	idleTime = 30 * time.Second
+	// maxIdle bounds the weight of all idle connections.
+	maxIdle = 4096
+	// Vendors limit the connections of an account. A broad crawl never uses most of its connections again, so those that have carried only
+	// one request have a lower bound.
+	maxIdlePerProxy, maxUsedOncePerProxy = 256, 64
+)
 
 // idleKey is equal for requests that may share a connection.
 type idleKey struct {
@@ -33,48 +41,203 @@ func keyOf(req *message.Request, r *Route, viaTunnel bool) idleKey {
 
 func (k *idleKey) private() bool { return k.owner != Owner{} }
 
+// weight counts a connection for inspected requests twice, because it has up to 64 KiB of TLS buffers.
+func (k *idleKey) weight() int {
+	if k.private() {
+		return 2
+	}
+	return 1
+}
+
+type idleConn struct {
+	key      idleKey
+	conn     *wire.Conn
+	expires  time.Time
+	usedOnce bool
+}
+
+// idleList has the idle connections through one proxy, the oldest first.
+type idleList struct {
+	conns    []idleConn
+	usedOnce int
+}
+
 // idleConnections wait for their next request.
 type idleConnections struct {
-	// Those with an owner take more memory, and have their own limit.
-	shared, private *wire.Pool[idleKey]
-
-	mu sync.Mutex
-	// byExit has the keys of each exit of a rotating proxy.
-	byExit map[string][]idleKey
+	mu      sync.Mutex
+	byProxy map[string]*idleList
+	// proxyOfExit has the exits of rotating proxies that have had an idle connection.
+	proxyOfExit map[string]string
+	weight      int
+	// timer is nil while no sweep is due.
+	timer  *time.Timer
+	closed bool
 }
 
 func newIdleConnections() *idleConnections {
-	return &idleConnections{
-		shared:  wire.NewPool[idleKey](maxIdle, maxIdlePerKey, idleTime),
-		private: wire.NewPool[idleKey](maxIdleToSites, maxIdlePerKey, idleTime),
-		byExit:  map[string][]idleKey{},
+	return &idleConnections{byProxy: map[string]*idleList{}, proxyOfExit: map[string]string{}}
+}
+
+// get returns a connection that its peer has not closed, or nil.
+func (c *idleConnections) get(key *idleKey) *wire.Conn {
+	for {
+		conn := c.takeNewest(key)
+		if conn == nil || conn.Quiet() {
+			return conn
+		}
+		conn.Cut()
 	}
 }
 
-func (c *idleConnections) poolOf(key idleKey) *wire.Pool[idleKey] {
-	if key.private() {
-		return c.private
-	}
-	return c.shared
-}
-
-func (c *idleConnections) get(key idleKey) *wire.Conn { return c.poolOf(key).Get(key) }
-
-func (c *idleConnections) put(key idleKey, conn *wire.Conn) {
-	c.poolOf(key).Put(key, conn)
-	if key.exit == "" {
-		return
-	}
+func (c *idleConnections) takeNewest(key *idleKey) *wire.Conn {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if keys := c.byExit[key.exit]; len(keys) < maxKeysPerExit && !slices.Contains(keys, key) {
-		c.byExit[key.exit] = append(keys, key)
+	list := c.byProxy[key.proxyID]
+	if list == nil {
+		return nil
+	}
+	for i := len(list.conns) - 1; i >= 0; i-- {
+		if list.conns[i].key == *key {
+			return c.removeLocked(list, i)
+		}
+	}
+	return nil
+}
+
+// put keeps conn, in place of an old connection if there are too many.
+func (c *idleConnections) put(key *idleKey, conn *wire.Conn, usedOnce bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.closed {
+		conn.Cut()
+		return
+	}
+	list := c.byProxy[key.proxyID]
+	if list == nil {
+		list = &idleList{}
+		c.byProxy[key.proxyID] = list
+	}
+	if key.exit != "" {
+		c.proxyOfExit[key.exit] = key.proxyID
+	}
+	list.conns = append(list.conns, idleConn{key: *key, conn: conn, expires: wire.Deadline(idleTime), usedOnce: usedOnce})
+	c.weight += key.weight()
+	if usedOnce {
+		list.usedOnce++
+	}
+	c.trimLocked(list)
+	if c.timer == nil {
+		c.timer = time.AfterFunc(idleTime/4, c.sweep)
 	}
 }
 
+// trimLocked restores the bounds after list has grown.
+func (c *idleConnections) trimLocked(list *idleList) {
+	if list.usedOnce > maxUsedOncePerProxy {
+		c.removeLocked(list, slices.IndexFunc(list.conns, func(idle idleConn) bool { return idle.usedOnce })).Cut()
+	}
+	if len(list.conns) > maxIdlePerProxy {
+		c.removeLocked(list, 0).Cut()
+	}
+	for c.weight > maxIdle {
+		c.removeLocked(c.oldListLocked(), 0).Cut()
+	}
+}
+
+// oldListLocked returns the list with the oldest connection among a few, which the map chooses at random.
+func (c *idleConnections) oldListLocked() (oldest *idleList) {
+	left := 8
+	for _, list := range c.byProxy {
+		if len(list.conns) == 0 {
+			continue
+		}
+		if oldest == nil || list.conns[0].expires.Before(oldest.conns[0].expires) {
+			oldest = list
+		}
+		left--
+		if left == 0 {
+			break
+		}
+	}
+	return oldest
+}
+
+func (c *idleConnections) removeLocked(list *idleList, i int) *wire.Conn {
+	idle := list.conns[i]
+	list.conns = slices.Delete(list.conns, i, i+1)
+	c.weight -= idle.key.weight()
+	if idle.usedOnce {
+		list.usedOnce--
+	}
+	return idle.conn
+}
+
+// has reports whether a proxy has an idle connection.
+func (c *idleConnections) has(proxyID string) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	list := c.byProxy[proxyID]
+	return list != nil && len(list.conns) > 0
+}
+
+// closeOldest closes up to n connections through a proxy, and reports whether there was one that the proxy had not closed itself.
+func (c *idleConnections) closeOldest(proxyID string, n int) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	list, closed := c.byProxy[proxyID], 0
+	for list != nil && len(list.conns) > 0 && closed < n {
+		conn := c.removeLocked(list, 0)
+		if !conn.PeerClosed() {
+			closed++
+		}
+		conn.Cut()
+	}
+	return closed > 0
+}
+
+// dropLocked closes the connections through a proxy for which which is true.
+func (c *idleConnections) dropLocked(proxyID string, which func(*idleConn) bool) {
+	list := c.byProxy[proxyID]
+	if list == nil {
+		return
+	}
+	for i := len(list.conns) - 1; i >= 0; i-- {
+		if which(&list.conns[i]) {
+			c.removeLocked(list, i).Cut()
+		}
+	}
+	if len(list.conns) == 0 {
+		delete(c.byProxy, proxyID)
+	}
+}
+
+// sweep closes the connections that would expire before the next sweep.
+func (c *idleConnections) sweep() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	next := wire.Deadline(idleTime / 4)
+	for proxyID := range c.byProxy {
+		c.dropLocked(proxyID, func(idle *idleConn) bool { return idle.expires.Before(next) })
+	}
+	c.timer = nil
+	if c.weight > 0 {
+		c.timer = time.AfterFunc(idleTime/4, c.sweep)
+	}
+}
+
+func everyConn(*idleConn) bool { return true }
+
+// close closes all connections, and those that are put later.
 func (c *idleConnections) close() {
-	c.shared.Close()
-	c.private.Close()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.closed = true
+	for proxyID := range c.byProxy {
+		c.dropLocked(proxyID, everyConn)
+	}
+	if c.timer != nil {
+		c.timer.Stop()
+	}
 }
 
 // DropExit closes the idle connections through an exit of a rotating proxy. It must be called for each exit that is not used any more.
@@ -82,18 +245,18 @@ func (t *Transport) DropExit(name string) {
 	c := t.idle
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, key := range c.byExit[name] {
-		c.poolOf(key).DropKey(key)
-	}
-	delete(c.byExit, name)
+	c.dropLocked(c.proxyOfExit[name], func(idle *idleConn) bool { return idle.key.exit == name })
+	delete(c.proxyOfExit, name)
 }
 
-// DropProxies closes the idle connections through the proxies with those IDs. It takes time in proportion to all idle connections.
+// DropProxies closes the idle connections through the proxies with those IDs.
 func (t *Transport) DropProxies(ids map[string]bool) {
-	if len(ids) == 0 {
-		return
+	c := t.idle
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for id, drop := range ids {
+		if drop {
+			c.dropLocked(id, everyConn)
+		}
 	}
-	which := func(key idleKey) bool { return ids[key.proxyID] }
-	t.idle.shared.Drop(which)
-	t.idle.private.Drop(which)
 }

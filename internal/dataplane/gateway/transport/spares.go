@@ -50,6 +50,8 @@ type Stock struct {
 	// pause follows a spare that has failed.
 	pause  timing.Backoff
 	closed bool
+	// freed is when, in real time, spares were last closed that the proxy may have counted.
+	freed time.Time
 }
 
 // NewStock returns an empty stock for proxy, which must not change.
@@ -173,6 +175,14 @@ func (s *spares) died(k *Stock) {
 	s.emptyLocked(k)
 }
 
+// release closes the spares of k, and returns when that last freed a connection of the proxy.
+func (s *spares) release(k *Stock) time.Time {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.emptyLocked(k)
+	return k.freed
+}
+
 func (s *spares) expire(old *spare) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -196,6 +206,9 @@ func (s *spares) discardAll() {
 
 func (s *spares) emptyLocked(k *Stock) {
 	for len(k.spares) > 0 {
+		if conn := k.spares[0].conn; conn == nil || !conn.PeerClosed() {
+			k.freed = time.Now()
+		}
 		s.discardLocked(k.spares[0])
 	}
 }

@@ -22,13 +22,6 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/proxyspec"
 )
 
-const (
-	// Idle connections are closed before most proxies would close them.
-	maxIdle, maxIdlePerKey, idleTime = 4096, 128, 30 * time.Second
-	// maxIdleToSites bounds the idle connections for inspected requests, each of which has up to 64 KiB of TLS buffers.
-	maxIdleToSites = 2048
-)
-
 // Options configure a Transport.
 type Options struct {
 	// SiteRoots verify sites. Nil means the system's.
@@ -53,6 +46,7 @@ type Transport struct {
 	external atomic.Pointer[func(netip.Addr) error]
 	idle     *idleConnections
 	spares   *spares
+	room     *room
 }
 
 // New returns a transport that connects to no External proxy in an internal network.
@@ -60,6 +54,7 @@ func New(o Options) *Transport {
 	t := &Transport{o: o, idle: newIdleConnections()}
 	t.dialer.Policy = func(a netip.Addr) error { return (*t.external.Load())(a) }
 	t.spares = newSpares(o, &t.dialer)
+	t.room = newRoom(t.idle, t.spares)
 	t.AllowExternal(nil)
 	return t
 }
@@ -129,9 +124,11 @@ type Attempt struct {
 	// Reuse allows an idle connection. Spare allows a spare one, for which there must be time in case it is dead.
 	Reuse, Spare bool
 
-	idle     *idleConnections
-	key      idleKey
-	reused   bool
+	idle   *idleConnections
+	key    idleKey
+	reused bool
+	// opened is when the attempt last began to open a connection.
+	opened   time.Time
 	progress Progress
 }
 
@@ -142,7 +139,37 @@ func (t *Transport) RoundTrip(ctx context.Context, req *message.Request, a *Atte
 	viaTunnel := req.IsTunnel() || req.Inside != message.NoTunnel || a.Proxy.Scheme == proxyspec.SOCKS5
 	a.idle = t.idle
 	a.key = keyOf(req, &a.Route, viaTunnel)
+	for refusals := 0; ; refusals++ {
+		resp, fault := t.send(ctx, req, a, viaTunnel)
+		if fault == nil {
+			t.room.noteResponse(req, a, resp, refusals)
+			return resp, nil
+		}
+		if !t.room.makeFor(ctx, req, a, fault, refusals) {
+			return nil, fault
+		}
+		a.progress = Dialing
+	}
+}
+
+// acquire returns the connection for req, which the user of a has been given.
+func (t *Transport) acquire(ctx context.Context, req *message.Request, a *Attempt, viaTunnel bool) (*wire.Conn, error) {
+	if a.Reuse && !req.IsTunnel() {
+		if conn := t.idle.get(&a.key); conn != nil {
+			a.reused = true
+			return conn, a.attach(conn)
+		}
+	}
+	a.opened = time.Now()
+	opening := t.room.begin(a, t.o.ConnectTimeout/2)
 	conn, err := t.connect(ctx, req, a, viaTunnel)
+	opening.end(err == nil)
+	return conn, err
+}
+
+// send is RoundTrip on one connection.
+func (t *Transport) send(ctx context.Context, req *message.Request, a *Attempt, viaTunnel bool) (*message.Response, *Fault) {
+	conn, err := t.acquire(ctx, req, a, viaTunnel)
 	if err != nil {
 		return nil, a.fault(err)
 	}
@@ -174,7 +201,7 @@ func (x *exchange) Moved(int) { x.User.Received() }
 
 // Keep implements http1.Keeper.
 func (x *exchange) Keep(conn *wire.Conn) {
-	if !x.User.Detach(func() { x.idle.put(x.key, conn) }) {
+	if !x.User.Detach(func() { x.idle.put(&x.key, conn, !x.reused) }) {
 		conn.Cut()
 	}
 }
