@@ -28,6 +28,8 @@ func gatewayMutants() []mutant {
 			from: ", Session: t.client.Session", to: "", pkg: pkg, test: "TestInspect_SharesNoConnectionBetweenPrincipalsOrSessions"},
 		{rule: "R50", what: "a blocked POST is repeated", file: dir + "retry/state.go",
 			from: "s.Repeat == Always && !informed", to: "!informed", pkg: pkg, test: "TestBlocks_RequestsThatMayNotBeRepeatedReachTheSiteOnce"},
+		{rule: "R50", what: "a POST is repeated that no Site lists", file: dir + "retry/repeat.go",
+			from: "!t.Site().RepeatsPost(req.Path)", to: "t.Site().Spec == nil", pkg: pkg, test: "TestPosts_OnlyAQueryThatFitsIsRepeated"},
 		{rule: "R51", what: "a normal control does not clear the exit", file: "internal/blocks/diagnosis.go",
 			from: "return s.clear(e, d, f, now)", to: "return s.Refuse(e, now)", pkg: pkg, test: "TestBlocks_AForbiddenURLBansNothingAndTheClientGetsTheSitesResponse"},
 		{rule: "R51", what: "an exit that never worked is banned", file: "internal/blocks/site.go",

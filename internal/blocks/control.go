@@ -11,6 +11,8 @@ const (
 	maxControlBytes                 = 2 << 10
 	// maxControls bounds the controls of one principal for one site.
 	maxControls = 1024
+	// postsBeforeTest spares the sites that get only a login or a form a request for their front page.
+	postsBeforeTest = 4
 )
 
 // Audience says who may use a control: one principal, for the exits of one group. A control is sent with the header fields of the blocked
@@ -28,7 +30,12 @@ type Control struct {
 	Source Source
 	// Static and Large describe its response, as in site.Summary.
 	Static, Large bool
+	// Works says that the site has served the FrontPage to this audience, so that its refusal means something.
+	Works bool
 }
+
+// FrontPageControl is the control of a site without a known page.
+var FrontPageControl = Control{Path: "/", Source: FrontPage, Large: true}
 
 // Source says how a Control is known.
 type Source uint8
@@ -36,7 +43,7 @@ type Source uint8
 // The sources.
 const (
 	None Source = iota
-	// FrontPage is not known to work.
+	// FrontPage has not been fetched by a client. A site may serve it to an exit that it bans from other pages.
 	FrontPage
 	// Fetched has worked for a client. Verified also says that the site accepts a random parameter, with which caches pass a request on.
 	Fetched
@@ -66,6 +73,9 @@ type controlState struct {
 	offers uint
 	// verified says that a control has worked with a random parameter.
 	verified bool
+	// frontPage is when that has last worked, and posts counts the requests with a body since.
+	frontPage time.Time
+	posts     uint
 }
 
 // needs reports whether offer would be an improvement.
@@ -171,6 +181,24 @@ func (s *Site) WantsTest(a Audience, offer Control, now time.Time) bool {
 	return c.offers&(c.offers-1) == 0
 }
 
+// WantsFrontPage follows a request with a body that has worked. It reports whether the front page should be fetched, and passed to
+// FrontPageWorks if it does. Once the site has banned every exit, it is too late to learn that.
+func (s *Site) WantsFrontPage(a Audience, now time.Time) bool {
+	c := s.controls.open(a, now)
+	if now.Sub(c.learned) < controlRefresh || now.Sub(c.frontPage) < controlRefresh {
+		return false
+	}
+	c.posts++
+	return c.posts >= postsBeforeTest && c.posts&(c.posts-1) == 0
+}
+
+// FrontPageWorks notes that the site has served it with a random parameter.
+func (s *Site) FrontPageWorks(a Audience, now time.Time) {
+	c := s.controls.open(a, now)
+	c.frontPage = now
+	c.posts = 0
+}
+
 // Control returns the control for a and e. A URL with a query may be signed for the address that has fetched it, so no other exit gets it
 // unless that costs nothing to replace.
 func (s *Site) Control(a Audience, e Exit, now time.Time) Control {
@@ -182,7 +210,9 @@ func (s *Site) Control(a Audience, e Exit, now time.Time) Control {
 		c = own[a]
 	}
 	if c == nil || now.Sub(c.learned) > controlLifetime {
-		return Control{Path: "/", Source: FrontPage, Large: true}
+		front := FrontPageControl
+		front.Works = common != nil && now.Sub(common.frontPage) <= controlLifetime
+		return front
 	}
 	control := c.Control
 	control.Source = Fetched

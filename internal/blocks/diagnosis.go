@@ -2,6 +2,7 @@ package blocks
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
@@ -23,6 +24,8 @@ const (
 type Rejection struct {
 	Sign site.Sign
 	URL  string
+	// Body is 0 for a request without one. Otherwise it differs between requests, and is equal for the tries of one.
+	Body uint64
 	// Control is what a control request could fetch.
 	Control Control
 	// Repeatable says that URL may be fetched as a control.
@@ -44,6 +47,9 @@ type Diagnosis struct {
 	// url is the rejected one, if it may be fetched again. doubted is the outcome that stands unless it then works.
 	url     string
 	doubted *Outcome
+	// posted says that a request with a body was rejected through an exit that has worked, and that no page of the site is known.
+	// mayBeForbidden says that it is among Site.doubted.
+	posted, mayBeForbidden bool
 	// elsewhere says that a URL which was rejected has since succeeded through another exit.
 	elsewhere bool
 	// sign, since and level are kept when the streak of the exit has ended.
@@ -136,10 +142,12 @@ func (s *Site) Suspect(e Exit, r Rejection, now time.Time) (Outcome, *Diagnosis)
 		return Outcome{Verdict: Held}, nil
 	}
 	s.reject(x, r.Sign, now)
-	if r.Sign.Outcome == site.Refused {
+	doubted := r.Body != 0 && slices.Contains(s.doubted, r.hash())
+	if r.Sign.Outcome == site.Refused && !doubted {
 		g.streak++
-		x.streak.urls.add(r.URL)
-		s.history.trouble.urls.add(r.URL)
+		x.streak.posted = x.streak.posted || r.Body != 0
+		x.streak.urls.add(&r)
+		s.history.trouble.urls.add(&r)
 	}
 	fresh := x.pause.level == 0 && !g.blocked()
 	switch {
@@ -152,6 +160,8 @@ func (s *Site) Suspect(e Exit, r Rejection, now time.Time) (Outcome, *Diagnosis)
 		return s.occasional(r.Sign, now), nil // the next request through the exit is as good as a control
 	}
 	d := &Diagnosis{control: r.Control, asFetched: r.Control.Source == Stated}
+	d.posted = r.Body != 0 && r.Control.Source == FrontPage && s.hasWorked(x)
+	d.mayBeForbidden = doubted
 	if r.Repeatable {
 		d.url = r.URL
 	}
@@ -176,6 +186,7 @@ func (s *Site) occasional(sign site.Sign, now time.Time) Outcome {
 // now, unless its source is None. Nothing follows if the question has been settled since.
 func (s *Site) Reopen(e Exit, control Control, now time.Time) (Outcome, *Diagnosis) {
 	x, d := s.exit(e.ID, now), &Diagnosis{control: control, asFetched: true, elsewhere: true}
+	d.posted = x.streak.posted && s.hasWorked(x)
 	switch standing, _ := s.ownStanding(e, now); {
 	case standing != Open || x.streak.count == 0:
 		return Outcome{Verdict: Unknown}, nil
@@ -266,18 +277,20 @@ func (s *Site) weighControl(e Exit, d *Diagnosis, f Finding, now time.Time) Outc
 	switch {
 	case f.Normal() && refusal && f.Static && d.rejected == 0: // many sites serve that to banned addresses too
 		return s.inconclusive(e, d, now)
+	case f.Normal() && refusal && d.posted && d.rejected == 0: // many sites limit their API alone
+		return s.inconclusive(e, d, now)
 	case f.Normal() && d.elsewhere: // the other exit has just put it into any cache, so only the next request can clear this one
 		return Outcome{Verdict: Unknown}
 	case f.Normal() && refusal && d.asFetched && d.control.Source == Fetched:
 		return s.weighAmbiguous(e, d, now)
-	case f.Normal() && refusal && d.control.Source == FrontPage: // sites also ban from single sections, so the exit has not worked yet
+	case f.Normal() && refusal && d.control.Source == FrontPage && d.rejected == 0: // sites also ban from single sections, so the exit has not worked yet
 		x.streak.urls = nil
 		return Outcome{Verdict: Forbidden, Unproven: true}
 	case f.Normal():
 		return s.clear(e, d, f, now)
 	case f.Sent.IsZero(), f.Outcome == site.Normal, f.Outcome == site.Unwelcome, refusal && f.Outcome != site.Refused:
 		return s.inconclusive(e, d, now)
-	case f.Outcome == site.Refused && d.control.Source == FrontPage: // some sites refuse that to everybody
+	case f.Outcome == site.Refused && d.control.Source == FrontPage && !d.control.Works: // some sites refuse that to everybody
 		s.group(e.Group, now).frontPageRefused = true
 		s.reject(x, f.Sign, now)
 		return s.inconclusive(e, d, now)
@@ -338,6 +351,8 @@ func (s *Site) inconclusive(e Exit, d *Diagnosis, now time.Time) Outcome {
 	switch {
 	case x.streak.sign.Outcome != site.Refused:
 		return s.occasional(x.streak.sign, now)
+	case d.posted:
+		return s.weighPosts(e, d, now)
 	case len(x.streak.urls) < proofWithoutControl && x.role == noRole:
 		return Outcome{Verdict: Unknown, Unproven: true}
 	}

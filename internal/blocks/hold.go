@@ -19,15 +19,17 @@ func (s *Site) hold(e Exit, d *Diagnosis, now time.Time) Outcome {
 	known := s.signs.of(sign)
 	comesAndGoes := sign.Outcome == site.Unreachable && s.history.comesAndGoes(now)
 	lasting := sign.Final || now.Sub(known.ban) < memory && !comesAndGoes
+	untestable := d.control.Source == None && !d.posted
+	outlasted := d.posted && x.pause.level > longestPause && now.Sub(x.streak.since) >= s.lastingTime(&x.streak)
 	switch {
 	case sign.Outcome == site.Failed && g.blocked(): // the trial has shown nothing
 		return Outcome{Verdict: Occasional}
 	case sign.Outcome == site.Failed: // an overloaded site fails at random, so this never bans
-	case g.blocked(), sign.Outcome == site.Refused && (e.Disposable || d.control.Source == None):
+	case g.blocked(), sign.Outcome == site.Refused && (e.Disposable || untestable):
 		return s.refuse(e, true, now)
 	case sign.Outcome == site.Refused && !s.hasWorked(x), sign.Outcome == site.Unreachable && !g.worked:
 		return s.refuse(e, lasting, now)
-	case lasting:
+	case lasting, outlasted && sign.Outcome == site.Refused:
 		return s.ban(e, d, now)
 	}
 	if x.pause.level == 0 {
@@ -147,6 +149,9 @@ func (s *Site) lastingTime(k *streak) time.Duration {
 func (s *Site) release(e Exit, x *exitState, o *Outcome, now time.Time) {
 	k, p := x.streak, x.pause
 	x.streak = streak{}
+	if k.posted {
+		s.doubted.addAll(k.urls)
+	}
 	if k.ended != nil {
 		*k.ended = now
 	}

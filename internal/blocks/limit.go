@@ -116,6 +116,8 @@ type Met struct {
 	Verdict Verdict
 	// Limit has at least the time.
 	Limit Limit
+	// Posted says that the request has a body.
+	Posted bool
 }
 
 // Before returns what the site had accepted through e before its present streak. It does so once.
@@ -148,7 +150,7 @@ func (s *Site) Recovered(m Met, group string, now time.Time) *Limit {
 		return cmp.Or(s.learned(m.Sign, l, now), many)
 	case m.Verdict == Held && l.At.After(h.limited):
 		return s.countRejections(m.Sign, 1, now)
-	case m.Verdict == Occasional || m.Verdict == Forbidden:
+	case m.Verdict == Occasional || m.Verdict == Forbidden, m.Verdict == Unknown && m.Posted && x.works(now):
 		s.signs.open(m.Sign).chance = now
 		if x != nil && (x.diagnosis != nil && !x.suspected() || x.excluded.After(now)) { // that will show what it was
 			return nil

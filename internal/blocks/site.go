@@ -94,6 +94,9 @@ type Site struct {
 	history      history
 	signs        signMemory
 	notes        notes
+	// doubted has requests with a body that were refused through an exit which has worked since. The body may be forbidden, so their further
+	// tries are no evidence.
+	doubted urlSet
 }
 
 type exitState struct {
@@ -124,19 +127,23 @@ type streak struct {
 	// earlier is the last sign before that with another outcome, or zero.
 	earlier site.Sign
 	urls    urlSet
+	// posted says that some of those requests had a body.
+	posted bool
 	// before is what the site had accepted until then.
 	before Limit
 	// ended, unless it is nil, is set by the next normal response.
 	ended *time.Time
 }
 
-// urlSet has the hashes of the first few different URLs.
+// urlSet has the hashes of the first few different requests.
 type urlSet []uint64
 
 var urlSeed = maphash.MakeSeed()
 
-func (set *urlSet) add(url string) {
-	if hash := maphash.String(urlSeed, url); len(*set) < proofWithoutControl && !slices.Contains(*set, hash) {
+func (r *Rejection) hash() uint64 { return maphash.String(urlSeed, r.URL) + r.Body }
+
+func (set *urlSet) add(r *Rejection) {
+	if hash := r.hash(); len(*set) < proofWithoutControl && !slices.Contains(*set, hash) {
 		*set = append(*set, hash)
 	}
 }

@@ -82,9 +82,23 @@ func (r *Request) Upgrades() bool {
 
 // Repeatable reports whether the method of r is safe, and all of r is at hand.
 func (r *Request) Repeatable() bool {
-	_, buffered := r.Body.(*Buffer)
 	safe := r.Method == http.MethodGet || r.Method == http.MethodHead || r.Method == http.MethodOptions
-	return safe && (r.Body == nil || buffered)
+	return safe && r.IsWhole()
+}
+
+// IsWhole reports whether r has no body, or one that is in memory.
+func (r *Request) IsWhole() bool {
+	_, buffered := r.Body.(*Buffer)
+	return r.Body == nil || buffered
+}
+
+// IsThirdParty reports whether a browser has sent r for a page of another site, as it does for an image, a script or a frame.
+func (r *Request) IsThirdParty() bool {
+	if from := r.Find("Sec-Fetch-Site"); from == nil || from.Value != "cross-site" {
+		return false
+	}
+	purpose := r.Find("Sec-Fetch-Dest")
+	return purpose == nil || purpose.Value != "document"
 }
 
 // CanonicalHost returns the spelling of host under which all state about it is kept.

@@ -106,7 +106,11 @@ func (s *sites) arrive(address string, req *message.Request) *rejection {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.requests++
-	r := s.model(&visit{address: address, url: req.Path, now: time.Now(), busy: s.busy[address], allBusy: s.allBusy})
+	v := &visit{address: address, url: req.Path, now: time.Now(), busy: s.busy[address], allBusy: s.allBusy}
+	if body, posted := req.Body.(*message.Buffer); posted {
+		v.url = string(body.Content)
+	}
+	r := s.model(v)
 	if r != nil {
 		s.rejected++
 		return r

@@ -13,7 +13,7 @@ import (
 
 // visit is a request as a server sees it.
 type visit struct {
-	// address is the exit, and url has the query.
+	// address is the exit, and url has the query. For a POST it is the body, which names the page.
 	address, url string
 	now          time.Time
 	// busy counts the pages that are being served to the address, and allBusy those for everybody.

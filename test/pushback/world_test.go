@@ -54,6 +54,8 @@ type setup struct {
 	afterwards time.Duration
 	// manyHosts puts each page on a host of its own.
 	manyHosts bool
+	// posts asks for each page with a POST to one URL, and repeatable lists that in a Site.
+	posts, repeatable bool
 }
 
 // between returns a whole number from low to high.
@@ -199,6 +201,9 @@ func newWorld(t *testing.T, s setup) *world {
 
 func (w *world) startOperator() http.RoundTripper {
 	holder, budgets := &site.Holder{}, &budget.Book{}
+	if w.repeatable {
+		holder.Set(site.NewIndex([]*site.Spec{{Namespace: "ns", Name: "shop", Hosts: []string{"shop.test"}, RepeatablePosts: []string{queryPath}}}))
+	}
 	budgets.SetBudgets(nil)
 	budgets.Loaded()
 	var err error
@@ -330,6 +335,12 @@ func (w *world) fetch(client, page int) bool {
 	}
 	if w.cookies {
 		req.Fields = append(req.Fields, message.Field{Name: "Cookie", Value: "id=1"})
+	}
+	if w.posts {
+		req.Method = http.MethodPost
+		req.Path = queryPath
+		req.Body = &message.Buffer{Content: []byte(path)}
+		req.Length = int64(len(path))
 	}
 	resp, failed := route.RoundTrip(w.Context(), req)
 	if failed != nil {

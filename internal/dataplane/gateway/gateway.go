@@ -1,8 +1,8 @@
 // Package gateway is the backend of egress-gateway. It admits clients (admission.go), and passes each of their tunnels and requests
 // through a pipeline (route.go), which New builds:
 //
-//	front end ──▶ filter ──▶ retry ──▶ exits       which exit, and when
-//	                               └─▶ transport   the connections
+//	front end ──▶ filter ──▶ affinity ──▶ retry ──▶ exits       which exit, and when
+//	                                            └─▶ transport   the connections
 //
 // A gateway stores nothing. It follows the operator's updates, and regularly reports back (report.go). This package only wires the
 // parts together. Each of them is a package below this one, and guards its own state.
@@ -22,11 +22,13 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/accounting"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/affinity"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/control"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/filter"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/operatorclient"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pacing"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/requestbody"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/requestlog"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/retry"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
@@ -123,8 +125,11 @@ func New(o Options) *Gateway {
 	g.admission = newAdmission(o, g.exits)
 	g.reporter = &reporter{operator: g.operator, exits: g.exits, pacing: g.pacing, usage: g.usage, budgets: g.budgets, due: reportDue, clock: o.Clock}
 
-	tries := retry.New(retry.Options{Exits: g.exits, Transport: sender, Controls: g.controls, Usage: g.usage, DialTimeout: o.DialTimeout, Clock: o.Clock})
-	g.filters = filter.New(filter.Options{Internal: o.Destinations.Internal}, tries)
+	tries := retry.New(retry.Options{
+		Exits: g.exits, Transport: sender, Controls: g.controls, Usage: g.usage, Bodies: &requestbody.Store{Shared: g.Shared, Timeout: o.DialTimeout},
+		DialTimeout: o.DialTimeout, Clock: o.Clock,
+	})
+	g.filters = filter.New(filter.Options{Internal: o.Destinations.Internal}, affinity.New(o.Clock, tries))
 	return g
 }
 

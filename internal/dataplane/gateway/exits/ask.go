@@ -60,6 +60,9 @@ func (c *chooser) prepareCall(login *gatewayapi.Principal, avoid []string) *leas
 		req.Host = ""
 		req.MoveTo = client.Pin
 	}
+	if p := r.following.exit.proxy; p != nil {
+		req.MoveTo = p.spec.Name
+	}
 	if client.Session != "" {
 		c.addSession(&req)
 		m.leases.binding[client.sessionKey()] = make(chan struct{})
@@ -155,7 +158,7 @@ func (c *chooser) granted(call *leaseCall, resp *gatewayapi.LeaseResponse) choic
 	r := c.r
 	switch l := r.m.leases.accept(c.v, r.client, call, resp, c.now); {
 	case l == nil:
-	case !r.mayUse(l, c.now):
+	case !r.mayUse(l, c.now), r.following.exit.proxy != nil && r.following.exit.proxy != l.proxy: // the proxy that it follows is full
 		r.m.leases.dropIfUnused(l)
 	default:
 		surveyed := r.inspected() && r.hindered

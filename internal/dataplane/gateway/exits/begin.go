@@ -16,9 +16,11 @@ func (r *request) begin(p *proxy, l *lease, now time.Time) *Try {
 	if r.inspected() {
 		t.purpose = forInspection
 		known := m.evidence.known.Get(t.siteKey())
-		t.trial = r.beginTrial(t, known, now)
+		conclusive := !r.query.Page.BestEffort
+		t.trial = conclusive && r.beginTrial(t, known, now)
 		t.slowest = known.Slowest()
-		t.probe = !r.lastResort && known.NeedsProbe(e.id(), t.spec.Group)
+		t.probe = conclusive && !r.lastResort && known.NeedsProbe(e.id(), t.spec.Group)
+		r.moveAffinity(e)
 	}
 	if t.vendor != nil && r.inspected() {
 		t.vendor.addSite(t.siteKey())
@@ -51,6 +53,8 @@ func (r *request) exitOf(p *proxy, l *lease, now time.Time) exit {
 		return exit{proxy: p}
 	case c.Session != "":
 		return l.exit
+	case r.following.exit.proxy == p && r.following.exit.vendor.state == usable:
+		return r.following.exit
 	}
 	var reuse reuseKey
 	if r.inspected() && c.Pin == "" {

@@ -27,6 +27,10 @@ type request struct {
 	waitsFor gatewayapi.WaitCause
 	waited   time.Time
 
+	following following
+	// body is a random number that stands for the request's body, once it has been rejected.
+	body uint64
+
 	failed failedTries
 	passed passedExits
 	limits rateLimits
@@ -59,8 +63,16 @@ func (r *request) strict() bool { return r.client.Session != "" && r.client.Stri
 func (r *request) tiers() policy.Tiers { return policy.AllTiers &^ policy.Below(r.floor) }
 
 func (r *request) hasTried(p *proxy) bool {
-	return len(r.failed.proxies) > 0 && slices.Contains(r.failed.proxies, p.spec.Name) ||
-		len(r.passed.proxies) > 0 && r.inspected() && slices.Contains(r.passed.proxies, p.spec.Name)
+	return r.hasFailed(p) || len(r.passed.proxies) > 0 && r.inspected() && slices.Contains(r.passed.proxies, p.spec.Name)
+}
+
+func (r *request) hasFailed(p *proxy) bool {
+	return len(r.failed.proxies) > 0 && slices.Contains(r.failed.proxies, p.spec.Name)
+}
+
+// hasPassed reports whether e has refused r, although the URL may have been the cause.
+func (r *request) hasPassed(e exit) bool {
+	return slices.Contains(r.passed.proxies, e.proxy.spec.Name) || e.vendor != nil && slices.Contains(r.passed.vendorExits, e.vendor)
 }
 
 // mayUseTier reports whether r has not left the tier behind, and its Site in that namespace allows it.
@@ -84,7 +96,9 @@ func (r *request) standing(e exit, now time.Time) (blocks.Standing, time.Time) {
 		return blocks.Open, now
 	}
 	standing, until := known.Standing(r.m.evidence.describe(e), now)
-	if r.strict() && refused(standing) { // it has no other exit
+	bestEffort := r.query.Page.BestEffort
+	hasNoOther := r.strict() || bestEffort && r.client.Session != ""
+	if hasNoOther && refused(standing) || bestEffort && standing == blocks.Suspected {
 		return blocks.Open, now
 	}
 	r.hindered = r.hindered || standing != blocks.Open
@@ -141,7 +155,7 @@ func (r *request) hasUntried() bool {
 func (r *request) hasDearer(tier policy.Tier, now time.Time) bool {
 	v, ev := r.m.view, r.m.evidence
 	matching := v.classOf(r.client)
-	if matching == nil || r.client.Session != "" || r.client.Pin != "" {
+	if matching == nil || r.client.Session != "" || r.client.Pin != "" || r.query.Page.BestEffort {
 		return false
 	}
 	var affordable policy.Tiers

@@ -94,7 +94,7 @@ func (c *chooser) decide(asked bool) choice {
 	case r.client.Pin != "":
 		local = c.pinned()
 	case r.client.Session == "":
-		local = c.pick(c.v.picker.class(login, r.client))
+		local = c.unbound(login)
 	default:
 		local = c.session()
 	}
@@ -102,7 +102,7 @@ func (c *chooser) decide(asked bool) choice {
 		return local
 	}
 	var avoid []string
-	if r.inspected() && r.hindered {
+	if r.inspected() && (r.hindered || c.meetsCooldown()) && r.following.exit.proxy == nil {
 		found := r.survey(r.tiers(), c.now)
 		if held := c.heldBack(found); held.action != ask {
 			return held
@@ -137,6 +137,16 @@ func (c *chooser) pinned() choice {
 		return choice{action: ask}
 	}
 	return useTry(r.begin(p, nil, c.now))
+}
+
+// unbound chooses for a request without a session.
+func (c *chooser) unbound(login *gatewayapi.Principal) choice {
+	if c.r.query.Affinity != nil {
+		if followed, decided := c.follow(); decided {
+			return followed
+		}
+	}
+	return c.pick(c.v.picker.class(login, c.r.client))
 }
 
 // pick uses the best uncapped proxy, or waits for a cheaper one.
@@ -186,6 +196,8 @@ func (c *chooser) resume(mayAsk bool) choice {
 	switch {
 	case closed != nil && (r.client.Strict || closed.Status(c.now).State == budget.Unfunded): // the session stays on its proxy
 		return c.unpaid(closed)
+	case c.mustNotMove(l):
+		return rejectWith(because(NothingFree))
 	case mayAsk && l.needsConfirmation(c.now):
 	case l.selector != r.client.Selector:
 		return rejectWith(because(SessionMismatch))
@@ -213,6 +225,9 @@ func (c *chooser) useLease(l *lease) choice {
 
 // heldBack says what a request does that has met an exit that is held back, and has found no other in the view.
 func (c *chooser) heldBack(s *survey) choice {
+	if c.r.query.Page.BestEffort {
+		return c.withoutWaiting(s)
+	}
 	noTrialInTime := !s.groupLeft && s.trial.Sub(c.now) > c.left
 	switch {
 	case s.open, len(s.avoid) == 0:
@@ -258,7 +273,7 @@ func (c *chooser) awaitPause(resume, down time.Time) choice {
 	if !down.IsZero() {
 		refusal.Reason = SiteDown
 	}
-	if pause > patience {
+	if pause > patience || c.r.query.Page.BestEffort {
 		return rejectWith(refusal)
 	}
 	return waitFor(c.v.changed, patience-c.left, refusal)

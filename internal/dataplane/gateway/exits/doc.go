@@ -6,7 +6,7 @@
 //
 // choose.go has the order in which an exit is looked for:
 //
-//  1. A session resumes its lease (leases.go).
+//  1. A session resumes its lease (leases.go), and a redirect or a login returns to its exit (affinity.go).
 //  2. Any other request gets the least loaded uncapped proxy (picker.go) of the lowest tier that is worth it (tiers.go), without asking.
 //  3. If the site holds exits back, a survey of them (survey.go) says what to wait for.
 //  4. Otherwise the operator is asked for a lease (ask.go), so that all replicas agree on sessions and caps.

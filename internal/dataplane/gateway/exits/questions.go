@@ -85,6 +85,8 @@ func (m *Manager) followUp(t *Try, now time.Time) *Check {
 	switch t.sequel {
 	case testPage:
 		return m.checkPage(t, now)
+	case testFrontPage:
+		return m.checkFrontPage(t, now)
 	case verifyLimit:
 		return m.checkLimit(t, now)
 	case suspectExit:
@@ -100,6 +102,17 @@ func (m *Manager) checkPage(from *Try, now time.Time) *Check {
 		if f.Normal() && f.Grade == site.Served {
 			control := blocks.Control{Path: c.control.Path, Static: f.Static, Large: f.Large}
 			m.evidence.open(c.origin, now).Learn(c.audience, m.evidence.describe(c.origin.exit), control, now)
+		}
+		return blocks.Outcome{}
+	}
+	return c
+}
+
+func (m *Manager) checkFrontPage(from *Try, now time.Time) *Check {
+	c := m.newCheck(from, from.lease, from.audience(), blocks.FrontPageControl, blocks.Step{Kind: blocks.SendControl}, now)
+	c.weigh = func(f blocks.Finding, now time.Time) blocks.Outcome {
+		if f.Normal() {
+			m.evidence.open(c.origin, now).FrontPageWorks(c.audience, now)
 		}
 		return blocks.Outcome{}
 	}
@@ -130,7 +143,7 @@ func (m *Manager) checkLimit(from *Try, now time.Time) *Check {
 // suspect takes the rejection of t, and sets its verdict.
 func (m *Manager) suspect(t *Try, now time.Time) *Check {
 	ev, r, e := m.evidence, t.rejection, m.evidence.describe(t.exit)
-	t.met = &blocks.Met{Exit: e, Sign: r.Sign, Limit: blocks.Limit{At: now}}
+	t.met = &blocks.Met{Exit: e, Sign: r.Sign, Limit: blocks.Limit{At: now}, Posted: r.Body != 0}
 	switch {
 	case m.view.cooldowns.of(t.proxy, t.host, now).Banned, t.vendor != nil && t.vendor.state != usable: // the request was sent before the ban
 		t.verdict = decided(blocks.Outcome{Verdict: blocks.Refused})

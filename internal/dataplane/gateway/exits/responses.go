@@ -2,6 +2,7 @@ package exits
 
 import (
 	"context"
+	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -20,6 +21,8 @@ const (
 	noSequel sequel = iota
 	// testPage fetches the page without the client's secrets. If that works, it can be a control.
 	testPage
+	// testFrontPage finds out whether that could be a control for requests with a body, which cannot be one themselves.
+	testFrontPage
 	// verifyLimit finds out whether a rate limit is only for one URL.
 	verifyLimit
 	// suspectExit finds out whether the exit is the cause of a rejection.
@@ -61,10 +64,15 @@ func (t *Try) Normal(s site.Summary) []*Check {
 	outcome := known.Normal(e, blocks.Response{Static: s.Static, Sent: t.sent}, now)
 	fetched := blocks.Control{Path: page.Path, Source: blocks.Fetched, Static: s.Static, Large: s.Large}
 	switch {
-	case s.Grade != site.Served || t.site.MaxTries() == 1 || page.Use == NeverAgain:
+	case s.Grade != site.Served || t.site.MaxTries() == 1:
+	case page.Use == NeverAgain:
+		hasControl := t.site.Spec != nil && t.site.Spec.ControlPath != ""
+		if page.HasBody && !page.BestEffort && !hasControl && known.WantsFrontPage(t.audience(), now) {
+			t.sequel = testFrontPage
+		}
 	case page.Use == AsSent:
 		known.Learn(t.audience(), e, fetched, now)
-	case known.WantsTest(t.audience(), fetched, now):
+	case !page.BestEffort && known.WantsTest(t.audience(), fetched, now):
 		t.sequel = testPage
 	}
 	checks := m.conclude(t, t.audience(), &outcome, now)
@@ -146,10 +154,13 @@ type Suspicion struct {
 
 // Suspect has End find out what s means.
 func (t *Try) Suspect(s Suspicion) {
-	t.request.failed = failedTries{}
+	r, page := t.request, &t.request.query.Page
+	r.failed = failedTries{}
+	if page.HasBody && r.body == 0 {
+		r.body = rand.Uint64() | 1 //nolint:gosec // it only tells requests apart
+	}
 	t.sequel = suspectExit
-	page := &t.request.query.Page
-	t.rejection = blocks.Rejection{Sign: s.Sign, URL: page.Path, Repeatable: page.Use == AsSent, MayGuess: s.MayGuess, MayPresume: s.MayPresume}
+	t.rejection = blocks.Rejection{Sign: s.Sign, URL: page.Path, Body: r.body, Repeatable: page.Use == AsSent, MayGuess: s.MayGuess, MayPresume: s.MayPresume}
 }
 
 // AwaitVerdict follows End for a suspected try, and blocks until it is clear what that means. It returns blocks.Undecided if the deadline
@@ -161,20 +172,41 @@ func (t *Try) AwaitVerdict(ctx context.Context, deadline time.Time) blocks.Verdi
 	if !pending.decided() {
 		return blocks.Undecided
 	}
+	if pending.verdict == blocks.Unknown && r.query.Page.HasBody && r.excuse() {
+		return blocks.Held
+	}
 	switch v := pending.verdict; {
 	case v == blocks.Refused, v == blocks.Held, v == blocks.Presumed:
 	case t.vendor != nil:
 		r.passed.vendorExits = append(r.passed.vendorExits, t.vendor)
-	case v == blocks.Occasional:
+	case v == blocks.Occasional, v == blocks.Unknown && r.query.Page.HasBody: // the exit may be the last, and other requests will soon judge it
 		r.passed.failing = append(r.passed.failing, t.proxy)
 	default:
 		r.passed.proxies = append(r.passed.proxies, t.spec.Name)
 	}
 	if pending.unproven {
 		r.passed.unproven = append(r.passed.unproven, t)
-	} else if len(r.met) < maxMet {
+	}
+	if (!pending.unproven || r.query.Page.HasBody) && len(r.met) < maxMet {
 		t.met.Verdict = pending.verdict
 		r.met = append(r.met, *t.met)
 	}
 	return pending.verdict
+}
+
+// excuse reports whether an exit that has refused r for an unknown reason has since turned out to be the cause, and then forgets those
+// refusals. Without a control, a request can use up its tries before the other requests have shown that.
+func (r *request) excuse() bool {
+	r.m.mu.Lock()
+	defer r.m.mu.Unlock()
+	now := r.m.o.Clock.Now()
+	atFault := func(t *Try) bool {
+		standing, _ := r.standing(t.exit, now)
+		return t.proxy.removed || standing > blocks.Suspected || r.m.view.cooldownFor(t.client, t.exit, t.host, now).Active()
+	}
+	if !slices.ContainsFunc(r.passed.unproven, atFault) {
+		return false
+	}
+	r.passed = passedExits{}
+	return true
 }

@@ -27,6 +27,8 @@ type Query struct {
 	Page Page
 	// Peer is asked, from any goroutine, whether the client is still there.
 	Peer interface{ Left() bool }
+	// Affinity is nil for most requests, and for all that have a session or are pinned.
+	Affinity *Affinity
 }
 
 // Page is an inspected request.
@@ -35,6 +37,11 @@ type Page struct {
 	Address, ServerName, Authority string
 	Path                           string
 	Use                            PageUse
+	// HasBody says that the URL does not tell the request from others.
+	HasBody bool
+	// BestEffort says that a page of another site waits for the request. It is not held for a pause, a learned rate or a new exit, and it
+	// changes neither its tier nor the exit of its session.
+	BestEffort bool
 	// Deadline is when the request stops waiting for exits.
 	Deadline time.Time
 }

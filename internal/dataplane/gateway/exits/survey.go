@@ -43,16 +43,18 @@ type surveyCache struct {
 }
 
 type surveyKey struct {
-	login          gatewayapi.Digest
-	selector, host string
-	session        bool
-	tiers          policy.Tiers
+	login               gatewayapi.Digest
+	selector, host      string
+	session, bestEffort bool
+	tiers               policy.Tiers
 }
 
 // surveyKey returns false if the survey of r is its own.
 func (r *request) surveyKey(tiers policy.Tiers) (surveyKey, bool) {
 	common := len(r.failed.proxies) == 0 && len(r.passed.proxies) == 0 && !r.lastResort && !r.strict()
-	return surveyKey{login: r.client.Password, selector: r.client.Selector, host: r.query.Host, session: r.client.Session != "", tiers: tiers}, common
+	return surveyKey{
+		login: r.client.Password, selector: r.client.Selector, host: r.query.Host, session: r.client.Session != "", bestEffort: r.query.Page.BestEffort, tiers: tiers,
+	}, common
 }
 
 // find returns the survey that a request like r has just had, if it had no open exit, and otherwise nil.

@@ -11,7 +11,11 @@ import (
 
 // paced reports whether t must wait for a turn. The queue calls back into the Manager, so its mutex must not be held.
 func (t *Try) paced() bool {
-	return t.m.o.Pacing.Applies(t.siteKey(), t.site.RateLimit(), t.purpose != forRelay)
+	return t.m.o.Pacing.Applies(t.siteKey(), t.site.RateLimit(), t.obeysLearnedRate())
+}
+
+func (t *Try) obeysLearnedRate() bool {
+	return t.purpose == forCheck || t.purpose == forInspection && !t.request.query.Page.BestEffort
 }
 
 // ticket is the place in the queue for a try that has found its site paced.
@@ -38,7 +42,7 @@ func (s *Search) awaitTurn(ctx context.Context, t *Try) (*Try, *Refusal) {
 	return granted, nil
 }
 
-// newTicket lets a try under a lease or through a rotating proxy, a trial and a pinned request keep their exit.
+// newTicket lets a try under a lease or through a rotating proxy, a trial, a pinned request and one with an Affinity keep their exit.
 func (s *Search) newTicket(t *Try) *ticket {
 	r, m := &s.r, s.r.m
 	m.mu.Lock()
@@ -52,7 +56,7 @@ func (s *Search) newTicket(t *Try) *ticket {
 	if r.inspected() {
 		k.Deadline = r.query.Page.Deadline
 	}
-	if t.lease != nil || t.vendor != nil || t.trial || r.client.Pin != "" {
+	if t.lease != nil || t.vendor != nil || t.trial || r.client.Pin != "" || r.following.exit == t.exit {
 		k.keepExit()
 		return k
 	}
@@ -73,7 +77,7 @@ func ticketFor(t *Try, arrived, deadline time.Time) *ticket {
 	k := &ticket{t: t}
 	k.Request = pacing.Request{
 		Site: t.siteKey(), Host: t.host, Principal: t.client.Principal, Arrived: arrived, Deadline: deadline,
-		Line:  pacing.Line{Login: t.client.Password, Inspected: t.purpose != forRelay, Pinned: t.client.Pin != ""},
+		Line:  pacing.Line{Login: t.client.Password, Inspected: t.obeysLearnedRate(), Pinned: t.client.Pin != ""},
 		Offer: func(most int) ([]pacing.Exit, bool) { return t.m.offer(k, most) },
 	}
 	return k

@@ -25,6 +25,8 @@ type Request struct {
 	SiteHost string
 	// Inspected says that the responses are classified, and blocked ones retried.
 	Inspected bool
+	// Affinity, unless it is nil, keeps the request on the exit of an earlier one.
+	Affinity *exits.Affinity
 	// The stages add what happens to the request.
 	Progress
 }

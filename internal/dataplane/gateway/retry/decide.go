@@ -123,7 +123,7 @@ type failedTry struct {
 }
 
 func (s *State) afterFailure(o *Outcome) Action {
-	if o.Kind == Failed && o.Sign.Outcome == site.Unreachable && o.Rank.Watched && s.phase != lastResort {
+	if o.Kind == Failed && o.Sign.Outcome == site.Unreachable && o.Rank.Watched && s.phase != lastResort && !s.BestEffort {
 		return s.afterUnreachable(o)
 	}
 	t := s.describe(o)
@@ -138,7 +138,7 @@ func (s *State) afterFailure(o *Outcome) Action {
 	wait := exits.NoWait
 	// The request waits for another exit only if nothing suggests that the site is down.
 	broke := t.cause == failure.SiteReset || t.cause == failure.SiteHandshake
-	if s.inspected() && (broke || t.blame == exits.BlameProxy || t.blame == exits.BlameNobody) {
+	if s.inspected() && !s.BestEffort && (broke || t.blame == exits.BlameProxy || t.blame == exits.BlameNobody) {
 		wait = exits.WaitIfUntried
 	}
 	help := s.remedy(&t)
@@ -173,7 +173,8 @@ func (s *State) assess(o *Outcome) failedTry {
 func (s *State) describe(o *Outcome) failedTry {
 	t, f := s.assess(o), &o.Fault
 	closedWhileIdle := f.Reused && f.Cause != transport.TimedOut
-	t.unreachable = o.Kind == Failed && (o.Sign == site.NoConnection || o.Sign == site.Reset) && !s.inSession() && t.blame == exits.BlameUnclear
+	unexplained := o.Kind == Failed && (o.Sign == site.NoConnection || o.Sign == site.Reset) && t.blame == exits.BlameUnclear
+	t.unreachable = unexplained && !s.inSession() && !s.BestEffort
 	t.spent = s.inspected() && (t.sent || t.unreachable) && !o.Cut && !closedWhileIdle && !s.blocked.spend(o.MaxTries)
 	return t
 }
@@ -212,6 +213,7 @@ func (s *State) remedy(t *failedTry) remedy {
 			return otherExit
 		}
 	case f.exits+1 >= maxFailedExits, t.late, s.Binding == StrictSession:
+	case s.BestEffort && s.inSession() && t.blame != exits.BlameProxy: // the exit may still work for the page itself
 	case !s.inSession(), t.blame.Certain():
 		return otherExit
 	case s.Mode == Tunnel || s.Mode == InspectedInTunnel:
@@ -292,7 +294,7 @@ func (s *State) afterRejection(o *Outcome) Action {
 	} else {
 		s.noteResponse()
 	}
-	if s.phase != lastResort {
+	if s.phase != lastResort && !s.BestEffort {
 		a.Suspect = s.suspicion(o, a.Step == AwaitVerdict)
 	}
 	return a
@@ -376,6 +378,7 @@ func (s *State) afterForbidden(o *Outcome) Action {
 	b.wait = exits.NoWait
 	switch {
 	case !b.spend(o.MaxTries) || s.inSession() || extra:
+	case s.Binding == Login && o.Verdict == blocks.Forbidden: // another exit could only get the login form
 	case o.Rank.HasDearer && (o.Rank.Unpromising || b.inTier >= triesPerTier || b.spent+1 == o.MaxTries):
 		b.inTier = 0
 		return Action{Step: Retry, MoveUp: true}

@@ -69,6 +69,7 @@ func (r *run) relay() *message.Response {
 // Close implements message.Body.
 func (r *run) Close() {
 	r.Body.Close()
+	r.releaseBody()
 	r.o.Controls.Start(r.current.End(), r.req.Request)
 }
 

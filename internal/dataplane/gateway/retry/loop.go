@@ -13,6 +13,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/requestbody"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
 	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
@@ -24,6 +25,7 @@ type Options struct {
 	Transport transport.Sender
 	Controls  *control.Sender
 	Usage     *accounting.Usage
+	Bodies    *requestbody.Store
 	// DialTimeout is as in Request.
 	DialTimeout time.Duration
 	Clock       clock.Clock
@@ -54,8 +56,10 @@ func (s *Stage) RoundTrip(ctx context.Context, req *pipeline.Request) (*message.
 		r.endTry(outcome, next)
 		switch next.Step {
 		case Replay:
+			r.releaseBody()
 			return r.replay(), nil
 		case Fail:
+			r.releaseBody()
 			return nil, next.Response
 		case AwaitVerdict:
 			outcome = r.awaitVerdict(ctx)

@@ -10,11 +10,14 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
 
-// Request is what does not change between the tries of a request.
+// Request is what the tries of a request have in common.
 type Request struct {
 	Mode    Mode
 	Binding Binding
-	Repeat  Repeat
+	// Repeat is for the current try.
+	Repeat Repeat
+	// BestEffort is as in exits.Page. Such a request gets the first response, and its failures are treated like those of a tunnel.
+	BestEffort bool
 	// Deadline is when an inspected request stops waiting.
 	Deadline time.Time
 	// DialTimeout bounds one try to open a tunnel.
@@ -39,6 +42,8 @@ type Binding uint8
 const (
 	// Unbound may use any exit.
 	Unbound Binding = iota
+	// Login prefers the exit that has got its cookies.
+	Login
 	// Session keeps its exit while that works, and StrictSession always.
 	Session
 	StrictSession
@@ -178,7 +183,7 @@ func (s *State) checksSilence(maxTries int) bool {
 
 // mayRepeat reports whether a response may be kept from the client. informed says that the client has got an interim one.
 func (s *State) mayRepeat(informed bool, maxTries int) bool {
-	return s.Repeat == Always && !informed && s.phase != lastResort && maxTries > 1
+	return s.Repeat == Always && !informed && !s.BestEffort && s.phase != lastResort && maxTries > 1
 }
 
 // withheld notes that a response was kept from the client, and whether all of it is in memory.

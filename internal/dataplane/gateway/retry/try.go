@@ -27,6 +27,8 @@ type run struct {
 	response *message.Response
 	// withheld is the last blocked response that fitted in memory.
 	withheld *withheld
+	// held counts the bytes of the request's body that are in Options.Bodies.
+	held int
 	// Body is that of the response which the client gets.
 	message.Body
 }
@@ -34,12 +36,15 @@ type run struct {
 func newRun(o *Options, req *pipeline.Request) *run {
 	r := &run{o: o, req: req}
 	r.state = NewState(Request{
-		Mode: modeOf(req), Binding: bindingOf(req.From), Repeat: repeatOf(req.Request),
+		Mode: modeOf(req), Binding: bindingOf(req), Repeat: repeatOf(req.Request), BestEffort: req.Inspected && req.IsThirdParty(),
 		Deadline: req.Record.Arrived.Add(req.From.Wait), DialTimeout: o.DialTimeout,
 	})
-	query := exits.Query{Client: req.From, Host: req.SiteHost, Peer: req.Client}
+	query := exits.Query{Client: req.From, Host: req.SiteHost, Peer: req.Client, Affinity: req.Affinity}
 	if req.Inspected {
-		query.Page = exits.Page{Address: req.Address, ServerName: req.ServerName, Path: req.Path, Use: control.PageUse(req.Request), Deadline: r.state.Deadline}
+		query.Page = exits.Page{
+			Address: req.Address, ServerName: req.ServerName, Path: req.Path, Use: control.PageUse(req.Request), HasBody: req.Length != 0,
+			BestEffort: r.state.BestEffort, Deadline: r.state.Deadline,
+		}
 		if host := req.Find("Host"); host != nil {
 			query.Page.Authority = host.Value
 		}
@@ -60,26 +65,18 @@ func modeOf(req *pipeline.Request) Mode {
 	return InspectedInTunnel
 }
 
-func bindingOf(c *exits.Client) Binding {
-	switch {
+func bindingOf(req *pipeline.Request) Binding {
+	switch c := req.From; {
 	case c.Pin != "":
 		return Pinned
+	case req.Affinity.IsLogin():
+		return Login
 	case c.Session == "":
 		return Unbound
 	case c.Strict:
 		return StrictSession
 	}
 	return Session
-}
-
-func repeatOf(req *message.Request) Repeat {
-	switch {
-	case !req.Repeatable():
-		return Never
-	case req.Length != 0:
-		return IfUnanswered
-	}
-	return Always
 }
 
 // try gets an exit, sends the request through it, and says what has come of that.
@@ -97,6 +94,9 @@ func (r *run) try(ctx context.Context) Outcome {
 		req = &message.Request{Head: message.Head{Method: http.MethodConnect}, Destination: req.Destination}
 	} else {
 		r.req.LastTry = t
+	}
+	if r.prepareQuery(t) != nil {
+		return r.failed(ctx, Failed, &transport.Fault{Cause: transport.BadRequestBody})
 	}
 	attempt := r.state.attempt(r.o.Clock.Now())
 	attempt.Route = t.Route()

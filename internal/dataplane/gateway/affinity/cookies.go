@@ -1,0 +1,89 @@
+package affinity
+
+import (
+	"iter"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/net/publicsuffix"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+)
+
+// maxCookies bounds those that are looked at in one message. Chromium keeps 180 for a domain.
+const maxCookies = 200
+
+// login is what the cookies of a request belong to. It is zero if they belong to none.
+type login struct {
+	affinity *exits.Affinity
+	// names are those of the request's cookies that belong to a login.
+	names []string
+}
+
+// findLogin prefers a cookie that only one login has got. Many sites also set one such as logged_in=yes.
+func (s *Stage) findLogin(req *pipeline.Request) (found login) {
+	now := req.Record.Arrived
+	if s.cookies.isEmpty(now) || req.Find("Cookie") == nil {
+		return found
+	}
+	domain, best := registeredDomain(req.SiteHost), unknown
+	for name, value := range cookies(&req.Head, "Cookie") {
+		a, quality := s.cookies.get(s.cookies.key(req.From, domain, name, value), now)
+		if quality > unknown {
+			found.names = append(found.names, name)
+		}
+		if quality > best {
+			found.affinity = a
+			best = quality
+		}
+	}
+	return found
+}
+
+// addCookies binds those that resp sets to a. Unless only is nil, it binds none with another name.
+func (s *Stage) addCookies(req *pipeline.Request, resp *message.Head, a *exits.Affinity, only []string, now time.Time) {
+	domain := registeredDomain(req.SiteHost)
+	for name, value := range cookies(resp, "Set-Cookie") {
+		if value != "" && (only == nil || slices.Contains(only, name)) {
+			s.cookies.put(req.From.Principal, s.cookies.key(req.From, domain, name, value), a, now)
+		}
+	}
+}
+
+// cookies yields the names and values in the fields of that name, which is Cookie or Set-Cookie. Some clients add or remove quotes.
+func cookies(h *message.Head, field string) iter.Seq2[string, string] {
+	return func(yield func(name, value string) bool) {
+		count := 0
+		for i := range h.Fields {
+			if !h.Fields[i].Is(field) {
+				continue
+			}
+			pairs := h.Fields[i].Value
+			if field == "Set-Cookie" { // its attributes follow
+				pairs, _, _ = strings.Cut(pairs, ";")
+			}
+			for pair := range strings.SplitSeq(pairs, ";") {
+				name, value, _ := strings.Cut(pair, "=")
+				count++
+				if count > maxCookies || !yield(strings.TrimSpace(name), strings.Trim(value, " \t\"")) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// registeredDomain returns the widest domain that host can set a cookie for, because a login is often on a host of its own.
+func registeredDomain(host string) string {
+	if _, err := netip.ParseAddr(host); err == nil {
+		return host
+	}
+	if domain, err := publicsuffix.EffectiveTLDPlusOne(host); err == nil {
+		return domain
+	}
+	return host
+}

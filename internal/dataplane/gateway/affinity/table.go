@@ -1,0 +1,130 @@
+package affinity
+
+import (
+	"container/list"
+	"hash/maphash"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
+)
+
+// key is a hash with a salt that only its table has, so that neither a cookie nor a signed URL stays in memory.
+type key uint64
+
+// expiry says from when the lifetime of an entry counts.
+type expiry uint8
+
+const (
+	fromCreation expiry = iota
+	fromLastUse
+)
+
+// quality says how much a key tells about the exit.
+type quality uint8
+
+const (
+	unknown quality = iota
+	// ambiguous is for a key that has been put with different affinities. It has the last.
+	ambiguous
+	unique
+)
+
+type entry struct {
+	key       key
+	principal string
+	affinity  *exits.Affinity
+	quality   quality
+	expires   time.Time
+}
+
+// table is a bounded map whose entries expire. When it is full, the principal that has the most loses its oldest. It is safe for
+// concurrent use.
+type table struct {
+	salt     maphash.Seed
+	limit    int
+	lifetime time.Duration
+	expiry   expiry
+	// lastExpiry, in nanoseconds since 1970, spares most requests the hash and the mutex.
+	lastExpiry atomic.Int64
+
+	mu      sync.Mutex
+	entries map[key]*list.Element
+	// byPrincipal has the entries in the order in which they expire.
+	byPrincipal map[string]*list.List
+}
+
+func newTable(limit int, lifetime time.Duration, e expiry) *table {
+	return &table{salt: maphash.MakeSeed(), limit: limit, lifetime: lifetime, expiry: e, entries: map[key]*list.Element{}, byPrincipal: map[string]*list.List{}}
+}
+
+func (t *table) key(c *exits.Client, site, name, value string) key {
+	return key(maphash.Comparable(t.salt, [...]string{c.Principal, c.Selector, site, name, value}))
+}
+
+func (t *table) isEmpty(now time.Time) bool { return now.UnixNano() >= t.lastExpiry.Load() }
+
+func (t *table) get(k key, now time.Time) (*exits.Affinity, quality) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	element := t.entries[k]
+	if element == nil || !entryOf(element).expires.After(now) {
+		return nil, unknown
+	}
+	if t.expiry == fromLastUse {
+		t.renew(element, now)
+	}
+	return entryOf(element).affinity, entryOf(element).quality
+}
+
+func (t *table) put(principal string, k key, a *exits.Affinity, now time.Time) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for own := t.byPrincipal[principal]; own != nil && own.Len() > 0 && !entryOf(own.Front()).expires.After(now); {
+		t.remove(own.Front())
+	}
+	element := t.entries[k]
+	if element == nil {
+		element = t.add(&entry{key: k, principal: principal, affinity: a, quality: unique})
+	}
+	if e := entryOf(element); e.affinity != a {
+		e.affinity = a
+		e.quality = ambiguous
+	}
+	t.renew(element, now)
+}
+
+func (t *table) add(e *entry) *list.Element {
+	if len(t.entries) >= t.limit {
+		t.remove(t.byPrincipal[fair.Largest(t.byPrincipal, (*list.List).Len, e.principal)].Front())
+	}
+	if t.byPrincipal[e.principal] == nil {
+		t.byPrincipal[e.principal] = list.New()
+	}
+	t.entries[e.key] = t.byPrincipal[e.principal].PushBack(e)
+	return t.entries[e.key]
+}
+
+func (t *table) renew(element *list.Element, now time.Time) {
+	e := entryOf(element)
+	e.expires = now.Add(t.lifetime)
+	t.byPrincipal[e.principal].MoveToBack(element)
+	t.lastExpiry.Store(max(t.lastExpiry.Load(), e.expires.UnixNano()))
+}
+
+func (t *table) remove(element *list.Element) {
+	e := entryOf(element)
+	own := t.byPrincipal[e.principal]
+	own.Remove(element)
+	delete(t.entries, e.key)
+	if own.Len() == 0 {
+		delete(t.byPrincipal, e.principal)
+	}
+}
+
+func entryOf(element *list.Element) *entry {
+	e, _ := element.Value.(*entry)
+	return e
+}

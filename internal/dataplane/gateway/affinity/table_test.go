@@ -1,0 +1,40 @@
+package affinity
+
+import (
+	"testing"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+)
+
+func TestTable_AFloodOfOnePrincipalDisplacesOnlyItsOwnEntries(t *testing.T) {
+	all, now, login := newTable(100, time.Hour, fromLastUse), time.Now(), &exits.Affinity{}
+	all.put("quiet", 0, login, now)
+	for k := range key(1000) {
+		all.put("busy", k+1, login, now)
+		all.get(1, now)
+	}
+	for k, want := range map[key]quality{0: unique, 1: unique, 2: unknown, 1000: unique} {
+		if _, got := all.get(k, now); got != want {
+			t.Errorf("entry %d has the quality %d, want %d", k, got, want)
+		}
+	}
+	if len(all.entries) > 100 {
+		t.Errorf("the table has %d entries", len(all.entries))
+	}
+}
+
+func FuzzRedirect(f *testing.F) {
+	f.Add("/a/b?c", "../d%zz?e=%#f")
+	f.Add("*", "//[::1]:1/%2F")
+	f.Fuzz(func(t *testing.T, path, location string) {
+		s := New(nil, nil)
+		req := &pipeline.Request{Request: &message.Request{Path: path}, From: &exits.Client{}}
+		s.addRedirect(req, location, &exits.Affinity{}, time.Now())
+		if got := unescape(escapeStrayPercents(location)); got != unescape(location) || got == "" && location != "" {
+			t.Errorf("%q becomes %q", location, got)
+		}
+	})
+}

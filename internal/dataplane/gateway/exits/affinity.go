@@ -1,0 +1,112 @@
+package exits
+
+import (
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/budget"
+)
+
+// Affinity keeps requests without a session on the exit of an earlier one, while that works. Requests share it by its pointer.
+type Affinity struct {
+	// until is how long a request may wait for the exit. It is zero for a login, which waits like a session.
+	until time.Time
+	// exit is guarded by the Manager's mutex. If it stops working, the next exit that a request gets replaces it.
+	exit exitName
+}
+
+// exitName identifies an exit without keeping it in memory.
+type exitName struct{ proxy, proxyID, vendor string }
+
+func nameOf(e exit) exitName {
+	name := exitName{proxy: e.proxy.spec.Name, proxyID: e.proxy.spec.ID}
+	if e.vendor != nil {
+		name.vendor = e.vendor.Name
+	}
+	return name
+}
+
+// Affinity returns one for the exit of t. Its requests wait for that exit at most until then, or like a session if until is zero.
+func (t *Try) Affinity(until time.Time) *Affinity {
+	return &Affinity{until: until, exit: exitName{proxy: t.spec.Name, proxyID: t.spec.ID, vendor: t.ExitName()}}
+}
+
+// IsLogin reports whether a, which can be nil, is for a login.
+func (a *Affinity) IsLogin() bool { return a != nil && a.until.IsZero() }
+
+// following is what a request has last made of its Affinity.
+type following struct {
+	// exit is the one that the request must use, or zero.
+	exit exit
+	// lost is the exit of the Affinity if that does not work any more, and otherwise zero.
+	lost exitName
+}
+
+// find returns the exit with that name. It is zero if that is gone, or if the vendor no longer keeps it.
+func (m *Manager) find(name exitName, now time.Time) exit {
+	p, id := m.view.picker.proxies[name.proxy], m.vendor.byName[name.vendor]
+	if p == nil || p.spec.ID != name.proxyID || name.vendor != "" && (id == nil || !id.expires.After(now)) {
+		return exit{}
+	}
+	if e := (exit{p, id}); e.current() {
+		return e
+	}
+	return exit{}
+}
+
+// follow uses the exit of the request's Affinity, or waits for it. If it decides nothing, any exit will do.
+func (c *chooser) follow() (_ choice, decided bool) {
+	r, a := c.r, c.r.query.Affinity
+	r.following = following{}
+	e := r.m.find(a.exit, c.now)
+	if e.proxy == nil || !r.mayReturnTo(e, c.now) {
+		r.lose(a)
+		return choice{}, false
+	}
+	if e.proxy.tier < r.floor || r.hasPassed(e) { // the exit works, and only this URL is tried elsewhere
+		return choice{}, false
+	}
+	closed := e.proxy.closedBudget(r.client.Principal, c.now)
+	standing, until := r.standing(e, c.now)
+	down := r.m.evidence.about(e.proxy.spec.Namespace, r.query.Host).DownSince()
+	mayWait := a.until.IsZero() || until.Before(a.until)
+	switch {
+	case closed != nil && closed.Status(c.now).State == budget.Unfunded:
+		return c.unpaid(closed), true
+	case closed != nil:
+	case standing == blocks.Open && !e.proxy.capped:
+		r.following.exit = e
+		return useTry(r.begin(e.proxy, nil, c.now)), true
+	case r.query.Page.BestEffort, !mayWait:
+	case standing == blocks.Open:
+		r.following.exit = e
+		return choice{action: ask}, true
+	case standing == blocks.Suspected:
+		return c.awaitCheck(), true
+	case standing == blocks.Paused && until.Sub(c.now) <= c.forPause(down):
+		return c.awaitPause(until, down), true
+	}
+	r.lose(a)
+	return choice{}, false
+}
+
+// mayReturnTo reports whether e still works for r, apart from Budgets and the evidence about the site.
+func (r *request) mayReturnTo(e exit, now time.Time) bool {
+	p, v := e.proxy, r.m.view
+	allowed := v.sees(r.client, p) && r.client.wants(p) && v.siteAllows(p.spec.Namespace, r.query.Host, p.tier)
+	return allowed && p.spec.Available && !r.hasFailed(p) && !v.cooldownFor(r.client, e, r.query.Host, now).Active()
+}
+
+func (r *request) lose(a *Affinity) {
+	if !r.query.Page.BestEffort {
+		r.following.lost = a.exit
+	}
+}
+
+// moveAffinity makes e the exit of the request's Affinity if that has lost its own, unless another request has been quicker.
+func (r *request) moveAffinity(e exit) {
+	if a := r.query.Affinity; a != nil && a.exit == r.following.lost {
+		a.exit = nameOf(e)
+		r.following = following{exit: e}
+	}
+}

@@ -1,0 +1,90 @@
+// Package requestbody keeps the bodies of requests in memory, so that they can be sent again.
+package requestbody
+
+import (
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
+)
+
+// MaxSize bounds one body, and MaxTotal all of one gateway.
+const (
+	MaxSize  = 1 << 20
+	MaxTotal = 64 << 20
+)
+
+// Store is safe for concurrent use.
+type Store struct {
+	// Shared reports whether there are several principals, of which each gets its share of MaxTotal.
+	Shared func() bool
+	// Timeout bounds the wait for one body.
+	Timeout time.Duration
+
+	mu    sync.Mutex
+	bytes fair.Counts
+}
+
+// Buffer replaces the body of req by a message.Buffer, unless it is too large, too slow or finds no room. It returns the bytes that must be
+// passed to Release once the request is over, also after an error. That means that the client has garbled the body.
+func (s *Store) Buffer(principal string, req *message.Request) (held int, _ error) {
+	if _, buffered := req.Body.(*message.Buffer); buffered || req.Body == nil {
+		dropExpectation(req)
+		return 0, nil
+	}
+	size := int(min(req.Length, MaxSize+1))
+	if size < 0 {
+		size = MaxSize
+	}
+	if size > MaxSize || !s.reserve(principal, size) {
+		return 0, nil
+	}
+	if dropExpectation(req) && req.Inform != nil {
+		if err := req.Inform(&message.Head{Status: http.StatusContinue, Reason: "Continue"}); err != nil {
+			return size, err
+		}
+	}
+	prefix := req.Body.Peek(MaxSize+1, s.Timeout)
+	if !prefix.Complete || len(prefix.Content) > MaxSize {
+		return size, prefix.Err
+	}
+	body := &message.Buffer{Content: make([]byte, 0, len(prefix.Content))}
+	if err := req.Body.Stream(body); err != nil {
+		return size, err
+	}
+	req.Body.Close()
+	req.Body = body
+	s.Release(principal, size-len(body.Content))
+	return len(body.Content), nil
+}
+
+// dropExpectation removes Expect: 100-continue, and reports whether req had it. The site's interim response would reach the client, after
+// which no try can be kept from it.
+func dropExpectation(req *message.Request) bool {
+	before := len(req.Fields)
+	req.Fields = slices.DeleteFunc(req.Fields, func(f message.Field) bool { return f.Is("Expect") && f.Lists("100-continue") })
+	return len(req.Fields) < before
+}
+
+func (s *Store) reserve(principal string, size int) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	fits := s.bytes.HasRoom(principal, MaxTotal-size+1, s.Shared())
+	if fits {
+		s.bytes.Add(principal, size)
+	}
+	return fits
+}
+
+// Release gives back bytes that Buffer has returned.
+func (s *Store) Release(principal string, held int) {
+	if held == 0 {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.bytes.Add(principal, -held)
+}

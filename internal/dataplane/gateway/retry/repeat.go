@@ -1,0 +1,47 @@
+package retry
+
+import (
+	"net/http"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+)
+
+// methodQuery is a safe method with a body.
+const methodQuery = "QUERY"
+
+func repeatOf(req *message.Request) Repeat {
+	switch {
+	case !req.Repeatable():
+		return Never
+	case req.Length != 0:
+		return IfUnanswered
+	}
+	return Always
+}
+
+// prepareQuery decides whether an inspected POST or QUERY may be repeated after t, because a Site governs only the exits of its namespace.
+// It returns an error if the client has garbled the body.
+func (r *run) prepareQuery(t *exits.Try) error {
+	req := r.req.Request
+	if !r.state.inspected() || req.Method != http.MethodPost && req.Method != methodQuery {
+		return nil
+	}
+	r.state.Repeat = Never
+	if r.state.BestEffort || r.state.Binding == Pinned || req.Method == http.MethodPost && !t.Site().RepeatsPost(req.Path) {
+		return nil
+	}
+	if r.held == 0 {
+		var err error
+		if r.held, err = r.o.Bodies.Buffer(r.req.From.Principal, req); err != nil {
+			return err
+		}
+	}
+	if req.IsWhole() {
+		r.state.Repeat = Always
+	}
+	return nil
+}
+
+// releaseBody follows the last try.
+func (r *run) releaseBody() { r.o.Bodies.Release(r.req.From.Principal, r.held) }
