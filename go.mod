@@ -2,6 +2,9 @@ module github.com/egress-proxies/egress-proxies-operator
 
 go 1.26.0
 
+// Browsers accept certificates with a negative serial number, so inspection must too.
+godebug x509negativeserial=1
+
 require (
 	cloud.google.com/go/auth v0.24.4
 	cloud.google.com/go/compute v1.75.0

@@ -232,6 +232,12 @@ type Endpoint struct {
 	// tls adjusts how the certificate of an https proxy is verified.
 	// +optional
 	TLS *EndpointTLS `json:"tls,omitempty"`
+	// siteCA has the PEM certificates of a vendor that signs for the sites behind it. Probes and inspection trust them through this
+	// proxy alone. Without the operator's --inspect-allow-tenant-trust it has no effect, and the condition Applied is False.
+	// +kubebuilder:validation:MaxLength=65536
+	// +kubebuilder:validation:XValidation:rule="self.contains('-----BEGIN CERTIFICATE-----') && !self.contains('PRIVATE KEY-----')",message="siteCA must have PEM certificates, not encoded again as base64, and no private key"
+	// +optional
+	SiteCA string `json:"siteCA,omitempty"`
 }
 
 // EndpointTLS adjusts how the certificate of a proxy is verified.

@@ -26,7 +26,7 @@ func TestSite_AcceptsValidSpecs(t *testing.T) {
 	largestRule := `{match: {pathPrefix: /` + long + `, bodyContains: ` + long + `, header: {name: ` + long[:128] + `}}, result: ok},`
 	for _, fields := range []string{
 		`hosts: ["*", localhost, a_b.example, 1password.example, xn--bcher-kva.example, 192.0.2.1, "2001:db8::1"]`,
-		`cooldown: 30m, maxTries: 1, controlPath: "/?page=1", passthrough: true, rules: []`,
+		`cooldown: 30m, maxTries: 1, controlPath: "/?page=1", passthrough: true, insecureSkipVerify: true, rules: []`,
 		`rateLimit: {total: 999999/999h, perExit: 7/2s}`,
 		`rules: [{match: {status: [200, 999], header: {name: X-A, contains: "b c"}, bodyContains: "Zugriff für Sie"}, result: rate_limited}]`,
 		`hosts: [` + strings.Repeat(strings.Repeat(long[:62]+".", 4)+"a,", 64) + `], rules: [` + strings.Repeat(largestRule, 32) + `]`,

@@ -12,6 +12,17 @@ const (
 	SiteReasonShadowed       = "Shadowed"
 )
 
+// ConditionApplied is present, and False, only while a part of the spec of a Site or a Proxy has no effect.
+const ConditionApplied = "Applied"
+
+// Reasons of the Applied condition.
+const (
+	ReasonTenantTrustNotAllowed = "TenantTrustNotAllowed"
+	ReasonInvalidSiteCA         = "InvalidSiteCA"
+	SiteReasonHostTooBroad      = "HostTooBroad"
+	SiteReasonOlderGateway      = "OlderGateway"
+)
+
 // Site says how a crawled site shows that it blocks a request, and how the exits of the Site's namespace are used for it.
 //
 // +kubebuilder:object:root=true
@@ -85,6 +96,10 @@ type SiteSpec struct {
 	// that pin certificates, and for sites that block the gateway's handshake.
 	// +optional
 	Passthrough bool `json:"passthrough,omitempty"`
+	// insecureSkipVerify makes inspection accept any certificate for these hosts, so that a proxy can read and forge their traffic.
+	// It needs the operator's --inspect-allow-tenant-trust, and never applies to "*" or a public suffix such as co.uk.
+	// +optional
+	InsecureSkipVerify bool `json:"insecureSkipVerify,omitempty"`
 	// rateLimit paces the requests for these hosts across all gateway replicas. An uninspected tunnel counts as one request, and
 	// direct leases are not paced. A lower rate that is learned from rate_limited responses applies as well.
 	// +optional
@@ -197,6 +212,7 @@ type SiteStatus struct {
 	// +optional
 	Pacing *SitePacing `json:"pacing,omitempty"`
 	// conditions has Ready, whose reason is InUse, PartlyShadowed or Shadowed. It is False if all hosts are shadowed.
+	// While a field has no effect, Applied is False with the reason TenantTrustNotAllowed, HostTooBroad or OlderGateway.
 	// +kubebuilder:validation:XValidation:rule="self.all(c, c.lastTransitionTime >= timestamp('0001-01-01T00:00:00Z'))",message="lastTransitionTime must be a time in the form 2006-01-02T15:04:05Z"
 	// +listType=map
 	// +listMapKey=type

@@ -138,6 +138,8 @@ inspection:
   siteCA:
     # A ConfigMap with the key ca.crt, which verifies sites in addition to the public CAs.
     existingConfigMap: ""
+  # Lets a Site's insecureSkipVerify and a Proxy's siteCA take effect. Their authors can then read the inspected traffic through their proxies.
+  allowTenantTrust: false
 
 # Operator flags (docs/reference/flags.md) without the leading dashes, such as `drain-timeout: 5m`.
 # Flags that the chart sets itself are not allowed. Ranges are checked when the new Pod starts. If that fails, the old Pod keeps serving,

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -64,6 +65,8 @@ func vendorMistakes(u *user) {
 	if secrets := u.kubeGet("/api/v1/secrets?labelSelector=crawl.example.com/vendor=typo"); !strings.Contains(secrets, `"items":[]`) {
 		u.t.Errorf("a rejected vendor has left a Secret: %s", secrets)
 	}
+	customer.expect(2, "must have PEM certificates", append(create, "--ca-file", filepath.Join(u.dir, "keys/inspect-ca.key"))...)
+	customer.expect(0, "siteCA: |", append(create, "--ca-file", filepath.Join(u.dir, "keys/inspect-ca.crt"), "--dry-run")...)
 	// The vendor accepts this user name, but reads no ID from it.
 	customer.expect(1, "does not keep sessions", append(create, "--username-template", "customer-{username}-sesstime-{id}", "--id-length", "4", "--check-url", u.origin)...)
 	u.expect(0, "can be older than the change", append(create, "--username-template", "user-{username}")...)

@@ -179,6 +179,17 @@ spec:
                     - https
                     - socks5
                     type: string
+                  siteCA:
+                    description: |-
+                      siteCA has the PEM certificates of a vendor that signs for the sites behind it. Probes and inspection trust them through this
+                      proxy alone. Without the operator's --inspect-allow-tenant-trust it has no effect, and the condition Applied is False.
+                    maxLength: 65536
+                    type: string
+                    x-kubernetes-validations:
+                    - message: siteCA must have PEM certificates, not encoded again
+                        as base64, and no private key
+                      rule: self.contains('-----BEGIN CERTIFICATE-----') && !self.contains('PRIVATE
+                        KEY-----')
                   tls:
                     description: tls adjusts how the certificate of an https proxy
                       is verified.

@@ -108,6 +108,11 @@ spec:
                 minItems: 1
                 type: array
                 x-kubernetes-list-type: atomic
+              insecureSkipVerify:
+                description: |-
+                  insecureSkipVerify makes inspection accept any certificate for these hosts, so that a proxy can read and forge their traffic.
+                  It needs the operator's --inspect-allow-tenant-trust, and never applies to "*" or a public suffix such as co.uk.
+                type: boolean
               maxTier:
                 description: |-
                   maxTier is the highest tier of the proxies that these hosts may use, through the gateway and with a lease. If unset, every
@@ -251,8 +256,9 @@ spec:
             description: status says whether the Site is in use, and how it is paced.
             properties:
               conditions:
-                description: conditions has Ready, whose reason is InUse, PartlyShadowed
-                  or Shadowed. It is False if all hosts are shadowed.
+                description: |-
+                  conditions has Ready, whose reason is InUse, PartlyShadowed or Shadowed. It is False if all hosts are shadowed.
+                  While a field has no effect, Applied is False with the reason TenantTrustNotAllowed, HostTooBroad or OlderGateway.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.

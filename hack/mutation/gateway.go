@@ -23,7 +23,7 @@ func gatewayMutants() []mutant {
 		{rule: "R41", what: "a principal gets proxies that it may not see", file: dir + "exits/class.go",
 			from: " && c.login.Matches(&p.spec.Proxy)", to: "", pkg: pkg, test: "TestGateway_NarrowedOrRevokedTokenLosesItsConnections"},
 		{rule: "R49", what: "sites are not verified", file: dir + "transport/connect.go",
-			from: "RootCAs: t.o.SiteRoots,", to: "InsecureSkipVerify: true,", pkg: pkg, test: "TestInspect_ASiteThatCannotBeVerifiedGetsNoRequestAndBlamesNoExit"},
+			from: "return t.verifier.Verify(s.PeerCertificates, name, trust)", to: "return nil", pkg: pkg, test: "TestInspect_ASiteThatCannotBeVerifiedGetsNoRequestAndBlamesNoExit"},
 		{rule: "R49", what: "sessions share connections", file: dir + "exits/try.go",
 			from: ", Session: t.client.Session", to: "", pkg: pkg, test: "TestInspect_SharesNoConnectionBetweenPrincipalsOrSessions"},
 		{rule: "R50", what: "a blocked POST is repeated", file: dir + "retry/state.go",

@@ -75,6 +75,7 @@ The rates hold across all gateways. An uninspected tunnel counts as one request.
 		return nil
 	})
 	f.BoolVar(&s.spec.Passthrough, "passthrough", false, "never inspect TLS connections to the site")
+	f.BoolVar(&s.spec.InsecureSkipVerify, "insecure-skip-verify", false, "accept any certificate of the site under inspection, if the operator allows that")
 	f.Func("rate", "highest `RATE` of requests through all exits together, such as 20/s, 30/m, 100/h or 7/2s", setRate(&s.spec.RateLimit.Total))
 	f.Func("rate-per-exit", "highest `RATE` of requests through each exit", setRate(&s.spec.RateLimit.PerExit))
 	f.Func("max-tier", "highest `TIER` of the proxies that the site may use, from 0 to 9 (default: every tier)", pricing.SetTier(&s.spec.MaxTier))
@@ -161,7 +162,16 @@ func (a *app) createSite(cmd *cobra.Command, s *v1alpha1.Site, w waiting) error 
 	for _, shadowed := range s.Status.Shadowed {
 		fmt.Fprintf(a.notes, "Warning: the site %s governs %s, because its name sorts first.\n", printable(shadowed.By, ""), printable(shadowed.Host, ""))
 	}
+	warn(a.notes, notApplied(s.Status.Conditions)...)
 	return a.print(cmd.OutOrStdout(), printableSite(s), func() { fmt.Fprintf(cmd.OutOrStdout(), "Created the site %s.\n", s.Name) })
+}
+
+// notApplied returns a warning if a part of the spec of a Site or a Proxy has no effect.
+func notApplied(conditions []metav1.Condition) []string {
+	if c := meta.FindStatusCondition(conditions, v1alpha1.ConditionApplied); c != nil && c.Status == metav1.ConditionFalse {
+		return []string{c.Message}
+	}
+	return nil
 }
 
 func (a *app) getSitesCommand() *cobra.Command {
@@ -210,6 +220,9 @@ func (a *app) siteRow(s v1alpha1.Site) []any {
 	state := "Pending"
 	if c := meta.FindStatusCondition(s.Status.Conditions, v1alpha1.ConditionReady); c != nil && c.ObservedGeneration == s.Generation {
 		state = c.Reason
+	}
+	if c := meta.FindStatusCondition(s.Status.Conditions, v1alpha1.ConditionApplied); c != nil {
+		state += "," + c.Reason
 	}
 	if s.Spec.Passthrough {
 		state += ",Passthrough"

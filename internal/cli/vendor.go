@@ -126,6 +126,7 @@ func (a *app) createVendor(cmd *cobra.Command, o *vendorOptions) error {
 		err := a.await(ctx, o.timeout, func(ctx context.Context) (progress, error) {
 			return pollVendor(ctx, c, p, secret, existed)
 		})
+		warn(a.notes, notApplied(p.Status.Conditions)...)
 		if err == nil && o.budget != nil {
 			err = a.awaitCoverage(ctx, c, o.budget, o.timeout)
 		}

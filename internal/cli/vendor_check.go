@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"crypto/rand"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/through"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/health"
 )
@@ -94,6 +96,11 @@ func (c *vendorCheck) fetch(ctx context.Context, parameters []string) (address, 
 	var answer gatewayAnswer
 	transport := answer.transport(via.User, c.dial)
 	defer transport.CloseIdleConnections()
+	roots, err := new(upstream.Roots).Pool([]byte(c.proxy.Spec.Endpoint.SiteCA))
+	if err != nil {
+		return "", "", fmt.Errorf("spec.endpoint.siteCA: %w", err)
+	}
+	transport.TLSClientConfig = &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}
 	ctx, cancel := context.WithTimeout(ctx, 2*checkTimeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, c.page.String(), nil)

@@ -2,9 +2,13 @@ package cli
 
 import (
 	"cmp"
+	"crypto/x509"
+	"encoding/pem"
 	"errors"
+	"io"
 	"maps"
 	"net/url"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -29,6 +33,7 @@ type vendorFlags struct {
 	// rotating has the fields that a flag sets directly. They override the preset's.
 	rotating                          v1alpha1.Rotating
 	preset, endpoint, credentialsFile string
+	siteCA                            string
 	probeURL, checkURL                string
 	attributes                        attributes
 	prices                            pricing.Flags
@@ -45,6 +50,7 @@ func (v *vendorFlags) register(cmd *cobra.Command) {
 	f.StringVar(&v.preset, "preset", "", "`NAME` of the vendor in epx get presets")
 	f.StringVar(&v.credentialsFile, "credentials-file", "", "`FILE` with user:pass, or - for standard input; overrides "+envVendorCredentials)
 	f.BoolVar(&v.noAuth, "no-auth", false, "send no credentials, to a vendor that allows your addresses")
+	f.Func("ca-file", "PEM `FILE` with the CA of a vendor that signs for sites; probes and inspection trust it through this vendor alone", v.readCA)
 	f.StringVar(&v.rotating.Username, "username-template", "", "`TEMPLATE` of the user name, such as {username}[-cc-{country}]-sessid-{id}")
 	f.StringVar(&v.rotating.Password, "password-template", "", "`TEMPLATE` of the password, such as {password}_session-{id}")
 	f.Int32Var(&v.idLength, "id-length", 0, "`NUMBER` of characters of {id}, from 4 to 12 (default 8)")
@@ -67,6 +73,33 @@ func (v *vendorFlags) register(cmd *cobra.Command) {
 	cmd.MarkFlagsMutuallyExclusive("credentials-file", "no-auth")
 	cmd.MarkFlagsMutuallyExclusive("check-url", "no-wait")
 	_ = cmd.RegisterFlagCompletionFunc("preset", completePresets)
+}
+
+// maxSiteCA is the limit of spec.endpoint.siteCA.
+const maxSiteCA = 64 << 10
+
+// readCA keeps only the certificates, so that a key in the same file does not reach the Proxy.
+func (v *vendorFlags) readCA(path string) error {
+	file, err := os.Open(path) //nolint:gosec // the user names the file
+	if err != nil {
+		return err
+	}
+	defer func() { _ = file.Close() }()
+	data, err := io.ReadAll(io.LimitReader(file, maxSiteCA+1))
+	if err != nil {
+		return err
+	}
+	var certificates []byte
+	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
+		if _, err := x509.ParseCertificate(block.Bytes); err == nil {
+			certificates = append(certificates, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: block.Bytes})...)
+		}
+	}
+	if len(certificates) == 0 || len(data) > maxSiteCA {
+		return errors.New("the file must have PEM certificates and at most 64 KiB")
+	}
+	v.siteCA = string(certificates)
+	return nil
 }
 
 func (v *vendorFlags) setPorts(text string) error {
@@ -128,7 +161,7 @@ func (v *vendorFlags) proxy(cmd *cobra.Command, name string) (*v1alpha1.Proxy, e
 	}
 	spec := v1alpha1.ProxySpec{
 		Mode:       v1alpha1.ModeExternal,
-		Endpoint:   &v1alpha1.Endpoint{Scheme: endpoint.Scheme, Host: endpoint.Host, Port: endpoint.Port},
+		Endpoint:   &v1alpha1.Endpoint{Scheme: endpoint.Scheme, Host: endpoint.Host, Port: endpoint.Port, SiteCA: v.siteCA},
 		Attributes: map[string]v1alpha1.AttributeValue{attributeSource: v1alpha1.AttributeValue(name)},
 		Tier:       v.prices.SpecTier(),
 		Price:      v.prices.SpecPrice(),

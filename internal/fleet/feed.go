@@ -32,6 +32,8 @@ type Feed struct {
 	Secrets cache.Cache
 	// AuthIndex is the name of the index of Proxies by the Secret in spec.auth.
 	AuthIndex string
+	// AllowTenantTrust lets spec.endpoint.siteCA take effect.
+	AllowTenantTrust bool
 
 	synced chan struct{}
 	// mu makes reading the caches and applying what was read one step, see refresh.
@@ -113,6 +115,9 @@ func (f *Feed) refresh(ctx context.Context, key types.NamespacedName) {
 	switch {
 	case err == nil:
 		next := FromObject(p, f.credentials(ctx, p))
+		if f.AllowTenantTrust {
+			next.trustSiteCA(p.Spec.Endpoint)
+		}
 		share(f.alike, &next.Attributes)
 		f.Store.Apply(next)
 	case apierrors.IsNotFound(err):

@@ -143,6 +143,8 @@ type Proxy struct {
 	Endpoint   Endpoint
 	// TLS is how the certificate of an https proxy is verified, or nil.
 	TLS *v1alpha1.EndpointTLS
+	// SiteCA is spec.endpoint.siteCA if it takes effect. Probe.CABundle then includes it.
+	SiteCA string
 	// ExitAddress is the one that the provider reports; see Exit.
 	ExitAddress string
 	Attributes  map[string]string

@@ -132,6 +132,8 @@ type Proxy struct {
 	Rotating *rotating.Spec `json:"rotating,omitzero"`
 	// Exhausted is the message of a probe that has found the vendor's account exhausted.
 	Exhausted string `json:"exhausted,omitzero"`
+	// SiteCA has PEM certificates that verify inspected sites through this proxy, in addition to the gateway's roots.
+	SiteCA string `json:"siteCA,omitzero"`
 }
 
 // Cooldown applies to the proxies that have Owner as their ID or among their Exits. An empty Target means every target.

@@ -16,6 +16,9 @@ type SignResponse struct {
 	Chain [][]byte `json:"chain"`
 }
 
+// SiteFieldParameter is repeated in the query of a watch for each of site.NewerFields that the gateway applies.
+const SiteFieldParameter = "siteField"
+
 // Sites replaces all Sites that a gateway knows.
 type Sites struct {
 	All []*site.Spec `json:"all"`

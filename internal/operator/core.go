@@ -89,6 +89,8 @@ type Core struct {
 	Pools pool.Waker
 	// Sites holds the current Sites.
 	Sites site.Holder
+	// SiteSupport knows which fields of Sites the connected gateways ignore.
+	SiteSupport site.Support
 	// Pace gives out the turns for paced sites.
 	Pace pace.Scheduler
 	// Budgets has the Budgets and what they have spent.
@@ -170,6 +172,7 @@ func NewCore(o *Options, env Environment) (c *Core, err error) {
 		Client: env.Client, Live: env.Live, CloudInit: env.CloudInit, Auth: env.Auth,
 		Providers: env.Providers, Health: c.Engine, Observations: c.Observer, Fleet: env.Store, Leases: c.Ledger, MaxReplacing: share,
 		Events: env.Events, Metrics: env.Metrics, Clock: env.Clock, CallTimeout: o.callTimeout, Random: env.Random,
+		AllowTenantTrust: o.inspection.allowTenantTrust,
 		Intervals: proxy.Intervals{
 			ProvisioningPoll: o.provisioningPoll, DeletionPoll: o.deletionPoll, DriftPoll: o.driftPoll, QuotaRetry: o.quotaRetry,
 			Provisioning: o.provisioningTimeout, Drain: o.drainTimeout,
@@ -207,6 +210,7 @@ func (c *Core) AddTo(ctx context.Context, mgr manager.Manager, cloudInit, auth c
 		return nil, err
 	}
 	feed := fleet.NewFeed(c.store, mgr.GetCache(), auth, proxy.IndexAuthSecret)
+	feed.AllowTenantTrust = c.Reconciler.AllowTenantTrust
 	synced = feed.Synced()
 	first := &headStart{loaded: c.Ledger.Loaded(), over: make(chan struct{})}
 	if err := c.Reconciler.SetupWithManager(mgr, proxy.Wakers{CloudInit: cloudInit, Auth: auth, Triggers: c.Triggers, Fleet: c.store, Synced: first.over}, c.workers); err != nil {

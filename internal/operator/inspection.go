@@ -15,6 +15,7 @@ import (
 type inspectionOptions struct {
 	caCert, caKey        string
 	allowHTTP            bool
+	allowTenantTrust     bool
 	apiAddress, apiCerts string
 }
 
@@ -24,6 +25,8 @@ func (o *inspectionOptions) register(f *flag.FlagSet) {
 	f.StringVar(&o.caKey, "inspect-ca-key-file", "", "The `file` with the private key for --inspect-ca-cert-file.")
 	f.BoolVar(&o.allowHTTP, "inspect-allow-http", false, "Sign the intermediates of gateways on other hosts over plain HTTP. "+
 		"Anyone who can read that traffic can then impersonate any site to crawlers.")
+	f.BoolVar(&o.allowTenantTrust, "inspect-allow-tenant-trust", false, "Let a Site's insecureSkipVerify and a Proxy's siteCA take effect. "+
+		"Anyone who can write those can then read and forge the inspected traffic through the proxies of their namespace.")
 	f.StringVar(&o.apiAddress, "gateway-api-bind-address", "0", "A second `address` of the API, with HTTPS, for gateways while crawlers use plain HTTP. 0 disables it.")
 	f.StringVar(&o.apiCerts, "gateway-api-cert-dir", "", "The `directory` with tls.crt and tls.key for --gateway-api-bind-address, reloaded when they change.")
 }

@@ -213,8 +213,11 @@ func (a *app) addCore(ctx context.Context, m *metrics.Metrics) (synced <-chan st
 		return nil, err
 	}
 	a.paced = sites.NewSignal()
+	supportChanged := sites.NewSignal()
+	a.core.SiteSupport.Changed = supportChanged.Notify
 	err = add(a.mgr, &sites.Controller{
 		Manager: a.mgr, Namespace: a.o.namespace, Holder: &a.core.Sites, Pace: &a.core.Pace, Paced: a.paced, Clock: a.clock, Leading: a.leading,
+		Support: &a.core.SiteSupport, SupportChanged: supportChanged, AllowTenantTrust: a.o.inspection.allowTenantTrust,
 	}, &budgets.Controller{
 		Manager: a.mgr, Namespace: a.o.namespace, Book: &a.core.Budgets, Keeper: a.core.Keeper, Fleet: a.store, Synced: synced,
 		Events: a.events, Clock: a.clock, Leading: a.leading,
@@ -253,7 +256,7 @@ func (a *app) serveAPI(m *metrics.Metrics) error {
 		Inspection: inspection,
 		Gateway: server.GatewayOptions{
 			Token: o.gatewayToken, URL: o.gatewayURL, ExternalAllow: external,
-			Probe: a.core.Engine.ProbeSoon, Working: a.core.Engine.Working,
+			Probe: a.core.Engine.ProbeSoon, Working: a.core.Engine.Working, SiteSupport: &a.core.SiteSupport,
 		},
 		Usage:       a.core.Usage,
 		Archive:     a.core.Archive,

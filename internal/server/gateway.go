@@ -16,6 +16,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/connlimit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/rotating"
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
 
 const (
@@ -37,6 +38,8 @@ type GatewayOptions struct {
 	// Working is told of a proxy through which a site has just sent data, according to a gateway or to the holder of a lease. It must not
 	// block, and can be nil.
 	Working func(types.NamespacedName)
+	// SiteSupport is told which fields of Sites each connected gateway applies. It can be nil.
+	SiteSupport *site.Support
 }
 
 func (o *GatewayOptions) check(apiToken string) error {

@@ -29,6 +29,8 @@ func (s *Server) watch(x *exchange, r *http.Request, gateway string) {
 	defer feed.Close()
 	s.watchers.Add(1)
 	defer s.watchers.Add(-1)
+	disconnect := s.o.Gateway.SiteSupport.Connect(r.URL.Query()[gatewayapi.SiteFieldParameter])
+	defer disconnect()
 	queries := s.recent.subscribe(gateway)
 	defer s.recent.unsubscribe(gateway, queries)
 	control, encoder := http.NewResponseController(x), jsontext.NewEncoder(x)
@@ -119,7 +121,7 @@ func gatewayProxy(p lease.ProxyState) gatewayapi.Proxy {
 		Namespace: p.Key.Namespace, Name: p.Key.String(), ID: p.LeaseKey().ID(), Attributes: p.Attributes, Capped: p.Cap > 0,
 		Available: !p.Withdrawn && p.Withheld() == fleet.WithheldNot, Serving: !p.Withdrawn && p.Serving(),
 		Unhealthy: p.Verdict.Health == fleet.Unhealthy, Group: p.Group().ID(), Rotating: p.Rotating, Exhausted: p.Exhausted(),
-		Tier: p.Tier, PerGB: p.Price.PerGB,
+		Tier: p.Tier, PerGB: p.Price.PerGB, SiteCA: p.SiteCA,
 	}
 	if out.Serving {
 		out.Upstream = p.Endpoint.Upstream(p.TLS, p.Credentials, p.Mode == v1alpha1.ModeExternal)

@@ -126,6 +126,19 @@ func (s Site) MaxTries() int {
 	return s.Spec.MaxTries
 }
 
+// SkipsVerification reports whether any certificate is accepted for a canonical host that s governs.
+func (s Site) SkipsVerification(host string) bool {
+	if s.Spec == nil || len(s.Spec.UnverifiedHosts) == 0 {
+		return false
+	}
+	for name := range (policy.Target{Host: host}).Names() {
+		if slices.Contains(s.Spec.UnverifiedHosts, name) {
+			return true
+		}
+	}
+	return false
+}
+
 // SharedHosts returns the hosts that share cooldowns: those that the Site names and wins. It returns nil for a host that only AnyHost
 // matches, and without a Site. The caller must not change the slice.
 func (s Site) SharedHosts() []string {

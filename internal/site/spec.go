@@ -38,6 +38,8 @@ type Spec struct {
 	BarredTiers policy.Tiers `json:"barredTiers,omitzero"`
 	// RepeatablePosts are prefixes of a path with its query.
 	RepeatablePosts []string `json:"repeatablePosts,omitempty"`
+	// UnverifiedHosts are those of Hosts to which insecureSkipVerify applies.
+	UnverifiedHosts []string `json:"unverifiedHosts,omitempty"`
 }
 
 // Cooldown returns how long a ban lasts, or 0 for the operator's default.

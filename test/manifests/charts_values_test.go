@@ -91,7 +91,7 @@ var own = []string{
 	"--discovery-bind-address", "--discovery-tls-cert-file", "--discovery-tls-key-file", "--health-probe-bind-address", "--leader-elect",
 	"--leader-election-id", "--leader-election-namespace", "--metrics-bind-address", "--pod-name", "--pod-namespace", "--providers-config",
 	"--lease-store", "--lease-store-ca-file", "--lease-store-password-file", "--require-auth", "--token-file", "--version",
-	"--inspect-ca-cert-file", "--inspect-ca-key-file", "--gateway-api-bind-address", "--gateway-api-cert-dir",
+	"--inspect-ca-cert-file", "--inspect-ca-key-file", "--inspect-allow-tenant-trust", "--gateway-api-bind-address", "--gateway-api-cert-dir",
 }
 
 // TestTheChartKnowsEveryFlag: the schema has each of the reference, and no other.

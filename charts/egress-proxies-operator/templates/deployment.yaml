@@ -115,6 +115,9 @@ spec:
         - --inspect-ca-cert-file=/etc/inspection-ca/tls.crt
         - --inspect-ca-key-file=/etc/inspection-ca/tls.key
         {{- end }}
+        {{- if (default dict .Values.inspection).allowTenantTrust }}
+        - --inspect-allow-tenant-trust
+        {{- end }}
         {{- if include "inspection.gatewayAPISecret" . }}
         - --gateway-api-bind-address=:8091
         - --gateway-api-cert-dir=/etc/gateway-api-tls

@@ -230,7 +230,7 @@ func (s *supervisor) operatorProgram(path string, listen netip.AddrPort) program
 	args := []string{
 		"--providers-config=" + s.dir.Providers(), "--lease-store=file://" + s.dir.path(leasesFile),
 		"--discovery-bind-address=" + listen.String(), "--gateway-url=" + s.running.Gateway, "--require-auth",
-		"--inspect-ca-cert-file=" + s.dir.caCertificate(), "--inspect-ca-key-file=" + s.dir.caKey(),
+		"--inspect-ca-cert-file=" + s.dir.caCertificate(), "--inspect-ca-key-file=" + s.dir.caKey(), "--inspect-allow-tenant-trust",
 		"--metrics-bind-address=0", "--health-probe-bind-address=0", "--log-format=console",
 		// The installation's ID must not depend on a service account's file, which exists if epx up runs in a Pod.
 		"--leader-election-namespace=default",

@@ -71,6 +71,8 @@ type Intervals struct {
 
 // Reconciler reconciles Proxies. All fields but Metrics, Leading and Random are required.
 type Reconciler struct {
+	// AllowTenantTrust says that spec.endpoint.siteCA takes effect.
+	AllowTenantTrust bool
 	// Client reads from the cache and writes; Live reads from the API server.
 	Client client.Client
 	Live   client.Reader

@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 )
 
 // external represents a proxy that exists elsewhere. No backend is asked and no finalizer set.
@@ -22,6 +24,7 @@ func (ps *pass) external(ctx context.Context) outcome {
 		ps.p.Status.Scheme = ""
 	}
 	ps.provisioned(metav1.ConditionTrue, v1alpha1.ReasonExternalEndpoint, "the proxy is external and uses spec.endpoint")
+	ps.explainSiteCA(e)
 	if err := ps.resolveAuth(ctx); err != nil {
 		var b *blockedError
 		if !errors.As(err, &b) {
@@ -30,4 +33,17 @@ func (ps *pass) external(ctx context.Context) outcome {
 		ps.provisioned(metav1.ConditionFalse, b.reason, b.message)
 	}
 	return report(ps.steady)
+}
+
+// explainSiteCA stages the Applied condition.
+func (ps *pass) explainSiteCA(e *v1alpha1.Endpoint) {
+	switch {
+	case e.SiteCA != "" && !ps.r.AllowTenantTrust:
+		ps.condition(v1alpha1.ConditionApplied, metav1.ConditionFalse, v1alpha1.ReasonTenantTrustNotAllowed,
+			"spec.endpoint.siteCA has no effect without the operator's --inspect-allow-tenant-trust")
+	case e.SiteCA != "" && !fleet.HasValidSiteCA(e):
+		ps.condition(v1alpha1.ConditionApplied, metav1.ConditionFalse, v1alpha1.ReasonInvalidSiteCA, "spec.endpoint.siteCA contains no valid PEM certificate")
+	default:
+		meta.RemoveStatusCondition(&ps.p.Status.Conditions, v1alpha1.ConditionApplied)
+	}
 }

@@ -24,6 +24,8 @@ type record struct {
 	resourceVersion string
 	generation      int64
 	status          v1alpha1.SiteStatus
+	// omissions are what the operator has left out of spec.
+	omissions []omission
 }
 
 func (r *record) key() types.NamespacedName {
@@ -37,6 +39,9 @@ func (r *record) GetObjectMeta() metav1.Object {
 
 // catalog has the current records and their index. It is safe for concurrent use, and the zero value is empty.
 type catalog struct {
+	// allowTenantTrust is set before the first use.
+	allowTenantTrust bool
+
 	mu      sync.Mutex
 	records map[types.NamespacedName]*record
 	// index is nil after a spec has changed.
@@ -50,6 +55,7 @@ func (c *catalog) compact(object any) (any, error) {
 		return object, nil
 	}
 	r := &record{spec: siteobject.Spec(s), resourceVersion: s.ResourceVersion, generation: s.Generation, status: s.Status}
+	r.spec.UnverifiedHosts, r.omissions = unverifiedHosts(s, c.allowTenantTrust)
 	r.spec.Namespace = unique.Make(s.Namespace).Value()
 	r.status.Conditions = slices.Clone(s.Status.Conditions) // the decoder has left room for more
 	for i := range r.status.Conditions {

@@ -55,7 +55,12 @@ type Controller struct {
 	Pace   *pace.Scheduler
 	// Paced is notified when Pace is in use. Without that, the controller has no timer.
 	Paced Signal
-	Clock clock.Clock
+	// Support knows the connected gateways, and notifies SupportChanged.
+	Support        *site.Support
+	SupportChanged Signal
+	// AllowTenantTrust lets insecureSkipVerify take effect.
+	AllowTenantTrust bool
+	Clock            clock.Clock
 	// Leading reports whether this process may write now. It must not block.
 	Leading func() bool
 
@@ -67,6 +72,7 @@ func (*Controller) NeedLeaderElection() bool { return false }
 
 // Start blocks until ctx ends.
 func (c *Controller) Start(ctx context.Context) error {
+	c.catalog.allowTenantTrust = c.AllowTenantTrust
 	kind := optional.Kind{
 		Object: &v1alpha1.Site{}, List: &v1alpha1.SiteList{}, Namespace: c.Namespace, Log: c.Manager.GetLogger().WithName(loggerName), Clock: c.Clock,
 		Transform:   c.catalog.compact,
@@ -155,6 +161,7 @@ func (c *Controller) keepStatus(ctx context.Context, samples *sampler, changed <
 		}
 		select {
 		case <-changed:
+		case <-c.SupportChanged:
 		case <-retry:
 		case <-ctx.Done():
 			return ctx.Err()
@@ -170,7 +177,7 @@ func (c *Controller) writeStatuses(ctx context.Context, paced pacings) error {
 	writes.SetLimit(writers)
 	records, index := c.catalog.current()
 	for _, r := range records {
-		status := statusOf(r, index, paced, c.Clock.Now())
+		status := statusOf(r, index, paced, c.Support.Ignored(r.spec), c.Clock.Now())
 		if equality.Semantic.DeepEqual(status, r.status) {
 			continue
 		}

@@ -12,8 +12,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
 
-// statusOf returns the status that the Site of r should have. The index must contain it.
-func statusOf(r *record, index *site.Index, paced pacings, now time.Time) v1alpha1.SiteStatus {
+// statusOf returns the status that the Site of r should have. The index must contain it. ignored are its fields that a gateway ignores.
+func statusOf(r *record, index *site.Index, paced pacings, ignored []string, now time.Time) v1alpha1.SiteStatus {
 	status := v1alpha1.SiteStatus{ObservedGeneration: r.generation, Pacing: paced.statusOf(r), Conditions: slices.Clone(r.status.Conditions)}
 	hosts := slices.Compact(slices.Sorted(slices.Values(r.spec.Hosts)))
 	for _, host := range hosts {
@@ -34,6 +34,14 @@ func statusOf(r *record, index *site.Index, paced pacings, now time.Time) v1alph
 		ready.Reason = v1alpha1.SiteReasonShadowed
 	}
 	meta.SetStatusCondition(&status.Conditions, ready)
+	if omissions := slices.Concat(r.omissions, ignoredByGateways(ignored)); len(omissions) > 0 {
+		applied := notApplied(omissions)
+		applied.ObservedGeneration = r.generation
+		applied.LastTransitionTime = metav1.NewTime(now)
+		meta.SetStatusCondition(&status.Conditions, applied)
+	} else {
+		meta.RemoveStatusCondition(&status.Conditions, v1alpha1.ConditionApplied)
+	}
 	return status
 }
 

@@ -15,14 +15,17 @@ var ErrNoCertificate = errors.New("caBundle contains no PEM certificate")
 
 // Roots keeps the pools made of CA bundles: parsing one costs more than a handshake.
 type Roots struct {
+	// Base replaces the system's roots, unless it is nil.
+	Base *x509.CertPool
+
 	mu    sync.Mutex
 	pools map[[sha256.Size]byte]*x509.CertPool
 }
 
-// Pool returns the system's roots and those of bundle; nil, which means the system's, for an empty bundle.
+// Pool returns the base roots and those of bundle. For an empty bundle it returns Base.
 func (c *Roots) Pool(bundle []byte) (*x509.CertPool, error) {
 	if len(bundle) == 0 {
-		return nil, nil
+		return c.Base, nil
 	}
 	sum := sha256.Sum256(bundle)
 	c.mu.Lock()
@@ -30,11 +33,7 @@ func (c *Roots) Pool(bundle []byte) (*x509.CertPool, error) {
 	if pool := c.pools[sum]; pool != nil {
 		return pool, nil
 	}
-	pool, err := x509.SystemCertPool()
-	if err != nil {
-		// An image without system roots still has the bundle.
-		pool = x509.NewCertPool()
-	}
+	pool := c.copyOfBase()
 	if !pool.AppendCertsFromPEM(bundle) {
 		return nil, ErrNoCertificate
 	}
@@ -43,4 +42,15 @@ func (c *Roots) Pool(bundle []byte) (*x509.CertPool, error) {
 	}
 	c.pools[sum] = pool
 	return pool, nil
+}
+
+func (c *Roots) copyOfBase() *x509.CertPool {
+	if c.Base != nil {
+		return c.Base.Clone()
+	}
+	pool, err := x509.SystemCertPool()
+	if err != nil { // an image without system roots still has the bundle
+		return x509.NewCertPool()
+	}
+	return pool
 }

@@ -236,7 +236,9 @@ func (c *Conn) Reset() {
 // Quiet reports without blocking whether the peer has neither sent anything nor closed the connection.
 func (c *Conn) Quiet() bool {
 	if c.transport != nil {
+		c.transport.renegotiation.forbidden = true
 		_, err := c.decrypt()
+		c.transport.renegotiation.forbidden = false
 		return c.buf == nil && errors.Is(err, errNoData) && c.transport.below.Quiet()
 	}
 	tcp, ok := c.socket().(*net.TCPConn)

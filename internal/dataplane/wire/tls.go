@@ -51,6 +51,7 @@ type transport struct {
 	// peeking says that the data that is read stays in below, whose first peeked bytes have been read.
 	peeking, declined bool
 	peeked            int
+	renegotiation     renegotiation
 
 	// mu guards batch, because a read can make TLS write too. batch is nil outside a write of the connection inside.
 	mu    sync.Mutex
@@ -82,6 +83,9 @@ func (t *transport) Read(p []byte) (int, error) {
 		t.peeked += n
 		return n, nil
 	}
+	if t.renegotiation.active {
+		return t.renegotiation.read(t.below, p)
+	}
 	if t.below.buf == nil {
 		if t.established {
 			return 0, errNoData
@@ -100,6 +104,8 @@ func (t *transport) Write(p []byte) (int, error) {
 	switch {
 	case t.declined: // the alert
 		return len(p), nil
+	case t.established && len(p) > 0 && p[0] == recordHandshake:
+		return t.writeHandshakeLocked(p)
 	case t.batch == nil:
 		return t.below.Write(p)
 	case len(t.batch)+len(p) > cap(t.batch):
@@ -109,6 +115,18 @@ func (t *transport) Write(p []byte) (int, error) {
 	}
 	t.batch = append(t.batch, p...)
 	return len(p), nil
+}
+
+// writeHandshakeLocked sends p at once, because the write that has begun a batch may be waiting for the renegotiation.
+func (t *transport) writeHandshakeLocked(p []byte) (int, error) {
+	err := t.renegotiation.begin()
+	if err == nil && len(t.batch) > 0 {
+		err = t.flushLocked()
+	}
+	if err != nil {
+		return 0, err
+	}
+	return t.below.Write(p)
 }
 
 func (t *transport) flushLocked() error {
@@ -158,13 +176,16 @@ func (c *Conn) fillFromRecords() error {
 	}
 }
 
-// decrypt moves the content of the records that have arrived into the buffer, without blocking.
+// decrypt moves the content of the records that have arrived into the buffer. It blocks only for a renegotiation.
 func (c *Conn) decrypt() (n int, err error) {
 	space := c.space()
 	for err == nil && n < len(space) {
 		var more int
 		more, err = c.Conn.Read(space[n:])
 		n += more
+	}
+	if n > 0 {
+		c.transport.renegotiation.count = 0
 	}
 	c.filled(n)
 	return n, err

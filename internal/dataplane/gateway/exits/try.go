@@ -93,6 +93,8 @@ func (t *Try) Route() transport.Route {
 	}
 	if t.purpose != forRelay {
 		r.Owner = transport.Owner{Principal: t.client.Principal, Session: t.client.Session}
+		r.Trust.SkipVerify = t.site.SkipsVerification(t.host)
+		r.Trust.CA = t.spec.SiteCA
 	}
 	return r
 }

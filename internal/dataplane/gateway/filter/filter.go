@@ -46,5 +46,6 @@ func (s *Stage) RoundTrip(ctx context.Context, req *pipeline.Request) (*message.
 	if rejected := s.Check(req); rejected != nil {
 		return nil, rejected
 	}
+	req.Filters = s
 	return s.next.RoundTrip(ctx, req)
 }

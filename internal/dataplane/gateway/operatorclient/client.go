@@ -12,6 +12,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/url"
 	"strings"
 	"time"
 
@@ -20,6 +21,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
 
 const (
@@ -65,8 +67,9 @@ func New(o Options) *Client {
 			}),
 		}
 	}
+	query := url.Values{"id": {rand.Text()}, gatewayapi.SiteFieldParameter: site.NewerFields()}
 	return &Client{
-		url: strings.TrimSuffix(o.API, "/"), query: "?id=" + rand.Text(), authorization: "Bearer " + o.Token, leases: client(MaxQueued + 64), control: client(4),
+		url: strings.TrimSuffix(o.API, "/"), query: "?" + query.Encode(), authorization: "Bearer " + o.Token, leases: client(MaxQueued + 64), control: client(4),
 		calls: newCallLog(o.Clock, o.Log), clock: o.Clock, log: o.Log,
 	}
 }

@@ -27,8 +27,21 @@ type Request struct {
 	Inspected bool
 	// Affinity, unless it is nil, keeps the request on the exit of an earlier one.
 	Affinity *exits.Affinity
+	// Filters are those that have let the request pass.
+	Filters Filters
 	// The stages add what happens to the request.
 	Progress
+}
+
+// Filters decide what a client may fetch.
+type Filters interface {
+	// Check returns the response to a request that must not be sent, and otherwise nil. It does not block.
+	Check(*Request) *message.Failure
+}
+
+// Allows reports whether the client of r may also send further, which the gateway needs in order to serve r.
+func (r *Request) Allows(further *message.Request) bool {
+	return r.Filters.Check(&Request{Request: further, From: r.From, SiteHost: message.CanonicalHost(further.Host)}) == nil
 }
 
 // Progress is what has happened to a request, for the usage and the logs.

@@ -100,6 +100,7 @@ func (r *run) try(ctx context.Context) Outcome {
 	}
 	attempt := r.state.attempt(r.o.Clock.Now())
 	attempt.Route = t.Route()
+	attempt.Filter = r.req
 	if r.state.checksSilence(t.Site().MaxTries()) {
 		attempt.Patience = t.Patience()
 		attempt.Silent = func() { r.o.Controls.Start(t.Silent(), req) }

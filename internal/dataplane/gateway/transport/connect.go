@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/sitecert"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
 	"github.com/egress-proxies/egress-proxies-operator/internal/message"
@@ -17,7 +18,7 @@ import (
 func (t *Transport) connect(ctx context.Context, req *message.Request, a *Attempt, viaTunnel bool) (*wire.Conn, error) {
 	conn, deadline, err := t.open(ctx, a, req.Address, viaTunnel)
 	if err == nil && req.Inside == message.TLSTunnel {
-		conn, err = t.secure(conn, req.ServerName, deadline)
+		conn, err = t.secure(conn, message.CanonicalHost(req.ServerName), a.Trust, deadline)
 	}
 	if err != nil && conn != nil {
 		conn.Cut()
@@ -104,12 +105,26 @@ type handshakeError struct{ err error }
 func (e *handshakeError) Error() string { return "TLS to the site: " + e.err.Error() }
 func (e *handshakeError) Unwrap() error { return e.err }
 
+// cipherSuites are those that Chromium offers for TLS 1.2, and Go's two with ECDSA and CBC. Go no longer offers RSA key exchange by itself.
+var cipherSuites = []uint16{
+	tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256, tls.TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256,
+	tls.TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384, tls.TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384,
+	tls.TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256, tls.TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256,
+	tls.TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA, tls.TLS_ECDHE_RSA_WITH_AES_128_CBC_SHA,
+	tls.TLS_ECDHE_ECDSA_WITH_AES_256_CBC_SHA, tls.TLS_ECDHE_RSA_WITH_AES_256_CBC_SHA,
+	tls.TLS_RSA_WITH_AES_128_GCM_SHA256, tls.TLS_RSA_WITH_AES_256_GCM_SHA384,
+	tls.TLS_RSA_WITH_AES_128_CBC_SHA, tls.TLS_RSA_WITH_AES_256_CBC_SHA,
+}
+
 // secure starts TLS with the site over tunnel, and verifies the site. Sessions are not resumed, because a ticket would tell the site that two
 // exits belong together.
-func (t *Transport) secure(tunnel *wire.Conn, name string, deadline time.Time) (*wire.Conn, error) {
+func (t *Transport) secure(tunnel *wire.Conn, name string, trust sitecert.Trust, deadline time.Time) (*wire.Conn, error) {
 	_ = tunnel.SetDeadline(deadline)
 	conn, err := wire.Secure(tunnel, &tls.Config{
-		ServerName: message.CanonicalHost(name), RootCAs: t.o.SiteRoots, NextProtos: []string{"http/1.1"}, MinVersion: tls.VersionTLS12,
+		ServerName: name, NextProtos: []string{"http/1.1"}, MinVersion: tls.VersionTLS12,
+		CipherSuites: cipherSuites, Renegotiation: tls.RenegotiateFreelyAsClient,
+		InsecureSkipVerify: true, //nolint:gosec // VerifyConnection does it, and a renegotiation cannot change the certificate
+		VerifyConnection:   func(s tls.ConnectionState) error { return t.verifier.Verify(s.PeerCertificates, name, trust) },
 	})
 	if err != nil {
 		return tunnel, &handshakeError{err}

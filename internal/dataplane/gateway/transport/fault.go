@@ -1,11 +1,11 @@
 package transport
 
 import (
-	"crypto/tls"
 	"errors"
 	"net/http"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/sitecert"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
 	"github.com/egress-proxies/egress-proxies-operator/internal/proxyspec"
@@ -71,7 +71,7 @@ func (a *Attempt) fault(err error) *Fault {
 	f := &Fault{Progress: a.progress, Reused: a.reused, SOCKS: a.Proxy.Scheme == proxyspec.SOCKS5}
 	refused, isRefused := errors.AsType[*upstream.RefusedError](err)
 	_, handshake := errors.AsType[*handshakeError](err)
-	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
+	_, untrusted := errors.AsType[*sitecert.Error](err)
 	f.Vendor, _ = errors.AsType[*proxyspec.VendorError](err)
 	switch {
 	case errors.Is(err, http1.ErrRequestBody):

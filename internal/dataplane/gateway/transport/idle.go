@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/sitecert"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
 	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 )
@@ -27,6 +28,7 @@ type idleKey struct {
 	// The remaining fields are empty for a connection that an HTTP proxy gets everybody's plain requests on.
 	address, serverName string
 	inside              message.Enclosure
+	trust               sitecert.Trust
 }
 
 func keyOf(req *message.Request, r *Route, viaTunnel bool) idleKey {
@@ -35,6 +37,7 @@ func keyOf(req *message.Request, r *Route, viaTunnel bool) idleKey {
 		key.address = req.Address
 		key.serverName = req.ServerName
 		key.inside = req.Inside
+		key.trust = r.Trust
 	}
 	return key
 }

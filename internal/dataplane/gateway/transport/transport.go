@@ -16,6 +16,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/sitecert"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
 	"github.com/egress-proxies/egress-proxies-operator/internal/message"
@@ -47,11 +48,13 @@ type Transport struct {
 	idle     *idleConnections
 	spares   *spares
 	room     *room
+	verifier *sitecert.Verifier
 }
 
 // New returns a transport that connects to no External proxy in an internal network.
 func New(o Options) *Transport {
 	t := &Transport{o: o, idle: newIdleConnections()}
+	t.verifier = sitecert.New(o.SiteRoots, o.Clock)
 	t.dialer.Policy = func(a netip.Addr) error { return (*t.external.Load())(a) }
 	t.spares = newSpares(o, &t.dialer)
 	t.room = newRoom(t.idle, t.spares)
@@ -84,6 +87,8 @@ type Route struct {
 	Authorization string
 	// Owner is who may reuse the connection, or zero for everybody. A site can tell the requests on one connection together.
 	Owner Owner
+	// Trust says which certificates of the site are accepted.
+	Trust sitecert.Trust
 	// Stock is nil unless the proxy may have spare connections, and Failing says that it has just failed.
 	Stock   *Stock
 	Failing bool
@@ -123,6 +128,8 @@ type Attempt struct {
 	Silent   func()
 	// Reuse allows an idle connection. Spare allows a spare one, for which there must be time in case it is dead.
 	Reuse, Spare bool
+	// Filter allows fetching a missing intermediate, for which the time to connect starts again. If it is nil, only known ones are used.
+	Filter Filter
 
 	idle   *idleConnections
 	key    idleKey
@@ -170,6 +177,10 @@ func (t *Transport) acquire(ctx context.Context, req *message.Request, a *Attemp
 // send is RoundTrip on one connection.
 func (t *Transport) send(ctx context.Context, req *message.Request, a *Attempt, viaTunnel bool) (*message.Response, *Fault) {
 	conn, err := t.acquire(ctx, req, a, viaTunnel)
+	if err != nil && t.completeChain(ctx, a, err) {
+		a.progress = Dialing
+		conn, err = t.acquire(ctx, req, a, viaTunnel)
+	}
 	if err != nil {
 		return nil, a.fault(err)
 	}

@@ -1,0 +1,42 @@
+package sites
+
+import (
+	"strings"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/site/siteobject"
+)
+
+// omission is a part of a Site's spec that has no effect.
+type omission struct{ reason, message string }
+
+// unverifiedHosts returns the hosts of s that gateways do not verify, and why that is less than s asks for.
+func unverifiedHosts(s *v1alpha1.Site, allowed bool) ([]string, []omission) {
+	hosts, tooBroad := siteobject.UnverifiedHosts(s)
+	switch {
+	case s.Spec.InsecureSkipVerify && !allowed:
+		return nil, []omission{{v1alpha1.ReasonTenantTrustNotAllowed, "spec.insecureSkipVerify has no effect without the operator's --inspect-allow-tenant-trust"}}
+	case len(tooBroad) > 0:
+		message := "spec.insecureSkipVerify does not apply to * or a public suffix, so name the sites instead of " + strings.Join(tooBroad, ", ")
+		return hosts, []omission{{v1alpha1.SiteReasonHostTooBroad, message}}
+	}
+	return hosts, nil
+}
+
+func ignoredByGateways(fields []string) (omissions []omission) {
+	for _, name := range fields {
+		omissions = append(omissions, omission{v1alpha1.SiteReasonOlderGateway, "a connected gateway ignores spec." + name + " until it is upgraded"})
+	}
+	return omissions
+}
+
+// notApplied has the reason of the first omission, and the messages of all.
+func notApplied(omissions []omission) metav1.Condition {
+	messages := make([]string, len(omissions))
+	for i, o := range omissions {
+		messages[i] = o.message
+	}
+	return metav1.Condition{Type: v1alpha1.ConditionApplied, Status: metav1.ConditionFalse, Reason: omissions[0].reason, Message: strings.Join(messages, "; ")}
+}

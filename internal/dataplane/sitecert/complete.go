@@ -1,0 +1,118 @@
+package sitecert
+
+import (
+	"context"
+	"crypto/sha256"
+	"crypto/x509"
+	"net/url"
+	"regexp"
+	"slices"
+)
+
+const (
+	// MaxDownload bounds the file behind one link, in bytes.
+	MaxDownload = 64 << 10
+	// maxFetches bounds the requests for one chain, including redirects.
+	maxFetches = 5
+)
+
+// Source fetches the links in certificates.
+type Source struct {
+	// Principal is who waits for the result, and Proxy identifies the way that Fetch takes.
+	Principal, Proxy string
+	// Fetch sends one GET for an http URL. It returns the zero Download if that is not allowed, fails or outlasts ctx.
+	Fetch func(ctx context.Context, link *url.URL) Download
+}
+
+// Download has either the body of a successful response, of at most MaxDownload bytes, or the Location of a redirect.
+type Download struct {
+	Body     []byte
+	Location string
+}
+
+// Complete follows the links to the issuers of an Incomplete chain (RFC 5280, section 4.2.2.1), and reports whether Verify now accepts
+// it. It blocks until then or until ctx ends.
+func (v *Verifier) Complete(ctx context.Context, failed *Error, from Source) bool {
+	c := &failed.chain
+	key := searchKey{leaf: sha256.Sum256(c.leaf().Raw), issuer: c.issuerKey(), principal: from.Principal}
+	end, err := v.searches.begin(ctx, key)
+	if err != nil {
+		return false
+	}
+	defer end()
+	if v.validWithRemembered(c) {
+		return true
+	}
+	if v.searches.failedRecently(key, from.Proxy) {
+		return false
+	}
+	path := v.search(ctx, c, from)
+	if path == nil {
+		v.searches.noteFailure(ctx, key, from.Proxy)
+		return false
+	}
+	v.intermediates.Add(key.issuer, copies(path[1:]))
+	return true
+}
+
+// copies frees the files and handshake messages into which parsed certificates point.
+func copies(certificates []*x509.Certificate) (copied []*x509.Certificate) {
+	for _, certificate := range certificates {
+		copied = append(copied, parseDER(slices.Clone(certificate.Raw))...)
+	}
+	return copied
+}
+
+// search returns a valid path for c, or nil.
+func (v *Verifier) search(ctx context.Context, c *chain, from Source) []*x509.Certificate {
+	var fetched []*x509.Certificate
+	var queue links
+	for _, certificate := range slices.Backward(c.sent) { // the gap is most likely above the last one
+		queue.addIssuersOf(certificate)
+	}
+	for i := 0; i < min(len(queue), maxFetches) && ctx.Err() == nil; i++ {
+		link := queue[i]
+		download := from.Fetch(ctx, link)
+		var next links
+		if target, err := link.Parse(download.Location); err == nil && download.Location != "" {
+			next.add(target)
+		}
+		for _, certificate := range parseCertificates(download.Body) {
+			fetched = append(fetched, certificate)
+			next.addIssuersOf(certificate)
+		}
+		if path, err := v.path(c, fetched); err == nil {
+			return path
+		}
+		queue = slices.Insert(queue, i+1, slices.DeleteFunc(next, queue.has)...)
+	}
+	return nil
+}
+
+// links are distinct URLs that may be fetched.
+type links []*url.URL
+
+var (
+	plainHost   = regexp.MustCompile(`^[A-Za-z0-9._:-]{1,253}$`)
+	plainTarget = regexp.MustCompile(`^/[!-~]{0,1000}$`)
+)
+
+// add accepts only http, as browsers do, because https would need a certificate in turn.
+func (l *links) add(link *url.URL) {
+	valid := link.Scheme == "http" && link.User == nil && plainHost.MatchString(link.Hostname()) && plainTarget.MatchString(link.RequestURI())
+	if valid && len(*l) < maxFetches && !l.has(link) {
+		*l = append(*l, link)
+	}
+}
+
+func (l *links) has(link *url.URL) bool {
+	return slices.ContainsFunc(*l, func(known *url.URL) bool { return *known == *link })
+}
+
+func (l *links) addIssuersOf(certificate *x509.Certificate) {
+	for _, text := range certificate.IssuingCertificateURL {
+		if link, err := url.Parse(text); err == nil {
+			l.add(link)
+		}
+	}
+}

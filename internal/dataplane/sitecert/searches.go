@@ -1,0 +1,72 @@
+package sitecert
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"sync"
+	"time"
+
+	"k8s.io/utils/clock"
+	"k8s.io/utils/lru"
+)
+
+// failureTime is how long a failed search is not repeated through the same proxy.
+const failureTime = 10 * time.Second
+
+// searchKey has the leaf and the principal, so that neither a site with a slow link nor a principal's slow proxy holds up others.
+type searchKey struct {
+	leaf      [sha256.Size]byte
+	issuer    issuerKey
+	principal string
+}
+
+type failureKey struct {
+	searchKey
+	proxy string
+}
+
+// searches lets one search for a chain run at a time, and remembers those that have failed. It is safe for concurrent use.
+type searches struct {
+	clock    clock.PassiveClock
+	failures *lru.Cache
+	// running has a channel for each search, which is closed at its end.
+	running sync.Map
+}
+
+func newSearches(c clock.PassiveClock) *searches {
+	return &searches{clock: c, failures: lru.New(maxRemembered)}
+}
+
+// begin blocks until no other search for key runs, or until ctx ends.
+func (s *searches) begin(ctx context.Context, key searchKey) (end func(), err error) {
+	own := make(chan struct{})
+	for ctx.Err() == nil {
+		entry, taken := s.running.LoadOrStore(key, own)
+		if !taken {
+			return func() {
+				s.running.Delete(key)
+				close(own)
+			}, nil
+		}
+		other, _ := entry.(chan struct{})
+		select {
+		case <-other:
+		case <-ctx.Done():
+		}
+	}
+	return nil, ctx.Err()
+}
+
+// noteFailure ignores a search that has ended because its client left.
+func (s *searches) noteFailure(ctx context.Context, key searchKey, proxy string) {
+	if !errors.Is(ctx.Err(), context.Canceled) {
+		s.failures.Add(failureKey{key, proxy}, s.clock.Now())
+	}
+}
+
+func (s *searches) failedRecently(key searchKey, proxy string) bool {
+	entry, _ := s.failures.Get(failureKey{key, proxy})
+	at, found := entry.(time.Time)
+	return found && s.clock.Since(at) < failureTime
+}

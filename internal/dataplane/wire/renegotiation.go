@@ -1,0 +1,61 @@
+package wire
+
+import (
+	"encoding/binary"
+	"errors"
+)
+
+// The length of a TLS record's header, and the types in its first byte.
+const (
+	recordHeader           = 5
+	recordChangeCipherSpec = 20
+	recordHandshake        = 22
+)
+
+// maxRenegotiations bounds the handshakes that a server can ask for without sending any data.
+const maxRenegotiations = 4
+
+var errRenegotiation = errors.New("the server asked for a TLS renegotiation while idle, or for too many")
+
+// renegotiation follows a further handshake of TLS 1.2. crypto/tls performs it within one Read and cannot resume it, so the reads of the
+// transport must block from the ClientHello until the server's Finished. Only the reading goroutine uses it.
+type renegotiation struct {
+	active bool
+	// forbidden is set while the reader must not block.
+	forbidden bool
+	// count is that of the renegotiations since the last data.
+	count int
+	// unread is what is left of the current record.
+	unread int
+	// previous and current are the types of the last two records.
+	previous, current byte
+}
+
+// begin is called for each handshake record that the client sends.
+func (r *renegotiation) begin() error {
+	if r.active {
+		return nil
+	}
+	if r.forbidden || r.count >= maxRenegotiations {
+		return errRenegotiation
+	}
+	*r = renegotiation{active: true, count: r.count + 1}
+	return nil
+}
+
+// read blocks until it has a part of one record. The one after ChangeCipherSpec is the server's Finished.
+func (r *renegotiation) read(from *Conn, p []byte) (int, error) {
+	if r.unread == 0 {
+		header, err := from.Peek(recordHeader)
+		if err != nil {
+			return 0, err
+		}
+		r.previous = r.current
+		r.current = header[0]
+		r.unread = recordHeader + int(binary.BigEndian.Uint16(header[3:]))
+	}
+	n, err := from.Read(p[:min(len(p), r.unread)])
+	r.unread -= n
+	r.active = r.unread > 0 || r.previous != recordChangeCipherSpec
+	return n, err
+}
