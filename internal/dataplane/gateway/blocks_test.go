@@ -307,3 +307,19 @@ func TestBlocks_ABanHoldsWhileTheOperatorIsAwayAndIsReportedLater(t *testing.T) 
 	w.startOperator()
 	w.awaitCooling("a")
 }
+
+func TestBlocks_ASlowPageIsFetchedOnce(t *testing.T) {
+	controlled := make(chan struct{})
+	var once sync.Once
+	w := newWeb(t, func(_ http.ResponseWriter, v visit) {
+		if v.URL.Path == "/slow" {
+			<-controlled
+		} else {
+			once.Do(func() { close(controlled) })
+		}
+	})
+	w.addExits("a", "b")
+	g := w.startInspector(func(o *gateway.Options) { o.DialTimeout = 3 * time.Second })
+	w.want("the page, which takes until the gateway has sent a control", g.crawler("").get("/slow").String(), "200 1")
+	w.want("requests for it", fmt.Sprint(w.count("/slow")), "1")
+}
