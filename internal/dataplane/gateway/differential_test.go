@@ -270,8 +270,9 @@ func (s *mixSite) note(i int, r rawRequest) {
 func (s *mixSite) respond(r rawRequest) bool {
 	i, _ := strconv.Atoi(r.Header.Get("X-Case"))
 	x := s.mix[i]
-	if r.Header.Get("Cookie") == "" && strings.Contains(strings.Join(x.requestFields, ""), "Cookie") {
-		return r.reply("") // the gateway tests once whether the page can serve as a control without its cookies
+	withoutCookies := r.Header.Get("Cookie") == "" && strings.Contains(strings.Join(x.requestFields, ""), "Cookie")
+	if withoutCookies || strings.HasPrefix(r.head, "GET /?_=") { // the gateway looks for a page that can serve as a control
+		return r.reply("")
 	}
 	if r.Header.Get("Expect") != "" {
 		io.WriteString(r.conn, "HTTP/1.1 100 Continue\r\n\r\n")

@@ -5,6 +5,8 @@ import (
 	"sync"
 	"time"
 
+	"k8s.io/utils/clock"
+
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/sitecert"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
 	"github.com/egress-proxies/egress-proxies-operator/internal/message"
@@ -73,7 +75,7 @@ type idleConnections struct {
 	proxyOfExit map[string]string
 	weight      int
 	// timer is nil while no sweep is due.
-	timer  *time.Timer
+	timer  clock.Timer
 	closed bool
 }
 
@@ -130,7 +132,7 @@ func (c *idleConnections) put(key *idleKey, conn *wire.Conn, usedOnce bool) {
 	}
 	c.trimLocked(list)
 	if c.timer == nil {
-		c.timer = time.AfterFunc(idleTime/4, c.sweep)
+		c.timer = socketClock.AfterFunc(idleTime/4, c.sweep)
 	}
 }
 
@@ -224,7 +226,7 @@ func (c *idleConnections) sweep() {
 	}
 	c.timer = nil
 	if c.weight > 0 {
-		c.timer = time.AfterFunc(idleTime/4, c.sweep)
+		c.timer = socketClock.AfterFunc(idleTime/4, c.sweep)
 	}
 }
 

@@ -7,6 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"k8s.io/utils/clock"
+
 	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 )
@@ -25,7 +27,7 @@ var refusalPauses = [...]time.Duration{10 * time.Millisecond, 100 * time.Millise
 
 // room keeps the gateway's unused connections from filling a proxy that limits their number. When a proxy refuses a connection or leaves
 // it waiting, some unused ones are closed. If that helps, the proxy counts as full: it gets no spares, and each new connection replaces an
-// idle one. All times are real, like those of sockets.
+// idle one.
 type room struct {
 	idle   *idleConnections
 	spares *spares
@@ -52,9 +54,11 @@ func (r *room) occupancy(proxyID string) occupancy {
 func (r *room) update(proxyID string, change func(*occupancy)) occupancy {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if time.Since(r.pruned) > fullTime {
-		r.pruned = time.Now()
-		maps.DeleteFunc(r.byProxy, func(_ string, o occupancy) bool { return min(time.Since(o.full), time.Since(o.freed)) > fullTime })
+	if socketClock.Since(r.pruned) > fullTime {
+		r.pruned = socketClock.Now()
+		maps.DeleteFunc(r.byProxy, func(_ string, o occupancy) bool {
+			return min(socketClock.Since(o.full), socketClock.Since(o.freed)) > fullTime
+		})
 	}
 	o := r.byProxy[proxyID]
 	change(&o)
@@ -63,7 +67,7 @@ func (r *room) update(proxyID string, change func(*occupancy)) occupancy {
 }
 
 func (r *room) markFull(proxyID string) {
-	r.update(proxyID, func(o *occupancy) { o.full = time.Now() })
+	r.update(proxyID, func(o *occupancy) { o.full = socketClock.Now() })
 }
 
 // free closes the spares in stock, which can be nil, and up to n idle connections. It reports whether the proxy has just got room, by
@@ -74,10 +78,10 @@ func (r *room) free(proxyID string, stock *Stock, n int) bool {
 			o.freed = policy.Later(o.freed, r.spares.release(stock))
 		}
 		if r.idle.closeOldest(proxyID, n) {
-			o.freed = time.Now()
+			o.freed = socketClock.Now()
 		}
 	})
-	return time.Since(now.freed) < noticeTime
+	return socketClock.Since(now.freed) < noticeTime
 }
 
 // opening is a connection that is being opened.
@@ -85,21 +89,21 @@ type opening struct {
 	room    *room
 	proxyID string
 	// stalled, unless it is nil, frees a connection at the time due.
-	stalled *time.Timer
+	stalled clock.Timer
 	due     time.Time
 }
 
 // begin precedes a new connection. Some full proxies leave it waiting, so room is also made if it is not open after patience.
 func (r *room) begin(a *Attempt, patience time.Duration) opening {
 	proxyID, stock := a.ProxyID, a.Stock
-	if time.Since(r.occupancy(proxyID).full) < fullTime {
+	if socketClock.Since(r.occupancy(proxyID).full) < fullTime {
 		a.Spare = false
 		r.free(proxyID, stock, 1)
 	}
 	if !a.key.private() && !r.idle.has(proxyID) { // a gateway that carries only tunnels needs no timers
 		return opening{}
 	}
-	stalled := time.AfterFunc(patience, func() { r.free(proxyID, stock, 1) })
+	stalled := socketClock.AfterFunc(patience, func() { r.free(proxyID, stock, 1) })
 	return opening{room: r, proxyID: proxyID, stalled: stalled, due: a.opened.Add(patience)}
 }
 
@@ -107,7 +111,7 @@ func (o opening) end(opened bool) {
 	if o.stalled == nil || o.stalled.Stop() || !opened {
 		return
 	}
-	if time.Since(o.due) < noticeTime && time.Since(o.room.occupancy(o.proxyID).freed) < noticeTime {
+	if socketClock.Since(o.due) < noticeTime && socketClock.Since(o.room.occupancy(o.proxyID).freed) < noticeTime {
 		o.room.markFull(o.proxyID)
 	}
 }
@@ -118,7 +122,7 @@ func (r *room) makeFor(ctx context.Context, req *message.Request, a *Attempt, f 
 	if refusals == len(refusalPauses) || !mayBeFull(req, f) || a.User.WasCut() || ctx.Err() != nil {
 		return false
 	}
-	if !r.free(a.ProxyID, a.Stock, closedPerRefusal) || time.Since(a.opened) > a.ConnectTimeout/3 {
+	if !r.free(a.ProxyID, a.Stock, closedPerRefusal) || socketClock.Since(a.opened) > a.ConnectTimeout/3 {
 		return false
 	}
 	if f.Progress == Sent && (f.Cause != Rejected || !req.Repeatable()) { // the site may have the request, so the next try is up to the caller
@@ -129,7 +133,7 @@ func (r *room) makeFor(ctx context.Context, req *message.Request, a *Attempt, f 
 	select {
 	case <-ctx.Done():
 		return false
-	case <-time.After(refusalPauses[refusals]):
+	case <-socketClock.After(refusalPauses[refusals]):
 		return true
 	}
 }

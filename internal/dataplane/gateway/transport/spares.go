@@ -207,7 +207,7 @@ func (s *spares) discardAll() {
 func (s *spares) emptyLocked(k *Stock) {
 	for len(k.spares) > 0 {
 		if conn := k.spares[0].conn; conn == nil || !conn.PeerClosed() {
-			k.freed = time.Now()
+			k.freed = socketClock.Now()
 		}
 		s.discardLocked(k.spares[0])
 	}

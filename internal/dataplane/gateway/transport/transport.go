@@ -23,6 +23,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/proxyspec"
 )
 
+// socketClock times idle connections and what a proxy does with them. As for the deadlines of sockets, the peer knows no injected clock.
+var socketClock clock.RealClock
+
 // Options configure a Transport.
 type Options struct {
 	// SiteRoots verify sites. Nil means the system's.
@@ -167,7 +170,7 @@ func (t *Transport) acquire(ctx context.Context, req *message.Request, a *Attemp
 			return conn, a.attach(conn)
 		}
 	}
-	a.opened = time.Now()
+	a.opened = socketClock.Now()
 	opening := t.room.begin(a, t.o.ConnectTimeout/2)
 	conn, err := t.connect(ctx, req, a, viaTunnel)
 	opening.end(err == nil)
