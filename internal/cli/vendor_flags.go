@@ -80,7 +80,7 @@ const maxSiteCA = 64 << 10
 
 // readCA keeps only the certificates, so that a key in the same file does not reach the Proxy.
 func (v *vendorFlags) readCA(path string) error {
-	file, err := os.Open(path) //nolint:gosec // the user names the file
+	file, err := os.Open(path)
 	if err != nil {
 		return err
 	}

@@ -33,7 +33,6 @@ import (
 const untrusted = "502 tls_certificate_error"
 
 func TestCertificates_SitesThatABrowserOpensAreServed(t *testing.T) {
-	t.Parallel()
 	rsaKey, err := rsa.GenerateKey(rand.Reader, 2048)
 	if err != nil {
 		t.Fatal(err)
@@ -94,7 +93,6 @@ func (w *tlsWeb) withNegativeSerial() certified {
 }
 
 func TestCertificates_SitesThatABrowserWarnsOfAreRejected(t *testing.T) {
-	t.Parallel()
 	for name, config := range map[string]func(*tlsWeb) *tls.Config{
 		"expired": func(w *tlsWeb) *tls.Config {
 			return presenting(w.issue("shop.test", w.root, expired, linksTo("http://ca.test/")))
@@ -196,7 +194,6 @@ func TestCertificates_ASiteMayRenegotiateButNotWithoutEnd(t *testing.T) {
 }
 
 func TestIntermediates_AreFetchedOnceThroughTheExit(t *testing.T) {
-	t.Parallel()
 	for name, encode := range map[string]func(*tlsWeb, certified) []byte{
 		"DER": func(_ *tlsWeb, c certified) []byte { return c.Raw },
 		"PEM": func(_ *tlsWeb, c certified) []byte { return c.pem() },
@@ -246,7 +243,6 @@ func TestIntermediates_ReplaceAnExpiredOneAndCountInTheUsage(t *testing.T) {
 }
 
 func TestIntermediates_ABadLinkIsRefusedWithinBounds(t *testing.T) {
-	t.Parallel()
 	// The exit leads every address to the test's own server, which would deliver the right certificate at /ca.
 	for name, c := range map[string]struct {
 		link      string
