@@ -1,5 +1,5 @@
 // Package message has HTTP requests and responses whose fields keep their order and letter case, which net/http loses. Sites
-// fingerprint requests by both. The package knows no sockets and no HTTP version.
+// fingerprint requests by both. The package knows no sockets and no framing.
 package message
 
 import "slices"

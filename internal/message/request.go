@@ -17,6 +17,7 @@ type RoundTripper interface {
 type Request struct {
 	Head
 	Destination
+	Style Style
 	// Authority is the value for Host, and Path the request target for the site itself.
 	Authority, Path string
 	// Body is nil if there is none. Only a *Buffer can be sent twice.
@@ -33,6 +34,8 @@ type Destination struct {
 	// Inside says what the request has come through. ServerName is set for a TLSTunnel: the client's, or else Host.
 	Inside     Enclosure
 	ServerName string
+	// Mirror is nil unless the site may be shown the client's own handshake.
+	Mirror *Mirror
 }
 
 // Enclosure is what a request has come through, and must be sent on through.

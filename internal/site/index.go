@@ -12,8 +12,8 @@ type Index struct {
 	specs []*Spec
 	// winners has an entry for each host that a Site names, including AnyHost.
 	winners map[scopedHost]Site
-	// passthrough lists the namespaces that have a Site with Passthrough, and barring those that have one with BarredTiers.
-	passthrough, barring []string
+	// passthrough, mirroring and barring list the namespaces that have a Site with Passthrough, Mirror and BarredTiers.
+	passthrough, mirroring, barring []string
 }
 
 type scopedHost struct{ namespace, host string }
@@ -41,6 +41,7 @@ func NewIndex(specs []*Spec) *Index {
 		x.add(spec)
 	}
 	x.passthrough = slices.Compact(x.passthrough)
+	x.mirroring = slices.Compact(x.mirroring)
 	x.barring = slices.Compact(x.barring)
 	return x
 }
@@ -57,6 +58,9 @@ func (x *Index) add(spec *Spec) {
 		if host != AnyHost {
 			*named.shared = append(*named.shared, host)
 		}
+	}
+	if spec.Mirror {
+		x.mirroring = append(x.mirroring, spec.Namespace)
 	}
 	if spec.Passthrough {
 		x.passthrough = append(x.passthrough, spec.Namespace)
@@ -96,9 +100,20 @@ func (x *Index) PassthroughNamespaces(host string) []string {
 	if x == nil {
 		return nil
 	}
-	var namespaces []string
-	for _, namespace := range x.passthrough {
-		if spec := x.Find(namespace, host).Spec; spec != nil && spec.Passthrough {
+	return x.namespacesWith(x.passthrough, host, func(s *Spec) bool { return s.Passthrough })
+}
+
+// MirrorNamespaces is PassthroughNamespaces for Mirror.
+func (x *Index) MirrorNamespaces(host string) []string {
+	if x == nil {
+		return nil
+	}
+	return x.namespacesWith(x.mirroring, host, func(s *Spec) bool { return s.Mirror })
+}
+
+func (x *Index) namespacesWith(candidates []string, host string, has func(*Spec) bool) (namespaces []string) {
+	for _, namespace := range candidates {
+		if spec := x.Find(namespace, host).Spec; spec != nil && has(spec) {
 			namespaces = append(namespaces, namespace)
 		}
 	}

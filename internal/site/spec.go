@@ -33,6 +33,7 @@ type Spec struct {
 	MaxTries    int       `json:"maxTries,omitzero"`
 	ControlPath string    `json:"controlPath,omitzero"`
 	Passthrough bool      `json:"passthrough,omitzero"`
+	Mirror      bool      `json:"mirror,omitzero"`
 	RateLimit   RateLimit `json:"rateLimit,omitzero"`
 	// BarredTiers are those above the Site's maxTier.
 	BarredTiers policy.Tiers `json:"barredTiers,omitzero"`

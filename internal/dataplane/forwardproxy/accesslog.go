@@ -22,19 +22,23 @@ type record struct {
 	start       time.Time
 }
 
+func (c *conn) begin(method string) { c.rec.begin(&c.server.cfg, method) }
+
+func (c *conn) answered(status int, f *message.Failure) { c.rec.answer(&c.server.cfg, status, f) }
+
 // begin starts the record of a request.
-func (c *conn) begin(method string) {
-	c.rec = record{open: true, method: method[:min(len(method), maxLoggedMethod)], start: c.server.cfg.Clock.Now()}
+func (r *record) begin(cfg *Config, method string) {
+	*r = record{open: true, method: method[:min(len(method), maxLoggedMethod)], start: cfg.Clock.Now()}
 }
 
-// answered records the outcome before the client can see it. f is nil unless the proxy itself responds with a failure.
-func (c *conn) answered(status int, f *message.Failure) {
-	c.rec.status, c.rec.failure = status, f
-	c.server.cfg.Observe(f)
+// answer records the outcome before the client can see it. f is nil unless the proxy itself responds with a failure.
+func (r *record) answer(cfg *Config, status int, f *message.Failure) {
+	r.status, r.failure = status, f
+	cfg.Observe(f)
 }
 
-func (c *conn) logRequest() {
-	r, cfg := &c.rec, &c.server.cfg
+// log ends the record. route can be nil.
+func (r *record) log(cfg *Config, route Route) {
 	open, method := r.open, r.method
 	r.open = false
 	r.method = "" // it is a part of the request's head, which an idle connection would keep in memory
@@ -48,8 +52,8 @@ func (c *conn) logRequest() {
 	if r.failure != nil {
 		values = append(values, "code", r.failure.Code)
 	}
-	if c.route != nil {
-		values = append(values, c.route.LogValues()...)
+	if route != nil {
+		values = append(values, route.LogValues()...)
 	}
 	cfg.Log.V(1).Info("request", values...)
 }

@@ -34,4 +34,9 @@ type Inspection interface {
 	Certificate(name string) (*tls.Certificate, error)
 	// Request returns the route of the next request, or of the tunnel if it is relayed after all.
 	Request() Route
+	// Mirrors reports whether the site of that name must see the client's own handshake. Mirror then records its hello, which can be nil.
+	Mirrors(serverName string) bool
+	Mirror(hello []byte) *message.Mirror
+	// Stream is Request for HTTP/2, where a tunnel has several at once. It must not block.
+	Stream() (Route, *message.Failure)
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http2"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
 	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 )
@@ -41,6 +42,8 @@ type conn struct {
 	rec         record
 	// inspected is nil unless the connection is a tunnel that its route wants to inspect.
 	inspected *inspected
+	// streams is nil unless the client speaks HTTP/2 inside that tunnel.
+	streams atomic.Pointer[http2.Server]
 	// directions counts the directions of a tunnel that have not ended.
 	directions atomic.Int32
 
@@ -69,7 +72,7 @@ func (c *conn) run(phase func() next) {
 	defer func() {
 		// A fault that one client's input triggers must not end the connections of all others.
 		if v := recover(); v != nil {
-			c.server.cfg.Log.Error(nil, "panic while serving a connection", "panic", fmt.Sprintf("%T", v), "stack", string(debug.Stack()))
+			logPanic(&c.server.cfg, v)
 			then = closeNow
 		}
 		switch then {
@@ -85,6 +88,10 @@ func (c *conn) run(phase func() next) {
 	if then == startInspection {
 		then = c.startInspection()
 	}
+}
+
+func logPanic(cfg *Config, v any) {
+	cfg.Log.Error(nil, "panic while serving a connection", "panic", fmt.Sprintf("%T", v), "stack", string(debug.Stack()))
 }
 
 // serve handles requests until the connection ends or becomes a tunnel.
@@ -234,7 +241,7 @@ func (c *conn) finish() {
 		c.tunnelMeter = nil
 		body.Close()
 	}
-	c.logRequest()
+	c.rec.log(&c.server.cfg, c.route)
 	if c.route != nil && (c.inspected == nil || c.route != c.inspected.tunnel) {
 		c.route.Close()
 	}

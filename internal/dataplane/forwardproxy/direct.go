@@ -44,7 +44,7 @@ func (d *Direct) RoundTrip(ctx context.Context, req *message.Request) (*message.
 		if failed == nil {
 			return resp, nil
 		}
-		harmless := failed.Progress == http1.NotSent || failed.Progress == http1.Sent && req.Repeatable()
+		harmless := failed.Progress == message.NotSent || failed.Progress == message.Sent && req.Repeatable()
 		if !harmless || http1.IsGarbled(failed.Err) || ctx.Err() != nil {
 			return nil, Classify(failed.Err)
 		}
@@ -73,7 +73,7 @@ func (d *Direct) takeIdle(req *message.Request) *wire.Conn {
 	return d.pool.Get(req.Address)
 }
 
-func (d *Direct) send(ctx context.Context, req *message.Request, c *wire.Conn) (*message.Response, *http1.RoundTripError) {
+func (d *Direct) send(ctx context.Context, req *message.Request, c *wire.Conn) (*message.Response, *message.RoundTripError) {
 	hop := http1.Hop{Conn: c}
 	if d.pool != nil {
 		hop.Keeper = poolEntry{d.pool, req.Address}

@@ -40,7 +40,7 @@ func Classify(err error) *message.Failure {
 	switch {
 	case errors.Is(err, ErrDestinationRefused):
 		return failure(http.StatusForbidden, "destination_ip_prohibited", "destination refused by policy")
-	case errors.Is(err, http1.ErrRequestBody):
+	case errors.Is(err, message.ErrRequestBody):
 		return message.BadBody
 	case http1.IsGarbled(err):
 		return message.ProtocolError

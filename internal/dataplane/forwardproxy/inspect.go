@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http2"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
 	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 )
@@ -80,7 +81,7 @@ func (c *conn) startInspection() next {
 		return c.relayUninspected()
 	default:
 		to.Inside = message.TLSTunnel
-		to.ServerName, err = c.endTLS()
+		err = c.endTLS(&to)
 	}
 	if errors.Is(err, wire.ErrDeclined) {
 		return c.relayUninspected()
@@ -136,12 +137,12 @@ func (c *conn) sniff() (http1.Start, error) {
 	}
 }
 
-// endTLS completes the client's handshake, and returns the name of the site. The connection is the decrypted one afterwards.
-func (c *conn) endTLS() (name string, err error) {
+// endTLS completes the client's handshake, and adds what that says to the destination. The connection is the decrypted one afterwards.
+func (c *conn) endTLS(to *message.Destination) error {
 	c.setDeadline(handshakeTimeouts * c.server.cfg.HeaderTimeout)
 	in := c.inspected
 	secure, err := wire.Accept(c.Conn, func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
-		name = in.to.Host
+		name := in.to.Host
 		if hello.ServerName != "" {
 			name = hello.ServerName
 			if _, valid := ParseHost(name); !valid {
@@ -155,18 +156,24 @@ func (c *conn) endTLS() (name string, err error) {
 		if err != nil {
 			return nil, err
 		}
+		to.ServerName = name
+		protocols := http11
+		if in.Mirrors(name) {
+			to.Mirror = in.Mirror(wire.ClientHello(c.Buffered()))
+			protocols = bothVersions
+		}
 		return &tls.Config{
-			Certificates: []tls.Certificate{*certificate}, NextProtos: http11, MinVersion: tls.VersionTLS12,
+			Certificates: []tls.Certificate{*certificate}, NextProtos: protocols, MinVersion: tls.VersionTLS12,
 			SessionTicketsDisabled: true, DynamicRecordSizingDisabled: true,
 		}, nil
 	})
 	if err == nil {
 		c.Conn = secure
 	}
-	return name, err
+	return err
 }
 
-var http11 = []string{"http/1.1"}
+var http11, bothVersions = []string{"http/1.1"}, []string{http2.Protocol, "http/1.1"}
 
 // relayUninspected connects a tunnel that the client believes to be open already, so a failure can only close it.
 func (c *conn) relayUninspected() next {
@@ -181,6 +188,9 @@ func (c *conn) relayUninspected() next {
 
 // serveInspected handles the requests inside the tunnel.
 func (c *conn) serveInspected() next {
+	if c.Protocol() == http2.Protocol {
+		return c.serveStreams()
+	}
 	then := keepAlive
 	for then == keepAlive {
 		if !c.awaitRequest() {

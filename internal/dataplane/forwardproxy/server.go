@@ -109,7 +109,9 @@ func (s *Server) Shutdown(ctx context.Context) (err error) {
 		_ = l.Close()
 	}
 	for c := range s.conns {
-		if c.waiting.Load() {
+		if streams := c.streams.Load(); streams != nil {
+			streams.Drain()
+		} else if c.waiting.Load() {
 			c.abort(shuttingDown)
 		}
 	}

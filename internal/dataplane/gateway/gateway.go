@@ -114,7 +114,7 @@ func New(o Options) *Gateway {
 	g.issuer = issuer.New(issuer.Options{Clock: o.Clock, Log: o.Log, Sign: g.operator.Sign})
 	g.usage = accounting.NewUsage(g.Shared)
 	g.budgets = accounting.NewBudgets(o.Place)
-	g.transport = transport.New(transport.Options{SiteRoots: o.SiteRoots, ConnectTimeout: o.DialTimeout / 3, Unused: g.usage.AddUnused, Clock: o.Clock})
+	g.transport = transport.New(transport.Options{SiteRoots: o.SiteRoots, ConnectTimeout: o.DialTimeout / 3, Unused: g.usage.AddUnused, Shared: g.Shared, Clock: o.Clock})
 	g.pacing = pacing.New(pacing.Options{Ask: g.operator.Pace, Sites: &g.sites, Shared: g.Shared, Clock: o.Clock})
 	g.exits = exits.New(exits.Options{
 		Lease: g.operator.Lease, Transport: g.transport, Pacing: g.pacing, Usage: g.usage, Budgets: g.budgets, Sites: &g.sites,

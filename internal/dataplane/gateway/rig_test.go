@@ -196,7 +196,7 @@ func (r *rig) put(from *fleet.Proxy, change ...func(*fleet.Proxy)) {
 	}
 	subject := p.Subject()
 	r.fleet.Apply(&p)
-	r.fleet.SetVerdict(from.Key, fleet.Verdict{Subject: subject, Health: fleet.Healthy})
+	r.fleet.SetVerdict(p.Key, fleet.Verdict{Subject: subject, Health: fleet.Healthy})
 }
 
 func capped(p *fleet.Proxy) { p.Cap = 1 }

@@ -25,6 +25,8 @@ type route struct {
 	client *parameters
 	// inside says that the request is inside an inspected tunnel, whose own route has admitted the client.
 	inside bool
+	// counted says that it counts against the limits of its principal all the same, because the tunnel has several requests at once.
+	counted bool
 	// req has no message before RoundTrip.
 	req pipeline.Request
 }
@@ -101,7 +103,7 @@ func (r *route) LogValues() []any {
 
 // Close implements forwardproxy.Route.
 func (r *route) Close() {
-	if !r.inside {
+	if !r.inside || r.counted {
 		r.g.admission.dismiss(r.client)
 	}
 	req := &r.req
@@ -143,3 +145,23 @@ func (r *route) Certificate(name string) (*tls.Certificate, error) {
 
 // Request implements forwardproxy.Inspection.
 func (r *route) Request() forwardproxy.Route { return &route{g: r.g, client: r.client, inside: true} }
+
+// Stream implements forwardproxy.Inspection.
+func (r *route) Stream() (forwardproxy.Route, *message.Failure) {
+	if full := r.g.admission.count(r.client.Principal); full != nil {
+		return nil, full
+	}
+	return &route{g: r.g, client: r.client, inside: true, counted: true}, nil
+}
+
+// Mirrors implements forwardproxy.Inspection. A Site counts as for Exempt, and only the exits of its namespace show the handshake.
+func (r *route) Mirrors(host string) bool {
+	if r.client.Mirror {
+		return true
+	}
+	namespaces := r.g.sites.Index().MirrorNamespaces(message.CanonicalHost(host))
+	return len(namespaces) > 0 && r.g.exits.HasExitIn(&r.client.Client, namespaces)
+}
+
+// Mirror implements forwardproxy.Inspection.
+func (r *route) Mirror(hello []byte) *message.Mirror { return &message.Mirror{Hello: hello} }

@@ -27,7 +27,7 @@ const (
 // pinPrefix begins the word of a user name that sets exits.Client.Pin. The word has no =, because that would be a selector.
 const pinPrefix = "pin/"
 
-// parameters are what a user name of the form PRINCIPAL[,inspect][,pin/NAMESPACE/NAME][,key=value]… says. TTL is 0 if it is not given.
+// parameters are what a user name of the form PRINCIPAL[,inspect|,mirror][,pin/NAMESPACE/NAME][,key=value]… says. TTL is 0 if it is not given.
 type parameters struct {
 	exits.Client
 	inspect bool
@@ -41,15 +41,18 @@ func (p *parameters) parse(username string) *message.Failure {
 	}
 	principal, rest, more := strings.Cut(username, ",")
 	p.Principal, p.Wait = principal, defaultWait
-	// The word is bare, because inspect=true would be an attribute selector. It comes first here, because it changes the limit of wait.
-	if p.inspect = strings.Contains(","+rest+",", ",inspect,"); p.inspect {
+	// The words are bare, because inspect=true would be an attribute selector. They come first here, because they change the limit of wait.
+	words := "," + rest + ","
+	p.Mirror = strings.Contains(words, ",mirror,")
+	p.inspect = p.Mirror || strings.Contains(words, ",inspect,")
+	if p.inspect {
 		p.Wait = defaultInspectedWait
 	}
 	var seen, selector []string
 	for more {
 		var pair string
 		pair, rest, more = strings.Cut(rest, ",")
-		if pair == "inspect" {
+		if pair == "inspect" || pair == "mirror" {
 			continue
 		}
 		key, value, ok := strings.Cut(pair, "=")

@@ -24,8 +24,6 @@ const (
 var (
 	// ErrProxyRejected is for a response with status 407 or 402 from a hop that is a proxy.
 	ErrProxyRejected = errors.New("the upstream proxy rejected the credentials or asked for payment")
-	// ErrRequestBody says that the client has broken off or garbled the body of its request.
-	ErrRequestBody = errors.New("the body of the request cannot be read")
 
 	errNotRelayable = errors.New("the response cannot be relayed")
 )
@@ -52,29 +50,9 @@ type Hop struct {
 // Keeper takes over idle connections.
 type Keeper interface{ Keep(idle *wire.Conn) }
 
-// Progress says how far a request has got.
-type Progress uint8
-
-// The steps of a request.
-const (
-	// NotSent means that no byte of the request was sent.
-	NotSent Progress = iota
-	Sent
-	// Answered means that the site has responded, or may have.
-	Answered
-)
-
-// RoundTripError is why a request has got no final response.
-type RoundTripError struct {
-	Err      error
-	Progress Progress
-}
-
-func (e *RoundTripError) Error() string { return e.Err.Error() }
-
 // RoundTrip sends req over hop, passes interim responses to req.Inform, and returns the final one. The connection belongs to the
 // response's body from then on. It is closed after an error, and when ctx ends.
-func RoundTrip(ctx context.Context, req *message.Request, hop Hop) (*message.Response, *RoundTripError) {
+func RoundTrip(ctx context.Context, req *message.Request, hop Hop) (*message.Response, *message.RoundTripError) {
 	c, _ := calls.Get().(*call)
 	c.request = req
 	c.hop = hop
@@ -94,7 +72,7 @@ func RoundTrip(ctx context.Context, req *message.Request, hop Hop) (*message.Res
 	}
 	hop.Conn.Cut()
 	if c.endUpload() == brokenByClient {
-		failed.Err = ErrRequestBody
+		failed.Err = message.ErrRequestBody
 	}
 	c.Close()
 	return nil, failed
@@ -120,7 +98,7 @@ var calls = sync.Pool{New: func() any { return new(call) }}
 
 // send writes the head. A small body in memory goes out with it, and any other is streamed while the response is read, because a site may
 // respond before it has read the body.
-func (c *call) send() *RoundTripError {
+func (c *call) send() *message.RoundTripError {
 	req, w := c.request, &c.writer
 	*w = Writer{Conn: c.hop.Conn, Out: appendRequest(w.Out[:0], req, &c.hop), Chunked: req.Length == message.Chunked}
 	var err error
@@ -133,9 +111,9 @@ func (c *call) send() *RoundTripError {
 	}
 	switch {
 	case err != nil && w.written == 0:
-		return &RoundTripError{Err: err, Progress: NotSent}
+		return &message.RoundTripError{Err: err, Progress: message.NotSent}
 	case err != nil:
-		return &RoundTripError{Err: err, Progress: Sent}
+		return &message.RoundTripError{Err: err, Progress: message.Sent}
 	case req.Body != nil && !atOnce:
 		c.uploaded = make(chan error, 1)
 		go upload(req.Body, w, c.uploaded)
@@ -194,33 +172,33 @@ func (c *call) awaitFirstByte() {
 }
 
 // receive reads responses up to the final one.
-func (c *call) receive() *RoundTripError {
-	req, h, progress := c.request, &c.head, Sent
+func (c *call) receive() *message.RoundTripError {
+	req, h, progress := c.request, &c.head, message.Sent
 	for range maxInterim + 1 {
 		if err := h.ReadResponse(c.hop.Conn, req.Method, maxResponseHeaderBytes); err != nil {
-			return &RoundTripError{Err: err, Progress: progress}
+			return &message.RoundTripError{Err: err, Progress: progress}
 		}
 		req.Client.Touch()
 		count(c.hop.Meter, h.Size)
 		if err := c.rejection(); err != nil {
 			if errors.Is(err, ErrProxyRejected) && h.Status == http.StatusPaymentRequired { // sites send 402 too
-				progress = Answered
+				progress = message.Answered
 			}
-			return &RoundTripError{Err: err, Progress: progress}
+			return &message.RoundTripError{Err: err, Progress: progress}
 		}
 		if !h.Interim() {
-			c.accept(progress == Answered)
+			c.accept(progress == message.Answered)
 			return nil
 		}
-		progress = Answered
+		progress = message.Answered
 		if req.Inform == nil {
 			continue
 		}
 		if err := req.Inform(&h.Head); err != nil {
-			return &RoundTripError{Err: err, Progress: progress}
+			return &message.RoundTripError{Err: err, Progress: progress}
 		}
 	}
-	return &RoundTripError{Err: errNotRelayable, Progress: progress}
+	return &message.RoundTripError{Err: errNotRelayable, Progress: progress}
 }
 
 // rejection returns an error if the response is taken for the hop's own, or must not reach the client.

@@ -48,6 +48,7 @@ type transport struct {
 	net.Conn
 	below       *Conn
 	established bool
+	protocol    string
 	// peeking says that the data that is read stays in below, whose first peeked bytes have been read.
 	peeking, declined bool
 	peeked            int
@@ -66,7 +67,16 @@ func (t *transport) handshake(secure *tls.Conn) (*Conn, error) {
 		return nil, err
 	}
 	t.established = true
+	t.protocol = secure.ConnectionState().NegotiatedProtocol
 	return &Conn{Conn: secure, transport: t}, nil
+}
+
+// Protocol returns what ALPN has chosen, or "".
+func (c *Conn) Protocol() string {
+	if c.transport == nil {
+		return ""
+	}
+	return c.transport.protocol
 }
 
 // Read implements net.Conn.

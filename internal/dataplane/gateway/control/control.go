@@ -63,7 +63,7 @@ func (s *Sender) Start(check *exits.Check, from *message.Request) {
 	if check == nil {
 		return
 	}
-	template := &message.Request{Head: from.Clone(), Destination: from.Destination, Authority: from.Authority}
+	template := &message.Request{Head: from.Clone(), Style: from.Style, Destination: from.Destination, Authority: from.Authority}
 	template.Fields = slices.DeleteFunc(template.Fields, isSecret)
 	s.running.Go(func() {
 		for c := check.Next(s.life); c != nil; c = check.Next(s.life) {

@@ -16,6 +16,8 @@ type Client struct {
 	Session, Target string
 	// Strict says that the session must never change its exit.
 	Strict bool
+	// Mirror asks to show every site the client's own handshake.
+	Mirror bool
 	// Pin is the namespace/name of the only proxy to use, or empty. That is used whatever is held against it, and nothing is learned.
 	Pin       string
 	TTL, Wait time.Duration

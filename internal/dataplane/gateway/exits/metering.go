@@ -87,12 +87,24 @@ func (m *Manager) setBudgets(set *budget.Set, now time.Time) {
 
 // meter counts what has crossed the socket to the proxy since the last call. It does not need the mutex.
 func (t *Try) meter() {
-	up, down := t.link.takeTraffic()
-	if up+down == 0 {
-		return
+	if up, down := t.link.takeTraffic(); up+down > 0 {
+		t.m.charge(t.proxy, t.UsageKey(), up, down)
 	}
-	cost := t.m.o.Usage.AddTraffic(t.UsageKey(), up, down, money.Amount(t.proxy.perGB.Load()))
-	t.proxy.coverage.Load().Charge(t.client.Principal, budget.Spend{Bytes: up + down, Cost: cost})
+}
+
+// Account implements transport.User.
+func (t *Try) Account() func(up, down int64) {
+	m, p, key := t.m, t.proxy, t.UsageKey()
+	return func(up, down int64) {
+		if up+down > 0 {
+			m.charge(p, key, up, down)
+		}
+	}
+}
+
+func (m *Manager) charge(p *proxy, key accounting.Key, up, down int64) {
+	cost := m.o.Usage.AddTraffic(key, up, down, money.Amount(p.perGB.Load()))
+	p.coverage.Load().Charge(key.Principal, budget.Spend{Bytes: up + down, Cost: cost})
 }
 
 func (t *Try) overBudget(now time.Time) bool {

@@ -95,6 +95,8 @@ func (t *Try) Route() transport.Route {
 		r.Owner = transport.Owner{Principal: t.client.Principal, Session: t.client.Session}
 		r.Trust.SkipVerify = t.site.SkipsVerification(t.host)
 		r.Trust.CA = t.spec.SiteCA
+		r.Mirrors = t.client.Mirror || t.site.Spec != nil && t.site.Spec.Mirror
+		r.Capped = t.spec.Capped
 	}
 	return r
 }

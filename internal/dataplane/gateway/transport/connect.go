@@ -8,7 +8,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/sitecert"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http2"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
 	"github.com/egress-proxies/egress-proxies-operator/internal/message"
@@ -18,7 +18,7 @@ import (
 func (t *Transport) connect(ctx context.Context, req *message.Request, a *Attempt, viaTunnel bool) (*wire.Conn, error) {
 	conn, deadline, err := t.open(ctx, a, req.Address, viaTunnel)
 	if err == nil && req.Inside == message.TLSTunnel {
-		conn, err = t.secure(conn, message.CanonicalHost(req.ServerName), a.Trust, deadline)
+		conn, err = t.secure(conn, message.CanonicalHost(req.ServerName), a, deadline)
 	}
 	if err != nil && conn != nil {
 		conn.Cut()
@@ -118,10 +118,14 @@ var cipherSuites = []uint16{
 
 // secure starts TLS with the site over tunnel, and verifies the site. Sessions are not resumed, because a ticket would tell the site that two
 // exits belong together.
-func (t *Transport) secure(tunnel *wire.Conn, name string, trust sitecert.Trust, deadline time.Time) (*wire.Conn, error) {
+func (t *Transport) secure(tunnel *wire.Conn, name string, a *Attempt, deadline time.Time) (*wire.Conn, error) {
 	_ = tunnel.SetDeadline(deadline)
+	protocols, trust := []string{"http/1.1"}, a.Trust
+	if a.mayMultiplex() {
+		protocols = []string{http2.Protocol, "http/1.1"}
+	}
 	conn, err := wire.Secure(tunnel, &tls.Config{
-		ServerName: name, NextProtos: []string{"http/1.1"}, MinVersion: tls.VersionTLS12,
+		ServerName: name, NextProtos: protocols, MinVersion: tls.VersionTLS12,
 		CipherSuites: cipherSuites, Renegotiation: tls.RenegotiateFreelyAsClient,
 		InsecureSkipVerify: true, //nolint:gosec // VerifyConnection does it, and a renegotiation cannot change the certificate
 		VerifyConnection:   func(s tls.ConnectionState) error { return t.verifier.Verify(s.PeerCertificates, name, trust) },

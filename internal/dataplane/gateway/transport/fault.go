@@ -5,9 +5,11 @@ import (
 	"net/http"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http2"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/sitecert"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/proxyspec"
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
@@ -74,7 +76,7 @@ func (a *Attempt) fault(err error) *Fault {
 	_, untrusted := errors.AsType[*sitecert.Error](err)
 	f.Vendor, _ = errors.AsType[*proxyspec.VendorError](err)
 	switch {
-	case errors.Is(err, http1.ErrRequestBody):
+	case errors.Is(err, message.ErrRequestBody):
 		f.Cause = BadRequestBody
 	case f.Vendor != nil:
 		f.Cause = Explained
@@ -94,7 +96,7 @@ func (a *Attempt) fault(err error) *Fault {
 		f.Cause = TimedOut
 	case a.reused && errors.Is(err, http1.ErrNoStatusLine): // the rest of an earlier response that was longer than it said
 		f.Cause = Closed
-	case http1.IsGarbled(err):
+	case http1.IsGarbled(err), errors.Is(err, http2.ErrProtocol):
 		f.Cause = Garbled
 	}
 	return f

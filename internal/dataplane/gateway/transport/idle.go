@@ -31,6 +31,8 @@ type idleKey struct {
 	address, serverName string
 	inside              message.Enclosure
 	trust               sitecert.Trust
+	// mirror is the ID of what the site was shown of the client, if anything.
+	mirror string
 }
 
 func keyOf(req *message.Request, r *Route, viaTunnel bool) idleKey {
@@ -54,9 +56,16 @@ func (k *idleKey) weight() int {
 	return 1
 }
 
+// idler is a *wire.Conn or a *sharedConn, with the methods of the former.
+type idler interface {
+	Quiet() bool
+	PeerClosed() bool
+	Cut()
+}
+
 type idleConn struct {
 	key      idleKey
-	conn     *wire.Conn
+	conn     idler
 	expires  time.Time
 	usedOnce bool
 }
@@ -84,7 +93,7 @@ func newIdleConnections() *idleConnections {
 }
 
 // get returns a connection that its peer has not closed, or nil.
-func (c *idleConnections) get(key *idleKey) *wire.Conn {
+func (c *idleConnections) get(key *idleKey) idler {
 	for {
 		conn := c.takeNewest(key)
 		if conn == nil || conn.Quiet() {
@@ -94,7 +103,7 @@ func (c *idleConnections) get(key *idleKey) *wire.Conn {
 	}
 }
 
-func (c *idleConnections) takeNewest(key *idleKey) *wire.Conn {
+func (c *idleConnections) takeNewest(key *idleKey) idler {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	list := c.byProxy[key.proxyID]
@@ -110,7 +119,7 @@ func (c *idleConnections) takeNewest(key *idleKey) *wire.Conn {
 }
 
 // put keeps conn, in place of an old connection if there are too many.
-func (c *idleConnections) put(key *idleKey, conn *wire.Conn, usedOnce bool) {
+func (c *idleConnections) put(key *idleKey, conn idler, usedOnce bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.closed {
@@ -167,7 +176,7 @@ func (c *idleConnections) oldListLocked() (oldest *idleList) {
 	return oldest
 }
 
-func (c *idleConnections) removeLocked(list *idleList, i int) *wire.Conn {
+func (c *idleConnections) removeLocked(list *idleList, i int) idler {
 	idle := list.conns[i]
 	list.conns = slices.Delete(list.conns, i, i+1)
 	c.weight -= idle.key.weight()

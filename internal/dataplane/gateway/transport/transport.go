@@ -1,12 +1,13 @@
 // Package transport sends one request through one proxy. It has all connections to proxies and sites: it opens them, secures them, and
 // keeps idle and spare ones. It knows neither why a request is sent nor how its proxy was chosen.
 //
-// RoundTrip is where an HTTP version is chosen for a connection. Its callers see only messages, a Stream and a Fault.
+// The site chooses the HTTP version of a connection, and sendOn speaks it. Its callers see only messages, a Stream and a Fault.
 package transport
 
 import (
 	"context"
 	"crypto/x509"
+	"errors"
 	"net/http"
 	"net/netip"
 	"strings"
@@ -16,6 +17,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http2"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/sitecert"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
@@ -34,6 +36,8 @@ type Options struct {
 	ConnectTimeout time.Duration
 	// Unused is told of the bytes of spare connections that have carried no request. It must not block.
 	Unused func(up, down int64)
+	// Shared reports whether there are several principals.
+	Shared func() bool
 	Clock  clock.WithDelayedExecution
 }
 
@@ -50,6 +54,8 @@ type Transport struct {
 	external atomic.Pointer[func(netip.Addr) error]
 	idle     *idleConnections
 	spares   *spares
+	shared   *sharedConnections
+	backlog  *http2.Backlog
 	room     *room
 	verifier *sitecert.Verifier
 }
@@ -59,6 +65,8 @@ func New(o Options) *Transport {
 	t := &Transport{o: o, idle: newIdleConnections()}
 	t.verifier = sitecert.New(o.SiteRoots, o.Clock)
 	t.dialer.Policy = func(a netip.Addr) error { return (*t.external.Load())(a) }
+	t.shared = newSharedConnections(t.idle)
+	t.backlog = &http2.Backlog{Shared: o.Shared}
 	t.spares = newSpares(o, &t.dialer)
 	t.room = newRoom(t.idle, t.spares)
 	t.AllowExternal(nil)
@@ -92,6 +100,10 @@ type Route struct {
 	Owner Owner
 	// Trust says which certificates of the site are accepted.
 	Trust sitecert.Trust
+	// Mirrors says that the site is shown the Mirror of the request, if that has one.
+	Mirrors bool
+	// Capped says that each request needs a connection of its own, because the proxy's leases count those.
+	Capped bool
 	// Stock is nil unless the proxy may have spare connections, and Failing says that it has just failed.
 	Stock   *Stock
 	Failing bool
@@ -119,6 +131,8 @@ type User interface {
 	WasCut() bool
 	// Received is told when a part of the response arrives.
 	Received()
+	// Account returns what counts traffic for the try's exit after the try has ended. That does not block.
+	Account() func(up, down int64)
 }
 
 // Attempt is one use of a Route.
@@ -134,8 +148,10 @@ type Attempt struct {
 	// Filter allows fetching a missing intermediate, for which the time to connect starts again. If it is nil, only known ones are used.
 	Filter Filter
 
-	idle   *idleConnections
-	key    idleKey
+	idle *idleConnections
+	key  idleKey
+	// mirror is nil unless the site is shown that.
+	mirror *message.Mirror
 	reused bool
 	// opened is when the attempt last began to open a connection.
 	opened   time.Time
@@ -149,6 +165,10 @@ func (t *Transport) RoundTrip(ctx context.Context, req *message.Request, a *Atte
 	viaTunnel := req.IsTunnel() || req.Inside != message.NoTunnel || a.Proxy.Scheme == proxyspec.SOCKS5
 	a.idle = t.idle
 	a.key = keyOf(req, &a.Route, viaTunnel)
+	if a.Mirrors && req.Mirror != nil {
+		a.mirror = req.Mirror
+		a.key.mirror = req.Mirror.ID
+	}
 	for refusals := 0; ; refusals++ {
 		resp, fault := t.send(ctx, req, a, viaTunnel)
 		if fault == nil {
@@ -163,49 +183,82 @@ func (t *Transport) RoundTrip(ctx context.Context, req *message.Request, a *Atte
 }
 
 // acquire returns the connection for req, which the user of a has been given.
-func (t *Transport) acquire(ctx context.Context, req *message.Request, a *Attempt, viaTunnel bool) (*wire.Conn, error) {
-	if a.Reuse && !req.IsTunnel() {
-		if conn := t.idle.get(&a.key); conn != nil {
+func (t *Transport) acquire(ctx context.Context, req *message.Request, a *Attempt, viaTunnel bool) (connection, error) {
+	a.reused = false
+	switch {
+	case !a.Reuse || req.IsTunnel():
+	case a.mayMultiplex() && !a.Capped:
+		return t.acquireShared(ctx, req, a)
+	case !a.mayMultiplex():
+		if conn, found := t.idle.get(&a.key).(*wire.Conn); found {
 			a.reused = true
-			return conn, a.attach(conn)
+			return connection{exclusive: conn}, a.attach(conn)
 		}
 	}
+	return t.acquireNew(ctx, req, a, viaTunnel)
+}
+
+func (t *Transport) acquireNew(ctx context.Context, req *message.Request, a *Attempt, viaTunnel bool) (connection, error) {
 	a.opened = socketClock.Now()
 	opening := t.room.begin(a, t.o.ConnectTimeout/2)
 	conn, err := t.connect(ctx, req, a, viaTunnel)
 	opening.end(err == nil)
-	return conn, err
+	if err == nil && !req.IsTunnel() && a.mayMultiplex() && conn.Protocol() == http2.Protocol {
+		return t.multiplex(conn, a)
+	}
+	return connection{exclusive: conn}, err
 }
 
-// send is RoundTrip on one connection.
+// send is RoundTrip without regard to a proxy that is full.
 func (t *Transport) send(ctx context.Context, req *message.Request, a *Attempt, viaTunnel bool) (*message.Response, *Fault) {
-	conn, err := t.acquire(ctx, req, a, viaTunnel)
-	if err != nil && t.completeChain(ctx, a, err) {
-		a.progress = Dialing
-		conn, err = t.acquire(ctx, req, a, viaTunnel)
+	for sends := 1; ; sends++ {
+		conn, err := t.acquire(ctx, req, a, viaTunnel)
+		if err != nil && t.completeChain(ctx, a, err) {
+			a.progress = Dialing
+			conn, err = t.acquire(ctx, req, a, viaTunnel)
+		}
+		if err != nil {
+			return nil, a.fault(err)
+		}
+		if req.IsTunnel() {
+			return wire.Established(conn.exclusive), nil
+		}
+		resp, failed := t.sendOn(ctx, conn, req, a, viaTunnel)
+		switch refused := failed != nil && failed.Progress == message.NotSent && errors.Is(failed.Err, http2.ErrRefused); {
+		case failed == nil:
+			a.progress = Sent
+			return resp, nil
+		case !refused:
+			a.progress = progressOf[failed.Progress]
+		case sends < maxRefusedStreams:
+			a.progress = Dialing
+			continue
+		default: // the site is the cause, and not the proxy or an idle connection
+			a.progress = Sent
+			a.reused = false
+		}
+		return nil, a.fault(failed.Err)
 	}
-	if err != nil {
-		return nil, a.fault(err)
+}
+
+var progressOf = [...]Progress{message.NotSent: Connected, message.Sent: Sent, message.Answered: Answered}
+
+// sendOn speaks the HTTP version of conn.
+func (t *Transport) sendOn(ctx context.Context, conn connection, req *message.Request, a *Attempt, viaTunnel bool) (*message.Response, *message.RoundTripError) {
+	if conn.shared != nil {
+		return t.sendStream(ctx, req, a, conn)
 	}
-	if req.IsTunnel() {
-		return wire.Established(conn), nil
+	if req.Style != (message.Style{}) {
+		req = http2.ForHTTP1(req)
 	}
-	hop := http1.Hop{Conn: conn, Timeout: a.ResponseTimeout, Patience: a.Patience, Silent: a.Silent, Meter: (*exchange)(a), Keeper: (*exchange)(a)}
+	hop := http1.Hop{Conn: conn.exclusive, Timeout: a.ResponseTimeout, Patience: a.Patience, Silent: a.Silent, Meter: (*exchange)(a), Keeper: (*exchange)(a)}
 	if !viaTunnel {
 		hop.Proxy = true
 		hop.Authorization = a.Authorization
 		hop.Explain = (*exchange)(a).explain
 	}
-	resp, failed := http1.RoundTrip(ctx, req, hop)
-	if failed != nil {
-		a.progress = progressOf[failed.Progress]
-		return nil, a.fault(failed.Err)
-	}
-	a.progress = Sent
-	return resp, nil
+	return http1.RoundTrip(ctx, req, hop)
 }
-
-var progressOf = [...]Progress{http1.NotSent: Connected, http1.Sent: Sent, http1.Answered: Answered}
 
 // exchange is an attempt whose request is on its connection.
 type exchange Attempt

@@ -1,0 +1,180 @@
+package forwardproxy
+
+import (
+	"net/http"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http2"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+)
+
+// clientLeft is for the log alone. It keeps the end of the request from being blamed on its exit.
+var clientLeft = &message.Failure{Status: http.StatusServiceUnavailable, Code: "client_left", Text: "the client has reset the stream"}
+
+// serveStreams is serveInspected for HTTP/2. The connection is idle only while it has no request, and each of those has its own watch.
+func (c *conn) serveStreams() next {
+	server := http2.NewServer(c.Conn, http2.ServerOptions{
+		Mirror: c.inspected.to.Mirror, MaxHeaderBytes: c.server.cfg.MaxHeaderBytes, Handle: c.serveStream, Busy: c.setBusy,
+	})
+	c.streams.Store(server)
+	c.setBusy(false)
+	if c.server.closing.Load() {
+		server.Drain()
+	}
+	server.Serve()
+	return closeGently
+}
+
+func (c *conn) setBusy(busy bool) {
+	c.waiting.Store(!busy)
+	if busy {
+		c.idle.suspend()
+	} else {
+		c.idle.touch()
+	}
+}
+
+// stream is one request of an HTTP/2 client. It implements message.Client.
+type stream struct {
+	cfg      *Config
+	exchange *http2.Exchange
+	request  message.Request
+	rec      record
+	idle     idleWatch
+	timedOut atomic.Bool
+}
+
+func (c *conn) serveStream(x *http2.Exchange) {
+	s := &stream{cfg: &c.server.cfg, exchange: x}
+	defer func() {
+		if v := recover(); v != nil {
+			logPanic(s.cfg, v)
+		}
+	}()
+	s.rec.begin(s.cfg, x.Head.Method)
+	s.rec.destination = c.inspected.to.Address
+	s.idle.start(s.cfg.Clock, s.cfg.IdleTimeout, s)
+	defer s.idle.stop()
+	route, f := s.admit(c.inspected)
+	if f != nil {
+		s.refuse(f)
+		s.rec.log(s.cfg, nil)
+		return
+	}
+	defer route.Close()
+	defer s.rec.log(s.cfg, route)
+	s.forward(route, c.inspected.to)
+}
+
+func (s *stream) admit(in Inspection) (Route, *message.Failure) {
+	switch {
+	case s.exchange.TooLarge:
+		return nil, badRequest(http1.ErrTooLarge)
+	case s.exchange.Head.Method == http.MethodConnect:
+		return nil, badRequest(errNestedConnect)
+	}
+	return in.Stream()
+}
+
+func (s *stream) forward(route Route, to message.Destination) {
+	x := s.exchange
+	s.request = message.Request{
+		Head: x.Head, Style: x.Style, Destination: to, Authority: to.Address, Path: x.Head.Target, Body: s.requestBody(), Client: s, Inform: x.Inform,
+	}
+	s.Suspend()
+	resp, f := route.RoundTrip(x.Context, &s.request)
+	s.Touch()
+	if f != nil {
+		s.refuse(f)
+		return
+	}
+	defer resp.Body.Close()
+	s.rec.answer(s.cfg, resp.Status, nil)
+	_ = resp.Body.Stream(x.Respond(&resp.Head, (*streamDown)(s))) // after an error the stream is reset, so the client sees that it is incomplete
+}
+
+// requestBody returns nil if the request has none. A small one is kept in memory, as for HTTP/1.1, so that a request which a site has not
+// processed can be sent again.
+func (s *stream) requestBody() message.Body {
+	const patience = time.Second
+	h := &s.exchange.Head
+	if h.Length == 0 {
+		return nil
+	}
+	body := s.exchange.Body((*streamUp)(s))
+	if h.Length < 0 || h.Length > wire.BufferSize || h.Find("Expect") != nil || !body.Peek(wire.BufferSize+1, patience).Complete {
+		return body
+	}
+	whole := &message.Buffer{}
+	_ = body.Stream(whole) // it is complete
+	return whole
+}
+
+// refuse responds with f. HTTP/2 has no reason phrase, so its code is only in Proxy-Status.
+func (s *stream) refuse(f *message.Failure) {
+	s.rec.answer(s.cfg, f.Status, f)
+	head := &message.Head{Status: f.Status, Fields: []message.Field{
+		{Name: "proxy-status", Value: s.cfg.Name + "; error=" + f.Code},
+		{Name: "content-type", Value: "text/plain; charset=utf-8"},
+		{Name: "content-length", Value: strconv.Itoa(len(f.Text) + 1)},
+	}}
+	if f.RetryAfter > 0 {
+		head.Fields = append(head.Fields, message.Field{Name: "retry-after", Value: strconv.Itoa(f.RetryAfter)})
+	}
+	head.Fields = append(head.Fields, f.Fields...)
+	body := &message.Buffer{}
+	if !strings.EqualFold(s.rec.method, http.MethodHead) {
+		body.Content = []byte(f.Text + "\n")
+	}
+	_ = body.Stream(s.exchange.Respond(head, (*streamDown)(s))) // the client may have left
+}
+
+// Left implements message.Client.
+func (s *stream) Left() bool { return s.exchange.Context.Err() != nil }
+
+// Aborted implements message.Client.
+func (s *stream) Aborted() *message.Failure {
+	switch {
+	case !s.Left():
+		return nil
+	case s.timedOut.Load():
+		return noResponse
+	}
+	return clientLeft
+}
+
+// Suspend implements message.Client.
+func (s *stream) Suspend() { s.idle.suspend() }
+
+// Touch implements message.Client.
+func (s *stream) Touch() { s.idle.touch() }
+
+// onIdle leaves the client a moment to receive the reason.
+func (s *stream) onIdle() {
+	s.timedOut.Store(true)
+	s.exchange.Cancel()
+	time.AfterFunc(answerTime, s.exchange.Reset)
+}
+
+// streamUp and streamDown count the content that a stream moves in each direction.
+type (
+	streamUp   stream
+	streamDown stream
+)
+
+// Moved implements wire.Meter.
+func (m *streamUp) Moved(n int) {
+	m.rec.up.Add(int64(n))
+	m.idle.touch()
+}
+
+// Moved implements wire.Meter.
+func (m *streamDown) Moved(n int) {
+	m.rec.down.Add(int64(n))
+	m.idle.touch()
+}

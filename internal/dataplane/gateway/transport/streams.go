@@ -1,0 +1,83 @@
+package transport
+
+import (
+	"context"
+	"net"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http2"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+)
+
+// maxRefusedStreams is how often a request is sent to a site that does not process it. Servers refuse those that cross their GOAWAY.
+const maxRefusedStreams = 3
+
+// mayMultiplex reports whether the site is offered HTTP/2.
+func (a *Attempt) mayMultiplex() bool { return a.mirror != nil && a.mirror.FirstStream != 0 }
+
+// acquireShared is acquire for a request that may share a connection. Requests that arrive together wait for the first one's handshake,
+// because a vendor charges for each, and the site would see more connections than the client opens.
+func (t *Transport) acquireShared(ctx context.Context, req *message.Request, a *Attempt) (connection, error) {
+	found := t.shared.take(&a.key)
+	if found.awaited != nil {
+		timer := socketClock.NewTimer(a.ConnectTimeout / 3)
+		defer timer.Stop()
+		select {
+		case <-found.awaited:
+		case <-timer.C():
+		case <-ctx.Done():
+		}
+		found = t.shared.take(&a.key)
+	}
+	if found.connection != (connection{}) {
+		a.reused = true
+		return found.connection, a.use(found.connection)
+	}
+	if found.awaited == nil {
+		defer t.shared.opened(&a.key)
+	}
+	return t.acquireNew(ctx, req, a, true)
+}
+
+// multiplex starts HTTP/2 on a new connection. All its requests count for the same exit, principal and host, so it does not matter which of
+// them takes its traffic.
+func (t *Transport) multiplex(socket *wire.Conn, a *Attempt) (connection, error) {
+	charge := a.User.Account()
+	c := &sharedConn{key: a.key, Client: http2.NewClient(socket, http2.ClientOptions{
+		Mirror: a.mirror, Backlog: t.backlog, Principal: a.Owner.Principal, Unclaimed: func() { charge(socket.TakeTraffic()) },
+	})}
+	call := c.Reserve()
+	if call == nil { // the site has closed it at once
+		c.Cut()
+		return connection{}, &handshakeError{net.ErrClosed}
+	}
+	found := connection{shared: c, call: call}
+	if !a.Capped {
+		found = t.shared.add(c, call)
+	}
+	return found, a.use(found)
+}
+
+// use gives the user of a its connection. A stream that has been cut fails when it is sent.
+func (a *Attempt) use(c connection) error {
+	if c.exclusive != nil {
+		return a.attach(c.exclusive)
+	}
+	a.progress = Connected
+	if !a.User.Attach(c.call) {
+		c.call.Cut()
+	}
+	return nil
+}
+
+func (t *Transport) sendStream(ctx context.Context, req *message.Request, a *Attempt, c connection) (*message.Response, *message.RoundTripError) {
+	done := func(quiet bool) {
+		if a.Capped {
+			c.shared.Drain()
+		} else if !a.User.Detach(func() { t.shared.release(c.shared, quiet) }) {
+			c.shared.Drain()
+			t.shared.release(c.shared, false)
+		}
+	}
+	return c.call.RoundTrip(ctx, req, http2.Hop{Timeout: a.ResponseTimeout, Patience: a.Patience, Silent: a.Silent, Meter: (*exchange)(a), Done: done})
+}

@@ -1,0 +1,209 @@
+package http2
+
+import (
+	"fmt"
+	"os"
+	"sync"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+)
+
+// errAbandoned is what a body returns once it has been closed. As a deadline, it is not taken for the fault of its sender.
+var errAbandoned = fmt.Errorf("the body was closed: %w", os.ErrDeadlineExceeded)
+
+// chunk is a piece of a body.
+type chunk struct {
+	content []byte
+	next    *chunk
+}
+
+var chunks = sync.Pool{New: func() any { return &chunk{content: make([]byte, 0, wire.BufferSize)} }}
+
+func (c *chunk) recycle() {
+	*c = chunk{content: c.content[:0]}
+	chunks.Put(c)
+}
+
+// inbox has what has arrived of a body, and has not been read.
+type inbox struct {
+	// begun says that the head has arrived, ended that all of the body has, and abandoned that nobody reads it.
+	begun, ended, abandoned bool
+	// missing is what is left of the announced length, or negative if there is none.
+	missing     int64
+	first, last *chunk
+	size        int
+	trailer     []message.Field
+}
+
+// add reports false if content exceeds the announced length. None of it is kept then, so it cannot become another request.
+func (in *inbox) add(content []byte) bool {
+	if in.missing >= 0 {
+		in.missing -= int64(len(content))
+		if in.missing < 0 {
+			return false
+		}
+	}
+	for len(content) > 0 && !in.abandoned {
+		if in.last == nil || len(in.last.content) == cap(in.last.content) {
+			in.grow()
+		}
+		n := min(len(content), cap(in.last.content)-len(in.last.content))
+		in.last.content = append(in.last.content, content[:n]...)
+		in.size += n
+		content = content[n:]
+	}
+	return true
+}
+
+func (in *inbox) grow() {
+	c, _ := chunks.Get().(*chunk)
+	if in.last == nil {
+		in.first = c
+	} else {
+		in.last.next = c
+	}
+	in.last = c
+}
+
+// pop returns nil if the inbox is empty.
+func (in *inbox) pop() *chunk {
+	c := in.first
+	if c == nil {
+		return nil
+	}
+	in.first = c.next
+	if in.first == nil {
+		in.last = nil
+	}
+	in.size -= len(c.content)
+	return c
+}
+
+// discardLocked drops the body, and all that still arrives of it.
+func (s *Stream) discardLocked() {
+	s.in.abandoned = true
+	for c := s.in.pop(); c != nil; c = s.in.pop() {
+		c.recycle()
+	}
+	s.releaseLocked(0)
+	s.changed.Broadcast()
+}
+
+// arrival is the next part of a body. It is zero if nothing has arrived.
+type arrival struct {
+	// chunk is nil, or must be recycled. complete says that nothing follows it.
+	chunk    *chunk
+	complete bool
+	err      error
+}
+
+const forever = -1
+
+// receive waits for the next part of the body, for at most patience unless that is forever.
+func (s *Stream) receive(patience time.Duration) arrival {
+	s.conn.mu.Lock()
+	defer s.conn.mu.Unlock()
+	var timeout *alarm
+	for s.in.size == 0 && !s.in.ended && !s.in.abandoned && s.err == nil {
+		if patience == 0 || timeout != nil && timeout.rung {
+			return arrival{}
+		}
+		if patience != forever && timeout == nil {
+			timeout = newAlarm(patience, &s.changed)
+			defer timeout.timer.Stop() //nolint:gocritic // it is set once
+		}
+		s.changed.Wait()
+	}
+	a := arrival{chunk: s.in.pop()}
+	switch {
+	case s.in.abandoned && s.err == nil:
+		a.err = errAbandoned
+	case s.in.abandoned, a.chunk == nil && !s.in.ended:
+		a.err = s.err
+	default:
+		a.complete = s.in.ended && s.in.size == 0
+	}
+	if a.chunk != nil {
+		s.releaseLocked(int64(len(a.chunk.content)))
+		s.conn.consumed.Broadcast()
+	}
+	return a
+}
+
+// body has the methods Peek and Stream of message.Body.
+type body struct {
+	stream *Stream
+	// meter, unless it is nil, counts the content.
+	meter wire.Meter
+	// prefix has its content in peeked, which is nil unless Peek has been called and Stream has not.
+	prefix message.Prefix
+	peeked *[]byte
+}
+
+// Peek is as in message.Body.
+func (b *body) Peek(limit int, wait time.Duration) message.Prefix {
+	if b.peeked != nil {
+		return b.prefix
+	}
+	b.peeked = takeBuffer()
+	for deadline := wire.Deadline(wait); !b.prefix.Complete && b.prefix.Err == nil && len(*b.peeked) < limit; {
+		a := b.receive(max(time.Until(deadline), 0))
+		if a == (arrival{}) {
+			break
+		}
+		if a.chunk != nil {
+			*b.peeked = append(*b.peeked, a.chunk.content...)
+			a.chunk.recycle()
+		}
+		b.prefix = message.Prefix{Content: *b.peeked, Complete: a.complete, Err: a.err}
+	}
+	return b.prefix
+}
+
+func (b *body) receive(patience time.Duration) arrival {
+	a := b.stream.receive(patience)
+	if a.chunk != nil && b.meter != nil {
+		b.meter.Moved(len(a.chunk.content))
+	}
+	return a
+}
+
+// Stream is as in message.Body.
+func (b *body) Stream(sink message.Sink) error {
+	unflushed := write(sink, b.prefix.Content)
+	recycle(b.peeked)
+	b.peeked = nil
+	b.prefix.Content = nil
+	for a := (arrival{complete: b.prefix.Complete}); !a.complete; {
+		a = arrival{}
+		if unflushed < writeBacklog {
+			a = b.receive(0)
+		}
+		if a.chunk == nil && !a.complete {
+			if err := sink.Flush(); err != nil {
+				return err
+			}
+			unflushed = 0
+			a = b.receive(forever)
+		}
+		if a.err != nil {
+			return a.err
+		}
+		if a.chunk != nil {
+			unflushed += write(sink, a.chunk.content)
+			a.chunk.recycle()
+		}
+	}
+	sink.End(b.stream.in.trailer)
+	return sink.Flush()
+}
+
+func write(sink message.Sink, content []byte) int {
+	if len(content) > 0 {
+		sink.Begin(int64(len(content)))
+		sink.Append(content)
+	}
+	return len(content)
+}

@@ -1,0 +1,253 @@
+package http2
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"time"
+
+	framing "golang.org/x/net/http2"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+)
+
+// Hop says how a request waits for its response.
+type Hop struct {
+	// Timeout bounds the time until the head of the response has arrived, unless it is 0.
+	Timeout time.Duration
+	// Silent is called once if nothing has arrived after Patience, unless that is 0. It must not block. Timeout must be 0 then.
+	Patience time.Duration
+	Silent   func()
+	// Meter is told when a part of the response arrives.
+	Meter wire.Meter
+	// Done is called once the stream has ended. quiet says that the site sends no more for it.
+	Done func(quiet bool)
+}
+
+// Call is one request to a site, and the body of its response.
+type Call struct {
+	body
+	client   *Client
+	request  *message.Request
+	hop      Hop
+	unwatch  func() bool
+	response message.Response
+	own      Stream
+	// uploaded receives the result of the goroutine that sends the request's body. It is nil if there is none.
+	uploaded chan error
+}
+
+// Cut makes the request fail, now or once it is sent. Its connection takes no further ones. It does not block.
+func (x *Call) Cut() {
+	c, s := x.client, &x.own
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if s.conn == nil {
+		s.err = net.ErrClosed
+	} else {
+		s.resetLocked(framing.ErrCodeCancel, net.ErrClosed)
+	}
+	c.drainLocked()
+}
+
+// TakeTraffic is that of the socket, whichever stream the bytes were for.
+func (x *Call) TakeTraffic() (sent, received int64) { return x.client.socket.TakeTraffic() }
+
+// RoundTrip sends req, passes interim responses to req.Inform, and returns the final one. The stream is reset when ctx ends.
+func (x *Call) RoundTrip(ctx context.Context, req *message.Request, hop Hop) (*message.Response, *message.RoundTripError) {
+	x.request = req
+	x.hop = hop
+	x.body = body{stream: &x.own, meter: hop.Meter}
+	req.Client.Touch()
+	received, err := x.begin()
+	if err != nil {
+		hop.Done(false)
+		return nil, &message.RoundTripError{Err: err, Progress: message.NotSent}
+	}
+	x.unwatch = context.AfterFunc(ctx, func() { x.reset(context.Canceled) })
+	if req.Length != 0 {
+		x.uploaded = make(chan error, 1)
+		go x.upload()
+	}
+	failed := x.awaitResponse(received)
+	if failed == nil {
+		return &x.response, nil
+	}
+	x.reset(errReset)
+	if x.endUpload() != nil {
+		failed.Err = message.ErrRequestBody
+	}
+	if errors.Is(failed.Err, ErrRefused) && req.IsWhole() {
+		failed.Progress = message.NotSent
+	}
+	x.Close()
+	return nil, failed
+}
+
+// begin writes the head, and returns how many frames the connection had received by then.
+func (x *Call) begin() (received uint64, _ error) {
+	c, req, s := x.client, x.request, &x.own
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.reserved--
+	if s.err != nil {
+		return 0, s.err
+	}
+	if !c.usable() || c.out.size() > maxPending {
+		return 0, fmt.Errorf("%w: the connection is closing", ErrRefused)
+	}
+	c.open(s, c.next)
+	c.next += 2
+	s.headOnly = req.Method == http.MethodHead
+	c.out.encodeRequest(req)
+	headers := framing.HeadersFrameParam{StreamID: s.id, EndStream: req.Length == 0}
+	if style := &req.Style; style.HasPriority {
+		headers.Priority = framing.PriorityParam{StreamDep: style.Parent, Exclusive: style.Exclusive, Weight: style.Weight}
+	}
+	c.out.writeBlock(headers)
+	if c.streamWindow < defaultFrameSize { // such a client opens the window of each stream by itself
+		s.window.size = defaultWindow
+		s.releaseLocked(0)
+	}
+	s.wrote(headers.EndStream)
+	return c.received, nil
+}
+
+func (o *output) encodeRequest(req *message.Request) {
+	authority, named := req.Authority, false
+	if host := req.Find("Host"); host != nil {
+		authority = host.Value
+	}
+	order := req.Style.Order
+	if order[0] == 0 {
+		order = [...]byte{'m', 'a', 's', 'p'}
+	}
+	for _, letter := range order {
+		switch letter {
+		case 'm':
+			o.encode(":method", req.Method)
+		case 'a':
+			o.encode(":authority", authority)
+			named = true
+		case 's':
+			o.encode(":scheme", "https")
+		case 'p':
+			o.encode(":path", req.Path)
+		}
+	}
+	if !named {
+		o.encode("host", authority)
+	}
+	o.encodeFields(req.Fields)
+}
+
+// upload sends the body while the response is read, because a site may respond before it has read that.
+func (x *Call) upload() {
+	err := x.request.Body.Stream(&sink{stream: &x.own})
+	if wire.IsWriteError(err) || wire.IsTimeout(err) {
+		err = nil
+	}
+	x.uploaded <- err
+	if err != nil {
+		x.reset(err) // no response will come to an incomplete request
+	}
+}
+
+// endUpload follows the end of the stream. It returns an error if the client has broken off its body.
+func (x *Call) endUpload() error {
+	if x.uploaded == nil {
+		return nil
+	}
+	x.request.Body.Close()
+	err := <-x.uploaded
+	x.uploaded = nil
+	return err
+}
+
+// awaitResponse passes on interim responses until the final one has arrived.
+func (x *Call) awaitResponse(received uint64) *message.RoundTripError {
+	req, progress := x.request, message.Sent
+	var timeout *alarm
+	if limit := max(x.hop.Timeout, x.hop.Patience); limit > 0 {
+		timeout = newAlarm(limit, &x.own.changed)
+		defer timeout.timer.Stop()
+	}
+	for {
+		head, err := x.nextHead(timeout, received)
+		if errors.Is(err, os.ErrDeadlineExceeded) && x.hop.Timeout == 0 && timeout != nil {
+			timeout = nil
+			if progress == message.Sent {
+				x.hop.Silent()
+			}
+			continue
+		}
+		if err != nil {
+			return &message.RoundTripError{Err: err, Progress: progress}
+		}
+		req.Client.Touch()
+		x.hop.Meter.Moved(1)
+		if !head.Interim() {
+			x.response = message.Response{Head: head, Body: x, Informed: progress == message.Answered}
+			return nil
+		}
+		progress = message.Answered
+		if req.Inform == nil {
+			continue
+		}
+		if err := req.Inform(&head); err != nil {
+			return &message.RoundTripError{Err: err, Progress: progress}
+		}
+	}
+}
+
+// nextHead waits until timeout rings, unless that is nil. If the connection has received nothing by then, it gets no further requests.
+func (x *Call) nextHead(timeout *alarm, received uint64) (message.Head, error) {
+	c, s := x.client, &x.own
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for ; ; s.changed.Wait() {
+		switch {
+		case len(s.interim) > 0:
+			head := s.interim[0]
+			s.interim = s.interim[1:]
+			return head, nil
+		case s.in.begun:
+			return s.head, nil
+		case s.err != nil:
+			return message.Head{}, s.err
+		case timeout != nil && timeout.rung:
+			c.draining = c.draining || c.received == received
+			return message.Head{}, os.ErrDeadlineExceeded
+		}
+	}
+}
+
+// reset ends the stream, and reports whether the site may still be sending its response.
+func (x *Call) reset(why error) (interrupted bool) {
+	c, s := x.client, &x.own
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	s.resetLocked(framing.ErrCodeCancel, why)
+	return !s.in.ended && !errors.Is(s.err, ErrRefused)
+}
+
+// Close implements message.Body.
+func (x *Call) Close() {
+	x.unwatch()
+	interrupted := x.reset(errReset)
+	_ = x.endUpload() // the response counts
+	x.discard()
+	x.hop.Done(!interrupted)
+}
+
+func (x *Call) discard() {
+	x.client.mu.Lock()
+	defer x.client.mu.Unlock()
+	x.own.discardLocked()
+	recycle(x.peeked)
+	x.peeked = nil
+}

@@ -1,0 +1,139 @@
+package http2
+
+import (
+	"net/http"
+
+	framing "golang.org/x/net/http2"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+)
+
+// ClientOptions configure a Client. All are required.
+type ClientOptions struct {
+	// Mirror is that of an HTTP/2 client.
+	Mirror *message.Mirror
+	// Backlog counts what the streams hold for Principal.
+	Backlog   *Backlog
+	Principal string
+	// Unclaimed is called when data has arrived for a request that has ended, and after the connection was closed. It must not block.
+	Unclaimed func()
+}
+
+// Client is a connection to a site.
+type Client struct {
+	Conn
+	unclaimed func()
+	// next is the ID of the next stream, and reserved counts the requests that are about to open one.
+	next     uint32
+	reserved int
+}
+
+// NewClient opens a connection on a socket on which HTTP/2 has been negotiated. It does not block. The connection closes
+// the socket.
+func NewClient(socket *wire.Conn, o ClientOptions) *Client {
+	c := &Client{unclaimed: o.Unclaimed, next: o.Mirror.FirstStream}
+	c.init(socket, c, maxResponseHeaderBytes)
+	c.backlog = o.Backlog
+	c.principal = o.Principal
+	c.replay(o.Mirror.Opening) // the first request has it written, as clients do not wait either
+	go c.run()
+	return c
+}
+
+func (c *Client) run() {
+	defer c.unclaimed()
+	defer c.Cut()
+	defer func() { _ = recover() }() // a fault that one site's bytes trigger must fail its requests, and not end the process
+	_ = c.read()                     // the streams have the error
+	c.awaitWriter()
+}
+
+// Reserve returns nil unless the connection takes another request. Call.RoundTrip must then be called once.
+func (c *Client) Reserve() *Call {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.usable() || int64(len(c.streams)+c.reserved) >= c.peer.streamsAtOnce || c.isCongested() {
+		return nil
+	}
+	c.reserved++
+	return &Call{client: c}
+}
+
+func (c *Client) usable() bool { return c.err == nil && !c.draining && c.next < maxWindow }
+
+// Usable reports whether the connection may take further requests, now or once others have ended.
+func (c *Client) Usable() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.usable()
+}
+
+// Drain closes the connection once its requests have ended. It does not block.
+func (c *Client) Drain() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.drainLocked()
+}
+
+func (c *Client) isIdle(id uint32) bool { return id%2 == 1 && id >= c.next }
+
+func (c *Client) observe(f framing.Frame) error {
+	switch f := f.(type) {
+	case *framing.PushPromiseFrame:
+		if f.PromiseID == 0 || f.PromiseID%2 == 1 {
+			return protocolError("a pushed stream has an odd ID")
+		}
+		c.discardable += c.streamWindow
+	case *framing.GoAwayFrame:
+		for id, s := range c.streams {
+			if id > f.LastStreamID && !s.in.begun && s.interims == 0 {
+				s.failLocked(ErrRefused)
+			}
+		}
+		c.drainLocked()
+	}
+	return nil
+}
+
+func (c *Client) takeStray(f *framing.DataFrame) error {
+	c.unclaimed()
+	c.discardable -= int64(f.Length)
+	if c.discardable < 0 {
+		return violation{framing.ErrCodeFlowControl, "DATA on a stream that is closed"}
+	}
+	if f.Length == 0 {
+		return c.spend(1)
+	}
+	return nil
+}
+
+func (c *Client) takeHeaders(s *Stream, b *headerBlock) error {
+	switch {
+	case c.isIdle(b.id):
+		return protocolError("HEADERS on a stream that is not open")
+	case s == nil:
+		return c.spend(resetCost)
+	}
+	head, valid := responseOf(b)
+	s.changed.Broadcast()
+	if valid && head.Interim() && !b.last && s.interims < maxInterim {
+		s.interims++
+		s.interim = append(s.interim, head)
+		return nil
+	}
+	if b.last || s.headOnly || head.Status == http.StatusNoContent || head.Status == http.StatusNotModified {
+		valid = valid && (head.Length <= 0 || s.headOnly || head.Status == http.StatusNoContent || head.Status == http.StatusNotModified)
+		head.Length = 0
+	}
+	if !valid || head.Interim() {
+		return c.reject(s.id, framing.ErrCodeProtocol)
+	}
+	c.overhead.credit(contentCredit)
+	s.head = head
+	s.in = inbox{begun: true, missing: head.Length}
+	if b.last {
+		s.end(nil)
+	}
+	return nil
+}

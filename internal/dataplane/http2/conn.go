@@ -1,0 +1,168 @@
+package http2
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"sync"
+	"time"
+
+	framing "golang.org/x/net/http2"
+	"golang.org/x/net/http2/hpack"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
+)
+
+// Protocol is the name of HTTP/2 in ALPN.
+const Protocol = "h2"
+
+// The errors of a stream. Any other is that of the socket.
+var (
+	// ErrProtocol says that the peer has broken the protocol or one of its limits.
+	ErrProtocol = errors.New("the peer has broken the HTTP/2 protocol")
+	// ErrRefused says that the site has not processed the request, which may be sent again whatever its method is.
+	ErrRefused = errors.New("the site has refused the stream")
+
+	errReset   = errors.New("the stream was reset")
+	errStalled = errors.New("the stream was reset because its client does not read")
+)
+
+// violation ends a connection with a GOAWAY.
+type violation struct {
+	code framing.ErrCode
+	what string
+}
+
+func (v violation) Error() string { return fmt.Sprintf("%v: %s", ErrProtocol, v.what) }
+func (v violation) Unwrap() error { return ErrProtocol }
+
+func protocolError(what string) error { return violation{framing.ErrCodeProtocol, what} }
+
+var errFlood = violation{framing.ErrCodeEnhanceYourCalm, "too many frames without content"}
+
+// role is what differs between the two sides. The mutex is held during its calls.
+type role interface {
+	// isIdle reports whether the stream with that ID has not been opened yet.
+	isIdle(id uint32) bool
+	// takeHeaders takes a block of fields that is not a trailer. s is nil unless its stream is open.
+	takeHeaders(s *Stream, block *headerBlock) error
+	// observe sees each frame before the connection acts on it.
+	observe(framing.Frame) error
+	// takeStray takes DATA for a stream that is closed.
+	takeStray(*framing.DataFrame) error
+}
+
+// Conn is a connection to a client or a site. It is safe for concurrent use.
+type Conn struct {
+	socket *wire.Conn
+	role   role
+	// frames and fields belong to the reader.
+	frames *framing.Framer
+	fields fieldDecoder
+
+	mu sync.Mutex
+	// err is set once the connection has ended. draining says that it ends with its last stream.
+	err      error
+	draining bool
+	streams  map[uint32]*Stream
+	out      output
+	peer     peerSettings
+	// sendWindow is how much the peer accepts, and window how much we do. streamWindow is the first window of each stream.
+	sendWindow   int64
+	window       receiveWindow
+	streamWindow int64
+	overhead     overhead
+	// lastAccepted is the last stream that a client has opened, and recentResets has the last that we have reset.
+	lastAccepted uint32
+	recentResets []uint32
+	// discardable is what the peer may still send on such streams.
+	discardable int64
+	// received counts the frames.
+	received uint64
+	// consumed wakes the reader while it waits for the consumer of a stream.
+	consumed sync.Cond
+	// backlog is nil if the windows alone bound what streams hold. principal is who it is counted for.
+	backlog   *Backlog
+	principal string
+}
+
+// peerSettings are those that concern what we send.
+type peerSettings struct {
+	// known says that the first SETTINGS have arrived.
+	known                            bool
+	window, frameSize, streamsAtOnce int64
+}
+
+func (c *Conn) init(socket *wire.Conn, r role, maxHeaderBytes int) {
+	c.socket = socket
+	c.role = r
+	c.streams = map[uint32]*Stream{}
+	c.peer = peerSettings{window: defaultWindow, frameSize: defaultFrameSize, streamsAtOnce: 100}
+	c.sendWindow = defaultWindow
+	c.window = receiveWindow{size: defaultWindow, left: defaultWindow}
+	c.streamWindow = defaultWindow
+	c.overhead.refilled = time.Now()
+	c.consumed.L = &c.mu
+	c.frames = framing.NewFramer(nil, socketReader{socket})
+	c.frames.SetReuseFrames()
+	c.frames.SetMaxReadFrameSize(defaultFrameSize)
+	c.fields.init(maxHeaderBytes)
+	c.out.frames = framing.NewFramer(&c.out, nil)
+	c.out.encoder = hpack.NewEncoder(&c.out.block)
+	c.out.idle.L = &c.mu
+}
+
+// Cut closes the connection at once, and fails its streams. It does not block.
+func (c *Conn) Cut() {
+	c.socket.Cut()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.endLocked(net.ErrClosed)
+}
+
+// endLocked fails all streams. The socket is closed once the pending frames are written.
+func (c *Conn) endLocked(err error) {
+	if c.err != nil {
+		return
+	}
+	c.err = err
+	for _, s := range c.streams {
+		s.failLocked(err)
+	}
+	c.consumed.Broadcast()
+	_ = c.socket.SetDeadline(wire.Deadline(closeTime))
+	c.flushLocked()
+}
+
+// drainLocked lets the open streams finish, and then ends the connection.
+func (c *Conn) drainLocked() {
+	c.draining = true
+	if len(c.streams) == 0 {
+		c.endLocked(net.ErrClosed)
+	}
+}
+
+// receiveWindow is what the peer may still send on a connection or a stream.
+type receiveWindow struct {
+	// left is what the peer knows of, and size what it is raised to. held counts the bytes that have not been consumed.
+	size, left, held int64
+}
+
+// take reports whether the window allows n more bytes.
+func (w *receiveWindow) take(n int64) bool {
+	w.left -= n
+	w.held += n
+	return w.left >= 0
+}
+
+// release frees n bytes, and returns the increment to send. That is 0 until half of the window is free. The window then grows to least.
+func (w *receiveWindow) release(n, least int64) uint32 {
+	w.held -= n
+	if w.size-w.left-w.held < w.size/2 {
+		return 0
+	}
+	w.size = max(w.size, least)
+	increment := w.size - w.left - w.held
+	w.left += increment
+	return uint32(increment) //nolint:gosec // a window has 31 bits
+}

@@ -1,0 +1,84 @@
+package http2
+
+import (
+	"sync"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
+)
+
+const (
+	// defaultWindow, defaultFrameSize and defaultTableSize apply until SETTINGS change them. maxWindow is the protocol's limit.
+	defaultWindow, defaultFrameSize, defaultTableSize, maxWindow = 65535, 16 << 10, 4096, 1<<31 - 1
+	// maxSize bounds a frame and a table of fields, whatever a mirrored client has allowed.
+	maxSize = 1 << 20
+	// maxStreams bounds the open streams of a connection.
+	maxStreams = 128
+	// maxResponseHeaderBytes is as for HTTP/1.1, and maxInterim bounds the 1xx responses to one request.
+	maxResponseHeaderBytes, maxInterim = 256 << 10, 16
+
+	// Streams wait while writeBacklog bytes are waiting for the socket. A peer that lets maxPending pile up is cut off.
+	writeBacklog, maxPending = 64 << 10, 1 << 20
+	// closeTime is how long the peer may take to read the last frames.
+	closeTime = time.Second
+
+	// freeBacklog is how much a stream may hold that its consumer has not read. It holds more, up to maxBacklog, only so that its neighbours
+	// can go on. At that limit it is reset, unless it is read within stallTime.
+	freeBacklog, maxBacklog = 128 << 10, 8 << 20
+	stallTime               = time.Second
+	// maxTotalBacklog bounds what all streams hold beyond freeBacklog.
+	maxTotalBacklog = 128 << 20
+)
+
+// overhead is a budget for frames that carry no content, which floods consist of. Time and content refill it.
+type overhead struct {
+	spent    int
+	refilled time.Time
+}
+
+const (
+	maxOverhead, overheadPerSecond = 4000, 100
+	// resetCost is higher than that of other frames, because the stream has started a request. A browser that leaves a page resets all.
+	resetCost = 10
+	// contentCredit allows for the WINDOW_UPDATE, PRIORITY and PING frames that follow a frame with content.
+	contentCredit = 4
+)
+
+// spend reports whether the budget allows cost.
+func (o *overhead) spend(cost int) bool {
+	o.spent += cost
+	if o.spent <= maxOverhead {
+		return true
+	}
+	now := time.Now()
+	o.credit(int(min(now.Sub(o.refilled), time.Hour) * overheadPerSecond / time.Second))
+	o.refilled = now
+	return o.spent <= maxOverhead
+}
+
+func (o *overhead) credit(n int) { o.spent = max(o.spent-n, 0) }
+
+// Backlog shares the memory for responses that their clients have not read yet. It is safe for concurrent use.
+type Backlog struct {
+	// Shared reports whether there are several principals, of which each gets its share.
+	Shared func() bool
+
+	mu    sync.Mutex
+	bytes fair.Counts
+}
+
+func (b *Backlog) take(principal string, n int) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	fits := b.bytes.HasRoom(principal, maxTotalBacklog-n+1, b.Shared())
+	if fits {
+		b.bytes.Add(principal, n)
+	}
+	return fits
+}
+
+func (b *Backlog) give(principal string, n int) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.bytes.Add(principal, -n)
+}

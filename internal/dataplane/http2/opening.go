@@ -1,0 +1,83 @@
+package http2
+
+import (
+	"bytes"
+	"slices"
+
+	framing "golang.org/x/net/http2"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+)
+
+// maxOpening bounds the recorded frames. Later ones are left out.
+const maxOpening = 1024
+
+// recorder keeps the frames that a client sends before its first request, by which sites tell clients apart.
+type recorder struct {
+	opening bytes.Buffer
+	// groups are the streams that the client has declared only as parents of others.
+	groups []uint32
+}
+
+func (r *recorder) add(f framing.Frame) {
+	if r.opening.Len() > maxOpening {
+		return
+	}
+	out := framing.NewFramer(&r.opening, nil)
+	switch f := f.(type) {
+	case *framing.SettingsFrame:
+		settings := make([]framing.Setting, f.NumSettings())
+		for i := range settings {
+			settings[i] = f.Setting(i)
+		}
+		if !f.IsAck() {
+			_ = out.WriteSettings(settings...)
+		}
+	case *framing.WindowUpdateFrame:
+		_ = out.WriteWindowUpdate(f.StreamID, f.Increment)
+	case *framing.PriorityFrame:
+		_ = out.WritePriority(f.StreamID, f.PriorityParam)
+		r.groups = append(r.groups, f.StreamID)
+	}
+}
+
+// addPriority drops a dependency on another request, which has another ID at the site or is on another connection.
+func (r *recorder) addPriority(style *message.Style, b *headerBlock, firstStream uint32) {
+	style.HasPriority = b.hasPriority
+	style.Exclusive = b.priority.Exclusive
+	style.Weight = b.priority.Weight
+	if parent := b.priority.StreamDep; parent < firstStream && slices.Contains(r.groups, parent) {
+		style.Parent = parent
+	}
+}
+
+// replay sends a recorded opening, and makes the connection keep what that promises.
+func (c *Conn) replay(opening []byte) {
+	_, _ = c.out.Write([]byte(framing.ClientPreface))
+	_, _ = c.out.Write(opening)
+	in := framing.NewFramer(nil, bytes.NewReader(opening))
+	for f, err := in.ReadFrame(); err == nil; f, err = in.ReadFrame() {
+		switch f := f.(type) {
+		case *framing.SettingsFrame:
+			for i := range f.NumSettings() {
+				c.adopt(f.Setting(i))
+			}
+		case *framing.WindowUpdateFrame:
+			c.window.size += int64(f.Increment)
+			c.window.left = c.window.size
+		}
+	}
+}
+
+// adopt applies a setting that we send.
+func (c *Conn) adopt(s framing.Setting) {
+	switch s.ID {
+	case framing.SettingHeaderTableSize:
+		c.fields.hpack.SetAllowedMaxDynamicTableSize(min(max(s.Val, defaultTableSize), maxSize))
+	case framing.SettingInitialWindowSize:
+		c.streamWindow = int64(s.Val)
+	case framing.SettingMaxFrameSize:
+		c.frames.SetMaxReadFrameSize(min(s.Val, maxSize))
+	default:
+	}
+}

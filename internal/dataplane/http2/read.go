@@ -1,0 +1,271 @@
+package http2
+
+import (
+	"errors"
+	"io"
+
+	framing "golang.org/x/net/http2"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
+)
+
+// socketReader waits for data without holding a buffer.
+type socketReader struct{ *wire.Conn }
+
+func (r socketReader) Read(p []byte) (int, error) {
+	if len(r.Buffered()) == 0 {
+		if err := r.Fill(); err != nil {
+			return 0, err
+		}
+	}
+	n := copy(p, r.Buffered())
+	r.Discard(n)
+	return n, nil
+}
+
+func (c *Conn) interruptReader() { _ = c.socket.SetReadDeadline(wire.Deadline(0)) }
+
+// read takes frames until the connection has ended, and returns the reason.
+func (c *Conn) read() error {
+	for {
+		f, err := c.frames.ReadFrame()
+		if err := c.take(f, err); err != nil {
+			return err
+		}
+	}
+}
+
+// take acts on the result of ReadFrame, and returns an error once the connection has ended.
+func (c *Conn) take(f framing.Frame, err error) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.err != nil {
+		return c.err
+	}
+	c.received++
+	if err == nil {
+		err = c.dispatch(f)
+	}
+	if err == nil && c.out.size() > maxPending {
+		err = violation{framing.ErrCodeEnhanceYourCalm, "it does not read"}
+	}
+	if err != nil {
+		c.fail(explain(err))
+	} else if c.out.size() > 0 {
+		c.flushLocked()
+	}
+	return c.err
+}
+
+// explain turns the errors of the Framer into ours.
+func explain(err error) error {
+	if ofStream, is := errors.AsType[framing.StreamError](err); is {
+		return violation{ofStream.Code, "an invalid frame"} // the Framer may have skipped fields that later ones refer to
+	}
+	if code, is := errors.AsType[framing.ConnectionError](err); is {
+		return violation{framing.ErrCode(code), "an invalid frame"}
+	}
+	switch {
+	case errors.Is(err, framing.ErrFrameTooLarge):
+		return violation{framing.ErrCodeFrameSize, "a frame is too large"}
+	case errors.Is(err, io.EOF):
+		return io.ErrUnexpectedEOF
+	}
+	return err
+}
+
+func (c *Conn) fail(err error) {
+	if v, is := errors.AsType[violation](err); is {
+		_ = c.out.frames.WriteGoAway(c.lastAccepted, v.code, []byte(v.what))
+	}
+	c.endLocked(err)
+}
+
+// reject resets a stream on which the peer has broken the protocol.
+func (c *Conn) reject(id uint32, code framing.ErrCode) error {
+	if s := c.streams[id]; s != nil {
+		s.resetLocked(code, ErrProtocol)
+	} else {
+		c.writeReset(id, code)
+	}
+	return c.spend(resetCost)
+}
+
+func (c *Conn) spend(cost int) error {
+	if !c.overhead.spend(cost) {
+		return errFlood
+	}
+	return nil
+}
+
+func (c *Conn) dispatch(f framing.Frame) error {
+	if settings, is := f.(*framing.SettingsFrame); !c.peer.known && (!is || settings.IsAck()) {
+		return protocolError("the first frame is not SETTINGS")
+	}
+	if err := c.role.observe(f); err != nil {
+		return err
+	}
+	switch f := f.(type) {
+	case *framing.DataFrame:
+		return c.takeData(f)
+	case *framing.HeadersFrame:
+		c.fields.begin(headerBlock{id: f.StreamID, last: f.StreamEnded(), hasPriority: f.HasPriority(), priority: f.Priority})
+		return c.takeFragment(f.HeaderBlockFragment(), f.HeadersEnded())
+	case *framing.PushPromiseFrame:
+		c.fields.begin(headerBlock{id: f.PromiseID, promised: true})
+		return c.takeFragment(f.HeaderBlockFragment(), f.HeadersEnded())
+	case *framing.ContinuationFrame:
+		return c.takeFragment(f.HeaderBlockFragment(), f.HeadersEnded())
+	case *framing.RSTStreamFrame:
+		return c.takeReset(f)
+	}
+	if err := c.spend(1); err != nil {
+		return err
+	}
+	switch f := f.(type) {
+	case *framing.SettingsFrame:
+		return c.takeSettings(f)
+	case *framing.WindowUpdateFrame:
+		return c.takeWindowUpdate(f)
+	case *framing.PingFrame:
+		if !f.IsAck() {
+			return c.out.frames.WritePing(true, f.Data)
+		}
+	case *framing.PriorityFrame:
+		if f.StreamDep == f.StreamID {
+			return protocolError("a stream depends on itself")
+		}
+	}
+	return nil
+}
+
+func (c *Conn) takeFragment(fragment []byte, complete bool) error {
+	if err := c.fields.decode(fragment, complete); err != nil || !complete {
+		return err
+	}
+	block := &c.fields.block
+	defer c.fields.release()
+	s := c.streams[block.id]
+	switch {
+	case block.promised: // clients that allow pushes would ask for the resource themselves
+		return c.reject(block.id, framing.ErrCodeCancel)
+	case s == nil || !s.in.begun:
+		return c.role.takeHeaders(s, block)
+	case s.in.ended:
+		return c.reject(s.id, framing.ErrCodeStreamClosed)
+	}
+	trailer, valid := trailerOf(block)
+	if !valid || !s.end(trailer) {
+		return c.reject(s.id, framing.ErrCodeProtocol)
+	}
+	return nil
+}
+
+func (c *Conn) takeData(f *framing.DataFrame) error {
+	size, content := int64(f.Length), f.Data()
+	if c.role.isIdle(f.StreamID) {
+		return protocolError("DATA on a stream that is not open")
+	}
+	if !c.window.take(size) {
+		return violation{framing.ErrCodeFlowControl, "DATA exceeds the window"}
+	}
+	// The window of the connection is given back at once, so that no stream can use it up for the others.
+	if increment := c.window.release(size, maxSize); increment > 0 {
+		_ = c.out.frames.WriteWindowUpdate(0, increment)
+	}
+	s := c.streams[f.StreamID]
+	switch {
+	case s == nil:
+		return c.role.takeStray(f)
+	case s.in.ended:
+		return c.reject(s.id, framing.ErrCodeStreamClosed)
+	case !s.window.take(size):
+		return c.reject(s.id, framing.ErrCodeFlowControl)
+	case !s.in.begun || !s.in.add(content) || f.StreamEnded() && !s.end(nil):
+		return c.reject(s.id, framing.ErrCodeProtocol)
+	case len(content) == 0 && !f.StreamEnded():
+		s.releaseLocked(size)
+		return c.spend(1)
+	}
+	c.overhead.credit(contentCredit)
+	s.releaseLocked(size - int64(len(content)))
+	s.changed.Broadcast()
+	c.limitBacklog(s)
+	return nil
+}
+
+func (c *Conn) takeReset(f *framing.RSTStreamFrame) error {
+	if c.role.isIdle(f.StreamID) {
+		return protocolError("RST_STREAM on a stream that is not open")
+	}
+	if s := c.streams[f.StreamID]; s != nil && f.ErrCode == framing.ErrCodeRefusedStream && !s.in.begun && len(s.interim) == 0 {
+		s.failLocked(ErrRefused)
+	} else if s != nil {
+		s.failLocked(errReset)
+	}
+	return c.spend(resetCost)
+}
+
+func (c *Conn) takeSettings(f *framing.SettingsFrame) error {
+	const mostSettings = 64
+	if f.IsAck() {
+		return nil
+	}
+	if f.NumSettings() > mostSettings {
+		return errFlood
+	}
+	if !c.peer.known {
+		c.peer.known = true
+		c.peer.streamsAtOnce = maxStreams
+	}
+	if err := f.ForeachSetting(c.takeSetting); err != nil {
+		return err
+	}
+	return c.out.frames.WriteSettingsAck()
+}
+
+func (c *Conn) takeSetting(setting framing.Setting) error {
+	if err := setting.Valid(); err != nil {
+		return err
+	}
+	switch value := int64(setting.Val); setting.ID {
+	case framing.SettingHeaderTableSize:
+		c.out.encoder.SetMaxDynamicTableSizeLimit(min(setting.Val, defaultTableSize))
+	case framing.SettingMaxConcurrentStreams:
+		c.peer.streamsAtOnce = min(value, maxStreams)
+	case framing.SettingMaxFrameSize:
+		c.peer.frameSize = value
+	case framing.SettingInitialWindowSize:
+		for _, s := range c.streams {
+			s.sendWindow += value - c.peer.window
+			s.changed.Broadcast()
+			if s.sendWindow > maxWindow {
+				return violation{framing.ErrCodeFlowControl, "a window is too large"}
+			}
+		}
+		c.peer.window = value
+	default:
+	}
+	return nil
+}
+
+func (c *Conn) takeWindowUpdate(f *framing.WindowUpdateFrame) error {
+	s := c.streams[f.StreamID]
+	switch {
+	case f.StreamID == 0:
+		c.sendWindow += int64(f.Increment)
+		c.out.wakeBlocked()
+		if c.sendWindow > maxWindow {
+			return violation{framing.ErrCodeFlowControl, "a window is too large"}
+		}
+	case c.role.isIdle(f.StreamID):
+		return protocolError("WINDOW_UPDATE on a stream that is not open")
+	case s != nil:
+		s.sendWindow += int64(f.Increment)
+		s.changed.Broadcast()
+		if s.sendWindow > maxWindow {
+			return c.reject(s.id, framing.ErrCodeFlowControl)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,207 @@
+package http2
+
+import (
+	"context"
+	"encoding/binary"
+	"net"
+	"slices"
+	"sync"
+
+	framing "golang.org/x/net/http2"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+)
+
+// ServerOptions configure a Server. All are required.
+type ServerOptions struct {
+	// Mirror is completed with the client's opening before the first request.
+	Mirror         *message.Mirror
+	MaxHeaderBytes int
+	// Handle serves one request, in a goroutine of its own.
+	Handle func(*Exchange)
+	// Busy is told when the first of several requests begins, and when the last has ended. It must not block.
+	Busy func(bool)
+}
+
+// Server is a connection from a client.
+type Server struct {
+	Conn
+	o        ServerOptions
+	recorder recorder
+	// handlers counts the requests that are being served, including those that the client has reset.
+	handlers int
+	running  sync.WaitGroup
+}
+
+// NewServer returns the server for a socket on which HTTP/2 has been negotiated. It offers no extended CONNECT, so WebSockets use HTTP/1.1.
+func NewServer(socket *wire.Conn, o ServerOptions) *Server {
+	s := &Server{o: o}
+	s.init(socket, s, o.MaxHeaderBytes)
+	window := framing.Setting{ID: framing.SettingInitialWindowSize, Val: freeBacklog}
+	s.adopt(window)
+	_ = s.out.frames.WriteSettings(
+		framing.Setting{ID: framing.SettingMaxConcurrentStreams, Val: maxStreams}, window,
+		framing.Setting{ID: framing.SettingMaxHeaderListSize, Val: uint32(o.MaxHeaderBytes)}, //nolint:gosec // it is at most 1 MiB
+	)
+	return s
+}
+
+// Serve blocks until the connection and all its requests have ended. The caller closes the socket.
+func (s *Server) Serve() {
+	defer s.running.Wait()
+	defer s.awaitWriter()
+	defer func() { _ = s.take(nil, net.ErrClosed) }() // it matters only after a panic
+	if preface, err := s.socket.Peek(len(framing.ClientPreface)); err != nil || string(preface) != framing.ClientPreface {
+		_ = s.take(nil, protocolError("the preface is missing"))
+	} else {
+		s.socket.Discard(len(preface))
+		_ = s.read() // there is nobody to tell but the client
+	}
+}
+
+// Drain tells the client to send further requests on another connection, and ends this one after the last response. It does not block.
+func (s *Server) Drain() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.err == nil && !s.draining {
+		_ = s.out.frames.WriteGoAway(s.lastAccepted, framing.ErrCodeNo, nil)
+		s.flushLocked()
+		s.drainLocked()
+	}
+}
+
+func (s *Server) isIdle(id uint32) bool { return id%2 == 0 || id > s.lastAccepted }
+
+func (s *Server) observe(f framing.Frame) error {
+	if f.Header().Type == framing.FramePushPromise {
+		return protocolError("a client cannot push")
+	}
+	if s.lastAccepted == 0 {
+		s.recorder.add(f)
+	}
+	return nil
+}
+
+func (s *Server) takeStray(f *framing.DataFrame) error {
+	if slices.Contains(s.recentResets, f.StreamID) { // the client did not know yet
+		return s.spend(1)
+	}
+	return s.reject(f.StreamID, framing.ErrCodeStreamClosed)
+}
+
+func (s *Server) takeHeaders(_ *Stream, b *headerBlock) error {
+	switch {
+	case slices.Contains(s.recentResets, b.id):
+		return s.spend(resetCost)
+	case b.id%2 == 0:
+		return protocolError("a client's stream has an even ID")
+	case b.id <= s.lastAccepted:
+		return violation{framing.ErrCodeStreamClosed, "HEADERS on a stream that is closed"}
+	case s.lastAccepted == 0:
+		m := s.o.Mirror
+		m.Opening = s.recorder.opening.Bytes()
+		m.FirstStream = b.id
+		m.ID += string(binary.BigEndian.AppendUint32(slices.Clone(m.Opening), b.id))
+	}
+	s.lastAccepted = b.id
+	if s.draining || len(s.streams) >= maxStreams || s.handlers >= 2*maxStreams {
+		return s.reject(b.id, framing.ErrCodeRefusedStream)
+	}
+	x := &Exchange{TooLarge: b.tooLarge}
+	head, style, valid := requestOf(b)
+	if !valid && !b.tooLarge || b.last && head.Length > 0 || b.hasPriority && b.priority.StreamDep == b.id {
+		return s.reject(b.id, framing.ErrCodeProtocol)
+	}
+	s.recorder.addPriority(&style, b, s.o.Mirror.FirstStream)
+	x.Head = head
+	x.Style = style
+	s.start(x, b)
+	return nil
+}
+
+func (s *Server) start(x *Exchange, b *headerBlock) {
+	stream := &x.stream
+	s.open(stream, b.id)
+	x.Context, stream.cancel = context.WithCancel(context.Background())
+	stream.in = inbox{begun: true, ended: b.last, missing: x.Head.Length}
+	s.handlers++
+	if s.handlers == 1 {
+		s.o.Busy(true)
+	}
+	s.running.Add(1)
+	go s.handle(x)
+}
+
+func (s *Server) handle(x *Exchange) {
+	defer s.running.Done()
+	defer s.finish(&x.stream)
+	s.o.Handle(x)
+}
+
+// finish resets a stream whose response is incomplete, or whose request is not needed any more.
+func (s *Server) finish(stream *Stream) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	code := framing.ErrCodeInternal
+	if stream.sent {
+		code = framing.ErrCodeNo
+	}
+	stream.resetLocked(code, errReset)
+	stream.discardLocked()
+	stream.cancel()
+	s.handlers--
+	if s.handlers == 0 {
+		s.o.Busy(false)
+	}
+}
+
+// Exchange is a request of a client, and the way to respond.
+type Exchange struct {
+	// Head has the path in Target, and the authority in its first field, Host. It is incomplete if TooLarge is set.
+	Head     message.Head
+	Style    message.Style
+	TooLarge bool
+	// Context ends when the client resets the stream, or the connection ends.
+	Context context.Context //nolint:containedctx // it lasts as long as the request
+
+	stream Stream
+	sink   sink
+}
+
+// Body returns that of the request, whose content meter counts. It must be called at most once.
+func (x *Exchange) Body(meter wire.Meter) message.Body {
+	return &requestBody{body{stream: &x.stream, meter: meter}}
+}
+
+type requestBody struct{ body }
+
+// Close implements message.Body. The response can still be sent.
+func (b *requestBody) Close() {
+	b.stream.conn.mu.Lock()
+	defer b.stream.conn.mu.Unlock()
+	b.stream.discardLocked()
+}
+
+// Inform sends an interim response.
+func (x *Exchange) Inform(h *message.Head) error {
+	x.stream.conn.mu.Lock()
+	defer x.stream.conn.mu.Unlock()
+	return x.stream.writeResponse(h, false)
+}
+
+// Respond returns the sink for the body of a response, whose first Flush sends h. meter counts the content.
+func (x *Exchange) Respond(h *message.Head, meter wire.Meter) message.Sink {
+	x.sink = sink{stream: &x.stream, response: h, meter: meter}
+	return &x.sink
+}
+
+// Cancel ends the Context. A response can still be sent.
+func (x *Exchange) Cancel() { x.stream.cancel() }
+
+// Reset ends the request without a complete response. It does not block.
+func (x *Exchange) Reset() {
+	x.stream.conn.mu.Lock()
+	defer x.stream.conn.mu.Unlock()
+	x.stream.resetLocked(framing.ErrCodeInternal, errReset)
+}

@@ -1,0 +1,184 @@
+package http2
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	framing "golang.org/x/net/http2"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+)
+
+// Stream is one request with its response.
+type Stream struct {
+	conn *Conn
+	id   uint32
+	// changed is signalled for whatever a goroutine of the stream can wait for.
+	changed sync.Cond
+	// err is set once the stream has been reset, or its connection has ended. cancel, unless it is nil, is called then.
+	err    error
+	cancel context.CancelFunc
+
+	// head is the peer's. interim has the 1xx responses that have not been taken, and interims counts all.
+	head     message.Head
+	interim  []message.Head
+	interims int
+	// headOnly says that the request is a HEAD.
+	headOnly bool
+	in       inbox
+	window   receiveWindow
+	// charged is what the stream has taken from the Backlog.
+	charged int
+
+	sendWindow int64
+	// blocked says that the stream is in output.blocked, and sent that we have ended our half.
+	blocked, sent bool
+}
+
+func (c *Conn) open(s *Stream, id uint32) {
+	s.conn = c
+	s.id = id
+	s.changed.L = &c.mu
+	s.sendWindow = c.peer.window
+	s.window = receiveWindow{size: c.streamWindow, left: c.streamWindow}
+	c.streams[id] = s
+}
+
+// end ends the peer's half. It reports false if the body is shorter than announced.
+func (s *Stream) end(trailer []message.Field) bool {
+	if s.in.missing > 0 {
+		return false
+	}
+	s.in.ended = true
+	s.in.trailer = trailer
+	s.changed.Broadcast()
+	if s.sent {
+		s.closeLocked()
+	}
+	return true
+}
+
+// endSending follows the frame that ends our half.
+func (s *Stream) endSending() {
+	s.sent = true
+	if s.in.ended {
+		s.closeLocked()
+	}
+}
+
+func (s *Stream) isOpen() bool { return s.conn.streams[s.id] == s }
+
+func (s *Stream) closeLocked() {
+	c := s.conn
+	delete(c.streams, s.id)
+	c.consumed.Broadcast()
+	if c.draining {
+		c.drainLocked()
+	}
+}
+
+// failLocked closes the stream. A body that has arrived whole can still be read.
+func (s *Stream) failLocked(err error) {
+	s.err = err
+	s.changed.Broadcast()
+	if s.cancel != nil {
+		s.cancel()
+	}
+	s.closeLocked()
+}
+
+// resetLocked tells the peer that the stream has ended, unless it is closed already.
+func (s *Stream) resetLocked(code framing.ErrCode, why error) {
+	if s.isOpen() {
+		s.conn.writeReset(s.id, code)
+		s.conn.discardable += max(s.window.left, 0)
+		s.conn.flushLocked()
+		s.failLocked(why)
+	}
+}
+
+func (c *Conn) writeReset(id uint32, code framing.ErrCode) {
+	_ = c.out.frames.WriteRSTStream(id, code) // it fails only for the ID 0
+	c.recentResets = append(c.recentResets, id)
+	c.recentResets = slices.Delete(c.recentResets, 0, max(len(c.recentResets)-2*maxStreams, 0))
+}
+
+// releaseLocked lets the peer send n more bytes. The small windows of some mirrored clients grow, as they would in those.
+func (s *Stream) releaseLocked(n int64) {
+	c, least := s.conn, int64(0)
+	if c.backlog != nil {
+		least = maxSize
+	}
+	if increment := s.window.release(n, least); increment > 0 && s.isOpen() && !s.in.ended {
+		_ = c.out.frames.WriteWindowUpdate(s.id, increment)
+		c.flushLocked()
+	}
+	if excess := s.charged - max(s.in.size-freeBacklog, 0); excess > 0 {
+		s.charged -= excess
+		c.backlog.give(c.principal, excess)
+	}
+}
+
+// alarm wakes a goroutine that waits for a condition. The mutex of that guards it.
+type alarm struct {
+	timer *time.Timer
+	rung  bool
+}
+
+func newAlarm(after time.Duration, cond *sync.Cond) *alarm {
+	a := &alarm{}
+	a.timer = time.AfterFunc(after, func() {
+		cond.L.Lock()
+		defer cond.L.Unlock()
+		a.rung = true
+		cond.Broadcast()
+	})
+	return a
+}
+
+// limitBacklog blocks the reader while s holds too much. The windows that mirrored clients grant are too large to bound memory, so the
+// socket must hold the site back. That would also stall the other streams, so s may hold more while one of them waits for data.
+func (c *Conn) limitBacklog(s *Stream) {
+	var stall *alarm
+	for c.backlog != nil && s.isOpen() && s.in.size > freeBacklog+s.charged {
+		excess := s.in.size - freeBacklog - s.charged
+		switch {
+		case !c.hasHungryStream():
+		case s.in.size <= maxBacklog && c.backlog.take(c.principal, excess):
+			s.charged += excess
+			continue
+		case stall == nil:
+			stall = newAlarm(stallTime, &c.consumed)
+			defer stall.timer.Stop() //nolint:gocritic // it is set once
+		case stall.rung:
+			s.resetLocked(framing.ErrCodeCancel, errStalled)
+			s.discardLocked()
+			continue
+		}
+		if c.out.size() > 0 {
+			c.flushLocked()
+		}
+		c.consumed.Wait()
+	}
+}
+
+func (c *Conn) hasHungryStream() bool {
+	for _, s := range c.streams {
+		if !s.in.ended && s.in.size <= freeBacklog/2 {
+			return true
+		}
+	}
+	return false
+}
+
+// isCongested reports whether a stream holds the site back.
+func (c *Conn) isCongested() bool {
+	for _, s := range c.streams {
+		if s.in.size > freeBacklog {
+			return true
+		}
+	}
+	return false
+}

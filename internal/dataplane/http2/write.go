@@ -1,0 +1,178 @@
+package http2
+
+import (
+	"bytes"
+	"encoding/binary"
+	"runtime"
+	"strings"
+	"sync"
+
+	framing "golang.org/x/net/http2"
+	"golang.org/x/net/http2/hpack"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+)
+
+// buffers are for bytes on their way, so that an idle connection holds none.
+var buffers = sync.Pool{New: func() any { return new([]byte) }}
+
+func takeBuffer() *[]byte {
+	b, _ := buffers.Get().(*[]byte)
+	return b
+}
+
+// recycle takes b, which can be nil, back unless it has grown large.
+func recycle(b *[]byte) {
+	if b != nil && cap(*b) <= 4*writeBacklog {
+		*b = (*b)[:0]
+		buffers.Put(b)
+	}
+}
+
+// output has the frames that wait for the socket.
+type output struct {
+	// pending is nil if there are none. frames appends to it.
+	pending *[]byte
+	frames  *framing.Framer
+	// encoder appends to block.
+	encoder *hpack.Encoder
+	block   bytes.Buffer
+	// writing says that the writer runs. idle is signalled when it stops.
+	writing bool
+	idle    sync.Cond
+	// blocked has the streams that wait for room here or in the connection's window.
+	blocked []*Stream
+}
+
+// Write implements io.Writer.
+func (o *output) Write(p []byte) (int, error) {
+	if o.pending == nil {
+		o.pending = takeBuffer()
+	}
+	*o.pending = append(*o.pending, p...)
+	return len(p), nil
+}
+
+func (o *output) size() int {
+	if o.pending == nil {
+		return 0
+	}
+	return len(*o.pending)
+}
+
+func (o *output) wakeBlocked() {
+	for i, s := range o.blocked {
+		s.blocked = false
+		s.changed.Broadcast()
+		o.blocked[i] = nil
+	}
+	o.blocked = o.blocked[:0]
+}
+
+// writeData is Framer.WriteData without its copy.
+func (o *output) writeData(id uint32, content []byte, last bool) {
+	var header [9]byte
+	binary.BigEndian.PutUint32(header[:], uint32(len(content))<<8|uint32(framing.FrameData)) //nolint:gosec // a frame has at most 24 bits
+	if last {
+		header[4] = byte(framing.FlagDataEndStream)
+	}
+	binary.BigEndian.PutUint32(header[5:], id)
+	_, _ = o.Write(header[:])
+	_, _ = o.Write(content)
+}
+
+func (o *output) encode(name, value string) {
+	_ = o.encoder.WriteField(hpack.HeaderField{Name: name, Value: value}) // a bytes.Buffer does not fail
+}
+
+// encodeFields encodes those that HTTP/2 carries as they are.
+func (o *output) encodeFields(fields []message.Field) {
+	for i := range fields {
+		if f := &fields[i]; f.Kind == message.EndToEnd || f.Kind == message.TE || f.Kind == message.Framing && f.Is("Content-Length") {
+			o.encode(lowerCase(f.Name), f.Value)
+		}
+	}
+}
+
+// commonNames saves an allocation for most fields of an HTTP/1.1 response.
+var commonNames = func() map[string]string {
+	names := map[string]string{}
+	for name := range strings.FieldsSeq("Accept-Ranges Cache-Control Content-Encoding Content-Length Content-Type Date ETag Expires Last-Modified " +
+		"Location Server Set-Cookie Vary X-Egress-Exit X-Egress-Proxy X-Egress-Tries") {
+		names[name] = strings.ToLower(name)
+	}
+	return names
+}()
+
+func lowerCase(name string) string {
+	if name[0] < 'a' {
+		if lower, known := commonNames[name]; known {
+			return lower
+		}
+	}
+	return strings.ToLower(name)
+}
+
+// writeBlock writes the fields that have been encoded since the last call.
+func (o *output) writeBlock(headers framing.HeadersFrameParam) {
+	const fragment = defaultFrameSize - 5 // a priority takes five bytes
+	headers.BlockFragment = o.block.Next(fragment)
+	headers.EndHeaders = o.block.Len() == 0
+	_ = o.frames.WriteHeaders(headers) // it fails only for invalid IDs
+	for o.block.Len() > 0 {
+		part := o.block.Next(fragment)
+		_ = o.frames.WriteContinuation(headers.StreamID, o.block.Len() == 0, part)
+	}
+	if o.block.Cap() > defaultTableSize { // neither should keep the memory of one large head
+		o.block = bytes.Buffer{}
+		o.frames = framing.NewFramer(o, nil)
+	}
+}
+
+// flushLocked has the pending frames written.
+func (c *Conn) flushLocked() {
+	if !c.out.writing {
+		c.out.writing = true
+		go c.write()
+	}
+}
+
+// write runs while there are pending frames.
+func (c *Conn) write() {
+	runtime.Gosched() // other streams that are ready add their frames to the same system call
+	var err error
+	for batch := c.nextBatch(nil); batch != nil; batch = c.nextBatch(err) {
+		_, err = c.socket.Write(*batch)
+		recycle(batch)
+	}
+}
+
+// nextBatch takes the result of the last write. It returns nil if the writer must stop.
+func (c *Conn) nextBatch(err error) *[]byte {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	batch := c.out.pending
+	c.out.pending = nil
+	c.out.wakeBlocked()
+	if err != nil {
+		c.endLocked(err)
+		batch = nil
+	}
+	if batch == nil {
+		c.out.writing = false
+		c.out.idle.Broadcast()
+	}
+	if batch == nil && c.err != nil {
+		c.interruptReader()
+	}
+	return batch
+}
+
+// awaitWriter blocks until the last frames of a connection that has ended are written, for at most closeTime.
+func (c *Conn) awaitWriter() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for c.out.writing {
+		c.out.idle.Wait()
+	}
+}
