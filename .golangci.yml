@@ -98,6 +98,10 @@ linters:
             - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/retry}
             - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport}
             - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pacing}
+        utls: # a fork that lags behind crypto/tls
+          files: ["$all", "!**/internal/dataplane/mirrortls/*.go"]
+          deny:
+            - {pkg: github.com/refraction-networking/utls, desc: only internal/dataplane/mirrortls may run it}
         policy:
           files: ["**/internal/policy/*.go", "!$test"]
           allow: [$gostd]

@@ -51,6 +51,7 @@ func newMetrics(g *gateway.Gateway, connections func() int) *metrics {
 	}
 	counter("inspected_tries_total", "Responses of sites to inspected requests, their retries and control requests.", func(s gateway.Stats) int64 { return s.Results.Tries })
 	counter("blocked_tries_total", "Responses of sites that were banned or rate limited, whether or not the client got them.", func(s gateway.Stats) int64 { return s.Results.BlockedTries })
+	counter("mirror_fallbacks_total", "Connections to sites that used Go's TLS handshake, because the client's own could not be mirrored.", func(s gateway.Stats) int64 { return s.MirrorFallbacks })
 	counter("control_requests_total", "Requests that the gateway sent on its own to test an exit or a URL.", func(s gateway.Stats) int64 { return s.Controls })
 	m.registry.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
 		Namespace: namespace, Name: "pace_wait_seconds_total", Help: "Time that requests have waited for their turn at a paced site.",

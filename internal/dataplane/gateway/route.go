@@ -12,6 +12,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/issuer"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/mirrortls"
 	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 )
@@ -164,4 +165,6 @@ func (r *route) Mirrors(host string) bool {
 }
 
 // Mirror implements forwardproxy.Inspection.
-func (r *route) Mirror(hello []byte) *message.Mirror { return &message.Mirror{Hello: hello} }
+func (r *route) Mirror(hello []byte) *message.Mirror {
+	return &message.Mirror{Hello: hello, ID: mirrortls.ID(hello)}
+}

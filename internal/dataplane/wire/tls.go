@@ -42,6 +42,17 @@ func Secure(c *Conn, config *tls.Config) (*Conn, error) {
 	return t.handshake(tls.Client(t, config))
 }
 
+// SecureWith is Secure for another implementation of TLS. handshake returns the connection inside records, and what ALPN has chosen. As
+// in crypto/tls, a read of that connection must be repeatable after a read of records has timed out.
+func SecureWith(c *Conn, handshake func(records net.Conn) (secure net.Conn, protocol string, err error)) (*Conn, error) {
+	t := &transport{Conn: c.Conn, below: c}
+	secure, protocol, err := handshake(t)
+	if err != nil {
+		return nil, err
+	}
+	return t.establish(secure, protocol), nil
+}
+
 // transport carries the records of a TLS connection. After the handshake its reads do not block, so that the connection inside can wait
 // for data without holding a buffer. It also joins the records of one write into one system call.
 type transport struct {
@@ -66,9 +77,13 @@ func (t *transport) handshake(secure *tls.Conn) (*Conn, error) {
 	if err := secure.Handshake(); err != nil { //nolint:noctx // the deadline bounds it, and a context would cost a goroutine
 		return nil, err
 	}
+	return t.establish(secure, secure.ConnectionState().NegotiatedProtocol), nil
+}
+
+func (t *transport) establish(secure net.Conn, protocol string) *Conn {
 	t.established = true
-	t.protocol = secure.ConnectionState().NegotiatedProtocol
-	return &Conn{Conn: secure, transport: t}, nil
+	t.protocol = protocol
+	return &Conn{Conn: secure, transport: t}
 }
 
 // Protocol returns what ALPN has chosen, or "".

@@ -2,23 +2,46 @@ package transport
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"net"
 	"net/http"
 	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http2"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/mirrortls"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
 	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 )
 
-// connect returns a new connection for req, which the user of a has been given.
+// connect returns a new connection for req, which the user of a has been given. If the client's hello cannot finish the handshake, it
+// connects again with Go's, and the time to connect starts again.
 func (t *Transport) connect(ctx context.Context, req *message.Request, a *Attempt, viaTunnel bool) (*wire.Conn, error) {
+	if a.mirror == nil || req.Inside != message.TLSTunnel {
+		return t.connectWith(ctx, req, a, viaTunnel, t.ownHandshake)
+	}
+	tryCopy := a.mirror.Hello != nil && !t.fallbacks.needed(&a.key)
+	if tryCopy {
+		conn, err := t.connectWith(ctx, req, a, viaTunnel, t.copiedHandshake)
+		if !errors.Is(err, mirrortls.ErrIncompatible) {
+			return conn, err
+		}
+		a.progress = Dialing
+	}
+	conn, err := t.connectWith(ctx, req, a, viaTunnel, t.ownHandshake)
+	if err != nil {
+		return conn, err
+	}
+	t.fallbacks.count.Add(1)
+	if tryCopy {
+		t.fallbacks.remember(&a.key)
+	}
+	return conn, nil
+}
+
+func (t *Transport) connectWith(ctx context.Context, req *message.Request, a *Attempt, viaTunnel bool, secure handshake) (*wire.Conn, error) {
 	conn, deadline, err := t.open(ctx, a, req.Address, viaTunnel)
 	if err == nil && req.Inside == message.TLSTunnel {
-		conn, err = t.secure(conn, message.CanonicalHost(req.ServerName), a, deadline)
+		conn, err = secure.within(conn, deadline, message.CanonicalHost(req.ServerName), a)
 	}
 	if err != nil && conn != nil {
 		conn.Cut()
@@ -97,42 +120,4 @@ func answersRequest(err error) bool {
 		return !refused.Busy && refused.Status != http.StatusRequestTimeout
 	}
 	return err == nil || errors.Is(err, upstream.ErrAuth)
-}
-
-// handshakeError says that the tunnel was open, but the TLS handshake with the site has failed.
-type handshakeError struct{ err error }
-
-func (e *handshakeError) Error() string { return "TLS to the site: " + e.err.Error() }
-func (e *handshakeError) Unwrap() error { return e.err }
-
-// cipherSuites are those that Chromium offers for TLS 1.2, and Go's two with ECDSA and CBC. Go no longer offers RSA key exchange by itself.
-var cipherSuites = []uint16{
-	tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256, tls.TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256,
-	tls.TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384, tls.TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384,
-	tls.TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256, tls.TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256,
-	tls.TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA, tls.TLS_ECDHE_RSA_WITH_AES_128_CBC_SHA,
-	tls.TLS_ECDHE_ECDSA_WITH_AES_256_CBC_SHA, tls.TLS_ECDHE_RSA_WITH_AES_256_CBC_SHA,
-	tls.TLS_RSA_WITH_AES_128_GCM_SHA256, tls.TLS_RSA_WITH_AES_256_GCM_SHA384,
-	tls.TLS_RSA_WITH_AES_128_CBC_SHA, tls.TLS_RSA_WITH_AES_256_CBC_SHA,
-}
-
-// secure starts TLS with the site over tunnel, and verifies the site. Sessions are not resumed, because a ticket would tell the site that two
-// exits belong together.
-func (t *Transport) secure(tunnel *wire.Conn, name string, a *Attempt, deadline time.Time) (*wire.Conn, error) {
-	_ = tunnel.SetDeadline(deadline)
-	protocols, trust := []string{"http/1.1"}, a.Trust
-	if a.mayMultiplex() {
-		protocols = []string{http2.Protocol, "http/1.1"}
-	}
-	conn, err := wire.Secure(tunnel, &tls.Config{
-		ServerName: name, NextProtos: protocols, MinVersion: tls.VersionTLS12,
-		CipherSuites: cipherSuites, Renegotiation: tls.RenegotiateFreelyAsClient,
-		InsecureSkipVerify: true, //nolint:gosec // VerifyConnection does it, and a renegotiation cannot change the certificate
-		VerifyConnection:   func(s tls.ConnectionState) error { return t.verifier.Verify(s.PeerCertificates, name, trust) },
-	})
-	if err != nil {
-		return tunnel, &handshakeError{err}
-	}
-	_ = tunnel.SetDeadline(time.Time{})
-	return conn, nil
 }

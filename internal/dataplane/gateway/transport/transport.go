@@ -51,19 +51,21 @@ type Transport struct {
 	o      Options
 	dialer upstream.Dialer
 	// external is the dial policy for External proxies.
-	external atomic.Pointer[func(netip.Addr) error]
-	idle     *idleConnections
-	spares   *spares
-	shared   *sharedConnections
-	backlog  *http2.Backlog
-	room     *room
-	verifier *sitecert.Verifier
+	external  atomic.Pointer[func(netip.Addr) error]
+	idle      *idleConnections
+	spares    *spares
+	shared    *sharedConnections
+	backlog   *http2.Backlog
+	room      *room
+	verifier  *sitecert.Verifier
+	fallbacks *fallbacks
 }
 
 // New returns a transport that connects to no External proxy in an internal network.
 func New(o Options) *Transport {
 	t := &Transport{o: o, idle: newIdleConnections()}
 	t.verifier = sitecert.New(o.SiteRoots, o.Clock)
+	t.fallbacks = newFallbacks(o.Clock)
 	t.dialer.Policy = func(a netip.Addr) error { return (*t.external.Load())(a) }
 	t.shared = newSharedConnections(t.idle)
 	t.backlog = &http2.Backlog{Shared: o.Shared}

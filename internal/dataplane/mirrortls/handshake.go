@@ -1,0 +1,137 @@
+// Package mirrortls makes a TLS handshake with a copy of a client's ClientHello. It is the only package that imports utls, a fork of
+// crypto/tls that lags behind it, so it also checks what a site sends before utls acts on it, and turns panics into errors.
+package mirrortls
+
+import (
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"slices"
+
+	utls "github.com/refraction-networking/utls"
+)
+
+// ErrIncompatible marks the failure of a handshake that crypto/tls might finish, because a copied hello can offer more than utls
+// implements, or less than the site needs. It never marks a connection that has broken or timed out, or a certificate that was refused.
+var ErrIncompatible = errors.New("the copied ClientHello cannot finish the handshake")
+
+// Config describes one handshake.
+type Config struct {
+	// Hello is the client's ClientHello, as a handshake message without records. It is not changed.
+	Hello []byte
+	// ServerName replaces the one in Hello, if that has one.
+	ServerName string
+	// CipherSuites for TLS 1.2 and Protocols for ALPN are what the site may choose, whatever Hello offers.
+	CipherSuites []uint16
+	Protocols    []string
+	// Verify checks the site's certificates, the leaf first. A renegotiation cannot change the leaf.
+	Verify func([]*x509.Certificate) error
+}
+
+// Handshake performs the client's side of TLS 1.2 or 1.3 on below, and returns the connection inside and what ALPN has chosen. It blocks
+// until then or until the deadline of below. Sessions are never resumed.
+func Handshake(below net.Conn, config Config) (secure net.Conn, protocol string, err error) {
+	c := &conn{records: records{Conn: below}}
+	var refused error
+	verified := false
+	protocol, err = c.handshake(config, func(s utls.ConnectionState) error {
+		refused = config.Verify(s.PeerCertificates)
+		verified = refused == nil
+		return refused
+	})
+	switch {
+	case refused != nil:
+		return nil, "", refused
+	case err == nil && verified:
+		return c, protocol, nil
+	case err == nil:
+		return nil, "", errors.New("the handshake has ended without a certificate")
+	case c.records.broken || isNotAboutTLS(err):
+		return nil, "", err
+	}
+	return nil, "", fmt.Errorf("%w: %w", ErrIncompatible, err)
+}
+
+// isNotAboutTLS reports whether err is that of a write, or of a peer that does not speak TLS.
+func isNotAboutTLS(err error) bool {
+	_, failedCall := errors.AsType[*os.SyscallError](err)
+	header, _ := errors.AsType[utls.RecordHeaderError](err)
+	return failedCall || header.Conn != nil || errors.Is(err, net.ErrClosed) || errors.Is(err, os.ErrDeadlineExceeded)
+}
+
+// conn is a connection of utls whose reads are bounded and do not panic.
+type conn struct {
+	*utls.UConn
+	records records
+	// panicked is the error of all reads after a panic.
+	panicked error
+}
+
+func (c *conn) handshake(config Config, verify func(utls.ConnectionState) error) (protocol string, err error) {
+	defer c.catchPanic(&err)
+	c.records.flight = &flight{}
+	settings := &utls.Config{
+		ServerName: config.ServerName, Renegotiation: utls.RenegotiateFreelyAsClient, KeyLogWriter: c.records.flight,
+		InsecureSkipVerify: true, VerifyConnection: verify,
+	}
+	c.UConn = utls.UClient(&c.records, settings, utls.HelloCustom)
+	keys, err := apply(c.UConn, config.Hello)
+	if err != nil {
+		return "", err
+	}
+	settings.MinVersion = max(settings.MinVersion, utls.VersionTLS12) // the hello has overwritten it
+	c.records.flight.chosen = func(group utls.CurveID) { c.HandshakeState.State13.KeyShareKeys = keys.forGroup(group) }
+	if err = c.Handshake(); err != nil {
+		return "", err
+	}
+	state := c.ConnectionState()
+	if err = config.accepts(&state); err != nil {
+		return "", err
+	}
+	settings.KeyLogWriter = nil
+	c.records.established()
+	if state.Version == utls.VersionTLS12 {
+		settings.MaxVersion = utls.VersionTLS12
+		prepareRenegotiation(c.UConn, config.CipherSuites)
+	} else { // they hold about 20 KiB of keys and messages that nothing reads again
+		c.HandshakeState = utls.PubClientHandshakeState{}
+		c.Extensions = nil
+	}
+	return state.NegotiatedProtocol, nil
+}
+
+// accepts checks what the site has chosen.
+func (c *Config) accepts(s *utls.ConnectionState) error {
+	switch {
+	case s.Version < utls.VersionTLS12:
+		return fmt.Errorf("the site has chosen %s", utls.VersionName(s.Version))
+	case s.Version == utls.VersionTLS12 && !slices.Contains(c.CipherSuites, s.CipherSuite):
+		return fmt.Errorf("the site has chosen the cipher suite %s", utls.CipherSuiteName(s.CipherSuite))
+	case s.NegotiatedProtocol != "" && !slices.Contains(c.Protocols, s.NegotiatedProtocol):
+		return errors.New("the site has chosen a protocol that the gateway does not speak on this connection")
+	}
+	return nil
+}
+
+// Read implements net.Conn.
+func (c *conn) Read(p []byte) (n int, err error) {
+	if c.panicked != nil {
+		return 0, c.panicked
+	}
+	defer c.catchPanic(&err)
+	n, err = c.UConn.Read(p)
+	if n > 0 {
+		c.records.idle = 0
+	}
+	return n, err
+}
+
+// catchPanic must be deferred.
+func (c *conn) catchPanic(err *error) {
+	if cause := recover(); cause != nil {
+		c.panicked = fmt.Errorf("utls has panicked: %v", cause)
+		*err = c.panicked
+	}
+}
