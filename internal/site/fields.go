@@ -10,6 +10,8 @@ import (
 var newerFields = map[string]func(*Spec) bool{
 	"insecureSkipVerify": func(s *Spec) bool { return len(s.UnverifiedHosts) > 0 },
 	"mirror":             func(s *Spec) bool { return s.Mirror },
+	"refuse":             func(s *Spec) bool { return len(s.Refuse) > 0 },
+	"robots":             func(s *Spec) bool { return s.Robots != "" },
 	"repeatablePosts":    func(s *Spec) bool { return len(s.RepeatablePosts) > 0 },
 }
 

@@ -12,8 +12,8 @@ type Index struct {
 	specs []*Spec
 	// winners has an entry for each host that a Site names, including AnyHost.
 	winners map[scopedHost]Site
-	// passthrough, mirroring and barring list the namespaces that have a Site with Passthrough, Mirror and BarredTiers.
-	passthrough, mirroring, barring []string
+	// Each of these lists the namespaces that have a Site with Passthrough, Mirror, BarredTiers, Refuse or Robots.
+	passthrough, mirroring, barring, refusing, obeying []string
 }
 
 type scopedHost struct{ namespace, host string }
@@ -40,9 +40,6 @@ func NewIndex(specs []*Spec) *Index {
 	for _, spec := range x.specs {
 		x.add(spec)
 	}
-	x.passthrough = slices.Compact(x.passthrough)
-	x.mirroring = slices.Compact(x.mirroring)
-	x.barring = slices.Compact(x.barring)
 	return x
 }
 
@@ -59,15 +56,16 @@ func (x *Index) add(spec *Spec) {
 			*named.shared = append(*named.shared, host)
 		}
 	}
-	if spec.Mirror {
-		x.mirroring = append(x.mirroring, spec.Namespace)
+	list := func(namespaces *[]string, has bool) {
+		if n := len(*namespaces); has && (n == 0 || (*namespaces)[n-1] != spec.Namespace) {
+			*namespaces = append(*namespaces, spec.Namespace)
+		}
 	}
-	if spec.Passthrough {
-		x.passthrough = append(x.passthrough, spec.Namespace)
-	}
-	if spec.BarredTiers != 0 {
-		x.barring = append(x.barring, spec.Namespace)
-	}
+	list(&x.passthrough, spec.Passthrough)
+	list(&x.mirroring, spec.Mirror)
+	list(&x.barring, spec.BarredTiers != 0)
+	list(&x.refusing, len(spec.Refuse) > 0)
+	list(&x.obeying, spec.Robots != "")
 }
 
 // Specs returns all Sites, ordered by namespace and name. The caller must not change the slice.
@@ -109,6 +107,22 @@ func (x *Index) MirrorNamespaces(host string) []string {
 		return nil
 	}
 	return x.namespacesWith(x.mirroring, host, func(s *Spec) bool { return s.Mirror })
+}
+
+// RobotsNamespaces is PassthroughNamespaces for Robots.
+func (x *Index) RobotsNamespaces(host string) []string {
+	if x == nil {
+		return nil
+	}
+	return x.namespacesWith(x.obeying, host, func(s *Spec) bool { return s.Robots != "" })
+}
+
+// RefusesAny reports whether some Site has Refuse. RefusingNamespaces may only be called then.
+func (x *Index) RefusesAny() bool { return x != nil && len(x.refusing) > 0 }
+
+// RefusingNamespaces is PassthroughNamespaces for the Sites that refuse that kind of request.
+func (x *Index) RefusingNamespaces(host string, kind Resource) []string {
+	return x.namespacesWith(x.refusing, host, func(s *Spec) bool { return s.Refuses(kind) })
 }
 
 func (x *Index) namespacesWith(candidates []string, host string, has func(*Spec) bool) (namespaces []string) {

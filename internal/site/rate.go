@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"math/big"
 	"regexp"
 	"strconv"
 	"time"
@@ -48,6 +49,18 @@ func RateOf(perSecond float64) Rate {
 	}
 	return Rate{Count: max(int64(math.Round(perSecond*float64(seconds))), 1), Seconds: seconds}
 }
+
+// RateOfDelay returns the rate of one request in each delay, which is rounded up to milliseconds, or to seconds from a minute on.
+func RateOfDelay(delay time.Duration) Rate {
+	if delay >= time.Minute {
+		return Rate{Count: 1, Seconds: int64(math.Ceil(delay.Seconds()))}
+	}
+	rate := big.NewRat(1000, max(int64((delay+time.Millisecond-1)/time.Millisecond), 1))
+	return Rate{Count: rate.Num().Int64(), Seconds: rate.Denom().Int64()}
+}
+
+// CrawlDelayKey takes the place of Site.Key for the turns that the robots.txt of a host allows. No Site and no host has that key.
+func CrawlDelayKey(host string) string { return "crawl-delay " + host }
 
 // String returns a text that ParseRate reads, or "" without a limit.
 func (r Rate) String() string {

@@ -38,7 +38,10 @@ type Spec struct {
 	// BarredTiers are those above the Site's maxTier.
 	BarredTiers policy.Tiers `json:"barredTiers,omitzero"`
 	// RepeatablePosts are prefixes of a path with its query.
-	RepeatablePosts []string `json:"repeatablePosts,omitempty"`
+	RepeatablePosts []string   `json:"repeatablePosts,omitempty"`
+	Refuse          []Resource `json:"refuse,omitempty"`
+	// Robots is the name by which robots.txt is obeyed, or empty if it is not.
+	Robots string `json:"robots,omitzero"`
 	// UnverifiedHosts are those of Hosts to which insecureSkipVerify applies.
 	UnverifiedHosts []string `json:"unverifiedHosts,omitempty"`
 }

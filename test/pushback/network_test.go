@@ -19,6 +19,7 @@ const pageBytes, headBytes = 100_000, 300
 // sites is the transport.Sender of all gateways. Every host has the same model.
 type sites struct {
 	model               model
+	robots              string
 	roundTrip, pageTime time.Duration
 
 	mu      sync.Mutex
@@ -55,6 +56,9 @@ func (s *sites) RoundTrip(ctx context.Context, req *message.Request, a *transpor
 	conn, broken := &stream{cut: cancel}, &transport.Fault{Progress: transport.Sent}
 	if !a.User.Attach(conn) || !sleep(ctx, s.roundTrip/2) {
 		return nil, &transport.Fault{}
+	}
+	if req.Path == "/robots.txt" {
+		return &message.Response{Head: message.Head{Status: http.StatusOK, Length: int64(len(s.robots))}, Body: &message.Buffer{Content: []byte(s.robots)}}, nil
 	}
 	address, _, _ := strings.Cut(a.Proxy.Host, ".")
 	address += a.Exit

@@ -56,6 +56,8 @@ type setup struct {
 	manyHosts bool
 	// posts asks for each page with a POST to one URL, and repeatable lists that in a Site.
 	posts, repeatable bool
+	// robots, unless it is empty, is a robots.txt that a Site obeys. The model does not see the requests for it.
+	robots string
 }
 
 // between returns a whole number from low to high.
@@ -177,7 +179,7 @@ func (w *world) stop() {
 
 func newWorld(t *testing.T, s setup) *world {
 	w := &world{T: t, setup: s, fleet: fleet.NewStore(), result: result{setup: s}}
-	w.sites = &sites{model: s.model, roundTrip: s.roundTrip, pageTime: s.pageTime, busy: map[string]int{}}
+	w.sites = &sites{model: s.model, robots: s.robots, roundTrip: s.roundTrip, pageTime: s.pageTime, busy: map[string]int{}}
 	api := w.startOperator()
 	for i := range s.members {
 		w.addMember(i)
@@ -201,8 +203,15 @@ func newWorld(t *testing.T, s setup) *world {
 
 func (w *world) startOperator() http.RoundTripper {
 	holder, budgets := &site.Holder{}, &budget.Book{}
+	spec := &site.Spec{Namespace: "ns", Name: "shop", Hosts: []string{"shop.test"}}
 	if w.repeatable {
-		holder.Set(site.NewIndex([]*site.Spec{{Namespace: "ns", Name: "shop", Hosts: []string{"shop.test"}, RepeatablePosts: []string{queryPath}}}))
+		spec.RepeatablePosts = []string{queryPath}
+	}
+	if w.robots != "" {
+		spec.Robots = "crawler"
+	}
+	if w.repeatable || w.robots != "" {
+		holder.Set(site.NewIndex([]*site.Spec{spec}))
 	}
 	budgets.SetBudgets(nil)
 	budgets.Loaded()

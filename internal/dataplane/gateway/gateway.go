@@ -1,8 +1,8 @@
 // Package gateway is the backend of egress-gateway. It admits clients (admission.go), and passes each of their tunnels and requests
 // through a pipeline (route.go), which New builds:
 //
-//	front end ──▶ filter ──▶ affinity ──▶ retry ──▶ exits       which exit, and when
-//	                                            └─▶ transport   the connections
+//	front end ──▶ filter ──▶ robots ──▶ affinity ──▶ retry ──▶ exits       which exit, and when
+//	                                                       └─▶ transport   the connections
 //
 // A gateway stores nothing. It follows the operator's updates, and regularly reports back (report.go). This package only wires the
 // parts together. Each of them is a package below this one, and guards its own state.
@@ -31,6 +31,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/requestbody"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/requestlog"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/retry"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/robots"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/issuer"
@@ -116,12 +117,15 @@ func New(o Options) *Gateway {
 	g.budgets = accounting.NewBudgets(o.Place)
 	g.transport = transport.New(transport.Options{SiteRoots: o.SiteRoots, ConnectTimeout: o.DialTimeout / 3, Unused: g.usage.AddUnused, Shared: g.Shared, Clock: o.Clock})
 	g.pacing = pacing.New(pacing.Options{Ask: g.operator.Pace, Sites: &g.sites, Shared: g.Shared, Clock: o.Clock})
+	robotsFiles := robots.NewCache(&g.sites)
 	g.exits = exits.New(exits.Options{
-		Lease: g.operator.Lease, Transport: g.transport, Pacing: g.pacing, Usage: g.usage, Budgets: g.budgets, Sites: &g.sites,
+		Lease: g.operator.Lease, Transport: g.transport, Pacing: g.pacing, Usage: g.usage, Budgets: g.budgets, Sites: &g.sites, CrawlDelay: robotsFiles.CrawlDelay,
 		ReportDue: reportDue, Patience: o.DialTimeout * 2 / 3, MaxStale: o.MaxStale, MaxSessions: o.MaxSessions, Clock: o.Clock,
 	})
 	sender := cmp.Or[transport.Sender](o.Network.Sites, g.transport)
-	g.controls = control.NewSender(control.Options{Transport: sender, Usage: g.usage, Timeout: o.DialTimeout, Clock: o.Clock, Log: o.Log})
+	g.controls = control.NewSender(control.Options{
+		Transport: sender, Usage: g.usage, Allows: robotsFiles.Allows, Timeout: o.DialTimeout, Clock: o.Clock, Log: o.Log,
+	})
 	g.admission = newAdmission(o, g.exits)
 	g.reporter = &reporter{operator: g.operator, exits: g.exits, pacing: g.pacing, usage: g.usage, budgets: g.budgets, due: reportDue, clock: o.Clock}
 
@@ -129,7 +133,8 @@ func New(o Options) *Gateway {
 		Exits: g.exits, Transport: sender, Controls: g.controls, Usage: g.usage, Bodies: &requestbody.Store{Shared: g.Shared, Timeout: o.DialTimeout},
 		DialTimeout: o.DialTimeout, Clock: o.Clock,
 	})
-	g.filters = filter.New(filter.Options{Internal: o.Destinations.Internal}, affinity.New(o.Clock, tries))
+	polite := robots.New(robots.Options{Cache: robotsFiles, NamespacesOf: g.exits.NamespacesOf, Clock: o.Clock}, affinity.New(o.Clock, tries))
+	g.filters = filter.New(filter.Options{Internal: o.Destinations.Internal, Sites: &g.sites, NamespacesOf: g.exits.NamespacesOf}, polite)
 	return g
 }
 

@@ -29,6 +29,8 @@ const maxDrained = 256 << 10
 type Options struct {
 	Transport transport.Sender
 	Usage     *accounting.Usage
+	// Allows reports whether robots.txt allows a request through an exit of that namespace. It must not block.
+	Allows func(namespace string, req *message.Request) bool
 	// Timeout bounds the wait for the response, unless the site is known to be slow. Two thirds of it bound connecting.
 	Timeout time.Duration
 	Clock   clock.PassiveClock
@@ -84,6 +86,7 @@ func (s *Sender) send(c *exits.ControlRequest, template *message.Request) (summa
 			summary, conclusive = site.Summary{}, false
 		}
 	}()
+	s.obeyRobots(c, template)
 	if c.Costly {
 		// Some servers do not implement HEAD, and some refuse it. Only a clear success saves the GET.
 		summary, conclusive = s.fetch(c, controlRequest(template, c, http.MethodHead))
@@ -92,6 +95,17 @@ func (s *Sender) send(c *exits.ControlRequest, template *message.Request) (summa
 		}
 	}
 	return s.fetch(c, controlRequest(template, c, http.MethodGet))
+}
+
+// obeyRobots changes c to the most similar request that robots.txt allows. That is at least the file itself, which shows less.
+func (s *Sender) obeyRobots(c *exits.ControlRequest, template *message.Request) {
+	allows := func() bool { return s.o.Allows(c.Try.Proxy().Namespace, controlRequest(template, c, http.MethodGet)) }
+	if c.Random && !allows() {
+		c.Random = false
+	}
+	if !allows() {
+		c.Path = "/robots.txt"
+	}
 }
 
 func (s *Sender) fetch(c *exits.ControlRequest, req *message.Request) (_ site.Summary, conclusive bool) {

@@ -63,7 +63,7 @@ func (c *chooser) follow() (_ choice, decided bool) {
 		r.lose(a)
 		return choice{}, false
 	}
-	if e.proxy.tier < r.floor || r.hasPassed(e) { // the exit works, and only this URL is tried elsewhere
+	if !r.mayUseTier(e.proxy.spec.Namespace, e.proxy.tier) || r.hasPassed(e) { // the exit works, and only this URL is tried elsewhere
 		return choice{}, false
 	}
 	closed := e.proxy.closedBudget(r.client.Principal, c.now)
@@ -93,7 +93,7 @@ func (c *chooser) follow() (_ choice, decided bool) {
 // mayReturnTo reports whether e still works for r, apart from Budgets and the evidence about the site.
 func (r *request) mayReturnTo(e exit, now time.Time) bool {
 	p, v := e.proxy, r.m.view
-	allowed := v.sees(r.client, p) && r.client.wants(p) && v.siteAllows(p.spec.Namespace, r.query.Host, p.tier)
+	allowed := v.sees(r.client, p) && r.client.wants(p)
 	return allowed && p.spec.Available && !r.hasFailed(p) && !v.cooldownFor(r.client, e, r.query.Host, now).Active()
 }
 

@@ -41,6 +41,9 @@ func (c *chooser) prepareCall(login *gatewayapi.Principal, avoid []string) *leas
 	if r.floor > 0 {
 		bars = append(bars, policy.Bar{Tiers: policy.Below(r.floor)})
 	}
+	for _, namespace := range r.query.Barred {
+		bars = append(bars, policy.Bar{Namespace: namespace, Tiers: policy.AllTiers})
+	}
 	if len(avoid) > 0 || budgeted {
 		left = min(left, hinderedWait)
 	}

@@ -77,12 +77,17 @@ func (r *request) hasPassed(e exit) bool {
 
 // mayUseTier reports whether r has not left the tier behind, and its Site in that namespace allows it.
 func (r *request) mayUseTier(namespace string, tier policy.Tier) bool {
-	return tier >= r.floor && r.m.view.siteAllows(namespace, r.query.Host, tier)
+	return tier >= r.floor && r.siteAllows(namespace, tier)
+}
+
+// siteAllows reports whether the Site of that namespace lets r use the tier.
+func (r *request) siteAllows(namespace string, tier policy.Tier) bool {
+	return !slices.Contains(r.query.Barred, namespace) && r.m.view.siteAllows(namespace, r.query.Host, tier)
 }
 
 // affords reports whether the tier and the Budgets of p allow r to use it.
 func (r *request) affords(p *proxy, now time.Time) bool {
-	allowed := p.tier == 0 && r.floor == 0 || r.mayUseTier(p.spec.Namespace, p.tier) // not reading the spec saves a cache miss
+	allowed := p.tier == 0 && r.floor == 0 && len(r.query.Barred) == 0 || r.mayUseTier(p.spec.Namespace, p.tier) // not reading the spec saves a cache miss
 	return allowed && p.closedBudget(r.client.Principal, now) == nil
 }
 

@@ -1,6 +1,7 @@
 package exits
 
 import (
+	"slices"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/blocks"
@@ -196,6 +197,8 @@ func (c *chooser) resume(mayAsk bool) choice {
 	switch {
 	case closed != nil && (r.client.Strict || closed.Status(c.now).State == budget.Unfunded): // the session stays on its proxy
 		return c.unpaid(closed)
+	case slices.Contains(r.query.Barred, l.proxy.spec.Namespace): // one refused URL is no reason to move
+		return rejectWith(because(Barred))
 	case c.mustNotMove(l):
 		return rejectWith(because(NothingFree))
 	case mayAsk && l.needsConfirmation(c.now):

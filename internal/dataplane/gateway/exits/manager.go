@@ -32,6 +32,8 @@ type Options struct {
 	Usage     *accounting.Usage
 	Budgets   *accounting.Budgets
 	Sites     *site.Holder
+	// CrawlDelay returns that of a host's robots.txt for a namespace, or 0. It must not block.
+	CrawlDelay func(namespace, host string) time.Duration
 	// ReportDue is sent when something should be reported without delay.
 	ReportDue timing.Signal
 	// MaxStale is how long the view is used after the operator was last heard from.
@@ -109,16 +111,21 @@ func (m *Manager) Authenticate(c *Client) (Login, *Refusal) {
 	return Login{Principal: login.Name, MaxTTL: m.view.maxTTL, MayInspect: m.view.hasAuthority}, nil
 }
 
-// HasExitIn reports whether c could get an exit of one of those namespaces, now or later.
-func (m *Manager) HasExitIn(c *Client, namespaces []string) bool {
+// NamespacesOf returns those in which c could get an exit, now or later.
+func (m *Manager) NamespacesOf(c *Client) (namespaces []string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for k := range m.view.kinds(c) {
-		if slices.Contains(namespaces, k.namespace) {
-			return true
+		if !slices.Contains(namespaces, k.namespace) {
+			namespaces = append(namespaces, k.namespace)
 		}
 	}
-	return false
+	return namespaces
+}
+
+// HasExitIn reports whether one of those namespaces is among NamespacesOf.
+func (m *Manager) HasExitIn(c *Client, namespaces []string) bool {
+	return slices.ContainsFunc(m.NamespacesOf(c), func(own string) bool { return slices.Contains(namespaces, own) })
 }
 
 // CutChecks makes the control requests that are under way fail.

@@ -14,6 +14,8 @@ type Refusal struct {
 	RetryAfter time.Duration
 	Budget     accounting.BudgetStatus
 	Detail     string
+	// CrawlDelay is set if that is the cause of RateLimited.
+	CrawlDelay time.Duration
 }
 
 // Reason is the kind of a Refusal.
@@ -35,6 +37,8 @@ const (
 	PinUnknown
 	PinUnavailable
 	AboveMaxTier
+	// Barred means that the exit of the session is in a namespace of Query.Barred.
+	Barred
 	RateLimited
 	// SiteDown means that the site has failed through every exit for longer than the request may wait.
 	SiteDown

@@ -29,6 +29,9 @@ type Query struct {
 	Peer interface{ Left() bool }
 	// Affinity is nil for most requests, and for all that have a session or are pinned.
 	Affinity *Affinity
+	// Barred has the namespaces whose exits must not be used. Undelayed says that no Crawl-delay applies.
+	Barred    []string
+	Undelayed bool
 }
 
 // Page is an inspected request.
@@ -95,8 +98,8 @@ func (s *Search) Acquire(ctx context.Context, need Need) (*Try, *Refusal) {
 	s.r.aim(need)
 	for {
 		t, refusal := s.choose(ctx)
-		if refusal == nil && t.paced() {
-			t, refusal = s.awaitTurn(ctx, t)
+		if refusal == nil {
+			t, refusal = s.pace(ctx, t)
 		}
 		if refusal != nil && s.r.need.Wait == NoWait && s.reconsider() {
 			continue

@@ -2,6 +2,7 @@ package exits
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/budget"
@@ -20,7 +21,7 @@ type costBars struct {
 func (r *request) costBars(now time.Time) (b costBars) {
 	for k := range r.m.view.kinds(r.client) {
 		switch closed := k.coverage.Closed(r.client.Principal, now); {
-		case !k.available || k.tier < r.floor:
+		case !k.available || k.tier < r.floor || slices.Contains(r.query.Barred, k.namespace):
 		case !r.mayUseTier(k.namespace, k.tier):
 			b.tier = true
 		case closed != nil:

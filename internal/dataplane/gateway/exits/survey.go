@@ -51,7 +51,7 @@ type surveyKey struct {
 
 // surveyKey returns false if the survey of r is its own.
 func (r *request) surveyKey(tiers policy.Tiers) (surveyKey, bool) {
-	common := len(r.failed.proxies) == 0 && len(r.passed.proxies) == 0 && !r.lastResort && !r.strict()
+	common := len(r.failed.proxies) == 0 && len(r.passed.proxies) == 0 && len(r.query.Barred) == 0 && !r.lastResort && !r.strict()
 	return surveyKey{
 		login: r.client.Password, selector: r.client.Selector, host: r.query.Host, session: r.client.Session != "", bestEffort: r.query.Page.BestEffort, tiers: tiers,
 	}, common
@@ -99,7 +99,7 @@ func (r *request) takeSurvey(tiers policy.Tiers, now time.Time) *survey {
 		return s
 	}
 	for p := range matching.members(tiers) {
-		if !r.client.wants(p) || !v.siteAllows(p.spec.Namespace, host, p.tier) {
+		if !r.client.wants(p) || !r.siteAllows(p.spec.Namespace, p.tier) {
 			continue
 		}
 		if closed := p.closedBudget(r.client.Principal, now); closed != nil {

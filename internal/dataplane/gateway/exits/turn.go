@@ -27,14 +27,28 @@ type ticket struct {
 	keepsExit bool
 }
 
-// awaitTurn returns the try for the turn of the request, which has been given t. It returns nothing if the request must choose again.
-func (s *Search) awaitTurn(ctx context.Context, t *Try) (*Try, *Refusal) {
-	k := s.newTicket(t)
+// pace returns the try for the turn of the request, which has been given t. It returns nothing if the request must choose again.
+func (s *Search) pace(ctx context.Context, t *Try) (*Try, *Refusal) {
+	paced := t.paced()
+	if paced {
+		var refusal *Refusal
+		if t, refusal = s.redeem(ctx, s.newTicket(t, false)); t == nil {
+			return nil, refusal
+		}
+	}
+	if delay := t.crawlDelay(); delay > 0 && !s.r.query.Undelayed {
+		return s.awaitDelay(ctx, t, delay, paced)
+	}
+	return t, nil
+}
+
+// redeem waits for the turn of k.
+func (s *Search) redeem(ctx context.Context, k *ticket) (*Try, *Refusal) {
 	turn := s.r.m.o.Pacing.Await(ctx, &k.Request, s.r.query.Peer.Left)
 	granted := s.takeTurn(k, turn)
 	switch turn.Result {
 	case pacing.MoveUp:
-		s.MoveUp(t)
+		s.MoveUp(k.t)
 	case pacing.TooLate:
 		return nil, rateLimited(turn.RetryAfter)
 	case pacing.Granted, pacing.Unsuited:
@@ -42,8 +56,9 @@ func (s *Search) awaitTurn(ctx context.Context, t *Try) (*Try, *Refusal) {
 	return granted, nil
 }
 
-// newTicket lets a try under a lease or through a rotating proxy, a trial, a pinned request and one with an Affinity keep their exit.
-func (s *Search) newTicket(t *Try) *ticket {
+// newTicket lets a try under a lease or through a rotating proxy, a trial, a pinned request and one with an Affinity keep their exit. With
+// keep, any try does.
+func (s *Search) newTicket(t *Try, keep bool) *ticket {
 	r, m := &s.r, s.r.m
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -56,7 +71,7 @@ func (s *Search) newTicket(t *Try) *ticket {
 	if r.inspected() {
 		k.Deadline = r.query.Page.Deadline
 	}
-	if t.lease != nil || t.vendor != nil || t.trial || r.client.Pin != "" || r.following.exit == t.exit {
+	if keep || t.lease != nil || t.vendor != nil || t.trial || r.client.Pin != "" || r.following.exit == t.exit {
 		k.keepExit()
 		return k
 	}
@@ -66,6 +81,9 @@ func (s *Search) newTicket(t *Try) *ticket {
 	k.Line.Without = strings.Join(r.failed.proxies, " ")
 	if r.inspected() {
 		k.Line.Without += "," + strings.Join(r.passed.proxies, " ")
+	}
+	if len(r.query.Barred) > 0 {
+		k.Line.Without += ";" + strings.Join(r.query.Barred, " ")
 	}
 	if r.inspected() && r.lastResort {
 		k.Line.Priority = pacing.LastResort
@@ -170,7 +188,8 @@ func (s *Search) takeTurn(k *ticket, turn pacing.Turn) *Try {
 
 // awaitTurn waits for a turn of the exit of c if its site is paced. It reports false if there is none.
 func (c *Check) awaitTurn(ctx context.Context) bool {
-	return !c.try.paced() || c.m.o.Pacing.Await(ctx, &c.newTicket().Request, nobody.Left).Result == pacing.Granted
+	granted := !c.try.paced() || c.m.o.Pacing.Await(ctx, &c.newTicket().Request, nobody.Left).Result == pacing.Granted
+	return granted && c.awaitDelay(ctx)
 }
 
 func (c *Check) newTicket() *ticket {

@@ -4,6 +4,7 @@ package failure
 import (
 	"math"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/budget"
@@ -45,6 +46,23 @@ func InvalidParameter(key, problem string) *message.Failure {
 
 // Prohibited is the response of the filter for internal destinations.
 var Prohibited = of(http.StatusForbidden, "destination_prohibited", "the destination is a local or private address that --allow-destinations does not allow")
+
+// The responses to a request that a Site does not allow.
+var (
+	RefusedBySite     = of(http.StatusForbidden, "refused_by_site_rule", "the Site of this host refuses this kind of request")
+	RobotsDisallowed  = of(http.StatusForbidden, codeRobots, "the host's robots.txt disallows this URL")
+	RobotsUnavailable = &message.Failure{
+		Status: http.StatusForbidden, Code: codeRobots, RetryAfter: 30,
+		Text: "the host's robots.txt could not be read because the site fails, is unreachable or blocks the request, which disallows every URL for now",
+	}
+)
+
+const codeRobots = "robots_disallowed"
+
+// IsSites reports whether f says that the site cannot be reached, or does not respond properly.
+func IsSites(f *message.Failure) bool {
+	return slices.Contains([]*message.Failure{SiteUnreachable, SiteSilent, SiteReset, SiteTimeout, message.ProtocolError}, f)
+}
 
 // The responses to a request whose last try has failed.
 var (
@@ -93,6 +111,9 @@ var byReason = map[exits.Reason]*message.Failure{
 func OfRefusal(r *exits.Refusal) *message.Failure {
 	switch r.Reason {
 	case exits.RateLimited:
+		if r.CrawlDelay > 0 {
+			return retryAfter(r.RetryAfter, "rate_limited", "the Crawl-delay of "+r.CrawlDelay.String()+" in the host's robots.txt leaves this request no turn within its wait")
+		}
 		return retryAfter(r.RetryAfter, "rate_limited", "the site's rate limit leaves this request no turn within its wait")
 	case exits.SiteDown:
 		return retryAfter(r.RetryAfter, "site_unavailable", "the site has failed or been unreachable for longer than this request may wait; the request was not sent")

@@ -5,8 +5,10 @@ import (
 	"context"
 	"net/netip"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
 	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
 
 // Filter returns the response to a request that must not be sent, and otherwise nil. It does not block.
@@ -16,6 +18,9 @@ type Filter func(*pipeline.Request) *message.Failure
 type Options struct {
 	// Internal reports whether clients must not ask for an address.
 	Internal func(netip.Addr) bool
+	Sites    *site.Holder
+	// NamespacesOf returns those in which a client has exits.
+	NamespacesOf func(*exits.Client) []string
 }
 
 // Stage applies the filters to each request, and passes it on if none rejects it.
@@ -28,6 +33,7 @@ type Stage struct {
 func New(o Options, next pipeline.Stage) *Stage {
 	return &Stage{next: next, filters: []Filter{
 		publicDestination(o.Internal),
+		refusedBySite(o.Sites, o.NamespacesOf),
 	}}
 }
 

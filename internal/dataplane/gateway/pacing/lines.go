@@ -10,6 +10,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/pace"
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
 
 const (
@@ -28,8 +29,10 @@ type pacedSites struct {
 }
 
 type pacedSite struct {
-	key   blocks.Key
-	host  string
+	key  blocks.Key
+	host string
+	// rate is that of the last Request.
+	rate  site.Rate
 	lines map[Line]*line
 	// askAt is when the operator is asked next.
 	askAt time.Time

@@ -106,6 +106,9 @@ func (p *pacer) addSiteLocked(r *round, s *pacedSite, now time.Time) int {
 	slices.SortFunc(lines, func(a, b *line) int { return a.since().Compare(b.since()) })
 	s.askAt = now.Add(pace.MaxSilence)
 	stated := p.q.o.Sites.Index().Find(s.key.Namespace, s.host).RateLimit()
+	if s.rate != (site.Rate{}) {
+		stated = site.RateLimit{Total: s.rate}
+	}
 	r.request.Sites = append(r.request.Sites, s.demand(lines, stated, now))
 	r.sites = append(r.sites, s)
 	r.lines = append(r.lines, lines)

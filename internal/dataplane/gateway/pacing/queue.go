@@ -91,7 +91,9 @@ const (
 type Request struct {
 	Site            blocks.Key
 	Host, Principal string
-	Line            Line
+	// Rate, unless it is zero, is the only limit, in place of those of the host's Site.
+	Rate site.Rate
+	Line Line
 	// Arrived orders the requests of a line, and should stay the same if the request has to queue again.
 	Arrived, Deadline time.Time
 	// MayMoveUp says that a higher tier has an exit for the request.
@@ -155,6 +157,7 @@ func (q *Queue) enqueue(r *Request) *ticket {
 	now := q.o.Clock.Now()
 	s := q.sites.open(r.Site, now)
 	s.host = r.Host
+	s.rate = r.Rate
 	if s.lines[r.Line] == nil || !r.Deadline.After(s.askAt) {
 		s.askAt = now
 		q.due.Send()

@@ -3,6 +3,7 @@ package pipeline
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
@@ -27,10 +28,27 @@ type Request struct {
 	Inspected bool
 	// Affinity, unless it is nil, keeps the request on the exit of an earlier one.
 	Affinity *exits.Affinity
+	// Barred has the namespaces whose exits a Site has taken from the request, and BarredBy the response that says why.
+	Barred   []string
+	BarredBy *message.Failure
+	// Undelayed says that no Crawl-delay applies.
+	Undelayed bool
 	// Filters are those that have let the request pass.
 	Filters Filters
 	// The stages add what happens to the request.
 	Progress
+}
+
+// Bar takes the exits of some namespaces from r. It returns the response to r if that leaves none of those in which its client has exits.
+func (r *Request) Bar(namespaces, available []string, why *message.Failure) *message.Failure {
+	r.Barred = append(r.Barred, namespaces...)
+	if slices.ContainsFunc(available, func(own string) bool { return slices.Contains(namespaces, own) }) {
+		r.BarredBy = why
+	}
+	if slices.ContainsFunc(available, func(own string) bool { return !slices.Contains(r.Barred, own) }) {
+		return nil
+	}
+	return r.BarredBy
 }
 
 // Filters decide what a client may fetch.

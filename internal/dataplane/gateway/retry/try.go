@@ -1,6 +1,7 @@
 package retry
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"slices"
@@ -39,7 +40,7 @@ func newRun(o *Options, req *pipeline.Request) *run {
 		Mode: modeOf(req), Binding: bindingOf(req), Repeat: repeatOf(req.Request), BestEffort: req.Inspected && req.IsThirdParty(),
 		Deadline: req.Record.Arrived.Add(req.From.Wait), DialTimeout: o.DialTimeout,
 	})
-	query := exits.Query{Client: req.From, Host: req.SiteHost, Peer: req.Client, Affinity: req.Affinity}
+	query := exits.Query{Client: req.From, Host: req.SiteHost, Peer: req.Client, Affinity: req.Affinity, Barred: req.Barred, Undelayed: req.Undelayed}
 	if req.Inspected {
 		query.Page = exits.Page{
 			Address: req.Address, ServerName: req.ServerName, Path: req.Path, Use: control.PageUse(req.Request), HasBody: req.Length != 0,
@@ -86,7 +87,7 @@ func (r *run) try(ctx context.Context) Outcome {
 		r.state.phase = lastResort
 	}
 	if refusal != nil {
-		return Outcome{Kind: NoExit, Now: r.o.Clock.Now(), Refusal: failure.OfRefusal(refusal), ClientLeft: r.clientLeft(ctx)}
+		return Outcome{Kind: NoExit, Now: r.o.Clock.Now(), Refusal: r.explain(refusal), ClientLeft: r.clientLeft(ctx)}
 	}
 	r.current = t
 	req := r.req.Request
@@ -121,6 +122,13 @@ func (r *run) try(ctx context.Context) Outcome {
 	}
 	r.record(gatewayapi.Ending{Result: gatewayapi.Relayed, Status: r.response.Status})
 	return Outcome{Kind: Normal}
+}
+
+func (r *run) explain(refusal *exits.Refusal) *message.Failure {
+	if refusal.Reason == exits.Barred {
+		return cmp.Or(r.req.BarredBy, failure.NothingFree)
+	}
+	return failure.OfRefusal(refusal)
 }
 
 // inspect classifies the response, and tells the exit what it shows.

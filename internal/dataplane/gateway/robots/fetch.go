@@ -1,0 +1,157 @@
+package robots
+
+import (
+	"bytes"
+	"cmp"
+	"compress/gzip"
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
+)
+
+const (
+	// maxRedirects is what RFC 9309 asks for. After more, the file counts as missing.
+	maxRedirects = 5
+	// fetchTime is how long a fetch may take beyond the wait of its client, and readTime how long the body may.
+	fetchTime, readTime = 30 * time.Second, 10 * time.Second
+)
+
+// fetch sends inspected requests for the file, so that blocked ones are retried. It returns a failure only if the site is not the cause.
+func (s *Stage) fetch(ctx context.Context, from *pipeline.Request, k key) (*file, *message.Failure) {
+	limited, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer s.o.Clock.AfterFunc(from.From.Wait+fetchTime, cancel).Stop()
+	location := &url.URL{Scheme: "http", Host: k.authority, Path: filePath}
+	to := message.Destination{Host: from.Host, Address: k.address}
+	if k.secure {
+		location.Scheme = "https"
+		to.Inside = message.TLSTunnel
+		to.ServerName = k.host
+	}
+	for range maxRedirects + 1 {
+		req := s.requestFor(from, k, location, to)
+		if refused := from.Filters.Check(req); refused != nil {
+			return nil, refused
+		}
+		resp, failed := s.next.RoundTrip(limited, req)
+		switch {
+		case ctx.Err() != nil && failed != nil:
+			return nil, failure.NothingFree
+		case failed != nil && !failure.IsSites(failed):
+			return nil, failed
+		case failed != nil:
+			return &file{unavailable: true}, nil
+		}
+		f, next := s.read(req, resp, k.agent, cancel)
+		if ctx.Err() != nil {
+			return nil, failure.NothingFree
+		}
+		if f != nil {
+			return f, nil
+		}
+		var err error
+		if location, err = location.Parse(next); err != nil || location.Scheme != "http" && location.Scheme != "https" || location.Hostname() == "" {
+			break
+		}
+		to = destinationOf(location)
+	}
+	return &file{}, nil
+}
+
+func destinationOf(u *url.URL) message.Destination {
+	to := message.Destination{Host: u.Hostname(), Address: u.Host}
+	port := ":80"
+	if u.Scheme == "https" {
+		port = ":443"
+		to.Inside = message.TLSTunnel
+		to.ServerName = to.Host
+	}
+	if u.Port() == "" {
+		to.Address = strings.TrimSuffix(u.Host, ":") + port
+	}
+	return to
+}
+
+// requestFor returns a request through the exits of one namespace. Of the client's fields it has only User-Agent, because a redirect can
+// lead to another host.
+func (s *Stage) requestFor(from *pipeline.Request, k key, location *url.URL, to message.Destination) *pipeline.Request {
+	agent := k.agent
+	if own := from.Find("User-Agent"); own != nil {
+		agent = own.Value
+	}
+	if to.Inside == message.TLSTunnel {
+		to.Mirror = from.Mirror
+	}
+	client := exits.Client{
+		Principal: from.From.Principal, Password: from.From.Password, Filter: from.From.Filter, Selector: from.From.Selector + ",only " + k.namespace,
+		Mirror: from.From.Mirror, Wait: from.From.Wait,
+	}
+	client.Filter.Namespaces = []string{k.namespace}
+	req := &pipeline.Request{
+		Request: &message.Request{
+			Head: message.Head{Method: http.MethodGet, Fields: []message.Field{
+				{Name: "Host", Value: location.Host, Kind: message.Host}, {Name: "User-Agent", Value: agent}, {Name: "Accept", Value: "*/*"},
+			}},
+			Style: from.Style, Destination: to, Authority: location.Host, Path: strings.ReplaceAll(location.RequestURI(), " ", "%20"), Client: message.NoClient{},
+		},
+		From: &client, SiteHost: message.CanonicalHost(cmp.Or(to.ServerName, to.Host)), Inspected: true, Undelayed: true, Filters: from.Filters,
+	}
+	req.Target = "http://" + location.Host + req.Path
+	req.Record.Begin(req.Method, req.Path, s.o.Clock.Now())
+	return req
+}
+
+// read closes resp, and returns the file or else where it has moved. abort ends the request.
+func (s *Stage) read(req *pipeline.Request, resp *message.Response, agent string, abort func()) (_ *file, location string) {
+	defer resp.Body.Close()
+	// A refusal may be a ban of the exit, unless a control request has got through.
+	blocked := req.Classification.Result != site.OK && !(req.Record.Forbidden() && resp.Status/100 == 4)
+	switch moved := resp.Find("Location"); {
+	case blocked, resp.Status >= http.StatusInternalServerError:
+		return &file{unavailable: true}, ""
+	case resp.Status/100 == 3 && moved != nil:
+		return nil, moved.Value
+	case resp.Status/100 != 2:
+		return &file{}, ""
+	}
+	defer s.o.Clock.AfterFunc(readTime, abort).Stop()
+	var body limitedBuffer
+	if err := resp.Body.Stream(&body); err != nil && !errors.Is(err, errFull) {
+		return &file{unavailable: true}, ""
+	}
+	return &file{rules: parse(textOf(body.Content), agent)}, ""
+}
+
+var errFull = errors.New("enough of the file has arrived")
+
+// limitedBuffer stops a body after maxFile.
+type limitedBuffer struct{ message.Buffer }
+
+// Flush implements message.Sink.
+func (b *limitedBuffer) Flush() error {
+	if len(b.Content) > maxFile {
+		return errFull
+	}
+	return nil
+}
+
+// textOf undoes gzip, which some servers use unasked, and keeps the whole lines within maxFile.
+func textOf(content []byte) string {
+	if compressed, err := gzip.NewReader(bytes.NewReader(content)); err == nil {
+		content, _ = io.ReadAll(io.LimitReader(compressed, maxFile+1)) // it may have been cut off
+	}
+	if len(content) > maxFile {
+		content = content[:bytes.LastIndexAny(content[:maxFile], "\r\n")+1]
+	}
+	return string(content)
+}
