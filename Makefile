@@ -138,7 +138,7 @@ test-quick: ## Run the tests that need no control plane and no child process. Un
 test: controlplane ## Also test against a real API server and the built programs, with the race detector where it matters.
 	@$(COUNT) $(call over,$(GOTEST),$(filter-out $(CONCURRENT),$(TESTED))) $(call over,$(GOTEST_RACE),$(filter $(CONCURRENT),$(TESTED)))
 
-ALL_PARTS := test-race test-crash test-scale test-manifests test-mutation test-python test-docs test-console demo-gcp monitoring supply test-image e2e-kubernetes e2e-kvm
+ALL_PARTS := test-race test-crash test-scale test-manifests test-mutation test-python test-docs test-console test-mirror demo-gcp monitoring supply test-image e2e-kubernetes e2e-kvm
 
 .PHONY: test-all
 test-all: ## Run every test. Each part is a target of its own; the end-to-end tests need root and hack/install.
@@ -267,6 +267,11 @@ test-docs: build controlplane ## Run the commands of the quickstart and the Kube
 test-console: controlplane ## Use every page and action of the web console in Chromium, against epx up (needs hack/install docs).
 	@command -v chromium >/dev/null || { echo 'test-console needs chromium; run hack/install docs'; exit 1; }
 	BENCH=1 $(GO) test -count=1 -v -timeout 20m ./test/console -run TestConsole
+
+.PHONY: test-mirror
+test-mirror: ## Check that a site sees Chromium, Firefox, curl, httpx, curl_cffi, Node and Go with mirror as through a tunnel (needs hack/install mirror).
+	@clients=$$(hack/python-env curl_cffi); test -n "$$clients"; TEST_ALL=1 TEST_CURL_CFFI=$$clients/bin/python \
+	  $(COUNT) '$(GOTEST) -parallel 3 -count=1 -run ^TestFingerprint_ ./internal/dataplane/gateway $$GO_TEST_FLAGS'
 
 .PHONY: console-screenshot
 console-screenshot: controlplane ## Crawl for five minutes, write pictures of the console to dist/console, and update docs/images/console.png.

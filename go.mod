@@ -20,6 +20,7 @@ require (
 	github.com/chromedp/chromedp v0.24.8
 	github.com/digitalocean/go-libvirt v0.0.0-20261013170128-efbbdf578ac8
 	github.com/digitalocean/godo v1.100.0
+	github.com/exaring/ja4plus v0.0.3
 	github.com/fsnotify/fsnotify v1.9.0
 	github.com/gdamore/tcell/v2 v2.13.10
 	github.com/go-json-experiment/json v1.27.2

@@ -61,6 +61,7 @@ func (w *tlsWeb) issue(name string, issuer certified, change ...func(*certified)
 		c.DNSNames = []string{name, "*." + name, "other.test"}
 	} else {
 		c.IsCA = true
+		c.KeyUsage = x509.KeyUsageCertSign
 	}
 	for _, f := range change {
 		f(&c)

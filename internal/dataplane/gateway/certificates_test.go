@@ -69,7 +69,9 @@ func TestCertificates_SitesThatABrowserOpensAreServed(t *testing.T) {
 			w := newTLSWeb(t, echoExit)
 			w.startSite(config(w))
 			w.addExit("a")
-			w.want("the response", w.startInspector().crawler("").get("/").String(), "200 1")
+			g := w.startInspector()
+			w.want("the response", g.crawler("").get("/").String(), "200 1")
+			w.want("the response with mirror", g.crawler(",mirror").get("/").String(), "200 1")
 		})
 	}
 }
@@ -107,7 +109,9 @@ func TestCertificates_SitesThatABrowserWarnsOfAreRejected(t *testing.T) {
 			w := newTLSWeb(t, echoExit)
 			w.startSite(config(w))
 			w.addExit("a")
-			response := w.startInspector().crawler("").get("/")
+			g := w.startInspector()
+			w.want("the response with mirror", g.crawler(",mirror").get("/").String(), untrusted)
+			response := g.crawler("").get("/")
 			w.want("the response and the downloads", fmt.Sprint(response, " ", len(w.seen())), untrusted+" 0")
 			if !strings.Contains(response.body, "--insecure-skip-verify") {
 				t.Errorf("the error does not name the cure: %s", response.body)
@@ -135,12 +139,12 @@ type opensslSite struct {
 	output *bufio.Scanner
 }
 
-func (w *tlsWeb) startOpenSSL() *opensslSite {
+func (w *tlsWeb) startOpenSSL(options ...string) *opensslSite {
 	leaf := w.issue("shop.test", w.root)
 	key, err := x509.MarshalPKCS8PrivateKey(leaf.key)
 	w.must(err)
 	file := w.writeFile(append(leaf.pem(), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})...))
-	server := openssl(w.T, "s_server", "-accept", "127.0.0.1:0", "-cert", file, "-tls1_2", "-state")
+	server := openssl(w.T, append([]string{"s_server", "-accept", "127.0.0.1:0", "-cert", file, "-state"}, options...)...)
 	input, err := server.StdinPipe()
 	w.must(err)
 	output, err := server.StdoutPipe()
@@ -170,10 +174,18 @@ func (s *opensslSite) renegotiate() bool {
 }
 
 func TestCertificates_ASiteMayRenegotiateButNotWithoutEnd(t *testing.T) {
+	for name, mirror := range map[string]bool{"inspect": false, "mirror": true} {
+		t.Run(name, func(t *testing.T) { testRenegotiations(t, mirror) })
+	}
+}
+
+func testRenegotiations(t *testing.T, mirror bool) {
 	w := newTLSWeb(t, echoExit)
-	server := w.startOpenSSL()
+	server := w.startOpenSSL("-tls1_2")
 	w.addExit("a")
-	tunnel := w.startInspector().openShop()
+	w.setSite(site.Spec{Mirror: mirror})
+	g := w.startInspector()
+	tunnel := g.openShop()
 	const request = "POST / HTTP/1.1\r\nHost: shop.test\r\nContent-Length: 0\r\n\r\n"
 	for n := range 6 {
 		io.WriteString(tunnel.Conn, request)
@@ -191,6 +203,7 @@ func TestCertificates_ASiteMayRenegotiateButNotWithoutEnd(t *testing.T) {
 		accepted++
 	}
 	w.want("renegotiations without data", fmt.Sprint(accepted), "4")
+	w.want("fallbacks", fmt.Sprint(g.Stats().MirrorFallbacks), "0")
 }
 
 func TestIntermediates_AreFetchedOnceThroughTheExit(t *testing.T) {
