@@ -9,6 +9,7 @@ import (
 	"net"
 	"os"
 	"slices"
+	"sync/atomic"
 
 	utls "github.com/refraction-networking/utls"
 )
@@ -16,6 +17,8 @@ import (
 // ErrIncompatible marks the failure of a handshake that crypto/tls might finish, because a copied hello can offer more than utls
 // implements, or less than the site needs. It never marks a connection that has broken or timed out, or a certificate that was refused.
 var ErrIncompatible = errors.New("the copied ClientHello cannot finish the handshake")
+
+var errPanic = errors.New("utls has panicked")
 
 // Config describes one handshake.
 type Config struct {
@@ -61,12 +64,12 @@ func isNotAboutTLS(err error) bool {
 	return failedCall || header.Conn != nil || errors.Is(err, net.ErrClosed) || errors.Is(err, os.ErrDeadlineExceeded)
 }
 
-// conn is a connection of utls whose reads are bounded and do not panic.
+// conn is a connection of utls whose reads are bounded, and which does not panic.
 type conn struct {
 	*utls.UConn
 	records records
-	// panicked is the error of all reads after a panic.
-	panicked error
+	// panicked makes all reads and writes fail after a panic.
+	panicked atomic.Bool
 }
 
 func (c *conn) handshake(config Config, verify func(utls.ConnectionState) error) (protocol string, err error) {
@@ -95,7 +98,7 @@ func (c *conn) handshake(config Config, verify func(utls.ConnectionState) error)
 	if state.Version == utls.VersionTLS12 {
 		settings.MaxVersion = utls.VersionTLS12
 		prepareRenegotiation(c.UConn, config.CipherSuites)
-	} else { // they hold about 20 KiB of keys and messages that nothing reads again
+	} else { // they hold keys and messages that nothing reads again
 		c.HandshakeState = utls.PubClientHandshakeState{}
 		c.Extensions = nil
 	}
@@ -117,8 +120,8 @@ func (c *Config) accepts(s *utls.ConnectionState) error {
 
 // Read implements net.Conn.
 func (c *conn) Read(p []byte) (n int, err error) {
-	if c.panicked != nil {
-		return 0, c.panicked
+	if c.panicked.Load() {
+		return 0, errPanic
 	}
 	defer c.catchPanic(&err)
 	n, err = c.UConn.Read(p)
@@ -128,10 +131,19 @@ func (c *conn) Read(p []byte) (n int, err error) {
 	return n, err
 }
 
+// Write implements net.Conn. It can run a handshake too, after a renegotiation has broken off.
+func (c *conn) Write(p []byte) (n int, err error) {
+	if c.panicked.Load() {
+		return 0, errPanic
+	}
+	defer c.catchPanic(&err)
+	return c.UConn.Write(p)
+}
+
 // catchPanic must be deferred.
 func (c *conn) catchPanic(err *error) {
 	if cause := recover(); cause != nil {
-		c.panicked = fmt.Errorf("utls has panicked: %v", cause)
-		*err = c.panicked
+		c.panicked.Store(true)
+		*err = fmt.Errorf("%w: %v", errPanic, cause)
 	}
 }

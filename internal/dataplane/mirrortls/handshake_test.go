@@ -492,3 +492,42 @@ func BenchmarkHandshake(b *testing.B) {
 		})
 	}
 }
+
+// faulty panics once it is armed.
+type faulty struct {
+	net.Conn
+	armed bool
+}
+
+func (c *faulty) Read(p []byte) (int, error) {
+	if c.armed {
+		panic("a bug")
+	}
+	return c.Conn.Read(p)
+}
+
+func (c *faulty) Write(p []byte) (int, error) {
+	if c.armed {
+		panic("a bug")
+	}
+	return c.Conn.Write(p)
+}
+
+func TestConn_APanicEndsTheConnection(t *testing.T) {
+	for _, first := range []func(net.Conn, []byte) (int, error){net.Conn.Read, net.Conn.Write} {
+		socket, end := dial(t, scriptedSite{}.serve)
+		below := &faulty{Conn: socket}
+		c, _, err := Handshake(below, configFor(recorded["go"][0]))
+		if err != nil {
+			t.Fatal(err)
+		}
+		below.armed = true
+		for _, call := range []func(net.Conn, []byte) (int, error){first, net.Conn.Read, net.Conn.Write} {
+			if _, err := call(c, make([]byte, 1)); !errors.Is(err, errPanic) {
+				t.Errorf("got %v", err)
+			}
+			below.armed = false
+		}
+		end()
+	}
+}
