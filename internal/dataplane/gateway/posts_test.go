@@ -59,11 +59,15 @@ func TestPosts_OnlyAQueryThatFitsIsRepeated(t *testing.T) {
 	}
 }
 
-func TestPosts_AGarbledQueryReachesNobody(t *testing.T) {
-	w := newWeb(t, echoExit)
+func TestPosts_AGarbledQueryIsTheClientsFault(t *testing.T) {
+	w := newWeb(t, func(_ http.ResponseWriter, v visit) {
+		if _, err := io.Copy(io.Discard, v.Body); err == nil {
+			t.Error("the site has got a complete body")
+		}
+	})
 	w.addExit("a")
 	resp := w.startInspector().openShop().ask("QUERY", "/", "Host: shop.test\r\nTransfer-Encoding: chunked\r\n\r\n1\nx\n0\n")
-	w.want("the status, and the requests", fmt.Sprint(resp.StatusCode, len(w.seen())), "400 0")
+	w.want("the response", resp.Status, "400 http_request_error")
 }
 
 func TestPosts_FinishedQueriesLeaveRoomForMore(t *testing.T) {

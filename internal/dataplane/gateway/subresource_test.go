@@ -155,3 +155,20 @@ func TestSubresources_ALinkFromAnotherSiteIsStillRetried(t *testing.T) {
 	browser.header.Set("Sec-Fetch-Dest", "document")
 	w.want("the page", browser.get("/page").body, "new")
 }
+
+func TestSubresources_ALimitedImageOfTheSameSiteHoldsNoPage(t *testing.T) {
+	w := newWeb(t, func(rw http.ResponseWriter, v visit) {
+		if v.URL.Path == "/limited.png" {
+			rw.Header().Set("Retry-After", "60")
+			rw.WriteHeader(http.StatusTooManyRequests)
+		}
+	})
+	w.addExit("a")
+	g := w.startInspector()
+	pages, images := g.crawler(",session=s"), g.images(",session=s")
+	images.header.Set("Sec-Fetch-Site", "same-origin")
+	for n := range 2 {
+		w.want("the page", pages.get(numbered(n)).String(), "200 1")
+		w.want("its image", images.get("/limited.png").String(), "429 1 rate_limited")
+	}
+}

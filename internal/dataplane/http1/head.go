@@ -138,8 +138,9 @@ func plausibleRequest(data []byte) bool {
 }
 
 func plausibleResponse(data []byte) bool {
-	const prefix = "HTTP/1."
-	return strings.HasPrefix(prefix, string(data[:min(len(data), len(prefix))]))
+	const prefix = "HTTP/"
+	n := min(len(data), len(prefix))
+	return strings.EqualFold(prefix[:n], string(data[:n]))
 }
 
 func cutLine(text string) (line, rest string) {
@@ -167,7 +168,10 @@ func (h *Head) parseStatusLine(line string) bool {
 	status, err := strconv.Atoi(code)
 	h.Status = status
 	h.Reason = withoutReturns(strings.TrimPrefix(reason, " "))
-	return err == nil && len(code) == 3 && status >= 100 && safe(h.Reason) && h.parseVersion(version)
+	if version == "HTTP/2" || version == "HTTP/2.0" { // some reverse proxies repeat the version of their own upstream
+		version = "HTTP/1.1"
+	}
+	return err == nil && len(code) == 3 && status >= 100 && safe(h.Reason) && h.parseVersion(strings.ToUpper(version))
 }
 
 func (h *Head) parseVersion(version string) bool {

@@ -160,7 +160,7 @@ func (r *request) hasUntried() bool {
 func (r *request) hasDearer(tier policy.Tier, now time.Time) bool {
 	v, ev := r.m.view, r.m.evidence
 	matching := v.classOf(r.client)
-	if matching == nil || r.client.Session != "" || r.client.Pin != "" || r.query.Page.BestEffort {
+	if matching == nil || r.client.Session != "" || r.client.Pin != "" || r.query.Page.staysInTier() {
 		return false
 	}
 	var affordable policy.Tiers

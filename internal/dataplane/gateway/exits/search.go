@@ -45,9 +45,13 @@ type Page struct {
 	// BestEffort says that a page of another site waits for the request. It is not held for a pause, a learned rate or a new exit, and it
 	// changes neither its tier nor the exit of its session.
 	BestEffort bool
+	// Decoration says that it is an image or the like, which a page does not need. It has an early Deadline, and a pause does not move it up a tier.
+	Decoration bool
 	// Deadline is when the request stops waiting for exits.
 	Deadline time.Time
 }
+
+func (p *Page) staysInTier() bool { return p.BestEffort || p.Decoration }
 
 // PageUse says whether a page that has worked may be fetched again as a control.
 type PageUse uint8

@@ -62,7 +62,7 @@ func (c *chooser) stay(tier policy.Tier, proxies *tierList) (_ choice, worthIt b
 		case s.open:
 		case s.suspected:
 			return c.awaitCheck(), true
-		case !s.resume.IsZero() && (s.resume.Sub(c.now) < c.forPause(s.down) || c.r.query.Page.BestEffort):
+		case !s.resume.IsZero() && (s.resume.Sub(c.now) < c.forPause(s.down) || c.r.query.Page.staysInTier()):
 			return c.awaitPause(s.resume, s.down), true
 		default:
 			return choice{}, false

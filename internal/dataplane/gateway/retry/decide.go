@@ -264,8 +264,8 @@ func (s *State) afterLimit(o *Outcome) Action {
 	if o.Limit.OnlyURL {
 		pause = max(blocks.Pause(o.RetryAfter, b.limited/2), time.Second)
 	}
-	// The first limit is always believed. Without a test of later ones, a URL that always gets 429 could keep every exit paused.
-	doubtful := o.Limit.Began && o.MaxTries > 1 && (b.limited > 1 || b.limited == 1 && pause >= longPause)
+	// The first limit of a page is always believed. Without a test of later ones, a URL that always gets 429 could keep every exit paused.
+	doubtful := o.Limit.Began && o.MaxTries > 1 && (b.limited > 1 || (b.limited == 1 || s.Decoration) && pause >= longPause)
 	b.limited++
 	if !s.inSession() && b.limited%2 == 1 {
 		pause = 0

@@ -18,6 +18,8 @@ type Request struct {
 	Repeat Repeat
 	// BestEffort is as in exits.Page. Such a request gets the first response, and its failures are treated like those of a tunnel.
 	BestEffort bool
+	// Decoration is as in exits.Page.
+	Decoration bool
 	// Deadline is when an inspected request stops waiting.
 	Deadline time.Time
 	// DialTimeout bounds one try to open a tunnel.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"net/http"
 	"slices"
+	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/control"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
@@ -40,11 +41,15 @@ func newRun(o *Options, req *pipeline.Request) *run {
 		Mode: modeOf(req), Binding: bindingOf(req), Repeat: repeatOf(req.Request), BestEffort: req.Inspected && req.IsThirdParty(),
 		Deadline: req.Record.Arrived.Add(req.From.Wait), DialTimeout: o.DialTimeout,
 	})
+	if req.Inspected && isDecoration(req.Request) {
+		r.state.Decoration = true
+		r.state.Deadline = req.Record.Arrived.Add(min(req.From.Wait, decorationWait))
+	}
 	query := exits.Query{Client: req.From, Host: req.SiteHost, Peer: req.Client, Affinity: req.Affinity, Barred: req.Barred, Undelayed: req.Undelayed}
 	if req.Inspected {
 		query.Page = exits.Page{
 			Address: req.Address, ServerName: req.ServerName, Path: req.Path, Use: control.PageUse(req.Request), HasBody: req.Length != 0,
-			BestEffort: r.state.BestEffort, Deadline: r.state.Deadline,
+			BestEffort: r.state.BestEffort, Decoration: r.state.Decoration, Deadline: r.state.Deadline,
 		}
 		if host := req.Find("Host"); host != nil {
 			query.Page.Authority = host.Value
@@ -52,6 +57,19 @@ func newRun(o *Options, req *pipeline.Request) *run {
 	}
 	r.search.Begin(o.Exits, query)
 	return r
+}
+
+// decorationWait is as long as a tunnel waits by default.
+const decorationWait = 10 * time.Second
+
+// isDecoration reports whether a browser waits for req before it calls a page loaded, although the page works without it.
+func isDecoration(req *message.Request) bool {
+	purpose := req.Find("Sec-Fetch-Dest")
+	if purpose == nil || purpose.Value == "empty" {
+		return false
+	}
+	kind := site.ResourceOf(req)
+	return kind == site.Image || kind == site.Font || kind == site.Media
 }
 
 func modeOf(req *pipeline.Request) Mode {
