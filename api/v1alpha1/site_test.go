@@ -69,6 +69,7 @@ func TestSite_RejectsBadValuesWithTheFieldName(t *testing.T) {
 		{`controlPath: "/#top"`, "controlPath", "no #"},
 		{`repeatablePosts: [graphql]`, "repeatablePosts[0]", "must begin with /"},
 		{`repeatablePosts: [/search, ""]`, "repeatablePosts[1]", "must begin with /"},
+		{`mirror: true, passthrough: true`, "mirror", "cannot be combined with passthrough"},
 		{rule(``), "rules[0].match", "at least 1"},
 		{rule(`status: []`), "rules[0].match.status", "at least 1"},
 		{rule(`status: [403, 4030]`), "rules[0].match.status[1]", "less than or equal to 999"},

@@ -56,6 +56,7 @@ type SiteList struct {
 }
 
 // SiteSpec describes a crawled site.
+// +kubebuilder:validation:XValidation:rule="!(has(self.mirror) && self.mirror && has(self.passthrough) && self.passthrough)",message="mirror cannot be combined with passthrough, which turns inspection off",fieldPath=".mirror"
 type SiteSpec struct {
 	// hosts are host names, each with its subdomains, or IP addresses. They share cooldowns. "*" stands for every host that no
 	// Site of the namespace names, and each of those is counted separately. If several Sites match a host, the one with the longest
@@ -92,8 +93,12 @@ type SiteSpec struct {
 	// +kubebuilder:validation:MaxItems=32
 	// +optional
 	RepeatablePosts []PathPrefix `json:"repeatablePosts,omitempty"`
+	// mirror shows these hosts the client's own TLS handshake and HTTP/2 under inspection, instead of the gateway's handshake and
+	// HTTP/1.1. It does not turn inspection on, and cannot be combined with passthrough.
+	// +optional
+	Mirror bool `json:"mirror,omitempty"`
 	// passthrough makes the gateway relay TLS to these hosts unchanged, even if the client asks for inspection. Use it for clients
-	// that pin certificates, and for sites that block the gateway's handshake.
+	// that pin certificates, and for sites that block inspected requests even with mirror.
 	// +optional
 	Passthrough bool `json:"passthrough,omitempty"`
 	// insecureSkipVerify makes inspection accept any certificate for these hosts, so that a proxy can read and forge their traffic.

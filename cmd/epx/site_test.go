@@ -10,10 +10,10 @@ import (
 func siteLifecycle(u *user) {
 	u.epx("create", "site", "books.example", "--forbidden-path", "/account/", "--banned-text", `id="captcha", a`, "--banned-header", "Location: /verify",
 		"--rate-limited-status", "420,503", "--cooldown", "30m", "--max-tries", "2", "--control-path", "/", "--rate", "20/s", "--rate-per-exit", "7/2s",
-		"--max-tier", "0", "--repeat-posts", "/graphql", "--repeat-posts", "/s?a,b")
+		"--max-tier", "0", "--repeat-posts", "/graphql", "--repeat-posts", "/s?a,b", "--mirror")
 	var sites []struct{ Spec any }
 	u.decode(&sites, "get", "sites", "books.example")
-	const want = "[{map[controlPath:/ cooldown:30m0s hosts:[books.example] maxTier:0 maxTries:2 rateLimit:map[perExit:7/2s total:20/s] " +
+	const want = "[{map[controlPath:/ cooldown:30m0s hosts:[books.example] maxTier:0 maxTries:2 mirror:true rateLimit:map[perExit:7/2s total:20/s] " +
 		"repeatablePosts:[/graphql /s?a,b] rules:[" +
 		`map[match:map[pathPrefix:/account/ status:[403]] result:ok] map[match:map[bodyContains:id="captcha", a] result:banned] ` +
 		"map[match:map[header:map[contains:/verify name:Location]] result:banned] map[match:map[status:[420 503]] result:rate_limited]]]}]"
@@ -21,6 +21,8 @@ func siteLifecycle(u *user) {
 		u.t.Errorf("got  %s\nwant %s", got, want)
 	}
 	u.expect(0, "MAX-TIER", "get", "sites", "books.example")
+	u.expect(0, "InUse,Mirror", "get", "sites", "books.example")
+	u.expect(2, "--mirror cannot be combined with --passthrough", "create", "site", "bad.example", "--mirror", "--passthrough")
 	u.expect(1, "already exists", "create", "site", "books.example")
 	u.expect(0, "Warning: the site books.example governs books.example", "create", "site", "later", "--host", "https://Books.example/a,bücher.example")
 	u.expect(0, "PartlyShadowed   books.example=books.example", "get", "site", "later")

@@ -128,10 +128,15 @@ spec:
                 maximum: 20
                 minimum: 1
                 type: integer
+              mirror:
+                description: |-
+                  mirror shows these hosts the client's own TLS handshake and HTTP/2 under inspection, instead of the gateway's handshake and
+                  HTTP/1.1. It does not turn inspection on, and cannot be combined with passthrough.
+                type: boolean
               passthrough:
                 description: |-
                   passthrough makes the gateway relay TLS to these hosts unchanged, even if the client asks for inspection. Use it for clients
-                  that pin certificates, and for sites that block the gateway's handshake.
+                  that pin certificates, and for sites that block inspected requests even with mirror.
                 type: boolean
               rateLimit:
                 description: |-
@@ -252,6 +257,12 @@ spec:
             required:
             - hosts
             type: object
+            x-kubernetes-validations:
+            - fieldPath: .mirror
+              message: mirror cannot be combined with passthrough, which turns inspection
+                off
+              rule: '!(has(self.mirror) && self.mirror && has(self.passthrough) &&
+                self.passthrough)'
           status:
             description: status says whether the Site is in use, and how it is paced.
             properties:

@@ -44,15 +44,18 @@ func (s *selection) selector() (map[string]string, error) {
 // route holds the flags that become the gateway's user name.
 type route struct {
 	selection
-	session, target string
-	ttl             time.Duration
-	strict, inspect bool
+	session, target         string
+	ttl                     time.Duration
+	strict, inspect, mirror bool
 }
+
+func (r *route) inspected() bool { return r.inspect || r.mirror }
 
 func (r *route) register(a *app, cmd *cobra.Command) {
 	r.selection.register(a, cmd)
 	f := cmd.Flags()
 	f.BoolVar(&r.inspect, "inspect", false, "let the gateway read responses and retry blocked requests; the client must trust epx ca")
+	f.BoolVar(&r.mirror, "mirror", false, "like --inspect, but show sites the client's own TLS handshake and HTTP/2")
 	f.StringVar(&r.session, "session", "", "keep one exit for this `ID`")
 	f.DurationVar(&r.ttl, "ttl", 0, "end the session after this long without use (default 10m)")
 	f.BoolVar(&r.strict, "strict", false, "fail instead of moving the session to another exit")
@@ -65,7 +68,9 @@ func (r *route) parameters(namespace string) ([]string, error) {
 		return nil, err
 	}
 	var out []string
-	if r.inspect {
+	if r.mirror {
+		out = append(out, client.Mirror)
+	} else if r.inspect {
 		out = append(out, client.Inspect)
 	}
 	add := func(given bool, key string, value any) {
@@ -130,7 +135,7 @@ func (a *app) gateway(ctx context.Context, r *route) (*gateway, error) {
 		return nil, err
 	}
 	g, err := gatewayOf(ctx, c, parameters)
-	if err == nil && r.inspect && g.access.CACertificate == "" {
+	if err == nil && r.inspected() && g.access.CACertificate == "" {
 		return nil, errNoCA
 	}
 	return g, err

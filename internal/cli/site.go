@@ -74,6 +74,7 @@ The rates hold across all gateways. An uninspected tunnel counts as one request.
 		s.spec.RepeatablePosts = append(s.spec.RepeatablePosts, v1alpha1.PathPrefix(prefix))
 		return nil
 	})
+	f.BoolVar(&s.spec.Mirror, "mirror", false, "show the site the client's own TLS handshake and HTTP/2 under inspection")
 	f.BoolVar(&s.spec.Passthrough, "passthrough", false, "never inspect TLS connections to the site")
 	f.BoolVar(&s.spec.InsecureSkipVerify, "insecure-skip-verify", false, "accept any certificate of the site under inspection, if the operator allows that")
 	f.Func("rate", "highest `RATE` of requests through all exits together, such as 20/s, 30/m, 100/h or 7/2s", setRate(&s.spec.RateLimit.Total))
@@ -96,6 +97,9 @@ func setRate(rate *v1alpha1.Rate) func(string) error {
 func (s *siteFlags) site(cmd *cobra.Command, name string) (*v1alpha1.Site, error) {
 	if len(validation.IsDNS1123Subdomain(name)) > 0 {
 		return nil, usagef("NAME must be lowercase letters, digits, hyphens and dots, such as shop or shop.example")
+	}
+	if s.spec.Mirror && s.spec.Passthrough {
+		return nil, usagef("--mirror cannot be combined with --passthrough, which turns inspection off")
 	}
 	object := &v1alpha1.Site{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: s.spec}
 	hosts := s.hosts
@@ -223,6 +227,9 @@ func (a *app) siteRow(s v1alpha1.Site) []any {
 	}
 	if c := meta.FindStatusCondition(s.Status.Conditions, v1alpha1.ConditionApplied); c != nil {
 		state += "," + c.Reason
+	}
+	if s.Spec.Mirror {
+		state += ",Mirror"
 	}
 	if s.Spec.Passthrough {
 		state += ",Passthrough"

@@ -56,8 +56,8 @@ EGRESS_GATEWAY set to the gateway's URL. It also sets NODE_USE_ENV_PROXY=1, and
 adds the API's host to NO_PROXY so that no token passes through an exit. A * in
 NO_PROXY is ignored. The exit code is the command's.
 
-With --inspect, it also makes curl, wget, git, Python, Node and Go trust the
-gateway. It sets SSL_CERT_FILE, CURL_CA_BUNDLE, REQUESTS_CA_BUNDLE,
+With --inspect or --mirror, it also makes curl, wget, git, Python, Node and Go
+trust the gateway. It sets SSL_CERT_FILE, CURL_CA_BUNDLE, REQUESTS_CA_BUNDLE,
 GIT_SSL_CAINFO, NODE_EXTRA_CA_CERTS and SYSTEM_WGETRC to use a bundle in your
 cache directory, which has the system's roots, the certificates that the first
 five named before, and those of epx ca. On Windows, Mozilla's roots take the
@@ -71,7 +71,7 @@ as Go programs and the curl and git of Windows, ignore these variables.`,
 			if err != nil {
 				return err
 			}
-			if r.inspect {
+			if r.inspected() {
 				if err := a.setTrustVariables(g, source); err != nil {
 					return err
 				}

@@ -24,6 +24,10 @@ type Access struct {
 // Inspect is the parameter of ProxyURL that makes the gateway end the client's TLS, so that it can retry blocked requests.
 const Inspect = "inspect"
 
+// Mirror is like Inspect, but sites see the client's own TLS handshake and HTTP/2. A gateway that is too old for it responds with 400
+// invalid_parameter.
+const Mirror = "mirror"
+
 // RootCAs returns the system's roots and a.CACertificate, for the tls.Config of a client that uses Inspect. It fails if the operator
 // has no CA.
 func (a Access) RootCAs() (*x509.CertPool, error) {
@@ -50,8 +54,8 @@ func (c *Client) Access(ctx context.Context) (Access, error) {
 	return Access{URL: w.URL, Credentials: Credentials{Username: w.Username, Password: NewSecret(w.Password)}, CACertificate: w.CACertificate}, nil
 }
 
-// ProxyURL returns the gateway's URL with credentials, for http.ProxyURL. Each parameter is Inspect or has the form key=value, such
-// as session=42 or country=de. It fails if a.URL is empty or invalid. Log the result only through its Redacted method.
+// ProxyURL returns the gateway's URL with credentials, for http.ProxyURL. Each parameter is Inspect, Mirror or has the form key=value,
+// such as session=42 or country=de. It fails if a.URL is empty or invalid. Log the result only through its Redacted method.
 func (a Access) ProxyURL(parameters ...string) (*url.URL, error) {
 	if !proxyURL(a.URL) {
 		return nil, errors.New("client: the gateway's URL is unknown; set --gateway-url on the operator, or Access.URL")

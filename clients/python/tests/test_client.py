@@ -102,6 +102,16 @@ class GatewayURLs(Case):
         self.assertEqual(Gateway.from_url(url).proxy_url(inspect=False), "http://me,inspect=x:p@gateway:3128")
         self.assertRaisesRegex(ValueError, "CA is unknown", plain.ssl_context)
 
+    def test_mirror_implies_inspect(self):
+        url = Gateway("http://gateway:3128", "me", "p").proxy_url(mirror=True, selector={"mirror": "x"})
+        self.assertEqual(url, "http://me,mirror,mirror=x:p@gateway:3128")
+        mirrored = Gateway.from_url(url)
+        self.assertEqual(mirrored.proxy_url(), url)
+        self.assertEqual(mirrored.proxy_url(inspect=True), url)
+        self.assertEqual(mirrored.proxy_url(mirror=False), "http://me,inspect,mirror=x:p@gateway:3128")
+        self.assertEqual(mirrored.proxy_url(inspect=False), "http://me,mirror=x:p@gateway:3128")
+        self.assertRaisesRegex(ValueError, "inspect=False", mirrored.proxy_url, inspect=False, mirror=True)
+
     def test_the_ssl_context_trusts_the_operators_ca(self):
         subjects = [str(ca["subject"]) for ca in client.gateway().ssl_context().get_ca_certs()]
         self.assertEqual(sum("egress-proxies inspection CA" in subject for subject in subjects), 1)

@@ -52,10 +52,13 @@ class Gateway:
         target: str | None = None,
         wait: int | None = None,
         inspect: bool | None = None,
+        mirror: bool | None = None,
     ) -> str:
         """Return a proxy URL with credentials. ttl and wait are in seconds. Do not log the result.
 
         With inspect, the gateway ends the client's TLS and retries blocked requests; see ssl_context.
+        mirror implies inspect, and shows sites the client's own TLS handshake and HTTP/2. A gateway that is
+        too old for it responds with 400 invalid_parameter.
         It raises ValueError for a value that would not reach the gateway intact.
         """
         if session is not None and not re.fullmatch(r"[A-Za-z0-9._~-]{1,64}", session):
@@ -70,9 +73,7 @@ class Gateway:
             **{f"attr.{key}": value for key, value in (selector or {}).items()},
         }
         principal, *defaults = self.username.split(",")
-        if inspect is None:
-            inspect = "inspect" in defaults
-        pairs = (default.partition("=") for default in defaults if default != "inspect")
+        pairs = (default.partition("=") for default in defaults if default not in ("inspect", "mirror"))
         parameters = {_shortest_key(key): value for key, _, value in pairs}
         for key, value in given.items():
             if value is None:
@@ -81,7 +82,7 @@ class Gateway:
             if not re.fullmatch(r"[^,:=\s]+=[^,:\s]*", f"{key}={value}") or "=" in key:
                 raise ValueError(f"{key} must not contain a comma, a colon or white space")
             parameters[_shortest_key(key)] = str(value)
-        words = [principal, "inspect"] if inspect else [principal]
+        words = [principal, *_inspection_words(defaults, inspect, mirror)]
         user = ",".join([*words, *(f"{key}={value}" for key, value in parameters.items())])
         return self.url.replace("://", f"://{quote(user, safe=',=')}:{quote(self.password, safe='')}@", 1)
 
@@ -92,6 +93,17 @@ class Gateway:
         context = ssl.create_default_context()
         context.load_verify_locations(cadata=self.ca_certificate)
         return context
+
+
+def _inspection_words(defaults: list[str], inspect: bool | None, mirror: bool | None) -> list[str]:
+    """Return the bare word that turns inspection on, if any. An argument of None leaves the choice to the defaults."""
+    if inspect is not None and not inspect:
+        if mirror:
+            raise ValueError("mirror cannot be combined with inspect=False")
+        return []
+    if mirror or (mirror is None and "mirror" in defaults):
+        return ["mirror"]
+    return ["inspect"] if inspect or "inspect" in defaults or "mirror" in defaults else []
 
 
 def _shortest_key(key: str) -> str:
