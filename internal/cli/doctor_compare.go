@@ -189,16 +189,22 @@ func (d *doctor) groupName(g compare.Group) string {
 
 func (d *doctor) printComparison(w io.Writer, r compare.Report) {
 	var rows [][]any
+	header := "GROUP TIER PROXY INSPECTED UNINSPECTED CONTROL"
+	mirrored := false
 	for _, g := range r.Groups {
 		exits := g.Exits
 		if len(exits) == 0 {
 			exits = []compare.Exit{{}}
 		}
 		for _, e := range exits {
-			rows = append(rows, []any{d.groupName(g), g.Tier, e.Proxy, responseCell(e.Inspected), responseCell(e.Uninspected), responseCell(e.Control)})
+			rows = append(rows, []any{d.groupName(g), g.Tier, e.Proxy, responseCell(e.Inspected), responseCell(e.Uninspected), responseCell(e.Control), responseCell(e.Mirrored)})
+			mirrored = mirrored || e.Mirrored != compare.Response{}
 		}
 	}
-	table(w, "GROUP TIER PROXY INSPECTED UNINSPECTED CONTROL", rows, func(row []any) []any { return row })
+	if mirrored {
+		header += " MIRRORED"
+	}
+	table(w, header, rows, func(row []any) []any { return row[:len(strings.Fields(header))] })
 	line := func(label, text string) { fmt.Fprintf(w, "%-9s%s\n", label, printable(text, "")) }
 	fmt.Fprintln(w)
 	line("Finding", r.Message)

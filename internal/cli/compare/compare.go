@@ -95,6 +95,8 @@ type Exit struct {
 	Inspected   Response `json:"inspected,omitzero"`
 	Uninspected Response `json:"uninspected,omitzero"`
 	Control     Response `json:"control,omitzero"`
+	// Mirrored is inspected, but with epx's own handshake and HTTP/2. It is sent only if inspection alone seems to be refused.
+	Mirrored Response `json:"mirrored,omitzero"`
 }
 
 // Response is the end of one request.
@@ -115,6 +117,9 @@ func (g *Group) controlPath() string {
 	}
 	return g.spec.ControlPath
 }
+
+// mirrors reports whether the Site makes every inspected request a mirrored one.
+func (g *Group) mirrors() bool { return g.spec != nil && g.spec.Mirror }
 
 // responses returns those to the URL itself, including the zero ones.
 func (g *Group) responses() (all []Response) {

@@ -1,6 +1,7 @@
 package compare
 
 import (
+	"net/http"
 	"slices"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
@@ -62,7 +63,7 @@ func findingOf(g *Group, overTLS bool) Finding {
 		uninspected[e.Uninspected.Result]++
 		all[e.Inspected.Result]++
 		all[e.Uninspected.Result]++
-		if e.Uninspected.Result == site.OK && e.Inspected.refused() {
+		if e.refusesInspection() {
 			refusedHandshakes++
 		}
 		// The gateway's own controls are pages that have worked, which is better evidence than the home page.
@@ -104,9 +105,19 @@ func (g *Group) usedUp() bool {
 	return !g.Blocked && !slices.ContainsFunc(g.Exits, func(e Exit) bool { return !e.Banned })
 }
 
+// refusesInspection reports whether the site has served the URL through a tunnel, and turned the inspected request away.
+func (e Exit) refusesInspection() bool {
+	return e.Uninspected.Result == site.OK && e.Inspected.refused()
+}
+
+// needsHTTP2 reports whether the site has rejected HTTP/1.1 as such.
+func (r Response) needsHTTP2() bool {
+	return r.Error == "http2_required" || r.Status == http.StatusHTTPVersionNotSupported
+}
+
 // refused reports whether the site has turned a request away. Some sites end a handshake that they dislike, or never respond after it.
 func (r Response) refused() bool {
-	return r.Result == site.Banned || slices.Contains([]string{"tls_protocol_error", "connection_terminated", "http_response_timeout"}, r.Error)
+	return r.Result == site.Banned || r.needsHTTP2() || slices.Contains([]string{"tls_protocol_error", "connection_terminated", "http_response_timeout"}, r.Error)
 }
 
 // serves reports whether the site serves the URL to some exits of the group, at some rate.

@@ -22,17 +22,20 @@ var responses = map[rune]Response{
 	'5': {Result: Failed, Status: 503, Message: "the site responded with 503"},
 	'u': {Result: Unknown, Status: 200},
 	'h': {Result: Failed, Error: "tls_protocol_error", Message: "the handshake failed"},
+	'2': {Result: Failed, Error: "http2_required", Message: "the site speaks only HTTP/2"},
+	'v': {Result: Failed, Status: 505, Message: "the site responded with 505"},
+	'i': {Result: Failed, Error: "invalid_parameter", Message: "mirror needs a value"},
 	'x': {Result: Failed, Error: "tls_certificate_error", Message: "the certificate is expired"},
 	'$': {Result: Failed, Error: "budget_exhausted", Message: "the Budget is spent"},
 	'n': {Result: Failed, Error: "no_match", Message: "no proxy matches"},
 }
 
-// pool has an exit for each word, whose letters are the inspected, the uninspected and the control response.
+// pool has an exit for each word, whose letters are the inspected, the uninspected, the control and the mirrored response.
 func pool(name, exits string, changes ...func(*Group)) Group {
 	g := Group{Namespace: "default", ID: "pool/" + name}
 	for word := range strings.FieldsSeq(exits) {
-		r := []rune(word + "-")
-		g.Exits = append(g.Exits, Exit{Inspected: responses[r[0]], Uninspected: responses[r[1]], Control: responses[r[2]]})
+		r := []rune(word + "--")
+		g.Exits = append(g.Exits, Exit{Inspected: responses[r[0]], Uninspected: responses[r[1]], Control: responses[r[2]], Mirrored: responses[r[3]]})
 	}
 	for _, change := range changes {
 		change(&g)
@@ -104,7 +107,13 @@ func TestDecide(t *testing.T) {
 		"the pace hides the limit":  {groups: []Group{pool("a", "oo", func(g *Group) { g.LearnedRate = "4/s" })}, want: RateLimited, text: "a learned 4/s per exit"},
 		"a Site for every host":     {groups: []Group{pool("a", "ll", governedBy("*"))}, want: RateLimited, next: "epx create site shop.example --rate 1/s"},
 
-		"inspected requests get 403": {groups: []Group{pool("a", "bo bo bbb")}, want: BlocksHandshake, next: "epx create site shop.example --passthrough"},
+		"mirror helps":               {groups: []Group{pool("a", "bo-o bo-b")}, want: BlocksHandshake, next: "epx create site shop.example --mirror"},
+		"only HTTP/2":                {groups: []Group{pool("a", "2o-o")}, want: BlocksHandshake, text: "speaks only HTTP/2:", next: "epx create site shop.example --mirror"},
+		"HTTP/1.1 gets 505":          {groups: []Group{pool("a", "vo-o", shop)}, want: BlocksHandshake, text: "speaks only HTTP/2:", next: "kubectl edit site shop"},
+		"an older gateway":           {groups: []Group{pool("a", "bo-i")}, want: BlocksHandshake, text: "too old for mirror", next: "epx create site shop.example --passthrough"},
+		"the Site has mirror":        {groups: []Group{pool("a", "bo", shop, func(g *Group) { g.spec.Mirror = true })}, want: BlocksHandshake, text: "does not help"},
+		"Go's handshake is refused":  {groups: []Group{pool("a", "bbb")}, want: BlocksEveryone, text: "inspection needs --mirror"},
+		"inspected requests get 403": {groups: []Group{pool("a", "bo-b bo-b bbb")}, want: BlocksHandshake, text: "mirrored requests too", next: "epx create site shop.example --passthrough"},
 		"the handshake fails":        {groups: []Group{pool("a", "ho", shop, func(g *Group) { g.Namespace = "team" })}, want: BlocksHandshake, next: "kubectl edit site shop --namespace team"},
 		"plain HTTP has none":        {groups: []Group{pool("a", "bo")}, plain: true, want: BlocksSomeExits},
 		"an untrusted certificate":   {groups: []Group{pool("a", "xo")}, want: Works, text: "failed: the certificate is expired"},

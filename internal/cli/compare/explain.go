@@ -45,11 +45,35 @@ func (r *Report) explain(q Question) {
 		r.Message += explainScope(found)
 		r.Next = q.setInSite(&found[0], "With inspection, the gateway learns the rate and epx top shows it. To stay below it, state your own", "spec.rateLimit", "--rate", "1/s")
 	case BlocksHandshake:
-		r.Message = fmt.Sprintf("%s blocks only the gateway's handshake: through %s, it serves the URL without inspection, and not with it.", q.Host, q.names(found))
-		r.Next = q.setInSite(&found[0], "Leave the handshake to the crawler", "spec.passthrough", "--passthrough")
+		r.explainHandshake(q, found)
 	case NoResponse:
 		r.Message = fmt.Sprintf("No request for %s got a response that shows whether it is blocked.", q.URL)
 		r.Next = q.afterFailure(found)
+	}
+}
+
+func (r *Report) explainHandshake(q Question, found []Group) {
+	g := &found[0]
+	cause := "blocks only the gateway's handshake"
+	if slices.ContainsFunc(g.responses(), Response.needsHTTP2) {
+		cause = "speaks only HTTP/2"
+	}
+	r.Message = fmt.Sprintf("%s %s: through %s, it serves the URL without inspection, and not with it.", q.Host, cause, q.names(found))
+	mirrored := func(matches func(Response) bool) bool {
+		return slices.ContainsFunc(g.Exits, func(e Exit) bool { return matches(e.Mirrored) })
+	}
+	r.Next = q.setInSite(g, "Leave the handshake to the crawler", "spec.passthrough", "--passthrough")
+	switch {
+	case g.mirrors():
+		r.Message += " The mirror of its Site does not help."
+		r.Next = q.editSite(g, "Leave the handshake to the crawler", "spec.passthrough instead of spec.mirror")
+	case mirrored(func(m Response) bool { return m.Result == site.OK }):
+		r.Message += " With mirror, inspection works."
+		r.Next = q.setInSite(g, "Show the site the crawler's own handshake and HTTP/2", "spec.mirror", "--mirror")
+	case mirrored(func(m Response) bool { return m.Error == "invalid_parameter" }):
+		r.Message += " The gateway is too old for mirror, which might help."
+	case mirrored(Response.refused):
+		r.Message += " It refuses mirrored requests too."
 	}
 }
 
@@ -77,6 +101,9 @@ func (r *Report) explainTotalBlock(q Question) {
 		return
 	}
 	r.Message += " It refuses these networks or the request itself, so new addresses are unlikely to help."
+	if q.TLS && slices.ContainsFunc(r.Groups, func(g Group) bool { return !g.mirrors() }) {
+		r.Message += " If it serves your crawler through a tunnel, it checks the handshake, and inspection needs --mirror."
+	}
 	r.Next = step("Try your crawler's own client and headers. If that is blocked too, stop the crawl or add another network", "epx", "run", "--", "curl", "-i", q.URL)
 }
 

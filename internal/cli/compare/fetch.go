@@ -89,6 +89,9 @@ func (f *Fetcher) try(ctx context.Context, g *Group, e *Exit) {
 	if !f.ReadsSites && isSiteRule(e.Inspected.Rule) && e.Uninspected.Status == e.Inspected.Status {
 		e.Uninspected = Response{Result: Unknown, Status: e.Uninspected.Status}
 	}
+	if e.refusesInspection() && f.URL.Scheme == "https" && !g.mirrors() {
+		e.Mirrored = f.get(ctx, g, f.URL, pin, client.Inspect, client.Mirror)
+	}
 	control, err := url.Parse(f.URL.Scheme + "://" + f.URL.Host + g.controlPath())
 	switch {
 	case err != nil || control.RequestURI() == f.URL.RequestURI():
@@ -146,7 +149,7 @@ func (f *Fetcher) get(ctx context.Context, g *Group, u *url.URL, words ...string
 	return r
 }
 
-// transport offers HTTP/2 like most clients, and unlike the gateway.
+// transport offers HTTP/2 like most clients, and unlike the gateway without mirror.
 func (f *Fetcher) transport(words []string) *http.Transport {
 	password, _ := f.User.Password()
 	name := f.User.Username() + "," + strings.Join(words, ",") + "," + waitParameter
