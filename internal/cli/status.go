@@ -73,7 +73,7 @@ budget that is at least 80% spent or cannot limit all that it should.
 
 Paced sites are listed with their stated rates, the learned rate per exit, and the
 requests that wait for their turn. Sites that limit, ban or fail are listed with
-what the gateway has concluded about them.`,
+what the gateway has concluded about them, and say if mirror may help.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			s, err := a.status(cmd.Context())

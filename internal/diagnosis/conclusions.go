@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
@@ -50,6 +51,9 @@ func (d describer) conclusion(f client.SiteFinding) string {
 	case gatewayapi.Errs:
 		return "fails for some URLs or at random" + sign
 	case gatewayapi.RejectsClient:
+		if f.Sign == site.OnlyHTTP2.Name {
+			return "speaks only HTTP/2, so inspected requests need " + mirror
+		}
 		return "challenges the crawler itself" + sign + ", so other exits do not help"
 	}
 	return "has the finding " + f.Conclusion + sign

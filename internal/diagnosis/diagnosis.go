@@ -29,7 +29,7 @@ func Describe(row *client.ActivityRow, shorten func(string) string) Site {
 	return Site{
 		Host:      row.Key,
 		Behaviour: join(append(d.conclusions(), d.deadHost(), d.blockedGroups(), d.bannedGroups(), d.banRate())...),
-		Effects:   join(d.bans(), d.blockedRequests(), d.cooldowns(), d.pace(), d.tier(), d.unserved(), d.waits()),
+		Effects:   join(d.bans(), d.blockedRequests(), d.cooldowns(), d.pace(), d.tier(), d.unserved(), d.waits(), d.handshake()),
 		Evidence:  Evidence(row),
 		Stalled:   d.standsStill() || d.longestWait() >= longWait,
 	}
@@ -66,8 +66,9 @@ func Evidence(row *client.ActivityRow) string {
 }
 
 // InTrouble reports whether a site has a finding, requests that wait for more than their turn, or a group that it has banned.
+// So is one that may refuse the gateway's handshake.
 func InTrouble(row *client.ActivityRow) bool {
-	return len(row.Findings)+len(row.Waiting)+len(row.BannedGroups) > 0
+	return len(row.Findings)+len(row.Waiting)+len(row.BannedGroups) > 0 || mayRefuseHandshake(row)
 }
 
 // InNamespace returns row without the findings and groups of other namespaces. An empty namespace selects all.

@@ -31,6 +31,14 @@ func TestDescribe_TellsTheCausesApart(t *testing.T) {
 			row{Bans: 6, Inspected: &inspected{OK: 300, BannedShare: 0.1, Rule: "rules[0]"}, Groups: groups{own}},
 			"bans an exit about every 50 pages (rules[0] of its Site); 6 bans",
 		},
+		{
+			row{Inspected: &inspected{Banned: 300, UnmirroredRefusals: 300}, Groups: groups{own}, BlockedGroups: blocked},
+			"blocks every address of the pool own, and no other group serves it; it may refuse the gateway's handshake, so try " + mirror,
+		},
+		{
+			row{Inspected: &inspected{OK: 1, Banned: 299, UnmirroredRefusals: 299}, Groups: groups{own}, BlockedGroups: blocked},
+			"blocks every address of the pool own, and no other group serves it",
+		},
 		{row{Bans: 1, Groups: groups{own}}, "1 ban"},
 		{
 			row{Inspected: &inspected{OK: 270, Banned: 30, BannedShare: 0.15, Rule: "status 403"}, Groups: groups{own}},

@@ -39,6 +39,20 @@ func (d describer) blockedGroups() string {
 	return "blocks " + names + d.rule()
 }
 
+const mirror = "mirror (epx run --mirror, or spec.mirror in a Site)"
+
+// mayRefuseHandshake reports whether a site serves no page, and refuses even unused exits when it sees the gateway's handshake.
+func mayRefuseHandshake(row *client.ActivityRow) bool {
+	return len(row.BlockedGroups) > 0 && row.Inspected != nil && row.Inspected.OK == 0 && row.Inspected.UnmirroredRefusals > 0
+}
+
+func (d describer) handshake() string {
+	if !mayRefuseHandshake(d.row) {
+		return ""
+	}
+	return "it may refuse the gateway's handshake, so try " + mirror
+}
+
 // bannedGroups leaves out those that are blocked too.
 func (d describer) bannedGroups() string {
 	banned := slices.DeleteFunc(slices.Clone(d.row.BannedGroups), d.blocks)

@@ -288,6 +288,8 @@ type Usage struct {
 	Controls     int64 `json:"controls,omitzero"`
 	Forbidden    int64 `json:"forbidden,omitzero"`
 	ServerErrors int64 `json:"serverErrors,omitzero"`
+	// UnmirroredRefusals counts the refused tries for which the site has seen the gateway's own TLS handshake.
+	UnmirroredRefusals int64 `json:"unmirroredRefusals,omitzero"`
 }
 
 // Tries counts the last try of each request and every try that a proxy is to blame for. Failures counts only the latter.

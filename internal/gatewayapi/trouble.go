@@ -45,7 +45,7 @@ const (
 	// Forbids means that it refuses some URLs through exits that work, and Errs that some URLs or random requests fail.
 	Forbids Conclusion = "forbids"
 	Errs    Conclusion = "errs"
-	// RejectsClient means that it challenges the crawler itself, so that no other exit helps.
+	// RejectsClient means that it challenges the crawler itself or rejects the gateway's HTTP/1.1, so that no other exit helps.
 	RejectsClient Conclusion = "rejects_client"
 )
 

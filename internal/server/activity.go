@@ -29,6 +29,7 @@ func (s *Server) countActivity(u *gatewayapi.Usage, group string, f usage.Figure
 		Recent: usage.Recent{
 			Figures: f, RateLimitedTries: u.RateLimitedTries, Rule: u.Rule,
 			Rejections: usage.RejectionsOf(u.Rejections), Controls: u.Controls, Forbidden: u.Forbidden, ServerErrors: u.ServerErrors,
+			UnmirroredRefusals: u.UnmirroredRefusals,
 		},
 	})
 }

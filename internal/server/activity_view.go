@@ -50,6 +50,8 @@ type inspectedView struct {
 	Forbidden        int64   `json:"forbidden,omitzero"`
 	ServerErrors     int64   `json:"serverErrors,omitzero"`
 	Controls         int64   `json:"controls,omitzero"`
+
+	UnmirroredRefusals int64 `json:"unmirroredRefusals,omitzero"`
 }
 
 type groupUseView struct {
@@ -90,6 +92,8 @@ func inspectedViewOf(recent *usage.Recent) *inspectedView {
 		Forbidden:        min(recent.Forbidden, r.Banned),
 		ServerErrors:     min(recent.ServerErrors, recent.Failures),
 		Controls:         recent.Controls,
+
+		UnmirroredRefusals: recent.UnmirroredRefusals,
 	}
 	if ended > 0 {
 		view.LatencyMillis = recent.LatencyMillis / int64(min(ended, math.MaxInt32))

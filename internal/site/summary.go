@@ -18,6 +18,8 @@ type Summary struct {
 	Grade         Grade
 	Static, Large bool
 	RetryAfter    time.Duration
+	// Unmirrored says that the site has seen the gateway's own TLS handshake. Summarize cannot know that.
+	Unmirrored bool
 }
 
 // Sign is the way in which a try has ended.
@@ -55,6 +57,9 @@ var (
 	Reset        = Sign{Outcome: Unreachable, Name: "reset"}
 	Timeout      = Sign{Outcome: Unreachable, Name: "timeout"}
 )
+
+// OnlyHTTP2 is the sign of a site that rejects the gateway's HTTP/1.1.
+var OnlyHTTP2 = Sign{Outcome: Unwelcome, Name: "only HTTP/2"}
 
 // Grade says how much a response that is not blocked shows. Each grade shows more than those before it.
 type Grade uint8

@@ -60,9 +60,9 @@ type Recent struct {
 	RateLimitedTries int64
 	// Rule names a rule that has found a response to be banned.
 	Rule string
-	// Rejections, Controls, Forbidden and ServerErrors are as in gatewayapi.Usage.
-	Rejections                        Rejections
-	Controls, Forbidden, ServerErrors int64
+	// Rejections and the counts after it are as in gatewayapi.Usage.
+	Rejections                                            Rejections
+	Controls, Forbidden, ServerErrors, UnmirroredRefusals int64
 }
 
 func (r *Recent) add(more *Recent) {
@@ -73,6 +73,7 @@ func (r *Recent) add(more *Recent) {
 	r.Controls = plus(r.Controls, more.Controls)
 	r.Forbidden = plus(r.Forbidden, more.Forbidden)
 	r.ServerErrors = plus(r.ServerErrors, more.ServerErrors)
+	r.UnmirroredRefusals = plus(r.UnmirroredRefusals, more.UnmirroredRefusals)
 }
 
 // cells is one table of a step. The zero value is empty.

@@ -93,6 +93,8 @@ type InspectedActivity struct {
 	Forbidden    int64 `json:"forbidden,omitempty"`
 	ServerErrors int64 `json:"serverErrors,omitempty"`
 	Controls     int64 `json:"controls,omitempty"`
+	// UnmirroredRefusals counts the refused tries for which the site has seen the gateway's own TLS handshake. See Mirror.
+	UnmirroredRefusals int64 `json:"unmirroredRefusals,omitempty"`
 }
 
 // Rejection counts the inspected tries and control requests that did not get a normal response, and had the same sign.

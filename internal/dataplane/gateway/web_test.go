@@ -40,6 +40,7 @@ type web struct {
 	*rig
 	secure, plain net.Listener
 	siteRoots     *x509.CertPool
+	certificate   func(*tls.ClientHelloInfo) (*tls.Certificate, error)
 	exits         sync.Map
 	connections   atomic.Int32
 
@@ -87,9 +88,10 @@ func newWeb(t *testing.T, respond func(http.ResponseWriter, visit)) *web {
 		return l
 	}
 	w.plain = start(nil)
-	w.secure = start(&tls.Config{GetCertificate: func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
+	w.certificate = func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 		return names.Certificate(strings.TrimPrefix(cmp.Or(hello.ServerName, "2001:4860::1"), "wrong."))
-	}})
+	}
+	w.secure = start(&tls.Config{GetCertificate: w.certificate})
 	return w
 }
 

@@ -24,6 +24,8 @@ var (
 	ErrTooLarge  = errors.New("the header is too large")
 	// ErrNoStatusLine is an ErrMalformed for data that does not even begin like a response.
 	ErrNoStatusLine = fmt.Errorf("%w", ErrMalformed)
+	// ErrHTTP2 is an ErrNoStatusLine for a frame with which an HTTP/2 server begins or ends a connection.
+	ErrHTTP2 = fmt.Errorf("%w", ErrNoStatusLine)
 )
 
 // Head is the head of an HTTP/1 message. It can be reused for the next message.
@@ -58,6 +60,9 @@ func (h *Head) ReadRequest(c *wire.Conn, limit int) error {
 func (h *Head) ReadResponse(c *wire.Conn, method string, limit int) error {
 	text, err := readHead(c, limit, plausibleResponse)
 	if errors.Is(err, ErrMalformed) {
+		if beginsHTTP2(c.Buffered()) {
+			return ErrHTTP2
+		}
 		return ErrNoStatusLine
 	}
 	if err != nil {
@@ -141,6 +146,12 @@ func plausibleResponse(data []byte) bool {
 	const prefix = "HTTP/"
 	n := min(len(data), len(prefix))
 	return strings.EqualFold(prefix[:n], string(data[:n]))
+}
+
+// beginsHTTP2 reports whether data begins with the header of a short SETTINGS or GOAWAY frame (RFC 9113, section 4.1).
+func beginsHTTP2(data []byte) bool {
+	const settings, goAway = 4, 7
+	return len(data) >= 9 && data[0] == 0 && (data[3] == settings || data[3] == goAway) && string(data[5:9]) == "\x00\x00\x00\x00"
 }
 
 func cutLine(text string) (line, rest string) {

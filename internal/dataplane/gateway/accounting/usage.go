@@ -124,6 +124,9 @@ func (u *Usage) addTryLocked(row *gatewayapi.Usage, s site.Summary, responded bo
 		}
 		row.Rejections[s.Name]++
 	}
+	if s.Outcome == site.Refused && s.Unmirrored {
+		row.UnmirroredRefusals++
+	}
 	if !responded {
 		return
 	}

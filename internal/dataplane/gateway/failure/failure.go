@@ -72,10 +72,11 @@ var (
 	SiteUnreachable = of(http.StatusBadGateway, "destination_unavailable", "the upstream proxy cannot reach the destination")
 	SiteUntrusted   = of(http.StatusBadGateway, "tls_certificate_error", "the site's certificate is expired, is for another name or has an unknown issuer, so no request was sent; "+
 		"to accept it, set insecureSkipVerify in a Site (epx create site HOST --insecure-skip-verify), or add its CA with the gateway's --site-ca-file or epx create vendor --ca-file")
-	SiteHandshake = of(http.StatusBadGateway, "tls_protocol_error", "the TLS handshake with the site failed; a Site with passthrough leaves the handshake to the client")
-	SiteSilent    = of(http.StatusGatewayTimeout, "http_response_timeout", "the site did not respond in time")
-	SiteReset     = of(http.StatusBadGateway, "connection_terminated", "the site or the proxy closed the connection without a response")
-	SiteTimeout   = of(http.StatusGatewayTimeout, "connection_timeout", "the upstream proxy timed out reaching the destination")
+	SiteHandshake  = of(http.StatusBadGateway, "tls_protocol_error", "the TLS handshake with the site failed; mirror copies the client's handshake, and a Site with passthrough leaves it to the client")
+	SiteNeedsHTTP2 = of(http.StatusBadGateway, "http2_required", "the site speaks only HTTP/2, which needs a client that offers it, and mirror in the user name or in a Site (epx create site HOST --mirror)")
+	SiteSilent     = of(http.StatusGatewayTimeout, "http_response_timeout", "the site did not respond in time")
+	SiteReset      = of(http.StatusBadGateway, "connection_terminated", "the site or the proxy closed the connection without a response")
+	SiteTimeout    = of(http.StatusGatewayTimeout, "connection_timeout", "the upstream proxy timed out reaching the destination")
 )
 
 // OfVendor passes on what a vendor has said.

@@ -32,6 +32,8 @@ func diagnose(t *failedTry, inspected bool) (*message.Failure, exits.Blame) {
 		return failure.OfVendor(f.Vendor), vendorBlame[f.Vendor.Meaning]
 	case transport.Untrusted:
 		return failure.SiteUntrusted, exits.BlameSite
+	case transport.NeedsHTTP2:
+		return failure.SiteNeedsHTTP2, exits.BlameSite
 	case transport.HandshakeTimedOut:
 		return failure.SiteSilent, exits.BlameUnclear
 	case transport.HandshakeFailed:

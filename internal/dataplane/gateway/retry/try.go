@@ -153,6 +153,7 @@ func (r *run) explain(refusal *exits.Refusal) *message.Failure {
 func (r *run) inspect(ctx context.Context, attempt *transport.Attempt) Outcome {
 	t, resp := r.current, r.response
 	summary := control.Summarize(t, attempt, r.req.Request, resp, r.o.Clock.Now())
+	summary.Unmirrored = attempt.Unmirrored()
 	r.req.Responses++
 	r.req.Classification = summary.Classification
 	resp.Fields = slices.DeleteFunc(resp.Fields, isOwnField)
@@ -170,6 +171,9 @@ func (r *run) inspect(ctx context.Context, attempt *transport.Attempt) Outcome {
 	r.o.Usage.AddTry(t.UsageKey(), summary, summary.Outcome != site.Unreachable)
 	switch summary.Outcome {
 	case site.Normal:
+		if resp.Status == http.StatusHTTPVersionNotSupported && summary.Unmirrored {
+			t.Unwelcome(site.OnlyHTTP2)
+		}
 		for _, check := range t.Normal(summary) {
 			r.o.Controls.Start(check, r.req.Request)
 		}
@@ -214,6 +218,9 @@ func (r *run) failed(ctx context.Context, kind Kind, fault *transport.Fault) Out
 	}
 	if outcome.Sign != (site.Sign{}) && r.state.Binding != Pinned {
 		r.o.Usage.AddTry(r.current.UsageKey(), site.Summary{Sign: outcome.Sign}, false)
+	}
+	if fault.Cause == transport.NeedsHTTP2 && fault.Unmirrored && r.state.Binding != Pinned {
+		r.current.Unwelcome(site.OnlyHTTP2)
 	}
 	return outcome
 }

@@ -1,7 +1,9 @@
 package transport
 
 import (
+	"crypto/tls"
 	"errors"
+	"net"
 	"net/http"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http1"
@@ -22,6 +24,8 @@ type Fault struct {
 	Reused bool
 	// SOCKS says that the proxy speaks SOCKS5, so that whatever comes through the connection is from the site.
 	SOCKS bool
+	// Unmirrored is as in Attempt.
+	Unmirrored bool
 	// Status is set for TunnelRefused, and Vendor for Explained.
 	Status int
 	Vendor *proxyspec.VendorError
@@ -48,6 +52,8 @@ const (
 	Untrusted
 	HandshakeFailed
 	HandshakeTimedOut
+	// NeedsHTTP2 is for a site that speaks only HTTP/2, and was not offered that.
+	NeedsHTTP2
 	// BadRequestBody is the client's fault.
 	BadRequestBody
 )
@@ -69,8 +75,22 @@ const (
 // Broken explains why the body of the response to a has broken off.
 func (a *Attempt) Broken(err error) *Fault { return a.fault(err) }
 
+// Unmirrored reports whether the site gets the gateway's own TLS handshake, in place of the client's.
+func (a *Attempt) Unmirrored() bool { return a.key.inside == message.TLSTunnel && a.mirror == nil }
+
+// lacksHTTP2 reports whether err shows that the site wants HTTP/2, which a has not offered.
+func (a *Attempt) lacksHTTP2(err error) bool {
+	const noApplicationProtocol tls.AlertError = 120
+	if a.key.inside != message.TLSTunnel || a.mayMultiplex() || a.reused {
+		return false
+	}
+	// crypto/tls does not export the type of an alert that it has received.
+	alert, isAlert := errors.AsType[*net.OpError](err)
+	return errors.Is(err, http1.ErrHTTP2) || isAlert && alert.Op == "remote error" && alert.Err.Error() == noApplicationProtocol.Error()
+}
+
 func (a *Attempt) fault(err error) *Fault {
-	f := &Fault{Progress: a.progress, Reused: a.reused, SOCKS: a.Proxy.Scheme == proxyspec.SOCKS5}
+	f := &Fault{Progress: a.progress, Reused: a.reused, SOCKS: a.Proxy.Scheme == proxyspec.SOCKS5, Unmirrored: a.Unmirrored()}
 	refused, isRefused := errors.AsType[*upstream.RefusedError](err)
 	_, handshake := errors.AsType[*handshakeError](err)
 	_, untrusted := errors.AsType[*sitecert.Error](err)
@@ -80,6 +100,8 @@ func (a *Attempt) fault(err error) *Fault {
 		f.Cause = BadRequestBody
 	case f.Vendor != nil:
 		f.Cause = Explained
+	case a.lacksHTTP2(err):
+		f.Cause = NeedsHTTP2
 	case handshake && untrusted:
 		f.Cause = Untrusted
 	case handshake && wire.IsTimeout(err):
