@@ -3,6 +3,7 @@ package walk
 import (
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -25,7 +26,8 @@ func TestInspectionGuide_EveryClientGetsEveryPage(t *testing.T) {
 		heading   string
 		leastBans int
 	}{
-		{"curl", shop}, {"requests", shop}, {"httpx", shop}, {"aiohttp", shop}, {"Scrapy", shop}, {"Node", shop}, {"Go", shop}, {"Playwright", shop},
+		{"curl", shop}, {"requests", shop}, {"httpx", shop}, {"aiohttp", shop}, {"curl_cffi", shop},
+		{"Scrapy", shop}, {"Node", shop}, {"Go", shop}, {"Playwright", shop},
 		{"Describe a site's blocks", catalog}, {"Be polite to a site", 0},
 	} {
 		steps := sections[example.heading]
@@ -37,6 +39,9 @@ func TestInspectionGuide_EveryClientGetsEveryPage(t *testing.T) {
 			for i := range steps {
 				steps[i].limit = 10 * time.Minute // a browser needs minutes for 1,000 pages on a small machine
 			}
+			if example.heading == "curl_cffi" {
+				steps = slices.Insert(steps, 0, useCurlCffi(t, root))
+			}
 			check := step{command: fmt.Sprintf(usageOfTheCrawl, example.leastBans), want: []string{`[["127.0.81.200","enough bans"]]`}}
 			t.Cleanup(func() { destroyLeftovers(t, root, clients.dir) })
 			follow(t, root, env, inspectionGuide, slices.Concat([]step{{command: clients.use}}, sections["Start the demo"], steps, []step{check}, sections["Clean up"]))
@@ -46,6 +51,25 @@ func TestInspectionGuide_EveryClientGetsEveryPage(t *testing.T) {
 	if len(sections) != 2 {
 		t.Errorf("%s has %d examples that are not run", inspectionGuide, len(sections)-2)
 	}
+}
+
+// useCurlCffi returns a step that makes python3 one with curl_cffi, which Debian lacks.
+func useCurlCffi(t *testing.T, root string) step {
+	t.Helper()
+	install := exec.CommandContext(t.Context(), filepath.Join(root, "hack/python-env"), "curl_cffi")
+	install.Stderr = os.Stderr
+	prefix, err := install.Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(prefix) == 0 {
+		t.Skip("curl_cffi cannot be installed without micromamba")
+	}
+	dir := t.TempDir()
+	if err := os.Symlink(filepath.Join(strings.TrimSpace(string(prefix)), "bin/python3"), filepath.Join(dir, "python3")); err != nil {
+		t.Fatal(err)
+	}
+	return step{command: fmt.Sprintf("export PATH='%s':$PATH", dir)}
 }
 
 // usageOfTheCrawl lists every target for which a client has asked the gateway, and whether it has had a number of bans.
