@@ -95,6 +95,19 @@ func (r *Request) IsWhole() bool {
 	return r.Body == nil || buffered
 }
 
+// BindsConnection reports whether r uses an authentication scheme whose outcome belongs to the connection. Reusing that for another
+// client would hand over an identity.
+func (r *Request) BindsConnection() bool {
+	for i := range r.Fields {
+		if f := &r.Fields[i]; f.Is("Authorization") {
+			if scheme, _, _ := strings.Cut(f.Value, " "); strings.EqualFold(scheme, "NTLM") || strings.EqualFold(scheme, "Negotiate") {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // IsThirdParty reports whether a browser has sent r for a page of another site, as it does for an image, a script or a frame.
 func (r *Request) IsThirdParty() bool {
 	if from := r.Find("Sec-Fetch-Site"); from == nil || from.Value != "cross-site" {

@@ -115,9 +115,21 @@ func (s *stream) requestBody() message.Body {
 	return whole
 }
 
-// refuse responds with f. HTTP/2 has no reason phrase, so its code is only in Proxy-Status.
+// refuse ends the request with f.
 func (s *stream) refuse(f *message.Failure) {
 	s.rec.answer(s.cfg, f.Status, f)
+	switch f {
+	case message.Unprocessed:
+		s.exchange.Refuse()
+	case message.NeedsHTTP1:
+		s.exchange.RequireHTTP1()
+	default:
+		s.respond(f)
+	}
+}
+
+// respond sends f as a response. HTTP/2 has no reason phrase, so its code is only in Proxy-Status.
+func (s *stream) respond(f *message.Failure) {
 	head := &message.Head{Status: f.Status, Fields: []message.Field{
 		{Name: "proxy-status", Value: s.cfg.Name + "; error=" + f.Code},
 		{Name: "content-type", Value: "text/plain; charset=utf-8"},

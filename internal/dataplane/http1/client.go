@@ -5,8 +5,6 @@ import (
 	"errors"
 	"net/http"
 	"os"
-	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -227,14 +225,7 @@ func (c *call) accept(informed bool) {
 		c.response.Tunnel = c.hop.Conn
 		return
 	}
-	c.reusable = c.hop.Keeper != nil && !c.head.Close && !slices.ContainsFunc(c.request.Fields, bindsConnection)
-}
-
-// bindsConnection recognises authentication schemes whose outcome belongs to the connection. Reusing that for another client would hand
-// over an identity.
-func bindsConnection(f message.Field) bool {
-	scheme, _, _ := strings.Cut(f.Value, " ")
-	return f.Is("Authorization") && (strings.EqualFold(scheme, "NTLM") || strings.EqualFold(scheme, "Negotiate"))
+	c.reusable = c.hop.Keeper != nil && !c.head.Close && !c.request.BindsConnection()
 }
 
 // Stream implements message.Body.

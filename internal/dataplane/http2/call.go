@@ -1,9 +1,9 @@
 package http2
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"net"
 	"net/http"
 	"os"
@@ -63,9 +63,9 @@ func (x *Call) RoundTrip(ctx context.Context, req *message.Request, hop Hop) (*m
 	x.hop = hop
 	x.body = body{stream: &x.own, meter: hop.Meter}
 	req.Client.Touch()
-	received, err := x.begin()
+	received, err := x.begin(ctx)
 	if err != nil {
-		hop.Done(false)
+		hop.Done(true)
 		return nil, &message.RoundTripError{Err: err, Progress: message.NotSent}
 	}
 	x.unwatch = context.AfterFunc(ctx, func() { x.reset(context.Canceled) })
@@ -89,18 +89,19 @@ func (x *Call) RoundTrip(ctx context.Context, req *message.Request, hop Hop) (*m
 }
 
 // begin writes the head, and returns how many frames the connection had received by then.
-func (x *Call) begin() (received uint64, _ error) {
+func (x *Call) begin(ctx context.Context) (received uint64, _ error) {
 	c, req, s := x.client, x.request, &x.own
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.reserved--
-	if s.err != nil {
-		return 0, s.err
+	if err := cmp.Or(s.err, ctx.Err()); err != nil {
+		return 0, err
 	}
-	if !c.usable() || c.out.size() > maxPending {
-		return 0, fmt.Errorf("%w: the connection is closing", ErrRefused)
+	if !c.usable() || int64(len(c.streams)) >= c.peer.streamsAtOnce || c.out.size() > maxPending/2 { // this has changed since Reserve
+		return 0, c.refused
 	}
 	c.open(s, c.next)
+	c.consumed.Broadcast() // the reader must not wait for another stream's consumer any more
 	c.next += 2
 	s.headOnly = req.Method == http.MethodHead
 	c.out.encodeRequest(req)

@@ -27,12 +27,15 @@ type Client struct {
 	// next is the ID of the next stream, and reserved counts the requests that are about to open one.
 	next     uint32
 	reserved int
+	// used says that a request has been reserved. refused is the error of those that can no longer be sent.
+	used    bool
+	refused error
 }
 
 // NewClient opens a connection on a socket on which HTTP/2 has been negotiated. It does not block. The connection closes
 // the socket.
 func NewClient(socket *wire.Conn, o ClientOptions) *Client {
-	c := &Client{unclaimed: o.Unclaimed, next: o.Mirror.FirstStream}
+	c := &Client{unclaimed: o.Unclaimed, next: o.Mirror.FirstStream, refused: ErrRefused}
 	c.init(socket, c, maxResponseHeaderBytes)
 	c.backlog = o.Backlog
 	c.principal = o.Principal
@@ -44,18 +47,23 @@ func NewClient(socket *wire.Conn, o ClientOptions) *Client {
 func (c *Client) run() {
 	defer c.unclaimed()
 	defer c.Cut()
-	defer func() { _ = recover() }() // a fault that one site's bytes trigger must fail its requests, and not end the process
-	_ = c.read()                     // the streams have the error
+	defer func() {
+		if recover() != nil { // a fault that one site's bytes trigger must fail its requests, and not end the process
+			_ = c.take(nil, errPanic)
+		}
+	}()
+	_ = c.read() // the streams have the error
 	c.awaitWriter()
 }
 
-// Reserve returns nil unless the connection takes another request. Call.RoundTrip must then be called once.
+// Reserve returns nil unless the connection takes another request, as a new one always does. Call.RoundTrip must then be called once.
 func (c *Client) Reserve() *Call {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.usable() || int64(len(c.streams)+c.reserved) >= c.peer.streamsAtOnce || c.isCongested() {
+	if c.used && (!c.usable() || int64(len(c.streams)+c.reserved) >= c.peer.streamsAtOnce || c.isCongested()) {
 		return nil
 	}
+	c.used = true
 	c.reserved++
 	return &Call{client: c}
 }
@@ -84,11 +92,16 @@ func (c *Client) observe(f framing.Frame) error {
 		if f.PromiseID == 0 || f.PromiseID%2 == 1 {
 			return protocolError("a pushed stream has an odd ID")
 		}
-		c.discardable += c.streamWindow
+		parent := c.streams[f.StreamID]
+		if parent == nil || parent.pushes == maxPushes {
+			return c.spend(resetCost)
+		}
+		parent.pushes++
 	case *framing.GoAwayFrame:
+		c.refused = refusal(f.ErrCode)
 		for id, s := range c.streams {
-			if id > f.LastStreamID && !s.in.begun && s.interims == 0 {
-				s.failLocked(ErrRefused)
+			if id > f.LastStreamID && !s.isAnswered() {
+				s.failLocked(c.refused)
 			}
 		}
 		c.drainLocked()
@@ -98,8 +111,7 @@ func (c *Client) observe(f framing.Frame) error {
 
 func (c *Client) takeStray(f *framing.DataFrame) error {
 	c.unclaimed()
-	c.discardable -= int64(f.Length)
-	if c.discardable < 0 {
+	if !c.dropData(f) {
 		return violation{framing.ErrCodeFlowControl, "DATA on a stream that is closed"}
 	}
 	if f.Length == 0 {
@@ -113,7 +125,8 @@ func (c *Client) takeHeaders(s *Stream, b *headerBlock) error {
 	case c.isIdle(b.id):
 		return protocolError("HEADERS on a stream that is not open")
 	case s == nil:
-		return c.spend(resetCost)
+		c.unclaimed()
+		return c.dropBlock()
 	}
 	head, valid := responseOf(b)
 	s.changed.Broadcast()
@@ -122,12 +135,12 @@ func (c *Client) takeHeaders(s *Stream, b *headerBlock) error {
 		s.interim = append(s.interim, head)
 		return nil
 	}
-	if b.last || s.headOnly || head.Status == http.StatusNoContent || head.Status == http.StatusNotModified {
-		valid = valid && (head.Length <= 0 || s.headOnly || head.Status == http.StatusNoContent || head.Status == http.StatusNotModified)
-		head.Length = 0
-	}
-	if !valid || head.Interim() {
+	bodiless := s.headOnly || head.Status == http.StatusNoContent || head.Status == http.StatusNotModified
+	if !valid || head.Interim() || b.last && head.Length > 0 && !bodiless {
 		return c.reject(s.id, framing.ErrCodeProtocol)
+	}
+	if b.last || bodiless {
+		head.Length = 0
 	}
 	c.overhead.credit(contentCredit)
 	s.head = head

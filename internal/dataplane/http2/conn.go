@@ -18,12 +18,15 @@ const Protocol = "h2"
 
 // The errors of a stream. Any other is that of the socket.
 var (
-	// ErrProtocol says that the peer has broken the protocol or one of its limits.
+	// ErrProtocol says that the peer has broken the protocol or one of its limits. With ErrRefused, it says that of us.
 	ErrProtocol = errors.New("the peer has broken the HTTP/2 protocol")
 	// ErrRefused says that the site has not processed the request, which may be sent again whatever its method is.
 	ErrRefused = errors.New("the site has refused the stream")
+	// ErrNeedsHTTP1 is an ErrRefused of a site that wants the request over HTTP/1.1.
+	ErrNeedsHTTP1 = fmt.Errorf("%w, and requires HTTP/1.1", ErrRefused)
 
 	errReset   = errors.New("the stream was reset")
+	errPanic   = errors.New("the reader of the connection has panicked")
 	errStalled = errors.New("the stream was reset because its client does not read")
 )
 
@@ -64,9 +67,11 @@ type Conn struct {
 	// err is set once the connection has ended. draining says that it ends with its last stream.
 	err      error
 	draining bool
-	streams  map[uint32]*Stream
-	out      output
-	peer     peerSettings
+	// patient says that draining also waits for the last frames to be written, however long that takes.
+	patient bool
+	streams map[uint32]*Stream
+	out     output
+	peer    peerSettings
 	// sendWindow is how much the peer accepts, and window how much we do. streamWindow is the first window of each stream.
 	sendWindow   int64
 	window       receiveWindow
@@ -75,8 +80,9 @@ type Conn struct {
 	// lastAccepted is the last stream that a client has opened, and recentResets has the last that we have reset.
 	lastAccepted uint32
 	recentResets []uint32
-	// discardable is what the peer may still send on such streams.
-	discardable int64
+	// discardable is the content that the peer may still send on such streams, and discardableBlocks counts their heads and trailers.
+	discardable       int64
+	discardableBlocks int
 	// received counts the frames.
 	received uint64
 	// consumed wakes the reader while it waits for the consumer of a stream.
@@ -137,7 +143,7 @@ func (c *Conn) endLocked(err error) {
 // drainLocked lets the open streams finish, and then ends the connection.
 func (c *Conn) drainLocked() {
 	c.draining = true
-	if len(c.streams) == 0 {
+	if len(c.streams) == 0 && (!c.patient || !c.out.writing) {
 		c.endLocked(net.ErrClosed)
 	}
 }

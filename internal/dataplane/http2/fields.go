@@ -2,6 +2,7 @@ package http2
 
 import (
 	"net/http"
+	"net/textproto"
 	"strconv"
 	"strings"
 
@@ -95,7 +96,7 @@ func (b *headerBlock) split() (pseudo, regular []hpack.HeaderField) {
 
 // fieldOf reports false for a field that could mean something else in HTTP/1.1, or that HTTP/2 does not allow.
 func fieldOf(h hpack.HeaderField) (_ message.Field, valid bool) {
-	f := message.Field{Name: h.Name, Value: h.Value}
+	f := message.Field{Name: h.Name, Value: textproto.TrimString(h.Value)}
 	switch h.Name {
 	case "connection", "proxy-connection", "keep-alive", "transfer-encoding", "upgrade":
 		return f, false

@@ -14,6 +14,10 @@ const (
 	maxSize = 1 << 20
 	// maxStreams bounds the open streams of a connection.
 	maxStreams = 128
+	// maxFirstStream bounds the ID of the first request to a site, so that a client cannot leave a connection without IDs.
+	maxFirstStream = 1023
+	// maxPushes is how many resources a site may push with one response before they count as overhead.
+	maxPushes = 100
 	// maxResponseHeaderBytes is as for HTTP/1.1, and maxInterim bounds the 1xx responses to one request.
 	maxResponseHeaderBytes, maxInterim = 256 << 10, 16
 
@@ -23,9 +27,9 @@ const (
 	closeTime = time.Second
 
 	// freeBacklog is how much a stream may hold that its consumer has not read. It holds more, up to maxBacklog, only so that its neighbours
-	// can go on. At that limit it is reset, unless it is read within stallTime.
-	freeBacklog, maxBacklog = 128 << 10, 8 << 20
-	stallTime               = time.Second
+	// can go on. At that limit it is reset, unless it is read within stallTime. The windows of browsers and most libraries stay below it.
+	freeBacklog, maxBacklog = 128 << 10, 16 << 20
+	stallTime               = 5 * time.Second
 	// maxTotalBacklog bounds what all streams hold beyond freeBacklog.
 	maxTotalBacklog = 128 << 20
 )
@@ -34,14 +38,18 @@ const (
 type overhead struct {
 	spent    int
 	refilled time.Time
+	// updates counts the WINDOW_UPDATE frames that are free, because they follow content. They can come long after it.
+	updates int
 }
 
 const (
 	maxOverhead, overheadPerSecond = 4000, 100
 	// resetCost is higher than that of other frames, because the stream has started a request. A browser that leaves a page resets all.
 	resetCost = 10
-	// contentCredit allows for the WINDOW_UPDATE, PRIORITY and PING frames that follow a frame with content.
+	// contentCredit allows for the other frames that follow a frame with content.
 	contentCredit = 4
+	// bytesPerUnit is how much of a large frame costs as much as a small one, and how much content may be followed by one WINDOW_UPDATE.
+	bytesPerUnit = 256
 )
 
 // spend reports whether the budget allows cost.

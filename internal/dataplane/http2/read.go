@@ -77,6 +77,8 @@ func explain(err error) error {
 func (c *Conn) fail(err error) {
 	if v, is := errors.AsType[violation](err); is {
 		_ = c.out.frames.WriteGoAway(c.lastAccepted, v.code, []byte(v.what))
+	} else if wire.IsTimeout(err) { // an idle connection is closed, and a request that crosses this may be sent again
+		_ = c.out.frames.WriteGoAway(c.lastAccepted, framing.ErrCodeNo, nil)
 	}
 	c.endLocked(err)
 }
@@ -86,7 +88,7 @@ func (c *Conn) reject(id uint32, code framing.ErrCode) error {
 	if s := c.streams[id]; s != nil {
 		s.resetLocked(code, ErrProtocol)
 	} else {
-		c.writeReset(id, code)
+		c.writeReset(id, code, c.streamWindow)
 	}
 	return c.spend(resetCost)
 }
@@ -96,6 +98,24 @@ func (c *Conn) spend(cost int) error {
 		return errFlood
 	}
 	return nil
+}
+
+// dropBlock takes a block of fields for a stream that is closed.
+func (c *Conn) dropBlock() error {
+	if c.discardableBlocks == 0 {
+		return c.spend(resetCost)
+	}
+	c.discardableBlocks--
+	return nil
+}
+
+// dropData takes DATA for a stream that is closed, and reports whether the peer may have sent it before it knew.
+func (c *Conn) dropData(f *framing.DataFrame) bool {
+	if int64(f.Length) > c.discardable {
+		return false
+	}
+	c.discardable -= int64(f.Length)
+	return true
 }
 
 func (c *Conn) dispatch(f framing.Frame) error {
@@ -118,15 +138,15 @@ func (c *Conn) dispatch(f framing.Frame) error {
 		return c.takeFragment(f.HeaderBlockFragment(), f.HeadersEnded())
 	case *framing.RSTStreamFrame:
 		return c.takeReset(f)
+	case *framing.WindowUpdateFrame:
+		return c.takeWindowUpdate(f)
 	}
-	if err := c.spend(1); err != nil {
+	if err := c.spend(1 + int(f.Header().Length)/bytesPerUnit); err != nil {
 		return err
 	}
 	switch f := f.(type) {
 	case *framing.SettingsFrame:
 		return c.takeSettings(f)
-	case *framing.WindowUpdateFrame:
-		return c.takeWindowUpdate(f)
 	case *framing.PingFrame:
 		if !f.IsAck() {
 			return c.out.frames.WritePing(true, f.Data)
@@ -148,7 +168,8 @@ func (c *Conn) takeFragment(fragment []byte, complete bool) error {
 	s := c.streams[block.id]
 	switch {
 	case block.promised: // clients that allow pushes would ask for the resource themselves
-		return c.reject(block.id, framing.ErrCodeCancel)
+		c.writeReset(block.id, framing.ErrCodeCancel, c.streamWindow)
+		return nil
 	case s == nil || !s.in.begun:
 		return c.role.takeHeaders(s, block)
 	case s.in.ended:
@@ -198,12 +219,31 @@ func (c *Conn) takeReset(f *framing.RSTStreamFrame) error {
 	if c.role.isIdle(f.StreamID) {
 		return protocolError("RST_STREAM on a stream that is not open")
 	}
-	if s := c.streams[f.StreamID]; s != nil && f.ErrCode == framing.ErrCodeRefusedStream && !s.in.begun && len(s.interim) == 0 {
-		s.failLocked(ErrRefused)
-	} else if s != nil {
+	s := c.streams[f.StreamID]
+	if s == nil {
+		return c.spend(1)
+	}
+	if refused := f.ErrCode == framing.ErrCodeRefusedStream || f.ErrCode == framing.ErrCodeHTTP11Required; refused && !s.isAnswered() {
+		s.failLocked(refusal(f.ErrCode))
+	} else {
 		s.failLocked(errReset)
 	}
+	if s.headSent {
+		return c.spend(1)
+	}
 	return c.spend(resetCost)
+}
+
+// refusal returns the error of a request that the site has not processed.
+func refusal(code framing.ErrCode) error {
+	switch code {
+	case framing.ErrCodeHTTP11Required:
+		return ErrNeedsHTTP1
+	case framing.ErrCodeProtocol, framing.ErrCodeFlowControl, framing.ErrCodeFrameSize, framing.ErrCodeCompression:
+		return errors.Join(ErrRefused, ErrProtocol)
+	default:
+		return ErrRefused
+	}
 }
 
 func (c *Conn) takeSettings(f *framing.SettingsFrame) error {
@@ -250,6 +290,11 @@ func (c *Conn) takeSetting(setting framing.Setting) error {
 }
 
 func (c *Conn) takeWindowUpdate(f *framing.WindowUpdateFrame) error {
+	if c.overhead.updates > 0 {
+		c.overhead.updates--
+	} else if err := c.spend(1); err != nil {
+		return err
+	}
 	s := c.streams[f.StreamID]
 	switch {
 	case f.StreamID == 0:

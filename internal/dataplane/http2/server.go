@@ -67,6 +67,7 @@ func (s *Server) Drain() {
 	if s.err == nil && !s.draining {
 		_ = s.out.frames.WriteGoAway(s.lastAccepted, framing.ErrCodeNo, nil)
 		s.flushLocked()
+		s.patient = true
 		s.drainLocked()
 	}
 }
@@ -84,16 +85,19 @@ func (s *Server) observe(f framing.Frame) error {
 }
 
 func (s *Server) takeStray(f *framing.DataFrame) error {
-	if slices.Contains(s.recentResets, f.StreamID) { // the client did not know yet
-		return s.spend(1)
+	switch {
+	case !slices.Contains(s.recentResets, f.StreamID):
+		return s.reject(f.StreamID, framing.ErrCodeStreamClosed)
+	case f.Length > 0 && s.dropData(f):
+		return nil
 	}
-	return s.reject(f.StreamID, framing.ErrCodeStreamClosed)
+	return s.spend(1 + int(f.Length)/bytesPerUnit)
 }
 
 func (s *Server) takeHeaders(_ *Stream, b *headerBlock) error {
 	switch {
-	case slices.Contains(s.recentResets, b.id):
-		return s.spend(resetCost)
+	case b.id <= s.lastAccepted && slices.Contains(s.recentResets, b.id):
+		return s.dropBlock()
 	case b.id%2 == 0:
 		return protocolError("a client's stream has an even ID")
 	case b.id <= s.lastAccepted:
@@ -101,8 +105,8 @@ func (s *Server) takeHeaders(_ *Stream, b *headerBlock) error {
 	case s.lastAccepted == 0:
 		m := s.o.Mirror
 		m.Opening = s.recorder.opening.Bytes()
-		m.FirstStream = b.id
-		m.ID += string(binary.BigEndian.AppendUint32(slices.Clone(m.Opening), b.id))
+		m.FirstStream = min(b.id, maxFirstStream)
+		m.ID += string(binary.BigEndian.AppendUint32(slices.Clone(m.Opening), m.FirstStream))
 	}
 	s.lastAccepted = b.id
 	if s.draining || len(s.streams) >= maxStreams || s.handlers >= 2*maxStreams {
@@ -200,8 +204,16 @@ func (x *Exchange) Respond(h *message.Head, meter wire.Meter) message.Sink {
 func (x *Exchange) Cancel() { x.stream.cancel() }
 
 // Reset ends the request without a complete response. It does not block.
-func (x *Exchange) Reset() {
+func (x *Exchange) Reset() { x.reset(framing.ErrCodeInternal) }
+
+// Refuse ends the request as a site does that has not processed it, so that the client may send it again. It does not block.
+func (x *Exchange) Refuse() { x.reset(framing.ErrCodeRefusedStream) }
+
+// RequireHTTP1 is Refuse for a request that must be sent over HTTP/1.1.
+func (x *Exchange) RequireHTTP1() { x.reset(framing.ErrCodeHTTP11Required) }
+
+func (x *Exchange) reset(code framing.ErrCode) {
 	x.stream.conn.mu.Lock()
 	defer x.stream.conn.mu.Unlock()
-	x.stream.resetLocked(framing.ErrCodeInternal, errReset)
+	x.stream.resetLocked(code, errReset)
 }

@@ -79,6 +79,7 @@ func (w *sink) send(content []byte) error {
 		}
 		s.sendWindow -= int64(n)
 		c.sendWindow -= int64(n)
+		c.overhead.updates += n / bytesPerUnit
 		last := endsWithContent && n == len(content)
 		c.out.writeData(s.id, content[:n], last)
 		content = content[n:]
@@ -114,6 +115,7 @@ func (s *Stream) awaitRoom(want int) (int, error) {
 
 // wrote follows a frame of s with content. The mutex is held.
 func (s *Stream) wrote(last bool) {
+	s.headSent = true
 	s.conn.overhead.credit(contentCredit)
 	s.conn.flushLocked()
 	if last {

@@ -21,10 +21,11 @@ type Stream struct {
 	err    error
 	cancel context.CancelFunc
 
-	// head is the peer's. interim has the 1xx responses that have not been taken, and interims counts all.
+	// head is the peer's. interim has the 1xx responses that have not been taken, and interims counts all. pushes counts the promises.
 	head     message.Head
 	interim  []message.Head
 	interims int
+	pushes   int
 	// headOnly says that the request is a HEAD.
 	headOnly bool
 	in       inbox
@@ -33,8 +34,8 @@ type Stream struct {
 	charged int
 
 	sendWindow int64
-	// blocked says that the stream is in output.blocked, and sent that we have ended our half.
-	blocked, sent bool
+	// blocked says that the stream is in output.blocked, headSent that we have begun our half, and sent that we have ended it.
+	blocked, headSent, sent bool
 }
 
 func (c *Conn) open(s *Stream, id uint32) {
@@ -68,6 +69,9 @@ func (s *Stream) endSending() {
 	}
 }
 
+// isAnswered reports whether the peer has sent a head.
+func (s *Stream) isAnswered() bool { return s.in.begun || s.interims > 0 }
+
 func (s *Stream) isOpen() bool { return s.conn.streams[s.id] == s }
 
 func (s *Stream) closeLocked() {
@@ -92,15 +96,17 @@ func (s *Stream) failLocked(err error) {
 // resetLocked tells the peer that the stream has ended, unless it is closed already.
 func (s *Stream) resetLocked(code framing.ErrCode, why error) {
 	if s.isOpen() {
-		s.conn.writeReset(s.id, code)
-		s.conn.discardable += max(s.window.left, 0)
+		s.conn.writeReset(s.id, code, max(s.window.left, 0))
 		s.conn.flushLocked()
 		s.failLocked(why)
 	}
 }
 
-func (c *Conn) writeReset(id uint32, code framing.ErrCode) {
+// writeReset allows for what the peer may have sent already, which is a head, window bytes and a trailer.
+func (c *Conn) writeReset(id uint32, code framing.ErrCode, window int64) {
 	_ = c.out.frames.WriteRSTStream(id, code) // it fails only for the ID 0
+	c.discardable += window
+	c.discardableBlocks += 2
 	c.recentResets = append(c.recentResets, id)
 	c.recentResets = slices.Delete(c.recentResets, 0, max(len(c.recentResets)-2*maxStreams, 0))
 }

@@ -154,18 +154,19 @@ func (c *Conn) nextBatch(err error) *[]byte {
 	batch := c.out.pending
 	c.out.pending = nil
 	c.out.wakeBlocked()
-	if err != nil {
-		c.endLocked(err)
-		batch = nil
+	if batch != nil && err == nil {
+		return batch
 	}
-	if batch == nil {
-		c.out.writing = false
-		c.out.idle.Broadcast()
-	}
-	if batch == nil && c.err != nil {
+	// After an error the reader goes on until it gets one too, because a site that has closed may have left responses or a GOAWAY.
+	c.draining = c.draining || err != nil
+	c.out.writing = false
+	c.out.idle.Broadcast()
+	if c.err != nil {
 		c.interruptReader()
+	} else if c.draining {
+		c.drainLocked()
 	}
-	return batch
+	return nil
 }
 
 // awaitWriter blocks until the last frames of a connection that has ended are written, for at most closeTime.

@@ -30,6 +30,10 @@ func diagnose(t *failedTry, inspected bool) (*message.Failure, exits.Blame) {
 	switch f.Cause {
 	case transport.Explained:
 		return failure.OfVendor(f.Vendor), vendorBlame[f.Vendor.Meaning]
+	case transport.Unprocessed:
+		return message.Unprocessed, exits.BlameNobody
+	case transport.NeedsHTTP1:
+		return message.NeedsHTTP1, exits.BlameNobody
 	case transport.Untrusted:
 		return failure.SiteUntrusted, exits.BlameSite
 	case transport.NeedsHTTP2:

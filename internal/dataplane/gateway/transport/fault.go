@@ -56,6 +56,9 @@ const (
 	NeedsHTTP2
 	// BadRequestBody is the client's fault.
 	BadRequestBody
+	// Unprocessed and NeedsHTTP1 are for a site that has refused the stream of a request whose body is not at hand any more.
+	Unprocessed
+	NeedsHTTP1
 )
 
 // Progress says how far a request has got. Each value includes those before it.
@@ -98,6 +101,10 @@ func (a *Attempt) fault(err error) *Fault {
 	switch {
 	case errors.Is(err, message.ErrRequestBody):
 		f.Cause = BadRequestBody
+	case errors.Is(err, http2.ErrNeedsHTTP1):
+		f.Cause = NeedsHTTP1
+	case errors.Is(err, http2.ErrRefused):
+		f.Cause = Unprocessed
 	case f.Vendor != nil:
 		f.Cause = Explained
 	case a.lacksHTTP2(err):

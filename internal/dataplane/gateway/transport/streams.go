@@ -2,6 +2,7 @@ package transport
 
 import (
 	"context"
+	"errors"
 	"net"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http2"
@@ -9,8 +10,17 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 )
 
-// maxRefusedStreams is how often a request is sent to a site that does not process it. Servers refuse those that cross their GOAWAY.
-const maxRefusedStreams = 3
+// maxRefusedStreams is how often a request is sent to a site that does not process it. Servers refuse those that cross their GOAWAY,
+// or that exceed a limit which was not known yet. Neither can happen the last time, when the request has a connection to itself.
+const maxRefusedStreams = 4
+
+// afterLastRefusal returns what the refusals of a request mean. A site that objects to the client's frames would do so through any exit.
+func afterLastRefusal(err error) error {
+	if errors.Is(err, http2.ErrProtocol) {
+		return http2.ErrProtocol
+	}
+	return net.ErrClosed
+}
 
 // mayMultiplex reports whether the site is offered HTTP/2.
 func (a *Attempt) mayMultiplex() bool { return a.mirror != nil && a.mirror.FirstStream != 0 }
@@ -47,12 +57,8 @@ func (t *Transport) multiplex(socket *wire.Conn, a *Attempt) (connection, error)
 		Mirror: a.mirror, Backlog: t.backlog, Principal: a.Owner.Principal, Unclaimed: func() { charge(socket.TakeTraffic()) },
 	})}
 	call := c.Reserve()
-	if call == nil { // the site has closed it at once
-		c.Cut()
-		return connection{}, &handshakeError{net.ErrClosed}
-	}
 	found := connection{shared: c, call: call}
-	if !a.Capped {
+	if !a.unshared {
 		found = t.shared.add(c, call)
 	}
 	return found, a.use(found)
@@ -72,8 +78,8 @@ func (a *Attempt) use(c connection) error {
 
 func (t *Transport) sendStream(ctx context.Context, req *message.Request, a *Attempt, c connection) (*message.Response, *message.RoundTripError) {
 	done := func(quiet bool) {
-		if a.Capped {
-			c.shared.Drain()
+		if a.unshared {
+			c.shared.Cut() // at once, because the next request may open another under the same lease
 		} else if !a.User.Detach(func() { t.shared.release(c.shared, quiet) }) {
 			c.shared.Drain()
 			t.shared.release(c.shared, false)

@@ -154,7 +154,8 @@ type Attempt struct {
 	key  idleKey
 	// mirror is nil unless the site is shown that.
 	mirror *message.Mirror
-	reused bool
+	// unshared says that an HTTP/2 connection is opened for this request alone, and closed after it.
+	reused, unshared bool
 	// opened is when the attempt last began to open a connection.
 	opened   time.Time
 	progress Progress
@@ -170,6 +171,7 @@ func (t *Transport) RoundTrip(ctx context.Context, req *message.Request, a *Atte
 	if a.Mirrors && req.Mirror != nil {
 		a.mirror = req.Mirror
 		a.key.mirror = req.Mirror.ID
+		a.unshared = a.Capped || req.BindsConnection()
 	}
 	for refusals := 0; ; refusals++ {
 		resp, fault := t.send(ctx, req, a, viaTunnel)
@@ -189,7 +191,7 @@ func (t *Transport) acquire(ctx context.Context, req *message.Request, a *Attemp
 	a.reused = false
 	switch {
 	case !a.Reuse || req.IsTunnel():
-	case a.mayMultiplex() && !a.Capped:
+	case a.mayMultiplex() && !a.unshared:
 		return t.acquireShared(ctx, req, a)
 	case !a.mayMultiplex():
 		if conn, found := t.idle.get(&a.key).(*wire.Conn); found {
@@ -226,20 +228,24 @@ func (t *Transport) send(ctx context.Context, req *message.Request, a *Attempt, 
 			return wire.Established(conn.exclusive), nil
 		}
 		resp, failed := t.sendOn(ctx, conn, req, a, viaTunnel)
-		switch refused := failed != nil && failed.Progress == message.NotSent && errors.Is(failed.Err, http2.ErrRefused); {
+		switch {
 		case failed == nil:
 			a.progress = Sent
 			return resp, nil
-		case !refused:
+		case failed.Progress != message.NotSent || !errors.Is(failed.Err, http2.ErrRefused):
 			a.progress = progressOf[failed.Progress]
-		case sends < maxRefusedStreams:
-			a.progress = Dialing
-			continue
-		default: // the site is the cause, and not the proxy or an idle connection
+			return nil, a.fault(failed.Err)
+		case errors.Is(failed.Err, http2.ErrNeedsHTTP1): // the client's own handshake would offer HTTP/2 again
+			a.mirror = nil
+			a.key.mirror = ""
+		case sends == maxRefusedStreams: // the site is the cause, and not the proxy or an idle connection
 			a.progress = Sent
 			a.reused = false
+			return nil, a.fault(afterLastRefusal(failed.Err))
+		case sends == maxRefusedStreams-1:
+			a.unshared = true
 		}
-		return nil, a.fault(failed.Err)
+		a.progress = Dialing
 	}
 }
 
