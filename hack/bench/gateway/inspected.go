@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"io"
 
 	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 )
@@ -108,11 +109,15 @@ func (s step) hold(ctx context.Context, p *program, n int) (conns []*harness.Con
 		if err != nil {
 			return nil, fmt.Errorf("opening tunnels through %s: %w", p.Name, err)
 		}
-		s.sandbox.OnClose(func() error {
-			_ = conn.Close() // TLS reports an error if the proxy has closed the idle connection first.
-			return nil
-		})
+		s.closeLater(conn)
 		conns = append(conns, conn)
 	}
 	return conns, nil
+}
+
+func (s step) closeLater(conn io.Closer) {
+	s.sandbox.OnClose(func() error {
+		_ = conn.Close() // TLS reports an error if the proxy has closed the idle connection first.
+		return nil
+	})
 }

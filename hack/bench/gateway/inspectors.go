@@ -24,10 +24,6 @@ const inspectionCAFile, siteCAFile = "mitmproxy-ca.pem", "site-ca.pem"
 // startInspectors returns the gateway, Squid and mitmproxy, each with a client whose TLS it ends. All sign with the same P-256 CA, and
 // verify the site.
 func (s step) startInspectors(ctx context.Context) ([]*program, error) {
-	err := errors.Join(os.WriteFile(s.sandbox.File(inspectionCAFile), s.inspectionCA, 0o600), os.WriteFile(s.sandbox.File(siteCAFile), s.siteCA, 0o600))
-	if err != nil {
-		return nil, err
-	}
 	var programs []*program
 	for _, start := range []func(context.Context) (*program, error){s.startInspectingGateway, s.startBumpingSquid, s.startMitmproxy} {
 		p, err := start(ctx)
@@ -40,6 +36,10 @@ func (s step) startInspectors(ctx context.Context) ([]*program, error) {
 }
 
 func (s step) launchInspector(ctx context.Context, name, path string, args func(address string) ([]string, error)) (*program, error) {
+	err := errors.Join(os.WriteFile(s.sandbox.File(inspectionCAFile), s.inspectionCA, 0o600), os.WriteFile(s.sandbox.File(siteCAFile), s.siteCA, 0o600))
+	if err != nil {
+		return nil, err
+	}
 	c := client{site: s.tlsSite, siteCertificate: s.siteCertificate, authorization: harness.ProxyAuthorization("default,inspect", s.password)}
 	p, err := launchFor(ctx, s.sandbox, c, path, args)
 	if err != nil {
@@ -50,8 +50,12 @@ func (s step) launchInspector(ctx context.Context, name, path string, args func(
 }
 
 func (s step) startInspectingGateway(ctx context.Context) (*program, error) {
-	return s.launchInspector(ctx, "gateway", s.File("egress-gateway"), func(address string) ([]string, error) {
-		return append(s.gatewayArgs(address), "--site-ca-file", s.sandbox.File(siteCAFile)), nil
+	return s.startInspectingGatewayAs(ctx, "gateway", s.File("egress-gateway"))
+}
+
+func (s step) startInspectingGatewayAs(ctx context.Context, name, path string, firstArgs ...string) (*program, error) {
+	return s.launchInspector(ctx, name, path, func(address string) ([]string, error) {
+		return slices.Concat(firstArgs, s.gatewayArgs(address), []string{"--site-ca-file", s.sandbox.File(siteCAFile)}), nil
 	})
 }
 
@@ -70,12 +74,16 @@ func (s step) startBumpingSquid(ctx context.Context) (*program, error) {
 	})
 }
 
-// startMitmproxy uses one of the upstream proxies, because mitmproxy takes only one.
 func (s step) startMitmproxy(ctx context.Context) (*program, error) {
+	return s.startMitmproxyWith(ctx, "--no-http2")
+}
+
+// startMitmproxyWith uses one of the upstream proxies, because mitmproxy takes only one.
+func (s step) startMitmproxyWith(ctx context.Context, versionFlag string) (*program, error) {
 	return s.launchInspector(ctx, "mitmproxy", *mitmdump, func(address string) ([]string, error) {
 		host, port, err := net.SplitHostPort(address)
 		return slices.Concat(
-			[]string{"--quiet", "--listen-host", host, "--listen-port", port, "--mode", "upstream:http://" + s.upstreams[0], "--no-http2"},
+			[]string{"--quiet", "--listen-host", host, "--listen-port", port, "--mode", "upstream:http://" + s.upstreams[0], versionFlag},
 			[]string{"--set", "confdir=" + s.sandbox.Dir, "--set", "ssl_verify_upstream_trusted_ca=" + s.sandbox.File(siteCAFile)},
 		), err
 	})

@@ -9,10 +9,11 @@ import (
 	"flag"
 	"fmt"
 	"math"
+	"os"
 	"os/exec"
 	"regexp"
-	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
@@ -22,9 +23,14 @@ var (
 	rounds        = flag.Int("rounds", 5, "how often each workload runs for each program; the median counts")
 	onlyInspected = flag.Bool("inspected", false, "measure only inspected traffic")
 	onlyDistant   = flag.Bool("distant", false, "measure only the tunnels through a distant proxy")
+	onlyMirrored  = flag.Bool("mirrored", false, "measure only HTTP/2 and mirrored connections")
+	onlyRow       = flag.String("row", "", "measure only the row of -mirrored with this `name`")
 )
 
 func main() {
+	if len(os.Args) > 2 && os.Args[1] == profiledRole {
+		os.Exit(runProfiledGateway(os.Args[2], os.Args[3:]))
+	}
 	flag.Parse()
 	harness.Main(func(ctx context.Context) error {
 		return harness.InSandbox(func(s *harness.Sandbox) error { return run(ctx, s) })
@@ -40,25 +46,58 @@ type step struct {
 }
 
 func run(ctx context.Context, s *harness.Sandbox) error {
+	rows, err := selectedRows()
+	if err != nil {
+		return err
+	}
 	w, err := newWorld(ctx, s)
 	if err != nil {
 		return err
 	}
 	f := harness.Figures{}
-	steps, wanted := []func(step, context.Context) error{step.inspectedCPU, step.inspectedIdle}, inspectedFigures()
-	switch {
-	case *onlyDistant:
-		steps, wanted = []func(step, context.Context) error{step.distant}, distantFigures()
-	case !*onlyInspected:
-		steps = slices.Insert(steps, 0, step.cpu, step.latency, step.distant, step.idle, step.sessions, step.pick)
-		wanted = slices.Concat(figures(), distantFigures(), wanted)
-	}
-	for _, measure := range steps {
-		if err := harness.InSandbox(func(s *harness.Sandbox) error { return measure(step{w, s, f}, ctx) }); err != nil {
-			return err
+	var wanted []harness.Figure
+	for _, r := range rows {
+		for _, measure := range r.steps {
+			if err := harness.InSandbox(func(s *harness.Sandbox) error { return measure(step{w, s, f}, ctx) }); err != nil {
+				return err
+			}
 		}
+		wanted = append(wanted, r.figures...)
 	}
 	return f.Report(wanted...)
+}
+
+type steps []func(step, context.Context) error
+
+// row is a part of the benchmark that can run alone.
+type row struct {
+	name    string
+	steps   steps
+	figures []harness.Figure
+}
+
+func selectedRows() ([]row, error) {
+	plain := row{"plain", steps{step.cpu, step.latency, step.idle, step.sessions, step.pick}, figures()}
+	distant := row{"distant", steps{step.distant}, distantFigures()}
+	inspected := row{"inspected", steps{step.inspectedCPU, step.inspectedIdle}, inspectedFigures()}
+	switch {
+	case *onlyRow != "":
+		var names []string
+		for _, r := range mirroredRows() {
+			if r.name == *onlyRow {
+				return []row{r}, nil
+			}
+			names = append(names, r.name)
+		}
+		return nil, fmt.Errorf("there is no row %q; the rows are %s", *onlyRow, strings.Join(names, ", "))
+	case *onlyDistant:
+		return []row{distant}, nil
+	case *onlyInspected:
+		return []row{inspected}, nil
+	case *onlyMirrored:
+		return mirroredRows(), nil
+	}
+	return append([]row{plain, distant, inspected}, mirroredRows()...), nil
 }
 
 func figures() (all []harness.Figure) {

@@ -7,7 +7,10 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"slices"
 	"strconv"
+	"strings"
+	"sync/atomic"
 	"time"
 
 	"k8s.io/apimachinery/pkg/types"
@@ -36,10 +39,12 @@ type world struct {
 	siteCertificate, siteCA []byte
 	// inspectionCA is a certificate and its key, in PEM.
 	inspectionCA []byte
+	// copiedHellos counts the site's handshakes with the hello of a visitor, and otherHellos the rest.
+	copiedHellos, otherHellos *atomic.Int64
 }
 
 func newWorld(ctx context.Context, s *harness.Sandbox) (*world, error) {
-	w := &world{Sandbox: s}
+	w := &world{Sandbox: s, copiedHellos: new(atomic.Int64), otherHellos: new(atomic.Int64)}
 	if err := w.Build(ctx, "./cmd/egress-proxy", "./cmd/egress-gateway"); err != nil {
 		return w, err
 	}
@@ -65,6 +70,19 @@ func newWorld(ctx context.Context, s *harness.Sandbox) (*world, error) {
 	return w, w.startAPI(ctx, store)
 }
 
+// Options in the query make the site close the connection, and reject other versions than HTTP/2.
+const closeOption, http2Option = "&close", "&h2"
+
+// countHello changes nothing about the handshake.
+func (w *world) countHello(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+	if slices.Contains(hello.CipherSuites, visitorCipher) && !slices.Contains(hello.CipherSuites, tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256) {
+		w.copiedHellos.Add(1)
+	} else {
+		w.otherHellos.Add(1)
+	}
+	return nil, nil //nolint:nilnil // it keeps the listener's configuration
+}
+
 // startSite serves /N with N bytes, over HTTP and HTTPS.
 func (w *world) startSite() error {
 	certificate, ca, err := harness.Issue("127.0.0.1")
@@ -72,12 +90,21 @@ func (w *world) startSite() error {
 		return err
 	}
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	secure, secureErr := tls.Listen("tcp", "127.0.0.1:0", &tls.Config{Certificates: []tls.Certificate{certificate}})
+	secure, secureErr := tls.Listen("tcp", "127.0.0.1:0", &tls.Config{
+		Certificates: []tls.Certificate{certificate}, NextProtos: []string{"h2", "http/1.1"}, GetConfigForClient: w.countHello,
+	})
 	if err := errors.Join(err, secureErr); err != nil {
 		return err
 	}
 	block := make([]byte, 1<<20)
 	s := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if strings.Contains(r.URL.RawQuery, http2Option) && r.ProtoMajor != 2 {
+			w.WriteHeader(http.StatusHTTPVersionNotSupported)
+			return
+		}
+		if strings.Contains(r.URL.RawQuery, closeOption) {
+			w.Header().Set("Connection", "close")
+		}
 		n, _ := strconv.Atoi(r.URL.Path[1:])
 		w.Header().Set("Content-Length", strconv.Itoa(n))
 		for ; n > 0; n -= len(block) {
