@@ -292,7 +292,7 @@ bench-crawl: controlplane ## Crawl HTTPS sites that block, with inspection and w
 
 .PHONY: bench-real
 bench-real: controlplane ## Crawl nginx, HAProxy, Apache and fail2ban, and fail on a missed bound; ROW=a,b selects rows (needs root and hack/install servers).
-	$(GO) run ./hack/bench/real -row '$(ROW)' $(REALFLAGS)
+	tools=$$(hack/python-env curl_cffi); $(GO) run ./hack/bench/real -python "$${tools:+$$tools/bin/}python3" -row '$(ROW)' $(REALFLAGS)
 
 .PHONY: bench-pace
 bench-pace: controlplane ## Measure a Site's total rate under faults, autoscaling for paced sites and the cost of 10,000 Sites, and fail on a missed bound.

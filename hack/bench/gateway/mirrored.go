@@ -85,9 +85,13 @@ func newSiteConnections(ctx context.Context, s step, v visitor) (func() (int, er
 	if v.mirrored {
 		handshakes = s.copiedHellos
 	}
+	option := closeOption
+	if v.Name == "mitmproxy" {
+		option = "" // It never shares a connection to the site, and can respond with 502 if GOAWAY comes before the response.
+	}
 	return func() (int, error) {
 		before := handshakes.Load()
-		err := harness.Each(ctx, n, 1, func(int) error { return v.getOnce(ctx, closeOption) })
+		err := harness.Each(ctx, n, 1, func(int) error { return v.getOnce(ctx, option) })
 		// Each exit may have had an idle connection.
 		if seen := int(handshakes.Load() - before); err == nil && seen < n-len(s.upstreams) {
 			err = fmt.Errorf("the site has seen the expected hello %d times for %d connections", seen, n)

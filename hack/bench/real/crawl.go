@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"net/url"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -26,16 +27,29 @@ const (
 	poolSize = 4
 	// overtime is how long a crawl goes on after its bound, so that a near miss shows as one.
 	overtime = 10 * time.Second
+	// unmirroredTime ends a crawl that is to get no page, because the gateway retries each of its requests.
+	unmirroredTime = 45 * time.Second
 	// settling is the time that the gateway gets to report its last bans, and the pool to act on them.
 	settling = 3 * time.Second
 )
 
-// crawl is one row, with inspection or through plain tunnels.
+// variant is how a crawl uses the gateway, and ends the names of its objects.
+type variant string
+
+const (
+	// measured is the crawl that the bounds apply to. It uses mirror if the row has a client, and otherwise inspect.
+	measured variant = ""
+	tunnels  variant = "-tunnels"
+	// unmirrored uses inspect, for a row that has a client.
+	unmirrored variant = "-inspect"
+)
+
+// crawl is one variant of a row.
 type crawl struct {
 	*site
-	inspect bool
-	// route is set by prepare, apart from its site.
-	route harness.Route
+	variant variant
+	// access is for the crawl, and tunnel for a plain tunnel through the same pool. prepare sets both.
+	access, tunnel access
 	// mu guards result and log while the clients run.
 	mu     sync.Mutex
 	result result
@@ -58,19 +72,27 @@ func (c *crawl) prepare(ctx context.Context, system *epxup.System) error {
 	if _, err := system.Epx(ctx, args...); err != nil {
 		return err
 	}
-	gateway, err := system.URL(ctx, "--pool="+c.Object, c.inspect)
+	gateway, err := system.URL(ctx, "--pool="+c.Object, false)
 	if err != nil {
 		return err
 	}
-	authority := c.authority
-	if c.inspect {
-		authority = system.Authority
-	}
-	password, _ := gateway.User.Password()
-	c.route = harness.Route{
-		Gateway: gateway.Host, Authorization: harness.ProxyAuthorization(gateway.User.Username(), password), TLS: &tls.Config{RootCAs: trust(authority)},
+	c.tunnel = access{gateway, c.authority}
+	switch {
+	case c.variant == tunnels:
+		c.access = c.tunnel
+	case c.variant == measured && c.Client != "":
+		c.access = access{withWord(*gateway, "mirror"), system.Authority}
+	default:
+		c.access = access{withWord(*gateway, "inspect"), system.Authority}
 	}
 	return nil
+}
+
+// withWord adds a word to the user name.
+func withWord(gateway url.URL, word string) *url.URL {
+	password, _ := gateway.User.Password()
+	gateway.User = url.UserPassword(gateway.User.Username()+","+word, password)
+	return &gateway
 }
 
 // run asks for each page once, and gives up soon after the row's bound.
@@ -79,27 +101,44 @@ func (c *crawl) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	crawling, stop := context.WithTimeout(ctx, time.Duration(c.Bounds.Seconds*float64(time.Second))+overtime)
+	if c.Client != "" {
+		if err := c.teach(ctx, c.tunnel); err != nil {
+			return fmt.Errorf("%s: %w", c.Object, err)
+		}
+	}
+	limit := time.Duration(c.Bounds.Seconds*float64(time.Second)) + overtime
+	if c.variant == unmirrored {
+		limit = unmirroredTime
+	}
+	crawling, stop := context.WithTimeout(ctx, limit)
 	defer stop()
 	outage := make(chan error, 1)
 	go func() { outage <- c.runOutage(crawling, ctx) }()
 	c.result.statuses = tally{}
 	began := time.Now()
+	if c.Client == "" {
+		c.fetchAll(crawling, paths)
+	} else {
+		err = c.runClient(crawling, c.access, paths, c.recordResponse)
+	}
+	c.result.seconds = time.Since(began).Seconds()
+	stop()
+	return errors.Join(err, <-outage, ctx.Err(), os.WriteFile(filepath.Join(c.Logs, "client.log"), c.log, 0o644))
+}
+
+func (c *crawl) fetchAll(ctx context.Context, paths []string) {
 	var next atomic.Int64
 	var running sync.WaitGroup
 	for range clients {
 		running.Go(func() {
-			own := &harness.Crawler{Route: c.route}
+			own := &harness.Crawler{Route: c.access.route()}
 			defer own.Disconnect()
-			for i := int(next.Add(1)) - 1; i < len(paths) && crawling.Err() == nil; i = int(next.Add(1)) - 1 {
-				c.fetch(crawling, own, c.host(i), paths[i])
+			for i := int(next.Add(1)) - 1; i < len(paths) && ctx.Err() == nil; i = int(next.Add(1)) - 1 {
+				c.fetch(ctx, own, c.host(i), paths[i])
 			}
 		})
 	}
 	running.Wait()
-	c.result.seconds = time.Since(began).Seconds()
-	stop()
-	return errors.Join(<-outage, ctx.Err(), os.WriteFile(filepath.Join(c.Logs, "client.log"), c.log, 0o644))
 }
 
 func (c *crawl) fetch(ctx context.Context, own *harness.Crawler, host, path string) {
@@ -121,15 +160,23 @@ func (c *crawl) fetch(ctx context.Context, own *harness.Crawler, host, path stri
 	case resp.Code == http.StatusOK && !arrived:
 		status = "200 without the page"
 	}
+	c.record(arrived, status, took, fmt.Sprintf("%s %.3fs %s%s %q tries=%s result=%s proxy=%s error=%v", began.Format("15:04:05.000"), took, host, path, status,
+		resp.Header.Get("X-Egress-Tries"), resp.Header.Get("X-Egress-Result"), resp.Header.Get("X-Egress-Proxy"), err))
+}
+
+func (c *crawl) recordResponse(r response) {
+	c.record(r.arrived(), strconv.Itoa(r.Status), r.Seconds, fmt.Sprintf("%.3fs %s %d", r.Seconds, r.Path, r.Status))
+}
+
+func (c *crawl) record(arrived bool, status string, seconds float64, line string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if arrived {
 		c.result.pages++
 	}
 	c.result.statuses[status]++
-	c.result.slowest = max(c.result.slowest, took)
-	c.log = fmt.Appendf(c.log, "%s %.3fs %s%s %q tries=%s result=%s proxy=%s error=%v\n", began.Format("15:04:05.000"), took, host, path, status,
-		resp.Header.Get("X-Egress-Tries"), resp.Header.Get("X-Egress-Result"), resp.Header.Get("X-Egress-Proxy"), err)
+	c.result.slowest = max(c.result.slowest, seconds)
+	c.log = fmt.Appendln(c.log, line)
 }
 
 // describe leaves out the addresses and names in an error, so that equal failures are counted together.

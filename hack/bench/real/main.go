@@ -4,7 +4,8 @@
 // prints each figure as `bench <name> <value>` and exits with 1 if a bound is missed. It needs Linux, root and hack/install servers.
 //
 // Everything runs in namespaces whose network has only loopback. The rows of rows.yaml run side by side through one epx up, once with
-// inspection and once through plain tunnels. Each crawl has its own servers, host name, provider and pool.
+// inspection and once through plain tunnels. Each crawl has its own servers, host name, provider and pool. The rows with Chromium and
+// curl_cffi follow, and use mirror.
 package main
 
 import (

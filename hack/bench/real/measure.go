@@ -62,18 +62,14 @@ func newCrawls(o options, p plan) (crawls []*crawl, err error) {
 	if err != nil {
 		return nil, err
 	}
-	suffixes := []string{""}
-	if o.tunnels {
-		suffixes = append(suffixes, "-tunnels")
-	}
 	hosts := []byte("127.0.0.1 localhost\n")
 	for _, r := range rows {
-		for _, suffix := range suffixes {
-			s, err := newSite(r, strings.ReplaceAll(r.Name, "_", "-")+suffix, len(crawls)+1, p)
+		for _, v := range r.variants(o) {
+			s, err := newSite(r, strings.ReplaceAll(r.Name, "_", "-")+string(v), len(crawls)+1, p)
 			if err != nil {
 				return nil, err
 			}
-			crawls = append(crawls, &crawl{site: s, inspect: suffix == ""})
+			crawls = append(crawls, &crawl{site: s, variant: v})
 			for i := range s.Hosts {
 				hosts = fmt.Appendln(hosts, s.Address, s.host(i))
 			}
@@ -84,6 +80,17 @@ func newCrawls(o options, p plan) (crawls []*crawl, err error) {
 		return nil, err
 	}
 	return crawls, isolation.Bind(file, "/etc/hosts")
+}
+
+func (r row) variants(o options) []variant {
+	all := []variant{measured}
+	if o.tunnels {
+		all = append(all, tunnels)
+	}
+	if r.Client != "" {
+		all = append(all, unmirrored)
+	}
+	return all
 }
 
 // prepareAll starts epx up, and prepares the crawls.
@@ -101,9 +108,25 @@ func prepareAll(ctx context.Context, o options, system *epxup.System, crawls []*
 	return harness.Each(ctx, len(crawls), preparers, func(i int) error { return crawls[i].prepare(ctx, system) })
 }
 
+// crawlAll runs the rows with real clients after the others, whose timing a browser's use of the CPU would disturb.
 func crawlAll(ctx context.Context, o options, system *epxup.System, crawls []*crawl) error {
 	harness.Note("crawling")
 	defer watch(ctx, system, o.watch, "status")()
+	var first, last []*crawl
+	for _, c := range crawls {
+		if c.Client == "" {
+			first = append(first, c)
+		} else {
+			last = append(last, c)
+		}
+	}
+	if err := crawlTogether(ctx, o, system, first); err != nil {
+		return err
+	}
+	return crawlTogether(ctx, o, system, last)
+}
+
+func crawlTogether(ctx context.Context, o options, system *epxup.System, crawls []*crawl) error {
 	longestFirst := slices.Clone(crawls)
 	slices.SortStableFunc(longestFirst, func(a, b *crawl) int { return cmp.Compare(b.Bounds.Seconds, a.Bounds.Seconds) })
 	return harness.Each(ctx, len(crawls), len(crawls), func(i int) error {
@@ -111,7 +134,7 @@ func crawlAll(ctx context.Context, o options, system *epxup.System, crawls []*cr
 		if !harness.Wait(ctx, time.Duration(i)*spacing) {
 			return ctx.Err()
 		}
-		if !c.inspect {
+		if c.variant != measured {
 			return c.run(ctx)
 		}
 		top := []string{"top", "--site", c.Host}

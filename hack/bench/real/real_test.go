@@ -27,7 +27,8 @@ func TestTheInstallerHasWhatTheRowsNeed(t *testing.T) {
 
 func TestBadRowsAreRejected(t *testing.T) {
 	for text, want := range map[string]string{
-		"":                                   "1 to 100 rows",
+		"":                                   "1 to 80 rows",
+		"{name: a, client: chromium}":        "needs haproxy",
 		"{name: A}":                          "name must",
 		"{name: a}\n---\n{name: a}":          "same name",
 		"{name: a, bounds: {page: 1}}":       "field page not found",

@@ -98,6 +98,14 @@ func (r row) missed(got result) (missed []string) {
 	return missed
 }
 
+// missedWithoutMirror checks that the server, and nothing else, has kept every page from a client that used inspect.
+func missedWithoutMirror(pages int, rejected tally) []string {
+	if pages == 0 && rejected.total() > 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("without mirror, %d pages arrived and %d requests were rejected, so the row tests nothing", pages, rejected.total())}
+}
+
 // explain says what happened in a crawl with inspection.
 func (c *crawl) explain() {
 	got := c.result
@@ -113,17 +121,17 @@ func (c *crawl) explain() {
 
 // report prints the figures and a table of them. It returns an error if a row has missed a bound.
 func report(crawls []*crawl) error {
-	tunnels := map[string]int{}
+	others := map[variant]map[string]*crawl{tunnels: {}, unmirrored: {}}
 	for _, c := range crawls {
-		if !c.inspect {
-			tunnels[c.Name] = c.result.pages
+		if c.variant != measured {
+			others[c.variant][c.Name] = c
 		}
 	}
 	table := tabwriter.NewWriter(os.Stderr, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "# ROW\tPAGES\tREJECTED\tBOUGHT\tSECONDS\tTUNNEL PAGES\tMISSED")
 	var failed []string
 	for _, c := range crawls {
-		if !c.inspect {
+		if c.variant != measured {
 			continue
 		}
 		got := c.result
@@ -131,11 +139,16 @@ func report(crawls []*crawl) error {
 			harness.Print(c.Name+"_"+f.name, f.value)
 		}
 		tunnelPages := "-"
-		if pages, measured := tunnels[c.Name]; measured {
-			harness.Print(c.Name+"_tunnel_pages", float64(pages))
-			tunnelPages = fmt.Sprint(pages)
+		if other := others[tunnels][c.Name]; other != nil {
+			harness.Print(c.Name+"_tunnel_pages", float64(other.result.pages))
+			tunnelPages = fmt.Sprint(other.result.pages)
 		}
 		missed := c.missed(got)
+		if other := others[unmirrored][c.Name]; other != nil {
+			harness.Print(c.Name+"_inspect_pages", float64(other.result.pages))
+			_, rejected := countRequests(other.readLog(accessLog))
+			missed = append(missed, missedWithoutMirror(other.result.pages, rejected)...)
+		}
 		if len(missed) > 0 {
 			failed = append(failed, c.Name)
 		}

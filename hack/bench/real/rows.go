@@ -23,7 +23,7 @@ import (
 var builtInRows []byte
 
 // mostRows is how many rows the addresses of one run are enough for.
-const mostRows = 100
+const mostRows = 80
 
 // row is one way in which a server pushes back, and what a crawl of it must achieve. It has at most one of Nginx, HAProxy and Apache.
 // Without any, its hosts refuse connections. Their lines go into configs.tmpl, and can use the exported fields of site.
@@ -42,6 +42,9 @@ type row struct {
 		For   time.Duration
 		Stop  bool
 	}
+	// Client is chromium or curl_cffi, and needs HAProxy. It crawls with mirror, after one page through a plain tunnel. With inspect, it must
+	// get no page.
+	Client string
 	// Pages is how many the crawler asks for, and Hosts the number of host names that they are spread over.
 	Pages, Hosts int
 	// Path is a template for the path of a page, given its number from 1.
@@ -119,6 +122,8 @@ func (r row) validate(earlier []row) error {
 		return errors.New("only one of nginx, haproxy and apache can be set")
 	case len(r.servers()) == 0 && (r.Fail2ban != "" || r.Outage.For > 0):
 		return errors.New("fail2ban and outage need one of nginx, haproxy and apache")
+	case r.Client != "" && (r.HAProxy == "" || r.Client != chromium && r.Client != curlCFFI):
+		return errors.New("client must be chromium or curl_cffi, and needs haproxy")
 	case r.Pages < 1 || r.Hosts < 1:
 		return errors.New("pages and hosts must be at least 1")
 	case r.Hosts > 1 && len(r.servers()) > 0:

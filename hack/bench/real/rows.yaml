@@ -164,3 +164,23 @@ name: dead_hosts
 pages: 100
 hosts: 100
 bounds: {lost: 100, rejected: .inf, slowest: 5}
+---
+name: mirror_chromium
+client: chromium
+pages: 300
+haproxy: |
+  {{template "own handshake"}}
+  stick-table type ip size 100k expire 1h store http_req_cnt
+  http-request track-sc0 src
+  http-request deny if { sc_http_req_cnt(0) gt 30 }
+bounds: {bought: 10}
+---
+name: mirror_curl_cffi
+client: curl_cffi
+pages: 300
+haproxy: |
+  {{template "own handshake"}}
+  stick-table type ip size 100k expire 1h store http_req_cnt
+  http-request track-sc0 src
+  http-request deny if { sc_http_req_cnt(0) gt 30 }
+bounds: {bought: 10}

@@ -35,7 +35,7 @@ func (r row) servers() (found []server) {
 		found = append(found, server{needs.Need{Program: "nginx", Package: "nginx"}, []string{"nginx.conf"}, "-e stderr -c {{.Dir}}/nginx.conf", "error.log"})
 	}
 	if r.HAProxy != "" {
-		found = append(found, server{needs.Need{Program: "haproxy", Package: "haproxy"}, []string{"haproxy.cfg"}, "-db -f {{.Dir}}/haproxy.cfg", accessLog})
+		found = append(found, server{needs.Need{Program: "haproxy", Package: "haproxy"}, []string{"haproxy.cfg", "sorted.lua"}, "-db -f {{.Dir}}/haproxy.cfg", accessLog})
 	}
 	if r.Apache != "" {
 		found = append(found, server{needs.Need{Program: "apache2", Package: "apache2-bin"}, []string{"apache.conf"}, "-DFOREGROUND -f {{.Dir}}/apache.conf", "error.log"})
@@ -68,6 +68,9 @@ func needed(rows []row) []needs.Need {
 			if strings.Contains(r.Apache, module.Program) {
 				add(module)
 			}
+		}
+		if r.Client == chromium {
+			add(needs.Need{Program: chromium, Package: chromium})
 		}
 		if r.Fail2ban != "" {
 			add(fail2ban().Need)

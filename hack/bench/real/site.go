@@ -111,9 +111,11 @@ func (s *site) start(ctx context.Context) (err error) {
 	return s.startFail2ban(ctx)
 }
 
+var errNoFrontPage = errors.New("the front page is missing")
+
 // visit fetches the front page without an exit.
 func (s *site) visit() error {
-	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: trust(s.authority)}, DisableKeepAlives: true}
+	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: trust(s.authority)}, DisableKeepAlives: true, ForceAttemptHTTP2: s.Client != ""}
 	client := http.Client{Transport: transport, Timeout: startTime}
 	resp, err := client.Get("https://" + s.Host + "/")
 	if err != nil {
@@ -121,7 +123,7 @@ func (s *site) visit() error {
 	}
 	body, err := io.ReadAll(resp.Body)
 	if string(body) != page("/") {
-		err = errors.Join(err, fmt.Errorf("the front page is missing, and the status is %s", resp.Status))
+		err = errors.Join(err, fmt.Errorf("%w, and the status is %s", errNoFrontPage, resp.Status))
 	}
 	return errors.Join(err, resp.Body.Close())
 }
@@ -144,7 +146,7 @@ func (s *site) startFail2ban(ctx context.Context) error {
 	})
 }
 
-// ServeHTTP is the application. Every path is a page.
+// ServeHTTP is the application. Every path but startPath is a page.
 func (s *site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	// The first request is the visit at the start.
 	if s.requests.Add(1) == s.Outage.After+1 {
@@ -153,13 +155,19 @@ func (s *site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	harness.Wait(r.Context(), s.PageTime)
 	w.Header().Set("Content-Type", "text/html")
 	w.Header().Set("X-Page", pageMark)
+	if r.URL.Path == startPath {
+		fmt.Fprint(w, chromiumPage)
+		return
+	}
 	fmt.Fprint(w, page(r.RequestURI))
 }
 
 // page names its path, so that the crawler notices if it gets another one.
-func page(path string) string {
-	return fmt.Sprintf("<!DOCTYPE html>\n<title>Page %x</title>\n%s", path, strings.Repeat("<p>This is the text of the page.</p>\n", 50))
-}
+func page(path string) string { return "<!DOCTYPE html>\n" + title(path) + "\n" + pageText() }
+
+func title(path string) string { return fmt.Sprintf("<title>Page %x</title>", path) }
+
+func pageText() string { return strings.Repeat("<p>This is the text of the page.</p>\n", 50) }
 
 // runOutage blocks until the row's outage is over or ctx ends. The server runs until life ends.
 func (s *site) runOutage(ctx, life context.Context) (err error) {
