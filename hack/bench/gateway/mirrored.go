@@ -133,7 +133,7 @@ func (s step) slowDownload(ctx context.Context) error {
 type slowWriter struct{ due time.Time }
 
 func (w *slowWriter) Write(p []byte) (int, error) {
-	time.Sleep(time.Until(w.due))
+	time.Sleep(time.Until(w.due)) //nolint:forbidigo // the delay is the workload
 	w.due = w.due.Add(time.Duration(len(p)) * time.Second / 25e6)
 	return len(p), nil
 }
