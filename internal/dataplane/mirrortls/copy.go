@@ -57,7 +57,7 @@ func apply(c *utls.UConn, message []byte) (*keys, error) {
 func renewGREASE(algorithms []utls.SignatureScheme) {
 	for i, algorithm := range algorithms {
 		if isGREASE(uint16(algorithm)) {
-			algorithms[i] = 0x0a0a + 0x1010*mathrand.N[utls.SignatureScheme](16) //nolint:gosec // it is no secret
+			algorithms[i] = 0x0a0a + 0x1010*mathrand.N[utls.SignatureScheme](16)
 		}
 	}
 }
@@ -83,7 +83,7 @@ func shuffle(extensions []utls.TLSExtension) {
 			movable = append(movable, i)
 		}
 	}
-	mathrand.Shuffle(len(movable), func(i, j int) {
+	mathrand.Shuffle(len(movable), func(i, j int) { //nolint:gosec // the order is no secret
 		extensions[movable[i]], extensions[movable[j]] = extensions[movable[j]], extensions[movable[i]]
 	})
 }
