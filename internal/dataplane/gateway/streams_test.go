@@ -1,6 +1,7 @@
 package gateway_test
 
 import (
+	"bufio"
 	"bytes"
 	"crypto/sha256"
 	"fmt"
@@ -108,6 +109,33 @@ func TestStreams_CarryTrailersHintsAndCookies(t *testing.T) {
 		w.want("the request", text(resp), "shop.test[a=1; b=2]signed")
 		w.want("the hint and the trailer", hint+resp.Trailer.Get("Checksum"), "103 [</a.css>; rel=preload]sum")
 	})
+}
+
+// As in gRPC, each side waits for the other's message while its own body is open.
+func TestStreams_CarryAConversation(t *testing.T) {
+	w := newWeb(t, func(rw http.ResponseWriter, v visit) {
+		for lines := bufio.NewScanner(v.Body); lines.Scan(); http.NewResponseController(rw).Flush() {
+			fmt.Fprintln(rw, v.Header.Get("Te"), lines.Text())
+		}
+		rw.Header().Set(http.TrailerPrefix+"Grpc-Status", "0")
+	})
+	w.addExit("a")
+	body, questions := io.Pipe()
+	go fmt.Fprintln(questions, 0)
+	req, _ := http.NewRequest(http.MethodPost, "https://shop.test/", body)
+	req.Header.Set("Te", "trailers")
+	resp, err := w.startInspector().crawler(",mirror").Do(req)
+	w.must(err)
+	defer resp.Body.Close()
+	n := 0
+	for answers := bufio.NewScanner(resp.Body); answers.Scan(); {
+		w.want("an answer", answers.Text(), fmt.Sprint("trailers ", n))
+		if n++; n == 5 {
+			questions.Close()
+		}
+		fmt.Fprintln(questions, n)
+	}
+	w.want("the answers and the status", fmt.Sprint(n, " ", resp.Trailer.Get("Grpc-Status")), "5 0")
 }
 
 func TestStreams_ResponsesWithoutABodyAndBrokenOnes(t *testing.T) {
