@@ -11,6 +11,7 @@ updates:
   - /hack/tools/actionlint
   - /hack/tools/crane
   - /hack/tools/govulncheck
+  - /hack/tools/h2spec
   - /hack/tools/helm
   - /hack/tools/lint
   schedule: {interval: weekly}

@@ -259,6 +259,17 @@ func TestStreams_ARefusedOneIsSentAgainByTheGatewayOrItsClient(t *testing.T) {
 	w.want("a site that refuses all", g.crawler(",mirror").do(http.MethodPost, "/", nil).String(), "502 connection_terminated")
 }
 
+func TestStreams_APostThatTheSiteMayHaveProcessedIsNotSentAgain(t *testing.T) {
+	var requests atomic.Int32
+	w := newFrameWeb(t, func(site frames, request *framing.MetaHeadersFrame, _ string) {
+		requests.Add(1)
+		site.WriteGoAway(request.StreamID, framing.ErrCodeNo, nil)
+		site.WriteRSTStream(request.StreamID, framing.ErrCodeInternal)
+	})
+	got := w.startInspector().crawler(",mirror").do(http.MethodPost, "/", strings.NewReader("x"))
+	w.want("the response, and the requests", fmt.Sprint(got, " ", requests.Load()), "502 connection_terminated 1")
+}
+
 func TestStreams_ASiteMayRequireHTTP11(t *testing.T) {
 	for name, demand := range map[string]func(frames, uint32){
 		"for a stream":     func(site frames, id uint32) { site.WriteRSTStream(id, framing.ErrCodeHTTP11Required) },
