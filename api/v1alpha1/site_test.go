@@ -27,6 +27,8 @@ func TestSite_AcceptsValidSpecs(t *testing.T) {
 	for _, fields := range []string{
 		`hosts: ["*", localhost, a_b.example, 1password.example, xn--bcher-kva.example, 192.0.2.1, "2001:db8::1"]`,
 		`cooldown: 30m, maxTries: 1, controlPath: "/?page=1", passthrough: true, insecureSkipVerify: true, rules: []`,
+		`refuse: [image, font, media, style, script, all], robots: {userAgent: MJ12bot}, passthrough: true`,
+		`refuse: [], robots: {userAgent: archive.org_bot}`,
 		`rateLimit: {total: 999999/999h, perExit: 7/2s}`,
 		`rules: [{match: {status: [200, 999], header: {name: X-A, contains: "b c"}, bodyContains: "Zugriff für Sie"}, result: rate_limited}]`,
 		`hosts: [` + strings.Repeat(strings.Repeat(long[:62]+".", 4)+"a,", 64) + `], rules: [` + strings.Repeat(largestRule, 32) + `]`,
@@ -70,6 +72,10 @@ func TestSite_RejectsBadValuesWithTheFieldName(t *testing.T) {
 		{`repeatablePosts: [graphql]`, "repeatablePosts[0]", "must begin with /"},
 		{`repeatablePosts: [/search, ""]`, "repeatablePosts[1]", "must begin with /"},
 		{`mirror: true, passthrough: true`, "mirror", "cannot be combined with passthrough"},
+		{`robots: {userAgent: ""}`, "robots.userAgent", "without a version"},
+		{`robots: {userAgent: "*"}`, "robots.userAgent", "without a version"},
+		{`robots: {userAgent: examplebot/1.0}`, "robots.userAgent", "without a version"},
+		{`robots: {userAgent: "examplebot\n"}`, "robots.userAgent", "without a version"},
 		{rule(``), "rules[0].match", "at least 1"},
 		{rule(`status: []`), "rules[0].match.status", "at least 1"},
 		{rule(`status: [403, 4030]`), "rules[0].match.status[1]", "less than or equal to 999"},
@@ -83,6 +89,8 @@ func TestSite_RejectsBadValuesWithTheFieldName(t *testing.T) {
 	// After these errors, the API server adds that it has not checked the other rules.
 	for fields, want := range map[string]string{
 		`hosts: null`:                               "spec.hosts: Required",
+		`robots: {}`:                                "spec.robots.userAgent: Required",
+		`refuse: [font, images]`:                    "spec.refuse[1]: Unsupported value",
 		`rateLimit: {total: 20}`:                    "spec.rateLimit.total: Invalid value",
 		`hosts: [` + strings.Repeat("a,", 65) + `]`: "spec.hosts: Too many",
 		`rules: [` + strings.Repeat("{match: {status: [200]}, result: ok},", 33) + `]`: "spec.rules: Too many",

@@ -105,6 +105,16 @@ type SiteSpec struct {
 	// It needs the operator's --inspect-allow-tenant-trust, and never applies to "*" or a public suffix such as co.uk.
 	// +optional
 	InsecureSkipVerify bool `json:"insecureSkipVerify,omitempty"`
+	// refuse lists the kinds of request that get 403 from the gateway instead of an exit of this namespace: image, font, media, style,
+	// script, or all. Only all works without inspection.
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=16
+	// +optional
+	Refuse []ResourceKind `json:"refuse,omitempty"`
+	// robots makes the gateway obey each host's robots.txt. An inspected request for a disallowed URL gets 403. Only Crawl-delay applies
+	// to an uninspected tunnel, and so with passthrough.
+	// +optional
+	Robots *SiteRobots `json:"robots,omitempty"`
 	// rateLimit paces the requests for these hosts across all gateway replicas. An uninspected tunnel counts as one request, and
 	// direct leases are not paced. A lower rate that is learned from rate_limited responses applies as well.
 	// +optional
@@ -115,6 +125,20 @@ type SiteSpec struct {
 	// +kubebuilder:validation:Maximum=9
 	// +optional
 	MaxTier *int32 `json:"maxTier,omitempty"`
+}
+
+// ResourceKind is a kind of request that a Site can refuse.
+// +kubebuilder:validation:Enum=image;font;media;style;script;all
+type ResourceKind string
+
+// SiteRobots says which rules of a robots.txt apply.
+type SiteRobots struct {
+	// userAgent is the crawler's product token, such as examplebot. It selects the file's rules in any case, and those for * apply if
+	// the file does not name it. The User-Agent of requests is not changed.
+	// +kubebuilder:validation:MaxLength=64
+	// +kubebuilder:validation:XValidation:rule="self.matches('^[A-Za-z0-9_.-]+$')",message="must be the crawler's name without a version, such as examplebot, in letters, digits, dots, hyphens and underscores"
+	// +required
+	UserAgent string `json:"userAgent"`
 }
 
 // PathPrefix is how a request's path and query begin, as the client has sent them.

@@ -10,11 +10,11 @@ import (
 func siteLifecycle(u *user) {
 	u.epx("create", "site", "books.example", "--forbidden-path", "/account/", "--banned-text", `id="captcha", a`, "--banned-header", "Location: /verify",
 		"--rate-limited-status", "420,503", "--cooldown", "30m", "--max-tries", "2", "--control-path", "/", "--rate", "20/s", "--rate-per-exit", "7/2s",
-		"--max-tier", "0", "--repeat-posts", "/graphql", "--repeat-posts", "/s?a,b", "--mirror")
+		"--max-tier", "0", "--repeat-posts", "/graphql", "--repeat-posts", "/s?a,b", "--mirror", "--refuse", "image, Font", "--robots", "examplebot")
 	var sites []struct{ Spec any }
 	u.decode(&sites, "get", "sites", "books.example")
 	const want = "[{map[controlPath:/ cooldown:30m0s hosts:[books.example] maxTier:0 maxTries:2 mirror:true rateLimit:map[perExit:7/2s total:20/s] " +
-		"repeatablePosts:[/graphql /s?a,b] rules:[" +
+		"refuse:[image font] repeatablePosts:[/graphql /s?a,b] robots:map[userAgent:examplebot] rules:[" +
 		`map[match:map[pathPrefix:/account/ status:[403]] result:ok] map[match:map[bodyContains:id="captcha", a] result:banned] ` +
 		"map[match:map[header:map[contains:/verify name:Location]] result:banned] map[match:map[status:[420 503]] result:rate_limited]]]}]"
 	if got := fmt.Sprint(sites); got != want {
@@ -22,6 +22,13 @@ func siteLifecycle(u *user) {
 	}
 	u.expect(0, "MAX-TIER", "get", "sites", "books.example")
 	u.expect(0, "InUse,Mirror", "get", "sites", "books.example")
+	u.expect(0, "image,font   examplebot", "get", "sites", "books.example")
+	u.expect(2, `supported values: "image"`, "create", "site", "bad.example", "--refuse", "images")
+	u.expect(2, "without a version", "create", "site", "bad.example", "--robots", "examplebot/1.0")
+	u.expect(0, `"/graphql*" is a plain prefix`, "create", "site", "a.example", "--repeat-posts", "/graphql*", "--dry-run")
+	u.expect(0, "so no POST is repeated", "create", "site", "a.example", "--passthrough", "--repeat-posts", "/graphql", "--dry-run")
+	u.expect(0, "so nothing is refused", "create", "site", "a.example", "--passthrough", "--refuse", "image", "--dry-run")
+	u.expect(0, "so only the Crawl-delay", "create", "site", "a.example", "--passthrough", "--robots", "examplebot", "--dry-run")
 	u.expect(2, "--mirror cannot be combined with --passthrough", "create", "site", "bad.example", "--mirror", "--passthrough")
 	u.expect(1, "already exists", "create", "site", "books.example")
 	u.expect(0, "Warning: the site books.example governs books.example", "create", "site", "later", "--host", "https://Books.example/a,bücher.example")

@@ -161,6 +161,23 @@ spec:
                         or 7/2s, with at most 999999 requests in at most 999 units
                       rule: self.matches('^([1-9][0-9]{0,5})/([1-9][0-9]{0,2})?([smh])$')
                 type: object
+              refuse:
+                description: |-
+                  refuse lists the kinds of request that get 403 from the gateway instead of an exit of this namespace: image, font, media, style,
+                  script, or all. Only all works without inspection.
+                items:
+                  description: ResourceKind is a kind of request that a Site can refuse.
+                  enum:
+                  - image
+                  - font
+                  - media
+                  - style
+                  - script
+                  - all
+                  type: string
+                maxItems: 16
+                type: array
+                x-kubernetes-list-type: atomic
               repeatablePosts:
                 description: |-
                   repeatablePosts lists how the paths of POSTs begin that only read, such as /graphql or /search. The gateway retries those like
@@ -177,6 +194,24 @@ spec:
                 maxItems: 32
                 type: array
                 x-kubernetes-list-type: atomic
+              robots:
+                description: |-
+                  robots makes the gateway obey each host's robots.txt. An inspected request for a disallowed URL gets 403. Only Crawl-delay applies
+                  to an uninspected tunnel, and so with passthrough.
+                properties:
+                  userAgent:
+                    description: |-
+                      userAgent is the crawler's product token, such as examplebot. It selects the file's rules in any case, and those for * apply if
+                      the file does not name it. The User-Agent of requests is not changed.
+                    maxLength: 64
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must be the crawler's name without a version, such
+                        as examplebot, in letters, digits, dots, hyphens and underscores
+                      rule: self.matches('^[A-Za-z0-9_.-]+$')
+                required:
+                - userAgent
+                type: object
               rules:
                 description: rules classify the responses to inspected requests. The
                   first rule that matches decides, and the built-in rules follow.

@@ -132,7 +132,7 @@ func (a *app) warnAbout(ctx context.Context, c kube.Client, edits []change.Edit)
 				noteRotationLimit(a.notes, o, "spec.rotation.maxPerHour")
 			}
 		case *v1alpha1.Site:
-			warn(a.notes, wildcardWarnings(o)...)
+			warn(a.notes, siteWarnings(o)...)
 		case *v1alpha1.Budget:
 			warn(a.notes, smallVolumeWarnings(o)...)
 			principals = append(principals, o.Spec.Principals...)

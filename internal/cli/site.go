@@ -45,6 +45,7 @@ one rule, print the Site with --dry-run, edit it and use epx apply.
 The rates hold across all gateways. An uninspected tunnel counts as one request.`,
 		Example: `  epx create site shop.example --banned-text 'id="captcha"'
   epx create site news.example --rate 20/s --rate-per-exit 30/m
+  epx create site everywhere --host '*' --robots examplebot --refuse image,font,media
   epx create site shop --host shop.example --host shop-cdn.example --forbidden-path /account/ --cooldown 30m`,
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: cobra.NoFileCompletions,
@@ -53,7 +54,7 @@ The rates hold across all gateways. An uninspected tunnel counts as one request.
 			if err != nil {
 				return err
 			}
-			warn(a.notes, wildcardWarnings(object)...)
+			warn(a.notes, siteWarnings(object)...)
 			if s.dryRun {
 				if a.output == "" {
 					a.output = "yaml"
@@ -72,6 +73,16 @@ The rates hold across all gateways. An uninspected tunnel counts as one request.
 	f.StringVar(&s.spec.ControlPath, "control-path", "", "`PATH` of a page that shows whether an exit is banned (default: one that was fetched recently)")
 	f.Func("repeat-posts", "path `PREFIX` of POSTs that only read and may be sent again, such as /graphql; can be repeated", func(prefix string) error {
 		s.spec.RepeatablePosts = append(s.spec.RepeatablePosts, v1alpha1.PathPrefix(prefix))
+		return nil
+	})
+	f.Func("refuse", "`KINDS` of request that get 403 instead of an exit: image, font, media, style, script, or all", func(kinds string) error {
+		for kind := range strings.SplitSeq(kinds, ",") {
+			s.spec.Refuse = append(s.spec.Refuse, v1alpha1.ResourceKind(strings.ToLower(strings.TrimSpace(kind))))
+		}
+		return nil
+	})
+	f.Func("robots", "obey robots.txt as the crawler with this `NAME`, such as examplebot", func(name string) error {
+		s.spec.Robots = &v1alpha1.SiteRobots{UserAgent: name}
 		return nil
 	})
 	f.BoolVar(&s.spec.Mirror, "mirror", false, "show the site the client's own TLS handshake and HTTP/2 under inspection")
@@ -202,6 +213,8 @@ func (a *app) getSites(cmd *cobra.Command, names []string) error {
 		printableSite(&sites[i])
 	}
 	header, row := withColumns(sites, "NAME HOSTS RULES COOLDOWN RATE PER-EXIT LEARNED WAITING STATE SHADOWED-BY AGE", a.siteRow, "MAX-TIER", maxTierCell)
+	header, row = withColumns(sites, header, row, "REFUSE", refuseCell)
+	header, row = withColumns(sites, header, row, "ROBOTS", robotsCell)
 	return list(a, cmd.OutOrStdout(), sites, "There are no sites, so the built-in rules apply. Add one with epx create site.", header, row)
 }
 
@@ -210,6 +223,21 @@ func maxTierCell(s v1alpha1.Site) (cells []any, set bool) {
 		return []any{""}, false
 	}
 	return []any{*s.Spec.MaxTier}, true
+}
+
+func refuseCell(s v1alpha1.Site) (cells []any, set bool) {
+	var kinds []string
+	for _, kind := range s.Spec.Refuse {
+		kinds = append(kinds, string(kind))
+	}
+	return []any{strings.Join(kinds, ",")}, len(kinds) > 0
+}
+
+func robotsCell(s v1alpha1.Site) (cells []any, set bool) {
+	if s.Spec.Robots == nil {
+		return []any{""}, false
+	}
+	return []any{s.Spec.Robots.UserAgent}, true
 }
 
 func (a *app) siteRow(s v1alpha1.Site) []any {

@@ -21,6 +21,12 @@ func Spec(s *v1alpha1.Site) *site.Spec {
 	for _, prefix := range s.Spec.RepeatablePosts {
 		spec.RepeatablePosts = append(spec.RepeatablePosts, string(prefix))
 	}
+	for _, kind := range s.Spec.Refuse {
+		spec.Refuse = append(spec.Refuse, site.Resource(kind))
+	}
+	if s.Spec.Robots != nil {
+		spec.Robots = s.Spec.Robots.UserAgent
+	}
 	if s.Spec.Cooldown != nil {
 		spec.CooldownSeconds = int64(s.Spec.Cooldown.Round(time.Second) / time.Second)
 	}
