@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/budget"
+	"github.com/egress-proxies/egress-proxies-operator/internal/hostlist"
 	"github.com/egress-proxies/egress-proxies-operator/internal/money"
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/proxyspec"
@@ -79,7 +80,12 @@ type Digest = [sha256.Size]byte
 type Login struct {
 	Digest    Digest    `json:"digest"`
 	Principal Principal `json:"principal"`
+	// Hosts is nil if the principal may reach every host.
+	Hosts *hostlist.List `json:"hosts,omitzero"`
 }
+
+// HostsParameter is in the query of a gateway that enforces Login.Hosts. Any other gateway gets no Login that has them.
+const HostsParameter = "hosts"
 
 // Principal is a client and what it may see.
 type Principal struct {

@@ -38,12 +38,17 @@ func (s *Server) gatewayPassword(tokenHash [sha256.Size]byte) string {
 	return hex.EncodeToString(mac.Sum(nil)[:16])
 }
 
-// logins returns what gateways need to check the password of each token, in a fixed order.
-func (s *Server) logins() (logins []gatewayapi.Login) {
+// logins returns what gateways need to check the password of each token, in a fixed order. A gateway that does not enforce hosts
+// gets no principal that has them.
+func (s *Server) logins(enforcesHosts bool) (logins []gatewayapi.Login) {
 	add := func(hash [sha256.Size]byte, p Principal) {
+		if p.Hosts != nil && !enforcesHosts {
+			return
+		}
 		logins = append(logins, gatewayapi.Login{
 			Digest:    sha256.Sum256([]byte(s.gatewayPassword(hash))),
 			Principal: gatewayapi.Principal{Name: p.Name, Filter: gatewayapi.Filter{Namespaces: p.Namespaces, Selector: p.Selector}},
+			Hosts:     p.Hosts,
 		})
 	}
 	if s.auth.set {

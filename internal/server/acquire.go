@@ -37,6 +37,9 @@ type acquireBody struct {
 
 func (s *Server) acquireLease(x *exchange, r *http.Request) {
 	req, failure := s.parseAcquire(r)
+	if x.principal.Hosts != nil {
+		failure = gatewayOnly()
+	}
 	if failure != nil {
 		s.acquired(x, OutcomeInvalid)
 		x.fail(failure)
@@ -82,7 +85,7 @@ func (s *Server) acquireWaiting(x *exchange, r *http.Request, req lease.Request)
 	isNew := err == nil && x.principal.sees(granted.Proxy) // otherwise it is an earlier lease, by its key
 	lost := now.Name != x.principal.Name || isNew && !now.sees(granted.Proxy)
 	covered := err == nil && granted.Proxy.Clears(req.Bars) && s.metered(granted) // by a Budget that was created during the wait
-	if isNew && (lost || covered) {
+	if isNew && (lost || covered || now.Hosts != nil) {
 		// Should this fail, the ledger grants no longer and its leases are as good as gone.
 		_ = s.o.Ledger.Release(granted.ID, req.Principal)
 	}
@@ -90,6 +93,9 @@ func (s *Server) acquireWaiting(x *exchange, r *http.Request, req lease.Request)
 	case !ok:
 		s.acquired(x, OutcomeInvalid)
 		x.unauthorized(presented)
+	case now.Hosts != nil:
+		s.acquired(x, OutcomeInvalid)
+		x.fail(gatewayOnly())
 	case lost:
 		s.noneMatches(x, &lease.NoMatchError{})
 	case covered:

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/hostlist"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 )
@@ -23,6 +24,8 @@ type Principal struct {
 	Selector map[string]string
 	// Observer also sees the usage and the lease holders of other principals.
 	Observer bool
+	// Hosts limits what the principal may reach, unless it is nil. Only a gateway can enforce that, so it gets no direct lease.
+	Hosts *hostlist.List
 }
 
 // DefaultPrincipal is who holds the one token, and everybody while the API is open. It sees everything.
@@ -74,6 +77,8 @@ type Tokens interface {
 	Principal(hash [sha256.Size]byte) (Principal, bool)
 	// All returns every principal by the hash of its token. The result must not be changed.
 	All() map[[sha256.Size]byte]Principal
+	// Changed returns a channel that is closed with the next change. It can be nil, and gateways then learn of one with a heartbeat.
+	Changed() <-chan struct{}
 }
 
 // authenticator knows the token by its hash only: comparing hashes takes the same time whatever a client sends.
@@ -88,6 +93,14 @@ func newAuthenticator(token string, tokens Tokens) authenticator {
 }
 
 func (a *authenticator) required() bool { return a.set || a.tokens != nil }
+
+// changed is Tokens.Changed.
+func (a *authenticator) changed() <-chan struct{} {
+	if a.tokens == nil {
+		return nil
+	}
+	return a.tokens.Changed()
+}
 
 // shared reports whether there is more than one principal.
 func (a *authenticator) shared() bool {

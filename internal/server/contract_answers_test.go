@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/hostlist"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
 	"github.com/egress-proxies/egress-proxies-operator/internal/usage"
 )
@@ -87,12 +88,17 @@ func TestEveryAnswerOfTheContractIsGiven(t *testing.T) {
 	broken := newFixture(t, func(o *Options) { o.Leading = func() bool { panic("as a test") } })
 	crowded := newFixture(t, func(o *Options) { o.Tokens = tokens{"another": {Name: "another"}} })
 	crowded.server.running.counts.Add(DefaultPrincipal, DefaultMaxConnections)
+	limited := newFixture(t, func(o *Options) {
+		o.Token = ""
+		o.Tokens = tokens{testToken: {Name: "agent", Hosts: &hostlist.List{Allow: []string{"shop.example"}}}}
+	})
 	for _, s := range sample {
 		plain := call(s[0], s[1])
 		col.get(f, plain)
 		col.get(f, strings.Replace(plain, bearer, "", 1))
 		col.get(f, call(s[0], sized(65537)))
 		col.get(standby, plain)
+		col.get(limited, plain)
 		col.get(broken, plain)
 		if strings.Contains(s[0], " /v1/") && s[0] != "GET /v1/nothing" && !strings.HasPrefix(s[0], "PATCH") {
 			col.get(crowded, plain)

@@ -46,6 +46,10 @@ func proxyGone() *apiError {
 	return &apiError{http.StatusGone, "proxy_gone", "the leased proxy was replaced or deleted, or your token no longer has access to it; request a new lease"}
 }
 
+func gatewayOnly() *apiError {
+	return &apiError{http.StatusForbidden, "forbidden", "this token is limited to certain hosts, so it gets no direct lease; use the gateway"}
+}
+
 // coveredByBudget has the code on which released clients move to a new lease.
 func coveredByBudget() *apiError {
 	return &apiError{http.StatusConflict, "draining", "a Budget covers the leased proxy, so only the gateway may use it; the lease stays valid until it expires"}

@@ -3,6 +3,7 @@ package server
 import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/hostlist"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 )
@@ -10,7 +11,7 @@ import (
 // bansOf converts the bans of a report. It leaves out malformed ones, because the rest of the report keeps leases alive.
 func bansOf(reported []gatewayapi.Ban) (bans []lease.GatewayBan) {
 	for _, b := range firstOf(reported, gatewayapi.MaxBans) {
-		if name, ok := object(b.Name); ok && canonicalHost(b.Host) {
+		if name, ok := object(b.Name); ok && hostlist.IsCanonical(b.Host) {
 			bans = append(bans, lease.GatewayBan{Proxy: name, ID: b.ID, Principal: b.Principal, Host: b.Host, Trial: b.Trial})
 		}
 	}
@@ -20,7 +21,7 @@ func bansOf(reported []gatewayapi.Ban) (bans []lease.GatewayBan) {
 // blocksOf returns the blocked groups of a report, without malformed ones.
 func blocksOf(in *gatewayapi.Report) (blocks []lease.Block) {
 	for _, b := range in.Blocked[:min(len(in.Blocked), gatewayapi.MaxBlockedGroups)] {
-		if canonicalHost(b.Host) {
+		if hostlist.IsCanonical(b.Host) {
 			group := fleet.GroupWithID(b.Namespace, b.Group)
 			blocks = append(blocks, lease.Block{Group: group, Host: b.Host, Principal: b.Principal, NextTrial: b.NextTrial.Duration()})
 		}
@@ -36,7 +37,7 @@ func movedUpOf(in *gatewayapi.Report) (moved []lease.MovedUp) {
 	for _, m := range in.MovedUp[:min(len(in.MovedUp), gatewayapi.MaxMovedUp)] {
 		who := Principal{Namespaces: m.Principal.Namespaces, Selector: m.Principal.Selector}
 		q := lease.Query{Namespaces: m.Filter.Namespaces, Selector: m.Filter.Selector, Target: m.Host, Schemes: lease.AllSchemes}
-		if m.Count > 0 && m.Tier <= policy.TopTier && canonicalHost(m.Host) && who.admits(&q) {
+		if m.Count > 0 && m.Tier <= policy.TopTier && hostlist.IsCanonical(m.Host) && who.admits(&q) {
 			moved = append(moved, lease.MovedUp{Query: q, Tier: m.Tier, Count: min(m.Count, maxReportedCount), Bars: m.Bars})
 		}
 	}

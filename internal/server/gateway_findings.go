@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/hostlist"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
 )
 
@@ -122,7 +123,7 @@ func (t *findingTable) waiting(principal string, now time.Time) []waitingView {
 // findingsOf returns the findings of a report, without malformed ones. It keeps an unknown conclusion, which a newer gateway may have.
 func findingsOf(r *gatewayapi.Report) (findings []gatewayapi.Finding) {
 	for _, f := range firstOf(r.Findings, gatewayapi.MaxFindings) {
-		if !canonicalHost(f.Host) || !isWord(string(f.Conclusion)) || max(len(f.Namespace), len(f.Principal)) > maxNameBytes {
+		if !hostlist.IsCanonical(f.Host) || !isWord(string(f.Conclusion)) || max(len(f.Namespace), len(f.Principal)) > maxNameBytes {
 			continue
 		}
 		f.Sign = clipped(f.Sign, maxWordBytes)
@@ -136,7 +137,7 @@ func findingsOf(r *gatewayapi.Report) (findings []gatewayapi.Finding) {
 // waitingOf returns the waiting requests of a report, without malformed entries.
 func waitingOf(r *gatewayapi.Report) (waiting []gatewayapi.Waiting) {
 	for _, w := range firstOf(r.Waiting, gatewayapi.MaxWaiting) {
-		if w.Count <= 0 || !canonicalHost(w.Host) || !isWord(string(w.Cause)) || len(w.Principal) > maxNameBytes {
+		if w.Count <= 0 || !hostlist.IsCanonical(w.Host) || !isWord(string(w.Cause)) || len(w.Principal) > maxNameBytes {
 			continue
 		}
 		w.Count = min(w.Count, maxReportedCount)

@@ -41,13 +41,16 @@ func (s *Server) watch(x *exchange, r *http.Request, gateway string) {
 	var sent *gatewayapi.Settings
 	var sentSites *site.Index
 	var sentBudgets *budget.Set
+	enforcesHosts := r.URL.Query().Has(gatewayapi.HostsParameter)
+	var tokensChanged <-chan struct{}
 	var asked []gatewayapi.RecentQuery
 	for beat := true; s.o.Leading(); {
 		update := s.update(feed.Take())
 		update.Recent = asked
 		asked = nil
 		if beat {
-			settings := &gatewayapi.Settings{Logins: s.logins(), ExternalAllow: s.o.Gateway.ExternalAllow, MaxTTL: gatewayapi.MillisOf(s.o.MaxTTL)}
+			tokensChanged = s.auth.changed()
+			settings := &gatewayapi.Settings{Logins: s.logins(enforcesHosts), ExternalAllow: s.o.Gateway.ExternalAllow, MaxTTL: gatewayapi.MillisOf(s.o.MaxTTL)}
 			settings.Cooldown = gatewayapi.MillisOf(s.o.Ledger.CooldownWindow())
 			settings.Authority = s.o.Inspection.authorityID()
 			if !reflect.DeepEqual(settings, sent) {
@@ -78,6 +81,8 @@ func (s *Server) watch(x *exchange, r *http.Request, gateway string) {
 		case query := <-queries:
 			asked = append(asked, query)
 			beat = false
+		case <-tokensChanged:
+			beat = true
 		case <-heartbeat.C:
 			beat = true
 		case <-r.Context().Done():

@@ -55,7 +55,8 @@ func (s *Server) answerLease(x *exchange, l lease.Lease) {
 		return
 	}
 	v := s.viewLease(l)
-	if !l.Direct && s.metered(l) { // with the credentials, the principal could bypass the gateway that meters it
+	// With the credentials, the principal could bypass the gateway that limits its hosts or meters it.
+	if x.principal.Hosts != nil || !l.Direct && s.metered(l) {
 		v.Proxy.Auth = nil
 	}
 	x.json(http.StatusOK, v)
@@ -85,6 +86,10 @@ type renewBody struct {
 }
 
 func (s *Server) renewLease(x *exchange, r *http.Request) {
+	if x.principal.Hosts != nil {
+		x.fail(gatewayOnly())
+		return
+	}
 	var body renewBody
 	if _, failure := decode(r, &body); failure != nil {
 		x.fail(failure)

@@ -21,6 +21,8 @@ func (ts tokens) Principal(hash [sha256.Size]byte) (Principal, bool) {
 	return Principal{}, false
 }
 
+func (tokens) Changed() <-chan struct{} { return nil }
+
 func (ts tokens) All() map[[sha256.Size]byte]Principal {
 	all := map[[sha256.Size]byte]Principal{}
 	for token, p := range ts {

@@ -35,3 +35,5 @@ func (r *ring) All() map[[sha256.Size]byte]Principal {
 	}
 	return nil
 }
+
+func (*ring) Changed() <-chan struct{} { return nil }

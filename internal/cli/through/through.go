@@ -43,7 +43,7 @@ func Check(ctx context.Context, dial DialFunc, c client.Credentials) error {
 	}
 	defer conn.Close() //nolint:errcheck // nothing is buffered
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-	// No proxy has this attribute, so a gateway that gets as far as picking one responds with no_match.
+	// No proxy has this attribute, so a gateway that gets as far as picking one responds with no_match. A principal with hosts does not get that far.
 	request := "CONNECT " + gatewayapi.CheckHost + ":443 HTTP/1.1\r\nHost: " + gatewayapi.CheckHost + ":443\r\n" +
 		authorization(c.Username+",wait=0,epx-check=none", c.Password.Reveal()) + "\r\n"
 	if _, err := conn.Write([]byte(request)); err != nil {
@@ -53,7 +53,7 @@ func Check(ctx context.Context, dial DialFunc, c client.Credentials) error {
 	if err != nil {
 		return fmt.Errorf("no HTTP response from the gateway: %w", err)
 	}
-	if rejected := Rejection(res); rejected.Code != "no_match" {
+	if rejected := Rejection(res); rejected.Code != "no_match" && rejected.Code != "host_not_allowed" {
 		return rejected
 	}
 	return nil

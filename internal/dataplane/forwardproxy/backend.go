@@ -20,6 +20,10 @@ type Route interface {
 	Inspect(ctx context.Context, req *message.Request) (Inspection, *message.Failure)
 	// RoundTrip is called at most once. The response to a CONNECT has a Tunnel.
 	message.RoundTripper
+	// ChecksServerName reports whether the tunnel of RoundTrip may carry TLS only after CheckServerName. That gets "" for a hello that
+	// cannot be read, and is not called for one without a name.
+	ChecksServerName() bool
+	CheckServerName(name string) *message.Failure
 	// LogValues returns further keys and values for the access log.
 	LogValues() []any
 	// Close ends the route, after the body of its response was closed.
@@ -30,6 +34,8 @@ type Route interface {
 type Inspection interface {
 	// Exempt reports whether a tunnel with that TLS server name must be relayed after all.
 	Exempt(serverName string) bool
+	// CheckRelay returns why a tunnel, whose server name is set, must not be relayed after all, or nil.
+	CheckRelay(tunnel *message.Request) *message.Failure
 	// Certificate returns what the client is shown for a host name or an address.
 	Certificate(name string) (*tls.Certificate, error)
 	// Request returns the route of the next request, or of the tunnel if it is relayed after all.

@@ -94,6 +94,12 @@ func (*Direct) Inspect(context.Context, *message.Request) (Inspection, *message.
 	return nil, nil
 }
 
+// ChecksServerName implements Route.
+func (*Direct) ChecksServerName() bool { return false }
+
+// CheckServerName implements Route.
+func (*Direct) CheckServerName(string) *message.Failure { return nil }
+
 // LogValues implements Route.
 func (*Direct) LogValues() []any { return nil }
 

@@ -84,6 +84,10 @@ func (c *conn) startInspection() next {
 		err = c.endTLS(&to)
 	}
 	if errors.Is(err, wire.ErrDeclined) {
+		if f := in.CheckRelay(tunnelTo(to)); f != nil {
+			c.denyHandshake(f)
+			return closeGently
+		}
 		return c.relayUninspected()
 	}
 	if err != nil {
@@ -149,6 +153,7 @@ func (c *conn) endTLS(to *message.Destination) error {
 				return nil, errServerName
 			}
 		}
+		to.ServerName = name
 		if len(hello.SupportedProtos) > 0 && !slices.Contains(hello.SupportedProtos, http11[0]) || in.Exempt(name) {
 			return nil, wire.ErrDeclined
 		}
@@ -156,7 +161,6 @@ func (c *conn) endTLS(to *message.Destination) error {
 		if err != nil {
 			return nil, err
 		}
-		to.ServerName = name
 		protocols := http11
 		if in.Mirrors(name) {
 			to.Mirror = in.Mirror(wire.ClientHello(c.Buffered()))

@@ -43,7 +43,11 @@ func (x *exchange) connect() next {
 func (c *conn) tunnel() {
 	c.directions.Store(2)
 	hop := c.hop
-	go c.pump(hop, c.Conn, (*sent)(c))
+	if c.route.ChecksServerName() {
+		go c.pumpAfterHello(hop)
+	} else {
+		go c.pump(hop, c.Conn, (*sent)(c))
+	}
 	go c.pump(c.Conn, hop, (*received)(c))
 }
 

@@ -134,7 +134,7 @@ func New(o Options) *Gateway {
 		DialTimeout: o.DialTimeout, Clock: o.Clock,
 	})
 	polite := robots.New(robots.Options{Cache: robotsFiles, NamespacesOf: g.exits.NamespacesOf, Clock: o.Clock}, affinity.New(o.Clock, tries))
-	g.filters = filter.New(filter.Options{Internal: o.Destinations.Internal, Sites: &g.sites, NamespacesOf: g.exits.NamespacesOf}, polite)
+	g.filters = filter.New(filter.Options{Internal: o.Destinations.Internal, HostsOf: g.exits.HostsOf, Sites: &g.sites, NamespacesOf: g.exits.NamespacesOf}, polite)
 	return g
 }
 

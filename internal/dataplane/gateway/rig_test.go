@@ -51,6 +51,8 @@ type rig struct {
 	site    *httptest.Server
 	team    atomic.Pointer[server.Principal]
 	hits    atomic.Int32
+	// teamChanged is closed and replaced by setTeam.
+	teamChanged atomic.Pointer[chan struct{}]
 	// slow ends the requests for /slow when it is closed.
 	slow            chan struct{}
 	probed, working sync.Map
@@ -65,6 +67,16 @@ func (r *rig) Principal(hash [sha256.Size]byte) (server.Principal, bool) {
 	return p, ok
 }
 
+func (r *rig) Changed() <-chan struct{} { return *r.teamChanged.Load() }
+
+// setTeam tells the gateways at once.
+func (r *rig) setTeam(p *server.Principal) {
+	r.team.Store(p)
+	if told := r.teamChanged.Swap(new(make(chan struct{}))); told != nil {
+		close(*told)
+	}
+}
+
 func (r *rig) All() map[[sha256.Size]byte]server.Principal {
 	if p := r.team.Load(); p != nil {
 		return map[[sha256.Size]byte]server.Principal{sha256.Sum256([]byte(teamToken)): *p}
@@ -75,7 +87,7 @@ func (r *rig) All() map[[sha256.Size]byte]server.Principal {
 func newRig(t *testing.T, change ...func(*lease.Options)) *rig {
 	t.Parallel()
 	r := &rig{T: t, fleet: fleet.NewStore(), api: ports.Address(t), slow: make(chan struct{})}
-	r.team.Store(&server.Principal{Name: "team"})
+	r.setTeam(&server.Principal{Name: "team"})
 	r.site = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		r.hits.Add(1)
 		switch req.URL.Path {

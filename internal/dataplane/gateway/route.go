@@ -10,10 +10,12 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/accounting"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/filter"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/issuer"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/mirrortls"
 	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/hostlist"
 	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 )
 
@@ -28,6 +30,8 @@ type route struct {
 	inside bool
 	// counted says that it counts against the limits of its principal all the same, because the tunnel has several requests at once.
 	counted bool
+	// opened says that the request is a tunnel that has been opened, and so is in the usage already.
+	opened bool
 	// req has no message before RoundTrip.
 	req pipeline.Request
 }
@@ -59,6 +63,7 @@ func (r *route) RoundTrip(ctx context.Context, m *message.Request) (*message.Res
 	resp, failed := r.g.filters.RoundTrip(ctx, &r.req)
 	switch {
 	case failed == nil && m.IsTunnel(): // it can stay open for long
+		r.opened = true
 		r.count()
 	case failed == nil:
 	case failed.Status == http.StatusServiceUnavailable && m.Client.Left():
@@ -112,7 +117,7 @@ func (r *route) Close() {
 		return
 	}
 	r.g.requests.Add(r.client.Principal, r.client.Session, req.SiteHost, &req.Record, r.g.o.Clock.Now())
-	if opened := req.IsTunnel() && req.Record.Ending.Result == gatewayapi.Relayed; !opened {
+	if !r.opened {
 		r.count()
 	}
 }
@@ -122,8 +127,9 @@ func (r *route) Inspect(ctx context.Context, m *message.Request) (forwardproxy.I
 	if !r.client.inspect || r.Exempt(m.Host) {
 		return nil, nil
 	}
-	if rejected := r.g.filters.Check(new(r.newRequest(m))); rejected != nil {
-		return nil, rejected
+	req := r.newRequest(m)
+	if rejected := r.g.filters.Check(&req); rejected != nil {
+		return nil, r.refuse(&req, rejected)
 	}
 	if err := r.g.issuer.Await(ctx); errors.Is(err, issuer.ErrNoAuthority) {
 		return nil, failure.NoAuthority
@@ -131,6 +137,40 @@ func (r *route) Inspect(ctx context.Context, m *message.Request) (forwardproxy.I
 		return nil, failure.NoIntermediate
 	}
 	return r, nil
+}
+
+// refuse gives a record to a tunnel that has not entered the pipeline, and returns why.
+func (r *route) refuse(req *pipeline.Request, why *message.Failure) *message.Failure {
+	r.req = *req
+	r.req.Record.Begin(req.Method, req.Path, r.g.o.Clock.Now())
+	r.req.Record.Ending = failure.Ending(why)
+	return why
+}
+
+// ChecksServerName implements forwardproxy.Route.
+func (r *route) ChecksServerName() bool {
+	return r.opened && r.req.LastTry.AwaitsServerName()
+}
+
+// CheckServerName implements forwardproxy.Route.
+func (r *route) CheckServerName(name string) *message.Failure {
+	if r.req.LastTry.AllowsServerName(name) {
+		return nil
+	}
+	if host := message.CanonicalHost(name); hostlist.IsCanonical(host) {
+		r.req.SiteHost = host
+	}
+	r.req.Record.Ending = failure.Ending(failure.HostNotAllowed)
+	return failure.HostNotAllowed
+}
+
+// CheckRelay implements forwardproxy.Inspection.
+func (r *route) CheckRelay(m *message.Request) *message.Failure {
+	req := r.newRequest(m)
+	if rejected := filter.AllowedHosts(r.g.exits.HostsOf)(&req); rejected != nil {
+		return r.refuse(&req, rejected)
+	}
+	return nil
 }
 
 // Exempt implements forwardproxy.Inspection. A Site with passthrough counts only if the client could get an exit of its namespace.

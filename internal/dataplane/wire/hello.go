@@ -1,6 +1,9 @@
 package wire
 
-import "encoding/binary"
+import (
+	"crypto/tls"
+	"encoding/binary"
+)
 
 // maxCopiedHello bounds the result of ClientHello. Those of browsers have about 2 KiB.
 const maxCopiedHello = 16 << 10
@@ -21,4 +24,23 @@ func ClientHello(records []byte) []byte {
 		}
 	}
 	return nil
+}
+
+// ServerName blocks until c has buffered a ClientHello, and returns its server name, which is "" if it has none. With an encrypted hello,
+// that is the outer name. It consumes nothing and sends nothing, so another goroutine may write meanwhile.
+func ServerName(c *Conn) (name string, err error) {
+	read := false
+	t := &transport{Conn: c.Conn, below: c, peeking: true, declined: true}
+	_, err = t.handshake(tls.Server(t, &tls.Config{
+		MinVersion: tls.VersionTLS12,
+		GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+			name = hello.ServerName
+			read = true
+			return nil, ErrDeclined
+		},
+	}))
+	if !read {
+		return "", err
+	}
+	return name, nil
 }

@@ -20,6 +20,7 @@ import (
 	"k8s.io/utils/clock"
 	"sigs.k8s.io/yaml"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/hostlist"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/filewatch"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/yamldoc"
 	"github.com/egress-proxies/egress-proxies-operator/internal/server"
@@ -45,6 +46,12 @@ type entry struct {
 	Namespaces restriction[[]string]          `json:"namespaces"`
 	Selector   restriction[map[string]string] `json:"selector"`
 	Observer   bool                           `json:"observer"`
+	Hosts      restriction[hosts]             `json:"hosts"`
+}
+
+type hosts struct {
+	Allow restriction[[]string] `json:"allow"`
+	Deny  restriction[[]string] `json:"deny"`
 }
 
 // restriction is a member that narrows what a principal sees. One that is given and empty, or null as in YAML when its last line is
@@ -101,15 +108,14 @@ func parse(data []byte, defaultToken [sha256.Size]byte) (byHash, error) {
 	var errs []error
 	for i, e := range file.Tokens {
 		hash := sha256.Sum256([]byte(e.Token))
-		err := e.check()
-		p := server.Principal{Name: e.Name, Namespaces: e.Namespaces.value, Selector: e.Selector.value, Observer: e.Observer}
+		p, err := e.principal()
 		namesake, taken := names[e.Name]
 		switch _, twice := out[hash]; {
 		case err == nil && taken && e.Observer != namesake.Observer:
 			err = fmt.Errorf("observer: it must be the same in every entry named %q", e.Name)
 		case err == nil && taken && !reflect.DeepEqual(namesake, p):
 			// The same principal may have two tokens, or none could be rotated without a gap.
-			err = fmt.Errorf("name: %q is already used by an entry with different namespaces or a different selector", e.Name)
+			err = fmt.Errorf("name: %q is already used by an entry with different namespaces, different hosts or a different selector", e.Name)
 		case err == nil && twice:
 			err = errors.New("token: another entry has the same token")
 		case err == nil && hash == defaultToken:
@@ -129,7 +135,7 @@ func parse(data []byte, defaultToken [sha256.Size]byte) (byHash, error) {
 func place(p jsontext.Pointer) string {
 	var b strings.Builder
 	for token := range p.Tokens() {
-		known := slices.Contains([]string{"tokens", "name", "token", "namespaces", "selector", "observer"}, token)
+		known := slices.Contains([]string{"tokens", "name", "token", "namespaces", "selector", "observer", "hosts", "allow", "deny"}, token)
 		if _, err := strconv.ParseUint(token, 10, 16); err != nil && !known {
 			b.WriteString("/?")
 			break
@@ -137,6 +143,28 @@ func place(p jsontext.Pointer) string {
 		b.WriteString("/" + token)
 	}
 	return b.String()
+}
+
+func (e *entry) principal() (server.Principal, error) {
+	p := server.Principal{Name: e.Name, Namespaces: e.Namespaces.value, Selector: e.Selector.value, Observer: e.Observer}
+	if err := e.check(); err != nil || !e.Hosts.given {
+		return p, err
+	}
+	var err error
+	if p.Hosts, err = e.Hosts.value.list(); err != nil {
+		return p, fmt.Errorf("hosts.%w", err)
+	}
+	return p, nil
+}
+
+func (h *hosts) list() (*hostlist.List, error) {
+	switch {
+	case h.Allow.given && len(h.Allow.value) == 0:
+		return nil, errors.New("allow: the list is empty; omit it to allow all hosts, or remove the entry to allow none")
+	case h.Deny.given && len(h.Deny.value) == 0:
+		return nil, errors.New("deny: the list is empty; omit it to deny no host")
+	}
+	return hostlist.New(h.Allow.value, h.Deny.value)
 }
 
 func (e *entry) check() error {
@@ -181,6 +209,8 @@ type Tokens struct {
 	defaultToken [sha256.Size]byte
 	now          atomic.Pointer[byHash]
 	refused      atomic.Bool
+	// next is closed and replaced after each change of now.
+	next atomic.Pointer[chan struct{}]
 }
 
 // Load reads the file, which must be right. defaultToken is DISCOVERY_TOKEN, or empty: an entry that has it is wrong, now and later.
@@ -195,7 +225,8 @@ func Load(path, defaultToken string, c clock.WithTicker, log logr.Logger) (*Toke
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	t.now.Store(&set)
-	t.watcher = filewatch.Watcher{Path: path, Limit: maxBytes, Clock: c, Settle: settle, Known: data, Changed: t.changed}
+	t.next.Store(new(make(chan struct{})))
+	t.watcher = filewatch.Watcher{Path: path, Limit: maxBytes, Clock: c, Settle: settle, Known: data, Changed: t.reload}
 	return t, nil
 }
 
@@ -208,6 +239,9 @@ func (t *Tokens) Principal(hash [sha256.Size]byte) (server.Principal, bool) {
 // All implements server.Tokens.
 func (t *Tokens) All() map[[sha256.Size]byte]server.Principal { return *t.now.Load() }
 
+// Changed implements server.Tokens.
+func (t *Tokens) Changed() <-chan struct{} { return *t.next.Load() }
+
 // Accepted reports whether the content that the file had last could be used. It does not block.
 func (t *Tokens) Accepted() bool { return !t.refused.Load() }
 
@@ -217,7 +251,7 @@ func (t *Tokens) Start(ctx context.Context) error { return t.watcher.Run(ctx) }
 // NeedLeaderElection lets standbys know the principals too.
 func (t *Tokens) NeedLeaderElection() bool { return false }
 
-func (t *Tokens) changed(data []byte, err error) {
+func (t *Tokens) reload(data []byte, err error) {
 	var set byHash
 	if err == nil {
 		set, err = parse(data, t.defaultToken)
@@ -228,5 +262,6 @@ func (t *Tokens) changed(data []byte, err error) {
 		return
 	}
 	t.now.Store(&set)
+	close(*t.next.Swap(new(make(chan struct{}))))
 	t.log.Info("the token file was read again", "file", t.watcher.Path, "principals", len(set))
 }

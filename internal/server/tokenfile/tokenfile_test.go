@@ -30,6 +30,9 @@ func TestParse(t *testing.T) {
 	for i := range maxEntries + 1 {
 		many += fmt.Sprintf("- {name: n%d, token: token-number-%010d}\n", i, i)
 	}
+	withHosts := func(hosts string) string {
+		return "tokens:\n- name: a\n  token: " + secret + "\n  hosts: " + hosts + "\n"
+	}
 	for name, tc := range map[string]struct {
 		text  string
 		wants string // in the error; empty for none
@@ -76,6 +79,18 @@ func TestParse(t *testing.T) {
 		"the default token":    {"tokens:\n- {name: a, token: " + secret + "-default, namespaces: [x]}\n", "tokens[0].token: must differ from DISCOVERY_TOKEN"},
 		"an alias":             {"tokens:\n- {name: &n a, token: " + secret + "}\n- {name: *n, token: " + secret + "-b}\n", "line 3: aliases"},
 		"odd namespace":        {"tokens:\n- {name: a, token: " + secret + ", namespaces: [\"*\"]}\n", "namespaces[0]"},
+		"hosts":                {withHosts("{allow: [Shop.Example., bücher.example, 192.0.2.1, '[2001:db8::1]'], deny: [ads.shop.example]}"), ""},
+		"only denied hosts":    {withHosts("{deny: [ads.example]}"), ""},
+		"hosts of null":        {withHosts(""), "tokens[0].hosts.allow"},
+		"no hosts":             {withHosts("{}"), "tokens[0].hosts.allow"},
+		"no allowed host":      {withHosts("{allow: [], deny: [ads.example]}"), "hosts.allow: the list is empty"},
+		"allowed of null":      {withHosts("{allow: null, deny: [ads.example]}"), "hosts.allow: the list is empty"},
+		"no denied host":       {withHosts("{allow: [shop.example], deny: []}"), "hosts.deny: the list is empty"},
+		"an empty host":        {withHosts("{allow: [null]}"), "hosts.allow[0]"},
+		"hosts as a list":      {withHosts("[shop.example]"), "/tokens/0/hosts"},
+		"a misspelt list":      {withHosts("{allow: [shop.example], denied: [ads.shop.example]}"), "/tokens/0/hosts/?"},
+		"a token as host":      {withHosts("{deny: [a.example, " + secret + "/]}"), "hosts.deny[1]"},
+		"other hosts of one":   {withHosts("{allow: [a.example]}") + "- {name: a, token: " + secret + "-b}\n", "tokens[1].name"},
 		"odd selector":         {"tokens:\n- {name: a, token: " + secret + ", selector: {\"a b\": c}}\n", "selector"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -28,6 +28,7 @@ func (r *request) begin(p *proxy, l *lease, now time.Time) *Try {
 	if p.tier > 0 && l == nil && !r.need.Extra.Has(p.tier) && r.client.Pin == "" {
 		t.demand = m.demand.begin(t, m.view.shared)
 	}
+	m.hosts.admit(t)
 	m.register(t, now)
 	return t
 }

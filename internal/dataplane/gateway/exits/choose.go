@@ -90,6 +90,8 @@ func (c *chooser) decide(asked bool) choice {
 		return rejectWith(because(NotReady))
 	case login == nil:
 		return rejectWith(because(InvalidCredentials))
+	case r.m.hosts.refuse(&r.query):
+		return rejectWith(because(HostNotAllowed))
 	case login.Contradicts(&r.client.Filter): // the choices of a proxy could satisfy each of the two
 		return rejectWith(because(NothingMatches))
 	case r.client.Pin != "":

@@ -51,6 +51,8 @@ type Manager struct {
 	started time.Time
 	// shared repeats view.shared for those who do not hold the mutex.
 	shared atomic.Bool
+	// hosts changes only under the mutex, together with the logins of the view.
+	hosts hostLists
 
 	mu       sync.Mutex
 	view     *view

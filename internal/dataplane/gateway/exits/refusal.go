@@ -45,6 +45,8 @@ const (
 	OverBudget
 	// AccountExhausted means that the vendors of all matching proxies have said so.
 	AccountExhausted
+	// HostNotAllowed means that the hosts of the principal have changed while the request waited.
+	HostNotAllowed
 )
 
 func because(r Reason) *Refusal { return &Refusal{Reason: r} }

@@ -29,6 +29,10 @@ type Try struct {
 	stock   *transport.Stock
 	failing bool
 
+	// screened says that the principal had hosts when the try began. serverName is what the client has then sent in its tunnel.
+	screened   bool
+	serverName string
+
 	link     link
 	activity activity
 

@@ -25,6 +25,8 @@ func (m *Manager) Apply(u *gatewayapi.Update, snapshot bool) {
 	if u.Settings != nil {
 		v.setSettings(u.Settings)
 		m.shared.Store(v.shared)
+		m.hosts.set(u.Settings.Logins)
+		m.tries.cut(m.hosts.forbid)
 		m.o.Transport.AllowExternal(u.Settings.ExternalAllow)
 	}
 	if u.Budgets != nil {

@@ -47,6 +47,9 @@ func InvalidParameter(key, problem string) *message.Failure {
 // Prohibited is the response of the filter for internal destinations.
 var Prohibited = of(http.StatusForbidden, "destination_prohibited", "the destination is a local or private address that --allow-destinations does not allow")
 
+// HostNotAllowed is the response of the filter for the hosts of a token.
+var HostNotAllowed = of(http.StatusForbidden, "host_not_allowed", "the hosts of this token do not allow the destination, the TLS server name or the Host field")
+
 // The responses to a request that a Site does not allow.
 var (
 	RefusedBySite     = of(http.StatusForbidden, "refused_by_site_rule", "the Site of this host refuses this kind of request")
@@ -99,6 +102,7 @@ var byReason = map[exits.Reason]*message.Failure{
 	exits.NothingMatches:     of(http.StatusServiceUnavailable, "no_match", "no proxy matches the selector in the user name; values are case-sensitive, and a session cannot use a vendor without IDs"),
 	exits.NotReady:           retryLater("not_ready", "the gateway cannot reach the operator, or the operator cannot reach its lease store"),
 	exits.InvalidCredentials: InvalidCredentials,
+	exits.HostNotAllowed:     HostNotAllowed,
 	exits.TooManySessions:    retryLater("overloaded", "this principal has reached --max-sessions; reuse session IDs or lower ttl"),
 	exits.TooManyLeases:      retryLater("overloaded", "the operator has reached --max-leases, or this principal has its share of it"),
 	exits.SessionMismatch:    InvalidParameter("session", "was started with a different selector; use another ID"),

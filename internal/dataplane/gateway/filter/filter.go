@@ -7,6 +7,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
+	"github.com/egress-proxies/egress-proxies-operator/internal/hostlist"
 	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
@@ -18,7 +19,9 @@ type Filter func(*pipeline.Request) *message.Failure
 type Options struct {
 	// Internal reports whether clients must not ask for an address.
 	Internal func(netip.Addr) bool
-	Sites    *site.Holder
+	// HostsOf returns those that a client may reach.
+	HostsOf func(*exits.Client) *hostlist.List
+	Sites   *site.Holder
 	// NamespacesOf returns those in which a client has exits.
 	NamespacesOf func(*exits.Client) []string
 }
@@ -32,6 +35,7 @@ type Stage struct {
 // New returns the stage with all filters, in their order.
 func New(o Options, next pipeline.Stage) *Stage {
 	return &Stage{next: next, filters: []Filter{
+		AllowedHosts(o.HostsOf),
 		publicDestination(o.Internal),
 		refusedBySite(o.Sites, o.NamespacesOf),
 	}}
