@@ -2,7 +2,9 @@ package console
 
 import (
 	"cmp"
+	"io"
 	"maps"
+	"net/http"
 	"net/url"
 	"regexp"
 	"slices"
@@ -20,6 +22,8 @@ import (
 const (
 	// passwordMark stands for the password in a snippet until the script has fetched it. No valid input contains a space.
 	passwordMark = "GATEWAY PASSWORD"
+	// caFile is the name under which the CA is downloaded, and by which the snippets read it.
+	caFile = "egress-ca.pem"
 	// These bound the choices of the form.
 	maxKeys, maxValues = 12, 100
 )
@@ -40,18 +44,27 @@ func connectPage(v *view) any {
 	if access.Username == "" {
 		return nil
 	}
-	choices, user := choicesOf(v, proxies), []string{access.Username}
+	choices := choicesOf(v, proxies)
+	code := snippet{user: []string{access.Username}}
 	for _, c := range choices {
 		if c.Chosen != "" {
-			user = append(user, gatewayapi.AttributeKey(c.Key)+"="+c.Chosen)
+			code.add(gatewayapi.AttributeKey(c.Key)+"="+c.Chosen, "--attr "+c.Key+"="+c.Chosen)
 		}
 	}
 	if v.Namespace != "" {
-		user = append(user, "namespace="+v.Namespace)
+		code.add("namespace="+v.Namespace, "--namespace "+v.Namespace)
 	}
 	var problems []string
+	inspection := v.Query.Get("inspection")
+	if inspection == client.Inspect || inspection == client.Mirror {
+		code.add(inspection, "--"+inspection)
+		code.ca = caFile
+	}
+	if code.ca != "" && access.CACertificate == "" {
+		problems = append(problems, "The operator has no CA, so inspection is off. Set the Helm value inspection.enabled.")
+	}
 	if session := v.Query.Get("session"); gatewayapi.ValidSession(session) {
-		user = append(user, "session="+session)
+		code.add("session="+session, "--session="+session)
 	} else if session != "" {
 		problems = append(problems, "The session must be 1 to 64 letters, digits or characters of ._~-")
 	}
@@ -68,7 +81,22 @@ func connectPage(v *view) any {
 	matches, cooling := matching(v, proxies, choices, site)
 	return map[string]any{
 		"Choices": choices, "Matching": matches, "Cooling": cooling, "Invalid": invalid, "Problems": problems, "Clients": clients, "Client": chosen,
-		"Snippet": snippet(chosen, access.URL, strings.Join(user, ","), site),
+		"Snippet": code.parts(chosen, access.URL, site), "Inspection": inspection, "HasCA": access.CACertificate != "", "CAFile": caFile,
+	}
+}
+
+// downloadCA serves the certificates that a client must trust under inspection. They are not secret.
+func (c *Console) downloadCA(w http.ResponseWriter, r *http.Request) {
+	access, err := c.o.API.Access(r.Context())
+	switch {
+	case err != nil:
+		http.Error(w, "The CA cannot be read: "+err.Error(), http.StatusBadGateway)
+	case access.CACertificate == "":
+		http.Error(w, "The operator has no CA.", http.StatusNotFound)
+	default:
+		w.Header().Set("Content-Type", "application/x-pem-file")
+		w.Header().Set("Content-Disposition", "attachment; filename="+caFile)
+		_, _ = io.WriteString(w, access.CACertificate)
 	}
 }
 
@@ -136,12 +164,26 @@ func matching(v *view, proxies []client.Proxy, choices []choice, site string) (n
 	return n, cooling
 }
 
-// snippet returns the code for a client, split where the password belongs.
-func snippet(name, gateway, user, site string) []string {
+// snippet has what the form has chosen, both as the parts of a user name and as flags of epx run.
+type snippet struct {
+	user, flags []string
+	// ca is the file to trust, or empty without inspection.
+	ca string
+}
+
+func (s *snippet) add(parameter, flag string) {
+	s.user = append(s.user, parameter)
+	s.flags = append(s.flags, flag)
+}
+
+// parts returns the code for a client, split where the password belongs. Chromium cannot be given a CA as a file, so the code for an
+// inspected browser leaves the proxy to epx run, and has no password.
+func (s *snippet) parts(name, gateway, site string) []string {
+	user := strings.Join(s.user, ",")
 	scheme, host, _ := strings.Cut(gateway, "://")
 	var code strings.Builder
 	_ = snippets().ExecuteTemplate(&code, name, map[string]string{ // it fails only for an unknown name
-		"Gateway": gateway, "User": user, "Password": passwordMark, "Site": site,
+		"Gateway": gateway, "User": user, "Password": passwordMark, "Site": site, "CA": s.ca, "Flags": strings.Join(s.flags, " "),
 		"Proxy": scheme + "://" + url.User(user).String() + ":" + passwordMark + "@" + host,
 	})
 	return strings.Split(code.String(), passwordMark)

@@ -74,6 +74,7 @@ func New(o Options) (*Console, error) {
 	c.mux.Handle("GET /clients", c.page("clients", "Clients", clientsPage))
 	c.mux.Handle("GET /providers", c.page("providers", "Providers", providersPage))
 	c.mux.Handle("GET /connect", c.page("connect", "Connect", connectPage))
+	c.mux.HandleFunc("GET /connect/"+caFile, c.downloadCA)
 	c.mux.Handle("POST /pools/{namespace}/{name}/scale", c.action(c.scale))
 	c.mux.Handle("POST /proxies/{namespace}/{name}/cordon", c.action(c.cordon(true)))
 	c.mux.Handle("POST /proxies/{namespace}/{name}/uncordon", c.action(c.cordon(false)))

@@ -58,16 +58,20 @@ type rig struct {
 	browser *http.Client
 }
 
-func newRig(t *testing.T) *rig {
+func newRig(t *testing.T, changes ...func(*server.Options)) *rig {
 	x := &rig{T: t, fleet: fleet.NewStore(), usage: usage.New(clock.RealClock{})}
 	var err error
 	x.ledger, err = lease.New(lease.Options{Fleet: x.fleet, Clock: clock.RealClock{}})
 	x.must(err)
-	s, err := server.New(server.Options{
+	o := server.Options{
 		BindAddress: "127.0.0.1:0", Token: apiToken, Fleet: x.fleet, Ledger: x.ledger, Usage: x.usage, Clock: clock.RealClock{},
 		Gateway: server.GatewayOptions{Token: gatewayToken, URL: "http://gateway.test:3128"},
 		Leading: func() bool { return !x.standby.Load() },
-	})
+	}
+	for _, change := range changes {
+		change(&o)
+	}
+	s, err := server.New(o)
 	x.must(err)
 	go s.Start(t.Context())
 	address, err := s.Addr(t.Context())

@@ -44,6 +44,7 @@ func TestConsole_InChromium(t *testing.T) {
 	timing.AtMost(t, "console_fresh_ban", b.findAndClearBan(), 3*time.Second)
 	b.keepScrollFocusAndInput()
 	b.copyWorkingSnippet()
+	b.copyInspectedSnippet()
 	b.scaleCordonAndRotate()
 	b.surviveOperatorOutage()
 	b.followBlockedSite()
@@ -161,6 +162,21 @@ func (b *browser) copyWorkingSnippet() {
 	b.sees("#snippet", password)
 	b.click("#reveal")
 	b.yields(hidden, "true")
+}
+
+func (b *browser) copyInspectedSnippet() {
+	b.visit("/connect?url=" + url.QueryEscape(b.env["HTTPS_ORIGIN"]+"/"))
+	b.do(chromedp.SendKeys(chromedp.CSS("[name=inspection]"), kb.End))
+	b.sees("#snippet", "default,mirror:PASSWORD@")
+	ca := b.yields("fetch(document.getElementById('ca').href).then((response) => response.text())", "BEGIN CERTIFICATE")
+	b.must(os.WriteFile(filepath.Join(b.dir, "egress-ca.pem"), []byte(ca), 0o600))
+	b.click("#copy")
+	curl := exec.Command("sh", "-c", b.yields("navigator.clipboard.readText()", "--cacert"))
+	curl.Dir = b.dir
+	page, err := curl.Output()
+	if b.must(err); !strings.HasPrefix(string(page), "127.") {
+		b.Errorf("the snippet printed %q instead of an exit", page)
+	}
 }
 
 func (b *browser) scaleCordonAndRotate() {

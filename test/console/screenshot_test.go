@@ -39,7 +39,7 @@ func TestScreenshots(t *testing.T) {
 	b.sees("#attention", "budget acme")
 	pages := [][2]string{
 		{"overview", "/"}, {"site", "/sites/shop.example"}, {"site-banned", "/sites/flights.example?result=banned"}, {"site-paced", "/sites/news.example"},
-		{"proxy", "/proxies/default/datacenter-02"}, {"member", "/proxies/default/" + w.members()[0].Name},
+		{"connect-mirror", "/connect?inspection=mirror"}, {"proxy", "/proxies/default/datacenter-02"}, {"member", "/proxies/default/" + w.members()[0].Name},
 	}
 	for _, name := range []string{"costs", "pools", "proxies", "sites", "clients", "providers", "connect"} {
 		pages = append(pages, [2]string{name, "/" + name})
