@@ -40,6 +40,12 @@ const (
 // Captcha is what Catalog shows in place of a page.
 const Captcha = `<form id="captcha">Please confirm that you are not a robot.</form>`
 
+// robotsFile names one crawler, so that it does not slow down others that obey it.
+const robotsFile = `User-agent: examplebot
+Disallow: /private/
+Crawl-delay: 1
+`
+
 // visit is one request for a page of a section.
 type visit struct {
 	path, address string
@@ -103,6 +109,7 @@ func NewPages() *Pages {
 	p := &Pages{ServeMux: http.NewServeMux(), tallies: map[string]*tally{}}
 	p.HandleFunc("GET /", showExit)
 	p.HandleFunc("GET /healthy", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) })
+	p.HandleFunc("GET /robots.txt", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, robotsFile) })
 	for path, s := range sections() {
 		t := &tally{requests: map[string]int{}, blocked: map[string]bool{}}
 		p.tallies[path] = t
