@@ -36,6 +36,7 @@ func TestCommands(t *testing.T) {
 		"StatusShowsABlockedCrawl":         statusShowsABlockedCrawl,
 		"ScaleRotateAndDeleteAPool":        poolLifecycle,
 		"StatusShowsALearnedRate":          statusShowsALearnedRate,
+		"RefusalsAndACrawlDelayAreShown":   refusalsAndACrawlDelayAreShown,
 		"CreateGetAndDeleteSites":          siteLifecycle,
 		"CreateBanAndDeleteAVendor":        vendorLifecycle,
 		"CreateVendorFindsMistakes":        vendorMistakes,

@@ -4,8 +4,60 @@ package main
 
 import (
 	"fmt"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
 	"strings"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
+
+// refusalsAndACrawlDelayAreShown crawls a site whose robots.txt allows one page a day.
+func refusalsAndACrawlDelayAreShown(u *user) {
+	const host = "127.0.82.64"
+	l, err := net.Listen("tcp", host+":0")
+	if err != nil {
+		u.t.Fatal(err)
+	}
+	site := &httptest.Server{Listener: l, Config: &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/robots.txt" {
+			fmt.Fprint(w, "User-agent: ExampleBot\nDisallow: /private/\nCrawl-delay: 86400\n")
+		}
+	})}}
+	site.Start()
+	defer site.Close()
+	via, _ := url.Parse(u.epx("url", "--inspect", "--pool", "de"))
+	crawler := &http.Client{Transport: &http.Transport{Proxy: http.ProxyURL(via)}}
+	defer crawler.CloseIdleConnections()
+	get := func(path string) int {
+		resp, err := crawler.Get(site.URL + path)
+		if err != nil {
+			u.t.Fatal(err)
+		}
+		resp.Body.Close()
+		return resp.StatusCode
+	}
+	u.epx("create", "site", "polite", "--host", host, "--robots", "examplebot", "--refuse", "image")
+	eventually.True(u.t, "the gateway knowing the Site", func() bool { return get("/logo.png") == http.StatusForbidden })
+	if got := fmt.Sprint(get("/private/1"), get("/1"), get("/2")); got != "403 200 503" {
+		u.t.Fatalf("a disallowed page and two others got %s", got)
+	}
+
+	u.awaitOutput([]string{"top", "--site", host}, "2 requests were refused", "paced at the Crawl-delay of 24h in its robots.txt")
+	u.awaitOutput([]string{"status"}, "CRAWL-DELAY", " 24h\n", " refused, ")
+	u.expect(0, "REFUSED", "usage")
+	eventually.Succeeds(u.t, "the usage having two refusals, and only the request without a turn as a failure", func() error {
+		var bill struct {
+			Rows []struct {
+				Name              string
+				Refused, Failures int
+			}
+		}
+		u.decode(&bill, "usage")
+		return hasAll(fmt.Sprint(bill), []string{"{" + host + " 2 1}"})
+	})
+}
 
 func siteLifecycle(u *user) {
 	u.epx("create", "site", "books.example", "--forbidden-path", "/account/", "--banned-text", `id="captcha", a`, "--banned-header", "Location: /verify",

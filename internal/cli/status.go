@@ -32,6 +32,7 @@ type status struct {
 	LastHour  struct {
 		Connections int64               `json:"connections"`
 		Failures    int64               `json:"failures"`
+		Refused     int64               `json:"refused,omitempty"`
 		Bytes       int64               `json:"bytes"`
 		Bans        int64               `json:"bans"`
 		Results     client.UsageResults `json:"results"`
@@ -137,6 +138,7 @@ func (a *app) status(ctx context.Context) (*status, error) {
 		}
 		h := &s.LastHour
 		h.Connections, h.Failures, h.Bytes, h.Bans = h.Connections+u.Connections, h.Failures+u.Failures, h.Bytes+u.BytesUp+u.BytesDown, h.Bans+u.Bans
+		h.Refused += u.Refused
 		addResults(&h.Results, u.Results)
 	}
 	recent, err := collect(c.Usage(ctx, client.UsageByTarget, recentTraffic))
@@ -245,7 +247,11 @@ func (a *app) printStatus(w io.Writer, s *status) {
 	h := s.LastHour
 	fmt.Fprintf(w, "API         %s\nGateway     %s\n", s.API, printable(cmp.Or(s.Gateway, "none"), ""))
 	fmt.Fprintf(w, "Proxies     %d of %d available\nLeases      %d, including sessions\nCooldowns   %d\n", s.Available, s.Proxies, s.Leases, s.Cooldowns)
-	fmt.Fprintf(w, "Last hour   %s (%d failed), %.1f MB, %s\n", counted(int(h.Connections), "request", "requests"), h.Failures, float64(h.Bytes)/1e6, counted(int(h.Bans), "ban", "bans"))
+	requests := fmt.Sprintf("%s (%d failed)", counted(int(h.Connections), "request", "requests"), h.Failures)
+	if h.Refused > 0 {
+		requests += fmt.Sprintf(", %d refused", h.Refused)
+	}
+	fmt.Fprintf(w, "Last hour   %s, %.1f MB, %s\n", requests, float64(h.Bytes)/1e6, counted(int(h.Bans), "ban", "bans"))
 	printResults(w, h.Results)
 	if len(s.pools) > 0 {
 		fmt.Fprintln(w)

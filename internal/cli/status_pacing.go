@@ -7,6 +7,7 @@ import (
 	"io"
 	"slices"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/diagnosis"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
@@ -26,7 +27,7 @@ func (a *app) pacedSites(ctx context.Context, c *api, recent []client.Usage) ([]
 		requests[u.Key] = u.Connections
 	}
 	slices.SortStableFunc(paced, func(x, y client.PacedTarget) int {
-		return cmp.Or(cmp.Compare(y.Waiting, x.Waiting), cmp.Compare(requests[y.Target], requests[x.Target]))
+		return cmp.Or(cmp.Compare(y.Waiting, x.Waiting), cmp.Compare(y.CrawlDelaySeconds, x.CrawlDelaySeconds), cmp.Compare(requests[y.Target], requests[x.Target]))
 	})
 	return paced, err
 }
@@ -36,9 +37,14 @@ func (a *app) printPacedSites(w io.Writer, paced []client.PacedTarget) {
 		return
 	}
 	fmt.Fprintln(w)
-	table(w, "PACED RATE PER-EXIT LEARNED WAITING", paced[:min(len(paced), mostPaced)], func(p client.PacedTarget) []any {
+	shown := paced[:min(len(paced), mostPaced)]
+	row := func(p client.PacedTarget) []any {
 		return []any{a.displayName(p.Namespace, p.Target), p.Total, p.PerExit, p.LearnedPerExit, queueText(p.Waiting, p.WaitSeconds)}
+	}
+	header, row := withColumns(shown, "PACED RATE PER-EXIT LEARNED WAITING", row, "CRAWL-DELAY", func(p client.PacedTarget) ([]any, bool) {
+		return []any{diagnosis.CrawlDelay(p)}, p.CrawlDelaySeconds > 0
 	})
+	table(w, header, shown, row)
 	if more := len(paced) - mostPaced; more > 0 {
 		fmt.Fprintln(w, counted(more, "more paced site is", "more paced sites are"), "listed by epx status -o json.")
 	}

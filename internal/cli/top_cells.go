@@ -66,6 +66,8 @@ func latencyCell(i *client.InspectedActivity) string {
 func paceCell(r *client.ActivityRow) string {
 	for _, p := range r.Pacing {
 		switch learned := diagnosis.LearnedRate(p); {
+		case p.CrawlDelaySeconds > 0:
+			return "1/" + diagnosis.CrawlDelay(p)
 		case learned != "":
 			return "~" + learned + "/exit"
 		case p.Total != "":

@@ -45,7 +45,8 @@ keeps hours for two days and days for 35 days, and widens the range to those.
 PAGES counts the inspected requests that got a normal response, and BLOCKED is
 the share of inspected requests that ended banned or rate limited. A tunnel
 without inspection counts as one request, with its bytes and cost, but has no
-pages. COST/1000 divides the whole cost of a row by its pages.
+pages. COST/1000 divides the whole cost of a row by its pages. REFUSED counts
+what a Site or a token did not allow, which is not among the REQUESTS.
 
 Hourly prices are shared by requests. (idle) has the hours without any, and
 (probes) the operator's health probes. A row whose traffic had no price above 0

@@ -35,6 +35,7 @@ type billRow struct {
 	Tries         int64        `json:"tries"`
 	BlockedTries  int64        `json:"blockedTries"`
 	Failures      int64        `json:"failures"`
+	Refused       int64        `json:"refused"`
 	Bytes         int64        `json:"bytes"`
 	LatencyMillis int64        `json:"latencyMillis"`
 	TrafficCost   money.Amount `json:"trafficCost"`
@@ -66,7 +67,7 @@ func billOf(report client.UsageReport, by client.UsageBy, unpriced []string) (*b
 		r := &b.Rows[i]
 		*r = billRow{
 			Name: u.Key, Requests: u.Connections, Pages: u.Results.OK, Blocked: u.Results.Blocked(), Tries: u.Results.Tries,
-			BlockedTries: u.Results.BlockedTries, Failures: u.Failures, Bytes: u.BytesUp + u.BytesDown, LatencyMillis: u.LatencyMillis,
+			BlockedTries: u.Results.BlockedTries, Failures: u.Failures, Refused: u.Refused, Bytes: u.BytesUp + u.BytesDown, LatencyMillis: u.LatencyMillis,
 		}
 		if err := cmp.Or(r.TrafficCost.UnmarshalText([]byte(u.TrafficCost)), r.HourlyCost.UnmarshalText([]byte(u.HourlyCost))); err != nil {
 			return nil, fmt.Errorf("%w: a cost %w", client.ErrBadAnswer, err)
@@ -79,7 +80,7 @@ func billOf(report client.UsageReport, by client.UsageBy, unpriced []string) (*b
 		return b, nil
 	}
 	slices.SortFunc(b.Rows, func(x, y billRow) int {
-		return cmp.Or(cmp.Compare(y.Cost, x.Cost), cmp.Compare(y.Bytes, x.Bytes), strings.Compare(x.Name, y.Name))
+		return cmp.Or(cmp.Compare(y.Cost, x.Cost), cmp.Compare(y.Bytes, x.Bytes), cmp.Compare(y.Refused, x.Refused), strings.Compare(x.Name, y.Name))
 	})
 	return b, nil
 }
@@ -129,6 +130,7 @@ func (r *billRow) add(more *billRow) {
 	r.Tries += more.Tries
 	r.BlockedTries += more.BlockedTries
 	r.Failures += more.Failures
+	r.Refused += more.Refused
 	r.Bytes += more.Bytes
 	r.LatencyMillis += more.LatencyMillis
 	r.TrafficCost = r.TrafficCost.Plus(more.TrafficCost)
@@ -150,7 +152,7 @@ func (b *bill) writeTable(w, notes io.Writer) {
 	const layout = "2006-01-02 15:04"
 	fmt.Fprintf(notes, "Usage from %s to %s UTC\n", b.Since.UTC().Format(layout), b.Until.UTC().Format(layout))
 	header := strings.ToUpper(string(b.By)) + " REQUESTS PAGES BLOCKED BYTES COST COST/1000"
-	table(w, header, append(slices.Clip(b.Rows), b.Total), func(r billRow) []any {
+	row := func(r billRow) []any {
 		var pages, blocked, per1000 string
 		if r.BlockedShare != nil {
 			pages = fmt.Sprint(r.Pages)
@@ -164,7 +166,10 @@ func (b *bill) writeTable(w, notes io.Writer) {
 			cost = "unknown"
 		}
 		return []any{r.Name, r.Requests, pages, blocked, roundedBytes(r.Bytes), cost, per1000}
-	})
+	}
+	rows := append(slices.Clip(b.Rows), b.Total)
+	header, row = withColumns(rows, header, row, "REFUSED", func(r billRow) ([]any, bool) { return []any{r.Refused}, r.Refused > 0 })
+	table(w, header, rows, row)
 	if slices.ContainsFunc(b.Rows, func(r billRow) bool { return r.BlockedShare == nil && r.Requests > r.Failures }) {
 		fmt.Fprintln(notes, "Pages and blocks are known only for inspected requests. A tunnel without inspection counts as one request.")
 	}
@@ -197,7 +202,7 @@ func roundedBytes(n int64) string {
 func (b *bill) writeCSV(w io.Writer) error {
 	records := [][]string{{
 		string(b.By), "requests", "pages", "blocked", "blockedShare", "tries", "blockedTries", "failures", "bytes", "latencyMillis",
-		"trafficCost", "hourlyCost", "cost", "costPer1000Pages",
+		"trafficCost", "hourlyCost", "cost", "costPer1000Pages", "refused",
 	}}
 	for _, r := range b.Rows {
 		var share, cost, per1000 string
@@ -213,6 +218,7 @@ func (b *bill) writeCSV(w io.Writer) error {
 		record := []string{csvText(r.Name)}
 		for _, value := range []any{
 			r.Requests, r.Pages, r.Blocked, share, r.Tries, r.BlockedTries, r.Failures, r.Bytes, r.LatencyMillis, r.TrafficCost, r.HourlyCost, cost, per1000,
+			r.Refused,
 		} {
 			record = append(record, fmt.Sprint(value))
 		}

@@ -81,10 +81,10 @@ hard.example      400        300     25.0%     300.0MB   2.0000    6.6667
 easy.example      500        500     0.0%      1.0MB     <0.0001   <0.0001
 (total)           901        800     11.1%     301.0MB   2.5000    3.1250
 `,
-		"-o csv": `site,requests,pages,blocked,blockedShare,tries,blockedTries,failures,bytes,latencyMillis,trafficCost,hourlyCost,cost,costPer1000Pages
-hard.example,400,300,100,0.2500,450,150,0,300000000,9000,2,0,2,6.666666666
-'=tunnel [2J  =1,1,0,0,,0,0,0,12,0,0,0.5,0.5,
-easy.example,500,500,0,0.0000,500,0,0,999999,0,0.00000002,0,0.00000002,0.00000004
+		"-o csv": `site,requests,pages,blocked,blockedShare,tries,blockedTries,failures,bytes,latencyMillis,trafficCost,hourlyCost,cost,costPer1000Pages,refused
+hard.example,400,300,100,0.2500,450,150,0,300000000,9000,2,0,2,6.666666666,0
+'=tunnel [2J  =1,1,0,0,,0,0,0,12,0,0,0.5,0.5,,0
+easy.example,500,500,0,0.0000,500,0,0,999999,0,0.00000002,0,0.00000002,0.00000004,0
 `,
 	} {
 		got, notes, code := runUsage("usage --since 2020-01-02 " + format)

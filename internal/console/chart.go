@@ -44,6 +44,7 @@ func add(to *client.Usage, u client.Usage) {
 	to.BytesUp += u.BytesUp
 	to.BytesDown += u.BytesDown
 	to.Failures += u.Failures
+	to.Refused += u.Refused
 	to.Bans += u.Bans
 	to.Results.OK += u.Results.OK
 	to.Results.Banned += u.Results.Banned

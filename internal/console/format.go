@@ -11,6 +11,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/duration"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/diagnosis"
 	"github.com/egress-proxies/egress-proxies-operator/internal/money"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
@@ -32,6 +33,7 @@ func functions() template.FuncMap {
 		"latency": latency,
 		"millis":  func(n any) string { return latency(max(1, time.Duration(number(n))*time.Millisecond)) },
 		"decimal": count,
+		"delay":   diagnosis.CrawlDelay,
 		"cost":    cost,
 		"price":   price,
 		"tries": func(r client.UsageResults) string {

@@ -17,6 +17,9 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/authority"
+	"github.com/egress-proxies/egress-proxies-operator/internal/server"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 	"github.com/egress-proxies/egress-proxies-operator/internal/usage"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
@@ -107,6 +110,56 @@ func TestConnect_BuildsTheUserName(t *testing.T) {
 	query := "/connect?attr.target=shoes&attr.acme.example/tier=gold&session=cart"
 	x.shows(query, "http://default,acme.example%2Ftier=gold,attr.target=shoes,session=cart:", "1 available proxy matches")
 	x.shows(query+"&client=Playwright", "username: 'default,acme.example/tier=gold,attr.target=shoes,session=cart'")
+}
+
+func TestConnect_OffersInspectionAndTheCA(t *testing.T) {
+	t.Parallel()
+	certificate, key, err := authority.Generate(time.Now())
+	if err != nil {
+		t.Fatal(err)
+	}
+	ca, err := authority.Parse(certificate, key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	x := newRig(t, func(o *server.Options) { o.Inspection.Authority = func() *authority.Authority { return ca } })
+	x.open(nil)
+	x.shows("/connect?inspection=inspect", "http://default,inspect:", "--cacert egress-ca.pem", "download egress-ca.pem")
+	x.shows("/connect?inspection=mirror&client=Python", "http://default,mirror:", `verify="egress-ca.pem"`)
+	x.shows("/connect?inspection=a'b", "http://default:")
+	for _, browser := range []string{"Playwright", "Puppeteer"} {
+		page := x.shows("/connect?inspection=mirror&attr.country=de&session=cart&client="+browser, "epx run --forward --attr country=de --mirror --session=cart -- node")
+		if strings.Contains(page, `id="reveal"`) {
+			t.Errorf("the page offers a password that the code for %s has no place for", browser)
+		}
+	}
+	if got := x.want(http.StatusOK, "GET /connect/egress-ca.pem", ""); got != string(ca.PEM()) {
+		t.Errorf("the download is %q", got)
+	}
+}
+
+func TestConnect_SaysThatInspectionNeedsACA(t *testing.T) {
+	t.Parallel()
+	x := newRig(t)
+	x.open(nil)
+	if page := x.shows("/connect?inspection=inspect", "The operator has no CA"); !strings.Contains(page, `class="primary" disabled`) || strings.Contains(page, `id="ca"`) {
+		t.Error("the page offers a snippet or a CA that cannot work")
+	}
+	x.want(http.StatusNotFound, "GET /connect/egress-ca.pem", "")
+}
+
+func TestPages_ShowRefusalsApartFromFailures(t *testing.T) {
+	t.Parallel()
+	x := newRig(t)
+	x.put("a", "")
+	x.carry(gatewayapi.Usage{Principal: "default", Proxy: "crawl/a", Target: "shop.example", Connections: 2},
+		gatewayapi.Usage{Principal: "default", Target: "shop.example", Refused: 40})
+	x.open(nil)
+	for _, path := range []string{"/", "/sites", "/sites/shop.example", "/clients"} {
+		if page := x.shows(path, "40 refused"); strings.Contains(page, "shop.example fail") {
+			t.Errorf("%s takes refusals for failures", path)
+		}
+	}
 }
 
 func TestConnect_SaysWhenTheSnippetCannotWork(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
@@ -144,6 +145,9 @@ func (d describer) cooldowns() string {
 func (d describer) pace() string {
 	var rates []string
 	for _, p := range d.row.Pacing {
+		if delay := CrawlDelay(p); delay != "" {
+			rates = append(rates, "the Crawl-delay of "+delay+" in its robots.txt")
+		}
 		if p.Total != "" {
 			rates = append(rates, "a stated "+p.Total+" in total")
 		}
@@ -161,6 +165,22 @@ func (d describer) pace() string {
 		return Share(d.seen.RateLimitedShare) + " of the tries are rate limited"
 	}
 	return ""
+}
+
+// CrawlDelay returns a time such as 2s, 1m30s or 24h. It is empty if there is none.
+func CrawlDelay(p client.PacedTarget) string {
+	if p.CrawlDelaySeconds <= 0 {
+		return ""
+	}
+	text := time.Duration(p.CrawlDelaySeconds * float64(time.Second)).Round(time.Millisecond).String()
+	return strings.NewReplacer("h0m0s", "h", "m0s", "m").Replace(text)
+}
+
+func (d describer) refusals() string {
+	if d.row.Refused == 0 {
+		return ""
+	}
+	return counted(d.row.Refused, "request was", "requests were") + " refused by a Site, robots.txt or a token's hosts"
 }
 
 // LearnedRate returns a rate such as 4.6/s or 30/m. It is empty if there is none, or if it has grown beyond a stated one, which then limits

@@ -296,6 +296,8 @@ type Usage struct {
 	ServerErrors int64 `json:"serverErrors,omitzero"`
 	// UnmirroredRefusals counts the refused tries for which the site has seen the gateway's own TLS handshake.
 	UnmirroredRefusals int64 `json:"unmirroredRefusals,omitzero"`
+	// Refused counts the requests that a Site or a token does not allow. They are not among the Connections.
+	Refused int64 `json:"refused,omitzero"`
 }
 
 // Tries counts the last try of each request and every try that a proxy is to blame for. Failures counts only the latter.

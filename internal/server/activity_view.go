@@ -15,6 +15,7 @@ type activityView struct {
 	Key             string             `json:"key"`
 	Requests        int64              `json:"requests"`
 	Failures        int64              `json:"failures"`
+	Refused         int64              `json:"refused,omitzero"`
 	PerSecond       float64            `json:"perSecond"`
 	BytesUp         int64              `json:"bytesUp"`
 	BytesDown       int64              `json:"bytesDown"`
@@ -64,7 +65,7 @@ type groupUseView struct {
 func activityViewOf(row *usage.ActivityRow, window time.Duration) *activityView {
 	served := float64(row.Connections) - float64(row.Failures) - float64(row.Results.Banned) - float64(row.Results.RateLimited)
 	view := &activityView{
-		Key: row.Key, Requests: row.Connections, Failures: row.Failures, PerSecond: ratio(max(served, 0), window.Seconds()),
+		Key: row.Key, Requests: row.Connections, Failures: row.Failures, Refused: row.Refused, PerSecond: ratio(max(served, 0), window.Seconds()),
 		BytesUp: row.BytesUp, BytesDown: row.BytesDown, Bans: row.Bans, CostPerHour: row.CostPerHour, Inspected: inspectedViewOf(&row.Recent),
 	}
 	for _, use := range row.Groups[:min(len(row.Groups), maxRowGroups)] {

@@ -11,13 +11,14 @@ import (
 )
 
 type pacingView struct {
-	Namespace      string  `json:"namespace"`
-	Site           string  `json:"site,omitzero"`
-	Total          string  `json:"total,omitzero"`
-	PerExit        string  `json:"perExit,omitzero"`
-	LearnedPerExit string  `json:"learnedPerExit,omitzero"`
-	Waiting        int     `json:"waiting"`
-	WaitSeconds    float64 `json:"waitSeconds"`
+	Namespace         string  `json:"namespace"`
+	Site              string  `json:"site,omitzero"`
+	Total             string  `json:"total,omitzero"`
+	PerExit           string  `json:"perExit,omitzero"`
+	LearnedPerExit    string  `json:"learnedPerExit,omitzero"`
+	CrawlDelaySeconds float64 `json:"crawlDelaySeconds,omitzero"`
+	Waiting           int     `json:"waiting"`
+	WaitSeconds       float64 `json:"waitSeconds"`
 }
 
 // pacedSites are the paced sites of the namespaces in which a principal sees a proxy. The zero value has none.
@@ -52,7 +53,8 @@ func (p *pacedSites) addTargets(sums map[string]usage.Totals) {
 	for _, status := range p.statuses {
 		_, listed := sums[status.Host]
 		_, asked := status.Queues[p.principal]
-		if !listed && (p.principal == "" || asked && (len(status.Queues) == 1 || status.Site == status.Host)) {
+		hasOneHost := status.Site == status.Host || status.Site == site.CrawlDelayKey(status.Host)
+		if !listed && (p.principal == "" || asked && (len(status.Queues) == 1 || hasOneHost)) {
 			sums[status.Host] = usage.Totals{}
 		}
 	}
@@ -63,15 +65,20 @@ func (p *pacedSites) views(host string) []pacingView {
 	for _, namespace := range p.namespaces {
 		governing := p.index.Find(namespace, host)
 		status, paced := p.statuses[pace.Key{Namespace: namespace, Site: governing.Key}]
-		if !paced {
+		delay, delayed := p.statuses[pace.Key{Namespace: namespace, Site: site.CrawlDelayKey(host)}]
+		if !paced && !delayed {
 			continue
 		}
 		var sum usage.Pacing
 		sum.Add(status, p.principal)
+		sum.Add(delay, p.principal)
 		stated := governing.RateLimit()
 		view := pacingView{
 			Namespace: namespace, Total: stated.Total.String(), PerExit: stated.PerExit.String(), LearnedPerExit: site.RateOf(sum.Learned).String(),
 			Waiting: sum.Waiting, WaitSeconds: sum.Wait.Seconds(),
+		}
+		if governing.ObeysRobots() {
+			view.CrawlDelaySeconds = delay.RateLimit.Total.Interval().Seconds()
 		}
 		if governing.Spec != nil {
 			view.Site = governing.Spec.Name

@@ -7,10 +7,12 @@ import (
 	"testing"
 
 	"github.com/go-json-experiment/json"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/usage"
 )
 
 // newPacedFixture has a proxy in ns and one in far. In both, a Site has shop.example and cdn.example. The token of a principal is its name.
@@ -66,6 +68,33 @@ func (f *fixture) pacingSeenBy(t *testing.T, principal string) map[string][]paci
 		seen[u.Key] = u.Pacing
 	}
 	return seen
+}
+
+func TestUsage_ShowsTheCrawlDelayOfEachHostWithItsQueue(t *testing.T) {
+	f := newPacedFixture(t)
+	index := site.NewIndex([]*site.Spec{{Namespace: "ns", Name: "shop", Hosts: []string{"shop.example", "cdn.example"}, Robots: "examplebot"}})
+	f.server.o.Sites.Set(index)
+	const year = 365 * 24 * 3600
+	var demands []gatewayapi.SiteDemand
+	for host, seconds := range map[string]int64{"shop.example": 2, "cdn.example": year} {
+		demands = append(demands, gatewayapi.SiteDemand{
+			Namespace: "ns", Site: site.CrawlDelayKey(host), Host: host, RateLimit: site.RateLimit{Total: site.Rate{Count: 1, Seconds: seconds}},
+			Lines: []gatewayapi.Line{{Principal: "a", Waiting: 3, Waited: 2000}, {Principal: "b", Waiting: 5, Waited: 2000}},
+		})
+	}
+	f.asGateway(t, http.MethodPost, gatewayapi.PacePath, gatewayapi.PaceRequest{Sites: demands})
+	want := map[string][]pacingView{
+		"shop.example": {{Namespace: "ns", Site: "shop", CrawlDelaySeconds: 2, Waiting: 3, WaitSeconds: 2}},
+		"cdn.example":  {{Namespace: "ns", Site: "shop", CrawlDelaySeconds: year, Waiting: 3, WaitSeconds: 2}},
+	}
+	if got := f.pacingSeenBy(t, "a"); !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+	// The Site's status and the metrics have both queues, and do not take a delay for a stated rate.
+	sums := usage.PacingBySite(f.server.o.Pace.Statuses(f.server.o.Clock.Now()), index)
+	if got := sums[types.NamespacedName{Namespace: "ns", Name: "shop"}]; len(sums) != 1 || got.Waiting != 16 || got.RateLimit != (site.RateLimit{}) {
+		t.Errorf("the Sites have %+v", sums)
+	}
 }
 
 func TestUsage_ShowsAPrincipalOnlyItsOwnPacedSitesAndQueues(t *testing.T) {

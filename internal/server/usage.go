@@ -42,7 +42,9 @@ func (q *usageQuery) page(keys []string) (_ []string, next string) {
 
 // countUsage records one row of a gateway's report.
 func (s *Server) countUsage(u *gatewayapi.Usage) {
-	requests := usage.Totals{Connections: u.Connections, BytesUp: u.BytesUp, BytesDown: u.BytesDown, Failures: u.Failures, Results: usage.Results(u.Results)}
+	requests := usage.Totals{
+		Connections: u.Connections, BytesUp: u.BytesUp, BytesDown: u.BytesDown, Failures: u.Failures, Results: usage.Results(u.Results), Refused: u.Refused,
+	}
 	tries := requests
 	if u.OfProxy != nil {
 		tries.Connections, tries.Failures = u.OfProxy.Connections, u.OfProxy.Failures

@@ -62,6 +62,9 @@ func RateOfDelay(delay time.Duration) Rate {
 // CrawlDelayKey takes the place of Site.Key for the turns that the robots.txt of a host allows. No Site and no host has that key.
 func CrawlDelayKey(host string) string { return "crawl-delay " + host }
 
+// ObeysRobots reports whether the Site asks for the robots.txt of its hosts to be obeyed.
+func (s Site) ObeysRobots() bool { return s.Spec != nil && s.Spec.Robots != "" }
+
 // String returns a text that ParseRate reads, or "" without a limit.
 func (r Rate) String() string {
 	if r.Count <= 0 {

@@ -21,6 +21,8 @@ import (
 //	for each of Figures.columns, its value in each series
 //
 // Every number is an unsigned varint. Similar values are next to each other, so a series takes about 30 bytes with its name.
+//
+// If some series has refusals, a second DEFLATE stream follows with those of each series. An older operator stops reading after the first.
 const blockVersion = 1
 
 // maxBlock bounds a block after decompression. A full sheet takes less than a quarter of it.
@@ -53,7 +55,19 @@ func pack(lines []line) []byte {
 	}
 	_, _ = w.Write(part)
 	_ = w.Close()
+	if slices.ContainsFunc(lines, func(l line) bool { return l.Refused > 0 }) {
+		w.Reset(out)
+		_, _ = w.Write(appendRefusals(part[:0], lines))
+		_ = w.Close()
+	}
 	return bytes.Clone(out.Bytes()) // without the buffer's spare capacity
+}
+
+func appendRefusals(to []byte, lines []line) []byte {
+	for i := range lines {
+		to = binary.AppendUvarint(to, uint64(lines[i].Refused)) //nolint:gosec // no figure is negative
+	}
+	return to
 }
 
 func appendText(to []byte, text string) []byte {
@@ -75,11 +89,10 @@ func (u *unpacker) unpack(block []byte) ([]line, error) {
 	if len(block) == 0 || block[0] != blockVersion {
 		return nil, errBlock
 	}
-	u.plain.Reset()
-	if n, err := u.plain.ReadFrom(io.LimitReader(flate.NewReader(bytes.NewReader(block[1:])), maxBlock)); err != nil || n == maxBlock {
+	streams := bytes.NewReader(block[1:])
+	if !u.inflate(streams) {
 		return nil, errBlock
 	}
-	u.rest = u.plain.Bytes()
 	u.failed = false
 	count := u.number()
 	if count > int64(len(u.rest)/(2+columnCount)) {
@@ -91,14 +104,34 @@ func (u *unpacker) unpack(block []byte) ([]line, error) {
 		if next := u.text(); string(next) != principal {
 			principal = string(next)
 		}
-		u.lines[i].principal = principal
-		u.lines[i].key = string(u.text())
+		u.lines[i] = line{principal: principal, key: string(u.text())}
 	}
 	u.readColumns()
+	if len(u.rest) == 0 && streams.Len() > 0 {
+		u.readRefusals(streams)
+	}
 	if u.failed || len(u.rest) > 0 {
 		return nil, errBlock
 	}
 	return u.lines, nil
+}
+
+// inflate puts the next stream into rest. It reads no further, because streams is an io.ByteReader.
+func (u *unpacker) inflate(streams *bytes.Reader) (ok bool) {
+	u.plain.Reset()
+	n, err := u.plain.ReadFrom(io.LimitReader(flate.NewReader(streams), maxBlock))
+	u.rest = u.plain.Bytes()
+	return err == nil && n < maxBlock
+}
+
+func (u *unpacker) readRefusals(streams *bytes.Reader) {
+	if !u.inflate(streams) {
+		u.failed = true
+		return
+	}
+	for i := range u.lines {
+		u.lines[i].Refused = u.number()
+	}
 }
 
 func (u *unpacker) readColumns() {

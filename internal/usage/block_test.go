@@ -64,9 +64,39 @@ func TestStoredFormat(t *testing.T) {
 	}
 }
 
+func TestRefusals_SurviveARestartAndLeaveTheReleasedFormatReadable(t *testing.T) {
+	r := newRig(t)
+	served, refused := requests(3), Figures{Totals: Totals{Refused: 7}}
+	r.Add("a", "old.example", "", refused)
+	r.clock.Step(3 * day)
+	r.Add("a", "new.example", own, served)
+	r.save(false)
+	r.start()
+	r.load()
+	if diff := cmp.Diff(map[string]*Figures{"old.example": &refused, "new.example": &served}, r.report(Query{By: BySite}).Sums); diff != "" {
+		t.Error(diff)
+	}
+
+	both := served
+	both.Refused = 7
+	with, without := pack([]line{{"a", "shop.example", both}}), pack([]line{{"a", "shop.example", served}})
+	if !bytes.Equal(inflated(with), inflated(without)) {
+		t.Error("refusals change what an older operator reads")
+	}
+	var u unpacker
+	if _, err := u.unpack(with[:len(with)-1]); err == nil {
+		t.Error("a block whose refusals are cut off is accepted")
+	}
+	u.unpack(with)
+	if lines, err := u.unpack(without); err != nil || lines[0].Figures != served {
+		t.Errorf("after a block with refusals, one without is read as %+v, %v", lines, err)
+	}
+}
+
 func FuzzUnpack(f *testing.F) {
 	block := pack([]line{{"a", "shop.example", requests(300)}, {"b", "(other)", Figures{HourlyCost: money.Unit}}})
 	f.Add(block)
+	f.Add(pack([]line{{"a", "shop.example", Figures{Totals: Totals{Refused: 300}}}}))
 	f.Add(inflated(block))
 	f.Add([]byte{0xff, 0xff, 0xff, 0xff, 0x0f})
 	f.Fuzz(func(t *testing.T, data []byte) {

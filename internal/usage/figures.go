@@ -15,7 +15,7 @@ type Figures struct {
 	TrafficCost, HourlyCost money.Amount
 }
 
-// columnCount is the number of figures.
+// columnCount is the number of figures, apart from Refused.
 const columnCount = 13
 
 // columns returns the figures in the order of the stored format.
@@ -33,15 +33,16 @@ func (f *Figures) Add(more *Figures) {
 	for i, to := range f.columns() {
 		*to = plus(*to, *from[i])
 	}
+	f.Refused = plus(f.Refused, more.Refused)
 }
 
 // Cost returns the sum of both costs.
 func (f *Figures) Cost() money.Amount { return f.TrafficCost.Plus(f.HourlyCost) }
 
-// size says how much a series matters, in bytes. A request or a ban counts like a small page.
+// size says how much a series matters, in bytes. A request, a refusal or a ban counts like a small page.
 func (t *Totals) size() int64 {
 	const requestBytes = 10_000
-	requests := min(plus(t.Connections, t.Bans), math.MaxInt64/requestBytes) * requestBytes
+	requests := min(plus(plus(t.Connections, t.Refused), t.Bans), math.MaxInt64/requestBytes) * requestBytes
 	return plus(plus(t.BytesUp, t.BytesDown), requests)
 }
 

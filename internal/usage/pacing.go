@@ -33,12 +33,14 @@ func (p *Pacing) Add(s pace.Status, principal string) {
 	}
 }
 
-// PacingBySite sums up statuses by the Site that governs them. The hosts of a namespace that have no Site share the name "".
+// PacingBySite sums up statuses by the Site that governs them. The hosts of a namespace that have no Site share the name "". The queue
+// for the Crawl-delay of a host counts for its Site.
 func PacingBySite(statuses []pace.Status, index *site.Index) map[types.NamespacedName]Pacing {
 	sums := map[types.NamespacedName]Pacing{}
 	for _, s := range statuses {
 		governing := index.Find(s.Namespace, s.Host)
-		if governing.Key != s.Site { // the Sites have changed since the last request
+		isDelay := governing.ObeysRobots() && s.Site == site.CrawlDelayKey(s.Host)
+		if governing.Key != s.Site && !isDelay { // the Sites have changed since the last request
 			continue
 		}
 		name := types.NamespacedName{Namespace: s.Namespace}

@@ -32,6 +32,8 @@ type Totals struct {
 	Failures    int64   `json:"failures"`
 	Bans        int64   `json:"bans"`
 	Results     Results `json:"results,omitzero"`
+	// Refused is as in gatewayapi.Usage.
+	Refused int64 `json:"refused,omitzero"`
 }
 
 // Results is gatewayapi.Results in the API's form, which includes the counts that are zero.
@@ -49,6 +51,7 @@ func (t *Totals) add(more Totals) {
 	t.BytesDown += more.BytesDown
 	t.Failures += more.Failures
 	t.Bans += more.Bans
+	t.Refused += more.Refused
 	(*gatewayapi.Results)(&t.Results).Add(gatewayapi.Results(more.Results))
 }
 

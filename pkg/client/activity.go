@@ -49,6 +49,8 @@ type ActivityRow struct {
 	PerSecond float64 `json:"perSecond"`
 	BytesUp   int64   `json:"bytesUp"`
 	BytesDown int64   `json:"bytesDown"`
+	// Refused counts the requests that a Site or the token did not allow. They are not among the Requests.
+	Refused int64 `json:"refused,omitempty"`
 	// Bans counts the cooldowns that a ban has started.
 	Bans int64 `json:"bans"`
 	// CostPerHour is what an hour of such traffic costs, including its share of prices per hour. It is an exact decimal number.

@@ -144,6 +144,8 @@ type Usage struct {
 	Bans        int64 `json:"bans"`
 	// Results is zero without inspected requests.
 	Results UsageResults `json:"results,omitzero"`
+	// Refused counts the requests that a Site or the token did not allow. They are not among the Connections.
+	Refused int64 `json:"refused,omitempty"`
 }
 
 // UsageResults counts inspected requests.

@@ -15,6 +15,8 @@ type PacedTarget struct {
 	Total          string `json:"total,omitempty"`
 	PerExit        string `json:"perExit,omitempty"`
 	LearnedPerExit string `json:"learnedPerExit,omitempty"`
+	// CrawlDelaySeconds is the Crawl-delay of the host's robots.txt, or 0 unless it is obeyed and stricter than Total. It is not shared.
+	CrawlDelaySeconds float64 `json:"crawlDelaySeconds,omitempty"`
 	// Waiting counts the requests that wait for their turn, and WaitSeconds is for how long the first has waited.
 	Waiting     int64   `json:"waiting"`
 	WaitSeconds float64 `json:"waitSeconds"`

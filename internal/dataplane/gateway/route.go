@@ -75,11 +75,13 @@ func (r *route) RoundTrip(ctx context.Context, m *message.Request) (*message.Res
 }
 
 // count adds the request to the usage. A pinned one counts only with its bytes, because it would distort the figures of the crawl that it
-// is meant to explain. One without a try counts only if it has failed for want of a proxy.
+// is meant to explain. One without a try counts only if a rule has refused it, or if it has failed for want of a proxy.
 func (r *route) count() {
 	req, ending := &r.req, r.req.Record.Ending
 	switch t := req.LastTry; {
 	case r.client.Pin != "":
+	case failure.IsByRule(ending.Error):
+		r.g.usage.AddRefusal(r.client.Principal, req.SiteHost)
 	case t != nil:
 		r.g.usage.AddRequest(t.UsageKey(), accounting.Request{Ending: ending, Took: req.Took, Blamed: t.Blamed(), Forbidden: req.Record.Forbidden()})
 	case ending.Status == http.StatusServiceUnavailable || ending.Error == codeClientLeft:

@@ -99,6 +99,13 @@ func (u *Usage) AddFailedTry(key Key) {
 	u.totals.UpstreamFailures++
 }
 
+// AddRefusal counts a request that a Site or a token does not allow.
+func (u *Usage) AddRefusal(principal, target string) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.rowLocked(Key{Principal: principal, Target: target}).Refused++
+}
+
 // AddTry counts an inspected try, whether or not the client gets its response. responded is false if it has none.
 func (u *Usage) AddTry(key Key, s site.Summary, responded bool) {
 	u.mu.Lock()

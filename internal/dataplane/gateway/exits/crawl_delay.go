@@ -11,7 +11,7 @@ import (
 
 // crawlDelay returns that of the host's robots.txt, or 0 if the Site's own total is stricter.
 func (t *Try) crawlDelay() time.Duration {
-	if t.site.Spec == nil || t.site.Spec.Robots == "" {
+	if !t.site.ObeysRobots() {
 		return 0
 	}
 	if delay := t.m.o.CrawlDelay(t.spec.Namespace, t.host); delay > t.site.RateLimit().Total.Interval() {

@@ -62,6 +62,11 @@ var (
 
 const codeRobots = "robots_disallowed"
 
+// IsByRule reports whether code is that of a request which a Site or a token does not allow.
+func IsByRule(code string) bool {
+	return code == RefusedBySite.Code || code == codeRobots || code == "host_not_allowed"
+}
+
 // IsSites reports whether f says that the site cannot be reached, or does not respond properly.
 func IsSites(f *message.Failure) bool {
 	return slices.Contains([]*message.Failure{SiteUnreachable, SiteSilent, SiteReset, SiteTimeout, message.ProtocolError}, f)
