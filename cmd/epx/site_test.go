@@ -45,7 +45,7 @@ func refusalsAndACrawlDelayAreShown(u *user) {
 	}
 
 	u.awaitOutput([]string{"top", "--site", host}, "2 requests were refused", "paced at the Crawl-delay of 24h in its robots.txt")
-	u.awaitOutput([]string{"status"}, "CRAWL-DELAY", " 24h\n", " refused, ")
+	u.awaitOutput([]string{"status"}, "CRAWL-DELAY", "   24h", " refused, ")
 	u.expect(0, "REFUSED", "usage")
 	eventually.Succeeds(u.t, "the usage having two refusals, and only the request without a turn as a failure", func() error {
 		var bill struct {

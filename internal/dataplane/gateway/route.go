@@ -119,7 +119,7 @@ func (r *route) Close() {
 		return
 	}
 	r.g.requests.Add(r.client.Principal, r.client.Session, req.SiteHost, &req.Record, r.g.o.Clock.Now())
-	if !r.opened {
+	if !r.opened || failure.IsByRule(req.Record.Ending.Error) { // an open tunnel can still be refused for its server name
 		r.count()
 	}
 }

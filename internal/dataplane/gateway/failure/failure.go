@@ -64,7 +64,7 @@ const codeRobots = "robots_disallowed"
 
 // IsByRule reports whether code is that of a request which a Site or a token does not allow.
 func IsByRule(code string) bool {
-	return code == RefusedBySite.Code || code == codeRobots || code == "host_not_allowed"
+	return code == RefusedBySite.Code || code == codeRobots || code == HostNotAllowed.Code
 }
 
 // IsSites reports whether f says that the site cannot be reached, or does not respond properly.
