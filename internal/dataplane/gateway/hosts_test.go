@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"log"
+	"maps"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -18,6 +19,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"golang.org/x/net/proxy"
 
@@ -80,6 +82,25 @@ func unverified(name string, protocols ...string) *tls.Config {
 
 func isDenied(err error) bool { return err != nil && strings.HasSuffix(err.Error(), "access denied") }
 
+// awaitRefusedUsage waits until the usage has these refusals by host, and no failure.
+func (r *rig) awaitRefusedUsage(want map[string]int64) {
+	r.Helper()
+	eventually.Succeeds(r, "the usage having the refusals", func() error {
+		got := map[string]int64{}
+		for u, err := range r.client.Usage(r.Context(), client.UsageByTarget, time.Hour) {
+			r.must(err)
+			if u.Failures > 0 {
+				r.Fatalf("%s has %d failures", u.Key, u.Failures)
+			}
+			got[u.Key] = u.Refused
+		}
+		if !maps.Equal(got, want) {
+			return fmt.Errorf("got %v, want %v", got, want)
+		}
+		return nil
+	})
+}
+
 func TestHosts_ADestinationThatIsNotAllowedCostsNothingAndIsLogged(t *testing.T) {
 	w := newLimitedWeb(t, echoExit)
 	g := w.startInspector()
@@ -108,6 +129,8 @@ func TestHosts_ADestinationThatIsNotAllowedCostsNothingAndIsLogged(t *testing.T)
 		}
 		c.Close()
 	}
+	// A pinned request is in no usage, and news.test was also a server name.
+	w.awaitRefusedUsage(map[string]int64{"news.test": 7, "ads.shop.test": 6, "192.0.2.1": 6, "2001:db8::1": 6, "shop.test": 0, "www.shop.test": 0})
 }
 
 func TestFilters_TheRefusalOfAnInspectedTunnelIsLogged(t *testing.T) {
