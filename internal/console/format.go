@@ -43,6 +43,7 @@ func functions() template.FuncMap {
 			return percent(a.BannedShare+a.RateLimitedShare, 1)
 		},
 		"result":  resultBadge,
+		"ending":  endingBadge,
 		"cause":   causeOf,
 		"verdict": verdictInWords,
 		"isHost":  isHost,

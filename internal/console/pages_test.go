@@ -154,7 +154,12 @@ func TestPages_ShowRefusalsApartFromFailures(t *testing.T) {
 	x.put("a", "")
 	x.carry(gatewayapi.Usage{Principal: "default", Proxy: "crawl/a", Target: "shop.example", Connections: 2},
 		gatewayapi.Usage{Principal: "default", Target: "shop.example", Refused: 40})
+	x.remember(gatewayapi.RecentRequest{
+		Principal: "default", Method: "GET", Host: "shop.example", Path: "/private",
+		Ending: gatewayapi.Ending{Result: gatewayapi.Failed, Status: http.StatusForbidden, Error: "robots_disallowed"},
+	})
 	x.open(nil)
+	x.shows("/sites/shop.example", "GET /private Refused 403 robots_disallowed")
 	for _, path := range []string{"/", "/sites", "/sites/shop.example", "/clients"} {
 		if page := x.shows(path, "40 refused"); strings.Contains(page, "shop.example fail") {
 			t.Errorf("%s takes refusals for failures", path)

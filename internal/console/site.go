@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/diagnosis"
+	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
@@ -82,6 +83,14 @@ func resultBadge(result string) badge {
 		diagnosis.Forbidden: {"Forbidden", "warn"},
 	}
 	return cmp.Or(known[result], badge{result, "idle"})
+}
+
+// endingBadge is resultBadge for a request. The API lists a refusal as failed, but nothing has gone wrong.
+func endingBadge(e client.RequestEnding) badge {
+	if gatewayapi.IsRefusal(e.Error) {
+		return badge{"Refused", "idle"}
+	}
+	return resultBadge(e.Result)
 }
 
 // causeOf returns the error or the rule behind an ending, unless the rule only repeats the status.

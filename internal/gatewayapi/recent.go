@@ -77,6 +77,18 @@ type Ending struct {
 	Error string `json:"error,omitzero"`
 }
 
+// The error codes of a request that a Site or a token does not allow.
+const (
+	CodeRefusedBySite    = "refused_by_site_rule"
+	CodeRobotsDisallowed = "robots_disallowed"
+	CodeHostNotAllowed   = "host_not_allowed"
+)
+
+// IsRefusal reports whether code is one of those.
+func IsRefusal(code string) bool {
+	return code == CodeRefusedBySite || code == CodeRobotsDisallowed || code == CodeHostNotAllowed
+}
+
 // RecentTry is one use of one exit.
 type RecentTry struct {
 	// Proxy is namespace/name, Group is as in Proxy, and Exit is set for a rotating proxy.

@@ -80,7 +80,7 @@ func (r *route) count() {
 	req, ending := &r.req, r.req.Record.Ending
 	switch t := req.LastTry; {
 	case r.client.Pin != "":
-	case failure.IsByRule(ending.Error):
+	case gatewayapi.IsRefusal(ending.Error):
 		r.g.usage.AddRefusal(r.client.Principal, req.SiteHost)
 	case t != nil:
 		r.g.usage.AddRequest(t.UsageKey(), accounting.Request{Ending: ending, Took: req.Took, Blamed: t.Blamed(), Forbidden: req.Record.Forbidden()})
@@ -119,7 +119,7 @@ func (r *route) Close() {
 		return
 	}
 	r.g.requests.Add(r.client.Principal, r.client.Session, req.SiteHost, &req.Record, r.g.o.Clock.Now())
-	if !r.opened || failure.IsByRule(req.Record.Ending.Error) { // an open tunnel can still be refused for its server name
+	if !r.opened || gatewayapi.IsRefusal(req.Record.Ending.Error) { // an open tunnel can still be refused for its server name
 		r.count()
 	}
 }

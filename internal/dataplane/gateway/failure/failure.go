@@ -48,24 +48,17 @@ func InvalidParameter(key, problem string) *message.Failure {
 var Prohibited = of(http.StatusForbidden, "destination_prohibited", "the destination is a local or private address that --allow-destinations does not allow")
 
 // HostNotAllowed is the response of the filter for the hosts of a token.
-var HostNotAllowed = of(http.StatusForbidden, "host_not_allowed", "the hosts of this token do not allow the destination, the TLS server name or the Host field")
+var HostNotAllowed = of(http.StatusForbidden, gatewayapi.CodeHostNotAllowed, "the hosts of this token do not allow the destination, the TLS server name or the Host field")
 
 // The responses to a request that a Site does not allow.
 var (
-	RefusedBySite     = of(http.StatusForbidden, "refused_by_site_rule", "the Site of this host refuses this kind of request")
-	RobotsDisallowed  = of(http.StatusForbidden, codeRobots, "the host's robots.txt disallows this URL")
+	RefusedBySite     = of(http.StatusForbidden, gatewayapi.CodeRefusedBySite, "the Site of this host refuses this kind of request")
+	RobotsDisallowed  = of(http.StatusForbidden, gatewayapi.CodeRobotsDisallowed, "the host's robots.txt disallows this URL")
 	RobotsUnavailable = &message.Failure{
-		Status: http.StatusForbidden, Code: codeRobots, RetryAfter: 30,
+		Status: http.StatusForbidden, Code: gatewayapi.CodeRobotsDisallowed, RetryAfter: 30,
 		Text: "the host's robots.txt could not be read because the site fails, is unreachable or blocks the request, which disallows every URL for now",
 	}
 )
-
-const codeRobots = "robots_disallowed"
-
-// IsByRule reports whether code is that of a request which a Site or a token does not allow.
-func IsByRule(code string) bool {
-	return code == RefusedBySite.Code || code == codeRobots || code == HostNotAllowed.Code
-}
 
 // IsSites reports whether f says that the site cannot be reached, or does not respond properly.
 func IsSites(f *message.Failure) bool {
