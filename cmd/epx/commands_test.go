@@ -50,6 +50,7 @@ func TestCommands(t *testing.T) {
 		"ARepeatedVendorNamesItsChanges":   repeatedVendorNamesItsChanges,
 		"ApplySaysWhatItCannotCheck":       applySaysWhatItCannotCheck,
 		"RunSetsTheProxyVariables":         runSetsVariables,
+		"CreateUseAndDeleteAToken":         tokenLifecycle,
 		"ForwardNeedsNoPassword":           forwardNeedsNoPassword,
 		"InspectTrustsTheGeneratedCA":      inspectTrustsTheCA,
 		"DoctorNamesTheCause":              doctorNamesTheCause,

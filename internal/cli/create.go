@@ -81,8 +81,8 @@ Secrets that exist.`,
 	f.BoolVar(&p.dryRun, "dry-run", false, "print the objects instead of creating them; epx apply --dry-run checks them")
 	cmd.MarkFlagsMutuallyExclusive("auth-secret", "no-auth")
 	_ = cmd.RegisterFlagCompletionFunc("provider", a.complete(&v1alpha1.ProviderHealthList{}))
-	return parent("create", "Create a pool of proxies, a provider, a vendor, a site or a budget",
-		cmd, a.createProviderCommand(), a.createVendorCommand(), a.createSiteCommand(), a.createBudgetCommand())
+	return parent("create", "Create a pool of proxies, a provider, a vendor, a site, a budget or a token",
+		cmd, a.createProviderCommand(), a.createVendorCommand(), a.createSiteCommand(), a.createBudgetCommand(), createTokenCommand(a))
 }
 
 func (a *app) createPool(cmd *cobra.Command, name string, p *poolFlags) error {

@@ -48,7 +48,7 @@ func (a *app) deleteCommand() *cobra.Command {
 		w.register(cmd)
 		return cmd
 	}
-	return parent("delete", "Delete pools, proxies, vendors, sites, budgets or an imported list",
+	return parent("delete", "Delete pools, proxies, vendors, sites, budgets, tokens or an imported list",
 		command("pool", "Delete pools and their proxies", "Proxies in use are drained first.\nThe generated Secret is deleted last, so --no-wait leaves it.",
 			a.complete(&v1alpha1.ProxyPoolList{}), findPool),
 		command("proxy", "Delete proxies", "A pool replaces a member that you delete.", a.complete(&v1alpha1.ProxyList{}), findProxy),
@@ -57,6 +57,7 @@ func (a *app) deleteCommand() *cobra.Command {
 		command("site", "Delete sites", "Cooldowns that have begun stay.", a.complete(&v1alpha1.SiteList{}), findSite),
 		command("budget", "Delete budgets", "What they have spent is forgotten.", a.complete(&v1alpha1.BudgetList{}), findBudget),
 		command("source", "Delete the proxies of imported lists", "Their Secrets are deleted last, so --no-wait leaves them.", cobra.NoFileCompletions, findSource),
+		deleteTokenCommand(a),
 	)
 }
 

@@ -44,6 +44,7 @@ func (s *selection) selector() (map[string]string, error) {
 // route holds the flags that become the gateway's user name.
 type route struct {
 	selection
+	as                      string
 	session, target         string
 	ttl                     time.Duration
 	strict, inspect, mirror bool
@@ -56,6 +57,7 @@ func (r *route) register(a *app, cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.BoolVar(&r.inspect, "inspect", false, "let the gateway read responses and retry blocked requests; the client must trust epx ca")
 	f.BoolVar(&r.mirror, "mirror", false, "like --inspect, but show sites the client's own TLS handshake and HTTP/2")
+	f.StringVar(&r.as, "as", "", "be the principal `NAME` of epx create token, and not the administrator")
 	f.StringVar(&r.session, "session", "", "keep one exit for this `ID`")
 	f.DurationVar(&r.ttl, "ttl", 0, "end the session after this long without use (default 10m)")
 	f.BoolVar(&r.strict, "strict", false, "fail instead of moving the session to another exit")
@@ -130,7 +132,7 @@ func (a *app) gateway(ctx context.Context, r *route) (*gateway, error) {
 	if err != nil {
 		return nil, err
 	}
-	c, err := a.api(ctx)
+	c, err := apiAs(ctx, a, r.as)
 	if err != nil {
 		return nil, err
 	}

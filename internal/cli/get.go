@@ -80,7 +80,7 @@ prices are shown if a proxy has any.`,
 	}
 	cooldowns.Flags().StringVar(&target, "target", "", "list only the cooldowns that apply to this `HOST`")
 	return parent("get", "List proxies, pools, vendors, sites, budgets and more",
-		proxies, cooldowns, a.getSitesCommand(), a.getBudgetsCommand(), a.getPresetsCommand(), getVendorsCommand(a), getSourcesCommand(a), getProvidersCommand(a),
+		proxies, cooldowns, a.getSitesCommand(), a.getBudgetsCommand(), a.getPresetsCommand(), getVendorsCommand(a), getSourcesCommand(a), getProvidersCommand(a), getTokensCommand(a),
 		&cobra.Command{
 			Use: "pools [NAME...]", Aliases: []string{"pool"}, Short: "List pools with their size and state",
 			ValidArgsFunction: a.complete(&v1alpha1.ProxyPoolList{}), RunE: a.getPools,

@@ -23,20 +23,22 @@ var errClusterProviders = usagef(`this command changes the providers file of epx
 In a cluster, store the credentials in a Secret, and add the provider to the chart value providers.entries or to your
 kustomize overlay's providers.yaml. docs/providers/ has the steps for each cloud. For epx up, pass --data-dir and no cluster.`)
 
-// providersHost pins epx to its data directory, which need not exist yet, unless the command line means a cluster.
-func (a *app) providersHost() (createprovider.Host, error) {
+func (a *app) providersHost() (createprovider.Host, error) { return pinDir(a, errClusterProviders) }
+
+// pinDir pins epx to its data directory, which need not exist yet, unless the command line means a cluster. It then returns inCluster.
+func pinDir(a *app, inCluster error) (standalone.Dir, error) {
 	if a.kubeconfig+a.context != "" || a.dataDir == "" && a.plugin {
-		return nil, errClusterProviders
+		return "", inCluster
 	}
 	dir, err := a.dir()
 	if err != nil {
-		return nil, err
+		return "", err
 	}
 	up, _ := dir.Running()
 	// EGRESS_API outlives the epx up whose epx env has set it.
 	otherAPI := a.apiURL != "" && (up == nil && !dir.Used() || up != nil && up.API != a.apiURL)
 	if a.dataDir == "" && otherAPI {
-		return nil, errClusterProviders
+		return "", inCluster
 	}
 	a.useOnly(dir)
 	return dir, nil

@@ -79,7 +79,7 @@ through a running "epx up", else through the kubeconfig by port-forward.`,
 			}
 			a.started = true
 			// An unset shell variable must not silently widen what a command applies to.
-			for _, name := range []string{"session", "pool", "target", "data-dir", "context"} {
+			for _, name := range []string{"session", "pool", "target", "data-dir", "context", "as"} {
 				if f := cmd.Flags().Lookup(name); f != nil && f.Changed && f.Value.String() == "" {
 					return usagef("--%s is empty", name)
 				}

@@ -56,6 +56,9 @@ EGRESS_GATEWAY set to the gateway's URL. It also sets NODE_USE_ENV_PROXY=1, and
 adds the API's host to NO_PROXY so that no token passes through an exit. A * in
 NO_PROXY is ignored. The exit code is the command's.
 
+With --as, it removes DISCOVERY_TOKEN, GATEWAY_TOKEN, KUBECONFIG and EPX_DATA_DIR.
+That is no sandbox: the command can still read your files and connect directly.
+
 With --inspect or --mirror, it also makes curl, wget, git, Python, Node and Go
 trust the gateway. It sets SSL_CERT_FILE, CURL_CA_BUNDLE, REQUESTS_CA_BUNDLE,
 GIT_SSL_CAINFO, NODE_EXTRA_CA_CERTS and SYSTEM_WGETRC to use a bundle in your
@@ -94,6 +97,11 @@ as Go programs and the curl and git of Windows, ignore these variables.`,
 			}
 			if err := a.setProxyVariables(g); err != nil {
 				return err
+			}
+			if r.as != "" {
+				if err := unsetAdministratorVariables(); err != nil {
+					return err
+				}
 			}
 			return runWith(cmd, args, forwarded)
 		},

@@ -20,8 +20,8 @@ const MaxEntries = 1000
 // List is the hosts of a token. A nil List allows every host. It does not change once New has returned it.
 type List struct {
 	// Allow and Deny are canonical and sorted. A name covers its subdomains. Without Allow, every name is allowed that Deny does not cover.
-	Allow []string `json:"allow,omitempty"`
-	Deny  []string `json:"deny,omitempty"`
+	Allow []string `json:"allow,omitempty" yaml:"allow,omitempty"`
+	Deny  []string `json:"deny,omitempty" yaml:"deny,omitempty"`
 }
 
 // New returns the List for entries as people write them. An error names the entry by its position, and does not repeat it.

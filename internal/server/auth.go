@@ -12,6 +12,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/hostlist"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/tokenlist"
 )
 
 // Principal is on whose behalf a request is made. Leases, reports and idempotency keys belong to it.
@@ -29,7 +30,7 @@ type Principal struct {
 }
 
 // DefaultPrincipal is who holds the one token, and everybody while the API is open. It sees everything.
-const DefaultPrincipal = "default"
+const DefaultPrincipal = tokenlist.DefaultPrincipal
 
 // sees reports whether p exists as far as the principal is concerned.
 func (pr *Principal) sees(p *fleet.Proxy) bool {

@@ -62,13 +62,17 @@ func observe(sh shell, up string) fields {
 	sh.t.Helper()
 	f := read(sh, "proxypools,proxies,sites,budgets,secrets")
 	outputs := map[string]string{"up": up}
-	for _, command := range []string{"env", "console", "ca", "get pools", "get sites", "get budgets"} {
+	for _, command := range []string{"env", "console", "ca", "get pools", "get sites", "get budgets", "get tokens"} {
 		outputs[command] = sh.run("epx " + command + " -o json")
 	}
 	for command, text := range outputs {
 		var value any
 		must(sh.t, json.Unmarshal([]byte(text), &value))
 		f.add("epx "+command+": ", value)
+	}
+	// The password shows that a principal has kept its token.
+	for name := range strings.FieldsSeq(sh.run(`epx get tokens | awk 'NR > 1 { print $1 }'`)) {
+		f["epx url --as "+name] = sh.run(`epx url --as "$1"`, name)
 	}
 	// Leases end within a day, so only the epoch shows that leases.db was opened. test/compat checks the entries of such a file.
 	f["epoch"] = acquireWithKey(sh.t, f["epx env: .EGRESS_API"].(string), f["epx env: .DISCOVERY_TOKEN"].(string), "pooled", rand.Text()).Epoch
@@ -124,6 +128,7 @@ func TestDataDirectory_WriteSample(t *testing.T) {
 	sh.run(`eval "$(epx env)"
 		echo demo:demo-password | epx create vendor rotating --preset oxylabs --endpoint "$ROTATING_VENDOR" --credentials-file - \
 			--probe-url "$ORIGIN/" --price-per-gb 4 --budget 20/day
+		epx create token agent --allow-host shop.example --deny-host ads.shop.example --attr name=pooled --observer
 		epx create budget team --principal default --pool secure --limit 50G/month
 		epx create site shop.example --banned-text captcha --banned-header X-Block:yes --rate-limited-status 503 --forbidden-path /account/ \
 			--control-path / --cooldown 30m --max-tier 1 --max-tries 3 --rate 20/s --rate-per-exit 30/m

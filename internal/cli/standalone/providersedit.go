@@ -31,12 +31,15 @@ func (d Dir) LockProviders(ctx context.Context, notes io.Writer) (unlock func(),
 	if err := d.create(); err != nil {
 		return nil, err
 	}
-	// The lock is on the directory, because the file is replaced.
-	f, err := os.Open(string(d))
+	return lockDirectory(ctx, string(d), notes, "Waiting for another epx that is changing the providers file.\n")
+}
+
+// lockDirectory guards a file in the directory. That has no lock of its own, because it is replaced.
+func lockDirectory(ctx context.Context, path string, notes io.Writer, notice string) (unlock func(), err error) {
+	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}
-	notice := "Waiting for another epx that is changing the providers file.\n"
 	err = wait.PollUntilContextCancel(ctx, 50*time.Millisecond, true, func(context.Context) (bool, error) {
 		err := tryFlock(f)
 		if !errors.Is(err, syscall.EWOULDBLOCK) {

@@ -37,6 +37,8 @@ type Running struct {
 	HTTPSSite string `json:"httpsSite,omitempty"`
 	// RotatingVendor is the host and port of the demo's rotating vendor.
 	RotatingVendor string `json:"rotatingVendor,omitempty"`
+	// ReadsTokens says that the operator uses the principals of Dir.Tokens. That of an older epx up does not.
+	ReadsTokens bool `json:"readsTokens,omitempty"`
 	// Token opens the API.
 	Token string `json:"-"`
 

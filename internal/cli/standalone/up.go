@@ -174,6 +174,10 @@ func (s *supervisor) configure(ctx context.Context) (gateway, api netip.AddrPort
 			return gateway, api, err
 		}
 	}
+	if err := s.dir.ensureTokens(ctx); err != nil {
+		return gateway, api, err
+	}
+	s.running.ReadsTokens = !slices.ContainsFunc(s.OperatorArgs, isTokenFileFlag)
 	if err := s.writeProviders(ctx); err != nil {
 		return gateway, api, err
 	}
@@ -229,7 +233,7 @@ func (s *supervisor) restartOperator(ctx context.Context, arg string) error {
 func (s *supervisor) operatorProgram(path string, listen netip.AddrPort) program {
 	args := []string{
 		"--providers-config=" + s.dir.Providers(), "--lease-store=file://" + s.dir.path(leasesFile),
-		"--discovery-bind-address=" + listen.String(), "--gateway-url=" + s.running.Gateway, "--require-auth",
+		"--discovery-bind-address=" + listen.String(), "--gateway-url=" + s.running.Gateway, "--require-auth", "--token-file=" + s.dir.tokens(),
 		"--inspect-ca-cert-file=" + s.dir.caCertificate(), "--inspect-ca-key-file=" + s.dir.caKey(), "--inspect-allow-tenant-trust",
 		"--metrics-bind-address=0", "--health-probe-bind-address=0", "--log-format=console",
 		// The installation's ID must not depend on a service account's file, which exists if epx up runs in a Pod.

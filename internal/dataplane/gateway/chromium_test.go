@@ -48,12 +48,12 @@ func (g inspector) withoutCredentials(parameters string) string {
 	return l.Addr().String()
 }
 
-// load returns the page once Chromium has loaded all its parts.
+// load returns the page once Chromium has loaded all its parts. A proxy without a scheme speaks HTTP.
 func (g inspector) load(proxy, address string) string {
 	ctx, cancel := context.WithTimeout(g.Context(), time.Minute)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "chromium", "--headless", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking",
-		"--disable-component-update", "--ignore-certificate-errors", "--user-data-dir="+g.TempDir(), "--proxy-server=http://"+proxy, "--dump-dom")
+		"--disable-component-update", "--ignore-certificate-errors", "--user-data-dir="+g.TempDir(), "--proxy-server="+proxy, "--dump-dom")
 	if os.Geteuid() == 0 {
 		cmd.Args = append(cmd.Args, "--no-sandbox")
 	}

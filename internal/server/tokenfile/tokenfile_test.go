@@ -19,6 +19,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
+	"github.com/egress-proxies/egress-proxies-operator/internal/tokenlist"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -27,7 +28,7 @@ const secret = "correct-horse-battery"
 
 func TestParse(t *testing.T) {
 	many := "tokens:\n"
-	for i := range maxEntries + 1 {
+	for i := range tokenlist.MaxEntries + 1 {
 		many += fmt.Sprintf("- {name: n%d, token: token-number-%010d}\n", i, i)
 	}
 	withHosts := func(hosts string) string {
@@ -171,8 +172,17 @@ func TestTokensAreRotatedLive(t *testing.T) {
 	if !r.set.Accepted() || !r.knows(secret) || r.knows("somebody-else-entirely") {
 		t.Fatal("the first content is not in force")
 	}
+	changed := r.set.Changed()
 	must(t, os.WriteFile(path, content(secret+"-2"), 0o600))
 	r.until("a file written in place", func() bool { return r.knows(secret+"-2") && !r.knows(secret) })
+	r.until("gateways are told", func() bool {
+		select {
+		case <-changed:
+			return true
+		default:
+			return false
+		}
+	})
 	must(t, os.WriteFile(path+".new", content(secret+"-3"), 0o600))
 	must(t, os.Rename(path+".new", path))
 	r.until("a file renamed over", func() bool { return r.knows(secret + "-3") })
@@ -185,7 +195,7 @@ func TestTokensAreRotatedLive(t *testing.T) {
 			must(t, os.RemoveAll(path))
 			must(t, syscall.Mkfifo(path, 0o600))
 		},
-		"too large": func() { must(t, os.WriteFile(path, make([]byte, maxBytes+1), 0o600)) },
+		"too large": func() { must(t, os.WriteFile(path, make([]byte, tokenlist.MaxBytes+1), 0o600)) },
 	} {
 		before := strings.Count(r.logged(), "stay in force")
 		spoil()

@@ -31,6 +31,7 @@ var pages = []struct {
 	},
 	{"docs/guides/pools.md", []string{"curl"}, nil},
 	{"docs/guides/vendors.md", []string{"curl"}, nil},
+	{"docs/guides/agents.md", []string{"curl"}, nil},
 	{"docs/guides/costs.md", []string{"curl"}, nil},
 	{"docs/guides/diagnose.md", []string{"curl"}, nil},
 	{"docs/guides/scrapy.md", []string{"jq", "scrapy", python, "/usr/lib/python3/dist-packages/wheel/__init__.py"}, nil},
