@@ -388,3 +388,25 @@ func TestHosts_ThePrincipalGetsNoLeaseAndNoCredentials(t *testing.T) {
 		t.Errorf("the Go client got %v", err)
 	}
 }
+
+func TestHosts_AQueuedRequestForALeaseGetsNone(t *testing.T) {
+	r := newRig(t)
+	r.addProxy("a", capped)
+	held, err := r.client.Acquire(t.Context(), client.Request{})
+	r.must(err)
+	team, _ := r.login(teamToken)
+	result := make(chan error, 1)
+	go func() {
+		_, err := team.Acquire(t.Context(), client.Request{Wait: 30 * time.Second})
+		result <- err
+	}()
+	eventually.True(t, "the request waits", func() bool { return r.ledger.Waiting() == 1 })
+	administrator := r.client
+	r.limitTeam("shop.test", "")
+	r.must(held.Release(t.Context()))
+	if refused, is := errors.AsType[*client.APIError](<-result); !is || refused.Code != "forbidden" {
+		t.Errorf("got %v", refused)
+	}
+	_, err = administrator.Acquire(t.Context(), client.Request{})
+	r.must(err)
+}
