@@ -83,6 +83,11 @@ func threatTests() map[string][]string {
 			"TestGateway_NarrowedOrRevokedTokenLosesItsConnections", "TestGateway_StopsServingAfterMaxStale", "TestGateway_LimitsApplyToOnePrincipal",
 			"TestForward_AmbiguousChunksNeverEndARequest", "TestServer_SilentConnectionsDoNotKeepClientsOut", "TestAccessLogHoldsNoSecret",
 		},
+		"A client that must reach only some hosts": {
+			"TestAList_HoldsAgainstEverySpelling", "TestHosts_ADestinationThatIsNotAllowedCostsNothingAndIsLogged",
+			"TestHosts_NoByteOfAHelloWithAnotherNameReachesTheSite", "TestHosts_ApplyToEachInspectedRequest", "TestHosts_ThePrincipalGetsNoLeaseAndNoCredentials",
+		},
+		"Mirrored handshakes": {"TestMirror_BothHandshakesVerifyTheSite", "TestMirror_AFirewallOrABanDowngradesNothing"},
 		"Misuse of a vendor's account": {
 			"TestChoices_AnyValueAdmitsOnlyLettersAndDigits", "TestVendor_OnlyAdmittedValuesReachTheVendor", "TestPresets_WebshareAdmitsOnlyCountries",
 			"TestVendor_ASessionKeepsItsIDAndEachTunnelGetsAnother", "TestVendorError_OverHTTP", "TestCreateVendor_BadInputNamesTheFlagAndNoSecret",
