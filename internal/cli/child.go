@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// runWith runs a command. It replaces this process, unless that has to stay for a port-forward or the system cannot replace one.
+// runWith runs a command. It replaces this process, unless that has to stay for a local port or the system cannot replace one.
 func runWith(cmd *cobra.Command, args []string, stay bool) error {
 	path, err := exec.LookPath(args[0])
 	if err != nil {
@@ -28,15 +28,19 @@ func runWith(cmd *cobra.Command, args []string, stay bool) error {
 		return &exitError{126, fmt.Errorf("%s: %w", args[0], err)}
 	}
 	defer finished()
-	signals := make(chan os.Signal, 1)
-	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
+	signals := make(chan os.Signal, 8)
+	for _, s := range commandSignals() {
+		// A signal that is ignored, as under nohup, stays ignored for the command only if this process does not handle it.
+		if !signal.Ignored(s) {
+			signal.Notify(signals, s)
+		}
+	}
 	if err := child.Start(); err != nil {
 		return &exitError{126, err}
 	}
 	go func() {
 		for s := range signals {
-			// The terminal sends Ctrl-C to the command itself. So does Windows with what Go calls SIGTERM, the closing of the console.
-			if s == syscall.SIGTERM {
+			if !sentByTerminal(s) {
 				_ = child.Process.Signal(s)
 			}
 		}

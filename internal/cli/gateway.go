@@ -176,10 +176,11 @@ func (a *app) dialer(ctx context.Context, g *gateway) (through.DialFunc, error) 
 		a.closers = append(a.closers, tunnel.Close)
 		return tunnel.Dial, nil
 	}
-	if g.url.Scheme == "https" {
+	remote := *g.url // epx run goes on to replace g.url with that of its local port.
+	if remote.Scheme == "https" {
 		return func(ctx context.Context) (net.Conn, error) {
-			return (&tls.Dialer{NetDialer: &net.Dialer{Timeout: dialTimeout}}).DialContext(ctx, "tcp", addressOf(g.url))
+			return (&tls.Dialer{NetDialer: &net.Dialer{Timeout: dialTimeout}}).DialContext(ctx, "tcp", addressOf(&remote))
 		}, nil
 	}
-	return func(ctx context.Context) (net.Conn, error) { return dialURL(ctx, g.url) }, nil
+	return func(ctx context.Context) (net.Conn, error) { return dialURL(ctx, &remote) }, nil
 }

@@ -1,11 +1,11 @@
 package cli
 
 import (
-	"context"
 	"fmt"
 	"net"
 	"net/netip"
 	"os"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -48,6 +48,7 @@ func (a *app) urlCommand() *cobra.Command {
 func (a *app) runCommand() *cobra.Command {
 	var r route
 	var source caSource
+	var forward bool
 	cmd := &cobra.Command{
 		Use:   "run [flags] -- COMMAND [ARGUMENT...]",
 		Short: "Run a command with the proxy variables set",
@@ -65,9 +66,16 @@ GIT_SSL_CAINFO, NODE_EXTRA_CA_CERTS and SYSTEM_WGETRC to use a bundle in your
 cache directory, which has the system's roots, the certificates that the first
 five named before, and those of epx ca. On Windows, Mozilla's roots take the
 place of the system's. Clients that leave verification to macOS or Windows, such
-as Go programs and the curl and git of Windows, ignore these variables.`,
+as Go programs and the curl and git of Windows, ignore these variables.
+
+With --forward, the variables name a loopback port that adds the credentials,
+and that every user of this host can use until the command ends. Pass
+EGRESS_CHROMIUM_ARGS to Chromium; Java reads JAVA_TOOL_OPTIONS by itself. Both
+set the proxy and, with inspection, the CA. epx then also says if the command
+ends without using the gateway.`,
 		Example: `  epx run --attr country=de -- scrapy crawl shop
-  epx run --inspect -- curl https://shop.example/`,
+  epx run --inspect -- curl https://shop.example/
+  epx run --forward --mirror --session cart -- node browser.mjs`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			g, err := a.gateway(cmd.Context(), &r)
@@ -79,43 +87,20 @@ as Go programs and the curl and git of Windows, ignore these variables.`,
 					return err
 				}
 			}
-			forwarded := g.inCluster()
-			if forwarded {
-				// The command may need the proxy while it handles a signal.
-				ctx, stop := context.WithCancel(context.WithoutCancel(cmd.Context()))
-				defer stop()
-				dial, err := a.dialer(ctx, g)
-				if err != nil {
-					return err
-				}
-				l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", "127.0.0.1:0")
-				if err != nil {
-					return err
-				}
-				go through.Forward(ctx, l, dial, nil, a.gatewayFailed) //nolint:errcheck // the command reports its failed connections
-				g.url.Scheme, g.url.Host = "http", l.Addr().String()
-			}
-			if err := a.setProxyVariables(g); err != nil {
-				return err
-			}
-			if r.as != "" {
-				if err := unsetAdministratorVariables(); err != nil {
-					return err
-				}
-			}
-			return runWith(cmd, args, forwarded)
+			return launch{app: a, gateway: g, route: &r, forward: forward}.run(cmd, args)
 		},
 	}
 	cmd.Flags().SetInterspersed(false)
 	r.register(a, cmd)
 	source.register(cmd)
+	cmd.Flags().BoolVar(&forward, "forward", false, "run the command behind a local port that needs no password, for browsers and Java")
 	return cmd
 }
 
-func (a *app) setProxyVariables(g *gateway) error {
+func (a *app) setProxyVariables(g *gateway, direct ...string) error {
 	return a.setVariables(through.Environment{
 		Proxy:   g.url.String(),
-		Direct:  append([]string{os.Getenv("EGRESS_API")}, g.api.endpoints...),
+		Direct:  slices.Concat([]string{os.Getenv("EGRESS_API")}, g.api.endpoints, direct),
 		Site:    g.api.demoSite,
 		NoProxy: []string{os.Getenv("no_proxy"), os.Getenv("NO_PROXY")},
 	}.Variables())
