@@ -19,6 +19,7 @@ var (
 	}
 
 	foreignFlags = []string{
+		"--disable-background-networking", "--disable-component-update", // Chromium
 		"--cascade", "--delete-emptydir-data", // kubectl
 		"--reset-then-reuse-values",                                                                                      // Helm
 		"--proxy-user", "--proxy-pinnedpubkey", "--cacert", "--insecure", "--connect-timeout", "--noproxy", "--max-time", // curl

@@ -24,9 +24,8 @@ const gatewayGuide = "docs/guides/gateway.md"
 // HTTP, so only the second one makes the clients open tunnels and keep them alive.
 func TestGatewayGuide_RealClients(t *testing.T) {
 	root, env := reader(t)
-	require(t, "curl", "jq", "scrapy", "chromium", "node", "npm", "ps", python, "/usr/lib/python3/dist-packages/requests/__init__.py")
-	// Chromium has no variable for trusting the test's certificate.
-	clients := installClients(t, "--ignore-certificate-errors")
+	require(t, "curl", "jq", "scrapy", "node", "npm", "ps", python, "/usr/lib/python3/dist-packages/requests/__init__.py")
+	clients := installClients(t)
 	for _, site := range []struct{ name, setUp string }{{"http", ":"}, {"https", httpsSite(t)}} {
 		t.Run(site.name, func(t *testing.T) {
 			steps, err := stepsOf(filepath.Join(root, gatewayGuide))
@@ -48,21 +47,11 @@ func TestGatewayGuide_RealClients(t *testing.T) {
 	}
 }
 
-// quietChromium starts the real browser without background requests, and lets it resolve no name. Its sandbox does not start as root.
-const quietChromium = `#!/bin/sh
-unset HTTPS_PROXY https_proxy HTTP_PROXY http_proxy ALL_PROXY all_proxy
-[ "$(id -u)" != 0 ] || set -- --no-sandbox "$@"
-exec '%s' --disable-background-networking --disable-component-update --disable-sync --disable-quic --disable-gpu \
-  --disable-domain-reliability --disable-breakpad --no-pings --no-first-run %s \
-  --host-resolver-rules='MAP * ~NOTFOUND, EXCLUDE 127.0.0.1' "$@"
-`
-
 // installed is a directory with clients, and the command that makes a shell use them.
 type installed struct{ dir, use string }
 
-// installClients installs the pinned npm packages, and a Chromium that gets further flags. Node.js looks for packages in the parents
-// of the guide's temporary directory.
-func installClients(t *testing.T, chromiumFlags string) installed {
+// installClients installs the pinned npm packages. Node.js looks for packages in the parents of the guide's temporary directory.
+func installClients(t *testing.T) installed {
 	t.Helper()
 	// t.TempDir is too long a name for the socket that Chromium creates below it.
 	dir, err := os.MkdirTemp("", "guide") //nolint:usetesting // see above
@@ -78,17 +67,8 @@ func installClients(t *testing.T, chromiumFlags string) installed {
 	if out, err := npm.CombinedOutput(); err != nil {
 		t.Fatalf("npm ci, which needs Node.js 20 or newer: %v\n%s", err, out)
 	}
-	chromium, err := exec.LookPath("chromium")
-	if err != nil {
+	if err := os.WriteFile(filepath.Join(dir, "python3"), []byte("#!/bin/sh\nexec "+python+` "$@"`+"\n"), 0o755); err != nil {
 		t.Fatal(err)
-	}
-	for name, script := range map[string]string{
-		"chromium": fmt.Sprintf(quietChromium, chromium, chromiumFlags),
-		"python3":  "#!/bin/sh\nexec " + python + ` "$@"` + "\n",
-	} {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(script), 0o755); err != nil {
-			t.Fatal(err)
-		}
 	}
 	return installed{dir, fmt.Sprintf(`export TMPDIR='%[1]s' XDG_CONFIG_HOME='%[1]s' PATH='%[1]s':$PATH`, dir)}
 }

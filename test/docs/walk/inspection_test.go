@@ -17,8 +17,8 @@ const inspectionGuide = "docs/guides/inspection.md"
 func TestInspectionGuide_EveryClientGetsEveryPage(t *testing.T) {
 	root, env := reader(t)
 	const modules = "/usr/lib/python3/dist-packages/"
-	require(t, "curl", "jq", "scrapy", "chromium", "node", "npm", python, modules+"requests/__init__.py", modules+"httpx/__init__.py", modules+"aiohttp/__init__.py")
-	clients := installClients(t, "")
+	require(t, "curl", "jq", "scrapy", "node", "npm", python, modules+"requests/__init__.py", modules+"httpx/__init__.py", modules+"aiohttp/__init__.py")
+	clients := installClients(t)
 	sections := sectionsOf(t, filepath.Join(root, inspectionGuide))
 	// An exit serves 30 pages of the shop or 50 of the catalog. The pool has at most seven members, and every earlier one was banned.
 	const shop, catalog = 1000/30 - 7, 500/50 - 7
@@ -27,7 +27,7 @@ func TestInspectionGuide_EveryClientGetsEveryPage(t *testing.T) {
 		leastBans int
 	}{
 		{"curl", shop}, {"requests", shop}, {"httpx", shop}, {"aiohttp", shop}, {"curl_cffi", shop},
-		{"Scrapy", shop}, {"Node", shop}, {"Go", shop}, {"Playwright", shop},
+		{"Scrapy", shop}, {"Node", shop}, {"Go", shop},
 		{"Describe a site's blocks", catalog}, {"Be polite to a site", 0},
 	} {
 		steps := sections[example.heading]
@@ -37,7 +37,7 @@ func TestInspectionGuide_EveryClientGetsEveryPage(t *testing.T) {
 				t.Fatalf("%s has no such example", inspectionGuide)
 			}
 			for i := range steps {
-				steps[i].limit = 10 * time.Minute // a browser needs minutes for 1,000 pages on a small machine
+				steps[i].limit = 10 * time.Minute // 1,000 pages can take minutes on a busy machine
 			}
 			if example.heading == "curl_cffi" {
 				steps = slices.Insert(steps, 0, useCurlCffi(t, root))

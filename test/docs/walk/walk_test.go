@@ -34,6 +34,7 @@ var pages = []struct {
 	{"docs/guides/agents.md", []string{"curl"}, nil},
 	{"docs/guides/costs.md", []string{"curl"}, nil},
 	{"docs/guides/diagnose.md", []string{"curl"}, nil},
+	{"docs/guides/java.md", []string{"java", "javac"}, nil},
 	{"docs/guides/scrapy.md", []string{"jq", "scrapy", python, "/usr/lib/python3/dist-packages/wheel/__init__.py"}, nil},
 }
 
@@ -129,16 +130,22 @@ func follow(t *testing.T, root string, env []string, page string, steps []step) 
 		if sh == nil {
 			sh = newShell(t, root, env)
 		}
-		got, err := sh.runFor(t.Context(), st.command, cmp.Or(st.limit, patience))
-		if err != nil {
-			t.Fatalf("%s:%d: %s: %v\n%s", page, st.line, st.command, err, strings.Join(got, "\n"))
-		}
-		if st.want == nil {
-			continue
-		}
-		if err := st.exits.match(st.want, got); err != nil {
-			t.Fatalf("%s:%d: %s: %v", page, st.line, st.command, err)
-		}
+		st.check(t, sh, page)
+	}
+}
+
+// check types the step's command, and compares what it prints with the page.
+func (st step) check(t *testing.T, sh *shell, page string) {
+	t.Helper()
+	got, err := sh.runFor(t.Context(), st.command, cmp.Or(st.limit, patience))
+	if err != nil {
+		t.Fatalf("%s:%d: %s: %v\n%s", page, st.line, st.command, err, strings.Join(got, "\n"))
+	}
+	if st.want == nil {
+		return
+	}
+	if err := st.exits.match(st.want, got); err != nil {
+		t.Fatalf("%s:%d: %s: %v", page, st.line, st.command, err)
 	}
 }
 
