@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
@@ -225,6 +226,9 @@ func (s *Site) Normal(e Exit, r Response, now time.Time) (o Outcome) {
 	x.worked = x.worked || !r.Static
 	x.accepted.add(now)
 	s.noteNormal(r, now)
+	if n := s.notes[gatewayapi.RejectsClient]; n != nil && n.sign == site.OnlyHTTP2 { // the client has followed the advice
+		delete(s.notes, gatewayapi.RejectsClient)
+	}
 	x.reaching.add(now)
 	if x.reaching.count >= proofWithoutControl && now.Sub(x.reaching.since) >= lastingAfter {
 		s.history.steady = r.Sent

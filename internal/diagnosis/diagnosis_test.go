@@ -39,6 +39,10 @@ func TestDescribe_TellsTheCausesApart(t *testing.T) {
 			row{Inspected: &inspected{OK: 1, Banned: 299, UnmirroredRefusals: 299}, Groups: groups{own}, BlockedGroups: blocked},
 			"blocks every address of the pool own, and no other group serves it",
 		},
+		{
+			row{Inspected: &inspected{Banned: 3, UnmirroredRefusals: 12}, Groups: groups{own}},
+			"100% of the requests end blocked; it may refuse the gateway's handshake, so try " + mirror,
+		},
 		{row{Bans: 1, Groups: groups{own}}, "1 ban"},
 		{
 			row{Inspected: &inspected{OK: 270, Banned: 30, BannedShare: 0.15, Rule: "status 403"}, Groups: groups{own}},

@@ -42,9 +42,15 @@ func (d describer) blockedGroups() string {
 
 const mirror = "mirror (epx run --mirror, or spec.mirror in a Site)"
 
-// mayRefuseHandshake reports whether a site serves no page, and refuses even unused exits when it sees the gateway's handshake.
+// mayRefuseHandshake reports whether a site serves no page, and refuses the tries for which it sees the gateway's handshake.
 func mayRefuseHandshake(row *client.ActivityRow) bool {
-	return len(row.BlockedGroups) > 0 && row.Inspected != nil && row.Inspected.OK == 0 && row.Inspected.UnmirroredRefusals > 0
+	const enough = 8 // two requests with all their tries
+	seen := row.Inspected
+	if seen == nil || seen.OK > 0 || seen.UnmirroredRefusals == 0 {
+		return false
+	}
+	forbids := describer{row: row}.concluded(gatewayapi.Forbids)
+	return len(row.BlockedGroups) > 0 || seen.UnmirroredRefusals >= enough && !forbids
 }
 
 func (d describer) handshake() string {

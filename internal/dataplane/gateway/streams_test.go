@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/http/httptrace"
 	"net/textproto"
+	"os/exec"
 	"strings"
 	"sync"
 	"testing"
@@ -227,4 +228,20 @@ func TestStreams_CountAgainstTheLimitOfTheirPrincipal(t *testing.T) {
 	w.want("a third stream in the tunnel", c.get("/").String(), "503 overloaded")
 	close(release)
 	open.Wait()
+}
+
+// Some versions of curl drop a complete response if its stream is reset during the upload, although the protocol allows that.
+func TestStreams_AnEarlyResponseLetsTheUploadFinish(t *testing.T) {
+	if _, err := exec.LookPath("curl"); err != nil {
+		t.Skip("curl is not installed")
+	}
+	w := newWeb(t, echoExit)
+	w.addExit("a")
+	g := w.startInspector()
+	curl := exec.CommandContext(t.Context(), "curl", "--disable", "--silent", "--insecure", "--http2", "--max-time", "10", "--noproxy", "",
+		"--proxy", "http://"+g.address, "--proxy-user", g.credentials(",mirror"), "--data-binary", "@-",
+		"--write-out", " %{http_code} %{exitcode},", "https://shop.test/[1-3]")
+	curl.Stdin = bytes.NewReader(make([]byte, 4<<20))
+	out, _ := curl.Output()
+	w.want("the responses", string(out), strings.Repeat("a 200 0,", 3))
 }

@@ -23,6 +23,8 @@ const (
 
 	// Streams wait while writeBacklog bytes are waiting for the socket. A peer that lets maxPending pile up is cut off.
 	writeBacklog, maxPending = 64 << 10, 1 << 20
+	// lingerTime is how long a client may go on with an upload whose response it has.
+	lingerTime = 5 * time.Second
 	// closeTime is how long the peer may take to read the last frames.
 	closeTime = time.Second
 

@@ -198,7 +198,13 @@ func TestOrdinaryClientsMeetNoLimit(t *testing.T) {
 			}
 			p.headers(id, true, "checksum", "1")
 		}
-		want(t, "the end", p.ending(1), "399:NO_ERROR")
+		want(t, "the end", p.ending(1), "")
+	})
+	simulate(t, "an upload that never ends", func(t *testing.T) {
+		p, _ := newClient(t, respondWith(1))
+		p.headers(1, false, post...)
+		<-time.After(time.Minute)
+		want(t, "the end", p.ending(1), "1:NO_ERROR")
 	})
 }
 

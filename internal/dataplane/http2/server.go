@@ -6,6 +6,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"time"
 
 	framing "golang.org/x/net/http2"
 
@@ -44,6 +45,8 @@ func NewServer(socket *wire.Conn, o ServerOptions) *Server {
 		framing.Setting{ID: framing.SettingMaxConcurrentStreams, Val: maxStreams}, window,
 		framing.Setting{ID: framing.SettingMaxHeaderListSize, Val: uint32(o.MaxHeaderBytes)}, //nolint:gosec // it is at most 1 MiB
 	)
+	s.window = receiveWindow{size: maxWindow, left: maxWindow} // those of the streams bound the memory
+	_ = s.out.frames.WriteWindowUpdate(0, maxWindow-defaultWindow)
 	return s
 }
 
@@ -143,16 +146,36 @@ func (s *Server) handle(x *Exchange) {
 	s.o.Handle(x)
 }
 
-// finish resets a stream whose response is incomplete, or whose request is not needed any more.
+// abandonUpload precedes the end of a response. curl 7 reads nothing after that, so it needs the window for the rest of its request first.
+func (s *Stream) abandonUpload() {
+	if s.in.ended || !s.isOpen() {
+		return
+	}
+	s.discardLocked()
+	_ = s.conn.out.frames.WriteWindowUpdate(s.id, uint32(maxWindow-s.window.left)) //nolint:gosec // it has 31 bits
+	s.window.left = maxWindow
+}
+
+// lingerLocked takes the rest of an upload whose response is complete, for lingerTime. Some clients drop that response after a reset.
+func (s *Server) lingerLocked(stream *Stream) {
+	stream.linger = time.AfterFunc(lingerTime, func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		stream.window.left = maxBacklog // that much may still be on its way
+		stream.resetLocked(framing.ErrCodeNo, errReset)
+	})
+}
+
+// finish resets a stream whose response is incomplete.
 func (s *Server) finish(stream *Stream) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	code := framing.ErrCodeInternal
-	if stream.sent {
-		code = framing.ErrCodeNo
-	}
-	stream.resetLocked(code, errReset)
 	stream.discardLocked()
+	if !stream.sent {
+		stream.resetLocked(framing.ErrCodeInternal, errReset)
+	} else if stream.isOpen() {
+		s.lingerLocked(stream)
+	}
 	stream.cancel()
 	s.handlers--
 	if s.handlers == 0 {
@@ -196,7 +219,7 @@ func (x *Exchange) Inform(h *message.Head) error {
 
 // Respond returns the sink for the body of a response, whose first Flush sends h. meter counts the content.
 func (x *Exchange) Respond(h *message.Head, meter wire.Meter) message.Sink {
-	x.sink = sink{stream: &x.stream, response: h, meter: meter}
+	x.sink = sink{stream: &x.stream, response: h, responds: true, meter: meter}
 	return &x.sink
 }
 

@@ -16,6 +16,8 @@ type sink struct {
 	stream *Stream
 	// response is sent before the body, unless it is nil.
 	response *message.Head
+	// responds says that the peer is a client.
+	responds bool
 	// meter, unless it is nil, counts the content.
 	meter wire.Meter
 
@@ -65,6 +67,9 @@ func (w *sink) send(content []byte) error {
 	s, c := w.stream, w.stream.conn
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if w.ended && w.responds {
+		s.abandonUpload()
+	}
 	endsWithContent := w.ended && len(w.trailer) == 0
 	if w.response != nil {
 		if err := s.writeResponse(w.response, endsWithContent && len(content) == 0); err != nil {

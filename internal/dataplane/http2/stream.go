@@ -30,6 +30,8 @@ type Stream struct {
 	headOnly bool
 	in       inbox
 	window   receiveWindow
+	// linger is nil unless the stream waits only for the rest of a request that has its response.
+	linger *time.Timer
 	// charged is what the stream has taken from the Backlog.
 	charged int
 
@@ -77,6 +79,9 @@ func (s *Stream) isOpen() bool { return s.conn.streams[s.id] == s }
 func (s *Stream) closeLocked() {
 	c := s.conn
 	delete(c.streams, s.id)
+	if s.linger != nil {
+		s.linger.Stop()
+	}
 	c.consumed.Broadcast()
 	if c.draining {
 		c.drainLocked()
