@@ -114,7 +114,7 @@ func (l launch) setJavaOptions(port *through.Port) error {
 		if err != nil {
 			return fmt.Errorf("--forward: storing Java's trust store: %w", err)
 		}
-		l.app.closers = append(l.app.closers, func() { _ = os.Remove(store) })
+		l.app.closers = append(l.app.closers, func() { _ = os.Remove(store) }) //nolint:gosec // the file that was just created
 		java.TrustStore = store
 	}
 	return l.app.setVariables(java.Variables())
