@@ -47,6 +47,8 @@ func refusalsAndACrawlDelayAreShown(u *user) {
 	u.awaitOutput([]string{"top", "--site", host}, "2 requests were refused", "paced at the Crawl-delay of 24h in its robots.txt")
 	u.awaitOutput([]string{"status"}, "CRAWL-DELAY", "   24h", " refused, ")
 	u.expect(0, "REFUSED", "usage")
+	u.expect(0, "the site polite no longer governs "+host+", which loses its robots and refuse", "create", "site", "first", "--host", host)
+	u.epx("delete", "site", "first")
 	eventually.Succeeds(u.t, "the usage having two refusals, and only the request without a turn as a failure", func() error {
 		var bill struct {
 			Rows []struct {
@@ -75,7 +77,7 @@ func siteLifecycle(u *user) {
 	u.expect(0, "MAX-TIER", "get", "sites", "books.example")
 	u.expect(0, "InUse,Mirror", "get", "sites", "books.example")
 	u.expect(0, "image,font   examplebot", "get", "sites", "books.example")
-	u.expect(2, `supported values: "image"`, "create", "site", "bad.example", "--refuse", "images")
+	u.expect(2, "each kind must be image", "create", "site", "bad.example", "--refuse", "images")
 	u.expect(2, "without a version", "create", "site", "bad.example", "--robots", "examplebot/1.0")
 	u.expect(0, `"/graphql*" is a plain prefix`, "create", "site", "a.example", "--repeat-posts", "/graphql*", "--dry-run")
 	u.expect(0, "so no POST is repeated", "create", "site", "a.example", "--passthrough", "--repeat-posts", "/graphql", "--dry-run")

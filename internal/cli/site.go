@@ -2,7 +2,9 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -77,7 +79,11 @@ The rates hold across all gateways. An uninspected tunnel counts as one request.
 	})
 	f.Func("refuse", "`KINDS` of request that get 403 instead of an exit: image, font, media, style, script, or all", func(kinds string) error {
 		for kind := range strings.SplitSeq(kinds, ",") {
-			s.spec.Refuse = append(s.spec.Refuse, v1alpha1.ResourceKind(strings.ToLower(strings.TrimSpace(kind))))
+			kind = strings.ToLower(strings.TrimSpace(kind))
+			if !slices.Contains([]site.Resource{site.Image, site.Font, site.Media, site.Style, site.Script, site.Everything}, site.Resource(kind)) {
+				return errors.New("each kind must be image, font, media, style, script or all")
+			}
+			s.spec.Refuse = append(s.spec.Refuse, v1alpha1.ResourceKind(kind))
 		}
 		return nil
 	})
@@ -177,6 +183,7 @@ func (a *app) createSite(cmd *cobra.Command, s *v1alpha1.Site, w waiting) error 
 	for _, shadowed := range s.Status.Shadowed {
 		fmt.Fprintf(a.notes, "Warning: the site %s governs %s, because its name sorts first.\n", printable(shadowed.By, ""), printable(shadowed.Host, ""))
 	}
+	warn(a.notes, overridden(cmd.Context(), c, s)...)
 	warn(a.notes, notApplied(s.Status.Conditions)...)
 	return a.print(cmd.OutOrStdout(), printableSite(s), func() { fmt.Fprintf(cmd.OutOrStdout(), "Created the site %s.\n", s.Name) })
 }

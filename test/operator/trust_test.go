@@ -48,7 +48,7 @@ func (w *world) watchAsGateway(p *operatorProcess, id string, fields []string) (
 	req, err := http.NewRequestWithContext(w.Context(), http.MethodGet, p.url()+gatewayapi.WatchPath+"?"+query.Encode(), nil)
 	fatal(w.T, err)
 	req.Header.Set("Authorization", "Bearer "+strings.TrimPrefix(gatewayToken, "GATEWAY_TOKEN="))
-	res, err := http.DefaultClient.Do(req) //nolint:bodyclose // the caller or the end of the test closes it
+	res, err := http.DefaultClient.Do(req)
 	fatal(w.T, err)
 	var used struct {
 		Sites   *gatewayapi.Sites

@@ -109,7 +109,8 @@ func TestRobots_ARedirectToAPrivateAddressIsNotFollowed(t *testing.T) {
 		http.Redirect(rw, v.Request, "http://10.0.0.1/", http.StatusFound)
 	}, echoExit)
 	w.addExit("a")
-	w.want("the page", w.startInspector().crawler("").get("/").String(), "403 destination_prohibited")
+	page := w.startInspector().crawler("").get("/")
+	w.want("the page, and whether it names the redirect", fmt.Sprint(page, strings.Contains(page.body, "10.0.0.1")), "403 destination_prohibited true")
 	w.want("requests", fmt.Sprint(len(w.seen())), "1")
 }
 
@@ -192,4 +193,12 @@ func TestRobots_AnAbsurdDelayHoldsAcrossGatewaysForItsHostAlone(t *testing.T) {
 	}
 	w.want("a tunnel", w.startInspector().send("CONNECT shop.test:443", first.credentials("")).Status, "503 rate_limited")
 	w.want("another host of the Site", fmt.Sprint(second.crawler("").crawl(3, func(int) string { return "https://www.shop.test/" })), "map[200:3]")
+}
+
+func TestRobots_TheDelayAlsoSpacesTunnelsToAPlainSiteOnAnotherPort(t *testing.T) {
+	w := newPoliteWeb(t, serve("User-agent: *\nCrawl-delay: 3600"), echoExit)
+	w.addExit("a")
+	g := w.startInspector()
+	first := g.send("CONNECT shop.test:8080", g.credentials(""))
+	w.want("two tunnels", fmt.Sprint(first.StatusCode, " ", g.send("CONNECT shop.test:8080", g.credentials("")).Status), "200 503 rate_limited")
 }

@@ -6,6 +6,7 @@ import (
 	"compress/gzip"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"net/url"
@@ -33,15 +34,15 @@ func (s *Stage) fetch(ctx context.Context, from *pipeline.Request, k key) (*file
 	defer s.o.Clock.AfterFunc(from.From.Wait+fetchTime, cancel).Stop()
 	location := &url.URL{Scheme: "http", Host: k.authority, Path: filePath}
 	to := message.Destination{Host: from.Host, Address: k.address}
-	if k.secure {
+	if k.secure && s.speaksTLS(limited, from, k) {
 		location.Scheme = "https"
 		to.Inside = message.TLSTunnel
 		to.ServerName = k.host
 	}
-	for range maxRedirects + 1 {
+	for redirects := range maxRedirects + 1 {
 		req := s.requestFor(from, k, location, to)
 		if refused := from.Filters.Check(req); refused != nil {
-			return nil, refused
+			return nil, afterRedirects(refused, redirects, to.Host)
 		}
 		resp, failed := s.next.RoundTrip(limited, req)
 		switch {
@@ -66,6 +67,32 @@ func (s *Stage) fetch(ctx context.Context, from *pipeline.Request, k key) (*file
 		to = destinationOf(location)
 	}
 	return &file{}, nil
+}
+
+// speaksTLS tries a handshake if from is a tunnel whose port does not tell. That is not inspected, so its failure counts against no site.
+func (s *Stage) speaksTLS(ctx context.Context, from *pipeline.Request, k key) bool {
+	if !from.IsTunnel() || strings.HasSuffix(k.address, ":443") {
+		return true
+	}
+	to := message.Destination{Host: from.Host, Address: k.address, Inside: message.TLSTunnel, ServerName: k.host}
+	probe := s.requestFor(from, k, &url.URL{}, to)
+	probe.Head = message.Head{Method: http.MethodConnect}
+	probe.Inspected = false
+	resp, failed := s.next.RoundTrip(ctx, probe)
+	if failed == nil {
+		resp.Body.Close()
+	}
+	return failed != failure.SiteHandshake
+}
+
+// afterRedirects says that the client is refused for another host than it has asked for.
+func afterRedirects(refused *message.Failure, redirects int, host string) *message.Failure {
+	if redirects == 0 {
+		return refused
+	}
+	explained := *refused
+	explained.Text = fmt.Sprintf("the host's robots.txt redirects to %.253q, for which %s", host, refused.Text)
+	return &explained
 }
 
 func destinationOf(u *url.URL) message.Destination {
@@ -115,7 +142,8 @@ func (s *Stage) requestFor(from *pipeline.Request, k key, location *url.URL, to 
 func (s *Stage) read(req *pipeline.Request, resp *message.Response, agent string, abort func()) (_ *file, location string) {
 	defer resp.Body.Close()
 	// A refusal may be a ban of the exit, unless a control request has got through.
-	blocked := req.Classification.Result != site.OK && !(req.Record.Forbidden() && resp.Status/100 == 4)
+	forbidden := req.Record.Forbidden() && resp.Status/100 == 4
+	blocked := req.Classification.Result != site.OK && !forbidden
 	switch moved := resp.Find("Location"); {
 	case blocked, resp.Status >= http.StatusInternalServerError:
 		return &file{unavailable: true}, ""

@@ -157,7 +157,7 @@ func (s *Stage) refresh(ctx context.Context, req *pipeline.Request, who fetcher)
 	return f, nil
 }
 
-// keyOf takes a tunnel for one with TLS, unless it leads to port 80.
+// keyOf takes a tunnel for one with TLS unless it leads to port 80, also if its file has turned out to be plain.
 func keyOf(index *site.Index, namespace string, req *message.Request) key {
 	k := key{hostKey: hostKey{namespace, message.CanonicalHost(cmp.Or(req.ServerName, req.Host))}, address: req.Address, authority: req.Address}
 	if spec := index.Find(namespace, k.host).Spec; spec != nil {
