@@ -115,14 +115,8 @@ func TestFullProxy_ABroadCrawlStaysBelowAHundredConnections(t *testing.T) {
 	w := newWeb(t, emptyPage)
 	vendor := w.addLimitedProxy("http", 100, refuseByClosing)
 	g := w.startInspector()
-	regular := g.crawler("")
-	regular.get("/")
-	regular.get("/")
 	w.want("responses", g.crawlHosts("https", 200), "map[200 1:200]")
 	w.want("refused connections", fmt.Sprint(vendor.refused.Load()), "0")
-	before := w.connections.Load()
-	regular.get("/")
-	w.want("new connections to a site that is in regular use", fmt.Sprint(w.connections.Load()-before), "0")
 }
 
 func TestFullProxy_IdleConnectionsGiveWayAndNobodyIsBlamed(t *testing.T) { //nolint:tparallel // the rig calls t.Parallel

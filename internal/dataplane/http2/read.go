@@ -202,7 +202,7 @@ func (c *Conn) takeData(f *framing.DataFrame) error {
 		return c.reject(s.id, framing.ErrCodeStreamClosed)
 	case !s.window.take(size):
 		return c.reject(s.id, framing.ErrCodeFlowControl)
-	case !s.in.begun || !s.in.add(content) || f.StreamEnded() && !s.end(nil):
+	case !s.in.begun, f.StreamEnded() && s.in.missing > int64(len(content)), !s.in.add(content), f.StreamEnded() && !s.end(nil):
 		return c.reject(s.id, framing.ErrCodeProtocol)
 	case len(content) == 0 && !f.StreamEnded():
 		s.releaseLocked(size)
