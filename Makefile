@@ -123,6 +123,9 @@ COUNT := $(GO) run ./hack/testcount
 CONCURRENT := $(addprefix $(MODULE)/,pkg/% test/client $(addprefix internal/,budget console controller/gc controller/observe controller/providerhealth dataplane/% \
   cli/importer fleet health keeper lease% operator% pace platform/% provider/instrument provider/registry providers/kvm/% server% telemetry/% usage))
 TESTED = $(shell $(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' $(PKG))
+# These packages mostly wait. Started last, they would leave the cores idle at the end of a run.
+LONGEST := $(addprefix $(MODULE)/,test/operator test/crash internal/controller/proxy internal/providers/kubernetes internal/server)
+LONGEST_FIRST = $(filter $(LONGEST),$(TESTED)) $(filter-out $(LONGEST),$(TESTED))
 # $(call over,COMMAND,PACKAGES) is a quoted command for COUNT, or nothing without packages.
 over = $(if $(2),'$(1) -count=1 $$GO_TEST_FLAGS $(2)')
 
@@ -136,7 +139,7 @@ test-quick: ## Run the tests that need no control plane and no child process. Un
 # Go's cache of results does not see the programs that these tests build, so it is off.
 .PHONY: test
 test: controlplane ## Also test against a real API server and the built programs, with the race detector where it matters.
-	@$(COUNT) $(call over,$(GOTEST),$(filter-out $(CONCURRENT),$(TESTED))) $(call over,$(GOTEST_RACE),$(filter $(CONCURRENT),$(TESTED)))
+	@$(COUNT) $(call over,$(GOTEST),$(filter-out $(CONCURRENT),$(LONGEST_FIRST))) $(call over,$(GOTEST_RACE),$(filter $(CONCURRENT),$(LONGEST_FIRST)))
 
 ALL_PARTS := test-race test-crash test-scale test-manifests test-mutation test-python test-docs test-console test-mirror demo-gcp monitoring supply test-image e2e-kubernetes e2e-kvm
 

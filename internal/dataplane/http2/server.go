@@ -141,6 +141,7 @@ func (s *Server) start(x *Exchange, b *headerBlock) {
 }
 
 func (s *Server) handle(x *Exchange) {
+	growStack()
 	defer s.running.Done()
 	defer s.finish(&x.stream)
 	s.o.Handle(x)
