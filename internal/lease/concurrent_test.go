@@ -114,7 +114,7 @@ func TestMemoryIsBounded(t *testing.T) {
 	const remembered, cooldowns, live = 500, 300, 400
 	operations := 1_000_000
 	if raceEnabled || !tier.All() { // make test-scale does the million
-		operations = 100_000
+		operations = 20_000
 	}
 	f := newFixture(t, func(o *Options) { o.MaxRemembered, o.MaxCooldowns, o.MaxLive = remembered, cooldowns, live })
 	rng := rand.New(rand.NewPCG(1, 2))

@@ -11,6 +11,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/requestbody"
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
 func TestPosts_OnlyAQueryThatFitsIsRepeated(t *testing.T) {
@@ -71,6 +72,7 @@ func TestPosts_AGarbledQueryIsTheClientsFault(t *testing.T) {
 }
 
 func TestPosts_FinishedQueriesLeaveRoomForMore(t *testing.T) {
+	tier.Full(t, "it sends 64 MiB")
 	var failed atomic.Bool
 	w := newWeb(t, func(rw http.ResponseWriter, v visit) {
 		io.Copy(io.Discard, v.Body)
