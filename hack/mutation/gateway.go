@@ -33,7 +33,7 @@ func gatewayMutants() []mutant {
 		{rule: "R54", what: "an earlier lease shows its credentials", file: "internal/server/leases.go",
 			from: "x.principal.Hosts != nil || ", to: "", pkg: pkg, test: "TestHosts_ThePrincipalGetsNoLeaseAndNoCredentials"},
 		{rule: "R49", what: "sites are not verified", file: dir + "transport/handshake.go",
-			from: "return t.verifier.Verify(s.PeerCertificates, name, trust)", to: "return nil", pkg: pkg, test: "TestInspect_ASiteThatCannotBeVerifiedGetsNoRequestAndBlamesNoExit"},
+			from: "return t.verifier.Verify(s.PeerCertificates, name, trust)", to: "_ = trust; return nil", pkg: pkg, test: "TestInspect_ASiteThatCannotBeVerifiedGetsNoRequestAndBlamesNoExit"},
 		{rule: "R49", what: "sessions share connections", file: dir + "exits/try.go",
 			from: ", Session: t.client.Session", to: "", pkg: pkg, test: "TestInspect_SharesNoConnectionBetweenPrincipalsOrSessions"},
 		{rule: "R50", what: "a blocked POST is repeated", file: dir + "retry/state.go",
