@@ -30,7 +30,7 @@ func TestPages_SayWhatToDoFirst(t *testing.T) {
 	x := newRig(t)
 	x.open(nil)
 	for path, text := range map[string]string{
-		"/": "epx create pool", "/pools": "epx create pool", "/proxies": "epx import", "/sites": "Connect a crawler", "/clients": "Connect a crawler",
+		"/": "epx create pool", "/pools": "epx create pool", "/proxies": "epx import", "/sites": "Connect a crawler", "/principals": "Connect a crawler",
 		"/costs": "epx create budget", "/providers": "providers.yaml", "/connect": "0 available proxies match",
 	} {
 		x.shows(path, text)
@@ -52,6 +52,7 @@ func TestPages_ShowCausesAndBudgets(t *testing.T) {
 	x.shows("/pools", "4 of 10 used in the last hour", "Bans before rotation: 2", "QuotaExceeded because")
 	x.shows("/proxies/crawl/b", "Ready False Broken because", "Happened because")
 	x.shows("/sites/shop.example", "a proxy Cooldown")
+	x.shows("/principals", "because 1 1 1 10 10% 5 kB")
 	x.shows("/clients", "because 1 1 1 10 10% 5 kB")
 }
 
@@ -160,7 +161,7 @@ func TestPages_ShowRefusalsApartFromFailures(t *testing.T) {
 	})
 	x.open(nil)
 	x.shows("/sites/shop.example", "GET /private Refused 403 robots_disallowed")
-	for _, path := range []string{"/", "/sites", "/sites/shop.example", "/clients"} {
+	for _, path := range []string{"/", "/sites", "/sites/shop.example", "/principals"} {
 		if page := x.shows(path, "40 refused"); strings.Contains(page, "shop.example fail") {
 			t.Errorf("%s takes refusals for failures", path)
 		}
@@ -210,7 +211,7 @@ func TestOperatorDown_SaysSoAndKeepsTheLastData(t *testing.T) {
 	x.standby.Store(true)
 	x.shows("/proxies", "The operator is not responding", "This is the last data", "192.0.2.1")
 	x.shows("/pools", "The operator is not responding", "shop crawl")
-	x.shows("/clients", "This page has no data yet")
+	x.shows("/principals", "This page has no data yet")
 	x.standby.Store(false)
 	x.shows("/proxies", "Live")
 }

@@ -182,7 +182,7 @@ func (x *rig) populate(text string) {
 }
 
 func pages() []string {
-	return []string{"/", "/pools", "/proxies", "/proxies/crawl/a", "/proxies/crawl/b", "/sites", "/sites/shop.example", "/costs", "/clients", "/providers", "/connect"}
+	return []string{"/", "/pools", "/proxies", "/proxies/crawl/a", "/proxies/crawl/b", "/sites", "/sites/shop.example", "/costs", "/principals", "/providers", "/connect"}
 }
 
 // send makes the request "METHOD /path". headers are names and values.

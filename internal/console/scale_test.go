@@ -37,7 +37,7 @@ func TestPages_StayQuickAndSmallWith10000Proxies(t *testing.T) {
 	for _, c := range [][2]string{
 		{"overview", "/"}, {"pools", "/pools"}, {"proxies", "/proxies"}, {"proxies_sorted", "/proxies?q=europe+de&sort=-bytes&page=100"},
 		{"proxy", "/proxies/crawl/residential-europe-west-09999"}, {"sites", "/sites"}, {"site", "/sites/www.site-1.example"},
-		{"clients", "/clients"}, {"providers", "/providers"}, {"connect", "/connect"},
+		{"principals", "/principals"}, {"providers", "/providers"}, {"connect", "/connect"},
 	} {
 		timing.AtMost(t, "console_"+c[0], x.slowestOf("console_"+c[0], c[1]), 300*time.Millisecond)
 	}

@@ -126,7 +126,7 @@ func TestOverview_NamesItsBudgetAndCountsRequests(t *testing.T) {
 	x.putBudget("team", v1alpha1.BudgetReasonSpent, v1alpha1.BudgetSpec{Principals: []string{"reader"}, Period: "Day", MaxBytes: "1k"}, v1alpha1.BudgetStatus{SpentBytes: 1000})
 	x.open(nil)
 	x.shows("/", "Requests 140 7.1% failed 0 open connections", "Cost today 0.8200 Budget all: 12.0000 of 100 a month", "All of today’s budget team is spent")
-	for _, path := range []string{"/", "/sites", "/clients", "/proxies/crawl/gate"} {
+	for _, path := range []string{"/", "/sites", "/principals", "/proxies/crawl/gate"} {
 		if strings.Contains(x.shows(path, "Requests"), "Connections") {
 			t.Errorf("%s calls requests connections", path)
 		}

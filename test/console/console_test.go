@@ -64,7 +64,7 @@ func (b *browser) visitEveryPage() {
 	for _, width := range []int64{1440, 375} {
 		b.do(chromedp.EmulateViewport(width, 800))
 		for _, page := range [][3]string{
-			{"/", "#tiles", "3 of 3 desired"}, {"/pools", "main", "3 ready of 3 desired"}, {"/sites", "#sites", "127.0.0.1 3 of 3"}, {"/clients", "#holders", "1 cart"},
+			{"/", "#tiles", "3 of 3 desired"}, {"/pools", "main", "3 ready of 3 desired"}, {"/sites", "#sites", "127.0.0.1 3 of 3"}, {"/principals", "#holders", "1 cart"},
 			{"/costs", "#bill", "127.0.0.1"},
 			{"/providers", "#providers", "local local Ready 1 of 1 3"}, {"/connect", "#matching", "3 available proxies match"}, {"/proxies", "#proxies", member.ExitAddress},
 			{"/proxies/default/" + member.Name, "#conditions", "Healthy True ProbeSucceeded"},

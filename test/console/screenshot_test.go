@@ -41,7 +41,7 @@ func TestScreenshots(t *testing.T) {
 		{"overview", "/"}, {"site", "/sites/shop.example"}, {"site-banned", "/sites/flights.example?result=banned"}, {"site-paced", "/sites/news.example"},
 		{"connect-mirror", "/connect?inspection=mirror"}, {"proxy", "/proxies/default/datacenter-02"}, {"member", "/proxies/default/" + w.members()[0].Name},
 	}
-	for _, name := range []string{"costs", "pools", "proxies", "sites", "clients", "providers", "connect"} {
+	for _, name := range []string{"costs", "pools", "proxies", "sites", "principals", "providers", "connect"} {
 		pages = append(pages, [2]string{name, "/" + name})
 	}
 	for _, look := range []struct {

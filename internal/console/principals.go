@@ -8,25 +8,25 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
-type clientRow struct {
+type principalRow struct {
 	client.Usage
 	Leases, Sessions, Proxies int
 }
 
-func clientsPage(v *view) any {
-	rows := map[string]*clientRow{}
+func principalsPage(v *view) any {
+	rows := map[string]*principalRow{}
 	for principal, u := range fromAPI(v, v.usage().byPrincipal) {
-		rows[principal] = &clientRow{Usage: u}
+		rows[principal] = &principalRow{Usage: u}
 	}
 	var holders []client.Holder
 	only := v.Query.Get("principal")
 	for _, h := range fromAPI(v, v.c.feeds.holders) {
-		row := cmp.Or(rows[h.Principal], &clientRow{Usage: client.Usage{Key: h.Principal}})
+		row := cmp.Or(rows[h.Principal], &principalRow{Usage: client.Usage{Key: h.Principal}})
 		row.Leases, row.Sessions, row.Proxies = row.Leases+h.Leases, row.Sessions+h.Sessions, row.Proxies+1
 		if rows[h.Principal] = row; only == "" || only == h.Principal {
 			holders = append(holders, h)
 		}
 	}
-	clients := slices.SortedFunc(maps.Values(rows), func(a, b *clientRow) int { return cmp.Compare(a.Key, b.Key) })
-	return map[string]any{"Clients": pageOf(v, "page", clients, 25), "Holders": pageOf(v, "holders", holders, 25)}
+	principals := slices.SortedFunc(maps.Values(rows), func(a, b *principalRow) int { return cmp.Compare(a.Key, b.Key) })
+	return map[string]any{"Principals": pageOf(v, "page", principals, 25), "Holders": pageOf(v, "holders", holders, 25)}
 }
