@@ -338,7 +338,6 @@ generate: ## Generate deep copies, CRDs, RBAC and the references of objects, fla
 	$(GO) test ./internal/dataplane/egressgateway -run TestReference -update
 	$(GO) test ./internal/cli -run TestReference -update
 	$(GO) run ./hack/reference
-	$(GO) test ./internal/controller/proxy -run TestStateTableReference -update
 
 .PHONY: verify
 verify: ## Check that generated files, modules and formatting are up to date, and that epx compiles for macOS and Windows.

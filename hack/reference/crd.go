@@ -22,8 +22,9 @@ var objects = []subject{
 
 A Managed Proxy requires ` + "`provider`, and an External one `endpoint`. Only a Managed Proxy takes `placement`, `cloudInit`, `port`, `tls` and\n`replaceUnhealthyAfter`."},
 	{"crawl.example.com_proxypools.yaml", "proxypool.md", `[Run a pool of proxies](../guides/pools.md) explains how the fields work together.
-The objects below ` + "`spec.template.spec` and `spec.placements[]` have the same fields as in a [Proxy](proxy.md#spec)."},
-	{"crawl.example.com_sites.yaml", "site.md", `[Retry blocked requests](../guides/inspection.md#describe-a-sites-blocks) has the built-in rules and an example.`},
+` + "`spec.template.spec` has the fields of a Managed [Proxy](proxy.md#spec) other than `cordoned`, and [some changes](../guides/pools.md#change-the-template)\n" +
+		"replace the members. There, `replaceUnhealthyAfter` defaults to 5m."},
+	{"crawl.example.com_sites.yaml", "site.md", `[Retry blocked requests](../guides/inspection.md#describe-a-sites-blocks) has an example.`},
 	{"crawl.example.com_budgets.yaml", "budget.md", `[config/samples/budget.yaml](../../config/samples/budget.yaml) is an example, and
 [Troubleshooting](../operations/troubleshooting.md#budget-conditions-and-events) explains the conditions.
 Set either ` + "`maxCost` or `maxBytes`."},
@@ -66,7 +67,7 @@ func object(root string, o subject) (string, error) {
 		b.WriteString("\n## spec\n" + fieldsHeader)
 		specRows(&b, "spec", spec)
 	}
-	fmt.Fprintf(&b, "\n## status\n\n`kubectl explain %s.status.FIELD` describes the nested fields.\n%s", names.Plural, fieldsHeader)
+	fmt.Fprintf(&b, "\n## status\n\n`kubectl explain %s.status` also has nested fields and the operator's own records.\n%s", names.Plural, fieldsHeader)
 	statusRows(&b, parts["status"])
 	return b.String(), nil
 }
@@ -74,7 +75,7 @@ func object(root string, o subject) (string, error) {
 const fieldsHeader = "\n| Field | Type | Meaning |\n|---|---|---|\n"
 
 // asInProxy matches the fields of a pool whose own fields the Proxy's page describes.
-var asInProxy = regexp.MustCompile(`^spec\.(template\.spec|placements\[\])\.`)
+var asInProxy = regexp.MustCompile(`^spec\.(template\.spec$|placements\[\]\.)`)
 
 // specRows writes a row for each field below path.
 func specRows(b *strings.Builder, path string, s apiextensionsv1.JSONSchemaProps) {
@@ -96,14 +97,21 @@ func specRows(b *strings.Builder, path string, s apiextensionsv1.JSONSchemaProps
 	}
 }
 
-// statusRows writes a row for each field of the status itself, and only names those below.
+// ownRecords are the fields of a status in which the operator keeps what it must remember. Users have no need to read them.
+var ownRecords = []string{
+	"credentialAlias", "credentialRevision", "firstReadyTime", "lastOrdinal", "observedGeneration", "previousProbeFailure", "recoveringSince",
+	"recreations", "replaced", "revision", "rotation", "selector",
+}
+
+// statusRows writes a row for each field of the status itself, but not for those below.
 func statusRows(b *strings.Builder, s apiextensionsv1.JSONSchemaProps) {
 	for _, name := range slices.Sorted(maps.Keys(s.Properties)) {
+		if slices.Contains(ownRecords, name) {
+			continue
+		}
 		p := s.Properties[name]
 		meaning := withoutName(name, sentence(p.Description))
-		if _, element := elementOf(p); len(element.Properties) > 0 && name != "conditions" {
-			meaning += " Fields: " + strings.Join(code(slices.Sorted(maps.Keys(element.Properties))), ", ") + "."
-		}
+
 		fmt.Fprintf(b, "| `status.%s` | %s | %s |\n", name, typeOf(p), cell(meaning))
 	}
 }

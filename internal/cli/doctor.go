@@ -69,14 +69,11 @@ The default is the proxies' probe URL. It stops at the first broken link, names
 the cause and exits with 1.
 
 With --compare, find out how a site blocks. It fetches URL with and without
-inspection through three exits of each pool, source or single proxy, or five
-pairs of IDs of a rotating vendor, for at most eight such groups. An exit that
-is blocked also fetches the Site's controlPath, or /. If only its inspected
-request is refused, it tries mirror, with HTTP/2. If the gateway has learned a
-rate, 24 more requests through one exit show whether the limit is per address.
-Nothing is retried or banned, but Budgets, maxTier and a Site's rates apply. It
-prints a finding and the next step, and exits with 1 unless the finding is that
-the URL works.
+inspection through a few exits of up to eight pools, lists or vendors, and tries
+mirror where only inspection is refused. If the gateway has learned a rate, 24
+more requests show whether the limit is per address. Nothing is retried or
+banned, but Budgets, maxTier and a Site's rates apply. It prints a finding and
+the next step, and exits with 1 unless the URL works.
 
 With --provider, the operator checks a cloud's credentials, permissions,
 firewall, quota, location, machine type, stock and image, with calls that cost

@@ -23,7 +23,7 @@ func editCommand(a *app) *cobra.Command {
 		return &cobra.Command{
 			Use:   kind + " NAME",
 			Short: "Change a " + kind + " in your editor",
-			Long: "Change a " + kind + ` in the editor that VISUAL or EDITOR names, and print each changed
+			Long: `Change the object in the editor that VISUAL or EDITOR names, and print each changed
 setting. If the result is rejected, your file is kept.`,
 			Args:              cobra.ExactArgs(1),
 			ValidArgsFunction: a.complete(list),

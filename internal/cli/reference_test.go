@@ -1,9 +1,11 @@
 package cli
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -27,9 +29,15 @@ func TestReference(t *testing.T) {
 	}
 	var b strings.Builder
 	root := (&app{}).command()
+	commands := leafCommands(root)
+	shared := sharedFlags(commands)
 	b.WriteString(written + referenceMarker + "\n## Global flags\n")
-	describeFlags(&b, root.PersistentFlags())
-	describeCommands(&b, root)
+	writeFlags(&b, flagRows(root.PersistentFlags()))
+	b.WriteString("\n## Shared flags\n\nEach command below names those that it takes.\n")
+	writeFlags(&b, shared)
+	for _, group := range groupByText(commands) {
+		writeCommands(&b, group, shared)
+	}
 	if *update {
 		if err := os.WriteFile(path, []byte(b.String()), 0o644); err != nil {
 			t.Fatal(err)
@@ -39,45 +47,113 @@ func TestReference(t *testing.T) {
 	}
 }
 
-func describeCommands(b *strings.Builder, parent *cobra.Command) {
+// leafCommands returns the commands that run something, in the order of the help.
+func leafCommands(parent *cobra.Command) []*cobra.Command {
+	var leaves []*cobra.Command
 	for _, c := range parent.Commands() {
-		if c.Name() == "completion" { // The page's introduction covers it.
+		switch {
+		case c.Name() == "completion": // The page's introduction covers it.
+		case c.HasSubCommands():
+			leaves = append(leaves, leafCommands(c)...)
+		default:
+			leaves = append(leaves, c)
+		}
+	}
+	return leaves
+}
+
+// groupByText joins neighbouring commands whose help is the same, so that the page has it once.
+func groupByText(commands []*cobra.Command) [][]*cobra.Command {
+	var groups [][]*cobra.Command
+	for i, c := range commands {
+		if i > 0 && c.Long != "" && c.Long == commands[i-1].Long {
+			groups[len(groups)-1] = append(groups[len(groups)-1], c)
 			continue
 		}
-		if c.HasSubCommands() {
-			describeCommands(b, c)
-			continue
+		groups = append(groups, []*cobra.Command{c})
+	}
+	return groups
+}
+
+func writeCommands(b *strings.Builder, group []*cobra.Command, shared []flagRow) {
+	c := group[0]
+	title := c.CommandPath()
+	if len(group) > 1 {
+		title = c.Parent().CommandPath()
+	}
+	fmt.Fprintf(b, "\n## %s\n", title)
+	for _, each := range group {
+		if use := strings.Replace(each.UseLine(), " [flags]", "", 1); use != title {
+			fmt.Fprintf(b, "\n`%s`\n", use)
 		}
-		text := c.Long
-		if text == "" {
-			text = c.Short + "."
+	}
+	fmt.Fprintf(b, "\n%s\n", cmp.Or(c.Long, c.Short+"."))
+	if c.Example != "" {
+		fmt.Fprintf(b, "\n```sh\n%s\n```\n", strings.TrimPrefix(strings.ReplaceAll("\n"+c.Example, "\n  ", "\n"), "\n"))
+	}
+	var own []flagRow
+	var names []string
+	for _, row := range flagRows(c.LocalNonPersistentFlags()) {
+		if slices.Contains(shared, row) {
+			names = append(names, row.name)
+		} else {
+			own = append(own, row)
 		}
-		fmt.Fprintf(b, "\n## %s\n\n`%s`\n\n%s\n", c.CommandPath(), c.UseLine(), text)
-		if c.Example != "" {
-			fmt.Fprintf(b, "\n```sh\n%s\n```\n", strings.TrimPrefix(strings.ReplaceAll("\n"+c.Example, "\n  ", "\n"), "\n"))
-		}
-		describeFlags(b, c.LocalNonPersistentFlags())
+	}
+	writeFlags(b, own)
+	if len(names) > 0 {
+		fmt.Fprintf(b, "\n[Shared flags](#shared-flags): %s.\n", strings.Join(names, ", "))
 	}
 }
 
-func describeFlags(b *strings.Builder, flags *pflag.FlagSet) {
-	header := "\n| flag | value | meaning |\n|---|---|---|\n"
+// flagRow is a flag as the page shows it.
+type flagRow struct{ name, value, meaning string }
+
+// sharedFlags returns the flags that three or more commands have with the same meaning.
+func sharedFlags(commands []*cobra.Command) []flagRow {
+	var shared []flagRow
+	uses := map[flagRow]int{}
+	for _, c := range commands {
+		for _, row := range flagRows(c.LocalNonPersistentFlags()) {
+			uses[row]++
+			nameTaken := slices.ContainsFunc(shared, func(other flagRow) bool { return other.name == row.name })
+			if uses[row] == 3 && !nameTaken {
+				shared = append(shared, row)
+			}
+		}
+	}
+	slices.SortFunc(shared, func(x, y flagRow) int { return cmp.Compare(x.name, y.name) })
+	return shared
+}
+
+func flagRows(flags *pflag.FlagSet) []flagRow {
+	var rows []flagRow
 	flags.VisitAll(func(f *pflag.Flag) {
 		if f.Hidden {
 			return
 		}
-		name := "`--" + f.Name + "`"
+		row := flagRow{name: "`--" + f.Name + "`"}
 		if f.Shorthand != "" {
-			name += ", `-" + f.Shorthand + "`"
+			row.name += ", `-" + f.Shorthand + "`"
 		}
-		value, usage := pflag.UnquoteUsage(f)
+		row.value, row.meaning = pflag.UnquoteUsage(f)
 		if f.Value.Type() == "bool" {
-			value = ""
+			row.value = ""
 		}
 		if d := f.DefValue; d != "" && d != "0" && d != "0s" && d != "false" && d != "[]" {
-			usage += " (default `" + d + "`)"
+			row.meaning += " (default `" + d + "`)"
 		}
-		fmt.Fprintf(b, "%s| %s | %s | %s |\n", header, name, strings.ToUpper(value), usage)
-		header = ""
+		rows = append(rows, row)
 	})
+	return rows
+}
+
+func writeFlags(b *strings.Builder, rows []flagRow) {
+	if len(rows) == 0 {
+		return
+	}
+	b.WriteString("\n| flag | meaning |\n|---|---|\n")
+	for _, row := range rows {
+		fmt.Fprintf(b, "| %s | %s |\n", strings.TrimSpace(row.name+" "+strings.ToUpper(row.value)), row.meaning)
+	}
 }

@@ -66,15 +66,14 @@ func (a *app) statusCommand() *cobra.Command {
 		Short: "Show capacity, traffic and what needs attention",
 		Long: `Show capacity, traffic and what needs attention.
 
-A site needs attention if its crawl stands still, if a request has waited ten
-seconds for anything but pacing, or if it blocks a whole pool or list. It also does
-if at least ten of its inspected requests in the last five to ten minutes, and a
-fifth of them, ended blocked. So does a vendor whose account is exhausted, and a
-budget that is at least 80% spent or cannot limit all that it should.
+A site needs attention if its crawl stands still, if it blocks a whole pool or
+list, or if a request has waited ten seconds for anything but pacing. It also
+needs attention if a fifth of its recent inspected requests, and at least ten,
+ended blocked. Exhausted vendor accounts are listed too, and so are budgets that
+are at least 80% spent or cannot count all of their traffic.
 
-Paced sites are listed with their stated rates, the learned rate per exit, and the
-requests that wait for their turn. Sites that limit, ban or fail are listed with
-what the gateway has concluded about them, and say if mirror may help.`,
+It also lists the rates and queues of paced sites, and what the gateway has
+concluded about sites that limit, ban or fail.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			s, err := a.status(cmd.Context())

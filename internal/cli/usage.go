@@ -48,9 +48,10 @@ without inspection counts as one request, with its bytes and cost, but has no
 pages. COST/1000 divides the whole cost of a row by its pages. REFUSED counts
 what a Site or a token did not allow, which is not among the REQUESTS.
 
-Hourly prices are shared by requests. (idle) has the hours without any, and
-(probes) the operator's health probes. A row whose traffic had no price above 0
-has an unknown cost. -o csv and -o json give exact amounts.`,
+The hourly price of a proxy is divided among that hour's requests. The row (idle)
+has the hours without requests, and (probes) the health probes. A row whose
+traffic had no price above 0 has an unknown cost. -o csv and -o json give exact
+amounts.`,
 		Example: `  epx usage --since 7d --by site --limit 5
   epx usage --since 30d --by day
   epx usage --since 2030-01-01 --until 2030-02-01 --by principal -o csv`,
