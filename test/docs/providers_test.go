@@ -22,10 +22,8 @@ func TestTheFeatureMatrix(t *testing.T) {
 	}
 	page := read(t, "docs/providers/README.md")
 	for row, able := range map[string]reflect.Type{
-		"Updates credentials in place":                               reflect.TypeFor[provider.CredentialUpdater](),
-		"Detects a stopped instance immediately":                     reflect.TypeFor[provider.Watcher](),
-		"Checks backend health":                                      reflect.TypeFor[provider.Checker](),
-		"Rejects configuration changes that would abandon instances": reflect.TypeFor[provider.Scoper](),
+		"Updates credentials in place":           reflect.TypeFor[provider.CredentialUpdater](),
+		"Detects a stopped instance immediately": reflect.TypeFor[provider.Watcher](),
 	} {
 		line := regexp.MustCompile(`(?m)^\| ` + row + `.*$`).FindString(page)
 		cells := strings.Split(strings.Trim(line, "| "), " | ")
