@@ -154,17 +154,20 @@ func (c *conn) endTLS(to *message.Destination) error {
 			}
 		}
 		to.ServerName = name
-		if len(hello.SupportedProtos) > 0 && !slices.Contains(hello.SupportedProtos, http11[0]) || in.Exempt(name) {
+		mirrors := in.Mirrors(name)
+		protocols := http11
+		if mirrors {
+			protocols = bothVersions
+		}
+		if !offersAny(hello, protocols) || in.Exempt(name) {
 			return nil, wire.ErrDeclined
 		}
 		certificate, err := in.Certificate(name)
 		if err != nil {
 			return nil, err
 		}
-		protocols := http11
-		if in.Mirrors(name) {
+		if mirrors {
 			to.Mirror = in.Mirror(wire.ClientHello(c.Buffered()))
-			protocols = bothVersions
 		}
 		return &tls.Config{
 			Certificates: []tls.Certificate{*certificate}, NextProtos: protocols, MinVersion: tls.VersionTLS12,
@@ -178,6 +181,12 @@ func (c *conn) endTLS(to *message.Destination) error {
 }
 
 var http11, bothVersions = []string{"http/1.1"}, []string{http2.Protocol, "http/1.1"}
+
+// offersAny reports whether the client can speak one of the protocols. A client that names none speaks HTTP/1.1.
+func offersAny(hello *tls.ClientHelloInfo, protocols []string) bool {
+	offered := hello.SupportedProtos
+	return len(offered) == 0 || slices.ContainsFunc(protocols, func(p string) bool { return slices.Contains(offered, p) })
+}
 
 // relayUninspected connects a tunnel that the client believes to be open already, so a failure can only close it.
 func (c *conn) relayUninspected() next {

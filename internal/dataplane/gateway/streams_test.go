@@ -13,6 +13,7 @@ import (
 	"os/exec"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway"
@@ -41,6 +42,25 @@ func TestStreams_OnlyMirrorSpeaksHTTP2(t *testing.T) {
 	both := g.crawler("")
 	answers := []string{both.protocols("/"), both.protocols("/")}
 	w.want("exits of both namespaces", fmt.Sprint(min(answers[0], answers[1]), ", ", max(answers[0], answers[1])), "HTTP/2.0 HTTP/1.1, HTTP/2.0 HTTP/2.0")
+}
+
+// Crawlee first asks which version the server prefers, and then offers only that one.
+func TestStreams_MirrorRetriesForAClientThatOffersOnlyHTTP2(t *testing.T) {
+	var visits atomic.Int32
+	w := newWeb(t, func(rw http.ResponseWriter, v visit) {
+		if visits.Add(1) == 1 {
+			rw.WriteHeader(http.StatusBadGateway)
+		}
+		echoProtocol(rw, v)
+	})
+	w.addExit("a")
+	c := w.startInspector().crawler(",mirror")
+	transport := c.Transport.(*http.Transport)
+	transport.Protocols = new(http.Protocols)
+	transport.Protocols.SetHTTP2(true)
+	got := c.get("/")
+	w.want("the versions", got.Proto+" "+got.body, "HTTP/2.0 HTTP/2.0")
+	w.want("the status and the tries", got.String(), "200 2")
 }
 
 // versionsOfSites runs f against a site that speaks HTTP/2, and against one that the gateway must translate for.
