@@ -18,8 +18,11 @@ import (
 
 const (
 	siteCount = 10_000
-	// idleTime is for how long the idle operator is measured, without Sites and with them.
-	idleTime = 30 * time.Second
+	// residentDelay is for how long the operator idles before its memory is read, without Sites and with them.
+	residentDelay = 30 * time.Second
+	// idleTime is for how long its CPU time is measured. Go collects garbage every two minutes even in an idle program, so a shorter time would
+	// contain a collection only by chance.
+	idleTime = 2 * time.Minute
 )
 
 // measureSites compares the idle operator before and after it has got many Sites with rate limits.
@@ -75,8 +78,10 @@ func measureIdle(ctx context.Context, operator harness.Process) idleCost {
 	harness.Note("measuring the idle operator")
 	harness.Wait(ctx, settling)
 	before := operator.CPUSeconds()
-	harness.Wait(ctx, idleTime)
-	return idleCost{residentMiB: operator.ResidentKiB() / 1024, cpuPercent: 100 * (operator.CPUSeconds() - before) / idleTime.Seconds()}
+	harness.Wait(ctx, residentDelay)
+	resident := operator.ResidentKiB() / 1024
+	harness.Wait(ctx, idleTime-residentDelay)
+	return idleCost{residentMiB: resident, cpuPercent: 100 * (operator.CPUSeconds() - before) / idleTime.Seconds()}
 }
 
 func (s *system) kubeClient() (kube.Client, error) {
