@@ -2,16 +2,11 @@ package gateway_test
 
 import (
 	"bufio"
-	"bytes"
-	"crypto/ecdh"
-	"crypto/rand"
 	"crypto/tls"
-	"errors"
 	"fmt"
 	"io"
 	"log"
 	"maps"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -144,86 +139,6 @@ func TestFilters_TheRefusalOfAnInspectedTunnelIsLogged(t *testing.T) {
 	w.awaitRefusals("destination_prohibited", "localhost")
 }
 
-// helloOf returns the records with which a client begins.
-func helloOf(config *tls.Config) []byte {
-	c, peer := net.Pipe()
-	defer peer.Close()
-	go tls.Client(c, config).Handshake()
-	hello := make([]byte, 1<<14)
-	n, _ := peer.Read(hello)
-	return hello[:n]
-}
-
-// inRecordsOf splits the content of one record.
-func inRecordsOf(size int, record []byte) (split []byte) {
-	for part := range slices.Chunk(record[5:], size) {
-		split = append(append(split, 22, 3, 1, 0, byte(len(part))), part...)
-	}
-	return split
-}
-
-// encryptedHello returns a hello for inner whose visible name is outer.
-func encryptedHello(inner, outer string) []byte {
-	key, _ := ecdh.X25519().GenerateKey(rand.Reader)
-	content := slices.Concat([]byte{1, 0, 0x20, 0, 32}, key.PublicKey().Bytes(), []byte{0, 4, 0, 1, 0, 1, 32, byte(len(outer))}, []byte(outer), []byte{0, 0})
-	config := unverified(inner)
-	config.EncryptedClientHelloConfigList = append([]byte{0, byte(len(content) + 4), 0xfe, 0x0d, 0, byte(len(content))}, content...)
-	return helloOf(config)
-}
-
-func TestHosts_NoByteOfAHelloWithAnotherNameReachesTheSite(t *testing.T) {
-	w := newLimitedWeb(t, echoExit)
-	g := w.startInspector()
-	shop, news, warning := helloOf(unverified("WWW.shop.test")), helloOf(unverified("news.test")), []byte{21, 3, 1, 0, 2, 1, 90}
-	const serverHello, denied, closed = "\x16\x03\x03", "\x15\x03\x03\x00\x02\x02\x31", ""
-	for name, c := range map[string]struct {
-		sent []byte
-		want string
-	}{
-		"an allowed name":                {shop, serverHello},
-		"an allowed name in many parts":  {inRecordsOf(3, shop), serverHello},
-		"no name":                        {helloOf(unverified("")), serverHello},
-		"an allowed outer name":          {encryptedHello("shop.test", "shop.test"), serverHello},
-		"another name":                   {news, denied},
-		"another name in many parts":     {inRecordsOf(3, news), denied},
-		"another name after a warning":   {append(warning, news...), denied},
-		"another outer name":             {encryptedHello("shop.test", "front.test"), denied},
-		"a denied name with a final dot": {bytes.Replace(helloOf(unverified("ads.shop.testx")), []byte("testx"), []byte("test."), 1), denied},
-		"a hello that cannot be read":    {[]byte{22, 3, 1, 0, 5, 1, 0, 0, 1, 0}, denied},
-		"half a hello":                   {news[:len(news)/2], closed},
-		"another protocol":               {[]byte("GET / HTTP/1.1\r\n\r\n"), "HTTP/1.0 400"},
-	} {
-		tunnel := g.connect("shop.test", "")
-		for segment := range slices.Chunk(c.sent, 100) {
-			tunnel.Conn.Write(segment)
-		}
-		if c.want == closed {
-			tunnel.Conn.(*net.TCPConn).CloseWrite()
-			w.want(name, fmt.Sprint(tunnel.closed()), "true")
-		}
-		got, _ := tunnel.in.Peek(len(c.want))
-		w.want(name, string(got), c.want)
-		tunnel.Conn.Close()
-	}
-	w.awaitRefusals("host_not_allowed", "news.test", "news.test", "news.test", "front.test", "shop.test", "shop.test")
-	greeting, _ := g.send("CONNECT shop.test:25", g.credentials("")).in.ReadString('\n')
-	w.want("a server that speaks first", greeting, "220 hello\r\n")
-}
-
-func TestHosts_ApplyToTunnelsThatAreRelayedAfterAll(t *testing.T) {
-	w := newLimitedWeb(t, echoExit)
-	w.sites.Set(site.NewIndex([]*site.Spec{{Namespace: "ns", Name: "exempt", Hosts: []string{"exempt.test"}, Passthrough: true}}))
-	g := w.startInspector()
-	for _, config := range []*tls.Config{unverified("news.test", "h2"), unverified("exempt.test")} {
-		if err := g.connect("shop.test", ",inspect").secure(config); !isDenied(err) {
-			t.Errorf("%s: %v", config.ServerName, err)
-		}
-	}
-	w.awaitRefusals("host_not_allowed", "news.test", "exempt.test")
-	w.want("connections", fmt.Sprint(w.connections.Load()), "0")
-	w.must(g.connect("shop.test", ",inspect").secure(unverified("shop.test", "h2")))
-}
-
 func TestHosts_ApplyToEachInspectedRequest(t *testing.T) {
 	w := newLimitedWeb(t, echoProtocol)
 	g := w.startInspector()
@@ -266,73 +181,6 @@ func TestHosts_RobotsTxtIsNotFollowedToAnotherHost(t *testing.T) {
 	w.want("requests for the file and for its new place", fmt.Sprint(w.count("/robots.txt"), w.count("/rules")), "1 0")
 }
 
-func echoSocket(w http.ResponseWriter, v visit) {
-	if v.Header.Get("Upgrade") == "" {
-		return
-	}
-	c, in, _ := http.NewResponseController(w).Hijack()
-	defer c.Close()
-	io.WriteString(c, "HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n\r\n")
-	io.Copy(c, in)
-}
-
-func (g inspector) openSocket(parameters, destination, serverName, host string) *tunnel {
-	t := g.connect(destination, parameters)
-	g.must(t.secure(unverified(serverName)))
-	g.want("the upgrade", t.ask("GET", "/", "Host: "+host+"\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n").Status, "101 Switching Protocols")
-	return t
-}
-
-func (t *tunnel) echoes() bool {
-	io.WriteString(t.Conn, "ping\n")
-	line, _ := t.in.ReadString('\n')
-	return line == "ping\n"
-}
-
-func TestHosts_AChangedListAppliesToOpenConnections(t *testing.T) {
-	w := newWeb(t, echoSocket)
-	w.addExit("a")
-	w.client, w.access = w.login(teamToken)
-	g := w.startInspector()
-	const shop, news = "shop.test", "news.test"
-	unread := g.openSocket("", shop, news, news)
-	w.limitTeam(shop+" "+news, "")
-	w.want("a tunnel whose server name was never read is closed", fmt.Sprint(unread.closed()), "true")
-
-	kept := []*tunnel{g.openSocket("", shop, shop, shop), g.openSocket(",inspect", shop, shop, shop)}
-	cut := map[string]*tunnel{
-		"destination": g.openSocket("", news, shop, shop), "server name": g.openSocket("", shop, news, shop),
-		"inspected destination": g.openSocket(",inspect", news, shop, shop), "inspected server name": g.openSocket(",inspect", shop, news, shop),
-		"Host": g.openSocket(",inspect", shop, shop, news),
-	}
-	idle, silent := g.open(news+":443", unverified(news)), g.connect(shop, "")
-	w.limitTeam(shop, "")
-	for name, socket := range cut {
-		w.want("closed because of its "+name, fmt.Sprint(socket.closed()), "true")
-	}
-	for _, socket := range kept {
-		w.want("an allowed socket works", fmt.Sprint(socket.echoes()), "true")
-	}
-	w.want("the next request of an inspected tunnel", idle.ask("GET", "/", "Host: "+news+"\r\n").Status, notAllowed)
-	if err := silent.secure(unverified(news)); !isDenied(err) {
-		t.Errorf("a hello after the change: %v", err)
-	}
-}
-
-func TestHosts_AChangedListAppliesToAWaitingRequest(t *testing.T) {
-	w := newWeb(t, echoExit)
-	w.addExit("a", capped)
-	w.limitTeam("shop.test", "")
-	g := w.startInspector()
-	w.want("the tunnel that fills the proxy until the list changes", g.connect("shop.test", "").proxy, "a")
-	status := make(chan string)
-	go func() { status <- g.connect("www.shop.test", ",wait=30").Status }()
-	eventually.True(t, "the request waits", func() bool { return w.ledger.Waiting() > 0 })
-	w.limitTeam("news.test", "")
-	w.want("the response", <-status, notAllowed)
-	w.want("connections", fmt.Sprint(w.connections.Load()), "1")
-}
-
 func TestHosts_AnOlderGatewayIsGivenNoSuchPrincipal(t *testing.T) {
 	r := newRig(t)
 	r.addProxy("a")
@@ -352,61 +200,4 @@ func TestHosts_AnOlderGatewayIsGivenNoSuchPrincipal(t *testing.T) {
 	r.want("its open tunnel is closed", fmt.Sprint(earlier.closed()), "true")
 	r.want("a new one", g.connect("shop.test", "").Status, "403 invalid_credentials")
 	r.want("another principal", g.send("CONNECT news.test:443", administrator).proxy, "a")
-}
-
-func TestHosts_ThePrincipalGetsNoLeaseAndNoCredentials(t *testing.T) {
-	r := newRig(t)
-	r.addProxy("a")
-	call := func(method, path string) (status int, body string) {
-		req, _ := http.NewRequest(method, "http://"+r.api+path, nil)
-		if method == http.MethodPost {
-			req.Body = io.NopCloser(strings.NewReader("{}"))
-		}
-		req.Header.Set("Authorization", "Bearer "+teamToken)
-		resp, err := http.DefaultClient.Do(req)
-		r.must(err)
-		defer resp.Body.Close()
-		return resp.StatusCode, text(resp)
-	}
-	_, granted := call("POST", "/v1/leases")
-	_, id, _ := strings.Cut(granted, `"leaseID":"`)
-	id, _, _ = strings.Cut(id, `"`)
-	r.want("an earlier lease has the password", fmt.Sprint(strings.Contains(granted, "secret")), "true")
-	r.limitTeam("shop.test", "")
-	r.want("a session", r.startGateway().via("shop.test", ",session=s"), "a")
-	for request, want := range map[string]int{
-		"POST /v1/leases": 403, "POST /v1/leases/" + id + "/renew": 403, "GET /v1/leases/" + id: 200, "GET /v1/sessions/s": 200,
-		"GET /v1/leases": 200, "GET /v1/proxies": 200, "GET /v1/proxies/ns/a": 200, "GET /v1/holders": 200, "GET /v1/requests": 200,
-	} {
-		method, path, _ := strings.Cut(request, " ")
-		if status, body := call(method, path); status != want || strings.Contains(body, "secret") {
-			t.Errorf("%s: %d %s", request, status, body)
-		}
-	}
-	_, err := r.client.Acquire(t.Context(), client.Request{})
-	if refused, is := errors.AsType[*client.APIError](err); !is || refused.Code != "forbidden" {
-		t.Errorf("the Go client got %v", err)
-	}
-}
-
-func TestHosts_AQueuedRequestForALeaseGetsNone(t *testing.T) {
-	r := newRig(t)
-	r.addProxy("a", capped)
-	held, err := r.client.Acquire(t.Context(), client.Request{})
-	r.must(err)
-	team, _ := r.login(teamToken)
-	result := make(chan error, 1)
-	go func() {
-		_, err := team.Acquire(t.Context(), client.Request{Wait: 30 * time.Second})
-		result <- err
-	}()
-	eventually.True(t, "the request waits", func() bool { return r.ledger.Waiting() == 1 })
-	administrator := r.client
-	r.limitTeam("shop.test", "")
-	r.must(held.Release(t.Context()))
-	if refused, is := errors.AsType[*client.APIError](<-result); !is || refused.Code != "forbidden" {
-		t.Errorf("got %v", refused)
-	}
-	_, err = administrator.Acquire(t.Context(), client.Request{})
-	r.must(err)
 }

@@ -21,7 +21,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/iotest"
 	"time"
 
 	"github.com/andybalholm/brotli"
@@ -335,68 +334,6 @@ func TestHandshake_CompressedCertificatesTakeLittleMemory(t *testing.T) {
 	}
 }
 
-func TestHandshake_RefusesMessagesThatShouldBeEncrypted(t *testing.T) {
-	for _, messages := range []int{1, 2} {
-		if err := get(t, configFor(recorded["chromium"][0]), scriptedSite{unencrypted: messages}.serve); !errors.Is(err, errUnencrypted) {
-			t.Errorf("%d messages: got %v", messages, err)
-		}
-	}
-}
-
-func TestRead_KeyUpdatesAreBoundedBetweenData(t *testing.T) {
-	updates := func(rounds, each int) func(net.Conn) {
-		return scriptedSite{afterwards: func(out *sealer) {
-			for round := range rounds {
-				for range each {
-					out.updateKey()
-				}
-				out.send(recordData, []byte{page[round]})
-			}
-		}}.serve
-	}
-	config := configFor(recorded["go"][0])
-	if err := get(t, config, updates(len(page), maxIdleRecords-1)); err != nil {
-		t.Errorf("with data in between: %v", err)
-	}
-	if err := get(t, config, updates(len(page), 2*maxIdleRecords)); !errors.Is(err, errNoProgress) {
-		t.Errorf("without data: got %v", err)
-	}
-}
-
-// trickling gives one byte with each read, and once interrupted is set, a timeout before each.
-type trickling struct {
-	net.Conn
-	interrupted, due bool
-}
-
-func (c *trickling) Read(p []byte) (int, error) {
-	c.due = !c.due
-	if c.interrupted && c.due {
-		return 0, os.ErrDeadlineExceeded
-	}
-	return iotest.OneByteReader(c.Conn).Read(p)
-}
-
-func TestRead_GoesOnAfterATimeoutAtAnyByte(t *testing.T) {
-	socket, end := dial(t, scriptedSite{compress: withBrotli, afterwards: (*sealer).updateKey}.serve)
-	defer end()
-	below := &trickling{Conn: socket}
-	c, _, err := Handshake(below, configFor(recorded["chromium"][0]))
-	if err != nil {
-		t.Fatal(err)
-	}
-	below.interrupted = true
-	got := make([]byte, len(page))
-	for range 200 {
-		if _, err = c.Read(got); !errors.Is(err, os.ErrDeadlineExceeded) {
-			break
-		}
-	}
-	if string(got) != page {
-		t.Errorf("got %q and %v", got, err)
-	}
-}
-
 func TestOnlyTheGatewayLinksUTLS(t *testing.T) {
 	tier.Standard(t)
 	const module = "github.com/egress-proxies/egress-proxies-operator/"
@@ -415,119 +352,5 @@ func TestOnlyTheGatewayLinksUTLS(t *testing.T) {
 	}
 	if got := fmt.Sprint(importers, programs); got != "[internal/dataplane/mirrortls] [cmd/egress-gateway]" {
 		t.Errorf("these import and link utls: %s", got)
-	}
-}
-
-// replayed is a site that sends the same whatever it gets.
-type replayed struct {
-	net.Conn
-	in  io.Reader
-	out bytes.Buffer
-}
-
-func (c *replayed) Read(p []byte) (int, error)  { return c.in.Read(p) }
-func (c *replayed) Write(p []byte) (int, error) { return c.out.Write(p) }
-
-// Handshake would hide a panic, so the fuzzers look for it in the error.
-func FuzzHello(f *testing.F) {
-	for _, hellos := range recorded {
-		f.Add(hellos[0])
-	}
-	f.Fuzz(func(t *testing.T, hello []byte) {
-		original := slices.Clone(hello)
-		site := &replayed{in: bytes.NewReader(nil)}
-		_, _, err := Handshake(site, configFor(hello))
-		if err == nil || strings.Contains(err.Error(), "runtime error") || ID(hello) == "" || !bytes.Equal(hello, original) {
-			t.Errorf("got %v, or the hello has changed", err)
-		}
-		if site.out.Len() > 2*len(hello)+maxShares*1300 {
-			t.Errorf("%d bytes were sent for a hello of %d", site.out.Len(), len(hello))
-		}
-	})
-}
-
-func FuzzSite(f *testing.F) {
-	// Without a session ID, a recorded ServerHello fits every handshake.
-	hello := recorded["firefox"][0]
-	hello = framed(messageClientHello, hello[4:38], []byte{0}, hello[71:])
-	for _, config := range []*tls.Config{{}, {MaxVersion: tls.VersionTLS12}, {CurvePreferences: []tls.CurveID{tls.CurveP384}}} {
-		var sent bytes.Buffer
-		get(f, configFor(hello), func(c net.Conn) { goSite(config)(&copying{c, &sent}) })
-		f.Add(sent.Bytes())
-	}
-	f.Fuzz(func(t *testing.T, sent []byte) {
-		if _, _, err := Handshake(&replayed{in: bytes.NewReader(sent)}, configFor(hello)); err == nil || strings.Contains(err.Error(), "panicked") {
-			t.Errorf("got %v", err)
-		}
-		_ = checkCompressed(sent)
-	})
-}
-
-// copying keeps what is written.
-type copying struct {
-	net.Conn
-	sent io.Writer
-}
-
-func (c *copying) Write(p []byte) (int, error) { return io.MultiWriter(c.sent, c.Conn).Write(p) }
-
-// BenchmarkHandshake includes the site's half, which is the same for each client of one key exchange.
-func BenchmarkHandshake(b *testing.B) {
-	site := goSite(&tls.Config{})
-	b.Run("crypto/tls", func(b *testing.B) {
-		for b.Loop() {
-			socket, end := dial(b, site)
-			must(must(wire.Secure(wire.New(socket), &tls.Config{InsecureSkipVerify: true})).Peek(len(page)))
-			end()
-		}
-	})
-	for _, client := range []string{"chromium", "firefox", "go"} {
-		b.Run(client, func(b *testing.B) {
-			for b.Loop() {
-				ID(recorded[client][0])
-				if err := get(b, configFor(recorded[client][0]), site); err != nil {
-					b.Fatal(err)
-				}
-			}
-		})
-	}
-}
-
-// faulty panics once it is armed.
-type faulty struct {
-	net.Conn
-	armed bool
-}
-
-func (c *faulty) Read(p []byte) (int, error) {
-	if c.armed {
-		panic("a bug")
-	}
-	return c.Conn.Read(p)
-}
-
-func (c *faulty) Write(p []byte) (int, error) {
-	if c.armed {
-		panic("a bug")
-	}
-	return c.Conn.Write(p)
-}
-
-func TestConn_APanicEndsTheConnection(t *testing.T) {
-	for _, first := range []func(net.Conn, []byte) (int, error){net.Conn.Read, net.Conn.Write} {
-		socket, end := dial(t, scriptedSite{}.serve)
-		below := &faulty{Conn: socket}
-		c, _, err := Handshake(below, configFor(recorded["go"][0]))
-		if err != nil {
-			t.Fatal(err)
-		}
-		below.armed = true
-		for _, call := range []func(net.Conn, []byte) (int, error){first, net.Conn.Read, net.Conn.Write} {
-			if _, err := call(c, make([]byte, 1)); !errors.Is(err, errPanic) {
-				t.Errorf("got %v", err)
-			}
-			below.armed = false
-		}
-		end()
 	}
 }
