@@ -28,9 +28,9 @@ func (a *app) downCommand() *cobra.Command {
 uses them again.
 
 With --destroy, delete every instance first, without waiting for leases, and
-then the data directory. An edited providers.yaml and your own files stay. That
-includes instances without a Proxy, and those of runs with other flags. Unless
-every provider confirms that none is left, the data stays and the command fails.`,
+then the data directory. Instances without a Proxy, and those of runs with other
+flags, are deleted too. An edited providers.yaml and your own files stay. Unless
+every provider confirms that no instance is left, the data stays and the command fails.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			dir, err := a.dir()

@@ -68,9 +68,10 @@ func (a *app) statusCommand() *cobra.Command {
 
 A site needs attention if its crawl stands still, if it blocks a whole pool or
 list, or if a request has waited ten seconds for anything but pacing. It also
-needs attention if a fifth of its recent inspected requests, and at least ten,
-ended blocked. Exhausted vendor accounts are listed too, and so are budgets that
-are at least 80% spent or cannot count all of their traffic.
+needs attention if a fifth of its inspected requests in the last five to ten
+minutes, and at least ten, ended blocked. Exhausted vendor accounts are listed
+too, and so are budgets that are at least 80% spent or cannot count all of their
+traffic.
 
 It also lists the rates and queues of paced sites, and what the gateway has
 concluded about sites that limit, ban or fail.`,

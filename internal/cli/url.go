@@ -52,10 +52,10 @@ func (a *app) runCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "run [flags] -- COMMAND [ARGUMENT...]",
 		Short: "Run a command with the proxy variables set",
-		Long: `Run a command with http_proxy, https_proxy and all_proxy, in both cases, and
-EGRESS_GATEWAY set to the gateway's URL. It also sets NODE_USE_ENV_PROXY=1, and
-adds the API's host to NO_PROXY so that no token passes through an exit. A * in
-NO_PROXY is ignored. The exit code is the command's.
+		Long: `Run a command with the gateway's URL in EGRESS_GATEWAY, and in http_proxy,
+https_proxy and all_proxy in lower and upper case. It also sets
+NODE_USE_ENV_PROXY=1, and adds the API's host to NO_PROXY so that no token passes
+through an exit. A * in NO_PROXY is ignored. The exit code is the command's.
 
 With --as, it removes DISCOVERY_TOKEN, GATEWAY_TOKEN, KUBECONFIG and EPX_DATA_DIR.
 That is no sandbox: the command can still read your files and connect directly.

@@ -40,7 +40,8 @@ func (a *app) usageCommand() *cobra.Command {
 		Short: "Show pages, traffic and cost by site, group, principal or day",
 		Long: `Show the traffic through gateways and its cost, with the largest cost first, or
 by UTC day. A group is a pool, an imported source or a single proxy. The operator
-keeps hours for two days and days for 35 days, and widens the range to those.
+keeps hourly totals for two days and daily totals for 35 days. It widens the range
+to whole hours or days.
 
 PAGES counts the inspected requests that got a normal response, and BLOCKED is
 the share of inspected requests that ended banned or rate limited. A tunnel

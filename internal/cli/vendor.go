@@ -47,7 +47,7 @@ Other flags override the preset. Without {id} in a template and without --ports,
 the vendor is taken to choose another exit for each connection. A RESPONSE is a
 status, which can be followed by a part of the reason phrase or by HEADER: TEXT.
 
-Running the command again updates the vendor to the flags that it then has, and
+Running the command again replaces the vendor's settings with the new flags, and
 prints what changes. The credentials and the budget stay unless you give new ones,
 and so do other fields that you have set on the Proxy, such as a cordon. Repeating
 the same --budget does not undo a lower limit. To change one setting, use epx edit.`,
