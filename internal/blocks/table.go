@@ -121,8 +121,8 @@ func (t *Table) remove(s *Site) {
 	}
 }
 
-// Sweep forgets what has not been used for a long time, such as the exits that a pool has replaced. It takes time in proportion to the table.
-func (t *Table) Sweep(now time.Time) {
+// Sweep forgets what has not been used for a long time, and the exits whose IDs are in gone. It takes time in proportion to the table.
+func (t *Table) Sweep(now time.Time, gone map[string]bool) {
 	old := now.Add(-retention)
 	maps.DeleteFunc(t.trials, func(_ Key, at time.Time) bool { return at.Before(old) })
 	for _, s := range t.sites {
@@ -130,7 +130,7 @@ func (t *Table) Sweep(now time.Time) {
 			t.remove(s)
 			continue
 		}
-		maps.DeleteFunc(s.exits, func(_ string, x *exitState) bool { return x.seen.Before(old) && x.role == noRole })
+		maps.DeleteFunc(s.exits, func(id string, x *exitState) bool { return (gone[id] || x.seen.Before(old)) && x.role == noRole })
 		maps.DeleteFunc(s.held, func(id string, _ *exitState) bool { return s.exits[id] == nil })
 		maps.DeleteFunc(s.groups, func(_ string, g *groupState) bool { return g.seen.Before(old) && !g.blocked() })
 		for _, own := range s.controls.byPrincipal {

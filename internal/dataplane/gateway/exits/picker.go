@@ -19,6 +19,7 @@ type picker struct {
 	// available counts the available proxies, and groupSizes those of each group.
 	available  int
 	groupSizes map[groupKey]int
+	removed    removedProxies
 }
 
 type classKey struct {
@@ -35,6 +36,7 @@ func (k *picker) put(s *spec, coverage *accounting.Coverage) *proxy {
 	p := k.proxies[s.Name]
 	if p == nil || p.spec.ID != s.ID {
 		k.remove(s.Name)
+		k.removed.returned(s.ID)
 		p = &proxy{}
 		k.proxies[s.Name] = p
 	} else {
@@ -61,6 +63,7 @@ func (k *picker) remove(name string) {
 		k.withdraw(p)
 		p.removed = true
 		delete(k.proxies, name)
+		k.removed.add(p.spec.ID)
 	}
 }
 

@@ -104,6 +104,6 @@ func (m *Manager) Sweep() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	now := m.o.Clock.Now()
-	m.evidence.known.Sweep(now)
+	m.evidence.known.Sweep(now, m.view.picker.removed.sweep())
 	m.vendor.sweep(now)
 }

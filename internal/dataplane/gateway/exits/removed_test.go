@@ -1,0 +1,56 @@
+package exits
+
+import (
+	"crypto/sha256"
+	"testing"
+	"time"
+
+	"k8s.io/utils/clock"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/accounting"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pacing"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
+	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
+)
+
+func TestSweep_ForgetsAProxyThatHasBeenGoneSinceThePreviousOne(t *testing.T) {
+	listed := func(id string) gatewayapi.Update {
+		return gatewayapi.Update{Proxies: []gatewayapi.Proxy{{Name: "ns/a", ID: id, Available: true}}}
+	}
+	removed := gatewayapi.Update{Removed: []string{"ns/a"}}
+	for name, c := range map[string]struct {
+		// first and second come before those sweeps.
+		first, second gatewayapi.Update
+		snapshot      bool
+		forgotten     bool
+	}{
+		"removed":                {first: removed, forgotten: true},
+		"replaced":               {first: listed("other"), forgotten: true},
+		"missing in a snapshot":  {snapshot: true, forgotten: true},
+		"still there":            {},
+		"removed only just now":  {second: removed},
+		"removed and back again": {first: removed, second: listed("a")},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := New(Options{
+				Transport: transport.New(transport.Options{}), Pacing: pacing.New(pacing.Options{}), Budgets: accounting.NewBudgets(""), Sites: &site.Holder{}, Clock: clock.RealClock{},
+			})
+			start := listed("a")
+			start.Settings = &gatewayapi.Settings{Logins: []gatewayapi.Login{{Digest: sha256.Sum256(nil)}}}
+			m.Apply(&start, true)
+			now, exit := time.Now(), blocks.Exit{ID: "a", Group: "pool", GroupSize: 10}
+			known := m.evidence.known.Open(blocks.Key{Site: "shop.test"}, "shop.test", "team", now)
+			known.Refuse(exit, now)
+
+			m.Apply(&c.first, c.snapshot)
+			m.Sweep()
+			m.Apply(&c.second, false)
+			m.Sweep()
+			if standing, _ := known.Standing(exit, now); (standing == blocks.Open) != c.forgotten {
+				t.Errorf("the refused exit has the standing %v, and should be forgotten: %t", standing, c.forgotten)
+			}
+		})
+	}
+}
