@@ -35,14 +35,17 @@ func (s *soak) holdCapped(ctx context.Context, worker int, holds *soakHolds) {
 	if worker < 2 {
 		hold, name = s.holdTunnel, "capped_tunnels"
 	}
-	for idle(ctx, 250*time.Millisecond) {
+	s.work(ctx, func() {
+		if !idle(ctx, 250*time.Millisecond) {
+			return
+		}
 		if h := hold(ctx); h.to.After(h.from) {
 			s.count(name, 1)
 			holds.mu.Lock()
 			holds.all = append(holds.all, h)
 			holds.mu.Unlock()
 		}
-	}
+	})
 }
 
 // holdLease keeps a lease until it has renewed it three times, and therefore across any outage. It ignores the epoch, so that a

@@ -82,14 +82,14 @@ func (s *soak) checkTiers() {
 	s.atMost("needless_vendor_percent", 100*needless/(needless+s.counts["cheap_pages"]), vendorPercent)
 }
 
-// expects reports whether err is a rejection for a Budget that the vendor's own count shows to be spent.
-func (b *soakBudget) expects(sent time.Time, err error) bool {
+// expects reports whether r has got a rejection for a Budget that the vendor's own count shows to be spent.
+func (b *soakBudget) expects(r *inspectedRequest) bool {
 	b.timesMu.Lock()
 	defer b.timesMu.Unlock()
-	if err == nil && !b.spentAt.IsZero() && sent.Sub(b.spentAt) > budgetSeconds*time.Second {
+	if r.err == nil && !b.spentAt.IsZero() && r.sent.Sub(b.spentAt) > budgetSeconds*time.Second {
 		b.count(b.name+"_pages_after_the_end", 1)
 	}
-	if !errors.Is(err, errBudgetSpent) || b.vendor.Bytes() < b.limit*98/100 {
+	if !errors.Is(r.err, errBudgetSpent) || b.vendor.Bytes() < b.limit*98/100 {
 		return false
 	}
 	b.lastRejected = time.Now()

@@ -39,17 +39,20 @@ func (s *soak) crawlSites(ctx context.Context, worker int, sites []*soakSite) {
 		pace, pages = 2*time.Second, 4
 	}
 	working := func() bool { return worker < quietCrawlers || time.Since(s.began)%soakWave < soakWave*2/5 }
-	for n := 0; idle(ctx, pace); n++ {
+	n := 0
+	s.work(ctx, func() {
+		n++
+		idle(ctx, pace)
 		v := &visit{soak: s, site: sites[rand.N(len(sites))], gateway: rand.N(2), plain: worker%3 == 0}
 		if worker%3 == 1 {
 			v.session = fmt.Sprintf("s%d-%d", worker, n)
 		}
-		for page := 0; page < pages && working() && ctx.Err() == nil; page++ {
+		for page := 0; page < pages && working() && !s.resting.Load() && ctx.Err() == nil; page++ {
 			v.fetch(fmt.Sprintf("/%d/%d/%d", worker, n, page))
 			idle(ctx, pace)
 		}
 		v.disconnect()
-	}
+	})
 }
 
 // fetch gets one page. After a failure it waits, and tries again through the other gateway.

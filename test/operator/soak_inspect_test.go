@@ -1,14 +1,14 @@
 package operator
 
 import (
-	"bufio"
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
 	"net/http"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -31,22 +31,37 @@ var (
 	errConnection = errors.New("the connection has failed")
 )
 
-// inspectedClient sends each request once, and reports nothing. It does not use http.Transport, which repeats some requests.
+// inspectedClient sends each request once, and reports nothing.
 type inspectedClient struct {
 	*soak
 	site     *inspectedSite
 	selector string
-	// home is the index of its gateway, and period the least time between two requests.
-	home     int
-	period   time.Duration
-	sessions bool
+	// figure, if set, names the figures that count its pages apart from the others.
+	figure string
+	// home is the index of its gateway, and period the least time between two rounds of requests.
+	home             int
+	period           time.Duration
+	sessions, mirror bool
+	// streams, if set, makes it use HTTP/2 and send that many requests in each round.
+	streams int
+	// posts, if set, makes it send POSTs below that path.
+	posts string
 	// expects, if set, sees the outcome of each request, and reports whether a failure is as it should be.
-	expects func(sent time.Time, err error) bool
+	expects func(*inspectedRequest) bool
 
-	session string
-	gateway *gatewayProcess
-	conn    *tls.Conn
-	in      *bufio.Reader
+	fingerprint, session string
+	gateway              *gatewayProcess
+	conn                 clientConn
+}
+
+// inspectedRequest is a request and its last outcome.
+type inspectedRequest struct {
+	path   string
+	sent   time.Time
+	header http.Header
+	err    error
+	// closes says that the response has ended the connection, and lostGateway that the gateway was killed before it had responded.
+	closes, lostGateway bool
 }
 
 // startInspectedClients starts clients of each kind on both gateways. They work until ctx ends.
@@ -56,7 +71,12 @@ func (s *soak) startInspectedClients(ctx context.Context, running *sync.WaitGrou
 		perGateway int
 	}
 	web := s.web
-	kinds := []kind{
+	var kinds []kind
+	// These come first, because meteredPage depends on the length of their names.
+	for _, b := range s.budgets {
+		kinds = append(kinds, kind{inspectedClient{site: web.metered, selector: b.selector, period: meteredPeriod, expects: b.expects}, 1})
+	}
+	kinds = append(kinds, []kind{
 		{inspectedClient{site: web.banning, selector: poolOnly, period: 400 * time.Millisecond}, 1},
 		{inspectedClient{site: web.banning, selector: poolOnly, period: 400 * time.Millisecond, sessions: true}, 1},
 		{inspectedClient{site: web.slow, selector: poolOrVendor}, 3},
@@ -64,14 +84,31 @@ func (s *soak) startInspectedClients(ctx context.Context, running *sync.WaitGrou
 		{inspectedClient{site: web.paced, selector: poolOrVendor}, 2},
 		{inspectedClient{site: web.closed, selector: poolOrVendor, period: 500 * time.Millisecond}, 1},
 		{inspectedClient{site: web.closed, selector: poolOrVendor, period: time.Second, sessions: true}, 1},
-	}
-	for _, b := range s.budgets {
-		kinds = append(kinds, kind{inspectedClient{site: web.metered, selector: b.selector, period: meteredPeriod, expects: b.expects}, 1})
+	}...)
+	for _, c := range []inspectedClient{
+		{figure: "mirror", site: web.banning, period: time.Second, mirror: true},
+		{figure: "mirror", site: web.banning, period: 2 * time.Second, mirror: true, streams: 3},
+		{figure: "mirror", site: web.slow, period: 2 * time.Second, mirror: true, streams: 4, sessions: true},
+		{figure: "limit", site: web.limiting, period: 250 * time.Millisecond},
+		{figure: "limit", site: web.limiting, period: 250 * time.Millisecond, mirror: true, streams: 2},
+		{figure: "firewall", site: web.firewalling, period: 500 * time.Millisecond},
+		{figure: "firewall", site: web.firewalling, period: time.Second, mirror: true, streams: 2},
+		{figure: "repeatable_post", site: web.posted, period: time.Second, posts: repeatablePosts},
+		{figure: "repeatable_post", site: web.posted, period: time.Second, posts: repeatablePosts, mirror: true, streams: 2},
+		{figure: "single_post", site: web.posted, period: time.Second, posts: singlePosts, expects: web.posts.excuses},
+		{figure: "single_post", site: web.posted, period: time.Second, posts: singlePosts, expects: web.posts.excuses, mirror: true, streams: 2},
+	} {
+		c.selector = poolOnly
+		kinds = append(kinds, kind{c, 1})
 	}
 	for i, k := range kinds {
+		k.soak = s
+		k.fingerprint = k.directFingerprint()
+		if k.figure != "" && !slices.Contains(s.figures, k.figure) {
+			s.figures = append(s.figures, k.figure)
+		}
 		for j := range k.perGateway * len(s.gateways) {
 			c := k.inspectedClient
-			c.soak = s
 			c.home = j % len(s.gateways)
 			running.Go(func() { c.crawl(ctx, fmt.Sprintf("i%d-%d", i, j)) })
 		}
@@ -79,48 +116,69 @@ func (s *soak) startInspectedClients(ctx context.Context, running *sync.WaitGrou
 }
 
 func (c *inspectedClient) crawl(ctx context.Context, name string) {
-	defer c.disconnect()
-	var sent, visitEnds time.Time
-	for n := 0; idle(ctx, c.period-time.Since(sent)); n++ {
-		sent = time.Now()
-		if sent.After(visitEnds) {
-			visitEnds = sent.Add(rand.N(inspectedVisit))
-			c.disconnect()
-			c.session = fmt.Sprint(name, "-", n)
+	var sent time.Time
+	n := 0
+	c.work(ctx, func() {
+		defer c.disconnect()
+		c.session = fmt.Sprint(name, "-", n)
+		visitEnds := time.Now().Add(rand.N(inspectedVisit))
+		for idle(ctx, c.period-time.Since(sent)) && time.Now().Before(visitEnds) && !c.resting.Load() {
+			sent = time.Now()
+			round := make([]*inspectedRequest, max(c.streams, 1))
+			for i := range round {
+				round[i] = &inspectedRequest{path: fmt.Sprintf("%s/%s/%07d", c.posts, name, n), sent: sent}
+				n++
+			}
+			c.fetch(round)
 		}
-		c.fetch(fmt.Sprintf("/%s/%07d", name, n))
-	}
+	})
 }
 
-// fetch gets one page. It sends the request again only if the client's gateway was killed.
-func (c *inspectedClient) fetch(path string) {
-	sent := time.Now()
-	header, err := c.get(path)
-	repeated := errors.Is(err, errConnection) && c.wasKilled(c.gateway)
-	if repeated {
-		c.count("inspected_gateway_changes", 1)
-		c.disconnect()
-		header, err = c.get(path)
+// fetch gets a round of pages. It sends a request again only if the client's gateway was killed, and a single POST not even then.
+func (c *inspectedClient) fetch(round []*inspectedRequest) {
+	c.send(round)
+	var again []*inspectedRequest
+	for _, r := range round {
+		r.lostGateway = errors.Is(r.err, errConnection) && c.wasKilled(c.gateway)
+		if r.lostGateway && c.posts != singlePosts {
+			again = append(again, r)
+		}
 	}
-	cutOff := c.site.wasCutOff(path)
-	expected := c.expects != nil && c.expects(sent, err)
-	switch {
-	case err == nil:
-		c.countPage(header, cutOff && !repeated)
-		c.raise("slowest_inspected_page_seconds", time.Since(sent).Seconds())
-	case !expected:
-		c.count("inspected_pages_lost", 1)
-		c.note("lost %s%s of the %s site, sent at %s (gateway %s, sessions %t): %v", c.site.address, path, c.site.name, clockOf(sent), c.gateway.address, c.sessions, err)
+	if len(again) > 0 {
+		c.count("inspected_gateway_changes", 1)
+		c.send(again)
+	}
+	lost := false
+	for _, r := range round {
+		cutOff := c.site.wasCutOff(r.path)
+		expected := c.expects != nil && c.expects(r)
+		switch {
+		case r.err == nil:
+			c.countPage(r.header, cutOff && !r.lostGateway)
+			c.countFingerprint(r.path, r.header)
+			c.raise("slowest_inspected_page_seconds", time.Since(r.sent).Seconds())
+		case !expected:
+			lost = true
+			c.count("inspected_pages_lost", 1)
+			c.count(c.figure+"_pages_lost", 1)
+			c.note("lost %s%s of the %s site, sent at %s (gateway %s, sessions %t, mirror %t, streams %d): %v",
+				c.site.address, r.path, c.site.name, clockOf(r.sent), c.gateway.address, c.sessions, c.mirror, c.streams, r.err)
+		}
+	}
+	if lost {
 		c.disconnect()
 		idle(c.Context(), time.Second)
 	}
 }
 
 func (c *inspectedClient) countPage(header http.Header, cutOff bool) {
+	afterBan := c.site == c.web.banning && header.Get("X-Egress-Tries") != "1"
 	for name, applies := range map[string]bool{
 		"inspected_pages":                true,
+		c.figure + "_pages":              c.figure != "",
+		"mirrored_pages_after_a_ban":     c.mirror && afterBan,
 		"inspected_session_pages":        c.sessions,
-		"inspected_pages_after_a_ban":    c.site == c.web.banning && header.Get("X-Egress-Tries") != "1",
+		"inspected_pages_after_a_ban":    afterBan,
 		"inspected_pages_after_a_cutoff": cutOff,
 		"inspected_pages_without_leader": c.leaderless.Load(),
 	} {
@@ -133,19 +191,41 @@ func (c *inspectedClient) countPage(header http.Header, cutOff bool) {
 	}
 }
 
-func (c *inspectedClient) get(path string) (http.Header, error) {
+// send sends the requests at the same time over one connection, and stores their outcomes.
+func (c *inspectedClient) send(requests []*inspectedRequest) {
 	if err := c.connect(); err != nil {
-		return nil, fmt.Errorf("%w: %w", errConnection, err)
+		for _, r := range requests {
+			r.err = fmt.Errorf("%w: %w", errConnection, err)
+		}
+		return
 	}
-	c.conn.SetDeadline(time.Now().Add(inspectedPatience))
-	fmt.Fprintf(c.conn, "GET %s HTTP/1.1\r\nHost: %s\r\n\r\n", path, c.site.address)
-	resp, err := http.ReadResponse(c.in, nil)
+	var streams sync.WaitGroup
+	for _, r := range requests {
+		streams.Go(func() { r.header, r.err = c.exchange(r) })
+	}
+	streams.Wait()
+	if slices.ContainsFunc(requests, func(r *inspectedRequest) bool { return r.closes || errors.Is(r.err, errConnection) }) {
+		c.disconnect()
+	}
+}
+
+func (c *inspectedClient) exchange(r *inspectedRequest) (http.Header, error) {
+	ctx, cancel := context.WithTimeout(c.Context(), inspectedPatience)
+	defer cancel()
+	method, content := http.MethodGet, ""
+	if c.posts != "" {
+		method, content = http.MethodPost, bodyOf(r.path)
+	}
+	req, err := http.NewRequestWithContext(ctx, method, "https://"+c.site.address+r.path, strings.NewReader(content))
+	if err != nil {
+		return nil, err
+	}
+	resp, err := c.conn.RoundTrip(req)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errConnection, err)
 	}
-	if resp.Close {
-		defer c.disconnect()
-	}
+	defer resp.Body.Close()
+	r.closes = resp.Close
 	if err := rejectionIn(resp); err != nil {
 		return nil, fmt.Errorf("%w: %v", err, resp.Header)
 	}
@@ -153,7 +233,7 @@ func (c *inspectedClient) get(path string) (http.Header, error) {
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("%w after %d bytes through %s: %w", errConnection, len(body), resp.Header.Get("X-Egress-Proxy"), err)
-	case string(body) != pageOf(path):
+	case string(body) != pageOf(r.path):
 		return nil, fmt.Errorf("%w: %.100q", errWrongPage, body)
 	}
 	return resp.Header, nil
@@ -167,6 +247,9 @@ func (c *inspectedClient) connect() error {
 		c.gateway = c.gateways[0].Load()
 	}
 	parameters := []string{api.Inspect, c.selector}
+	if c.mirror {
+		parameters[0] = api.Mirror
+	}
 	if c.sessions {
 		parameters = append(parameters, "session="+c.session, "ttl=5")
 	}
@@ -174,9 +257,11 @@ func (c *inspectedClient) connect() error {
 	if err != nil {
 		return err
 	}
-	c.conn = tls.Client(t.Conn, &tls.Config{RootCAs: c.roots, ServerName: c.site.host})
-	c.in = bufio.NewReader(c.conn)
-	return nil
+	conn, err := c.open(t.Conn, clientTLS(c.roots, c.site.host, c.streams > 0))
+	if err == nil {
+		c.conn = conn
+	}
+	return err
 }
 
 func (c *inspectedClient) disconnect() {
@@ -195,5 +280,9 @@ func (s *soak) checkInspected() {
 	s.wantSome("inspected_pages", "inspected_session_pages", "inspected_pages_after_a_ban", "inspected_pages_after_a_cutoff",
 		"inspected_pages_without_leader", "inspected_gateway_changes")
 	s.atMost("inspected_pages_lost", s.counts["inspected_pages_lost"], 0)
+	for _, figure := range s.figures {
+		s.wantSome(figure + "_pages")
+		s.atMost(figure+"_pages_lost", s.counts[figure+"_pages_lost"], 0)
+	}
 	s.print("slowest_inspected_page_seconds", s.counts["slowest_inspected_page_seconds"])
 }

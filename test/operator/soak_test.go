@@ -55,8 +55,13 @@ type soak struct {
 	outages []period
 	// leaderless is true during one.
 	leaderless atomic.Bool
+	// resting asks the clients to end their visits, and each visit holds working for reading.
+	resting atomic.Bool
+	working sync.RWMutex
 	// killedGateways has each *gatewayProcess from just before its kill.
 	killedGateways sync.Map
+	// lastProxyKill is set just before the kill.
+	lastProxyKill atomic.Pointer[time.Time]
 
 	// ca signs for inspection, and roots trusts it.
 	ca      caFiles
@@ -64,6 +69,8 @@ type soak struct {
 	web     *soakWeb
 	vendors *meteredCrawl
 	budgets [2]*soakBudget
+	// figures are those of the inspected clients.
+	figures []string
 
 	mu     sync.Mutex
 	counts map[string]float64
@@ -84,11 +91,11 @@ func TestSoak(t *testing.T) {
 	t.Setenv("REQUIRE_VALKEY", "1")
 	s, pool := startSoak(t, length)
 	defer s.checkAlive()
-	ctx, cancel := context.WithTimeout(t.Context(), length)
+	ctx, cancel := context.WithTimeout(t.Context(), length+soakRest)
 	var running sync.WaitGroup
 	defer func() { cancel(); running.Wait() }()
 
-	sites, holds, usage := s.startSites(), &soakHolds{}, soakUsage{}
+	sites, holds := s.startSites(), &soakHolds{}
 	for worker := range soakCrawlers {
 		running.Go(func() { s.crawlSites(ctx, worker, sites) })
 	}
@@ -96,9 +103,10 @@ func TestSoak(t *testing.T) {
 		running.Go(func() { s.holdCapped(ctx, worker, holds) })
 	}
 	s.startInspectedClients(ctx, &running)
-	running.Go(func() { s.watch(ctx, usage) })
-	lastTakeover := s.killInTurn(ctx)
+	running.Go(func() { s.watch(ctx) })
+	early := s.killInTurn(ctx)
 	running.Wait()
+	late := s.rest()
 
 	s.wantSome("pages", "retries", "bans", "rotations", "scale_ups", "scale_downs", "proxy_kills", "gateway_kills", "valkey_kills", "leader_kills")
 	s.atMost("pages_lost", s.counts["pages_lost"], 0)
@@ -107,11 +115,12 @@ func TestSoak(t *testing.T) {
 	s.checkBans(sites)
 	s.checkCaps(holds)
 	s.checkInspected()
+	s.checkMirror()
+	s.checkPushback()
+	s.checkPosts()
 	s.checkPace()
 	s.checkTiers()
-	s.checkFlat("gateway", usage[s.gateways[0].Load().status], lastTakeover)
-	s.checkFlat("leader", usage[s.replicas[0].Load().metrics], lastTakeover)
-	s.checkFlat("standby", usage[s.replicas[1].Load().metrics], lastTakeover)
+	s.checkFlat(early, late)
 	s.checkBudgets()
 	s.checkLeaks(pool)
 }
@@ -154,15 +163,18 @@ func (s *soak) startReplica() *operatorProcess {
 	return s.service.replica(s.startOperator, args...)
 }
 
-// killInTurn kills one process at a time until ctx ends, and returns when the last leader took over. That leader lives through the
-// second half of the run, so that a leak in it can show.
-func (s *soak) killInTurn(ctx context.Context) (lastTakeover time.Time) {
+// killInTurn kills one process at a time until ctx ends. The last leader lives through the second half of the run, so that a leak in it
+// can show. Once that leader has warmed up, the crawl has one rest, whose usage is returned.
+func (s *soak) killInTurn(ctx context.Context) (early soakUsage) {
 	kinds := []struct {
 		name string
 		kill func()
 	}{{"proxy", s.killProxy}, {"gateway", s.killGateway}, {"valkey", s.killValkey}, {"leader", s.killLeader}}
 	// The pauses vary, so that each kind of kill meets each phase of the load.
 	for turn := 0; idle(ctx, 4*time.Second+rand.N(6*time.Second)); turn++ {
+		if early == nil && time.Since(s.began) > s.length*5/8 {
+			early = s.rest()
+		}
 		kind := kinds[turn%len(kinds)]
 		if kind.name == "leader" && time.Since(s.began)+electionLease > s.length/2 {
 			continue
@@ -170,11 +182,8 @@ func (s *soak) killInTurn(ctx context.Context) (lastTakeover time.Time) {
 		s.note("killing a %s", kind.name)
 		kind.kill()
 		s.count(kind.name+"_kills", 1)
-		if kind.name == "leader" {
-			lastTakeover = time.Now()
-		}
 	}
-	return lastTakeover
+	return early
 }
 
 // killProxy kills a Ready member of the pool. The operator has to replace it. The first kills wait for a member that is in the middle
@@ -187,7 +196,11 @@ func (s *soak) killProxy() {
 		return p.Status.Phase == v1alpha1.PhaseReady && slices.ContainsFunc(s.processes(), func(pid int) bool {
 			cmdline, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
 			due := !aimed || s.web.slow.isSendingThrough(p.Status.IP)
-			return due && strings.Contains(string(cmdline), provider.NameFromUID(string(p.UID))) && syscall.Kill(pid, syscall.SIGKILL) == nil
+			if !due || !strings.Contains(string(cmdline), provider.NameFromUID(string(p.UID))) {
+				return false
+			}
+			s.lastProxyKill.Store(new(time.Now()))
+			return syscall.Kill(pid, syscall.SIGKILL) == nil
 		})
 	})
 }

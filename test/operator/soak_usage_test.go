@@ -3,7 +3,6 @@ package operator
 import (
 	"context"
 	"fmt"
-	"math"
 	"strconv"
 	"time"
 )
@@ -19,32 +18,58 @@ var soakResources = [...]struct {
 	{"descriptors", "process_open_fds", 1, 0, 8},
 }
 
-// soakUsage has the readings of each process, by the address of its metrics.
-type soakUsage map[string][]soakReading
+// soakRest outlasts the minute for which a gateway keeps idle connections to the operator.
+const soakRest = 65 * time.Second
 
-type soakReading struct {
-	at     time.Time
-	values [len(soakResources)]float64
+// soakUsage has the lowest value of each resource, by the names of the process and the resource.
+type soakUsage map[[2]string]float64
+
+// work repeats visit until ctx ends, except during a rest. A visit must close its connections.
+func (s *soak) work(ctx context.Context, visit func()) {
+	for ctx.Err() == nil {
+		func() {
+			s.working.RLock()
+			defer s.working.RUnlock()
+			visit()
+		}()
+	}
 }
 
-// watch reads the metrics of the long-lived processes every second, and counts what the leaders say that the pool does.
-func (s *soak) watch(ctx context.Context, usage soakUsage) {
-	desired, rotations := 0.0, map[string]float64{}
-	for idle(ctx, time.Second) {
-		for _, address := range []string{s.gateways[0].Load().status, s.replicas[0].Load().metrics, s.replicas[1].Load().metrics} {
+// rest stops all clients, and returns the lowest readings of the long-lived processes. Those leave out the load, the idle connections
+// and the garbage, which all vary from minute to minute, but not a leak.
+func (s *soak) rest() soakUsage {
+	s.resting.Store(true)
+	s.working.Lock()
+	defer s.working.Unlock()
+	defer s.resting.Store(false)
+	s.note("resting")
+	addresses := map[string]string{"gateway": s.gateways[0].Load().status, "leader": s.replicas[0].Load().metrics, "standby": s.replicas[1].Load().metrics}
+	usage := soakUsage{}
+	// Frequent readings also cause garbage collections, and come soon after them.
+	for began := time.Now(); time.Since(began) < soakRest; idle(s.Context(), 200*time.Millisecond) {
+		for process, address := range addresses {
 			metrics := scrape(address)
-			if metrics == "" { // it has just been killed
-				continue
-			}
-			r := soakReading{at: time.Now()}
-			for i, resource := range soakResources {
+			for _, resource := range soakResources {
 				n, err := strconv.ParseFloat(sample(metrics, resource.series), 64)
-				if r.values[i] = n / resource.unit; err != nil {
-					s.Errorf("%s: %v", resource.series, err)
+				if err != nil {
+					s.Fatalf("%s of the %s: %v", resource.series, process, err)
+				}
+				key := [2]string{process, resource.name}
+				if lowest, found := usage[key]; !found || n/resource.unit < lowest {
+					usage[key] = n / resource.unit
 				}
 			}
-			usage[address] = append(usage[address], r)
+		}
+	}
+	return usage
+}
 
+// watch counts every second what the leaders say that the pool does.
+func (s *soak) watch(ctx context.Context) {
+	desired, rotations := 0.0, map[string]float64{}
+	for idle(ctx, time.Second) {
+		for _, address := range []string{s.replicas[0].Load().metrics, s.replicas[1].Load().metrics} {
+			metrics := scrape(address)
 			pool := fmt.Sprintf(`namespace=%q,pool="de"`, s.ns)
 			if n, err := strconv.ParseFloat(sample(metrics, `proxy_operator_pool_members_deleted_total{cause="banned",`+pool+`}`), 64); err == nil {
 				s.count("rotations", n-rotations[address])
@@ -62,28 +87,13 @@ func (s *soak) watch(ctx context.Context, usage soakUsage) {
 	}
 }
 
-// checkFlat compares the second and the last quarter of the time since the last takeover. Earlier readings are not comparable, because
-// each takeover empties a gateway's pool of connections to the operator. It takes the lowest reading of at least one whole wave, which
-// leaves out the load and the garbage but not a leak.
-func (s *soak) checkFlat(process string, readings []soakReading, since time.Time) {
-	end := s.began.Add(s.length)
-	quarter := end.Sub(since) / 4
-	window := max(quarter, soakWave)
-	for i, resource := range soakResources {
-		lowest := func(from time.Time) float64 {
-			low := math.Inf(1)
-			for _, r := range readings {
-				if (period{from, from.Add(window)}).contains(r.at) {
-					low = min(low, r.values[i])
-				}
-			}
-			if math.IsInf(low, 1) {
-				s.Errorf("the %s has no readings after %s", process, clockOf(from))
-			}
-			return low
+// checkFlat compares the usage in the rest after the crawl with that in the earlier one.
+func (s *soak) checkFlat(early, late soakUsage) {
+	for _, process := range []string{"gateway", "leader", "standby"} {
+		for _, resource := range soakResources {
+			name, key := process+"_"+resource.name, [2]string{process, resource.name}
+			s.print(name+"_early", early[key])
+			s.atMost(name+"_late", late[key], early[key]*(1+resource.share)+resource.slack)
 		}
-		name, early := process+"_"+resource.name, lowest(since.Add(quarter))
-		s.print(name+"_early", early)
-		s.atMost(name+"_late", lowest(end.Add(-window)), early*(1+resource.share)+resource.slack)
 	}
 }

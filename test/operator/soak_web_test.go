@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"cmp"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -22,15 +23,29 @@ const slowPause = 400 * time.Millisecond
 
 // soakWeb has the HTTPS sites of the inspected clients.
 type soakWeb struct {
-	// banning bans exits as a soakSite does. closed does so too, and also blocks the whole pool. The others block nobody.
-	banning, closed, slow, paced, metered *inspectedSite
-	// caFile verifies all of them.
+	// banning bans exits as a soakSite does. closed does so too, and also blocks the whole pool.
+	banning, closed *inspectedSite
+	// These block nobody.
+	slow, paced, metered *inspectedSite
+	// The gateway has no Site for limiting and firewalling.
+	limiting, firewalling, posted *inspectedSite
+	// caFile and roots verify all of them.
 	caFile   string
+	roots    *x509.CertPool
 	arrivals soakArrivals
+	posts    *soakPosts
 }
 
 type inspectedSite struct {
 	name, host, address string
+	// admit, if set, decides about each request. The others get the status rejection, or else 403.
+	admit     func(exit string, r *http.Request) bool
+	rejection int
+	// guard, if set, wraps each socket.
+	guard func(net.Conn) net.Conn
+	// pause is how long it stops in the middle of each page.
+	pause time.Duration
+
 	// cutOff has the paths whose response has lost its connection.
 	cutOff sync.Map
 	// began has the time at which each exit has last got the first half of a page.
@@ -38,35 +53,64 @@ type inspectedSite struct {
 }
 
 func (s *soak) startWeb() *soakWeb {
-	web := &soakWeb{}
+	newBans := func() *soakSite { return &soakSite{bannedUntil: map[string]time.Time{}} }
+	web := &soakWeb{roots: x509.NewCertPool(), posts: &soakPosts{soak: s, bans: newBans()}}
 	var certificates []*x509.Certificate
-	start := func(name string, pause time.Duration, admit func(exit string, r *http.Request) bool) *inspectedSite {
-		site := &inspectedSite{name: name, host: fmt.Sprint("127.0.212.", 211+len(certificates))}
+	start := func(site *inspectedSite) *inspectedSite {
+		site.host = fmt.Sprint("127.0.212.", 211+len(certificates))
 		certificate := s.certificateFor(site.host)
 		certificates = append(certificates, certificate.Leaf)
-		server := &http.Server{Handler: site.pages(pause, admit), ErrorLog: log.New(io.Discard, "", 0)}
-		s.Cleanup(func() { server.Close() })
-		site.address = listen(s.T, site.host+":0", func(l net.Listener) error {
-			return server.Serve(tls.NewListener(l, &tls.Config{Certificates: []tls.Certificate{certificate}}))
-		})
+		web.roots.AddCert(certificate.Leaf)
+		s.serve(site, certificate)
 		return site
 	}
-	everyone := func(string, *http.Request) bool { return true }
-	poolBans, vendorBans := &soakSite{bannedUntil: map[string]time.Time{}}, &soakSite{bannedUntil: map[string]time.Time{}}
-	web.banning = start("banning", 0, poolBans.admit)
-	web.closed = start("closed", 0, func(exit string, r *http.Request) bool { return isVendorExit(exit) && vendorBans.admit(exit, r) })
-	web.slow = start("slow", slowPause, everyone)
-	web.paced = start("paced", 0, func(string, *http.Request) bool {
+	vendorBans, limit, firewall := newBans(), &soakLimit{soak: s}, &soakFirewall{soak: s, requests: map[string]int{}}
+	web.banning = start(&inspectedSite{name: "banning", admit: newBans().admit})
+	web.closed = start(&inspectedSite{name: "closed", admit: func(exit string, r *http.Request) bool {
+		return isVendorExit(exit) && vendorBans.admit(exit, r)
+	}})
+	web.slow = start(&inspectedSite{name: "slow", pause: slowPause})
+	web.paced = start(&inspectedSite{name: "paced", admit: func(string, *http.Request) bool {
 		web.arrivals.add()
 		return true
-	})
-	web.metered = start("metered", 0, everyone)
+	}})
+	web.metered = start(&inspectedSite{name: "metered"})
+	web.limiting = start(&inspectedSite{name: "limiting", admit: limit.admit, rejection: http.StatusServiceUnavailable})
+	web.firewalling = start(&inspectedSite{name: "firewalling", admit: firewall.admit, guard: firewall.guard})
+	web.posted = start(&inspectedSite{name: "posted", admit: web.posts.admit})
+	s.awaitSite(s.addSite("posted", fmt.Sprintf(`{hosts: [%s], repeatablePosts: [%s]}`, web.posted.host, repeatablePosts)), "True InUse []")
 	// A new gateway has no control for its first request, and a session without one gets the blocked response.
 	for _, site := range []*inspectedSite{web.banning, web.closed} {
 		s.awaitSite(s.addSite(site.name, fmt.Sprintf(`{hosts: [%s], controlPath: /}`, site.host)), "True InUse []")
 	}
 	web.caFile = tempFile(s.T, "sites.crt", string(authority.Encode(certificates)))
 	return web
+}
+
+// serve serves HTTP/1.1 and HTTP/2 over TLS, and sets the site's address.
+func (s *soak) serve(site *inspectedSite, certificate tls.Certificate) {
+	server := &http.Server{Handler: s.pages(site), ConnContext: withSiteConn, Protocols: &http.Protocols{}, ErrorLog: log.New(io.Discard, "", 0)}
+	server.Protocols.SetHTTP1(true)
+	server.Protocols.SetUnencryptedHTTP2(true) // a siteConn has decrypted it
+	s.Cleanup(func() { server.Close() })
+	site.address = listen(s.T, site.host+":0", func(l net.Listener) error { return server.Serve(siteListener{l, site, certificate}) })
+}
+
+type siteListener struct {
+	net.Listener
+	site        *inspectedSite
+	certificate tls.Certificate
+}
+
+func (l siteListener) Accept() (net.Conn, error) {
+	socket, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	if l.site.guard != nil {
+		socket = l.site.guard(socket)
+	}
+	return newSiteConn(socket, l.certificate), nil
 }
 
 func (s *soak) certificateFor(address string) tls.Certificate {
@@ -81,21 +125,27 @@ func (s *soak) certificateFor(address string) tls.Certificate {
 }
 
 // pages sends each page in two halves.
-func (site *inspectedSite) pages(pause time.Duration, admit func(exit string, r *http.Request) bool) http.HandlerFunc {
+func (s *soak) pages(site *inspectedSite) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		exit, _, _ := net.SplitHostPort(r.RemoteAddr)
 		w.Header().Set("X-Exit", exit)
-		if !admit(exit, r) {
-			w.WriteHeader(http.StatusForbidden)
+		conn := r.Context().Value(siteConnKey{}).(*siteConn)
+		w.Header().Set("X-Fingerprint", conn.fingerprint())
+		if conn.streams.Add(1) > 1 {
+			s.count("concurrent_streams_at_sites", 1)
+		}
+		defer conn.streams.Add(-1)
+		if site.admit != nil && !site.admit(exit, r) {
+			w.WriteHeader(cmp.Or(site.rejection, http.StatusForbidden))
 			return
 		}
 		page := pageOf(r.URL.Path)
 		io.WriteString(w, page[:len(page)/2])
 		http.NewResponseController(w).Flush()
-		if pause > 0 {
+		if site.pause > 0 {
 			site.began.Store(exit, time.Now())
 		}
-		if !idle(r.Context(), pause) {
+		if !idle(r.Context(), site.pause) {
 			site.cutOff.Store(r.URL.Path, true)
 			panic(http.ErrAbortHandler)
 		}
