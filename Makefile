@@ -53,8 +53,8 @@ image-all-in-one: ## Write the image that runs epx up to dist/all-in-one-image.t
 	$(GO) run ./hack/image all-in-one $(STAMP) $(if $(ARCH),-arch $(ARCH)) -o dist/all-in-one-image.tar
 
 .PHONY: test-image
-test-image: image-all-in-one ## Unpack the all-in-one image, and start, kill and restart it in namespaces (needs root, iproute2 and curl).
-	TEST_IMAGE=$(CURDIR)/dist/all-in-one-image.tar $(GO) test -count=1 -v -timeout 20m ./test/image
+test-image: image-all-in-one ## Start, kill and restart the all-in-one image in Podman, or else in namespaces; ENGINE=podman or namespaces selects one (needs root and hack/install image).
+	TEST_IMAGE_ENGINE='$(ENGINE)' TEST_IMAGE=$(CURDIR)/dist/all-in-one-image.tar $(GO) test -count=1 -v -timeout 20m ./test/image
 
 .PHONY: push
 push: ## Push ARCHIVE (of make image-all) to IMAGE:VERSION, with its digest.

@@ -8,7 +8,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
-	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -21,27 +20,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
-const (
-	patience = eventually.Within(3 * time.Minute)
-	// hostAddress and the containers' addresses exist only in the test's namespaces, which have no route to anything else.
-	hostAddress = "10.53.0.1"
-)
-
-// enter does what a container runtime does, with a read-only root and no /tmp. It first waits for its network interface.
-const enter = `set -e
-read -r _
-echo "$NAME" >/proc/sys/kernel/hostname
-ip link set lo up
-ip address add "$ADDRESS/24" dev eth0
-ip link set eth0 up
-ip route add default via ` + hostAddress + `
-mount --make-rprivate /
-mount --bind -o ro "$ROOT" "$ROOT"
-mount -t proc proc "$ROOT/proc"
-mount --bind /dev/null "$ROOT/dev/null"
-mount --bind "$VOLUME" "$ROOT/data"
-exec env -i $IMAGE_ENV "$(command -v unshare)" --root="$ROOT" --wd=/ --setuid="$ID" --setgid="$ID" -- "$@"
-`
+const patience = eventually.Within(3 * time.Minute)
 
 func must(t *testing.T, err error) {
 	t.Helper()
@@ -68,43 +47,100 @@ func try(cmd *exec.Cmd) (string, error) {
 	return strings.TrimSpace(string(out)), err
 }
 
-// host has the unpacked image and one volume.
+// engine runs containers of the image, all with the same volume.
+type engine interface {
+	// volume returns the volume's directory on the host.
+	volume() string
+	// address returns the nth address of the containers' network. The first is the host's.
+	address(n int) string
+	// start starts a command that writes the container's output to log, and ends with the container and with its exit code.
+	start(c *container, log *os.File) *exec.Cmd
+	// pid returns the host's ID of the container's first process.
+	pid(c *container) int
+	// signal signals that process, unless it has ended.
+	signal(c *container, s syscall.Signal)
+	// command is docker exec.
+	command(c *container, args []string) *exec.Cmd
+	// publishedAddress returns the address at which the host reaches the container's ports.
+	publishedAddress(c *container) string
+}
+
+// host has an engine with the image and one volume.
 type host struct {
-	t            *testing.T
-	config       v1.Config
-	root, volume string
+	t      *testing.T
+	engine engine
+	config v1.Config
 	// id is the containers' user and group.
 	id string
+	// entrypoint replaces that of the image, unless it is empty.
+	entrypoint string
 	// keepAddress gives the next container the address of the previous one.
 	keepAddress        bool
 	started, addresses int
 }
 
-// newHost unpacks the image, and moves the calling goroutine and the commands that it starts into a new network namespace.
-func newHost(t *testing.T) *host {
-	archive := os.Getenv("TEST_IMAGE")
-	if archive == "" {
+// archive returns the path of the image's archive.
+func archive(t *testing.T) string {
+	path := os.Getenv("TEST_IMAGE")
+	if path == "" {
 		t.Skip("runs in make test-image, and needs root")
+	}
+	return path
+}
+
+func readImage(t *testing.T) v1.Image {
+	img, err := tarball.ImageFromPath(archive(t), nil)
+	must(t, err)
+	return img
+}
+
+// unpack returns a directory with the image's files.
+func unpack(t *testing.T) string {
+	root := t.TempDir()
+	cmd := exec.Command("tar", "--extract", "--numeric-owner", "--directory", root)
+	cmd.Stdin = mutate.Extract(readImage(t))
+	output(t, cmd)
+	return root
+}
+
+// newHost moves the calling goroutine and the commands that it starts into a new network namespace, which has no route to anything else.
+func newHost(t *testing.T) *host {
+	file, err := readImage(t).ConfigFile()
+	must(t, err)
+	h := &host{t: t, config: file.Config}
+	h.id, _, _ = strings.Cut(h.config.User, ":")
+	if _, ok := h.config.Volumes["/data"]; !ok || len(h.config.Volumes) != 1 {
+		t.Fatalf("the volumes are %v, want /data", h.config.Volumes)
 	}
 	runtime.LockOSThread() // The thread ends with the test.
 	if err := syscall.Unshare(syscall.CLONE_NEWNET); err != nil {
 		t.Fatalf("creating a network namespace, which needs root: %v", err)
 	}
-	img, err := tarball.ImageFromPath(archive, nil)
-	must(t, err)
-	file, err := img.ConfigFile()
-	must(t, err)
-	h := &host{t: t, config: file.Config, root: t.TempDir(), volume: filepath.Join(t.TempDir(), "volume")}
-	h.id, _, _ = strings.Cut(h.config.User, ":")
-	unpack := exec.Command("tar", "--extract", "--numeric-owner", "--directory", h.root)
-	unpack.Stdin = mutate.Extract(img)
-	output(t, unpack)
-	if _, ok := h.config.Volumes["/data"]; !ok || len(h.config.Volumes) != 1 {
-		t.Fatalf("the volumes are %v, want /data", h.config.Volumes)
-	}
-	// An engine adds the mount points, and fills a new volume from the image.
-	h.shell(`cd "$1"; chmod 755 .; mkdir proc dev; touch dev/null; cp -a data "$2"; ip link set lo up`, h.root, h.volume)
+	h.shell("ip link set lo up")
+	h.engine = chooseEngine(h)
 	return h
+}
+
+// chooseEngine prefers Podman, unless TEST_IMAGE_ENGINE names an engine. It logs its choice.
+func chooseEngine(h *host) engine {
+	h.t.Helper()
+	switch wanted := os.Getenv("TEST_IMAGE_ENGINE"); wanted {
+	case "namespaces":
+		h.t.Log("running the image in namespaces, as ENGINE asks")
+	case "", "podman":
+		p, err := newPodman(h)
+		if err == nil {
+			h.t.Logf("running the image in %s", output(h.t, p.podman("--version")))
+			return p
+		}
+		if wanted != "" {
+			h.t.Fatalf("Podman cannot start a container: %v", err)
+		}
+		h.t.Logf("running the image in namespaces, because Podman cannot start a container: %v", err)
+	default:
+		h.t.Fatalf("ENGINE is %q, want podman or namespaces", wanted)
+	}
+	return newNamespaces(h)
 }
 
 func (h *host) shell(script string, args ...string) {
@@ -115,60 +151,53 @@ func (h *host) shell(script string, args ...string) {
 // container is one run of the image's entry point.
 type container struct {
 	*host
-	address, log string
-	process      *os.Process
-	ended        chan struct{}
+	name, address, log string
+	args               []string
+	// publish asks for the image's ports on the host, where only one container at a time can have them.
+	publish bool
+	client  *exec.Cmd
+	ended   chan struct{}
 	// code is set before ended is closed.
 	code int
 }
 
-// start returns at once. Each container has a new host name and the same volume.
-func (h *host) start(args ...string) *container {
+// start starts a container without published ports, and returns at once.
+func (h *host) start(args ...string) *container { return h.launch(&container{args: args}) }
+
+// launch gives c a new host name and starts it.
+func (h *host) launch(c *container) *container {
 	t := h.t
 	h.started++
 	if !h.keepAddress {
 		h.addresses++
 	}
-	c := &container{host: h, address: fmt.Sprintf("10.53.0.%d", 1+h.addresses), log: filepath.Join(t.TempDir(), "log"), ended: make(chan struct{})}
+	c.host = h
+	c.name = fmt.Sprint("container", h.started)
+	c.address = h.engine.address(1 + h.addresses)
+	c.log = filepath.Join(t.TempDir(), "log")
+	c.ended = make(chan struct{})
 	log, err := os.Create(c.log)
 	must(t, err)
 	defer log.Close()
-	cmd := exec.Command("sh", append(append([]string{"-c", enter, "sh"}, h.config.Entrypoint...), args...)...)
-	cmd.Stdout, cmd.Stderr = log, log
-	name := fmt.Sprint("container", h.started)
-	cmd.Env = append(os.Environ(), "NAME="+name, "ADDRESS="+c.address, "ROOT="+h.root, "VOLUME="+h.volume, "ID="+h.id,
-		"IMAGE_ENV="+strings.Join(h.config.Env, " "))
-	ids := []syscall.SysProcIDMap{{Size: 65536}}
-	cmd.SysProcAttr = &syscall.SysProcAttr{
-		Cloneflags:  syscall.CLONE_NEWUSER | syscall.CLONE_NEWPID | syscall.CLONE_NEWNS | syscall.CLONE_NEWNET | syscall.CLONE_NEWUTS,
-		UidMappings: ids, GidMappings: ids, GidMappingsEnableSetgroups: true,
-	}
-	proceed, err := cmd.StdinPipe()
-	must(t, err)
-	must(t, cmd.Start())
-	c.process = cmd.Process
+	c.client = h.engine.start(c, log)
 	go func() {
-		_ = cmd.Wait()
-		c.code = cmd.ProcessState.ExitCode()
+		_ = c.client.Wait()
+		c.code = c.client.ProcessState.ExitCode()
 		close(c.ended)
 	}()
 	t.Cleanup(func() {
 		c.end(syscall.SIGKILL)
 		if t.Failed() {
-			t.Logf("%s printed:\n%s", name, c.printed())
+			t.Logf("%s printed:\n%s", c.name, c.printed())
 		}
 	})
-	h.shell(`ip link show bridge0 >/dev/null 2>&1 || { ip link add bridge0 up address 02:00:00:00:00:01 type bridge; ip address add `+hostAddress+`/24 dev bridge0; }
-		ip neighbour flush dev bridge0
-		ip link add "$1" up master bridge0 type veth peer name eth0 netns "$2"`, name, strconv.Itoa(cmd.Process.Pid))
-	fmt.Fprintln(proceed)
 	return c
 }
 
-// run starts a container and waits until it has printed that it is ready.
+// run starts a container with published ports, and waits until it has printed that it is ready.
 func (h *host) run(args ...string) *container {
 	h.t.Helper()
-	c := h.start(args...)
+	c := h.launch(&container{args: args, publish: true})
 	patience.True(h.t, "the gateway's URL", func() bool {
 		select {
 		case <-c.ended:
@@ -187,7 +216,7 @@ func (c *container) printed() string {
 
 // end signals the first process, and returns its exit code.
 func (c *container) end(s syscall.Signal) int {
-	_ = c.process.Signal(s)
+	c.engine.signal(c, s)
 	return c.wait()
 }
 
@@ -204,28 +233,23 @@ func (c *container) wait() int {
 	return c.code
 }
 
-// command is docker exec.
-func (c *container) command(args ...string) *exec.Cmd {
-	cmd := exec.Command("nsenter", append([]string{
-		"--target", strconv.Itoa(c.process.Pid), "--user", "--pid", "--mount", "--net", "--uts", "--root", "--wd", "--setuid", c.id, "--setgid", c.id, "--",
-	}, args...)...)
-	cmd.Env = c.config.Env
-	return cmd
-}
+func (c *container) pid() int { return c.engine.pid(c) }
+
+func (c *container) command(args ...string) *exec.Cmd { return c.engine.command(c, args) }
 
 func (c *container) epx(args ...string) string {
 	c.t.Helper()
 	return output(c.t, c.command(append([]string{"epx"}, args...)...))
 }
 
-// published stands in for docker run --publish, which forwards a loopback port of the host to the container's address.
+// published returns the URL with which the host reaches a loopback URL of the container.
 func (c *container) published(url string) string {
-	return strings.Replace(url, "127.0.0.1:", c.address+":", 1)
+	return strings.Replace(url, "127.0.0.1:", c.engine.publishedAddress(c)+":", 1)
 }
 
 // operator returns the host's ID of the operator's process.
 func (c *container) operator() int {
-	return children(children(c.process.Pid, "epx")[0], "operator")[0]
+	return children(children(c.pid(), "epx")[0], "operator")[0]
 }
 
 // children returns the IDs of a process's children that run a program, including zombies.

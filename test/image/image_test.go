@@ -89,7 +89,7 @@ func TestImage_RunsTheDemoAndKeepsItsStateAcrossContainers(t *testing.T) {
 	if out := c.epx("down", "--destroy"); !strings.Contains(out, "Deleted all instances and data.") || c.wait() != 0 {
 		t.Errorf("epx down --destroy printed %q, and the container ended with %d", out, c.wait())
 	}
-	if left, _ := os.ReadDir(h.volume); len(left) > 0 {
+	if left, _ := os.ReadDir(h.engine.volume()); len(left) > 0 {
 		t.Errorf("the volume still has %v", left)
 	}
 }
@@ -111,7 +111,7 @@ func parse(t *testing.T, text string) *url.URL {
 // checkPorts checks that the host reaches only the declared ports, and that each of them needs credentials.
 func checkPorts(t *testing.T, c *container, gateway, site string) {
 	var open []string
-	for line := range strings.Lines(output(t, exec.Command("nsenter", "--target", fmt.Sprint(c.process.Pid), "--net", "ss", "-Hltn"))) {
+	for line := range strings.Lines(output(t, exec.Command("nsenter", "--target", fmt.Sprint(c.pid()), "--net", "ss", "-Hltn"))) {
 		if host, port, _ := net.SplitHostPort(strings.Fields(line)[3]); !net.ParseIP(host).IsLoopback() {
 			open = append(open, port+"/tcp")
 		}
@@ -127,7 +127,7 @@ func checkPorts(t *testing.T, c *container, gateway, site string) {
 	status := func(args ...string) string {
 		return output(t, curl(append([]string{"-o", os.DevNull, "-w", "%{http_code}"}, args...)...))
 	}
-	forward := "127.0.0.1::" + c.address + ":"
+	forward := "127.0.0.1::" + c.engine.publishedAddress(c) + ":"
 	got := []string{
 		status("-x", c.published("http://"+parse(t, gateway).Host), site),
 		status("--connect-to", forward, "http://127.0.0.1:8090/v1/proxies"),
@@ -142,10 +142,10 @@ func checkPorts(t *testing.T, c *container, gateway, site string) {
 // checkReaping orphans the local proxies by killing the operator, and then deletes them.
 func checkReaping(t *testing.T, c *container) {
 	must(t, syscall.Kill(c.operator(), syscall.SIGKILL))
-	patience.True(t, "orphans", func() bool { return len(children(c.process.Pid, "egress-proxy")) == 3 })
+	patience.True(t, "orphans", func() bool { return len(children(c.pid(), "egress-proxy")) == 3 })
 	patience.True(t, "the operator's log in the output", func() bool { return strings.Contains(c.printed(), "\n[operator] ") })
 	c.epx("scale", "pool", "first", "--replicas", "1", "--timeout", "3m")
-	patience.True(t, "two orphans to be reaped", func() bool { return len(children(c.process.Pid, "egress-proxy")) <= 1 })
+	patience.True(t, "two orphans to be reaped", func() bool { return len(children(c.pid(), "egress-proxy")) <= 1 })
 }
 
 // checkOtherUsers starts the volume of a stopped container as root and as a stranger. Both must fail, and say whose it has to be.
@@ -168,7 +168,8 @@ func TestImage_ExitsFromEachContainersAddressAsAnyUser(t *testing.T) {
 		fmt.Fprint(w, address)
 	}))
 	defer site.Close()
-	const allow = "--gateway-arg=--allow-destinations=" + hostAddress + "/32"
+	hostAddress := h.engine.address(1)
+	allow := "--gateway-arg=--allow-destinations=" + hostAddress + "/32"
 	c := h.run(allow)
 	l, err := net.Listen("tcp", hostAddress+":0")
 	must(t, err)
@@ -177,7 +178,7 @@ func TestImage_ExitsFromEachContainersAddressAsAnyUser(t *testing.T) {
 	site.Start()
 
 	// An edit of the providers file must not keep its exit from being updated.
-	h.shell(`echo "    allowDestinations: [$2/32]" >>"$1/epx/providers.yaml"`, h.volume, hostAddress)
+	h.shell(`echo "    allowDestinations: [$2/32]" >>"$1/epx/providers.yaml"`, h.engine.volume(), hostAddress)
 	c.end(syscall.SIGTERM)
 	checkOtherUsers(t, h)
 	c = h.run(allow)
@@ -201,7 +202,7 @@ func TestImage_ExitsFromEachContainersAddressAsAnyUser(t *testing.T) {
 		t.Errorf("--detach ended with %d", second.wait())
 	}
 	// The process ID in the volume means another process in this container.
-	h.config.Entrypoint = []string{"epx"}
+	h.entrypoint = "epx"
 	if second := h.start("down"); second.wait() == 0 || !strings.Contains(second.printed(), "runs in another container") {
 		t.Errorf("epx down in a second container ended with %d", second.wait())
 	}
@@ -209,13 +210,13 @@ func TestImage_ExitsFromEachContainersAddressAsAnyUser(t *testing.T) {
 }
 
 func TestImage_DescribesEveryProgram(t *testing.T) {
-	h := newHost(t)
+	root := unpack(t)
 	read := func(name string) []byte {
-		data, err := os.ReadFile(filepath.Join(h.root, name))
+		data, err := os.ReadFile(filepath.Join(root, name))
 		must(t, err)
 		return data
 	}
-	programs, err := os.ReadDir(filepath.Join(h.root, "usr/local/bin"))
+	programs, err := os.ReadDir(filepath.Join(root, "usr/local/bin"))
 	must(t, err)
 	bill := string(read("usr/share/doc/egress-proxies-operator/sbom.cdx.json"))
 	for _, p := range programs {
@@ -228,7 +229,7 @@ func TestImage_DescribesEveryProgram(t *testing.T) {
 			t.Errorf("the notices of %s lack %s", name, module)
 		}
 		verify := exec.Command("go", "-C", "../../hack/supply", "run", ".", "verify",
-			"-sbom", filepath.Join(h.root, "usr/share/doc", name, "sbom.cdx.json"), filepath.Join(h.root, "usr/local/bin", name))
+			"-sbom", filepath.Join(root, "usr/share/doc", name, "sbom.cdx.json"), filepath.Join(root, "usr/local/bin", name))
 		output(t, verify)
 	}
 }
