@@ -38,7 +38,8 @@ build: ## Build epx, operator, egress-gateway and egress-proxy into bin/.
 
 .PHONY: run
 run: build controlplane ## Build, then run everything on this host with epx up; ARGS=--demo adds exits and a site to try.
-	@exec bin/epx up $(ARGS)
+	@# The GOGC above is meant for builds and tests, and would multiply the memory of epx up.
+	@$(if $(filter file,$(origin GOGC)),unset GOGC;) exec bin/epx up $(ARGS)
 
 .PHONY: image
 image: ## Write the operator's image to dist/operator-image.tar, without a container engine; ARCH=arm64 for another platform.

@@ -36,13 +36,49 @@ func (u *user) nothingIsLeft() {
 	}
 }
 
+// residentAtMost prints the sum of VmRSS over the user's processes in MiB, and fails the test if it exceeds bound. It does nothing
+// outside make bench, because the sum depends on the machine.
+func (u *user) residentAtMost(name string, bound int) {
+	u.t.Helper()
+	if !timing.Benchmarking() {
+		return
+	}
+	total, byProgram := 0, map[string]int{}
+	for program, pids := range u.processes() {
+		for _, pid := range pids {
+			status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+			if err != nil {
+				u.t.Fatal(err)
+			}
+			_, line, _ := strings.Cut(string(status), "VmRSS:")
+			var kib int
+			if _, err := fmt.Sscan(line, &kib); err != nil {
+				u.t.Fatalf("reading the VmRSS of %s: %v", program, err)
+			}
+			total += kib
+			byProgram[program] += kib
+		}
+	}
+	if len(byProgram) != 6 {
+		u.t.Fatalf("found %v, want epx, etcd, kube-apiserver, the operator, the gateway and the proxies", byProgram)
+	}
+	fmt.Printf("bench %s %d\n", name, total>>10)
+	if total > bound<<10 {
+		u.t.Errorf("%d MiB are resident, and the bound is %d MiB; in KiB by program: %v", total>>10, bound, byProgram)
+	}
+}
+
 func TestUp_KeepsItsStateThroughSIGKILL(t *testing.T) {
 	tier.Full(t, startsItsOwn)
 	t.Parallel()
-	u := startDemo(t)
+	u := newUser(t)
+	// Memory and the start are measured with the settings that users get.
+	u.env = slices.DeleteFunc(u.env, func(v string) bool { return strings.HasPrefix(v, "GOGC=") })
+	u.up("--demo")
 	u.epx("create", "pool", "de", "--replicas", "3")
 	proxies := u.ready(3)
 	u.seesExits(proxies)
+	u.residentAtMost("epx_up_resident_mib", 380)
 	session := u.epx("url", "--session", "cart")
 	exit := u.mustExit(session)
 	u.epx("ban", proxies[0].Name, "--target", "shop.example")

@@ -38,7 +38,7 @@ func (s *supervisor) etcd(path string) program {
 	socket := s.dir.path(socketDir, strings.TrimPrefix(etcdClientURL, "unix://"))
 	_ = os.Remove(socket) // A killed etcd leaves it behind.
 	return program{
-		name: "etcd", path: path, dir: s.dir.path(socketDir), env: []string{}, grace: 10 * time.Second,
+		name: "etcd", path: path, dir: s.dir.path(socketDir), env: controlPlaneEnvironment(), grace: 10 * time.Second,
 		args: []string{
 			"--data-dir=" + s.dir.path(etcdDir), "--log-level=warn",
 			"--listen-client-urls=" + etcdClientURL, "--advertise-client-urls=" + etcdClientURL,
@@ -55,8 +55,8 @@ func (s *supervisor) apiServer(path string, port int, api rest.Interface) progra
 	key := func(name string) string { return s.dir.path(keysDir, name) }
 	return program{
 		// It keeps no state, and would wait a minute for open watches.
-		name: "kube-apiserver", path: path, dir: s.dir.path(socketDir), env: []string{}, grace: 100 * time.Millisecond,
-		args: []string{
+		name: "kube-apiserver", path: path, dir: s.dir.path(socketDir), env: controlPlaneEnvironment(), grace: 100 * time.Millisecond,
+		args: append([]string{
 			"--etcd-servers=" + etcdClientURL,
 			"--bind-address=127.0.0.1", "--secure-port=" + strconv.Itoa(port),
 			"--tls-cert-file=" + key("server.crt"), "--tls-private-key-file=" + key("server.key"),
@@ -66,7 +66,7 @@ func (s *supervisor) apiServer(path string, port int, api rest.Interface) progra
 			// Without these, it needs a default route to find its own address.
 			"--advertise-address=127.0.0.1", "--endpoint-reconciler-type=none",
 			"--service-cluster-ip-range=10.0.0.0/24", "--enable-priority-and-fairness=false", "--profiling=false",
-		},
+		}, footprintFlags()...),
 		ready: func(ctx context.Context) error { return api.Get().AbsPath("/readyz").MaxRetries(0).Do(ctx).Error() },
 	}
 }

@@ -9,11 +9,14 @@ import (
 	"time"
 )
 
+// Benchmarking reports whether make bench runs the test.
+func Benchmarking() bool { return os.Getenv("BENCH") != "" }
+
 // AtMost prints `bench <name>_ratio <took/bound>` and fails the test if took exceeds bound. It does nothing outside make bench. Call
 // it directly in a test function, where make bench looks for it.
 func AtMost(t testing.TB, name string, took, bound time.Duration) {
 	t.Helper()
-	if os.Getenv("BENCH") == "" {
+	if !Benchmarking() {
 		return
 	}
 	fmt.Printf("bench %s_ratio %.3f\n", name, float64(took)/float64(bound))
