@@ -13,10 +13,10 @@ type ProxyPoolStatus struct {
 	// replicas is the number of members that are not being deleted.
 	// +optional
 	Replicas int32 `json:"replicas"`
-	// readyReplicas is the number of those members that are Ready.
+	// readyReplicas is the number of members that are Ready and not being deleted.
 	// +optional
 	ReadyReplicas int32 `json:"readyReplicas"`
-	// updatedReplicas is the number of those members that match the template.
+	// updatedReplicas is the number of members that match the template and are not being deleted.
 	// +optional
 	UpdatedReplicas int32 `json:"updatedReplicas"`
 	// selector is the label selector of the members.

@@ -821,8 +821,8 @@ spec:
                 - name
                 x-kubernetes-list-type: map
               readyReplicas:
-                description: readyReplicas is the number of those members that are
-                  Ready.
+                description: readyReplicas is the number of members that are Ready
+                  and not being deleted.
                 format: int32
                 type: integer
               replicas:
@@ -883,8 +883,8 @@ spec:
                 maxLength: 128
                 type: string
               updatedReplicas:
-                description: updatedReplicas is the number of those members that match
-                  the template.
+                description: updatedReplicas is the number of members that match the
+                  template and are not being deleted.
                 format: int32
                 type: integer
             type: object
