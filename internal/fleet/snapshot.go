@@ -78,6 +78,7 @@ const (
 	SymptomCertificate
 	SymptomNoTLS
 	SymptomCredentials
+	SymptomForbidden
 )
 
 // Verdict is what the health engine says of one subject.

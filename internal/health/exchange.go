@@ -120,7 +120,9 @@ func (x *exchange) get(rw io.ReadWriter, uri, authorization string) (got answer,
 	case !inTunnel && resp.StatusCode == http.StatusProxyAuthRequired:
 		return answer{}, proxyAuthFailure(x.via)
 	case !expected(resp.StatusCode, x.target.Probe.ExpectedStatus):
-		return answer{}, statusFailure(resp.StatusCode, x.target.Probe.ExpectedStatus, inTunnel)
+		failed = statusFailure(resp.StatusCode, x.target.Probe.ExpectedStatus, inTunnel)
+		failed.proxyForbids = !inTunnel && resp.StatusCode == http.StatusForbidden && isFromProxy(resp.Header)
+		return answer{}, failed
 	}
 	var body bytes.Buffer
 	to := io.Discard

@@ -34,6 +34,8 @@ type failure struct {
 	inconclusive  bool
 	// everyExit says that the vendor would respond in the same way for any other exit.
 	everyExit bool
+	// proxyForbids says that the proxy itself has responded with 403.
+	proxyForbids bool
 	// dialErr is why no connection to the proxy came about, or nil.
 	dialErr error
 }
@@ -213,7 +215,10 @@ func tunnelFailure(via *proxyspec.Proxy, err error) *failure {
 	case errors.As(err, &refused) && refused.Reply != "":
 		return &failure{reason: v1alpha1.ReasonProxyRefused, message: "the SOCKS5 proxy rejected the connection: " + refused.Reply}
 	case errors.As(err, &refused):
-		return &failure{reason: v1alpha1.ReasonProxyRefused, message: "the proxy rejected CONNECT with " + statusText(refused.Status)}
+		return &failure{
+			reason: v1alpha1.ReasonProxyRefused, message: "the proxy rejected CONNECT with " + statusText(refused.Status),
+			proxyForbids: refused.Status == http.StatusForbidden,
+		}
 	case via.Scheme != proxyspec.SOCKS5:
 		return firstResponseFailure(stageConnect, err)
 	case isTimeout(err): // an HTTP proxy waits for the rest of a request line

@@ -2,6 +2,8 @@ package health
 
 import (
 	"errors"
+	"net/http"
+	"strings"
 	"syscall"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
@@ -18,6 +20,8 @@ func symptomOf(f *failure) fleet.Symptom {
 	switch {
 	case f.reason == v1alpha1.ReasonProxyAuthFailed:
 		return fleet.SymptomCredentials
+	case f.proxyForbids:
+		return fleet.SymptomForbidden
 	case errors.Is(f.dialErr, upstream.ErrOtherCertificate):
 		return fleet.SymptomCertificate
 	case handshake && f.reason == v1alpha1.ReasonTLSFailed:
@@ -30,6 +34,11 @@ func symptomOf(f *failure) fleet.Symptom {
 		return fleet.SymptomNoAnswer
 	}
 	return fleet.SymptomOther
+}
+
+// isFromProxy reports whether egress-proxy or Squid has marked a response as its own.
+func isFromProxy(header http.Header) bool {
+	return strings.Contains(header.Get("Proxy-Status"), "error=") || header.Get("X-Squid-Error") != ""
 }
 
 func handshakeFailed(f *failure) bool { return errors.As(f.dialErr, new(*upstream.TLSError)) }

@@ -1,6 +1,10 @@
 package health
 
 import (
+	"bufio"
+	"io"
+	"net"
+	"net/http"
 	"testing"
 	"time"
 
@@ -26,6 +30,29 @@ func TestAnotherSymptomIsReportedOnce(t *testing.T) {
 		at = at.Add(time.Hour)
 		if got := j.observe(step.result, at, by); got != step.report || got && j.verdict.Symptom != step.result.Symptom {
 			t.Errorf("%s: reported is %t, and the verdict is %+v", step.what, got, j.verdict)
+		}
+	}
+}
+
+func TestA403OfTheProxyIsToldFromOneOfTheSite(t *testing.T) {
+	t.Parallel()
+	const forbidden = "HTTP/1.1 403 Forbidden\r\nContent-Length: 0\r\n"
+	for name, c := range map[string]struct {
+		url, response string
+		want          fleet.Symptom
+	}{
+		"CONNECT":                  {"https://example.com/", forbidden, fleet.SymptomForbidden},
+		"a page from egress-proxy": {"http://example.com/", forbidden + "Proxy-Status: egress-proxy; error=destination_ip_prohibited\r\n", fleet.SymptomForbidden},
+		"a page from Squid":        {"http://example.com/", forbidden + "X-Squid-Error: ERR_ACCESS_DENIED 0\r\n", fleet.SymptomForbidden},
+		"a page from the site":     {"http://example.com/", forbidden, fleet.SymptomOther},
+	} {
+		target := row{url: c.url, proxy: func(conn net.Conn) {
+			if _, err := http.ReadRequest(bufio.NewReader(conn)); err == nil {
+				io.WriteString(conn, c.response+"\r\n")
+			}
+		}}.target(t)
+		if got := NewProber(ProberOptions{}).Probe(t.Context(), target); got.Symptom != c.want {
+			t.Errorf("%s: got %+v, want the symptom %d", name, got, c.want)
 		}
 	}
 }

@@ -75,6 +75,11 @@ func likelyCause(symptom fleet.Symptom, a advice) string {
 		return "the VM has other credentials than spec.auth; check that its image or cloud-init template uses ${PROXY_USERNAME} and ${PROXY_PASSWORD}"
 	case symptom == fleet.SymptomCredentials:
 		return "the proxy has other credentials than spec.auth; read " + a.log
+	case symptom == fleet.SymptomForbidden && a.installs:
+		return "the proxy's cloud-init template forbids the probe URL; use a URL with a public address"
+	case symptom == fleet.SymptomForbidden:
+		return "the proxy forbids private addresses or this client; add the probe URL's network to the provider's allowDestinations, " +
+			"or the operator's to allowClients, and then replace the proxy"
 	}
 	return ""
 }
@@ -93,7 +98,7 @@ func (ps *pass) explained(v fleet.Verdict) string {
 // which the cloud-init data names too, and would be taken for a quotation from it.
 func (ps *pass) hideSecrets(message string) string {
 	seen, cause, found := strings.Cut(message, causeSeparator)
-	for symptom := fleet.SymptomNoAnswer; found && symptom <= fleet.SymptomCredentials; symptom++ {
+	for symptom := fleet.SymptomNoAnswer; found && symptom <= fleet.SymptomForbidden; symptom++ {
 		if cause == likelyCause(symptom, adviceFor(ps.handle.Type)) {
 			return ps.secrets.Hide(seen) + causeSeparator + cause
 		}

@@ -44,6 +44,8 @@ func TestTheLikelyCauseFitsTheProviderAndIsWrittenOnce(t *testing.T) {
 		{"hetzner", fleet.SymptomRefused, "root password"},
 		{"digitalocean", fleet.SymptomNoTLS, "Recovery Console"},
 		{"local", fleet.SymptomRefused, "stateDir"},
+		{"local", fleet.SymptomForbidden, "allowDestinations"},
+		{"aws", fleet.SymptomForbidden, "a public address"},
 	} {
 		x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
 		x.configure(registry.Handle{Revision: "1", Type: c.providerType})
