@@ -28,6 +28,29 @@ func TestTheOperatorLearnsWhatTheSiteDoes(t *testing.T) {
 	}
 }
 
+func TestAServerErrorCountsAsBlockedOnlyIfItIsALimit(t *testing.T) {
+	for name, c := range map[string]struct {
+		model   func() model
+		blocked bool
+	}{
+		"a limit":      {func() model { return bucket(3, 10, status(503)) }, true},
+		"broken pages": {func() model { return pages(oneInTen, status(503)) }, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(s *setup) check {
+				s.pages = 300
+				s.model = c.model()
+				return func(r *result) error {
+					if r.rejected == 0 || r.blockedTries > 0 != c.blocked {
+						return fmt.Errorf("%d tries count as blocked", r.blockedTries)
+					}
+					return nil
+				}
+			})
+		})
+	}
+}
+
 func TestAnOutageIsNamedAlthoughNoRequestWaits(t *testing.T) {
 	simulate(t, func(s *setup) check {
 		s.parameters = ",wait=3"

@@ -72,6 +72,8 @@ type result struct {
 	took      time.Duration
 	// findings are the conclusions that the operator has at the end.
 	findings []string
+	// blockedTries counts the responses that its usage has as banned or rate limited.
+	blockedTries int
 	// slowest is the longest time for one page.
 	slowest time.Duration
 }
@@ -301,12 +303,18 @@ func (w *world) crawl() *result {
 	sleep(w.Context(), w.afterwards+time.Second) // for the next report
 	status, err := w.client.SiteStatus(w.Context())
 	w.must(err)
+	blockedTries := 0
+	for usage, err := range w.client.Usage(w.Context(), client.UsageByPrincipal, time.Hour) {
+		w.must(err)
+		blockedTries += int(usage.Results.BlockedTries)
+	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.sites.mu.Lock()
 	defer w.sites.mu.Unlock()
 	r, s := w.result, w.sites
 	r.took = took
+	r.blockedTries = blockedTries
 	for _, f := range status.Findings {
 		r.findings = append(r.findings, f.Conclusion)
 	}

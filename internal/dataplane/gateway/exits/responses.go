@@ -137,6 +137,14 @@ func (t *Try) Limited(s site.Summary, final bool) Limit {
 // VerifyLimit has End test the rate limit with a control request, if there is one.
 func (t *Try) VerifyLimit() { t.sequel = verifyLimit }
 
+// LimitsWith reports whether the site is known to show its rate limit by that sign.
+func (t *Try) LimitsWith(sign site.Sign) bool {
+	m := t.m
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.evidence.known.Get(t.siteKey()).LimitsWith(sign, m.o.Clock.Now())
+}
+
 // Unwelcome records a response that refuses the client itself.
 func (t *Try) Unwelcome(sign site.Sign) {
 	m := t.m

@@ -164,11 +164,12 @@ func (r *run) inspect(ctx context.Context, attempt *transport.Attempt) Outcome {
 			return r.failed(ctx, BrokenOff, attempt.Broken(err))
 		}
 	}
-	r.record(ending(&summary, resp.Status))
+	reported := asReported(t, summary)
+	r.record(ending(&reported, resp.Status))
 	if r.state.Binding == Pinned { // it would distort the figures of the crawl that it is meant to explain
 		return Outcome{Kind: Normal}
 	}
-	r.o.Usage.AddTry(t.UsageKey(), summary, summary.Outcome != site.Unreachable)
+	r.o.Usage.AddTry(t.UsageKey(), reported, summary.Outcome != site.Unreachable)
 	switch summary.Outcome {
 	case site.Normal:
 		if resp.Status == http.StatusHTTPVersionNotSupported && summary.Unmirrored {
@@ -193,6 +194,15 @@ func (r *run) inspect(ctx context.Context, attempt *transport.Attempt) Outcome {
 		outcome.Sign = summary.Sign
 		return outcome
 	}
+}
+
+// asReported returns s for the usage and the log of requests. There, a server error with which the site is known to limit counts as a limit.
+func asReported(t *exits.Try, s site.Summary) site.Summary {
+	if s.Outcome == site.Failed && t.LimitsWith(s.Sign) {
+		s.Outcome = site.Limited
+		s.Result = site.RateLimited
+	}
+	return s
 }
 
 // awaitEnd waits for the end of a body that may be short enough to hold back, and returns an error if it breaks off meanwhile.
