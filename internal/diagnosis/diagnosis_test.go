@@ -67,6 +67,12 @@ func TestDescribe_TellsTheCausesApart(t *testing.T) {
 		},
 		{row{Groups: groups{own}, Pacing: []client.PacedTarget{{Total: "20/s", PerExit: "9/2s"}}}, "paced at a stated 20/s in total and a stated 9/2s per exit"},
 		{row{Groups: groups{own}, Pacing: []client.PacedTarget{{LearnedPerExit: "4/s"}}}, "paced at a learned 4/s per exit"},
+		{
+			row{Groups: groups{own}, OnlyProxy: "default/a", Pacing: []client.PacedTarget{{LearnedPerExit: "4/s", Waiting: 3}}},
+			"paced at a learned 4/s per exit; all requests use the proxy a, so run several sessions if they share one, or else add exits",
+		},
+		{row{Groups: groups{own}, OnlyProxy: "default/a", Pacing: []client.PacedTarget{{LearnedPerExit: "4/s"}}}, "paced at a learned 4/s per exit"},
+		{row{Groups: groups{own}, OnlyProxy: "default/a", Pacing: []client.PacedTarget{{Total: "4/s", Waiting: 3}}}, "paced at a stated 4/s in total"},
 		{row{Groups: groups{own}, Pacing: []client.PacedTarget{{PerExit: "9/2s", LearnedPerExit: "43/s"}}}, "paced at a stated 9/2s per exit"},
 		{row{Failures: 300}, "300 requests failed before a try (epx requests --result failed says why)"},
 	} {

@@ -173,6 +173,16 @@ func (d describer) pace() string {
 	return ""
 }
 
+// oneExit is for a crawl that a rate per exit holds back while it uses a single exit, which is usually because it has a single session.
+func (d describer) oneExit() string {
+	heldBack := func(p client.PacedTarget) bool { return p.Waiting > 0 && (p.PerExit != "" || LearnedRate(p) != "") }
+	rotating := func(g client.GroupActivity) bool { return g.Rotating }
+	if d.row.OnlyProxy == "" || !slices.ContainsFunc(d.row.Pacing, heldBack) || slices.ContainsFunc(d.row.Groups, rotating) {
+		return ""
+	}
+	return "all requests use the proxy " + d.shorten(d.row.OnlyProxy) + ", so run several sessions if they share one, or else add exits"
+}
+
 // CrawlDelay returns a time such as 2s, 1m30s or 24h. It is empty if there is none.
 func CrawlDelay(p client.PacedTarget) string {
 	if p.CrawlDelaySeconds <= 0 {

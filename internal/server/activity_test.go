@@ -80,7 +80,8 @@ func TestActivity_SumsUpWhatGatewaysReport(t *testing.T) {
 		},
 		Groups: []client.GroupActivity{{Group: "ns/pool/own", Requests: 30}, {Group: "ns/proxy/acme", Tier: 1, Rotating: true, Requests: 10}},
 	}, {
-		Key: "news.example", Requests: 10, PerSecond: 1, CostPerHour: "0.25", Groups: []client.GroupActivity{{Group: "ns/pool/own", Requests: 10}},
+		Key: "news.example", Requests: 10, PerSecond: 1, CostPerHour: "0.25", OnlyProxy: "ns/a",
+		Groups: []client.GroupActivity{{Group: "ns/pool/own", Requests: 10}},
 	}}
 	if diff := cmp.Diff(want, f.activityOf(t, testToken, client.ActivityQuery{}).Rows); diff != "" {
 		t.Error(diff)

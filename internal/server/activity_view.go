@@ -23,6 +23,7 @@ type activityView struct {
 	CostPerHour     money.Amount       `json:"costPerHour"`
 	Inspected       *inspectedView     `json:"inspected,omitzero"`
 	Groups          []groupUseView     `json:"groups,omitempty"`
+	OnlyProxy       string             `json:"onlyProxy,omitzero"`
 	Pacing          []pacingView       `json:"pacing,omitempty"`
 	BlockedGroups   []blockedGroupView `json:"blockedGroups,omitempty"`
 	ExitsInCooldown int                `json:"exitsInCooldown,omitzero"`
@@ -67,6 +68,7 @@ func activityViewOf(row *usage.ActivityRow, window time.Duration) *activityView 
 	view := &activityView{
 		Key: row.Key, Requests: row.Connections, Failures: row.Failures, Refused: row.Refused, PerSecond: ratio(max(served, 0), window.Seconds()),
 		BytesUp: row.BytesUp, BytesDown: row.BytesDown, Bans: row.Bans, CostPerHour: row.CostPerHour, Inspected: inspectedViewOf(&row.Recent),
+		OnlyProxy: row.OnlyProxy(),
 	}
 	for _, use := range row.Groups[:min(len(row.Groups), maxRowGroups)] {
 		view.Groups = append(view.Groups, groupUseView{Group: use.Group, Tier: int(use.Tier), Rotating: use.Rotating, Requests: use.Requests})

@@ -51,6 +51,18 @@ type cell struct {
 	Recent
 	tier     policy.Tier
 	rotating bool
+	used     proxiesUsed
+}
+
+// proxiesUsed tells traffic through one proxy from traffic through several, without a list of them.
+type proxiesUsed struct {
+	first   string
+	several bool
+}
+
+func (u *proxiesUsed) add(more proxiesUsed) {
+	u.first = cmp.Or(u.first, more.first)
+	u.several = u.several || more.several || more.first != "" && more.first != u.first
 }
 
 // Recent is what an Activity adds up.
@@ -118,6 +130,7 @@ func (a *Activity) Add(t *Traffic) {
 		c.group = usable(t.Group)
 		exit.group = c.group
 		exit.proxy = usable(t.Proxy)
+		c.used.first = exit.proxy
 		if t.OfProxy != nil {
 			exit.Connections = t.OfProxy.Connections
 			exit.Failures = t.OfProxy.Failures
@@ -163,6 +176,7 @@ func (t *cells) add(c *cell, most int) {
 	sum.add(&c.Recent)
 	sum.tier = max(sum.tier, c.tier)
 	sum.rotating = sum.rotating || c.rotating
+	sum.used.add(c.used)
 }
 
 // advanceLocked drops what is too old, and returns the current step. If the clock has been set back, it starts again.

@@ -48,6 +48,15 @@ type ActivityRow struct {
 	Groups []*GroupUse
 
 	byGroup map[string]*GroupUse
+	used    proxiesUsed
+}
+
+// OnlyProxy returns the proxy that has carried all of the row's traffic. It returns "" if several have, and for a row of an exit.
+func (r *ActivityRow) OnlyProxy() string {
+	if r.used.several {
+		return ""
+	}
+	return r.used.first
 }
 
 // GroupUse is the part of a row that went through one group. Tier is the highest that was used.
@@ -171,6 +180,7 @@ func busiest(counts map[string]int64, limit int) []string {
 
 func (r *ActivityRow) count(c *cell) {
 	r.add(&c.Recent)
+	r.used.add(c.used)
 	if c.group == "" {
 		return
 	}

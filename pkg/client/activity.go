@@ -59,6 +59,8 @@ type ActivityRow struct {
 	Inspected *InspectedActivity `json:"inspected,omitempty"`
 	// Groups has up to eight groups in use, the busiest first.
 	Groups []GroupActivity `json:"groups,omitempty"`
+	// OnlyProxy names the proxy that has carried all of the traffic, as namespace/name. It is empty if several have, and for an exit.
+	OnlyProxy string `json:"onlyProxy,omitempty"`
 	// Rejections has the most frequent sign first. Beyond eight signs, the rarest count as "(other)".
 	Rejections []Rejection `json:"rejections,omitempty"`
 
