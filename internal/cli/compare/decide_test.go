@@ -104,7 +104,7 @@ func TestDecide(t *testing.T) {
 		"a captcha for one page": {groups: []Group{pool("a", "cco", shop)}, want: ForbidsURL, text: "but /start works", next: requests},
 
 		"some requests are limited": {groups: []Group{pool("a", "ol oo"), pool("b", "oo")}, want: RateLimited, text: "through the pool a.", next: "epx create site shop.example --rate 1/s"},
-		"the pace hides the limit":  {groups: []Group{pool("a", "oo", func(g *Group) { g.LearnedRate = "4/s" })}, want: RateLimited, text: "a learned 4/s per exit"},
+		"the pace hides the limit":  {groups: []Group{pool("a", "oo", func(g *Group) { g.LearnedRate = "4/s" })}, want: RateLimited, text: "a learned 4/s per exit", next: "epx create site shop.example --rate-per-exit 216/m"},
 		"a Site for every host":     {groups: []Group{pool("a", "ll", governedBy("*"))}, want: RateLimited, next: "epx create site shop.example --rate 1/s"},
 
 		"mirror helps":               {groups: []Group{pool("a", "bo-o bo-b")}, want: BlocksHandshake, next: "epx create site shop.example --mirror"},

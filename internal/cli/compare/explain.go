@@ -43,7 +43,7 @@ func (r *Report) explain(q Question) {
 	case RateLimited:
 		r.Message = fmt.Sprintf("%s limits the rate of requests through %s. It has banned no exit that was tried.", q.Host, q.names(found))
 		r.Message += explainScope(found)
-		r.Next = q.setInSite(&found[0], "With inspection, the gateway learns the rate and epx top shows it. To stay below it, state your own", "spec.rateLimit", "--rate", "1/s")
+		r.Next = q.stateRate(&found[0])
 	case BlocksHandshake:
 		r.explainHandshake(q, found)
 	case NoResponse:
@@ -75,6 +75,19 @@ func (r *Report) explainHandshake(q Question, found []Group) {
 	case mirrored(Response.refused):
 		r.Message += " It refuses mirrored requests too."
 	}
+}
+
+// stateRate suggests a rate a little below the learned one, or a cautious total if none has been learned.
+func (q Question) stateRate(g *Group) Step {
+	if g.learned() == 0 {
+		return q.setInSite(g, "With inspection, the gateway learns the rate and epx top shows it. To stay below it, state your own", "spec.rateLimit", "--rate", "1/s")
+	}
+	if g.Scope == InTotal {
+		return step("The gateway keeps to the limit by itself. To stay below it, give the Site a total rate that is lower than PAGES/S in", "epx", "top")
+	}
+	const margin = 0.9
+	rate := site.RateOf(margin * g.learned()).String()
+	return q.setInSite(g, "The gateway keeps to the limit by itself. To stay below it, state a rate of "+rate, "spec.rateLimit.perExit", "--rate-per-exit", rate)
 }
 
 // explainScope returns a further sentence if a Burst has shown what the limit counts.

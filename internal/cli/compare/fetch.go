@@ -125,6 +125,8 @@ func (f *Fetcher) get(ctx context.Context, g *Group, u *url.URL, words ...string
 		return rejected.Response
 	case errors.Is(err, context.DeadlineExceeded):
 		return Response{Result: Failed, Message: fmt.Sprintf("there was no response within %s", requestTimeout)}
+	case errors.As(err, new(x509.UnknownAuthorityError)):
+		return Response{Result: Failed, Message: "epx does not trust the site's certificate; if it has a private CA, name that in SSL_CERT_FILE"}
 	case err != nil:
 		return Response{Result: Failed, Message: brief(err.Error())}
 	}

@@ -47,23 +47,32 @@ func (g *Group) wantsBurst() bool {
 }
 
 func (f *Fetcher) burst(ctx context.Context, g *Group) *Burst {
-	results := make([]site.Result, burstRequests)
+	responses := make([]Response, burstRequests)
 	began := time.Now()
 	var running sync.WaitGroup
 	for first := range burstWidth {
 		running.Go(func() {
-			for i := first; i < len(results); i += burstWidth {
-				results[i] = f.get(ctx, g, f.URL, pinTo(g, &g.Exits[0]), client.Inspect).Result
+			for i := first; i < len(responses); i += burstWidth {
+				responses[i] = f.get(ctx, g, f.URL, pinTo(g, &g.Exits[0]), client.Inspect)
 			}
 		})
 	}
 	running.Wait()
-	counts := tally{}
-	for _, result := range results {
-		counts[result]++
+	return burstOf(responses, time.Since(began))
+}
+
+// burstOf counts every rejection by the site as its limit, because the exit has just worked, and many limits show as 503, 403 or a reset.
+func burstOf(responses []Response, took time.Duration) *Burst {
+	b := &Burst{}
+	for _, r := range responses {
+		switch {
+		case r.Result == site.OK:
+			b.OK++
+		case r.Status != 0, r.Error == "connection_terminated":
+			b.RateLimited++
+		}
 	}
-	b := &Burst{OK: counts[site.OK], RateLimited: counts[site.RateLimited]}
-	b.PerSecond = float64(b.OK+b.RateLimited) / time.Since(began).Seconds()
+	b.PerSecond = float64(b.OK+b.RateLimited) / took.Seconds()
 	return b
 }
 

@@ -3,6 +3,7 @@ package compare
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
@@ -25,5 +26,19 @@ func TestDecide_TellsALimitPerAddressFromOneOnTheTotal(t *testing.T) {
 		if r.Finding != RateLimited || r.Groups[0].Scope != c.want || !strings.Contains(r.Message, c.says) {
 			t.Errorf("%s: %s, %q: %s", name, r.Finding, r.Groups[0].Scope, r.Message)
 		}
+	}
+}
+
+func TestBurst_CountsEveryRejectionOfTheSiteAndNoneOfTheGateway(t *testing.T) {
+	got := burstOf([]Response{
+		{Result: site.OK, Status: 200},
+		{Result: site.RateLimited, Status: 429},
+		{Result: site.Banned, Status: 403},
+		{Result: Failed, Status: 503},
+		{Result: Failed, Error: "connection_terminated"},
+		{Result: Failed, Error: "rate_limited"},
+	}, time.Second)
+	if want := (Burst{OK: 1, RateLimited: 4, PerSecond: 5}); *got != want {
+		t.Errorf("got %+v, want %+v", *got, want)
 	}
 }
