@@ -100,6 +100,8 @@ func TestBrowserGuide(t *testing.T) {
 	})
 	t.Run("RefusedFilesDoNotReachTheVendor", func(t *testing.T) {
 		w.run(t, step{command: "epx delete site demo"})
+		// A reader has no Site for other hosts, and gets no warning.
+		saveBytes[0].want = slices.Insert(saveBytes[0].want, 0, "Warning: the site others no longer governs …")
 		w.run(t, saveBytes...)
 		// Browser.newPage makes a context for the page, and closes it with the page.
 		w.run(t, step{command: `sed -i -e '/^const page = /d' -e 's/^for .*/& const page = await browser.newPage();/' -e 's/pages++;/& await page.close();/' with-playwright.mjs`})
