@@ -122,7 +122,7 @@ func requestsOfAllGateways(u *user, first, second *url.URL) {
 			u.t.Errorf("the team sees other requests:\n%s", own)
 		}
 	}
-	text := u.awaitOutput([]string{"requests"}, "principal team, session cart", "1. default/own-", ": banned 403, rule ", "the site forbids this URL")
+	text := u.awaitOutput([]string{"requests"}, "principal team, session cart", "1. default/own-", ": forbidden 403, rule ", "the site forbids this URL")
 	for line := range strings.SplitSeq(text, "\n") {
 		if len(line) > 80 {
 			u.t.Errorf("this line is too long: %s", line)
