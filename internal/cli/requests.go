@@ -35,7 +35,8 @@ each are its tries, with the exit, the result and the rule that decided it.
 
 Only inspected requests are ok, banned or rate_limited. Other traffic is
 relayed, and an HTTPS tunnel shows as one CONNECT when it closes. A request is
-failed if the site did not respond, or an inspected site had a server error. A
+failed if the site did not respond, or an inspected site had a server error. An
+error with which the site is known to limit the rate is rate_limited instead. A
 forbidden URL is shown as forbidden, but is banned for --result and in JSON.
 
 Notes on standard error say what the gateway has concluded about the sites, and
