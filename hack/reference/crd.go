@@ -111,7 +111,6 @@ func statusRows(b *strings.Builder, s apiextensionsv1.JSONSchemaProps) {
 		}
 		p := s.Properties[name]
 		meaning := withoutName(name, sentence(p.Description))
-
 		fmt.Fprintf(b, "| `status.%s` | %s | %s |\n", name, typeOf(p), cell(meaning))
 	}
 }
