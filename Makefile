@@ -121,8 +121,8 @@ GOTEST_RACE = CGO_ENABLED=1 $(GOTEST) -race -exec "env CGO_ENABLED=0" -gcflags=g
 COUNT := $(GO) run ./hack/testcount
 
 # The packages in which goroutines share state. make test runs them under the race detector.
-CONCURRENT := $(addprefix $(MODULE)/,pkg/% test/client $(addprefix internal/,budget console controller/gc controller/observe controller/providerhealth dataplane/% \
-  cli/importer fleet health keeper lease% operator% pace platform/% provider/instrument provider/registry providers/kvm/% server% telemetry/% usage))
+CONCURRENT := $(addprefix $(MODULE)/,pkg/% test/client $(addprefix internal/,budget controller/gc controller/observe controller/providerhealth dataplane/% \
+  cli/console cli/importer fleet health keeper lease% operator% pace platform/% provider/instrument provider/registry providers/kvm/% server% telemetry/% usage))
 TESTED = $(shell $(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' $(PKG))
 # These packages mostly wait. Started last, they would leave the cores idle at the end of a run.
 LONGEST := $(addprefix $(MODULE)/,test/operator test/crash internal/controller/proxy internal/providers/kubernetes internal/server)

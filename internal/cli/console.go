@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/console"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/console"
 )
 
 func (a *app) consoleCommand() *cobra.Command {

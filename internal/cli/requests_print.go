@@ -12,7 +12,7 @@ import (
 
 	"sigs.k8s.io/yaml"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/diagnosis"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/diagnosis"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 

@@ -7,7 +7,7 @@ import (
 	"io"
 	"slices"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/diagnosis"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/diagnosis"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/diagnosis"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/diagnosis"
 	"github.com/egress-proxies/egress-proxies-operator/internal/money"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )

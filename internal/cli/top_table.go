@@ -8,7 +8,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/diagnosis"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/diagnosis"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 

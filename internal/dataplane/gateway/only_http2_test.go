@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/diagnosis"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/diagnosis"
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/diagnosis"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/diagnosis"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 

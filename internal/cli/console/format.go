@@ -11,7 +11,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/duration"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/diagnosis"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/diagnosis"
 	"github.com/egress-proxies/egress-proxies-operator/internal/money"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
