@@ -5,33 +5,33 @@ import (
 	"time"
 )
 
-// Checker is implemented by providers that can say how their backend is.
+// Checker is implemented by providers that can check the health of their backend.
 type Checker interface {
-	// Check asks each target with the credentials, in the scope and with the kind of call that ListByTag and Create use,
-	// and returns one status for each, sorted by Target. It never fails as a whole, returns promptly once ctx ends (with
-	// CheckTimeout for what has not answered), and disturbs no other call of the provider.
+	// Check probes each part of the backend with the same credentials, scope and kind of request as ListByTag and Create. It returns
+	// one status for each part, sorted by Target, and never fails as a whole. Once ctx ends, it returns promptly, with CheckTimeout for
+	// the parts that have not responded. It does not interfere with other calls of the provider.
 	Check(ctx context.Context) []TargetStatus
 }
 
-// TargetStatus says how one part of a backend is that can fail by itself: an API server, a project, a host.
+// TargetStatus is the health of one part of a backend that can fail independently, such as an API server, a project or a host.
 type TargetStatus struct {
-	// Target is unique within the provider.
+	// Target names the part of the backend. It is unique within the provider.
 	Target string
 	Ready  bool
-	// Reason is one of those below, or one of the provider's own where the cure is another.
+	// Reason is one of the Check constants, or a provider-specific reason for a failure that needs a different fix.
 	Reason string
-	// Message is deterministic, at most 512 bytes and without secrets; empty where there is nothing to add.
+	// Message gives details, and may be empty. It is deterministic, has at most 512 bytes and contains no secrets.
 	Message string
-	// Latency is how long the target took to answer.
+	// Latency is how long the backend took to respond.
 	Latency time.Duration
-	// Details are facts for whoever looks for a fault, such as versions and what is left of a quota; at most 32 entries.
+	// Details are facts for troubleshooting, such as versions and remaining quota. There are at most 32 entries.
 	Details map[string]string
 }
 
-// WarningPrefix begins the Message of a ready target whose configuration works but is unsafe.
+// WarningPrefix begins the Message of a ready backend whose configuration works but is unsafe.
 const WarningPrefix = "warning: "
 
-// Warn adds text to the Message of a ready target. It does nothing if text is empty or the target is not ready, because the
+// Warn adds text to the Message of a ready backend. It does nothing if text is empty, or if the backend is not ready, because the
 // Message then explains the failure.
 func (s *TargetStatus) Warn(text string) {
 	switch {
@@ -43,7 +43,7 @@ func (s *TargetStatus) Warn(text string) {
 	}
 }
 
-// Reasons of a TargetStatus. CheckReachable alone goes with Ready.
+// Values of TargetStatus.Reason. Only CheckReachable is used when Ready is true.
 const (
 	CheckReachable    = "Reachable"
 	CheckTimeout      = "Timeout"

@@ -7,13 +7,13 @@ import (
 	"slices"
 )
 
-// Networks of clients that are wider than these are no restriction: 2000::/3 is all of the internet, and so are two halves of
-// 0.0.0.0/0.
+// widestV4 and widestV6 are the shortest prefix lengths allowed for client networks. Wider networks are no real restriction: 2000::/3
+// is the whole IPv6 internet, and two /1 networks cover all of IPv4.
 const widestV4, widestV6 = 8, 16
 
-// CheckClients is the open-proxy rule of all providers. It returns an error for a client network that is too wide to restrict
-// anybody, or that is not in canonical form. A provider rejects such a network when it loads its configuration. Where an earlier
-// release accepted it, the provider reports ClientsWarning instead.
+// CheckClients validates a network of allowed clients, so that no provider creates an open proxy. It returns an error if the network is
+// too wide to be a restriction, or is not in canonical form. A provider rejects such a network when it loads its configuration. If an
+// earlier release accepted the network, the provider reports ClientsWarning instead.
 func CheckClients(network netip.Prefix) error {
 	widest := widestV6
 	if network.Addr().Is4() {
@@ -32,8 +32,8 @@ func CheckClients(network netip.Prefix) error {
 	return nil
 }
 
-// ClientsWarning applies CheckClients to what networks cover together, and returns a text for TargetStatus.Warn that names the
-// configuration key. It is empty if the networks pass. They must be valid and have no host bits set.
+// ClientsWarning merges the networks and applies CheckClients to the result. It returns a text for TargetStatus.Warn that names the
+// configuration key, or "" if the networks pass. The networks must be valid and have no host bits set.
 func ClientsWarning(key string, networks []netip.Prefix) string {
 	for _, network := range MergeNetworks(networks) {
 		if err := CheckClients(network); err != nil {
@@ -68,8 +68,8 @@ func within(network netip.Prefix, ranges []netip.Prefix) bool {
 	return slices.ContainsFunc(ranges, func(r netip.Prefix) bool { return r.Bits() <= network.Bits() && r.Contains(network.Addr()) })
 }
 
-// CheckPublicClients judges the client networks of proxies that are reached at a public address. It returns an error if one
-// network is a documentation range, or if all are private, and nil for an empty list. A provider only warns of the error, because
+// CheckPublicClients validates the allowed client networks of proxies that are reached at a public address. It returns an error if any
+// network is a documentation range, or if all are private. An empty list passes. Providers report the error only as a warning, because
 // earlier releases accepted such networks.
 func CheckPublicClients(networks []netip.Prefix) error {
 	allPrivate := len(networks) > 0

@@ -8,55 +8,56 @@ import (
 
 // The classes of errors. Every error of a provider carries exactly one; see Class.
 var (
-	// ErrNotFound is proof that the instance is absent.
+	// ErrNotFound confirms that the instance is absent.
 	ErrNotFound = errors.New("not found")
-	// ErrQuotaExceeded: a limit that somebody has to raise or free; waited out slowly.
+	// ErrQuotaExceeded means that a quota has to be raised or freed up first. The call is retried at long intervals.
 	ErrQuotaExceeded = errors.New("quota exceeded")
-	// ErrTransient: it may work when tried again; retried with backoff, or after the delay the error carries.
+	// ErrTransient means that the call may succeed later. It is retried with backoff, or after the error's RetryAfter.
 	ErrTransient = errors.New("transient")
-	// ErrPermanent: it will not work until the Proxy or the provider's configuration changes.
+	// ErrPermanent means that the call cannot succeed until the Proxy or the provider's configuration changes.
 	ErrPermanent = errors.New("permanent")
-	// ErrConflict: what holds the ID belongs to somebody else.
+	// ErrConflict means that a resource of another owner has the instance's ID.
 	ErrConflict = errors.New("conflict")
-	// ErrDenied: the backend does not accept the operator at all; a state of the provider's target, not of the Proxy.
+	// ErrDenied means that the backend denies the operator all access. It is a problem of the backend, not of a single Proxy.
 	ErrDenied = errors.New("denied")
 )
 
-// Reasons that an error may carry to become the reason of the Provisioned condition.
+// Reasons that an error may carry. The error's reason becomes the reason of the Proxy's Provisioned condition.
 const (
 	ReasonScopeMismatch    = "ScopeMismatch"
 	ReasonOpenProxyRefused = "OpenProxyRefused"
-	// ReasonAttemptMismatch: another attempt of the same Proxy holds the ID.
+	// ReasonAttemptMismatch means that the existing instance is from another creation attempt of the same Proxy.
 	ReasonAttemptMismatch = "AttemptMismatch"
-	// ReasonAbsenceUnproven, with ErrConflict from Get: the ID is foreign, but a creation sent under the record could still
-	// take effect, so our own's absence is not proven yet.
+	// ReasonAbsenceUnproven comes with ErrConflict from Get. A resource of another owner has the ID, but a Create that was sent for the
+	// Proxy could still take effect, so the Proxy's own instance is not confirmed to be absent yet.
 	ReasonAbsenceUnproven = "AbsenceUnproven"
-	// ReasonWindowClosed: the record is too old for a Create to be sent under it.
+	// ReasonWindowClosed means that Create was not sent, because Ref.RequestedAt is too long ago (see Window).
 	ReasonWindowClosed = "WindowClosed"
-	// ReasonUnreachable, with ErrTransient: the part of the backend that the call is for does not answer.
+	// ReasonUnreachable comes with ErrTransient. The part of the backend that the call is for does not respond.
 	ReasonUnreachable = "Unreachable"
-	// ReasonBusy, with ErrTransient: the call was not made because too many are in flight or, with a RetryAfter, to
-	// save the request budget. It says nothing of the backend, is no failure, and is worth another try soon.
+	// ReasonBusy comes with ErrTransient. The call was not made because too many calls are in flight or, if RetryAfter is set, to stay
+	// within the rate limit. This is not a failure of the backend, and the call should be retried soon.
 	ReasonBusy = "Busy"
-	// ReasonCreatedWithoutCredentials, with ErrPermanent from UpdateCredentials: only another instance can ask for any.
+	// ReasonCreatedWithoutCredentials comes with ErrPermanent from UpdateCredentials. The instance was created without authentication,
+	// and has to be replaced to get it.
 	ReasonCreatedWithoutCredentials = "CreatedWithoutCredentials"
 )
 
 // Error is an error of one provider call. Its text never holds cloud-init or credentials.
 type Error struct {
-	// Class is one of the classes above.
+	// Class is one of the error classes of this package, such as ErrTransient.
 	Class error
 	// Op is plan, create, get, delete, list or updatecredentials.
 	Op string
-	// Provider is the configured name of the provider entry, not its type.
+	// Provider is the provider's name in the configuration, not its type.
 	Provider string
 	// ID of the instance, empty for plan and list.
 	ID string
-	// Reason, where set, becomes the reason of the condition.
+	// Reason, if set, becomes the reason of the Proxy's Provisioned condition.
 	Reason string
-	// RetryAfter, where positive, is how long the backend asked to be left alone.
+	// RetryAfter, if positive, is how long the caller should wait before it retries.
 	RetryAfter time.Duration
-	// Err is what happened, with the backend's own error in its chain.
+	// Err is the cause. Its chain contains the backend's own error.
 	Err error
 }
 
@@ -85,8 +86,7 @@ func (e *Error) WithReason(reason string) *Error { e.Reason = reason; return e }
 // WithRetryAfter sets the delay and returns e.
 func (e *Error) WithRetryAfter(d time.Duration) *Error { e.RetryAfter = d; return e }
 
-// Class returns the class of err: that of the outermost *Error in its chain, ErrTransient for any other error, nil for
-// nil.
+// Class returns the class of the outermost *Error in the chain of err. It returns ErrTransient for any other error, and nil for nil.
 func Class(err error) error {
 	if err == nil {
 		return nil
@@ -136,8 +136,8 @@ func RetryAfter(err error) time.Duration {
 	return 0
 }
 
-// Cause returns what happened without the provider's and the operation's name, for a condition that stands beside
-// both.
+// Cause returns the message of err without the names of the provider and the operation. It is for status conditions, where both are
+// already evident.
 func Cause(err error) string {
 	var e *Error
 	if errors.As(err, &e) {

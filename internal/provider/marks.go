@@ -6,8 +6,8 @@ import (
 	"strconv"
 )
 
-// Names under which backends with labels or tags store the marks. The values of all but namespace and name fit into
-// the strictest of them ([a-z0-9_-]{0,63}).
+// Keys of the ownership labels, for backends that have labels or tags. All values except the namespace and the name fit the strictest
+// label format of any backend, [a-z0-9_-]{0,63}.
 const (
 	LabelManaged      = "proxy-operator-managed"
 	LabelUID          = "proxy-operator-uid"
@@ -17,34 +17,35 @@ const (
 	LabelCluster      = "proxy-operator-cluster"
 	LabelSpec         = "proxy-operator-spec"
 	LabelAttempt      = "proxy-operator-attempt"
-	// LabelManagedValue is the only value with which LabelManaged counts.
+	// LabelManagedValue is the value that LabelManaged must have. With any other value, the instance is not the operator's.
 	LabelManagedValue = "true"
 )
 
-// Marks say whose an instance is. They are set by the creating call.
+// Marks are the ownership labels of an instance: they identify its Proxy, installation and creation attempt. The request that creates
+// the instance also sets them.
 type Marks struct {
 	UID          string `json:"uid"`
 	Namespace    string `json:"namespace"`
 	Name         string `json:"name"`
 	Installation string `json:"installation"`
 	Cluster      string `json:"cluster"`
-	// Spec is the spec mark the instance was made from.
+	// Spec is the hash of the spec that the instance was created from (see SpecMark).
 	Spec    string `json:"spec"`
 	Attempt int64  `json:"attempt"`
 }
 
-// Owner is the installation that a provider works for.
+// Owner identifies the installation of the operator that a provider belongs to.
 type Owner struct {
-	// Installation tells operators on one backend apart: [a-z0-9-]{1,63}.
+	// Installation distinguishes operators that share a backend. It matches [a-z0-9-]{1,63}.
 	Installation string
-	// Cluster is derived from the cluster's own identity, so that the same installation ID set in two clusters by
-	// mistake still leaves each alone with its own.
+	// Cluster is derived from the identity of the Kubernetes cluster. If two clusters are given the same installation ID by mistake,
+	// each still manages only its own instances.
 	Cluster string
 }
 
 var ownerPart = regexp.MustCompile(`^[a-z0-9-]{1,63}$`)
 
-// Validate reports the first member that could not be stored as a mark.
+// Validate returns an error for the first field that is not valid as the value of an ownership label.
 func (o Owner) Validate() error {
 	if !ownerPart.MatchString(o.Installation) {
 		return fmt.Errorf("installation ID %q: want 1 to 63 characters of a-z, 0-9 and '-'", o.Installation)
@@ -55,7 +56,7 @@ func (o Owner) Validate() error {
 	return nil
 }
 
-// MarksFor returns the marks that Create puts on the instance of req and ref.
+// MarksFor returns the ownership labels that Create puts on the instance of req and ref.
 func (o Owner) MarksFor(req CreateRequest, ref Ref) Marks {
 	return Marks{
 		UID: req.UID, Namespace: req.Namespace, Name: req.ProxyName,
@@ -63,12 +64,13 @@ func (o Owner) MarksFor(req CreateRequest, ref Ref) Marks {
 	}
 }
 
-// Owns reports whether m is complete and of this installation. What it denies is foreign.
+// Owns reports whether the ownership labels m are complete and belong to this installation.
 func (o Owner) Owns(m Marks) bool {
 	return m.UID != "" && m.Attempt > 0 && m.Installation == o.Installation && m.Cluster == o.Cluster
 }
 
-// Foreign returns an ErrConflict-worthy explanation when m is not this installation's instance of uid, else nil.
+// Foreign returns nil if the ownership labels m belong to this installation and to the Proxy with that uid. Otherwise it returns an
+// error that explains the mismatch, which callers wrap as ErrConflict.
 func (o Owner) Foreign(m Marks, uid string) error {
 	switch {
 	case m == Marks{}:
@@ -85,7 +87,7 @@ func (o Owner) Foreign(m Marks, uid string) error {
 	return nil
 }
 
-// ToMap returns m in the form of labels, the managed mark included.
+// ToMap returns m as a map of labels, including LabelManaged.
 func (m Marks) ToMap() map[string]string {
 	return map[string]string{
 		LabelManaged: LabelManagedValue, LabelUID: m.UID, LabelNamespace: m.Namespace, LabelName: m.Name,
@@ -94,8 +96,8 @@ func (m Marks) ToMap() map[string]string {
 	}
 }
 
-// MarksFromMap reads what ToMap wrote. ok is false when the managed mark is missing or any mark does not parse: such an
-// instance is foreign.
+// MarksFromMap parses the labels that ToMap wrote. ok is false if LabelManaged is missing, or if a required label is missing or
+// invalid. Such an instance is not the operator's.
 func MarksFromMap(labels map[string]string) (m Marks, ok bool) {
 	if labels[LabelManaged] != LabelManagedValue {
 		return Marks{}, false

@@ -16,8 +16,8 @@ func NameFromUID(uid string) string {
 	return "proxy-" + strings.ToLower(base32.StdEncoding.EncodeToString(sum[:10]))
 }
 
-// NamedFor reports whether id is one under which this operator creates the instance of uid: its last element is
-// NameFromUID(uid). What carries that UID under another name is a copy that somebody made of an instance with its marks.
+// NamedFor reports whether the last element of id is NameFromUID(uid), as it is for every instance that the operator creates. An
+// instance that has this UID in its labels but another name was cloned, with its labels, outside the operator.
 func NamedFor(id, uid string) bool {
 	return id[strings.LastIndexByte(id, '/')+1:] == NameFromUID(uid)
 }

@@ -3,26 +3,27 @@ package provider
 // Options are what a provider is constructed from. The logger is not part of them: providers take it from the context
 // of each call.
 type Options struct {
-	// Name of the entry: a DNS-1123 label of at most 63 characters. It is the name that errors carry.
+	// Name is the provider's name in the configuration, a DNS-1123 label of at most 63 characters. It appears in errors.
 	Name string
-	// Block is the type's own part of the entry. It is never nil; an absent one decodes like {}.
+	// Block is the type-specific part of the provider's configuration. It is never nil, and an absent block decodes like {}.
 	Block Block
-	// Owner is the installation whose marks the provider sets and accepts. It has been validated.
+	// Owner is the installation whose ownership labels the provider sets and accepts. It has been validated.
 	Owner Owner
-	// Window brings the clock, the call timeout and the clock-skew allowance. A provider sets Visibility itself: it
-	// alone knows its backend. It may lower CallTimeout.
+	// Window supplies the clock, the call timeout and the allowed clock skew. The provider sets Visibility itself, because that depends
+	// on its backend. It may lower CallTimeout.
 	Window Window
 }
 
-// Block is one provider type's part of a configuration entry.
+// Block is the type-specific part of one provider's configuration, such as the YAML under the key "gcp".
 type Block interface {
-	// Decode fills into, a pointer to a struct whose fields carry json tags. It is strict: unknown keys, keys in
-	// another case, values of another type and numbers out of the field's range fail, all of them at once, each with
-	// entry, key and line. null counts as absent. time.Duration is written as in "30s"; types with UnmarshalJSON or
-	// UnmarshalText get their own way. What into held before stays where the block is silent, so defaults go in first.
+	// Decode fills into, which must point to a struct whose fields have json tags. Decoding is strict: unknown keys, wrongly cased
+	// keys, values of the wrong type and numbers out of range are errors. All errors are reported together, each with the provider, key
+	// and line. null counts as absent. A time.Duration is written like "30s", and types with UnmarshalJSON or UnmarshalText decode
+	// themselves. Fields that the block does not set keep their values, so set defaults before calling Decode.
 	Decode(into any) error
 
-	// Errorf reports a problem that only the provider can see with the value under key, with entry, key and line. key
-	// is a path as in "pools[0].listen"; an absent key yields the line of the nearest enclosing value, "" the block's.
+	// Errorf returns an error about the value under key, for the provider's own validation. The error names the provider, key and line.
+	// key is a path such as "pools[0].listen". For an absent key, the line is that of the nearest enclosing value. For "", it is the
+	// line of the block.
 	Errorf(key, format string, args ...any) error
 }

@@ -10,8 +10,8 @@ import (
 
 // Preflighter is implemented by providers that can tell beforehand whether an instance could be created.
 type Preflighter interface {
-	// Preflight asks the backend with requests that cost nothing and change nothing, and returns promptly once ctx ends. It leaves out
-	// the checks that need a placement if req has none, and those that depend on one that failed. Messages hold no secrets.
+	// Preflight checks the backend with free, read-only requests, and returns promptly once ctx ends. It skips the checks that need a
+	// placement if req has none, and the checks that depend on a failed check. Messages contain no secrets.
 	Preflight(ctx context.Context, req PreflightRequest) Findings
 }
 
@@ -87,7 +87,8 @@ func (f *Findings) Skip(s Subject, format string, args ...any) {
 // Error adds a check that failed with the error of a request.
 func (f *Findings) Error(s Subject, err error) { f.Fail(s, "%s", Cause(err)) }
 
-// Optional is Error for a request whose permission the provider does not otherwise need, so that a denial is no failure.
+// Optional records the error of a request that needs a permission which the provider does not otherwise use. If access was denied, the
+// check counts as skipped. Any other error counts as a failure.
 func (f *Findings) Optional(s Subject, permission string, err error) {
 	if Class(err) == ErrDenied {
 		f.Skip(s, "this needs the optional permission %s: %s", permission, Cause(err))
@@ -96,8 +97,9 @@ func (f *Findings) Optional(s Subject, permission string, err error) {
 	}
 }
 
-// AdmitsNobody adds a failure and returns true if the networks of a managed firewall are only private or reserved for
-// documentation, with at least one of the latter. Private networks alone may be intended, and Check warns of them.
+// AdmitsNobody adds a failure and returns true if every source network of a managed firewall is private or reserved for documentation,
+// and at least one is reserved for documentation. A list of only private networks may be intended, so it causes only a warning in
+// Checker.Check.
 func (f *Findings) AdmitsNobody(sources []netip.Prefix) bool {
 	err := CheckPublicClients(sources)
 	public := func(n netip.Prefix) bool { return CheckPublicClients([]netip.Prefix{n}) == nil }

@@ -12,45 +12,49 @@ import (
 // Calls block at most until ctx ends or the provider's own call timeout passes, whichever is first. Every error is
 // an *Error (see Wrap); Class tells what to do about it.
 type Provider interface {
-	// Plan validates req and decides the ID under which it would be created. The last element of an ID is
-	// CreateRequest.Name; whatever is listed under another one counts as somebody else's (see NamedFor). Plan makes and
-	// changes nothing that belongs to an instance; inputs that instances share (a base image) it may have prepared in the
-	// background, and fails with ErrTransient until they are there. It fails with ErrPermanent and a message naming the field
-	// and value that can never be satisfied, or with ErrQuotaExceeded where the scope is known to be full.
+	// Plan validates req and returns the ID that the instance would be created with. The last element of an ID is CreateRequest.Name. A
+	// listed instance with any other name is not treated as this operator's (see NamedFor).
+	//
+	// Plan does not create or change any resource of an instance. It may start to prepare shared inputs, such as a base image, in the
+	// background, and returns ErrTransient until they are ready. If a value can never be satisfied, Plan returns ErrPermanent with a
+	// message that names the field and the value. If the scope is known to be full, it returns ErrQuotaExceeded.
 	Plan(ctx context.Context, req CreateRequest) (id string, err error)
 
-	// Create asks the backend for the instance that ref records. It refuses with ErrPermanent when Plan(req) is not
-	// ref.ID, with ErrTransient once ref.RequestedAt is older than the call timeout or another attempt of the same
-	// owner holds the ID, and with ErrConflict when what holds the ID is foreign. It never returns ErrNotFound.
+	// Create asks the backend to create the instance that ref describes. It returns ErrPermanent if Plan(req) is not ref.ID. It returns
+	// ErrTransient if ref.RequestedAt is older than the call timeout, or if another attempt of the same Proxy has the ID. It returns
+	// ErrConflict if a resource of another owner has the ID. It never returns ErrNotFound.
 	Create(ctx context.Context, req CreateRequest, ref Ref) error
 
-	// Get returns what stands under ref.ID. The instance found may be of another attempt: compare Marks.Attempt where
-	// Identity is set. While nothing is visible it says StateProvisioning, with zero Marks where the backend knows of
-	// no creation either. ErrNotFound is proof of absence. ErrConflict says that what stands there is foreign; it is
-	// proof of our own's absence too, unless its reason is ReasonAbsenceUnproven: then a creation sent under the record
-	// may still take effect.
+	// Get returns the instance with ref.ID. The instance may be from another attempt, so callers compare Marks.Attempt if Identity is
+	// set. While no instance is visible yet, Get reports StateProvisioning, with zero Marks if the backend does not know of a creation
+	// either.
+	//
+	// ErrNotFound confirms that the instance is absent. ErrConflict means that a resource of another owner has the ID. That also
+	// confirms that the Proxy's own instance is absent, unless the reason is ReasonAbsenceUnproven, which means that a Create sent for
+	// ref may still take effect.
 	Get(ctx context.Context, ref Ref) (*Instance, error)
 
-	// Delete asks the backend to remove the attempt that ref names, and only that. It succeeds when that attempt is
-	// absent or already being removed; Get shows the instance until it is gone. What is foreign is not touched:
-	// ErrConflict.
+	// Delete asks the backend to remove the instance of the attempt that ref names, and no other instance. It succeeds if that instance
+	// is absent or already being removed. Get keeps returning the instance until it is gone. If a resource of another owner has the ID,
+	// Delete leaves it alone and returns ErrConflict.
 	Delete(ctx context.Context, ref Ref) error
 
-	// ListByTag returns every instance of this installation, those being removed included. Scopes that could not
-	// be read are named in Listing.Unread; an error means that nothing can be said at all.
+	// ListByTag returns every instance of this installation, including instances that are being removed. Scopes that could not be read
+	// are named in Listing.Unread. An error means that there is no usable result at all.
 	ListByTag(ctx context.Context) (Listing, error)
 }
 
-// CredentialUpdater is implemented by providers that change the proxy credentials of a running instance. For those a
-// rotation does not change the spec mark, hence replaces nothing.
+// CredentialUpdater is implemented by providers that can change the proxy credentials of a running instance. With such a provider,
+// rotating the credentials does not change the spec hash (see SpecMark), so the instance is not replaced.
 type CredentialUpdater interface {
-	// UpdateCredentials makes creds the only ones the named attempt accepts. It is idempotent and returns once the
-	// backend has them; the instance follows within 30 s. After an error it may have the old ones or creds. An instance that was
-	// created without any and cannot take them gives ErrPermanent with ReasonCreatedWithoutCredentials.
+	// UpdateCredentials makes creds the only credentials that the instance of ref accepts. It is idempotent. It returns once the
+	// backend has stored the credentials, and the instance applies them within 30 s. After an error, the instance may have either the
+	// old or the new credentials. If the instance was created without credentials and cannot add them, the error is ErrPermanent with
+	// ReasonCreatedWithoutCredentials.
 	UpdateCredentials(ctx context.Context, ref Ref, creds Credentials) error
 }
 
-// Targeter is implemented by providers whose scope can fail in parts.
+// Targeter is implemented by providers whose backend has parts, such as hosts or projects, that can fail independently.
 type Targeter interface {
 	// Target names the part of the backend (host, project) that a call for ref goes to. It does not block.
 	Target(ref Ref) string
@@ -63,40 +67,41 @@ type SingleSender interface {
 	SendsOnce() bool
 }
 
-// Scoper is implemented by providers whose configuration may be changed while instances of theirs are in use. Both methods go
-// by the ID and the configuration alone: they ask nobody, do not block, and answer after Close too.
+// Scoper is implemented by providers whose configuration may be reloaded while their instances are in use. Both methods use only the ID
+// and the configuration: they send no request, do not block, and still work after Close.
 type Scoper interface {
-	// InScope returns nil when the ID lies in the entry's scope, and else why not: what Get answers with ErrPermanent and
-	// ReasonScopeMismatch.
+	// InScope returns nil if the ID is within the provider's configured scope. Otherwise it returns the error that Get would return,
+	// which is ErrPermanent with ReasonScopeMismatch.
 	InScope(id string) error
 
-	// Sites names where the entry looks for the instance of that ID, as far as the ID does not say so itself (a folder, the
-	// address of a server), each name being enough to know it by. Two configurations that share none look in different
-	// places, and what one of them has made the other takes for absent. None at all means that the ID says everything.
+	// Sites returns the location in which the provider looks for the instance, if the ID does not contain it: for example a directory
+	// or the address of a server. Each returned name is enough to identify the location. If two configurations have no name in common,
+	// each would report the other's instances as absent. An empty result means that the ID alone locates the instance.
 	Sites(id string) []string
 }
 
 // Ref is what a Proxy's status records about its instance.
 type Ref struct {
-	// ID is the provider's name of the only place where the instance can be.
+	// ID identifies the instance at the provider. The instance cannot exist under any other ID.
 	ID string
 	// UID of the owning Proxy.
 	UID string
-	// Attempt counts from 1.
+	// Attempt numbers the tries to create an instance for the Proxy, starting at 1.
 	Attempt int64
-	// RequestedAt is when the creation was last put on record.
+	// RequestedAt is when the intent to create the instance was last written to the Proxy's status.
 	RequestedAt time.Time
-	// Identity, where set, narrows a Delete to the instance that a List or Get showed under that identity.
+	// Identity, if set, restricts a Delete to the instance for which ListByTag or Get returned this Instance.Identity.
 	Identity string
 }
 
-// PlanTargeter is implemented by providers whose Plan asks the backend. The others' Plan is not limited.
+// PlanTargeter is implemented by providers whose Plan sends requests to the backend. Concurrency limits apply to Plan only for these
+// providers.
 type PlanTargeter interface {
 	// PlanTarget names the part of the backend that Plan of req goes to, "" for none. It does not block.
 	PlanTarget(req CreateRequest) string
 }
 
-// Placement says where and on what an instance runs; see the provider's page for what each member means.
+// Placement describes the location, machine type and image of an instance. Each provider's guide explains what the fields mean there.
 type Placement struct {
 	Region      string
 	Zone        string
@@ -104,11 +109,11 @@ type Placement struct {
 	Image       string
 }
 
-// Credentials are what the proxy asks of its clients. They must never be logged or put into an error.
+// Credentials are the user name and password that the proxy requires from its clients. They must never be logged or put into an error.
 type Credentials struct {
 	Username string
 	Password string
-	// Revision changes exactly when the two above do; it reveals nothing about them.
+	// Revision changes exactly when Username or Password changes. It reveals nothing about their values.
 	Revision string
 }
 
@@ -126,7 +131,7 @@ func (c Credentials) Check() error {
 	return nil
 }
 
-// String hides the credentials from careless formatting.
+// String returns a placeholder, so that formatting cannot leak the credentials.
 func (c Credentials) String() string { return "Credentials{hidden}" }
 
 // GoString hides the credentials from %#v.
@@ -138,7 +143,7 @@ type KeyPair struct {
 	Key         string
 }
 
-// String hides the key from careless formatting.
+// String returns a placeholder, so that formatting cannot leak the key.
 func (k KeyPair) String() string { return "KeyPair{hidden}" }
 
 // GoString hides the key from %#v.
@@ -157,16 +162,16 @@ type CreateRequest struct {
 	CloudInit string
 	// Port is where the proxy listens, 1 to 65535.
 	Port int32
-	// Credentials, where not nil, are required of every client.
+	// Credentials, if not nil, are required from every client of the proxy.
 	Credentials *Credentials
 	// TLS, where not nil, makes the proxy speak only TLS. CloudInit already contains it. A provider that takes no cloud-init
 	// must give it to the proxy or reject the request.
 	TLS *KeyPair
-	// Spec is the desired spec mark (see SpecMark), stored at the instance as it is.
+	// Spec is the hash of the desired spec (see SpecMark). The provider stores it unchanged with the instance.
 	Spec string
 }
 
-// String hides cloud-init and credentials from careless formatting.
+// String returns only the Proxy's namespace and name, so that formatting cannot leak the cloud-init or the credentials.
 func (r CreateRequest) String() string {
 	return "CreateRequest{" + r.Namespace + "/" + r.ProxyName + "}"
 }
@@ -174,50 +179,51 @@ func (r CreateRequest) String() string {
 // GoString hides cloud-init and credentials from %#v.
 func (r CreateRequest) GoString() string { return r.String() }
 
-// State is where an instance is in its life.
+// State is the lifecycle state of an instance.
 type State string
 
-// The states. Only Running carries an address. Stopped and Terminated instances still exist and lead to deletion;
-// Unknown ones are held and reported.
+// The states of an instance. Only a Running instance has an address. Stopped and Terminated instances still exist, and the operator
+// deletes them. The operator keeps an instance whose state is Unknown, and reports it.
 const (
 	StateProvisioning State = "Provisioning"
 	StateRunning      State = "Running"
 	StateStopped      State = "Stopped"
 	StateTerminated   State = "Terminated"
-	// StateDeleting: a removal is in flight; it is not submitted again.
+	// StateDeleting means that a deletion is in progress, so the operator does not request it again.
 	StateDeleting State = "Deleting"
-	// StateFailed: the creation failed after it was accepted. Instance.Err says why, Instance.Left whether anything
-	// remains to be deleted.
+	// StateFailed means that the creation failed after the backend had accepted it. Instance.Err gives the cause, and Instance.Left
+	// says whether resources remain to be deleted.
 	StateFailed  State = "Failed"
 	StateUnknown State = "Unknown"
 )
 
-// Instance is what a backend says about one instance.
+// Instance describes one instance as the backend reports it.
 type Instance struct {
 	ID    string
 	State State
 	// IP and Port are where clients reach the proxy; both set when State is Running.
 	IP   string
 	Port int32
-	// ExitAddress is the source address that targets see, empty where the backend cannot tell.
+	// ExitAddress is the source IP address that crawled sites see. It is empty if the backend does not know the address.
 	ExitAddress string
 	Marks       Marks
-	// Identity is given by the backend and never used twice (a UID, a numeric ID, pid and start time).
+	// Identity is assigned by the backend and never reused. Examples are a UID, a numeric ID, or a PID with its start time.
 	Identity string
-	// CreatedAt is read from the backend; zero where it could not be parsed, which counts as young.
+	// CreatedAt is the creation time that the backend reports. It is zero if the time could not be parsed, and the instance is then
+	// treated as recently created.
 	CreatedAt time.Time
-	// Message says more about the state; deterministic, without secrets and request IDs.
+	// Message gives details about the state. It is deterministic, and contains no secrets or request IDs.
 	Message string
-	// Err is the classified reason of StateFailed.
+	// Err is the cause of StateFailed, with an error class (see Class).
 	Err error
-	// Left says for StateFailed that something remains which Delete has to remove.
+	// Left is set with StateFailed if the failed creation left resources behind that Delete has to remove.
 	Left bool
 }
 
-// Listing is the answer to ListByTag.
+// Listing is the result of ListByTag.
 type Listing struct {
 	Instances []Instance
-	// Unread names the scopes that could not be read, each as one or more neighbouring path elements of the IDs in it
-	// ("zones/b", "hosts/h1"). Nothing may be concluded about instances in them.
+	// Unread names the scopes that could not be read. Each scope is written as one or more consecutive path elements of its instances'
+	// IDs, such as "zones/b" or "hosts/h1". Callers must not draw conclusions about instances in these scopes.
 	Unread []string
 }

@@ -9,39 +9,39 @@ import (
 	"strings"
 )
 
-// SpecVersion is the version in which new spec marks are written.
+// SpecVersion is the format version of newly computed spec hashes (see SpecMark).
 const SpecVersion = "v2"
 
-// SpecInput is what an instance's behaviour depends on, as far as the Proxy decides it. Provider configuration is not
-// part of it: editing a catalogue replaces nothing.
+// SpecInput holds the settings of a Proxy that determine how its instance behaves. The provider's configuration is deliberately left
+// out, so that editing it, for example its catalogue of images, does not replace instances.
 type SpecInput struct {
 	UID       string
 	Placement Placement
 	Port      int32
 	// Template is the cloud-init before its variables are filled in.
 	Template string
-	// Values are the variables that it uses, by name. Only marks of version v1 depend on them.
+	// Values are the variables that Template uses, by name. Only spec hashes of version v1 depend on them.
 	Values map[string]string
-	// CredentialRevision is empty without credentials, and the same for all credentials where the provider implements
-	// CredentialUpdater and the template uses none.
+	// CredentialRevision is empty if the Proxy has no credentials. It is a constant if the provider implements CredentialUpdater and
+	// the template does not use the credentials, so that a rotation does not change the hash.
 	CredentialRevision string
 	// Certificate is empty without spec.tls.
 	Certificate string
 }
 
-// SpecMark returns the mark of in: the version and 16 hex digits of a hash keyed with the UID, so that equal marks of
-// two Proxies say nothing about their contents. The key is no secret, so credentials go in by their revision alone:
-// else whoever sees a mark could try passwords against it.
+// SpecMark returns the spec hash of in: the version and 16 hex digits of an HMAC. The key is the UID, so that comparing the hashes of
+// two Proxies reveals nothing about their specs. Because the UID is not secret, only the revision of the credentials is hashed.
+// Otherwise anyone who can read the hash could test guessed passwords against it.
 func SpecMark(in SpecInput) string { return specMark(SpecVersion, in, nil) }
 
 var specMarkForm = regexp.MustCompile(`^v[0-9]+-.+$`)
 
-// ValidSpecMark reports whether mark has the form of a spec mark of any version, those of newer operators included.
+// ValidSpecMark reports whether mark has the format of a spec hash of any version, including versions of newer operators.
 func ValidSpecMark(mark string) bool { return specMarkForm.MatchString(mark) }
 
-// SameSpec reports whether mark was made from in. It computes under the mark's own version, so that an upgrade of the
-// operator alone never makes an instance differ. A mark of an unknown version counts as the same: a newer operator
-// wrote it, and the older one has no ground to replace anything.
+// SameSpec reports whether the spec hash mark was computed from in. It recomputes the hash in the version that mark has, so that
+// upgrading the operator does not by itself make an instance outdated. A hash of an unknown version counts as a match: a newer operator
+// wrote it, and this operator has no reason to replace the instance.
 func SameSpec(mark string, in SpecInput) bool {
 	version, _, ok := strings.Cut(mark, "-")
 	if !ok {
@@ -58,7 +58,7 @@ func SameSpec(mark string, in SpecInput) bool {
 
 func specMark(version string, in SpecInput, values map[string]string) string {
 	h := hmac.New(sha256.New, []byte(in.UID))
-	// Lengths go in front, so that no two inputs run together into the same bytes.
+	// Each value is prefixed with its length, so that different inputs cannot concatenate to the same bytes.
 	put := func(s string) { fmt.Fprintf(h, "%d:%s", len(s), s) }
 	put(in.Placement.Region)
 	put(in.Placement.Zone)
@@ -71,7 +71,7 @@ func specMark(version string, in SpecInput, values map[string]string) string {
 		put(values[name])
 	}
 	put(in.CredentialRevision)
-	if in.Certificate != "" { // Instances without TLS keep the marks that they have.
+	if in.Certificate != "" { // Skipped when empty, so that the hashes of existing instances without TLS do not change.
 		put(in.Certificate)
 	}
 	return version + "-" + hex.EncodeToString(h.Sum(nil)[:8])

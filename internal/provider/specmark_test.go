@@ -18,7 +18,8 @@ func wholeInput() provider.SpecInput {
 	}
 }
 
-// marksInUse are those of wholeInput in each version, the present one last. Instances carry them: never change one, add a version.
+// marksInUse returns the spec hashes of wholeInput in each version, with the current version last. Existing instances are labelled with
+// such hashes, so never change a value here. Add a version instead.
 func marksInUse() []string { return []string{"v1-f357d3d1727ae55b", "v2-199d37a6c6771d21"} }
 
 func TestAnUpgradeChangesNoMark(t *testing.T) {

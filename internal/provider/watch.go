@@ -2,19 +2,19 @@ package provider
 
 import "context"
 
-// Watcher is implemented by providers whose backend tells by itself what becomes of instances. What it tells is a hint:
-// it withdraws an address at once and wakes whoever is concerned, and proves nothing.
+// Watcher is implemented by providers whose backend pushes notifications about instances. A notification is only a hint: the operator
+// stops using a lost address at once and triggers a reconcile, but does not take the notification as confirmation.
 type Watcher interface {
-	// Watch calls tell for every instance of this installation that it finds, and then for each change, until ctx ends.
-	// It reconnects by itself, and then tells of everything that is there and of what has gone meanwhile. Changes of one
-	// instance are told in their order; tell is called by several goroutines and must not block.
+	// Watch calls tell for every existing instance of this installation, and then for each change, until ctx ends. It reconnects
+	// automatically, and then reports all existing instances and the instances that were removed in the meantime. Changes of one
+	// instance are reported in order. tell is called from several goroutines and must not block.
 	Watch(ctx context.Context, tell func(Change))
 }
 
-// Change is what became of one instance.
+// Change is a notification that one instance has changed or was removed.
 type Change struct {
-	// Instance as Get would show it, or as it was last seen where it is gone.
+	// Instance is what Get would return. If Gone is set, it is the last known state.
 	Instance Instance
-	// Gone: the instance proper has been removed. Parts of it may be left.
+	// Gone means that the instance's main resource has been removed. Its other resources may still exist.
 	Gone bool
 }
