@@ -1,4 +1,4 @@
-// Package preflight runs the checks behind epx doctor --provider, in the operator.
+// Package preflight runs the checks that `epx doctor --provider` requests. The checks run inside the operator.
 package preflight
 
 import (
@@ -17,9 +17,9 @@ import (
 )
 
 const (
-	// timeout bounds one run, and is below the API's write timeout.
+	// timeout limits one run of the checks. It is shorter than the write timeout of the operator's HTTP API.
 	timeout = 40 * time.Second
-	// maxTargets bounds the backends that a report shows.
+	// maxTargets is the maximum number of backends that a report shows.
 	maxTargets = 64
 
 	subjectHealth    provider.Subject = "health"
@@ -36,7 +36,7 @@ var (
 type Request struct {
 	Provider string
 	provider.PreflightRequest
-	// ProxyUID replaces the checks with one: that the backend lists no instance of that Proxy.
+	// ProxyUID, if set, replaces the usual checks with a single check that the backend lists no instance of that Proxy.
 	ProxyUID string
 }
 
@@ -57,7 +57,7 @@ type Runner struct {
 	running sync.Mutex
 }
 
-// Run blocks for at most 40 seconds. What goes wrong at the backend is a finding and not an error.
+// Run runs the checks, and blocks for at most 40 seconds. Failures of the backend are reported as findings, not as an error.
 func (r *Runner) Run(ctx context.Context, req Request) (Report, error) {
 	h, ok := r.Lookup(req.Provider)
 	if !ok {
@@ -96,7 +96,7 @@ func passedCredentials(f provider.Finding) bool {
 	return f.Subject == provider.SubjectCredentials && f.Result == provider.ResultOK
 }
 
-// complete sorts the findings of a cloud, and shows every subject that has none as unchecked.
+// complete sorts the findings of a cloud provider, and adds an "unchecked" finding for every subject that has no finding.
 func complete(found provider.Findings, placed bool) provider.Findings {
 	always := []provider.Subject{provider.SubjectCredentials, provider.SubjectPermissions, provider.SubjectFirewall, provider.SubjectQuota}
 	located := []provider.Subject{provider.SubjectLocation, provider.SubjectMachineType, provider.SubjectStock, provider.SubjectImage, provider.SubjectPrice}
@@ -145,7 +145,8 @@ func health(ctx context.Context, p provider.Provider) (f provider.Findings) {
 	return f
 }
 
-// leftovers lists past the decorators, whose circuit breaker rejects a list while the operator's own is running.
+// leftovers checks that the backend lists no instance of the Proxy with that uid. It calls the undecorated provider, because the
+// concurrency limit in the decorators can reject a list while the operator's own list is running.
 func leftovers(ctx context.Context, p provider.Provider, uid string) (f provider.Findings) {
 	if inner, ok := instrument.As[interface {
 		provider.Provider
