@@ -1,4 +1,4 @@
-// Package message makes what backends say fit to be shown.
+// Package message sanitizes the messages of backends, so that they can be shown in conditions, events and logs.
 package message
 
 import (
@@ -8,38 +8,38 @@ import (
 	"unicode/utf8"
 )
 
-// maxMessage bounds what is passed on of a message, in bytes.
+// maxMessage is the maximum length of a cleaned message, in bytes.
 const maxMessage = 512
 
 const elided = "…"
 
-// replacement is what is put in the place of something.
+// replacement is a pattern and the text that replaces its matches.
 type replacement struct {
 	pattern *regexp.Regexp
 	with    string
 }
 
-// secret is what says too much, whatever else is secret.
+// secret lists the patterns that look like secrets. They are removed from every message.
 var secret = []replacement{
 	{regexp.MustCompile(`://[^/@\s"']+@`), "://"},                                                      // user and password
 	{regexp.MustCompile(`\?[^\s"'?]+=[^\s"']*`), ""},                                                   // query, which may be signed
 	{regexp.MustCompile(`(?i)\b(bearer|basic)\s+[a-z0-9._~+/=-]{8,}`), "$1 " + elided},                 // tokens
-	{regexp.MustCompile(`\S*\$2[abxy]?\$\d\d\$[./A-Za-z0-9]*`), elided},                                // hashes of passwords, and whose
-	{regexp.MustCompile(`(?i)\b(token|password|secret|signature|apikey|api_key)=\S+`), "$1=" + elided}, // secrets by name
+	{regexp.MustCompile(`\S*\$2[abxy]?\$\d\d\$[./A-Za-z0-9]*`), elided},                                // password hashes, with user name
+	{regexp.MustCompile(`(?i)\b(token|password|secret|signature|apikey|api_key)=\S+`), "$1=" + elided}, // named secrets
 }
 
-// volatile is what differs from one time to the next without saying anything: messages become part of a condition, and a
-// condition that changes is written.
+// volatile lists the patterns that change from call to call without adding information. They are removed because messages become part
+// of a condition, and every change of a condition causes a status update.
 var volatile = []replacement{
-	{regexp.MustCompile(`(?i)[\s,;(]*\b(request|trace|correlation|audit)[ _-]?id\b["']?\s*[:=]?\s*["']?[\w.:-]+["')]?`), ""}, // IDs of requests
+	{regexp.MustCompile(`(?i)[\s,;(]*\b(request|trace|correlation|audit)[ _-]?id\b["']?\s*[:=]?\s*["']?[\w.:-]+["')]?`), ""}, // request IDs
 	{regexp.MustCompile(`(?i)\b[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}\b`), elided},                     // UUIDs
 	{regexp.MustCompile(`\b\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d\S*`), elided},                                                   // times
-	{regexp.MustCompile(`(\S+:\d+)->`), ""},                                                                                  // our end of a connection
-	{regexp.MustCompile(`(?i)\bback-off (\d+[hms.]+)+ `), "back-off "},                                                       // the kubelet's patience
+	{regexp.MustCompile(`(\S+:\d+)->`), ""},                                                                                  // local address
+	{regexp.MustCompile(`(?i)\bback-off (\d+[hms.]+)+ `), "back-off "},                                                       // kubelet's delay
 }
 
-// Discreet returns s without what may be a secret by its form, and otherwise as it is: tokens, hashes of passwords, user and
-// password of URLs, and their queries, which may be signed.
+// Discreet removes everything from s that looks like a secret: tokens, password hashes, the user and password of URLs, and URL queries,
+// which may be signed. The rest of s is unchanged.
 func Discreet(s string) string { return replaced(s, secret) }
 
 func replaced(s string, all []replacement) string {
@@ -60,15 +60,15 @@ type cleanedError struct {
 func (e *cleanedError) Error() string { return e.text }
 func (e *cleanedError) Unwrap() error { return e.err }
 
-// Clean returns s as it may stand in a condition, an event or a log: at most 512 bytes of valid UTF-8 on one line, without
-// what differs from one time to the next, and without what may be a secret.
+// Clean makes s suitable for a condition, an event or a log. The result is one line of at most 512 bytes of valid UTF-8. It contains
+// neither values that change from call to call, such as request IDs, nor text that looks like a secret.
 func Clean(s string) string {
-	// What is cut away must not cost more than what is kept.
+	// Truncate first, so that the regular expressions do not spend time on text that would be cut off anyway.
 	s = cut(s, 8*maxMessage)
 	s = replaced(Discreet(s), volatile)
 	s = strings.Map(func(r rune) rune {
 		if unicode.IsControl(r) {
-			return ' ' // it would go to somebody's terminal
+			return ' ' // A control character could end up in a user's terminal.
 		}
 		return r
 	}, s)

@@ -9,21 +9,22 @@ import (
 )
 
 const (
-	// leastSecret is how long a word has to be to be hidden, in bytes: a shorter one is in every other text.
+	// leastSecret is the minimum length in bytes of a secret that is hidden. Shorter strings occur by chance in too many texts.
 	leastSecret = 4
-	// leastRun is how much of a document in a row shows that a text quotes it, in bytes.
+	// leastRun is how many consecutive bytes of a secret document a text must contain to count as quoting the document.
 	leastRun = 16
 )
 
-// Secrets hides secrets in texts that others have made: a backend may quote what it was given. The zero value, and nil, hide
+// Secrets removes known secrets from messages, because a backend may quote the values that it was sent. The zero value and nil hide
 // nothing.
 type Secrets struct {
 	words     []string
 	documents []string
 }
 
-// NewSecrets returns what hides words (passwords, of 4 bytes and more) wherever they stand, and of documents (cloud-init) each
-// run of 16 bytes and more. Both are also found as JSON, as base64 and escaped for URLs.
+// NewSecrets returns a Secrets for the given words, such as passwords, and documents, such as cloud-init. It hides every occurrence of
+// a word of at least 4 bytes, and every excerpt of at least 16 bytes from a document. It also recognizes their JSON-escaped, base64 and
+// URL-escaped forms.
 func NewSecrets(words, documents []string) *Secrets {
 	s := &Secrets{}
 	for _, w := range words {
@@ -43,7 +44,7 @@ func NewSecrets(words, documents []string) *Secrets {
 	return s
 }
 
-// forms are the ways in which a text is written.
+// forms returns s and its distinct encodings: JSON-escaped, base64 and URL-escaped.
 func forms(s string) []string {
 	if s == "" {
 		return nil
@@ -66,7 +67,8 @@ func forms(s string) []string {
 	return out
 }
 
-// Hide returns text without the secrets. It takes time in the lengths of both, so it is for texts that are short.
+// Hide returns text without the secrets. Its running time grows with the lengths of both the text and the secrets, so use it only for
+// short texts.
 func (s *Secrets) Hide(text string) string {
 	if s == nil || text == "" {
 		return text
@@ -81,7 +83,7 @@ func (s *Secrets) Hide(text string) string {
 	return text
 }
 
-// withoutBeginning takes the beginning of a word off the end of a text that was cut there.
+// withoutBeginning handles a text that was truncated in the middle of the secret word: it removes the partial word from the end.
 func withoutBeginning(text, word string) string {
 	body := strings.TrimSuffix(text, elided)
 	for n := min(len(word)-1, len(body)); n >= leastSecret; n-- {
@@ -92,7 +94,7 @@ func withoutBeginning(text, word string) string {
 	return text
 }
 
-// withoutRuns replaces what stands in the document, too.
+// withoutRuns replaces every part of text that also occurs in document and has at least leastRun bytes.
 func withoutRuns(text, document string) string {
 	if len(text) < leastRun {
 		return text

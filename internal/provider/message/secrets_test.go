@@ -55,7 +55,7 @@ func TestSecretsAreHidden(t *testing.T) {
 	}
 }
 
-// Whatever stands around it, a password never shows, and what was valid UTF-8 stays so.
+// Hide removes a password regardless of the surrounding text, and keeps valid UTF-8 valid.
 func TestNoTextShowsAPassword(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		secret := rapid.StringN(8, 40, 60).Filter(utf8.ValidString).Draw(t, "secret")
