@@ -23,7 +23,7 @@ func Begin(ctx context.Context, typ, name, op, id string) context.Context {
 	return context.WithValue(ctx, callKey{}, call{typ, name, op, id})
 }
 
-// Logger returns the caller's logger with the values of the call that ctx belongs to.
+// Logger returns the caller's logger. If V(1) is enabled, it adds the provider, operation and instance ID that Begin stored in ctx.
 func Logger(ctx context.Context) logr.Logger {
 	log := logf.FromContext(ctx)
 	c, ok := ctx.Value(callKey{}).(call)
@@ -37,7 +37,7 @@ func Logger(ctx context.Context) logr.Logger {
 	return log
 }
 
-// Outcome logs the result of a call and returns err. The class is the same as in metrics and spans.
+// Outcome logs the result of a call and returns err. It logs the same error class that metrics and spans use.
 func Outcome(log logr.Logger, err error) error {
 	if err != nil {
 		log.V(1).Info("call failed", "class", provider.ClassName(err), "error", provider.Cause(err))
