@@ -14,7 +14,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/message"
 )
 
-// Settings let tests run a provider without sockets and without waiting. The operator sets neither.
+// Settings let tests run a provider without sockets and without waiting. The operator leaves the exported fields unset.
 type Settings struct {
 	// Transport replaces the network.
 	Transport http.RoundTripper
@@ -39,19 +39,19 @@ func (s Settings) Limiter(b Budget) *rate.Limiter {
 	return rate.NewLimiter(rate.Limit(b.PerSecond), b.Burst)
 }
 
-// Account is what an API needs to know about its cloud.
+// Account is the cloud-specific part of an API: it loads and verifies credentials, and interprets the errors of the SDK.
 type Account interface {
 	// Credentials returns the current credentials. It is called for every request.
 	Credentials(ctx context.Context) (Credentials, error)
-	// Verify asks the cloud, through Do, whether the credentials belong to the configured account, and returns WrongAccount if
-	// they do not. Another account's lists are empty, which would look like absence.
+	// Verify asks the cloud, through API.Do, whether the credentials belong to the configured account, and returns WrongAccount if they
+	// do not. In another account, all lists would be empty, and the instances would appear to be gone.
 	Verify(ctx context.Context) error
 	// Explain returns the code and message in an error of the SDK. class is nil if the HTTP status should decide it.
 	Explain(err error) (code, message string, class error)
 }
 
-// API sends the requests of one provider. Every request gets verified credentials, a place in the rate limit, a span, a log
-// line and a classified error.
+// API sends the requests of one provider. For every request, it supplies verified credentials, applies the rate limit, records a span,
+// writes a log line and classifies the error.
 type API struct {
 	// Client is the HTTP client for the SDK. It works only inside Do.
 	Client *http.Client
@@ -64,7 +64,7 @@ type API struct {
 	cutOff atomic.Bool
 }
 
-// NewAPI returns an API that keeps within budget. It does not connect.
+// NewAPI returns an API whose request rate is limited to budget. It does not connect.
 func NewAPI(s Settings, account Account, budget Budget) *API {
 	return &API{Client: newClient(s.Transport), account: account, limiter: s.Limiter(budget), accounts: s.accounts}
 }
@@ -75,7 +75,7 @@ type Request struct {
 	Name string
 	// Write is set for a request that changes something. Its rejection concerns one Proxy, not the whole provider.
 	Write bool
-	// Limiter replaces the API's own, for a request with a separate budget.
+	// Limiter, if set, replaces the API's rate limiter, for a request that the cloud limits separately.
 	Limiter *rate.Limiter
 }
 
@@ -138,8 +138,8 @@ func (a *API) authenticate(ctx context.Context) (context.Context, error) {
 	return ctx, nil
 }
 
-// Spare reports whether more than half of the bucket is left. Polls and housekeeping use only that half, so that they cannot
-// delay a creation, a deletion or a list.
+// Spare reports whether more than half of the rate limiter's tokens are left. Polls and background work run only then, so that they
+// cannot delay a creation, a deletion or a list.
 func (a *API) Spare() bool { return a.shortfall() <= 0 }
 
 func (a *API) shortfall() float64 {

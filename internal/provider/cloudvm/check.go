@@ -31,7 +31,8 @@ type probeResult struct {
 	cutOff bool
 }
 
-// probe asks the cloud. While checks have used up their share, it repeats the last result unless another request has contradicted it.
+// probe checks the cloud with one request. If health checks have used up their share of the rate limit, it returns the previous result
+// instead, unless another request has since shown that access to the cloud was lost or restored.
 func (p *Provider) probe(ctx context.Context) provider.TargetStatus {
 	api := p.driver.spec.API
 	ctx, wait := p.driver.rations.admit(ctx, routineCheck)

@@ -28,7 +28,7 @@ func (p *protocol) Create(ctx context.Context, req provider.CreateRequest, ref p
 	if err != nil {
 		return p.fail(provider.ErrTransient, OpCreate, ref.ID, err)
 	}
-	// The process may have been paused during the requests above.
+	// Check the deadline again, because the process may have been paused during the requests above.
 	if closed := p.window.CheckSend(p.name, ref); closed != nil {
 		return closed
 	}

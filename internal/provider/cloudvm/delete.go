@@ -25,7 +25,7 @@ func (p *protocol) Delete(ctx context.Context, ref provider.Ref) error {
 	if named < 0 {
 		return nil
 	}
-	// The named machine goes last, so that the same Ref still finds its duplicates after an error.
+	// The machine that ref names is deleted last, so that after an error a retry with the same Ref still finds the duplicates.
 	last := len(machines) - 1
 	machines[named], machines[last] = machines[last], machines[named]
 	for _, m := range machines {

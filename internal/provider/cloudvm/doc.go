@@ -3,9 +3,9 @@
 //
 // NewProtocol turns a Driver into the five provider methods:
 //
-//   - Create sends only within the send window, and only after it has seen that nothing holds the ID.
-//   - Get reads the clock before the cloud, and reports absence only when no creation can still take effect.
-//   - Delete removes machines by identity, after it has compared their owner and attempt.
+//   - Create sends its request only before the deadline (see provider.Window), and only after it has seen that no machine has the ID.
+//   - Get reads the clock before it queries the cloud, and reports absence only when no creation can still take effect.
+//   - Delete removes machines by their unique identity, after it has compared their owner and attempt.
 //   - Plan rejects a proxy that anyone on the internet could use.
 //
 // New adds what most clouds also need: an API that verifies credentials, limits the request rate and classifies errors, a

@@ -17,8 +17,8 @@ type Driver interface {
 	Plan(req provider.CreateRequest) (id string, err error)
 	// InScope returns why an ID is malformed or outside the configured account, or nil. It sends no request.
 	InScope(id string) error
-	// Find reads everything that holds ref.ID, regardless of its owner. An empty result must mean that the scope was readable. op is the
-	// calling method, so that a driver can leave out requests whose result only Get uses.
+	// Find reads all resources that have ref.ID, regardless of their owner. An empty result must mean that the scope was readable. op
+	// is the calling method, so that a driver can leave out requests whose result only Get uses.
 	Find(ctx context.Context, op Op, ref provider.Ref) (Found, error)
 	// Prepare makes the requests that must precede a creation. The function that it returns sends the creation, with the
 	// ownership labels, as its first request.
@@ -29,7 +29,7 @@ type Driver interface {
 	List(ctx context.Context) (provider.Listing, error)
 }
 
-// Op is a provider method, as errors name it.
+// Op is the name of a provider method, as it appears in errors.
 type Op string
 
 // The methods that call Find.
@@ -39,16 +39,17 @@ const (
 	OpDelete Op = "delete"
 )
 
-// Found is the result of Find. Only Machines is required. A cloud that reports on creations must be asked about them before the
-// machines are read.
+// Found is the result of Find. Only Machines is required. If the cloud reports the status of create operations, the driver must read
+// that status before it reads the machines.
 type Found struct {
 	// Machines have zero Marks unless they carry a complete set of ownership labels.
 	Machines []provider.Instance
-	// Partial means that Machines are only parts that a creation makes before the VM, such as a disk.
+	// Partial means that Machines holds only resources that are created before the VM, such as a disk.
 	Partial bool
 	// Creating means that the cloud is still working on a creation under this ID.
 	Creating bool
-	// Ended means that the attempt's creation has ended, and that the cloud will ignore every repetition that can still arrive.
+	// Ended means that the attempt's create operation has finished, and that the cloud will ignore any duplicate request that arrives
+	// later.
 	Ended bool
 	// Failure is why the attempt's creation failed after it was accepted.
 	Failure error

@@ -24,6 +24,6 @@ func CheckEndpoint(block provider.Block, endpoint, example string) error {
 }
 
 func onThisHost(name string) bool {
-	a, err := netip.ParseAddr(name) // 127.example.com is a name like any other
+	a, err := netip.ParseAddr(name) // A prefix test would wrongly accept a host name such as 127.example.com.
 	return name == "localhost" || err == nil && a.IsLoopback()
 }

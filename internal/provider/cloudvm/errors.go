@@ -15,11 +15,11 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/calllog"
 )
 
-// ErrNotAList reports a successful response that lacks the fields of a list. SDKs decode it as an empty list, which would look
-// like absence.
+// ErrNotAList reports a successful response that lacks the fields of a list. SDKs decode such a response as an empty list, which would
+// make the instances appear to be gone.
 var ErrNotAList = errors.New("the response is not a list of the API")
 
-// ResponseError is a request that failed. It is in the chain of the errors of API.Do.
+// ResponseError describes a failed request. It is in the chain of the errors of API.Do.
 type ResponseError struct {
 	// Status is 0 if there was no response.
 	Status int
@@ -50,7 +50,7 @@ func (a *API) classify(ctx context.Context, r Request, x *exchange, err error) *
 	if x.status >= http.StatusMultipleChoices {
 		code, message, class := a.account.Explain(err)
 		if x.html {
-			code, message = "", "" // SDKs pass the markup on as the message, or make up a code.
+			code, message = "", "" // For an HTML error page, SDKs return the markup as the message, or make up a code.
 		}
 		cause.Code, e.Class = code, cmp.Or(class, classOfStatus(x.status, r.Write))
 		if text = fmt.Sprintf("%d %s", x.status, cmp.Or(message, http.StatusText(x.status))); code != "" {

@@ -27,7 +27,7 @@ type Firewall struct {
 const (
 	maxRanges, maxPorts = 50, 10
 	defaultPort         = 3128
-	// resyncInterval is how long a firewall is assumed to be as the operator left it.
+	// resyncInterval is how long the operator assumes that the firewall is unchanged before it checks the rules again.
 	resyncInterval = 10 * time.Minute
 )
 
@@ -85,10 +85,10 @@ type Rules struct {
 	Ports   []int32
 }
 
-// LabelFirewall holds Rules.Name, and shows that the operator created the firewall.
+// LabelFirewall is the label that shows that the operator created a firewall. Its value is Rules.Name.
 const LabelFirewall = "proxy-operator-firewall"
 
-// Foreign is the error for an existing firewall of that name which the operator did not create.
+// Foreign returns the error for an existing firewall that is named r.Name but was not created by the operator.
 func (r Rules) Foreign() error {
 	return Classified(provider.ErrPermanent, fmt.Errorf("the firewall %s exists but lacks this operator's ownership label; delete or rename it", r.Name))
 }
@@ -101,10 +101,11 @@ func FirewallID(ctx context.Context) string {
 	return id
 }
 
-// firewall keeps a managed firewall as its rules say.
+// firewall keeps the cloud's firewall in sync with the desired rules.
 type firewall struct {
 	rules Rules
-	// state holds one value, and the goroutine that takes it may change the firewall. Unlike a mutex, it can be waited for with a context.
+	// state holds the result of the last synchronization and acts as a lock: only the goroutine that has received the value may change
+	// the firewall. Unlike a mutex, it can be waited for with a context.
 	state chan synced
 }
 

@@ -18,7 +18,8 @@ func (p *protocol) Get(ctx context.Context, ref provider.Ref) (*provider.Instanc
 	}
 	ctx, cancel := context.WithTimeout(ctx, p.window.CallTimeout)
 	defer cancel()
-	// The clock is read first, because a window that ends during the read does not confirm what the read saw.
+	// Read the clock before the cloud. If the time limit for the instance to appear ran out during the request, an empty response would
+	// not confirm that the instance is absent.
 	passed := p.window.Passed(ref)
 	found, foreign, err := p.find(ctx, OpGet, ref)
 	if err != nil {
@@ -31,7 +32,7 @@ func (p *protocol) Get(ctx context.Context, ref provider.Ref) (*provider.Instanc
 		}
 		return nil, foreign
 	}
-	// Without a machine, Marks say only that the cloud knows of the attempt.
+	// If there is no machine yet, these Marks only tell the caller that the cloud knows of this creation attempt.
 	inst := provider.Instance{ID: ref.ID, Marks: provider.Marks{UID: ref.UID, Attempt: ref.Attempt}}
 	exists := len(found.Machines) > 0
 	if exists {

@@ -17,7 +17,7 @@ const (
 	LabelPort = LabelPrefix + "port"
 )
 
-// Labels returns the ownership labels and the port for the creating call.
+// Labels returns the labels to set in the request that creates a machine: the ownership labels and the port.
 func Labels(owner provider.Owner, req provider.CreateRequest, ref provider.Ref) map[string]string {
 	labels := owner.MarksFor(req, ref).ToMap()
 	labels[LabelPort] = strconv.Itoa(int(req.Port))

@@ -8,8 +8,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// merge returns the one instance that represents the machines of a Proxy under one ID. attempt is the one in the Proxy's status,
-// or 0 in a list. The result does not depend on the order of machines.
+// merge combines the machines that one Proxy has under one ID into a single instance. attempt is the attempt in the Proxy's status, or
+// 0 when listing. The result does not depend on the order of machines.
 func (p *protocol) merge(machines []provider.Instance, attempt int64) provider.Instance {
 	rank := func(m provider.Instance) int {
 		switch {
@@ -30,7 +30,7 @@ func (p *protocol) merge(machines []provider.Instance, attempt int64) provider.I
 		}
 	}
 	if live > 1 {
-		// Reporting one of them as running would leave the others billed and unnoticed.
+		// Reporting one duplicate machine as running would leave the other duplicates billed and unnoticed.
 		inst.State, inst.Err = provider.StateFailed, fmt.Errorf("the cloud has %d machines for this instance", live)
 		inst.IP, inst.Port, inst.ExitAddress = "", 0, ""
 	}

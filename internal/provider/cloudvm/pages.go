@@ -2,7 +2,7 @@ package cloudvm
 
 import "errors"
 
-// MaxPages is the most pages that are read of one list.
+// MaxPages is the maximum number of pages that are read for one list.
 const MaxPages = 100
 
 // ErrEndless reports a list that does not end.

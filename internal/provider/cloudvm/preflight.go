@@ -12,10 +12,11 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/calllog"
 )
 
-// Inspector is a Cloud with checks of its own for provider.Preflighter.
+// Inspector is implemented by a Cloud that adds its own checks to Preflight.
 type Inspector interface {
-	// Inspect adds findings, and changes nothing. The credentials have been accepted, and the placement is valid or the zero value.
-	// A managed firewall has been checked, and FirewallID(ctx) names it if it is as configured.
+	// Inspect adds findings to f, and changes nothing in the cloud. When it is called, the credentials have been accepted, and the
+	// placement is valid or the zero value. A managed firewall has already been checked, and FirewallID(ctx) returns its ID if it
+	// matches the configuration.
 	Inspect(ctx context.Context, req provider.PreflightRequest, f *provider.Findings)
 }
 
@@ -54,7 +55,8 @@ func (p *Provider) Preflight(ctx context.Context, req provider.PreflightRequest)
 	return f
 }
 
-// inspectFirewall runs the synchronization up to its first change. It returns the ID of a firewall that needs none.
+// inspectFirewall does a dry run of the firewall synchronization, which stops at the first request that would change something. It
+// returns the firewall's ID if no change is needed, and "" otherwise.
 func (p *Provider) inspectFirewall(ctx context.Context, port int32, f *provider.Findings) string {
 	const subject = provider.SubjectFirewall
 	rules := p.driver.firewall.rules
@@ -83,12 +85,13 @@ func (p *Provider) inspectFirewall(ctx context.Context, port int32, f *provider.
 // readOnlyKey marks a context in which API.Do sends no request that changes something.
 type readOnlyKey struct{}
 
-// withheldError is such a request.
+// withheldError is what API.Do returns for a write request that it did not send because the context is read-only.
 type withheldError struct{ request string }
 
 func (e *withheldError) Error() string { return e.request + ": a check changes nothing" }
 
-// awaitSpare waits until half of the bucket is left, so that repeated checks cannot delay a creation or a deletion.
+// awaitSpare waits until half of the rate limiter's tokens are available, so that repeated preflight checks cannot delay a creation or
+// a deletion.
 func (a *API) awaitSpare(ctx context.Context) error {
 	const longest = 20 * time.Second
 	missing := a.shortfall()

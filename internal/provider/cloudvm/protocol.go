@@ -22,7 +22,7 @@ func NewProtocol(typ string, opts provider.Options, d Driver, restricted bool) p
 	return calllog.Wrap(&protocol{opts.Name, opts.Owner, opts.Window, d, restricted}, typ, opts.Name)
 }
 
-// fail completes a driver's error. class applies if it has none.
+// fail adds the operation, the provider's name and the ID to a driver's error. class is used if the error has no class of its own.
 func (p *protocol) fail(class error, op Op, id string, err error) *provider.Error {
 	if e, ok := errors.AsType[*provider.Error](err); ok {
 		return provider.Wrap(e.Class, string(op), p.name, id, e.Err).WithReason(e.Reason).WithRetryAfter(e.RetryAfter)
@@ -38,7 +38,8 @@ func InScope(d Driver, name string, op Op, id string) error {
 	return nil
 }
 
-// find reads what holds ref.ID and returns the machines of the Proxy. foreign is set if there are only those of others.
+// find reads the machines that have ref.ID and returns the ones that belong to the Proxy. foreign is set if there are machines, but all
+// of them have other owners.
 func (p *protocol) find(ctx context.Context, op Op, ref provider.Ref) (found Found, foreign *provider.Error, err error) {
 	if found, err = p.driver.Find(ctx, op, ref); err != nil {
 		return Found{}, nil, p.fail(provider.ErrTransient, op, ref.ID, err)

@@ -28,13 +28,13 @@ type Warner interface {
 	Warning() string
 }
 
-// Spec describes a provider to New.
+// Spec holds the cloud-specific arguments of New.
 type Spec struct {
 	// Type is the provider type, and Target names the account or project in health reports.
 	Type, Target string
 	Cloud        Cloud
 	API          *API
-	// Firewall must have passed its Check.
+	// Firewall must have been validated with Firewall.Check.
 	Firewall Firewall
 	// Visibility is the longest time for which an accepted creation can stay invisible.
 	Visibility time.Duration
@@ -49,7 +49,7 @@ type Provider struct {
 	name    string
 	timeout time.Duration
 	driver  *managed
-	// lastProbe is what Check repeats while it has used up its share of the requests.
+	// lastProbe is the previous health result. Check returns it again while health checks have used up their share of the rate limit.
 	lastProbe atomic.Pointer[probeResult]
 }
 
@@ -108,13 +108,13 @@ func (p *Provider) Close() error {
 	return nil
 }
 
-// managed adds the firewall and the rationing of polls and routine lists to a Cloud.
+// managed wraps a Cloud. It maintains the firewall, and postpones polls and periodic lists to stay within the rate limit.
 type managed struct {
 	Cloud
 	spec     Spec
 	clock    clock.PassiveClock
 	rations  *rations
-	firewall *firewall // nil unless it is managed
+	firewall *firewall // nil unless the operator manages the firewall
 	// warning is why the firewall could not be synchronized after the last list.
 	warning atomic.Pointer[string]
 }
@@ -130,7 +130,8 @@ func closedPort(port int32, open []int32) error {
 	return fmt.Errorf("port %d is not in the provider's firewall.ports %v; use one of those ports (spec.port, or --port in epx), or add it to that list", port, open)
 }
 
-// Find postpones a poll while the budget is low. The reconciler queues it without holding a worker.
+// Find postpones a Get while fewer than half of the rate limiter's tokens are left. It returns an error with a delay and does not
+// block, so that the reconciler can requeue the Proxy without tying up a worker.
 func (m *managed) Find(ctx context.Context, op Op, ref provider.Ref) (Found, error) {
 	if missing := m.spec.API.shortfall(); op == OpGet && missing > 0 {
 		wait := time.Duration(missing / float64(m.spec.API.limiter.Limit()) * float64(time.Second))
@@ -139,7 +140,8 @@ func (m *managed) Find(ctx context.Context, op Op, ref provider.Ref) (Found, err
 	return m.Cloud.Find(ctx, op, ref)
 }
 
-// Prepare makes sure of the firewall first, so that no machine starts without it. It trusts only a recent synchronization.
+// Prepare synchronizes the firewall first, so that no machine starts without it. It skips that step if the firewall was synchronized
+// within the last minute.
 func (m *managed) Prepare(ctx context.Context, req provider.CreateRequest, ref provider.Ref) (func(context.Context) error, error) {
 	if m.firewall != nil {
 		id, err := m.firewall.ensure(ctx, m.Cloud, m.clock.Now(), time.Minute)
@@ -151,7 +153,7 @@ func (m *managed) Prepare(ctx context.Context, req provider.CreateRequest, ref p
 	return m.Cloud.Prepare(ctx, req, ref)
 }
 
-// List also corrects the firewall. A failure of that does not fail the list, and Check reports it.
+// List also corrects the firewall. If the correction fails, the list still succeeds, and Check reports the failure as a warning.
 func (m *managed) List(ctx context.Context) (provider.Listing, error) {
 	ctx, wait := m.rations.admit(ctx, provider.RoutineOf(ctx))
 	if wait > 0 {

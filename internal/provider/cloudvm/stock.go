@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// stockTTL makes the members of a pool that fail together share one read.
+	// stockTTL is how long the list of available machine types is cached, so that Proxies that fail together share one request.
 	stockTTL     = time.Minute
 	stockTimeout = 5 * time.Second
 	maxNamed     = 5
@@ -31,8 +31,9 @@ type Offer struct {
 
 var offerName = regexp.MustCompile(`^[a-z0-9][a-z0-9._-]{0,62}$`)
 
-// Alternatives names the other places of a machine type, and the other types of a place with the smallest first. It never names
-// the pair itself, because the lists can lag behind the stock. The text is empty if there is no alternative.
+// Alternatives returns a text that lists the other regions or zones that have machineType, and the other machine types in place,
+// smallest first. It never suggests machineType in place itself, because the cloud's lists can lag behind its real capacity. The text
+// is empty if there is no alternative.
 func Alternatives(offers []Offer, machineType, place string) string {
 	var places, types, parts []string
 	for _, o := range slices.SortedFunc(slices.Values(offers), func(a, b Offer) int {
@@ -53,7 +54,7 @@ func Alternatives(offers []Offer, machineType, place string) string {
 	return strings.Join(parts, "; ")
 }
 
-// FirstNames joins the first few of a cloud's names of types or places. It leaves out repetitions and what is not such a name.
+// FirstNames joins the first few names of machine types, regions or zones. It drops consecutive duplicates and malformed names.
 func FirstNames(names []string) string {
 	names = slices.Compact(slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !offerName.MatchString(name) }))
 	if len(names) > maxNamed {
@@ -62,12 +63,12 @@ func FirstNames(names []string) string {
 	return strings.Join(names, ", ")
 }
 
-// Stock adds alternatives to the errors of stock-outs. It is safe for concurrent use.
+// Stock adds available alternatives to the error for a machine type that is out of stock. It is safe for concurrent use.
 type Stock struct {
 	api   *API
 	clock clock.PassiveClock
 	read  func(context.Context) ([]Offer, error)
-	// state holds one value, and the goroutine that takes it may read the offers.
+	// state holds the cached offers and acts as a lock: only the goroutine that has received the value may refresh them.
 	state chan readOffers
 }
 
@@ -83,8 +84,8 @@ func NewStock(api *API, c clock.PassiveClock, read func(context.Context) ([]Offe
 	return s
 }
 
-// Advise returns the classified error err with what can be ordered instead. It blocks for up to five seconds, and returns err
-// itself if it learns of no alternative.
+// Advise adds the available machine types and locations to the message of err, and keeps its class. It blocks for up to five seconds,
+// and returns err unchanged if it finds no alternative.
 func (s *Stock) Advise(ctx context.Context, err error, machineType, place string) error {
 	ctx, cancel := context.WithTimeout(ctx, stockTimeout)
 	defer cancel()
