@@ -9,11 +9,11 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// block is a type's part of an entry.
+// block is the type-specific part of one provider's configuration.
 type block struct {
 	entry string
 	key   string
-	// line is that of the key, or of the entry where the block is absent.
+	// line is the line of the block's key, or the provider's first line if the block is absent.
 	line int
 	// node is nil when the block is absent.
 	node *yaml.Node
@@ -21,8 +21,8 @@ type block struct {
 
 var _ provider.Block = (*block)(nil)
 
-// ParseBlock returns the block of the given type that data is, for tests of providers: data holds what would stand
-// below the type's key. Lines in errors count from the start of data.
+// ParseBlock parses data as the configuration block of the given provider type, for tests of providers. data is the YAML that would be
+// nested under the type's key. Line numbers in errors count from the start of data.
 func ParseBlock(typ string, data []byte) (provider.Block, error) {
 	root, ps := document(data)
 	if err := ps.err(); err != nil {
@@ -51,7 +51,7 @@ func (b *block) Errorf(key, format string, args ...any) error {
 	return &Problem{Line: b.find(key), Entry: b.entry, Key: path, Text: fmt.Sprintf(format, args...)}
 }
 
-// find returns the line of the value at the path, or of the innermost value on the way there.
+// find returns the line of the value at path. If the value is absent, it returns the line of the innermost enclosing value.
 func (b *block) find(path string) int {
 	n, line := b.node, b.line
 	for n != nil && path != "" {
@@ -66,7 +66,7 @@ func (b *block) find(path string) int {
 	return line
 }
 
-// step splits the first member off a path: "pools[0].listen" into "pools" and "[0].listen".
+// step splits the first element off a path: "pools[0].listen" becomes "pools" and "[0].listen".
 func step(path string) (first, rest string) {
 	for i := 1; i < len(path); i++ {
 		switch path[i] {
@@ -94,7 +94,7 @@ func child(n *yaml.Node, name string) *yaml.Node {
 			}
 		}
 	case yaml.DocumentNode, yaml.ScalarNode, yaml.AliasNode:
-		// They have no children to go on to.
+		// These kinds of nodes have no children to search.
 	}
 	return nil
 }

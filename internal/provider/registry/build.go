@@ -12,29 +12,29 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// Factory constructs a provider of one type. It never dials: a backend that is down must not keep the others from
-// starting. ctx bounds the construction only; it may carry a logger.
+// Factory constructs a provider of one type. It never connects to the backend, because a backend that is down must not keep the other
+// providers from starting. ctx applies only to the construction, and may carry a logger.
 type Factory func(ctx context.Context, opts provider.Options) (provider.Provider, error)
 
-// Types returns the names of the factories, sorted: what Parse takes.
+// Types returns the sorted names of the provider types in factories, for use as the types argument of Parse.
 func Types(factories map[string]Factory) []string { return slices.Sorted(maps.Keys(factories)) }
 
 // BuildOptions are common to all providers.
 type BuildOptions struct {
 	Owner provider.Owner
-	// Window brings Clock, CallTimeout and Skew.
+	// Window supplies Clock, CallTimeout and Skew to every provider.
 	Window provider.Window
-	// Timers bound the waits of Reload and of what it closes; the real clock when nil.
+	// Timers is the clock for the timeouts of Reload and for closing replaced providers. If it is nil, the real clock is used.
 	Timers clock.Clock
 	// Decorate, where set, wraps each provider after its construction.
 	Decorate func(name string, p provider.Provider) provider.Provider
-	// Gone, where set, is told the name of an entry that was taken out once nothing that had begun on it is under way any more,
-	// unless there is an entry of that name again. It must neither block nor change the registry.
+	// Gone, if set, is called with the name of a removed provider once all calls to that provider have ended. It is not called if a
+	// provider of that name has been added again. It must neither block nor change the registry.
 	Gone func(name string)
 }
 
-// Build constructs the providers of entries. It fails with the problems of all entries joined, and then has closed what
-// it had already constructed.
+// Build constructs a provider for each of the entries. If any construction fails, it closes the providers that it has constructed, and
+// returns all errors joined.
 func Build(ctx context.Context, entries []Entry, factories map[string]Factory, opts BuildOptions) (*Registry, error) {
 	if err := opts.Owner.Validate(); err != nil {
 		return nil, err
@@ -51,7 +51,7 @@ func Build(ctx context.Context, entries []Entry, factories map[string]Factory, o
 	return r, nil
 }
 
-// buildAll constructs what it can, and returns the problems of all entries joined.
+// buildAll constructs a provider for each entry. It continues after a failure, and returns all errors joined.
 func (r *Registry) buildAll(ctx context.Context, entries []Entry) (map[string]Handle, error) {
 	set := make(map[string]Handle, len(entries))
 	var errs []error
@@ -84,7 +84,7 @@ func build(ctx context.Context, e Entry, factories map[string]Factory, opts Buil
 	return h, nil
 }
 
-// named adds entry and line to errors that do not come from the entry's block and so lack them.
+// named adds the provider's name and line to err, unless err is a *Problem, which already has them.
 func named(e Entry, err error) error {
 	var p *Problem
 	if errors.As(err, &p) {

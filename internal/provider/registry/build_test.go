@@ -27,7 +27,7 @@ type decorated struct{ provider.Provider }
 
 var owner = provider.Owner{Installation: "inst", Cluster: "cluster"}
 
-// builder is a factory that keeps what it made.
+// builder is a provider factory that records the providers it has built.
 type builder struct{ made []*built }
 
 func (b *builder) factory(_ context.Context, opts provider.Options) (provider.Provider, error) {

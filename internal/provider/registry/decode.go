@@ -15,11 +15,11 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// decoder fills Go values from YAML nodes by their json tags. It is written out, instead of going through a JSON text,
-// because every problem has to name its line and none may hide the next.
+// decoder fills Go values from YAML nodes, using their json tags. It does not convert the YAML to JSON for encoding/json, because every
+// error has to name its line, and decoding has to continue after an error.
 type decoder struct {
 	entry string
-	// siblings are keys that are read elsewhere, known here to explain a slip in their case.
+	// siblings are valid keys that are decoded elsewhere. They are listed here to suggest the right spelling for a wrongly cased key.
 	siblings []string
 	ps       problems
 }
@@ -29,7 +29,7 @@ var durationType = reflect.TypeFor[time.Duration]()
 // value decodes n into v, which is addressable. null leaves v as it is.
 func (d *decoder) value(n *yaml.Node, v reflect.Value, path string) {
 	if isNull(n) || n.Kind == yaml.AliasNode {
-		return // an alias has been reported
+		return // checkPlain has already reported the alias.
 	}
 	if v.Kind() == reflect.Pointer {
 		target := reflect.New(v.Type().Elem())
@@ -173,7 +173,7 @@ func (d *decoder) scalar(n *yaml.Node, v reflect.Value, path string) {
 	}
 }
 
-// text returns the string that n is. A number or a boolean is none: whoever means the text of one puts it in quotes.
+// text returns the value of a string node. It rejects numbers and booleans, which must be quoted to be used as strings.
 func (d *decoder) text(n *yaml.Node, path string) (string, bool) {
 	if tag := n.ShortTag(); n.Kind != yaml.ScalarNode || tag != "!!str" && tag != "!!timestamp" {
 		d.fail(n, path, "want a string; put it in quotes")
@@ -182,7 +182,8 @@ func (d *decoder) text(n *yaml.Node, path string) (string, bool) {
 	return n.Value, true
 }
 
-// network reads CIDR notation. What netip says of anything else names its own function, and not what is wanted.
+// network parses CIDR notation. It writes its own error messages, because netip's messages name a Go function and do not say what
+// format is expected.
 func (d *decoder) network(n *yaml.Node, path string) netip.Prefix {
 	const want = "want a network such as 192.0.2.0/24"
 	text, ok := d.text(n, path)
@@ -201,8 +202,8 @@ func (d *decoder) network(n *yaml.Node, path string) netip.Prefix {
 	return netip.Prefix{}
 }
 
-// number returns the digits of n, or something that does not parse: 010 and 0x10 would mean different things to
-// different readers.
+// number returns the text of n if n is a plain decimal integer, and otherwise a text that fails to parse as one. This rejects forms
+// such as 010 and 0x10, which YAML parsers interpret differently.
 func (d *decoder) number(n *yaml.Node) string {
 	digits := strings.TrimPrefix(n.Value, "-")
 	if n.Kind != yaml.ScalarNode || n.ShortTag() != "!!int" || len(digits) > 1 && digits[0] == '0' {

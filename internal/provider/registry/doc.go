@@ -1,6 +1,6 @@
 // Package registry turns the providers' configuration file into named, running providers.
 //
-// The file is YAML in a narrow form, so that what it says is what was meant:
+// The file uses a strict subset of YAML, so that mistakes are reported and not silently misread:
 //
 //	providers:
 //	- name: exits-eu              # DNS-1123 label, unique; spec.provider of a Proxy names it
@@ -10,7 +10,7 @@
 //	  local:                      # the block of the entry's own type, and of no other; absent means {}
 //	    ...
 //
-// Unknown, repeated and wrongly cased keys fail, as do anchors, aliases, merge keys, explicit tags and a second
-// document. A file without any document fails too: a truncated file must not look like one that means "no providers",
-// which is written `providers: []`. All problems are reported at once, one a line, with line, entry and key.
+// Unknown, repeated and wrongly cased keys are errors, as are anchors, aliases, merge keys, explicit tags and a second document. An
+// empty file is an error too, because a truncated file must not be read as "no providers", which is written `providers: []`. All
+// problems are reported together, one per line, each with the line number, the provider and the key.
 package registry

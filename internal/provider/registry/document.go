@@ -11,11 +11,11 @@ import (
 // MaxFileSize is the largest configuration, in bytes.
 const MaxFileSize = 1 << 20
 
-// document reads the one document of data and refuses the features of YAML that let a text mean something else than it
-// seems to. Nothing is expanded on the way, so the work is bounded by the size of data.
+// document parses data as a single YAML document, and rejects features such as aliases and tags that can hide what the text means. It
+// expands no aliases, so the work is bounded by the size of data.
 //
-// Misused features come back as problems beside the root, so that the rest can be checked too; without a root there is
-// nothing to check.
+// Rejected features are returned as problems together with the root, so that the caller can still check the rest. root is nil if there
+// is nothing to check.
 func document(data []byte) (root *yaml.Node, ps problems) {
 	if len(data) > MaxFileSize {
 		ps.add(0, "", "", "the configuration has %d bytes, at most %d are allowed", len(data), MaxFileSize)
@@ -66,7 +66,7 @@ func checkPlain(n *yaml.Node, path string, ps *problems) {
 			checkPlain(value, join(path, key.Value), ps)
 		}
 	case yaml.DocumentNode, yaml.ScalarNode, yaml.AliasNode:
-		// Nothing is below a scalar; aliases are reported above, and a document stands only above the root.
+		// A scalar has no children, aliases are reported above, and a document node never occurs below the root.
 	}
 }
 

@@ -6,7 +6,7 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// node is a value that is taken over as it stands, to be read later.
+// node is a YAML value that the decoder stores unchanged, so that it can be decoded later.
 type node struct{ *yaml.Node }
 
 func addressable[T any](into *T) reflect.Value { return reflect.ValueOf(into).Elem() }

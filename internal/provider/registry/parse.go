@@ -16,23 +16,23 @@ import (
 // MaxInstancesLimit is the largest maxInstances.
 const MaxInstancesLimit = 1_000_000
 
-// Entry is one entry of the configuration, checked as far as that goes without its type's own code.
+// Entry is the configuration of one provider. Its common keys have been validated. The provider validates its type-specific block.
 type Entry struct {
 	// Name is unique and a DNS-1123 label of at most 63 characters.
 	Name string
 	Type string
-	// MaxInstances caps the instances of the entry; 0 is no cap.
+	// MaxInstances limits the number of the provider's instances. 0 means no limit.
 	MaxInstances int32
-	// Namespaces that may use the entry; empty means all.
+	// Namespaces lists the namespaces whose Proxies may use the provider. Empty means all.
 	Namespaces []string
-	// Line where the entry begins.
+	// Line is the line of the file at which the provider's configuration begins.
 	Line int
 
 	block     *block
 	canonical []byte
 }
 
-// Block returns the type's part of the entry.
+// Block returns the type-specific part of the provider's configuration.
 func (e Entry) Block() provider.Block { return e.block }
 
 // Load reads and parses the file at path; see Parse. It blocks as long as reading does and never reads more than
@@ -72,7 +72,7 @@ func Parse(data []byte, types []string) ([]Entry, error) {
 	p := parser{types: types, names: map[string]int{}, problems: d.ps}
 	entries := make([]Entry, 0, len(file.Providers))
 	for i, n := range file.Providers {
-		if n.Node != nil { // null has been reported
+		if n.Node != nil { // The decoder has already reported a null item.
 			entries = append(entries, p.entry(i, n.Node))
 		}
 	}
@@ -109,7 +109,7 @@ func (p *parser) entry(i int, n *yaml.Node) Entry {
 	if name := child(n, "name"); name != nil && label.MatchString(name.Value) {
 		d.entry = fmt.Sprintf("provider %q", name.Value)
 	}
-	// Blocks are keyed by type, so they are taken out before the common keys are read strictly.
+	// A type-specific block has the type's name as its key. Remove these blocks first, or strict decoding would report unknown keys.
 	rest := *n
 	rest.Content = nil
 	for k := 0; k < len(n.Content); k += 2 {
@@ -148,7 +148,7 @@ func (p *parser) checkName(n *yaml.Node, d *decoder, e Entry) {
 	case isNull(at):
 		d.fail(n, "name", "the key is missing")
 	case e.Name == "" && at.Kind == yaml.ScalarNode && at.ShortTag() != "!!str":
-		// Reported as a wrong type already.
+		// The decoder has already reported that the name is not a string.
 	case !label.MatchString(e.Name):
 		d.fail(at, "name", "%q is not a usable name: %s", e.Name, labelRule)
 	case p.names[e.Name] > 0:
@@ -158,7 +158,8 @@ func (p *parser) checkName(n *yaml.Node, d *decoder, e Entry) {
 	}
 }
 
-// block checks the type and returns its block; a block of another type is most likely a slip of a copy.
+// block validates the provider's type and returns the block of that type. It rejects a block of another type, which is most likely a
+// copy-and-paste mistake.
 func (p *parser) block(n *yaml.Node, d *decoder, typ string) *block {
 	b := &block{entry: d.entry, key: typ, line: n.Line}
 	switch at := child(n, "type"); {

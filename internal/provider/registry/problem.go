@@ -12,16 +12,16 @@ import (
 type Problem struct { //nolint:errname // what is collected are problems; each is an error too
 	// Line counts from 1; 0 where the problem has no line of its own.
 	Line int
-	// Entry names the entry as in `provider "exits-eu"`, or by its position while its name is unusable; empty outside
-	// of the entries.
+	// Entry names the provider, as in `provider "exits-eu"`, or gives its position in the list if its name is invalid. It is empty for
+	// a problem that is not about a single provider.
 	Entry string
-	// Key is the path inside the entry, as in "local.pools[0].listen"; empty for the entry as a whole.
+	// Key is the path within the provider's configuration, such as "local.pools[0].listen". It is empty for the provider as a whole.
 	Key string
 	// Text says what is wrong and what is wanted.
 	Text string
 }
 
-// Error gives everything on one line.
+// Error returns the line number, the provider, the key and the text on one line.
 func (p *Problem) Error() string {
 	var b strings.Builder
 	if p.Line > 0 {
@@ -36,7 +36,7 @@ func (p *Problem) Error() string {
 	return b.String()
 }
 
-// problems collects what is wrong; nil-safe in that an empty one is no error.
+// problems collects the errors in a configuration. The zero value is ready to use and means that there is no error.
 type problems []*Problem
 
 func (ps *problems) add(line int, entry, key, format string, args ...any) {

@@ -15,9 +15,9 @@ import (
 type Handle struct {
 	Name string
 	Type string
-	// Revision is 16 hex digits that change when the entry's configuration does, comments and order aside.
+	// Revision is 16 hex digits that change when the provider's configuration changes. Comments and the order of keys do not affect it.
 	Revision string
-	// MaxInstances caps the recorded attempts; 0 is no cap.
+	// MaxInstances limits how many Proxies may have an instance of this provider recorded in their status. 0 means no limit.
 	MaxInstances int32
 	// Namespaces that may use the provider; empty means all.
 	Namespaces []string
@@ -31,19 +31,19 @@ func (h Handle) Allowed(namespace string) bool {
 	return len(h.Namespaces) == 0 || slices.Contains(h.Namespaces, namespace)
 }
 
-// Registry finds providers by name. It is safe for concurrent use, and a reader keeps a consistent view: the set is
-// replaced as a whole.
+// Registry finds providers by name. It is safe for concurrent use. Readers see a consistent set of providers, because every change
+// replaces the whole map atomically.
 type Registry struct {
 	handles   atomic.Pointer[map[string]Handle]
 	factories map[string]Factory
 	opts      BuildOptions
 
-	// reloading is held by the one Reload at a time, and guards gone.
+	// reloading ensures that only one Reload runs at a time, and guards gone.
 	reloading sync.Mutex
-	// gone are the entries that were taken out, as far as they matter to one of the same name.
+	// gone remembers removed providers, so that a provider that is added again under the same name can be checked against the old one.
 	gone map[string]gone
 
-	// mu is held while the set is replaced, and guards closed. What is in the background of an open registry is in retiring.
+	// mu is held while handles is replaced, and guards closed. Until the registry is closed, retiring tracks its background goroutines.
 	mu       sync.Mutex
 	closed   bool
 	stop     chan struct{}
@@ -69,9 +69,9 @@ func (r *Registry) All() []Handle {
 	return all
 }
 
-// Close empties the registry and closes every provider that implements io.Closer, also those that a Reload took out and whose
-// last calls have not ended. Calling it again does nothing. It blocks as long as the providers' Close does; calls still in
-// flight are theirs to finish.
+// Close empties the registry and closes every provider that implements io.Closer. This includes providers that a Reload has removed or
+// replaced and that still have calls in flight. Close blocks until the providers' Close methods return, and leaves it to each provider
+// to finish its calls. Calling it again does nothing.
 func (r *Registry) Close() error {
 	r.mu.Lock()
 	first := !r.closed

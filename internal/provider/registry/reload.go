@@ -10,18 +10,19 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/instrument"
 )
 
-// maxExchanges bounds the entries that are exchanged side by side: each asks the API server for its Proxies.
+// maxExchanges limits how many providers are added or replaced concurrently, because each change lists Proxies from the API server.
 const maxExchanges = 8
 
-// Reload makes entries the ones in force. What has the same revision is not touched: neither its provider nor its Handle.
+// Reload makes entries the active configuration. A provider whose revision is unchanged is kept, and so is its Handle.
 //
-// Where any entry cannot be built, nothing changes (Result.Err). An entry is refused alone, and stays as it was, when
-// instances in use would no longer be in its scope or are looked for elsewhere, when that cannot be told, or when calls in
-// flight do not end; everything else takes effect. Removed entries are taken out whatever is in use.
+// If any provider cannot be built, nothing changes, and Result.Err is set. The change of a single provider is rejected if instances in
+// use would be outside its new scope or would be looked for in another location, if that cannot be determined, or if its calls in
+// flight do not end in time. That provider then keeps its old configuration, and all other changes take effect. A provider that is
+// missing from entries is removed even if it has instances in use.
 //
-// Calls in flight end on the provider they began on, which is closed in the background after the last of them. Reload blocks
-// while it asks what is in use and while calls on changed entries end, at most about 2 call timeouts and two times what inUse
-// takes, for each 8 changed entries. One runs at a time. ctx ending refuses what is not done yet; it may carry a logger.
+// Calls in flight finish on the old provider, which is closed in the background after the last call. Reload blocks while it calls inUse
+// and while it waits for the calls to changed providers. For every 8 changed providers, this takes at most about two call timeouts plus
+// two calls of inUse. Only one Reload runs at a time. If ctx ends, the remaining changes are rejected. ctx may carry a logger.
 func (r *Registry) Reload(ctx context.Context, entries []Entry, inUse InUse) Result {
 	r.reloading.Lock()
 	defer r.reloading.Unlock()
@@ -84,12 +85,12 @@ func (r *Registry) Reload(ctx context.Context, entries []Entry, inUse InUse) Res
 	return out
 }
 
-// add puts an entry in that was not there. Proxies may have been waiting for it, and may have instances from when it was there
-// before.
+// add activates a provider whose name is not in the registry. Proxies may already refer to the name, and may have instances from an
+// earlier provider of that name.
 func (r *Registry) add(ctx context.Context, next Handle, inUse InUse) *Refusal {
 	before, was := r.gone[next.Name]
 	if was {
-		// A pass that began on it may still put something on record.
+		// A reconcile that began on the removed provider may still record a new instance in a Proxy's status, so wait for it.
 		if refused := r.drained(ctx, next.Name, before.held); refused != nil {
 			return refused
 		}
@@ -100,11 +101,12 @@ func (r *Registry) add(ctx context.Context, next Handle, inUse InUse) *Refusal {
 	return r.put(next)
 }
 
-// exchange puts next in the place of old. In between nobody can put on record an instance that next would disown: the guard
-// lets no pass begin, and those that had begun have ended, when it is asked for the second time what is in use.
+// exchange replaces old with next, unless next could not manage an instance that is in use. It checks this twice. Before the second
+// check, it blocks new reconciles on old and waits for running reconciles to end, so that no instance can be recorded between the check
+// and the replacement.
 func (r *Registry) exchange(ctx context.Context, old, next Handle, inUse InUse) *Refusal {
 	if refused := r.disowns(ctx, old.raw, next, inUse); refused != nil {
-		return refused // before anybody is held up
+		return refused // Reject early, before any calls are blocked.
 	}
 	held := instrument.Retire(old.Provider)
 	refused := r.drained(ctx, old.Name, held)
@@ -122,7 +124,8 @@ func (r *Registry) exchange(ctx context.Context, old, next Handle, inUse InUse) 
 	return nil
 }
 
-// drained waits until no call on the old provider is in flight and no pass may begin one.
+// drained waits until the old provider has no call in flight and no running reconcile can start another call. It gives up after two
+// call timeouts, or when ctx ends.
 func (r *Registry) drained(ctx context.Context, name string, held *instrument.Retirement) *Refusal {
 	late := r.opts.Timers.NewTimer(2 * r.opts.Window.CallTimeout)
 	defer late.Stop()
@@ -135,7 +138,7 @@ func (r *Registry) drained(ctx context.Context, name string, held *instrument.Re
 	return refuse(name, Busy, "calls that use the previous configuration are still running; it stays active and the change will be retried")
 }
 
-// put makes h the one in force.
+// put makes h the active provider for its name.
 func (r *Registry) put(h Handle) *Refusal {
 	r.mu.Lock()
 	defer r.mu.Unlock()

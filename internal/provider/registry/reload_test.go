@@ -13,7 +13,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
 )
 
-// inWorld runs test in a bubble of synctest: a goroutine that is left fails it, and time passes by itself.
+// inWorld runs test inside synctest, so that it uses a fake clock and fails if it leaks a goroutine.
 func inWorld(t *testing.T, file string, test func(w *world)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -23,7 +23,8 @@ func inWorld(t *testing.T, file string, test func(w *world)) {
 	})
 }
 
-// pass begins a pass that is about to put something on record, and returns how it ends; nil when there is no place.
+// pass simulates a reconcile that is about to record an instance: it reserves a concurrency slot and returns the function that releases
+// the slot. It returns nil values if the reservation is rejected.
 func (w *world) pass(h registry.Handle) (ctx context.Context, end func()) {
 	ctx, end = instrument.WithPass(w.t.Context())
 	if err := instrument.Reserve(ctx, h.Provider, provider.Ref{ID: "x/1"}); err != nil {
@@ -140,7 +141,8 @@ func TestWithoutAnAnswerNothingIsExchanged(t *testing.T) {
 	})
 }
 
-// TestAnIntentInBetweenIsSeen: a pass that had begun puts an instance on record after it was asked what is in use.
+// TestAnIntentInBetweenIsSeen checks that Reload notices an instance which a running reconcile records after Reload first asked for the
+// instances in use.
 func TestAnIntentInBetweenIsSeen(t *testing.T) {
 	inWorld(t, "a scope=x", func(w *world) {
 		h, _ := w.r.Lookup("a")
@@ -162,7 +164,8 @@ func TestAnIntentInBetweenIsSeen(t *testing.T) {
 	})
 }
 
-// TestNoPassBeginsOnAnEntryThatWasReplaced: it has the handle from before.
+// TestNoPassBeginsOnAnEntryThatWasReplaced checks that a reconcile cannot start with the stale Handle of a replaced or removed
+// provider.
 func TestNoPassBeginsOnAnEntryThatWasReplaced(t *testing.T) {
 	inWorld(t, "a scope=x; b scope=x", func(w *world) {
 		a, _ := w.r.Lookup("a")
@@ -294,8 +297,8 @@ func TestARemovedEntryIsClosedAfterItsLastPassAndNotMuchLater(t *testing.T) {
 	})
 }
 
-// TestTheLastWordOfARemovedEntry is said after its last pass, however long that takes, and not where the entry is back: what is
-// shown of it is the new one's by then.
+// TestTheLastWordOfARemovedEntry checks that BuildOptions.Gone is called after the last reconcile on a removed provider, however long
+// that takes. Gone is not called once the name has been added again, because the metrics then belong to the new provider.
 func TestTheLastWordOfARemovedEntry(t *testing.T) {
 	inWorld(t, "a scope=x; b scope=y; c scope=z", func(w *world) {
 		a, _ := w.r.Lookup("a")
@@ -306,20 +309,22 @@ func TestTheLastWordOfARemovedEntry(t *testing.T) {
 		if got := w.gone(); got != "c" {
 			w.t.Errorf("gone are %q, want c, which nobody was using", got)
 		}
-		<-time.After(11 * callTimeout) // they are closed by now
+		<-time.After(11 * callTimeout) // After 10 call timeouts, the removed providers have been closed.
 		endA()
 		if got := w.gone(); got != "a" {
 			w.t.Errorf("gone are %q, want a, whose pass has ended", got)
 		}
 		time.AfterFunc(time.Second, endB)
 		w.wants("b comes back", w.reload("b scope=y"), "+b")
-		if got := w.gone(); got != "" && got != "b" { // b in the moment between its last pass and its return
+		// Gone may be called for b between the end of its last reconcile and its being added again.
+		if got := w.gone(); got != "" && got != "b" {
 			w.t.Errorf("gone are %q, want b at most", got)
 		}
 	})
 }
 
-// TestAnEntryComesBackAfterTheLastPassOfTheOneBefore: that one can still put something on record.
+// TestAnEntryComesBackAfterTheLastPassOfTheOneBefore checks that adding a provider again waits for the last reconcile on the removed
+// provider of that name, because that reconcile can still record an instance.
 func TestAnEntryComesBackAfterTheLastPassOfTheOneBefore(t *testing.T) {
 	inWorld(t, "a scope=x", func(w *world) {
 		h, _ := w.r.Lookup("a")

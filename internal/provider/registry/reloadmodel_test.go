@@ -17,9 +17,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
 )
 
-// TestReloadsAmongPasses edits files at random while passes put instances on record, make calls and remove them again. At no
-// time is an instance on record out of the scope of an entry that is in force, no call reaches a closed client, and each
-// reload comes to what its answers ask for. RELOAD_SEED replays one.
+// TestReloadsAmongPasses reloads random configurations while simulated reconciles record instances, make calls and remove instances. It
+// checks that no recorded instance is ever outside the scope of the active provider, that no call reaches a closed provider, and that
+// the registry matches the Result of each reload. Set RELOAD_SEED to replay a run.
 func TestReloadsAmongPasses(t *testing.T) {
 	seed, runs := uint64(time.Now().UnixNano()), 25
 	if text := os.Getenv("RELOAD_SEED"); text != "" {
@@ -97,13 +97,13 @@ func reloadsAmongPasses(t *testing.T, seed uint64) {
 	w.end()
 }
 
-// somePass is one of a Proxy with or without an instance.
+// somePass simulates one reconcile of a Proxy, which lists instances, removes an instance or records a new instance.
 func (w *world) somePass(d *dice, name, number string) {
 	h, ok := w.r.Lookup(name)
 	if !ok {
 		return
 	}
-	<-time.After(time.Duration(d.n(int(time.Second)))) // it looks at other things first
+	<-time.After(time.Duration(d.n(int(time.Second)))) // A reconcile does other work between the lookup and its first call.
 	s, _ := instrument.As[*scoped](h.Provider)
 	ctx, end := instrument.WithPass(w.t.Context())
 	defer end()
@@ -113,7 +113,7 @@ func (w *world) somePass(d *dice, name, number string) {
 			return
 		}
 	}
-	if d.n(2) == 0 { // the end of one that is there
+	if d.n(2) == 0 { // Remove an existing instance.
 		w.mu.Lock()
 		ids := slices.DeleteFunc(slices.Clone(w.use[name]), func(id string) bool { return s.InScope(id) != nil })
 		w.mu.Unlock()
@@ -131,7 +131,7 @@ func (w *world) somePass(d *dice, name, number string) {
 	if instrument.Reserve(ctx, h.Provider, ref) != nil {
 		return
 	}
-	<-time.After(time.Duration(d.n(int(time.Second)))) // the write takes its time
+	<-time.After(time.Duration(d.n(int(time.Second)))) // Writing the Proxy's status takes time.
 	w.mu.Lock()
 	w.use[name] = append(w.use[name], ref.ID)
 	w.mu.Unlock()
@@ -143,7 +143,7 @@ func (w *world) somePass(d *dice, name, number string) {
 	}
 }
 
-// checkedReload reloads and compares with what it had to come to.
+// checkedReload reloads the configuration and checks that the registry matches the Result.
 func (w *world) checkedReload(file string) {
 	entries := w.parse(file)
 	before := map[string]registry.Handle{}

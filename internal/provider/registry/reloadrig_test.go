@@ -20,7 +20,7 @@ import (
 
 const callTimeout = 30 * time.Second
 
-// scoped is a provider of the IDs <scope>/…, which notes what reaches it after it was closed.
+// scoped is a fake provider that accepts IDs of the form <scope>/…. It records any call that it receives after it was closed.
 type scoped struct {
 	provider.Provider
 	world             *world
@@ -29,7 +29,7 @@ type scoped struct {
 	mu     sync.Mutex
 	closed int
 	late   []string
-	// hold, where set, is what calls wait for.
+	// hold, if set, blocks calls until it is closed.
 	hold chan struct{}
 }
 
@@ -95,12 +95,12 @@ func (s *scoped) closes() int {
 	return s.closed
 }
 
-// blunt hides that a provider can tell its scope.
+// blunt wraps a provider to hide its provider.Scoper methods.
 type blunt struct{ provider.Provider }
 
 func (b blunt) Close() error { return b.Provider.(*scoped).Close() }
 
-// world is a registry with the records of Proxies.
+// world is the test fixture: a registry, and the instance IDs that Proxies would have in their status.
 type world struct {
 	t       *testing.T
 	r       *registry.Registry
@@ -108,12 +108,12 @@ type world struct {
 
 	mu      sync.Mutex
 	made    []*scoped
-	use     map[string][]string // IDs on record by entry
+	use     map[string][]string // instance IDs in use, by provider name
 	askErr  error
 	onAsk   func(asked int)
 	asked   int
 	builds  int
-	last    []string // names of which the last word has been said
+	last    []string // names that BuildOptions.Gone was called with
 	factory map[string]registry.Factory
 }
 
@@ -166,7 +166,7 @@ func (w *world) build(_ context.Context, opts provider.Options) (provider.Provid
 	return s, nil
 }
 
-// parse reads lines like "a scope=x maxInstances=1"; the type is local unless it says gcp.
+// parse builds a configuration from a shorthand such as "a scope=x maxInstances=1; b scope=y". The type is local unless gcp is named.
 func (w *world) parse(file string) []registry.Entry {
 	w.t.Helper()
 	var text strings.Builder
@@ -212,7 +212,7 @@ func (w *world) inUse(_ context.Context, name string) ([]string, error) {
 	return slices.Clone(w.use[name]), w.askErr
 }
 
-// gone returns of which entries the last word has been said since it was asked last.
+// gone returns the names that BuildOptions.Gone was called with since the previous call of gone.
 func (w *world) gone() string {
 	synctest.Wait()
 	w.mu.Lock()
@@ -233,7 +233,7 @@ func (w *world) reload(file string) registry.Result {
 	return w.r.Reload(w.t.Context(), w.parse(file), w.inUse)
 }
 
-// scope returns that of the entry in force, "" where there is none.
+// scope returns the scope of the active provider with that name, or "" if there is none.
 func (w *world) scope(name string) string {
 	if s := w.of(name); s != nil {
 		return s.scope
@@ -253,7 +253,7 @@ func (w *world) of(name string) *scoped {
 	return s
 }
 
-// end closes the registry. Everything that was ever made is closed once by then, and nothing has reached a closed one.
+// end closes the registry. It checks that every provider that was built has been closed exactly once, and received no call afterwards.
 func (w *world) end() {
 	w.t.Helper()
 	if err := w.r.Close(); err != nil {
@@ -273,7 +273,7 @@ func (w *world) end() {
 	}
 }
 
-// wants compares what a reload came to, as in "+added ~changed -removed !refused:InUse".
+// wants compares the result of a reload with a shorthand such as "+added ~changed -removed !refused:InUse".
 func (w *world) wants(what string, got registry.Result, want string) {
 	w.t.Helper()
 	var words []string

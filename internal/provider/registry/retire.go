@@ -12,20 +12,21 @@ import (
 )
 
 const (
-	// patience is for how many call timeouts a provider that was taken out is kept open for a pass that does not end. A pass
-	// makes a few calls, each of which takes one at most.
+	// patience is how long, in call timeouts, a removed or replaced provider stays open for a reconcile that has not ended. A reconcile
+	// makes only a few calls, and each call takes at most one call timeout.
 	patience = 10
-	// maxGone bounds how many of the entries that were taken out are remembered.
+	// maxGone limits how many removed providers are remembered.
 	maxGone = 256
 )
 
-// gone is an entry that was taken out. It may be closed: it is asked for nothing but where its instances are.
+// gone is a removed provider. It may already be closed, so it is only asked where its instances are (see provider.Scoper).
 type gone struct {
 	was  provider.Provider
 	held *instrument.Retirement
 }
 
-// remove takes an entry out. Its Proxies are nobody's from now on; passes that have begun end on it.
+// remove takes a provider out of the registry, which leaves its Proxies without a provider. Reconciles that have already begun finish
+// on the removed provider.
 func (r *Registry) remove(ctx context.Context, old Handle) {
 	r.mu.Lock()
 	set := maps.Clone(*r.handles.Load())
@@ -44,21 +45,22 @@ func (r *Registry) remove(ctx context.Context, old Handle) {
 	r.background(func() { r.tell(old.Name, held) })
 }
 
-// tell waits for the last word of an entry that was taken out, which what is left of it must not outlive.
+// tell calls BuildOptions.Gone once the last call to a removed provider has ended. Any earlier, a late call could recreate the state
+// that Gone cleans up.
 func (r *Registry) tell(name string, held *instrument.Retirement) {
 	select {
 	case <-held.Drained():
 	case <-r.stop:
 		return
 	}
-	r.mu.Lock() // so that the entry does not come back in between
+	r.mu.Lock() // The lock keeps the provider from being added again between the lookup and the callback.
 	defer r.mu.Unlock()
 	if _, back := r.Lookup(name); !back && r.opts.Gone != nil {
 		r.opts.Gone(name)
 	}
 }
 
-// retire closes a provider in the background once nobody uses it.
+// retire closes a provider in the background once its last call has ended, or at the latest after patience call timeouts.
 func (r *Registry) retire(ctx context.Context, old Handle, held *instrument.Retirement) {
 	late := r.opts.Timers.NewTimer(patience * r.opts.Window.CallTimeout)
 	r.background(func() {
@@ -72,7 +74,7 @@ func (r *Registry) retire(ctx context.Context, old Handle, held *instrument.Reti
 	})
 }
 
-// background runs f beside, or at once where the registry has been closed.
+// background runs f in a goroutine that Close waits for. If the registry is already closed, it runs f synchronously.
 func (r *Registry) background(f func()) {
 	r.mu.Lock()
 	if !r.closed {
@@ -84,7 +86,7 @@ func (r *Registry) background(f func()) {
 	f()
 }
 
-// discard closes what is not in force.
+// discard closes a provider that is not active, and logs a failure to close it.
 func (r *Registry) discard(ctx context.Context, h Handle) {
 	if err := closeProvider(h.raw); err != nil {
 		logr.FromContextOrDiscard(ctx).Info("closing a replaced or removed provider failed",

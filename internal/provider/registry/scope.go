@@ -8,7 +8,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/instrument"
 )
 
-// disowns says why next must not take the place of old, nil where it may. old is nil where there was none.
+// disowns returns a Refusal if next might not find every instance that is in use, and nil if next may replace old. old is nil if there
+// was no earlier provider of that name.
 func (r *Registry) disowns(ctx context.Context, old provider.Provider, next Handle, inUse InUse) *Refusal {
 	ids, err := inUse(ctx, next.Name)
 	switch {
@@ -21,7 +22,7 @@ func (r *Registry) disowns(ctx context.Context, old provider.Provider, next Hand
 	if !ok {
 		return refuse(next.Name, Disowns, "instances are in use, and type %s cannot tell whether they stay in its scope", next.Type)
 	}
-	slices.Sort(ids) // so that the same is said of the same
+	slices.Sort(ids) // Sorting makes the message name the same instance every time.
 	for _, id := range ids {
 		if err := scope.InScope(id); err != nil {
 			return refuse(next.Name, Disowns, "%s is in use and would be outside the provider's scope: %s", id, provider.Cause(err))
@@ -39,7 +40,7 @@ func (r *Registry) disowns(ctx context.Context, old provider.Provider, next Hand
 	return nil
 }
 
-// elsewhere reports whether both say where they look, and nothing of it is the same.
+// elsewhere reports whether the old and the new list of locations are both non-empty and have no location in common.
 func elsewhere(was, is []string) bool {
 	return len(was) > 0 && len(is) > 0 && !slices.ContainsFunc(is, func(s string) bool { return slices.Contains(was, s) })
 }
