@@ -2,26 +2,27 @@ package instrument
 
 import "time"
 
-// shut says in which way a target is shut.
+// shut is the state of a circuit breaker: whether it has tripped, and why.
 type shut int
 
 const (
 	shutNot shut = iota
-	// shutSilent: it does not answer.
+	// shutSilent means that the circuit breaker has tripped because the backend does not respond.
 	shutSilent
-	// shutDenied: it does not accept the operator.
+	// shutDenied means that the circuit breaker has tripped because the backend denies the operator access.
 	shutDenied
 )
 
-// After a failure the target is left alone for the first wait, doubling up to the limit.
+// After a failure, no call is sent to the backend for the first duration. The wait doubles with each further failure, up to the limit.
 const (
 	silenceFirst, silenceLimit = 10 * time.Second, 5 * time.Minute
 	deniedFirst, deniedLimit   = time.Minute, 15 * time.Minute
-	// besideCanary bounds the wait of those who come while the canary is under way. If it is answered, they are woken.
+	// besideCanary is the longest retry delay for calls that are rejected while a trial call is in flight. If the trial call gets a
+	// response, the OnOpen callback wakes these callers sooner.
 	besideCanary = time.Minute
 )
 
-// waitAfter returns the wait after the n-th failure in a row, counted from 0.
+// waitAfter returns the backoff after the n-th consecutive failure, counted from 0.
 func (s shut) waitAfter(n int) time.Duration {
 	first, limit := silenceFirst, silenceLimit
 	if s == shutDenied {
@@ -33,28 +34,29 @@ func (s shut) waitAfter(n int) time.Duration {
 	return min(first<<n, limit)
 }
 
-// gate keeps calls away from a target that would only fail. Every wait lets one call through, the canary; what it finds
-// opens the gate or shuts it for longer.
+// gate is a circuit breaker that stops calls to a failing backend. After each backoff period, it lets one trial call through. A
+// response resets the breaker, and another failure starts a longer backoff.
 type gate struct {
 	shut shut
-	// cause is what the target said when the gate was shut. It is kept until the gate opens, although each canary may hear
-	// it in other words: it is shown by every Proxy that waits.
+	// cause is the backend's error text from when the breaker tripped. Trial calls do not update it, even if their errors are worded
+	// differently, because it appears in the status of every waiting Proxy.
 	cause string
-	// word is the reason that a check last gave.
+	// word is the reason that the last health check reported.
 	word string
-	// shutAt and openedAt are when the gate was last shut (again) and opened.
+	// shutAt and openedAt are the sequence numbers of the latest trip and the latest reset of the breaker.
 	shutAt, openedAt order
 	until            time.Time
 
-	// last, failures and wait are of the latest row of failures; opened is when it ended. A target that fails again right
-	// after it has opened goes on where it was: it may answer one kind of call and refuse another.
+	// last, failures and wait describe the latest series of consecutive failures, and opened is when the series ended. If the backend
+	// fails again right after a reset, the backoff continues from there, because a backend may accept one kind of call and reject
+	// another.
 	last     shut
 	failures int
 	wait     time.Duration
 	opened   time.Time
 }
 
-// pass says whether a call may try the target, as the canary.
+// pass reports whether a call may go through the tripped breaker as the trial call. tried means that a call is already in flight.
 func (g *gate) pass(now time.Time, tried bool) (why refusal, ok bool) {
 	why = refusal{shut: g.shut, cause: g.cause}
 	if why.wait = g.until.Sub(now); why.wait > 0 {
@@ -67,7 +69,7 @@ func (g *gate) pass(now time.Time, tried bool) (why refusal, ok bool) {
 	return refusal{}, true
 }
 
-// close shuts the gate, or keeps it shut for longer.
+// close trips the circuit breaker, or extends the backoff if the breaker has already tripped.
 func (g *gate) close(now order, at time.Time, how shut, cause string) {
 	row := g.last == how && (g.shut == how || g.shut == shutNot && !g.opened.IsZero() && at.Sub(g.opened) < g.wait)
 	if !row {
@@ -81,7 +83,7 @@ func (g *gate) close(now order, at time.Time, how shut, cause string) {
 	g.shut, g.last, g.shutAt, g.until = how, how, now, at.Add(g.wait)
 }
 
-// open opens the gate and reports whether it was shut.
+// open resets the circuit breaker, so that calls go through again. It reports whether the breaker had tripped.
 func (g *gate) open(now order, at time.Time) bool {
 	if g.shut == shutNot {
 		return false

@@ -16,7 +16,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/message"
 )
 
-// openings keeps what OnOpen was told.
+// openings records the calls of the OnOpen callback.
 type openings struct {
 	mu   sync.Mutex
 	told []string
@@ -38,7 +38,7 @@ func (o *openings) expect(t *testing.T, when string, want ...string) {
 	o.told = nil
 }
 
-// gating is guarding with a guard that tells of openings.
+// gating runs f inside synctest with a provider wrapped by WithGuard, and records the resets of its circuit breakers.
 func gating(t *testing.T, f func(t *testing.T, z *zoned, p provider.Provider, o *openings)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -52,7 +52,7 @@ var errRevoked = errors.New("401: the key was revoked")
 
 func denied() error { return provider.Wrap(provider.ErrDenied, "get", "exits", "x", errRevoked) }
 
-// expectShut checks that a call was not made, or failed, as one at a shut gate does.
+// expectShut checks that err is the error of a tripped circuit breaker, with the given class, retry delay and texts.
 func expectShut(t *testing.T, what string, err, class error, wait time.Duration, says ...string) {
 	t.Helper()
 	if provider.Class(err) != class || !instrument.IsShut(err) {
@@ -75,7 +75,7 @@ func list(t *testing.T, p provider.Provider) error {
 	return err
 }
 
-// Whoever shows how targets are hears of a gate that a call has shut, once.
+// The OnShut callback runs once when a call trips a circuit breaker, and not again for later failures.
 func TestAGateThatIsShutIsTold(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		z := &zoned{plain: newPlain(nil), held: map[string]chan struct{}{}, calls: map[string]int{}, errs: map[string]error{}}
@@ -100,7 +100,7 @@ func TestAGateThatIsShutIsTold(t *testing.T) {
 	})
 }
 
-// Passes that were under way when a target turned have found out together, though one after the other.
+// Reconciles that were already running when a backend began to fail count as one failure, even if they fail one after the other.
 func TestPassesUnderWayAreOneFailure(t *testing.T) {
 	gating(t, func(t *testing.T, z *zoned, p provider.Provider, _ *openings) {
 		expectReason(t, "before", get(t, p, "a/x"), "")
@@ -184,7 +184,7 @@ func reserve(t *testing.T, p provider.Provider, id string) error {
 func TestWhichErrorsShutAGate(t *testing.T) {
 	for name, tc := range map[string]struct {
 		err   error
-		class error // of the next call; nil: it is made
+		class error // expected class of the next call's error, or nil if the call goes through
 	}{
 		"denied":            {denied(), provider.ErrDenied},
 		"unreachable":       {provider.Wrap(provider.ErrTransient, "get", "exits", "", nil).WithReason(provider.ReasonUnreachable), provider.ErrTransient},
@@ -227,7 +227,7 @@ func TestWhichErrorsShutAGate(t *testing.T) {
 	}
 }
 
-// What is answered to a call from before the gate was shut does not open it: it began with the right that was taken away.
+// A response to a call that began before the circuit breaker tripped does not reset it: that call still had the revoked permission.
 func TestAnAnswerFromBeforeDoesNotOpenAGate(t *testing.T) {
 	gating(t, func(t *testing.T, z *zoned, p provider.Provider, o *openings) {
 		_ = get(t, p, "a/x")
@@ -246,7 +246,7 @@ func TestAnAnswerFromBeforeDoesNotOpenAGate(t *testing.T) {
 	})
 }
 
-// Nor does a refusal from before it opened shut it again.
+// A denial of a call that began before the circuit breaker was reset does not trip it again.
 func TestARefusalFromBeforeDoesNotShutAGate(t *testing.T) {
 	for name, open := range map[string]func(t *testing.T, p provider.Provider){
 		"by a check": func(_ *testing.T, p provider.Provider) { instrument.Report(p, statuses("a", "")) },
@@ -289,7 +289,7 @@ func TestADeniedListShutsTheWholeProvider(t *testing.T) {
 			expectShut(t, zone, get(t, p, zone+"/x"), provider.ErrDenied, time.Minute, "the provider's list", "revoked")
 		}
 		pass(time.Minute)
-		// Nobody but a list finds out.
+		// Only a list may be the trial call, so Get is still rejected after the backoff.
 		expectShut(t, "when a list is due", get(t, p, "a/x"), provider.ErrDenied, time.Minute)
 		expectShut(t, "the list's canary", list(t, p), provider.ErrDenied, 2*time.Minute)
 		if z.made("list") != 2 || z.made("a")+z.made("b")+z.made("c") != before {
@@ -310,7 +310,7 @@ func TestADeniedListShutsTheWholeProvider(t *testing.T) {
 	})
 }
 
-// A list that is not answered says nothing of the targets.
+// A list that gets no response does not trip the circuit breakers of the individual backends.
 func TestASilentListShutsNobody(t *testing.T) {
 	gating(t, func(t *testing.T, z *zoned, p provider.Provider, _ *openings) {
 		z.fail("list", provider.Wrap(provider.ErrTransient, "list", "exits", "", nil).WithReason(provider.ReasonUnreachable))
@@ -319,7 +319,7 @@ func TestASilentListShutsNobody(t *testing.T) {
 	})
 }
 
-// A target that answers one kind of call and refuses another is left alone for longer each time.
+// If a backend accepts one kind of call and denies another, the backoff keeps doubling despite the resets in between.
 func TestATargetThatIsShutAgainRightAwayGoesOnDoubling(t *testing.T) {
 	gating(t, func(t *testing.T, z *zoned, p provider.Provider, _ *openings) {
 		for _, minutes := range []int{1, 2, 4, 8, 15, 15} {
@@ -335,7 +335,7 @@ func TestATargetThatIsShutAgainRightAwayGoesOnDoubling(t *testing.T) {
 	})
 }
 
-// OnOpen runs without the guard's lock: it may call the provider.
+// The OnOpen callback runs without a lock held, so it may call the provider.
 func TestOnOpenMayCallTheProvider(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		z := &zoned{plain: newPlain(nil), held: map[string]chan struct{}{}, calls: map[string]int{}, errs: map[string]error{}}
@@ -350,7 +350,7 @@ func TestOnOpenMayCallTheProvider(t *testing.T) {
 	})
 }
 
-// What a backend quotes to one Proxy is shown by all that wait.
+// The circuit breaker's error text is shown on every waiting Proxy, so it must not contain the secrets of the Proxy that tripped it.
 func TestTheGateShowsNoSecrets(t *testing.T) {
 	gating(t, func(t *testing.T, z *zoned, p provider.Provider, _ *openings) {
 		z.fail("a", provider.Wrap(provider.ErrDenied, "create", "exits", "", errors.New("not allowed with password hunter2hunter2")))

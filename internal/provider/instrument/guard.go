@@ -9,25 +9,25 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// WithGuard returns p with its calls limited per target (provider.Targeter; a provider without it is one target), so that
-// a part of a backend that does not answer holds up neither the others nor the callers' workers:
+// WithGuard adds a concurrency limit and a circuit breaker for each backend of p, so that an unresponsive backend blocks neither the
+// other backends nor the callers' workers. provider.Targeter names the backends. A provider without it has a single backend.
 //
-//   - at most 4 calls are in flight to a target that answers, and 1 to a target that has not answered yet or whose last
-//     call ended without an answer;
-//   - a target that is unreachable or denied has its gate shut: nobody is let through, but one call, the canary, after 10 s
-//     doubling up to 5 min (unreachable) or after 1 min doubling up to 15 min (denied). The first answer to a call that
-//     began after the gate was shut opens it, and so does a check (see Begin). A target that fails again sooner after it
-//     has opened than it was left alone goes on doubling.
+//   - At most 4 calls are in flight to a responsive backend. The limit is 1 if the backend has not responded yet, or if its last call
+//     got no response.
+//   - The circuit breaker trips if the backend is unreachable or denies access. It then rejects all calls, except for one trial call
+//     after each backoff. The backoff doubles from 10 s up to 5 min (unreachable), or from 1 min up to 15 min (denied).
+//   - The breaker is reset by the first response to a call that began after it tripped, or by a successful health check (see Begin). If
+//     the backend fails again in less time than the last backoff, the backoff keeps doubling.
 //
-// A call that is not let through fails at once: with ErrTransient and provider.ReasonBusy where a place will be free soon,
-// and at a shut gate with ErrTransient and provider.ReasonUnreachable, or with ErrDenied, with a *ShutError in the chain and
-// with the delay until it is worth asking again. The call that has shut the gate fails in the same words.
+// A rejected call fails at once. At the concurrency limit, the error is ErrTransient with provider.ReasonBusy. At a tripped breaker, it
+// is ErrTransient with provider.ReasonUnreachable, or ErrDenied, and has a retry delay and a *ShutError in its chain. The call that
+// tripped the breaker fails with the same message.
 //
-// Denied is a target that answers ErrDenied. Unreachable is one whose call failed with provider.ReasonUnreachable, or whose
-// deadline passed (after a second at least). Anything else is an answer, also an error.
+// A backend counts as denying access if a call returns ErrDenied. It counts as unreachable if a call fails with
+// provider.ReasonUnreachable, or exceeds its deadline after at least a second. Any other result counts as a response, even an error.
 //
-// ListByTag speaks to all targets and is a target of its own. As long as it is denied, so are all the others, until a list
-// is answered or a check finds a target ready. Plan is limited where it says which target it asks (provider.PlanTargeter).
+// ListByTag queries all backends, and has its own limit and breaker. While lists are denied, all other calls are rejected too, until a
+// list gets a response or a health check finds a backend ready. Plan is limited only if it names its backend (provider.PlanTargeter).
 // The result implements provider.CredentialUpdater exactly when p does.
 func WithGuard(p provider.Provider, name string, c clock.PassiveClock, opts ...GuardOption) provider.Provider {
 	g := &guarded{Provider: p, name: name, clock: c, targets: map[string]*target{}, retired: map[*Retirement]struct{}{}}
@@ -42,46 +42,46 @@ func WithGuard(p provider.Provider, name string, c clock.PassiveClock, opts ...G
 	return g
 }
 
-// GuardOption changes what WithGuard returns.
+// GuardOption is an option of WithGuard.
 type GuardOption func(*guarded)
 
-// OnOpen has f called with the entry's name and the target whenever a gate has opened, once each time; the target is ""
-// where the provider has none, and when lists are not denied any more. f must not block. It may call the provider.
+// OnOpen makes the guard call f with the names of the provider and the backend, once each time that a circuit breaker is reset. target
+// is "" if the provider does not name its backends, and for the breaker of ListByTag. f must not block. It may call the provider.
 func OnOpen(f func(providerName, target string)) GuardOption {
 	return func(g *guarded) { g.onOpen = f }
 }
 
-// OnShut has f called with the entry's name whenever a call has shut a gate that was open, so that others can look what is the
-// matter. No lock is held; f must not block.
+// OnShut makes the guard call f with the provider's name whenever a call trips a circuit breaker, so that a health check can find the
+// cause. f is called with no lock held, and must not block.
 func OnShut(f func(providerName string)) GuardOption {
 	return func(g *guarded) { g.onShut = f }
 }
 
-// listTarget is the target of lists; no name of a target is like it.
+// listTarget is the backend name under which ListByTag calls are limited. The NUL byte keeps it distinct from all real names.
 const listTarget = "\x00list"
 
 type guarded struct {
 	provider.Provider
 	name     string
 	clock    clock.PassiveClock
-	targeter provider.Targeter     // nil: everything is one target
-	planner  provider.PlanTargeter // nil: Plan asks nobody
+	targeter provider.Targeter     // nil if the provider has a single backend
+	planner  provider.PlanTargeter // nil if Plan sends no requests
 	onOpen   func(providerName, target string)
 	onShut   func(providerName string)
-	refusals RefusalRecorder // nil: nobody counts
+	refusals RefusalRecorder // nil if rejected calls are not counted
 
 	mu      sync.Mutex
 	last    order
 	targets map[string]*target
-	// inUse counts the places that are taken at all targets, and plans that asked nobody.
+	// inUse counts the occupied concurrency slots of all backends, plus the running Plan calls that need no slot.
 	inUse   int
 	retired map[*Retirement]struct{}
 }
 
-// next numbers what happens now. The guard's lock is held.
+// next returns the sequence number for a new event. The caller must hold g.mu.
 func (g *guarded) next() order { g.last++; return g.last }
 
-// target returns what is known of a target. The guard's lock is held.
+// target returns the state of the named backend, and creates it on first use. The caller must hold g.mu.
 func (g *guarded) target(name string) *target {
 	t := g.targets[name]
 	if t == nil {

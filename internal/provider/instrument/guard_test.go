@@ -15,8 +15,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/instrument"
 )
 
-// zoned is a provider with a target for each zone, which is what an ID begins with. The calls to a zone that is held
-// answer when it is let go, or not before their deadline.
+// zoned is a fake provider with one backend for each zone. The zone is the first element of an ID. Calls to a zone that the test holds
+// block until the zone is released or their deadline passes.
 type zoned struct {
 	*plain
 	mu    sync.Mutex
@@ -78,14 +78,14 @@ func (z *zoned) hold(zone string) (release func()) {
 	}
 }
 
-// unhold lets new calls to the zone through; those that hang go on to.
+// unhold lets new calls to the zone through. Calls that are already blocked stay blocked.
 func (z *zoned) unhold(zone string) {
 	z.mu.Lock()
 	defer z.mu.Unlock()
 	delete(z.held, zone)
 }
 
-// fail makes new calls to the zone fail, or not.
+// fail makes new calls to the zone return err. A nil err makes them succeed again.
 func (z *zoned) fail(zone string, err error) {
 	z.mu.Lock()
 	defer z.mu.Unlock()
@@ -98,7 +98,7 @@ func (z *zoned) made(zone string) int {
 	return z.calls[zone]
 }
 
-// guarding runs f in a bubble with a guarded provider.
+// guarding runs f inside synctest with a fake provider that is wrapped by WithGuard.
 func guarding(t *testing.T, f func(t *testing.T, z *zoned, p provider.Provider)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -107,12 +107,12 @@ func guarding(t *testing.T, f func(t *testing.T, z *zoned, p provider.Provider))
 	})
 }
 
-// pass lets the bubble's time pass.
+// pass advances the fake clock of synctest by d.
 func pass(d time.Duration) { <-time.After(d) }
 
 func ref(id string) provider.Ref { return provider.Ref{ID: id} }
 
-// get calls Get with half a minute's patience.
+// get calls Get with a timeout of 30 seconds.
 func get(t *testing.T, p provider.Provider, id string) error {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
@@ -168,7 +168,7 @@ func TestGuardLeavesASilentTargetAlone(t *testing.T) {
 		for range 4 {
 			wg.Go(func() { _ = get(t, p, "a/x") })
 		}
-		wg.Wait() // all four without an answer, at one time: that is one silence
+		wg.Wait() // All four calls time out together, which counts as one failure.
 		for _, seconds := range []int{10, 20, 40, 80, 160, 300, 300} {
 			wait := time.Duration(seconds) * time.Second
 			before := z.made("a")
@@ -203,7 +203,7 @@ func TestGuardLeavesASilentTargetAlone(t *testing.T) {
 func TestGuardTakesAnyAnswerForAnAnswer(t *testing.T) {
 	for name, tc := range map[string]struct {
 		err    error
-		reason string // of the next call
+		reason string // expected reason of the next call's error
 	}{
 		"not found":   {provider.Wrap(provider.ErrNotFound, "get", "exits", "a/x", nil), ""},
 		"throttled":   {provider.Wrap(provider.ErrTransient, "get", "exits", "a/x", nil).WithRetryAfter(time.Minute), ""},
@@ -289,7 +289,7 @@ func TestPassKeepsItsPlace(t *testing.T) {
 			t.Errorf("Delete in the pass = %v", err)
 		}
 		end()
-		end() // twice does nothing
+		end() // A second call has no effect.
 		if err := p.Delete(t.Context(), ref("a/x")); err != nil {
 			t.Errorf("Delete after the pass = %v", err)
 		}
@@ -322,7 +322,7 @@ func TestGuardWithoutTargetsIsOneTarget(t *testing.T) {
 	})
 }
 
-// planning is zoned with a Plan that asks the zone.
+// planning is a zoned provider whose Plan also calls the zone's backend.
 type planning struct{ *zoned }
 
 func (p planning) PlanTarget(req provider.CreateRequest) string { return req.Placement.Zone }
@@ -331,7 +331,7 @@ func (p planning) Plan(ctx context.Context, req provider.CreateRequest) (string,
 	return req.Placement.Zone + "/x", p.call(ctx, req.Placement.Zone)
 }
 
-// A Plan that asks a host takes a place there as every other call does; one that asks nobody is not held up.
+// A Plan that contacts a backend takes a concurrency slot like any other call. A Plan that contacts no backend is not limited.
 func TestGuardBoundsPlansThatAskATarget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		z := &zoned{plain: newPlain(nil), held: map[string]chan struct{}{}, calls: map[string]int{}, errs: map[string]error{}}

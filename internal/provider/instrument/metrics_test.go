@@ -13,7 +13,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/instrument"
 )
 
-// plain answers every call with err, after a second on the clock.
+// plain is a fake provider whose calls advance the clock by one second and return err.
 type plain struct {
 	clock  *clocktesting.FakePassiveClock
 	err    error

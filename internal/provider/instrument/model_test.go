@@ -16,7 +16,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/instrument"
 )
 
-// answered is how a call or a check of a target ends.
+// answered is the outcome of a call to a backend, or of a health check.
 type answered int
 
 const (
@@ -26,12 +26,12 @@ const (
 	answersNot
 )
 
-// modelTarget is what the guard promises about a target, as a story of what happened to it.
+// modelTarget is a reference model of the concurrency limit and the circuit breaker of one backend.
 type modelTarget struct {
 	inFlight, failures int
 	trusted, isShut    bool
 	how                answered
-	heard              int // when the newest call that was answered began
+	heard              int // sequence number of the start of the newest call that got a response
 	shutAt, openedAt   int
 	wait               time.Duration
 	until, opened      time.Time
@@ -80,7 +80,7 @@ func (m *modelTarget) shut(now int, at time.Time, how answered) {
 	m.isShut, m.how, m.shutAt, m.until = true, how, now, at.Add(m.wait)
 }
 
-// expect returns how a call that comes now must be refused; ok when it must be let through.
+// expect predicts how a call at the given time is rejected. ok is true if the call must go through.
 func (m *modelTarget) expect(at time.Time) (how answered, busy, ok bool, wait time.Duration) {
 	switch {
 	case m.isShut && at.Before(m.until):
@@ -95,7 +95,7 @@ func (m *modelTarget) expect(at time.Time) (how answered, busy, ok bool, wait ti
 	return 0, false, true, 0
 }
 
-// handed is a provider whose calls end when and as they are told to.
+// handed is a fake provider whose calls block until the test sends them their outcome.
 type handed struct {
 	*plain
 	outcome chan chan answered
@@ -132,14 +132,15 @@ type flying struct {
 	done   chan error
 }
 
-// TestTheGateIsAsItsModel lets calls to two targets, lists and checks begin and end in any order, with time passing.
+// TestTheGateIsAsItsModel compares WithGuard with a reference model. Calls to two backends, lists and health checks begin and end in
+// random order while the clock advances.
 func TestTheGateIsAsItsModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		clk := clocktesting.NewFakePassiveClock(time.Unix(0, 0))
 		h := handed{plain: newPlain(nil), outcome: make(chan chan answered)}
 		var told []string
 		p := instrument.WithGuard(h, "exits", clk, instrument.OnOpen(func(_, target string) { told = append(told, target) }))
-		model := map[string]*modelTarget{"a": {}, "b": {}, "": {}} // "" is the list
+		model := map[string]*modelTarget{"a": {}, "b": {}, "": {}} // "" stands for ListByTag
 		var flights []flying
 		var checks []func(target string, s provider.TargetStatus)
 		now := 0

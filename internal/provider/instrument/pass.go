@@ -7,15 +7,16 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// WithPass returns a context for a series of calls one after the other: at each guarded target they use one place, taken
-// by the first of them, so that a series that has begun is not refused halfway. end gives the places back.
+// WithPass returns a context for a series of sequential calls, such as one reconcile. The first call to a backend takes a concurrency
+// slot, and the later calls reuse it, so that a series is not rejected halfway. end releases the slots.
 func WithPass(ctx context.Context) (pctx context.Context, end func()) {
 	ps := &pass{places: map[place]order{}}
 	return context.WithValue(ctx, passKey{}, ps), ps.end
 }
 
-// Reserve takes the place that calls about ref will use in the pass that ctx belongs to, so that what has to be written
-// before a call is not written in vain. It fails as the call would, and does nothing without a pass or without a guard.
+// Reserve takes the concurrency slot for the backend of ref in advance, so that the caller does not write a status update for a call
+// that is then rejected. It returns the error that the call would be rejected with. It does nothing unless ctx comes from WithPass and
+// p from WithGuard.
 func Reserve(ctx context.Context, p provider.Provider, ref provider.Ref) error {
 	g, ok := As[interface {
 		reserve(ctx context.Context, ref provider.Ref) error
@@ -34,8 +35,8 @@ func (g *guarded) reserve(ctx context.Context, ref provider.Ref) error {
 	return err
 }
 
-// Silent reports whether the gate of ref's target is shut because the target does not answer: a pass that has a place there is its
-// canary. It does not block, and is false without a guard.
+// Silent reports whether the circuit breaker of ref's backend has tripped because the backend does not respond. A caller that holds a
+// slot at that backend is then making the trial call. Silent does not block, and returns false if p is not wrapped by WithGuard.
 func Silent(p provider.Provider, ref provider.Ref) bool {
 	g := guardOf(p)
 	if g == nil {
@@ -56,10 +57,10 @@ type place struct {
 
 type pass struct {
 	mu     sync.Mutex
-	places map[place]order // with when they were taken
+	places map[place]order // the slots held, each with the sequence number at which it was taken
 }
 
-// holds reports whether the pass has a place at the target, and since when.
+// holds reports whether this series of calls has a concurrency slot at the backend, and the sequence number at which it took the slot.
 func (p *pass) holds(g *guarded, target string) (since order, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -67,7 +68,7 @@ func (p *pass) holds(g *guarded, target string) (since order, ok bool) {
 	return since, ok
 }
 
-// holdsAny reports whether the pass has a place at any target of g.
+// holdsAny reports whether this series of calls has a concurrency slot at any backend of g.
 func (p *pass) holdsAny(g *guarded) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -89,7 +90,7 @@ func (p *pass) end() {
 	p.mu.Lock()
 	places := p.places
 	p.places = map[place]order{}
-	p.mu.Unlock() // the guard's lock is taken before this one elsewhere
+	p.mu.Unlock() // Unlock before calling leave, because other code takes the guard's lock first and p.mu second.
 	for at := range places {
 		at.guard.leave(at.target)
 	}

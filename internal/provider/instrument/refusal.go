@@ -7,31 +7,31 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// ShutError is in the chain of every error of a call that a shut gate did not let through, and of one that has shut it. Its
-// text names the target and what it said. It is the same for everybody for as long as the gate stays shut: it lands in the
-// condition of every Proxy that waits, so it holds neither times nor counts. The wait that goes with it is the gate's, not
-// one that the backend has asked for: who asks sooner is refused without asking anybody.
+// ShutError is in the error chain of every call that a tripped circuit breaker rejected, and of the call that tripped the breaker. Its
+// text names the backend and quotes the backend's error. The text appears in the condition of every waiting Proxy, so it contains no
+// times or counts, and is the same for all callers while the breaker stays tripped. The accompanying retry delay is the breaker's
+// backoff, not a delay that the backend requested. An earlier retry is rejected without contacting the backend.
 type ShutError struct {
 	text string
 	err  error
 }
 
-// Error says why.
+// Error names the backend and says why calls to it are rejected.
 func (e *ShutError) Error() string { return e.text }
 
-// Unwrap returns the backend's own error, nil if it was not asked.
+// Unwrap returns the backend's own error, or nil if the call was rejected without contacting the backend.
 func (e *ShutError) Unwrap() error { return e.err }
 
-// IsShut reports whether err is of a call that met a shut gate, or has shut it.
+// IsShut reports whether err comes from a call that a tripped circuit breaker rejected, or that tripped the breaker.
 func IsShut(err error) bool {
 	_, ok := errors.AsType[*ShutError](err)
 	return ok
 }
 
-// HasGate reports whether a target of p that is denied or unreachable is kept from being asked.
+// HasGate reports whether p has circuit breakers, that is, whether it is wrapped by WithGuard.
 func HasGate(p provider.Provider) bool { return guardOf(p) != nil }
 
-// named is how a target is called in texts.
+// named returns the phrase by which error messages refer to a backend.
 func named(name string) string {
 	switch name {
 	case listTarget:
@@ -42,7 +42,7 @@ func named(name string) string {
 	return "backend " + name
 }
 
-// refuse turns a refusal into the error of the call, which has met it or, with an err of its own, brought it about.
+// refuse builds the error for a rejected call. If the call was made and its failure tripped the circuit breaker, err is its own error.
 func (g *guarded) refuse(op, id, name string, why refusal, err error) *provider.Error {
 	class, reason, verb := provider.ErrTransient, provider.ReasonUnreachable, "did not respond"
 	switch why.shut {

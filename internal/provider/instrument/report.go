@@ -6,13 +6,16 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// Report tells the gates of p what a check has found that began just now, or Begin where it takes time.
+// Report updates the circuit breakers of p with the results of a health check that has only just run. Use Begin for a check that takes
+// time.
 func Report(p provider.Provider, statuses []provider.TargetStatus) { Begin(p)(statuses) }
 
-// Begin notes that a check of p's targets (provider.Checker) begins. The returned function takes what it has found: a
-// target that is Ready opens its gate, one that is denied or unreachable closes it (see WithGuard), any other state leaves
-// it as it is. What happened since the check began counts for more. All statuses of a provider without targets
-// (provider.Targeter) are about one, and the worst counts. Neither blocks; without a guard around p nothing happens.
+// Begin records the start of a health check of p (see provider.Checker). Pass the results to the returned function. A Ready backend has
+// its circuit breaker reset, a denied or unreachable backend has it tripped (see WithGuard), and any other status changes nothing. The
+// results of calls made since the check began take precedence. If p does not implement provider.Targeter, all statuses apply to its
+// single backend, and the worst status counts.
+//
+// Neither function blocks. Both do nothing if p is not wrapped by WithGuard.
 func Begin(p provider.Provider) (report func([]provider.TargetStatus)) {
 	g := guardOf(p)
 	if g == nil {
@@ -49,7 +52,7 @@ func (g *guarded) report(began order, statuses []provider.TargetStatus) {
 	g.tell(opened...)
 }
 
-// weight orders what may be said of one target by how much it counts.
+// weight ranks several statuses of the same backend. The highest wins: denied, then unreachable, then ready, then any other failure.
 func weight(s provider.TargetStatus) int {
 	if s.Ready {
 		return 1
@@ -57,16 +60,18 @@ func weight(s provider.TargetStatus) int {
 	return 2 * int(shutBy(s))
 }
 
-// checked notes what a check has found of a target, and reports whether that has opened its gate.
+// checked applies the result of a health check to one backend, and reports whether this reset the backend's circuit breaker.
 func (g *guarded) checked(name string, s provider.TargetStatus, began order) (opened bool) {
 	t, how := g.target(name), shutBy(s)
 	switch {
 	case s.Ready:
 		return t.checkedReady(began, g.next(), g.clock.Now())
 	case how == shutNot, began < t.heard, began < t.gate.openedAt:
-		return false // a call that began after the check was answered, or the gate has opened since
+		// The status does not trip the breaker, or is outdated: a newer call got a response, or the breaker was reset since.
+		return false
 	case t.gate.shut == how:
-		// The canary's turn does not come later for it. Only another reason than that of the last check is news.
+		// The breaker has already tripped, and the check must not delay the next trial call. Update the error text only if the reason
+		// differs from the previous check's reason.
 		if t.gate.word != "" && t.gate.word != s.Reason {
 			t.gate.cause = worded(s)
 		}
@@ -78,8 +83,8 @@ func (g *guarded) checked(name string, s provider.TargetStatus, began order) (op
 	return false
 }
 
-// checkedReady opens the gate if it was shut before the check began. The target is not trusted for that: one call is the
-// first to be answered.
+// checkedReady resets the circuit breaker if it tripped before the health check began. The concurrency limit stays at 1 until a call
+// gets a response.
 func (t *target) checkedReady(began, now order, at time.Time) (opened bool) {
 	return t.gate.shut != shutNot && began > t.gate.shutAt && t.gate.open(now, at)
 }
@@ -91,15 +96,16 @@ func worded(s provider.TargetStatus) string {
 	return s.Reason + ": " + s.Message
 }
 
-// shutBy says in which way the target of a status is shut. Denied is everything whose cure is a credential, a right or a
-// host's key. What has another cure (a full pool, a missing network) closes no gate: the target answers.
+// shutBy returns the circuit breaker state that a health status calls for. Every failure that is fixed with a credential, a permission
+// or a host key counts as denied. Other failures, such as a full storage pool or a missing network, do not trip the breaker, because
+// the backend does respond.
 func shutBy(s provider.TargetStatus) shut {
 	if s.Ready {
 		return shutNot
 	}
 	switch s.Reason {
 	case provider.CheckUnauthorized, provider.CheckForbidden,
-		// Those of provider kvm.
+		// These reasons come from the kvm provider.
 		"SSHAuthFailed", "HostKeyUnknown", "HostKeyMismatch", "HostKeyRevoked", "KeyUnreadable", "KnownHostsUnreadable", "HostMismatch":
 		return shutDenied
 	case provider.CheckUnreachable, provider.CheckTimeout, "SSHHandshakeFailed", "LibvirtUnreachable":

@@ -13,7 +13,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/dial"
 )
 
-// statuses returns the results of a check: targets and reasons in turn, where no reason stands for Ready.
+// statuses builds the result of a health check from pairs of backend name and reason. An empty reason means Ready.
 func statuses(targetsAndReasons ...string) (out []provider.TargetStatus) {
 	for i := 0; i < len(targetsAndReasons); i += 2 {
 		s := provider.TargetStatus{Target: targetsAndReasons[i], Reason: targetsAndReasons[i+1], Message: "as it says"}
@@ -48,7 +48,7 @@ func TestWhichChecksShutAGate(t *testing.T) {
 					if z.made("a") != 0 {
 						t.Error("a call reached it")
 					}
-					// The same again leaves the canary its turn.
+					// Reporting the same failure again does not delay the trial call.
 					pass(wait / 2)
 					instrument.Report(p, statuses("a", reason))
 					expectShut(t, "half the wait later", get(t, p, "a/x"), class, wait/2)
@@ -64,7 +64,8 @@ func TestWhichChecksShutAGate(t *testing.T) {
 	}
 }
 
-// A check that began before a gate was shut does not open it, and one during which a call was answered does not shut it.
+// A health check that began before the circuit breaker tripped does not reset it. A failed check does not trip the breaker if a call
+// got a response during the check.
 func TestAnOldCheckDoesNotCount(t *testing.T) {
 	gating(t, func(t *testing.T, z *zoned, p provider.Provider, o *openings) {
 		report := instrument.Begin(p)
@@ -101,6 +102,6 @@ func TestAProviderWithoutTargetsIsOneTargetToChecks(t *testing.T) {
 			o.expect(t, "Ready", "exits/")
 			expectReason(t, "Ready", get(t, p, "a/x"), "")
 		}
-		instrument.Report(newPlain(nil), statuses("a", provider.CheckForbidden)) // no guard, nothing happens
+		instrument.Report(newPlain(nil), statuses("a", provider.CheckForbidden)) // Without WithGuard, Report does nothing.
 	})
 }

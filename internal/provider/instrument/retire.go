@@ -6,16 +6,16 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// Retirement is a provider that is on its way out.
+// Retirement tracks the draining of a provider that is being replaced or removed.
 type Retirement struct {
 	guard   *guarded
 	drained chan struct{}
 }
 
-// Retire lets no new call through to p, so that it can be replaced by another: they fail with ErrTransient and
-// provider.ReasonBusy. Passes (see WithPass) that hold a place go on to their end, whatever they call. Reserve takes the
-// place before an intent is written, so once Drained is closed no intent can appear any more that p would have to answer
-// for. It does not block. Without a guard around p nothing is held up, and Drained is closed at once.
+// Retire rejects new calls to p with ErrTransient and provider.ReasonBusy, so that p can be replaced. A series of calls (see WithPass)
+// that already holds a concurrency slot may make any further calls until it ends. The reconciler calls Reserve before it records a new
+// instance in a Proxy's status, so once Drained is closed, no more instances of p can be recorded. Retire does not block. If p is not
+// wrapped by WithGuard, no call is rejected, and Drained is closed at once.
 func Retire(p provider.Provider) *Retirement {
 	r := &Retirement{guard: guardOf(p), drained: make(chan struct{})}
 	if r.guard == nil {
@@ -31,12 +31,13 @@ func Retire(p provider.Provider) *Retirement {
 	return r
 }
 
-// Drained is closed when no call, lists and plans included, is in flight and no pass holds a place. It stays closed.
+// Drained returns a channel that is closed once no call is in flight, including ListByTag and Plan, and no concurrency slot is held.
+// The channel stays closed.
 func (r *Retirement) Drained() <-chan struct{} {
 	return r.drained
 }
 
-// Resume lets calls through again, unless another retirement is under way. It does not block; twice does nothing more.
+// Resume lets calls through again, unless another Retirement is still active. It does not block, and a second call has no effect.
 func (r *Retirement) Resume() {
 	if r.guard == nil {
 		return
@@ -46,21 +47,21 @@ func (r *Retirement) Resume() {
 	delete(r.guard.retired, r)
 }
 
-// use notes that a place was taken or given back. The guard's lock is held.
+// use adds n to the number of slots in use. At zero, it marks all retirements as drained. The caller must hold g.mu.
 func (g *guarded) use(n int) {
 	if g.inUse += n; g.inUse > 0 {
 		return
 	}
 	for r := range g.retired {
 		select {
-		case <-r.drained: // it was drained when it began
+		case <-r.drained: // The channel is already closed.
 		default:
 			close(r.drained)
 		}
 	}
 }
 
-// retiring returns the error of a call that came too late. The guard's lock is held.
+// retiring returns an error if the provider is being drained, unless ps already holds a concurrency slot. The caller must hold g.mu.
 func (g *guarded) retiring(ps *pass, op, id string) error {
 	if len(g.retired) == 0 || ps != nil && ps.holdsAny(g) {
 		return nil
@@ -69,7 +70,7 @@ func (g *guarded) retiring(ps *pass, op, id string) error {
 	return provider.Wrap(provider.ErrTransient, op, g.name, id, err).WithReason(provider.ReasonBusy)
 }
 
-// guardOf finds the guard around p, nil where there is none.
+// guardOf returns the decorator that WithGuard put around p, or nil if there is none.
 func guardOf(p provider.Provider) *guarded {
 	if g, ok := As[interface{ guard() *guarded }](p); ok {
 		return g.guard()

@@ -46,7 +46,7 @@ func TestARetiredProviderLetsNoNewCallThrough(t *testing.T) {
 		if n := z.made("a") + z.made("b") + z.made("list") - before; n != 0 {
 			t.Errorf("%d calls reached a retired provider", n)
 		}
-		// A pass that holds a place goes on to its end, whatever it calls.
+		// A series of calls that already holds a concurrency slot may finish, whichever methods it calls.
 		if err := p.Create(ctx, provider.CreateRequest{}, ref("a/x")); err != nil {
 			t.Errorf("Create in the pass = %v", err)
 		}
@@ -111,7 +111,7 @@ func TestARetirementWaitsForCallsInFlight(t *testing.T) {
 	}
 }
 
-// slowPlans is zoned with plans that can be held, too.
+// slowPlans is a zoned provider whose Plan calls can be blocked too.
 type slowPlans struct{ *zoned }
 
 func (p slowPlans) Plan(ctx context.Context, _ provider.CreateRequest) (string, error) {
@@ -141,7 +141,7 @@ func TestRetirement_WaitsForAReservedSlot(t *testing.T) {
 	}
 }
 
-// After Drained no intent is written any more: the place for it is taken before.
+// Once Drained is closed, no reconcile can record a new instance, because it has to reserve a concurrency slot first.
 func TestNoIntentAppearsAfterTheDrain(t *testing.T) {
 	for range 50 {
 		p := instrument.WithGuard(newPlain(nil), "exits", clock.RealClock{})

@@ -2,37 +2,37 @@ package instrument
 
 import "github.com/egress-proxies/egress-proxies-operator/internal/provider"
 
-// Why a guard turns calls away.
+// The reasons for which WithGuard rejects a call, as reported to a RefusalRecorder.
 const (
-	// RefusedBusy: as many calls are in flight as the target may have.
+	// RefusedBusy means that the backend's limit of concurrent calls is reached.
 	RefusedBusy = "busy"
-	// RefusedUnreachable and RefusedDenied: the target's gate is shut.
+	// RefusedUnreachable and RefusedDenied mean that the backend's circuit breaker has tripped.
 	RefusedUnreachable = "unreachable"
 	RefusedDenied      = "denied"
-	// RefusedRetired: the provider is being replaced by another.
+	// RefusedRetired means that the provider is being replaced or removed.
 	RefusedRetired = "retired"
 )
 
-// RefusalRecorder counts the calls that a guard turns away.
+// RefusalRecorder counts the calls that WithGuard rejects.
 type RefusalRecorder interface {
-	// CallRefused is told of one by the entry's name and one of the Refused constants. It must not block.
+	// CallRefused records one rejected call, with the provider's name and one of the Refused constants. It must not block.
 	CallRefused(providerName, why string)
 }
 
-// OnRefusal has r told of every call that is not let through.
+// OnRefusal makes the guard report every rejected call to r.
 func OnRefusal(r RefusalRecorder) GuardOption {
 	return func(g *guarded) { g.refusals = r }
 }
 
-// Stats is what a guard knows of its targets at one instant.
+// Stats is a snapshot of the concurrency slots and circuit breakers of one provider.
 type Stats struct {
-	// InFlight are the calls and passes that have a place at some target.
+	// InFlight is the number of calls in flight to all backends. A series of calls that shares a slot (see WithPass) counts once.
 	InFlight int
-	// Unreachable and Denied are the targets whose gate is shut. Lists count as one.
+	// Unreachable and Denied count the backends whose circuit breaker has tripped for that reason. ListByTag counts as one backend.
 	Unreachable, Denied int
 }
 
-// StatsOf returns the stats of p's guard; ok is false where p has none. It does not block on calls.
+// StatsOf returns the current Stats of p. ok is false if p is not wrapped by WithGuard. It does not wait for calls in flight.
 func StatsOf(p provider.Provider) (s Stats, ok bool) {
 	g := guardOf(p)
 	if g == nil {
@@ -53,14 +53,14 @@ func StatsOf(p provider.Provider) (s Stats, ok bool) {
 	return s, true
 }
 
-// refused counts a call that is not let through.
+// refused reports a rejected call to the RefusalRecorder, if there is one.
 func (g *guarded) refused(why string) {
 	if g.refusals != nil {
 		g.refusals.CallRefused(g.name, why)
 	}
 }
 
-// word is how a refusal counts.
+// word returns the Refused constant under which the rejection is counted.
 func (r refusal) word() string {
 	switch r.shut {
 	case shutSilent:

@@ -14,7 +14,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/instrument"
 )
 
-// refusals keeps what a guard tells of calls that it turns away.
+// refusals is a RefusalRecorder that stores the rejected calls.
 type refusals struct {
 	mu   sync.Mutex
 	told []string
@@ -57,7 +57,7 @@ func TestStatsAndRefusals(t *testing.T) {
 		go func() { _ = get("a/1") }()
 		synctest.Wait()
 		want("a call is under way", instrument.Stats{InFlight: 1})
-		_ = get("a/2") // it has not answered yet: one at a time
+		_ = get("a/2") // Rejected, because the limit is one call until the backend has responded.
 		r.expect(t, "beside it", "exits busy")
 		release()
 		synctest.Wait()

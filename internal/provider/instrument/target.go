@@ -3,41 +3,41 @@ package instrument
 import "time"
 
 const (
-	// maxInFlight bounds the calls to a target that answers.
+	// maxInFlight limits the concurrent calls to a responsive backend.
 	maxInFlight = 4
-	// leastPatience is how long a call must have waited for its missing answer to say something of the target: what is
-	// left until a deadline may be next to nothing when a call begins.
+	// leastPatience is how long a call must have run for its timeout to count against the backend. A call may begin with almost no time
+	// left until its deadline.
 	leastPatience = time.Second
 )
 
-// order counts what happens at a guard: each call's beginning, and each opening and closing of a gate, has a number of its
-// own. A clock would not do: two things may happen at one time.
+// order is a sequence number for the events of one provider: the start of a call, and each trip and reset of a circuit breaker.
+// Timestamps would not work, because two events can have the same time.
 type order uint64
 
-// target is what the guard knows of one target. The guard's lock protects it.
+// target is the concurrency and circuit breaker state of one backend. It is protected by guarded.mu.
 type target struct {
 	inFlight int
-	// trusted: the last call was answered.
+	// trusted is set if the last call got a response. It raises the concurrency limit from 1 to maxInFlight.
 	trusted bool
-	// heard is when the newest call that was answered began.
+	// heard is the sequence number of the start of the newest call that got a response.
 	heard order
 	gate  gate
 }
 
-// refusal is why a call is not made; the zero value is none.
+// refusal is the reason why a call is rejected. The zero value means that it is not rejected.
 type refusal struct {
 	shut shut
-	// busy: nothing is wrong with the target; a place will be free soon.
+	// busy means that the backend is healthy, but all of its concurrency slots are taken.
 	busy bool
-	// cause is what the target said, where it said something.
+	// cause is the backend's error text, if there is any.
 	cause string
-	// wait is how long to wait before asking again; 0 for soon.
+	// wait is how long the caller should wait before it retries. 0 means that it can retry soon.
 	wait time.Duration
-	// news: the gate has just been shut.
+	// news means that this call has just tripped the circuit breaker.
 	news bool
 }
 
-// enter takes a place, or says why there is none.
+// enter takes a concurrency slot, or returns the reason why the call is rejected.
 func (t *target) enter(now time.Time) (why refusal, ok bool) {
 	if t.gate.shut != shutNot {
 		if why, ok = t.gate.pass(now, t.inFlight > 0); !ok {
@@ -55,25 +55,25 @@ func (t *target) enter(now time.Time) (why refusal, ok bool) {
 	return refusal{}, true
 }
 
-// answered notes an answer to a call that began then. It reports whether that has opened the gate.
+// answered records a response to the call that started at sequence number began. It reports whether this reset the circuit breaker.
 func (t *target) answered(began, now order, at time.Time) (opened bool) {
 	if t.gate.shut != shutNot && began < t.gate.shutAt {
-		return false // it is from before the gate was shut
+		return false // The call began before the breaker tripped, so its response is outdated.
 	}
 	t.trusted, t.heard = true, max(t.heard, began)
 	return t.gate.open(now, at)
 }
 
-// failed notes that a call which began then, in a place that was taken then, found the target shut in some way. It reports
-// whether that has shut a gate that was open.
+// failed records that a call found the backend unreachable or was denied access. began and placed are the sequence numbers at which the
+// call started and its slot was taken. failed reports whether this newly tripped the circuit breaker.
 func (t *target) failed(began, placed, now order, at time.Time, how shut, cause string) (news bool) {
 	if began < t.gate.openedAt {
-		return false // the gate has opened since
+		return false // The breaker was reset after the call began, so the failure is outdated.
 	}
 	t.trusted = false
 	news = t.gate.shut == shutNot
 	if !news && placed < t.gate.shutAt {
-		return false // its pass ran side by side with the one that has shut the gate
+		return false // The slot was taken before the breaker tripped, so this is no trial call and must not extend the backoff.
 	}
 	t.gate.close(now, at, how, cause)
 	return news

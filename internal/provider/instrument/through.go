@@ -9,7 +9,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/message"
 )
 
-// planFreely makes a plan that asks no target.
+// planFreely runs a Plan call that names no backend, so neither a concurrency limit nor a circuit breaker can reject it.
 func (g *guarded) planFreely(ctx context.Context, req provider.CreateRequest) (string, error) {
 	ps, _ := ctx.Value(passKey{}).(*pass)
 	g.mu.Lock()
@@ -31,7 +31,8 @@ func (g *guarded) planFreely(ctx context.Context, req provider.CreateRequest) (s
 	return id, err
 }
 
-// through makes one call to a target, in the place that the pass has there or in one of its own.
+// through makes one call to the named backend, subject to its concurrency limit and circuit breaker. It reuses the slot that ctx holds
+// (see WithPass), or takes a new slot.
 func (g *guarded) through(ctx context.Context, op, id, name string, do func() error) error {
 	leave, began, placed, err := g.enter(ctx, op, id, name)
 	if err != nil {
@@ -53,7 +54,8 @@ func (g *guarded) through(ctx context.Context, op, id, name string, do func() er
 	return err
 }
 
-// learn notes how a call ended. It reports whether that has opened the target's gate, or as what it has found it shut.
+// learn updates the backend's circuit breaker with the result of a call. opened reports that the breaker was reset. why is set if the
+// call failed and the breaker is now tripped for that kind of failure.
 func (g *guarded) learn(ctx context.Context, name string, began, placed order, started time.Time, err error) (opened bool, why refusal) {
 	how, cause := shutNot, ""
 	at := g.clock.Now()
@@ -68,9 +70,9 @@ func (g *guarded) learn(ctx context.Context, name string, began, placed order, s
 		}
 		how = shutSilent
 	case provider.Reason(err) == provider.ReasonBusy:
-		return false, refusal{} // The provider's rate limiter postponed the call, so the target was not asked.
+		return false, refusal{} // The provider's rate limiter postponed the call, so the backend was not contacted.
 	case errors.Is(err, context.Canceled):
-		return false, refusal{} // the caller gave up; that says nothing of the target
+		return false, refusal{} // The caller canceled the call, which says nothing about the backend's health.
 	}
 	secrets, _ := ctx.Value(secretsKey{}).(*message.Secrets)
 	g.mu.Lock()
@@ -88,8 +90,8 @@ func (g *guarded) learn(ctx context.Context, name string, began, placed order, s
 
 type secretsKey struct{}
 
-// WithSecrets returns a context for calls whose errors may quote secrets: one Proxy's must not show in the conditions of all
-// others that wait for the same target. Nil hides nothing.
+// WithSecrets returns a context for calls whose errors may quote the secrets s. They are removed from the circuit breaker's error text,
+// which appears in the conditions of all Proxies that wait for the same backend. A nil s hides nothing.
 func WithSecrets(ctx context.Context, s *message.Secrets) context.Context {
 	return context.WithValue(ctx, secretsKey{}, s)
 }
@@ -98,7 +100,7 @@ func timedOut(ctx context.Context, err error) bool {
 	return errors.Is(err, context.DeadlineExceeded) || errors.Is(ctx.Err(), context.DeadlineExceeded)
 }
 
-// tell says which gates have opened. The guard's lock is not held.
+// tell calls the OnOpen callback for each backend whose circuit breaker was reset. The caller must not hold g.mu.
 func (g *guarded) tell(opened ...string) {
 	for _, name := range opened {
 		if name == listTarget {
@@ -110,8 +112,9 @@ func (g *guarded) tell(opened ...string) {
 	}
 }
 
-// enter takes a place at a target and says as what in the order of things the call begins, and as what its place was taken. A
-// pass keeps its place until it ends; leave gives back one that no pass keeps.
+// enter takes a concurrency slot at the named backend. began and placed are the sequence numbers of the call's start and of the taking
+// of the slot. leave releases the slot, unless the slot belongs to a series of calls (see WithPass), which keeps it until the series
+// ends.
 func (g *guarded) enter(ctx context.Context, op, id, name string) (leave func(), began, placed order, err error) {
 	ps, _ := ctx.Value(passKey{}).(*pass)
 	g.mu.Lock()
@@ -142,8 +145,8 @@ func (g *guarded) enter(ctx context.Context, op, id, name string) (leave func(),
 	return func() { g.leave(name) }, began, began, nil
 }
 
-// admitted reports whether the provider as a whole accepts the operator, for all that its last list has told. Only lists
-// find out, so that nobody else is a canary.
+// admitted rejects calls to every backend while ListByTag is denied access, because that denial applies to the whole provider. Only a
+// list may be the trial call for that circuit breaker.
 func (g *guarded) admitted(name string) (why refusal, ok bool) {
 	lists := g.target(listTarget).gate
 	if name == listTarget || lists.shut != shutDenied {

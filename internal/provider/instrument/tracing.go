@@ -15,22 +15,23 @@ import (
 
 // Attributes of a call's span.
 const (
-	// AttrProvider is the entry's name.
+	// AttrProvider is the provider's name in the configuration.
 	AttrProvider = attribute.Key("provider.name")
 	// AttrID is the instance's ID; a list has none.
 	AttrID = attribute.Key("provider.id")
-	// AttrResult is what provider.ClassName makes of the answer.
+	// AttrResult is the result of the call, as provider.ClassName gives it.
 	AttrResult = attribute.Key("provider.result")
 )
 
-// WithTracing returns p with a client span around each call: provider.create, provider.get, provider.delete, provider.list
-// and provider.update_credentials, and provider.plan where that asks a target (see provider.PlanTargeter); elsewhere Plan does
-// nothing that would show. The provider gets a context with the span and with a logger that names it (see tracing.StartSpan), so
-// requests and log lines of the call can be tied to it. A plan's span has the ID that came of it, if one did.
+// WithTracing wraps p so that each call has a client span: provider.create, provider.get, provider.delete, provider.list or
+// provider.update_credentials. Plan gets the span provider.plan only if it contacts a backend (see provider.PlanTargeter), and that
+// span has the planned ID if Plan succeeds. The provider's context carries the span and a logger that names the span (see
+// tracing.StartSpan), so that requests and log lines can be correlated with it.
 //
-// The status is Ok also for ErrNotFound, which is what a deletion is polled for. Any other error shows its class and, if it
-// is a *provider.Error, what happened, without what WithSecrets has told of: a backend may quote what it was given. Spans below
-// find the same with tracing.Hide. The result implements provider.CredentialUpdater exactly when p does.
+// The span's status is Ok for ErrNotFound too, because that is the expected result of polling a deletion. For any other error, the
+// status has the error's class and, for a *provider.Error, its cause. Secrets passed to WithSecrets are removed from it, because a
+// backend may quote its input. Child spans can remove the same secrets with tracing.Hide. The result implements
+// provider.CredentialUpdater exactly when p does.
 func WithTracing(p provider.Provider, name string) provider.Provider {
 	t := &traced{Provider: p, name: name}
 	t.planner, _ = As[provider.PlanTargeter](p)
@@ -43,7 +44,7 @@ func WithTracing(p provider.Provider, name string) provider.Provider {
 type traced struct {
 	provider.Provider
 	name    string
-	planner provider.PlanTargeter // nil: Plan asks nobody
+	planner provider.PlanTargeter // nil if Plan sends no requests
 }
 
 func (t *traced) Unwrap() provider.Provider { return t.Provider }
@@ -99,7 +100,7 @@ func (t *traced) call(ctx context.Context, op, id string, do func(context.Contex
 	return err
 }
 
-// shown is what a span says of an error.
+// shown returns the description of err for a span's status.
 func shown(err error) string {
 	class := provider.ClassName(err)
 	if e, ok := errors.AsType[*provider.Error](err); ok {

@@ -21,7 +21,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/telemetry/tracing"
 )
 
-// recording returns a context with a span in it, and what ends of those below.
+// recording returns a context with a parent span, the span itself, and a recorder of the spans that have ended.
 func recording(t *testing.T) (context.Context, trace.Span, *tracetest.SpanRecorder) {
 	t.Helper()
 	rec := tracetest.NewSpanRecorder()
@@ -42,7 +42,7 @@ func attributesOf(s sdktrace.ReadOnlySpan) map[string]string {
 	return out
 }
 
-// everyCall makes each call of a provider that leads to its backend.
+// everyCall calls each provider method that contacts the backend.
 func everyCall(ctx context.Context, t *testing.T, p provider.Provider, want error) {
 	t.Helper()
 	secret := provider.Credentials{Username: "sentinel-user", Password: "sentinel-password"}
@@ -120,7 +120,7 @@ func TestWithTracingMakesASpanOfEveryCall(t *testing.T) {
 	}
 }
 
-// looking notes which context it is called with.
+// looking is a fake provider that records the context of its last Get.
 type looking struct {
 	*plain
 	ctx context.Context
@@ -149,7 +149,7 @@ func TestAProviderIsCalledInsideOfItsSpan(t *testing.T) {
 	}
 }
 
-// asking is a provider whose Plan asks a target, if the request names a zone.
+// asking is a fake provider whose Plan contacts a backend if the request names a zone.
 type asking struct{ *plain }
 
 func (asking) PlanTarget(req provider.CreateRequest) string { return req.Placement.Zone }
@@ -179,7 +179,7 @@ func TestAPlanThatAsksHasASpan(t *testing.T) {
 			sdktrace.Status{Code: codes.Error, Description: "quota_exceeded: full"}},
 	} {
 		ctx, parent, rec := recording(t)
-		// Behind another decorator, as it is in the operator.
+		// Tracing wraps another decorator here, as it does in the operator.
 		p := instrument.WithTracing(instrument.WithMetrics(asking{newPlain(tc.err)}, "exits", newPlain(nil).clock, &recorder{}), "exits")
 		if _, err := p.Plan(ctx, provider.CreateRequest{Placement: provider.Placement{Zone: "a"}}); err != tc.err {
 			t.Errorf("%s: Plan: %v, want %v", tc.reason, err, tc.err)
@@ -197,7 +197,7 @@ func TestAPlanThatAsksHasASpan(t *testing.T) {
 	}
 }
 
-// A backend may quote what it was given.
+// A backend's error may quote the secrets in the request, and they must not reach the span.
 func TestASpanHidesKnownSecrets(t *testing.T) {
 	ctx, _, rec := recording(t)
 	ctx = instrument.WithSecrets(ctx, message.NewSecrets([]string{"sentinel-password"}, []string{"#cloud-config sentinel-document"}))
