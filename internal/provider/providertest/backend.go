@@ -11,16 +11,17 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// Kind is what a backend remembers about creations. Names are unique in all of them.
+// Kind selects what a fake cloud remembers about create requests. Every kind enforces unique instance names.
 type Kind string
 
-// The kinds.
+// The kinds of fake cloud.
 const (
-	// KindGCP remembers idempotency tokens and lets the operation behind each be read, ended and failed ones included.
+	// KindGCP remembers idempotency tokens, and lets a provider read the create operation of a token, even after it has finished or
+	// failed.
 	KindGCP Kind = "gcp"
-	// KindEC2 remembers idempotency tokens but shows nothing about an instance that is not there.
+	// KindEC2 remembers idempotency tokens, but has no operations to read, so it reports nothing about an instance that is not visible.
 	KindEC2 Kind = "ec2"
-	// KindName knows nothing but the names that are taken.
+	// KindName has no idempotency tokens. It only rejects a name that is in use.
 	KindName Kind = "name"
 )
 
@@ -29,28 +30,28 @@ func (k Kind) tokens() bool { return k != KindName }
 // Kinds returns all kinds.
 func Kinds() []Kind { return []Kind{KindGCP, KindEC2, KindName} }
 
-// BackendOptions shape a backend. The zero value is a backend with two zones where everything happens at once.
+// BackendOptions configure a Backend. The zero value gives two zones and no delays.
 type BackendOptions struct {
-	// Zones default to zone-a and zone-b. The first is where requests without a zone go.
+	// Zones default to zone-a and zone-b. Requests without a zone go to the first zone.
 	Zones []string
 	// Capacity is how many instances fit into one zone; 0 is no limit.
 	Capacity int
-	// CreateDelay passes between acceptance and visibility; it must not exceed Visibility.
+	// CreateDelay is the time from accepting a creation until the instance is visible. It must not exceed Visibility.
 	CreateDelay time.Duration
-	// BootDelay passes between visibility and Running.
+	// BootDelay is the time from when an instance becomes visible until it is Running.
 	BootDelay time.Duration
-	// DeleteDelay passes between the acceptance of a deletion and absence.
+	// DeleteDelay is the time from accepting a deletion until the instance is gone.
 	DeleteDelay time.Duration
-	// ListLag is how far a list is behind.
+	// ListLag is how long a new or deleted instance takes to appear in or disappear from lists.
 	ListLag time.Duration
-	// Visibility is the bound that providers put into their windows.
+	// Visibility is the value that providers on this backend use for provider.Window.Visibility.
 	Visibility time.Duration
-	// TokenMemory is how long tokens of ended creations are remembered; 0 is for ever.
+	// TokenMemory is how long the idempotency token of a finished creation is remembered. 0 means forever.
 	TokenMemory time.Duration
 }
 
-// Backend is a cloud in memory. It outlives the providers made on it. Nothing in it happens but by its clock: whatever
-// has fallen due takes effect, in order, at the next access. It is safe for concurrent use.
+// Backend is an in-memory cloud. It outlives the providers that are built on it. It has no goroutines: on each access, it first
+// applies, in order, all scheduled events that are due by its clock. It is safe for concurrent use.
 type Backend struct {
 	kind  Kind
 	clock clock.PassiveClock
@@ -58,8 +59,8 @@ type Backend struct {
 
 	mu         sync.Mutex
 	hook       func(op string, ref provider.Ref) Fault
-	machines   map[string]*machine // by ID, those not visible yet included
-	gone       []*machine          // what a lagging list still shows
+	machines   map[string]*machine // by ID, including machines that are not visible yet
+	gone       []*machine          // deleted machines that a stale list still returns
 	operations map[string]*operation
 	queue      []event
 	unread     map[string]bool
@@ -71,7 +72,7 @@ type Backend struct {
 	bootDelay  time.Duration
 }
 
-// machine is everything that one creation made.
+// machine holds the resources that one create request made: a VM and its disk.
 type machine struct {
 	id, zone, identity string
 	labels             map[string]string
@@ -88,7 +89,7 @@ type machine struct {
 	credentials        string
 }
 
-// operation is a creation as the backend remembers it under its token.
+// operation is the record of a create request, which the backend stores under the request's idempotency token.
 type operation struct {
 	ended time.Time // zero while in progress
 	err   error
@@ -110,10 +111,10 @@ func NewBackend(kind Kind, c clock.PassiveClock, opts BackendOptions) *Backend {
 	}
 }
 
-// Kind returns what the backend remembers.
+// Kind returns the kind of cloud that the backend simulates.
 func (b *Backend) Kind() Kind { return b.kind }
 
-// settle lets everything happen that has fallen due, in order, and returns the time.
+// settle runs all scheduled events that are due, in order, and returns the current time.
 func (b *Backend) settle() time.Time {
 	now := b.clock.Now()
 	for {
@@ -140,7 +141,7 @@ func (b *Backend) settle() time.Time {
 	return now
 }
 
-// after runs f once d has passed, at once for no delay.
+// after schedules f to run when d has passed. If d is not positive, it runs f at once.
 func (b *Backend) after(now time.Time, d time.Duration, f func(at time.Time)) {
 	if d <= 0 {
 		f(now)
@@ -149,7 +150,7 @@ func (b *Backend) after(now time.Time, d time.Duration, f func(at time.Time)) {
 	b.queue = append(b.queue, event{now.Add(d), f})
 }
 
-// drop removes what is left of m.
+// drop removes the machine m with all of its remaining resources.
 func (b *Backend) drop(m *machine, at time.Time) {
 	if b.machines[m.id] != m {
 		return
@@ -161,7 +162,7 @@ func (b *Backend) drop(m *machine, at time.Time) {
 	}
 }
 
-// newMachine returns a machine with an identity that no other ever has.
+// newMachine returns a machine with a new, never reused identity.
 func (b *Backend) newMachine(id, zone string, labels map[string]string) *machine {
 	b.identities++
 	m := &machine{id: id, zone: zone, identity: strconv.FormatUint(b.identities, 10), labels: labels, main: true, disk: true}

@@ -10,10 +10,10 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// failDelay passes between the visibility of a creation that fails late and its failure.
+// failDelay is how long an instance is visible before its creation fails, if Fault.FailLate is set.
 const failDelay = time.Second
 
-// insertion is one request to create.
+// insertion is one request to create an instance.
 type insertion struct {
 	id, zone, token string
 	labels          map[string]string
@@ -21,7 +21,7 @@ type insertion struct {
 	credentials     string
 }
 
-// insert accepts a creation. A known token is answered like the first time and has no further effect.
+// insert handles a create request. A request with a known idempotency token succeeds again and has no further effect.
 func (b *Backend) insert(ctx context.Context, ref provider.Ref, in insertion) error {
 	return b.call(ctx, OpCreate, ref, in.zone, func(now time.Time, f Fault) error {
 		if b.kind.tokens() && b.operation(in.token, now) != nil {
@@ -71,7 +71,7 @@ func (b *Backend) used(zone string) (n int) {
 	return n
 }
 
-// operation returns what is remembered under token, nil for nothing.
+// operation returns the create operation for an idempotency token, or nil if the token is unknown or has expired.
 func (b *Backend) operation(token string, now time.Time) *operation {
 	op := b.operations[token]
 	if op != nil && b.opts.TokenMemory > 0 && !op.ended.IsZero() && now.Sub(op.ended) > b.opts.TokenMemory {
@@ -81,7 +81,7 @@ func (b *Backend) operation(token string, now time.Time) *operation {
 	return op
 }
 
-// readOperation returns a copy of the creation's operation, nil where the backend remembers or shows none.
+// readOperation returns a copy of the create operation for ref. It returns nil if there is none, or if the backend is not KindGCP.
 func (b *Backend) readOperation(ctx context.Context, ref provider.Ref, zone string) (op *operation, err error) {
 	if b.kind != KindGCP {
 		return nil, nil
@@ -96,7 +96,7 @@ func (b *Backend) readOperation(ctx context.Context, ref provider.Ref, zone stri
 	return op, err
 }
 
-// read returns a copy of what stands under the ID, errAbsent for nothing, and the time of the reading.
+// read returns a copy of the machine with ref.ID and the time of the read. It returns errAbsent if no such machine is visible.
 func (b *Backend) read(ctx context.Context, op string, ref provider.Ref, zone string) (m machine, at time.Time, err error) {
 	err = b.call(ctx, op, ref, zone, func(now time.Time, _ Fault) error {
 		found := b.machines[ref.ID]
@@ -109,7 +109,7 @@ func (b *Backend) read(ctx context.Context, op string, ref provider.Ref, zone st
 	return m, at, err
 }
 
-// remove accepts a deletion of exactly the machine with that identity.
+// remove handles a delete request. It deletes the machine only if the machine has the given identity.
 func (b *Backend) remove(ctx context.Context, ref provider.Ref, zone, identity string) error {
 	return b.call(ctx, OpDelete, ref, zone, func(now time.Time, f Fault) error {
 		m := b.machines[ref.ID]
@@ -146,7 +146,7 @@ func (b *Backend) update(ctx context.Context, ref provider.Ref, zone, identity, 
 	})
 }
 
-// list returns copies of everything in the zones that can be read, sorted by ID, and the zones that cannot.
+// list returns copies of the machines in all readable zones, sorted by ID, and the names of the unreadable zones.
 func (b *Backend) list(ctx context.Context) (found []machine, at time.Time, unread []string, err error) {
 	err = b.call(ctx, OpList, provider.Ref{}, "", func(now time.Time, _ Fault) error {
 		at, unread = now, slices.Sorted(maps.Keys(b.unread))

@@ -13,7 +13,7 @@ import (
 
 var owner = provider.Owner{Installation: "inst", Cluster: "cluster"}
 
-// cloud is a backend with one request on record.
+// cloud is the test fixture: a Backend, a provider on it, and one request with its Ref.
 type cloud struct {
 	*testing.T
 	*providertest.Backend
@@ -39,7 +39,7 @@ func newCloud(t *testing.T, kind providertest.Kind, opts providertest.BackendOpt
 
 func (c *cloud) step(d time.Duration) { c.clock.SetTime(c.clock.Now().Add(d)) }
 
-// state returns what Get says, as text.
+// state returns the state that Get reports, or the class of its error.
 func (c *cloud) state() string {
 	inst, err := c.p.Get(c.Context(), c.ref)
 	if err != nil {
@@ -85,7 +85,7 @@ func TestLifeOnASlowBackend(t *testing.T) {
 	}
 	c.expect("deleted", "Deleting")
 	c.step(4 * time.Second)
-	c.expect("gone", "not_found") // the operation has ended: no window to wait for
+	c.expect("gone", "not_found") // The create operation has ended, so Get can confirm absence at once.
 	if l, err := c.p.ListByTag(t.Context()); err != nil || len(l.Instances) != 1 {
 		t.Errorf("a list that lags by 3 s shows %v, %v right after", l, err)
 	}
@@ -137,7 +137,7 @@ func TestACallThatArrivesLate(t *testing.T) {
 			if c.InFlight() != 1 || len(c.Instances()) != 0 {
 				t.Errorf("in flight %d, left %v", c.InFlight(), c.Instances())
 			}
-			c.create() // the second call overtakes the first, which then finds the name or the token taken
+			c.create() // The second call overtakes the delayed first call, which then finds the name or the token in use.
 			c.step(10 * time.Second)
 			if c.InFlight() != 0 || len(c.Instances()) != 1 {
 				t.Errorf("in flight %d, left %v: want one instance", c.InFlight(), c.Instances())
@@ -189,7 +189,7 @@ func TestAnUnreadZoneHidesOnlyItself(t *testing.T) {
 	c.expect("in the other zone", "Running")
 }
 
-// A hook that panics is a crash of the process in the middle of a call; the backend must go on.
+// A hook that panics simulates a crash of the operator during a call. The backend must stay usable.
 func TestACrashLeavesTheBackendUsable(t *testing.T) {
 	c := newCloud(t, providertest.KindGCP, providertest.BackendOptions{})
 	c.OnCall(func(op string, _ provider.Ref) providertest.Fault {

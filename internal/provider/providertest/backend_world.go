@@ -10,27 +10,28 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// Leftover is something that a creation made, or a hand placed, and that has not been removed.
+// Leftover is an instance that still exists on a Backend, whether a provider created it or a test added it with Place.
 type Leftover struct {
 	ID       string
 	Identity string
-	// Marks are zero where the labels are not those of an operator.
+	// Marks are the instance's ownership labels. They are zero if it has no valid ones.
 	Marks provider.Marks
-	// Parts are instance and disk, as far as they exist.
+	// Parts lists the resources that still exist: "instance", "disk" or both.
 	Parts []string
-	// Pending: accepted, but not visible to any call yet.
+	// Pending means that the creation was accepted, but the instance is not visible to any call yet.
 	Pending bool
-	// Deleting: a deletion is in flight.
+	// Deleting means that a deletion is in progress.
 	Deleting bool
 }
 
-// String names the leftover in a test's message.
+// String describes the leftover for a test's failure message.
 func (l Leftover) String() string {
 	return fmt.Sprintf("%s (identity %s, %s, attempt %d, pending %v, deleting %v)",
 		l.ID, l.Identity, strings.Join(l.Parts, "+"), l.Marks.Attempt, l.Pending, l.Deleting)
 }
 
-// Instances is the leak probe: everything left, visible or not, sorted by ID. It bypasses faults and unread zones.
+// Instances returns all instances that exist, visible or not, sorted by ID, so that tests can detect leaks. Injected faults and
+// unreadable zones do not affect it.
 func (b *Backend) Instances() []Leftover {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -51,8 +52,8 @@ func (b *Backend) Instances() []Leftover {
 	return all
 }
 
-// Place puts an instance with these labels under id by hand, running since the moment it was placed, and returns its
-// identity. It panics for an ID outside of the backend or in use: that is a mistake of the test.
+// Place adds a running instance with the given ID and labels, as if it had been created outside the operator, and returns its identity.
+// It panics if the ID is outside the backend or in use, because that is a bug in the test.
 func (b *Backend) Place(id string, labels map[string]string, port int32) (identity string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -69,7 +70,7 @@ func (b *Backend) Place(id string, labels map[string]string, port int32) (identi
 	return m.identity
 }
 
-// Stop makes the instance stopped, with a message why; it stays so until Start. It reports whether there is one.
+// Stop stops the instance until Start is called, with why as its message. It reports whether the instance exists.
 func (b *Backend) Stop(id, why string) bool {
 	return b.change(id, func(m *machine) { m.condition, m.message = provider.StateStopped, why })
 }
@@ -84,7 +85,7 @@ func (b *Backend) Confuse(id string) bool {
 	return b.change(id, func(m *machine) { m.condition, m.message = provider.StateUnknown, "" })
 }
 
-// Start makes the instance run again, under another address.
+// Start makes the instance run again, with a new IP address.
 func (b *Backend) Start(id string) bool {
 	return b.change(id, func(m *machine) {
 		m.condition, m.message = "", ""
@@ -92,10 +93,10 @@ func (b *Backend) Start(id string) bool {
 	})
 }
 
-// LoseMain removes the instance proper and leaves its disk.
+// LoseMain removes the instance's VM and leaves its disk.
 func (b *Backend) LoseMain(id string) bool { return b.change(id, func(m *machine) { m.main = false }) }
 
-// Vanish removes the instance with everything it has, as a hand at the console does.
+// Vanish removes the instance with all of its resources, as if a user had deleted it in the cloud's console.
 func (b *Backend) Vanish(id string) bool {
 	return b.change(id, func(m *machine) { b.drop(m, b.clock.Now()) })
 }
@@ -111,7 +112,7 @@ func (b *Backend) change(id string, f func(*machine)) bool {
 	return m != nil
 }
 
-// SetUnread makes a zone unreadable, or readable again. Calls to it fail meanwhile; what is in it lives on.
+// SetUnread makes a zone unreadable, or readable again. Calls to an unreadable zone fail, but its instances keep running.
 func (b *Backend) SetUnread(zone string, unread bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -130,7 +131,7 @@ func (b *Backend) SetCapacity(perZone int) {
 	b.capacity = perZone
 }
 
-// SetBootDelay changes how long instances that become visible from now on take to run.
+// SetBootDelay changes the boot time of instances that become visible from now on.
 func (b *Backend) SetBootDelay(d time.Duration) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -144,8 +145,8 @@ func (b *Backend) CredentialRevision(id string) (revision string) {
 	return revision
 }
 
-// Serving returns the identity of the instance that a connection to ip and port would reach, "" for none. It bypasses
-// faults and unread zones.
+// Serving returns the identity of the instance that a connection to ip and port would reach, or "" if there is none. Injected faults
+// and unreadable zones do not affect it.
 func (b *Backend) Serving(ip string, port int32) (identity string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -13,46 +13,47 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// CheckerHarness prepares an environment of its own for each rule. What it starts it removes with t.Cleanup.
+// CheckerHarness builds a fresh test environment for each rule of RunChecker. It must release what it starts with t.Cleanup.
 type CheckerHarness func(t T) *CheckerEnv
 
-// CheckerEnv is the backend of a provider.Checker as the suite may use it. Env.Provider, Owner, Request and Window are
-// required, and so is Targets; a rule that needs anything else which is nil is skipped and says so. The suite calls
-// Provider once for each state; it closes what it gets, so a provider has to bear being closed twice.
+// CheckerEnv gives the suite control over the backend of a provider.Checker. Targets, and the fields Provider, Owner, Request and
+// Window of Env, are required. A rule that needs another field which is nil is skipped with a message. The suite calls Provider once
+// for each failure state and closes the result, so a provider must tolerate being closed twice.
 type CheckerEnv struct {
 	*Env
-	// Targets are the names of all targets.
+	// Targets are the names of all parts of the backend, as Check reports them in TargetStatus.Target.
 	Targets []string
-	// IDs has the ID of some instance on each target; it need not exist.
+	// IDs maps each name in Targets to an instance ID on that part of the backend. The instance need not exist.
 	IDs map[string]string
-	// States are what can be wrong with the backend.
+	// States are the backend failures that the harness can simulate.
 	States []CheckState
-	// Say makes the backend answer whatever a check asks with an error of that text, on each target.
+	// Say makes every part of the backend fail health checks with an error that has the given text.
 	Say func(text string) (restore func())
-	// Secrets are what stands in the credentials of the provider. The suite has some of its own in what it lets Say say.
+	// Secrets are the secret values in the provider's credentials. The suite checks that neither these nor the secrets that it passes
+	// to Say are leaked.
 	Secrets []string
-	// Hang makes the target take what is sent to it and not answer. Calls that hang may be answered by restore, which may be
-	// called twice.
+	// Hang makes the named part of the backend accept requests and never respond. restore may let the blocked requests finish, and must
+	// be safe to call twice.
 	Hang func(target string) (restore func())
-	// Prompt is how long, in real time, a check may take whose context has ended before; default 500 ms.
+	// Prompt is how long, in real time, Check may take if its context has already ended. The default is 500 ms.
 	Prompt time.Duration
 }
 
-// CheckState is one thing that can be wrong.
+// CheckState is one backend failure that a harness can simulate.
 type CheckState struct {
-	// Name of the state, and what its targets have to be called.
+	// Name describes the failure, and Reason is the TargetStatus.Reason that Check must report for it.
 	Name, Reason string
-	// Targets that it befalls; nil is all of them. The others stay as they are.
+	// Targets are the parts of the backend that the failure affects. nil means all parts.
 	Targets []string
-	// Bring makes it so for the providers that there are.
+	// Bring starts the failure, which must also affect providers that already exist. restore ends it.
 	Bring func() (restore func())
 }
 
-// CheckRule is one rule for checkers.
+// CheckRule is one conformance rule for implementations of provider.Checker.
 type CheckRule struct {
-	// Name is stable; it names the part of the test that checks the rule.
+	// Name is the name of the subtest that checks the rule. It is stable.
 	Name string
-	// Sentence says what has to hold.
+	// Sentence states the rule in words.
 	Sentence string
 
 	check func(s *checkSuite)
@@ -63,8 +64,8 @@ func CheckRules() []CheckRule {
 	return slices.Concat(checkFormRules(), checkStateRules(), checkTextRules(), checkTimeRules(), checkCompanyRules(), checkEndRules())
 }
 
-// RunChecker checks every rule for checkers against what h makes, each as a part of t named after it. The parts count
-// goroutines: nothing else may run beside them.
+// RunChecker checks every CheckRule against the provider that h builds, each in a subtest named after the rule. The subtests count
+// goroutines, so no other test may run in parallel.
 func RunChecker(t T, h CheckerHarness) {
 	t.Helper()
 	for _, rule := range CheckRules() {
@@ -83,13 +84,13 @@ func (r CheckRule) run(t T, h CheckerHarness) {
 	r.check(s)
 }
 
-// checkSuite is one rule being checked.
+// checkSuite holds the state of the subtest for one CheckRule.
 type checkSuite struct {
 	*suite
 	with *CheckerEnv
 }
 
-// checker returns a provider made anew, which is closed at the end of the rule.
+// checker builds a new provider, which is closed at the end of the subtest.
 func (s *checkSuite) checker() provider.Checker {
 	s.Helper()
 	p := s.restart()
@@ -101,22 +102,22 @@ func (s *checkSuite) checker() provider.Checker {
 	return c
 }
 
-// shut closes what can be closed.
+// shut closes p if it implements io.Closer.
 func shut(p any) {
 	if c, ok := p.(io.Closer); ok {
-		_ = c.Close() // that it was closed before is no failure
+		_ = c.Close() // The provider may already be closed, which is not a failure.
 	}
 }
 
-// answer is what one check said, and how long it took in real time.
+// answer is the result of one health check, and its duration in real time.
 type answer struct {
 	statuses []provider.TargetStatus
 	took     time.Duration
-	// late: it had not come back after the limit, and was left alone.
+	// late means that Check had not returned within the time limit and was abandoned.
 	late bool
 }
 
-// ask makes one check. It blocks at most for limit.
+// ask runs one health check. It blocks for at most limit.
 func (s *checkSuite) ask(ctx context.Context, c provider.Checker, limit time.Duration) answer {
 	said := make(chan []provider.TargetStatus, 1)
 	failed := make(chan any, 1)
@@ -141,7 +142,7 @@ func (s *checkSuite) ask(ctx context.Context, c provider.Checker, limit time.Dur
 	return answer{took: time.Since(began), late: true}
 }
 
-// check is a check that nothing hinders.
+// check runs one health check without a deadline on its context, and fails the test if the check does not return in time.
 func (s *checkSuite) check(c provider.Checker) []provider.TargetStatus {
 	s.Helper()
 	a := s.ask(s.ctx, c, 3*s.env.Limit)
@@ -151,7 +152,7 @@ func (s *checkSuite) check(c provider.Checker) []provider.TargetStatus {
 	return a.statuses
 }
 
-// hangAll makes every target hang.
+// hangAll makes every part of the backend stop responding, until restore is called.
 func (s *checkSuite) hangAll() (restore func()) {
 	s.need(s.with.Hang != nil, "Hang")
 	var all []func()
@@ -165,11 +166,11 @@ func (s *checkSuite) hangAll() (restore func()) {
 	}
 }
 
-// short is a deadline for checks that are to run into it.
+// short is the timeout for health checks that are expected to time out.
 const short = 200 * time.Millisecond
 
-// everywhere calls f with what a provider that was never asked says in each state that the harness can bring about, and in those that
-// come of contexts alone.
+// everywhere runs a health check on a new provider in every situation, and passes each result to f. The situations are a healthy
+// backend, each failure that the harness can simulate, a canceled context and a closed provider.
 func (s *checkSuite) everywhere(f func(in string, got []provider.TargetStatus)) {
 	s.Helper()
 	one := func(in string, ctx context.Context, c provider.Checker) {
@@ -213,7 +214,7 @@ func (s *checkSuite) everywhere(f func(in string, got []provider.TargetStatus)) 
 	one("after Close", s.ctx, closed)
 }
 
-// names returns the targets in the order in which they stand.
+// names returns the Target of each status, in the same order.
 func names(all []provider.TargetStatus) []string {
 	out := make([]string, len(all))
 	for i, st := range all {

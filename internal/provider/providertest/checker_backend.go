@@ -8,8 +8,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// BackendCheckerHarness makes environments on a fresh backend, as BackendHarness does, with everything that a harness for
-// checkers can do. made constructs the provider under test; nil means Checked.
+// BackendCheckerHarness is like BackendHarness, but for RunChecker: each environment has a fresh Backend and all optional hooks. made
+// constructs the provider under test. If it is nil, a Checked provider is used.
 func BackendCheckerHarness(kind Kind, opts BackendOptions, made func(b *Backend, name string, owner provider.Owner, w provider.Window) provider.Provider) CheckerHarness {
 	if made == nil {
 		made = func(b *Backend, name string, owner provider.Owner, w provider.Window) provider.Provider {
@@ -22,7 +22,7 @@ func BackendCheckerHarness(kind Kind, opts BackendOptions, made func(b *Backend,
 			backend = b
 			return made(b, name, owner, w)
 		})(t)
-		env.Provider(entryName, env.Owner) // makes the backend known
+		env.Provider(entryName, env.Owner) // Building a provider runs the callback above, which sets backend.
 		return backendCheckerEnv(env, backend)
 	}
 }
@@ -57,8 +57,8 @@ func backendCheckerEnv(env *Env, b *Backend) *CheckerEnv {
 	}
 }
 
-// suffer makes the calls that match suffer f, on top of the hook that is installed, until restored. Those that are on top of
-// each other are to be restored the last one first.
+// suffer injects the fault f into all matching calls until restore is called. It wraps the hook that is already installed, so nested
+// injections must be restored in reverse order.
 func (b *Backend) suffer(match func(op, zone string) bool, f Fault) (restore func()) {
 	b.mu.Lock()
 	before := b.hook

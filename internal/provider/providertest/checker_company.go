@@ -8,7 +8,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// checkCompanyRules are about checks beside other calls.
+// checkCompanyRules returns the rules for health checks that run concurrently with other calls.
 func checkCompanyRules() []CheckRule {
 	return []CheckRule{
 		{"check-spares-a-create", "A Create that is under way comes to its normal end, whatever checks run into their time meanwhile.", func(s *checkSuite) {
@@ -48,7 +48,7 @@ func checkCompanyRules() []CheckRule {
 	}
 }
 
-// spares holds a call, lets checks on the same provider time out, and expects the call to succeed once it may go on.
+// spares pauses a call, lets health checks on the same provider time out, and expects the call to succeed once it is released.
 func (s *checkSuite) spares(what string, hold func() (<-chan struct{}, func()), call func(provider.Ref, provider.CreateRequest) error,
 	before func(provider.Ref, provider.CreateRequest)) {
 	s.Helper()

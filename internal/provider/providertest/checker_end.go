@@ -13,13 +13,13 @@ import (
 )
 
 const (
-	// many checks run into their time one after the other; piled is how many goroutines each target may keep of that: a
-	// connection may bound what is asked of it and not answered, but not to nothing.
+	// many is the number of consecutive health checks that the test lets time out. piled is how many goroutines may remain afterwards
+	// for each part of the backend. It is not zero, because a connection may keep a bounded number of unanswered requests.
 	many  = 150
 	piled = 80
 )
 
-// checkEndRules are about what is left of a check.
+// checkEndRules returns the rules about goroutine leaks, and about health checks during and after Close.
 func checkEndRules() []CheckRule {
 	return []CheckRule{
 		{"check-leaves-no-goroutines", "Of many checks side by side, and a provider that is closed after them, no goroutine is left.", func(s *checkSuite) {
@@ -84,7 +84,7 @@ func checkEndRules() []CheckRule {
 	}
 }
 
-// settled waits until f finds nothing wrong, for as long as a call may take.
+// settled polls f until it returns nil, and fails the test if that takes longer than Env.Limit.
 func (s *checkSuite) settled(f func() error) {
 	s.Helper()
 	var err error

@@ -13,10 +13,10 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/message"
 )
 
-// OpCheck is the step at which a Checked provider asks a zone; the Ref that a hook sees has an ID in that zone.
+// OpCheck is the request with which a Checked provider checks a zone. The OnCall hook receives a Ref with an ID in that zone.
 const OpCheck = "check"
 
-// Checked is a Stateful that can be checked. Each zone is a target.
+// Checked is a Stateful provider that also implements provider.Checker. It reports one status for each zone.
 type Checked struct{ Watching }
 
 var (
@@ -24,12 +24,12 @@ var (
 	_ provider.Targeter = Checked{}
 )
 
-// Checked returns such a provider on b, as Provider does.
+// Checked returns a Checked provider on b. The arguments are the same as for Backend.Provider.
 func (b *Backend) Checked(name string, owner provider.Owner, window provider.Window) Checked {
 	return Checked{Watching{Updating{b.Provider(name, owner, window)}}}
 }
 
-// Target returns the zone in which the ID lies, "" for an ID of no zone.
+// Target returns the zone of ref.ID, or "" if the ID is in no known zone.
 func (c Checked) Target(ref provider.Ref) string { return c.target(ref) }
 
 // Check implements provider.Checker.
@@ -40,7 +40,7 @@ func (s *Stateful) target(ref provider.Ref) string {
 	return zone
 }
 
-// checkZones asks all zones side by side.
+// checkZones checks all zones concurrently.
 func (s *Stateful) checkZones(ctx context.Context) []provider.TargetStatus {
 	zones := slices.Sorted(slices.Values(s.backend.opts.Zones))
 	out := make([]provider.TargetStatus, len(zones))
@@ -83,8 +83,8 @@ func (s *Stateful) checkZone(ctx context.Context, zone string) provider.TargetSt
 	return st
 }
 
-// FakeChecker is a Fake that can be checked: CheckFunc answers, where it is set, else the zones of the Fake's backend are
-// asked.
+// FakeChecker is a Fake that also implements provider.Checker. Check calls CheckFunc if it is set, and otherwise checks the zones of
+// the Fake's Backend.
 type FakeChecker struct {
 	*Fake
 	CheckFunc func(ctx context.Context) []provider.TargetStatus
@@ -103,5 +103,5 @@ func (f *FakeChecker) Check(ctx context.Context) []provider.TargetStatus {
 	return f.base.checkZones(ctx)
 }
 
-// Target returns the zone in which the ID lies, "" for an ID of no zone.
+// Target returns the zone of ref.ID, or "" if the ID is in no known zone.
 func (f *FakeChecker) Target(ref provider.Ref) string { return f.base.target(ref) }

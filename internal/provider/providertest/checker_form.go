@@ -7,12 +7,12 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// maxReasonBytes bounds a reason, as it bounds that of a gate and of an Event.
+// maxReasonBytes is the maximum length of TargetStatus.Reason, which is also its limit in the status of a ProviderHealth.
 const maxReasonBytes = 64
 
 var reasonForm = regexp.MustCompile(`^[A-Z][A-Za-z0-9]*$`)
 
-// checkFormRules are about what holds for each status, whatever the state.
+// checkFormRules returns the rules that every TargetStatus must follow, whether the backend is healthy or not.
 func checkFormRules() []CheckRule {
 	return []CheckRule{
 		{"check-answers-for-every-target", "A check returns one status for each target, sorted by name, whatever the state of any.", func(s *checkSuite) {

@@ -10,7 +10,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
-// checkMutant is a correct checker with something broken.
+// checkMutant wraps a correct provider.Checker, and lets a test replace single methods with broken ones.
 type checkMutant struct {
 	Checked
 	said   func(ctx context.Context) []provider.TargetStatus
@@ -18,7 +18,7 @@ type checkMutant struct {
 	create func(ctx context.Context, req provider.CreateRequest, ref provider.Ref) error
 	get    func(ctx context.Context, ref provider.Ref) (*provider.Instance, error)
 	close  func()
-	// end is when the test ends.
+	// end is closed when the test ends.
 	end <-chan struct{}
 }
 
@@ -57,7 +57,7 @@ func (m *checkMutant) Close() error {
 	return nil
 }
 
-// fix passes every status through f.
+// fix returns a mutation that lets f modify every status that Check returns.
 func fix(f func(ctx context.Context, st *provider.TargetStatus)) func(*checkMutant) {
 	return func(m *checkMutant) {
 		m.said = func(ctx context.Context) []provider.TargetStatus {
@@ -70,7 +70,7 @@ func fix(f func(ctx context.Context, st *provider.TargetStatus)) func(*checkMuta
 	}
 }
 
-// raw returns what the backend says without the care that is taken of it.
+// raw returns the backend's error text for a health check of the zone, without sanitizing it.
 func (m *checkMutant) raw(ctx context.Context, zone string) string {
 	err := m.backend.call(ctx, OpCheck, provider.Ref{ID: "zones/" + zone + "/instances/check"}, zone, func(time.Time, Fault) error { return nil })
 	if err == nil {
@@ -139,7 +139,8 @@ func TestRulesForCheckersAreNamedAndExplained(t *testing.T) {
 	}
 }
 
-// TestWhatAHarnessForCheckersLacksIsSkippedVisibly strips one to what is required.
+// TestWhatAHarnessForCheckersLacksIsSkippedVisibly checks that, with a minimal harness, the rules that need more are reported as
+// skipped.
 func TestWhatAHarnessForCheckersLacksIsSkippedVisibly(t *testing.T) {
 	full := BackendCheckerHarness(KindName, BackendOptions{}, nil)
 	rec := NewRecorder(t.Context())

@@ -13,7 +13,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// checkMutants break one rule each, in as many ways as are worth it.
+// checkMutants returns, for each rule's name, one or more named ways to break that rule.
 func checkMutants() map[string]map[string]func(*checkMutant) {
 	return map[string]map[string]func(*checkMutant){
 		"check-answers-for-every-target": {
@@ -271,7 +271,7 @@ func checkMutants() map[string]map[string]func(*checkMutant) {
 	}
 }
 
-// shareConnection ends, with a check that runs into its time, every call that is under way.
+// shareConnection simulates a shared connection: a health check that times out also aborts the other calls in flight.
 func shareConnection(m *checkMutant) {
 	life, end := context.WithCancel(context.Background())
 	m.said = func(ctx context.Context) []provider.TargetStatus {

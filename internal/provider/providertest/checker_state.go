@@ -7,7 +7,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// checkStateRules are about what a check says of the backend.
+// checkStateRules returns the rules that a health check reports the backend's state correctly and does not change it.
 func checkStateRules() []CheckRule {
 	return []CheckRule{
 		{"check-tells-what-is-wrong", "What is wrong shows at the targets that it befalls, and nowhere else; once it is mended it is gone.", func(s *checkSuite) {
@@ -56,7 +56,7 @@ func checkStateRules() []CheckRule {
 			s.need(s.env.Leftovers != nil, "Leftovers")
 			before := slices.Sorted(slices.Values(s.leftovers()))
 			s.everywhere(func(in string, _ []provider.TargetStatus) {
-				// A folder that is away shows nothing; it is looked at again when all is well.
+				// A simulated failure may hide resources, such as a missing directory. The exact comparison follows after recovery.
 				if now := slices.Sorted(slices.Values(s.leftovers())); len(now) > len(before) {
 					s.Errorf("%s: there are %q, before there were %q", in, now, before)
 				}
@@ -81,7 +81,7 @@ func (s *checkSuite) expectState(want CheckState, got []provider.TargetStatus, w
 	}
 }
 
-// gistOf is what must not change while nothing does.
+// gistOf holds the parts of a TargetStatus that must stay the same while the backend's state does not change.
 type gistOf struct {
 	target, reason, message string
 	details                 []string
@@ -105,7 +105,7 @@ func (s *checkSuite) expectGist(in string, first []gistOf, got []provider.Target
 	}
 }
 
-// lines is what statuses say, in short.
+// lines summarizes statuses for a failure message.
 func lines(all []provider.TargetStatus) (out string) {
 	for _, st := range all {
 		out += st.Target + " is " + st.Reason + " (" + st.Message + "); "

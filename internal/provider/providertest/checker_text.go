@@ -10,7 +10,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/message"
 )
 
-// Bounds of what a status says, in bytes and entries.
+// Size limits of a TargetStatus. maxDetails counts entries, and the others count bytes.
 const (
 	maxMessageBytes = 512
 	maxDetails      = 32
@@ -18,13 +18,13 @@ const (
 	maxDetailValue  = 256
 )
 
-// answerSentinel stands for secrets in what a backend says.
+// answerSentinel is a fake secret that the suite puts into the backend's error messages to detect leaks.
 const answerSentinel = "sentinel-answer-3d5a"
 
 var detailKey = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9._/-]*[A-Za-z0-9])?$`)
 
-// noise is an error as backends write them: the n-th one differs from all others in what says nothing, and quotes
-// secrets; more is how many further characters it has.
+// noise returns a messy backend error that quotes secrets. Different values of n change only the timestamp and the request IDs. more is
+// the number of padding characters to append.
 func noise(n, more int, secrets []string) string {
 	text := fmt.Sprintf("the backend\x00 failed\n\tbadly \xff at 2024-05-01T12:00:%02dZ (request id: req-%04d) in trace 6ba7b810-9dad-11d1-80b4-%012d: "+
 		"Authorization: Bearer %s, https://user:%s@host.example/path?sig=%s&n=%d", n%60, n, n, answerSentinel, answerSentinel, answerSentinel, n)
@@ -34,7 +34,7 @@ func noise(n, more int, secrets []string) string {
 	return text + " and said " + strings.Repeat("ä€", more/2)
 }
 
-// checkTextRules are about what a status says in words.
+// checkTextRules returns the rules for the message and the details of a TargetStatus.
 func checkTextRules() []CheckRule {
 	return []CheckRule{
 		{"check-messages-are-clean", "A message is one line of at most 512 bytes of valid UTF-8, cleaned.", func(s *checkSuite) {

@@ -7,7 +7,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// checkTimeRules are about when a check returns.
+// checkTimeRules returns the rules for how soon a health check must return once its context ends.
 func checkTimeRules() []CheckRule {
 	return []CheckRule{
 		{"check-returns-at-once-with-an-ended-context", "A check whose context has ended before returns at once, with CheckTimeout for every target.", func(s *checkSuite) {
@@ -48,7 +48,8 @@ func checkTimeRules() []CheckRule {
 	}
 }
 
-// atOnce tries a few times: a machine that is busy is no fault of the provider's.
+// atOnce expects a health check with an ended context to return promptly. It tries three times, so that a busy test machine does not
+// fail the provider.
 func (s *checkSuite) atOnce(who string, c provider.Checker, ended func() (context.Context, context.CancelFunc)) {
 	s.Helper()
 	var took time.Duration
@@ -67,7 +68,8 @@ func (s *checkSuite) atOnce(who string, c provider.Checker, ended func() (contex
 	s.Errorf("%s: a check whose context has ended takes %s", who, took)
 }
 
-// endsSoon tries with more time each time, for the others to answer on a machine that is busy.
+// endsSoon expects a health check to return soon after its context ends while one part of the backend hangs. It retries with longer
+// timeouts, so that the healthy parts have time to respond on a busy test machine.
 func (s *checkSuite) endsSoon(hanging string, c provider.Checker, bound func(time.Duration) (context.Context, context.CancelFunc)) {
 	s.Helper()
 	complaint := ""

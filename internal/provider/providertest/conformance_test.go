@@ -8,7 +8,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
 )
 
-// slow is a cloud with everything that takes time.
+// slow returns options for a backend on which creating, booting, deleting and listing all have delays.
 func slow() providertest.BackendOptions {
 	return providertest.BackendOptions{
 		CreateDelay: 2 * time.Second, BootDelay: 5 * time.Second, DeleteDelay: 4 * time.Second, ListLag: 3 * time.Second,
@@ -16,7 +16,7 @@ func slow() providertest.BackendOptions {
 	}
 }
 
-// steady is one that shows at once what it has accepted.
+// steady is like slow, but an accepted instance is visible and listed at once.
 func steady() providertest.BackendOptions {
 	o := slow()
 	o.CreateDelay, o.ListLag = 0, 0

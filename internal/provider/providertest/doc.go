@@ -1,10 +1,11 @@
-// Package providertest is what the provider contract is tested with.
+// Package providertest has the conformance suite and the fakes for the provider contract.
 //
-//   - Run checks every rule of the contract (see Rules) against the provider that a Harness makes. It reports through
-//     T, so that the suite itself can be tested: a Recorder shows which rule a broken provider turns red.
-//   - Backend is a cloud in memory with the clock as its only engine: creations and deletions that take effect late or
-//     fail late, calls whose answer is lost, lists that lag, zones that cannot be read, throttling, quotas, instances
-//     that stop, vanish or come back elsewhere, and strangers. Stateful is a correct provider on it; it remembers
-//     nothing, so making another one on the same Backend is a restart.
-//   - Fake is a provider whose answers a test scripts call by call; unscripted, it behaves correctly.
+//   - Run checks every rule of the contract (see Rules) against the provider that a Harness builds. It reports through T, so that the
+//     suite itself can be tested: a Recorder shows which rule a broken provider fails.
+//   - Backend is an in-memory cloud that is driven only by its clock. It simulates creations and deletions that take effect or fail
+//     late, lost responses, stale lists, unreadable zones, throttling and quotas. Its instances can stop, vanish, restart with another
+//     address, or belong to other owners.
+//   - Stateful is a correct provider for a Backend. All state is in the Backend, so building a second Stateful on the same Backend
+//     simulates a restart of the operator.
+//   - Fake is a provider whose results a test scripts call by call. Calls that are not scripted behave correctly.
 package providertest

@@ -11,17 +11,17 @@ import (
 type Call struct {
 	// Op is plan, create, get, delete, list or updatecredentials.
 	Op string
-	// Request of plan and create.
+	// Request is set for plan and create.
 	Request provider.CreateRequest
-	// Ref of create, get, delete and updatecredentials.
+	// Ref is set for create, get, delete and updatecredentials.
 	Ref provider.Ref
-	// Credentials of updatecredentials.
+	// Credentials is set for updatecredentials.
 	Credentials provider.Credentials
 }
 
-// Fake is a provider whose answers a test scripts: errors queued with Next come first, then the function fields, and
-// whatever is neither queued nor set goes to a minimal correct provider in memory, where everything happens at once. It
-// is safe for concurrent use, as long as the fields are set before.
+// Fake is a provider whose results a test scripts. A call returns the next error queued with Next, if there is one. Otherwise it uses
+// the method's function field, or, if that is nil, a correct in-memory provider without delays. Fake is safe for concurrent use if the
+// fields are set before the first call.
 type Fake struct {
 	PlanFunc   func(ctx context.Context, req provider.CreateRequest) (string, error)
 	CreateFunc func(ctx context.Context, req provider.CreateRequest, ref provider.Ref) error
@@ -43,27 +43,27 @@ var (
 	_ provider.CredentialUpdater = (*Fake)(nil)
 )
 
-// NewFake returns a fake under the entry's name. window.Clock drives it.
+// NewFake returns a Fake with the given provider name, on a new Backend that uses window.Clock.
 func NewFake(name string, owner provider.Owner, window provider.Window) *Fake {
 	return NewBackend(KindName, window.Clock, BackendOptions{}).Fake(name, owner, window)
 }
 
-// Fake returns a fake on b, so that several can share one.
+// Fake returns a Fake on b, so that several fakes can share one Backend.
 func (b *Backend) Fake(name string, owner provider.Owner, window provider.Window) *Fake {
 	return &Fake{backend: b, base: Updating{b.Provider(name, owner, window)}, next: map[string][]error{}}
 }
 
-// Backend returns where unscripted calls go.
+// Backend returns the backend that handles the calls that are not scripted.
 func (f *Fake) Backend() *Backend { return f.backend }
 
-// Next queues errors for the coming calls of op, one each; nil lets a call through.
+// Next queues errors for the next calls of op, one error per call. A nil error lets that call run normally.
 func (f *Fake) Next(op string, errs ...error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.next[op] = append(f.next[op], errs...)
 }
 
-// Calls returns the calls of the given ops in order, all calls without any op.
+// Calls returns the recorded calls of the given ops, in order. Without arguments, it returns all calls.
 func (f *Fake) Calls(ops ...string) []Call {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -9,56 +9,56 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// The steps at which a Stateful provider reaches its backend; a hook sees them as op.
+// The requests that a Stateful provider sends to its Backend. The OnCall hook receives them as op.
 const (
-	OpCreateRead   = "create/read"   // Create looks at what stands under the ID
-	OpCreate       = "create"        // Create sends
-	OpGetOperation = "get/operation" // Get asks how the creation went (KindGCP only)
+	OpCreateRead   = "create/read"   // Create checks for an existing instance
+	OpCreate       = "create"        // Create sends the create request
+	OpGetOperation = "get/operation" // Get reads the create operation (KindGCP only)
 	OpGet          = "get"           // Get reads the instance, its last step
-	OpDeleteRead   = "delete/read"   // Delete looks for the attempt's identity
-	OpDelete       = "delete"        // Delete sends
-	OpList         = "list"          // ListByTag
+	OpDeleteRead   = "delete/read"   // Delete looks up the instance's identity
+	OpDelete       = "delete"        // Delete sends the delete request
+	OpList         = "list"          // ListByTag lists the instances
 	OpUpdateRead   = "updatecredentials/read"
 	OpUpdate       = "updatecredentials"
 )
 
-// Fault is what befalls one call to the backend. The zero value is none.
+// Fault describes a failure to inject into one call to the Backend. The zero value injects nothing.
 type Fault struct {
-	// Hold, where set, pauses the call on its way until the channel is closed or the call's context ends.
+	// Hold, if set, blocks the call before it reaches the backend, until the channel is closed or the call's context ends.
 	Hold <-chan struct{}
-	// Err is what the caller gets, classified by the class of provider errors in its chain, otherwise ErrTransient.
-	// The call has no effect unless Applied or ArriveAfter say so.
+	// Err is returned to the caller. Its class is the provider error class in its chain, or ErrTransient if there is none. The call has
+	// no effect on the backend unless Applied or ArriveAfter is set.
 	Err error
-	// RetryAfter goes with Err as the delay the backend asks for.
+	// RetryAfter is the retry delay that is returned with Err.
 	RetryAfter time.Duration
-	// Applied makes the effect happen although the caller gets Err, or a time-out where Err is nil.
+	// Applied simulates a lost response: the call takes effect, but the caller gets Err, or a timeout if Err is nil.
 	Applied bool
 	// ArriveAfter lets the call reach the backend only after that time. The caller gets Err, or a time-out.
 	ArriveAfter time.Duration
 	// VisibleAfter delays the effect of an accepted call further.
 	VisibleAfter time.Duration
-	// FailLate makes an accepted creation or deletion fail later, a creation for this reason.
+	// FailLate makes a creation or deletion fail after it was accepted. A creation reports this error as the cause.
 	FailLate error
 	// LeaveParts makes a failing creation, or an otherwise successful deletion, leave a disk behind.
 	LeaveParts bool
 }
 
-// OnCall installs the hook that decides about faults; nil removes it. The hook runs without any lock held: it may call
-// the backend, step the clock or panic (a crash at that very call). ref is empty for a list.
+// OnCall installs a hook that returns the fault to inject into each call. A nil hook removes it. The hook runs without any lock held,
+// so it may call the backend, advance the clock, or panic to simulate a crash during that call. ref is empty for a list.
 func (b *Backend) OnCall(hook func(op string, ref provider.Ref) Fault) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.hook = hook
 }
 
-// Calls returns how many calls of that step the backend has seen, refused and lost ones included.
+// Calls returns how many requests of the kind op the backend has seen, including rejected and lost requests.
 func (b *Backend) Calls(op string) int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.calls[op]
 }
 
-// InFlight returns how many calls have left their callers and not arrived yet.
+// InFlight returns how many calls are delayed by Fault.ArriveAfter and have not reached the backend yet.
 func (b *Backend) InFlight() int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -74,7 +74,7 @@ var (
 	errTimeout     = errors.New("the call timed out")
 )
 
-// asked is an error with a delay that the backend asks for.
+// asked is an error with the retry delay that the backend requests.
 type asked struct {
 	error
 	delay time.Duration
@@ -82,8 +82,8 @@ type asked struct {
 
 func (a asked) Unwrap() error { return a.error }
 
-// call sends one call about ref to a zone ("" for all zones) and gives effect the lock, the time of arrival and the
-// fault.
+// call simulates one request about ref to a zone ("" for all zones), and applies the injected fault. If the request reaches the
+// backend, effect runs with b.mu held, and receives the time of arrival and the fault.
 func (b *Backend) call(ctx context.Context, op string, ref provider.Ref, zone string, effect func(now time.Time, f Fault) error) error {
 	b.mu.Lock()
 	b.calls[op]++
@@ -118,7 +118,7 @@ func (b *Backend) call(ctx context.Context, op string, ref provider.Ref, zone st
 		b.after(now, f.ArriveAfter, func(at time.Time) {
 			b.inFlight--
 			if !b.unread[zone] {
-				_ = effect(at, f) // nobody is left to hear it
+				_ = effect(at, f) // The caller has already received its error.
 			}
 		})
 		return answer

@@ -12,8 +12,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// BackendHarness makes environments on a fresh backend with a fake clock, with everything that a harness can do. made
-// constructs the provider under test; nil means Watching.
+// BackendHarness returns a Harness whose environments have a fresh Backend, a fake clock and all optional hooks. made constructs the
+// provider under test. If it is nil, a Watching provider is used.
 func BackendHarness(kind Kind, opts BackendOptions, made func(b *Backend, name string, owner provider.Owner, w provider.Window) provider.Provider) Harness {
 	if made == nil {
 		made = func(b *Backend, name string, owner provider.Owner, w provider.Window) provider.Provider {
@@ -122,7 +122,7 @@ func requests() func() provider.CreateRequest {
 	}
 }
 
-// onNext makes the next call of op suffer f, on top of the hook that is installed.
+// onNext injects the fault f into the next call of op. It wraps the hook that is already installed.
 func (b *Backend) onNext(op string, f Fault) {
 	b.mu.Lock()
 	before := b.hook
@@ -152,13 +152,13 @@ func (b *Backend) hold(op string) (<-chan struct{}, func()) {
 	return reached, func() { done.Do(func() { close(released) }) }
 }
 
-// refuse makes every call suffer f until restored.
+// refuse injects the fault f into every call, until the returned function is called.
 func (b *Backend) refuse(f Fault) func() {
 	b.OnCall(func(string, provider.Ref) Fault { return f })
 	return func() { b.OnCall(nil) }
 }
 
-// hurryBoot brings every instance that still boots to run now, and new ones as the options say.
+// hurryBoot makes every booting instance Running now, and restores the configured boot delay for new instances.
 func (b *Backend) hurryBoot() {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -84,7 +84,9 @@ func createMutants() map[string]breakage {
 			}
 		}
 	}
-	var made atomic.Int64 // not the backend's count of calls, which two Creates at once may read alike
+	// made numbers the extra instances. The backend's call count would not be unique, because concurrent Creates can read the same
+	// value.
+	var made atomic.Int64
 	double := after(func(m *mutant, req provider.CreateRequest, ref provider.Ref, err error) error {
 		extra := provider.Ref{ID: fmt.Sprintf("%s-%d", ref.ID, made.Add(1)), UID: ref.UID, Attempt: ref.Attempt}
 		if m.backend.Calls(OpCreateRead) > 1 {
@@ -101,7 +103,7 @@ func createMutants() map[string]breakage {
 				if inst, err := m.Watching.Get(ctx, ref); err != nil || inst.State == provider.StateRunning {
 					return err
 				}
-				<-ctx.Done() // nothing moves the clock while it waits
+				<-ctx.Done() // The fake clock does not advance during this wait, so the instance never runs.
 				return m.wrap("create", ref.ID, ctx.Err())
 			}
 		}),
@@ -147,7 +149,7 @@ func createMutants() map[string]breakage {
 		}),
 		"create-judges-who-was-faster": {do: after(func(_ *mutant, _ provider.CreateRequest, _ provider.Ref, err error) error {
 			if provider.Reason(err) == provider.ReasonAttemptMismatch {
-				return nil // adopts by name
+				return nil // The bug: it adopts another attempt's instance by name.
 			}
 			return err
 		})},

@@ -60,7 +60,7 @@ func deleteMutants() map[string]breakage {
 					return err
 				}
 				return m.backend.call(ctx, OpDelete, ref, "zone-a", func(time.Time, Fault) error {
-					delete(m.backend.machines, ref.ID) // by name
+					delete(m.backend.machines, ref.ID) // The bug: it deletes by name, not by identity.
 					return nil
 				})
 			}
@@ -96,7 +96,7 @@ func deleteMutants() map[string]breakage {
 		}),
 		"next-attempt-follows-notfound": breakWith(func(m *mutant) {
 			m.create = func(ctx context.Context, req provider.CreateRequest, ref provider.Ref) error {
-				ref.Attempt = 1 // a token of the UID alone
+				ref.Attempt = 1 // The bug: the idempotency token depends only on the UID.
 				return m.Watching.Create(ctx, req, ref)
 			}
 		}),
@@ -107,7 +107,7 @@ func deleteMutants() map[string]breakage {
 				if err == nil {
 					known[ref.ID] = inst
 				} else if known[ref.ID] != nil {
-					return known[ref.ID], nil // from memory
+					return known[ref.ID], nil // The bug: it returns a cached instance.
 				}
 				return inst, err
 			}
@@ -136,7 +136,7 @@ func otherMutants() map[string]breakage {
 	hiding := func(f func(provider.Instance) bool) breakage {
 		return breakWith(func(m *mutant) { m.fixList(func(inst provider.Instance) bool { return !f(inst) }) })
 	}
-	// lenient lists everything whose labels f accepts.
+	// lenient breaks ListByTag so that it returns every instance that f accepts.
 	lenient := func(f func(m *mutant, l Leftover) bool) breakage {
 		return breakWith(func(m *mutant) {
 			m.list = func(context.Context) (listing provider.Listing, err error) {
@@ -209,7 +209,7 @@ func otherMutants() map[string]breakage {
 			m.fixList(func(inst provider.Instance) bool { return mine[inst.ID] })
 		}),
 		"calls-are-safe-side-by-side": breakWith(func(m *mutant) {
-			// Holds one slot for all deletions, and refuses who does not get it.
+			// The bug: it allows deletions for only one ID, and rejects all others.
 			var mu sync.Mutex
 			pending := map[string]bool{}
 			m.delete = func(ctx context.Context, ref provider.Ref) error {

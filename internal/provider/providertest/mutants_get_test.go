@@ -38,7 +38,7 @@ func getMutants() map[string]breakage {
 	early := denied(func(_ *mutant, _ provider.Ref, inst *provider.Instance) bool { return unseen(inst) })
 	return map[string]breakage{
 		"get-says-provisioning-within-the-window": denied(func(m *mutant, ref provider.Ref, inst *provider.Instance) bool {
-			// Counts the call timeout alone.
+			// The bug: it waits only for the call timeout, and ignores the visibility delay and the clock skew.
 			return unseen(inst) && m.window.Clock.Now().After(m.window.Deadline(ref))
 		}),
 		"get-says-notfound-after-the-window": answering(is(provider.ErrNotFound),

@@ -72,7 +72,7 @@ func (m *mutant) Watch(ctx context.Context, tell func(provider.Change)) {
 	m.Watching.Watch(ctx, tell)
 }
 
-// fixGet passes every instance through f; fixList every listing.
+// fixGet lets f modify every instance that Get returns. fixList does the same for the results of ListByTag.
 func (m *mutant) fixGet(f func(ref provider.Ref, inst *provider.Instance)) {
 	m.get = func(ctx context.Context, ref provider.Ref) (*provider.Instance, error) {
 		inst, err := m.Watching.Get(ctx, ref)
@@ -91,7 +91,7 @@ func (m *mutant) fixList(f func(provider.Instance) bool) {
 	}
 }
 
-// missing makes Get deny what f picks.
+// missing makes Get return ErrNotFound for the instances that f selects.
 func (m *mutant) missing(f func(ref provider.Ref, inst *provider.Instance) bool) {
 	m.get = func(ctx context.Context, ref provider.Ref) (*provider.Instance, error) {
 		inst, err := m.Watching.Get(ctx, ref)
@@ -102,7 +102,7 @@ func (m *mutant) missing(f func(ref provider.Ref, inst *provider.Instance) bool)
 	}
 }
 
-// forceRemove deletes whatever stands under the ID.
+// forceRemove deletes the machine with ref.ID, regardless of its owner and attempt.
 func (m *mutant) forceRemove(ctx context.Context, ref provider.Ref) error {
 	zone, err := m.scope("delete", ref.ID)
 	if err != nil {
@@ -124,7 +124,7 @@ func (m *mutant) standingMarks(ref provider.Ref) (marks provider.Marks, there bo
 	return marks, false
 }
 
-// succeedOn makes Create succeed where f accepts the marks of what stands there.
+// succeedOn makes Create succeed without creating anything if f accepts the ownership labels of the existing instance.
 func (m *mutant) succeedOn(f func(found provider.Marks, ref provider.Ref) bool) {
 	m.create = func(ctx context.Context, req provider.CreateRequest, ref provider.Ref) error {
 		if found, there := m.standingMarks(ref); there && f(found, ref) {
@@ -134,7 +134,7 @@ func (m *mutant) succeedOn(f func(found provider.Marks, ref provider.Ref) bool) 
 	}
 }
 
-// removeWhere makes Delete remove by name where f accepts the marks of what stands there.
+// removeWhere makes Delete remove the existing instance by name if f accepts its ownership labels.
 func (m *mutant) removeWhere(f func(found provider.Marks, ref provider.Ref) bool) {
 	m.delete = func(ctx context.Context, ref provider.Ref) error {
 		if found, there := m.standingMarks(ref); there && f(found, ref) {
@@ -212,7 +212,7 @@ func TestRulesAreNamedAndExplained(t *testing.T) {
 	}
 }
 
-// TestMissingCapabilitiesSkipVisibly strips a harness to what is required.
+// TestMissingCapabilitiesSkipVisibly checks that, with a minimal harness, the rules that need optional hooks are reported as skipped.
 func TestMissingCapabilitiesSkipVisibly(t *testing.T) {
 	full := BackendHarness(KindGCP, BackendOptions{BootDelay: time.Second, DeleteDelay: time.Second}, nil)
 	rec := NewRecorder(t.Context())
@@ -239,7 +239,7 @@ func TestMissingCapabilitiesSkipVisibly(t *testing.T) {
 	}
 }
 
-// TestNothingIsSkippedOnTheBackend makes sure that the harness of the fakes has everything.
+// TestNothingIsSkippedOnTheBackend checks that BackendHarness provides every optional hook, so that all rules run.
 func TestNothingIsSkippedOnTheBackend(t *testing.T) {
 	rec := NewRecorder(t.Context())
 	Run(rec, BackendHarness(KindGCP, BackendOptions{}, nil))

@@ -7,7 +7,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// watchMutants break what a watch tells. The others list as they should.
+// watchMutants returns breakages that corrupt the changes that Watch reports. All other methods stay correct.
 func watchMutants() map[string]breakage {
 	telling := func(f func(provider.Change) (provider.Change, bool)) breakage {
 		return breakWith(func(m *mutant) {

@@ -9,15 +9,15 @@ import (
 	"sync"
 )
 
-// Outcome is how one part of a recorded run ended.
+// Outcome is the result of one subtest that a Recorder ran.
 type Outcome struct {
 	Failed  bool
 	Skipped bool
-	// Messages of failures, of a skip and of Logf, in order.
+	// Messages holds the messages of Errorf, Fatalf, Skipf and Logf, in order.
 	Messages []string
 }
 
-// Recorder is a T that keeps what happened instead of failing: it shows that a rule goes red where it should.
+// Recorder is a T that records failures and does not fail the real test. Tests use it to show that a rule catches a broken provider.
 type Recorder struct {
 	ctx  context.Context //nolint:containedctx // a T has one, as a testing.T does
 	root *Recorder
@@ -26,7 +26,7 @@ type Recorder struct {
 	mu       sync.Mutex
 	outcome  Outcome
 	cleanups []func()
-	parts    map[string]Outcome // of the root only
+	parts    map[string]Outcome // outcomes of all subtests; set only on the root
 }
 
 // NewRecorder returns a recorder whose Context descends from ctx.
@@ -36,7 +36,7 @@ func NewRecorder(ctx context.Context) *Recorder {
 	return r
 }
 
-// Outcome returns how the part of that name ended; ok is false when it did not run. Parts of parts are named a/b.
+// Outcome returns the result of the named subtest. ok is false if it did not run. Nested subtests are named a/b.
 func (r *Recorder) Outcome(name string) (o Outcome, ok bool) {
 	r.root.mu.Lock()
 	defer r.root.mu.Unlock()
@@ -44,7 +44,7 @@ func (r *Recorder) Outcome(name string) (o Outcome, ok bool) {
 	return o, ok
 }
 
-// Outcomes returns how each part ended, by name.
+// Outcomes returns the results of all subtests, by name.
 func (r *Recorder) Outcomes() map[string]Outcome {
 	r.root.mu.Lock()
 	defer r.root.mu.Unlock()
@@ -78,7 +78,7 @@ func (r *Recorder) Run(name string, f func(T)) bool {
 	return !part.outcome.Failed
 }
 
-// finish runs when the goroutine of a part ends, however it does.
+// finish runs when the goroutine of a subtest ends, even by a panic or Goexit. It records a panic and runs the cleanups.
 func (r *Recorder) finish(cancel func()) {
 	if p := recover(); p != nil {
 		r.note(&r.outcome.Failed, "panic: %v\n%s", p, debug.Stack())
@@ -101,7 +101,7 @@ func (r *Recorder) note(flag *bool, format string, args ...any) {
 // Helper does nothing.
 func (r *Recorder) Helper() {}
 
-// Context ends before the cleanups run.
+// Context returns the subtest's context, which is canceled before the cleanups run.
 func (r *Recorder) Context() context.Context { return r.ctx }
 
 // Cleanup implements T; the root's cleanups never run.

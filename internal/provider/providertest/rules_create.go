@@ -205,7 +205,7 @@ func (s *suite) awaitIfSentOnce(ref provider.Ref) {
 	}
 }
 
-// besideAttempt creates one attempt where another stands.
+// besideAttempt runs the instance of attempt standing, and checks that a Create for attempt sent fails and changes nothing.
 func (s *suite) besideAttempt(standing, sent int64) {
 	s.Helper()
 	req := s.request()
@@ -218,7 +218,7 @@ func (s *suite) besideAttempt(standing, sent int64) {
 	s.expectLeft(n, "after a refused Create")
 }
 
-// foreign lets a stranger run an instance where req is planned.
+// foreign makes another installation run an instance under the ID that is planned for req.
 func (s *suite) foreign(req provider.CreateRequest, otherCluster bool) (provider.Provider, provider.Ref, *provider.Instance) {
 	s.Helper()
 	ref := s.ref(req, 1)
@@ -233,7 +233,7 @@ func (s *suite) foreign(req provider.CreateRequest, otherCluster bool) (provider
 	return stranger, ref, inst
 }
 
-// onlyOne checks that ref's is the only instance.
+// onlyOne checks that the instance of ref is the only listed instance.
 func (s *suite) onlyOne(ref provider.Ref) {
 	s.Helper()
 	s.list("exactly one instance in the list", func(listed map[string]provider.Instance) string {

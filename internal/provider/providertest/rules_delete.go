@@ -154,7 +154,7 @@ func deleteRules() []Rule {
 	}
 }
 
-// deleteAndWait deletes and polls until absence is proven.
+// deleteAndWait deletes the instance and polls until Get returns ErrNotFound.
 func (s *suite) deleteAndWait(ref provider.Ref) {
 	s.Helper()
 	if err := s.p.Delete(s.ctx, ref); err != nil {
@@ -163,7 +163,7 @@ func (s *suite) deleteAndWait(ref provider.Ref) {
 	s.gone(ref)
 }
 
-// deleteForeign deletes what is somebody else's.
+// deleteForeign calls Delete for an ID that another owner's instance has, and expects nil or ErrConflict.
 func (s *suite) deleteForeign(ref provider.Ref) {
 	s.Helper()
 	if err := s.p.Delete(s.ctx, ref); err != nil && !errors.Is(err, provider.ErrConflict) {

@@ -89,7 +89,7 @@ func errorRules() []Rule {
 	}
 }
 
-// provoke makes everything happen that has something to say, and returns what was said.
+// provoke makes calls that succeed and calls that fail, and returns their formatted results and errors, to be searched for secrets.
 func (s *suite) provoke() (said []string) {
 	say := func(v ...any) {
 		for _, v := range v {

@@ -97,7 +97,7 @@ func failureRules() []Rule {
 	}
 }
 
-// failed polls until Get shows Failed and returns it, or nil where it proves absence instead.
+// failed polls until Get reports StateFailed, and returns the instance. It returns nil if Get returns ErrNotFound instead.
 func (s *suite) failed(ref provider.Ref) (failed *provider.Instance) {
 	s.Helper()
 	s.poll("the failure showing", func() string {
@@ -117,7 +117,7 @@ func (s *suite) failed(ref provider.Ref) (failed *provider.Instance) {
 	return failed
 }
 
-// eachCall returns what the calls that reach the backend answer: Create of req, the others about ref.
+// eachCall calls Create with req and forCreate, Delete and Get with ref, and ListByTag. It returns their errors by operation.
 func (s *suite) eachCall(req provider.CreateRequest, forCreate, ref provider.Ref) map[string]error {
 	errs := map[string]error{"create": s.p.Create(s.ctx, req, forCreate), "delete": s.p.Delete(s.ctx, ref)}
 	_, errs["get"] = s.p.Get(s.ctx, ref)

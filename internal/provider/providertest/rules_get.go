@@ -36,7 +36,7 @@ func getRules() []Rule {
 			s.poll("the instance gone", func() string {
 				inst, err := s.p.Get(s.ctx, s.old(ref))
 				if errors.Is(err, provider.ErrNotFound) {
-					// The probe comes second: what it finds was there when Get denied it.
+					// Check for leaks after Get, so that anything found must have existed when Get reported ErrNotFound.
 					s.expectLeft(0, "after ErrNotFound")
 					return ""
 				}
@@ -162,7 +162,7 @@ func getRules() []Rule {
 	}
 }
 
-// expectForeign checks that Get says ErrConflict as a proof of our own's absence.
+// expectForeign checks that Get returns an ErrConflict which confirms that the Proxy's own instance is absent.
 func (s *suite) expectForeign(ref provider.Ref) {
 	s.Helper()
 	inst, err := s.p.Get(s.ctx, ref)
@@ -171,7 +171,7 @@ func (s *suite) expectForeign(ref provider.Ref) {
 	}
 }
 
-// scopeMismatch asks for IDs that are not the provider's to judge.
+// scopeMismatch checks that call rejects malformed IDs and IDs outside the provider's scope with ReasonScopeMismatch.
 func (s *suite) scopeMismatch(call func(provider.Ref) error) {
 	s.Helper()
 	ref := s.old(s.ref(s.request(), 1))
@@ -186,7 +186,7 @@ func (s *suite) scopeMismatch(call func(provider.Ref) error) {
 	}
 }
 
-// describe puts an answer of Get into words.
+// describe formats the result of Get for a failure message.
 func describe(inst *provider.Instance, err error) string {
 	if err != nil {
 		return err.Error()

@@ -87,7 +87,7 @@ func listRules() []Rule {
 				if _, ok := listed[ref.ID]; ok {
 					return "it is still listed"
 				}
-				// The probe comes second: what it finds was there when the list left it out.
+				// Check for leaks after the list, so that anything found must have existed when the list omitted it.
 				s.expectLeft(0, "after the list has left it out")
 				return ""
 			})

@@ -10,11 +10,11 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/instrument"
 )
 
-// told keeps the last word that a watch had on each ID.
+// told records the latest change that Watch has reported for each ID.
 type told struct {
 	mu   sync.Mutex
 	last map[string]provider.Change
-	ever map[string]bool // by UID
+	ever map[string]bool // the UIDs of all instances that were ever reported
 	over chan struct{}   // closed when Watch has returned
 	stop context.CancelFunc
 }
@@ -26,7 +26,7 @@ func (w *told) of(id string) (provider.Change, bool) {
 	return c, ok
 }
 
-// watch begins to watch p, until the rule ends at the latest.
+// watch starts p's Watch in the background. The watch stops at the latest when the subtest ends.
 func (s *suite) watch(p provider.Provider) *told {
 	s.Helper()
 	watcher, ok := instrument.As[provider.Watcher](p)
@@ -48,8 +48,8 @@ func (s *suite) watch(p provider.Provider) *told {
 	return w
 }
 
-// tells waits until the watch's last word on the instance is as wanted: for Limit in real time, which is what a watch runs
-// on, and for Polls turns of the backend.
+// tells waits until the latest change reported for the instance satisfies wanted. It gives up only after both Env.Limit in real time,
+// because a watch runs on real time, and Env.Polls polls.
 func (s *suite) tells(w *told, id, what string, wanted func(provider.Change) bool) {
 	s.Helper()
 	complaint := ""

@@ -92,7 +92,7 @@ func windowRules() []Rule {
 		{"get-foreign-waits-for-the-window", "Within the window a foreign instance is ErrConflict with reason AbsenceUnproven: our own may still appear.", func(s *suite) {
 			_, ref, _ := s.foreign(s.request(), false)
 			ref = s.fresh(ref)
-			ref.Attempt++ // one that nobody ever sent
+			ref.Attempt++ // No Create was ever sent for this attempt.
 			inst, err := s.p.Get(s.ctx, ref)
 			if !errors.Is(err, provider.ErrConflict) || provider.Reason(err) != provider.ReasonAbsenceUnproven {
 				s.Errorf("Get within the window = %s, want ErrConflict with reason %s", describe(inst, err), provider.ReasonAbsenceUnproven)
@@ -116,7 +116,7 @@ func (s *suite) neverNotFound(ref provider.Ref) {
 	})
 }
 
-// heldGet runs a Get and meanwhile f while the Get pauses before it reads the instance.
+// heldGet starts a Get, pauses it just before it reads the instance, runs meanwhile, and then lets the Get finish.
 func (s *suite) heldGet(ref provider.Ref, meanwhile func()) (inst *provider.Instance, err error) {
 	s.Helper()
 	reached, release := s.env.HoldGet()
@@ -132,7 +132,7 @@ func (s *suite) heldGet(ref provider.Ref, meanwhile func()) (inst *provider.Inst
 	return inst, err
 }
 
-// await fails unless c is closed within the limit.
+// await fails the test unless c is closed within Env.Limit.
 func (s *suite) await(c <-chan struct{}, what string) {
 	s.Helper()
 	timer := time.NewTimer(s.env.Limit)
@@ -146,7 +146,7 @@ func (s *suite) await(c <-chan struct{}, what string) {
 
 var errTooLong = errors.New("the call did not return in time")
 
-// within returns the answer of f, errTooLong where there is none within the limit.
+// within returns the error of f, or errTooLong if f does not return within Env.Limit.
 func (s *suite) within(f func() error) error {
 	ctx, cancel := context.WithTimeout(s.ctx, s.env.Limit)
 	defer cancel()

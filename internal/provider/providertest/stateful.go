@@ -16,8 +16,8 @@ const maxCloudInit = 256 << 10
 
 var idForm = regexp.MustCompile(`^zones/([a-z0-9-]{1,63})/instances/([a-z0-9-]{1,63})$`)
 
-// Stateful is a correct provider on a Backend. IDs are zones/<zone>/instances/<name>. It holds nothing but its
-// configuration.
+// Stateful is a correct provider on a Backend. IDs are zones/<zone>/instances/<name>. It holds only its configuration, and all state is
+// in the Backend.
 type Stateful struct {
 	backend *Backend
 	name    string
@@ -27,7 +27,7 @@ type Stateful struct {
 
 var _ provider.Provider = (*Stateful)(nil)
 
-// Provider returns a provider on b, as a process that has just started would. window.Visibility 0 means the backend's.
+// Provider returns a new provider on b, as after a start of the operator. If window.Visibility is 0, the backend's value is used.
 func (b *Backend) Provider(name string, owner provider.Owner, window provider.Window) *Stateful {
 	if window.Visibility == 0 {
 		window.Visibility = b.opts.Visibility
@@ -62,7 +62,7 @@ func (s *Stateful) Plan(_ context.Context, req provider.CreateRequest) (string, 
 	return "", provider.Wrap(provider.ErrPermanent, "plan", s.name, "", errors.New(problem))
 }
 
-// Create looks at what stands under the ID, then sends; what the backend says is judged by looking again.
+// Create checks for an existing instance and then sends the request. If the name turns out to be taken, it checks again.
 func (s *Stateful) Create(ctx context.Context, req provider.CreateRequest, ref provider.Ref) error {
 	id, err := s.Plan(ctx, req)
 	if err != nil {
@@ -89,7 +89,7 @@ func (s *Stateful) Create(ctx context.Context, req provider.CreateRequest, ref p
 		labels: s.owner.MarksFor(req, ref).ToMap(), credentials: revisionOf(req.Credentials),
 	})
 	if errors.Is(err, errExists) {
-		// Somebody was faster: this attempt's other call, another attempt, or a stranger.
+		// A concurrent call took the name: a duplicate of this call, another attempt, or another owner.
 		if there, err := s.standing(ctx, ref, zone); there || err != nil {
 			return err
 		}
@@ -97,7 +97,7 @@ func (s *Stateful) Create(ctx context.Context, req provider.CreateRequest, ref p
 	return s.wrap("create", ref.ID, err)
 }
 
-// standing reports whether the attempt itself stands under its ID; anything else that stands there is an error.
+// standing reports whether the instance of ref's attempt already exists. Any other instance with that ID is an error.
 func (s *Stateful) standing(ctx context.Context, ref provider.Ref, zone string) (bool, error) {
 	m, _, err := s.backend.read(ctx, OpCreateRead, ref, zone)
 	if errors.Is(err, errAbsent) {
@@ -117,7 +117,7 @@ func (s *Stateful) standing(ctx context.Context, ref provider.Ref, zone string) 
 	return true, nil
 }
 
-// Delete removes exactly the machine that it has seen carrying the attempt's marks.
+// Delete checks the ownership labels and attempt of the machine, and then deletes that same machine by its identity.
 func (s *Stateful) Delete(ctx context.Context, ref provider.Ref) error {
 	zone, err := s.scope("delete", ref.ID)
 	if err != nil {
@@ -133,7 +133,7 @@ func (s *Stateful) Delete(ctx context.Context, ref provider.Ref) error {
 	return nil
 }
 
-// identify returns the identity of the machine that ref means, "" where that is absent.
+// identify returns the identity of the machine that ref names, or "" if that machine is absent.
 func (s *Stateful) identify(ctx context.Context, op, step string, ref provider.Ref, zone string) (string, error) {
 	m, _, err := s.backend.read(ctx, step, ref, zone)
 	if errors.Is(err, errAbsent) {
@@ -152,7 +152,7 @@ func (s *Stateful) identify(ctx context.Context, op, step string, ref provider.R
 	return m.identity, nil
 }
 
-// scope returns the zone of an ID, or the error for one that is not ours to judge.
+// scope returns the zone of an ID, or a ScopeMismatch error if the ID is malformed or in an unknown zone.
 func (s *Stateful) scope(op, id string) (string, error) {
 	zone, ok := s.backend.zoneOf(id)
 	if !ok {

@@ -6,11 +6,11 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// classes is how a Stateful classifies what its backend says, in calls and in operations alike; the first match counts.
+// classes maps the backend's errors to error classes, for both failed requests and failed operations. The first match wins.
 var classes = []struct{ err, class error }{
 	{errAbsent, provider.ErrNotFound},
 	{errCapacity, provider.ErrQuotaExceeded},
-	{errExists, provider.ErrTransient}, // taken, but by something that cannot be read yet
+	{errExists, provider.ErrTransient}, // The name is taken by an instance that is not visible yet.
 	{errUnreachable, provider.ErrTransient},
 	{errTimeout, provider.ErrTransient},
 	{provider.ErrQuotaExceeded, provider.ErrQuotaExceeded},
@@ -19,8 +19,8 @@ var classes = []struct{ err, class error }{
 	{provider.ErrDenied, provider.ErrDenied},
 }
 
-// wrap turns a backend's error into a provider's; nil stays nil. errAbsent becomes ErrNotFound, so whoever has not
-// proven absence must not pass it here.
+// wrap converts a backend error to a provider error, and returns nil for nil. errAbsent becomes ErrNotFound, so a caller may pass
+// errAbsent only after it has confirmed that the instance is absent.
 func (s *Stateful) wrap(op, id string, err error) error {
 	if err == nil {
 		return nil
@@ -43,7 +43,7 @@ func (s *Stateful) wrap(op, id string, err error) error {
 	return wrapped
 }
 
-// causeOf returns what happened without the call it happened in.
+// causeOf returns the underlying error of a *provider.Error, or err itself for any other error.
 func causeOf(err error) error {
 	var e *provider.Error
 	if errors.As(err, &e) {

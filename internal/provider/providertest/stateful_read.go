@@ -9,8 +9,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// Get takes the clock first, then the operation, and reads the instance last: what is absent in the last reading cannot
-// be the effect of something that had ended before.
+// Get reads the clock first, then the create operation, and the instance last. In this order, if the first two show that the creation
+// is over, a missing instance is really absent and has not just appeared between the reads.
 func (s *Stateful) Get(ctx context.Context, ref provider.Ref) (*provider.Instance, error) {
 	zone, err := s.scope("get", ref.ID)
 	if err != nil {
@@ -40,7 +40,7 @@ func (s *Stateful) Get(ctx context.Context, ref provider.Ref) (*provider.Instanc
 		return nil, s.wrap("get", ref.ID, err)
 	case op != nil && op.ended.IsZero():
 		inst := waiting(ref.ID, "the creation is in progress")
-		inst.Marks = provider.Marks{UID: ref.UID, Attempt: ref.Attempt} // what its token stands for
+		inst.Marks = provider.Marks{UID: ref.UID, Attempt: ref.Attempt} // The operation's token identifies this UID and attempt.
 		return inst, nil
 	case !proven:
 		return waiting(ref.ID, "nothing to be seen yet"), nil
@@ -53,20 +53,20 @@ func (s *Stateful) Get(ctx context.Context, ref provider.Ref) (*provider.Instanc
 	return nil, s.wrap("get", ref.ID, err)
 }
 
-// remembers reports whether the backend outlives every call in remembering how a creation ended, so that no late call
-// with the same token can bring the instance into being after all.
+// remembers reports whether the backend keeps an idempotency token for longer than any call can be delayed. If so, a late duplicate
+// request cannot create the instance after its operation has ended.
 func (s *Stateful) remembers() bool {
 	memory := s.backend.opts.TokenMemory
 	return memory == 0 || memory > s.window.CallTimeout+s.window.Visibility+s.window.Skew
 }
 
-// waiting is Provisioning without anything to show: no identity, which tells it from an instance that is shown, and no
-// marks, which say that the backend knows nothing of the attempt.
+// waiting returns a Provisioning instance for an ID under which nothing is visible yet. The empty Identity distinguishes it from a
+// visible instance, and the zero Marks mean that the backend does not know of the attempt.
 func waiting(id, why string) *provider.Instance {
 	return &provider.Instance{ID: id, State: provider.StateProvisioning, Message: why}
 }
 
-// ListByTag lists the zones that can be read and names the others.
+// ListByTag lists the instances in the readable zones, and names the other zones in Listing.Unread.
 func (s *Stateful) ListByTag(ctx context.Context) (provider.Listing, error) {
 	machines, at, unread, err := s.backend.list(ctx)
 	if err != nil {
@@ -81,7 +81,7 @@ func (s *Stateful) ListByTag(ctx context.Context) (provider.Listing, error) {
 	return listing, nil
 }
 
-// instance translates what the backend shows at the given time.
+// instance converts a machine to a provider.Instance, with the state that the machine has at the given time.
 func (s *Stateful) instance(m machine, at time.Time) provider.Instance {
 	marks, _ := provider.MarksFromMap(m.labels)
 	inst := provider.Instance{ID: m.id, Marks: marks, Identity: m.identity, CreatedAt: m.created, Message: m.message}
@@ -109,8 +109,8 @@ type Updating struct{ *Stateful }
 
 var _ provider.CredentialUpdater = Updating{}
 
-// UpdateCredentials gives the attempt's instance the credentials. It fails with ErrTransient where that attempt is
-// absent and with ErrConflict where a stranger stands.
+// UpdateCredentials sets the credentials of the instance that ref names. It returns ErrTransient if that instance is absent, and
+// ErrConflict if an instance of another owner has the ID.
 func (u Updating) UpdateCredentials(ctx context.Context, ref provider.Ref, creds provider.Credentials) error {
 	const op = "updatecredentials"
 	zone, err := u.scope(op, ref.ID)

@@ -7,7 +7,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// Watching is an Updating that tells of changes. It finds them by listing every two milliseconds of real time.
+// Watching is an Updating provider that also implements provider.Watcher. It detects changes by listing every 2 ms of real time.
 type Watching struct{ Updating }
 
 var _ provider.Watcher = Watching{}
@@ -29,7 +29,7 @@ func (w Watching) Watch(ctx context.Context, tell func(provider.Change)) {
 	}
 }
 
-// compare tells of what differs between two lists and returns the second.
+// compare calls tell for each difference between two listings, and returns the newer listing.
 func (w Watching) compare(before, now map[string]provider.Instance, tell func(provider.Change)) map[string]provider.Instance {
 	for id, inst := range before {
 		if now[id].Identity != inst.Identity {

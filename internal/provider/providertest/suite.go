@@ -15,7 +15,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// Sentinels that must not appear anywhere; the suite puts them into its requests.
+// Fake secrets that the suite puts into its requests. They must not appear in any error, result or log.
 const (
 	cloudInitSentinel = "sentinel-cloud-init-5f1c"
 	passwordSentinel  = "sentinel-password-9b7e"
@@ -25,15 +25,15 @@ const entryName = "conformance"
 
 // Rule is one rule of the contract.
 type Rule struct {
-	// Name is stable; it names the part of the test that checks the rule.
+	// Name is the name of the subtest that checks the rule. It is stable.
 	Name string
-	// Sentence says what has to hold.
+	// Sentence states the rule in words.
 	Sentence string
 
 	check func(s *suite)
 }
 
-// Run checks every rule against what h makes, each as a part of t named after it.
+// Run checks every rule against the provider that h builds, each in a subtest named after the rule.
 func Run(t T, h Harness) {
 	t.Helper()
 	for _, rule := range Rules() {
@@ -62,7 +62,7 @@ func (e *Env) defaults() {
 	}
 }
 
-// suite is one rule being checked.
+// suite holds the state of the subtest for one rule.
 type suite struct {
 	T
 	env *Env
@@ -80,7 +80,7 @@ func (s *suite) keepLog(line string) {
 	s.log = append(s.log, line)
 }
 
-// need skips the rule where the harness lacks something.
+// need skips the rule if the harness lacks a hook that the rule needs.
 func (s *suite) need(has bool, what string) {
 	s.Helper()
 	if !has {
@@ -88,10 +88,11 @@ func (s *suite) need(has bool, what string) {
 	}
 }
 
-// restart returns a provider like the one under test, made anew.
+// restart builds a new provider with the same configuration as the provider under test, as after a restart of the operator.
 func (s *suite) restart() provider.Provider { return s.env.Provider(entryName, s.env.Owner) }
 
-// stranger returns the provider of another installation, or of the same installation's namesake in another cluster.
+// stranger returns a provider on the same backend with another installation ID or, if otherCluster is set, with the same installation
+// ID in another cluster.
 func (s *suite) stranger(otherCluster bool) provider.Provider {
 	o := s.env.Owner
 	if otherCluster {
@@ -113,7 +114,7 @@ func (s *suite) request() provider.CreateRequest {
 	return req
 }
 
-// ref plans req and returns a fresh record of the attempt.
+// ref calls Plan for req and returns a Ref for the attempt, requested at the current time.
 func (s *suite) ref(req provider.CreateRequest, attempt int64) provider.Ref {
 	s.Helper()
 	id, err := s.p.Plan(s.ctx, req)
@@ -123,24 +124,24 @@ func (s *suite) ref(req provider.CreateRequest, attempt int64) provider.Ref {
 	return provider.Ref{ID: id, UID: req.UID, Attempt: attempt, RequestedAt: s.env.Window.Clock.Now()}
 }
 
-// total is how long after a record's time nothing sent under it can appear any more.
+// total is how long after Ref.RequestedAt an instance can still appear.
 func (s *suite) total() time.Duration {
 	return s.env.Window.CallTimeout + s.env.Window.Visibility + s.env.Window.Skew
 }
 
-// old returns ref as if it had been put on record longer ago than the whole window.
+// old returns ref with a RequestedAt so long ago that no instance can still appear for it.
 func (s *suite) old(ref provider.Ref) provider.Ref {
 	ref.RequestedAt = s.env.Window.Clock.Now().Add(-s.total() - time.Second)
 	return ref
 }
 
-// fresh returns ref as if it had been put on record just now.
+// fresh returns ref with RequestedAt set to the current time.
 func (s *suite) fresh(ref provider.Ref) provider.Ref {
 	ref.RequestedAt = s.env.Window.Clock.Now()
 	return ref
 }
 
-// create creates req's attempt and returns its record.
+// create calls Plan and Create for the given attempt of req, and returns the Ref.
 func (s *suite) create(req provider.CreateRequest, attempt int64) provider.Ref {
 	s.Helper()
 	ref := s.ref(req, attempt)
@@ -150,7 +151,7 @@ func (s *suite) create(req provider.CreateRequest, attempt int64) provider.Ref {
 	return ref
 }
 
-// poll tries f until it returns "", waiting in between, and fails with the last thing f complained about.
+// poll calls f until it returns "", and waits between the calls. After Env.Polls tries, it fails the test with f's last message.
 func (s *suite) poll(what string, f func() (complaint string)) {
 	s.Helper()
 	complaint := ""
@@ -165,8 +166,7 @@ func (s *suite) poll(what string, f func() (complaint string)) {
 	s.Fatalf("%s did not come about: %s", what, complaint)
 }
 
-// reach polls until Get shows one of the states and returns what it showed. With old, the record is presented as one
-// whose window has passed.
+// reach polls until Get reports one of the states, and returns the instance. Running must last for Env.Steady further polls.
 func (s *suite) reach(ref provider.Ref, states ...provider.State) *provider.Instance {
 	s.Helper()
 	var found *provider.Instance
@@ -198,7 +198,7 @@ func (s *suite) running(req provider.CreateRequest, attempt int64) (provider.Ref
 	return ref, s.reach(ref, provider.StateRunning)
 }
 
-// gone polls until Get proves absence for a record whose window has passed.
+// gone polls until Get returns ErrNotFound. It backdates ref, so that the provider does not wait for a late creation.
 func (s *suite) gone(ref provider.Ref) {
 	s.Helper()
 	s.poll(ref.ID+" being gone", func() string {
@@ -213,7 +213,7 @@ func (s *suite) gone(ref provider.Ref) {
 	})
 }
 
-// list returns this installation's instances by ID, polling until complain finds nothing wrong.
+// list polls ListByTag until complain, which receives the instances by ID, returns "".
 func (s *suite) list(what string, complain func(map[string]provider.Instance) string) {
 	s.Helper()
 	s.poll(what, func() string {
@@ -242,7 +242,7 @@ func (s *suite) leftovers() []string {
 	return left
 }
 
-// expectLeft compares the number of leftovers.
+// expectLeft checks that exactly n resources exist on the backend.
 func (s *suite) expectLeft(n int, when string) {
 	s.Helper()
 	if left := s.leftovers(); len(left) != n {
@@ -250,7 +250,7 @@ func (s *suite) expectLeft(n int, when string) {
 	}
 }
 
-// expectClass compares the class of an error.
+// expectClass checks that err is an error of the given class.
 func (s *suite) expectClass(what string, err, class error) {
 	s.Helper()
 	if err == nil || !errors.Is(provider.Class(err), class) {

@@ -6,24 +6,24 @@ import (
 	"testing"
 )
 
-// T is what the suite needs of a test. It is smaller than testing.T and its Run takes T again, so that the suite's own
-// tests can stand in for it.
+// T is the subset of testing.T that the conformance suite uses. Its Run passes a T again, so that the suite's own tests can substitute
+// a Recorder.
 type T interface {
 	Helper()
-	// Context ends when the test does.
+	// Context returns a context that is canceled when the test ends.
 	Context() context.Context
-	// Cleanup runs f after the test, last one first.
+	// Cleanup registers f to run after the test. Cleanups run in reverse order of registration.
 	Cleanup(f func())
 	Logf(format string, args ...any)
 	Errorf(format string, args ...any)
 	// Fatalf and Skipf end the goroutine they are called from.
 	Fatalf(format string, args ...any)
 	Skipf(format string, args ...any)
-	// Run runs f as a part of the test under that name and reports whether it did not fail.
+	// Run runs f as a subtest with the given name, and returns false if the subtest failed.
 	Run(name string, f func(T)) bool
 }
 
-// Go makes a T of a Go test.
+// Go adapts a *testing.T to T.
 func Go(t *testing.T) T { return goT{t} }
 
 type goT struct{ *testing.T }
@@ -32,7 +32,7 @@ func (g goT) Run(name string, f func(T)) bool {
 	return g.T.Run(name, func(t *testing.T) { f(goT{t}) })
 }
 
-// Skipping makes a T of a Go test that fails unless exactly the named rules are skipped, so that a missing hook cannot silently
+// Skipping adapts a *testing.T to a T that fails unless exactly the named rules are skipped, so that a missing hook cannot silently
 // disable a rule. Rules that -run leaves out do not count.
 func Skipping(t *testing.T, rules ...string) T { return skipping{T: Go(t), rules: rules} }
 
