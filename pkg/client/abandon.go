@@ -9,10 +9,11 @@ import (
 	"time"
 )
 
-// abandonTime is what a clean-up takes at most; what it misses expires by itself.
+// abandonTime is the timeout of a background cleanup. A lease that is not released in that time expires after its TTL.
 const abandonTime = 5 * time.Second
 
-// inBackground runs f, which Close waits for. Only what Close waits for itself may call it.
+// inBackground runs f in a goroutine that Close waits for. The caller must itself be counted in c.wg, so that Add cannot race with
+// Wait.
 func (c *Client) inBackground(f func(ctx context.Context)) {
 	c.wg.Add(1)
 	go func() {
@@ -23,12 +24,12 @@ func (c *Client) inBackground(f func(ctx context.Context)) {
 	}()
 }
 
-// abandon releases the lease that a may have got without hearing of it. The only way to learn of it is to ask again under
-// the key, without waiting this time. If that makes a lease, it is released; if the key is known with the wait in the body,
-// there is one to be had by asking with the wait, at once.
+// abandon releases a lease that the server may have granted to a, but whose response was lost. The only way to learn the lease ID is to
+// repeat the request with the same idempotency key, so abandon repeats it with no wait time and releases any lease that it gets. An
+// idempotency mismatch means that a lease exists for the original body. Resending that body then returns the lease at once.
 func (c *Client) abandon(ctx context.Context, a *acquisition) {
 	if a.req.Session != "" {
-		return // others may be using the lease
+		return // a session's lease is shared, so other clients may be using it
 	}
 	r := call{method: http.MethodPost, path: leasesPath, body: a.req.body(0), key: a.key}
 	answer, err := c.do(ctx, r, http.StatusCreated)
@@ -40,7 +41,7 @@ func (c *Client) abandon(ctx context.Context, a *acquisition) {
 		c.o.Logger.DebugContext(ctx, "no lease found to clean up", "error", err)
 		return
 	}
-	// Whatever else is wrong with the answer, the ID is enough.
+	// Decode only the lease ID, so that the lease is released even if the rest of the response is invalid.
 	var w struct {
 		LeaseID string `json:"leaseID"`
 	}
@@ -49,7 +50,7 @@ func (c *Client) abandon(ctx context.Context, a *acquisition) {
 	}
 }
 
-// discard releases a lease that nobody got to see.
+// discard releases a lease that was never returned to the caller.
 func (c *Client) discard(ctx context.Context, id string) {
 	if _, err := c.do(ctx, call{method: http.MethodDelete, path: leasePath(id)}, http.StatusNoContent); err != nil {
 		c.o.Logger.DebugContext(ctx, "could not release an unused lease; it will expire", "error", err)

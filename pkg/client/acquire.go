@@ -11,16 +11,15 @@ import (
 
 const leasesPath = "/v1/leases"
 
-// Acquire leases a proxy and keeps the lease renewed until it is released or lost. It blocks while it waits for a proxy (up
-// to Request.Wait) and while it retries: standbys, overload and lost connections are tried again for 10 s, or for Wait when
-// that is longer. What the server asks to wait between two tries is honoured; when it is more than what is left, Acquire
-// gives up at once.
+// Acquire leases a proxy and renews the lease until it is released or lost. It blocks while it waits for a free proxy (up to
+// Request.Wait) and while it retries. A response from a standby replica, overload and lost connections are retried for 10 s, or for
+// Wait if that is longer. Acquire honors the server's Retry-After, and gives up at once if that delay exceeds the remaining time.
 //
-// All tries of one call share an idempotency key, so a lost answer never makes a second lease. When Acquire gives up while it
-// does not know what became of its last try, it has the lease, if there is one, released in the background.
+// All requests of one call share an idempotency key, so a lost response never creates a second lease. If Acquire gives up without
+// knowing the outcome of its last request, any lease that this request created is released in the background.
 //
-// Errors: *NoMatchError when no proxy is free, at once when none matches at all; *APIError for other refusals;
-// ctx's error; ErrClosed; ErrBadAnswer; and an error that names the field when req is out of bounds.
+// It returns *NoMatchError if no proxy is free (without waiting if no proxy matches at all), *APIError for other rejections, the
+// context's error, ErrClosed, ErrBadAnswer, or an error that names the invalid field of req.
 func (c *Client) Acquire(ctx context.Context, req Request) (*Lease, error) {
 	req, err := req.checked()
 	if err != nil {
@@ -43,20 +42,20 @@ func (c *Client) Acquire(ctx context.Context, req Request) (*Lease, error) {
 	return l, err
 }
 
-// acquisition is one call of Acquire.
+// acquisition holds the state of one Acquire call across its retries.
 type acquisition struct {
 	c     *Client
 	req   Request
 	key   string
 	start time.Time
 
-	// body is that of the last try, slice what it asks the server to wait.
+	// body is the body of the last request, and slice is how long that body asks the server to wait for a free proxy.
 	body  []byte
 	slice time.Duration
-	// unsure: there may be a lease under key that we have not heard of. The key is bound to the body, so that stays as it is
-	// meanwhile.
+	// unsure is true if the server may have granted a lease under key without the client seeing the response. The server ties the
+	// idempotency key to the request body, so body must not change while unsure is true.
 	unsure bool
-	// since is the earliest time at which such a lease, or the one of the last try, can have been granted.
+	// since is the earliest time at which the server can have granted the lease. The lease's expiry is counted from it.
 	since time.Time
 }
 
@@ -92,7 +91,7 @@ func (a *acquisition) run(ctx context.Context) (*Lease, error) {
 	}
 }
 
-// interrupted says why ctx ended and what stood in the way until then.
+// interrupted returns the reason why ctx ended, together with the error of the last request.
 func (a *acquisition) interrupted(ctx context.Context, last error) error {
 	why := ended(ctx)
 	if errors.Is(last, why) {
@@ -101,7 +100,7 @@ func (a *acquisition) interrupted(ctx context.Context, last error) error {
 	return fmt.Errorf("%w (the last try: %w)", why, last)
 }
 
-// try asks once.
+// try sends one lease request, and records in a.unsure whether the server may have granted a lease that the client has not seen.
 func (a *acquisition) try(ctx context.Context) (*Lease, error) {
 	now := a.c.o.clock.Now()
 	left := max(0, a.req.Wait-now.Sub(a.start))
@@ -125,10 +124,10 @@ func (a *acquisition) try(ctx context.Context) (*Lease, error) {
 	var api *APIError
 	switch {
 	case errors.Is(err, ErrNoMatch):
-		// The ledger looked for the key first: there is no lease under it.
+		// The server looks up the idempotency key before it looks for a proxy, so no lease exists under this key.
 		a.unsure = false
 	case errors.As(err, &api) && api.Code != "":
-		// This try made no lease; what an earlier one did is as open as before.
+		// This request created no lease, but it says nothing about the outcome of earlier requests.
 		a.unsure = before
 	}
 	return nil, err
@@ -140,7 +139,7 @@ func mayHaveArrived(err error) bool {
 	return errors.Is(err, ErrBadAnswer) || (errors.As(err, &lost) && !dialling(err))
 }
 
-// take makes a lease of the server's answer.
+// take builds a Lease from the server's response and starts renewing it.
 func (a *acquisition) take(ctx context.Context, answer *answer) (*Lease, error) {
 	g, err := answer.grant()
 	if err != nil {

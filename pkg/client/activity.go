@@ -8,10 +8,10 @@ import (
 	"time"
 )
 
-// ActivityBy is what the rows of an Activity stand for.
+// ActivityBy selects how the rows of an Activity are grouped.
 type ActivityBy string
 
-// The groupings.
+// The values of ActivityBy.
 const (
 	ActivityBySite      ActivityBy = "site"
 	ActivityByExit      ActivityBy = "exit"
@@ -27,11 +27,11 @@ type ActivityQuery struct {
 	Limit int
 }
 
-// Activity sums up what gateways have carried in about the last 30 seconds.
+// Activity summarizes the traffic through the gateways in about the last 30 seconds.
 type Activity struct {
 	// WindowSeconds is the time that the counts cover. It is shorter just after traffic has started.
 	WindowSeconds float64 `json:"windowSeconds"`
-	// Rows has the busiest first. Omitted counts those beyond the limit, which Total includes.
+	// Rows is sorted with the busiest row first. Omitted counts the rows beyond the limit. Total includes the omitted rows.
 	Rows    []ActivityRow `json:"activity"`
 	Omitted int           `json:"omitted"`
 	Total   ActivityRow   `json:"total"`
@@ -39,17 +39,18 @@ type Activity struct {
 
 // ActivityRow is the recent traffic of one site, exit or principal.
 type ActivityRow struct {
-	// Key is a host, a proxy as namespace/name, or a principal. "(other)" has what there was no room to tell apart, and the exit "(none)"
-	// has the requests that got no proxy.
+	// Key is a host, a proxy as namespace/name, or a principal. The key "(other)" combines the traffic of keys that exceeded the
+	// server's limit on tracked keys. With ActivityByExit, the key "(none)" has the requests that got no proxy.
 	Key string `json:"key"`
-	// Requests counts inspected requests and uninspected tunnels, and Failures those for which the gateway returned an error or an
-	// inspected site a server error. PerSecond is the rate of those that neither failed nor ended with a blocked response.
+	// Requests counts inspected requests (whose TLS the gateway terminated) and uninspected tunnels. Failures counts the requests for
+	// which the gateway returned an error or an inspected site returned a server error. PerSecond is the rate of requests that neither
+	// failed nor ended with a ban or rate limit.
 	Requests  int64   `json:"requests"`
 	Failures  int64   `json:"failures"`
 	PerSecond float64 `json:"perSecond"`
 	BytesUp   int64   `json:"bytesUp"`
 	BytesDown int64   `json:"bytesDown"`
-	// Refused counts the requests that a Site or the token did not allow. They are not among the Requests.
+	// Refused counts the requests that a Site resource or the token did not allow. They are not included in Requests.
 	Refused int64 `json:"refused,omitempty"`
 	// Bans counts the cooldowns that a ban has started.
 	Bans int64 `json:"bans"`
@@ -57,11 +58,13 @@ type ActivityRow struct {
 	CostPerHour string `json:"costPerHour"`
 	// Inspected is nil if no response was inspected.
 	Inspected *InspectedActivity `json:"inspected,omitempty"`
-	// Groups has up to eight groups in use, the busiest first.
+	// Groups lists up to eight groups of proxies that carried this traffic, the busiest first.
 	Groups []GroupActivity `json:"groups,omitempty"`
-	// OnlyProxy names the proxy that has carried all of the traffic, as namespace/name. It is empty if several have, and for an exit.
+	// OnlyProxy names the proxy that carried all of the traffic, as namespace/name. It is empty if several proxies carried traffic, and
+	// with ActivityByExit.
 	OnlyProxy string `json:"onlyProxy,omitempty"`
-	// Rejections has the most frequent sign first. Beyond eight signs, the rarest count as "(other)".
+	// Rejections counts abnormal responses by symptom, the most frequent first. Beyond eight symptoms, the rarest are combined as
+	// "(other)".
 	Rejections []Rejection `json:"rejections,omitempty"`
 
 	// Pacing, BlockedGroups, Findings, Waiting and BannedGroups are set only for a site.
@@ -73,37 +76,42 @@ type ActivityRow struct {
 	BannedGroups []string `json:"bannedGroups,omitempty"`
 	// ExitsInCooldown counts the proxies that are in cooldown for a site now.
 	ExitsInCooldown int `json:"exitsInCooldown,omitempty"`
-	// CooldownUntil is set for an exit that is in cooldown for ActivityQuery.Site.
+	// CooldownUntil is set with ActivityByExit if the proxy is in cooldown for ActivityQuery.Site. It is when the cooldown ends.
 	CooldownUntil time.Time `json:"cooldownUntil,omitzero"`
 }
 
-// InspectedActivity describes the inspected requests of an ActivityRow.
+// InspectedActivity describes the requests of an ActivityRow that the gateway inspected, which means that it terminated TLS and
+// classified the response.
 type InspectedActivity struct {
 	// OK, Banned and RateLimited count each request once, by the response that the client got.
 	OK          int64 `json:"ok"`
 	Banned      int64 `json:"banned"`
 	RateLimited int64 `json:"rateLimited"`
-	// Tries counts all responses of sites, including those to retries and control requests. The shares of them are from 0 to 1.
+	// Tries counts all responses from sites, including responses to retries and to the gateway's own test requests (see Controls).
+	// BannedShare and RateLimitedShare are fractions of Tries, from 0 to 1.
 	Tries            int64   `json:"tries"`
 	BannedShare      float64 `json:"bannedShare"`
 	RateLimitedShare float64 `json:"rateLimitedShare"`
 	// TriesPerRequest and LatencyMillis are means, and 0 if no request has ended. The latency includes queues and retries.
 	TriesPerRequest float64 `json:"triesPerRequest"`
 	LatencyMillis   int64   `json:"latencyMillis"`
-	// Rule names a rule that has recently found a response to be banned.
+	// Rule names a classification rule that has recently identified a response as a ban.
 	Rule string `json:"rule,omitempty"`
-	// Forbidden is the part of Banned whose URL was to blame, and not the exit. ServerErrors is the part of ActivityRow.Failures in which
-	// the client got a 5xx of the site. Controls counts the gateways' own requests.
+	// Forbidden is the part of Banned where the site rejected the URL rather than the exit address. ServerErrors is the part of
+	// ActivityRow.Failures where the client got a 5xx from the site. Controls counts the control requests, which the gateways send
+	// themselves to test whether a site accepts an exit address.
 	Forbidden    int64 `json:"forbidden,omitempty"`
 	ServerErrors int64 `json:"serverErrors,omitempty"`
 	Controls     int64 `json:"controls,omitempty"`
-	// UnmirroredRefusals counts the refused tries for which the site has seen the gateway's own TLS handshake. See Mirror.
+	// UnmirroredRefusals counts the rejected tries in which the site saw the gateway's TLS handshake instead of the client's. See
+	// Mirror.
 	UnmirroredRefusals int64 `json:"unmirroredRefusals,omitempty"`
 }
 
-// Rejection counts the inspected tries and control requests that did not get a normal response, and had the same sign.
+// Rejection counts the inspected tries that failed with the same symptom, including the gateway's own test requests.
 type Rejection struct {
-	// Sign is a status such as 503, the name of a challenge or a rule, or one of "no connection", "reset" and "timeout".
+	// Sign is the symptom: an HTTP status such as 503, the name of a bot challenge or a classification rule, or one of "no connection",
+	// "reset" and "timeout".
 	Sign  string `json:"sign"`
 	Tries int64  `json:"tries"`
 }
@@ -118,8 +126,9 @@ type GroupActivity struct {
 	Requests int64 `json:"requests"`
 }
 
-// Activity returns the principal's own recent traffic, or everyone's to an observer. It blocks for the request and its retries (10 s).
-// Errors: ErrNotFound if the operator is too old, *APIError, ErrBadAnswer, ctx's.
+// Activity returns the recent traffic of the token's principal, or of all principals if the token has the observer permission. It
+// blocks, and retries transient failures for 10 s. The error is ErrNotFound (if the operator is too old), *APIError, ErrBadAnswer or
+// the context's error.
 func (c *Client) Activity(ctx context.Context, q ActivityQuery) (Activity, error) {
 	query := url.Values{}
 	if q.By != "" {

@@ -13,7 +13,7 @@ import (
 
 const goodLease = `{"leaseID":"L","proxy":{"namespace":"ns","name":"a","url":"http://h.test:1"},"expiresAt":"2030-01-02T03:04:05Z","ttlSeconds":60,"epoch":"E"}`
 
-// nonsense are answers of status 201 with the member that each gets wrong.
+// nonsense maps invalid bodies of a 201 response to the text that the error must contain, usually the name of the invalid field.
 var nonsense = map[string]string{
 	``:                           "not JSON",
 	`<html>`:                     "not JSON",

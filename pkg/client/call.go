@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// maxAnswerBytes bounds every answer that is read, unless the call has a bound of its own.
+// maxAnswerBytes is the size limit of a response body, unless call.maxBytes overrides it.
 const maxAnswerBytes = 1 << 20
 
 var errAnswerTooLarge = fmt.Errorf("%w: it is larger than %d bytes", ErrBadAnswer, maxAnswerBytes)
@@ -21,38 +21,38 @@ var errAnswerTooLarge = fmt.Errorf("%w: it is larger than %d bytes", ErrBadAnswe
 // call is one request to the API.
 type call struct {
 	method string
-	// path has its segments joined by /, each escaped by the caller.
+	// path is the URL path. The caller has already escaped each segment.
 	path  string
 	query url.Values
 	body  []byte
 	// key is the idempotency key, empty for none.
 	key string
-	// extra is what the server may take longer than other requests; within, when set, another bound than RequestTimeout if
-	// that is longer.
+	// extra is added to RequestTimeout for a request that the server may take longer to serve. within, if set, caps the resulting
+	// timeout.
 	extra, within time.Duration
 	// maxBytes replaces maxAnswerBytes if it is set.
 	maxBytes int
 }
 
-// answer is a response that was read to its end.
+// answer is an HTTP response whose body has been read completely.
 type answer struct {
 	status int
 	header http.Header
 	body   []byte
-	// at is when the request was sent, number its place among the requests.
+	// at is when the request was sent, and number is the request's sequence number.
 	at     time.Time
 	number uint64
 }
 
-// transportError is a try without an answer: nobody knows whether the server did what was asked.
+// transportError means that a request got no response, so the client cannot know whether the server processed it.
 type transportError struct{ err error }
 
 func (e *transportError) Error() string { return "no response from the server: " + e.err.Error() }
 
 func (e *transportError) Unwrap() error { return e.err }
 
-// try sends one request and reads the answer, whatever its status. A token that is refused is asked for again, and the
-// request repeated once if it has changed. Errors: *transportError, errAnswerTooLarge, what the TokenSource returned, ctx's.
+// try sends one request and reads the response, whatever its status. After a 401 it fetches the token again, and repeats the request
+// once if the token has changed. It returns *transportError, errAnswerTooLarge, the TokenSource's error or the context's error.
 func (c *Client) try(ctx context.Context, r call) (*answer, error) {
 	token, err := c.token(ctx)
 	if err != nil {
@@ -137,7 +137,8 @@ func (c *Client) request(ctx context.Context, r call, token string) (*http.Reque
 	return req, nil
 }
 
-// gaveUp says why a try failed; when the caller ended it, with the caller's reason.
+// gaveUp wraps the error of a failed request in a transportError. If the caller's context has ended, the context's error is used
+// instead, except after a dial error, which shows that the request was never sent.
 func gaveUp(whole context.Context, err error) error {
 	if whole.Err() != nil && !dialling(err) {
 		return &transportError{ended(whole)}
@@ -145,7 +146,7 @@ func gaveUp(whole context.Context, err error) error {
 	return &transportError{bare(err)}
 }
 
-// bare takes off what net/http puts around an error: the URL, in which the ID of a lease may stand.
+// bare strips the *url.Error that net/http wraps around an error, because the URL may contain a lease ID.
 func bare(err error) error {
 	var wrapped *url.Error
 	if errors.As(err, &wrapped) {
@@ -160,7 +161,7 @@ func dialling(err error) bool {
 	return errors.As(err, &op) && op.Op == "dial"
 }
 
-// next numbers a request.
+// next returns the sequence number for a new request.
 func (c *Client) next() uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()

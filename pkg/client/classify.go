@@ -5,9 +5,9 @@ import (
 	"strings"
 )
 
-// DefaultClassify is how Transport judges when TransportOptions.Classify is nil. An answer of the target with status 429 is
-// ResultRateLimited, one with 403 is ResultBanned (401 is not: it asks for a login), any other is ResultOK. An error, and an
-// answer that the proxy itself made, say nothing about what the target thinks of the exit address: ResultNone.
+// DefaultClassify is the classifier that Transport uses if TransportOptions.Classify is nil. A response from the target is
+// ResultRateLimited for status 429, ResultBanned for 403 (but not for 401, which only asks for a login), and ResultOK otherwise. An
+// error or a response from the proxy itself is ResultNone, because it does not show how the target treats the exit address.
 func DefaultClassify(resp *http.Response, err error) Result {
 	switch {
 	case err != nil, resp == nil, byProxy(resp):
@@ -20,8 +20,8 @@ func DefaultClassify(resp *http.Response, err error) Result {
 	return ResultOK
 }
 
-// byProxy reports whether the leased proxy made the answer: the operator's own proxies say so as in RFC 9209, Squid in a
-// field of its own. It can only be so where no tunnel is in between.
+// byProxy reports whether the leased proxy generated resp itself. The operator's own proxies signal this with Proxy-Status (RFC 9209),
+// and Squid with X-Squid-Error. A response that came through a CONNECT tunnel is always the target's.
 func byProxy(resp *http.Response) bool {
 	if tunnelled(resp) {
 		return false

@@ -10,36 +10,38 @@ import (
 )
 
 const (
-	// closeTime is what Close takes at most when its context has no deadline.
+	// closeTime is the timeout of Close when its context has no deadline.
 	closeTime = 10 * time.Second
 	// closeWorkers is how many leases Close releases at one time.
 	closeWorkers = 16
 )
 
-// Client talks to the API on behalf of one principal. Make it with New and end it with Close. All methods are safe for
-// concurrent use.
+// Client calls the operator's API as one principal, the identity that its token authenticates. Create it with New and shut it down with
+// Close. All methods are safe for concurrent use.
 type Client struct {
 	o    Options
 	base *url.URL
 	http *http.Client
-	// own: the connections of http are nobody else's.
+	// own is true if the client created the HTTP client itself, so that Close may close its connections.
 	own bool
 
-	// open ends when Close begins, alive when its patience does.
+	// open is canceled when Close begins. alive is canceled when Close returns or times out, which aborts the remaining background
+	// work.
 	open, alive   context.Context //nolint:containedctx // the life of the client, which no call brings along
 	shut, kill    context.CancelFunc
 	closed        chan struct{}
-	wg            sync.WaitGroup // calls of Acquire, renewals, clean-ups
+	wg            sync.WaitGroup // counts Acquire calls, renewal goroutines and background cleanups
 	mu            sync.Mutex
 	closing       bool
 	leases        map[*Lease]struct{}
 	epoch, before string
-	// Requests and changes of epoch are numbered, to tell a new epoch from an answer that was long under way.
+	// sent counts the requests sent so far, and epochSince is its value at the last epoch change. Together they distinguish a new epoch
+	// from a delayed response that still carries the previous epoch.
 	sent, epochSince uint64
 }
 
-// New returns a client. It opens no connection yet and does not block. It errors when an option is missing, contradicts
-// another or is out of bounds; the error names the option.
+// New returns a client. It opens no connection yet and does not block. It returns an error that names the option if an option is
+// missing, conflicts with another option or is out of range.
 func New(o Options) (*Client, error) {
 	base, err := o.complete()
 	if err != nil {
@@ -52,10 +54,10 @@ func New(o Options) (*Client, error) {
 	return c, nil
 }
 
-// Close makes calls of Acquire that are under way return ErrClosed, ends all renewals, releases every lease and closes idle
-// connections. It blocks until that is done, at most until ctx ends or, when ctx has no deadline, 10 s; no goroutine of the
-// client is left then. What could not be released by then expires by itself; the error says how it failed. Calling it again
-// waits for the first call and returns nil.
+// Close makes running Acquire calls return ErrClosed, stops all renewals, releases every lease and closes idle connections. It blocks
+// until that is done or ctx ends, or for at most 10 s if ctx has no deadline. No goroutine of the client is left afterwards. A lease
+// that could not be released expires after its TTL, and the error says why the release failed. A second call waits for the first call
+// and returns nil.
 func (c *Client) Close(ctx context.Context) error {
 	if !c.beginClose() {
 		select {
@@ -76,7 +78,8 @@ func (c *Client) Close(ctx context.Context) error {
 	c.shut()
 	err := c.releaseAll(ctx)
 	c.wg.Wait()
-	// A call that was under way may have got its lease meanwhile; it was not registered and is released already.
+	// An Acquire call that was still running may have been granted a lease. That lease was not registered and has already been
+	// released.
 	if c.own {
 		c.http.CloseIdleConnections()
 	}
@@ -119,7 +122,7 @@ func (c *Client) releaseAll(ctx context.Context) error {
 	return nil
 }
 
-// enter counts a goroutine or call that Close waits for; leave ends it. It is false once Close began.
+// enter registers a goroutine or call that Close must wait for, and leave unregisters it. enter returns false once Close has begun.
 func (c *Client) enter() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -132,7 +135,7 @@ func (c *Client) enter() bool {
 
 func (c *Client) leave() { c.wg.Done() }
 
-// during returns a ctx that also ends with life, which is c.open or c.alive.
+// during returns a child of ctx that is also canceled, with the cause ErrClosed, when life ends. life is c.open or c.alive.
 func during(ctx, life context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	stop := context.AfterFunc(life, func() { cancel(ErrClosed) })
@@ -142,7 +145,7 @@ func during(ctx, life context.Context) (context.Context, context.CancelFunc) {
 	}
 }
 
-// ended returns why ctx, made by during, ended.
+// ended returns ErrClosed if Close canceled ctx, and ctx.Err() otherwise. It is meant for contexts returned by during.
 func ended(ctx context.Context) error {
 	if cause := context.Cause(ctx); errors.Is(cause, ErrClosed) {
 		return ErrClosed

@@ -2,12 +2,12 @@ package client
 
 import "time"
 
-// clock is what the package knows of time, so that its tests need not wait. Time limits of single HTTP exchanges are
-// real time: the network knows no other.
+// clock abstracts time, so that tests need not wait. The timeouts of individual HTTP requests do not use it, because network I/O always
+// runs in real time.
 type clock interface {
 	Now() time.Time
 	NewTimer(d time.Duration) timer
-	// AfterFunc calls f once d is over, in a goroutine of its own, and returns what takes that back.
+	// AfterFunc calls f in its own goroutine after d. The returned function cancels the call.
 	AfterFunc(d time.Duration, f func()) (stop func() bool)
 }
 

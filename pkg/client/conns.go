@@ -8,12 +8,13 @@ import (
 	"time"
 )
 
-// dialTimeout is how long reaching a proxy may take when TransportOptions.Base says nothing else.
+// dialTimeout is the timeout for connecting to a proxy, unless TransportOptions.Base has its own DialContext.
 const dialTimeout = 10 * time.Second
 
 type dialFunc func(ctx context.Context, network, address string) (net.Conn, error)
 
-// conns are the connections of one lease. CloseIdleConnections alone would leave those behind on which something just ends.
+// conns tracks the connections of one lease, so that all of them can be closed when the lease ends. CloseIdleConnections alone would
+// miss a connection whose request is just finishing.
 type conns struct {
 	dial dialFunc
 
@@ -22,7 +23,7 @@ type conns struct {
 	open   map[*trackedConn]struct{}
 }
 
-// newConns dials as base does.
+// newConns returns a tracker that dials with base.DialContext, or with a default dialer if that is nil.
 func newConns(base *http.Transport) *conns {
 	dial := base.DialContext
 	if dial == nil {
@@ -31,7 +32,7 @@ func newConns(base *http.Transport) *conns {
 	return &conns{dial: dial, open: map[*trackedConn]struct{}{}}
 }
 
-// DialContext is made for http.Transport. It fails once the connections were closed.
+// DialContext dials and tracks a connection, for use as http.Transport.DialContext. It fails once close has been called.
 func (cs *conns) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
 	conn, err := cs.dial(ctx, network, address)
 	if err != nil {
@@ -51,7 +52,7 @@ func (cs *conns) DialContext(ctx context.Context, network, address string) (net.
 	return tracked, nil
 }
 
-// close closes all, and those to come.
+// close closes all tracked connections and makes later dials fail.
 func (cs *conns) close() {
 	cs.mu.Lock()
 	cs.closed = true

@@ -16,17 +16,17 @@ import (
 const (
 	maxIDBytes      = 255
 	maxMessageBytes = 300
-	// maxTTL is more than any server grants, and far from where durations overflow.
+	// maxTTL is longer than any server grants, and small enough that a time.Duration cannot overflow.
 	maxTTL = 10 * 365 * 24 * time.Hour
 )
 
-// wrong is an answer whose member is not what the API says.
+// wrong returns an ErrBadAnswer that names the invalid field of a response and says what is wrong with it.
 func wrong(member, why string) error {
 	return fmt.Errorf("%w: field %s %s", ErrBadAnswer, member, why)
 }
 
-// decode reads body into the struct that into points to. Members that the client does not know are left out: a newer server
-// may send more.
+// decode unmarshals the JSON body into the struct that into points to. Unknown fields are ignored, because a newer server may send
+// more.
 func decode(body []byte, into any) error {
 	err := json.Unmarshal(body, into)
 	var kind *json.UnmarshalTypeError
@@ -51,7 +51,7 @@ type wireError struct {
 	FreeAt     *string `json:"freeAt"`
 }
 
-// failure makes an error of an answer other than the one wanted: *NoMatchError, *APIError, or ErrBadAnswer.
+// failure converts a response with an unexpected status into *NoMatchError, *APIError or ErrBadAnswer.
 func (a *answer) failure() error {
 	if a.status < 300 || a.status > 599 {
 		return fmt.Errorf("%w: unexpected HTTP status %d", ErrBadAnswer, a.status)
@@ -85,12 +85,12 @@ func (a *answer) failure() error {
 	return e
 }
 
-// errorCode reports whether s is shaped like a code of the API.
+// errorCode reports whether s has the form of an API error code: 1 to 64 lowercase letters and underscores.
 func errorCode(s string) bool {
 	return s != "" && len(s) <= 64 && !strings.ContainsFunc(s, func(c rune) bool { return c != '_' && (c < 'a' || c > 'z') })
 }
 
-// printable bounds s and takes out what could forge a log line.
+// printable truncates s to maxMessageBytes and replaces unprintable characters, which could be used to forge a log line.
 func printable(s string) string {
 	if len(s) > maxMessageBytes {
 		s = strings.ToValidUTF8(s[:maxMessageBytes], "")
@@ -112,7 +112,7 @@ type wireLease struct {
 	Epoch      string    `json:"epoch"`
 }
 
-// grant is what the server says of a lease.
+// grant is the validated content of the server's response to a lease request or renewal.
 type grant struct {
 	id, epoch string
 	proxy     Proxy
@@ -120,8 +120,8 @@ type grant struct {
 	ttl       time.Duration
 }
 
-// grant reads the answer to a request about one lease. A renewal at the very end of a lease's longest life gives less than
-// a second, which reads as 0.
+// grant decodes and validates the response to a lease request or renewal. It accepts a TTL of 0, because a renewal just before the
+// lease's maximum lifetime grants less than a second.
 func (a *answer) grant() (grant, error) {
 	var w wireLease
 	if err := decode(a.body, &w); err != nil {
@@ -183,7 +183,7 @@ type wireProxy struct {
 	} `json:"auth"`
 }
 
-// proxy checks w; at is where it stands in the answer.
+// proxy validates w and converts it to a Proxy. at is the path of w in the response, and prefixes the field names in errors.
 func (w *wireProxy) proxy(at string) (Proxy, error) {
 	switch {
 	case w.Namespace == "" || strings.Contains(w.Namespace, "/"):
@@ -208,7 +208,7 @@ func (w *wireProxy) proxy(at string) (Proxy, error) {
 		Unavailable: w.Unavailable, OpenConnections: w.OpenConnections, Rotating: w.Rotating, Exhausted: w.Exhausted,
 		Group: w.Group, Tier: w.Tier, Price: w.Price, Certificate: w.Certificate,
 	}
-	if w.URL == "" && w.Scheme == "socks5" && w.IP != "" { // lists leave it out for the sake of older clients
+	if w.URL == "" && w.Scheme == "socks5" && w.IP != "" { // lists omit SOCKS5 URLs, which older clients would reject
 		p.URL = "socks5://" + net.JoinHostPort(w.IP, strconv.Itoa(w.Port))
 	}
 	if w.LatencyMillis != nil {

@@ -1,14 +1,14 @@
 package client
 
-// observe takes in the epoch that an answer to request number speaks of. When it is another than before, every lease of
-// the one before is lost at once.
+// observe records the epoch from the response to the request with the given sequence number. A new epoch means that the server has lost
+// its leases, for example in a restart, so all leases of earlier epochs end at once.
 func (c *Client) observe(epoch string, number uint64) {
 	for _, l := range c.turn(epoch, number) {
 		l.lose(ErrEpochChanged)
 	}
 }
 
-// turn returns the leases that epoch makes an end of.
+// turn makes epoch the current epoch, unless it comes from a delayed response. It returns the leases that the change invalidates.
 func (c *Client) turn(epoch string, number uint64) []*Lease {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -16,7 +16,7 @@ func (c *Client) turn(epoch string, number uint64) []*Lease {
 	case epoch == c.epoch:
 		return nil
 	case epoch == c.before && number <= c.epochSince:
-		// Sent before the change was known, and answered by the ledger before it: this is the past, not a way back.
+		// This is a delayed response to a request that was sent before the last epoch change. Do not switch back to the old epoch.
 		return nil
 	}
 	c.before, c.epoch, c.epochSince = c.epoch, epoch, c.sent
@@ -29,8 +29,8 @@ func (c *Client) turn(epoch string, number uint64) []*Lease {
 	return gone
 }
 
-// register makes l one of the client's leases and begins its renewal. It fails when the client was closed meanwhile, or
-// the lease's epoch is over.
+// register adds l to the client's leases and starts renewing it. It fails if the client has been closed or the server's epoch has
+// changed since the lease was granted.
 func (c *Client) register(l *Lease) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -7,12 +7,12 @@ import (
 	"time"
 )
 
-// What the server refuses with, for errors.Is. Each stands for one error code of the API; the error itself is an *APIError,
-// for ErrNoMatch a *NoMatchError.
+// Sentinel errors for the server's rejections, for use with errors.Is. Each corresponds to one error code of the API. The returned
+// error itself is an *APIError, or a *NoMatchError for ErrNoMatch.
 var (
-	// ErrInvalidRequest: the server does not accept the request as it is (400).
+	// ErrInvalidRequest means that the server rejected the request as invalid (400).
 	ErrInvalidRequest = errors.New("invalid request")
-	// ErrTTLOutOfRange: the server grants no such TTL (400).
+	// ErrTTLOutOfRange means that the requested TTL is outside the range that the server allows (400).
 	ErrTTLOutOfRange = errors.New("ttl out of range")
 	// ErrInvalidResult: the server does not know the reported result (400).
 	ErrInvalidResult = errors.New("invalid result")
@@ -20,13 +20,14 @@ var (
 	ErrUnauthorized = errors.New("unauthorized")
 	// ErrNotFound: there is no such proxy (404).
 	ErrNotFound = errors.New("not found")
-	// ErrUnknownLease: there is no such lease, it was released, or it is another principal's (404).
+	// ErrUnknownLease means that the lease does not exist, was released, or belongs to another principal (404).
 	ErrUnknownLease = errors.New("unknown lease")
-	// ErrMethodNotAllowed: BaseURL points at something else than this API (405).
+	// ErrMethodNotAllowed usually means that BaseURL points at something other than this API (405).
 	ErrMethodNotAllowed = errors.New("method not allowed")
 	// ErrNoMatch: no proxy can be leased now (409).
 	ErrNoMatch = errors.New("no match")
-	// ErrDraining: the proxy is about to be replaced, or a Budget covers it; its leases end, but are not renewed (409).
+	// ErrDraining means that the lease is not renewed but runs until it expires, because the proxy is about to be replaced or a Budget
+	// resource covers it (409).
 	ErrDraining = errors.New("draining")
 	// ErrExpired: the lease ran out, on the server (410) or by the client's own clock.
 	ErrExpired = errors.New("expired")
@@ -36,11 +37,11 @@ var (
 	ErrTooLarge = errors.New("too large")
 	// ErrUnsupportedEncoding: something between client and server encoded the body (415).
 	ErrUnsupportedEncoding = errors.New("unsupported encoding")
-	// ErrIdempotencyMismatch: the idempotency key stands for another request (422).
+	// ErrIdempotencyMismatch means that the idempotency key was already used with a different request (422).
 	ErrIdempotencyMismatch = errors.New("idempotency mismatch")
 	// ErrSessionMismatch: the session was started with another selector or namespace (422).
 	ErrSessionMismatch = errors.New("session mismatch")
-	// ErrNotLeader: every try met a standby (503).
+	// ErrNotLeader means that every try reached a standby replica of the operator instead of the leader (503).
 	ErrNotLeader = errors.New("not leader")
 	// ErrOverloaded: the server grants no more leases at the moment (503).
 	ErrOverloaded = errors.New("overloaded")
@@ -48,19 +49,19 @@ var (
 	ErrInternal = errors.New("internal error")
 )
 
-// What the client itself ends with.
+// Errors that the client itself produces.
 var (
-	// ErrEpochChanged: another ledger grants leases now, so those of the one before are gone.
+	// ErrEpochChanged means that the operator has lost its leases in a restart or a change of leader, so the lease no longer exists.
 	ErrEpochChanged = errors.New("epoch changed: the operator restarted or changed leader, so the lease is gone")
 	// ErrReleased: the lease was released, by Lease.Release or Client.Close.
 	ErrReleased = errors.New("lease released")
 	// ErrClosed: the client or the transport was closed.
 	ErrClosed = errors.New("closed")
-	// ErrBadAnswer: the server's answer is not one of this API; the message names the member that is wrong.
+	// ErrBadAnswer means that the server's response does not conform to the API. The message names the invalid field.
 	ErrBadAnswer = errors.New("invalid response")
 )
 
-// sentinels by the code on the wire.
+// sentinel returns the sentinel error for an API error code, or nil if the code is unknown.
 func sentinel(code string) error {
 	switch code {
 	case "invalid_request":
@@ -103,16 +104,15 @@ func sentinel(code string) error {
 	return nil
 }
 
-// APIError is an answer other than success. It matches the sentinel of its code.
+// APIError is an error response from the server. With errors.Is, it matches the sentinel error for its Code.
 type APIError struct {
 	// Status is the HTTP status, 300 to 599.
 	Status int
-	// Code is the API's error code, "unknown_lease" for example. It is empty when the answer did not come from the API,
-	// but from a gateway in between.
+	// Code is the API's error code, such as "unknown_lease". It is empty if the response came from a reverse proxy in front of the API.
 	Code string
-	// Message is for people: printable, at most 300 bytes.
+	// Message is a human-readable description of at most 300 printable bytes.
 	Message string
-	// RetryAfter is what the server asked to wait before the next try; 0 when it named nothing.
+	// RetryAfter is the delay from the response's Retry-After header, or 0 if there was none.
 	RetryAfter time.Duration
 }
 
@@ -133,19 +133,19 @@ func (e *APIError) Is(target error) bool {
 // NoMatchError says that no proxy can be leased now, and why. It matches ErrNoMatch. Considered is the sum of the counts
 // below it. The counts may be up to 100 ms old.
 type NoMatchError struct {
-	// Considered counts the proxies that match selector and namespace. At 0, waiting helps only if RetryAfter is set: a
-	// pool then scales up from zero.
+	// Considered counts the proxies that match the selector and namespace. If it is 0, waiting helps only if RetryAfter is set, which
+	// means that a pool is scaling up from zero.
 	Considered int
-	// AtCapacity counts those on which as many leases are held as they allow.
+	// AtCapacity counts the matching proxies that have reached their limit of concurrent leases.
 	AtCapacity int
-	// InCooldown counts those that rest for the target after a report.
+	// InCooldown counts the matching proxies that are in cooldown for the target after a reported ban or rate limit.
 	InCooldown int
-	// Unhealthy counts those that are offered to nobody: unhealthy, not probed yet, cordoned or draining.
+	// Unhealthy counts the matching proxies that are unavailable: unhealthy, not probed yet, cordoned or draining.
 	Unhealthy int
-	// FreeAt is, by the server's clock, the earliest moment at which one could be free without anybody releasing; zero when
-	// none will be by itself.
+	// FreeAt is the earliest time, on the server's clock, at which a proxy could become free without any lease being released. It is
+	// zero if there is no such time.
 	FreeAt time.Time
-	// RetryAfter is what the server asked to wait before the next try; 0 when it named nothing.
+	// RetryAfter is the delay from the response's Retry-After header, or 0 if there was none.
 	RetryAfter time.Duration
 	// Hint is the server's explanation when Considered is 0 for a reason other than the selector, such as Schemes or MaxTier.
 	Hint string

@@ -11,7 +11,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
-// One lease, used with plain net/http until it is given back.
+// This example acquires one lease, uses it with plain net/http and releases it.
 func Example() {
 	ctx := context.Background()
 	c, err := client.New(client.Options{
@@ -50,7 +50,7 @@ func Example() {
 	}
 }
 
-// A transport leases, reports and releases by itself.
+// A Transport acquires, reports and releases leases automatically.
 func ExampleTransport() {
 	ctx := context.Background()
 	c, err := client.New(client.Options{BaseURL: "http://egress-proxies.crawling.svc:8090"})
@@ -83,16 +83,16 @@ func ExampleTransport() {
 	defer resp.Body.Close()
 }
 
-// A lease tells when it ends.
+// The Done and Ending channels tell a worker when to stop using a lease.
 func ExampleLease_Done() {
 	work := func(ctx context.Context, lease *client.Lease, pages <-chan string) error {
 		for {
 			select {
 			case <-lease.Done():
-				// Somebody else may have the proxy by now.
+				// The proxy may already be leased to another client.
 				return lease.Err()
 			case <-lease.Ending():
-				// Still ours until it expires; time to finish.
+				// The lease will not be renewed. It is valid until it expires, so finish the work now.
 				return nil
 			case <-ctx.Done():
 				return ctx.Err()
@@ -103,7 +103,7 @@ func ExampleLease_Done() {
 	_ = work
 }
 
-// A refusal says why, and when one could be free.
+// A NoMatchError says why no proxy is free, and when a proxy may become free.
 func ExampleNoMatchError() {
 	err := fmt.Errorf("crawl: %w", &client.NoMatchError{Considered: 9, AtCapacity: 4, InCooldown: 3, Unhealthy: 2})
 	var none *client.NoMatchError
@@ -113,7 +113,7 @@ func ExampleNoMatchError() {
 	// Output: 3 of 9 rest
 }
 
-// All proxies of a country, page after page.
+// This example lists all proxies in a country. The iterator fetches the pages.
 func ExampleClient_Proxies() {
 	list := func(ctx context.Context, c *client.Client) error {
 		for p, err := range c.Proxies(ctx, client.ListOptions{Selector: map[string]string{"country": "de"}}) {
@@ -127,7 +127,7 @@ func ExampleClient_Proxies() {
 	_ = list
 }
 
-// Judging answers by more than their status.
+// A custom classifier can look at more than the status, and fall back to DefaultClassify.
 func ExampleDefaultClassify() {
 	classify := func(resp *http.Response, err error) client.Result {
 		if err == nil && resp.Header.Get("X-Captcha") != "" {

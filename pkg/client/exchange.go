@@ -11,8 +11,8 @@ import (
 	"sync/atomic"
 )
 
-// send sends req through the slot's lease, on which the caller holds a place; the response's body holds another one until
-// it is closed. again: the lease is of no use, and req may be sent through another one.
+// send sends req through the slot's leased proxy. The caller must already be counted in s.users, and the response body counts as
+// another user until it is closed. again is true if the lease is unusable and req may be retried through another lease.
 func (s *slot) send(req *http.Request) (resp *http.Response, again bool, err error) {
 	ctx, cancel := context.WithCancelCause(req.Context())
 	stop := context.AfterFunc(s.life, func() { cancel(context.Cause(s.life)) })
@@ -29,7 +29,7 @@ func (s *slot) send(req *http.Request) (resp *http.Response, again bool, err err
 	}
 	result := s.t.o.Classify(resp, err)
 	if s.t.note(s, result) {
-		// The next request must not get the same exit.
+		// Wait until the ban or rate limit has been reported, so that the next request does not get the same exit address.
 		select {
 		case <-s.reported:
 		case <-req.Context().Done():
@@ -53,7 +53,7 @@ func (s *slot) send(req *http.Request) (resp *http.Response, again bool, err err
 	return resp, false, nil
 }
 
-// useless reports whether the slot cannot serve any request, while another could serve this one.
+// useless reports whether err shows that the slot's lease is unusable and that req may safely be retried through another lease.
 func (s *slot) useless(req *http.Request, err error, sent bool) bool {
 	answered := errors.As(err, new(*ProxyError))
 	switch {
@@ -62,7 +62,7 @@ func (s *slot) useless(req *http.Request, err error, sent bool) bool {
 	case s.lease.Err() != nil:
 		return !s.closed()
 	case s.lease.Exit() != "" && !sent:
-		return true // vendors differ in the status with which they refuse a tunnel through a bad exit
+		return true // vendors use different status codes to reject a tunnel through a bad exit, so any failure counts
 	}
 	return dead(req, err, sent)
 }
@@ -73,7 +73,7 @@ func (s *slot) closed() bool {
 	return s.t.closed
 }
 
-// refused makes errors of answers by which the proxy says that it is of no use.
+// refused turns a response into a *ProxyError if the proxy itself rejected the credentials (407) or is overloaded (503).
 func refused(resp *http.Response) (*http.Response, error) {
 	if !byProxy(resp) {
 		return resp, nil
@@ -86,7 +86,7 @@ func refused(resp *http.Response) (*http.Response, error) {
 	return nil, e
 }
 
-// explain says through which proxy err came, and why when the lease or the transport ended under the request.
+// explain adds the proxy's name to err. If the lease was lost or the Transport was closed during the request, it also gives that cause.
 func (s *slot) explain(req *http.Request, err error) error {
 	if why := context.Cause(s.life); why != nil && req.Context().Err() == nil {
 		err = why
@@ -102,7 +102,7 @@ type body struct {
 	io.ReadCloser
 	s    *slot
 	done func()
-	// half: the end of one direction is not the end of the connection.
+	// half is true for an upgraded connection, which may still be written to after reading ends. Only Close calls done then.
 	half bool
 }
 
@@ -143,7 +143,7 @@ func (b *body) Close() error {
 	return err
 }
 
-// over says why nothing goes through the slot any more; nil while it does.
+// over returns the reason why the slot was canceled or its lease ended, or nil while the slot is still usable.
 func (s *slot) over() error {
 	if why := context.Cause(s.life); why != nil {
 		return why

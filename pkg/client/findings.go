@@ -5,40 +5,44 @@ import (
 	"errors"
 )
 
-// SiteFinding is what a gateway has concluded about a site.
+// SiteFinding is a gateway's diagnosis of a crawled site, for example that the site is down or bans proxies.
 type SiteFinding struct {
 	Namespace string `json:"namespace"`
 	// Target is one host of the site.
 	Target string `json:"target"`
-	// Conclusion is down, failing or testing for what holds now, and recovered, limits, bans, firewalls, forbids, errs or rejects_client for
-	// what was seen in the last minutes. Later releases may add others.
+	// Conclusion is the diagnosis. The values down, failing and testing describe the site's current state. The values recovered,
+	// limits, bans, firewalls, forbids, errs and rejects_client describe what happened in the last few minutes. Later releases may add
+	// values.
 	Conclusion string `json:"conclusion"`
-	// Sign is how the site shows it, as in Rejection.
+	// Sign is the symptom that led to the conclusion, such as an HTTP status. See Rejection.Sign.
 	Sign string `json:"sign,omitempty"`
-	// Seconds is for how long it has been so. For recovered, it is how long ago the site came back.
+	// Seconds is how long the conclusion has applied. For recovered, it is how long ago the site came back.
 	Seconds     float64 `json:"seconds"`
 	PausedExits int     `json:"pausedExits,omitempty"`
 }
 
-// WaitingRequests counts the requests for one host that wait for the same thing. Those that wait for their turn are in PacedTarget.
+// WaitingRequests counts the requests for one host that gateways are holding back for the same cause. Requests that are queued by a
+// rate limit are counted in PacedTarget instead.
 type WaitingRequests struct {
 	Target string `json:"target"`
-	// Cause is pause, exit, budget or operator. Later releases may add others.
+	// Cause is what the requests are waiting for: pause (the end of a backoff or of a test request), exit (an available proxy), budget
+	// (an allowance from a Budget resource) or operator (the operator to be reachable again). Later releases may add values.
 	Cause    string `json:"cause"`
 	Requests int64  `json:"requests"`
-	// WaitSeconds is for how long the first has waited.
+	// WaitSeconds is how long the oldest request has waited.
 	WaitSeconds float64 `json:"waitSeconds"`
 }
 
-// SiteStatus is what gateways say about sites in trouble. Each list has at most 1,000 entries.
+// SiteStatus is the gateways' report on sites that are failing or blocking requests. Each list has at most 1,000 entries.
 type SiteStatus struct {
 	// Findings is sorted by target, and Waiting has the longest wait first.
 	Findings []SiteFinding     `json:"findings"`
 	Waiting  []WaitingRequests `json:"waiting"`
 }
 
-// SiteStatus returns the findings and the waiting requests, and none if the operator or the gateways are too old. Only an observer sees
-// those of other principals. It blocks for the request and its retries (10 s). Errors: *APIError, ErrBadAnswer, ctx's.
+// SiteStatus returns the findings and the waiting requests. Both are empty if the operator or the gateways are too old. Data of other
+// principals is included only if the token has the observer permission. It blocks, and retries transient failures for 10 s. The error
+// is *APIError, ErrBadAnswer or the context's error.
 func (c *Client) SiteStatus(ctx context.Context) (SiteStatus, error) {
 	var s SiteStatus
 	if err := c.get(ctx, "/v1/status", &s); err != nil && !errors.Is(err, ErrNotFound) {

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// Access is how a token's principal uses the gateway.
+// Access holds the address, credentials and CA certificate that the token's principal needs to use the gateway as its proxy.
 type Access struct {
 	// URL is the gateway's address without credentials. It is empty unless the operator has --gateway-url.
 	URL string
@@ -21,7 +21,7 @@ type Access struct {
 	CACertificate string
 }
 
-// Inspect is the parameter of ProxyURL that makes the gateway end the client's TLS, so that it can retry blocked requests.
+// Inspect is the parameter of ProxyURL that makes the gateway terminate the client's TLS, so that it can retry blocked requests.
 const Inspect = "inspect"
 
 // Mirror is like Inspect, but sites see the client's own TLS handshake and HTTP/2. A gateway that is too old for it responds with 400
@@ -41,8 +41,8 @@ func (a Access) RootCAs() (*x509.CertPool, error) {
 	return roots, nil
 }
 
-// Access returns the credentials for the gateway. It blocks for the request and its retries (10 s). Errors: ErrNotFound if the
-// operator serves no gateway, *APIError, ErrBadAnswer, ctx's.
+// Access returns the credentials for the gateway. It blocks, and retries transient failures for 10 s. The error is ErrNotFound (if the
+// operator serves no gateway), *APIError, ErrBadAnswer or the context's error.
 func (c *Client) Access(ctx context.Context) (Access, error) {
 	var w struct{ URL, Username, Password, CACertificate string }
 	if err := c.get(ctx, "/v1/access", &w); err != nil {
@@ -77,8 +77,8 @@ func (c *Client) get(ctx context.Context, path string, into any) error {
 
 func sessionPath(id string) string { return "/v1/sessions/" + url.PathEscape(id) }
 
-// Session returns the current lease of a session. It blocks for the request and its retries (10 s). Errors: ErrUnknownLease,
-// ErrExpired, ErrProxyGone, *APIError, ErrBadAnswer, ctx's.
+// Session returns the current lease of a session. It blocks, and retries transient failures for 10 s. The error is ErrUnknownLease,
+// ErrExpired, ErrProxyGone, *APIError, ErrBadAnswer or the context's error.
 func (c *Client) Session(ctx context.Context, id string) (LeaseInfo, error) {
 	var w wireLeaseInfo
 	if err := c.get(ctx, sessionPath(id), &w); err != nil {
@@ -87,9 +87,10 @@ func (c *Client) Session(ctx context.Context, id string) (LeaseInfo, error) {
 	return w.info()
 }
 
-// ReportSession sends a report about a session's proxy. After a ban, the session moves with its next connection. Set r.Proxy and
-// r.Exit, or a repeated report of the same ban applies to the session's next exit. It blocks for up to three requests and their retries
-// (10 s each). Errors: ErrUnknownLease, one that names the argument, *APIError, ctx's.
+// ReportSession sends a report about a session's proxy. After a ban, the session's next connection uses another proxy or exit address.
+// Set r.Proxy and r.Exit, because otherwise a repeated report of the same ban would apply to that new proxy or exit. It blocks for up
+// to three requests and their retries (10 s each). The error is ErrUnknownLease, an error that names an invalid argument, *APIError or
+// the context's error.
 func (c *Client) ReportSession(ctx context.Context, id string, r Report) error {
 	if namespace, name, _ := strings.Cut(r.Proxy, "/"); r.Proxy != "" && objectName(namespace, name) != nil {
 		return errors.New("client: Report.Proxy must have the form namespace/name")
@@ -102,7 +103,8 @@ func (c *Client) ReportSession(ctx context.Context, id string, r Report) error {
 	if rejected, ok := errors.AsType[*APIError](err); !ok || rejected.Message != "unknown field /proxy" {
 		return err
 	}
-	// An older operator cannot compare the proxy itself. If the session has moved, its ban has most likely been reported.
+	// An older operator rejects the proxy field, so check here that the session is still on r.Proxy. If the session has moved to
+	// another proxy, the ban has most likely been reported already.
 	current, err := c.Session(ctx, id)
 	switch {
 	case errors.Is(err, ErrProxyGone):
@@ -115,8 +117,9 @@ func (c *Client) ReportSession(ctx context.Context, id string, r Report) error {
 	return c.report(ctx, path, "", r)
 }
 
-// EndSession closes the connections of a session, whose next use gets another proxy if one of that tier is free. Ending an unknown
-// session is no error. It blocks for the request and its retries (10 s). Errors: *APIError, ctx's.
+// EndSession closes the connections of a session. The next use of the session ID gets a different proxy, if another proxy in the same
+// tier is free. Ending an unknown session is not an error. It blocks, and retries transient failures for 10 s. The error is *APIError
+// or the context's error.
 func (c *Client) EndSession(ctx context.Context, id string) error {
 	_, err := c.do(ctx, call{method: http.MethodDelete, path: sessionPath(id)}, http.StatusNoContent)
 	return err
@@ -125,7 +128,7 @@ func (c *Client) EndSession(ctx context.Context, id string) error {
 // UsageBy is what usage is grouped by.
 type UsageBy string
 
-// The groupings.
+// The values of UsageBy that Client.Usage accepts.
 const (
 	UsageByProxy     UsageBy = "proxy"
 	UsageByPrincipal UsageBy = "principal"
@@ -142,20 +145,20 @@ type Usage struct {
 	BytesDown   int64 `json:"bytesDown"`
 	Failures    int64 `json:"failures"`
 	Bans        int64 `json:"bans"`
-	// Results is zero without inspected requests.
+	// Results is zero unless the gateway inspected some of the requests. See Inspect.
 	Results UsageResults `json:"results,omitzero"`
-	// Refused counts the requests that a Site or the token did not allow. They are not among the Connections.
+	// Refused counts the requests that a Site resource or the token did not allow. They are not included in Connections.
 	Refused int64 `json:"refused,omitempty"`
 }
 
-// UsageResults counts inspected requests.
+// UsageResults counts the outcomes of the requests that the gateway inspected. See Inspect.
 type UsageResults struct {
 	// OK, Banned and RateLimited count each request once, by the response that its client got.
 	OK          int64 `json:"ok"`
 	Banned      int64 `json:"banned"`
 	RateLimited int64 `json:"rateLimited"`
-	// Tries counts all responses of sites, including those to retries and control requests. BlockedTries counts those of them that were
-	// banned or rate limited.
+	// Tries counts all responses from sites, including responses to retries and to the gateway's own test requests. BlockedTries counts
+	// the responses among them that were a ban or a rate limit.
 	Tries        int64 `json:"tries"`
 	BlockedTries int64 `json:"blockedTries"`
 }
@@ -166,8 +169,8 @@ func (r UsageResults) Requests() int64 { return r.OK + r.Blocked() }
 // Blocked returns how many requests ended with a banned or rate limited response.
 func (r UsageResults) Blocked() int64 { return r.Banned + r.RateLimited }
 
-// Usage returns the totals of the last window (1 s to 24 h), sorted by key. It fetches pages while the caller iterates, and blocks
-// for that. The first error ends the iteration. Errors: *APIError, ErrBadAnswer, ctx's.
+// Usage returns the totals of the last window (1 s to 24 h), sorted by key. The iterator blocks while it fetches each page, and stops
+// after the first error: *APIError, ErrBadAnswer or the context's error.
 func (c *Client) Usage(ctx context.Context, by UsageBy, window time.Duration) iter.Seq2[Usage, error] {
 	return entries(ctx, c, "usage", maxPageSize, url.Values{"by": {string(by)}, "window": {window.String()}}, func(u Usage) (Usage, error) { return u, nil })
 }

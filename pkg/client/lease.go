@@ -11,16 +11,16 @@ import (
 	"time"
 )
 
-// Lease is one proxy, held until it is released or lost. It is renewed in the background:
+// Lease is the right to use one proxy until the lease is released or lost. It is renewed in the background:
 //
-//	         renewed at half of what is left
+//	         renewed when half of the remaining time has passed
 //	          ┌──────┐
-//	Acquire ──▶ held ──┬── draining, or the longest life is reached ──▶ ending ── ExpiresAt ──▶ lost (ErrExpired)
+//	Acquire ──▶ held ──┬── draining, or maximum lifetime is reached ──▶ ending ── ExpiresAt ──▶ lost (ErrExpired)
 //	                   ├── unknown to the server, expired, proxy gone, epoch changed ─────────▶ lost
 //	                   └── Release, Client.Close ───────────────────────────────────────────▶ released
 //
-// Once Done is closed the proxy may be somebody else's: send nothing through it any more. All methods are safe for
-// concurrent use.
+// Once Done is closed, the proxy may be leased to another client, so send nothing more through it. All methods are safe for concurrent
+// use.
 type Lease struct {
 	c         *Client
 	id, epoch string
@@ -28,9 +28,9 @@ type Lease struct {
 	req       Request
 
 	done, ending chan struct{}
-	// stopped is closed when the renewal has ended.
+	// stopped is closed when the renewal goroutine has exited.
 	stopped chan struct{}
-	// cancel ends the renewal.
+	// cancel stops the renewal goroutine.
 	cancel context.CancelFunc
 
 	mu      sync.Mutex
@@ -39,12 +39,12 @@ type Lease struct {
 	given   time.Duration
 	expires time.Time
 	err     error
-	// noRenewal: ending is closed.
+	// noRenewal is true once the ending channel has been closed.
 	noRenewal bool
-	// stopExpiry takes the timer for expires back.
+	// stopExpiry stops the timer that ends the lease when it expires.
 	stopExpiry func() bool
 
-	// releasing holds a token while nobody releases.
+	// releasing is a mutex whose wait can be canceled. It holds one value while no Release call is running, and it guards released.
 	releasing chan struct{}
 	released  bool
 }
@@ -59,13 +59,14 @@ func newLease(c *Client, g grant, req Request, since time.Time) *Lease {
 	return l
 }
 
-// ID is what the server knows the lease by. Whoever has it and the token can release the lease.
+// ID returns the server's identifier for the lease. Any process that has the ID and the bearer token can release the lease.
 func (l *Lease) ID() string { return l.id }
 
-// Target is the host name the lease was asked for, in canonical form; empty for none in particular.
+// Target returns the host name that the lease was requested for, in canonical form. It is empty if the request named no target.
 func (l *Lease) Target() string { return l.req.Target }
 
-// Exit returns the opaque name of the exit that the lease has on a rotating proxy. It is empty on any other proxy.
+// Exit returns an opaque name for the lease's exit address on a rotating proxy (a vendor's endpoint with many exit addresses). It is
+// empty for any other proxy.
 func (l *Lease) Exit() string { return l.exit }
 
 // Proxy returns the proxy as of the last renewal: credentials may change while the lease lasts. It does not block.
@@ -75,10 +76,10 @@ func (l *Lease) Proxy() Proxy {
 	return l.proxy
 }
 
-// HTTPProxy returns the proxy's URL with user name and password; it is made for http.Transport.Proxy and Colly's
-// SetProxyFunc. It ignores its argument, does not block, and fails with Err once the lease is over: a transport then opens
-// no connection any more. It does not end those that are open; call the transport's CloseIdleConnections when Done is
-// closed, or use Transport. Never log the URL other than by its Redacted method.
+// HTTPProxy returns the proxy's URL with user name and password, for use as http.Transport.Proxy or with Colly's SetProxyFunc. It
+// ignores its argument and does not block. Once the lease has ended it returns an error that wraps Err, so the transport opens no new
+// connection. Open connections stay open: call the transport's CloseIdleConnections when Done is closed, or use Transport. Log the URL
+// only through its Redacted method.
 func (l *Lease) HTTPProxy(*http.Request) (*url.URL, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -89,8 +90,8 @@ func (l *Lease) HTTPProxy(*http.Request) (*url.URL, error) {
 	return &u, nil
 }
 
-// ExpiresAt is until when the lease lasts if it is not renewed again. It is counted on this machine's clock from when the
-// request for it was sent, so it is never later than on the server, however far apart the clocks are.
+// ExpiresAt returns when the lease expires unless it is renewed again. The time is counted on the local clock from when the request was
+// sent, so it is never later than the expiry on the server, even with clock skew.
 func (l *Lease) ExpiresAt() time.Time {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -100,8 +101,9 @@ func (l *Lease) ExpiresAt() time.Time {
 // Done is closed when the lease is over: lost or released. Err then says which.
 func (l *Lease) Done() <-chan struct{} { return l.done }
 
-// Ending is closed when the lease will not be renewed any more, because its proxy is draining or its longest life is
-// reached. It can be used until ExpiresAt: finish, release and acquire another one. It also is closed when the lease is over.
+// Ending returns a channel that is closed when the lease will no longer be renewed, because its proxy is draining or the lease has
+// reached its maximum lifetime. The lease stays usable until ExpiresAt, so finish the work, release the lease and acquire a new lease.
+// The channel is also closed when the lease ends.
 func (l *Lease) Ending() <-chan struct{} { return l.ending }
 
 // Err returns nil until Done is closed, then what ended the lease: ErrReleased, ErrExpired, ErrProxyGone, ErrUnknownLease or
@@ -112,7 +114,7 @@ func (l *Lease) Err() error {
 	return l.err
 }
 
-// Format implements fmt.Formatter: it names proxy and expiry, neither ID nor credentials.
+// Format implements fmt.Formatter. It prints the proxy's name and the expiry, but not the lease ID or the credentials.
 func (l *Lease) Format(f fmt.State, _ rune) {
 	p := l.Proxy()
 	_, _ = io.WriteString(f, "lease on "+p.Namespace+"/"+p.Name+" until "+l.ExpiresAt().UTC().Format(time.RFC3339))
@@ -121,7 +123,7 @@ func (l *Lease) Format(f fmt.State, _ rune) {
 // LogValue implements slog.LogValuer, like Format.
 func (l *Lease) LogValue() slog.Value { return slog.StringValue(fmt.Sprint(l)) }
 
-// start begins renewal and the watch over the expiry. c.mu is held.
+// start starts the renewal goroutine and the expiry timer. The caller must hold l.c.mu.
 func (l *Lease) start() {
 	var ctx context.Context
 	ctx, l.cancel = context.WithCancel(l.c.alive)
@@ -145,14 +147,14 @@ func (l *Lease) armExpiry() {
 	})
 }
 
-// lose ends the lease for another reason than that its holder released it.
+// lose ends the lease for a reason other than Release, and logs a warning.
 func (l *Lease) lose(why error) {
 	if l.end(why) {
 		l.c.o.Logger.Warn("lease lost", "lease", l, "error", why)
 	}
 }
 
-// end closes Done, once. It reports whether this call did.
+// end marks the lease as ended and closes Done. It returns false if the lease had already ended.
 func (l *Lease) end(why error) bool {
 	l.mu.Lock()
 	first := l.err == nil
@@ -170,7 +172,7 @@ func (l *Lease) end(why error) bool {
 	return first
 }
 
-// closeEnding does so once. l.mu is held.
+// closeEnding closes the ending channel unless it is already closed. The caller must hold l.mu.
 func (l *Lease) closeEnding() {
 	if !l.noRenewal {
 		l.noRenewal = true

@@ -25,8 +25,8 @@ type LeaseInfo struct {
 	ExpiresAt time.Time
 }
 
-// Leases returns the active leases of the token's principal, including those of other processes. It fetches pages while the
-// caller iterates, and blocks for that. The first error ends the iteration. Errors: *APIError, ErrBadAnswer, ctx's.
+// Leases returns the active leases of the token's principal, including the leases of other processes. The iterator blocks while it
+// fetches each page, and stops after the first error: *APIError, ErrBadAnswer or the context's error.
 func (c *Client) Leases(ctx context.Context) iter.Seq2[LeaseInfo, error] {
 	return entries(ctx, c, "leases", defaultPageSize, nil, wireLeaseInfo.info)
 }
@@ -46,7 +46,8 @@ func (w wireLeaseInfo) info() (LeaseInfo, error) {
 	return LeaseInfo{ID: w.LeaseID, Proxy: p, Exit: w.Exit, Target: w.Target, Session: w.Session, ExpiresAt: w.ExpiresAt}, err
 }
 
-// Cooldown says that a proxy is not leased for a target, because of a report about it or about another proxy with its exit.
+// Cooldown is a period in which a proxy is not leased for a target. It starts when a ban or rate limit is reported for the proxy, or
+// for another proxy with the same exit address.
 type Cooldown struct {
 	Namespace, Name string
 	// ExitAddress is empty if it is unknown.
@@ -58,17 +59,17 @@ type Cooldown struct {
 	Until time.Time
 }
 
-// CooldownOptions narrow a list of cooldowns down.
+// CooldownOptions filter the result of Client.Cooldowns.
 type CooldownOptions struct {
 	// Namespace and Name select one proxy. Set both or neither.
 	Namespace, Name string
-	// Target selects the cooldowns that apply to a host name, including those for every target.
+	// Target selects the cooldowns that apply to this host name, including cooldowns that apply to every target.
 	Target string
 }
 
-// Cooldowns returns the cooldowns of the proxies that the token may see, sorted by proxy and target. It fetches pages while the
-// caller iterates, and blocks for that. The first error ends the iteration. Errors: one that names the option, *APIError,
-// ErrBadAnswer, ctx's.
+// Cooldowns returns the cooldowns of the proxies that the token may see, sorted by proxy and target. The iterator blocks while it
+// fetches each page, and stops after the first error: *APIError, ErrBadAnswer, the context's error, or an error that names an invalid
+// option.
 func (c *Client) Cooldowns(ctx context.Context, o CooldownOptions) iter.Seq2[Cooldown, error] {
 	query, err := o.query()
 	if err != nil {
@@ -108,7 +109,7 @@ func (o CooldownOptions) query() (url.Values, error) {
 	return q, nil
 }
 
-// entries pages through the list /v1/name.
+// entries iterates over the paginated list at /v1/<name> and converts each item. It halves the page size if a response is too large.
 func entries[W, T any](ctx context.Context, c *Client, name string, pageSize int, query url.Values, convert func(W) (T, error)) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
 		var none T

@@ -17,15 +17,15 @@ const (
 	maxContinue     = 1024
 )
 
-// ListOptions narrow a list down.
+// ListOptions filter the result of Client.Proxies and set its page size.
 type ListOptions struct {
 	// Selector holds attributes that a proxy must have: at most 32, shaped like Kubernetes labels.
 	Selector map[string]string
-	// Namespace restricts to one; empty for all that the token may see.
+	// Namespace restricts the list to one namespace. Empty means all namespaces that the token may see.
 	Namespace string
 	// Healthy, when set, restricts to proxies that are, or are not, healthy.
 	Healthy *bool
-	// PageSize is how many are fetched at one time: 1 to 1000, 250 when 0.
+	// PageSize is the number of proxies fetched per request, from 1 to 1000. 0 means 250.
 	PageSize int
 }
 
@@ -35,10 +35,9 @@ type wireList struct {
 	Continue string      `json:"continue"`
 }
 
-// Proxies returns the proxies that match, sorted by namespace and name, without credentials. It fetches page after page
-// while the caller iterates, and blocks for that; each page is true as of its own time, and none holds a proxy that an
-// earlier one held. The first error ends the iteration; it comes with a zero Proxy. Errors: one that names the option,
-// *APIError, ErrBadAnswer, ctx's.
+// Proxies returns the matching proxies without credentials, sorted by namespace and name. The iterator blocks while it fetches each
+// page. The pages are not one consistent snapshot, but no proxy appears twice. The iterator stops after the first error, which it
+// yields with a zero Proxy: *APIError, ErrBadAnswer, the context's error, or an error that names an invalid option.
 func (c *Client) Proxies(ctx context.Context, o ListOptions) iter.Seq2[Proxy, error] {
 	return func(yield func(Proxy, error) bool) {
 		size := o.PageSize
@@ -73,7 +72,7 @@ func (c *Client) Proxies(ctx context.Context, o ListOptions) iter.Seq2[Proxy, er
 	}
 }
 
-// page fetches the page under token; what it holds must come after last.
+// page fetches the page for the given continue token and returns it with the next token. Every proxy in the page must sort after last.
 func (c *Client) page(ctx context.Context, o ListOptions, size int, token string, last *Proxy) ([]Proxy, string, error) {
 	a, err := c.do(ctx, call{method: http.MethodGet, path: "/v1/proxies", query: o.query(size, token)}, http.StatusOK)
 	if err != nil {
@@ -98,7 +97,7 @@ func (c *Client) page(ctx context.Context, o ListOptions, size int, token string
 			return nil, "", err
 		}
 		if last != nil && !out[i].after(last) {
-			// Without this a server could go on for ever.
+			// Without this check, a faulty server could repeat pages forever.
 			return nil, "", wrong(at+"name", "is out of order")
 		}
 		last = &out[i]
@@ -106,7 +105,7 @@ func (c *Client) page(ctx context.Context, o ListOptions, size int, token string
 	return out, w.Continue, nil
 }
 
-// after reports whether p stands after q in lists.
+// after reports whether p sorts after q by namespace and name.
 func (p *Proxy) after(q *Proxy) bool {
 	if p.Namespace != q.Namespace {
 		return p.Namespace > q.Namespace
@@ -131,8 +130,8 @@ func (o *ListOptions) query(size int, token string) url.Values {
 	return q
 }
 
-// Proxy returns one proxy, without credentials. It blocks for the request and its retries (10 s). Errors: ErrNotFound, one
-// that names the argument, *APIError, ErrBadAnswer, ctx's.
+// Proxy returns one proxy, without credentials. It blocks, and retries transient failures for 10 s. The error is ErrNotFound, an error
+// that names an invalid argument, *APIError, ErrBadAnswer or the context's error.
 func (c *Client) Proxy(ctx context.Context, namespace, name string) (Proxy, error) {
 	if err := objectName(namespace, name); err != nil {
 		return Proxy{}, err
@@ -154,9 +153,9 @@ func (c *Client) Proxy(ctx context.Context, namespace, name string) (Proxy, erro
 	return p, err
 }
 
-// ClearCooldowns ends the rest of one proxy for target, a host name as CanonicalTarget takes it; with an empty target it ends
-// all of its rests. It blocks for the request and its retries (10 s). Errors: ErrNotFound, one that names the argument,
-// *APIError, ctx's.
+// ClearCooldowns ends one proxy's cooldown for target, a host name in any form that CanonicalTarget accepts. If target is empty, it
+// ends all cooldowns of the proxy. It blocks, and retries transient failures for 10 s. The error is ErrNotFound, an error that names an
+// invalid argument, *APIError or the context's error.
 func (c *Client) ClearCooldowns(ctx context.Context, namespace, name, target string) error {
 	if err := objectName(namespace, name); err != nil {
 		return err
@@ -169,9 +168,10 @@ func (c *Client) ClearCooldowns(ctx context.Context, namespace, name, target str
 	return err
 }
 
-// ClearTarget ends the cooldowns for target, a host name as CanonicalTarget takes it, on every proxy of a namespace, or of all namespaces
-// if that is empty. Gateways also forget which groups the site has blocked. It blocks for the request and its retries (10 s). Errors:
-// ErrNotFound if the operator is too old, one that names the argument, *APIError, ctx's.
+// ClearTarget ends the cooldowns for target on every proxy in namespace, or in all namespaces if namespace is empty. target is a host
+// name in any form that CanonicalTarget accepts. Gateways also forget which groups of proxies the site has blocked. It blocks, and
+// retries transient failures for 10 s. The error is ErrNotFound (if the operator is too old), an error that names an invalid argument,
+// *APIError or the context's error.
 func (c *Client) ClearTarget(ctx context.Context, namespace, target string) error {
 	host, err := CanonicalTarget(target)
 	if err != nil {
@@ -185,7 +185,7 @@ func (c *Client) ClearTarget(ctx context.Context, namespace, target string) erro
 	return err
 }
 
-// objectName refuses what would lead to another path.
+// objectName rejects a namespace or name that would change the structure of the URL path, such as "" or "..".
 func objectName(namespace, name string) error {
 	for _, s := range []string{namespace, name} {
 		if s == "" || s == "." || s == ".." || strings.Contains(s, "/") {

@@ -12,15 +12,15 @@ import (
 type Holder struct {
 	Namespace, Name string
 	Principal       string
-	// Leases includes those of the Sessions.
+	// Leases counts all of the principal's leases on the proxy, and Sessions counts the leases among them that belong to a session.
 	Leases, Sessions int
-	// SessionIDs are the first ten in alphabetical order.
+	// SessionIDs holds the first ten session IDs in alphabetical order.
 	SessionIDs []string
 }
 
-// Holders returns who holds leases on the proxies that the token may see, sorted by proxy and principal. Only an observer sees other
-// principals. It fetches pages while the caller iterates, and blocks for that. The first error ends the iteration. Errors:
-// *APIError, ErrBadAnswer, ctx's.
+// Holders returns who holds leases on the proxies that the token may see, sorted by proxy and principal. Other principals are included
+// only if the token has the observer permission. The iterator blocks while it fetches each page, and stops after the first error:
+// *APIError, ErrBadAnswer or the context's error.
 func (c *Client) Holders(ctx context.Context) iter.Seq2[Holder, error] {
 	type wire struct {
 		Proxy, Principal string
@@ -36,17 +36,17 @@ func (c *Client) Holders(ctx context.Context) iter.Seq2[Holder, error] {
 	})
 }
 
-// UsageStep is the usage of one step of time. Its Key is Start in RFC 3339.
+// UsageStep is the usage in one interval of a time series. Its Key is Start in RFC 3339 format.
 type UsageStep struct {
 	// Start is on the server's clock.
 	Start time.Time
 	Usage
 }
 
-// UsageHistory returns the usage of the last window (1 s to 24 h) step by step, oldest first and without empty steps. proxy is
+// UsageHistory returns the usage of the last window (1 s to 24 h) as a time series, oldest first and without empty steps. proxy is
 // namespace/name, or empty for all proxies. A step lasts 10 s if the window is at most an hour and no proxy is named. Otherwise it
-// lasts five minutes within the last hour, and an hour before that. It fetches pages while the caller iterates, and blocks for
-// that. The first error ends the iteration. Errors: *APIError, ErrBadAnswer, ctx's.
+// lasts five minutes within the last hour, and an hour before that. The iterator blocks while it fetches each page, and stops after the
+// first error: *APIError, ErrBadAnswer or the context's error.
 func (c *Client) UsageHistory(ctx context.Context, proxy string, window time.Duration) iter.Seq2[UsageStep, error] {
 	query := url.Values{"by": {"time"}, "window": {window.String()}}
 	if proxy != "" {

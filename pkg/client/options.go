@@ -22,22 +22,23 @@ const (
 
 // Options configure a Client.
 type Options struct {
-	// BaseURL is where the API is, http://egress-proxies-operator.system:8090 for example. Required; http or https, a path
-	// is taken for a prefix, user, query and fragment are refused.
+	// BaseURL is the address of the API, such as http://egress-proxies-operator.system:8090. It is required and must use http or https.
+	// A path is used as a prefix. User info, a query and a fragment are rejected.
 	BaseURL string
-	// Token is the bearer token. With neither Token nor TokenSource none is sent: the server must be open then, and gives
-	// out no proxy credentials.
+	// Token is the bearer token. If neither Token nor TokenSource is set, no token is sent. The server must then allow anonymous
+	// access, and it returns no proxy credentials.
 	Token string
 	// TokenSource returns the bearer token for every request, see TokenFile. At most one of Token and TokenSource is set.
 	TokenSource TokenSource
-	// HTTPClient sends the requests; nil for one of the client's own that connects directly, whatever HTTP_PROXY says. Of a
-	// given one a copy is used, without its Timeout (a request that waits for a proxy takes up to 30 s longer than others;
-	// RequestTimeout bounds them all) and without redirects, which this API does not have.
+	// HTTPClient sends the requests. If it is nil, the client creates an HTTP client that connects directly and ignores HTTP_PROXY.
+	// Otherwise a copy is used that follows no redirects, because the API has none, and that has no Timeout, because a request that
+	// waits for a proxy takes up to 30 s longer than others. RequestTimeout limits all requests instead.
 	HTTPClient *http.Client
-	// RequestTimeout bounds each single try, not counting what the server was asked to wait: 50 ms to 5 m, 10 s when 0.
+	// RequestTimeout limits each HTTP request, excluding the time that the server was asked to wait for a free proxy. It must be
+	// between 50 ms and 5 minutes, and 0 means 10 s.
 	RequestTimeout time.Duration
-	// Logger gets the loss of leases and failed renewals at level Warn, and retries at level Debug. No token, password or
-	// lease ID is logged. nil for no log.
+	// Logger receives lost leases and failed renewals at level Warn, and retries at level Debug. No token, password or lease ID is
+	// logged. If it is nil, nothing is logged.
 	Logger *slog.Logger
 
 	clock clock
@@ -59,7 +60,7 @@ func redactURL(raw string) string {
 	return u.Redacted()
 }
 
-// complete checks o and fills in the defaults. It returns where the API is.
+// complete validates o and fills in the defaults. It returns the parsed BaseURL.
 func (o *Options) complete() (*url.URL, error) {
 	base, err := baseURL(o.BaseURL)
 	if err != nil {
@@ -90,7 +91,7 @@ func (o *Options) complete() (*url.URL, error) {
 	return base, nil
 }
 
-// baseURL reads where the API is. Its errors do not repeat the value: a password may stand in it.
+// baseURL parses and validates Options.BaseURL. Its errors do not quote the value, because the value may contain a password.
 func baseURL(raw string) (*url.URL, error) {
 	base, err := url.Parse(raw)
 	switch {
@@ -111,7 +112,8 @@ func baseURL(raw string) (*url.URL, error) {
 	return base, nil
 }
 
-// httpClient returns the copy of given, or one of our own, and says whether its connections are ours to close.
+// httpClient returns a copy of given, or a new HTTP client if given is nil. own is true for a new client, whose connections Close may
+// close.
 func httpClient(given *http.Client) (hc *http.Client, own bool) {
 	if given != nil {
 		c := *given
@@ -123,8 +125,8 @@ func httpClient(given *http.Client) (hc *http.Client, own bool) {
 			TLSHandshakeTimeout: 5 * time.Second,
 			ForceAttemptHTTP2:   true,
 			MaxIdleConnsPerHost: 32,
-			IdleConnTimeout:     time.Minute, // the server closes after two
-			// Answers are small, and a compressed one could grow beyond the bound on them.
+			IdleConnTimeout:     time.Minute, // the server closes idle connections after two minutes
+			// Responses are small, and a compressed response could expand beyond the size limit.
 			DisableCompression:     true,
 			MaxResponseHeaderBytes: 64 << 10,
 		}}

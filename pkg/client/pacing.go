@@ -5,26 +5,29 @@ import (
 	"net/url"
 )
 
-// PacedTarget has the current rates and queue of one host in one namespace. The hosts of one Site share them.
+// PacedTarget describes the gateways' rate limits and request queue for one host in one namespace. All hosts of one Site resource share
+// these limits and the queue.
 type PacedTarget struct {
 	Target    string `json:"target"`
 	Namespace string `json:"namespace"`
-	// Site is empty if no Site governs the host.
+	// Site is the name of the Site resource that covers the host, or empty if there is none.
 	Site string `json:"site,omitempty"`
-	// Total and PerExit are the stated rates, such as 20/s, and LearnedPerExit is the learned one. Each is empty if there is none.
+	// Total and PerExit are the configured rate limits, such as 20/s, for all exit addresses together and for each exit address.
+	// LearnedPerExit is the limit that the gateways have inferred from the site's responses. Each is empty if there is no such limit.
 	Total          string `json:"total,omitempty"`
 	PerExit        string `json:"perExit,omitempty"`
 	LearnedPerExit string `json:"learnedPerExit,omitempty"`
-	// CrawlDelaySeconds is the Crawl-delay of the host's robots.txt, or 0 unless it is obeyed and stricter than Total. It is not shared.
+	// CrawlDelaySeconds is the Crawl-delay from the host's robots.txt, if that delay is obeyed and is stricter than Total. Otherwise it
+	// is 0. It applies to this host only, not to the other hosts of the Site.
 	CrawlDelaySeconds float64 `json:"crawlDelaySeconds,omitempty"`
-	// Waiting counts the requests that wait for their turn, and WaitSeconds is for how long the first has waited.
+	// Waiting counts the requests that the rate limit has queued, and WaitSeconds is how long the oldest of them has waited.
 	Waiting     int64   `json:"waiting"`
 	WaitSeconds float64 `json:"waitSeconds"`
 }
 
-// PacedTargets returns the targets of the last hour that have a learned rate or have had paced requests in the last minute, sorted by
-// target. Only an observer sees the targets and queues of other principals. It blocks while it fetches the pages of the usage.
-// Errors: *APIError, ErrBadAnswer, ctx's.
+// PacedTargets returns the targets of the last hour that have a learned rate limit or have had requests paced in the last minute,
+// sorted by target. The targets and queues of other principals are included only if the token has the observer permission. It blocks
+// while it fetches all pages of /v1/usage. The error is *APIError, ErrBadAnswer or the context's error.
 func (c *Client) PacedTargets(ctx context.Context) ([]PacedTarget, error) {
 	type entry struct {
 		Key    string        `json:"key"`

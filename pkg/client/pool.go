@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// take returns a slot for target that the caller must put back, with its lease in place. It waits for room, for the lease,
-// or for ctx to end.
+// take returns a slot that has a lease for target. The caller must return the slot with put. take blocks while MaxLeases is reached and
+// while the lease is being acquired, until ctx ends.
 func (t *Transport) take(ctx context.Context, target string) (*slot, error) {
 	for {
 		s, room, err := t.reserve(target)
@@ -29,8 +29,8 @@ func (t *Transport) take(ctx context.Context, target string) (*slot, error) {
 	}
 }
 
-// await waits until s, which the caller holds, has its lease. When that is lost already, or there was an error, s is put
-// back.
+// await waits until s, which the caller has reserved, has acquired its lease. If that fails, ctx ends or the lease is already lost,
+// await returns s with put.
 func (t *Transport) await(ctx context.Context, s *slot) (usable bool, err error) {
 	select {
 	case <-s.ready:
@@ -46,8 +46,8 @@ func (t *Transport) await(ctx context.Context, s *slot) (usable bool, err error)
 	return false, s.err
 }
 
-// reserve takes a place on a slot for target, on a new one if need be. When there is no room it returns what is closed once
-// there may be.
+// reserve adds the caller as a user of a slot for target, and creates the slot if necessary. If MaxLeases is reached, it instead
+// returns a channel that is closed when capacity may have become available.
 func (t *Transport) reserve(target string) (s *slot, room <-chan struct{}, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -69,7 +69,7 @@ func (t *Transport) reserve(target string) (s *slot, room <-chan struct{}, err e
 	return s, nil, nil
 }
 
-// hold takes a place on s if it has one. t.mu is held.
+// hold counts one more request on s. It returns false if s is retired or at its concurrency limit. The caller must hold t.mu.
 func (t *Transport) hold(s *slot) bool {
 	if s.retired || (t.o.ConcurrencyPerLease > 0 && s.users >= t.o.ConcurrencyPerLease) {
 		return false
@@ -82,12 +82,12 @@ func (t *Transport) hold(s *slot) bool {
 	return true
 }
 
-// takeInstead takes a slot in the place of s, whose proxy is dead or whose lease is lost, and puts s back. All requests
-// that s fails share its one successor, as far as they may share a lease. The lease of s is kept until the successor has
-// had its first try, so that it does not get the same proxy again.
+// takeInstead returns s with put and takes a replacement slot, because the proxy of s is dead or its lease is lost. All requests that
+// failed on s share one successor slot, within the per-lease limits. s keeps its lease until the successor has made its first acquire
+// request, so that the successor does not get the same proxy.
 func (t *Transport) takeInstead(ctx context.Context, s *slot) (*slot, error) {
 	next, err := t.succeed(s)
-	// Before the wait: the successor may have to wait for the lease of s.
+	// Return s before waiting for the successor, which may itself be waiting for the lease of s to be released.
 	t.put(s)
 	if err != nil {
 		return nil, err
@@ -108,7 +108,7 @@ func (t *Transport) succeed(s *slot) (*slot, error) {
 	}
 	t.retireLocked(s)
 	if s.successor == nil && s.counts {
-		// Its place in the count goes over.
+		// The successor counts against MaxLeases in place of s.
 		s.counts = false
 		s.successor = t.newSlot(s.target, s)
 	}
@@ -118,7 +118,7 @@ func (t *Transport) succeed(s *slot) (*slot, error) {
 	return nil, nil //nolint:nilnil // no successor with a place: take any
 }
 
-// put gives a place on s back.
+// put undoes hold: it removes one user from s.
 func (t *Transport) put(s *slot) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -130,14 +130,14 @@ func (t *Transport) put(s *slot) {
 	select {
 	case <-s.ready:
 	default:
-		// Nobody waits for the lease any more.
+		// The lease is still being acquired, but no request is waiting for it any more.
 		t.retireLocked(s)
 		s.cut(context.Canceled)
 	}
 	if s.retired {
 		s.closeIdle()
 	} else if t.count >= t.o.MaxLeases {
-		// Somebody may wait for an idle slot to give way.
+		// Wake the requests that are blocked by MaxLeases, because they can now evict this idle slot.
 		t.broadcast()
 	}
 }
@@ -148,7 +148,7 @@ func (t *Transport) retire(s *slot) {
 	t.retireLocked(s)
 }
 
-// retireLocked lets s take no further request. t.mu is held.
+// retireLocked stops s from accepting new requests. The caller must hold t.mu.
 func (t *Transport) retireLocked(s *slot) {
 	if s.retired {
 		return
@@ -166,7 +166,7 @@ func (t *Transport) retireLocked(s *slot) {
 	}
 }
 
-// retireIdle retires s if it has been idle for so long, otherwise it returns when to look again.
+// retireIdle retires s if it has been idle for IdleTimeout. It returns how long to wait before checking again.
 func (t *Transport) retireIdle(s *slot) time.Duration {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -193,7 +193,7 @@ func (t *Transport) evict() {
 	}
 }
 
-// remove forgets s, whose lease is released.
+// remove deletes s from the transport after its lease has been released or could not be acquired.
 func (t *Transport) remove(s *slot) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -206,13 +206,14 @@ func (t *Transport) remove(s *slot) {
 	}
 }
 
-// broadcast wakes everybody who waits for room. t.mu is held.
+// broadcast wakes all requests that are blocked by MaxLeases. The caller must hold t.mu.
 func (t *Transport) broadcast() {
 	close(t.changed)
 	t.changed = make(chan struct{})
 }
 
-// note takes in what a request through s made of the exit. It reports whether there is a report to wait for.
+// note records the classified result of a request through s. A ban or rate limit retires s, and note then returns true to tell the
+// caller to wait until the result has been reported to the server.
 func (t *Transport) note(s *slot, r Result) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -10,15 +10,16 @@ import (
 	"time"
 )
 
-// providerCheckTime is how long the operator may take for a check.
+// providerCheckTime is the extra time, on top of RequestTimeout, that the operator gets to check a provider.
 const providerCheckTime = 40 * time.Second
 
-// ProviderCheckOptions describe the instance that a check is for. Without a placement, the checks that need one are left unchecked.
+// ProviderCheckOptions describe the instance that the provider should be able to create. Checks that need a placement, such as a region
+// or zone, are reported as unchecked if the options give no placement.
 type ProviderCheckOptions struct {
 	Region, Zone, MachineType, Image string
 	// Port is 3128 if it is 0.
 	Port int32
-	// ProxyUID replaces the checks with one: that the cloud lists no instance of the Proxy with this UID.
+	// ProxyUID, if set, replaces the usual checks with a single check that the cloud lists no instance of the Proxy with this UID.
 	ProxyUID string
 }
 
@@ -41,8 +42,8 @@ type Finding struct {
 }
 
 // CheckProvider has the operator check a provider, with calls that cost nothing and change nothing. It needs the operator's
-// DISCOVERY_TOKEN, and blocks for up to a minute. Errors: ErrNotFound if the operator is too old, *APIError (with the code forbidden or
-// unknown_provider, for example), ErrBadAnswer, ctx's.
+// DISCOVERY_TOKEN, and blocks for up to a minute. The error is ErrNotFound (if the operator is too old), *APIError (with the code
+// forbidden or unknown_provider, for example), ErrBadAnswer or the context's error.
 func (c *Client) CheckProvider(ctx context.Context, name string, o ProviderCheckOptions) (ProviderCheck, error) {
 	query := url.Values{}
 	for key, value := range map[string]string{"region": o.Region, "zone": o.Zone, "machineType": o.MachineType, "image": o.Image, "proxyUID": o.ProxyUID} {

@@ -5,65 +5,69 @@ import (
 	"time"
 )
 
-// Proxy is one proxy as the server described it: a snapshot, which nobody may change.
+// Proxy is a snapshot of one proxy as the server described it. Callers must not modify it.
 type Proxy struct {
 	// Namespace and Name are those of the Proxy object.
 	Namespace, Name string
 	// URL is scheme://host:port without credentials; empty while the proxy has no address.
 	URL string
-	// IP and Port are its parts; IP may be a DNS name.
+	// IP and Port are the host and port of URL. IP may be a DNS name.
 	IP   string
 	Port int
-	// Provider is the name of the provider entry it comes from; empty for an External proxy.
+	// Provider names the configured provider that created the proxy. It is empty for an External proxy.
 	Provider string
-	// Mode is Managed or External.
+	// Mode is Managed if the operator created the proxy, and External if the proxy runs elsewhere.
 	Mode string
-	// Attributes are what selectors match.
+	// Attributes are the key-value pairs that Request.Selector and ListOptions.Selector match against.
 	Attributes map[string]string
-	// Phase is that of the object: Ready, for example.
+	// Phase is the status.phase of the Proxy object, such as Ready.
 	Phase string
-	// Healthy: the last verdict speaks of exactly this instance, address and credentials, and is good.
+	// Healthy is true if the latest health verdict is good and applies to the proxy's current instance, address and credentials.
 	Healthy bool
-	// Latency of the last probe that succeeded, to the millisecond and never 0 when known; 0 when unknown.
+	// Latency is the duration of the last successful probe, with millisecond precision. It is 0 only if the latency is unknown.
 	Latency time.Duration
 	// ExitAddress is the IP address that targets see; empty when unknown.
 	ExitAddress string
-	// ActiveLeases counts the leases of everybody, MaxConcurrentLeases is their bound; 0 for none.
+	// ActiveLeases counts the leases of all clients on the proxy. MaxConcurrentLeases is the limit, or 0 for no limit.
 	ActiveLeases, MaxConcurrentLeases int
-	// Cordoned: it is offered to nobody.
+	// Cordoned is true if the proxy has been cordoned, so that it gets no new leases.
 	Cordoned bool
-	// Unavailable says why the proxy takes no new leases or connections, such as "draining". It is empty if it does, apart from its
-	// lease limit and cooldowns. OpenConnections counts the connections of gateways. Neither is set in a lease.
+	// Unavailable says why the proxy accepts no new leases or connections, such as "draining". It is empty if the proxy is available,
+	// ignoring its lease limit and cooldowns. OpenConnections counts the gateways' connections to the proxy. Neither field is set in
+	// the Proxy of a lease.
 	Unavailable     string
 	OpenConnections int
-	// Auth is what the proxy asks of its clients. nil when it asks nothing, when the API is open, and outside of leases.
+	// Auth holds the credentials that the proxy requires. It is set only in the Proxy of a lease, and is nil if the proxy requires no
+	// credentials or the API runs without authentication.
 	Auth *Credentials
-	// Certificate is the only one that an encrypted Managed proxy may present, in PEM. It does not name the proxy's address. It is
-	// empty for other proxies and outside of leases. Transport checks it.
+	// Certificate is the pinned PEM certificate that a Managed proxy with TLS must present. Transport checks it. The certificate does
+	// not contain the proxy's address. The field is set only in the Proxy of a lease, and is empty for other kinds of proxy.
 	Certificate string
 	// Rotating is nil unless the proxy is a vendor's endpoint with many exits.
 	Rotating *Rotating
-	// Exhausted is the probe's message while the vendor's account is exhausted, and otherwise empty.
+	// Exhausted is the health probe's message while the account at the proxy vendor has run out of credit or quota. Otherwise it is
+	// empty.
 	Exhausted string
-	// Group is pool/NAME or source/NAME. It is empty in a lease, and for a proxy that is a group of its own.
+	// Group is the pool or source that the proxy belongs to, as pool/NAME or source/NAME. It is empty for a standalone proxy and in the
+	// Proxy of a lease.
 	Group string
-	// Tier is from 0 to 9. Requests get the lowest tier that has an available proxy.
+	// Tier is the proxy's priority class, from 0 to 9. A request gets a proxy from the lowest tier that has an available proxy.
 	Tier int
 	// Price is what the proxy costs.
 	Price Price
 }
 
-// Price has exact decimal numbers such as "0.006", in the currency that the installation uses. An empty one means 0.
+// Price holds exact decimal numbers such as "0.006", in the currency that the installation uses. An empty string means 0.
 type Price struct {
 	// PerGB is the price of 1,000,000,000 bytes, and PerHour that of one hour.
 	PerGB   string `json:"perGB,omitempty"`
 	PerHour string `json:"perHour,omitempty"`
 }
 
-// Rotating describes an endpoint with many exits.
+// Rotating describes a proxy vendor's endpoint that sends traffic out through many exit addresses.
 type Rotating struct {
-	// Choices are the selectors that the proxy satisfies besides its attributes, with the values that it admits for each. "*" admits any
-	// value of letters and digits.
+	// Choices lists the selector keys that the proxy can satisfy in addition to its attributes, with the allowed values for each key.
+	// "*" allows any alphanumeric value.
 	Choices map[string][]string `json:"choices,omitempty"`
 	// Sessions is false if the vendor chooses another exit for each connection.
 	Sessions bool `json:"sessions"`
@@ -72,7 +76,7 @@ type Rotating struct {
 // Credentials are a user name and password for a proxy (HTTP Basic).
 type Credentials struct {
 	Username string
-	// Password shows itself in no log and no encoding, see Secret.
+	// Password is redacted in logs and encodings. See Secret.
 	Password Secret
 }
 

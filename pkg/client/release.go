@@ -6,12 +6,12 @@ import (
 	"net/http"
 )
 
-// Release ends the lease: Done is closed and renewal has ended when it returns, whatever it returns. It blocks until the
-// server knows, retries trouble for 10 s, and ends early with ctx's error. After an error it may be called again; otherwise
-// the lease expires by itself. Releasing a lease that is released or lost is no error.
+// Release ends the lease. When it returns, even with an error, Done is closed and renewal has stopped. It blocks until the server
+// confirms the release, retries transient failures for 10 s, and returns the context's error if ctx ends first. After an error, call it
+// again or let the lease expire. Releasing a lease that is already released or lost is not an error.
 func (l *Lease) Release(ctx context.Context) error {
 	l.end(ErrReleased)
-	// The renewal's context has ended, so this takes no time worth mentioning.
+	// l.end has canceled the renewal goroutine, so this wait is short.
 	<-l.stopped
 	select {
 	case <-l.releasing:

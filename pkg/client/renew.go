@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// The shortest a renewal may take, and the shortest pause between two, however little is left.
+// Lower bounds for the timeout of a renewal request and for the delay between retries. They apply even if the lease is about to expire.
 const (
 	minRenewTime  = 250 * time.Millisecond
 	minRenewPause = 20 * time.Millisecond
@@ -17,14 +17,14 @@ type wireTTL struct {
 	TTLSeconds int64 `json:"ttlSeconds,omitempty"`
 }
 
-// keep renews the lease until it is over, ends by itself, or ctx ends.
+// keep renews the lease repeatedly until the lease ends, can no longer be renewed, or ctx is canceled.
 func (l *Lease) keep(ctx context.Context) {
 	for l.c.sleep(ctx, l.untilRenewal()) == nil && l.renew(ctx) {
 	}
 }
 
-// untilRenewal is half of what is left, less up to a tenth: leases granted at one moment are renewed at different ones, and
-// as much time is left for retries as has passed.
+// untilRenewal returns the delay before the next renewal: half of the remaining time, minus a jitter of up to a tenth. The jitter
+// spreads out the renewals of leases that were granted together, and the other half of the time is left for retries.
 func (l *Lease) untilRenewal() time.Duration {
 	left := l.left()
 	return left/2 - spread(left/10)
@@ -32,8 +32,8 @@ func (l *Lease) untilRenewal() time.Duration {
 
 func (l *Lease) left() time.Duration { return max(0, l.ExpiresAt().Sub(l.c.o.clock.Now())) }
 
-// renew tries until the server has decided, which at the latest the expiry does. It reports whether there is to be
-// another renewal.
+// renew retries one renewal until the server accepts or finally rejects it, or the lease expires and cancels ctx. It reports whether
+// the lease should be renewed again later.
 func (l *Lease) renew(ctx context.Context) bool {
 	var b backoff
 	for {
@@ -54,7 +54,7 @@ func (l *Lease) renew(ctx context.Context) bool {
 			return false
 		}
 		l.c.o.Logger.Warn("lease renewal failed; retrying", "lease", l, "error", err)
-		// However long the server wants to be left alone: there has to be another try before it is too late.
+		// Cap the delay, even if the server's Retry-After is longer, so that there is another try before the lease expires.
 		pause := min(b.next(err), max(l.left()/4, minRenewPause))
 		if l.c.pause(ctx, err, pause) != nil {
 			return false
@@ -62,7 +62,8 @@ func (l *Lease) renew(ctx context.Context) bool {
 	}
 }
 
-// renewOnce is one try. more is false when the lease was not renewed for as long as before: its longest life is reached.
+// renewOnce sends one renewal request. more is false if the server granted a shorter TTL than at first, which means that the lease has
+// reached its maximum lifetime.
 func (l *Lease) renewOnce(ctx context.Context) (more bool, err error) {
 	a, err := l.c.try(ctx, call{
 		method: http.MethodPost, path: leasePath(l.id) + "/renew", body: encode(wireTTL{int64(l.req.TTL / time.Second)}),
@@ -95,7 +96,7 @@ func (l *Lease) extend(g grant, sent time.Time) (more bool) {
 		return false
 	}
 	l.proxy, l.url = g.proxy, g.proxy.proxyURL()
-	// Never earlier: the server rounds down what is left of the longest life.
+	// Never move the expiry back. Near the lease's maximum lifetime, the server rounds the remaining time down to whole seconds.
 	if until := sent.Add(g.ttl); until.After(l.expires) {
 		l.expires = until
 	}
@@ -109,15 +110,15 @@ func (l *Lease) extend(g grant, sent time.Time) (more bool) {
 	return true
 }
 
-// confirm renews a lease once before anybody gets to see it, when much of its TTL may have passed already: it was granted
-// at an unknown moment of a long wait, or by a try whose answer was lost.
+// confirm renews a new lease before Acquire returns it, if more than half of its TTL may already have passed. That happens when the
+// lease was granted at an unknown time during a long wait, or to a request whose response was lost.
 func (l *Lease) confirm(ctx context.Context) error {
 	var b backoff
 	for limit := l.c.o.clock.Now().Add(patience); l.left() < l.given/2; {
 		_, err := l.renewOnce(ctx)
 		switch {
 		case err == nil, ctx.Err() == nil && !lost(err) && l.left() > l.given/8:
-			// What is left will do for the renewal in the background.
+			// The renewal succeeded, or enough time remains for the background renewal to retry it.
 			return nil
 		case ctx.Err() != nil:
 			return ended(ctx)
@@ -147,8 +148,9 @@ func reason(err error) error {
 	return nil
 }
 
-// worthRenewing reports whether a later try may succeed. A token may be about to be rotated, a nonsensical answer may come
-// from something that stands in for the server for a while; every other refusal is final.
+// worthRenewing reports whether a failed renewal may succeed later. After a 401 the token may be about to be rotated, and a malformed
+// response may come from a load balancer while the server is down. Transient and internal errors are retried too. Other rejections are
+// final.
 func worthRenewing(err error) bool {
 	var api *APIError
 	return !errors.As(err, &api) || transient(err) || api.Code == "" || errors.Is(err, ErrUnauthorized) || errors.Is(err, ErrInternal)

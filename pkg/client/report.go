@@ -7,12 +7,12 @@ import (
 	"time"
 )
 
-// Result is what a crawler says of a leased proxy.
+// Result is a crawler's assessment of how a site responded to a leased proxy.
 type Result string
 
-// The results. ResultRateLimited and ResultBanned put the proxy and its exit in cooldown for the target, for 10 minutes by
-// default. On a rotating proxy they drop the exit's ID instead. ResultOK changes nothing. ResultNone is no report at all; only a
-// Classify function may return it.
+// The values of Result. ResultRateLimited and ResultBanned start a cooldown: the proxy and its exit address are not leased for the
+// target, for 10 minutes by default. On a rotating proxy, the server instead stops using the ID that selects that exit at the vendor.
+// ResultOK changes nothing. ResultNone means that nothing is reported, and only a Classify function may return it.
 const (
 	ResultNone        Result = ""
 	ResultOK          Result = "ok"
@@ -26,7 +26,8 @@ func (r Result) bad() bool { return r == ResultRateLimited || r == ResultBanned 
 // Report describes how a site responded to requests through a proxy.
 type Report struct {
 	Result Result
-	// Target is a host name as CanonicalTarget takes it. If it is empty, the lease's target applies, and without one every target.
+	// Target is a host name in any form that CanonicalTarget accepts. If it is empty, the report applies to the lease's target, or to
+	// every target if the lease has no target.
 	Target string
 	// Cooldown is how long the proxy should not be used for the target, for example the site's Retry-After. It is rounded up to
 	// whole seconds and limited by the server's --max-cooldown. Zero or less means the server's default.
@@ -34,9 +35,9 @@ type Report struct {
 	// Proxy is read only by Client.ReportSession. It names the proxy that got the response, as namespace/name from the gateway's
 	// X-Egress-Proxy header or from Client.Session. If it is empty, the report applies to the proxy that the session is on now.
 	Proxy string
-	// Exit names the exit of a rotating proxy that got the response, from the gateway's X-Egress-Exit header or from Client.Session. A
-	// ban then drops only that exit, however often it is reported. Client.ReportSession reads it together with Proxy, and
-	// Client.ReportProxy reads it too. A report through a lease applies to the lease's own exit.
+	// Exit names the exit address of a rotating proxy that got the response. Take it from the gateway's X-Egress-Exit header or from
+	// Client.Session. A ban then affects only that exit, however often it is reported. Client.ReportSession reads Exit together with
+	// Proxy, and Client.ReportProxy reads it too. A report through a lease always applies to the lease's own exit.
 	Exit string
 }
 
@@ -48,20 +49,20 @@ type wireReport struct {
 	CooldownSeconds int64  `json:"cooldownSeconds,omitempty"`
 }
 
-// Report is ReportWith for a report with the default cooldown.
+// Report calls ReportWith with the server's default cooldown.
 func (l *Lease) Report(ctx context.Context, result Result, target string) error {
 	return l.ReportWith(ctx, Report{Result: result, Target: target})
 }
 
-// ReportWith sends a report about the leased proxy. It blocks until the server has accepted it, and retries failures for 10 s. It
-// also works for one cooldown window (10 minutes by default) after the lease has ended. Errors: one that names the argument,
-// ErrUnknownLease, *APIError, ctx's.
+// ReportWith sends a report about the leased proxy. It blocks until the server has accepted the report, and retries failures for 10 s.
+// It still works for one cooldown period (10 minutes by default) after the lease has ended. It returns ErrUnknownLease, *APIError, the
+// context's error, or an error that names an invalid argument.
 func (l *Lease) ReportWith(ctx context.Context, r Report) error {
 	return l.c.report(ctx, leasePath(l.id)+"/report", "", r)
 }
 
-// ReportProxy sends a report about a proxy without a lease on it. It blocks for the request and its retries (10 s). Errors:
-// ErrNotFound, one that names the argument, *APIError, ctx's.
+// ReportProxy sends a report about a proxy without a lease on it. It blocks, and retries transient failures for 10 s. The error is
+// ErrNotFound, an error that names an invalid argument, *APIError or the context's error.
 func (c *Client) ReportProxy(ctx context.Context, namespace, name string, r Report) error {
 	if err := objectName(namespace, name); err != nil {
 		return err
@@ -69,7 +70,8 @@ func (c *Client) ReportProxy(ctx context.Context, namespace, name string, r Repo
 	return c.report(ctx, "/v1/cooldowns", namespace+"/"+name, r)
 }
 
-// report sends r.Exit only with a proxy, because the name of an exit means nothing without it.
+// report validates r and posts it to path. It sends r.Exit only if proxy is set, because an exit's name is only meaningful for one
+// proxy.
 func (c *Client) report(ctx context.Context, path, proxy string, r Report) (err error) {
 	if r.Result != ResultOK && !r.Result.bad() {
 		return fmt.Errorf("client: result %q is none of %s, %s and %s", r.Result, ResultOK, ResultRateLimited, ResultBanned)

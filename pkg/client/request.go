@@ -7,53 +7,54 @@ import (
 )
 
 const (
-	// maxSlice is the longest wait that the server takes.
+	// maxSlice is the longest time that one request may ask the server to wait for a free proxy. A longer Wait takes several requests.
 	maxSlice = 30 * time.Second
 	// MaxWait bounds Request.Wait.
 	MaxWait = 24 * time.Hour
-	// topTier is the highest tier.
+	// topTier is the highest valid value of Request.MaxTier.
 	topTier = 9
 )
 
-// Prefer decides between proxies that hold equally many leases.
+// Prefer tells the server how to choose between proxies that have the same number of leases.
 type Prefer string
 
-// The preferences. PreferDefault leaves it to the server.
+// The values of Prefer. PreferDefault leaves the choice to the server.
 const (
 	PreferDefault  Prefer = ""
 	PreferLatency  Prefer = "latency"
 	PreferRotation Prefer = "rotation"
 )
 
-// Request says what a lease is wanted on. Its zero value asks for any proxy of any namespace, for no target in particular,
-// for the server's default TTL and without waiting.
+// Request describes the lease that Acquire asks for. The zero value asks for any proxy in any namespace, with no specific target, the
+// server's default TTL and no waiting.
 type Request struct {
 	// Selector holds attributes that the proxy must have: at most 32, shaped like Kubernetes labels.
 	Selector map[string]string
-	// Namespace restricts to one; empty for all that the token may see.
+	// Namespace restricts the lease to proxies in one namespace. Empty means all namespaces that the token may see.
 	Namespace string
-	// TTL is for how long the lease is granted and each time renewed: whole seconds, at least 1 s, at most what the server
-	// allows (1 h by default); 0 for the server's default (5 m). When the crawler dies, its leases last that long.
+	// TTL is how long the lease lasts when it is granted and after each renewal. It must be whole seconds, from 1 s to the server's
+	// limit (1 h by default). 0 means the server's default (5 minutes). If the crawler dies, its leases remain for up to this long.
 	TTL time.Duration
-	// Target is the host name that will be visited, in any spelling that CanonicalTarget takes; empty for none in
-	// particular. Proxies that rest for it are not given, and reports default to it.
+	// Target is the host name that will be crawled, in any form that CanonicalTarget accepts, or empty for no specific host. Proxies
+	// that are in cooldown for this host are not leased, and reports apply to this host by default.
 	Target string
-	// Prefer decides between proxies that hold equally many leases.
+	// Prefer tells the server how to choose between proxies that have the same number of leases.
 	Prefer Prefer
-	// Wait is how long to wait at most for a proxy when none is free: 0 for not at all, at most MaxWait. The server is asked
-	// for whole seconds, so it may take half a second more or less.
+	// Wait is the maximum time to wait for a proxy if none is free, from 0 (no waiting) to MaxWait. It is rounded to whole seconds for
+	// the server, so the actual wait may differ by half a second.
 	Wait time.Duration
-	// Session asks for the one lease that the token's principal holds under this ID of 1 to 64 letters, digits and characters of
-	// ._~-. Everyone who uses the ID, also through a gateway, shares that lease, and releasing it ends the session for all.
+	// Session is an ID of 1 to 64 letters, digits and the characters ._~-. All requests of one principal with the same ID share one
+	// lease, including requests through a gateway. Releasing that lease ends the session for all of them.
 	Session string
 	// Schemes lists the proxy protocols that the caller can use: http, https and socks5. Empty means http only. net/http and
 	// Transport support all three.
 	Schemes []string
-	// MaxTier is the highest tier that may be leased, from 0 to 9, or nil for any. A server that has no tiers rejects it.
+	// MaxTier is the highest Proxy.Tier that may be leased, from 0 to 9, or nil for no limit. A server too old to know tiers rejects
+	// it.
 	MaxTier *int
 }
 
-// checked returns r in canonical form.
+// checked validates r and returns a copy with Target in canonical form.
 func (r Request) checked() (Request, error) {
 	switch {
 	case r.TTL < 0 || r.TTL%time.Second != 0 || r.TTL > maxTTL:
@@ -87,7 +88,7 @@ type wireRequest struct {
 	MaxTier     *int              `json:"maxTier,omitempty"`
 }
 
-// body encodes r, asking the server to wait for up to slice.
+// body returns r as a JSON request body that asks the server to wait up to slice for a free proxy.
 func (r Request) body(slice time.Duration) []byte {
 	return encode(wireRequest{
 		Selector: r.Selector, Namespace: r.Namespace, TTLSeconds: int64(r.TTL / time.Second), Target: r.Target,
@@ -95,7 +96,7 @@ func (r Request) body(slice time.Duration) []byte {
 	})
 }
 
-// encode is for structs of strings and numbers, which always can be.
+// encode marshals v to JSON and panics on failure. It is only used for structs of strings and numbers, which cannot fail.
 func encode(v any) []byte {
 	body, err := json.Marshal(v)
 	if err != nil {

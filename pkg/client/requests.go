@@ -13,31 +13,32 @@ const maxRequestsBytes = 16 << 20
 
 // RequestsQuery selects recent requests. Empty fields select all.
 type RequestsQuery struct {
-	// Site is a host name as CanonicalTarget takes it. It selects its subdomains too.
+	// Site is a host name in any form that CanonicalTarget accepts. Its subdomains match too.
 	Site string
-	// Result is ok, banned, rate_limited, relayed or failed. It also selects a request of which only a try had it.
+	// Result is ok, banned, rate_limited, relayed or failed. A request matches if its final result or the result of any of its tries is
+	// equal.
 	Result  string
 	Session string
 	// Limit is 1 to 1000, and 100 when 0.
 	Limit int
-	// Continue, from an earlier response, selects the requests that have ended since.
+	// Continue is the token from an earlier response. It selects only the requests that have finished since that response.
 	Continue string
 }
 
 // RecentRequests are the newest requests that match a query.
 type RecentRequests struct {
-	// Requests has the oldest first. If there are as many as the limit, older ones may have been left out.
+	// Requests is sorted oldest first. If its length equals the limit, older requests may have been left out.
 	Requests []RecentRequest `json:"requests"`
-	// Gateways counts the connected gateways, and SilentGateways those of them that did not respond within a second.
+	// Gateways counts the connected gateways, and SilentGateways counts the connected gateways that did not respond within a second.
 	Gateways       int `json:"gateways"`
 	SilentGateways int `json:"silentGateways"`
-	// Continue is never empty. It stays valid when the operator or a gateway restarts.
+	// Continue is the token for the next RequestsQuery. It is never empty, and stays valid when the operator or a gateway restarts.
 	Continue string `json:"continue"`
 }
 
-// RecentRequest is one request through a gateway. Its texts come from clients and may contain any character.
+// RecentRequest is one request through a gateway. Its strings come from clients and may contain any character.
 type RecentRequest struct {
-	// Time is when it ended, on the server's clock.
+	// Time is when the request finished, on the server's clock.
 	Time           time.Time `json:"time"`
 	DurationMillis int64     `json:"durationMillis"`
 	// Gateway is an ID that changes when the gateway restarts.
@@ -48,27 +49,27 @@ type RecentRequest struct {
 	Method string `json:"method"`
 	Host   string `json:"host"`
 	Path   string `json:"path,omitempty"`
-	// RequestEnding is what the client got.
+	// RequestEnding is the final outcome that the client received.
 	RequestEnding
-	// Tries has the last 16, and OmittedTries counts those before them. A request that got no proxy has none.
+	// Tries holds the last 16 tries, and OmittedTries counts the earlier tries. A request that got no proxy has no tries.
 	Tries        []RecentTry `json:"tries"`
 	OmittedTries int         `json:"omittedTries,omitempty"`
 }
 
 // RequestEnding says how a request or one of its tries has ended.
 type RequestEnding struct {
-	// Result is ok, banned or rate_limited for an inspected response, relayed for other traffic, and failed without a response of the site
-	// or with a server error of an inspected site.
+	// Result is ok, banned or rate_limited for a response that the gateway inspected, and relayed for uninspected traffic. It is failed
+	// if the site did not respond, or if an inspected response was a server error.
 	Result string `json:"result"`
-	// Status is the site's, or the gateway's if Error is set. It is 0 for a tunnel that was opened.
+	// Status is the site's HTTP status, or the gateway's if Error is set. It is 0 for a tunnel that was opened successfully.
 	Status int `json:"status,omitempty"`
-	// Rule names the rule that gave an inspected response its result.
+	// Rule names the classification rule that determined Result for an inspected response.
 	Rule string `json:"rule,omitempty"`
 	// Error is the gateway's error code.
 	Error string `json:"error,omitempty"`
 }
 
-// RecentTry is one use of one exit.
+// RecentTry is one try to send a request through one proxy.
 type RecentTry struct {
 	// Proxy is namespace/name, Group is pool/NAME, source/NAME or proxy/NAME, and Exit is set for a rotating proxy.
 	Proxy string `json:"proxy"`
@@ -76,13 +77,15 @@ type RecentTry struct {
 	Exit  string `json:"exit,omitempty"`
 	Tier  int    `json:"tier"`
 	RequestEnding
-	// Verdict says what a try that was not normal turned out to mean: refused or paused (the exit), forbidden (the URL), occasional (the
-	// URL or chance) or unknown. It is empty if the request did not wait for that.
+	// Verdict is the gateway's diagnosis of a try that got an abnormal response. refused and paused blame the exit address, forbidden
+	// blames the URL, occasional blames the URL or chance, and unknown is undecided. It is empty if the request did not wait for a
+	// diagnosis.
 	Verdict string `json:"verdict,omitempty"`
 }
 
-// Requests returns the recent requests of all gateways. Only an observer sees those of other principals. It blocks for the request and
-// its retries (10 s). Errors: ErrNotFound if the operator is too old, one that names the site, *APIError, ErrBadAnswer, ctx's.
+// Requests returns the recent requests of all gateways. Requests of other principals are included only if the token has the observer
+// permission. It blocks, and retries transient failures for 10 s. The error is ErrNotFound (if the operator is too old), an error for
+// an invalid q.Site, *APIError, ErrBadAnswer or the context's error.
 func (c *Client) Requests(ctx context.Context, q RequestsQuery) (*RecentRequests, error) {
 	query, err := q.values()
 	if err != nil {

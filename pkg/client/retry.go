@@ -10,17 +10,17 @@ import (
 )
 
 const (
-	// patience is for how long trouble between client and server is retried: standbys, overload, lost connections.
+	// patience is how long transient failures are retried: a response from a standby replica, overload or a lost connection.
 	patience = 10 * time.Second
-	// The pause between two tries when the server names none: doubled each time, with jitter.
+	// The backoff between retries if the server sends no Retry-After. It starts at firstPause and doubles up to maxPause, with jitter.
 	firstPause = 50 * time.Millisecond
 	maxPause   = 2 * time.Second
-	// maxRetryAfter is the longest pause that a server is believed to want.
+	// maxRetryAfter caps the Retry-After value that the client accepts from a server.
 	maxRetryAfter = time.Hour
 )
 
-// do sends r until there is an answer of success, whose status is one of wanted. Trouble is retried for as long as
-// patience lasts; for that r must be idempotent. Errors: *APIError, *NoMatchError, those of try.
+// do sends r until the response has the status wanted. It retries transient failures for the duration of patience, so r must be
+// idempotent. It returns *APIError, *NoMatchError or an error from try.
 func (c *Client) do(ctx context.Context, r call, wanted int) (*answer, error) {
 	limit := c.o.clock.Now().Add(patience)
 	var b backoff
@@ -48,7 +48,7 @@ func (c *Client) do(ctx context.Context, r call, wanted int) (*answer, error) {
 	}
 }
 
-// pause prepares for the next try: a new connection where the old one leads nowhere, and the time in between.
+// pause waits for d before a retry. After a response from a standby replica it first closes idle connections, to force a new dial.
 func (c *Client) pause(ctx context.Context, because error, d time.Duration) error {
 	c.o.Logger.DebugContext(ctx, "trying again", "error", because, "pause", d)
 	if errors.Is(because, ErrNotLeader) {
@@ -58,7 +58,7 @@ func (c *Client) pause(ctx context.Context, because error, d time.Duration) erro
 	return c.sleep(ctx, d)
 }
 
-// sleep returns an error when ctx ended first.
+// sleep waits for d. It returns an error if ctx ends first.
 func (c *Client) sleep(ctx context.Context, d time.Duration) error {
 	t := c.o.clock.NewTimer(d)
 	defer t.Stop()
@@ -80,7 +80,7 @@ func transient(err error) bool {
 		case api.Code != "":
 			return false
 		}
-		// A gateway's own answer, while the server behind it restarts.
+		// Without an API error code, the response came from a reverse proxy. These statuses occur while the server behind it restarts.
 		switch api.Status {
 		case http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
 			return true
@@ -91,11 +91,11 @@ func transient(err error) bool {
 	return errors.As(err, &lost)
 }
 
-// backoff grows from try to try. Its zero value is ready.
+// backoff computes exponentially growing delays between retries. Its zero value is ready to use.
 type backoff struct{ tries int }
 
-// next returns the pause before the next try: what the server asked for plus up to a fifth, else half to the whole of what
-// has doubled so far. Whoever is refused at one moment thus comes back at different ones.
+// next returns the delay before the next retry: the server's Retry-After plus up to 20%, or else 50% to 100% of the exponential
+// backoff. The jitter keeps clients that were rejected at the same time from retrying at the same time.
 func (b *backoff) next(err error) time.Duration {
 	if after := retryAfterOf(err); after > 0 {
 		return after + spread(after/5)
@@ -125,7 +125,8 @@ func retryAfterOf(err error) time.Duration {
 	return 0
 }
 
-// parseRetryAfter reads seconds or a date; 0 when there is neither. now is the time of the server where it names one.
+// parseRetryAfter parses the Retry-After header as seconds or as a date, and returns 0 if it is neither. A date is compared with the
+// response's Date header, or with now if there is no valid Date header.
 func parseRetryAfter(h http.Header, now time.Time) time.Duration {
 	value := h.Get("Retry-After")
 	if value == "" {

@@ -8,11 +8,11 @@ import (
 
 const redacted = "[redacted]"
 
-// Secret is a password that no formatting shows: whatever verb, logger or encoder it meets, alone or inside another value,
-// it reads "[redacted]" or as an address. Its zero value is the empty password. Two secrets are == only when one is a copy
-// of the other, whatever they hold.
+// Secret holds a password and keeps it out of formatted output. Every fmt verb, logger and encoder prints "[redacted]" or a pointer
+// address, even if the Secret is nested in another value. The zero value is the empty password. Two Secrets are == only if one is a
+// copy of the other, even if they hold the same password.
 type Secret struct {
-	// A pointer, because fmt shows unexported fields of other structs without asking their methods.
+	// text is a pointer because fmt prints a Secret in an unexported field by reflection, without calling its methods.
 	text *string
 }
 

@@ -7,29 +7,30 @@ import (
 	"time"
 )
 
-// finishTime is what the report and the release at the end of a lease take at most together.
+// finishTime is the total timeout for reporting on a lease and releasing it. Each of the two calls gets half.
 const finishTime = 20 * time.Second
 
-// slot is one lease of a Transport, from before it is acquired until after it is released. Its goroutine, run, is the only
-// one that acquires, reports and releases.
+// slot tracks one lease of a Transport, from before it is acquired until after it is released. Only the slot's goroutine, run,
+// acquires, reports and releases.
 type slot struct {
 	t      *Transport
 	target string
-	// life ends when requests through the slot, or the wait for its lease, must.
+	// life is canceled, by cut, to abort the requests through the slot and the wait for its lease.
 	life context.Context //nolint:containedctx // the life of the slot, which many requests share
 	cut  context.CancelCauseFunc
 
-	// ready is closed once lease, http and conns, or err, are set.
+	// ready is closed when acquiring has finished. Either lease, http and conns are then set, or err is.
 	ready chan struct{}
 	lease *Lease
 	http  *http.Transport
 	conns *conns
 	err   error
 
-	// retiring is closed when the slot takes no further request, idle when it has none any more either, judged when result is
-	// bad, reported when that has been reported, or could not be.
+	// retiring is closed when the slot stops accepting requests, and idle when its last request has also finished. judged is closed
+	// when result becomes a ban or rate limit, and reported when the report has been sent, has failed or is not needed.
 	retiring, idle, judged, reported chan struct{}
-	// tried is closed when the first try to get a lease is over, gone when the lease is released.
+	// tried is closed when the slot that this slot replaces need no longer keep its lease, which is after the first acquire request.
+	// gone is closed when the slot's own lease has been released.
 	tried, gone chan struct{}
 
 	// Guarded by t.mu.
@@ -39,10 +40,10 @@ type slot struct {
 	idleSince   time.Time
 	result      Result
 	successor   *slot
-	counts      bool // against MaxLeases
+	counts      bool // whether the slot counts against MaxLeases
 }
 
-// newSlot starts one; before is the one that it replaces, if any. t.mu is held.
+// newSlot creates a slot and starts its goroutine. before is the slot that it replaces, or nil. The caller must hold t.mu.
 func (t *Transport) newSlot(target string, before *slot) *slot {
 	s := &slot{
 		t: t, target: target, ready: make(chan struct{}), retiring: make(chan struct{}), idle: make(chan struct{}),
@@ -55,7 +56,7 @@ func (t *Transport) newSlot(target string, before *slot) *slot {
 	return s
 }
 
-// closeIdle is for t.mu to be held.
+// closeIdle closes the idle channel unless it is already closed. The caller must hold t.mu.
 func (s *slot) closeIdle() {
 	if !s.idleClosed {
 		s.idleClosed = true
@@ -84,7 +85,8 @@ func (s *slot) run(before *slot) {
 	s.finish()
 }
 
-// acquire leases a proxy, preferably while the slot before still has its own.
+// acquire leases a proxy. If the slot replaces before, acquire first tries while before still holds its lease, in order to get a
+// different proxy. If no proxy is free, it tries again after that lease has been released.
 func (s *slot) acquire(before *slot) (*Lease, error) {
 	req := s.t.o.Lease
 	req.Target = s.target
@@ -107,14 +109,14 @@ func (s *slot) acquire(before *slot) (*Lease, error) {
 	return s.t.o.Client.Acquire(s.life, req)
 }
 
-// connect gives the slot connections of its own.
+// connect creates the slot's own http.Transport, so that no connection is shared between leases.
 func (s *slot) connect() {
 	s.http = s.t.o.Base.Clone()
 	s.http.Proxy = s.lease.HTTPProxy
 	s.http.OnProxyConnectResponse = checkConnect
 	s.conns = newConns(s.http)
 	s.http.DialContext = s.conns.DialContext
-	// These would go before it.
+	// Clear the other dial functions, so that net/http cannot bypass the DialContext that tracks connections.
 	s.http.Dial, s.http.DialTLS, s.http.DialTLSContext = nil, nil, nil //nolint:staticcheck // deprecated, but obeyed
 	if certificate := s.lease.Proxy().Certificate; certificate != "" {
 		// With a proxy, net/http uses this for the first hop only, and TLSClientConfig for the target.
@@ -122,7 +124,7 @@ func (s *slot) connect() {
 	}
 }
 
-// watch returns when the slot takes no further request, for which it looks after the time.
+// watch blocks until the slot is retired. It retires the slot itself after IdleTimeout, or when the lease can no longer be renewed.
 func (s *slot) watch() {
 	next := s.t.o.IdleTimeout
 	for {
@@ -140,9 +142,9 @@ func (s *slot) watch() {
 	}
 }
 
-// finish sees the last requests off, reports and releases.
+// finish reports the result, waits for the remaining requests, closes the connections and releases the lease.
 func (s *slot) finish() {
-	// A ban must not wait for the last body to be read.
+	// Report a ban immediately, without waiting for the last response body to be read.
 	select {
 	case <-s.judged:
 	case <-s.idle:
@@ -169,7 +171,7 @@ func (s *slot) finish() {
 	s.bounded(s.lease.Release, "transport could not release a lease; it will expire")
 }
 
-// report tells the server the one result of the lease, if there is one.
+// report sends the slot's result to the server, unless there is no result or the server no longer knows the lease.
 func (s *slot) report() {
 	s.t.mu.Lock()
 	result := s.result

@@ -14,21 +14,22 @@ type Status struct {
 
 // LeaseStoreStatus is the state of the operator's --lease-store.
 type LeaseStoreStatus struct {
-	// Available is false while the operator cannot load or write the store. Capped proxies are then neither leased nor renewed.
+	// Available is false while the operator cannot load or write the store. Proxies with a limit on concurrent leases are then neither
+	// leased nor renewed.
 	Available bool `json:"available"`
 	// LostAt is when the operator found the store damaged or empty, or the zero time.
 	LostAt time.Time `json:"lostAt"`
 }
 
-// Status returns the state of the operator. It blocks for the request and its retries (10 s). Errors: ErrNotFound if the operator is
-// too old, *APIError, ErrBadAnswer, ctx's.
+// Status returns the state of the operator. It blocks, and retries transient failures for 10 s. The error is ErrNotFound (if the
+// operator is too old), *APIError, ErrBadAnswer or the context's error.
 func (c *Client) Status(ctx context.Context) (Status, error) {
 	var s Status
 	err := c.get(ctx, "/v1/status", &s)
 	return s, err
 }
 
-// BlockedGroup says that a site refuses every exit of a group of proxies.
+// BlockedGroup says that a site rejects requests from every exit address in a group of proxies.
 type BlockedGroup struct {
 	Namespace string `json:"namespace"`
 	// Group is pool/NAME, source/NAME or proxy/NAME.
@@ -39,8 +40,9 @@ type BlockedGroup struct {
 	NextTrialAt time.Time `json:"nextTrialAt"`
 }
 
-// BlockedGroups returns at most 1,000 blocked groups, sorted by target, and none if the operator is too old. Only an observer sees those
-// that other principals have met. It blocks for the request and its retries (10 s). Errors: *APIError, ErrBadAnswer, ctx's.
+// BlockedGroups returns at most 1,000 blocked groups, sorted by target, or an empty list if the operator is too old. Blocks that only
+// other principals have run into are included only if the token has the observer permission. It blocks, and retries transient failures
+// for 10 s. The error is *APIError, ErrBadAnswer or the context's error.
 func (c *Client) BlockedGroups(ctx context.Context) ([]BlockedGroup, error) {
 	var status struct {
 		BlockedGroups []BlockedGroup `json:"blockedGroups"`

@@ -10,10 +10,10 @@ import (
 
 const maxHostBytes = 253
 
-// CanonicalTarget brings a host name into the one spelling under which the server keeps cooldowns: lower case, without a
-// trailing dot, internationalised names as A-labels (xn--…), IP addresses in their shortest form without brackets. It errors
-// when host is empty, longer than 253 bytes, carries a scheme, port, path or zone, or has a label with other characters than
-// letters, digits, hyphens and underscores. It does not block.
+// CanonicalTarget normalizes a host name to the form in which the server stores cooldowns: lower case, without a trailing dot,
+// internationalized names as A-labels (xn--…), and IP addresses in their shortest form without brackets. It returns an error if host is
+// empty, is longer than 253 bytes, has a scheme, port, path or zone, or has a label with characters other than letters, digits, hyphens
+// and underscores. It does not block.
 func CanonicalTarget(host string) (string, error) {
 	if bare, ok := strings.CutPrefix(host, "["); ok && strings.HasSuffix(bare, "]") {
 		host = bare[:len(bare)-1]

@@ -11,13 +11,12 @@ import (
 
 const maxTokenBytes = 64 << 10
 
-// TokenSource returns the bearer token for the next request. It is called once per request, by many goroutines at one
-// time, and must return soon after ctx ends. Its error fails the request, and is repeated in that request's error: it must
-// not hold the token.
+// TokenSource returns the bearer token for the next request. It is called concurrently, once per request, and must return soon after
+// ctx ends. If it returns an error, the request fails with that error, so the error must not contain the token.
 type TokenSource func(ctx context.Context) (string, error)
 
-// TokenFile returns a source that reads the token from the file at path anew for every request, so that a rotated Secret
-// needs no restart. White space around the token is left out. The file is at most 64 KiB; an empty one is an error.
+// TokenFile returns a TokenSource that rereads the file at path for every request, so that a rotated Secret needs no restart.
+// Surrounding white space is trimmed. A file that is empty or larger than 64 KiB is an error.
 func TokenFile(path string) TokenSource {
 	return func(context.Context) (string, error) {
 		file, err := os.Open(path)
@@ -40,7 +39,7 @@ func TokenFile(path string) TokenSource {
 	}
 }
 
-// checkToken refuses what cannot stand in a header. The error does not repeat it.
+// checkToken rejects a token that is too long or is not valid in an HTTP header. The error does not quote the token.
 func checkToken(token string) error {
 	switch {
 	case len(token) > maxTokenBytes:

@@ -24,51 +24,50 @@ const (
 type TransportOptions struct {
 	// Client leases the proxies. Required. Close the transport before the client.
 	Client *Client
-	// Lease says what proxies are leased; its Target is filled in for every lease. With its Wait at 0, a request fails with
-	// *NoMatchError when no proxy is free at that moment.
+	// Lease is the template for lease requests. Leave its Target empty, because the transport sets it for every lease. If its Wait is
+	// 0, a request fails with *NoMatchError when no proxy is free.
 	Lease Request
-	// RequestsPerLease is after how many requests a target host gets another lease: 1 for a lease of its own for every
-	// request, 0 for no bound.
+	// RequestsPerLease is the number of requests after which a lease is replaced. 1 gives every request its own lease, and 0 means no
+	// limit.
 	RequestsPerLease int
-	// ConcurrencyPerLease is how many requests share a lease at one time, counted until their bodies are closed; further
-	// ones get further leases. 0 for no bound.
+	// ConcurrencyPerLease is how many requests may share a lease at the same time. A request counts until its response body is closed.
+	// Further requests get additional leases. 0 means no limit.
 	ConcurrencyPerLease int
-	// IdleTimeout is after what time without a request a lease is released: at most 1 h, 30 s when 0.
+	// IdleTimeout is how long a lease may go unused before it is released. The maximum is 1 h, and 0 means 30 s.
 	IdleTimeout time.Duration
-	// MaxLeases bounds the leases of all target hosts together, 1 to 100,000; 100 when 0. Beyond it, the lease that has been
-	// idle longest gives way; when none is idle, requests wait. A dead proxy's lease does not count while it is replaced.
+	// MaxLeases limits the total number of leases across all target hosts. The range is 1 to 100,000, and 0 means 100. At the limit,
+	// the lease that has been idle longest is released, and requests wait if no lease is idle. A dead proxy's lease does not count
+	// while it is being replaced.
 	MaxLeases int
-	// Classify judges every answer, or the error in its place; nil for DefaultClassify. It must not read or close the body,
-	// and is called concurrently. After ResultRateLimited and ResultBanned the lease gets no further request.
+	// Classify maps every response or error to a Result. If it is nil, DefaultClassify is used. It must not read or close the body, and
+	// it is called concurrently. After ResultRateLimited or ResultBanned, the lease gets no further requests.
 	Classify func(*http.Response, error) Result
-	// Target returns the host name to lease for, as CanonicalTarget takes it, or "" for none in particular; nil for the host of
-	// the request's URL. It is called concurrently and must not change the request.
+	// Target returns the host name to lease a proxy for, in any form that CanonicalTarget accepts, or "" for no specific host. If
+	// Target is nil, the host of the request's URL is used. It is called concurrently and must not modify the request.
 	Target func(*http.Request) (string, error)
-	// Base is what the transport of each lease is a clone of, for TLS settings and time limits; its Proxy and
-	// OnProxyConnectResponse are replaced, its Dial and DialTLS are not used. nil for http.DefaultTransport's settings, with
-	// at most 10 s to reach a proxy.
+	// Base is cloned for each lease and supplies TLS settings and timeouts. Its Proxy and OnProxyConnectResponse are replaced, and its
+	// Dial, DialTLS and DialTLSContext are ignored. If it is nil, http.DefaultTransport's settings apply, with a dial timeout of 10 s.
 	Base *http.Transport
 }
 
-// Transport is an http.RoundTripper whose requests go through leased proxies and that reports for the caller. For each
-// target host it leases a proxy, sends requests through it, judges the answers, and reports and releases the lease when it
-// is through with it:
+// Transport is an http.RoundTripper that sends requests through leased proxies. For each target host it leases a proxy, sends requests
+// through it and classifies the responses. When it no longer needs the lease, it reports the result and releases the lease:
 //
 //	             RequestsPerLease used, banned or rate limited,
 //	             idle, draining, lost, dead proxy, Close            last body closed
 //	lease in use ───────────────────────────────────────▶ retired ──────────────────▶ reported, released
 //
-// Every lease has connections of its own, which end with it: nothing is ever sent through a lost lease, and a request that is
-// under way when its lease is lost is cut off. One report is made per lease: a ban at once, and before RoundTrip returns, so
-// that the next request gets another exit; otherwise "ok" at the end.
+// Every lease has its own connections, which are closed when the lease ends. Nothing is ever sent through a lost lease, and a request
+// in flight is aborted when its lease is lost. Each lease gets one report. A ban or rate limit is reported before RoundTrip returns, so
+// that the next request gets another exit address. Otherwise "ok" is reported at the end.
 //
-// When a proxy turns out to be dead (it cannot be reached, refuses the credentials, has no room, or breaks off), its lease is
-// replaced and the request sent once more through another, provided that its body can be rewound and that the request was not
-// sent yet or may be repeated (GET, HEAD, OPTIONS, TRACE, or an Idempotency-Key). On a rotating proxy, every lease has an exit of
-// its own, and any failure replaces the lease.
+// If a proxy is dead (it is unreachable, rejects the credentials, is overloaded or drops the connection), its lease is replaced and the
+// request is retried once through another proxy. This requires that the body can be rewound, and that the request has not been sent yet
+// or is idempotent (GET, HEAD, OPTIONS, TRACE, or with an Idempotency-Key). On a rotating proxy, every lease has its own exit address,
+// and any failure replaces the lease.
 //
-// A lease is held until the bodies of its responses are closed. A caller that holds bodies of MaxLeases hosts open and then
-// asks for another waits for itself: give requests a deadline. All methods are safe for concurrent use.
+// A lease is held until its response bodies are closed. A caller that keeps bodies from MaxLeases hosts open and then requests another
+// host deadlocks, so give requests a deadline. All methods are safe for concurrent use.
 type Transport struct {
 	o  TransportOptions
 	wg sync.WaitGroup // the goroutines of slots
@@ -76,16 +75,16 @@ type Transport struct {
 	mu     sync.Mutex
 	closed bool
 	slots  map[*slot]struct{}
-	// open are the slots that take requests, by target.
+	// open holds the slots that still accept requests, by target host.
 	open map[string][]*slot
 	// count is how many slots count against MaxLeases.
 	count int
-	// changed is closed and replaced when there may be room.
+	// changed is closed and replaced to wake the requests that are blocked by MaxLeases.
 	changed chan struct{}
 }
 
-// NewTransport returns a Transport. It does not block. It errors when an option is missing or out of bounds; the error
-// names it.
+// NewTransport returns a Transport. It does not block. It returns an error that names the option if an option is missing or out of
+// range.
 func NewTransport(o TransportOptions) (*Transport, error) {
 	if o.Client == nil {
 		return nil, errors.New("client: TransportOptions.Client is required")
@@ -132,9 +131,9 @@ func baseTransport() *http.Transport {
 	return &http.Transport{ForceAttemptHTTP2: true, TLSHandshakeTimeout: 10 * time.Second, IdleConnTimeout: 90 * time.Second}
 }
 
-// RoundTrip implements http.RoundTripper. It blocks until there is a lease and then a response header, at most until the
-// request's context ends. Errors: that context's; those of Client.Acquire; *ProxyError; ErrClosed; why the lease was lost; or
-// what net/http says. None holds the proxy's password.
+// RoundTrip implements http.RoundTripper. It blocks until it has a lease and then the response header, or until the request's context
+// ends. It returns the context's error, an error from Client.Acquire, *ProxyError, ErrClosed, the reason why the lease was lost, or an
+// error from net/http. No error contains the proxy's password.
 func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	target, err := t.target(req)
 	if err != nil {
@@ -178,7 +177,7 @@ func (t *Transport) target(req *http.Request) (string, error) {
 	return CanonicalTarget(host)
 }
 
-// rewound returns a copy of req whose body stands at its beginning.
+// rewound returns a copy of req with a fresh body from GetBody, or req itself if it has no body.
 func rewound(req *http.Request) (*http.Request, error) {
 	if req.Body == nil || req.Body == http.NoBody {
 		return req, nil
@@ -213,8 +212,8 @@ func (t *Transport) CloseIdleConnections() {
 	}
 }
 
-// Close cuts off the requests that are under way, reports and releases all leases, and lets further requests fail with
-// ErrClosed. It blocks until that is done, at most until ctx ends, and returns ctx's error then. Calling it again is no error.
+// Close aborts the requests in flight, reports and releases all leases, and makes later requests fail with ErrClosed. It blocks until
+// that is done, or returns the context's error if ctx ends first. It may be called more than once.
 func (t *Transport) Close(ctx context.Context) error {
 	t.mu.Lock()
 	t.closed = true

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// The groupings that only UsageReport has. It also takes UsageByPrincipal.
+// The values of UsageBy that only Client.UsageReport accepts. That method also accepts UsageByPrincipal.
 const (
 	UsageBySite  UsageBy = "site"
 	UsageByGroup UsageBy = "group"
@@ -18,15 +18,16 @@ const (
 
 // UsageReport is the usage of a time range, and what it has cost.
 type UsageReport struct {
-	// Since and Until are the range that was asked for, widened to the hours and days in which the operator keeps usage.
+	// Since and Until are the requested range, rounded outwards to the hourly and daily buckets in which the operator stores usage.
 	Since time.Time `json:"since"`
 	Until time.Time `json:"until"`
 	// Usage is sorted by key.
 	Usage []UsageCost `json:"usage"`
 }
 
-// UsageCost is the usage of one site, group, principal or day. The Key of a group is namespace/kind/name, where kind is pool, source or proxy.
-// The keys "(idle)" and "(probes)" have the costs that no request has caused, and "(other)" has the smallest of too many entries.
+// UsageCost is the usage of one site, group of proxies, principal or day. The Key of a group is namespace/kind/name, where kind is
+// pool, source or proxy. The keys "(idle)" and "(probes)" hold costs that no request caused. If there are too many entries, the
+// smallest are combined under "(other)".
 type UsageCost struct {
 	Usage
 	// LatencyMillis adds up how long the requests in Results took until their client got a response.
@@ -38,7 +39,8 @@ type UsageCost struct {
 }
 
 // UsageReport returns the usage from since to until. The operator keeps 35 days, and a zero time sets no bound. It blocks for all pages
-// and their retries (10 s each). Errors: *APIError (ErrInvalidRequest also if the operator is too old), ErrBadAnswer, ctx's.
+// and their retries (10 s each). The error is *APIError (ErrInvalidRequest also if the operator is too old), ErrBadAnswer or the
+// context's error.
 func (c *Client) UsageReport(ctx context.Context, by UsageBy, since, until time.Time) (UsageReport, error) {
 	query := url.Values{"by": {string(by)}, "since": {since.UTC().Format(time.RFC3339Nano)}, "limit": {strconv.Itoa(maxPageSize)}}
 	if !until.IsZero() {
