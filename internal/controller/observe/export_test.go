@@ -1,6 +1,6 @@
 package observe
 
-// Told returns how many changes are kept.
+// Told returns the number of cached watch events.
 func (o *Observer) Told() (n int) {
 	o.mu.RLock()
 	defer o.mu.RUnlock()

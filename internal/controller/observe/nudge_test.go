@@ -11,15 +11,15 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
 )
 
-// exchange makes entries the configured ones.
+// exchange replaces the configured providers with entries.
 func (x *rig) exchange(entries ...registry.Handle) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.entries = entries
 }
 
-// TestANudgeTakesOverAtOnce: what was rebuilt or added is watched and listed without waiting for the interval, what was taken
-// out is not watched any more, and what is as it was is left alone.
+// After a Nudge, new and reconfigured providers are watched and listed without waiting for the interval. Removed providers are no
+// longer watched, and unchanged providers are left alone.
 func TestANudgeTakesOverAtOnce(t *testing.T) {
 	watching(t, true, func(_ *testing.T, x *rig, w *watched) {
 		x.entry("second", providertest.BackendOptions{})
@@ -29,7 +29,7 @@ func TestANudgeTakesOverAtOnce(t *testing.T) {
 		next := &watched{Provider: w.Provider, changes: make(chan provider.Change)}
 		x.exchange(registry.Handle{Name: "cloud", Provider: next}, second)
 		x.entry("third", providertest.BackendOptions{})
-		for range 3 { // they are one
+		for range 3 { // the three nudges are coalesced into one
 			x.observer.Nudge()
 		}
 		synctest.Wait()
@@ -51,7 +51,6 @@ func TestANudgeTakesOverAtOnce(t *testing.T) {
 	})
 }
 
-// TestANudgeBeforeTheStartIsKept.
 func TestANudgeBeforeTheStartIsKept(t *testing.T) {
 	observing(t, callTimeout, func(_ *testing.T, x *rig) {
 		x.observer.Nudge()
@@ -63,7 +62,7 @@ func TestANudgeBeforeTheStartIsKept(t *testing.T) {
 	})
 }
 
-// TestAListOfAnOldClientDoesNotCount: neither does it hold up the new one's, nor does what it says come after that.
+// After a provider is reconfigured, a pending list call of its old client must neither delay nor overwrite the new client's list.
 func TestAListOfAnOldClientDoesNotCount(t *testing.T) {
 	observing(t, time.Hour, func(_ *testing.T, x *rig) {
 		p := x.create("a", "")
@@ -77,7 +76,7 @@ func TestAListOfAnOldClientDoesNotCount(t *testing.T) {
 		if _, ok := x.observer.Seen("cloud", p.UID, p.ProviderID); !ok {
 			x.t.Error("the list of the new client waits for that of the old one")
 		}
-		close(old.release) // with an empty answer
+		close(old.release) // the old client now returns an empty list
 		synctest.Wait()
 		if _, ok := x.observer.Seen("cloud", p.UID, p.ProviderID); !ok {
 			x.t.Error("the old client's list has replaced the new one's")
@@ -92,7 +91,7 @@ func TestAListOfAnOldClientDoesNotCount(t *testing.T) {
 	})
 }
 
-// slow is a client whose lists hang, and then say that there is nothing.
+// slow is a provider whose list calls block until release is closed, and then return no instances.
 type slow struct {
 	provider.Provider
 	release chan struct{}

@@ -1,5 +1,5 @@
-// Package observe watches instances in the steady state: one list per provider and interval, however large the fleet. It
-// wakes only the Proxies whose instance is not what their status says.
+// Package observe detects drift in the instances (VMs, pods or processes) that run proxies. It makes one list call per provider and
+// interval, regardless of the fleet's size, and triggers a reconcile only for Proxies whose instance differs from their status.
 package observe
 
 import (
@@ -22,33 +22,33 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
 )
 
-// Providers lists the configured provider entries.
+// Providers lists the configured providers.
 type Providers interface {
 	All() []registry.Handle
 }
 
-// Options are what an Observer needs; all but Metrics are required.
+// Options configure an Observer. All fields except Metrics are required.
 type Options struct {
 	Providers Providers
 	Store     *fleet.Store
 	Clock     clock.WithTicker
-	// Interval between two lists of one provider.
+	// Interval is the time between two list calls to the same provider.
 	Interval time.Duration
-	// CallTimeout bounds one list.
+	// CallTimeout is the timeout of one list call.
 	CallTimeout time.Duration
-	// Wake asks for a pass over a Proxy. It must not block.
+	// Wake enqueues a reconcile of a Proxy. It must not block.
 	Wake func(types.NamespacedName)
 	// Metrics may be nil.
 	Metrics Recorder
 }
 
-// Recorder takes in what metrics show of lists. Its methods must not block.
+// Recorder records metrics about the list calls. Its methods must not block.
 type Recorder interface {
-	// Listed is told of a list that succeeded: how many instances it showed and when it began.
+	// Listed records a successful list call, with the number of instances that it returned and its start time.
 	Listed(providerName string, instances int, began time.Time)
-	// ListFailed is told of one that did not.
+	// ListFailed records a failed list call.
 	ListFailed(providerName string)
-	// ProviderGone is told that there is no such entry any more. Nothing about it follows.
+	// ProviderGone is called when a provider has been removed from the configuration. No further calls for that provider follow.
 	ProviderGone(providerName string)
 }
 
@@ -58,23 +58,23 @@ func (unrecorded) Listed(string, int, time.Time) {}
 func (unrecorded) ListFailed(string)             {}
 func (unrecorded) ProviderGone(string)           {}
 
-// Observer lists providers and remembers what it saw.
+// Observer periodically lists the instances of every provider and caches the results.
 type Observer struct {
 	o     Options
 	nudge chan struct{}
 
 	mu      sync.RWMutex
-	current map[string]provider.Provider // by name: whose lists count
-	seen    map[string]answer            // by provider name
-	told    map[string]map[string]told   // by provider name and ID
+	current map[string]provider.Provider // by name; list results from any other client are discarded
+	seen    map[string]answer            // the last successful list, by provider name
+	told    map[string]map[string]told   // watch events since that list, by provider name and instance ID
 }
 
-// answer is one list of one provider.
+// answer is the cached result of one list call to one provider.
 type answer struct {
-	// at is when the list began, or when the provider last postponed the next one.
+	// at is when the list call began, or when the provider last postponed the next list call to save API quota.
 	at    time.Time
 	byUID map[string][]provider.Instance
-	// failed says that a later list has failed.
+	// failed is true if a later list call has failed.
 	failed bool
 }
 
@@ -89,26 +89,27 @@ func New(o Options) *Observer {
 	}
 }
 
-// Nudge tells that the configured entries have changed: watches of those that have gone end, and those that are new or rebuilt
-// are watched and listed at once. It does not block, and may be called before Start.
+// Nudge tells the observer that the provider configuration has changed. The observer stops watching removed providers, and immediately
+// watches and lists new or reconfigured providers. Nudge does not block, and may be called before Start.
 func (o *Observer) Nudge() {
 	select {
 	case o.nudge <- struct{}{}:
-	default: // one is due anyway
+	default: // a nudge is already pending
 	}
 }
 
-// NeedLeaderElection lets only the leader ask the backends.
+// NeedLeaderElection returns true, so that only the leader calls the providers' APIs.
 func (o *Observer) NeedLeaderElection() bool { return true }
 
-// Start lists every provider at once and then at every interval, staggered, so that a slow one delays the others by a
-// moment at most, and watches those that can be watched. It blocks until ctx ends and every list and watch has returned.
+// Start lists the instances of every provider immediately and then at every interval, and watches the providers that support it. The
+// list calls are staggered, but a slow provider delays the others only briefly. Start blocks until ctx ends and every list call and
+// watch has returned.
 func (o *Observer) Start(ctx context.Context) error {
 	var lists sync.WaitGroup
 	defer lists.Wait()
 	w := &watches{running: map[string]*watching{}}
 	defer w.all.Wait()
-	busy := map[string]chan struct{}{} // for the one list of a provider at a time
+	busy := map[string]chan struct{}{} // semaphores that allow one list call per provider at a time
 	tick := o.o.Clock.NewTicker(o.o.Interval)
 	defer tick.Stop()
 	for all := true; ; {
@@ -121,14 +122,14 @@ func (o *Observer) Start(ctx context.Context) error {
 				continue
 			}
 			free := busy[h.Name]
-			if free == nil || isFresh { // the list of an old client, which may hang, is none of the new one's
+			if free == nil || isFresh { // a reconfigured provider must not wait for its old client's list call, which may hang
 				free = make(chan struct{}, 1)
 				busy[h.Name] = free
 			}
 			select {
 			case free <- struct{}{}:
 			default:
-				continue // the last list has not come back yet
+				continue // the previous list call is still running
 			}
 			lists.Go(func() {
 				defer func() { <-free }()
@@ -147,11 +148,11 @@ func (o *Observer) Start(ctx context.Context) error {
 	}
 }
 
-// look lists one provider and wakes whom it concerns.
+// look lists the instances of one provider, caches the result, and triggers a reconcile of each Proxy whose instance has drifted.
 func (o *Observer) look(ctx context.Context, h registry.Handle) {
 	ctx, cancel := context.WithTimeout(ctx, o.o.CallTimeout)
 	defer cancel()
-	at := o.o.Clock.Now() // before the call: what the list shows is at least that new
+	at := o.o.Clock.Now() // taken before the call, so that the result is at least as recent as this time
 	listing, err := h.Provider.ListByTag(provider.WithRoutine(ctx, provider.RoutineDrift))
 	if provider.Postponed(err) {
 		o.postponed(h, at)
@@ -164,7 +165,7 @@ func (o *Observer) look(ctx context.Context, h registry.Handle) {
 	}
 	byUID := make(map[string][]provider.Instance, len(listing.Instances))
 	for _, inst := range listing.Instances {
-		// A list is kept until the next, and these are alike in most of it.
+		// Intern these strings to save memory. The result stays cached until the next list call, and most instances share the values.
 		for _, s := range []*string{&inst.Marks.Namespace, &inst.Marks.Installation, &inst.Marks.Cluster, &inst.Marks.Spec} {
 			*s = unique.Make(*s).Value()
 		}
@@ -179,7 +180,7 @@ func (o *Observer) look(ctx context.Context, h registry.Handle) {
 	}
 	o.mu.Unlock()
 	if !counts {
-		return // the entry was rebuilt or taken out meanwhile
+		return // the provider was reconfigured or removed during the call
 	}
 	for _, p := range o.o.Store.OfProvider(h.Name) {
 		if p.Attempt == 0 {
@@ -191,7 +192,8 @@ func (o *Observer) look(ctx context.Context, h registry.Handle) {
 	}
 }
 
-// postponed keeps the last list in use while the provider saves its request budget. Each reconcile would otherwise spend a request.
+// postponed keeps the cached list valid while the provider postpones list calls to save API quota. If the cache expired, every
+// reconcile would spend a request of its own.
 func (o *Observer) postponed(h registry.Handle, at time.Time) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -201,7 +203,7 @@ func (o *Observer) postponed(h registry.Handle, at time.Time) {
 	}
 }
 
-// failed counts a list that failed, unless the operator is stopping or the entry was rebuilt or taken out meanwhile.
+// failed records a failed list call, unless the operator is stopping or the provider was reconfigured or removed during the call.
 func (o *Observer) failed(ctx context.Context, h registry.Handle) {
 	if errors.Is(ctx.Err(), context.Canceled) {
 		return
@@ -218,7 +220,7 @@ func (o *Observer) failed(ctx context.Context, h registry.Handle) {
 	}
 }
 
-// concerns reports whether what was listed of p's instances asks for a pass over p.
+// concerns reports whether p needs a reconcile, given the instances found for its UID and the scopes that the provider could not read.
 func concerns(p *fleet.Proxy, found []provider.Instance, unread []string) bool {
 	recorded := slices.IndexFunc(found, func(i provider.Instance) bool { return i.ID == p.ProviderID })
 	switch {
@@ -227,20 +229,21 @@ func concerns(p *fleet.Proxy, found []provider.Instance, unread []string) bool {
 	case within(p.ProviderID, unread):
 		return false
 	}
-	// What is not provisioned is not expected to be there; the reconciler asks for it at its own pace, which may be slow
-	// on purpose.
+	// A missing instance is drift only if the Proxy is provisioned. Until then the reconciler polls for the instance at its own pace,
+	// which may be slow on purpose.
 	return p.Provisioned
 }
 
-// within reports whether id lies in one of the scopes, which are runs of the elements of its path.
+// within reports whether id lies in one of the scopes. A scope is a sequence of adjacent path elements of an ID, such as "zones/b".
 func within(id string, scopes []string) bool {
 	return slices.ContainsFunc(scopes, func(scope string) bool {
 		return strings.Contains("/"+id+"/", "/"+strings.Trim(scope, "/")+"/")
 	})
 }
 
-// differs reports whether the instance is not what the snapshot was made from. One that is on its way up or down is
-// polled by the reconciler; one that turns out to run although it was given up is news.
+// differs reports whether inst differs from what the Proxy's status records. If the Proxy is not provisioned, the reconciler already
+// polls an instance that is starting or stopping, so only a running instance counts, such as one that came up after the reconciler gave
+// up.
 func differs(p *fleet.Proxy, inst provider.Instance) bool {
 	if !p.Provisioned {
 		return inst.State == provider.StateRunning && !p.Draining && !p.Deleting
@@ -249,9 +252,9 @@ func differs(p *fleet.Proxy, inst provider.Instance) bool {
 		inst.IP != p.Endpoint.Host || inst.Port != p.Endpoint.Port || inst.ExitAddress != p.ExitAddress
 }
 
-// Seen returns what the last list of the provider showed of uid's instance under id, or what the provider told of it
-// since. ok is false when that is older than two intervals in which lists were not postponed, when it was not there, or when nothing is known. It does not
-// block.
+// Seen returns the instance with the given ID that belongs to the Proxy with the given UID, from the provider's last list and any later
+// watch events. ok is false if there is no list, the instance is not in it or has since been deleted, or the list is older than two
+// intervals. Postponed list calls reset that age. Seen does not block.
 func (o *Observer) Seen(providerName, uid, id string) (inst provider.Instance, ok bool) {
 	for _, inst := range o.last(providerName, uid) {
 		if inst.ID == id {
@@ -261,8 +264,8 @@ func (o *Observer) Seen(providerName, uid, id string) (inst provider.Instance, o
 	return provider.Instance{}, false
 }
 
-// Strays returns uid's instances that the last list showed under other IDs than id, less those that have been told to be
-// gone since. It does not block.
+// Strays returns the listed instances of the Proxy with the given UID whose ID is not id, except for instances that a watch has since
+// reported as deleted. It does not block.
 func (o *Observer) Strays(providerName, uid, id string) []provider.Instance {
 	var out []provider.Instance
 	for _, inst := range o.last(providerName, uid) {
@@ -273,7 +276,8 @@ func (o *Observer) Strays(providerName, uid, id string) []provider.Instance {
 	return out
 }
 
-// last returns uid's instances as they were last listed, with what was told of them since.
+// last returns the instances of the Proxy with the given UID from the last list, updated with later watch events. It returns nil if the
+// list is older than two intervals.
 func (o *Observer) last(providerName, uid string) (out []provider.Instance) {
 	o.mu.RLock()
 	defer o.mu.RUnlock()

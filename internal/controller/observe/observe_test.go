@@ -20,7 +20,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
 )
 
-// everyOp are the steps of every call but a list.
+// everyOp holds all operations of the fake backend except the list operation.
 var everyOp = []string{
 	providertest.OpCreateRead, providertest.OpCreate, providertest.OpGetOperation, providertest.OpGet, providertest.OpDeleteRead, providertest.OpDelete,
 }
@@ -97,7 +97,7 @@ func TestAFailedListWakesNobodyAndKeepsTheLastAnswer(t *testing.T) {
 	}
 }
 
-// TestAnAnswerIsAsOldAsItsQuestion: what a slow list shows was so when it was asked at the earliest.
+// The age of a cached list is counted from when the call began, because a slow call may return data that is that old.
 func TestAnAnswerIsAsOldAsItsQuestion(t *testing.T) {
 	observing(t, 10*interval, func(t *testing.T, x *rig) {
 		p := x.create("a", "")
@@ -118,7 +118,7 @@ func TestAnAnswerIsAsOldAsItsQuestion(t *testing.T) {
 	})
 }
 
-// The answers of all entries at once would set the peak of the operator's memory.
+// List calls are staggered, because holding the responses of all providers at once would raise the operator's peak memory.
 func TestListsBeginOneAfterTheOther(t *testing.T) {
 	observing(t, callTimeout, func(t *testing.T, x *rig) {
 		x.entry("other", providertest.BackendOptions{})
@@ -175,7 +175,7 @@ func TestAListIsBounded(t *testing.T) {
 	})
 }
 
-// TestStartEndsPromptly has a list under way for each of many providers. That nothing is left, the bubble checks.
+// TestStartEndsPromptly stops the observer while list calls to several providers hang. synctest fails the test if a goroutine leaks.
 func TestStartEndsPromptly(t *testing.T) {
 	observing(t, time.Hour, func(_ *testing.T, x *rig) {
 		for _, name := range []string{"p1", "p2", "p3"} {
@@ -188,14 +188,14 @@ func TestStartEndsPromptly(t *testing.T) {
 	})
 }
 
-// TestStartReturnsAfterItsLists: whoever closes the providers once Start has returned closes none in use.
+// Start must wait for its list calls, so that the caller can safely close the providers once Start has returned.
 func TestStartReturnsAfterItsLists(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var returned atomic.Bool
 		fake := providertest.NewFake("slow", owner, provider.Window{Clock: clock.RealClock{}})
 		fake.ListFunc = func(ctx context.Context) (provider.Listing, error) {
 			<-ctx.Done()
-			<-time.After(time.Second) // a client that takes its time to give up
+			<-time.After(time.Second) // simulates a client that is slow to react to cancellation
 			returned.Store(true)
 			return provider.Listing{}, ctx.Err()
 		}
@@ -254,7 +254,7 @@ func TestSeenAndStrays(t *testing.T) {
 	})
 }
 
-// TestAWakeReadsTheFleetOfThatMoment: Proxies that came while the list was under way are compared with what they are now.
+// A list result is compared with the Proxies as they are when the call returns, not as they were when it began.
 func TestAWakeReadsTheFleetOfThatMoment(t *testing.T) {
 	observing(t, callTimeout, func(_ *testing.T, x *rig) {
 		p := x.create("a", "")

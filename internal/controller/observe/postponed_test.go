@@ -10,7 +10,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// rationed fails routine lists with err, if that is set.
+// rationed is a provider whose periodic list calls fail with err, if err is set.
 type rationed struct {
 	provider.Provider
 	err atomic.Pointer[provider.Error]

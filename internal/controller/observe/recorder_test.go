@@ -65,7 +65,7 @@ func TestListsAreCounted(t *testing.T) {
 	})
 }
 
-// TestAnEntryThatWasTakenOutIsNotCounted: the series would come back.
+// A list call that returns after its provider was removed must not be recorded, because that would recreate the deleted metric series.
 func TestAnEntryThatWasTakenOutIsNotCounted(t *testing.T) {
 	for name, fault := range map[string]error{"list": nil, "failure": errors.New("no")} {
 		t.Run(name, func(t *testing.T) {

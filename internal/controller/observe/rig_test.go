@@ -36,8 +36,8 @@ const (
 
 var owner = provider.Owner{Installation: "mine", Cluster: "here"}
 
-// rig is an observer in a bubble of synctest: time is the bubble's, and passes only in pass. A goroutine that is left
-// when the test ends fails it.
+// rig is a test fixture that runs an observer in a synctest bubble. The fake time advances only in pass, and a goroutine that is still
+// running at the end fails the test.
 type rig struct {
 	t        *testing.T
 	store    *fleet.Store
@@ -64,7 +64,7 @@ func (x *rig) wake(key types.NamespacedName) {
 	x.woken[key]++
 }
 
-// observing runs test in a bubble, with a rig of one provider called cloud.
+// observing runs test in a synctest bubble, with a rig that has one provider named "cloud".
 func observing(t *testing.T, timeout time.Duration, test func(t *testing.T, x *rig)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -79,7 +79,7 @@ func observing(t *testing.T, timeout time.Duration, test func(t *testing.T, x *r
 	})
 }
 
-// entry adds a provider on a backend of its own.
+// entry adds a provider with its own fake backend.
 func (x *rig) entry(name string, opts providertest.BackendOptions) {
 	b := providertest.NewBackend(providertest.KindGCP, clock.RealClock{}, opts)
 	x.backends[name] = b
@@ -88,7 +88,7 @@ func (x *rig) entry(name string, opts providertest.BackendOptions) {
 	x.entries = append(x.entries, registry.Handle{Name: name, Provider: b.Provider(name, owner, provider.Window{CallTimeout: callTimeout})})
 }
 
-// start runs the observer; its first lists are answered on return.
+// start runs the observer and waits until its first list calls have returned or are blocked.
 func (x *rig) start() {
 	ctx, cancel := context.WithCancel(x.t.Context())
 	done := make(chan error, 1)
@@ -113,13 +113,13 @@ func (x *rig) stop() {
 	x.cancel()
 }
 
-// pass lets time pass and everything settle.
+// pass advances the fake time by d and waits until all goroutines are blocked.
 func (x *rig) pass(d time.Duration) {
 	<-time.After(d)
 	synctest.Wait()
 }
 
-// wakes returns who was woken since the last call, sorted.
+// wakes returns the sorted names of the Proxies for which a reconcile was triggered since the last call.
 func (x *rig) wakes() []string {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -141,7 +141,7 @@ func (x *rig) wantWoken(when string, want ...string) {
 
 func (x *rig) lists(name string) int { return x.backends[name].Calls(providertest.OpList) }
 
-// create makes an instance in the zone, and a settled Proxy that has it on record.
+// create creates an instance in the zone, and stores a provisioned Proxy whose status records that instance.
 func (x *rig) create(name, zone string, change ...func(*fleet.Proxy)) *fleet.Proxy {
 	x.t.Helper()
 	p := x.make("cloud", name, zone, 1)

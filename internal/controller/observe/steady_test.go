@@ -25,7 +25,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
-// api is as much of an API server as the reconciler needs, for far more objects than a real one takes in a unit test.
+// api is a minimal fake API server for the reconciler. It handles far more objects than a real API server could in a unit test.
 type api struct {
 	client.Client
 	mu      sync.Mutex
@@ -45,7 +45,7 @@ func (a *api) Get(_ context.Context, key client.ObjectKey, into client.Object, _
 	return nil
 }
 
-// store takes obj over as a merge patch checked by resourceVersion would; write copies the patched part.
+// store applies obj like a merge patch with a resourceVersion check. write copies the patched part into the stored object.
 func (a *api) store(obj client.Object, write func(stored, next *v1alpha1.Proxy)) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -85,7 +85,7 @@ type operating struct {
 	*rig
 	api    *api
 	r      *proxy.Reconciler
-	due    map[types.NamespacedName]time.Time // of the queue
+	due    map[types.NamespacedName]time.Time // when each Proxy is next reconciled; stands in for the work queue
 	passes int
 }
 
@@ -111,7 +111,7 @@ func (o *operating) Lookup(name string) (registry.Handle, bool) {
 	return h, h.Name == name
 }
 
-// Verdict is healthy about whatever has an address.
+// Verdict reports every Proxy that has an address as healthy.
 func (o *operating) Verdict(key types.NamespacedName) (fleet.Verdict, bool) {
 	p := o.store.Get(key)
 	if p == nil || !p.Probeable() {
@@ -129,7 +129,7 @@ func (o *operating) Readmit(fleet.LeaseKey)      {}
 func (o *operating) Eventf(runtime.Object, runtime.Object, string, string, string, string, ...any) {
 }
 
-// reconcile runs one pass and lets the read model follow.
+// reconcile runs one reconcile and then updates the fleet store from the written object.
 func (o *operating) reconcile(key types.NamespacedName) {
 	o.t.Helper()
 	o.passes++
@@ -144,7 +144,7 @@ func (o *operating) reconcile(key types.NamespacedName) {
 	o.store.Apply(fleet.FromObject(p, nil))
 }
 
-// work runs everything that is due or woken, second by second, for d.
+// work advances the time by d in steps of one second, and after each step reconciles the Proxies that are due or were woken.
 func (o *operating) work(d time.Duration) {
 	o.t.Helper()
 	for end := time.Now().Add(d); time.Now().Before(end); {
@@ -163,9 +163,9 @@ func (o *operating) work(d time.Duration) {
 	}
 }
 
-// TestSteadyStateCallsDoNotGrowWithTheFleet lets observer and reconciler together settle a fleet and then watches what
-// more intervals cost: the lists and nothing else, whatever the size, even while every Proxy is passed over once more in
-// each, as health reports, Secrets and resyncs cause it.
+// TestSteadyStateCallsDoNotGrowWithTheFleet runs the observer and the reconciler until a fleet is ready, and then counts provider calls
+// over further intervals. Only the list calls may occur, regardless of the fleet's size. That must hold even if every Proxy gets extra
+// reconciles, as it does after health reports, Secret changes and resyncs.
 func TestSteadyStateCallsDoNotGrowWithTheFleet(t *testing.T) {
 	tier.Full(t, "it simulates a large fleet")
 	const rounds, forced = 10, 3
@@ -185,7 +185,7 @@ func TestSteadyStateCallsDoNotGrowWithTheFleet(t *testing.T) {
 				t.Fatalf("%d instances for %d Proxies", got, n)
 			}
 			for _, p := range x.store.List("", nil) {
-				o.reconcile(p.Key) // the verdict
+				o.reconcile(p.Key) // writes the health verdict to the status
 				if got := x.store.Get(p.Key); got.Phase != v1alpha1.PhaseReady {
 					t.Fatalf("not settled: %+v", got)
 				}

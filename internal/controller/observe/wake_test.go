@@ -14,7 +14,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
 )
 
-// TestWakesExactlyWhomItConcerns has three Proxies of which something happens to b.
+// TestWakesExactlyWhomItConcerns creates three Proxies, changes only b or its instance, and checks which Proxies are reconciled.
 func TestWakesExactlyWhomItConcerns(t *testing.T) {
 	notProvisioned := func(p *fleet.Proxy) { p.Provisioned = false }
 	both := func(f ...func(*fleet.Proxy)) func(*fleet.Proxy) {
@@ -130,7 +130,7 @@ func TestAChangeIsNoticedWithinAnInterval(t *testing.T) {
 	})
 }
 
-// listing makes the only provider's lists show what change makes of the instance of b.
+// listing makes the provider's list calls return the result of change in place of the instance of Proxy b.
 func (x *rig) listing(change func(provider.Instance) []provider.Instance) {
 	actual := x.entries[0].Provider
 	fake := x.backends["cloud"].Fake("cloud", owner, provider.Window{})
@@ -150,7 +150,8 @@ func (x *rig) listing(change func(provider.Instance) []provider.Instance) {
 	x.entries = []registry.Handle{{Name: "cloud", Provider: fake}}
 }
 
-// TestEachPartOfASightCounts changes one thing at a time: a cloud that keeps the address of a stopped instance, say.
+// TestEachPartOfASightCounts changes one field of the listed instance at a time. For example, a cloud may stop an instance but keep its
+// address.
 func TestEachPartOfASightCounts(t *testing.T) {
 	type instance = provider.Instance
 	one := func(change func(*instance)) func(instance) []instance {
@@ -190,7 +191,7 @@ func TestEachPartOfASightCounts(t *testing.T) {
 	}
 }
 
-// TestUnreadScopesWakeNobodyAsMissing: what was not read is not missing. What is missing where was read, is.
+// An instance in a scope (such as a zone) that the provider could not read does not count as missing. In a readable scope it does.
 func TestUnreadScopesWakeNobodyAsMissing(t *testing.T) {
 	observing(t, callTimeout, func(_ *testing.T, x *rig) {
 		b := x.backends["cloud"]
@@ -217,7 +218,7 @@ func TestUnreadScopesWakeNobodyAsMissing(t *testing.T) {
 	})
 }
 
-// TestScopesArePathElements: a scope is not a prefix of a name.
+// An unreadable scope must match whole path elements of an instance ID, not just a prefix of an element.
 func TestScopesArePathElements(t *testing.T) {
 	for _, tc := range []struct {
 		scope string

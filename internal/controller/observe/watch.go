@@ -14,34 +14,34 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
 )
 
-// told is a change that came later than the last list.
+// told is a watch event that arrived after the last list call began.
 type told struct {
 	provider.Change
 	at time.Time
 }
 
-// watches are the watches that run, by provider name.
+// watches holds the running watches, by provider name.
 type watches struct {
 	all     sync.WaitGroup
 	running map[string]*watching
 }
 
-// watching is one watch.
+// watching is the running watch of one provider.
 type watching struct {
 	of   provider.Provider
-	mu   sync.Mutex // held while something told is taken in
+	mu   sync.Mutex // held while a watch event is being handled
 	stop context.CancelFunc
 }
 
-// end ends the watch. What it tells later is not heard: the one that takes its place may have told better meanwhile.
+// end stops the watch. Events that it delivers afterwards are ignored, because its replacement may already have delivered newer events.
 func (w *watching) end() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.stop()
 }
 
-// follow watches the providers that can be watched, and ends the watches of those that have been taken away or rebuilt. It
-// returns the names of those that are new or rebuilt.
+// follow starts a watch for each provider that supports it, and stops the watches of removed or reconfigured providers. It returns the
+// names of the providers that are new or reconfigured.
 func (o *Observer) follow(ctx context.Context, w *watches, handles []registry.Handle) (fresh map[string]struct{}) {
 	now := make(map[string]registry.Handle, len(handles))
 	for _, h := range handles {
@@ -76,8 +76,8 @@ func (o *Observer) follow(ctx context.Context, w *watches, handles []registry.Ha
 	return fresh
 }
 
-// adopt makes handles those whose lists count, and forgets what was seen of entries that have gone. What a rebuilt entry has
-// shown holds until it is listed again: its instances in use are the same.
+// adopt makes handles the current providers, drops the cached data of removed providers, and returns the names of new or reconfigured
+// providers. A reconfigured provider keeps its cached list until it is listed again, because the instances in use are still the same.
 func (o *Observer) adopt(handles []registry.Handle) (fresh map[string]struct{}) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -99,8 +99,8 @@ func (o *Observer) adopt(handles []registry.Handle) (fresh map[string]struct{}) 
 	return fresh
 }
 
-// hear takes in what a provider told: an address where its instance no longer serves is withdrawn at once, and whoever is
-// concerned gets a pass.
+// hear handles a watch event from a provider. If the instance no longer serves at its recorded address, hear immediately marks the
+// Proxy as unavailable in the store. It also triggers a reconcile if the event affects the Proxy.
 func (o *Observer) hear(name string, c provider.Change) {
 	inst := &c.Instance
 	o.remember(name, c)
@@ -111,14 +111,15 @@ func (o *Observer) hear(name string, c provider.Change) {
 	}
 	switch {
 	case p.ProviderID != inst.ID, inst.Marks.Attempt < p.Attempt:
-		// The next list sees to strays. What becomes of one is of interest only to whoever waits for it to be gone.
+		// This is not the Proxy's current instance, and the next list call will find it. Only its deletion matters now, because the
+		// reconciler may be waiting for that.
 		if c.Gone {
 			o.o.Wake(key)
 		}
 	case inst.Marks.Attempt > p.Attempt:
 		o.o.Wake(key)
 	default:
-		// One that is held as Unknown may serve or not, wherever it was before.
+		// An instance in StateUnknown may or may not be serving, so leave the Proxy's availability as it is.
 		if p.Endpoint.Host != "" && (c.Gone || inst.State != provider.StateUnknown) {
 			o.o.Store.SetGone(key, p.Instance(), c.Gone || left(p, inst))
 		}
@@ -133,11 +134,11 @@ func left(p *fleet.Proxy, inst *provider.Instance) bool {
 	return inst.State != provider.StateRunning || inst.IP != p.Endpoint.Host || inst.Port != p.Endpoint.Port
 }
 
-// remember keeps a change until the next list, which is asked for at every interval.
+// remember caches a watch event until the next list call supersedes it.
 func (o *Observer) remember(name string, c provider.Change) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	// At the start everything is told, most of it as it was listed: not worth the memory.
+	// A new watch reports every instance, mostly unchanged since the last list. Skip such events to save memory.
 	for _, listed := range o.seen[name].byUID[c.Instance.Marks.UID] {
 		if listed.ID == c.Instance.ID && !c.Gone && alike(&listed, &c.Instance) {
 			delete(o.told[name], c.Instance.ID)
@@ -150,18 +151,19 @@ func (o *Observer) remember(name string, c provider.Change) {
 	o.told[name][c.Instance.ID] = told{c, o.o.Clock.Now()}
 }
 
-// alike reports whether two sights of an instance say the same of what the status records.
+// alike reports whether two observations of an instance agree on all fields that the Proxy's status records.
 func alike(a, b *provider.Instance) bool {
 	return a.State == b.State && a.IP == b.IP && a.Port == b.Port && a.ExitAddress == b.ExitAddress && a.Marks == b.Marks &&
 		a.Identity == b.Identity
 }
 
-// outdate forgets what was told before a list was asked for. o.mu is held.
+// outdate drops the provider's cached watch events that arrived before the time asked. The caller must hold o.mu.
 func (o *Observer) outdate(name string, asked time.Time) {
 	maps.DeleteFunc(o.told[name], func(_ string, t told) bool { return t.at.Before(asked) })
 }
 
-// forget bounds what is kept where lists fail: what is older than the oldest list that counts is not looked at again.
+// forget drops watch events older than two intervals, so that they do not pile up while list calls fail. Such events are never read
+// again, because a cached list of that age has expired too.
 func (o *Observer) forget() {
 	o.mu.Lock()
 	defer o.mu.Unlock()

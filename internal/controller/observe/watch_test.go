@@ -13,7 +13,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
 )
 
-// TestAnAddressIsWithdrawnWhenItIsTold: no list has come back and no pass been made when it is.
+// A watch event alone makes a Proxy's address unavailable, before any list call has returned or any reconcile has run.
 func TestAnAddressIsWithdrawnWhenItIsTold(t *testing.T) {
 	type instance = provider.Instance
 	draining := func(p *fleet.Proxy) { p.Provisioned, p.Draining = false, true }
@@ -86,7 +86,7 @@ func TestAnAddressIsWithdrawnWhenItIsTold(t *testing.T) {
 	}
 }
 
-// TestWhatIsToldAsRecordedIsBack, and what is told as Unknown is where it was: neither offered again nor withdrawn.
+// A watch event that matches the Proxy's status makes the address available again. An event with StateUnknown changes nothing.
 func TestWhatIsToldAsRecordedIsBack(t *testing.T) {
 	watching(t, false, func(_ *testing.T, x *rig, w *watched) {
 		p := x.create("a", "")
@@ -121,14 +121,14 @@ func TestWhatIsToldAsRecordedIsBack(t *testing.T) {
 	})
 }
 
-// TestWhatIsToldOfOthersWithdrawsNothing, even where it names the address on record.
+// A watch event about another instance must not make the Proxy unavailable, even if that instance has the Proxy's address.
 func TestWhatIsToldOfOthersWithdrawsNothing(t *testing.T) {
 	type instance = provider.Instance
 	for _, tc := range []struct {
 		name, reason string
 		told         func(*instance)
-		woken        bool // by its end
-		seen         bool // wakes also while it is there
+		woken        bool // whether the instance's deletion triggers a reconcile
+		seen         bool // whether events trigger a reconcile while the instance still exists
 	}{
 		{name: "an earlier attempt", reason: "its end is what a creation waits for", told: func(i *instance) { i.Marks.Attempt = 1 }, woken: true},
 		{name: "a later attempt", reason: "the record may be old", told: func(i *instance) { i.Marks.Attempt = 3 }, woken: true, seen: true},
@@ -163,7 +163,8 @@ func TestWhatIsToldOfOthersWithdrawsNothing(t *testing.T) {
 	}
 }
 
-// TestAnotherProviderIsNotBelieved: an instance of the same marks may be in two projects, and only one is on record.
+// Events from another provider are ignored. Two cloud projects may each have an instance with the same ownership labels, but the
+// Proxy's status records only one of them.
 func TestAnotherProviderIsNotBelieved(t *testing.T) {
 	watching(t, false, func(_ *testing.T, x *rig, w *watched) {
 		p := x.create("a", "")
@@ -178,7 +179,7 @@ func TestAnotherProviderIsNotBelieved(t *testing.T) {
 	})
 }
 
-// TestDecoratorsHideNoWatch: the observer gets providers as everybody does.
+// The observer must find a provider's Watch method through the tracing, metrics and guard decorators that wrap providers in production.
 func TestDecoratorsHideNoWatch(t *testing.T) {
 	watching(t, false, func(_ *testing.T, x *rig, w *watched) {
 		x.entries = []registry.Handle{{Name: "cloud", Provider: instrument.WithTracing(instrument.WithMetrics(

@@ -25,7 +25,7 @@ func (x *rig) wantWatches(when string, w *watched, begun, ended int32) {
 
 func TestOneWatchForAsLongAsTheEntryStays(t *testing.T) {
 	watching(t, true, func(_ *testing.T, x *rig, w *watched) {
-		x.entry("second", providertest.BackendOptions{}) // cannot be watched
+		x.entry("second", providertest.BackendOptions{}) // this provider does not support watches
 		x.start()
 		x.wantWatches("at the start", w, 1, 0)
 		x.pass(10 * interval)
@@ -46,7 +46,7 @@ func TestOneWatchForAsLongAsTheEntryStays(t *testing.T) {
 	})
 }
 
-// TestALateEntryIsWatched from the next interval on.
+// A provider that is added after the start is watched from the next interval on.
 func TestALateEntryIsWatched(t *testing.T) {
 	observing(t, callTimeout, func(_ *testing.T, x *rig) {
 		x.start()
@@ -61,7 +61,7 @@ func TestALateEntryIsWatched(t *testing.T) {
 	})
 }
 
-// TestARebuiltEntryIsWatchedAnew: the old client is closed before long, and may speak of another backend.
+// A reconfigured provider gets a new watch, because its old client will soon be closed and may point at a different backend.
 func TestARebuiltEntryIsWatchedAnew(t *testing.T) {
 	watching(t, true, func(_ *testing.T, x *rig, w *watched) {
 		p := x.create("a", "")
@@ -69,7 +69,7 @@ func TestARebuiltEntryIsWatchedAnew(t *testing.T) {
 		x.start()
 		linger := make(chan struct{})
 		w.last = func(tell func(provider.Change)) {
-			<-linger // a client that takes its time to give up
+			<-linger // simulates a client that is slow to react to cancellation
 			tell(provider.Change{Instance: inst, Gone: true})
 		}
 		next := &watched{Provider: w.Provider, changes: make(chan provider.Change)}
@@ -94,7 +94,7 @@ func TestARebuiltEntryIsWatchedAnew(t *testing.T) {
 	})
 }
 
-// TestStartReturnsAfterItsWatches: whoever closes the providers once Start has returned closes none in use.
+// Start must wait for its watches, so that the caller can safely close the providers once Start has returned.
 func TestStartReturnsAfterItsWatches(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fake := providertest.NewFake("slow", owner, provider.Window{Clock: clock.RealClock{}})

@@ -16,8 +16,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
 )
 
-// TestTheOldWatchDoesNotHaveTheLastWord catches it right in the middle of telling that an instance is gone, while the entry
-// is rebuilt: what the new one tells must not be overtaken. It is not run in a bubble, where a lock stops the time.
+// TestTheOldWatchDoesNotHaveTheLastWord reconfigures a provider while its old watch is in the middle of reporting a deleted instance.
+// That stale event must not overwrite the new watch's event. The test does not use synctest, whose time stops while a goroutine waits
+// for a mutex.
 func TestTheOldWatchDoesNotHaveTheLastWord(t *testing.T) {
 	x := &rig{t: t, store: fleet.NewStore(), backends: map[string]*providertest.Backend{}, woken: map[types.NamespacedName]int{}}
 	x.entry("cloud", providertest.BackendOptions{})
@@ -50,7 +51,7 @@ func TestTheOldWatchDoesNotHaveTheLastWord(t *testing.T) {
 	told := make(chan struct{})
 	go func() {
 		defer close(told)
-		for range 2 { // once it takes the second, it has told the first
+		for range 2 { // once the watch receives the second event, it has delivered the first
 			next.changes <- provider.Change{Instance: inst}
 		}
 	}()

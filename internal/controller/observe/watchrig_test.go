@@ -12,13 +12,13 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
 )
 
-// watched is a provider whose backend tells what the test says.
+// watched is a provider whose Watch delivers the events that the test sends on changes.
 type watched struct {
 	provider.Provider
-	changes chan provider.Change // made inside the bubble
+	changes chan provider.Change // must be created inside the synctest bubble
 	begun   atomic.Int32
 	ended   atomic.Int32
-	// last, where set, is what a watch still does once it is to end.
+	// last, if set, runs after the watch's context is canceled and before Watch returns.
 	last func(tell func(provider.Change))
 }
 
@@ -38,7 +38,7 @@ func (w *watched) Watch(ctx context.Context, tell func(provider.Change)) {
 	}
 }
 
-// watched makes the entry one that can be watched.
+// watched wraps the named provider so that it supports watches, and returns the wrapper.
 func (x *rig) watched(entry string) *watched {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -53,8 +53,8 @@ func (x *rig) watched(entry string) *watched {
 	return nil
 }
 
-// watching runs test on a rig whose provider cloud is watched and whose lists do not come back unless listed: whatever
-// happens, happens because it was told.
+// watching runs test on a rig whose provider "cloud" supports watches. Unless listed is true, list calls hang, so that only watch
+// events can have an effect.
 func watching(t *testing.T, listed bool, test func(t *testing.T, x *rig, w *watched)) {
 	t.Helper()
 	observing(t, callTimeout, func(t *testing.T, x *rig) {
@@ -75,7 +75,7 @@ func watching(t *testing.T, listed bool, test func(t *testing.T, x *rig, w *watc
 	})
 }
 
-// tell returns once what is told has been taken in.
+// tell sends a watch event for inst and waits until the observer has handled it.
 func (w *watched) tell(inst provider.Instance, change ...func(*provider.Instance)) {
 	for _, f := range change {
 		f(&inst)
@@ -92,7 +92,7 @@ func (w *watched) tellGone(inst provider.Instance, change ...func(*provider.Inst
 	synctest.Wait()
 }
 
-// instance is p's as the backend shows it.
+// instance fetches the instance of p from the fake backend.
 func (x *rig) instance(p *fleet.Proxy) provider.Instance {
 	x.t.Helper()
 	of := x.backends[p.Provider].Provider(p.Provider, owner, provider.Window{CallTimeout: callTimeout})
@@ -115,7 +115,7 @@ func ofAttempt(n int64) func(*provider.Instance) {
 	return func(i *provider.Instance) { i.Marks.Attempt = n }
 }
 
-// wantGone checks whether p's address is withdrawn.
+// wantGone checks whether the store has marked the address of p as no longer serving.
 func (x *rig) wantGone(when string, p *fleet.Proxy, want bool) {
 	x.t.Helper()
 	now := x.store.Get(p.Key)

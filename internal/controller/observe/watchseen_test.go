@@ -11,7 +11,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
 )
 
-// seen is the state in which p's instance was last seen, "" when it was not.
+// seen returns the state of p's instance according to Observer.Seen, or "" if the observer does not know the instance.
 func (x *rig) seen(p *fleet.Proxy) provider.State {
 	inst, ok := x.observer.Seen(p.Provider, p.UID, p.ProviderID)
 	if ok && inst.ID != p.ProviderID || !ok && inst.State != "" {
@@ -27,8 +27,8 @@ func (x *rig) wantSeen(when string, p *fleet.Proxy, want provider.State) {
 	}
 }
 
-// TestTheLatestWordCounts: what was told after the list was asked for. A pass that was woken must not find the sight that
-// is no longer true, and what is gone is left to a Get.
+// A watch event overrides an older list, so that the reconcile that it triggers does not read stale data. A deleted instance is no
+// longer returned, so the reconciler has to fetch it with Get.
 func TestTheLatestWordCounts(t *testing.T) {
 	watching(t, true, func(_ *testing.T, x *rig, w *watched) {
 		p := x.create("a", "")
@@ -52,7 +52,7 @@ func TestTheLatestWordCounts(t *testing.T) {
 	})
 }
 
-// TestAListAskedForLaterCountsMore, and one asked for before does not, however late its answer.
+// A list call that began after a watch event overrides the event. A call that began before the event does not, however late it returns.
 func TestAListAskedForLaterCountsMore(t *testing.T) {
 	watching(t, true, func(_ *testing.T, x *rig, w *watched) {
 		p := x.create("a", "")
@@ -62,7 +62,7 @@ func TestAListAskedForLaterCountsMore(t *testing.T) {
 		x.backends["cloud"].OnCall(func(string, provider.Ref) providertest.Fault { return providertest.Fault{Hold: held} })
 		x.pass(interval - time.Second)
 		w.tell(inst, in(provider.StateStopped))
-		x.pass(time.Second) // the list is asked for, and does not answer
+		x.pass(time.Second) // the next list call begins and blocks
 		w.tell(inst, in(provider.StateProvisioning))
 		x.wantSeen("before the answer", p, provider.StateProvisioning)
 		close(held)
@@ -73,7 +73,7 @@ func TestAListAskedForLaterCountsMore(t *testing.T) {
 	})
 }
 
-// TestNothingIsSeenWithoutAList: what is told is a hint, and does not say what else there is.
+// Watch events alone do not fill the cache, because they do not show which other instances exist.
 func TestNothingIsSeenWithoutAList(t *testing.T) {
 	watching(t, false, func(_ *testing.T, x *rig, w *watched) {
 		p := x.create("a", "")
@@ -114,7 +114,7 @@ func TestAStrayThatIsToldGoneIsNone(t *testing.T) {
 	})
 }
 
-// TestWhatIsToldIsForgotten with the next list, or once no list can make anything of it.
+// Cached watch events are dropped at the next successful list call, or once they are older than any list that is still valid.
 func TestWhatIsToldIsForgotten(t *testing.T) {
 	const n = 50
 	told := func(x *rig, when string, want int) {
@@ -162,7 +162,7 @@ func TestWhatIsToldIsForgotten(t *testing.T) {
 	})
 }
 
-// TestEachPartOfASightIsToldAnew: whatever a pass may look at counts as another sight than the listed one.
+// A watch event must be cached if it differs from the listed instance in any field that a reconcile reads.
 func TestEachPartOfASightIsToldAnew(t *testing.T) {
 	type instance = provider.Instance
 	for what, change := range map[string]func(*instance){
