@@ -15,22 +15,22 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 )
 
-// What the manifests have to grant for it.
+// The RBAC permission that the collector needs to read the approval annotation.
 //
 // +kubebuilder:rbac:groups=crawl.example.com,resources=providerhealths,verbs=get
 
-// AnnotationApprove on the ProviderHealth named after a provider entry releases the set of orphans whose digest it holds: the
-// 16 hex digits that the breaker has published, and nothing else. It is read live whenever the breaker would hold. One that
-// stays does no harm: what it names is gone for good once it was deleted.
+// AnnotationApprove is the annotation on a provider's ProviderHealth that approves deleting a set of orphans that the circuit breaker
+// has blocked. Its value must be exactly the 16-digit hex digest that the breaker published. It is read from the API server whenever
+// the breaker would block. A leftover annotation is harmless, because the instances that it identifies cannot exist again.
 const AnnotationApprove = v1alpha1.Group + "/gc-approve"
 
-// maxQuoted bounds what a log line repeats of a bad value, in bytes.
+// maxQuoted is how many bytes of an invalid annotation value are logged.
 const maxQuoted = 64
 
 var digestForm = regexp.MustCompile(`^[0-9a-f]{16}$`)
 
-// health reads the ProviderHealth of an entry, metadata alone. It returns nil where there is none, and where it cannot be
-// read: then nothing is approved by it. It blocks at most for the call timeout.
+// health reads the metadata of a provider's ProviderHealth. It returns nil if the object does not exist or cannot be read, in which
+// case no annotation approves anything. It blocks for at most CallTimeout.
 func (c *Collector) health(ctx context.Context, name string, m *memory) *metav1.PartialObjectMetadata {
 	limited, cancel := context.WithTimeout(ctx, c.o.CallTimeout)
 	defer cancel()
@@ -48,8 +48,7 @@ func (c *Collector) health(ctx context.Context, name string, m *memory) *metav1.
 	return nil
 }
 
-// approves reports whether the annotation on h, which may be nil, names exactly the set of that digest. What it names instead is
-// said once.
+// approves reports whether the approval annotation on h equals the digest sum. h may be nil. Any other annotation value is logged once.
 func (c *Collector) approves(ctx context.Context, h *metav1.PartialObjectMetadata, sum string, m *memory) bool {
 	if h == nil {
 		return false
@@ -71,7 +70,7 @@ func (c *Collector) approves(ctx context.Context, h *metav1.PartialObjectMetadat
 	return false
 }
 
-// quoted returns the beginning of value as it may stand in a log.
+// quoted truncates and quotes value for a log line.
 func quoted(value string) string {
 	if len(value) > maxQuoted {
 		return strconv.Quote(value[:maxQuoted]) + "…"
@@ -79,7 +78,7 @@ func quoted(value string) string {
 	return strconv.Quote(value)
 }
 
-// tell logs what is the matter with an approval, once for as long as it is the same; "" is nothing.
+// tell logs a problem with an approval, unless it is the same as in the previous call. An empty text means that there is no problem.
 func (m *memory) tell(ctx context.Context, text string, about ...any) {
 	now := fmt.Sprintf("%s %q", text, about)
 	if m.said == now {

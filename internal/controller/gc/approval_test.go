@@ -20,13 +20,13 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
 )
 
-// isHealth reports whether the ProviderHealth of an entry is read.
+// isHealth reports whether obj is a ProviderHealth.
 func isHealth(obj client.Object) bool {
 	return obj.GetObjectKind().GroupVersionKind() == v1alpha1.GroupVersion().WithKind("ProviderHealth")
 }
 
-// health makes the ProviderHealth of the provider "cloud". It goes by the name of the rig's namespace, since all rigs share one
-// API server.
+// health creates the ProviderHealth of the provider "cloud". All tests share one API server, so the object is named after the rig's
+// namespace, and reads of "cloud" are redirected to it.
 func (x *rig) health() *v1alpha1.ProviderHealth {
 	x.t.Helper()
 	h := &v1alpha1.ProviderHealth{ObjectMeta: metav1.ObjectMeta{Name: x.ns}}
@@ -40,7 +40,7 @@ func (x *rig) health() *v1alpha1.ProviderHealth {
 	return h
 }
 
-// approve sets the annotation.
+// approve sets the gc-approve annotation on the rig's ProviderHealth.
 func (x *rig) approve(value string) {
 	x.t.Helper()
 	patch := fmt.Appendf(nil, `{"metadata": {"annotations": {%q: %q}}}`, "crawl.example.com/gc-approve", value)
@@ -73,7 +73,7 @@ func TestAnAnnotationReleasesExactlyTheSet(t *testing.T) {
 	}
 	x.there()
 
-	// What is approved once is approved for those alone.
+	// An approval covers only the approved set, not later orphans.
 	more := x.crowd(4)
 	if r := x.twice(); len(r.Held) != 4 {
 		t.Errorf("with the annotation of before: %+v", r)
@@ -122,7 +122,7 @@ func TestAnUselessApprovalIsSaidOnce(t *testing.T) {
 			t.Errorf("%d bytes: %.200s", len(line), line)
 		}
 	}
-	// Said again when it comes again.
+	// The warning is logged again when the invalid value returns.
 	x.approve("yes")
 	x.sweep()
 	if n := len(x.logs.matching("is not a digest", "yes")); n != 2 {
@@ -179,7 +179,7 @@ func TestTheEventIsAboutTheObjectThatIsThere(t *testing.T) {
 	}
 }
 
-// Nobody is asked where nothing is held.
+// The collector must not read the ProviderHealth unless the circuit breaker would block a deletion.
 func TestApprovalsAreReadOnlyWhenTheBreakerHolds(t *testing.T) {
 	x := newRig(t, providertest.BackendOptions{})
 	asked := 0

@@ -15,23 +15,24 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 )
 
-// The breaker's thresholds. Up to alwaysFew deletions are ordinary in any fleet; beyond it a tenth is. A fleet of one or
-// two may go as a whole, since losing it is what deleting one or two Proxies looks like.
+// The circuit breaker's thresholds. A sweep may delete up to alwaysFew instances or a tenth of the fleet, whichever is more. Deleting a
+// whole fleet needs approval from wholeFleet instances up. A fleet of one or two is exempt, because losing it looks the same as the
+// normal deletion of one or two Proxies.
 const (
 	alwaysFew     = 10
-	ordinaryShare = 10 // one in so many
+	ordinaryShare = 10 // the divisor: one tenth of the fleet
 	wholeFleet    = 3
 )
 
-// trips reports whether deleting doomed of so many instances is more than an ordinary day brings. living is how many of
-// them have a Proxy: only those make the rest less than all. Otherwise an orphan that is not due yet would let through a
-// fleet that was held without it.
+// trips reports whether deleting doomed out of instances is suspicious enough to need approval. living counts the instances that still
+// have a Proxy. The whole-fleet rule tests living == 0 rather than doomed == instances, because otherwise one orphan that is too young
+// to delete would let the rest of the fleet be deleted without approval.
 func trips(doomed, instances, living int) bool {
 	return doomed > max(alwaysFew, instances/ordinaryShare) || doomed >= wholeFleet && living == 0
 }
 
-// digest names a set of orphans, whatever its order: 16 hex digits. What it is made of says where each stands, which of
-// the instances that can ever stand there it is, and whose it was.
+// digest returns 16 hex digits that identify a set of orphans, regardless of their order. It hashes each orphan's ID, unique backend
+// identity and Proxy UID, so a new instance that reuses an ID changes the digest.
 func digest(orphans []Orphan) string {
 	lines := make([]string, 0, len(orphans))
 	for _, o := range orphans {
@@ -42,8 +43,9 @@ func digest(orphans []Orphan) string {
 	return hex.EncodeToString(sum[:8])
 }
 
-// breaker decides whether the doomed may be deleted and publishes what it holds. m remembers what was released: a set
-// too large for one sweep, or not gone from a lagging list yet, stays released while it shrinks.
+// breaker reports whether the orphans in doomed may be deleted. If it blocks them, it says so in the log, a metric and an Event. m
+// remembers an approved set, which stays approved while it shrinks, because the set may take several sweeps to delete or may linger in
+// a stale list.
 func (c *Collector) breaker(ctx context.Context, r *ProviderReport, m *memory, doomed []Orphan, instances int) (pass bool) {
 	if !trips(len(doomed), instances, r.Verdicts[Live]) || m.covers(doomed) {
 		c.closeBreaker(r.Name, m)
@@ -63,7 +65,7 @@ func (c *Collector) breaker(ctx context.Context, r *ProviderReport, m *memory, d
 	ctrl.LoggerFrom(ctx).Info("WARNING: the orphan breaker holds: too many instances would be deleted at once. "+
 		"Review them, and approve the digest if all of them can be deleted",
 		"provider", r.Name, "digest", sum, "orphans", len(doomed), "instances", instances)
-	if m.held != sum { // who they are is said once
+	if m.held != sum { // log the individual orphans only once per set
 		for _, o := range doomed {
 			ctrl.LoggerFrom(ctx).Info("orphan held back", o.logged(r.Name)...)
 		}
@@ -76,8 +78,9 @@ func (c *Collector) breaker(ctx context.Context, r *ProviderReport, m *memory, d
 	return false
 }
 
-// regarding is what an Event about the entry refers to: its ProviderHealth. With the UID, tools find the Event from there;
-// with a resourceVersion each would be taken for a new one. Where there is no such object the name has to do.
+// regarding returns the object reference for an Event about a provider, which is the provider's ProviderHealth. It includes the UID, so
+// that tools find the Event from the object. It omits the resourceVersion, which would prevent Events from being aggregated. If the
+// object does not exist, the reference has only the name.
 func regarding(name string, health *metav1.PartialObjectMetadata) *metav1.PartialObjectMetadata {
 	about := &metav1.PartialObjectMetadata{ObjectMeta: metav1.ObjectMeta{Name: name}}
 	about.SetGroupVersionKind(v1alpha1.GroupVersion().WithKind("ProviderHealth"))
@@ -94,19 +97,19 @@ func (c *Collector) closeBreaker(name string, m *memory) {
 	}
 }
 
-// memory is what the collector keeps of one provider between sweeps.
+// memory is the state that the collector keeps for one provider between sweeps.
 type memory struct {
-	// dead is what had no Proxy in the last sweep; empty after a gap.
+	// dead holds the instances that had no Proxy in the last sweep. It is empty if that sweep failed or was skipped.
 	dead set[sighting]
-	// released is what was approved and is still listed.
+	// released holds the orphans whose deletion was approved and that the provider still lists.
 	released set[sighting]
-	// held is the digest of what the breaker holds; empty while it holds nothing.
+	// held is the digest of the orphans that the circuit breaker is blocking, or empty if it blocks none.
 	held string
-	// said is what the log says of a useless approval; empty for nothing.
+	// said is the last log message about an unusable approval. It keeps that message from being repeated in every sweep.
 	said string
 }
 
-// covers reports whether all of the orphans were released already.
+// covers reports whether the deletion of all the orphans has already been approved.
 func (m *memory) covers(orphans []Orphan) bool {
 	return !slices.ContainsFunc(orphans, func(o Orphan) bool { return !m.released.has(o.sighting()) })
 }
@@ -118,7 +121,7 @@ func (m *memory) release(orphans []Orphan) {
 	}
 }
 
-// saw takes in what this sweep found dead and forgets what it did not find.
+// saw stores the instances that have no Proxy in this sweep, and drops the approval of every other instance.
 func (m *memory) saw(dead set[sighting]) {
 	m.dead = dead
 	for s := range m.released {

@@ -25,7 +25,7 @@ func (x *rig) fleet(n int) (ps []*v1alpha1.Proxy, ids []string) {
 	return ps, ids
 }
 
-// crowd places n orphans.
+// crowd creates n orphaned instances and returns their IDs.
 func (x *rig) crowd(n int) (ids []string) {
 	for i := range n {
 		name := fmt.Sprintf("crowd-%03d", i)
@@ -34,7 +34,7 @@ func (x *rig) crowd(n int) (ids []string) {
 	return ids
 }
 
-// strays stores a Proxy and places n instances of it, one in each zone.
+// strays creates one Proxy and n instances that belong to it, one in each zone.
 func (x *rig) strays(n int) {
 	m := x.dead("alive")
 	m.UID = string(x.proxy("alive").UID)
@@ -76,11 +76,11 @@ func TestTwoOfTwoAreNotHeld(t *testing.T) {
 func TestMoreThanATenthIsHeld(t *testing.T) {
 	x := newRig(t, providertest.BackendOptions{Zones: append(zones(108), "zone-b")})
 	x.strays(108)
-	ids := x.crowd(12) // of 120: exactly a tenth
+	ids := x.crowd(12) // 12 of 120 is exactly a tenth
 	if r := x.twice(); len(r.Deleted) != 12 {
 		t.Errorf("a tenth: %+v", r)
 	}
-	x.crowd(13) // of 121: more than a tenth
+	x.crowd(13) // 13 of 121 is more than a tenth
 	if r := x.twice(); len(r.Held) != 13 {
 		t.Errorf("more than a tenth: %+v", r)
 	}
@@ -93,7 +93,7 @@ func TestForeignAndLeavingInstancesDoNotWidenTheBreaker(t *testing.T) {
 	x := newRig(t, providertest.BackendOptions{Zones: append(zones(98), "zone-b")})
 	fake := x.fake()
 	x.strays(98)
-	x.crowd(11) // of 109: more than a tenth
+	x.crowd(11) // 11 of 109 is more than a tenth
 	fake.ListFunc = func(ctx ctxT) (provider.Listing, error) {
 		l, err := x.provider(mine()).ListByTag(ctx)
 		for i := range 30 {
@@ -171,7 +171,7 @@ func TestAnotherSetNeedsAnotherApproval(t *testing.T) {
 	}
 	x.there(append(ids, late)...)
 
-	// Under the same ID stands another machine now: what was approved was the old one.
+	// Replace an approved instance with a new machine that has the same ID. The approval must not cover the new machine.
 	approved := r.Digest
 	x.approve(approved)
 	x.backend.Vanish(late)
@@ -184,8 +184,8 @@ func TestAnotherSetNeedsAnotherApproval(t *testing.T) {
 	x.there()
 }
 
-// A backend that fails in the middle of a released set must not make people approve the rest once more; something new
-// still needs its own approval.
+// If the backend fails halfway through deleting an approved set, the rest must not need another approval. A new orphan still needs its
+// own approval.
 func TestAReleasedSetStaysReleasedWhileItShrinks(t *testing.T) {
 	x := newRig(t, providertest.BackendOptions{})
 	fake := x.fake()
@@ -214,7 +214,7 @@ func TestAReleasedSetStaysReleasedWhileItShrinks(t *testing.T) {
 	x.there()
 }
 
-// A dead instance that is not due yet is no reason to take the others for less than the whole fleet.
+// The circuit breaker must still block the deletion of a whole fleet if one more orphan exists that is too young to delete.
 func TestOrphansThatAreNotDueDoNotWidenTheBreaker(t *testing.T) {
 	x := newRig(t, providertest.BackendOptions{})
 	ids := x.crowd(3)

@@ -46,7 +46,7 @@ func TestScopesReportedUnreadAreLeftAloneAndTheRestIsProcessed(t *testing.T) {
 	x.there(kept...)
 }
 
-// A list that broke off may show a part of a scope which it reports as unread.
+// An interrupted list call may return some instances of a scope (such as a zone) that it also reports as unreadable.
 func TestWhatIsListedOfAnUnreadScopeIsLeftAlone(t *testing.T) {
 	x := newRig(t, providertest.BackendOptions{})
 	id := x.orphan("lost")
@@ -131,7 +131,7 @@ func TestAnOrphanIsSeenInTwoConsecutiveSweeps(t *testing.T) {
 	p := x.proxy("lost")
 	id := x.create(p, "")
 	x.grow()
-	x.sweep() // alive
+	x.sweep() // the Proxy still exists in this sweep
 	x.lose(p)
 	if r := x.sweep(); r.Verdicts[gc.Fresh] != 1 {
 		t.Errorf("the first sweep that sees it dead: %v", r.Verdicts)
@@ -146,7 +146,7 @@ func TestAnOrphanIsSeenInTwoConsecutiveSweeps(t *testing.T) {
 	x.there()
 }
 
-// The same name and marks, but the machine behind them is another one.
+// A new machine with the same name and ownership labels must itself be seen in two sweeps before it is deleted.
 func TestAnotherIdentityUnderTheSameIDCountsAnew(t *testing.T) {
 	x := newRig(t, providertest.BackendOptions{})
 	m := x.dead("lost")

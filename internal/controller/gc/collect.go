@@ -13,16 +13,16 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
 )
 
-// collect judges what one provider listed and deletes its orphans.
+// collect classifies the instances that one provider has listed, and deletes the orphans.
 func (c *Collector) collect(ctx context.Context, h registry.Handle, l listing, live set[string], now time.Time) ProviderReport {
 	r := ProviderReport{Name: h.Name, Err: l.err}
 	m := c.memory[h.Name]
 	log := ctrl.LoggerFrom(ctx)
 	if provider.Postponed(l.err) {
-		return r // This only makes the interval longer, so what the last sweep saw still counts.
+		return r // A postponed list call only lengthens the interval, so the previous sweep's result stays valid.
 	}
 	if l.err != nil {
-		m.dead = nil // a gap
+		m.dead = nil // an orphan must be seen in two consecutive sweeps, so start over
 		log.Info("listing instances failed; the provider is left out of this sweep",
 			"provider", h.Name, "class", provider.ClassName(l.err), "error", l.err.Error())
 		c.o.Metrics.CollectionFailed(h.Name, OpList)
@@ -43,9 +43,9 @@ func (c *Collector) collect(ctx context.Context, h registry.Handle, l listing, l
 	return r
 }
 
-// sift judges every instance. It returns the orphans in the order of their IDs, how many instances they are among, and
-// everything that is dead. Neither foreign instances nor those on their way out swell the number that the breaker
-// compares with.
+// sift classifies every instance. It returns the orphans sorted by ID, the fleet size that the circuit breaker compares them with, and
+// all instances whose Proxy is gone. The fleet size excludes instances that are foreign, in another namespace, in an unreadable scope
+// or already being deleted, because counting them would raise the breaker's threshold.
 func sift(listed []provider.Instance, e evidence, r *ProviderReport) (doomed []Orphan, instances int, dead set[sighting]) {
 	r.Verdicts, dead = map[Verdict]int{}, set[sighting]{}
 	for _, inst := range listed {
@@ -69,8 +69,8 @@ func sift(listed []provider.Instance, e evidence, r *ProviderReport) (doomed []O
 	return doomed, instances, dead
 }
 
-// removeAll deletes one orphan after the other. A target that does not answer or refuses the operator is not tried again
-// in this sweep: one dead host must not use up the time of all others.
+// removeAll deletes the orphans one at a time. If a backend (such as a host) does not respond or denies access, its remaining orphans
+// are skipped in this sweep, so that one dead host cannot use up the time for all others.
 func (c *Collector) removeAll(ctx context.Context, h registry.Handle, doomed []Orphan, r *ProviderReport) {
 	targets, _ := instrument.As[provider.Targeter](h.Provider)
 	broken := set[string]{}
@@ -89,8 +89,8 @@ func (c *Collector) removeAll(ctx context.Context, h registry.Handle, doomed []O
 	}
 }
 
-// remove looks for the orphan's Proxy for the last time and deletes the orphan. It reports false when the backend is not
-// worth another call.
+// remove checks once more that the orphan's Proxy is gone, and then deletes the orphan. It returns false if the backend failed with a
+// transient error or denied access, so that further calls to it are pointless.
 func (c *Collector) remove(ctx context.Context, h registry.Handle, o Orphan, r *ProviderReport) bool {
 	log := ctrl.LoggerFrom(ctx).WithValues(o.logged(h.Name)...)
 	gone, err := c.gone(ctx, o)
@@ -109,7 +109,7 @@ func (c *Collector) remove(ctx context.Context, h registry.Handle, o Orphan, r *
 		r.Spared = append(r.Spared, o)
 		return true
 	}
-	// Logged before the call: a process that dies in it should have said so.
+	// Log before the call, so that there is a record even if the process dies during the deletion.
 	log.Info("WARNING: deleting an orphan: an instance of this installation whose Proxy is gone")
 	ctx, cancel := context.WithTimeout(ctx, c.o.CallTimeout)
 	defer cancel()
@@ -125,7 +125,7 @@ func (c *Collector) remove(ctx context.Context, h registry.Handle, o Orphan, r *
 	return true
 }
 
-// logged returns what identifies the orphan in a log line.
+// logged returns the key-value pairs that identify the orphan in a log line.
 func (o Orphan) logged(providerName string) []any {
 	return []any{
 		"provider", providerName, "providerID", o.ID, "identity", o.Identity, "UID", o.UID, "attempt", o.Attempt,

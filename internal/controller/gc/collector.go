@@ -18,11 +18,11 @@ import (
 type Collector struct {
 	o Options
 
-	mu     sync.Mutex // one sweep at a time
+	mu     sync.Mutex // serializes sweeps
 	memory map[string]*memory
 }
 
-// New returns a collector that does nothing until it is started. It fails when o cannot be used.
+// New returns a collector that does nothing until it is started. It returns an error if o is invalid.
 func New(o Options) (*Collector, error) {
 	if err := o.complete(); err != nil {
 		return nil, fmt.Errorf("orphan collector: %w", err)
@@ -36,8 +36,8 @@ func (c *Collector) NeedLeaderElection() bool { return true }
 // String names the collector in logs.
 func (c *Collector) String() string { return fmt.Sprintf("orphan collector every %s", c.o.Interval) }
 
-// Start sweeps one interval after its start and one interval after each sweep. It blocks until ctx ends and the sweep
-// in progress has returned, and always returns nil.
+// Start runs a sweep one interval after it is called, and again one interval after the end of each sweep. It blocks until ctx ends and
+// any running sweep has returned. It always returns nil.
 func (c *Collector) Start(ctx context.Context) error {
 	log := ctrl.LoggerFrom(ctx).WithName("gc")
 	ctx = ctrl.LoggerInto(ctx, log)
@@ -63,8 +63,8 @@ func (c *Collector) Start(ctx context.Context) error {
 // restricted reports whether the collector must not collect at all.
 func (c *Collector) restricted() bool { return c.o.Namespace != "" && !c.o.AllowNamespaced }
 
-// Sweep looks at every provider once and deletes what is orphaned. It blocks until that is done, at most for the
-// interval; what it did not get to is left to the next sweep. Sweeps exclude each other.
+// Sweep lists the instances of every provider once and deletes the orphans. It blocks for at most Options.Interval, and leaves any
+// remaining work to the next sweep. Concurrent calls run one after the other.
 func (c *Collector) Sweep(ctx context.Context) Report {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -79,7 +79,7 @@ func (c *Collector) Sweep(ctx context.Context) Report {
 	handles := c.o.Providers.All()
 	c.keep(handles)
 
-	// The order matters, see the package's comment. All providers together take as long as the slowest of them.
+	// List the instances before the Proxies. In the other order, the instance of a Proxy created in between would look like an orphan.
 	listings := c.list(ctx, handles)
 	live, err := c.liveUIDs(ctx)
 	if err != nil {
@@ -96,10 +96,10 @@ func (c *Collector) Sweep(ctx context.Context) Report {
 	return report
 }
 
-// skip ends a sweep that cannot tell the living from the dead. That is nobody's failure when ctx, the caller's, has ended.
+// skip ends a sweep in which the Proxies could not be listed. If the caller's ctx has ended, this does not count as a failure.
 func (c *Collector) skip(ctx context.Context, err error) Report {
 	for _, m := range c.memory {
-		m.dead = nil // a gap
+		m.dead = nil // an orphan must be seen in two consecutive sweeps, so start over
 	}
 	if ctx.Err() != nil {
 		return Report{Skipped: SkipStopped}
@@ -109,7 +109,7 @@ func (c *Collector) skip(ctx context.Context, err error) Report {
 	return Report{Skipped: SkipProxies}
 }
 
-// keep makes room for the configured providers and forgets all others.
+// keep creates the per-provider state for new providers, and drops the state of removed providers.
 func (c *Collector) keep(handles []registry.Handle) {
 	configured := set[string]{}
 	for _, h := range handles {
@@ -126,13 +126,14 @@ func (c *Collector) keep(handles []registry.Handle) {
 	}
 }
 
-// listing is one provider's answer.
+// listing is the result of one provider's list call.
 type listing struct {
 	provider.Listing
 	err error
 }
 
-// list asks all providers at once, so that a slow one delays no other's call.
+// list lists the instances of all providers concurrently, with staggered starts, so that a slow provider delays the others only
+// briefly.
 func (c *Collector) list(ctx context.Context, handles []registry.Handle) []listing {
 	answers := make([]listing, len(handles))
 	line := stagger.New()

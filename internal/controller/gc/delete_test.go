@@ -82,7 +82,7 @@ func TestTheProxyIsReadAgainBeforeTheDelete(t *testing.T) {
 	}
 }
 
-// The list is behind: it does not have a Proxy that exists.
+// The list of Proxies is stale and omits an existing Proxy. The final check before the deletion must save the instance.
 func TestAProxyThatOnlyTheLastLookFindsKeepsItsInstance(t *testing.T) {
 	x := newRig(t, providertest.BackendOptions{})
 	id := x.create(x.proxy("alive"), "")
@@ -119,7 +119,7 @@ func TestAProxyCreatedAnewBetweenListAndDelete(t *testing.T) {
 	x.there(id)
 }
 
-// After the list another machine with the very same marks takes the place.
+// After the list call, the orphan is replaced by another machine with the same ID and ownership labels. That machine must survive.
 func TestOnlyTheListedIdentityIsDeleted(t *testing.T) {
 	x := newRig(t, providertest.BackendOptions{})
 	m := x.dead("lost")
@@ -190,7 +190,7 @@ func TestAFailedDeletionIsTriedAgain(t *testing.T) {
 	x.there()
 }
 
-// targeted lets each zone fail on its own.
+// targeted treats each zone as a separate backend, so that zones can fail independently.
 type targeted struct{ provider.Provider }
 
 func (targeted) Target(ref provider.Ref) string { return ref.ID[:len("zones/zone-a")] }

@@ -1,6 +1,6 @@
-// Package gc deletes orphans: instances of this installation whose Proxy is gone for good. It is the net under the
-// reconciler, for objects that were released without their instance (skip-cleanup, a finalizer removed by hand, a
-// namespace restored without them) and for instances in scopes that could not be read when their Proxy went.
+// Package gc deletes orphans: instances of this installation whose Proxy no longer exists. It is a safety net for the reconciler. It
+// covers Proxies that were deleted without their instance (skip-cleanup, a finalizer removed by hand, a namespace restored without its
+// Proxies), and instances in a scope, such as a zone, that was unreadable when their Proxy was deleted. One run is called a sweep:
 //
 //	Sweep ──► list all providers ──► list all Proxies, live ──► judge ──► breaker ──► for each orphan:
 //	             │ error                 │ any page fails                   │           read its Proxy again, live
@@ -10,18 +10,19 @@
 //
 // # Rules
 //
-// Deleting a wrong instance is worse than keeping an orphan for another sweep, so whatever is in doubt stays:
+// Deleting the wrong instance is worse than keeping an orphan for another sweep, so the collector keeps an instance when in doubt:
 //
-//   - The cloud is listed before the Proxies. A Proxy exists before its instance does, so an instance in the first list
-//     whose UID is not in the second one had lost its Proxy by then, or never had one.
-//   - Only dead UIDs count, and a UID that died never comes back: a process that was paused between its last look and
-//     its Delete does no harm when it wakes up. A Proxy that is being deleted is alive; so are all strays of live ones.
-//     They are the reconciler's.
-//   - Marks that are incomplete, not this installation's or none that an operator could have written make an instance
-//     foreign, whatever else it looks like. So does another name than its UID's: it is a copy that somebody made of an
-//     instance, marks and all, whether or not its Proxy lives.
-//   - An orphan is older than MinAge and was dead in the previous sweep too, under the same ID and identity. A provider
-//     that could not be listed, an unread scope and a skipped sweep each start the count anew.
-//   - Delete names the listed identity and attempt, so that nothing that took the place meanwhile is hit.
-//   - The breaker holds a sweep that would remove too much of a provider at once; a person releases exactly that set.
+//   - Instances are listed before Proxies. A Proxy exists before its instance does, so if an instance's Proxy UID is missing from the
+//     second list, that Proxy was already deleted or never existed.
+//   - An instance is an orphan only if its Proxy's UID no longer exists. UIDs are never reused, so a process that is paused between its
+//     last check and its Delete does no harm when it resumes. A Proxy that is being deleted still exists. The reconciler handles its
+//     instances, and also any extra instances of an existing Proxy.
+//   - An instance is foreign, and is never deleted, if its ownership labels (provider.Marks) are incomplete, belong to another
+//     installation, or could not have been written by an operator. It is also foreign if its name is not derived from its Proxy's UID.
+//     Such an instance was cloned by hand together with its labels, and is kept whether or not the Proxy exists.
+//   - An orphan must be older than MinAge, and must also have had no Proxy in the previous sweep, with the same ID and identity. A
+//     failed list call, an unreadable scope and a skipped sweep each restart this count.
+//   - Delete passes the listed identity and attempt, so that it cannot hit a newer instance with the same ID.
+//   - A circuit breaker blocks a sweep that would delete too many of a provider's instances at once. An administrator must then approve
+//     exactly that set of instances.
 package gc

@@ -10,32 +10,32 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// Verdict is what the collector thinks of one listed instance.
+// Verdict is the collector's classification of one listed instance.
 type Verdict string
 
-// The verdicts, in the order in which they are looked for: the first that holds is given.
+// The verdicts, in the order in which they are checked. An instance gets the first verdict that applies.
 const (
-	// Foreign: its marks are another installation's or none that this operator writes, or it stands under another name
-	// than they say.
+	// Foreign means that the instance's ownership labels belong to another installation or are invalid, or that the instance's name is
+	// not derived from the Proxy UID in those labels.
 	Foreign Verdict = "foreign"
-	// Elsewhere: its Proxy's namespace is not one that this operator is responsible for.
+	// Elsewhere means that the instance's Proxy is in a namespace that this operator does not manage.
 	Elsewhere Verdict = "elsewhere"
-	// Unread: it lies in a scope of which the provider says that it could not be read.
+	// Unread means that the instance is in a scope, such as a zone or host, that the provider could not read completely.
 	Unread Verdict = "unread"
-	// Live: its Proxy exists.
+	// Live means that the instance's Proxy exists.
 	Live Verdict = "live"
-	// Unidentified: its Proxy is gone, but the backend gives no identity to pin the deletion to.
+	// Unidentified means that the Proxy is gone, but the backend reports no unique identity to use as a precondition for the deletion.
 	Unidentified Verdict = "unidentified"
-	// Leaving: its removal is in flight.
+	// Leaving means that the instance is already being deleted.
 	Leaving Verdict = "leaving"
-	// Unclear: it is in a state that the operator does not know (being repaired, say). Such instances are held, never
-	// destroyed, until their state is one again.
+	// Unclear means that the instance is in a state that the operator does not recognize, for example under repair. The instance is not
+	// deleted until it returns to a known state.
 	Unclear Verdict = "unclear"
-	// Young: its age is unknown or at most MinAge.
+	// Young means that the instance's age is unknown or at most MinAge.
 	Young Verdict = "young"
-	// Fresh: it was not dead already in the previous sweep.
+	// Fresh means that the previous sweep did not see the instance without a Proxy.
 	Fresh Verdict = "fresh"
-	// Orphaned: nothing speaks against its deletion, except perhaps the breaker.
+	// Orphaned means that the instance may be deleted, unless the circuit breaker blocks the deletion.
 	Orphaned Verdict = "orphaned"
 )
 
@@ -44,7 +44,7 @@ func (v Verdict) dead() bool {
 	return v == Leaving || v == Unclear || v == Young || v == Fresh || v == Orphaned
 }
 
-// sighting is one instance as it was listed: a place, who holds it, and for which Proxy.
+// sighting identifies a listed instance across sweeps by its ID (which can be reused), its unique backend identity and its Proxy's UID.
 type sighting struct{ id, identity, uid string }
 
 func sightingOf(inst provider.Instance) sighting {
@@ -57,22 +57,22 @@ type set[T comparable] map[T]struct{}
 func (s set[T]) add(v T)      { s[v] = struct{}{} }
 func (s set[T]) has(v T) bool { _, ok := s[v]; return ok }
 
-// evidence is everything on which instances of one provider are judged.
+// evidence holds all inputs that judge needs to classify the instances of one provider.
 type evidence struct {
 	owner provider.Owner
-	// namespace restricts the operator; empty for all.
+	// namespace is the namespace to which the operator is restricted, or empty for all namespaces.
 	namespace string
-	// unread are the scopes that the provider could not read.
+	// unread lists the scopes, such as zones or hosts, that the provider could not read.
 	unread []string
-	// live are the UIDs of all Proxies, read after the instances.
+	// live holds the UIDs of all Proxies, which were listed after the instances.
 	live set[string]
-	// before is what was dead in the sweep before this one; empty after a gap.
+	// before holds the instances that had no Proxy in the previous sweep. It is empty if that sweep failed or was skipped.
 	before set[sighting]
 	now    time.Time
 	minAge time.Duration
 }
 
-// judge decides about one instance. It is the only place where that is decided, and does nothing else.
+// judge classifies one instance. It has no side effects, and it is the only place that makes this decision.
 func judge(inst provider.Instance, e evidence) Verdict {
 	switch {
 	case !owned(inst.Marks, e.owner):
@@ -99,8 +99,8 @@ func judge(inst provider.Instance, e evidence) Verdict {
 	return Orphaned
 }
 
-// owned reports whether every mark is there, could have been written by this operator, and names this installation and
-// cluster. Spec marks of newer operators count.
+// owned reports whether the ownership labels m are complete, are well formed, and name this installation and cluster. A spec hash in
+// the format of a newer operator version is accepted.
 func owned(m provider.Marks, owner provider.Owner) bool {
 	return owner.Owns(m) &&
 		uuid.Validate(m.UID) == nil &&
@@ -109,8 +109,7 @@ func owned(m provider.Marks, owner provider.Owner) bool {
 		len(validation.IsDNS1123Subdomain(m.Name)) == 0
 }
 
-// within reports whether the ID lies in one of the scopes. Providers name a scope by one or more neighbouring segments
-// of their IDs.
+// within reports whether id lies in one of the scopes. A scope is a sequence of adjacent path elements of an ID, such as "zones/b".
 func within(id string, scopes []string) bool {
 	for _, s := range scopes {
 		if strings.Contains("/"+id+"/", "/"+strings.Trim(s, "/")+"/") {
@@ -120,8 +119,8 @@ func within(id string, scopes []string) bool {
 	return false
 }
 
-// older reports whether something created then is older than age. An unknown time is young, and so is one to come: it
-// was read wrongly, or one of the two clocks is wrong.
+// older reports whether more than age has passed since created. An unknown creation time counts as not older. So does a time in the
+// future, which means that it was misread or that one of the two clocks is wrong.
 func older(created, now time.Time, age time.Duration) bool {
 	return !created.IsZero() && now.Sub(created) > age
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// TestJudge starts from an instance that is an orphan in every respect and takes one respect away at a time.
+// TestJudge starts from an instance that meets every condition for an orphan, and breaks one condition at a time.
 func TestJudge(t *testing.T) {
 	t.Parallel()
 	now := time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
@@ -99,11 +99,11 @@ func TestBreakerThresholds(t *testing.T) {
 		want                      bool
 	}{
 		{0, 0, 0, false},
-		{1, 1, 0, false}, {2, 2, 0, false}, {3, 3, 0, true}, {5, 5, 0, true}, {10, 10, 0, true}, // all of them, from three up
+		{1, 1, 0, false}, {2, 2, 0, false}, {3, 3, 0, true}, {5, 5, 0, true}, {10, 10, 0, true}, // a whole fleet trips from three instances up
 		{4, 5, 1, false}, {10, 11, 1, false},
-		{2, 5, 0, false}, {3, 5, 0, true}, // the others are dead too, only not due yet
-		{11, 50, 39, true}, {11, 100, 89, true}, // more than ten, which is at least a tenth
-		{11, 110, 99, false}, {12, 119, 107, true}, {12, 120, 108, false}, {100, 1000, 900, false}, {101, 1000, 899, true}, // more than a tenth
+		{2, 5, 0, false}, {3, 5, 0, true}, // the other instances are orphans too, but may not be deleted yet
+		{11, 50, 39, true}, {11, 100, 89, true}, // more than ten, and more than a tenth
+		{11, 110, 99, false}, {12, 119, 107, true}, {12, 120, 108, false}, {100, 1000, 900, false}, {101, 1000, 899, true}, // trips above a tenth
 	} {
 		if got := trips(tc.doomed, tc.instances, tc.living); got != tc.want {
 			t.Errorf("%d of %d, %d living: %v, want %v", tc.doomed, tc.instances, tc.living, got, tc.want)

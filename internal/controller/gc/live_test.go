@@ -66,7 +66,7 @@ func TestAProxyBeingDeletedIsLive(t *testing.T) {
 	x.there()
 }
 
-// In between, a Proxy appears with its instance. Whoever read the Proxies first would take it for dead.
+// A Proxy and its instance are created during the sweep. If the Proxies were listed first, the instance would look like an orphan.
 func TestTheCloudIsListedBeforeTheProxies(t *testing.T) {
 	x := newRig(t, providertest.BackendOptions{})
 	var born *v1alpha1.Proxy
@@ -150,8 +150,8 @@ func TestAnUnreadableProxyListSkipsTheSweep(t *testing.T) {
 	}
 }
 
-// smallPages makes the API server answer in pages of two and lets fail decide about each page of a list, counted from
-// 1. It returns the number of pages asked for.
+// smallPages makes the API server return two Proxies per page. fail is called with each page number, starting at 1, and may return an
+// error for that page. The result points to the number of pages requested.
 func (x *rig) smallPages(fail func(page int) error) *int {
 	total, page := new(int), 0
 	x.live.list = func(ctx context.Context, list client.ObjectList, opts ...client.ListOption) error {
@@ -168,7 +168,7 @@ func (x *rig) smallPages(fail func(page int) error) *int {
 		if err := fail(page); err != nil {
 			return err
 		}
-		// Of this rig's namespace only: what the tests beside it store must not change the number of pages.
+		// List only this rig's namespace, so that the Proxies of parallel tests do not change the number of pages.
 		return x.live.Reader.List(ctx, list, append(opts, client.Limit(2), client.InNamespace(x.ns))...)
 	}
 	return total

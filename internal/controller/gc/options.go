@@ -21,34 +21,34 @@ const (
 	DefaultCallTimeout = 30 * time.Second
 )
 
-// Providers lists the configured provider entries.
+// Providers lists the configured providers.
 type Providers interface {
 	All() []registry.Handle
 }
 
-// Operations that a Recorder is told of when they fail.
+// The operations whose failures are passed to Recorder.CollectionFailed.
 const (
-	OpList    = "list"    // a provider's instances
-	OpProxies = "proxies" // the Proxies; it belongs to no provider
-	OpRead    = "read"    // an orphan's Proxy, right before the delete
-	OpDelete  = "delete"  // an orphan
+	OpList    = "list"    // listing a provider's instances
+	OpProxies = "proxies" // listing the Proxies, which is not specific to a provider
+	OpRead    = "read"    // rereading an orphan's Proxy just before the deletion
+	OpDelete  = "delete"  // deleting an orphan
 )
 
-// Recorder takes in what metrics show of the collector. It is called from several goroutines at once and must not
-// block.
+// Recorder records the collector's metrics. It is called concurrently and must not block.
 type Recorder interface {
-	// OrphanDeleted is told of every deletion that a backend accepted.
+	// OrphanDeleted is called for every deletion that a backend has accepted.
 	OrphanDeleted(provider string)
 	// CollectionFailed counts a failed operation; provider is empty for OpProxies.
 	CollectionFailed(provider, op string)
-	// BreakerHeld says that the breaker holds so many orphans back under that digest; 0 and "" that it holds none, or
-	// that the provider is gone.
+	// BreakerHeld records how many orphans the circuit breaker keeps from being deleted, and the digest that identifies that set. The
+	// values 0 and "" mean that the breaker no longer blocks any deletion.
 	BreakerHeld(provider string, orphans int, digest string)
-	// Orphans says how many instances of the provider had no Proxy in the last sweep, also those that may not be deleted yet.
+	// Orphans records how many of the provider's instances had no Proxy in the last sweep, including instances that may not be deleted
+	// yet.
 	Orphans(provider string, found int)
-	// ProviderGone is told that there is no such provider any more.
+	// ProviderGone is called when a provider has been removed from the configuration.
 	ProviderGone(provider string)
-	// Swept is told when a sweep that was not skipped ended, and how long it took.
+	// Swept records the end time and the duration of a sweep. It is not called for a skipped sweep.
 	Swept(at time.Time, took time.Duration)
 }
 
@@ -60,28 +60,28 @@ type Events interface {
 // Options configure a Collector. Providers, Live, Clock and Owner are required.
 type Options struct {
 	Providers Providers
-	// Live reads Proxies, and approvals, from the API server and never from a cache: a Proxy missing in a stale answer would
-	// cost its instance.
+	// Live reads Proxies and approval annotations. It must read from the API server and never from a cache, because a Proxy that is
+	// missing from a stale cache would get its instance deleted.
 	Live  client.Reader
 	Clock clock.WithTicker
 	// Owner is the installation whose instances are collected.
 	Owner provider.Owner
 
-	// Interval lies between the end of a sweep and the start of the next, and bounds one sweep; 10m by default.
+	// Interval is the time from the end of one sweep to the start of the next, and also the timeout of a sweep. The default is 10m.
 	Interval time.Duration
-	// MinAge is how old an instance has to be; 10m by default.
+	// MinAge is how old an instance must be before it may be deleted. The default is 10m.
 	MinAge time.Duration
 	// CallTimeout bounds each call to a backend and each read from the API server; 30s by default.
 	CallTimeout time.Duration
 
-	// DryRun says what would be deleted and deletes nothing.
+	// DryRun makes the collector log what it would delete, without deleting anything.
 	DryRun bool
-	// Namespace is the one to which the operator is restricted; empty for none. A restricted operator collects only
-	// with AllowNamespaced, and then only instances whose mark names the namespace.
+	// Namespace is the namespace to which the operator is restricted, or empty for all namespaces. A restricted operator collects
+	// orphans only if AllowNamespaced is set, and then only instances whose ownership labels name that namespace.
 	Namespace       string
 	AllowNamespaced bool
-	// Approve is the digest of a set that the breaker held and that may be deleted; empty for none. AnnotationApprove does
-	// the same without a restart.
+	// Approve, if set, is the digest of a set of orphans that the circuit breaker has blocked, and allows deleting that set.
+	// AnnotationApprove does the same without a restart.
 	Approve string
 
 	// Metrics and Events may be nil.

@@ -9,7 +9,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
 )
 
-// rationed postpones every second routine list.
+// rationed is a provider that postpones every second list call of the collector, as if to save API quota.
 type rationed struct {
 	provider.Provider
 	lists int

@@ -14,19 +14,20 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/stagger"
 )
 
-// What the manifests have to grant.
+// The RBAC permissions that the collector needs.
 //
 // +kubebuilder:rbac:groups=crawl.example.com,resources=proxies,verbs=get;list
 // +kubebuilder:rbac:groups=events.k8s.io,resources=events,verbs=create;patch
 
-// pageSize bounds what one page of Proxies takes in memory.
+// pageSize is the number of Proxies per list request. It limits the memory that one page takes.
 const pageSize = 200
 
-// liveUIDs returns the UIDs of all Proxies that the operator is responsible for, those being deleted included. It fails
-// rather than to return a part of them. Only metadata is read: an object that this version cannot decode is alive too.
+// liveUIDs returns the UIDs of all Proxies that the operator manages, including Proxies that are being deleted. It returns an error
+// rather than a partial result. It reads only metadata, so that a Proxy that this version cannot decode still counts as existing.
 func (c *Collector) liveUIDs(ctx context.Context) (set[string], error) {
 	uids := set[string]{}
-	// Pauses between the pages keep the list from raising the operator's peak memory. They end early enough to leave time for the rest.
+	// Staggering the page requests keeps the list from raising the operator's peak memory. It stops after a quarter of the interval, to
+	// leave time for the rest of the sweep.
 	pauses, cancel := context.WithTimeout(ctx, c.o.Interval/4)
 	defer cancel()
 	for line, token := stagger.New(), ""; ; {
@@ -65,8 +66,8 @@ func (c *Collector) page(ctx context.Context, token string) (*metav1.PartialObje
 	return page, c.o.Live.List(ctx, page, opts...)
 }
 
-// gone reads the orphan's Proxy once more. It reports true when no such Proxy exists, or one with another UID that took
-// the name over; false when it is there after all. With an error nothing is known.
+// gone rereads the orphan's Proxy from the API server. It returns true if the Proxy does not exist, or if a Proxy with another UID now
+// has the name. If it returns an error, the result is unknown.
 func (c *Collector) gone(ctx context.Context, o Orphan) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.o.CallTimeout)
 	defer cancel()
@@ -84,9 +85,9 @@ func (c *Collector) gone(ctx context.Context, o Orphan) (bool, error) {
 	return false, err
 }
 
-// absent reports whether err says that the object of that name does not exist. A server that does not serve the
-// resource at all (the CRD is not there, or not yet after a start) answers 404 as well, without a Status of its own;
-// the client library then makes one up and notes that.
+// absent reports whether err says that the named object does not exist. An API server also returns 404 if it does not serve the
+// resource at all, because the CRD is missing or not yet loaded after a start. That response has no Status body, so client-go
+// synthesizes a Status with the cause UnexpectedServerResponse, for which absent returns false.
 func absent(err error, name string) bool {
 	var status apierrors.APIStatus
 	if !apierrors.IsNotFound(err) || !errors.As(err, &status) {

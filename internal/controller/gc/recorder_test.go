@@ -10,7 +10,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
 )
 
-// TestOrphansAreCountedBeforeTheyAreDue: whoever looks at a dashboard sees a leak before anything is done about it.
+// The orphan metric includes instances that are too young to delete, so that a dashboard shows a leak before the collector acts.
 func TestOrphansAreCountedBeforeTheyAreDue(t *testing.T) {
 	x := newRig(t, providertest.BackendOptions{})
 	x.create(x.proxy("alive"), "")
@@ -27,7 +27,7 @@ func TestOrphansAreCountedBeforeTheyAreDue(t *testing.T) {
 	}
 }
 
-// TestAProviderThatIsGoneIsTold: its series end.
+// The Recorder must learn that a provider was removed, so that it can delete the provider's metric series.
 func TestAProviderThatIsGoneIsTold(t *testing.T) {
 	x := newRig(t, providertest.BackendOptions{})
 	x.sweep()
@@ -40,7 +40,7 @@ func TestAProviderThatIsGoneIsTold(t *testing.T) {
 	}
 }
 
-// slowly is a provider whose lists take that long by the rig's clock.
+// slowly is a provider that calls pass in each list call, so that the test can advance the fake clock.
 type slowly struct {
 	provider.Provider
 	pass func()

@@ -4,12 +4,12 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// Skip says why a sweep did not get to judging anything.
+// Skip says why a sweep ended before it classified any instance.
 type Skip string
 
 // The reasons to skip a sweep; empty for none.
 const (
-	// SkipRestricted: the operator is restricted to a namespace and was not told to collect there.
+	// SkipRestricted means that the operator is restricted to a namespace and Options.AllowNamespaced is not set.
 	SkipRestricted Skip = "restricted"
 	// SkipProxies: the Proxies could not be read completely.
 	SkipProxies Skip = "proxies"
@@ -20,7 +20,7 @@ const (
 // Report is what one sweep did.
 type Report struct {
 	Skipped Skip
-	// Providers in the order of their names; empty when the sweep was skipped.
+	// Providers is sorted by name. It is empty if the sweep was skipped.
 	Providers []ProviderReport
 }
 
@@ -37,20 +37,20 @@ func (r Report) Of(name string) ProviderReport {
 // ProviderReport is what one sweep did with one provider.
 type ProviderReport struct {
 	Name string
-	// Err is why the provider was left out: its instances could not be listed.
+	// Err is the error of the provider's list call. If it is set, the sweep skipped the provider.
 	Err error
-	// Verdicts counts the listed instances by what was thought of them.
+	// Verdicts counts the listed instances by verdict.
 	Verdicts map[Verdict]int
-	// Deleted orphans, those whose deletion the backend accepted. In a dry run nothing is, and Spared has them.
+	// Deleted holds the orphans whose deletion the backend accepted. It is empty in a dry run, which fills Spared instead.
 	Deleted []Orphan
-	// Spared orphans are those that only the dry run saved.
+	// Spared holds the orphans that would have been deleted if this were not a dry run.
 	Spared []Orphan
-	// Failed orphans are those whose Proxy could not be read again or whose deletion failed, and those behind them on a
-	// target that no longer answers.
+	// Failed holds the orphans whose Proxy could not be reread or whose deletion failed. It also holds the orphans that were skipped
+	// because their backend had already failed or the sweep ran out of time.
 	Failed []Orphan
-	// Revived orphans are those whose Proxy the last look found after all.
+	// Revived holds the suspected orphans whose Proxy turned out to exist in the final check before the deletion.
 	Revived []Orphan
-	// Held orphans are kept back by the breaker under Digest.
+	// Held holds the orphans whose deletion the circuit breaker blocked. Digest identifies that set for approval.
 	Held   []Orphan
 	Digest string
 }
@@ -60,7 +60,7 @@ type Orphan struct {
 	ID       string
 	Identity string
 	UID      string
-	// Namespace and Name of the Proxy that it was made for.
+	// Namespace and Name identify the Proxy that the instance was created for.
 	Namespace string
 	Name      string
 	Attempt   int64
@@ -75,7 +75,7 @@ func orphanOf(inst provider.Instance) Orphan {
 
 func (o Orphan) sighting() sighting { return sighting{id: o.ID, identity: o.Identity, uid: o.UID} }
 
-// ref names exactly the listed instance. No creation is on record for it any more, hence no RequestedAt.
+// ref returns a reference to exactly the listed instance. RequestedAt stays zero, because the Proxy status that recorded it is gone.
 func (o Orphan) ref() provider.Ref {
 	return provider.Ref{ID: o.ID, UID: o.UID, Attempt: o.Attempt, Identity: o.Identity}
 }

@@ -35,13 +35,13 @@ func TestMain(m *testing.M) {
 
 const (
 	minAge = 10 * time.Minute
-	cloud  = "cloud" // the provider entry that most tests need only one of
+	cloud  = "cloud" // the name of the only provider in most tests
 	spec   = "v1-0123456789abcdef"
 )
 
 func mine() provider.Owner { return provider.Owner{Installation: "mine", Cluster: "here"} }
 
-// rig is a collector on the real API server, with a cloud in memory. Time passes only by its clock.
+// rig is a test fixture with a collector, a real API server, an in-memory cloud and a fake clock.
 type rig struct {
 	t       *testing.T
 	ns      string
@@ -56,7 +56,7 @@ type rig struct {
 	c       *gc.Collector
 }
 
-// All makes the rig the collector's providers.
+// All implements gc.Providers.
 func (x *rig) All() []registry.Handle { return x.entries }
 
 func newRig(t *testing.T, opts providertest.BackendOptions, change ...func(*gc.Options)) *rig {
@@ -79,7 +79,7 @@ func newRig(t *testing.T, opts providertest.BackendOptions, change ...func(*gc.O
 	return x
 }
 
-// restart replaces the collector; what it remembered is gone.
+// restart replaces the collector with a new collector, which has no state from earlier sweeps.
 func (x *rig) restart(change ...func(*gc.Options)) {
 	x.t.Helper()
 	o := gc.Options{
@@ -93,7 +93,7 @@ func (x *rig) restart(change ...func(*gc.Options)) {
 	x.c = c
 }
 
-// provider returns a provider on the rig's backend that works for owner.
+// provider returns a provider on the rig's backend that creates and lists instances as owner.
 func (x *rig) provider(owner provider.Owner) *providertest.Stateful {
 	return x.backend.Provider(cloud, owner, provider.Window{CallTimeout: time.Minute})
 }
@@ -138,7 +138,7 @@ func (x *rig) createAs(owner provider.Owner, p *v1alpha1.Proxy, zone string) str
 	return id
 }
 
-// lose deletes the object without anybody looking after its instance.
+// lose deletes the Proxies and leaves their instances behind.
 func (x *rig) lose(ps ...*v1alpha1.Proxy) {
 	x.t.Helper()
 	for _, p := range ps {
@@ -155,7 +155,7 @@ func (x *rig) orphan(name string) string {
 	return id
 }
 
-// place puts an instance with these marks into the zone by hand, under the name that goes with them.
+// place adds an instance with the ownership labels m directly to the backend, named after m.UID, and returns its ID.
 func (x *rig) place(zone string, m provider.Marks) string {
 	id := idIn(zone, m.UID)
 	x.backend.Place(id, m.ToMap(), 3128)
@@ -167,7 +167,7 @@ func idIn(zone, uid string) string {
 	return "zones/" + zone + "/instances/" + provider.NameFromUID(uid)
 }
 
-// uidOf returns the UID of a Proxy that never was, always the same for a name.
+// uidOf derives a deterministic UID from name, for a Proxy that does not exist in the API server.
 func uidOf(name string) string { return uuid.NewSHA1(uuid.NameSpaceOID, []byte(name)).String() }
 
 // zones returns the names of n zones.
@@ -178,23 +178,23 @@ func zones(n int) (names []string) {
 	return names
 }
 
-// dead returns marks of a Proxy that never was in this API server.
+// dead returns the ownership labels of a Proxy that never existed in this API server.
 func (x *rig) dead(name string) provider.Marks {
 	return provider.Marks{
 		UID: uidOf(name), Namespace: x.ns, Name: name, Installation: mine().Installation, Cluster: mine().Cluster, Spec: spec, Attempt: 1,
 	}
 }
 
-// grow lets every instance become old enough.
+// grow advances the clock until every instance is older than MinAge.
 func (x *rig) grow() { x.clock.Step(minAge + time.Second) }
 
-// sweepAll sweeps once.
+// sweepAll runs one sweep and returns the report for all providers.
 func (x *rig) sweepAll() gc.Report {
 	x.t.Helper()
 	return x.c.Sweep(ctrl.LoggerInto(x.t.Context(), x.logs.logger()))
 }
 
-// sweep sweeps once and returns what became of the provider "cloud".
+// sweep runs one sweep and returns the report for the provider "cloud".
 func (x *rig) sweep() gc.ProviderReport {
 	x.t.Helper()
 	r := x.sweepAll()
@@ -204,7 +204,7 @@ func (x *rig) sweep() gc.ProviderReport {
 	return r.Of(cloud)
 }
 
-// twice lets time pass and sweeps as often as an orphan needs to be seen; it returns the last report.
+// twice advances the clock past MinAge and runs the two sweeps that it takes to delete an orphan. It returns the second report.
 func (x *rig) twice() gc.ProviderReport {
 	x.t.Helper()
 	x.grow()
@@ -213,14 +213,14 @@ func (x *rig) twice() gc.ProviderReport {
 	return x.sweep()
 }
 
-// there fails unless exactly these instances are left, in whatever order.
+// there fails the test unless the backend has exactly the instances with these IDs, in any order.
 func (x *rig) there(ids ...string) {
 	x.t.Helper()
 	var left []string
 	for _, l := range x.backend.Instances() {
 		left = append(left, l.ID)
 	}
-	ids = slices.Sorted(slices.Values(ids)) // a copy: it may be a part of the caller's
+	ids = slices.Sorted(slices.Values(ids)) // sort a copy, because ids may share memory with the caller's slice
 	if !slices.Equal(left, ids) {
 		x.t.Fatalf("left are\n %v, want\n %v\nlog:\n%s", left, ids, x.logs)
 	}
@@ -240,7 +240,7 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// reader is the API server with a tap: a test may answer in its stead.
+// reader wraps the API server's client. A test can set list or get to intercept those calls.
 type reader struct {
 	client.Reader
 	list func(ctx context.Context, list client.ObjectList, opts ...client.ListOption) error
@@ -261,12 +261,12 @@ func (r *reader) Get(ctx context.Context, key client.ObjectKey, obj client.Objec
 	return r.Reader.Get(ctx, key, obj, opts...)
 }
 
-// recorder keeps what metrics would show, one line each, and the ends of sweeps.
+// recorder is a fake gc.Recorder. It stores calls as lines of text, and the end time of each sweep.
 type recorder struct {
 	mu    sync.Mutex
 	lines []string
 	swept []time.Time
-	// orphans of the last sweep, by provider; took is how long it was.
+	// orphans is the orphan count of the last sweep, by provider. took is the duration of that sweep.
 	orphans map[string]int
 	took    time.Duration
 }
@@ -307,7 +307,7 @@ func (r *recorder) take() []string {
 	return lines
 }
 
-// events keeps Events.
+// events records the published Events.
 type events struct {
 	mu    sync.Mutex
 	about []runtime.Object
@@ -321,7 +321,7 @@ func (e *events) Eventf(regarding, _ runtime.Object, kind, reason, action, note 
 	e.lines = append(e.lines, fmt.Sprintf("%s %s %s %s", kind, reason, action, fmt.Sprintf(note, args...)))
 }
 
-// logs keeps log lines.
+// logs captures log output.
 type logs struct {
 	mu   sync.Mutex
 	text strings.Builder

@@ -21,8 +21,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
 )
 
-// The tests here are about time alone and run in a bubble with its own; the API server cannot be in one, so a reader
-// that knows of one Proxy stands for it.
+// The tests in this file cover timing and run in a synctest bubble with fake time. A real API server cannot run in a bubble, so a fake
+// reader with one Proxy replaces it.
 
 var (
 	_ manager.Runnable               = (*gc.Collector)(nil)
@@ -35,7 +35,7 @@ func (h handles) All() []registry.Handle { return h }
 
 var aliveUID = uidOf("alive")
 
-// oneProxy lists one Proxy and finds none of the names that orphans have.
+// oneProxy returns a fake reader whose List returns one Proxy and whose Get always returns NotFound.
 func oneProxy() *reader {
 	return &reader{
 		list: func(_ context.Context, list client.ObjectList, _ ...client.ListOption) error {
@@ -46,7 +46,7 @@ func oneProxy() *reader {
 	}
 }
 
-// bubble returns a collector over scripted providers, in the bubble's time.
+// bubble returns a collector for the fake providers. Call it inside a synctest bubble, which fakes the real clock.
 func bubble(t *testing.T, o gc.Options, fakes map[string]*providertest.Fake) *gc.Collector {
 	t.Helper()
 	var hs handles
@@ -66,7 +66,7 @@ func fake(name string) *providertest.Fake {
 	return providertest.NewFake(name, mine(), provider.Window{Clock: clock.RealClock{}})
 }
 
-// hang blocks until the call is given up.
+// hang is a list function that blocks until ctx ends.
 func hang(ctx ctxT) (provider.Listing, error) {
 	<-ctx.Done()
 	return provider.Listing{}, ctx.Err()
@@ -141,7 +141,7 @@ func TestASlowProviderHoldsUpNoOther(t *testing.T) {
 	})
 }
 
-// The answers of all entries at once would set the peak of the operator's memory.
+// List calls are staggered, because holding the responses of all providers at once would raise the operator's peak memory.
 func TestListsBeginOneAfterTheOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, b := fake("a"), fake("b")
@@ -154,7 +154,7 @@ func TestListsBeginOneAfterTheOther(t *testing.T) {
 	})
 }
 
-// orphans makes the fake list n orphans beside the instance of the one Proxy.
+// orphans makes the fake provider list n orphans, plus the instance of the only existing Proxy.
 func orphans(f *providertest.Fake, n int) {
 	f.ListFunc = func(ctxT) (l provider.Listing, err error) {
 		for i := range n + 1 {
@@ -218,7 +218,7 @@ func TestASweepIsBoundedByTheInterval(t *testing.T) {
 	})
 }
 
-// Pages that each come in time may still take too long together; that must not go unnoticed.
+// Listing the Proxies may exceed the sweep's timeout even if every page arrives within CallTimeout. That must be recorded as a failure.
 func TestAListOfProxiesThatOutlastsTheIntervalIsAFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, m, live := fake(cloud), &recorder{orphans: map[string]int{}}, oneProxy()

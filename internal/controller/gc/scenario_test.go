@@ -17,8 +17,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
 )
 
-// wide lists whatever stands on the backend, as a provider that does not filter would: the collector must not rely on
-// its providers for what is foreign.
+// wide is a provider that lists the instances of all owners. The collector must not rely on providers to filter out foreign instances.
 type wide struct {
 	provider.Provider
 	lists []provider.Provider
@@ -32,8 +31,8 @@ func (w wide) ListByTag(ctx ctxT) (all provider.Listing, err error) {
 	return all, err
 }
 
-// Two more operators work on the backend: one of another installation in this cluster, and one that by mistake has this
-// one's installation ID in another cluster. This API server knows none of their Proxies.
+// Two other operators share the backend. One belongs to another installation in this cluster, and the other runs in another cluster but
+// has this installation's ID by mistake. None of their Proxies exist in this API server.
 func TestForeignInstancesSurviveEverything(t *testing.T) {
 	t.Parallel()
 	owners := map[string]provider.Owner{
@@ -90,8 +89,8 @@ func TestAHumansInstanceUnderOurNameSurvives(t *testing.T) {
 	x.there(ids...)
 }
 
-// A person may write any marks, but only those that this operator could have written make an instance an orphan. Every
-// instance here has the name that goes with its UID.
+// Users can put any ownership labels on an instance, but only labels that this operator could have written make it an orphan. Every
+// instance in this test has the correct name for its UID.
 func TestMarksThatNobodyWroteAreNotCollected(t *testing.T) {
 	x := newRig(t, providertest.BackendOptions{})
 	var ids []string
@@ -113,7 +112,8 @@ func TestMarksThatNobodyWroteAreNotCollected(t *testing.T) {
 	x.there(ids...)
 }
 
-// A machine cloned by hand carries all the marks of the original, which lives, is an orphan, or is long gone.
+// A machine that was cloned by hand has all ownership labels of the original. It must survive whether the original is in use, is an
+// orphan or has been deleted.
 func TestAClonedMachineSurvives(t *testing.T) {
 	x := newRig(t, providertest.BackendOptions{})
 	alive, lost := x.proxy("alive"), x.proxy("lost")
@@ -138,7 +138,7 @@ func TestAClonedMachineSurvives(t *testing.T) {
 	x.there(clones...)
 }
 
-// What a status says is not asked: neither does a copied one protect another's instance, nor does it cost one.
+// The collector ignores Proxy statuses. A status copied from another Proxy neither protects that Proxy's instance nor gets it deleted.
 func TestACopiedStatusChangesNothing(t *testing.T) {
 	x := newRig(t, providertest.BackendOptions{})
 	record := func(p *v1alpha1.Proxy, id string) {
@@ -172,7 +172,7 @@ func TestSkippedCleanupIsMadeUpFor(t *testing.T) {
 	x.there()
 }
 
-// An External Proxy has no instance, but its UID lives all the same.
+// An External Proxy has no instance, but an instance that is labeled with its UID is still not an orphan.
 func TestEveryKindOfProxyIsLive(t *testing.T) {
 	x := newRig(t, providertest.BackendOptions{})
 	p := x.proxy("external", func(p *v1alpha1.Proxy) {
@@ -185,7 +185,7 @@ func TestEveryKindOfProxyIsLive(t *testing.T) {
 	x.there(id)
 }
 
-// What is left of a broken creation or deletion is an orphan like any other.
+// The remains of a failed creation or deletion, such as a leftover disk or a stopped VM, are collected like any other orphan.
 func TestWhatIsLeftOfAnInstanceIsCollected(t *testing.T) {
 	x := newRig(t, providertest.BackendOptions{})
 	x.backend.LoseMain(x.orphan("disk"))
@@ -196,7 +196,7 @@ func TestWhatIsLeftOfAnInstanceIsCollected(t *testing.T) {
 	x.there(alive)
 }
 
-// An instance in a state that nobody knows is held, never destroyed; it goes once the state is one again.
+// An orphan in an unknown state is kept. It is deleted once it returns to a known state.
 func TestAnOrphanInAnUnknownStateIsHeld(t *testing.T) {
 	x := newRig(t, providertest.BackendOptions{})
 	confused := x.orphan("confused")
@@ -209,7 +209,7 @@ func TestAnOrphanInAnUnknownStateIsHeld(t *testing.T) {
 	x.there(alive)
 }
 
-// Two entries that share a backend see the same instances; neither harms the other's living ones.
+// Two providers that share a backend list the same instances. Neither may delete an instance whose Proxy exists.
 func TestTwoEntriesOnOneBackend(t *testing.T) {
 	x := newRig(t, providertest.BackendOptions{})
 	x.entries = append(x.entries, registry.Handle{Name: "twin", Provider: x.provider(mine())})
@@ -234,7 +234,7 @@ func TestProvidersThatFailInEveryWay(t *testing.T) {
 	} {
 		f := providertest.NewFake(fmt.Sprintf("bad-%d", i), mine(), provider.Window{Clock: x.clock})
 		f.ListFunc = func(ctxT) (provider.Listing, error) {
-			// An answer that comes with an error is no answer.
+			// Instances that are returned together with an error must be ignored.
 			return provider.Listing{Instances: []provider.Instance{{ID: idIn("zone-a", uidOf("x")), Identity: "y", Marks: x.dead("x"), CreatedAt: x.clock.Now().Add(-1e15)}}}, class
 		}
 		f.DeleteFunc = func(_ ctxT, ref provider.Ref) error { t.Errorf("deleted %+v", ref); return nil }
