@@ -24,7 +24,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/controlplane"
 )
 
-// An operator that is restricted to a namespace may have no rights in the whole cluster.
+// An operator that is restricted to a namespace may have no cluster-wide permissions.
 func TestWithoutRightsItSaysSoOnceAndGoesOn(t *testing.T) {
 	t.Parallel()
 	cfg := rest.CopyConfig(controlplane.Config(t))
@@ -54,7 +54,7 @@ func TestWithoutRightsItSaysSoOnceAndGoesOn(t *testing.T) {
 	}
 }
 
-// It may read and yet not write.
+// The operator may have permission to read ProviderHealth objects but not to write them.
 func TestWithoutTheRightToWriteItSaysSoOnce(t *testing.T) {
 	t.Parallel()
 	cfg := rest.CopyConfig(controlplane.Config(t))
@@ -100,7 +100,7 @@ func TestEachCheckHasASpan(t *testing.T) {
 				attribute.Int("provider.targets", 2), attribute.Int("provider.targets.ready", 1),
 			}
 			if len(s.Attributes()) == 2 {
-				continue // the end has cut it short
+				continue // the shutdown interrupted this check, so its span has no results
 			}
 			whole++
 			got := attribute.NewSet(s.Attributes()...)
@@ -127,7 +127,7 @@ func TestEachCheckHasASpan(t *testing.T) {
 	}
 }
 
-// kubeconfig writes what kubectl needs.
+// kubeconfig writes a kubeconfig file for the test API server and returns its path.
 func kubeconfig(t *testing.T) string {
 	t.Helper()
 	c := clientcmdapi.NewConfig()
@@ -192,7 +192,7 @@ func TestKubectl(t *testing.T) {
 	}
 }
 
-// A waiting program sees the condition on its watch.
+// A client that watches the ProviderHealth sees the Ready condition change.
 func TestTheConditionArrivesOnAWatch(t *testing.T) {
 	t.Parallel()
 	x := newRig(t)

@@ -31,16 +31,16 @@ const (
 	normal  = corev1.EventTypeNormal
 	warning = corev1.EventTypeWarning
 
-	// maxSingles bounds the Events about single targets in a round, all entries together, and maxSinglesOf those of one
-	// entry in one direction. What is more is told in one Event for the entry.
+	// maxSingles limits the Events about individual backends in one round, across all providers. maxSinglesOf limits them for one
+	// provider, separately for failures and recoveries. Beyond either limit, the provider gets one summary Event instead.
 	maxSingles, maxSinglesOf = 20, 5
-	// maxNote is what the API server accepts as an Event's note, less one byte.
+	// maxNote is one byte less than the API server's size limit for an Event's note.
 	maxNote = 1023
 )
 
-// told is what has been said of an entry.
+// told is the state of a provider that was last reported in Events and the log.
 type told struct {
-	targets map[string]string // the reason of each target
+	targets map[string]string // the reason of each backend, by name
 	ready   metav1.Condition
 	problem string
 }
@@ -59,7 +59,8 @@ func tell(targets []v1alpha1.ProviderTarget, conditions []metav1.Condition) *tol
 	return t
 }
 
-// announce tells what differs from what was told last, in the log and, where about is not nil, in Events about it.
+// announce logs what has changed since the provider's state was last reported. If about is not nil, it also publishes Events on that
+// object.
 func (m *Monitor) announce(ctx context.Context, e *entry, status v1alpha1.ProviderHealthStatus, about *v1alpha1.ProviderHealth) {
 	before, now := e.told, tell(e.targets, status.Conditions)
 	e.told = now
@@ -82,7 +83,7 @@ func (m *Monitor) announce(ctx context.Context, e *entry, status v1alpha1.Provid
 	}
 }
 
-// announceTargets tells which targets have changed, each by itself while they are few.
+// announceTargets reports the backends whose state has changed: individually if there are few, and otherwise in one summary.
 func (m *Monitor) announceTargets(e *entry, before, now *told, say func(kind, reason, note string)) {
 	var down, up []v1alpha1.ProviderTarget
 	for _, t := range e.targets {
@@ -124,7 +125,7 @@ func (m *Monitor) announceTargets(e *entry, before, now *told, say func(kind, re
 	}
 }
 
-// single reports whether n targets may have an Event each.
+// single reports whether n backends may each get their own Event. If so, it deducts n from the round's allowance.
 func (m *Monitor) single(n int) bool {
 	if n > maxSinglesOf || n > m.singles {
 		return false
@@ -133,16 +134,16 @@ func (m *Monitor) single(n int) bool {
 	return true
 }
 
-// event publishes an Event about the object.
-// reasonWord is a reason at the beginning of a problem's text.
+// reasonWord matches a condition reason, such as the "InUse" that may begin the text of a configuration problem.
 var reasonWord = regexp.MustCompile(`^[A-Z][A-Za-z]{0,63}$`)
 
+// event publishes an Event on the given ProviderHealth.
 func (m *Monitor) event(about metav1.Object, kind, reason, note string) {
-	// With a resourceVersion in the reference the recorder takes every Event for a new one and never aggregates.
+	// Omit the resourceVersion from the reference. With it, the recorder treats every Event as new and never aggregates.
 	ref := &v1alpha1.ProviderHealth{ObjectMeta: metav1.ObjectMeta{Name: about.GetName(), UID: about.GetUID()}}
 	ref.SetGroupVersionKind(v1alpha1.GroupVersion().WithKind("ProviderHealth"))
-	// Events that differ in nothing but their note are counted under the first one's: what is refused for another reason has to
-	// be another one.
+	// The recorder merges Events that differ only in their note, and keeps the first note. Put the cause of a rejected configuration
+	// into the action, so that a different cause produces a separate Event.
 	action := "Check"
 	if word, _, ok := strings.Cut(note, ":"); ok && reason == EventConfigurationRefused && reasonWord.MatchString(word) {
 		action = "Refuse" + word

@@ -16,7 +16,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// backend is a provider that can be checked, and nothing else.
+// backend is a fake provider that implements only provider.Checker.
 type backend struct {
 	provider.Provider
 	mu      sync.Mutex
@@ -52,7 +52,7 @@ func (b *backend) does(f func(ctx context.Context) []provider.TargetStatus) {
 	b.check = f
 }
 
-// answers makes later checks show that.
+// answers makes later checks return statuses.
 func (b *backend) answers(statuses ...provider.TargetStatus) {
 	b.does(func(context.Context) []provider.TargetStatus { return statuses })
 }
@@ -71,7 +71,7 @@ func down(target, reason, message string) provider.TargetStatus {
 	return provider.TargetStatus{Target: target, Reason: reason, Message: message}
 }
 
-// hosts returns n names.
+// hosts returns n host names.
 func hosts(n int) (names []string) {
 	for i := range n {
 		names = append(names, fmt.Sprintf("host-%03d", i))
@@ -79,7 +79,7 @@ func hosts(n int) (names []string) {
 	return names
 }
 
-// writer is the API server with a tap.
+// writer wraps the API server's client to record and intercept writes.
 type writer struct {
 	client.Client
 	mu     sync.Mutex
@@ -87,7 +87,7 @@ type writer struct {
 	calls  []string
 }
 
-// tap has f called before each write, which does not take place if it fails.
+// tap registers f to be called before each write. If f returns an error, the write fails with that error.
 func (w *writer) tap(f func(verb string, obj client.Object) error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -144,7 +144,7 @@ func (s *statusWriter) Update(ctx context.Context, obj client.Object, opts ...cl
 	return s.SubResourceWriter.Update(ctx, obj, opts...)
 }
 
-// events keeps Events, one line each.
+// events records each published Event as one line of text.
 type events struct {
 	mu    sync.Mutex
 	about []*v1alpha1.ProviderHealth
@@ -173,7 +173,7 @@ func (e *events) take() []string {
 	return lines
 }
 
-// logs keeps log lines.
+// logs captures log output.
 type logs struct {
 	mu   sync.Mutex
 	text strings.Builder
@@ -193,7 +193,7 @@ func (l *logs) String() string {
 	return l.text.String()
 }
 
-// count is in how many lines all parts are.
+// count returns the number of log lines that contain all of the parts.
 func (l *logs) count(parts ...string) (n int) {
 lines:
 	for line := range strings.Lines(l.String()) {

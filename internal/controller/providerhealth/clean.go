@@ -13,23 +13,24 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/message"
 )
 
-// maxDetailKey bounds the names of details, in bytes.
+// maxDetailKey is the maximum length in bytes of a key in a backend's details.
 const maxDetailKey = 64
 
-// reasonForm is what a condition's reason may look like, less the marks that nobody uses.
+// reasonForm matches a valid condition reason. It is stricter than Kubernetes, which also allows some rarely used punctuation.
 var reasonForm = regexp.MustCompile(`^[A-Z][A-Za-z0-9]{0,63}$`)
 
-// cleaned returns statuses as they may be shown: sorted, each target once, and everything within the bounds of the API.
-// Checkers keep to them already; one that does not must not cost the entry its object.
+// cleaned sanitizes statuses for publishing. It sorts them, keeps one per backend, redacts secrets and enforces the API's size limits.
+// Checkers should already respect those limits, but a Checker that does not must not make the API server reject the ProviderHealth.
 func cleaned(statuses []provider.TargetStatus, secrets *message.Secrets) []provider.TargetStatus {
-	// What is cut away must not cost more than what is kept.
+	// Truncate to four times the limit before cleaning, so that little time is spent on text that is discarded anyway.
 	show := func(s string, limit int) string { return cut(message.Clean(cut(secrets.Hide(s), 4*limit)), limit) }
 	plain := func(s string, limit int) string {
 		return cut(strings.Join(strings.Fields(strings.ToValidUTF8(cut(secrets.Hide(s), 4*limit), "\uFFFD")), " "), limit)
 	}
 	out := make([]provider.TargetStatus, 0, len(statuses))
 	for _, s := range statuses {
-		// Not cleaned of what looks like an ID: a name is one, and the guard knows it by it.
+		// Do not use message.Clean, which removes anything that looks like an ID. A backend's name may be an ID, and the provider's
+		// circuit breaker looks the backend up by that name.
 		s.Target = plain(s.Target, v1alpha1.MaxTargetName)
 		if s.Target == "" {
 			s.Target = "unnamed"
@@ -48,7 +49,7 @@ func cleaned(statuses []provider.TargetStatus, secrets *message.Secrets) []provi
 	slices.SortStableFunc(out, func(a, b provider.TargetStatus) int {
 		return cmp.Or(strings.Compare(a.Target, b.Target), compareReady(a, b))
 	})
-	// Of two with one name the one that is not ready counts.
+	// If two statuses have the same name, keep the status that is not ready, which sorts first.
 	return slices.CompactFunc(out, func(a, b provider.TargetStatus) bool { return a.Target == b.Target })
 }
 
@@ -78,7 +79,7 @@ func cleanedDetails(details map[string]string, plain, show func(string, int) str
 	return out
 }
 
-// cut shortens s to limit bytes on a rune edge.
+// cut truncates s to at most limit bytes, including a trailing ellipsis, without splitting a rune.
 func cut(s string, limit int) string {
 	const elided = "…"
 	if len(s) <= limit {

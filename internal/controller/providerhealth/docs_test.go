@@ -17,7 +17,7 @@ const (
 	page = root + "/docs/providers/health.md"
 )
 
-// constants returns the values of string constants in the files that match, by name, where wanted says so.
+// constants returns the string constants that wanted accepts, by name, from the files that match pattern.
 func constants(t *testing.T, pattern string, wanted func(name, typ string) bool) map[string]string {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join(root, pattern))
@@ -60,7 +60,7 @@ func typename(t *ast.Ident) string {
 	return t.Name
 }
 
-// TestEveryReasonIsOnThePage: whoever sees a reason looks for its cure.
+// Every condition and Event reason must be documented, because users who see a reason will look up how to fix it.
 func TestEveryReasonIsOnThePage(t *testing.T) {
 	t.Parallel()
 	data, err := os.ReadFile(page)
@@ -96,7 +96,7 @@ func TestEveryReasonIsOnThePage(t *testing.T) {
 	}
 }
 
-// TestEveryProviderTypeIsOnThePage: a new one has reasons, too.
+// Every provider type must appear in the health documentation, because a new type brings its own failure reasons.
 func TestEveryProviderTypeIsOnThePage(t *testing.T) {
 	t.Parallel()
 	data, err := os.ReadFile(page)

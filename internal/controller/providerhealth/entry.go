@@ -15,24 +15,24 @@ const (
 	panicText      = "the health check failed with an internal error; see the operator's log"
 )
 
-// entry is what the monitor knows of one provider entry.
+// entry is the monitor's state for one configured provider.
 type entry struct {
 	handle registry.Handle
-	// ended is how the last check did, less its statuses.
+	// ended is the outcome of the last check, without its statuses.
 	ended answer
-	// checked is when that was; zero while there was none.
+	// checked is when the last check ended, or zero before the first check.
 	checked time.Time
-	// targets are all of them, sorted.
+	// targets holds the status of all of the provider's backends, sorted by name.
 	targets []v1alpha1.ProviderTarget
-	// stored is the object as it was last read or written; nil where there is none of ours.
+	// stored is the ProviderHealth as it was last read or written. It is nil if this installation has no such object.
 	stored *v1alpha1.ProviderHealth
-	// foreign: the object of that name belongs to another installation.
+	// foreign is true if the ProviderHealth with the provider's name does not belong to this installation.
 	foreign bool
-	// told is what Events and the log have said; nil while nothing is known.
+	// told is the state that Events and the log last reported. It is nil until that state is known.
 	told *told
 }
 
-// failed returns the known targets, all of them out of order for the same reason.
+// failed returns a not-ready status with the given reason for every known backend.
 func (e *entry) failed(reason, text string, took time.Duration) []provider.TargetStatus {
 	out := make([]provider.TargetStatus, 0, len(e.targets))
 	for _, t := range e.targets {
@@ -41,7 +41,7 @@ func (e *entry) failed(reason, text string, took time.Duration) []provider.Targe
 	return out
 }
 
-// take replaces what is known by what a check showed. Targets that are as ready as before keep the time since when.
+// take replaces the entry's state with the result of a check. A backend whose readiness is unchanged keeps its LastTransitionTime.
 func (e *entry) take(a answer, statuses []provider.TargetStatus, now time.Time) {
 	before := make(map[string]v1alpha1.ProviderTarget, len(e.targets))
 	for _, t := range e.targets {
@@ -68,7 +68,8 @@ func (e *entry) take(a answer, statuses []provider.TargetStatus, now time.Time) 
 	}
 }
 
-// remember takes over what an object says that an earlier process wrote.
+// remember initializes the entry from the ProviderHealth that an earlier operator process wrote, so that a restart keeps transition
+// times and does not repeat Events.
 func (e *entry) remember() {
 	if e.checked.IsZero() {
 		e.targets = e.stored.Status.Targets

@@ -13,7 +13,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// atomicString is a string that may change meanwhile.
+// atomicString is a string that is safe for concurrent use.
 type atomicString struct {
 	mu sync.Mutex
 	s  string
@@ -90,7 +90,7 @@ func TestTransitionsAreEvents(t *testing.T) {
 	}
 }
 
-// Entries fail together when the network does.
+// A network outage makes all providers fail in the same round, which must not cause a flood of Events.
 func TestEventsOfARoundAreBounded(t *testing.T) {
 	t.Parallel()
 	x := newRig(t)

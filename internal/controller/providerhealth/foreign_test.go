@@ -82,7 +82,7 @@ func TestTwoInstallationsWithOneName(t *testing.T) {
 	}
 }
 
-// Between the look and the deletion somebody takes the object over.
+// Another installation takes over the ProviderHealth after the monitor has listed it and before the monitor deletes it.
 func TestWhatHasChangedHandsIsNotDeleted(t *testing.T) {
 	t.Parallel()
 	x := newRig(t)
@@ -108,7 +108,7 @@ func TestWhatHasChangedHandsIsNotDeleted(t *testing.T) {
 	}
 }
 
-// The registry is emptied when the operator stops.
+// The provider registry is emptied when the operator stops. The monitor must not treat that as the removal of all providers.
 func TestAnEmptiedRegistryAtTheEndDeletesNothing(t *testing.T) {
 	t.Parallel()
 	x := newRig(t)
@@ -156,7 +156,7 @@ func TestAConflictIsTriedAgainInTheSameRound(t *testing.T) {
 	}
 }
 
-// Somebody creates the object, or deletes it, between the look and the write.
+// Another client creates or deletes the ProviderHealth after the monitor has listed it and before the monitor writes it.
 func TestObjectsThatComeAndGoMeanwhile(t *testing.T) {
 	t.Parallel()
 	x := newRig(t)

@@ -17,7 +17,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/timing"
 )
 
-// TestFiftyTargetsOfWhichTwentyHang: one entry whose Checker keeps to the contract, as that of kvm does.
+// One provider has 50 backends, of which 20 hang. Its Checker respects the deadline and reports them, as the kvm provider's Checker
+// does.
 func TestFiftyTargetsOfWhichTwentyHang(t *testing.T) {
 	t.Parallel()
 	x := newRig(t)
@@ -26,7 +27,7 @@ func TestFiftyTargetsOfWhichTwentyHang(t *testing.T) {
 		if deadline, ok := ctx.Deadline(); !ok || time.Until(deadline) > timeout {
 			t.Errorf("the check has the deadline %s, and a round may take %s", deadline, timeout)
 		}
-		<-ctx.Done() // the twenty
+		<-ctx.Done() // the 20 hanging backends use up the whole deadline
 		for i, name := range hosts(50) {
 			if i < 20 {
 				out = append(out, down(name, provider.CheckTimeout, "it has not answered"))
@@ -50,8 +51,8 @@ func TestFiftyTargetsOfWhichTwentyHang(t *testing.T) {
 	}
 }
 
-// TestFiftyEntriesOfWhichTwentyHang: the twenty ignore their context, and never return.
-func TestFiftyEntriesOfWhichTwentyHang(t *testing.T) { // not parallel, for it counts goroutines
+// Of 50 providers, 20 have a Checker that ignores its context and blocks until the test releases it.
+func TestFiftyEntriesOfWhichTwentyHang(t *testing.T) { // not parallel, because it counts goroutines
 	x := newRig(t)
 	release := make(chan struct{})
 	free := func() { close(release) }
@@ -67,7 +68,7 @@ func TestFiftyEntriesOfWhichTwentyHang(t *testing.T) { // not parallel, for it c
 		b.does(func(context.Context) []provider.TargetStatus { <-release; return nil })
 	}
 	began := time.Now()
-	x.round() // waits for all 50
+	x.round() // waits for all 50 providers
 	timing.AtMost(t, "provider_checks_with_twenty_hanging", time.Since(began), timeout+2*time.Second)
 	for i := range backends {
 		want := "True TargetsReady 1/1"
@@ -89,7 +90,7 @@ func TestFiftyEntriesOfWhichTwentyHang(t *testing.T) { // not parallel, for it c
 	x.shows("e00", "False Timeout 0/1")
 	x.shows("e49", "True TargetsReady 1/1")
 
-	// Once they return, they are asked again. What they say late is not taken.
+	// Once the hanging Checkers return, their providers are checked again. The late results are discarded.
 	for _, b := range backends[:20] {
 		b.answers(up("a"))
 	}
@@ -108,7 +109,7 @@ func TestFiftyEntriesOfWhichTwentyHang(t *testing.T) { // not parallel, for it c
 	x.shows("e00", "True TargetsReady 1/1")
 }
 
-// An entry whose first check hangs has no targets yet.
+// A provider whose first check hangs has no known backends yet on which to report the timeout.
 func TestAnEntryThatHangsFromTheBeginning(t *testing.T) {
 	t.Parallel()
 	x := newRig(t)
@@ -124,7 +125,7 @@ func TestAnEntryThatHangsFromTheBeginning(t *testing.T) {
 	}
 	x.until("it is told", func() bool { return x.logs.count("did not return within 2s", "NotReady") == 1 })
 
-	// Whoever mends the entry does not wait for the old Checker, and meanwhile nothing waits for it.
+	// Neither the corrected provider nor a newly added provider has to wait for the hanging Checker.
 	x.entry("added", "1", newBackend(up("a")))
 	x.entry("kvm", "2", newBackend(up("a")))
 	x.m.Refresh()
@@ -132,7 +133,7 @@ func TestAnEntryThatHangsFromTheBeginning(t *testing.T) {
 	x.shows("kvm", "True TargetsReady 1/1")
 }
 
-// Edits of an entry whose Checkers hang do not pile them up.
+// Repeated edits of a provider whose checks hang must not pile up running Checkers.
 func TestRevisionsThatHangDoNotPileUp(t *testing.T) {
 	t.Parallel()
 	x := newRig(t)
@@ -151,7 +152,7 @@ func TestRevisionsThatHangDoNotPileUp(t *testing.T) {
 	}
 }
 
-// A revision that comes back is checked anew, whatever became of the check of its first time.
+// A configuration that is reverted to an earlier revision is checked again, even if the earlier check of that revision still hangs.
 func TestARevisionThatComesBackIsChecked(t *testing.T) {
 	t.Parallel()
 	x := newRig(t)
@@ -246,7 +247,7 @@ func TestAPanicStaysInItsEntry(t *testing.T) {
 	x.shows("bad", "True TargetsReady 1/1")
 }
 
-func TestNothingIsLeftRunning(t *testing.T) { // not parallel, for it looks at goroutines
+func TestNothingIsLeftRunning(t *testing.T) { // not parallel, because it checks for leaked goroutines
 	x := newRig(t)
 	for i := range 5 {
 		b := &backend{}
@@ -267,7 +268,8 @@ func TestNothingIsLeftRunning(t *testing.T) { // not parallel, for it looks at g
 		goleak.IgnoreAnyFunction("golang.org/x/net/http2.(*clientConnReadLoop).run"), goleak.IgnoreAnyFunction("internal/poll.runtime_pollWait"))
 }
 
-// The gate of a target orders what it hears by when it was asked: a check that hangs is as old as it is.
+// A backend's circuit breaker orders results by when their check began. So the timeouts of a hanging check must go to the callback that
+// OnCheck returned when that check began.
 func TestWhoeverWasToldOfTheBeginningIsToldOfTheEnd(t *testing.T) {
 	t.Parallel()
 	var log atomicString
@@ -295,7 +297,7 @@ func TestWhoeverWasToldOfTheBeginningIsToldOfTheEnd(t *testing.T) {
 	x.until("it has returned", func() bool { running, _ := b.counts(); return running == 0 })
 	x.until("the next check", func() bool {
 		x.m.Refresh()
-		_, after, began := strings.Cut(log.load(), " begin3") // another one may begin before its answer is told
+		_, after, began := strings.Cut(log.load(), " begin3") // a fourth check may begin before the third check's result is delivered
 		return began && strings.Contains(after, " 3Reachable")
 	})
 }

@@ -13,24 +13,24 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
 )
 
-// patience is how long the end of the monitor waits for Checkers whose context has ended.
+// patience is how long the monitor waits during shutdown for canceled Checkers to return.
 const patience = 2 * time.Second
 
-// Monitor checks all provider entries and shows what it finds.
+// Monitor checks the health of all configured providers and publishes the results.
 type Monitor struct {
 	o       Options
 	flights flights
 	answers chan answer
 	refresh chan struct{}
-	all     sync.WaitGroup // checks under way
+	all     sync.WaitGroup // running checks
 
-	// What follows belongs to Start's goroutine.
+	// Only the goroutine that runs Start uses the following fields.
 	entries map[string]*entry
 	objects objects
-	singles int // Events about single targets that this round may still publish
+	singles int // how many more Events about individual backends this round may publish
 }
 
-// New returns a monitor that does nothing until it is started. It fails when o cannot be used.
+// New returns a monitor that does nothing until it is started. It returns an error if o is invalid.
 func New(o Options) (*Monitor, error) {
 	if err := o.complete(); err != nil {
 		return nil, fmt.Errorf("provider health: %w", err)
@@ -41,14 +41,14 @@ func New(o Options) (*Monitor, error) {
 	}, nil
 }
 
-// NeedLeaderElection lets only the leader ask the backends.
+// NeedLeaderElection returns true, so that only the leader checks the backends.
 func (m *Monitor) NeedLeaderElection() bool { return true }
 
 // String names the monitor in logs.
 func (m *Monitor) String() string { return fmt.Sprintf("provider health every %s", m.o.Interval) }
 
-// Refresh asks for a round at once, for the configuration has changed. It does not block; asking again before the round has
-// begun asks for nothing more. An entry whose check is under way in the same revision is not checked twice.
+// Refresh requests an immediate round of checks after a configuration change. It does not block, and calls that arrive before the round
+// begins are coalesced. A provider whose current configuration is already being checked is not checked twice.
 func (m *Monitor) Refresh() {
 	select {
 	case m.refresh <- struct{}{}:
@@ -56,8 +56,8 @@ func (m *Monitor) Refresh() {
 	}
 }
 
-// Start begins a round at once, at every interval and for each Refresh. It is to be called once; it blocks until ctx ends and
-// the checks have returned, but waits for no Checker that ignores its context, and always returns nil.
+// Start runs a round of checks immediately, at every interval and after each Refresh. Call it only once. It blocks until ctx ends and
+// the checks have returned, but waits at most 2 s for a Checker that ignores its context. It always returns nil.
 func (m *Monitor) Start(ctx context.Context) error {
 	ctx = ctrl.LoggerInto(ctx, ctrl.LoggerFrom(ctx).WithName("providerhealth"))
 	tick := m.o.Clock.NewTicker(m.o.Interval)
@@ -88,12 +88,13 @@ func (m *Monitor) leave() {
 	}
 }
 
-// begin starts a round: the checks run while the objects are looked at.
+// begin starts a round. It launches the checks, and while they run it lists the ProviderHealth objects and updates or deletes stale
+// objects.
 func (m *Monitor) begin(ctx context.Context) {
 	m.singles = maxSingles
 	handles := m.o.Providers.All()
 	if ctx.Err() != nil {
-		return // what is empty now may be so because everything ends
+		return // shutdown empties the registry, which must not be mistaken for the removal of all providers
 	}
 	var settled []answer
 	for _, h := range handles {
@@ -121,10 +122,10 @@ func (m *Monitor) begin(ctx context.Context) {
 	}
 }
 
-// settle takes in how a check ended.
+// settle handles the result of a check: it updates the metrics, calls the callbacks and publishes the status.
 func (m *Monitor) settle(ctx context.Context, a answer) {
 	if ctx.Err() != nil {
-		return // the check may have failed for that
+		return // the shutdown may be why the check failed
 	}
 	h := a.handle
 	if now, ok := m.o.Providers.Lookup(h.Name); !ok || now.Revision != h.Revision {
@@ -137,7 +138,7 @@ func (m *Monitor) settle(ctx context.Context, a answer) {
 		m.entries[h.Name] = e
 	}
 	if !a.unsupported && a.begun.number < e.ended.begun.number {
-		return // it was overtaken by a later one
+		return // the result of a later check has already been recorded
 	}
 	m.recall(ctx, e, h.Name)
 	statuses := a.statuses
@@ -158,7 +159,7 @@ func (m *Monitor) settle(ctx context.Context, a answer) {
 	m.publish(ctx, e)
 }
 
-// count tells the metrics.
+// count records the status of each backend in the metrics, and removes the metrics of backends that are no longer reported.
 func (m *Monitor) count(e *entry, name string, statuses []provider.TargetStatus) {
 	now, there := m.o.Clock.Now(), map[string]bool{}
 	for _, s := range statuses {
@@ -172,7 +173,7 @@ func (m *Monitor) count(e *entry, name string, statuses []provider.TargetStatus)
 	}
 }
 
-// forget drops the entries that are no longer configured, with their metrics and objects.
+// forget drops the state, metrics and ProviderHealth objects of providers that are no longer configured.
 func (m *Monitor) forget(ctx context.Context, handles []registry.Handle) {
 	configured := make(map[string]bool, len(handles))
 	for _, h := range handles {
@@ -187,7 +188,7 @@ func (m *Monitor) forget(ctx context.Context, handles []registry.Handle) {
 	m.sweep(ctx, configured)
 }
 
-// now is the time as objects have it.
+// now returns the current time in UTC, truncated to seconds like the timestamps in Kubernetes objects.
 func (m *Monitor) now() time.Time { return m.o.Clock.Now().UTC().Truncate(time.Second) }
 
 func (m *Monitor) tooLate() string {

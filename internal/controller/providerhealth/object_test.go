@@ -127,7 +127,7 @@ func TestRemovedEntriesLoseObjectAndSeries(t *testing.T) {
 	}
 }
 
-// An object may be left from before a restart.
+// A ProviderHealth may be left over from a provider that was removed while the operator was down.
 func TestObjectsOfEntriesThatWereRemovedMeanwhileAreDeleted(t *testing.T) {
 	t.Parallel()
 	x := newRig(t)

@@ -14,7 +14,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 )
 
-// What the manifests have to grant. An operator without these rights works all the same, and says what is missing.
+// The RBAC permissions that the monitor needs. Without them the operator still works, and logs which permission is missing.
 //
 // +kubebuilder:rbac:groups=crawl.example.com,resources=providerhealths,verbs=get;list;create;delete
 // +kubebuilder:rbac:groups=crawl.example.com,resources=providerhealths/status,verbs=update
@@ -27,17 +27,17 @@ const (
 	pageSize = 500
 )
 
-// objects are the ProviderHealths of the cluster as they were at the beginning of the round, by name.
+// objects caches the metadata of the cluster's ProviderHealth objects by name. It is refreshed at the start of each round.
 type objects struct {
 	known map[string]metav1.ObjectMeta
-	// failure is why they are not known; nil if they are.
+	// failure is the error of the last list call, or nil if that call succeeded.
 	failure error
-	// said is what was last said of a failure.
+	// said is the last failure message that was logged. It keeps the same message from being logged again.
 	said string
 }
 
-// look lists all ProviderHealths, their metadata alone. One call shows what was removed, what others have changed and what is
-// not ours.
+// look lists the metadata of all ProviderHealth objects. This one list shows which objects were deleted, were changed by another
+// writer, or belong to another installation.
 func (m *Monitor) look(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, apiTimeout)
 	defer cancel()
@@ -57,12 +57,12 @@ func (m *Monitor) look(ctx context.Context) {
 	m.objects.known, m.objects.failure = known, nil
 }
 
-// hopeless reports whether an error of the API server is there to stay until somebody mends the installation.
+// hopeless reports whether an API server error will persist until an administrator fixes the RBAC rules or installs the CRD.
 func hopeless(err error) bool {
 	return apierrors.IsForbidden(err) || meta.IsNoMatchError(err) || apierrors.IsNotFound(err)
 }
 
-// complain says once what keeps the objects from being written.
+// complain logs why ProviderHealth objects cannot be written, unless the same message was logged last time.
 func (m *Monitor) complain(ctx context.Context, verb string, err error) {
 	if ctx.Err() != nil && ctx.Err() != context.DeadlineExceeded {
 		return
@@ -86,18 +86,18 @@ func (m *Monitor) ours(o metav1.Object) bool {
 	return o.GetLabels()[v1alpha1.LabelInstallation] == m.o.Owner.Installation
 }
 
-// sweep deletes our objects whose entry is gone.
+// sweep deletes this installation's ProviderHealth objects whose provider is no longer configured.
 func (m *Monitor) sweep(ctx context.Context, configured map[string]bool) {
 	for name, known := range m.objects.known {
 		if configured[name] || !m.ours(&known) || known.DeletionTimestamp != nil {
-			continue // what is being deleted goes when those let it who hold it
+			continue // an object that is already being deleted only waits for its finalizers
 		}
 		err := m.remove(ctx, known)
 		switch {
 		case err == nil:
 			delete(m.objects.known, name)
 			ctrl.LoggerFrom(ctx).Info("deleted the ProviderHealth of a removed provider", "provider", name)
-		case apierrors.IsConflict(err): // it has changed: the next round looks again
+		case apierrors.IsConflict(err): // the object has changed, so the next round checks it again
 		default:
 			m.complain(ctx, "delete", err)
 		}
@@ -108,11 +108,11 @@ func (m *Monitor) remove(ctx context.Context, known metav1.ObjectMeta) error {
 	ctx, cancel := context.WithTimeout(ctx, apiTimeout)
 	defer cancel()
 	obj := &v1alpha1.ProviderHealth{ObjectMeta: metav1.ObjectMeta{Name: known.Name}}
-	// What took the name meanwhile, or has been given to somebody else, stays.
+	// The preconditions protect an object that has been recreated, or relabeled for another installation, since it was listed.
 	return client.IgnoreNotFound(m.o.Client.Delete(ctx, obj, client.Preconditions{UID: &known.UID, ResourceVersion: &known.ResourceVersion}))
 }
 
-// recall makes e.stored the object as it is.
+// recall brings e.stored up to date with this round's list. It fetches the object only if its UID or resourceVersion has changed.
 func (m *Monitor) recall(ctx context.Context, e *entry, name string) {
 	known, there := m.objects.known[name]
 	switch {
@@ -130,7 +130,8 @@ func (m *Monitor) recall(ctx context.Context, e *entry, name string) {
 	m.reread(ctx, e, name)
 }
 
-// reread makes e.stored the object as it is now. It reports whether that is known.
+// reread fetches the ProviderHealth from the API server into e.stored. It returns false if the read failed or the object does not
+// belong to this installation.
 func (m *Monitor) reread(ctx context.Context, e *entry, name string) bool {
 	ctx, cancel := context.WithTimeout(ctx, apiTimeout)
 	defer cancel()
@@ -155,7 +156,7 @@ func (m *Monitor) reread(ctx context.Context, e *entry, name string) bool {
 	return true
 }
 
-// claim notes that the object belongs to somebody else, and says so once.
+// claim records that the ProviderHealth does not belong to this installation, and reports the name conflict once.
 func (m *Monitor) claim(ctx context.Context, e *entry, o metav1.Object) {
 	e.stored = nil
 	if e.foreign {

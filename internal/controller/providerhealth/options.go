@@ -21,11 +21,11 @@ const (
 	DefaultTimeout        = 30 * time.Second
 )
 
-// Providers are the configured entries; *registry.Registry satisfies it.
+// Providers gives access to the configured providers. *registry.Registry implements it.
 type Providers interface {
-	// All returns the entries, sorted by name.
+	// All returns the providers, sorted by name.
 	All() []registry.Handle
-	// Lookup returns the entry of that name.
+	// Lookup returns the provider with the given name.
 	Lookup(name string) (registry.Handle, bool)
 }
 
@@ -35,13 +35,13 @@ type Writer interface {
 	client.StatusClient
 }
 
-// Recorder is told what checks showed. It must not block.
+// Recorder records the results of checks as metrics. Its methods must not block.
 type Recorder interface {
-	// TargetChecked is told how a target is, how long it took to answer and when that was.
+	// TargetChecked records whether one backend of a provider is up, how long it took to respond, and when it was checked.
 	TargetChecked(provider, target string, up bool, took time.Duration, at time.Time)
-	// TargetGone is told that the entry has no such target any more.
+	// TargetGone is called when a provider no longer has the given backend.
 	TargetGone(provider, target string)
-	// ProviderGone is told that there is no such entry any more.
+	// ProviderGone is called when a provider has been removed from the configuration.
 	ProviderGone(provider string)
 }
 
@@ -60,26 +60,26 @@ type Options struct {
 	// Owner is the installation whose objects are written and deleted.
 	Owner provider.Owner
 
-	// Interval between two rounds, from 1s; 1m by default.
+	// Interval is the time between two rounds of checks. The minimum is 1s and the default is 1m.
 	Interval time.Duration
-	// ReportInterval is how old what an object shows may become while nothing changes, from 1s; 10m by default.
+	// ReportInterval is how often a ProviderHealth is rewritten while nothing changes. The minimum is 1s and the default is 10m.
 	ReportInterval time.Duration
-	// Timeout bounds the checks of a round, from 100ms; 30s by default. It runs on the wall clock.
+	// Timeout limits each check. The minimum is 100ms and the default is 30s. It is measured in real time, not by Clock.
 	Timeout time.Duration
 
-	// OnChecked, where set, is called after each check with what it showed, sorted by target and fit to be shown: also with
-	// CheckTimeout for all known targets of a Checker that did not return, and not for entries without a Checker. It is
-	// called before anything is written, from one goroutine, and must not block.
+	// OnChecked, if set, is called after each check with the sanitized results, sorted by backend. If a Checker has not returned in
+	// time, all known backends have the reason CheckTimeout. It is not called for providers without a Checker. It is called from one
+	// goroutine before anything is written, and must not block.
 	OnChecked func(h registry.Handle, statuses []provider.TargetStatus)
-	// OnCheck, where set, is called as each check begins. What it returns is called once the check has shown something, as
-	// OnChecked is; and again in every round in which a Checker that did not return has still not done so, for the check is
-	// that which began then. It must not block.
+	// OnCheck, if set, is called when a check begins. The function that it returns is called with the results, at the same time as
+	// OnChecked. While a Checker hangs, the same function is called again in every round, because the timeout still belongs to the
+	// check that began earlier. Neither function may block.
 	OnCheck func(h registry.Handle) (done func([]provider.TargetStatus))
-	// ConfigProblem, where set, returns why the present content of the configuration file is not in use for an entry, empty
-	// if it is. The text is deterministic and at most 512 bytes; one that begins with a reason and a colon ("InUse: …") also
-	// says the condition's reason, which is InvalidConfiguration otherwise. It must not block.
+	// ConfigProblem, if set, returns why the current configuration file is not active for a provider, or "" if it is active. The text
+	// must be deterministic and at most 512 bytes. A prefix such as "InUse: " becomes the condition's reason, which otherwise is
+	// InvalidConfiguration. It must not block.
 	ConfigProblem func(entry string) (problem string)
-	// Secrets, where set, are hidden in all that checks and ConfigProblem say.
+	// Secrets, if set, are redacted from all texts that checks and ConfigProblem return.
 	Secrets *message.Secrets
 
 	// Metrics and Events may be nil.

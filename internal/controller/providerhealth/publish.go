@@ -12,16 +12,16 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/message"
 )
 
-// maxTries bounds how often a write is tried against others who write the same object.
+// maxTries is how often a write is tried when it conflicts with other writers of the same object.
 const maxTries = 5
 
-// problem is why the file's content is not in use for the entry, fit to be shown.
+// problem returns why the configuration file is not active for the named provider, with secrets redacted, or "" if it is active.
 func (m *Monitor) problem(name string) string {
 	return message.Clean(m.o.Secrets.Hide(m.o.ConfigProblem(name)))
 }
 
-// outdated reports whether the object of an entry has to be written although there is no new check: it is missing, or says
-// something else of the configuration than is the case.
+// outdated reports whether a provider's ProviderHealth must be written even without a new check result. That is the case if the object
+// is missing or was replaced, or if its ConfigurationAccepted condition is out of date.
 func (m *Monitor) outdated(e *entry) bool {
 	if e.checked.IsZero() || m.objects.failure != nil || e.foreign {
 		return false
@@ -35,7 +35,7 @@ func (m *Monitor) outdated(e *entry) bool {
 	return shown == nil || shown.Status != want.Status || shown.Reason != want.Reason || shown.Message != want.Message
 }
 
-// publish writes what is known of an entry, if that is not shown already, and then tells of what has changed.
+// publish writes the provider's status to its ProviderHealth if necessary, and then reports the changes in Events and the log.
 func (m *Monitor) publish(ctx context.Context, e *entry) {
 	m.recall(ctx, e, e.handle.Name)
 	problem := m.problem(e.handle.Name)
@@ -44,7 +44,7 @@ func (m *Monitor) publish(ctx context.Context, e *entry) {
 		m.announce(ctx, e, e.status(problem, m.tooLate(), m.now()), nil)
 		return
 	case m.objects.failure != nil:
-		return // once the API server is back, what changed is told with what is written
+		return // the changes are written and reported once the API server is reachable again
 	}
 	for range maxTries {
 		done, err := m.write(ctx, e, problem)
@@ -66,7 +66,7 @@ func (m *Monitor) publish(ctx context.Context, e *entry) {
 	ctrl.LoggerFrom(ctx).Info("updating a ProviderHealth failed after repeated conflicts; retrying after the next check", "provider", e.handle.Name)
 }
 
-// write makes one attempt. It is done when the object shows what it should.
+// write makes one attempt to create or update the ProviderHealth. done is true if the object is now up to date.
 func (m *Monitor) write(ctx context.Context, e *entry, problem string) (done bool, err error) {
 	calls, cancel := context.WithTimeout(ctx, apiTimeout)
 	defer cancel()
@@ -82,7 +82,7 @@ func (m *Monitor) write(ctx context.Context, e *entry, problem string) (done boo
 	}
 	status := e.status(problem, m.tooLate(), m.now())
 	if due(e.stored.Status, status, m.o.ReportInterval) {
-		obj := e.stored.DeepCopy() // with the resourceVersion that was read
+		obj := e.stored.DeepCopy() // keeps the resourceVersion, so that a concurrent change causes a conflict
 		obj.Status = status
 		if err := m.o.Client.Status().Update(calls, obj); err != nil {
 			return false, err
@@ -95,7 +95,7 @@ func (m *Monitor) write(ctx context.Context, e *entry, problem string) (done boo
 	return true, nil
 }
 
-// written notes that writing works.
+// written is called after a successful write. It logs the recovery if a failure was logged before.
 func (m *Monitor) written(ctx context.Context) {
 	if m.objects.said != "" {
 		m.objects.said = ""

@@ -29,16 +29,17 @@ import (
 )
 
 const (
-	// within bounds what a test waits for.
+	// within is the longest that a test waits for a condition.
 	within = 20 * time.Second
-	// timeout is that of the rig's rounds.
+	// timeout is the Options.Timeout of the rig's monitor.
 	timeout = 2 * time.Second
 )
 
-// rig is a monitor on the real API server. Rounds begin by its clock or by Refresh; only their timeout is wall time.
+// rig is a test fixture with a monitor and a real API server. The fake clock or Refresh starts a round of checks. Only the check
+// timeout uses real time.
 type rig struct {
 	t      *testing.T
-	id     string // of this rig's installation, and the beginning of its entries' names
+	id     string // the installation ID, and the prefix of the rig's provider names
 	client client.Client
 	writer *writer
 	clock  *clocktesting.FakeClock
@@ -73,7 +74,7 @@ func newClient(t *testing.T, cfg *rest.Config) client.Client {
 	return c
 }
 
-// restart makes another monitor that is not started yet; what the last one remembered is gone.
+// restart stops the monitor and replaces it with a new monitor, which has no state and is not started yet.
 func (x *rig) restart(change ...func(*rig, *providerhealth.Options)) {
 	x.t.Helper()
 	x.stop()
@@ -107,27 +108,29 @@ func (x *rig) start(ctx context.Context) {
 	})
 }
 
-// name is that of an entry of this rig: the API server is shared.
+// name prefixes a provider's name with the rig's ID, because all tests share one API server.
 func (x *rig) name(entry string) string { return x.id + "-" + entry }
 
-// entry adds or replaces an entry.
+// entry adds or replaces a provider.
 func (x *rig) entry(name, revision string, p provider.Provider) {
 	x.set.put(registry.Handle{Name: x.name(name), Type: "fake", Revision: revision, Provider: p})
 }
 
-// round begins a round as time does, and waits until all that can be checked has been, and what came of it is written.
+// round advances the clock to start a round, and waits until every provider with a Checker has been checked and the results are
+// written.
 func (x *rig) round() {
 	x.t.Helper()
 	before, rounds := x.seen.counts(), x.set.rounds()
 	x.until("the monitor waits for its clock", x.clock.HasWaiters)
 	x.clock.Step(providerhealth.DefaultInterval)
 	x.until("a round begins", func() bool { return x.set.rounds() > rounds })
-	x.checked(before) // perhaps by a check that was under way already
+	x.checked(before) // may be satisfied by a check that was already running
 	x.settled()
 	x.barrier()
 }
 
-// barrier waits until the monitor has dealt with all answers that it had got: a round begins only then.
+// barrier waits until the monitor has handled all results that it has received. It does so by waiting for a new round, which the
+// monitor's single goroutine starts only afterwards.
 func (x *rig) barrier() {
 	x.t.Helper()
 	rounds := x.set.rounds()
@@ -135,7 +138,7 @@ func (x *rig) barrier() {
 	x.until("a round begins", func() bool { return x.set.rounds() > rounds })
 }
 
-// settled is a barrier that leaves no check under way, either.
+// settled calls barrier and then also waits for a new result from every provider with a Checker.
 func (x *rig) settled() {
 	x.t.Helper()
 	before := x.seen.counts()
@@ -143,7 +146,7 @@ func (x *rig) settled() {
 	x.checked(before)
 }
 
-// checked waits until all that can be checked has been.
+// checked waits until every provider with a Checker has more results than are counted in before.
 func (x *rig) checked(before map[string]int) {
 	x.t.Helper()
 	x.until("all are checked", func() bool {
@@ -159,7 +162,7 @@ func (x *rig) until(what string, done func() bool) {
 	}
 }
 
-// get returns the object of an entry; nil if there is none.
+// get returns a provider's ProviderHealth, or nil if it does not exist.
 func (x *rig) get(entry string) *v1alpha1.ProviderHealth {
 	x.t.Helper()
 	obj := &v1alpha1.ProviderHealth{}
@@ -171,7 +174,7 @@ func (x *rig) get(entry string) *v1alpha1.ProviderHealth {
 	return obj
 }
 
-// shows waits until the entry's object has that in its Ready condition: "<status> <reason> <summary>".
+// shows waits until the provider's ProviderHealth matches want, which has the form "<Ready status> <Ready reason> <summary>".
 func (x *rig) shows(entry, want string) *v1alpha1.ProviderHealth {
 	x.t.Helper()
 	got := "nothing"
@@ -208,7 +211,7 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// set are the configured entries.
+// set is a fake registry of configured providers.
 type set struct {
 	mu      sync.Mutex
 	entries map[string]registry.Handle
@@ -248,14 +251,14 @@ func (s *set) Lookup(name string) (registry.Handle, bool) {
 	return h, ok
 }
 
-// rounds is how many have begun.
+// rounds returns how many rounds of checks have begun.
 func (s *set) rounds() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.asked
 }
 
-// checkers are the names of entries that can be checked and say so.
+// checkers returns the names of the providers that are a *backend, and so support checks.
 func (s *set) checkers() (names []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -267,7 +270,7 @@ func (s *set) checkers() (names []string) {
 	return names
 }
 
-// seen is what OnChecked was told.
+// seen records the calls to OnChecked.
 type seen struct {
 	mu       sync.Mutex
 	statuses map[string][]provider.TargetStatus
@@ -293,7 +296,7 @@ func (s *seen) last(name string) []provider.TargetStatus {
 	return s.statuses[name]
 }
 
-// series are what the metrics would show.
+// series is a fake Recorder that holds the current metric values.
 type series struct {
 	mu    sync.Mutex
 	up    map[string]bool

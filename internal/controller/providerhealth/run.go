@@ -18,38 +18,40 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/telemetry/tracing"
 )
 
-// spanCheck names the span around one check of one entry.
+// spanCheck is the name of the tracing span for one check of one provider.
 const spanCheck = "providerhealth.check"
 
-// maxRevisions bounds how many revisions of one entry may have a Checker running at a time: whoever mends an entry whose
-// Checker hangs does not wait for the old one, and whoever edits it a hundred times does not pile them up.
+// maxRevisions limits how many configuration revisions of one provider may have a running Checker at the same time. It is above 1 so
+// that a corrected configuration is checked while the old Checker still hangs. The limit keeps repeated edits from piling up Checkers.
 const maxRevisions = 3
 
-// begun is a check that has begun.
+// begun identifies a check that has been started.
 type begun struct {
-	// number: a later check has a higher one.
+	// number is a sequence number. A later check has a higher number.
 	number uint64
-	// done is told what the check has shown; nil where nobody wants to know.
+	// done is the callback that Options.OnCheck returned for this check's results. It may be nil.
 	done func([]provider.TargetStatus)
 }
 
-// answer is how a check ended.
+// answer is the outcome of one check.
 type answer struct {
 	handle   registry.Handle
 	begun    begun
-	statuses []provider.TargetStatus // cleaned
-	// late: the Checker has not returned. panicked: it never will. unsupported: there is none.
+	statuses []provider.TargetStatus // already sanitized by cleaned
+	// late means that the Checker has not returned in time, panicked that it panicked, and unsupported that the provider has no
+	// Checker.
 	late, panicked, unsupported bool
 }
 
-// flights are the Checkers that are running.
+// flights tracks the running Checkers.
 type flights struct {
 	mu      sync.Mutex
-	running map[string]map[built]*flight // by entry
+	running map[string]map[built]*flight // by provider name
 	started uint64
 }
 
-// built is what an entry was built to be: a revision that comes back is another one.
+// built identifies a provider client together with its configuration revision. Reverting to an earlier revision creates a new client,
+// and therefore a different key.
 type built struct {
 	revision string
 	provider provider.Provider
@@ -63,8 +65,8 @@ type flight struct {
 	late  bool
 }
 
-// start notes a run and calls begin, unless the entry has one in this revision or too many others. Then late says whether
-// nothing is to be expected of it any more.
+// start registers a new check and calls begin, unless this revision of the provider is already being checked or maxRevisions checks are
+// running. If no check is started, late reports whether the provider should be treated as timed out.
 func (f *flights) start(h registry.Handle, begin func() func([]provider.TargetStatus)) (b begun, started, late bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -73,7 +75,7 @@ func (f *flights) start(h registry.Handle, begin func() func([]provider.TargetSt
 		return fl.begun, false, fl.late
 	}
 	if len(ofEntry) >= maxRevisions {
-		return begun{number: f.started}, false, true // nothing of this revision has begun
+		return begun{number: f.started}, false, true // too many older checks are still running, so this revision gets none
 	}
 	if ofEntry == nil {
 		ofEntry = map[built]*flight{}
@@ -100,16 +102,16 @@ func (f *flights) end(h registry.Handle) {
 	}
 }
 
-// check runs one Checker and delivers its answer, at the latest when the round's time is over. It blocks until the Checker
-// has returned.
+// check runs one Checker and delivers its result, or a timeout result after Options.Timeout. It blocks until the Checker has returned,
+// even after the timeout.
 func (m *Monitor) check(ctx context.Context, h registry.Handle, b begun, c provider.Checker) {
-	// The Checker's time ends a little earlier, for it is to say itself which of its targets have not answered.
+	// The Checker gets a slightly earlier deadline, so that it has time to report which of its backends did not respond.
 	round, cancelRound := context.WithTimeout(ctx, m.o.Timeout)
 	defer cancelRound()
 	checking, cancel := context.WithTimeout(round, m.o.Timeout-min(m.o.Timeout/5, 2*time.Second))
 	defer cancel()
 	checking, span := tracing.Start(checking, spanCheck, attribute.String("provider.name", h.Name), attribute.String("provider.type", h.Type))
-	defer span.End() // does nothing the second time
+	defer span.End() // a no-op if finish has already ended the span
 	answers := make(chan answer, 1)
 	go func() { answers <- m.ask(checking, h, c) }()
 	a, returned := within(round, answers)
@@ -120,24 +122,24 @@ func (m *Monitor) check(ctx context.Context, h registry.Handle, b begun, c provi
 		m.flights.giveUp(h)
 	}
 	a.begun = b
-	if ctx.Err() == nil { // what ends with the operator says nothing of the backend
+	if ctx.Err() == nil { // a check that the shutdown interrupted says nothing about the backend
 		finish(span, a)
 	}
 	m.deliver(ctx, a)
 	if !returned {
 		<-answers
-		m.flights.end(h) // nobody asks this entry before
+		m.flights.end(h) // only now may this revision be checked again
 	}
 }
 
-// within waits for an answer while ctx lasts.
+// within waits for a result until ctx ends. ok is false if no result has arrived by then.
 func within(ctx context.Context, answers <-chan answer) (a answer, ok bool) {
 	select {
 	case a = <-answers:
 		return a, true
 	case <-ctx.Done():
 	}
-	select { // both may have been there
+	select { // prefer the result if it arrived just as ctx ended
 	case a = <-answers:
 		return a, true
 	default:
@@ -145,7 +147,7 @@ func within(ctx context.Context, answers <-chan answer) (a answer, ok bool) {
 	}
 }
 
-// deliver hands an answer to the loop. Nobody wants one once ctx has ended.
+// deliver sends a result to the loop in Start, or drops the result if ctx has ended.
 func (m *Monitor) deliver(ctx context.Context, a answer) {
 	select {
 	case m.answers <- a:
@@ -153,7 +155,7 @@ func (m *Monitor) deliver(ctx context.Context, a answer) {
 	}
 }
 
-// ask contains what a Checker does.
+// ask calls the Checker, sanitizes its results and recovers from a panic.
 func (m *Monitor) ask(ctx context.Context, h registry.Handle, c provider.Checker) (a answer) {
 	defer func() {
 		if v := recover(); v != nil {
@@ -164,7 +166,8 @@ func (m *Monitor) ask(ctx context.Context, h registry.Handle, c provider.Checker
 	return answer{handle: h, statuses: cleaned(c.Check(ctx), m.o.Secrets)}
 }
 
-// described says what a panic was about. What is not the runtime's own may quote anything, also a secret.
+// described describes a panic value for the log. For anything but a runtime error it returns only the type, because the value may
+// contain a secret.
 func described(v any) string {
 	if err, ok := v.(runtime.Error); ok {
 		return err.Error()

@@ -17,14 +17,15 @@ import (
 )
 
 const (
-	// maxDetails bounds the details of all targets of an object, in bytes: with everything else an object stays far below
-	// what etcd takes.
+	// maxDetails limits the total size in bytes of all backends' details in one object, so that the object stays far below etcd's size
+	// limit.
 	maxDetails = 512 << 10
 	// maxCondition bounds the message of a condition, in bytes.
 	maxCondition = 1 << 10
 )
 
-// status is what the object of e should show. problem is why the file's content is not in use for it.
+// status builds the desired status of the provider's ProviderHealth. problem says why the configuration file is not active for the
+// provider, or is empty. tooLate is the message for a check that has timed out.
 func (e *entry) status(problem string, tooLate string, now time.Time) v1alpha1.ProviderHealthStatus {
 	s := v1alpha1.ProviderHealthStatus{
 		Type: cut(e.handle.Type, 63), Revision: cut(e.handle.Revision, 64), TargetsTotal: count(len(e.targets)), Targets: shown(e.targets),
@@ -39,7 +40,7 @@ func (e *entry) status(problem string, tooLate string, now time.Time) v1alpha1.P
 	s.TargetsOmitted = s.TargetsTotal - count(len(s.Targets))
 	s.Summary = fmt.Sprintf("%d/%d", s.TargetsReady, s.TargetsTotal)
 	if len(down) > 0 {
-		s.WorstTarget = slices.MinFunc(down, func(a, b v1alpha1.ProviderTarget) int { // of several the first by name
+		s.WorstTarget = slices.MinFunc(down, func(a, b v1alpha1.ProviderTarget) int { // ties go to the first backend by name
 			return a.LastTransitionTime.Compare(b.LastTransitionTime.Time)
 		}).Target
 	}
@@ -55,8 +56,8 @@ func (e *entry) status(problem string, tooLate string, now time.Time) v1alpha1.P
 
 func count(n int) int32 { return int32(min(n, math.MaxInt32)) } //nolint:gosec // bounded
 
-// shown returns the targets that the object has room for, without the details that it has no room for. Those that are not
-// ready have the first claim on both.
+// shown returns at most MaxProviderTargets backends, and drops the details that exceed maxDetails. Backends that are not ready have
+// priority under both limits.
 func shown(all []v1alpha1.ProviderTarget) []v1alpha1.ProviderTarget {
 	byClaim := slices.Clone(all)
 	slices.SortStableFunc(byClaim, func(a, b v1alpha1.ProviderTarget) int {
@@ -92,7 +93,7 @@ func notReady(all []v1alpha1.ProviderTarget) (out []v1alpha1.ProviderTarget) {
 	return out
 }
 
-// ready is the condition of that name.
+// ready builds the Ready condition. down holds the backends that are not ready.
 func (e *entry) ready(down []v1alpha1.ProviderTarget, tooLate string) metav1.Condition {
 	c := metav1.Condition{Type: v1alpha1.ConditionReady, Status: metav1.ConditionFalse}
 	switch {
@@ -114,7 +115,7 @@ func (e *entry) ready(down []v1alpha1.ProviderTarget, tooLate string) metav1.Con
 	return c
 }
 
-// commonReason is that of all targets, where they have one.
+// commonReason returns the reason that all backends in down share, or ReasonTargetsNotReady if their reasons differ.
 func commonReason(down []v1alpha1.ProviderTarget) string {
 	for _, t := range down {
 		if t.Reason != down[0].Reason {
@@ -124,7 +125,7 @@ func commonReason(down []v1alpha1.ProviderTarget) string {
 	return down[0].Reason
 }
 
-// prefixed is a text that begins with a reason.
+// prefixed matches a condition reason at the start of a text, such as "InUse: ".
 var prefixed = regexp.MustCompile(`^([A-Z][A-Za-z]{1,63}): `)
 
 func accepted(problem string) metav1.Condition {
@@ -142,7 +143,8 @@ func accepted(problem string) metav1.Condition {
 	return c
 }
 
-// due reports whether what is to be shown has to be written over what is shown.
+// due reports whether the status must be written: either wanted differs from shown in more than the check time, latencies and details,
+// or the check time in shown is out of date by at least every.
 func due(shown, wanted v1alpha1.ProviderHealthStatus, every time.Duration) bool {
 	if !equality.Semantic.DeepEqual(lasting(shown), lasting(wanted)) {
 		return true
@@ -150,11 +152,11 @@ func due(shown, wanted v1alpha1.ProviderHealthStatus, every time.Duration) bool 
 	if wanted.CheckedTime == nil {
 		return shown.CheckedTime != nil
 	}
-	// The absolute value, for clocks have been set back.
+	// Use the absolute value, because the clock may have been set back.
 	return shown.CheckedTime == nil || wanted.CheckedTime.Sub(shown.CheckedTime.Time).Abs() >= every
 }
 
-// lasting is s without what differs from check to check.
+// lasting returns s without the fields that change with every check: the check time, latencies and details.
 func lasting(s v1alpha1.ProviderHealthStatus) v1alpha1.ProviderHealthStatus {
 	s.CheckedTime = nil
 	s.Targets = slices.Clone(s.Targets)

@@ -8,7 +8,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 )
 
-// An object has to be small enough for etcd, however much there is to tell.
+// A ProviderHealth must stay small enough for etcd, however many details the backends report.
 func TestDetailsOfAllTargetsAreBounded(t *testing.T) {
 	details := map[string]v1alpha1.ProviderDetail{}
 	for i := range 16 {

@@ -16,7 +16,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// jitter answers with another latency and other details each time.
+// jitter returns a provider whose checks report different latencies and details each time.
 func jitter() *backend {
 	b, n := &backend{}, 0
 	b.does(func(context.Context) []provider.TargetStatus {
@@ -38,7 +38,7 @@ func TestTheSteadyStateWritesNothingBetweenReports(t *testing.T) {
 	x.settled()
 	x.writer.take()
 	x.events.take()
-	for range 9 { // minutes
+	for range 9 { // nine one-minute rounds, just short of the ReportInterval
 		x.round()
 	}
 	if got := x.get("kvm"); got.ResourceVersion != first.ResourceVersion || len(x.writer.take()) > 0 {
@@ -78,7 +78,7 @@ func TestAChangeIsWrittenInItsRound(t *testing.T) {
 		reason string
 		b      provider.TargetStatus
 		want   string
-		moved  bool // lastTransitionTime of b
+		moved  bool // whether the lastTransitionTime of backend b changes
 	}{
 		{"not ready", down("b", provider.CheckTimeout, "x"), "False Timeout 1/2", true},
 		{"another reason", down("b", provider.CheckForbidden, "x"), "False Forbidden 1/2", false},
@@ -151,7 +151,7 @@ func TestOnlyTheLeaderChecks(t *testing.T) {
 	}
 }
 
-// What changed while the API server was away is written and told when it is back.
+// Changes that happen while the API server is unreachable are written and reported once it is back.
 func TestAnAPIServerThatIsAwayForAWhile(t *testing.T) {
 	t.Parallel()
 	x := newRig(t)

@@ -9,7 +9,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// maxNames bounds how many targets a text names for each reason.
+// maxNames is the maximum number of backends that a message lists for each reason.
 const maxNames = 5
 
 func allReady(n int) string {
@@ -19,7 +19,7 @@ func allReady(n int) string {
 	return fmt.Sprintf("all %d backends are ready", n)
 }
 
-// firstWarning returns the first warning of any target as a suffix for allReady, or "" if there is none.
+// firstWarning returns the first warning of any backend as a suffix for allReady, or "" if there is no warning.
 func firstWarning(targets []v1alpha1.ProviderTarget) string {
 	for _, t := range targets {
 		if strings.HasPrefix(t.Message, provider.WarningPrefix) {
@@ -29,7 +29,7 @@ func firstWarning(targets []v1alpha1.ProviderTarget) string {
 	return ""
 }
 
-// trouble is one target that is not ready, in words.
+// trouble describes one backend that is not ready.
 func trouble(t v1alpha1.ProviderTarget) string {
 	if t.Message == "" {
 		return t.Target + ": " + t.Reason
@@ -37,7 +37,7 @@ func trouble(t v1alpha1.ProviderTarget) string {
 	return t.Target + ": " + t.Reason + ": " + t.Message
 }
 
-// troubles are all that are not ready, of so many.
+// troubles summarizes the backends that are not ready, grouped by reason. of is the total number of backends.
 func troubles(down []v1alpha1.ProviderTarget, of int) string {
 	switch {
 	case of == 1:
@@ -60,7 +60,7 @@ func troubles(down []v1alpha1.ProviderTarget, of int) string {
 	return fmt.Sprintf("%d of %d backends are not ready: %s", len(down), of, strings.Join(parts, "; "))
 }
 
-// named lists names as far as there is room.
+// named joins up to maxNames names and says how many more there are.
 func named(names []string) string {
 	if len(names) <= maxNames {
 		return strings.Join(names, ", ")

@@ -20,7 +20,7 @@ import (
 
 const password = "correct-horse-battery"
 
-// everywhere is all that people get to see of an entry.
+// everywhere returns all user-visible output about a provider: its object, metrics, Events, OnChecked results and the log.
 func everywhere(x *rig, entry string) string {
 	return fmt.Sprintf("%+v %v %q %+v %s", x.get(entry), x.series.all(), x.events.take(), x.seen.last(x.name(entry)), x.logs)
 }
@@ -50,10 +50,10 @@ func TestSecretsAreHidden(t *testing.T) {
 	}
 }
 
-// A Checker that keeps to no bound does not cost the entry its object: the API server takes it all.
+// Even if a Checker ignores all size limits, the API server must accept the sanitized ProviderHealth.
 func TestEverythingIsWithinTheBoundsOfTheAPI(t *testing.T) {
 	t.Parallel()
-	x := newRig(t, func(_ *rig, o *providerhealth.Options) { o.Timeout = 2 * within }) // to clean it all takes a while
+	x := newRig(t, func(_ *rig, o *providerhealth.Options) { o.Timeout = 2 * within }) // sanitizing this much text is slow
 	var wild []provider.TargetStatus
 	details := map[string]string{}
 	for i := range 40 {
@@ -66,7 +66,7 @@ func TestEverythingIsWithinTheBoundsOfTheAPI(t *testing.T) {
 		}
 		switch {
 		case i%10 == 1 && i < 200:
-			s.Target = strings.Repeat("ü\n", 500) + s.Target // all the same, once they are cut
+			s.Target = strings.Repeat("ü\n", 500) + s.Target // these names are all equal after truncation
 		case i%10 == 3 && i < 100:
 			s.Reason, s.Message = "no reason\x00", strings.Repeat("x€\xff", 5000)
 		case i%10 == 5:
@@ -81,7 +81,7 @@ func TestEverythingIsWithinTheBoundsOfTheAPI(t *testing.T) {
 	x.until("there is an object", func() bool { obj := x.get("kvm"); return obj != nil && len(obj.Status.Conditions) > 0 })
 	obj := x.get("kvm")
 	s := obj.Status
-	// 700 less the 20 and the 70 of which one is left each.
+	// Of the 700 backends, 20 truncated names collapse into one and 70 empty names collapse into one, which leaves 612.
 	if s.TargetsTotal != 612 || s.TargetsReady != 350 || s.TargetsOmitted != 100 || len(s.Targets) != 512 || s.Summary != "350/612" {
 		t.Errorf("%d targets, %d ready, %d omitted, %d shown, %s", s.TargetsTotal, s.TargetsReady, s.TargetsOmitted, len(s.Targets), s.Summary)
 	}
@@ -131,7 +131,7 @@ func TestNoTargetsAreNoAnswer(t *testing.T) {
 	x.shows("empty", "Unknown NoTargets 0/0")
 }
 
-// The guard knows targets by their names, whatever they look like.
+// Backend names must not be altered even if they look like IDs, because the provider's circuit breaker looks backends up by name.
 func TestNamesOfTargetsStayAsTheyAre(t *testing.T) {
 	t.Parallel()
 	x := newRig(t)
@@ -164,7 +164,8 @@ func TestWorstIsWhatHasBeenOutOfOrderForLongest(t *testing.T) {
 	}
 }
 
-// The text of a problem decides on the reason, and changes of it are shown although the entry's check hangs.
+// The prefix of a configuration problem sets the condition's reason. A changed problem is published even while the provider's check
+// hangs.
 func TestProblemsOfTheConfigurationAreShown(t *testing.T) {
 	t.Parallel()
 	var problem atomicString
@@ -175,7 +176,7 @@ func TestProblemsOfTheConfigurationAreShown(t *testing.T) {
 			}
 			return problem.load()
 		}
-		o.Timeout = time.Hour // for the check that hangs
+		o.Timeout = time.Hour // keeps the hanging check from timing out
 	})
 	b := newBackend(up("a"))
 	x.entry("cloud", "1", b)
