@@ -9,34 +9,36 @@ import (
 	"time"
 )
 
-// MaxUnprovenLines bounds the header of a connection that is unproven. net/http bounds its bytes, but 36 KB of the
-// shortest lines become about 1 MB in memory, and 1000 of them 150 KB. Clients send a few dozen.
+// MaxUnprovenLines limits the header lines of a request on a connection that has not authenticated yet. net/http limits only the
+// header's size in bytes, but 36 KB of very short lines take about 1 MB of memory once parsed, and 1000 lines take 150 KB. Real clients
+// send a few dozen lines.
 const MaxUnprovenLines = 250
 
-// Conn is a connection that has a place among others, which it gives back when it is closed.
+// Conn is a connection that occupies one of a Listener's slots until it is closed.
 type Conn struct {
 	net.Conn
 	among *Listener
 	once  sync.Once
 	since time.Time
 
-	// The mutex of among guards these. in is the list that the connection is in, nil for none.
+	// among.mu guards these fields. in is the Listener's list (unproven or idle) that holds the connection, or nil.
 	in     *list.List
 	at     *list.Element
 	active bool
 	left   bool
 
 	proven atomic.Bool
-	// served: something of a request has been read. told: a handshake that failed has been reported.
+	// served is set once request bytes have been read. told is set once a failed TLS handshake has been reported.
 	served, told atomic.Bool
-	// header is that of the first request, or the next one as long as none has proven anything.
+	// header counts the header lines of the current request until the connection has authenticated.
 	header headerLines
-	// more is called with each byte that arrives while a request waits; ahead says that one has arrived before its turn.
+	// more is the callback that During has registered, and Read calls it whenever data arrives. ahead is true if the last read was the
+	// one-byte background read of net/http, which means that the client has begun to send its next request early.
 	more  atomic.Pointer[func()]
 	ahead atomic.Bool
 }
 
-// move puts p at the end of the list to, or into none. The mutex of p.among is held.
+// move removes p from its current list and appends it to the list to, unless to is nil. The caller must hold p.among.mu.
 func (p *Conn) move(to *list.List) {
 	if p.in != nil {
 		p.in.Remove(p.at)
@@ -73,8 +75,8 @@ func (p *Conn) Read(b []byte) (int, error) {
 		_ = p.Close()
 		return 0, io.EOF
 	}
-	// While a handler runs net/http reads a single byte, to notice when the client hangs up. Once it has got one it notices
-	// no more (golang.org/issue/23921). Nothing else reads so little.
+	// While a handler runs, net/http reads a single byte in the background to detect a disconnect. Once that read has returned a byte,
+	// net/http no longer detects disconnects (golang.org/issue/23921). No other read uses a one-byte buffer.
 	if ahead := len(b) == 1; ahead != p.ahead.Load() {
 		p.ahead.Store(ahead)
 	}
@@ -84,8 +86,9 @@ func (p *Conn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// During lets f be called when a byte arrives before the end of the request that is being served, until stop is called.
-// The whole request has been read. f may be called at once and several times.
+// During arranges for f to be called if the client sends more data while the current request is being served, until stop is called.
+// After such data, net/http can no longer detect a disconnect. The caller must have read the whole request. f may be called
+// immediately, and more than once.
 func (p *Conn) During(f func()) (stop func()) {
 	if p == nil {
 		return func() {}
@@ -112,7 +115,7 @@ func (p *Conn) Close() error {
 	return err
 }
 
-// CloseWrite lets the server end its side first, so that an answer to a client that is still sending is not lost.
+// CloseWrite lets the server half-close the connection, so that a client that is still sending does not lose the response.
 func (p *Conn) CloseWrite() error {
 	if half, ok := p.Conn.(interface{ CloseWrite() error }); ok {
 		return half.CloseWrite()
@@ -120,14 +123,14 @@ func (p *Conn) CloseWrite() error {
 	return nil
 }
 
-// headerLines counts the lines of one header as they come in; what follows its end does not count.
+// headerLines counts the lines of one HTTP header as its bytes arrive. Bytes after the end of the header are ignored.
 type headerLines struct {
 	lines int
-	// filled: the line so far is not empty.
+	// filled is true if the current line is not empty. ended is true once the blank line that ends the header has been read.
 	filled, ended bool
 }
 
-// add takes in what has been read and returns how many lines there are so far.
+// add scans the newly read bytes b and returns the number of header lines so far.
 func (h *headerLines) add(b []byte) int {
 	for _, c := range b {
 		switch {

@@ -14,13 +14,13 @@ func TestHeaderLinesAreCountedToTheEndOfTheHeader(t *testing.T) {
 		"GET / HTTP/1.1\r\nA: b\r\n":        2,
 		"GET / HTTP/1.1\r\n\r\n\n\n\n":      2,
 		"GET / HTTP/1.1\nA: b\n\nx\ny\n":    3,
-		"GET / HTTP/1.1\r\nA: b\n \nC:\n":   4, // a continued line is no end
+		"GET / HTTP/1.1\r\nA: b\n \nC:\n":   4, // a continuation line does not end the header
 		"GET / HTTP/1.1\r\nA: \r\r\nC:\r":   2,
 		"\r\n\r\n":                          1,
 		strings.Repeat("\n", 5):             1,
 		strings.Repeat("a\n", 5) + "\n\n\n": 6,
 	} {
-		for n := range len(text) + 1 { // however it is cut
+		for n := range len(text) + 1 { // split the input at every position
 			var h headerLines
 			h.add([]byte(text[:n]))
 			if got := h.add([]byte(text[n:])); got != want {
@@ -30,7 +30,7 @@ func TestHeaderLinesAreCountedToTheEndOfTheHeader(t *testing.T) {
 	}
 }
 
-// The byte may come while the request before is being read to its end.
+// The first byte of a pipelined request may arrive before During is called, while the previous request is still being read.
 func TestAByteThatCameBeforeTheWaitEndsIt(t *testing.T) {
 	_, come, next := newLobby(t, 2)
 	client := come()

@@ -1,5 +1,6 @@
-// Package connlimit bounds the connections of an HTTP server so that strangers keep nobody out: how many there are, how many
-// of them belong to nobody who has shown a token, and how many lines the headers of those have.
+// Package connlimit limits the connections of an HTTP server, so that unauthenticated clients cannot lock other clients out. It limits
+// the total number of connections, the number of connections that have not authenticated yet (called "unproven" in the code), and the
+// number of header lines that an unauthenticated connection may send.
 //
 // A server uses it with
 //
@@ -7,5 +8,5 @@
 //	server.ConnState, server.ConnContext = l.State, l.Context
 //	server.Serve(l)
 //
-// and its authentication calls connlimit.Of(request).Prove().
+// and its authentication handler calls connlimit.Of(request).Prove() when a request has authenticated.
 package connlimit

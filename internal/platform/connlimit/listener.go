@@ -11,53 +11,53 @@ import (
 )
 
 const (
-	// MaxUnproven bounds the connections held on which nobody has been let in yet.
+	// MaxUnproven is the maximum number of open connections on which no request has authenticated yet.
 	MaxUnproven = 256
-	// provingTime is for how long such a connection keeps its place although others need it, and twice that if within the
-	// last provingPause another one has been proven. By then an honest client has shown its token, also one of a crowd that
-	// begins at one moment: with 100 ms some of 2,000 were too slow.
+	// provingTime is how long an unauthenticated connection is protected from eviction. The protection extends to at most twice that
+	// time while other connections have authenticated within the last provingPause. That is enough for a legitimate client to send its
+	// token, even in a burst of connections. With 100 ms, some of 2,000 simultaneous clients were too slow.
 	provingTime  = 500 * time.Millisecond
 	provingPause = 100 * time.Millisecond
 )
 
-// Listener bounds how many connections are served at one time, and how many of them are unproven: no request on them
-// has passed authentication, as Conn.Prove tells. A new connection is unproven. Where there is no room for it, it gets the place of
+// Listener limits the number of open connections, and how many of them are unproven. A connection is unproven from when it is accepted
+// until Conn.Prove reports that one of its requests has authenticated. If there is no slot for a new connection, the Listener evicts
 //
-//  1. the oldest unproven one, once that has had its time;
-//  2. if every place is taken and there is none such, the proven one that has been idle for the longest.
+//  1. the oldest unproven connection, once its grace period (provingTime) is over;
+//  2. otherwise, if only the total limit is reached, the authenticated connection that has been idle longest.
 //
-// So neither clients without a token nor those who hold connections without using them keep anybody out for good. While
-// there is nobody to go, new connections wait in the kernel's queue: a flood of more than MaxUnproven for each provingTime,
-// about 500 a second, makes everybody wait who comes anew.
+// So neither clients without a token nor clients that hold idle connections can lock others out permanently. While no connection can be
+// evicted, new connections wait in the kernel's accept queue. A flood of more than MaxUnproven connections per provingTime, about 500 a
+// second, therefore delays all new connections.
 type Listener struct {
 	net.Listener
 	o                  Options
 	most, mostUnproven int
-	// wake tells Accept that there may be room.
+	// wake tells a blocked Accept that a slot may have become available.
 	wake   chan struct{}
 	closed chan struct{}
 	once   sync.Once
 
 	mu sync.Mutex
-	// held counts all connections, active those on which a request is being served.
+	// held counts all open connections, and active counts the connections on which a request is being served.
 	held, active int
 	lastProven   time.Time
-	unproven     list.List // of *Conn, the oldest first
-	idle         list.List // of *Conn that are proven, the longest idle first
+	unproven     list.List // unauthenticated *Conn values, oldest first
+	idle         list.List // idle authenticated *Conn values, longest idle first
 }
 
-// Options say what a Listener does. The zero value takes one plain connection at a time.
+// Options configure a Listener. The zero value allows one connection at a time, without TLS.
 type Options struct {
-	// Most bounds the connections held, at least 1; a half of them, up to MaxUnproven, may be unproven.
+	// Most is the maximum number of open connections, at least 1. Half of them, up to MaxUnproven, may be unauthenticated.
 	Most int
-	// TLS, unless nil, is spoken on every connection, in version 1.2 or later and with HTTP/1.1 only.
+	// TLS, if not nil, enables TLS 1.2 or later on every connection. Only HTTP/1.1 is offered.
 	TLS *tls.Config
-	// HandshakeFailed is called with each client with which TLS does not come about: one of HandshakeReasons and the error,
-	// which holds nothing secret. It must not block. Nil for nobody who wants to know.
+	// HandshakeFailed, if not nil, is called for each failed TLS handshake, with one of HandshakeReasons and an error that contains no
+	// secrets. It must not block.
 	HandshakeFailed func(client net.Addr, reason string, err error)
 }
 
-// New bounds the connections of l as o says.
+// New returns a Listener that wraps l and applies the limits in o.
 func New(l net.Listener, o Options) *Listener {
 	most := max(1, o.Most)
 	return &Listener{
@@ -66,7 +66,7 @@ func New(l net.Listener, o Options) *Listener {
 	}
 }
 
-// Accept implements net.Listener. It blocks until there is a connection and a place for it.
+// Accept implements net.Listener. It blocks until a connection has arrived and a slot is free for it.
 func (c *Listener) Accept() (net.Conn, error) {
 	conn, err := c.Listener.Accept()
 	if err != nil {
@@ -93,8 +93,8 @@ func (c *Listener) Close() error {
 	return c.Listener.Close()
 }
 
-// place takes p in if there is room. Otherwise it says who goes, or how long it takes until somebody might; 0 for
-// nobody knows.
+// place gives p a slot if one is free. Otherwise it returns the connection to evict, or how long to wait until a connection may be
+// evicted. A wait of 0 means that this time is unknown.
 func (c *Listener) place(p *Conn) (ok bool, goes *Conn, wait time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -120,7 +120,8 @@ func (c *Listener) place(p *Conn) (ok bool, goes *Conn, wait time.Duration) {
 	return false, nil, wait
 }
 
-// overFor returns when an unproven connection has had its time. c.mu is held.
+// overFor returns when the grace period of the unauthenticated connection p ends, after which p may be evicted. The caller must hold
+// c.mu.
 func (c *Listener) overFor(p *Conn) time.Time {
 	over, latest := p.since.Add(provingTime), p.since.Add(2*provingTime)
 	if paused := c.lastProven.Add(provingPause); paused.After(over) {
@@ -132,7 +133,7 @@ func (c *Listener) overFor(p *Conn) time.Time {
 	return over
 }
 
-// pause waits until there may be room, for as long as wait when that is not 0. It is false when the listener has closed.
+// pause blocks until a slot may be free, or for at most wait if wait is positive. It returns false if the listener has been closed.
 func (c *Listener) pause(wait time.Duration) bool {
 	var passed <-chan time.Time
 	if wait > 0 {
@@ -156,7 +157,7 @@ func (c *Listener) signal() {
 	}
 }
 
-// State follows the server's connections: it is for http.Server.ConnState.
+// State tracks which connections are active or idle. Use it as http.Server.ConnState.
 func (c *Listener) State(conn net.Conn, s http.ConnState) {
 	p, ok := conn.(*Conn)
 	if !ok {
@@ -173,7 +174,7 @@ func (c *Listener) State(conn net.Conn, s http.ConnState) {
 	}
 	switch {
 	case p.in == &c.unproven:
-		if s == http.StateIdle { // after /healthz, which proves nothing
+		if s == http.StateIdle { // a request such as /healthz ended without authenticating, so count the next header from zero
 			p.header = headerLines{}
 		}
 	case s == http.StateIdle && !p.left:
@@ -187,7 +188,7 @@ func (c *Listener) State(conn net.Conn, s http.ConnState) {
 	}
 }
 
-// Count returns how many connections are held. It does not block.
+// Count returns the number of open connections. It does not block.
 func (c *Listener) Count() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -201,7 +202,7 @@ func (c *Listener) Busy() int {
 	return c.active
 }
 
-// connKey is where the context of a request has its connection.
+// connKey is the context key under which a request's connection is stored.
 type connKey struct{}
 
 // Context lets Of find the connection of a request: it is for http.Server.ConnContext.
@@ -209,8 +210,8 @@ func (c *Listener) Context(ctx context.Context, conn net.Conn) context.Context {
 	return context.WithValue(ctx, connKey{}, conn)
 }
 
-// Of returns the connection of a request, nil when it did not come over one of this package. All methods that take part in
-// serving a request do nothing on nil.
+// Of returns the connection of a request, or nil if the request did not arrive through a Listener. Prove, During and Encrypted are safe
+// to call on nil.
 func Of(r *http.Request) *Conn {
 	p, _ := r.Context().Value(connKey{}).(*Conn)
 	return p

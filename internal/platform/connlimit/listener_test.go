@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// lobby is a listener whose connections the test makes.
+// lobby is a fake net.Listener that accepts the connections that the test sends on come.
 type lobby struct {
 	come  chan net.Conn
 	ended context.Context
@@ -30,7 +30,8 @@ func (l lobby) Accept() (net.Conn, error) {
 func (l lobby) Close() error   { l.end(); return nil }
 func (l lobby) Addr() net.Addr { return nil }
 
-// newLobby has room for most connections. Those that come are accepted one after the other; next returns the next that is.
+// newLobby returns a Listener with a limit of most connections, and accepts from it in the background. come opens a client connection,
+// and next returns the next accepted connection.
 func newLobby(t *testing.T, most int) (c *Listener, come func() (client net.Conn), next func() *Conn) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
@@ -67,7 +68,7 @@ func newLobby(t *testing.T, most int) (c *Listener, come func() (client net.Conn
 	return c, come, next
 }
 
-// aged lets p be of that age; one below 0 keeps it from becoming old.
+// aged sets the age of p. A negative age keeps p within its grace period, so that it is not evicted.
 func (p *Conn) aged(age time.Duration) {
 	p.among.mu.Lock()
 	p.since = time.Now().Add(-age)
@@ -110,7 +111,7 @@ func TestCloseEndsTheWaitForAPlace(t *testing.T) {
 }
 
 func TestWhoGoesForANewConnection(t *testing.T) {
-	c, come, next := newLobby(t, 4) // two of them unproven
+	c, come, next := newLobby(t, 4) // at most two of the four may be unauthenticated
 	arrive := func() (*Conn, net.Conn) {
 		client := come()
 		p := next()
@@ -128,7 +129,8 @@ func TestWhoGoesForANewConnection(t *testing.T) {
 	old, oldClient := arrive()
 	second, secondClient := arrive()
 
-	// There is no room among the unproven: one of them has to go, although there are idle ones, and none before its time.
+	// The limit on unauthenticated connections is reached. Evicting an idle connection would not help, so the new connection must wait
+	// until the grace period of an unauthenticated connection is over.
 	if ok, goes, wait := c.place(&Conn{among: c}); ok || goes != nil || wait < provingTime {
 		t.Errorf("%v, %v, %s", ok, goes, wait)
 	}
@@ -137,14 +139,14 @@ func TestWhoGoesForANewConnection(t *testing.T) {
 	if !cut(oldClient) {
 		t.Error("the oldest unproven one is still there")
 	}
-	// There is room among them, but every place is taken: where nobody unproven is old, the longest idle one goes.
+	// Only the total limit is reached, and no grace period is over, so the connection that has been idle longest is evicted.
 	second.Prove()
 	c.State(second, http.StateActive)
 	fourth, _ := arrive()
 	if !cut(bClient) {
 		t.Error("the longest idle one is still there")
 	}
-	// Before the next idle one goes an unproven one that is old.
+	// An unauthenticated connection whose grace period is over is evicted before any idle connection.
 	fourth.Prove()
 	third.aged(2 * provingTime)
 	arrive()
@@ -162,7 +164,7 @@ func TestWhoGoesForANewConnection(t *testing.T) {
 	}
 }
 
-// Where others are being proven, a slow one of an honest crowd has twice the time.
+// While other connections keep authenticating, a slow client gets up to twice the grace period.
 func TestTimeToProveOneself(t *testing.T) {
 	now := time.Now()
 	for _, tc := range []struct {

@@ -8,29 +8,29 @@ import (
 	"os"
 )
 
-// Why a handshake failed, for people.
+// Reasons for a failed TLS handshake, as passed to Options.HandshakeFailed.
 const (
-	// HandshakeNotTLS: what arrived is no TLS, mostly plain HTTP.
+	// HandshakeNotTLS means that the client sent something other than TLS, usually plain HTTP.
 	HandshakeNotTLS = "not_tls"
-	// HandshakeRejected: the client ended it with an alert, mostly because it does not trust the certificate.
+	// HandshakeRejected means that the client aborted the handshake with an alert, usually because it does not trust the certificate.
 	HandshakeRejected = "rejected_by_client"
-	// HandshakeTimeout: it was not over when the time for a request's header was.
+	// HandshakeTimeout means that the handshake did not finish within the server's timeout for reading a request header.
 	HandshakeTimeout = "timeout"
 	// HandshakeOther: no common version or cipher, garbage, or a connection that broke.
 	HandshakeOther = "other"
 )
 
-// HandshakeReasons are all of them.
+// HandshakeReasons returns all reasons that Options.HandshakeFailed can receive.
 func HandshakeReasons() []string {
 	return []string{HandshakeNotTLS, HandshakeRejected, HandshakeTimeout, HandshakeOther}
 }
 
-// plainAnswer is what somebody gets who speaks plain HTTP to a server that wants TLS.
+// plainAnswer is the response to a client that sends plain HTTP to a TLS listener.
 const plainAnswer = "HTTP/1.0 400 Bad Request\r\nContent-Type: text/plain\r\nConnection: close\r\n\r\nThis server speaks HTTPS only.\n"
 
-// secure returns l, or what speaks TLS over it. Places are given to TLS connections, so that what they count are the bytes of
-// requests. A handshake takes place when the request is read, within the time for that. HTTP/2 is not offered: it would put
-// many requests on one connection, and places are for connections.
+// secure wraps l in a TLS listener, unless config is nil. TLS sits below Conn, so that Conn counts header lines in the decrypted bytes.
+// The handshake runs during the first read of a request, under that read's deadline. HTTP/2 is not offered, because it would multiplex
+// many requests on one connection, and the limits count connections.
 func secure(l net.Listener, config *tls.Config) net.Listener {
 	if config == nil {
 		return l
@@ -50,7 +50,7 @@ func (p *Conn) Encrypted() bool {
 	return ok
 }
 
-// cut closes p without a word to its peer: TLS would send one and wait for 5 s where it is not read.
+// cut closes p without sending a TLS close_notify alert, which could block for 5 s if the peer is not reading.
 func (p *Conn) cut() error {
 	if secured, ok := p.Conn.(*tls.Conn); ok {
 		_ = secured.NetConn().Close()
@@ -58,8 +58,8 @@ func (p *Conn) cut() error {
 	return p.Close()
 }
 
-// handshakeFailed tells of a handshake that err ended, once for a connection. Somebody who connects and goes without a word,
-// as load balancers do to see whether a port is open, has begun none; nor is it the client's failure when its place was needed.
+// handshakeFailed reports a TLS handshake that failed with err, at most once per connection. It ignores a client that disconnects
+// without sending anything, as a load balancer's port check does, and a connection that the Listener itself has evicted.
 func (p *Conn) handshakeFailed(err error) {
 	secured, ok := p.Conn.(*tls.Conn)
 	if !ok || p.served.Load() || errors.Is(err, io.EOF) || errors.Is(err, net.ErrClosed) || p.told.Swap(true) {
