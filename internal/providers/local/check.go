@@ -12,7 +12,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/message"
 )
 
-// Reasons of a host's status besides the shared ones: each has a cure of its own.
+// Reasons for a failed health check that only this provider reports. They are separate because each needs a different fix.
 const (
 	CheckStateDirMissing     = "StateDirMissing"
 	CheckStateDirReplaced    = "StateDirReplaced"
@@ -23,7 +23,7 @@ const (
 	CheckAddressMissing      = "AddressMissing"
 )
 
-// checkError says what a check has found.
+// checkError is a health check failure together with the reason to report for it.
 type checkError struct {
 	reason string
 	err    error
@@ -32,9 +32,9 @@ type checkError struct {
 func (e *checkError) Error() string { return e.err.Error() }
 func (e *checkError) Unwrap() error { return e.err }
 
-// Check looks at what a creation needs of this host: the executable, the state folder with its lock and room, and the
-// addresses of the pool. The one target is the host. Nothing is made; that every slot is taken is no fault and shows in the
-// details. It returns when ctx ends or after five seconds, also where the folder's file system hangs.
+// Check verifies that this host can create instances: the binary is executable, the state directory can be locked and has free
+// space, and the host has the pool's addresses. It returns one status, for the host, and creates nothing. A full pool is not a
+// failure and shows only in the details. Check returns when ctx ends or after five seconds, even if the file system hangs.
 func (p *Provider) Check(ctx context.Context) []provider.TargetStatus {
 	ctx, cancel := p.bound(p.calling(ctx, "check", ""))
 	defer cancel()
@@ -54,7 +54,7 @@ func (p *Provider) Check(ctx context.Context) []provider.TargetStatus {
 	}}
 }
 
-// look inspects the host.
+// look runs one inspection of the host and turns the result into a health status.
 func (p *Provider) look(ctx context.Context) provider.TargetStatus {
 	s := provider.TargetStatus{Target: p.host, Details: map[string]string{}}
 	began := time.Now()
@@ -71,7 +71,7 @@ func (p *Provider) look(ctx context.Context) provider.TargetStatus {
 	return s
 }
 
-// checkReason puts a failed check into one word.
+// checkReason maps the error of a failed health check to the reason in the status.
 func checkReason(ctx context.Context, err error) string {
 	if e, ok := errors.AsType[*checkError](err); ok {
 		return e.reason
@@ -91,8 +91,8 @@ func checkReason(ctx context.Context, err error) string {
 	return provider.CheckAPIError
 }
 
-// inspections make checks side by side share one look at the host. A look can be stuck in the kernel for as long as a file system
-// hangs: there is never a second one beside it.
+// inspections lets concurrent Check calls share one inspection of the host. An inspection can block in the kernel for as long as a
+// file system hangs, so a second inspection is never started while the first is still running.
 type inspections struct {
 	mu      sync.Mutex
 	current *inspection
@@ -101,20 +101,21 @@ type inspections struct {
 type inspection struct {
 	done   chan struct{}
 	cancel context.CancelFunc
-	// waiting counts those who want to know. Once there is nobody the look is abandoned, and what it says means nothing.
+	// waiting counts the Check calls that wait for the result. When it drops to zero, the inspection is marked as abandoned and its
+	// result is discarded.
 	waiting   int
 	abandoned bool
 	ended     bool
 	status    provider.TargetStatus
 }
 
-// join returns the look that is under way, or begins one. Whoever joins has to leave.
+// join returns the running inspection, or starts a new inspection that calls do. The caller must call leave afterwards.
 func (s *inspections) join(ctx context.Context, do func(context.Context) provider.TargetStatus) *inspection {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	l := s.current
 	if l == nil {
-		// It ends with the last of those who wait for it, not with the first.
+		// Detach from the first caller's context: the inspection is canceled only when the last waiting caller leaves.
 		ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 		l = &inspection{done: make(chan struct{}), cancel: cancel}
 		s.current = l
@@ -131,7 +132,7 @@ func (s *inspections) join(ctx context.Context, do func(context.Context) provide
 	return l
 }
 
-// leave returns what the look has found, ok false where it has not ended or was given up before.
+// leave stops waiting for l and returns its result. ok is false if the inspection has not finished or was abandoned earlier.
 func (s *inspections) leave(l *inspection) (status provider.TargetStatus, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

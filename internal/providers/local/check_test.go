@@ -22,7 +22,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/timing"
 )
 
-// checked is what one check says of the host.
+// checked runs one health check and returns the host's status.
 func (w *world) checked(p *local.Provider) provider.TargetStatus {
 	w.t.Helper()
 	got := p.Check(w.t.Context())
@@ -59,7 +59,7 @@ func TestTheCheckCountsSlots(t *testing.T) {
 	}
 }
 
-// A pool in full use is what it is for.
+// A pool whose addresses are all in use is healthy.
 func TestTheCheckOfAFullPool(t *testing.T) {
 	w := newWorld(providertest.Go(t))
 	p := w.provider()
@@ -90,7 +90,7 @@ func TestTheCheckOfAddresses(t *testing.T) {
 	}
 }
 
-// What a proxy listens on at that moment is none of the check's business, and the check is none of its.
+// Health checks must not occupy a port that a proxy needs, even while proxies are being created and deleted.
 func TestTheCheckTakesNoPort(t *testing.T) {
 	w := newWorld(providertest.Go(t))
 	w.shrink(1)
@@ -126,7 +126,7 @@ func TestTheCheckOfTheFolder(t *testing.T) {
 	w.expectCheck("after Close", p, provider.CheckUnreachable, "closed")
 }
 
-// A file system of its own shows what else can be wrong with the folder.
+// The test mounts a separate file system to provoke the state directory failures that depend on the file system.
 func TestTheCheckOfTheFileSystem(t *testing.T) {
 	w := newWorld(providertest.Go(t))
 	must(w.t, os.MkdirAll(w.dir, 0o700))
@@ -135,7 +135,7 @@ func TestTheCheckOfTheFileSystem(t *testing.T) {
 	}
 	w.t.Cleanup(func() { must(w.t, unix.Unmount(w.dir, unix.MNT_DETACH)) })
 	p := w.provider()
-	w.t.Cleanup(func() { _ = p.Close() }) // before it is unmounted
+	w.t.Cleanup(func() { _ = p.Close() }) // Close the provider before the file system is unmounted.
 	w.expectCheck("with room", p, provider.CheckReachable, "")
 
 	fill := filepath.Join(w.dir, "fill")
@@ -167,7 +167,8 @@ func TestTheCheckOfTheFileSystem(t *testing.T) {
 	w.expectCheck("where nothing may run", q, local.CheckBinaryNotExecutable, "permission denied")
 }
 
-// A look that hangs is shared: whoever comes later neither begins another nor hears what was given up.
+// Checks share a blocked inspection of the host. A later check neither starts a second inspection nor gets the result of an
+// abandoned inspection.
 func TestAnAbandonedLookMeansNothing(t *testing.T) {
 	w := newWorld(providertest.Go(t))
 	p := w.provider()
@@ -185,14 +186,14 @@ func TestAnAbandonedLookMeansNothing(t *testing.T) {
 	go func() { defer close(done); p.Check(short) }()
 	long := make(chan []provider.TargetStatus)
 	go func() { long <- p.Check(t.Context()) }()
-	<-done // the first has given up, the other waits on
+	<-done // The first check has timed out, and the second is still waiting.
 	unlock()
 	if s := <-long; !s[0].Ready {
 		t.Errorf("who waited longer hears %+v", s)
 	}
 }
 
-// Once nobody waits for a look any more it ends, though the folder stays locked.
+// An inspection's goroutine ends when the last waiting check gives up, even though the state directory stays locked.
 func TestALookEndsWithThoseWhoWaitForIt(t *testing.T) {
 	w := newWorld(providertest.Go(t))
 	p := w.provider()
@@ -206,7 +207,7 @@ func TestALookEndsWithThoseWhoWaitForIt(t *testing.T) {
 	eventually.True(w.t, "the look's end", func() bool { return goleak.Find(before) == nil })
 }
 
-// The limit is the provider's own: the folder is locked for longer.
+// Check returns after the provider's own call timeout when the state directory stays locked and the context has no deadline.
 func TestTheCheckHasALimitOfItsOwn(t *testing.T) {
 	w := newWorld(providertest.Go(t))
 	w.window.CallTimeout = 50 * time.Millisecond
@@ -217,7 +218,7 @@ func TestTheCheckHasALimitOfItsOwn(t *testing.T) {
 	timing.AtMost(t, "local_check_of_locked_directory", time.Since(began), 5*time.Second)
 }
 
-// As any other user than root, the operator may be refused.
+// An operator that does not run as root can be denied access to the state directory, and the check must report that.
 func TestTheCheckOfAFolderThatRefuses(t *testing.T) {
 	if os.Geteuid() != 0 {
 		w := newWorld(providertest.Go(t))

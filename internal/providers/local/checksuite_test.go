@@ -15,7 +15,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
-// TestCheckConforms runs the suite for checkers. It is not parallel: the suite counts goroutines.
+// TestCheckConforms runs the conformance suite for provider.Checker. It is not parallel, because the suite counts goroutines.
 func TestCheckConforms(t *testing.T) {
 	tier.Standard(t)
 	providertest.RunChecker(providertest.Go(t), func(t providertest.T) *providertest.CheckerEnv {
@@ -50,7 +50,7 @@ func TestCheckConforms(t *testing.T) {
 	})
 }
 
-// ownBinary gives the world an executable that may be taken away.
+// ownBinary makes the test use a private copy of the egress-proxy binary, which the test may remove.
 func (w *world) ownBinary() {
 	w.t.Helper()
 	own := w.dir + ".egress-proxy"
@@ -60,7 +60,8 @@ func (w *world) ownBinary() {
 	w.binary = own
 }
 
-// keepLocked is another process that keeps the folder's lock. Where somebody has it already, it hangs anyhow.
+// keepLocked locks the state directory as another process would, until restore is called. If the directory is already locked, it
+// does nothing, because calls block in that case too.
 func (w *world) keepLocked(string) (restore func()) {
 	f, err := os.Open(w.dir)
 	must(w.t, err)
@@ -70,7 +71,8 @@ func (w *world) keepLocked(string) (restore func()) {
 	return sync.OnceFunc(func() { _ = f.Close() })
 }
 
-// holdStep pauses the next call that comes to the step.
+// holdStep pauses the next provider call that reaches the named step. It returns a channel that is closed then, and a function that
+// resumes the call.
 func (w *world) holdStep(at string) (<-chan struct{}, func()) {
 	reached, released := make(chan struct{}), make(chan struct{})
 	var arrive sync.Once

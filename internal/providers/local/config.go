@@ -15,13 +15,14 @@ import (
 const (
 	// Type is the provider type's name in the configuration.
 	Type = "local"
-	// maxNetworks bounds allowClients and allowDestinations each: they become one argument of the process.
+	// maxNetworks limits the length of allowClients and of allowDestinations, because each list is passed to the proxy process as a
+	// single command-line argument.
 	maxNetworks = 1024
 
 	binaryName = "egress-proxy"
 )
 
-// Config is the entry's `local` block.
+// Config is the `local` block of a provider in the configuration file.
 type Config struct {
 	// Host is this host's name in instance IDs: 1 to 63 characters of a-z, 0-9, '-' and '.'. It defaults to the hostname and
 	// must not change while instances exist.
@@ -41,7 +42,7 @@ type Config struct {
 	AllowDestinations []netip.Prefix `json:"allowDestinations"`
 }
 
-// PoolEntry is one slot, or as many as its network has addresses.
+// PoolEntry configures the addresses for one instance or, if Listen is a network, for one instance per address in the network.
 type PoolEntry struct {
 	// Listen is an IP address, or a network in which each address is both a listen and an exit address.
 	Listen string `json:"listen"`
@@ -90,7 +91,7 @@ func decode(block provider.Block) (Config, []slotRange, error) {
 	return c, slots, nil
 }
 
-// checkNetworks refuses at once what would otherwise keep every process from starting.
+// checkNetworks rejects an invalid list of networks when the configuration is loaded. Otherwise every proxy process would fail to start.
 func checkNetworks(block provider.Block, key string, networks []netip.Prefix) error {
 	if len(networks) > maxNetworks {
 		return block.Errorf(key, "%d entries, at most %d are allowed", len(networks), maxNetworks)

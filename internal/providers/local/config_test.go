@@ -19,7 +19,7 @@ import (
 
 var someWindow = provider.Window{Clock: clocktesting.NewFakePassiveClock(time.Unix(0, 0)), CallTimeout: 30 * time.Second, Skew: 5 * time.Second}
 
-// configured opens a configuration whose pool begins in line 4. %s stands for a folder.
+// configured creates a provider from three fixed lines of configuration followed by pool, which therefore starts in line 4.
 func configured(t *testing.T, pool string) (provider.Provider, error) {
 	t.Helper()
 	p, err := open(fmt.Sprintf("host: h\nstateDir: %s\nbinary: %s\n%s", t.TempDir(), binary, pool), "hosts", owner, someWindow)

@@ -14,20 +14,20 @@ func TestConforms(t *testing.T) {
 	tier.Standard(t)
 	t.Parallel()
 	skipped := []string{
-		// An instance exists when it listens: there is no booting one to be held.
+		// Create returns only when the process listens, so there is no booting state in which to hold an instance.
 		"create-returns-once-accepted", "delete-works-before-running",
-		// The look and the act are one critical section under the folder's lock: nobody can come in between.
+		// Create checks for an existing instance and creates its own under one lock, so no other caller can get in between.
 		"create-judges-who-was-faster",
-		// A creation fails inside its call or not at all.
+		// Create is synchronous: a creation cannot fail after the call has returned.
 		"late-failure-frees-the-next-attempt", "late-failure-is-classified", "late-failure-tells-what-is-left",
-		// A host tells nothing by itself; it is asked.
+		// The local provider does not implement Watch.
 		"watch-tells-what-is-there", "watch-tells-what-comes", "watch-tells-what-ends", "watch-tells-what-is-gone",
 		"watch-tells-only-of-own", "watch-ends-with-its-context",
-		// A host does not throttle.
+		// The host has no rate limit.
 		"throttling-is-transient",
 	}
 	if os.Geteuid() == 0 {
-		// Nothing refuses root; TestADeniedFolder tries as somebody else.
+		// Root is never denied access. TestADeniedFolder covers this case as another user.
 		skipped = append(skipped, "refused-operator-is-denied")
 	}
 	providertest.Run(providertest.Skipping(t, skipped...), conformanceEnv)

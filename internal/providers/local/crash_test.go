@@ -17,8 +17,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
-// converges checks what has to hold after a crash, as the next operator sees it: what exists has a record with all
-// marks, what has no record ends by itself, and everything can be deleted.
+// converges checks the state after an operator crash, using a new provider: an existing instance has a state file with all
+// ownership labels, a process without a state file exits by itself, and everything can be deleted.
 func (w *world) converges(req provider.CreateRequest, ref provider.Ref, when string) {
 	w.t.Helper()
 	p := w.provider()
@@ -38,13 +38,13 @@ func (w *world) converges(req provider.CreateRequest, ref provider.Ref, when str
 		if len(listing.Instances) != 1 || listing.Instances[0].Identity != inst.Identity {
 			w.t.Errorf("%s: listed is %+v, Get shows %+v", when, listing.Instances, inst)
 		}
-		// Created again under the same record, it is the same one.
+		// Repeating Create for the same attempt must succeed with the existing instance.
 		must(w.t, p.Create(ctx, req, w.ref(req, ref.Attempt)))
 	default:
 		w.t.Errorf("%s: Get = %v", when, err)
 	}
-	// A process that the dead operator had just started may get to its record between two looks of a Delete; then that
-	// Delete is transient and the next one finds it.
+	// A process that the crashed operator had just started may lock its state file in the middle of a Delete. That Delete then
+	// fails with a transient error, and the next Delete finds the process.
 	eventually.True(w.t, "Delete succeeding "+when, func() bool {
 		err := p.Delete(ctx, w.old(ref))
 		if err != nil && provider.Class(err) != provider.ErrTransient {
@@ -90,9 +90,8 @@ func TestCrashAtEveryStep(t *testing.T) {
 	}
 }
 
-// TestCrashesAtRandomInstants kills an operator that creates and deletes one instance, at an instant drawn at random; in
-// half of the rounds it is paused first, while another one works on the folder. Set EPX_CRASH_SEED to draw the same
-// instants again.
+// TestCrashesAtRandomInstants kills an operator at a random moment while it creates and deletes one instance. In half of the rounds
+// the operator is first paused while a second operator uses the same state directory. Set EPX_CRASH_SEED to repeat a run.
 func TestCrashesAtRandomInstants(t *testing.T) {
 	t.Parallel()
 	seed := time.Now().UnixNano()
@@ -128,7 +127,8 @@ func TestCrashesAtRandomInstants(t *testing.T) {
 	}
 }
 
-// besidePaused works on the folder while another operator stands still in it: with the lock or without.
+// besidePaused calls Get and Delete while another operator process is paused, possibly with the directory lock held. Both calls
+// must succeed or fail with a transient error.
 func (w *world) besidePaused(ref provider.Ref, when string) {
 	w.t.Helper()
 	p := w.provider()

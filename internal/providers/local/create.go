@@ -13,8 +13,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/calllog"
 )
 
-// Create takes the least recently used free slot, writes the record and starts the process. It returns when the process
-// listens, usually within 50 ms, and at most after five seconds. A process that does not start is removed with its record.
+// Create picks the least recently used free addresses of the pool, writes the instance's state file and starts the proxy process.
+// It returns when the process listens, usually within 50 ms, and after five seconds at most. If the process does not start, Create
+// removes the instance's files again.
 func (p *Provider) Create(ctx context.Context, req provider.CreateRequest, ref provider.Ref) error {
 	ctx = p.calling(ctx, "create", ref.ID)
 	return calllog.Outcome(logger(ctx), p.create(ctx, req, ref))
@@ -57,7 +58,7 @@ func (p *Provider) create(ctx context.Context, req provider.CreateRequest, ref p
 	if err := p.window.CheckSend(p.name, ref); err != nil {
 		return err
 	}
-	// What is sent within the window also takes effect within it, or not at all.
+	// The start must finish by the request's deadline or be aborted, because after the deadline Get reports a missing instance as gone.
 	ctx, late := context.WithTimeout(ctx, p.window.Deadline(ref).Sub(p.window.Clock.Now()))
 	defer late()
 	r := record{
@@ -65,14 +66,16 @@ func (p *Provider) create(ctx context.Context, req provider.CreateRequest, ref p
 		Marks: p.owner.MarksFor(req, ref), Listen: s.listen, Port: req.Port, Exit: s.exit, Authenticated: req.Credentials != nil,
 		Encrypted: req.TLS != nil,
 	}
-	p.history.use(p.folder, s.exit) // Delete does not learn the exit of a record that was removed by hand.
+	// Record the use now as well as in Delete, which cannot learn the exit address if the state file was removed manually.
+	p.history.use(p.folder, s.exit)
 	if err := p.bringUp(ctx, r, req.Credentials, req.TLS); err != nil {
 		return p.fail(op, ref.ID, err)
 	}
 	return nil
 }
 
-// bringUp makes the instance of r, the record first. After an error nothing of it is left, unless the error says so.
+// bringUp writes the state file r, then the credentials and the certificate, and starts the process. If a later step fails, it
+// removes the files again. The error says so if that cleanup fails too.
 func (p *Provider) bringUp(ctx context.Context, r record, creds *provider.Credentials, pair *provider.KeyPair) error {
 	if err := p.write(r); err != nil {
 		return fmt.Errorf("writing the record: %w", err)
@@ -102,7 +105,8 @@ func (p *Provider) bringUp(ctx context.Context, r record, creds *provider.Creden
 	return err
 }
 
-// sameAttempt judges an instance that stands where one is to be created: it is the one asked for, or it is in the way.
+// sameAttempt returns nil if the existing instance, found, belongs to the Proxy uid and to the creation attempt in ref. It returns
+// ErrConflict for another owner's instance and ErrTransient for another attempt's instance.
 func (p *Provider) sameAttempt(op string, ref provider.Ref, uid string, found record) error {
 	if err := p.owner.Foreign(found.Marks, uid); err != nil {
 		return provider.Wrap(provider.ErrConflict, op, p.name, ref.ID, err)

@@ -12,12 +12,12 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/calllog"
 )
 
-// maxCredentials is how long user name and password may be together, in bytes: what egress-proxy reads, less the colon and
-// the line's end.
+// maxCredentials is the maximum combined length of the user name and password, in bytes. egress-proxy reads 4096 bytes, which
+// include the colon and the newline.
 const maxCredentials = 4096 - 2
 
-// UpdateCredentials replaces the credentials file; the process reads it again within a second or two. An instance that was
-// created without credentials cannot take any.
+// UpdateCredentials replaces the credentials file, which the proxy process reloads within a second or two. It fails with
+// ErrPermanent if the instance was created without credentials.
 func (p *Provider) UpdateCredentials(ctx context.Context, ref provider.Ref, creds provider.Credentials) error {
 	ctx = p.calling(ctx, "updatecredentials", ref.ID)
 	return calllog.Outcome(logger(ctx), p.updateCredentials(ctx, ref, creds))
@@ -32,7 +32,8 @@ func (p *Provider) updateCredentials(ctx context.Context, ref provider.Ref, cred
 	if err := checkCredentials(creds); err != nil {
 		return provider.Wrap(provider.ErrPermanent, op, p.name, ref.ID, err)
 	}
-	passed := p.window.Passed(ref) // before the record is read, as in Get
+	// Read the clock before the state file. Otherwise a Create that completes between the two reads could be reported as ErrNotFound.
+	passed := p.window.Passed(ref)
 	ctx, cancel := p.bound(ctx)
 	defer cancel()
 	unlock, err := p.lockDir(ctx, unix.LOCK_EX)
@@ -60,8 +61,8 @@ func (p *Provider) updateCredentials(ctx context.Context, ref provider.Ref, cred
 	return nil
 }
 
-// checkCredentials refuses what egress-proxy would not take: a running one would silently stay with the old credentials.
-// The errors hold nothing of either.
+// checkCredentials rejects credentials that egress-proxy would not load, because a running proxy would silently keep the old
+// credentials. The errors contain neither the user name nor the password.
 func checkCredentials(c provider.Credentials) error {
 	if err := c.Check(); err != nil {
 		return err

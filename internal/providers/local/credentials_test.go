@@ -35,7 +35,7 @@ func TestCredentialsRotateWithinThreeSeconds(t *testing.T) {
 	if !accepts(&before) || accepts(&after) || accepts(nil) {
 		t.Fatal("the proxy does not ask for the credentials it was created with")
 	}
-	// Short of time, a call may come right after the proxy has looked at its file.
+	// In the worst case, the update comes right after the proxy has polled its credentials file.
 	must(t, p.UpdateCredentials(context.Background(), ref, after))
 	began := time.Now()
 	eventually.True(t, "the proxy to accept only the new credentials", func() bool { return accepts(&after) && !accepts(&before) })
@@ -59,7 +59,7 @@ func TestCredentialsShowNowhere(t *testing.T) {
 	req := w.request()
 	req.Credentials = &provider.Credentials{Username: user, Password: secret, Revision: "r1"}
 	ref, inst := w.created(p, req)
-	for range 2 { // with the right ones and with others
+	for range 2 {
 		_, _, err := through(address(inst), "http://127.0.0.1:1/", req.Credentials)
 		must(t, err)
 	}

@@ -16,11 +16,12 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/calllog"
 )
 
-// stopGrace is how long a process may take to end after SIGTERM, its own grace of one second included.
+// stopGrace is how long a process may take to exit after SIGTERM before it is killed. It includes the proxy's own shutdown grace
+// period of one second.
 const stopGrace = 1500 * time.Millisecond
 
-// Delete stops the process of the named attempt, by SIGKILL if need be, and removes its files. It returns when nothing is
-// left, at most after five seconds.
+// Delete stops the process of the creation attempt that ref names, with SIGKILL if necessary, and removes the instance's files. It
+// returns when the process and the files are gone, or with an error after five seconds.
 func (p *Provider) Delete(ctx context.Context, ref provider.Ref) error {
 	ctx = p.calling(ctx, "delete", ref.ID)
 	return calllog.Outcome(logger(ctx), p.delete(ctx, ref))
@@ -39,7 +40,7 @@ func (p *Provider) delete(ctx context.Context, ref provider.Ref) error {
 		return err
 	}
 	p.step("found")
-	// Stopping may take a second; nobody has to wait for it, so it happens outside the exclusive lock.
+	// Stopping the process may take a second, so it is done without the exclusive directory lock, which would block other calls.
 	if err := hostCall(ctx, "stop", func() error { return p.stop(ctx, r) }); err != nil {
 		return p.fail(op, ref.ID, err)
 	}
@@ -58,8 +59,8 @@ func (p *Provider) delete(ctx context.Context, ref provider.Ref) error {
 	return nil
 }
 
-// target finds what ref names. gone is true when another attempt or identity stands there instead; where nothing does, r
-// is the zero record and there may still be something to sweep.
+// target reads the state file of the instance to delete. gone is true if the file belongs to a different attempt or identity than
+// ref. If there is no file, r has only its Name set and gone is false, because leftover files may still need to be removed.
 func (p *Provider) target(ctx context.Context, name string, ref provider.Ref) (r record, gone bool, err error) {
 	const op = "delete"
 	unlock, err := p.lockDir(ctx, unix.LOCK_SH)
@@ -80,7 +81,7 @@ func (p *Provider) target(ctx context.Context, name string, ref provider.Ref) (r
 	return r, r.Marks.Attempt != ref.Attempt || (ref.Identity != "" && ref.Identity != r.Identity), nil
 }
 
-// stop ends the process that is r's instance and returns when it has ended.
+// stop terminates the process of instance r, first with SIGTERM and then with SIGKILL, and waits until it has exited.
 func (p *Provider) stop(ctx context.Context, r record) error {
 	ended := func() bool {
 		h, err := p.holding(r)
@@ -103,7 +104,7 @@ func (p *Provider) stop(ctx context.Context, r record) error {
 	return nil
 }
 
-// signal sends sig to the process that is r's instance, if there is one, and never to another.
+// signal sends sig to the process of instance r, if it is running. It never signals another process that has locked the state file.
 func (p *Provider) signal(r record, sig syscall.Signal) error {
 	h, err := p.holding(r)
 	switch {
@@ -114,15 +115,15 @@ func (p *Provider) signal(r record, sig syscall.Signal) error {
 	case h.pid == 0:
 		return nil
 	}
-	// On Linux the handle pins this very process, so that a pid used anew cannot be hit: it is taken first, then the
-	// record is asked once more who holds it.
+	// Guard against pid reuse: first get a process handle, which on Linux refers to exactly this process, and then check again that
+	// the same pid still holds the lock on the state file.
 	proc, err := os.FindProcess(h.pid)
 	if err != nil {
 		return err
 	}
 	defer proc.Release() //nolint:errcheck // nothing to do about it
 	if again, err := p.holding(r); err != nil || again != h {
-		return err // it has just ended; whoever waits for that finds out
+		return err // The process has just exited, which the caller notices when it polls.
 	}
 	if err := proc.Signal(sig); err != nil && !errors.Is(err, os.ErrProcessDone) {
 		return fmt.Errorf("stopping process %d: %w", h.pid, err)
@@ -131,7 +132,7 @@ func (p *Provider) signal(r record, sig syscall.Signal) error {
 	return nil
 }
 
-// holding returns the holder of r's record, nobody when there is none or the record is another by now.
+// holding returns who holds the lock on r's state file. It returns the zero hold if the file is gone or now belongs to another instance.
 func (p *Provider) holding(r record) (hold, error) {
 	now, err := p.read(r.Name)
 	if errors.Is(err, fs.ErrNotExist) || (err == nil && now.Identity != r.Identity) {
@@ -147,8 +148,8 @@ func (p *Provider) holding(r record) (hold, error) {
 	return h, err
 }
 
-// unlink removes the files of r. It takes the record's lock first: a process that was started and has not got to it
-// yet then finds it taken or gone, and ends.
+// unlink removes the files of r. It first takes the lock on the state file, so that a proxy process that has started but not yet
+// locked the file finds it locked or missing, and exits.
 func (p *Provider) unlink(r record) error {
 	now, err := p.read(r.Name)
 	if errors.Is(err, fs.ErrNotExist) || (err == nil && now.Identity != r.Identity) {

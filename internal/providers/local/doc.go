@@ -1,17 +1,18 @@
 // Package local runs proxies as processes on the operator's own host, each with its own listen and exit address.
 //
-// Every instance is a few files in one folder, named after the instance:
+// Each instance consists of a few files in the state directory, named after the instance:
 //
-//	proxy-….json   the record: marks, addresses, identity. Written first, removed last, never changed in between.
-//	proxy-….auth   credentials, where the proxy asks for them
-//	proxy-….log    what the process says
+//	proxy-….json   the state file (type record): ownership labels, addresses and identity. Written first, removed last, never changed.
+//	proxy-….auth   the credentials, if the proxy requires any
+//	proxy-….pem    the certificate and key, if the proxy uses TLS
+//	proxy-….log    the output of the process
 //
-// The process holds a lock on the record for its whole life (package instancelock), so whether it runs, and as which
-// process, is the kernel's knowledge and never stale. A record without a holder is a Stopped instance, one whose holder
-// was not started as this instance is Unknown and left alone. Processes live in sessions of their own and outlive the
-// operator; one whose record is gone ends by itself.
+// The proxy process holds a lock on its state file for as long as it runs (see package instancelock). The kernel therefore knows
+// whether the instance runs and under which pid, and that information is never stale. An instance whose state file is not locked is
+// Stopped. If a process other than the instance's proxy holds the lock, the instance is Unknown and that process is left alone.
+// Proxy processes run in their own sessions and outlive the operator. A process exits by itself when its state file is removed.
 //
-// Whoever changes the set of records holds the folder's lock exclusively, whoever reads it holds it shared: two operator
-// processes on one folder cannot take one slot of the pool twice, nor see an instance that is half made. The folder is
-// opened once, and nothing is concluded while its path leads to another one.
+// Calls that add or remove state files lock the directory exclusively, and calls that read them take a shared lock. So two operator
+// processes that share a directory cannot assign the same pool address twice or see a partly created instance. The directory is
+// opened once. If its path later leads to a different directory, calls fail instead of reporting instances as absent.
 package local

@@ -13,11 +13,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// pollInterval is how often a wait for another process looks again.
+// pollInterval is how often await checks its condition while waiting for another process.
 const pollInterval = 10 * time.Millisecond
 
-// lockDir takes the folder's lock, shared or exclusive. It blocks until it has it or ctx ends. While it is held, the
-// path is known to lead to the folder that the provider works in.
+// lockDir takes a shared or exclusive flock on the state directory, and blocks until it has the lock or ctx ends. It also verifies
+// that the configured path still leads to the directory that the provider opened.
 func (p *Provider) lockDir(ctx context.Context, how int) (unlock func(), err error) {
 	err = hostCall(ctx, "lock", func() (err error) {
 		unlock, err = p.flock(ctx, how)
@@ -27,7 +27,7 @@ func (p *Provider) lockDir(ctx context.Context, how int) (unlock func(), err err
 }
 
 func (p *Provider) flock(ctx context.Context, how int) (unlock func(), err error) {
-	// The folder itself is locked: a lock file in it would be one more thing that is left in the end.
+	// Lock the directory itself, because a lock file would be left behind after the last instance is deleted.
 	f, err := p.folder.Open(".")
 	if err != nil {
 		return nil, fmt.Errorf("the state directory cannot be locked: %w", err)
@@ -50,8 +50,8 @@ func (p *Provider) flock(ctx context.Context, how int) (unlock func(), err error
 	return func() { _ = f.Close() }, nil
 }
 
-// inPlace makes sure that the folder at the configured path is the one the provider was made on. In another one, say the
-// empty mount point of a volume that has gone, every absence would look like a proof.
+// inPlace verifies that the configured path still leads to the open directory f. In a different directory, such as the empty mount
+// point of an unmounted volume, every instance would wrongly appear to be gone.
 func (p *Provider) inPlace(f *os.File) error {
 	held, err := f.Stat()
 	if err != nil {
@@ -67,7 +67,8 @@ func (p *Provider) inPlace(f *os.File) error {
 	return nil
 }
 
-// await looks until done says true or ctx ends. It looks at least once, unless ctx has ended before.
+// await polls done until it returns true or ctx ends, and reports whether done returned true. It calls done at least once, unless
+// ctx has already ended.
 func await(ctx context.Context, done func() bool) bool {
 	if ctx.Err() != nil {
 		return false
@@ -84,8 +85,8 @@ func await(ctx context.Context, done func() bool) bool {
 	return true
 }
 
-// writeTemp writes data durably to a new file beside file, for the owner's eyes only, and returns its name. After an error
-// nothing is left of it.
+// writeTemp writes data to a temporary file next to file, with mode 0600, syncs it and returns its name. On error it removes the
+// temporary file.
 func (p *Provider) writeTemp(file string, data []byte) (tmp string, err error) {
 	tmp = file + tmpSuffix
 	if err := p.removeFile(tmp); err != nil {
@@ -111,7 +112,7 @@ func (p *Provider) removeFile(file string) error {
 	return nil
 }
 
-// sync makes the folder's entries durable.
+// sync calls fsync on the state directory, so that created, renamed and removed files survive a crash.
 func (p *Provider) sync() error {
 	f, err := p.folder.Open(".")
 	if err != nil {
@@ -120,7 +121,7 @@ func (p *Provider) sync() error {
 	return errors.Join(f.Sync(), f.Close())
 }
 
-// entries returns the names in the folder.
+// entries returns the names of the files in the state directory.
 func (p *Provider) entries() (names []string, err error) {
 	f, err := p.folder.Open(".")
 	if err != nil {
@@ -130,8 +131,8 @@ func (p *Provider) entries() (names []string, err error) {
 	return names, errors.Join(err, f.Close())
 }
 
-// sweep removes what no record stands for: what a crashed writer left, and the credentials and logs of instances whose
-// records somebody took away. The folder's lock is held exclusively.
+// sweep removes leftover files: temporary files from a writer that crashed, and the credentials, certificates and logs of instances
+// whose state file was removed. The caller must hold the exclusive lock on the state directory.
 func (p *Provider) sweep() error {
 	names, err := p.entries()
 	if err != nil {
@@ -154,7 +155,7 @@ func (p *Provider) sweep() error {
 	return nil
 }
 
-// ours reports whether suffix is one that this package gives its files.
+// ours reports whether this package creates files with this suffix.
 func ours(suffix string) bool {
 	switch strings.TrimSuffix(suffix, tmpSuffix) {
 	case recordSuffix, authSuffix, tlsSuffix, logSuffix:
@@ -163,7 +164,7 @@ func ours(suffix string) bool {
 	return false
 }
 
-// readBounded returns what r holds, at most limit bytes and one more that tells an overlong source.
+// readBounded reads at most limit+1 bytes from r. The extra byte lets the caller detect input that exceeds the limit.
 func readBounded(r io.Reader, limit int64) ([]byte, error) {
 	return io.ReadAll(io.LimitReader(r, limit+1))
 }

@@ -18,7 +18,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/timing"
 )
 
-// everyCall returns what each call that needs the folder answers about ref, whose window has passed.
+// everyCall makes each provider call that needs the state directory, and returns the errors by call name. It backdates ref, so that
+// no Create for it can still be pending.
 func (w *world) everyCall(ctx context.Context, p provider.Provider, ref provider.Ref) map[string]error {
 	req := w.request()
 	errs := map[string]error{"create": p.Create(ctx, req, w.ref(req, 1)), "delete": p.Delete(ctx, w.old(ref))}
@@ -67,7 +68,7 @@ func TestADeniedFolder(t *testing.T) {
 	w := newWorld(providertest.Go(t))
 	req := w.request()
 	ref := w.ref(req, 1)
-	if os.Geteuid() == 0 { // root is refused nothing: somebody else has to try
+	if os.Geteuid() == 0 { // Root is never denied access, so the calls run in a helper process as another user.
 		for _, do := range []string{"create", "delete"} {
 			h := w.start(job{Do: do, Reqs: []provider.CreateRequest{req}, Refs: []provider.Ref{ref}, As: 65534}).begin()
 			if a, err := h.next(); err != nil || a.Class != "denied" {
@@ -133,13 +134,13 @@ func TestStrangeThingsInTheFolder(t *testing.T) {
 			if err != nil || !os.SameFile(before, after) {
 				t.Errorf("what stood there was changed: %v", err)
 			}
-			other, _ := w.created(p, w.request()) // nobody else is bothered
+			other, _ := w.created(p, w.request()) // Other instances are not affected.
 			w.deleted(p, other)
 		})
 	}
 }
 
-// foreignRecord is a record as the provider writes them, of the file's instance.
+// foreignRecord returns the content of a well-formed state file for the instance that file is named after.
 func foreignRecord(file string) string {
 	return recordOf(strings.TrimSuffix(file, ".json"), "127.0.0.1", provider.Marks{
 		UID: "00000000-0000-4000-8000-000000000001", Installation: owner.Installation, Cluster: owner.Cluster, Attempt: 1,

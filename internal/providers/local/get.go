@@ -12,7 +12,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/calllog"
 )
 
-// Get reads the record under ref.ID and asks the kernel who holds it.
+// Get reads the state file of ref.ID, and derives the instance's state from which process holds the lock on that file.
 func (p *Provider) Get(ctx context.Context, ref provider.Ref) (*provider.Instance, error) {
 	ctx = p.calling(ctx, "get", ref.ID)
 	inst, err := p.get(ctx, ref)
@@ -27,7 +27,8 @@ func (p *Provider) get(ctx context.Context, ref provider.Ref) (*provider.Instanc
 	}
 	ctx, cancel := p.bound(ctx)
 	defer cancel()
-	// The clock is read before the record: a window that passes in between must not turn "not there yet" into a proof.
+	// A missing state file confirms absence only once no pending Create can still take effect. Read the clock before the file, so
+	// that a Create that completes between the two reads is not reported as ErrNotFound.
 	passed := p.window.Passed(ref)
 	unlock, err := p.lockDir(ctx, unix.LOCK_SH)
 	if err != nil {
@@ -43,7 +44,8 @@ func (p *Provider) get(ctx context.Context, ref provider.Ref) (*provider.Instanc
 		return &provider.Instance{ID: ref.ID, State: provider.StateProvisioning, Message: "the instance is not visible at the backend yet"}, nil
 	case errors.Is(err, errForeignFile):
 		if h, holdErr := p.holder(name); holdErr == nil && h.pid > 0 {
-			// A proxy of this very file holds it: what was damaged is ours, and its process is not absent.
+			// The state file is damaged, but the proxy that was started with it still runs. So the instance is ours and must not
+			// count as absent.
 			return nil, p.fail(op, ref.ID, fmt.Errorf("the record is damaged while its process %d runs; stop the process or restore the file", h.pid))
 		}
 		return p.foreign(ref, passed, err)
@@ -60,7 +62,8 @@ func (p *Provider) get(ctx context.Context, ref provider.Ref) (*provider.Instanc
 	return &inst, nil
 }
 
-// foreign answers ErrConflict once that is also a proof that ours is absent.
+// foreign returns ErrConflict for a file that belongs to another owner. Callers take that as confirmation that our instance is
+// absent, so while a pending Create can still take effect (passed is false), the error has ReasonAbsenceUnproven.
 func (p *Provider) foreign(ref provider.Ref, passed bool, err error) (*provider.Instance, error) {
 	e := provider.Wrap(provider.ErrConflict, "get", p.name, ref.ID, err)
 	if !passed {
@@ -87,7 +90,7 @@ func (p *Provider) instance(r record) (provider.Instance, error) {
 	return inst, nil
 }
 
-// ListByTag returns the instances in the folder that carry this installation's marks.
+// ListByTag returns the instances in the state directory that have this installation's ownership labels.
 func (p *Provider) ListByTag(ctx context.Context) (provider.Listing, error) {
 	ctx = p.calling(ctx, "list", "")
 	listing, err := p.list(ctx)

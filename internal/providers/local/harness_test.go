@@ -13,7 +13,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/local"
 )
 
-// conformance is what the suite wants to happen to coming calls.
+// conformance holds the faults that the conformance suite has requested for upcoming calls.
 type conformance struct {
 	loseAnswer bool
 	arriveLate time.Duration
@@ -24,9 +24,9 @@ type conformance struct {
 
 func conformanceEnv(t providertest.T) *providertest.Env { return newWorld(t).environment() }
 
-// environment is what the suite needs to know of the world.
+// environment adapts the test fixture to the conformance suite.
 func (w *world) environment() *providertest.Env {
-	w.window.CallTimeout = 5 * time.Second // what the provider makes of anything longer
+	w.window.CallTimeout = 5 * time.Second // The provider caps longer timeouts at this value.
 	bad := func(field, value string, change func(*provider.CreateRequest)) providertest.Invalid {
 		req := w.request()
 		change(&req)
@@ -64,7 +64,7 @@ func (w *world) environment() *providertest.Env {
 		LoseAnswer: func() { w.loseAnswer = true },
 		ArriveLate: func(d time.Duration) { w.arriveLate = d },
 		ShowLate: func(d time.Duration) {
-			if d != 0 { // the folder shows at once what it has
+			if d != 0 { // A new state file is visible immediately.
 				w.t.Fatalf("cannot show a creation %s late", d)
 			}
 		},
@@ -86,8 +86,8 @@ func (w *world) environment() *providertest.Env {
 	return env
 }
 
-// conforming is the provider as the suite calls it. It gives different credentials different passwords, as revisions
-// promise, and does to calls what the suite ordered.
+// conforming wraps the provider for the conformance suite. It derives a different password from each credentials revision, because
+// a new revision implies new credentials, and it injects the faults that the suite has requested.
 type conforming struct {
 	*local.Provider
 	w *world

@@ -20,25 +20,26 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// helperEnv makes the test binary another operator's process: it reads a job from its standard input and works on it.
+// helperEnv is the environment variable that makes the test binary act as a second operator process, which reads a job from
+// standard input and runs it.
 const helperEnv = "EPX_LOCAL_TEST_HELPER"
 
-// job is what a helper does; it answers each step with one line of JSON.
+// job describes the work of a helper process. The process reports each step as one line of JSON.
 type job struct {
-	// Do is create, delete, cycle (create and delete without end), check or hold (lock Path as a process would).
+	// Do is create, delete, cycle (create and delete in an endless loop), check, or hold (lock the file Path as a proxy process would).
 	Do     string
 	Path   string
 	Config string
 	Now    time.Time
 	Reqs   []provider.CreateRequest
 	Refs   []provider.Ref
-	// As, where not 0, is the user that the helper becomes once its provider is made.
+	// As, if not 0, is the user ID that the helper process switches to after it has created its provider.
 	As int
-	// DieAt is the step at which the helper kills itself, "done" for the end.
+	// DieAt names the step at which the helper process kills itself. "done" means after the call has finished.
 	DieAt string
 }
 
-// answer is the outcome of one call.
+// answer is the result of one provider call in a helper process.
 type answer struct{ Class, Text string }
 
 func help() int {
@@ -119,7 +120,7 @@ type helper struct {
 	out *json.Decoder
 }
 
-// start runs a helper and returns once it is ready to begin.
+// start launches a helper process for j and waits until it is ready. The job does not run until begin is called.
 func (w *world) start(j job) *helper {
 	w.t.Helper()
 	j.Config, j.Now = w.config(), w.clock.Now()
@@ -141,7 +142,7 @@ func (w *world) start(j job) *helper {
 	return h
 }
 
-// begin lets the helper do its job.
+// begin tells the helper process to run its job.
 func (h *helper) begin() *helper {
 	h.w.t.Helper()
 	_, err := io.WriteString(h.in, "{}\n")
@@ -149,7 +150,7 @@ func (h *helper) begin() *helper {
 	return h
 }
 
-// next returns the helper's next answer, an error when it has died.
+// next returns the next result from the helper process, or an error if the process has died.
 func (h *helper) next() (a answer, err error) {
 	stuck := time.AfterFunc(patience, func() { _ = h.cmd.Process.Kill() })
 	defer stuck.Stop()
@@ -157,7 +158,7 @@ func (h *helper) next() (a answer, err error) {
 	return a, err
 }
 
-// ended waits for the helper's own end.
+// ended waits until the helper process exits by itself.
 func (h *helper) ended() {
 	for {
 		if _, err := h.next(); err != nil {

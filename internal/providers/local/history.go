@@ -27,14 +27,14 @@ const (
 // Callers hold the state directory's exclusive lock.
 type history struct {
 	mu sync.Mutex
-	// lastUse maps an exit to the value of uses at its last use.
+	// lastUse maps an exit address to the value that the counter uses had when the address was last used.
 	lastUse map[netip.Addr]uint64
 	uses    uint64
-	// stored is the attribute as this provider last read or wrote it.
+	// stored is the value of the extended attribute when this provider last read or wrote it.
 	stored string
 }
 
-// order returns a number for each exit that has been used. A higher number is a more recent use.
+// order returns a sequence number for each exit address that has been used. A higher number means a more recent use.
 func (h *history) order(folder *os.Root) map[netip.Addr]uint64 {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -45,7 +45,7 @@ func (h *history) order(folder *os.Root) map[netip.Addr]uint64 {
 	return maps.Clone(h.lastUse)
 }
 
-// use makes exit the most recently used one.
+// use records exit as the most recently used exit address.
 func (h *history) use(folder *os.Root, exit netip.Addr) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -68,7 +68,7 @@ func (h *history) note(exit netip.Addr) {
 	h.lastUse[exit] = h.uses
 }
 
-// load adds the uses that another provider has stored since this one last looked.
+// load reads the directory's extended attribute and, if another provider has changed it, adds its exit addresses to the history.
 func (h *history) load(dir *os.File) {
 	buf := make([]byte, maxHistoryBytes)
 	n, err := unix.Fgetxattr(int(dir.Fd()), historyAttribute, buf)

@@ -8,23 +8,24 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/instancelock"
 )
 
-// stateFlag is how a process is told its record, and what an instance's process is recognised by.
+// stateFlag is the command-line flag that gives a proxy process the path of its state file. The provider also looks for this flag
+// to recognize an instance's process.
 const stateFlag = "--state-file="
 
-// hold says who has an instance's record; the zero value is nobody.
+// hold describes who holds the lock on an instance's state file. The zero value means that the file is not locked.
 type hold struct {
-	// pid is the process that is the instance, 0 when none is.
+	// pid is the instance's proxy process, or 0 if that process does not hold the lock.
 	pid int
-	// ending: a process has it that has come to its end and keeps its lock for an instant more.
+	// ending is true if the lock is held by a process that is exiting and is about to release it.
 	ending bool
-	// deleting: a deletion has it.
+	// deleting is true if a Delete call holds the lock.
 	deleting bool
-	// stranger describes who else has it, in the way of both running and deleting.
+	// stranger describes any other process that holds the lock. Such a process prevents both running and deleting the instance.
 	stranger string
 }
 
-// holder asks the kernel who has the record of name. Who has it may be anybody that can write to the folder, so the
-// process is also asked whether it was started as this instance.
+// holder asks the kernel which process holds the lock on the state file of the named instance. Any process with write access to the
+// directory could hold the lock, so holder also checks that the process was started with this state file.
 func (p *Provider) holder(name string) (hold, error) {
 	f, err := p.openRecord(name)
 	if err != nil {
@@ -48,7 +49,7 @@ func (p *Provider) holder(name string) (hold, error) {
 			return hold{stranger: "a process outside of the operator's pid namespace"}, nil
 		}
 		h := look(pid, info)
-		// A pid can pass to another process while it is looked at; with the lock still its own it did not.
+		// The pid could have been reused while its command line was read. If the same pid still holds the lock, it was not reused.
 		if again, held, err := instancelock.Holder(f); err == nil && held && again == pid {
 			return h, nil
 		}
@@ -56,7 +57,7 @@ func (p *Provider) holder(name string) (hold, error) {
 	return hold{}, errors.New("the process that locks the record keeps changing")
 }
 
-// look tells what the process is that has the record.
+// look decides from its command line whether process pid, which holds the lock on the state file rec, is the instance's proxy.
 func look(pid int, rec os.FileInfo) hold {
 	switch path, known := stateFileOf(pid); {
 	case known == gone:
@@ -66,7 +67,7 @@ func look(pid int, rec os.FileInfo) hold {
 	case path == "":
 		return hold{stranger: fmt.Sprintf("process %d, which is not a proxy", pid)}
 	default:
-		// Compared as files: the folder may have been spelled differently when the process was started.
+		// Compare the files and not their paths, because the process may have been started with a different path to the same directory.
 		if found, err := os.Stat(path); err != nil || !os.SameFile(found, rec) {
 			return hold{stranger: fmt.Sprintf("process %d, which is the proxy of another record", pid)}
 		}
@@ -74,11 +75,11 @@ func look(pid int, rec os.FileInfo) hold {
 	return hold{pid: pid}
 }
 
-// knowledge is how far a process could be looked at.
+// knowledge is the outcome of trying to read a process's command line.
 type knowledge int
 
 const (
 	seen    knowledge = iota
-	gone              // it has ended, or is about to without a way back
-	unknown           // it is there but hidden
+	gone              // the process has exited or is exiting
+	unknown           // the process exists, but its command line cannot be read
 )

@@ -6,8 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// stateFileOf returns the state file that the process was started with, "" for none. What the system returns is the
-// number of arguments, the program's path, padding, the arguments and the environment, all ended by zero bytes.
+// stateFileOf returns the value of the process's --state-file flag, or "" if it has none. The kern.procargs2 sysctl returns the
+// argument count, the program's path, padding, the arguments and the environment, with each string terminated by a zero byte.
 func stateFileOf(pid int) (path string, k knowledge) {
 	data, err := unix.SysctlRaw("kern.procargs2", pid)
 	if err != nil {

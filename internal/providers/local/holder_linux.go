@@ -9,10 +9,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// maxArguments bounds in bytes how much of a command line is read.
+// maxArguments is the maximum number of bytes to read from a process's command line.
 const maxArguments = 1 << 20
 
-// stateFileOf returns the state file that the process was started with, "" for none.
+// stateFileOf returns the value of the process's --state-file flag, or "" if it has none.
 func stateFileOf(pid int) (path string, k knowledge) {
 	var data []byte
 	f, err := os.Open("/proc/" + strconv.Itoa(pid) + "/cmdline")
@@ -26,7 +26,7 @@ func stateFileOf(pid int) (path string, k knowledge) {
 	case err != nil:
 		return "", unknown
 	case len(data) == 0:
-		// The memory goes before the locks do.
+		// An empty command line means that the process is exiting: the kernel frees its memory before it releases its locks.
 		return "", gone
 	}
 	for arg := range strings.SplitSeq(string(data), "\x00") {

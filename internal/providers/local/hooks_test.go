@@ -42,8 +42,8 @@ func (w *world) holdDelete() (<-chan struct{}, func()) {
 	return reached, func() { release.Do(func() { close(released) }) }
 }
 
-// holdFolder keeps the folder's lock. reached is closed when a call of this process waits for it, which shows in its
-// having opened the folder.
+// holdFolder locks the state directory. The returned channel is closed when a provider call in this process waits for the lock,
+// which holdFolder detects from the file descriptor that the call has opened.
 func (w *world) holdFolder() (<-chan struct{}, func()) {
 	f, err := os.Open(w.dir)
 	must(w.t, err)
@@ -69,7 +69,7 @@ func (w *world) holdFolder() (<-chan struct{}, func()) {
 	return reached, release
 }
 
-// descriptors counts those of this process that are of the folder.
+// descriptors counts this process's open file descriptors for the state directory.
 func (w *world) descriptors() (n int) {
 	links, _ := filepath.Glob("/proc/self/fd/*")
 	for _, link := range links {
@@ -101,7 +101,7 @@ func (w *world) vanish(id string) {
 	}
 }
 
-// confuse lets a process that is no proxy have the record.
+// confuse kills the instance's proxy and lets an unrelated process lock the state file.
 func (w *world) confuse(id string) {
 	w.kill(id)
 	w.start(job{Do: "hold", Path: w.file(id, ".json")})
@@ -117,7 +117,7 @@ func (w *world) deny() (restore func()) {
 	return func() { must(w.t, os.Chmod(w.dir, 0o700)) }
 }
 
-// fillPool gives every address to another installation.
+// fillPool writes state files that assign every address of the pool to another installation.
 func (w *world) fillPool() (restore func()) {
 	var files []string
 	block := strings.TrimSuffix(strings.TrimPrefix(w.pool, "[{listen: "), "0/27}]")
@@ -135,7 +135,7 @@ func (w *world) fillPool() (restore func()) {
 	}
 }
 
-// recordOf is a record of an instance on one address, as the provider writes them.
+// recordOf returns the content of a state file, in the provider's format, for an instance with the given address.
 func recordOf(name, address string, m provider.Marks) string {
 	data, err := json.Marshal(map[string]any{
 		"version": 1, "host": host, "name": name, "identity": "i", "createdAt": time.Unix(0, 0).UTC(), "marks": m,

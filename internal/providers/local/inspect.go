@@ -14,15 +14,15 @@ import (
 )
 
 const (
-	// leastRoom and leastFiles are what a file system has to have left for the files of an instance: its record and
-	// credentials, each twice for an instant, and the beginning of a log.
+	// leastRoom (bytes) and leastFiles (inodes) are the minimum that the file system must have free for a new instance. That covers
+	// the state file, the credentials, a temporary copy of each, and the start of a log.
 	leastRoom  = 1 << 20
 	leastFiles = 16
-	// examined bounds how many free slots a check looks at once it has found one that can be used.
+	// examined is how many free pool addresses a health check tests. The check goes beyond that only until it finds a usable address.
 	examined = 256
 )
 
-// inspect fills in details and returns the first thing that is wrong.
+// inspect checks the binary, the state directory and the address pool. It adds facts to details and returns the first problem.
 func (p *Provider) inspect(ctx context.Context, details map[string]string) error {
 	if err := executable(p.config.Binary); err != nil {
 		return err
@@ -34,7 +34,7 @@ func (p *Provider) inspect(ctx context.Context, details map[string]string) error
 	return p.inspectPool(ctx, taken, details)
 }
 
-// executable reports what keeps the file from being run by this process.
+// executable returns an error if this process cannot execute the file at path.
 func executable(path string) error {
 	info, err := os.Stat(path)
 	switch {
@@ -43,7 +43,7 @@ func executable(path string) error {
 	case err == nil && !info.Mode().IsRegular():
 		err = fmt.Errorf("%s is not a file", path)
 	case err == nil:
-		// The kernel knows of file systems without execution, too.
+		// Ask the kernel instead of checking the mode bits, because the file system may be mounted noexec.
 		if err = unix.Faccessat(unix.AT_FDCWD, path, unix.X_OK, unix.AT_EACCESS); err != nil {
 			err = fmt.Errorf("%s: %w", path, err)
 		}
@@ -54,7 +54,8 @@ func executable(path string) error {
 	return nil
 }
 
-// inspectFolder returns the records of the state folder. It takes the folder's lock as Get does, and lets it go at once.
+// inspectFolder checks that the state directory is writable and has free space, and returns the state files in it. Like Get, it
+// holds the shared directory lock only briefly.
 func (p *Provider) inspectFolder(ctx context.Context, details map[string]string) ([]record, error) {
 	unlock, err := p.lockDir(ctx, unix.LOCK_SH)
 	if err != nil {
@@ -79,7 +80,7 @@ func (p *Provider) inspectFolder(ctx context.Context, details map[string]string)
 	return p.all()
 }
 
-// inspectRoom looks at what is left of the folder's file system.
+// inspectRoom checks that the state directory's file system has enough free space and inodes.
 func (p *Provider) inspectRoom(fd int, details map[string]string) error {
 	var st unix.Statfs_t
 	if err := unix.Fstatfs(fd, &st); err != nil {
@@ -100,7 +101,8 @@ func (p *Provider) inspectRoom(fd int, details map[string]string) error {
 	return nil
 }
 
-// inspectPool counts slots and looks for one that an instance could be given. With none free there is nothing to look for.
+// inspectPool adds the numbers of total and free slots to details, and fails if the host lacks the addresses of every free slot. A
+// pool without free slots is not an error.
 func (p *Provider) inspectPool(ctx context.Context, taken []record, details map[string]string) error {
 	exits := make(map[netip.Addr]struct{}, len(taken))
 	for _, r := range taken {
@@ -144,8 +146,8 @@ func (p *Provider) inspectPool(ctx context.Context, taken []record, details map[
 	return nil
 }
 
-// present reports whether both addresses are this host's. No port that a proxy could want is taken meanwhile: a socket of
-// UDP shows it as well.
+// present returns an error unless this host has both addresses of s. It binds UDP sockets to find out, so that it never occupies a
+// TCP port that a proxy might need.
 func present(ctx context.Context, s slot) error {
 	for _, a := range []netip.Addr{s.listen, s.exit} {
 		var c net.ListenConfig

@@ -7,8 +7,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// A file system that hangs keeps a look for as long as it likes, whatever its context says. Nobody begins another beside
-// it, and nobody hears what comes of one that was given up.
+// A hanging file system can block an inspection regardless of its context. No second inspection may start meanwhile, and no caller
+// may get the result of an abandoned inspection.
 func TestALookThatIsStuck(t *testing.T) {
 	var s inspections
 	mended := make(chan struct{})

@@ -34,7 +34,7 @@ func (w *world) absent(p provider.Provider, ref provider.Ref) {
 	}
 }
 
-// target is a web server that answers with the address it is asked from.
+// target starts a web server that responds with the client's address.
 func target(t *testing.T) *httptest.Server {
 	t.Helper()
 	s := httptest.NewServer(http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
@@ -106,7 +106,7 @@ func TestRecordRemovedByHandEndsTheProcess(t *testing.T) {
 	w.nothingLeft("after Delete: the credentials too were without a record")
 }
 
-// What is damaged is not absent: the process that holds the record is still ours.
+// An instance with a damaged state file must not be reported as absent while its proxy process is still running.
 func TestADamagedRecordIsNoProofWhileItsProcessRuns(t *testing.T) {
 	w := newWorld(providertest.Go(t))
 	p := w.provider()
@@ -114,7 +114,7 @@ func TestADamagedRecordIsNoProofWhileItsProcessRuns(t *testing.T) {
 	path := w.file(ref.ID, ".json")
 	whole, err := os.ReadFile(path)
 	must(t, err)
-	must(t, os.Truncate(path, 5)) // in place: the process keeps its lock
+	must(t, os.Truncate(path, 5)) // Truncate in place, so that the process keeps its lock.
 	if _, err := p.Get(context.Background(), w.old(ref)); provider.Class(err) != provider.ErrTransient {
 		t.Errorf("Get = %v, want a transient error: neither absence nor somebody else's", err)
 	}
@@ -164,7 +164,7 @@ func TestDeleteKillsWhatDoesNotEnd(t *testing.T) {
 	w := newWorld(providertest.Go(t))
 	p := w.provider()
 	ref, _ := w.created(p, w.request())
-	must(t, syscall.Kill(w.pid(ref.ID), syscall.SIGSTOP)) // it cannot even take SIGTERM
+	must(t, syscall.Kill(w.pid(ref.ID), syscall.SIGSTOP)) // A stopped process cannot handle SIGTERM.
 	began := time.Now()
 	w.deleted(p, ref)
 	timing.AtMost(t, "local_delete_of_stopped_process", time.Since(began), 5*time.Second)

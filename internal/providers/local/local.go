@@ -12,17 +12,17 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// callTimeout bounds one call: everything happens on this host.
+// callTimeout limits each provider call. It is short because no call leaves this host.
 const callTimeout = 5 * time.Second
 
 var instanceName = regexp.MustCompile(`^proxy-[a-z2-7]{16}$`)
 
-// Provider runs egress-proxy processes. It is safe for concurrent use, also by several operator processes on one folder.
+// Provider runs egress-proxy processes. It is safe for concurrent use, even by several operator processes that share a state directory.
 type Provider struct {
 	name string
 	host string
 	dir  string
-	// folder is dir as it was when the provider was made; nothing is read or changed by path.
+	// folder is the state directory, opened when the provider was created. Files are accessed through this handle and not by path.
 	folder      *os.Root
 	config      Config
 	pool        []slotRange
@@ -30,7 +30,7 @@ type Provider struct {
 	window      provider.Window
 	inspections inspections
 	history     history
-	// onStep, set by tests alone, is called between two effects of a call.
+	// onStep is a test hook that is called between the side effects of a call. It is nil in production.
 	onStep func(step string)
 }
 
@@ -42,7 +42,8 @@ var (
 	_ io.Closer                  = (*Provider)(nil)
 )
 
-// New returns the provider of one configuration entry. It makes the state folder and fails on configuration errors alone.
+// New returns a local provider for the configuration in opts, and creates the state directory if necessary. It fails only on
+// configuration errors.
 func New(_ context.Context, opts provider.Options) (provider.Provider, error) {
 	c, pool, err := decode(opts.Block)
 	if err != nil {
@@ -53,14 +54,16 @@ func New(_ context.Context, opts provider.Options) (provider.Provider, error) {
 		return nil, opts.Block.Errorf("stateDir", "%v", err)
 	}
 	w := opts.Window
-	// Only operators on this host can create an instance here, and they share its clock. A young instance is deleted that much sooner.
+	// Only operators on this host can create an instance here, so there is no clock skew to allow for. That shortens the wait
+	// before a recently requested instance can be confirmed as deleted.
 	w.CallTimeout, w.Skew = min(w.CallTimeout, callTimeout), 0
 	return &Provider{
 		name: opts.Name, host: c.Host, dir: c.StateDir, folder: folder, config: c, pool: pool, owner: opts.Owner, window: w,
 	}, nil
 }
 
-// openFolder makes the folder if it is missing. Whoever can write to it decides what the operator runs and stops.
+// openFolder opens the state directory, and creates it if it is missing. It rejects a world-writable directory, because anyone who
+// can write there controls what the operator runs and stops.
 func openFolder(dir string) (*os.Root, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
@@ -80,7 +83,7 @@ func openFolder(dir string) (*os.Root, error) {
 	return folder, nil
 }
 
-// Close gives up the folder. Processes go on; calls after it fail.
+// Close closes the state directory, after which calls fail. The proxy processes keep running.
 func (p *Provider) Close() error { return p.folder.Close() }
 
 func (p *Provider) step(name string) {
@@ -89,7 +92,7 @@ func (p *Provider) step(name string) {
 	}
 }
 
-// Target returns the host: it fails as a whole.
+// Target returns the host's name for every instance, because the host is this provider's only failure domain.
 func (p *Provider) Target(provider.Ref) string { return p.host }
 
 // Plan checks req and returns hosts/<host>/processes/<name>.
@@ -115,7 +118,7 @@ func (p *Provider) nameOf(op, id string) (string, error) {
 	return name, nil
 }
 
-// bound limits a call to the provider's own timeout.
+// bound returns a context that ends after the provider's call timeout.
 func (p *Provider) bound(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(ctx, p.window.CallTimeout)
 }

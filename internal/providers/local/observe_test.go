@@ -18,7 +18,7 @@ import (
 
 func (w *world) file(id, suffix string) string { return filepath.Join(w.dir, path.Base(id)+suffix) }
 
-// recorded is what the tests need to know of a record.
+// recorded holds the fields of a state file that the tests use.
 type recorded struct {
 	Listen, Exit string
 	Port         int
@@ -32,7 +32,7 @@ func (w *world) record(id string) (r recorded) {
 	return r
 }
 
-// processes finds the proxies of this folder by their command lines.
+// processes finds the proxy processes of this test's state directory by their command lines.
 func (w *world) processes() map[string][]int {
 	found := map[string][]int{}
 	lines, _ := filepath.Glob("/proc/[0-9]*/cmdline")
@@ -49,7 +49,7 @@ func (w *world) processes() map[string][]int {
 	return found
 }
 
-// pid returns who holds the record of id, 0 for nobody.
+// pid returns the process that holds the lock on the state file of id, or 0 if the file is not locked.
 func (w *world) pid(id string) int {
 	w.t.Helper()
 	f, err := os.Open(w.file(id, ".json"))
@@ -70,7 +70,7 @@ func (w *world) kill(id string) {
 	eventually.True(w.t, "the lock being dropped", func() bool { return w.pid(id) == 0 })
 }
 
-// leftovers lists files and processes, each with the ID it belongs to in front.
+// leftovers lists the remaining files and processes, each prefixed with the ID of its instance.
 func (w *world) leftovers() (left []string) {
 	w.t.Helper()
 	entries, err := os.ReadDir(w.dir)

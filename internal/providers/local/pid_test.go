@@ -55,7 +55,8 @@ func TestAProxyOfAnotherRecordIsNeverKilled(t *testing.T) {
 	p := w.provider()
 	ref, _ := w.created(p, w.request())
 	w.kill(ref.ID)
-	// A real proxy that was started on a record which then got another name, while a copy took the name over.
+	// Start a real proxy on a different path, then rename its state file to the instance's name and put another file at the
+	// original path. The proxy then holds the instance's lock, but its command line names another file.
 	away := w.file(ref.ID, ".away")
 	must(t, os.Rename(w.file(ref.ID, ".json"), away))
 	cmd := exec.Command(binary, "--listen=127.0.0.1:0", "--state-file="+away)
@@ -69,7 +70,7 @@ func TestAProxyOfAnotherRecordIsNeverKilled(t *testing.T) {
 		must(t, err)
 		return held
 	})
-	// It ends as soon as it sees that its path is another file, and looks right after it has the lock.
+	// Pause the proxy first. It exits as soon as its path leads to another file, and it checks that right after taking the lock.
 	must(t, cmd.Process.Signal(syscall.SIGSTOP))
 	_, err := syscall.Wait4(cmd.Process.Pid, nil, syscall.WUNTRACED, nil)
 	must(t, err)
@@ -80,7 +81,7 @@ func TestAProxyOfAnotherRecordIsNeverKilled(t *testing.T) {
 		t.Errorf("Get = %+v, %v, want Unknown", inst, err)
 	}
 	expectClass(t, p.Delete(context.Background(), ref), provider.ErrTransient)
-	// The record's lock has to be free before it can be deleted; the proxy ends since its own path is another file.
+	// Delete needs the lock to be free. Resume the proxy, which exits because its path now leads to another file.
 	must(t, cmd.Process.Signal(syscall.SIGCONT))
 	if err := cmd.Wait(); !cmd.ProcessState.Exited() {
 		t.Errorf("the proxy did not end by itself: %v", err)
@@ -108,7 +109,7 @@ func TestWhatADeletionHoldsIsDeleting(t *testing.T) {
 	if err != nil || inst.State != provider.StateDeleting || inst.IP != "" || inst.Identity != before.Identity {
 		t.Errorf("Get = %+v, %v, want Deleting", inst, err)
 	}
-	// A negative pid would be a whole group of processes, this test's included.
+	// Delete must not signal the negative pid, which would address a whole group of processes, including this test.
 	expectClass(t, p.Delete(context.Background(), ref), provider.ErrTransient)
 	if now, err := p.Get(context.Background(), ref); err != nil || now.State != provider.StateDeleting {
 		t.Errorf("after a second Delete: %+v, %v", now, err)

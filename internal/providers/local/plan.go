@@ -6,10 +6,10 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// maxMarks bounds in bytes what the caller decides of a record.
+// maxMarks is the maximum total size, in bytes, of the ownership labels that a request puts into the state file.
 const maxMarks = 4096
 
-// check refuses what can never be satisfied. op and id are those of the call that asks.
+// check returns ErrPermanent for a request that this provider can never satisfy. op and id identify the calling operation in the error.
 func (p *Provider) check(op, id string, req provider.CreateRequest) error {
 	permanent := func(format string, args ...any) *provider.Error {
 		return provider.Wrap(provider.ErrPermanent, op, p.name, id, fmt.Errorf(format, args...))
@@ -47,8 +47,8 @@ func (p *Provider) check(op, id string, req provider.CreateRequest) error {
 	return nil
 }
 
-// reachable reports whether the pool has a listen address other than loopback. One such slot is enough: which one an
-// instance gets depends on what is free.
+// reachable reports whether the pool has a listen address other than loopback. A single such address counts, because an instance
+// may be given any free address.
 func (p *Provider) reachable() bool {
 	for _, r := range p.pool {
 		if !r.loopback() {

@@ -13,13 +13,13 @@ import (
 )
 
 const (
-	// maxPoolAddresses bounds the addresses looked through for a free one, maxUnusable those among them that are free but
-	// of no use to the host.
+	// maxPoolAddresses limits how many addresses are scanned in search of a free address. maxUnusable limits how many free
+	// addresses are tried when the host cannot bind to them.
 	maxPoolAddresses = 65536
 	maxUnusable      = 1024
 )
 
-// slot is what one instance takes of the pool.
+// slot is the pair of addresses that one instance takes from the pool: it listens on listen and connects to sites from exit.
 type slot struct{ listen, exit netip.Addr }
 
 // slotRange is one entry of the pool: a single slot, or every address of a network.
@@ -45,8 +45,8 @@ func (r slotRange) slots() iter.Seq[slot] {
 	}
 }
 
-// reserved reports the addresses of an IPv4 network that no host can have: its first and last, and of an IPv6 one the
-// first, which is the routers' anycast address.
+// reserved reports whether a is an address that no host can have: the first or last address of an IPv4 network, or the first
+// address of an IPv6 network, which is the subnet-router anycast address.
 func (r slotRange) reserved(a netip.Addr) bool {
 	if r.network.Bits() >= a.BitLen()-1 {
 		return false
@@ -62,17 +62,17 @@ func (r slotRange) exits() netip.Prefix {
 	return netip.PrefixFrom(r.single.exit, r.single.exit.BitLen())
 }
 
-// loopback reports whether nobody outside of this host can reach the listen addresses.
+// loopback reports whether the listen addresses are loopback addresses, which other hosts cannot reach.
 func (r slotRange) loopback() bool {
 	if r.network.IsValid() {
-		return r.network.Addr().IsLoopback() // every other address of a loopback network is one too
+		return r.network.Addr().IsLoopback() // If the first address is loopback, so is the whole network.
 	}
 	return r.single.listen.IsLoopback()
 }
 
-// free returns the least recently used vacant slot that usable accepts, so that a replacement gets a different exit. Slots
-// that lastUse does not list come first, in pool order. An unusable slot is skipped: another program on one address must not
-// stop the whole pool.
+// free picks the addresses for a new instance: the least recently used free slot that usable accepts, so that a replacement gets a
+// different exit address. Slots that were never used come first, in pool order. An unusable slot is skipped, so that another
+// program on one address does not block the whole pool.
 func free(pool []slotRange, taken []record, lastUse map[netip.Addr]uint64, port int32, usable func(slot) error) (slot, error) {
 	var unused, used []slot
 	for _, s := range vacant(pool, taken, port) {
@@ -83,7 +83,8 @@ func free(pool []slotRange, taken []record, lastUse map[netip.Addr]uint64, port 
 		}
 	}
 	slices.SortFunc(used, func(a, b slot) int { return cmp.Compare(lastUse[a.exit], lastUse[b.exit]) })
-	// Each kind has its own bound, so that addresses which the host lacks cannot hide those that have worked before.
+	// Limit the unused and the previously used slots separately, so that many addresses that the host lacks cannot crowd out
+	// addresses that have worked before.
 	candidates := slices.Concat(unused, used[:min(len(used), maxUnusable)])
 	var why error
 	for _, s := range candidates {
@@ -98,7 +99,8 @@ func free(pool []slotRange, taken []record, lastUse map[netip.Addr]uint64, port 
 	return slot{}, noSlot(port, len(taken), len(candidates), why)
 }
 
-// vacant returns the slots of which none of taken occupies the exit, or the listen address with this port.
+// vacant returns the free slots of the pool. A slot is free if no instance in taken uses its exit address, or listens on its listen
+// address with the same port.
 func vacant(pool []slotRange, taken []record, port int32) (out []slot) {
 	exits := make(map[netip.Addr]bool, len(taken))
 	listeners := make(map[netip.Addr]bool, len(taken))
@@ -129,8 +131,8 @@ func noSlot(port int32, taken, refused int, why error) error {
 	return fmt.Errorf("%w for port %d; tried %d free slots, first error: %w", errUnusable, port, refused, why)
 }
 
-// usableFor returns a check whether a process could now listen on a slot with the port and leave by its exit. What it
-// opens is closed at once; nothing is accepted.
+// usableFor returns a function that tests whether a process could listen on a slot's listen address and port, and bind to its exit
+// address. The function closes its sockets immediately and accepts no connections.
 func usableFor(ctx context.Context, port int32) func(slot) error {
 	return func(s slot) error {
 		var c net.ListenConfig
@@ -141,7 +143,7 @@ func usableFor(ctx context.Context, port int32) func(slot) error {
 		if err := stopListening(l); err != nil || s.exit == s.listen {
 			return err
 		}
-		// Any socket shows whether the address is this host's; of the kinds there are, this one talks to nobody.
+		// Binding any socket shows whether the host has the exit address. A UDP socket does so without accepting or making a connection.
 		u, err := c.ListenPacket(ctx, "udp", netip.AddrPortFrom(s.exit, 0).String())
 		return errors.Join(err, closeIf(u))
 	}
@@ -152,7 +154,7 @@ func usableFor(ctx context.Context, port int32) func(slot) error {
 func stopListening(l net.Listener) error {
 	if tcp, ok := l.(*net.TCPListener); ok {
 		if raw, err := tcp.SyscallConn(); err == nil {
-			// Only Linux can shut a listener down; elsewhere Close is all there is.
+			// Only Linux supports shutdown on a listening socket. On other systems this call fails, and only Close takes effect.
 			_ = raw.Control(func(fd uintptr) { _ = syscall.Shutdown(int(fd), syscall.SHUT_RDWR) })
 		}
 	}

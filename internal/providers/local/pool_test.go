@@ -15,13 +15,13 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
 )
 
-// block returns the first three numbers of the world's addresses.
+// block returns the first three octets of the addresses in this test's pool.
 func (w *world) block() string {
 	address, _, _ := strings.Cut(strings.TrimPrefix(w.pool, "[{listen: "), "/")
 	return strings.TrimSuffix(address, ".0")
 }
 
-// shrink leaves the first n addresses of the pool.
+// shrink reduces the pool to its first n addresses.
 func (w *world) shrink(n int) {
 	block := w.block()
 	entries := make([]string, n)
@@ -80,7 +80,7 @@ func TestFullPoolIsQuotaExceeded(t *testing.T) {
 	p := w.provider()
 	first, _ := w.created(p, w.request())
 	second, _ := w.created(p, w.request())
-	w.kill(second.ID) // a stopped instance keeps its address
+	w.kill(second.ID) // A stopped instance keeps its address.
 	req := w.request()
 	err := p.Create(context.Background(), req, w.ref(req, 1))
 	expectClass(t, err, provider.ErrQuotaExceeded)
@@ -88,7 +88,7 @@ func TestFullPoolIsQuotaExceeded(t *testing.T) {
 		t.Errorf("the message is %q, want %q", provider.Cause(err), want)
 	}
 	other := w.request()
-	other.Port++ // the exits are taken all the same
+	other.Port++ // Another port does not help, because the exit addresses are still in use.
 	expectClass(t, p.Create(context.Background(), other, w.ref(other, 1)), provider.ErrQuotaExceeded)
 	w.deleted(p, second)
 	third, inst := w.created(p, req)

@@ -8,14 +8,14 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// maxPoolEntries bounds the list.
+// maxPoolEntries is the maximum length of the pool list in the configuration.
 const maxPoolEntries = 4096
 
 var (
 	multicast4 = netip.MustParsePrefix("224.0.0.0/4")
 	multicast6 = netip.MustParsePrefix("ff00::/8")
 	linkLocal6 = netip.MustParsePrefix("fe80::/10")
-	// Some in a network of these are no host's address.
+	// unusable lists the addresses that a host cannot use as its own. A network in the pool must not overlap them.
 	unusable = []netip.Prefix{
 		netip.PrefixFrom(netip.IPv4Unspecified(), 32), netip.PrefixFrom(netip.IPv6Unspecified(), 128), multicast4, multicast6, linkLocal6,
 	}
@@ -44,7 +44,7 @@ func parsePool(block provider.Block, entries []PoolEntry) ([]slotRange, error) {
 	return out, nil
 }
 
-// parseEntry returns the key that an error is about.
+// parseEntry parses one entry of the pool. If it fails, key names the invalid field.
 func parseEntry(e PoolEntry) (r slotRange, key string, err error) {
 	if network, err := netip.ParsePrefix(e.Listen); err == nil {
 		if e.Exit != "" {
@@ -77,7 +77,8 @@ func checkNetwork(n netip.Prefix) error {
 	return nil
 }
 
-// canonical refuses what egress-proxy refuses in its lists, and what would be taken for a network it is not.
+// canonical rejects networks that egress-proxy would reject in its flags, and notations that are easy to misread: IPv4-mapped IPv6,
+// and a prefix with host bits set.
 func canonical(n netip.Prefix) error {
 	switch {
 	case !n.IsValid():
@@ -102,7 +103,7 @@ func hostAddress(s string) (netip.Addr, error) {
 	return a, nil
 }
 
-// text writes a network of one address as the address.
+// text formats a network, and omits the prefix length if the network is a single address.
 func text(n netip.Prefix) string {
 	if n.IsSingleIP() {
 		return n.Addr().String()

@@ -17,7 +17,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/timing"
 )
 
-// pretend makes the test binary a bad proxy when it is called like one.
+// pretend makes the test binary act as a faulty proxy if it was started under the name hangs, dies or chatters.
 func pretend(name string) {
 	switch name {
 	case "hangs":
@@ -49,7 +49,7 @@ func TestAProcessThatDoesNotComeUpLeavesNothing(t *testing.T) {
 			t.Parallel()
 			w := newWorld(providertest.Go(t))
 			w.pretends(name)
-			if name == "hangs" { // the others need their time to start
+			if name == "hangs" { // The other cases keep the longer timeout, because their processes need time to start.
 				w.window.CallTimeout = 2 * time.Second
 			}
 			p := w.provider()
@@ -66,7 +66,7 @@ func TestAProcessThatDoesNotComeUpLeavesNothing(t *testing.T) {
 	}
 }
 
-// pretends makes the test binary the world's proxy, under a name that it knows.
+// pretends makes the provider run the test binary instead of egress-proxy, under a name that selects a fault in pretend.
 func (w *world) pretends(name string) {
 	w.t.Helper()
 	self, err := os.Executable()
@@ -82,7 +82,7 @@ func TestACreateEndsWithItsWindow(t *testing.T) {
 	p := w.provider()
 	req := w.request()
 	ref := w.ref(req, 1)
-	ref.RequestedAt = ref.RequestedAt.Add(-4900 * time.Millisecond) // of 5 s
+	ref.RequestedAt = ref.RequestedAt.Add(-4900 * time.Millisecond) // This leaves 100 ms of the 5 s call timeout.
 	began := time.Now()
 	expectClass(t, p.Create(context.Background(), req, ref), provider.ErrTransient)
 	timing.AtMost(t, "local_create_at_end_of_window", time.Since(began), 4*time.Second)

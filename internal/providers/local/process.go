@@ -16,11 +16,11 @@ import (
 	"syscall"
 )
 
-// maxReport bounds in bytes what a process may say about its start.
+// maxReport is the maximum number of bytes to read from the pipe on which a process reports the result of its startup.
 const maxReport = 1024
 
-// start runs the process of r and waits until it listens and holds the record. When it does not come up in time it is
-// killed.
+// start runs the proxy process of r and waits until it listens and has locked its state file. If the process is not ready before
+// ctx ends, start kills it.
 func (p *Provider) start(ctx context.Context, r record) error {
 	log, err := p.folder.OpenFile(r.Name+logSuffix, os.O_CREATE|os.O_TRUNC|os.O_WRONLY|os.O_APPEND, 0o600)
 	if err != nil {
@@ -33,9 +33,9 @@ func (p *Provider) start(ctx context.Context, r record) error {
 	}
 	defer ready.Close() //nolint:errcheck // only read
 
-	// Not CommandContext: the process outlives the call, and the operator.
+	// CommandContext is not used, because the process must outlive this call and the operator.
 	cmd := exec.Command(p.config.Binary, p.arguments(r)...) //nolint:gosec,noctx // the operator's own configuration; no context, as above
-	cmd.Dir, cmd.Env = p.dir, []string{}                    // nothing of the operator's environment is the proxy's business
+	cmd.Dir, cmd.Env = p.dir, []string{}                    // The proxy must not inherit the operator's environment.
 	cmd.Stdout, cmd.Stderr, cmd.ExtraFiles = log, log, []*os.File{child}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	err = cmd.Start()
@@ -44,7 +44,7 @@ func (p *Provider) start(ctx context.Context, r record) error {
 		return fmt.Errorf("starting %s: %w", p.config.Binary, err)
 	}
 	ended := make(chan struct{})
-	go func() { // reaps the child, now or when it ends one day
+	go func() { // Reap the child whenever it exits, so that it does not become a zombie.
 		_ = cmd.Wait()
 		close(ended)
 	}()
@@ -65,7 +65,7 @@ func (p *Provider) arguments(r record) []string {
 		"--listen=" + net.JoinHostPort(r.Listen.String(), strconv.Itoa(int(r.Port))),
 		"--exit-address=" + r.Exit.String(),
 		stateFlag + filepath.Join(p.dir, r.Name+recordSuffix),
-		"--ready-fd=3", // the first of ExtraFiles
+		"--ready-fd=3", // The first entry of cmd.ExtraFiles becomes descriptor 3.
 		"--shutdown-grace=1s",
 	}
 	if r.Authenticated {
@@ -83,7 +83,8 @@ func (p *Provider) arguments(r record) []string {
 	return args
 }
 
-// waitReady reads the one line in which the process says how its start went. It is io.EOF when the process says nothing.
+// waitReady reads the line in which the process reports "ready" or a startup error. It returns io.EOF if the process closes the
+// pipe without writing anything.
 func waitReady(ctx context.Context, ready *os.File) error {
 	stop := context.AfterFunc(ctx, func() { _ = ready.Close() })
 	defer stop()

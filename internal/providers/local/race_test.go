@@ -74,7 +74,7 @@ func TestCreateRacingDelete(t *testing.T) {
 	for attempt := int64(1); attempt <= 20; attempt++ {
 		ref := w.ref(req, attempt)
 		if attempt%2 == 0 {
-			must(t, a.Create(context.Background(), req, ref)) // half of the time there is something to delete
+			must(t, a.Create(context.Background(), req, ref)) // In half of the rounds there is an instance to delete.
 		}
 		var wg sync.WaitGroup
 		for _, call := range []func() error{
@@ -84,7 +84,7 @@ func TestCreateRacingDelete(t *testing.T) {
 			func() error { return b.Create(context.Background(), req, ref) },
 		} {
 			wg.Go(func() {
-				// The one slot may be held a moment longer by a process that is ending.
+				// A process that is exiting may hold the pool's only address a moment longer.
 				if err := call(); err != nil && provider.Class(err) != provider.ErrTransient {
 					t.Errorf("attempt %d: %v", attempt, err)
 				}

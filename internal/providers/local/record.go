@@ -17,39 +17,40 @@ import (
 
 const (
 	recordVersion = 1
-	// maxRecord bounds a record in bytes; a real one has well under a KiB.
+	// maxRecord is the maximum size of a state file in bytes. A real state file is well under 1 KiB.
 	maxRecord = 64 << 10
 
 	recordSuffix, authSuffix, logSuffix, tmpSuffix = ".json", ".auth", ".log", ".tmp"
 	tlsSuffix                                      = ".pem"
 )
 
-// record is the contents of an instance's state file. It holds no secret and never changes: its file is what the process
-// locks.
+// record is the content of an instance's state file. It contains no secrets. The file is never rewritten, because the proxy process
+// holds a lock on it.
 type record struct {
 	Version int    `json:"version"`
 	Host    string `json:"host"`
 	Name    string `json:"name"`
-	// Identity is drawn at random by the creating call and never used again.
+	// Identity is a random UUID that Create assigns. It tells apart instances that had the same name.
 	Identity  string         `json:"identity"`
 	CreatedAt time.Time      `json:"createdAt"`
 	Marks     provider.Marks `json:"marks"`
 	Listen    netip.Addr     `json:"listen"`
 	Port      int32          `json:"port"`
 	Exit      netip.Addr     `json:"exit"`
-	// Authenticated: the process was started with a credentials file.
+	// Authenticated is true if the process was started with a credentials file.
 	Authenticated bool `json:"authenticated"`
 	// Encrypted says that the process was started with a certificate.
 	Encrypted bool `json:"encrypted,omitempty"`
 }
 
-// valid reports whether r is a record of the instance name on host.
+// valid reports whether r is complete and describes the instance with this name on this host.
 func (r record) valid(host, name string) bool {
 	return r.Version == recordVersion && r.Host == host && r.Name == name && r.Identity != "" &&
 		r.Port >= 1 && r.Port <= 65535 && r.Listen.IsValid() && r.Exit.IsValid()
 }
 
-// openRecord opens the record of name for reading. An absent one matches fs.ErrNotExist, what is not a file errForeignFile.
+// openRecord opens the state file of the named instance for reading. The error matches fs.ErrNotExist if the file is missing, and
+// errForeignFile if it is not a regular file.
 func (p *Provider) openRecord(name string) (*os.File, error) {
 	file := name + recordSuffix
 	if info, err := p.folder.Lstat(file); err != nil {
@@ -57,11 +58,11 @@ func (p *Provider) openRecord(name string) (*os.File, error) {
 	} else if !info.Mode().IsRegular() {
 		return nil, fmt.Errorf("%s: %w", file, errForeignFile)
 	}
-	// Not blocking, in case a named pipe came in between.
+	// O_NONBLOCK keeps the open from hanging if the file was replaced by a named pipe after the Lstat.
 	return p.folder.OpenFile(file, os.O_RDONLY|unix.O_NONBLOCK, 0)
 }
 
-// read returns the record of name.
+// read parses the state file of the named instance. The error matches errForeignFile if the content is invalid.
 func (p *Provider) read(name string) (record, error) {
 	f, err := p.openRecord(name)
 	if err != nil {
@@ -79,7 +80,7 @@ func (p *Provider) read(name string) (record, error) {
 	return r, nil
 }
 
-// write puts the record in place, as a whole or not at all. After an error nothing of it is left.
+// write creates the state file of r atomically. On error it leaves no file behind.
 func (p *Provider) write(r record) error {
 	data, err := json.MarshalIndent(r, "", "  ")
 	if err != nil {
@@ -89,7 +90,7 @@ func (p *Provider) write(r record) error {
 	if err != nil {
 		return err
 	}
-	// A link fails where something stands already; a rename would silently replace it.
+	// Use a hard link, which fails if the file already exists. A rename would silently replace the file.
 	if err := p.folder.Link(tmp, r.Name+recordSuffix); err != nil {
 		_ = p.folder.Remove(tmp)
 		return err
@@ -121,7 +122,7 @@ func (p *Provider) replaceFile(file, content string) error {
 	return p.sync()
 }
 
-// remove takes away everything of the instance, the record last: as long as anything is left, the instance exists.
+// remove deletes all files of the instance. The state file goes last, so that the instance stays visible while any of its files remain.
 func (p *Provider) remove(name string) error {
 	for _, suffix := range []string{authSuffix, tlsSuffix, logSuffix, recordSuffix} {
 		p.step("remove" + suffix)
@@ -132,7 +133,8 @@ func (p *Provider) remove(name string) error {
 	return p.sync()
 }
 
-// all returns every readable record of this host, foreign installations' included: they take slots too.
+// all returns every valid state file of this host. It includes those of other installations, because their instances also occupy
+// addresses of the pool.
 func (p *Provider) all() ([]record, error) {
 	names, err := p.entries()
 	if err != nil {

@@ -13,8 +13,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/local"
 )
 
-// replacements creates three instances in a pool of five and replaces them in a fixed order, with a provider from next
-// for every call. It returns the last byte of each replacement's exit address.
+// replacements creates three instances in a pool of five addresses and replaces them in a fixed order. It calls next to get the
+// provider for each call, and returns the last byte of each replacement's exit address.
 func (w *world) replacements(next func() *local.Provider) (exits []string) {
 	w.t.Helper()
 	first, _ := w.created(next(), w.request())

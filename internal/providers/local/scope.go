@@ -10,5 +10,5 @@ func (p *Provider) InScope(id string) error {
 	return err
 }
 
-// Sites is the folder of records: the host's name alone does not say where they are.
+// Sites returns the state directory, because the host name in an instance ID does not say where the state files are kept.
 func (p *Provider) Sites(string) []string { return []string{p.dir} }

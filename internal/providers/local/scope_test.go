@@ -13,7 +13,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/local"
 )
 
-// TestScopeIsWhatGetSays: a reload goes by the one, passes by the other.
+// InScope and Get must agree on which IDs are out of scope, because configuration reloads rely on InScope and reconciles on Get.
 func TestScopeIsWhatGetSays(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

@@ -35,7 +35,8 @@ func TestLeftoversOfCrashesAreSwept(t *testing.T) {
 				files = append(files, line)
 			}
 		}
-		if len(files) != 2+len(others) { // record and log of the one that runs, and what is not the provider's
+		// Only the running instance's state file and log may remain, plus the files that do not belong to the provider.
+		if len(files) != 2+len(others) {
 			t.Errorf("after %s there are %v", by, files)
 		}
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// through asks the proxy for url and returns the status and body of what it answers.
+// through requests url through the proxy at addr, and returns the status and body of the response.
 func through(addr, url string, creds *provider.Credentials) (status int, body string, err error) {
 	c, err := net.DialTimeout("tcp", addr, patience)
 	if err != nil {
@@ -46,7 +46,7 @@ func address(inst *provider.Instance) string {
 	return net.JoinHostPort(inst.IP, strconv.Itoa(int(inst.Port)))
 }
 
-// acceptedRevision asks the process itself which of the suite's credentials it takes.
+// acceptedRevision sends requests to the proxy process to find out which revision of the suite's credentials it accepts.
 func (w *world) acceptedRevision(id string) string {
 	w.t.Helper()
 	r := w.record(id)

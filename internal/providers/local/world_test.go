@@ -31,20 +31,20 @@ const (
 
 var owner = provider.Owner{Installation: "local-test", Cluster: "cluster-a"}
 
-// world is a state folder, a pool of loopback addresses of its own, and a clock.
+// world is the test fixture: a state directory, a private pool of loopback addresses, and a clock.
 type world struct {
 	t      providertest.T
 	dir    string
 	port   int32
 	pool   string // the pool as YAML
-	extra  string // further keys
+	extra  string // additional lines of provider configuration
 	binary string
 	window provider.Window
 
 	mu    sync.Mutex
 	clock *clocktesting.FakePassiveClock
 	uids  int
-	// conformance keeps what the suite wants to go wrong.
+	// conformance holds the faults that the conformance suite has requested.
 	conformance
 }
 
@@ -87,7 +87,7 @@ func open(config, name string, o provider.Owner, window provider.Window) (*local
 	return p.(*local.Provider), nil
 }
 
-// provider constructs one as a process that has just started would.
+// provider returns a new provider with no state in memory, as after an operator restart.
 func (w *world) provider() *local.Provider { return w.providerOf("hosts", owner) }
 
 func (w *world) providerOf(name string, o provider.Owner) *local.Provider {
@@ -113,7 +113,7 @@ func (w *world) ref(req provider.CreateRequest, attempt int64) provider.Ref {
 	return provider.Ref{ID: "hosts/" + host + "/processes/" + req.Name, UID: req.UID, Attempt: attempt, RequestedAt: w.clock.Now()}
 }
 
-// old returns ref as one whose window has passed.
+// old backdates ref, so that no Create for it can still be pending and a missing instance counts as gone.
 func (w *world) old(ref provider.Ref) provider.Ref {
 	ref.RequestedAt = w.clock.Now().Add(-time.Minute)
 	return ref
