@@ -34,7 +34,7 @@ func TestListShowsHalvesByTheirAge(t *testing.T) {
 	}
 }
 
-// TestAbsenceNeedsAReadableNamespace: the API server says of a Pod in a namespace that does not exist that it is not there.
+// The API server also returns 404 for a Pod in a namespace that does not exist. Get must not take that as confirmation of absence.
 func TestAbsenceNeedsAReadableNamespace(t *testing.T) {
 	w := newT(t)
 	w.extra = "namespaces: [missing]"
@@ -48,7 +48,7 @@ func TestAbsenceNeedsAReadableNamespace(t *testing.T) {
 	expect(t, "Create there", p.Create(t.Context(), req, w.ref(req, 1)), provider.ErrPermanent, "")
 }
 
-// TestAbsenceIsOfEveryPart: a Secret that cannot be read may be there.
+// An instance is not confirmed absent while its Secret cannot be read, because the Secret may still exist.
 func TestAbsenceIsOfEveryPart(t *testing.T) {
 	w := newT(t)
 	p := w.provider()
@@ -79,7 +79,7 @@ func TestForeignSecretIsLeftAlone(t *testing.T) {
 	}
 }
 
-// TestOwnRestBesideAStrangersPod: what is ours under the name exists, and can be deleted, whoever has the rest.
+// Our leftover Secret is still reported and can be deleted when another owner's Pod has taken the name.
 func TestOwnRestBesideAStrangersPod(t *testing.T) {
 	w := newT(t)
 	p := w.provider()
@@ -98,7 +98,7 @@ func TestOwnRestBesideAStrangersPod(t *testing.T) {
 	}
 }
 
-// TestStrangerIsFasterThanThePod: the name is taken between the look and the sending of the Pod.
+// Another owner creates a Pod with the same name after Create has checked for it and before Create sends its own Pod.
 func TestStrangerIsFasterThanThePod(t *testing.T) {
 	w := newT(t)
 	p := w.provider()
@@ -115,7 +115,7 @@ func TestStrangerIsFasterThanThePod(t *testing.T) {
 	}
 }
 
-// TestRestThatIsBeingDeleted: somebody's finalizer holds the Secret.
+// A third party's finalizer keeps the Secret from being removed.
 func TestRestThatIsBeingDeleted(t *testing.T) {
 	w := newT(t)
 	p := w.provider()
@@ -155,7 +155,7 @@ func TestUnreadNamespacesAreNamed(t *testing.T) {
 	}
 }
 
-// TestListOfAllNamespaces needs no list of them.
+// With an empty namespaces list, ListByTag finds instances in every namespace.
 func TestListOfAllNamespaces(t *testing.T) {
 	w := newT(t)
 	other := newT(t)
@@ -183,7 +183,7 @@ func TestListOfAllNamespaces(t *testing.T) {
 	}
 }
 
-// TestCopiesUnderOtherNamesAreNotListed: somebody has copied a Pod with its labels.
+// A copy of our Pod that has the same labels but another name is not listed.
 func TestCopiesUnderOtherNamesAreNotListed(t *testing.T) {
 	w := newT(t)
 	p := w.provider()

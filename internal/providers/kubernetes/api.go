@@ -25,7 +25,7 @@ const (
 	namespaces = "namespaces"
 )
 
-// verb is what a call asks the API server to do; what a refusal means depends on it.
+// verb is the Kubernetes API verb of a request. The class of an error depends on the verb.
 type verb string
 
 const (
@@ -37,7 +37,7 @@ const (
 	verbWatch  verb = "watch"
 )
 
-// callError is how a call to the API server ended, with what it was.
+// callError is the error of a request to the API server, together with the request's verb, resource and object name.
 type callError struct {
 	verb     verb
 	resource string
@@ -54,26 +54,28 @@ func (e *callError) Error() string {
 
 func (e *callError) Unwrap() error { return e.err }
 
-// api is the part of the Kubernetes API that the provider uses. Requests are never repeated by themselves: whoever calls
-// knows whether that is still allowed, and what the server asked for in Retry-After is the reconciler's to keep.
+// api is a client for the part of the Kubernetes API that the provider uses. It never retries a request, because only the caller
+// knows whether a retry is still allowed, and the reconciler is responsible for honoring Retry-After.
 type api struct {
-	// server is where the API is.
+	// server is the URL of the API server.
 	server string
 	rest   rest.Interface
 	client *http.Client
 	codec  runtime.ParameterCodec
 }
 
-// settings are the same for every kubeconfig.
+// settings returns a copy of config with the client options that the provider applies to every kubeconfig.
 func settings(config *rest.Config) *rest.Config {
 	c := rest.CopyConfig(config)
 	c.UserAgent = "egress-proxies-operator"
-	c.QPS = -1 // the guard around providers and the server's own priorities bound the calls
+	// Disable client-side rate limiting. The wrapper in package instrument and the server's API Priority and Fairness limit the calls.
+	c.QPS = -1
 	c.WarningHandler = rest.NoWarnings{}
 	return c
 }
 
-// newAPI returns a client for the server of config, which follows the file that config was read from, if there is one.
+// newAPI returns a client for the API server in config. If file is not empty, the client reloads its credentials from that
+// kubeconfig when the file changes.
 func newAPI(config *rest.Config, file string) (*api, error) {
 	scheme := runtime.NewScheme()
 	if err := errors.Join(corev1.AddToScheme(scheme), authorizationv1.AddToScheme(scheme)); err != nil {
@@ -91,7 +93,7 @@ func newAPI(config *rest.Config, file string) (*api, error) {
 	if file != "" {
 		transport = &rotating{file: file, first: c, with: transport}
 	}
-	// Outermost, so that a span covers getting credentials, too, and the request has none yet.
+	// Tracing is the outermost transport, so that spans include the time to get credentials and never see the credentials themselves.
 	client := &http.Client{Transport: tracing.Transport(transport), Timeout: c.Timeout}
 	r, err := rest.RESTClientForConfigAndClient(c, client)
 	if err != nil {
@@ -103,7 +105,7 @@ func newAPI(config *rest.Config, file string) (*api, error) {
 
 func (a *api) close() { a.client.CloseIdleConnections() }
 
-// quiet keeps the caller's logger from client-go, which writes whole bodies to it at higher levels, those of Secrets, too.
+// quiet hides the caller's logger from client-go, which logs whole request and response bodies at high verbosity, including Secrets.
 func quiet(ctx context.Context) context.Context { return logr.NewContext(ctx, logr.Discard()) }
 
 func (a *api) get(ctx context.Context, resource string, at place, into runtime.Object) error {
@@ -111,39 +113,39 @@ func (a *api) get(ctx context.Context, resource string, at place, into runtime.O
 	return done(ctx, verbGet, resource, at.name, err)
 }
 
-// namespace returns nil when the namespace is there and may be read.
+// namespace returns nil if the named namespace exists and the operator may read it.
 func (a *api) namespace(ctx context.Context, name string) error {
 	err := a.rest.Get().MaxRetries(0).Resource(namespaces).Name(name).Do(quiet(ctx)).Into(&corev1.Namespace{})
 	return done(ctx, verbGet, namespaces, name, err)
 }
 
-// list reads one page; an empty namespace stands for all of them.
+// list reads one page of objects. An empty namespace means all namespaces.
 func (a *api) list(ctx context.Context, resource, namespace string, opts metav1.ListOptions, into runtime.Object) error {
 	err := a.rest.Get().MaxRetries(0).NamespaceIfScoped(namespace, namespace != "").Resource(resource).
 		VersionedParams(&opts, a.codec).Do(quiet(ctx)).Into(into)
 	return done(ctx, verbList, resource, "", err)
 }
 
-// create tells the server, too, when to give up: a request that it works on after its caller has gone would be one that
-// arrives late.
+// create creates an object and passes limit to the API server as the request's timeout. Otherwise the server could still create the
+// object after the caller has given up.
 func (a *api) create(ctx context.Context, resource string, at place, limit time.Duration, object, into runtime.Object) error {
 	err := a.rest.Post().MaxRetries(0).Namespace(at.namespace).Resource(resource).Timeout(limit).Body(object).Do(quiet(ctx)).Into(into)
 	return done(ctx, verbCreate, resource, at.name, err)
 }
 
-// updateSecret replaces exactly the Secret that s was read as.
+// updateSecret writes s back. The update fails with a conflict if the Secret was changed or replaced since s was read.
 func (a *api) updateSecret(ctx context.Context, s *corev1.Secret) error {
 	err := a.rest.Put().MaxRetries(0).Namespace(s.Namespace).Resource(secrets).Name(s.Name).Body(s).Do(quiet(ctx)).Error()
 	return done(ctx, verbUpdate, secrets, s.Name, err)
 }
 
-// patchPod merges a patch.
+// patchPod applies a JSON merge patch to a Pod.
 func (a *api) patchPod(ctx context.Context, at place, patch []byte) error {
 	err := a.rest.Patch(types.MergePatchType).MaxRetries(0).Namespace(at.namespace).Resource(pods).Name(at.name).Body(patch).Do(quiet(ctx)).Error()
 	return done(ctx, verbUpdate, pods, at.name, err)
 }
 
-// delete removes the object of that UID and no other.
+// delete deletes the named object only if it still has the given UID.
 func (a *api) delete(ctx context.Context, resource string, at place, uid types.UID) error {
 	opts := &metav1.DeleteOptions{
 		Preconditions:     &metav1.Preconditions{UID: &uid},

@@ -17,20 +17,20 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/message"
 )
 
-// target is the one part of this backend that fails by itself.
+// target is the backend name in health statuses. The API server is this provider's only failure domain.
 const target = "apiserver"
 
-// maxDetail bounds a detail in bytes.
+// maxDetail is the maximum length, in bytes, of a value in the health status details.
 const maxDetail = 256
 
 var _ provider.Targeter = (*Provider)(nil)
 
-// Target is the API server, for every ID: it fails as a whole.
+// Target returns the same backend name for every instance, because all instances depend on one API server.
 func (p *Provider) Target(provider.Ref) string { return target }
 
-// Check asks the API server for its version, for one Pod and one Secret in each namespace of the entry, as lists do, and
-// whether the operator may create Pods there. Details are the server's version and, where the operator may read quotas,
-// what they leave for Pods. It warns of wide client networks and of a Service range that proxies could reach.
+// Check reads the API server's version. In each configured namespace it then lists one Pod and one Secret, as ListByTag does, and
+// asks whether the operator may create them. The details contain the version and, if the operator may read quotas, how many more
+// Pods they allow. Check warns about client networks that are too wide and about a Service range that proxies could reach.
 func (p *Provider) Check(ctx context.Context) []provider.TargetStatus {
 	ctx, cancel := p.bound(p.calling(ctx, "check", ""))
 	defer cancel()
@@ -55,7 +55,7 @@ func (p *Provider) Check(ctx context.Context) []provider.TargetStatus {
 	return []provider.TargetStatus{s}
 }
 
-// checkScopes returns the first failure, and where it was.
+// checkScopes checks the operator's access to each configured namespace, and returns the first error with the namespace's name.
 func (p *Provider) checkScopes(ctx context.Context) error {
 	for _, namespace := range p.scopes() {
 		if err := p.checkScope(ctx, namespace); err != nil {
@@ -88,7 +88,7 @@ func (p *Provider) checkScope(ctx context.Context, namespace string) error {
 	return nil
 }
 
-// missingRightError is something that the API server would not do for the operator.
+// missingRightError reports that the operator lacks the RBAC permission for a verb on a resource.
 type missingRightError struct {
 	verb     verb
 	resource string
@@ -98,7 +98,7 @@ func (e *missingRightError) Error() string {
 	return fmt.Sprintf("the operator may not %s %s", e.verb, e.resource)
 }
 
-// reasonOf puts a failed check into one word.
+// reasonOf maps the error of a failed health check to the reason in the status.
 func reasonOf(ctx context.Context, err error) string {
 	if _, ok := errors.AsType[*missingRightError](err); ok {
 		return provider.CheckForbidden
@@ -113,14 +113,14 @@ func reasonOf(ctx context.Context, err error) string {
 	case classify(err).reason == provider.ReasonUnreachable:
 		return provider.CheckUnreachable
 	}
-	// It answered, but not as it should.
+	// The API server responded, but with an error or an unexpected body.
 	return provider.CheckAPIError
 }
 
-// version returns what the API server calls itself, such as v1.37.2.
+// version returns the API server's version, such as v1.37.2.
 func (a *api) version(ctx context.Context) (string, error) {
 	answer := a.rest.Get().MaxRetries(0).AbsPath("/version").Do(quiet(ctx))
-	// Raw would leave out what the server said.
+	// Use Error, because the error from Raw omits the server's message.
 	if err := done(ctx, verbGet, "version", "", answer.Error()); err != nil {
 		return "", err
 	}
@@ -132,7 +132,8 @@ func (a *api) version(ctx context.Context) (string, error) {
 	return v.GitVersion, nil
 }
 
-// may asks whether the operator may do something; an empty namespace or name stands for all of them.
+// may asks the API server whether the operator has permission for a verb on a resource. An empty namespace means all namespaces,
+// and an empty name means all objects.
 func (a *api) may(ctx context.Context, v verb, resource string, at place) (bool, error) {
 	review := &authorizationv1.SelfSubjectAccessReview{Spec: authorizationv1.SelfSubjectAccessReviewSpec{
 		ResourceAttributes: &authorizationv1.ResourceAttributes{Namespace: at.namespace, Name: at.name, Verb: string(v), Resource: resource},

@@ -18,7 +18,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
 )
 
-// checked makes the check twice and returns what both say.
+// checked runs the health check twice, verifies that both results are equal, and returns the result.
 func checked(ctx context.Context, t *testing.T, p *kubernetes.Provider) provider.TargetStatus {
 	t.Helper()
 	var last []provider.TargetStatus
@@ -44,7 +44,7 @@ func quotas(r *http.Request) bool  { return on(http.MethodGet, "resourcequotas")
 func reviews(r *http.Request) bool { return on(http.MethodPost, "selfsubjectaccessreviews")(r) }
 func version(r *http.Request) bool { return r.URL.Path == "/version" }
 
-// TestCheckSaysWhatIsWrong with what kind of request, and where.
+// A failed check reports the right reason, and its message names the failed request and the namespace.
 func TestCheckSaysWhatIsWrong(t *testing.T) {
 	unauthorized := refuse(http.StatusUnauthorized, "Unauthorized", "Unauthorized", nil)
 	forbidden := refuse(http.StatusForbidden, "Forbidden", "you cannot do this", nil)
@@ -57,7 +57,7 @@ func TestCheckSaysWhatIsWrong(t *testing.T) {
 		match  func(*http.Request) bool
 		answer func(*http.Request, http.RoundTripper) (*http.Response, error)
 		reason string
-		// mentions is what the message must hold; NS stands for the namespace.
+		// mentions lists strings that the message must contain. NS stands for the namespace.
 		mentions []string
 	}{
 		{"401", always, unauthorized, provider.CheckUnauthorized, nil},
@@ -92,7 +92,7 @@ func TestCheckSaysWhatIsWrong(t *testing.T) {
 	}
 }
 
-// TestCheckTellsNoSecrets that a server or what is before it may say.
+// The check's message must not repeat secrets from an error response of the API server or of a proxy in front of it.
 func TestCheckTellsNoSecrets(t *testing.T) {
 	w := newT(t)
 	said := strings.Repeat("Bearer eyJhbGciOi.sentinel.x refused, see https://u:sentinel@host/?sig=sentinel, password=sentinel. ", 20)
@@ -112,7 +112,8 @@ func TestCheckOfAServerThatIsNotThere(t *testing.T) {
 	}
 }
 
-// TestCheckEndsWithItsContext, whichever request hangs. What the operator does not need is no reason to be in doubt.
+// Check returns when its context ends, whichever request hangs. A hanging request for optional data, such as quotas, does not fail
+// the check.
 func TestCheckEndsWithItsContext(t *testing.T) {
 	for _, tc := range []struct {
 		name   string
@@ -129,7 +130,7 @@ func TestCheckEndsWithItsContext(t *testing.T) {
 				w := newT(t)
 				ctx, cancel := context.WithCancel(t.Context())
 				defer cancel()
-				w.window.CallTimeout = time.Hour // only the bound under test can end the check
+				w.window.CallTimeout = time.Hour // Only the limit under test can end the check.
 				switch bound {
 				case "deadline":
 					ctx, cancel = context.WithTimeout(ctx, time.Second)
@@ -154,7 +155,7 @@ func TestCheckEndsWithItsContext(t *testing.T) {
 	}
 }
 
-// TestCheckIsCheap: what it lists is one object of each kind.
+// Check lists only one object of each kind.
 func TestCheckIsCheap(t *testing.T) {
 	w := newT(t)
 	w.extra += "namespace: " + w.namespace + "\n"

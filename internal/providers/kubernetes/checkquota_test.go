@@ -19,7 +19,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// amounts are the hard limits of a quota, or what of it is used.
+// amounts parses quantities into a ResourceList, for a quota's hard limits or its usage.
 func amounts(of map[corev1.ResourceName]string) corev1.ResourceList {
 	out := corev1.ResourceList{}
 	for name, value := range of {
@@ -30,7 +30,7 @@ func amounts(of map[corev1.ResourceName]string) corev1.ResourceList {
 
 type amount = map[corev1.ResourceName]string
 
-// quota makes one, with the status that the controller manager would write.
+// quota creates a ResourceQuota with the status that the controller manager would write.
 func (w *world) quota(name string, hard, used amount, scopes ...corev1.ResourceQuotaScope) {
 	w.t.Helper()
 	api := w.kube.CoreV1().ResourceQuotas(w.namespace)
@@ -42,7 +42,7 @@ func (w *world) quota(name string, hard, used amount, scopes ...corev1.ResourceQ
 	must(w.t, err)
 }
 
-// TestCheckSaysHowMuchRoomThereIs.
+// Check reports how many more Pods the namespace's quotas allow.
 func TestCheckSaysHowMuchRoomThereIs(t *testing.T) {
 	type quota struct {
 		hard, used amount
@@ -83,7 +83,7 @@ func TestCheckSaysHowMuchRoomThereIs(t *testing.T) {
 	}
 }
 
-// TestQuotasAreNotNeeded: who may not read them, or gets something else, can still create Pods.
+// The check still passes if quotas cannot be read, because Pods can be created without reading them.
 func TestQuotasAreNotNeeded(t *testing.T) {
 	for name, answer := range map[string]func(*http.Request, http.RoundTripper) (*http.Response, error){
 		"403":       refuse(http.StatusForbidden, "Forbidden", "you cannot read quotas", nil),
@@ -102,7 +102,7 @@ func TestQuotasAreNotNeeded(t *testing.T) {
 	}
 }
 
-// TestUnreadableQuotasHideNoOthers.
+// If the quotas of one namespace cannot be read, the quotas of the other namespaces are still reported.
 func TestUnreadableQuotasHideNoOthers(t *testing.T) {
 	w := newT(t)
 	w.extra += fmt.Sprintf("namespaces: [default, %s]\n", w.namespace)
@@ -116,14 +116,14 @@ func TestUnreadableQuotasHideNoOthers(t *testing.T) {
 	}
 }
 
-// TestDetailsAreBounded: of many quotas those count with the least room.
+// If many namespaces have quotas, Check reports only the namespaces with the least room.
 func TestDetailsAreBounded(t *testing.T) {
 	w := newT(t)
 	w.extra += "# in every namespace\n"
 	list := corev1.ResourceQuotaList{TypeMeta: metav1.TypeMeta{Kind: "ResourceQuotaList", APIVersion: "v1"}}
 	want := map[string]string{}
 	for i := range 40 {
-		// Up and down, each three times: among those at the border (ns-01, ns-08 and ns-15) the name decides.
+		// The values are shuffled and repeat three times. The name breaks the tie at the cutoff, between ns-01, ns-08 and ns-15.
 		room, namespace := i*17%40/3, fmt.Sprintf("ns-%02d", i)
 		list.Items = append(list.Items, corev1.ResourceQuota{
 			ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "q"},
@@ -143,7 +143,7 @@ func TestDetailsAreBounded(t *testing.T) {
 	}
 }
 
-// TestCheckFindsOutWhatMayBeDone by an identity of its own, as the manifests would give it.
+// The test impersonates a user and grants it permissions one by one. At each step, Check must name the next missing permission.
 func TestCheckFindsOutWhatMayBeDone(t *testing.T) {
 	w := newT(t)
 	w.extra += "namespace: " + w.namespace + "\n"
@@ -167,7 +167,7 @@ func TestCheckFindsOutWhatMayBeDone(t *testing.T) {
 			in, verb, resource, resource, user, verb, resource, w.namespace)
 	}
 	for _, step := range []struct {
-		verb, resource string // granted beside what was before
+		verb, resource string // granted in addition to the earlier steps' permissions
 		ready          bool
 		message        string
 	}{
@@ -181,7 +181,7 @@ func TestCheckFindsOutWhatMayBeDone(t *testing.T) {
 		role, err = rbac.Roles(w.namespace).Update(ctx, role, metav1.UpdateOptions{})
 		must(w.t, err)
 		var s provider.TargetStatus
-		// The API server takes a moment to know of a right.
+		// The API server takes a moment to apply a new RBAC rule.
 		for deadline := time.Now().Add(patience); time.Now().Before(deadline); must(w.t, w.wait(ctx)) {
 			if s = p.Check(ctx)[0]; s.Ready == step.ready && s.Message == step.message {
 				break
@@ -190,7 +190,7 @@ func TestCheckFindsOutWhatMayBeDone(t *testing.T) {
 		if s = checked(ctx, t, p); s.Ready != step.ready || s.Message != step.message || !s.Ready && s.Reason != provider.CheckForbidden {
 			t.Errorf("with %s %s the check says %+v, want %q", step.verb, step.resource, s, step.message)
 		}
-		if len(s.Details) != 1 || s.Details["version"] == "" { // quotas may not be read
+		if len(s.Details) != 1 || s.Details["version"] == "" { // This user may not read quotas.
 			t.Errorf("details are %v", s.Details)
 		}
 	}

@@ -17,16 +17,16 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
-// checkToken is what the operator would show to an API server that asks for it.
+// checkToken is the bearer token that the provider sends. It must not appear in any health status.
 const checkToken = "sentinel-token-c41b"
 
-// TestCheckConforms runs the suite for checkers. It is not parallel: the suite counts goroutines.
+// TestCheckConforms runs the conformance suite for provider.Checker. It is not parallel, because the suite counts goroutines.
 func TestCheckConforms(t *testing.T) {
 	tier.Standard(t)
 	providertest.RunChecker(providertest.Skipping(t), func(t providertest.T) *providertest.CheckerEnv {
 		w := newWorld(t)
 		w.config = rest.CopyConfig(w.config)
-		w.config.BearerToken = checkToken // the client's certificate is what counts here
+		w.config.BearerToken = checkToken // The test's API server authenticates the client certificate, not this token.
 		env := w.conformance()
 		env.HoldSend = func() (<-chan struct{}, func()) { return w.wire.hold(on(http.MethodPost, "pods")) }
 		suffer := func(match func(*http.Request) bool, do func(*http.Request, http.RoundTripper) (*http.Response, error)) func() func() {

@@ -16,16 +16,16 @@ import (
 const (
 	// Type is the provider type's name in the configuration.
 	Type = "kubernetes"
-	// DefaultImage is what Pods run where neither the entry nor the Proxy says otherwise.
+	// DefaultImage is the container image that is used if neither the provider's configuration nor the Proxy sets an image.
 	DefaultImage = "ubuntu/squid:6.6-24.04_beta"
 
-	// maxNetworks bounds each list of networks: Squid's configuration goes through one environment variable, of which Linux
-	// takes at most 128 KiB.
+	// maxNetworks limits the length of each list of networks, because Squid's configuration is passed in one environment variable,
+	// and Linux limits a variable to 128 KiB.
 	maxNetworks = 256
 	maxItems    = 64
 )
 
-// Config is the entry's `kubernetes` block.
+// Config is the `kubernetes` block of a provider in the configuration file.
 type Config struct {
 	// Kubeconfig is the absolute path of a kubeconfig for the cluster that runs the Pods. By default they run in the operator's
 	// cluster, where a Proxy owns a Pod in its own namespace.
@@ -61,7 +61,7 @@ type Config struct {
 	ClusterCIDRs []netip.Prefix `json:"clusterCIDRs"`
 }
 
-// Resources are what a Pod asks for and what it may use.
+// Resources holds the resource requests and limits of the proxy container.
 type Resources struct {
 	// Requests are the container's resource requests.
 	Requests corev1.ResourceList `json:"requests"`
@@ -150,7 +150,8 @@ func checkLists(block provider.Block, c Config) error {
 			}
 		}
 	}
-	// Only what has always been rejected is an error. Check warns of the rest that provider.CheckClients finds too wide.
+	// For compatibility, reject only networks that cover all addresses, as earlier releases did. Check merely warns about other
+	// networks that provider.CheckClients finds too wide.
 	for _, all := range provider.MergeNetworks(c.AllowClients) {
 		if all.Bits() == 0 {
 			return block.Errorf("allowClients", "together the networks cover %s, which allows every client", all)
@@ -159,7 +160,7 @@ func checkLists(block provider.Block, c Config) error {
 	return nil
 }
 
-// canonical refuses what would be taken for a network that it is not.
+// canonical rejects an empty prefix and notations that are easy to misread: IPv4-mapped IPv6, and a prefix with host bits set.
 func canonical(n netip.Prefix) error {
 	switch {
 	case !n.IsValid():

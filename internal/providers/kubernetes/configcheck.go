@@ -24,7 +24,8 @@ func checkImages(block provider.Block, c Config) error {
 	return nil
 }
 
-// imageName refuses what is no reference at all; the rest is the registry's to judge.
+// imageName rejects an image reference that is empty or contains spaces or characters outside printable ASCII. Further validation
+// is left to the registry.
 func imageName(ref string) error {
 	if ref == "" || strings.ContainsFunc(ref, func(r rune) bool { return r <= ' ' || r > '~' }) {
 		return fmt.Errorf("%q: want an image such as %q", ref, DefaultImage)

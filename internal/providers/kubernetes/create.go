@@ -15,11 +15,11 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/calllog"
 )
 
-// cleanTimeout bounds taking away what a refused creation has left; it runs although the call's own time may be over.
+// cleanTimeout limits the deletion of the Secret after its Pod was rejected. That cleanup runs even if the Create call has timed out.
 const cleanTimeout = 5 * time.Second
 
-// Create makes the Secret, where there are credentials, and then the Pod. It returns when the API server has both. What
-// stands there of the same attempt it completes.
+// Create creates the Secret, if the request has credentials, and then the Pod. It returns when the API server has stored both. If
+// an earlier call for the same attempt created only the Secret, Create adds the Pod.
 func (p *Provider) Create(ctx context.Context, req provider.CreateRequest, ref provider.Ref) error {
 	ctx = p.calling(ctx, "create", ref.ID)
 	return calllog.Outcome(logger(ctx), p.create(ctx, req, ref))
@@ -45,7 +45,7 @@ func (p *Provider) create(ctx context.Context, req provider.CreateRequest, ref p
 	}
 	if found.pod != nil {
 		logger(ctx).V(2).Info("the Pod already exists")
-		return nil // it is made last, so all of it was
+		return nil // The Pod is created last, so the instance is complete.
 	}
 	m := p.owner.MarksFor(req, ref)
 	pod := p.pod(at, req, m)
@@ -53,7 +53,8 @@ func (p *Provider) create(ctx context.Context, req provider.CreateRequest, ref p
 	switch {
 	case req.Credentials == nil:
 	case found.secret != nil:
-		// It may be older than the credentials asked for; the Pod says what it gets, so that the difference shows.
+		// The existing Secret may hold older credentials than the request. Annotate the Pod with the Secret's revision, so that the
+		// difference stays visible.
 		pod.Annotations[annotationRevision] = found.secret.Annotations[annotationRevision]
 	default:
 		secret, err := p.secret(at, req, m)
@@ -67,7 +68,8 @@ func (p *Provider) create(ctx context.Context, req provider.CreateRequest, ref p
 		made = stored.UID
 	}
 	err = p.send(ctx, ref, at, pods, pod, &corev1.Pod{})
-	// Whoever else has the name, and whoever refuses, there will be no Pod for the Secret; after any other error there may be.
+	// If the Pod's name is taken or the API server has rejected the Pod, no Pod will ever use the new Secret, so delete the Secret.
+	// After any other error the Pod may have been created.
 	taken := errors.Is(err, provider.ErrConflict) || provider.Reason(err) == provider.ReasonAttemptMismatch
 	if made != "" && (taken || refusedForGood(err)) {
 		return p.takeBack(ctx, at, made, err)
@@ -75,7 +77,8 @@ func (p *Provider) create(ctx context.Context, req provider.CreateRequest, ref p
 	return err
 }
 
-// send makes one object, unless the record is too old by now. That it is there already is fine if it is of this attempt.
+// send creates one object, unless the request in ref is too old to be sent. An object that already exists is not an error if it
+// belongs to the same attempt.
 func (p *Provider) send(ctx context.Context, ref provider.Ref, at place, resource string, object, into runtime.Object) error {
 	const op = "create"
 	if err := p.window.CheckSend(p.name, ref); err != nil {
@@ -101,8 +104,8 @@ func (p *Provider) send(ctx context.Context, ref provider.Ref, at place, resourc
 	return p.sameAttempt(op, ref, found)
 }
 
-// takeBack removes the Secret that this very call has made for a Pod that there will not be. Should that fail, Get shows the
-// rest and Delete removes it.
+// takeBack deletes the Secret that this Create call made for a Pod that could not be created, and returns why. If the deletion
+// fails, Get reports the leftover Secret and Delete removes it later.
 func (p *Provider) takeBack(ctx context.Context, at place, made types.UID, why error) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanTimeout)
 	defer cancel()

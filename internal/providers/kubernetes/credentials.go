@@ -12,9 +12,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/calllog"
 )
 
-// UpdateCredentials writes the new hash into the Secret, if it is the one that was read with the marks of the named attempt,
-// and notes the revision at the Pod, which makes the kubelet renew the file. An instance that was created without
-// credentials cannot take any.
+// UpdateCredentials writes the new password hash into the Secret, provided that the Secret belongs to the attempt in ref. It then
+// annotates the Pod with the new revision, which makes the kubelet refresh the mounted file. It fails with ErrPermanent if the
+// instance was created without credentials.
 func (p *Provider) UpdateCredentials(ctx context.Context, ref provider.Ref, creds provider.Credentials) error {
 	ctx = p.calling(ctx, opUpdate, ref.ID)
 	return calllog.Outcome(logger(ctx), p.updateCredentials(ctx, ref, creds))
@@ -30,7 +30,8 @@ func (p *Provider) updateCredentials(ctx context.Context, ref provider.Ref, cred
 	if err := checkCredentials(creds); err != nil {
 		return provider.Wrap(provider.ErrPermanent, opUpdate, p.name, ref.ID, err)
 	}
-	passed := p.window.Passed(ref) // before anything is read, as in Get
+	// Read the clock before the objects. Otherwise a Create that completes between the two reads could be reported as ErrNotFound.
+	passed := p.window.Passed(ref)
 	ctx, cancel := p.bound(ctx)
 	defer cancel()
 	found, err := p.look(ctx, at)
@@ -45,7 +46,8 @@ func (p *Provider) updateCredentials(ctx context.Context, ref provider.Ref, cred
 		if err != nil {
 			return provider.Wrap(provider.ErrPermanent, opUpdate, p.name, ref.ID, err)
 		}
-		// UID and resourceVersion are those that were read: another Secret, or another's write, is a conflict.
+		// The update carries the UID and resourceVersion that were read, so it fails with a conflict if the Secret was replaced or
+		// changed.
 		secret.Data = map[string][]byte{authFile: hashed}
 		secret.Annotations[annotationRevision] = creds.Revision
 		if err := p.api.updateSecret(ctx, secret); err != nil {
@@ -67,7 +69,8 @@ func (p *Provider) updateCredentials(ctx context.Context, ref provider.Ref, cred
 	return nil
 }
 
-// rotatable returns nil when the named attempt stands there with all that new credentials need.
+// rotatable returns nil if the credentials can be changed: the Pod and the Secret exist, they belong to the attempt in ref, and the
+// Pod mounts the Secret.
 func (p *Provider) rotatable(ctx context.Context, ref provider.Ref, at place, found parts, passed bool) error {
 	if found.empty() {
 		if !passed {
@@ -88,7 +91,7 @@ func (p *Provider) rotatable(ctx context.Context, ref provider.Ref, at place, fo
 		return provider.Wrap(provider.ErrPermanent, opUpdate, p.name, ref.ID, errors.New("the instance was created without credentials")).
 			WithReason(provider.ReasonCreatedWithoutCredentials)
 	case found.secret == nil:
-		// Whatever comes into being does so inside of a Create alone.
+		// Do not recreate the Secret here, because only Create may create objects.
 		return provider.Wrap(provider.ErrPermanent, opUpdate, p.name, ref.ID, errors.New("the Pod's Secret was deleted; replace the instance with the annotation crawl.example.com/replace"))
 	}
 	return nil

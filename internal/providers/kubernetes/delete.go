@@ -10,8 +10,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/calllog"
 )
 
-// Delete asks for the removal of the Pod and then of the Secret, each by the UID under which it was read with the marks of
-// the named attempt. The kubelet gives the Pod five seconds; Get shows it until then.
+// Delete deletes the Pod and then the Secret, if their ownership labels match the attempt in ref. Each request has the object's UID
+// as a precondition. The Pod has a grace period of five seconds, and Get reports it until it is gone.
 func (p *Provider) Delete(ctx context.Context, ref provider.Ref) error {
 	ctx = p.calling(ctx, "delete", ref.ID)
 	return calllog.Outcome(logger(ctx), p.delete(ctx, ref))
@@ -29,7 +29,7 @@ func (p *Provider) delete(ctx context.Context, ref provider.Ref) error {
 	if err != nil {
 		return p.fail(op, ref.ID, err)
 	}
-	// The identity is that of the Pod, or of the Secret where there is no Pod.
+	// Do nothing if ref names a different instance. An instance's identity is the Pod's UID, or the Secret's UID if there is no Pod.
 	if all := found.metas(); len(all) > 0 && ref.Identity != "" && ref.Identity != string(all[0].UID) {
 		return nil
 	}
@@ -43,7 +43,7 @@ func (p *Provider) delete(ctx context.Context, ref provider.Ref) error {
 			return err
 		}
 	}
-	// A stranger beside something of ours is Get's to tell, once that is gone.
+	// If one object is ours and the other is not, report success. Get reports the conflict after our object is gone.
 	for _, o := range found.metas() {
 		if p.ours(o, ref) {
 			return nil
@@ -59,8 +59,8 @@ func (p *Provider) ours(o *metav1.ObjectMeta, ref provider.Ref) bool {
 	return p.owner.Foreign(marksOf(o), ref.UID) == nil
 }
 
-// remove asks for the removal of what was read as o, if it is of the attempt. What has gone, or is another by now, is not
-// what is to be removed.
+// remove deletes the object o if it belongs to the attempt in ref and is not already terminating. It succeeds if the object has
+// meanwhile been deleted or replaced by an object with another UID.
 func (p *Provider) remove(ctx context.Context, resource string, at place, ref provider.Ref, o *metav1.ObjectMeta) error {
 	if marksOf(o).Attempt != ref.Attempt || o.DeletionTimestamp != nil {
 		return nil

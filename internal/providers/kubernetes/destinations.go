@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// span is a run of addresses of one family.
+// span is an inclusive range of IP addresses of one address family.
 type span struct{ from, to netip.Addr }
 
 func spanOf(n netip.Prefix) span {
@@ -18,7 +18,7 @@ func spanOf(n netip.Prefix) span {
 	return span{n.Addr(), to}
 }
 
-// String writes the span as a network where it is one, and as a range otherwise.
+// String formats the span as a single address or in CIDR notation if possible, and otherwise as "from-to".
 func (s span) String() string {
 	for bits := range s.from.BitLen() + 1 {
 		n := netip.PrefixFrom(s.from, bits)
@@ -32,10 +32,10 @@ func (s span) String() string {
 	return s.from.String() + "-" + s.to.String()
 }
 
-// forSquid writes spans as Squid means them. It keeps IPv4 addresses in their mapped form, except that 0.0.0.0 and
-// 255.255.255.255 are :: and the last address of IPv6 for it (Ip::Address::map4to6), so that a network with one of them would
-// begin or end far away, overlap others and be dropped. They go without saying here: as those of IPv6 they are in a span of
-// their own, and clients do not have them.
+// forSquid formats spans for Squid's ACLs, and trims 0.0.0.0 and 255.255.255.255 from them. Squid stores IPv4 addresses in mapped
+// form, but converts these two to :: and the last IPv6 address (Ip::Address::map4to6). A range that included either would extend
+// far beyond IPv4, overlap other ranges and be dropped. Trimming is safe: as destinations, their IPv6 forms are covered by other
+// spans, and no client has either address.
 func forSquid(list []span) (out []string) {
 	for _, s := range list {
 		if first := netip.IPv4Unspecified(); s.from == first {
@@ -55,8 +55,8 @@ func (s span) contains(a netip.Addr) bool {
 	return a.BitLen() == s.from.BitLen() && s.from.Compare(a) <= 0 && a.Compare(s.to) <= 0
 }
 
-// special4 and special6 are the networks that are not the internet's (RFC 6890 and IANA's registries), special services in
-// public space included. They are the same as those of package forwardproxy; a test compares the two.
+// special4 and special6 return the networks that are not part of the public internet (RFC 6890 and IANA's registries), plus special
+// services in public address space. They must match the lists in package forwardproxy, which a test verifies.
 func special4() []netip.Prefix {
 	return prefixes(
 		"168.63.129.16/32", // Azure's metadata service
@@ -67,14 +67,14 @@ func special4() []netip.Prefix {
 
 func special6() []netip.Prefix {
 	return prefixes(
-		"2001::/23", "2001:db8::/32", "3fff::/20", // within the internet's own
-		"::/3", "4000::/2", "8000::/1", // all that is not
+		"2001::/23", "2001:db8::/32", "3fff::/20", // special ranges inside the global unicast range 2000::/3
+		"::/3", "4000::/2", "8000::/1", // everything outside 2000::/3
 	)
 }
 
-// Networks of IPv6 that hold IPv4 addresses, and at which bit those begin.
+// IPv6 networks whose addresses embed an IPv4 address. The IPv4 address starts right after the prefix.
 var (
-	mapped    = netip.MustParsePrefix("::ffff:0:0/96") // for Squid these are IPv4 addresses
+	mapped    = netip.MustParsePrefix("::ffff:0:0/96") // Squid treats these as IPv4 addresses.
 	nat64     = netip.MustParsePrefix("64:ff9b::/96")
 	sixToFour = netip.MustParsePrefix("2002::/16")
 )
@@ -86,13 +86,13 @@ func prefixes(list ...string) (out []netip.Prefix) {
 	return out
 }
 
-// clientSpans returns the networks of clients without overlaps, of which Squid would drop one. The mapped addresses of IPv6
-// are taken out: for Squid they are all of IPv4.
+// clientSpans converts the client networks to ranges without overlaps, because Squid would drop one of two overlapping ranges. It
+// removes the IPv4-mapped IPv6 range, which Squid would read as all of IPv4.
 func clientSpans(networks []netip.Prefix) []span {
 	return subtract(spansOf(networks), []span{spanOf(mapped)})
 }
 
-// spansOf returns networks sorted and without overlaps.
+// spansOf converts networks to sorted address ranges without overlaps.
 func spansOf(networks []netip.Prefix) []span {
 	list := make([]span, 0, len(networks))
 	for _, n := range networks {
@@ -101,9 +101,9 @@ func spansOf(networks []netip.Prefix) []span {
 	return merge(list)
 }
 
-// refusedDestinations returns what a proxy does not connect to: special networks and those of the cluster, less what is
-// allowed. An address within another (NAT64, 6to4) is judged by the inner one. The result is one list without overlaps, so
-// that one rule decides: of a name with several addresses, every single one has to be outside of it.
+// refusedDestinations returns the addresses that a proxy must not connect to: the special networks and the cluster's networks,
+// minus the allowed networks. A NAT64 or 6to4 address is treated like the IPv4 address that it embeds. The result is one list
+// without overlaps for a single deny rule, so a host name is rejected if any of its addresses is in the list.
 func refusedDestinations(cluster, allowed []netip.Prefix) []span {
 	var refused, open []span
 	for _, n := range slices.Concat(special4(), cluster) {
@@ -116,7 +116,7 @@ func refusedDestinations(cluster, allowed []netip.Prefix) []span {
 	return subtract(merge(append(refused, base...)), open)
 }
 
-// everyForm returns a network, and for one of IPv4 also its forms within IPv6.
+// everyForm returns the range of n and, if n is an IPv4 network, also the matching NAT64 and 6to4 ranges.
 func everyForm(n netip.Prefix) []span {
 	out := []span{spanOf(n)}
 	if !n.Addr().Is4() {
@@ -131,7 +131,7 @@ func everyForm(n netip.Prefix) []span {
 	return out
 }
 
-// merge sorts spans and joins those that touch.
+// merge sorts spans and joins spans that overlap or are adjacent.
 func merge(list []span) (out []span) {
 	list = slices.Clone(list)
 	slices.SortFunc(list, func(a, b span) int {
@@ -149,7 +149,7 @@ func merge(list []span) (out []span) {
 	return out
 }
 
-// subtract takes every address of less out of list.
+// subtract returns the ranges in list without the addresses that are in less.
 func subtract(list, less []span) []span {
 	for _, hole := range less {
 		var out []span

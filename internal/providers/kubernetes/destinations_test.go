@@ -9,8 +9,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
 )
 
-// TestSquidRefusesWhatTheLocalProxyRefuses compares the list that Squid gets with the policy of the operator's own proxy, at
-// the edges of every network that either knows and at random.
+// Squid's list of blocked destinations must agree with the policy of the operator's own proxy, package forwardproxy. The test
+// compares them at the edges of every network in either list, and at random addresses.
 func TestSquidRefusesWhatTheLocalProxyRefuses(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for _, allow := range [][]netip.Prefix{
@@ -53,7 +53,7 @@ func samples(random *rand.Rand, allow []netip.Prefix) (out []netip.Addr) {
 			out = append(out, netip.AddrFrom16(b))
 		}
 	}
-	// Squid knows a mapped address as the IPv4 one.
+	// Leave out IPv4-mapped addresses, which Squid treats as plain IPv4 addresses.
 	return slices.DeleteFunc(out, func(a netip.Addr) bool { return !a.IsValid() || a.Is4In6() })
 }
 

@@ -15,35 +15,35 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/message"
 )
 
-// quotaText is how the ResourceQuota admission says that there is no room. Its refusals look like all others in every
-// other respect, so this is the one place where a message is read.
+// quotaText appears in the message when the ResourceQuota admission plugin rejects a request. Nothing else distinguishes that
+// rejection from other 403 responses, so this is the only place where the provider inspects an error message.
 const quotaText = "exceeded quota"
 
-// verdict is what a failure means.
+// verdict is the classification of a failed request: its error class, an optional reason, and the delay before a retry.
 type verdict struct {
 	class  error
 	reason string
 	retry  time.Duration
 }
 
-// classify is the table of what a failed call means, in order of precedence.
+// classify maps a failed request to an error class. The first matching row applies.
 //
 //	failure                             create      get, list*  update, delete
 //	the caller's context ended          transient   transient   transient
-//	no answer                           transient, Unreachable
+//	no response                         transient, Unreachable
 //	401                                 denied      denied      denied
 //	403 with "exceeded quota"           quota       denied      permanent
 //	403                                 permanent   denied      permanent
 //	404                                 permanent   transient   transient
-//	409                                 transient   transient   transient
+//	409, 410                            transient   transient   transient
 //	429, 408, 5xx                       transient, after the delay that the server asks for
 //	any other 4xx                       permanent   permanent   permanent
 //
-// * and watch.
+// * The same applies to watch.
 //
-// A 403 on a creation is about that Proxy alone, be it from RBAC or from a webhook; one on a read is about the operator. A
-// 404 that reaches the table is not about the Pod or the Secret asked for: those are looked at before. On a creation it is
-// the namespace that is missing.
+// A 403 on a creation affects only that Proxy, whether it comes from RBAC or from a webhook. A 403 on a read means that the
+// operator itself is denied. Callers handle a 404 for the requested Pod or Secret themselves, so a 404 that gets here is about
+// something else. On a creation it means that the namespace is missing.
 func classify(err error) verdict {
 	var call *callError
 	v := verb("")
@@ -78,7 +78,7 @@ func classify(err error) verdict {
 	return verdict{class: provider.ErrTransient}
 }
 
-// fail turns what went wrong into the contract's error.
+// fail classifies err and wraps it in a provider.Error.
 func (p *Provider) fail(op, id string, err error) *provider.Error {
 	v := classify(err)
 	return provider.Wrap(v.class, op, p.name, id, said(err)).WithReason(v.reason).WithRetryAfter(v.retry)
@@ -86,8 +86,8 @@ func (p *Provider) fail(op, id string, err error) *provider.Error {
 
 func said(err error) error { return message.Wrap(err.Error(), err) }
 
-// absent reports whether err says that this very object is not there. Any other 404 (a namespace, a path that a gateway
-// does not know) is no statement about it.
+// absent reports whether err is a 404 for exactly this object. Any other 404, such as for the namespace or from an HTTP gateway
+// that does not know the path, says nothing about whether the object exists.
 func absent(err error, resource string, at place) bool {
 	var status apierrors.APIStatus
 	if !errors.As(err, &status) {
@@ -98,7 +98,7 @@ func absent(err error, resource string, at place) bool {
 		s.Details != nil && s.Details.Kind == resource && s.Details.Name == at.name
 }
 
-// refusedForGood reports whether the API server has answered that it did not do what was asked, and will not.
+// refusedForGood reports whether the API server definitely rejected the request, that is, with a 4xx status other than 408 and 429.
 func refusedForGood(err error) bool {
 	var status apierrors.APIStatus
 	if !errors.As(err, &status) {
@@ -108,8 +108,8 @@ func refusedForGood(err error) bool {
 	return code >= 400 && code < 500 && code != http.StatusRequestTimeout && code != http.StatusTooManyRequests
 }
 
-// waiting is what it means that a container waits for a reason: a failure that shows after its creation was accepted. A
-// pull may work the next time, whatever the registry said; a name that cannot be parsed never will. Nil is no failure.
+// waiting maps the reason of a container's Waiting state to an error class, or to nil if the reason is not a failure. A failed
+// image pull is transient whatever the registry said, because the next pull may work. An invalid image name is permanent.
 func waiting(reason string) (class error) {
 	switch reason {
 	case "InvalidImageName", "ErrImageNeverPull":

@@ -6,10 +6,10 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// Visibility is the provider's own bound.
+// Visibility is how long a create request may still take effect after the call has ended.
 const Visibility = visibility
 
-// NewOn is New for a given API server, with small pages.
+// NewOn is like New, but uses the given API server and lists three objects per page.
 func NewOn(opts provider.Options, cluster *rest.Config) (*Provider, error) {
 	c, err := decode(opts.Block)
 	if err != nil {

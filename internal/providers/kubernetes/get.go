@@ -16,7 +16,7 @@ const (
 	podGone    = "the Pod is gone but its Secret still exists"
 )
 
-// Get reads the Pod and, where there is none of ours, the Secret.
+// Get reads the Pod. If the Pod is missing or belongs to another owner, it also reads the Secret.
 func (p *Provider) Get(ctx context.Context, ref provider.Ref) (*provider.Instance, error) {
 	ctx = p.calling(ctx, "get", ref.ID)
 	inst, err := p.get(ctx, ref)
@@ -31,7 +31,8 @@ func (p *Provider) get(ctx context.Context, ref provider.Ref) (*provider.Instanc
 	}
 	ctx, cancel := p.bound(ctx)
 	defer cancel()
-	// The clock is read first: a window that passes in between must not turn "not there yet" into a proof.
+	// Missing objects confirm absence only once no pending Create can still take effect. Read the clock before the objects, so that
+	// a Create that completes between the two reads is not reported as ErrNotFound.
 	passed := p.window.Passed(ref)
 	pod, err := p.lookPod(ctx, at)
 	if err != nil {
@@ -54,7 +55,8 @@ func (p *Provider) get(ctx context.Context, ref provider.Ref) (*provider.Instanc
 		case notOurs != nil && strange == nil:
 			strange = notOurs
 		case notOurs == nil && strange == nil && !passed && m.Attempt == ref.Attempt:
-			// A creation that got half way, or is on its way. Repeated, it gets to its end; the Pod is what counts.
+			// Only the Secret exists, so Create was interrupted or is still running. Report the instance as not visible yet,
+			// because a repeated Create will add the Pod.
 			return &provider.Instance{ID: ref.ID, State: provider.StateProvisioning, Message: nothingYet}, nil
 		case notOurs == nil:
 			inst := describe(&secret.ObjectMeta)
@@ -78,7 +80,7 @@ func (p *Provider) get(ctx context.Context, ref provider.Ref) (*provider.Instanc
 	return nil, provider.Wrap(provider.ErrNotFound, op, p.name, ref.ID, nil)
 }
 
-// ofPod describes the instance whose Pod is there.
+// ofPod converts a Pod to a provider.Instance.
 func (p *Provider) ofPod(pod *corev1.Pod) *provider.Instance {
 	inst := describe(&pod.ObjectMeta)
 	s := stateOf(pod)
@@ -94,7 +96,7 @@ func (p *Provider) ofPod(pod *corev1.Pod) *provider.Instance {
 	return &inst
 }
 
-// ofRest is the state of an instance of which only the Secret is left.
+// ofRest returns the state of an instance whose Pod is gone but whose Secret, o, still exists.
 func ofRest(o *metav1.ObjectMeta) provider.State {
 	if o.DeletionTimestamp != nil {
 		return provider.StateDeleting

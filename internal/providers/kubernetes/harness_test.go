@@ -25,7 +25,8 @@ import (
 func TestConforms(t *testing.T) {
 	tier.Standard(t)
 	skipped := []string{
-		// No quota of Kubernetes makes itself felt after a Pod was accepted; TestStates shows what does.
+		// These rules need a quota error after the Pod was accepted, which Kubernetes never returns. TestStates covers other late
+		// failures.
 		"late-failure-frees-the-next-attempt", "late-failure-is-classified", "late-failure-tells-what-is-left",
 	}
 	providertest.Run(providertest.Skipping(t, skipped...), conformanceEnv)
@@ -33,7 +34,7 @@ func TestConforms(t *testing.T) {
 
 func conformanceEnv(t providertest.T) *providertest.Env { return newWorld(t).conformance() }
 
-// conformance is what the suite needs to know of the world.
+// conformance adapts the test fixture to the conformance suite.
 func (w *world) conformance() *providertest.Env {
 	w.extra += "machineTypes: {small: {}}\nimages: {debian: 'example.com/squid:1'}\n"
 	bad := func(field, value string, change func(*provider.CreateRequest)) providertest.Invalid {
@@ -101,7 +102,8 @@ func (w *world) conformance() *providertest.Env {
 	}
 }
 
-// conforming is the provider as the suite calls it: it gives different credentials different passwords, as revisions promise.
+// conforming wraps the provider for the conformance suite. It derives a different password from each credentials revision, because
+// a new revision implies new credentials.
 type conforming struct{ *kubernetes.Provider }
 
 func revised(c provider.Credentials) provider.Credentials {
@@ -121,7 +123,7 @@ func (c conforming) UpdateCredentials(ctx context.Context, ref provider.Ref, cre
 	return c.Provider.UpdateCredentials(ctx, ref, revised(creds))
 }
 
-// acceptedRevision tries which password the stored hash belongs to.
+// acceptedRevision returns the credentials revision whose password matches the hash in the Secret.
 func (w *world) acceptedRevision(id string) string {
 	secret, err := w.kube.CoreV1().Secrets(w.namespace).Get(context.Background(), nameIn(id), metav1.GetOptions{})
 	must(w.t, err)
@@ -170,13 +172,13 @@ func (w *world) place(id string) func() bool {
 	must(w.t, err)
 	return func() bool {
 		now, err := w.kube.CoreV1().Pods(w.namespace).Get(context.Background(), placed.Name, metav1.GetOptions{})
-		// The scheduler may have looked at it meanwhile.
+		// On a real cluster the scheduler may have updated the Pod, so the resourceVersion is not compared there.
 		return err == nil && now.UID == placed.UID && now.DeletionTimestamp == nil && reflect.DeepEqual(now.Labels, placed.Labels) &&
 			len(now.Annotations) == 0 && (live.kubeconfig != "" || now.ResourceVersion == placed.ResourceVersion)
 	}
 }
 
-// bare is a Pod that the strictest Pod security lets through.
+// bare returns a minimal Pod that satisfies the restricted Pod Security Standard.
 func bare(name string) *corev1.Pod {
 	yes, no := true, false
 	return &corev1.Pod{
@@ -190,7 +192,7 @@ func bare(name string) *corev1.Pod {
 	}
 }
 
-// exhaustQuota leaves no room for Pods. Its status is what the controller manager would write.
+// exhaustQuota creates a ResourceQuota that allows no Pods, with the status that the controller manager would write.
 func (w *world) exhaustQuota() (restore func()) {
 	api := w.kube.CoreV1().ResourceQuotas(w.namespace)
 	none := corev1.ResourceList{corev1.ResourcePods: resource.MustParse("0")}
@@ -209,7 +211,7 @@ func (w *world) exhaustQuota() (restore func()) {
 	}
 }
 
-// until tries Pods until the answer is as wanted.
+// until repeats a dry-run Pod creation until want accepts its error.
 func (w *world) until(want func(error) bool) {
 	w.t.Helper()
 	var last error

@@ -11,26 +11,27 @@ import (
 )
 
 const (
-	// maxPassword is what bcrypt looks at, in bytes.
+	// maxPassword is the maximum password length in bytes. bcrypt ignores anything beyond it.
 	maxPassword = 72
-	// maxUser keeps a line well below the 8 KiB that basic_ncsa_auth reads, also in the escaped form in which Squid asks.
+	// maxUser limits the user name, in bytes, so that a line stays well below the 8 KiB that basic_ncsa_auth reads, even after
+	// Squid has escaped it.
 	maxUser = 1024
 )
 
-// htpasswd returns the one line of the helper's file. Of what basic_ncsa_auth takes (crypt(3), hence what libxcrypt knows
-// on Debian and Ubuntu), bcrypt is the slowest to guess that a maintained Go library writes.
+// htpasswd returns the line for the password file of basic_ncsa_auth. That helper accepts the crypt(3) hashes, which on Debian and
+// Ubuntu are those of libxcrypt. Of these, bcrypt is the slowest to brute-force that a maintained Go library can produce.
 func htpasswd(c provider.Credentials) ([]byte, error) {
 	hash, err := bcrypt.GenerateFromPassword([]byte(c.Password), bcrypt.DefaultCost)
 	if err != nil {
 		return nil, errors.New("spec.auth: the password cannot be hashed")
 	}
-	// The library writes $2a$. In crypt(3) that prefix has countermeasures against a fault that others once had with
-	// characters beyond ASCII; $2b$ is the algorithm as it was meant, which is what the library does.
+	// The Go library writes the prefix $2a$, for which crypt(3) applies countermeasures against an old bug with non-ASCII
+	// characters in other implementations. $2b$ selects the unmodified algorithm, which is what the library computes.
 	return []byte(c.Username + ":$2b$" + strings.TrimPrefix(string(hash), "$2a$") + "\n"), nil
 }
 
-// checkCredentials refuses what the helper would not take: a running proxy would silently stay with the old credentials.
-// The errors hold nothing of either.
+// checkCredentials rejects credentials that basic_ncsa_auth would not accept, because a running proxy would silently keep the old
+// credentials. The errors contain neither the user name nor the password.
 func checkCredentials(c provider.Credentials) error {
 	if err := c.Check(); err != nil {
 		return err

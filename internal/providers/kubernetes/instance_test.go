@@ -29,8 +29,7 @@ func expect(t *testing.T, what string, err, class error, reason string) {
 	}
 }
 
-// TestPodAsTheAPIServerHasIt: every namespace of these tests enforces the restricted Pod security, so that the Pod is there
-// at all proves that it is one.
+// Every test namespace enforces the restricted Pod Security Standard, so a successful creation also shows that the Pod satisfies it.
 func TestPodAsTheAPIServerHasIt(t *testing.T) {
 	w := newT(t)
 	w.extra = `
@@ -116,7 +115,8 @@ func TestClientsInsteadOfCredentials(t *testing.T) {
 		provider.ReasonCreatedWithoutCredentials)
 }
 
-// TestOwnerOnlyWhereItCanBeFound: Kubernetes collects at once what an absent owner owns.
+// A Pod outside its Proxy's namespace must have no owner reference, because the garbage collector deletes objects whose owner it
+// cannot find.
 func TestOwnerOnlyWhereItCanBeFound(t *testing.T) {
 	w := newT(t)
 	w.extra = "namespace: " + w.namespace
@@ -140,7 +140,7 @@ func TestOwnerOnlyWhereItCanBeFound(t *testing.T) {
 	}
 }
 
-// TestCreateLeavesNothingOfWhatIsRefused: the Secret goes with the Pod that there will not be.
+// When the API server rejects the Pod, Create deletes the Secret again. If the outcome is uncertain, the Secret stays.
 func TestCreateLeavesNothingOfWhatIsRefused(t *testing.T) {
 	for _, tc := range []struct {
 		reason string
@@ -166,7 +166,7 @@ func TestCreateLeavesNothingOfWhatIsRefused(t *testing.T) {
 	}
 }
 
-// TestCreateIsCompletedAfterACrash: between Secret and Pod the process ends.
+// The operator crashes after creating the Secret and before creating the Pod. A repeated Create must complete the instance.
 func TestCreateIsCompletedAfterACrash(t *testing.T) {
 	w := newT(t)
 	req := w.guarded()
@@ -185,7 +185,7 @@ func TestCreateIsCompletedAfterACrash(t *testing.T) {
 	if inst.State != provider.StateProvisioning || inst.Identity != "" || inst.Marks != (provider.Marks{}) {
 		t.Errorf("within the window it is %+v, want to be asked again", inst)
 	}
-	// Nobody asks again.
+	// If Create is not repeated in time, the leftover Secret is reported as Terminated.
 	inst, err = p.Get(t.Context(), w.old(ref))
 	must(t0(t), err)
 	if inst.State != provider.StateTerminated || inst.Marks.Attempt != 1 {
@@ -193,7 +193,7 @@ func TestCreateIsCompletedAfterACrash(t *testing.T) {
 	}
 	next := w.ref(req, 2)
 	expect(t, "the next attempt before that", p.Create(t.Context(), req, next), provider.ErrTransient, provider.ReasonAttemptMismatch)
-	// The same attempt is asked for again.
+	// Repeating Create for the same attempt adds the missing Pod.
 	must(t0(t), p.Create(t.Context(), req, ref))
 	w.reach(p, ref, provider.StateRunning)
 }
@@ -207,7 +207,8 @@ func TestDeletedPodIsNotTheAttemptAskedFor(t *testing.T) {
 	expect(t, "Create while it ends", p.Create(t.Context(), req, w.ref(req, 1)), provider.ErrTransient, "")
 }
 
-// TestServerGivesUpWithTheCaller: what the API server goes on with after the window would be a creation that nobody expects.
+// Create passes its remaining time to the API server as a timeout. Otherwise the server could create an object after the operator
+// has concluded that it does not exist.
 func TestServerGivesUpWithTheCaller(t *testing.T) {
 	w := newT(t)
 	p := w.provider()
@@ -230,7 +231,8 @@ func TestServerGivesUpWithTheCaller(t *testing.T) {
 	}
 }
 
-// TestRealRefusals: what the API server itself says to somebody without rights, and to a token that it does not know.
+// The test classifies real errors: from the API server for a user without permissions and for an unknown token, and from a server
+// that is down.
 func TestRealRefusals(t *testing.T) {
 	w := newT(t)
 	nobody := rest.CopyConfig(cluster(t))
@@ -267,7 +269,7 @@ func TestRealRefusals(t *testing.T) {
 	}
 }
 
-// TestPodSecurityDenialIsPermanent: the real admission refuses, and the Secret goes again.
+// A real Pod Security admission denial is a permanent error, and Create deletes the Secret again.
 func TestPodSecurityDenialIsPermanent(t *testing.T) {
 	w := newT(t)
 	p := w.provider()

@@ -9,18 +9,18 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 )
 
-// rotating sends requests with the credentials that the kubeconfig holds at the time. Token and certificate files that it names
-// are followed by client-go; what stands in the file itself is not.
+// rotating is an http.RoundTripper that reloads the credentials when the kubeconfig file changes. client-go reloads token and
+// certificate files that a kubeconfig refers to, but not credentials that are embedded in it.
 //
-// A file that cannot be read or used changes nothing, nor does one that leads to another server: the instances on record are
-// on this one.
+// A file that is unreadable or invalid is ignored. So is a file that names another server, because the existing instances are on
+// the original server.
 type rotating struct {
 	file string
-	// first is the configuration as it was read at first. Its server, and the way there, stay.
+	// first is the configuration that was loaded at startup. Its server, dialer and transport wrapper are kept across reloads.
 	first *rest.Config
 
 	mu   sync.Mutex
-	seen os.FileInfo // nil before the first request
+	seen os.FileInfo // the kubeconfig file when it was last read; nil before the first request
 	with http.RoundTripper
 }
 
@@ -57,7 +57,7 @@ func (r *rotating) current() http.RoundTripper {
 	if err != nil || sameFile(r.seen, now) {
 		return r.with
 	}
-	r.seen = now // what is wrong now is not read again until it is another file
+	r.seen = now // Even if the file is invalid, do not read it again until it changes.
 	config, err := clientcmd.BuildConfigFromFlags("", r.file)
 	if err != nil || config.Host != r.first.Host {
 		return r.with
@@ -68,12 +68,12 @@ func (r *rotating) current() http.RoundTripper {
 	if err != nil {
 		return r.with
 	}
-	closeIdle(r.with) // connections may be the old credentials' own
+	closeIdle(r.with) // Open connections may be authenticated with the old client certificate.
 	r.with = next
 	return next
 }
 
-// sameFile reports whether two looks at a file have seen the same state of it.
+// sameFile reports whether two Stat results describe the same file with the same size and modification time.
 func sameFile(before, now os.FileInfo) bool {
 	return before != nil && os.SameFile(before, now) && before.ModTime().Equal(now.ModTime()) && before.Size() == now.Size()
 }

@@ -19,7 +19,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kubernetes"
 )
 
-// tenant is a cluster of somebody else's that takes one token at a time, with the kubeconfig that leads to it.
+// tenant is a fake API server of a remote cluster that accepts one token at a time, together with a kubeconfig file for it.
 type tenant struct {
 	t      *testing.T
 	server *httptest.Server
@@ -33,7 +33,7 @@ type tenant struct {
 func newTenant(t *testing.T) *tenant {
 	t.Helper()
 	x := &tenant{t: t, token: "token-1", file: filepath.Join(t.TempDir(), "kubeconfig")}
-	x.server = httptest.NewTLSServer(http.HandlerFunc(x.serve)) // tokens go to such ones alone
+	x.server = httptest.NewTLSServer(http.HandlerFunc(x.serve)) // client-go sends tokens only over TLS.
 	t.Cleanup(x.server.Close)
 	x.write(x.server.URL, "token-1")
 	return x
@@ -74,7 +74,7 @@ func kubeconfigOf(server, token string) string {
 		"contexts: [{name: c, context: {cluster: c, user: u}}]\ncurrent-context: c\n", server, token)
 }
 
-// write replaces the kubeconfig as a whole.
+// write atomically replaces the kubeconfig file.
 func (x *tenant) write(server, token string) { x.t.Helper(); x.text(kubeconfigOf(server, token)) }
 
 func (x *tenant) text(text string) {
@@ -140,7 +140,7 @@ func TestARotatedKubeconfigTakesEffect(t *testing.T) {
 	x.write(x.server.URL, "token-2")
 	list("rotated", nil)
 
-	// Exchanged as the kubelet does: behind a symlink, with a file of the same size.
+	// Replace the file as the kubelet does, by switching a symlink. The new file has the same size.
 	dir := filepath.Dir(x.file)
 	publish := func(version, token string) {
 		t.Helper()
@@ -165,7 +165,7 @@ func TestARotatedKubeconfigTakesEffect(t *testing.T) {
 	list("exchanged behind a symlink", nil)
 }
 
-// TestATokenFileIsReadByTheLibrary: what a kubeconfig names is followed by client-go, within a minute.
+// client-go itself reads a token file that the kubeconfig refers to, and reloads it within a minute.
 func TestATokenFileIsReadByTheLibrary(t *testing.T) {
 	t.Parallel()
 	x := newTenant(t)

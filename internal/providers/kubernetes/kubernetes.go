@@ -17,8 +17,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// visibility is how long a creation may take effect after its call has ended: etcd gives a write up after 5 s and two
-// election time-outs of 1 s each, whatever its caller did meanwhile.
+// visibility is how long a create request may still take effect after the call has ended. etcd abandons a write after 5 s plus two
+// election timeouts of 1 s each, even if the caller has given up earlier.
 const visibility = 10 * time.Second
 
 var instanceName = regexp.MustCompile(`^proxy-[a-z2-7]{16}$`)
@@ -30,9 +30,9 @@ type Provider struct {
 	api    *api
 	owner  provider.Owner
 	window provider.Window
-	// squid is the configuration of every Pod, less what a request decides.
+	// squid holds the Squid settings that all Pods share. The port and authentication are added for each request.
 	squid squidSettings
-	// pageSize bounds a list's pages, and so what is in memory at a time.
+	// pageSize is the number of objects per page of a list, which limits how many are in memory at once.
 	pageSize int64
 }
 
@@ -44,7 +44,7 @@ var (
 	_ io.Closer                  = (*Provider)(nil)
 )
 
-// New returns the provider of one configuration entry. It does not dial.
+// New returns a Kubernetes provider for the configuration in opts. It does not connect to the API server.
 func New(_ context.Context, opts provider.Options) (provider.Provider, error) {
 	c, err := decode(opts.Block)
 	if err != nil {
@@ -75,7 +75,7 @@ func newProvider(opts provider.Options, c Config, cluster *rest.Config) (*Provid
 	}, nil
 }
 
-// clusterConfig finds the API server: that of the file, or else the one that the operator itself works for.
+// clusterConfig loads the kubeconfig at path or, if path is empty, the client configuration for the operator's own cluster.
 func clusterConfig(path string) (*rest.Config, error) {
 	if path != "" {
 		return clientcmd.BuildConfigFromFlags("", path)
@@ -83,7 +83,7 @@ func clusterConfig(path string) (*rest.Config, error) {
 	return ctrlconfig.GetConfig()
 }
 
-// Close gives up idle connections. Pods go on.
+// Close closes idle connections to the API server. The Pods keep running.
 func (p *Provider) Close() error {
 	p.api.close()
 	return nil
@@ -101,7 +101,7 @@ func (p *Provider) Plan(ctx context.Context, req provider.CreateRequest) (string
 	return p.planned(req).String(), nil
 }
 
-// place is where an instance's Pod and Secret are.
+// place is the namespace and name that an instance's Pod and Secret share.
 type place struct{ namespace, name string }
 
 func (l place) String() string { return l.namespace + "/" + l.name }
@@ -113,7 +113,7 @@ func (p *Provider) planned(req provider.CreateRequest) place {
 	return place{req.Namespace, req.Name}
 }
 
-// inScope reports whether the entry's Pods may be in the namespace.
+// inScope reports whether the provider's configuration allows Pods in the namespace.
 func (p *Provider) inScope(namespace string) bool {
 	if p.config.Namespace != "" {
 		return namespace == p.config.Namespace
@@ -121,7 +121,8 @@ func (p *Provider) inScope(namespace string) bool {
 	return len(p.config.Namespaces) == 0 || slices.Contains(p.config.Namespaces, namespace)
 }
 
-// placeOf reads an ID. One outside of the scope is ErrPermanent with reason ScopeMismatch.
+// placeOf parses an instance ID. For a malformed ID or a namespace that is not configured, it returns ErrPermanent with reason
+// ScopeMismatch.
 func (p *Provider) placeOf(op, id string) (place, error) {
 	mismatch := func(format string, args ...any) (place, error) {
 		return place{}, provider.Wrap(provider.ErrPermanent, op, p.name, id, fmt.Errorf(format, args...)).
@@ -137,7 +138,7 @@ func (p *Provider) placeOf(op, id string) (place, error) {
 	return place{namespace, name}, nil
 }
 
-// bound limits a call to the time that one may take.
+// bound returns a context that ends after the provider's call timeout.
 func (p *Provider) bound(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(ctx, p.window.CallTimeout)
 }

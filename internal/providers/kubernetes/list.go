@@ -15,8 +15,8 @@ import (
 // pageSize keeps a page of Pods at a few MiB.
 const pageSize = 500
 
-// ListByTag lists Pods and Secrets with this installation's marks in every namespace of the entry. A namespace that cannot
-// be read is named as unread as long as another one can.
+// ListByTag lists the Pods and Secrets with this installation's ownership labels in every configured namespace. Namespaces that
+// cannot be read are reported in Listing.Unread. If no namespace can be read, it returns an error.
 func (p *Provider) ListByTag(ctx context.Context) (provider.Listing, error) {
 	ctx = p.calling(ctx, "list", "")
 	listing, err := p.list(ctx)
@@ -46,7 +46,7 @@ func (p *Provider) list(ctx context.Context) (provider.Listing, error) {
 	return out, nil
 }
 
-// scopes are the namespaces to list, each by itself; an empty one stands for all.
+// scopes returns the namespaces that must be listed separately. An empty name means all namespaces.
 func (p *Provider) scopes() []string {
 	switch {
 	case p.config.Namespace != "":
@@ -57,7 +57,8 @@ func (p *Provider) scopes() []string {
 	return []string{metav1.NamespaceAll}
 }
 
-// listIn reads Secrets before Pods: what is made meanwhile shows with its Pod then, and not as the rest of an instance.
+// listIn lists the instances in one namespace. It reads Secrets before Pods, so that an instance that is created during the listing
+// appears with its Pod and not as a leftover Secret.
 func (p *Provider) listIn(ctx context.Context, namespace string) ([]provider.Instance, error) {
 	found := map[string]provider.Instance{}
 	for next := ""; ; {
@@ -99,17 +100,17 @@ func (p *Provider) page(next string) metav1.ListOptions {
 	return metav1.ListOptions{LabelSelector: selector(p.owner), Limit: p.pageSize, Continue: next}
 }
 
-// listed reports whether an instance is this installation's, under a name that an ID may have.
+// listed reports whether inst belongs to this installation and has an ID that this provider accepts.
 func (p *Provider) listed(inst provider.Instance) bool {
 	_, err := p.placeOf("list", inst.ID)
 	return err == nil && p.owner.Owns(inst.Marks)
 }
 
-// rest describes an instance of which a list shows the Secret alone: a new one may be half made, in an old one the Pod has
-// gone.
+// rest describes an instance for which a list found only the Secret. If the Secret is new, the Pod may not have been created yet.
+// If the Secret is old, the Pod is gone.
 func (p *Provider) rest(o *metav1.ObjectMeta) provider.Instance {
 	inst := describe(o)
-	// Once so much time has passed, the Pod of a Secret made then is there or will not be.
+	// Once the Secret is older than the longest time that a Create can take, a missing Pod will never appear.
 	if age := (provider.Ref{RequestedAt: o.CreationTimestamp.Time}); p.window.Passed(age) {
 		inst.State, inst.Message = ofRest(o), podGone
 	} else {

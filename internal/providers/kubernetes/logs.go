@@ -10,25 +10,25 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/message"
 )
 
-// What is logged, always with the caller's logger:
+// The provider logs with the caller's logger:
 //
-//	V(1)  how each call of the provider ended, and each request to the API server that failed
-//	V(2)  each other request, and what a call came to know
+//	V(1)  the result of each provider call, and each request to the API server that failed
+//	V(2)  each other request, and the instances that were read
 //
-// Objects are named, never shown: Secrets are among them.
+// Only the names of objects are logged, never their content, because some of them are Secrets.
 
-// call is what lines about one call of the provider have in common.
+// call holds the fields that every log line of one provider call includes.
 type call struct{ provider, op, id string }
 
 type callKey struct{}
 
-// calling returns ctx for one call of the provider. Its logger stays as it is, since others log with it, too; logger adds
-// what the call is.
+// calling returns a context that identifies one provider call. It leaves the context's logger unchanged, because other code logs
+// with it too. The function logger adds the call's fields instead.
 func (p *Provider) calling(ctx context.Context, op, id string) context.Context {
 	return context.WithValue(ctx, callKey{}, call{p.name, op, id})
 }
 
-// logger returns the logger for lines about the call that ctx is for.
+// logger returns the context's logger with the fields of the current provider call added.
 func logger(ctx context.Context) logr.Logger {
 	log := logf.FromContext(ctx).WithName(Type)
 	c, ok := ctx.Value(callKey{}).(call)
@@ -42,10 +42,10 @@ func logger(ctx context.Context) logr.Logger {
 	return log
 }
 
-// detailed reports whether lines of V(2) are written, so that nothing is prepared for them in vain.
+// detailed reports whether V(2) logging is enabled, so that callers can skip building log lines that would be discarded.
 func detailed(ctx context.Context) bool { return logf.FromContext(ctx).V(2).Enabled() }
 
-// done logs how a request ended and says in the error which one it was.
+// done logs the result of a request to the API server, and wraps a non-nil err with the request's verb, resource and name.
 func done(ctx context.Context, v verb, resource, name string, err error) error {
 	if err != nil {
 		err = &callError{v, resource, name, err}
@@ -55,7 +55,7 @@ func done(ctx context.Context, v verb, resource, name string, err error) error {
 		logger(ctx).V(1).Info("API call failed", "verb", string(v), "resource", resource, "object", name,
 			"class", classOf(err), "error", message.Clean(err.Error()))
 	case !detailed(ctx):
-	case err != nil: // that something is not there is an answer
+	case err != nil: // A 404 for the object is a normal result, not a failure.
 		logger(ctx).V(2).Info("API call", "verb", string(v), "resource", resource, "object", name, "absent", true)
 	default:
 		logger(ctx).V(2).Info("API call", "verb", string(v), "resource", resource, "object", name)
@@ -63,7 +63,8 @@ func done(ctx context.Context, v verb, resource, name string, err error) error {
 	return err
 }
 
-// classOf names what a failed request means by itself; the call that it is part of can still come to another conclusion.
+// classOf returns the name of a failed request's error class, for the log. The provider call that made the request may return a
+// different class.
 func classOf(err error) string {
 	return provider.ClassName(&provider.Error{Class: classify(err).class, Err: err})
 }

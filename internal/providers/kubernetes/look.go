@@ -11,13 +11,13 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// parts are what stands in a place. Nil is what is not there.
+// parts holds the Pod and the Secret that exist under an instance's name. A field is nil if its object does not exist.
 type parts struct {
 	pod    *corev1.Pod
 	secret *corev1.Secret
 }
 
-// look reads Pod and Secret live. Any error other than a 404 about either is one.
+// look reads the Pod and the Secret directly from the API server. A 404 for either object is not an error.
 func (p *Provider) look(ctx context.Context, at place) (parts, error) {
 	pod, err := p.lookPod(ctx, at)
 	if err != nil {
@@ -51,7 +51,7 @@ func (p *Provider) lookSecret(ctx context.Context, at place) (*corev1.Secret, er
 	return secret, nil
 }
 
-// metas returns what is there, the Pod first.
+// metas returns the metadata of the objects that exist, with the Pod first.
 func (s parts) metas() (out []*metav1.ObjectMeta) {
 	if s.pod != nil {
 		out = append(out, &s.pod.ObjectMeta)
@@ -64,7 +64,7 @@ func (s parts) metas() (out []*metav1.ObjectMeta) {
 
 func (s parts) empty() bool { return s.pod == nil && s.secret == nil }
 
-// foreign says why something that stands there is not uid's, nil when all is.
+// foreign returns an error if any of the existing objects does not belong to this installation and to the Proxy with this UID.
 func (p *Provider) foreign(s parts, uid string) error {
 	for _, o := range s.metas() {
 		if err := p.owner.Foreign(marksOf(o), uid); err != nil {
@@ -74,7 +74,8 @@ func (p *Provider) foreign(s parts, uid string) error {
 	return nil
 }
 
-// sameAttempt judges what stands where a part of the attempt that ref names belongs.
+// sameAttempt returns nil if all existing objects belong to the creation attempt in ref. It returns ErrConflict for another owner's
+// object, and ErrTransient for an object that is from another attempt or is being deleted.
 func (p *Provider) sameAttempt(op string, ref provider.Ref, s parts) error {
 	if err := p.foreign(s, ref.UID); err != nil {
 		return provider.Wrap(provider.ErrConflict, op, p.name, ref.ID, err)

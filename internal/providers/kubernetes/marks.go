@@ -10,13 +10,14 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// annotationRevision holds the revision of the credentials, at the Secret and, as a sign for the kubelet, at the Pod.
+// annotationRevision is the annotation that holds the revision of the credentials. It is set on the Secret, and also on the Pod,
+// where a change makes the kubelet refresh the mounted Secret.
 const annotationRevision = "proxy-operator-credentials"
 
-// asAnnotations are the marks whose values may not fit into a label.
+// asAnnotations lists the ownership keys that are stored as annotations, because their values may not fit into a label.
 var asAnnotations = []string{provider.LabelNamespace, provider.LabelName, provider.LabelSpec}
 
-// putMarks writes m to the labels and annotations of an object.
+// putMarks writes the ownership metadata m to the labels and annotations of an object.
 func putMarks(o *metav1.ObjectMeta, m provider.Marks) {
 	all := m.ToMap()
 	if o.Annotations == nil {
@@ -32,7 +33,8 @@ func putMarks(o *metav1.ObjectMeta, m provider.Marks) {
 	maps.Copy(o.Labels, all)
 }
 
-// marksOf reads what putMarks wrote. An object that lacks any of it has zero marks, and so is foreign.
+// marksOf reads the ownership metadata that putMarks wrote. If a required part is missing, it returns the zero value, and the
+// object counts as not ours.
 func marksOf(o *metav1.ObjectMeta) provider.Marks {
 	all := maps.Clone(o.Labels)
 	if all == nil {
@@ -49,14 +51,14 @@ func marksOf(o *metav1.ObjectMeta) provider.Marks {
 	return m
 }
 
-// selector finds this installation's objects.
+// selector returns the label selector for this installation's objects.
 func selector(o provider.Owner) string {
 	return labels.SelectorFromSet(labels.Set{
 		provider.LabelManaged: provider.LabelManagedValue, provider.LabelInstallation: o.Installation, provider.LabelCluster: o.Cluster,
 	}).String()
 }
 
-// reserved reports whether an annotation is the operator's own.
+// reserved reports whether the operator sets this annotation itself, so that the configuration must not set it.
 func reserved(key string) bool {
 	return key == annotationRevision || slices.Contains(asAnnotations, key)
 }

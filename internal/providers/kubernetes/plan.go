@@ -11,10 +11,10 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// maxMarks bounds in bytes what the caller decides of annotations.
+// maxMarks is the maximum total size, in bytes, of the ownership metadata that a request puts into annotations.
 const maxMarks = 4096
 
-// check refuses what can never be satisfied. op and id are those of the call that asks.
+// check returns ErrPermanent for a request that this provider can never satisfy. op and id identify the calling operation in the error.
 func (p *Provider) check(op, id string, req provider.CreateRequest) error {
 	permanent := func(format string, args ...any) *provider.Error {
 		return provider.Wrap(provider.ErrPermanent, op, p.name, id, fmt.Errorf(format, args...))
@@ -62,7 +62,7 @@ func (p *Provider) check(op, id string, req provider.CreateRequest) error {
 	return nil
 }
 
-// names lists the keys of a catalogue.
+// names formats the configured image or machine type names for an error message.
 func names[V any](catalogue map[string]V) string {
 	if len(catalogue) == 0 {
 		return "the provider's names, because it defines none"

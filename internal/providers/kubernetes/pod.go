@@ -18,22 +18,23 @@ const (
 	container = "squid"
 	portName  = "proxy"
 	runVolume = "run"
-	// authVolume is there exactly when the proxy asks for credentials.
+	// authVolume is the volume with the credentials. A Pod has it if and only if its proxy requires authentication.
 	authVolume = "auth"
-	// proxyUser is "proxy" of Debian and Ubuntu.
+	// proxyUser is the UID and GID of the user "proxy" on Debian and Ubuntu.
 	proxyUser = 13
 
-	// stopGrace is more than the second that Squid gives its clients.
+	// stopGrace is the Pod's termination grace period in seconds. It must exceed Squid's shutdown_lifetime of one second.
 	stopGrace = 5
-	// unprivilegedPorts begin here unless a Pod says otherwise.
+	// unprivilegedPorts is the lowest port that a non-root process may bind, unless the Pod lowers it with a sysctl.
 	unprivilegedPorts = 1024
 )
 
-// meta is what the Pod and the Secret of an instance have in common.
+// meta returns the ObjectMeta that an instance's Pod and Secret share.
 func (p *Provider) meta(at place, req provider.CreateRequest, m provider.Marks) metav1.ObjectMeta {
 	o := metav1.ObjectMeta{Namespace: at.namespace, Name: at.name}
 	putMarks(&o, m)
-	// An owner in another namespace or cluster cannot be found, and Kubernetes collects what it owns.
+	// Set an owner only in the Proxy's own namespace and cluster. Elsewhere the garbage collector would not find the owner and
+	// would delete the object.
 	if at.namespace == req.Namespace && p.config.Kubeconfig == "" {
 		o.OwnerReferences = []metav1.OwnerReference{{
 			APIVersion: v1alpha1.GroupVersion().String(), Kind: "Proxy", Name: req.ProxyName, UID: types.UID(req.UID), Controller: ptr.To(true),
@@ -42,7 +43,7 @@ func (p *Provider) meta(at place, req provider.CreateRequest, m provider.Marks) 
 	return o
 }
 
-// secret is what Squid's helper reads.
+// secret builds the Secret with the password file for Squid's authentication helper.
 func (p *Provider) secret(at place, req provider.CreateRequest, m provider.Marks) (*corev1.Secret, error) {
 	hashed, err := htpasswd(*req.Credentials)
 	if err != nil {
@@ -53,7 +54,7 @@ func (p *Provider) secret(at place, req provider.CreateRequest, m provider.Marks
 	return s, nil
 }
 
-// pod is the whole instance, except for the hashes.
+// pod builds the instance's Pod. The password hash is not part of the Pod but is mounted from the Secret.
 func (p *Provider) pod(at place, req provider.CreateRequest, m provider.Marks) *corev1.Pod {
 	image, _ := p.image(req)
 	need, _ := p.resources(req)
@@ -83,8 +84,8 @@ func (p *Provider) pod(at place, req provider.CreateRequest, m provider.Marks) *
 			Env:       []corev1.EnvVar{{Name: configEnv, Value: squid.config()}},
 			Ports:     []corev1.ContainerPort{{Name: portName, ContainerPort: req.Port, Protocol: corev1.ProtocolTCP}},
 			Resources: corev1.ResourceRequirements{Requests: need.Requests, Limits: need.Limits},
-			// Until it has started once it may take a minute; then half a minute of silence is its end. One probe that a busy
-			// node has no time for says nothing.
+			// Squid has a minute to start, and is then restarted after 30 s without a response. A single failed probe has no
+			// effect, because the node may just be busy.
 			StartupProbe:   probe(1, 60),
 			ReadinessProbe: probe(5, 2),
 			LivenessProbe:  probe(10, 3),
@@ -104,7 +105,7 @@ func (p *Provider) pod(at place, req provider.CreateRequest, m provider.Marks) *
 	if req.Credentials != nil {
 		pod.Annotations[annotationRevision] = req.Credentials.Revision
 		c := &pod.Spec.Containers[0]
-		// The whole directory, not the file alone: what is mounted as a file is never renewed.
+		// Mount the whole directory, because the kubelet never updates a file that is mounted with subPath.
 		c.VolumeMounts = append(c.VolumeMounts, corev1.VolumeMount{Name: authVolume, MountPath: authDir, ReadOnly: true})
 		pod.Spec.Volumes = append(pod.Spec.Volumes, corev1.Volume{Name: authVolume, VolumeSource: corev1.VolumeSource{
 			Secret: &corev1.SecretVolumeSource{SecretName: at.name, DefaultMode: ptr.To[int32](0o440)},
@@ -132,7 +133,7 @@ func (p *Provider) spread() (out []corev1.TopologySpreadConstraint) {
 	return out
 }
 
-// affinity binds a Pod to the region and zone of its placement.
+// affinity returns the node affinity that restricts a Pod to the requested region and zone, or nil if neither is set.
 func affinity(at provider.Placement) *corev1.Affinity {
 	var terms []corev1.NodeSelectorRequirement
 	for _, t := range []struct{ key, value string }{{corev1.LabelTopologyRegion, at.Region}, {corev1.LabelTopologyZone, at.Zone}} {

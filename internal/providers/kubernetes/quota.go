@@ -13,11 +13,11 @@ import (
 
 const resourceQuotas = "resourcequotas"
 
-// maxQuotas bounds the details of a check: an entry may be for many namespaces.
+// maxQuotas limits how many namespaces' quotas a health check reports, because a provider may cover many namespaces.
 const maxQuotas = 16
 
-// headroom adds to details how many Pods the quotas of a namespace leave room for, the scarcest first where there are many.
-// To read quotas is a right that the operator does not need.
+// headroom adds to details how many more Pods the ResourceQuotas allow in each namespace. Of many namespaces, it reports only the
+// maxQuotas with the least room. Errors are ignored, because the permission to read quotas is optional.
 func (p *Provider) headroom(ctx context.Context, details map[string]string) {
 	left := map[string]int64{}
 	for _, namespace := range p.scopes() {
@@ -28,7 +28,7 @@ func (p *Provider) headroom(ctx context.Context, details map[string]string) {
 		for i := range list.Items {
 			q := &list.Items[i]
 			if len(q.Spec.Scopes) > 0 || q.Spec.ScopeSelector != nil {
-				continue // it is for some Pods only, perhaps for none of these
+				continue // A scoped quota applies only to some Pods, perhaps not to proxy Pods.
 			}
 			n, bounded := podsLeft(&q.Status)
 			if before, ok := left[q.Namespace]; bounded && (!ok || n < before) {
@@ -44,8 +44,8 @@ func (p *Provider) headroom(ctx context.Context, details map[string]string) {
 	}
 }
 
-// podsLeft returns how many more Pods a quota allows by number. Whether they find enough of other resources is a question
-// of what each asks for.
+// podsLeft returns how many more Pods the quota's Pod count allows. bounded is false if the quota does not limit the count. Limits
+// on other resources are ignored, because their effect depends on each Pod's requests.
 func podsLeft(s *corev1.ResourceQuotaStatus) (n int64, bounded bool) {
 	for _, name := range []corev1.ResourceName{corev1.ResourcePods, "count/pods"} {
 		hard, ok := s.Hard[name]

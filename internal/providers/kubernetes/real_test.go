@@ -22,7 +22,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/controlplane"
 )
 
-// cluster is a whole one: KUBECONFIG leads to it, and E2E_SQUID_IMAGE names an image that its nodes have.
+// realCluster is the complete cluster that KUBECONFIG points to. E2E_SQUID_IMAGE must name an image that its nodes have.
 var realCluster *rest.Config
 
 func cluster(controlplane.T) *rest.Config { return realCluster }
@@ -45,7 +45,7 @@ func TestMain(m *testing.M) {
 	}())
 }
 
-// TestConformsOnARealCluster checks the rules with Pods that run.
+// TestConformsOnARealCluster runs the provider conformance suite against a cluster that really runs the Pods.
 func TestConformsOnARealCluster(t *testing.T) {
 	skipped := []string{
 		"late-failure-frees-the-next-attempt", "late-failure-is-classified", "late-failure-tells-what-is-left",
@@ -56,10 +56,11 @@ func TestConformsOnARealCluster(t *testing.T) {
 		env := w.conformance()
 		env.Limit = 30 * time.Second
 		env.Wait = w.letRun
-		// Within milliseconds a kubelet may take a Pod's first Ready back until its next sync, with nothing wrong with the container.
+		// The kubelet may revert a Pod's first Ready condition within milliseconds, until its next sync, although the container is
+		// healthy.
 		env.Steady = 6
 		env.HoldBoot = w.cordon
-		// A status written by hand is overwritten, unless it is final.
+		// Skip the rules that fake a Pod status, because the real kubelet overwrites any status that is not terminal.
 		env.Confuse = nil
 		return env
 	})
@@ -68,7 +69,7 @@ func TestConformsOnARealCluster(t *testing.T) {
 	}
 }
 
-// letRun gives the cluster a little time.
+// letRun waits 50 ms for the cluster to make progress, and delivers delayed requests that are due.
 func (w *world) letRun(ctx context.Context) error {
 	t := time.NewTimer(50 * time.Millisecond)
 	defer t.Stop()
@@ -83,7 +84,7 @@ func (w *world) letRun(ctx context.Context) error {
 	return nil
 }
 
-// cordon keeps new Pods from nodes.
+// cordon marks all nodes unschedulable, so that new Pods stay Pending.
 func (w *world) cordon() (uncordon func()) {
 	w.unschedulable(true)
 	w.t.Cleanup(func() { w.unschedulable(false) })

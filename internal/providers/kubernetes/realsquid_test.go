@@ -106,7 +106,7 @@ func TestRealSquidFollowsRotation(t *testing.T) {
 	s.accept(creds("2"), time.Now())
 	began := time.Now()
 	s.eventually("the new credentials alone", func() bool {
-		// A client with the old ones keeps asking.
+		// A client keeps sending the old credentials, which must not keep them valid.
 		return ask("1") == http.StatusProxyAuthRequired && ask("2") == http.StatusOK
 	})
 	timing.AtMost(t, "squid_credential_rotation", time.Since(began), 30*time.Second)
@@ -134,7 +134,7 @@ func TestRealSquidRefusesDestinations(t *testing.T) {
 	} {
 		address := fmt.Sprintf("%s:%d", host, port)
 		for _, line := range []string{"GET http://" + address + "/ HTTP/1.1", "CONNECT " + address + " HTTP/1.1"} {
-			// Squid does not even parse some of them.
+			// Squid cannot parse some of these addresses and responds with 400.
 			if got := s.raw(line, "Host: "+address); got != http.StatusForbidden && got != http.StatusBadRequest {
 				t.Errorf("%s: %d", line, got)
 			}
@@ -169,7 +169,7 @@ func TestRealSquidAdmitsClientsOfItsNetworksAlone(t *testing.T) {
 		{prefixes("0.0.0.0/1"), http.StatusOK},
 		{prefixes("10.0.0.0/8"), http.StatusForbidden},
 		{prefixes("128.0.0.0/1"), http.StatusForbidden},
-		{prefixes("::/8"), http.StatusForbidden}, // the mapped addresses are in it
+		{prefixes("::/8"), http.StatusForbidden}, // This network includes the IPv4-mapped addresses.
 	} {
 		s := startSquid(t, squidSettings{clients: clientSpans(tc.clients), refused: open}, nil)
 		if status, why := s.get(site.URL, nil); status != tc.want {
@@ -206,7 +206,7 @@ func TestRealSquidStopsFastAndStaysSmall(t *testing.T) {
 	site := origin(t, "127.0.0.1")
 	s := startSquid(t, squidSettings{clients: clientSpans(prefixes("127.0.0.0/8")), refused: refusedDestinations(nil, prefixes("127.0.0.1/32"))}, nil)
 	host := strings.TrimPrefix(site.URL, "http://")
-	c, err := net.Dial("tcp", s.address()) // a tunnel that its client does not close
+	c, err := net.Dial("tcp", s.address()) // This connection becomes a tunnel that the client keeps open.
 	if err != nil {
 		t.Fatal(err)
 	}

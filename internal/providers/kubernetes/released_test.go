@@ -14,7 +14,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
-// The sample is a Pod and its Secret as a release created them. See test/compat.
+// The test data is a Pod and its Secret exactly as an earlier release created them. See test/compat.
 func TestUpgrade_RecognizesAndDeletesAReleasedPod(t *testing.T) {
 	var stored struct {
 		Instance provider.Instance

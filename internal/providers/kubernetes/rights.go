@@ -1,7 +1,7 @@
 package kubernetes
 
-// What the manifests have to grant where this provider is used, in the namespaces of its entries: config/components. The
-// review of its own rights and the server's version are open to every service account.
+// These markers declare the permissions that the manifests in config/components must grant in the namespaces that this provider
+// uses. Every service account may already create SelfSubjectAccessReviews and read the server's version.
 //
 // +kubebuilder:rbac:groups="",resources=pods,verbs=get;list;watch;create;patch;delete
 // +kubebuilder:rbac:groups="",resources=secrets,verbs=get;list;create;update;delete

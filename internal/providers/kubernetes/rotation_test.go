@@ -23,7 +23,7 @@ func TestRotation(t *testing.T) {
 	if got := w.pod(ref.ID).Annotations["proxy-operator-credentials"]; got != "r2" {
 		t.Errorf("the kubelet sees revision %q", got)
 	}
-	// A restarted operator hands everything over again; that must cost no writes.
+	// A restarted operator calls UpdateCredentials again with the same credentials, which must cause no writes.
 	w.wire.mu.Lock()
 	w.wire.seen = nil
 	w.wire.mu.Unlock()
@@ -39,7 +39,7 @@ func TestRotation(t *testing.T) {
 	} {
 		expect(t, what, p.UpdateCredentials(t.Context(), ref, creds), provider.ErrPermanent, "")
 	}
-	// Another Pod of the name is another instance.
+	// An update that is in flight while the instance is replaced must not change the new instance of the same name.
 	reached, release := w.wire.hold(method(http.MethodPut))
 	done := make(chan error, 1)
 	go func() {
@@ -99,7 +99,7 @@ func TestLogsSayWhatHappenedAndNothingSecret(t *testing.T) {
 			t.Errorf("no line about %s", op)
 		}
 	}
-	// client-go has a logger of its own taste: from level 8 on it writes whole bodies, be they in hexadecimal.
+	// From verbosity 8, client-go logs whole bodies, possibly as a hex dump, so also check that no body is logged.
 	if strings.Contains(all, "sentinel") || strings.Contains(all, "Body") || strings.Contains(all, "$2b$") {
 		t.Errorf("secrets in\n%s", all)
 	}

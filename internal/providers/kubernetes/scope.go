@@ -10,5 +10,5 @@ func (p *Provider) InScope(id string) error {
 	return err
 }
 
-// Sites is the API server: every cluster has namespaces of the same names.
+// Sites returns the API server's URL, because an ID does not identify the cluster: namespace names repeat across clusters.
 func (p *Provider) Sites(string) []string { return []string{p.api.server} }

@@ -7,7 +7,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// TestScopeIsWhatGetSays: a reload goes by the one, passes by the other.
+// InScope and Get must agree on which IDs are out of scope, because configuration reloads rely on InScope and reconciles on Get.
 func TestScopeIsWhatGetSays(t *testing.T) {
 	t.Parallel()
 	x := newTenant(t)
@@ -48,7 +48,7 @@ func TestScopeIsToldAfterClose(t *testing.T) {
 	}
 }
 
-// TestAnotherServerIsAnotherSite whatever the file that leads to it is called.
+// Sites depends on the API server's URL and not on the name of the kubeconfig file.
 func TestAnotherServerIsAnotherSite(t *testing.T) {
 	t.Parallel()
 	x, y := newTenant(t), newTenant(t)

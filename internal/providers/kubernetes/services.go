@@ -32,8 +32,9 @@ func (p *Provider) servicesWarning(ctx context.Context) string {
 	return ""
 }
 
-// serviceAddresses returns the addresses of the kubernetes Service, or none if they cannot be found out. In the operator's
-// own cluster the kubelet has supplied one. Elsewhere the Service is read, which is an optional permission.
+// serviceAddresses returns the cluster IPs of the Service default/kubernetes, or nil if they cannot be determined. In the
+// operator's own cluster, the kubelet supplies the address in KUBERNETES_SERVICE_HOST. For another cluster the Service is read,
+// which needs an optional permission.
 func (a *api) serviceAddresses(ctx context.Context) (out []netip.Addr) {
 	if server, err := url.Parse(a.server); err == nil && server.Hostname() == os.Getenv("KUBERNETES_SERVICE_HOST") {
 		if address, err := netip.ParseAddr(server.Hostname()); err == nil {
@@ -41,7 +42,7 @@ func (a *api) serviceAddresses(ctx context.Context) (out []netip.Addr) {
 		}
 	}
 	at := place{metav1.NamespaceDefault, "kubernetes"}
-	// Asking first keeps a denied request per check out of the cluster's audit log.
+	// Check the permission first, so that health checks do not fill the cluster's audit log with denied requests.
 	if may, err := a.may(ctx, verbGet, services, at); err != nil || !may {
 		return nil
 	}

@@ -12,29 +12,31 @@ const (
 	authFile   = "htpasswd"
 	authHelper = "/usr/lib/squid/basic_ncsa_auth"
 
-	// maxDescriptors bounds Squid's tables, which grow with the node's limit otherwise: that is a billion on some.
+	// maxDescriptors limits Squid's file descriptors. Otherwise Squid sizes its tables by the node's limit, which is a billion on
+	// some nodes.
 	maxDescriptors = 16384
 )
 
-// squidSettings are what a proxy's configuration depends on.
+// squidSettings holds the inputs from which a proxy's squid.conf is generated.
 type squidSettings struct {
 	port    int32
 	auth    bool
 	clients []span
 	refused []span
-	// runDir, authFile and helper are where things are; set by tests alone.
+	// runDir, authFile and helper override the default paths. Only tests set them.
 	runDir, authFile, helper string
 }
 
-// command writes the configuration and becomes Squid: in the foreground, with what is worth saying on standard error.
+// command returns the container's command, which writes squid.conf into dir and execs Squid in the foreground, with important
+// messages on standard error.
 func command(dir string) []string {
 	file := dir + "/squid.conf"
 	return []string{"/bin/sh", "-c", `printf '%s' "$` + configEnv + `" > ` + file + ` && exec squid -N -d 1 -f ` + file}
 }
 
-// config returns the text of squid.conf. Its rules, in order: only what a forward proxy is for; only from the networks that
-// are allowed; only with the credentials, where there are any; not to refused destinations. Names are resolved for nobody
-// who has not come past the first three.
+// config returns the text of squid.conf. Its access rules apply in this order: allow only forward-proxy requests, only from the
+// allowed networks, only with the credentials if there are any, and not to blocked destinations. The destination rule comes last,
+// so that Squid resolves host names only for requests that have passed the other three.
 func (s squidSettings) config() string {
 	dir, auth, helper := or(s.runDir, runDir), or(s.authFile, authDir+"/"+authFile), or(s.helper, authHelper)
 	var b strings.Builder
@@ -49,10 +51,10 @@ func (s squidSettings) config() string {
 	line("pinger_enable off")
 	line("netdb_filename none")
 
-	// To the standard streams: what goes wrong comes out through -d, so that nothing has to be opened for it.
+	// Log only to the standard streams. The -d flag sends errors to standard error, so Squid needs no cache log file.
 	line("cache_log /dev/null")
 	line("logformat egress %%ts.%%03tu %%6tr %%>a %%Ss/%%03>Hs %%<st %%rm %%ru %%<a")
-	line("acl spoken has request") // probes of the kubelet say nothing
+	line("acl spoken has request") // Keeps the kubelet's TCP probes, which send no request, out of the access log.
 	line("access_log stdio:/dev/stdout logformat=egress spoken")
 
 	line("cache deny all")
@@ -63,7 +65,7 @@ func (s squidSettings) config() string {
 	line("quick_abort_max 0 KB")
 	line("connect_timeout 15 seconds")
 
-	// Targets learn nothing of the client or the proxy.
+	// Omit the headers that would reveal the client or the proxy to the target site.
 	line("via off")
 	line("forwarded_for delete")
 	line("httpd_suppress_version_string on")
@@ -104,7 +106,7 @@ func (s squidSettings) config() string {
 		line("http_access deny refused")
 	}
 	if !s.auth && len(s.clients) == 0 {
-		// Plan does not let it come to this.
+		// Plan rejects a proxy with neither credentials nor client networks. Deny everything in case that check is ever bypassed.
 		line("http_access deny all")
 	}
 	line("http_access allow all")

@@ -41,7 +41,7 @@ func TestSquidConfig(t *testing.T) {
 	}
 }
 
-// TestNothingRestrictsNobodyIsServed: whatever led there, a proxy without credentials and clients is no open one.
+// A Squid configuration with neither credentials nor client networks must deny every request instead of being an open proxy.
 func TestNothingRestrictsNobodyIsServed(t *testing.T) {
 	rules := accessRules(squidSettings{port: 3128}.config())
 	if rules[len(rules)-2] != "http_access deny all" {
@@ -49,7 +49,7 @@ func TestNothingRestrictsNobodyIsServed(t *testing.T) {
 	}
 }
 
-// TestRestrictionsComeBeforeNames: a name is resolved only for whom the proxy is there.
+// The client and credential rules come before the destination rule, so that Squid resolves names only for authorized clients.
 func TestRestrictionsComeBeforeNames(t *testing.T) {
 	rules := strings.Join(accessRules(squidSettings{
 		port: 3128, auth: true, clients: clientSpans(prefixes("10.0.0.0/8")), refused: refusedDestinations(nil, nil),
@@ -69,7 +69,8 @@ func accessRules(config string) (rules []string) {
 	return rules
 }
 
-// TestEnvironmentHoldsTheLargestConfig: Linux takes 128 KiB for one variable, its name and the zero at its end included.
+// The largest possible configuration must fit Linux's limit of 128 KiB per environment variable, which includes the name and the
+// terminating zero.
 func TestEnvironmentHoldsTheLargestConfig(t *testing.T) {
 	var clients, cluster, allowed []netip.Prefix
 	for i := range maxNetworks {

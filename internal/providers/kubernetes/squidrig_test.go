@@ -27,7 +27,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
-// squidProcess is the real Squid with the provider's own configuration and command, as the user that a Pod runs it as.
+// squidProcess is a real Squid that runs with the provider's configuration and command, as the same user as in a Pod.
 type squidProcess struct {
 	t      *testing.T
 	dir    string
@@ -86,7 +86,7 @@ func startSquid(t *testing.T, settings squidSettings, creds *provider.Credential
 	s.cmd.Stdout, s.cmd.Stderr = in, in
 	s.cmd.SysProcAttr = &syscall.SysProcAttr{}
 	if os.Geteuid() == 0 {
-		// Squid opens its standard output anew. runc gives it to the container's user (fixStdioPermissions).
+		// Squid reopens its standard output, so its user must own the pipe. In a container, runc ensures that (fixStdioPermissions).
 		if err := errors.Join(os.Chown(dir, proxyUser, proxyUser), in.Chown(proxyUser, proxyUser)); err != nil {
 			t.Fatal(err)
 		}
@@ -113,7 +113,7 @@ func startSquid(t *testing.T, settings squidSettings, creds *provider.Credential
 	return s
 }
 
-// accept writes the helper's file as the kubelet does: in the place of the old one.
+// accept replaces the password file atomically, as the kubelet does, and sets its modification time to at.
 func (s *squidProcess) accept(c provider.Credentials, at time.Time) {
 	s.t.Helper()
 	line, err := htpasswd(c)
@@ -133,17 +133,18 @@ func (s *squidProcess) stop() time.Duration {
 	_ = s.cmd.Process.Signal(syscall.SIGTERM)
 	select {
 	case <-s.exited:
-	case <-time.After(20 * time.Second): // less than the 30 s that Squid waits by default
+	case <-time.After(20 * time.Second): // shorter than Squid's default shutdown_lifetime of 30 s
 		_ = s.cmd.Process.Kill()
 		<-s.exited
 	}
 	return time.Since(began)
 }
 
-// check fails for what Squid complains about: rules that it ignores are rules that do not hold.
+// check fails the test if Squid logged an unexpected warning or error, because Squid may be ignoring an access rule.
 func (s *squidProcess) check() {
 	for line := range strings.Lines(s.said()) {
-		// It is no root, and so cannot become another user for a moment; a lower limit on descriptors is this host's.
+		// Some warnings are expected: Via is off, Squid is not root and cannot switch users, and this host's descriptor limit may
+		// be lower.
 		known := strings.Contains(line, "HTTP requires the use of Via") || strings.Contains(line, "no_suid") || strings.Contains(line, "max_filedescriptors")
 		if (strings.Contains(line, "WARNING") || strings.Contains(line, "ERROR") || strings.Contains(line, "FATAL")) && !known {
 			s.t.Errorf("Squid says: %s", line)
@@ -172,10 +173,10 @@ func (s *squidProcess) address() string {
 	return net.JoinHostPort("127.0.0.1", strconv.Itoa(int(s.port)))
 }
 
-// answerTime is for an answer that has to come.
+// answerTime is the timeout for a response that the test expects to arrive.
 const answerTime = 30 * time.Second
 
-// get asks for a URL through Squid and returns the status, and what Squid calls its own error.
+// get requests a URL through Squid, and returns the status and Squid's name for the error, if any.
 func (s *squidProcess) get(target string, user *url.Userinfo) (status int, why string) {
 	proxy := &url.URL{Scheme: "http", Host: s.address(), User: user}
 	tr := &http.Transport{Proxy: http.ProxyURL(proxy), DisableKeepAlives: true}
@@ -212,7 +213,7 @@ func (s *squidProcess) raw(line string, headers ...string) int {
 	return resp.StatusCode
 }
 
-// origin is a server on an address of its own.
+// origin starts a web server on the given IP address, which lists the names of the request's headers in its response.
 func origin(t *testing.T, address string) *httptest.Server {
 	t.Helper()
 	l, err := net.Listen("tcp", address+":0")

@@ -10,26 +10,27 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/message"
 )
 
-// condition is what a Pod's status comes to.
+// condition is the instance state that stateOf derives from a Pod's status.
 type condition struct {
 	state   provider.State
 	message string
-	// class is that of a failure.
+	// class is the error class if state is StateFailed.
 	class error
 }
 
-// stateOf reads a Pod's status, in order of precedence:
+// stateOf maps a Pod's status to an instance state. The first matching row applies:
 //
 //	being deleted                                   Deleting
 //	Succeeded, Failed (evicted, out of resources)   Terminated: it does not come back
-//	phase Unknown, or any new one, node lost        Unknown: it may still serve, and may come back
-//	image trouble, crash loop                       Failed
+//	phase Unknown or unrecognized, node lost        Unknown: it may still serve, and may come back
+//	image error, crash loop                         Failed
 //	ready, with an address                          Running
-//	was up before and is not ready                  Unknown: the kubelet restarts it, or its node is away
+//	started earlier but not ready                   Unknown: the kubelet is restarting it, or its node is unreachable
 //	anything else (unscheduled, pulling, starting)  Provisioning
 //
-// A Pod that has run must never look as if it was still being made: what is not made in time is taken away, and a short
-// silence is no reason for that. An address is given out only while the Pod is ready, so one that a later Pod got is not.
+// A Pod that has already run must never be reported as Provisioning, because instances that provision for too long are deleted, and
+// a short outage does not justify that. An address is reported only while the Pod is ready, so that a stale address, which another
+// Pod may have taken over, is never handed out.
 func stateOf(pod *corev1.Pod) condition {
 	status := &pod.Status
 	if pod.DeletionTimestamp != nil {
@@ -71,18 +72,18 @@ func stateOf(pod *corev1.Pod) condition {
 	return condition{state: provider.StateProvisioning, message: whyNotYet(status, squid)}
 }
 
-// wasUp reports whether a container has been started and not found wanting, be it that it is just being restarted.
+// wasUp reports whether the container has run before: it has passed its startup probe, terminated or been restarted.
 func wasUp(squid *corev1.ContainerStatus) bool {
 	return squid.RestartCount > 0 || squid.Started != nil && *squid.Started ||
 		squid.State.Terminated != nil || squid.LastTerminationState.Terminated != nil
 }
 
-// whyWaiting explains a container that does not come up.
+// whyWaiting returns the status message for a container that fails to start.
 func whyWaiting(squid *corev1.ContainerStatus) string {
 	w := squid.State.Waiting
 	last := squid.LastTerminationState.Terminated
 	if w.Reason == "CrashLoopBackOff" && last != nil {
-		// The kubelet's own message counts up.
+		// The kubelet's own message is not used, because it contains the back-off delay, which keeps changing.
 		return ofReason(fmt.Sprintf("the proxy container keeps exiting, most recently with exit code %d", last.ExitCode), w.Reason, last.Reason)
 	}
 	return ofReason("", w.Reason, w.Message)
@@ -98,7 +99,7 @@ func whyNotYet(status *corev1.PodStatus, squid *corev1.ContainerStatus) string {
 	return ""
 }
 
-// ofReason joins what there is of an explanation.
+// ofReason joins the non-empty parts of a status message with colons and sanitizes the result.
 func ofReason(what, reason, detail string) string {
 	var said []string
 	for _, s := range []string{what, reason, detail} {
@@ -118,7 +119,7 @@ func find(status *corev1.PodStatus, typ corev1.PodConditionType) *corev1.PodCond
 	return nil
 }
 
-// containerOf returns the status of Squid's container. Others may have been put beside it.
+// containerOf returns the status of the Squid container. It searches by name, because sidecars may have been injected.
 func containerOf(status *corev1.PodStatus) *corev1.ContainerStatus {
 	for i := range status.ContainerStatuses {
 		if status.ContainerStatuses[i].Name == container {

@@ -21,12 +21,12 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/logtest"
 )
 
-// hidden is what must show nowhere: credentials, hashes, queries.
+// hidden matches text that must not appear in logs or spans: credentials, password hashes and URL queries.
 var hidden = regexp.MustCompile(`sentinel|\$2[aby]\$|\?`)
 
 var resources = regexp.MustCompile(`.*/(pods|secrets|namespaces)\b`)
 
-// secret is a request whose credentials must show nowhere.
+// secret returns a request with credentials that the pattern hidden detects if they leak.
 func (w *world) secret() provider.CreateRequest {
 	req := w.guarded()
 	req.Credentials = &provider.Credentials{Username: "sentinel-user", Password: "sentinel-password", Revision: "r1"}
@@ -50,7 +50,7 @@ func TestCalls_EveryRequestHasASpanAndALogLine(t *testing.T) {
 	}
 	w.wire.seen = nil
 
-	// What a refused creation has left is removed inside the same call.
+	// When the Pod is rejected, the same Create call deletes the Secret.
 	w.wire.add(&fault{match: on(http.MethodPost, "pods"), once: true, do: refuse(http.StatusForbidden, "Forbidden", "exceeded quota: full", nil)})
 	c := check(p.Create(req, ref), "GET pods 404", "GET secrets 404", "POST secrets 201", "POST pods 403", "DELETE secrets 200")
 	c.WantLines(1, "API call failed quota_exceeded create pods", "call failed quota_exceeded")
@@ -75,7 +75,7 @@ func TestCalls_EveryRequestHasASpanAndALogLine(t *testing.T) {
 	c.WantLines(1, "call failed not_found")
 	c.WantLines(2, "API call get pods true", "API call get secrets true", "API call get namespaces")
 
-	c = check(p.List(), "GET secrets 200", "GET pods 200", "GET secrets 200", "GET pods 200") // of two namespaces
+	c = check(p.List(), "GET secrets 200", "GET pods 200", "GET secrets 200", "GET pods 200") // two requests for each of the two namespaces
 	c.WantLines(1, "call succeeded ok")
 	c.WantLines(2, "API call list secrets", "API call list pods", "API call list secrets", "API call list pods", "instances 1")
 
@@ -100,7 +100,7 @@ func TestWhatFailsIsMarked(t *testing.T) {
 		t.Errorf("the lost request is %v", s)
 	}
 
-	// A webhook may quote what it refuses.
+	// An admission webhook may quote the rejected Secret in its error message.
 	w.wire.add(&fault{match: on(http.MethodPost, "secrets"), once: true, do: func(r *http.Request, next http.RoundTripper) (*http.Response, error) {
 		body, err := io.ReadAll(r.Body)
 		if err != nil {
@@ -146,7 +146,7 @@ func TestLinesOfAChecksFailure(t *testing.T) {
 	}
 }
 
-// A watch ends only with its context, so its line has to be waited for.
+// Watch returns only when its context ends, so the test cancels the context once the expected log lines have appeared.
 func TestLinesOfAWatchsFailure(t *testing.T) {
 	w := newT(t)
 	w.extra += "namespace: " + w.namespace + "\n"

@@ -19,21 +19,22 @@ import (
 )
 
 const (
-	// watchSeconds is when the API server ends a watch, which begins with a list again then.
+	// watchSeconds is the timeout after which the API server ends a watch. The watcher then starts again with a new list.
 	watchSeconds = 600
-	// watchLasted is how long a watch has to go well to be tried again at once when it ends.
+	// watchLasted is how long a watch must have run for the backoff to be reset. If such a watch ends without an error, it is
+	// restarted immediately.
 	watchLasted = 30 * time.Second
-	// firstListTimeout bounds what comes before a watch; a page takes the API server a second at most.
+	// firstListTimeout limits the list that precedes each watch. The API server needs at most a second per page.
 	firstListTimeout = time.Minute
 )
 
-// rewatch is how long to wait before the next try of a watch that ended early.
+// rewatch returns the backoff for restarting a watch that ended early.
 func rewatch() wait.Backoff {
 	return wait.Backoff{Duration: 500 * time.Millisecond, Factor: 2, Jitter: 0.5, Steps: 8, Cap: 30 * time.Second}
 }
 
-// Watch tells of Pods in every namespace of the entry. Secrets are left to lists: an instance whose Pod is gone serves
-// nobody.
+// Watch calls tell for each of this installation's Pods in the configured namespaces, and for each change, until ctx ends. Secrets
+// are not watched: an instance without a Pod serves no traffic, so the next list finds its Secret soon enough.
 func (p *Provider) Watch(ctx context.Context, tell func(provider.Change)) {
 	var all sync.WaitGroup
 	for _, namespace := range p.scopes() {
@@ -45,12 +46,12 @@ func (p *Provider) Watch(ctx context.Context, tell func(provider.Change)) {
 	all.Wait()
 }
 
-// watcher watches one namespace, or all of them where it is empty.
+// watcher watches the Pods in one namespace, or in all namespaces if namespace is empty.
 type watcher struct {
 	p         *Provider
 	namespace string
 	tell      func(provider.Change)
-	// known are the instances that were told of and are not gone, by ID.
+	// known holds the instances that have been reported to tell and are not gone yet, by ID.
 	known map[string]provider.Instance
 }
 
@@ -107,7 +108,7 @@ func (w *watcher) once(ctx context.Context) error {
 	}
 }
 
-// list tells of all Pods that there are, and of those that have gone since they were last told of.
+// list reports every existing Pod, and reports as gone the known Pods that no longer exist. It returns the resourceVersion to watch from.
 func (w *watcher) list(ctx context.Context) (version string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, firstListTimeout)
 	defer cancel()
@@ -133,7 +134,7 @@ func (w *watcher) list(ctx context.Context) (version string, err error) {
 	return version, nil
 }
 
-// take passes on one event.
+// take translates one watch event into a provider.Change and reports it.
 func (w *watcher) take(e watch.Event) error {
 	switch e.Type {
 	case watch.Added, watch.Modified, watch.Deleted:
@@ -152,7 +153,7 @@ func (w *watcher) take(e watch.Event) error {
 	case e.Type != watch.Deleted && mine:
 		w.is(inst)
 	case known && before.Identity == inst.Identity:
-		// Removed, or no longer recognisable as ours.
+		// The Pod was deleted, or has lost the ownership metadata that marks it as ours.
 		w.went(&before)
 	case mine:
 		w.went(inst)
@@ -161,7 +162,7 @@ func (w *watcher) take(e watch.Event) error {
 }
 
 func (w *watcher) is(inst *provider.Instance) {
-	// A Pod of the same name is another one: the one before has gone.
+	// A Pod with the same name but another UID is a new instance, so first report the previous instance as gone.
 	if before, ok := w.known[inst.ID]; ok && before.Identity != inst.Identity {
 		w.went(&before)
 	}
@@ -174,7 +175,7 @@ func (w *watcher) went(inst *provider.Instance) {
 	w.tell(provider.Change{Instance: *inst, Gone: true})
 }
 
-// watch follows what changes after a list; an empty namespace stands for all of them.
+// watch starts a watch from the resourceVersion in opts. An empty namespace means all namespaces.
 func (a *api) watch(ctx context.Context, resource, namespace string, opts metav1.ListOptions) (watch.Interface, error) {
 	opts.Watch = true
 	stream, err := a.rest.Get().MaxRetries(0).NamespaceIfScoped(namespace, namespace != "").Resource(resource).

@@ -14,7 +14,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
-// TestWatchTellsWhatIsThereFirst, however many pages that takes, and in whatever namespaces the entry is for.
+// Watch first reports all existing Pods, across several pages and for every way of configuring namespaces.
 func TestWatchTellsWhatIsThereFirst(t *testing.T) {
 	w := newT(t)
 	p := w.provider()
@@ -45,7 +45,7 @@ func TestWatchTellsWhatIsThereFirst(t *testing.T) {
 	}
 }
 
-// TestWatchTellsTheLifeOfAPod in the order in which it happens, with the marks of its attempt to the end.
+// Watch reports a Pod's state changes in order, and each change, including the last, has the attempt's ownership labels.
 func TestWatchTellsTheLifeOfAPod(t *testing.T) {
 	w := newT(t)
 	p := w.provider()
@@ -56,7 +56,7 @@ func TestWatchTellsTheLifeOfAPod(t *testing.T) {
 	for n, tc := range []struct {
 		name   string
 		evict  bool
-		remove bool // by somebody who does not wait
+		remove bool // force-delete the Pod without a grace period
 	}{{"deleted", false, false}, {"evicted and deleted", true, false}, {"removed at once", false, true}} {
 		req := w.guarded()
 		ref := w.ref(req, int64(n+1))
@@ -89,7 +89,8 @@ func TestWatchTellsTheLifeOfAPod(t *testing.T) {
 	}
 }
 
-// TestAnotherPodOfTheSameName is another instance: the one before is gone first, whether the watch saw it happen or not.
+// A new Pod with the same name is a new instance. Watch first reports the old Pod as gone, even if it was disconnected during the
+// replacement.
 func TestAnotherPodOfTheSameName(t *testing.T) {
 	for _, connected := range []bool{true, false} {
 		t.Run(fmt.Sprintf("connected %v", connected), func(t *testing.T) {
@@ -121,7 +122,7 @@ func TestAnotherPodOfTheSameName(t *testing.T) {
 	}
 }
 
-// TestAWatchBeginsWhereItsListEnded: what happens in between is not lost.
+// Changes between the initial list and the start of the watch must not be lost.
 func TestAWatchBeginsWhereItsListEnded(t *testing.T) {
 	w := newT(t)
 	p := w.provider()
@@ -138,7 +139,7 @@ func TestAWatchBeginsWhereItsListEnded(t *testing.T) {
 	l.hears("meanwhile", begun.ID, is(provider.StateRunning))
 }
 
-// TestAWatchAsksForNoMoreThanItNeeds: its own Pods, and for a time that ends, so that a list mends what was missed.
+// The watch selects only this installation's Pods. It also has a timeout, so that the next list repairs any missed event.
 func TestAWatchAsksForNoMoreThanItNeeds(t *testing.T) {
 	w := newT(t)
 	asked := make(chan url.Values, 10)

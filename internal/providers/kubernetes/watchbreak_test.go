@@ -16,12 +16,12 @@ import (
 
 const expired = `{"kind":"Status","apiVersion":"v1","metadata":{},"status":"Failure","message":"too old resource version","reason":"Expired","code":410}`
 
-// TestABrokenWatchComesBack and tells what happened in the meantime, however it is broken and refused at first.
+// A broken watch reconnects and reports the changes that it missed, whichever way the first reconnection fails.
 func TestABrokenWatchComesBack(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		name string
-		// refusal befalls the next watch; nil is none.
+		// refusal is the response to the next watch request. If it is nil, the request goes through.
 		refusal func(*http.Request, http.RoundTripper) (*http.Response, error)
 	}{
 		{"the connection was cut", nil},
@@ -89,7 +89,7 @@ func TestABrokenWatchComesBack(t *testing.T) {
 	}
 }
 
-// TestAnUnreadableNamespaceHidesNoOther, and is told of as soon as it can be read.
+// A namespace that cannot be read does not stop the watch of other namespaces, and its Pods are reported once it becomes readable.
 func TestAnUnreadableNamespaceHidesNoOther(t *testing.T) {
 	w, closed := newT(t), newT(t)
 	w.extra += fmt.Sprintf("namespaces: [%s, %s]\n", closed.namespace, w.namespace)
@@ -112,7 +112,7 @@ func TestAnUnreadableNamespaceHidesNoOther(t *testing.T) {
 	l.hears("the other one", other.ID, is(provider.StateRunning))
 }
 
-// TestAWatchThatIsEndedAtOnceIsNotAskedForAllTheTime: a server in trouble must not be kept there.
+// A watch that the server ends immediately is retried with backoff, so that it does not add load to a struggling server.
 func TestAWatchThatIsEndedAtOnceIsNotAskedForAllTheTime(t *testing.T) {
 	t.Parallel()
 	for name, end := range map[string]func(*http.Request, http.RoundTripper) (*http.Response, error){

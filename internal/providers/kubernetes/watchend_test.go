@@ -19,11 +19,11 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
-// TestAWatchEndsWithItsContext, whatever it waits for, and leaves nothing behind.
+// Watch returns when its context ends, whatever it is waiting for, and leaks no goroutines.
 func TestAWatchEndsWithItsContext(t *testing.T) {
 	w := newT(t)
 	w.extra += "namespace: " + w.namespace + "\n"
-	w.window.CallTimeout = time.Hour // only the context can end what is held
+	w.window.CallTimeout = time.Hour // Only the context can end a blocked request.
 	for _, tc := range []struct {
 		name  string
 		match func(*http.Request) bool
@@ -35,7 +35,8 @@ func TestAWatchEndsWithItsContext(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			p := w.provider()
-			if _, err := p.ListByTag(t.Context()); err != nil { // so that the connection is there already
+			// Open the connection first, so that its goroutines do not count as leaks.
+			if _, err := p.ListByTag(t.Context()); err != nil {
 				t.Fatal(err)
 			}
 			ignored := goleak.IgnoreCurrent()
@@ -77,7 +78,7 @@ func TestWatch_EndsDuringItsBackoff(t *testing.T) {
 	})
 }
 
-// openBody is an answer that does not end by itself.
+// openBody is a response body that blocks after its content until it is closed.
 type openBody struct {
 	io.Reader
 	once   sync.Once
@@ -97,7 +98,7 @@ func (b *openBody) Close() error {
 	return nil
 }
 
-// TestAWatchThatMakesNoSenseIsLeft by the operator, where the server does not end it, and closed; the next one is listened to.
+// After an error or an invalid event, the provider closes the watch even if the server keeps it open, and starts a new watch.
 func TestAWatchThatMakesNoSenseIsLeft(t *testing.T) {
 	for name, event := range map[string]string{
 		"an error":       `{"type":"ERROR","object":` + expired + "}\n",
@@ -119,7 +120,7 @@ func TestAWatchThatMakesNoSenseIsLeft(t *testing.T) {
 	}
 }
 
-// TestTheEndOfAPodThatWasNeverSeenIsToldToo: somebody may know it from before.
+// The deletion of a Pod that this watch has never seen is reported too, because the caller may know the Pod from an earlier call.
 func TestTheEndOfAPodThatWasNeverSeenIsToldToo(t *testing.T) {
 	w := newT(t)
 	p := w.provider()

@@ -12,7 +12,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
-// TestWithoutItsMarksAPodIsGone: nobody may use what the operator no longer knows as its own. It is back with its marks.
+// A Pod that loses its ownership metadata is reported as gone, so that it is no longer used. It is reported again when the metadata
+// is restored.
 func TestWithoutItsMarksAPodIsGone(t *testing.T) {
 	w := newT(t)
 	p := w.provider()
@@ -52,7 +53,7 @@ func TestWithoutItsMarksAPodIsGone(t *testing.T) {
 	}
 }
 
-// TestForeignPodsAreNotTold, be they of another installation or dressed up as of this one.
+// Watch does not report Pods of another installation, nor Pods that merely copy some of this installation's metadata.
 func TestForeignPodsAreNotTold(t *testing.T) {
 	w := newT(t)
 	p := w.provider()
@@ -67,7 +68,8 @@ func TestForeignPodsAreNotTold(t *testing.T) {
 	foreign, _ := w.created(other, w.guarded())
 	must(w.t, other.Delete(t.Context(), foreign))
 	last, _ := w.created(p, w.guarded())
-	l.hears("own", last.ID, is(provider.StateRunning)) // and whatever happened before it has been told or left out
+	// Events arrive in order, so after this Pod all earlier events have been reported or filtered out.
+	l.hears("own", last.ID, is(provider.StateRunning))
 	heard := l.all()
 	_, through := w.wire.cuttable(watchesIn(w.namespace))
 	l = w.listen(t, p)

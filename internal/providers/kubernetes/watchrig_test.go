@@ -17,10 +17,10 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kubernetes"
 )
 
-// patience is how long something may take that happens at once, on a machine with much else to do.
+// patience is the timeout for events that are normally immediate. It is generous, because the machine may be busy.
 const patience = 30 * time.Second
 
-// listener hears what a watch tells.
+// listener records the changes that Watch reports.
 type listener struct {
 	t    *testing.T
 	w    *world
@@ -29,10 +29,10 @@ type listener struct {
 
 	mu    sync.Mutex
 	heard []provider.Change
-	next  int // where the next search begins
+	next  int // the index in heard at which the next call to hears starts searching
 }
 
-// listen watches until the test ends at the latest.
+// listen runs Watch in the background until it is stopped or the test ends.
 func (w *world) listen(t *testing.T, p *kubernetes.Provider) *listener {
 	ctx, stop := context.WithCancel(t.Context())
 	l := &listener{t: t, w: w, stop: stop, over: make(chan struct{})}
@@ -58,7 +58,8 @@ func (l *listener) end() {
 	}
 }
 
-// hears waits, while the kubelet works, for a change of id as wanted that comes after the one that was last waited for.
+// hears waits for a change of instance id that satisfies wanted, and runs the simulated kubelet meanwhile. It considers only
+// changes after the previous match.
 func (l *listener) hears(what, id string, wanted func(provider.Change) bool) provider.Change {
 	l.t.Helper()
 	for deadline := time.Now().Add(patience); time.Now().Before(deadline); must(l.w.t, l.w.wait(l.t.Context())) {
@@ -76,7 +77,7 @@ func (l *listener) hears(what, id string, wanted func(provider.Change) bool) pro
 	return provider.Change{}
 }
 
-// String is everything that was heard.
+// String lists all recorded changes, one per line.
 func (l *listener) String() string {
 	var out strings.Builder
 	for _, c := range l.all() {
@@ -91,7 +92,7 @@ func (l *listener) all() []provider.Change {
 	return append([]provider.Change(nil), l.heard...)
 }
 
-// again lets the next search begin at the first change.
+// again makes the next call to hears search from the first recorded change.
 func (l *listener) again() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -104,7 +105,7 @@ func is(s provider.State) func(provider.Change) bool {
 
 func isGone(c provider.Change) bool { return c.Gone }
 
-// watches and listsPods tell the two kinds of request apart.
+// watches reports whether r is a watch of Pods, as opposed to a list.
 func watches(r *http.Request) bool {
 	return on(http.MethodGet, "pods")(r) && r.URL.Query().Has("watch")
 }
@@ -118,7 +119,7 @@ func watchesIn(namespace string) func(*http.Request) bool {
 	}
 }
 
-// cuttable makes the answers to requests that match such as can be cut off. through receives one value for each.
+// cuttable tracks the responses to matching requests, so that cut can close their bodies. through receives one value for each response.
 func (w *wire) cuttable(match func(*http.Request) bool) (cut func(), through <-chan struct{}) {
 	var mu sync.Mutex
 	var bodies []io.Closer
@@ -142,7 +143,7 @@ func (w *wire) cuttable(match func(*http.Request) bool) (cut func(), through <-c
 	}, passed
 }
 
-// first puts a fault before those that are there.
+// first installs a fault that takes precedence over the faults that are already installed.
 func (w *wire) first(f *fault) (remove func()) {
 	remove = w.add(f)
 	w.mu.Lock()
@@ -152,7 +153,7 @@ func (w *wire) first(f *fault) (remove func()) {
 	return remove
 }
 
-// say answers with a body.
+// say returns a fault handler that responds with the given status, content type and body.
 func say(code int, contentType, body string) func(*http.Request, http.RoundTripper) (*http.Response, error) {
 	return func(r *http.Request, _ http.RoundTripper) (*http.Response, error) {
 		return &http.Response{
@@ -161,7 +162,7 @@ func say(code int, contentType, body string) func(*http.Request, http.RoundTripp
 	}
 }
 
-// remake puts a Pod like pod into the place that it has left, with some changes.
+// remake creates a copy of pod, by default under the same name, after applying the given changes.
 func (w *world) remake(pod *corev1.Pod, change ...func(*corev1.Pod)) *corev1.Pod {
 	w.t.Helper()
 	next := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{

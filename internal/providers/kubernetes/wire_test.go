@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// wire is the way from the provider to the API server, and what befalls requests on it.
+// wire is an http.RoundTripper between the provider and the API server that records requests and injects faults.
 type wire struct {
 	next http.RoundTripper
 
@@ -23,11 +23,11 @@ type wire struct {
 	seen   []string
 }
 
-// fault is one thing that happens to requests.
+// fault intercepts the requests that match, or only the first of them if once is set.
 type fault struct {
 	match func(*http.Request) bool
 	once  bool
-	// do answers in the place of the server; nil lets the request through.
+	// do handles the request instead of the server. It can forward the request to the RoundTripper that it is given.
 	do func(*http.Request, http.RoundTripper) (*http.Response, error)
 }
 
@@ -49,7 +49,7 @@ func (w *wire) RoundTrip(r *http.Request) (*http.Response, error) {
 			break
 		}
 	}
-	next := w.next // another provider may be under construction
+	next := w.next // Read under the lock, because creating another provider changes this field.
 	w.mu.Unlock()
 	if hit != nil {
 		return hit.do(r, next)
@@ -104,7 +104,7 @@ func (w *wire) hold(match func(*http.Request) bool) (<-chan struct{}, func()) {
 
 var errLost = errors.New("the answer is lost")
 
-// lose lets the next request that matches through, and not its answer.
+// lose forwards the next matching request to the server, but drops the response and returns an error.
 func (w *wire) lose(match func(*http.Request) bool) {
 	w.add(&fault{match: match, once: true, do: func(r *http.Request, next http.RoundTripper) (*http.Response, error) {
 		if resp, err := next.RoundTrip(r); err == nil {
@@ -114,7 +114,8 @@ func (w *wire) lose(match func(*http.Request) bool) {
 	}})
 }
 
-// delay lets the next request that matches arrive after d. Its caller gets an error, or an answer as if it had arrived.
+// delay delivers the next matching request to the server only after d. The caller immediately gets a fake success if answered is
+// true, and an error otherwise.
 func (w *wire) delay(match func(*http.Request) bool, d time.Duration, answered bool) {
 	w.add(&fault{match: match, once: true, do: func(r *http.Request, _ http.RoundTripper) (*http.Response, error) {
 		body, err := io.ReadAll(r.Body)
@@ -136,7 +137,7 @@ func (w *wire) delay(match func(*http.Request) bool, d time.Duration, answered b
 	}})
 }
 
-// settle lets what is due arrive, and reports whether anything is still on its way.
+// settle delivers the delayed requests that are due, and reports whether any are still waiting.
 func (w *wire) settle() (waiting bool) {
 	w.mu.Lock()
 	var due, later []lateRequest
@@ -158,7 +159,7 @@ func (w *wire) settle() (waiting bool) {
 	return len(later) > 0
 }
 
-// refuse answers as the API server does.
+// refuse returns a fault handler that responds with an error in the API server's Status format, or in plain text if reason is empty.
 func refuse(code int, reason, message string, header http.Header) func(*http.Request, http.RoundTripper) (*http.Response, error) {
 	return func(r *http.Request, _ http.RoundTripper) (*http.Response, error) {
 		h := header.Clone()

@@ -27,17 +27,18 @@ const entry = "pods"
 
 var owner = provider.Owner{Installation: "kubernetes-test", Cluster: "cluster-a"}
 
-// live is set where the tests run against a whole cluster (see TestConformsOnARealCluster), and empty otherwise.
+// live is set only when the tests run against a complete cluster. See TestConformsOnARealCluster.
 var live struct{ kubeconfig, image string }
 
-// world is a namespace of the real API server under the strictest Pod security, with a kubelet of the test's own.
+// world is the test fixture: a namespace on a real API server that enforces the restricted Pod Security Standard, and a simulated
+// kubelet.
 type world struct {
 	t         providertest.T
 	kube      clientgo.Interface
 	wire      *wire
-	config    *rest.Config // leads through wire
+	config    *rest.Config // sends requests through wire
 	namespace string
-	extra     string // further lines of the entry's block
+	extra     string // additional lines of provider configuration
 	window    provider.Window
 
 	mu     sync.Mutex
@@ -47,7 +48,7 @@ type world struct {
 	pods   int
 }
 
-// clock is the real time, since the API server stamps what it makes, and what a test has added.
+// clock is the real time plus an offset that the test can advance. It follows real time because the API server sets creation timestamps.
 type clock struct{ w *world }
 
 func (c clock) Now() time.Time {
@@ -78,7 +79,8 @@ func newWorld(t providertest.T) *world {
 	must(t, err)
 	w.namespace = ns.Name
 	if live.kubeconfig != "" {
-		// Owners that are not there would have real Pods collected; there are none across clusters.
+		// With a kubeconfig the provider sets no owner references. The test's Proxies do not exist, so a real cluster would
+		// otherwise garbage-collect the Pods.
 		w.extra += fmt.Sprintf("kubeconfig: %q\nimage: %q\n", live.kubeconfig, live.image)
 		t.Cleanup(func() {
 			must(t, kube.CoreV1().Namespaces().Delete(context.Background(), ns.Name, metav1.DeleteOptions{}))
@@ -91,7 +93,7 @@ func (w *world) block() string {
 	if strings.Contains(w.extra, "namespace") {
 		return w.extra
 	}
-	// The other namespace is there to be read while the first one cannot be.
+	// Add a second namespace, which stays readable when a test makes the first unreadable.
 	return fmt.Sprintf("namespaces: [%s, default]\n%s", w.namespace, w.extra)
 }
 
@@ -103,7 +105,7 @@ func open(config, name string, o provider.Owner, window provider.Window, cluster
 	return kubernetes.NewOn(provider.Options{Name: name, Block: block, Owner: o, Window: window}, cluster)
 }
 
-// provider constructs one as a process that has just started would.
+// provider returns a new provider with no state in memory, as after an operator restart.
 func (w *world) provider() *kubernetes.Provider { return w.providerOf(entry, owner) }
 
 func (w *world) providerOf(name string, o provider.Owner) *kubernetes.Provider {
@@ -125,7 +127,7 @@ func (w *world) request() provider.CreateRequest {
 	}
 }
 
-// guarded is a request with credentials.
+// guarded returns a create request with credentials.
 func (w *world) guarded() provider.CreateRequest {
 	req := w.request()
 	req.Credentials = &provider.Credentials{Username: "user", Password: "password", Revision: "r1"}
@@ -136,7 +138,7 @@ func (w *world) ref(req provider.CreateRequest, attempt int64) provider.Ref {
 	return provider.Ref{ID: req.Namespace + "/" + req.Name, UID: req.UID, Attempt: attempt, RequestedAt: clock{w}.Now()}
 }
 
-// old returns ref as one whose window has passed.
+// old backdates ref, so that no Create for it can still be pending and a missing instance counts as gone.
 func (w *world) old(ref provider.Ref) provider.Ref {
 	ref.RequestedAt = clock{w}.Now().Add(-time.Minute)
 	return ref
@@ -149,7 +151,7 @@ func (w *world) advance(d time.Duration) {
 	w.wire.settle()
 }
 
-// wait gives the kubelet its turn.
+// wait sleeps briefly, delivers delayed requests that are due, and runs the simulated kubelet once.
 func (w *world) wait(ctx context.Context) error {
 	t := time.NewTimer(2 * time.Millisecond)
 	defer t.Stop()
@@ -165,7 +167,7 @@ func (w *world) wait(ctx context.Context) error {
 	return nil
 }
 
-// kubelet does once what scheduler and kubelet do to the operator's Pods.
+// kubelet simulates one sync of the scheduler and the kubelet for the operator's Pods.
 func (w *world) kubelet() {
 	w.mu.Lock()
 	boots := w.boots
@@ -191,7 +193,7 @@ func (w *world) kubelet() {
 	}
 }
 
-// running is the status of a Pod that serves.
+// running returns the status of a ready Pod with the given IP address.
 func running(ip string) corev1.PodStatus {
 	return corev1.PodStatus{
 		Phase: corev1.PodRunning, PodIP: ip, PodIPs: []corev1.PodIP{{IP: ip}},
@@ -200,7 +202,7 @@ func running(ip string) corev1.PodStatus {
 	}
 }
 
-// status sets members of a Pod's status, as the kubelet does.
+// status patches fields of a Pod's status, as the kubelet does.
 func (w *world) status(name string, s corev1.PodStatus) {
 	patch, err := json.Marshal(map[string]any{"status": s})
 	must(w.t, err)
@@ -208,7 +210,7 @@ func (w *world) status(name string, s corev1.PodStatus) {
 	w.tolerate(err)
 }
 
-// remove is what ends a Pod: nobody waits any more.
+// remove deletes a Pod without a grace period, as the kubelet does once the containers have stopped.
 func (w *world) remove(name string, uid types.UID) {
 	err := w.kube.CoreV1().Pods(w.namespace).Delete(context.Background(), name, metav1.DeleteOptions{
 		GracePeriodSeconds: ptr.To[int64](0), Preconditions: &metav1.Preconditions{UID: &uid},
@@ -216,7 +218,7 @@ func (w *world) remove(name string, uid types.UID) {
 	w.tolerate(err)
 }
 
-// tolerate lets go what happens when somebody else was faster.
+// tolerate fails the test on any error except NotFound and Conflict, which concurrent changes can cause.
 func (w *world) tolerate(err error) {
 	if err != nil && !apierrors.IsNotFound(err) && !apierrors.IsConflict(err) {
 		w.t.Helper()
