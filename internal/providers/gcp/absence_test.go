@@ -9,7 +9,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
 )
 
-// A 404 counts only together with the proof that project and zone are there and can be read.
+// A 404 confirms that a VM is absent only if the project and the zone are known to exist and be readable.
 func TestWhatIsNotAboutTheVMIsNoAbsence(t *testing.T) {
 	notFound := func(what string) gcpemulator.Fault {
 		return gcpemulator.Fault{Status: http.StatusNotFound, Reason: "notFound", Message: "The resource '" + what + "' was not found"}
@@ -65,11 +65,11 @@ func TestADeletionNeedsTheSameProof(t *testing.T) {
 	}
 }
 
-// A zone that the project does not have is found out however the API words it: nothing is in it, nobody is denied, and its
-// Proxy can be mended or removed.
+// A nonexistent zone is detected whichever error the API returns for it. The instance counts as absent and the operator does not
+// count as denied, so the Proxy can be fixed or deleted.
 func TestAZoneThatIsNotThere(t *testing.T) {
 	for name, fault := range map[string]gcpemulator.Fault{
-		"as an invalid value": {}, // what the emulator says
+		"as an invalid value": {}, // the emulator's default response
 		"as one that may not be used": {
 			Status: http.StatusForbidden, Reason: "forbidden", Message: "Permission denied on 'locations/europe-west1-a' (or it may not exist).",
 		},
@@ -81,12 +81,12 @@ func TestAZoneThatIsNotThere(t *testing.T) {
 			w := newT(t, gcpemulator.Options{})
 			p := w.provider()
 			req := w.request()
-			req.Placement.Zone = "europe-west1-a" // b, c and d are there
+			req.Placement.Zone = "europe-west1-a" // This region has only the zones b, c and d.
 			ref := w.ref(req, 1)
 			if fault.Status != 0 {
 				w.emulator.Inject(gcpemulator.Match{Zone: "europe-west1-a"}, fault)
 			}
-			// Where it looks like a VM that is missing, the insert is what fails.
+			// If the missing zone looks like a missing VM (404), Create goes on and fails at the insert.
 			err := p.Create(t.Context(), req, ref)
 			if provider.Class(err) != provider.ErrPermanent {
 				t.Errorf("Create: %v, want it permanent", err)
@@ -99,7 +99,7 @@ func TestAZoneThatIsNotThere(t *testing.T) {
 			}
 			must(w.t, p.Delete(t.Context(), ref))
 
-			// Where the zones cannot be listed, nothing is concluded.
+			// If the zones cannot be listed, Get must not conclude that the instance is absent.
 			w.emulator.Inject(gcpemulator.On("zones.list"), gcpemulator.Fault{Status: http.StatusForbidden, Reason: "forbidden"})
 			if got := w.state(p, ref); got == "not_found" || got == "Provisioning" {
 				t.Errorf("without a list of zones it is %s", got)
@@ -108,7 +108,7 @@ func TestAZoneThatIsNotThere(t *testing.T) {
 	}
 }
 
-// What is absent in the last reading is not the effect of a call that came in between.
+// An insert that arrives between the reads of one Get call must not make Get report the instance as absent.
 func TestACallThatArrivesWhileGetReads(t *testing.T) {
 	for _, between := range []string{"zoneOperations.list", "disks.get"} {
 		for _, then := range []string{"it stands", "it is gone but for its disk"} {
@@ -128,7 +128,8 @@ func TestACallThatArrivesWhileGetReads(t *testing.T) {
 				got := w.state(p, ref)
 				switch {
 				case then == "it stands" && (got == "Running" || got == "Provisioning"):
-				case between == "zoneOperations.list" && got == "Terminated": // the operation is read after that, and ended
+				// The insert happened before the operations were read, so Get sees a finished operation and a leftover disk.
+				case between == "zoneOperations.list" && got == "Terminated":
 				case got == "Provisioning":
 				default:
 					t.Errorf("Get says %s", got)
@@ -140,7 +141,8 @@ func TestACallThatArrivesWhileGetReads(t *testing.T) {
 	}
 }
 
-// A record that was restored may be sent under a token that stands for a creation of long ago, which the API has forgotten.
+// After a Proxy's status is restored from a backup, Create may reuse the request ID of an old insert. Once the API may have
+// forgotten that ID, the old operation no longer confirms absence.
 func TestAnOldCreationIsNoProofForARestoredRecord(t *testing.T) {
 	w := newT(t, gcpemulator.Options{})
 	p := w.provider()
@@ -164,7 +166,8 @@ func TestAnOldCreationIsNoProofForARestoredRecord(t *testing.T) {
 	w.expect(t, "and the later of the two creations counts", p, again, "not_found")
 }
 
-// Calls that can live longer than the API knows a token again leave only time as a proof.
+// If a call can last longer than the API remembers request IDs, a finished operation does not confirm absence. Get must wait until
+// no call can still take effect.
 func TestCallsThatOutliveTheTokens(t *testing.T) {
 	w := newT(t, gcpemulator.Options{})
 	w.window.CallTimeout = time.Hour

@@ -15,7 +15,7 @@ func late(errs ...gcpemulator.OperationError) gcpemulator.Fault {
 	return gcpemulator.Fault{Late: &gcpemulator.Late{Errors: errs}}
 }
 
-// How a creation ended reaches whoever asks, from a process that has nothing to do with the one that sent it.
+// Get reports why a creation failed, even in a different process from the one that sent the insert.
 func TestHowACreationFailed(t *testing.T) {
 	one := func(code, message string) []gcpemulator.OperationError {
 		return []gcpemulator.OperationError{{Code: code, Message: message}}
@@ -79,7 +79,7 @@ func TestWhatAFailedCreationLeaves(t *testing.T) {
 			p := w.provider()
 			inst := w.get(p, ref)
 			want := owner.MarksFor(req, ref)
-			want.Namespace, want.Name = inst.Marks.Namespace, inst.Marks.Name // the emulator's disks have no description
+			want.Namespace, want.Name = inst.Marks.Namespace, inst.Marks.Name // The emulator's disks have no description.
 			if inst.State != provider.StateFailed || !inst.Left || inst.Identity == "" || inst.Marks != want {
 				t.Errorf("%+v, want it Failed with something left", inst)
 			}
@@ -101,7 +101,7 @@ func TestWhatAFailedCreationLeaves(t *testing.T) {
 	}
 }
 
-// Once the API has forgotten how a creation ended, only time is a proof.
+// Once the API has forgotten the insert operation, Get confirms absence only after no pending Create can still take effect.
 func TestAnOperationThatHasExpired(t *testing.T) {
 	w := newT(t, gcpemulator.Options{Delays: gcpemulator.Delays{Insert: 5 * time.Second}, OperationMemory: time.Second})
 	w.emulator.InjectOnce(gcpemulator.On("instances.insert"), late(gcpemulator.Stockout("us-central1-a").Errors...))
@@ -113,7 +113,7 @@ func TestAnOperationThatHasExpired(t *testing.T) {
 	w.expect(t, "after it", p, ref, "not_found")
 }
 
-// A VM that is not there yet is not absent, however long its creation takes.
+// A VM is not reported as absent while its insert operation is running, however long that takes.
 func TestNothingIsAbsentWhileItsCreationRuns(t *testing.T) {
 	w := newT(t, gcpemulator.Options{Delays: gcpemulator.Delays{Show: 20 * time.Minute}})
 	ref, _ := w.create(w.provider())

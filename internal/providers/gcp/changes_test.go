@@ -12,7 +12,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
 )
 
-// A VM keeps the address that it was made with, whatever the entry says since. Only the next one is made otherwise.
+// A VM keeps the address type that it was created with. A change of addressType affects only new VMs.
 func TestTheKindOfAddressIsTheVMs(t *testing.T) {
 	w := newT(t, gcpemulator.Options{})
 	ofKind := map[string]provider.Ref{}
@@ -36,14 +36,14 @@ func TestTheKindOfAddressIsTheVMs(t *testing.T) {
 			}
 		}
 	}
-	// One that was made external has no other address, also where a hand has taken it away.
+	// A VM that was created as external never falls back to its internal address, even if the external address is removed manually.
 	w.emulator.SetAccessConfigs(ofKind["external"].ID, []*computepb.AccessConfig{}...)
 	if inst := w.get(w.provider(), ofKind["external"]); inst.State != provider.StateProvisioning || !strings.Contains(inst.Message, "no external address") {
 		t.Errorf("without its external address: %+v", inst)
 	}
 }
 
-// Where the VM does not say, the entry does.
+// If a VM has no valid address type label, the configured addressType applies.
 func TestVMsThatDoNotSayWhichAddress(t *testing.T) {
 	for _, label := range []string{"", "both"} {
 		w := newT(t, gcpemulator.Options{})
@@ -62,11 +62,11 @@ func TestVMsThatDoNotSayWhichAddress(t *testing.T) {
 	}
 }
 
-// An entry that is given another tag or network does not cut off what runs: their rule stays, and the next VMs get another.
+// Changing the configured tag or network does not cut off running VMs: their firewall rule stays, and new VMs get a new rule.
 func TestAnotherTagOrNetworkSparesTheRuleThereIs(t *testing.T) {
 	for what, tc := range map[string]struct{ extra, opened string }{
 		"tag": {"networkTag: exits\n", "8080"},
-		// Lists do not say which network a VM is in, and its tag is the same.
+		// The old VM's port is in the new rule too, because the VM has the same tag and lists do not return its network.
 		"network": {"network: global/networks/crawl\n", "3128,8080"},
 	} {
 		w, p := newManaged(t, gcpemulator.Options{})
@@ -95,7 +95,7 @@ func TestAnotherTagOrNetworkSparesTheRuleThereIs(t *testing.T) {
 		if other.Network == before.Network && slices.Equal(other.TargetTags, before.TargetTags) || strings.Join(other.Allowed[0].Ports, ",") != tc.opened {
 			t.Errorf("another %s: the other rule is %+v", what, other)
 		}
-		// Back again, the first rule is the entry's as if nothing had been.
+		// After the configuration is changed back, the provider uses the first rule again.
 		w.extra = ""
 		p = w.provider()
 		w.create(p, port(9090))
@@ -106,7 +106,7 @@ func TestAnotherTagOrNetworkSparesTheRuleThereIs(t *testing.T) {
 	}
 }
 
-// The same network in other words is no other one.
+// Different URLs for the same network lead to the same firewall rule.
 func TestANetworkInOtherWords(t *testing.T) {
 	w, p := newManaged(t, gcpemulator.Options{})
 	w.create(p)
@@ -115,6 +115,6 @@ func TestANetworkInOtherWords(t *testing.T) {
 		next := w.provider()
 		w.create(next)
 		w.minutes(next, 12)
-		w.expectOpen(t, network, "3128") // it is one rule
+		w.expectOpen(t, network, "3128") // This also checks that there is only one rule.
 	}
 }

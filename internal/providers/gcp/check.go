@@ -14,11 +14,11 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/calllog"
 )
 
-// lately is how old a list may be that a check relies on.
+// lately is the maximum age of a successful VM list that Check accepts instead of making its own request.
 const lately = 90 * time.Second
 
-// heard is the last list that the project has answered. With a list every minute a call of its own for each check would be
-// a fifth of all calls that a thousand instances cost, and would say nothing that the list has not said.
+// heard records the time and latency of the last successful VM list, so that Check can reuse it. VMs are listed every minute, so a
+// separate request for each check would add no information and would be a fifth of all API calls for 1,000 instances.
 type heard struct {
 	mu   sync.Mutex
 	at   time.Time
@@ -39,8 +39,8 @@ func (h *heard) since(now time.Time) (took time.Duration, ok bool) {
 	return h.took, !h.at.IsZero() && now.Sub(h.at) < lately
 }
 
-// Check lists at most one VM and one disk, as ListByTag does, unless that has just listed all and no call has failed since. The one target is
-// the project. Details are what the quotas of the entry's regions leave, at most ten minutes old.
+// Check lists at most one VM and one disk, unless ListByTag succeeded recently and no call has failed since. It returns one status,
+// for the project. The details show the remaining quotas of the configured regions, which are at most ten minutes old.
 func (p *Provider) Check(ctx context.Context) []provider.TargetStatus {
 	ctx, cancel := context.WithTimeout(calllog.Begin(ctx, Type, p.name, "check", ""), p.window.CallTimeout)
 	defer cancel()
@@ -66,7 +66,7 @@ func (p *Provider) Check(ctx context.Context) []provider.TargetStatus {
 	return []provider.TargetStatus{s}
 }
 
-// probe asks for one page of one VM, and for one of one disk: a list needs both.
+// probe lists at most one disk and one VM, because ListByTag needs permission for both.
 func (s *service) probe(ctx context.Context, filter string) error {
 	_, err := s.api.Disks.AggregatedList(s.project).Filter(filter).MaxResults(1).Fields("id").Context(ctx).Do(partial)
 	if err := done(ctx, verbList, "disks", "", err); err != nil {
@@ -94,5 +94,5 @@ func reasonOf(ctx context.Context, err error) string {
 	case unanswered:
 		return provider.CheckUnreachable
 	}
-	return provider.CheckAPIError // what came was not an answer of the API
+	return provider.CheckAPIError // The response did not come from the Compute Engine API.
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
 )
 
-// checked makes the check twice and returns what both say.
+// checked runs the health check twice, verifies that both results are equal, and returns the result.
 func checked(ctx context.Context, t *testing.T, p *gcp.Provider) provider.TargetStatus {
 	t.Helper()
 	var last []provider.TargetStatus
@@ -65,7 +65,7 @@ func TestCheckSaysWhatIsWrong(t *testing.T) {
 	}
 }
 
-// A zone that cannot be reached is not the project.
+// One unreachable zone does not make the project unhealthy.
 func TestCheckOfAProjectWithAZoneDown(t *testing.T) {
 	w := newT(t, gcpemulator.Options{})
 	w.emulator.SetUnreachable("project-a", "us-central1-a", gcpemulator.ScopeFails)
@@ -79,7 +79,8 @@ func TestCheck_EndsWithTheCallTimeout(t *testing.T) {
 		w := newT(t, gcpemulator.Options{})
 		w.extra, w.window.CallTimeout = "regions: [us-central1]\n", 200*time.Millisecond
 		p := w.provider()
-		if call == "regions.list" { // a list spares the check a call that might take all of the time there is
+		// List first, so that Check skips its own list request, which could use up the short timeout.
+		if call == "regions.list" {
 			w.until(t, "a list", func() bool { _, err := p.ListByTag(t.Context()); return err == nil })
 		}
 		w.emulator.Inject(gcpemulator.On(call), gcpemulator.Fault{Hang: true})
@@ -91,7 +92,7 @@ func TestCheck_EndsWithTheCallTimeout(t *testing.T) {
 	}
 }
 
-// Checks do not wait for each other's calls.
+// A health check does not wait for the API calls of a concurrent check.
 func TestChecksSideBySide(t *testing.T) {
 	w := newT(t, gcpemulator.Options{})
 	w.extra = "regions: [us-central1]\n"

@@ -10,7 +10,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
 )
 
-// TestCheckConforms runs the suite for checkers. It is not parallel: the suite counts goroutines.
+// TestCheckConforms runs the conformance suite for provider.Checker. It is not parallel, because the suite counts goroutines.
 func TestCheckConforms(t *testing.T) {
 	tier.Standard(t)
 	providertest.RunChecker(providertest.Skipping(t), func(t providertest.T) *providertest.CheckerEnv {

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// connections counts those that a server has open.
+// connections tracks the open connections of a test server.
 type connections struct {
 	mu   sync.Mutex
 	open map[net.Conn]bool
@@ -43,8 +43,7 @@ func watched(h http.Handler) (*httptest.Server, *connections) {
 	return s, c
 }
 
-// A provider that is closed has no connection left, neither to the API nor to who gives out tokens. That none leaves a goroutine
-// is what TestMain looks for.
+// Close leaves no connection open to the API or to the token endpoint. TestMain checks for leaked goroutines.
 func TestCloseLeavesNothingOpen(t *testing.T) {
 	w := newGuarded(t)
 	tokens, toTokens := watched(http.HandlerFunc(w.token))
@@ -70,8 +69,8 @@ func TestCloseLeavesNothingOpen(t *testing.T) {
 	must(w.t, p.Close())
 	<-toAPI.gone
 	<-toTokens.gone
-	must(w.t, p.Close()) // again
-	// Calls under way when the configuration changed may end later than that.
+	must(w.t, p.Close()) // Close can be called twice.
+	// Calls must still work after Close, because calls that were running during a configuration reload may finish later.
 	w.expect(t, "after it was closed", p, ref, "Running")
 	must(w.t, p.Close())
 	<-toAPI.gone

@@ -18,7 +18,7 @@ const (
 	defaultDiskSizeGB = 10
 	maxDiskSizeGB     = 64 << 10
 	maxItems          = 64
-	// maxSourceRanges is what one rule takes, see https://cloud.google.com/firewall/quotas.
+	// maxSourceRanges is the maximum number of source ranges in one firewall rule. See https://cloud.google.com/firewall/quotas.
 	maxSourceRanges = 256
 
 	external = "external"
@@ -28,7 +28,7 @@ const (
 	premium  = "PREMIUM"
 )
 
-// Config is the entry's `gcp` block.
+// Config is the `gcp` block of a provider in the configuration file.
 type Config struct {
 	// Project is the project's ID, not its number. Required.
 	Project string `json:"project"`
@@ -75,7 +75,7 @@ type ServiceAccount struct {
 	Scopes []string `json:"scopes"`
 }
 
-// Firewall is how a managed rule is made, or what the administrator's own does.
+// Firewall configures the rule that the operator manages, or declares what the administrator's own rules allow.
 type Firewall struct {
 	// Manage makes the operator maintain a rule that allows SourceRanges to reach VMs with the network tag.
 	Manage bool `json:"manage"`
@@ -90,10 +90,10 @@ var (
 	projectID  = regexp.MustCompile(`^[a-z][a-z0-9.:-]{4,61}[a-z0-9]$`)
 	regionName = regexp.MustCompile(`^[a-z]+-[a-z]+[0-9]+$`)
 	zoneName   = regexp.MustCompile(`^([a-z]+-[a-z]+[0-9]+)-[a-z0-9]+$`)
-	// resourceName is what RFC 1035 and Compute Engine call a name.
+	// resourceName matches a valid Compute Engine resource name, which follows RFC 1035.
 	resourceName = regexp.MustCompile(`^[a-z]([-a-z0-9]{0,61}[a-z0-9])?$`)
 	resourceURL  = regexp.MustCompile(`^[A-Za-z0-9._~:/-]{1,512}$`)
-	// accountEmail is a service account, or "default" for the project's own.
+	// accountEmail matches a service account's email address, or "default" for the project's default account.
 	accountEmail = regexp.MustCompile(`^([a-z0-9-]+@[a-z0-9.-]+|default)$`)
 	scopeURL     = regexp.MustCompile(`^https://[a-z0-9./_-]{1,200}$`)
 	labelKey     = regexp.MustCompile(`^[a-z][a-z0-9_-]{0,62}$`)

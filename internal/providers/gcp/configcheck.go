@@ -62,7 +62,8 @@ func checkAccount(block provider.Block, a ServiceAccount) error {
 	return nil
 }
 
-// maxLabels is 64 less the marks, see https://cloud.google.com/compute/docs/labeling-resources.
+// maxLabels limits the configured labels. It leaves room for the operator's own labels within Compute Engine's limit of 64. See
+// https://cloud.google.com/compute/docs/labeling-resources.
 const maxLabels = 48
 
 func checkLabels(block provider.Block, c Config) error {

@@ -8,8 +8,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// The forms in which the API takes networks and subnetworks; a bare name it calls malformed, once for each VM.
-// https://cloud.google.com/compute/docs/reference/rest/v1/instances/insert
+// The URL forms that the API accepts for networks and subnetworks. The API rejects a bare name as malformed, which would fail every
+// VM creation. See https://cloud.google.com/compute/docs/reference/rest/v1/instances/insert
 var (
 	networkForm    = regexp.MustCompile(`^(https://[^/]+/compute/[a-z0-9]+/)?(projects/[^/]+/)?global/networks/([^/]+)$`)
 	subnetworkForm = regexp.MustCompile(`^(https://[^/]+/compute/[a-z0-9]+/)?(projects/[^/]+/)?regions/([^/]+)/subnetworks/([^/]+)$`)

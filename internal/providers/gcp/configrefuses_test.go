@@ -18,7 +18,7 @@ func newProvider(t *testing.T, text, installation, cluster string) (provider.Pro
 	return New(t.Context(), provider.Options{Name: "test", Block: block, Owner: provider.Owner{Installation: installation, Cluster: cluster}})
 }
 
-// many returns n entries of a list or map.
+// many returns n comma-separated entries for a YAML list or map, each formatted with its index.
 func many(n int, format string) string {
 	var all []string
 	for i := range n {
@@ -27,7 +27,7 @@ func many(n int, format string) string {
 	return strings.Join(all, ", ")
 }
 
-// Errors name the entry, the key and the value.
+// Configuration errors name the provider, the key and the value.
 func TestConfigurationsThatAreRefused(t *testing.T) {
 	ranges := func(list string) string { return "firewall: {manage: true, sourceRanges: [" + list + "]}" }
 	existing := func(list string) string { return "firewall: {existingSourceRanges: [" + list + "]}" }
@@ -101,7 +101,7 @@ func TestConfigurationsThatAreRefused(t *testing.T) {
 		{existing("0.0.0.0/2, 64.0.0.0/2"), "firewall.existingSourceRanges", `"0.0.0.0/1"`},
 		{existing("192.0.2.1/24"), "firewall.existingSourceRanges[0]", `did you mean "192.0.2.0/24"`},
 		{existing(strings.Repeat("192.0.2.0/24, ", 257)), "firewall.existingSourceRanges", "257"},
-		// A Shared VPC.
+		// A managed firewall rule is rejected for a Shared VPC network, which belongs to another project.
 		{in("projects/host-1/global/networks/crawl"), "firewall.manage", `network "projects/host-1/global/networks/crawl" belongs to project "host-1"`},
 		{in("https://www.googleapis.com/compute/v1/projects/host-1/global/networks/crawl"), "firewall.manage", `"host-1"`},
 		{in("projects/crawlers2/global/networks/crawl"), "firewall.manage", `"crawlers2"`},

@@ -18,8 +18,8 @@ func (w *world) sent() (n int) {
 	return n
 }
 
-// A thousand instances in the steady state cost at most five calls a minute: the lists of disks and VMs, two pages each, and
-// what is left for checks, quotas, a firewall rule and the collector.
+// A thousand instances in the steady state cost at most five API calls a minute: two pages of disks, two pages of VMs, and one call
+// for health checks, quotas, the firewall rule and garbage collection together.
 func TestTheSteadyStateIsCheap(t *testing.T) {
 	tier.Standard(t)
 	const instances, minutes, phase = 1000, 30, 50 * time.Second
@@ -36,14 +36,14 @@ func TestTheSteadyStateIsCheap(t *testing.T) {
 			_, err = p.ListByTag(t.Context())
 			must(w.t, err)
 		}
-		w.advance(phase) // checks are made between lists
+		w.advance(phase) // Health checks run between two lists.
 		if s := p.Check(t.Context()); !s[0].Ready || len(l.Instances) != instances {
 			t.Fatalf("%d listed, the check says %+v", len(l.Instances), s)
 		}
 		w.advance(time.Minute - phase)
 		return w.sent() - before
 	}
-	minute(false) // what a process that has just started finds out
+	minute(false) // Warm up, because a new process makes extra calls.
 	minute(false)
 	var all int
 	var each []int
@@ -61,7 +61,7 @@ func TestTheSteadyStateIsCheap(t *testing.T) {
 	w.expect(t, "in the end", p, ref, "Running")
 }
 
-// A check relies on a list only while nothing has failed since.
+// Check reuses the result of the last list only if no call has failed since.
 func TestChecksAskAgainOnceSomethingFails(t *testing.T) {
 	w := newT(t, gcpemulator.Options{})
 	p := w.provider()

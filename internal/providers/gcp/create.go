@@ -10,7 +10,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/cloudvm"
 )
 
-// Prepare opens the port before the VM is created, which would be unreachable otherwise.
+// Prepare opens the proxy's port in the managed firewall rule, so that the new VM is reachable. It returns the function that
+// creates the VM.
 func (p driver) Prepare(ctx context.Context, req provider.CreateRequest, ref provider.Ref) (func(context.Context) error, error) {
 	if err := p.admit(ctx, ref, req.Port); err != nil {
 		return nil, p.fail("create", ref.ID, err)
@@ -18,7 +19,7 @@ func (p driver) Prepare(ctx context.Context, req provider.CreateRequest, ref pro
 	return func(ctx context.Context) error { return p.insert(ctx, req, ref) }, nil
 }
 
-// insert sends one insert and returns once it is accepted.
+// insert sends one instances.insert request. It returns when the API has accepted it, without waiting for the operation.
 func (p *Provider) insert(ctx context.Context, req provider.CreateRequest, ref provider.Ref) error {
 	at := p.planned(req)
 	err := p.api.insert(ctx, at.zone, provider.CreateToken(req.UID, ref.Attempt), p.machine(at, req, ref))
@@ -28,7 +29,8 @@ func (p *Provider) insert(ctx context.Context, req provider.CreateRequest, ref p
 	case conflicts(err):
 		return p.taken(ctx, at)
 	case invalid(err):
-		// So is a token that has been used for a request with other parameters: then that one was accepted.
+		// The API also returns 400 if the request ID was already used with other parameters. In that case the earlier request was
+		// accepted, and its operation exists.
 		if c, readErr := p.creation(ctx, at, ref); readErr == nil && c != nil {
 			return nil
 		}
@@ -36,7 +38,8 @@ func (p *Provider) insert(ctx context.Context, req provider.CreateRequest, ref p
 	return p.fail("create", ref.ID, err)
 }
 
-// taken explains a name that is in use. Find does not return a disk that another VM uses, so that case is handled here.
+// taken returns the error for an insert that failed because the name is in use. Find does not return a disk that another VM uses,
+// so that case is detected here.
 func (p *Provider) taken(ctx context.Context, at place) error {
 	if disk, err := p.api.disk(ctx, at); err == nil {
 		for _, user := range disk.Users {
@@ -48,7 +51,7 @@ func (p *Provider) taken(ctx context.Context, at place) error {
 	return fmt.Errorf("%w, but no VM or disk with that name is visible", cloudvm.ErrNameTaken)
 }
 
-// machine is the VM of a request.
+// machine builds the Compute Engine instance for a create request.
 func (p *Provider) machine(at place, req provider.CreateRequest, ref provider.Ref) *compute.Instance {
 	m := p.owner.MarksFor(req, ref)
 	labels := p.labels(m, req.Port)
@@ -70,7 +73,7 @@ func (p *Provider) machine(at place, req provider.CreateRequest, ref provider.Re
 	}
 	if p.config.Provisioning == spot {
 		no := false
-		// Stopped, so that it is seen what became of it; the reconciler deletes it.
+		// A preempted VM is stopped and not deleted, so that Get can report the preemption. The reconciler then deletes it.
 		vm.Scheduling = &compute.Scheduling{
 			ProvisioningModel: "SPOT", InstanceTerminationAction: "STOP", OnHostMaintenance: "TERMINATE", AutomaticRestart: &no,
 		}

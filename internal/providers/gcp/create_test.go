@@ -12,7 +12,7 @@ import (
 
 const api = "https://www.googleapis.com/compute/v1/projects/project-a/"
 
-// shape is what matters of a VM besides its marks.
+// shape holds the VM settings that the tests compare, apart from the ownership labels.
 type shape struct {
 	network, subnetwork, tier, disk, model, action, account string
 	tags, scopes                                            []string
@@ -77,7 +77,7 @@ func TestTheVMIsAsTheEntrySays(t *testing.T) {
 	}
 }
 
-// Labels take what fits into them; who the Proxy is, which may not, is read back to the letter.
+// The Proxy's namespace and name are read back exactly, even if they do not fit into labels.
 func TestIdentityIsKeptToTheLetter(t *testing.T) {
 	w := newT(t, gcpemulator.Options{})
 	w.extra = "labels: {team: crawling}\n"

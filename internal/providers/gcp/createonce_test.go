@@ -10,7 +10,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
 )
 
-// The token is the same for whoever sends the attempt, and another for the next.
+// The request ID of an insert depends only on the Proxy's UID and the attempt, so every process sends the same ID for an attempt.
 func TestTheTokenIsOfUIDAndAttempt(t *testing.T) {
 	w := newT(t, gcpemulator.Options{})
 	p := w.provider()
@@ -27,7 +27,7 @@ func TestTheTokenIsOfUIDAndAttempt(t *testing.T) {
 	}
 }
 
-// A token refused because the request has changed is one that was taken before.
+// If the API rejects a reused request ID because the request has changed, the first insert was accepted, so Create succeeds.
 func TestTheSameAttemptWithOtherWordsIsTheFirst(t *testing.T) {
 	w := newT(t, gcpemulator.Options{Delays: gcpemulator.Delays{Show: 20 * time.Second}})
 	p := w.provider()

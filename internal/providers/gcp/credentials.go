@@ -18,26 +18,26 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/filewatch"
 )
 
-// scope is what tokens are asked for; what the identity may do is decided by its roles.
+// scope is the OAuth scope of the access tokens. The identity's IAM roles decide what it may actually do.
 const scope = "https://www.googleapis.com/auth/compute"
 
 // maxCredentials bounds a credentials file, in bytes.
 const maxCredentials = 64 << 10
 
-// credentialsError says that there are no usable credentials. Its text does not repeat what was read.
+// credentialsError means that there are no usable credentials. Its message never includes the content of the credentials.
 type credentialsError struct{ err error }
 
 func (e *credentialsError) Error() string { return "credentials: " + e.err.Error() }
 func (e *credentialsError) Unwrap() error { return e.err }
 
-// tokenError says that whoever gives out tokens does not do so at present.
+// tokenError means that the token endpoint is temporarily unavailable.
 type tokenError struct{ err error }
 
 func (e *tokenError) Error() string { return "an access token cannot be obtained at the moment" }
 func (e *tokenError) Unwrap() error { return e.err }
 
-// authenticated adds tokens to requests. Credentials are looked for when the first request is made, because looking can take
-// a call to the metadata server, and again when their file has changed.
+// authenticated is an http.RoundTripper that adds access tokens to requests. It loads the credentials on the first request and not
+// earlier, because that can involve a call to the metadata server. It reloads them when their file changes.
 type authenticated struct {
 	file string
 	next http.RoundTripper
@@ -47,7 +47,7 @@ type authenticated struct {
 	with http.RoundTripper
 }
 
-// RoundTrip sends a request with a token. Where there are no credentials it fails with a *credentialsError.
+// RoundTrip sends a request with an access token. It fails with a *credentialsError if there are no usable credentials.
 func (a *authenticated) RoundTrip(r *http.Request) (*http.Response, error) {
 	with, err := a.current()
 	if err != nil {
@@ -66,7 +66,8 @@ func (a *authenticated) RoundTrip(r *http.Request) (*http.Response, error) {
 	return resp, nil
 }
 
-// noToken says why there is none. The answer of a token endpoint can hold what it was asked with, and is not repeated.
+// noToken classifies a failed token request as temporary (tokenError) or as rejected (credentialsError). The message omits the
+// token endpoint's response, which can echo the credentials.
 func noToken(err error) error {
 	if _, unanswered := errors.AsType[*url.Error](err); unanswered || errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
 		return &tokenError{err}
@@ -78,7 +79,7 @@ func noToken(err error) error {
 	return &credentialsError{errors.New("the token request was rejected")}
 }
 
-// sending marks errors of requests that had a token.
+// sending wraps the errors of the underlying transport in sentError, to tell them apart from failures to get a token.
 type sending struct{ next http.RoundTripper }
 
 type sentError struct{ err error }
@@ -127,7 +128,7 @@ func (a *authenticated) current() (http.RoundTripper, error) {
 	return a.with, nil
 }
 
-// unchanged reports whether two looks at a file have seen the same state of it.
+// unchanged reports whether two Stat results describe the same file with the same size and modification time, or are both nil.
 func unchanged(before, now os.FileInfo) bool {
 	if before == nil || now == nil {
 		return before == now
@@ -135,10 +136,10 @@ func unchanged(before, now os.FileInfo) bool {
 	return os.SameFile(before, now) && before.ModTime().Equal(now.ModTime()) && before.Size() == now.Size()
 }
 
-// tokenTimeout bounds one request for a token, which others may be waiting for, too.
+// tokenTimeout limits one token request, because other API calls may be waiting for the same token.
 const tokenTimeout = 30 * time.Second
 
-// find reads the file, or else looks for application default credentials.
+// find loads the configured credentials file or, if there is none, the application default credentials.
 func (a *authenticated) find() (*auth.Credentials, error) {
 	opts := &credentials.DetectOptions{Scopes: []string{scope}, Client: &http.Client{Transport: a.next, Timeout: tokenTimeout}}
 	if a.file == "" {

@@ -31,15 +31,15 @@ func serve(t *testing.T, h http.Handler) (endpoint string) {
 	return s.URL
 }
 
-// guarded is a world whose API wants to know who calls, with a token endpoint that gives everybody a token with their name.
+// guarded is a test fixture whose API requires an access token. Its token endpoint issues tokens that contain the caller's name.
 type guarded struct {
 	*world
 	p        *gcp.Provider
 	file     string
 	tokens   string
 	mu       sync.Mutex
-	seen     []string // who has called the API
-	asked    int      // how often a token was asked for
+	seen     []string // the Authorization headers that the API has received
+	asked    int      // the number of token requests
 	tokenErr func(http.ResponseWriter)
 }
 
@@ -66,7 +66,7 @@ func newGuarded(t *testing.T, settings ...func(*world)) *guarded {
 	return w
 }
 
-// token answers a signed assertion with a token that names who has signed it.
+// token is the token endpoint. It responds to a signed JWT assertion with a token that names the signer.
 func (w *guarded) token(rw http.ResponseWriter, r *http.Request) {
 	w.mu.Lock()
 	w.asked++
@@ -92,7 +92,7 @@ func (w *guarded) key(t *testing.T, email string) []byte {
 	return keyFile(w.t, email, w.tokens)
 }
 
-// keyFile is a service account's key file.
+// keyFile returns the content of a new service account key file.
 func keyFile(t providertest.T, email, tokens string) []byte {
 	t.Helper()
 	k, err := rsa.GenerateKey(rand.Reader, 2048)
@@ -122,7 +122,7 @@ func (w *guarded) callers() []string {
 	return all
 }
 
-// A key that is exchanged is used with the next call, however it is exchanged; a token is asked for once.
+// A replaced key file takes effect with the next call, however the file was replaced. The token for each key is requested only once.
 func TestKeysAreExchangedWithoutARestart(t *testing.T) {
 	w := newGuarded(t)
 	w.write(w.key(t, "first"))
@@ -131,7 +131,7 @@ func TestKeysAreExchangedWithoutARestart(t *testing.T) {
 	if got := w.callers(); !slices.Equal(got, []string{"Bearer token-of-first"}) || w.asked != 1 {
 		t.Errorf("%q, after %d tokens", got, w.asked)
 	}
-	// By a rename, with size and time as they were.
+	// Replace the file by a rename, keeping its size and modification time.
 	info, err := os.Stat(w.file)
 	must(w.t, err)
 	data := w.key(t, "other")
@@ -144,7 +144,7 @@ func TestKeysAreExchangedWithoutARestart(t *testing.T) {
 	if got := w.callers(); !slices.Equal(got, []string{"Bearer token-of-other"}) {
 		t.Errorf("after a rename: %q", got)
 	}
-	// In place.
+	// Overwrite the file in place.
 	w.write(w.key(t, "third"))
 	later := info.ModTime().Add(time.Second)
 	must(w.t, os.Chtimes(w.file, later, later))

@@ -8,8 +8,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// Delete asks for the removal of the VM, whose disk goes with it, or of the disk that it has left. While a removal is under way
-// it asks for no other. After one that failed it says why, and has asked for another.
+// Delete requests the deletion of the VM, which includes its boot disk, or of a leftover disk. It sends nothing while an earlier
+// deletion is still running. If the earlier deletion failed, Delete sends a new request and returns the earlier error.
 func (p driver) Delete(ctx context.Context, inst provider.Instance) error {
 	const op = "delete"
 	at, err := p.placeOf(inst.ID)
@@ -24,7 +24,7 @@ func (p driver) Delete(ctx context.Context, inst provider.Instance) error {
 	var before string
 	var why error
 	if last != nil {
-		// It is under way, or has ended well: then what was read above is behind.
+		// Do nothing if the last deletion is still running or has succeeded. If it has succeeded, inst came from a stale read.
 		if why = failed(last); last.Status != operationDone || why == nil {
 			return nil
 		}
@@ -47,8 +47,8 @@ func (p driver) Delete(ctx context.Context, inst provider.Instance) error {
 	return nil
 }
 
-// deleteToken is the same for everybody who asks for the same removal, and another after one that failed: the API would answer
-// the old one with the old failure.
+// deleteToken returns the request ID for deleting resource id, which is the same in every operator process. failed names the last
+// failed deletion and changes the ID, because the API would respond to the old ID with the old failure.
 func deleteToken(id, failed string) string {
 	return uuid.NewSHA1(uuid.NameSpaceOID, []byte("egress-proxies-operator/delete/"+id+"/"+failed)).String()
 }

@@ -11,7 +11,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
 )
 
-// A creation that is still on its way cannot be removed; what comes of it is, and then it is proven.
+// A VM cannot be deleted before its insert has made it visible. Repeated Delete calls remove it once it appears, and Get then
+// confirms that it is gone.
 func TestDeleteDuringTheInsertEndsWithNothing(t *testing.T) {
 	for name, after := range map[string]time.Duration{"at once": 0, "while the operation is pending": time.Second, "once it shows": 3 * time.Second, "while it boots": 7 * time.Second} {
 		t.Run(name, func(t *testing.T) {
@@ -42,7 +43,7 @@ func TestDeleteDuringTheInsertEndsWithNothing(t *testing.T) {
 func TestOneRemovalIsInFlight(t *testing.T) {
 	w := newT(t, gcpemulator.Options{Delays: gcpemulator.Delays{Pending: time.Second, Delete: time.Minute}})
 	ref, _ := w.create(w.provider())
-	// Those that begin together send the same token.
+	// Concurrent Delete calls send the same request ID.
 	var all sync.WaitGroup
 	for range 4 {
 		p := w.provider()
@@ -94,7 +95,7 @@ func TestARemovalThatFailedIsShownAndSentAgain(t *testing.T) {
 	}
 }
 
-// The disk of a VM that went without it is an instance, and Delete removes it.
+// A disk whose VM is gone still counts as an instance, and Delete removes it.
 func TestADiskThatIsLeft(t *testing.T) {
 	w := newT(t, gcpemulator.Options{Delays: gcpemulator.Delays{Delete: 5 * time.Second}})
 	p := w.provider()
@@ -110,7 +111,7 @@ func TestADiskThatIsLeft(t *testing.T) {
 	if shown, _ := w.list(p); !slices.Equal(shown, []string{"Terminated " + ref.ID}) {
 		t.Errorf("the list shows %q", shown)
 	}
-	must(w.t, p.Create(t.Context(), req, w.ref(req, 1))) // what stands there is the attempt's own
+	must(w.t, p.Create(t.Context(), req, w.ref(req, 1))) // Create does nothing, because the disk belongs to the same attempt.
 	if n := len(w.operations("insert")); n != 1 {
 		t.Errorf("%d creations", n)
 	}
@@ -139,7 +140,7 @@ func TestADiskThatIsLeft(t *testing.T) {
 	}
 }
 
-// Reads may be behind: what they still show after its removal has ended is not removed once more.
+// If a stale read still shows a VM whose deletion has finished, Delete sends no second request.
 func TestAReadThatIsBehindRemovesNothing(t *testing.T) {
 	w := newT(t, gcpemulator.Options{})
 	p := w.provider()
@@ -155,7 +156,7 @@ func TestAReadThatIsBehindRemovesNothing(t *testing.T) {
 	}
 }
 
-// A VM that is protected by hand is not removed, and that is said.
+// Delete returns an error for a VM on which deletion protection was enabled manually.
 func TestARefusedRemovalIsAnError(t *testing.T) {
 	w := newT(t, gcpemulator.Options{})
 	p := w.provider()

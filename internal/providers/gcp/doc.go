@@ -1,37 +1,37 @@
 // Package gcp runs proxies as virtual machines on Compute Engine.
 //
-// The safety rules are those of package cloudvm, and this package is its driver.
+// Package cloudvm implements the safety rules for ownership, creation attempts and absence. This package is a cloudvm.Driver.
 //
-// An instance is a VM and its boot disk, which has the VM's name and marks, too, and normally goes with it. The ID is
-// projects/<project>/zones/<zone>/instances/<name>. What runs on the VM is the business of its image and cloud-init.
+// An instance is a VM and its boot disk. The disk has the VM's name and ownership labels, and is normally deleted with the VM. The
+// instance ID is projects/<project>/zones/<zone>/instances/<name>. The image and cloud-init decide what runs on the VM.
 //
-//   - Create sends one insert under an idempotency token derived from UID and attempt, and does not wait for its operation.
-//     Compute Engine notes the token as clientOperationId at the operation, where any process finds it again: how a creation
-//     ended reaches the status without anybody having waited for it.
-//   - Get reads the VM. Where there is none, it reads the creation's operation, then the VM once more, and the disk: what is
-//     absent in the last reading is not the effect of something that had ended before. That the operations of the zone
-//     can be listed proves that project and zone are there and can be read; a 404 about them is not one about the VM.
-//     An operation that has ended is proof as long as the API still knows its token; after that only time is. In a zone that is
-//     not in the list of the project's zones, there can be nothing.
-//   - Delete names the VM by its numeric ID, which was read together with the marks. While a deletion is under way it sends
-//     no other; one that failed is reported, and another is sent.
-//   - ListByTag reads disks before VMs, all zones at a time, 500 to a page: four calls for 1,000 instances. Zones that cannot
-//     be reached are named as unread.
-//   - Check lists one VM, unless ListByTag has just listed all.
+//   - Create sends one insert, with a request ID derived from the Proxy's UID and the attempt number, and does not wait for the
+//     operation. Compute Engine stores the request ID as the operation's clientOperationId, so any operator process can later find
+//     the operation and report its result.
+//   - Get reads the VM. If the VM is missing, Get reads the insert operation, and then the VM again and the disk. This order
+//     ensures that the last reads see the effects of an operation that had already finished. Listing the zone's operations also
+//     confirms that the project and zone exist and are readable, so that a 404 for them is not mistaken for a missing VM. A
+//     finished operation confirms absence as long as the API still remembers its request ID. After that, Get waits until no insert
+//     can still take effect. A zone that is not in the project's list of zones contains no instances.
+//   - Delete addresses the VM by its numeric ID, which was read together with the ownership labels. It sends no request while a
+//     deletion is running. If a deletion has failed, it reports the error and sends a new request.
+//   - ListByTag lists disks and then VMs, across all zones, with 500 per page: four calls for 1,000 instances. Unreachable zones
+//     are reported in Listing.Unread.
+//   - Check lists one disk and one VM, unless ListByTag has succeeded recently.
 //
-// # Marks
+// # Ownership labels
 //
-// UID, installation, cluster, attempt and spec mark are labels, which they fit as they are. Namespace and name of the Proxy
-// may hold more than a label can; they are in the description.
+// The Proxy's UID, the installation, the cluster, the attempt and the spec hash are stored unchanged as labels. The Proxy's
+// namespace and name may not fit into a label, so they are stored in the description.
 //
 // # Firewall
 //
-// With firewall.manage, one rule admits the source ranges to the ports that instances with the network tag use. Its name
-// follows from entry, network and tag. Create adds its port before it sends the VM; each list sets the rule to what is needed,
-// and removes it with the last instance. What a hand has changed is set right within ten minutes. A rule of that name that does
-// not carry this installation's marks is left alone, and then nothing is created. Nothing waits for a change of the rule: the
-// next list or Create reads its operation. Check reports a failed change until a retry succeeds.
+// With firewall.manage, one rule allows the source ranges to reach the ports that instances with the network tag use. The rule's
+// name is derived from the provider's name, the network and the tag. Create adds its port before it creates the VM. Each list
+// updates the rule to the ports in use, and deletes the rule after the last instance. Manual changes are reverted within ten
+// minutes. If a rule with that name does not belong to this installation, it is left alone and no VMs are created. No call waits
+// for a change of the rule: the next list or Create reads the operation. Check reports a failed change until a retry succeeds.
 //
-// What gets an external address has to be restricted by credentials, by that rule or, as the entry declares, by rules that
-// others keep; else it is refused.
+// A proxy with an external address is rejected unless access to it is restricted: by credentials, by the managed rule, or by
+// existing rules that the configuration declares in firewall.existingSourceRanges.
 package gcp

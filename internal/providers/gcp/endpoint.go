@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// baseURL is an endpoint as the SDK wants it: paths are appended to what ends in a slash.
+// baseURL normalizes an endpoint for the SDK, which appends paths to it: it adds the default path and a trailing slash.
 func baseURL(endpoint string) string {
 	u, err := url.Parse(endpoint)
 	if endpoint == "" || err != nil {

@@ -9,7 +9,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
 )
 
-// Two entries may share a project. Each shows what there is in its regions, and each keeps a rule of its own.
+// Two providers may share a project. Each lists only the instances in its own regions, and each has its own firewall rule.
 func TestTwoEntriesOnOneProject(t *testing.T) {
 	w := newT(t, gcpemulator.Options{})
 	european := func(r *provider.CreateRequest) { r.Placement.Zone = "europe-west1-b" }
@@ -45,7 +45,7 @@ func TestTwoEntriesOnOneProject(t *testing.T) {
 	}
 }
 
-// Entries with the same tag keep a rule each, too: one's sources may not be the other's.
+// Providers with the same network tag also have separate firewall rules, because their source ranges may differ.
 func TestTwoEntriesOfOneTag(t *testing.T) {
 	w := newT(t, gcpemulator.Options{})
 	w.firewall = managed
@@ -63,7 +63,7 @@ func TestTwoEntriesOfOneTag(t *testing.T) {
 	}
 }
 
-// Entries that share regions, too, see each other's instances, which are the installation's, and touch nothing by that.
+// Providers that also share regions list each other's instances, which belong to the same installation, but do not change them.
 func TestTwoEntriesOfTheSameScope(t *testing.T) {
 	w := newT(t, gcpemulator.Options{})
 	one, two := w.providerOf("one", owner), w.providerOf("two", owner)
@@ -78,7 +78,8 @@ func TestTwoEntriesOfTheSameScope(t *testing.T) {
 	}
 }
 
-// The next attempt under an old token, of a record that was restored, does not count as made by what that once stood for.
+// After a Proxy's status is restored from a backup, the next attempt can reuse the request ID of a deleted VM. The API then creates
+// nothing, so that attempt must be reported as absent.
 func TestATokenThatWasUsedByALostRecord(t *testing.T) {
 	w := newT(t, gcpemulator.Options{})
 	p := w.provider()
@@ -87,10 +88,10 @@ func TestATokenThatWasUsedByALostRecord(t *testing.T) {
 	lost := w.ref(req, 2)
 	must(w.t, p.Create(t.Context(), req, lost))
 	must(w.t, p.Delete(t.Context(), lost))
-	// The record says attempt 1 again; it is absent, so the next is 2.
+	// The restored status names attempt 1, which is absent, so the next attempt is 2 again.
 	w.expect(t, "attempt 1", p, first, "not_found")
 	again := w.ref(req, 2)
-	must(w.t, p.Create(t.Context(), req, again)) // the API answers with what it did before
+	must(w.t, p.Create(t.Context(), req, again)) // The API returns the old operation and creates no VM.
 	w.expect(t, "attempt 2", p, again, "not_found")
 	next := w.ref(req, 3)
 	must(w.t, p.Create(t.Context(), req, next))

@@ -13,31 +13,32 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/cloudvm"
 )
 
-// verdict is what a failure means.
+// verdict is the classification of a failed request: its error class, an optional reason, and the delay before a retry.
 type verdict struct {
 	class  error
 	reason string
 	retry  time.Duration
 }
 
-// classify says what a failure means, in order of precedence.
+// classify maps a failure to an error class. The first matching row applies. A known code is a code in the table meanings.
 //
 //	the caller's context ended          transient
-//	no credentials, 401                 denied: of the operator, not of one Proxy
-//	no zone of that name                permanent on a creation; elsewhere whoever calls knows what follows
-//	no answer                           transient, Unreachable
-//	403 with a reason of the table      as the table says: rate limits and quotas
-//	403                                 permanent on a change, denied on a read
-//	404                                 permanent on a creation: zone, image or network are not there
-//	                                    transient otherwise: what it is about was looked at before; and where it has no
-//	                                    reason, which is not the API's own
+//	no credentials, 401                 denied, which affects the whole provider and not only one Proxy
+//	the zone does not exist             permanent; Get and Delete treat the instance as absent instead
+//	no response                         transient, Unreachable
+//	403 for a rate limit or a quota     transient or quota exceeded, according to meanings
+//	403                                 permanent on a write, denied on a read
+//	404 on a creation, with a reason    permanent: the zone, image or network does not exist
+//	any other 404                       transient: callers handle a missing resource themselves, and a 404 without
+//	                                    a reason does not come from the API
 //	409                                 transient
-//	412                                 permanent: a policy forbids it
+//	412                                 permanent: a policy forbids the request
+//	5xx with a known capacity code      quota exceeded
 //	429, 408, 5xx                       transient, after the delay that the server asks for
-//	400 and other 4xx                   as the table says, else permanent
-//	an operation's errors               as the table says, else as their HTTP status would, else transient
+//	400 and other 4xx                   the class of a known code, otherwise permanent
+//	an operation's errors               the class of a known code, otherwise by HTTP status, otherwise transient
 //
-// A 403 on a creation is about that Proxy alone: one tenant's image must not stop a provider.
+// A 403 on a creation fails only that Proxy, so that one tenant's inaccessible image cannot stop the whole provider.
 func classify(err error) verdict {
 	call, _ := errors.AsType[*callError](err)
 	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {

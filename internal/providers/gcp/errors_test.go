@@ -85,7 +85,7 @@ func TestWhatAnAnswerMeans(t *testing.T) {
 	}
 }
 
-// A failure means the same whether the API says so at once or with the operation.
+// An error code has the same class whether it comes in the HTTP response or later in the operation.
 func TestAtOnceAndLaterMeanTheSame(t *testing.T) {
 	for _, tc := range []struct {
 		code   string
@@ -149,7 +149,7 @@ func TestRetryAfter(t *testing.T) {
 		if got := classify(&callError{verbGet, "instances", "x", e}); got.retry != want || got.class != provider.ErrTransient {
 			t.Errorf("%q: %+v, want %s", text, got, want)
 		}
-		// What does not pass by waiting is not waited for.
+		// A permanent error has no retry delay, even if the response has a Retry-After header.
 		e.Code = 400
 		if got := classify(&callError{verbGet, "instances", "x", e}); text != "" && got.class == provider.ErrPermanent && got.retry != 0 {
 			t.Errorf("%q with 400: %+v", text, got)
@@ -172,7 +172,7 @@ func TestAbsentIsTheAPIsOwnWord(t *testing.T) {
 	}
 }
 
-// What an error says can be shown to anybody, again and again.
+// Error messages contain no secrets and are deterministic.
 func TestWhatErrorsSay(t *testing.T) {
 	page := answer(502)
 	page.Message, page.Body = "", "<html>sentinel</html>"

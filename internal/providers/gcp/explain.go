@@ -9,8 +9,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// explain says of a VM that is stopped why, where that can be found out: its creation failed and left it, or it was preempted.
-// What cannot be read is logged, and the VM is stopped whatever the reason.
+// explain adds to inst why a stopped VM is stopped: its creation failed, which makes the state Failed, or it was preempted. If the
+// operations cannot be read, the error is only logged and the instance stays Stopped.
 func (p *Provider) explain(ctx context.Context, at place, vm *compute.Instance, inst *provider.Instance) {
 	if inst.State != provider.StateStopped {
 		return
@@ -27,7 +27,7 @@ func (p *Provider) explain(ctx context.Context, at place, vm *compute.Instance, 
 	}
 }
 
-// preempted reports whether an operation says so, which nobody has asked for.
+// preempted reports whether Compute Engine has recorded a preemption operation for the VM with this numeric ID.
 func (p *Provider) preempted(ctx context.Context, zone, id string) bool {
 	const kind = "compute.instances.preempted"
 	all, err := p.api.operations(ctx, zone, fmt.Sprintf("targetId=%s AND operationType=%q", id, kind))

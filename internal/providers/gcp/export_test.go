@@ -1,4 +1,4 @@
 package gcp
 
-// Visibility is the provider's own bound.
+// Visibility is how long an accepted creation may stay invisible to reads.
 const Visibility = visibility

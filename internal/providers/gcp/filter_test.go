@@ -11,7 +11,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
 )
 
-// unfiltered is a provider whose API takes no notice of filters and shows everything.
+// unfiltered returns a provider whose API ignores list filters and returns everything.
 func (w *world) unfiltered(t *testing.T) *gcp.Provider {
 	t.Helper()
 	front := serve(t, http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
@@ -26,7 +26,7 @@ func (w *world) unfiltered(t *testing.T) *gcp.Provider {
 	return p
 }
 
-// A filter spares what would be thrown away. Whose a thing is, and what an operation is about, is not left to it.
+// Filters only save traffic. The provider must itself check who owns a resource and which resource an operation belongs to.
 func TestNothingDependsOnFilters(t *testing.T) {
 	w := newT(t, gcpemulator.Options{Delays: gcpemulator.Delays{Delete: 5 * time.Second}})
 	w.extra = "provisioning: spot\n"
@@ -36,7 +36,7 @@ func TestNothingDependsOnFilters(t *testing.T) {
 	other := owner
 	other.Installation = "another"
 	w.create(w.providerOf(entry, other))
-	// Operations of others: one that failed, one that runs, a removal, a preemption.
+	// Add operations of other instances: a failed insert, a preemption and a running deletion.
 	w.emulator.InjectOnce(gcpemulator.On("instances.insert"), late(gcpemulator.OperationError{Code: "QUOTA_EXCEEDED", Message: "q"}))
 	w.create(p)
 	preempted, _ := w.create(p)

@@ -13,41 +13,45 @@ import (
 )
 
 const (
-	// trusted is how long a rule is taken for what it was when it was last read; a hand may have changed it since. With a
-	// list every minute, what a hand has done is undone within ten.
+	// trusted is how long the cached firewall rule is used before the rule is read again to detect manual changes. VMs are listed
+	// every minute, so a manual change is reverted within ten minutes.
 	trusted = 8 * time.Minute
-	// carriedOut is when a change that was accepted shows at the latest. Until then the rule counts as what was asked for.
+	// carriedOut is the longest that an accepted change of the rule takes to become visible. Until then, the provider assumes that
+	// the rule is as requested.
 	carriedOut = time.Minute
 )
 
-// errReplaced says that the rule has to be made anew, because what is wrong with it cannot be changed.
+// errReplaced means that the firewall rule must be deleted and recreated, because it differs in a field that cannot be updated.
 var errReplaced = errors.New("the firewall rule belongs to another network; it is being deleted and will be recreated")
 
-// rule is the entry's firewall rule as this process knows it. What is true stands at the API: a process that has just
-// started knows nothing, and finds out.
+// rule is this process's cached view of the managed firewall rule. The API is the source of truth: a new process starts with an
+// empty cache and reads the rule.
 type rule struct {
 	name string
-	// failure is nil unless the last change failed. Check reads it without waiting for held.
+	// failure is nil unless the last change of the rule failed. It is atomic so that Check can read it without waiting for the lock.
 	failure atomic.Pointer[ruleFailure]
-	// held has a place for whoever looks at or changes what follows, calls included.
+	// held is a lock, as a channel with capacity one. It guards the fields below and stays locked during API calls for the rule.
 	held chan struct{}
 
-	// ports that the rule has, or will have once the last change is carried out; nil is that it is not there.
+	// ports lists the ports that the rule allows, or will allow once the last change takes effect. nil means that the rule does not
+	// exist.
 	ports []int32
-	// seen are the ports that were open when the rule was last read.
+	// seen lists the ports that were open when the rule was last read.
 	seen    []int32
 	pending change
-	// unfit: it has to be removed before it can be as wanted.
+	// unfit is true if the rule differs in a field that cannot be updated, so that it must be deleted and recreated.
 	unfit bool
-	// read is when it was last read, changed when a change was last sent; sure is that this one was accepted.
+	// read is when the rule was last read, and changed is when a change was last sent. sure is true if the API accepted that change
+	// and it is not known to have failed.
 	read, changed time.Time
 	sure          bool
-	// used is what the last list has shown in use, soon what it may not show yet, by whom it is for.
+	// used holds the ports in use according to the last VM list. soon holds the ports of recent creations, which a list may not
+	// show yet, keyed by creation attempt.
 	used usage
 	soon map[string]opening
 }
 
-// admit lets crawlers in to the port of a creation before something listens there.
+// admit opens port in the managed firewall rule before the VM that will listen on it is created.
 func (p *Provider) admit(ctx context.Context, ref provider.Ref, port int32) error {
 	if !p.config.Firewall.Manage {
 		return nil
@@ -75,8 +79,9 @@ func (p *Provider) admit(ctx context.Context, ref provider.Ref, port int32) erro
 	return r.blocked(port)
 }
 
-// settle sets the rule to the ports in use, and removes it when there are none. Of an incomplete list nothing is concluded
-// about ports that it does not show, and nothing of one that was overtaken. What fails is logged, and tried again with the next.
+// settle updates the firewall rule to the ports that a VM list found in use, and deletes the rule if there are none. An incomplete
+// list never closes a port, and a list that began before the last processed list is ignored. Errors are logged, and the next list
+// retries.
 func (p *Provider) settle(ctx context.Context, used usage) {
 	if !p.config.Firewall.Manage {
 		return
@@ -90,14 +95,14 @@ func (p *Provider) settle(ctx context.Context, used usage) {
 		return
 	}
 	for made := range used.shown {
-		delete(r.soon, made) // lists show it, from now on until it is gone
+		delete(r.soon, made) // The VM now appears in lists, which keep its port open until it is gone.
 	}
 	if !used.complete {
 		maps.Copy(used.ports, r.used.ports)
 	}
 	r.used = used
 	if p.know(ctx) != nil {
-		return // logged
+		return // The failed request has already been logged.
 	}
 	want := p.expected()
 	maps.Copy(want, used.ports)
@@ -108,15 +113,16 @@ func (p *Provider) settle(ctx context.Context, used usage) {
 	}
 	if len(want) == 0 && r.ports == nil || len(want) > 0 && slices.Equal(slices.Sorted(maps.Keys(want)), r.ports) {
 		if r.pending.operation == "" {
-			r.failure.Store(nil) // The failed change is no longer needed.
+			// The rule is already as wanted, so an earlier failed change no longer matters.
+			r.failure.Store(nil)
 		}
 		return
 	}
-	_ = p.set(ctx, want) // logged
+	_ = p.set(ctx, want) // A failed request is logged, and the next list retries.
 }
 
-// know reads the rule unless what is known of it holds. A reading soon after a change may show what was before, and is not
-// relied upon longer than the call lasts that it is for.
+// know reads the firewall rule from the API, unless the cached view is still valid. A read shortly after a change may return the
+// old rule, so such a read is used only for the current call.
 func (p *Provider) know(ctx context.Context) error {
 	p.follow(ctx)
 	r := &p.rule
@@ -135,13 +141,14 @@ func (p *Provider) know(ctx context.Context) error {
 	default:
 		ports, same := p.portsOf(found)
 		if r.read.IsZero() {
-			// Whoever let them in before this process may have done so for what a list does not show yet.
+			// This is the first read in this process. A previous process may have opened these ports for VMs that lists do not show
+			// yet, so keep them open for a while.
 			for _, port := range ports {
 				r.soon[strconv.Itoa(int(port))] = opening{port, now}
 			}
 		}
 		if !same {
-			ports = []int32{} // it is there, and none of its ports is open in the way that is wanted
+			ports = []int32{} // The rule exists, but its other settings are wrong, so no port counts as open.
 		}
 		r.ports, r.unfit = ports, p.unfit(found)
 	}
@@ -149,10 +156,10 @@ func (p *Provider) know(ctx context.Context) error {
 	return nil
 }
 
-// settling reports whether a change was accepted so lately that the rule counts as what was asked for.
+// settling reports whether a change was accepted so recently that the rule is assumed to be as requested, without reading it.
 func (r *rule) settling(now time.Time) bool { return r.sure && now.Sub(r.changed) < carriedOut }
 
-// set makes, changes or removes the rule.
+// set creates, updates or deletes the firewall rule so that it allows exactly the ports in want.
 func (p *Provider) set(ctx context.Context, want map[int32]bool) error {
 	r := &p.rule
 	ports := slices.Sorted(maps.Keys(want))
@@ -172,7 +179,9 @@ func (p *Provider) set(ctx context.Context, want map[int32]bool) error {
 	r.sent(c, err)
 	if err != nil {
 		if r.settling(now) && r.ports == nil {
-			return err // the one that is being removed still has the name, and must not be taken for one that stays
+			// The rule that is being deleted still occupies the name. Keep the cached state, because a new read would find that
+			// rule and assume that it stays.
+			return err
 		}
 		r.sure, r.changed = false, now
 		return err

@@ -35,7 +35,7 @@ func TestTheRuleIsThereBeforeTheVM(t *testing.T) {
 	}
 }
 
-// The rule opens the ports in use: one more with each that is asked for, less once the last VM with it is gone.
+// The firewall rule allows exactly the ports in use. Create adds a port, and the port is removed after the last VM that uses it.
 func TestTheRuleFollowsThePortsInUse(t *testing.T) {
 	w, p := newManaged(t, gcpemulator.Options{})
 	first, _ := w.create(p)
@@ -62,12 +62,12 @@ func TestTheRuleFollowsThePortsInUse(t *testing.T) {
 	w.expectOpen(t, "and again", "3128")
 }
 
-// A process that has just started knows neither the rule nor what the last one did.
+// A restarted operator takes over the existing firewall rule without closing the ports that the previous process opened.
 func TestTheRuleIsAdoptedAfterARestart(t *testing.T) {
 	w, p := newManaged(t, gcpemulator.Options{ListLag: 50 * time.Second})
 	w.create(p)
 	w.minutes(p, 3)
-	w.create(p, port(8080)) // not listed yet
+	w.create(p, port(8080)) // Lists do not show this VM yet.
 	next := w.provider()
 	w.list(next)
 	w.expectOpen(t, "after the first list", "3128,8080")
@@ -83,14 +83,14 @@ func TestTheRuleIsAdoptedAfterARestart(t *testing.T) {
 	}
 }
 
-// Those who change the entry, such as its networks, find them changed at the rule.
+// A configuration change, such as new source ranges, is applied to the existing firewall rule.
 func TestTheRuleFollowsTheEntry(t *testing.T) {
 	w, p := newManaged(t, gcpemulator.Options{})
 	w.create(p)
 	w.create(p, port(8080))
 	w.firewall = "firewall: {manage: true, sourceRanges: [203.0.113.0/24]}\n"
 	next := w.provider()
-	w.create(next, port(9090)) // before the first list
+	w.create(next, port(9090)) // The new provider has not listed the VMs yet.
 	if r := w.rules()[0]; !slices.Equal(r.SourceRanges, []string{"203.0.113.0/24"}) {
 		t.Errorf("the sources are %q", r.SourceRanges)
 	}
@@ -99,7 +99,7 @@ func TestTheRuleFollowsTheEntry(t *testing.T) {
 	w.expectOpen(t, "later", "3128,8080,9090")
 }
 
-// Creations at the same time, of many ports, by one process: none takes another's port away.
+// Concurrent Create calls with different ports must not remove each other's ports from the firewall rule.
 func TestCreationsSideBySide(t *testing.T) {
 	for name, opts := range map[string]gcpemulator.Options{"at once": {}, "slow": slow()} {
 		t.Run(name, func(t *testing.T) {
@@ -113,7 +113,7 @@ func TestCreationsSideBySide(t *testing.T) {
 				want = append(want, fmt.Sprint(req.Port))
 				all.Go(func() {
 					err := p.Create(t.Context(), req, ref)
-					for n := 0; err != nil && n < 100; n++ { // the rule's own creation takes a moment
+					for n := 0; err != nil && n < 100; n++ { // Retry while the firewall rule is still being created.
 						if provider.Class(err) != provider.ErrTransient {
 							t.Errorf("Create: %v", err)
 							return
@@ -137,7 +137,7 @@ func TestCreationsSideBySide(t *testing.T) {
 	}
 }
 
-// Of a rule, Compute Engine lets nobody change the network, nor whether it allows or denies: it is made anew.
+// Compute Engine cannot change a rule's network or switch it between allow and deny, so such a rule is deleted and recreated.
 func TestARuleThatCannotBeMendedIsMadeAnew(t *testing.T) {
 	for name, change := range map[string]func(*compute.Firewall){
 		"another network": func(f *compute.Firewall) { f.Network = "global/networks/other" },
@@ -156,7 +156,7 @@ func TestARuleThatCannotBeMendedIsMadeAnew(t *testing.T) {
 		}
 		w.expectOpen(t, name, "3128")
 
-		// Meanwhile nothing is created that nobody could reach.
+		// While the rule is being replaced, Create makes no VM, because the VM would be unreachable.
 		w.edit(change)
 		next, req := w.provider(), w.request()
 		expect(t, name+", Create", next.Create(t.Context(), req, w.ref(req, 1)), provider.ErrTransient, "", "is being deleted")

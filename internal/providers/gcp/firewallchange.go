@@ -25,7 +25,7 @@ type ruleFailure struct {
 	late bool
 }
 
-// sent records the API's response to a change.
+// sent records the API's response to a change of the firewall rule: the pending operation, or an error that is not transient.
 func (r *rule) sent(c change, err error) {
 	switch f := r.failure.Load(); {
 	case err == nil:
@@ -38,8 +38,8 @@ func (r *rule) sent(c change, err error) {
 	}
 }
 
-// follow reads the operation of the pending change. If the operation cannot be read, the rule is still maintained by reading the
-// rule itself, because roles that were created for earlier releases lack compute.globalOperations.get.
+// follow reads the operation of the pending change and records its result. Roles that were created for earlier releases lack
+// compute.globalOperations.get, so if the operation cannot be read, the provider relies on reading the rule itself.
 func (p *Provider) follow(ctx context.Context) {
 	r := &p.rule
 	if r.pending.operation == "" {
@@ -48,7 +48,7 @@ func (p *Provider) follow(ctx context.Context) {
 	o, err := p.api.globalOperation(ctx, r.pending.operation)
 	switch {
 	case absent(err), err != nil && errors.Is(classify(err).class, provider.ErrDenied):
-		// The result will never be known.
+		// The operation has expired or may not be read, so stop waiting for its result.
 	case err != nil, o.Status != operationDone:
 		return
 	case failed(o) == nil:

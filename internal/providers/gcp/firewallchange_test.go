@@ -69,7 +69,7 @@ func TestFirewall_LateFailureHoldsBackOnlyUnreachableVMs(t *testing.T) {
 	w.create(p)
 	w.minutes(p, 3)
 	remove := w.emulator.Inject(gcpemulator.On("firewalls.update"), failsLate)
-	w.create(p, port(8080)) // The failure is not known yet.
+	w.create(p, port(8080)) // The provider does not know yet that the rule's update has failed.
 	req := w.request()
 	req.Port = 8080
 	for range 4 {
@@ -79,7 +79,7 @@ func TestFirewall_LateFailureHoldsBackOnlyUnreachableVMs(t *testing.T) {
 	if n := w.emulator.Calls("instances.insert"); n != 2 {
 		t.Errorf("%d VMs were created, want 2", n)
 	}
-	w.create(p) // Its port is open.
+	w.create(p) // This creation succeeds, because the default port is already open.
 	remove()
 	w.minutes(p, 1)
 	must(w.t, p.Create(t.Context(), req, w.ref(req, 1)))

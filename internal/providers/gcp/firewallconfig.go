@@ -9,7 +9,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/cloudvm"
 )
 
-// projectOf finds the project in a network's URL or a part of one.
+// projectOf extracts the project from a full or partial network URL.
 var projectOf = regexp.MustCompile(`(?:^|/)projects/([^/]+)/`)
 
 func checkFirewall(block provider.Block, c Config) error {
@@ -23,7 +23,7 @@ func checkFirewall(block provider.Block, c Config) error {
 		return block.Errorf("firewall.sourceRanges", "has no effect without firewall.manage; list the networks that your own rules allow in firewall.existingSourceRanges")
 	}
 	if m := projectOf.FindStringSubmatch(c.Network); f.Manage && m != nil && m[1] != c.Project {
-		// A Shared VPC: its rules are those of the host project.
+		// The network is a Shared VPC, whose firewall rules belong to the host project.
 		return block.Errorf("firewall.manage", "network %q belongs to project %q, but the operator manages rules only in project %q; set this to false and create the rule in the network's project",
 			c.Network, m[1], c.Project)
 	}
@@ -56,11 +56,12 @@ func checkRanges(block provider.Block, list string, ranges []netip.Prefix) error
 		case n != n.Masked():
 			return block.Errorf(key, "%q has host bits set; did you mean %q?", n, n.Masked())
 		case n.Bits() < 2:
-			// 0.0.0.0/1 and 128.0.0.0/1 are everybody, too.
+			// Reject /1 as well as /0, because 0.0.0.0/1 and 128.0.0.0/1 together allow every address.
 			return block.Errorf(key, "%q allows too many addresses; list the networks of your crawlers", n)
 		}
 	}
-	// Only what has always been rejected is an error. Check warns of the rest that provider.CheckClients finds too wide.
+	// For compatibility, reject only what earlier releases rejected. Check merely warns about other networks that
+	// provider.CheckClients finds too wide.
 	for _, all := range provider.MergeNetworks(ranges) {
 		if all.Bits() < 2 {
 			return block.Errorf(list, "together the networks cover %q, which allows too many addresses; list the networks of your crawlers", all)

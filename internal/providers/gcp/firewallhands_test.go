@@ -13,7 +13,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
 )
 
-// What a hand has done to the rule is undone within ten minutes, whatever it was.
+// Any manual change to the firewall rule is reverted within ten minutes.
 func TestTheRuleIsSetRight(t *testing.T) {
 	for name, change := range map[string]func(*compute.Firewall){
 		"everybody":        func(f *compute.Firewall) { f.SourceRanges = []string{"0.0.0.0/0"} },
@@ -50,7 +50,7 @@ func TestTheRuleIsSetRight(t *testing.T) {
 				t.Errorf("the rule is %+v, want %+v", got, want)
 			}
 			w.expectOpen(t, "after ten minutes", "3128,8080")
-			// And then there is nothing more to do.
+			// Once the rule is repaired, it is not updated again.
 			n := w.emulator.Calls("firewalls.update")
 			w.minutes(p, 20)
 			if got := w.emulator.Calls("firewalls.update"); got != n {
@@ -68,13 +68,13 @@ func TestARuleRemovedByHandComesBack(t *testing.T) {
 	must(w.t, err)
 	req := w.request()
 	req.Port = 8080
-	// Whoever notices first says so.
+	// The first Create finds that the rule is gone and fails. The next Create recreates the rule.
 	expect(t, "Create", p.Create(t.Context(), req, w.ref(req, 1)), provider.ErrTransient, "", "404")
 	must(w.t, p.Create(t.Context(), req, w.ref(req, 1)))
 	w.expectOpen(t, "with the next try", "3128,8080")
 }
 
-// A hand may have changed the rule of which no port is needed any more.
+// A manually changed rule is also deleted when its last VM is gone.
 func TestAnUnfitRuleGoesWithTheLastVM(t *testing.T) {
 	w, p := newManaged(t, gcpemulator.Options{})
 	ref, _ := w.create(p)
@@ -85,7 +85,7 @@ func TestAnUnfitRuleGoesWithTheLastVM(t *testing.T) {
 	w.expectOpen(t, "after the last VM", "none")
 }
 
-// Somebody else's rule of that name is left alone, and nobody gets a VM that cannot be reached.
+// A rule with the same name but another owner is left alone, and Create fails instead of making an unreachable VM.
 func TestSomebodyElsesRule(t *testing.T) {
 	w, p := newManaged(t, gcpemulator.Options{})
 	ref, req := w.create(p)
@@ -104,7 +104,7 @@ func TestSomebodyElsesRule(t *testing.T) {
 	}
 }
 
-// Of zones that were not read nothing is concluded.
+// While a zone cannot be listed, no port is closed, because VMs in that zone may still use it.
 func TestAnIncompleteListTakesNoPortAway(t *testing.T) {
 	w, p := newManaged(t, gcpemulator.Options{})
 	w.create(p, func(r *provider.CreateRequest) { r.Placement.Zone = "europe-west1-b" })
@@ -123,7 +123,7 @@ func TestAnIncompleteListTakesNoPortAway(t *testing.T) {
 	w.expectOpen(t, "once it is read", "3128")
 }
 
-// A rule that is on its way out still shows. What needs it has to wait, and gets it anew.
+// A rule that is being deleted is still visible. Create fails with a transient error until the rule is gone, and then recreates it.
 func TestARuleThatIsBeingRemoved(t *testing.T) {
 	w, p := newManaged(t, gcpemulator.Options{Delays: gcpemulator.Delays{Global: 20 * time.Second}})
 	ref, req := w.create(p)
@@ -144,7 +144,7 @@ func TestARuleThatIsBeingRemoved(t *testing.T) {
 	w.expect(t, "the VM", p, next, "Running")
 }
 
-// A rule that cannot be had is no reason to go on without it.
+// If the firewall rule cannot be read or written, Create fails with that error instead of going on without the rule.
 func TestErrorsOfTheRuleAreTheCreations(t *testing.T) {
 	for _, tc := range []struct {
 		call  string
@@ -176,7 +176,7 @@ func TestErrorsOfTheRuleAreTheCreations(t *testing.T) {
 	}
 }
 
-// Whoever waits for somebody else's look at the rule waits no longer than their own call.
+// A call that waits for the firewall rule's lock returns when its own context ends.
 func TestWaitingForTheRuleEndsWithTheCall(t *testing.T) {
 	w, p := newManaged(t, gcpemulator.Options{})
 	reached, release := w.emulator.Hold(gcpemulator.On("firewalls.get"))

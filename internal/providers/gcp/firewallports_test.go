@@ -7,7 +7,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
 )
 
-// A list need not show yet what has just been created.
+// A new VM's port stays open while lists do not show the VM yet.
 func TestAListThatLagsTakesNoPortAway(t *testing.T) {
 	w, p := newManaged(t, gcpemulator.Options{ListLag: 50 * time.Second})
 	w.create(p)
@@ -22,7 +22,7 @@ func TestAListThatLagsTakesNoPortAway(t *testing.T) {
 	w.expectOpen(t, "later", "3128,8080")
 }
 
-// What a list has shown counts from then on: a port is closed with the list after the last VM, however young that was.
+// Once a list has shown a VM, the first list after its deletion closes its port, however recently the VM was created.
 func TestThePortOfAYoungVMIsClosedWithIt(t *testing.T) {
 	w, p := newManaged(t, gcpemulator.Options{})
 	w.create(p)
@@ -33,7 +33,7 @@ func TestThePortOfAYoungVMIsClosedWithIt(t *testing.T) {
 	w.expectOpen(t, "after the next list", "3128")
 }
 
-// A disk that is listed without its VM may be one whose VM is about to come.
+// The port stays open while a new disk is listed without its VM, because the VM may be about to appear.
 func TestADiskClosesNoPort(t *testing.T) {
 	w, p := newManaged(t, gcpemulator.Options{})
 	ref, _ := w.create(p)
@@ -44,7 +44,7 @@ func TestADiskClosesNoPort(t *testing.T) {
 	w.expectOpen(t, "later", "none")
 }
 
-// A list that another one has overtaken says nothing any more.
+// A slow list that finishes after a newer list is ignored and closes no port.
 func TestAListThatWasOvertakenClosesNoPort(t *testing.T) {
 	w, p := newManaged(t, gcpemulator.Options{})
 	w.create(p)
@@ -63,18 +63,18 @@ func TestAListThatWasOvertakenClosesNoPort(t *testing.T) {
 	w.expectOpen(t, "after both", "3128,8080")
 }
 
-// What another process of this operator has opened since the last list stays open when this one opens more.
+// When this process opens a port, it keeps the ports that another operator process has opened since the last list.
 func TestAPortThatAnotherProcessHasOpenedStaysOpen(t *testing.T) {
 	w, p := newManaged(t, gcpemulator.Options{})
 	w.create(p)
 	w.minutes(p, 3)
 	w.create(w.provider(), port(9090))
-	w.advance(10 * time.Minute) // what p knows of the rule has expired
+	w.advance(10 * time.Minute) // p's cached copy of the rule has expired.
 	w.create(p, port(8080))
 	w.expectOpen(t, "without a list", "3128,8080,9090")
 }
 
-// Without VMs and without a rule there is nothing to do.
+// If there are no VMs and no firewall rule, the provider sends no delete request.
 func TestNoRuleIsRemovedThatIsNotThere(t *testing.T) {
 	w, p := newManaged(t, gcpemulator.Options{})
 	w.minutes(p, 3)

@@ -14,7 +14,7 @@ import (
 
 const (
 	managed = "firewall: {manage: true, sourceRanges: [198.51.100.0/24, 192.0.2.0/24]}\n"
-	// restricted is what an administrator declares who keeps the rule.
+	// restricted is the configuration of an administrator who maintains their own firewall rule.
 	restricted = "firewall: {existingSourceRanges: [198.19.0.0/24]}\n"
 )
 
@@ -25,7 +25,7 @@ func newManaged(t *testing.T, opts gcpemulator.Options) (*world, *gcp.Provider) 
 	return w, w.provider()
 }
 
-// rules are the firewall rules of the project.
+// rules returns the project's firewall rules.
 func (w *world) rules() []*compute.Firewall {
 	w.t.Helper()
 	list, err := w.sdk().Firewalls.List("project-a").Context(w.t.Context()).Do()
@@ -33,7 +33,7 @@ func (w *world) rules() []*compute.Firewall {
 	return list.Items
 }
 
-// open are the ports of the one rule there is, "none" for none.
+// opened returns the comma-separated ports of the project's only firewall rule, or "none" if there is no rule.
 func (w *world) opened() string {
 	w.t.Helper()
 	rules := w.rules()
@@ -53,7 +53,7 @@ func (w *world) expectOpen(t *testing.T, when, want string) {
 	}
 }
 
-// minutes go by, with a list each.
+// minutes advances the clock by n minutes, and lists the instances after each minute.
 func (w *world) minutes(p provider.Provider, n int) {
 	w.t.Helper()
 	for range n {
@@ -66,7 +66,7 @@ func port(n int32) func(*provider.CreateRequest) {
 	return func(r *provider.CreateRequest) { r.Port = n }
 }
 
-// edit changes the one rule by hand.
+// edit changes the project's only firewall rule directly through the API, as an administrator would.
 func (w *world) edit(change func(*compute.Firewall)) {
 	w.t.Helper()
 	rule := w.rules()[0]

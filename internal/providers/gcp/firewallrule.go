@@ -22,7 +22,7 @@ func newRule(o provider.Owner, entry string, c Config) rule {
 	return rule{name: ruleName(o, entry, c), held: make(chan struct{}, 1), soon: map[string]opening{}}
 }
 
-// hold waits for its turn, or for the end of ctx.
+// hold takes the rule's lock. It returns an error if ctx ends first.
 func (r *rule) hold(ctx context.Context) error {
 	select {
 	case r.held <- struct{}{}:
@@ -34,26 +34,27 @@ func (r *rule) hold(ctx context.Context) error {
 
 func (r *rule) release() { <-r.held }
 
-// foreignRuleError says that somebody else has the rule's name.
+// foreignRuleError means that a firewall rule with the managed rule's name exists, but this provider did not create it.
 type foreignRuleError struct{ name string }
 
 func (e *foreignRuleError) Error() string {
 	return fmt.Sprintf("firewall rule %s was not created by this operator; delete the rule or rename the provider", e.name)
 }
 
-// ruleName belongs to one entry of one installation, and fits into 63 characters. With another network or tag the entry has
-// another rule: the one there was stays for the VMs that it is of, which would be cut off all at once otherwise.
+// ruleName returns a name of at most 63 characters that is unique to the provider and the installation. It also depends on the
+// network and the tag, so changing either creates a new rule. The old rule stays, because the existing VMs would otherwise all
+// become unreachable at once.
 func ruleName(o provider.Owner, entry string, c Config) string {
 	sum := sha256.Sum256([]byte(strings.Join([]string{o.Installation, o.Cluster, entry, lastOf(c.Network), c.NetworkTag}, "/")))
 	return fmt.Sprintf("egress-proxies-%x", sum[:8])
 }
 
-// ruleMarks are in the rule's description: rules have no labels.
+// ruleMarks returns the ownership text for the rule's description, which is used because firewall rules have no labels.
 func (p *Provider) ruleMarks() string {
 	return fmt.Sprintf("crawl.example.com/firewall installation %s cluster %s provider %s", p.owner.Installation, p.owner.Cluster, p.name)
 }
 
-// wanted is the rule for these ports.
+// wanted builds the desired firewall rule for these ports.
 func (p *Provider) wanted(ports []int32) *compute.Firewall {
 	f := &compute.Firewall{
 		Name: p.rule.name, Description: p.ruleMarks(), Network: p.config.Network, Direction: ingress, Priority: priority,
@@ -69,12 +70,13 @@ func (p *Provider) wanted(ports []int32) *compute.Firewall {
 	return f
 }
 
-// unfit reports whether a rule differs in what the API does not let anybody change.
+// unfit reports whether f differs from the desired rule in a way that the API cannot update: its network, its direction, or being a
+// deny rule.
 func (p *Provider) unfit(f *compute.Firewall) bool {
 	return lastOf(f.Network) != lastOf(p.config.Network) || f.Direction != ingress || len(f.Denied) > 0
 }
 
-// portsOf returns the single ports of a rule, sorted, and whether the rule is otherwise as wanted and has nothing else.
+// portsOf returns the individual TCP ports that f allows, sorted. same reports whether everything else in f matches the desired rule.
 func (p *Provider) portsOf(f *compute.Firewall) (ports []int32, same bool) {
 	same = slices.Equal(slices.Sorted(slices.Values(f.SourceRanges)), p.wanted(nil).SourceRanges) &&
 		slices.Equal(f.TargetTags, []string{p.config.NetworkTag}) && !p.unfit(f) && !f.Disabled && f.Priority == priority &&
@@ -88,7 +90,7 @@ func (p *Provider) portsOf(f *compute.Firewall) (ports []int32, same bool) {
 		for _, s := range a.Ports {
 			n, err := strconv.ParseUint(s, 10, 16)
 			if err != nil {
-				same = false // a range
+				same = false // The operator never writes port ranges.
 				continue
 			}
 			ports = append(ports, int32(n))

@@ -16,7 +16,7 @@ func (s *service) insertFirewall(ctx context.Context, f *compute.Firewall) (chan
 	return changeOf(verbCreate, o), done(ctx, verbCreate, "firewalls", f.Name, err)
 }
 
-// updateFirewall replaces the rule: what a hand has added goes, too.
+// updateFirewall replaces the whole rule, which also removes any manual additions.
 func (s *service) updateFirewall(ctx context.Context, f *compute.Firewall) (change, error) {
 	o, err := s.api.Firewalls.Update(s.project, f.Name, f).Context(ctx).Do()
 	return changeOf(verbUpdate, o), done(ctx, verbUpdate, "firewalls", f.Name, err)

@@ -13,8 +13,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/cloudvm"
 )
 
-// visibility is how long an accepted creation may stay invisible to reads. Inserts show within seconds; the API promises
-// nothing, so this is generous.
+// visibility is how long an accepted creation may stay invisible to reads. New VMs usually appear within seconds, but the API gives
+// no guarantee, so the value is generous.
 const visibility = time.Minute
 
 // memory is how long the API is assumed to remember a request ID. Compute Engine documents no figure. An hour is what several
@@ -26,7 +26,7 @@ var idForm = regexp.MustCompile(`^projects/([^/]+)/zones/([a-z0-9-]{1,63})/insta
 
 // Provider runs virtual machines on Compute Engine. It is safe for concurrent use, also by several operator processes.
 type Provider struct {
-	provider.Provider // the safety protocol of cloudvm, on top of driver
+	provider.Provider // implemented by package cloudvm, which calls the type driver below
 
 	name   string
 	config Config
@@ -45,18 +45,18 @@ var (
 	_ io.Closer         = (*Provider)(nil)
 )
 
-// Settings are those of the process, for all entries.
+// Settings holds the process-wide options that apply to all gcp providers.
 type Settings struct {
-	// LogPayloads adds bodies to the wire log at V(5), metadata withheld.
+	// LogPayloads adds request and response bodies to the V(5) log. Instance metadata is redacted.
 	LogPayloads bool
 }
 
-// New returns the provider of one configuration entry. It neither dials nor looks for credentials.
+// New returns a Compute Engine provider for the configuration in opts. It neither connects to the API nor loads credentials.
 func New(ctx context.Context, opts provider.Options) (provider.Provider, error) {
 	return Settings{}.New(ctx, opts)
 }
 
-// New is the package's New with these settings.
+// New is like the package-level New, but applies these settings.
 func (o Settings) New(ctx context.Context, opts provider.Options) (provider.Provider, error) {
 	c, err := decode(opts.Block)
 	if err != nil {
@@ -82,13 +82,13 @@ func (o Settings) New(ctx context.Context, opts provider.Options) (provider.Prov
 // driver implements cloudvm.Driver.
 type driver struct{ *Provider }
 
-// Close gives up idle connections. VMs go on.
+// Close closes idle connections to the API. The VMs keep running.
 func (p *Provider) Close() error {
 	p.api.close()
 	return nil
 }
 
-// place is where an instance is.
+// place is a parsed instance ID: the project, zone and name of a VM.
 type place struct{ project, zone, name string }
 
 func (l place) String() string {
@@ -103,7 +103,7 @@ func regionOf(zone string) string {
 	return ""
 }
 
-// placeOf parses an ID, and fails if it is outside the scope.
+// placeOf parses an instance ID. It fails if the ID is malformed or outside the configured project and regions.
 func (p *Provider) placeOf(id string) (place, error) {
 	mismatch := func(format string, args ...any) (place, error) { return place{}, fmt.Errorf(format, args...) }
 	m := idForm.FindStringSubmatch(id)
@@ -122,7 +122,7 @@ func (p *Provider) inRegions(zone string) bool {
 	return len(p.config.Regions) == 0 || slices.Contains(p.config.Regions, regionOf(zone))
 }
 
-// Target is the project: quotas and outages of the API are its own.
+// Target returns the project for every instance, because quotas and API outages apply to a whole project.
 func (p *Provider) Target(provider.Ref) string { return p.config.Project }
 
 // InScope implements provider.Scoper.
@@ -135,5 +135,5 @@ func (p driver) InScope(id string) error {
 	return err
 }
 
-// Sites is nothing: a project is one and the same, whichever endpoint leads to it.
+// Sites returns nil, because an ID already names the project, and the project is the same through every endpoint.
 func (p *Provider) Sites(string) []string { return nil }

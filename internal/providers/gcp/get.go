@@ -12,7 +12,7 @@ import (
 
 const diskLeft = "the VM is gone but its disk still exists"
 
-// Find reads the VM or its remaining disk.
+// Find reads the VM or, if the VM is gone, its leftover disk.
 func (p driver) Find(ctx context.Context, op cloudvm.Op, ref provider.Ref) (found cloudvm.Found, err error) {
 	at, err := p.placeOf(ref.ID)
 	if err != nil {
@@ -26,14 +26,14 @@ func (p driver) Find(ctx context.Context, op cloudvm.Op, ref provider.Ref) (foun
 	if err == nil {
 		return found, nil
 	}
-	// A zone that does not exist holds nothing.
+	// If the zone does not exist, the instance cannot exist either, so Get and Delete find nothing instead of failing.
 	if err = p.inZone(ctx, at.zone, err); nowhere(err) && op != cloudvm.OpCreate {
 		return cloudvm.Found{}, nil
 	}
 	return found, p.fail(string(op), ref.ID, err)
 }
 
-// holder reads what Create and Delete need to know.
+// holder returns the VM or leftover disk that has the instance's name, for Create and Delete.
 func (p *Provider) holder(ctx context.Context, op cloudvm.Op, at place, ref provider.Ref) (cloudvm.Found, error) {
 	parts, err := p.look(ctx, at, ref.UID)
 	switch {
@@ -41,13 +41,13 @@ func (p *Provider) holder(ctx context.Context, op cloudvm.Op, at place, ref prov
 	case op == cloudvm.OpCreate && parts.beside != nil:
 		parts.vm = parts.beside
 	case op == cloudvm.OpDelete && parts.empty():
-		// The same would be said where project or zone are not there; that operations can be listed proves that they are.
+		// The API returns the same 404 if the project or zone is missing. Listing the zone's operations confirms that both exist.
 		_, err = p.creation(ctx, at, ref)
 	}
 	return p.found(parts), err
 }
 
-// observe reads the VM and, where it is not there, how its creation went.
+// observe reads the VM for Get. If our VM is missing, it also reads the insert operation to learn how the creation ended.
 func (p *Provider) observe(ctx context.Context, at place, ref provider.Ref) (found cloudvm.Found, err error) {
 	vm, err := p.api.instance(ctx, at)
 	if err == nil && p.owner.Foreign(marksOf(vm.Labels, vm.Description), ref.UID) == nil {
@@ -58,7 +58,8 @@ func (p *Provider) observe(ctx context.Context, at place, ref provider.Ref) (fou
 	if err != nil && !absent(err) {
 		return found, err
 	}
-	// Something else, or nothing: what counts is read again, and after how the creation went.
+	// The VM is missing or is not ours. Read the insert operation first and then the VM again, so that a creation that finishes in
+	// between is not mistaken for absence.
 	creation, err := p.creation(ctx, at, ref)
 	if err != nil {
 		return found, err
@@ -70,7 +71,7 @@ func (p *Provider) observe(ctx context.Context, at place, ref provider.Ref) (fou
 	found = p.found(parts)
 	found.Creating, found.Ended = creation.running(), p.decided(ref, creation)
 	if parts.empty() && creation.failed() {
-		// A creation that a removal has cut short ends with an error, too.
+		// An insert also ends with an error if a deletion interrupted it. Do not report that as a failed creation.
 		if removal, err := p.deletion(ctx, at.zone, identityOf(creation.TargetId)); removal != nil || err != nil {
 			return found, err
 		}
@@ -84,14 +85,15 @@ func (p *Provider) found(s parts) cloudvm.Found {
 	case s.vm != nil:
 		return cloudvm.Found{Machines: []provider.Instance{p.ofVM(s.vm)}}
 	case s.disk != nil:
-		// The disk is made before the VM, by a call that may have arrived since the operations were read.
+		// The result is partial: an insert may have arrived since the operations were read, and it creates the disk before the VM.
 		return cloudvm.Found{Machines: []provider.Instance{p.ofDisk(s.disk)}, Partial: true}
 	}
 	return cloudvm.Found{}
 }
 
-// decided reports whether a creation has ended that stands for every call which can still be sent under ref: the API knows the
-// token again until the last of them has arrived. A record that was restored can be younger than what its token stands for.
+// decided reports whether the insert operation c has finished and no request for ref can create another VM. That holds if the API
+// remembers c's request ID until the last possible retry has arrived. It may not hold if the Proxy's status was restored from a
+// backup, because ref can then be much newer than c.
 func (p *Provider) decided(ref provider.Ref, c *creation) bool {
 	if !c.ended() {
 		return false
@@ -100,7 +102,7 @@ func (p *Provider) decided(ref provider.Ref, c *creation) bool {
 	return createdAt(c.InsertTime).Add(memory).After(last)
 }
 
-// ofVM describes an instance by its VM.
+// ofVM converts a VM to a provider.Instance.
 func (p *Provider) ofVM(vm *compute.Instance) provider.Instance {
 	inst := provider.Instance{
 		ID: place{p.config.Project, lastOf(vm.Zone), vm.Name}.String(), Marks: marksOf(vm.Labels, vm.Description),
@@ -114,7 +116,7 @@ func (p *Provider) ofVM(vm *compute.Instance) provider.Instance {
 	return inst
 }
 
-// ofDisk describes an instance of which only the disk is left.
+// ofDisk converts a leftover disk, whose VM is gone, to a provider.Instance.
 func (p *Provider) ofDisk(d *compute.Disk) provider.Instance {
 	state := provider.StateTerminated
 	if d.Status == "DELETING" {

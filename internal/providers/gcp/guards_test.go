@@ -10,7 +10,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
 )
 
-// The disk that an earlier attempt has left is a rest, also while the next one may be on its way.
+// A disk from an earlier attempt is reported as Terminated, even while the next attempt's insert may be pending.
 func TestTheDiskOfAnotherAttempt(t *testing.T) {
 	w := newT(t, gcpemulator.Options{})
 	p := w.provider()
@@ -22,7 +22,7 @@ func TestTheDiskOfAnotherAttempt(t *testing.T) {
 	}
 }
 
-// A disk without its VM is no rest while the creation of both runs, however long that takes.
+// A disk without a VM is reported as Provisioning while the insert operation is running, however long that takes.
 func TestTheDiskOfACreationThatRuns(t *testing.T) {
 	w := newT(t, gcpemulator.Options{Delays: gcpemulator.Delays{Insert: 10 * time.Minute}})
 	p := w.provider()
@@ -34,7 +34,7 @@ func TestTheDiskOfACreationThatRuns(t *testing.T) {
 	}
 }
 
-// Between the look and the effect another disk can have taken the name; it has another number.
+// A new disk can take the name between Delete's read and its request. The new disk survives, because it has another numeric ID.
 func TestDeleteSparesTheDiskThatHasTakenTheName(t *testing.T) {
 	w := newT(t, gcpemulator.Options{})
 	p := w.provider()
@@ -55,7 +55,7 @@ func TestDeleteSparesTheDiskThatHasTakenTheName(t *testing.T) {
 	}
 }
 
-// A rest outside of the entry's regions is another entry's.
+// A leftover disk outside the configured regions is not listed, because it belongs to another provider.
 func TestRestsOfOtherRegionsAreNotListed(t *testing.T) {
 	w := newT(t, gcpemulator.Options{})
 	ref, _ := w.create(w.provider(), func(r *provider.CreateRequest) { r.Placement.Zone = "europe-west1-b" })
@@ -69,7 +69,7 @@ func TestRestsOfOtherRegionsAreNotListed(t *testing.T) {
 	}
 }
 
-// An operation can fail without saying why: its status is all there is.
+// An operation can fail without error details. It is then classified by its HTTP status alone.
 func TestACreationThatFailedWithoutAReason(t *testing.T) {
 	for status, want := range map[int]string{503: "Failed transient", 400: "Failed permanent", 200: "not_found"} {
 		w := newT(t, gcpemulator.Options{})

@@ -12,7 +12,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
 )
 
-// insert makes a VM by hand.
+// insert creates a VM directly through the API, bypassing the provider.
 func (w *world) insert(zone string, vm *compute.Instance) {
 	w.t.Helper()
 	vm.MachineType, vm.NetworkInterfaces = "zones/"+zone+"/machineTypes/e2-micro", []*compute.NetworkInterface{{AccessConfigs: []*compute.AccessConfig{{}}}}
@@ -24,7 +24,7 @@ func (w *world) insert(zone string, vm *compute.Instance) {
 	must(w.t, err)
 }
 
-// Labels edited by hand change whose a VM is, or what is known of it, and nothing else.
+// Manual label changes affect only whether a VM counts as ours and what the provider reports about it.
 func TestLabelsEditedByHand(t *testing.T) {
 	const foreign = "conflict"
 	for _, tc := range []struct {
@@ -38,7 +38,7 @@ func TestLabelsEditedByHand(t *testing.T) {
 		{"not managed any more", func(l map[string]string) { delete(l, provider.LabelManaged) }, foreign, false},
 		{"managed in another way", func(l map[string]string) { l[provider.LabelManaged] = "yes" }, foreign, false},
 		{"no UID", func(l map[string]string) { delete(l, provider.LabelUID) }, foreign, false},
-		// It has another's name, so it is nobody's.
+		// The VM's name does not match the new UID, so it belongs to no Proxy, but it is still listed.
 		{"another UID", func(l map[string]string) { l[provider.LabelUID] = "another" }, foreign, true},
 		{"another installation", func(l map[string]string) { l[provider.LabelInstallation] = "another" }, foreign, false},
 		{"another cluster", func(l map[string]string) { l[provider.LabelCluster] = "another" }, foreign, false},
@@ -71,7 +71,7 @@ func TestLabelsEditedByHand(t *testing.T) {
 	}
 }
 
-// Whose a VM is does not depend on the description, which anybody may write anything into.
+// Ownership does not depend on the VM's description, which can contain arbitrary text.
 func TestDescriptionsEditedByHand(t *testing.T) {
 	for _, description := range []string{"", "mine", "crawl.example.com/proxy ", "crawl.example.com/proxy /", "crawl.example.com/proxy other/proxy", "crawl.example.com/proxy a/b/c"} {
 		w := newT(t, gcpemulator.Options{})
@@ -90,7 +90,7 @@ func TestDescriptionsEditedByHand(t *testing.T) {
 	}
 }
 
-// Copies that somebody made of a VM carry its labels under other names and in other places.
+// Copies of a VM have its labels, but another name or zone. Deleting the original must not touch them.
 func TestCopiesAreLeftAlone(t *testing.T) {
 	w := newT(t, gcpemulator.Options{})
 	p := w.provider()
@@ -108,7 +108,7 @@ func TestCopiesAreLeftAlone(t *testing.T) {
 	}
 }
 
-// A disk that some other VM uses, for a rescue say, is no rest, whatever its labels say.
+// A disk that another VM uses, for example for a rescue, is not treated as our leftover, whatever its labels say.
 func TestADiskThatAnotherVMUses(t *testing.T) {
 	w := newT(t, gcpemulator.Options{})
 	p := w.provider()
@@ -129,7 +129,7 @@ func TestADiskThatAnotherVMUses(t *testing.T) {
 	}
 }
 
-// A stranger who has taken the name of the VM does not make its disk go away.
+// Our leftover disk is still reported when another owner's VM has taken the name of our VM.
 func TestOwnDiskBesideAStrangersVM(t *testing.T) {
 	w := newT(t, gcpemulator.Options{})
 	p := w.provider()
@@ -156,7 +156,7 @@ func TestOwnDiskBesideAStrangersVM(t *testing.T) {
 	}
 }
 
-// Somebody's disk of that name, with nobody using it, is not touched either.
+// An unused disk that has the instance's name but belongs to another installation is left alone.
 func TestAStrangersDisk(t *testing.T) {
 	w := newT(t, gcpemulator.Options{})
 	p := w.provider()

@@ -13,7 +13,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
 )
 
-// slow is Compute Engine with everything that takes time.
+// slow returns emulator options with which every operation takes time and lists lag behind.
 func slow() gcpemulator.Options {
 	return gcpemulator.Options{Delays: gcpemulator.Delays{
 		Pending: time.Second, Show: 2 * time.Second, Insert: 6 * time.Second, Staging: 3 * time.Second, Boot: 8 * time.Second, Delete: 4 * time.Second, Stop: 2 * time.Second, Global: time.Second,
@@ -30,9 +30,9 @@ func TestConforms(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			skipped := []string{
-				// Credentials are in the cloud-init: others need another VM.
+				// Credentials are part of cloud-init, so changing them requires a new VM.
 				"update-credentials-changes-them", "update-credentials-spares-others",
-				// The API is asked.
+				// The gcp provider does not implement Watch.
 				"watch-ends-with-its-context", "watch-tells-only-of-own", "watch-tells-what-comes", "watch-tells-what-ends", "watch-tells-what-is-gone", "watch-tells-what-is-there",
 			}
 			providertest.Run(providertest.Skipping(t, skipped...), func(t providertest.T) *providertest.Env { return newWorld(t, opts).conformance() })
@@ -40,7 +40,7 @@ func TestConforms(t *testing.T) {
 	}
 }
 
-// conformance is what the suite needs to know of the world.
+// conformance adapts the test fixture to the conformance suite.
 func (w *world) conformance() *providertest.Env {
 	bad := func(field, value string, change func(*provider.CreateRequest)) providertest.Invalid {
 		req := w.request()
@@ -102,7 +102,7 @@ func (w *world) conformance() *providertest.Env {
 	}
 }
 
-// codeOf is how Compute Engine says it.
+// codeOf returns a Compute Engine error code that maps to the given error class.
 func codeOf(class error) string {
 	switch class {
 	case provider.ErrQuotaExceeded:

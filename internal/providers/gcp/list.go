@@ -13,14 +13,14 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/cloudvm"
 )
 
-// List lists disks and VMs with this installation's marks in all zones of the project. Zones that cannot be reached are
-// named as unread.
+// List lists the disks and VMs with this installation's ownership labels in all zones of the project. Unreachable zones are
+// reported in Listing.Unread.
 func (p driver) List(ctx context.Context) (provider.Listing, error) {
 	const op = "list"
 	found := map[string]provider.Instance{}
 	used := usage{began: p.window.Clock.Now(), ports: map[int32]bool{}, shown: map[string]bool{}}
 	filter := mine(p.owner)
-	// Disks first: what is made meanwhile shows with its VM then, and not as a rest.
+	// List disks before VMs, so that an instance that is created during the listing appears with its VM and not as a leftover disk.
 	unread, err := p.api.disks(ctx, filter, func(d *compute.Disk) {
 		if len(d.Users) == 0 {
 			if inst := p.ofDisk(d); p.listed(inst) {
@@ -48,7 +48,7 @@ func (p driver) List(ctx context.Context) (provider.Listing, error) {
 	return listing, nil
 }
 
-// young keeps a disk that may have been made for a VM that is not there yet from counting as a rest.
+// young reports a recently created disk as Provisioning instead of Terminated, because its VM may not be visible yet.
 func (p *Provider) young(inst provider.Instance) provider.Instance {
 	if made := (provider.Ref{RequestedAt: inst.CreatedAt}); inst.State == provider.StateTerminated && !p.window.Passed(made) {
 		inst.State, inst.Message = provider.StateProvisioning, cloudvm.NotVisibleYet
@@ -56,14 +56,14 @@ func (p *Provider) young(inst provider.Instance) provider.Instance {
 	return inst
 }
 
-// listed reports whether an instance is this installation's, under a name that an ID may have.
+// listed reports whether inst belongs to this installation and has an ID that this provider accepts.
 func (p *Provider) listed(inst provider.Instance) bool {
 	_, err := p.placeOf(inst.ID)
 	return err == nil && p.owner.Owns(inst.Marks)
 }
 
-// scopesOf turns what the API says it could not reach ("zones/x", "projects/p/zones/x", whole URLs, "regions/x") into
-// elements of IDs. What is no zone, a region for example, makes all of its zones, or everything, unread.
+// scopesOf converts the scopes that the API reports as unreachable ("zones/x", "projects/p/zones/x", full URLs, "regions/x") to the
+// form of Listing.Unread. Any scope other than a zone, such as a region, marks the whole project as unread.
 func scopesOf(unreached []string) []string {
 	var out []string
 	for _, u := range unreached {

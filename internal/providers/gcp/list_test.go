@@ -12,7 +12,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
 )
 
-// fill puts n instances of this installation into two zones.
+// fill adds n instances of this installation to the emulator, spread over two zones, and returns their sorted IDs.
 func (w *world) fill(n int) (ids []string) {
 	for i := range n {
 		uid := fmt.Sprintf("10000000-0000-4000-8000-%012d", i)
@@ -23,7 +23,7 @@ func (w *world) fill(n int) (ids []string) {
 	return ids
 }
 
-// foreign puts n VMs of others between them.
+// foreign adds n VMs that do not belong to the operator.
 func (w *world) foreign(n int) {
 	for i := range n {
 		w.emulator.Place(gcpemulator.ID("project-a", "us-central1-a", fmt.Sprintf("other-%d", i)), map[string]string{"team": "another"})
@@ -35,7 +35,7 @@ func TestEveryPageIsListed(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w := newT(t, opts)
 			ids := w.fill(1100)
-			w.foreign(700) // a page of which nothing matches
+			w.foreign(700) // enough for a whole page on which nothing matches the filter
 			w.emulator.SetEmptyPages(2)
 			l, err := w.provider().ListByTag(t.Context())
 			must(w.t, err)
@@ -63,7 +63,7 @@ func TestAListThatGoesInCirclesIsAnError(t *testing.T) {
 	w.expect(t, "later", p, ref, "Running")
 }
 
-// A page that fails makes the whole list fail: what has been seen is not everything.
+// If one page fails, the whole list fails, because the earlier pages are incomplete.
 func TestAPageThatFails(t *testing.T) {
 	w := newT(t, gcpemulator.Options{})
 	w.fill(600)
@@ -110,7 +110,7 @@ func TestZonesThatCannotBeReachedAreUnread(t *testing.T) {
 	}
 }
 
-// A warning that names no zone is about any.
+// A warning that names no zone marks the whole project as unread.
 func TestAWarningOfTheWholeList(t *testing.T) {
 	for _, call := range []string{"disks.aggregatedList", "instances.aggregatedList"} {
 		for code, want := range map[string][]string{"NO_RESULTS_ON_PAGE": nil, "UNREACHABLE": {"projects"}, "PARTIAL_SUCCESS": {"projects"}} {
@@ -124,7 +124,7 @@ func TestAWarningOfTheWholeList(t *testing.T) {
 	}
 }
 
-// Lists lag behind: what they do not show is asked for by name, and what they still show can be removed again.
+// Lists lag behind. Get finds a VM that is not listed yet, and deleting a VM that is gone but still listed succeeds.
 func TestAListThatLags(t *testing.T) {
 	w := newT(t, gcpemulator.Options{ListLag: 30 * time.Second})
 	p := w.provider()
@@ -150,7 +150,7 @@ func TestAListThatLags(t *testing.T) {
 	}
 }
 
-// A disk without a VM may be one whose VM is about to come: it counts as a rest only when it is older than any call.
+// A disk without a VM is listed as Provisioning until it is older than any Create can last, because its VM may be about to appear.
 func TestYoungDisksAreNoRests(t *testing.T) {
 	w := newT(t, gcpemulator.Options{})
 	p := w.provider()
@@ -165,7 +165,7 @@ func TestYoungDisksAreNoRests(t *testing.T) {
 	}
 }
 
-// Where VM and disk are both listed, in whatever order they came, the VM counts.
+// If a VM and a leftover disk have the same name, the list reports the VM, whichever was created first.
 func TestTheVMCountsBeforeItsDisk(t *testing.T) {
 	w := newT(t, gcpemulator.Options{})
 	p := w.provider()

@@ -9,16 +9,16 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/calllog"
 )
 
-// What is logged, always with the caller's logger:
+// The provider logs with the caller's logger:
 //
-//	V(1)  how each call of the provider ended, and each request to the API that failed
-//	V(2)  each other request, and what a call came to know
-//	V(5)  the wire, see wireLog
+//	V(1)  the result of each provider call, and each API request that failed
+//	V(2)  each other request, and the instances that were read
+//	V(5)  HTTP requests and responses; see wireLog
 
-// detailed reports whether lines of V(2) are written, so that nothing is prepared for them in vain.
+// detailed reports whether V(2) logging is enabled, so that callers can skip building log lines that would be discarded.
 func detailed(ctx context.Context) bool { return logf.FromContext(ctx).V(2).Enabled() }
 
-// done logs how a request ended and says in the error which one it was.
+// done logs the result of an API request, and wraps a non-nil err with the request's verb, resource and name.
 func done(ctx context.Context, v verb, resource, name string, err error) error {
 	if err != nil {
 		err = &callError{v, resource, name, err}
@@ -28,7 +28,7 @@ func done(ctx context.Context, v verb, resource, name string, err error) error {
 		calllog.Logger(ctx).V(1).Info("API call failed", "verb", string(v), "resource", resource, "object", name,
 			"class", provider.ClassName(&provider.Error{Class: classify(err).class, Err: err}), "error", said(err).Error())
 	case !detailed(ctx):
-	case err != nil: // that something is not there is an answer
+	case err != nil: // A 404 for the resource is a normal result, not a failure.
 		calllog.Logger(ctx).V(2).Info("API call", "verb", string(v), "resource", resource, "object", name, "absent", true)
 	default:
 		calllog.Logger(ctx).V(2).Info("API call", "verb", string(v), "resource", resource, "object", name)

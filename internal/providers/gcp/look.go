@@ -8,18 +8,20 @@ import (
 	compute "google.golang.org/api/compute/v1"
 )
 
-// parts are what stands in a place: a VM, or, where there is none, the disk that it has left. Nil is what is not there.
+// parts holds what exists under an instance's name: the VM or, if the VM is gone, its leftover disk. A field is nil if its resource
+// does not exist.
 type parts struct {
 	vm   *compute.Instance
 	disk *compute.Disk
-	// beside is somebody else's VM, with a disk of another name, that stands where the VM of disk was.
+	// beside is another owner's VM that has taken the name of our deleted VM while our disk still exists. It has a disk with
+	// another name.
 	beside *compute.Instance
 }
 
 func (s parts) empty() bool { return s.vm == nil && s.disk == nil }
 
-// look reads the VM and, where there is none of uid's, the disk of its name: a stranger who has taken the name of the one does
-// not make the other go away. Any error other than a 404 about the thing itself is one.
+// look reads the VM and, unless the VM belongs to the Proxy uid, also the disk with the same name. Our disk can still exist after
+// another owner has taken the VM's name. A 404 for the VM or the disk is not an error.
 func (p *Provider) look(ctx context.Context, at place, uid string) (parts, error) {
 	vm, err := p.api.instance(ctx, at)
 	if err != nil && !absent(err) {
@@ -41,7 +43,7 @@ func (p *Provider) look(ctx context.Context, at place, uid string) (parts, error
 	return parts{vm: vm}, nil
 }
 
-// rest reads the disk, nil where there is none. One that some VM uses is not a rest.
+// rest returns the leftover disk with the instance's name. It returns nil if there is no such disk or if a VM still uses it.
 func (p *Provider) rest(ctx context.Context, at place) (*compute.Disk, error) {
 	disk, err := p.api.disk(ctx, at)
 	switch {
@@ -55,11 +57,11 @@ func (p *Provider) rest(ctx context.Context, at place) (*compute.Disk, error) {
 	return disk, nil
 }
 
-// identityOf is never used twice: the API numbers everything it makes.
+// identityOf formats a resource's numeric ID as an instance identity. Compute Engine never reuses these IDs.
 func identityOf(id uint64) string { return strconv.FormatUint(id, 10) }
 
-// createdAt reads a time as the API writes it, 2024-05-01T05:00:00.123-07:00; zero, which counts as young, where it does not
-// parse.
+// createdAt parses an API timestamp such as 2024-05-01T05:00:00.123-07:00. If parsing fails it returns the zero time, which
+// provider.Instance defines as recently created.
 func createdAt(s string) time.Time {
 	t, err := time.Parse(time.RFC3339Nano, s)
 	if err != nil {

@@ -11,14 +11,15 @@ import (
 )
 
 const (
-	// labelAddress is which address crawlers connect to, external or internal: a VM keeps the one that it was made with.
+	// labelAddress is the label that records whether clients connect to the VM's external or internal address. A VM keeps the
+	// address type that it was created with, even if the configuration changes.
 	labelAddress = cloudvm.LabelPrefix + "address"
-	// described is what descriptions begin with; namespace and name of the Proxy follow. Labels cannot hold them: they may be
-	// longer, and have dots.
+	// described is the prefix of VM and disk descriptions. The Proxy's namespace and name follow it. They cannot be labels, because
+	// they may be too long or contain dots.
 	described = "crawl.example.com/proxy "
 )
 
-// labels are the marks, port and kind of address, and what the entry adds.
+// labels returns the labels for a VM and its disk: the ownership labels, the port, the address type and the configured labels.
 func (p *Provider) labels(m provider.Marks, port int32) map[string]string {
 	all := maps.Clone(p.config.Labels)
 	if all == nil {
@@ -35,7 +36,8 @@ func (p *Provider) labels(m provider.Marks, port int32) map[string]string {
 
 func describe(m provider.Marks) string { return described + m.Namespace + "/" + m.Name }
 
-// marksOf reads what labels and describe have written; zero where any of it is missing or was not written by an operator.
+// marksOf reads the ownership metadata from a resource's labels and description. It returns the zero value if a required label is
+// missing or invalid. The description is optional, and only supplies the Proxy's namespace and name.
 func marksOf(labels map[string]string, description string) provider.Marks {
 	m, ok := provider.MarksFromMap(labels)
 	if !ok {
@@ -56,7 +58,7 @@ func portOf(labels map[string]string) int32 {
 	return int32(port)
 }
 
-// mine is a filter for what this installation has made.
+// mine returns the list filter that selects this installation's resources.
 func mine(o provider.Owner) string {
 	return fmt.Sprintf("labels.%s=%q AND labels.%s=%q AND labels.%s=%q",
 		provider.LabelManaged, provider.LabelManagedValue, provider.LabelInstallation, o.Installation, provider.LabelCluster, o.Cluster)

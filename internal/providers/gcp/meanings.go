@@ -6,15 +6,16 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// meaning is a row of the table: what a code means, be it the reason of an answer or the code of an operation's error.
+// meaning assigns an error class to Compute Engine error codes. A code is the reason in an error response, or the code of an
+// operation's error.
 type meaning struct {
 	class error
-	// codes in any spelling: quotaExceeded is QUOTA_EXCEEDED. One that ends in * stands for all that begin so.
+	// codes are compared without regard to case and underscores, so quotaExceeded equals QUOTA_EXCEEDED. A trailing * matches any suffix.
 	codes []string
 }
 
-// meanings is the table, used for answers and for operations alike. Where several codes are given, the first row that any of
-// them is in counts: what needs a person before what may pass.
+// meanings classifies the error codes of both responses and operations. If an error has several codes, the first matching row wins,
+// so errors that a person must fix take precedence over errors that may clear up.
 var meanings = []meaning{
 	{provider.ErrPermanent, []string{
 		"invalid", "INVALID_FIELD_VALUE", "INVALID_USAGE", "INVALID_ARGUMENT", "required", "badRequest", "UNSUPPORTED_OPERATION",
@@ -22,7 +23,7 @@ var meanings = []meaning{
 		"RESOURCE_OPERATION_NOT_ALLOWED", "billingNotEnabled",
 	}},
 	{provider.ErrQuotaExceeded, []string{
-		// There is no room in the zone, or none is granted to the project: neither passes within seconds.
+		// The zone has no capacity, or the project's quota is used up. Neither clears up within seconds.
 		"ZONE_RESOURCE_POOL_EXHAUSTED*", "REGION_RESOURCE_POOL_EXHAUSTED*", "RESOURCE_POOL_EXHAUSTED*", "STOCKOUT*", "IP_SPACE_EXHAUSTED*",
 		"QUOTA_EXCEEDED*", "quotaExceeded", "LIMIT_EXCEEDED*", "resourcesExhausted",
 	}},
@@ -33,7 +34,7 @@ var meanings = []meaning{
 	}},
 }
 
-// meant returns the class of the first row that any of the codes is in, nil for none.
+// meant returns the class of the first row in meanings that matches any of the codes, or nil if no row matches.
 func meant(codes []string) error {
 	for _, m := range meanings {
 		for _, known := range m.codes {

@@ -7,7 +7,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
 )
 
-// The rule for credentials is cloudvm's, and test/clouds checks it. These are the configurations that restrict clients.
+// Package cloudvm rejects proxies that have neither credentials nor restricted clients, and test/clouds tests that. This test
+// covers which gcp configurations count as restricting clients.
 func TestOpenProxiesAreRefused(t *testing.T) {
 	for config, refused := range map[string]bool{
 		"": true, "addressType: external\nfirewall: {manage: false, existingSourceRanges: []}\n": true,

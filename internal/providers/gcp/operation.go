@@ -14,14 +14,14 @@ import (
 
 const operationDone = "DONE"
 
-// creation is an attempt's insert as the API remembers it. Nil is that it knows of none.
+// creation is the insert operation of one creation attempt. A nil pointer means that the API knows no such operation.
 type creation compute.Operation
 
 func (c *creation) running() bool { return c != nil && c.Status != operationDone }
 func (c *creation) ended() bool   { return c != nil && c.Status == operationDone }
 func (c *creation) failed() bool  { return c.ended() && failed((*compute.Operation)(c)) != nil }
 
-// target is the numeric ID of what the creation makes, 0 for none.
+// target returns the numeric ID of the VM that the operation creates, or 0 if there is no operation.
 func (c *creation) target() uint64 {
 	if c == nil {
 		return 0
@@ -29,7 +29,8 @@ func (c *creation) target() uint64 {
 	return c.TargetId
 }
 
-// creation finds the insert of an attempt by its token. The API lists several where it had forgotten the token in between.
+// creation finds an attempt's insert operation by its request ID. There can be several if the API forgot the ID between two
+// requests. It then returns an unfinished operation if there is any, and otherwise the newest.
 func (p *Provider) creation(ctx context.Context, at place, ref provider.Ref) (*creation, error) {
 	token := provider.CreateToken(ref.UID, ref.Attempt)
 	all, err := p.api.operations(ctx, at.zone, fmt.Sprintf("clientOperationId=%q", token))
@@ -39,15 +40,15 @@ func (p *Provider) creation(ctx context.Context, at place, ref provider.Ref) (*c
 	var last *compute.Operation
 	for _, o := range all {
 		if o.ClientOperationId != token || o.OperationType != "insert" {
-			continue // whoever does not know the filter lists everything
+			continue // The server may have ignored the filter and listed every operation.
 		}
 		last = later(last, o)
 	}
 	return (*creation)(last), nil
 }
 
-// later returns which of two operations counts: one that has not ended, or else the one that was begun last. Their times are
-// compared as such: what is written depends on the time of the year.
+// later returns the more relevant of two operations: an unfinished operation, or else the operation that started last. It compares
+// parsed times and not strings, because the UTC offset in the timestamps changes with daylight saving time.
 func later(a, b *compute.Operation) *compute.Operation {
 	if a == nil || b.Status != operationDone || a.Status == operationDone && createdAt(b.InsertTime).After(createdAt(a.InsertTime)) {
 		return b
@@ -55,7 +56,7 @@ func later(a, b *compute.Operation) *compute.Operation {
 	return a
 }
 
-// failure returns why a creation failed, nil where it did not.
+// failure returns the classified error of a failed insert operation, or nil if the operation is missing, unfinished or successful.
 func (p *Provider) failure(ref provider.Ref, c *creation) error {
 	if !c.ended() {
 		return nil
@@ -66,18 +67,18 @@ func (p *Provider) failure(ref provider.Ref, c *creation) error {
 	return nil
 }
 
-// operationError is why an operation failed.
+// operationError is the error of a failed Compute Engine operation.
 type operationError struct {
-	// codes of all errors, sorted, such as QUOTA_EXCEEDED.
+	// codes holds the sorted codes of the operation's errors, such as QUOTA_EXCEEDED.
 	codes []string
-	// status is the HTTP status that a synchronous call would have had; 0 where the operation has none.
+	// status is the HTTP status that a synchronous call would have returned, or 0 if the operation has no status.
 	status int
 	text   string
 }
 
 func (e *operationError) Error() string { return e.text }
 
-// failed returns the errors of an operation that is done, nil where it has none. Warnings are none.
+// failed returns the errors of a finished operation, or nil if it succeeded. Warnings do not count as errors.
 func failed(o *compute.Operation) error {
 	if o.Error == nil && o.HttpErrorStatusCode < 400 {
 		return nil
@@ -114,7 +115,7 @@ func zonesAvailable(details []*compute.OperationErrorErrorsErrorDetails) (zones 
 	return zones
 }
 
-// deletion returns the last deletion of the thing with that numeric ID, nil where the API knows of none.
+// deletion returns the latest delete operation for the VM or disk with this numeric ID, or nil if the API knows none.
 func (p *Provider) deletion(ctx context.Context, zone, id string) (*compute.Operation, error) {
 	all, err := p.api.operations(ctx, zone, fmt.Sprintf("targetId=%s AND operationType=%q", id, "delete"))
 	if err != nil {

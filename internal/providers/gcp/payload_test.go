@@ -10,7 +10,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
 )
 
-// bodies are those of the wire's lines, by the line's message.
+// bodies returns the HTTP bodies from the log lines that have the given message.
 func bodies(l *logtest.Recorder, message string) (all []string) {
 	for _, line := range l.Lines {
 		if line["msg"] == message && line["body"] != nil {
@@ -21,7 +21,7 @@ func bodies(l *logtest.Recorder, message string) (all []string) {
 	return all
 }
 
-// With the flag, bodies are shown, and metadata in none of them.
+// With LogPayloads, the log shows request and response bodies, but never instance metadata.
 func TestPayloadsAreShownWithoutMetadata(t *testing.T) {
 	w, _ := newTraced(t, func(w *world) { w.settings.LogPayloads = true })
 	req := w.secret()
@@ -35,7 +35,7 @@ func TestPayloadsAreShownWithoutMetadata(t *testing.T) {
 		t.Error("it was taken")
 	}
 	must(w.t, w.p.Create(ctx, req, ref))
-	if inst, err := w.p.Get(ctx, ref); err != nil || inst.IP == "" { // the answer is whole for the provider
+	if inst, err := w.p.Get(ctx, ref); err != nil || inst.IP == "" { // Logging must not consume the response body.
 		t.Errorf("%+v, %v", inst, err)
 	}
 	_, err := w.p.ListByTag(ctx)
@@ -43,7 +43,7 @@ func TestPayloadsAreShownWithoutMetadata(t *testing.T) {
 	asked, answered := strings.Join(bodies(l, "request"), "\n"), strings.Join(bodies(l, "answer"), "\n")
 	for _, want := range []string{
 		`"metadata":"withheld"`, `"machineType":"zones/us-central1-a/machineTypes/e2-micro"`,
-		// The disk is told apart by the same marks, also where its VM is gone.
+		// The disk has the same description as the VM, so that it can be attributed to its Proxy after the VM is gone.
 		fmt.Sprintf(`"initializeParams":{"description":"crawl.example.com/proxy %s/%s"`, req.Namespace, req.ProxyName),
 	} {
 		if !strings.Contains(asked, want) {
@@ -57,7 +57,7 @@ func TestPayloadsAreShownWithoutMetadata(t *testing.T) {
 	}
 }
 
-// What is too large or no JSON is withheld, and reaches the provider all the same.
+// A body that is too large or is not JSON is left out of the log, but still reaches the provider.
 func TestPayloadsThatCannotBeJudgedAreWithheld(t *testing.T) {
 	w := newT(t, gcpemulator.Options{})
 	w.settings.LogPayloads = true
@@ -77,7 +77,7 @@ func TestPayloadsThatCannotBeJudgedAreWithheld(t *testing.T) {
 	if got := bodies(l, "answer"); len(got) == 0 || got[0] != `"withheld"` {
 		t.Errorf("the bodies are %q", got)
 	}
-	// The largest request.
+	// The request with the largest allowed cloud-init is still logged, without its metadata.
 	l = logtest.NewRecorder(t, hidden)
 	req := w.request()
 	req.CloudInit = strings.Repeat("sentinel", 32<<10)
@@ -87,7 +87,7 @@ func TestPayloadsThatCannotBeJudgedAreWithheld(t *testing.T) {
 	}
 }
 
-// An answer that breaks off is as broken for the provider as without the log.
+// Logging bodies does not hide the error of a truncated response or a reset connection from the provider.
 func TestPayloadsThatBreakOff(t *testing.T) {
 	w := newT(t, gcpemulator.Options{})
 	w.settings.LogPayloads = true

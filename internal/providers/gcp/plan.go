@@ -13,7 +13,7 @@ import (
 const (
 	// metadataKey is where cloud-init looks for user-data.
 	metadataKey = "user-data"
-	// maxMetadataValue is in bytes, see https://cloud.google.com/compute/docs/metadata/overview.
+	// maxMetadataValue is the maximum size of a metadata value in bytes. See https://cloud.google.com/compute/docs/metadata/overview.
 	maxMetadataValue = 256 << 10
 )
 

@@ -8,7 +8,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
 )
 
-// What a person has written is named with its field and value.
+// Plan's errors name the invalid field and its value.
 func TestPlanSaysWhatIsWrongWithAPlacement(t *testing.T) {
 	w := newT(t, gcpemulator.Options{})
 	w.extra = "regions: [us-central1, europe-west1]\n"
@@ -38,7 +38,7 @@ func TestPlanSaysWhatIsWrongWithAPlacement(t *testing.T) {
 		{"no UID", func(r *provider.CreateRequest) { r.UID = ""; r.Name = provider.NameFromUID("") }, []string{"uid"}},
 		{"a spec mark that is no label", func(r *provider.CreateRequest) { r.Spec = "V1" }, []string{`"V1"`}},
 		{"cloud-init that is no text", func(r *provider.CreateRequest) { r.CloudInit = "\x1f\x8b\x08 sentinel" }, []string{"cloudInit", "UTF-8"}},
-		// 128 Ki characters of two bytes each, and one more.
+		// 128 Ki characters of two bytes each, plus one byte, exceed the limit of 256 KiB.
 		{"cloud-init of too many bytes", func(r *provider.CreateRequest) { r.CloudInit = strings.Repeat("é", 128<<10) + "#" }, []string{"cloudInit has 262145 bytes", "262144"}},
 	} {
 		req := w.request()

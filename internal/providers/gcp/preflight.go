@@ -16,7 +16,7 @@ import (
 
 var _ provider.Preflighter = (*Provider)(nil)
 
-// imagePath finds the project, "family/" and the name in the URL of an image.
+// imagePath extracts the project, the optional "family/" and the name from an image URL.
 var imagePath = regexp.MustCompile(`(?:^|/)(?:projects/([^/]+)/)?global/images/(family/)?([^/]+)$`)
 
 // Preflight implements provider.Preflighter.
@@ -50,7 +50,7 @@ func (p *Provider) Preflight(ctx context.Context, req provider.PreflightRequest)
 	return f
 }
 
-// classified gives the error of a request its class. Unlike fail, it does not affect the next health check.
+// classified wraps a request's error with its error class. Unlike fail, it does not affect the next health check.
 func classified(err error) error { return &provider.Error{Class: classify(err).class, Err: said(err)} }
 
 func (p *Provider) inspectFirewall(ctx context.Context, port int32, f *provider.Findings) {
@@ -94,7 +94,7 @@ func (p *Provider) inspectZone(ctx context.Context, zone string, f *provider.Fin
 	return zones[zone]
 }
 
-// inspectType returns how many CPUs of a quota the type needs at least.
+// inspectType checks that the machine type exists, and returns the minimum number of CPUs that one VM takes from the quota.
 func (p *Provider) inspectType(ctx context.Context, at provider.Placement, f *provider.Findings) (cpus int64) {
 	t, err := p.api.api.MachineTypes.Get(p.api.project, at.Zone, at.MachineType).Fields("guestCpus", "isSharedCpu").Context(ctx).Do()
 	switch err = done(ctx, verbGet, "machineTypes", at.MachineType, err); {
@@ -170,7 +170,8 @@ func (p *Provider) inspectQuota(ctx context.Context, at provider.Placement, cpus
 	f.Pass(provider.SubjectQuota, "%s are free in %s", strings.Join(free, ", "), regionOf(at.Zone))
 }
 
-// cpuMetric names the quota that the CPUs of a machine type count against. Spot VMs have their own once it has been granted.
+// cpuMetric returns the quota metric that a machine type's CPUs count against. Spot VMs use PREEMPTIBLE_CPUS if the project has
+// been granted that quota.
 func (p *Provider) cpuMetric(machineType string, quotas []*compute.Quota) string {
 	const preemptible = "PREEMPTIBLE_CPUS"
 	if p.config.Provisioning == spot && slices.ContainsFunc(quotas, func(q *compute.Quota) bool { return q.Metric == preemptible && q.Limit > 0 }) {

@@ -32,7 +32,7 @@ func TestPreflight(t *testing.T) {
 	for _, tc := range []struct {
 		name   string
 		change func(*scene)
-		// want are the beginnings of lines. Nothing else may fail.
+		// want lists the expected prefixes of the report's lines. No other finding may be a failure.
 		want []string
 	}{
 		{"a working project", func(*scene) {}, []string{

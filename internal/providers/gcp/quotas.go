@@ -13,24 +13,24 @@ import (
 )
 
 const (
-	// quotasEvery is how long quotas are shown as they were: they change slowly, and each reading is a call.
+	// quotasEvery is how long quotas are cached. They change slowly, and each read costs an API call.
 	quotasEvery = 10 * time.Minute
-	// maxDetails is what a status may have.
+	// maxDetails is the maximum number of entries in the details of a health status.
 	maxDetails = 32
 )
 
-// shownQuotas are those that VMs use up.
+// shownQuotas lists the quota metrics that VMs consume and that the health check reports.
 var shownQuotas = []string{"CPUS", "INSTANCES", "IN_USE_ADDRESSES"}
 
-// quotas are what was last read. The lock is not held during a call, so that no check waits for another.
+// quotas caches the last quota read. The mutex is not held during the API call, so that health checks never wait for each other.
 type quotas struct {
 	mu    sync.Mutex
 	asked time.Time
 	shown map[string]string
 }
 
-// headroom adds what is left of the quotas, at most quotasEvery old. To read them is a right that the operator does not need:
-// where they cannot be read there are none, and they are asked for again after the same time.
+// headroom adds the remaining quotas to details, using values that are at most quotasEvery old. The permission to read quotas is
+// optional: if the read fails, no quotas are reported, and the read is retried after quotasEvery.
 func (p *Provider) headroom(ctx context.Context, details map[string]string) {
 	if len(p.config.Regions) == 0 {
 		return
@@ -61,7 +61,7 @@ func (p *Provider) headroom(ctx context.Context, details map[string]string) {
 func (p *Provider) readQuotas(ctx context.Context) map[string]string {
 	regions, err := p.api.regions(ctx)
 	if err != nil {
-		return nil // logged
+		return nil // The failed request has already been logged.
 	}
 	shown := map[string]string{}
 	for _, region := range p.config.Regions {

@@ -36,12 +36,12 @@ func TestCheckShowsWhatQuotasLeave(t *testing.T) {
 	}
 	w.advance(time.Minute)
 	details("CPUS 20 of 24, INSTANCES 8 of 10, IN_USE_ADDRESSES 6 of 8")
-	w.emulator.SetQuota("project-a", "us-central1", "CPUS", 2) // less than is in use
+	w.emulator.SetQuota("project-a", "us-central1", "CPUS", 2) // The new limit is below the current usage.
 	w.advance(10 * time.Minute)
 	details("CPUS 0 of 2, INSTANCES 8 of 10, IN_USE_ADDRESSES 6 of 8")
 }
 
-// To read quotas is a right that nobody needs, and that is not asked for again and again.
+// The permission to read quotas is optional, and a denied read is not repeated on every check.
 func TestQuotasAreNotNeeded(t *testing.T) {
 	w := newT(t, gcpemulator.Options{})
 	w.extra = "regions: [us-central1]\n"

@@ -33,7 +33,7 @@ func expect(t *testing.T, what string, err, class error, reason string, mentions
 	}
 }
 
-// create makes the first attempt of a new request.
+// create calls Create for attempt 1 of a new request, after applying the given changes to the request.
 func (w *world) create(p provider.Provider, change ...func(*provider.CreateRequest)) (provider.Ref, provider.CreateRequest) {
 	w.t.Helper()
 	req := w.request()
@@ -45,7 +45,7 @@ func (w *world) create(p provider.Provider, change ...func(*provider.CreateReque
 	return ref, req
 }
 
-// state is what Get says, in short.
+// state calls Get and summarizes the instance's state or the error's class as a short string.
 func (w *world) state(p provider.Provider, ref provider.Ref) string {
 	inst, err := p.Get(w.t.Context(), ref)
 	if err != nil {
@@ -68,7 +68,7 @@ func (w *world) expect(t *testing.T, when string, p provider.Provider, ref provi
 	}
 }
 
-// get is Get where it must not fail.
+// get calls Get and fails the test on an error.
 func (w *world) get(p provider.Provider, ref provider.Ref) *provider.Instance {
 	w.t.Helper()
 	inst, err := p.Get(w.t.Context(), ref)
@@ -76,7 +76,7 @@ func (w *world) get(p provider.Provider, ref provider.Ref) *provider.Instance {
 	return inst
 }
 
-// list returns what ListByTag shows, in short.
+// list calls ListByTag, and returns each instance as "state ID" together with the unread scopes.
 func (w *world) list(p provider.Provider) (shown []string, unread []string) {
 	w.t.Helper()
 	l, err := p.ListByTag(w.t.Context())
@@ -87,10 +87,10 @@ func (w *world) list(p provider.Provider) (shown []string, unread []string) {
 	return shown, l.Unread
 }
 
-// past is beyond every window.
+// past is long enough that no earlier Create can still take effect, so that a missing instance counts as gone.
 const past = 3 * time.Minute
 
-// sdk is a client of the test's own.
+// sdk returns a Compute Engine client that talks directly to the emulator, bypassing the provider.
 func (w *world) sdk() *compute.Service {
 	w.t.Helper()
 	s, err := compute.NewService(w.t.Context(), option.WithEndpoint(w.emulator.URL+"/compute/v1/"), option.WithoutAuthentication())
@@ -98,7 +98,7 @@ func (w *world) sdk() *compute.Service {
 	return s
 }
 
-// vm is the VM as the API has it, in full.
+// vm reads the VM from the emulator with all its fields.
 func (w *world) vm(ref provider.Ref) *compute.Instance {
 	w.t.Helper()
 	part := strings.Split(ref.ID, "/")
@@ -107,7 +107,7 @@ func (w *world) vm(ref provider.Ref) *compute.Instance {
 	return vm
 }
 
-// operations lists those of a kind, oldest first.
+// operations lists the operations of one type in the default test zone, oldest first.
 func (w *world) operations(kind string) (all []*compute.Operation) {
 	w.t.Helper()
 	list, err := w.sdk().ZoneOperations.List("project-a", "us-central1-a").Context(w.t.Context()).Do()
@@ -121,7 +121,7 @@ func (w *world) operations(kind string) (all []*compute.Operation) {
 	return all
 }
 
-// left names everything that has not been removed, firewall rules aside.
+// left returns the IDs of all resources that remain in the emulator, except firewall rules.
 func (w *world) left() (names []string) {
 	for _, l := range w.emulator.Leftovers() {
 		if !strings.Contains(l.ID, "/firewalls/") {
@@ -131,7 +131,7 @@ func (w *world) left() (names []string) {
 	return names
 }
 
-// until steps the clock a second at a time until done.
+// until advances the clock one second at a time until done returns true, and fails the test after ten simulated minutes.
 func (w *world) until(t *testing.T, what string, done func() bool) {
 	t.Helper()
 	for range 600 {
@@ -143,7 +143,7 @@ func (w *world) until(t *testing.T, what string, done func() bool) {
 	t.Fatalf("%s: not within ten minutes", what)
 }
 
-// marked are the labels of an instance of this installation.
+// marked returns the labels of an instance that belongs to this installation.
 func marked(uid string, attempt int64) map[string]string {
 	return map[string]string{
 		provider.LabelManaged: "true", provider.LabelUID: uid, provider.LabelInstallation: owner.Installation,

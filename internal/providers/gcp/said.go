@@ -13,7 +13,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/message"
 )
 
-// verb is what a call asks the API to do; what a refusal means depends on it.
+// verb is the kind of an API request. The class of an error depends on the verb.
 type verb string
 
 const (
@@ -24,7 +24,7 @@ const (
 	verbDelete verb = "delete"
 )
 
-// callError is how a call to the API ended, with what it was.
+// callError is the error of an API request, together with the request's verb, resource and name.
 type callError struct {
 	verb     verb
 	resource string
@@ -41,7 +41,7 @@ func (e *callError) Error() string {
 
 func (e *callError) Unwrap() error { return e.err }
 
-// fail turns what went wrong into the contract's error, and makes the next check ask.
+// fail classifies err and wraps it in a provider.Error. It also makes the next Check call the API instead of relying on the last list.
 func (p *Provider) fail(op, id string, err error) *provider.Error {
 	p.heard.forget()
 	v := classify(err)
@@ -51,7 +51,7 @@ func (p *Provider) fail(op, id string, err error) *provider.Error {
 func said(err error) error {
 	text := err.Error()
 	if answer, ok := errors.AsType[*googleapi.Error](err); ok {
-		// Its own text repeats the whole body, which for a gateway's page says nothing.
+		// googleapi.Error's own text includes the whole response body, which is useless if it is an HTTP gateway's error page.
 		what := answer.Message
 		if what == "" {
 			what = http.StatusText(answer.Code)
@@ -67,14 +67,15 @@ func said(err error) error {
 	return message.Wrap(withoutMetadata(text), err)
 }
 
-// quoted is where a message about metadata, which holds cloud-init, begins to quote what it is about.
+// quoted matches an error message about instance metadata, up to the end of the value that it quotes. The metadata contains
+// cloud-init, which may hold secrets.
 var quoted = regexp.MustCompile(`(?is)(metadata[^'":]*)['":].*`)
 
-// withoutMetadata cuts what may be cloud-init off a message: the API repeats values that it does not take.
+// withoutMetadata cuts quoted metadata from an error message, because the API echoes rejected values, which may include cloud-init.
 func withoutMetadata(text string) string { return quoted.ReplaceAllString(text, "$1 …") }
 
-// absent reports whether the API says that what was asked for by name is not there. It says the same of a thing in a zone or a
-// project that is not there; whoever concludes something from it has to know that those are.
+// absent reports whether the API responded that the requested resource does not exist. The response is the same if the zone or the
+// project does not exist, so a caller must confirm that both exist before it concludes that the resource is gone.
 func absent(err error) bool {
 	answer, ok := errors.AsType[*googleapi.Error](err)
 	return ok && answer.Code == http.StatusNotFound && len(answer.Errors) > 0 && answer.Errors[0].Reason == "notFound"
@@ -86,7 +87,7 @@ func conflicts(err error) bool {
 	return ok && answer.Code == http.StatusConflict
 }
 
-// invalid reports whether the API does not take a request as it is.
+// invalid reports whether the API rejected a request with 400 Bad Request.
 func invalid(err error) bool {
 	answer, ok := errors.AsType[*googleapi.Error](err)
 	return ok && answer.Code == http.StatusBadRequest

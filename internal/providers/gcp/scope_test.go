@@ -8,7 +8,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
 )
 
-// TestScopeIsWhatGetSays: a reload goes by the one, passes by the other.
+// InScope and Get must agree on which IDs are out of scope, because configuration reloads rely on InScope and reconciles on Get.
 func TestScopeIsWhatGetSays(t *testing.T) {
 	t.Parallel()
 	const name = "proxy-abcdefghij234567"

@@ -13,7 +13,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/telemetry/tracing"
 )
 
-// Fields that are asked for: an instance's metadata holds its cloud-init, which must not even come here.
+// The fields to request from the API. Instance metadata is left out on purpose, because it contains cloud-init, which may hold secrets.
 const (
 	instanceFields  = "id,name,zone,status,statusMessage,description,labels,creationTimestamp,tags/items,scheduling(provisioningModel),networkInterfaces(networkIP,accessConfigs(natIP))"
 	diskFields      = "id,name,zone,status,description,labels,creationTimestamp,users"
@@ -22,26 +22,26 @@ const (
 )
 
 const (
-	// pageSize is the most that the API takes.
+	// pageSize is the largest page size that the API accepts.
 	pageSize = 500
-	// noResults is the warning of a scope of which a page shows nothing.
+	// noResults is the harmless warning code for a zone that has no results on the current page.
 	noResults = "NO_RESULTS_ON_PAGE"
-	// everything is what is unread when a warning names no scope.
+	// everything is the Listing.Unread entry that covers all instances. It is used when a warning names no zone.
 	everything = "projects"
 )
 
-// partial asks for what can be reached where a zone cannot be; without it the whole list fails.
+// partial makes an aggregated list return the reachable zones. Without it, one unreachable zone fails the whole list.
 var partial = googleapi.QueryParameter("returnPartialSuccess", "true")
 
-// service is the part of the Compute Engine API that the provider uses. Requests are never repeated by themselves: whoever
-// calls knows whether that is still allowed.
+// service is a client for the part of the Compute Engine API that the provider uses. It never retries a request, because only the
+// caller knows whether a retry is still allowed.
 type service struct {
 	project string
 	api     *compute.Service
 	client  *http.Client
 }
 
-// newService prepares a client. It neither dials nor looks for credentials.
+// newService creates the API client. It neither connects to the API nor loads credentials.
 func newService(c Config, o Settings) (*service, error) {
 	base, ok := http.DefaultTransport.(*http.Transport)
 	if !ok {
@@ -54,7 +54,7 @@ func newService(c Config, o Settings) (*service, error) {
 	if !c.Anonymous {
 		way = &authenticated{file: c.CredentialsFile, next: base}
 	}
-	// Outermost, where requests have no token yet, and where waiting for one is part of the span.
+	// Tracing and logging wrap the authentication, so that they never see the access token and spans include the time to get it.
 	client := &http.Client{Transport: tracing.Transport(&wireLog{next: way, payloads: o.LogPayloads}), CheckRedirect: noRedirects}
 	opts := []option.ClientOption{option.WithHTTPClient(client)}
 	if c.Endpoint != "" {
@@ -68,7 +68,7 @@ func newService(c Config, o Settings) (*service, error) {
 	return &service{project: c.Project, api: api, client: client}, nil
 }
 
-// noRedirects: the API has none, and a token must not follow one.
+// noRedirects disables redirects. The API never sends them, and following a redirect could leak the access token.
 func noRedirects(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 
 func (s *service) close() { s.client.CloseIdleConnections() }
@@ -83,7 +83,8 @@ func (s *service) instance(ctx context.Context, at place) (*compute.Instance, er
 	return vm, done(ctx, verbGet, "instances", at.name, err)
 }
 
-// deleteInstance takes a numeric ID for a name, as the API does in every path: what has taken the name since is spared.
+// deleteInstance deletes a VM by its numeric ID, which the API accepts in place of a name. A newer VM with the same name is
+// therefore never deleted.
 func (s *service) deleteInstance(ctx context.Context, zone, id, token string) error {
 	_, err := s.api.Instances.Delete(s.project, zone, id).RequestId(token).Fields("name").Context(ctx).Do()
 	return done(ctx, verbDelete, "instances", id, err)
@@ -99,8 +100,8 @@ func (s *service) deleteDisk(ctx context.Context, zone, id, token string) error 
 	return done(ctx, verbDelete, "disks", id, err)
 }
 
-// operations lists those of a zone that match. A list that filters out more than 10,000 also counts against the quota
-// filtered_list_cost_overhead (https://cloud.google.com/compute/api-quota), so polls of running VMs must not call it.
+// operations lists a zone's operations that match filter. A list that filters out more than 10,000 operations also counts against
+// the quota filtered_list_cost_overhead (https://cloud.google.com/compute/api-quota), so polls of running VMs must not call it.
 func (s *service) operations(ctx context.Context, zone, filter string) ([]*compute.Operation, error) {
 	var all []*compute.Operation
 	err := cloudvm.EachPage(func(token string) (string, error) {

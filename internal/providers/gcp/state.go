@@ -9,21 +9,21 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/cloudvm"
 )
 
-// condition is what a VM's status means.
+// condition is the instance state, message and addresses that stateOf derives from a VM.
 type condition struct {
 	state    provider.State
 	message  string
 	ip, exit string
 }
 
-// stateOf is the table of what a VM's status means. See https://cloud.google.com/compute/docs/instances/instance-lifecycle.
+// stateOf maps a VM's status to an instance state. See https://cloud.google.com/compute/docs/instances/instance-lifecycle.
 //
 //	PENDING, PROVISIONING, STAGING           Provisioning
 //	RUNNING with an address                  Running
-//	RUNNING without one                      Provisioning
-//	PENDING_STOP, STOPPING, DEPROVISIONING   Deleting: an operation is under way, which nobody should repeat
-//	STOPPED, TERMINATED, SUSPENDED           Stopped: it exists, and does not come back by itself
-//	SUSPENDING, REPAIRING, any other         Unknown: held
+//	RUNNING without an address               Provisioning
+//	PENDING_STOP, STOPPING, DEPROVISIONING   Deleting: an operation is running and must not be repeated
+//	STOPPED, TERMINATED, SUSPENDED           Stopped: the VM exists, and does not restart by itself
+//	SUSPENDING, REPAIRING, any other         Unknown: the VM is kept and reported
 func (p *Provider) stateOf(vm *compute.Instance) condition {
 	switch vm.Status {
 	case "PENDING", "PROVISIONING", "STAGING":
@@ -77,5 +77,5 @@ func join(what, detail string) string {
 	return what + ": " + detail
 }
 
-// lastOf returns the last element of a URL's path: zones and networks are given as whole URLs.
+// lastOf returns the last element of a URL's path. The API returns zones and networks as full URLs.
 func lastOf(url string) string { return url[strings.LastIndexByte(url, '/')+1:] }

@@ -51,7 +51,7 @@ func TestWhatAStatusMeans(t *testing.T) {
 	}
 }
 
-// Whatever the status is, the VM is removed.
+// Delete removes a VM that is not running, whatever its status.
 func TestWhatHasStoppedIsRemoved(t *testing.T) {
 	for _, status := range []string{"TERMINATED", "STOPPED", "SUSPENDED", "REPAIRING", "CONTEMPLATING"} {
 		w := newT(t, gcpemulator.Options{})
@@ -106,7 +106,7 @@ func TestAddresses(t *testing.T) {
 	}
 }
 
-// A spot VM that was preempted says so; one that was stopped by hand does not.
+// The message of a stopped spot VM mentions preemption only if the VM was preempted, and not if it was stopped manually.
 func TestPreemption(t *testing.T) {
 	for _, tc := range []struct {
 		extra string
@@ -129,7 +129,7 @@ func TestPreemption(t *testing.T) {
 		if inst.State != provider.StateStopped || inst.Message != tc.says || inst.Identity != before.Identity {
 			t.Errorf("%+v, want it Stopped: %s", inst, tc.says)
 		}
-		// That cannot always be read.
+		// If the operations cannot be read, the VM is still reported as Stopped, with the generic message.
 		w.emulator.InjectNext(2, gcpemulator.On("zoneOperations.list"), gcpemulator.Fault{Status: 503})
 		if inst := w.get(p, ref); inst.State != provider.StateStopped || !strings.Contains(inst.Message, "terminated") {
 			t.Errorf("without operations: %+v", inst)

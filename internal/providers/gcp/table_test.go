@@ -44,7 +44,7 @@ func TestTheLaterOperationCounts(t *testing.T) {
 		{"the only one", []*compute.Operation{op("a", "DONE", "")}, "a"},
 		{"listed first", []*compute.Operation{op("a", "DONE", "2024-05-02T00:00:00-07:00"), op("b", "DONE", "2024-05-01T00:00:00-07:00")}, "a"},
 		{"listed last", []*compute.Operation{op("a", "DONE", "2024-05-01T00:00:00-07:00"), op("b", "DONE", "2024-05-02T00:00:00-07:00")}, "b"},
-		// When summer time ends, the clock on the wall goes back.
+		// When daylight saving time ends, the later operation can have the earlier local time.
 		{"in the hour that comes twice", []*compute.Operation{op("a", "DONE", "2024-11-03T01:40:00-07:00"), op("b", "DONE", "2024-11-03T01:20:00-08:00")}, "b"},
 		{"one that has not ended", []*compute.Operation{op("a", "RUNNING", "2024-05-01T00:00:00-07:00"), op("b", "DONE", "2024-05-02T00:00:00-07:00")}, "a"},
 		{"one that has not begun", []*compute.Operation{op("a", "DONE", "2024-05-02T00:00:00-07:00"), op("b", "PENDING", "2024-05-01T00:00:00-07:00")}, "b"},
@@ -65,7 +65,7 @@ func TestScopesThatCouldNotBeRead(t *testing.T) {
 		{[]string{"zones/us-central1-a"}, []string{"zones/us-central1-a"}},
 		{[]string{"projects/p/zones/us-central1-a", "zones/us-central1-a"}, []string{"zones/us-central1-a"}},
 		{[]string{"https://www.googleapis.com/compute/v1/projects/p/zones/us-central1-b", "zones/us-central1-a"}, []string{"zones/us-central1-a", "zones/us-central1-b"}},
-		// What is no zone may hold any.
+		// A scope that is not a zone may contain any zone, so the whole project counts as unread.
 		{[]string{"regions/us-central1"}, []string{"projects"}},
 		{[]string{""}, []string{"projects"}},
 		{[]string{"zones/"}, []string{"projects"}},

@@ -11,7 +11,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
-// Who does not give out tokens for now is not one who refuses them, and nothing of what is said is repeated.
+// A token endpoint that is temporarily unavailable is distinguished from one that rejects the credentials. The error never includes
+// the endpoint's response.
 func TestTokensThatAreNotGivenOut(t *testing.T) {
 	answer := func(status int, body string) func(http.ResponseWriter) {
 		return func(rw http.ResponseWriter) {

@@ -18,12 +18,12 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
 )
 
-// hidden is what must show nowhere: cloud-init, keys and tokens.
+// hidden matches text that must not appear in logs or spans: cloud-init, keys and tokens.
 var hidden = regexp.MustCompile(`(?i)sentinel|token-of|PRIVATE KEY|bearer`)
 
 var resources = regexp.MustCompile(`/(instances|disks|firewalls|operations)\b`)
 
-// newTraced returns a world whose provider has a service account's key.
+// newTraced returns a test fixture whose provider authenticates with a service account key, and a caller that records spans and logs.
 func newTraced(t *testing.T, settings ...func(*world)) (*guarded, *calltest.Caller) {
 	t.Helper()
 	w := newGuarded(t, settings...)
@@ -31,7 +31,7 @@ func newTraced(t *testing.T, settings ...func(*world)) (*guarded, *calltest.Call
 	return w, calltest.New(t, w.p, gcp.Type, entry, hidden)
 }
 
-// secret is a request whose cloud-init must show nowhere.
+// secret returns a request with cloud-init and credentials that the pattern hidden detects if they leak.
 func (w *world) secret() provider.CreateRequest {
 	req := w.request()
 	req.CloudInit = "#cloud-config\npassword: sentinel-password\n"
@@ -40,7 +40,8 @@ func (w *world) secret() provider.CreateRequest {
 }
 
 func TestCalls_EveryRequestHasASpanAndLogLines(t *testing.T) {
-	otel.SetTextMapPropagator(propagation.TraceContext{}) // The world fails the test if a request has a trace header.
+	// Enable trace propagation. The test fixture fails the test if a request has a trace header.
+	otel.SetTextMapPropagator(propagation.TraceContext{})
 	t.Cleanup(func() { otel.SetTextMapPropagator(propagation.NewCompositeTextMapPropagator()) })
 	w, p := newTraced(t)
 	req := w.secret()
@@ -92,7 +93,8 @@ func TestCalls_FirewallRequestsHaveSpans(t *testing.T) {
 	w, p := newTraced(t, func(w *world) { w.firewall = managed })
 	req := w.secret()
 	p.Create(req, w.ref(req, 1)).WantRequests(resources, "GET instances 404", "GET disks 404", "GET firewalls 404", "POST firewalls 200", "POST instances 200")
-	p.List().WantRequests(resources, "GET disks 200", "GET instances 200", "GET operations 200") // The last is the creation of the rule.
+	// The last request reads the operation that created the firewall rule.
+	p.List().WantRequests(resources, "GET disks 200", "GET instances 200", "GET operations 200")
 }
 
 func TestWhatFailsIsMarked(t *testing.T) {
@@ -124,7 +126,7 @@ func TestWithoutATraceRequestsBeginNone(t *testing.T) {
 	})
 }
 
-// Nothing is prepared for lines that nobody reads.
+// Only the log lines up to the logger's verbosity are written.
 func TestVerbosityDecidesWhatIsWritten(t *testing.T) {
 	for _, limit := range []int{1, 2, 4} {
 		w := newT(t, gcpemulator.Options{})

@@ -12,7 +12,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/test/gcpemulator"
 )
 
-// failing makes those methods fail, and spares what a call needs before them.
+// failing injects the fault into the named API methods only, so that the requests that precede them still succeed.
 func (w *world) failing(f gcpemulator.Fault, calls ...string) {
 	for _, call := range calls {
 		w.emulator.Inject(gcpemulator.On(call), f)
@@ -66,7 +66,7 @@ func TestWhatHappensOnTheWire(t *testing.T) {
 	}
 }
 
-// A call that is not answered ends with its context, and with the time that one may take.
+// A call that gets no response ends when its context ends or the provider's call timeout expires.
 func TestACallThatHangs(t *testing.T) {
 	for _, bound := range []string{"deadline", "cancellation", "call timeout"} {
 		for _, call := range []string{"instances.insert", "instances.get", "zoneOperations.list", "disks.get", "instances.delete", "instances.aggregatedList", "disks.aggregatedList"} {
@@ -77,7 +77,7 @@ func TestACallThatHangs(t *testing.T) {
 				ctx, cancel := context.WithCancel(t.Context())
 				defer cancel()
 				f := gcpemulator.Fault{Hang: true}
-				w.window.CallTimeout = time.Hour // only the bound under test can end the call
+				w.window.CallTimeout = time.Hour // Only the limit under test can end the call.
 				switch bound {
 				case "deadline":
 					ctx, cancel = context.WithTimeout(ctx, 100*time.Millisecond)
@@ -111,7 +111,7 @@ func TestACallThatHangs(t *testing.T) {
 	}
 }
 
-// A token must not follow a redirect to somebody else.
+// Redirects are not followed, because that could send the access token to another server.
 func TestRedirectsAreNotFollowed(t *testing.T) {
 	w := newT(t, gcpemulator.Options{})
 	followed := false

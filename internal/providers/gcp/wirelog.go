@@ -16,19 +16,19 @@ import (
 const (
 	// wireLevel is the verbosity at which requests are logged one by one.
 	wireLevel = 5
-	// maxPayload bounds what is logged of a body, in bytes.
+	// maxPayload is the size in bytes of the largest body that is logged.
 	maxPayload = 16 << 10
 	withheld   = "withheld"
 )
 
-// wireLog logs requests and answers at V(5). It stands where requests have no token yet. Of bodies it shows the length, and
-// with payloads what is in them, except for metadata: that holds cloud-init.
+// wireLog is an http.RoundTripper that logs requests and responses at V(5). It runs before the access token is added. It logs the
+// length of each body and, if payloads is set, the content without the instance metadata, which contains cloud-init.
 type wireLog struct {
 	next     http.RoundTripper
 	payloads bool
 }
 
-// RoundTrip sends the request.
+// RoundTrip sends the request and, if V(5) is enabled, logs it and its response.
 func (w *wireLog) RoundTrip(r *http.Request) (*http.Response, error) {
 	if !logf.FromContext(r.Context()).V(wireLevel).Enabled() {
 		return w.next.RoundTrip(r)
@@ -58,7 +58,8 @@ func (w *wireLog) RoundTrip(r *http.Request) (*http.Response, error) {
 	return resp, nil
 }
 
-// shown is a body as it may be logged: JSON without metadata. What cannot be told to be without is withheld.
+// shown returns a body for the log, as JSON with the metadata redacted. A body that is too large or is not valid JSON is withheld
+// entirely, because it cannot be checked for metadata.
 func shown(body []byte) any {
 	if len(body) == 0 {
 		return nil
@@ -74,7 +75,7 @@ func shown(body []byte) any {
 	return v
 }
 
-// hideMetadata takes metadata out, also where a message quotes it.
+// hideMetadata redacts instance metadata in decoded JSON, including metadata that an error message quotes.
 func hideMetadata(v any) any {
 	switch v := v.(type) {
 	case map[string]any:
@@ -90,18 +91,19 @@ func hideMetadata(v any) any {
 			v[i] = hideMetadata(value)
 		}
 	case string:
-		return message.Discreet(withoutMetadata(v)) // an answer may repeat the request, the token in its head included
+		// A response may echo the request, including the access token in its headers.
+		return message.Discreet(withoutMetadata(v))
 	}
 	return v
 }
 
-// rejoined is a body of which the beginning has been read.
+// rejoined is a response body that replays the bytes that were read for the log, followed by the unread remainder.
 type rejoined struct {
 	io.Reader
 	io.Closer
 }
 
-// failing repeats the error with which reading the beginning ended.
+// failing is a reader that replays the error, if any, that occurred while the start of the body was read for the log.
 type failing struct{ err error }
 
 func (f failing) Read([]byte) (int, error) {

@@ -18,13 +18,13 @@ const entry = "cloud"
 
 var owner = provider.Owner{Installation: "gcp-test", Cluster: "cluster-a"}
 
-// world is an emulator of its own, on a clock of its own, that the provider reaches over HTTP.
+// world is the test fixture: a private Compute Engine emulator with a fake clock, which the provider reaches over HTTP.
 type world struct {
 	t        providertest.T
 	emulator *gcpemulator.Server
 	window   provider.Window
-	extra    string // further lines of the entry's block
-	firewall string // and its line about clients
+	extra    string // additional lines of provider configuration
+	firewall string // the firewall line of the provider configuration
 	settings gcp.Settings
 
 	mu    sync.Mutex
@@ -55,7 +55,7 @@ func (w *world) advance(d time.Duration) {
 	w.clock.SetTime(w.clock.Now().Add(d))
 }
 
-// provider constructs one as a process that has just started would.
+// provider returns a new provider with no state in memory, as after an operator restart.
 func (w *world) provider() *gcp.Provider { return w.providerOf(entry, owner) }
 
 func (w *world) providerOf(name string, o provider.Owner) *gcp.Provider {

@@ -18,12 +18,12 @@ func (e *noZoneError) Error() string {
 	return fmt.Sprintf("placement.zone %q is not a zone of project %s", e.zone, e.project)
 }
 
-// inZone explains the refusal of a call in a zone: a *noZoneError where the project has no such zone, else err as it is.
+// inZone returns a *noZoneError if a request was rejected because the project has no such zone. Otherwise it returns err unchanged.
 //
-// The API does not say so itself: depending on the method it takes the zone for an invalid value, for one that the caller may
-// not use or for a missing resource. Each of these can be about something else, and a misspelt zone must neither count as
-// the operator being denied nor keep its Proxy for ever. So the zones are listed: that list, which is the project's and not the
-// zone's, is proof.
+// The API does not report a missing zone clearly: depending on the method, it responds with an invalid value (400), a denied
+// permission (403) or a missing resource (404). Each of these can have other causes, and a misspelled zone must neither count as
+// the operator being denied nor block the deletion of its Proxy forever. So inZone checks the project's list of zones, which does
+// not depend on the zone in question.
 func (p *Provider) inZone(ctx context.Context, zone string, err error) error {
 	answer, ok := errors.AsType[*googleapi.Error](err)
 	if !ok || answer.Code != http.StatusBadRequest && answer.Code != http.StatusForbidden && answer.Code != http.StatusNotFound {
@@ -31,7 +31,7 @@ func (p *Provider) inZone(ctx context.Context, zone string, err error) error {
 	}
 	known, listErr := p.api.zones(ctx)
 	if listErr != nil || len(known) == 0 || known[zone] {
-		return err // what went wrong with the list is logged
+		return err // If listing the zones failed, that error has already been logged.
 	}
 	return &noZoneError{zone, p.config.Project}
 }
@@ -52,7 +52,7 @@ func (s *service) zones(ctx context.Context) (map[string]bool, error) {
 	return all, done(ctx, verbList, "zones", "", err)
 }
 
-// nowhere reports whether err says that there is no such zone, in which nothing can be.
+// nowhere reports whether err means that the zone does not exist.
 func nowhere(err error) bool {
 	_, ok := errors.AsType[*noZoneError](err)
 	return ok
