@@ -16,7 +16,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/session"
 )
 
-// Sources of addresses.
+// The values of Config.AddressSources, which name the ways to look up a guest's IP address.
 const (
 	sourceLease = "lease"
 	sourceAgent = "agent"
@@ -24,27 +24,29 @@ const (
 )
 
 const (
-	// sourceLimit bounds what one source may take. A guest that is booting has no agent that would answer.
+	// sourceLimit is the timeout for a query to one address source. A guest that is still booting has no agent that could respond.
 	sourceLimit = 3 * time.Second
-	// agentPatience bounds in all what the domains of one list wait for a place to ask their agents; a single one waits for
-	// sourceLimit.
+	// agentPatience is the total time that the domains of one ListByTag call may wait for a free slot to query their guest agents.
+	// Get, which reads a single domain, waits for sourceLimit instead.
 	agentPatience = 10 * time.Second
-	// agentSeconds is what the daemon itself gives a guest's agent.
+	// agentSeconds is how long the libvirt daemon itself waits for a response from a guest agent.
 	agentSeconds = 2
 )
 
-// lookup finds the addresses of one host's domains. The leases, which come for all at once, are read once.
+// lookup finds the IP addresses of one host's domains. It reads the DHCP leases of each network only once, because one call returns
+// the leases of all guests.
 type lookup struct {
 	host   *host
 	config *Config
 
 	mu       sync.Mutex
 	networks map[string]*leases
-	// patience ends some time after the first who has to wait for a place.
+	// patience returns the context that limits the wait for a slot to query a guest agent. Its timeout starts at the first call and
+	// is shared by all domains of this lookup.
 	patience func() context.Context
 }
 
-// newLookup returns one for the life of ctx.
+// newLookup returns a lookup that can be used until ctx ends. limit is the total time to wait for slots to query guest agents.
 func newLookup(ctx context.Context, h *host, c *Config, limit time.Duration) *lookup {
 	return &lookup{host: h, config: c, patience: sync.OnceValue(func() context.Context {
 		patience, cancel := context.WithTimeout(ctx, limit)
@@ -53,19 +55,19 @@ func newLookup(ctx context.Context, h *host, c *Config, limit time.Duration) *lo
 	})}
 }
 
-// errUnasked says that a domain has no address that is known, and that a source which may know it could not be asked.
+// errUnasked means that no IP address was found for a domain, and that a source that might know the address could not be queried.
 var errUnasked = errors.New("its address could not be queried")
 
-// leases are those of one network, by MAC address, the newest first.
+// leases holds the DHCP leases of one libvirt network, keyed by MAC address, with the newest lease first.
 type leases struct {
 	once sync.Once
 	of   map[string][]netip.Addr
 	err  error
 }
 
-// of returns the address under which a domain is reached, the zero value if there is none. A source that fails is skipped, for
-// the next one may know. It is an error if the host does not answer at all, and errUnasked if no source knows an address and
-// one could not be asked for a reason that is not the guest's.
+// of returns the IP address of a domain, or the zero value if the domain has none. A source that fails is skipped, because the next
+// source may know the address. of returns an error if the host does not respond at all. It returns errUnasked if no source knows an
+// address and some source could not be queried for a reason unrelated to the guest.
 func (l *lookup) of(ctx context.Context, f *found) (netip.Addr, error) {
 	var unasked error
 	for _, source := range l.config.AddressSources {
@@ -100,7 +102,7 @@ func (l *lookup) of(ctx context.Context, f *found) (netip.Addr, error) {
 	return netip.Addr{}, unasked
 }
 
-// choose takes the first address that others can reach and that is of the family, IPv4 before IPv6 where none is given.
+// choose returns the first global unicast address of the given family. If family is empty, it prefers IPv4 to IPv6.
 func choose(all []netip.Addr, family string) netip.Addr {
 	fit := func(want func(netip.Addr) bool) netip.Addr {
 		for _, ip := range all {
@@ -151,7 +153,8 @@ func (l *lookup) readLeases(ctx context.Context, network string) (map[string][]n
 	if err != nil {
 		return nil, err
 	}
-	// A guest can have asked more than once, and leases of one that is gone stay for as long as they were given.
+	// Sort the newest lease first. A guest may have requested several leases, and the leases of a deleted guest remain until they
+	// expire.
 	slices.SortStableFunc(all, func(a, b libvirt.NetworkDhcpLease) int {
 		switch {
 		case a.Expirytime > b.Expirytime:
@@ -173,8 +176,8 @@ func (l *lookup) readLeases(ctx context.Context, network string) (map[string][]n
 	return out, nil
 }
 
-// interfaces asks for the addresses of the domain's interfaces and keeps those of ours. done is called when the daemon has
-// answered, however long after it was given up that is.
+// interfaces queries the addresses of the domain's network interfaces and returns the addresses of the interface that this provider
+// created. It calls done when the daemon has responded, even if that is long after the query timed out.
 func (l *lookup) interfaces(ctx context.Context, f *found, source libvirt.DomainInterfaceAddressesSource, done func()) ([]netip.Addr, error) {
 	ctx, cancel := context.WithTimeout(ctx, sourceLimit)
 	defer cancel()
@@ -188,7 +191,7 @@ func (l *lookup) interfaces(ctx context.Context, f *found, source libvirt.Domain
 		return api.DomainInterfaceAddresses(f.domain, uint32(source), 0) //nolint:gosec // an enumeration
 	})
 	if state.CompareAndSwap(idle, given) {
-		done() // it was never sent
+		done() // the query was never sent
 	}
 	if err != nil {
 		return nil, err

@@ -30,7 +30,7 @@ func nic(mac string, addresses ...string) libvirt.DomainInterface {
 	return i
 }
 
-// guest is a domain that runs, and has no address but by the test.
+// guest is a running domain that has no IP address until the test gives it one.
 type guest struct {
 	*world
 	p   *kvm.Provider
@@ -73,7 +73,7 @@ func (g *guest) ip() string {
 	return inst.IP
 }
 
-// Each source has an address of its own: the first that knows one is believed.
+// Each address source reports a different address. The first configured source that knows an address wins.
 func TestTheOrderOfSources(t *testing.T) {
 	broken := func(w *world, calls ...string) {
 		for _, call := range calls {
@@ -84,7 +84,7 @@ func TestTheOrderOfSources(t *testing.T) {
 		sources string
 		change  func(*guest)
 		want    string
-		asked   []string // in the order in which Get asks
+		asked   []string // the calls that Get makes, in order
 	}{
 		{"[lease, agent, arp]", nil, "10.0.0.1", []string{"lease"}},
 		{"[agent, lease, arp]", nil, "10.0.0.2", []string{"interfaces"}},
@@ -123,7 +123,7 @@ func TestTheOrderOfSources(t *testing.T) {
 	}
 }
 
-// What is believed of what a source says.
+// Of the addresses that a source reports, the provider takes the first global unicast address of the configured family.
 func TestTheAddressThatIsChosen(t *testing.T) {
 	for _, tc := range []struct {
 		reason    string
@@ -161,7 +161,7 @@ func TestTheAddressThatIsChosen(t *testing.T) {
 	}
 }
 
-// The interface is ours by its MAC address, however it is written; of several leases the newest counts.
+// The provider recognizes the guest's interface by its MAC address, in upper or lower case. Of several leases, the newest wins.
 func TestWhoseAnAddressIs(t *testing.T) {
 	g := newGuest(t, "addressSources: [lease, agent]\n")
 	other := "52:00:00:00:00:01"
@@ -184,14 +184,14 @@ func TestWhoseAnAddressIs(t *testing.T) {
 	if got := g.ip(); got != "10.0.0.4" {
 		t.Errorf("by the newest lease: %q", got)
 	}
-	// The record may be written otherwise, too.
+	// The MAC address in the domain's metadata may be in upper case too.
 	g.d.SetMetadata(g.only().Name, strings.Replace(g.only().Metadata, g.mac, strings.ToUpper(g.mac), 1))
 	if got := g.ip(); got != "10.0.0.4" {
 		t.Errorf("with a record in capitals: %q", got)
 	}
 }
 
-// A host with a bridge has no leases to ask for.
+// On a host that uses a bridge, the provider does not query DHCP leases, because there is no libvirt network.
 func TestABridge(t *testing.T) {
 	w := newT(t)
 	p, err := w.open(entry, owner, strings.Replace(w.block(), "{name: hv-a, socket: /run/a}", "{name: hv-a, bridge: br0}", 1))
@@ -209,7 +209,7 @@ func TestABridge(t *testing.T) {
 	}
 }
 
-// Whoever gives up while an address is looked for hears that, and not that there is none.
+// If the caller's context ends during the address lookup, Get returns that error instead of reporting a guest without an address.
 func TestGivingUpOnAnAddress(t *testing.T) {
 	w := newT(t)
 	w.extra = "addressSources: [agent]\n"

@@ -14,7 +14,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/libvirttest"
 )
 
-// Guests are not to be trusted: those whose agents are silent take few of the daemon's workers, and each at most one.
+// Guests are not trusted. Unresponsive guest agents may occupy only a few of the daemon's worker threads, and at most one per guest.
 func TestSilentAgents(t *testing.T) {
 	w := newT(t)
 	w.extra = "addressSources: [agent]\n"
@@ -44,7 +44,8 @@ func TestSilentAgents(t *testing.T) {
 		if d := time.Since(began); d != kvm.AgentPatience || asked.Load() != kvm.MaxAgents {
 			t.Errorf("%d agents asked in %v, want %d in %v", asked.Load(), d, kvm.MaxAgents, kvm.AgentPatience)
 		}
-		// While they have not answered, nobody is asked. Those who do not answer have no address; of the others nothing is known.
+		// While the hung queries hold all slots, no further agent is queried. The guests whose agents hang are reported without an
+		// address, and the state of the other guests is unknown.
 		began = time.Now()
 		states := map[provider.State]int{}
 		for _, ref := range refs {
@@ -76,7 +77,7 @@ func TestSilentAgents(t *testing.T) {
 	})
 }
 
-// Agents that answer are all asked, however many there are, a few at a time.
+// Any number of responsive guest agents are all queried, a few at a time.
 func TestManyAgents(t *testing.T) {
 	w := newT(t)
 	w.extra = "addressSources: [agent]\n"
@@ -97,7 +98,7 @@ func TestManyAgents(t *testing.T) {
 		w.wires[hostA].Add(libvirttest.On("DomainInterfaceAddresses"), func(_ string, do func() error) error {
 			most.Store(max(most.Load(), now.Add(1)))
 			defer now.Add(-1)
-			<-time.After(time.Second) // of the bubble
+			<-time.After(time.Second) // fake time in the synctest bubble
 			return do()
 		})
 		l, err := p.ListByTag(t.Context())
@@ -113,7 +114,7 @@ func TestManyAgents(t *testing.T) {
 	})
 }
 
-// Many who ask for one guest at a time are one call.
+// Concurrent Get calls for one guest send only one query to its agent.
 func TestOneCallForAGuest(t *testing.T) {
 	w := newT(t)
 	w.extra = "addressSources: [agent]\n"
@@ -145,7 +146,7 @@ func TestOneCallForAGuest(t *testing.T) {
 	})
 }
 
-// A call to an agent that was given up before it was sent does not count as one that is under way.
+// A guest agent query that was abandoned before it was sent does not count as in progress.
 func TestAnAgentThatWasNotAsked(t *testing.T) {
 	w := newT(t)
 	w.extra = "addressSources: [agent]\n"
@@ -156,7 +157,7 @@ func TestAnAgentThatWasNotAsked(t *testing.T) {
 		wire, free := w.wires[hostA], make(chan struct{})
 		ctx, cancel := context.WithCancel(t.Context())
 		var wg sync.WaitGroup
-		// All that the connection carries at a time is taken just before the agent is asked.
+		// Fill all 64 call slots of the connection just before the agent is queried.
 		wire.Once(libvirttest.On("DomainGetState"), func(_ string, do func() error) error {
 			wire.Add(libvirttest.On("ConnectListAllDomains", "StoragePoolLookupByName"), func(_ string, do func() error) error { <-free; return do() })
 			for range 64 {

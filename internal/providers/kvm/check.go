@@ -16,7 +16,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/session"
 )
 
-// Reasons of a host's status besides the shared ones: each has a cure of its own. Those of package dial come on top.
+// Reasons for a failed host check, in addition to the reasons that all providers share. Each of them needs a different fix. The
+// reasons that package dial defines can also appear in a host's status.
 const (
 	CheckHostMismatch    = "HostMismatch"
 	CheckPoolNotFound    = "PoolNotFound"
@@ -24,9 +25,9 @@ const (
 	CheckNetworkNotFound = "NetworkNotFound"
 )
 
-// Check asks every host, side by side, for what instances need of it: its versions, free memory, domains, the pool with its
-// room, and the network. A host that does not answer in time does not hold up the others, and its connection stays for those
-// who use it.
+// Check queries all hosts in parallel for what instances need: the libvirt and hypervisor versions, free memory, the domains, the
+// storage pool with its free space, and the network. A host that does not respond in time does not delay the other hosts, and its
+// connection stays open for other callers.
 func (p *Provider) Check(ctx context.Context) []provider.TargetStatus {
 	ctx, cancel := p.bound(p.calling(ctx, "check", ""))
 	defer cancel()
@@ -63,7 +64,7 @@ func (h *host) check(ctx context.Context) provider.TargetStatus {
 	return s
 }
 
-// inspect fills in details and returns the first thing that is wrong.
+// inspect adds the host's figures to details and returns the first problem that it finds.
 func (h *host) inspect(ctx context.Context, details map[string]string) error {
 	qemu, err := ask(ctx, h, "ConnectGetVersion", session.API.ConnectGetVersion)
 	if err != nil {
@@ -104,10 +105,10 @@ func (h *host) hasNetwork(ctx context.Context) error {
 	})
 }
 
-// dotted writes a version as libvirt counts it (major*1000000 + minor*1000 + release).
+// dotted formats a libvirt version number (major*1000000 + minor*1000 + release) as "major.minor.release".
 func dotted(v uint64) string { return fmt.Sprintf("%d.%d.%d", v/1000000, v/1000%1000, v%1000) }
 
-// checkReason puts a failed check into one word.
+// checkReason maps the error of a failed check to the reason that the host's status reports.
 func checkReason(ctx context.Context, err error) string {
 	if e, ok := errors.AsType[*dial.Error](err); ok {
 		if e.Reason == dial.Timeout {

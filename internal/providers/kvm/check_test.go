@@ -79,7 +79,7 @@ func TestReasonsOfACheck(t *testing.T) {
 		spoil  func(*world)
 		want   string
 		says   string
-		half   bool // some details are there
+		half   bool // whether the status has some details despite the failure
 	}
 	rows := []row{
 		{"another host", host("hostUUID: 00000000-0000-4000-8000-000000000000"), kvm.CheckHostMismatch, "does not match hostUUID", false},
@@ -119,7 +119,7 @@ func TestReasonsOfACheck(t *testing.T) {
 	}
 }
 
-// A bridge is no network of libvirt's.
+// The check of a host that uses a bridge does not look for a libvirt network.
 func TestTheCheckOfABridge(t *testing.T) {
 	w := newT(t)
 	w.hostA = "bridge: br0"
@@ -129,7 +129,7 @@ func TestTheCheckOfABridge(t *testing.T) {
 	}
 }
 
-// A host that does not answer holds up no other, and the calls that are under way on it go on.
+// An unresponsive host does not delay the check of other hosts, and the check's timeout does not abort other calls to that host.
 func TestTheCheckOfASilentHost(t *testing.T) {
 	w := newT(t)
 	synctest.Test(t, func(t *testing.T) {
@@ -163,7 +163,7 @@ func TestTheCheckOfASilentHost(t *testing.T) {
 			t.Errorf("the call that was under way: %v", err)
 		}
 		close(free)
-		// Left to itself, it ends when no call may take any longer.
+		// Without a deadline from the caller, the check ends after the timeout for one libvirt call.
 		hang := make(chan struct{})
 		defer close(hang)
 		w.wires[hostA].Once(libvirttest.On("ConnectGetVersion"), func(string, func() error) error { <-hang; return errLost })
@@ -174,7 +174,7 @@ func TestTheCheckOfASilentHost(t *testing.T) {
 	})
 }
 
-// A context that has ended leaves nothing to wait for.
+// With a cancelled context, Check reports a timeout for every host and makes no libvirt call.
 func TestTheCheckThatComesTooLate(t *testing.T) {
 	w := newT(t)
 	p := w.provider()
@@ -190,7 +190,7 @@ func TestTheCheckThatComesTooLate(t *testing.T) {
 	}
 }
 
-// Many hosts come in the order of their names, whatever theirs is in the file.
+// Check returns the hosts sorted by name, whatever their order in the configuration.
 func TestTheOrderOfChecks(t *testing.T) {
 	w := newT(t)
 	block := strings.Replace(w.block(), "- {name: hv-a, socket: /run/a}\n- {name: hv-b, socket: /run/b}\n", "- {name: hv-b, socket: /run/b}\n- {name: hv-a, socket: /run/a}\n", 1)
@@ -205,7 +205,8 @@ func TestTheOrderOfChecks(t *testing.T) {
 	}
 }
 
-// One host under two names would have its domains listed twice, and one of each two deleted as surplus.
+// A host that is configured under two names is rejected under the second name. Otherwise its domains would be listed twice, and one
+// of each pair would be deleted as a duplicate.
 func TestOneHostUnderTwoNames(t *testing.T) {
 	w := newT(t)
 	w.daemons[hostB] = w.daemons[hostA]
@@ -225,7 +226,8 @@ func TestOneHostUnderTwoNames(t *testing.T) {
 	}
 }
 
-// An entry may name another pool by now: the domain's own record says where its volumes are.
+// If the configured pool has changed since the instance was created, Delete finds the volumes in the pool that the domain's metadata
+// names.
 func TestThePoolOfOld(t *testing.T) {
 	w := newT(t)
 	_, ref := w.made(w.provider())

@@ -13,7 +13,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
-// TestCheckConforms runs the suite for checkers. It is not parallel: the suite counts goroutines.
+// TestCheckConforms runs the shared conformance suite for provider.Checker. It is not parallel, because the suite counts goroutines.
 func TestCheckConforms(t *testing.T) {
 	tier.Standard(t)
 	providertest.RunChecker(providertest.Skipping(t), func(t providertest.T) *providertest.CheckerEnv {

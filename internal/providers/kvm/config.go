@@ -14,7 +14,7 @@ const (
 	maxCatalogue = 256
 )
 
-// Config is the entry's `kvm` block.
+// Config is the `kvm` block of a provider in the operator's configuration.
 type Config struct {
 	// Hosts lists 1 to 256 hypervisors. Instance IDs contain the host's name, so a host with instances cannot be renamed or
 	// removed.
@@ -69,7 +69,7 @@ type Image struct {
 	Format string `json:"format"`
 }
 
-// MachineType is what a guest gets.
+// MachineType defines the virtual hardware of a guest.
 type MachineType struct {
 	// VCPUs is 1 to 512.
 	VCPUs int32 `json:"vcpus"`

@@ -12,7 +12,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm"
 )
 
-// parse decodes a block.
+// parse decodes a kvm configuration from YAML. If the configuration is valid, it also checks that New accepts it.
 func parse(t *testing.T, text string) (kvm.Config, error) {
 	t.Helper()
 	b, err := registry.ParseBlock(kvm.Type, []byte(text))
@@ -34,7 +34,7 @@ func parse(t *testing.T, text string) (kvm.Config, error) {
 
 const sha = "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
 
-// complete has every key.
+// complete is a configuration that sets every key.
 const complete = `
 hosts:
 - name: hv1.rack-2
@@ -111,7 +111,7 @@ func TestConfigurationDefaults(t *testing.T) {
 	}
 }
 
-// many returns n entries of a list or map.
+// many returns n comma-separated entries for a YAML list or map, formatted with their index.
 func many(n int, format string) string {
 	var all []string
 	for i := range n {
@@ -120,7 +120,7 @@ func many(n int, format string) string {
 	return strings.Join(all, ", ")
 }
 
-// overSSH is a host that is reached over SSH, with other values for some of its keys.
+// overSSH returns the configuration of one SSH host. more overrides some of its keys, and the value "-" omits a key.
 func overSSH(more string) string {
 	all := map[string]string{"name": "a", "address": "h", "user": "u", "keyFile": "/k", "knownHostsFile": "/h"}
 	var order []string
@@ -136,7 +136,7 @@ func overSSH(more string) string {
 	return "hosts:\n- {" + strings.Join(order, ", ") + "}"
 }
 
-// Errors name the entry, the key, the line and the value.
+// A configuration error names the provider, the key, the line and the value.
 func TestConfigurationsThatAreRefused(t *testing.T) {
 	host := func(more string) string { return "hosts:\n- {name: a, " + more + "}" }
 	img := func(more string) string { return "images:\n  i: {" + more + "}" }
@@ -236,7 +236,7 @@ func TestConfigurationsThatAreRefused(t *testing.T) {
 		{"clients: ['2000::/3']", "clients[0]", 1, "all or nearly all addresses"},
 		{"clients: ['::ffff:0.0.0.0/96']", "clients[0]", 1, "IPv4 network in IPv4 notation"},
 		{"clients: [192.0.2.1/24]", "clients[0]", 1, "want 192.0.2.0/24"},
-		// What looks like a password or a key that was put in the wrong place is not shown.
+		// The error does not show a value that looks like a misplaced password or key.
 		{host(`keyFile: "-----BEGIN OPENSSH PRIVATE KEY-----\nhunter2"`), "hosts[0].keyFile", two, ""},
 		{host(`address: h, knownHostsFile: /h, user: u, keyFile: "-----BEGIN OPENSSH PRIVATE KEY-----\nhunter2"`), "hosts[0].keyFile", two, "not shown"},
 		{host(`address: h, knownHostsFile: /h, user: "root:hunter2", keyFile: /k`), "hosts[0].user", two, "without a password"},
@@ -272,7 +272,7 @@ func TestConfigurationsThatAreTaken(t *testing.T) {
 		"hosts: [" + many(256, "{name: h%[1]d, socket: /h%[1]d}") + "]",
 		"hosts: [{name: a, socket: /" + strings.Repeat("a", 106) + "}]",
 		"hosts: [{name: a, bridge: abcdefghijklmno}]\naddressSources: [arp]",
-		"hosts: [{name: a, bridge: br0}]", // the agent is asked, too
+		"hosts: [{name: a, bridge: br0}]", // valid, because the default address sources include the guest agent
 		"hosts: [{name: a}]\naddressSources: [lease]\naddressFamily: ipv6",
 		"hosts: [{name: a}]\naddressSources: []",
 		"hosts: [{name: a}]\nmachineTypes: {m: {vcpus: 1, memoryMiB: 64, diskGiB: 1, machine: pc, seedBus: ide}}",
@@ -287,7 +287,7 @@ func TestConfigurationsThatAreTaken(t *testing.T) {
 	}
 }
 
-// Addresses are names and addresses of either family, with a port or without.
+// A host's address can be a DNS name, an IPv4 address or an IPv6 address, with or without a port.
 func TestAddressesOfHosts(t *testing.T) {
 	for address, good := range map[string]bool{
 		"hv1": true, "hv1.example.com": true, "hv1.example.com.": true, "hv1:22": true, "hv1.example.com:65535": true,

@@ -80,7 +80,7 @@ func checkHosts(block provider.Block, c *Config) error {
 	return nil
 }
 
-// checkReach judges how a host is reached.
+// checkReach validates a host's connection settings: the socket path and the SSH fields.
 func checkReach(block provider.Block, key func(string) string, h *HostConfig) error {
 	if !filepath.IsAbs(h.Socket) || len(h.Socket) > 107 {
 		return block.Errorf(key("socket"), "%s: want an absolute path of at most 107 characters", shown(h.Socket))
@@ -113,7 +113,7 @@ func checkReach(block provider.Block, key func(string) string, h *HostConfig) er
 
 var dnsName = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9-]{0,61}[A-Za-z0-9])?(\.[A-Za-z0-9]([A-Za-z0-9-]{0,61}[A-Za-z0-9])?)*\.?$`)
 
-// addressable takes what package dial does, and of names only those that DNS could have.
+// addressable reports whether package dial accepts the address and its host part is an IP address or a valid DNS name.
 func addressable(address string) bool {
 	host, err := dial.Host(address)
 	if err != nil {
@@ -138,7 +138,7 @@ func checkImages(block provider.Block, c *Config) error {
 		case !catalogueID.MatchString(name):
 			return block.Errorf("images", "%s: want names of 1 to 63 characters of letters, digits, '.', '_' and '-'", shown(name))
 		case err != nil, u.Scheme != "http" && u.Scheme != "https", u.Hostname() == "", len(img.URL) > 2048:
-			// The URL may hold a password.
+			// The message omits the URL, which may contain a password.
 			return block.Errorf(key+".url", "want an http or https URL of at most 2048 characters")
 		case !checksum.MatchString(img.SHA256):
 			return block.Errorf(key+".sha256", "%s: want 64 hexadecimal digits", shown(img.SHA256))
@@ -224,7 +224,7 @@ func checkClients(block provider.Block, c *Config) error {
 	return nil
 }
 
-// shown quotes a value that is not what it should be, unless it looks as if a password or a key was put there.
+// shown quotes an invalid value for an error message. It hides a value that looks as if it contains a password or a key.
 func shown(value string) string {
 	if len(value) > 300 || strings.ContainsAny(value, "@\n\r") || strings.Contains(value, "://") || strings.Contains(value, "-----BEGIN") {
 		return "(value not shown)"

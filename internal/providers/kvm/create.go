@@ -14,11 +14,11 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/baseimage"
 )
 
-// Create defines the domain with its marks, makes its volumes and starts it. It returns when the domain has been started. What
-// stands there of the same attempt it completes.
+// Create defines the domain with its ownership metadata, creates its volumes and starts it. It returns once the domain has been
+// started. If an earlier call for the same attempt left a partly created instance, Create completes that instance.
 //
-// Nothing is removed here, and nothing is written over: whatever another process may have made of the same attempt, and may
-// be using by now, is either just what is needed or a reason to refuse.
+// Create never deletes or replaces anything, because another process may have created it for the same attempt and may already be
+// using it. An existing domain or volume either matches what is needed or makes Create fail.
 func (p *Provider) Create(ctx context.Context, req provider.CreateRequest, ref provider.Ref) error {
 	ctx = p.calling(ctx, "create", ref.ID)
 	return calllog.Outcome(logger(ctx), p.create(ctx, req, ref))
@@ -52,7 +52,7 @@ func (p *Provider) create(ctx context.Context, req provider.CreateRequest, ref p
 	return nil
 }
 
-// making is one creation.
+// making holds the state of one Create call.
 type making struct {
 	p       *Provider
 	h       *host
@@ -80,14 +80,14 @@ func (m *making) run(ctx context.Context) (err error) {
 		}
 		if !halfMade(f.power) {
 			logger(ctx).V(2).Info("the domain already exists")
-			return nil // it is started last, so all of it was
+			return nil // starting the domain is the last step, so the creation is complete
 		}
 		if f.marks.Spec != m.req.Spec {
 			return errOtherSpec
 		}
 	}
 	if f == nil {
-		// It may have become full since it was planned.
+		// The host may have run out of memory or disk space since Plan checked it.
 		if err := m.p.fits(ctx, m.h, m.at, m.req, 0); err != nil {
 			return err
 		}
@@ -111,10 +111,12 @@ func (m *making) run(ctx context.Context) (err error) {
 	return m.start(ctx, domain)
 }
 
-// sending refuses what would be sent under a record that is too old by now. It comes before each call that changes something.
+// sending returns an error if the create request is now too old to be sent (see provider.Window.CheckSend). Call it before every
+// libvirt call that changes something.
 func (m *making) sending() error { return m.p.window.CheckSend(m.p.name, m.ref) }
 
-// define makes the domain. That it is there by now is fine if it is of this attempt.
+// define defines the domain unless f already holds it. If another caller has just defined the domain for the same attempt, define
+// returns that domain.
 func (m *making) define(ctx context.Context, f *found) (libvirt.Domain, error) {
 	if f != nil {
 		return f.domain, nil
@@ -137,7 +139,7 @@ func (m *making) define(ctx context.Context, f *found) (libvirt.Domain, error) {
 	if !answered(err) {
 		return d, err
 	}
-	// libvirt has one code for a name that is taken and for much else.
+	// libvirt uses the same error code for a name conflict and for many other failures, so check whether the domain exists now.
 	f, lookErr := m.p.look(ctx, m.h, m.at, m.ref.UID, m.ref.Attempt)
 	if lookErr != nil || f == nil {
 		return d, err
@@ -145,7 +147,7 @@ func (m *making) define(ctx context.Context, f *found) (libvirt.Domain, error) {
 	return f.domain, m.p.sameAttempt("create", m.h, m.ref, f)
 }
 
-// disk makes the overlay, or takes the one that is there if it is what would be made.
+// disk creates the qcow2 overlay on the base image. It reuses an existing overlay that has the expected base image and size.
 func (m *making) disk(ctx context.Context) error {
 	basePath := m.pool.path(m.base.Volume)
 	capacity := rounded(max(m.machine.DiskGiB*gib, m.base.VirtualSize))
@@ -158,7 +160,7 @@ func (m *making) disk(ctx context.Context) error {
 	}
 	_, err = createVolume(ctx, m.h, m.pool.StoragePool, xml)
 	if !exists(err) {
-		return m.h.explainFull(ctx, m.h, m.pool.StoragePool, 0, err) // an overlay begins with next to nothing
+		return m.h.explainFull(ctx, m.h, m.pool.StoragePool, 0, err) // a new overlay needs almost no space
 	}
 	v, err := lookupVolume(ctx, m.h, m.pool.StoragePool, m.names.disk())
 	if err != nil {
@@ -179,11 +181,11 @@ func (m *making) disk(ctx context.Context) error {
 	return nil
 }
 
-// rounded is the size in bytes of the volume that libvirt makes where so many are asked for: it counts in KiB.
+// rounded rounds a size in bytes up to whole KiB, as libvirt does when it creates a volume.
 func rounded(size int64) int64 { return (size + 1023) &^ 1023 }
 
-// seed makes the volume with the cloud-init data. One of the same size that is there may be half written; what is written again
-// is the same.
+// seed creates the volume with the cloud-init data and uploads the data. An existing volume of the same size may be only partly
+// written, so seed uploads again. That is safe because the content is the same.
 func (m *making) seed(ctx context.Context) error {
 	image, err := seedISO(m.uuid.String(), m.at.name, m.req.CloudInit, m.p.config.InstallGuestAgent)
 	if err != nil {
@@ -212,7 +214,7 @@ func (m *making) seed(ctx context.Context) error {
 	} else if err != nil {
 		return m.h.explainFull(ctx, m.h, m.pool.StoragePool, size, err)
 	}
-	// The host's place comes first: those of a host that is slow wait for it, and not in the way of others.
+	// Take the host's upload slot before the provider-wide slot, so that uploads that queue for a slow host do not block other hosts.
 	for _, places := range []chan struct{}{m.h.seeds, m.p.seeds} {
 		select {
 		case places <- struct{}{}:
@@ -227,7 +229,7 @@ func (m *making) seed(ctx context.Context) error {
 	return m.h.explainFull(ctx, m.h, m.pool.StoragePool, size, upload(ctx, m.h, v, bytes.NewReader(image), size))
 }
 
-// start is last: a domain that was on has all that it needs.
+// start starts the domain. It is the last step of Create, so a domain that has ever run is known to have all its volumes.
 func (m *making) start(ctx context.Context, d libvirt.Domain) error {
 	if err := m.sending(); err != nil {
 		return err
@@ -236,21 +238,21 @@ func (m *making) start(ctx context.Context, d libvirt.Domain) error {
 		if !answered(err) {
 			return err
 		}
-		// It may be that another process was first.
+		// Another process may have started the domain first.
 		now, e := m.h.power(ctx, d)
 		if e != nil || stateOf(now).state != provider.StateRunning {
 			return err
 		}
 	}
-	// A guest that does not answer its agent must not hold up the daemon. It is not worth a failure: the daemon of an old host
-	// does not know the call.
+	// Limit the wait for the guest agent, so that an unresponsive guest cannot block the daemon. A failure of this call does not fail
+	// Create, because old daemons do not support the call.
 	if err := m.h.limitAgent(ctx, d, agentSeconds); err != nil && ctx.Err() != nil {
 		return err
 	}
 	return nil
 }
 
-// answered reports whether err is the daemon's own, so that what was asked for has not happened.
+// answered reports whether err is an error response from the libvirt daemon, which means that the request did not take effect.
 func answered(err error) bool {
 	_, ok := errors.AsType[libvirt.Error](err)
 	return ok

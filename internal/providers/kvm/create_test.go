@@ -18,7 +18,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/libvirttest"
 )
 
-// creation is what a creation changes, in order.
+// creation lists the mutating libvirt calls of a Create, in order.
 var creation = []string{"DomainDefineXMLFlags", "StorageVolCreateXML", "StorageVolCreateXML", "StorageVolUpload", "DomainCreateWithFlags"}
 
 func TestTheStepsOfACreation(t *testing.T) {
@@ -34,7 +34,7 @@ func TestTheStepsOfACreation(t *testing.T) {
 		t.Error("the guest's agent may hold up the daemon")
 	}
 	w.whole(t, "a creation", req, ref)
-	// Once it runs, or has run, nothing is done any more.
+	// Once the domain is running or has run, a repeated Create changes nothing.
 	for _, state := range []struct {
 		state  libvirt.DomainState
 		reason libvirt.DomainShutoffReason
@@ -47,7 +47,7 @@ func TestTheStepsOfACreation(t *testing.T) {
 	}
 }
 
-// whole checks that there is one instance with all that belongs to it, and that nothing was removed on the way.
+// whole checks that host A has exactly one running instance with its disk and seed, and that nothing was deleted while creating it.
 func (w *world) whole(t *testing.T, when string, req provider.CreateRequest, ref provider.Ref) {
 	t.Helper()
 	d := w.daemons[hostA]
@@ -76,7 +76,8 @@ func (w *world) whole(t *testing.T, when string, req provider.CreateRequest, ref
 	}
 }
 
-// die lets the process end at its n-th call from now, before or after that has been made.
+// die simulates an operator crash at the n-th libvirt call from now: that call and all later calls fail until revive is called. If
+// after is true, the n-th call takes effect before it fails.
 func die(wire *libvirttest.Wire, n int, after bool) (revive func()) {
 	var mu sync.Mutex
 	return wire.Add(libvirttest.All, func(_ string, do func() error) error {
@@ -96,7 +97,7 @@ func die(wire *libvirttest.Wire, n int, after bool) (revive func()) {
 	})
 }
 
-// Wherever a process dies in a creation, the next one completes it.
+// At whichever libvirt call the operator crashes during Create, the next process completes the instance.
 func TestACreationThatIsInterrupted(t *testing.T) {
 	w := newT(t)
 	first := w.provider()
@@ -116,7 +117,7 @@ func TestACreationThatIsInterrupted(t *testing.T) {
 				t.Errorf("%s: it has not failed", when)
 			}
 			if n > 1 {
-				// Whatever it has begun is not taken for absent while it may be on its way.
+				// A partly created instance must not be reported as absent while the Create may still take effect.
 				if got := w.state(w.provider(), ref); got != "Provisioning" {
 					t.Errorf("%s: %s", when, got)
 				}
@@ -134,7 +135,7 @@ func TestACreationThatIsInterrupted(t *testing.T) {
 	}
 }
 
-// Many processes that create the same make one.
+// Concurrent Create calls for the same attempt from several processes produce one instance.
 func TestCreationsAtATime(t *testing.T) {
 	w := newT(t)
 	req := w.request()
@@ -152,7 +153,7 @@ func TestCreationsAtATime(t *testing.T) {
 	w.whole(t, "eight at a time", req, ref)
 }
 
-// half makes what a process leaves that dies before the call of that name which is the n-th of its kind.
+// half leaves a partly created instance, as if the operator had crashed just before the n-th libvirt call with the given name.
 func (w *world) half(req provider.CreateRequest, ref provider.Ref, call string, n int) {
 	w.t.Helper()
 	remove := w.wires[hostA].Add(libvirttest.On(call), func(_ string, do func() error) error {
@@ -167,7 +168,7 @@ func (w *world) half(req provider.CreateRequest, ref provider.Ref, call string, 
 	}
 }
 
-// A disk that is there is taken only if it is just the one that would be made.
+// Create reuses an existing disk only if it has exactly the expected size and base image.
 func TestADiskThatIsThere(t *testing.T) {
 	var good libvirttest.Shape
 	for _, tc := range []struct {
@@ -202,7 +203,7 @@ func TestADiskThatIsThere(t *testing.T) {
 			t.Errorf("%s: it was made %+v, the seed has %d bytes", tc.reason, got, len(content))
 		}
 	}
-	// What cannot be read is not taken, either.
+	// A disk whose description or size cannot be read is not reused either.
 	for _, call := range []string{"StorageVolGetXMLDesc", "StorageVolGetInfo"} {
 		w := newT(t)
 		req := w.request()
@@ -210,7 +211,7 @@ func TestADiskThatIsThere(t *testing.T) {
 		w.half(req, ref, "DomainCreateWithFlags", 1)
 		calls, n := 0, 0
 		if call == "StorageVolGetInfo" {
-			n = 1 // the first is of the base image's marker
+			n = 1 // the first StorageVolGetInfo call reads the base image's ready marker
 		}
 		w.wires[hostA].Add(libvirttest.On(call), func(_ string, do func() error) error {
 			if calls++; calls > n*len(base.volumes) {
@@ -222,7 +223,7 @@ func TestADiskThatIsThere(t *testing.T) {
 	}
 }
 
-// A seed that is there may be half written. It is written again if it has the size, and otherwise refused.
+// An existing cloud-init seed may be partly written. Create uploads it again if its size matches, and fails otherwise.
 func TestASeedThatIsThere(t *testing.T) {
 	w := newT(t)
 	req := w.request()
@@ -246,7 +247,7 @@ func TestASeedThatIsThere(t *testing.T) {
 	w.whole(t, "the seed of the same size", req, ref)
 }
 
-// What was begun from another spec is not completed.
+// Create does not resume a partly created instance that has a different spec.
 func TestACreationOfAnotherSpec(t *testing.T) {
 	w := newT(t)
 	req := w.request()
@@ -264,7 +265,7 @@ func TestACreationOfAnotherSpec(t *testing.T) {
 	w.whole(t, "the same spec", req, ref)
 }
 
-// A disk is never smaller than what is on it.
+// A disk is never smaller than the virtual size of its base image.
 func TestALargeBaseImage(t *testing.T) {
 	for _, tc := range []struct{ base, want uint64 }{{4<<30 - 1, 4 << 30}, {4<<30 + 1, 4<<30 + 1024}, {4<<30 + 512, 4<<30 + 1024}, {6 << 30, 6 << 30}} {
 		w := newT(t)
@@ -276,7 +277,7 @@ func TestALargeBaseImage(t *testing.T) {
 		}
 		req := w.request()
 		ref := w.ref(req, 1)
-		// What stands there after a creation that was broken off is just what is wanted, though libvirt counts in KiB.
+		// After an interrupted Create, the retry must accept the existing disk even though libvirt rounded its size up to whole KiB.
 		w.wires[hostA].Once(libvirttest.On("StorageVolUpload"), fails(libvirt.ErrInternalError))
 		expect(t, "broken off", w.provider().Create(t.Context(), req, ref), provider.ErrTransient, "")
 		must(w.t, w.provider().Create(t.Context(), req, ref))
@@ -286,7 +287,7 @@ func TestALargeBaseImage(t *testing.T) {
 	}
 }
 
-// Once the record is too old, nothing more is sent, wherever the creation is.
+// Once the create request is older than the call timeout, Create sends no more mutating calls, whichever step it has reached.
 func TestTheWindowClosesDuringACreation(t *testing.T) {
 	for n, call := range creation {
 		w := newT(t)
@@ -322,7 +323,7 @@ func TestTheWindowClosesDuringACreation(t *testing.T) {
 	if len(calls) > 0 {
 		t.Errorf("calls %v", calls)
 	}
-	// Nor is a call waited for any longer.
+	// Create also stops waiting for a pending call at that deadline.
 	w = newT(t)
 	ref = w.ref(req, 1)
 	w.clock.Step(w.window.CallTimeout - 5*time.Second)

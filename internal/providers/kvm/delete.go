@@ -12,9 +12,10 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/session"
 )
 
-// Delete switches the domain off, removes its volumes and then the domain, each by the UUID under which it was read with the
-// marks of the named attempt. It returns when all are gone. Wherever it is interrupted, the domain is still there to say what
-// is left, and the next call goes on.
+// Delete powers the domain off, deletes its volumes and then undefines the domain. It first checks that the domain's ownership
+// metadata matches the attempt in ref, and then addresses the domain only by UUID. It returns when the domain and the volumes are
+// gone. Because the domain is removed last, an interrupted Delete leaves the domain in place, and the next call finds it and
+// continues.
 func (p *Provider) Delete(ctx context.Context, ref provider.Ref) error {
 	ctx = p.calling(ctx, "delete", ref.ID)
 	return calllog.Outcome(logger(ctx), p.delete(ctx, ref))
@@ -27,7 +28,7 @@ func (p *Provider) delete(ctx context.Context, ref provider.Ref) error {
 		return err
 	}
 	if ref.Attempt <= 0 || ref.Identity != "" && ref.Identity != domainUUID(p.owner, ref.UID, ref.Attempt).String() {
-		return nil // it is not one that this installation has made for that attempt
+		return nil // ref does not name an instance that this installation created for that attempt
 	}
 	ctx, cancel := p.bound(ctx)
 	defer cancel()
@@ -44,7 +45,8 @@ func (p *Provider) delete(ctx context.Context, ref provider.Ref) error {
 			return nil
 		}
 	}
-	// What is left of one whose domain somebody has undefined. It may stand beside a stranger, or a later attempt.
+	// Delete any volumes that remain because the attempt's domain was undefined by hand. Such volumes can exist next to a foreign
+	// domain, or a domain of a later attempt, with the same name.
 	if strange == nil || !p.runsOn(f, ref) {
 		if err := p.removeVolumes(ctx, h, at, ref, h.config.Pool); err != nil {
 			return p.fail(op, ref.ID, err)
@@ -56,11 +58,12 @@ func (p *Provider) delete(ctx context.Context, ref provider.Ref) error {
 	return nil
 }
 
-// undefineAll takes with the domain what libvirt keeps beside it; without these flags it would refuse.
+// undefineAll also removes a domain's managed save image, NVRAM, and snapshot and checkpoint metadata. Without these flags, libvirt
+// refuses to undefine a domain that has any of them.
 const undefineAll = libvirt.DomainUndefineManagedSave | libvirt.DomainUndefineSnapshotsMetadata |
 	libvirt.DomainUndefineNvram | libvirt.DomainUndefineCheckpointsMetadata
 
-// maxStarts is how often somebody may start a domain while it is being removed.
+// maxStarts is how many times remove tries to delete a domain that something else keeps starting.
 const maxStarts = 3
 
 var errStarted = errors.New("the domain keeps being restarted; stop the script or autostart that starts it")
@@ -76,7 +79,7 @@ func (p *Provider) remove(ctx context.Context, h *host, at place, ref provider.R
 		if err := h.undefine(ctx, f.domain, undefineAll); err != nil && !session.Absent(err) {
 			return err
 		}
-		// Undefining a domain that runs makes it one that exists only as long as it runs.
+		// If the domain was started again in the meantime, undefining it only made it transient. Check that it is really gone.
 		_, err := h.lookupUUID(ctx, f.domain.UUID)
 		if session.Absent(err) {
 			return nil
@@ -88,7 +91,7 @@ func (p *Provider) remove(ctx context.Context, h *host, at place, ref provider.R
 	return errStarted
 }
 
-// switchOff ends a domain in whatever state it is. QEMU gets the chance to write what it holds; one that is stuck is killed.
+// switchOff powers off a domain in any state. It first lets QEMU flush its data, and kills QEMU only if that fails.
 func (h *host) switchOff(ctx context.Context, d libvirt.Domain) error {
 	err := h.destroy(ctx, d, libvirt.DomainDestroyGraceful)
 	if answered(err) && !session.Absent(err) && !h.isOff(ctx, d) {
@@ -108,7 +111,7 @@ func (h *host) isOff(ctx context.Context, d libvirt.Domain) bool {
 	return session.Absent(err) || err == nil && (now.state == libvirt.DomainShutoff || now.state == libvirt.DomainCrashed)
 }
 
-// removeVolumes removes the disk and the seed of the attempt from the pool. Base images stay: others stand on them.
+// removeVolumes deletes the attempt's disk and cloud-init seed from the pool. It keeps the base image, which other disks use.
 func (p *Provider) removeVolumes(ctx context.Context, h *host, at place, ref provider.Ref, pool string) error {
 	pl, err := poolNamed(ctx, h, pool)
 	if err != nil {

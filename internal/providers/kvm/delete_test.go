@@ -14,7 +14,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/libvirttest"
 )
 
-// nothing checks that there is nothing left but base images.
+// nothing checks that all domains and instance volumes are gone, and that the base images remain.
 func (w *world) nothing(t *testing.T, when string) {
 	t.Helper()
 	for host, d := range w.daemons {
@@ -32,7 +32,7 @@ func (w *world) nothing(t *testing.T, when string) {
 	}
 }
 
-// The domain goes last: as long as anything is left, it says whose.
+// Delete removes the domain last, so that the domain's metadata identifies the owner for as long as any volume remains.
 func TestTheStepsOfARemoval(t *testing.T) {
 	w := newT(t)
 	p := w.provider()
@@ -66,7 +66,8 @@ func TestARemovalFromEveryState(t *testing.T) {
 	}
 }
 
-// Wherever a process dies in a removal, the instance is still to be seen, and the next one completes it.
+// At whichever libvirt call the operator crashes during Delete, Get still reports what remains, and the next process completes the
+// deletion.
 func TestARemovalThatIsInterrupted(t *testing.T) {
 	w := newT(t)
 	p := w.provider()
@@ -103,7 +104,7 @@ func TestARemovalThatIsInterrupted(t *testing.T) {
 	}
 }
 
-// A domain that QEMU cannot end in peace is killed.
+// If QEMU cannot be stopped gracefully, Delete kills it.
 func TestAStuckDomain(t *testing.T) {
 	w := newT(t)
 	p := w.provider()
@@ -118,7 +119,7 @@ func TestAStuckDomain(t *testing.T) {
 	}
 	w.nothing(t, "a stuck one")
 
-	// As long as it cannot be ended, nothing of it is removed.
+	// If the domain cannot be powered off at all, Delete removes nothing.
 	w = newT(t)
 	p = w.provider()
 	_, ref = w.made(p)
@@ -127,7 +128,7 @@ func TestAStuckDomain(t *testing.T) {
 	if len(w.instances()) != 2 || w.only().State != libvirt.DomainRunning {
 		t.Errorf("left %+v, %q", w.only(), w.instances())
 	}
-	// No answer is no reason to kill.
+	// A lost response to the graceful request does not make Delete kill QEMU.
 	w = newT(t)
 	p = w.provider()
 	_, ref = w.made(p)
@@ -140,14 +141,14 @@ func TestAStuckDomain(t *testing.T) {
 	}
 }
 
-// A domain that went off by itself just before is what was wanted.
+// Delete succeeds if the domain shuts down by itself just before Delete powers it off.
 func TestADomainThatEndsMeanwhile(t *testing.T) {
 	for _, hard := range []bool{false, true} {
 		w := newT(t)
 		p := w.provider()
 		_, ref := w.made(p)
 		d, name := w.daemon(ref.ID)
-		if hard { // it ends between the friendly call and the other one
+		if hard { // the domain shuts down between the graceful and the forced request
 			w.wires[hostA].Once(libvirttest.On("DomainDestroyFlags"), fails(libvirt.ErrSystemError))
 		}
 		n := 0
@@ -155,14 +156,14 @@ func TestADomainThatEndsMeanwhile(t *testing.T) {
 			if n++; n == 1 {
 				d.Set(name, libvirt.DomainShutoff, int32(libvirt.DomainShutoffShutdown))
 			}
-			return do() // refuses: it is not running
+			return do() // fails, because the domain is no longer running
 		})
 		must(w.t, p.Delete(t.Context(), ref))
 		w.nothing(t, "one that ends meanwhile")
 	}
 }
 
-// Somebody may start the domain while it is being removed, and may do so again and again.
+// Delete retries if the domain is started while it is being deleted, and gives up if that keeps happening.
 func TestADomainThatIsStartedMeanwhile(t *testing.T) {
 	w := newT(t)
 	p := w.provider()
@@ -184,7 +185,7 @@ func TestADomainThatIsStartedMeanwhile(t *testing.T) {
 	var rounds atomic.Int32
 	w.wires[hostA].Add(libvirttest.On("DomainUndefineFlags"), func(string, func() error) error {
 		rounds.Add(1)
-		d.Set(name, libvirt.DomainRunning, 1) // it has become one that exists as long as it runs
+		d.Set(name, libvirt.DomainRunning, 1) // undefining a running domain only makes it transient
 		return nil
 	})
 	expect(t, "one that is always started", p.Delete(t.Context(), ref), provider.ErrTransient, "", "keeps being restarted")
@@ -193,7 +194,7 @@ func TestADomainThatIsStartedMeanwhile(t *testing.T) {
 	}
 }
 
-// What vanishes between two calls was to go.
+// Delete succeeds if the domain or a volume disappears between any two of its libvirt calls.
 func TestThingsThatVanish(t *testing.T) {
 	w := newT(t)
 	p := w.provider()
@@ -229,7 +230,7 @@ func TestThingsThatVanish(t *testing.T) {
 	}
 }
 
-// Only the attempt that the Ref names goes, and only by the identity that it had.
+// Delete removes an instance only if both the attempt and the identity in the Ref match.
 func TestARemovalOfAnother(t *testing.T) {
 	w := newT(t)
 	p := w.provider()
@@ -247,7 +248,7 @@ func TestARemovalOfAnother(t *testing.T) {
 				t.Errorf("%s: %v", reason, err)
 			}
 		})
-		// What can be nobody's is not even looked for.
+		// A Ref that cannot match any instance causes no libvirt call.
 		if len(calls) > 0 && (other.Attempt < 1 || other.Identity != "") {
 			t.Errorf("%s: calls %v", reason, calls)
 		}
@@ -261,7 +262,8 @@ func TestARemovalOfAnother(t *testing.T) {
 	w.nothing(t, "with its identity")
 }
 
-// Between the look at a domain and its removal another attempt may have come under the name. Calls name the domain by UUID.
+// A later attempt may create a domain with the same name after Delete has read the old domain. Delete leaves the new domain alone,
+// because it addresses domains by UUID.
 func TestALaterAttemptComesMeanwhile(t *testing.T) {
 	w := newT(t)
 	p := w.provider()
@@ -276,6 +278,6 @@ func TestALaterAttemptComesMeanwhile(t *testing.T) {
 	must(w.t, other.Create(t.Context(), req, later))
 	release()
 	must(w.t, <-done)
-	w.wires[hostA] = &libvirttest.Wire{} // whose calls whole looks at
+	w.wires[hostA] = &libvirttest.Wire{} // reset the recorded calls, in which whole must find no deletion
 	w.whole(t, "the later attempt", req, later)
 }

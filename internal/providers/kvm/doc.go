@@ -1,31 +1,33 @@
-// Package kvm runs instances as libvirt domains on hosts that are reached by SSH.
+// Package kvm runs proxy instances as libvirt domains on hosts that the operator reaches over SSH.
 //
-// An instance is a domain and two volumes of the host's pool: a disk on top of a base image, and a seed with the cloud-init
-// data. Nothing but calls to the host's own daemon is made there; no program of ours runs on it.
+// An instance consists of a domain and two volumes in the host's storage pool: a disk, which is an overlay on a base image, and a
+// seed, which holds the cloud-init data. The provider only calls the host's libvirt daemon and runs no program of its own on the
+// host. Each try to create a Proxy's instance is an attempt, and attempts are numbered.
 //
-// The domain carries the marks in its metadata and is what counts. It is defined before the volumes are made and removed
-// after they are gone, both inside Create and Delete alone, so whatever a crash leaves behind has a domain that says whose
-// it is. Volumes have no place for marks; their names carry the owner's UID, the attempt and a digest of the installation, so
-// what outlives its domain, which somebody has undefined by hand, is still known as ours.
+// The domain is the source of truth, and its metadata records which Proxy and attempt own it. Create defines the domain before it
+// creates the volumes, and Delete undefines the domain after it has deleted the volumes. No other method changes either of them, so
+// whatever a crash leaves behind has a domain that identifies its owner. Volumes have no metadata. Their names contain the Proxy's
+// UID, the attempt and a digest of the operator installation, so the provider still recognizes its volumes after their domain was
+// undefined by hand.
 //
-// The name of a domain is the same for every attempt, and libvirt allows it once: there is never more than one instance under
-// an ID. Its UUID is derived from owner and attempt. All calls name the domain by that UUID, so one that was meant for an
-// older attempt cannot reach a newer one.
+// All attempts of a Proxy use the same domain name, and libvirt keeps names unique, so an instance ID never has more than one
+// instance. The domain's UUID is derived from the owner and the attempt. All calls address the domain by that UUID, so a call meant
+// for an older attempt cannot affect a newer attempt.
 //
-// libvirt forgets calls as soon as they are answered, and one whose caller has died may still run. So absence is proven only
-// once everything that was ever sent has come to its end (provider.Window).
+// libvirt keeps no record of finished calls, and a call may still be running after its caller has died. The provider therefore
+// reports an instance as absent only after every create request that may have been sent must have finished (see provider.Window).
 //
 // The domain's metadata can be read with `virsh metadata <domain> https://crawl.example.com/xmlns/egress-proxies-operator/1`.
 //
-// A file for each concern, from the contract down to the wire:
+// The files, from the provider interface down to the libvirt calls:
 //
-//	kvm, plan, create, get, list, delete, check   the contract's methods
-//	config, configcheck, place, marks             what an entry says, where an ID is, whose an instance is
-//	look, state, address                          what is read of an instance, and what that comes to
-//	domainxml, seed                               what a guest is made of
-//	store                                         a pool as package baseimage uses it
-//	host, pool, rpc, errors, logs                 one hypervisor, its calls, what their failures mean
+//	kvm, plan, create, get, list, delete, check   the methods of the provider interfaces
+//	config, configcheck, place, marks             configuration, instance IDs and ownership metadata
+//	look, state, address                          reading a domain and deriving the instance's state and IP address
+//	domainxml, seed                               the domain XML, the volume XML and the cloud-init image
+//	store                                         the storage pool adapter for package baseimage
+//	host, pool, rpc, errors, logs                 one hypervisor, the libvirt calls to it, error classes and logging
 //
-// Below: session is one connection per host with everything that keeps it apart from the others, dial the way there by SSH,
-// baseimage brings images into pools, libvirttest is a daemon in memory.
+// Of the subpackages, session keeps one connection per host and isolates the hosts from each other, dial opens the SSH connections,
+// baseimage downloads images into storage pools, and libvirttest is an in-memory libvirt daemon for tests.
 package kvm

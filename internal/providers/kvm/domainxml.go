@@ -7,7 +7,7 @@ import (
 	"libvirt.org/go/libvirtxml"
 )
 
-// Buses of the seed.
+// The buses on which the cloud-init seed can be attached to a guest.
 const (
 	busVirtio = "virtio"
 	busSCSI   = "scsi"
@@ -15,7 +15,7 @@ const (
 	busIDE    = "ide"
 )
 
-// guest is what a domain is defined from.
+// guest holds the inputs for a domain's XML definition.
 type guest struct {
 	record  record
 	name    string
@@ -23,11 +23,11 @@ type guest struct {
 	machine MachineType
 	network string
 	bridge  string
-	// disk and seed are paths on the host.
+	// disk and seed are the paths, on the host, of the root disk and the cloud-init image.
 	disk, seed string
 }
 
-// domainXML describes the domain. The machine is as small as a server's can be: no display, no USB, no sound.
+// domainXML returns the XML definition of the domain. The machine is a minimal server without a graphical console, USB or sound.
 func domainXML(g guest) (string, error) {
 	meta, err := xml.Marshal(g.record)
 	if err != nil {
@@ -46,7 +46,7 @@ func domainXML(g guest) (string, error) {
 		},
 		Features: &libvirtxml.DomainFeatureList{ACPI: &libvirtxml.DomainFeature{}, APIC: &libvirtxml.DomainFeatureAPIC{}},
 		Clock:    &libvirtxml.DomainClock{Offset: "utc"},
-		// A guest that ends stays ended, so that it is seen to; one that reboots goes on.
+		// A guest that powers off or crashes stays off, so that the operator notices it. A guest that reboots is restarted.
 		OnPoweroff: "destroy", OnReboot: "restart", OnCrash: "destroy",
 		Devices: &libvirtxml.DomainDeviceList{
 			Disks:       []libvirtxml.DomainDisk{disk(g.disk), seedDisk(g.seed, m.SeedBus)},
@@ -99,7 +99,7 @@ func seedDisk(path, bus string) libvirtxml.DomainDisk {
 		ReadOnly: &libvirtxml.DomainDiskReadOnly{},
 	}
 	switch bus {
-	case busVirtio: // virtio knows no CD-ROM
+	case busVirtio: // virtio does not support CD-ROMs
 		d.Device, d.Target.Dev = "disk", "vdb"
 	case busIDE:
 		d.Target.Dev = "hda"
@@ -123,10 +123,10 @@ func nic(g guest) libvirtxml.DomainInterface {
 	return i
 }
 
-// Volumes.
+// The functions below build the XML of storage volumes.
 
-// overlayXML is a disk on top of a base image. The base's format is stated: were it left to be found out, a guest could
-// write a header into its raw disk that names a file of the host's.
+// overlayXML returns the XML of a qcow2 overlay on a base image. It states the base image's format explicitly. If the format were
+// probed, a guest could write a header into its raw disk that refers to a file on the host.
 func overlayXML(name string, capacity int64, basePath, baseFormat string) (string, error) {
 	v := libvirtxml.StorageVolume{
 		Name:     name,

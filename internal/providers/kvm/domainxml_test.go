@@ -13,7 +13,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/libvirttest"
 )
 
-// domain is that of a new instance of a machine type with these keys.
+// domain creates an instance whose machine type has the given YAML keys, and returns its parsed domain XML.
 func (w *world) domain(keys string) (libvirtxml.Domain, provider.Ref) {
 	w.t.Helper()
 	p, err := w.open(entry, owner, strings.Replace(w.block(), "domainType: qemu", keys, 1))
@@ -43,7 +43,7 @@ func TestADomain(t *testing.T) {
 		t.Errorf("devices %+v", dev)
 	}
 	disk := dev.Disks[0]
-	// A format that is left to be found out is the guest's to choose.
+	// The disk format must be explicit. If it were probed, the guest could choose it by writing a header.
 	if disk.Driver.Type != "qcow2" || disk.Target.Bus != "virtio" || disk.Target.Dev != "vda" || disk.Device != "disk" || disk.ReadOnly != nil ||
 		disk.Source.File.File != libvirttest.PoolFolder+"/"+w.volume(ref, "disk.qcow2") {
 		t.Errorf("disk %+v", disk)
@@ -65,7 +65,7 @@ func TestADomain(t *testing.T) {
 	}
 }
 
-// GRUB in Debian 13's cloud images does not boot without one.
+// GRUB in Debian 13's cloud images does not boot without a video device.
 func TestDomain_HasAVideoDevice(t *testing.T) {
 	d, _ := newT(t).domain("domainType: kvm")
 	if v := d.Devices.Videos; len(v) != 1 || v[0].Model.Type != "vga" {
@@ -73,7 +73,7 @@ func TestDomain_HasAVideoDevice(t *testing.T) {
 	}
 }
 
-// On each bus the seed is found, and cannot be written.
+// On every supported bus, the cloud-init seed is attached as the right kind of device and is read-only.
 func TestTheSeedsBus(t *testing.T) {
 	for bus, want := range map[string]struct{ device, dev, keys string }{
 		"virtio": {"disk", "vdb", ""}, "scsi": {"cdrom", "sda", ""}, "sata": {"cdrom", "sda", ""}, "ide": {"cdrom", "hda", ", machine: pc"},
@@ -100,7 +100,7 @@ func TestTheSeedsBus(t *testing.T) {
 	}
 }
 
-// Marks come back from the daemon as they were given, whatever is in them, or are refused before anything is made.
+// For arbitrary strings, the ownership metadata is either read back from the daemon unchanged or rejected before anything is created.
 func TestHostileMarks(t *testing.T) {
 	w := newT(t)
 	p := w.provider()
@@ -131,7 +131,7 @@ func TestHostileMarks(t *testing.T) {
 	})
 }
 
-// Each owner and attempt has a UUID of its own, the same in every process.
+// The domain UUID is deterministic, and differs for each installation, cluster, Proxy and attempt.
 func TestUUIDs(t *testing.T) {
 	seen := map[string]string{}
 	for _, o := range []provider.Owner{owner, {Installation: owner.Installation, Cluster: "b"}, {Installation: "b", Cluster: owner.Cluster}} {

@@ -14,19 +14,20 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/session"
 )
 
-// codes is what an error of libvirt's means. What is not listed is transient: most of what goes wrong on a host passes.
+// codes maps libvirt error codes to the provider's error classes. Codes that are not listed are transient, because most problems on a
+// host are temporary.
 //
-// A domain or volume that is not there never gets this far as long as it was the one asked for. Messages are never read: that
-// a pool is full, say, comes from its own figures (see Plan and explainFull).
+// Callers handle "not found" for the domain or volume that they asked for, so that error never gets here. Error messages are never
+// parsed. A full pool, for example, is detected from the pool's free space (see Plan and explainFull).
 var codes = map[libvirt.ErrorNumber]error{
-	// The host does not let us in, or not do this: a matter of the host, not of one Proxy.
+	// The host denies access or forbids the operation. That affects the whole host, not a single Proxy.
 	libvirt.ErrAuthFailed:      provider.ErrDenied,
 	libvirt.ErrAuthCancelled:   provider.ErrDenied,
 	libvirt.ErrAuthUnavailable: provider.ErrDenied,
 	libvirt.ErrAccessDenied:    provider.ErrDenied,
 	libvirt.ErrOperationDenied: provider.ErrDenied,
-	// What was asked for is not possible with this configuration. A pool or a network that is missing is not among it: somebody
-	// may be about to start it, and no spec would change then to release a latch.
+	// The request is impossible with this configuration. A missing pool or network is deliberately not listed: an administrator may
+	// be about to start it, and after a permanent error the operator would not retry until the Proxy's spec changed.
 	libvirt.ErrXMLError:             provider.ErrPermanent,
 	libvirt.ErrXMLDetail:            provider.ErrPermanent,
 	libvirt.ErrXMLInvalidSchema:     provider.ErrPermanent,
@@ -40,25 +41,25 @@ var codes = map[libvirt.ErrorNumber]error{
 	libvirt.ErrNoMemory:             provider.ErrQuotaExceeded,
 }
 
-// silentRest is for how long a host that did not answer a dialing in time is not dialled again: those who ask all hosts, as lists
-// do, would wait for it each time.
+// silentRest is how long a host is not dialed again after a connection attempt timed out. Otherwise calls that query all hosts, such
+// as ListByTag, would wait for that host every time.
 const silentRest = 10 * time.Second
 
-// refusals are the reasons of a dialing that has been refused, which trying again does not change.
+// refusals is the set of dial failure reasons that a retry does not fix: problems with the SSH key or the host key.
 var refusals = map[string]bool{
 	dial.SSHAuthFailed: true, dial.HostKeyUnknown: true, dial.HostKeyMismatch: true, dial.HostKeyRevoked: true,
 	dial.KeyUnreadable: true, dial.KnownHostsUnreadable: true,
 }
 
-// classify says what a failure means.
+// classify returns the reason and the provider error class for a failure:
 //
-//	refused by SSH, or another host there       denied
-//	no connection, or one that was lost         transient, Unreachable
-//	no answer in time                           transient, Unreachable; where one domain may be the reason, just transient
-//	the caller's context ended                  transient
-//	an error of libvirt                         see codes
+//	SSH refusal, or a different host responded   denied
+//	connection failed or was lost                transient, reason Unreachable
+//	no response in time                          transient, reason Unreachable (no reason if one hung domain may be the cause)
+//	the caller's context ended                   transient
+//	an error response from libvirt               see codes
 func classify(err error) (reason string, class error) {
-	// One of ours that is on its way up, say from the download of a base image.
+	// An error that is already classified, for example from a base image download, keeps its class and reason.
 	if e, ok := errors.AsType[*provider.Error](err); ok {
 		return e.Reason, e.Class
 	}
@@ -97,16 +98,16 @@ func classify(err error) (reason string, class error) {
 	return "", provider.ErrTransient
 }
 
-// fail turns what went wrong into the contract's error.
+// fail classifies err and wraps it in the *provider.Error that the provider's methods return.
 func (p *Provider) fail(op, id string, err error) *provider.Error {
 	reason, class := classify(err)
 	return provider.Wrap(class, op, p.name, id, said(err)).WithReason(reason).WithRetryAfter(retryAfter(err))
 }
 
-// downloadPoll is how often somebody who waits for a download looks how far it is.
+// downloadPoll is how soon the caller is told to retry while a base image is being downloaded.
 const downloadPoll = 10 * time.Second
 
-// retryAfter is the wait that a download asks for.
+// retryAfter returns the retry delay for a running or failed base image download, and 0 for any other error.
 func retryAfter(err error) time.Duration {
 	if _, ok := errors.AsType[*baseimage.Progress](err); ok {
 		return downloadPoll

@@ -28,10 +28,10 @@ type step struct {
 	op  string
 	id  string
 	do  func(ctx context.Context) error
-	all []string // the calls to the daemon that it makes
+	all []string // the libvirt calls that the step makes
 }
 
-// steps returns one call of each kind, and prepares what they need. What they do may be repeated.
+// steps returns a step for each provider method and creates the instances that the steps need. The steps can be repeated.
 func (w *world) steps(p *kvm.Provider) []step {
 	w.t.Helper()
 	_, ref := w.made(p)
@@ -63,7 +63,7 @@ func (w *world) steps(p *kvm.Provider) []step {
 	}
 }
 
-// fresh undoes what a step may have done half.
+// fresh deletes all domains and instance volumes, to clean up after a step that failed halfway.
 func (w *world) fresh() {
 	for _, d := range w.daemons {
 		for _, e := range d.Domains() {
@@ -76,7 +76,7 @@ func (w *world) fresh() {
 	}
 }
 
-// onlyA has one host, so that what fails there is all there is.
+// onlyA returns a provider with only host A, so that no second host can mask a failure.
 func (w *world) onlyA() *kvm.Provider {
 	w.t.Helper()
 	p, err := w.open(entry, owner, strings.Replace(w.block(), "- {name: hv-b, socket: /run/b}\n", "", 1))
@@ -85,7 +85,7 @@ func (w *world) onlyA() *kvm.Provider {
 	return p
 }
 
-// The same error means the same wherever it comes from.
+// A libvirt error code maps to the same error class, whichever call returned it.
 func TestErrorsOfLibvirt(t *testing.T) {
 	want := map[libvirt.ErrorNumber]error{
 		libvirt.ErrInternalError: provider.ErrTransient, libvirt.ErrOperationFailed: provider.ErrTransient, libvirt.ErrSystemError: provider.ErrTransient,
@@ -128,7 +128,7 @@ func TestErrorsOfLibvirt(t *testing.T) {
 	}
 }
 
-// recreate makes the first instance anew, which steps prepared.
+// recreate creates the first instance that steps had prepared again, with the same UID and ID.
 func (w *world) recreate(p *kvm.Provider, id string) {
 	w.t.Helper()
 	w.mu.Lock()
@@ -144,7 +144,7 @@ func (w *world) recreate(p *kvm.Provider, id string) {
 	}
 }
 
-// What the way to a host fails by.
+// Each kind of dial failure maps to the expected error class, reason and cooldown.
 func TestErrorsOfDialing(t *testing.T) {
 	w := newT(t)
 	var dials atomic.Int32
@@ -177,7 +177,7 @@ func TestErrorsOfDialing(t *testing.T) {
 		fault = nil
 		p := w.onlyA()
 		must(w.t, p.Close())
-		p = w.onlyA() // which has not connected yet
+		p = w.onlyA() // a new provider, which has not connected yet
 		fault = &dial.Error{Reason: tc.reason, Err: errors.New("by the test")}
 		before := dials.Load()
 		req := w.request()
@@ -194,7 +194,7 @@ func TestErrorsOfDialing(t *testing.T) {
 		if n := dials.Load() - before; rests != (n == 1) || !rests && n < 5 {
 			t.Errorf("%s: dialed %d times, at rest: %t", tc.reason, n, rests)
 		}
-		// Once it is mended it works, after a rest.
+		// Once the fault is fixed, calls succeed again, but only after the cooldown.
 		fault = nil
 		w.clock.Step(max(tc.rest-1, 0))
 		if _, err := p.Get(t.Context(), ref); rests != (err != nil) {
@@ -211,7 +211,7 @@ func TestErrorsOfDialing(t *testing.T) {
 
 func second[T any](_ T, err error) error { return err }
 
-// What answers is not the host that is meant, or not libvirt.
+// The connection is established, but the peer is the wrong host or the libvirt handshake fails.
 func TestErrorsOfTheOpening(t *testing.T) {
 	w := newT(t)
 	open := func(extra string) *kvm.Provider {
@@ -238,14 +238,14 @@ func TestErrorsOfTheOpening(t *testing.T) {
 	expect(t, "one that refuses", err, provider.ErrDenied, "", "polkit")
 }
 
-// A host that accepts and then is silent is unreachable, and no call waits for it longer than it may.
+// A host that accepts the connection and then never responds is reported as unreachable when the dial timeout expires.
 func TestASilentHost(t *testing.T) {
 	w := newT(t)
 	synctest.Test(t, func(t *testing.T) {
 		w.t = providertest.Go(t)
 		w.speak = func(string, speaking) speaking {
 			return func(c net.Conn) (session.API, error) {
-				_, err := c.Read(make([]byte, 1)) // until it is closed
+				_, err := c.Read(make([]byte, 1)) // blocks until the connection is closed
 				return nil, err
 			}
 		}
@@ -259,7 +259,7 @@ func TestASilentHost(t *testing.T) {
 	})
 }
 
-// A call that is not answered ends, and says which it was.
+// A libvirt call that gets no response times out with an error that names the call.
 func TestACallWithoutAnAnswer(t *testing.T) {
 	for _, op := range []string{"plan", "get", "list", "create", "delete"} {
 		w := newT(t)
@@ -288,7 +288,8 @@ func TestACallWithoutAnAnswer(t *testing.T) {
 	}
 }
 
-// A connection that ends under a call leaves open whether that took effect; the next one goes over a new connection.
+// A call whose connection is lost fails with a transient error, because it may or may not have taken effect. The next call
+// reconnects.
 func TestALostConnection(t *testing.T) {
 	for i, op := range []string{"plan", "get", "get", "list", "create", "delete"} {
 		w := newT(t)
@@ -302,7 +303,7 @@ func TestALostConnection(t *testing.T) {
 		for !w.clock.HasWaiters() {
 			must(w.t, pause(t.Context()))
 		}
-		w.clock.Step(15 * time.Second) // when a connection is asked whether it lives
+		w.clock.Step(15 * time.Second) // triggers the keepalive call
 		expect(t, op, <-done, provider.ErrTransient, provider.ReasonUnreachable, "connection was lost")
 		remove()
 		release()
@@ -312,7 +313,7 @@ func TestALostConnection(t *testing.T) {
 	}
 }
 
-// libvirt has no code for a pool that is full; its own figures say so, and no message is read.
+// libvirt has no error code for a full pool. The provider detects a full pool from its free space, not from the error message.
 func TestAFullPool(t *testing.T) {
 	const little = 64 << 20
 	for _, tc := range []struct {
@@ -341,10 +342,10 @@ func TestAFullPool(t *testing.T) {
 		if full := strings.Contains(err.Error(), "pool default is full"); full != (tc.class == provider.ErrQuotaExceeded) {
 			t.Errorf("%s: %v", tc.reason, err)
 		}
-		// The half-made domain does not stand in the way of the same answer.
+		// A retry fails with the same error class, although the domain is already defined.
 		expect(t, tc.reason+", again", p.Create(t.Context(), req, ref), tc.class, "")
 	}
-	// A seed's volume is made after the disk's.
+	// The pool fills up after the disk was created, just before the seed volume is created.
 	w := newT(t)
 	p := w.provider()
 	req := w.request()
@@ -356,7 +357,7 @@ func TestAFullPool(t *testing.T) {
 		return do()
 	})
 	expect(t, "full after the disk", p.Create(t.Context(), req, w.ref(req, 1)), provider.ErrQuotaExceeded, "", "pool default is full")
-	// Not to know it is no proof.
+	// If the pool's free space cannot be read, the failure is not reported as a full pool.
 	w = newT(t)
 	p = w.provider()
 	n = 0
@@ -370,7 +371,7 @@ func TestAFullPool(t *testing.T) {
 	expect(t, "without figures", p.Create(t.Context(), req, w.ref(req, 1)), provider.ErrTransient, "", "StorageVolCreateXML")
 }
 
-// A pool of another kind cannot hold volumes of ours.
+// Create rejects a pool that is not of type dir, fs or netfs, or that has no path.
 func TestPoolsOfOtherKinds(t *testing.T) {
 	for _, tc := range []struct{ text, says string }{
 		{"<pool type='logical'><name>default</name><target><path>/dev/vg</path></target></pool>", "is of type logical"},

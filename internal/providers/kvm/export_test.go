@@ -2,8 +2,8 @@ package kvm
 
 import "github.com/egress-proxies/egress-proxies-operator/internal/provider"
 
-// Visibility is the provider's own bound.
+// Visibility is how long a create call may still take effect after it has ended.
 const Visibility = visibility
 
-// NewOn returns the provider of an entry that reaches its hosts in another way.
+// NewOn returns a provider whose connections to its hosts are replaced by the seams in s.
 func NewOn(opts provider.Options, s Seams) (*Provider, error) { return NewWithSeams(opts, s) }

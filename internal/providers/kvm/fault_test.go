@@ -17,7 +17,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
-// comesUp checks that a domain runs, and boots it.
+// comesUp gives all running guests a DHCP lease and checks that Get then reports the instance as Running.
 func (w *world) comesUp(t *testing.T, when string, p *kvm.Provider, ref provider.Ref) {
 	t.Helper()
 	for _, d := range w.daemons {
@@ -26,10 +26,10 @@ func (w *world) comesUp(t *testing.T, when string, p *kvm.Provider, ref provider
 	w.expect(t, when, p, ref, "Running")
 }
 
-// aliveLimit is how long a connection may take to say that it is alive.
+// aliveLimit is the timeout of package session's keepalive call.
 const aliveLimit = 10 * time.Second
 
-// blackHoles are the calls in the middle of which a host falls silent.
+// blackHoles lists, for each provider operation, the libvirt calls during which the test makes the host stop responding.
 var blackHoles = map[string][]string{
 	"create": {
 		"DomainLookupByName", "DomainLookupByUUID", "NodeGetMemoryStats", "StoragePoolLookupByName", "StoragePoolGetInfo",
@@ -43,8 +43,8 @@ var blackHoles = map[string][]string{
 	"list": {"StoragePoolLookupByName", "StoragePoolListAllVolumes", "ConnectListAllDomains", "DomainGetMetadata", "DomainGetState", "NetworkGetDhcpLeases"},
 }
 
-// A host that falls silent in mid-call, be it before or after it has done what it was asked, is unreachable. The call ends in its
-// time, other hosts notice nothing, and once the host answers again everything goes on.
+// A host that stops responding during a call, before or after executing it, is reported as unreachable. The call ends within its
+// timeout, other hosts are not affected, and everything works again once the host responds.
 func TestABlackHole(t *testing.T) {
 	for op, calls := range blackHoles {
 		for _, call := range calls {
@@ -137,7 +137,7 @@ func blackHole(t *testing.T, w *world, p *kvm.Provider, host *wiretest.Server, o
 	}
 }
 
-// The same by SSH, over which a host that lost its power says nothing at all. In real time.
+// Like TestABlackHole, but over SSH and in real time. The SSH server goes completely silent, as a host does when it loses power.
 func TestABlackHoleBySSH(t *testing.T) {
 	t.Parallel()
 	tier.Standard(t)
@@ -145,7 +145,7 @@ func TestABlackHoleBySSH(t *testing.T) {
 	for op, call := range map[string]string{"create": "StorageVolCreateXML", "delete": "StorageVolDelete", "list": "ConnectListAllDomains"} {
 		finish = append(finish, blackHoleBySSH(t, op, call))
 	}
-	for _, f := range finish { // they have waited side by side
+	for _, f := range finish { // the timeouts of all cases have been running in parallel
 		f()
 	}
 }
@@ -173,7 +173,7 @@ func blackHoleBySSH(t *testing.T, op, call string) (finish func()) {
 	<-at
 	all[hostA].SilenceAll()
 	began := time.Now()
-	w.clock.Step(15 * time.Second) // when the host is asked whether it is alive
+	w.clock.Step(15 * time.Second) // triggers the keepalive call
 	return func() {
 		expect(t, op, <-failed, provider.ErrTransient, provider.ReasonUnreachable, call+": the connection was lost")
 		if d := time.Since(began); d > w.window.CallTimeout {
@@ -190,7 +190,7 @@ func blackHoleBySSH(t *testing.T, op, call string) (finish func()) {
 	}
 }
 
-// libvirt refuses what changes a pool while something in it takes long. It passes.
+// libvirt rejects changes to a pool while a long job is running in it. The provider treats that error as transient.
 func TestAsynchronousJobs(t *testing.T) {
 	const says = "internal error: pool 'default' has asynchronous jobs running."
 	for _, code := range []libvirt.ErrorNumber{libvirt.ErrInternalError, libvirt.ErrOperationInvalid} {
@@ -199,14 +199,14 @@ func TestAsynchronousJobs(t *testing.T) {
 		wire := w.wires[hostA]
 		busy := func(string, func() error) error { return libvirt.Error{Code: uint32(code), Message: says} }
 		req := w.request()
-		// At the base image, and its marker.
+		// Fail the creation of the base image's data volume in two consecutive downloads.
 		for range 2 {
 			wire.Once(libvirttest.On("StorageVolCreateXML"), busy)
 			expect(t, "Plan", w.planned(p, req), provider.ErrTransient, "", "StorageVolCreateXML", "asynchronous jobs")
 			w.clock.Step(2 * time.Minute)
 		}
 		must(w.t, w.planned(p, req))
-		// At the disk and the seed.
+		// Fail the creation of the disk, and then of the seed.
 		ref := w.ref(req, 1)
 		for n := range 2 {
 			seen := 0
@@ -222,7 +222,7 @@ func TestAsynchronousJobs(t *testing.T) {
 		}
 		must(w.t, p.Create(t.Context(), req, ref))
 		w.comesUp(t, "created", p, ref)
-		// At what removes or reads.
+		// Fail the calls that delete or read volumes.
 		for _, call := range []string{"StorageVolDelete", "StoragePoolLookupByName"} {
 			wire.Once(libvirttest.On(call), busy)
 			expect(t, "Delete", p.Delete(t.Context(), ref), provider.ErrTransient, "", call, "asynchronous jobs")
@@ -239,7 +239,8 @@ func TestAsynchronousJobs(t *testing.T) {
 	}
 }
 
-// Hosts that accept and then say nothing are unreachable, and no other waits for them. In real time.
+// Hosts that accept a connection and then never respond are reported as unreachable and do not delay other hosts. The test runs in
+// real time.
 func TestSilentHosts(t *testing.T) {
 	t.Parallel()
 	tier.Standard(t)
@@ -247,7 +248,7 @@ func TestSilentHosts(t *testing.T) {
 	for name, f := range silentHosts(func(c *wiretest.Call) { c.Conn.Silence() }) {
 		finish = append(finish, silentHost(t, name, f))
 	}
-	for _, f := range finish { // they have waited side by side
+	for _, f := range finish { // the timeouts of all cases have been running in parallel
 		f()
 	}
 }

@@ -31,19 +31,19 @@ func silentHosts(silent func(*wiretest.Call)) map[string]func(*hypervisor) {
 	}
 }
 
-// unlike returns a line of known_hosts with a key that the host does not have.
+// unlike returns a known_hosts line for this host with a key that the host does not have.
 func (h *hypervisor) unlike(kind sshtest.Kind) string {
 	return knownhosts.Line([]string{h.Address()}, sshtest.NewKey(h.t, kind).PublicKey())
 }
 
 func (h *hypervisor) line() string { return knownhosts.Line([]string{h.Address()}, h.HostKey()) }
 
-// What a host is reached by, and what becomes of it where that does not fit: the class of its errors, and the reason of its status.
+// For each SSH setup, valid or broken, check the class of the provider's errors and the reason in the host's status.
 func TestReaching(t *testing.T) {
 	for _, tc := range []struct {
 		name   string
 		do     func(h *hypervisor)
-		class  error // nil where it works
+		class  error // nil if the connection should succeed
 		reason string
 	}{
 		{"its key at [host]:port", func(*hypervisor) {}, nil, provider.CheckReachable},
@@ -132,7 +132,7 @@ func remove(t *testing.T, path string) {
 	}
 }
 
-// A key that is refused is not tried again at once, and another one works without a restart.
+// After the host rejects the SSH key, the provider does not retry immediately. A replaced key file works without a restart.
 func TestARotatedKey(t *testing.T) {
 	w := newT(t)
 	all := w.overSSH(t)
@@ -149,7 +149,7 @@ func TestARotatedKey(t *testing.T) {
 		}
 		expect(t, when, err, class, "", "authorized_keys")
 	}
-	// The host admits another key now. Whoever is connected stays so.
+	// The host now accepts only a different key. The existing connection keeps working.
 	data, next := sshtest.NewKeyFile(t, sshtest.Ed25519, "")
 	h.Change(func(o *sshtest.Options) { o.Authorized = []xssh.PublicKey{next.PublicKey()} })
 	get("connected", nil)
@@ -186,7 +186,7 @@ func TestARotatedKey(t *testing.T) {
 	}
 }
 
-// The SSH server and libvirtd restart, each for itself: who waits for an answer is told at once, and what comes next works.
+// When sshd or libvirtd restarts, a pending call fails immediately and the next call succeeds.
 func TestRestarts(t *testing.T) {
 	w := newT(t)
 	all := w.overSSH(t)

@@ -20,17 +20,17 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/session/wiretest"
 )
 
-// hypervisor is a host with an SSH server, behind which a daemon speaks libvirt's protocol.
+// hypervisor is a fake host: an SSH server that forwards to an in-memory daemon that speaks libvirt's protocol.
 type hypervisor struct {
 	*sshtest.Server
 	t       *testing.T
 	libvirt *wiretest.Server
-	stop    func() // listening on the socket
+	stop    func() // stops listening on libvirt's socket
 
 	socket, keyFile, knownHosts string
 }
 
-// overSSH makes a hypervisor of each of the world's hosts.
+// overSSH puts an SSH server and a libvirt protocol server in front of each in-memory daemon, and returns them by host name.
 func (w *world) overSSH(t *testing.T) map[string]*hypervisor {
 	t.Helper()
 	out := map[string]*hypervisor{}
@@ -54,7 +54,7 @@ func (w *world) overSSH(t *testing.T) map[string]*hypervisor {
 
 func (h *hypervisor) write(path string, data []byte) {
 	h.t.Helper()
-	// By a rename, as rotations do.
+	// Replace the file with a rename, as a key rotation does.
 	if err := os.WriteFile(path+".new", data, 0o600); err != nil {
 		h.t.Fatal(err)
 	}
@@ -74,7 +74,7 @@ func (h *hypervisor) config(name string) string {
 		name, h.Address(), sshtest.DefaultUser, h.keyFile, h.knownHosts, h.socket)
 }
 
-// through returns a provider that reaches the hosts by SSH, as operators do; only some of them where names are given.
+// through returns a provider that connects to the hosts over SSH, as in production. If a name is given, only that host is configured.
 func (w *world) through(all map[string]*hypervisor, names ...string) *kvm.Provider {
 	w.t.Helper()
 	block := w.block()
@@ -97,8 +97,8 @@ func (w *world) through(all map[string]*hypervisor, names ...string) *kvm.Provid
 	return p
 }
 
-// inBubble returns a provider that reaches servers of libvirt's protocol in memory, in which time passes only in a bubble of
-// package synctest.
+// inBubble returns a provider that talks libvirt's protocol over in-memory connections, so that it can run on the fake clock of a
+// synctest bubble.
 func (w *world) inBubble(t *testing.T) (*kvm.Provider, map[string]*wiretest.Server) {
 	t.Helper()
 	servers := map[string]*wiretest.Server{}
@@ -119,7 +119,7 @@ func (w *world) inBubble(t *testing.T) (*kvm.Provider, map[string]*wiretest.Serv
 	return p, servers
 }
 
-// checked is what Check says of a host.
+// checked returns the status that Check reports for one host.
 func checked(t *testing.T, p *kvm.Provider, host string) provider.TargetStatus {
 	t.Helper()
 	for _, s := range p.Check(t.Context()) {
@@ -131,7 +131,7 @@ func checked(t *testing.T, p *kvm.Provider, host string) provider.TargetStatus {
 	return provider.TargetStatus{}
 }
 
-// on is a fault of the calls of that name.
+// on returns a fault function that lets f handle every call with the given name.
 func on(name string, f func(*wiretest.Call)) func(*wiretest.Call) bool {
 	return func(c *wiretest.Call) bool {
 		if c.Name != name {

@@ -19,11 +19,11 @@ const (
 	domainGone     = "the domain is gone but its volumes still exist"
 )
 
-// bootLimit is how old a domain may get without an address that is still about to come up. One that has run for longer has
-// lost its address, which is no reason to take it for never made.
+// bootLimit is the age up to which a running domain without an IP address is reported as still provisioning. An older domain is
+// assumed to have lost its address, and must not be mistaken for an instance that never came up.
 const bootLimit = 30 * time.Minute
 
-// Get reads the domain and, where there is none of ours, the names of the pool's volumes.
+// Get returns the state of the instance's domain. If the Proxy has no domain, Get searches the pool for its leftover volumes.
 func (p *Provider) Get(ctx context.Context, ref provider.Ref) (*provider.Instance, error) {
 	ctx = p.calling(ctx, "get", ref.ID)
 	inst, err := p.get(ctx, ref)
@@ -38,7 +38,8 @@ func (p *Provider) get(ctx context.Context, ref provider.Ref) (*provider.Instanc
 	}
 	ctx, cancel := p.bound(ctx)
 	defer cancel()
-	// The clock is read first: a window that passes in between must not turn "not there yet" into a proof.
+	// Read the clock before the domain. If the time in which a Create can still take effect ran out between the two reads, a domain
+	// that was just not visible yet would be reported as confirmed absent.
 	passed := p.window.Passed(ref)
 	f, err := p.look(ctx, h, at, ref.UID, ref.Attempt)
 	if err != nil {
@@ -49,7 +50,7 @@ func (p *Provider) get(ctx context.Context, ref provider.Ref) (*provider.Instanc
 	if f != nil {
 		if strange = p.strange(h, f, ref.UID); strange == nil {
 			if !passed && f.marks.Attempt == ref.Attempt && halfMade(f.power) {
-				// A creation that got half way, or is on its way. Repeated, it gets to its end.
+				// A Create was interrupted or is still running. Calling Create again completes the instance.
 				return waiting, nil
 			}
 			inst, err := p.instance(ctx, h, f, newLookup(ctx, h, &p.config, sourceLimit))
@@ -65,7 +66,7 @@ func (p *Provider) get(ctx context.Context, ref provider.Ref) (*provider.Instanc
 		return nil, p.fail(op, ref.ID, err)
 	}
 	if strange != nil && p.runsOn(f, ref) {
-		rests = nil // they are not what is left of something
+		rests = nil // the attempt's domain still uses these volumes, so they are not leftovers
 	}
 	for _, v := range rests {
 		if passed || v.attempt != ref.Attempt {
@@ -86,12 +87,12 @@ func (p *Provider) get(ctx context.Context, ref provider.Ref) (*provider.Instanc
 	return nil, provider.Wrap(provider.ErrNotFound, op, p.name, ref.ID, nil)
 }
 
-// halfMade reports whether a domain is off and may never have been on.
+// halfMade reports whether a domain is shut off and may never have been started.
 func halfMade(p power) bool {
 	return p.state == libvirt.DomainShutoff && p.reason == neverStarted
 }
 
-// instance describes a domain of ours.
+// instance builds the provider.Instance for a domain that this provider owns.
 func (p *Provider) instance(ctx context.Context, h *host, f *found, addresses *lookup) (*provider.Instance, error) {
 	c := stateOf(f.power)
 	inst := &provider.Instance{
@@ -125,7 +126,8 @@ func (p *Provider) instance(ctx context.Context, h *host, f *found, addresses *l
 	return inst, nil
 }
 
-// rest describes an instance of which volumes alone are left. They say whose they are, but not all that a domain says.
+// rest builds the provider.Instance for leftover volumes whose domain is gone. Volume names identify the owner, but they hold only
+// part of the domain's ownership metadata.
 func (p *Provider) rest(at place, v volumes) provider.Instance {
 	return provider.Instance{
 		ID: at.String(), State: provider.StateTerminated, Message: domainGone,

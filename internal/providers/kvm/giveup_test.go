@@ -16,7 +16,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/session"
 )
 
-// A connection that ends while an address is looked for says nothing of the address.
+// If the connection is lost during the address lookup, Get fails instead of reporting a guest without an address.
 func TestAConnectionThatIsLostDuringALookup(t *testing.T) {
 	for _, call := range []string{"NetworkGetDhcpLeases", "DomainInterfaceAddresses"} {
 		w := newT(t)
@@ -40,7 +40,7 @@ func TestAConnectionThatIsLostDuringALookup(t *testing.T) {
 	}
 }
 
-// Nothing is read of what is to be written once whoever wanted that has given up.
+// After the caller has cancelled Create, a delayed upload reads no more of the seed's data.
 func TestAnUploadThatIsGivenUp(t *testing.T) {
 	w := newT(t)
 	p := w.provider()
@@ -68,7 +68,7 @@ func TestAnUploadThatIsGivenUp(t *testing.T) {
 	w.whole(t, "the next one", req, ref)
 }
 
-// A seed of which a part was written before the process died is written anew.
+// If the operator crashed after uploading part of the seed, the next Create uploads the whole seed again.
 func TestAProcessThatDiesInMidUpload(t *testing.T) {
 	w := newT(t)
 	req := w.request()
@@ -85,7 +85,7 @@ func TestAProcessThatDiesInMidUpload(t *testing.T) {
 	w.whole(t, "the next process", req, ref)
 }
 
-// Other images come and go while one is looked for.
+// Plan succeeds if an unrelated base image is deleted while Plan searches the pool.
 func TestABaseImageThatVanishes(t *testing.T) {
 	w := newT(t)
 	p := w.provider()
@@ -100,7 +100,7 @@ func TestABaseImageThatVanishes(t *testing.T) {
 	must(w.t, err)
 }
 
-// Whoever has given up already asks nothing of a host.
+// A call with a cancelled context sends nothing to the host.
 func TestContextsThatHaveEnded(t *testing.T) {
 	w := newT(t)
 	p := w.onlyA()
@@ -117,7 +117,7 @@ func TestContextsThatHaveEnded(t *testing.T) {
 	}
 }
 
-// A download has a connection of its own. What keeps it from getting one is told as for any call.
+// A download opens its own libvirt connection. A failure of that connection is classified like the failure of any other call.
 func TestADownloadThatCannotConnect(t *testing.T) {
 	for _, tc := range []struct {
 		reason string
@@ -135,7 +135,7 @@ func TestADownloadThatCannotConnect(t *testing.T) {
 			}
 		}, provider.ErrDenied, "the key is refused"},
 		{"its pool is full", func(w *world) {
-			// By then: what the download's own connection leads to has no room any more.
+			// Only the download's connection sees a full pool, as if the pool had filled up after Plan checked it.
 			full, n := libvirttest.NewDaemon(), 0
 			full.SetRoom(16<<20, 0)
 			w.speak = func(_ string, next speaking) speaking {

@@ -16,22 +16,22 @@ import (
 
 func TestConforms(t *testing.T) {
 	skipped := []string{
-		// Nothing that libvirt has accepted fails afterwards but by the guest's own doing.
+		// A creation that libvirt has accepted cannot fail later. Only the guest itself can fail after that.
 		"late-failure-frees-the-next-attempt", "late-failure-is-classified", "late-failure-tells-what-is-left",
-		// A daemon does not ask to be left alone.
+		// libvirt does not throttle its clients.
 		"throttling-is-transient",
-		// Credentials are in the cloud-init data; others take another instance.
+		// Credentials are part of the cloud-init data, so changing them requires a new instance.
 		"update-credentials-changes-them", "update-credentials-spares-others",
-		// Domains are listed.
+		// The provider lists domains and does not support watching them.
 		"watch-ends-with-its-context", "watch-tells-only-of-own", "watch-tells-what-comes", "watch-tells-what-ends", "watch-tells-what-is-gone",
 		"watch-tells-what-is-there",
 	}
 	providertest.Run(providertest.Skipping(t, skipped...), func(t providertest.T) *providertest.Env { return newWorld(t).conformance() })
 }
 
-// conformance is what the suite needs to know of the world.
+// conformance returns the environment in which the provider conformance suite runs against the in-memory hosts.
 func (w *world) conformance() *providertest.Env {
-	w.extra += "clients: [192.0.2.0/24]\n" // the suite's cloud-init uses no password
+	w.extra += "clients: [192.0.2.0/24]\n" // required because the suite's cloud-init data uses no password
 	w.warm()
 	return w.environment()
 }

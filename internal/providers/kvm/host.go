@@ -16,12 +16,12 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/session"
 )
 
-// refusedRest is for how long a host that does not let us in, or is another one than it should be, is not asked again. Guards
-// against guessing (fail2ban) count tries.
+// refusedRest is how long a host is not dialed again after SSH access failed or the host turned out to be the wrong machine.
+// Brute-force protection such as fail2ban counts failed logins.
 const refusedRest = 30 * time.Second
 
-// maxAgentCalls bounds the guests of a host that are asked for their address at a time: each holds a worker of the daemon's
-// until the guest answers, and guests are not to be trusted.
+// maxAgentCalls limits the concurrent guest agent queries on one host. Each query occupies a worker thread of the libvirt daemon
+// until the guest responds, and guests are not trusted.
 const maxAgentCalls = 3
 
 // host is one hypervisor.
@@ -33,7 +33,7 @@ type host struct {
 	seeds  chan struct{}
 }
 
-// reached says how a host is reached according to its configuration.
+// reached returns the function that dials the libvirt daemon of the configured host.
 func reached(c HostConfig) func(ctx context.Context) (net.Conn, error) {
 	t := dial.Target{Address: c.Address, User: c.User, KeyFile: c.KeyFile, KnownHostsFile: c.KnownHostsFile, Socket: c.Socket}
 	return t.Dial
@@ -54,7 +54,7 @@ func newHost(c HostConfig, s Seams, clk session.Clock, slots chan struct{}, clai
 			case failed && refusals[e.Reason], another, twice:
 				return refusedRest
 			}
-			return 0 // libvirt's own refusals count nobody's tries
+			return 0 // no cooldown: errors from libvirt itself do not count as failed logins
 		},
 	}
 	if s.Dial != nil {
@@ -73,14 +73,14 @@ func (h *host) close() {
 	h.shared.host.Close()
 }
 
-// claims are the hosts behind the names of an entry.
+// claims records which configured host name belongs to which physical host, to detect a machine that is configured twice.
 type claims struct {
 	mu   sync.Mutex
-	name map[string]string // by the host's UUID
+	name map[string]string // the configured name, keyed by the host's UUID
 }
 
-// take refuses a host that goes by another name already: its domains would be listed under both, and one of the two taken for
-// surplus.
+// take records that name refers to the host with this UUID. It fails if the host is already known under another name, because its
+// domains would be listed under both names and one of each pair would be treated as a duplicate.
 func (c *claims) take(uuid, name string) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -90,7 +90,7 @@ func (c *claims) take(uuid, name string) error {
 	if other, taken := c.name[uuid]; taken && other != name {
 		return &sameHostError{other}
 	}
-	maps.DeleteFunc(c.name, func(_, n string) bool { return n == name }) // it may have been given another one
+	maps.DeleteFunc(c.name, func(_, n string) bool { return n == name }) // the name may have had another UUID before
 	if c.name == nil {
 		c.name = map[string]string{}
 	}
@@ -98,7 +98,7 @@ func (c *claims) take(uuid, name string) error {
 	return nil
 }
 
-// sameHostError says that two names of an entry lead to one host.
+// sameHostError means that two hosts in the provider's configuration are the same machine.
 type sameHostError struct{ other string }
 
 func (e *sameHostError) Error() string {
@@ -107,7 +107,7 @@ func (e *sameHostError) Error() string {
 
 func (e *sameHostError) Unwrap() error { return provider.ErrDenied }
 
-// agents are the guests of a host that are being asked for something.
+// agents tracks and limits the guest agent queries that are in progress on one host.
 type agents struct {
 	places chan struct{}
 
@@ -120,13 +120,13 @@ func newAgents() *agents {
 }
 
 var (
-	// errAsked: the guest has not answered the last time yet, which is as good as having no agent.
+	// errAsked means that the guest has not responded to the previous query yet. Such a guest is treated as having no agent.
 	errAsked = errors.New("the guest agent has not responded to the previous call yet")
-	// errCrowded: others hold all places. That says nothing of this guest.
+	// errCrowded means that queries to other guests hold all slots. It says nothing about this guest.
 	errCrowded = errors.New("too many guest agent queries are in progress")
 )
 
-// take reserves the right to ask a guest, and waits for it until patience ends. The error is errAsked or errCrowded.
+// take reserves a slot to query a guest's agent, waiting until the context patience ends. It fails with errAsked or errCrowded.
 func (a *agents) take(patience context.Context, id uuid.UUID) error {
 	if !a.mark(id) {
 		return errAsked

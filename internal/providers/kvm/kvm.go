@@ -12,17 +12,16 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/session"
 )
 
-// visibility is how long a creation may take effect after its call has ended: a daemon that was waiting for a domain's or a
-// pool's lock goes on with a call whose caller has hung up. 30 s is what libvirt waits for such a lock at most (its own
-// QEMU_JOB_WAIT_TIME).
+// visibility is how long after a create call has ended the call may still take effect. A daemon that is waiting for a domain or pool
+// lock carries on with the call even if the caller has disconnected. libvirt waits at most 30 s for such a lock (QEMU_JOB_WAIT_TIME).
 const visibility = 30 * time.Second
 
-// maxDownloads bounds the downloads of base images at a time, over all hosts: each takes 4 MiB for what it sends, and shares
-// the operator's way to the network.
+// maxDownloads limits the concurrent base image downloads across all hosts. Each download needs a 4 MiB upload buffer, and all of
+// them share the operator's network bandwidth.
 const maxDownloads = 4
 
-// maxSeeds bounds the seeds that are sent at a time, over all hosts, and one host gets one at a time: the client library takes
-// 4 MiB for each.
+// maxSeeds limits the concurrent uploads of cloud-init seeds across all hosts, because the libvirt client library allocates 4 MiB for
+// each upload. A single host receives one upload at a time.
 const maxSeeds = 8
 
 // Provider runs libvirt domains. It is safe for concurrent use, also by several operator processes.
@@ -43,7 +42,7 @@ var (
 	_ io.Closer             = (*Provider)(nil)
 )
 
-// New returns the provider of one configuration entry. It does not dial.
+// New returns a KVM provider for the configuration in opts. It does not connect to any host.
 func New(_ context.Context, opts provider.Options) (provider.Provider, error) {
 	c, err := decode(opts.Block)
 	if err != nil {
@@ -63,7 +62,7 @@ func newProvider(opts provider.Options, c Config, s Seams) *Provider {
 	return p
 }
 
-// ticking is for what takes a clock that also wakes up: the window's if it can, else the real one.
+// ticking returns c if c supports tickers, and the real clock otherwise.
 func ticking(c clock.PassiveClock) session.Clock {
 	if t, ok := c.(session.Clock); ok {
 		return t
@@ -71,7 +70,7 @@ func ticking(c clock.PassiveClock) session.Clock {
 	return clock.RealClock{}
 }
 
-// Close ends downloads and connections and returns when they have ended. Domains go on.
+// Close cancels all downloads, closes all connections and waits until they have ended. The domains keep running.
 func (p *Provider) Close() error {
 	var wg sync.WaitGroup
 	for _, h := range p.hosts {
@@ -81,7 +80,7 @@ func (p *Provider) Close() error {
 	return nil
 }
 
-// Target names the host, which is what fails by itself.
+// Target returns the name of the instance's host, because each host can fail independently. It returns "" for an unknown ID.
 func (p *Provider) Target(ref provider.Ref) string {
 	if at, _, err := p.placeOf("", ref.ID); err == nil {
 		return at.host
@@ -89,7 +88,7 @@ func (p *Provider) Target(ref provider.Ref) string {
 	return ""
 }
 
-// PlanTarget names the host that Plan asks.
+// PlanTarget returns the name of the host that Plan would choose for req, or "" if no host matches.
 func (p *Provider) PlanTarget(req provider.CreateRequest) string {
 	at, err := p.planned(req)
 	if err != nil {
@@ -98,7 +97,7 @@ func (p *Provider) PlanTarget(req provider.CreateRequest) string {
 	return at.host
 }
 
-// bound limits a call to the time that one may take.
+// bound returns a context that ends after the timeout for one provider call.
 func (p *Provider) bound(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(ctx, p.window.CallTimeout)
 }

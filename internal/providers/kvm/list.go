@@ -18,8 +18,8 @@ import (
 // listWidth is how many domains of a host are read at a time.
 const listWidth = 8
 
-// ListByTag lists the domains and volumes with this installation's marks on every host, side by side. A host that cannot be
-// read is named as unread as long as another one can.
+// ListByTag lists the domains and volumes that this operator installation owns, querying all hosts in parallel. A host that cannot be
+// read is reported in Listing.Unread. ListByTag fails only if no host can be read.
 func (p *Provider) ListByTag(ctx context.Context) (provider.Listing, error) {
 	ctx = p.calling(ctx, "list", "")
 	listing, err := p.list(ctx)
@@ -49,7 +49,8 @@ func (p *Provider) list(ctx context.Context) (provider.Listing, error) {
 	return out, nil
 }
 
-// listOn reads volumes before domains: what is made meanwhile shows with its domain then, and not as the rest of an instance.
+// listOn lists the instances on one host. It reads the volumes before the domains, so that an instance that is created in between is
+// listed with its domain and is not mistaken for leftover volumes.
 func (p *Provider) listOn(ctx context.Context, h *host) ([]provider.Instance, error) {
 	pl, err := h.poolOn(ctx, h)
 	if err != nil {
@@ -72,7 +73,7 @@ func (p *Provider) listOn(ctx context.Context, h *host) ([]provider.Instance, er
 			ctx := placed(gctx, place{h.config.Name, d.Name})
 			inst, err := p.listed(ctx, h, d, addresses)
 			if session.Absent(err) {
-				return nil // it has gone meanwhile
+				return nil // the domain was deleted after it was listed
 			}
 			read[i], there[i] = inst, err == nil
 			return err
@@ -82,7 +83,7 @@ func (p *Provider) listOn(ctx context.Context, h *host) ([]provider.Instance, er
 		return nil, err
 	}
 	var out []provider.Instance
-	whole := map[string]bool{} // attempts whose domain is there, whatever its marks say by now, by identity
+	whole := map[string]bool{} // UUIDs of the domains that exist, whatever their ownership metadata says
 	for i, inst := range read {
 		if inst != nil {
 			out = append(out, *inst)
@@ -107,7 +108,8 @@ func (p *Provider) listOn(ctx context.Context, h *host) ([]provider.Instance, er
 	return out, nil
 }
 
-// listed describes a domain, nil if it is not one of ours. Of those that are not it reads no more than the marks.
+// listed returns the instance for a domain, or nil if this provider does not own the domain. For a foreign domain it reads only the
+// metadata.
 func (p *Provider) listed(ctx context.Context, h *host, d libvirt.Domain, addresses *lookup) (*provider.Instance, error) {
 	f, err := h.marked(ctx, d)
 	if err != nil || !p.owner.Owns(f.marks) || p.strange(h, f, f.marks.UID) != nil {

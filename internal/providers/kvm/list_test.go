@@ -14,7 +14,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/libvirttest"
 )
 
-// on makes an instance on a host.
+// on creates and boots an instance on the given host.
 func (w *world) on(p *kvm.Provider, host string) provider.Ref {
 	w.t.Helper()
 	req := w.request()
@@ -33,7 +33,7 @@ func TestTheListOfTwoHosts(t *testing.T) {
 		want = append(want, "Running "+w.on(p, []string{hostA, hostB}[i%2]).ID)
 	}
 	slices.Sort(want)
-	// Strangers, and others' of this operator.
+	// Add a foreign domain, and instances of another installation and another cluster. None of them may be listed.
 	w.daemons[hostA].Place("web", "")
 	other := w.providerOf(entry, provider.Owner{Installation: "other", Cluster: owner.Cluster})
 	w.on(other, hostA)
@@ -42,7 +42,7 @@ func TestTheListOfTwoHosts(t *testing.T) {
 	if shown, unread := w.list(p); !slices.Equal(shown, want) || len(unread) > 0 {
 		t.Errorf("%q, unread %q, want %q", shown, unread, want)
 	}
-	// What one host has is shown while the other one is away.
+	// While one host is unreachable, the instances of the other host are still listed.
 	remove := w.wires[hostB].Add(libvirttest.All, func(string, func() error) error { return errLost })
 	half := slices.DeleteFunc(slices.Clone(want), func(s string) bool { return strings.Contains(s, hostB) })
 	if shown, unread := w.list(p); !slices.Equal(shown, half) || !slices.Equal(unread, []string{"hosts/" + hostB}) {
@@ -60,7 +60,7 @@ func TestTheListOfTwoHosts(t *testing.T) {
 	}
 }
 
-// Whatever cannot be read of a host makes all of it unread: what is missing would be taken for gone.
+// If any call to a host fails, the whole host is reported as unread. A partial list would make the missing instances look deleted.
 func TestWhatCannotBeListed(t *testing.T) {
 	for _, call := range []string{"StoragePoolLookupByName", "StoragePoolListAllVolumes", "ConnectListAllDomains", "DomainGetMetadata", "DomainGetState"} {
 		w := newT(t)
@@ -74,7 +74,7 @@ func TestWhatCannotBeListed(t *testing.T) {
 	}
 }
 
-// Domains, and what is left of others, are listed by ID, once each.
+// The list has one entry for each domain and each set of leftover volumes, sorted by instance ID.
 func TestTheListIsSorted(t *testing.T) {
 	w := newT(t)
 	p := w.provider()
@@ -106,7 +106,7 @@ func TestTheListIsSorted(t *testing.T) {
 	}
 }
 
-// Volumes of an attempt whose domain has gone stand beside the domain of the next one.
+// The leftover volumes of one attempt and the domain of another attempt are listed as two instances with the same ID.
 func TestTwoAttemptsAreListed(t *testing.T) {
 	w := newT(t)
 	p := w.provider()
@@ -121,7 +121,7 @@ func TestTwoAttemptsAreListed(t *testing.T) {
 	}
 }
 
-// A domain that goes between the list and the look at it is not there.
+// A domain that is deleted after it was listed, but before its details are read, does not make the listing fail.
 func TestADomainThatVanishesFromTheList(t *testing.T) {
 	for _, call := range []string{"DomainGetMetadata", "DomainGetState", "NetworkLookupByName"} {
 		w := newT(t)
@@ -148,7 +148,7 @@ func TestADomainThatVanishesFromTheList(t *testing.T) {
 	}
 }
 
-// What is made while the list is read shows as what it is, and not as what is left.
+// An instance that is created during the listing is reported with its domain, not as leftover volumes.
 func TestACreationDuringTheList(t *testing.T) {
 	w := newT(t)
 	p := w.provider()
@@ -164,7 +164,7 @@ func TestACreationDuringTheList(t *testing.T) {
 	}
 }
 
-// A list costs at most three calls for a domain and six besides.
+// ListByTag makes at most three libvirt calls per domain, plus six more.
 func TestTheCostOfAList(t *testing.T) {
 	w := newT(t)
 	p := w.onlyA()
@@ -192,7 +192,7 @@ func TestTheCostOfAList(t *testing.T) {
 	}
 }
 
-// Two hosts may share a pool. What belongs to one of them is neither shown nor removed by way of the other.
+// Two hosts may share a pool. The volumes of one host are neither listed nor deleted through the other host.
 func TestTwoHostsWithOnePool(t *testing.T) {
 	w := newT(t)
 	p := w.provider()

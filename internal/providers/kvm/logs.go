@@ -7,22 +7,22 @@ import (
 	logf "sigs.k8s.io/controller-runtime/pkg/log"
 )
 
-// What is logged, always with the caller's logger:
+// The provider always logs with the caller's logger, at these levels:
 //
-//	V(1)  how each call of the provider ended, and each call to a daemon that failed (package session)
-//	V(2)  each other call to a daemon, and what a call came to know
+//	V(1)  the result of each provider call, and each failed libvirt call (logged by package session)
+//	V(2)  each successful libvirt call, and what a provider call found out
 //
-// Domains and volumes are named; what is in a seed is never shown.
+// Log lines contain the names of domains and volumes, but never the content of a cloud-init seed.
 
-// Each line has the host and the domain's name, which are empty where it is about all of them.
+// Each log line has the host and the domain name. They are empty if the line is about all hosts or all domains.
 
-// call is what lines about one call of the provider have in common.
+// call holds the values that all log lines of one provider call share.
 type call struct{ provider, op, id, host, name string }
 
 type callKey struct{}
 
-// calling returns ctx for one call of the provider. Its logger stays as it is, since others log with it, too; logger adds
-// what the call is.
+// calling returns a context that carries the log values of one provider call. It leaves the context's logger unchanged, because other
+// packages log with it too. The function logger adds the values.
 func (p *Provider) calling(ctx context.Context, op, id string) context.Context {
 	c := call{provider: p.name, op: op, id: id}
 	if at, _, err := p.placeOf(op, id); err == nil {
@@ -31,7 +31,7 @@ func (p *Provider) calling(ctx context.Context, op, id string) context.Context {
 	return context.WithValue(ctx, callKey{}, c)
 }
 
-// logger returns the logger for lines about the call that ctx is for.
+// logger returns the context's logger with the log values of the current provider call added.
 func logger(ctx context.Context) logr.Logger {
 	log := logf.FromContext(ctx).WithName(Type)
 	if c, ok := ctx.Value(callKey{}).(call); ok {
@@ -40,18 +40,19 @@ func logger(ctx context.Context) logr.Logger {
 	return log
 }
 
-// placed returns ctx for what the call does on one host, with one domain if it is named.
+// placed returns a context whose log values name the given host and, if at has one, the domain.
 func placed(ctx context.Context, at place) context.Context {
 	c, _ := ctx.Value(callKey{}).(call)
 	c.host, c.name = at.host, at.name
 	return context.WithValue(ctx, callKey{}, c)
 }
 
-// linedKey marks a ctx whose logger has the values of the call.
+// linedKey marks a context whose logger already has the log values of the provider call.
 type linedKey struct{}
 
-// lined returns ctx for a call to a daemon: package session, which writes the line about that, names the host alone. What is
-// prepared for a call makes calls to a daemon, too; those are lined already.
+// lined returns a context for a libvirt call, whose logger has the log values of the provider call. Package session logs the libvirt
+// call but adds only the host. A base image download passes such a context on to further libvirt calls, so lined takes care not to
+// add the values twice.
 func lined(ctx context.Context) context.Context {
 	log := logf.FromContext(ctx)
 	c, ok := ctx.Value(callKey{}).(call)
@@ -61,7 +62,7 @@ func lined(ctx context.Context) context.Context {
 	return context.WithValue(logf.IntoContext(ctx, log.WithValues(c.values()...)), linedKey{}, true)
 }
 
-// values are those besides the host.
+// values returns the call's log keys and values, except for the host.
 func (c call) values() []any {
 	v := []any{"provider", c.provider, "op", c.op, "domain", c.name}
 	if c.id != "" {

@@ -12,7 +12,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/session"
 )
 
-// found is a domain as it was read.
+// found is a domain together with the metadata and the state that were read from libvirt.
 type found struct {
 	domain libvirt.Domain
 	record record
@@ -22,8 +22,8 @@ type found struct {
 
 func (f *found) uuid() uuid.UUID { return uuid.UUID(f.domain.UUID) }
 
-// strange says why a domain on h is not uid's instance, nil if it is. One that was made by another name of the same host has
-// another ID, and volumes that are not to be found from here.
+// strange returns an error that says why the domain f is not the instance of the Proxy with this UID, or nil if it is. A domain that
+// was created while the host had another configured name does not count: its instance ID and its volume names depend on the old name.
 func (p *Provider) strange(h *host, f *found, uid string) error {
 	if err := p.owner.Foreign(f.marks, uid); err != nil {
 		return err
@@ -37,21 +37,21 @@ func (p *Provider) strange(h *host, f *found, uid string) error {
 	return nil
 }
 
-// runsOn reports whether a domain is by its UUID the one that was made for the attempt, whatever its marks say by now: the
-// attempt's volumes are under it.
+// runsOn reports whether the domain has the UUID of the attempt in ref. If so, the domain uses that attempt's volumes, whatever its
+// ownership metadata says now.
 func (p *Provider) runsOn(f *found, ref provider.Ref) bool {
 	return f.uuid() == domainUUID(p.owner, ref.UID, ref.Attempt)
 }
 
-// look reads the domain that has the attempt's UUID, under whatever name, or else the one that has the name. Nil is proof that
-// there was neither.
+// look returns the domain with the attempt's UUID, even if it was renamed, or else the domain with the expected name. A nil result
+// without an error confirms that neither existed.
 func (p *Provider) look(ctx context.Context, h *host, at place, uid string, attempt int64) (*found, error) {
 	id := domainUUID(p.owner, uid, attempt)
 	named, err := h.read(ctx, func(ctx context.Context) (libvirt.Domain, error) { return h.lookup(ctx, at.name) })
 	if err != nil || named != nil && named.uuid() == id {
 		return named, err
 	}
-	// Somebody may have renamed it, and given the name to another one.
+	// The attempt's domain may have been renamed, and another domain may have taken its name.
 	renamed, err := h.read(ctx, func(ctx context.Context) (libvirt.Domain, error) { return h.lookupUUID(ctx, libvirt.UUID(id)) })
 	if renamed != nil || err != nil {
 		return renamed, err
@@ -59,7 +59,7 @@ func (p *Provider) look(ctx context.Context, h *host, at place, uid string, atte
 	return named, nil
 }
 
-// read reads a domain with its marks; nil if it is not there, or has gone meanwhile.
+// read looks up a domain and reads its metadata and state. It returns nil if the domain does not exist or disappears meanwhile.
 func (h *host) read(ctx context.Context, lookup func(context.Context) (libvirt.Domain, error)) (*found, error) {
 	d, err := lookup(ctx)
 	var f *found
@@ -72,7 +72,7 @@ func (h *host) read(ctx context.Context, lookup func(context.Context) (libvirt.D
 	return f, err
 }
 
-// marked reads a domain without its state.
+// marked reads a domain's ownership metadata, but not its state.
 func (h *host) marked(ctx context.Context, d libvirt.Domain) (*found, error) {
 	text, err := h.metadata(ctx, d)
 	if err != nil {
@@ -83,7 +83,7 @@ func (h *host) marked(ctx context.Context, d libvirt.Domain) (*found, error) {
 	return f, nil
 }
 
-// describe reads all of a domain.
+// describe reads a domain's ownership metadata and its state.
 func (h *host) describe(ctx context.Context, d libvirt.Domain) (*found, error) {
 	f, err := h.marked(ctx, d)
 	if err == nil {
@@ -92,7 +92,7 @@ func (h *host) describe(ctx context.Context, d libvirt.Domain) (*found, error) {
 	return f, err
 }
 
-// rests are the volumes of ours in a pool that belong to the owner, by attempt.
+// rests returns the volumes in the host's pool that this installation created for the Proxy with this UID, grouped by attempt.
 func (p *Provider) rests(ctx context.Context, h *host, uid string) ([]volumes, error) {
 	pool, err := h.poolOn(ctx, h)
 	if err != nil {
@@ -115,7 +115,7 @@ func (p *Provider) rests(ctx context.Context, h *host, uid string) ([]volumes, e
 	return out, nil
 }
 
-// sameAttempt judges a domain that stands where the attempt belongs that ref names.
+// sameAttempt returns an error unless the existing domain f belongs to the Proxy and the attempt that ref names.
 func (p *Provider) sameAttempt(op string, h *host, ref provider.Ref, f *found) error {
 	if err := p.strange(h, f, ref.UID); err != nil {
 		return provider.Wrap(provider.ErrConflict, op, p.name, ref.ID, err)

@@ -15,11 +15,12 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// namespace is that of our element in a domain's metadata.
+// namespace is the XML namespace of the element that this provider adds to a domain's metadata.
 const namespace = "https://crawl.example.com/xmlns/egress-proxies-operator/1"
 
-// record is our element. Values stand in attributes, where encoding/xml keeps every character that XML can hold. libvirt finds
-// an element by its namespace and gives it back without one, so that is written and not asked for.
+// record is the XML element in a domain's metadata that identifies the domain's owner. The values are attributes, because there
+// encoding/xml preserves every character that XML allows. libvirt looks the element up by namespace but returns it without the
+// namespace, so the namespace is written but not required when parsing.
 type record struct {
 	XMLName      xml.Name `xml:"instance"`
 	Xmlns        string   `xml:"xmlns,attr"`
@@ -33,8 +34,8 @@ type record struct {
 	Attempt      string   `xml:"attempt,attr"`
 	Port         string   `xml:"port,attr"`
 	MAC          string   `xml:"mac,attr"`
-	// Host is the name by which the domain was made, which is in the names of its volumes. Pool has them and Network gives the
-	// address, for the configuration may name others by now.
+	// Host, Pool and Network record the configuration at the time of creation, because it may have changed since. The volume names
+	// depend on Host, the volumes are in Pool, and the DHCP lease comes from Network.
 	Host    string `xml:"host,attr"`
 	Pool    string `xml:"pool,attr"`
 	Network string `xml:"network,attr"`
@@ -50,7 +51,8 @@ func recordOf(m provider.Marks, port int32, mac string, h HostConfig, created ti
 	}
 }
 
-// parseRecord reads our element. Marks are zero, hence foreign, unless all of them parse.
+// parseRecord parses the provider's metadata element. If any ownership field is invalid, it returns zero values, so the domain counts
+// as foreign.
 func parseRecord(text string) (r record, m provider.Marks) {
 	if err := xml.Unmarshal([]byte(text), &r); err != nil {
 		return record{}, provider.Marks{}
@@ -73,7 +75,7 @@ func (r record) port() int32 {
 	return int32(n)
 }
 
-// created returns the zero time for what does not parse.
+// created returns the domain's creation time, or the zero time if the attribute cannot be parsed.
 func (r record) created() time.Time {
 	t, err := time.Parse(time.RFC3339Nano, r.Created)
 	if err != nil {
@@ -82,7 +84,7 @@ func (r record) created() time.Time {
 	return t
 }
 
-// representable reports whether XML can hold the text, and gives it back as it was.
+// representable reports whether s can be stored in XML and read back unchanged.
 func representable(s string) bool {
 	if !utf8.ValidString(s) {
 		return false
@@ -92,34 +94,34 @@ func representable(s string) bool {
 	})
 }
 
-// domainUUID is that of one attempt's domain. Installation and cluster are in it, so that a cluster restored from another's
-// backup, with its UIDs, cannot redefine the other's domains.
+// domainUUID derives the UUID of one attempt's domain. The installation and the cluster are part of the input, so that a cluster that
+// was restored from another cluster's backup, with the same Proxy UIDs, cannot redefine the other cluster's domains.
 func domainUUID(o provider.Owner, uid string, attempt int64) uuid.UUID {
 	space := uuid.NewSHA1(uuid.NameSpaceOID, []byte("egress-proxies-operator/kvm/"+o.Installation+"/"+o.Cluster))
 	return uuid.NewSHA1(space, []byte(provider.CreateToken(uid, attempt)))
 }
 
-// macOf derives the address of a domain's interface, which locally administered ones are free for.
+// macOf derives a domain's MAC address from its UUID. The address is in the locally administered range, which is free to use.
 func macOf(id uuid.UUID) string {
 	sum := sha256.Sum256(id[:])
 	return fmt.Sprintf("52:%02x:%02x:%02x:%02x:%02x", sum[0], sum[1], sum[2], sum[3], sum[4])
 }
 
-// The volumes of an instance: proxy-….<uid>.<attempt>.<digest of the owner>.<kind>.
+// The suffixes of an instance's volume names. A full name is proxy-….<uid>.<attempt>.<digest of the owner>.<kind>.
 const (
 	kindDisk = "disk.qcow2"
 	kindSeed = "seed.iso"
 )
 
-// volumes names those of one attempt.
+// volumes holds the parts from which the volume names of one attempt are built.
 type volumes struct {
 	name, uid string
 	attempt   int64
 	owner     string
 }
 
-// volumesOf names those of one attempt on a host. The host is in the digest: two of them may share a pool, and what belongs to one
-// must not look to the other like something of its own that has lost its domain.
+// volumesOf returns the volume names of one attempt on a host. The digest includes the host's name because two hosts may share a
+// pool, and one host must not mistake the other host's volumes for its own leftovers.
 func volumesOf(o provider.Owner, host, name, uid string, attempt int64) volumes {
 	sum := sha256.Sum256([]byte(o.Installation + "/" + o.Cluster + "/" + host))
 	return volumes{name, uid, attempt, hex.EncodeToString(sum[:8])}
@@ -131,7 +133,7 @@ func (v volumes) prefix() string {
 func (v volumes) disk() string { return v.prefix() + kindDisk }
 func (v volumes) seed() string { return v.prefix() + kindSeed }
 
-// parseVolume reads a volume's name; ok is false for one that is no instance's.
+// parseVolume parses a volume name. ok is false if the name is not that of an instance's disk or seed.
 func parseVolume(name string) (v volumes, ok bool) {
 	part := strings.SplitN(name, ".", 5)
 	if len(part) != 5 || part[4] != kindDisk && part[4] != kindSeed {

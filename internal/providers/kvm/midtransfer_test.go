@@ -15,7 +15,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/session/wiretest"
 )
 
-// The connection dies while the seed is written: the domain is not started, and what comes next writes all of it.
+// If the connection breaks while the seed is uploaded, the domain is not started, and the next Create uploads the whole seed.
 func TestDeathInMidSeed(t *testing.T) {
 	for name, die := range map[string]func(h *hypervisor){
 		"of the host":    func(h *hypervisor) { h.CutAll() },
@@ -29,7 +29,7 @@ func TestDeathInMidSeed(t *testing.T) {
 			req := w.request()
 			ref := w.ref(req, 1)
 			if die == nil {
-				// libvirtd says that the stream has ended before it says why.
+				// libvirtd sends an empty stream packet, which looks like the end of the stream, before it sends the error.
 				all[hostA].libvirt.SetFault(on("StorageVolUpload", func(c *wiretest.Call) {
 					c.Conn.Send(c.Answer(nil).Bytes())
 					c.Conn.Send(c.Stream(2, nil).Bytes())
@@ -68,12 +68,13 @@ func TestDeathInMidSeed(t *testing.T) {
 	}
 }
 
-// planned asks until a download has ended one way or the other, and returns what Plan says then.
+// planned calls Plan until the base image download has succeeded or failed, and returns Plan's error.
 func (w *world) planned(p *kvm.Provider, req provider.CreateRequest) error {
 	w.t.Helper()
 	for range 5000 {
 		_, err := p.Plan(w.t.Context(), req)
-		// What ends the download's connection may have ended the shared one, too.
+		// Also retry if the host is unreachable, because the fault that cut the download's connection may have cut the shared
+		// connection too.
 		if err == nil || !strings.Contains(err.Error(), "is being downloaded") && (strings.Contains(err.Error(), "image") || provider.Reason(err) != provider.ReasonUnreachable) {
 			return err
 		}
@@ -83,7 +84,7 @@ func (w *world) planned(p *kvm.Provider, req provider.CreateRequest) error {
 	return nil
 }
 
-// The connection dies while a base image is written: what there is of it is not used and does not stay.
+// If the connection breaks while a base image is uploaded, the partial image is not used and is deleted.
 func TestDeathInMidImage(t *testing.T) {
 	for name, die := range map[string]func(h *hypervisor){
 		"of the host":    func(h *hypervisor) { h.CutAll() },
@@ -91,7 +92,7 @@ func TestDeathInMidImage(t *testing.T) {
 		"of its process": nil,
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(providertest.Go(t)) // whose hosts have no image
+			w := newWorld(providertest.Go(t)) // unlike with newT, the hosts have no base image yet
 			all := w.overSSH(t)
 			p := w.through(all, hostA)
 			req := w.request()
@@ -107,7 +108,7 @@ func TestDeathInMidImage(t *testing.T) {
 					return do()
 				})
 			}
-			for range 2 { // it is not tried again at once
+			for range 2 { // the download is not retried immediately, so the error stays the same
 				expect(t, "Plan", w.planned(p, req), provider.ErrTransient, "", "image", "StorageVolUpload")
 				ref := w.ref(req, 1)
 				expect(t, "Create", p.Create(t.Context(), req, ref), provider.ErrTransient, "", "StorageVolUpload")

@@ -14,7 +14,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/dial"
 )
 
-// What the configuration takes for an address is one to whoever dials it.
+// Every host address that the configuration accepts must also be accepted by package dial.
 func FuzzAddressable(f *testing.F) {
 	for _, s := range []string{"hv1", "hv1:22", "[::1]:22", "::1", "[fe80::1%eth0]", "192.0.2.1:2222", "user@hv1", "a.b.:1", "[1.2.3.4]", "%", "a:b:c"} {
 		f.Add(s)
@@ -23,7 +23,7 @@ func FuzzAddressable(f *testing.F) {
 		if !kvm.Addressable(address) {
 			return
 		}
-		// Without its files nothing is dialed.
+		// The key file does not exist, so Dial fails after parsing the address and before it connects.
 		conn, err := dial.Target{Address: address, User: "u", KeyFile: "/nowhere", KnownHostsFile: "/nowhere"}.Dial(t.Context())
 		if err == nil {
 			_ = conn.Close()
@@ -35,7 +35,7 @@ func FuzzAddressable(f *testing.F) {
 	})
 }
 
-// An ID is read in one way, and only if this provider would write it just so.
+// An instance ID parses only if it is exactly what this provider would generate.
 func FuzzPlaceOf(f *testing.F) {
 	good := "hosts/" + hostA + "/domains/" + provider.NameFromUID("x")
 	for _, s := range []string{"", good, good + "/", "/" + good, strings.ToUpper(good), strings.Replace(good, hostA, "..", 1), good + "\n", "hosts//domains/"} {
@@ -61,7 +61,7 @@ func FuzzPlaceOf(f *testing.F) {
 	})
 }
 
-// The name of a volume is read only if it is just what this operator would write.
+// A volume name parses only if it is exactly what this provider would generate.
 func FuzzParseVolume(f *testing.F) {
 	disk, seed := kvm.VolumesOf(owner, hostA, "00000000-0000-4000-8000-000000000001", 1)
 	for _, s := range []string{disk, seed, disk + "x", strings.Replace(disk, ".1.", ".01.", 1), strings.Replace(disk, ".1.", ".-1.", 1), strings.Replace(disk, ".1.", ".+1.", 1), "a.b.c.d.e", ""} {
@@ -90,7 +90,7 @@ func TestVolumesAreReadBack(t *testing.T) {
 			}
 		}
 	})
-	// Other owners have other names.
+	// Another installation or cluster gets different volume names and domain UUIDs.
 	disk, _ := kvm.VolumesOf(owner, hostA, "u", 1)
 	for _, o := range []provider.Owner{{Installation: "other", Cluster: owner.Cluster}, {Installation: owner.Installation, Cluster: "other"}} {
 		if other, _ := kvm.VolumesOf(o, hostA, "u", 1); other == disk || kvm.DomainUUID(o, "u", 1) == kvm.DomainUUID(owner, "u", 1) {
@@ -99,7 +99,7 @@ func TestVolumesAreReadBack(t *testing.T) {
 	}
 }
 
-// hostile are strings that XML may hold.
+// hostile generates strings that are legal in XML but hard to escape.
 func hostile() *rapid.Generator[string] {
 	return rapid.OneOf(
 		rapid.StringOfN(rapid.RuneFrom([]rune("<>&\"'\t\n\r ]]>;äß😀\u2028\u0085\uFFFD")), 0, 40, -1),
@@ -109,7 +109,7 @@ func hostile() *rapid.Generator[string] {
 	)
 }
 
-// Marks come back as they were put down, whatever is in them.
+// Ownership metadata survives a round trip through XML, whatever characters it contains.
 func TestMarksAreReadBack(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		want := provider.Marks{
@@ -130,7 +130,7 @@ func TestMarksAreReadBack(t *testing.T) {
 	})
 }
 
-// What is not ours, or not all of it, is nobody's.
+// Foreign or incomplete metadata must yield no owner at all, never a partial one.
 func FuzzReadMetadata(f *testing.F) {
 	text, err := kvm.Metadata(provider.Marks{UID: "u", Installation: "i", Cluster: "c", Attempt: 1}, 3128, "52:00:00:00:00:01", time.Unix(0, 0))
 	if err != nil {

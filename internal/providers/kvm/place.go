@@ -13,12 +13,13 @@ import (
 
 var instanceName = regexp.MustCompile(`^proxy-[a-z2-7]{16}$`)
 
-// place is where a domain is: hosts/<host>/domains/<name>.
+// place identifies a domain by host and name. Its string form, hosts/<host>/domains/<name>, is the instance ID.
 type place struct{ host, name string }
 
 func (l place) String() string { return "hosts/" + l.host + "/domains/" + l.name }
 
-// placeOf reads an ID. One outside of the scope is ErrPermanent with reason ScopeMismatch.
+// placeOf parses an instance ID and returns its host. A malformed ID, or an ID whose host is not configured, results in ErrPermanent
+// with reason ScopeMismatch.
 func (p *Provider) placeOf(op, id string) (place, *host, error) {
 	mismatch := func(format string, args ...any) (place, *host, error) {
 		return place{}, nil, provider.Wrap(provider.ErrPermanent, op, p.name, id, fmt.Errorf(format, args...)).
@@ -35,8 +36,9 @@ func (p *Provider) placeOf(op, id string) (place, *host, error) {
 	return place{part[1], part[3]}, h, nil
 }
 
-// planned chooses the host: the one that placement.zone names, or else one of the region's, by the owner's UID. The same UID
-// leads to the same host as long as the entry's hosts are the same, and few are moved when they change.
+// planned chooses the host for a new instance. It returns the host that placement.zone names, or else picks one of the region's hosts
+// by rendezvous hashing of the Proxy's UID. A UID maps to the same host while the list of hosts is unchanged, and few UIDs move when
+// the list changes.
 func (p *Provider) planned(req provider.CreateRequest) (place, error) {
 	place := place{name: req.Name}
 	zone, region := req.Placement.Zone, req.Placement.Region
@@ -58,7 +60,7 @@ func (p *Provider) planned(req provider.CreateRequest) (place, error) {
 		}
 		sum := fnv.New64a()
 		_, _ = fmt.Fprintf(sum, "%s/%s", req.UID, name)
-		// FNV's high bits hardly depend on the last bytes, and those are what hosts differ in.
+		// Mix the hash, because FNV's high bits barely depend on the last input bytes, and only those bytes differ between hosts.
 		if score := mix(sum.Sum64()); place.host == "" || score > best {
 			place.host, best = name, score
 		}

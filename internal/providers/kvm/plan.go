@@ -17,17 +17,17 @@ import (
 )
 
 const (
-	// maxMarks bounds in bytes what the caller decides of the metadata.
+	// maxMarks limits, in bytes, the caller-supplied part of a domain's metadata: the namespace, the Proxy's name and the spec hash.
 	maxMarks = 4096
 	gib      = int64(1) << 30
 )
 
-// A UID becomes part of the names of volumes.
+// uidPattern restricts the Proxy's UID, because the UID becomes part of volume names.
 var uidPattern = regexp.MustCompile(`^[A-Za-z0-9-]{1,64}$`)
 
-// Plan checks req, chooses the host and sees whether that has room and the base image. One that is missing is fetched in the
-// background, for all that need it; until it is there, Plan says how far that is. So a replacement for which an image has to
-// be fetched leaves the old instance serving.
+// Plan validates req, chooses the host and checks that the host has enough capacity and the base image. A missing image is downloaded
+// in the background, once for all Proxies that need it, and Plan returns an error with the progress until the download is complete.
+// An instance that is to be replaced therefore keeps serving while the new image is downloaded.
 func (p *Provider) Plan(ctx context.Context, req provider.CreateRequest) (string, error) {
 	const op = "plan"
 	ctx = p.calling(ctx, op, "")
@@ -72,7 +72,7 @@ func (p *Provider) plan(ctx context.Context, req provider.CreateRequest) (string
 	return at.String(), nil
 }
 
-// check refuses what can never be satisfied, and chooses the host. op and id are those of the call that asks.
+// check rejects a request that can never succeed, and chooses the host. op and id identify the calling operation in errors.
 func (p *Provider) check(op, id string, req provider.CreateRequest) (place, error) {
 	permanent := func(format string, args ...any) *provider.Error {
 		return provider.Wrap(provider.ErrPermanent, op, p.name, id, fmt.Errorf(format, args...))
@@ -108,8 +108,8 @@ func (p *Provider) check(op, id string, req provider.CreateRequest) (place, erro
 	return at, nil
 }
 
-// checkOpen refuses what whoever reaches the guest could use, as far as it can be told from here. Credentials count where they
-// reach the guest: nothing in it can ask for a password that it was not given.
+// checkOpen rejects a request for a proxy that anyone who can reach the guest could use, as far as the provider can tell. Credentials
+// count only if the cloud-init data contains the password, because the guest cannot require a password that it was never given.
 func (p *Provider) checkOpen(req provider.CreateRequest) error {
 	switch {
 	case len(p.config.Clients) > 0:
@@ -122,7 +122,7 @@ func (p *Provider) checkOpen(req provider.CreateRequest) error {
 	return nil
 }
 
-// names lists the keys of a catalogue.
+// names lists the names of the configured images or machine types for an error message.
 func names[V any](catalogue map[string]V) string {
 	if len(catalogue) == 0 {
 		return "the provider's names, because it defines none"
@@ -130,14 +130,14 @@ func names[V any](catalogue map[string]V) string {
 	return strings.Join(sorted(catalogue), ", ")
 }
 
-// fullError says what a host has too little of.
+// fullError reports that a host does not have enough memory or disk space.
 type fullError struct{ what string }
 
 func (e *fullError) Error() string { return e.what }
 func (e *fullError) Unwrap() error { return provider.ErrQuotaExceeded }
 
-// fits compares what the machine type takes, with a disk of at least atLeast bytes, with what the host has left. What an older
-// instance of the same Proxy holds is counted as free: it goes before the new one comes.
+// fits checks that the host has enough free memory and disk space for the machine type, with a disk of at least atLeast bytes.
+// Resources of an older instance of the same Proxy count as free, because that instance is deleted before the new one is created.
 func (p *Provider) fits(ctx context.Context, h *host, at place, req provider.CreateRequest, atLeast int64) error {
 	machine := p.config.MachineTypes[req.Placement.MachineType]
 	free, err := h.freeMemory(ctx)
@@ -152,8 +152,8 @@ func (p *Provider) fits(ctx context.Context, h *host, at place, req provider.Cre
 	if err != nil {
 		return err
 	}
-	// Disks are thin: as many may be promised as the administrator dares. What is refused is to begin on a pool that could
-	// not even hold this one.
+	// Disks are thin-provisioned, so the administrator may overcommit the pool. The request is rejected only if the pool's free space
+	// could not hold even this one disk at its full size.
 	disk := uint64(max(machine.DiskGiB*gib, atLeast)) //nolint:gosec // bounded by the configuration
 	memory := uint64(machine.MemoryMiB)               //nolint:gosec // bounded by the configuration
 	if free >= memory && available >= disk {
@@ -172,7 +172,7 @@ func (p *Provider) fits(ctx context.Context, h *host, at place, req provider.Cre
 	return nil
 }
 
-// held returns what the Proxy's present instance takes: MiB of memory if it runs, bytes of its disk.
+// held returns the resources of the Proxy's current instance: its memory in MiB if it runs, and the bytes allocated to its disk.
 func (p *Provider) held(ctx context.Context, h *host, pl libvirt.StoragePool, at place, uid string) (memory, disk uint64, err error) {
 	f, err := h.read(ctx, func(ctx context.Context) (libvirt.Domain, error) { return h.lookup(ctx, at.name) })
 	if err != nil || f == nil || p.strange(h, f, uid) != nil {
@@ -186,7 +186,7 @@ func (p *Provider) held(ctx context.Context, h *host, pl libvirt.StoragePool, at
 		memory = kib >> 10
 	}
 	if f.record.Pool != "" && f.record.Pool != h.config.Pool {
-		return memory, 0, nil // what goes there does not make room here
+		return memory, 0, nil // deleting a disk in another pool frees no space in the configured pool
 	}
 	v, err := lookupVolume(ctx, h, pl, volumesOf(p.owner, at.host, at.name, uid, f.marks.Attempt).disk())
 	if err == nil {
@@ -200,7 +200,7 @@ func (p *Provider) held(ctx context.Context, h *host, pl libvirt.StoragePool, at
 	return memory, disk, nil
 }
 
-// freeMemory returns how many MiB the host could give to a guest: what is free, and what its caches would give up.
+// freeMemory returns how many MiB the host could give to a guest: its free memory plus its buffers and page cache.
 func (h *host) freeMemory(ctx context.Context) (uint64, error) {
 	stats, err := h.memory(ctx)
 	if err != nil {
@@ -209,7 +209,7 @@ func (h *host) freeMemory(ctx context.Context) (uint64, error) {
 	return (stats["free"] + stats["buffers"] + stats["cached"]) >> 10, nil
 }
 
-// memory returns the host's statistics in KiB.
+// memory returns the host's memory statistics in KiB, keyed by libvirt's field names.
 func (h *host) memory(ctx context.Context) (map[string]uint64, error) {
 	return ask(ctx, h, "NodeGetMemoryStats", func(api session.API) (map[string]uint64, error) {
 		const everyCell = -1
@@ -233,7 +233,8 @@ func (i Image) named(name string) baseimage.Image {
 	return baseimage.Image{Name: name, URL: i.URL, SHA256: i.SHA256, Format: i.Format}
 }
 
-// base returns the base image on the host, or how its download stands.
+// base returns the base image if it is in the host's pool. Otherwise it starts a download if necessary, and returns an error that
+// reports the download's progress or failure.
 func (h *host) base(ctx context.Context, name string, img Image) (baseimage.Base, error) {
 	want := img.named(name)
 	store, err := h.store(ctx, h)

@@ -16,7 +16,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/libvirttest"
 )
 
-// What can never be satisfied is refused before anything is asked of a host, naming field and value.
+// A request that can never succeed is rejected before any call to a host, with an error that names the field and its value.
 func TestRequestsThatAreRefused(t *testing.T) {
 	w := newT(t)
 	p := w.provider()
@@ -74,7 +74,7 @@ func TestRequestsThatAreRefused(t *testing.T) {
 
 const r0UID = "00000000-0000-4000-8000-0000000000ff"
 
-// What is just within the limits is taken.
+// Requests that are exactly at the limits are accepted.
 func TestRequestsThatAreTaken(t *testing.T) {
 	w := newT(t)
 	w.extra = "clients: [192.0.2.0/24]\n"
@@ -109,12 +109,12 @@ func TestRequestsThatAreTaken(t *testing.T) {
 	}
 }
 
-// regions are hosts of two regions.
+// regions returns a configuration in which host A is in the region "eu" and host B has no region.
 func (w *world) regions() string {
 	return strings.Replace(w.block(), "{name: hv-a,", "{name: hv-a, region: eu,", 1)
 }
 
-// The host is the one that the zone names, or one of the region.
+// Plan chooses the host that placement.zone names, or else a host in placement.region.
 func TestTheHostThatIsChosen(t *testing.T) {
 	w := newT(t)
 	p, err := w.open(entry, owner, w.regions())
@@ -145,7 +145,7 @@ func TestTheHostThatIsChosen(t *testing.T) {
 	}
 }
 
-// UIDs are spread evenly, and few are moved when a host is added.
+// Proxies are spread evenly over the hosts by UID, and few of them move when a host is added.
 func TestHostsAreChosenEvenly(t *testing.T) {
 	const uids = 1000
 	chosen := func(hosts int) (at []string, count map[string]int) {
@@ -203,7 +203,7 @@ func TestRoomOnAHost(t *testing.T) {
 	for _, tc := range []struct {
 		reason  string
 		prepare func(*libvirttest.Daemon)
-		class   error // nil where there is room
+		class   error // nil if the host has enough capacity
 		says    string
 	}{
 		{"just enough", func(d *libvirttest.Daemon) { d.SetRoom(512*mib, 4*gib) }, nil, ""},
@@ -243,7 +243,7 @@ func stat(field string, kib uint64) libvirt.NodeGetMemoryStats {
 	return libvirt.NodeGetMemoryStats{Field: field, Value: kib}
 }
 
-// A replacement comes when the old instance has gone, so what that holds is free for it.
+// An instance is deleted before its replacement is created, so its memory and disk space count as free for the replacement.
 func TestRoomForAReplacement(t *testing.T) {
 	w := newT(t)
 	p := w.provider()
@@ -262,17 +262,17 @@ func TestRoomForAReplacement(t *testing.T) {
 	d.SetRoom(16<<20, 1<<30-1)
 	expect(t, "the same with less than the disk holds", plan(req), provider.ErrQuotaExceeded, "", "pool")
 	expect(t, "another Proxy without disk", plan(w.request()), provider.ErrQuotaExceeded, "", "pool")
-	// One that is off holds no memory, one that is paused does.
+	// A paused domain still holds its memory, but a domain that is shut off does not.
 	d.SetRoom(0, 1<<40)
 	d.Set(name, libvirt.DomainPaused, int32(libvirt.DomainPausedUser))
 	must(w.t, plan(req))
 	d.Set(name, libvirt.DomainShutoff, int32(libvirt.DomainShutoffShutdown))
 	expect(t, "one that is off", plan(req), provider.ErrQuotaExceeded, "", "memory")
-	// What a stranger holds is not ours to count.
+	// The memory of a foreign domain does not count as free.
 	d.Set(name, libvirt.DomainRunning, 1)
 	d.SetMetadata(name, "")
 	expect(t, "a stranger's", plan(req), provider.ErrQuotaExceeded, "", "memory")
-	// A disk that somebody has removed holds nothing, and is no failure.
+	// If the old instance's disk was deleted by hand, it frees no space, but Plan does not fail because of it.
 	other := w.request()
 	d.SetRoom(16<<20, 1<<40)
 	ref = w.ref(other, 1)
@@ -282,7 +282,7 @@ func TestRoomForAReplacement(t *testing.T) {
 	must(w.t, plan(other))
 }
 
-// While an image comes, Plan says how far it is, however many ask; there is one download, and the old instance serves on.
+// While an image is downloading, Plan reports the progress to every caller, and only one download runs.
 func TestPlanWaitsForTheImage(t *testing.T) {
 	w := newWorld(providertest.Go(t))
 	var requests atomic.Int32
@@ -313,7 +313,7 @@ func TestPlanWaitsForTheImage(t *testing.T) {
 		must(w.t, pause(t.Context()))
 	}
 	expect(t, "another", err, provider.ErrTransient, "", "50 %")
-	// A creation for which the image has gone meanwhile waits alike, and makes nothing.
+	// If the image is missing when Create runs, Create also reports the progress and creates nothing.
 	expect(t, "Create", p.Create(t.Context(), req, w.ref(req, 1)), provider.ErrTransient, "", "50 %")
 	w.expect(t, "after that", p, w.old(w.ref(req, 1)), "not_found")
 	close(release)
@@ -330,7 +330,7 @@ func TestPlanWaitsForTheImage(t *testing.T) {
 	must(w.t, p.Create(t.Context(), req, w.ref(req, 1)))
 }
 
-// A replacement that wants an image which is not there yet leaves the old instance as it is.
+// Planning a replacement whose image is still downloading does not touch the old instance.
 func TestTheOldInstanceServesDuringADownload(t *testing.T) {
 	w := newT(t)
 	stop := make(chan struct{})
@@ -356,7 +356,7 @@ func TestTheOldInstanceServesDuringADownload(t *testing.T) {
 	w.expect(t, "the old one", p, ref, "Running")
 }
 
-// Why a download fails is known from Plan, and when it is tried again.
+// Plan reports why a download failed and when it will be retried.
 func TestDownloadsThatFail(t *testing.T) {
 	w := newWorld(providertest.Go(t))
 	w.server.Config.Handler = http.HandlerFunc(func(rw http.ResponseWriter, _ *http.Request) {

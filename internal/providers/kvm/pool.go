@@ -12,7 +12,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/session"
 )
 
-// pool is a storage pool of whose volumes are files.
+// pool is a storage pool whose volumes are files in one directory.
 type pool struct {
 	libvirt.StoragePool
 	folder string
@@ -42,10 +42,10 @@ func (h *host) pool(ctx context.Context) (pool, error) {
 	return pool{p, desc.Target.Path}, nil
 }
 
-// poolError says that a pool is not fit for volumes of ours.
+// poolError means that a storage pool cannot hold this provider's volumes.
 type poolError struct {
 	pool, what string
-	// passing: somebody may start the pool at any time.
+	// passing is true if the problem is temporary, as with a stopped pool that an administrator may start at any time.
 	passing bool
 }
 
@@ -61,7 +61,7 @@ func poolNamed(ctx context.Context, c caller, name string) (libvirt.StoragePool,
 	})
 }
 
-// room returns how many bytes a pool has left. One that is not running has none.
+// room returns a pool's capacity and free space in bytes. It returns an error if the pool is not running.
 func (h *host) room(ctx context.Context, c caller, p libvirt.StoragePool) (capacity, available uint64, err error) {
 	type info struct {
 		state               uint8
@@ -77,11 +77,12 @@ func (h *host) room(ctx context.Context, c caller, p libvirt.StoragePool) (capac
 	return i.capacity, i.available, err
 }
 
-// fullBelow is what a pool has left at most, in bytes, when a call that failed on it may have failed for that, whatever it
-// needed itself: others take room meanwhile.
+// fullBelow is the free space, in bytes, below which a failed call is blamed on a full pool even if the call needed less, because
+// other writers use up space at the same time. For a small pool, explainFull uses 1% of the capacity instead.
 const fullBelow = uint64(64 << 20)
 
-// explainFull explains an error of something that was to take need bytes: libvirt has no code for a pool that is full.
+// explainFull checks whether a libvirt call that needed need bytes failed because the pool is full, and if so wraps err in a
+// fullError. libvirt has no error code for a full pool.
 func (h *host) explainFull(ctx context.Context, c caller, p libvirt.StoragePool, need int64, err error) error {
 	if !answered(err) {
 		return err
@@ -93,7 +94,7 @@ func (h *host) explainFull(ctx context.Context, c caller, p libvirt.StoragePool,
 	return err
 }
 
-// volumeNames lists a pool.
+// volumeNames returns the names of all volumes in a pool.
 func volumeNames(ctx context.Context, c caller, p libvirt.StoragePool) ([]string, error) {
 	return ask(ctx, c, "StoragePoolListAllVolumes", func(api session.API) ([]string, error) {
 		all, _, err := api.StoragePoolListAllVolumes(p, 1, 0)
@@ -111,7 +112,7 @@ func lookupVolume(ctx context.Context, c caller, p libvirt.StoragePool, name str
 	})
 }
 
-// sizes are a volume's in bytes.
+// sizes holds a volume's capacity and allocation in bytes.
 type sizes struct{ capacity, allocation int64 }
 
 func volumeSizes(ctx context.Context, c caller, v libvirt.StorageVol) (sizes, error) {
@@ -139,12 +140,14 @@ func createVolume(ctx context.Context, c caller, p libvirt.StoragePool, xml stri
 	return createLarge(ctx, c, p, xml)
 }
 
-// createLarge is createVolume for as long as ctx allows: where a file system cannot reserve room, all of it is written.
+// createLarge is createVolume with no timeout other than ctx. Allocating a large volume can be slow, because on a file system that
+// cannot reserve space libvirt writes the whole volume.
 func createLarge(ctx context.Context, c caller, p libvirt.StoragePool, xml string) (libvirt.StorageVol, error) {
 	return unlimited(ctx, c, "StorageVolCreateXML", func(api session.API) (libvirt.StorageVol, error) { return api.StorageVolCreateXML(p, xml, 0) })
 }
 
-// upload writes a volume from its beginning. It reads nothing once it has returned, whatever the call still does.
+// upload writes length bytes to the start of a volume. After it has returned, the reader is no longer used, even if the libvirt call
+// is still running.
 func upload(ctx context.Context, c caller, v libvirt.StorageVol, from io.Reader, length int64) error {
 	g := &gate{r: from}
 	defer g.shut()
@@ -154,7 +157,7 @@ func upload(ctx context.Context, c caller, v libvirt.StorageVol, from io.Reader,
 	return err
 }
 
-// gate is a reader that can be taken away from whoever reads.
+// gate wraps a reader so that access to it can be revoked. After shut, every Read fails.
 type gate struct {
 	mu  sync.Mutex
 	r   io.Reader
@@ -176,7 +179,7 @@ func (g *gate) shut() {
 	g.off = true
 }
 
-// removeVolume is fine with a volume that is not there.
+// removeVolume deletes a volume. It succeeds if the volume does not exist.
 func removeVolume(ctx context.Context, c caller, p libvirt.StoragePool, name string) error {
 	v, err := lookupVolume(ctx, c, p, name)
 	if session.Absent(err) {

@@ -32,8 +32,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/session"
 )
 
-// TestConformsOnARealLibvirt runs the suite of TestConforms on the two hosts of `hack/hypervisor -hosts 2`, by SSH. Its guests
-// are real domains that have nothing to boot; what a DHCP server would write for them the test writes.
+// TestConformsOnARealLibvirt runs the suite of TestConforms over SSH on the two hosts that `hack/hypervisor -hosts 2` provides. The
+// guests are real domains without an operating system, so the test writes their DHCP leases itself.
 func TestConformsOnARealLibvirt(t *testing.T) {
 	if os.Getenv("E2E_KVM_ADDRESS_2") == "" {
 		t.Skip("run it with: go run ./hack/hypervisor -hosts 2 -- go test -tags e2e ./internal/providers/kvm -run OnARealLibvirt")
@@ -45,7 +45,7 @@ func TestConformsOnARealLibvirt(t *testing.T) {
 	}
 }
 
-// tally counts the rules that -run has selected, and those of them that were not skipped.
+// tally counts the conformance tests that -run selected, and how many of them ran to the end without being skipped.
 type tally struct {
 	providertest.T
 	begun, ended int
@@ -59,7 +59,7 @@ func (c *tally) Run(name string, f func(providertest.T)) bool {
 	})
 }
 
-// realWorld is two real hosts.
+// realWorld is the test fixture for two real libvirt hosts.
 type realWorld struct {
 	*world
 	offset  time.Duration
@@ -75,7 +75,7 @@ type realWorld struct {
 func newReal(t providertest.T) *realWorld {
 	t.Helper()
 	r := &realWorld{
-		// No two rules share UIDs: leases outlive the domains that they were for.
+		// Give each conformance test its own range of UIDs, because DHCP leases outlive their domains.
 		world: &world{t: t, boots: true, uids: int(firstUID.Add(1000)), wires: map[string]*libvirttest.Wire{hostA: {}, hostB: {}}},
 		pool:  os.Getenv("E2E_KVM_POOL"), network: os.Getenv("E2E_KVM_NETWORK"),
 		targets: map[string]dial.Target{}, hand: map[string]*libvirt.Libvirt{},
@@ -107,7 +107,7 @@ type already struct{ net.Conn }
 
 func (a already) Dial() (net.Conn, error) { return a.Conn, nil }
 
-// passing is the real time and what a test has added.
+// passing is a clock that shows the real time plus the offset by which the test has advanced it.
 type passing struct{ r *realWorld }
 
 func (c passing) Now() time.Time {
@@ -144,7 +144,7 @@ func (r *realWorld) providerOf(name string, o provider.Owner) *kvm.Provider {
 	return p
 }
 
-// altered is a daemon whose host may have little memory.
+// altered wraps a real daemon so that the test can make the host report almost no free memory.
 type altered struct {
 	session.API
 	r *realWorld
@@ -293,7 +293,7 @@ func (r *realWorld) advance(d time.Duration) {
 	r.arrive(passing{r}.Now())
 }
 
-// wait lets a little time pass. Domains that run and have no lease get one.
+// wait sleeps briefly, advances the clock, and gives a DHCP lease to each running domain that has none.
 func (r *realWorld) wait(ctx context.Context) error {
 	t := time.NewTimer(50 * time.Millisecond)
 	defer t.Stop()
@@ -312,7 +312,7 @@ func (r *realWorld) wait(ctx context.Context) error {
 	return nil
 }
 
-// lease writes what libvirt's helper of dnsmasq would.
+// lease writes DHCP leases for the running domains to the status file, as libvirt's dnsmasq lease helper would.
 func (r *realWorld) lease() error {
 	hand := r.hand[hostA]
 	all, _, err := hand.ConnectListAllDomains(1, libvirt.ConnectListDomainsActive)
@@ -366,7 +366,7 @@ func (r *realWorld) lease() error {
 	return os.WriteFile(r.folder, data, 0o644)
 }
 
-// sweep removes what a rule has left.
+// sweep deletes the domains and volumes that a conformance test has left behind.
 func (r *realWorld) sweep() {
 	for host, hand := range r.hand {
 		all, _, err := hand.ConnectListAllDomains(1, 0)

@@ -10,7 +10,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/libvirttest"
 )
 
-// under returns a provider to which host A has another name.
+// under returns a provider in whose configuration host A has a different name.
 func (w *world) under(t *testing.T, name string) *kvm.Provider {
 	t.Helper()
 	w.daemons[name], w.wires[name] = w.daemons[hostA], &libvirttest.Wire{}
@@ -20,8 +20,8 @@ func (w *world) under(t *testing.T, name string) *kvm.Provider {
 	return p
 }
 
-// A host that has another name in the configuration, or another one in another entry, has instances of its own under each. To
-// take those of one for the other's would leave their volumes behind, which the name is in.
+// An instance belongs to the host name under which it was created. The same machine under another name, after a rename or in another
+// provider, must not adopt the instance. Its volume names depend on the host name, so deleting it would leave the volumes behind.
 func TestAHostByAnotherName(t *testing.T) {
 	w := newT(t)
 	p := w.onlyA()

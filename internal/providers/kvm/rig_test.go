@@ -15,13 +15,13 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/libvirttest"
 )
 
-// base is what a download has left in a pool once it has ended.
+// base caches the volumes that a finished base image download leaves in a pool, so that tests need not repeat the download.
 var base struct {
 	once    sync.Once
 	volumes map[string]uint64 // capacities by name
 }
 
-// newT returns a world whose hosts have the image.
+// newT returns a test fixture whose hosts already have the base image.
 func newT(t *testing.T) *world {
 	t.Helper()
 	w := newWorld(providertest.Go(t))
@@ -56,7 +56,7 @@ func expect(t *testing.T, what string, err, class error, reason string, mentions
 	}
 }
 
-// state is what Get says, in short.
+// state calls Get and summarizes the instance's state or the error in a short string.
 func (w *world) state(p *kvm.Provider, ref provider.Ref) string {
 	inst, err := p.Get(w.t.Context(), ref)
 	if err != nil {
@@ -82,7 +82,7 @@ func (w *world) expect(t *testing.T, when string, p *kvm.Provider, ref provider.
 	}
 }
 
-// list returns what ListByTag shows, in short.
+// list calls ListByTag and returns "<state> <ID>" for each instance, and the hosts that could not be read.
 func (w *world) list(p *kvm.Provider) (shown, unread []string) {
 	w.t.Helper()
 	l, err := p.ListByTag(w.t.Context())
@@ -93,7 +93,7 @@ func (w *world) list(p *kvm.Provider) (shown, unread []string) {
 	return shown, l.Unread
 }
 
-// made creates the first attempt of a new request, and boots it.
+// made creates and boots the first attempt of a new Proxy's instance.
 func (w *world) made(p *kvm.Provider) (provider.CreateRequest, provider.Ref) {
 	w.t.Helper()
 	req := w.request()
@@ -105,7 +105,7 @@ func (w *world) made(p *kvm.Provider) (provider.CreateRequest, provider.Ref) {
 	return req, ref
 }
 
-// instances returns the volumes that are no base images, of all hosts.
+// instances returns the names of the instance volumes on all hosts, without the base images.
 func (w *world) instances() (left []string) {
 	for _, host := range []string{hostA, hostB} {
 		for _, v := range w.daemons[host].Volumes() {
@@ -117,7 +117,7 @@ func (w *world) instances() (left []string) {
 	return left
 }
 
-// only returns the one domain of host A, and fails if there is none or another one.
+// only returns the domain on host A, and fails the test unless there is exactly one.
 func (w *world) only() libvirttest.Entry {
 	w.t.Helper()
 	all := w.daemons[hostA].Domains()
@@ -140,20 +140,20 @@ func (w *world) volume(ref provider.Ref, ending string) string {
 	return ""
 }
 
-// fails lets the calls of these names fail with libvirt's code.
+// fails returns a fault that rejects a call with the given libvirt error code.
 func fails(code libvirt.ErrorNumber) libvirttest.Fault {
 	return func(call string, _ func() error) error {
 		return libvirt.Error{Code: uint32(code), Message: "refused by the test: " + call}
 	}
 }
 
-// changing are the calls that change something on a host.
+// changing lists the libvirt calls that modify a host.
 var changing = []string{
 	"DomainDefineXMLFlags", "DomainCreateWithFlags", "DomainDestroyFlags", "DomainUndefineFlags",
 	"StorageVolCreateXML", "StorageVolUpload", "StorageVolDelete",
 }
 
-// changes returns those of the calls that change something.
+// changes filters a list of libvirt calls down to the calls that modify a host.
 func changes(calls []string) (out []string) {
 	for _, call := range calls {
 		if slices.Contains(changing, call) {
@@ -163,14 +163,14 @@ func changes(calls []string) (out []string) {
 	return out
 }
 
-// since returns what was called on host A while do ran.
+// since returns the libvirt calls that host A received while do ran.
 func (w *world) since(do func()) []string {
 	before := len(w.wires[hostA].Seen())
 	do()
 	return w.wires[hostA].Seen()[before:]
 }
 
-// quiet is a T for what is outside of any test.
+// quiet is a stub providertest.T for building a fixture outside a test function.
 type quiet struct{ providertest.T }
 
 func (quiet) Helper()        {}

@@ -11,10 +11,10 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/session"
 )
 
-// callLimit bounds one call to a daemon, besides what its caller allows. Uploads take what they take.
+// callLimit is the timeout for one libvirt call, in addition to the caller's own deadline. It does not apply to uploads.
 const callLimit = 20 * time.Second
 
-// caller makes calls to one daemon: on the host's shared connection, or on one of its own.
+// caller makes calls to one libvirt daemon, either on the host's shared connection or on a dedicated connection.
 type caller interface {
 	call(ctx context.Context, name string, f func(session.API) error) error
 }
@@ -33,13 +33,13 @@ func (o own) call(ctx context.Context, name string, f func(session.API) error) e
 	return err
 }
 
-// proofLimit is how long a host that has not answered a call about one domain may take to prove that it answers at all.
+// proofLimit is the timeout of the follow-up call that checks whether a host still responds after a call about one domain timed out.
 const proofLimit = 3 * time.Second
 
-// noAnswerError says that a daemon has let a call wait for too long.
+// noAnswerError means that the libvirt daemon did not respond to a call in time.
 type noAnswerError struct {
 	call string
-	// domain: it was about a single domain, which QEMU or another call may be holding up.
+	// domain is true if the call was about a single domain, which QEMU or another call may be blocking.
 	domain bool
 }
 
@@ -50,16 +50,17 @@ func (e *noAnswerError) Error() string {
 	return "no response to " + e.call + " within " + callLimit.String()
 }
 
-// ask makes one call. What it returns is nobody else's: a call that was given up may still be writing its own copy.
+// ask makes one libvirt call with the timeout callLimit and returns its result. The result is not shared with a call that has timed
+// out, which may still be running and writing to its own copy.
 func ask[T any](ctx context.Context, c caller, name string, f func(session.API) (T, error)) (T, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, callLimit, &noAnswerError{call: name})
 	defer cancel()
 	return unlimited(ctx, c, name, f)
 }
 
-// tellDomain makes a call for which the daemon takes a lock of the domain's. That there is no answer need not be the host's
-// fault: libvirt waits up to 30 s for such a lock, and a domain that is stuck must not make its host count as silent. So the
-// host is asked for something else then.
+// tellDomain makes a call for which the daemon locks the domain. libvirt waits up to 30 s for that lock, so a timeout may be the
+// fault of the domain and not of the host. A hung domain must not make its host count as unreachable, so after a timeout tellDomain
+// makes a second, cheap call to see whether the host responds.
 func tellDomain(ctx context.Context, h *host, name string, f func(session.API) error) error {
 	limit := callLimit
 	if deadline, ok := ctx.Deadline(); ok {
@@ -92,7 +93,7 @@ func unlimited[T any](ctx context.Context, c caller, name string, f func(session
 	if err != nil {
 		var zero T
 		if _, ok := errors.AsType[*dial.Error](err); ok {
-			return zero, err // it is about the host, whatever was to be asked
+			return zero, err // a dial error is about the host, so the name of the call is left out
 		}
 		return zero, &callError{name, err}
 	}
@@ -104,7 +105,7 @@ func tell(ctx context.Context, c caller, name string, f func(session.API) error)
 	return err
 }
 
-// callError says which call has failed.
+// callError adds the name of the failed libvirt call to an error.
 type callError struct {
 	call string
 	err  error
@@ -113,7 +114,7 @@ type callError struct {
 func (e *callError) Error() string { return e.call + ": " + e.err.Error() }
 func (e *callError) Unwrap() error { return e.err }
 
-// Domains.
+// The methods below wrap libvirt's domain calls.
 
 func (h *host) lookup(ctx context.Context, name string) (libvirt.Domain, error) {
 	return ask(ctx, h, "DomainLookupByName", func(api session.API) (libvirt.Domain, error) { return api.DomainLookupByName(name) })
@@ -130,7 +131,7 @@ func (h *host) domains(ctx context.Context) ([]libvirt.Domain, error) {
 	})
 }
 
-// metadata returns our element, "" where there is none.
+// metadata returns this provider's XML element from the domain's metadata, or "" if the domain has no such element.
 func (h *host) metadata(ctx context.Context, d libvirt.Domain) (string, error) {
 	text, err := ask(ctx, h, "DomainGetMetadata", func(api session.API) (string, error) {
 		return api.DomainGetMetadata(d, int32(libvirt.DomainMetadataElement), libvirt.OptString{namespace}, libvirt.DomainAffectCurrent)
@@ -182,7 +183,7 @@ func (h *host) undefine(ctx context.Context, d libvirt.Domain, flags libvirt.Dom
 	return tellDomain(ctx, h, "DomainUndefineFlags", func(api session.API) error { return api.DomainUndefineFlags(d, flags) })
 }
 
-// memoryOf returns what a domain may take, in KiB.
+// memoryOf returns a domain's maximum memory in KiB.
 func (h *host) memoryOf(ctx context.Context, d libvirt.Domain) (uint64, error) {
 	return ask(ctx, h, "DomainGetInfo", func(api session.API) (uint64, error) {
 		_, kib, _, _, _, err := api.DomainGetInfo(d)

@@ -14,8 +14,9 @@ func (p *Provider) InScope(id string) error {
 	return err
 }
 
-// Sites are the ways to tell a hypervisor from another one of the same name: where it is, and its UUID where the entry has it.
-// So a host in use may get another address once its hostUUID is in the entry.
+// Sites implements provider.Scoper. It returns the values that identify the machine behind the host name in id: its address and
+// socket, and its UUID if hostUUID is configured. The address of a host that has instances can therefore be changed once its hostUUID
+// is set.
 func (p *Provider) Sites(id string) []string {
 	_, h, err := p.placeOf("get", id)
 	if err != nil {

@@ -30,7 +30,7 @@ func scopedTo(t *testing.T, hosts string) *kvm.Provider {
 	return p.(*kvm.Provider)
 }
 
-// TestScopeIsWhatGetSays: a reload goes by the one, passes by the other.
+// InScope and Get must agree on which IDs are out of scope, because a configuration reload relies on InScope and a reconcile on Get.
 func TestScopeIsWhatGetSays(t *testing.T) {
 	t.Parallel()
 	const name = "proxy-abcdefghij234567"
@@ -49,7 +49,7 @@ func TestScopeIsWhatGetSays(t *testing.T) {
 	}
 }
 
-// TestAHostIsKnownByItsAddressOrItsUUID: with the latter it may get another address while it is in use.
+// Sites identifies a host by its address or its UUID. With hostUUID set, the address can change while the host has instances.
 func TestAHostIsKnownByItsAddressOrItsUUID(t *testing.T) {
 	t.Parallel()
 	const ssh, id = ", user: u, keyFile: /k, knownHostsFile: /h", "hosts/h/domains/proxy-abcdefghij234567"

@@ -12,18 +12,18 @@ import (
 )
 
 const (
-	// maxCloudInit bounds the user-data in bytes: what Kubernetes lets a Secret hold, filled in.
+	// maxCloudInit limits the user-data, in bytes. It allows for the largest Kubernetes Secret after its placeholders are expanded.
 	maxCloudInit = 2 << 20
 	seedLabel    = "cidata"
 
-	// agentVendorData is cloud-init's for guests without an agent. A user's own data is merged over it.
+	// agentVendorData is the cloud-init vendor data that installs the QEMU guest agent. cloud-init merges the user-data over it.
 	agentVendorData = "#cloud-config\npackages: [qemu-guest-agent]\nruncmd:\n- [systemctl, start, qemu-guest-agent]\n"
 )
 
-// seedISO returns an ISO 9660 image as cloud-init's data source NoCloud reads it. The instance-id stays the same for the
-// life of a domain: a guest that reboots does not run its user-data again.
+// seedISO returns an ISO 9660 image for cloud-init's NoCloud data source. The instance-id stays the same for the life of a domain, so
+// a guest that reboots does not run its user-data again.
 //
-// The library writes through a private temporary folder, which is removed before this returns.
+// The ISO library stages the files in a private temporary directory, which is removed before seedISO returns.
 func seedISO(instanceID, hostname, userData string, agent bool) (image []byte, err error) {
 	meta, err := yaml.Marshal(map[string]string{"instance-id": instanceID, "local-hostname": hostname})
 	if err != nil {
@@ -54,7 +54,7 @@ func seedISO(instanceID, hostname, userData string, agent bool) (image []byte, e
 	return out.Bytes(), nil
 }
 
-// seedError leaves out the path of the temporary folder, which is another one each time.
+// seedError wraps err without the path of the staging directory, which is random and would make the message differ each time.
 func seedError(err error) error {
 	if e, ok := errors.AsType[*os.PathError](err); ok {
 		return fmt.Errorf("building the cloud-init seed in the temporary directory %s: %s: %w", os.TempDir(), e.Op, e.Err)

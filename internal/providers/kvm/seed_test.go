@@ -14,7 +14,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm"
 )
 
-// filesOf reads an image as a guest would.
+// filesOf returns the volume label and the files of an ISO image.
 func filesOf(t *testing.T, iso []byte) (label string, files map[string]string) {
 	t.Helper()
 	img, err := iso9660.OpenImage(bytes.NewReader(iso))
@@ -72,7 +72,8 @@ func TestTheSeed(t *testing.T) {
 	}
 }
 
-// cloud-init runs user-data once for each instance-id: it is the domain's, whenever the seed is made, and each attempt's own.
+// cloud-init runs the user-data once per instance-id. The instance-id is the domain's UUID, so it is the same whenever the seed is
+// built and differs for each attempt.
 func TestTheSeedOfADomain(t *testing.T) {
 	w := newT(t)
 	w.extra = "installGuestAgent: true\n"
@@ -102,7 +103,7 @@ func TestTheSeedOfADomain(t *testing.T) {
 	}
 }
 
-// What is written on the way holds secrets.
+// Building the seed leaves no temporary files behind, because they contain secrets.
 func TestTheSeedLeavesNothing(t *testing.T) {
 	folder := t.TempDir()
 	t.Setenv("TMPDIR", folder)
@@ -119,7 +120,7 @@ func TestTheSeedLeavesNothing(t *testing.T) {
 	}
 }
 
-// Nothing of the instance is in the seed's way to a guest but what is listed here.
+// The proxy password appears in neither the volumes nor the domain XML unless the cloud-init data uses it.
 func TestTheSeedHasNoCredentials(t *testing.T) {
 	w := newT(t)
 	w.extra = "clients: [192.0.2.0/24]\n"

@@ -19,11 +19,11 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/libvirttest"
 )
 
-// A domain that is held up is no reason to take its host for silent: others on it would have to wait.
+// A hung domain must not make its host count as unreachable, because that would delay all other instances on the host.
 func TestADomainThatIsStuck(t *testing.T) {
 	for _, tc := range []struct {
 		op, call string
-		left     time.Duration // until the caller's own deadline
+		left     time.Duration // time until the caller's deadline
 	}{
 		{"delete", "DomainDestroyFlags", time.Minute},
 		{"delete", "DomainDestroyFlags", 12 * time.Second},
@@ -59,7 +59,7 @@ func TestADomainThatIsStuck(t *testing.T) {
 	}
 }
 
-// A disk is never smaller than its base image, whatever the machine type says, so that is what has to fit.
+// A disk is never smaller than its base image, whatever the machine type says, so the pool needs space for the image's virtual size.
 func TestRoomForALargeImage(t *testing.T) {
 	const gib = 1 << 30
 	w := newT(t)
@@ -67,7 +67,7 @@ func TestRoomForALargeImage(t *testing.T) {
 	for _, v := range d.Volumes() {
 		if strings.HasSuffix(v, ".ready") {
 			d.RemoveVolume(v)
-			d.AddVolume(v, 20*gib) // a marker's capacity is the image's virtual size
+			d.AddVolume(v, 20*gib) // the capacity of the ready marker is the image's virtual size
 		}
 	}
 	p := w.provider()
@@ -79,7 +79,8 @@ func TestRoomForALargeImage(t *testing.T) {
 	must(w.t, err)
 }
 
-// Those who wait for a download ask this process, not the host. One now and then looks whether another process was faster.
+// While a download runs, Plan answers from memory without calling the host. Only an occasional call checks whether another process
+// has published the image first.
 func TestTheCostOfWaitingForADownload(t *testing.T) {
 	w := newWorld(providertest.Go(t))
 	began, stop := make(chan struct{}, 1), make(chan struct{})
@@ -122,7 +123,7 @@ func TestTheCostOfWaitingForADownload(t *testing.T) {
 	}
 }
 
-// However many base images a pool has, one is looked at.
+// However many base images a pool holds, Plan reads the size of only one volume.
 func TestManyBaseImages(t *testing.T) {
 	w := newT(t)
 	d := w.daemons[hostA]
@@ -141,7 +142,7 @@ func TestManyBaseImages(t *testing.T) {
 	}
 }
 
-// Each upload takes memory of the client library's: a host gets one seed at a time, and all together a few.
+// Each upload costs memory in the libvirt client library, so a host receives only one seed upload at a time.
 func TestSeedsAtATime(t *testing.T) {
 	w := newT(t)
 	synctest.Test(t, func(t *testing.T) {
@@ -151,7 +152,7 @@ func TestSeedsAtATime(t *testing.T) {
 		w.wires[hostA].Add(libvirttest.On("StorageVolUpload"), func(_ string, do func() error) error {
 			most.Store(max(most.Load(), now.Add(1)))
 			defer now.Add(-1)
-			<-time.After(time.Second) // of the bubble
+			<-time.After(time.Second) // fake time in the synctest bubble
 			return do()
 		})
 		failed := make(chan error)
@@ -170,7 +171,7 @@ func TestSeedsAtATime(t *testing.T) {
 	})
 }
 
-// A host that is another one than it should be is left alone for a while, as one that refuses the key.
+// A host with the wrong UUID is not dialed again during a cooldown, just like a host that rejects the SSH key.
 func TestAnotherHostIsLeftAlone(t *testing.T) {
 	w := newT(t)
 	w.hostA = "hostUUID: 11111111-2222-3333-4444-555555555555"
@@ -199,14 +200,14 @@ func counted(calls []string, name string) (n int) {
 	return n
 }
 
-// published are the volumes of the image by their capacity.
+// published returns the capacities of the base image's volumes, keyed by volume name.
 func published(t *testing.T) map[string]uint64 {
 	t.Helper()
 	newT(t)
 	return base.volumes
 }
 
-// A pool need not be nearly full to be too small for a volume of which all is reserved.
+// A pool with plenty of free space is still reported as full if it is too small for the fully allocated image.
 func TestAPoolThatIsTooSmallForAnImage(t *testing.T) {
 	const length, room = 6 << 30, 5 << 30
 	w := newWorld(providertest.Go(t))

@@ -8,27 +8,27 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// Why a domain is off that has not been started since its daemon came up. Right after its definition it is that, too.
+// neverStarted is the shutoff reason of a domain that has not run since the libvirt daemon started, such as a newly defined domain.
 const neverStarted = int32(libvirt.DomainShutoffUnknown)
 
-// condition is what a domain's state comes to.
+// condition is the instance state and message that a libvirt domain state maps to.
 type condition struct {
 	state   provider.State
 	message string
-	class   error // of a failure
+	class   error // the error class, set only for StateFailed
 }
 
-// stateOf reads a domain's state:
+// stateOf maps a domain's libvirt state to an instance state:
 //
-//	running, blocked                        Running, as far as an address is known
-//	paused: I/O error, crashed, watchdog    Stopped: nothing but a person brings it back
+//	running, blocked                        Running (the caller also requires an IP address)
+//	paused: I/O error, crashed, watchdog    Stopped, because the domain does not resume without manual action
 //	paused: starting up                     Provisioning
-//	paused: anything else, being shut down, suspended, no state, any new one
-//	                                        Unknown: held, for it may serve again, and somebody may have done that on purpose
-//	off: failed to start                    Failed, something left
-//	off: anything else, crashed             Stopped
+//	paused for any other reason, shutting down, suspended, no state, or an unrecognized state
+//	                                        Unknown: the instance is kept, because it may recover or the state may be intended
+//	off: failed to start                    Failed, with resources left to delete
+//	off for any other reason, crashed       Stopped
 //
-// Whether one that is off has not been started yet is not for this table: see Get.
+// Get, not stateOf, handles a domain that is off because it has not been started yet.
 func stateOf(p power) condition {
 	switch p.state {
 	case libvirt.DomainRunning, libvirt.DomainBlocked:

@@ -12,7 +12,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm"
 )
 
-// Every state and reason that libvirt has, and some that it does not have yet.
+// Check the instance state for every libvirt domain state and reason, and for some values that libvirt does not define yet.
 func TestStates(t *testing.T) {
 	const (
 		running, blocked = libvirt.DomainRunning, libvirt.DomainBlocked
@@ -52,7 +52,7 @@ func TestStates(t *testing.T) {
 		{paused, 99, "Unknown", "reason 99"},
 		{libvirt.DomainShutdown, 0, "Unknown", "shutting down"},
 		{libvirt.DomainShutdown, 1, "Unknown", "shutting down"},
-		{off, int32(libvirt.DomainShutoffUnknown), "Provisioning", "not visible at the backend"}, // the window is open
+		{off, int32(libvirt.DomainShutoffUnknown), "Provisioning", "not visible at the backend"}, // the Create may still be running
 		{off, int32(libvirt.DomainShutoffShutdown), "Stopped", "guest has shut down"},
 		{off, int32(libvirt.DomainShutoffDestroyed), "Stopped", "powered off"},
 		{off, int32(libvirt.DomainShutoffCrashed), "Stopped", "crashed"},
@@ -79,14 +79,14 @@ func TestStates(t *testing.T) {
 		if running := inst.State == provider.StateRunning; running != (inst.IP != "") || running != (inst.Port == 3128) {
 			t.Errorf("%s: %s:%d while %s", what, inst.IP, inst.Port, inst.State)
 		}
-		// The list says the same, but for what may not have come yet.
+		// ListByTag reports the same state as Get, except that only Get knows whether a Create may still be running.
 		if shown, _ := w.list(p); !strings.HasPrefix(tc.want, "Provisioning") && shown[0] != string(inst.State)+" "+ref.ID {
 			t.Errorf("%s: listed as %q", what, shown)
 		}
 	}
 }
 
-// A domain that has never been on may be one that is just being made; once nothing is on its way any more it is one that is off.
+// A domain that has never run is Provisioning while its Create may still take effect (the "window"), and Stopped afterwards.
 func TestAHalfMadeDomain(t *testing.T) {
 	w := newT(t)
 	p := w.provider()
@@ -104,7 +104,7 @@ func TestAHalfMadeDomain(t *testing.T) {
 	if shown, _ := w.list(p); len(shown) != 1 || shown[0] != "Stopped "+ref.ID {
 		t.Errorf("list %q", shown)
 	}
-	// The very moment.
+	// Check the exact moment at which the window ends.
 	ends := ref
 	ends.RequestedAt = w.clock.Now().Add(-(w.window.CallTimeout + kvm.Visibility + w.window.Skew))
 	w.expect(t, "at the end of the window", p, ends, "Provisioning")
@@ -112,7 +112,7 @@ func TestAHalfMadeDomain(t *testing.T) {
 	w.expect(t, "after it", p, ends, "Stopped")
 }
 
-// A domain is found under another name by its UUID, shown under the ID that is its own, and removed.
+// A renamed domain is found by its UUID, reported under its original instance ID, and can be deleted.
 func TestARenamedDomain(t *testing.T) {
 	for _, taken := range []bool{false, true} {
 		w := newT(t)
@@ -145,7 +145,7 @@ func TestARenamedDomain(t *testing.T) {
 	}
 }
 
-// What has our marks but another UUID was copied by somebody: it is neither ours nor shown, and stays.
+// A domain with this provider's metadata but a different UUID is a copy. The provider neither lists nor deletes it.
 func TestACopyOfADomain(t *testing.T) {
 	w := newT(t)
 	p := w.provider()
@@ -175,8 +175,8 @@ func TestACopyOfADomain(t *testing.T) {
 	}
 }
 
-// A domain whose marks are missing or not all there is a stranger, even with a UUID of ours. The volumes that it runs on are not
-// taken from under it.
+// A domain whose ownership metadata is missing or incomplete is foreign, even if it has the expected UUID. Delete does not remove the
+// volumes that this domain uses.
 func TestStrangeMetadata(t *testing.T) {
 	w := newT(t)
 	p := w.provider()
@@ -210,7 +210,7 @@ func TestStrangeMetadata(t *testing.T) {
 	if got := w.only(); got.State != libvirt.DomainRunning || len(w.instances()) != 2 {
 		t.Errorf("left %+v, %q", got, w.instances())
 	}
-	// What does not decide whose it is may be wrong.
+	// Invalid values in attributes that do not identify the owner do not make the domain foreign.
 	for reason, text := range map[string]string{"no port": other("port", ""), "port 0": other("port", "0"), "port 70000": other("port", "70000"), "port -1": other("port", "-1")} {
 		d.SetMetadata(name, text)
 		w.expect(t, reason, p, ref, "Provisioning")
@@ -224,7 +224,8 @@ func TestStrangeMetadata(t *testing.T) {
 	}
 }
 
-// A stranger beside what is left of ours: the volumes are ours still, and go; the stranger stays.
+// If a foreign domain has taken the name of an instance whose volumes remain, Delete removes the volumes and keeps the foreign
+// domain.
 func TestAStrangerBesideOurVolumes(t *testing.T) {
 	w := newT(t)
 	p := w.provider()
@@ -244,7 +245,7 @@ func TestAStrangerBesideOurVolumes(t *testing.T) {
 	}
 }
 
-// Volumes alone are still the instance: for Get, for the list, and for another process that has to remove them.
+// Volumes whose domain is gone still count as an instance: Get and ListByTag report them, and another process can delete them.
 func TestVolumesAlone(t *testing.T) {
 	w := newT(t)
 	p := w.provider()
@@ -266,7 +267,7 @@ func TestVolumesAlone(t *testing.T) {
 	if len(l.Instances) != 1 || l.Instances[0] != *inst {
 		t.Errorf("listed %+v, want %+v", l.Instances, inst)
 	}
-	// An older attempt's are seen whatever the window.
+	// The volumes of an older attempt are reported even while the current attempt's Create may still take effect.
 	w.expect(t, "for the next attempt", p, w.ref(req, 2), "Terminated (attempt 1)")
 	other := w.providerOf("other", provider.Owner{Installation: "other", Cluster: owner.Cluster})
 	w.expect(t, "for another installation", other, w.old(ref), "not_found")
@@ -282,7 +283,7 @@ func TestVolumesAlone(t *testing.T) {
 	}
 }
 
-// Volumes of other attempts, Proxies and people stay when one attempt is removed.
+// Deleting one attempt keeps the volumes of other attempts and other installations, and volumes that the operator did not create.
 func TestVolumesOfOthers(t *testing.T) {
 	w := newT(t)
 	p := w.provider()
@@ -305,7 +306,7 @@ func TestVolumesOfOthers(t *testing.T) {
 	w.expect(t, "after all", p, w.old(ref), "not_found")
 }
 
-// A guest that has no address yet is one that boots. One that has had the time for it has lost it.
+// A guest without an IP address is assumed to be booting. After the boot time limit, it is assumed to have lost its address.
 func TestAGuestWithoutAnAddress(t *testing.T) {
 	w := newT(t)
 	p := w.provider()
@@ -325,14 +326,14 @@ func TestAGuestWithoutAnAddress(t *testing.T) {
 	}
 	w.daemons[hostA].Boot()
 	w.expect(t, "with an address", p, ref, "Running")
-	// When it began nobody knows: it counts as young.
+	// A domain whose creation time cannot be parsed is treated as still booting.
 	d, name := w.daemon(ref.ID)
 	d.Forget()
 	d.SetMetadata(name, strings.Replace(w.only().Metadata, `created="`, `created="x`, 1))
 	w.expect(t, "without a time", p, ref, "Provisioning")
 }
 
-// After a host has rebooted its domains are off, and are replaced.
+// After a host reboot, its domains are reported as Stopped and can be replaced.
 func TestAHostThatHasRebooted(t *testing.T) {
 	w := newT(t)
 	p := w.provider()

@@ -11,11 +11,11 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/session"
 )
 
-// basePrefix begins the names of base images and of what belongs to them.
+// basePrefix is the name prefix of the volumes that hold base images and their ready markers.
 const basePrefix = "epx-base-"
 
-// newCache returns the base images of a host. A download has a connection of its own: it takes long, and what ends it must
-// not end anything else.
+// newCache returns the base image cache of a host. Each download uses a dedicated libvirt connection, because it takes long and
+// aborting it must not interrupt other calls.
 func newCache(h *host, clk session.Clock, client *http.Client, slots chan struct{}) *baseimage.Cache {
 	return baseimage.New(baseimage.Options{
 		Host: h.config.Name, Prefix: basePrefix, Clock: clk, HTTPClient: client, Slots: slots,
@@ -34,7 +34,7 @@ func newCache(h *host, clk session.Clock, client *http.Client, slots chan struct
 	})
 }
 
-// judged gives an error the class that it has for this provider, which the package below does not know.
+// judged adds the provider's error class to err, because package baseimage cannot classify libvirt and SSH errors itself.
 func judged(err error) error {
 	if err == nil {
 		return nil
@@ -50,7 +50,7 @@ type classified struct {
 
 func (c *classified) Unwrap() []error { return []error{c.class, c.error} }
 
-// store is a host's pool as the base images use it.
+// store implements baseimage.Store on a host's storage pool.
 type store struct {
 	caller
 	host *host
@@ -65,7 +65,7 @@ func (h *host) store(ctx context.Context, c caller) (*store, error) {
 	return &store{c, h, pl}, nil
 }
 
-// Volumes lists the pool.
+// Volumes lists the pool's volumes. It reads the capacity only of the volumes for which sized returns true.
 func (s *store) Volumes(ctx context.Context, sized func(string) bool) ([]baseimage.Volume, error) {
 	names, err := volumeNames(ctx, s, s.pool)
 	if err != nil {
@@ -77,7 +77,7 @@ func (s *store) Volumes(ctx context.Context, sized func(string) bool) ([]baseima
 		if sized(name) {
 			size, err := s.size(ctx, name)
 			if session.Absent(err) {
-				continue // it has gone meanwhile
+				continue // the volume was deleted after it was listed
 			}
 			if err != nil {
 				return nil, judged(err)
@@ -108,7 +108,7 @@ func (s *store) Create(ctx context.Context, name string, capacity, allocation in
 	return judged(s.explain(ctx, allocation, err))
 }
 
-// Upload writes a volume.
+// Upload writes length bytes from r to the named volume.
 func (s *store) Upload(ctx context.Context, name string, r io.Reader, length int64) error {
 	v, err := lookupVolume(ctx, s, s.pool, name)
 	if err != nil {
@@ -122,7 +122,7 @@ func (s *store) Delete(ctx context.Context, name string) error {
 	return judged(removeVolume(ctx, s, s.pool, name))
 }
 
-// explain finds out whether a failure is one of room, by the bytes that were needed.
+// explain marks err as a full-pool error if the pool has too little space for the need bytes that the failed call required.
 func (s *store) explain(ctx context.Context, need int64, err error) error {
 	return s.host.explainFull(ctx, s, s.pool, need, err)
 }

@@ -11,12 +11,12 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/libvirttest"
 )
 
-// The name may be taken just before the domain is defined.
+// Another domain may take the name just before Create defines its domain.
 func TestTheNameIsTakenMeanwhile(t *testing.T) {
 	for _, tc := range []struct {
 		reason string
 		take   func(w *world, req provider.CreateRequest, ref provider.Ref) error
-		class  error // nil: it is completed
+		class  error // nil if Create should succeed
 		mark   string
 	}{
 		{"by a stranger", func(w *world, req provider.CreateRequest, _ provider.Ref) error {
@@ -54,7 +54,7 @@ func TestTheNameIsTakenMeanwhile(t *testing.T) {
 			t.Errorf("%s: changes %v", tc.reason, got)
 		}
 	}
-	// Of a definition that is refused for another reason that reason is told.
+	// If libvirt rejects the definition for a reason other than a name conflict, Create reports that reason.
 	w := newT(t)
 	req := w.request()
 	w.wires[hostA].Once(libvirttest.On("DomainDefineXMLFlags"), fails(libvirt.ErrConfigUnsupported))
@@ -64,7 +64,7 @@ func TestTheNameIsTakenMeanwhile(t *testing.T) {
 	}
 }
 
-// Another attempt, or a stranger, that stands there from the beginning is left alone.
+// Create fails without changing anything if another attempt's domain already has the name.
 func TestThePlaceIsTaken(t *testing.T) {
 	w := newT(t)
 	p := w.provider()
@@ -78,7 +78,7 @@ func TestThePlaceIsTaken(t *testing.T) {
 		}
 	}
 	w.whole(t, "the first", req, ref)
-	// What was not planned is not made.
+	// Create rejects a Ref whose ID or UID does not match the request.
 	other := w.ref(req, 1)
 	other.ID = "hosts/" + hostB + "/domains/" + req.Name
 	expect(t, "another place", p.Create(t.Context(), req, other), provider.ErrPermanent, "", "resolves to a different instance ID, "+ref.ID)
@@ -87,7 +87,7 @@ func TestThePlaceIsTaken(t *testing.T) {
 	expect(t, "another UID", p.Create(t.Context(), req, other), provider.ErrPermanent, "", "resolves to a different instance ID, "+ref.ID)
 }
 
-// What a start that is refused means depends on whether the domain runs.
+// If libvirt rejects the request to start the domain, Create succeeds only if the domain is running anyway.
 func TestAStartThatIsRefused(t *testing.T) {
 	w := newT(t)
 	req := w.request()
@@ -118,7 +118,7 @@ func TestAStartThatIsRefused(t *testing.T) {
 	w.expect(t, "after its removal", p, w.old(ref), "not_found")
 }
 
-// An old daemon does not know how to limit an agent.
+// Create succeeds on an old daemon that does not support setting the guest agent's timeout.
 func TestADaemonWithoutALimitForAgents(t *testing.T) {
 	w := newT(t)
 	w.wires[hostA].Add(libvirttest.On("DomainAgentSetResponseTimeout"), fails(libvirt.ErrNoSupport))

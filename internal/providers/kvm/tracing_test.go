@@ -26,7 +26,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/logtest"
 )
 
-// secret is a request of which much must show nowhere.
+// secret returns a request whose cloud-init data and credentials contain "sentinel", which must never appear in logs or spans.
 func (w *world) secret() provider.CreateRequest {
 	req := w.request()
 	req.CloudInit = "#cloud-config\n# sentinel-cloud-init sentinel-password\n"
@@ -34,11 +34,11 @@ func (w *world) secret() provider.CreateRequest {
 	return req
 }
 
-// hidden is what must show nowhere.
+// hidden matches the secrets that must never appear in logs or spans.
 var hidden = regexp.MustCompile(`sentinel`)
 
-// daemonCalls returns the names of the spans inside a call. Each must be of host A and a child of the call, except that a dial is
-// a child of the request that had to wait for it.
+// daemonCalls returns the names of the libvirt spans within a provider call. Each span must name host A and be a child of the call's
+// span, except that a dial span is a child of the libvirt request that waited for it.
 func daemonCalls(t *testing.T, c calltest.Call) (names []string) {
 	t.Helper()
 	for i, s := range c.Below {
@@ -64,7 +64,7 @@ func TestCalls_EveryRequestToTheDaemonHasASpanAndALogLine(t *testing.T) {
 		if got := daemonCalls(t, c); !slices.Equal(got, requests) {
 			t.Errorf("%s has the requests %q, want %q", c.Span.Name(), got, requests)
 		}
-		// That something is absent is a result, not an error.
+		// A "not found" response must not mark a span as failed.
 		if i := slices.IndexFunc(c.Below, func(s sdktrace.ReadOnlySpan) bool { return s.Status().Code == codes.Error }); i >= 0 {
 			t.Errorf("%s is %v", c.Below[i].Name(), c.Below[i].Status())
 		}
@@ -80,7 +80,7 @@ func TestCalls_EveryRequestToTheDaemonHasASpanAndALogLine(t *testing.T) {
 	check(p.Create(req, ref), ok, req.Name,
 		"dial", "DomainLookupByName", "DomainLookupByUUID", "NodeGetMemoryStats", "StoragePoolLookupByName", "StoragePoolGetInfo",
 		"StoragePoolLookupByName", "StoragePoolListAllVolumes",
-		"StorageVolLookupByName", "StorageVolGetInfo", // the base image's marker
+		"StorageVolLookupByName", "StorageVolGetInfo", // these two calls read the base image's ready marker
 		"StoragePoolLookupByName", "StoragePoolGetXMLDesc", "DomainDefineXMLFlags", "StorageVolCreateXML", "StorageVolCreateXML", "StorageVolUpload",
 		"DomainCreateWithFlags", "DomainAgentSetResponseTimeout")
 	check(p.Create(req, ref), ok, req.Name, lookup...).WantLines(2, append(logged(lookup), "the domain already exists")...)
@@ -129,7 +129,7 @@ func TestCallsThatFailAreMarked(t *testing.T) {
 	if s := c.Span.Status(); s.Code != codes.Error || !strings.HasPrefix(s.Description, "permanent: DomainDefineXMLFlags: ") {
 		t.Errorf("the call is %v", s)
 	}
-	// A host that is not reached.
+	// When the connection to the host fails, the spans are marked as failed too.
 	must(w.t, plain.Close())
 	w.dial = func(context.Context, string) (net.Conn, error) {
 		return nil, &dial.Error{Reason: dial.SSHAuthFailed, Err: errors.New("the key is refused")}
@@ -146,7 +146,7 @@ func TestCallsThatFailAreMarked(t *testing.T) {
 	}
 }
 
-// What a daemon quotes of what it was given shows neither in its span nor in the one above.
+// If a libvirt error message quotes a secret, the secret appears in neither the libvirt call's span nor its parent span.
 func TestSpansHideWhatADaemonQuotes(t *testing.T) {
 	w := newT(t)
 	plain := w.onlyA()
@@ -172,7 +172,7 @@ func TestSpansHideWhatADaemonQuotes(t *testing.T) {
 	}
 }
 
-// A download outlives the call that began it: it has a trace of its own, with a link to that.
+// A download outlives the call that started it, so it has its own trace with a link to that call's span.
 func TestTheSpanOfADownload(t *testing.T) {
 	w := newT(t)
 	plain := w.onlyA()
@@ -211,7 +211,7 @@ func TestTheSpanOfADownload(t *testing.T) {
 		}
 		want := []string{
 			"kvm.dial", "kvm.StoragePoolLookupByName", "kvm.StoragePoolListAllVolumes", "kvm.StorageVolCreateXML", "kvm.StorageVolLookupByName",
-			"HTTP GET", // it ends with the last byte, which the upload takes
+			"HTTP GET", // this span ends when the upload has read the last byte
 			"kvm.StorageVolUpload",
 		}
 		if len(below) < len(want) || !slices.Equal(below[:len(want)], want) {
@@ -234,7 +234,7 @@ func TestWithoutATraceCallsBeginNone(t *testing.T) {
 	})
 }
 
-// Lines about one domain of a list name it.
+// During ListByTag, a log line about one domain names that domain and its host.
 func TestLinesOfAListNameDomains(t *testing.T) {
 	w := newT(t)
 	p := w.provider()
@@ -255,7 +255,7 @@ func TestLinesOfAListNameDomains(t *testing.T) {
 	}
 }
 
-// Nothing is prepared for lines that nobody reads.
+// The logger's verbosity decides how many lines a Get writes.
 func TestVerbosityDecidesWhatIsWritten(t *testing.T) {
 	for limit, want := range map[int]int{1: 1, 2: 6} {
 		w := newT(t)

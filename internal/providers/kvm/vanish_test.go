@@ -10,13 +10,13 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/libvirttest"
 )
 
-// Things go while they are read, by other processes or hands.
+// Another process or an administrator may delete a domain, volume, pool or network while the provider is using it.
 func TestObjectsThatVanish(t *testing.T) {
 	type vanishing struct {
-		at   string         // the call before which
-		do   func(w *world) // somebody takes it away
+		at   string         // the libvirt call before which the object disappears
+		do   func(w *world) // removes the object
 		op   string
-		want string // what is said, "" for success
+		want string // the expected state or error class, "" for success
 	}
 	domain := func(w *world) { w.daemons[hostA].Undefine(w.daemons[hostA].Domains()[0].Name) }
 	volumes := func(w *world) {
@@ -35,9 +35,9 @@ func TestObjectsThatVanish(t *testing.T) {
 		return func(w *world) { w.wires[hostA].Add(libvirttest.On(call), fails(code)) }
 	}
 	for _, v := range []vanishing{
-		{"DomainGetMetadata", domain, "list", "Terminated"}, // its volumes are left
+		{"DomainGetMetadata", domain, "list", "Terminated"}, // only the domain's volumes remain
 		{"DomainGetState", domain, "list", "Terminated"},
-		{"NetworkGetDhcpLeases", domain, "list", "Running"}, // it was there when it was read
+		{"NetworkGetDhcpLeases", domain, "list", "Running"}, // the domain still existed when its state was read
 		{"DomainGetMetadata", domain, "get", "Terminated"},
 		{"DomainGetState", domain, "get", "Terminated"},
 		{"DomainGetMetadata", domain, "delete", ""},
@@ -54,7 +54,7 @@ func TestObjectsThatVanish(t *testing.T) {
 		{"DomainAgentSetResponseTimeout", domain, "create", ""},
 		{"StoragePoolLookupByName", missing(libvirt.ErrNoStoragePool, "StoragePoolGetXMLDesc"), "create", "transient"},
 		{"StoragePoolLookupByName", missing(libvirt.ErrNoStoragePool, "StoragePoolListAllVolumes"), "list", "transient"},
-		{"DomainGetState", missing(libvirt.ErrNoNetwork, "NetworkGetDhcpLeases"), "get", "Unknown"}, // nobody knows its address
+		{"DomainGetState", missing(libvirt.ErrNoNetwork, "NetworkGetDhcpLeases"), "get", "Unknown"}, // the guest's address cannot be queried
 		{"DomainGetState", missing(libvirt.ErrNoNetwork, "NetworkLookupByName"), "get", "Unknown"},
 	} {
 		t.Run(v.op+" before "+v.at, func(t *testing.T) {

@@ -33,7 +33,7 @@ const (
 
 var owner = provider.Owner{Installation: "kvm-test", Cluster: "cluster-a"}
 
-// image is what guests would boot from. No guest does here.
+// image is the content of the fake base image. No guest in these tests boots from it.
 var image = bytes.Repeat([]byte("not quite a disk "), 1<<12)
 
 func sum(b []byte) string {
@@ -41,10 +41,10 @@ func sum(b []byte) string {
 	return hex.EncodeToString(s[:])
 }
 
-// speaking begins to speak libvirt's protocol on a connection.
+// speaking is a function that starts a libvirt client on a connection.
 type speaking = func(net.Conn) (session.API, error)
 
-// world is two hosts with a daemon in memory each, and a server with an image.
+// world is the test fixture: two hosts, each with an in-memory libvirt daemon, and an HTTP server that serves the base image.
 type world struct {
 	t       providertest.T
 	clock   *clocktesting.FakeClock
@@ -53,15 +53,15 @@ type world struct {
 	window  provider.Window
 	server  *httptest.Server
 	extra   string
-	hostA   string // more keys of the first host
-	// dial and speak, where set, stand before the daemons'.
+	hostA   string // additional YAML keys for the first host
+	// dial and speak are optional hooks that replace or wrap the connection to a daemon and its libvirt client.
 	dial  func(ctx context.Context, host string) (net.Conn, error)
 	speak func(host string, next speaking) speaking
 
 	mu    sync.Mutex
 	uids  int
 	boots bool
-	late  []func() // what is on its way, and when it arrives
+	late  []func() // delayed actions; due holds the time at which each one runs
 	due   []time.Time
 }
 
@@ -117,7 +117,7 @@ func (w *world) open(name string, o provider.Owner, block string) (*kvm.Provider
 
 func (w *world) provider() *kvm.Provider { return w.providerOf(entry, owner) }
 
-// providerOf constructs one as a process that has just started would.
+// providerOf returns a new provider, as a freshly started operator process would create it.
 func (w *world) providerOf(name string, o provider.Owner) *kvm.Provider {
 	w.t.Helper()
 	p, err := w.open(name, o, w.block())
@@ -126,7 +126,7 @@ func (w *world) providerOf(name string, o provider.Owner) *kvm.Provider {
 	return p
 }
 
-// warm brings the image to both hosts.
+// warm downloads the base image to both hosts.
 func (w *world) warm() {
 	w.t.Helper()
 	p := w.providerOf("warm", owner)
@@ -172,7 +172,7 @@ func (w *world) ref(req provider.CreateRequest, attempt int64) provider.Ref {
 	return provider.Ref{ID: "hosts/" + req.Placement.Zone + "/domains/" + req.Name, UID: req.UID, Attempt: attempt, RequestedAt: w.window.Clock.Now()}
 }
 
-// old returns ref as one whose window has passed.
+// old returns ref with a request time so long ago that its Create can no longer take effect.
 func (w *world) old(ref provider.Ref) provider.Ref {
 	ref.RequestedAt = w.window.Clock.Now().Add(-time.Hour)
 	return ref
@@ -183,7 +183,7 @@ func (w *world) advance(d time.Duration) {
 	w.arrive(w.clock.Now())
 }
 
-// arrive lets happen what is due.
+// arrive runs the delayed actions that are due at the given time.
 func (w *world) arrive(at time.Time) {
 	w.mu.Lock()
 	var now []func()
@@ -201,7 +201,7 @@ func (w *world) arrive(at time.Time) {
 	}
 }
 
-// later lets f happen in d.
+// later schedules f to run when the test clock has advanced by d.
 func (w *world) later(d time.Duration, f func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
