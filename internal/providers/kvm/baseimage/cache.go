@@ -17,37 +17,37 @@ import (
 const (
 	defaultPrefix    = "epx-base-"
 	defaultMaxLength = 64 << 30
-	// largestLength keeps calculations with lengths in their range.
+	// largestLength caps Options.MaxLength so that arithmetic on lengths cannot overflow.
 	largestLength = 1 << 50
 )
 
-// What ends a download that has not failed.
+// The causes with which Close and Drop cancel a download. They do not count as download failures.
 var (
 	errClosed  = errors.New("closed")
 	errDropped = errors.New("dropped")
 )
 
-// Options are what a Cache needs. Only Open has no default.
+// Options configures a Cache. Only Open is required.
 type Options struct {
-	// Host is its name, for logs and spans.
+	// Host is the name of the hypervisor in logs and trace spans.
 	Host string
-	// Prefix begins the names of all volumes; epx-base- when empty. Caches with the same prefix share their images.
+	// Prefix is the name prefix of all volumes, "epx-base-" by default. Caches with the same prefix share their images.
 	Prefix string
-	// Clock is the real one when nil.
+	// Clock defaults to the real clock.
 	Clock clock.WithTicker
-	// HTTPClient is copied; its own rules for redirects and its Timeout are not used. Nil is one that takes proxies from the
-	// environment, and speaks HTTP/1.1 alone: with HTTP/2, each download may take up to 4 MiB of memory.
+	// HTTPClient downloads the images. The cache uses a copy and ignores the client's redirect policy and Timeout. The default client
+	// takes its proxy settings from the environment and uses only HTTP/1.1, because with HTTP/2 each download may buffer up to 4 MiB.
 	HTTPClient *http.Client
-	// Open makes a connection for one download, closed by it. It blocks until it is there or ctx ends. Its errors are judged
-	// as those of a Store.
+	// Open connects to the storage pool for one download, which closes the connection when it ends. Open blocks until it is connected
+	// or ctx ends. Its errors are classified in the same way as the errors of a Store.
 	Open func(ctx context.Context) (Store, io.Closer, error)
-	// MaxLength is how long a download may be, in bytes; 64 GiB when 0.
+	// MaxLength is the size of the largest file that may be downloaded, in bytes. The default is 64 GiB.
 	MaxLength int64
-	// Slots, where set, holds one element per running download; others wait until there is room. Caches may share it.
+	// Slots is an optional semaphore that limits concurrent downloads to its capacity. Several caches may share it.
 	Slots chan struct{}
 }
 
-// Cache brings images into one host's pool. It is safe for concurrent use. Close it.
+// Cache downloads images into one host's storage pool. It is safe for concurrent use and must be closed.
 type Cache struct {
 	opts   Options
 	names  names
@@ -60,12 +60,12 @@ type Cache struct {
 	wg       sync.WaitGroup
 }
 
-// entry is what is known of an image in this process.
+// entry is this process's state for one image.
 type entry struct {
 	running *run
-	// debris are volumes of this process that it could not remove.
+	// debris lists the volumes that this process created and then failed to delete.
 	debris []string
-	// verified is a copy that this process could not publish.
+	// verified is a downloaded and verified copy whose ready marker this process failed to create.
 	verified *verified
 }
 
@@ -73,28 +73,29 @@ type run struct {
 	url    string
 	cancel context.CancelCauseFunc
 	source atomic.Pointer[source]
-	// looked is when somebody was last sent to look into the pool meanwhile.
+	// looked is when the download started or when Running last told a caller to check the pool again.
 	looked time.Time
 }
 
 type verified struct {
 	name string
-	size int64 // virtual, in bytes
+	size int64 // the image's virtual size in bytes
 }
 
-// attempt is what a failure is of: another URL may be better.
+// attempt is the key under which download failures are recorded. It includes the URL, because another URL for the same image may
+// work.
 type attempt struct {
 	target
 	url string
 }
 
 type failure struct {
-	what  *Failure // without the image's name: each may call it otherwise
-	count int      // in a row
+	what  *Failure // without the image's name, because callers may use different names for one image
+	count int      // consecutive failures
 	until time.Time
 }
 
-// New returns a cache that does nothing before it is asked.
+// New returns a Cache. It does not connect or download until Prepare is called.
 func New(opts Options) *Cache {
 	if opts.Clock == nil {
 		opts.Clock = clock.RealClock{}
@@ -112,8 +113,8 @@ func New(opts Options) *Cache {
 	}
 }
 
-// Find looks for the image in the pool, and changes nothing. It blocks as long as the store's list; its errors are the
-// store's, or a *Failure where checksum or format of img are not valid.
+// Find looks for the image in the pool without changing anything. It blocks while the store lists its volumes. It returns the store's
+// errors, or a *Failure if the checksum or format in img is invalid.
 func (c *Cache) Find(ctx context.Context, store Store, img Image) (Base, bool, error) {
 	t, f := img.target()
 	if f != nil {
@@ -127,12 +128,13 @@ func (c *Cache) Find(ctx context.Context, store Store, img Image) (Base, bool, e
 	return base, ok, nil
 }
 
-// lookAgain is how long the word of a running download spares others to look into the pool. Another process may have
-// published the image before.
+// lookAgain is how often a caller is told to check the pool while a download is running, because another process may have published
+// the image in the meantime.
 const lookAgain = 10 * time.Second
 
-// Running says how far a download of the image is, for the many who wait for it. It is nil if this process has none under way,
-// and every 10 s for one who is to look into the pool again. It does not block.
+// Running returns the progress of this process's download of the image, so that the many callers who wait for it need not query the
+// pool. It returns nil if no download is running. Every 10 s it also returns nil to one caller, who then checks the pool again.
+// Running does not block.
 func (c *Cache) Running(img Image) *Progress {
 	t, f := img.target()
 	if f != nil {
@@ -151,11 +153,11 @@ func (c *Cache) Running(img Image) *Progress {
 	return nil
 }
 
-// Prepare sees to it that the image gets into the pool, for whoever has not found it there. It never blocks: it starts a
-// download unless one runs or has just failed, and says how things stand, with an error in any case: *Progress while a
-// download runs, *Failure until the next one is due. A download that finds the image in the pool ends at once.
+// Prepare starts a background download of an image that Find did not find, unless a download is running or has failed recently. It
+// never blocks and always returns an error: a *Progress while the download runs, or a *Failure until the next retry is due. A
+// download that finds the image already in the pool ends immediately.
 //
-// ctx lends logger and span, for a link; the download outlives it.
+// The download takes its logger from ctx and links its trace to the span in ctx, but is not cancelled when ctx ends.
 func (c *Cache) Prepare(ctx context.Context, img Image) error {
 	t, f := img.target()
 	if f != nil {
@@ -193,7 +195,7 @@ func (c *Cache) Prepare(ctx context.Context, img Image) error {
 	return &Progress{Image: img.Name}
 }
 
-// entry needs mu.
+// entry returns the state for an image, creating it if necessary. The caller must hold c.mu.
 func (c *Cache) entry(t target) *entry {
 	e := c.entries[t]
 	if e == nil {
@@ -203,7 +205,7 @@ func (c *Cache) entry(t target) *entry {
 	return e
 }
 
-// ended takes over what a download leaves.
+// ended records the result of a finished download: the volumes that it left behind and, after a failure, the time of the next retry.
 func (c *Cache) ended(d *download, err *Failure, cause error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -231,8 +233,8 @@ func (c *Cache) ended(d *download, err *Failure, cause error) {
 	}
 }
 
-// Drop ends a download of the image from its URL, and forgets how earlier ones failed. What is in the pool stays there. It
-// does not wait.
+// Drop cancels a running download of the image from img.URL and forgets earlier failures of that URL. It leaves published images in
+// the pool and does not wait for the download to end.
 func (c *Cache) Drop(img Image) {
 	t, f := img.target()
 	if f != nil {
@@ -246,8 +248,8 @@ func (c *Cache) Drop(img Image) {
 	}
 }
 
-// Close ends all downloads and waits until they have removed what they began, up to some 15 seconds. It may be called
-// again. Find works on.
+// Close cancels all downloads and waits, for up to about 15 seconds, until they have deleted their unfinished volumes. It may be
+// called more than once. Find still works afterwards.
 func (c *Cache) Close() {
 	c.mu.Lock()
 	c.closed = true

@@ -48,7 +48,7 @@ func TestAnImageIsDownloadedOnce(t *testing.T) {
 			if n := int64(len(r.data)); data.capacity != n || data.allocation != n || marker.capacity != want || marker.allocation != 0 {
 				t.Errorf("data %d/%d, marker %d/%d", data.capacity, data.allocation, marker.capacity, marker.allocation)
 			}
-			// Other processes know it, and nobody asks the server again.
+			// Another process finds the published image and does not download it again.
 			r.cache = r.process(r.pool)
 			if other := r.found(); other != base {
 				t.Errorf("then it is %+v", other)
@@ -203,7 +203,7 @@ func TestErrorsOfFindAreTheStores(t *testing.T) {
 	}
 }
 
-// Two formats of one checksum are two images: what was verified as one is not the other.
+// The same checksum with another format is a different image, because a file verified as qcow2 has not been verified as raw.
 func TestAFormatBelongsToTheImage(t *testing.T) {
 	r := newRig(t, nil)
 	r.download()
@@ -239,7 +239,7 @@ func TestSlotsAreShared(t *testing.T) {
 	if len(r.pool.names()) != 2 || len(second.names()) != 2 || len(slots) != 0 {
 		t.Errorf("%q, %q, %d slots in use", r.pool.names(), second.names(), len(slots))
 	}
-	// Whoever waits for one gives up when told to.
+	// Close cancels a download that is waiting for a slot.
 	slots <- struct{}{}
 	third := newPool(t)
 	c := r.process(third, shared)
@@ -250,7 +250,7 @@ func TestSlotsAreShared(t *testing.T) {
 	}
 }
 
-// A pool that hangs holds up its own host and no other.
+// A pool that hangs while creating a volume holds no download slot, so it does not delay other hosts.
 func TestAPoolThatHangsHoldsNoSlot(t *testing.T) {
 	r := newRig(t, nil)
 	slots := make(chan struct{}, 1)
@@ -340,7 +340,7 @@ func TestDropForgetsAFailure(t *testing.T) {
 	r.found()
 }
 
-// A URL that fails is no reason not to try another.
+// A failure of one URL does not delay a download of the same image from another URL.
 func TestAnotherURL(t *testing.T) {
 	var r *rig
 	r = newRig(t, func(w http.ResponseWriter, q *http.Request) {

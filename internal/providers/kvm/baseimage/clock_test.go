@@ -8,7 +8,7 @@ import (
 	testingclock "k8s.io/utils/clock/testing"
 )
 
-// handClock is a fake clock whose ticker ticks only in rig.step, so that a test knows when the watch has checked a download.
+// handClock is a fake clock whose ticker ticks only in rig.step, so that a test knows when the watchdog has checked a download.
 type handClock struct {
 	*testingclock.FakeClock
 	latest atomic.Pointer[handTicker]
@@ -28,11 +28,11 @@ func (c *handClock) NewTicker(time.Duration) clock.Ticker {
 func (t *handTicker) C() <-chan time.Time { return t.ticks }
 func (t *handTicker) Stop()               { close(t.stopped) }
 
-// step advances the clock, lets the watch of the latest download check it, and reports whether the watch has ended.
+// step advances the clock, lets the watchdog of the latest download run its check, and reports whether the watchdog has stopped.
 func (r *rig) step(d time.Duration) (ended bool) {
 	r.clock.Step(d)
 	t := r.clock.latest.Load()
-	for range 2 { // the watch takes the second tick only when it has finished with the first
+	for range 2 { // the watchdog receives the second tick only after it has handled the first
 		select {
 		case t.ticks <- r.clock.Now():
 		case <-t.stopped:

@@ -16,13 +16,13 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/telemetry/tracing"
 )
 
-// How long the removal of an interrupted download's volume may take: on its own connection, and on a new one.
+// The timeouts for deleting the volume of an interrupted download: first on the download's own connection, then on a new connection.
 const (
 	removeSoon = 5 * time.Second
 	removeAnew = 10 * time.Second
 )
 
-// download is one try to get an image into the pool. One goroutine has it.
+// download is one attempt to get an image into the pool. Only one goroutine uses it.
 type download struct {
 	cache  *Cache
 	image  Image
@@ -30,14 +30,14 @@ type download struct {
 	target target
 	run    *run
 	watch  *watch
-	holds  bool // a slot
+	holds  bool // whether the download holds a slot of Options.Slots
 
-	// What it takes over from the try before and leaves to the next; see entry.
+	// debris and verified are inherited from the previous attempt and passed on to the next attempt. See entry.
 	debris   []string
 	verified *verified
 }
 
-// do downloads, verifies and publishes, unless the image is there already. It blocks until that is done, fails, or ctx ends.
+// do downloads, verifies and publishes the image, unless it is already in the pool. It blocks until it succeeds, fails or ctx ends.
 func (d *download) do(ctx context.Context) *Failure {
 	opts := []trace.SpanStartOption{trace.WithNewRoot(), trace.WithAttributes(
 		attribute.String("kvm.host", d.cache.opts.Host), attribute.String("kvm.image", d.image.Name))}
@@ -64,7 +64,8 @@ func (d *download) do(ctx context.Context) *Failure {
 	return failed
 }
 
-// take waits for a slot, and give gives it back if there is one. Those that wait for a host hold none.
+// take waits for a download slot, and give releases the slot if the download holds one. A download holds no slot while it connects to
+// the host or waits for the host to allocate the volume.
 func (d *download) take(ctx context.Context) error {
 	slots := d.cache.opts.Slots
 	if slots == nil {
@@ -87,13 +88,13 @@ func (d *download) give() {
 	}
 }
 
-// watched ends the download when it does not get on.
+// watched runs the download under a watchdog that cancels it if it stalls or takes too long.
 func (d *download) watched(ctx context.Context) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	d.watch = startWatch(ctx, d.cache.opts.Clock, cancel)
 	err := d.connect(ctx)
 	if cause, ok := errors.AsType[*Failure](context.Cause(ctx)); ok && err != nil {
-		err = cause // the watch knows why
+		err = cause // the watchdog's error says which step timed out
 	}
 	cancel(nil)
 	d.watch.wait()
@@ -105,7 +106,7 @@ func (d *download) connect(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	defer func() { _ = closer.Close() }() // nothing is pending on it
+	defer func() { _ = closer.Close() }() // no call is pending on the connection, so the error does not matter
 	d.watch.enter(listing)
 	volumes, err := store.Volumes(ctx, d.cache.names.marks(d.target))
 	if err != nil {
@@ -125,7 +126,8 @@ func (d *download) connect(ctx context.Context) error {
 	return d.transfer(ctx, store, volumes)
 }
 
-// sweep removes what downloads of the checksum have left that nobody is writing any more.
+// sweep deletes the unfinished volumes of this checksum that no process is writing any more. It fails if too many unfinished volumes
+// remain.
 func (d *download) sweep(ctx context.Context, store Store, volumes []Volume) error {
 	left, now := 0, d.cache.opts.Clock.Now()
 	ours := d.debris
@@ -150,7 +152,7 @@ func (d *download) sweep(ctx context.Context, store Store, volumes []Volume) err
 	return nil
 }
 
-// transfer makes a volume with the image in it, and publishes it. What is not published is removed.
+// transfer downloads the image into a new volume and publishes it. It deletes the volume if the upload or the verification fails.
 func (d *download) transfer(ctx context.Context, store Store, volumes []Volume) error {
 	if err := d.take(ctx); err != nil {
 		return err
@@ -163,7 +165,7 @@ func (d *download) transfer(ctx context.Context, store Store, volumes []Volume) 
 	if f != nil {
 		return f
 	}
-	defer func() { _ = resp.Body.Close() }() // all that counts of it was read
+	defer func() { _ = resp.Body.Close() }() // an error from closing the body does not affect the download
 	src := newSource(resp.Body, resp.ContentLength, d.watch)
 	d.run.source.Store(src)
 	head, err := src.peek(headSize)
@@ -182,10 +184,10 @@ func (d *download) transfer(ctx context.Context, store Store, volumes []Volume) 
 	return d.publish(ctx, store, &verified{name, size})
 }
 
-// fill uploads and verifies. All of the volume is allocated first: a pool that is too small says so at once, before VMs
-// that write to it run out of space.
+// fill creates the volume, uploads the image and verifies it. The whole volume is allocated first, so that a pool that is too small
+// fails immediately, before the VMs that write to the pool run out of space.
 func (d *download) fill(ctx context.Context, store Store, name string, src *source) error {
-	// A pool may take minutes for that, or never end: the slot is for others meanwhile.
+	// Allocating the volume may take minutes or hang, so release the download slot for other downloads in the meantime.
 	d.give()
 	d.watch.enter(creating)
 	if err := store.Create(ctx, name, src.length, src.length); err != nil {

@@ -2,7 +2,7 @@ package baseimage
 
 import "time"
 
-// HeadSize and VirtualSize are the check of an image's beginning.
+// HeadSize and VirtualSize export the validation of an image's header for the tests.
 const HeadSize = headSize
 
 func VirtualSize(format string, head []byte, length int64) (int64, error) {
@@ -16,7 +16,7 @@ func VirtualSize(format string, head []byte, length int64) (int64, error) {
 // Wait blocks until no download runs.
 func (c *Cache) Wait() { c.wg.Wait() }
 
-// Received is how many bytes of a running download have come, -1 when none runs.
+// Received returns how many bytes the running download has received, or -1 if no download is running.
 func (c *Cache) Received(img Image) int64 {
 	t, _ := img.target()
 	c.mu.Lock()
@@ -27,7 +27,7 @@ func (c *Cache) Received(img Image) int64 {
 	return -1
 }
 
-// Idle is for how long a running download that has begun to receive has made no progress.
+// Idle returns how long the running download has made no progress. It returns 0 before the server has responded.
 func (c *Cache) Idle(img Image) time.Duration {
 	t, _ := img.target()
 	c.mu.Lock()

@@ -9,21 +9,22 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/message"
 )
 
-// How long a failure is left alone: doubled each time, or the longest at once where somebody has to mend something.
+// The delay before a failed download is retried. It doubles after each failure. A permanent failure, which needs a manual fix, gets
+// maxBackoff immediately.
 const (
 	firstBackoff = 30 * time.Second
 	maxBackoff   = 30 * time.Minute
 )
 
-// Progress says that an image is being downloaded. It is of the class provider.ErrTransient.
+// Progress is the error that reports that an image is still being downloaded. Its class is provider.ErrTransient.
 type Progress struct { //nolint:errname // it is what one waits for, not what went wrong
-	// Image is its name.
+	// Image is the name of the image.
 	Image string
-	// Percent of the bytes that have come, a multiple of 10.
+	// Percent is the share of the file that has been received, rounded down to a multiple of 10.
 	Percent int
 }
 
-// Error names the image and says how far it is.
+// Error returns the image's name and the progress of its download.
 func (p *Progress) Error() string {
 	return fmt.Sprintf("image %q is being downloaded, %d %% so far", p.Image, p.Percent)
 }
@@ -31,36 +32,37 @@ func (p *Progress) Error() string {
 // Unwrap makes the class visible to errors.Is.
 func (*Progress) Unwrap() error { return provider.ErrTransient }
 
-// Failure is why an image is not there and no download of it runs.
+// Failure is the error that explains why an image is missing and is not being downloaded.
 type Failure struct { //nolint:errname // as Progress beside it
 	// Class is ErrTransient, ErrPermanent, ErrQuotaExceeded or ErrDenied of package provider.
 	Class error
-	// Message may be shown: at most 512 bytes on one line, the same for the same failure, without secrets.
+	// Message is safe to show to users. It is one line of at most 512 bytes, has no secrets, and is the same for the same failure.
 	Message string
-	// RetryAfter is how long until the next Prepare tries again, 0 when nothing but another image or cache would help.
+	// RetryAfter is the time until Prepare will retry the download. It is 0 if retrying cannot help, because the image's settings are
+	// invalid or the cache is closed.
 	RetryAfter time.Duration
-	// asked is how long the server wants to be left alone.
+	// asked is the delay that the server requested in its Retry-After header.
 	asked time.Duration
 }
 
 // Error returns the message.
 func (f *Failure) Error() string { return f.Message }
 
-// Unwrap makes the class visible to errors.Is. What was below is not shown: it may hold secrets.
+// Unwrap makes the class visible to errors.Is. The underlying error is not exposed, because it may contain secrets.
 func (f *Failure) Unwrap() error { return f.Class }
 
 func fail(class error, format string, args ...any) *Failure {
 	return &Failure{Class: class, Message: fmt.Sprintf(format, args...)}
 }
 
-// of returns f with the image's name, fit to be shown.
+// of returns a copy of f whose message names the image and is sanitized for display.
 func (f *Failure) of(i Image) *Failure {
 	named := *f
 	named.Message = message.Clean(fmt.Sprintf("image %q: %s", i.Name, f.Message))
 	return &named
 }
 
-// failed turns any error of a download into a Failure. Those of a Store keep their class.
+// failed converts any download error to a Failure. An error from a Store keeps its class.
 func (n names) failed(err error) *Failure {
 	if f, ok := errors.AsType[*Failure](err); ok {
 		return f
@@ -75,7 +77,7 @@ func (n names) failed(err error) *Failure {
 	return fail(class, "%s", n.hide(err.Error()))
 }
 
-// backoff returns how long the failure is left alone after n in a row, n > 0.
+// backoff returns the delay before the next retry after n consecutive failures, where n > 0.
 func (f *Failure) backoff(n int) time.Duration {
 	if f.Class == provider.ErrPermanent {
 		return maxBackoff

@@ -102,7 +102,7 @@ func TestAnswersThatAreNoImage(t *testing.T) {
 			if strings.Contains(f.Error(), "secret") || strings.Contains(f.Error(), "epx-base-") || len(f.Error()) > 512 {
 				t.Errorf("it says %s", f)
 			}
-			// Another process says the very same.
+			// Another process reports exactly the same message.
 			other := r.process(r.pool)
 			_ = other.Prepare(t.Context(), r.image)
 			other.Wait()
@@ -171,7 +171,7 @@ func TestBackoff(t *testing.T) {
 	status = http.StatusOK
 	r.download()
 	r.pool.vanish(r.pool.names()...)
-	status, header = http.StatusTooManyRequests, "100" // and success has made it forget
+	status, header = http.StatusTooManyRequests, "100" // the successful download has reset the backoff
 	try(100 * time.Second)
 	header = "5"
 	try(time.Minute)
@@ -187,7 +187,7 @@ func TestBackoff(t *testing.T) {
 	r.cache.Drop(r.image)
 	status = http.StatusNotFound
 	try(30 * time.Minute)
-	status = http.StatusOK // servers get mended
+	status = http.StatusOK // a permanent failure is retried too, because the server may be fixed
 	r.download()
 	r.found()
 }
@@ -251,7 +251,7 @@ func TestHTTPS(t *testing.T) {
 	client.CloseIdleConnections()
 }
 
-// more is a transport whose answer has more than it announces, which net/http's own does not let through.
+// more is a transport whose response body is longer than its Content-Length, which net/http's own transport would not allow.
 type more struct{ r *rig }
 
 func (m more) RoundTrip(*http.Request) (*http.Response, error) {
@@ -266,7 +266,7 @@ func TestMoreThanAnnounced(t *testing.T) {
 	r.failed(provider.ErrPermanent, "more than it announced")
 }
 
-// none is a body with nothing in it and no end.
+// none is a transport whose response body returns no bytes and no error on every read.
 type none struct{}
 
 func (none) RoundTrip(*http.Request) (*http.Response, error) {
@@ -331,7 +331,7 @@ func TestFaultsOfThePool(t *testing.T) {
 	})
 }
 
-// Names of volumes are different each time; they are no part of a message.
+// Error messages omit volume names, because the names differ for each download.
 func TestMessagesNameNoVolume(t *testing.T) {
 	r := newRig(t, nil)
 	r.pool.before = func(_ context.Context, call, name string) error {
@@ -347,7 +347,7 @@ func TestMessagesNameNoVolume(t *testing.T) {
 	}
 }
 
-// A pool that says it has taken everything when it has not.
+// The download fails if the pool reports a successful upload without having read all the data.
 func TestAPoolThatLosesSome(t *testing.T) {
 	r := newRig(t, nil)
 	lossy := func(ctx context.Context) (baseimage.Store, io.Closer, error) {

@@ -16,16 +16,17 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/telemetry/tracing"
 )
 
-// maxRedirects is how many a server may send, one after the other.
+// maxRedirects is the longest chain of HTTP redirects that a download follows.
 const maxRedirects = 10
 
-// What CheckRedirect refuses.
+// The errors with which the HTTP client's CheckRedirect rejects a redirect.
 var (
 	errRedirects = errors.New("the server redirects too often")
 	errScheme    = errors.New("the server redirects to neither http nor https")
 )
 
-// newClient returns c with this package's rules. Nil is a client of its own, with which the cache keeps no connection.
+// newClient returns a copy of c with tracing, this package's redirect policy and no timeout. If c is nil, it returns a new client
+// that keeps no idle connections.
 func newClient(c *http.Client) *http.Client {
 	own := http.Client{}
 	if c != nil {
@@ -38,9 +39,9 @@ func newClient(c *http.Client) *http.Client {
 		next = http.DefaultTransport
 	}
 	own.Transport = tracing.Transport(next)
-	own.Timeout = 0 // the watch knows better
+	own.Timeout = 0 // the download's watchdog enforces the timeouts
 	own.CheckRedirect = func(r *http.Request, via []*http.Request) error {
-		// net/http tells the next server the whole URL of the last, with a signature it may have.
+		// net/http sends the previous URL to the next server as the Referer, including any signature in its query.
 		r.Header.Del("Referer")
 		if len(via) > maxRedirects {
 			return errRedirects
@@ -53,8 +54,8 @@ func newClient(c *http.Client) *http.Client {
 	return &own
 }
 
-// newTransport returns one without HTTP/2, of which the client would take in up to 4 MiB per download before the pool wants
-// them: the operator has little memory.
+// newTransport returns a transport without HTTP/2. An HTTP/2 client buffers up to 4 MiB per download ahead of the upload to the pool,
+// and the operator has little memory.
 func newTransport() *http.Transport {
 	protocols := new(http.Protocols)
 	protocols.SetHTTP1(true)
@@ -70,13 +71,14 @@ func newTransport() *http.Transport {
 	}
 }
 
-// fetch asks for an image. The caller closes the body of what it returns, whose length is known, not 0, and at most limit.
+// fetch sends the GET request for an image. On success, the response has a Content-Length between 1 and limit, and the caller must
+// close its body.
 func fetch(ctx context.Context, client *http.Client, u *url.URL, limit int64, now time.Time) (*http.Response, *Failure) {
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, u.String(), nil)
 	if err != nil {
 		return nil, refuse("the URL is not valid")
 	}
-	r.Header.Set("Accept-Encoding", "identity") // what is compressed on the way has no length
+	r.Header.Set("Accept-Encoding", "identity") // a response that is compressed in transit has no usable length
 	r.Header.Set("User-Agent", "egress-proxies-operator")
 	resp, err := client.Do(r)
 	if err != nil {
@@ -95,12 +97,12 @@ func fetch(ctx context.Context, client *http.Client, u *url.URL, limit int64, no
 	return resp, nil
 }
 
-// judge is the table of what an answer means. Whatever is permanent is still tried again, slowly: servers get mended.
+// judge classifies the server's response. Permanent failures are still retried, after a long delay, because the server may be fixed.
 //
-//	200 with a length up to the limit   the image
-//	200 without, or with a larger one   permanent
-//	408, 429, 5xx                       transient, after the delay that the server asks for
-//	any other                           permanent
+//	200 with a length up to the limit      success
+//	200 without a length, or too long      permanent
+//	408, 429, 5xx                          transient, retried after the delay that the server requests
+//	any other status                       permanent
 func judge(resp *http.Response, limit int64, now time.Time) *Failure {
 	switch code := resp.StatusCode; {
 	case code == http.StatusRequestTimeout, code == http.StatusTooManyRequests, code >= 500 && code < 600:
@@ -119,7 +121,7 @@ func judge(resp *http.Response, limit int64, now time.Time) *Failure {
 	return nil
 }
 
-// retryAfter reads the header: seconds or a date. It is between 0 and maxBackoff.
+// retryAfter parses a Retry-After header, which holds seconds or a date. The result is between 0 and maxBackoff.
 func retryAfter(s string, now time.Time) time.Duration {
 	if seconds, err := strconv.ParseUint(s, 10, 31); err == nil || errors.Is(err, strconv.ErrRange) {
 		return min(time.Duration(seconds)*time.Second, maxBackoff)
@@ -131,8 +133,8 @@ func retryAfter(s string, now time.Time) time.Duration {
 	return min(max(at.Sub(now), 0), maxBackoff)
 }
 
-// explain says why there is no answer, or no more of it. Only what is known to hold neither a URL nor what a server said is
-// passed on.
+// explain describes why a request failed or its response was cut off. It returns only text that is known to contain neither a URL nor
+// anything that the server sent.
 func explain(err error) string {
 	var (
 		dns  *net.DNSError

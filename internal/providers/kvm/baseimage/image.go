@@ -14,34 +14,35 @@ const (
 	Raw   = "raw"
 )
 
-// Image is what is to be in the pool.
+// Image describes a base image to download into the pool.
 type Image struct {
-	// Name is what messages call it.
+	// Name identifies the image in messages.
 	Name string
-	// URL has the scheme http or https. User, password and query are never shown.
+	// URL is an http or https URL. Its user, password and query never appear in messages.
 	URL string
-	// SHA256 of what is downloaded, 64 hexadecimal digits in upper or lower case.
+	// SHA256 is the checksum of the downloaded file: 64 hexadecimal digits in upper or lower case.
 	SHA256 string
 	// Format is QCOW2 or Raw.
 	Format string
 }
 
-// Base is a published image.
+// Base is a verified image in the pool that is ready to be used as a backing file.
 type Base struct {
 	// Volume is the name of the volume in the pool.
 	Volume string
 	// Format is QCOW2 or Raw.
 	Format string
-	// VirtualSize is how large the disk is that a VM sees, in bytes.
+	// VirtualSize is the size of the disk that a VM sees, in bytes.
 	VirtualSize int64
 }
 
-// target is what a download is for. The format belongs to it: an image verified as one is not the same as the other.
+// target identifies the content of a download. It includes the format, because a file that was verified as raw has not been verified
+// as qcow2, and vice versa.
 type target struct{ sum, format string }
 
 var checksum = regexp.MustCompile(`^[0-9a-f]{64}$`)
 
-// target checks checksum and format.
+// target validates the image's checksum and format and returns them in normalized form.
 func (i Image) target() (target, *Failure) {
 	t := target{strings.ToLower(i.SHA256), i.Format}
 	if !checksum.MatchString(t.sum) {
@@ -53,7 +54,8 @@ func (i Image) target() (target, *Failure) {
 	return t, nil
 }
 
-// location checks the URL. What cannot be parsed is not shown: nobody knows where in it the password is.
+// location parses and validates the URL. The error omits an unparsable URL, because a password in it could not be located and
+// removed.
 func (i Image) location() (*url.URL, *Failure) {
 	u, err := url.Parse(i.URL)
 	switch {
@@ -65,7 +67,7 @@ func (i Image) location() (*url.URL, *Failure) {
 	return u, nil
 }
 
-// shown is a URL without what may be secret.
+// shown returns the URL without the parts that may be secret: user, password, query and fragment.
 func shown(u *url.URL) string {
 	return (&url.URL{Scheme: u.Scheme, Host: u.Host, Path: u.Path, RawPath: u.RawPath}).String()
 }

@@ -11,13 +11,13 @@ import (
 	"time"
 )
 
-// ready is what a marker's name has more than its data's.
+// ready is the suffix that turns the name of a data volume into the name of its marker volume.
 const ready = ".ready"
 
-// names makes and reads the names of volumes.
+// names builds and parses the names of base image volumes.
 type names struct {
 	prefix string
-	// data is the form of a data volume's name, any that of both kinds in the midst of a text.
+	// data matches exactly the name of a data volume. any finds the name of a data or marker volume inside a longer text.
 	data, any *regexp.Regexp
 }
 
@@ -27,11 +27,11 @@ func newNames(prefix string) names {
 	return names{prefix, regexp.MustCompile("^" + p + rest + "$"), regexp.MustCompile(p + rest + "(" + regexp.QuoteMeta(ready) + ")?")}
 }
 
-// new returns a name for data that is not among those given.
+// new returns a name for a data volume that no volume in taken has.
 func (n names) new(t target, start time.Time, taken []Volume) string {
 	for {
 		var random [4]byte
-		_, _ = rand.Read(random[:]) // it never fails
+		_, _ = rand.Read(random[:]) // crypto/rand.Read never fails
 		name := fmt.Sprintf("%s%s.%012d.%s.%s", n.prefix, t.sum, start.Unix(), hex.EncodeToString(random[:]), t.format)
 		if !slices.ContainsFunc(taken, func(v Volume) bool { return v.Name == name }) {
 			return name
@@ -39,7 +39,8 @@ func (n names) new(t target, start time.Time, taken []Volume) string {
 	}
 }
 
-// read returns what a data volume is for and when its download began; false for any other volume.
+// read parses the name of a data volume into its checksum and format and the start time of its download. It returns false for any
+// other name.
 func (n names) read(name string) (target, time.Time, bool) {
 	m := n.data.FindStringSubmatch(name)
 	if m == nil {
@@ -49,10 +50,10 @@ func (n names) read(name string) (target, time.Time, bool) {
 	return target{m[1], m[3]}, time.Unix(seconds, 0), err == nil
 }
 
-// hide takes names out of a text: they differ from one download to the next.
+// hide removes volume names from a message, because they differ for each download and would make equal failures look different.
 func (n names) hide(s string) string { return n.any.ReplaceAllString(s, "…") }
 
-// marks tells the markers of a target's copies by their names.
+// marks returns a function that reports whether a volume name is a ready marker for the image t.
 func (n names) marks(t target) func(name string) bool {
 	return func(name string) bool {
 		data, marker := strings.CutSuffix(name, ready)
@@ -61,7 +62,7 @@ func (n names) marks(t target) func(name string) bool {
 	}
 }
 
-// published returns the copy that counts: of those with data and marker, the one whose name sorts first.
+// published returns the copy of the image to use. Among the data volumes that have a marker, that is the first by name.
 func (n names) published(volumes []Volume, t target) (Base, bool) {
 	sizes := map[string]int64{}
 	for _, v := range volumes {
@@ -95,7 +96,7 @@ func (n names) unfinished(volumes []Volume, sum string) (out []string) {
 	return out
 }
 
-// abandoned reports whether nobody can be writing the data any more, by its name.
+// abandoned reports whether the start time in a data volume's name is so old that no process can still be writing the volume.
 func (n names) abandoned(name string, now time.Time) bool {
 	_, start, ok := n.read(name)
 	return ok && now.Sub(start) > Abandoned

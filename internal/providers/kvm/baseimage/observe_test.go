@@ -17,7 +17,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// A download is a trace of its own, linked to the call that asked for it, and outlives that.
+// A download has its own trace, which is linked to the span of the call that started it and outlives that call.
 func TestSpansAndLines(t *testing.T) {
 	for _, ok := range []bool{true, false} {
 		var r *rig

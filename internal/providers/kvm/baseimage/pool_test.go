@@ -15,16 +15,18 @@ import (
 
 const ready = ".ready"
 
-// pool is a host's storage pool in memory. It outlives processes, and watches over what must never happen.
+// pool is an in-memory storage pool that several simulated processes can share. It fails the test on forbidden operations, such as
+// writing to a published volume.
 type pool struct {
 	t *testing.T
 
 	mu      sync.Mutex
 	volumes map[string]*volume
-	calls   []string // "create", "upload" and so on, with markers as "create marker"
+	calls   []string // "create", "upload" and so on; "create marker" for a ready marker
 	open    int
 
-	// before runs before each call without the lock; its error is the call's. after does so once the call has had its effect.
+	// before is a hook that runs before each call, without the lock, and after runs once the call has taken effect. An error from
+	// either hook becomes the call's error.
 	before, after func(ctx context.Context, call, name string) error
 }
 
@@ -119,13 +121,13 @@ func (p *pool) Upload(ctx context.Context, name string, r io.Reader, length int6
 		switch v := p.volumes[name]; {
 		case p.volumes[name+ready] != nil:
 			p.t.Errorf("published volume %s is written", name)
-		case v != nil: // a file that was removed takes what is written
+		case v != nil: // writes to a deleted volume succeed and are discarded, as with an unlinked file
 			v.data = append(v.data, buf[:n]...)
 		}
 		p.mu.Unlock()
 		done += int64(n)
 		if err != nil {
-			return fmt.Errorf("stream of %s ended", name) // as libvirt does, it hides why
+			return fmt.Errorf("stream of %s ended", name) // like libvirt, hide the reader's error
 		}
 	}
 	return p.hook(ctx, p.after, "upload", name)
@@ -150,14 +152,14 @@ func (p *pool) names() []string {
 	return slices.Sorted(maps.Keys(p.volumes))
 }
 
-// put makes a volume as another process would.
+// put adds a volume, as if another process had created it.
 func (p *pool) put(name string, capacity int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.volumes[name] = &volume{capacity: capacity}
 }
 
-// vanish takes volumes away as a person would.
+// vanish deletes volumes, as an administrator might do by hand.
 func (p *pool) vanish(names ...string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -177,7 +179,7 @@ func (p *pool) count(call string) (n int) {
 	return n
 }
 
-// after a crash: what is in the pool, and nobody who is connected.
+// survivor returns the pool as a crash would leave it: a copy with the same volumes and no open connections.
 func (p *pool) survivor() *pool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

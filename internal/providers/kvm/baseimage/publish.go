@@ -9,17 +9,18 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// late reports whether others may take the data for abandoned before long. It goes by the wall clock, as they do: a
-// monotonic one may stand still while the machine sleeps.
+// late reports whether the data volume is too old to publish, because other processes may soon delete it as abandoned. It uses the
+// wall clock, as those processes do. The monotonic clock may stop while the machine is suspended.
 func (d *download) late(name string) bool {
 	_, start, ok := d.cache.names.read(name)
 	return !ok || d.cache.opts.Clock.Now().Round(0).Sub(start) >= Whole
 }
 
-// publish creates the marker, unless another copy is published by now. Before the marker is sent the data is nobody
-// else's, and removed when it is not published; after that it is never removed.
+// publish creates the ready marker, unless another copy of the image has been published in the meantime. Until the request for the
+// marker is sent, no other process can be using the data volume, so publish deletes the volume if it is not published. Once the
+// request has been sent, the volume is never deleted.
 func (d *download) publish(ctx context.Context, store Store, v *verified) error {
-	sent := d.verified != nil // by an earlier try
+	sent := d.verified != nil // an earlier attempt already sent the request to create the marker
 	d.watch.enter(listing)
 	volumes, err := store.Volumes(ctx, d.cache.names.marks(d.target))
 	_, other := d.cache.names.published(volumes, d.target)
@@ -48,18 +49,18 @@ func (d *download) publish(ctx context.Context, store Store, v *verified) error 
 	return err
 }
 
-// remove takes away data whose marker was never sent, also after ctx has ended. What cannot be removed now is left to the
-// next try.
+// remove deletes a data volume for which no marker was ever requested, even if ctx has ended. If the deletion fails, the volume is
+// recorded so that the next download attempt deletes it.
 func (d *download) remove(ctx context.Context, store Store, name string) {
 	ctx = context.WithoutCancel(ctx)
 	err := within(ctx, removeSoon, func(ctx context.Context) error { return store.Delete(ctx, name) })
-	if err != nil { // the connection may have gone down with the upload
+	if err != nil { // the failed upload may have broken the connection, so retry on a new connection
 		err = within(ctx, removeAnew, func(ctx context.Context) error {
 			fresh, closer, err := d.cache.opts.Open(ctx)
 			if err != nil {
 				return err
 			}
-			defer func() { _ = closer.Close() }() // nothing is pending on it
+			defer func() { _ = closer.Close() }() // no call is pending on the connection, so the error does not matter
 			return fresh.Delete(ctx, name)
 		})
 	}

@@ -7,15 +7,15 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// The header of qcow2, all big-endian: https://github.com/qemu/qemu/blob/master/docs/interop/qcow2.rst
+// Constants of the qcow2 header, whose fields are all big-endian: https://github.com/qemu/qemu/blob/master/docs/interop/qcow2.rst
 const (
-	// headSize is how much of an image is looked at, in bytes. Header and extensions take some hundred.
+	// headSize is how many bytes at the start of an image are inspected. The header and its extensions take a few hundred bytes.
 	headSize = 64 << 10
 
 	v2Header = 72
 	v3Header = 104
 
-	featureDirty       = 1 << 0 // reference counts to be repaired by a writer, which a base never has
+	featureDirty       = 1 << 0 // stale reference counts; they matter only to writers, and a base image is never written
 	featureCorrupt     = 1 << 1
 	featureDataFile    = 1 << 2
 	featureCompression = 1 << 3
@@ -27,14 +27,15 @@ const (
 	extensionCrypto   = 0x0537be77
 
 	sector = 512
-	// maxVirtual is the largest disk, in bytes: a marker of that size still is a file that common file systems can hold.
+	// maxVirtual is the largest accepted virtual disk size, in bytes. The ready marker is a sparse file of that size, which common
+	// file systems must be able to hold.
 	maxVirtual = 8 << 40
-	maxL1      = 32 << 20 // bytes, as in qemu
+	maxL1      = 32 << 20 // the largest L1 table in bytes, as in QEMU
 )
 
 var qcowMagic = []byte("QFI\xfb")
 
-// others are beginnings of what is neither qcow2 nor a raw disk.
+// others lists the magic bytes of file formats that are neither qcow2 nor a raw disk.
 var others = []struct{ magic, name string }{
 	{"QED\x00", "a QED image"}, {"OOOM", "a COW image"}, {"KDMV", "a VMDK image"}, {"COWD", "a VMDK image"}, {"# Disk DescriptorFile", "a VMDK descriptor"},
 	{"vhdxfile", "a VHDX image"}, {"conectix", "a VHD image"}, {"<<< ", "a VDI image"}, {"\x1f\x8b", "compressed with gzip"},
@@ -42,8 +43,8 @@ var others = []struct{ magic, name string }{
 	{"PK\x03\x04", "a zip archive"},
 }
 
-// virtualSize checks the beginning of an image that is length bytes long in all, and returns the size of its disk in bytes.
-// head is all of the image, or its first headSize bytes. Any failure is permanent.
+// virtualSize validates the header of an image file of length bytes and returns the virtual disk size in bytes. head is the first
+// headSize bytes of the file, or the whole file if it is shorter. Every failure is permanent.
 func virtualSize(format string, head []byte, length int64) (int64, *Failure) {
 	if format == QCOW2 {
 		return qcow2Size(head, length)
@@ -88,7 +89,7 @@ func qcow2Size(head []byte, length int64) (int64, *Failure) {
 	switch {
 	case version != 2 && version != 3:
 		return 0, refuse("its qcow2 version is %d, neither 2 nor 3", version)
-	// Some readers look at the length alone, some at the offset.
+	// Check both the offset and the length of the backing file name, because some qcow2 readers look at only one of them.
 	case u64(8) != 0 || u32(16) != 0:
 		return 0, refuse("it has a backing file")
 	case u32(32) != 0:
@@ -119,7 +120,7 @@ func qcow2Size(head []byte, length int64) (int64, *Failure) {
 	return checkTables(u64(24), u32(36), u64(40), u64(48), clusterBits, entry, length)
 }
 
-// features checks what version 3 has more. head is as long as its header.
+// features validates the header fields that qcow2 version 3 adds. head must have at least v3Header bytes.
 func features(head []byte) *Failure {
 	set, length := binary.BigEndian.Uint64(head[72:]), binary.BigEndian.Uint32(head[100:])
 	compression := byte(0)
@@ -143,7 +144,8 @@ func features(head []byte) *Failure {
 	return nil
 }
 
-// checkExtensions walks from one header extension to the next, as qemu does: to the end of the first cluster.
+// checkExtensions rejects header extensions for encryption or an external data file. Like QEMU, it scans up to the end of the first
+// cluster.
 func checkExtensions(head []byte, at, cluster uint32) *Failure {
 	data := head[:min(len(head), int(cluster))]
 	for pos := int64(at); pos < int64(cluster); {
@@ -167,13 +169,13 @@ func checkExtensions(head []byte, at, cluster uint32) *Failure {
 	return nil
 }
 
-// checkTables checks the disk's size against the tables that map it, and these against the file.
+// checkTables checks that the L1 table covers the virtual disk size, and that the L1 and refcount tables lie inside the file.
 func checkTables(size uint64, l1Entries uint32, l1, refcounts uint64, clusterBits, entry uint32, length int64) (int64, *Failure) {
 	if size == 0 || size%sector != 0 || size > maxVirtual {
 		return 0, refuse("its virtual size of %d bytes is invalid", size)
 	}
 	cluster := uint64(1) << clusterBits
-	perL1 := cluster * (cluster / uint64(entry)) // bytes of the disk that one entry maps
+	perL1 := cluster * (cluster / uint64(entry)) // bytes of the virtual disk that one L1 entry maps
 	l1Size := uint64(l1Entries) * 8
 	switch {
 	case l1Size > maxL1 || uint64(l1Entries) < (size+perL1-1)/perL1:

@@ -17,7 +17,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
-// Beginnings of images that qemu-img 7.2 has made, without the names of features.
+// The headers of images created by qemu-img 7.2, in hexadecimal and without the feature name table.
 const (
 	headV3 = "514649fb000000030000000000000000000000000000001000000000400000000000000000000002000000000003000000000000000100000000000100000000" +
 		"0000000000000000000000000000000000000000000000000000000000000000000000040000007000000000000000000000000000000000"
@@ -33,7 +33,7 @@ const (
 		"000000000000000000000000000000180000000000000001000000000000000000000004000000700100000000000000" + "0000000000000000"
 )
 
-// image makes a whole image from a beginning: 4 clusters and some of the last.
+// image pads a header to a complete image file of three 64 KiB clusters and 512 more bytes.
 func image(head string) []byte {
 	b, err := hex.DecodeString(head)
 	if err != nil {
@@ -41,14 +41,14 @@ func image(head string) []byte {
 	}
 	out := make([]byte, 0x30000+512)
 	copy(out, b)
-	// Something to tell positions apart by.
+	// Write a byte pattern, so that data at the wrong offset would be noticed.
 	for i := 0x10000; i < 0x10200; i++ {
 		out[i] = byte(i)
 	}
 	return out
 }
 
-// qcow2 is an image with a disk of that many bytes.
+// qcow2 returns a qcow2 image with the given virtual size in bytes.
 func qcow2(size uint64) []byte { return with(image(headV3), 24, size) }
 
 func with[T uint8 | uint16 | uint32 | uint64](b []byte, at int, v T) []byte {
@@ -138,7 +138,7 @@ func TestTheBeginningOfAnImage(t *testing.T) {
 	}
 }
 
-// What qemu-img makes here and now is judged as qemu-img itself does.
+// For images created by the installed qemu-img, the header check must agree with qemu-img.
 func TestImagesOfTheInstalledQEMU(t *testing.T) {
 	tier.Standard(t)
 	tool, err := exec.LookPath("qemu-img")
@@ -197,7 +197,7 @@ func TestImagesOfTheInstalledQEMU(t *testing.T) {
 	}
 }
 
-// FuzzQCOW2 looks for a header that is accepted although it says what must be refused.
+// FuzzQCOW2 looks for a header that is accepted although it has a property that must be rejected.
 func FuzzQCOW2(f *testing.F) {
 	for _, h := range []string{headV2, headV3, headBacking, headDataFile, headLUKS, headZstd} {
 		b := image(h)
@@ -207,7 +207,7 @@ func FuzzQCOW2(f *testing.F) {
 	f.Add([]byte("QFI\xfb"), int64(4))
 	f.Fuzz(func(t *testing.T, data []byte, length int64) {
 		length = max(length, int64(len(data)))
-		full := make([]byte, min(length, baseimage.HeadSize)) // as peek hands it on
+		full := make([]byte, min(length, baseimage.HeadSize)) // the same length that source.peek would return
 		copy(full, data)
 		if raw, err := baseimage.VirtualSize("raw", full, length); err == nil &&
 			(bytes.HasPrefix(full, []byte("QFI")) && full[3] == 0xfb || raw != length || raw%512 != 0) {

@@ -21,7 +21,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
-// rig is one operator process, one host and one web server.
+// rig is the test fixture: one operator process, one host's storage pool and one web server.
 type rig struct {
 	*testing.T
 	clock  *handClock
@@ -37,7 +37,7 @@ type rig struct {
 
 const virtual = 1 << 30
 
-// newRig serves a qcow2 image by handler, or properly.
+// newRig returns a fixture whose web server uses handler. If handler is nil, the server serves a valid qcow2 image.
 func newRig(t *testing.T, handler http.HandlerFunc, settings ...func(*baseimage.Options)) *rig {
 	t.Helper()
 	r := &rig{T: t, clock: &handClock{FakeClock: testingclock.NewFakeClock(time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC))}, pool: newPool(t), reached: make(chan struct{}), data: qcow2(virtual)}
@@ -54,7 +54,7 @@ func newRig(t *testing.T, handler http.HandlerFunc, settings ...func(*baseimage.
 	return r
 }
 
-// process returns a cache on a pool, as another operator process would have it.
+// process returns a new cache for the pool, which simulates another operator process.
 func (r *rig) process(p *pool, settings ...func(*baseimage.Options)) *baseimage.Cache {
 	opts := baseimage.Options{Host: "host1", Clock: r.clock, Open: p.connect}
 	for _, s := range settings {
@@ -77,7 +77,7 @@ func (r *rig) serve(w http.ResponseWriter, data []byte) {
 	_, _ = w.Write(data)
 }
 
-// prepare asks, and wants it to be under way.
+// prepare calls Prepare and fails the test unless a download is running.
 func (r *rig) prepare() {
 	r.Helper()
 	err := r.cache.Prepare(r.Context(), r.image)
@@ -86,7 +86,7 @@ func (r *rig) prepare() {
 	}
 }
 
-// download lets one end.
+// download starts a download and waits until it has ended.
 func (r *rig) download() {
 	r.Helper()
 	r.prepare()
@@ -102,7 +102,7 @@ func (r *rig) find() (baseimage.Base, bool) {
 	return base, ok
 }
 
-// found wants the image to be there, whole.
+// found checks that the image is published with the right content, and returns it.
 func (r *rig) found() baseimage.Base {
 	r.Helper()
 	base, ok := r.find()
@@ -117,7 +117,7 @@ func (r *rig) found() baseimage.Base {
 	return base
 }
 
-// failed wants the last download to have failed like this, and left no volume.
+// failed checks that the last download failed with the given class and message parts, and left no volume behind.
 func (r *rig) failed(class error, says ...string) *baseimage.Failure {
 	r.Helper()
 	f := r.failure(class, says...)
@@ -148,7 +148,7 @@ func (r *rig) failure(class error, says ...string) *baseimage.Failure {
 	return f
 }
 
-// pass steps the clock until the download has ended, and reports in how many steps.
+// pass advances the clock in steps until the download has ended, and returns the number of steps.
 func (r *rig) pass(step time.Duration, limit int) int {
 	r.Helper()
 	for i := range limit {
@@ -161,7 +161,7 @@ func (r *rig) pass(step time.Duration, limit int) int {
 	return 0
 }
 
-// later steps over any backoff.
+// later advances the clock by the longest retry backoff.
 func (r *rig) later() { r.clock.Step(30 * time.Minute) }
 
 func sum(data []byte) string {
@@ -169,14 +169,14 @@ func sum(data []byte) string {
 	return hex.EncodeToString(h[:])
 }
 
-// dataName is how another process would call its data.
+// dataName returns the name of a data volume for a download that another process began at start.
 func (r *rig) dataName(start time.Time, random string) string {
 	return fmt.Sprintf("epx-base-%s.%012d.%s.%s", strings.ToLower(r.image.SHA256), start.Unix(), random, r.image.Format)
 }
 
 var errBoom = errors.New("boom")
 
-// once fails the n-th call of a kind, counted from 1.
+// nth returns a hook that fails the n-th call of the given kind, counting from 1.
 func nth(kind string, n int32, err error) func(context.Context, string, string) error {
 	var seen atomic.Int32
 	return func(_ context.Context, call, _ string) error {

@@ -14,7 +14,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/baseimage"
 )
 
-// A process is killed in mid-download: nothing of it is used, and it is removed once nobody can be writing it any more.
+// If a process is killed during a download, its volume is never used, and is deleted once no process can still be writing it.
 func TestKilledInMidDownload(t *testing.T) {
 	reached, gate := make(chan struct{}), make(chan struct{})
 	r := newRig(t, nil)
@@ -27,7 +27,7 @@ func TestKilledInMidDownload(t *testing.T) {
 		return nil
 	}
 	r.prepare()
-	<-reached // all data is there and verified, which is the worst moment
+	<-reached // the worst moment: all data is uploaded and verified, but not yet published
 	dead := r.cache
 	r.pool = r.pool.survivor()
 	left := r.pool.names()
@@ -41,7 +41,7 @@ func TestKilledInMidDownload(t *testing.T) {
 	if base, ok := r.find(); ok {
 		t.Fatalf("%+v counts", base)
 	}
-	// It could be that of a living process, so it stays.
+	// The volume is kept for now, because a live process could still be writing it.
 	r.clock.Step(baseimage.Whole)
 	r.download()
 	base := r.found()
@@ -73,12 +73,12 @@ func TestWhatIsRemoved(t *testing.T) {
 		r.dataName(r.clock.Now(), "00000003"), r.dataName(r.clock.Now().Add(100*time.Hour), "00000004"), other,
 		"vm1", "x" + remove[0], remove[0] + "x",
 		strings.Replace(r.dataName(old, "00000006"), "qcow2", "raw", 1), strings.Replace(r.dataName(old, "00000006"), "qcow2", "raw", 1) + ready,
-		r.dataName(old, "00000007") + ready, // its data may be there and not be listed
+		r.dataName(old, "00000007") + ready, // a marker without data is kept, because the listing may have missed the data
 	}
 	for _, name := range slices.Concat(remove, keep) {
 		r.pool.put(name, 9)
 	}
-	// Somebody published it, whatever became of its marker's size.
+	// A data volume with a marker was published and is kept, even if the marker's capacity is 0.
 	odd := r.dataName(old, "00000008")
 	r.pool.put(odd, 9)
 	r.pool.put(odd+ready, 0)
@@ -92,7 +92,7 @@ func TestWhatIsRemoved(t *testing.T) {
 	}
 }
 
-// To remove them is a courtesy; the download goes on.
+// Deleting abandoned volumes is best effort. The download continues if the deletion fails.
 func TestLeftoversThatCannotBeRemoved(t *testing.T) {
 	r := newRig(t, nil)
 	r.pool.put(r.dataName(r.clock.Now().Add(-4*time.Hour), "00000001"), 1)
@@ -143,11 +143,11 @@ func TestTheSlowerOfTwo(t *testing.T) {
 	if again := r.found(); again != base || len(r.pool.names()) != 2 {
 		t.Errorf("%+v, then %+v; volumes %q", base, again, r.pool.names())
 	}
-	r.prepare() // it was no failure
+	r.prepare() // losing the race was not a failure, so there is no backoff
 	r.cache.Wait()
 }
 
-// Two publish in the same instant: both copies stay, and the first counts for everybody.
+// If two processes publish at the same instant, both copies stay, and all processes use the copy whose name sorts first.
 func TestTwoPublishAtOnce(t *testing.T) {
 	r := newRig(t, nil)
 	var both sync.WaitGroup
@@ -168,7 +168,7 @@ func TestTwoPublishAtOnce(t *testing.T) {
 	if len(names) != 4 || r.found().Volume != names[0] {
 		t.Errorf("volumes %q, found %+v", names, r.found())
 	}
-	// The second is never removed.
+	// The unused second copy is never deleted.
 	r.clock.Step(100 * time.Hour)
 	r.download()
 	if got := r.pool.names(); !slices.Equal(got, names) {
@@ -195,7 +195,8 @@ func TestManyProcessesAtOnce(t *testing.T) {
 	}
 }
 
-// A marker whose creation was sent may have come into being, and somebody may use its data.
+// If the request to create the ready marker gets no response, the data volume is kept, because the marker may exist and the image may
+// be in use.
 func TestAMarkerWithoutAnswer(t *testing.T) {
 	for _, effect := range []bool{true, false} {
 		r := newRig(t, nil)
@@ -222,7 +223,7 @@ func TestAMarkerWithoutAnswer(t *testing.T) {
 	}
 }
 
-// What could not be published is not published once others may take it for abandoned.
+// A copy whose marker could not be created is not published later, once other processes may consider it abandoned.
 func TestAMarkerThatComesTooLate(t *testing.T) {
 	r := newRig(t, nil)
 	r.pool.before = nth("create marker", 1, errBoom)
@@ -236,7 +237,8 @@ func TestAMarkerThatComesTooLate(t *testing.T) {
 	}
 }
 
-// Another process publishes while our marker is not there: ours could still come, so our data stays.
+// Another process publishes its copy after this process's marker request failed. That marker could still appear, so this process
+// keeps its data volume.
 func TestAMarkerThatIsSentKeepsItsData(t *testing.T) {
 	r := newRig(t, nil)
 	r.pool.before = nth("create marker", 1, errBoom)
@@ -264,7 +266,7 @@ func TestAMarkerThatIsSentKeepsItsData(t *testing.T) {
 	}
 }
 
-// A machine that slept wakes up: its download may be taken for abandoned by now, and must not be published.
+// After the machine was suspended for a long time, other processes may consider the download abandoned, so it must not be published.
 func TestPublishingTooLate(t *testing.T) {
 	r := newRig(t, nil)
 	lists := 0
@@ -283,7 +285,7 @@ func TestPublishingTooLate(t *testing.T) {
 	r.failed(provider.ErrTransient, "download timed out")
 }
 
-// The data is taken away by a person or another process before it is published.
+// The download fails if an administrator or another process deletes the data volume before it is published.
 func TestDataThatVanishes(t *testing.T) {
 	r := newRig(t, nil)
 	r.pool.after = func(_ context.Context, call, name string) error {
@@ -296,7 +298,7 @@ func TestDataThatVanishes(t *testing.T) {
 	r.failed(provider.ErrTransient, "has vanished")
 }
 
-// What a process has left itself it removes at its next try.
+// A process that failed to delete its own unfinished volume deletes the volume when it retries the download.
 func TestOwnDebris(t *testing.T) {
 	r := newRig(t, nil)
 	broken := true
@@ -321,7 +323,7 @@ func TestOwnDebris(t *testing.T) {
 	}
 }
 
-// The connection goes down with the upload: the volume is removed on a new one.
+// If the connection breaks during the upload, the unfinished volume is deleted over a new connection.
 func TestRemovalOnANewConnection(t *testing.T) {
 	r := newRig(t, nil)
 	r.pool.before = func() func(context.Context, string, string) error {

@@ -10,27 +10,28 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// source is an image on its way from the server to the pool. It hands out exactly as many bytes as were announced, or fails.
-// One goroutine reads; others may ask how far it is.
+// source is the reader that streams an image from the HTTP response to the pool and hashes it. It returns exactly Content-Length
+// bytes, or fails. One goroutine reads from it, and other goroutines may query its progress.
 type source struct {
 	body   io.Reader
-	length int64 // as announced, > 0
+	length int64 // the response's Content-Length, > 0
 	watch  *watch
 
 	hash     hash.Hash
 	received atomic.Int64
-	head     []byte   // received and not handed out yet
-	err      *Failure // of the server's side, for the pool's may hide it
+	head     []byte   // bytes that peek has received and Read has not returned yet
+	err      *Failure // the error from reading the response, kept because the upload's own error may hide it
 }
 
-// maxEmpty is how many reads in a row may return nothing.
+// maxEmpty is how many consecutive reads of the response body may return no bytes and no error.
 const maxEmpty = 100
 
 func newSource(body io.Reader, length int64, w *watch) *source {
 	return &source{body: body, length: length, watch: w, hash: sha256.New()}
 }
 
-// peek waits for up to size bytes, fewer only where the image is shorter, which Read hands out later. It is called first.
+// peek returns the first size bytes of the image, or the whole image if it is shorter. Read returns the same bytes again later. peek
+// must be called before Read.
 func (s *source) peek(size int64) ([]byte, error) {
 	head := make([]byte, min(size, s.length))
 	if _, err := io.ReadFull(s, head); err != nil {
@@ -40,7 +41,7 @@ func (s *source) peek(size int64) ([]byte, error) {
 	return head, nil
 }
 
-// Read waits for at least one byte.
+// Read blocks until it can return at least one byte or an error.
 func (s *source) Read(p []byte) (int, error) {
 	left := s.length - s.received.Load()
 	switch {
@@ -67,7 +68,7 @@ func (s *source) Read(p []byte) (int, error) {
 
 func (s *source) receive(p []byte) (n int, err error) {
 	s.watch.enter(receiving)
-	for range maxEmpty { // a reader may return nothing at all; that is no progress
+	for range maxEmpty { // a reader may return 0 bytes without an error, which is not progress
 		if n, err = s.body.Read(p); n > 0 || err != nil {
 			break
 		}
@@ -83,7 +84,8 @@ func (s *source) receive(p []byte) (n int, err error) {
 	return n, err
 }
 
-// handed says whose turn it is: the pool takes more, or writes what it has got.
+// handed tells the watchdog that the download now waits for the host, either to accept more data or, after the last byte, to flush
+// it.
 func (s *source) handed() {
 	if s.received.Load() == s.length && len(s.head) == 0 {
 		s.watch.enter(flushing)
@@ -92,8 +94,8 @@ func (s *source) handed() {
 	}
 }
 
-// verify reports whether all bytes have come and been taken, no more of them, and the right ones. It may wait for the
-// server, as Read does.
+// verify checks that all bytes were received and uploaded, that the server sent no extra bytes, and that the checksum matches. Like
+// Read, it may block on the server.
 func (s *source) verify(sum string) *Failure {
 	if s.err != nil {
 		return s.err
@@ -111,7 +113,7 @@ func (s *source) verify(sum string) *Failure {
 	return nil
 }
 
-// percent is how much has come, a multiple of 10. Nothing has come from nil.
+// percent returns the share of the file that has been received, rounded down to a multiple of 10. It returns 0 for a nil source.
 func (s *source) percent() int {
 	if s == nil {
 		return 0

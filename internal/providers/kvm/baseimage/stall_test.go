@@ -31,7 +31,7 @@ func TestStalls(t *testing.T) {
 		answer func(*rig, http.ResponseWriter, *http.Request)
 		set    func(*rig)
 		says   string
-		slow   bool // ten minutes instead of one
+		slow   bool // whether the timeout is ten minutes instead of one
 
 		received int64
 	}{
@@ -89,7 +89,7 @@ func TestStalls(t *testing.T) {
 	}
 }
 
-// A host that writes everything to its disk in the end takes longer than one that takes the next bytes.
+// After the last byte, the host may flush the whole volume to disk, so that step has a longer timeout than the upload itself.
 func TestTheEndOfAnUploadMayTakeLong(t *testing.T) {
 	r := newRig(t, nil)
 	reached, gate := make(chan struct{}), make(chan struct{})
@@ -114,7 +114,7 @@ func TestTheEndOfAnUploadMayTakeLong(t *testing.T) {
 	r.found()
 }
 
-// A server that sends a byte now and then keeps no download alive for ever.
+// A server that sends one byte now and then cannot keep a download alive forever.
 func TestASlowLoris(t *testing.T) {
 	next := make(chan struct{})
 	var r *rig
@@ -134,7 +134,8 @@ func TestASlowLoris(t *testing.T) {
 	began := r.clock.Now()
 	for sent := int64(1); ; sent++ {
 		next <- struct{}{}
-		// A byte is counted just before the watch hears of it. Stepping the clock in between would make it look two steps old.
+		// A byte is counted just before the watchdog is told of it. Wait for both, because advancing the clock in between would make
+		// the last progress look two steps old.
 		eventually.True(t, "the byte to count as progress", func() bool {
 			got := r.cache.Received(r.image)
 			return got == sent && r.cache.Idle(r.image) == 0 || got < 0

@@ -5,23 +5,24 @@ import (
 	"io"
 )
 
-// Volume is one of a pool.
+// Volume is a volume in a storage pool.
 type Volume struct {
 	Name string
-	// Capacity in bytes, of those that were asked for it.
+	// Capacity is in bytes. It need only be set for the volumes that the sized argument of Store.Volumes selects.
 	Capacity int64
 }
 
-// Store is one host's storage pool. Every call blocks until it is done or its ctx ends. Errors that are of one of provider's
-// classes (errors.Is) keep it: ErrQuotaExceeded is a full pool. Anything else is transient.
+// Store is one host's storage pool. Every call blocks until it is done or its ctx ends. An error that matches one of package
+// provider's error classes (errors.Is) keeps that class, and ErrQuotaExceeded means that the pool is full. All other errors are
+// transient.
 type Store interface {
-	// Volumes returns all volumes of the pool as they are now, also those that other processes have made. It need not know the
-	// capacity of those for which sized is false: that takes a call each.
+	// Volumes returns the pool's current volumes, including volumes that other processes have created. It may omit the capacity of a
+	// volume for which sized returns false, because reading a capacity takes one call per volume.
 	Volumes(ctx context.Context, sized func(name string) bool) ([]Volume, error)
 	// Create makes a raw volume. It fails if one of that name exists. Capacity and allocation are in bytes.
 	Create(ctx context.Context, name string, capacity, allocation int64) error
-	// Upload writes length bytes from r to the volume, and reads nothing from r once it has returned. An error of r ends it.
+	// Upload writes length bytes from r to the volume. It fails if reading from r fails, and does not use r after it has returned.
 	Upload(ctx context.Context, name string, r io.Reader, length int64) error
-	// Delete removes a volume. Nil if there is none.
+	// Delete removes a volume. It returns nil if the volume does not exist.
 	Delete(ctx context.Context, name string) error
 }

@@ -11,19 +11,19 @@ import (
 )
 
 const (
-	// Whole is how long a download may take, and how long after its start it may publish.
+	// Whole is the time limit for a whole download. An image is not published later than this after its download started.
 	Whole = 2 * time.Hour
-	// Abandoned is the age at which data without a marker is nobody's any more.
+	// Abandoned is the age at which a data volume without a ready marker is considered abandoned and may be deleted.
 	Abandoned = Whole + time.Hour
-	// Unfinished is how many copies without a marker may be in a pool, per checksum.
+	// Unfinished is the maximum number of data volumes without a ready marker that a pool may hold for one checksum.
 	Unfinished = 8
 
 	stall  = time.Minute
-	look   = 5 * time.Second  // how often the watch looks
-	settle = 10 * time.Minute // for what a host may have to write to its disk
+	look   = 5 * time.Second  // how often the watchdog checks the download
+	settle = 10 * time.Minute // the timeout for steps in which the host may write a lot to its disk
 )
 
-// phase is what a download waits for, and for how long at most.
+// phase is a step of a download, with its timeout and the message that reports the timeout.
 type phase struct {
 	limit time.Duration
 	says  string
@@ -40,7 +40,7 @@ var (
 	flushing   = phase{settle, "timed out writing the volume"}
 )
 
-// watch ends a download that makes no progress or takes too long.
+// watch is a watchdog that cancels a download that makes no progress or takes too long.
 type watch struct {
 	clock clock.WithTicker
 	began time.Time
@@ -52,7 +52,8 @@ type watch struct {
 	ended chan struct{}
 }
 
-// startWatch looks every few seconds until ctx ends, and ends it by cancel with a Failure.
+// startWatch starts a watchdog that checks the download every few seconds until ctx ends. On a timeout it calls cancel with a
+// *Failure.
 func startWatch(ctx context.Context, c clock.WithTicker, cancel context.CancelCauseFunc) *watch {
 	now := c.Now()
 	w := &watch{clock: c, began: now, in: connecting, since: now, ended: make(chan struct{})}
@@ -75,17 +76,17 @@ func startWatch(ctx context.Context, c clock.WithTicker, cancel context.CancelCa
 	return w
 }
 
-// wait blocks until the watch has ended, soon after its ctx.
+// wait blocks until the watchdog's goroutine has exited, which happens soon after its context ends.
 func (w *watch) wait() { <-w.ended }
 
-// enter says what is waited for from now on.
+// enter records that the download is now in phase p and restarts the phase's timeout.
 func (w *watch) enter(p phase) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.in, w.since = p, w.clock.Now()
 }
 
-// begin lets the time that a download may take begin now.
+// begin restarts the time limit for the whole download.
 func (w *watch) begin() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
