@@ -19,8 +19,7 @@ var (
 
 // endpoint is where an SSH server listens.
 type endpoint struct {
-	// host is a name as the configuration spells it, or an IP address in its canonical form, which is how known_hosts
-	// files have it.
+	// host is a DNS name as written in the configuration, or an IP address in the canonical form that known_hosts files use.
 	host string
 	port uint16
 }
@@ -28,14 +27,14 @@ type endpoint struct {
 // String returns "host:port", with brackets around an IPv6 address.
 func (e endpoint) String() string { return net.JoinHostPort(e.host, strconv.Itoa(int(e.port))) }
 
-// Host returns the host of a Target.Address: a name as it is spelled, or an IP address in its canonical form. The error says
-// what is wanted, not what was given.
+// Host returns the host part of a Target.Address: a name as written, or an IP address in canonical form. The error describes the
+// expected format and does not quote the input.
 func Host(address string) (string, error) {
 	e, err := parseAddress(address)
 	return e.host, err
 }
 
-// parseAddress reads Target.Address. An IPv6 address without a port may do without brackets.
+// parseAddress parses a Target.Address. An IPv6 address without a port needs no brackets.
 func parseAddress(s string) (endpoint, error) {
 	if host, err := parseHost(s); err == nil {
 		return endpoint{host, defaultPort}, nil
@@ -55,7 +54,7 @@ func parseAddress(s string) (endpoint, error) {
 	if err != nil {
 		return endpoint{}, err
 	}
-	// ParseUint takes no sign, and no underscores in base 10.
+	// Unlike Atoi, ParseUint rejects a sign. In base 10 it also rejects underscores.
 	n, err := strconv.ParseUint(port, 10, 16)
 	if err != nil || n == 0 {
 		return endpoint{}, errAddress
@@ -63,7 +62,7 @@ func parseAddress(s string) (endpoint, error) {
 	return endpoint{host, uint16(n)}, nil
 }
 
-// parseHost takes a name or an IP address.
+// parseHost validates a host name or an IP address, and returns an IP address in canonical form.
 func parseHost(s string) (string, error) {
 	if ip, err := netip.ParseAddr(s); err == nil {
 		if !zoneName.MatchString(ip.Zone()) {

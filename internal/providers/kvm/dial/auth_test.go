@@ -51,7 +51,7 @@ func TestUserCertificate(t *testing.T) {
 		write(t, file, []byte("nonsense"))
 		r.fails(dial.KeyUnreadable, file)
 	}
-	// The key itself still works where it is authorized and the certificate is not.
+	// If the host rejects the certificate but has authorized the plain key, authentication still succeeds.
 	write(t, file, ssh.MarshalAuthorizedKey(sshtest.Certify(t, sshtest.NewKey(t, sshtest.Ed25519), r.key.PublicKey(), ssh.UserCert, nil, sshtest.DefaultUser)))
 	data, key := sshtest.NewKeyFile(t, sshtest.Ed25519, "")
 	write(t, r.target.KeyFile, data)

@@ -8,21 +8,21 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
-// closeWait bounds how long Close waits for the library's goroutines to end.
+// closeWait limits how long Close waits for the SSH library's goroutines to exit.
 const closeWait = time.Second
 
-// conn is a channel that is the only use of its SSH connection.
+// conn is an SSH channel to libvirt's socket. It owns the SSH connection, which carries no other channel.
 type conn struct {
-	net.Conn // the channel; nil until it is open
+	net.Conn // the SSH channel; nil until it is open
 	tcp      net.Conn
-	// stop is closed by Close, gone when the SSH connection has ended.
+	// Close closes stop. gone is closed when the SSH connection has ended.
 	stop, gone chan struct{}
-	// helpers are the goroutines of this package.
+	// helpers tracks the keepalive goroutine, so that Close can wait for it.
 	helpers sync.WaitGroup
 	once    sync.Once
 }
 
-// newConn watches over client until Close. every is the interval of the keepalives.
+// newConn returns a conn that monitors client and sends it keepalives at the interval every, until Close is called.
 func newConn(tcp net.Conn, client *ssh.Client, every time.Duration) *conn {
 	c := &conn{tcp: tcp, stop: make(chan struct{}), gone: make(chan struct{})}
 	go func() {
@@ -33,7 +33,7 @@ func newConn(tcp net.Conn, client *ssh.Client, every time.Duration) *conn {
 	return c
 }
 
-// Read returns net.ErrClosed after Close, also for what had arrived before.
+// Read returns net.ErrClosed after Close, even if unread data had already arrived.
 func (c *conn) Read(b []byte) (int, error) {
 	if c.closed() {
 		return 0, net.ErrClosed
@@ -42,7 +42,7 @@ func (c *conn) Read(b []byte) (int, error) {
 	return n, c.outcome(err)
 }
 
-// Write returns net.ErrClosed after Close. It blocks while the far side does not take more.
+// Write returns net.ErrClosed after Close. It blocks while the remote side accepts no more data.
 func (c *conn) Write(b []byte) (int, error) {
 	if c.closed() {
 		return 0, net.ErrClosed
@@ -51,8 +51,8 @@ func (c *conn) Write(b []byte) (int, error) {
 	return n, c.outcome(err)
 }
 
-// Close closes the TCP connection first and says no goodbye: a host that is silent would not take it, and one that is not
-// needs none. The SSH connection and the channel end with it.
+// Close closes the TCP connection, which also ends the SSH connection and the channel. It sends no SSH close message, because an
+// unresponsive host would not read the message and a healthy host does not need it.
 func (c *conn) Close() error {
 	c.once.Do(func() {
 		close(c.stop)

@@ -18,7 +18,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/timing"
 )
 
-// prompt bounds a Close: its own bound, and room for a busy machine.
+// prompt is how long Close may take in these tests: its own one-second limit plus a margin for a busy machine.
 const prompt = 3 * time.Second
 
 func (r *rig) connected(f sshtest.Fault) net.Conn {
@@ -78,14 +78,14 @@ func TestCloseWhileSilent(t *testing.T) {
 		c := r.connected(sshtest.Fault{At: at, Do: sshtest.Silence, After: 4})
 		var work sync.WaitGroup
 		work.Go(func() {
-			// More than the buffers in between hold.
+			// Write more than the buffers along the way can hold, so that Write blocks.
 			if _, err := c.Write(bytes.Repeat([]byte("x"), 16<<20)); err == nil {
 				t.Error("a silent host took everything")
 			}
 		})
 		work.Go(func() { _, _ = io.Copy(io.Discard, c) })
 		select {
-		case <-time.After(300 * time.Millisecond): // so that both wait
+		case <-time.After(300 * time.Millisecond): // give both the reader and the writer time to block
 		case <-t.Context().Done():
 		}
 		began := time.Now()
@@ -189,7 +189,7 @@ func TestManyAtOnce(t *testing.T) {
 	r.nothingLeft()
 }
 
-// A host that loses its power says nothing any more, not even that the connection is gone.
+// A host that loses power sends nothing more, not even a TCP reset, so only the keepalive can end a blocked read.
 func TestKeepaliveEndsReads(t *testing.T) {
 	r := newRig(t, sshtest.Options{})
 	tcp, err := r.dialer(t.Context(), "tcp", r.Address())

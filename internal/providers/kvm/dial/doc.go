@@ -1,23 +1,23 @@
-// Package dial reaches the libvirt daemon of a host: over the local unix socket, or over SSH, whose server connects the
-// channel to the socket on its side (direct-streamlocal@openssh.com). No program runs on the host for it.
+// Package dial connects to a host's libvirt daemon, either through the local unix socket or over SSH. With SSH, the server forwards a
+// channel to the socket on the host (direct-streamlocal@openssh.com), so no program is run on the host.
 //
-//   - The host's key is looked up in a known_hosts file, and nothing is sent to a host that does not show a key of record: no
-//     name of a user, no signature. A key that is not on record is never learned.
-//   - The user authenticates with a key from a file and with nothing else. Signatures with SHA-1 are not made.
-//   - Both files are read anew on every Dial, so keys rotate without a restart. A connection that stands is not touched.
-//   - Whatever Dial waits for ends when its context ends, and then neither a goroutine nor a socket is left.
-//   - Once a host does not answer any more, its connection ends by itself; see keepalive.go.
+//   - The host key is verified against a known_hosts file. A host that does not present a listed key is sent neither the user name
+//     nor a signature. Unknown keys are never added to the file.
+//   - The user authenticates only with a private key from a file. SHA-1 signatures are never used.
+//   - Every Dial reads both files again, so keys can be rotated without a restart. Established connections are not affected.
+//   - Dial returns when its context ends, and then leaves no goroutine or socket behind.
+//   - A connection closes itself when the host stops responding; see keepalive.go.
 //
 // # Host
 //
-// The SSH server has to allow AllowStreamLocalForwarding (OpenSSH's default) for a user that may use libvirt's socket. An
-// account for nothing else has `restrict,port-forwarding,permitopen="[/var/run/libvirt/libvirt-sock]:*"` before its key in
-// authorized_keys: without the last it could reach every port of the host, too.
+// The SSH server must enable AllowStreamLocalForwarding (OpenSSH's default) for a user that may use libvirt's socket. To restrict an
+// account to that socket, put `restrict,port-forwarding,permitopen="[/var/run/libvirt/libvirt-sock]:*"` before its key in
+// authorized_keys. Without permitopen, the account could also reach every port of the host.
 //
 // # Known hosts
 //
-// The file is as OpenSSH writes it, hashed names, [host]:port, wildcards, @cert-authority and @revoked included. Names are
-// looked up as the address spells them, then in lower case. A host that is on record for some kinds of keys is asked for
-// these kinds alone. @revoked counts whatever host its line names. A line that cannot be read is passed over, as OpenSSH
-// does, unless it has a marker: what was to be revoked must not be accepted because of a typing error.
+// The file has OpenSSH's format, including hashed names, [host]:port, wildcards, @cert-authority and @revoked. A name is looked up as
+// written in the address, and then in lower case. If the file lists only some key types for a host, only those types are negotiated.
+// A @revoked line applies to all hosts, whichever host it names. As in OpenSSH, a malformed line is skipped. A malformed line with an
+// @ marker is an error, however, so that a typo cannot make a revoked key acceptable.
 package dial

@@ -7,15 +7,15 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
-// notAdmitted is how the library says that no method of authentication is left. It is the one message that is read: a
-// host that takes no keys at all is not told apart otherwise from one that breaks the protocol.
+// notAdmitted is the SSH library's message when no authentication method is left. It is the only error text that this package
+// matches, because nothing else distinguishes a host that accepts no keys at all from a host that violates the protocol.
 const notAdmitted = "unable to authenticate"
 
-// explain turns what went wrong in open into the Error of that. The host's own words are left out: they may hold anything,
-// such as the port at our end.
+// explain converts an error from session.open to an *Error. It omits text from the host, which may contain anything, such as the
+// client's changing port number.
 func (s *session) explain(err error) *Error {
 	if verdict, ok := errors.AsType[*Error](err); ok {
-		return verdict // on the host's key
+		return verdict // the host key check already produced an *Error
 	}
 	whom := host(s.record.at)
 	switch {
@@ -34,7 +34,7 @@ func (s *session) explain(err error) *Error {
 	return failed(SSHHandshakeFailed, err, "%s failed the SSH handshake; check that an SSH server listens on this port", whom)
 }
 
-// incompatible is about a host that shares no algorithm with us.
+// incompatible returns the Error for a host that has no SSH algorithm in common with the client.
 func (s *session) incompatible(err *ssh.AlgorithmNegotiationError) *Error {
 	if kinds := s.record.kinds(); err.What == "host key" && kinds != "" {
 		return failed(HostKeyMismatch, err, "%s has no host key of the types in %s (%s): either this is a different host or its keys changed; verify the keys on the host", host(s.record.at), s.record.file, kinds)
@@ -42,7 +42,7 @@ func (s *session) incompatible(err *ssh.AlgorithmNegotiationError) *Error {
 	return failed(SSHHandshakeFailed, err, "%s shares no algorithm with the operator (%s); update its SSH server", host(s.record.at), err.What)
 }
 
-// unopened is about a channel to the socket that was not opened.
+// unopened returns the Error for a failure to open the SSH channel to libvirt's socket.
 func (s *session) unopened(err error) *Error {
 	whom, socket := host(s.record.at), s.target.Socket
 	refusal, ok := errors.AsType[*ssh.OpenChannelError](err)
@@ -52,9 +52,9 @@ func (s *session) unopened(err error) *Error {
 	case refusal.Reason == ssh.Prohibited || refusal.Reason == ssh.UnknownChannelType:
 		return failed(LibvirtUnreachable, err, "%s does not forward to sockets; set AllowStreamLocalForwarding for user %q in its sshd_config", whom, s.target.User)
 	}
-	// OpenSSH does not tell these apart.
+	// OpenSSH reports all the causes in this message in the same way.
 	return failed(LibvirtUnreachable, err, "%s cannot open %s: check that libvirtd runs, that user %q may use its socket, and that sshd_config has AllowStreamLocalForwarding", whom, socket, s.target.User)
 }
 
-// fingerprint names the key that authorized_keys has to have.
+// fingerprint returns the type and fingerprint of the user's key, which authorized_keys on the host must contain.
 func (s *session) fingerprint() string { return shown(s.keys[len(s.keys)-1].PublicKey()) }

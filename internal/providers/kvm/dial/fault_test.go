@@ -18,7 +18,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
-// stages are where a host can fall silent during a Dial, and what the message says it was to do.
+// stages maps each point at which the server can stop responding during Dial to the step that the error message must name.
 var stages = map[sshtest.Point]string{
 	sshtest.Accept:      "SSH handshake",
 	sshtest.KeyExchange: "authenticate",
@@ -26,7 +26,7 @@ var stages = map[sshtest.Point]string{
 	sshtest.Channel:     "open libvirt's socket",
 }
 
-// untilStage is how long a Dial has for getting to where the host is silent, also on a busy machine.
+// untilStage is enough time for Dial to reach the point at which the server stops responding, even on a busy machine.
 const untilStage = time.Second
 
 func TestDeadlineAtEachStage(t *testing.T) {
@@ -79,7 +79,7 @@ func TestContextThatHasEnded(t *testing.T) {
 	r.untouched()
 }
 
-// Wherever the context ends, there is either a connection that works or nothing.
+// Whenever the context ends, Dial either returns a working connection or leaves no socket or goroutine behind.
 func TestContextThatEndsAnywhere(t *testing.T) {
 	r := newRig(t, sshtest.Options{})
 	for i := range 60 {
@@ -97,7 +97,7 @@ func TestContextThatEndsAnywhere(t *testing.T) {
 	r.nothingLeft()
 }
 
-// blackhole dials nothing until its context ends.
+// blackhole is a dialer that hangs until its context ends.
 func blackhole(ctx context.Context, network, _ string) (net.Conn, error) {
 	<-ctx.Done()
 	return nil, &net.OpError{Op: "dial", Net: network, Err: ctx.Err()}
@@ -176,7 +176,7 @@ func TestSocketThatIsAskedFor(t *testing.T) {
 	}
 }
 
-// A verdict on the host's key is told, also when the context ends with it.
+// A host key mismatch is reported as such, even if the context ends at the same moment.
 func TestVerdictBeforeTheContext(t *testing.T) {
 	r := newRig(t, sshtest.Options{HostKeys: []ssh.Signer{sshtest.NewKey(t, sshtest.RSA)}})
 	r.know(line(r.Address(), sshtest.NewKey(t, sshtest.RSA).PublicKey()))
@@ -192,7 +192,7 @@ func TestVerdictBeforeTheContext(t *testing.T) {
 	r.nothingLeft()
 }
 
-// cancelling cancels a context when it is closed, which the library does after a refusal.
+// cancelling is a connection that cancels a context when it is closed. The SSH library closes it after the host key was rejected.
 type cancelling struct {
 	net.Conn
 	cancel func()

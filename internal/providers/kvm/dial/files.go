@@ -11,12 +11,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// readFile returns what is in a file of at most limit bytes. Its errors do not name the file, and hold nothing of it.
+// readFile reads a regular file of at most limit bytes. Its errors contain neither the path nor any of the file's content.
 func readFile(path string, limit int64) ([]byte, error) {
 	if !filepath.IsAbs(path) {
 		return nil, errors.New("its path is not absolute")
 	}
-	// The open of a FIFO would wait for a writer.
+	// Without O_NONBLOCK, opening a FIFO would block until it has a writer.
 	f, err := os.OpenFile(path, os.O_RDONLY|unix.O_NONBLOCK, 0)
 	if err != nil {
 		return nil, withoutPath(err)
@@ -39,7 +39,7 @@ func readFile(path string, limit int64) ([]byte, error) {
 	return data, nil
 }
 
-// withoutPath drops the path, which the message names already.
+// withoutPath strips the path from a file error, because the caller's message already names the file.
 func withoutPath(err error) error {
 	if e, ok := errors.AsType[*fs.PathError](err); ok {
 		return e.Err

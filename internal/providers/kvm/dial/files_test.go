@@ -14,7 +14,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/dial/sshtest"
 )
 
-// untouched checks that nobody was dialled.
+// untouched checks that no connection was dialed.
 func (r *rig) untouched() {
 	r.t.Helper()
 	if len(r.dialed) > 0 {
@@ -67,7 +67,7 @@ func TestUnreadableKnownHosts(t *testing.T) {
 	r.untouched()
 }
 
-// unreadable tries what neither file may be.
+// unreadable checks that Dial fails with the given reason if the file is a FIFO or a directory, or its path is not absolute.
 func (r *rig) unreadable(file *string, reason string) {
 	r.t.Helper()
 	if err := syscall.Mkfifo(*file, 0o600); err != nil {
@@ -89,7 +89,7 @@ func TestSizesThatAreStillRead(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		// Comments, for millions of empty lines take the race detector longer than a Dial has.
+		// Pad with long comment lines, because under the race detector millions of empty lines would exceed Dial's timeout.
 		comment := append(bytes.Repeat([]byte("#"), 1023), '\n')
 		write(t, file, append(data, bytes.Repeat(comment, size/len(comment))...)[:size])
 	}
@@ -101,13 +101,13 @@ func TestSizesThatAreStillRead(t *testing.T) {
 func TestRotation(t *testing.T) {
 	r := newRig(t, sshtest.Options{})
 	r.works()
-	// The user's key: the host takes the new one alone.
+	// Rotate the user's key. The host now accepts only the new key.
 	data, next := sshtest.NewKeyFile(t, sshtest.Ed25519, "")
 	r.Change(func(o *sshtest.Options) { o.Authorized = []ssh.PublicKey{next.PublicKey()} })
 	r.fails(dial.SSHAuthFailed)
 	write(t, r.target.KeyFile, data)
 	r.works()
-	// The host's key.
+	// Rotate the host's key while a connection is open.
 	standing, err := r.dial()
 	if err != nil {
 		t.Fatal(err)

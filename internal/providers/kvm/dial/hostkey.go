@@ -12,17 +12,18 @@ import (
 	xknownhosts "golang.org/x/crypto/ssh/knownhosts"
 )
 
-// record is what is known about one host's keys.
+// record holds the known_hosts entries for one host.
 type record struct {
 	at   endpoint
 	file string
-	// name is what the host is looked up by, host:port.
+	// name is the host:port under which the host is looked up in the known_hosts file.
 	name   string
 	db     *knownhosts.HostKeyDB
 	wanted []knownhosts.PublicKey
 }
 
-// recordOf looks a host up. OpenSSH writes names in lower case, ssh-keyscan as they were given.
+// recordOf looks up a host's keys, first by the name as written and then in lower case. ssh-keyscan writes names as they were given,
+// and OpenSSH writes them in lower case.
 func recordOf(db *knownhosts.HostKeyDB, file string, at endpoint) *record {
 	r := &record{at: at, file: file, db: db}
 	for _, host := range []string{at.host, strings.ToLower(at.host)} {
@@ -34,9 +35,9 @@ func recordOf(db *knownhosts.HostKeyDB, file string, at endpoint) *record {
 	return r
 }
 
-// algorithms returns the host key algorithms to ask for: those of the keys on record, because a host with several keys would
-// otherwise show the one that the library likes best. Nil for a host that is not on record, so that its refusal can name
-// a key.
+// algorithms returns the host key algorithms to negotiate, which are those of the host's keys in known_hosts. A host with several
+// keys would otherwise present the key that the SSH library prefers, which may not be listed. For an unknown host it returns nil, so
+// that the handshake yields a key that the error message can name.
 func (r *record) algorithms() []string {
 	var algorithms []string
 	add := func(names ...string) {
@@ -49,7 +50,7 @@ func (r *record) algorithms() []string {
 	for _, key := range r.wanted {
 		switch {
 		case key.Cert:
-			// An authority signs keys of any kind, not just of its own.
+			// A certificate authority can sign keys of any type, not only keys of its own type.
 			for _, name := range ssh.SupportedAlgorithms().HostKeys {
 				if strings.Contains(name, "-cert-") {
 					add(name)
@@ -64,7 +65,7 @@ func (r *record) algorithms() []string {
 	return algorithms
 }
 
-// kinds names the kinds of keys on record.
+// kinds lists the types of the host's keys in known_hosts, for an error message.
 func (r *record) kinds() string {
 	var kinds []string
 	for _, key := range r.wanted {
@@ -79,7 +80,7 @@ func (r *record) kinds() string {
 	return strings.Join(kinds, ", ")
 }
 
-// check returns nil if the host may have this key.
+// check verifies the key that the host presented against known_hosts, and returns nil if the key is accepted.
 func (r *record) check(key ssh.PublicKey) *Error {
 	if r.revoked(key) {
 		return failed(HostKeyRevoked, nil, "host %s presented the key %s, which is revoked in %s; give the host a new key", r.at, shown(key), r.file)
@@ -98,8 +99,8 @@ func (r *record) check(key ssh.PublicKey) *Error {
 	return failed(HostKeyMismatch, err, "host %s presented the key %s, which differs from the one in %s: either this is a different host or its key changed; verify the key on the host", r.at, shown(key), r.file)
 }
 
-// revoked looks at each key that a certificate holds, too: the library refuses those as well, but does not say so in a
-// way that a program can tell.
+// revoked reports whether known_hosts revokes the key. For a certificate it checks both the certified key and the signing key. The
+// library also rejects such a certificate, but its error does not identify revocation as the cause.
 func (r *record) revoked(key ssh.PublicKey) bool {
 	keys := []ssh.PublicKey{key}
 	if cert, ok := key.(*ssh.Certificate); ok {
@@ -126,8 +127,8 @@ func (r *record) ask(key ssh.PublicKey) error {
 	return r.db.HostKeyCallback()(r.name, nowhere, key)
 }
 
-// callback is check as the library wants it. Where the connection led to does not matter: a name that leads to another
-// address must still show the key of that name.
+// callback adapts check to ssh.HostKeyCallback. It ignores the remote IP address: whichever address a name resolves to, the host must
+// present the key that is listed for that name.
 func (r *record) callback(_ string, _ net.Addr, key ssh.PublicKey) error {
 	if err := r.check(key); err != nil {
 		return err
@@ -135,7 +136,7 @@ func (r *record) callback(_ string, _ net.Addr, key ssh.PublicKey) error {
 	return nil
 }
 
-// shown names a key by its kind and fingerprint, as ssh-keygen -l does. Of a certificate it is the key that counts.
+// shown returns a key's type and fingerprint, as ssh-keygen -l does. For a certificate it describes the certified key.
 func shown(key ssh.PublicKey) string {
 	if cert, ok := key.(*ssh.Certificate); ok {
 		key = cert.Key

@@ -13,7 +13,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/dial/sshtest"
 )
 
-// never checks that the host was told nothing.
+// never checks that the client never sent a user name to the host.
 func (r *rig) never() {
 	r.t.Helper()
 	if users := r.Users(); len(users) > 0 {
@@ -98,7 +98,7 @@ func TestFormsOfRecords(t *testing.T) {
 	r.fails(dial.HostKeyUnknown)
 }
 
-// The name counts, in the spelling of the address or in lower case, not where it leads to.
+// Host keys are looked up by the configured name, as written or in lower case, and not by the IP address that the name resolves to.
 func TestRecordsAreOfNames(t *testing.T) {
 	r := newRig(t, sshtest.Options{})
 	_, port, _ := net.SplitHostPort(r.Address())

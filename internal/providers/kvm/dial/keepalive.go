@@ -6,12 +6,12 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
-// keepaliveEvery is how often a host is asked whether it is there, and how long it may take to answer. TCP would notice
-// as late as a quarter of an hour after the last write that a host lost its power.
+// keepaliveEvery is both the interval between SSH keepalives and the timeout for the response. TCP alone can take 15 minutes after
+// the last write to notice that a host has lost power.
 const keepaliveEvery = 15 * time.Second
 
-// keepalive closes the TCP connection when the host does not answer a request within the interval, so that reads end. It
-// returns when the connection has ended, however that came.
+// keepalive sends periodic requests and closes the TCP connection if the host does not respond within the interval, which unblocks
+// pending reads. It returns when the connection has ended for any reason.
 func (c *conn) keepalive(client *ssh.Client, every time.Duration) {
 	tick := time.NewTicker(every)
 	defer tick.Stop()
@@ -24,7 +24,7 @@ func (c *conn) keepalive(client *ssh.Client, every time.Duration) {
 		case <-tick.C:
 		}
 		bound := time.AfterFunc(every, func() { _ = c.tcp.Close() })
-		// Any answer will do; servers refuse requests that they do not know.
+		// Any response shows that the host is alive, including the rejection that servers send for unknown requests.
 		_, _, err := client.SendRequest("keepalive@openssh.com", true, nil)
 		bound.Stop()
 		if err != nil {

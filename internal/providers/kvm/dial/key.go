@@ -9,14 +9,14 @@ import (
 )
 
 const (
-	// maxKeyFile bounds a key file and a certificate's, in bytes.
+	// maxKeyFile is the maximum size of a private key file or a certificate file, in bytes.
 	maxKeyFile = 1 << 20
 
 	certSuffix = "-cert.pub"
 )
 
-// readKey returns what the user may authenticate with: the certificate, where there is one, and the key. It does not
-// block. Its errors are KeyUnreadable.
+// readKey returns the signers for user authentication: the certificate, if there is one, and then the plain key. It does not block.
+// Its errors have the reason KeyUnreadable.
 func readKey(file string) ([]ssh.Signer, error) {
 	data, err := readFile(file, maxKeyFile)
 	if err != nil {
@@ -24,7 +24,7 @@ func readKey(file string) ([]ssh.Signer, error) {
 	}
 	key, err := parseKey(data)
 	if err != nil {
-		// The parser's words are kept out: they may quote what it stumbled over.
+		// Leave out the parser's error, because it may quote part of the key file.
 		why := "is not a valid SSH private key; create one with ssh-keygen"
 		if _, ok := errors.AsType[*ssh.PassphraseMissingError](err); ok {
 			why = "is protected by a passphrase; use a key without one"
@@ -41,8 +41,8 @@ func readKey(file string) ([]ssh.Signer, error) {
 	return []ssh.Signer{key}, nil
 }
 
-// parseKey reads a private key. One for RSA signs with SHA-2 alone, also where a server does not say that it takes that:
-// the library would fall back to SHA-1.
+// parseKey parses a private key. It restricts an RSA key to SHA-2 signatures, because the SSH library would fall back to SHA-1 if a
+// server does not advertise SHA-2.
 func parseKey(data []byte) (ssh.Signer, error) {
 	key, err := ssh.ParsePrivateKey(data)
 	if err != nil || key.PublicKey().Type() != ssh.KeyAlgoRSA {
@@ -55,7 +55,7 @@ func parseKey(data []byte) (ssh.Signer, error) {
 	return ssh.NewSignerWithAlgorithms(signer, []string{ssh.KeyAlgoRSASHA512, ssh.KeyAlgoRSASHA256})
 }
 
-// readCert returns a signer for key with the certificate in file, nil without an error when there is no such file.
+// readCert returns a signer that combines key with the certificate in file. It returns nil and no error if the file does not exist.
 func readCert(file string, key ssh.Signer) (ssh.Signer, error) {
 	data, err := readFile(file, maxKeyFile)
 	if errors.Is(err, fs.ErrNotExist) {

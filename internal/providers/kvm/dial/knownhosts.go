@@ -11,20 +11,21 @@ import (
 )
 
 const (
-	// maxKnownHosts bounds a known_hosts file, in bytes.
+	// maxKnownHosts is the maximum size of a known_hosts file, in bytes.
 	maxKnownHosts = 4 << 20
-	// readAttempts is how often a file that changes meanwhile is read.
+	// readAttempts is how many times to try reading a known_hosts file that changes while it is being read.
 	readAttempts = 3
 )
 
-// nowhere stands in for the address that a connection led to. Keys are on record by name, but the library wants to
-// parse one.
+// nowhere is a placeholder for the remote address. Keys are looked up by host name, but the library requires an address that it can
+// parse.
 var nowhere = &net.TCPAddr{IP: net.IPv4zero, Port: defaultPort}
 
-// readKnownHosts returns the keys on record. It does not block. Its errors are KnownHostsUnreadable.
+// readKnownHosts loads a known_hosts file. It does not block. Its errors have the reason KnownHostsUnreadable.
 func readKnownHosts(file string) (*knownhosts.HostKeyDB, error) {
 	before, err := readFile(file, maxKnownHosts)
-	// The library reads the file by itself, twice. A rotation in between could give it two halves.
+	// The library reads the file itself, twice, so a key rotation in between could give it two different versions. Compare the
+	// content before and after, and retry if it changed.
 	for range readAttempts {
 		if err != nil {
 			return nil, failed(KnownHostsUnreadable, err, "known_hosts file %s cannot be read: %v; check that it is mounted", file, err)
@@ -39,7 +40,7 @@ func readKnownHosts(file string) (*knownhosts.HostKeyDB, error) {
 	return nil, failed(KnownHostsUnreadable, nil, "known_hosts file %s changed while it was being read; replace it atomically with a rename", file)
 }
 
-// checked returns db if it holds what data has, as far as it matters.
+// checked returns db unless parsing failed, the file content in data has no entries, or a line with an @ marker is invalid.
 func checked(file string, data []byte, db *knownhosts.HostKeyDB, err error) (*knownhosts.HostKeyDB, error) {
 	if err != nil {
 		return nil, failed(KnownHostsUnreadable, err, "known_hosts file %s has no valid line; write it with ssh-keyscan", file)
@@ -62,7 +63,7 @@ func checked(file string, data []byte, db *knownhosts.HostKeyDB, err error) (*kn
 	return db, nil
 }
 
-// understood reports whether a line with a marker is one that has its effect.
+// understood reports whether a @cert-authority or @revoked line is valid and, for @revoked, whether db really rejects the key.
 func understood(db *knownhosts.HostKeyDB, line []byte) bool {
 	marker, _, key, _, _, err := ssh.ParseKnownHosts(line)
 	if err != nil {
@@ -70,9 +71,9 @@ func understood(db *knownhosts.HostKeyDB, line []byte) bool {
 	}
 	switch marker {
 	case "cert-authority":
-		return true // Without effect it accepts nothing.
+		return true // If the library ignored this line, no additional key would be accepted.
 	case "revoked":
-		// The library's own reading counts.
+		// Ask the library, because its own parsing of the line decides whether the key is rejected.
 		_, ok := errors.AsType[*xknownhosts.RevokedError](db.HostKeyCallback()(nowhere.String(), nowhere, key))
 		return ok
 	}

@@ -6,7 +6,7 @@ import (
 	"sync"
 )
 
-// local connects to the socket on this host.
+// local connects to libvirt's unix socket on the operator's own machine.
 func (t Target) local(ctx context.Context) (net.Conn, error) {
 	whom := "libvirt at " + t.Socket
 	if ctx.Err() != nil {
@@ -24,13 +24,13 @@ func (t Target) local(ctx context.Context) (net.Conn, error) {
 	return nil, failed(LibvirtUnreachable, err, "%s cannot be reached: %s; check that libvirtd runs and that the operator may use its socket", whom, reduced(err))
 }
 
-// localConn may be closed twice. It has deadlines.
+// localConn is a unix socket connection that may be closed more than once. Unlike the SSH connection, it supports deadlines.
 type localConn struct {
 	net.Conn
 	once sync.Once
 }
 
-// Close does not block. It returns the error of the first call once.
+// Close closes the connection without blocking. Only the first call can return an error.
 func (c *localConn) Close() (err error) {
 	c.once.Do(func() { err = c.Conn.Close() })
 	return err

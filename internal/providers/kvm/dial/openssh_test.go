@@ -19,7 +19,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
-// openssh starts OpenSSH's server with a line of configuration, and returns where it listens.
+// openssh starts a real OpenSSH server with one extra line of configuration, and returns its address.
 func openssh(t *testing.T, hostKey []byte, authorized ssh.PublicKey, extra string) string {
 	t.Helper()
 	tier.Standard(t)
@@ -36,7 +36,7 @@ func openssh(t *testing.T, hostKey []byte, authorized ssh.PublicKey, extra strin
 		address, filepath.Join(dir, "host"), filepath.Join(dir, "authorized"), extra))
 	args := []string{path, "-D", "-e", "-f", filepath.Join(dir, "config")}
 	if _, err := os.Stat("/run/sshd"); err != nil && os.Geteuid() == 0 {
-		// Root's sshd wants that folder, which only its service makes: it gets a /run of its own.
+		// When run as root, sshd needs /run/sshd, which only its system service creates. Give it a private /run in a mount namespace.
 		own := []string{"unshare", "--mount", "sh", "-c", `mount -t tmpfs -o mode=755 none /run && mkdir -m 755 /run/sshd && exec "$@"`, "-"}
 		if out, err := exec.Command(own[0], append(own[1:], "true")...).CombinedOutput(); err != nil {
 			t.Skipf("there is no /run/sshd, and no mount namespace to make one in: %v: %s", err, out)
@@ -45,7 +45,7 @@ func openssh(t *testing.T, hostKey []byte, authorized ssh.PublicKey, extra strin
 	}
 	var said bytes.Buffer
 	cmd := exec.Command(args[0], args[1:]...)
-	cmd.Stderr, cmd.WaitDelay = &said, time.Second // its sessions may outlive it
+	cmd.Stderr, cmd.WaitDelay = &said, time.Second // sshd's session processes may outlive it and keep stderr open
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}

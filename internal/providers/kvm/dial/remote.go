@@ -6,7 +6,7 @@ import (
 	"net"
 )
 
-// What the host is waited for, for messages.
+// The steps of a connection attempt, as error messages name them.
 const (
 	connecting     = "connect"
 	shakingHands   = "complete the SSH handshake"
@@ -14,7 +14,7 @@ const (
 	opening        = "open libvirt's socket"
 )
 
-// remote connects to the socket on the far side of an SSH connection.
+// remote connects to libvirt's socket on a remote host through SSH.
 func (t Target) remote(ctx context.Context) (net.Conn, error) {
 	at, err := parseAddress(t.Address)
 	if err != nil {
@@ -68,8 +68,8 @@ func (t Target) connect(ctx context.Context, at endpoint) (net.Conn, error) {
 	return nil, failed(Unreachable, err, "%s cannot be reached: %s; check the address and that sshd is listening", host(at), reduced(err))
 }
 
-// closeWith closes c once ctx ends. That ends whatever waits for c. The release, to be called once, waits for a Close that has
-// begun, and reports whether there was one.
+// closeWith closes c when ctx ends, which unblocks any pending I/O on c. Call release exactly once to cancel that. If closing has
+// already begun, release waits for it to finish and returns true.
 func closeWith(ctx context.Context, c io.Closer) (release func() bool) {
 	done := make(chan struct{})
 	stop := context.AfterFunc(ctx, func() {

@@ -21,10 +21,10 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
-// patience bounds what a test waits for; nothing that works takes as long.
+// patience is the timeout for waits in these tests. It is far longer than any successful operation takes.
 const patience = 10 * time.Second
 
-// rig is a host with an echo behind libvirt's socket, and a Target that reaches it.
+// rig is the test fixture: an SSH server with an echo server in place of libvirt's socket, and a Target that connects to it.
 type rig struct {
 	*sshtest.Server
 	t      *testing.T
@@ -60,7 +60,7 @@ func (r *rig) know(lines ...string) {
 	write(r.t, r.target.KnownHostsFile, []byte(strings.Join(lines, "\n")+"\n"))
 }
 
-// counted is a connection that knows whether it was closed.
+// counted is a connection that records whether it was closed.
 type counted struct {
 	net.Conn
 	closed chan struct{}
@@ -102,7 +102,7 @@ func (r *rig) nothingLeft() {
 	}
 }
 
-// goroutines returns those of clients.
+// goroutines returns the stacks of the goroutines that the SSH client or package dial started.
 func goroutines() string {
 	buf := make([]byte, 4<<20)
 	var left []string
@@ -117,14 +117,14 @@ func goroutines() string {
 	return strings.Join(left, "\n\n")
 }
 
-// dial dials, with a bound.
+// dial calls Target.Dial with a timeout.
 func (r *rig) dial() (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(r.t.Context(), patience)
 	defer cancel()
 	return r.target.Dial(ctx)
 }
 
-// works checks that the target leads to the socket.
+// works checks that Dial succeeds, that data reaches the socket and comes back, and that Close leaves nothing behind.
 func (r *rig) works() {
 	r.t.Helper()
 	c, err := r.dial()
@@ -138,7 +138,7 @@ func (r *rig) works() {
 	r.nothingLeft()
 }
 
-// fails checks that the target fails for a reason, twice in the same words, and returns the error.
+// fails checks that Dial fails twice with the given reason and the same message, and returns the error.
 func (r *rig) fails(reason string, names ...string) *dial.Error {
 	r.t.Helper()
 	first := r.failsOnce(reason, names...)
@@ -158,7 +158,7 @@ func (r *rig) failsOnce(reason string, names ...string) *dial.Error {
 	return isFor(r.t, err, reason, names...)
 }
 
-// isFor checks err's reason and that its message has the names.
+// isFor checks that err has the given reason and that its message contains all the names.
 func isFor(t *testing.T, err error, reason string, names ...string) *dial.Error {
 	t.Helper()
 	e, ok := errors.AsType[*dial.Error](err)
@@ -221,7 +221,7 @@ func echo(t *testing.T) string {
 
 func write(t *testing.T, path string, data []byte) {
 	t.Helper()
-	// By a rename, as rotations do.
+	// Replace the file with a rename, as a key rotation does.
 	if err := os.WriteFile(path+".new", data, 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -230,5 +230,5 @@ func write(t *testing.T, path string, data []byte) {
 	}
 }
 
-// line is a line of a known_hosts file.
+// line returns the known_hosts line for a host and its key.
 func line(address string, key ssh.PublicKey) string { return knownhosts.Line([]string{address}, key) }

@@ -7,23 +7,24 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
-// clientVersion is what the host's log calls us.
+// clientVersion is the SSH client identification, which appears in the host's log.
 const clientVersion = "SSH-2.0-egress-proxies-operator"
 
-// session is one attempt to get from a TCP connection to libvirt's socket.
+// session is one attempt to set up SSH on a TCP connection and open a channel to libvirt's socket.
 type session struct {
 	target Target
 	record *record
 	keys   []ssh.Signer
 	tcp    net.Conn
 
-	// What has been reached. The library tells from goroutines of its own, of the host's key again at every rekeying.
+	// These flags record whether the host key was accepted, the user's keys were requested, and the user was authenticated. They are
+	// atomic because the SSH library runs the callbacks on its own goroutines, and checks the host key again at every rekeying.
 	accepted, asked, admitted atomic.Bool
 }
 
-// open shakes hands, authenticates and opens the channel. It blocks until that is done, has failed or the TCP connection is
-// closed. After an error it is closed. The library's context-aware calls would leave a goroutine
-// with the channel's opening behind.
+// open performs the SSH handshake, authenticates and opens the channel. It blocks until it succeeds, fails or the TCP connection is
+// closed. After an error, the TCP connection is closed. open avoids the SSH library's context-aware calls, because on cancellation
+// they leave behind a goroutine that is still opening the channel.
 func (s *session) open() (net.Conn, error) {
 	transport, channels, requests, err := ssh.NewClientConn(s.tcp, s.record.at.String(), s.config())
 	if err != nil {
@@ -41,7 +42,7 @@ func (s *session) open() (net.Conn, error) {
 	return c, nil
 }
 
-// config leaves out a callback for the banner: nobody would read it.
+// config returns the SSH client configuration. It has no banner callback, because the operator has no use for the server's banner.
 func (s *session) config() *ssh.ClientConfig {
 	return &ssh.ClientConfig{
 		User: s.target.User,
@@ -59,7 +60,7 @@ func (s *session) config() *ssh.ClientConfig {
 	}
 }
 
-// waitingFor is what the host is to do next.
+// waitingFor returns the current step of the connection attempt, for error messages.
 func (s *session) waitingFor() string {
 	switch {
 	case s.admitted.Load():

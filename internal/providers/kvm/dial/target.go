@@ -11,30 +11,30 @@ const DefaultSocket = "/var/run/libvirt/libvirt-sock"
 
 // Target says how to reach the libvirt daemon of a host. It may be used by several goroutines at once.
 type Target struct {
-	// Address is "host", "host:port", "[v6]" or "[v6]:port"; the port is 22 when absent. Empty is the local socket, for
-	// which the fields about SSH are not looked at.
+	// Address is "host", "host:port", "[v6]" or "[v6]:port". The default port is 22. An empty Address selects the local socket, and
+	// the SSH fields are then ignored.
 	Address string
-	// User is who logs in; needed with an Address.
+	// User is the SSH user name. It is required if Address is set.
 	User string
-	// KeyFile is the user's private key without a passphrase, absolute, at most 1 MiB. Where <KeyFile>-cert.pub is beside
-	// it, the certificate in there is offered first.
+	// KeyFile is the absolute path of the user's private key, which must have no passphrase and be at most 1 MiB. If the file
+	// <KeyFile>-cert.pub exists, the certificate in it is offered first.
 	KeyFile string
-	// KnownHostsFile is where the host's keys are on record, absolute, at most 4 MiB.
+	// KnownHostsFile is the absolute path of the known_hosts file that lists the host's keys. The file may be at most 4 MiB.
 	KnownHostsFile string
 	// Socket is libvirt's unix socket on that host; DefaultSocket when empty.
 	Socket string
-	// Dialer connects; a net.Dialer when nil. It must return when its context ends, and closing its connection must end
-	// reads and writes that wait.
+	// Dialer opens the network connection, and defaults to a net.Dialer. It must return when its context ends, and closing the
+	// returned connection must unblock pending reads and writes.
 	Dialer func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
-// Dial connects to libvirt's socket. It blocks until that is done, has failed or ctx ends, and sets no bound of its own.
-// Afterwards ctx does not matter any more. Every error is an *Error; the one after ctx has ended also matches ctx.Err().
+// Dial connects to libvirt's socket. It blocks until it succeeds, fails or ctx ends, and has no timeout of its own. Once Dial has
+// returned, ctx no longer affects the connection. Every error is an *Error. If ctx has ended, the error also matches ctx.Err().
 //
-// Close of the connection takes a second at most, whatever the far side does, and ends reads and writes that wait; later
-// ones fail with net.ErrClosed. Closing again does nothing. When libvirt closes its end, Read returns io.EOF; when the
-// transport breaks, io.EOF too, after what had arrived. Over SSH there are no deadlines: SetDeadline and its kin return
-// an error, so bound a wait by closing the connection.
+// Closing the connection takes at most a second, whatever the remote side does, and unblocks pending reads and writes. Later reads
+// and writes fail with net.ErrClosed, and a second Close does nothing. When libvirt closes its end or the transport breaks, Read
+// returns the data that had arrived and then io.EOF. An SSH connection does not support deadlines: the SetDeadline methods return an
+// error, so close the connection to end a wait.
 func (t Target) Dial(ctx context.Context) (net.Conn, error) {
 	if t.Socket == "" {
 		t.Socket = DefaultSocket
@@ -48,5 +48,5 @@ func (t Target) Dial(ctx context.Context) (net.Conn, error) {
 	return t.remote(ctx)
 }
 
-// tcpKeepalive finds a host that went away during the handshake of a Dial without a deadline.
+// tcpKeepalive detects a host that disappears during the SSH handshake, in case Dial's context has no deadline.
 var tcpKeepalive = net.KeepAliveConfig{Enable: true, Idle: 15 * time.Second, Interval: 5 * time.Second, Count: 3}
