@@ -1,4 +1,3 @@
-// Package sshtest is an SSH server inside the test's process. It listens on 127.0.0.1, admits users by their keys,
-// connects direct-streamlocal@openssh.com channels to a unix socket, and fails in the ways that a Fault says. It is for
-// tests alone.
+// Package sshtest provides an in-process SSH server for tests. The server listens on 127.0.0.1, authenticates users by public key,
+// and forwards direct-streamlocal@openssh.com channels to a unix socket. A Fault makes it fail in a chosen way.
 package sshtest

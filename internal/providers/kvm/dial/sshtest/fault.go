@@ -1,51 +1,51 @@
 package sshtest
 
-// Point is where in the life of a connection a Fault strikes.
+// Point is the stage of a connection at which a Fault is injected.
 type Point int
 
-// The points, in the order in which a connection comes by.
+// The stages, in the order in which a connection passes them.
 const (
-	// Never is no fault.
+	// Never disables the fault.
 	Never Point = iota
-	// Accept is before a byte was sent.
+	// Accept is right after the TCP connection is accepted, before the server sends anything.
 	Accept
-	// KeyExchange is after the key exchange, before the user is told anything.
+	// KeyExchange is after the key exchange, before the server responds to the first authentication request.
 	KeyExchange
-	// Auth is after the user was admitted.
+	// Auth is after the user has been authenticated.
 	Auth
-	// Channel is when the channel to the socket is to be opened.
+	// Channel is when the client asks to open the channel to the socket.
 	Channel
-	// ToSocket is after After bytes from the client were forwarded.
+	// ToSocket is after Fault.After bytes have been forwarded from the client to the socket.
 	ToSocket
-	// ToClient is after After bytes from the socket were forwarded.
+	// ToClient is after Fault.After bytes have been forwarded from the socket to the client.
 	ToClient
 )
 
 // Action is what a Fault does.
 type Action int
 
-// The actions.
+// The ways in which a connection can fail.
 const (
 	// Silence keeps the TCP connection open but neither reads from it nor writes to it any more.
 	Silence Action = iota
 	// Cut closes the TCP connection.
 	Cut
-	// Prohibit refuses the channel as a matter of policy. At Channel only.
+	// Prohibit rejects the channel as administratively prohibited. It applies only to the stage Channel.
 	Prohibit
-	// Fail refuses the channel as OpenSSH does when the socket cannot be reached. At Channel only.
+	// Fail rejects the channel as OpenSSH does when it cannot connect to the socket. It applies only to the stage Channel.
 	Fail
-	// Babble sends what is not SSH and closes. At Accept only.
+	// Babble sends text that is not SSH and closes the connection. It applies only to the stage Accept.
 	Babble
 )
 
-// Fault is what goes wrong with each connection that is accepted while it is set.
+// Fault describes a failure that the server injects into every connection that it accepts while the fault is set.
 type Fault struct {
 	At    Point
 	Do    Action
 	After int64
 }
 
-// strike does to w what the fault says, if this is where it says so.
+// strike applies the fault's action to the connection w if the fault is set for the stage at.
 func (f Fault) strike(at Point, w *wire) {
 	if f.At != at {
 		return
@@ -62,7 +62,7 @@ func (f Fault) strike(at Point, w *wire) {
 	}
 }
 
-// limit is how many bytes are forwarded in a direction, -1 for all.
+// limit returns how many bytes to forward in the given direction before the fault is injected, or -1 for no limit.
 func (f Fault) limit(at Point) int64 {
 	if f.At != at {
 		return -1

@@ -38,7 +38,7 @@ func (s *Server) forward(w *wire, asked ssh.NewChannel, opts Options, fault Faul
 	if path == "" {
 		path = request.Path
 	}
-	// A unix socket on this host takes no time to connect to.
+	// Connecting to a local unix socket is immediate, so no timeout is needed.
 	socket, err := net.DialUnix("unix", nil, &net.UnixAddr{Net: "unix", Name: path})
 	if err != nil || fault.At == Channel && fault.Do == Fail {
 		if err == nil {
@@ -55,7 +55,7 @@ func (s *Server) forward(w *wire, asked ssh.NewChannel, opts Options, fault Faul
 	both(w, channel, requests, socket, fault)
 }
 
-// both copies in both directions until either has ended.
+// both copies data between the channel and the socket until either direction ends.
 func both(w *wire, channel ssh.Channel, requests <-chan *ssh.Request, socket net.Conn, fault Fault) {
 	var once sync.Once
 	end := func() {
@@ -77,7 +77,7 @@ func both(w *wire, channel ssh.Channel, requests <-chan *ssh.Request, socket net
 	work.Wait()
 }
 
-// pump copies what may pass, and strikes when no more may.
+// pump copies data in one direction, and injects the fault once the fault's byte limit is reached.
 func pump(w *wire, to io.Writer, from io.Reader, fault Fault, at Point) {
 	limit := fault.limit(at)
 	if limit < 0 {
@@ -86,6 +86,6 @@ func pump(w *wire, to io.Writer, from io.Reader, fault Fault, at Point) {
 	}
 	if _, err := io.CopyN(to, from, limit); err == nil {
 		fault.strike(at, w)
-		<-w.done // as if the rest were still on its way
+		<-w.done // block, as if the remaining data were still in transit
 	}
 }

@@ -13,27 +13,28 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
-// Kind is a kind of key.
+// Kind is an SSH key type.
 type Kind string
 
-// The kinds.
+// The supported key types.
 const (
 	Ed25519 Kind = "ed25519"
 	ECDSA   Kind = "ecdsa"
 	RSA     Kind = "rsa"
 )
 
-// Kinds returns all kinds.
+// Kinds returns all supported key types.
 func Kinds() []Kind { return []Kind{Ed25519, ECDSA, RSA} }
 
-// NewKey makes a key.
+// NewKey generates a private key of the given type.
 func NewKey(t testing.TB, kind Kind) ssh.Signer {
 	t.Helper()
 	_, signer := NewKeyFile(t, kind, "")
 	return signer
 }
 
-// NewKeyFile makes a key, and returns what a file of it holds in OpenSSH's form, too. An empty passphrase is none.
+// NewKeyFile generates a private key and returns it both as the content of an OpenSSH key file and as a signer. An empty passphrase
+// leaves the file unencrypted.
 func NewKeyFile(t testing.TB, kind Kind, passphrase string) ([]byte, ssh.Signer) {
 	t.Helper()
 	key, err := generate(kind)
@@ -68,8 +69,8 @@ func generate(kind Kind) (crypto.Signer, error) {
 	return key, err
 }
 
-// Certify returns the certificate of key for the principals, signed by ca. change, where not nil, changes it before it is
-// signed.
+// Certify returns a certificate for key and the principals, signed by ca. If change is not nil, it can modify the certificate before
+// it is signed.
 func Certify(t testing.TB, ca ssh.Signer, key ssh.PublicKey, kind uint32, change func(*ssh.Certificate), principals ...string) *ssh.Certificate {
 	t.Helper()
 	cert := &ssh.Certificate{Key: key, CertType: kind, ValidPrincipals: principals, ValidBefore: ssh.CertTimeInfinity}
@@ -82,7 +83,7 @@ func Certify(t testing.TB, ca ssh.Signer, key ssh.PublicKey, kind uint32, change
 	return cert
 }
 
-// NewCertSigner returns a signer that shows cert, which is of key.
+// NewCertSigner returns a signer that presents cert, which must certify key.
 func NewCertSigner(t testing.TB, cert *ssh.Certificate, key ssh.Signer) ssh.Signer {
 	t.Helper()
 	signer, err := ssh.NewCertSigner(cert, key)

@@ -11,28 +11,28 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
-// Options shape a server.
+// Options configures a Server.
 type Options struct {
-	// HostKeys are what the server shows; one made for the test, of kind ed25519, when empty.
+	// HostKeys are the keys that the server presents. The default is a newly generated ed25519 key.
 	HostKeys []ssh.Signer
-	// User is who may log in; "libvirt" when empty.
+	// User is the user name that may log in. The default is "libvirt".
 	User string
 	// Authorized are the keys that the user may log in with.
 	Authorized []ssh.PublicKey
-	// UserCA, where set, signs certificates that the user may log in with.
+	// UserCA is an optional certificate authority. The server accepts user certificates that it has signed.
 	UserCA ssh.PublicKey
-	// UserAlgorithms are the algorithms that users may sign with; the library's choice when empty.
+	// UserAlgorithms are the signature algorithms that users may authenticate with. The default is the SSH library's list.
 	UserAlgorithms []string
-	// Socket is where channels lead to, whatever the client asks for; to what it asks for when empty.
+	// Socket, if set, is the unix socket to which all channels are forwarded, whichever path the client requests.
 	Socket string
 	// Banner is shown before authentication.
 	Banner string
 }
 
-// DefaultUser is who may log in when Options do not say.
+// DefaultUser is the user name that may log in if Options.User is empty.
 const DefaultUser = "libvirt"
 
-// Server is an SSH server. It ends with the test. It is safe for concurrent use.
+// Server is an SSH server that is closed when the test ends. It is safe for concurrent use.
 type Server struct {
 	listener net.Listener
 	work     sync.WaitGroup
@@ -79,7 +79,7 @@ func (s *Server) Close() {
 // CutAll closes every TCP connection.
 func (s *Server) CutAll() { s.each(func(w *wire) { _ = w.Close() }) }
 
-// SilenceAll lets every connection fall silent, as if the host had lost its power.
+// SilenceAll makes every open connection stop responding, as if the host had lost power.
 func (s *Server) SilenceAll() { s.each((*wire).silence) }
 
 func (s *Server) each(do func(*wire)) {
@@ -100,35 +100,35 @@ func (s *Server) HostKey() ssh.PublicKey {
 	return s.opts.HostKeys[0].PublicKey()
 }
 
-// Change changes the options for the connections to come.
+// Change modifies the options for future connections.
 func (s *Server) Change(change func(*Options)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	change(&s.opts)
 }
 
-// SetFault sets what goes wrong with the connections to come.
+// SetFault sets the fault to inject into future connections.
 func (s *Server) SetFault(f Fault) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.fault = f
 }
 
-// Asked returns the sockets that clients have asked for.
+// Asked returns the socket paths that clients have requested.
 func (s *Server) Asked() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.Clone(s.asked)
 }
 
-// Users returns the names that clients have tried to log in by.
+// Users returns the user names with which clients have tried to log in.
 func (s *Server) Users() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.Clone(s.users)
 }
 
-// Open returns how many connections there are. One that is silent counts until the server closes.
+// Open returns the number of open connections. A silenced connection counts until the server closes it.
 func (s *Server) Open() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -159,7 +159,7 @@ func (s *Server) accept() {
 	}
 }
 
-// serve returns when the connection has ended.
+// serve handles one SSH connection and returns when it has ended.
 func (s *Server) serve(w *wire, opts Options, fault Fault) {
 	fault.strike(Accept, w)
 	conn, channels, requests, err := ssh.NewServerConn(w, s.config(w, opts, fault))
@@ -191,7 +191,7 @@ func (s *Server) config(w *wire, opts Options, fault Fault) *ssh.ServerConfig {
 	config := &ssh.ServerConfig{
 		PublicKeyCallback:       certs.Authenticate,
 		PublicKeyAuthAlgorithms: opts.UserAlgorithms,
-		// The first attempt of every client is that without any method, right after the key exchange.
+		// Every client first tries the method "none", right after the key exchange.
 		AuthLogCallback: func(c ssh.ConnMetadata, method string, _ error) {
 			if method == "none" {
 				s.mu.Lock()

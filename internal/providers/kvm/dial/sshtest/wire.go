@@ -5,7 +5,7 @@ import (
 	"sync"
 )
 
-// wire is a TCP connection that can fall silent.
+// wire is a TCP connection that can be silenced: it then stays open but passes no data.
 type wire struct {
 	net.Conn
 	mute, done         chan struct{}
@@ -18,10 +18,10 @@ func newWire(c net.Conn) *wire {
 
 func (w *wire) silence() { w.muteOnce.Do(func() { close(w.mute) }) }
 
-// Read blocks until Close once the wire is silent.
+// Read blocks until Close once the connection has been silenced.
 func (w *wire) Read(b []byte) (int, error) {
 	if !w.silent() {
-		// What a read that waits gets after the wire has fallen silent is lost.
+		// If the connection is silenced while this read is blocked, the data that the read returns is dropped.
 		if n, err := w.Conn.Read(b); !w.silent() {
 			return n, err
 		}
@@ -30,7 +30,7 @@ func (w *wire) Read(b []byte) (int, error) {
 	return 0, net.ErrClosed
 }
 
-// Write does nothing once the wire is silent.
+// Write discards the data once the connection has been silenced.
 func (w *wire) Write(b []byte) (int, error) {
 	if w.silent() {
 		return len(b), nil
