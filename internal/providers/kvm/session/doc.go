@@ -1,6 +1,6 @@
 // Package session keeps one connection to the libvirt daemon of each host and makes calls on it.
 //
-// libvirt's protocol has no way to take a call back. So a call that its caller gives up runs on, without anybody waiting for
-// it, and others on the same connection never notice. A host that falls silent is found by asking it something small in
-// between: its connection is closed then, which ends everything that waits for it. No host knows of another.
+// libvirt's protocol cannot cancel a call. When a caller's context ends, the call therefore keeps running in the background, and
+// other calls on the same connection are not affected. An unresponsive host is detected with a cheap keepalive call. Its connection
+// is then closed, which fails all pending calls. Hosts share no state, so one host cannot affect another.
 package session

@@ -14,18 +14,19 @@ import (
 )
 
 const (
-	// minFrame is a packet's length and header. maxFrame is what a list of as many volumes as libvirt lists at all (16,384) may
-	// take; libvirt's own clients accept four times as much (VIR_NET_MESSAGE_MAX), which is more memory than there is.
+	// minFrame is the size of a packet's length field and header. maxFrame is enough for the longest volume list that libvirt returns
+	// (16,384 volumes). libvirt's own clients accept four times as much (VIR_NET_MESSAGE_MAX), which is more memory than the operator
+	// can spare.
 	minFrame = 28
 	maxFrame = 8<<20 + 64
 
 	programRemote = 0x20008086
-	// procedureUpload is REMOTE_PROC_STORAGE_VOL_UPLOAD, the one call used that goes with a stream.
+	// procedureUpload is REMOTE_PROC_STORAGE_VOL_UPLOAD, the only call of this provider that uses a stream.
 	procedureUpload = 208
-	procedureOpen   = 1 // REMOTE_PROC_CONNECT_OPEN, the last one of a library's opening
+	procedureOpen   = 1 // REMOTE_PROC_CONNECT_OPEN, the last call of the client library's handshake
 )
 
-// header is what a packet begins with.
+// header is the header of a libvirt RPC packet.
 type header struct {
 	length, program, procedure, kind uint32
 	serial                           int32
@@ -37,25 +38,28 @@ func parseHeader(b *[minFrame]byte) header {
 	return header{n(0), n(1), n(3), n(4), int32(n(5)), n(6)} //nolint:gosec // a serial is signed
 }
 
-// framed is a connection that ends when the other side sends something that cannot be a packet: the client library would take
-// any length for true and reserve memory for it. Packets that the library does not wait for it leaves out.
+// framed wraps a connection and validates incoming packets before the libvirt client library sees them. It ends the connection on an
+// invalid packet, because the library would trust any length field and allocate that much memory. It also drops packets that the
+// library is not waiting for.
 type framed struct {
 	net.Conn
 	from  *bufio.Reader
 	ended func(error)
 	calls calls
-	// opened is closed when the library has opened, or given up. Until then it does not learn that the connection has ended after
-	// the last answer to its opening: it would set the same field from two goroutines (ConnectToURI, waitAndDisconnect).
+	// opened is closed when the client library's handshake has succeeded or failed. After the last handshake response, reads block
+	// until then. If the library saw the connection end earlier, it would write the same field from two goroutines (ConnectToURI and
+	// waitAndDisconnect).
 	opened chan struct{}
 	once   sync.Once
 
-	// One goroutine reads. in is the present packet as far as it was not handed out yet.
+	// in is the part of the current packet that Read has not returned yet. Only one goroutine reads, so these fields need no lock.
 	in   []byte
 	bad  error
-	last bool // of the answers to the opening was the present one
+	last bool // whether the current packet is the last response of the handshake
 	buf  [minFrame]byte
 
-	// The library writes one packet at a time. head is the header as far as it has come, rest what is missing of the packet.
+	// The library writes one packet at a time. head is the part of the outgoing packet's header that has been written so far, and
+	// rest is the number of payload bytes still to come.
 	head []byte
 	rest int
 }
@@ -77,7 +81,7 @@ func (f *framed) Read(b []byte) (int, error) {
 	}
 	n, err := f.read(b)
 	if err != nil {
-		// The library tries again what it takes for temporary.
+		// Wrap the error and keep returning it, because the client library retries a read whose error looks temporary.
 		f.bad = fmt.Errorf("reading: %w", err)
 		f.ended(f.bad)
 	}
@@ -95,7 +99,7 @@ func (f *framed) read(b []byte) (int, error) {
 	return n, nil
 }
 
-// next reads a packet, and throws it away if nobody waits for it.
+// next reads one packet. It discards the packet if no call is waiting for it.
 func (f *framed) next() error {
 	if f.last {
 		<-f.opened
@@ -117,7 +121,7 @@ func (f *framed) next() error {
 		return err
 	}
 	packet := bytes.NewBuffer(f.buf[:])
-	// As much as comes, whatever was claimed.
+	// Grow the buffer as data arrives, instead of allocating the length that the header claims.
 	if n, err := io.CopyN(packet, f.from, int64(h.length)-minFrame); err != nil {
 		return fmt.Errorf("a packet of %d bytes ends after %d: %w", h.length, n+minFrame, err)
 	}
@@ -125,7 +129,7 @@ func (f *framed) next() error {
 	return judge(h, procedure, f.in[minFrame:])
 }
 
-// judge checks that the library can read an answer without harm.
+// judge checks that the client library can decode a response safely: the lengths inside the payload must fit the payload.
 func judge(h header, procedure uint32, payload []byte) error {
 	if h.kind != socket.Reply && h.status != socket.StatusError {
 		return nil
@@ -140,7 +144,7 @@ func judge(h header, procedure uint32, payload []byte) error {
 	return fits(shape, payload)
 }
 
-// Write notes which calls go out. It may block for as long as the other side takes nothing.
+// Write records the outgoing calls and passes the bytes on. It blocks while the remote side accepts no data.
 func (f *framed) Write(b []byte) (int, error) {
 	for p := b; len(p) > 0; {
 		if f.rest > 0 {
@@ -159,25 +163,26 @@ func (f *framed) Write(b []byte) (int, error) {
 	}
 	n, err := f.Conn.Write(b)
 	if err != nil {
-		// Whoever reads may not notice.
+		// End the connection here, because the reading goroutine may not notice that it is broken.
 		f.ended(fmt.Errorf("writing: %w", err))
 	}
 	return n, err
 }
 
-// calls are those that the client library waits for, with what comes next. The library keeps a lock while it hands a packet to
-// who has called, for good if nobody takes it (digitalocean/go-libvirt, callback in rpc.go), so it must not get more packets
-// of a serial than it takes: one, and another one when a stream has begun. Neither must it get one that is empty, which it
-// would take for the end of the stream: libvirtd sends that when the process behind a stream dies, before it says that the
-// stream has failed (daemonStreamEvent in its remote_daemon_stream.c).
+// calls tracks the calls for which the client library expects a packet, and which packet it expects next. The library holds a lock
+// while it delivers a packet to the caller, and never releases the lock if no caller receives the packet (digitalocean/go-libvirt,
+// callback in rpc.go). So the library must get only the packets that it expects for a serial number: one reply, and one more packet
+// if a stream was started. It must not get an empty data packet either, which it would mistake for the end of the stream. libvirtd
+// sends such a packet when the process behind a stream dies, before it reports the stream's failure (daemonStreamEvent in its
+// remote_daemon_stream.c).
 type calls struct {
 	mu   sync.Mutex
 	open map[int32]pending
 }
 
-// pending is one of them.
+// pending is a call for which the client library still expects a packet.
 type pending struct {
-	procedure uint32 // as it was called: what the other side says of its answers may be anything
+	procedure uint32 // taken from the request, because the procedure number in a response cannot be trusted
 	progress  progress
 }
 
@@ -205,7 +210,8 @@ func (c *calls) sent(h header) {
 	c.open[h.serial] = pending{h.procedure, now}
 }
 
-// awaited reports whether the library waits for a packet, to which call, and takes note of it.
+// awaited reports whether the client library expects the packet with header h, and returns the procedure of the matching call. It
+// also advances or removes that call's entry.
 func (c *calls) awaited(h header) (procedure uint32, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -19,40 +19,39 @@ import (
 )
 
 const (
-	// dialLimit bounds reaching a host: TCP, SSH and libvirt's own opening.
+	// dialLimit is the timeout for connecting to a host, including TCP, SSH and the libvirt handshake.
 	dialLimit = 10 * time.Second
-	// idle is how often a connection on which nothing was given up is asked whether it is alive, aliveLimit how long it may
-	// take to answer.
+	// idle is the interval between routine keepalive calls on a connection, and aliveLimit is the timeout for a keepalive call.
 	idle       = 15 * time.Second
 	aliveLimit = 10 * time.Second
 )
 
-// Options are what a host is reached with.
+// Options configures the connection to one host.
 type Options struct {
 	// Dial opens a connection to the daemon's socket. It returns soon after its context has ended.
 	Dial func(ctx context.Context) (net.Conn, error)
-	// Speak begins to speak libvirt's protocol on a connection; nil is the client library. It is a seam for tests.
+	// Speak starts a libvirt client on a connection. It defaults to Client and exists so that tests can replace it.
 	Speak func(net.Conn) (API, error)
-	// Name is what spans and log lines call the host.
+	// Name identifies the host in trace spans and log lines.
 	Name string
-	// UUID, where set, is the one that the host must have.
+	// UUID is optional. If it is set, a host that reports a different UUID is rejected.
 	UUID string
-	// Identified, where set, is told the host's UUID, in lower case, each time it was connected to; an error of its refuses
-	// the host. It does not block.
+	// Identified is an optional callback that receives the host's UUID, in lower case, on every new connection. If it returns an
+	// error, the connection is rejected. It must not block.
 	Identified func(uuid string) error
 	Clock      Clock
-	// Patience is how long a connection may take to say that it is alive, in real time; 10 s when zero.
+	// Patience is the timeout for a keepalive call, 10 s by default. It is measured in real time, not on Clock.
 	Patience time.Duration
-	// Rest says for how long a failed dialing answers for those that would follow, 0 for not at all. It keeps a thousand
-	// callers from trying a key a thousand times that the host refuses.
+	// Rest returns the cooldown after a failed dial, or 0 for none. During the cooldown, calls fail with the same error without
+	// dialing. That keeps a thousand callers from each retrying a key that the host rejects.
 	Rest func(error) time.Duration
 }
 
-// Clock is what the package needs of one.
+// Clock is the clock interface that this package needs: the current time and tickers.
 type Clock = clock.WithTicker
 
-// Host is the daemon of one host. It connects when first called, again after its connection was lost, and is safe for
-// concurrent use.
+// Host is a client for the libvirt daemon of one host. It connects on the first call and reconnects after the connection was lost. It
+// is safe for concurrent use.
 type Host struct {
 	opts Options
 	ctx  context.Context //nolint:containedctx // the life of the connections, which are no single caller's
@@ -62,34 +61,33 @@ type Host struct {
 	mu      sync.Mutex
 	link    *Link
 	dialing *dialing
-	// failed is the last dialing's error, which answers until then.
+	// failed is the error of the last dial. Calls return it without dialing again until the time in the field until.
 	failed error
 	until  time.Time
 }
 
-// dialing is a connection that is being made for whoever waits for it.
+// dialing is a connection attempt in progress. All callers that need the connection wait for the same attempt.
 type dialing struct {
 	done chan struct{}
 	link *Link
 	err  error
 }
 
-// New does not connect.
+// New returns a Host. It does not connect until the first call.
 func New(o Options) *Host {
 	ctx, stop := context.WithCancelCause(context.Background())
 	return &Host{opts: o, ctx: ctx, stop: stop}
 }
 
-// Close ends all connections and what waits for them, and returns when they are closed. The calls that were under way end
-// soon after.
+// Close closes all connections to the host and returns when they are closed. Calls that are in progress fail soon afterwards.
 func (h *Host) Close() {
 	h.stop(errClosed)
-	h.mu.Lock()   // whoever begins something has begun it by now
+	h.mu.Lock()   // wait for any caller that is adding to h.wg under the lock
 	h.mu.Unlock() //nolint:staticcheck // nothing else is to be done meanwhile
 	h.wg.Wait()
 }
 
-// enter lets Close wait until the caller calls leave. It reports whether the host is open.
+// enter reports whether the Host is still open. If it is, Close waits until the caller calls leave.
 func (h *Host) enter() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -102,15 +100,15 @@ func (h *Host) enter() bool {
 
 func (h *Host) leave() { h.wg.Done() }
 
-// MismatchError says that another host than the configured one has answered.
+// MismatchError means that the host that responded has a different UUID than the configured one.
 type MismatchError struct{ Want, Got string }
 
 func (e *MismatchError) Error() string {
 	return "the UUID of the host at this address does not match hostUUID (compare with virsh capabilities)"
 }
 
-// Call makes one call, named as in libvirt's protocol, on the host's shared connection. It returns when the daemon has
-// answered or ctx has ended, whichever is first; then the call may still take effect.
+// Call runs f on the host's shared connection. name is the libvirt procedure's name, for logs and traces. Call returns when the
+// daemon responds or ctx ends. If ctx ends first, the call may still take effect.
 func Call[T any](ctx context.Context, h *Host, name string, f func(API) (T, error)) (T, error) {
 	ctx, span := start(ctx, h, name)
 	v, err := call(ctx, h, f)
@@ -127,7 +125,8 @@ func call[T any](ctx context.Context, h *Host, f func(API) (T, error)) (T, error
 	return on(ctx, l, f)
 }
 
-// connected returns the shared connection. A caller that gives up does not end the dialing, for others wait for it, too.
+// connected returns the shared connection, dialing if necessary. The end of ctx does not cancel the dial, because other callers may
+// be waiting for it too.
 func (h *Host) connected(ctx context.Context) (*Link, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, context.Cause(ctx)
@@ -149,12 +148,12 @@ func (h *Host) connected(ctx context.Context) (*Link, error) {
 		}
 		d = &dialing{done: make(chan struct{})}
 		h.dialing = d
-		// The span of the first who asks shows what dialing took.
+		// The dial is traced as a child of the first caller's span.
 		dctx, span := start(context.WithoutCancel(ctx), h, "dial")
 		h.wg.Go(func() {
 			h.dial(dctx, d)
 			finish(dctx, span, h.opts.Name, "dial", d.err)
-			close(d.done) // last: who waits may end the span that this one is in
+			close(d.done) // only after finish, because a waiting caller may then end the parent span
 		})
 	}
 	h.mu.Unlock()
@@ -172,7 +171,7 @@ func (h *Host) dial(ctx context.Context, d *dialing) {
 	defer h.mu.Unlock()
 	h.dialing = nil
 	if h.ctx.Err() != nil {
-		err = errClosed // and so is the link
+		err = errClosed // closing the Host has also closed the new connection
 	}
 	d.err, h.failed = err, err
 	if err == nil {
@@ -183,7 +182,7 @@ func (h *Host) dial(ctx context.Context, d *dialing) {
 	}
 }
 
-// Open makes a connection that is the caller's alone, who has to close it. It ends with the host at the latest.
+// Open opens a dedicated connection, which the caller must close. Closing the Host also closes the connection.
 func (h *Host) Open(ctx context.Context) (*Link, error) {
 	ctx, span := start(ctx, h, "dial")
 	link, err := h.reach(ctx)
@@ -191,7 +190,7 @@ func (h *Host) Open(ctx context.Context) (*Link, error) {
 	return link, err
 }
 
-// reach makes a connection.
+// reach dials the host, performs the libvirt handshake and, if configured, checks the host's identity.
 func (h *Host) reach(ctx context.Context) (*Link, error) {
 	if !h.enter() {
 		return nil, errClosed
@@ -220,7 +219,7 @@ func (h *Host) reach(ctx context.Context) (*Link, error) {
 
 var errTooLong = fmt.Errorf("no response within %s: %w", dialLimit, context.DeadlineExceeded)
 
-// identify compares the host's UUID.
+// identify reads the host's UUID, compares it with Options.UUID and passes it to Options.Identified.
 func (h *Host) identify(ctx context.Context, link *Link) error {
 	text, err := on(ctx, link, API.ConnectGetCapabilities)
 	if err != nil {
@@ -239,7 +238,8 @@ func (h *Host) identify(ctx context.Context, link *Link) error {
 	return h.opts.Identified(strings.ToLower(caps.Host.UUID))
 }
 
-// watch ends a connection that does not answer. It is asked in regular intervals, and when somebody has given up a call.
+// watch closes the connection when the host stops responding. It sends a keepalive call at regular intervals, and whenever a caller
+// has abandoned a call.
 func (h *Host) watch(l *Link) {
 	ticker := h.opts.Clock.NewTicker(idle)
 	defer ticker.Stop()
@@ -264,12 +264,12 @@ func (h *Host) ask(l *Link) error {
 	defer cancel()
 	_, err := on(ctx, l, API.ConnectGetLibVersion)
 	if answeredByDaemon(err) {
-		return nil // a refusal is an answer
+		return nil // an error response also shows that the daemon is alive
 	}
 	return err
 }
 
-// start begins the span of one call. A call that is in no trace, say of a health check, begins none.
+// start starts the trace span of one call. If ctx is not part of a trace, as in a health check, it starts no span.
 func start(ctx context.Context, h *Host, name string) (context.Context, trace.Span) {
 	if above := trace.SpanFromContext(ctx); !above.SpanContext().IsValid() {
 		return ctx, above
@@ -277,7 +277,7 @@ func start(ctx context.Context, h *Host, name string) (context.Context, trace.Sp
 	return tracing.Start(ctx, "kvm."+name, attribute.String("kvm.host", h.opts.Name))
 }
 
-// On makes one call on a connection that is the caller's own, see Call.
+// On is like Call, but uses a dedicated connection from Host.Open.
 func On[T any](ctx context.Context, l *Link, name string, f func(API) (T, error)) (T, error) {
 	ctx, span := start(ctx, l.host, name)
 	v, err := on(ctx, l, f)

@@ -55,7 +55,7 @@ func TestDoesNotDialByItself(t *testing.T) {
 	})
 }
 
-// Whoever asked first may give up: others wait for the same connection.
+// If the caller that started a dial gives up, the dial continues, because other callers wait for the same connection.
 func TestGivingUpEndsNoDialing(t *testing.T) {
 	bubble(t, "", nil, func(t *testing.T, r *rig) {
 		r.reach(func(ctx context.Context) (net.Conn, error) {
@@ -137,7 +137,7 @@ func TestACallGivenUpLeavesOthersAlone(t *testing.T) {
 	})
 }
 
-// An answer to a call that nobody waits for any more is nobody else's.
+// A late response to an abandoned call is not delivered to another call.
 func TestLateAnswers(t *testing.T) {
 	bubble(t, "", nil, func(t *testing.T, r *rig) {
 		var held []*wiretest.Call
@@ -158,7 +158,7 @@ func TestLateAnswers(t *testing.T) {
 	})
 }
 
-// One call that is given up is enough to find out that a host is silent.
+// One abandoned call is enough to trigger the keepalive that detects an unresponsive host.
 func TestSilence(t *testing.T) {
 	bubble(t, "", func(o *session.Options) { o.Patience = 7 * time.Second }, func(t *testing.T, r *rig) {
 		r.works("before")
@@ -189,7 +189,7 @@ func TestSilence(t *testing.T) {
 	})
 }
 
-// A host that nobody calls is asked by the injected clock.
+// An idle connection gets keepalive calls at intervals that the injected clock measures.
 func TestKeepalive(t *testing.T) {
 	clk := clocktesting.NewFakeClock(time.Unix(1e9, 0))
 	bubble(t, "", func(o *session.Options) { o.Clock = clk }, func(t *testing.T, r *rig) {
@@ -208,7 +208,7 @@ func TestKeepalive(t *testing.T) {
 				t.Errorf("asked %d times after interval %d", n, i)
 			}
 		}
-		// A refusal is an answer.
+		// An error response to the keepalive also shows that the host is alive.
 		r.server.SetFault(on("ConnectGetLibVersion", func(c *wiretest.Call) {
 			c.Conn.Send(c.Refuse(libvirt.Error{Code: uint32(libvirt.ErrAccessDenied), Message: "no"}).Bytes())
 		}))
@@ -228,7 +228,8 @@ func TestKeepalive(t *testing.T) {
 	})
 }
 
-// Calls that nobody waits for any more take their places until they are answered. When there are no more, the connection goes.
+// Abandoned calls keep their slots until the daemon responds. When all slots are taken, the keepalive fails and the connection is
+// closed.
 func TestAbandonedCallsAreBounded(t *testing.T) {
 	bubble(t, "", nil, func(t *testing.T, r *rig) {
 		r.works("before")
@@ -303,7 +304,7 @@ func TestADeadHostBlocksNoOther(t *testing.T) {
 				}
 				most = max(most, runtime.NumGoroutine()-before)
 			}
-			// The bound, and per connection a handful on either side of it.
+			// Allow for the limit of 64 calls per connection, plus a few goroutines on each end of a connection.
 			if most > 2*64+20 {
 				t.Errorf("%d goroutines more", most)
 			}
@@ -311,7 +312,7 @@ func TestADeadHostBlocksNoOther(t *testing.T) {
 			if n := r.open.Load(); n > 1 {
 				t.Errorf("%d connections are open", n)
 			}
-			// All at once.
+			// Repeat the calls, but concurrently.
 			var wg sync.WaitGroup
 			for range 200 {
 				wg.Go(func() {

@@ -7,12 +7,12 @@ import (
 	"time"
 )
 
-// tardy is a context whose time is over and whose timer has not said so yet, as right after a process was paused.
+// tardy is a context whose deadline has passed but whose timer has not fired yet, as happens right after a process was paused.
 type tardy struct{ context.Context }
 
 func (tardy) Deadline() (time.Time, bool) { return time.Now().Add(-time.Nanosecond), true }
 
-// What is sent late may take effect when nobody reckons with it any more.
+// A call must not be sent after its deadline, because it could take effect when the operator no longer expects it.
 func TestNothingIsSentLate(t *testing.T) {
 	bubble(t, "", nil, func(t *testing.T, r *rig) {
 		if _, err := lookup(t.Context(), r.Host, "x"); err == nil {

@@ -10,34 +10,35 @@ import (
 	"github.com/digitalocean/go-libvirt"
 )
 
-// maxInFlight bounds the calls on one connection, those that nobody waits for any more included.
+// maxInFlight limits the concurrent calls on one connection, including calls that their callers have abandoned.
 const maxInFlight = 64
 
-// Link is one connection.
+// Link is one connection to a libvirt daemon.
 type Link struct {
 	host  *Host
 	api   API
 	slots chan struct{}
-	// suspect is told when a call was given up: the host may be silent.
+	// suspect is signalled when a caller abandons a call, because the host may have stopped responding.
 	suspect chan struct{}
-	// life ends with the connection, or its host; the cause is why. end closes the connection; the first reason is kept.
+	// life is cancelled when the connection or its Host is closed, and its cause says why. Calling end closes the connection. Only
+	// the first cause is kept.
 	life context.Context //nolint:containedctx // it is the connection's
 	end  context.CancelCauseFunc
 }
 
 var errClosed = errors.New("the connection is closed")
 
-// oneConn is a dialer of a connection that is there already.
+// oneConn is a dialer for the client library that returns an existing connection.
 type oneConn struct{ net.Conn }
 
 func (d oneConn) Dial() (net.Conn, error) { return d.Conn, nil }
 
-// open speaks to the daemon at the other end of conn. It blocks until that has answered, or ctx has ended; conn is closed
-// unless it succeeds. The caller has entered the host.
+// open performs the libvirt handshake on conn. It blocks until the daemon has responded or ctx has ended, and closes conn on failure.
+// The caller must have called h.enter.
 func (h *Host) open(ctx context.Context, conn net.Conn) (*Link, error) {
 	l := &Link{host: h, slots: make(chan struct{}, maxInFlight), suspect: make(chan struct{}, 1)}
 	l.life, l.end = context.WithCancelCause(h.ctx)
-	// Closing may take a while where the other side is silent; whoever waits for an answer must not wait for that.
+	// Close conn in a separate goroutine. Closing can be slow if the remote side is unresponsive, and must not delay pending calls.
 	h.wg.Go(func() {
 		<-l.life.Done()
 		_ = conn.Close()
@@ -64,24 +65,24 @@ func (h *Host) open(ctx context.Context, conn net.Conn) (*Link, error) {
 	return l, nil
 }
 
-// Client begins to speak through the client library. It blocks until the daemon has answered.
+// Client starts a go-libvirt client on conn and performs the handshake. It blocks until the daemon has responded.
 func Client(conn net.Conn) (API, error) {
 	c := libvirt.NewWithDialer(oneConn{conn})
 	return c, c.Connect()
 }
 
-// Close ends everything that waits for an answer. It does not block.
+// Close closes the connection and fails all pending calls. It does not block.
 func (l *Link) Close() error {
 	l.end(errClosed)
 	return nil
 }
 
-// lost is what a call under way returns when the connection has ended.
+// lost returns the error for a call that was in progress when the connection ended.
 func (l *Link) lost() error { return &lostError{context.Cause(l.life)} }
 
 func (l *Link) alive() bool { return l.life.Err() == nil }
 
-// on runs one call. It returns when that has been answered, ctx or the connection has ended.
+// on runs one call on the connection. It returns when the daemon responds, ctx ends or the connection ends.
 func on[T any](ctx context.Context, l *Link, f func(API) (T, error)) (T, error) {
 	var zero T
 	select {
@@ -91,7 +92,7 @@ func on[T any](ctx context.Context, l *Link, f func(API) (T, error)) (T, error) 
 	case <-ctx.Done():
 		return zero, context.Cause(ctx)
 	}
-	if ctx.Err() != nil { // both were ready: what comes too late is not sent
+	if ctx.Err() != nil { // select may pick the slot although ctx has ended, and a late call must not be sent
 		<-l.slots
 		return zero, context.Cause(ctx)
 	}
@@ -112,7 +113,7 @@ func on[T any](ctx context.Context, l *Link, f func(API) (T, error)) (T, error) 
 	select {
 	case a := <-answered:
 		if a.err != nil && !answeredByDaemon(a.err) && !l.alive() {
-			return zero, l.lost() // what the library says then is about itself
+			return zero, l.lost() // the library's error would only describe its own internal state
 		}
 		return a.v, a.err
 	case <-l.life.Done():
@@ -126,8 +127,8 @@ func on[T any](ctx context.Context, l *Link, f func(API) (T, error)) (T, error) 
 	}
 }
 
-// over reports whether the time of ctx is over. A process that was paused, or a machine that slept, may come here before the
-// timer that says so.
+// over reports whether ctx has ended or its deadline has passed. After the process was paused or the machine was suspended, this code
+// may run before the context's timer fires.
 func over(ctx context.Context) bool {
 	deadline, limited := ctx.Deadline()
 	return ctx.Err() != nil || limited && !time.Now().Before(deadline)
@@ -138,26 +139,26 @@ func answeredByDaemon(err error) bool {
 	return ok
 }
 
-// lostError says that the connection ended while a call was under way: it may have taken effect.
+// lostError means that the connection ended while a call was in progress. The call may have taken effect.
 type lostError struct{ err error }
 
 func (e *lostError) Error() string { return "the connection was lost" }
 func (e *lostError) Unwrap() error { return e.err }
 
-// openingError says that a new connection could not be made one to libvirt.
+// openingError means that the libvirt handshake on a new connection failed.
 type openingError struct{ err error }
 
 func (e *openingError) Error() string { return "opening the libvirt connection: " + e.err.Error() }
 func (e *openingError) Unwrap() error { return e.err }
 
-// Unopened reports whether err says that what a connection led to did not come to speak libvirt's protocol. A refusal in it is
-// none of those.
+// Unopened reports whether err means that the connection was established but the libvirt handshake failed. It returns false if the
+// daemon itself responded with an error.
 func Unopened(err error) bool {
 	_, ok := errors.AsType[*openingError](err)
 	return ok && !answeredByDaemon(err)
 }
 
-// Lost reports whether err says that a connection ended under a call.
+// Lost reports whether err means that the connection was lost or closed before a call could finish.
 func Lost(err error) bool {
 	_, ok := errors.AsType[*lostError](err)
 	return ok || errors.Is(err, errClosed)

@@ -21,7 +21,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/session/wiretest"
 )
 
-// A daemon that stops to answer while it is being opened does not hold up longer than dialing may take.
+// If the daemon stops responding during the libvirt handshake, callers wait no longer than the dial timeout.
 func TestStalls(t *testing.T) {
 	for _, at := range []string{"AuthList", "ConnectOpen", "ConnectGetCapabilities"} {
 		bubble(t, at, func(o *session.Options) { o.UUID = "01234567-89ab-cdef-0123-456789abcdef" }, func(t *testing.T, r *rig) {
@@ -37,7 +37,7 @@ func TestStalls(t *testing.T) {
 				t.Errorf("it took %v", d)
 			}
 			r.connections("afterwards", 1, 0)
-			// The caller's own time is shorter.
+			// A caller's deadline applies if it is shorter than the dial timeout.
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
 			if err := version(ctx, r.Host); !errors.Is(err, context.DeadlineExceeded) {
@@ -52,7 +52,7 @@ func TestStalls(t *testing.T) {
 	}
 }
 
-// Who hangs up before libvirt has been opened is not a connection that was lost.
+// If the peer closes the connection during the libvirt handshake, the error matches Unopened and not Lost.
 func TestHangsUpWhileOpening(t *testing.T) {
 	for _, at := range []string{"AuthList", "ConnectOpen"} {
 		bubble(t, at, nil, func(t *testing.T, r *rig) {
@@ -97,7 +97,7 @@ func TestCutInMidAnswer(t *testing.T) {
 	}
 }
 
-// Answers may come in any pieces.
+// A response may arrive in fragments of any size, down to single bytes.
 func TestPieces(t *testing.T) {
 	bubble(t, "", nil, func(t *testing.T, r *rig) {
 		r.server.SetFault(on("ConnectGetVersion", func(c *wiretest.Call) {
@@ -117,7 +117,7 @@ func TestPieces(t *testing.T) {
 	})
 }
 
-// What is no packet ends the connection, and is not given the memory that it claims.
+// Data that is not a valid packet ends the connection, and the length that it claims is never allocated.
 func TestGarbage(t *testing.T) {
 	packet := func(length uint32) []byte {
 		b := binary.BigEndian.AppendUint32(nil, length)
@@ -138,7 +138,7 @@ func TestGarbage(t *testing.T) {
 			bubble(t, name+" at "+at, nil, func(t *testing.T, r *rig) {
 				r.server.SetFault(on(at, func(c *wiretest.Call) {
 					b := bytes.Clone(raw)
-					if len(b) > 1000 { // with the rest of a header that is right
+					if len(b) > 1000 { // make the rest of the header valid, so that only the length is wrong
 						copy(b[4:], c.Answer(nil).Bytes()[4:])
 					}
 					c.Conn.Send(b)
@@ -167,8 +167,8 @@ func TestGarbage(t *testing.T) {
 	}
 }
 
-// The client library keeps a lock while it hands over a packet, and does so for good if nobody takes it. So it has to get none
-// that nobody waits for.
+// The client library holds a lock while it delivers a packet, and never releases the lock if no caller receives the packet. Packets
+// that no call is waiting for must therefore never reach the library.
 func TestPacketsThatNobodyWaitsFor(t *testing.T) {
 	event := func(c *wiretest.Call) wiretest.Packet {
 		p := c.Packet
@@ -195,8 +195,8 @@ func TestPacketsThatNobodyWaitsFor(t *testing.T) {
 			return []wiretest.Packet{e, c.Answer(make([]byte, 8)), e}
 		},
 		"another program": func(c *wiretest.Call) []wiretest.Packet {
-			p := c.Answer(nil)     // which would be no answer
-			p.Program = 0x6b656570 // keepalive
+			p := c.Answer(nil)     // an empty payload, which would be invalid as the real response
+			p.Program = 0x6b656570 // libvirt's keepalive program
 			return []wiretest.Packet{p, c.Answer(make([]byte, 8)), p}
 		},
 		"another call": func(c *wiretest.Call) []wiretest.Packet {

@@ -13,7 +13,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/session"
 )
 
-// That a connection has broken may show first to the one who writes.
+// A broken connection is also detected if only writes fail.
 func TestWritesThatFail(t *testing.T) {
 	bubble(t, "", nil, func(t *testing.T, r *rig) {
 		var h *half
@@ -34,7 +34,7 @@ func TestWritesThatFail(t *testing.T) {
 	})
 }
 
-// libvirtd restarts.
+// When libvirtd restarts, pending calls fail, and the first call after the restart reconnects.
 func TestRestart(t *testing.T) {
 	bubble(t, "", nil, func(t *testing.T, r *rig) {
 		for i := range 5 {
@@ -151,7 +151,7 @@ func TestAConnectionOfOnesOwn(t *testing.T) {
 			t.Error(err)
 		}
 		r.connections("one closed", 3, 2)
-		// It ends with the host.
+		// Closing the Host also closes a dedicated connection.
 		r.Close()
 		if err := on1(t.Context(), b); !session.Lost(err) {
 			t.Errorf("after the host was closed: %v", err)
@@ -160,13 +160,13 @@ func TestAConnectionOfOnesOwn(t *testing.T) {
 	})
 }
 
-// One that has been opened just when the time for that was over is not used.
+// A connection whose handshake completes just as the dial timeout expires is not used.
 func TestOpenedTooLate(t *testing.T) {
 	bubble(t, "", nil, func(t *testing.T, r *rig) {
 		h := session.New(session.Options{
 			Name: "hv", Clock: clock.RealClock{}, Dial: r.dialer,
 			Speak: func(c net.Conn) (session.API, error) {
-				_, _ = c.Read(make([]byte, 1)) // until it is closed
+				_, _ = c.Read(make([]byte, 1)) // blocks until the timeout closes the connection
 				return r.daemon.Speak(c)
 			},
 		})

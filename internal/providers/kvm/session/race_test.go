@@ -18,7 +18,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
-// Whatever befalls connections and callers in real time, answers are those to the questions, and nothing is left.
+// Under random connection faults and cancellations in real time, every response goes to the right call and no goroutine leaks.
 func TestAnythingAtOnce(t *testing.T) {
 	r := newRig(t, func(o *session.Options) { o.Patience = 50 * time.Millisecond })
 	r.daemon.AddVolume("v", 1)
@@ -60,7 +60,7 @@ func TestAnythingAtOnce(t *testing.T) {
 					lost++
 				case errors.Is(err, context.DeadlineExceeded):
 					late++
-				case err != nil && strings.Contains(err.Error(), "xdr"): // the answer that has the wrong form
+				case err != nil && strings.Contains(err.Error(), "xdr"): // the injected malformed response
 				default:
 					t.Errorf("%s: %v", name, err)
 				}
@@ -78,7 +78,7 @@ func TestAnythingAtOnce(t *testing.T) {
 	eventually.True(t, "the goroutines to end", func() bool { return runtime.NumGoroutine() <= before })
 }
 
-// Hosts come and go while they are called.
+// Closing a Host is safe at any moment, even while calls and dials are in progress.
 func TestCloseAnytime(t *testing.T) {
 	for range 200 {
 		r := newRig(t, nil)

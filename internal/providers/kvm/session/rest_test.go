@@ -49,17 +49,17 @@ func TestRest(t *testing.T) {
 		fails("at rest", 1)
 		clk.Step(1)
 		fails("refused again", 2)
-		// It is mended, which shows after the rest.
+		// The fault is fixed, but calls succeed only after the cooldown.
 		r.reach(func(context.Context) (net.Conn, error) { return r.server.Dial() })
 		fails("mended", 2)
 		clk.Step(30 * time.Second)
 		r.works("after the rest")
-		// What was refused once does not count any more.
+		// The earlier failure no longer applies, so the host is dialed again when the connection is lost.
 		r.reach(refuse)
 		r.server.Cut()
 		synctest.Wait()
 		fails("after a loss", 4)
-		// What rests for no time is tried each time.
+		// After an error whose cooldown is zero, every call dials again.
 		clk.Step(30 * time.Second)
 		r.reach(func(context.Context) (net.Conn, error) { return nil, errors.New("no way") })
 		before := r.dials.Load()

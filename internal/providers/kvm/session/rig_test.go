@@ -18,7 +18,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/session/wiretest"
 )
 
-// rig is a host with a daemon in memory, reached by libvirt's protocol.
+// rig is the test fixture: a Host that talks libvirt's protocol to an in-memory daemon.
 type rig struct {
 	*session.Host
 	t      *testing.T
@@ -28,10 +28,11 @@ type rig struct {
 	open   atomic.Int32 // connections that the client has not closed
 
 	mu   sync.Mutex
-	dial func(ctx context.Context) (net.Conn, error) // in the place of the server's
+	dial func(ctx context.Context) (net.Conn, error) // opens connections; see reach
 }
 
-// bubble runs a test in which time passes only while everything waits. What it leaves running fails it.
+// bubble runs a test in a synctest bubble, where fake time advances only when all goroutines are blocked. A leaked goroutine fails
+// the test.
 func bubble(t *testing.T, name string, change func(*session.Options), test func(t *testing.T, r *rig)) {
 	t.Helper()
 	run := func(t *testing.T) {
@@ -75,7 +76,7 @@ func (r *rig) dialer(ctx context.Context) (net.Conn, error) {
 	return &counted{Conn: c, open: &r.open}, nil
 }
 
-// reach changes how the host is reached.
+// reach replaces the function that dials the host.
 func (r *rig) reach(dial func(ctx context.Context) (net.Conn, error)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -93,7 +94,7 @@ func (c *counted) Close() error {
 	return c.Conn.Close()
 }
 
-// lookup makes a call that the daemon answers by a refusal.
+// lookup looks up a domain by name. The test daemon has no domains, so it responds with a "not found" error that quotes the name.
 func lookup(ctx context.Context, h *session.Host, name string) (libvirt.Domain, error) {
 	return session.Call(ctx, h, "DomainLookupByName", func(api session.API) (libvirt.Domain, error) { return api.DomainLookupByName(name) })
 }
@@ -103,7 +104,7 @@ func version(ctx context.Context, h *session.Host) error {
 	return err
 }
 
-// works checks that a call is answered, with what was asked for.
+// works checks that a call gets a response, and that the response belongs to that call.
 func (r *rig) works(when string) {
 	r.t.Helper()
 	if _, err := lookup(r.t.Context(), r.Host, when); !session.Absent(err) || !strings.Contains(err.Error(), "'"+when+"'") {
@@ -111,7 +112,7 @@ func (r *rig) works(when string) {
 	}
 }
 
-// going makes a call that is not waited for. Its error comes over the channel.
+// going starts a call in the background and returns the channel that receives its error.
 func (r *rig) going(ctx context.Context) <-chan error {
 	out := make(chan error, 1)
 	go func() {
@@ -140,7 +141,7 @@ func (r *rig) times(name string) (n int) {
 	return n
 }
 
-// on is a fault of the calls of that name.
+// on returns a fault function that lets f handle every call with the given name.
 func on(name string, f func(*wiretest.Call)) func(*wiretest.Call) bool {
 	return func(c *wiretest.Call) bool {
 		if c.Name != name {
@@ -151,7 +152,7 @@ func on(name string, f func(*wiretest.Call)) func(*wiretest.Call) bool {
 	}
 }
 
-// unanswered is a call that the daemon works on without an end.
+// unanswered is a fault that never responds to the call.
 func unanswered(*wiretest.Call) {}
 
 func silent(c *wiretest.Call) { c.Conn.Silence() }

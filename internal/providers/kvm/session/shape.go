@@ -8,17 +8,18 @@ import (
 	"github.com/digitalocean/go-libvirt"
 )
 
-// maxElements is what an array of an answer may hold: the most that libvirt itself allows of any that is asked for
+// maxElements limits the length of an array in a response. It is libvirt's own largest limit among the calls that this provider makes
 // (REMOTE_NETWORK_DHCP_LEASES_MAX in its remote_protocol.x).
 const maxElements = 65536
 
-// refusal is an answer that says no, as the client library reads it.
+// refusal is the layout of an error response, as far as the client library decodes it.
 type refusal struct {
 	Code, Domain, Optional uint32
 	Message                string
 }
 
-// answers are what replies hold, by the procedures of the remote protocol. Those of all others are not read by the library.
+// answers maps libvirt procedure numbers to the types of their responses. The client library does not decode the responses of the
+// other procedures in use.
 var answers = map[uint32]reflect.Type{
 	4:   reflect.TypeFor[libvirt.ConnectGetVersionRet](),
 	7:   reflect.TypeFor[libvirt.ConnectGetCapabilitiesRet](),
@@ -49,14 +50,14 @@ var answers = map[uint32]reflect.Type{
 
 var errShape = errors.New("a response is shorter than its declared length; this is not libvirt")
 
-// fits checks that an answer holds what its counts claim: the client library reserves memory for what it is told, before it
-// reads any of it (digitalocean/go-libvirt, decodeArray and DecodeFixedOpaque in its xdr2).
+// fits checks that the XDR payload b really contains as much data as its length fields claim for type t. The client library allocates
+// memory from those fields before it reads any data (digitalocean/go-libvirt, decodeArray and DecodeFixedOpaque in its xdr2).
 func fits(t reflect.Type, b []byte) error {
 	_, err := skip(t, b)
 	return err
 }
 
-// skip returns what is behind one value in XDR.
+// skip skips one XDR-encoded value of type t at the start of b and returns the remaining bytes.
 func skip(t reflect.Type, b []byte) (rest []byte, err error) {
 	switch t.Kind() { //nolint:exhaustive // answers hold no others
 	case reflect.Int64, reflect.Uint64, reflect.Float64:
@@ -67,11 +68,11 @@ func skip(t reflect.Type, b []byte) (rest []byte, err error) {
 			return nil, err
 		}
 		return cut(b, padded(n))
-	case reflect.Array: // of bytes
+	case reflect.Array: // all fixed-size arrays in responses are byte arrays
 		return cut(b, padded(t.Len()))
 	case reflect.Slice:
 		n, b, err := count(b)
-		if err != nil || n > maxElements || n*4 > len(b) { // an element takes four bytes at the least
+		if err != nil || n > maxElements || n*4 > len(b) { // an XDR element takes at least four bytes
 			return nil, errShape
 		}
 		for range n {
@@ -88,7 +89,7 @@ func skip(t reflect.Type, b []byte) (rest []byte, err error) {
 		}
 		return b, nil
 	}
-	return cut(b, 4) // all smaller ones are sent as that
+	return cut(b, 4) // XDR encodes all smaller types in four bytes
 }
 
 func count(b []byte) (n int, rest []byte, err error) {

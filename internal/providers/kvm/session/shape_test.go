@@ -15,7 +15,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/session/wiretest"
 )
 
-// calls are the names of all that is asked for.
+// calls returns the names of all methods of session.API.
 func calls() (names []string) {
 	api := reflect.TypeFor[session.API]()
 	for i := range api.NumMethod() {
@@ -24,7 +24,7 @@ func calls() (names []string) {
 	return names
 }
 
-// call makes a call with arguments that mean nothing.
+// call calls the named method of session.API with zero values as arguments.
 func call(r *rig, name string) error {
 	_, err := session.Call(r.t.Context(), r.Host, name, func(api session.API) (struct{}, error) {
 		method := reflect.ValueOf(api).MethodByName(name)
@@ -39,14 +39,15 @@ func call(r *rig, name string) error {
 	return err
 }
 
-// A host can claim that a list has two thousand million elements, or a text as many bytes. The client library would reserve the
-// memory before it reads the first.
+// A response can claim that an array has two billion elements, or a string two billion bytes. The client library would allocate that
+// memory before reading any data, so the claim must be rejected first.
 func TestClaims(t *testing.T) {
 	for _, name := range calls() {
 		for _, status := range []uint32{socket.StatusOK, socket.StatusError} {
 			bubble(t, fmt.Sprintf("%s, status %d", name, status), nil, func(t *testing.T, r *rig) {
 				for _, claim := range []uint32{1<<31 - 1, 1 << 24, 1 << 31, 1<<32 - 1} {
-					// Behind words that are counts, texts and numbers, as the shape of the answer has it.
+					// Try the huge length at each position in the payload. The words before it are all 1, which is valid as a count,
+					// a string length or a number.
 					for words := range 14 {
 						var payload []byte
 						for _, w := range append(slices.Repeat([]uint32{1}, words), claim, 1, 0, 0) {
@@ -59,7 +60,7 @@ func TestClaims(t *testing.T) {
 						}))
 						var before, after runtime.MemStats
 						runtime.ReadMemStats(&before)
-						_ = call(r, name) // it may be an answer, by chance
+						_ = call(r, name) // ignore the result, because the payload may happen to be a valid response
 						synctest.Wait()
 						runtime.ReadMemStats(&after)
 						if n := after.TotalAlloc - before.TotalAlloc; n > 4<<20 {

@@ -14,7 +14,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/telemetry/tracing"
 )
 
-// finish ends the span of one call and logs the call. That something is not there is an answer.
+// finish ends the trace span of one call and logs the call. A "not found" response does not count as a failure.
 func finish(ctx context.Context, span trace.Span, host, name string, err error) {
 	defer span.End()
 	log := logf.FromContext(ctx).WithName("kvm").WithValues("host", host, "call", name)
@@ -30,7 +30,7 @@ func finish(ctx context.Context, span trace.Span, host, name string, err error) 
 	}
 }
 
-// Absent reports whether the daemon has answered that the domain or the volume asked for is not there.
+// Absent reports whether err is the daemon's response that the requested domain, domain metadata or volume does not exist.
 func Absent(err error) bool {
 	e, ok := errors.AsType[libvirt.Error](err)
 	return ok && (e.Code == uint32(libvirt.ErrNoDomain) || e.Code == uint32(libvirt.ErrNoStorageVol) || e.Code == uint32(libvirt.ErrNoDomainMetadata))

@@ -49,8 +49,9 @@ func TestUploads(t *testing.T) {
 	})
 }
 
-// An upload that the daemon cannot finish is none that has succeeded, whatever else it says before. libvirtd says that a stream
-// has ended, by an empty packet, when the process behind it dies, and then that it has failed: both with the serial of the call.
+// An upload that the daemon cannot finish must fail, whatever packets arrive before the error. When the process behind a stream dies,
+// libvirtd first sends an empty packet, which looks like the end of the stream, and then the error. Both packets have the call's
+// serial number.
 func TestUploadsThatFail(t *testing.T) {
 	full := libvirt.Error{Code: uint32(libvirt.ErrSystemError), Message: "No space left on device"}
 	for name, says := range map[string]func(c *wiretest.Call) []wiretest.Packet{
@@ -96,7 +97,7 @@ func TestUploadsThatFail(t *testing.T) {
 	}
 }
 
-// An upload whose source fails, or is given up, leaves the connection to others.
+// If an upload's reader fails or its caller gives up, the connection remains usable for other calls.
 func TestUploadsThatAreGivenUp(t *testing.T) {
 	bubble(t, "", nil, func(t *testing.T, r *rig) {
 		r.daemon.AddVolume("v", 1)
@@ -126,8 +127,8 @@ type failing struct{ err error }
 
 func (f failing) Read([]byte) (int, error) { return 0, f.err }
 
-// A daemon that takes no more of an upload blocks whoever writes to the same connection. It is found out, too. In real time: what
-// waits for a lock keeps time from passing in a bubble.
+// A daemon that stops reading an upload blocks all writers on the connection, and the keepalive must detect that too. The test runs
+// in real time, because a goroutine that waits for a mutex stops the fake clock of a synctest bubble.
 func TestAnUploadThatIsNotTaken(t *testing.T) {
 	r := newRig(t, func(o *session.Options) { o.Patience = 300 * time.Millisecond })
 	r.daemon.AddVolume("v", 1)
@@ -160,7 +161,7 @@ func TestAnUploadThatIsNotTaken(t *testing.T) {
 	r.server.Cut()
 }
 
-// half is a connection of which only one direction has broken.
+// half is a connection on which writes can be made to fail while reads still work.
 type half struct {
 	net.Conn
 	mu     sync.Mutex
