@@ -11,7 +11,7 @@ import (
 	"github.com/digitalocean/go-libvirt/socket"
 )
 
-// Conn is a client's connection.
+// Conn is the server's side of one client connection.
 type Conn struct {
 	net.Conn
 	server *Server
@@ -25,7 +25,7 @@ type Conn struct {
 	uploads map[int32]*io.PipeWriter
 }
 
-// Cut closes it.
+// Cut closes the connection.
 func (c *Conn) Cut() {
 	c.once.Do(func() {
 		close(c.done)
@@ -33,8 +33,8 @@ func (c *Conn) Cut() {
 	})
 }
 
-// Silence lets the daemon take no notice any more of what comes, and write nothing more, until the connection ends. It is for a
-// fault to call, which has to return true then.
+// Silence makes the server discard all incoming data and send nothing more, and blocks until the connection ends. Call it from a
+// fault function (see Server.SetFault), which must then return true.
 func (c *Conn) Silence() {
 	c.mu.Lock()
 	c.mute = true
@@ -42,7 +42,7 @@ func (c *Conn) Silence() {
 	_, _ = io.Copy(io.Discard, c.Conn)
 }
 
-// Stop is Silence of a daemon that does not even read, until it is cut.
+// Stop is like Silence, but the server also stops reading. It blocks until Cut is called.
 func (c *Conn) Stop() {
 	c.mu.Lock()
 	c.mute = true
@@ -50,7 +50,7 @@ func (c *Conn) Stop() {
 	<-c.done
 }
 
-// Send writes packets, or what stands for them.
+// Send writes raw bytes to the client, which need not be valid packets. It writes nothing after Silence or Stop.
 func (c *Conn) Send(raw []byte) {
 	c.sending.Lock()
 	defer c.sending.Unlock()
@@ -62,7 +62,7 @@ func (c *Conn) Send(raw []byte) {
 	}
 }
 
-// serve returns when the connection has ended and so has all that came over it.
+// serve handles the connection's packets. It returns when the connection has ended and all its calls have finished.
 func (c *Conn) serve() {
 	defer c.work.Wait()
 	defer c.hangUp()
@@ -100,7 +100,7 @@ func (c *Conn) called(call *Call) {
 	c.work.Go(func() { c.Send(c.server.do(call).Bytes()) })
 }
 
-// upload answers as soon as the daemon begins to read.
+// upload handles StorageVolUpload. It sends the reply as soon as the backing daemon starts to read the stream.
 func (c *Conn) upload(call *Call) {
 	r, w := io.Pipe()
 	c.mu.Lock()
@@ -118,7 +118,7 @@ func (c *Conn) upload(call *Call) {
 			in = slices.Insert(in, 1, reflect.ValueOf(io.Reader(from)))
 			err, _ = method.Call(in)[0].Interface().(error)
 		}
-		_ = r.CloseWithError(io.ErrClosedPipe) // what still comes is nobody's
+		_ = r.CloseWithError(io.ErrClosedPipe) // discard any stream data that still arrives
 		untouched := false
 		began.Do(func() { untouched = true })
 		switch {
@@ -127,7 +127,7 @@ func (c *Conn) upload(call *Call) {
 		case err != nil:
 			c.Send(call.StreamError(err).Bytes())
 		default:
-			if untouched { // it had nothing to read
+			if untouched { // the daemon never read the stream, so the reply has not been sent yet
 				c.Send(call.Answer(nil).Bytes())
 			}
 			c.Send(call.Stream(socket.StatusOK, nil).Bytes())
@@ -135,7 +135,7 @@ func (c *Conn) upload(call *Call) {
 	})
 }
 
-// streamed takes a part of an upload. Like the real daemon, this one reads nothing more until that part is taken.
+// streamed passes one stream packet to its upload. Like the real daemon, the server reads nothing more until the data is consumed.
 func (c *Conn) streamed(p Packet) {
 	c.mu.Lock()
 	w := c.uploads[p.Serial]

@@ -1,3 +1,3 @@
-// Package wiretest serves libvirt's remote protocol, over which tests reach a daemon in memory as they would a real one, and
-// lets happen on it what no real daemon can be made to do. It is for tests alone.
+// Package wiretest serves libvirt's remote protocol for tests, so that the real client library can talk to an in-memory daemon. It
+// can also inject protocol faults that a real daemon cannot be made to produce.
 package wiretest

@@ -14,11 +14,11 @@ const (
 	program = 0x20008086
 	version = 1
 	head    = 28
-	// maxPacket is what a client of libvirt's may send.
+	// maxPacket is the size of the largest packet that a libvirt client may send.
 	maxPacket = 32<<20 + head
 )
 
-// Packet is one of the protocol's.
+// Packet is a packet of libvirt's remote protocol.
 type Packet struct {
 	Program, Version, Procedure, Type uint32
 	Serial                            int32
@@ -26,7 +26,7 @@ type Packet struct {
 	Payload                           []byte
 }
 
-// Bytes returns it as it is sent.
+// Bytes returns the packet's wire encoding.
 func (p Packet) Bytes() []byte {
 	b := binary.BigEndian.AppendUint32(nil, cut[uint32](head+len(p.Payload)))
 	for _, n := range []uint32{p.Program, p.Version, p.Procedure, p.Type, cut[uint32](p.Serial), p.Status} {
@@ -50,7 +50,7 @@ func readPacket(r io.Reader) (p Packet, err error) {
 	return p, err
 }
 
-// failure is the payload of an error.
+// failure encodes err as the payload of an error packet.
 func failure(err error) []byte {
 	e, ok := errors.AsType[libvirt.Error](err)
 	if !ok {
@@ -63,27 +63,27 @@ func failure(err error) []byte {
 	}{e.Code, 0, 1, e.Message, 2}))
 }
 
-// Answer is the packet that answers p.
+// Answer returns a successful reply to the call p.
 func (p Packet) Answer(payload []byte) Packet {
 	p.Type, p.Status, p.Payload = socket.Reply, socket.StatusOK, payload
 	return p
 }
 
-// Refuse is the packet that refuses p.
+// Refuse returns an error reply to the call p.
 func (p Packet) Refuse(err error) Packet {
 	p = p.Answer(failure(err))
 	p.Status = socket.StatusError
 	return p
 }
 
-// Stream is a packet of the stream that p has begun.
+// Stream returns a packet for the stream that the call p started.
 func (p Packet) Stream(status uint32, payload []byte) Packet {
 	p.Type, p.Status, p.Payload = socket.Stream, status, payload
 	return p
 }
 
-// StreamError is the packet that ends it by an error.
+// StreamError returns the packet that aborts the stream of the call p with an error.
 func (p Packet) StreamError(err error) Packet { return p.Stream(socket.StatusError, failure(err)) }
 
-// String is a payload of one string.
+// String encodes a payload that consists of one string.
 func String(s string) []byte { return encode(nil, reflect.ValueOf(s)) }

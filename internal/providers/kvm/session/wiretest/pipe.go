@@ -9,23 +9,23 @@ import (
 	"time"
 )
 
-// pipe returns both ends of a connection in memory that takes some bytes before they are read, as sockets do. In a bubble of
-// package synctest nothing that waits for it keeps time from passing.
+// pipe returns both ends of an in-memory connection that buffers data, as a socket does. Unlike a socket, it does not keep the fake
+// clock of a synctest bubble from advancing while a goroutine is blocked on it.
 func pipe() (net.Conn, net.Conn) {
 	a, b := newQueue(), newQueue()
 	return &end{in: a, out: b}, &end{in: b, out: a}
 }
 
-// room is how many bytes a queue takes before they are read.
+// room is how many unread bytes a queue buffers.
 const room = 256 << 10
 
-// queue is one direction.
+// queue is the buffer for one direction of a pipe.
 type queue struct {
 	mu      sync.Mutex
 	changed sync.Cond
 	data    []byte
-	closed  bool // by the one who writes
-	gone    bool // the one who reads
+	closed  bool // the writing end was closed
+	gone    bool // the reading end was closed
 }
 
 func newQueue() *queue {
@@ -42,7 +42,7 @@ func (q *queue) change(f func()) {
 }
 
 type end struct {
-	net.Conn // nothing of it is used
+	net.Conn // always nil; embedded only to satisfy the interface
 	in, out  *queue
 }
 

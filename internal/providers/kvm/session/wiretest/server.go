@@ -14,8 +14,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/session"
 )
 
-// procedures are the numbers of what the daemon can be asked for. What such a call takes and returns is what the method of the
-// same name does, in the same order.
+// procedures maps the supported libvirt procedure numbers to names. A procedure's arguments and results are those of the session.API
+// method with the same name, in the same order.
 var procedures = map[uint32]string{
 	1: connectOpen, 4: "ConnectGetVersion", 7: "ConnectGetCapabilities", 16: "DomainGetInfo", 23: "DomainLookupByName",
 	24: "DomainLookupByUUID", 46: "NetworkLookupByName", 66: authList, 84: "StoragePoolLookupByName", 87: "StoragePoolGetInfo",
@@ -32,8 +32,8 @@ const (
 	upload      = "StorageVolUpload"
 )
 
-// Server serves a daemon's calls to every connection that it is given. Each call is made on a goroutine of its own. It is safe
-// for concurrent use.
+// Server serves libvirt's remote protocol on any number of connections and passes the calls to a session.API. Each call runs on its
+// own goroutine. Server is safe for concurrent use.
 type Server struct {
 	api  session.API
 	work sync.WaitGroup
@@ -46,7 +46,7 @@ type Server struct {
 	closed bool
 }
 
-// New returns a server of what api leads to. It ends with the test.
+// New returns a server that passes calls to api. The server is closed when the test ends.
 func New(t testing.TB, api session.API) *Server {
 	t.Helper()
 	s := &Server{api: api, conns: map[*Conn]bool{}}
@@ -54,29 +54,29 @@ func New(t testing.TB, api session.API) *Server {
 	return s
 }
 
-// Call is one that has come.
+// Call is a call that the server has received.
 type Call struct {
 	Packet
 	Name string
 	Conn *Conn
 }
 
-// SetFault lets f see every call, in the order in which they come, before it is made. What it returns is whether it has dealt
-// with it; until then nothing more is read from the connection. Nil is no fault.
+// SetFault installs f, which sees every call in order of arrival before the call is executed. If f returns true, it has handled the
+// call and the server skips it. The server reads nothing more from the connection while f runs. A nil f removes the fault.
 func (s *Server) SetFault(f func(*Call) bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.fault = f
 }
 
-// Dial returns a connection to the server that is in memory alone.
+// Dial returns an in-memory connection to the server.
 func (s *Server) Dial() (net.Conn, error) {
 	here, there := pipe()
 	s.Serve(there)
 	return here, nil
 }
 
-// Listen serves a unix socket until stop is called, whose connections stay. It replaces what is at the path.
+// Listen serves a unix socket at path, replacing any existing file. stop closes the listener but leaves its connections open.
 func (s *Server) Listen(t testing.TB, path string) (stop func()) {
 	t.Helper()
 	if path == "" || !filepath.IsAbs(path) {
@@ -100,11 +100,11 @@ func (s *Server) Listen(t testing.TB, path string) (stop func()) {
 			s.Serve(c)
 		}
 	})
-	t.Cleanup(stop) // before Close, which waits for it
+	t.Cleanup(stop) // must run before Close, which waits for the accept loop
 	return stop
 }
 
-// Serve serves a connection, and returns at once.
+// Serve serves a connection in the background and returns immediately.
 func (s *Server) Serve(c net.Conn) {
 	conn := &Conn{Conn: c, server: s, done: make(chan struct{}), uploads: map[int32]*io.PipeWriter{}}
 	s.mu.Lock()
@@ -132,7 +132,7 @@ func (s *Server) Cut() {
 	}
 }
 
-// Close cuts all connections, takes no more of them, and waits until nothing runs any more.
+// Close closes all connections, rejects new connections, and waits until all the server's goroutines have exited.
 func (s *Server) Close() {
 	s.mu.Lock()
 	s.closed = true
@@ -141,21 +141,21 @@ func (s *Server) Close() {
 	s.work.Wait()
 }
 
-// Served is how many connections there were, Open how many there are.
+// Served returns the total number of connections that the server has accepted.
 func (s *Server) Served() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.served
 }
 
-// Open is how many connections there are.
+// Open returns the number of open connections.
 func (s *Server) Open() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return len(s.conns)
 }
 
-// Calls returns the names of all calls that have come.
+// Calls returns the names of all calls that the server has received.
 func (s *Server) Calls() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -169,7 +169,7 @@ func (s *Server) faultOf(name string) func(*Call) bool {
 	return s.fault
 }
 
-// do makes the call and returns the packet that answers it.
+// do executes the call and returns the reply packet.
 func (s *Server) do(c *Call) Packet {
 	switch c.Name {
 	case authList:
@@ -200,7 +200,7 @@ func (c *Call) arguments(of reflect.Type, n int) (in []reflect.Value, err error)
 	b := c.Payload
 	for i := range n {
 		if of.In(i).Kind() == reflect.Interface {
-			continue // the stream
+			continue // the upload's io.Reader is not part of the payload
 		}
 		v := reflect.New(of.In(i)).Elem()
 		if b, err = decode(b, v); err != nil {
@@ -211,5 +211,5 @@ func (c *Call) arguments(of reflect.Type, n int) (in []reflect.Value, err error)
 	return in, nil
 }
 
-// Make makes a call of a fault, whose answer is lost.
+// Make executes a call but sends no reply. A fault function uses it to simulate a lost response.
 func (s *Server) Make(c *Call) { s.do(c) }
