@@ -12,7 +12,7 @@ import (
 	"libvirt.org/go/libvirtxml"
 )
 
-// calls are one connection's.
+// calls implements session.API for one connection to the in-memory Daemon.
 type calls struct{ d *Daemon }
 
 func refuse(code libvirt.ErrorNumber, format string, args ...any) error {
@@ -68,7 +68,7 @@ func (c *calls) DomainLookupByUUID(id libvirt.UUID) (libvirt.Domain, error) {
 	return found, err
 }
 
-// domain runs f on the domain of that UUID, as the daemon does: names in handles are not looked at.
+// domain runs f on the domain with the handle's UUID. Like the real daemon, it ignores the name in the handle.
 func (c *calls) domain(h libvirt.Domain, f func(*domain) error) error {
 	c.d.mu.Lock()
 	defer c.d.mu.Unlock()
@@ -134,7 +134,7 @@ func (c *calls) DomainDefineXMLFlags(text string, _ libvirt.DomainDefineFlags) (
 func (dom *domain) take(text string, desc *libvirtxml.Domain) {
 	dom.xml, dom.metadata, dom.mac, dom.disks = text, "", "", nil
 	if desc.Metadata != nil {
-		// What it gives back of an element of ours it has parsed and written anew, less the namespace it goes by.
+		// Parse and re-serialize the metadata element, because libvirt does not return it verbatim either: it drops the namespace.
 		var element struct {
 			XMLName xml.Name
 			Attrs   []xml.Attr `xml:",any,attr"`
@@ -299,7 +299,7 @@ func (c *calls) StorageVolCreateXML(p libvirt.StoragePool, text string, _ libvir
 	if c.d.volumes[desc.Name] != nil {
 		return libvirt.StorageVol{}, refuse(libvirt.ErrStorageVolExist, "storage volume '%s' exists already", desc.Name)
 	}
-	// libvirt asks qemu-img for whole KiB.
+	// Round the capacity up, because libvirt passes whole KiB to qemu-img.
 	v := &volume{name: desc.Name, capacity: (desc.Capacity.Value + 1023) &^ 1023, format: desc.Target.Format.Type}
 	if b := desc.BackingStore; b != nil {
 		if c.d.volumes[strings.TrimPrefix(b.Path, PoolFolder+"/")] == nil {

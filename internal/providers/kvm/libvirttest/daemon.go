@@ -12,9 +12,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/session"
 )
 
-// Daemon is a libvirt daemon in memory with one pool and one network. It does at once what it is asked to; guests get an address
-// as soon as Boot is called. What it refuses, and with which code, is as libvirt 9.0 does it, of which the same tests are
-// run against a real one.
+// Daemon is an in-memory libvirt daemon with one storage pool and one network. Every call takes effect immediately, and guests get
+// their IP addresses when Boot is called. It rejects the same requests as libvirt 9.0, with the same error codes. The same tests also
+// run against a real daemon.
 type Daemon struct {
 	mu      sync.Mutex
 	uuid    string
@@ -24,23 +24,23 @@ type Daemon struct {
 	next    int
 	freeKiB uint64
 	room    uint64
-	stats   []libvirt.NodeGetMemoryStats // instead of the ones with freeKiB
+	stats   []libvirt.NodeGetMemoryStats // if set, replaces the default memory statistics that use freeKiB
 	noStats bool
-	pool    string // its description, where it is not the usual one
+	pool    string // if set, replaces the pool's default XML description
 	state   libvirt.StoragePoolState
-	// destroyed are the flags with which domains were ended.
+	// destroyed records the flags of each call that powered off a domain.
 	destroyed []libvirt.DomainDestroyFlagsValues
 }
 
 type domain struct {
 	libvirt.Domain
 	xml      string
-	metadata string // our element's
+	metadata string // the provider's XML element in the domain's metadata
 	mac      string
 	disks    []string
 	state    libvirt.DomainState
 	reason   int32
-	// transient is one that was undefined while it ran.
+	// transient is true if the domain was undefined while it was running.
 	transient bool
 	keeps     libvirt.DomainUndefineFlagsValues
 	answers   map[libvirt.DomainInterfaceAddressesSource][]libvirt.DomainInterface
@@ -51,18 +51,18 @@ type volume struct {
 	capacity uint64
 	content  []byte
 	backing  string
-	filled   uint64 // besides the content
+	filled   uint64 // allocated bytes in addition to len(content)
 	format   string
 }
 
-// The names of what a daemon has.
+// The names of the daemon's storage pool and network, and the pool's directory.
 const (
 	Pool       = "default"
 	Network    = "default"
 	PoolFolder = "/var/lib/libvirt/images"
 )
 
-// NewDaemon has 16 GiB of memory and 1 TiB in its pool.
+// NewDaemon returns a daemon with 16 GiB of free memory and 1 TiB of free space in its pool.
 func NewDaemon() *Daemon {
 	return &Daemon{
 		uuid: uuid.NewString(), domains: map[libvirt.UUID]*domain{}, volumes: map[string]*volume{}, freeKiB: 16 << 20, room: 1 << 40,
@@ -70,16 +70,16 @@ func NewDaemon() *Daemon {
 	}
 }
 
-// Speak is a session.Options.Speak that leads to the daemon.
+// Speak returns a client of this daemon and ignores the connection. Use it as session.Options.Speak.
 func (d *Daemon) Speak(net.Conn) (session.API, error) { return &calls{d}, nil }
 
-// Dial is a session.Options.Dial for it: the connection carries nothing.
+// Dial returns a dummy connection for session.Options.Dial. No data passes over it, because Speak calls the daemon directly.
 func (d *Daemon) Dial() (net.Conn, error) {
 	here, _ := net.Pipe()
 	return here, nil
 }
 
-// Boot gives an address to every guest that runs and has none.
+// Boot gives a DHCP lease to every running guest that has none.
 func (d *Daemon) Boot() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -95,14 +95,14 @@ func (d *Daemon) Boot() {
 	}
 }
 
-// Lease adds a lease of one's own making.
+// Lease adds the given DHCP lease to the network.
 func (d *Daemon) Lease(l libvirt.NetworkDhcpLease) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.leases = append(d.leases, l)
 }
 
-// Set brings the domain of that name into a state.
+// Set sets the state and reason of the named domain. It reports whether the domain exists.
 func (d *Daemon) Set(name string, state libvirt.DomainState, reason int32) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -114,7 +114,7 @@ func (d *Daemon) Set(name string, state libvirt.DomainState, reason int32) bool 
 	return true
 }
 
-// Undefine takes a domain away as a hand would; its volumes stay.
+// Undefine removes a domain but not its volumes, as an administrator might do by hand. It reports whether the domain existed.
 func (d *Daemon) Undefine(name string) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -138,7 +138,8 @@ func (d *Daemon) Rename(name, to string) bool {
 	return true
 }
 
-// Place adds a domain that is nobody's of ours, or, with metadata, a copy.
+// Place adds a running domain with a random UUID. With empty metadata it is a foreign domain, and with an instance's metadata it is a
+// copy of that instance.
 func (d *Daemon) Place(name, metadata string) libvirt.UUID {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -147,20 +148,20 @@ func (d *Daemon) Place(name, metadata string) libvirt.UUID {
 	return id
 }
 
-// UUID returns the host's.
+// UUID returns the host's UUID.
 func (d *Daemon) UUID() string { return d.uuid }
 
-// SetMetadata replaces what a domain has in our element; "" is none.
+// SetMetadata replaces the provider's element in a domain's metadata. An empty text removes the element.
 func (d *Daemon) SetMetadata(name, text string) bool {
 	return d.change(name, func(dom *domain) { dom.metadata = text })
 }
 
-// Keep lets a domain have what takes these flags to be removed with it: a managed save image, snapshots, NVRAM.
+// Keep makes undefining the domain fail unless the given flags are passed, as if it had a managed save image, snapshots or NVRAM.
 func (d *Daemon) Keep(name string, what libvirt.DomainUndefineFlagsValues) bool {
 	return d.change(name, func(dom *domain) { dom.keeps = what })
 }
 
-// Answer is what the guest's agent, or the host's neighbour table, says of a domain's interfaces.
+// Answer sets the interfaces that an address source (the guest agent or the host's ARP table) reports for a domain.
 func (d *Daemon) Answer(name string, source libvirt.DomainInterfaceAddressesSource, all ...libvirt.DomainInterface) bool {
 	return d.change(name, func(dom *domain) {
 		if dom.answers == nil {
@@ -180,27 +181,27 @@ func (d *Daemon) change(name string, f func(*domain)) bool {
 	return dom != nil
 }
 
-// SetPool replaces the pool's description, unless it is empty, and state.
+// SetPool sets the pool's XML description and its state. An empty text selects the default description.
 func (d *Daemon) SetPool(text string, state libvirt.StoragePoolState) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.pool, d.state = text, state
 }
 
-// SetStats replaces the statistics of the host's memory.
+// SetStats replaces the host's memory statistics. Without arguments, the host reports no statistics.
 func (d *Daemon) SetStats(all ...libvirt.NodeGetMemoryStats) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.stats, d.noStats = all, len(all) == 0
 }
 
-// Shape is what a volume is. Backing is a path and a format with a bar between them.
+// Shape describes a volume. Backing has the form "path|format".
 type Shape struct {
 	Capacity        uint64
 	Backing, Format string
 }
 
-// Shape describes a volume.
+// Shape returns the description of the named volume. ok is false if the volume does not exist.
 func (d *Daemon) Shape(name string) (s Shape, ok bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -211,21 +212,21 @@ func (d *Daemon) Shape(name string) (s Shape, ok bool) {
 	return Shape{v.capacity, v.backing, v.format}, true
 }
 
-// AddVolume adds one.
+// AddVolume adds an empty raw volume to the pool.
 func (d *Daemon) AddVolume(name string, capacity uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.volumes[name] = &volume{name: name, capacity: capacity, format: "raw"}
 }
 
-// RemoveVolume removes one.
+// RemoveVolume deletes a volume from the pool.
 func (d *Daemon) RemoveVolume(name string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	delete(d.volumes, name)
 }
 
-// Volume returns what is in a volume; ok is false if there is none.
+// Volume returns the content of the named volume. ok is false if the volume does not exist.
 func (d *Daemon) Volume(name string) (content []byte, ok bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -236,7 +237,7 @@ func (d *Daemon) Volume(name string) (content []byte, ok bool) {
 	return slices.Clone(v.content), true
 }
 
-// Volumes returns the names of all.
+// Volumes returns the sorted names of all volumes.
 func (d *Daemon) Volumes() (names []string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -247,14 +248,14 @@ func (d *Daemon) Volumes() (names []string) {
 	return names
 }
 
-// Entry is a domain as the daemon has it.
+// Entry is a snapshot of one of the daemon's domains.
 type Entry struct {
 	Name, UUID, XML, Metadata, MAC string
 	State                          libvirt.DomainState
 	Reason                         int32
 }
 
-// Domains returns all, by name.
+// Domains returns all domains, sorted by name.
 func (d *Daemon) Domains() (out []Entry) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -264,14 +265,14 @@ func (d *Daemon) Domains() (out []Entry) {
 	return out
 }
 
-// SetRoom says how much memory (KiB) and room in the pool (bytes) is free.
+// SetRoom sets the host's free memory in KiB and the pool's free space in bytes.
 func (d *Daemon) SetRoom(memoryKiB, pool uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.freeKiB, d.room = memoryKiB, pool
 }
 
-// Restart forgets what a daemon that restarts on a host that has rebooted forgets: every domain is off, for no known reason.
+// Restart simulates a reboot of the host. Afterwards every domain is shut off with the reason "unknown".
 func (d *Daemon) Restart() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -297,7 +298,7 @@ func (d *Daemon) sorted() (out []*domain) {
 	return out
 }
 
-// Fill lets a volume take that much of its pool.
+// Fill sets how many bytes a volume has allocated in addition to its uploaded content.
 func (d *Daemon) Fill(name string, allocation uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -306,28 +307,28 @@ func (d *Daemon) Fill(name string, allocation uint64) {
 	}
 }
 
-// Forget takes all leases away.
+// Forget deletes all DHCP leases.
 func (d *Daemon) Forget() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.leases = nil
 }
 
-// Reshape makes a volume another one, or adds it.
+// Reshape replaces the named volume with an empty volume that matches s, or adds the volume if it does not exist.
 func (d *Daemon) Reshape(name string, s Shape) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.volumes[name] = &volume{name: name, capacity: s.Capacity, backing: s.Backing, format: s.Format}
 }
 
-// Destroyed returns the flags with which domains were ended, in order.
+// Destroyed returns the flags of each call that powered off a domain, in order.
 func (d *Daemon) Destroyed() []libvirt.DomainDestroyFlagsValues {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return slices.Clone(d.destroyed)
 }
 
-// Cut takes away what is in a volume after n bytes.
+// Cut truncates the content of a volume to n bytes.
 func (d *Daemon) Cut(name string, n int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

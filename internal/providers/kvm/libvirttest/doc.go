@@ -1,3 +1,3 @@
-// Package libvirttest has what tests of the provider kvm put in the place of a libvirt daemon, or before one: a daemon in memory
-// that keeps domains, volumes and leases, and a wire on which calls to either can be held, lost, delayed or refused.
+// Package libvirttest provides test doubles for the kvm provider. Daemon is an in-memory libvirt daemon that keeps domains, volumes
+// and DHCP leases. Wire sits in front of an in-memory or real daemon and can block, drop, delay or reject calls.
 package libvirttest

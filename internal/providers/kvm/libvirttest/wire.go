@@ -7,10 +7,11 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/session"
 )
 
-// Fault decides what befalls a call. do makes it; what the fault returns is what the caller hears. It may block.
+// Fault intercepts a libvirt call. It may run do to execute the real call, and the caller receives the error that the Fault returns.
+// It may block.
 type Fault func(call string, do func() error) error
 
-// Wire is what calls pass on their way to a daemon.
+// Wire records the calls to a libvirt daemon and injects faults into them.
 type Wire struct {
 	mu     sync.Mutex
 	faults []*installed
@@ -23,10 +24,10 @@ type installed struct {
 	once  bool
 }
 
-// Over returns next as reached over the wire.
+// Over returns an API that passes every call through the Wire to next.
 func (w *Wire) Over(next session.API) session.API { return &wired{next, w} }
 
-// Speak is session.Options.Speak with the wire before whatever speak leads to.
+// Speak wraps a session.Options.Speak function so that all calls of the resulting client pass through the Wire.
 func (w *Wire) Speak(speak func(net.Conn) (session.API, error)) func(net.Conn) (session.API, error) {
 	return func(c net.Conn) (session.API, error) {
 		api, err := speak(c)
@@ -37,7 +38,7 @@ func (w *Wire) Speak(speak func(net.Conn) (session.API, error)) func(net.Conn) (
 	}
 }
 
-// On matches the calls of these names.
+// On returns a matcher for the calls with the given names.
 func On(names ...string) func(string) bool {
 	return func(call string) bool {
 		for _, name := range names {
@@ -52,10 +53,10 @@ func On(names ...string) func(string) bool {
 // All matches every call.
 func All(string) bool { return true }
 
-// Add lets a fault befall every call that matches, until it is removed.
+// Add applies the fault to every matching call until remove is called.
 func (w *Wire) Add(match func(string) bool, f Fault) (remove func()) { return w.add(match, f, false) }
 
-// Once lets a fault befall the next call that matches.
+// Once applies the fault to the next matching call only.
 func (w *Wire) Once(match func(string) bool, f Fault) (remove func()) { return w.add(match, f, true) }
 
 func (w *Wire) add(match func(string) bool, f Fault, once bool) func() {
@@ -78,7 +79,7 @@ func (w *Wire) take(i *installed) bool {
 	return false
 }
 
-// Hold pauses the next call that matches before it is made. reached is closed when it pauses.
+// Hold blocks the next matching call, before it is executed, until release is called. reached is closed when that call arrives.
 func (w *Wire) Hold(match func(string) bool) (reached <-chan struct{}, release func()) {
 	at, free := make(chan struct{}), make(chan struct{})
 	var once sync.Once

@@ -8,7 +8,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm/session"
 )
 
-// wired is an API whose calls go over a wire.
+// wired is a session.API that passes every call through a Wire.
 type wired struct {
 	next session.API
 	wire *Wire
