@@ -50,7 +50,7 @@ linters:
             - {pkg: k8s.io/client-go, desc: the data plane has no access to Kubernetes}
             - {pkg: sigs.k8s.io/controller-runtime, desc: the data plane has no access to Kubernetes}
         shared: # what the operator and the gateway share is below both
-          files: ["**/internal/message/*.go", "**/internal/proxyspec/*.go", "**/internal/gatewayapi/*.go", "**/internal/site/*.go", "**/internal/blocks/*.go", "**/internal/pace/*.go", "**/internal/budget/*.go", "**/internal/rotating/*.go", "!$test"]
+          files: ["**/internal/message/*.go", "**/internal/proxyspec/*.go", "**/internal/gatewayapi/*.go", "**/internal/site/*.go", "**/internal/pace/*.go", "**/internal/budget/*.go", "**/internal/rotating/*.go", "!$test"]
           deny:
             - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/}
             - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/server}
@@ -65,12 +65,12 @@ linters:
           deny:
             - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy}
             - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi}
-            - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/blocks}
+            - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks}
             - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits}
             - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/accounting}
             - {pkg: github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pacing}
         exits: # exits and what it uses know no HTTP and no sockets
-          files: ["**/internal/dataplane/gateway/exits/*.go", "**/internal/dataplane/gateway/accounting/*.go", "**/internal/dataplane/gateway/pacing/*.go", "**/internal/dataplane/gateway/requestlog/*.go", "!$test"]
+          files: ["**/internal/dataplane/gateway/exits/*.go", "**/internal/dataplane/gateway/blocks/*.go", "**/internal/dataplane/gateway/accounting/*.go", "**/internal/dataplane/gateway/pacing/*.go", "**/internal/dataplane/gateway/requestlog/*.go", "!$test"]
           deny:
             - {pkg: net$}
             - {pkg: net/http}

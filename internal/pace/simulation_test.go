@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/retry"
 	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"

@@ -3,8 +3,8 @@ package exits
 import (
 	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/blocks"
 	"github.com/egress-proxies/egress-proxies-operator/internal/budget"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 )
 
 // Affinity keeps requests without a session on the exit of an earlier one, while that works. Requests share it by its pointer.

@@ -3,8 +3,8 @@ package exits
 import (
 	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/blocks"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/accounting"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
 	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
 )
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 )
 
 func heapInUse() int64 {
