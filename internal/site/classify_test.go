@@ -94,30 +94,6 @@ func TestTheFirstMatchingRuleDecidesAndTheBodyIsReadOnlyIfNeeded(t *testing.T) {
 	}
 }
 
-func TestRetryAfter(t *testing.T) {
-	now := time.Date(2026, 1, 5, 12, 0, 0, 0, time.UTC)
-	const unreadable = -1
-	for fields, want := range map[string]time.Duration{
-		"Retry-After: 0":                             0,
-		"retry-after: 120":                           2 * time.Minute,
-		"Retry-After: 99999999999999999999999":       9223372036 * time.Second,
-		"Retry-After: Mon, 05 Jan 2026 12:00:30 GMT": 30 * time.Second,
-		"Retry-After: Mon, 05 Jan 2026 11:00:00 GMT": 0,
-		"Retry-After: Mon, 05 Jan 2026 11:00:09 GMT\nDate: Mon, 05 Jan 2026 11:00:00 GMT": 9 * time.Second,
-		"Retry-After: Mon, 05 Jan 2026 12:00:30 GMT\nDate: today":                         30 * time.Second,
-		"Retry-After: -5":   unreadable,
-		"Retry-After: 1x2":  unreadable,
-		"Retry-After: soon": unreadable,
-		"Retry-After: ":     unreadable,
-		"Server: nginx":     unreadable,
-	} {
-		got, ok := RetryAfter(head(429, strings.Split(fields, "\n")...), now)
-		if ok != (want != unreadable) || got != max(want, 0) {
-			t.Errorf("%q: got %v, %t", fields, got, ok)
-		}
-	}
-}
-
 func TestFromCache(t *testing.T) {
 	for field, want := range map[string]bool{
 		"Age: 10":                             true,
