@@ -22,6 +22,10 @@ type Finding struct {
 	// For is how long it has been so, and Exits counts those that are paused because of it.
 	For   Millis `json:"for"`
 	Exits int    `json:"exits,omitzero"`
+	// EndsIn is how long it is until the end that the site has stated for its limit, or 0 if the site has stated none.
+	EndsIn Millis `json:"endsIn,omitzero"`
+	// Login says that the limit applies to a client's cookies or authorization, so more exits do not help.
+	Login bool `json:"login,omitzero"`
 }
 
 // Conclusion is what a site does.
