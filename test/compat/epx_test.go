@@ -109,6 +109,8 @@ func epxOutput(t *testing.T) (out []string) {
 		"ca", "url --inspect", "usage --since 2020-01-01", "top", "requests", "get presets", "get presets nobody",
 		"create site shop.example --dry-run --banned-text captcha --rate 20/s", "create budget acme --dry-run --limit 20/day",
 		"create vendor acme --dry-run --preset oxylabs --endpoint vendor.test:7777 --probe-url http://probe.test/ --budget 50G/month",
+		"usage --since 2020-01-01 --by day --limit 5", "create token agent --dry-run --allow-host shop.example --deny-host ads.shop.example --observer",
+		"create site news.example --dry-run --mirror --insecure-skip-verify --refuse image --robots examplebot --repeat-posts /graphql",
 	} {
 		text, code := epx(strings.Fields(command + " -o json")...)
 		out = append(out, fmt.Sprintf("epx %s: exits with %d", command, code))

@@ -27,7 +27,7 @@ func gatewayFlags(*testing.T) []string {
 // counts only if the source has it too. The gateway's own tests check what each does.
 func gatewayNames(t *testing.T) (out []string) {
 	const reference = "docs/reference/gateway.md"
-	code := source(t, "internal/dataplane") + source(t, "internal/message")
+	code := source(t, "internal/dataplane") + source(t, "internal/message") + source(t, "internal/gatewayapi")
 	add := func(kind, name string) {
 		if regexp.MustCompile(`[^:]"` + regexp.QuoteMeta(name) + `[":]`).MatchString(code) { // a struct tag does not count
 			out = append(out, kind+" "+name)
@@ -36,7 +36,7 @@ func gatewayNames(t *testing.T) (out []string) {
 	for _, m := range matches(t, reference, "(?m)^\\| (?:Any other key, or )?`([a-z]+\\.?)(?:KEY)?` \\|") {
 		add("user name key", m[1])
 	}
-	for _, m := range matches(t, reference, "`(inspect|pin/)(?:NAMESPACE/NAME)?`") {
+	for _, m := range matches(t, reference, "`(inspect|mirror|pin/)(?:NAMESPACE/NAME)?`") {
 		add("user name word", m[1])
 	}
 	for _, row := range matches(t, reference, `(?m)^\| ([0-9, ]+) \|([^|]+)\|`) {
@@ -71,8 +71,14 @@ func gatewayProtocol(*testing.T) (out []string) {
 		gatewayapi.SignPath, gatewayapi.PacePath, gatewayapi.RecentPath, gatewayapi.PoolGroup, gatewayapi.CheckHost, gatewayapi.CappedValidity,
 		gatewayapi.OK, gatewayapi.Banned, gatewayapi.RateLimited, gatewayapi.Relayed, gatewayapi.Failed,
 		budget.Day, budget.Month, budget.Cost, budget.Bytes, sites.AnyHost, proxyspec.Exhausted, proxyspec.NoExit, proxyspec.SiteProhibited,
+		gatewayapi.HostsParameter, gatewayapi.SiteFieldParameter, gatewayapi.ForPause, gatewayapi.ForExit, gatewayapi.ForBudget, gatewayapi.ForOperator,
+		gatewayapi.Down, gatewayapi.Failing, gatewayapi.Testing, gatewayapi.Recovered, gatewayapi.Limits, gatewayapi.Bans, gatewayapi.Firewalls,
+		gatewayapi.Forbids, gatewayapi.Errs, gatewayapi.RejectsClient,
 	} {
 		out = append(out, fmt.Sprint("constant ", value))
+	}
+	for _, field := range sites.NewerFields() {
+		out = append(out, "announced field of a Site "+field)
 	}
 	return out
 }

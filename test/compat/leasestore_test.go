@@ -31,6 +31,8 @@ type storeSample struct {
 	Leases map[string]string
 	// Exit describes the vendor's exit that the session "exit" has. It is empty for releases without rotating proxies.
 	Exit string `json:",omitempty"`
+	// GatewayBan says that the store has a ban that a gateway may lift. It is false for releases without such bans.
+	GatewayBan bool `json:",omitempty"`
 	valkeyDump
 }
 
@@ -74,7 +76,7 @@ func (d valkeyDump) serve(t *testing.T) *valkeytest.Server {
 func fillStore(t *testing.T, s store.Store) storeSample {
 	l := startLedger(t, s, century)
 	defer l.stop()
-	sample := storeSample{Leases: l.fill(), Epoch: l.Epoch()}
+	sample := storeSample{Leases: l.fill(), Epoch: l.Epoch(), GatewayBan: true}
 	granted, err := l.Get(sample.Leases["exit"], principal)
 	must(t, err)
 	sample.Exit = describeExit(granted)
@@ -152,6 +154,9 @@ func checkStore(t *testing.T, s store.Store, sample storeSample) {
 	l.clock.Step(time.Hour)
 	l.want("the epoch", l.Epoch(), sample.Epoch)
 	l.checkLeases()
+	if sample.GatewayBan {
+		l.checkGatewayBan()
+	}
 	l.checkCooldowns()
 	l.checkBans()
 	l.checkRepeatedRequests()
@@ -206,6 +211,13 @@ func (l restored) cooldowns(target string) (out []string) {
 		out = append(out, fmt.Sprint(c.Proxy.Key.Name, " ", c.Target, " ", c.Result, " ", c.Until.UTC().Year()))
 	}
 	return out
+}
+
+func (l restored) checkGatewayBan() {
+	l.want("the cooldown after a gateway's ban", l.cooldowns(liftedSite), []string{"slow lifted.example banned 2129"})
+	_, err := l.ReportGateway(l.t.Context(), lease.GatewayReport{Gateway: "gateway", Uncounted: true, Lifted: l.gatewayBans()})
+	must(l.t, err)
+	l.want("the cooldowns after the gateway has lifted its ban", len(l.cooldowns(liftedSite)), 0)
 }
 
 // The twins are in cooldown through their exits, which are an address and a hash of credentials.

@@ -24,6 +24,8 @@ const (
 	century   = 100 * 365 * 24 * time.Hour
 	principal = "default"
 	site      = "shop.example"
+	// liftedSite is where a gateway has found a ban, which it may lift again.
+	liftedSite = "lifted.example"
 )
 
 // sampleTime is when the ledger of a sample starts.
@@ -112,6 +114,10 @@ func (l *ledger) put(name string, o proxyOptions) {
 
 func (l *ledger) key(name string) fleet.LeaseKey { return l.fleet.Get(named(name)).LeaseKey() }
 
+func (l *ledger) gatewayBans() []lease.GatewayBan {
+	return []lease.GatewayBan{{Proxy: named("slow"), ID: l.key("slow").ID(), Principal: principal, Host: liftedSite}}
+}
+
 // requests are those of the samples, by the name of the lease that each led to.
 func requests() map[string]lease.Request {
 	out := map[string]lease.Request{}
@@ -153,6 +159,8 @@ func (l *ledger) fill() map[string]string {
 	}
 	l.put("capped", proxyOptions{cap: 5})
 	l.fleet.Remove(named("gone"), "uid-gone")
+	_, err := l.ReportGateway(ctx, lease.GatewayReport{Gateway: "gateway", Uncounted: true, Bans: l.gatewayBans()})
+	must(t, err)
 	must(t, l.EndSession(ctx, principal, "ended"))
 	must(t, l.EndSession(ctx, principal, "retired"))
 	must(t, l.Report(ctx, ids["banned"], lease.Report{Principal: principal, Result: lease.ResultBanned}))

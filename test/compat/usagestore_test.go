@@ -71,7 +71,7 @@ func openUsageStore(t *testing.T, url string, now time.Time) *usageStore {
 func figures(n int64) usage.Figures {
 	return usage.Figures{
 		Totals: usage.Totals{
-			Connections: 100 * n, BytesUp: 2000 * n, BytesDown: 30_000 * n, Failures: 4 * n, Bans: 5 * n,
+			Connections: 100 * n, BytesUp: 2000 * n, BytesDown: 30_000 * n, Failures: 4 * n, Bans: 5 * n, Refused: 11 * n,
 			Results: usage.Results{OK: 60 * n, Banned: 7 * n, RateLimited: 8 * n, Tries: 90 * n, BlockedTries: 20 * n},
 		},
 		LatencyMillis: 1100 * n, TrafficCost: money.Amount(n) * money.Unit / 8,
@@ -133,22 +133,22 @@ func TestUsageStores_WriteSamples(t *testing.T) {
 
 func TestUsageFile_OpensWhole(t *testing.T) {
 	eachRelease(t, "leases.db.usage", func(t *testing.T, r release) {
-		checkUsageStore(t, "file://"+strings.TrimSuffix(r.copyOf(t, "leases.db.usage"), ".usage"))
+		checkUsageStore(t, r, "file://"+strings.TrimSuffix(r.copyOf(t, "leases.db.usage"), ".usage"))
 	})
 }
 
 func TestUsageInValkey_OpensWhole(t *testing.T) {
 	eachRelease(t, "usage-valkey.json", func(t *testing.T, r release) {
-		checkUsageStore(t, "valkey://"+decode[valkeyDump](t, r.file("usage-valkey.json")).serve(t).Address)
+		checkUsageStore(t, r, "valkey://"+decode[valkeyDump](t, r.file("usage-valkey.json")).serve(t).Address)
 	})
 }
 
 // checkUsageStore checks that the store has all that fillUsageStore made. It opens it once the gateway counts as silent.
-func checkUsageStore(t *testing.T, url string) {
+func checkUsageStore(t *testing.T, r release, url string) {
 	s := openUsageStore(t, url, sampleTime().Add(usageSpan+10*time.Second))
 	s.checkSpending("after the load")
 	s.checkGateway()
-	s.checkUsage()
+	s.checkUsage(r)
 }
 
 func (s *usageStore) checkSpending(when string) {
@@ -170,11 +170,15 @@ func (s *usageStore) checkGateway() {
 	s.checkSpending("after the gateway has repeated its report")
 }
 
-func (s *usageStore) checkUsage() {
+func (s *usageStore) checkUsage(r release) {
 	// The new leader charges the hour since the release stopped.
 	s.clock.SetTime(sampleTime().Add(usageSpan + time.Hour))
 	s.rent()
 	first, last := figures(1), figures(3)
+	if filepath.Base(string(r)) == "d928ec2" { // That release did not count refusals.
+		first.Refused = 0
+		last.Refused = 0
+	}
 	hours := func(n money.Amount) *usage.Figures { return &usage.Figures{HourlyCost: n * hourlyPrice} }
 	lastHour := sampleTime().Add(usageSpan).Truncate(time.Hour)
 	for query, want := range map[usage.Query]map[string]*usage.Figures{
