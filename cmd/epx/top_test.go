@@ -59,19 +59,20 @@ func (a *activityAPI) start() {
 	if err != nil {
 		a.t.Fatal(err)
 	}
-	api, err := server.New(server.Options{BindAddress: a.address, Token: "token", Fleet: proxies, Ledger: ledger, Clock: a.clock, Activity: a.activity})
+	api, err := server.New(server.Options{Token: "token", Fleet: proxies, Ledger: ledger, Clock: a.clock, Activity: a.activity})
 	if err != nil {
 		a.t.Fatal(err)
 	}
+	listener := api.Listener(a.address, nil)
 	ctx, cancel := context.WithCancel(a.t.Context())
 	ended := make(chan error)
-	go func() { ended <- api.Start(ctx) }()
+	go func() { ended <- listener.Start(ctx) }()
 	a.stop = sync.OnceFunc(func() {
 		cancel()
 		<-ended
 	})
 	a.t.Cleanup(a.stop)
-	if _, err := api.Addr(ctx); err != nil {
+	if _, err := listener.Addr(ctx); err != nil {
 		a.t.Fatal(err)
 	}
 }

@@ -33,7 +33,7 @@ func serveUsageAt(t *testing.T, clock *clocktesting.FakeClock, changes ...func(*
 	if err != nil {
 		t.Fatal(err)
 	}
-	o := server.Options{BindAddress: "127.0.0.1:0", Token: "token", Fleet: proxies, Ledger: ledger, Clock: clock, Archive: archive}
+	o := server.Options{Token: "token", Fleet: proxies, Ledger: ledger, Clock: clock, Archive: archive}
 	for _, change := range changes {
 		change(&o)
 	}
@@ -43,12 +43,13 @@ func serveUsageAt(t *testing.T, clock *clocktesting.FakeClock, changes ...func(*
 	}
 	ctx, stop := context.WithCancel(t.Context())
 	ended := make(chan error)
-	go func() { ended <- api.Start(ctx) }()
+	listener := api.Listener("127.0.0.1:0", nil)
+	go func() { ended <- listener.Start(ctx) }()
 	t.Cleanup(func() {
 		stop()
 		<-ended
 	})
-	address, err := api.Addr(ctx)
+	address, err := listener.Addr(ctx)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,19 +8,19 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/health"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/version"
-	"github.com/egress-proxies/egress-proxies-operator/internal/server"
+	"github.com/egress-proxies/egress-proxies-operator/internal/server/listener"
 	"github.com/egress-proxies/egress-proxies-operator/internal/telemetry/metrics"
 	"github.com/egress-proxies/egress-proxies-operator/internal/usage"
 )
 
 // gauges registers what is looked up when metrics are scraped.
-func (a *app) gauges(engine *health.Engine, api *server.Server, p principals) error {
+func (a *app) gauges(engine *health.Engine, discovery *listener.Listener, p principals) error {
 	r := ctrlmetrics.Registry
 	errs := []error{
 		metrics.RegisterEngine(r, engine),
 		metrics.RegisterGuards(r, a.providers),
 		metrics.RegisterManaged(r, a.store, a.managed),
-		metrics.RegisterConnections(r, api.Connections),
+		metrics.RegisterConnections(r, discovery.Connections),
 		metrics.RegisterPacing(r, func() map[types.NamespacedName]usage.Pacing {
 			return usage.PacingBySite(a.core.Pace.Statuses(a.clock.Now()), a.core.Sites.Index())
 		}),

@@ -66,5 +66,5 @@ func (a *app) serveGatewayAPI(api *server.Server) error {
 	if err != nil {
 		return fmt.Errorf("--gateway-api-cert-dir=%s: %w", o.apiCerts, err)
 	}
-	return a.mgr.Add(api.AlsoOn(o.apiAddress, secure))
+	return a.mgr.Add(api.Listener(o.apiAddress, secure))
 }

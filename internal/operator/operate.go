@@ -42,6 +42,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/kvm"
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/local"
 	"github.com/egress-proxies/egress-proxies-operator/internal/server"
+	"github.com/egress-proxies/egress-proxies-operator/internal/server/listener"
 	"github.com/egress-proxies/egress-proxies-operator/internal/server/tokenfile"
 	"github.com/egress-proxies/egress-proxies-operator/internal/telemetry/eventlimit"
 	"github.com/egress-proxies/egress-proxies-operator/internal/telemetry/metrics"
@@ -258,22 +259,22 @@ func (a *app) serveAPI(m *metrics.Metrics) error {
 			Token: o.gatewayToken, URL: o.gatewayURL, ExternalAllow: external,
 			Probe: a.core.Engine.ProbeSoon, Working: a.core.Engine.Working, SiteSupport: &a.core.SiteSupport,
 		},
-		Usage:       a.core.Usage,
-		Archive:     a.core.Archive,
-		Activity:    a.core.Activity,
-		Sites:       &a.core.Sites,
-		Budgets:     &a.core.Budgets,
-		Pace:        &a.core.Pace,
-		OnPace:      a.paced.Notify,
-		Providers:   &preflight.Runner{Lookup: a.providers.Lookup},
-		TLS:         https,
-		BindAddress: o.discoveryAddress, Token: o.discoveryToken, Tokens: principals.tokens(), RequireAuth: o.requireAuth, Fleet: a.store, Ledger: a.core.Ledger,
+		Usage:     a.core.Usage,
+		Archive:   a.core.Archive,
+		Activity:  a.core.Activity,
+		Sites:     &a.core.Sites,
+		Budgets:   &a.core.Budgets,
+		Pace:      &a.core.Pace,
+		OnPace:    a.paced.Notify,
+		Providers: &preflight.Runner{Lookup: a.providers.Lookup},
+		Token:     o.discoveryToken, Tokens: principals.tokens(), RequireAuth: o.requireAuth, Fleet: a.store, Ledger: a.core.Ledger,
 		// Until the engine has synced, every proxy would seem absent or unhealthy, and clients take that response as final.
 		Leading: func() bool {
 			return a.leading() && a.core.Engine.Synced() && a.core.Ledger.Ready() && a.budgetsKnown() && a.sitesKnown()
 		},
 		Metrics: m, Log: a.mgr.GetLogger().WithName("discovery"), Clock: a.clock,
-		TTL: o.defaultLeaseTTL, MaxTTL: o.maxLeaseTTL, Prefer: lease.Prefer(o.leasePrefer), MaxConnections: o.maxConnections,
+		TTL: o.defaultLeaseTTL, MaxTTL: o.maxLeaseTTL, Prefer: lease.Prefer(o.leasePrefer),
+		Limits: listener.Limits{MaxConnections: o.maxConnections},
 	})
 	if err != nil {
 		return err
@@ -286,7 +287,8 @@ func (a *app) serveAPI(m *metrics.Metrics) error {
 			return err
 		}
 	}
-	return errors.Join(a.gauges(a.core.Engine, api, principals), a.mgr.Add(api))
+	discovery := api.Listener(o.discoveryAddress, https)
+	return errors.Join(a.gauges(a.core.Engine, discovery, principals), a.mgr.Add(discovery))
 }
 
 // principals are those of the token file, if there is one.

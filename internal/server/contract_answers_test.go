@@ -15,6 +15,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/hostlist"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
+	"github.com/egress-proxies/egress-proxies-operator/internal/server/listener"
 	"github.com/egress-proxies/egress-proxies-operator/internal/usage"
 )
 
@@ -87,7 +88,7 @@ func TestEveryAnswerOfTheContractIsGiven(t *testing.T) {
 	standby := newFixture(t, func(o *Options) { o.Leading = func() bool { return false } })
 	broken := newFixture(t, func(o *Options) { o.Leading = func() bool { panic("as a test") } })
 	crowded := newFixture(t, func(o *Options) { o.Tokens = tokens{"another": {Name: "another"}} })
-	crowded.server.running.counts.Add(DefaultPrincipal, DefaultMaxConnections)
+	crowded.server.running.counts.Add(DefaultPrincipal, listener.DefaultMaxConnections)
 	limited := newFixture(t, func(o *Options) {
 		o.Token = ""
 		o.Tokens = tokens{testToken: {Name: "agent", Hosts: &hostlist.List{Allow: []string{"shop.example"}}}}

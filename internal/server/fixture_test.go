@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -24,6 +25,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
+	"github.com/egress-proxies/egress-proxies-operator/internal/server/listener"
 )
 
 const (
@@ -36,14 +38,15 @@ var epoch = time.Date(2030, 1, 2, 3, 4, 5, 0, time.UTC)
 
 // fixture is a served API over a fleet that the test changes at will.
 type fixture struct {
-	fleet   *fleet.Store
-	clock   *clocktesting.FakeClock
-	ledger  *lease.Ledger
-	server  *Server
-	addr    string
-	client  *http.Client
-	logs    *logBuffer
-	metrics *recorder
+	fleet    *fleet.Store
+	clock    *clocktesting.FakeClock
+	ledger   *lease.Ledger
+	server   *Server
+	listener *listener.Listener
+	addr     string
+	client   *http.Client
+	logs     *logBuffer
+	metrics  *recorder
 	// stop ends the server, wait returns what Start returned.
 	stop context.CancelFunc
 	wait func() error
@@ -58,7 +61,7 @@ func newFixture(t *testing.T, change ...func(*Options)) *fixture {
 	}
 	f.ledger = ledger
 	o := Options{
-		BindAddress: "127.0.0.1:0", Token: testToken, Fleet: f.fleet, Ledger: ledger, Metrics: f.metrics,
+		Token: testToken, Fleet: f.fleet, Ledger: ledger, Metrics: f.metrics,
 		Log: funcr.New(f.logs.add, funcr.Options{Verbosity: 10}), Clock: f.clock,
 	}
 	for _, c := range change {
@@ -67,25 +70,32 @@ func newFixture(t *testing.T, change ...func(*Options)) *fixture {
 	if f.server, err = New(o); err != nil {
 		t.Fatal(err)
 	}
+	f.listen(t, nil)
+	transport := &http.Transport{}
+	f.client = &http.Client{Transport: checkedTransport{t, transport}, Timeout: 20 * time.Second}
+	t.Cleanup(transport.CloseIdleConnections)
+	return f
+}
+
+// listen starts a new listener, which the fixture uses from then on.
+func (f *fixture) listen(t *testing.T, secure *tls.Config) {
+	t.Helper()
+	l := f.server.Listener("127.0.0.1:0", secure)
 	ctx, stop := context.WithCancel(t.Context())
 	result := make(chan error, 1)
-	go func() { result <- f.server.Start(ctx) }()
-	f.stop, f.wait = stop, sync.OnceValue(func() error { return <-result })
-	addr, err := f.server.Addr(ctx)
+	go func() { result <- l.Start(ctx) }()
+	wait := sync.OnceValue(func() error { return <-result })
+	addr, err := l.Addr(ctx)
 	if err != nil {
 		t.Fatal(err)
 	}
-	f.addr = addr.String()
-	transport := &http.Transport{}
-	f.client = &http.Client{Transport: checkedTransport{t, transport}, Timeout: 20 * time.Second}
+	f.listener, f.addr, f.stop, f.wait = l, addr.String(), stop, wait
 	t.Cleanup(func() {
-		transport.CloseIdleConnections()
 		stop()
-		if err := f.wait(); err != nil {
+		if err := wait(); err != nil {
 			t.Errorf("Start: %v", err)
 		}
 	})
-	return f
 }
 
 // brief is for timeouts that a test waits out while its other requests have to keep within them. The kernel's clock runs on while

@@ -13,6 +13,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
+	"github.com/egress-proxies/egress-proxies-operator/internal/server/listener"
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
 
@@ -87,7 +88,7 @@ func (s *Server) watch(x *exchange, r *http.Request, gateway string) {
 			beat = true
 		case <-r.Context().Done():
 			return
-		case <-s.stopping:
+		case <-listener.Stopping(r):
 			return
 		}
 	}

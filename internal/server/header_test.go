@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/connlimit"
+	"github.com/egress-proxies/egress-proxies-operator/internal/server/listener"
 )
 
 // shortest is a header with n lines more than it needs.
@@ -87,7 +88,7 @@ func TestUnprovenConnectionsCostLittle(t *testing.T) {
 		"short":    func(int) string { return "a:b" },
 		"distinct": func(i int) string { return fmt.Sprintf("%x:", i) },
 		"long": func(i int) string {
-			return fmt.Sprintf("%x:%s", i, strings.Repeat("x", maxHeaderBytes/connlimit.MaxUnprovenLines-7))
+			return fmt.Sprintf("%x:%s", i, strings.Repeat("x", listener.MaxHeaderBytes/connlimit.MaxUnprovenLines-7))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

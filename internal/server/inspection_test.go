@@ -16,6 +16,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/authority"
+	"github.com/egress-proxies/egress-proxies-operator/internal/server/listener"
 )
 
 const signingToken = "gateway-token-SENTINEL"
@@ -84,7 +85,7 @@ func TestSign_ChecksTheCallerTheKeyAndTheCA(t *testing.T) {
 		r.RemoteAddr = c.from
 		r.Header.Set("X-Forwarded-Proto", "https")
 		w := httptest.NewRecorder()
-		f.server.Handler().ServeHTTP(w, r.WithContext(context.WithValue(t.Context(), http.LocalAddrContextKey, &net.TCPAddr{IP: net.IPv4(192, 0, 2, 1)})))
+		f.server.ServeHTTP(w, r.WithContext(context.WithValue(t.Context(), http.LocalAddrContextKey, &net.TCPAddr{IP: net.IPv4(192, 0, 2, 1)})))
 		if w.Code != c.status || !strings.Contains(w.Body.String(), c.says) {
 			t.Errorf("%s: %d %s", name, w.Code, w.Body)
 		}
@@ -94,10 +95,13 @@ func TestSign_ChecksTheCallerTheKeyAndTheCA(t *testing.T) {
 func TestSign_ServesOtherHostsOnTheHTTPSPort(t *testing.T) {
 	ca, certificate := newAuthority(t, epoch), newCertificate(t)
 	f := newFixture(t, signingWith(ca))
-	second := f.server.AlsoOn("127.0.0.1:0", &tls.Config{Certificates: []tls.Certificate{*certificate}})
-	second.handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	fromOtherHost := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		r.RemoteAddr = "192.0.2.2:1"
-		f.server.Handler().ServeHTTP(w, r)
+		f.server.ServeHTTP(w, r)
+	})
+	second := listener.New(fromOtherHost, listener.Options{
+		Address: "127.0.0.1:0", TLS: &tls.Config{Certificates: []tls.Certificate{*certificate}}, Limits: f.server.o.Limits,
+		OnListen: func(net.Addr) {}, OnHandshakeFailure: func(string) {},
 	})
 	stopped := make(chan error)
 	go func() { stopped <- second.Start(t.Context()) }()

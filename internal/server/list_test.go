@@ -162,7 +162,7 @@ func TestListsHaveALimitOfTheirOwn(t *testing.T) {
 		f := newFixture(t, open, func(o *Options) { o.WriteTimeout = writing })
 		l := &limited{ResponseRecorder: httptest.NewRecorder()}
 		start := time.Now()
-		f.server.Handler().ServeHTTP(l, httptest.NewRequest(http.MethodGet, "/v1/proxies", http.NoBody))
+		f.server.ServeHTTP(l, httptest.NewRequest(http.MethodGet, "/v1/proxies", http.NoBody))
 		if l.until.Before(start.Add(want)) || l.until.After(time.Now().Add(want)) {
 			t.Errorf("a list may take %s, want %s", l.until.Sub(start), want)
 		}

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/server/listener"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/timing"
 )
@@ -74,7 +75,7 @@ func TestMoreConnectionsThanPlaces(t *testing.T) {
 			if err := f.wait(); err != nil {
 				t.Error(err)
 			}
-			timing.AtMost(t, "api_stop_with_idle_connections", time.Since(start), DefaultShutdownTimeout+5*time.Second)
+			timing.AtMost(t, "api_stop_with_idle_connections", time.Since(start), listener.DefaultShutdownTimeout+5*time.Second)
 			if closed := disperse(); closed != size {
 				t.Errorf("%d of %d connections were closed", closed, size)
 			}

@@ -106,16 +106,16 @@ func TestWaitsAreMeasuredApart(t *testing.T) {
 
 func TestConnectionsAreCounted(t *testing.T) {
 	f := newFixture(t)
-	if n := f.server.Connections(); n != 0 {
+	if n := f.listener.Connections(); n != 0 {
 		t.Errorf("%d connections at the start", n)
 	}
 	first, _ := dial(t, f)
 	_, _ = dial(t, f)
-	eventually.True(t, "two connections", func() bool { return f.server.Connections() == 2 })
+	eventually.True(t, "two connections", func() bool { return f.listener.Connections() == 2 })
 	_ = first.Close()
-	eventually.True(t, "one is left", func() bool { return f.server.Connections() == 1 })
-	idle, err := New(Options{BindAddress: "127.0.0.1:0", Fleet: f.fleet, Ledger: f.ledger, Clock: f.clock})
-	if err != nil || idle.Connections() != 0 {
+	eventually.True(t, "one is left", func() bool { return f.listener.Connections() == 1 })
+	idle, err := New(Options{Fleet: f.fleet, Ledger: f.ledger, Clock: f.clock})
+	if err != nil || idle.Listener("127.0.0.1:0", nil).Connections() != 0 {
 		t.Errorf("a server that does not serve: %v", err)
 	}
 }

@@ -1,7 +1,7 @@
 package server
 
 import (
-	"crypto/tls"
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -15,25 +15,16 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
 	"github.com/egress-proxies/egress-proxies-operator/internal/pace"
+	"github.com/egress-proxies/egress-proxies-operator/internal/server/listener"
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/usage"
 )
 
 // Defaults of Options.
 const (
-	DefaultBindAddress       = ":8090"
-	DefaultTTL               = 5 * time.Minute
-	DefaultMaxTTL            = time.Hour
-	DefaultMaxConnections    = 4096
-	DefaultReadHeaderTimeout = 5 * time.Second
-	DefaultReadTimeout       = 15 * time.Second
-	DefaultWriteTimeout      = time.Minute
-	DefaultIdleTimeout       = 2 * time.Minute
-	DefaultShutdownTimeout   = 5 * time.Second
+	DefaultTTL    = 5 * time.Minute
+	DefaultMaxTTL = time.Hour
 )
-
-// maxHeaderBytes bounds the request line and the headers; net/http answers 431 beyond it.
-const maxHeaderBytes = 32 << 10
 
 // Recorder takes in what metrics show of requests. Its methods must not block.
 type Recorder interface {
@@ -75,8 +66,6 @@ const (
 
 // Options configure a Server. Zero values stand for the defaults.
 type Options struct {
-	// BindAddress is host:port to listen on; port 0 takes any free one, see Server.Addr.
-	BindAddress string
 	// Token is what clients send as bearer to be the default principal; without it and without Tokens the API is open and
 	// gives out no credentials.
 	Token string
@@ -119,15 +108,9 @@ type Options struct {
 	// Prefer decides when the request does not; lease.PreferLatency when empty.
 	Prefer lease.Prefer
 
-	// TLS has the API speak HTTPS, with its certificates; nil for plain HTTP. It is not changed.
-	TLS *tls.Config
-
-	// MaxConnections bounds the connections served at one time; further ones take the places of those that show no token
-	// or are idle, or wait.
-	MaxConnections int
-	// ReadHeaderTimeout, ReadTimeout (header and body) and WriteTimeout bound one request, IdleTimeout the pause between
-	// two on one connection, ShutdownTimeout the wait for requests in flight when the server stops; then they are cut off.
-	ReadHeaderTimeout, ReadTimeout, WriteTimeout, IdleTimeout, ShutdownTimeout time.Duration
+	// Limits apply to each listener. The handlers also use two of them, even without a listener: principals share
+	// MaxConnections requests in progress, and WriteTimeout bounds the writing of a list, or of a lease after a wait.
+	listener.Limits
 }
 
 func (o *Options) complete() error {
@@ -159,25 +142,17 @@ func (o *Options) complete() error {
 		o.Archive = usage.NewArchive(o.Clock, o.Log)
 		o.Archive.Loaded()
 	}
-	defaulted(&o.BindAddress, DefaultBindAddress)
-	defaulted(&o.TTL, DefaultTTL)
-	defaulted(&o.MaxTTL, DefaultMaxTTL)
-	defaulted(&o.Prefer, lease.PreferLatency)
-	defaulted(&o.MaxConnections, DefaultMaxConnections)
-	defaulted(&o.ReadHeaderTimeout, DefaultReadHeaderTimeout)
-	defaulted(&o.ReadTimeout, DefaultReadTimeout)
-	defaulted(&o.WriteTimeout, DefaultWriteTimeout)
-	defaulted(&o.IdleTimeout, DefaultIdleTimeout)
-	defaulted(&o.ShutdownTimeout, DefaultShutdownTimeout)
+	o.TTL = cmp.Or(o.TTL, DefaultTTL)
+	o.MaxTTL = cmp.Or(o.MaxTTL, DefaultMaxTTL)
+	o.Prefer = cmp.Or(o.Prefer, lease.PreferLatency)
 	switch {
 	case o.TTL < time.Second || o.TTL > o.MaxTTL || o.TTL%time.Second != 0 || o.MaxTTL%time.Second != 0:
 		return fmt.Errorf("discovery: the default lease TTL %v must be at least 1s and at most the maximum %v, in whole seconds", o.TTL, o.MaxTTL)
 	case !o.Prefer.Valid():
 		return fmt.Errorf("discovery: unknown lease preference %q", o.Prefer)
-	case o.MaxConnections < 0:
-		return fmt.Errorf("discovery: the maximum of connections %d must be positive", o.MaxConnections)
-	case min(o.ReadHeaderTimeout, o.ReadTimeout, o.WriteTimeout, o.IdleTimeout, o.ShutdownTimeout) < 0:
-		return errors.New("discovery: timeouts must be positive")
+	}
+	if err := o.Limits.Complete(); err != nil {
+		return err
 	}
 	if o.Leading == nil {
 		o.Leading = func() bool { return true }
@@ -200,10 +175,3 @@ func (discard) LeaseRequest(string, bool, time.Duration) {}
 func (discard) NoMatch(string)                           {}
 func (discard) Request(string, int, time.Duration)       {}
 func (discard) HandshakeFailed(string)                   {}
-
-func defaulted[T comparable](field *T, value T) {
-	var zero T
-	if *field == zero {
-		*field = value
-	}
-}

@@ -82,7 +82,7 @@ func TestOnlyTheRestOfABodyIsHurried(t *testing.T) {
 	} {
 		for _, r := range requests {
 			h := &hurried{ResponseRecorder: httptest.NewRecorder()}
-			if f.server.Handler().ServeHTTP(h, r); h.times != want {
+			if f.server.ServeHTTP(h, r); h.times != want {
 				t.Errorf("%s %s: hurried %d times, want %d", r.Method, r.URL, h.times, want)
 			}
 		}

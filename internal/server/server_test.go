@@ -180,20 +180,17 @@ func TestSlowAndIdleConnectionsEnd(t *testing.T) {
 
 func TestStartFailsClearly(t *testing.T) {
 	f := newFixture(t)
-	if err := f.server.Start(t.Context()); err == nil {
+	if err := f.listener.Start(t.Context()); err == nil {
 		t.Error("started twice without an error")
 	}
-	other, err := New(Options{BindAddress: f.addr, Fleet: f.fleet, Ledger: f.ledger, Clock: f.clock})
-	if err != nil {
-		t.Fatal(err)
-	}
+	other := f.server.Listener(f.addr, nil)
 	if err := other.Start(t.Context()); err == nil || !strings.Contains(err.Error(), f.addr) {
 		t.Errorf("taken address: %v", err)
 	}
 	if _, err := other.Addr(t.Context()); err == nil {
 		t.Error("Addr of a server that could not listen returned no error")
 	}
-	if f.server.NeedLeaderElection() {
+	if f.listener.NeedLeaderElection() {
 		t.Error("the server runs on every replica")
 	}
 }

@@ -45,7 +45,7 @@ func unread(t *testing.T, f *fixture) net.Conn {
 // leaves. Filling the megabytes that the kernel otherwise takes can last longer than listTime on a busy machine.
 func serveNarrowly(t *testing.T, f *fixture) {
 	t.Helper()
-	s := httptest.NewUnstartedServer(f.server.Handler())
+	s := httptest.NewUnstartedServer(f.server)
 	s.Listener = narrow{s.Listener}
 	s.Start()
 	t.Cleanup(s.Close)

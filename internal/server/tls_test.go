@@ -52,9 +52,8 @@ func newSecureFixture(t *testing.T, with func(*testing.T, ...func(*Options)) *fi
 	t.Helper()
 	s := &secure{}
 	s.certificate.Store(newCertificate(t))
-	s.fixture = with(t, append(change, func(o *Options) {
-		o.TLS = &tls.Config{GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return s.certificate.Load(), nil }}
-	})...)
+	s.fixture = with(t, change...)
+	s.listen(t, &tls.Config{GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return s.certificate.Load(), nil }})
 	return s
 }
 
@@ -139,7 +138,7 @@ func TestFailedHandshakesAreSeen(t *testing.T) {
 		tc.client(raw)
 		eventually.True(t, tc.reason, func() bool { return strings.TrimSpace(strings.TrimPrefix(metrics.handshakes(), before)) == tc.want })
 		_ = raw.Close()
-		eventually.True(t, "it has gone", func() bool { return s.server.Connections() == 0 })
+		eventually.True(t, "it has gone", func() bool { return s.listener.Connections() == 0 })
 		if got := strings.TrimSpace(strings.TrimPrefix(metrics.handshakes(), before)); got != tc.want {
 			t.Errorf("%s: %q, want %q", tc.reason, got, tc.want)
 		}

@@ -20,6 +20,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/server"
+	"github.com/egress-proxies/egress-proxies-operator/internal/server/listener"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
@@ -81,12 +82,13 @@ func (r *rig) newLedger(change ...func(*lease.Options)) *lease.Ledger {
 func (r *rig) serve(ledger *lease.Ledger) string {
 	r.t.Helper()
 	api, err := server.New(server.Options{
-		BindAddress: "127.0.0.1:0", Token: testToken, Fleet: r.fleet, Ledger: ledger, Clock: r.clock.FakeClock, Leading: r.leading.Load,
-		ShutdownTimeout: time.Second,
+		Token: testToken, Fleet: r.fleet, Ledger: ledger, Clock: r.clock.FakeClock, Leading: r.leading.Load,
+		Limits: listener.Limits{ShutdownTimeout: time.Second},
 	})
 	must(r.t, err)
-	r.background(api.Start)
-	addr, err := api.Addr(r.t.Context())
+	served := api.Listener("127.0.0.1:0", nil)
+	r.background(served.Start)
+	addr, err := served.Addr(r.t.Context())
 	must(r.t, err)
 	return "http://" + addr.String()
 }

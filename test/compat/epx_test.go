@@ -85,13 +85,14 @@ func serveAPI(t *testing.T) {
 	ca, err := authority.Parse(certificate, key)
 	must(t, err)
 	s, err := server.New(server.Options{
-		BindAddress: "127.0.0.1:0", Token: "token", Fleet: l.fleet, Ledger: l.Ledger, Clock: l.clock, Usage: usage.New(l.clock),
+		Token: "token", Fleet: l.fleet, Ledger: l.Ledger, Clock: l.clock, Usage: usage.New(l.clock),
 		Gateway: server.GatewayOptions{Token: "token-of-the-gateways", URL: "http://gateway.test:3128"},
 		Archive: archive, Activity: usage.NewActivity(l.clock), Inspection: server.InspectionOptions{Authority: func() *authority.Authority { return ca }},
 	})
 	must(t, err)
-	background(t, s.Start)
-	address, err := s.Addr(t.Context())
+	listener := s.Listener("127.0.0.1:0", nil)
+	background(t, listener.Start)
+	address, err := listener.Addr(t.Context())
 	must(t, err)
 	t.Setenv("EGRESS_API", "http://"+address.String())
 	t.Setenv("EPX_DATA_DIR", t.TempDir())

@@ -226,7 +226,7 @@ func (w *world) startOperator() http.RoundTripper {
 	ca, err := authority.Parse(certificate, key)
 	w.must(err)
 	api, err := server.New(server.Options{
-		BindAddress: "127.0.0.1:0", Token: apiToken, Fleet: w.fleet, Ledger: w.ledger, Clock: clock.RealClock{}, Sites: holder, Budgets: budgets,
+		Token: apiToken, Fleet: w.fleet, Ledger: w.ledger, Clock: clock.RealClock{}, Sites: holder, Budgets: budgets,
 		Inspection: server.InspectionOptions{Authority: func() *authority.Authority { return ca }},
 		Gateway: server.GatewayOptions{
 			Token: gatewayToken, ExternalAllow: []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")},
@@ -234,7 +234,7 @@ func (w *world) startOperator() http.RoundTripper {
 		},
 	})
 	w.must(err)
-	transport := inMemory{api.Handler(), &w.running}
+	transport := inMemory{api, &w.running}
 	c, err := client.New(client.Options{BaseURL: "http://127.0.0.1", Token: apiToken, HTTPClient: &http.Client{Transport: transport}})
 	w.must(err)
 	w.stops = append(w.stops, func() { c.Close(context.Background()) })

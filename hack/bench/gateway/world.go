@@ -135,15 +135,16 @@ func (w *world) startAPI(ctx context.Context, store *fleet.Store) (err error) {
 		return err
 	}
 	s, err := server.New(server.Options{
-		BindAddress: "127.0.0.1:0", Token: harness.Token, Fleet: store, Ledger: w.ledger, Clock: clock.RealClock{}, Gateway: server.GatewayOptions{Token: gatewayToken},
+		Token: harness.Token, Fleet: store, Ledger: w.ledger, Clock: clock.RealClock{}, Gateway: server.GatewayOptions{Token: gatewayToken},
 		Inspection: server.InspectionOptions{Authority: func() *authority.Authority { return ca }},
 	})
 	if err != nil {
 		return err
 	}
 	go func() { _ = w.ledger.Start(ctx) }()
-	go func() { _ = s.Start(ctx) }()
-	address, err := s.Addr(ctx)
+	listener := s.Listener("127.0.0.1:0", nil)
+	go func() { _ = listener.Start(ctx) }()
+	address, err := listener.Addr(ctx)
 	if err != nil {
 		return err
 	}

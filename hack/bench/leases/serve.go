@@ -83,7 +83,7 @@ func listen(ctx context.Context, mode string, store *fleet.Store, ledger *lease.
 		return "", err
 	}
 	o := apiserver.Options{
-		BindAddress: "127.0.0.1:0", Token: harness.Token, RequireAuth: true, Fleet: store, Ledger: ledger, Clock: clock.RealClock{},
+		Token: harness.Token, RequireAuth: true, Fleet: store, Ledger: ledger, Clock: clock.RealClock{},
 		Metrics: m, Leading: func() bool { return leading() && ledger.Ready() },
 	}
 	if mode == "besieged" {
@@ -94,8 +94,9 @@ func listen(ctx context.Context, mode string, store *fleet.Store, ledger *lease.
 		return "", err
 	}
 	go func() { _ = ledger.Start(ctx) }()
-	go func() { _ = api.Start(ctx) }()
-	addr, err := api.Addr(ctx)
+	listener := api.Listener("127.0.0.1:0", nil)
+	go func() { _ = listener.Start(ctx) }()
+	addr, err := listener.Addr(ctx)
 	if err != nil {
 		return "", err
 	}

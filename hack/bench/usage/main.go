@@ -151,12 +151,13 @@ func serve(ctx context.Context, archive *usage.Archive) (address string, _ error
 	if err != nil {
 		return "", err
 	}
-	api, err := server.New(server.Options{BindAddress: "127.0.0.1:0", Token: token, Fleet: proxies, Ledger: ledger, Clock: clock.RealClock{}, Archive: archive})
+	api, err := server.New(server.Options{Token: token, Fleet: proxies, Ledger: ledger, Clock: clock.RealClock{}, Archive: archive})
 	if err != nil {
 		return "", err
 	}
-	go api.Start(ctx) //nolint:errcheck // Addr or the requests fail too
-	bound, err := api.Addr(ctx)
+	listener := api.Listener("127.0.0.1:0", nil)
+	go listener.Start(ctx) //nolint:errcheck // Addr or the requests fail too
+	bound, err := listener.Addr(ctx)
 	if err != nil {
 		return "", err
 	}

@@ -64,7 +64,7 @@ func newRig(t *testing.T, changes ...func(*server.Options)) *rig {
 	x.ledger, err = lease.New(lease.Options{Fleet: x.fleet, Clock: clock.RealClock{}})
 	x.must(err)
 	o := server.Options{
-		BindAddress: "127.0.0.1:0", Token: apiToken, Fleet: x.fleet, Ledger: x.ledger, Usage: x.usage, Clock: clock.RealClock{},
+		Token: apiToken, Fleet: x.fleet, Ledger: x.ledger, Usage: x.usage, Clock: clock.RealClock{},
 		Gateway: server.GatewayOptions{Token: gatewayToken, URL: "http://gateway.test:3128"},
 		Leading: func() bool { return !x.standby.Load() },
 	}
@@ -73,8 +73,9 @@ func newRig(t *testing.T, changes ...func(*server.Options)) *rig {
 	}
 	s, err := server.New(o)
 	x.must(err)
-	go s.Start(t.Context())
-	address, err := s.Addr(t.Context())
+	listener := s.Listener("127.0.0.1:0", nil)
+	go listener.Start(t.Context())
+	address, err := listener.Addr(t.Context())
 	x.must(err)
 	x.apiURL = "http://" + address.String()
 	x.api, err = client.New(client.Options{BaseURL: x.apiURL, Token: apiToken})

@@ -31,6 +31,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/authority"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/server"
+	"github.com/egress-proxies/egress-proxies-operator/internal/server/listener"
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/ports"
@@ -146,7 +147,7 @@ func (r *rig) startOperator(change ...func(*lease.Options)) {
 		inspection.Authority = r.ca.Load
 	}
 	api, err := server.New(server.Options{
-		BindAddress: r.api, Token: apiToken, Tokens: r, Fleet: r.fleet, Ledger: ledger, Clock: clock.RealClock{}, ShutdownTimeout: time.Millisecond,
+		Token: apiToken, Tokens: r, Fleet: r.fleet, Ledger: ledger, Clock: clock.RealClock{}, Limits: listener.Limits{ShutdownTimeout: time.Millisecond},
 		Inspection: inspection, Sites: &r.sites, Budgets: &r.budgets,
 		Gateway: server.GatewayOptions{
 			Token: gatewayToken, ExternalAllow: []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")},
@@ -157,8 +158,9 @@ func (r *rig) startOperator(change ...func(*lease.Options)) {
 	r.must(err)
 	r.ledger = ledger
 	r.background(func(ctx context.Context) { ledger.Start(ctx) })
-	r.stopAPI = r.background(func(ctx context.Context) { api.Start(ctx) })
-	_, err = api.Addr(r.Context())
+	served := api.Listener(r.api, nil)
+	r.stopAPI = r.background(func(ctx context.Context) { served.Start(ctx) })
+	_, err = served.Addr(r.Context())
 	r.must(err)
 }
 
