@@ -28,7 +28,7 @@ func gatewayMutants() []mutant {
 			from: "if c.route.ChecksServerName() {", to: "if c.route == nil {", pkg: pkg, test: "TestHosts_NoByteOfAHelloWithAnotherNameReachesTheSite"},
 		{rule: "R54", what: "a changed list closes nothing", file: dir + "exits/update.go",
 			from: "m.tries.cut(m.hosts.forbid)", to: "", pkg: pkg, test: "TestHosts_AChangedListAppliesToOpenConnections"},
-		{rule: "R54", what: "an older gateway is given the principal", file: "internal/server/access.go",
+		{rule: "R54", what: "an older gateway is given the principal", file: "internal/server/gateway_logins.go",
 			from: "p.Hosts != nil && !enforcesHosts", to: "p.Name == \"\" && !enforcesHosts", pkg: pkg, test: "TestHosts_AnOlderGatewayIsGivenNoSuchPrincipal"},
 		{rule: "R54", what: "an earlier lease shows its credentials", file: "internal/server/leases.go",
 			from: "x.principal.Hosts != nil || ", to: "", pkg: pkg, test: "TestHosts_ThePrincipalGetsNoLeaseAndNoCredentials"},

@@ -57,7 +57,7 @@ func (a *app) inspection() (server.InspectionOptions, error) {
 }
 
 // serveGatewayAPI serves api on its second address, if there is one.
-func (a *app) serveGatewayAPI(api *server.Server) error {
+func (a *app) serveGatewayAPI(api *server.API) error {
 	o := a.o.inspection
 	if o.apiCerts == "" {
 		return nil

@@ -35,13 +35,13 @@ type acquireBody struct {
 	MaxTier     jsontext.Value     `json:"maxTier"`
 }
 
-func (s *Server) acquireLease(x *exchange, r *http.Request) {
+func (s *leaseRoutes) acquireLease(x *exchange, r *http.Request) {
 	req, failure := s.parseAcquire(r)
 	if x.principal.Hosts != nil {
 		failure = gatewayOnly()
 	}
 	if failure != nil {
-		s.acquired(x, OutcomeInvalid)
+		countLeaseRequest(s.o, x, OutcomeInvalid)
 		x.fail(failure)
 		return
 	}
@@ -66,7 +66,7 @@ func (s *Server) acquireLease(x *exchange, r *http.Request) {
 }
 
 // acquireWaiting acquires for a client that waits and may be gone, or no longer be who it was, when its turn comes.
-func (s *Server) acquireWaiting(x *exchange, r *http.Request, req lease.Request) {
+func (s *leaseRoutes) acquireWaiting(x *exchange, r *http.Request, req lease.Request) {
 	control := http.NewResponseController(x)
 	// The time for reading is over, the body is here: what is left of it must not end the wait.
 	if err := control.SetReadDeadline(time.Time{}); err != nil && !errors.Is(err, http.ErrNotSupported) {
@@ -91,10 +91,10 @@ func (s *Server) acquireWaiting(x *exchange, r *http.Request, req lease.Request)
 	}
 	switch {
 	case !ok:
-		s.acquired(x, OutcomeInvalid)
+		countLeaseRequest(s.o, x, OutcomeInvalid)
 		x.unauthorized(presented)
 	case now.Hosts != nil:
-		s.acquired(x, OutcomeInvalid)
+		countLeaseRequest(s.o, x, OutcomeInvalid)
 		x.fail(gatewayOnly())
 	case lost:
 		s.noneMatches(x, &lease.NoMatchError{})
@@ -106,15 +106,15 @@ func (s *Server) acquireWaiting(x *exchange, r *http.Request, req lease.Request)
 }
 
 // answerAcquire answers with what the ledger said.
-func (s *Server) answerAcquire(x *exchange, granted lease.Lease, err error) {
+func (s *leaseRoutes) answerAcquire(x *exchange, granted lease.Lease, err error) {
 	var refused *lease.NoMatchError
 	switch {
 	case err == nil && !x.principal.sees(granted.Proxy):
 		// Earlier, under the same key, the principal saw it.
-		s.acquired(x, OutcomeInvalid)
+		countLeaseRequest(s.o, x, OutcomeInvalid)
 		x.fail(proxyGone())
 	case err == nil:
-		s.acquired(x, OutcomeGranted)
+		countLeaseRequest(s.o, x, OutcomeGranted)
 		defer func() {
 			if x.status == 0 { // encoding panicked, so the client will never learn the lease's ID
 				_ = s.o.Ledger.Release(granted.ID, granted.Principal)
@@ -124,16 +124,16 @@ func (s *Server) answerAcquire(x *exchange, granted lease.Lease, err error) {
 	case errors.As(err, &refused):
 		// Who has closed its side may still read: it gets its answer.
 		if errors.Is(err, context.Canceled) {
-			s.acquired(x, OutcomeGone)
+			countLeaseRequest(s.o, x, OutcomeGone)
 			s.noMatch(x, refused)
 		} else {
 			s.noneMatches(x, refused)
 		}
 	case errors.Is(err, context.Canceled):
-		s.acquired(x, OutcomeGone)
+		countLeaseRequest(s.o, x, OutcomeGone)
 		x.fail(&apiError{http.StatusServiceUnavailable, "overloaded", "the request was canceled while it was waiting for a free proxy"})
 	default:
-		s.acquired(x, outcomeOf(err))
+		countLeaseRequest(s.o, x, outcomeOf(err))
 		if outcomeOf(err) == OutcomeOverloaded {
 			x.Header().Set("Retry-After", retryAfter(maxRetryAfter))
 		}
@@ -151,7 +151,7 @@ func outcomeOf(err error) string {
 	return OutcomeInvalid
 }
 
-func (s *Server) parseAcquire(r *http.Request) (req lease.Request, failure *apiError) {
+func (s *leaseRoutes) parseAcquire(r *http.Request) (req lease.Request, failure *apiError) {
 	var body acquireBody
 	raw, failure := decode(r, &body)
 	if failure != nil {

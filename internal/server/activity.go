@@ -5,13 +5,9 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
-	"k8s.io/apimachinery/pkg/types"
-
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
-	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/usage"
@@ -20,21 +16,7 @@ import (
 // maxSummaries bounds the summaries that are added up at one time, half of them for one principal.
 const maxSummaries = 2
 
-// countActivity records one row of a gateway's report, which has the given figures.
-func (s *Server) countActivity(u *gatewayapi.Usage, group string, f usage.Figures) {
-	namespace, name, _ := strings.Cut(u.Proxy, "/")
-	s.o.Activity.Add(&usage.Traffic{
-		Principal: u.Principal, Host: u.Target, Proxy: u.Proxy, Group: group, OfProxy: u.OfProxy,
-		Through: s.o.Fleet.Get(types.NamespacedName{Namespace: namespace, Name: name}),
-		Recent: usage.Recent{
-			Figures: f, RateLimitedTries: u.RateLimitedTries, Rule: u.Rule,
-			Rejections: usage.RejectionsOf(u.Rejections), Controls: u.Controls, Forbidden: u.Forbidden, ServerErrors: u.ServerErrors,
-			UnmirroredRefusals: u.UnmirroredRefusals,
-		},
-	})
-}
-
-func (s *Server) listActivity(x *exchange, r *http.Request) {
+func (s *trafficRoutes) listActivity(x *exchange, r *http.Request) {
 	q, failure := parseActivity(r.URL.RawQuery)
 	if failure != nil {
 		x.fail(failure)
@@ -49,7 +31,7 @@ func (s *Server) listActivity(x *exchange, r *http.Request) {
 	total := bytes.NewBufferString(`"total":`)
 	encode(total, activityViewOf(&summary.Total, summary.Window))
 	window := `"windowSeconds":` + strconv.FormatFloat(summary.Window.Seconds(), 'f', 1, 64)
-	s.writeList(x, r, "activity", len(rows), func(i int) any { return rows[i] }, "", `"omitted":`+strconv.Itoa(summary.Omitted), window, total.String())
+	s.lists.write(x, r, "activity", len(rows), func(i int) any { return rows[i] }, "", `"omitted":`+strconv.Itoa(summary.Omitted), window, total.String())
 }
 
 func parseActivity(raw string) (q usage.ActivityQuery, failure *apiError) {
@@ -74,7 +56,7 @@ func parseActivity(raw string) (q usage.ActivityQuery, failure *apiError) {
 }
 
 // summarize returns the summary for q and the views of its rows. It returns false if too many others are being added up.
-func (s *Server) summarize(r *http.Request, principal *Principal, q usage.ActivityQuery) (usage.Summary, []*activityView, bool) {
+func (s *trafficRoutes) summarize(r *http.Request, principal *Principal, q usage.ActivityQuery) (usage.Summary, []*activityView, bool) {
 	leave, ok := s.summaries.enter(r.Context(), principal.Name, listPatience)
 	if !ok {
 		return usage.Summary{}, nil, false
@@ -108,7 +90,7 @@ func (s *Server) summarize(r *http.Request, principal *Principal, q usage.Activi
 }
 
 // exitsInCooldown returns up to maxLimit exits that have no traffic for host because of a cooldown, each with 0.
-func (s *Server) exitsInCooldown(principal *Principal, host string) map[string]int {
+func (s *trafficRoutes) exitsInCooldown(principal *Principal, host string) map[string]int {
 	exits := map[string]int{}
 	cooldowns, _ := s.o.Ledger.Cooldowns(lease.CooldownQuery{Keep: principal.sees, Target: host, Limit: maxLimit})
 	for _, c := range cooldowns {
@@ -118,7 +100,7 @@ func (s *Server) exitsInCooldown(principal *Principal, host string) map[string]i
 }
 
 // describeExits adds until when each exit is in cooldown for host.
-func (s *Server) describeExits(rows []*activityView, principal *Principal, host string) {
+func (s *trafficRoutes) describeExits(rows []*activityView, principal *Principal, host string) {
 	listed := map[string]*activityView{}
 	for _, row := range rows {
 		listed[row.Key] = row

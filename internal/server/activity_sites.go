@@ -18,9 +18,9 @@ type siteStates struct {
 }
 
 // siteStatesOf returns everything but the paced sites.
-func (s *Server) siteStatesOf(principal *Principal) siteStates {
+func (s *trafficRoutes) siteStatesOf(principal *Principal) siteStates {
 	now := s.o.Clock.Now()
-	visible := func() map[string]bool { return s.namespacesWith(principal.sees) }
+	visible := func() map[string]bool { return namespacesWith(s.o.Fleet, principal.sees) }
 	states := siteStates{findings: s.findings.findings(principal.observed(), visible, now), waiting: s.findings.waiting(principal.observed(), now)}
 	for _, b := range s.o.Ledger.Blocks(principal.observed(), principal.sees) {
 		view := blockedGroupView{Namespace: b.Group.Namespace, Group: b.Group.ID(), Target: b.Host, NextTrialAt: timestamp(now.Add(b.NextTrial))}

@@ -189,7 +189,7 @@ func TestActivity_OfTenThousandSites(t *testing.T) {
 		f.clock.Step(8 * time.Second)
 		for i := range sites {
 			n := int64(1 + i%97)
-			f.server.countActivity(&gatewayapi.Usage{Proxy: fmt.Sprint("ns/own-", (i+step)%exits), Principal: "a", Target: host(i)}, "ns/pool/own",
+			f.server.gateways.countActivity(&gatewayapi.Usage{Proxy: fmt.Sprint("ns/own-", (i+step)%exits), Principal: "a", Target: host(i)}, "ns/pool/own",
 				usage.Figures{Totals: usage.Totals{Connections: n, Results: usage.Results{OK: n, Tries: n + 1, BlockedTries: 1}}, TrafficCost: 1000})
 		}
 	}

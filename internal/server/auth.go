@@ -89,8 +89,8 @@ type authenticator struct {
 	tokens Tokens
 }
 
-func newAuthenticator(token string, tokens Tokens) authenticator {
-	return authenticator{set: token != "", hash: sha256.Sum256([]byte(token)), tokens: tokens}
+func newAuthenticator(token string, tokens Tokens) *authenticator {
+	return &authenticator{set: token != "", hash: sha256.Sum256([]byte(token)), tokens: tokens}
 }
 
 func (a *authenticator) required() bool { return a.set || a.tokens != nil }

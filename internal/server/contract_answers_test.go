@@ -88,7 +88,7 @@ func TestEveryAnswerOfTheContractIsGiven(t *testing.T) {
 	standby := newFixture(t, func(o *Options) { o.Leading = func() bool { return false } })
 	broken := newFixture(t, func(o *Options) { o.Leading = func() bool { panic("as a test") } })
 	crowded := newFixture(t, func(o *Options) { o.Tokens = tokens{"another": {Name: "another"}} })
-	crowded.server.running.counts.Add(DefaultPrincipal, listener.DefaultMaxConnections)
+	crowded.server.public.middleware.running.counts.Add(DefaultPrincipal, listener.DefaultMaxConnections)
 	limited := newFixture(t, func(o *Options) {
 		o.Token = ""
 		o.Tokens = tokens{testToken: {Name: "agent", Hosts: &hostlist.List{Allow: []string{"shop.example"}}}}
@@ -187,7 +187,7 @@ func (col *collector) overload() {
 	col.get(f, call("POST /v1/leases", `{}`))
 	putLong(f)
 	for range maxLists {
-		f.server.lists.all <- struct{}{}
+		f.server.public.lists.slots.all <- struct{}{}
 	}
 	col.get(f, call("GET /v1/proxies", ""))
 }
@@ -224,7 +224,7 @@ func (col *collector) crowdedLists() {
 		}
 	}
 	for range maxLists {
-		f.server.lists.all <- struct{}{}
+		f.server.public.lists.slots.all <- struct{}{}
 	}
 	f.server.o.Archive.Add("default", "shop.example", "ns/pool/own", usage.Figures{TrafficCost: 1})
 	col.get(f, call("GET /v1/usage?by=site", ""))

@@ -90,7 +90,7 @@ func TestContractIsSound(t *testing.T) {
 func TestContractKnowsEveryRouteAndNoOther(t *testing.T) {
 	f := newFixture(t)
 	var code []string
-	for path, m := range f.server.table() {
+	for path, m := range f.server.public.table() {
 		for method := range m {
 			code = append(code, method+" "+path)
 		}

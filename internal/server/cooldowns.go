@@ -9,7 +9,14 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
+	"github.com/egress-proxies/egress-proxies-operator/internal/pace"
 )
+
+// cooldownRoutes takes the reports that start cooldowns, and lists and clears cooldowns.
+type cooldownRoutes struct {
+	o     *Options
+	lists *listWriter
+}
 
 type cooldownView struct {
 	Proxy       string `json:"proxy"`
@@ -19,7 +26,7 @@ type cooldownView struct {
 	Until       string `json:"until"`
 }
 
-func (s *Server) listCooldowns(x *exchange, r *http.Request) {
+func (s *cooldownRoutes) listCooldowns(x *exchange, r *http.Request) {
 	q, failure := parseCooldownList(r.URL.RawQuery, &x.principal)
 	if failure != nil {
 		x.fail(failure)
@@ -31,7 +38,7 @@ func (s *Server) listCooldowns(x *exchange, r *http.Request) {
 		last := page[len(page)-1]
 		next = continueAfter(last.Proxy.Key.String() + " " + last.Target)
 	}
-	s.writeList(x, r, "cooldowns", len(page), func(i int) any {
+	s.lists.write(x, r, "cooldowns", len(page), func(i int) any {
 		c := page[i]
 		return &cooldownView{
 			Proxy: c.Proxy.Key.String(), ExitAddress: c.Proxy.Exit(), Target: c.Target, Result: string(c.Result), Until: timestamp(c.Until),
@@ -71,7 +78,7 @@ func parseCooldownList(raw string, principal *Principal) (q lease.CooldownQuery,
 }
 
 // clearCooldowns ends the cooldown of one proxy for one target, or all of its cooldowns when no target is named.
-func (s *Server) clearCooldowns(x *exchange, r *http.Request) {
+func (s *cooldownRoutes) clearCooldowns(x *exchange, r *http.Request) {
 	params, failure := parameters(r.URL.RawQuery, "", "proxy", "target")
 	host, given := params["target"]
 	if given {
@@ -89,11 +96,11 @@ func (s *Server) clearCooldowns(x *exchange, r *http.Request) {
 	if given {
 		s.forgetRates(host, map[string]bool{p.Key.Namespace: true})
 	}
-	s.applied(x, r, s.o.Ledger.ClearCooldowns(r.Context(), p.LeaseKey(), host))
+	x.doneOnceApplied(r, s.o.Ledger, s.o.Ledger.ClearCooldowns(r.Context(), p.LeaseKey(), host))
 }
 
 // clearTarget ends the cooldowns for one target on every proxy that the principal may see, and forgets its learned rate in their namespaces.
-func (s *Server) clearTarget(x *exchange, r *http.Request) {
+func (s *cooldownRoutes) clearTarget(x *exchange, r *http.Request) {
 	host := r.PathValue("target")
 	params, failure := parameters(r.URL.RawQuery, "", "namespace")
 	only, given := params["namespace"]
@@ -105,15 +112,23 @@ func (s *Server) clearTarget(x *exchange, r *http.Request) {
 		return
 	}
 	keep := func(p *fleet.Proxy) bool { return (only == "" || p.Key.Namespace == only) && x.principal.sees(p) }
-	s.forgetRates(host, s.namespacesWith(keep))
-	s.applied(x, r, s.o.Ledger.ClearTarget(r.Context(), host, keep))
+	s.forgetRates(host, namespacesWith(s.o.Fleet, keep))
+	x.doneOnceApplied(r, s.o.Ledger, s.o.Ledger.ClearTarget(r.Context(), host, keep))
+}
+
+// forgetRates drops what was learned about the site of host in those namespaces.
+func (s *cooldownRoutes) forgetRates(host string, namespaces map[string]bool) {
+	index := s.o.Sites.Index()
+	s.o.Pace.Forget(func(key pace.Key, _ string) bool {
+		return namespaces[key.Namespace] && key.Site == index.Find(key.Namespace, host).Key
+	})
 }
 
 // named returns the proxy that the value of field names as namespace/name, if the principal may see it.
-func (s *Server) named(x *exchange, field, value string) (*fleet.Proxy, *apiError) {
+func (s *cooldownRoutes) named(x *exchange, field, value string) (*fleet.Proxy, *apiError) {
 	key, ok := object(value)
 	if !ok {
 		return nil, invalid("%s must be namespace/name", field)
 	}
-	return s.visible(x, key)
+	return visibleProxy(s.o.Fleet, &x.principal, key)
 }

@@ -26,8 +26,8 @@ func read(r *http.Request) ([]byte, *apiError) {
 }
 
 // plain is for routes that take neither a body nor query parameters.
-func (s *Server) plain(next handler) handler {
-	return s.bodyless(func(x *exchange, r *http.Request) {
+func plain(next handler) handler {
+	return bodyless(func(x *exchange, r *http.Request) {
 		if _, failure := parameters(r.URL.RawQuery, ""); failure != nil {
 			x.fail(failure)
 			return
@@ -37,7 +37,7 @@ func (s *Server) plain(next handler) handler {
 }
 
 // bodyless is for routes that take no body: one is read and ignored, but not beyond the limit.
-func (s *Server) bodyless(next handler) handler {
+func bodyless(next handler) handler {
 	return func(x *exchange, r *http.Request) {
 		if r.ContentLength != 0 {
 			if _, err := read(r); err != nil {

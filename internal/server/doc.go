@@ -1,10 +1,10 @@
-// Package server is the HTTP API that crawlers call: which proxies there are, a lease on one of them, and what was
-// seen through it.
+// Package server is the HTTP API as an http.Handler. [API] passes each request to one of two parts:
 //
-// Connections are bounded by connlimit. A request passes, outermost first: recover, request log, body limit,
-// authentication, routes. Handlers read the fleet model and the lease ledger and nothing else; none of them waits for
-// anything but their locks, unless the client asks it to wait for a proxy.
+//   - publicAPI serves crawlers and epx. Its contract is openapi.json, and its requests pass the steps of middleware first.
+//   - gatewayProtocol, in the files gateway*.go, serves gateways. Its contract is package gatewayapi.
 //
-// What leaves the process: credentials of proxies only in answers about a lease, and only when the API asks its own
-// clients for a token; neither tokens nor credentials nor values that clients sent in any log line or error.
+// Package listener serves the handler on an address, and bounds its connections.
+//
+// Clients get the credentials of a proxy only in responses about a lease, and only if the API requires a token. No log line or
+// error contains a token, credentials or a value that a client sent.
 package server

@@ -82,10 +82,10 @@ func ofLedger(err error) *apiError {
 	return &apiError{http.StatusInternalServerError, "internal", "internal error"}
 }
 
-// applied is done for a change that gateways must have applied by the time the client gets the response.
-func (s *Server) applied(x *exchange, r *http.Request, err error) {
+// doneOnceApplied responds like done, but after a success it first waits until the gateways have applied the change.
+func (x *exchange) doneOnceApplied(r *http.Request, ledger Ledger, err error) {
 	if err == nil {
-		s.o.Ledger.AwaitGateways(r.Context())
+		ledger.AwaitGateways(r.Context())
 	}
 	x.done(err)
 }

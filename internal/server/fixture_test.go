@@ -41,7 +41,7 @@ type fixture struct {
 	fleet    *fleet.Store
 	clock    *clocktesting.FakeClock
 	ledger   *lease.Ledger
-	server   *Server
+	server   *API
 	listener *listener.Listener
 	addr     string
 	client   *http.Client

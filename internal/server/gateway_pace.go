@@ -8,7 +8,7 @@ import (
 )
 
 // grantTurns gives a gateway the next turns for the paced sites at which its requests wait.
-func (s *Server) grantTurns(x *exchange, r *http.Request, gateway string) {
+func (g *gatewayProtocol) grantTurns(x *exchange, r *http.Request, gateway string) {
 	var in gatewayapi.PaceRequest
 	if !readMessage(x, r, &in) {
 		return
@@ -17,11 +17,11 @@ func (s *Server) grantTurns(x *exchange, r *http.Request, gateway string) {
 		x.fail(invalid("the message has too many sites, lines or exits"))
 		return
 	}
-	caller := pace.Caller{Gateway: gateway, Shared: s.auth.shared()}
+	caller := pace.Caller{Gateway: gateway, Shared: g.auth.shared()}
 	var out gatewayapi.PaceResponse
 	for i := range in.Sites {
-		out.Sites = append(out.Sites, s.o.Pace.Grant(caller, &in.Sites[i], s.o.Clock.Now()))
+		out.Sites = append(out.Sites, g.o.Pace.Grant(caller, &in.Sites[i], g.o.Clock.Now()))
 	}
-	s.o.OnPace()
+	g.o.OnPace()
 	x.json(http.StatusOK, out)
 }

@@ -118,11 +118,11 @@ func (q *recentQueries) deliver(reply *recentReply) {
 	}
 }
 
-func (s *Server) takeRecent(x *exchange, r *http.Request, gateway string) {
+func (g *gatewayProtocol) takeRecent(x *exchange, r *http.Request, gateway string) {
 	reply := &recentReply{gateway: gateway, at: x.began}
 	if !readMessage(x, r, &reply.RecentResponse) {
 		return
 	}
-	s.recent.deliver(reply)
+	g.recent.deliver(reply)
 	x.json(http.StatusOK, struct{}{})
 }

@@ -2,6 +2,7 @@ package server
 
 import (
 	"bytes"
+	"io"
 	"net/http"
 	"slices"
 	"strings"
@@ -64,6 +65,20 @@ func nextUpdate(t *testing.T, watch *jsontext.Decoder, wanted func(gatewayapi.Up
 	}
 	t.Fatal("the update did not come")
 	return gatewayapi.Update{}
+}
+
+func TestWatch_EndsWhenItsListenerStops(t *testing.T) {
+	f := newFixture(t, withGateways, func(o *Options) { o.ShutdownTimeout = time.Minute })
+	f.listen(t, nil) // the first listener keeps running
+	watch := f.asGateway(t, http.MethodGet, gatewayapi.WatchPath, nil)
+	f.stop()
+	var err error
+	for err == nil {
+		err = watch.SkipValue()
+	}
+	if err != io.EOF {
+		t.Errorf("the watch ended with %v, want a clean end", err)
+	}
 }
 
 func TestWatch_NamesTheGroupsAndTheDefaultCooldown(t *testing.T) {

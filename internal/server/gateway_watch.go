@@ -21,19 +21,19 @@ import (
 const updateTime = 10 * time.Second
 
 // watch streams the fleet to a gateway until either side stops or this replica no longer leads.
-func (s *Server) watch(x *exchange, r *http.Request, gateway string) {
-	if s.o.Budgets.Budgets() == nil { // the gateway would use proxies without counting
+func (g *gatewayProtocol) watch(x *exchange, r *http.Request, gateway string) {
+	if g.o.Budgets.Budgets() == nil { // the gateway would use proxies without counting
 		x.fail(notLeader())
 		return
 	}
-	feed := s.o.Ledger.Follow(gateway)
+	feed := g.o.Ledger.Follow(gateway)
 	defer feed.Close()
-	s.watchers.Add(1)
-	defer s.watchers.Add(-1)
-	disconnect := s.o.Gateway.SiteSupport.Connect(r.URL.Query()[gatewayapi.SiteFieldParameter])
+	g.watchers.Add(1)
+	defer g.watchers.Add(-1)
+	disconnect := g.o.Gateway.SiteSupport.Connect(r.URL.Query()[gatewayapi.SiteFieldParameter])
 	defer disconnect()
-	queries := s.recent.subscribe(gateway)
-	defer s.recent.unsubscribe(gateway, queries)
+	queries := g.recent.subscribe(gateway)
+	defer g.recent.unsubscribe(gateway, queries)
 	control, encoder := http.NewResponseController(x), jsontext.NewEncoder(x)
 	_ = control.SetReadDeadline(time.Time{}) // it would end the stream
 	x.isJSON()
@@ -45,25 +45,25 @@ func (s *Server) watch(x *exchange, r *http.Request, gateway string) {
 	enforcesHosts := r.URL.Query().Has(gatewayapi.HostsParameter)
 	var tokensChanged <-chan struct{}
 	var asked []gatewayapi.RecentQuery
-	for beat := true; s.o.Leading(); {
-		update := s.update(feed.Take())
+	for beat := true; g.o.Leading(); {
+		update := g.update(feed.Take())
 		update.Recent = asked
 		asked = nil
 		if beat {
-			tokensChanged = s.auth.changed()
-			settings := &gatewayapi.Settings{Logins: s.logins(enforcesHosts), ExternalAllow: s.o.Gateway.ExternalAllow, MaxTTL: gatewayapi.MillisOf(s.o.MaxTTL)}
-			settings.Cooldown = gatewayapi.MillisOf(s.o.Ledger.CooldownWindow())
-			settings.Authority = s.o.Inspection.authorityID()
+			tokensChanged = g.auth.changed()
+			settings := &gatewayapi.Settings{Logins: g.logins(enforcesHosts), ExternalAllow: g.o.Gateway.ExternalAllow, MaxTTL: gatewayapi.MillisOf(g.o.MaxTTL)}
+			settings.Cooldown = gatewayapi.MillisOf(g.o.Ledger.CooldownWindow())
+			settings.Authority = g.o.Inspection.authorityID()
 			if !reflect.DeepEqual(settings, sent) {
 				update.Settings, sent = settings, settings
 			}
 		}
-		sites, sitesChanged := s.o.Sites.Watch()
+		sites, sitesChanged := g.o.Sites.Watch()
 		if sites != sentSites {
 			update.Sites = &gatewayapi.Sites{All: sites.Specs()}
 			sentSites = sites
 		}
-		budgets, budgetsChanged := s.o.Budgets.Watch()
+		budgets, budgetsChanged := g.o.Budgets.Watch()
 		if budgets != sentBudgets {
 			update.Budgets = budgets
 			sentBudgets = budgets
@@ -94,8 +94,8 @@ func (s *Server) watch(x *exchange, r *http.Request, gateway string) {
 	}
 }
 
-func (s *Server) update(changes lease.Changes) *gatewayapi.Update {
-	u := &gatewayapi.Update{Epoch: s.o.Ledger.Epoch(), Version: changes.Version}
+func (g *gatewayProtocol) update(changes lease.Changes) *gatewayapi.Update {
+	u := &gatewayapi.Update{Epoch: g.o.Ledger.Epoch(), Version: changes.Version}
 	for _, p := range changes.Proxies {
 		u.Proxies = append(u.Proxies, gatewayProxy(p))
 	}

@@ -16,7 +16,7 @@ type holderView struct {
 }
 
 // listHolders says who holds leases on which proxy. No lease ID appears in it, not even in the continue token.
-func (s *Server) listHolders(x *exchange, r *http.Request) {
+func (s *leaseRoutes) listHolders(x *exchange, r *http.Request) {
 	q, failure := parseHolderList(r.URL.RawQuery)
 	if failure != nil {
 		x.fail(failure)
@@ -29,7 +29,7 @@ func (s *Server) listHolders(x *exchange, r *http.Request) {
 		last := page[len(page)-1]
 		next = continueAfter(last.Proxy.String() + " " + last.Principal)
 	}
-	s.writeList(x, r, "holders", len(page), func(i int) any {
+	s.lists.write(x, r, "holders", len(page), func(i int) any {
 		h := page[i]
 		return &holderView{Proxy: h.Proxy.String(), Principal: h.Principal, Leases: h.Leases, Sessions: h.Sessions, SessionIDs: h.SessionIDs}
 	}, next)

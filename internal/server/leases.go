@@ -9,8 +9,15 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
 )
 
+// leaseRoutes grants, shows, renews and ends leases and sessions.
+type leaseRoutes struct {
+	o     *Options
+	auth  *authenticator
+	lists *listWriter
+}
+
 // listLeases lists the caller's own leases without credentials.
-func (s *Server) listLeases(x *exchange, r *http.Request) {
+func (s *leaseRoutes) listLeases(x *exchange, r *http.Request) {
 	after, limit, failure := parseLeaseList(r.URL.RawQuery)
 	if failure != nil {
 		x.fail(failure)
@@ -18,7 +25,7 @@ func (s *Server) listLeases(x *exchange, r *http.Request) {
 	}
 	page, next := s.o.Ledger.Leases(x.principal.Name, after, limit)
 	page = slices.DeleteFunc(page, func(l lease.Lease) bool { return !x.principal.sees(l.Proxy) })
-	s.writeList(x, r, "leases", len(page), func(i int) any {
+	s.lists.write(x, r, "leases", len(page), func(i int) any {
 		v := s.viewLease(page[i])
 		v.Proxy.Auth = nil
 		return v
@@ -39,7 +46,7 @@ func parseLeaseList(raw string) (after string, limit int, failure *apiError) {
 	return after, limit, failure
 }
 
-func (s *Server) getLease(x *exchange, r *http.Request) {
+func (s *leaseRoutes) getLease(x *exchange, r *http.Request) {
 	l, err := s.o.Ledger.Get(r.PathValue("id"), x.principal.Name)
 	if err != nil {
 		x.fail(ofLedger(err))
@@ -49,7 +56,7 @@ func (s *Server) getLease(x *exchange, r *http.Request) {
 }
 
 // answerLease shows a lease, unless it is on a proxy that the principal sees no longer.
-func (s *Server) answerLease(x *exchange, l lease.Lease) {
+func (s *leaseRoutes) answerLease(x *exchange, l lease.Lease) {
 	if !x.principal.sees(l.Proxy) {
 		x.fail(proxyGone())
 		return
@@ -63,13 +70,13 @@ func (s *Server) answerLease(x *exchange, l lease.Lease) {
 }
 
 // metered reports whether a Budget covers the traffic of l, or may do so because the Budgets are not known yet.
-func (s *Server) metered(l lease.Lease) bool {
+func (s *leaseRoutes) metered(l lease.Lease) bool {
 	budgets := s.o.Budgets.Budgets()
 	return budgets == nil || !l.Proxy.Clears(budgets.Bars(l.Principal))
 }
 
 // checkRenewal returns why principal must not renew l, or nil.
-func (s *Server) checkRenewal(principal *Principal, l lease.Lease) *apiError {
+func (s *leaseRoutes) checkRenewal(principal *Principal, l lease.Lease) *apiError {
 	switch {
 	case !principal.sees(l.Proxy):
 		return proxyGone()
@@ -85,7 +92,7 @@ type renewBody struct {
 	TTLSeconds jsontext.Value `json:"ttlSeconds"`
 }
 
-func (s *Server) renewLease(x *exchange, r *http.Request) {
+func (s *leaseRoutes) renewLease(x *exchange, r *http.Request) {
 	if x.principal.Hosts != nil {
 		x.fail(gatewayOnly())
 		return
@@ -115,6 +122,6 @@ func (s *Server) renewLease(x *exchange, r *http.Request) {
 	s.answerLease(x, l)
 }
 
-func (s *Server) releaseLease(x *exchange, r *http.Request) {
+func (s *leaseRoutes) releaseLease(x *exchange, r *http.Request) {
 	x.done(s.o.Ledger.Release(r.PathValue("id"), x.principal.Name))
 }

@@ -26,12 +26,23 @@ const (
 
 var pieces = sync.Pool{New: func() any { return bytes.NewBuffer(make([]byte, 0, pieceBuffer)) }}
 
-// writeList answers with a page of a list, {name:[…],"count":count,"continue":next}, of which the last member is left out
+// listWriter writes the lists of all routes, and bounds how many long lists are in progress.
+type listWriter struct {
+	slots *readers
+	// timeout bounds the writing of one list.
+	timeout time.Duration
+}
+
+func newListWriter(writeTimeout time.Duration) *listWriter {
+	return &listWriter{slots: newReaders(maxLists), timeout: min(listTime, writeTimeout)}
+}
+
+// write responds with a page of a list, {name:[…],"count":count,"continue":next}. The last field is left out
 // when next is empty. item returns the view of each entry, and more has further fields as JSON.
-// It is made piece by piece as the client reads it, for somebody who does not must cost little.
-func (s *Server) writeList(x *exchange, r *http.Request, name string, count int, item func(i int) any, next string, more ...string) {
+// The page is encoded in pieces as the client reads it, so that a client that does not read costs little memory.
+func (w *listWriter) write(x *exchange, r *http.Request, name string, count int, item func(i int) any, next string, more ...string) {
 	// Where it cannot be set there is no connection, or none any more.
-	_ = http.NewResponseController(x).SetWriteDeadline(time.Now().Add(min(listTime, s.o.WriteTimeout)))
+	_ = http.NewResponseController(x).SetWriteDeadline(time.Now().Add(w.timeout))
 	b, _ := pieces.Get().(*bytes.Buffer)
 	b.Reset()
 	defer func() {
@@ -49,7 +60,7 @@ func (s *Server) writeList(x *exchange, r *http.Request, name string, count int,
 			continue
 		}
 		if x.status == 0 && r.Method != http.MethodHead {
-			leave, ok := s.lists.enter(r.Context(), x.principal.Name, listPatience)
+			leave, ok := w.slots.enter(r.Context(), x.principal.Name, listPatience)
 			if !ok {
 				x.Header().Set("Retry-After", retryAfter(time.Second))
 				x.fail(&apiError{http.StatusServiceUnavailable, "overloaded", "too many list requests are in progress; retry later"})

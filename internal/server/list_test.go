@@ -64,7 +64,7 @@ func TestSlowReadersCostLittle(t *testing.T) {
 	for i := range conns {
 		conns[i] = unread(t, f)
 	}
-	eventually.True(t, "all are being written", func() bool { return len(f.server.lists.all) == readers })
+	eventually.True(t, "all are being written", func() bool { return len(f.server.public.lists.slots.all) == readers })
 	cost := (settled() - before) / readers
 	t.Logf("%d KiB each", cost>>10)
 	if cost > each {
@@ -76,7 +76,7 @@ func TestSlowReadersCostLittle(t *testing.T) {
 	for _, conn := range conns {
 		conn.Close()
 	}
-	eventually.True(t, "all have ended", func() bool { return len(f.server.lists.all) == 0 })
+	eventually.True(t, "all have ended", func() bool { return len(f.server.public.lists.slots.all) == 0 })
 }
 
 // putLong makes the list one of several pieces.
@@ -97,7 +97,7 @@ func TestListsAreBounded(t *testing.T) {
 	putLong(f)
 	take := func(n int, principal string) {
 		for range n {
-			if _, ok := f.server.lists.enter(t.Context(), principal, 0); !ok {
+			if _, ok := f.server.public.lists.slots.enter(t.Context(), principal, 0); !ok {
 				t.Fatalf("no place for %s", principal)
 			}
 		}
@@ -110,12 +110,12 @@ func TestListsAreBounded(t *testing.T) {
 		}
 	}
 	take(maxLists/2, "one")
-	if _, ok := f.server.lists.enter(t.Context(), "one", 0); ok {
+	if _, ok := f.server.public.lists.slots.enter(t.Context(), "one", 0); ok {
 		t.Error("one principal has more than half of the places")
 	}
 	f.want(t, http.StatusOK, http.MethodGet, "/v1/proxies", "")
 	take(maxLists/2-1, "two")
-	leave, ok := f.server.lists.enter(t.Context(), "three", 0)
+	leave, ok := f.server.public.lists.slots.enter(t.Context(), "three", 0)
 	if !ok {
 		t.Fatal("no place for a third principal")
 	}
@@ -127,7 +127,7 @@ func TestListsAreBounded(t *testing.T) {
 	for range 2 {
 		f.want(t, http.StatusOK, http.MethodGet, "/v1/proxies", "")
 	}
-	if n, of := len(f.server.lists.all), len(f.server.lists.of); n != maxLists-1 || of != 2 {
+	if n, of := len(f.server.public.lists.slots.all), len(f.server.public.lists.slots.of); n != maxLists-1 || of != 2 {
 		t.Errorf("%d lists of %d principals are being written", n, of)
 	}
 }
@@ -137,7 +137,7 @@ func TestAHalfClosedClientIsToldThatThereAreTooManyLists(t *testing.T) {
 	f := newFixture(t)
 	putLong(f)
 	for range maxLists {
-		f.server.lists.all <- struct{}{}
+		f.server.public.lists.slots.all <- struct{}{}
 	}
 	conn, _ := dial(t, f)
 	write(t, conn, request("GET", "/v1/proxies"))

@@ -6,34 +6,27 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
 )
 
-// measured tells of every request once it has been answered.
-func (s *Server) measured(next handler) handler {
+// measured records the route, status and duration of every request.
+func (m *middleware) measured(next handler) handler {
 	return func(x *exchange, r *http.Request) {
-		x.began = s.o.Clock.Now()
+		x.began = m.o.Clock.Now()
 		defer func() {
 			status, route := x.status, UnmatchedRoute
-			if status == 0 { // a panic; recovered answers it
+			if status == 0 { // a panic, to which recoverPanic responds
 				status = http.StatusInternalServerError
 			}
 			if x.route != "" {
 				route = knownMethod(r.Method) + " " + x.route
 			}
-			s.o.Metrics.Request(route, status, s.o.Clock.Since(x.began))
+			m.o.Metrics.Request(route, status, m.o.Clock.Since(x.began))
 		}()
 		next(x, r)
 	}
 }
 
-// acquired counts a request for a lease.
-func (s *Server) acquired(x *exchange, outcome string) {
-	s.o.Metrics.LeaseRequest(outcome, x.waits, s.o.Clock.Since(x.began))
-}
-
-// noneMatches answers a request for a lease that no proxy can serve now, and counts it.
-func (s *Server) noneMatches(x *exchange, refused *lease.NoMatchError) {
-	s.acquired(x, OutcomeNoMatch)
-	s.o.Metrics.NoMatch(causeOf(refused))
-	s.noMatch(x, refused)
+// countLeaseRequest records the outcome and the duration of a request for a lease, from a client or a gateway.
+func countLeaseRequest(o *Options, x *exchange, outcome string) {
+	o.Metrics.LeaseRequest(outcome, x.waits, o.Clock.Since(x.began))
 }
 
 // causeOf is what keeps most of the proxies back that were considered; of several that keep back as many it is the one that
@@ -52,10 +45,4 @@ func causeOf(refused *lease.NoMatchError) string {
 		}
 	}
 	return cause
-}
-
-func (s *Server) countStandby(x *exchange, method string) {
-	if x.route == "/v1/leases" && method == http.MethodPost {
-		s.acquired(x, OutcomeNotLeader)
-	}
 }

@@ -1,10 +1,7 @@
 package server
 
 import (
-	"fmt"
 	"net/http"
-	"runtime"
-	"runtime/debug"
 	"slices"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/connlimit"
@@ -15,52 +12,34 @@ const (
 	maxBodyBytes = 64 << 10
 )
 
-// recovered turns a panic into 500 without telling the client why, or cuts the connection when an answer has begun.
-func (s *Server) recovered(next handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		x := &exchange{ResponseWriter: w, log: s.o.Log}
-		defer func() {
-			v := recover()
-			if v == nil {
-				return
-			}
-			if v == http.ErrAbortHandler { // the value itself is the signal
-				panic(v)
-			}
-			s.o.Log.Error(nil, "panic in an HTTP handler", "route", x.route, "panic", panicText(v), "stack", string(debug.Stack()))
-			if x.status != 0 {
-				panic(http.ErrAbortHandler)
-			}
-			x.fail(&apiError{http.StatusInternalServerError, "internal", "internal error"})
-		}()
-		next(x, r)
-	})
+// middleware has the steps that every request to the public API passes before its route.
+type middleware struct {
+	o       *Options
+	auth    *authenticator
+	running runningRequests
 }
 
-// panicText names a panic. The text of a value that is not the runtime's own may hold what the request carried.
-func panicText(v any) string {
-	if err, ok := v.(runtime.Error); ok {
-		return err.Error()
-	}
-	return fmt.Sprintf("%T", v)
+// wrap returns routes inside all steps. A request passes them from left to right.
+func (m *middleware) wrap(routes handler) handler {
+	return m.measured(traced(m.logged(bounded(m.authenticated(m.divided(routes))))))
 }
 
 // logged writes one line per request, without path, query and headers: those are the client's.
-func (s *Server) logged(next handler) handler {
+func (m *middleware) logged(next handler) handler {
 	return func(x *exchange, r *http.Request) {
 		log := x.log.V(1)
 		if !log.Enabled() {
 			next(x, r)
 			return
 		}
-		start := s.o.Clock.Now()
+		start := m.o.Clock.Now()
 		defer func() {
 			status := x.status
 			if status == 0 {
 				status = http.StatusInternalServerError
 			}
 			log.Info("request", "method", knownMethod(r.Method), "route", x.route, "status", status,
-				"duration", s.o.Clock.Since(start).String())
+				"duration", m.o.Clock.Since(start).String())
 		}()
 		next(x, r)
 	}
@@ -77,7 +56,7 @@ func knownMethod(method string) string {
 }
 
 // bounded refuses a body that announces itself as too large and makes reading fail where one turns out to be.
-func (s *Server) bounded(next handler) handler {
+func bounded(next handler) handler {
 	return func(x *exchange, r *http.Request) {
 		if r.Body != http.NoBody {
 			x.body = &incoming{ReadCloser: r.Body}
@@ -94,16 +73,16 @@ func (s *Server) bounded(next handler) handler {
 }
 
 // authenticated lets only known principals through; /healthz is open.
-func (s *Server) authenticated(next handler) handler {
+func (m *middleware) authenticated(next handler) handler {
 	return func(x *exchange, r *http.Request) {
 		if r.URL.Path != healthzPath {
-			principal, presented, ok := s.auth.principal(r.Header.Values("Authorization"))
+			principal, presented, ok := m.auth.principal(r.Header.Values("Authorization"))
 			if !ok {
 				x.unauthorized(presented)
 				return
 			}
 			x.principal = principal
-			x.shared = s.auth.shared()
+			x.shared = m.auth.shared()
 			connlimit.Of(r).Prove()
 		}
 		next(x, r)

@@ -12,6 +12,6 @@ const openapiPath = "/openapi.json"
 //go:embed openapi.json
 var contract []byte
 
-func (s *Server) getContract(x *exchange, _ *http.Request) {
+func getContract(x *exchange, _ *http.Request) {
 	x.encoded(http.StatusOK, contract)
 }

@@ -64,7 +64,7 @@ const (
 	OutcomeGone       = "client_gone"
 )
 
-// Options configure a Server. Zero values stand for the defaults.
+// Options configure an API. Zero values stand for the defaults.
 type Options struct {
 	// Token is what clients send as bearer to be the default principal; without it and without Tokens the API is open and
 	// gives out no credentials.

@@ -30,13 +30,13 @@ type pacedSites struct {
 	namespaces []string
 }
 
-func (s *Server) pacedSitesOf(principal *Principal) pacedSites {
+func (s *trafficRoutes) pacedSitesOf(principal *Principal) pacedSites {
 	all := s.o.Pace.Statuses(s.o.Clock.Now())
 	if len(all) == 0 {
 		return pacedSites{}
 	}
 	p := pacedSites{principal: principal.observed(), index: s.o.Sites.Index(), statuses: map[pace.Key]pace.Status{}}
-	visible, used := s.namespacesWith(principal.sees), map[string]bool{}
+	visible, used := namespacesWith(s.o.Fleet, principal.sees), map[string]bool{}
 	for _, status := range all {
 		if visible[status.Namespace] {
 			p.statuses[status.Key] = status
@@ -88,18 +88,10 @@ func (p *pacedSites) views(host string) []pacingView {
 	return views
 }
 
-// forgetRates drops what was learned about the site of host in those namespaces.
-func (s *Server) forgetRates(host string, namespaces map[string]bool) {
-	index := s.o.Sites.Index()
-	s.o.Pace.Forget(func(key pace.Key, _ string) bool {
-		return namespaces[key.Namespace] && key.Site == index.Find(key.Namespace, host).Key
-	})
-}
-
 // namespacesWith returns the namespaces that have a proxy which keep selects.
-func (s *Server) namespacesWith(keep func(*fleet.Proxy) bool) map[string]bool {
+func namespacesWith(proxies *fleet.Store, keep func(*fleet.Proxy) bool) map[string]bool {
 	namespaces := map[string]bool{}
-	for _, p := range s.o.Fleet.Select("", nil) {
+	for _, p := range proxies.Select("", nil) {
 		if keep(p) {
 			namespaces[p.Key.Namespace] = true
 		}

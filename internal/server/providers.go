@@ -34,7 +34,7 @@ type findingView struct {
 }
 
 // checkProvider is only for the holder of DISCOVERY_TOKEN, because it uses the provider's credentials and describes its account.
-func (s *Server) checkProvider(x *exchange, r *http.Request) {
+func (s *publicAPI) checkProvider(x *exchange, r *http.Request) {
 	if !s.auth.set || x.principal.Name != DefaultPrincipal {
 		x.fail(&apiError{http.StatusForbidden, "forbidden", "only the operator's DISCOVERY_TOKEN may check a provider"})
 		return

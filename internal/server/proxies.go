@@ -10,7 +10,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
 )
 
-func (s *Server) listProxies(x *exchange, r *http.Request) {
+func (s *publicAPI) listProxies(x *exchange, r *http.Request) {
 	q, failure := parseList(r.URL.RawQuery)
 	if failure != nil {
 		x.fail(failure)
@@ -34,14 +34,14 @@ func (s *Server) listProxies(x *exchange, r *http.Request) {
 	}
 	live, open := s.o.Ledger.LiveOnEach(page), s.o.Ledger.OpenOnEach(page)
 	var v proxyView
-	s.writeList(x, r, "proxies", len(page), func(i int) any {
+	s.lists.write(x, r, "proxies", len(page), func(i int) any {
 		v = listedProxy(page[i], live[i], open[i])
 		return &v
 	}, next)
 }
 
-func (s *Server) getProxy(x *exchange, r *http.Request) {
-	p, failure := s.visible(x, types.NamespacedName{Namespace: r.PathValue("namespace"), Name: r.PathValue("name")})
+func (s *publicAPI) getProxy(x *exchange, r *http.Request) {
+	p, failure := visibleProxy(s.o.Fleet, &x.principal, types.NamespacedName{Namespace: r.PathValue("namespace"), Name: r.PathValue("name")})
 	if failure != nil {
 		x.fail(failure)
 		return
@@ -50,10 +50,10 @@ func (s *Server) getProxy(x *exchange, r *http.Request) {
 	x.json(http.StatusOK, &v)
 }
 
-// visible returns the proxy under key if the principal may see it.
-func (s *Server) visible(x *exchange, key types.NamespacedName) (*fleet.Proxy, *apiError) {
-	p := s.o.Fleet.Get(key)
-	if p == nil || !x.principal.sees(p) {
+// visibleProxy returns the proxy under key if the principal may see it.
+func visibleProxy(proxies *fleet.Store, principal *Principal, key types.NamespacedName) (*fleet.Proxy, *apiError) {
+	p := proxies.Get(key)
+	if p == nil || !principal.sees(p) {
 		return nil, noSuchProxy()
 	}
 	return p, nil

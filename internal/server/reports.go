@@ -49,7 +49,7 @@ func (b *reportBody) read(x *exchange, r *http.Request, body any) (report lease.
 	return report, failure
 }
 
-func (s *Server) reportLease(x *exchange, r *http.Request) {
+func (s *cooldownRoutes) reportLease(x *exchange, r *http.Request) {
 	var body reportBody
 	report, failure := body.read(x, r, &body)
 	if failure != nil {
@@ -60,18 +60,18 @@ func (s *Server) reportLease(x *exchange, r *http.Request) {
 }
 
 // reportOn applies report to the lease id.
-func (s *Server) reportOn(x *exchange, r *http.Request, id string, report lease.Report) {
+func (s *cooldownRoutes) reportOn(x *exchange, r *http.Request, id string, report lease.Report) {
 	err := s.o.Ledger.Report(r.Context(), id, report)
 	if err == nil && report.Result == lease.ResultOK {
 		if l, err := s.o.Ledger.Get(id, report.Principal); err == nil {
 			s.o.Gateway.Working(l.Proxy.Key)
 		}
 	}
-	s.applied(x, r, err)
+	x.doneOnceApplied(r, s.o.Ledger, err)
 }
 
 // reportSession takes a report on the proxy that the body names, or else on the one that the session is on.
-func (s *Server) reportSession(x *exchange, r *http.Request) {
+func (s *cooldownRoutes) reportSession(x *exchange, r *http.Request) {
 	var body struct {
 		Proxy *string `json:"proxy"`
 		reportBody
@@ -91,17 +91,17 @@ func (s *Server) reportSession(x *exchange, r *http.Request) {
 		x.fail(invalid("field /proxy must be namespace/name"))
 		return
 	}
-	current, _ := s.visible(x, name)
+	current, _ := visibleProxy(s.o.Fleet, &x.principal, name)
 	err := s.o.Ledger.ReportSession(r.Context(), session, name, current, report)
 	if errors.Is(err, lease.ErrProxyGone) {
 		x.fail(&apiError{http.StatusNotFound, "unknown_lease", "field /proxy names neither a recent proxy of this session nor an existing one"})
 		return
 	}
-	s.applied(x, r, err)
+	x.doneOnceApplied(r, s.o.Ledger, err)
 }
 
 // reportProxy takes a report from a client that has no lease.
-func (s *Server) reportProxy(x *exchange, r *http.Request) {
+func (s *cooldownRoutes) reportProxy(x *exchange, r *http.Request) {
 	var body struct {
 		Proxy string `json:"proxy"`
 		reportBody
@@ -119,6 +119,6 @@ func (s *Server) reportProxy(x *exchange, r *http.Request) {
 	if err := s.o.Ledger.ReportProxy(r.Context(), p.LeaseKey(), report); errors.Is(err, lease.ErrProxyGone) {
 		x.fail(noSuchProxy())
 	} else {
-		s.applied(x, r, err)
+		x.doneOnceApplied(r, s.o.Ledger, err)
 	}
 }

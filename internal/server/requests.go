@@ -13,7 +13,7 @@ import (
 const defaultRecent = 100
 
 // listRequests responds with the newest requests of all gateways, the oldest first.
-func (s *Server) listRequests(x *exchange, r *http.Request) {
+func (s *trafficRoutes) listRequests(x *exchange, r *http.Request) {
 	query, cursor, failure := parseRequests(r.URL.RawQuery)
 	if failure != nil {
 		x.fail(failure)
@@ -27,11 +27,11 @@ func (s *Server) listRequests(x *exchange, r *http.Request) {
 		return
 	}
 	gateways := fmt.Sprintf(`"gateways":%d,"silentGateways":%d`, page.connected, page.connected-page.responded)
-	s.writeList(x, r, "requests", len(page.requests), func(i int) any { return page.requests[i] }, page.cursor.token(), gateways)
+	s.lists.write(x, r, "requests", len(page.requests), func(i int) any { return page.requests[i] }, page.cursor.token(), gateways)
 }
 
 // collect fills page, or returns false if too many other queries are in progress.
-func (s *Server) collect(r *http.Request, principal string, page *recentPage) bool {
+func (s *trafficRoutes) collect(r *http.Request, principal string, page *recentPage) bool {
 	leave, ok := s.recent.running.enter(r.Context(), principal, listPatience)
 	if !ok {
 		return false

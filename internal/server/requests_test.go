@@ -60,7 +60,7 @@ func pageOf(principal, path string, age gatewayapi.Millis) gatewayapi.RecentRequ
 
 func newRecentFixture(t *testing.T) *fixture {
 	f := newFixture(t, withGateways, func(o *Options) { o.Tokens = tokens{"token-of-team": {Name: "team"}} })
-	f.server.recent.timeout = time.Minute
+	f.server.gateways.recent.timeout = time.Minute
 	return f
 }
 
@@ -135,7 +135,7 @@ func TestRequests_OnePrincipalLeavesRoomForOthers(t *testing.T) {
 	t.Parallel()
 	f := newRecentFixture(t)
 	for range maxRecentQueries / 2 {
-		f.server.recent.running.enter(t.Context(), DefaultPrincipal, 0)
+		f.server.gateways.recent.running.enter(t.Context(), DefaultPrincipal, 0)
 	}
 	f.want(t, http.StatusServiceUnavailable, http.MethodGet, "/v1/requests", "")
 	f.wantPaths(t, "token-of-team", "", "")

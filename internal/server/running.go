@@ -32,18 +32,18 @@ func (rr *runningRequests) leave(principal string) {
 }
 
 // divided keeps one of several principals from occupying every connection with slow requests.
-func (s *Server) divided(next handler) handler {
+func (m *middleware) divided(next handler) handler {
 	return func(x *exchange, r *http.Request) {
 		if !x.shared || !strings.HasPrefix(r.URL.Path, "/v1/") {
 			next(x, r)
 			return
 		}
-		if !s.running.enter(x.principal.Name, s.o.MaxConnections) {
+		if !m.running.enter(x.principal.Name, m.o.MaxConnections) {
 			x.Header().Set("Connection", "close")
 			x.fail(&apiError{http.StatusServiceUnavailable, "overloaded", "this principal has too many requests in progress; retry later"})
 			return
 		}
-		defer s.running.leave(x.principal.Name)
+		defer m.running.leave(x.principal.Name)
 		next(x, r)
 	}
 }

@@ -15,13 +15,13 @@ func fingerprint(q lease.Query) [16]byte {
 }
 
 // ofSession applies the handler of a lease to the current or last lease of the session in the path.
-func (s *Server) ofSession(next handler) handler {
+func (s *leaseRoutes) ofSession(next handler) handler {
 	return func(x *exchange, r *http.Request) {
 		r.SetPathValue("id", s.o.Ledger.SessionLease(x.principal.Name, r.PathValue("id")))
 		next(x, r)
 	}
 }
 
-func (s *Server) endSession(x *exchange, r *http.Request) {
-	s.applied(x, r, s.o.Ledger.EndSession(r.Context(), x.principal.Name, r.PathValue("id")))
+func (s *leaseRoutes) endSession(x *exchange, r *http.Request) {
+	x.doneOnceApplied(r, s.o.Ledger, s.o.Ledger.EndSession(r.Context(), x.principal.Name, r.PathValue("id")))
 }

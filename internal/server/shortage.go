@@ -27,8 +27,15 @@ type noMatchBody struct {
 	FreeAt     string `json:"freeAt,omitzero"`
 }
 
+// noneMatches answers a request for a lease that no proxy can serve now, and counts it.
+func (s *leaseRoutes) noneMatches(x *exchange, refused *lease.NoMatchError) {
+	countLeaseRequest(s.o, x, OutcomeNoMatch)
+	s.o.Metrics.NoMatch(causeOf(refused))
+	s.noMatch(x, refused)
+}
+
 // noMatch answers a request that no proxy can serve now. It sets Retry-After only if waiting can help.
-func (s *Server) noMatch(x *exchange, refused *lease.NoMatchError) {
+func (s *leaseRoutes) noMatch(x *exchange, refused *lease.NoMatchError) {
 	body := noMatchBody{
 		errorBody:  errorBody{Error: "no_match", Message: "no proxy matches the request"},
 		Considered: refused.Considered, AtCapacity: refused.AtCapacity, InCooldown: refused.InCooldown, Unhealthy: refused.Unhealthy,

@@ -24,7 +24,7 @@ type leaseStoreView struct {
 	LostAt    time.Time `json:"lostAt,omitzero"`
 }
 
-func (s *Server) getStatus(x *exchange, _ *http.Request) {
+func (s *trafficRoutes) getStatus(x *exchange, _ *http.Request) {
 	var view statusView
 	if store := s.o.Ledger.Stats().Store; store != nil {
 		view.LeaseStore = &leaseStoreView{Available: store.Up, LostAt: store.LostAt.UTC()}

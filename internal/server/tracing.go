@@ -15,7 +15,7 @@ import (
 // traced makes a server span of each request but the health check's, below the client's own where it sends a W3C
 // traceparent. The span has the route's pattern, never path, query, headers or address: those are the client's. Log lines of
 // the request name the span if it is recorded.
-func (s *Server) traced(next handler) handler {
+func traced(next handler) handler {
 	var w3c propagation.TraceContext
 	return func(x *exchange, r *http.Request) {
 		if r.URL.Path == healthzPath || tracing.Off(r.Context()) {
@@ -38,7 +38,7 @@ func (s *Server) traced(next handler) handler {
 // describe adds what is known once a request has been answered.
 func describe(span trace.Span, method string, x *exchange) {
 	status := x.status
-	if status == 0 { // a panic; recovered answers it
+	if status == 0 { // a panic, to which recoverPanic responds
 		status = http.StatusInternalServerError
 	}
 	span.SetAttributes(attribute.Int("http.response.status_code", status))

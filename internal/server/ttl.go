@@ -24,7 +24,7 @@ func wholeNumber(member string, raw jsontext.Value) (n int64, present bool, fail
 
 // ttl returns the duration asked for, or the default. The bounds are checked on the number itself: as a duration it
 // could have overflowed into them.
-func (s *Server) ttl(raw jsontext.Value) (time.Duration, *apiError) {
+func (s *leaseRoutes) ttl(raw jsontext.Value) (time.Duration, *apiError) {
 	n, present, failure := wholeNumber("ttlSeconds", raw)
 	if failure != nil {
 		return 0, failure

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/usage"
 )
 
@@ -40,27 +39,7 @@ func (q *usageQuery) page(keys []string) (_ []string, next string) {
 	return keys, ""
 }
 
-// countUsage records one row of a gateway's report.
-func (s *Server) countUsage(u *gatewayapi.Usage) {
-	requests := usage.Totals{
-		Connections: u.Connections, BytesUp: u.BytesUp, BytesDown: u.BytesDown, Failures: u.Failures, Results: usage.Results(u.Results), Refused: u.Refused,
-	}
-	tries := requests
-	if u.OfProxy != nil {
-		tries.Connections, tries.Failures = u.OfProxy.Connections, u.OfProxy.Failures
-	}
-	s.o.Usage.AddTraffic(u.Principal, u.Proxy, u.Target, requests, tries)
-	group := u.Group
-	if group == "" && u.Proxy != "" { // the gateway is older
-		key, _ := object(u.Proxy)
-		group = usage.GroupOf(s.o.Fleet.Get(key))
-	}
-	figures := usage.Figures{Totals: requests, LatencyMillis: int64(u.Latency), TrafficCost: u.Cost}
-	s.o.Archive.Add(u.Principal, u.Target, group, figures)
-	s.countActivity(u, group, figures)
-}
-
-func (s *Server) listUsage(x *exchange, r *http.Request) {
+func (s *trafficRoutes) listUsage(x *exchange, r *http.Request) {
 	q, failure := parseUsage(r.URL.RawQuery)
 	if failure != nil {
 		x.fail(failure)
@@ -85,7 +64,7 @@ func (s *Server) listUsage(x *exchange, r *http.Request) {
 		paced.addTargets(sums)
 	}
 	keys, next := q.page(slices.Sorted(maps.Keys(sums)))
-	s.writeList(x, r, "usage", len(keys), func(i int) any { return &usageView{keys[i], sums[keys[i]], paced.views(keys[i])} }, next)
+	s.lists.write(x, r, "usage", len(keys), func(i int) any { return &usageView{keys[i], sums[keys[i]], paced.views(keys[i])} }, next)
 }
 
 func parseUsage(raw string) (q usageQuery, failure *apiError) {

@@ -29,7 +29,7 @@ type costView struct {
 }
 
 // listUsageRange responds with a page of the usage that lasts.
-func (s *Server) listUsageRange(x *exchange, r *http.Request, q usageQuery) {
+func (s *trafficRoutes) listUsageRange(x *exchange, r *http.Request, q usageQuery) {
 	query := usage.Query{By: q.by, Principal: x.principal.observed(), Since: q.since, Until: q.until}
 	report := s.reports.take(x.principal.Name, query)
 	if report == nil || q.from == "" {
@@ -49,10 +49,10 @@ func (s *Server) listUsageRange(x *exchange, r *http.Request, q usageQuery) {
 		return &costView{keys[i], f.Totals, f.LatencyMillis, f.Cost(), f.TrafficCost, f.HourlyCost}
 	}
 	covered := fmt.Sprintf(`"since":%q,"until":%q`, report.Since.UTC().Format(time.RFC3339), report.Until.UTC().Format(time.RFC3339))
-	s.writeList(x, r, "usage", len(keys), view, next, covered)
+	s.lists.write(x, r, "usage", len(keys), view, next, covered)
 }
 
-func (s *Server) addUp(r *http.Request, principal string, q usage.Query) (*report, *apiError) {
+func (s *trafficRoutes) addUp(r *http.Request, principal string, q usage.Query) (*report, *apiError) {
 	leave, ok := s.reports.adding.enter(r.Context(), principal, listPatience)
 	if !ok {
 		return nil, &apiError{http.StatusServiceUnavailable, "overloaded", "too many usage requests are in progress; retry later"}

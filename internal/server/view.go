@@ -132,7 +132,7 @@ type authView struct {
 	Password string `json:"password"`
 }
 
-func (s *Server) viewLease(l lease.Lease) *leaseView {
+func (s *leaseRoutes) viewLease(l lease.Lease) *leaseView {
 	v := &leaseView{
 		LeaseID: l.ID, Target: l.Target, Session: l.Session, Proxy: leasedProxy{proxyView: viewProxy(l.Proxy, l.Live)},
 		ExpiresAt: timestamp(l.ExpiresAt), TTLSeconds: max(1, int64(l.TTL/time.Second)), Epoch: s.o.Ledger.Epoch(),

@@ -38,10 +38,10 @@ func (o *InspectionOptions) caCertificate() string {
 	return string(o.Authority().PEM())
 }
 
-// signForGateway certifies a gateway's key. The result can impersonate any site to crawlers, so the token that obtains it must not
+// sign certifies a gateway's key. The result can impersonate any site to crawlers, so the token that obtains it must not
 // be readable on the network, and the key must not be replaceable there.
-func (s *Server) signForGateway(x *exchange, r *http.Request, gateway string) {
-	o := s.o.Inspection
+func (g *gatewayProtocol) sign(x *exchange, r *http.Request, gateway string) {
+	o := g.o.Inspection
 	if o.Authority == nil {
 		x.fail(notFound("this operator has no CA; set --inspect-ca-cert-file and --inspect-ca-key-file"))
 		return
@@ -55,14 +55,14 @@ func (s *Server) signForGateway(x *exchange, r *http.Request, gateway string) {
 		x.fail(invalid("the body is not a valid message of at most %d bytes", maxSignBytes))
 		return
 	}
-	chain, err := o.Authority().Sign(in.PublicKey, s.o.Clock.Now())
+	chain, err := o.Authority().Sign(in.PublicKey, g.o.Clock.Now())
 	switch {
 	case errors.Is(err, authority.ErrPublicKey):
 		x.fail(invalid("publicKey %v", err))
 	case err != nil:
 		x.fail(&apiError{http.StatusInternalServerError, "internal", "--inspect-ca-cert-file: " + err.Error()})
 	default:
-		s.o.Log.Info("signed an intermediate for inspection", "gateway", gateway, "client", r.RemoteAddr)
+		g.o.Log.Info("signed an intermediate for inspection", "gateway", gateway, "client", r.RemoteAddr)
 		x.json(http.StatusOK, gatewayapi.SignResponse{Chain: chain})
 	}
 }
