@@ -23,7 +23,7 @@ export GOFLAGS := $(filter-out $(COMPILE),$(shell $(GO) env GOFLAGS 2>/dev/null)
 # The compiler, the linter and the API servers spend up to a quarter of their time collecting garbage, and CPU is scarcer than memory.
 export GOGC ?= 300
 
-# PKG narrows test-quick, test, test-race and lint. TESTFLAGS is added to go test, as in TESTFLAGS='-run TestA|TestB$'.
+# PKG narrows test-quick, test, test-full, test-race, fuzz and lint. TESTFLAGS is added to go test, as in TESTFLAGS='-run TestA|TestB$'.
 # It is split at spaces, and neither make nor a shell interprets it.
 PKG ?= ./...
 export GO_TEST_FLAGS := $(subst ",,$(subst ',,$(value TESTFLAGS)))
@@ -45,10 +45,6 @@ run: build controlplane ## Build, then run everything on this host with epx up; 
 image: ## Write the operator's image to dist/operator-image.tar, without a container engine; ARCH=arm64 for another platform.
 	$(GO) run ./hack/image operator $(STAMP) $(if $(ARCH),-arch $(ARCH)) -o dist/operator-image.tar
 
-.PHONY: image-all
-image-all: ## Write the operator's image for amd64 and arm64 to dist/operator-image-all.tar, an OCI image layout.
-	$(GO) run ./hack/image operator-index $(STAMP) -o dist/operator-image-all.tar
-
 .PHONY: image-all-in-one
 image-all-in-one: ## Write the image that runs epx up to dist/all-in-one-image.tar, without a container engine; ARCH=arm64 for another platform.
 	$(GO) run ./hack/image all-in-one $(STAMP) $(if $(ARCH),-arch $(ARCH)) -o dist/all-in-one-image.tar
@@ -58,22 +54,18 @@ test-image: image-all-in-one ## Start, kill and restart the all-in-one image in 
 	TEST_IMAGE_ENGINE='$(ENGINE)' TEST_IMAGE=$(CURDIR)/dist/all-in-one-image.tar $(GO) test -count=1 -v -timeout 20m ./test/image
 
 .PHONY: push
-push: ## Push ARCHIVE (of make image-all) to IMAGE:VERSION, with its digest.
-	@hack/push '$(or $(ARCHIVE),dist/operator-image-all.tar)' '$(IMAGE):$(VERSION)'
+push: ## Push ARCHIVE, an OCI layout from make release, to IMAGE:VERSION, and print its digest.
+	@hack/push '$(ARCHIVE)' '$(IMAGE):$(VERSION)'
 
 .PHONY: reproducible
 reproducible: ## Build the images twice in different directories and compare them; COLD=1 uses an empty build cache the second time.
 	COLD=$(COLD) hack/reproducible '$(VERSION)' '$(REVISION)' '$(DATE)'
 
-# The programs of the image with what describes them, for each architecture.
-.PHONY: programs
-programs:
-	for arch in amd64 arm64; do $(GO) run ./hack/image programs $(STAMP) -arch $$arch -o dist/linux_$$arch; done
-
 SUPPLY := $(GO) -C hack/supply run .
 
 # The systems on which epx is only a client.
 CLIENTS := darwin_amd64 darwin_arm64 windows_amd64
+DIST := dist
 
 .PHONY: epx-clients
 epx-clients: ## Build epx for macOS and Windows into dist/<os>_<arch>, with licences and bills of materials; CLIENTS=darwin_arm64 selects one.
@@ -83,12 +75,11 @@ epx-clients: ## Build epx for macOS and Windows into dist/<os>_<arch>, with lice
 	  $(SUPPLY) verify -sbom "$$at/sbom.cdx.json" "$$at"/epx*; done
 
 .PHONY: sbom
-sbom: programs ## Write the bills of materials to dist/linux_<arch>/sbom.cdx.json, in CycloneDX, and check them against the programs.
-	for arch in amd64 arm64; do at=$(CURDIR)/dist/linux_$$arch; $(SUPPLY) verify -sbom $$at/sbom.cdx.json $$at/{epx,operator,egress-proxy,egress-gateway}; done
-
-.PHONY: licences
-licences: programs ## Print the licence of each module in the programs; fail when one does not fit Apache-2.0.
-	for arch in amd64 arm64; do $(SUPPLY) licences $(CURDIR)/dist/linux_$$arch/{epx,operator,egress-proxy,egress-gateway}; done
+sbom: ## Write and check the bills of materials in dist/linux_<arch>, print the licences, and fail on one that does not fit Apache-2.0.
+	for arch in amd64 arm64; do at=$(CURDIR)/dist/linux_$$arch; \
+	  $(GO) run ./hack/image programs $(STAMP) -arch $$arch -o $$at; \
+	  $(SUPPLY) verify -sbom $$at/sbom.cdx.json $$at/{epx,operator,egress-proxy,egress-gateway}; \
+	  $(SUPPLY) licences $$at/{epx,operator,egress-proxy,egress-gateway}; done
 
 .PHONY: vulncheck
 vulncheck: ## Look for known vulnerabilities in what the code calls; REQUIRED=1 fails when the database cannot be reached.
@@ -98,7 +89,7 @@ vulncheck: ## Look for known vulnerabilities in what the code calls; REQUIRED=1 
 supply: ## Check the supply chain: reproducible images, bills of materials, licences, vulnerabilities and a snapshot release.
 	$(GO) -C hack/supply vet ./...
 	$(GO) -C hack/supply test -timeout 30m ./...
-	$(MAKE) --no-print-directory reproducible sbom licences vulncheck test-release
+	$(MAKE) --no-print-directory reproducible sbom vulncheck test-release
 
 .PHONY: release
 release: ## Write the release VERSION, which must be the tag of this commit, to dist/release; SNAPSHOT=1 builds a trial release.
@@ -125,12 +116,12 @@ CONCURRENT := $(addprefix $(MODULE)/,pkg/% test/client $(addprefix internal/,bud
   cli/console cli/importer fleet health keeper lease% operator% pace platform/% provider/instrument provider/registry providers/kvm/% server% telemetry/% usage))
 TESTED = $(shell $(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' $(PKG))
 # These packages mostly wait. Started last, they would leave the cores idle at the end of a run.
-LONGEST := $(addprefix $(MODULE)/,test/operator test/crash internal/controller/proxy internal/providers/kubernetes internal/server)
+LONGEST := $(addprefix $(MODULE)/,test/operator test/crash test/upgrade internal/controller/proxy internal/providers/kubernetes internal/server)
 LONGEST_FIRST = $(filter $(LONGEST),$(TESTED)) $(filter-out $(LONGEST),$(TESTED))
 # $(call over,COMMAND,PACKAGES) is a quoted command for COUNT, or nothing without packages.
 over = $(if $(2),'$(1) -count=1 $$GO_TEST_FLAGS $(2)')
 
-# Property tests get a fixed seed here, so that a change fails only for its own faults. make test-all draws a new one each time.
+# Property tests get a fixed seed here, so that a change fails only for its own faults. make test-full draws a new one each time.
 test-quick test: export RAPID_SEED ?= 1
 
 .PHONY: test-quick
@@ -142,31 +133,26 @@ test-quick: ## Run the tests that need no control plane and no child process. Un
 test: controlplane ## Also test against a real API server and the built programs, with the race detector where it matters.
 	@$(COUNT) $(call over,$(GOTEST),$(filter-out $(CONCURRENT),$(LONGEST_FIRST))) $(call over,$(GOTEST_RACE),$(filter $(CONCURRENT),$(LONGEST_FIRST)))
 
-ALL_PARTS := test-race test-crash test-scale test-manifests test-mutation test-python test-docs test-console test-mirror demo-gcp monitoring supply test-image e2e-kubernetes e2e-kvm
+# These packages test programs that they build, which the race detector cannot see into.
+PROGRAM_TESTS := $(addprefix $(MODULE)/,cmd/epx test/manifests test/operator test/upgrade)
+# $(call slowest,COMMAND,PACKAGES) runs all tiers of the packages. The tests of the AWS provider need moto.
+slowest = moto=$(if $(filter %/test/clouds,$(2)),$$(hack/python-env moto)); PATH=$$PATH$${moto:+:$$moto/bin} TEST_ALL=1 $(COUNT) $(call over,$(1) -timeout 75m,$(2))
+
+.PHONY: test-full
+test-full: controlplane ## Also run the slowest tier, with the upgrades from every release, and without the race detector.
+	@# The tools are compiled first, so that their minutes do not count against a test.
+	@$(if $(filter %/test/manifests %/test/upgrade,$(TESTED)),{ hack/tool -n helm; hack/tool -n kustomize; $(GO) run ./hack/controlplane -kubectl; } >/dev/null)
+	@$(call slowest,$(GOTEST),$(LONGEST_FIRST))
+
+.PHONY: test-race
+test-race: controlplane ## Run all tiers under the race detector, except the packages that only test built programs.
+	@$(call slowest,$(GOTEST_RACE),$(filter-out $(PROGRAM_TESTS),$(LONGEST_FIRST)))
+
+ALL_PARTS := test-full test-race test-mutation test-python test-docs test-console test-mirror demo-gcp monitoring supply test-image e2e-kubernetes e2e-kvm
 
 .PHONY: test-all
 test-all: ## Run every test. Each part is a target of its own; the end-to-end tests need root and hack/install.
 	@DEMO=once hack/steps $(ALL_PARTS)
-
-.PHONY: test-race
-test-race: controlplane ## Run the tests of all tiers under the race detector.
-	@moto=$$(hack/python-env moto); PATH=$$PATH$${moto:+:$$moto/bin} TEST_ALL=1 $(COUNT) $(call over,$(GOTEST_RACE),$(filter-out %/test/manifests,$(TESTED)))
-
-.PHONY: test-crash
-test-crash: ## Kill the operator around every effect of every flow, and interleave two operators; CRASH_SEED changes the seed.
-	@TEST_ALL=1 $(COUNT) $(call over,$(GOTEST),./test/crash)
-
-.PHONY: test-scale
-test-scale: ## Take 1,000 Proxies and pool members through rollouts and outages in simulated time, and fill the ledger; SCALE_SEED changes the seed.
-	@TEST_ALL=1 $(COUNT) $(call over,$(GOTEST),./test/scale ./internal/lease ./internal/controller/pool)
-
-.PHONY: test-manifests
-test-manifests: controlplane ## Build, compare and apply the kustomizations and Helm charts.
-	@# The tools are compiled first, so that their minutes do not count against a test.
-	hack/tool -n helm >/dev/null
-	hack/tool -n kustomize >/dev/null
-	$(GO) run ./hack/controlplane -kubectl >/dev/null
-	@TEST_ALL=1 $(COUNT) $(call over,$(GOTEST),./test/manifests)
 
 .PHONY: test-mutation
 test-mutation: controlplane ## Break each numbered rule of docs/reference/guarantees.md in turn and check that its test fails.
@@ -221,15 +207,6 @@ kvm-ssh-secret: ## Store the files KEY and KNOWN_HOSTS in the Secret kvm-ssh in 
 	@# Applied on the server's side, so that no copy of the key lands in an annotation.
 	kubectl create secret generic kvm-ssh --namespace='$(or $(NAMESPACE),egress-proxies-system)' --from-file=key='$(KEY)' \
 	  --from-file=known_hosts='$(KNOWN_HOSTS)' --dry-run=client -o yaml | kubectl apply --server-side --force-conflicts -f -
-
-DIST := dist
-HELM := hack/tool helm
-
-.PHONY: charts
-charts: ## Lint the Helm charts and package them into dist/, as VERSION (a semantic version; 0.0.0 when it is none).
-	@version=$$(echo '$(VERSION)' | grep -xE 'v?[0-9]+\.[0-9]+\.[0-9]+([-+][0-9A-Za-z.+-]+)?' || echo 0.0.0); mkdir -p '$(DIST)'; \
-	  for chart in charts/*; do $(HELM) lint --strict $$chart; \
-	    $(HELM) package $$chart --destination '$(DIST)' --version "$${version#v}" --app-version "$$version"; done
 
 .PHONY: token-secret
 token-secret: ## Generate a token into the Secret TOKEN_SECRET (egress-proxies-discovery) in NAMESPACE (egress-proxies-system), unless that exists.
@@ -353,7 +330,7 @@ verify: ## Check that generated files, modules and formatting are up to date, an
 
 .PHONY: fuzz
 fuzz: ## Fuzz every fuzz test for FUZZTIME (10s) each.
-	@for pkg in $$($(GO) list ./...); do \
+	@for pkg in $(TESTED); do \
 	  for name in $$(grep -hoE '^func (Fuzz[A-Za-z0-9_]+)' $$($(GO) list -f '{{range .TestGoFiles}}{{$$.Dir}}/{{.}} {{end}}{{range .XTestGoFiles}}{{$$.Dir}}/{{.}} {{end}}' $$pkg) /dev/null 2>/dev/null | awk '{print $$2}'); do \
 	    $(GO) test -run '^$$' -fuzz "^$$name$$" -fuzztime $${FUZZTIME:-10s} $$pkg; done; done
 

@@ -16,7 +16,7 @@ updates:
   - /hack/tools/lint
   schedule: {interval: weekly}
   ignore:
-  - dependency-name: github.com/digitalocean/godo # later versions link MPL-2.0 modules, which `make licences` rejects
+  - dependency-name: github.com/digitalocean/godo # later versions link MPL-2.0 modules, which `make sbom` rejects
   groups:
     kubernetes: # they only fit together
       patterns: ["k8s.io/*", "sigs.k8s.io/*"]

@@ -102,7 +102,7 @@ func (w *world) converged() error {
 	return nil
 }
 
-// sampled reports whether only a sample of the cases runs. make test-all runs every case, but not under the race detector: it makes
+// sampled reports whether only a sample of the cases runs. make test-full runs every case, but not under the race detector: it makes
 // a run ten times slower, and only one operator acts at a time.
 func sampled() bool { return raceEnabled || !tier.All() }
 

@@ -109,7 +109,8 @@ func TestTwoReplicasCanBeEvictedInTurn(t *testing.T) {
 
 // TestTheChartsPassTheirLinter, and can be packaged.
 func TestTheChartsPassTheirLinter(t *testing.T) {
-	if said, err := makeTarget(t, "charts", "VERSION=v1.2.3", "DIST="+t.TempDir()); err != nil {
-		t.Errorf("%v\n%s", err, said)
+	for _, chart := range []string{"charts/egress-proxies-crds", "charts/egress-proxies-operator"} {
+		mustHelm(t, "lint", "--strict", chart)
+		mustHelm(t, "package", chart, "--destination", t.TempDir(), "--version", "1.2.3", "--app-version", "v1.2.3")
 	}
 }

@@ -32,7 +32,7 @@ var config *rest.Config
 
 func TestMain(m *testing.M) {
 	if !tier.All() {
-		fmt.Println("runs in make test-all: it needs Helm, kustomize and kubectl")
+		fmt.Println("runs in make test-full: it needs Helm, kustomize and kubectl")
 		return
 	}
 	ctrl.SetLogger(logr.Discard())

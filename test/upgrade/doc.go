@@ -2,9 +2,9 @@
 // describes, while a crawler and a gateway of that commit use them. It also starts epx up on the data directories in
 // test/compat/testdata/stored.
 //
-// The script build takes a release from Git and builds it. The tests are part of make test-race, and run alone with
+// The script build takes a release from Git and builds it. The tests are part of make test-full, and run alone with
 //
-//	TEST_ALL=1 go test -v ./test/upgrade
+//	make test-full PKG=./test/upgrade
 //
 // The upgrade with Helm needs a node, so it is part of make e2e-kubernetes.
 package upgrade

@@ -2,7 +2,7 @@
 //
 //	make test-quick   go test -short
 //	make test         go test
-//	make test-all     TEST_ALL=1 go test
+//	make test-full    TEST_ALL=1 go test
 package tier
 
 import (
@@ -25,7 +25,7 @@ func Quick() bool {
 	return testing.Short()
 }
 
-// All reports whether this run is part of make test-all. Suites use it to choose between a sample and every case.
+// All reports whether this run is part of make test-full. Suites use it to choose between a sample and every case.
 func All() bool { return os.Getenv("TEST_ALL") != "" }
 
 // Standard keeps a test out of make test-quick. It is for tests that need a control plane or a child process, or that wait out a
@@ -37,10 +37,10 @@ func Standard(t T) {
 	}
 }
 
-// Full leaves a test to make test-all. reason says what makes it too slow for make test.
+// Full leaves a test to make test-full. reason says what makes it too slow for make test.
 func Full(t T, reason string) {
 	t.Helper()
 	if !All() {
-		t.Skipf("runs in make test-all: %s", reason)
+		t.Skipf("runs in make test-full: %s", reason)
 	}
 }
