@@ -36,6 +36,7 @@ type step struct {
 type job struct {
 	Permissions    map[string]string
 	TimeoutMinutes int `json:"timeout-minutes"`
+	Strategy       struct{ Matrix struct{ Targets []string } }
 	Steps          []step
 }
 
@@ -81,7 +82,7 @@ func TestWorkflowsHaveTheLeastRights(t *testing.T) {
 					t.Errorf("%s, job %s: right %s", file, name, right)
 				}
 			}
-			if j.TimeoutMinutes < 1 || j.TimeoutMinutes > 90 && file != "nightly.yml" {
+			if j.TimeoutMinutes < 1 || j.TimeoutMinutes > 90 {
 				t.Errorf("%s, job %s: timeout-minutes %d", file, name, j.TimeoutMinutes)
 			}
 			for _, s := range j.Steps {
@@ -126,9 +127,28 @@ func TestWorkflowsRunWhatCIRuns(t *testing.T) {
 			}
 		}
 	}
-	for file, want := range map[string]string{"ci.yml": "\n.ci/run\n", "nightly.yml": " CI_FULL=1 .ci/run\n"} {
+	for file, want := range map[string]string{"ci.yml": "\n.ci/run\n", "nightly.yml": " CI_FULL=1 .ci/run ${{ matrix.targets }}\n"} {
 		if !strings.Contains(scripts[file], want) {
 			t.Errorf("%s does not run %q", file, strings.TrimSpace(want))
+		}
+	}
+}
+
+func TestNightly_RunsEachSlowTargetInOneJob(t *testing.T) {
+	makefile := read(t, "Makefile")
+	slow := strings.Fields(regexp.MustCompile(`(?m)^ALL_PARTS := (.+)`).FindStringSubmatch(makefile)[1])
+	for _, m := range regexp.MustCompile(`(?m)^(bench[a-z-]*|fuzz|soak):`).FindAllStringSubmatch(makefile, -1) {
+		slow = append(slow, m[1])
+	}
+	jobs := map[string]int{}
+	for _, line := range workflows(t)["nightly.yml"].Jobs["full"].Strategy.Matrix.Targets {
+		for name := range strings.FieldsSeq(line) {
+			jobs[name]++
+		}
+	}
+	for _, name := range slow {
+		if jobs[name] != 1 {
+			t.Errorf("%d nightly jobs run make %s, want 1", jobs[name], name)
 		}
 	}
 }
