@@ -82,7 +82,7 @@ type Autoscaling struct {
 	// +kubebuilder:validation:Minimum=0
 	// +optional
 	MinReplicas int32 `json:"minReplicas,omitempty"`
-	// maxReplicas is the largest desired number of members. Replacements can add strategy.maxSurge to it.
+	// maxReplicas is the largest desired number of members. Replacements can add to it, as strategy.maxSurge describes.
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=10000
 	// +required
@@ -244,7 +244,8 @@ type Rotation struct {
 // Strategy limits how many members are replaced at once.
 // +kubebuilder:validation:XValidation:rule="!has(self.maxSurge) || !(string(self.maxSurge) in ['0', '0%']) || (has(self.maxUnavailable) && !(string(self.maxUnavailable) in ['0', '0%']))",message="maxSurge and maxUnavailable must not both be 0",fieldPath=".maxSurge"
 type Strategy struct {
-	// maxSurge is how many members may exist beyond the desired number, as a number or a percentage that is rounded up. Defaults to 25%.
+	// maxSurge is how many members may exist beyond the desired number, as a number or a percentage that is rounded up. If it is not set,
+	// the limit is 25%, and banned members do not count towards it while requests wait for the site that has banned them.
 	// +kubebuilder:validation:XIntOrString
 	// +kubebuilder:validation:XValidation:rule="type(self) == int ? (self >= 0 && self <= 10000) : self.matches('^(100|[1-9]?[0-9])%$')",message="maxSurge must be a number from 0 to 10000 or a percentage from 0% to 100%"
 	// +optional

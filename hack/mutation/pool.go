@@ -4,9 +4,18 @@ package main
 func poolMutants() []mutant {
 	const dir, pkg = "internal/controller/pool/", "./internal/controller/pool"
 	const property = "TestPool_KeepsItsBoundsUnderRandomEditsAndFaults"
+	const banned = "TestSurge_BannedMembersDoNotCountWhileRequestsWait"
 	return []mutant{
 		{rule: "R42", what: "a pool exceeds its surge", file: dir + "decide.go",
-			from: "min(missing, d.desired+d.surge-len(d.members))", to: "missing", pkg: pkg, test: property},
+			from: "min(missing, room)", to: "max(missing, min(missing, room))", pkg: pkg, test: property},
+		{rule: "R42", what: "banned members exceed a stated maxSurge", file: dir + "size.go",
+			from: "strategy.MaxSurge == nil)", to: "true)", pkg: pkg, test: banned},
+		{rule: "R42", what: "banned members exceed the surge although no request waits", file: dir + "decide.go",
+			from: "d.mayExceedSurge(m) && m.use.Awaited", to: "d.mayExceedSurge(m)", pkg: pkg, test: banned},
+		{rule: "R42", what: "requests for another site let banned members exceed the surge", file: "internal/lease/awaited.go",
+			from: " && s.cooldownFor(w.target, now).Banned", to: "", pkg: pkg, test: banned},
+		{rule: "R42", what: "banned members are replaced in turn while requests wait", file: dir + "decide.go",
+			from: "d.surge + uncounted", to: "d.surge + 0*uncounted", pkg: pkg, test: banned},
 		{rule: "R42", what: "a pool acts on a stale cache", file: dir + "reconciler.go",
 			from: "if err := r.read(ctx, true); err != nil {", to: "if err := r.read(ctx, false); err != nil {", pkg: pkg, test: "TestReconcile_AStaleCacheCreatesAndDeletesNothing"},
 		{rule: "R43", what: "a pool deletes a member before its replacement is Ready", file: dir + "remove.go",

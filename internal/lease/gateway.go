@@ -25,6 +25,7 @@ type counts struct {
 	countedAt      uint64
 	open, unleased map[string]int
 	moved          []move
+	waiting        []HostWait
 }
 
 func (g *gateway) silent(now time.Time) bool { return now.Sub(g.seen) > GatewaySilence }
@@ -68,7 +69,7 @@ func (t *gatewayTable) record(r *GatewayReport, moved []move, now time.Time) {
 	g.seen = now
 	g.version = r.Version
 	if !r.Uncounted {
-		g.counts = counts{countedAt: r.Version, open: r.Open, unleased: r.Unleased, moved: moved}
+		g.counts = counts{countedAt: r.Version, open: r.Open, unleased: r.Unleased, moved: moved, waiting: r.Waiting}
 	}
 	if r.Leaving {
 		delete(t.byID, r.Gateway)

@@ -38,8 +38,9 @@ type GatewayReport struct {
 	Spent []SpentExit
 	// Blocked replaces the gateway's blocks, unless the report is Uncounted.
 	Blocked []Block
-	// MovedUp replaces what the gateway has reported before, unless the report is Uncounted.
+	// MovedUp and Waiting replace what the gateway has reported before, unless the report is Uncounted.
 	MovedUp []MovedUp
+	Waiting []HostWait
 }
 
 // ReportGateway applies r, and returns for how long the gateway may use each lease in r.Extend; a lease that has ended is left out. A lease is

@@ -2,6 +2,7 @@ package lease
 
 import (
 	"slices"
+	"sync"
 	"time"
 
 	"k8s.io/apimachinery/pkg/types"
@@ -22,6 +23,8 @@ type Use struct {
 	ExitBannedSince time.Time
 	// Unusable says that it cannot serve requests that wait or have moved up, because of a cooldown or its attributes.
 	Unusable bool
+	// Awaited says that requests wait, in the ledger or in a gateway, for a target that has banned the member. It is false if Bans is 0.
+	Awaited bool
 }
 
 // SetPool adds or updates a pool that grows on demand. p must not be changed afterwards.
@@ -46,6 +49,7 @@ func (l *Ledger) Observe(key types.NamespacedName, members []string) (Demand, []
 	now := l.begin()
 	demand, needs := l.demand.observe(key, &l.waiters.lines, l.moves(now))
 	needs = needs[:min(len(needs), maxNeedsChecked)]
+	waits := sync.OnceValue(func() []targetWait { return l.largestWaits(now) })
 	uses := make([]Use, len(members))
 	for i, name := range members {
 		s := l.roster.seats[types.NamespacedName{Namespace: key.Namespace, Name: name}]
@@ -63,6 +67,7 @@ func (l *Ledger) Observe(key types.NamespacedName, members []string) (Demand, []
 		if s.account != nil {
 			uses[i].Bans = s.account.bans.countAfter(now.Add(-l.o.CooldownWindow))
 		}
+		uses[i].Awaited = uses[i].Bans > 0 && s.bannedForAny(waits(), now)
 	}
 	return demand, uses
 }

@@ -43,3 +43,13 @@ func movedUpOf(in *gatewayapi.Report) (moved []lease.MovedUp) {
 	}
 	return moved
 }
+
+// hostWaitsOf returns the waiting requests of a report that a new exit could serve.
+func hostWaitsOf(in *gatewayapi.Report) (waits []lease.HostWait) {
+	for _, w := range waitingOf(in) {
+		if w.Cause == gatewayapi.ForExit || w.Cause == gatewayapi.ForPause {
+			waits = append(waits, lease.HostWait{Host: w.Host, Count: w.Count})
+		}
+	}
+	return waits
+}

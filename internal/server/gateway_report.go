@@ -17,7 +17,7 @@ func (g *gatewayProtocol) takeReport(x *exchange, r *http.Request, gateway strin
 	report := lease.GatewayReport{
 		Gateway: gateway, Uncounted: in.Uncounted, Open: in.Open, Unleased: in.Unleased, Release: in.Release, Leaving: in.Leaving,
 		Extend: map[string]time.Duration{}, Blocked: blocksOf(&in), MovedUp: movedUpOf(&in), Shared: g.auth.shared(),
-		Bans: bansOf(in.Bans), Lifted: bansOf(in.Lifted),
+		Bans: bansOf(in.Bans), Lifted: bansOf(in.Lifted), Waiting: hostWaitsOf(&in),
 	}
 	for _, e := range in.Spent {
 		if rotating.ValidName(e.Name) {

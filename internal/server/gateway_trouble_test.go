@@ -11,6 +11,7 @@ import (
 
 	"github.com/go-json-experiment/json"
 	"github.com/google/go-cmp/cmp"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
@@ -225,5 +226,19 @@ func TestActivity_CountsRejectionsAndNamesBannedGroups(t *testing.T) {
 	}
 	if !slices.Equal(got.BannedGroups, []string{"ns/pool/own"}) {
 		t.Errorf("the banned groups are %q", got.BannedGroups)
+	}
+}
+
+func TestReport_TellsPoolsOfTheRequestsThatWaitForABannedMember(t *testing.T) {
+	f := newFixture(t, withGateways)
+	f.put("a", member("own", "192.0.2.1"))
+	f.reportAs(t, "g", gatewayapi.Report{Bans: []gatewayapi.Ban{banOf("a", "shop.example")}})
+	for cause, want := range map[gatewayapi.WaitCause]bool{
+		gatewayapi.ForExit: true, gatewayapi.ForPause: true, gatewayapi.ForBudget: false, gatewayapi.ForOperator: false,
+	} {
+		f.reportAs(t, "g", gatewayapi.Report{Waiting: []gatewayapi.Waiting{{Principal: "default", Host: "shop.example", Cause: cause, Count: 1}}})
+		if _, uses := f.ledger.Observe(types.NamespacedName{Namespace: "ns", Name: "own"}, []string{"a"}); uses[0].Awaited != want {
+			t.Errorf("with the cause %s: got %+v", cause, uses[0])
+		}
 	}
 }

@@ -82,7 +82,7 @@ spec:
                     type: integer
                   maxReplicas:
                     description: maxReplicas is the largest desired number of members.
-                      Replacements can add strategy.maxSurge to it.
+                      Replacements can add to it, as strategy.maxSurge describes.
                     format: int32
                     maximum: 10000
                     minimum: 1
@@ -254,9 +254,9 @@ spec:
                     anyOf:
                     - type: integer
                     - type: string
-                    description: maxSurge is how many members may exist beyond the
-                      desired number, as a number or a percentage that is rounded
-                      up. Defaults to 25%.
+                    description: |-
+                      maxSurge is how many members may exist beyond the desired number, as a number or a percentage that is rounded up. If it is not set,
+                      the limit is 25%, and banned members do not count towards it while requests wait for the site that has banned them.
                     x-kubernetes-int-or-string: true
                     x-kubernetes-validations:
                     - message: maxSurge must be a number from 0 to 10000 or a percentage

@@ -155,7 +155,10 @@ func (d *decision) create() {
 	missing := d.desired - len(keep)
 	// Filling a gap and replacing an outdated member are free.
 	free := missing - count(d.members, budgeted)
-	for n := 0; n < min(missing, d.desired+d.surge-len(d.members)) && !d.full(); n++ {
+	// A banned member is of no use to the requests that wait for its site, so its replacement does not wait for room.
+	uncounted := count(d.members, func(m *member) bool { return d.mayExceedSurge(m) && m.use.Awaited })
+	room := d.desired + d.surge + uncounted - len(d.members)
+	for n := 0; n < min(missing, room) && !d.full(); n++ {
 		p := d.choose()
 		if p == nil {
 			d.creationBlock = d.whyClosed()

@@ -41,11 +41,12 @@ func TestPool_KeepsItsBoundsUnderRandomEditsAndFaults(t *testing.T) {
 			"lease": func(*rapid.T) {
 				_, _ = w.ledger.Acquire(context.Background(), lease.Request{TTL: 5 * time.Minute}) // there may be no proxy
 			},
-			"ban":    member(func(name string) { w.report(name, lease.ResultBanned) }),
-			"break":  member(func(name string) { w.broken[name] = true }),
-			"drift":  member(func(name string) { w.drifted[name] = true }),
-			"delete": member(w.deleteProxy),
-			"wait":   func(t *rapid.T) { w.run(time.Duration(rapid.IntRange(1, 80).Draw(t, "ticks")) * resync) },
+			"ban":           member(func(name string) { w.report(name, lease.ResultBanned) }),
+			"requests wait": func(*rapid.T) { w.waitInGateway("shop.example") },
+			"break":         member(func(name string) { w.broken[name] = true }),
+			"drift":         member(func(name string) { w.drifted[name] = true }),
+			"delete":        member(w.deleteProxy),
+			"wait":          func(t *rapid.T) { w.run(time.Duration(rapid.IntRange(1, 80).Draw(t, "ticks")) * resync) },
 			"cloud": func(*rapid.T) {
 				w.clock.Step(resync)
 				w.advanceCloud()
@@ -95,7 +96,7 @@ var edits = []string{
 	`placements: [{name: a, weight: 3, placement: {zone: a}}, {name: b, weight: 1, placement: {zone: b}}]`,
 	`placements: [{name: c, weight: 1, placement: {zone: b}}]`, `placements: null`,
 	`strategy: {maxSurge: 1, maxUnavailable: 0}`, `strategy: {maxSurge: 0, maxUnavailable: 1}`, `strategy: {maxSurge: 50%, maxUnavailable: 25%}`,
-	`rotation: {maxAge: 5m}`, `rotation: {maxPerHour: 2}`,
+	`strategy: null`, `rotation: {maxAge: 5m}`, `rotation: {maxPerHour: 2}`,
 }
 
 // kill reconciles, and kills the operator at its n-th write. A late write arrives after the next operator has read the cluster.

@@ -21,7 +21,9 @@ func (d *decision) markSurplus() {
 		)
 	})
 	// After a scale-down during a rollout, the old members that still serve and their replacements can exceed the surge together.
-	beyondSurge := min(count(d.members, func(m *member) bool { return !kept(m) && m.serving() }), d.desired) + len(keep) - d.desired - d.surge
+	// The replacement of a banned member stays even if no request waits any more, because the hourly budget has paid for it.
+	old := count(d.members, func(m *member) bool { return !kept(m) && m.serving() && !d.mayExceedSurge(m) })
+	beyondSurge := min(old, d.desired) + len(keep) - d.desired - d.surge
 	surplus := max(len(keep)-d.desired, min(beyondSurge, count(keep, func(m *member) bool { return !m.serving() })), 0)
 	for _, m := range keep[:surplus] {
 		m.cause = causeScaledDown

@@ -54,6 +54,12 @@ func (d *decision) size() {
 	}
 }
 
+// mayExceedSurge reports whether m may have a replacement beyond the surge, because m is banned and the pool states no maxSurge.
+func (d *decision) mayExceedSurge(m *member) bool {
+	strategy := d.Pool.Spec.Strategy
+	return m.cause == causeBanned && (strategy == nil || strategy.MaxSurge == nil)
+}
+
 func (d *decision) autoscale(a *v1alpha1.Autoscaling) {
 	bounded := func(n int) int { return min(max(n, int(a.MinReplicas)), int(a.MaxReplicas)) }
 	delay, previous, past := scaleDownDelay(a), bounded(int(d.status.DesiredReplicas)), d.History

@@ -252,7 +252,21 @@ func (w *world) bounds() (most, fewestReady int) {
 	if a := w.pool.Spec.Autoscaling; a != nil && (desired < int(a.MinReplicas) || desired > int(a.MaxReplicas)) {
 		w.t.Fatalf("%d members are desired under %+v", desired, a)
 	}
+	if strategy.MaxSurge == nil {
+		surge += w.awaited()
+	}
 	return desired + surge, desired - down
+}
+
+// awaited counts the members that are banned by a site for which requests wait.
+func (w *world) awaited() (n int) {
+	_, uses := w.ledger.Observe(types.NamespacedName{Namespace: poolKey.Namespace}, w.names(isLive))
+	for _, use := range uses {
+		if use.Awaited {
+			n++
+		}
+	}
+	return n
 }
 
 // api is the world as the Reconciler sees it.
