@@ -34,6 +34,7 @@ type Activity struct {
 	// steps has the newest last. The others never change, so a query reads them without the lock.
 	steps  []*step
 	banned recentBans
+	pages  pageTable
 }
 
 type step struct {
@@ -111,7 +112,7 @@ type Traffic struct {
 
 // NewActivity returns an empty Activity.
 func NewActivity(c clock.PassiveClock) *Activity {
-	return &Activity{clock: c, banned: recentBans{}}
+	return &Activity{clock: c, banned: recentBans{}, pages: newPageTable()}
 }
 
 // Add records t at the current time.
@@ -146,6 +147,8 @@ func (a *Activity) Add(t *Traffic) {
 	}
 	s.sites.add(&c, maxSiteCells)
 	s.exits.add(&exit, maxExitCells)
+	a.pages.add(c.principal, &exit, now)
+	a.pages.add("", &exit, now)
 	if t.Bans > 0 {
 		a.banned.add(c.principal, c.host, now)
 	}
