@@ -120,6 +120,7 @@ func (d *doctor) prepareComparison(ctx context.Context) (*comparison, error) {
 		groups: groups,
 		question: compare.Question{
 			URL: shown(d.site), Host: host, TLS: d.site.Scheme == "https", Partial: omitted > 0 || len(d.proxies) < visible, Home: d.homeNamespace(),
+			Served: d.hasServed(ctx, host),
 		},
 		fetcher: compare.Fetcher{URL: d.site, Header: header, Dial: d.dial, User: d.gateway.url.User, Roots: d.siteRoots(), ReadsSites: fleet.Sites != nil},
 	}
@@ -135,6 +136,12 @@ func (d *doctor) prepareComparison(ctx context.Context) (*comparison, error) {
 		c.notes = append(c.notes, counted(omitted, "more group was", "more groups were")+" not tried; select others with --pool or --attr.")
 	}
 	return c, nil
+}
+
+// hasServed reports whether the operator remembers a page from host. It ignores errors, because the result only removes a hint.
+func (d *doctor) hasServed(ctx context.Context, host string) bool {
+	activity, _ := d.client.Activity(ctx, client.ActivityQuery{Site: host})
+	return slices.ContainsFunc(activity.Rows, func(row client.ActivityRow) bool { return !row.LastPageAt.IsZero() })
 }
 
 func (d *doctor) fleetFor(ctx context.Context, host string) (f compare.Fleet, err error) {

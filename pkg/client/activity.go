@@ -76,6 +76,10 @@ type ActivityRow struct {
 	BannedGroups []string `json:"bannedGroups,omitempty"`
 	// ExitsInCooldown counts the proxies that are in cooldown for a site now.
 	ExitsInCooldown int `json:"exitsInCooldown,omitempty"`
+	// LastPageAt is when a site last served an inspected request. The operator remembers that for up to a day, and not across restarts.
+	LastPageAt time.Time `json:"lastPageAt,omitzero"`
+	// PagesPerBan is the median number of pages that a site served to each recently banned proxy before its ban. It is 0 if unknown.
+	PagesPerBan int64 `json:"pagesPerBan,omitempty"`
 	// CooldownUntil is set with ActivityByExit if the proxy is in cooldown for ActivityQuery.Site. It is when the cooldown ends.
 	CooldownUntil time.Time `json:"cooldownUntil,omitzero"`
 }

@@ -19,6 +19,12 @@ type SiteFinding struct {
 	// Seconds is how long the conclusion has applied. For recovered, it is how long ago the site came back.
 	Seconds     float64 `json:"seconds"`
 	PausedExits int     `json:"pausedExits,omitempty"`
+	// EndsInSeconds is how long it is until the end that the site has stated for its limit. It is 0 if the site has stated none.
+	EndsInSeconds float64 `json:"endsInSeconds,omitempty"`
+	// Login reports that the limit applies to a client's cookies or authorization, so more proxies do not help.
+	Login bool `json:"login,omitempty"`
+	// Site names the Site resource whose rules apply to Target. It is empty if there is none.
+	Site string `json:"site,omitempty"`
 }
 
 // WaitingRequests counts the requests for one host that gateways are holding back for the same cause. Requests that are queued by a

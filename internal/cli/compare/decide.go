@@ -14,6 +14,8 @@ type Question struct {
 	TLS       bool
 	// Partial says that the principal has proxies that were left out.
 	Partial bool
+	// Served says that the site has served inspected requests of the principal, so it accepts their handshake.
+	Served bool
 	// Home is the namespace that commands need not name.
 	Home string
 }

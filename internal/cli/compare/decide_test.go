@@ -129,6 +129,13 @@ func TestDecide(t *testing.T) {
 	}
 }
 
+func TestDecide_AdvisesNoMirrorForASiteThatHasServedTheCrawler(t *testing.T) {
+	r := Decide(Question{Host: "shop.example", TLS: true, Served: true}, []Group{pool("a", "bbb")})
+	if r.Finding != BlocksEveryone || strings.Contains(r.Message, "mirror") {
+		t.Errorf("got %s and %q", r.Finding, r.Message)
+	}
+}
+
 func TestSample_IsBoundedAndKeepsPoolsAndVendors(t *testing.T) {
 	f := Fleet{
 		Host:      "shop.example",

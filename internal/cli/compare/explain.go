@@ -114,7 +114,7 @@ func (r *Report) explainTotalBlock(q Question) {
 		return
 	}
 	r.Message += " It refuses these networks or the request itself, so new addresses are unlikely to help."
-	if q.TLS && slices.ContainsFunc(r.Groups, func(g Group) bool { return !g.mirrors() }) {
+	if q.TLS && !q.Served && slices.ContainsFunc(r.Groups, func(g Group) bool { return !g.mirrors() }) {
 		r.Message += " If it serves your crawler through a tunnel, it checks the handshake, and inspection needs --mirror."
 	}
 	r.Next = step("Try your crawler's own client and headers. If that is blocked too, stop the crawl or add another network", "epx", "run", "--", "curl", "-i", q.URL)

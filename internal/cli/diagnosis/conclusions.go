@@ -9,7 +9,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
-// conclusions puts the gateways' findings into words, the gravest first. Of equal ones in several namespaces, the oldest counts.
+// conclusions puts the gateways' findings into words, the gravest first. Of equal ones in several namespaces, the one with the latest stated
+// end counts, or else the oldest.
 func (d describer) conclusions() (clauses []string) {
 	order := []gatewayapi.Conclusion{
 		gatewayapi.Down, gatewayapi.RejectsClient, gatewayapi.Firewalls, gatewayapi.Bans, gatewayapi.Limits, gatewayapi.Failing,
@@ -17,12 +18,28 @@ func (d describer) conclusions() (clauses []string) {
 	}
 	rank := func(f client.SiteFinding) int { return slices.Index(order, gatewayapi.Conclusion(f.Conclusion)) }
 	findings := slices.SortedFunc(slices.Values(d.row.Findings), func(a, b client.SiteFinding) int {
-		return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.Conclusion, b.Conclusion), cmp.Compare(b.Seconds, a.Seconds))
+		return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.Conclusion, b.Conclusion),
+			cmp.Compare(b.EndsInSeconds, a.EndsInSeconds), cmp.Compare(b.Seconds, a.Seconds))
 	})
-	for _, f := range slices.CompactFunc(findings, func(a, b client.SiteFinding) bool { return a.Conclusion == b.Conclusion }) {
-		clauses = append(clauses, d.conclusion(f))
+	type kind struct {
+		conclusion string
+		login      bool
+	}
+	said := map[kind]bool{}
+	for _, f := range findings {
+		if k := (kind{f.Conclusion, f.Login}); !said[k] && !d.outdated(f) {
+			said[k] = true
+			clauses = append(clauses, d.conclusion(f))
+		}
 	}
 	return clauses
+}
+
+// outdated reports whether f says that the site is down, although another gateway or namespace has since seen the site come back.
+func (d describer) outdated(f client.SiteFinding) bool {
+	return f.Conclusion == string(gatewayapi.Down) && slices.ContainsFunc(d.row.Findings, func(other client.SiteFinding) bool {
+		return other.Conclusion == string(gatewayapi.Recovered) && other.Seconds < f.Seconds
+	})
 }
 
 func (d describer) conclusion(f client.SiteFinding) string {
@@ -41,7 +58,7 @@ func (d describer) conclusion(f client.SiteFinding) string {
 	case gatewayapi.Recovered:
 		return "came back " + span(f.Seconds) + " ago, after rejecting every exit" + sign
 	case gatewayapi.Limits:
-		return "limits the rate" + sign
+		return d.limit(f)
 	case gatewayapi.Bans:
 		return cmp.Or(d.pagesPerBan(), "bans addresses") + sign
 	case gatewayapi.Firewalls:

@@ -3,6 +3,7 @@ package diagnosis
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
@@ -24,11 +25,11 @@ func TestDescribe_TellsTheCausesApart(t *testing.T) {
 	}{
 		{row{Inspected: &inspected{OK: 300}, Groups: groups{own}}, ""},
 		{
-			row{Bans: 10, ExitsInCooldown: 2, Inspected: &inspected{OK: 300, BannedShare: 0.1, Rule: "status 403"}, Groups: groups{own}},
-			"bans an exit about every 30 pages (status 403); 10 bans; 2 exits are in cooldown",
+			row{Bans: 10, PagesPerBan: 20, ExitsInCooldown: 2, Inspected: &inspected{OK: 300, BannedShare: 0.1, Rule: "status 403"}, Groups: groups{own}},
+			"bans an exit about every 20 pages (status 403); 10 bans; 2 exits are in cooldown",
 		},
 		{
-			row{Bans: 6, Inspected: &inspected{OK: 300, BannedShare: 0.1, Rule: "rules[0]"}, Groups: groups{own}},
+			row{Bans: 6, PagesPerBan: 50, Inspected: &inspected{OK: 300, BannedShare: 0.1, Rule: "rules[0]"}, Groups: groups{own}},
 			"bans an exit about every 50 pages (rules[0] of its Site); 6 bans",
 		},
 		{
@@ -43,6 +44,12 @@ func TestDescribe_TellsTheCausesApart(t *testing.T) {
 			row{Inspected: &inspected{Banned: 3, UnmirroredRefusals: 12}, Groups: groups{own}},
 			"100% of the requests end blocked; it may refuse the gateway's handshake, so try " + mirror,
 		},
+		{
+			row{LastPageAt: time.Unix(1e9, 0), Inspected: &inspected{Banned: 300, UnmirroredRefusals: 300}, Groups: groups{own}, BlockedGroups: blocked},
+			"blocks every address of the pool own, and no other group serves it",
+		},
+		{row{Bans: 1, Inspected: &inspected{OK: 237, BannedShare: 0.1}, Groups: groups{own}}, "1 ban"},
+		{row{PagesPerBan: 20, Inspected: &inspected{OK: 300}, Groups: groups{own}}, ""},
 		{row{Bans: 1, Groups: groups{own}}, "1 ban"},
 		{
 			row{Inspected: &inspected{OK: 270, Banned: 30, BannedShare: 0.15, Rule: "status 403"}, Groups: groups{own}},
@@ -58,7 +65,7 @@ func TestDescribe_TellsTheCausesApart(t *testing.T) {
 			"blocks the pool own; 100% of the requests have moved up to tier 1, the vendor acme",
 		},
 		{
-			row{Requests: 600, Bans: 10, Inspected: &inspected{OK: 600, BannedShare: 0.1}, Groups: groups{own, vendor}},
+			row{Requests: 600, Bans: 10, PagesPerBan: 30, Inspected: &inspected{OK: 600, BannedShare: 0.1}, Groups: groups{own, vendor}},
 			"bans an exit about every 30 pages; 10 bans; 50% of the requests have moved up to tier 1, the vendor acme",
 		},
 		{
@@ -102,8 +109,16 @@ func TestDescribe_SaysWhatTheGatewayHasConcluded(t *testing.T) {
 		{row: row{Findings: found("limits", "503"), Pacing: []client.PacedTarget{{LearnedPerExit: "276/m"}}}, want: " limits the rate (503); paced at a learned 4.6/s per exit"},
 		{row: row{Findings: found("limits", "403"), Inspected: &inspected{OK: 9, BannedShare: 0.1}}, want: " limits the rate (403)"},
 		{row: row{Findings: found("firewalls", "timeout"), Bans: 2}, want: " firewalls banned addresses (timeout); 2 bans"},
-		{row: row{Findings: found("bans", "999"), Bans: 2, Inspected: &inspected{OK: 80, BannedShare: 0.1}}, want: " bans an exit about every 40 pages (999); 2 bans"},
+		{row: row{Findings: found("bans", "999"), Bans: 2, PagesPerBan: 20, Inspected: &inspected{OK: 80, BannedShare: 0.1}}, want: " bans an exit about every 20 pages (999); 2 bans"},
 		{row: row{Findings: append(found("errs", "500"), append(found("down", "502"), found("down", "502")...)...)}, want: " has been down for 40 s (502); fails for some URLs or at random (500)"},
+		{
+			row:  row{Findings: append(found("down", "502"), client.SiteFinding{Conclusion: "recovered", Seconds: 10})},
+			want: " came back 10 s ago, after rejecting every exit",
+		},
+		{
+			row:  row{Findings: append(found("down", "502"), client.SiteFinding{Conclusion: "recovered", Seconds: 90})},
+			want: " has been down for 40 s (502); came back 90 s ago, after rejecting every exit",
+		},
 		{row: row{Findings: found("testing", "403")}, want: " has refused 2 exits for 40 s (403), and the gateway tests whether that lasts"},
 		{
 			row:  row{Requests: 1, Failures: 1, Groups: []client.GroupActivity{{Requests: 1}}, Rejections: []client.Rejection{{Sign: "no connection", Tries: 4}}},
@@ -127,6 +142,44 @@ func TestDescribe_SaysWhatTheGatewayHasConcluded(t *testing.T) {
 		if got := Describe(&c.row, shorten); got.Sentence() != c.row.Key+c.want || got.Stalled != c.stalled {
 			t.Errorf("got  %q, %v\nwant %q, %v", got.Sentence(), got.Stalled, c.row.Key+c.want, c.stalled)
 		}
+	}
+}
+
+func TestDescribe_NamesTheEndOfALimitAndWhatHelps(t *testing.T) {
+	const ends, instead = " and says that the limit ends in 14 min", " (to have a pool replace limited exits instead, "
+	for want, change := range map[string]func(*client.SiteFinding){
+		"(429)" + ends + instead + "run epx create site shop.example --banned-status 429)": func(*client.SiteFinding) {},
+		"(429)" + ends + instead + "run epx create site NAME --host ::1 --banned-status 429 --namespace team)": func(f *client.SiteFinding) {
+			f.Namespace = "team"
+			f.Target = "::1"
+		},
+		"(429)" + ends + instead + "add the rule {match: {status: [429]}, result: banned} with epx edit site shop)": func(f *client.SiteFinding) {
+			f.Site = "shop"
+		},
+		"(rules[0] of its Site)" + ends + instead + "give that rule the result banned with epx edit site shop)": func(f *client.SiteFinding) {
+			f.Site = "shop"
+			f.Sign = "rules[0]"
+		},
+		"(reset)" + ends: func(f *client.SiteFinding) { f.Sign = "reset" },
+		"(429)":          func(f *client.SiteFinding) { f.EndsInSeconds = 0 },
+		"of a login (429)" + ends + ", so more exits do not help": func(f *client.SiteFinding) { f.Login = true },
+	} {
+		f := client.SiteFinding{Namespace: "default", Target: "shop.example", Conclusion: "limits", Sign: "429", EndsInSeconds: 840}
+		change(&f)
+		if got := Describe(&client.ActivityRow{Findings: []client.SiteFinding{f}}, shorten).Summary(); got != "limits the rate "+want {
+			t.Errorf("got  %q\nwant %q", got, "limits the rate "+want)
+		}
+	}
+}
+
+func TestDescribe_AdvisesNoExitsForALimitOnALogin(t *testing.T) {
+	row := client.ActivityRow{
+		Findings:  []client.SiteFinding{{Conclusion: "limits", Sign: "403", Login: true}},
+		OnlyProxy: "default/a", Pacing: []client.PacedTarget{{LearnedPerExit: "4/s", Waiting: 3}},
+	}
+	const want = "limits the rate of a login (403), so more exits do not help; paced at a learned 4/s per exit"
+	if got := Describe(&row, shorten).Summary(); got != want {
+		t.Errorf("got  %q\nwant %q", got, want)
 	}
 }
 

@@ -42,11 +42,11 @@ func (d describer) blockedGroups() string {
 
 const mirror = "mirror (epx run --mirror, or spec.mirror in a Site)"
 
-// mayRefuseHandshake reports whether a site serves no page, and refuses the tries for which it sees the gateway's handshake.
+// mayRefuseHandshake reports whether a site has served no page, and refuses the tries for which it sees the gateway's handshake.
 func mayRefuseHandshake(row *client.ActivityRow) bool {
 	const enough = 8 // two requests with all their tries
 	seen := row.Inspected
-	if seen == nil || seen.OK > 0 || seen.UnmirroredRefusals == 0 {
+	if seen == nil || seen.OK > 0 || !row.LastPageAt.IsZero() || seen.UnmirroredRefusals == 0 {
 		return false
 	}
 	forbids := describer{row: row}.concluded(gatewayapi.Forbids)
@@ -90,17 +90,16 @@ func (d describer) bannablePages() int64 {
 }
 
 func (d describer) pagesPerBan() string {
-	pages := d.bannablePages()
-	if d.row.Bans == 0 || pages < d.row.Bans || d.seen.BannedShare == 0 || len(d.row.BlockedGroups) > 0 {
+	if d.row.PagesPerBan <= 0 || len(d.row.BlockedGroups) > 0 {
 		return ""
 	}
-	return "bans an exit about every " + counted(pages/d.row.Bans, "page", "pages")
+	return "bans an exit about every " + counted(d.row.PagesPerBan, "page", "pages")
 }
 
 // banRate is for bans about which no gateway has a finding, such as those of an older one.
 func (d describer) banRate() string {
 	rate := d.pagesPerBan()
-	if rate == "" || d.concluded(gatewayapi.Bans, gatewayapi.Firewalls) {
+	if rate == "" || d.row.Bans == 0 || d.concluded(gatewayapi.Bans, gatewayapi.Firewalls) {
 		return ""
 	}
 	return rate + d.rule()
@@ -177,7 +176,7 @@ func (d describer) pace() string {
 func (d describer) oneExit() string {
 	heldBack := func(p client.PacedTarget) bool { return p.Waiting > 0 && (p.PerExit != "" || LearnedRate(p) != "") }
 	rotating := func(g client.GroupActivity) bool { return g.Rotating }
-	if d.row.OnlyProxy == "" || !slices.ContainsFunc(d.row.Pacing, heldBack) || slices.ContainsFunc(d.row.Groups, rotating) {
+	if d.row.OnlyProxy == "" || d.limitsLogin() || !slices.ContainsFunc(d.row.Pacing, heldBack) || slices.ContainsFunc(d.row.Groups, rotating) {
 		return ""
 	}
 	return "all requests use the proxy " + d.shorten(d.row.OnlyProxy) + ", so run several sessions if they share one, or else add exits"

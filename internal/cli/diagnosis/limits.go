@@ -1,0 +1,54 @@
+package diagnosis
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
+)
+
+// limit describes a finding with the conclusion limits.
+func (d describer) limit(f client.SiteFinding) string {
+	var end string
+	if f.EndsInSeconds > 0 {
+		end = " and says that the limit ends in " + span(f.EndsInSeconds)
+	}
+	if f.Login {
+		return "limits the rate of a login" + note(f.Sign) + end + ", so more exits do not help"
+	}
+	text := "limits the rate" + note(f.Sign) + end
+	if rule := d.bannedRule(f); end != "" && rule != "" {
+		// The gateway buys no address to multiply a stated quota, because that is the owner's decision.
+		text += " (to have a pool replace limited exits instead, " + rule + ")"
+	}
+	return text
+}
+
+// bannedRule says how to make the sign of f a ban. It is empty if the sign is neither a status nor a Site's rule.
+func (d describer) bannedRule(f client.SiteFinding) string {
+	var namespace string
+	// The console shortens every namespace, so shorten alone does not show which one a command would use.
+	if key := f.Namespace + "/" + f.Target; f.Namespace != "default" || d.shorten(key) == key {
+		namespace = " --namespace " + f.Namespace
+	}
+	edit := "epx edit site " + f.Site + namespace
+	_, err := strconv.ParseUint(f.Sign, 10, 16)
+	switch isStatus := err == nil; {
+	case f.Site != "" && strings.HasPrefix(f.Sign, "rules["):
+		return "give that rule the result banned with " + edit
+	case !isStatus:
+		return ""
+	case f.Site != "":
+		return "add the rule {match: {status: [" + f.Sign + "]}, result: banned} with " + edit
+	}
+	name := f.Target
+	if !strings.Contains(name, ".") || strings.ContainsAny(name, ":_") { // the host is no valid name for a Site
+		name = "NAME --host " + name
+	}
+	return "run epx create site " + name + " --banned-status " + f.Sign + namespace
+}
+
+func (d describer) limitsLogin() bool {
+	return slices.ContainsFunc(d.row.Findings, func(f client.SiteFinding) bool { return f.Login })
+}
