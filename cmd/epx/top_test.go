@@ -86,7 +86,7 @@ func TestTop_InATerminal(t *testing.T) {
 	term.shows(
 		`\A42 sites in the last 10s: 54.0 pages/s, 0 failed, 10 bans`,
 		`^SITE +PAGES/S FAILED BANNED LIMITED TRIES LATENCY .*QUEUE TIER COST/H`,
-		`^shop.example +30.0 +0 +25% +0% +1.33 +120ms .*\n  bans an exit about every 30 pages \(status 403\)`,
+		`^shop.example +30.0 +0 +25% +0% +1.33 +120ms .*\n  bans an exit about every 300 pages \(status 403\)`,
 		`;x +\.example +\*20.0 `, `^\.\.\S+-00.example `, `\A(.*\n){22}\* counts tunnels.*\nq quit .* exits\z`,
 	)
 	if text := term.written(); strings.Contains(text, "\x1b]0;x") || strings.ContainsAny(text, "\u202e\u009b") {
@@ -147,7 +147,7 @@ func TestTop_PrintsOneSampleWithoutAScreen(t *testing.T) {
 	t.Parallel()
 	api, u := newActivityAPI(t)
 	text := u.epx("top")
-	if strings.Count(text, ".example") != 42 || !strings.Contains(text, "about every 30 pages") || strings.ContainsAny(text, "\x1b\a\u202e\u009b") {
+	if strings.Count(text, ".example") != 42 || !strings.Contains(text, "about every 300 pages") || strings.ContainsAny(text, "\x1b\a\u202e\u009b") {
 		t.Errorf("epx top has printed %q", text)
 	}
 	var sample client.Activity

@@ -3,6 +3,7 @@ package server
 import (
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
@@ -15,13 +16,24 @@ type siteStates struct {
 	blocks   []blockedGroupView
 	findings []siteFindingView
 	waiting  []waitingView
+	pages    func(host string) usage.SitePages
+	now      time.Time
 }
 
 // siteStatesOf returns everything but the paced sites.
 func (s *trafficRoutes) siteStatesOf(principal *Principal) siteStates {
 	now := s.o.Clock.Now()
 	visible := func() map[string]bool { return namespacesWith(s.o.Fleet, principal.sees) }
-	states := siteStates{findings: s.findings.findings(principal.observed(), visible, now), waiting: s.findings.waiting(principal.observed(), now)}
+	states := siteStates{waiting: s.findings.waiting(principal.observed(), now), now: now}
+	states.pages = func(host string) usage.SitePages { return s.o.Activity.Pages(principal.observed(), host) }
+	lastPage := func(host string) time.Time { return states.pages(host).Last }
+	states.findings = correctDown(s.findings.findings(principal.observed(), visible, now), lastPage, now)
+	for i, f := range states.findings {
+		// A rule in the Site for every other host would apply to all of them, so that Site is not named.
+		if spec := s.o.Sites.Index().Find(f.Namespace, f.Target).Spec; spec != nil && !slices.Contains(spec.Hosts, site.AnyHost) {
+			states.findings[i].Site = spec.Name
+		}
+	}
 	for _, b := range s.o.Ledger.Blocks(principal.observed(), principal.sees) {
 		view := blockedGroupView{Namespace: b.Group.Namespace, Group: b.Group.ID(), Target: b.Host, NextTrialAt: timestamp(now.Add(b.NextTrial))}
 		states.blocks = append(states.blocks, view)
@@ -69,7 +81,12 @@ func (h *siteStates) describe(rows []*activityView, index *site.Index, cooldowns
 	for i, row := range rows {
 		row.Pacing = h.paced.views(row.Key)
 		row.BlockedGroups = firstOf(blocks(row.Key), maxRowGroups)
-		row.Findings = firstOf(findings(row.Key), maxRowFindings)
+		pages := h.pages(row.Key)
+		row.LastPageAt = pages.Last.UTC()
+		row.PagesPerBan = pages.PerBan
+		// A finding holds for all hosts of its Site, but this host may serve pages while the one that the finding names does not.
+		lastPage := func(string) time.Time { return pages.Last }
+		row.Findings = firstOf(correctDown(findings(row.Key), lastPage, h.now), maxRowFindings)
 		row.Waiting = firstOf(waiting[row.Key], maxRowFindings)
 		row.ExitsInCooldown = cooldowns[i].Proxies
 		for _, group := range firstOf(cooldowns[i].BannedGroups, maxRowGroups) {

@@ -32,6 +32,8 @@ type activityView struct {
 	Findings        []siteFindingView  `json:"findings,omitempty"`
 	Waiting         []waitingView      `json:"waiting,omitempty"`
 	BannedGroups    []string           `json:"bannedGroups,omitempty"`
+	LastPageAt      time.Time          `json:"lastPageAt,omitzero"`
+	PagesPerBan     int64              `json:"pagesPerBan,omitzero"`
 }
 
 type rejectionView struct {

@@ -22,6 +22,10 @@ type siteFindingView struct {
 	Sign        string  `json:"sign,omitzero"`
 	Seconds     float64 `json:"seconds"`
 	PausedExits int     `json:"pausedExits,omitzero"`
+
+	EndsInSeconds float64 `json:"endsInSeconds,omitzero"`
+	Login         bool    `json:"login,omitzero"`
+	Site          string  `json:"site,omitzero"`
 }
 
 type waitingView struct {
@@ -77,7 +81,7 @@ func (t *findingTable) current(now time.Time) (reports []reportedFindings) {
 }
 
 // findings returns those that principal has met, or all if it is empty, sorted by target. visible returns the namespaces to include, and
-// is called only if there is a finding. Of several gateways' equal conclusions, the oldest counts.
+// is called only if there is a finding.
 func (t *findingTable) findings(principal string, visible func() map[string]bool, now time.Time) []siteFindingView {
 	namespaces := sync.OnceValue(visible)
 	merged := map[siteFindingView]siteFindingView{}
@@ -86,18 +90,33 @@ func (t *findingTable) findings(principal string, visible func() map[string]bool
 			if principal != "" && f.Principal != principal || !namespaces()[f.Namespace] {
 				continue
 			}
-			key := siteFindingView{Namespace: f.Namespace, Target: f.Host, Conclusion: string(f.Conclusion)}
-			view, known := merged[key]
-			if seconds := f.For.Duration().Seconds(); !known || seconds > view.Seconds {
-				view = siteFindingView{f.Namespace, f.Host, string(f.Conclusion), f.Sign, seconds, view.PausedExits}
+			key := siteFindingView{Namespace: f.Namespace, Target: f.Host, Conclusion: string(f.Conclusion), Login: f.Login}
+			view := key
+			view.Sign = f.Sign
+			view.Seconds = f.For.Duration().Seconds()
+			view.PausedExits = f.Exits
+			view.EndsInSeconds = max(f.EndsIn.Duration()-now.Sub(r.at), 0).Round(time.Millisecond).Seconds()
+			if other, known := merged[key]; known {
+				view = mergeFindings(other, view)
 			}
-			view.PausedExits = max(view.PausedExits, f.Exits)
 			merged[key] = view
 		}
 	}
 	return slices.SortedFunc(maps.Values(merged), func(a, b siteFindingView) int {
-		return cmp.Or(cmp.Compare(a.Target, b.Target), cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Conclusion, b.Conclusion))
+		return cmp.Or(cmp.Compare(a.Target, b.Target), cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Conclusion, b.Conclusion),
+			cmp.Compare(a.Sign, b.Sign))
 	})
+}
+
+// mergeFindings combines two gateways' equal conclusions. The sign is that of the later stated end, or else that of the older finding.
+func mergeFindings(a, b siteFindingView) siteFindingView {
+	if cmp.Or(cmp.Compare(b.EndsInSeconds, a.EndsInSeconds), cmp.Compare(b.Seconds, a.Seconds)) > 0 {
+		a.Sign = b.Sign
+	}
+	a.Seconds = max(a.Seconds, b.Seconds)
+	a.PausedExits = max(a.PausedExits, b.PausedExits)
+	a.EndsInSeconds = max(a.EndsInSeconds, b.EndsInSeconds)
+	return a
 }
 
 // waiting adds up the waiting requests of principal, or of all if it is empty, by target and cause. The longest wait comes first.
@@ -128,6 +147,7 @@ func findingsOf(r *gatewayapi.Report) (findings []gatewayapi.Finding) {
 		}
 		f.Sign = clipped(f.Sign, maxWordBytes)
 		f.For = min(max(f.For, 0), maxReportedSpan)
+		f.EndsIn = min(max(f.EndsIn, 0), maxReportedSpan)
 		f.Exits = min(max(f.Exits, 0), maxReportedCount)
 		findings = append(findings, f)
 	}

@@ -164,7 +164,7 @@ func TestFindings_AreMergedAndShownOnlyToTheirPrincipal(t *testing.T) {
 	})
 	f.reportAs(t, "g", gatewayapi.Report{Uncounted: true})
 	want := client.SiteStatus{
-		Findings: []client.SiteFinding{{Namespace: "ns", Target: "shop.example", Conclusion: "down", Sign: "502", Seconds: 40, PausedExits: 4}},
+		Findings: []client.SiteFinding{{Namespace: "ns", Target: "shop.example", Conclusion: "down", Sign: "502", Seconds: 40, PausedExits: 4, Site: "shop"}},
 		Waiting:  []client.WaitingRequests{{Target: "shop.example", Cause: "pause", Requests: 8, WaitSeconds: 2}},
 	}
 	got, err := f.clientOf(t, "a").SiteStatus(t.Context())

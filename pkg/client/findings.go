@@ -23,7 +23,7 @@ type SiteFinding struct {
 	EndsInSeconds float64 `json:"endsInSeconds,omitempty"`
 	// Login reports that the limit applies to a client's cookies or authorization, so more proxies do not help.
 	Login bool `json:"login,omitempty"`
-	// Site names the Site resource whose rules apply to Target. It is empty if there is none.
+	// Site names the Site resource whose rules apply to Target. It is empty if there is none, or only the one for every other host.
 	Site string `json:"site,omitempty"`
 }
 
