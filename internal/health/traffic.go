@@ -47,6 +47,12 @@ func (t *traffic) worksWhileFailing() bool {
 	return t.firstFailure != never && t.workedAt > t.firstFailure+reportLag
 }
 
+// inDoubt reports whether the proxy has failed in a way that the probe URL cannot explain, and further failed probes would make it
+// Unhealthy in spite of its earlier traffic.
+func (t *traffic) inDoubt(threshold int) bool {
+	return t.atProxy > 0 && t.atProxy < threshold || t.failed && t.unexplained < threshold
+}
+
 // awaitsReport reports whether the proxy was busy when its latest probe failed, and a report about the time since could not have arrived.
 func (t *traffic) awaitsReport() bool {
 	busy := t.workedAt != never && t.lastFailure-t.workedAt < reportWait

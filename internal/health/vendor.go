@@ -114,6 +114,8 @@ func (e *Engine) rotatingDelay(st *state, d time.Duration) time.Duration {
 	switch {
 	case j.exhausted():
 		return min(d, unhealthyInterval)
+	case j.verdict.Health == fleet.Healthy && j.fails > 0 && st.traffic.inDoubt(by.failureThreshold):
+		return min(d, undecidedInterval)
 	case j.verdict.Health == fleet.Healthy && (j.fails == 0 || j.fails >= by.failureThreshold):
 		return d
 	case j.fails < by.failureThreshold:

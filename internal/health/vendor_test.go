@@ -178,6 +178,39 @@ func TestVendor_AnOutageIsConfirmedSoonAndThenProbedEveryTwoMinutes(t *testing.T
 	})
 }
 
+// Earlier traffic has outweighed the failed probes. It must not keep an account available for minutes after that has stopped working.
+func TestVendor_AnOutageIsConfirmedSoonAfterTrafficHasOutweighedProbes(t *testing.T) {
+	rejectedLogin := Result{Reason: v1alpha1.ReasonProxyAuthFailed, AtProxy: true}
+	for name, c := range map[string]struct {
+		result Result
+		// alsoWorked says that the gateway's report of the failure also has traffic from just before it.
+		alsoWorked bool
+	}{
+		"the vendor rejects the credentials": {result: rejectedLogin, alsoWorked: true},
+		"the vendor refuses connections":     {result: refusedConnection(), alsoWorked: true},
+		"the vendor does not respond":        {result: bad(v1alpha1.ReasonTimeout)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withVendor(t, unchanged, func(r *rig) {
+				r.answer(always(bad(v1alpha1.ReasonTimeout)))
+				r.engine.ProbeSoon(keyOf("p0"))
+				r.crawl(20*time.Second, "p0")
+				r.expect("p0 Healthy TrafficSucceeded")
+				if n := r.probesWithin(time.Minute); n != 0 {
+					t.Fatalf("an account that carries traffic was probed %d times in a minute", n)
+				}
+				r.answer(always(c.result))
+				r.engine.ProbeSoon(keyOf("p0"))
+				if c.alsoWorked {
+					r.engine.Working(keyOf("p0"))
+				}
+				r.pass(11 * time.Second)
+				r.expect("p0 Unhealthy " + c.result.Reason)
+			})
+		})
+	}
+}
+
 func TestVendor_IsProbedSoonAfterARestartIfItIsUnavailable(t *testing.T) {
 	underTest(t, nil, func(r *rig) {
 		r.answer(always(good(time.Millisecond)))
