@@ -80,7 +80,7 @@ type Core struct {
 	Collector  *gc.Collector
 	Engine     *health.Engine
 	Ledger     *lease.Ledger
-	Releaser   *proxy.Releaser
+	Requeuer   *proxy.Requeuer
 	Triggers   *proxy.Triggers
 	Usage      *usage.Store
 	Archive    *usage.Archive
@@ -117,7 +117,7 @@ func NewCore(o *Options, env Environment) (c *Core, err error) {
 	if !env.WatchesBudgets {
 		c.Budgets.SetBudgets(nil)
 	}
-	c.Releaser = proxy.NewReleaser(proxy.ReleaserOptions{Store: env.Store, Clock: env.Clock, Wake: c.Triggers.Wake, Random: env.Random})
+	c.Requeuer = proxy.NewRequeuer(proxy.RequeuerOptions{Store: env.Store, Clock: env.Clock, Wake: c.Triggers.Wake, Random: env.Random})
 	newStores, err := o.leaseStore.build()
 	if err != nil {
 		return nil, err
@@ -218,7 +218,7 @@ func (c *Core) AddTo(ctx context.Context, mgr manager.Manager, cloudInit, auth c
 	}
 	// The engine adopts the stored verdicts of the Proxies that it finds at its start, so the fleet must be read first.
 	return synced, add(mgr, early{cloudInit}, early{auth}, feed, c.Ledger, c.Keeper, c.Collector,
-		&after{synced, c.Engine}, &after{synced, first}, &after{first.over, c.Observer}, &after{synced, c.Releaser},
+		&after{synced, c.Engine}, &after{synced, first}, &after{first.over, c.Observer}, &after{synced, c.Requeuer},
 		&after{synced, &usage.Meter{Archive: c.Archive, Fleet: c.store}})
 }
 

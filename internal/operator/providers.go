@@ -39,7 +39,7 @@ func readProviders(path string, types []string) (f providersFile, err error) {
 // build constructs the providers of the file. *turned is called when a call shuts a gate, or one opens: what is shown of the
 // provider is old then. It is set before anything runs.
 func (a *app) build(ctx context.Context, file providersFile, m *metrics.Metrics, turned *func()) (err error) {
-	opened := instrument.OnOpen(func(name, _ string) { a.core.Releaser.Release(name); (*turned)() })
+	opened := instrument.OnOpen(func(name, _ string) { a.core.Requeuer.Requeue(name); (*turned)() })
 	shut := instrument.OnShut(func(string) { (*turned)() })
 	refused := instrument.OnRefusal(m)
 	a.providers, err = registry.Build(ctx, file.entries, a.o.factories(), registry.BuildOptions{
@@ -77,7 +77,7 @@ func (a *app) reloader(file providersFile, m *metrics.Metrics) (*reloading, erro
 		OnReload: func(c reload.Changes) {
 			a.core.Observer.Nudge() // before anything is woken: it shows the rebuilt ones' instances
 			for _, name := range slices.Concat(c.Added, c.Changed, c.Removed) {
-				a.core.Releaser.Release(name)
+				a.core.Requeuer.Requeue(name)
 			}
 			for _, name := range c.Removed {
 				m.ProviderGone(name)

@@ -66,7 +66,7 @@ func TestAnEntryThatIsAddedReleasesTheFleet(t *testing.T) {
 		w.cloud.resetPeak()
 		added := time.Now()
 		w.configure()
-		w.core.Releaser.Release(entry)
+		w.core.Requeuer.Requeue(entry)
 		w.core.Observer.Nudge()
 		took := w.until(5*time.Minute, "all are Ready", func() bool { return w.count(ready) == fleetSize })
 		t.Logf("all Ready %s after the entry was added", took)

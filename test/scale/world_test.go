@@ -219,7 +219,7 @@ func (w *world) decorated() provider.Provider {
 	case w.setting.targetOf != nil:
 		p = zonedCloud{w.cloud}
 	}
-	return operator.Decorate(entry, p, clock.RealClock{}, noMetrics{}, instrument.OnOpen(func(name, _ string) { w.core.Releaser.Release(name) }))
+	return operator.Decorate(entry, p, clock.RealClock{}, noMetrics{}, instrument.OnOpen(func(name, _ string) { w.core.Requeuer.Requeue(name) }))
 }
 
 // configure puts the provider's entry into the configuration.

@@ -37,9 +37,9 @@ func (s Share) Of(whole int) int {
 	return max(1, whole*s.n/100)
 }
 
-// claimLife is how long a claim counts although the fleet does not show its slot. That is far longer than a watch may lag, but not
+// claimTTL is how long a claim counts although the fleet does not show its slot. That is far longer than a watch may lag, but not
 // forever, because somebody may have wiped the status.
-const claimLife = 10 * time.Minute
+const claimTTL = 10 * time.Minute
 
 // budget hands out a limited number of slots in each scope. A slot is held in the status of a Proxy, and the fleet shows it some
 // time after the write. The budget remembers its claims meanwhile, so that passes that run side by side see each other.
@@ -65,7 +65,7 @@ func (b *budget) take(key types.NamespacedName, scope fleet.Scope, limit int, sh
 	if b.claims == nil {
 		b.claims = map[types.NamespacedName]claim{}
 	}
-	b.claims[key] = claim{scope, now.Add(claimLife)}
+	b.claims[key] = claim{scope, now.Add(claimTTL)}
 	return nil, true
 }
 

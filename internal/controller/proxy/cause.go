@@ -84,9 +84,9 @@ func likelyCause(symptom fleet.Symptom, a advice) string {
 	return ""
 }
 
-// explained returns the message of v with its likely cause. A verdict that was restored from the status has no symptom, and its
+// withLikelyCause returns the message of v with its likely cause. A verdict that was restored from the status has no symptom, and its
 // message already has the cause.
-func (ps *pass) explained(v fleet.Verdict) string {
+func (ps *pass) withLikelyCause(v fleet.Verdict) string {
 	cause := likelyCause(v.Symptom, adviceFor(ps.handle.Type))
 	if cause == "" || v.Health != fleet.Unhealthy || v.Held {
 		return v.Message

@@ -16,7 +16,7 @@ import (
 
 // fail makes the engine report that the instance of p is Unhealthy.
 func (v *verdicts) fail(p *v1alpha1.Proxy, symptom fleet.Symptom, message string) {
-	v.say(p, fleet.Unhealthy, v1alpha1.ReasonTimeout, 0)
+	v.report(p, fleet.Unhealthy, v1alpha1.ReasonTimeout, 0)
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	verdict := v.m[client.ObjectKeyFromObject(p)]
@@ -84,7 +84,7 @@ func TestTheLikelyCauseOutlastsTheInstance(t *testing.T) {
 		}
 		return p.Status.Instance.Attempt == 2 && reason(p) == v1alpha1.ReasonCreated
 	})
-	x.health.say(p, fleet.Healthy, v1alpha1.ReasonProbeSucceeded, time.Millisecond)
+	x.health.report(p, fleet.Healthy, v1alpha1.ReasonProbeSucceeded, time.Millisecond)
 	if p := x.until(key, "Ready", ready); p.Status.PreviousProbeFailure != "" {
 		t.Errorf("a Ready Proxy still shows %q", p.Status.PreviousProbeFailure)
 	}

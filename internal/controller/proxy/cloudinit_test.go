@@ -59,7 +59,7 @@ func TestCut(t *testing.T) {
 		"bad \xff byte":          "bad \uFFFD byte",
 		strings.Repeat("ä", 600): strings.Repeat("ä", 510) + "…",
 	} {
-		if got := cut(in, 1024); got != want || len(got) > 1024 {
+		if got := truncateMessage(in, 1024); got != want || len(got) > 1024 {
 			t.Errorf("cut(%.20q) = %.20q, %d bytes", in, got, len(got))
 		}
 	}

@@ -14,31 +14,31 @@ import (
 // maxMessage bounds a condition's message in bytes.
 const maxMessage = 1024
 
-// provisioned stages the Provisioned condition.
-func (ps *pass) provisioned(status metav1.ConditionStatus, reason, message string) {
-	ps.condition(v1alpha1.ConditionProvisioned, status, reason, message)
+// setProvisioned stages the Provisioned condition.
+func (ps *pass) setProvisioned(status metav1.ConditionStatus, reason, message string) {
+	ps.setCondition(v1alpha1.ConditionProvisioned, status, reason, message)
 }
 
 // keepProvisioned keeps what was last known of Provisioned and adds why it is not known better now.
 func (ps *pass) keepProvisioned(reason, message string) {
 	last := meta.FindStatusCondition(ps.p.Status.Conditions, v1alpha1.ConditionProvisioned)
 	if last == nil {
-		ps.provisioned(metav1.ConditionUnknown, v1alpha1.ReasonUnobserved, message)
+		ps.setProvisioned(metav1.ConditionUnknown, v1alpha1.ReasonUnobserved, message)
 		return
 	}
 	if last.Status == metav1.ConditionTrue {
-		ps.provisioned(last.Status, last.Reason, message)
+		ps.setProvisioned(last.Status, last.Reason, message)
 		return
 	}
 	if reason == v1alpha1.ReasonProvisioning {
 		reason = last.Reason // a passing error says less than what is known
 	}
-	ps.provisioned(last.Status, reason, message)
+	ps.setProvisioned(last.Status, reason, message)
 }
 
-func (ps *pass) condition(kind string, status metav1.ConditionStatus, reason, message string) {
+func (ps *pass) setCondition(kind string, status metav1.ConditionStatus, reason, message string) {
 	meta.SetStatusCondition(&ps.p.Status.Conditions, metav1.Condition{
-		Type: kind, Status: status, Reason: reason, Message: cut(ps.hideSecrets(message), maxMessage),
+		Type: kind, Status: status, Reason: reason, Message: truncateMessage(ps.hideSecrets(message), maxMessage),
 		ObservedGeneration: ps.p.Generation,
 		// The clock is injected; left out, the API machinery would take the wall clock.
 		LastTransitionTime: metav1.NewTime(ps.r.Clock.Now()),
@@ -51,11 +51,11 @@ func (ps *pass) summarize() {
 	prov, health := meta.FindStatusCondition(conds, v1alpha1.ConditionProvisioned), meta.FindStatusCondition(conds, v1alpha1.ConditionHealthy)
 	switch {
 	case prov == nil || prov.Status != metav1.ConditionTrue:
-		ps.notReady(prov, v1alpha1.ReasonUnobserved)
+		ps.setNotReady(prov, v1alpha1.ReasonUnobserved)
 	case health == nil || health.Status != metav1.ConditionTrue:
-		ps.notReady(health, v1alpha1.ReasonNotProbed)
+		ps.setNotReady(health, v1alpha1.ReasonNotProbed)
 	default:
-		ps.condition(v1alpha1.ConditionReady, metav1.ConditionTrue, v1alpha1.ReasonReady, "provisioned and healthy")
+		ps.setCondition(v1alpha1.ConditionReady, metav1.ConditionTrue, v1alpha1.ReasonReady, "provisioned and healthy")
 		if st := &ps.p.Status; st.FirstReadyTime == nil && ps.p.PoolRef() != nil {
 			st.FirstReadyTime = ptr.To(ps.now())
 		}
@@ -64,12 +64,12 @@ func (ps *pass) summarize() {
 	ps.p.Status.ObservedGeneration = ps.p.Generation
 }
 
-func (ps *pass) notReady(because *metav1.Condition, otherwise string) {
+func (ps *pass) setNotReady(because *metav1.Condition, otherwise string) {
 	reason, message := otherwise, ""
 	if because != nil {
 		reason, message = because.Reason, because.Message
 	}
-	ps.condition(v1alpha1.ConditionReady, metav1.ConditionFalse, reason, ps.withPreviousFailure(message))
+	ps.setCondition(v1alpha1.ConditionReady, metav1.ConditionFalse, reason, ps.withPreviousFailure(message))
 }
 
 // phase sums p up for people.
@@ -100,8 +100,8 @@ func phase(p *v1alpha1.Proxy) v1alpha1.Phase {
 	return v1alpha1.PhaseUnhealthy
 }
 
-// cut makes s valid UTF-8 without control characters and at most limit bytes long, cut on a rune's edge.
-func cut(s string, limit int) string {
+// truncateMessage makes s valid UTF-8 without control characters and at most limit bytes long, cut on a rune's edge.
+func truncateMessage(s string, limit int) string {
 	s = strings.ToValidUTF8(s, "\uFFFD")
 	s = strings.Map(func(r rune) rune {
 		if r < ' ' || r == 0x7f {

@@ -99,7 +99,7 @@ type Reconciler struct {
 	Random func() float64
 
 	memory               memory
-	echoes               echoes
+	ownWrites            ownWriteFilter
 	rollouts, recoveries budget
 	waiting              waitingList
 	lists                sharedLists
@@ -110,9 +110,9 @@ type Reconciler struct {
 // Reconcile runs one pass over one Proxy. It blocks for at most a few backend calls.
 func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
 	var own []string
-	r.echoes.begin(req.NamespacedName)
+	r.ownWrites.begin(req.NamespacedName)
 	defer func() {
-		if r.echoes.end(req.NamespacedName, own) {
+		if r.ownWrites.end(req.NamespacedName, own) {
 			r.triggers.Wake(req.NamespacedName)
 		}
 		r.wakeQueued()
@@ -127,13 +127,13 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 	if r.Leading != nil && !r.Leading() {
 		// A former leader runs on for some seconds, and would take an instance for drained whose leases are in its successor's ledger.
 		// Asked after the read, so that a pause in between shows.
-		return after(time.Second), nil
+		return requeueAfter(time.Second), nil
 	}
 	ctx, end := instrument.WithPass(ctx)
 	defer end()
 	ps := r.newPass(p)
 	res, err := ps.run(ctx)
-	own = ps.needNoPass(res, err)
+	own = ps.ignorableVersions(res, err)
 	if ps.p.Status.Instance == nil {
 		// Nothing came of it and nothing is on record: the place under maxInstances is for somebody else.
 		r.memory.unreserve(ps.key)
@@ -141,17 +141,17 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 	ps.releaseClaims()
 	ps.updateWaitingList()
 	if !ps.p.Managed() {
-		r.memory.tidy(ps.key)
+		r.memory.forgetIfIdle(ps.key)
 	}
 	log := ctrl.LoggerFrom(ctx).V(1)
 	if apierrors.IsConflict(err) || apierrors.IsNotFound(err) {
 		// Somebody wrote in between: what this pass saw is old, so nothing of it counts.
-		ps.metrics().Pass(ps.sightLabel(), PassDropped)
-		log.Info("pass dropped", "seen", ps.seen, "because", err.Error())
-		return ps.again(time.Second), nil
+		ps.metrics().Pass(ps.observedLabel(), PassDropped)
+		log.Info("pass dropped", "seen", ps.observed, "because", err.Error())
+		return ps.requeueJittered(time.Second), nil
 	}
-	ps.metrics().Pass(ps.sightLabel(), passResult(err))
-	log.Info("pass", "seen", ps.seen, "phase", ps.p.Status.Phase, "again", res.RequeueAfter.String())
+	ps.metrics().Pass(ps.observedLabel(), passResult(err))
+	log.Info("pass", "seen", ps.observed, "phase", ps.p.Status.Phase, "again", res.RequeueAfter.String())
 	return res, err
 }
 

@@ -22,31 +22,31 @@ func (ps *pass) createNext(ctx context.Context) outcome {
 	if rec := ps.p.Status.Instance; rec != nil {
 		attempt = rec.Attempt + 1
 	}
-	ps.withdraw()
+	ps.clearAddress()
 	ps.noteGone()
 	if ps.blocked != nil {
-		ps.provisioned(metav1.ConditionFalse, ps.blocked.reason, ps.blocked.message)
+		ps.setProvisioned(metav1.ConditionFalse, ps.blocked.reason, ps.blocked.message)
 		return report(ps.steady)
 	}
-	if until, held := ps.held(); held {
-		ps.unstick()
-		return report(func() ctrl.Result { return after(until) })
+	if until, waiting := ps.creationBackoffLeft(); waiting {
+		ps.clearRemovalFailure()
+		return report(func() ctrl.Result { return requeueAfter(until) })
 	}
 	ps.noteVanished()
 	if left := ps.earlyDeathWait(); left > 0 {
-		ps.provisioned(metav1.ConditionFalse, v1alpha1.ReasonReplacing, earlyDeathMessage)
-		return report(func() ctrl.Result { return ps.again(left) })
+		ps.setProvisioned(metav1.ConditionFalse, v1alpha1.ReasonReplacing, earlyDeathMessage)
+		return report(func() ctrl.Result { return ps.requeueJittered(left) })
 	}
 	return ps.create(ctx, attempt, "")
 }
 
-// resume repeats a creation whose answer this process never got, once.
-func (ps *pass) resume(ctx context.Context) outcome {
+// repeatCreate repeats a creation whose answer this process never got, once.
+func (ps *pass) repeatCreate(ctx context.Context) outcome {
 	if s, ok := instrument.As[provider.SingleSender](ps.handle.Provider); ok && s.SendsOnce() {
 		return ps.wait() // The first call may have been accepted, and the backend would not recognize the second.
 	}
 	rec := ps.p.Status.Instance
-	if ps.blocked != nil || ps.r.memory.answered(ps.key, rec.Attempt, rec.RequestedAt.Time) {
+	if ps.blocked != nil || ps.r.memory.createReturned(ps.key, rec.Attempt, rec.RequestedAt.Time) {
 		return ps.wait()
 	}
 	return ps.create(ctx, rec.Attempt, ps.p.Status.ProviderID)
@@ -55,8 +55,8 @@ func (ps *pass) resume(ctx context.Context) outcome {
 // create plans, puts {ID, attempt, requestedAt} on record and then asks the backend. With a recordedID it goes on only
 // if the plan still leads there.
 func (ps *pass) create(ctx context.Context, attempt int64, recordedID string) outcome {
-	if full := ps.entryFull(ctx); full != nil {
-		return ps.refuse(full)
+	if full := ps.checkMaxInstances(ctx); full != nil {
+		return ps.failCreation(full)
 	}
 	if !controllerutil.ContainsFinalizer(ps.base, v1alpha1.FinalizerInstance) {
 		err := ps.patchMeta(ctx, func(p *v1alpha1.Proxy) { controllerutil.AddFinalizer(p, v1alpha1.FinalizerInstance) })
@@ -68,20 +68,20 @@ func (ps *pass) create(ctx context.Context, attempt int64, recordedID string) ou
 	id, err := ps.plan(ctx)
 	if busy(err) {
 		ps.err = err
-		return ps.queue()
+		return ps.requeueBusy()
 	}
 	if instrument.IsShut(err) {
 		return ps.unavailable(err)
 	}
 	if err != nil {
-		return ps.refuse(err)
+		return ps.failCreation(err)
 	}
 	if recordedID != "" && id != recordedID {
 		return ps.wait()
 	}
 	if err := ps.reserve(ctx, id, attempt); busy(err) {
-		ps.provisioned(metav1.ConditionFalse, v1alpha1.ReasonReplacing, "the instance no longer exists; creation of a new one is queued")
-		return ps.queue()
+		ps.setProvisioned(metav1.ConditionFalse, v1alpha1.ReasonReplacing, "the instance no longer exists; creation of a new one is queued")
+		return ps.requeueBusy()
 	} else if err != nil {
 		return ps.unavailable(err)
 	}
@@ -95,7 +95,7 @@ func (ps *pass) create(ctx context.Context, attempt int64, recordedID string) ou
 		st.Replaced = ps.replaceValue()
 		st.DrainingSince = nil
 	}
-	ps.provisioned(metav1.ConditionFalse, v1alpha1.ReasonProvisioning, fmt.Sprintf("requested a new instance from the provider (attempt %d)", attempt))
+	ps.setProvisioned(metav1.ConditionFalse, v1alpha1.ReasonProvisioning, fmt.Sprintf("requested a new instance from the provider (attempt %d)", attempt))
 	return confirmThen(func(ctx context.Context) outcome { return ps.send(ctx, req, recordedID != "") })
 }
 
@@ -106,31 +106,31 @@ func (ps *pass) send(ctx context.Context, req provider.CreateRequest, repeated b
 	cctx, cancel := context.WithTimeout(ctx, left)
 	defer cancel()
 	err := ps.handle.Provider.Create(cctx, req, ref)
-	ps.r.memory.answer(ps.key, ref.Attempt, ref.RequestedAt)
+	ps.r.memory.setCreateReturned(ps.key, ref.Attempt, ref.RequestedAt)
 	if err != nil {
-		return ps.refuse(err)
+		return ps.failCreation(err)
 	}
 	if ps.creds != nil && !repeated { // a creation that is repeated may have found an instance with older ones
-		ps.r.memory.hand(ps.key, ref.Attempt, ps.creds.Revision)
+		ps.r.memory.setDeliveredCredentials(ps.key, ref.Attempt, ps.creds.Revision)
 	}
-	ps.seen = sightProvisioning
+	ps.observed = observedProvisioning
 	return finish(ps.pollAfterCall(ps.r.Intervals.ProvisioningPoll))
 }
 
 // retryLater waits out an asynchronous failure that left nothing behind.
 func (ps *pass) retryLater(ctx context.Context) outcome {
-	if ps.fresh() {
-		ps.late = true
-		return ps.refuse(ps.inst.Err)
+	if ps.noFailureRecorded() {
+		ps.failedAsync = true
+		return ps.failCreation(ps.inst.Err)
 	}
 	return ps.createNext(ctx)
 }
 
-// refuse puts a failed creation on record and waits as its class asks.
-func (ps *pass) refuse(err error) outcome {
-	wait := ps.fail(err)
-	ps.withdraw()
-	return report(func() ctrl.Result { return after(wait) })
+// failCreation puts a failed creation on record and waits as its class asks.
+func (ps *pass) failCreation(err error) outcome {
+	wait := ps.recordFailure(err)
+	ps.clearAddress()
+	return report(func() ctrl.Result { return requeueAfter(wait) })
 }
 
 func (ps *pass) plan(ctx context.Context) (string, error) {
@@ -139,8 +139,8 @@ func (ps *pass) plan(ctx context.Context) (string, error) {
 	return ps.handle.Provider.Plan(ctx, ps.request())
 }
 
-// entryFull returns an error when the entry's maxInstances are all on record. An attempt on record keeps its place.
-func (ps *pass) entryFull(ctx context.Context) error {
+// checkMaxInstances returns an error when the entry's maxInstances are all on record. An attempt on record keeps its place.
+func (ps *pass) checkMaxInstances(ctx context.Context) error {
 	limit := int(ps.handle.MaxInstances)
 	if limit == 0 || ps.p.Status.Instance != nil {
 		return nil
@@ -158,7 +158,7 @@ func (ps *pass) entryFull(ctx context.Context) error {
 	if ps.r.memory.reserve(ps.key, ps.handle.Name, limit, recorded) {
 		return nil
 	}
-	return quota(ps.handle.Name, fmt.Errorf("the provider has reached its limit of %d instances; raise maxInstances or delete another Proxy", limit))
+	return quotaError(ps.handle.Name, fmt.Errorf("the provider has reached its limit of %d instances; raise maxInstances or delete another Proxy", limit))
 }
 
 // now is the present in the precision that the API stores.

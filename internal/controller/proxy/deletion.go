@@ -33,7 +33,7 @@ func (ps *pass) deletion(ctx context.Context) (ctrl.Result, error) {
 		}
 	}
 	if ps.resolveProvider(); ps.configured {
-		ctx = ps.discreetToo(ctx)
+		ctx = ps.resolveAndRedactSecrets(ctx)
 	}
 	return ps.commit(ctx, ps.tearDown(ctx))
 }
@@ -45,70 +45,70 @@ func (ps *pass) tearDown(ctx context.Context) outcome {
 		if ps.p.Status.Instance == nil {
 			return ps.removeFinalizer(ctx)
 		}
-		ps.provisioned(metav1.ConditionFalse, ps.blocked.reason, ps.blocked.message+". The Proxy cannot be deleted until then, because its instance may still exist")
-		return report(func() ctrl.Result { return ps.again(deletionRetryLimit) })
+		ps.setProvisioned(metav1.ConditionFalse, ps.blocked.reason, ps.blocked.message+". The Proxy cannot be deleted until then, because its instance may still exist")
+		return report(func() ctrl.Result { return ps.requeueJittered(deletionRetryLimit) })
 	}
 	if o, ok := ps.stillDraining(); ok {
 		return o
 	}
 	if ps.observe(ctx); busy(ps.err) {
-		ps.announceDeletion()
-		return ps.queue()
+		ps.stageQueuedDeletion()
+		return ps.requeueBusy()
 	}
-	if since := ps.p.DeletionTimestamp.Time; ps.seen == sightRunning || ps.seen == sightDrifted {
+	if since := ps.p.DeletionTimestamp.Time; ps.observed == observedRunning || ps.observed == observedDrifted {
 		if left := ps.drainLeft(since); left > 0 {
-			ps.provisioned(metav1.ConditionFalse, v1alpha1.ReasonDraining, "the Proxy is being deleted and accepts no new leases; waiting up to --drain-timeout for active leases to end")
+			ps.setProvisioned(metav1.ConditionFalse, v1alpha1.ReasonDraining, "the Proxy is being deleted and accepts no new leases; waiting up to --drain-timeout for active leases to end")
 			return ps.awaitLeases(since, left)
 		}
 	}
-	ps.withdraw()
-	todo := decide(ps.seen, true)
-	if todo == stepHold {
-		return ps.cannotRemove(ps.err)
+	ps.clearAddress()
+	todo := decide(ps.observed, true)
+	if todo == stepReportOnly {
+		return ps.lookupFailed(ps.err)
 	}
 	// Something on its way that cannot be seen cannot be deleted either.
 	removable := todo == stepDelete && ps.inst.Identity != ""
 	if removable {
-		ps.removing(v1alpha1.ReasonDeleting, removingMessage)
+		ps.stageRemoving(v1alpha1.ReasonDeleting, removingMessage)
 	} else {
-		ps.provisioned(metav1.ConditionFalse, v1alpha1.ReasonDeleting, removingMessage)
+		ps.setProvisioned(metav1.ConditionFalse, v1alpha1.ReasonDeleting, removingMessage)
 	}
-	if todo == stepRelease {
-		return outcome{effect: ps.release}
+	if todo == stepRemoveFinalizer {
+		return outcome{effect: ps.finalize}
 	}
 	return reportThen(func(ctx context.Context) outcome {
 		if removable {
-			if left := ps.putOff(); left > 0 {
-				return finish(ps.within(left))
+			if left := ps.removalBackoffLeft(); left > 0 {
+				return finish(ps.requeueWithin(left))
 			}
 			if err := ps.delete(ctx, *ps.inst); err != nil {
-				return ps.notRemoved(v1alpha1.ReasonDeleting, err)
+				return ps.deleteFailed(v1alpha1.ReasonDeleting, err)
 			}
-			ps.accepted()
+			ps.noteDeleteAccepted()
 		}
 		return finish(ps.poll(ps.r.Intervals.DeletionPoll))
 	})
 }
 
-// announceDeletion takes the Proxy off the offer at once, however long its backend is not to be asked.
-func (ps *pass) announceDeletion() {
+// stageQueuedDeletion takes the Proxy off the offer at once, however long its backend is not to be asked.
+func (ps *pass) stageQueuedDeletion() {
 	c := meta.FindStatusCondition(ps.base.Status.Conditions, v1alpha1.ConditionProvisioned)
 	if c != nil && (c.Reason == v1alpha1.ReasonDeleting || c.Reason == v1alpha1.ReasonDraining) {
 		return
 	}
 	ps.r.Leases.Withdraw(ps.leaseKey())
-	ps.provisioned(metav1.ConditionFalse, v1alpha1.ReasonDeleting, "the Proxy is being deleted; removal of its instance is queued")
+	ps.setProvisioned(metav1.ConditionFalse, v1alpha1.ReasonDeleting, "the Proxy is being deleted; removal of its instance is queued")
 }
 
-// release removes the finalizer once a live list shows nothing of this Proxy either; what it shows is deleted first.
+// finalize removes the finalizer once a live list shows nothing of this Proxy either; what it shows is deleted first.
 // Scopes that could not be read do not hold the release: the collector covers them. A clone does not either.
-func (ps *pass) release(ctx context.Context) outcome {
+func (ps *pass) finalize(ctx context.Context) outcome {
 	listed, wait, err := ps.remaining(ctx)
 	if err != nil {
-		return ps.cannotRemove(err)
+		return ps.lookupFailed(err)
 	}
 	if wait > 0 {
-		return report(func() ctrl.Result { return after(wait) })
+		return report(func() ctrl.Result { return requeueAfter(wait) })
 	}
 	left := 0
 	for _, inst := range listed {
@@ -119,14 +119,14 @@ func (ps *pass) release(ctx context.Context) outcome {
 		if inst.State == provider.StateDeleting {
 			continue
 		}
-		if wait := ps.putOff(); wait > 0 {
-			ps.removing(v1alpha1.ReasonDeleting, removingMessage)
-			return report(func() ctrl.Result { return ps.within(wait) })
+		if wait := ps.removalBackoffLeft(); wait > 0 {
+			ps.stageRemoving(v1alpha1.ReasonDeleting, removingMessage)
+			return report(func() ctrl.Result { return ps.requeueWithin(wait) })
 		}
 		if err := ps.delete(ctx, inst); err != nil {
-			return ps.notRemoved(v1alpha1.ReasonDeleting, err)
+			return ps.deleteFailed(v1alpha1.ReasonDeleting, err)
 		}
-		ps.accepted()
+		ps.noteDeleteAccepted()
 	}
 	if left == 0 {
 		return ps.removeFinalizer(ctx)

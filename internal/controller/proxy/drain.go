@@ -23,37 +23,37 @@ func (ps *pass) drainLeft(since time.Time) time.Duration {
 // awaitLeases ends a pass that has seen its instance and must wait for leases.
 func (ps *pass) awaitLeases(since time.Time, left time.Duration) outcome {
 	return report(func() ctrl.Result {
-		d := &drain{since, ps.drainFacts()}
-		ps.r.memory.with(ps.key, func(e *entry) { e.drain = d })
-		return ps.again(min(left, drainPoll))
+		d := &drain{since, ps.drainFingerprint()}
+		ps.r.memory.with(ps.key, func(e *proxyMemory) { e.drain = d })
+		return ps.requeueJittered(min(left, drainPoll))
 	})
 }
 
 // drain is a wait for leases, with the facts on which it was decided.
 type drain struct {
-	since time.Time
-	facts string
+	since       time.Time
+	fingerprint string
 }
 
 // stillDraining continues a drain without asking the backend or the API server, as long as leases are live and nothing else has
 // changed. The pass that ends the drain observes and plans again.
 func (ps *pass) stillDraining() (o outcome, ok bool) {
 	var d *drain
-	ps.r.memory.with(ps.key, func(e *entry) { d, e.drain = e.drain, nil })
-	if d == nil || d.facts != ps.drainFacts() {
+	ps.r.memory.with(ps.key, func(e *proxyMemory) { d, e.drain = e.drain, nil })
+	if d == nil || d.fingerprint != ps.drainFingerprint() {
 		return o, false
 	}
 	left := ps.drainLeft(d.since)
 	return ps.awaitLeases(d.since, left), left > 0
 }
 
-// drainFacts summarizes what can change the course of a drain and is known without a request.
-func (ps *pass) drainFacts() string {
+// drainFingerprint summarizes what can change the course of a drain and is known without a request.
+func (ps *pass) drainFingerprint() string {
 	ref, _ := ps.ref()
 	inst, listed := ps.r.Observations.Seen(ps.p.Spec.Provider, ref.UID, ref.ID)
 	verdict, _ := ps.r.Health.Verdict(ps.key)
 	replaceable, unsure := ps.r.Health.Replaceable(ps.key, fleet.FromObject(ps.p, ps.creds).Subject())
-	return fmt.Sprintln(ps.p.ResourceVersion, ps.failing(), ps.want.mark, ps.blocked != nil,
+	return fmt.Sprintln(ps.p.ResourceVersion, ps.inputsRevision(), ps.want.specHash, ps.blocked != nil,
 		listed, inst.Identity, inst.State, inst.IP, verdict.Health, verdict.Held, replaceable, unsure)
 }
 

@@ -14,34 +14,34 @@ import (
 // maxNote is what the API server accepts as an Event's note, less one byte.
 const maxNote = 1023
 
-// announce publishes what a successful write changed, as Events and as log lines: a Provisioned reason that needs a person's
+// emitEvents publishes what a successful write changed, as Events and as log lines: a Provisioned reason that needs a person's
 // attention, and the turns of Ready. One fact is one Event, and a Proxy that comes up without trouble gets two.
-func (ps *pass) announce(ctx context.Context, before, after *v1alpha1.Proxy) {
+func (ps *pass) emitEvents(ctx context.Context, before, after *v1alpha1.Proxy) {
 	old := meta.FindStatusCondition(before.Status.Conditions, v1alpha1.ConditionProvisioned)
 	now := meta.FindStatusCondition(after.Status.Conditions, v1alpha1.ConditionProvisioned)
-	told := ps.announceGone(ctx, before, now)
+	emitted := ps.emitInstanceGone(ctx, before, now)
 	switch {
-	case told && now.Reason == v1alpha1.ReasonReplacing: // what comes next is in the same Event
-	case isStuck(now) && !isStuck(old):
+	case emitted && now.Reason == v1alpha1.ReasonReplacing: // what comes next is in the same Event
+	case isRemovalFailing(now) && !isRemovalFailing(old):
 		ps.event(ctx, corev1.EventTypeWarning, "RemovalFailed", "Delete", now.Message)
-		told = true
+		emitted = true
 	case now != nil && (old == nil || old.Reason != now.Reason):
 		switch now.Reason {
 		case v1alpha1.ReasonProvisioning, v1alpha1.ReasonDeleting, v1alpha1.ReasonExternalEndpoint, v1alpha1.ReasonUnobserved:
 			ctrl.LoggerFrom(ctx).V(1).Info("provisioned changed", "reason", now.Reason, "message", now.Message)
 		case v1alpha1.ReasonCreated, v1alpha1.ReasonDraining, v1alpha1.ReasonReplacing, v1alpha1.ReasonOutdated:
 			ps.event(ctx, corev1.EventTypeNormal, now.Reason, "Reconcile", now.Message+ps.waitingFor())
-			told = true
+			emitted = true
 		default:
 			ps.event(ctx, corev1.EventTypeWarning, now.Reason, "Reconcile", now.Message+ps.waitingFor())
-			told = true
+			emitted = true
 		}
 	}
-	ps.announceProbeFailures(ctx, before, after)
+	ps.emitProbeFailures(ctx, before, after)
 	ready := meta.FindStatusCondition(after.Status.Conditions, v1alpha1.ConditionReady)
 	was := meta.FindStatusCondition(before.Status.Conditions, v1alpha1.ConditionReady)
 	switch {
-	case ready == nil || told || !after.DeletionTimestamp.IsZero():
+	case ready == nil || emitted || !after.DeletionTimestamp.IsZero():
 	case ready.Status == metav1.ConditionTrue:
 		if was == nil || was.Status != metav1.ConditionTrue {
 			ps.event(ctx, corev1.EventTypeNormal, v1alpha1.ReasonReady, "Probe", ready.Message)
@@ -55,8 +55,8 @@ func (ps *pass) announce(ctx context.Context, before, after *v1alpha1.Proxy) {
 	}
 }
 
-// announceProbeFailures publishes that only real traffic keeps the proxy available. Ready does not change, so nothing else shows it.
-func (ps *pass) announceProbeFailures(ctx context.Context, before, after *v1alpha1.Proxy) {
+// emitProbeFailures publishes that only real traffic keeps the proxy available. Ready does not change, so nothing else shows it.
+func (ps *pass) emitProbeFailures(ctx context.Context, before, after *v1alpha1.Proxy) {
 	old := meta.FindStatusCondition(before.Status.Conditions, v1alpha1.ConditionHealthy)
 	now := meta.FindStatusCondition(after.Status.Conditions, v1alpha1.ConditionHealthy)
 	if now != nil && now.Reason == v1alpha1.ReasonTrafficSucceeded && (old == nil || old.Reason != now.Reason) {
@@ -64,19 +64,19 @@ func (ps *pass) announceProbeFailures(ctx context.Context, before, after *v1alph
 	}
 }
 
-// announceGone publishes that the instance is gone by others' hands, if it is and that was not told yet.
-func (ps *pass) announceGone(ctx context.Context, before *v1alpha1.Proxy, now *metav1.Condition) bool {
-	if ps.gone == "" || now == nil {
+// emitInstanceGone publishes that the instance is gone by others' hands, if it is and that was not told yet.
+func (ps *pass) emitInstanceGone(ctx context.Context, before *v1alpha1.Proxy, now *metav1.Condition) bool {
+	if ps.goneNote == "" || now == nil {
 		return false
 	}
-	note := ps.gone
+	note := ps.goneNote
 	if now.Reason == v1alpha1.ReasonReplacing {
 		note += "; " + now.Message
 	}
 	ps.metrics().InstanceLost(ps.handle.Name)
 	ps.event(ctx, corev1.EventTypeWarning, "InstanceGone", "Reconcile", note)
-	ps.gone = ""
-	ps.r.memory.with(ps.key, func(e *entry) { e.toldGone = before.Status.Instance.Attempt })
+	ps.goneNote = ""
+	ps.r.memory.with(ps.key, func(e *proxyMemory) { e.goneReportedAttempt = before.Status.Instance.Attempt })
 	return true
 }
 
@@ -85,5 +85,5 @@ func (ps *pass) event(ctx context.Context, kind, reason, action, note string) {
 	about := &v1alpha1.Proxy{ObjectMeta: metav1.ObjectMeta{Namespace: ps.p.Namespace, Name: ps.p.Name, UID: ps.p.UID}}
 	about.SetGroupVersionKind(v1alpha1.GroupVersion().WithKind("Proxy"))
 	ctrl.LoggerFrom(ctx).Info(note, "reason", reason)
-	ps.r.Events.Eventf(about, nil, kind, reason, action, "%s", cut(note, maxNote))
+	ps.r.Events.Eventf(about, nil, kind, reason, action, "%s", truncateMessage(note, maxNote))
 }

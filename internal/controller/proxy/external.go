@@ -16,21 +16,21 @@ func (ps *pass) external(ctx context.Context) outcome {
 	e := ps.p.Spec.Endpoint
 	if e == nil {
 		// The schema forbids it; an object stored before a rule was made can still look so.
-		ps.provisioned(metav1.ConditionFalse, v1alpha1.ReasonPermanentError, "spec.endpoint is missing")
+		ps.setProvisioned(metav1.ConditionFalse, v1alpha1.ReasonPermanentError, "spec.endpoint is missing")
 		return report(ps.steady)
 	}
 	ps.p.Status.IP, ps.p.Status.Port, ps.p.Status.Scheme = e.Host, e.Port, e.Scheme
 	if e.Scheme == v1alpha1.DefaultEndpointScheme {
 		ps.p.Status.Scheme = ""
 	}
-	ps.provisioned(metav1.ConditionTrue, v1alpha1.ReasonExternalEndpoint, "the proxy is external and uses spec.endpoint")
+	ps.setProvisioned(metav1.ConditionTrue, v1alpha1.ReasonExternalEndpoint, "the proxy is external and uses spec.endpoint")
 	ps.explainSiteCA(e)
 	if err := ps.resolveAuth(ctx); err != nil {
 		var b *blockedError
 		if !errors.As(err, &b) {
 			return abort(err)
 		}
-		ps.provisioned(metav1.ConditionFalse, b.reason, b.message)
+		ps.setProvisioned(metav1.ConditionFalse, b.reason, b.message)
 	}
 	return report(ps.steady)
 }
@@ -39,10 +39,10 @@ func (ps *pass) external(ctx context.Context) outcome {
 func (ps *pass) explainSiteCA(e *v1alpha1.Endpoint) {
 	switch {
 	case e.SiteCA != "" && !ps.r.AllowTenantTrust:
-		ps.condition(v1alpha1.ConditionApplied, metav1.ConditionFalse, v1alpha1.ReasonTenantTrustNotAllowed,
+		ps.setCondition(v1alpha1.ConditionApplied, metav1.ConditionFalse, v1alpha1.ReasonTenantTrustNotAllowed,
 			"spec.endpoint.siteCA has no effect without the operator's --inspect-allow-tenant-trust")
 	case e.SiteCA != "" && !fleet.HasValidSiteCA(e):
-		ps.condition(v1alpha1.ConditionApplied, metav1.ConditionFalse, v1alpha1.ReasonInvalidSiteCA, "spec.endpoint.siteCA contains no valid PEM certificate")
+		ps.setCondition(v1alpha1.ConditionApplied, metav1.ConditionFalse, v1alpha1.ReasonInvalidSiteCA, "spec.endpoint.siteCA contains no valid PEM certificate")
 	default:
 		meta.RemoveStatusCondition(&ps.p.Status.Conditions, v1alpha1.ConditionApplied)
 	}

@@ -11,33 +11,33 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 )
 
-// health represents what the health engine says about exactly what the status now describes. Whatever the provider
+// stageHealth represents what the health engine says about exactly what the status now describes. Whatever the provider
 // step returned, this runs: a backend that is down must not hide that its proxies work.
-func (ps *pass) health() {
+func (ps *pass) stageHealth() {
 	now := fleet.FromObject(ps.p, ps.creds)
 	subject := now.Subject()
 	v, ok := ps.r.Health.Verdict(ps.key)
 	if ok && v.Subject == subject && now.Endpoint.Host != "" {
-		ps.verdict(v)
+		ps.stageVerdict(v)
 		return
 	}
 	last := meta.FindStatusCondition(ps.p.Status.Conditions, v1alpha1.ConditionHealthy)
 	before := fleet.FromObject(ps.base, ps.creds)
 	// Of an External proxy both subjects are the spec's; only the status tells which endpoint its verdict is about.
-	moved := before.Subject() != subject || before.Reported.Subject.Endpoint != subject.Endpoint
+	subjectChanged := before.Subject() != subject || before.Reported.Subject.Endpoint != subject.Endpoint
 	unprobed := ok && v.Subject == (fleet.Subject{}) // the engine knows the Proxy and has nothing to say of it
-	if last == nil || now.Endpoint.Host == "" || moved || unprobed {
+	if last == nil || now.Endpoint.Host == "" || subjectChanged || unprobed {
 		message := "waiting for the first health check result"
 		if now.Endpoint.Host == "" {
 			message = "the proxy has no address to probe yet"
 		}
 		ps.keepProbeFailure(last)
-		ps.verdict(fleet.Verdict{Reason: v1alpha1.ReasonNotProbed, Message: message})
+		ps.stageVerdict(fleet.Verdict{Reason: v1alpha1.ReasonNotProbed, Message: message})
 	}
 	// Otherwise the engine has not got to it yet, after a restart: what is on record stands until it has.
 }
 
-func (ps *pass) verdict(v fleet.Verdict) {
+func (ps *pass) stageVerdict(v fleet.Verdict) {
 	status := metav1.ConditionUnknown
 	switch v.Health {
 	case fleet.Healthy:
@@ -55,7 +55,7 @@ func (ps *pass) verdict(v fleet.Verdict) {
 	if reason == "" {
 		reason = v1alpha1.ReasonNotProbed
 	}
-	ps.condition(v1alpha1.ConditionHealthy, status, reason, ps.explained(v))
+	ps.setCondition(v1alpha1.ConditionHealthy, status, reason, ps.withLikelyCause(v))
 	st := &ps.p.Status
 	st.LatencyMillis, st.LastHealthCheckTime, st.CredentialRevision = nil, nil, ""
 	if v.Health != fleet.HealthUnknown {

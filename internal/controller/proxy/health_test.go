@@ -17,14 +17,14 @@ func TestAVerdictAboutAnotherAddressMakesNothingReady(t *testing.T) {
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
 	key := x.managed("a")
 	p := x.untilRunning(key)
-	x.health.say(p, fleet.Healthy, v1alpha1.ReasonProbeSucceeded, time.Millisecond)
+	x.health.report(p, fleet.Healthy, v1alpha1.ReasonProbeSucceeded, time.Millisecond)
 	x.until(key, "Ready", ready)
 	x.backend.Start(p.Status.ProviderID) // comes back with another address
 	moved := x.until(key, "the new address", func(now *v1alpha1.Proxy) bool { return now.Status.IP != p.Status.IP && now.Status.IP != "" })
 	if ready(moved) || moved.Status.LatencyMillis != nil {
 		t.Errorf("Ready on a verdict about %s: %+v", p.Status.IP, moved.Status)
 	}
-	x.health.say(moved, fleet.Healthy, v1alpha1.ReasonProbeSucceeded, time.Millisecond)
+	x.health.report(moved, fleet.Healthy, v1alpha1.ReasonProbeSucceeded, time.Millisecond)
 	x.until(key, "Ready again", ready)
 }
 
@@ -39,7 +39,7 @@ func TestAVerdictAboutAnotherEndpointMakesNothingReady(t *testing.T) {
 		func(p *v1alpha1.Proxy) { p.Spec.Endpoint.Host = "192.0.2.2" },
 		func(p *v1alpha1.Proxy) { p.Spec.Endpoint.Port = 8080 },
 	} {
-		x.health.say(x.get(key), fleet.Healthy, v1alpha1.ReasonProbeSucceeded, time.Millisecond)
+		x.health.report(x.get(key), fleet.Healthy, v1alpha1.ReasonProbeSucceeded, time.Millisecond)
 		x.until(key, "Ready", ready)
 		x.edit(key, move)
 		x.pass(key)

@@ -31,7 +31,7 @@ type listSchedule struct {
 type listRequest struct {
 	provider, revision string
 	uid                string
-	record             record
+	attempt            attemptKey
 }
 
 type ticket struct {
@@ -116,7 +116,7 @@ func (s *sharedLists) forget(key types.NamespacedName) {
 // remaining returns what a list shows of this Proxy, or how long to wait for one.
 func (ps *pass) remaining(ctx context.Context) (found []provider.Instance, wait time.Duration, err error) {
 	ref, _ := ps.ref()
-	req := listRequest{ps.handle.Name, ps.handle.Revision, string(ps.p.UID), record{ref.Attempt, ref.RequestedAt.UnixMicro()}}
+	req := listRequest{ps.handle.Name, ps.handle.Revision, string(ps.p.UID), attemptKey{ref.Attempt, ref.RequestedAt.UnixMicro()}}
 	return ps.r.lists.instances(ps.key, req, ps.r.Clock.Now(), backoff{time.Second, ps.r.Intervals.DeletionPoll}, func() (provider.Listing, error) {
 		ctx, cancel := context.WithTimeout(ctx, ps.r.CallTimeout)
 		defer cancel()

@@ -28,7 +28,7 @@ func TestSharedLists_ServeOnlyListsThatStartAfterTheRequest(t *testing.T) {
 			if _, pending := asked[uid]; !pending {
 				asked[uid] = started
 			}
-			req := listRequest{provider: "p", uid: uid, record: record{attempt: attempts[uid]}}
+			req := listRequest{provider: "p", uid: uid, attempt: attemptKey{attempt: attempts[uid]}}
 			found, wait, _ := s.instances(types.NamespacedName{Name: uid}, req, now, backoff{time.Second, 10 * time.Second}, func() (l provider.Listing, _ error) {
 				started++
 				for _, uid := range uids {

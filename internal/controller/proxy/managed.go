@@ -17,7 +17,7 @@ import (
 
 // managed is the pass over a living Managed Proxy.
 func (ps *pass) managed(ctx context.Context) (ctrl.Result, error) {
-	if ps.p.Status.Instance == nil && !ps.untouched() {
+	if ps.p.Status.Instance == nil && !ps.staleReadIsSafe() {
 		// "No attempt" decides between creating and not, so it must not come from a cache.
 		if err := ps.refresh(ctx); err != nil {
 			return ctrl.Result{}, err
@@ -29,18 +29,18 @@ func (ps *pass) managed(ctx context.Context) (ctrl.Result, error) {
 	if err := ps.resolve(ctx); err != nil {
 		return ctrl.Result{}, err
 	}
-	ctx = ps.discreet(ctx)
-	return ps.commit(ctx, ps.look(ctx))
+	ctx = ps.redactSecrets(ctx)
+	return ps.commit(ctx, ps.observeAndAct(ctx))
 }
 
-// look observes the instance, unless that is pointless, and decides.
-func (ps *pass) look(ctx context.Context) outcome {
+// observeAndAct observes the instance, unless that is pointless, and decides.
+func (ps *pass) observeAndAct(ctx context.Context) outcome {
 	if !ps.configured {
 		return ps.unmanaged()
 	}
 	if ps.stillStopped() {
 		ps.queuedFor = &ps.r.recoveries
-		return report(ps.nextTurn)
+		return report(ps.nextSlotPoll)
 	}
 	if o, ok := ps.stillDraining(); ok {
 		return o
@@ -49,32 +49,32 @@ func (ps *pass) look(ctx context.Context) outcome {
 	return ps.act(ctx)
 }
 
-// untouched reports whether an old object from the cache can do no harm: the finalizer has to be written before any act, which
+// staleReadIsSafe reports whether an old object from the cache can do no harm: the finalizer has to be written before any act, which
 // goes through only for the newest object, and there is no place under maxInstances that the pass would give back.
-func (ps *pass) untouched() (yes bool) {
-	ps.r.memory.with(ps.key, func(e *entry) { yes = e.reserved == "" })
+func (ps *pass) staleReadIsSafe() (yes bool) {
+	ps.r.memory.with(ps.key, func(e *proxyMemory) { yes = e.reservedProvider == "" })
 	return yes && !controllerutil.ContainsFinalizer(ps.p, v1alpha1.FinalizerInstance)
 }
 
 // act does what the table says about what was seen.
 func (ps *pass) act(ctx context.Context) outcome {
 	if busy(ps.err) {
-		return ps.queue()
+		return ps.requeueBusy()
 	}
-	switch decide(ps.seen, false) {
-	case stepSettle:
-		if ps.wornOut() {
-			return ps.spanned(spanReplace, ps.replace)
+	switch decide(ps.observed, false) {
+	case stepPublish:
+		if ps.removingAsUnhealthy() {
+			return ps.commitInSpan(spanReplace, ps.replace)
 		}
-		if ps.takeAddress(); ps.worn() {
-			return ps.spanned(spanReplace, ps.replace)
+		if ps.publishAddress(); ps.unhealthyTooLong() {
+			return ps.commitInSpan(spanReplace, ps.replace)
 		}
-		if ps.unsure && ps.p.Status.DrainingSince != nil {
-			return ps.pause()
+		if ps.sharedCauseSuspected && ps.p.Status.DrainingSince != nil {
+			return ps.pauseReplacement()
 		}
-		return ps.settle()
+		return ps.publishRunning()
 	case stepReplace:
-		return ps.spanned(spanReplace, ps.replace)
+		return ps.commitInSpan(spanReplace, ps.replace)
 	case stepReplaceDead:
 		return ps.replaceDead("stopped")
 	case stepPoll:
@@ -84,8 +84,8 @@ func (ps *pass) act(ctx context.Context) outcome {
 		return ps.wait()
 	case stepAwait:
 		return ps.wait()
-	case stepResume:
-		return ps.resume(ctx)
+	case stepRepeatCreate:
+		return ps.repeatCreate(ctx)
 	case stepCreateNext:
 		return ps.createNext(ctx)
 	case stepRetryLater:
@@ -94,46 +94,46 @@ func (ps *pass) act(ctx context.Context) outcome {
 		return ps.giveUp("failed")
 	case stepDelete:
 		return ps.discard("belongs to an earlier attempt")
-	case stepRestored:
-		return ps.takeOver(ctx)
-	case stepHold, stepRelease:
+	case stepAdopt:
+		return ps.adopt(ctx)
+	case stepReportOnly, stepRemoveFinalizer:
 		// The table releases no living Proxy; to hold it is the safe reading of anything else.
 	}
-	return ps.hold()
+	return ps.reportOnly()
 }
 
 // unmanaged leaves everything as it is while the provider entry is missing.
 func (ps *pass) unmanaged() outcome {
 	ps.keepProvisioned(ps.blocked.reason, "the instance is unmanaged: "+ps.blocked.message)
 	if ps.p.Status.Instance == nil {
-		ps.provisioned(metav1.ConditionFalse, ps.blocked.reason, ps.blocked.message)
+		ps.setProvisioned(metav1.ConditionFalse, ps.blocked.reason, ps.blocked.message)
 	}
 	return report(ps.steady)
 }
 
-// settle takes a running instance over into the status.
-func (ps *pass) settle() outcome {
-	ps.takeAddress()
+// publishRunning takes a running instance over into the status.
+func (ps *pass) publishRunning() outcome {
+	ps.publishAddress()
 	ps.cancelReplacement()
 	if ps.blocked != nil {
-		ps.provisioned(metav1.ConditionTrue, v1alpha1.ReasonUpdateBlocked, ps.blocked.reason+": "+ps.blocked.message)
+		ps.setProvisioned(metav1.ConditionTrue, v1alpha1.ReasonUpdateBlocked, ps.blocked.reason+": "+ps.blocked.message)
 	} else if !ps.handoverFailed() {
 		// The provider's own words would change with every poll; what matters about a running instance is elsewhere.
 		message := runningMessage
-		if ps.unsure {
-			message += unsureMessage
+		if ps.sharedCauseSuspected {
+			message += sharedCauseMessage
 		}
-		ps.provisioned(metav1.ConditionTrue, v1alpha1.ReasonCreated, message)
+		ps.setProvisioned(metav1.ConditionTrue, v1alpha1.ReasonCreated, message)
 	}
 	return reportThen(func(ctx context.Context) outcome {
-		if left, wears := ps.wears(ps.p); wears && left > 0 {
-			ps.soon(left)
+		if left, limited := ps.unhealthyTimeLeft(ps.p); limited && left > 0 {
+			ps.requeueNoLaterThan(left)
 		}
-		return ps.rotate(ctx, ps.removeStrays, func(f failure) ctrl.Result { return ps.retry(f, ps.failed()) })
+		return ps.rotate(ctx, ps.removeStrays, func(f failure) ctrl.Result { return ps.retry(f, ps.countFailure()) })
 	})
 }
 
-func (ps *pass) takeAddress() {
+func (ps *pass) publishAddress() {
 	st := &ps.p.Status
 	st.IP, st.Port = ps.inst.IP, ps.inst.Port
 	if ps.inst.ExitAddress != fleet.ProviderExit(st) {
@@ -155,7 +155,7 @@ func (ps *pass) takeAddress() {
 // if it ran before, since it was last known to run.
 func (ps *pass) overdue() bool {
 	ref, ok := ps.ref()
-	if !ok || ps.seen != sightProvisioning || ps.inst.Identity == "" {
+	if !ok || ps.observed != observedProvisioning || ps.inst.Identity == "" {
 		return false
 	}
 	since := ref.RequestedAt
@@ -180,18 +180,18 @@ func (ps *pass) giveUp(why string) outcome {
 
 // wait polls an instance that is on its way up or down.
 func (ps *pass) wait() outcome {
-	ps.withdraw()
+	ps.clearAddress()
 	reason := v1alpha1.ReasonProvisioning
-	if ps.seen == sightDeleting || ps.p.Status.DrainingSince != nil {
+	if ps.observed == observedDeleting || ps.p.Status.DrainingSince != nil {
 		reason = v1alpha1.ReasonReplacing
 	}
 	switch {
-	case ps.fresh() || ps.seen != sightNothingYet && (ps.seen != sightDeleting || ps.p.Status.Instance.Ran):
-		ps.provisioned(metav1.ConditionFalse, reason, ps.describe(ps.seen.progress()))
-	case ps.seen == sightNothingYet && ps.blocked == nil && ps.moved():
-		ps.letGo()
+	case ps.noFailureRecorded() || ps.observed != observedNotVisible && (ps.observed != observedDeleting || ps.p.Status.Instance.Ran):
+		ps.setProvisioned(metav1.ConditionFalse, reason, ps.withProviderMessage(ps.observed.progressMessage()))
+	case ps.observed == observedNotVisible && ps.blocked == nil && ps.inputsChanged():
+		ps.endCreationBackoff()
 	default: // the failure on record says more than that there is nothing to be seen, or that its rest is being removed
-		ps.unstick()
+		ps.clearRemovalFailure()
 	}
 	return report(ps.nextPoll)
 }
@@ -199,57 +199,57 @@ func (ps *pass) wait() outcome {
 // nextPoll schedules the next poll of an instance that is being created or deleted.
 func (ps *pass) nextPoll() ctrl.Result {
 	limit := ps.r.Intervals.ProvisioningPoll
-	if ps.seen == sightDeleting {
+	if ps.observed == observedDeleting {
 		limit = ps.r.Intervals.DeletionPoll
 	}
 	next := ps.poll(limit)
-	if left, held := ps.held(); held && ps.seen == sightNothingYet && left > next.RequeueAfter {
+	if left, waiting := ps.creationBackoffLeft(); waiting && ps.observed == observedNotVisible && left > next.RequeueAfter {
 		// The creation failed and nothing came of it so far. Asking more often than it may be tried again would only
 		// disturb a backend that has said to wait; should something come up after all, the list shows it.
-		next = after(left)
+		next = requeueAfter(left)
 	}
 	return next
 }
 
-// hold touches nothing and says why.
-func (ps *pass) hold() outcome {
-	switch ps.seen {
-	case sightUnknown:
-		ps.keepProvisioned(v1alpha1.ReasonProvisioning, ps.describe("the instance is in a state that the operator does not recognize, so the operator is not changing it"))
+// reportOnly touches nothing and says why.
+func (ps *pass) reportOnly() outcome {
+	switch ps.observed {
+	case observedUnknown:
+		ps.keepProvisioned(v1alpha1.ReasonProvisioning, ps.withProviderMessage("the instance is in a state that the operator does not recognize, so the operator is not changing it"))
 		return report(func() ctrl.Result { return ps.poll(ps.r.Intervals.ProvisioningPoll) })
 	default:
 		f := ps.failureOf(ps.err)
-		if ps.seen == sightConflict || ps.seen == sightConflictEarly {
+		if ps.observed == observedConflict || ps.observed == observedConflictUnconfirmed {
 			// Somebody else stands where the instance was, so the address is theirs: nothing is offered under it.
-			ps.withdraw()
-			ps.provisioned(metav1.ConditionFalse, f.reason, f.message)
+			ps.clearAddress()
+			ps.setProvisioned(metav1.ConditionFalse, f.reason, f.message)
 		} else {
 			ps.keepProvisioned(f.reason, f.message)
 		}
-		return report(func() ctrl.Result { return ps.tryAgain(f) })
+		return report(func() ctrl.Result { return ps.retryWithBackoff(f) })
 	}
 }
 
 // discard deletes an instance that never served, for a new attempt to take its place.
 func (ps *pass) discard(why string) outcome {
-	ps.withdraw()
+	ps.clearAddress()
 	if ps.blocked != nil {
 		// Without what a new instance needs, removing the old one would only lose what it may still tell.
-		ps.provisioned(metav1.ConditionFalse, ps.blocked.reason, ps.blocked.message)
+		ps.setProvisioned(metav1.ConditionFalse, ps.blocked.reason, ps.blocked.message)
 		return report(ps.steady)
 	}
 	switch {
-	case ps.seen != sightFailedLeft:
-		ps.removing(v1alpha1.ReasonReplacing, ps.describe("the instance "+why)+"; it is being deleted and recreated")
-	case ps.fresh():
-		ps.late = true
-		ps.fail(ps.inst.Err)
+	case ps.observed != observedFailedWithResources:
+		ps.stageRemoving(v1alpha1.ReasonReplacing, ps.withProviderMessage("the instance "+why)+"; it is being deleted and recreated")
+	case ps.noFailureRecorded():
+		ps.failedAsync = true
+		ps.recordFailure(ps.inst.Err)
 	} // else the failure is on record
 	return ps.remove()
 }
 
-// takeOver corrects a record that was restored from an older state.
-func (ps *pass) takeOver(ctx context.Context) outcome {
+// adopt corrects a record that was restored from an older state.
+func (ps *pass) adopt(ctx context.Context) outcome {
 	found := ps.inst.Marks.Attempt
 	if err := ps.refresh(ctx); err != nil {
 		return abort(err)
@@ -259,19 +259,19 @@ func (ps *pass) takeOver(ctx context.Context) outcome {
 		return abort(conflict(ps.key.Name, "the cache is behind"))
 	}
 	rec.Attempt, rec.RequestedAt, rec.Ran = found, ps.now(), false
-	ps.provisioned(metav1.ConditionFalse, v1alpha1.ReasonProvisioning, fmt.Sprintf("found an instance that is newer than the status, for example after a restore from backup; adopting it as attempt %d", found))
+	ps.setProvisioned(metav1.ConditionFalse, v1alpha1.ReasonProvisioning, fmt.Sprintf("found an instance that is newer than the status, for example after a restore from backup; adopting it as attempt %d", found))
 	return outcome{write: writeConfirmed, requeue: func() ctrl.Result { return ps.poll(ps.r.Intervals.ProvisioningPoll) }}
 }
 
-// withdraw takes the address back: nothing may be offered under it any more.
-func (ps *pass) withdraw() {
+// clearAddress takes the address back: nothing may be offered under it any more.
+func (ps *pass) clearAddress() {
 	st := &ps.p.Status
 	st.IP, st.Port, st.ExitAddress, st.ExitObserved = "", 0, "", false
 	st.Scheme = ""
 }
 
-// describe adds the provider's words to what.
-func (ps *pass) describe(what string) string {
+// withProviderMessage adds the provider's words to what.
+func (ps *pass) withProviderMessage(what string) string {
 	if ps.inst != nil && ps.inst.Message != "" {
 		return what + ": " + ps.inst.Message
 	}

@@ -11,86 +11,86 @@ import (
 // instance: whatever must survive is in the status.
 type memory struct {
 	mu      sync.Mutex
-	entries map[types.NamespacedName]*entry
+	entries map[types.NamespacedName]*proxyMemory
 }
 
-type entry struct {
+type proxyMemory struct {
 	// uid is whose entry this is: a successor of the same name starts with an empty one.
 	uid types.UID
 	// answered is the creation to which this process got an answer, good or bad.
-	answeredAttempt int64
-	answeredAt      time.Time
+	createReturnedAttempt     int64
+	createReturnedRequestedAt time.Time
 	// polls counts looks in a row with the same sight.
-	polls    int
-	lastSeen sight
-	// failedLate: the failure on record is of a creation that had been accepted.
-	failedLate bool
+	polls        int
+	lastObserved observedState
+	// failedAsync: the failure on record is of a creation that had been accepted.
+	failedAsync bool
 	// notBefore is until when a backend has asked to be left alone.
 	notBefore time.Time
 	// postponedSince is since when the provider has postponed every poll, or zero.
 	postponedSince time.Time
-	// refused counts busy passes in a row.
-	refused int
+	// busyCount counts busy passes in a row.
+	busyCount int
 	// streak counts the errors that leave no latch, such as those of a Get.
 	streak
 	// written is when this process last wrote the status, messageWritten when it last wrote messages alone.
 	written, messageWritten time.Time
-	// handedAttempt and handedRevision say which credentials this process gave to which instance.
-	handedAttempt  int64
-	handedRevision string
+	// credentialsAttempt and handedRevision say which credentials this process gave to which instance.
+	credentialsAttempt  int64
+	credentialsRevision string
 	// drain is set while the Proxy only waits for its leases to end.
 	drain *drain
 	// stoppedAttempt is the attempt whose instance is known to be stopped and to wait for its turn to be replaced.
 	stoppedAttempt int64
-	// reserved is the provider entry in which this Proxy takes a place.
-	reserved string
-	// toldGone is the attempt of which it was told that its instance is gone.
-	toldGone int64
+	// reservedProvider is the provider entry in which this Proxy takes a place.
+	reservedProvider string
+	// goneReportedAttempt is the attempt of which it was told that its instance is gone.
+	goneReportedAttempt int64
 	// removal is nil while nothing is known of one, which is so of nearly all Proxies.
 	removal *removal
-	// stuckTold is when a message alone last said that the removal has come to be refused.
-	stuckTold time.Time
+	// removalFailureWritten is when a message alone last said that the removal has come to be refused.
+	removalFailureWritten time.Time
 }
 
-// record names what an intent on record stands for.
-type record struct{ attempt, requestedAt int64 }
+// attemptKey names what an intent on record stands for.
+type attemptKey struct{ attempt, requestedAt int64 }
 
 // removal is how the removal of the instance of one record gets on.
 type removal struct {
-	of record
+	attempt attemptKey
 	// sent: the backend was asked to remove the instance, accepted: it said at last that it would.
 	sent, accepted bool
 	// streak counts rejected deletions, and why is the last rejection ("" once one was accepted). The next deletion waits for the
 	// streak, as long as the Proxy asks for the same.
 	streak
-	why, asked string
-	// worn: the instance was withdrawn for being Unhealthy, which nobody can tell of an instance without an address.
-	worn bool
+	lastError, userIntent string
+	// unhealthy: the instance was withdrawn for being Unhealthy, which nobody can tell of an instance without an address.
+	unhealthy bool
 }
 
-func (m *memory) with(key types.NamespacedName, f func(*entry)) {
+func (m *memory) with(key types.NamespacedName, f func(*proxyMemory)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.entries == nil {
-		m.entries = map[types.NamespacedName]*entry{}
+		m.entries = map[types.NamespacedName]*proxyMemory{}
 	}
 	e := m.entries[key]
 	if e == nil {
-		e = &entry{}
+		e = &proxyMemory{}
 		m.entries[key] = e
 	}
 	f(e)
 }
 
-// removal gives f what is known of the removal of the instance of that record.
-func (m *memory) removal(key types.NamespacedName, of record, f func(*removal)) {
-	m.with(key, func(e *entry) {
-		known := removal{of: of}
-		if e.removal != nil && e.removal.of == of {
+// withRemoval gives f what is known of the removal of the instance of that record.
+func (m *memory) withRemoval(key types.NamespacedName, attempt attemptKey, f func(*removal)) {
+	m.with(key, func(e *proxyMemory) {
+		known := removal{attempt: attempt}
+		if e.removal != nil && e.removal.attempt == attempt {
 			known = *e.removal
 		}
 		f(&known)
-		if e.removal = &known; known == (removal{of: of}) {
+		if e.removal = &known; known == (removal{attempt: attempt}) {
 			e.removal = nil
 		}
 	})
@@ -102,47 +102,49 @@ func (m *memory) forget(key types.NamespacedName) {
 	delete(m.entries, key)
 }
 
-// tidy forgets an External Proxy of which only the last write is known: that matters for a backend's progress alone.
-func (m *memory) tidy(key types.NamespacedName) {
+// forgetIfIdle forgets an External Proxy of which only the last write is known: that matters for a backend's progress alone.
+func (m *memory) forgetIfIdle(key types.NamespacedName) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if e := m.entries[key]; e != nil && *e == (entry{uid: e.uid, written: e.written}) {
+	if e := m.entries[key]; e != nil && *e == (proxyMemory{uid: e.uid, written: e.written}) {
 		delete(m.entries, key)
 	}
 }
 
-// answer records that the creation {attempt, requestedAt} was answered.
-func (m *memory) answer(key types.NamespacedName, attempt int64, requestedAt time.Time) {
-	m.with(key, func(e *entry) { e.answeredAttempt, e.answeredAt = attempt, requestedAt })
+// setCreateReturned records that the creation {attempt, requestedAt} was answered.
+func (m *memory) setCreateReturned(key types.NamespacedName, attempt int64, requestedAt time.Time) {
+	m.with(key, func(e *proxyMemory) { e.createReturnedAttempt, e.createReturnedRequestedAt = attempt, requestedAt })
 }
 
-// answered reports whether this process had an answer to the creation {attempt, requestedAt}.
-func (m *memory) answered(key types.NamespacedName, attempt int64, requestedAt time.Time) (yes bool) {
-	m.with(key, func(e *entry) { yes = e.answeredAttempt == attempt && e.answeredAt.Equal(requestedAt) })
+// createReturned reports whether this process had an answer to the creation {attempt, requestedAt}.
+func (m *memory) createReturned(key types.NamespacedName, attempt int64, requestedAt time.Time) (yes bool) {
+	m.with(key, func(e *proxyMemory) {
+		yes = e.createReturnedAttempt == attempt && e.createReturnedRequestedAt.Equal(requestedAt)
+	})
 	return yes
 }
 
-// hand records that the instance of attempt has the credentials of that revision.
-func (m *memory) hand(key types.NamespacedName, attempt int64, revision string) {
-	m.with(key, func(e *entry) { e.handedAttempt, e.handedRevision = attempt, revision })
+// setDeliveredCredentials records that the instance of attempt has the credentials of that revision.
+func (m *memory) setDeliveredCredentials(key types.NamespacedName, attempt int64, revision string) {
+	m.with(key, func(e *proxyMemory) { e.credentialsAttempt, e.credentialsRevision = attempt, revision })
 }
 
-// handed returns the revision of the credentials that this process gave to the instance of attempt, "" for none.
-func (m *memory) handed(key types.NamespacedName, attempt int64) (revision string) {
-	m.with(key, func(e *entry) {
-		if e.handedAttempt == attempt {
-			revision = e.handedRevision
+// deliveredCredentials returns the revision of the credentials that this process gave to the instance of attempt, "" for none.
+func (m *memory) deliveredCredentials(key types.NamespacedName, attempt int64) (revision string) {
+	m.with(key, func(e *proxyMemory) {
+		if e.credentialsAttempt == attempt {
+			revision = e.credentialsRevision
 		}
 	})
 	return revision
 }
 
-// looked returns how often in a row the same sight was seen before.
-func (m *memory) looked(key types.NamespacedName, s sight) (n int) {
-	m.with(key, func(e *entry) {
-		e.refused = 0
-		if e.lastSeen != s {
-			e.lastSeen, e.polls = s, 0
+// countPoll returns how often in a row the same sight was seen before.
+func (m *memory) countPoll(key types.NamespacedName, s observedState) (n int) {
+	m.with(key, func(e *proxyMemory) {
+		e.busyCount = 0
+		if e.lastObserved != s {
+			e.lastObserved, e.polls = s, 0
 		}
 		n = e.polls
 		e.polls++
@@ -150,64 +152,66 @@ func (m *memory) looked(key types.NamespacedName, s sight) (n int) {
 	return n
 }
 
-// rest records that the backend is to be left alone until then.
-func (m *memory) rest(key types.NamespacedName, until time.Time) {
-	m.with(key, func(e *entry) { e.notBefore = until })
+// startCooldown records that the backend is to be left alone until then.
+func (m *memory) startCooldown(key types.NamespacedName, until time.Time) {
+	m.with(key, func(e *proxyMemory) { e.notBefore = until })
 }
 
-// resting returns how long the backend is to be left alone.
-func (m *memory) resting(key types.NamespacedName, now time.Time) (left time.Duration) {
-	m.with(key, func(e *entry) { left = e.notBefore.Sub(now) })
+// cooldownLeft returns how long the backend is to be left alone.
+func (m *memory) cooldownLeft(key types.NamespacedName, now time.Time) (left time.Duration) {
+	m.with(key, func(e *proxyMemory) { left = e.notBefore.Sub(now) })
 	return left
 }
 
-// crowded counts a pass that found its target busy and returns how many there were before, in a row.
-func (m *memory) crowded(key types.NamespacedName) (n int) {
-	m.with(key, func(e *entry) { n = e.refused; e.refused++ })
+// countBusy counts a pass that found its target busy and returns how many there were before, in a row.
+func (m *memory) countBusy(key types.NamespacedName) (n int) {
+	m.with(key, func(e *proxyMemory) { n = e.busyCount; e.busyCount++ })
 	return n
 }
 
-// waitStopped records that the attempt's instance is stopped and waits for its turn.
-func (m *memory) waitStopped(key types.NamespacedName, attempt int64) {
-	m.with(key, func(e *entry) { e.stoppedAttempt = attempt })
+// setQueuedForRecovery records that the attempt's instance is stopped and waits for its turn.
+func (m *memory) setQueuedForRecovery(key types.NamespacedName, attempt int64) {
+	m.with(key, func(e *proxyMemory) { e.stoppedAttempt = attempt })
 }
 
-// waitsStopped reports what waitStopped recorded.
-func (m *memory) waitsStopped(key types.NamespacedName, attempt int64) (yes bool) {
-	m.with(key, func(e *entry) { yes = e.stoppedAttempt == attempt })
+// queuedForRecovery reports what waitStopped recorded.
+func (m *memory) queuedForRecovery(key types.NamespacedName, attempt int64) (yes bool) {
+	m.with(key, func(e *proxyMemory) { yes = e.stoppedAttempt == attempt })
 	return yes
 }
 
-// failed counts an error and returns how many came before it in a row.
-func (m *memory) failed(key types.NamespacedName, now time.Time) (n int) {
-	m.with(key, func(e *entry) { n = e.fail(now) })
+// countFailure counts an error and returns how many came before it in a row.
+func (m *memory) countFailure(key types.NamespacedName, now time.Time) (n int) {
+	m.with(key, func(e *proxyMemory) { n = e.fail(now) })
 	return n
 }
 
-// waits records until when the next try after an error is put off.
-func (m *memory) waits(key types.NamespacedName, until time.Time) {
-	m.with(key, func(e *entry) { e.until = until })
+// setBackoffEnd records until when the next try after an error is put off.
+func (m *memory) setBackoffEnd(key types.NamespacedName, until time.Time) {
+	m.with(key, func(e *proxyMemory) { e.until = until })
 }
 
-// claim drops what is known of another object of the same name.
-func (m *memory) claim(key types.NamespacedName, uid types.UID) {
-	m.with(key, func(e *entry) {
+// resetIfRecreated drops what is known of another object of the same name.
+func (m *memory) resetIfRecreated(key types.NamespacedName, uid types.UID) {
+	m.with(key, func(e *proxyMemory) {
 		if e.uid != uid {
-			*e = entry{uid: uid}
+			*e = proxyMemory{uid: uid}
 		}
 	})
 }
 
 // unreserve gives back the place in a provider entry.
-func (m *memory) unreserve(key types.NamespacedName) { m.with(key, func(e *entry) { e.reserved = "" }) }
+func (m *memory) unreserve(key types.NamespacedName) {
+	m.with(key, func(e *proxyMemory) { e.reservedProvider = "" })
+}
 
-func (m *memory) succeeded(key types.NamespacedName) {
-	m.with(key, func(e *entry) { e.failures = 0 })
+func (m *memory) resetFailures(key types.NamespacedName) {
+	m.with(key, func(e *proxyMemory) { e.failures = 0 })
 }
 
 // lastWrite returns when this process last wrote the status, or messages alone; the zero time for never.
 func (m *memory) lastWrite(key types.NamespacedName, messages bool) (t time.Time) {
-	m.with(key, func(e *entry) {
+	m.with(key, func(e *proxyMemory) {
 		t = e.written
 		if messages {
 			t = e.messageWritten
@@ -219,7 +223,7 @@ func (m *memory) lastWrite(key types.NamespacedName, messages bool) (t time.Time
 // reserve takes a place in a provider entry with room for limit Proxies, of which recorded (keys) are on record. It
 // makes passes that run side by side see each other before their records do.
 func (m *memory) reserve(key types.NamespacedName, name string, limit int, recorded []types.NamespacedName) bool {
-	m.with(key, func(*entry) {})
+	m.with(key, func(*proxyMemory) {})
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	taken := map[types.NamespacedName]struct{}{}
@@ -227,7 +231,7 @@ func (m *memory) reserve(key types.NamespacedName, name string, limit int, recor
 		taken[k] = struct{}{}
 	}
 	for k, e := range m.entries {
-		if e.reserved == name {
+		if e.reservedProvider == name {
 			taken[k] = struct{}{}
 		}
 	}
@@ -235,6 +239,6 @@ func (m *memory) reserve(key types.NamespacedName, name string, limit int, recor
 	if len(taken) >= limit {
 		return false
 	}
-	m.entries[key].reserved = name
+	m.entries[key].reservedProvider = name
 	return true
 }

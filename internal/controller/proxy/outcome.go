@@ -70,19 +70,19 @@ func (ps *pass) store(ctx context.Context, mode writeMode) error {
 	if mode == writeNothing {
 		return nil
 	}
-	ps.health()
+	ps.stageHealth()
 	ps.returnIdleRecoverySlot()
 	switch {
 	case mode == writeConfirmed:
-		return ps.writeToAct(ctx)
-	case mode == writeUrgent && !ps.news():
+		return ps.writeAndConfirm(ctx)
+	case mode == writeUrgent && !ps.availabilityChanged():
 		return nil
 	}
 	return ps.write(ctx)
 }
 
-// spanned commits step inside a span of its own.
-func (ps *pass) spanned(name string, step action) outcome {
+// commitInSpan commits step inside a span of its own.
+func (ps *pass) commitInSpan(name string, step action) outcome {
 	return outcome{effect: func(ctx context.Context) outcome {
 		res, err := inSpan(ctx, name, func(ctx context.Context) (ctrl.Result, error) { return ps.commit(ctx, step(ctx)) })
 		if err != nil {

@@ -23,8 +23,8 @@ type pass struct {
 	key types.NamespacedName
 	// base is the object as read; p is changed in memory and written against base.
 	base, p *v1alpha1.Proxy
-	// wrote are the resourceVersions that its writes have led to, oldest first.
-	wrote []string
+	// writtenVersions are the resourceVersions that its writes have led to, oldest first.
+	writtenVersions []string
 
 	handle     registry.Handle
 	configured bool
@@ -35,14 +35,14 @@ type pass struct {
 	// blocked says why nothing may be created, replaced or updated; observing and probing go on.
 	blocked *blocked
 
-	seen sight
-	inst *provider.Instance
-	err  error
-	// listed: what was seen comes from a list, not from a Get.
-	listed bool
+	observed observedState
+	inst     *provider.Instance
+	err      error
+	// fromList: what was seen comes from a list, not from a Get.
+	fromList bool
 
-	// unsure: the instance has been Unhealthy for too long, but perhaps through no fault of its own.
-	unsure bool
+	// sharedCauseSuspected: the instance has been Unhealthy for too long, but perhaps through no fault of its own.
+	sharedCauseSuspected bool
 	// longPostponed says that the poll has to wait long for the provider's request budget.
 	longPostponed bool
 
@@ -50,14 +50,14 @@ type pass struct {
 	queuedFor *budget
 	holders   []string
 
-	// gone says that the instance is gone without the operator's doing; "" when it is not, or was told.
-	gone string
+	// goneNote says that the instance is gone without the operator's doing; "" when it is not, or was told.
+	goneNote string
 
-	// late: the failure in sight is of a creation that had been accepted.
-	late bool
+	// failedAsync: the failure in sight is of a creation that had been accepted.
+	failedAsync bool
 
-	// later is the longest wait until the next pass that something besides the step asks for; 0 for none.
-	later time.Duration
+	// requeueBy is the longest wait until the next pass that something besides the step asks for; 0 for none.
+	requeueBy time.Duration
 }
 
 // blocked is a reason of the Provisioned condition with its message.
@@ -65,7 +65,7 @@ type blocked struct{ reason, message string }
 
 func (r *Reconciler) newPass(p *v1alpha1.Proxy) *pass {
 	ps := &pass{r: r, key: client.ObjectKeyFromObject(p)}
-	r.memory.claim(ps.key, p.UID)
+	r.memory.resetIfRecreated(ps.key, p.UID)
 	ps.reset(p)
 	return ps
 }
@@ -78,7 +78,7 @@ func (ps *pass) reset(p *v1alpha1.Proxy) {
 
 // refresh replaces what came from the cache by a live read.
 func (ps *pass) refresh(ctx context.Context) error {
-	live, err := ps.live(ctx)
+	live, err := ps.readLive(ctx)
 	if err != nil {
 		return err
 	}
@@ -86,8 +86,8 @@ func (ps *pass) refresh(ctx context.Context) error {
 	return nil
 }
 
-// live reads the object from the API server. It is bounded in time: a server that hangs must not hold a worker.
-func (ps *pass) live(ctx context.Context) (*v1alpha1.Proxy, error) {
+// readLive reads the object from the API server. It is bounded in time: a server that hangs must not hold a worker.
+func (ps *pass) readLive(ctx context.Context) (*v1alpha1.Proxy, error) {
 	ctx, cancel := context.WithTimeout(ctx, apiTimeout)
 	defer cancel()
 	p := &v1alpha1.Proxy{}
@@ -105,62 +105,64 @@ func (ps *pass) ref() (ref provider.Ref, ok bool) {
 	}, true
 }
 
-// again asks for another pass after d. The priority is set explicitly: left unset, a requeue keeps whatever priority
+// requeueJittered asks for another pass after d. The priority is set explicitly: left unset, a requeue keeps whatever priority
 // the item had, and a Proxy that once was background stays background.
-func (ps *pass) again(d time.Duration) ctrl.Result {
-	if ps.later > 0 && ps.later < d {
-		d = ps.later
+func (ps *pass) requeueJittered(d time.Duration) ctrl.Result {
+	if ps.requeueBy > 0 && ps.requeueBy < d {
+		d = ps.requeueBy
 	}
-	return after(ps.r.jitter(d))
+	return requeueAfter(ps.r.jitter(d))
 }
 
 // retry asks for another pass after the n-th failure in a row, counted from 0. Nothing brings it forward when the backend
 // has asked for the wait.
 func (ps *pass) retry(f failure, n int) ctrl.Result {
-	if f.asked {
+	if f.backendDelay {
 		d := ps.r.jitter(f.wait(n))
-		ps.r.memory.rest(ps.key, ps.r.Clock.Now().Add(d))
-		return after(d)
+		ps.r.memory.startCooldown(ps.key, ps.r.Clock.Now().Add(d))
+		return requeueAfter(d)
 	}
-	res := ps.again(f.wait(n))
-	ps.r.memory.waits(ps.key, ps.r.Clock.Now().Add(res.RequeueAfter))
+	res := ps.requeueJittered(f.wait(n))
+	ps.r.memory.setBackoffEnd(ps.key, ps.r.Clock.Now().Add(res.RequeueAfter))
 	return res
 }
 
-// tryAgain is retry that counts. A gate knows itself how long to wait, and asking it too soon costs the backend nothing.
-func (ps *pass) tryAgain(f failure) ctrl.Result {
-	if f.shut {
-		return ps.again(f.wait(0))
+// retryWithBackoff is retry that counts. A gate knows itself how long to wait, and asking it too soon costs the backend nothing.
+func (ps *pass) retryWithBackoff(f failure) ctrl.Result {
+	if f.breakerOpen {
+		return ps.requeueJittered(f.wait(0))
 	}
-	return ps.retry(f, ps.failed())
+	return ps.retry(f, ps.countFailure())
 }
 
-// failed counts an error and returns how many came before it, in a row.
-func (ps *pass) failed() int { return ps.r.memory.failed(ps.key, ps.r.Clock.Now()) }
+// countFailure counts an error and returns how many came before it, in a row.
+func (ps *pass) countFailure() int { return ps.r.memory.countFailure(ps.key, ps.r.Clock.Now()) }
 
-// after asks for another pass after exactly d.
-func after(d time.Duration) ctrl.Result { return ctrl.Result{RequeueAfter: d, Priority: ptr.To(0)} }
+// requeueAfter asks for another pass after exactly d.
+func requeueAfter(d time.Duration) ctrl.Result {
+	return ctrl.Result{RequeueAfter: d, Priority: ptr.To(0)}
+}
 
-// within asks for another pass after d, or sooner if something besides the step does.
-func (ps *pass) within(d time.Duration) ctrl.Result {
-	if ps.later > 0 && ps.later < d {
-		d = ps.later
+// requeueWithin asks for another pass after d, or sooner if something besides the step does.
+func (ps *pass) requeueWithin(d time.Duration) ctrl.Result {
+	if ps.requeueBy > 0 && ps.requeueBy < d {
+		d = ps.requeueBy
 	}
-	return after(d)
+	return requeueAfter(d)
 }
 
 // steady ends a pass after which nothing has to happen: list, watch and probe wake the Proxy when something does.
 func (ps *pass) steady() ctrl.Result {
-	if ps.later > 0 {
-		return ctrl.Result{RequeueAfter: ps.later, Priority: ptr.To(handler.LowPriority)}
+	if ps.requeueBy > 0 {
+		return ctrl.Result{RequeueAfter: ps.requeueBy, Priority: ptr.To(handler.LowPriority)}
 	}
 	return ctrl.Result{}
 }
 
 // poll asks for another look; the wait starts at one second and doubles up to limit while the sight stays the same.
 func (ps *pass) poll(limit time.Duration) ctrl.Result {
-	n := ps.r.memory.looked(ps.key, ps.seen)
-	return ps.again(backoff{time.Second, limit}.wait(n))
+	n := ps.r.memory.countPoll(ps.key, ps.observed)
+	return ps.requeueJittered(backoff{time.Second, limit}.wait(n))
 }
 
 // recoveryPoll is the wait before the first poll after a call that was made under a recovery slot.
@@ -169,11 +171,11 @@ const recoveryPoll = 100 * time.Millisecond
 // pollAfterCall asks for the first poll after a Create or Delete. Other dead Proxies may be waiting for a recovery slot, so its holder looks at
 // once whether the backend has already finished.
 func (ps *pass) pollAfterCall(limit time.Duration) ctrl.Result {
-	n := ps.r.memory.looked(ps.key, ps.seen)
+	n := ps.r.memory.countPoll(ps.key, ps.observed)
 	if n == 0 && ps.p.Status.RecoveringSince != nil {
-		return ps.again(recoveryPoll)
+		return ps.requeueJittered(recoveryPoll)
 	}
-	return ps.again(backoff{time.Second, limit}.wait(n))
+	return ps.requeueJittered(backoff{time.Second, limit}.wait(n))
 }
 
 // jitter spreads d by ten percent either way, so that a fleet made at once is not polled at once.

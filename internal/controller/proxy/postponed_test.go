@@ -13,13 +13,13 @@ import (
 
 const budgetMessage = "waiting for the request budget"
 
-// rationed postpones polls by wait, unless that is zero.
-type rationed struct {
+// postponingProvider postpones polls by wait, unless that is zero.
+type postponingProvider struct {
 	provider.Provider
 	wait time.Duration
 }
 
-func (r *rationed) Get(ctx context.Context, ref provider.Ref) (*provider.Instance, error) {
+func (r *postponingProvider) Get(ctx context.Context, ref provider.Ref) (*provider.Instance, error) {
 	if r.wait > 0 {
 		return nil, provider.Wrap(provider.ErrTransient, "get", "cloud", ref.ID, errors.New(budgetMessage)).WithReason(provider.ReasonBusy).WithRetryAfter(r.wait)
 	}
@@ -30,10 +30,10 @@ func TestALongWaitForTheRequestBudgetIsWrittenOnce(t *testing.T) {
 	t.Parallel()
 	for _, wait := range []time.Duration{10 * time.Second, 5 * time.Minute} {
 		x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
-		h := x.entries[x.entry]
-		r := &rationed{Provider: h.Provider}
+		h := x.providers[x.providerName]
+		r := &postponingProvider{Provider: h.Provider}
 		h.Provider = r
-		x.entries[x.entry] = h
+		x.providers[x.providerName] = h
 		key := x.managed("a")
 		expectOneWrite := func(what string) {
 			r.wait = wait

@@ -6,7 +6,7 @@ import (
 
 // Recorder takes in what metrics show of passes. Its methods must not block.
 type Recorder interface {
-	// Pass is told of every pass: what it saw, one of Sights, and how it ended, one of the Pass constants.
+	// Pass is told of every pass: what it saw, one of ObservedStates, and how it ended, one of the Pass constants.
 	Pass(seen, result string)
 	// Failure is told of every failure that a pass has met at a backend, by the reason that the condition shows for it where it
 	// keeps the instance from being provisioned.
@@ -36,96 +36,96 @@ const (
 
 // seenExternal and seenNothing are what passes see that look at no instance, or did not get to that.
 const (
-	seenExternal = "external"
-	seenNothing  = "nothing"
+	labelExternal = "external"
+	labelNothing  = "nothing"
 )
 
-// Sights returns all that a pass can have seen, as Recorder gets it.
-func Sights() []string {
-	out := []string{seenExternal, seenNothing}
+// ObservedStates returns all that a pass can have seen, as Recorder gets it.
+func ObservedStates() []string {
+	out := []string{labelExternal, labelNothing}
 	for _, row := range rows() {
-		out = append(out, row.seen.label())
+		out = append(out, row.observed.label())
 	}
 	return out
 }
 
 // label is the sight as the value of a label.
-func (s sight) label() string {
+func (s observedState) label() string {
 	switch s {
-	case sightNoAttempt:
+	case observedNoAttempt:
 		return "no_attempt"
-	case sightNotFound:
+	case observedNotFound:
 		return "not_found"
-	case sightNothingYet:
+	case observedNotVisible:
 		return "nothing_yet"
-	case sightProvisioning:
+	case observedProvisioning:
 		return "provisioning"
-	case sightRunning:
+	case observedRunning:
 		return "running"
-	case sightDrifted:
+	case observedDrifted:
 		return "drifted"
-	case sightStopped:
+	case observedStopped:
 		return "stopped"
-	case sightDeleting:
+	case observedDeleting:
 		return "deleting"
-	case sightFailedLeft:
+	case observedFailedWithResources:
 		return "failed_left"
-	case sightFailedClean:
+	case observedFailedNoResources:
 		return "failed_clean"
-	case sightUnknown:
+	case observedUnknown:
 		return "unknown"
-	case sightOlder:
+	case observedOlderAttempt:
 		return "older_attempt"
-	case sightNewer:
+	case observedNewerAttempt:
 		return "newer_attempt"
-	case sightConflict:
+	case observedConflict:
 		return "conflict"
-	case sightConflictEarly:
+	case observedConflictUnconfirmed:
 		return "conflict_early"
-	case sightError:
+	case observedError:
 		return "error"
 	}
-	return seenNothing
+	return labelNothing
 }
 
-// sightLabel is what the pass has seen as the value of a label.
-func (ps *pass) sightLabel() string {
+// observedLabel is what the pass has seen as the value of a label.
+func (ps *pass) observedLabel() string {
 	if !ps.p.Managed() && ps.p.Status.Instance == nil {
-		return seenExternal
+		return labelExternal
 	}
-	return ps.seen.label()
+	return ps.observed.label()
 }
 
-// cause is why the instance in sight is replaced.
-func (ps *pass) cause() string {
+// replacementCause is why the instance in sight is replaced.
+func (ps *pass) replacementCause() string {
 	switch {
-	case ps.replaceAsked():
+	case ps.replaceRequested():
 		return CauseAnnotation
-	case ps.seen == sightDrifted:
+	case ps.observed == observedDrifted:
 		return CauseSpec
-	case ps.seen == sightRunning:
+	case ps.observed == observedRunning:
 		return CauseUnhealthy
 	}
 	return CauseStopped
 }
 
-// count takes in what a successful write has changed.
-func (ps *pass) count(before, after *v1alpha1.Proxy) {
+// countReplacement takes in what a successful write has changed.
+func (ps *pass) countReplacement(before, after *v1alpha1.Proxy) {
 	if before.Status.DrainingSince == nil && after.Status.DrainingSince != nil {
-		ps.metrics().Replacement(ps.handle.Name, ps.cause())
+		ps.metrics().Replacement(ps.handle.Name, ps.replacementCause())
 	}
 }
 
 func (ps *pass) metrics() Recorder {
 	if ps.r.Metrics == nil {
-		return unrecorded{}
+		return noopRecorder{}
 	}
 	return ps.r.Metrics
 }
 
-type unrecorded struct{}
+type noopRecorder struct{}
 
-func (unrecorded) Pass(string, string)        {}
-func (unrecorded) Failure(string, string)     {}
-func (unrecorded) Replacement(string, string) {}
-func (unrecorded) InstanceLost(string)        {}
+func (noopRecorder) Pass(string, string)        {}
+func (noopRecorder) Failure(string, string)     {}
+func (noopRecorder) Replacement(string, string) {}
+func (noopRecorder) InstanceLost(string)        {}

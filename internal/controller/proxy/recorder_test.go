@@ -55,8 +55,8 @@ func (c *counts) had(pass string) int {
 	return c.passes[pass]
 }
 
-// recorded has the reconciler tell the returned counts.
-func (x *rig) recorded() *counts {
+// recordMetrics has the reconciler tell the returned counts.
+func (x *rig) recordMetrics() *counts {
 	c := &counts{passes: map[string]int{}}
 	x.r.Metrics = c
 	return c
@@ -66,7 +66,7 @@ func (x *rig) recorded() *counts {
 func TestEachReplacementIsCountedOnce(t *testing.T) {
 	t.Parallel()
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
-	c := x.recorded()
+	c := x.recordMetrics()
 	key := x.managed("a", replaceAfter(time.Minute))
 	again := func(attempt int64) *v1alpha1.Proxy {
 		t.Helper()
@@ -74,7 +74,7 @@ func TestEachReplacementIsCountedOnce(t *testing.T) {
 			// The fourth attempt replaces a dead instance, which takes no rollout slot.
 			return atAttempt(attempt)(p) && reason(p) == v1alpha1.ReasonCreated && p.Status.ReplacingSince != nil == (attempt != 1 && attempt != 4)
 		})
-		x.health.say(p, fleet.Healthy, v1alpha1.ReasonProbeSucceeded, time.Millisecond)
+		x.health.report(p, fleet.Healthy, v1alpha1.ReasonProbeSucceeded, time.Millisecond)
 		x.step(time.Hour) // no early death
 		return x.until(key, "Ready", ready)
 	}
@@ -88,20 +88,20 @@ func TestEachReplacementIsCountedOnce(t *testing.T) {
 	want("made")
 	x.edit(key, setPort(8080))
 	again(2)
-	want("the spec was changed", "replacement "+x.entry+" spec")
-	x.edit(key, ask("1"))
+	want("the spec was changed", "replacement "+x.providerName+" spec")
+	x.edit(key, requestReplace("1"))
 	p := again(3)
-	want("asked for", "replacement "+x.entry+" annotation")
+	want("asked for", "replacement "+x.providerName+" annotation")
 	x.backend.Stop(p.Status.ProviderID, "")
 	p = again(4)
-	want("stopped", "replacement "+x.entry+" stopped")
-	x.health.say(p, fleet.Unhealthy, v1alpha1.ReasonTimeout, 0)
+	want("stopped", "replacement "+x.providerName+" stopped")
+	x.health.report(p, fleet.Unhealthy, v1alpha1.ReasonTimeout, 0)
 	x.watch(key, 10*time.Minute, nil)
 	p = again(5)
-	want("unhealthy", "replacement "+x.entry+" unhealthy")
+	want("unhealthy", "replacement "+x.providerName+" unhealthy")
 	x.backend.Vanish(p.Status.ProviderID)
 	x.until(key, "attempt 6", atAttempt(6))
-	want("vanished", "lost "+x.entry)
+	want("vanished", "lost "+x.providerName)
 	if c.had("running ok") == 0 || c.had("drifted ok") == 0 || c.had("provisioning ok") == 0 {
 		t.Errorf("passes: %v", c.passes)
 	}
@@ -120,11 +120,11 @@ func TestFailuresAreCountedByTheirReason(t *testing.T) {
 		t.Run(one.reason, func(t *testing.T) {
 			t.Parallel()
 			x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
-			c := x.recorded()
+			c := x.recordMetrics()
 			x.failWith(one.err, providertest.OpCreate)
 			key := x.managed("a")
 			x.until(key, one.reason, func(p *v1alpha1.Proxy) bool { return reason(p) == one.reason })
-			if got := c.take(); !slices.Equal(got, []string{"failure " + x.entry + " " + one.reason}) {
+			if got := c.take(); !slices.Equal(got, []string{"failure " + x.providerName + " " + one.reason}) {
 				t.Errorf("told %q", got)
 			}
 		})
@@ -135,7 +135,7 @@ func TestFailuresAreCountedByTheirReason(t *testing.T) {
 func TestPassesAreCountedByTheirEnd(t *testing.T) {
 	t.Parallel()
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
-	c := x.recorded()
+	c := x.recordMetrics()
 	key := x.managed("a")
 	x.untilRunning(key)
 	x.edit(key, setPort(8080))
@@ -158,10 +158,10 @@ func TestPassesAreCountedByTheirEnd(t *testing.T) {
 	}
 }
 
-func TestSightsAreLabels(t *testing.T) {
+func TestObservedStatesAreLabels(t *testing.T) {
 	t.Parallel()
 	seen := map[string]bool{}
-	for _, s := range proxy.Sights() {
+	for _, s := range proxy.ObservedStates() {
 		if s == "" || strings.Trim(s, "abcdefghijklmnopqrstuvwxyz_") != "" || seen[s] {
 			t.Errorf("%q is no label of its own", s)
 		}

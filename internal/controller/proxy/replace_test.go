@@ -59,7 +59,7 @@ func TestADriftedInstanceIsDrainedAndReplaced(t *testing.T) {
 		if p.Status.Port != 8080 || p.Status.DrainingSince != nil || p.Status.ReplacingSince == nil {
 			t.Fatalf("%+v", p.Status)
 		}
-		x.health.say(p, fleet.Healthy, v1alpha1.ReasonProbeSucceeded, time.Millisecond)
+		x.health.report(p, fleet.Healthy, v1alpha1.ReasonProbeSucceeded, time.Millisecond)
 		x.pass(key)
 		if p := x.get(key); p.Status.ReplacingSince != nil || p.Status.Phase != v1alpha1.PhaseReady {
 			t.Fatalf("%+v", p.Status)
@@ -71,7 +71,7 @@ func TestTierAndPriceChangeWithoutANewInstance(t *testing.T) {
 	t.Parallel()
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
 	key := x.managed("a")
-	x.health.say(x.untilRunning(key), fleet.Healthy, v1alpha1.ReasonProbeSucceeded, time.Millisecond)
+	x.health.report(x.untilRunning(key), fleet.Healthy, v1alpha1.ReasonProbeSucceeded, time.Millisecond)
 	x.pass(key)
 	before := x.get(key)
 	x.edit(key, func(p *v1alpha1.Proxy) {
@@ -137,7 +137,7 @@ func TestWhatCannotBeReplacedKeepsServing(t *testing.T) {
 			x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
 			key := x.managed("a")
 			before := x.untilRunning(key)
-			x.health.say(before, fleet.Healthy, v1alpha1.ReasonProbeSucceeded, time.Millisecond)
+			x.health.report(before, fleet.Healthy, v1alpha1.ReasonProbeSucceeded, time.Millisecond)
 			x.edit(key, edit)
 			for range 20 {
 				x.pass(key)
@@ -153,7 +153,7 @@ func TestWhatCannotBeReplacedKeepsServing(t *testing.T) {
 
 func TestTheReplaceAnnotationAsksOncePerValue(t *testing.T) {
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
-	key := x.managed("a", ask("before the first attempt"))
+	key := x.managed("a", requestReplace("before the first attempt"))
 	x.untilRunning(key)
 	settled := func(attempt int64, why string) {
 		t.Helper()
@@ -166,15 +166,15 @@ func TestTheReplaceAnnotationAsksOncePerValue(t *testing.T) {
 		}
 	}
 	settled(1, "the first attempt answers what stood there before")
-	x.edit(key, ask("1"))
+	x.edit(key, requestReplace("1"))
 	x.until(key, "attempt 2", atAttempt(2))
 	settled(2, "asked once")
-	x.edit(key, ask("2"))
+	x.edit(key, requestReplace("2"))
 	x.pass(key)
-	x.edit(key, ask("3")) // asked again while the first is under way: one new exit answers both
+	x.edit(key, requestReplace("3")) // asked again while the first is under way: one new exit answers both
 	x.until(key, "attempt 3", atAttempt(3))
 	settled(3, "asked twice in a row")
-	x.edit(key, ask(""))
+	x.edit(key, requestReplace(""))
 	settled(3, "an empty value asks for nothing")
 	if got := x.get(key).Status.Replaced; got != "3" {
 		t.Fatalf("replaced %q", got)
@@ -205,15 +205,15 @@ func fleetOf(x *rig, n int) []types.NamespacedName {
 	keys := make([]types.NamespacedName, n)
 	for i := range n {
 		keys[i] = x.managed(fmt.Sprintf("p%02d", i))
-		x.heal(x.untilRunning(keys[i]))
+		x.markHealthy(x.untilRunning(keys[i]))
 	}
 	return keys
 }
 
-// heal makes probes succeed and takes that into the status.
-func (x *rig) heal(p *v1alpha1.Proxy) {
+// markHealthy makes probes succeed and takes that into the status.
+func (x *rig) markHealthy(p *v1alpha1.Proxy) {
 	x.t.Helper()
-	x.health.say(p, fleet.Healthy, v1alpha1.ReasonProbeSucceeded, time.Millisecond)
+	x.health.report(p, fleet.Healthy, v1alpha1.ReasonProbeSucceeded, time.Millisecond)
 	x.pass(clientKey(p))
 }
 
@@ -262,7 +262,7 @@ func TestTheBudgetBoundsHowManyAreReplacedAtOneTime(t *testing.T) {
 					x.pass(key)
 					p := x.get(key)
 					if p.Status.Instance.Attempt == 2 && reason(p) == v1alpha1.ReasonCreated {
-						x.heal(p)
+						x.markHealthy(p)
 						done++
 					}
 				}

@@ -19,7 +19,7 @@ import (
 type desired struct {
 	known     bool
 	input     provider.SpecInput
-	mark      string
+	specHash  string
 	cloudInit string
 	tls       *provider.KeyPair
 }
@@ -96,7 +96,7 @@ func (ps *pass) resolveDesired(ctx context.Context) error {
 			in.CredentialRevision = "rotating"
 		}
 	}
-	ps.want = desired{known: ps.configured, input: in, mark: provider.SpecMark(in), cloudInit: rendered, tls: identity.pair}
+	ps.want = desired{known: ps.configured, input: in, specHash: provider.SpecMark(in), cloudInit: rendered, tls: identity.pair}
 	return nil
 }
 
@@ -159,6 +159,6 @@ func (ps *pass) request() provider.CreateRequest {
 		Name: provider.NameFromUID(string(ps.p.UID)), UID: string(ps.p.UID),
 		Namespace: ps.key.Namespace, ProxyName: ps.key.Name,
 		Placement: ps.want.input.Placement, CloudInit: ps.want.cloudInit, Port: ps.want.input.Port,
-		Credentials: ps.creds, TLS: ps.want.tls, Spec: ps.want.mark,
+		Credentials: ps.creds, TLS: ps.want.tls, Spec: ps.want.specHash,
 	}
 }

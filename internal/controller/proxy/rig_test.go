@@ -43,22 +43,22 @@ const (
 
 // rig is a reconciler on the real API server with a backend in memory. Time passes only by step.
 type rig struct {
-	t       *testing.T
-	ns      string
-	entry   string // the provider entry's name; one for each rig, for the tests share an API server
-	client  client.Client
-	clock   *clocktesting.FakeClock
-	backend *providertest.Backend
-	r       *proxy.Reconciler
-	health  *verdicts
-	events  *recorder
-	random  func() float64
+	t            *testing.T
+	ns           string
+	providerName string // the provider entry's name; one for each rig, for the tests share an API server
+	client       client.Client
+	clock        *clocktesting.FakeClock
+	backend      *providertest.Backend
+	r            *proxy.Reconciler
+	health       *verdicts
+	events       *recorder
+	random       func() float64
 
-	entries map[string]registry.Handle
-	seen    map[string]provider.Instance
-	strays  map[string][]provider.Instance
-	leases  *leases
-	share   string
+	providers map[string]registry.Handle
+	seen      map[string]provider.Instance
+	strays    map[string][]provider.Instance
+	leases    *leases
+	share     string
 }
 
 func newRig(t *testing.T, kind providertest.Kind, opts providertest.BackendOptions) *rig {
@@ -74,7 +74,7 @@ func newRig(t *testing.T, kind providertest.Kind, opts providertest.BackendOptio
 	clk := clocktesting.NewFakeClock(time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC))
 	opts.Visibility = visibility
 	x := &rig{
-		t: t, ns: ns.Name, entry: "cloud-" + ns.Name, client: c, clock: clk, backend: providertest.NewBackend(kind, clk, opts),
+		t: t, ns: ns.Name, providerName: "cloud-" + ns.Name, client: c, clock: clk, backend: providertest.NewBackend(kind, clk, opts),
 		health: &verdicts{}, events: &recorder{}, seen: map[string]provider.Instance{}, leases: &leases{}, share: "10%",
 		random: jitter.For(t),
 	}
@@ -85,10 +85,10 @@ func newRig(t *testing.T, kind providertest.Kind, opts providertest.BackendOptio
 
 // configure sets the provider's entry; name and backend are the rig's own.
 func (x *rig) configure(h registry.Handle) {
-	h.Name = x.entry
-	h.Provider = x.backend.Provider(x.entry, provider.Owner{Installation: "mine", Cluster: "here"},
+	h.Name = x.providerName
+	h.Provider = x.backend.Provider(x.providerName, provider.Owner{Installation: "mine", Cluster: "here"},
 		provider.Window{Clock: x.clock, CallTimeout: callTimeout, Visibility: visibility, Skew: skew})
-	x.entries = map[string]registry.Handle{x.entry: h}
+	x.providers = map[string]registry.Handle{x.providerName: h}
 }
 
 // restart replaces the reconciler: whatever it kept in memory is gone.
@@ -106,7 +106,7 @@ func (x *rig) restart() {
 	}
 }
 
-func (x *rig) Lookup(name string) (registry.Handle, bool) { h, ok := x.entries[name]; return h, ok }
+func (x *rig) Lookup(name string) (registry.Handle, bool) { h, ok := x.providers[name]; return h, ok }
 
 func (x *rig) Seen(_, uid, _ string) (provider.Instance, bool) { i, ok := x.seen[uid]; return i, ok }
 
@@ -168,7 +168,7 @@ func (x *rig) managed(name string, mutate ...func(*v1alpha1.Proxy)) types.Namesp
 	x.t.Helper()
 	p := &v1alpha1.Proxy{
 		ObjectMeta: metav1.ObjectMeta{Namespace: x.ns, Name: name},
-		Spec:       v1alpha1.ProxySpec{Mode: v1alpha1.ModeManaged, Provider: x.entry},
+		Spec:       v1alpha1.ProxySpec{Mode: v1alpha1.ModeManaged, Provider: x.providerName},
 	}
 	for _, m := range mutate {
 		m(p)
@@ -287,8 +287,8 @@ func (v *verdicts) Verdict(key types.NamespacedName) (fleet.Verdict, bool) {
 	return out, ok
 }
 
-// say makes the engine report h about exactly what p's status describes.
-func (v *verdicts) say(p *v1alpha1.Proxy, h fleet.Health, reason string, latency time.Duration) {
+// report makes the engine report h about exactly what p's status describes.
+func (v *verdicts) report(p *v1alpha1.Proxy, h fleet.Health, reason string, latency time.Duration) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if v.m == nil {

@@ -21,7 +21,7 @@ func (ps *pass) handoverFailed() bool {
 	ref, ok := ps.ref()
 	c := meta.FindStatusCondition(ps.base.Status.Conditions, v1alpha1.ConditionProvisioned)
 	return ok && c != nil && c.Status == metav1.ConditionTrue && strings.HasPrefix(c.Message, handoverFailed) &&
-		ps.creds != nil && ps.r.memory.handed(ps.key, ref.Attempt) != ps.creds.Revision
+		ps.creds != nil && ps.r.memory.deliveredCredentials(ps.key, ref.Attempt) != ps.creds.Revision
 }
 
 // rotate hands changed credentials to a running instance whose provider can take them. What this process handed over it
@@ -30,18 +30,18 @@ func (ps *pass) handoverFailed() bool {
 func (ps *pass) rotate(ctx context.Context, then action, failed func(failure) ctrl.Result) outcome {
 	ref, ok := ps.ref()
 	updater, can := instrument.As[provider.CredentialUpdater](ps.handle.Provider)
-	if !ok || !can || ps.creds == nil || ps.blocked != nil || ps.r.memory.handed(ps.key, ref.Attempt) == ps.creds.Revision {
+	if !ok || !can || ps.creds == nil || ps.blocked != nil || ps.r.memory.deliveredCredentials(ps.key, ref.Attempt) == ps.creds.Revision {
 		return then(ctx)
 	}
 	return confirmThen(func(ctx context.Context) outcome {
 		cctx, cancel := context.WithTimeout(ctx, ps.r.CallTimeout)
 		defer cancel()
 		// A call that fails may have had its effect: if the Secret is changed back then, that has to be handed over, too.
-		ps.r.memory.hand(ps.key, ref.Attempt, "")
+		ps.r.memory.setDeliveredCredentials(ps.key, ref.Attempt, "")
 		switch err := updater.UpdateCredentials(cctx, ref, *ps.creds); {
 		case busy(err):
-			return ps.queue()
-		case ps.seen == sightDrifted && provider.Reason(err) == provider.ReasonCreatedWithoutCredentials:
+			return ps.requeueBusy()
+		case ps.observed == observedDrifted && provider.Reason(err) == provider.ReasonCreatedWithoutCredentials:
 			// spec.auth is new, which is what the instance waits to be replaced for.
 		case err != nil:
 			f := ps.failureOf(err)
@@ -49,9 +49,9 @@ func (ps *pass) rotate(ctx context.Context, then action, failed func(failure) ct
 			return report(func() ctrl.Result { return failed(f) })
 		}
 		if ps.handoverFailed() {
-			ps.soon(time.Second) // for the status to stop saying so
+			ps.requeueNoLaterThan(time.Second) // for the status to stop saying so
 		}
-		ps.r.memory.hand(ps.key, ref.Attempt, ps.creds.Revision)
+		ps.r.memory.setDeliveredCredentials(ps.key, ref.Attempt, ps.creds.Revision)
 		return then(ctx)
 	})
 }

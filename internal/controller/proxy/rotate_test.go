@@ -19,13 +19,13 @@ func withCredentials(t *testing.T, rotates bool) (x *rig, key types.NamespacedNa
 	t.Helper()
 	x = newRig(t, providertest.KindGCP, providertest.BackendOptions{})
 	if rotates {
-		h := x.entries[x.entry]
+		h := x.providers[x.providerName]
 		stateful, ok := h.Provider.(*providertest.Stateful)
 		if !ok {
 			t.Fatalf("%T", h.Provider)
 		}
 		h.Provider = providertest.Updating{Stateful: stateful}
-		x.entries[x.entry] = h
+		x.providers[x.providerName] = h
 	}
 	x.secret("creds", v1alpha1.LabelProxyAuth, corev1.SecretTypeBasicAuth, map[string]string{"username": "u", "password": "first"})
 	return x, x.managed("a", func(p *v1alpha1.Proxy) { p.Spec.Auth = &v1alpha1.Auth{SecretRef: v1alpha1.SecretRef{Name: "creds"}} })
@@ -256,7 +256,7 @@ func TestTheStatusConfirmsNoGuessOfAPassword(t *testing.T) {
 }
 
 // Credentials that the provider refuses are mended by changing them, although they are not in the spec mark.
-func TestOtherCredentialsReleaseALatch(t *testing.T) {
+func TestNewCredentialsEndTheCreationBackoff(t *testing.T) {
 	t.Parallel()
 	x, key := withCredentials(t, true)
 	refused := 0

@@ -96,12 +96,12 @@ type Wakers struct {
 // SetupWithManager registers the controller. workers bounds the passes that run side by side.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, w Wakers, workers int) error {
 	r.triggers = w.Triggers
-	news := predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
-		return r.echoes.news(client.ObjectKeyFromObject(e.ObjectNew), e.ObjectNew.GetResourceVersion())
+	skipOwnWrites := predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
+		return r.ownWrites.shouldEnqueue(client.ObjectKeyFromObject(e.ObjectNew), e.ObjectNew.GetResourceVersion())
 	}}
 	return ctrl.NewControllerManagedBy(mgr).
 		Named("proxy").
-		For(&v1alpha1.Proxy{}, builder.WithPredicates(news)).
+		For(&v1alpha1.Proxy{}, builder.WithPredicates(skipOwnWrites)).
 		WatchesRawSource(source.Kind(w.CloudInit, &corev1.Secret{}, r.proxiesOf(IndexCloudInitSecret))).
 		WatchesRawSource(source.Kind(w.Auth, &corev1.Secret{}, r.proxiesOf(IndexAuthSecret))).
 		WatchesRawSource(w.Triggers).

@@ -69,9 +69,9 @@ func realTime(t *testing.T) *rig {
 	t.Helper()
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
 	x.backend = providertest.NewBackend(providertest.KindGCP, clock.RealClock{}, providertest.BackendOptions{})
-	x.entries[x.entry] = registry.Handle{
-		Name: x.entry, Revision: "1",
-		Provider: x.backend.Provider(x.entry, provider.Owner{Installation: "mine", Cluster: "here"},
+	x.providers[x.providerName] = registry.Handle{
+		Name: x.providerName, Revision: "1",
+		Provider: x.backend.Provider(x.providerName, provider.Owner{Installation: "mine", Cluster: "here"},
 			provider.Window{Clock: clock.RealClock{}, CallTimeout: callTimeout, Skew: skew}),
 	}
 	return x
@@ -129,7 +129,7 @@ func TestSecretsAreWatchedAndNeverShown(t *testing.T) {
 	x.eventually(key, "CloudInitError once the credentials are good", is(v1alpha1.ReasonCloudInitError))
 
 	unlabelled := x.secret("userdata", "", corev1.SecretTypeOpaque, map[string]string{"user-data": "#cloud-config " + sentinel})
-	x.pauseFor(key, is(v1alpha1.ReasonCloudInitError))
+	x.expectStable(key, is(v1alpha1.ReasonCloudInitError))
 	unlabelled.Labels = map[string]string{v1alpha1.LabelCloudInit: "true"}
 	must(t, x.client.Update(t.Context(), unlabelled))
 	p := x.eventually(key, "created once the label is there", is(v1alpha1.ReasonCreated))
@@ -143,8 +143,8 @@ func TestSecretsAreWatchedAndNeverShown(t *testing.T) {
 	}
 }
 
-// pauseFor checks that a condition holds over several passes that are asked for.
-func (x *rig) pauseFor(key types.NamespacedName, holds func(*v1alpha1.Proxy) bool) {
+// expectStable checks that a condition holds over several passes that are asked for.
+func (x *rig) expectStable(key types.NamespacedName, holds func(*v1alpha1.Proxy) bool) {
 	x.t.Helper()
 	for range 5 {
 		x.pass(key)
@@ -173,15 +173,15 @@ func TestATriggerWakesAProxyAndALifeUnderTheManagerEndsClean(t *testing.T) {
 	}
 }
 
-// fickle is a provider that pushes changes, and whose instances change as soon as they have been seen running.
-type fickle struct {
+// changingProvider is a provider that pushes changes, and whose instances change as soon as they have been seen running.
+type changingProvider struct {
 	provider.Provider
 	backend *providertest.Backend
 }
 
-func (fickle) Watch(ctx context.Context, _ func(provider.Change)) { <-ctx.Done() }
+func (changingProvider) Watch(ctx context.Context, _ func(provider.Change)) { <-ctx.Done() }
 
-func (f fickle) Get(ctx context.Context, ref provider.Ref) (*provider.Instance, error) {
+func (f changingProvider) Get(ctx context.Context, ref provider.Ref) (*provider.Instance, error) {
 	in, err := f.Provider.Get(ctx, ref)
 	if err == nil && in.State == provider.StateRunning {
 		f.backend.Confuse(in.ID)
@@ -192,11 +192,11 @@ func (f fickle) Get(ctx context.Context, ref provider.Ref) (*provider.Instance, 
 // What is pushed before the status says that the instance runs wakes nobody, and is not pushed again.
 //
 //nolint:paralleltest // one manager at a time keeps the log readable
-func TestAChangeBetweenLookAndWriteIsSeen(t *testing.T) {
+func TestAChangeBetweenGetAndWriteIsSeen(t *testing.T) {
 	x := realTime(t)
-	h := x.entries[x.entry]
-	h.Provider = fickle{h.Provider, x.backend}
-	x.entries[x.entry] = h
+	h := x.providers[x.providerName]
+	h.Provider = changingProvider{h.Provider, x.backend}
+	x.providers[x.providerName] = h
 	manage(t, x)
 	x.eventually(x.managed("a"), "looked at once more", func(p *v1alpha1.Proxy) bool {
 		return reason(p) != "" && strings.Contains(provisioned(p).Message, "is not changing it")

@@ -83,7 +83,7 @@ func (ps *pass) returnIdleRecoverySlot() {
 	}
 	c := meta.FindStatusCondition(st.Conditions, v1alpha1.ConditionProvisioned)
 	underWay := c != nil && (c.Reason == v1alpha1.ReasonReplacing || c.Reason == v1alpha1.ReasonProvisioning)
-	failed := !ps.fresh() || isStuck(c) || decide(ps.seen, false) == stepHold && !busy(ps.err)
+	failed := !ps.noFailureRecorded() || isRemovalFailing(c) || decide(ps.observed, false) == stepReportOnly && !busy(ps.err)
 	if !underWay || failed || ps.earlyDeathWait() > 0 || ps.r.Clock.Since(st.RecoveringSince.Time) > ps.r.Intervals.Provisioning {
 		st.RecoveringSince = nil
 	}
@@ -103,7 +103,7 @@ func (ps *pass) releaseClaims() {
 // queued. Asking the backend each time would be thousands of calls when it has stopped everything.
 func (ps *pass) stillStopped() bool {
 	ref, ok := ps.ref()
-	if st := ps.p.Status; !ok || !ps.r.memory.waitsStopped(ps.key, ref.Attempt) || st.ReplacingSince != nil || st.DrainingSince != nil {
+	if st := ps.p.Status; !ok || !ps.r.memory.queuedForRecovery(ps.key, ref.Attempt) || st.ReplacingSince != nil || st.DrainingSince != nil {
 		return false
 	}
 	if count := ps.r.Fleet.Count(ps.scope()); len(count.Recovering) < ps.r.MaxReplacing.Of(count.Recorded) {

@@ -68,7 +68,7 @@ func TestBudget_AStuckRecoveryBlocksNoOther(t *testing.T) {
 			uid := string(x.get(key).UID)
 			x.backend.OnCall(func(called string, ref provider.Ref) (f providertest.Fault) {
 				if called == op && ref.UID == uid {
-					f.Err = provider.Wrap(class, op, x.entry, ref.ID, errors.New("no"))
+					f.Err = provider.Wrap(class, op, x.providerName, ref.ID, errors.New("no"))
 				}
 				return f
 			})
@@ -101,7 +101,7 @@ func TestBudget_ADeletionThatNeverEndsReturnsItsSlot(t *testing.T) {
 	x.kill(keys...)
 	x.pass(keys[0])
 	x.restart() // the slot is in the status
-	if x.pass(keys[1]); x.get(keys[1]).Status.RecoveringSince != nil || x.told("waiting for the Proxy "+keys[0].Name) != 1 {
+	if x.pass(keys[1]); x.get(keys[1]).Status.RecoveringSince != nil || x.countEvents("waiting for the Proxy "+keys[0].Name) != 1 {
 		t.Fatalf("the second Proxy is not queued behind the first; Events: %q", x.events.all())
 	}
 	x.step(16 * time.Minute)
@@ -115,7 +115,7 @@ func TestBudget_AStoppedRolloutKeepsItsSlot(t *testing.T) {
 	t.Parallel()
 	for name, disturb := range map[string]func(*rig, *v1alpha1.Proxy){
 		"the Get that confirms a listed instance fails": func(x *rig, p *v1alpha1.Proxy) {
-			x.look(p)
+			x.refreshList(p)
 			x.edit(clientKey(p), toPort(8081))
 			defer x.failWith(errors.New("the backend is away"), providertest.OpGet)()
 			x.pass(clientKey(p))
@@ -135,7 +135,7 @@ func TestBudget_AStoppedRolloutKeepsItsSlot(t *testing.T) {
 			disturb(x, x.stuckRollout(keys[0]))
 			x.edit(keys[1], toPort(8080))
 			x.pass(keys[1])
-			if c := provisioned(x.get(keys[1])); !strings.Contains(c.Message, "queued") || x.told("waiting for the Proxy "+keys[0].Name) != 1 {
+			if c := provisioned(x.get(keys[1])); !strings.Contains(c.Message, "queued") || x.countEvents("waiting for the Proxy "+keys[0].Name) != 1 {
 				t.Errorf("the rollout went on: %+v; Events: %q", c, x.events.all())
 			}
 		})
@@ -155,9 +155,9 @@ func TestDrain_DoesNotPollTheBackend(t *testing.T) {
 			x.leases.hold(1)
 			begin(x, key)
 			x.pass(key)
-			live, handle := x.r.Live, x.entries[x.entry]
+			live, handle := x.r.Live, x.providers[x.providerName]
 			// A live read or any call to the provider would panic.
-			x.r.Live, x.entries[x.entry] = nil, registry.Handle{Name: handle.Name, Revision: handle.Revision, Provider: struct{ provider.Provider }{}}
+			x.r.Live, x.providers[x.providerName] = nil, registry.Handle{Name: handle.Name, Revision: handle.Revision, Provider: struct{ provider.Provider }{}}
 			for range 60 {
 				x.step(time.Second)
 				x.pass(key)
@@ -165,7 +165,7 @@ func TestDrain_DoesNotPollTheBackend(t *testing.T) {
 			if c := provisioned(x.get(key)); c.Reason != v1alpha1.ReasonDraining {
 				t.Errorf("after a minute: %+v", c)
 			}
-			x.r.Live, x.entries[x.entry] = live, handle
+			x.r.Live, x.providers[x.providerName] = live, handle
 			x.leases.hold(0)
 			if x.pass(key); x.backend.Calls(providertest.OpDelete) != 1 {
 				t.Error("the instance is not deleted once its last lease has ended")
@@ -178,7 +178,7 @@ func TestDrain_NoticesAnInstanceThatTheListLoses(t *testing.T) {
 	t.Parallel()
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
 	key := fleetOf(x, 1)[0]
-	x.look(x.get(key))
+	x.refreshList(x.get(key))
 	x.leases.hold(1)
 	x.delete(key)
 	x.pass(key)

@@ -151,12 +151,12 @@ type frozenList struct{ client.Client }
 
 func (frozenList) List(context.Context, client.ObjectList, ...client.ListOption) error { return nil }
 
-func TestAStaleCacheGivesNoPlaceAway(t *testing.T) {
+func TestAStaleCacheGivesNoSlotAway(t *testing.T) {
 	t.Parallel()
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
-	h := x.entries[x.entry]
+	h := x.providers[x.providerName]
 	h.MaxInstances = 1
-	x.entries[x.entry] = h
+	x.providers[x.providerName] = h
 	first, second := x.managed("first"), x.managed("second")
 	cache := &stale{Client: frozenList{x.r.Client}, old: x.get(first)}
 	x.r.Client = cache

@@ -18,10 +18,10 @@ func (ps *pass) removeStrays(ctx context.Context) outcome {
 	}
 	strays := ps.strays(ref)
 	if len(strays) == 0 {
-		ps.r.memory.succeeded(ps.key)
+		ps.r.memory.resetFailures(ps.key)
 		return finish(ps.steady())
 	}
-	live, err := ps.live(ctx)
+	live, err := ps.readLive(ctx)
 	if err != nil {
 		return abort(err)
 	}
@@ -39,12 +39,12 @@ func (ps *pass) removeStrays(ctx context.Context) outcome {
 			"provider", ps.handle.Name, "providerID", inst.ID, "attempt", inst.Marks.Attempt, "recorded", ref.ID)
 		if err := ps.delete(ctx, inst); busy(err) {
 			ps.err = err
-			return ps.queue()
+			return ps.requeueBusy()
 		} else if err != nil {
-			return finish(ps.retry(ps.failureOf(err), ps.failed()))
+			return finish(ps.retry(ps.failureOf(err), ps.countFailure()))
 		}
 	}
-	return finish(ps.again(ps.r.Intervals.DriftPoll))
+	return finish(ps.requeueJittered(ps.r.Intervals.DriftPoll))
 }
 
 // strays returns what removeStrays is about.

@@ -19,7 +19,7 @@ func TestStraysAreRemovedOnlyWhileTheRecordedInstanceExists(t *testing.T) {
 		"the recorded one runs":                   {func(*rig, *v1alpha1.Proxy) {}, 1},
 		"the recorded one cannot be read":         {func(x *rig, _ *v1alpha1.Proxy) { x.backend.SetUnread("zone-a", true) }, 2},
 		"the stray stands under the recorded ID":  {func(x *rig, p *v1alpha1.Proxy) { x.strays = nil }, 2},
-		"the object changed since the pass began": {func(x *rig, p *v1alpha1.Proxy) { x.meddle(p) }, 2},
+		"the object changed since the pass began": {func(x *rig, p *v1alpha1.Proxy) { x.editBehindCache(p) }, 2},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -30,7 +30,7 @@ func TestStraysAreRemovedOnlyWhileTheRecordedInstanceExists(t *testing.T) {
 				UID: string(p.UID), Namespace: p.Namespace, Name: p.Name, Installation: "mine", Cluster: "here", Spec: "v1-0", Attempt: 5,
 			}
 			x.backend.Place("zones/zone-b/instances/"+provider.NameFromUID(string(p.UID)), marks.ToMap(), 3128)
-			x.look(p)
+			x.refreshList(p)
 			c.prepare(x, p)
 			x.pass(key)
 			if n := x.instances(); n != c.left {
@@ -51,7 +51,7 @@ func TestACloneIsNoStray(t *testing.T) {
 	clones := []string{p.Status.ProviderID + "-1", "zones/zone-b/instances/clone"}
 	x.clone(p, clones...)
 	before := x.backend.Instances()
-	x.look(p)
+	x.refreshList(p)
 	gets := x.backend.Calls(providertest.OpGet)
 	x.pass(key)
 	if left := x.backend.Instances(); !reflect.DeepEqual(left, before) || x.backend.Calls(providertest.OpGet) != gets {
@@ -74,10 +74,10 @@ func (x *rig) clone(p *v1alpha1.Proxy, ids ...string) {
 	}
 }
 
-// look makes what the backend lists the last list: p's recorded instance, and all others as strays.
-func (x *rig) look(p *v1alpha1.Proxy) {
+// refreshList makes what the backend lists the last list: p's recorded instance, and all others as strays.
+func (x *rig) refreshList(p *v1alpha1.Proxy) {
 	x.t.Helper()
-	listing, err := x.entries[x.entry].Provider.ListByTag(x.t.Context())
+	listing, err := x.providers[x.providerName].Provider.ListByTag(x.t.Context())
 	must(x.t, err)
 	x.strays = map[string][]provider.Instance{}
 	for _, inst := range listing.Instances {
@@ -89,8 +89,8 @@ func (x *rig) look(p *v1alpha1.Proxy) {
 	}
 }
 
-// meddle freezes the reconciler's cache at p and changes the object behind it.
-func (x *rig) meddle(p *v1alpha1.Proxy) {
+// editBehindCache freezes the reconciler's cache at p and changes the object behind it.
+func (x *rig) editBehindCache(p *v1alpha1.Proxy) {
 	x.r.Client = &stale{Client: x.client, old: p.DeepCopy()}
 	x.edit(clientKey(p), func(p *v1alpha1.Proxy) { p.Spec.Cordoned = true })
 }

@@ -2,35 +2,35 @@ package proxy
 
 import "github.com/egress-proxies/egress-proxies-operator/internal/provider"
 
-// sight is what a pass saw under the recorded ID.
-type sight string
+// observedState is what a pass saw under the recorded ID.
+type observedState string
 
 const (
-	sightNoAttempt    sight = "No attempt in the status"
-	sightNotFound     sight = "NotFound"
-	sightNothingYet   sight = "Provisioning, not yet visible"
-	sightProvisioning sight = "Provisioning"
-	sightRunning      sight = "Running, up to date"
-	sightDrifted      sight = "Running, drifted or replacement requested"
-	sightStopped      sight = "Stopped or Terminated"
-	sightDeleting     sight = "Deleting"
-	sightFailedLeft   sight = "Failed, resources remain"
-	sightFailedClean  sight = "Failed, no resources remain"
-	sightUnknown      sight = "Unknown"
-	sightOlder        sight = "Older attempt"
-	sightNewer        sight = "Newer attempt"
-	sightConflict     sight = "Conflict"
-	// sightConflictEarly: foreign, but a creation of ours may still be on its way.
-	sightConflictEarly sight = "Conflict, own instance may still appear"
-	sightError         sight = "Error"
+	observedNoAttempt           observedState = "No attempt in the status"
+	observedNotFound            observedState = "NotFound"
+	observedNotVisible          observedState = "Provisioning, not yet visible"
+	observedProvisioning        observedState = "Provisioning"
+	observedRunning             observedState = "Running, up to date"
+	observedDrifted             observedState = "Running, drifted or replacement requested"
+	observedStopped             observedState = "Stopped or Terminated"
+	observedDeleting            observedState = "Deleting"
+	observedFailedWithResources observedState = "Failed, resources remain"
+	observedFailedNoResources   observedState = "Failed, no resources remain"
+	observedUnknown             observedState = "Unknown"
+	observedOlderAttempt        observedState = "Older attempt"
+	observedNewerAttempt        observedState = "Newer attempt"
+	observedConflict            observedState = "Conflict"
+	// observedConflictUnconfirmed: foreign, but a creation of ours may still be on its way.
+	observedConflictUnconfirmed observedState = "Conflict, own instance may still appear"
+	observedError               observedState = "Error"
 )
 
-// progress is the condition message for an instance that is being created or deleted.
-func (s sight) progress() string {
-	if s == sightNothingYet {
+// progressMessage is the condition message for an instance that is being created or deleted.
+func (s observedState) progressMessage() string {
+	if s == observedNotVisible {
 		return "waiting for the requested instance to appear at the backend"
 	}
-	if s == sightDeleting {
+	if s == observedDeleting {
 		return "waiting for the backend to finish deleting the instance"
 	}
 	return "waiting for the instance to start"
@@ -42,14 +42,14 @@ type step string
 const (
 	// stepCreateNext: plan, write ID and attempt + 1, create.
 	stepCreateNext step = "record the next attempt, create"
-	// stepResume: write a new requestedAt, create the same attempt; once per answer that got lost.
-	stepResume step = "update requestedAt, repeat the create call once"
+	// stepRepeatCreate: write a new requestedAt, create the same attempt; once per answer that got lost.
+	stepRepeatCreate step = "update requestedAt, repeat the create call once"
 	// stepPoll: look again; what has not come up within the provisioning time-out is given up.
 	stepPoll step = "poll; after the provisioning timeout, treat as failed"
 	// stepAwait: look again.
 	stepAwait step = "poll"
-	// stepSettle: take address and condition over; nothing to do.
-	stepSettle step = "publish the address; replace if Unhealthy for too long"
+	// stepPublish: take address and condition over; nothing to do.
+	stepPublish step = "publish the address; replace if Unhealthy for too long"
 	// stepDelete: delete what was seen, by its identity.
 	stepDelete step = "delete"
 	// stepGiveUp: delete what never ran; what did is replaced like one that stopped, for a backend may reboot or evict
@@ -59,20 +59,20 @@ const (
 	stepReplace step = "plan, take a rollout slot, drain, delete"
 	// stepReplaceDead: take a place of the budget, then delete; what dies young comes back with growing waits.
 	stepReplaceDead step = "back off after early failures, take a recovery slot, delete"
-	// stepHold: touch nothing, say why, look again slowly.
-	stepHold step = "report only"
+	// stepReportOnly: touch nothing, say why, look again slowly.
+	stepReportOnly step = "report only"
 	// stepRetryLater: wait out the failure, then stepCreateNext.
 	stepRetryLater step = "back off, then record the next attempt"
-	// stepRestored: read live; take the found attempt over if the record is still older, else drop the pass.
-	stepRestored step = "reread the Proxy; adopt the instance if still newer"
-	// stepRelease: remove the finalizer if a live list shows no other instance of the UID.
-	stepRelease step = "remove the finalizer"
+	// stepAdopt: read live; take the found attempt over if the record is still older, else drop the pass.
+	stepAdopt step = "reread the Proxy; adopt the instance if still newer"
+	// stepRemoveFinalizer: remove the finalizer if a live list shows no other instance of the UID.
+	stepRemoveFinalizer step = "remove the finalizer"
 )
 
 // row is one line of the state table.
 type row struct {
-	seen     sight
-	living   step
+	observed observedState
+	active   step
 	deleting step
 }
 
@@ -80,78 +80,78 @@ type row struct {
 // design's explicit-state model was checked over exactly these rows; change them only with it.
 func rows() []row {
 	return []row{
-		{sightNoAttempt, stepCreateNext, stepRelease},
-		{sightNotFound, stepCreateNext, stepRelease},
-		{sightNothingYet, stepResume, stepAwait},
-		{sightProvisioning, stepPoll, stepDelete},
-		{sightRunning, stepSettle, stepDelete},
-		{sightDrifted, stepReplace, stepDelete},
-		{sightStopped, stepReplaceDead, stepDelete},
-		{sightDeleting, stepAwait, stepAwait},
-		{sightFailedLeft, stepGiveUp, stepDelete},
-		{sightFailedClean, stepRetryLater, stepRelease},
-		{sightUnknown, stepHold, stepDelete},
-		{sightOlder, stepDelete, stepDelete},
-		{sightNewer, stepRestored, stepDelete},
-		{sightConflict, stepHold, stepRelease},
-		{sightConflictEarly, stepHold, stepAwait},
-		{sightError, stepHold, stepHold},
+		{observedNoAttempt, stepCreateNext, stepRemoveFinalizer},
+		{observedNotFound, stepCreateNext, stepRemoveFinalizer},
+		{observedNotVisible, stepRepeatCreate, stepAwait},
+		{observedProvisioning, stepPoll, stepDelete},
+		{observedRunning, stepPublish, stepDelete},
+		{observedDrifted, stepReplace, stepDelete},
+		{observedStopped, stepReplaceDead, stepDelete},
+		{observedDeleting, stepAwait, stepAwait},
+		{observedFailedWithResources, stepGiveUp, stepDelete},
+		{observedFailedNoResources, stepRetryLater, stepRemoveFinalizer},
+		{observedUnknown, stepReportOnly, stepDelete},
+		{observedOlderAttempt, stepDelete, stepDelete},
+		{observedNewerAttempt, stepAdopt, stepDelete},
+		{observedConflict, stepReportOnly, stepRemoveFinalizer},
+		{observedConflictUnconfirmed, stepReportOnly, stepAwait},
+		{observedError, stepReportOnly, stepReportOnly},
 	}
 }
 
 // decide returns the table's answer.
-func decide(seen sight, deleting bool) step {
+func decide(observed observedState, deleting bool) step {
 	for _, r := range rows() {
-		if r.seen == seen {
+		if r.observed == observed {
 			if deleting {
 				return r.deleting
 			}
-			return r.living
+			return r.active
 		}
 	}
-	return stepHold
+	return stepReportOnly
 }
 
-// look turns the answer of a Get into a sight.
-func look(ref provider.Ref, inst *provider.Instance, err error) sight {
+// classify turns the answer of a Get into a sight.
+func classify(ref provider.Ref, inst *provider.Instance, err error) observedState {
 	if err != nil {
 		switch provider.Class(err) {
 		case provider.ErrNotFound:
-			return sightNotFound
+			return observedNotFound
 		case provider.ErrConflict:
 			if provider.Reason(err) == provider.ReasonAbsenceUnproven {
-				return sightConflictEarly
+				return observedConflictUnconfirmed
 			}
-			return sightConflict
+			return observedConflict
 		}
-		return sightError
+		return observedError
 	}
 	// Only what is visible can be of another attempt.
 	if inst.Identity != "" && inst.Marks.Attempt != ref.Attempt {
 		if inst.Marks.Attempt < ref.Attempt {
-			return sightOlder
+			return observedOlderAttempt
 		}
-		return sightNewer
+		return observedNewerAttempt
 	}
 	switch inst.State {
 	case provider.StateProvisioning:
 		if inst.Identity == "" && inst.Marks == (provider.Marks{}) {
-			return sightNothingYet
+			return observedNotVisible
 		}
-		return sightProvisioning
+		return observedProvisioning
 	case provider.StateRunning:
-		return sightRunning
+		return observedRunning
 	case provider.StateStopped, provider.StateTerminated:
-		return sightStopped
+		return observedStopped
 	case provider.StateDeleting:
-		return sightDeleting
+		return observedDeleting
 	case provider.StateFailed:
 		if inst.Left {
-			return sightFailedLeft
+			return observedFailedWithResources
 		}
-		return sightFailedClean
+		return observedFailedNoResources
 	case provider.StateUnknown:
 		// As is every state that has no name here.
 	}
-	return sightUnknown
+	return observedUnknown
 }

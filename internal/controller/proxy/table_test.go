@@ -2,19 +2,19 @@ package proxy
 
 import "testing"
 
-func TestEverySightHasARow(t *testing.T) {
-	seen := map[sight]bool{}
+func TestEveryObservedStateHasARow(t *testing.T) {
+	hasRow := map[observedState]bool{}
 	for _, r := range rows() {
-		if seen[r.seen] {
-			t.Errorf("%s has two rows", r.seen)
+		if hasRow[r.observed] {
+			t.Errorf("%s has two rows", r.observed)
 		}
-		seen[r.seen] = true
+		hasRow[r.observed] = true
 	}
-	for _, s := range []sight{
-		sightNoAttempt, sightNotFound, sightNothingYet, sightProvisioning, sightRunning, sightDrifted, sightStopped, sightDeleting,
-		sightFailedLeft, sightFailedClean, sightUnknown, sightOlder, sightNewer, sightConflict, sightConflictEarly, sightError,
+	for _, s := range []observedState{
+		observedNoAttempt, observedNotFound, observedNotVisible, observedProvisioning, observedRunning, observedDrifted, observedStopped, observedDeleting,
+		observedFailedWithResources, observedFailedNoResources, observedUnknown, observedOlderAttempt, observedNewerAttempt, observedConflict, observedConflictUnconfirmed, observedError,
 	} {
-		if !seen[s] {
+		if !hasRow[s] {
 			t.Errorf("%s has no row", s)
 		}
 	}

@@ -39,10 +39,10 @@ func TestAProxyThatStaysUnhealthyIsReplacedOnce(t *testing.T) {
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
 	key := x.managed("a", replaceAfter(10*time.Minute))
 	p := x.untilRunning(key)
-	x.health.say(p, fleet.Healthy, v1alpha1.ReasonProbeSucceeded, time.Millisecond)
+	x.health.report(p, fleet.Healthy, v1alpha1.ReasonProbeSucceeded, time.Millisecond)
 	x.until(key, "Ready", ready)
 	x.step(time.Hour)
-	dead := func(p *v1alpha1.Proxy) { x.health.say(p, fleet.Unhealthy, v1alpha1.ReasonTimeout, 0) }
+	dead := func(p *v1alpha1.Proxy) { x.health.report(p, fleet.Unhealthy, v1alpha1.ReasonTimeout, 0) }
 	dead(x.get(key))
 	began := x.clock.Now()
 	if res := x.pass(key); res.RequeueAfter < 9*time.Minute || res.RequeueAfter > 11*time.Minute {
@@ -61,7 +61,7 @@ func TestAProxyThatStaysUnhealthyIsReplacedOnce(t *testing.T) {
 			replaced = x.clock.Since(began)
 		}
 		if reason(p) == v1alpha1.ReasonCreated && p.Status.Instance.Attempt == 2 {
-			x.health.say(p, fleet.Healthy, v1alpha1.ReasonProbeSucceeded, time.Millisecond)
+			x.health.report(p, fleet.Healthy, v1alpha1.ReasonProbeSucceeded, time.Millisecond)
 		}
 	})
 	if p := x.get(key); p.Status.Instance.Attempt != 2 || !ready(p) || x.instances() != 1 || replaced < 10*time.Minute || replaced > 13*time.Minute {
@@ -81,10 +81,10 @@ func TestAnUnhealthyProxyIsKept(t *testing.T) {
 		message string
 	}{
 		"without the field": {func(*v1alpha1.Proxy) {}, func(x *rig, p *v1alpha1.Proxy) {
-			x.health.say(p, fleet.Unhealthy, v1alpha1.ReasonTimeout, 0)
+			x.health.report(p, fleet.Unhealthy, v1alpha1.ReasonTimeout, 0)
 		}, "the instance is running"},
 		"while a shared cause is suspected": {replaceAfter(time.Minute), func(x *rig, p *v1alpha1.Proxy) {
-			x.health.say(p, fleet.Unhealthy, v1alpha1.ReasonTimeout, 0)
+			x.health.report(p, fleet.Unhealthy, v1alpha1.ReasonTimeout, 0)
 			x.health.suspects(true)
 		}, "the failure is not shared by most proxies with the same URL"},
 		"while it is held": {replaceAfter(time.Minute), func(x *rig, p *v1alpha1.Proxy) {
@@ -96,7 +96,7 @@ func TestAnUnhealthyProxyIsKept(t *testing.T) {
 			x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
 			key := x.managed("a", tc.spec)
 			p := x.untilRunning(key)
-			x.health.say(p, fleet.Healthy, v1alpha1.ReasonProbeSucceeded, time.Millisecond)
+			x.health.report(p, fleet.Healthy, v1alpha1.ReasonProbeSucceeded, time.Millisecond)
 			x.until(key, "Ready", ready)
 			tc.prepare(x, p)
 			x.watch(key, 2*time.Hour, nil)
@@ -114,9 +114,9 @@ func TestAReplacementForBeingUnhealthyEndsWhenItIsHealthyAgain(t *testing.T) {
 	key := x.managed("a", replaceAfter(time.Minute))
 	p := x.untilRunning(key)
 	x.leases.hold(1)
-	x.health.say(p, fleet.Unhealthy, v1alpha1.ReasonTimeout, 0)
+	x.health.report(p, fleet.Unhealthy, v1alpha1.ReasonTimeout, 0)
 	x.until(key, "draining", func(p *v1alpha1.Proxy) bool { return p.Status.DrainingSince != nil })
-	x.health.say(p, fleet.Healthy, v1alpha1.ReasonProbeSucceeded, time.Millisecond)
+	x.health.report(p, fleet.Healthy, v1alpha1.ReasonProbeSucceeded, time.Millisecond)
 	p = x.until(key, "Ready", ready)
 	if p.Status.Instance.Attempt != 1 || p.Status.DrainingSince != nil || p.Status.ReplacingSince != nil || len(x.leases.readmitted) == 0 {
 		t.Errorf("%+v, readmitted %v", p.Status, x.leases.readmitted)
@@ -128,7 +128,7 @@ func TestAHeldVerdictIsShownAndAnnounced(t *testing.T) {
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
 	key := x.managed("a")
 	p := x.untilRunning(key)
-	x.health.say(p, fleet.Healthy, v1alpha1.ReasonProbeSucceeded, 7*time.Millisecond)
+	x.health.report(p, fleet.Healthy, v1alpha1.ReasonProbeSucceeded, 7*time.Millisecond)
 	x.until(key, "Ready", ready)
 	x.health.hold(p)
 	for range 3 {
@@ -153,7 +153,7 @@ func TestAReplacementForBeingUnhealthyWaitsWhileThatIsInDoubt(t *testing.T) {
 	key := x.managed("a", replaceAfter(time.Minute))
 	p := x.untilRunning(key)
 	x.leases.hold(1)
-	x.health.say(p, fleet.Unhealthy, v1alpha1.ReasonTimeout, 0)
+	x.health.report(p, fleet.Unhealthy, v1alpha1.ReasonTimeout, 0)
 	x.until(key, "draining", func(p *v1alpha1.Proxy) bool { return p.Status.DrainingSince != nil })
 	x.restart()
 	x.health.suspects(true)
@@ -174,10 +174,10 @@ func TestReplacementsThatChangeNothingSlowDown(t *testing.T) {
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
 	key := x.managed("a", replaceAfter(12*time.Minute))
 	p := x.untilRunning(key)
-	x.health.say(p, fleet.Unhealthy, v1alpha1.ReasonTimeout, 0)
+	x.health.report(p, fleet.Unhealthy, v1alpha1.ReasonTimeout, 0)
 	x.watch(key, 48*time.Hour, func(p *v1alpha1.Proxy) {
 		if reason(p) == v1alpha1.ReasonCreated {
-			x.health.say(p, fleet.Unhealthy, v1alpha1.ReasonTimeout, 0)
+			x.health.report(p, fleet.Unhealthy, v1alpha1.ReasonTimeout, 0)
 		}
 	})
 	// Every 12 minutes would be 240.

@@ -13,8 +13,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 )
 
-// line identifies what Proxies are queued for: a slot of one budget in one scope.
-type line struct {
+// slotQueue identifies what Proxies are queued for: a slot of one budget in one scope.
+type slotQueue struct {
 	budget *budget
 	scope  fleet.Scope
 }
@@ -22,9 +22,9 @@ type line struct {
 // waitingList remembers the Proxies that are queued for a slot, in order of arrival, so that a freed slot wakes one of them at once.
 // It decides nothing: a woken Proxy asks the budget like any other, and the queued ones still poll.
 type waitingList struct {
-	mu     sync.Mutex
-	lines  map[line][]waiter
-	lineOf map[types.NamespacedName]line
+	mu      sync.Mutex
+	queues  map[slotQueue][]waiter
+	queueOf map[types.NamespacedName]slotQueue
 }
 
 type waiter struct {
@@ -34,21 +34,21 @@ type waiter struct {
 }
 
 // join queues key, which keeps its position if it is already in that line.
-func (w *waitingList) join(key types.NamespacedName, l line) {
+func (w *waitingList) join(key types.NamespacedName, l slotQueue) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.lineOf[key] == l {
-		waiters := w.lines[l]
+	if w.queueOf[key] == l {
+		waiters := w.queues[l]
 		waiters[slices.IndexFunc(waiters, func(x waiter) bool { return x.key == key })].woken = false
 		return
 	}
 	w.leaveLocked(key)
-	if w.lines == nil {
-		w.lines = map[line][]waiter{}
-		w.lineOf = map[types.NamespacedName]line{}
+	if w.queues == nil {
+		w.queues = map[slotQueue][]waiter{}
+		w.queueOf = map[types.NamespacedName]slotQueue{}
 	}
-	w.lines[l] = append(w.lines[l], waiter{key: key})
-	w.lineOf[key] = l
+	w.queues[l] = append(w.queues[l], waiter{key: key})
+	w.queueOf[key] = l
 }
 
 func (w *waitingList) leave(key types.NamespacedName) {
@@ -58,22 +58,22 @@ func (w *waitingList) leave(key types.NamespacedName) {
 }
 
 func (w *waitingList) leaveLocked(key types.NamespacedName) {
-	l, queued := w.lineOf[key]
+	l, queued := w.queueOf[key]
 	if !queued {
 		return
 	}
-	delete(w.lineOf, key)
-	w.lines[l] = slices.DeleteFunc(w.lines[l], func(x waiter) bool { return x.key == key })
-	if len(w.lines[l]) == 0 {
-		delete(w.lines, l)
+	delete(w.queueOf, key)
+	w.queues[l] = slices.DeleteFunc(w.queues[l], func(x waiter) bool { return x.key == key })
+	if len(w.queues[l]) == 0 {
+		delete(w.queues, l)
 	}
 }
 
 // due returns the Proxies to wake: in each line, as many from the front as it has free slots.
-func (w *waitingList) due(free func(line) int) (keys []types.NamespacedName) {
+func (w *waitingList) due(free func(slotQueue) int) (keys []types.NamespacedName) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for l, waiters := range w.lines {
+	for l, waiters := range w.queues {
 		for i := range min(free(l), len(waiters)) {
 			if !waiters[i].woken {
 				waiters[i].woken = true
@@ -88,7 +88,7 @@ func (w *waitingList) due(free func(line) int) (keys []types.NamespacedName) {
 func (ps *pass) updateWaitingList() {
 	switch {
 	case ps.queuedFor != nil:
-		ps.r.waiting.join(ps.key, line{ps.queuedFor, ps.scope()})
+		ps.r.waiting.join(ps.key, slotQueue{ps.queuedFor, ps.scope()})
 	case busy(ps.err):
 		// It returns by itself. Waking the next one instead would send the whole line to a backend that is already busy.
 	default:
@@ -106,7 +106,7 @@ func (r *Reconciler) wakeQueued() {
 	}
 }
 
-func (r *Reconciler) freeSlots(l line) int {
+func (r *Reconciler) freeSlots(l slotQueue) int {
 	count := r.Fleet.Count(l.scope)
 	shown := count.Replacing
 	if l.budget == &r.recoveries {

@@ -35,31 +35,31 @@ func (ps *pass) write(ctx context.Context) error {
 	if !ps.onlyMessagesDiffer() {
 		return ps.patchStatus(ctx)
 	}
-	if wait := messageInterval - ps.r.Clock.Since(ps.lastWording()); wait > 0 {
+	if wait := messageInterval - ps.r.Clock.Since(ps.messageIntervalStart()); wait > 0 {
 		ps.p.Status = *ps.base.Status.DeepCopy()
-		ps.soon(wait)
+		ps.requeueNoLaterThan(wait)
 		return nil
 	}
-	ps.r.memory.with(ps.key, func(e *entry) {
+	ps.r.memory.with(ps.key, func(e *proxyMemory) {
 		e.messageWritten = ps.r.Clock.Now()
-		if turned, stuck := ps.turned(); turned && stuck {
-			e.stuckTold = e.messageWritten
+		if changed, failing := ps.removalFailureChanged(); changed && failing {
+			e.removalFailureWritten = e.messageWritten
 		}
 	})
 	return ps.patchStatus(ctx)
 }
 
-// turned reports whether a removal has come to be refused, or to get on again, and which of the two.
-func (ps *pass) turned() (turned, stuck bool) {
+// removalFailureChanged reports whether a removal has come to be refused, or to get on again, and which of the two.
+func (ps *pass) removalFailureChanged() (changed, failing bool) {
 	before := meta.FindStatusCondition(ps.base.Status.Conditions, v1alpha1.ConditionProvisioned)
 	now := meta.FindStatusCondition(ps.p.Status.Conditions, v1alpha1.ConditionProvisioned)
-	return isStuck(before) != isStuck(now), isStuck(now)
+	return isRemovalFailing(before) != isRemovalFailing(now), isRemovalFailing(now)
 }
 
-// lastWording returns since when the wording of the status counts as told: messages that come from a backend's progress
+// messageIntervalStart returns since when the wording of the status counts as told: messages that come from a backend's progress
 // wait for their turn after any write, those about a settled instance after the last of their own kind, that a removal is
 // refused after that was told the last time, and those that tell a user what to mend, or that it is mended, not at all.
-func (ps *pass) lastWording() (t time.Time) {
+func (ps *pass) messageIntervalStart() (t time.Time) {
 	c := meta.FindStatusCondition(ps.p.Status.Conditions, v1alpha1.ConditionProvisioned)
 	switch {
 	case c == nil:
@@ -67,9 +67,9 @@ func (ps *pass) lastWording() (t time.Time) {
 	case c.Status == metav1.ConditionTrue:
 		return ps.r.memory.lastWrite(ps.key, true)
 	}
-	if turned, stuck := ps.turned(); turned {
-		if stuck {
-			ps.r.memory.with(ps.key, func(e *entry) { t = e.stuckTold })
+	if changed, failing := ps.removalFailureChanged(); changed {
+		if failing {
+			ps.r.memory.with(ps.key, func(e *proxyMemory) { t = e.removalFailureWritten })
 		}
 		return t
 	}
@@ -80,14 +80,14 @@ func (ps *pass) lastWording() (t time.Time) {
 	return time.Time{}
 }
 
-// writeToAct is write for a pass that is going to act. It proves that the pass saw the newest object: by its write or,
+// writeAndConfirm is write for a pass that is going to act. It proves that the pass saw the newest object: by its write or,
 // where nothing changed, by a live read that shows the same resourceVersion.
-func (ps *pass) writeToAct(ctx context.Context) error {
+func (ps *pass) writeAndConfirm(ctx context.Context) error {
 	ps.summarize()
 	if !equality.Semantic.DeepEqual(ps.base.Status, ps.p.Status) {
 		return ps.patchStatus(ctx)
 	}
-	live, err := ps.live(ctx)
+	live, err := ps.readLive(ctx)
 	if err != nil {
 		return err
 	}
@@ -101,7 +101,7 @@ func (ps *pass) patchStatus(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), apiTimeout)
 	defer cancel()
 	before := ps.base
-	patch, err := difference(statusOf(before), statusOf(ps.p))
+	patch, err := lockedPatch(statusOf(before), statusOf(ps.p))
 	if err != nil {
 		return err
 	}
@@ -111,17 +111,17 @@ func (ps *pass) patchStatus(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("writing the status: %w", err)
 	}
-	ps.r.memory.with(ps.key, func(e *entry) { e.written = ps.r.Clock.Now() })
-	ps.written(ps.p)
-	ps.count(before, ps.p)
-	ps.announce(ctx, before, ps.p)
+	ps.r.memory.with(ps.key, func(e *proxyMemory) { e.written = ps.r.Clock.Now() })
+	ps.afterWrite(ps.p)
+	ps.countReplacement(before, ps.p)
+	ps.emitEvents(ctx, before, ps.p)
 	return nil
 }
 
-// written goes on from the answer to a write.
-func (ps *pass) written(p *v1alpha1.Proxy) {
+// afterWrite goes on from the answer to a write.
+func (ps *pass) afterWrite(p *v1alpha1.Proxy) {
 	if p.ResourceVersion != ps.base.ResourceVersion { // else it has changed nothing, and has no event
-		ps.wrote = append(ps.wrote, p.ResourceVersion)
+		ps.writtenVersions = append(ps.writtenVersions, p.ResourceVersion)
 	}
 	ps.reset(p)
 }
@@ -131,8 +131,8 @@ func statusOf(p *v1alpha1.Proxy) *v1alpha1.Proxy {
 	return &v1alpha1.Proxy{ObjectMeta: metav1.ObjectMeta{ResourceVersion: p.ResourceVersion}, Status: p.Status}
 }
 
-// difference returns the resourceVersion-checked patch from before to after.
-func difference(before, after *v1alpha1.Proxy) (client.Patch, error) {
+// lockedPatch returns the resourceVersion-checked patch from before to after.
+func lockedPatch(before, after *v1alpha1.Proxy) (client.Patch, error) {
 	patch := client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{})
 	data, err := patch.Data(after)
 	return client.RawPatch(patch.Type(), data), err
@@ -150,7 +150,7 @@ func (ps *pass) patchMeta(ctx context.Context, change func(*v1alpha1.Proxy)) err
 		return fmt.Errorf("writing the finalizer: %w", err)
 	}
 	staged := ps.p.Status
-	ps.written(target)
+	ps.afterWrite(target)
 	ps.p.Status = staged
 	return nil
 }

@@ -34,10 +34,10 @@ import (
 //nolint:paralleltest // it counts what all tests of the package write
 func TestWritesToAProxy(t *testing.T) {
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{CreateDelay: 2 * time.Second, BootDelay: 4 * time.Second})
-	h := x.entries[x.entry]
+	h := x.providers[x.providerName]
 	looks := &atomic.Int64{}
-	h.Provider = wordy{h.Provider, looks}
-	x.entries[x.entry] = h
+	h.Provider = varyingMessages{h.Provider, looks}
+	x.providers[x.providerName] = h
 
 	store := fleet.NewStore()
 	probes := &jittery{random: jitter.For(t)}
@@ -109,13 +109,13 @@ func TestWritesToAProxy(t *testing.T) {
 	t.Logf("writes until Ready: %v, in the minute after: 0, events: %d, looks: %d", untilReady, len(x.events.all()), looks.Load())
 }
 
-// wordy is a provider whose message is another one on every look.
-type wordy struct {
+// varyingMessages is a provider whose message is another one on every look.
+type varyingMessages struct {
 	provider.Provider
 	looks *atomic.Int64
 }
 
-func (w wordy) Get(ctx context.Context, ref provider.Ref) (*provider.Instance, error) {
+func (w varyingMessages) Get(ctx context.Context, ref provider.Ref) (*provider.Instance, error) {
 	inst, err := w.Provider.Get(ctx, ref)
 	if inst != nil {
 		inst.Message = fmt.Sprintf("look %d", w.looks.Add(1))

@@ -25,7 +25,7 @@ func newPasses(s *set) *Passes {
 		lost: s.counter("instances_lost_total", "Instances that disappeared without the operator deleting them.", "provider"),
 	}
 	for _, result := range []string{proxy.PassOK, proxy.PassDropped, proxy.PassError} {
-		p.passes.WithLabelValues(proxy.Sights()[0], result) // a first error is a change from 0
+		p.passes.WithLabelValues(proxy.ObservedStates()[0], result) // a first error is a change from 0
 	}
 	return p
 }

@@ -13,14 +13,14 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
 )
 
-const unproven = "waiting to confirm that the previous attempt left no instance behind; creation will then be retried automatically"
+const unconfirmed = "waiting to confirm that the previous attempt left no instance behind; creation will then be retried automatically"
 
-func ask(value string) func(*v1alpha1.Proxy) {
+func requestReplace(value string) func(*v1alpha1.Proxy) {
 	return func(p *v1alpha1.Proxy) { p.Annotations = map[string]string{v1alpha1.AnnotationReplace: value} }
 }
 
-// refuseCreations makes the backend refuse creations for good.
-func (x *rig) refuseCreations() {
+// rejectCreations makes the backend refuse creations for good.
+func (x *rig) rejectCreations() {
 	x.backend.OnCall(func(op string, _ provider.Ref) (f providertest.Fault) {
 		if op == providertest.OpCreate {
 			f.Err = provider.Wrap(provider.ErrPermanent, "create", "", "", errors.New("400 no such machine type"))
@@ -29,13 +29,13 @@ func (x *rig) refuseCreations() {
 	})
 }
 
-// TestAnAnsweredFailureIsNotShownAnyMore: whoever corrects a refused spec sees at once that it was taken up, although the
+// TestAFailureIsNoLongerShownAfterAChange: whoever corrects a refused spec sees at once that it was taken up, although the
 // refused attempt is not proven absent yet.
-func TestAnAnsweredFailureIsNotShownAnyMore(t *testing.T) {
+func TestAFailureIsNoLongerShownAfterAChange(t *testing.T) {
 	t.Parallel()
 	for name, answer := range map[string]func(x *rig, key types.NamespacedName){
 		"another spec":          func(x *rig, key types.NamespacedName) { x.edit(key, setPort(8080)) },
-		"asked for again":       func(x *rig, key types.NamespacedName) { x.edit(key, ask("1")) },
+		"asked for again":       func(x *rig, key types.NamespacedName) { x.edit(key, requestReplace("1")) },
 		"another configuration": func(x *rig, _ types.NamespacedName) { x.configure(handleRevision("2")) },
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -43,17 +43,17 @@ func TestAnAnsweredFailureIsNotShownAnyMore(t *testing.T) {
 			everyKind(t, func(t *testing.T, kind providertest.Kind) {
 				x := newRig(t, kind, providertest.BackendOptions{})
 				key := x.managed("a")
-				x.refuseCreations()
+				x.rejectCreations()
 				x.run(key, 5*time.Second)
 				if p := x.get(key); p.Status.Phase != v1alpha1.PhaseFailed || p.Status.Latch == nil {
 					t.Fatalf("%+v", p.Status)
 				}
 				creates := x.backend.Calls(providertest.OpCreate)
-				writes := x.counted()
+				writes := x.countWrites()
 				answer(x, key)
 				x.run(key, time.Second)
 				p := x.get(key)
-				if c := provisioned(p); c.Reason != v1alpha1.ReasonProvisioning || c.Message != unproven || c.ObservedGeneration != p.Generation || *writes != 1 {
+				if c := provisioned(p); c.Reason != v1alpha1.ReasonProvisioning || c.Message != unconfirmed || c.ObservedGeneration != p.Generation || *writes != 1 {
 					t.Fatalf("a second after the answer, with %d writes: %+v", *writes, c)
 				}
 				x.run(key, window-10*time.Second)
@@ -74,34 +74,34 @@ func TestAnAnsweredFailureIsNotShownAnyMore(t *testing.T) {
 	}
 }
 
-// TestAFailureThatNobodyAnsweredStays: neither time nor another process makes the words change.
-func TestAFailureThatNobodyAnsweredStays(t *testing.T) {
+// TestAFailureIsShownUntilSomethingChanges: neither time nor another process makes the words change.
+func TestAFailureIsShownUntilSomethingChanges(t *testing.T) {
 	t.Parallel()
 	x := newRig(t, providertest.KindName, providertest.BackendOptions{})
 	key := x.managed("a")
-	x.refuseCreations()
+	x.rejectCreations()
 	x.run(key, 5*time.Second)
-	writes := x.counted()
+	writes := x.countWrites()
 	x.run(key, window+time.Minute)
 	if c := provisioned(x.get(key)); c.Reason != v1alpha1.ReasonPermanentError || !strings.Contains(c.Message, "no such machine type") || *writes > 0 {
 		t.Errorf("%d writes, %+v", *writes, c)
 	}
 }
 
-// TestTheReplaceAnnotationReleasesALatchOncePerValue: it is a person's wish, and one wish is one try, whatever keeps the
+// TestTheReplaceAnnotationEndsTheCreationBackoffOncePerValue: it is a person's wish, and one wish is one try, whatever keeps the
 // attempt from being made.
-func TestTheReplaceAnnotationReleasesALatchOncePerValue(t *testing.T) {
+func TestTheReplaceAnnotationEndsTheCreationBackoffOncePerValue(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		prepare func(x *rig) types.NamespacedName
 		tries   func(x *rig, p *v1alpha1.Proxy) int
 	}{
 		"refused by Create": {func(x *rig) types.NamespacedName {
-			x.refuseCreations()
-			return x.managed("a", ask("0"))
+			x.rejectCreations()
+			return x.managed("a", requestReplace("0"))
 		}, func(x *rig, _ *v1alpha1.Proxy) int { return x.backend.Calls(providertest.OpCreate) }},
 		"refused by Plan": {func(x *rig) types.NamespacedName {
-			return x.managed("a", ask("0"), func(p *v1alpha1.Proxy) { p.Spec.Placement = &v1alpha1.Placement{Zone: "zone-typo"} })
+			return x.managed("a", requestReplace("0"), func(p *v1alpha1.Proxy) { p.Spec.Placement = &v1alpha1.Placement{Zone: "zone-typo"} })
 		}, func(_ *rig, p *v1alpha1.Proxy) int { return int(p.Status.Latch.Attempts) }},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -120,7 +120,7 @@ func TestTheReplaceAnnotationReleasesALatchOncePerValue(t *testing.T) {
 				was = n
 			}
 			expect(1, "the value that it began with")
-			x.edit(key, ask("1"))
+			x.edit(key, requestReplace("1"))
 			expect(1, "a new value")
 			expect(0, "the same value")
 			x.edit(key, func(p *v1alpha1.Proxy) { p.Annotations = nil })
@@ -129,13 +129,13 @@ func TestTheReplaceAnnotationReleasesALatchOncePerValue(t *testing.T) {
 			expect(0, "another annotation")
 			x.restart()
 			expect(0, "after a restart")
-			x.edit(key, ask("2"))
+			x.edit(key, requestReplace("2"))
 			expect(1, "another new value")
 		})
 	}
 }
 
-func TestAnInstanceThatOthersRemovedIsTold(t *testing.T) {
+func TestAnInstanceThatOthersRemovedIsReported(t *testing.T) {
 	t.Parallel()
 	everyKind(t, func(t *testing.T, kind providertest.Kind) {
 		for name, c := range map[string]struct {
@@ -147,13 +147,13 @@ func TestAnInstanceThatOthersRemovedIsTold(t *testing.T) {
 				key := x.managed("a")
 				for n := range c.times {
 					p := x.untilRunning(key)
-					x.heal(p)
+					x.markHealthy(p)
 					x.step(c.wait)
 					id := p.Status.ProviderID
 					x.backend.Vanish(id)
 					next := int64(n + 2)
 					x.until(key, "the next attempt", func(p *v1alpha1.Proxy) bool {
-						if p.Status.Instance.Attempt < next && x.told("InstanceGone") > n+1 {
+						if p.Status.Instance.Attempt < next && x.countEvents("InstanceGone") > n+1 {
 							t.Fatalf("told early, or twice: %q", x.events.all())
 						}
 						return p.Status.Instance.Attempt == next
@@ -163,7 +163,7 @@ func TestAnInstanceThatOthersRemovedIsTold(t *testing.T) {
 					}
 				}
 				x.untilRunning(key)
-				if n := x.told("InstanceGone"); n != c.times {
+				if n := x.countEvents("InstanceGone"); n != c.times {
 					t.Errorf("%d Events for %d instances: %q", n, c.times, x.events.all())
 				}
 			})
@@ -171,7 +171,7 @@ func TestAnInstanceThatOthersRemovedIsTold(t *testing.T) {
 	})
 }
 
-func TestWhatTheOperatorRemovesIsNotToldAsGone(t *testing.T) {
+func TestWhatTheOperatorRemovesIsNotReportedAsGone(t *testing.T) {
 	t.Parallel()
 	for name, end := range map[string]func(x *rig, p *v1alpha1.Proxy){
 		"replaced": func(x *rig, p *v1alpha1.Proxy) { x.edit(clientKey(p), setPort(8080)) },
@@ -203,7 +203,7 @@ func TestWhatTheOperatorRemovesIsNotToldAsGone(t *testing.T) {
 			x.step(window)
 			end(x, p)
 			x.until(key, "attempt 2", atAttempt(2))
-			if n := x.told("InstanceGone"); n > 0 {
+			if n := x.countEvents("InstanceGone"); n > 0 {
 				t.Errorf("%q", x.events.all())
 			}
 		})
@@ -219,7 +219,7 @@ func TestWhatTheOperatorRemovesIsNotToldAsGone(t *testing.T) {
 			return f
 		})
 		x.until(key, "attempt 2", atAttempt(2))
-		if n := x.told("InstanceGone"); n > 0 {
+		if n := x.countEvents("InstanceGone"); n > 0 {
 			t.Errorf("%q", x.events.all())
 		}
 	})

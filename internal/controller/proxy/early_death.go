@@ -21,12 +21,12 @@ const (
 )
 
 // noteDeath counts an instance that ended by itself, born at born; the zero time counts as young.
-func (ps *pass) noteDeath(born time.Time) {
-	if ref, ok := ps.ref(); ok && born.IsZero() {
-		born = ref.RequestedAt
+func (ps *pass) noteDeath(createdAt time.Time) {
+	if ref, ok := ps.ref(); ok && createdAt.IsZero() {
+		createdAt = ref.RequestedAt
 	}
 	r := ptr.Deref(ps.p.Status.Recreations, v1alpha1.Recreations{})
-	if ps.r.Clock.Since(born) >= earlyDeath {
+	if ps.r.Clock.Since(createdAt) >= earlyDeath {
 		r.Count = 0
 	} else {
 		r.Count++
@@ -43,7 +43,7 @@ func (ps *pass) deathNoted() bool {
 
 // noteVanished counts an instance that ran and is gone without the operator's doing.
 func (ps *pass) noteVanished() {
-	if ps.seen == sightNotFound && meta.IsStatusConditionTrue(ps.base.Status.Conditions, v1alpha1.ConditionProvisioned) {
+	if ps.observed == observedNotFound && meta.IsStatusConditionTrue(ps.base.Status.Conditions, v1alpha1.ConditionProvisioned) {
 		ps.noteDeath(time.Time{})
 	}
 }
@@ -51,14 +51,14 @@ func (ps *pass) noteVanished() {
 // noteGone notes that an instance that ran is gone by others' hands, for an Event that follows the write.
 func (ps *pass) noteGone() {
 	rec := ps.p.Status.Instance
-	if ps.seen != sightNotFound || !rec.Ran || ps.p.Status.DrainingSince != nil {
+	if ps.observed != observedNotFound || !rec.Ran || ps.p.Status.DrainingSince != nil {
 		return
 	}
-	tell := true
-	ps.removal(func(r *removal) { tell = !r.sent })
-	ps.r.memory.with(ps.key, func(e *entry) { tell = tell && e.toldGone != rec.Attempt })
-	if tell {
-		ps.gone = fmt.Sprintf("instance %s (attempt %d) was removed by something other than the operator", ps.p.Status.ProviderID, rec.Attempt)
+	notify := true
+	ps.withRemoval(func(r *removal) { notify = !r.sent })
+	ps.r.memory.with(ps.key, func(e *proxyMemory) { notify = notify && e.goneReportedAttempt != rec.Attempt })
+	if notify {
+		ps.goneNote = fmt.Sprintf("instance %s (attempt %d) was removed by something other than the operator", ps.p.Status.ProviderID, rec.Attempt)
 	}
 }
 

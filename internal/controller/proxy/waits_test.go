@@ -42,14 +42,14 @@ func TestLongReplaceValuesAreToldApart(t *testing.T) {
 	t.Parallel()
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
 	key := x.managed("a")
-	x.heal(x.untilRunning(key))
+	x.markHealthy(x.untilRunning(key))
 	long := strings.Repeat("x", 3000)
 	for i, value := range []string{long + "1", long + "2"} {
 		x.edit(key, func(p *v1alpha1.Proxy) { p.Annotations = map[string]string{v1alpha1.AnnotationReplace: value} })
 		p := x.until(key, "the next instance runs", func(p *v1alpha1.Proxy) bool {
 			return p.Status.Instance.Attempt == int64(i+2) && p.Status.IP != ""
 		})
-		x.heal(p)
+		x.markHealthy(p)
 		x.pass(key)
 	}
 }
@@ -85,14 +85,14 @@ func TestAPassingErrorLeavesTheReason(t *testing.T) {
 func TestABusyZoneIsNoFailureOfARelease(t *testing.T) {
 	t.Parallel()
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
-	zones := zonedProvider{x.entries[x.entry].Provider}
-	x.entries[x.entry] = registry.Handle{Name: x.entry, Revision: "1", Provider: instrument.WithGuard(zones, x.entry, x.clock)}
+	zones := zonedProvider{x.providers[x.providerName].Provider}
+	x.providers[x.providerName] = registry.Handle{Name: x.providerName, Revision: "1", Provider: instrument.WithGuard(zones, x.providerName, x.clock)}
 	key := x.managed("a", func(p *v1alpha1.Proxy) { p.Spec.Placement = &v1alpha1.Placement{Zone: "zone-a"} })
 	p := x.untilRunning(key)
 	m := provider.Marks{UID: string(p.UID), Namespace: x.ns, Name: "a", Installation: "mine", Cluster: "here", Spec: "v1-0", Attempt: 7}
 	x.backend.Place("zones/zone-b/instances/"+provider.NameFromUID(string(p.UID)), m.ToMap(), 3128)
 	ctx, end := instrument.WithPass(t.Context())
-	must(t, instrument.Reserve(ctx, x.entries[x.entry].Provider, provider.Ref{ID: "zones/zone-b/instances/other"}))
+	must(t, instrument.Reserve(ctx, x.providers[x.providerName].Provider, provider.Ref{ID: "zones/zone-b/instances/other"}))
 	x.delete(key)
 	for range 100 {
 		res := x.pass(key)

@@ -65,7 +65,7 @@ func TestFirstCreationPutsIntentOnRecordBeforeTheCall(t *testing.T) {
 		if p.Status.Phase != v1alpha1.PhaseProvisioning {
 			t.Fatalf("phase %s before any probe", p.Status.Phase)
 		}
-		x.health.say(p, fleet.Healthy, v1alpha1.ReasonProbeSucceeded, 12*time.Millisecond)
+		x.health.report(p, fleet.Healthy, v1alpha1.ReasonProbeSucceeded, 12*time.Millisecond)
 		x.pass(key)
 		p = x.get(key)
 		if p.Status.Phase != v1alpha1.PhaseReady || ptr.Deref(p.Status.LatencyMillis, 0) != 12 {
@@ -220,7 +220,7 @@ func TestFailuresWaitAsTheirClassAsks(t *testing.T) {
 	}
 }
 
-func TestALatchIsReleasedByASpecEditAndByAnotherConfiguration(t *testing.T) {
+func TestASpecOrConfigurationChangeEndsTheCreationBackoff(t *testing.T) {
 	t.Parallel()
 	for name, release := range map[string]func(x *rig, p *v1alpha1.Proxy){
 		"spec edit": func(x *rig, p *v1alpha1.Proxy) {
@@ -288,7 +288,7 @@ func TestAConflictWithdrawsTheAddress(t *testing.T) {
 	x := newRig(t, providertest.KindName, providertest.BackendOptions{})
 	key := x.managed("a")
 	p := x.untilRunning(key)
-	x.health.say(p, fleet.Healthy, v1alpha1.ReasonProbeSucceeded, time.Millisecond)
+	x.health.report(p, fleet.Healthy, v1alpha1.ReasonProbeSucceeded, time.Millisecond)
 	x.pass(key)
 	x.backend.Vanish(p.Status.ProviderID)
 	x.backend.Place(p.Status.ProviderID, nil, 3128)
@@ -302,12 +302,12 @@ func TestHealthIsRepresentedWhileTheBackendIsDown(t *testing.T) {
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
 	key := x.managed("a")
 	p := x.untilRunning(key)
-	x.health.say(p, fleet.Healthy, v1alpha1.ReasonProbeSucceeded, time.Millisecond)
+	x.health.report(p, fleet.Healthy, v1alpha1.ReasonProbeSucceeded, time.Millisecond)
 	x.pass(key)
 	x.backend.OnCall(func(string, provider.Ref) providertest.Fault {
 		return providertest.Fault{Err: errors.New("connection refused")}
 	})
-	x.health.say(p, fleet.Unhealthy, v1alpha1.ReasonDialFailed, 0)
+	x.health.report(p, fleet.Unhealthy, v1alpha1.ReasonDialFailed, 0)
 	x.pass(key)
 	if got := x.get(key); got.Status.Phase != v1alpha1.PhaseUnhealthy || provisioned(got).Status != metav1.ConditionTrue || got.Status.IP == "" {
 		t.Fatalf("%+v", got.Status)
@@ -318,8 +318,8 @@ func TestAProviderThatIsNotConfiguredHoldsEverything(t *testing.T) {
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
 	running := x.managed("running")
 	p := x.untilRunning(running)
-	entries := x.entries
-	x.entries = nil
+	entries := x.providers
+	x.providers = nil
 	waiting := x.managed("waiting")
 	x.pass(running)
 	x.pass(waiting)
@@ -340,7 +340,7 @@ func TestAProviderThatIsNotConfiguredHoldsEverything(t *testing.T) {
 	if x.get(waiting) != nil {
 		t.Fatal("a Proxy without an attempt is held by a provider that is not configured")
 	}
-	x.entries = entries
+	x.providers = entries
 	x.until(running, "gone", func(p *v1alpha1.Proxy) bool { return p == nil })
 	if x.instances() != 0 {
 		t.Fatalf("%d instances left", x.instances())
@@ -349,9 +349,9 @@ func TestAProviderThatIsNotConfiguredHoldsEverything(t *testing.T) {
 
 func TestMaxInstancesCapsRecordedAttempts(t *testing.T) {
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
-	h := x.entries[x.entry]
+	h := x.providers[x.providerName]
 	h.MaxInstances = 1
-	x.entries[x.entry] = h
+	x.providers[x.providerName] = h
 	first, second := x.managed("first"), x.managed("second")
 	x.pass(first)
 	x.pass(second)
@@ -364,12 +364,12 @@ func TestMaxInstancesCapsRecordedAttempts(t *testing.T) {
 	x.untilRunning(second)
 }
 
-func TestAProxyThatCannotBePlannedTakesNoPlace(t *testing.T) {
+func TestAProxyThatCannotBePlannedTakesNoSlot(t *testing.T) {
 	t.Parallel()
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
-	h := x.entries[x.entry]
+	h := x.providers[x.providerName]
 	h.MaxInstances = 1
-	x.entries[x.entry] = h
+	x.providers[x.providerName] = h
 	typo := x.managed("typo", func(p *v1alpha1.Proxy) { p.Spec.Placement = &v1alpha1.Placement{Zone: "zone-typo"} })
 	x.pass(typo)
 	if got := x.get(typo); reason(got) != v1alpha1.ReasonPermanentError || got.Status.Instance != nil {

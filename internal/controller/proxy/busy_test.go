@@ -20,19 +20,19 @@ import (
 
 // guarded puts a guard around the rig's provider.
 func (x *rig) guarded() {
-	h := x.entries[x.entry]
-	h.Provider = instrument.WithGuard(h.Provider, x.entry, x.clock)
-	x.entries[x.entry] = h
+	h := x.providers[x.providerName]
+	h.Provider = instrument.WithGuard(h.Provider, x.providerName, x.clock)
+	x.providers[x.providerName] = h
 }
 
-// crowd takes every place at the rig's provider until free is called.
-func (x *rig) crowd() (free func()) {
+// fillCallSlots takes every place at the rig's provider until free is called.
+func (x *rig) fillCallSlots() (free func()) {
 	x.t.Helper()
 	var ends []func()
 	for {
 		ctx, end := instrument.WithPass(x.t.Context())
 		ends = append(ends, end)
-		err := instrument.Reserve(ctx, x.entries[x.entry].Provider, provider.Ref{})
+		err := instrument.Reserve(ctx, x.providers[x.providerName].Provider, provider.Ref{})
 		if err != nil {
 			break
 		}
@@ -86,7 +86,7 @@ func TestABusyTargetCostsNoWrite(t *testing.T) {
 			x.guarded()
 			key := x.managed("a")
 			reach(x, key)
-			free := x.crowd()
+			free := x.fillCallSlots()
 			x.expectQueued(key)
 			free()
 			if p := x.get(key); p.DeletionTimestamp.IsZero() {
@@ -104,15 +104,15 @@ func toPort(port int32) func(*v1alpha1.Proxy) { return func(p *v1alpha1.Proxy) {
 func TestABusyTargetHidesNoLoss(t *testing.T) {
 	t.Parallel()
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
-	zones := zonedProvider{x.entries[x.entry].Provider}
-	x.entries[x.entry] = registry.Handle{Name: x.entry, Revision: "1", Provider: instrument.WithGuard(zones, x.entry, x.clock)}
+	zones := zonedProvider{x.providers[x.providerName].Provider}
+	x.providers[x.providerName] = registry.Handle{Name: x.providerName, Revision: "1", Provider: instrument.WithGuard(zones, x.providerName, x.clock)}
 	key := x.managed("a", func(p *v1alpha1.Proxy) { p.Spec.Placement = &v1alpha1.Placement{Zone: "zone-a"} })
 	p := x.untilRunning(key)
 	x.step(window)
 	x.backend.Vanish(p.Status.ProviderID)
 	x.edit(key, func(p *v1alpha1.Proxy) { p.Spec.Placement = &v1alpha1.Placement{Zone: "zone-b"} })
 	ctx, end := instrument.WithPass(t.Context())
-	must(t, instrument.Reserve(ctx, x.entries[x.entry].Provider, provider.Ref{ID: "zones/zone-b/instances/other"}))
+	must(t, instrument.Reserve(ctx, x.providers[x.providerName].Provider, provider.Ref{ID: "zones/zone-b/instances/other"}))
 	x.pass(key)
 	if p := x.get(key); p.Status.IP != "" || provisioned(p).Status != metav1.ConditionFalse || p.Status.Instance.Attempt != 1 {
 		t.Errorf("while zone-b is busy: %+v", p.Status)
@@ -131,7 +131,7 @@ func (zonedProvider) Target(ref provider.Ref) string {
 	return zone
 }
 
-func TestAnUnreachableTargetIsToldOnceAndLeftAlone(t *testing.T) {
+func TestAnUnreachableBackendIsReportedOnceAndLeftAlone(t *testing.T) {
 	t.Parallel()
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
 	x.guarded()
@@ -140,7 +140,7 @@ func TestAnUnreachableTargetIsToldOnceAndLeftAlone(t *testing.T) {
 	down, calls := true, 0
 	x.backend.OnCall(func(string, provider.Ref) (f providertest.Fault) {
 		if calls++; down {
-			f.Err = provider.Wrap(provider.ErrTransient, "get", x.entry, "", errors.New("no route to host")).WithReason(provider.ReasonUnreachable)
+			f.Err = provider.Wrap(provider.ErrTransient, "get", x.providerName, "", errors.New("no route to host")).WithReason(provider.ReasonUnreachable)
 		}
 		return f
 	})
@@ -222,13 +222,13 @@ func TestADelayAskedForIsNeverCutShort(t *testing.T) {
 	}
 }
 
-// planning is a provider whose Plan asks a target that may be busy.
-type planning struct {
+// busyPlanner is a provider whose Plan asks a target that may be busy.
+type busyPlanner struct {
 	provider.Provider
 	busy bool
 }
 
-func (p *planning) Plan(ctx context.Context, req provider.CreateRequest) (string, error) {
+func (p *busyPlanner) Plan(ctx context.Context, req provider.CreateRequest) (string, error) {
 	if p.busy {
 		return "", provider.Wrap(provider.ErrTransient, "plan", "cloud", "", errors.New("busy")).WithReason(provider.ReasonBusy)
 	}
@@ -249,10 +249,10 @@ func TestAPlanThatFindsItsTargetBusyCostsNoWrite(t *testing.T) {
 			x := newRig(t, providertest.KindGCP, providertest.BackendOptions{BootDelay: 10 * time.Second})
 			key := x.managed("a")
 			reach(x, key)
-			h := x.entries[x.entry]
-			p := &planning{Provider: h.Provider, busy: true}
+			h := x.providers[x.providerName]
+			p := &busyPlanner{Provider: h.Provider, busy: true}
 			h.Provider = p
-			x.entries[x.entry] = h
+			x.providers[x.providerName] = h
 			x.expectQueued(key)
 			p.busy = false
 			x.untilRunning(key)

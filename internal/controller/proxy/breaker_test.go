@@ -18,8 +18,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
 )
 
-// shutsGate are the errors that shut a gate, with what a Proxy that waits must say.
-func shutsGate() map[string]error {
+// breakerErrors are the errors that shut a gate, with what a Proxy that waits must say.
+func breakerErrors() map[string]error {
 	return map[string]error{
 		"denied":      provider.Wrap(provider.ErrDenied, "call", "", "", errors.New("401 the key was revoked")),
 		"unreachable": provider.Wrap(provider.ErrTransient, "call", "", "", errors.New("401 the key was revoked")).WithReason(provider.ReasonUnreachable),
@@ -27,7 +27,7 @@ func shutsGate() map[string]error {
 }
 
 // failWith makes the backend answer every call of the ops (all, without any) with err until it is mended.
-func (x *rig) failWith(err error, ops ...string) (mend func()) {
+func (x *rig) failWith(err error, ops ...string) (restore func()) {
 	x.backend.OnCall(func(op string, _ provider.Ref) (f providertest.Fault) {
 		match := len(ops) == 0
 		for _, one := range ops {
@@ -41,9 +41,9 @@ func (x *rig) failWith(err error, ops ...string) (mend func()) {
 	return func() { x.backend.OnCall(nil) }
 }
 
-// opens has a check find the provider's targets ready, as the monitor does.
-func (x *rig) opens() {
-	instrument.Report(x.entries[x.entry].Provider, []provider.TargetStatus{{Target: "cloud", Ready: true, Reason: provider.CheckReachable}})
+// closeBreaker has a check find the provider's targets ready, as the monitor does.
+func (x *rig) closeBreaker() {
+	instrument.Report(x.providers[x.providerName].Provider, []provider.TargetStatus{{Target: "cloud", Ready: true, Reason: provider.CheckReachable}})
 }
 
 // calls counts what has reached the backend; of calls that take several steps, each.
@@ -94,24 +94,24 @@ func (x *rig) runAll(d time.Duration, keys ...types.NamespacedName) {
 	}
 }
 
-func TestProxiesWaitAtAShutGate(t *testing.T) {
+func TestProxiesWaitWhileTheBreakerIsOpen(t *testing.T) {
 	t.Parallel()
-	for name, err := range shutsGate() {
+	for name, err := range breakerErrors() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
 			x.guarded()
 			running, doomed := x.managed("running"), x.managed("doomed")
-			x.heal(x.untilRunning(running))
-			x.heal(x.untilRunning(doomed))
+			x.markHealthy(x.untilRunning(running))
+			x.markHealthy(x.untilRunning(doomed))
 			x.runAll(2*time.Minute, running, doomed)
-			mend := x.failWith(err)
+			restore := x.failWith(err)
 			waiting := []types.NamespacedName{x.managed("w1"), x.managed("w2"), x.managed("w3")}
 			x.delete(doomed)
 			all := append([]types.NamespacedName{running, doomed}, waiting...)
 			x.runAll(5*time.Minute, all...)
 
-			writes, calls, told := x.counted(), x.calls(), len(x.events.all())
+			writes, calls, events := x.countWrites(), x.calls(), len(x.events.all())
 			versions := map[types.NamespacedName]string{}
 			for _, key := range all {
 				versions[key] = x.get(key).ResourceVersion
@@ -122,8 +122,8 @@ func TestProxiesWaitAtAShutGate(t *testing.T) {
 				t.Errorf("%d calls in two hours", n)
 			}
 			// A canary that is a creation puts its intent on record, and that it failed; from then on the Proxy asks first.
-			if n := len(x.events.all()) - told; n > len(waiting) || *writes > 3*len(waiting) {
-				t.Errorf("%d writes and %d Events in two hours: %q", *writes, n, x.events.all()[told:])
+			if n := len(x.events.all()) - events; n > len(waiting) || *writes > 3*len(waiting) {
+				t.Errorf("%d writes and %d Events in two hours: %q", *writes, n, x.events.all()[events:])
 			}
 			if v := x.get(running).ResourceVersion; v != versions[running] || x.get(doomed).ResourceVersion != versions[doomed] {
 				t.Error("the running or the doomed one was written")
@@ -139,8 +139,8 @@ func TestProxiesWaitAtAShutGate(t *testing.T) {
 				t.Errorf("running: %s, %+v", p.Status.Phase, c)
 			}
 
-			mend()
-			x.opens()
+			restore()
+			x.closeBreaker()
 			for _, key := range all {
 				x.pass(key) // the releaser wakes them
 			}
@@ -170,16 +170,16 @@ func TestProxiesWaitAtAShutGate(t *testing.T) {
 }
 
 // What holds a creation back that was denied is the gate, and nothing once that has opened.
-func TestALatchDoesNotOutliveTheGate(t *testing.T) {
+func TestTheCreationBackoffEndsWhenTheBreakerCloses(t *testing.T) {
 	t.Parallel()
-	for name, err := range shutsGate() {
+	for name, err := range breakerErrors() {
 		for _, restart := range []bool{false, true} {
 			t.Run(name+map[bool]string{true: ", restarted"}[restart], func(t *testing.T) {
 				t.Parallel()
 				x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
 				x.guarded()
 				key := x.managed("a")
-				mend := x.failWith(err, providertest.OpCreate)
+				restore := x.failWith(err, providertest.OpCreate)
 				for round := range 5 { // each with a longer wait
 					x.pass(key)
 					p := x.get(key)
@@ -190,7 +190,7 @@ func TestALatchDoesNotOutliveTheGate(t *testing.T) {
 					x.step(window)
 					x.pass(key)
 					x.failWith(err, providertest.OpCreate)
-					x.opens()
+					x.closeBreaker()
 				}
 				x.pass(key)
 				x.failWith(err)
@@ -203,8 +203,8 @@ func TestALatchDoesNotOutliveTheGate(t *testing.T) {
 				if !x.clock.Now().Before(x.get(key).Status.Latch.NextRetryTime.Time) && name == "denied" {
 					t.Fatal("the latch would be over anyway")
 				}
-				mend()
-				x.opens()
+				restore()
+				x.closeBreaker()
 				x.pass(key)
 				if p := x.get(key); p.Status.Instance.Attempt != before+1 || x.backend.Calls(providertest.OpCreate) != int(before)+1 {
 					t.Errorf("not created at once: %+v, %+v", p.Status.Instance, provisioned(p))
@@ -232,22 +232,22 @@ func TestALateDenialHoldsByItself(t *testing.T) {
 	}
 }
 
-func TestARemovalGoesOnOnceTheGateHasOpened(t *testing.T) {
+func TestARemovalResumesWhenTheBreakerCloses(t *testing.T) {
 	t.Parallel()
-	for name, err := range shutsGate() {
+	for name, err := range breakerErrors() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
 			x.guarded()
 			key := settled(x)
-			mend := x.failWith(err, providertest.OpDelete)
+			restore := x.failWith(err, providertest.OpDelete)
 			x.delete(key)
 			x.pass(key)
 			if n := x.backend.Calls(providertest.OpDelete); n != 1 {
 				t.Fatalf("%d deletions", n)
 			}
-			mend()
-			x.opens()
+			restore()
+			x.closeBreaker()
 			x.pass(key)
 			if n := x.backend.Calls(providertest.OpDelete); n != 2 {
 				t.Errorf("%d deletions, want the second right after the gate has opened", n)
@@ -263,11 +263,11 @@ func TestARemovalThatIsDeniedAgainWaitsByItself(t *testing.T) {
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
 	x.guarded()
 	key := settled(x)
-	x.failWith(shutsGate()["denied"], providertest.OpDelete)
+	x.failWith(breakerErrors()["denied"], providertest.OpDelete)
 	x.delete(key)
 	for range 100 {
 		x.pass(key)
-		x.opens()
+		x.closeBreaker()
 	}
 	if n := x.backend.Calls(providertest.OpDelete); n != 2 {
 		t.Errorf("%d deletions in no time", n)
@@ -280,10 +280,10 @@ func TestAProviderThatIsAddedAgainReleases(t *testing.T) {
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
 	x.guarded()
 	running, doomed := x.managed("running"), x.managed("doomed")
-	x.heal(x.untilRunning(running))
+	x.markHealthy(x.untilRunning(running))
 	x.untilRunning(doomed)
-	entries := x.entries
-	x.entries = nil
+	entries := x.providers
+	x.providers = nil
 	waiting := x.managed("waiting")
 	x.delete(doomed)
 	calls := x.calls()
@@ -291,7 +291,7 @@ func TestAProviderThatIsAddedAgainReleases(t *testing.T) {
 	if n := x.calls() - calls; n > 0 || x.instances() != 2 {
 		t.Errorf("%d calls, %d instances without an entry", n, x.instances())
 	}
-	x.entries = entries
+	x.providers = entries
 	for _, key := range []types.NamespacedName{running, doomed, waiting} {
 		x.pass(key)
 	}
@@ -330,18 +330,18 @@ func TestOthersWaitWithoutSeeingSecrets(t *testing.T) {
 	}
 }
 
-// asking is a provider whose Plan asks the backend first, as that of hypervisors does.
-type asking struct {
+// remotePlanner is a provider whose Plan asks the backend first, as that of hypervisors does.
+type remotePlanner struct {
 	provider.Provider
 	x   *rig
 	err *error
 }
 
-func (asking) PlanTarget(provider.CreateRequest) string { return "host" }
+func (remotePlanner) PlanTarget(provider.CreateRequest) string { return "host" }
 
-func (asking) Target(provider.Ref) string { return "host" }
+func (remotePlanner) Target(provider.Ref) string { return "host" }
 
-func (a asking) Plan(ctx context.Context, req provider.CreateRequest) (string, error) {
+func (a remotePlanner) Plan(ctx context.Context, req provider.CreateRequest) (string, error) {
 	if *a.err != nil {
 		return "", *a.err
 	}
@@ -349,19 +349,19 @@ func (a asking) Plan(ctx context.Context, req provider.CreateRequest) (string, e
 }
 
 // Where a plan meets the shut gate, nothing has been asked for that could be latched.
-func TestAPlanThatIsDeniedLatchesNothing(t *testing.T) {
+func TestADeniedPlanRecordsNoFailure(t *testing.T) {
 	t.Parallel()
-	for name, err := range shutsGate() {
+	for name, err := range breakerErrors() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
-			h := x.entries[x.entry]
-			h.Provider = asking{h.Provider, x, &err}
-			x.entries[x.entry] = h
+			h := x.providers[x.providerName]
+			h.Provider = remotePlanner{h.Provider, x, &err}
+			x.providers[x.providerName] = h
 			x.guarded()
 			keys := []types.NamespacedName{x.managed("a"), x.managed("b")}
 			x.runAll(time.Minute, keys...)
-			writes := x.counted()
+			writes := x.countWrites()
 			x.runAll(time.Hour, keys...)
 			for _, key := range keys {
 				p := x.get(key)
@@ -373,7 +373,7 @@ func TestAPlanThatIsDeniedLatchesNothing(t *testing.T) {
 				t.Errorf("%d writes within an hour", *writes)
 			}
 			err = nil
-			instrument.Report(x.entries[x.entry].Provider, []provider.TargetStatus{{Target: "host", Ready: true}})
+			instrument.Report(x.providers[x.providerName].Provider, []provider.TargetStatus{{Target: "host", Ready: true}})
 			for _, key := range keys {
 				x.pass(key)
 				if x.get(key).Status.Instance == nil {

@@ -43,9 +43,9 @@ func key(i int) types.NamespacedName {
 	return types.NamespacedName{Namespace: "crawl", Name: fmt.Sprintf("p-%05d", i)}
 }
 
-// releasing runs f in a bubble with a releaser over n Proxies of the entry "cloud", of which every fourth is provisioned, and
+// withRequeuer runs f in a bubble with a releaser over n Proxies of the entry "cloud", of which every fourth is provisioned, and
 // some that are not meant.
-func releasing(t *testing.T, n int, f func(t *testing.T, r *proxy.Releaser, w *wakes)) {
+func withRequeuer(t *testing.T, n int, f func(t *testing.T, r *proxy.Requeuer, w *wakes)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		defer goleak.VerifyNone(t, goleak.IgnoreCurrent())
@@ -55,7 +55,7 @@ func releasing(t *testing.T, n int, f func(t *testing.T, r *proxy.Releaser, w *w
 		}
 		store.Apply(&fleet.Proxy{Key: types.NamespacedName{Name: "other"}, UID: "o", Mode: v1alpha1.ModeManaged, Provider: "other"})
 		store.Apply(&fleet.Proxy{Key: types.NamespacedName{Name: "external"}, UID: "e", Mode: v1alpha1.ModeExternal})
-		r := proxy.NewReleaser(proxy.ReleaserOptions{Store: store, Clock: clock.RealClock{}, Wake: w.wake, Random: jitter.For(t)})
+		r := proxy.NewRequeuer(proxy.RequeuerOptions{Store: store, Clock: clock.RealClock{}, Wake: w.wake, Random: jitter.For(t)})
 		ctx, cancel := context.WithCancel(t.Context())
 		var wg sync.WaitGroup
 		wg.Go(func() {
@@ -88,11 +88,11 @@ func expectOnce(t *testing.T, what string, n int, keys []types.NamespacedName) {
 	}
 }
 
-func TestAReleaseIsSpread(t *testing.T) {
+func TestRequeuer_SpreadsTheRequeues(t *testing.T) {
 	for _, n := range []int{12, 100, 1000, 5000} {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
-			releasing(t, n, func(t *testing.T, r *proxy.Releaser, w *wakes) {
-				r.Release("cloud")
+			withRequeuer(t, n, func(t *testing.T, r *proxy.Requeuer, w *wakes) {
+				r.Requeue("cloud")
 				sleep(5 * time.Minute)
 				keys, at := w.take()
 				expectOnce(t, "release", n, keys)
@@ -124,9 +124,9 @@ func TestAReleaseIsSpread(t *testing.T) {
 	}
 }
 
-func TestAFewAreReleasedSoon(t *testing.T) {
-	releasing(t, 3, func(t *testing.T, r *proxy.Releaser, w *wakes) {
-		r.Release("cloud")
+func TestRequeuer_RequeuesASmallFleetSoon(t *testing.T) {
+	withRequeuer(t, 3, func(t *testing.T, r *proxy.Requeuer, w *wakes) {
+		r.Requeue("cloud")
 		sleep(3200 * time.Millisecond)
 		keys, _ := w.take()
 		expectOnce(t, "release", 3, keys)
@@ -134,17 +134,17 @@ func TestAFewAreReleasedSoon(t *testing.T) {
 }
 
 // Whoever was woken before the second release is woken again, whoever was not keeps the turn.
-func TestASecondReleaseLosesNobody(t *testing.T) {
+func TestRequeuer_ASecondRequestLosesNoProxy(t *testing.T) {
 	const n = 1000
-	releasing(t, n, func(t *testing.T, r *proxy.Releaser, w *wakes) {
-		r.Release("cloud")
+	withRequeuer(t, n, func(t *testing.T, r *proxy.Requeuer, w *wakes) {
+		r.Requeue("cloud")
 		sleep(6 * time.Second)
 		early, _ := w.take()
 		if len(early) < n/4 || len(early) > n*3/4 {
 			t.Fatalf("%d woken in the first six seconds", len(early))
 		}
 		for range 50 {
-			r.Release("cloud")
+			r.Requeue("cloud")
 		}
 		sleep(time.Minute)
 		late, at := w.take()
@@ -161,7 +161,7 @@ func TestASecondReleaseLosesNobody(t *testing.T) {
 				t.Fatalf("%d woken in one second", i-first+1)
 			}
 		}
-		r.Release("nobody's")
+		r.Requeue("nobody's")
 		sleep(time.Minute)
 		if more, _ := w.take(); len(more) > 0 {
 			t.Errorf("%d more were woken", len(more))
@@ -170,15 +170,15 @@ func TestASecondReleaseLosesNobody(t *testing.T) {
 }
 
 // What is asked for before the start is not lost, and asking never blocks.
-func TestAReleaseWaitsForTheStart(t *testing.T) {
+func TestRequeuer_KeepsRequestsUntilItStarts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store, w := fleet.NewStore(), &wakes{}
-		r := proxy.NewReleaser(proxy.ReleaserOptions{Store: store, Clock: clock.RealClock{}, Wake: w.wake, Random: jitter.For(t)})
+		r := proxy.NewRequeuer(proxy.RequeuerOptions{Store: store, Clock: clock.RealClock{}, Wake: w.wake, Random: jitter.For(t)})
 		if !r.NeedLeaderElection() {
 			t.Error("standbys would release")
 		}
 		for range 1000 {
-			r.Release("cloud")
+			r.Requeue("cloud")
 		}
 		for i := range 20 {
 			store.Apply(&fleet.Proxy{Key: key(i), UID: key(i).Name, Mode: v1alpha1.ModeManaged, Provider: "cloud"})

@@ -16,13 +16,13 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
 )
 
-// relabelling is a provider whose instances all are in one state while that is set.
-type relabelling struct {
+// stateOverride is a provider whose instances all are in one state while that is set.
+type stateOverride struct {
 	provider.Provider
 	state provider.State
 }
 
-func (r *relabelling) Get(ctx context.Context, ref provider.Ref) (*provider.Instance, error) {
+func (r *stateOverride) Get(ctx context.Context, ref provider.Ref) (*provider.Instance, error) {
 	inst, err := r.Provider.Get(ctx, ref)
 	if err == nil && r.state != "" && inst.State == provider.StateRunning {
 		inst.State, inst.IP = r.state, ""
@@ -40,10 +40,10 @@ func TestWhatServedIsGivenUpWithinTheBudget(t *testing.T) {
 		t.Run(string(state), func(t *testing.T) {
 			t.Parallel()
 			x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
-			h := x.entries[x.entry]
-			p := &relabelling{Provider: h.Provider}
+			h := x.providers[x.providerName]
+			p := &stateOverride{Provider: h.Provider}
 			h.Provider = p
-			x.entries[x.entry] = h
+			x.providers[x.providerName] = h
 			keys := fleetOf(x, 10)
 			x.step(time.Hour)
 			p.state = state
@@ -72,7 +72,7 @@ func TestWhatServedIsGivenUpWithinTheBudget(t *testing.T) {
 			}
 			p.state = ""
 			for _, key := range keys {
-				x.heal(x.untilRunning(key))
+				x.markHealthy(x.untilRunning(key))
 				x.pass(key)
 			}
 		})
@@ -83,7 +83,7 @@ func TestAnEditToWhatCannotBeMadeStopsADrain(t *testing.T) {
 	t.Parallel()
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
 	key := x.managed("a")
-	x.heal(x.untilRunning(key))
+	x.markHealthy(x.untilRunning(key))
 	x.leases.hold(1)
 	x.edit(key, toPort(8080))
 	x.until(key, "draining", func(p *v1alpha1.Proxy) bool { return reason(p) == v1alpha1.ReasonDraining })
@@ -140,18 +140,18 @@ func TestRepeatedFailuresBackOff(t *testing.T) {
 	}
 }
 
-func TestAProxyThatCannotGoOnLeavesItsPlaceUnderMaxInstances(t *testing.T) {
+func TestABlockedProxyReturnsItsMaxInstancesSlot(t *testing.T) {
 	t.Parallel()
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
-	h := x.entries[x.entry]
+	h := x.providers[x.providerName]
 	h.MaxInstances = 1
-	x.entries[x.entry] = h
+	x.providers[x.providerName] = h
 	x.guarded()
 	s := x.secret("ci", v1alpha1.LabelCloudInit, corev1.SecretTypeOpaque, map[string]string{"user-data": "x"})
 	a := x.managed("a", func(p *v1alpha1.Proxy) {
 		p.Spec.CloudInit = &v1alpha1.CloudInit{SecretRef: &v1alpha1.SecretKeyRef{Name: "ci"}}
 	})
-	free := x.crowd()
+	free := x.fillCallSlots()
 	x.pass(a) // the target is busy
 	free()
 	must(t, x.client.Delete(t.Context(), s))
@@ -159,11 +159,11 @@ func TestAProxyThatCannotGoOnLeavesItsPlaceUnderMaxInstances(t *testing.T) {
 	x.untilRunning(x.managed("b"))
 }
 
-func TestADeletionIsToldAlthoughTheBackendAskedToWait(t *testing.T) {
+func TestADeletionIsReportedAlthoughTheBackendAskedToWait(t *testing.T) {
 	t.Parallel()
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
 	key := x.managed("a")
-	x.heal(x.untilRunning(key))
+	x.markHealthy(x.untilRunning(key))
 	x.pass(key)
 	asked := true
 	x.backend.OnCall(func(string, provider.Ref) (f providertest.Fault) {
@@ -189,7 +189,7 @@ func TestADeletionIsToldAlthoughTheBackendAskedToWait(t *testing.T) {
 	x.until(key, "gone", gone)
 }
 
-func TestADeletedProxyGivesItsPlaceBack(t *testing.T) {
+func TestADeletedProxyReturnsItsSlot(t *testing.T) {
 	t.Parallel()
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
 	keys := fleetOf(x, 2)

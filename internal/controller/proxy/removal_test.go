@@ -37,8 +37,8 @@ func (w countingWriter) Patch(ctx context.Context, obj client.Object, patch clie
 	return w.SubResourceWriter.Patch(ctx, obj, patch, opts...)
 }
 
-// counted counts the statuses that the reconciler writes from now on.
-func (x *rig) counted() *int {
+// countWrites counts the statuses that the reconciler writes from now on.
+func (x *rig) countWrites() *int {
 	n := new(int)
 	x.r.Client = counting{x.client, n}
 	return n
@@ -71,8 +71,8 @@ func (x *rig) run(key types.NamespacedName, d time.Duration) {
 	}
 }
 
-// refuse makes the backend refuse every deletion, for a reason, until it is called.
-func (x *rig) refuse(f func() error) (accept func()) {
+// rejectDeletions makes the backend refuse every deletion, for a reason, until it is called.
+func (x *rig) rejectDeletions(f func() error) (accept func()) {
 	x.backend.OnCall(func(op string, _ provider.Ref) (out providertest.Fault) {
 		if op == providertest.OpDelete {
 			out.Err = f()
@@ -91,8 +91,8 @@ func refusals() map[string]error {
 	}
 }
 
-// told counts the Events that contain text.
-func (x *rig) told(text string) (n int) {
+// countEvents counts the Events that contain text.
+func (x *rig) countEvents(text string) (n int) {
 	for _, e := range x.events.all() {
 		if strings.Contains(e, text) {
 			n++
@@ -117,7 +117,7 @@ func TestARefusedRemovalIsRetriedWithGrowingWaits(t *testing.T) {
 		"stopped": {settled, func(x *rig, p *v1alpha1.Proxy) { x.backend.Stop(p.Status.ProviderID, "host rebooted") }, 2, v1alpha1.ReasonReplacing},
 		"unhealthy": {func(x *rig) types.NamespacedName {
 			key := x.managed("a", replaceAfter(time.Minute))
-			x.health.say(x.untilRunning(key), fleet.Unhealthy, v1alpha1.ReasonTimeout, 0)
+			x.health.report(x.untilRunning(key), fleet.Unhealthy, v1alpha1.ReasonTimeout, 0)
 			x.pass(key)
 			return key
 		}, func(x *rig, _ *v1alpha1.Proxy) { x.step(61 * time.Second) }, 3, v1alpha1.ReasonReplacing},
@@ -134,8 +134,8 @@ func TestARefusedRemovalIsRetriedWithGrowingWaits(t *testing.T) {
 				t.Parallel()
 				x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
 				key := c.make(x)
-				accept := x.refuse(func() error { return err })
-				writes := x.counted()
+				accept := x.rejectDeletions(func() error { return err })
+				writes := x.countWrites()
 				c.begin(x, x.get(key))
 				x.run(key, 10*time.Minute)
 				if n := x.backend.Calls(providertest.OpDelete); n < 8 || n > 11 {
@@ -148,7 +148,7 @@ func TestARefusedRemovalIsRetriedWithGrowingWaits(t *testing.T) {
 				if got := provisioned(p); got.Reason != c.after || !strings.Contains(got.Message, "removing the instance failed: ") || !strings.Contains(got.Message, "the right to delete is missing") || p.Status.IP != "" {
 					t.Errorf("%+v with address %q", got, p.Status.IP)
 				}
-				if n := x.told("Warning RemovalFailed Delete removing the instance failed: "); n != 1 {
+				if n := x.countEvents("Warning RemovalFailed Delete removing the instance failed: "); n != 1 {
 					t.Errorf("told by %d Events: %q", n, x.events.all())
 				}
 				// The wait has grown to its limit, and stays there.
@@ -179,13 +179,13 @@ func TestARefusedRemovalIsRetriedWithGrowingWaits(t *testing.T) {
 // settled makes a Proxy that is Ready.
 func settled(x *rig) types.NamespacedName {
 	key := x.managed("a")
-	x.heal(x.untilRunning(key))
+	x.markHealthy(x.untilRunning(key))
 	x.run(key, time.Minute)
 	return key
 }
 
 // A backend that words each refusal anew does not make more writes than tries.
-func TestARefusalThatIsWordedAnewIsToldWhenItIsTriedAgain(t *testing.T) {
+func TestAChangingDeleteErrorIsWrittenAtMostOncePerRetry(t *testing.T) {
 	t.Parallel()
 	for name, begin := range map[string]func(x *rig, key types.NamespacedName){
 		"replaced": func(x *rig, key types.NamespacedName) { x.edit(key, setPort(8080)) },
@@ -196,11 +196,11 @@ func TestARefusalThatIsWordedAnewIsToldWhenItIsTriedAgain(t *testing.T) {
 			x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
 			key := settled(x)
 			tries := 0
-			x.refuse(func() error {
+			x.rejectDeletions(func() error {
 				tries++
 				return provider.Wrap(provider.ErrTransient, "delete", "", "", fmt.Errorf("503, request %d", tries))
 			})
-			writes := x.counted()
+			writes := x.countWrites()
 			begin(x, key)
 			x.run(key, 10*time.Minute)
 			if tries > 11 || *writes > 8 {
@@ -210,7 +210,7 @@ func TestARefusalThatIsWordedAnewIsToldWhenItIsTriedAgain(t *testing.T) {
 			if got := provisioned(x.get(key)).Message; !strings.Contains(got, fmt.Sprintf("request %d", tries)) {
 				t.Errorf("after %d tries it says %q", tries, got)
 			}
-			if n := x.told("RemovalFailed"); n != 1 {
+			if n := x.countEvents("RemovalFailed"); n != 1 {
 				t.Errorf("%d Events: %q", n, x.events.all())
 			}
 		})
@@ -221,11 +221,11 @@ func TestARestartDuringARefusedReplacementWritesNothing(t *testing.T) {
 	t.Parallel()
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
 	key := settled(x)
-	accept := x.refuse(func() error { return refusals()["403 permanent"] })
+	accept := x.rejectDeletions(func() error { return refusals()["403 permanent"] })
 	x.edit(key, setPort(8080))
 	x.run(key, time.Hour)
 	x.restart()
-	writes, calls := x.counted(), x.backend.Calls(providertest.OpDelete)
+	writes, calls := x.countWrites(), x.backend.Calls(providertest.OpDelete)
 	x.run(key, 10*time.Minute)
 	if n := x.backend.Calls(providertest.OpDelete) - calls; n < 8 || n > 11 || *writes > 0 {
 		t.Errorf("%d deletions and %d writes within ten minutes of a restart", n, *writes)
@@ -251,7 +251,7 @@ func TestAnEditTriesARefusedRemovalAgainAtOnce(t *testing.T) {
 			t.Parallel()
 			x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
 			key := settled(x)
-			x.refuse(func() error { return refusals()["403 permanent"] })
+			x.rejectDeletions(func() error { return refusals()["403 permanent"] })
 			x.edit(key, setPort(8080))
 			x.run(key, time.Hour)
 			calls := x.backend.Calls(providertest.OpDelete)
@@ -269,11 +269,11 @@ func TestAnEditTriesARefusedRemovalAgainAtOnce(t *testing.T) {
 }
 
 // A look that fails between two tries does not hide for longer than it lasts why the removal does not get on.
-func TestAFailingLookDoesNotHideARefusal(t *testing.T) {
+func TestAFailingGetDoesNotHideADeleteError(t *testing.T) {
 	t.Parallel()
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
 	key := settled(x)
-	x.refuse(func() error { return refusals()["403 permanent"] })
+	x.rejectDeletions(func() error { return refusals()["403 permanent"] })
 	x.edit(key, setPort(8080))
 	x.run(key, time.Hour)
 	calls := x.backend.Calls(providertest.OpDelete)
@@ -304,7 +304,7 @@ func TestAFailingLookDoesNotHideARefusal(t *testing.T) {
 		}
 		return f
 	})
-	writes := x.counted()
+	writes := x.countWrites()
 	x.run(key, 10*time.Minute)
 	if *writes > 35 {
 		t.Errorf("%d writes within ten minutes", *writes)
@@ -324,7 +324,7 @@ func TestAChangeTakenBackEndsARefusedReplacement(t *testing.T) {
 		},
 		"unhealthy": {
 			[]func(*v1alpha1.Proxy){replaceAfter(time.Minute)}, func(x *rig, p *v1alpha1.Proxy) {
-				x.health.say(p, fleet.Unhealthy, v1alpha1.ReasonTimeout, 0)
+				x.health.report(p, fleet.Unhealthy, v1alpha1.ReasonTimeout, 0)
 				x.pass(clientKey(p))
 				x.step(61 * time.Second)
 			},
@@ -342,8 +342,8 @@ func TestAChangeTakenBackEndsARefusedReplacement(t *testing.T) {
 			x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
 			key := x.managed("a", c.spec...)
 			before := x.untilRunning(key)
-			x.heal(before)
-			accept := x.refuse(func() error { return refusals()["503 transient"] })
+			x.markHealthy(before)
+			accept := x.rejectDeletions(func() error { return refusals()["503 transient"] })
 			c.begin(x, before)
 			x.run(key, 5*time.Minute)
 			if p := x.get(key); p.Status.DrainingSince == nil || p.Status.IP != "" {
@@ -351,7 +351,7 @@ func TestAChangeTakenBackEndsARefusedReplacement(t *testing.T) {
 			}
 			accept()
 			c.undo(x, x.get(key))
-			x.heal(x.untilRunning(key))
+			x.markHealthy(x.untilRunning(key))
 			x.run(key, 10*time.Minute)
 			if p := x.get(key); p.Status.Instance.Attempt != 1 || p.Status.IP == "" || p.Status.DrainingSince != nil || p.Status.ReplacingSince != nil || p.Status.Phase != v1alpha1.PhaseReady {
 				t.Errorf("%+v", p.Status)
@@ -364,12 +364,12 @@ func TestAChangeTakenBackEndsARefusedReplacement(t *testing.T) {
 func TestADrainGoesOnAfterTheAddressIsLost(t *testing.T) {
 	t.Parallel()
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
-	h := x.entries[x.entry]
-	boots := &relabelling{Provider: h.Provider}
+	h := x.providers[x.providerName]
+	boots := &stateOverride{Provider: h.Provider}
 	h.Provider = boots
-	x.entries[x.entry] = h
+	x.providers[x.providerName] = h
 	key := x.managed("a")
-	x.heal(x.untilRunning(key))
+	x.markHealthy(x.untilRunning(key))
 	x.leases.hold(1)
 	x.edit(key, setPort(8080))
 	x.run(key, 10*time.Second)
@@ -381,7 +381,7 @@ func TestADrainGoesOnAfterTheAddressIsLost(t *testing.T) {
 	}
 	boots.state = ""
 	clear(x.seen)
-	writes := x.counted()
+	writes := x.countWrites()
 	x.run(key, 60*time.Second)
 	if p := x.get(key); x.backend.Calls(providertest.OpDelete) > 0 || reason(p) != v1alpha1.ReasonDraining || *writes > 2 {
 		t.Errorf("deleted with a lease on it; %d writes: %+v", *writes, p.Status)
@@ -407,7 +407,7 @@ func TestARefusedRemovalOfAFailedCreationKeepsTheFailure(t *testing.T) {
 		}
 		return f
 	})
-	writes := x.counted()
+	writes := x.countWrites()
 	x.run(key, 4*time.Minute)
 	p := x.get(key)
 	if c := provisioned(p); c.Reason != v1alpha1.ReasonPermanentError || !strings.Contains(c.Message, "; removing the instance failed: 503") || p.Status.Phase != v1alpha1.PhaseFailed || *writes > 5 {
@@ -442,7 +442,7 @@ func TestADeletionSaysAtOnceThatItFails(t *testing.T) {
 				}
 				return f
 			})
-			writes := x.counted()
+			writes := x.countWrites()
 			x.delete(key)
 			x.run(key, time.Second)
 			if c := provisioned(x.get(key)); c.Message != "removing the instance failed: out of order" {
@@ -454,7 +454,7 @@ func TestADeletionSaysAtOnceThatItFails(t *testing.T) {
 			if c := provisioned(x.get(key)); c.Message != "the instance is being removed" {
 				t.Errorf("half a minute after it was mended: %+v", c)
 			}
-			if n := x.told("Warning RemovalFailed"); n != 1 || *writes > 3 {
+			if n := x.countEvents("Warning RemovalFailed"); n != 1 || *writes > 3 {
 				t.Errorf("%d writes, %d Events: %q", *writes, n, x.events.all())
 			}
 			// One that works every other time is not told each time.

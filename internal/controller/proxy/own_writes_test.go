@@ -11,11 +11,11 @@ import (
 
 // However passes, others' writes and a late watch interleave: when all is quiet, the last pass has read the newest object or
 // brought it to rest, and nothing is remembered.
-func TestNoNewsIsTakenForAnEcho(t *testing.T) {
+func TestOwnWriteFilter_LosesNoOtherEvent(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		var (
-			e                    echoes
+			e                    ownWriteFilter
 			key                  types.NamespacedName
 			stored, cached, base int // versions: of the server, the cache, and the last pass
 			events               []int
@@ -31,7 +31,7 @@ func TestNoNewsIsTakenForAnEcho(t *testing.T) {
 		}
 		deliver := func() {
 			if len(events) > 0 {
-				queued = e.news(key, strconv.Itoa(events[0])) || queued
+				queued = e.shouldEnqueue(key, strconv.Itoa(events[0])) || queued
 				events = events[1:]
 			}
 		}
@@ -62,21 +62,21 @@ func TestNoNewsIsTakenForAnEcho(t *testing.T) {
 			fill()
 			deliver()
 		}
-		if base != stored || owed || len(e.heard)+len(e.awaited) > 0 {
-			t.Fatalf("version %d of %d was seen; a pass is owed: %t; remembered: %v, %v", base, stored, owed, e.heard, e.awaited)
+		if base != stored || owed || len(e.received)+len(e.expected) > 0 {
+			t.Fatalf("version %d of %d was seen; a pass is owed: %t; remembered: %v, %v", base, stored, owed, e.received, e.expected)
 		}
 	})
 }
 
-func TestAnEchoAsksForNoPassWheneverItComes(t *testing.T) {
+func TestOwnWriteFilter_IgnoresOwnWritesWheneverTheyArrive(t *testing.T) {
 	t.Parallel()
 	own := []string{"7", "9"}
 	for during := range len(own) + 1 {
-		var e echoes
+		var e ownWriteFilter
 		var key types.NamespacedName
-		news := func(version string) bool { return e.news(key, version) }
+		enqueues := func(version string) bool { return e.shouldEnqueue(key, version) }
 		e.begin(key)
-		if slices.ContainsFunc(own[:during], news) || e.end(key, own) || slices.ContainsFunc(own[during:], news) {
+		if slices.ContainsFunc(own[:during], enqueues) || e.end(key, own) || slices.ContainsFunc(own[during:], enqueues) {
 			t.Errorf("with %d events during the pass another is asked for", during)
 		}
 	}

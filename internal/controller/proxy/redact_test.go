@@ -53,9 +53,9 @@ func TestWhatABackendQuotesIsHidden(t *testing.T) {
 				p.Spec.Auth = &v1alpha1.Auth{SecretRef: v1alpha1.SecretRef{Name: "creds"}}
 				p.Spec.CloudInit = &v1alpha1.CloudInit{Inline: data}
 			})
-			h := x.entries[x.entry]
-			h.Provider = telling{h.Provider}
-			x.entries[x.entry] = h
+			h := x.providers[x.providerName]
+			h.Provider = loggingProvider{h.Provider}
+			x.providers[x.providerName] = h
 			var log strings.Builder
 			ctx := ctrl.LoggerInto(t.Context(), funcr.New(func(prefix, args string) { log.WriteString(prefix + " " + args + "\n") }, funcr.Options{Verbosity: 5}))
 			quoted, said := 0, []string(nil)
@@ -99,25 +99,25 @@ func TestWhatABackendQuotesIsHidden(t *testing.T) {
 	}
 }
 
-// telling is a provider that logs what its backend says, as they all do.
-type telling struct{ provider.Provider }
+// loggingProvider is a provider that logs what its backend says, as they all do.
+type loggingProvider struct{ provider.Provider }
 
-func (p telling) tell(ctx context.Context, err error) error {
+func (p loggingProvider) log(ctx context.Context, err error) error {
 	if err != nil {
 		ctrl.LoggerFrom(ctx).WithName("cloud").WithValues("op", "any", "why", err.Error()).V(1).Info("telling: "+provider.Cause(err), "error", err)
 	}
 	return err
 }
 
-func (p telling) Create(ctx context.Context, req provider.CreateRequest, ref provider.Ref) error {
-	return p.tell(ctx, p.Provider.Create(ctx, req, ref))
+func (p loggingProvider) Create(ctx context.Context, req provider.CreateRequest, ref provider.Ref) error {
+	return p.log(ctx, p.Provider.Create(ctx, req, ref))
 }
 
-func (p telling) Get(ctx context.Context, ref provider.Ref) (*provider.Instance, error) {
+func (p loggingProvider) Get(ctx context.Context, ref provider.Ref) (*provider.Instance, error) {
 	inst, err := p.Provider.Get(ctx, ref)
-	return inst, p.tell(ctx, err)
+	return inst, p.log(ctx, err)
 }
 
-func (p telling) Delete(ctx context.Context, ref provider.Ref) error {
-	return p.tell(ctx, p.Provider.Delete(ctx, ref))
+func (p loggingProvider) Delete(ctx context.Context, ref provider.Ref) error {
+	return p.log(ctx, p.Provider.Delete(ctx, ref))
 }
