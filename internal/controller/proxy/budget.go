@@ -13,13 +13,13 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 )
 
-// Share is a number, or a percentage of a whole.
+// Share is a limit that is given either as an absolute number or as a percentage of a total.
 type Share struct {
 	n       int
 	percent bool
 }
 
-// ParseShare reads "3" or "10%". Numbers are at least 1, percentages 1 to 100.
+// ParseShare parses a number such as "3" or a percentage such as "10%". A number must be at least 1, and a percentage from 1 to 100.
 func ParseShare(text string) (Share, error) {
 	digits, percent := strings.CutSuffix(text, "%")
 	n, err := strconv.Atoi(digits)
@@ -29,7 +29,7 @@ func ParseShare(text string) (Share, error) {
 	return Share{n: n, percent: percent}, nil
 }
 
-// Of returns the share of whole, rounded down, but at least 1.
+// Of returns the limit for a total of whole. A percentage is rounded down, but yields at least 1.
 func (s Share) Of(whole int) int {
 	if !s.percent {
 		return s.n
@@ -37,12 +37,13 @@ func (s Share) Of(whole int) int {
 	return max(1, whole*s.n/100)
 }
 
-// claimTTL is how long a claim counts although the fleet does not show its slot. That is far longer than a watch may lag, but not
-// forever, because somebody may have wiped the status.
+// claimTTL is how long an in-memory claim on a slot counts while the cached Proxy status does not show the slot. It is far longer than
+// any watch delay. It is finite because a user may have erased the status, and then the slot would never appear.
 const claimTTL = 10 * time.Minute
 
-// budget hands out a limited number of slots in each scope. A slot is held in the status of a Proxy, and the fleet shows it some
-// time after the write. The budget remembers its claims meanwhile, so that passes that run side by side see each other.
+// budget limits concurrent replacements by handing out a fixed number of slots per provider and namespace. A Proxy holds its slot in its
+// status, which reaches the fleet cache some time after the write. Until then the budget keeps an in-memory claim, so that concurrent
+// reconciles cannot exceed the limit.
 type budget struct {
 	mu     sync.Mutex
 	claims map[types.NamespacedName]claim
@@ -53,8 +54,8 @@ type claim struct {
 	until time.Time
 }
 
-// take claims a slot for key if fewer than limit are held. Otherwise it returns the names of the holders. shown returns the sorted
-// names of the holders that the fleet shows.
+// take claims a slot for the Proxy key if fewer than limit slots are held. Otherwise it returns the names of the Proxies that hold them.
+// shown must return the sorted names of the Proxies that hold a slot according to the fleet cache.
 func (b *budget) take(key types.NamespacedName, scope fleet.Scope, limit int, shown func() []string, now time.Time) (holders []string, ok bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -69,7 +70,7 @@ func (b *budget) take(key types.NamespacedName, scope fleet.Scope, limit int, sh
 	return nil, true
 }
 
-// free returns how many slots of the scope can be taken.
+// free returns the number of unused slots in the scope.
 func (b *budget) free(scope fleet.Scope, limit int, shown []string, now time.Time) int {
 	if len(shown) >= limit {
 		return 0
@@ -79,7 +80,8 @@ func (b *budget) free(scope fleet.Scope, limit int, shown []string, now time.Tim
 	return max(0, limit-len(b.holdersLocked(types.NamespacedName{}, scope, shown, now)))
 }
 
-// holdersLocked adds the claims of Proxies other than key to the holders that the fleet shows.
+// holdersLocked returns the names of the Proxies that hold a slot: the names in shown, plus every Proxy other than key that has an
+// unexpired claim. The caller must hold b.mu.
 func (b *budget) holdersLocked(key types.NamespacedName, scope fleet.Scope, shown []string, now time.Time) []string {
 	holders := slices.Clip(shown)
 	for other, c := range b.claims {
@@ -90,7 +92,7 @@ func (b *budget) holdersLocked(key types.NamespacedName, scope fleet.Scope, show
 	return holders
 }
 
-// release drops the claim of key, if it has one.
+// release drops the Proxy's in-memory claim on a slot, if it has a claim.
 func (b *budget) release(key types.NamespacedName) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

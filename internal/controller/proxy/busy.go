@@ -13,17 +13,17 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/instrument"
 )
 
-// A pass that finds its target busy comes back after queueFirst, doubling up to queueLimit.
+// When the backend has too many calls in flight, the Proxy is requeued after busyFirst. The delay doubles up to busyLimit.
 const busyFirst, busyLimit = 100 * time.Millisecond, 5 * time.Second
 
-// longWait is the wait for a provider's request budget from which a Proxy reports it.
+// longWait is how long the provider's API rate limit must delay a poll before the Proxy's status reports the delay.
 const longWait = 30 * time.Second
 
-// busy reports whether a call was not made for lack of a place.
+// busy reports whether err means that the provider did not send the call, because of its concurrency limit or its API rate limit.
 func busy(err error) bool { return provider.Reason(err) == provider.ReasonBusy }
 
-// requeueBusy ends a pass whose target is busy; the worker is free for Proxies of other targets. That is no failure and nothing
-// to tell: only another health or a lost address is written, or a long wait for the request budget.
+// requeueBusy ends a reconcile whose backend is busy, which frees the worker for Proxies on other backends. A busy backend is not a
+// failure, so the status is written only if the proxy's availability changed, or to report a long wait for the API rate limit.
 func (ps *pass) requeueBusy() outcome {
 	write := writeUrgent
 	if c := ps.progressCondition(); c != nil && ps.longPostponed {
@@ -38,7 +38,8 @@ func (ps *pass) requeueBusy() outcome {
 	}}
 }
 
-// notePostponement records, after a poll, for how long the provider has been postponing polls.
+// notePostponement tracks how long the provider has been postponing this Proxy's polls to stay within its API rate limit. It is called
+// after each Get.
 func (ps *pass) notePostponement() {
 	now, left := ps.r.Clock.Now(), provider.RetryAfter(ps.err)
 	ps.r.memory.with(ps.key, func(e *proxyMemory) {
@@ -67,7 +68,8 @@ func (ps *pass) progressCondition() *metav1.Condition {
 	return nil
 }
 
-// availabilityChanged reports whether the staged status says other things than before of what is offered.
+// availabilityChanged reports whether the pending status update affects whether the proxy can be leased: the IP address changed, the
+// status or reason of the Healthy condition changed, or the Proxy is being deleted and more than a message changed.
 func (ps *pass) availabilityChanged() bool {
 	before := meta.FindStatusCondition(ps.base.Status.Conditions, v1alpha1.ConditionHealthy)
 	now := meta.FindStatusCondition(ps.p.Status.Conditions, v1alpha1.ConditionHealthy)
@@ -75,8 +77,8 @@ func (ps *pass) availabilityChanged() bool {
 		before != nil && now != nil && (before.Status != now.Status || before.Reason != now.Reason)
 }
 
-// reserve takes the place at the target in which an instance is going to be created, before the intent is put on record:
-// an intent whose Create is then refused would have to be written again.
+// reserve takes a slot of the backend's concurrency limit for the coming Create call. It runs before the attempt is written to the
+// status, because that write would have to be repeated if Create were then rejected for lack of a slot.
 func (ps *pass) reserve(ctx context.Context, id string, attempt int64) error {
 	ref := provider.Ref{ID: id, UID: string(ps.p.UID), Attempt: attempt, RequestedAt: ps.now().Time}
 	if err := instrument.Reserve(ctx, ps.handle.Provider, ref); err != nil || !instrument.Silent(ps.handle.Provider, ref) {
@@ -85,8 +87,9 @@ func (ps *pass) reserve(ctx context.Context, id string, attempt int64) error {
 	return ps.trialCall(ctx, ref)
 }
 
-// trialCall tries a silent target with a read, and returns an error while it stays silent; what it answers is of no account. A Create
-// would cost two writes each time and put an attempt on record whose absence has to be proven.
+// trialCall tests an unreachable backend with a Get, and returns an error if the backend's circuit breaker stays open. The result of the
+// Get is otherwise ignored. Testing with a Create would cost two status writes each time, and would record an attempt whose instance must
+// later be confirmed absent.
 func (ps *pass) trialCall(ctx context.Context, ref provider.Ref) error {
 	ctx, cancel := context.WithTimeout(ctx, ps.r.CallTimeout)
 	defer cancel()

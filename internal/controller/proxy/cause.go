@@ -11,11 +11,11 @@ import (
 
 const causeSeparator = "; likely cause: "
 
-// advice is where the user of one type of provider has to look.
+// advice holds the troubleshooting hints for one provider type, which are added to the message of a failed health probe.
 type advice struct {
-	// unanswered is the likely cause if no packet is answered, and log is where the proxy reports its start.
+	// unanswered is the likely cause when the proxy answers no packets. log tells the user where to find the proxy's startup log.
 	unanswered, log string
-	// installs says that cloud-init installs the proxy after the instance has started.
+	// installs is true if cloud-init installs the proxy software after the instance has booted.
 	installs bool
 }
 
@@ -35,7 +35,8 @@ func adviceFor(providerType string) advice {
 	return vm
 }
 
-// cloudInitLog says how to read cloud-init's output without SSH, which the managed firewalls block.
+// cloudInitLog returns instructions for reading cloud-init's output without SSH, because the firewalls that the operator manages block
+// SSH.
 func cloudInitLog(providerType string) string {
 	const file = "/var/log/cloud-init-output.log"
 	how := file + " on the VM"
@@ -54,7 +55,7 @@ func cloudInitLog(providerType string) string {
 	return how + " (see docs/providers/cloud-init.md#read-the-log)"
 }
 
-// likelyCause returns the likeliest cause of a symptom and where to look, or "" if the symptom suggests none.
+// likelyCause returns the most likely cause of a probe failure with a troubleshooting hint, or "" if the symptom suggests no cause.
 func likelyCause(symptom fleet.Symptom, a advice) string {
 	switch {
 	case symptom == fleet.SymptomNoAnswer:
@@ -84,8 +85,8 @@ func likelyCause(symptom fleet.Symptom, a advice) string {
 	return ""
 }
 
-// withLikelyCause returns the message of v with its likely cause. A verdict that was restored from the status has no symptom, and its
-// message already has the cause.
+// withLikelyCause returns the message of the health verdict v, followed by the likely cause of the failure. A verdict that was restored
+// from the status after a restart has no symptom, and its message already includes the cause.
 func (ps *pass) withLikelyCause(v fleet.Verdict) string {
 	cause := likelyCause(v.Symptom, adviceFor(ps.handle.Type))
 	if cause == "" || v.Health != fleet.Unhealthy || v.Held {
@@ -94,8 +95,8 @@ func (ps *pass) withLikelyCause(v fleet.Verdict) string {
 	return v.Message + causeSeparator + cause
 }
 
-// hideSecrets returns message without secrets. It leaves one of our own causes at its end intact: that names files and variables
-// which the cloud-init data names too, and would be taken for a quotation from it.
+// hideSecrets redacts secrets from message. A trailing hint from likelyCause is left intact: the hint names files and variables that also
+// occur in the cloud-init data, so it would be mistaken for a quotation of that data.
 func (ps *pass) hideSecrets(message string) string {
 	seen, cause, found := strings.Cut(message, causeSeparator)
 	for symptom := fleet.SymptomNoAnswer; found && symptom <= fleet.SymptomForbidden; symptom++ {
@@ -106,7 +107,8 @@ func (ps *pass) hideSecrets(message string) string {
 	return ps.secrets.Hide(message)
 }
 
-// keepProbeFailure saves the Healthy condition of an instance that has lost its address, before that condition is reset.
+// keepProbeFailure copies the last probe failure to status.previousProbeFailure when the instance has lost its address. It must run
+// before the Healthy condition is reset.
 func (ps *pass) keepProbeFailure(healthy *metav1.Condition) {
 	failed := healthy != nil && healthy.Status == metav1.ConditionFalse && healthy.Reason != v1alpha1.ReasonProbesPaused
 	if failed && ps.p.Managed() && ps.p.Status.IP == "" {
@@ -114,7 +116,8 @@ func (ps *pass) keepProbeFailure(healthy *metav1.Condition) {
 	}
 }
 
-// withPreviousFailure adds to the message of a Proxy that waits for its next instance why the previous one failed.
+// withPreviousFailure appends the previous instance's probe failure to message, so that the user can still see the failure while the
+// Proxy waits for its next instance.
 func (ps *pass) withPreviousFailure(message string) string {
 	if failure := ps.p.Status.PreviousProbeFailure; failure != "" && ps.p.DeletionTimestamp.IsZero() {
 		return message + "; the previous instance failed its probes: " + failure

@@ -25,11 +25,12 @@ var (
 	safeValue = regexp.MustCompile(`^[A-Za-z0-9._~-]{1,128}$`)
 )
 
-// render fills values into template. `$${PROXY_PORT}` yields a literal `${PROXY_PORT}`; any other `${…}` is left alone.
-// used holds the values that the template really depends on. Errors name the variable, never its value: a value that
-// a shell or YAML would read as more than a word is refused instead of quoted, for no quoting fits both.
+// render substitutes values for the variables in a cloud-init template. `$${PROXY_PORT}` yields a literal `${PROXY_PORT}`, and unknown
+// `${…}` expressions are left alone. used holds the values that the template refers to. A value with characters that are special to a
+// shell or to YAML is rejected rather than quoted, because no quoting works for both. Errors name the variable, never its value.
 //
-// The variables for TLS hold pair in base64, and are empty if it is nil, so that one template serves both cases. They are not in used.
+// The TLS variables expand to the base64 encoding of pair, or to nothing if pair is nil, so that one template works with and without TLS.
+// They are not included in used.
 func render(template string, values map[string]string, pair *provider.KeyPair) (out string, used map[string]string, err error) {
 	used = map[string]string{}
 	encoded := encodePair(pair)

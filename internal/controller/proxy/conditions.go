@@ -11,15 +11,16 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 )
 
-// maxMessage bounds a condition's message in bytes.
+// maxMessage is the maximum length of a condition's message in bytes.
 const maxMessage = 1024
 
-// setProvisioned stages the Provisioned condition.
+// setProvisioned sets the Provisioned condition in memory. The status is written later, by commit.
 func (ps *pass) setProvisioned(status metav1.ConditionStatus, reason, message string) {
 	ps.setCondition(v1alpha1.ConditionProvisioned, status, reason, message)
 }
 
-// keepProvisioned keeps what was last known of Provisioned and adds why it is not known better now.
+// keepProvisioned reports an error in the Provisioned condition without changing the condition's last known status. If the condition is
+// True, its reason is kept too.
 func (ps *pass) keepProvisioned(reason, message string) {
 	last := meta.FindStatusCondition(ps.p.Status.Conditions, v1alpha1.ConditionProvisioned)
 	if last == nil {
@@ -31,7 +32,7 @@ func (ps *pass) keepProvisioned(reason, message string) {
 		return
 	}
 	if reason == v1alpha1.ReasonProvisioning {
-		reason = last.Reason // a passing error says less than what is known
+		reason = last.Reason // the previous reason is more informative than the generic reason of a transient error
 	}
 	ps.setProvisioned(last.Status, reason, message)
 }
@@ -40,12 +41,12 @@ func (ps *pass) setCondition(kind string, status metav1.ConditionStatus, reason,
 	meta.SetStatusCondition(&ps.p.Status.Conditions, metav1.Condition{
 		Type: kind, Status: status, Reason: reason, Message: truncateMessage(ps.hideSecrets(message), maxMessage),
 		ObservedGeneration: ps.p.Generation,
-		// The clock is injected; left out, the API machinery would take the wall clock.
+		// Without an explicit time, SetStatusCondition would use the wall clock instead of the injected clock.
 		LastTransitionTime: metav1.NewTime(ps.r.Clock.Now()),
 	})
 }
 
-// summarize derives Ready and phase from the other two conditions.
+// summarize derives the Ready condition and status.phase from the Provisioned and Healthy conditions.
 func (ps *pass) summarize() {
 	conds := ps.p.Status.Conditions
 	prov, health := meta.FindStatusCondition(conds, v1alpha1.ConditionProvisioned), meta.FindStatusCondition(conds, v1alpha1.ConditionHealthy)
@@ -72,7 +73,7 @@ func (ps *pass) setNotReady(because *metav1.Condition, otherwise string) {
 	ps.setCondition(v1alpha1.ConditionReady, metav1.ConditionFalse, reason, ps.withPreviousFailure(message))
 }
 
-// phase sums p up for people.
+// phase computes status.phase, a one-word summary of the Proxy's conditions for human readers.
 func phase(p *v1alpha1.Proxy) v1alpha1.Phase {
 	if !p.DeletionTimestamp.IsZero() {
 		return v1alpha1.PhaseDeleting
@@ -100,7 +101,7 @@ func phase(p *v1alpha1.Proxy) v1alpha1.Phase {
 	return v1alpha1.PhaseUnhealthy
 }
 
-// truncateMessage makes s valid UTF-8 without control characters and at most limit bytes long, cut on a rune's edge.
+// truncateMessage returns s as valid UTF-8 without control characters, shortened at a rune boundary to at most limit bytes.
 func truncateMessage(s string, limit int) string {
 	s = strings.ToValidUTF8(s, "\uFFFD")
 	s = strings.Map(func(r rune) rune {

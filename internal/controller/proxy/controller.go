@@ -19,64 +19,70 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
 )
 
-// Providers finds a configured provider entry by name.
+// Providers looks up a configured provider by name.
 type Providers interface {
 	Lookup(name string) (registry.Handle, bool)
 }
 
-// Health tells the verdict of the health engine about a Proxy; ok is false while it has none. It does not block.
+// Health gives access to the results of the health engine, which probes the proxies. Its methods must not block. Verdict returns the
+// latest result for a Proxy, or false if there is no result yet.
 type Health interface {
 	Verdict(key types.NamespacedName) (v fleet.Verdict, ok bool)
-	// Replaceable reports whether the Proxy is Unhealthy by what the engine itself has seen of exactly this subject, and
-	// through no fault that most others share. unsure is true when it is Unhealthy and only that is in doubt.
+	// Replaceable reports whether the Proxy may be replaced for being Unhealthy. That requires that this process has seen probes of
+	// exactly this instance, address and credentials (subject) fail, and that most other proxies are not failing too. unsure is true if
+	// the Proxy is Unhealthy, but the failure is not yet known to be its own fault.
 	Replaceable(key types.NamespacedName, subject fleet.Subject) (replaceable, unsure bool)
 }
 
-// Observations tells what the last list of a provider showed. It does not block.
+// Observations gives access to the cached result of periodically listing each provider's instances. Its methods must not block.
 type Observations interface {
-	// Seen returns uid's instance under id; ok is false when there is no recent list or it did not show it.
+	// Seen returns the listed instance with the given ID that belongs to the Proxy with the given UID. ok is false if there is no recent
+	// list, or if the list does not contain the instance.
 	Seen(providerName, uid, id string) (inst provider.Instance, ok bool)
-	// Strays returns uid's instances under any other ID.
+	// Strays returns the listed instances that belong to the Proxy with the given UID, but have an ID other than id.
 	Strays(providerName, uid, id string) []provider.Instance
 }
 
-// Fleet knows what is being replaced. It does not block.
+// Fleet is the in-memory view of all Proxies, from which the reconciler learns how many are being replaced. Its methods must not block.
 type Fleet interface {
 	Count(fleet.Scope) fleet.Count
 	Get(types.NamespacedName) *fleet.Proxy
 }
 
-// Leases is what of the ledger a replacement needs. It does not block.
+// Leases is the part of the lease ledger that the reconciler needs to drain an instance. Its methods must not block.
 type Leases interface {
-	// Withdraw refuses further grants on key and returns how many leases are still held.
+	// Withdraw stops new leases on the instance identified by key, and returns the number of leases that are still active.
 	Withdraw(key fleet.LeaseKey) (live int)
-	// Readmit takes a withdrawal back.
+	// Readmit undoes Withdraw, so that the instance can be leased again.
 	Readmit(key fleet.LeaseKey)
 }
 
-// Intervals are how long a pass waits before the next one.
+// Intervals holds the reconciler's poll intervals and timeouts.
 type Intervals struct {
-	// ProvisioningPoll and DeletionPoll are the longest waits between two looks; they start at one second.
+	// ProvisioningPoll and DeletionPoll are the maximum intervals between polls of an instance that is being created or deleted. Polling
+	// starts at one second and backs off to these values.
 	ProvisioningPoll time.Duration
 	DeletionPoll     time.Duration
-	// DriftPoll is the interval between two lists of a provider, hence the wait until a removed stray is gone from them.
+	// DriftPoll is the interval at which each provider's instances are listed. After deleting a duplicate instance, the reconciler waits
+	// this long for the duplicate to disappear from the list.
 	DriftPoll time.Duration
-	// QuotaRetry is the wait after ErrQuotaExceeded.
+	// QuotaRetry is the delay before a call that failed with ErrQuotaExceeded is retried.
 	QuotaRetry time.Duration
-	// Provisioning is how long an instance may take until it runs.
+	// Provisioning is the maximum time that an instance may take to reach the Running state.
 	Provisioning time.Duration
-	// Drain is how long leases may hold back a replacement or a deletion.
+	// Drain is the maximum time for which active leases may delay a replacement or a deletion.
 	Drain time.Duration
 }
 
-// Reconciler reconciles Proxies. All fields but Metrics, Leading and Random are required.
+// Reconciler reconciles Proxies. All fields except Metrics, Leading and Random are required.
 type Reconciler struct {
-	// AllowTenantTrust says that spec.endpoint.siteCA takes effect.
+	// AllowTenantTrust is true if the operator honors the CA certificates that users set in a Proxy's spec.endpoint.siteCA.
 	AllowTenantTrust bool
-	// Client reads from the cache and writes; Live reads from the API server.
+	// Client reads from the informer cache and performs all writes. Live reads directly from the API server.
 	Client client.Client
 	Live   client.Reader
-	// CloudInit and Auth read the Secrets of their label alone, from caches of their own.
+	// CloudInit and Auth read Secrets from separate caches, which hold only the Secrets with the cloud-init label and the proxy-auth
+	// label respectively.
 	CloudInit client.Reader
 	Auth      client.Reader
 
@@ -88,14 +94,14 @@ type Reconciler struct {
 	Events       events.EventRecorder
 	Metrics      Recorder
 	Clock        clock.PassiveClock
-	// CallTimeout bounds one backend call and the window in which a Create may be sent.
+	// CallTimeout is the timeout of one backend call. It also limits how long after status.instance.requestedAt a Create may be sent.
 	CallTimeout time.Duration
 	Intervals   Intervals
-	// MaxReplacing is the size of each replacement budget; see slots.go.
+	// MaxReplacing limits how many instances of one provider are replaced at a time in each namespace. See slots.go.
 	MaxReplacing Share
-	// Leading reports whether no other process can have taken over yet; nil where there is no election. It must not block.
+	// Leading reports whether this process is certain to still be the leader. It is nil without leader election, and must not block.
 	Leading func() bool
-	// Random returns numbers in [0,1) that spread waits; rand.Float64 when nil.
+	// Random returns numbers in [0,1) that add jitter to requeue delays. It defaults to rand.Float64.
 	Random func() float64
 
 	memory               memory
@@ -103,11 +109,11 @@ type Reconciler struct {
 	rollouts, recoveries budget
 	waiting              waitingList
 	lists                sharedLists
-	// triggers are those of SetupWithManager, without which no event comes.
+	// triggers is set by SetupWithManager. It is nil if the reconciler runs without a manager, and then no watch events arrive either.
 	triggers *Triggers
 }
 
-// Reconcile runs one pass over one Proxy. It blocks for at most a few backend calls.
+// Reconcile reconciles one Proxy. It blocks for at most a few backend calls.
 func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
 	var own []string
 	r.ownWrites.begin(req.NamespacedName)
@@ -125,8 +131,9 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 		return ctrl.Result{}, client.IgnoreNotFound(err)
 	}
 	if r.Leading != nil && !r.Leading() {
-		// A former leader runs on for some seconds, and would take an instance for drained whose leases are in its successor's ledger.
-		// Asked after the read, so that a pause in between shows.
+		// A former leader keeps running for a few seconds. It does not know the leases that the new leader has granted, so it would
+		// consider an instance drained too early. The check comes after the read, so that it also catches a process that was paused
+		// before the read.
 		return requeueAfter(time.Second), nil
 	}
 	ctx, end := instrument.WithPass(ctx)
@@ -135,7 +142,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 	res, err := ps.run(ctx)
 	own = ps.ignorableVersions(res, err)
 	if ps.p.Status.Instance == nil {
-		// Nothing came of it and nothing is on record: the place under maxInstances is for somebody else.
+		// No instance was recorded in the status, so the Proxy gives up its reservation under the provider's maxInstances limit.
 		r.memory.unreserve(ps.key)
 	}
 	ps.releaseClaims()
@@ -145,7 +152,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 	}
 	log := ctrl.LoggerFrom(ctx).V(1)
 	if apierrors.IsConflict(err) || apierrors.IsNotFound(err) {
-		// Somebody wrote in between: what this pass saw is old, so nothing of it counts.
+		// The Proxy was changed or deleted during the reconcile. The decisions were based on stale data, so drop them and retry.
 		ps.metrics().Pass(ps.observedLabel(), PassDropped)
 		log.Info("pass dropped", "seen", ps.observed, "because", err.Error())
 		return ps.requeueJittered(time.Second), nil
@@ -155,7 +162,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 	return res, err
 }
 
-// forget drops what the process knows of a Proxy that is gone.
+// forget drops all in-memory state of a Proxy that no longer exists.
 func (r *Reconciler) forget(key types.NamespacedName) {
 	r.memory.forget(key)
 	r.rollouts.release(key)

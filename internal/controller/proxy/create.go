@@ -16,7 +16,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/instrument"
 )
 
-// createNext opens the next attempt: the one before is proven absent.
+// createNext starts the next attempt to create an instance. The caller must have confirmed that no previous attempt left an instance.
 func (ps *pass) createNext(ctx context.Context) outcome {
 	attempt := int64(1)
 	if rec := ps.p.Status.Instance; rec != nil {
@@ -40,10 +40,12 @@ func (ps *pass) createNext(ctx context.Context) outcome {
 	return ps.create(ctx, attempt, "")
 }
 
-// repeatCreate repeats a creation whose answer this process never got, once.
+// repeatCreate sends the recorded attempt's Create call again if this process has no result for it, for example after a restart. The call
+// is repeated only once.
 func (ps *pass) repeatCreate(ctx context.Context) outcome {
 	if s, ok := instrument.As[provider.SingleSender](ps.handle.Provider); ok && s.SendsOnce() {
-		return ps.wait() // The first call may have been accepted, and the backend would not recognize the second.
+		// The first Create may have been accepted, and this backend would not recognize a second Create as a duplicate.
+		return ps.wait()
 	}
 	rec := ps.p.Status.Instance
 	if ps.blocked != nil || ps.r.memory.createReturned(ps.key, rec.Attempt, rec.RequestedAt.Time) {
@@ -52,8 +54,8 @@ func (ps *pass) repeatCreate(ctx context.Context) outcome {
 	return ps.create(ctx, rec.Attempt, ps.p.Status.ProviderID)
 }
 
-// create plans, puts {ID, attempt, requestedAt} on record and then asks the backend. With a recordedID it goes on only
-// if the plan still leads there.
+// create asks the provider to plan the instance's ID, writes {ID, attempt, requestedAt} to the status, and only then calls Create.
+// recordedID is set when a Create is repeated. In that case create continues only if the planned ID is still recordedID.
 func (ps *pass) create(ctx context.Context, attempt int64, recordedID string) outcome {
 	if full := ps.checkMaxInstances(ctx); full != nil {
 		return ps.failCreation(full)
@@ -99,7 +101,7 @@ func (ps *pass) create(ctx context.Context, attempt int64, recordedID string) ou
 	return confirmThen(func(ctx context.Context) outcome { return ps.send(ctx, req, recordedID != "") })
 }
 
-// send asks the backend for the attempt that the status now records.
+// send calls the provider's Create for the attempt that has just been written to the status.
 func (ps *pass) send(ctx context.Context, req provider.CreateRequest, repeated bool) outcome {
 	ref, _ := ps.ref()
 	left := ps.r.CallTimeout - ps.r.Clock.Since(ref.RequestedAt)
@@ -110,14 +112,16 @@ func (ps *pass) send(ctx context.Context, req provider.CreateRequest, repeated b
 	if err != nil {
 		return ps.failCreation(err)
 	}
-	if ps.creds != nil && !repeated { // a creation that is repeated may have found an instance with older ones
+	// A repeated Create may have found an existing instance with older credentials, so only a first Create counts as delivering them.
+	if ps.creds != nil && !repeated {
 		ps.r.memory.setDeliveredCredentials(ps.key, ref.Attempt, ps.creds.Revision)
 	}
 	ps.observed = observedProvisioning
 	return finish(ps.pollAfterCall(ps.r.Intervals.ProvisioningPoll))
 }
 
-// retryLater waits out an asynchronous failure that left nothing behind.
+// retryLater handles a creation that failed asynchronously and left no resources. It records the failure, and starts the next attempt
+// after the backoff.
 func (ps *pass) retryLater(ctx context.Context) outcome {
 	if ps.noFailureRecorded() {
 		ps.failedAsync = true
@@ -126,7 +130,7 @@ func (ps *pass) retryLater(ctx context.Context) outcome {
 	return ps.createNext(ctx)
 }
 
-// failCreation puts a failed creation on record and waits as its class asks.
+// failCreation records a failed creation in the status, and requeues the Proxy after the backoff for the error's class.
 func (ps *pass) failCreation(err error) outcome {
 	wait := ps.recordFailure(err)
 	ps.clearAddress()
@@ -139,7 +143,8 @@ func (ps *pass) plan(ctx context.Context) (string, error) {
 	return ps.handle.Provider.Plan(ctx, ps.request())
 }
 
-// checkMaxInstances returns an error when the entry's maxInstances are all on record. An attempt on record keeps its place.
+// checkMaxInstances reserves a slot under the provider's maxInstances limit, or returns a quota error if all slots are taken. A Proxy
+// that already has an attempt in its status keeps its slot.
 func (ps *pass) checkMaxInstances(ctx context.Context) error {
 	limit := int(ps.handle.MaxInstances)
 	if limit == 0 || ps.p.Status.Instance != nil {
@@ -161,7 +166,7 @@ func (ps *pass) checkMaxInstances(ctx context.Context) error {
 	return quotaError(ps.handle.Name, fmt.Errorf("the provider has reached its limit of %d instances; raise maxInstances or delete another Proxy", limit))
 }
 
-// now is the present in the precision that the API stores.
+// now returns the current time, truncated to the microseconds that the API server stores.
 func (ps *pass) now() metav1.MicroTime {
 	return metav1.NewMicroTime(ps.r.Clock.Now().Truncate(time.Microsecond))
 }

@@ -16,7 +16,7 @@ import (
 
 const removingMessage = "the instance is being removed"
 
-// deletion removes the instance and then the finalizer.
+// deletion reconciles a Proxy that is being deleted: it removes the instance and then the finalizer.
 func (ps *pass) deletion(ctx context.Context) (ctrl.Result, error) {
 	if !controllerutil.ContainsFinalizer(ps.p, v1alpha1.FinalizerInstance) {
 		return ctrl.Result{}, nil
@@ -28,7 +28,7 @@ func (ps *pass) deletion(ctx context.Context) (ctrl.Result, error) {
 		if err := ps.refresh(ctx); err != nil {
 			return ctrl.Result{}, err
 		}
-		if ps.p.DeletionTimestamp.IsZero() { // the Proxy is gone, and this is a new one of the same name
+		if ps.p.DeletionTimestamp.IsZero() { // the deleted Proxy is gone, and a new Proxy has taken its name
 			return ctrl.Result{}, conflict(ps.key.Name, "the cache is behind")
 		}
 	}
@@ -38,9 +38,9 @@ func (ps *pass) deletion(ctx context.Context) (ctrl.Result, error) {
 	return ps.commit(ctx, ps.tearDown(ctx))
 }
 
-// tearDown decides the next step towards a Proxy without an instance.
+// tearDown chooses the next step in draining and deleting the instance of a Proxy that is being deleted.
 func (ps *pass) tearDown(ctx context.Context) outcome {
-	ps.p.Status.ReplacingSince = nil // what is deleted is not replaced any more
+	ps.p.Status.ReplacingSince = nil // a deleted Proxy no longer counts against the limit on concurrent replacements
 	if !ps.configured {
 		if ps.p.Status.Instance == nil {
 			return ps.removeFinalizer(ctx)
@@ -66,7 +66,7 @@ func (ps *pass) tearDown(ctx context.Context) outcome {
 	if todo == stepReportOnly {
 		return ps.lookupFailed(ps.err)
 	}
-	// Something on its way that cannot be seen cannot be deleted either.
+	// An instance that was requested but is not yet visible at the backend has no identity, so it cannot be deleted yet.
 	removable := todo == stepDelete && ps.inst.Identity != ""
 	if removable {
 		ps.stageRemoving(v1alpha1.ReasonDeleting, removingMessage)
@@ -90,7 +90,8 @@ func (ps *pass) tearDown(ctx context.Context) outcome {
 	})
 }
 
-// stageQueuedDeletion takes the Proxy off the offer at once, however long its backend is not to be asked.
+// stageQueuedDeletion stops new leases and sets the reason Deleting immediately, even though the backend is busy and the instance cannot
+// be deleted yet.
 func (ps *pass) stageQueuedDeletion() {
 	c := meta.FindStatusCondition(ps.base.Status.Conditions, v1alpha1.ConditionProvisioned)
 	if c != nil && (c.Reason == v1alpha1.ReasonDeleting || c.Reason == v1alpha1.ReasonDraining) {
@@ -100,8 +101,9 @@ func (ps *pass) stageQueuedDeletion() {
 	ps.setProvisioned(metav1.ConditionFalse, v1alpha1.ReasonDeleting, "the Proxy is being deleted; removal of its instance is queued")
 }
 
-// finalize removes the finalizer once a live list shows nothing of this Proxy either; what it shows is deleted first.
-// Scopes that could not be read do not hold the release: the collector covers them. A clone does not either.
+// finalize removes the finalizer once a fresh list from the provider shows no instance of this Proxy. It first deletes any instances that
+// the list does show. Zones or hosts that could not be listed do not block the finalizer, because the garbage collector covers them. A
+// clone that a user made of the instance does not block it either.
 func (ps *pass) finalize(ctx context.Context) outcome {
 	listed, wait, err := ps.remaining(ctx)
 	if err != nil {
@@ -134,7 +136,8 @@ func (ps *pass) finalize(ctx context.Context) outcome {
 	return report(func() ctrl.Result { return ps.poll(ps.r.Intervals.DeletionPoll) })
 }
 
-// skipCleanup releases the object on the user's word and says what is left behind.
+// skipCleanup removes the finalizer without deleting the instance, as the skip-cleanup annotation requests. It emits an Event that names
+// the instance left behind.
 func (ps *pass) skipCleanup(ctx context.Context) outcome {
 	left := "cleanup was skipped because of the skip-cleanup annotation; the Proxy had no instance"
 	if ps.p.Status.Instance != nil {

@@ -1,15 +1,17 @@
-// Package proxy reconciles Proxy objects: it creates the instance of each, keeps it running and removes it.
+// Package proxy reconciles Proxy objects. For each Managed Proxy it creates an instance (a VM, Pod or process) through a provider, keeps
+// the instance running, and deletes it with the Proxy. The backend is the cloud, cluster or host that the provider calls.
 //
-// A pass works on one copy of the object, in a fixed order:
+// One reconcile, called a pass in the code and in the metrics, works on one copy of the Proxy in a fixed order:
 //
-//	resolve   the provider, credentials and cloud-init; an error blocks changes, but not observing
-//	observe   the instance under the recorded ID, which gives a sight
-//	decide    the table in table.go maps the sight to a step, which stages conditions and returns an outcome
-//	commit    apply the health verdict, write the status, and run the outcome's effect (outcome.go)
+//	resolve   look up the provider, credentials and cloud-init; an error here blocks changes, but not observation
+//	observe   get the state of the instance whose ID is in the status
+//	decide    map that state to a step (table.go), which stages changes to the status in memory and returns an outcome
+//	commit    add the health verdict, write the status, and run the outcome's side effect (outcome.go)
 //
-// Every write is checked against the resourceVersion, and a conflict drops the pass. An effect returns another outcome, so that a
-// backend's error is written in the same way.
+// Every write uses optimistic locking, and a conflict ends the reconcile. A side effect returns another outcome, so that an error from
+// the backend is written to the status in the same way.
 //
-// Nothing is created before the status records {ID, attempt, requestedAt}. That write proves that the pass saw the newest object, so
-// two processes that both believe they lead cannot both create.
+// Each try to create an instance is a numbered attempt. Nothing is created before the status records {ID, attempt, requestedAt}. That
+// write succeeds only on the latest version of the Proxy, so two processes that both believe they are the leader cannot both create.
+// table.go lists the other invariants.
 package proxy

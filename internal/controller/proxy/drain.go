@@ -9,10 +9,11 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 )
 
-// drainPoll is how often a draining Proxy checks the ledger. The check is in memory.
+// drainPoll is how often a draining Proxy checks whether its leases have ended. The check only reads memory.
 const drainPoll = time.Second
 
-// drainLeft stops new leases on the instance, and returns how long the live ones may still delay a removal that was decided at since.
+// drainLeft stops new leases on the instance, and returns how much longer the active leases may delay its removal. since is the start of
+// the drain. The result is 0 if no lease is active.
 func (ps *pass) drainLeft(since time.Time) time.Duration {
 	if ps.r.Leases.Withdraw(ps.leaseKey()) == 0 {
 		return 0
@@ -20,7 +21,8 @@ func (ps *pass) drainLeft(since time.Time) time.Duration {
 	return max(0, ps.r.Intervals.Drain-ps.r.Clock.Since(since))
 }
 
-// awaitLeases ends a pass that has seen its instance and must wait for leases.
+// awaitLeases requeues a Proxy whose instance still has active leases. It remembers the drain, so that stillDraining can continue it
+// without calling the backend.
 func (ps *pass) awaitLeases(since time.Time, left time.Duration) outcome {
 	return report(func() ctrl.Result {
 		d := &drain{since, ps.drainFingerprint()}
@@ -29,14 +31,14 @@ func (ps *pass) awaitLeases(since time.Time, left time.Duration) outcome {
 	})
 }
 
-// drain is a wait for leases, with the facts on which it was decided.
+// drain describes an ongoing wait for leases to end: its start time, and the drainFingerprint of the last reconcile.
 type drain struct {
 	since       time.Time
 	fingerprint string
 }
 
-// stillDraining continues a drain without asking the backend or the API server, as long as leases are live and nothing else has
-// changed. The pass that ends the drain observes and plans again.
+// stillDraining continues a drain without calling the backend or the API server, as long as leases are active and nothing else has
+// changed. Otherwise ok is false, and the caller must observe the instance and decide again.
 func (ps *pass) stillDraining() (o outcome, ok bool) {
 	var d *drain
 	ps.r.memory.with(ps.key, func(e *proxyMemory) { d, e.drain = e.drain, nil })
@@ -47,7 +49,7 @@ func (ps *pass) stillDraining() (o outcome, ok bool) {
 	return ps.awaitLeases(d.since, left), left > 0
 }
 
-// drainFingerprint summarizes what can change the course of a drain and is known without a request.
+// drainFingerprint returns a string that changes whenever an input that could affect a drain changes. It uses only cached data.
 func (ps *pass) drainFingerprint() string {
 	ref, _ := ps.ref()
 	inst, listed := ps.r.Observations.Seen(ps.p.Spec.Provider, ref.UID, ref.ID)
@@ -57,5 +59,5 @@ func (ps *pass) drainFingerprint() string {
 		listed, inst.Identity, inst.State, inst.IP, verdict.Health, verdict.Held, replaceable, unsure)
 }
 
-// leaseKey is what leases on the recorded instance belong to.
+// leaseKey returns the key under which the lease ledger tracks the leases on the Proxy's current instance.
 func (ps *pass) leaseKey() fleet.LeaseKey { return fleet.FromObject(ps.p, ps.creds).LeaseKey() }

@@ -11,16 +11,17 @@ import (
 )
 
 const (
-	// earlyDeath is the age up to which an instance's end counts as early.
+	// An instance that fails before it reaches the age earlyDeath counts as an early death, which leads to a backoff if it repeats.
 	earlyDeath = 10 * time.Minute
-	// The first early death in a row is mended at once, as a container's first crash is; from the second on the wait
-	// starts at earlyWait and doubles up to earlyLimit.
+	// After the first early death the instance is recreated immediately, like a container after its first crash. From the second
+	// consecutive early death on, the backoff starts at earlyWait and doubles up to earlyLimit.
 	earlyWait, earlyLimit = 30 * time.Second, time.Hour
 
 	earlyDeathMessage = "recent instances of this Proxy failed soon after creation, so the next one is delayed by a backoff; check the instance's logs and the health check"
 )
 
-// noteDeath counts an instance that ended by itself, born at born; the zero time counts as young.
+// noteDeath updates the count of consecutive early deaths in status.recreations for a failed instance. If createdAt is zero, the
+// instance's age is measured from the time at which it was requested.
 func (ps *pass) noteDeath(createdAt time.Time) {
 	if ref, ok := ps.ref(); ok && createdAt.IsZero() {
 		createdAt = ref.RequestedAt
@@ -35,20 +36,21 @@ func (ps *pass) noteDeath(createdAt time.Time) {
 	ps.p.Status.Recreations = &r
 }
 
-// deathNoted reports whether noteDeath has counted the recorded instance already.
+// deathNoted reports whether noteDeath has already counted the failure of the current instance.
 func (ps *pass) deathNoted() bool {
 	st := ps.p.Status
 	return st.Recreations != nil && st.Instance.RequestedAt.Before(&st.Recreations.LastTime)
 }
 
-// noteVanished counts an instance that ran and is gone without the operator's doing.
+// noteVanished calls noteDeath if the instance was running and has disappeared without the operator deleting it.
 func (ps *pass) noteVanished() {
 	if ps.observed == observedNotFound && meta.IsStatusConditionTrue(ps.base.Status.Conditions, v1alpha1.ConditionProvisioned) {
 		ps.noteDeath(time.Time{})
 	}
 }
 
-// noteGone notes that an instance that ran is gone by others' hands, for an Event that follows the write.
+// noteGone prepares an InstanceGone Event if an instance that once ran was removed by something other than the operator. The Event is
+// emitted after the status write.
 func (ps *pass) noteGone() {
 	rec := ps.p.Status.Instance
 	if ps.observed != observedNotFound || !rec.Ran || ps.p.Status.DrainingSince != nil {
@@ -62,7 +64,7 @@ func (ps *pass) noteGone() {
 	}
 }
 
-// earlyDeathWait returns how long the next creation has to wait because instances died young.
+// earlyDeathWait returns the remaining backoff before the next creation, if recent instances failed soon after they were created.
 func (ps *pass) earlyDeathWait() time.Duration {
 	r := ps.p.Status.Recreations
 	if r == nil || r.Count < 2 {

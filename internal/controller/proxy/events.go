@@ -11,17 +11,17 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 )
 
-// maxNote is what the API server accepts as an Event's note, less one byte.
+// maxNote is the maximum length of an Event's note in bytes. It is one byte below the API server's limit.
 const maxNote = 1023
 
-// emitEvents publishes what a successful write changed, as Events and as log lines: a Provisioned reason that needs a person's
-// attention, and the turns of Ready. One fact is one Event, and a Proxy that comes up without trouble gets two.
+// emitEvents emits Events and log lines after a successful status write. It reports notable changes of the Provisioned reason, and
+// transitions of the Ready condition. Each change yields one Event, so a Proxy that starts without trouble gets two.
 func (ps *pass) emitEvents(ctx context.Context, before, after *v1alpha1.Proxy) {
 	old := meta.FindStatusCondition(before.Status.Conditions, v1alpha1.ConditionProvisioned)
 	now := meta.FindStatusCondition(after.Status.Conditions, v1alpha1.ConditionProvisioned)
 	emitted := ps.emitInstanceGone(ctx, before, now)
 	switch {
-	case emitted && now.Reason == v1alpha1.ReasonReplacing: // what comes next is in the same Event
+	case emitted && now.Reason == v1alpha1.ReasonReplacing: // the InstanceGone Event already mentions the replacement
 	case isRemovalFailing(now) && !isRemovalFailing(old):
 		ps.event(ctx, corev1.EventTypeWarning, "RemovalFailed", "Delete", now.Message)
 		emitted = true
@@ -50,12 +50,13 @@ func (ps *pass) emitEvents(ctx context.Context, before, after *v1alpha1.Proxy) {
 	case ready.Reason == v1alpha1.ReasonSharedCauseSuspected:
 		ps.event(ctx, corev1.EventTypeWarning, ready.Reason, "Probe", ready.Message)
 	case meta.IsStatusConditionFalse(after.Status.Conditions, v1alpha1.ConditionHealthy):
-		// Also when it was not Ready before: the first cause may not be the one that lasts.
+		// Emit the Event even if the Proxy was already not Ready, because the first failure reason may not be the lasting reason.
 		ps.event(ctx, corev1.EventTypeWarning, "NotReady", "Probe", ready.Reason+": "+ready.Message)
 	}
 }
 
-// emitProbeFailures publishes that only real traffic keeps the proxy available. Ready does not change, so nothing else shows it.
+// emitProbeFailures emits a warning when a proxy's probes fail and it stays available only because real traffic succeeds. The Ready
+// condition does not change in that case, so no other Event would show the problem.
 func (ps *pass) emitProbeFailures(ctx context.Context, before, after *v1alpha1.Proxy) {
 	old := meta.FindStatusCondition(before.Status.Conditions, v1alpha1.ConditionHealthy)
 	now := meta.FindStatusCondition(after.Status.Conditions, v1alpha1.ConditionHealthy)
@@ -64,7 +65,7 @@ func (ps *pass) emitProbeFailures(ctx context.Context, before, after *v1alpha1.P
 	}
 }
 
-// emitInstanceGone publishes that the instance is gone by others' hands, if it is and that was not told yet.
+// emitInstanceGone emits the InstanceGone Event if noteGone has prepared it, and reports whether it did.
 func (ps *pass) emitInstanceGone(ctx context.Context, before *v1alpha1.Proxy, now *metav1.Condition) bool {
 	if ps.goneNote == "" || now == nil {
 		return false
@@ -81,7 +82,7 @@ func (ps *pass) emitInstanceGone(ctx context.Context, before *v1alpha1.Proxy, no
 }
 
 func (ps *pass) event(ctx context.Context, kind, reason, action, note string) {
-	// With a resourceVersion in the reference the recorder takes every Event for a new one and never aggregates.
+	// The reference omits the resourceVersion. Otherwise the recorder would treat every Event as new and never aggregate repeats.
 	about := &v1alpha1.Proxy{ObjectMeta: metav1.ObjectMeta{Namespace: ps.p.Namespace, Name: ps.p.Name, UID: ps.p.UID}}
 	about.SetGroupVersionKind(v1alpha1.GroupVersion().WithKind("Proxy"))
 	ctrl.LoggerFrom(ctx).Info(note, "reason", reason)

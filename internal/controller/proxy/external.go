@@ -11,11 +11,12 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 )
 
-// external represents a proxy that exists elsewhere. No backend is asked and no finalizer set.
+// external reconciles an External Proxy, which describes a proxy server that the operator does not run. It calls no provider and sets no
+// finalizer.
 func (ps *pass) external(ctx context.Context) outcome {
 	e := ps.p.Spec.Endpoint
 	if e == nil {
-		// The schema forbids it; an object stored before a rule was made can still look so.
+		// The CRD schema requires spec.endpoint, but an object that was stored before that validation existed can still lack it.
 		ps.setProvisioned(metav1.ConditionFalse, v1alpha1.ReasonPermanentError, "spec.endpoint is missing")
 		return report(ps.steady)
 	}
@@ -35,7 +36,7 @@ func (ps *pass) external(ctx context.Context) outcome {
 	return report(ps.steady)
 }
 
-// explainSiteCA stages the Applied condition.
+// explainSiteCA sets the Applied condition to False if spec.endpoint.siteCA cannot take effect, and otherwise removes the condition.
 func (ps *pass) explainSiteCA(e *v1alpha1.Endpoint) {
 	switch {
 	case e.SiteCA != "" && !ps.r.AllowTenantTrust:

@@ -16,23 +16,26 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/instrument"
 )
 
-// replaceSeparator stands in a latch's revision before the mark of the wish for another instance.
+// In status.latch.revision, replaceSeparator precedes the hash of a pending replace annotation.
 const replaceSeparator = "/"
 
-// unconfirmedMessage is about a failure that was answered before its attempt is proven to have left nothing.
+// unconfirmedMessage is shown when the user has changed something after a failed creation, but the retry must wait until the failed
+// attempt is confirmed to have left no instance.
 const unconfirmedMessage = "waiting to confirm that the previous attempt left no instance behind; creation will then be retried automatically"
 
-// failure is an error as a person sees it and as long as it asks to wait.
+// failure is a classified provider error: the reason and message for the condition, and the backoff for the retry.
 type failure struct {
 	reason, message string
 	backoff
-	// backendDelay: the backend has asked for this wait.
+	// backendDelay is true if the backend itself specified the retry delay, for example with Retry-After.
 	backendDelay bool
-	// breakerOpen: the gate of the backend's target is shut. It is the gate that keeps calls away until it opens, not the wait.
+	// breakerOpen is true if the backend's circuit breaker is open. The breaker then blocks calls until it closes, so the reconciler does
+	// not need to enforce the delay.
 	breakerOpen bool
 }
 
-// failureOf classifies err, and counts it: the one place where an error's class turns into a reason and a wait.
+// failureOf maps the class of a provider error to a condition reason and a backoff, and counts the failure in the metrics. It is the only
+// place with this mapping.
 func (ps *pass) failureOf(err error) failure {
 	f := failure{message: provider.Cause(err)}
 	switch provider.Class(err) {
@@ -54,7 +57,7 @@ func (ps *pass) failureOf(err error) failure {
 		f.reason = v1alpha1.ReasonProviderUnavailable
 	}
 	if after := provider.RetryAfter(err); after > 0 {
-		// A ninth on top, so that the jitter never makes it shorter than asked for.
+		// Add a ninth, so that the jitter of up to -10% never makes the delay shorter than the backend requested.
 		after = min(after, time.Hour)
 		f.first = after + after/9 + time.Millisecond
 		f.limit, f.breakerOpen = f.first, instrument.IsShut(err)
@@ -64,7 +67,8 @@ func (ps *pass) failureOf(err error) failure {
 	return f
 }
 
-// recordFailure stages a failed creation: its reason, and a latch that holds the next attempt back.
+// recordFailure stages a failed creation in the Provisioned condition and in status.latch, which delays the next attempt. It returns that
+// delay.
 func (ps *pass) recordFailure(err error) (wait time.Duration) {
 	f := ps.failureOf(err)
 	recorded := ptr.Deref(ps.p.Status.Latch, v1alpha1.Latch{})
@@ -81,14 +85,15 @@ func (ps *pass) recordFailure(err error) (wait time.Duration) {
 	return wait
 }
 
-// noFailureRecorded reports whether the failure in sight is not on record yet: opening an attempt clears the time of the last one.
+// noFailureRecorded reports whether the status has no failure for the current attempt yet. It checks status.latch.nextRetryTime, which is
+// cleared when an attempt starts.
 func (ps *pass) noFailureRecorded() bool {
 	l := ps.p.Status.Latch
 	return l == nil || l.NextRetryTime == nil
 }
 
-// creationBackoffLeft reports whether a failure on record still holds the next attempt back, and for how long. A change of the spec,
-// of what it refers to or of the provider's entry releases it at once.
+// creationBackoffLeft reports whether a failed creation still delays the next attempt, and for how long. A change to the spec, to a
+// Secret that it references, or to the provider's configuration ends the backoff immediately.
 func (ps *pass) creationBackoffLeft() (left time.Duration, waiting bool) {
 	l := ps.p.Status.Latch
 	if l == nil || l.NextRetryTime == nil {
@@ -101,8 +106,9 @@ func (ps *pass) creationBackoffLeft() (left time.Duration, waiting bool) {
 	return left, left > 0
 }
 
-// breakerControlsRetry reports whether a failure is one of the backend's target that has a gate: as long as that is shut it refuses the
-// next attempt anyway, and once it is open nothing else holds that back. What failed after it had been accepted shuts no gate.
+// breakerControlsRetry reports whether the backend's circuit breaker, rather than the backoff in the status, decides when a failed
+// creation is retried. An open breaker rejects the next attempt anyway, and once it closes there is no reason to wait. A creation that
+// failed after the backend had accepted it does not open the breaker, so its backoff still applies.
 func (ps *pass) breakerControlsRetry(l *v1alpha1.Latch) (yes bool) {
 	if l.Reason != v1alpha1.ReasonProviderUnavailable || !instrument.HasGate(ps.handle.Provider) {
 		return false
@@ -111,33 +117,36 @@ func (ps *pass) breakerControlsRetry(l *v1alpha1.Latch) (yes bool) {
 	return yes
 }
 
-// unavailable ends a pass that could not even ask for an instance. Nothing is latched.
+// unavailable ends a reconcile that could not request an instance because the backend is unavailable. No creation was attempted, so no
+// failure is recorded in status.latch.
 func (ps *pass) unavailable(err error) outcome {
 	f := ps.failureOf(err)
 	ps.setProvisioned(metav1.ConditionFalse, f.reason, f.message)
 	return report(func() ctrl.Result { return ps.retryWithBackoff(f) })
 }
 
-// inputsChanged reports whether something has changed since the failure on record, or a person has asked for another instance since.
+// inputsChanged reports whether the spec, a referenced Secret or the provider's configuration has changed since the failure in
+// status.latch, or whether the user has set a new value of the replace annotation.
 func (ps *pass) inputsChanged() bool {
 	l := ps.p.Status.Latch
 	c := meta.FindStatusCondition(ps.base.Status.Conditions, v1alpha1.ConditionProvisioned)
 	revision := l.Revision
 	if !ps.replaceRequested() {
-		revision, _, _ = strings.Cut(revision, replaceSeparator) // to take the wish back is no wish
+		revision, _, _ = strings.Cut(revision, replaceSeparator) // removing the replace annotation does not count as a change
 	}
 	return c == nil || c.ObservedGeneration != ps.p.Generation || l.SpecMark != ps.want.specHash || revision != ps.inputsRevision()
 }
 
-// endCreationBackoff stages that the failure on record holds the next attempt back no longer, only the last one does.
+// endCreationBackoff ends the backoff of a failed creation after its inputs have changed. The next attempt then waits only for
+// confirmation that the failed attempt left no instance.
 func (ps *pass) endCreationBackoff() {
 	l := ps.p.Status.Latch
 	l.SpecMark, l.Revision, l.NextRetryTime = ps.want.specHash, ps.inputsRevision(), ptr.To(ps.now())
 	ps.setProvisioned(metav1.ConditionFalse, v1alpha1.ReasonProvisioning, unconfirmedMessage)
 }
 
-// inputsRevision is the revision of what a creation is made from besides the spec: of the provider's entry, of credentials that can
-// be rotated, which are not in the spec mark, and of the wish for another instance, as long as no attempt answers it.
+// inputsRevision identifies the inputs of a creation that the spec hash does not cover: the provider's configuration, credentials that
+// can be rotated in place, and a replace annotation that no attempt has handled yet.
 func (ps *pass) inputsRevision() string {
 	revision := ps.handle.Revision
 	if ps.creds != nil {

@@ -11,8 +11,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 )
 
-// stageHealth represents what the health engine says about exactly what the status now describes. Whatever the provider
-// step returned, this runs: a backend that is down must not hide that its proxies work.
+// stageHealth sets the Healthy condition from the health engine's verdict, provided that the verdict is about the current instance,
+// address and credentials. It runs even after a provider error, so that a backend outage does not hide that its proxies work.
 func (ps *pass) stageHealth() {
 	now := fleet.FromObject(ps.p, ps.creds)
 	subject := now.Subject()
@@ -23,9 +23,10 @@ func (ps *pass) stageHealth() {
 	}
 	last := meta.FindStatusCondition(ps.p.Status.Conditions, v1alpha1.ConditionHealthy)
 	before := fleet.FromObject(ps.base, ps.creds)
-	// Of an External proxy both subjects are the spec's; only the status tells which endpoint its verdict is about.
+	// For an External Proxy, both subjects are built from the same spec and are always equal. Only the status shows which endpoint the
+	// previous verdict was about.
 	subjectChanged := before.Subject() != subject || before.Reported.Subject.Endpoint != subject.Endpoint
-	unprobed := ok && v.Subject == (fleet.Subject{}) // the engine knows the Proxy and has nothing to say of it
+	unprobed := ok && v.Subject == (fleet.Subject{}) // the health engine knows the Proxy, but has no probe result for it
 	if last == nil || now.Endpoint.Host == "" || subjectChanged || unprobed {
 		message := "waiting for the first health check result"
 		if now.Endpoint.Host == "" {
@@ -34,7 +35,7 @@ func (ps *pass) stageHealth() {
 		ps.keepProbeFailure(last)
 		ps.stageVerdict(fleet.Verdict{Reason: v1alpha1.ReasonNotProbed, Message: message})
 	}
-	// Otherwise the engine has not got to it yet, after a restart: what is on record stands until it has.
+	// Otherwise the health engine has no verdict yet, as after a restart. The existing Healthy condition stays until it has.
 }
 
 func (ps *pass) stageVerdict(v fleet.Verdict) {
@@ -45,10 +46,11 @@ func (ps *pass) stageVerdict(v fleet.Verdict) {
 	case fleet.Unhealthy:
 		status = metav1.ConditionFalse
 	case fleet.HealthUnknown:
-		// The condition says so, too.
+		// The status stays Unknown.
 	}
 	if v.Held {
-		// It is kept, and offered or not as it was; whether it is still true cannot be known now.
+		// Most proxies are failing at once, so the health engine has frozen this verdict. The proxy keeps its previous availability, but
+		// its real health is unknown.
 		status = metav1.ConditionUnknown
 	}
 	reason := v.Reason
@@ -64,7 +66,7 @@ func (ps *pass) stageVerdict(v fleet.Verdict) {
 	}
 	if v.Health == fleet.Healthy {
 		if st.ReplacingSince != nil && st.DrainingSince == nil {
-			st.ReplacingSince = nil // the new one works: the place is free for the next
+			st.ReplacingSince = nil // the new instance is healthy, so another Proxy may start its replacement
 		}
 		st.LatencyMillis = ptr.To(v.Latency.Milliseconds())
 	}

@@ -10,24 +10,25 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// sharedLists lets deleted Proxies share the provider list that each needs before its finalizer is removed.
+// sharedLists batches the provider list calls that deleted Proxies need before their finalizers are removed.
 //
-// A Proxy signs up once its recorded instance is confirmed gone, and is served only by a list that starts after that. The first list
-// starts at once. While deletions keep coming, the pause between two lists doubles up to a limit, and each list serves all that
-// have signed up. Nobody blocks on another's list.
+// A Proxy signs up once its instance is confirmed to be gone, and only accepts a list that starts after that. The first list starts
+// immediately. While deletions keep coming, the pause between lists doubles up to a limit, and each list serves all Proxies that have
+// signed up. A reconcile never blocks on a list call that another reconcile is making.
 type sharedLists struct {
 	mu        sync.Mutex
-	schedules map[string]listSchedule // by provider
+	schedules map[string]listSchedule // keyed by provider name
 	tickets   map[types.NamespacedName]*ticket
 }
 
 type listSchedule struct {
-	// next is the earliest start of the next list, and inRow counts the lists that have closely followed each other.
+	// next is the earliest time at which the next list call may start. inRow counts the list calls made in close succession.
 	next  time.Time
 	inRow int
 }
 
-// listRequest says what a list has to be about. A Proxy whose request has changed needs a later list.
+// listRequest identifies the provider configuration, Proxy and attempt for which a list is needed. If any of them changes, the Proxy must
+// wait for a newer list.
 type listRequest struct {
 	provider, revision string
 	uid                string
@@ -41,7 +42,8 @@ type ticket struct {
 	err       error
 }
 
-// instances returns the listed instances that carry the request's UID, or how long to wait before asking again. It may call list.
+// instances returns the provider's instances that are labeled with the request's Proxy UID, or how long to wait before asking again. It
+// calls list if the next list call is due.
 func (s *sharedLists) instances(key types.NamespacedName, req listRequest, now time.Time, pause backoff,
 	list func() (provider.Listing, error),
 ) (found []provider.Instance, wait time.Duration, err error) {
@@ -59,8 +61,8 @@ func (s *sharedLists) instances(key types.NamespacedName, req listRequest, now t
 	return mine.instances, 0, mine.err
 }
 
-// signUp returns the ticket of key. Unless that is served, it also returns either the tickets that the caller must now list for or
-// how long to wait.
+// signUp registers the Proxy for the next list call and returns its ticket, which will hold the result. If the ticket has no result yet,
+// signUp also returns either the tickets for which the caller must now make the list call, or how long to wait.
 func (s *sharedLists) signUp(key types.NamespacedName, req listRequest, now time.Time, pause backoff) (mine *ticket, waiting []*ticket, wait time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -113,7 +115,7 @@ func (s *sharedLists) forget(key types.NamespacedName) {
 	delete(s.tickets, key)
 }
 
-// remaining returns what a list shows of this Proxy, or how long to wait for one.
+// remaining returns the instances of this Proxy that a fresh list from the provider shows, or how long to wait for the next list.
 func (ps *pass) remaining(ctx context.Context) (found []provider.Instance, wait time.Duration, err error) {
 	ref, _ := ps.ref()
 	req := listRequest{ps.handle.Name, ps.handle.Revision, string(ps.p.UID), attemptKey{ref.Attempt, ref.RequestedAt.UnixMicro()}}

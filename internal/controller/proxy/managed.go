@@ -15,10 +15,10 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/proxyspec"
 )
 
-// managed is the pass over a living Managed Proxy.
+// managed reconciles a Managed Proxy that is not being deleted.
 func (ps *pass) managed(ctx context.Context) (ctrl.Result, error) {
 	if ps.p.Status.Instance == nil && !ps.staleReadIsSafe() {
-		// "No attempt" decides between creating and not, so it must not come from a cache.
+		// A status without an instance leads to a creation, so confirm it with the API server instead of trusting the cache.
 		if err := ps.refresh(ctx); err != nil {
 			return ctrl.Result{}, err
 		}
@@ -33,7 +33,8 @@ func (ps *pass) managed(ctx context.Context) (ctrl.Result, error) {
 	return ps.commit(ctx, ps.observeAndAct(ctx))
 }
 
-// observeAndAct observes the instance, unless that is pointless, and decides.
+// observeAndAct observes the instance and chooses the next step. It skips the observation if the provider is not configured, or if the
+// Proxy is still just waiting for a replacement slot or for leases to end.
 func (ps *pass) observeAndAct(ctx context.Context) outcome {
 	if !ps.configured {
 		return ps.unmanaged()
@@ -49,14 +50,15 @@ func (ps *pass) observeAndAct(ctx context.Context) outcome {
 	return ps.act(ctx)
 }
 
-// staleReadIsSafe reports whether an old object from the cache can do no harm: the finalizer has to be written before any act, which
-// goes through only for the newest object, and there is no place under maxInstances that the pass would give back.
+// staleReadIsSafe reports whether a stale cached Proxy without an instance can do no harm. That is the case if the Proxy has no
+// finalizer, because adding the finalizer precedes any creation and fails on a stale object, and if the Proxy has no reservation under
+// maxInstances that the reconcile would wrongly give up.
 func (ps *pass) staleReadIsSafe() (yes bool) {
 	ps.r.memory.with(ps.key, func(e *proxyMemory) { yes = e.reservedProvider == "" })
 	return yes && !controllerutil.ContainsFinalizer(ps.p, v1alpha1.FinalizerInstance)
 }
 
-// act does what the table says about what was seen.
+// act performs the step that the state table prescribes for the observed state of the instance.
 func (ps *pass) act(ctx context.Context) outcome {
 	if busy(ps.err) {
 		return ps.requeueBusy()
@@ -97,12 +99,12 @@ func (ps *pass) act(ctx context.Context) outcome {
 	case stepAdopt:
 		return ps.adopt(ctx)
 	case stepReportOnly, stepRemoveFinalizer:
-		// The table releases no living Proxy; to hold it is the safe reading of anything else.
+		// The table never removes the finalizer of a Proxy that is not being deleted. Changing nothing is the safe fallback.
 	}
 	return ps.reportOnly()
 }
 
-// unmanaged leaves everything as it is while the provider entry is missing.
+// unmanaged reports in the status that the Proxy's provider is not configured, and leaves the instance alone.
 func (ps *pass) unmanaged() outcome {
 	ps.keepProvisioned(ps.blocked.reason, "the instance is unmanaged: "+ps.blocked.message)
 	if ps.p.Status.Instance == nil {
@@ -111,14 +113,14 @@ func (ps *pass) unmanaged() outcome {
 	return report(ps.steady)
 }
 
-// publishRunning takes a running instance over into the status.
+// publishRunning writes the address of a running instance to the status. It then delivers changed credentials and deletes duplicates.
 func (ps *pass) publishRunning() outcome {
 	ps.publishAddress()
 	ps.cancelReplacement()
 	if ps.blocked != nil {
 		ps.setProvisioned(metav1.ConditionTrue, v1alpha1.ReasonUpdateBlocked, ps.blocked.reason+": "+ps.blocked.message)
 	} else if !ps.handoverFailed() {
-		// The provider's own words would change with every poll; what matters about a running instance is elsewhere.
+		// Use a fixed message. The provider's own message could change on every poll, and other fields describe a running instance.
 		message := runningMessage
 		if ps.sharedCauseSuspected {
 			message += sharedCauseMessage
@@ -142,7 +144,7 @@ func (ps *pass) publishAddress() {
 	st.Latch = nil
 	st.Instance.Ran = true
 	if ps.want.known && provider.SameSpec(ps.inst.Marks.Spec, ps.want.input) {
-		// A status that was restored from a backup can hold the certificate of an earlier instance.
+		// Refresh the certificate, because a status that was restored from a backup can hold the certificate of an earlier instance.
 		st.Instance.Certificate = ps.want.input.Certificate
 	}
 	st.Scheme = ""
@@ -151,8 +153,8 @@ func (ps *pass) publishAddress() {
 	}
 }
 
-// overdue reports whether a visible instance has not come up within the provisioning time-out: since it was requested or,
-// if it ran before, since it was last known to run.
+// overdue reports whether an instance that exists at the backend has exceeded the provisioning timeout. The time counts from the creation
+// request or, if the instance has run before, from when it was last known to be running.
 func (ps *pass) overdue() bool {
 	ref, ok := ps.ref()
 	if !ok || ps.observed != observedProvisioning || ps.inst.Identity == "" {
@@ -169,8 +171,8 @@ func (ps *pass) overdue() bool {
 	return ps.r.Clock.Since(since) > ps.r.Intervals.Provisioning
 }
 
-// giveUp ends an instance that does not get on. One that never ran is discarded; one that did takes its turn like those
-// that stopped, for a backend may reboot or evict everything at once.
+// giveUp replaces an instance that failed or did not start in time. An instance that never ran is deleted immediately. An instance that
+// has run is subject to the same concurrency limit as stopped instances, because a backend may reboot or evict all instances at once.
 func (ps *pass) giveUp(why string) outcome {
 	if ps.p.Status.Instance.Ran {
 		return ps.replaceDead(why)
@@ -178,7 +180,7 @@ func (ps *pass) giveUp(why string) outcome {
 	return ps.discard(why)
 }
 
-// wait polls an instance that is on its way up or down.
+// wait reports the progress of an instance that is being created or deleted, and schedules the next poll.
 func (ps *pass) wait() outcome {
 	ps.clearAddress()
 	reason := v1alpha1.ReasonProvisioning
@@ -190,7 +192,8 @@ func (ps *pass) wait() outcome {
 		ps.setProvisioned(metav1.ConditionFalse, reason, ps.withProviderMessage(ps.observed.progressMessage()))
 	case ps.observed == observedNotVisible && ps.blocked == nil && ps.inputsChanged():
 		ps.endCreationBackoff()
-	default: // the failure on record says more than that there is nothing to be seen, or that its rest is being removed
+	// Keep the recorded creation failure. It is more useful than saying that the instance is not visible or is being cleaned up.
+	default:
 		ps.clearRemovalFailure()
 	}
 	return report(ps.nextPoll)
@@ -204,14 +207,14 @@ func (ps *pass) nextPoll() ctrl.Result {
 	}
 	next := ps.poll(limit)
 	if left, waiting := ps.creationBackoffLeft(); waiting && ps.observed == observedNotVisible && left > next.RequeueAfter {
-		// The creation failed and nothing came of it so far. Asking more often than it may be tried again would only
-		// disturb a backend that has said to wait; should something come up after all, the list shows it.
+		// The creation failed and no instance has appeared. Polling before the retry is due would only add load to a backend that may
+		// have asked for a pause. If an instance does appear, the periodic list of instances will show it.
 		next = requeueAfter(left)
 	}
 	return next
 }
 
-// reportOnly touches nothing and says why.
+// reportOnly leaves the instance alone, and explains the unknown state or the error in the Provisioned condition.
 func (ps *pass) reportOnly() outcome {
 	switch ps.observed {
 	case observedUnknown:
@@ -220,7 +223,7 @@ func (ps *pass) reportOnly() outcome {
 	default:
 		f := ps.failureOf(ps.err)
 		if ps.observed == observedConflict || ps.observed == observedConflictUnconfirmed {
-			// Somebody else stands where the instance was, so the address is theirs: nothing is offered under it.
+			// A foreign instance now has this ID and may have the old address too, so the address must not be leased any more.
 			ps.clearAddress()
 			ps.setProvisioned(metav1.ConditionFalse, f.reason, f.message)
 		} else {
@@ -230,11 +233,11 @@ func (ps *pass) reportOnly() outcome {
 	}
 }
 
-// discard deletes an instance that never served, for a new attempt to take its place.
+// discard deletes an instance that never served traffic, so that a new attempt can replace it.
 func (ps *pass) discard(why string) outcome {
 	ps.clearAddress()
 	if ps.blocked != nil {
-		// Without what a new instance needs, removing the old one would only lose what it may still tell.
+		// A new instance cannot be created right now. Deleting the old instance would only destroy evidence of why it failed.
 		ps.setProvisioned(metav1.ConditionFalse, ps.blocked.reason, ps.blocked.message)
 		return report(ps.steady)
 	}
@@ -244,11 +247,12 @@ func (ps *pass) discard(why string) outcome {
 	case ps.noFailureRecorded():
 		ps.failedAsync = true
 		ps.recordFailure(ps.inst.Err)
-	} // else the failure is on record
+	} // otherwise the status already records the failure
 	return ps.remove()
 }
 
-// adopt corrects a record that was restored from an older state.
+// adopt updates the status to match an instance from a newer attempt than the status records, as after a restore from backup. It rereads
+// the Proxy first, because a stale cache would look the same.
 func (ps *pass) adopt(ctx context.Context) outcome {
 	found := ps.inst.Marks.Attempt
 	if err := ps.refresh(ctx); err != nil {
@@ -263,14 +267,14 @@ func (ps *pass) adopt(ctx context.Context) outcome {
 	return outcome{write: writeConfirmed, requeue: func() ctrl.Result { return ps.poll(ps.r.Intervals.ProvisioningPoll) }}
 }
 
-// clearAddress takes the address back: nothing may be offered under it any more.
+// clearAddress removes the instance's address from the status, so that clients are no longer sent to it.
 func (ps *pass) clearAddress() {
 	st := &ps.p.Status
 	st.IP, st.Port, st.ExitAddress, st.ExitObserved = "", 0, "", false
 	st.Scheme = ""
 }
 
-// withProviderMessage adds the provider's words to what.
+// withProviderMessage appends the provider's message about the instance, if any, to what.
 func (ps *pass) withProviderMessage(what string) string {
 	if ps.inst != nil && ps.inst.Message != "" {
 		return what + ": " + ps.inst.Message

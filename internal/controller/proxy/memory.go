@@ -7,64 +7,66 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// memory is what a process knows beyond the objects. Losing it costs a repeated call or a shorter wait, never an
-// instance: whatever must survive is in the status.
+// memory holds the per-Proxy state that is not stored in the API. Losing it in a restart can repeat a call or shorten a backoff, but
+// cannot leak an instance, because everything that must survive is in the status.
 type memory struct {
 	mu      sync.Mutex
 	entries map[types.NamespacedName]*proxyMemory
 }
 
 type proxyMemory struct {
-	// uid is whose entry this is: a successor of the same name starts with an empty one.
+	// uid identifies the Proxy that this state belongs to. A new Proxy with the same name starts with empty state.
 	uid types.UID
-	// answered is the creation to which this process got an answer, good or bad.
+	// These two fields identify the last Create call whose result, success or error, this process knows.
 	createReturnedAttempt     int64
 	createReturnedRequestedAt time.Time
-	// polls counts looks in a row with the same sight.
+	// polls counts the consecutive polls that found the instance in the state lastObserved.
 	polls        int
 	lastObserved observedState
-	// failedAsync: the failure on record is of a creation that had been accepted.
+	// failedAsync is true if the last creation failure happened after the backend had accepted the Create call.
 	failedAsync bool
-	// notBefore is until when a backend has asked to be left alone.
+	// notBefore is the end of a retry delay that the backend requested. The instance is not polled before then.
 	notBefore time.Time
-	// postponedSince is since when the provider has postponed every poll, or zero.
+	// postponedSince is when the provider began to postpone every poll because of its API rate limit. It is zero if polls go through.
 	postponedSince time.Time
-	// busyCount counts busy passes in a row.
+	// busyCount counts the consecutive reconciles that found the backend busy.
 	busyCount int
-	// streak counts the errors that leave no latch, such as those of a Get.
+	// streak counts consecutive errors that are not recorded in status.latch, such as failed Get calls.
 	streak
-	// written is when this process last wrote the status, messageWritten when it last wrote messages alone.
+	// written is when this process last wrote the status. messageWritten is when it last wrote a change to condition messages only.
 	written, messageWritten time.Time
-	// credentialsAttempt and handedRevision say which credentials this process gave to which instance.
+	// credentialsRevision is the revision of the credentials that this process delivered to the instance of credentialsAttempt.
 	credentialsAttempt  int64
 	credentialsRevision string
-	// drain is set while the Proxy only waits for its leases to end.
+	// drain is set while the Proxy is waiting for nothing but the end of its leases.
 	drain *drain
-	// stoppedAttempt is the attempt whose instance is known to be stopped and to wait for its turn to be replaced.
+	// stoppedAttempt is the attempt whose instance has stopped and is queued for replacement.
 	stoppedAttempt int64
-	// reservedProvider is the provider entry in which this Proxy takes a place.
+	// reservedProvider names the provider under whose maxInstances limit this Proxy has reserved a slot.
 	reservedProvider string
-	// goneReportedAttempt is the attempt of which it was told that its instance is gone.
+	// goneReportedAttempt is the last attempt for which an InstanceGone Event was emitted.
 	goneReportedAttempt int64
-	// removal is nil while nothing is known of one, which is so of nearly all Proxies.
+	// removal tracks the deletion of the Proxy's instance. It is a pointer to save memory, because it is nil for nearly all Proxies.
 	removal *removal
-	// removalFailureWritten is when a message alone last said that the removal has come to be refused.
+	// removalFailureWritten is the time of the last message-only status write that reported a newly failing deletion. It rate-limits such
+	// writes.
 	removalFailureWritten time.Time
 }
 
-// attemptKey names what an intent on record stands for.
+// attemptKey identifies one creation request by the attempt number and request time in the status.
 type attemptKey struct{ attempt, requestedAt int64 }
 
-// removal is how the removal of the instance of one record gets on.
+// removal tracks the progress of deleting the instance of one attempt.
 type removal struct {
 	attempt attemptKey
-	// sent: the backend was asked to remove the instance, accepted: it said at last that it would.
+	// sent is true once Delete has been called for the instance. accepted is true if the backend accepted the latest Delete call.
 	sent, accepted bool
-	// streak counts rejected deletions, and why is the last rejection ("" once one was accepted). The next deletion waits for the
-	// streak, as long as the Proxy asks for the same.
+	// streak counts consecutive failed Delete calls, and lastError is the latest error message, or "" after a success. The next call
+	// waits for the backoff, unless the user has edited the Proxy since userIntent was saved.
 	streak
 	lastError, userIntent string
-	// unhealthy: the instance was withdrawn for being Unhealthy, which nobody can tell of an instance without an address.
+	// unhealthy is true if the instance is being deleted for failing its health probes. This must be remembered, because the instance
+	// cannot be probed once its address is cleared.
 	unhealthy bool
 }
 
@@ -82,7 +84,7 @@ func (m *memory) with(key types.NamespacedName, f func(*proxyMemory)) {
 	f(e)
 }
 
-// withRemoval gives f what is known of the removal of the instance of that record.
+// withRemoval calls f to read or update the deletion state of the given attempt's instance. State from another attempt is discarded.
 func (m *memory) withRemoval(key types.NamespacedName, attempt attemptKey, f func(*removal)) {
 	m.with(key, func(e *proxyMemory) {
 		known := removal{attempt: attempt}
@@ -102,7 +104,8 @@ func (m *memory) forget(key types.NamespacedName) {
 	delete(m.entries, key)
 }
 
-// forgetIfIdle forgets an External Proxy of which only the last write is known: that matters for a backend's progress alone.
+// forgetIfIdle drops the state of an External Proxy if it holds only the time of the last status write. That time is needed only to
+// rate-limit a backend's progress messages, and an External Proxy has no backend.
 func (m *memory) forgetIfIdle(key types.NamespacedName) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -111,12 +114,12 @@ func (m *memory) forgetIfIdle(key types.NamespacedName) {
 	}
 }
 
-// setCreateReturned records that the creation {attempt, requestedAt} was answered.
+// setCreateReturned records that this process knows the result of the Create call for {attempt, requestedAt}.
 func (m *memory) setCreateReturned(key types.NamespacedName, attempt int64, requestedAt time.Time) {
 	m.with(key, func(e *proxyMemory) { e.createReturnedAttempt, e.createReturnedRequestedAt = attempt, requestedAt })
 }
 
-// createReturned reports whether this process had an answer to the creation {attempt, requestedAt}.
+// createReturned reports whether this process knows the result of the Create call for {attempt, requestedAt}.
 func (m *memory) createReturned(key types.NamespacedName, attempt int64, requestedAt time.Time) (yes bool) {
 	m.with(key, func(e *proxyMemory) {
 		yes = e.createReturnedAttempt == attempt && e.createReturnedRequestedAt.Equal(requestedAt)
@@ -124,12 +127,12 @@ func (m *memory) createReturned(key types.NamespacedName, attempt int64, request
 	return yes
 }
 
-// setDeliveredCredentials records that the instance of attempt has the credentials of that revision.
+// setDeliveredCredentials records which revision of the credentials the given attempt's instance has received.
 func (m *memory) setDeliveredCredentials(key types.NamespacedName, attempt int64, revision string) {
 	m.with(key, func(e *proxyMemory) { e.credentialsAttempt, e.credentialsRevision = attempt, revision })
 }
 
-// deliveredCredentials returns the revision of the credentials that this process gave to the instance of attempt, "" for none.
+// deliveredCredentials returns the revision of the credentials that this process delivered to the given attempt's instance, or "".
 func (m *memory) deliveredCredentials(key types.NamespacedName, attempt int64) (revision string) {
 	m.with(key, func(e *proxyMemory) {
 		if e.credentialsAttempt == attempt {
@@ -139,7 +142,7 @@ func (m *memory) deliveredCredentials(key types.NamespacedName, attempt int64) (
 	return revision
 }
 
-// countPoll returns how often in a row the same sight was seen before.
+// countPoll counts a poll that found the instance in state s, and returns how many consecutive polls before it found the same state.
 func (m *memory) countPoll(key types.NamespacedName, s observedState) (n int) {
 	m.with(key, func(e *proxyMemory) {
 		e.busyCount = 0
@@ -152,46 +155,46 @@ func (m *memory) countPoll(key types.NamespacedName, s observedState) (n int) {
 	return n
 }
 
-// startCooldown records that the backend is to be left alone until then.
+// startCooldown records that the backend must not be polled for this Proxy before until.
 func (m *memory) startCooldown(key types.NamespacedName, until time.Time) {
 	m.with(key, func(e *proxyMemory) { e.notBefore = until })
 }
 
-// cooldownLeft returns how long the backend is to be left alone.
+// cooldownLeft returns how much longer the backend must not be polled for this Proxy. The result is not positive if polling is allowed.
 func (m *memory) cooldownLeft(key types.NamespacedName, now time.Time) (left time.Duration) {
 	m.with(key, func(e *proxyMemory) { left = e.notBefore.Sub(now) })
 	return left
 }
 
-// countBusy counts a pass that found its target busy and returns how many there were before, in a row.
+// countBusy counts a reconcile that found the backend busy, and returns how many consecutive reconciles before it did too.
 func (m *memory) countBusy(key types.NamespacedName) (n int) {
 	m.with(key, func(e *proxyMemory) { n = e.busyCount; e.busyCount++ })
 	return n
 }
 
-// setQueuedForRecovery records that the attempt's instance is stopped and waits for its turn.
+// setQueuedForRecovery records that the given attempt's instance has stopped and is queued for replacement.
 func (m *memory) setQueuedForRecovery(key types.NamespacedName, attempt int64) {
 	m.with(key, func(e *proxyMemory) { e.stoppedAttempt = attempt })
 }
 
-// queuedForRecovery reports what waitStopped recorded.
+// queuedForRecovery reports whether the given attempt's instance has stopped and is queued for replacement.
 func (m *memory) queuedForRecovery(key types.NamespacedName, attempt int64) (yes bool) {
 	m.with(key, func(e *proxyMemory) { yes = e.stoppedAttempt == attempt })
 	return yes
 }
 
-// countFailure counts an error and returns how many came before it in a row.
+// countFailure counts an error, and returns the number of consecutive errors before it.
 func (m *memory) countFailure(key types.NamespacedName, now time.Time) (n int) {
 	m.with(key, func(e *proxyMemory) { n = e.fail(now) })
 	return n
 }
 
-// setBackoffEnd records until when the next try after an error is put off.
+// setBackoffEnd records when the backoff after the latest error ends.
 func (m *memory) setBackoffEnd(key types.NamespacedName, until time.Time) {
 	m.with(key, func(e *proxyMemory) { e.until = until })
 }
 
-// resetIfRecreated drops what is known of another object of the same name.
+// resetIfRecreated clears the state under key if it belongs to an earlier Proxy with the same name but another UID.
 func (m *memory) resetIfRecreated(key types.NamespacedName, uid types.UID) {
 	m.with(key, func(e *proxyMemory) {
 		if e.uid != uid {
@@ -200,7 +203,7 @@ func (m *memory) resetIfRecreated(key types.NamespacedName, uid types.UID) {
 	})
 }
 
-// unreserve gives back the place in a provider entry.
+// unreserve gives up the Proxy's reservation under its provider's maxInstances limit.
 func (m *memory) unreserve(key types.NamespacedName) {
 	m.with(key, func(e *proxyMemory) { e.reservedProvider = "" })
 }
@@ -209,7 +212,8 @@ func (m *memory) resetFailures(key types.NamespacedName) {
 	m.with(key, func(e *proxyMemory) { e.failures = 0 })
 }
 
-// lastWrite returns when this process last wrote the status, or messages alone; the zero time for never.
+// lastWrite returns when this process last wrote the Proxy's status, or the zero time if it never has. If messages is true, only writes
+// that changed nothing but condition messages count.
 func (m *memory) lastWrite(key types.NamespacedName, messages bool) (t time.Time) {
 	m.with(key, func(e *proxyMemory) {
 		t = e.written
@@ -220,8 +224,9 @@ func (m *memory) lastWrite(key types.NamespacedName, messages bool) (t time.Time
 	return t
 }
 
-// reserve takes a place in a provider entry with room for limit Proxies, of which recorded (keys) are on record. It
-// makes passes that run side by side see each other before their records do.
+// reserve takes one of the named provider's limit instance slots for the Proxy key, and reports whether a slot was free. recorded lists
+// the Proxies whose status already has an instance. The reservation keeps concurrent reconciles from exceeding the limit before their
+// status writes reach the cache.
 func (m *memory) reserve(key types.NamespacedName, name string, limit int, recorded []types.NamespacedName) bool {
 	m.with(key, func(*proxyMemory) {})
 	m.mu.Lock()

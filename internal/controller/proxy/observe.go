@@ -12,8 +12,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// observe finds out what stands under the recorded ID. An instance that the last list showed just as the status has it
-// costs no call.
+// observe determines the state of the instance whose ID is in the status. It skips the Get call if the last periodic list showed the
+// instance running exactly as the status describes it.
 func (ps *pass) observe(ctx context.Context) {
 	ref, ok := ps.ref()
 	if !ok {
@@ -28,7 +28,8 @@ func (ps *pass) observe(ctx context.Context) {
 	ps.detectDrift()
 }
 
-// get asks the backend.
+// get fetches the instance from the provider and stores the result in ps. While a retry delay that the backend requested is running, get
+// makes no call and reports the backend as busy.
 func (ps *pass) get(ctx context.Context, ref provider.Ref) {
 	if left := ps.r.memory.cooldownLeft(ps.key, ps.r.Clock.Now()); left > 0 {
 		ps.inst, ps.observed, ps.fromList = nil, observedError, false
@@ -41,14 +42,14 @@ func (ps *pass) get(ctx context.Context, ref provider.Ref) {
 	ps.observed, ps.fromList = classify(ref, ps.inst, ps.err), false
 	ps.notePostponement()
 	if ps.err == nil && ps.inst.Identity != "" && ps.inst.Marks.Attempt == ref.Attempt {
-		// To have seen the instance is an answer to its creation: once it is gone again, the attempt is over, and what
-		// comes next gets a number of its own (leases and verdicts belong to it).
+		// Seeing the instance confirms that its Create call succeeded. If the instance disappears later, the call must not be repeated:
+		// the next instance needs a new attempt number, because leases and health verdicts are tied to that number.
 		ps.r.memory.setCreateReturned(ps.key, ref.Attempt, ref.RequestedAt)
 	}
 }
 
-// detectDrift tells a running instance that is as desired from one that has to be replaced. While it is not known what is
-// desired, nothing has to be replaced.
+// detectDrift marks a running instance as drifted if it was created from a different spec, or if the user has requested a replacement. It
+// does nothing while the desired state is unknown, for example because a Secret is missing.
 func (ps *pass) detectDrift() {
 	if ps.observed != observedRunning || !ps.want.known {
 		return
@@ -58,7 +59,7 @@ func (ps *pass) detectDrift() {
 	}
 }
 
-// replaceRequested reports whether the replace annotation has a value that the recorded attempt does not answer yet.
+// replaceRequested reports whether the replace annotation has a new value, for which no instance has been created yet.
 func (ps *pass) replaceRequested() bool {
 	v := ps.replaceValue()
 	return v != "" && v != ps.p.Status.Replaced
@@ -69,12 +70,12 @@ func (ps *pass) replaceValue() string {
 	if short := truncateMessage(v, maxMessage); short == v {
 		return v
 	}
-	// Two long values must not count as one because they begin alike.
+	// Hash a value that cannot be stored as it is. Truncation would make two values with the same prefix look equal.
 	return fmt.Sprintf("sha256:%x", sha256.Sum256([]byte(v)))
 }
 
-// matchesStatus reports whether inst is what the status says and settled: only then may a list, which may lag, stand for a
-// Get. Nothing is done to an instance on the word of a list.
+// matchesStatus reports whether the listed instance inst is running exactly as the status describes it. Only then may the list, which can
+// be stale, replace a Get call. An instance is never changed on the basis of the list alone.
 func (ps *pass) matchesStatus(ref provider.Ref, inst *provider.Instance) bool {
 	c := meta.FindStatusCondition(ps.base.Status.Conditions, v1alpha1.ConditionProvisioned)
 	settled := c != nil && (c.Reason == v1alpha1.ReasonCreated || c.Reason == v1alpha1.ReasonUpdateBlocked || c.Reason == v1alpha1.ReasonOutdated)

@@ -17,50 +17,51 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
 )
 
-// pass is one look at one Proxy.
+// pass holds the state of one reconcile of one Proxy.
 type pass struct {
 	r   *Reconciler
 	key types.NamespacedName
-	// base is the object as read; p is changed in memory and written against base.
+	// base is the Proxy as last read or written. p is the working copy, and status patches are the difference between base and p.
 	base, p *v1alpha1.Proxy
-	// writtenVersions are the resourceVersions that its writes have led to, oldest first.
+	// writtenVersions are the resourceVersions that this reconcile's writes produced, oldest first.
 	writtenVersions []string
 
 	handle     registry.Handle
 	configured bool
 	creds      *provider.Credentials
 	want       desired
-	// secrets are what no text about the instance may show.
+	// secrets holds the credentials and cloud-init data that must be redacted from conditions, Events and logs.
 	secrets *message.Secrets
-	// blocked says why nothing may be created, replaced or updated; observing and probing go on.
+	// blocked, if set, explains why the instance must not be created, replaced or updated. Observation and health probes continue.
 	blocked *blocked
 
 	observed observedState
 	inst     *provider.Instance
 	err      error
-	// fromList: what was seen comes from a list, not from a Get.
+	// fromList is true if inst comes from the cached periodic list of instances rather than from a Get call.
 	fromList bool
 
-	// sharedCauseSuspected: the instance has been Unhealthy for too long, but perhaps through no fault of its own.
+	// sharedCauseSuspected is true if the instance has been Unhealthy for too long, but the cause may lie outside the instance.
 	sharedCauseSuspected bool
-	// longPostponed says that the poll has to wait long for the provider's request budget.
+	// longPostponed is true if the provider's API rate limit delays polling for at least longWait.
 	longPostponed bool
 
-	// queuedFor is the budget that has no slot for this Proxy, or nil. holders are the Proxies that hold its slots.
+	// queuedFor is the replacement budget in which this Proxy is waiting for a slot, or nil. holders names the Proxies that hold the
+	// slots.
 	queuedFor *budget
 	holders   []string
 
-	// goneNote says that the instance is gone without the operator's doing; "" when it is not, or was told.
+	// goneNote is the text of a pending Event about an instance that disappeared without the operator deleting it, or "".
 	goneNote string
 
-	// failedAsync: the failure in sight is of a creation that had been accepted.
+	// failedAsync is true if the creation failure being handled happened after the backend had accepted the Create call.
 	failedAsync bool
 
-	// requeueBy is the longest wait until the next pass that something besides the step asks for; 0 for none.
+	// requeueBy is an upper bound on the requeue delay, set by requeueNoLaterThan. Zero means no bound.
 	requeueBy time.Duration
 }
 
-// blocked is a reason of the Provisioned condition with its message.
+// blocked holds the reason and message for the Provisioned condition when a configuration error prevents changes to the instance.
 type blocked struct{ reason, message string }
 
 func (r *Reconciler) newPass(p *v1alpha1.Proxy) *pass {
@@ -70,13 +71,13 @@ func (r *Reconciler) newPass(p *v1alpha1.Proxy) *pass {
 	return ps
 }
 
-// reset starts over from p, which becomes the pass's own.
+// reset makes p the working copy of the reconcile, and a deep copy of p the base for patches. The caller must not use p afterwards.
 func (ps *pass) reset(p *v1alpha1.Proxy) {
-	p.ManagedFields = nil // half of an answer, and in no patch
+	p.ManagedFields = nil // managedFields are about half of the object to copy, and no patch needs them
 	ps.base, ps.p = p.DeepCopy(), p
 }
 
-// refresh replaces what came from the cache by a live read.
+// refresh replaces the cached copy of the Proxy with a fresh read from the API server.
 func (ps *pass) refresh(ctx context.Context) error {
 	live, err := ps.readLive(ctx)
 	if err != nil {
@@ -86,7 +87,7 @@ func (ps *pass) refresh(ctx context.Context) error {
 	return nil
 }
 
-// readLive reads the object from the API server. It is bounded in time: a server that hangs must not hold a worker.
+// readLive reads the Proxy from the API server, bypassing the cache. The timeout keeps a hanging server from blocking a worker.
 func (ps *pass) readLive(ctx context.Context) (*v1alpha1.Proxy, error) {
 	ctx, cancel := context.WithTimeout(ctx, apiTimeout)
 	defer cancel()
@@ -94,7 +95,7 @@ func (ps *pass) readLive(ctx context.Context) (*v1alpha1.Proxy, error) {
 	return p, ps.r.Live.Get(ctx, ps.key, p)
 }
 
-// ref is the record of the Proxy's instance; ok is false when there is none.
+// ref returns the provider's reference to the instance in the Proxy's status. ok is false if the status has no instance.
 func (ps *pass) ref() (ref provider.Ref, ok bool) {
 	rec := ps.p.Status.Instance
 	if rec == nil {
@@ -105,8 +106,7 @@ func (ps *pass) ref() (ref provider.Ref, ok bool) {
 	}, true
 }
 
-// requeueJittered asks for another pass after d. The priority is set explicitly: left unset, a requeue keeps whatever priority
-// the item had, and a Proxy that once was background stays background.
+// requeueJittered requeues the Proxy after d, or after ps.requeueBy if that is shorter, with jitter.
 func (ps *pass) requeueJittered(d time.Duration) ctrl.Result {
 	if ps.requeueBy > 0 && ps.requeueBy < d {
 		d = ps.requeueBy
@@ -114,8 +114,8 @@ func (ps *pass) requeueJittered(d time.Duration) ctrl.Result {
 	return requeueAfter(ps.r.jitter(d))
 }
 
-// retry asks for another pass after the n-th failure in a row, counted from 0. Nothing brings it forward when the backend
-// has asked for the wait.
+// retry requeues the Proxy with the backoff for a failure that n consecutive failures preceded. If the backend requested the delay,
+// nothing shortens it, not even an edit of the Proxy.
 func (ps *pass) retry(f failure, n int) ctrl.Result {
 	if f.backendDelay {
 		d := ps.r.jitter(f.wait(n))
@@ -127,7 +127,8 @@ func (ps *pass) retry(f failure, n int) ctrl.Result {
 	return res
 }
 
-// retryWithBackoff is retry that counts. A gate knows itself how long to wait, and asking it too soon costs the backend nothing.
+// retryWithBackoff counts a failure and requeues the Proxy with a growing delay. If the backend's circuit breaker is open, it uses the
+// breaker's delay instead. Retrying too early is harmless then, because the breaker keeps the call from reaching the backend.
 func (ps *pass) retryWithBackoff(f failure) ctrl.Result {
 	if f.breakerOpen {
 		return ps.requeueJittered(f.wait(0))
@@ -135,15 +136,16 @@ func (ps *pass) retryWithBackoff(f failure) ctrl.Result {
 	return ps.retry(f, ps.countFailure())
 }
 
-// countFailure counts an error and returns how many came before it, in a row.
+// countFailure counts an error, and returns the number of consecutive errors before it.
 func (ps *pass) countFailure() int { return ps.r.memory.countFailure(ps.key, ps.r.Clock.Now()) }
 
-// requeueAfter asks for another pass after exactly d.
+// requeueAfter requeues the Proxy after exactly d. It sets the priority explicitly, because a requeue without a priority keeps the item's
+// previous priority, and a Proxy that once had low priority would keep it.
 func requeueAfter(d time.Duration) ctrl.Result {
 	return ctrl.Result{RequeueAfter: d, Priority: ptr.To(0)}
 }
 
-// requeueWithin asks for another pass after d, or sooner if something besides the step does.
+// requeueWithin requeues the Proxy after d, or after ps.requeueBy if that is shorter, without jitter.
 func (ps *pass) requeueWithin(d time.Duration) ctrl.Result {
 	if ps.requeueBy > 0 && ps.requeueBy < d {
 		d = ps.requeueBy
@@ -151,7 +153,8 @@ func (ps *pass) requeueWithin(d time.Duration) ctrl.Result {
 	return requeueAfter(d)
 }
 
-// steady ends a pass after which nothing has to happen: list, watch and probe wake the Proxy when something does.
+// steady returns the result for a Proxy that needs no polling. The periodic list of instances, watches and health probes enqueue the
+// Proxy when something changes. A requeue that ps.requeueBy demands gets low priority.
 func (ps *pass) steady() ctrl.Result {
 	if ps.requeueBy > 0 {
 		return ctrl.Result{RequeueAfter: ps.requeueBy, Priority: ptr.To(handler.LowPriority)}
@@ -159,17 +162,17 @@ func (ps *pass) steady() ctrl.Result {
 	return ctrl.Result{}
 }
 
-// poll asks for another look; the wait starts at one second and doubles up to limit while the sight stays the same.
+// poll schedules the next check of the instance. The delay starts at one second, and doubles up to limit while the state is unchanged.
 func (ps *pass) poll(limit time.Duration) ctrl.Result {
 	n := ps.r.memory.countPoll(ps.key, ps.observed)
 	return ps.requeueJittered(backoff{time.Second, limit}.wait(n))
 }
 
-// recoveryPoll is the wait before the first poll after a call that was made under a recovery slot.
+// recoveryPoll is the delay before the first poll after a Create or Delete call that is part of replacing a dead instance.
 const recoveryPoll = 100 * time.Millisecond
 
-// pollAfterCall asks for the first poll after a Create or Delete. Other dead Proxies may be waiting for a recovery slot, so its holder looks at
-// once whether the backend has already finished.
+// pollAfterCall schedules the first poll after a Create or Delete call. A Proxy that is replacing a dead instance polls almost
+// immediately, because other dead Proxies may be waiting for its slot in the replacement budget.
 func (ps *pass) pollAfterCall(limit time.Duration) ctrl.Result {
 	n := ps.r.memory.countPoll(ps.key, ps.observed)
 	if n == 0 && ps.p.Status.RecoveringSince != nil {
@@ -178,7 +181,7 @@ func (ps *pass) pollAfterCall(limit time.Duration) ctrl.Result {
 	return ps.requeueJittered(backoff{time.Second, limit}.wait(n))
 }
 
-// jitter spreads d by ten percent either way, so that a fleet made at once is not polled at once.
+// jitter randomly changes d by up to 10% in either direction, so that Proxies that were created together are not polled together.
 func (r *Reconciler) jitter(d time.Duration) time.Duration {
 	random := r.Random
 	if random == nil {

@@ -4,29 +4,29 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 )
 
-// Recorder takes in what metrics show of passes. Its methods must not block.
+// Recorder receives the reconciler's metrics. Its methods must not block.
 type Recorder interface {
-	// Pass is told of every pass: what it saw, one of ObservedStates, and how it ended, one of the Pass constants.
+	// Pass is called after every reconcile. seen is one of ObservedStates, and result is PassOK, PassDropped or PassError.
 	Pass(seen, result string)
-	// Failure is told of every failure that a pass has met at a backend, by the reason that the condition shows for it where it
-	// keeps the instance from being provisioned.
+	// Failure is called for every failed backend call of a reconcile. reason is the reason that the Provisioned condition shows when such
+	// a failure prevents provisioning.
 	Failure(providerName, reason string)
-	// Replacement is told of every instance that is withdrawn to be replaced, by one of the Cause constants.
+	// Replacement is called when an instance is taken out of service to be replaced. cause is one of the Cause constants.
 	Replacement(providerName, cause string)
-	// InstanceLost is told of every instance that went without the operator's doing.
+	// InstanceLost is called when an instance has disappeared without the operator deleting it.
 	InstanceLost(providerName string)
 }
 
-// How passes end.
+// The results of a reconcile, as passed to Recorder.Pass.
 const (
 	PassOK = "ok"
-	// PassDropped: somebody wrote in between, so that nothing of it counts.
+	// PassDropped means that the reconcile was abandoned because the Proxy was changed or deleted concurrently.
 	PassDropped = "dropped"
-	// PassError: the API server could not be read or written.
+	// PassError means that a read from or a write to the API server failed.
 	PassError = "error"
 )
 
-// What instances are replaced for.
+// The reasons for replacing an instance, as passed to Recorder.Replacement.
 const (
 	CauseSpec       = "spec"
 	CauseAnnotation = "annotation"
@@ -34,13 +34,14 @@ const (
 	CauseStopped    = "stopped"
 )
 
-// seenExternal and seenNothing are what passes see that look at no instance, or did not get to that.
+// These metric label values are for reconciles that observe no instance: labelExternal for an External Proxy, and labelNothing for a
+// reconcile that skipped the observation or ended before it.
 const (
 	labelExternal = "external"
 	labelNothing  = "nothing"
 )
 
-// ObservedStates returns all that a pass can have seen, as Recorder gets it.
+// ObservedStates returns every value that Recorder.Pass can receive as its first argument.
 func ObservedStates() []string {
 	out := []string{labelExternal, labelNothing}
 	for _, row := range rows() {
@@ -49,7 +50,7 @@ func ObservedStates() []string {
 	return out
 }
 
-// label is the sight as the value of a label.
+// label returns the metric label value for the state.
 func (s observedState) label() string {
 	switch s {
 	case observedNoAttempt:
@@ -88,7 +89,7 @@ func (s observedState) label() string {
 	return labelNothing
 }
 
-// observedLabel is what the pass has seen as the value of a label.
+// observedLabel returns the metric label value for the instance state that this reconcile observed.
 func (ps *pass) observedLabel() string {
 	if !ps.p.Managed() && ps.p.Status.Instance == nil {
 		return labelExternal
@@ -96,7 +97,7 @@ func (ps *pass) observedLabel() string {
 	return ps.observed.label()
 }
 
-// replacementCause is why the instance in sight is replaced.
+// replacementCause returns the Cause constant that describes why the observed instance is being replaced.
 func (ps *pass) replacementCause() string {
 	switch {
 	case ps.replaceRequested():
@@ -109,7 +110,7 @@ func (ps *pass) replacementCause() string {
 	return CauseStopped
 }
 
-// countReplacement takes in what a successful write has changed.
+// countReplacement counts a replacement in the metrics if the status write from before to after started one.
 func (ps *pass) countReplacement(before, after *v1alpha1.Proxy) {
 	if before.Status.DrainingSince == nil && after.Status.DrainingSince != nil {
 		ps.metrics().Replacement(ps.handle.Name, ps.replacementCause())

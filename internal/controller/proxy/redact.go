@@ -13,14 +13,15 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/telemetry/tracing"
 )
 
-// redactSecrets returns ctx for the rest of a pass that knows what the instance is made from. Backends quote what they do not like:
-// neither a condition (see condition) nor a line that is logged from here on shows credentials or cloud-init.
+// redactSecrets arranges for the Proxy's credentials and cloud-init data to be redacted from conditions (see setCondition) and from
+// everything logged through the returned context. This is needed because backends quote rejected input in their errors. The caller must
+// have resolved the Proxy's Secrets.
 func (ps *pass) redactSecrets(ctx context.Context) context.Context {
 	return ps.redactSecretsOf(ctx, ps)
 }
 
-// resolveAndRedactSecrets is discreet for a pass that does not act on what the instance should be made from. What cannot be read now is
-// not known to anybody here.
+// resolveAndRedactSecrets is redactSecrets for a deletion, which does not otherwise read the Proxy's Secrets. It resolves them on a copy
+// of ps and ignores errors: the value of a Secret that cannot be read is unknown, and so cannot be redacted.
 func (ps *pass) resolveAndRedactSecrets(ctx context.Context) context.Context {
 	scratch := *ps
 	_ = scratch.resolveDesired(ctx)
@@ -39,7 +40,8 @@ func (ps *pass) redactSecretsOf(ctx context.Context, known *pass) context.Contex
 		return ctx
 	}
 	ps.secrets = message.NewSecrets(words, []string{known.want.cloudInit})
-	// What shuts a gate is told to others, too.
+	// The error that opens a backend's circuit breaker also appears in the conditions of other Proxies, so the breaker must redact it
+	// too.
 	ctx = instrument.WithSecrets(ctx, ps.secrets)
 	return tracing.Beneath(ctx, func(sink logr.LogSink) logr.LogSink {
 		if deeper, ok := sink.(logr.CallDepthLogSink); ok {
@@ -49,13 +51,13 @@ func (ps *pass) redactSecretsOf(ctx context.Context, known *pass) context.Contex
 	})
 }
 
-// redactingSink hides secrets in what is logged.
+// redactingSink is a log sink that redacts secrets from messages, errors and values.
 type redactingSink struct {
 	logr.LogSink
 	secrets *message.Secrets
 }
 
-// Init does nothing: the sink below has long been in use.
+// Init does nothing, because the wrapped sink is already initialized.
 func (*redactingSink) Init(logr.RuntimeInfo) {}
 
 func (s *redactingSink) Info(level int, msg string, keysAndValues ...any) {
@@ -74,7 +76,7 @@ func (s *redactingSink) WithName(name string) logr.LogSink {
 	return &redactingSink{s.LogSink.WithName(name), s.secrets}
 }
 
-// WithCallDepth lets lines name their own caller.
+// WithCallDepth forwards the call depth to the wrapped sink, so that log lines show the correct caller.
 func (s *redactingSink) WithCallDepth(depth int) logr.LogSink {
 	if deeper, ok := s.LogSink.(logr.CallDepthLogSink); ok {
 		return &redactingSink{deeper.WithCallDepth(depth), s.secrets}
@@ -82,7 +84,8 @@ func (s *redactingSink) WithCallDepth(depth int) logr.LogSink {
 	return s
 }
 
-// redactValues returns a copy in which values are without secrets. Keys are the program's own, and stay what they are documented as.
+// redactValues returns a copy of keysAndValues with secrets redacted from the values. The keys are left unchanged, because they come from
+// this program and are documented.
 func (s *redactingSink) redactValues(keysAndValues []any) []any {
 	out := slices.Clone(keysAndValues)
 	for i := 1; i < len(out); i += 2 {
@@ -91,7 +94,7 @@ func (s *redactingSink) redactValues(keysAndValues []any) []any {
 	return out
 }
 
-// redactValue is a value without secrets, also one that was read from JSON.
+// redactValue returns value with secrets redacted. It descends into the slices and maps that decoding JSON produces.
 func (s *redactingSink) redactValue(value any) any {
 	switch v := value.(type) {
 	case string:

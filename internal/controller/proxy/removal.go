@@ -15,36 +15,36 @@ import (
 )
 
 const (
-	// deletionRetryLimit is the longest wait between two tries of a deletion that meets errors. It never gives up: giving up
-	// would be a leak.
+	// deletionRetryLimit is the maximum backoff between retries of a failing deletion. The retries never stop, because giving up would
+	// leak the instance.
 	deletionRetryLimit = 10 * time.Minute
 
-	// removalFailed begins what is said of a removal that does not get on.
+	// removalFailed is the prefix of the error in a condition message when the instance cannot be deleted.
 	removalFailed = "removing the instance failed: "
-	// maxCreationFailure is what of a failed creation's message is kept beside that.
+	// maxCreationFailure is how many bytes of a failed creation's message are kept when a deletion error is appended to it.
 	maxCreationFailure = maxMessage / 2
 )
 
-// isRemovalFailing reports whether c says that a removal does not get on.
+// isRemovalFailing reports whether the Provisioned condition c says that deleting the instance has failed.
 func isRemovalFailing(c *metav1.Condition) bool {
 	return c != nil && c.Status == metav1.ConditionFalse && strings.Contains(c.Message, removalFailed)
 }
 
-// withRemoval tells or changes what the process knows of the removal of the instance on record.
+// withRemoval calls f to read or update the in-memory deletion state of the instance in the status.
 func (ps *pass) withRemoval(f func(*removal)) {
 	ref, _ := ps.ref()
 	ps.r.memory.withRemoval(ps.key, attemptKey{ref.Attempt, ref.RequestedAt.UnixMicro()}, f)
 }
 
-// stageRemoving stages that an instance is being removed or, for as long as the backend refuses that, why it does: a message that
-// alternated between the two would wake the Proxy each time.
+// stageRemoving sets the Provisioned condition for an instance that is being deleted. While the backend keeps rejecting the deletion, the
+// condition shows that error instead of message. Alternating between the two would trigger a reconcile with each write.
 func (ps *pass) stageRemoving(reason, message string) {
 	var last removal
 	ps.withRemoval(func(r *removal) { last = *r })
 	c := meta.FindStatusCondition(ps.base.Status.Conditions, v1alpha1.ConditionProvisioned)
 	switch {
 	case !last.accepted && isRemovalFailing(c) && c.Reason == reason:
-		ps.setProvisioned(metav1.ConditionFalse, reason, c.Message) // in the words last told, perhaps before a restart
+		ps.setProvisioned(metav1.ConditionFalse, reason, c.Message) // keep the stored error, which may predate a restart
 	case last.lastError != "":
 		ps.stageRemovalFailure(reason, last.lastError)
 	default:
@@ -52,20 +52,20 @@ func (ps *pass) stageRemoving(reason, message string) {
 	}
 }
 
-// stageRemovalFailure stages why a removal does not get on. A failure on record that holds the next attempt back keeps its reason, and is
-// told first: it is there to stay once the removal is through.
+// stageRemovalFailure reports in the Provisioned condition why the instance cannot be deleted. If the condition describes a failed
+// creation, the deletion error is appended and the reason is kept, because the creation failure still applies after the deletion.
 func (ps *pass) stageRemovalFailure(reason, why string) {
 	c := meta.FindStatusCondition(ps.p.Status.Conditions, v1alpha1.ConditionProvisioned)
 	if !ps.noFailureRecorded() && ps.p.DeletionTimestamp.IsZero() && c != nil && c.Status == metav1.ConditionFalse {
 		before, _, _ := strings.Cut(c.Message, "; "+removalFailed)
-		// In place: the generation that the failure was of belongs to the latch.
+		// Edit the message in place to keep observedGeneration, which inputsChanged uses as the generation whose creation failed.
 		c.Message = truncateMessage(truncateMessage(before, maxCreationFailure)+"; "+removalFailed+why, maxMessage)
 		return
 	}
 	ps.setProvisioned(metav1.ConditionFalse, reason, removalFailed+why)
 }
 
-// clearRemovalFailure leaves of a failure on record what it was before stuck added to it.
+// clearRemovalFailure removes the deletion error that stageRemovalFailure appended to the message of a failed creation.
 func (ps *pass) clearRemovalFailure() {
 	c := meta.FindStatusCondition(ps.p.Status.Conditions, v1alpha1.ConditionProvisioned)
 	if c != nil {
@@ -73,8 +73,8 @@ func (ps *pass) clearRemovalFailure() {
 	}
 }
 
-// removalBackoffLeft returns for how long the instance is not to be deleted yet: until the wait of the last refusal is over, or the Proxy
-// asks for something else. Whatever else wakes the Proxy, its own write first of all, does not bring the next try forward.
+// removalBackoffLeft returns how long the next Delete call must wait after a failed Delete. A change to the spec or to the replace
+// annotation ends the backoff. Other triggers, in particular the reconciler's own status writes, do not.
 func (ps *pass) removalBackoffLeft() (left time.Duration) {
 	ps.withRemoval(func(r *removal) {
 		if r.lastError != "" && r.userIntent == ps.userIntent() {
@@ -84,10 +84,11 @@ func (ps *pass) removalBackoffLeft() (left time.Duration) {
 	return left
 }
 
-// userIntent changes with what a person asks for: a refusal of before may not hold any more.
+// userIntent returns a string that changes when the user edits the spec or the replace annotation, or deletes the Proxy. After such a
+// change, a failed deletion is worth retrying immediately.
 func (ps *pass) userIntent() string { return fmt.Sprint(ps.p.Generation, "/", ps.replaceValue()) }
 
-// remove puts the staged status on record and deletes what was seen.
+// remove writes the status and then deletes the observed instance, unless the backoff after a failed Delete is still running.
 func (ps *pass) remove() outcome {
 	if left := ps.removalBackoffLeft(); left > 0 {
 		return report(func() ctrl.Result { return ps.requeueWithin(left) })
@@ -102,12 +103,13 @@ func (ps *pass) remove() outcome {
 	})
 }
 
-// noteDeleteAccepted ends a row of refusals.
+// noteDeleteAccepted resets the deletion backoff after the backend has accepted a Delete call.
 func (ps *pass) noteDeleteAccepted() {
 	ps.withRemoval(func(r *removal) { r.failures, r.lastError, r.accepted = 0, "", true })
 }
 
-// delete asks the backend to remove what was seen, by its identity.
+// delete asks the provider to delete inst. It passes the instance's unique backend identity, so that a newer instance with the same ID
+// cannot be deleted by mistake.
 func (ps *pass) delete(ctx context.Context, inst provider.Instance) error {
 	ref, _ := ps.ref()
 	target := provider.Ref{ID: inst.ID, UID: string(ps.p.UID), Attempt: inst.Marks.Attempt, Identity: inst.Identity, RequestedAt: ref.RequestedAt}
@@ -116,7 +118,7 @@ func (ps *pass) delete(ctx context.Context, inst provider.Instance) error {
 	return ps.handle.Provider.Delete(ctx, target)
 }
 
-// deleteFailed shows why a backend refuses to delete and tries again with growing waits.
+// deleteFailed reports a failed Delete call in the status, and schedules a retry with exponential backoff.
 func (ps *pass) deleteFailed(reason string, err error) outcome {
 	if busy(err) {
 		ps.err = err
@@ -132,8 +134,8 @@ func (ps *pass) deleteFailed(reason string, err error) outcome {
 	}
 	ps.withRemoval(func(r *removal) {
 		r.accepted, r.until, r.userIntent, r.lastError = false, now.Add(wait), ps.userIntent(), f.message
-		// The first time in a row it is for the gate to hold the next one back. A target that lets itself be asked again but
-		// refuses again to remove this one would otherwise be shut for everybody over and over.
+		// After the first failure, leave the delay to the circuit breaker, so that the deletion resumes as soon as the breaker closes.
+		// Later failures keep their own backoff. Otherwise one undeletable instance would keep reopening the breaker for all Proxies.
 		if f.breakerOpen && n == 0 {
 			r.until = now
 		}
@@ -142,7 +144,7 @@ func (ps *pass) deleteFailed(reason string, err error) outcome {
 	return report(func() ctrl.Result { return ps.requeueWithin(wait) })
 }
 
-// lookupFailed shows why it cannot be seen what is to be removed and looks again with growing waits.
+// lookupFailed reports that a deletion is blocked because the provider's Get or list call failed, and retries with exponential backoff.
 func (ps *pass) lookupFailed(err error) outcome {
 	if busy(err) {
 		ps.err = err
@@ -153,7 +155,8 @@ func (ps *pass) lookupFailed(err error) outcome {
 	return report(func() ctrl.Result { return ps.retryWithBackoff(f) })
 }
 
-// removalFailure is failureOf for what keeps an instance from being removed: of whatever class it is, somebody waits for it.
+// removalFailure classifies an error that blocks a deletion. Because something is waiting for the deletion, every error class gets the
+// same short backoff, unless the backend or its circuit breaker sets the delay.
 func (ps *pass) removalFailure(err error) failure {
 	f := ps.failureOf(err)
 	if !f.backendDelay && !f.breakerOpen {

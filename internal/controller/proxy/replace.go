@@ -13,16 +13,16 @@ import (
 )
 
 const (
-	// slotPoll is how often a queued Proxy asks for a slot without being woken.
+	// slotPoll is how often a Proxy that is queued for replacement checks for a free slot if nothing else triggers a reconcile.
 	slotPoll = 15 * time.Second
-	// waitingMessage never changes while a Proxy waits, or a rotated Secret shared by a thousand would be a thousand
-	// writes a minute.
+	// waitingMessage is constant while a Proxy is queued. With a changing message, rotating a Secret that a thousand Proxies share would
+	// cause a thousand status writes a minute.
 	waitingMessage     = "replacement is queued because this provider has reached its --max-replacing limit in the namespace; a slot is freed when another replacement becomes healthy"
 	waitingDeadMessage = "replacement is queued because this provider is already recreating --max-replacing dead instances in the namespace"
 )
 
-// replace exchanges a running instance that is not as desired. Until a new one can be made and it is its turn, the old one
-// keeps serving.
+// replace replaces a running instance that has drifted from the spec or has been Unhealthy for too long. The old instance keeps serving
+// until the provider has validated the new instance's plan and the limit on concurrent replacements allows it.
 func (ps *pass) replace(ctx context.Context) outcome {
 	ps.publishAddress()
 	if ps.blocked != nil {
@@ -30,10 +30,11 @@ func (ps *pass) replace(ctx context.Context) outcome {
 		return ps.keepServing(ps.blocked.reason+": "+ps.blocked.message, ps.steady)
 	}
 	if ps.observed == observedDrifted && ps.p.Status.DrainingSince == nil && ps.p.PoolRef() != nil {
-		// The pool has a new member Ready before it deletes this one, which a replacement in place cannot do.
+		// Leave the replacement to the Proxy's pool. The pool waits for a new Proxy to be Ready before it deletes this Proxy, which an
+		// in-place replacement cannot do.
 		return ps.serveAs(v1alpha1.ReasonOutdated, "the instance keeps serving until its pool replaces it, because "+ps.replacementReason(), ps.steady)
 	}
-	// Also while it drains: the spec may have changed again, to what cannot be made.
+	// Validate the plan during the drain too, because the spec may have changed again to something that cannot be created.
 	_, err := ps.plan(ctx)
 	if busy(err) {
 		ps.err = err
@@ -54,7 +55,7 @@ func (ps *pass) replace(ctx context.Context) outcome {
 			return ps.keepServing(waitingMessage, ps.nextSlotPoll)
 		}
 		if ps.fromList {
-			// Whoever acts must have seen the instance itself.
+			// The instance came from the cached list, which can be stale. Confirm its state with a Get before draining it.
 			ref, _ := ps.ref()
 			ps.get(ctx, ref)
 			if ps.detectDrift(); ps.observed != observedDrifted && (ps.observed != observedRunning || !ps.unhealthyTooLong()) {
@@ -71,12 +72,12 @@ func (ps *pass) replace(ctx context.Context) outcome {
 	return confirmThen(ps.drainAndRemove)
 }
 
-// drainAndRemove removes an instance whose withdrawal is on record, so that a restart cannot forget it, once its leases have ended;
-// from here on nothing new is granted.
+// drainAndRemove stops new leases on the instance, and deletes the instance once its leases have ended or the drain has timed out.
+// status.drainingSince must already be written, so that the drain survives a restart.
 func (ps *pass) drainAndRemove(context.Context) outcome {
 	since := ps.p.Status.DrainingSince.Time
 	if left := ps.drainLeft(since); left > 0 {
-		if ps.addressClearedForReplacement() { // it booted again meanwhile, and lost its address by that
+		if ps.addressClearedForReplacement() { // the instance rebooted during the drain, which cleared its address
 			ps.clearAddress()
 			ps.setProvisioned(metav1.ConditionFalse, v1alpha1.ReasonDraining, ps.drainingMessage())
 		}
@@ -90,8 +91,8 @@ func (ps *pass) drainAndRemove(context.Context) outcome {
 	return ps.remove()
 }
 
-// addressClearedForReplacement reports whether it is on record that the instance is being replaced and has no address any more. It does not get
-// it back for a removal that takes long: that would be two writes for each look.
+// addressClearedForReplacement reports whether the instance is being replaced and the stored status no longer has its address. The
+// address is not published again during a slow deletion, because that would cost two status writes for each poll.
 func (ps *pass) addressClearedForReplacement() bool {
 	return ps.p.Status.DrainingSince != nil && ps.base.Status.IP == ""
 }
@@ -100,7 +101,7 @@ func (ps *pass) drainingMessage() string {
 	return "the instance will be replaced because " + ps.replacementReason() + "; waiting up to --drain-timeout for active leases to end"
 }
 
-// replacementReason says what a replacement is for.
+// replacementReason explains, for a condition message, why the instance is being replaced.
 func (ps *pass) replacementReason() string {
 	if ps.replaceRequested() {
 		return "the replace annotation changed"
@@ -111,8 +112,9 @@ func (ps *pass) replacementReason() string {
 	return "the spec changed"
 }
 
-// keepServing leaves the instance in place and says why. Changed credentials reach it all the same: a password that has leaked must
-// not last for as long as a roll-out is stuck. Only ps.blocked holds them back, as it does every update.
+// keepServing keeps an instance in service although it should be replaced, and reports why in the Provisioned condition. Changed
+// credentials are still delivered, because a leaked password must not stay valid for as long as a rollout is stuck. Only ps.blocked
+// prevents that, as it prevents every update.
 func (ps *pass) keepServing(why string, next func() ctrl.Result) outcome {
 	return ps.serveAs(v1alpha1.ReasonUpdateBlocked, why, next)
 }
@@ -126,7 +128,8 @@ func (ps *pass) serveAs(reason, why string, next func() ctrl.Result) outcome {
 		if f.backendDelay {
 			return ps.retry(f, 0)
 		}
-		// No backoff, which would put off the replacement that brings them, too; nor that of a Plan that fails, which is hours.
+		// Retry the credentials at a fixed interval. A backoff would also delay the replacement, which would deliver them too. The delay
+		// from next can be hours if Plan is failing, so cap it.
 		ps.requeueNoLaterThan(slotPoll)
 		return next()
 	}
@@ -135,10 +138,10 @@ func (ps *pass) serveAs(reason, why string, next func() ctrl.Result) outcome {
 	})
 }
 
-// nextSlotPoll asks for another pass when a place may have become free.
+// nextSlotPoll requeues a Proxy that is queued for replacement, to check again for a free slot.
 func (ps *pass) nextSlotPoll() ctrl.Result { return ps.requeueJittered(slotPoll) }
 
-// cancelReplacement takes a withdrawal back when the instance turns out to be as desired: the spec was changed back.
+// cancelReplacement stops a drain and allows leases on the instance again, for example because the spec change was reverted.
 func (ps *pass) cancelReplacement() {
 	if ps.p.Status.DrainingSince == nil {
 		return
@@ -149,8 +152,9 @@ func (ps *pass) cancelReplacement() {
 	ps.r.Leases.Readmit(ps.leaseKey())
 }
 
-// replaceDead exchanges an instance that does not run any more, for the reason that dead names. It serves nobody, yet it takes its turn like the others: a backend that
-// stops everything must not empty the fleet.
+// replaceDead replaces an instance that is no longer running. dead describes its state for the condition message. Although the instance
+// serves no traffic, its replacement counts against a concurrency limit, so that a backend that stops all instances does not get them all
+// deleted at once.
 func (ps *pass) replaceDead(dead string) outcome {
 	ps.clearAddress()
 	if ps.blocked != nil {
@@ -161,7 +165,8 @@ func (ps *pass) replaceDead(dead string) outcome {
 		if !ps.deathNoted() {
 			ps.noteDeath(ps.inst.CreatedAt)
 		}
-		// The backoff comes before the deletion. It then needs no slot, and the instance can still be inspected.
+		// Wait out the backoff before deleting the instance. That way the Proxy holds no replacement slot while it waits, and the user
+		// can still inspect the instance.
 		if left := ps.earlyDeathWait(); left > 0 {
 			ps.setProvisioned(metav1.ConditionFalse, v1alpha1.ReasonReplacing, earlyDeathMessage)
 			return report(func() ctrl.Result { return ps.requeueJittered(left) })

@@ -16,27 +16,27 @@ import (
 )
 
 const (
-	// requeueSpread is over how long a release is spread at least, and releaseGap how far apart two Proxies of a small
-	// fleet are at most.
+	// A provider's Proxies are requeued over at least requeueSpread, unless there are so few that they would be more than requeueGap
+	// apart.
 	requeueSpread, requeueGap = 12 * time.Second, time.Second
-	// requeueRate bounds the Proxies that are woken in a second, of all providers together.
+	// requeueRate is the maximum number of one provider's Proxies that are scheduled per second.
 	requeueRate = 90
 	requeueTick = 100 * time.Millisecond
 )
 
-// RequeuerOptions are what a Requeuer needs; all but Random are required.
+// RequeuerOptions configures a Requeuer. All fields except Random are required.
 type RequeuerOptions struct {
 	Store *fleet.Store
 	Clock clock.WithTicker
-	// Wake asks for a pass over a Proxy. It must not block.
+	// Wake enqueues a reconcile of a Proxy. It must not block.
 	Wake func(types.NamespacedName)
-	// Random returns numbers in [0,1) that spread the wakes; rand.Float64 when nil.
+	// Random returns numbers in [0,1) that randomize the order and timing of the requeues. It defaults to rand.Float64.
 	Random func() float64
 }
 
-// Requeuer wakes the Managed Proxies of a provider entry once what held them is over: its gate has opened, or it was added or
-// changed. Those that wait come first. It is spread over at least 10 s for a dozen or more, and at most 100 a second are
-// woken, so that they do not all rush at the backend.
+// Requeuer enqueues all Managed Proxies of a provider after the provider's circuit breaker has closed, or after the provider was added or
+// reconfigured. Proxies that are being deleted or are not provisioned come first. To avoid a burst of backend calls, a dozen or more
+// Proxies are spread over at least 10 seconds, and at most 100 are enqueued per second across all providers.
 type Requeuer struct {
 	o RequeuerOptions
 
@@ -45,7 +45,7 @@ type Requeuer struct {
 	signal    chan struct{}
 }
 
-// NewRequeuer returns a releaser that collects what it is asked for until it is started.
+// NewRequeuer returns a Requeuer. It buffers calls to Requeue until Start is called.
 func NewRequeuer(o RequeuerOptions) *Requeuer {
 	if o.Random == nil {
 		o.Random = rand.Float64
@@ -53,26 +53,26 @@ func NewRequeuer(o RequeuerOptions) *Requeuer {
 	return &Requeuer{o: o, requested: map[string]struct{}{}, signal: make(chan struct{}, 1)}
 }
 
-// NeedLeaderElection lets only the leader release, as only the leader reconciles.
+// NeedLeaderElection returns true, because only the leader reconciles Proxies.
 func (r *Requeuer) NeedLeaderElection() bool { return true }
 
-// Requeue asks for every Managed Proxy of the entry to be woken at some time from now on. It does not block. A Proxy that an
-// earlier release has not woken yet keeps its turn, and one that was woken gets another.
+// Requeue schedules a reconcile of every Managed Proxy of the provider. It does not block. A Proxy that is still scheduled from an
+// earlier call keeps its time, and a Proxy that was already enqueued is scheduled again.
 func (r *Requeuer) Requeue(providerName string) {
 	r.mu.Lock()
 	r.requested[providerName] = struct{}{}
 	r.mu.Unlock()
 	select {
 	case r.signal <- struct{}{}:
-	default: // it will look anyway
+	default: // a signal is already pending, so Start will see this request too
 	}
 }
 
-// Start wakes whoever is to be released. It blocks until ctx ends.
+// Start enqueues the scheduled Proxies as they become due. It blocks until ctx ends.
 func (r *Requeuer) Start(ctx context.Context) error {
 	dueAt := map[types.NamespacedName]time.Time{}
 	var tick clock.Ticker
-	var due <-chan time.Time // nil while nobody waits for a turn
+	var due <-chan time.Time // nil while no Proxy is scheduled
 	stop := func() {
 		if tick != nil {
 			tick.Stop()
@@ -101,7 +101,7 @@ func (r *Requeuer) Start(ctx context.Context) error {
 	}
 }
 
-// take returns the entries that were asked for since the last time.
+// take returns and clears the names of the providers that were passed to Requeue.
 func (r *Requeuer) take() (names []string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -112,7 +112,7 @@ func (r *Requeuer) take() (names []string) {
 	return names
 }
 
-// schedule gives a turn to every Proxy of the entry that has none.
+// schedule assigns a requeue time to every Managed Proxy of the named provider that is not already in dueAt.
 func (r *Requeuer) schedule(dueAt map[types.NamespacedName]time.Time, name string) {
 	type candidate struct {
 		key   types.NamespacedName
@@ -145,7 +145,7 @@ func (r *Requeuer) schedule(dueAt map[types.NamespacedName]time.Time, name strin
 	}
 }
 
-// wake wakes those whose turn it is, the longest due first, as many as one tick may.
+// wake enqueues the Proxies that are due, the most overdue first, up to a rate of 100 per second.
 func (r *Requeuer) wake(dueAt map[types.NamespacedName]time.Time) {
 	now := r.o.Clock.Now()
 	var due []types.NamespacedName

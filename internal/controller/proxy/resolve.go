@@ -15,7 +15,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/instrument"
 )
 
-// desired is what the instance should be made from. known is false while something it depends on cannot be read.
+// desired holds the inputs from which the instance should be created. known is false if the provider is not configured, or if a
+// referenced Secret or the cloud-init template is missing or invalid.
 type desired struct {
 	known     bool
 	input     provider.SpecInput
@@ -24,7 +25,7 @@ type desired struct {
 	tls       *provider.KeyPair
 }
 
-// blockedError says that the Proxy cannot be acted upon until somebody mends what it names.
+// blockedError is a configuration error, such as a missing Secret. The instance cannot be changed until the user fixes it.
 type blockedError struct{ blocked }
 
 func (e *blockedError) Error() string { return e.reason + ": " + e.message }
@@ -33,7 +34,7 @@ func block(reason, format string, args ...any) error {
 	return &blockedError{blocked{reason, fmt.Sprintf(format, args...)}}
 }
 
-// resolveProvider finds the configured entry. What it misses blocks acting.
+// resolveProvider looks up the Proxy's provider. It sets ps.blocked if the provider is not configured or not allowed in this namespace.
 func (ps *pass) resolveProvider() {
 	name := ps.p.Spec.Provider
 	ps.handle, ps.configured = ps.r.Providers.Lookup(name)
@@ -45,12 +46,12 @@ func (ps *pass) resolveProvider() {
 	}
 }
 
-// resolve works out what the instance should be made from. Only an API error comes back: what the user has to mend
-// ends in ps.blocked.
+// resolve looks up the provider and the Secrets, and computes the desired state of the instance. It returns only errors from the API
+// server. An error that the user must fix is stored in ps.blocked instead.
 func (ps *pass) resolve(ctx context.Context) error {
 	ps.resolveProvider()
 	err := ps.resolveDesired(ctx)
-	if b, ok := err.(*blockedError); ok { //nolint:errorlint // made right below, never wrapped
+	if b, ok := err.(*blockedError); ok { //nolint:errorlint // resolveDesired never wraps a blockedError
 		if ps.blocked == nil {
 			ps.blocked = &b.blocked
 		}
@@ -92,7 +93,8 @@ func (ps *pass) resolveDesired(ctx context.Context) error {
 		in.CredentialRevision = ps.creds.Revision
 		filledIn := used[varUsername] != "" || used[varPassword] != ""
 		if _, rotates := instrument.As[provider.CredentialUpdater](ps.handle.Provider); rotates && !filledIn {
-			// Other credentials go to the running instance; whether there are any at all is decided at its creation.
+			// This provider can update credentials on a running instance, so their revision stays out of the spec hash. The placeholder
+			// remains, because adding or removing authentication still requires a new instance.
 			in.CredentialRevision = "rotating"
 		}
 	}
@@ -100,7 +102,7 @@ func (ps *pass) resolveDesired(ctx context.Context) error {
 	return nil
 }
 
-// resolveAuth reads the credentials that the spec names.
+// resolveAuth reads the proxy's credentials from the Secret that spec.auth references.
 func (ps *pass) resolveAuth(ctx context.Context) error {
 	auth := ps.p.Spec.Auth
 	if auth == nil {
@@ -139,8 +141,8 @@ func (ps *pass) cloudInitTemplate(ctx context.Context) (string, error) {
 	return string(value), nil
 }
 
-// secret reads a Secret from a cache that holds only those with the label, so that without the label it is as if it
-// did not exist: the label is what keeps a Proxy's author from reading any Secret through an instance.
+// secret reads a Secret from a cache that holds only Secrets with the given label, so an unlabeled Secret appears not to exist. The label
+// requirement keeps the author of a Proxy from reading arbitrary Secrets through an instance.
 func (ps *pass) secret(ctx context.Context, get getter, name, label, reason string) (*corev1.Secret, error) {
 	s := &corev1.Secret{}
 	err := get(ctx, types.NamespacedName{Namespace: ps.key.Namespace, Name: name}, s)
@@ -153,7 +155,7 @@ func (ps *pass) secret(ctx context.Context, get getter, name, label, reason stri
 	return s, nil
 }
 
-// request is the creation that the spec asks for now.
+// request builds the provider's CreateRequest from the current spec and Secrets.
 func (ps *pass) request() provider.CreateRequest {
 	return provider.CreateRequest{
 		Name: provider.NameFromUID(string(ps.p.UID)), UID: string(ps.p.UID),

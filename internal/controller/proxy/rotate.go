@@ -16,7 +16,7 @@ import (
 
 const handoverFailed = "handing over changed credentials failed: "
 
-// handoverFailed reports whether the status says that the last try failed, and the credentials are still to be handed over.
+// handoverFailed reports whether the status says that updating the instance's credentials failed, and the update is still pending.
 func (ps *pass) handoverFailed() bool {
 	ref, ok := ps.ref()
 	c := meta.FindStatusCondition(ps.base.Status.Conditions, v1alpha1.ConditionProvisioned)
@@ -24,9 +24,9 @@ func (ps *pass) handoverFailed() bool {
 		ps.creds != nil && ps.r.memory.deliveredCredentials(ps.key, ref.Attempt) != ps.creds.Revision
 }
 
-// rotate hands changed credentials to a running instance whose provider can take them. What this process handed over it
-// remembers; after a restart it does so once more, for the call is idempotent and nothing on record tells. The pass goes on with then,
-// or ends as failed says.
+// rotate delivers changed credentials to a running instance, if the provider supports that. The delivered revision is kept only in
+// memory, so the idempotent call is repeated once after a restart. The reconcile continues with then, unless the update fails, in which
+// case failed computes the requeue.
 func (ps *pass) rotate(ctx context.Context, then action, failed func(failure) ctrl.Result) outcome {
 	ref, ok := ps.ref()
 	updater, can := instrument.As[provider.CredentialUpdater](ps.handle.Provider)
@@ -36,20 +36,21 @@ func (ps *pass) rotate(ctx context.Context, then action, failed func(failure) ct
 	return confirmThen(func(ctx context.Context) outcome {
 		cctx, cancel := context.WithTimeout(ctx, ps.r.CallTimeout)
 		defer cancel()
-		// A call that fails may have had its effect: if the Secret is changed back then, that has to be handed over, too.
+		// Forget the delivered revision first, because a failed call may still take effect. If the Secret is then reverted, the old
+		// credentials must be delivered again.
 		ps.r.memory.setDeliveredCredentials(ps.key, ref.Attempt, "")
 		switch err := updater.UpdateCredentials(cctx, ref, *ps.creds); {
 		case busy(err):
 			return ps.requeueBusy()
 		case ps.observed == observedDrifted && provider.Reason(err) == provider.ReasonCreatedWithoutCredentials:
-			// spec.auth is new, which is what the instance waits to be replaced for.
+			// spec.auth was added after the instance was created. The pending replacement will apply it, so this is not a failure.
 		case err != nil:
 			f := ps.failureOf(err)
 			ps.keepProvisioned(f.reason, handoverFailed+f.message)
 			return report(func() ctrl.Result { return failed(f) })
 		}
 		if ps.handoverFailed() {
-			ps.requeueNoLaterThan(time.Second) // for the status to stop saying so
+			ps.requeueNoLaterThan(time.Second) // reconcile again to clear the failure message from the status
 		}
 		ps.r.memory.setDeliveredCredentials(ps.key, ref.Attempt, ps.creds.Revision)
 		return then(ctx)

@@ -22,20 +22,20 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 )
 
-// Names of the cache's indices over Proxies.
+// Names of the field indexes on Proxies in the informer cache.
 const (
 	IndexProvider        = "spec.provider"
 	IndexCloudInitSecret = "spec.cloudInit.secretRef.name"
 	IndexAuthSecret      = "spec.auth.secretRef.name"
 )
 
-// Waits of a Proxy whose pass could not read or write the API server.
+// errorBackoff and errorBackoffLimit are the first and the maximum retry delay after a reconcile failed to read or write the API server.
 const errorBackoff, errorBackoffLimit = 10 * time.Millisecond, 30 * time.Second
 
-// getter is client.Reader's Get.
+// getter has the signature of client.Reader's Get method.
 type getter func(ctx context.Context, key client.ObjectKey, obj client.Object, opts ...client.GetOption) error
 
-// AddIndices registers the indices that the reconciler lists by. It does not block.
+// AddIndices registers the field indexes that the reconciler uses to list Proxies. It does not block.
 func AddIndices(ctx context.Context, indexer client.FieldIndexer) error {
 	fields := map[string]func(*v1alpha1.Proxy) []string{
 		IndexProvider: func(p *v1alpha1.Proxy) []string {
@@ -50,7 +50,7 @@ func AddIndices(ctx context.Context, indexer client.FieldIndexer) error {
 			}
 			return nil
 		},
-		// The Secrets of spec.auth and spec.tls have the same label, and so the same cache.
+		// One index covers the Secrets of both spec.auth and spec.tls, because they have the same label and therefore the same cache.
 		IndexAuthSecret: func(p *v1alpha1.Proxy) (names []string) {
 			if p.Spec.Auth != nil {
 				names = append(names, p.Spec.Auth.SecretRef.Name)
@@ -63,7 +63,7 @@ func AddIndices(ctx context.Context, indexer client.FieldIndexer) error {
 	}
 	for name, field := range fields {
 		err := indexer.IndexField(ctx, &v1alpha1.Proxy{}, name, func(o client.Object) []string {
-			return field(o.(*v1alpha1.Proxy)) //nolint:forcetypeassert // the index is over Proxies
+			return field(o.(*v1alpha1.Proxy)) //nolint:forcetypeassert // the index is registered for Proxies only
 		})
 		if err != nil {
 			return err
@@ -72,28 +72,29 @@ func AddIndices(ctx context.Context, indexer client.FieldIndexer) error {
 	return nil
 }
 
-// Wakers are what wakes Proxies besides their own changes.
+// Wakers holds the event sources that trigger reconciles, in addition to the watch on Proxies.
 type Wakers struct {
-	// CloudInit and Auth hold the Secrets of their label.
+	// CloudInit and Auth cache the Secrets with the cloud-init label and the proxy-auth label respectively.
 	CloudInit cache.Cache
 	Auth      cache.Cache
-	// Triggers is fed by observation and health.
+	// Triggers enqueues Proxies whose instance state or health has changed.
 	Triggers *Triggers
-	// Fleet shows when a slot of a budget has been freed.
+	// Fleet is watched so that a Proxy that is queued for replacement is reconciled as soon as another replacement frees its slot.
 	Fleet *fleet.Store
-	// Synced is closed once Fleet has every Proxy. No pass runs before that, because the budgets would miss the slots that are held.
+	// Synced is closed once Fleet contains every Proxy. No reconcile runs before that, because replacements that are already in progress
+	// would not be counted against the limit.
 	Synced <-chan struct{}
 }
 
-// What the manifests have to grant. Secrets are watched by label, but RBAC cannot select by label: whoever takes over the
-// operator's service account reads every Secret of the namespaces that it is granted for.
+// These are the controller's RBAC permissions. Secrets are watched by label, but RBAC cannot select by label, so an attacker who takes
+// over the operator's service account can read every Secret in the namespaces where the role is bound.
 //
 // +kubebuilder:rbac:groups=crawl.example.com,resources=proxies,verbs=get;list;watch;patch
 // +kubebuilder:rbac:groups=crawl.example.com,resources=proxies/status,verbs=patch
 // +kubebuilder:rbac:groups="",resources=secrets,verbs=list;watch
 // +kubebuilder:rbac:groups=events.k8s.io,resources=events,verbs=create;patch
 
-// SetupWithManager registers the controller. workers bounds the passes that run side by side.
+// SetupWithManager registers the controller with mgr. workers is the maximum number of concurrent reconciles.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, w Wakers, workers int) error {
 	r.triggers = w.Triggers
 	skipOwnWrites := predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
@@ -109,13 +110,14 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, w Wakers, workers int) e
 		WatchesRawSource(fleetSync(w.Synced)).
 		WithOptions(controller.Options{
 			MaxConcurrentReconciles: workers,
-			// The default grows to a quarter of an hour: so long after an outage of the API server nothing would be written.
+			// The default backoff grows to about 15 minutes, which would delay status updates for that long after an API server outage.
 			RateLimiter: workqueue.NewTypedItemExponentialFailureRateLimiter[reconcile.Request](errorBackoff, errorBackoffLimit),
 		}).
 		Complete(traced{r})
 }
 
-// fleetSync is a source without events. The controller starts its workers only when all of its sources have synced.
+// fleetSync delays the controller's workers until the channel is closed. It is a source that emits no events, and relies on the
+// controller waiting for all of its sources to sync.
 type fleetSync <-chan struct{}
 
 func (fleetSync) Start(context.Context, workqueue.TypedRateLimitingInterface[reconcile.Request]) error {
@@ -126,7 +128,7 @@ func (s fleetSync) WaitForSync(ctx context.Context) error {
 	select {
 	case <-s:
 	case <-ctx.Done():
-		if !errors.Is(ctx.Err(), context.Canceled) { // a stop before the sync is no failure
+		if !errors.Is(ctx.Err(), context.Canceled) { // shutting down before the sync is not an error
 			return ctx.Err()
 		}
 	}
@@ -135,7 +137,7 @@ func (s fleetSync) WaitForSync(ctx context.Context) error {
 
 func (fleetSync) String() string { return "the fleet" }
 
-// proxiesOf maps a Secret to the Proxies that refer to it.
+// proxiesOf returns an event handler that enqueues the Proxies that reference a changed Secret, which it finds through the given index.
 func (r *Reconciler) proxiesOf(index string) handler.TypedEventHandler[*corev1.Secret, reconcile.Request] {
 	return handler.TypedEnqueueRequestsFromMapFunc(func(ctx context.Context, s *corev1.Secret) []reconcile.Request {
 		var list v1alpha1.ProxyList

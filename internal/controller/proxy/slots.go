@@ -13,25 +13,26 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// Each provider has two budgets of --max-replacing slots in each namespace.
+// Two budgets limit concurrent replacements. Each has --max-replacing slots per provider and namespace.
 //
-// A running instance is replaced under a rollout slot (status.replacingSince). The Proxy holds it until the new instance is healthy,
+// Replacing a running instance takes a rollout slot (status.replacingSince). The Proxy holds the slot until the new instance is healthy,
 // so that a bad change stops after the first few Proxies.
 //
-// A dead instance is replaced under a recovery slot (status.recoveringSince), so that a backend that stops everything does not get
-// everything deleted at once. The Proxy holds it only while the deletion and creation make progress: one that is stuck must not
-// keep the others dead.
+// Replacing a dead instance takes a recovery slot (status.recoveringSince), so that a backend that stops all instances does not get them
+// all deleted at once. The Proxy holds the slot only while the deletion and creation make progress, because a stuck Proxy must not keep
+// the others from recovering.
 
 func (ps *pass) scope() fleet.Scope {
 	return fleet.Scope{Provider: ps.handle.Name, Namespace: ps.key.Namespace}
 }
 
-// takeRolloutSlot reports whether the Proxy holds a rollout slot, and takes one if it can.
+// takeRolloutSlot tries to take one of the limited slots for replacing a running instance, and reports whether the Proxy now holds one.
 func (ps *pass) takeRolloutSlot() bool {
 	return ps.take(&ps.r.rollouts, &ps.p.Status.ReplacingSince, func(c fleet.Count) []string { return c.Replacing })
 }
 
-// takeRecoverySlot reports whether the Proxy may replace its dead instance, and takes a slot if it needs one and can.
+// takeRecoverySlot tries to take one of the limited slots for replacing a dead instance, and reports whether the replacement may start. A
+// Proxy that already holds a rollout slot needs no second slot.
 func (ps *pass) takeRecoverySlot() bool {
 	return ps.p.Status.ReplacingSince != nil ||
 		ps.take(&ps.r.recoveries, &ps.p.Status.RecoveringSince, func(c fleet.Count) []string { return c.Recovering })
@@ -52,8 +53,8 @@ func (ps *pass) take(b *budget, since **metav1.MicroTime, shown func(fleet.Count
 	return ok
 }
 
-// waitingFor continues an Event with the Proxies that block this one. The condition does not name them, because it would have to
-// be written again whenever they change.
+// waitingFor returns a suffix for an Event that names the Proxies whose replacements this Proxy is queued behind. The condition does not
+// name them, because the status would have to be written whenever they change.
 func (ps *pass) waitingFor() string {
 	const shown = 3
 	switch n := len(ps.holders); {
@@ -67,15 +68,15 @@ func (ps *pass) waitingFor() string {
 	return "; waiting for the Proxy " + ps.holders[0]
 }
 
-// returnRolloutSlot gives the slot back when a replacement is called off. A slot that is older than the instance stays: it belongs
-// to the replacement that created the instance, and that one has not become healthy.
+// returnRolloutSlot frees the Proxy's rollout slot when a replacement is canceled. A slot that was taken before the current instance was
+// requested is kept: it belongs to the earlier replacement that created this instance, which has not become healthy yet.
 func (ps *pass) returnRolloutSlot() {
 	if st := &ps.p.Status; !st.ReplacingSince.Before(&st.Instance.RequestedAt) {
 		st.ReplacingSince = nil
 	}
 }
 
-// returnIdleRecoverySlot gives the slot back unless the staged status describes a deletion or creation that makes progress.
+// returnIdleRecoverySlot frees the Proxy's slot for replacing a dead instance, unless the deletion or creation is making progress.
 func (ps *pass) returnIdleRecoverySlot() {
 	st := &ps.p.Status
 	if st.RecoveringSince == nil {
@@ -89,7 +90,7 @@ func (ps *pass) returnIdleRecoverySlot() {
 	}
 }
 
-// releaseClaims ends the claims on slots that the stored status does not hold.
+// releaseClaims drops the Proxy's in-memory claims on replacement slots that its stored status does not hold.
 func (ps *pass) releaseClaims() {
 	if ps.base.Status.ReplacingSince == nil {
 		ps.r.rollouts.release(ps.key)
@@ -99,8 +100,8 @@ func (ps *pass) releaseClaims() {
 	}
 }
 
-// stillStopped reports whether this is a dead instance that is queued, that the last list still shows as dead, and that would stay
-// queued. Asking the backend each time would be thousands of calls when it has stopped everything.
+// stillStopped reports whether the Proxy's dead instance is queued for replacement, is still dead in the last periodic list, and still
+// cannot get a slot. The caller then skips the Get, which saves thousands of calls when a backend has stopped all instances.
 func (ps *pass) stillStopped() bool {
 	ref, ok := ps.ref()
 	if st := ps.p.Status; !ok || !ps.r.memory.queuedForRecovery(ps.key, ref.Attempt) || st.ReplacingSince != nil || st.DrainingSince != nil {

@@ -8,9 +8,9 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// removeStrays deletes instances of this Proxy that a list showed under other IDs than the recorded one. The order is the
-// safety: the list came first, then the record is read live, then the recorded instance is asked for; only if that one
-// exists is another one surplus.
+// removeStrays deletes duplicate instances: instances of this Proxy that the periodic list showed under an ID other than the ID in the
+// status. Safety depends on the order of the checks: first the list, then an uncached read of the Proxy, then a Get of the instance in
+// the status. Only if that instance exists are the others known to be duplicates.
 func (ps *pass) removeStrays(ctx context.Context) outcome {
 	ref, ok := ps.ref()
 	if !ok {
@@ -47,7 +47,7 @@ func (ps *pass) removeStrays(ctx context.Context) outcome {
 	return finish(ps.requeueJittered(ps.r.Intervals.DriftPoll))
 }
 
-// strays returns what removeStrays is about.
+// strays returns the instances that the operator created for this Proxy and that the last list showed under an ID other than ref.ID.
 func (ps *pass) strays(ref provider.Ref) (strays []provider.Instance) {
 	for _, inst := range ps.r.Observations.Strays(ps.handle.Name, ref.UID, ref.ID) {
 		if ps.created(inst) {
@@ -57,13 +57,13 @@ func (ps *pass) strays(ref provider.Ref) (strays []provider.Instance) {
 	return strays
 }
 
-// created reports whether the instance is one that this operator created for this Proxy, which the marks alone do not
-// say: a machine cloned by hand carries them too, but has another name. It is its owner's and never deleted.
+// created reports whether the operator created inst for this Proxy. The ownership labels alone do not prove that, because a machine that
+// a user cloned has the same labels. A clone has a different name, and is never deleted.
 func (ps *pass) created(inst provider.Instance) bool {
 	return inst.Marks.UID == string(ps.p.UID) && provider.NamedFor(inst.ID, string(ps.p.UID))
 }
 
-// recordedExists asks the backend for the instance on record.
+// recordedExists calls the provider's Get, and reports whether the instance in the status exists with the expected attempt number.
 func (ps *pass) recordedExists(ctx context.Context, ref provider.Ref) bool {
 	ps.get(ctx, ref)
 	return ps.err == nil && ps.inst.Identity != "" && ps.inst.Marks.Attempt == ref.Attempt

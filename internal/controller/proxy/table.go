@@ -2,7 +2,7 @@ package proxy
 
 import "github.com/egress-proxies/egress-proxies-operator/internal/provider"
 
-// observedState is what a pass saw under the recorded ID.
+// observedState classifies what a reconcile found at the backend under the instance ID in the Proxy's status.
 type observedState string
 
 const (
@@ -20,7 +20,7 @@ const (
 	observedOlderAttempt        observedState = "Older attempt"
 	observedNewerAttempt        observedState = "Newer attempt"
 	observedConflict            observedState = "Conflict"
-	// observedConflictUnconfirmed: foreign, but a creation of ours may still be on its way.
+	// observedConflictUnconfirmed means that a foreign instance has the ID, but the operator's own Create call may still take effect.
 	observedConflictUnconfirmed observedState = "Conflict, own instance may still appear"
 	observedError               observedState = "Error"
 )
@@ -36,48 +36,71 @@ func (s observedState) progressMessage() string {
 	return "waiting for the instance to start"
 }
 
-// step is what a pass does about it.
+// step is the action that a reconcile takes in response to an observedState.
 type step string
 
 const (
-	// stepCreateNext: plan, write ID and attempt + 1, create.
+	// stepCreateNext plans a new instance, writes its ID and the next attempt number to the status, and calls Create.
 	stepCreateNext step = "record the next attempt, create"
-	// stepRepeatCreate: write a new requestedAt, create the same attempt; once per answer that got lost.
+	// stepRepeatCreate writes a new requestedAt and repeats the current attempt's Create call, once for each call whose result was lost.
 	stepRepeatCreate step = "update requestedAt, repeat the create call once"
-	// stepPoll: look again; what has not come up within the provisioning time-out is given up.
+	// stepPoll polls a starting instance, and treats it as failed once the provisioning timeout has passed.
 	stepPoll step = "poll; after the provisioning timeout, treat as failed"
-	// stepAwait: look again.
+	// stepAwait polls the instance without a timeout.
 	stepAwait step = "poll"
-	// stepPublish: take address and condition over; nothing to do.
+	// stepPublish writes a running instance's address to the status, and replaces the instance only if it has been Unhealthy for too
+	// long.
 	stepPublish step = "publish the address; replace if Unhealthy for too long"
-	// stepDelete: delete what was seen, by its identity.
+	// stepDelete deletes the observed instance by its unique backend identity.
 	stepDelete step = "delete"
-	// stepGiveUp: delete what never ran; what did is replaced like one that stopped, for a backend may reboot or evict
-	// everything at once.
+	// stepGiveUp deletes a failed instance that never ran. An instance that has run is handled as in stepReplaceDead, because a backend
+	// may reboot or evict all instances at once.
 	stepGiveUp step = "delete; if it ever ran, treat as stopped"
-	// stepReplace: check that a new instance can be made, take a place of the budget, drain, then delete.
+	// stepReplace checks that a new instance can be created, waits for a replacement slot, and then drains and deletes the old instance.
 	stepReplace step = "plan, take a rollout slot, drain, delete"
-	// stepReplaceDead: take a place of the budget, then delete; what dies young comes back with growing waits.
+	// stepReplaceDead waits for a replacement slot and deletes the dead instance. It backs off first if instances keep failing early.
 	stepReplaceDead step = "back off after early failures, take a recovery slot, delete"
-	// stepReportOnly: touch nothing, say why, look again slowly.
+	// stepReportOnly leaves the instance alone, reports the problem in the status, and checks again later.
 	stepReportOnly step = "report only"
-	// stepRetryLater: wait out the failure, then stepCreateNext.
+	// stepRetryLater waits for the backoff of a failed creation, and then continues with stepCreateNext.
 	stepRetryLater step = "back off, then record the next attempt"
-	// stepAdopt: read live; take the found attempt over if the record is still older, else drop the pass.
+	// stepAdopt rereads the Proxy from the API server, and adopts the instance if its attempt is still newer than the attempt in the
+	// status. Otherwise the cache was stale, and the reconcile is abandoned.
 	stepAdopt step = "reread the Proxy; adopt the instance if still newer"
-	// stepRemoveFinalizer: remove the finalizer if a live list shows no other instance of the UID.
+	// stepRemoveFinalizer removes the finalizer if a fresh list from the provider shows no other instance of the Proxy.
 	stepRemoveFinalizer step = "remove the finalizer"
 )
 
-// row is one line of the state table.
+// row is one row of the state table: an observed state, the step for an active Proxy, and the step for a Proxy that is being deleted.
 type row struct {
 	observed observedState
 	active   step
 	deleting step
 }
 
-// rows returns the state table: what is done about each sight while the Proxy lives and while it is being deleted. The
-// design's explicit-state model was checked over exactly these rows; change them only with it.
+// rows returns the state table, which maps each observed state of the instance to the reconciler's next step.
+//
+// A wrong row can leak an instance, create a duplicate, or leave a Proxy stuck. Any change must preserve the following invariants, each
+// of which is guarded by the tests named with it:
+//
+//   - The attempt is written to the status before Create is called, so a crash never loses track of an instance
+//     (TestFirstCreationPutsIntentOnRecordBeforeTheCall).
+//   - A new attempt starts only when the previous attempt is confirmed to have left nothing. An instance that is not visible yet may
+//     still appear, so its Create is repeated under the same attempt (TestALostAnswerIsResumedOnceUnderTheSameAttempt,
+//     TestACreationThatArrivesLateMakesNoSecondInstance).
+//   - A stale copy of the Proxy never causes a Create or a Delete (TestAStaleCacheNeverCreatesNorDeletes,
+//     TestAWriteInBetweenDropsThePass). Deleting the instance of a deleted Proxy needs no such check, because a deletionTimestamp is
+//     never removed.
+//   - The finalizer is removed only when the instance is confirmed to be gone and a fresh list shows no other instance of the Proxy. An
+//     error confirms nothing (TestDeletionReleasesOnlyWhenNothingIsLeft, TestADeletionIsNotReleasedByAnError,
+//     TestReleaseWaitsForAnotherInstanceOfTheSameUID). Only the skip-cleanup annotation overrides this.
+//   - A foreign instance is never changed or deleted (TestAForeignInstanceUnderTheIDIsLeftAlone).
+//   - If the current instance is in an unknown state, it is deleted only with its Proxy (TestAnUnknownStateIsHeldAndNeverDestroyed).
+//   - An instance of an older attempt is deleted, and an instance of a newer attempt is adopted (TestAnotherAttemptUnderTheRecordedID).
+//   - Once faults stop, an active Proxy converges to exactly one instance, and a deleted Proxy to none (TestACrashAtEachCallConverges).
+//
+// In test/crash, TestMatrix, TestInterleavings and TestAnything check the table as a whole with crashes, two concurrent operators and
+// random faults. docs/reference/guarantees.md states these rules for users.
 func rows() []row {
 	return []row{
 		{observedNoAttempt, stepCreateNext, stepRemoveFinalizer},
@@ -99,7 +122,7 @@ func rows() []row {
 	}
 }
 
-// decide returns the table's answer.
+// decide looks up the step for an observed state in the state table. deleting says whether the Proxy is being deleted.
 func decide(observed observedState, deleting bool) step {
 	for _, r := range rows() {
 		if r.observed == observed {
@@ -112,7 +135,7 @@ func decide(observed observedState, deleting bool) step {
 	return stepReportOnly
 }
 
-// classify turns the answer of a Get into a sight.
+// classify converts the result of the provider's Get call to an observedState.
 func classify(ref provider.Ref, inst *provider.Instance, err error) observedState {
 	if err != nil {
 		switch provider.Class(err) {
@@ -126,7 +149,7 @@ func classify(ref provider.Ref, inst *provider.Instance, err error) observedStat
 		}
 		return observedError
 	}
-	// Only what is visible can be of another attempt.
+	// Compare attempt numbers only if the instance exists at the backend, which is when it has an identity.
 	if inst.Identity != "" && inst.Marks.Attempt != ref.Attempt {
 		if inst.Marks.Attempt < ref.Attempt {
 			return observedOlderAttempt
@@ -151,7 +174,7 @@ func classify(ref provider.Ref, inst *provider.Instance, err error) observedStat
 		}
 		return observedFailedNoResources
 	case provider.StateUnknown:
-		// As is every state that has no name here.
+		// Handled below, together with any state that this switch does not list.
 	}
 	return observedUnknown
 }

@@ -12,13 +12,13 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// maxPEMBytes bounds the certificate chain and the key, each.
+// maxPEMBytes is the size limit that applies separately to the PEM certificate chain and to the private key.
 const maxPEMBytes = 12 << 10
 
-// identity is what spec.tls names. The zero value stands for a proxy without TLS.
+// identity is the TLS certificate and key from the Secret that spec.tls references. It is the zero value for a proxy without TLS.
 type identity struct {
 	pair *provider.KeyPair
-	// leaf is the first certificate of the chain, in PEM. It goes into the status, so it holds nothing else from the Secret.
+	// leaf is the first certificate of the chain, in PEM. It is published in the status, so it must contain nothing else from the Secret.
 	leaf string
 }
 
@@ -38,7 +38,7 @@ func (ps *pass) resolveTLS(ctx context.Context) (identity, error) {
 	return id, nil
 }
 
-// identityOf reads a Secret. Its errors name the Secret and the key, never a value.
+// identityOf validates and parses a TLS Secret. Its errors name the Secret and the data key, but never include a value.
 func identityOf(s *corev1.Secret) (identity, error) {
 	if s.Type != corev1.SecretTypeTLS {
 		return identity{}, fmt.Errorf("Secret %q has type %q, but must have type %q", s.Name, s.Type, corev1.SecretTypeTLS)
@@ -50,7 +50,7 @@ func identityOf(s *corev1.Secret) (identity, error) {
 	}
 	chain, key := s.Data[corev1.TLSCertKey], s.Data[corev1.TLSPrivateKeyKey]
 	parsed, err := tls.X509KeyPair(chain, key)
-	if err != nil { // The error can quote parts of the PEM.
+	if err != nil { // err is not passed on, because it can quote parts of the PEM data
 		return identity{}, fmt.Errorf("Secret %q: %q and %q are not a PEM certificate and its unencrypted key", s.Name, corev1.TLSCertKey, corev1.TLSPrivateKeyKey)
 	}
 	return identity{

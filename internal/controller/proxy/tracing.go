@@ -12,7 +12,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/telemetry/tracing"
 )
 
-// Names of spans. Each pass is a trace of its own: nothing that wakes a Proxy knows of one.
+// Names of the tracing spans. Each reconcile starts a new trace, because the events that trigger reconciles carry no trace context.
 const (
 	spanPass    = "Reconcile Proxy"
 	spanManaged = "reconcile.managed"
@@ -21,7 +21,7 @@ const (
 	spanStatus  = "status.patch"
 )
 
-// traced makes each pass a trace.
+// traced wraps a reconciler so that each reconcile is the root span of a new trace.
 type traced struct{ next reconcile.Reconciler }
 
 func (t traced) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
@@ -30,12 +30,13 @@ func (t traced) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, e
 	defer span.End()
 	res, err := t.next.Reconcile(ctx, req)
 	if err != nil {
-		span.SetStatus(codes.Error, "the pass failed") // why is in the log, and in the spans below
+		span.SetStatus(codes.Error, "the pass failed") // the error itself is in the log and in the child spans
 	}
 	return res, err
 }
 
-// inSpan makes a part of a pass a span. An error is the API server's or a conflict; what a backend answers is in its own span.
+// inSpan runs do in a child span, and marks the span as failed if do returns an error. Such an error comes from the API server or is a
+// write conflict. Backend errors are recorded in the spans of the provider calls.
 func inSpan[T any](ctx context.Context, name string, do func(context.Context) (T, error)) (T, error) {
 	ctx, span := tracing.Start(ctx, name)
 	defer span.End()

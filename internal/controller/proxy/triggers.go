@@ -11,18 +11,18 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 )
 
-// Triggers lets other parts of the process wake Proxies. The controller's queue takes them: it keeps each key once,
-// loses none and never makes the caller wait.
+// Triggers lets other components of the operator enqueue reconciles of Proxies. It adds keys directly to the controller's work queue,
+// which deduplicates them, never drops one, and never blocks the caller.
 type Triggers struct {
 	mu    sync.Mutex
 	queue workqueue.TypedRateLimitingInterface[reconcile.Request]
 	early map[types.NamespacedName]struct{}
 }
 
-// NewTriggers returns triggers that collect keys until the controller starts.
+// NewTriggers returns a Triggers that buffers keys until the controller starts.
 func NewTriggers() *Triggers { return &Triggers{early: map[types.NamespacedName]struct{}{}} }
 
-// Wake asks for a pass over key. It does not block.
+// Wake enqueues a reconcile of the Proxy. It does not block.
 func (t *Triggers) Wake(key types.NamespacedName) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -33,8 +33,8 @@ func (t *Triggers) Wake(key types.NamespacedName) {
 	t.queue.Add(reconcile.Request{NamespacedName: key})
 }
 
-// WakeLast is like Wake, but the pass waits until no more urgent one is queued. A whole fleet can have routine updates due at once, and
-// these must not delay a change of health.
+// WakeLast is like Wake, but enqueues the Proxy with low priority. All Proxies can have routine status updates due at once, and those
+// updates must not delay a change of health.
 func (t *Triggers) WakeLast(key types.NamespacedName) {
 	t.mu.Lock()
 	queue, ok := t.queue.(priorityqueue.PriorityQueue[reconcile.Request])
@@ -46,7 +46,7 @@ func (t *Triggers) WakeLast(key types.NamespacedName) {
 	queue.AddWithOpts(priorityqueue.AddOpts{Priority: new(handler.LowPriority)}, reconcile.Request{NamespacedName: key})
 }
 
-// Start implements source.Source: the controller hands over its queue.
+// Start implements source.Source. It stores the controller's work queue and adds the buffered keys to it.
 func (t *Triggers) Start(_ context.Context, queue workqueue.TypedRateLimitingInterface[reconcile.Request]) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -58,5 +58,5 @@ func (t *Triggers) Start(_ context.Context, queue workqueue.TypedRateLimitingInt
 	return nil
 }
 
-// String names the source in logs.
+// String returns the name under which controller-runtime logs this event source.
 func (t *Triggers) String() string { return "observation and health" }

@@ -10,16 +10,17 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 )
 
-// runningMessage is about an instance that there is nothing else to be said of. unsureMessage is added to it while the
-// instance would be replaced if it could be told that the fault is its own.
+// runningMessage is the Provisioned message of a running instance. sharedCauseMessage is appended while an Unhealthy instance is not
+// replaced because the cause of its failures may lie outside the instance.
 const (
 	runningMessage     = "the instance is running"
 	sharedCauseMessage = "; it has been Unhealthy for longer than spec.replaceUnhealthyAfter, but replacement is paused " +
 		"until new probes show that the failure is not shared by most proxies with the same URL"
 )
 
-// unhealthyTooLong reports whether a running instance has been Unhealthy for as long as the spec allows. The time is counted from the
-// condition on record, so a restart does not begin anew; but what decides is what the health engine has seen since.
+// unhealthyTooLong reports whether a running instance should be replaced under spec.replaceUnhealthyAfter. The duration is measured from
+// the stored Healthy condition, so an operator restart does not reset it. The health engine must also confirm the failure with probes
+// from this process.
 func (ps *pass) unhealthyTooLong() bool {
 	if left, limited := ps.unhealthyTimeLeft(ps.base); !limited || left > 0 {
 		return false
@@ -27,13 +28,13 @@ func (ps *pass) unhealthyTooLong() bool {
 	replaceable, unsure := ps.r.Health.Replaceable(ps.key, fleet.FromObject(ps.p, ps.creds).Subject())
 	ps.sharedCauseSuspected = unsure
 	if !replaceable {
-		ps.requeueNoLaterThan(slotPoll) // nothing else tells when that changes
+		ps.requeueNoLaterThan(slotPoll) // no event signals that the instance has become replaceable, so poll
 	}
 	return replaceable
 }
 
-// removingAsUnhealthy reports whether a running instance was withdrawn for being Unhealthy, and its removal has begun. Without an address
-// there are no probes that could tell otherwise; only the field's removal does.
+// removingAsUnhealthy reports whether the deletion of a running instance has begun because the instance was Unhealthy. Its address is
+// cleared by then, so no probe can show a recovery. Only removing spec.replaceUnhealthyAfter cancels the replacement.
 func (ps *pass) removingAsUnhealthy() (yes bool) {
 	if ps.addressClearedForReplacement() && ps.p.Spec.ReplaceUnhealthyAfter != nil {
 		ps.withRemoval(func(r *removal) { yes = r.unhealthy })
@@ -41,7 +42,8 @@ func (ps *pass) removingAsUnhealthy() (yes bool) {
 	return yes
 }
 
-// unhealthyTimeLeft returns for how long p may still be Unhealthy; ok is false when it is not, or may be so for ever.
+// unhealthyTimeLeft returns how much longer p may stay Unhealthy before it is replaced. ok is false if p is not Unhealthy, or if
+// spec.replaceUnhealthyAfter is not set.
 func (ps *pass) unhealthyTimeLeft(p *v1alpha1.Proxy) (left time.Duration, ok bool) {
 	limit := p.Spec.ReplaceUnhealthyAfter
 	c := meta.FindStatusCondition(p.Status.Conditions, v1alpha1.ConditionHealthy)
@@ -51,13 +53,13 @@ func (ps *pass) unhealthyTimeLeft(p *v1alpha1.Proxy) (left time.Duration, ok boo
 	return limit.Duration.Duration - ps.r.Clock.Since(c.LastTransitionTime.Time), true
 }
 
-// pauseReplacement leaves a replacement where it is until it is known again whether the fault is the instance's own.
+// pauseReplacement neither continues nor cancels the drain of an Unhealthy instance, until probes show whether the instance is at fault.
 func (ps *pass) pauseReplacement() outcome {
 	return report(ps.steady)
 }
 
-// noteUnhealthyReplacement counts an instance that is replaced for being Unhealthy. One that followed on another and never was Healthy
-// counts as one that died young, however long it was tried: what is wrong then is hardly the instance.
+// noteUnhealthyReplacement counts an Unhealthy instance towards the backoff for early failures. An instance that was itself a replacement
+// and never became Healthy counts as an early failure regardless of its age, because the cause is then unlikely to be the instance.
 func (ps *pass) noteUnhealthyReplacement(wasReplacement bool) {
 	createdAt := ps.inst.CreatedAt
 	if wasReplacement {
@@ -66,7 +68,7 @@ func (ps *pass) noteUnhealthyReplacement(wasReplacement bool) {
 	ps.noteDeath(createdAt)
 }
 
-// requeueNoLaterThan asks for another pass after d at the latest.
+// requeueNoLaterThan makes sure that the Proxy is reconciled again within d, even if the current step asks for a longer delay.
 func (ps *pass) requeueNoLaterThan(d time.Duration) {
 	if ps.requeueBy == 0 || d < ps.requeueBy {
 		ps.requeueBy = d

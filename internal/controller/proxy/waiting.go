@@ -13,14 +13,14 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 )
 
-// slotQueue identifies what Proxies are queued for: a slot of one budget in one scope.
+// slotQueue identifies one queue of Proxies that wait for a replacement slot. There is a queue for each budget, provider and namespace.
 type slotQueue struct {
 	budget *budget
 	scope  fleet.Scope
 }
 
-// waitingList remembers the Proxies that are queued for a slot, in order of arrival, so that a freed slot wakes one of them at once.
-// It decides nothing: a woken Proxy asks the budget like any other, and the queued ones still poll.
+// waitingList tracks the Proxies that wait for a replacement slot, in order of arrival, so that a freed slot immediately triggers a
+// reconcile of the first Proxy. The list grants no slots: that Proxy must still take one from the budget, and waiting Proxies also poll.
 type waitingList struct {
 	mu      sync.Mutex
 	queues  map[slotQueue][]waiter
@@ -29,11 +29,12 @@ type waitingList struct {
 
 type waiter struct {
 	key types.NamespacedName
-	// woken is set until the reconcile that was requested has ended. The free slot wakes nobody else meanwhile.
+	// woken is true from when the Proxy is enqueued for a free slot until that reconcile ends. Meanwhile no other Proxy is enqueued for
+	// the same slot.
 	woken bool
 }
 
-// join queues key, which keeps its position if it is already in that line.
+// join appends the Proxy to the queue l. A Proxy that is already in that queue keeps its position.
 func (w *waitingList) join(key types.NamespacedName, l slotQueue) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -69,7 +70,7 @@ func (w *waitingList) leaveLocked(key types.NamespacedName) {
 	}
 }
 
-// due returns the Proxies to wake: in each line, as many from the front as it has free slots.
+// due returns the Proxies to reconcile now: from the front of each queue, as many as there are free slots for that queue.
 func (w *waitingList) due(free func(slotQueue) int) (keys []types.NamespacedName) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -84,19 +85,20 @@ func (w *waitingList) due(free func(slotQueue) int) (keys []types.NamespacedName
 	return keys
 }
 
-// updateWaitingList records, at the end of a reconcile, whether the Proxy is queued for a slot.
+// updateWaitingList records, at the end of a reconcile, whether the Proxy is waiting for a replacement slot.
 func (ps *pass) updateWaitingList() {
 	switch {
 	case ps.queuedFor != nil:
 		ps.r.waiting.join(ps.key, slotQueue{ps.queuedFor, ps.scope()})
 	case busy(ps.err):
-		// It returns by itself. Waking the next one instead would send the whole line to a backend that is already busy.
+		// The Proxy keeps its position and is requeued anyway. Waking the next Proxy instead would send the whole queue to a backend that
+		// is already busy.
 	default:
 		ps.r.waiting.leave(ps.key)
 	}
 }
 
-// wakeQueued wakes a queued Proxy for each free slot.
+// wakeQueued enqueues one waiting Proxy for each free replacement slot.
 func (r *Reconciler) wakeQueued() {
 	if r.triggers == nil {
 		return
@@ -115,8 +117,8 @@ func (r *Reconciler) freeSlots(l slotQueue) int {
 	return l.budget.free(l.scope, r.MaxReplacing.Of(count.Recorded), shown, r.Clock.Now())
 }
 
-// freedSlots is a source that calls wakeQueued after each change of the fleet. A slot is free only once the fleet shows that, which
-// can be after the reconcile that returned it has ended.
+// freedSlots returns a source that calls wakeQueued after each change to the fleet cache. A replacement slot counts as free only once
+// that cache shows the status write, which can be after the reconcile that freed the slot has ended.
 func (r *Reconciler) freedSlots(store *fleet.Store) source.Source {
 	return source.Func(func(ctx context.Context, _ workqueue.TypedRateLimitingInterface[reconcile.Request]) error {
 		changes := store.Watch()

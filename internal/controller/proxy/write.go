@@ -16,17 +16,17 @@ import (
 )
 
 const (
-	// apiTimeout bounds one call to the API server. Writes run on a context of their own: losing the leadership or the
-	// process's end must not lose what a backend just answered.
+	// apiTimeout is the timeout of one call to the API server. Writes ignore the cancellation of the reconcile's context, so that a
+	// backend's result is still saved during a shutdown or a loss of leadership.
 	apiTimeout = 10 * time.Second
-	// messageInterval is how often at most a status is written of which only messages changed: a backend that words
-	// its progress anew on every poll must not become a stream of writes. Once an instance is settled, the first such
-	// change is written at once.
+	// messageInterval is the minimum interval between status writes that change only condition messages. Without it, a backend whose
+	// progress message changes on every poll would cause a write per poll. For a running instance, the first such change is written
+	// immediately.
 	messageInterval = time.Minute
 )
 
-// write puts the staged status on record if it differs. Every write is resourceVersion-checked; a conflict comes back
-// as such and drops the pass. Events follow a successful write.
+// write patches the status if it has changed, but rate-limits changes that affect only condition messages. The patch uses optimistic
+// locking, and a conflict is returned as an error that ends the reconcile. Events are emitted only after a successful write.
 func (ps *pass) write(ctx context.Context) error {
 	ps.summarize()
 	if equality.Semantic.DeepEqual(ps.base.Status, ps.p.Status) {
@@ -49,16 +49,21 @@ func (ps *pass) write(ctx context.Context) error {
 	return ps.patchStatus(ctx)
 }
 
-// removalFailureChanged reports whether a removal has come to be refused, or to get on again, and which of the two.
+// removalFailureChanged reports whether the pending status update adds or removes a deletion error (changed), and whether the new status
+// has such an error (failing).
 func (ps *pass) removalFailureChanged() (changed, failing bool) {
 	before := meta.FindStatusCondition(ps.base.Status.Conditions, v1alpha1.ConditionProvisioned)
 	now := meta.FindStatusCondition(ps.p.Status.Conditions, v1alpha1.ConditionProvisioned)
 	return isRemovalFailing(before) != isRemovalFailing(now), isRemovalFailing(now)
 }
 
-// messageIntervalStart returns since when the wording of the status counts as told: messages that come from a backend's progress
-// wait for their turn after any write, those about a settled instance after the last of their own kind, that a removal is
-// refused after that was told the last time, and those that tell a user what to mend, or that it is mended, not at all.
+// messageIntervalStart returns the time from which messageInterval is measured for a status update that changes only messages. The zero
+// time means that the update is written immediately. The start depends on the kind of message:
+//
+//   - For a running instance, it is the last message-only write.
+//   - For a new deletion error, it is the last message-only write that reported a new deletion error.
+//   - For a backend's progress message, it is the last status write of any kind.
+//   - A message that tells the user what to fix, or that a deletion error is resolved, is not delayed.
 func (ps *pass) messageIntervalStart() (t time.Time) {
 	c := meta.FindStatusCondition(ps.p.Status.Conditions, v1alpha1.ConditionProvisioned)
 	switch {
@@ -80,8 +85,8 @@ func (ps *pass) messageIntervalStart() (t time.Time) {
 	return time.Time{}
 }
 
-// writeAndConfirm is write for a pass that is going to act. It proves that the pass saw the newest object: by its write or,
-// where nothing changed, by a live read that shows the same resourceVersion.
+// writeAndConfirm writes the status before a call that changes the instance, and returns a conflict if the Proxy is stale. If there is
+// nothing to write, it checks this by reading the Proxy from the API server and comparing resourceVersions.
 func (ps *pass) writeAndConfirm(ctx context.Context) error {
 	ps.summarize()
 	if !equality.Semantic.DeepEqual(ps.base.Status, ps.p.Status) {
@@ -118,31 +123,32 @@ func (ps *pass) patchStatus(ctx context.Context) error {
 	return nil
 }
 
-// afterWrite goes on from the answer to a write.
+// afterWrite continues the reconcile with p, the Proxy that the API server returned from a write, and notes its resourceVersion.
 func (ps *pass) afterWrite(p *v1alpha1.Proxy) {
-	if p.ResourceVersion != ps.base.ResourceVersion { // else it has changed nothing, and has no event
+	if p.ResourceVersion != ps.base.ResourceVersion { // a write that changes nothing causes no watch event
 		ps.writtenVersions = append(ps.writtenVersions, p.ResourceVersion)
 	}
 	ps.reset(p)
 }
 
-// statusOf returns what of p bears on a patch of its status: making one copies, encodes and decodes both objects whole.
+// statusOf returns a Proxy with only the status and resourceVersion of p. This makes computing a status patch cheaper, because that
+// copies, encodes and decodes both objects in full.
 func statusOf(p *v1alpha1.Proxy) *v1alpha1.Proxy {
 	return &v1alpha1.Proxy{ObjectMeta: metav1.ObjectMeta{ResourceVersion: p.ResourceVersion}, Status: p.Status}
 }
 
-// lockedPatch returns the resourceVersion-checked patch from before to after.
+// lockedPatch returns a merge patch from before to after that fails if the object's resourceVersion has changed.
 func lockedPatch(before, after *v1alpha1.Proxy) (client.Patch, error) {
 	patch := client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{})
 	data, err := patch.Data(after)
 	return client.RawPatch(patch.Type(), data), err
 }
 
-// patchMeta writes finalizers, resourceVersion-checked.
+// patchMeta applies change, which adds or removes the finalizer, and patches the Proxy with optimistic locking.
 func (ps *pass) patchMeta(ctx context.Context, change func(*v1alpha1.Proxy)) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), apiTimeout)
 	defer cancel()
-	// Only metadata goes into this patch, and the answer must not wipe what the pass has staged in the status.
+	// Patch a separate copy, so that the patch contains only metadata and the response does not overwrite the pending status changes.
 	target := ps.base.DeepCopy()
 	change(target)
 	patch := client.MergeFromWithOptions(ps.base, client.MergeFromWithOptimisticLock{})
