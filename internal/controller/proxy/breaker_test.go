@@ -18,7 +18,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
 )
 
-// breakerErrors are the errors that shut a gate, with what a Proxy that waits must say.
+// breakerErrors returns the kinds of provider error that open a backend's circuit breaker. Their text must appear in the status of a
+// waiting Proxy.
 func breakerErrors() map[string]error {
 	return map[string]error{
 		"denied":      provider.Wrap(provider.ErrDenied, "call", "", "", errors.New("401 the key was revoked")),
@@ -26,7 +27,7 @@ func breakerErrors() map[string]error {
 	}
 }
 
-// failWith makes the backend answer every call of the ops (all, without any) with err until it is mended.
+// failWith makes the fake backend fail the given operations with err until restore is called. Without ops, every operation fails.
 func (x *rig) failWith(err error, ops ...string) (restore func()) {
 	x.backend.OnCall(func(op string, _ provider.Ref) (f providertest.Fault) {
 		match := len(ops) == 0
@@ -41,12 +42,12 @@ func (x *rig) failWith(err error, ops ...string) (restore func()) {
 	return func() { x.backend.OnCall(nil) }
 }
 
-// closeBreaker has a check find the provider's targets ready, as the monitor does.
+// closeBreaker closes the backend's circuit breaker by reporting a successful provider health check, as the health monitor does.
 func (x *rig) closeBreaker() {
 	instrument.Report(x.providers[x.providerName].Provider, []provider.TargetStatus{{Target: "cloud", Ready: true, Reason: provider.CheckReachable}})
 }
 
-// calls counts what has reached the backend; of calls that take several steps, each.
+// calls returns the number of requests that have reached the fake backend. A provider call with several steps counts once per step.
 func (x *rig) calls() (n int) {
 	for _, op := range []string{
 		providertest.OpCreateRead, providertest.OpCreate, providertest.OpGetOperation, providertest.OpGet, providertest.OpDeleteRead,
@@ -57,7 +58,7 @@ func (x *rig) calls() (n int) {
 	return n
 }
 
-// runAll is run for several Proxies, whose passes come when they have asked for them.
+// runAll simulates the controller for d: it reconciles each Proxy when its requeue is due, and immediately after each write to it.
 func (x *rig) runAll(d time.Duration, keys ...types.NamespacedName) {
 	x.t.Helper()
 	end, passes := x.clock.Now().Add(d), 0
@@ -117,11 +118,13 @@ func TestProxiesWaitWhileTheBreakerIsOpen(t *testing.T) {
 				versions[key] = x.get(key).ResourceVersion
 			}
 			x.runAll(2*time.Hour, all...)
-			// One canary at a time: every 15 min when it is denied, every 5 min when it is unreachable, and a little later.
+			// The open breaker allows one trial call at a time: about every 15 minutes if access is denied, and about every 5 minutes if
+			// the backend is unreachable.
 			if n := x.calls() - calls; n == 0 || n > 25 {
 				t.Errorf("%d calls in two hours", n)
 			}
-			// A canary that is a creation puts its intent on record, and that it failed; from then on the Proxy asks first.
+			// If the trial call is a Create, the Proxy writes the attempt and then its failure to the status. After that the Proxy tries
+			// a Get first, which needs no write.
 			if n := len(x.events.all()) - events; n > len(waiting) || *writes > 3*len(waiting) {
 				t.Errorf("%d writes and %d Events in two hours: %q", *writes, n, x.events.all()[events:])
 			}
@@ -142,9 +145,10 @@ func TestProxiesWaitWhileTheBreakerIsOpen(t *testing.T) {
 			restore()
 			x.closeBreaker()
 			for _, key := range all {
-				x.pass(key) // the releaser wakes them
+				x.pass(key) // in the operator, the Requeuer triggers these reconciles
 			}
-			// All go on at once but the last canary, if that was a creation so recent that it may yet turn up.
+			// Every Proxy gets an instance immediately, with one exception: if the last trial call was a recent Create, that Proxy must
+			// wait, because its instance may still appear.
 			var late []string
 			for _, key := range waiting {
 				p := x.get(key)
@@ -169,7 +173,7 @@ func TestProxiesWaitWhileTheBreakerIsOpen(t *testing.T) {
 	}
 }
 
-// What holds a creation back that was denied is the gate, and nothing once that has opened.
+// A denied creation is delayed only by the circuit breaker. Once the breaker closes, the backoff in the status must not delay it further.
 func TestTheCreationBackoffEndsWhenTheBreakerCloses(t *testing.T) {
 	t.Parallel()
 	for name, err := range breakerErrors() {
@@ -180,7 +184,7 @@ func TestTheCreationBackoffEndsWhenTheBreakerCloses(t *testing.T) {
 				x.guarded()
 				key := x.managed("a")
 				restore := x.failWith(err, providertest.OpCreate)
-				for round := range 5 { // each with a longer wait
+				for round := range 5 { // each round lengthens the backoff
 					x.pass(key)
 					p := x.get(key)
 					if l := p.Status.Latch; l == nil || l.NextRetryTime == nil || reason(p) != v1alpha1.ReasonProviderUnavailable {
@@ -214,7 +218,7 @@ func TestTheCreationBackoffEndsWhenTheBreakerCloses(t *testing.T) {
 	}
 }
 
-// A creation that was accepted and denied later shuts no gate, so its latch holds.
+// A creation that is denied after the backend accepted it does not open the circuit breaker, so the backoff in the status must apply.
 func TestALateDenialHoldsByItself(t *testing.T) {
 	t.Parallel()
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{BootDelay: 5 * time.Second})
@@ -257,7 +261,8 @@ func TestARemovalResumesWhenTheBreakerCloses(t *testing.T) {
 	}
 }
 
-// One instance that may not be deleted shuts the gate again and again, if it is tried whenever that opens.
+// A deletion that is denied repeatedly needs its own backoff. If it were retried whenever the circuit breaker closes, it would keep
+// reopening the breaker.
 func TestARemovalThatIsDeniedAgainWaitsByItself(t *testing.T) {
 	t.Parallel()
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
@@ -274,7 +279,7 @@ func TestARemovalThatIsDeniedAgainWaitsByItself(t *testing.T) {
 	}
 }
 
-// An entry that was removed and is added again releases whoever waits: the next pass goes on at once.
+// When a removed provider is configured again, the Proxies that were waiting for it continue on their next reconcile.
 func TestAProviderThatIsAddedAgainReleases(t *testing.T) {
 	t.Parallel()
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
@@ -305,7 +310,7 @@ func TestAProviderThatIsAddedAgainReleases(t *testing.T) {
 	x.untilRunning(waiting)
 }
 
-// What the backend quotes of one Proxy's credentials is no business of the others that wait.
+// A backend error that quotes one Proxy's password must not expose it in the conditions of other Proxies that wait for the same backend.
 func TestOthersWaitWithoutSeeingSecrets(t *testing.T) {
 	t.Parallel()
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
@@ -330,7 +335,7 @@ func TestOthersWaitWithoutSeeingSecrets(t *testing.T) {
 	}
 }
 
-// remotePlanner is a provider whose Plan asks the backend first, as that of hypervisors does.
+// remotePlanner is a provider whose Plan can fail with a backend error, like the Plan of a provider that queries a hypervisor.
 type remotePlanner struct {
 	provider.Provider
 	x   *rig
@@ -348,7 +353,7 @@ func (a remotePlanner) Plan(ctx context.Context, req provider.CreateRequest) (st
 	return a.Provider.Plan(ctx, req)
 }
 
-// Where a plan meets the shut gate, nothing has been asked for that could be latched.
+// If the open circuit breaker rejects Plan, no instance was requested, so no creation failure must be recorded in status.latch.
 func TestADeniedPlanRecordsNoFailure(t *testing.T) {
 	t.Parallel()
 	for name, err := range breakerErrors() {

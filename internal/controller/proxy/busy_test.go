@@ -18,14 +18,14 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
 )
 
-// guarded puts a guard around the rig's provider.
+// guarded wraps the test's provider in the concurrency limit and circuit breaker that the operator uses.
 func (x *rig) guarded() {
 	h := x.providers[x.providerName]
 	h.Provider = instrument.WithGuard(h.Provider, x.providerName, x.clock)
 	x.providers[x.providerName] = h
 }
 
-// fillCallSlots takes every place at the rig's provider until free is called.
+// fillCallSlots takes every slot of the provider's concurrency limit, so that the backend is busy until free is called.
 func (x *rig) fillCallSlots() (free func()) {
 	x.t.Helper()
 	var ends []func()
@@ -47,7 +47,7 @@ func (x *rig) fillCallSlots() (free func()) {
 	}
 }
 
-// expectQueued runs passes that find the target busy: they write nothing and come back after a growing wait.
+// expectQueued reconciles the Proxy while its backend is busy, and checks that nothing is written and that the requeue delay grows.
 func (x *rig) expectQueued(key types.NamespacedName) {
 	x.t.Helper()
 	before := x.get(key)
@@ -100,7 +100,7 @@ func TestABusyTargetCostsNoWrite(t *testing.T) {
 
 func toPort(port int32) func(*v1alpha1.Proxy) { return func(p *v1alpha1.Proxy) { p.Spec.Port = &port } }
 
-// An instance that is gone is withdrawn at once, also when the place where the next one goes is busy.
+// The address of a vanished instance is cleared immediately, even if the zone for the next instance is busy.
 func TestABusyTargetHidesNoLoss(t *testing.T) {
 	t.Parallel()
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
@@ -123,7 +123,7 @@ func TestABusyTargetHidesNoLoss(t *testing.T) {
 	}
 }
 
-// zonedProvider has a target for each zone.
+// zonedProvider treats each zone as a separate backend, with its own concurrency limit.
 type zonedProvider struct{ provider.Provider }
 
 func (zonedProvider) Target(ref provider.Ref) string {
@@ -145,7 +145,7 @@ func TestAnUnreachableBackendIsReportedOnceAndLeftAlone(t *testing.T) {
 		return f
 	})
 	x.edit(fresh, func(p *v1alpha1.Proxy) { p.Finalizers = []string{v1alpha1.FinalizerInstance} })
-	x.pass(settled) // the one that finds out
+	x.pass(settled) // this reconcile hits the error and opens the circuit breaker
 	for _, key := range []types.NamespacedName{settled, fresh} {
 		res := x.pass(key)
 		if res.RequeueAfter < 8*time.Second || res.RequeueAfter > 15*time.Second {
@@ -197,15 +197,15 @@ func TestADelayAskedForIsNeverCutShort(t *testing.T) {
 				}
 				if op == providertest.OpCreate || op == providertest.OpDelete {
 					refused = append(refused, now)
-					f.Err, f.RetryAfter = fmt.Errorf("slow down (%d)", len(refused)), asked // each in other words
+					f.Err, f.RetryAfter = fmt.Errorf("slow down (%d)", len(refused)), asked // each error has a different message
 				}
 				return f
 			})
 			for range 100 {
 				x.step(x.pass(key).RequeueAfter)
 			}
-			// The tenth wait is no longer than the first: the backend knows better than a doubling. A creation is sent
-			// again only once its predecessor is proven to have left nothing.
+			// The delay must not grow, because the backend's Retry-After takes precedence over exponential backoff. A creation also has
+			// to wait until the previous attempt is confirmed to have left no instance.
 			longest := asked * 5 / 4
 			if !deleting {
 				longest += window
@@ -222,7 +222,7 @@ func TestADelayAskedForIsNeverCutShort(t *testing.T) {
 	}
 }
 
-// busyPlanner is a provider whose Plan asks a target that may be busy.
+// busyPlanner is a provider whose Plan reports a busy backend while busy is set.
 type busyPlanner struct {
 	provider.Provider
 	busy bool
@@ -235,7 +235,8 @@ func (p *busyPlanner) Plan(ctx context.Context, req provider.CreateRequest) (str
 	return p.Provider.Plan(ctx, req)
 }
 
-// A plan that was not made for lack of a place is no failure: nothing is written, and what runs goes on.
+// A Plan call that is skipped because the backend is busy is not a failure. The status is not written, and a running instance keeps
+// serving.
 func TestAPlanThatFindsItsTargetBusyCostsNoWrite(t *testing.T) {
 	t.Parallel()
 	for name, reach := range map[string]func(x *rig, key types.NamespacedName){

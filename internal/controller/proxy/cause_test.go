@@ -14,7 +14,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
 )
 
-// fail makes the engine report that the instance of p is Unhealthy.
+// fail makes the fake health engine report the instance of p as Unhealthy, with the given symptom and message.
 func (v *verdicts) fail(p *v1alpha1.Proxy, symptom fleet.Symptom, message string) {
 	v.report(p, fleet.Unhealthy, v1alpha1.ReasonTimeout, 0)
 	v.mu.Lock()
@@ -49,7 +49,8 @@ func TestTheLikelyCauseFitsTheProviderAndIsWrittenOnce(t *testing.T) {
 	} {
 		x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
 		x.configure(registry.Handle{Revision: "1", Type: c.providerType})
-		// The template shares words with the cause, which must not be hidden as a quotation from it.
+		// The template contains the same log path as the troubleshooting hint. The hint must not be redacted as a quotation of the
+		// template.
 		key := x.managed("a", func(p *v1alpha1.Proxy) {
 			p.Spec.CloudInit = &v1alpha1.CloudInit{Inline: "#cloud-config\noutput: {all: '>> /var/log/cloud-init-output.log'}\n"}
 		})
@@ -60,7 +61,7 @@ func TestTheLikelyCauseFitsTheProviderAndIsWrittenOnce(t *testing.T) {
 			t.Errorf("%s: the message is %q, want a cause with %q", c.providerType, got, c.says)
 		}
 		x.watch(key, 2*time.Minute, nil)
-		// After a restart, the engine has its verdict from the status.
+		// After a restart, the health engine restores its verdict from the status, so the message already includes the likely cause.
 		x.restart()
 		x.health.fail(p, fleet.SymptomNone, readyMessage(p))
 		x.watch(key, 2*time.Minute, nil)

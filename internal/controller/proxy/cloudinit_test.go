@@ -45,7 +45,7 @@ func TestRender(t *testing.T) {
 func TestRender_GivesTheKeyPairInBase64(t *testing.T) {
 	const template = "${PROXY_TLS_CERT}:${PROXY_TLS_KEY}"
 	for want, pair := range map[string]*provider.KeyPair{":": nil, "Y2VydAo=:a2V5Cg==": {Certificate: "cert\n", Key: "key\n"}} {
-		// The oldest spec hashes depend on the used values.
+		// The TLS variables must stay out of used, because the oldest version of the spec hash is computed from the used values.
 		if got, used, err := render(template, nil, pair); err != nil || got != want || len(used) > 0 {
 			t.Errorf("got %q, %v and %v, want %q", got, used, err, want)
 		}

@@ -46,7 +46,7 @@ func TestDeletionReleasesOnlyWhenNothingIsLeft(t *testing.T) {
 				if x.get(key) != nil {
 					t.Fatalf("not released: %+v", provisioned(x.get(key)))
 				}
-				x.step(10 * time.Minute) // nothing comes late
+				x.step(10 * time.Minute) // give a delayed creation time to appear
 				if n := x.instances(); n != 0 {
 					t.Fatalf("%d instances left: %+v", n, x.backend.Instances())
 				}
@@ -95,7 +95,7 @@ func TestADeletionThatMeetsErrorsStaysVisibleAndGoesOn(t *testing.T) {
 	}
 }
 
-// TestADeletionIsNotReleasedByAnError: whatever goes wrong with the look at the instance, it proves nothing.
+// A failed Get does not prove that the instance is gone, so the finalizer must stay, whatever the class of the error.
 func TestADeletionIsNotReleasedByAnError(t *testing.T) {
 	t.Parallel()
 	for name, class := range map[string]error{
@@ -110,7 +110,7 @@ func TestADeletionIsNotReleasedByAnError(t *testing.T) {
 				switch op {
 				case providertest.OpGet:
 					return providertest.Fault{Err: errors.Join(errors.New("cannot tell"), class)}
-				case providertest.OpList: // an empty list is no proof either
+				case providertest.OpList: // an empty list from an unreadable zone does not prove absence either
 					x.backend.SetUnread("zone-a", true)
 				}
 				return providertest.Fault{}
@@ -141,7 +141,7 @@ func TestReleaseWaitsForAnotherInstanceOfTheSameUID(t *testing.T) {
 	}
 }
 
-// TestReleaseDoesNotWaitForAClone: a copy that somebody made of the instance goes on when the Proxy is deleted.
+// A clone that a user made of the instance neither blocks the deletion of the Proxy nor is deleted with it.
 func TestReleaseDoesNotWaitForAClone(t *testing.T) {
 	t.Parallel()
 	everyKind(t, func(t *testing.T, kind providertest.Kind) {
@@ -182,7 +182,7 @@ func TestAnotherAttemptUnderTheRecordedID(t *testing.T) {
 			x := newRig(t, providertest.KindName, providertest.BackendOptions{})
 			key := x.managed("a")
 			p := x.untilRunning(key)
-			mark := "v9-0000000000000000" // of a newer operator: it counts as desired
+			mark := "v9-0000000000000000" // a spec hash from a newer operator version counts as up to date
 			x.backend.Vanish(p.Status.ProviderID)
 			marks := provider.Marks{
 				UID: string(p.UID), Namespace: p.Namespace, Name: p.Name, Installation: "mine", Cluster: "here", Spec: mark, Attempt: c.found,

@@ -19,7 +19,7 @@ func requestReplace(value string) func(*v1alpha1.Proxy) {
 	return func(p *v1alpha1.Proxy) { p.Annotations = map[string]string{v1alpha1.AnnotationReplace: value} }
 }
 
-// rejectCreations makes the backend refuse creations for good.
+// rejectCreations makes the fake backend fail every Create call with a permanent error.
 func (x *rig) rejectCreations() {
 	x.backend.OnCall(func(op string, _ provider.Ref) (f providertest.Fault) {
 		if op == providertest.OpCreate {
@@ -29,8 +29,8 @@ func (x *rig) rejectCreations() {
 	})
 }
 
-// TestAFailureIsNoLongerShownAfterAChange: whoever corrects a refused spec sees at once that it was taken up, although the
-// refused attempt is not proven absent yet.
+// A user who corrects a rejected spec sees immediately that the change was noticed, even though the retry must wait until the failed
+// attempt is confirmed to have left no instance.
 func TestAFailureIsNoLongerShownAfterAChange(t *testing.T) {
 	t.Parallel()
 	for name, answer := range map[string]func(x *rig, key types.NamespacedName){
@@ -60,7 +60,7 @@ func TestAFailureIsNoLongerShownAfterAChange(t *testing.T) {
 				if n := x.backend.Calls(providertest.OpCreate); n != creates || *writes != 1 {
 					t.Fatalf("%d creations, %d writes before the attempt is proven absent", n-creates, *writes)
 				}
-				// It is refused again, and that is shown, and held, as before.
+				// The second attempt is rejected too. The status must show that failure, and the backoff must apply again.
 				x.run(key, 30*time.Second)
 				if p := x.get(key); p.Status.Instance.Attempt != 2 || reason(p) != v1alpha1.ReasonPermanentError || p.Status.Latch.Attempts != 2 {
 					t.Fatalf("%+v", p.Status)
@@ -74,7 +74,7 @@ func TestAFailureIsNoLongerShownAfterAChange(t *testing.T) {
 	}
 }
 
-// TestAFailureIsShownUntilSomethingChanges: neither time nor another process makes the words change.
+// If the user changes nothing, the status keeps showing the creation failure, and is not written again as time passes.
 func TestAFailureIsShownUntilSomethingChanges(t *testing.T) {
 	t.Parallel()
 	x := newRig(t, providertest.KindName, providertest.BackendOptions{})
@@ -88,8 +88,7 @@ func TestAFailureIsShownUntilSomethingChanges(t *testing.T) {
 	}
 }
 
-// TestTheReplaceAnnotationEndsTheCreationBackoffOncePerValue: it is a person's wish, and one wish is one try, whatever keeps the
-// attempt from being made.
+// Each new value of the replace annotation causes exactly one immediate retry of a failed creation, whether Plan or Create failed.
 func TestTheReplaceAnnotationEndsTheCreationBackoffOncePerValue(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
@@ -112,7 +111,7 @@ func TestTheReplaceAnnotationEndsTheCreationBackoffOncePerValue(t *testing.T) {
 			was := 0
 			expect := func(tries int, why string) {
 				t.Helper()
-				x.run(key, 2*time.Minute) // the shortest wait is ten
+				x.run(key, 2*time.Minute) // well below the shortest backoff, which is ten minutes
 				n := c.tries(x, x.get(key))
 				if n-was != tries || reason(x.get(key)) != v1alpha1.ReasonPermanentError {
 					t.Errorf("%s: %d tries, want %d: %+v", why, n-was, tries, provisioned(x.get(key)))

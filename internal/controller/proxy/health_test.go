@@ -11,7 +11,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
 )
 
-// The health engine may be behind: until it has taken in an instance's new address, its verdict is about the old one.
+// The health engine can lag behind the status. Until it learns an instance's new address, its verdict is about the old address and must
+// not make the Proxy Ready.
 func TestAVerdictAboutAnotherAddressMakesNothingReady(t *testing.T) {
 	t.Parallel()
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
@@ -19,7 +20,7 @@ func TestAVerdictAboutAnotherAddressMakesNothingReady(t *testing.T) {
 	p := x.untilRunning(key)
 	x.health.report(p, fleet.Healthy, v1alpha1.ReasonProbeSucceeded, time.Millisecond)
 	x.until(key, "Ready", ready)
-	x.backend.Start(p.Status.ProviderID) // comes back with another address
+	x.backend.Start(p.Status.ProviderID) // the instance restarts with a different address
 	moved := x.until(key, "the new address", func(now *v1alpha1.Proxy) bool { return now.Status.IP != p.Status.IP && now.Status.IP != "" })
 	if ready(moved) || moved.Status.LatencyMillis != nil {
 		t.Errorf("Ready on a verdict about %s: %+v", p.Status.IP, moved.Status)
@@ -28,7 +29,8 @@ func TestAVerdictAboutAnotherAddressMakesNothingReady(t *testing.T) {
 	x.until(key, "Ready again", ready)
 }
 
-// The status would join the new endpoint to the old verdict, and the next leader would take that over.
+// After spec.endpoint changes, the old verdict must not be reused. Otherwise the status would pair the new endpoint with the old verdict,
+// and the next leader would trust that status.
 func TestAVerdictAboutAnotherEndpointMakesNothingReady(t *testing.T) {
 	t.Parallel()
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})

@@ -10,13 +10,14 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 )
 
-// An older list could miss an instance that appeared late, and the Proxy would go away without it.
+// A list that started before the request could miss an instance that appeared late, and removing the finalizer would then leak it.
 func TestSharedLists_ServeOnlyListsThatStartAfterTheRequest(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var s sharedLists
 		uids := []string{"a", "b", "c"}
 		now, started := time.Unix(1e9, 0), int64(0)
-		attempts, asked := map[string]int64{}, map[string]int64{} // asked: how many lists had started at a pending request
+		// asked holds, for each pending request, the number of list calls that had started when the request was made.
+		attempts, asked := map[string]int64{}, map[string]int64{}
 		var ask func(depth int)
 		ask = func(depth int) {
 			now = now.Add(time.Duration(rapid.IntRange(0, 3).Draw(t, "seconds")) * time.Second)
@@ -34,7 +35,7 @@ func TestSharedLists_ServeOnlyListsThatStartAfterTheRequest(t *testing.T) {
 				for _, uid := range uids {
 					l.Instances = append(l.Instances, provider.Instance{Marks: provider.Marks{UID: uid, Attempt: started}})
 				}
-				if uid == "a" { // another Proxy asks while this list is running
+				if uid == "a" { // another Proxy requests a list while this list call is running
 					ask(1)
 				}
 				return l, nil

@@ -9,23 +9,23 @@ import (
 	"pgregory.net/rapid"
 )
 
-// However passes, others' writes and a late watch interleave: when all is quiet, the last pass has read the newest object or
-// brought it to rest, and nothing is remembered.
+// The test interleaves reconciles, writes by other clients and delayed watch events at random. In the end, the last reconcile must have
+// read or written the latest version, no further reconcile may be needed, and the filter must hold no state.
 func TestOwnWriteFilter_LosesNoOtherEvent(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		var (
 			e                    ownWriteFilter
 			key                  types.NamespacedName
-			stored, cached, base int // versions: of the server, the cache, and the last pass
+			stored, cached, base int // the resourceVersions in the API server, the cache and the last reconcile
 			events               []int
 			wrote                []string
 			queued, running      bool
-			owed                 bool // the last pass needs another
+			owed                 bool // true if the last reconcile needs a follow-up reconcile
 		)
 		fill := func() {
 			if cached < stored {
-				cached = rapid.IntRange(cached+1, stored).Draw(t, "cached") // a new list skips versions
+				cached = rapid.IntRange(cached+1, stored).Draw(t, "cached") // an informer that relists can skip versions
 				events = append(events, cached)
 			}
 		}

@@ -13,7 +13,7 @@ import (
 
 const budgetMessage = "waiting for the request budget"
 
-// postponingProvider postpones polls by wait, unless that is zero.
+// postponingProvider simulates an API rate limit: while wait is not zero, Get reports a busy backend and asks for that delay.
 type postponingProvider struct {
 	provider.Provider
 	wait time.Duration

@@ -18,7 +18,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
 )
 
-// counts keeps what a reconciler tells, one line each.
+// counts is a fake metrics Recorder. It counts reconciles, and stores every other call as a line of text.
 type counts struct {
 	mu     sync.Mutex
 	passes map[string]int
@@ -40,7 +40,7 @@ func (c *counts) note(words ...string) {
 	c.lines = append(c.lines, strings.Join(words, " "))
 }
 
-// take returns the lines since the last call.
+// take returns and clears the recorded lines.
 func (c *counts) take() []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -55,14 +55,14 @@ func (c *counts) had(pass string) int {
 	return c.passes[pass]
 }
 
-// recordMetrics has the reconciler tell the returned counts.
+// recordMetrics makes the reconciler send its metrics to the returned fake recorder.
 func (x *rig) recordMetrics() *counts {
 	c := &counts{passes: map[string]int{}}
 	x.r.Metrics = c
 	return c
 }
 
-// TestEachReplacementIsCountedOnce: by its cause, and only once it is on record.
+// Each replacement is counted once in the metrics, under its cause, and only after the status write that starts it.
 func TestEachReplacementIsCountedOnce(t *testing.T) {
 	t.Parallel()
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
@@ -71,11 +71,11 @@ func TestEachReplacementIsCountedOnce(t *testing.T) {
 	again := func(attempt int64) *v1alpha1.Proxy {
 		t.Helper()
 		p := x.until(key, fmt.Sprintf("attempt %d runs", attempt), func(p *v1alpha1.Proxy) bool {
-			// The fourth attempt replaces a dead instance, which takes no rollout slot.
+			// The fourth attempt replaces a dead instance, which does not set status.replacingSince.
 			return atAttempt(attempt)(p) && reason(p) == v1alpha1.ReasonCreated && p.Status.ReplacingSince != nil == (attempt != 1 && attempt != 4)
 		})
 		x.health.report(p, fleet.Healthy, v1alpha1.ReasonProbeSucceeded, time.Millisecond)
-		x.step(time.Hour) // no early death
+		x.step(time.Hour) // age the instance, so that its replacement is not delayed as an early failure
 		return x.until(key, "Ready", ready)
 	}
 	want := func(when string, want ...string) {
@@ -131,7 +131,7 @@ func TestFailuresAreCountedByTheirReason(t *testing.T) {
 	}
 }
 
-// TestPassesAreCountedByTheirEnd: what the API server refuses is an error, but for a write that somebody else's overtook.
+// A request that the API server rejects counts as an error in the metrics, except for a write conflict, which counts as dropped.
 func TestPassesAreCountedByTheirEnd(t *testing.T) {
 	t.Parallel()
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})

@@ -16,7 +16,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
 )
 
-// stateOverride is a provider whose instances all are in one state while that is set.
+// stateOverride is a provider that reports every running instance as being in state, unless state is empty.
 type stateOverride struct {
 	provider.Provider
 	state provider.State
@@ -33,7 +33,7 @@ func (r *stateOverride) Get(ctx context.Context, ref provider.Ref) (*provider.In
 	return inst, err
 }
 
-// A backend that reboots or evicts everything at once must not be answered by deleting everything at once.
+// If a backend reboots or evicts all instances at once, the operator must not delete them all at once.
 func TestWhatServedIsGivenUpWithinTheBudget(t *testing.T) {
 	t.Parallel()
 	for _, state := range []provider.State{provider.StateProvisioning, provider.StateFailed} {
@@ -152,7 +152,7 @@ func TestABlockedProxyReturnsItsMaxInstancesSlot(t *testing.T) {
 		p.Spec.CloudInit = &v1alpha1.CloudInit{SecretRef: &v1alpha1.SecretKeyRef{Name: "ci"}}
 	})
 	free := x.fillCallSlots()
-	x.pass(a) // the target is busy
+	x.pass(a) // the backend is busy, so no instance is created
 	free()
 	must(t, x.client.Delete(t.Context(), s))
 	x.pass(a)
@@ -229,7 +229,7 @@ func TestEditsDoNotMakeABackoffLonger(t *testing.T) {
 	}
 }
 
-// What a Proxy of the same name was told to wait for does not bind its successor.
+// A retry delay that the backend requested for a deleted Proxy does not apply to a new Proxy with the same name.
 func TestASuccessorDoesNotInheritAWait(t *testing.T) {
 	t.Parallel()
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})

@@ -17,8 +17,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
 )
 
-// TestWhatABackendQuotesIsHidden: backends say what they do not like, and what they do not like may be the cloud-init data or a
-// password in it. None of that reaches a condition, an Event or a line of the log, whichever call it comes from.
+// Backends quote rejected input in their errors, and that input can be cloud-init data or a password. Neither may reach a condition, an
+// Event or the log, whichever call fails.
 func TestWhatABackendQuotesIsHidden(t *testing.T) {
 	t.Parallel()
 	const password, key = "sentinel-password-7c1f", "sentinel-of-cloud-init-91"
@@ -99,7 +99,7 @@ func TestWhatABackendQuotesIsHidden(t *testing.T) {
 	}
 }
 
-// loggingProvider is a provider that logs what its backend says, as they all do.
+// loggingProvider logs the errors of its backend, as the real providers do.
 type loggingProvider struct{ provider.Provider }
 
 func (p loggingProvider) log(ctx context.Context, err error) error {

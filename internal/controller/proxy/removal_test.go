@@ -17,7 +17,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
 )
 
-// counting counts the writes of statuses.
+// counting is a client that counts status patches.
 type counting struct {
 	client.Client
 	n *int
@@ -37,15 +37,15 @@ func (w countingWriter) Patch(ctx context.Context, obj client.Object, patch clie
 	return w.SubResourceWriter.Patch(ctx, obj, patch, opts...)
 }
 
-// countWrites counts the statuses that the reconciler writes from now on.
+// countWrites returns a counter of the status writes that the reconciler makes from now on.
 func (x *rig) countWrites() *int {
 	n := new(int)
 	x.r.Client = counting{x.client, n}
 	return n
 }
 
-// run runs passes over key for d as a manager does: when a pass asks for the next, and at once after a write to the Proxy,
-// its own included. It fails a Proxy that does not come to rest.
+// run simulates the controller for d: it reconciles the Proxy when a requeue is due, and immediately after any write to the Proxy,
+// including the reconciler's own. It fails the test if the Proxy is reconciled endlessly.
 func (x *rig) run(key types.NamespacedName, d time.Duration) {
 	x.t.Helper()
 	end := x.clock.Now().Add(d)
@@ -71,7 +71,7 @@ func (x *rig) run(key types.NamespacedName, d time.Duration) {
 	}
 }
 
-// rejectDeletions makes the backend refuse every deletion, for a reason, until it is called.
+// rejectDeletions makes the fake backend fail every Delete call with the error from f, until accept is called.
 func (x *rig) rejectDeletions(f func() error) (accept func()) {
 	x.backend.OnCall(func(op string, _ provider.Ref) (out providertest.Fault) {
 		if op == providertest.OpDelete {
@@ -91,7 +91,7 @@ func refusals() map[string]error {
 	}
 }
 
-// countEvents counts the Events that contain text.
+// countEvents returns the number of emitted Events that contain text.
 func (x *rig) countEvents(text string) (n int) {
 	for _, e := range x.events.all() {
 		if strings.Contains(e, text) {
@@ -105,7 +105,7 @@ func TestARefusedRemovalIsRetriedWithGrowingWaits(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		make func(x *rig) types.NamespacedName
-		// begin is why the instance has to go.
+		// begin makes the change that causes the instance to be deleted.
 		begin  func(x *rig, p *v1alpha1.Proxy)
 		writes int
 		after  string
@@ -151,7 +151,7 @@ func TestARefusedRemovalIsRetriedWithGrowingWaits(t *testing.T) {
 				if n := x.countEvents("Warning RemovalFailed Delete removing the instance failed: "); n != 1 {
 					t.Errorf("told by %d Events: %q", n, x.events.all())
 				}
-				// The wait has grown to its limit, and stays there.
+				// The backoff has reached its maximum of ten minutes, and must stay there.
 				calls := x.backend.Calls(providertest.OpDelete)
 				x.run(key, 5*time.Hour)
 				if n := x.backend.Calls(providertest.OpDelete) - calls; n < 26 || n > 34 {
@@ -176,7 +176,7 @@ func TestARefusedRemovalIsRetriedWithGrowingWaits(t *testing.T) {
 	}
 }
 
-// settled makes a Proxy that is Ready.
+// settled creates a Proxy and reconciles it until it is Ready.
 func settled(x *rig) types.NamespacedName {
 	key := x.managed("a")
 	x.markHealthy(x.untilRunning(key))
@@ -184,7 +184,7 @@ func settled(x *rig) types.NamespacedName {
 	return key
 }
 
-// A backend that words each refusal anew does not make more writes than tries.
+// If the backend returns a different message for each failed deletion, the status must not be written more often than Delete is retried.
 func TestAChangingDeleteErrorIsWrittenAtMostOncePerRetry(t *testing.T) {
 	t.Parallel()
 	for name, begin := range map[string]func(x *rig, key types.NamespacedName){
@@ -237,7 +237,7 @@ func TestARestartDuringARefusedReplacementWritesNothing(t *testing.T) {
 	}
 }
 
-// A person who has mended something need not wait for ten minutes.
+// A user who has fixed the cause of a failing deletion can edit the Proxy to retry immediately, instead of waiting up to ten minutes.
 func TestAnEditTriesARefusedRemovalAgainAtOnce(t *testing.T) {
 	t.Parallel()
 	for name, edit := range map[string]func(x *rig, key types.NamespacedName){
@@ -268,7 +268,7 @@ func TestAnEditTriesARefusedRemovalAgainAtOnce(t *testing.T) {
 	}
 }
 
-// A look that fails between two tries does not hide for longer than it lasts why the removal does not get on.
+// A Get that fails between two Delete retries may replace the deletion error in the status, but only for as long as the Get fails.
 func TestAFailingGetDoesNotHideADeleteError(t *testing.T) {
 	t.Parallel()
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
@@ -277,7 +277,7 @@ func TestAFailingGetDoesNotHideADeleteError(t *testing.T) {
 	x.edit(key, setPort(8080))
 	x.run(key, time.Hour)
 	calls := x.backend.Calls(providertest.OpDelete)
-	for wait := time.Duration(0); x.backend.Calls(providertest.OpDelete) == calls; { // right after a try
+	for wait := time.Duration(0); x.backend.Calls(providertest.OpDelete) == calls; { // stop right after the next Delete call
 		x.step(wait)
 		wait = x.pass(key).RequeueAfter
 	}
@@ -293,7 +293,7 @@ func TestAFailingGetDoesNotHideADeleteError(t *testing.T) {
 	if got := provisioned(x.get(key)).Message; !strings.Contains(got, "the right to delete is missing") || x.backend.Calls(providertest.OpDelete) != calls {
 		t.Errorf("after %d more deletions it says %q", x.backend.Calls(providertest.OpDelete)-calls, got)
 	}
-	// Nor do looks that fail every other time make a stream of writes.
+	// Get calls that fail every other time must not cause a constant stream of status writes either.
 	looks := 0
 	x.backend.OnCall(func(op string, _ provider.Ref) (f providertest.Fault) {
 		if op == providertest.OpGet {
@@ -311,7 +311,7 @@ func TestAFailingGetDoesNotHideADeleteError(t *testing.T) {
 	}
 }
 
-// What nobody asks for any more is not removed, however far its replacement had got.
+// If the reason for a replacement goes away, the instance is kept, even if the operator has already tried to delete it.
 func TestAChangeTakenBackEndsARefusedReplacement(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
@@ -360,7 +360,7 @@ func TestAChangeTakenBackEndsARefusedReplacement(t *testing.T) {
 	}
 }
 
-// An instance that boots in the middle of its drain still has its leases to wait for.
+// If an instance reboots during its drain, the deletion must still wait for the active leases.
 func TestADrainGoesOnAfterTheAddressIsLost(t *testing.T) {
 	t.Parallel()
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
@@ -374,7 +374,7 @@ func TestADrainGoesOnAfterTheAddressIsLost(t *testing.T) {
 	x.edit(key, setPort(8080))
 	x.run(key, 10*time.Second)
 	boots.state = provider.StateProvisioning
-	x.seen[string(x.get(key).UID)] = provider.Instance{State: boots.state} // a drain learns of changes from the list
+	x.seen[string(x.get(key).UID)] = provider.Instance{State: boots.state} // a draining Proxy sees changes only in the periodic list
 	x.run(key, 20*time.Second)
 	if p := x.get(key); p.Status.IP != "" || p.Status.DrainingSince == nil {
 		t.Fatalf("%+v", p.Status)
@@ -392,7 +392,7 @@ func TestADrainGoesOnAfterTheAddressIsLost(t *testing.T) {
 	}
 }
 
-// Why the rest of a failed creation is still there stands beside why it failed.
+// If the resources of a failed creation cannot be deleted, the status shows both the creation error and the deletion error.
 func TestARefusedRemovalOfAFailedCreationKeepsTheFailure(t *testing.T) {
 	t.Parallel()
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{BootDelay: time.Minute, DeleteDelay: 30 * time.Second})
@@ -457,7 +457,7 @@ func TestADeletionSaysAtOnceThatItFails(t *testing.T) {
 			if n := x.countEvents("Warning RemovalFailed"); n != 1 || *writes > 3 {
 				t.Errorf("%d writes, %d Events: %q", *writes, n, x.events.all())
 			}
-			// One that works every other time is not told each time.
+			// If the backend fails every other call, the status must not be written for each change between failure and success.
 			told := *writes
 			calls := 0
 			x.backend.OnCall(func(string, provider.Ref) (f providertest.Fault) {

@@ -42,7 +42,7 @@ func TestADriftedInstanceIsDrainedAndReplaced(t *testing.T) {
 		if len(x.leases.withdrawn) == 0 {
 			t.Fatal("grants were not refused")
 		}
-		for range 60 { // one lease holds it for a minute
+		for range 60 { // an active lease delays the deletion for this whole minute
 			x.pass(key)
 			x.step(time.Second)
 		}
@@ -91,7 +91,7 @@ func TestTierAndPriceChangeWithoutANewInstance(t *testing.T) {
 	}
 }
 
-// Its ledger is empty, and knows nothing of the leases that its successor has granted.
+// A former leader does not know the leases that the new leader has granted, so it must not consider an instance drained and delete it.
 func TestAFormerLeaderTakesNothingForDrained(t *testing.T) {
 	t.Parallel()
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
@@ -104,7 +104,7 @@ func TestAFormerLeaderTakesNothingForDrained(t *testing.T) {
 			t.Errorf("%s: %d deletions, the next pass in %s", key.Name, x.backend.Calls(providertest.OpDelete), res.RequeueAfter)
 		}
 	}
-	x.r.Leading = func() bool { return true } // it was only late with a renewal
+	x.r.Leading = func() bool { return true } // the process was only late in renewing its leadership
 	x.until(keys[0], "attempt 2", atAttempt(2))
 }
 
@@ -171,7 +171,7 @@ func TestTheReplaceAnnotationAsksOncePerValue(t *testing.T) {
 	settled(2, "asked once")
 	x.edit(key, requestReplace("2"))
 	x.pass(key)
-	x.edit(key, requestReplace("3")) // asked again while the first is under way: one new exit answers both
+	x.edit(key, requestReplace("3")) // a second request during the replacement: one new instance satisfies both
 	x.until(key, "attempt 3", atAttempt(3))
 	settled(3, "asked twice in a row")
 	x.edit(key, requestReplace(""))
@@ -199,7 +199,7 @@ func TestASpecChangedBackCancelsTheReplacement(t *testing.T) {
 	}
 }
 
-// fleetOf makes n running, healthy Proxies.
+// fleetOf creates n Proxies and reconciles them until they are running and healthy.
 func fleetOf(x *rig, n int) []types.NamespacedName {
 	x.t.Helper()
 	keys := make([]types.NamespacedName, n)
@@ -210,7 +210,7 @@ func fleetOf(x *rig, n int) []types.NamespacedName {
 	return keys
 }
 
-// markHealthy makes probes succeed and takes that into the status.
+// markHealthy reports a successful probe for p, and reconciles p so that its status shows the result.
 func (x *rig) markHealthy(p *v1alpha1.Proxy) {
 	x.t.Helper()
 	x.health.report(p, fleet.Healthy, v1alpha1.ReasonProbeSucceeded, time.Millisecond)
@@ -231,7 +231,7 @@ func TestTheBudgetBoundsHowManyAreReplacedAtOneTime(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		wrong func(x *rig, keys []types.NamespacedName)
-		// dead: they stop serving at once, so only attempts count.
+		// dead is true if the instances stop serving immediately, so the test cannot check how many Proxies stay Ready.
 		dead bool
 	}{
 		"a change rolled out to all": {wrong: func(x *rig, keys []types.NamespacedName) {
@@ -286,20 +286,20 @@ func TestTheBudgetBoundsHowManyAreReplacedAtOneTime(t *testing.T) {
 func TestAReplacementThatDoesNotGetHealthyStopsTheRollout(t *testing.T) {
 	t.Parallel()
 	for name, broken := range map[string]func(*rig){
-		"unhealthy":         func(*rig) {}, // nobody says that the new ones are healthy
+		"unhealthy":         func(*rig) {}, // the test never reports the new instances as healthy
 		"cannot be created": func(x *rig) { x.backend.SetCapacity(1) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
-			keys := fleetOf(x, 5) // 10 % of 5 is less than one: one at a time
+			keys := fleetOf(x, 5) // 10% of 5 rounds down to 0, so the minimum of one replacement at a time applies
 			broken(x)
 			for _, key := range keys {
 				x.edit(key, setPort(8080))
 			}
 			for i := range 60 {
 				if i == 30 {
-					x.restart() // what holds the place must be on record
+					x.restart() // the replacement slot must survive a restart
 				}
 				for _, key := range keys {
 					x.pass(key)
@@ -335,7 +335,7 @@ func TestInstancesThatDieYoungComeBackWithBackoff(t *testing.T) {
 			p := x.untilRunning(key)
 			var waits []time.Duration
 			for range 5 {
-				x.step(window) // so that only the backoff is measured
+				x.step(window) // wait until absence can be confirmed, so that only the backoff is measured
 				die(x.backend, p.Status.ProviderID)
 				began := x.clock.Now()
 				p = x.until(key, "the next attempt", atAttempt(p.Status.Instance.Attempt+1))
@@ -346,7 +346,7 @@ func TestInstancesThatDieYoungComeBackWithBackoff(t *testing.T) {
 					t.Fatalf("waits %v, the one at %d should be about %s", waits, i, want)
 				}
 			}
-			x.step(time.Hour) // a long life ends the row
+			x.step(time.Hour) // a long-lived instance resets the count of early failures
 			die(x.backend, p.Status.ProviderID)
 			began := x.clock.Now()
 			x.until(key, "the next attempt", atAttempt(p.Status.Instance.Attempt+1))
@@ -375,7 +375,7 @@ func TestADeletionWaitsForLeasesButNotForEver(t *testing.T) {
 	key := x.managed("a")
 	x.untilRunning(key)
 	x.leases.hold(1)
-	// The deletion's time is the API server's, so the rig's clock joins it.
+	// The API server sets deletionTimestamp from the real clock, so move the fake clock to the real time.
 	x.clock.SetTime(time.Now())
 	x.delete(key)
 	x.pass(key)

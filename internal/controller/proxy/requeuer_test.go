@@ -18,7 +18,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/jitter"
 )
 
-// wakes keeps who was woken and when.
+// wakes records which Proxies the Requeuer enqueued, and when.
 type wakes struct {
 	mu   sync.Mutex
 	keys []types.NamespacedName
@@ -43,8 +43,8 @@ func key(i int) types.NamespacedName {
 	return types.NamespacedName{Namespace: "crawl", Name: fmt.Sprintf("p-%05d", i)}
 }
 
-// withRequeuer runs f in a bubble with a releaser over n Proxies of the entry "cloud", of which every fourth is provisioned, and
-// some that are not meant.
+// withRequeuer runs f in a synctest bubble with a started Requeuer. The provider "cloud" has n Proxies, of which every fourth is
+// provisioned. Two more Proxies do not belong to that provider and must not be enqueued.
 func withRequeuer(t *testing.T, n int, f func(t *testing.T, r *proxy.Requeuer, w *wakes)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -71,7 +71,7 @@ func withRequeuer(t *testing.T, n int, f func(t *testing.T, r *proxy.Requeuer, w
 
 func sleep(d time.Duration) { <-time.After(d); synctest.Wait() }
 
-// expectOnce checks that every Proxy of the entry was woken exactly once.
+// expectOnce checks that each of the provider's n Proxies was enqueued exactly once.
 func expectOnce(t *testing.T, what string, n int, keys []types.NamespacedName) {
 	t.Helper()
 	seen := map[types.NamespacedName]int{}
@@ -108,7 +108,7 @@ func TestRequeuer_SpreadsTheRequeues(t *testing.T) {
 						t.Fatalf("%d woken in one second", i-first+1)
 					}
 				}
-				// Those that wait come first.
+				// Proxies that are not yet provisioned must be enqueued first.
 				served := 0
 				for i, k := range keys {
 					var number int
@@ -133,7 +133,7 @@ func TestRequeuer_RequeuesASmallFleetSoon(t *testing.T) {
 	})
 }
 
-// Whoever was woken before the second release is woken again, whoever was not keeps the turn.
+// On a second Requeue call, Proxies that were already enqueued are enqueued again, and the others keep their scheduled time.
 func TestRequeuer_ASecondRequestLosesNoProxy(t *testing.T) {
 	const n = 1000
 	withRequeuer(t, n, func(t *testing.T, r *proxy.Requeuer, w *wakes) {
@@ -169,7 +169,7 @@ func TestRequeuer_ASecondRequestLosesNoProxy(t *testing.T) {
 	})
 }
 
-// What is asked for before the start is not lost, and asking never blocks.
+// A Requeue call before Start neither blocks nor is lost.
 func TestRequeuer_KeepsRequestsUntilItStarts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store, w := fleet.NewStore(), &wakes{}

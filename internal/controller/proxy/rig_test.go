@@ -37,15 +37,16 @@ const (
 	callTimeout = 30 * time.Second
 	visibility  = 20 * time.Second
 	skew        = 5 * time.Second
-	// window is how long after a request absence is no proof yet.
+	// window is how long after a Create request the instance may still appear. Until then, its absence does not prove that it does not
+	// exist.
 	window = callTimeout + visibility + skew
 )
 
-// rig is a reconciler on the real API server with a backend in memory. Time passes only by step.
+// rig is the test fixture: a reconciler with a real API server, an in-memory backend, and a fake clock that only step advances.
 type rig struct {
 	t            *testing.T
 	ns           string
-	providerName string // the provider entry's name; one for each rig, for the tests share an API server
+	providerName string // unique to each rig, because the tests share one API server
 	client       client.Client
 	clock        *clocktesting.FakeClock
 	backend      *providertest.Backend
@@ -83,7 +84,7 @@ func newRig(t *testing.T, kind providertest.Kind, opts providertest.BackendOptio
 	return x
 }
 
-// configure sets the provider's entry; name and backend are the rig's own.
+// configure sets the configuration of the test's provider to h, filling in the rig's own provider name and fake backend.
 func (x *rig) configure(h registry.Handle) {
 	h.Name = x.providerName
 	h.Provider = x.backend.Provider(x.providerName, provider.Owner{Installation: "mine", Cluster: "here"},
@@ -91,7 +92,7 @@ func (x *rig) configure(h registry.Handle) {
 	x.providers = map[string]registry.Handle{x.providerName: h}
 }
 
-// restart replaces the reconciler: whatever it kept in memory is gone.
+// restart simulates an operator restart by replacing the reconciler, which loses all in-memory state.
 func (x *rig) restart() {
 	share, err := proxy.ParseShare(x.share)
 	must(x.t, err)
@@ -112,7 +113,7 @@ func (x *rig) Seen(_, uid, _ string) (provider.Instance, bool) { i, ok := x.seen
 
 func (x *rig) Strays(_, uid, _ string) []provider.Instance { return x.strays[uid] }
 
-// Count is what the fleet shows of the rig's own Proxies, read live.
+// Get and Count implement proxy.Fleet. Get knows no Proxies, and Count reads the test's Proxies directly from the API server.
 func (x *rig) Get(types.NamespacedName) *fleet.Proxy { return nil }
 
 func (x *rig) Count(fleet.Scope) (c fleet.Count) {
@@ -137,7 +138,7 @@ func (x *rig) all() []v1alpha1.Proxy {
 	return list.Items
 }
 
-// leases stands for the ledger: one number of live leases for every key.
+// leases is a fake lease ledger that reports the same number of active leases for every instance.
 type leases struct {
 	mu                    sync.Mutex
 	live                  int
@@ -163,7 +164,7 @@ func (l *leases) hold(n int) {
 	l.live = n
 }
 
-// managed returns a Proxy that asks for an instance; mutate may change it before it is stored.
+// managed creates a Managed Proxy and returns its key. The mutate functions can change the Proxy before it is created.
 func (x *rig) managed(name string, mutate ...func(*v1alpha1.Proxy)) types.NamespacedName {
 	x.t.Helper()
 	p := &v1alpha1.Proxy{
@@ -177,7 +178,7 @@ func (x *rig) managed(name string, mutate ...func(*v1alpha1.Proxy)) types.Namesp
 	return client.ObjectKeyFromObject(p)
 }
 
-// pass runs one pass.
+// pass reconciles the Proxy once, and fails the test on an error.
 func (x *rig) pass(key types.NamespacedName) ctrl.Result {
 	x.t.Helper()
 	res, err := x.r.Reconcile(x.t.Context(), ctrl.Request{NamespacedName: key})
@@ -185,10 +186,10 @@ func (x *rig) pass(key types.NamespacedName) ctrl.Result {
 	return res
 }
 
-// step lets time pass.
+// step advances the fake clock by d.
 func (x *rig) step(d time.Duration) { x.clock.Step(d) }
 
-// until runs passes, one a second, until done says so.
+// until reconciles the Proxy once per simulated second until done returns true, and fails the test after 900 reconciles.
 func (x *rig) until(key types.NamespacedName, what string, done func(*v1alpha1.Proxy) bool) *v1alpha1.Proxy {
 	x.t.Helper()
 	for range 900 {
@@ -207,7 +208,7 @@ func (x *rig) untilRunning(key types.NamespacedName) *v1alpha1.Proxy {
 	return x.until(key, "provisioned", func(p *v1alpha1.Proxy) bool { return p != nil && reason(p) == v1alpha1.ReasonCreated })
 }
 
-// get returns the stored object, nil when it is gone.
+// get reads the Proxy from the API server, and returns nil if it does not exist.
 func (x *rig) get(key types.NamespacedName) *v1alpha1.Proxy {
 	x.t.Helper()
 	p := &v1alpha1.Proxy{}
@@ -221,7 +222,7 @@ func (x *rig) get(key types.NamespacedName) *v1alpha1.Proxy {
 	return p
 }
 
-// edit changes the stored object.
+// edit applies change to the Proxy and updates it in the API server.
 func (x *rig) edit(key types.NamespacedName, change func(*v1alpha1.Proxy)) {
 	x.t.Helper()
 	p := x.get(key)
@@ -234,7 +235,7 @@ func (x *rig) delete(key types.NamespacedName) {
 	must(x.t, x.client.Delete(x.t.Context(), x.get(key)))
 }
 
-// instances returns how many instances the backend has, parts included.
+// instances returns the number of instances in the fake backend, including partly created instances.
 func (x *rig) instances() int { return len(x.backend.Instances()) }
 
 func provisioned(p *v1alpha1.Proxy) metav1.Condition {
@@ -253,7 +254,7 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// labelled is a reader that sees only Secrets with its label, as the operator's caches do.
+// labelled is a client that sees only Secrets with the given label, like the operator's Secret caches.
 type labelled struct {
 	client.Client
 	label string
@@ -272,7 +273,7 @@ func (l labelled) Get(ctx context.Context, key client.ObjectKey, obj client.Obje
 	return l.Client.Get(ctx, types.NamespacedName{Namespace: key.Namespace, Name: "absent-" + key.Name}, obj, opts...)
 }
 
-// verdicts stands for the health engine.
+// verdicts is a fake health engine that returns the probe results that the test sets.
 type verdicts struct {
 	mu sync.Mutex
 	m  map[types.NamespacedName]fleet.Verdict
@@ -287,7 +288,7 @@ func (v *verdicts) Verdict(key types.NamespacedName) (fleet.Verdict, bool) {
 	return out, ok
 }
 
-// report makes the engine report h about exactly what p's status describes.
+// report sets the health verdict to h for the instance and address in p's status.
 func (v *verdicts) report(p *v1alpha1.Proxy, h fleet.Health, reason string, latency time.Duration) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -299,7 +300,7 @@ func (v *verdicts) report(p *v1alpha1.Proxy, h fleet.Health, reason string, late
 	}
 }
 
-// Replaceable says what suspect says of an Unhealthy Proxy.
+// Replaceable reports an Unhealthy Proxy as replaceable, unless the test has called suspects(true).
 func (v *verdicts) Replaceable(key types.NamespacedName, subject fleet.Subject) (replaceable, unsure bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -309,14 +310,14 @@ func (v *verdicts) Replaceable(key types.NamespacedName, subject fleet.Subject) 
 	return !v.suspect, v.suspect
 }
 
-// suspects makes the engine suspect a shared cause of all that is Unhealthy.
+// suspects sets whether the fake health engine suspects that all Unhealthy proxies fail for a shared, external reason.
 func (v *verdicts) suspects(it bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.suspect = it
 }
 
-// recorder keeps events as text.
+// recorder is a fake event recorder that stores each Event as a line of text.
 type recorder struct {
 	mu   sync.Mutex
 	list []string
@@ -338,7 +339,7 @@ func (r *recorder) all() []string {
 	return append([]string(nil), r.list...)
 }
 
-// hold makes the engine keep the verdict about p as it is.
+// hold freezes the health verdict of p, as the real health engine does when most proxies fail at once.
 func (v *verdicts) hold(p *v1alpha1.Proxy) {
 	v.mu.Lock()
 	defer v.mu.Unlock()

@@ -14,7 +14,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
 )
 
-// withCredentials makes a Proxy with credentials, on a provider that takes changed ones or does not.
+// withCredentials creates a rig and a Proxy with spec.auth. rotates says whether the provider can update a running instance's
+// credentials.
 func withCredentials(t *testing.T, rotates bool) (x *rig, key types.NamespacedName) {
 	t.Helper()
 	x = newRig(t, providertest.KindGCP, providertest.BackendOptions{})
@@ -41,7 +42,7 @@ func (x *rig) setPassword(password string) {
 	must(x.t, x.client.Update(x.t.Context(), &s))
 }
 
-// failUpdates lets every hand-over of credentials end with f.
+// failUpdates makes every UpdateCredentials call to the fake backend end with the fault f.
 func (x *rig) failUpdates(f providertest.Fault) {
 	x.backend.OnCall(func(op string, _ provider.Ref) providertest.Fault {
 		if op == providertest.OpUpdate {
@@ -51,7 +52,8 @@ func (x *rig) failUpdates(f providertest.Fault) {
 	})
 }
 
-// waitsBehindAnother takes the one place for replacements, so that the Proxy of key, once it is edited, has to wait for its turn.
+// waitsBehindAnother lets another Proxy take the only replacement slot and then applies edit to the Proxy key, so that its replacement is
+// queued.
 func (x *rig) waitsBehindAnother(key types.NamespacedName, edit func(*v1alpha1.Proxy)) (providerID string) {
 	x.t.Helper()
 	x.share = "1"
@@ -192,7 +194,8 @@ func TestAnInstanceWithoutCredentialsJustWaitsForItsTurn(t *testing.T) {
 	}
 }
 
-// A successor, which has the Secret's credentials alone, must not take a verdict about the old ones for one about these.
+// The status must name the credentials that were actually probed. A new leader knows only the Secret's current credentials, and must not
+// apply a verdict about the old credentials to them.
 func TestTheStatusNamesTheCredentialsThatWereProbed(t *testing.T) {
 	t.Parallel()
 	x, key := withCredentials(t, true)
@@ -236,7 +239,8 @@ func TestAnotherPasswordInCloudInitTakesANewInstance(t *testing.T) {
 	}
 }
 
-// Whoever may read a Proxy sees mark and revision. If the mark follows from that alone, no guess can be tried against it.
+// Anyone who can read a Proxy sees the spec hash and the credential revision in its status. The hash must not depend on the password
+// itself, or a reader could use it to test password guesses.
 func TestTheStatusConfirmsNoGuessOfAPassword(t *testing.T) {
 	t.Parallel()
 	x, key := withCredentials(t, false)
@@ -255,7 +259,7 @@ func TestTheStatusConfirmsNoGuessOfAPassword(t *testing.T) {
 	}
 }
 
-// Credentials that the provider refuses are mended by changing them, although they are not in the spec mark.
+// Changing credentials that the provider rejected ends the creation backoff, even though the credentials are not part of the spec hash.
 func TestNewCredentialsEndTheCreationBackoff(t *testing.T) {
 	t.Parallel()
 	x, key := withCredentials(t, true)
@@ -276,7 +280,7 @@ func TestNewCredentialsEndTheCreationBackoff(t *testing.T) {
 	}
 	x.changePassword()
 	changed := x.clock.Now()
-	// Nothing may come of the first attempt any more, which takes a minute; the latch would hold for ten.
+	// Confirming that the first attempt left no instance takes about a minute. The backoff would have lasted ten minutes.
 	p := x.untilRunning(key)
 	if took := x.clock.Since(changed); p.Status.Instance.Attempt != 2 || took > 5*time.Minute {
 		t.Errorf("attempt %d runs after %s", p.Status.Instance.Attempt, took)

@@ -28,7 +28,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
-// manage runs the rig's reconciler under a real manager, with caches, queue and the real clock.
+// manage runs the test's reconciler under a real controller-runtime manager, with informer caches, a work queue and the real clock.
 func manage(t *testing.T, x *rig) *proxy.Triggers {
 	t.Helper()
 	mgr, err := ctrl.NewManager(controlplane.Config(t), ctrl.Options{
@@ -64,7 +64,7 @@ func manage(t *testing.T, x *rig) *proxy.Triggers {
 	return triggers
 }
 
-// realTime gives the rig a backend on the real clock.
+// realTime returns a test rig whose fake backend uses the real clock.
 func realTime(t *testing.T) *rig {
 	t.Helper()
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
@@ -143,7 +143,7 @@ func TestSecretsAreWatchedAndNeverShown(t *testing.T) {
 	}
 }
 
-// expectStable checks that a condition holds over several passes that are asked for.
+// expectStable reconciles the Proxy five times, and checks after each reconcile that holds returns true.
 func (x *rig) expectStable(key types.NamespacedName, holds func(*v1alpha1.Proxy) bool) {
 	x.t.Helper()
 	for range 5 {
@@ -160,7 +160,7 @@ func TestATriggerWakesAProxyAndALifeUnderTheManagerEndsClean(t *testing.T) {
 	triggers := manage(t, x)
 	key := x.managed("a")
 	p := x.eventually(key, "created", func(p *v1alpha1.Proxy) bool { return reason(p) == v1alpha1.ReasonCreated })
-	x.backend.Confuse(p.Status.ProviderID) // nothing in the cluster changes by that
+	x.backend.Confuse(p.Status.ProviderID) // changes the instance's state without causing a watch event
 	triggers.Wake(key)
 	x.eventually(key, "looked at after the trigger", func(p *v1alpha1.Proxy) bool {
 		return strings.Contains(provisioned(p).Message, "is not changing it")
@@ -173,7 +173,8 @@ func TestATriggerWakesAProxyAndALifeUnderTheManagerEndsClean(t *testing.T) {
 	}
 }
 
-// changingProvider is a provider that pushes changes, and whose instances change as soon as they have been seen running.
+// changingProvider is a provider that claims to push changes. It puts each instance into an unknown state right after a Get has reported
+// it as running.
 type changingProvider struct {
 	provider.Provider
 	backend *providertest.Backend
@@ -189,7 +190,8 @@ func (f changingProvider) Get(ctx context.Context, ref provider.Ref) (*provider.
 	return in, err
 }
 
-// What is pushed before the status says that the instance runs wakes nobody, and is not pushed again.
+// A change that the provider pushes before the status shows the instance as running triggers no reconcile, and is not pushed again. The
+// reconciler must find the change by itself.
 //
 //nolint:paralleltest // one manager at a time keeps the log readable
 func TestAChangeBetweenGetAndWriteIsSeen(t *testing.T) {

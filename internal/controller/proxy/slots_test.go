@@ -16,7 +16,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
 )
 
-// stuckRollout changes the Proxy and returns it with a new instance that is running, never healthy, and holds the rollout slot.
+// stuckRollout changes the Proxy's spec and reconciles until the new instance runs. That instance never becomes healthy, so the Proxy
+// keeps its slot in the limit on concurrent replacements.
 func (x *rig) stuckRollout(key types.NamespacedName) *v1alpha1.Proxy {
 	x.t.Helper()
 	x.edit(key, toPort(8080))
@@ -31,7 +32,8 @@ func (x *rig) kill(keys ...types.NamespacedName) {
 	}
 }
 
-// recovers reconciles all keys until those of want run a second instance, and checks the budget on the way.
+// recovers reconciles all keys until the Proxies in want run their second instance. It checks that at most one dead instance is being
+// replaced at a time.
 func (x *rig) recovers(keys []types.NamespacedName, want ...types.NamespacedName) {
 	x.t.Helper()
 	for range 100 {
@@ -100,7 +102,7 @@ func TestBudget_ADeletionThatNeverEndsReturnsItsSlot(t *testing.T) {
 	keys := fleetOf(x, 2)
 	x.kill(keys...)
 	x.pass(keys[0])
-	x.restart() // the slot is in the status
+	x.restart() // the replacement slot is stored in the status, so it survives the restart
 	if x.pass(keys[1]); x.get(keys[1]).Status.RecoveringSince != nil || x.countEvents("waiting for the Proxy "+keys[0].Name) != 1 {
 		t.Fatalf("the second Proxy is not queued behind the first; Events: %q", x.events.all())
 	}
@@ -156,7 +158,7 @@ func TestDrain_DoesNotPollTheBackend(t *testing.T) {
 			begin(x, key)
 			x.pass(key)
 			live, handle := x.r.Live, x.providers[x.providerName]
-			// A live read or any call to the provider would panic.
+			// From here on, an uncached read from the API server or any call to the provider would panic.
 			x.r.Live, x.providers[x.providerName] = nil, registry.Handle{Name: handle.Name, Revision: handle.Revision, Provider: struct{ provider.Provider }{}}
 			for range 60 {
 				x.step(time.Second)

@@ -13,7 +13,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/providertest"
 )
 
-// stale is a cache that stopped at one moment: it answers reads of a Proxy with an old copy.
+// stale simulates an informer cache that has stopped updating: it returns the copy old for every Get of a Proxy.
 type stale struct {
 	client.Client
 	old *v1alpha1.Proxy
@@ -28,8 +28,8 @@ func (s *stale) Get(ctx context.Context, key client.ObjectKey, obj client.Object
 	return nil
 }
 
-// TestAStaleCacheNeverCreatesNorDeletes freezes the cache at each stage of a Proxy's life, lets life go on, and then
-// runs passes of a second process that sees only the frozen copy.
+// The test saves a copy of the Proxy at each stage of its lifecycle and lets the Proxy move on. It then reconciles with a second process
+// whose cache returns only that old copy.
 func TestAStaleCacheNeverCreatesNorDeletes(t *testing.T) {
 	t.Parallel()
 	everyKind(t, func(t *testing.T, kind providertest.Kind) {
@@ -66,7 +66,7 @@ func TestAStaleCacheNeverCreatesNorDeletes(t *testing.T) {
 	})
 }
 
-// TestAWriteInBetweenDropsThePass changes the object while a pass is asking the backend: what the pass saw is old then.
+// The test edits the Proxy while a reconcile is calling the backend. That reconcile then has a stale copy, and must not delete anything.
 func TestAWriteInBetweenDropsThePass(t *testing.T) {
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
 	key := x.managed("a")
@@ -90,7 +90,7 @@ func TestAWriteInBetweenDropsThePass(t *testing.T) {
 	x.untilRunning(key)
 }
 
-// TestACrashAtEachCallConverges ends the process before each backend call of a life and after it without its answer.
+// The test crashes the operator at each backend call in a Proxy's lifecycle, either before the call or after it with the response lost.
 func TestACrashAtEachCallConverges(t *testing.T) {
 	t.Parallel()
 	type crash struct{}
@@ -146,7 +146,7 @@ func TestACrashAtEachCallConverges(t *testing.T) {
 	})
 }
 
-// frozenList is a cache whose lists show nothing yet.
+// frozenList simulates a stale informer cache whose lists are always empty.
 type frozenList struct{ client.Client }
 
 func (frozenList) List(context.Context, client.ObjectList, ...client.ListOption) error { return nil }

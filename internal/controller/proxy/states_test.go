@@ -20,7 +20,7 @@ func kinds() []providertest.Kind {
 	return []providertest.Kind{providertest.KindGCP, providertest.KindEC2, providertest.KindName}
 }
 
-// everyKind runs the test on each kind of backend memory.
+// everyKind runs f against each kind of fake backend. The kinds differ in how they recognize a repeated Create call.
 func everyKind(t *testing.T, f func(t *testing.T, kind providertest.Kind)) {
 	t.Helper()
 	for _, kind := range kinds() {
@@ -134,7 +134,7 @@ func TestALostAnswerIsResumedOnceUnderTheSameAttempt(t *testing.T) {
 			return providertest.Fault{}
 		})
 		x.pass(key)
-		x.restart() // the process that sent it is gone, and with it the knowledge that it failed
+		x.restart() // the new process does not know that the Create call failed
 		p := x.untilRunning(key)
 		if p.Status.Instance.Attempt != 1 || x.instances() != 1 {
 			t.Fatalf("attempt %d, %d instances", p.Status.Instance.Attempt, x.instances())
@@ -159,7 +159,7 @@ func TestACreationThatArrivesLateMakesNoSecondInstance(t *testing.T) {
 		if x.instances() != 1 {
 			t.Fatalf("%d instances", x.instances())
 		}
-		for range 120 { // long after every window
+		for range 120 { // well past the time in which a delayed Create can take effect
 			x.pass(key)
 			x.step(time.Second)
 			if x.instances() != 1 {
@@ -178,7 +178,7 @@ func TestFailuresWaitAsTheirClassAsks(t *testing.T) {
 		err    error
 		reason string
 		phase  v1alpha1.Phase
-		// least is when the next attempt must not have started yet, most when it must have.
+		// The next attempt must start no earlier than least and no later than most after the failure.
 		least, most time.Duration
 	}{
 		"quota":     {provider.ErrQuotaExceeded, v1alpha1.ReasonQuotaExceeded, v1alpha1.PhaseProvisioning, 4 * time.Minute, 8 * time.Minute},

@@ -43,7 +43,7 @@ func TestStraysAreRemovedOnlyWhileTheRecordedInstanceExists(t *testing.T) {
 	}
 }
 
-// TestACloneIsNoStray: somebody cloned the machine, labels and all. It has another name, so it is theirs.
+// A user has cloned the machine, including its ownership labels. The clone has a different name, so the operator must not delete it.
 func TestACloneIsNoStray(t *testing.T) {
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
 	key := x.managed("a")
@@ -65,7 +65,7 @@ func TestACloneIsNoStray(t *testing.T) {
 	}
 }
 
-// clone puts copies of p's instance under the IDs, with all its labels.
+// clone adds copies of p's instance, with all of its labels, to the fake backend under the given IDs.
 func (x *rig) clone(p *v1alpha1.Proxy, ids ...string) {
 	all := x.backend.Instances()
 	i := slices.IndexFunc(all, func(l providertest.Leftover) bool { return l.ID == p.Status.ProviderID })
@@ -74,7 +74,7 @@ func (x *rig) clone(p *v1alpha1.Proxy, ids ...string) {
 	}
 }
 
-// refreshList makes what the backend lists the last list: p's recorded instance, and all others as strays.
+// refreshList simulates the periodic list of instances. The instance in p's status is reported as seen, and all others as duplicates.
 func (x *rig) refreshList(p *v1alpha1.Proxy) {
 	x.t.Helper()
 	listing, err := x.providers[x.providerName].Provider.ListByTag(x.t.Context())
@@ -89,7 +89,7 @@ func (x *rig) refreshList(p *v1alpha1.Proxy) {
 	}
 }
 
-// editBehindCache freezes the reconciler's cache at p and changes the object behind it.
+// editBehindCache freezes the reconciler's cache at p and then edits the Proxy, so that the cached copy is stale.
 func (x *rig) editBehindCache(p *v1alpha1.Proxy) {
 	x.r.Client = &stale{Client: x.client, old: p.DeepCopy()}
 	x.edit(clientKey(p), func(p *v1alpha1.Proxy) { p.Spec.Cordoned = true })

@@ -30,7 +30,8 @@ func TestTLS_AnInstanceIsPinnedToTheCertificateThatItWasGiven(t *testing.T) {
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
 	secret := x.newCertificate("tls")
 	first := string(secret.Data["tls.crt"])
-	secret.Data["tls.crt"] = []byte(first + string(secret.Data["tls.key"])) // Some tools write both into one file.
+	// Some tools write the certificate and the private key into one file.
+	secret.Data["tls.crt"] = []byte(first + string(secret.Data["tls.key"]))
 	must(t, x.client.Create(t.Context(), secret))
 	key := x.managed("a", encryptedWith("tls"))
 	expect := func(when string, attempt int64, scheme, certificate string) {

@@ -19,7 +19,7 @@ func replaceAfter(d time.Duration) func(*v1alpha1.Proxy) {
 	return func(p *v1alpha1.Proxy) { p.Spec.ReplaceUnhealthyAfter = v1alpha1.NewDuration(d) }
 }
 
-// watch runs passes, as the results and the engine's transitions ask for them, and says after each what f wants said.
+// watch reconciles the Proxy for d, following its requeue delays, and calls f with the Proxy after each reconcile unless f is nil.
 func (x *rig) watch(key types.NamespacedName, d time.Duration, f func(*v1alpha1.Proxy)) {
 	x.t.Helper()
 	for end := x.clock.Now().Add(d); x.clock.Now().Before(end); {
@@ -28,7 +28,7 @@ func (x *rig) watch(key types.NamespacedName, d time.Duration, f func(*v1alpha1.
 			f(p)
 		}
 		if res.RequeueAfter == 0 {
-			res.RequeueAfter = time.Minute // a list or a verdict would wake it
+			res.RequeueAfter = time.Minute // stands in for a reconcile triggered by the periodic list or a health change
 		}
 		x.step(min(res.RequeueAfter, end.Sub(x.clock.Now())))
 	}
@@ -53,7 +53,7 @@ func TestAProxyThatStaysUnhealthyIsReplacedOnce(t *testing.T) {
 			t.Fatalf("replaced after %s: %+v", x.clock.Since(began), p.Status)
 		}
 	})
-	// The wait is counted from the condition on record: a restart forgets nothing.
+	// The time spent Unhealthy is measured from the stored condition, so a restart must not reset it.
 	x.restart()
 	var replaced time.Duration
 	x.watch(key, 20*time.Minute, func(p *v1alpha1.Proxy) {
@@ -146,7 +146,8 @@ func TestAHeldVerdictIsShownAndAnnounced(t *testing.T) {
 	}
 }
 
-// A restart, or an outage, in the middle of a drain neither ends the replacement nor goes on with it.
+// If a restart or a widespread outage makes it unclear whether a draining instance is at fault, its replacement is paused: neither
+// canceled nor continued.
 func TestAReplacementForBeingUnhealthyWaitsWhileThatIsInDoubt(t *testing.T) {
 	t.Parallel()
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
@@ -166,8 +167,8 @@ func TestAReplacementForBeingUnhealthyWaitsWhileThatIsInDoubt(t *testing.T) {
 	x.until(key, "attempt 2", atAttempt(2))
 }
 
-// A Proxy whose instances are never Healthy, perhaps because its health check can never pass, is not replaced at the pace
-// of the field for ever.
+// If a Proxy's instances never become Healthy, perhaps because the health check can never pass, the replacements must back off instead of
+// repeating every spec.replaceUnhealthyAfter.
 func TestReplacementsThatChangeNothingSlowDown(t *testing.T) {
 	tier.Full(t, "it reconciles through hours of backoff")
 	t.Parallel()
@@ -180,7 +181,7 @@ func TestReplacementsThatChangeNothingSlowDown(t *testing.T) {
 			x.health.report(p, fleet.Unhealthy, v1alpha1.ReasonTimeout, 0)
 		}
 	})
-	// Every 12 minutes would be 240.
+	// Without a backoff, a replacement every 12 minutes would make 240 attempts in two days.
 	if n := x.get(key).Status.Instance.Attempt; n < 10 || n > 60 {
 		t.Errorf("%d attempts in two days", n)
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
 )
 
-// A wait that the backend asked for holds whatever is edited meanwhile.
+// Editing the Proxy must not shorten a retry delay that the backend requested.
 func TestEditsDoNotCutAnAskedWaitShort(t *testing.T) {
 	t.Parallel()
 	everyKind(t, func(t *testing.T, kind providertest.Kind) {
@@ -54,7 +54,7 @@ func TestLongReplaceValuesAreToldApart(t *testing.T) {
 	}
 }
 
-// An error that passes says less of a Proxy than what is known of it, and a reason that flips is an Event each time.
+// A transient error must not replace the condition's more specific reason, because each change of the reason would emit an Event.
 func TestAPassingErrorLeavesTheReason(t *testing.T) {
 	t.Parallel()
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
@@ -62,7 +62,7 @@ func TestAPassingErrorLeavesTheReason(t *testing.T) {
 	for _, key := range keys {
 		x.backend.Stop(x.get(key).Status.ProviderID, "")
 	}
-	x.pass(keys[0]) // takes the only place
+	x.pass(keys[0]) // takes the only replacement slot
 	x.pass(keys[1])
 	if got := reason(x.get(keys[1])); got != v1alpha1.ReasonReplacing {
 		t.Fatalf("the one that waits says %s", got)
@@ -81,7 +81,7 @@ func TestAPassingErrorLeavesTheReason(t *testing.T) {
 	}
 }
 
-// A place that another zone lacks at the moment is no failure of a deletion.
+// If a duplicate instance cannot be deleted yet because its zone is busy, the Proxy's deletion waits without reporting a failure.
 func TestABusyZoneIsNoFailureOfARelease(t *testing.T) {
 	t.Parallel()
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{})
@@ -108,7 +108,8 @@ func TestABusyZoneIsNoFailureOfARelease(t *testing.T) {
 	}
 }
 
-// What made a creation fail says more than that its rest is being removed, for as long as it holds the next attempt back.
+// While the resources of a failed creation are being deleted, the condition keeps the reason of that failure, which is more useful than
+// the progress of the cleanup.
 func TestAFailureThatLeavesPartsKeepsItsReason(t *testing.T) {
 	t.Parallel()
 	for class, want := range map[error]string{

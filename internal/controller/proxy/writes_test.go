@@ -27,11 +27,11 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/jitter"
 )
 
-// TestWritesToAProxy counts at the API server what a Proxy costs: at most four writes until it is Ready and none in the
-// minute after, while the provider words its state anew on every look and the latency of the probes jitters; and at most
-// two Events.
+// TestWritesToAProxy counts the writes to one Proxy at the API server. It allows at most four writes until the Proxy is Ready, no writes
+// in the following minute, and at most two Events. This must hold although the provider's message changes on every poll and the probe
+// latency jitters.
 //
-//nolint:paralleltest // it counts what all tests of the package write
+//nolint:paralleltest // the API server's metrics would include the writes of parallel tests
 func TestWritesToAProxy(t *testing.T) {
 	x := newRig(t, providertest.KindGCP, providertest.BackendOptions{CreateDelay: 2 * time.Second, BootDelay: 4 * time.Second})
 	h := x.providers[x.providerName]
@@ -58,7 +58,7 @@ func TestWritesToAProxy(t *testing.T) {
 		p.Spec.HealthCheck = &v1alpha1.HealthCheck{URL: "http://probe.example/", Interval: v1alpha1.NewDuration(time.Second)}
 	})
 	before := writes(t)
-	// second lets about a second pass, until the next probe where there is one, and reconciles whom it wakes.
+	// second advances the clock by about a second, or to the next health probe, and reconciles the Proxy if it was enqueued.
 	second := func() {
 		if p := store.Get(key); p != nil && p.Probeable() {
 			probes.next(t, x)
@@ -109,7 +109,7 @@ func TestWritesToAProxy(t *testing.T) {
 	t.Logf("writes until Ready: %v, in the minute after: 0, events: %d, looks: %d", untilReady, len(x.events.all()), looks.Load())
 }
 
-// varyingMessages is a provider whose message is another one on every look.
+// varyingMessages is a provider whose instance message is different on every Get.
 type varyingMessages struct {
 	provider.Provider
 	looks *atomic.Int64
@@ -123,7 +123,7 @@ func (w varyingMessages) Get(ctx context.Context, ref provider.Ref) (*provider.I
 	return inst, err
 }
 
-// jittery is a prober whose latency jitters between 40 and 60 ms, and the recorder that counts its probes.
+// jittery is a fake prober whose latency varies between 40 and 60 ms. It also acts as the metrics recorder that counts the probes.
 type jittery struct {
 	n      atomic.Int64
 	random func() float64
@@ -139,7 +139,7 @@ func (j *jittery) Forget(string, string) {}
 
 func (j *jittery) count() int64 { return j.n.Load() }
 
-// next lets time pass in small steps until the engine has counted another probe.
+// next advances the fake clock in small steps until the health engine has completed another probe.
 func (j *jittery) next(t *testing.T, x *rig) {
 	t.Helper()
 	before := j.count()
@@ -152,7 +152,7 @@ func (j *jittery) next(t *testing.T, x *rig) {
 	})
 }
 
-// writes returns how many requests that write Proxies the API server has served.
+// writes returns the number of write requests for Proxies that the API server has served, according to its metrics.
 func writes(t *testing.T) (sum float64) {
 	t.Helper()
 	clients, err := kubernetes.NewForConfig(controlplane.Config(t))
