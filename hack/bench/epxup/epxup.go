@@ -33,6 +33,7 @@ type System struct {
 	// Up and Authority, the CA for inspection in PEM form, are set by Start.
 	Up        standalone.Running
 	Authority []byte
+	kube      dynamic.Interface
 	members   *members
 }
 
@@ -72,14 +73,13 @@ func (s *System) Start(ctx context.Context, exits map[string]netip.Prefix, certi
 	if err != nil {
 		return err
 	}
-	kube, err := dynamic.NewForConfig(config)
-	if err != nil {
+	if s.kube, err = dynamic.NewForConfig(config); err != nil {
 		return err
 	}
-	if s.members, err = watchMembers(ctx, kube); err != nil {
+	if s.members, err = watchMembers(ctx, s.kube); err != nil {
 		return err
 	}
-	return awaitProviders(ctx, kube, len(exits))
+	return awaitProviders(ctx, s.kube, len(exits))
 }
 
 // awaitProviders waits until the operator has published n providers, because epx create pool rejects those that it has not.

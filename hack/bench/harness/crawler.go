@@ -14,6 +14,9 @@ import (
 // patience is Scrapy's default timeout.
 const patience = 180 * time.Second
 
+// UserAgent is what a Crawler sends as its name.
+const UserAgent = "bench"
+
 // Route leads through a gateway to one HTTPS site.
 type Route struct {
 	// Gateway and Site are addresses with ports. Authorization is a line from ProxyAuthorization.
@@ -24,8 +27,10 @@ type Route struct {
 // Crawler has one keep-alive connection. It is not net/http's client, because that repeats a request whose connection was closed.
 type Crawler struct {
 	Route
-	conn *tls.Conn
-	in   *bufio.Reader
+	// Cookie is sent with each request, unless it is empty.
+	Cookie string
+	conn   *tls.Conn
+	in     *bufio.Reader
 }
 
 // Response is what a Crawler has received.
@@ -58,7 +63,11 @@ func (c *Crawler) get(ctx context.Context, path string) (Response, error) {
 	if err := conn.SetDeadline(time.Now().Add(patience)); err != nil {
 		return Response{}, err
 	}
-	if _, err := fmt.Fprintf(conn, "GET %s HTTP/1.1\r\nHost: %s\r\nUser-Agent: bench\r\n\r\n", path, c.Site); err != nil {
+	fields := "User-Agent: " + UserAgent + "\r\n"
+	if c.Cookie != "" {
+		fields += "Cookie: " + c.Cookie + "\r\n"
+	}
+	if _, err := fmt.Fprintf(conn, "GET %s HTTP/1.1\r\nHost: %s\r\n%s\r\n", path, c.Site, fields); err != nil {
 		return Response{}, err
 	}
 	resp, err := http.ReadResponse(c.in, nil)
