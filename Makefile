@@ -272,7 +272,7 @@ bench-crawl: controlplane ## Crawl HTTPS sites that block, with inspection and w
 	$(GO) run ./hack/bench/crawl -row '$(ROW)'
 
 .PHONY: bench-real
-bench-real: controlplane ## Crawl nginx, HAProxy, Apache and fail2ban, and fail on a missed bound; ROW=a,b selects rows (needs root and hack/install servers).
+bench-real: controlplane ## Crawl nginx, HAProxy and other real servers beside a retry loop, and fail on a missed bound; ROW=a,b selects rows (needs root and hack/install servers).
 	tools=$$(hack/python-env curl_cffi); $(GO) run ./hack/bench/real -python "$${tools:+$$tools/bin/}python3" -row '$(ROW)' $(REALFLAGS)
 
 .PHONY: bench-pace

@@ -23,8 +23,7 @@ import (
 )
 
 const (
-	clients  = 8
-	poolSize = 4
+	clients = 8
 	// overtime is how long a crawl goes on after its bound, so that a near miss shows as one.
 	overtime = 10 * time.Second
 	// unmirroredTime ends a crawl that is to get no page, because the gateway retries each of its requests.
@@ -48,6 +47,8 @@ const (
 type crawl struct {
 	*site
 	variant variant
+	// baseline is set only for a measured crawl, if the row has one.
+	baseline *baseline
 	// access is for the crawl, and tunnel for a plain tunnel through the same pool. prepare sets both.
 	access, tunnel access
 	// mu guards result and log while the clients run.
@@ -56,23 +57,21 @@ type crawl struct {
 	log    []byte
 }
 
-// prepare starts the site and creates the pool.
+// prepare starts the sites and creates the exits.
 func (c *crawl) prepare(ctx context.Context, system *epxup.System) error {
 	if err := c.start(ctx); err != nil {
 		return err
 	}
-	// Probes get the interval that they have outside a demo.
-	args := []string{
-		"create", "pool", c.Object, "--provider", c.Object, "--replicas", strconv.Itoa(poolSize),
-		"--probe-url", system.Up.Site + "/healthy", "--probe-interval", "30s",
+	if c.baseline != nil {
+		if err := c.baseline.start(ctx); err != nil {
+			return err
+		}
 	}
-	if c.Rotate {
-		args = append(args, "--rotate-after-bans", "1", "--rotate-max-per-hour", "100")
-	}
-	if _, err := system.Epx(ctx, args...); err != nil {
+	selector, err := c.createExits(ctx, system)
+	if err != nil {
 		return err
 	}
-	gateway, err := system.URL(ctx, "--pool="+c.Object, false)
+	gateway, err := system.URL(ctx, selector, false)
 	if err != nil {
 		return err
 	}
@@ -106,12 +105,19 @@ func (c *crawl) run(ctx context.Context) error {
 			return fmt.Errorf("%s: %w", c.Object, err)
 		}
 	}
-	limit := time.Duration(c.Bounds.Seconds*float64(time.Second)) + overtime
+	limit := timeLimit(c.Bounds.Seconds)
 	if c.variant == unmirrored {
 		limit = unmirroredTime
 	}
 	crawling, stop := context.WithTimeout(ctx, limit)
 	defer stop()
+	if c.baseline != nil {
+		// The retry loop begins at the same time, so that both meet the same load on the CPU.
+		if err := c.baseline.begin(ctx); err != nil {
+			return err
+		}
+		go c.stopWhenBehind(crawling, stop)
+	}
 	outage := make(chan error, 1)
 	go func() { outage <- c.runOutage(crawling, ctx) }()
 	c.result.statuses = tally{}
@@ -126,12 +132,25 @@ func (c *crawl) run(ctx context.Context) error {
 	return errors.Join(err, <-outage, ctx.Err(), os.WriteFile(filepath.Join(c.Logs, "client.log"), c.log, 0o644))
 }
 
+// stopWhenBehind ends the crawl soon after the bound that the retry loop's time sets.
+func (c *crawl) stopWhenBehind(ctx context.Context, stop func()) {
+	began := time.Now()
+	<-c.baseline.ended
+	if harness.Wait(ctx, timeLimit(c.mostSeconds(c.baseline.result()))-time.Since(began)) {
+		stop()
+	}
+}
+
+func timeLimit(bound float64) time.Duration {
+	return time.Duration(bound*float64(time.Second)) + overtime
+}
+
 func (c *crawl) fetchAll(ctx context.Context, paths []string) {
 	var next atomic.Int64
 	var running sync.WaitGroup
 	for range clients {
 		running.Go(func() {
-			own := &harness.Crawler{Route: c.access.route()}
+			own := &harness.Crawler{Route: c.access.route(), Cookie: c.Cookie}
 			defer own.Disconnect()
 			for i := int(next.Add(1)) - 1; i < len(paths) && ctx.Err() == nil; i = int(next.Add(1)) - 1 {
 				c.fetch(ctx, own, c.host(i), paths[i])
@@ -195,13 +214,14 @@ func (c *crawl) collect(ctx context.Context, system *epxup.System) error {
 	if !harness.Wait(ctx, settling) {
 		return ctx.Err()
 	}
-	if c.web != nil {
-		if err := c.web.Lives(ctx, time.Millisecond); err != nil {
-			return fmt.Errorf("%s: %w", c.Name, err)
-		}
+	if err := c.alive(ctx); err != nil {
+		return err
 	}
-	c.result.requests, c.result.rejected = countRequests(c.readLog(accessLog))
+	c.result.requests, c.result.rejected, c.result.rejectedByExit = countRequests(c.readLog(accessLog))
 	c.result.firewalled = firewalled(c.readLog(fail2banLog))
+	if c.baseline != nil {
+		c.result.loop = c.baseline.result()
+	}
 	var err error
 	c.result.members, err = system.Members(c.Object)
 	return err

@@ -12,6 +12,7 @@ import (
 
 const (
 	accessLog   = "access.log"
+	backendLog  = "backend.log"
 	fail2banLog = "fail2ban.log"
 )
 
@@ -21,9 +22,10 @@ func (s *site) readLog(name string) string {
 	return string(text)
 }
 
-// countRequests reads an access log. It returns how many requests came from exits, and the statuses of those that got no page.
-func countRequests(log string) (requests int, rejected tally) {
+// countRequests reads an access log. It returns how many requests came from exits, and counts those that got no page by status and by exit.
+func countRequests(log string) (requests int, rejected, byExit tally) {
 	rejected = tally{}
+	byExit = tally{}
 	for line := range strings.Lines(log) {
 		fields := strings.Fields(line)
 		if len(fields) < 3 || !strings.HasPrefix(fields[0], exitNetwork) {
@@ -34,9 +36,10 @@ func countRequests(log string) (requests int, rejected tally) {
 		// nginx logs 499 and HAProxy -1 if the client left before the response.
 		if fields[2] != pageMark && status != "499" && status != "-1" {
 			rejected[status]++
+			byExit[fields[0]]++
 		}
 	}
-	return requests, rejected
+	return requests, rejected, byExit
 }
 
 // firewalled returns the addresses that a log of fail2ban says were banned.

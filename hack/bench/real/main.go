@@ -1,11 +1,11 @@
 //go:build linux
 
-// Command real measures how many pages a crawler without retries gets from nginx, HAProxy, Apache and fail2ban when they push back. It
-// prints each figure as `bench <name> <value>` and exits with 1 if a bound is missed. It needs Linux, root and hack/install servers.
+// Command real measures how many pages a crawler without retries gets from nginx, HAProxy, Apache, Varnish, Express and fail2ban when they
+// push back. It prints each figure as `bench <name> <value>` and exits with 1 if a bound is missed. It needs Linux, root and hack/install servers.
 //
 // Everything runs in namespaces whose network has only loopback. The rows of rows.yaml run side by side through one epx up, once with
-// inspection and once through plain tunnels. Each crawl has its own servers, host name, provider and pool. The rows with Chromium and
-// curl_cffi follow, and use mirror.
+// inspection and once through plain tunnels. A plain retry loop crawls each row too, without a gateway. Each crawl has its own servers,
+// host name and exits. The rows with Chromium and curl_cffi follow, and use mirror.
 package main
 
 import (
@@ -17,6 +17,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"syscall"
 	"time"
 
@@ -85,7 +86,7 @@ func isolate(ctx context.Context, o options) (code int, err error) {
 		return 0, err
 	}
 	defer func() { err = errors.Join(err, room.Remove()) }()
-	env, err := prepareRoom(ctx, o, room.Dir)
+	env, err := prepareRoom(ctx, o, rows, room.Dir)
 	if err != nil {
 		return 0, err
 	}
@@ -98,7 +99,7 @@ func isolate(ctx context.Context, o options) (code int, err error) {
 }
 
 // prepareRoom does what needs the host's network, and returns the environment of the next stage.
-func prepareRoom(ctx context.Context, o options, dir string) (env []string, err error) {
+func prepareRoom(ctx context.Context, o options, rows []row, dir string) (env []string, err error) {
 	p := plan{Dir: dir, Logs: filepath.Join(dir, "logs")}
 	if o.logs != "" {
 		if p.Logs, err = filepath.Abs(filepath.Join(o.logs, time.Now().Format("20060102-150405"))); err != nil {
@@ -109,6 +110,11 @@ func prepareRoom(ctx context.Context, o options, dir string) (env []string, err 
 	controlPlane, err := assets.Ensure(ctx, os.Stderr)
 	if err != nil {
 		return nil, err
+	}
+	if slices.ContainsFunc(rows, func(r row) bool { return r.Express != "" }) {
+		if err := installExpress(ctx, dir); err != nil {
+			return nil, err
+		}
 	}
 	harness.Note("building the programs")
 	if err := (&harness.Sandbox{Dir: dir}).Build(ctx, "./cmd/..."); err != nil {

@@ -63,16 +63,31 @@ func newCrawls(o options, p plan) (crawls []*crawl, err error) {
 		return nil, err
 	}
 	hosts := []byte("127.0.0.1 localhost\n")
+	sites := 0
+	addSite := func(r row, suffix string) (*site, error) {
+		sites++
+		s, err := newSite(r, strings.ReplaceAll(r.Name, "_", "-")+suffix, sites, p)
+		if err != nil {
+			return nil, err
+		}
+		for i := range s.Hosts {
+			hosts = fmt.Appendln(hosts, s.Address, s.host(i))
+		}
+		return s, nil
+	}
 	for _, r := range rows {
 		for _, v := range r.variants(o) {
-			s, err := newSite(r, strings.ReplaceAll(r.Name, "_", "-")+string(v), len(crawls)+1, p)
-			if err != nil {
+			c := &crawl{variant: v}
+			if c.site, err = addSite(r, string(v)); err != nil {
 				return nil, err
 			}
-			crawls = append(crawls, &crawl{site: s, variant: v})
-			for i := range s.Hosts {
-				hosts = fmt.Appendln(hosts, s.Address, s.host(i))
+			if v == measured && r.hasBaseline() {
+				c.baseline = &baseline{}
+				if c.baseline.site, err = addSite(r, "-loop"); err != nil {
+					return nil, err
+				}
 			}
+			crawls = append(crawls, c)
 		}
 	}
 	file := filepath.Join(p.Dir, "hosts")
@@ -123,7 +138,23 @@ func crawlAll(ctx context.Context, o options, system *epxup.System, crawls []*cr
 	if err := crawlTogether(ctx, o, system, first); err != nil {
 		return err
 	}
-	return crawlTogether(ctx, o, system, last)
+	if err := crawlTogether(ctx, o, system, last); err != nil {
+		return err
+	}
+	return endBaselines(ctx, crawls)
+}
+
+// endBaselines stops the retry loops, which have run for as long as any crawl has, and records their final results.
+func endBaselines(ctx context.Context, crawls []*crawl) error {
+	return harness.Each(ctx, len(crawls), len(crawls), func(i int) error {
+		c := crawls[i]
+		if c.baseline == nil {
+			return nil
+		}
+		err := c.baseline.end(ctx)
+		c.result.loop = c.baseline.result()
+		return err
+	})
 }
 
 func crawlTogether(ctx context.Context, o options, system *epxup.System, crawls []*crawl) error {

@@ -34,6 +34,9 @@ func TestBadRowsAreRejected(t *testing.T) {
 		"{name: a, bounds: {page: 1}}":       "field page not found",
 		"{name: a, nginx: {}, apache: x}":    "only one",
 		"{name: a, bounds: {seconds: .inf}}": "bounds.seconds",
+		"{name: a, varnish: x}":              "need one of",
+		"{name: a, listed: 127}":             "listed must",
+		"{name: a, keepUp: true}":            "keepUp needs",
 	} {
 		if _, err := parseRows([]byte(text)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %v, want %q", text, err, want)
@@ -43,7 +46,7 @@ func TestBadRowsAreRejected(t *testing.T) {
 
 func TestOnlyRequestsOfExitsWithoutAPageAreRejected(t *testing.T) {
 	const log = "127.0.0.1 503 -\n127.85.1.1 200 page\n127.85.1.1 200 -\n127.85.1.2 444 -\n127.85.1.2 499 -\n"
-	requests, rejected := countRequests(log)
+	requests, rejected, _ := countRequests(log)
 	if want := "1 × 200, 1 × 444"; requests != 4 || rejected.String() != want {
 		t.Errorf("got %d requests and %s, want 4 and %s", requests, rejected, want)
 	}
@@ -65,6 +68,33 @@ func TestEachBoundCanBeMissed(t *testing.T) {
 		"the server rejected nothing, so the row tests nothing": func(r *result) { r.firewalled = nil },
 	} {
 		got := result{pages: 200, members: make([]epxup.Member, poolSize), firewalled: firewalled("NOTICE  [a] Ban 127.85.1.1\n")}
+		change(&got)
+		if missed := strings.Join(rows[0].missed(got), "; "); missed != want {
+			t.Errorf("got %q, want %q", missed, want)
+		}
+	}
+}
+
+func TestTheRetryLoopAndTheBansSetBounds(t *testing.T) {
+	rows, err := parseRows([]byte("{name: a, nginx: {}, fail2ban: x, bans: true, keepUp: true, bounds: {seconds: 300, bought: 7}}"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for want, change := range map[string]func(*result){
+		"":                       func(*result) {},
+		"seconds 61 > 60":        func(r *result) { r.seconds = 61 },
+		"replaced_in_vain 1 > 0": func(r *result) { r.members[0].Address = "127.85.1.2" },
+		"seconds 301 > 300": func(r *result) {
+			r.seconds = 301
+			r.loop.finished = false
+		},
+		"the retry loop got no page, so it sets no bound":                               func(r *result) { r.loop.progress = progress{} },
+		"fail2ban banned no exit, not even of the retry loop, so the row tests nothing": func(r *result) { r.loop.firewalled = 0 },
+	} {
+		got := result{pages: 200, seconds: 60, members: make([]epxup.Member, poolSize+1)}
+		got.members[0] = epxup.Member{Address: "127.85.1.1", Removed: true}
+		got.requests, got.rejected, got.rejectedByExit = countRequests("127.85.1.1 429 -\n127.85.1.2 200 page\n")
+		got.loop = &loopResult{progress: progress{pages: 200, finished: true, seconds: 20}, firewalled: 1}
 		change(&got)
 		if missed := strings.Join(rows[0].missed(got), "; "); missed != want {
 			t.Errorf("got %q, want %q", missed, want)

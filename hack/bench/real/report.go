@@ -15,7 +15,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 )
 
-// tally counts statuses.
+// tally counts requests by their status or their exit.
 type tally map[string]int
 
 func (t tally) total() (n int) {
@@ -42,22 +42,33 @@ type result struct {
 	statuses         tally
 	seconds, slowest float64
 	// requests and rejected come from the access log, which has nothing that a firewall or a stopped server has turned away.
-	requests   int
-	rejected   tally
-	firewalled []string
-	members    []epxup.Member
+	requests                 int
+	rejected, rejectedByExit tally
+	firewalled               []string
+	// members is empty for listed exits.
+	members []epxup.Member
+	// loop is nil if the row has no baseline.
+	loop *loopResult
 }
 
-func (r result) bought() int { return len(r.members) - poolSize }
+func (r result) bought() int { return max(0, len(r.members)-poolSize) }
 
-// replacedInVain counts the replaced exits that were not firewalled. A replacement can exist before the old exit begins to drain.
-func (r result) replacedInVain() (n int) {
+// replacedInVain counts the replaced exits that were not banned. A replacement can exist before the old exit begins to drain.
+func (r result) replacedInVain(banned []string) (n int) {
 	for _, member := range r.members {
-		if member.Removed && !slices.Contains(r.firewalled, member.Address) {
+		if member.Removed && !slices.Contains(banned, member.Address) {
 			n++
 		}
 	}
-	return max(n, r.bought()-len(r.firewalled))
+	return max(n, r.bought()-len(banned))
+}
+
+// mostSeconds returns the bound on the time of a crawl. A retry loop that is still running has taken longer than the crawl, and lowers no bound.
+func (r row) mostSeconds(loop *loopResult) float64 {
+	if r.KeepUp && loop.finished {
+		return min(r.Bounds.Seconds, 1.5*loop.seconds+30)
+	}
+	return r.Bounds.Seconds
 }
 
 // figure is a measured value and its bounds.
@@ -73,11 +84,21 @@ func (r row) figures(got result) []figure {
 		{"pages", float64(got.pages), float64(r.Pages) - r.Bounds.Lost, none},
 		{"rejected", float64(got.rejected.total()), 0, r.Bounds.Rejected},
 		{"bought", float64(got.bought()), 0, r.Bounds.Bought},
-		{"seconds", got.seconds, 0, r.Bounds.Seconds},
+		{"seconds", got.seconds, 0, r.mostSeconds(got.loop)},
 		{"slowest_seconds", got.slowest, 0, r.Bounds.Slowest},
 	}
+	banned := got.firewalled
+	if r.Bans {
+		banned = slices.Collect(maps.Keys(got.rejectedByExit))
+	}
 	if r.Fail2ban != "" {
-		all = append(all, figure{"firewalled", float64(len(got.firewalled)), 0, none}, figure{"replaced_in_vain", float64(got.replacedInVain()), 0, 0})
+		all = append(all, figure{"firewalled", float64(len(got.firewalled)), 0, none})
+	}
+	if r.Fail2ban != "" || r.Bans {
+		all = append(all, figure{"replaced_in_vain", float64(got.replacedInVain(banned)), 0, 0})
+	}
+	if got.loop != nil && got.loop.finished {
+		all = append(all, figure{"loop_seconds", got.loop.seconds, 0, none}, figure{"loop_rejected", float64(got.loop.rejected), 0, none})
 	}
 	return all
 }
@@ -89,11 +110,17 @@ func (r row) missed(got result) (missed []string) {
 			missed = append(missed, fmt.Sprintf("%s %.4g < %g", f.name, f.value, f.least))
 		}
 		if f.value > f.most {
-			missed = append(missed, fmt.Sprintf("%s %.4g > %g", f.name, f.value, f.most))
+			missed = append(missed, fmt.Sprintf("%s %.4g > %.4g", f.name, f.value, f.most))
 		}
 	}
 	if len(r.servers()) > 0 && !r.Outage.Stop && got.rejected.total()+len(got.firewalled) == 0 {
 		missed = append(missed, "the server rejected nothing, so the row tests nothing")
+	}
+	if r.KeepUp && got.loop.pages == 0 {
+		missed = append(missed, "the retry loop got no page, so it sets no bound")
+	}
+	if r.KeepUp && r.Fail2ban != "" && got.loop.firewalled+len(got.firewalled) == 0 {
+		missed = append(missed, "fail2ban banned no exit, not even of the retry loop, so the row tests nothing")
 	}
 	return missed
 }
@@ -119,6 +146,18 @@ func (c *crawl) explain() {
 		c.Name, summary, strings.Join(missed, "; "), got.statuses, got.requests, got.rejected)
 }
 
+// loopCells returns the table's three cells for a retry loop.
+func loopCells(loop *loopResult) string {
+	switch {
+	case loop == nil:
+		return "-\t-\t-"
+	case !loop.finished:
+		return fmt.Sprintf("%d\t-\tunfinished", loop.pages)
+	default:
+		return fmt.Sprintf("%d\t%d\t%.1f", loop.pages, loop.rejected, loop.seconds)
+	}
+}
+
 // report prints the figures and a table of them. It returns an error if a row has missed a bound.
 func report(crawls []*crawl) error {
 	others := map[variant]map[string]*crawl{tunnels: {}, unmirrored: {}}
@@ -128,7 +167,7 @@ func report(crawls []*crawl) error {
 		}
 	}
 	table := tabwriter.NewWriter(os.Stderr, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(table, "# ROW\tPAGES\tREJECTED\tBOUGHT\tSECONDS\tTUNNEL PAGES\tMISSED")
+	fmt.Fprintln(table, "# ROW\tPAGES\tREJECTED\tBOUGHT\tSECONDS\tLOOP PAGES\tLOOP REJECTED\tLOOP SECONDS\tTUNNEL PAGES\tMISSED")
 	var failed []string
 	for _, c := range crawls {
 		if c.variant != measured {
@@ -146,14 +185,14 @@ func report(crawls []*crawl) error {
 		missed := c.missed(got)
 		if other := others[unmirrored][c.Name]; other != nil {
 			harness.Print(c.Name+"_inspect_pages", float64(other.result.pages))
-			_, rejected := countRequests(other.readLog(accessLog))
+			_, rejected, _ := countRequests(other.readLog(accessLog))
 			missed = append(missed, missedWithoutMirror(other.result.pages, rejected)...)
 		}
 		if len(missed) > 0 {
 			failed = append(failed, c.Name)
 		}
-		fmt.Fprintf(table, "# %s\t%d/%d\t%d\t%d\t%.1f\t%s\t%s\n",
-			c.Name, got.pages, c.Pages, got.rejected.total(), got.bought(), got.seconds, tunnelPages, strings.Join(missed, "; "))
+		fmt.Fprintf(table, "# %s\t%d/%d\t%d\t%d\t%.1f\t%s\t%s\t%s\n",
+			c.Name, got.pages, c.Pages, got.rejected.total(), got.bought(), got.seconds, loopCells(got.loop), tunnelPages, strings.Join(missed, "; "))
 	}
 	if err := table.Flush(); err != nil || len(failed) == 0 {
 		return err

@@ -33,7 +33,9 @@ type row struct {
 	Nginx *struct{ HTTP, Upstream, Server, Location string }
 	// HAProxy has lines for the frontend, and Apache for the main server.
 	HAProxy, Apache string
-	// Fail2ban has lines for a jail that counts every line of the access log.
+	// Varnish has lines for vcl_recv, and Express the options of express-rate-limit. Either runs between the web server and the application.
+	Varnish, Express string
+	// Fail2ban has lines for a jail.
 	Fail2ban string
 	// Outage creates the file {{.Dir}}/outage for some time, after so many requests have reached the application. With Stop, the
 	// server does not run during that time.
@@ -51,9 +53,17 @@ type row struct {
 	Path string
 	// PageTime is how long the application takes.
 	PageTime time.Duration `yaml:"pageTime"`
+	// Cookie is sent with each request.
+	Cookie string
+	// Listed is the number of imported proxies that the crawl uses instead of a pool.
+	Listed int
 	// Rotate lets the pool replace banned exits.
 	Rotate bool
-	// Bounds are upper limits, and .inf turns one off. Lost counts the pages that do not arrive, and Slowest is the seconds of one request.
+	// Bans says that the server rejects only exits that are used up, so the pool may replace no other exit.
+	Bans bool
+	// KeepUp lowers Bounds.Seconds to 1.5 times the retry loop's time plus 30 seconds, if the loop finishes.
+	KeepUp bool `yaml:"keepUp"`
+	// Bounds are upper limits, and .inf turns one off. Lost counts the pages that can never be had, and Slowest is the seconds of one request.
 	Bounds struct{ Lost, Rejected, Bought, Seconds, Slowest float64 }
 }
 
@@ -120,8 +130,16 @@ func (r row) validate(earlier []row) error {
 		return errors.New("an earlier row has the same name")
 	case len(r.servers()) > 1:
 		return errors.New("only one of nginx, haproxy and apache can be set")
-	case len(r.servers()) == 0 && (r.Fail2ban != "" || r.Outage.For > 0):
-		return errors.New("fail2ban and outage need one of nginx, haproxy and apache")
+	case len(r.servers()) == 0 && (r.Fail2ban != "" || r.Outage.For > 0 || len(r.backends()) > 0):
+		return errors.New("fail2ban, outage, varnish and express need one of nginx, haproxy and apache")
+	case len(r.backends()) > 1:
+		return errors.New("only one of varnish and express can be set")
+	case r.Listed < 0 || r.Listed > mostListed:
+		return fmt.Errorf("listed must be 0 to %d", mostListed)
+	case r.KeepUp && !r.hasBaseline():
+		return errors.New("keepUp needs a server, and no client")
+	case r.Cookie != "" && r.Client != "":
+		return errors.New("only one of cookie and client can be set")
 	case r.Client != "" && (r.HAProxy == "" || r.Client != chromium && r.Client != curlCFFI):
 		return errors.New("client must be chromium or curl_cffi, and needs haproxy")
 	case r.Pages < 1 || r.Hosts < 1:

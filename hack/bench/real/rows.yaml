@@ -56,6 +56,7 @@ name: fail2ban_reject
 pageTime: 400ms
 nginx: {}
 fail2ban: |
+  {{template "every request" .}}
   maxretry = 30
   findtime = 60
   bantime = 600
@@ -66,6 +67,7 @@ name: fail2ban_drop
 pageTime: 400ms
 nginx: {}
 fail2ban: |
+  {{template "every request" .}}
   maxretry = 30
   findtime = 60
   bantime = 600
@@ -164,6 +166,113 @@ name: dead_hosts
 pages: 100
 hosts: 100
 bounds: {lost: 100, rejected: .inf, slowest: 5}
+---
+name: most_exits_503
+listed: 20
+pages: 1000
+pageTime: 200ms
+nginx:
+  http: geo $blocked { ranges; {{.Exit 1}}-{{.Exit 16}} 1; }
+  location: if ($blocked) { return 503; }
+keepUp: true
+bounds: {seconds: 300, rejected: .inf}
+---
+name: two_exits_limited
+listed: 20
+pages: 1500
+pageTime: 140ms
+nginx:
+  http: |
+    map $remote_addr $limited { {{.Exit 1}} $remote_addr; {{.Exit 2}} $remote_addr; }
+    limit_req_zone $limited zone=one:1m rate=30r/m;
+  location: limit_req zone=one burst=5 nodelay; limit_req_status 429;
+keepUp: true
+bounds: {seconds: 300, rejected: .inf}
+---
+name: random_429
+listed: 20
+pages: 1000
+pageTime: 200ms
+nginx:
+  http: split_clients $request_id $unlucky { 5% 1; * 0; }
+  location: if ($unlucky) { return 429; }
+keepUp: true
+bounds: {seconds: 300, rejected: .inf}
+---
+name: cookie_403
+pages: 120
+cookie: sid=crawler
+haproxy: |
+  stick-table type string size 1k expire 5m store http_req_rate(30s)
+  http-request track-sc0 req.cook(sid)
+  http-request deny if { sc_http_req_rate(0) gt 60 }
+keepUp: true
+bounds: {seconds: 300, rejected: .inf}
+---
+name: user_agent_403
+pages: 180
+haproxy: |
+  stick-table type string size 1k expire 5m store http_req_rate(60s)
+  http-request track-sc0 req.fhdr(User-Agent)
+  http-request deny if { sc_http_req_rate(0) gt 100 }
+keepUp: true
+bounds: {seconds: 300, rejected: .inf, bought: 2}
+---
+# HAProxy counts the requests for these three bans. The limit_req of the other bans lets one request a minute through, as a slow limit would.
+name: ban_429
+pages: 300
+haproxy: |
+  stick-table type ip size 100k expire 1h store http_req_cnt
+  http-request track-sc0 src
+  http-request deny deny_status 429 if { sc_http_req_cnt(0) gt 40 }
+bans: true
+keepUp: true
+bounds: {seconds: 300, rejected: .inf, bought: 7}
+---
+name: ban_503
+pages: 300
+haproxy: |
+  stick-table type ip size 100k expire 1h store http_req_cnt
+  http-request track-sc0 src
+  http-request deny deny_status 503 if { sc_http_req_cnt(0) gt 40 }
+bans: true
+keepUp: true
+bounds: {seconds: 300, rejected: .inf, bought: 7}
+---
+name: ban_varnish
+pages: 300
+haproxy: |
+  stick-table type ip size 100k expire 1h store http_req_cnt
+  http-request track-sc0 src
+  http-request set-header X-Banned yes if { sc_http_req_cnt(0) gt 40 }
+varnish: if (req.http.X-Banned) { return (synth(403)); }
+bans: true
+keepUp: true
+bounds: {seconds: 300, rejected: .inf, bought: 7}
+---
+# The pages fit into two windows of four exits, with room for control requests.
+name: express
+pages: 440
+nginx:
+  location: proxy_set_header X-Forwarded-For $remote_addr;
+express: "windowMs: 60000, limit: 60"
+keepUp: true
+bounds: {seconds: 300, rejected: .inf}
+---
+# The filter and the three numbers are those of fail2ban's shipped jail nginx-limit-req. The goal is that no exit is banned.
+name: fail2ban_jail
+nginx:
+  http: limit_req_zone $binary_remote_addr zone=one:1m rate=2r/s;
+  location: limit_req zone=one burst=5 nodelay;
+fail2ban: |
+  filter = nginx-limit-req
+  logpath = {{.Logs}}/error.log
+  maxretry = 5
+  findtime = 10m
+  bantime = 10m
+  action = nftables[table=%(__name__)s, port=443]
+keepUp: true
+bounds: {seconds: 300, rejected: .inf, bought: 4}
 ---
 name: mirror_chromium
 client: chromium

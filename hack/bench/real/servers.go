@@ -19,7 +19,7 @@ import (
 //go:embed configs.tmpl
 var configs string
 
-// server is a program of Debian, and how to run it in the foreground.
+// server is a program, and how to run it in the foreground.
 type server struct {
 	needs.Need
 	// files are the templates in configs.tmpl that it reads. args is a template too.
@@ -43,6 +43,18 @@ func (r row) servers() (found []server) {
 	return found
 }
 
+// backends returns the servers that the row puts between its web server and the application.
+func (r row) backends() (found []server) {
+	if r.Varnish != "" {
+		const args = "-F -j none -T none -n {{.Dir}}/varnish -a {{.Backend}} -f {{.Dir}}/varnish.vcl -s malloc,16m -p vsl_space=1m -p thread_pool_min=10"
+		found = append(found, server{needs.Need{Program: "varnishd", Package: "varnish"}, []string{"varnish.vcl"}, args, backendLog})
+	}
+	if r.Express != "" {
+		found = append(found, server{needs.Need{Program: "node", Package: "nodejs"}, []string{"server.js"}, "{{.Dir}}/server.js", backendLog})
+	}
+	return found
+}
+
 func fail2ban() server {
 	return server{needs.Need{Program: "fail2ban-server", Package: "fail2ban"}, []string{"fail2ban.conf", "jail.conf"}, "-f -c {{.Dir}} start", fail2banLog}
 }
@@ -61,8 +73,11 @@ func needed(rows []row) []needs.Need {
 		}
 	}
 	for _, r := range rows {
-		for _, s := range r.servers() {
+		for _, s := range slices.Concat(r.servers(), r.backends()) {
 			add(s.Need)
+		}
+		if r.Express != "" {
+			add(needs.Need{Program: "npm", Package: "npm"})
 		}
 		for _, module := range modules {
 			if strings.Contains(r.Apache, module.Program) {
@@ -102,6 +117,17 @@ func (v server) launch(ctx context.Context, s *site) (*harness.Program, error) {
 	sandbox := harness.Sandbox{Dir: s.Dir, Output: output}
 	program, err := sandbox.Launch(ctx, v.Program, []string{"PATH=" + os.Getenv("PATH")}, strings.Fields(args)...)
 	return program, errors.Join(err, output.Close())
+}
+
+// awaitListener blocks until a program accepts connections at an address.
+func awaitListener(ctx context.Context, program *harness.Program, address string) error {
+	return program.Await(ctx, startTime, func() error {
+		conn, err := harness.Dial(ctx, address)
+		if err != nil {
+			return err
+		}
+		return conn.Close()
+	})
 }
 
 // expand executes a template for the site.

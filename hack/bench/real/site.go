@@ -38,13 +38,16 @@ type site struct {
 	Object, Host string
 	// Address is where the site listens, and Application the address and port of the application.
 	Address, Application string
+	// Backend is where the web server sends requests. It equals Application unless the row has Varnish or Express.
+	Backend string
 	// Dir has the servers' files, and Logs their logs.
 	Dir, Logs string
 	exits     netip.Prefix
 	// authority has signed the site's certificate, and is in PEM form.
 	authority []byte
-	web       *harness.Program
-	requests  atomic.Int64
+	// backend is nil unless the row has Varnish or Express.
+	web, backend *harness.Program
+	requests     atomic.Int64
 	// outageDue is closed by the request after which the outage begins.
 	outageDue chan struct{}
 }
@@ -57,6 +60,10 @@ func newSite(r row, object string, n int, p plan) (*site, error) {
 		exits: netip.MustParsePrefix(fmt.Sprint(exitNetwork, n, ".0/25")), outageDue: make(chan struct{}),
 	}
 	s.Application = net.JoinHostPort(s.Address, "8080")
+	s.Backend = s.Application
+	if len(r.backends()) > 0 {
+		s.Backend = net.JoinHostPort(s.Address, "8081")
+	}
 	// Apache's workers write there as another user.
 	if err := errors.Join(os.MkdirAll(s.Logs, 0o755), os.MkdirAll(s.Dir, 0o755), os.Chmod(s.Dir, 0o777|os.ModeSticky)); err != nil {
 		return nil, err
@@ -94,7 +101,7 @@ func (s *site) start(ctx context.Context) (err error) {
 	}
 	defer func() {
 		if err != nil {
-			err = fmt.Errorf("%s: %w\n%s", s.Name, err, s.readLog(s.servers()[0].output)+s.readLog(fail2banLog))
+			err = fmt.Errorf("%s: %w\n%s", s.Name, err, s.readLog(s.servers()[0].output)+s.readLog(backendLog)+s.readLog(fail2banLog))
 		}
 	}()
 	listener, err := net.Listen("tcp", s.Application)
@@ -102,6 +109,9 @@ func (s *site) start(ctx context.Context) (err error) {
 		return err
 	}
 	go func() { _ = http.Serve(listener, s) }() // It ends with the process.
+	if err := s.startBackend(ctx); err != nil {
+		return err
+	}
 	if s.web, err = s.servers()[0].launch(ctx, s); err != nil {
 		return err
 	}
@@ -109,6 +119,29 @@ func (s *site) start(ctx context.Context) (err error) {
 		return err
 	}
 	return s.startFail2ban(ctx)
+}
+
+func (s *site) startBackend(ctx context.Context) (err error) {
+	if len(s.backends()) == 0 {
+		return nil
+	}
+	if s.backend, err = s.backends()[0].launch(ctx, s); err != nil {
+		return err
+	}
+	return awaitListener(ctx, s.backend, s.Backend)
+}
+
+// alive returns an error if a server has exited.
+func (s *site) alive(ctx context.Context) error {
+	for _, program := range []*harness.Program{s.web, s.backend} {
+		if program == nil {
+			continue
+		}
+		if err := program.Lives(ctx, time.Millisecond); err != nil {
+			return fmt.Errorf("%s: %w", s.Object, err)
+		}
+	}
+	return nil
 }
 
 var errNoFrontPage = errors.New("the front page is missing")

@@ -1,0 +1,115 @@
+//go:build linux
+
+package main
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"io"
+	"net"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
+)
+
+const (
+	// longestLoop is the time after which a retry loop counts as unable to finish.
+	longestLoop = 300 * time.Second
+	// stalled is how long a retry loop may go without a page once the run waits for nothing else.
+	stalled = 10 * time.Second
+)
+
+// baseline is the retry loop's crawl of its own copy of a row's site. Its exits are source addresses, because the site sees nothing
+// else of an exit, and a proxy for each address would take CPU time from the other crawls.
+type baseline struct {
+	*site
+	// loop and stop are set by begin.
+	loop *retryLoop
+	stop context.CancelFunc
+	// ended is closed once err is set.
+	ended chan struct{}
+	err   error
+}
+
+// hasBaseline is false if a row has no page that the retry loop's client could get.
+func (r row) hasBaseline() bool { return len(r.servers()) > 0 && r.Client == "" }
+
+// begin starts the retry loop in the background.
+func (b *baseline) begin(ctx context.Context) error {
+	paths, err := b.paths()
+	if err != nil {
+		return err
+	}
+	var exits []*http.Transport
+	for i := range cmp.Or(b.Listed, poolSize) {
+		dialer := &net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(b.Exit(i + 1))}}
+		config := &tls.Config{RootCAs: trust(b.authority)}
+		exits = append(exits, &http.Transport{DialContext: dialer.DialContext, TLSClientConfig: config, MaxIdleConnsPerHost: clients})
+	}
+	b.loop = newRetryLoop(len(exits), b.Pages, b.Pages-int(min(b.Bounds.Lost, float64(b.Pages))), func(ctx context.Context, exit, page int) (bool, time.Duration) {
+		return b.fetch(ctx, exits[exit], paths[page])
+	})
+	crawling, stop := context.WithTimeout(ctx, longestLoop)
+	b.stop = stop
+	b.ended = make(chan struct{})
+	go func() {
+		defer stop()
+		b.loop.run(crawling)
+	}()
+	go func() {
+		defer close(b.ended)
+		b.err = b.runOutage(crawling, ctx)
+		<-crawling.Done()
+	}()
+	return nil
+}
+
+func (b *baseline) fetch(ctx context.Context, exit http.RoundTripper, path string) (arrived bool, retryAfter time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, longestBackoff)
+	defer cancel()
+	// The empty body keeps net/http from repeating a request whose connection the server has closed.
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+b.Host+path, io.NopCloser(strings.NewReader("")))
+	if err != nil {
+		return false, 0
+	}
+	req.Header.Set("User-Agent", harness.UserAgent)
+	if b.Cookie != "" {
+		req.Header.Set("Cookie", b.Cookie)
+	}
+	resp, err := exit.RoundTrip(req)
+	if err != nil {
+		return false, 0
+	}
+	body, err := io.ReadAll(resp.Body)
+	err = errors.Join(err, resp.Body.Close())
+	seconds, _ := strconv.Atoi(resp.Header.Get("Retry-After")) // No server of a row sends a date.
+	return err == nil && resp.StatusCode == http.StatusOK && string(body) == page(path), time.Duration(seconds) * time.Second
+}
+
+// end waits for the retry loop only while pages arrive, and then stops it.
+func (b *baseline) end(ctx context.Context) error {
+	for got := b.loop.progress(); !got.finished && got.idle < stalled; got = b.loop.progress() {
+		if !harness.Wait(ctx, 100*time.Millisecond) {
+			break
+		}
+	}
+	b.stop()
+	<-b.ended
+	return errors.Join(b.err, b.alive(ctx))
+}
+
+// loopResult is what the retry loop and its servers have seen.
+type loopResult struct {
+	progress
+	rejected, firewalled int
+}
+
+func (b *baseline) result() *loopResult {
+	_, rejected, _ := countRequests(b.readLog(accessLog))
+	return &loopResult{b.loop.progress(), rejected.total(), len(firewalled(b.readLog(fail2banLog)))}
+}
