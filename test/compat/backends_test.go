@@ -12,10 +12,12 @@ import (
 	"time"
 
 	"github.com/go-logr/logr"
+	"github.com/google/go-cmp/cmp"
 	compute "google.golang.org/api/compute/v1"
 	"google.golang.org/api/option"
 	"k8s.io/utils/clock"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/hostlist"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/registry"
 	"github.com/egress-proxies/egress-proxies-operator/internal/providers/gcp"
@@ -103,6 +105,27 @@ func TestTokenFile_GrantsWhatItGranted(t *testing.T) {
 			if got, ok := tokens.Principal(sha256.Sum256([]byte(token))); !ok || !reflect.DeepEqual(got, want) {
 				t.Errorf("got %+v, want %+v", got, want)
 			}
+		}
+	})
+}
+
+func TestTokenFileOfEpx_GrantsWhatItGranted(t *testing.T) {
+	want := map[string]server.Principal{
+		"agent": {
+			Name: "agent", Selector: map[string]string{"name": "pooled"}, Observer: true,
+			Hosts: &hostlist.List{Allow: []string{"shop.example"}, Deny: []string{"ads.shop.example"}},
+		},
+		"team": {Name: "team", Namespaces: []string{"default"}},
+	}
+	eachRelease(t, "epx-tokens.yaml", func(t *testing.T, r release) {
+		tokens, err := tokenfile.Load(r.file("epx-tokens.yaml"), "", clock.RealClock{}, logr.Discard())
+		must(t, err)
+		got := map[string]server.Principal{}
+		for _, entry := range decode[struct{ Tokens []object }](t, r.file("epx-tokens.yaml")).Tokens {
+			got[at[string](entry, "name")], _ = tokens.Principal(sha256.Sum256([]byte(at[string](entry, "token"))))
+		}
+		if diff := cmp.Diff(want, got); diff != "" {
+			t.Errorf("the principals of the tokens (-want +got):\n%s", diff)
 		}
 	})
 }

@@ -129,11 +129,18 @@ func TestDataDirectory_WriteSample(t *testing.T) {
 		echo demo:demo-password | epx create vendor rotating --preset oxylabs --endpoint "$ROTATING_VENDOR" --credentials-file - \
 			--probe-url "$ORIGIN/" --price-per-gb 4 --budget 20/day
 		epx create token agent --allow-host shop.example --deny-host ads.shop.example --attr name=pooled --observer
+		epx create token team --namespace default
 		epx create budget team --principal default --pool secure --limit 50G/month
 		epx create site shop.example --banned-text captcha --banned-header X-Block:yes --rate-limited-status 503 --forbidden-path /account/ \
 			--control-path / --cooldown 30m --max-tier 1 --max-tries 3 --rate 20/s --rate-per-exit 30/m
 		epx create site shop.shadowed --host shop.example --passthrough
+		epx create site news.example --mirror --insecure-skip-verify --refuse image,font --robots examplebot --repeat-posts /graphql
+		kubectl patch site news.example --type=merge -p '{"spec": {"rules": [{"match": {"status": [999]}, "result": "banned"}]}}'
+		epx create site unapplied --host co.uk --insecure-skip-verify --no-wait
+		kubectl wait --for=condition=Applied=False site unapplied --timeout=2m
+		kubectl patch proxy rotating --type=merge -p "$(jq -Rs '{spec: {endpoint: {siteCA: .}}}' "$HTTPS_ORIGIN_CA")"
 		epx doctor --attr source=rotating "$ORIGIN/"`)
+	sh.run(`cp `+dataDir+`/keys/tokens.yaml "$1/epx-tokens.yaml"`, *samples)
 	writeImport(sh)
 	sh.run(`kubectl wait --for=condition=Ready proxy --all --timeout=2m; epx ban "$(kubectl get proxy -o jsonpath='{.items[0].metadata.name}')" --target shop.example`)
 	writeObjects(sh)
