@@ -130,20 +130,25 @@ func startShop(t *testing.T) shop {
 	return shop{url: s.URL, caFile: caFile}
 }
 
-// get fetches a page as a crawler that trusts the CA, and fails unless it is the normal one. parameters follow the principal.
-func (g *gateway) get(parameters, page string) (http.Header, error) {
+// crawler returns a client that trusts the CA. parameters follow the principal.
+func (g *gateway) crawler(parameters string) *http.Client {
 	roots, err := g.access.RootCAs()
 	must(g.t, err)
 	proxy := &url.URL{Scheme: "http", Host: g.address, User: url.UserPassword(g.access.Username+parameters, g.access.Password.Reveal())}
-	transport := &http.Transport{Proxy: http.ProxyURL(proxy), TLSClientConfig: &tls.Config{RootCAs: roots}, DisableKeepAlives: true}
-	res, err := (&http.Client{Transport: transport, Timeout: time.Minute}).Get(page)
+	transport := &http.Transport{Proxy: http.ProxyURL(proxy), TLSClientConfig: &tls.Config{RootCAs: roots}, DisableKeepAlives: true, ForceAttemptHTTP2: true}
+	return &http.Client{Transport: transport, Timeout: time.Minute}
+}
+
+// get fetches a page, and fails unless it is the normal one.
+func (g *gateway) get(parameters, page string) (http.Header, error) {
+	res, err := g.crawler(parameters).Get(page)
 	if err != nil {
 		return nil, err
 	}
 	defer res.Body.Close()
 	body, err := io.ReadAll(res.Body)
 	if err == nil && !strings.HasPrefix(string(body), "page") {
-		err = fmt.Errorf("%s: got %s: %.200s", page, res.Status, body)
+		err = fmt.Errorf("%s: got %s with %v: %.200s", page, res.Status, res.Header, body)
 	}
 	return res.Header, err
 }
