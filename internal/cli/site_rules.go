@@ -38,8 +38,8 @@ func matchStatus(codes string) (v1alpha1.ResponseMatch, error) {
 	var match v1alpha1.ResponseMatch
 	for code := range strings.SplitSeq(codes, ",") {
 		status, err := strconv.ParseInt(strings.TrimSpace(code), 10, 32)
-		if err != nil || status < 200 || status > 599 {
-			return match, errors.New("it must be status codes from 200 to 599, such as 401,503")
+		if err != nil || status < 200 || status > 999 {
+			return match, errors.New("it must be status codes from 200 to 999, such as 401,503")
 		}
 		match.Status = append(match.Status, int32(status))
 	}
