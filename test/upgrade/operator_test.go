@@ -67,9 +67,9 @@ var harmful = regexp.MustCompile(`^(provider_requests_total\{op="(create|delete)
 func (m metrics) leavesInstancesAlone(t *testing.T, instances map[string]int) {
 	t.Helper()
 	begun := float64(time.Now().Unix())
-	var values map[string]float64
-	eventually.Within(time.Minute).Succeeds(t, "a drift poll and an orphan sweep", func() (err error) {
-		if values, err = m.scrape(); err != nil {
+	eventually.Within(time.Minute).Succeeds(t, "a drift poll and an orphan sweep", func() error {
+		values, err := m.scrape()
+		if err != nil {
 			return err
 		}
 		times := []string{"gc_last_sweep_timestamp_seconds"}
@@ -83,6 +83,9 @@ func (m metrics) leavesInstancesAlone(t *testing.T, instances map[string]int) {
 		}
 		return nil
 	})
+	// A scrape reads one metric after another, so the one that has seen the end of the sweep can lack its results.
+	values, err := m.scrape()
+	must(t, err)
 	for provider, want := range instances {
 		if got := values[fmt.Sprintf("observed_instances{provider=%q}", provider)]; got != float64(want) {
 			t.Errorf("the operator recognizes %v instances of the provider %s, want %d", got, provider, want)
