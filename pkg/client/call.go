@@ -98,7 +98,7 @@ func (c *Client) send(ctx context.Context, r call, token string) (*answer, error
 	if err != nil {
 		return nil, gaveUp(whole, err)
 	}
-	defer resp.Body.Close() //nolint:errcheck // it was read, or is given up
+	defer resp.Body.Close() //nolint:errcheck // an error from closing the body does not affect the response
 	a.status, a.header = resp.StatusCode, resp.Header
 	maxBytes := cmp.Or(r.maxBytes, maxAnswerBytes)
 	a.body, err = io.ReadAll(io.LimitReader(resp.Body, int64(maxBytes)+1))

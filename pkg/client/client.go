@@ -27,7 +27,7 @@ type Client struct {
 
 	// open is canceled when Close begins. alive is canceled when Close returns or times out, which aborts the remaining background
 	// work.
-	open, alive   context.Context //nolint:containedctx // the life of the client, which no call brings along
+	open, alive   context.Context //nolint:containedctx // they last as long as the client, not one call
 	shut, kill    context.CancelFunc
 	closed        chan struct{}
 	wg            sync.WaitGroup // counts Acquire calls, renewal goroutines and background cleanups

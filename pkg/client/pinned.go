@@ -16,7 +16,7 @@ func pinned(dial dialFunc, certificate string) dialFunc {
 	want, _ := pem.Decode([]byte(certificate))
 	config := &tls.Config{
 		MinVersion:         tls.VersionTLS12,
-		InsecureSkipVerify: true, //nolint:gosec // VerifyConnection is stricter
+		InsecureSkipVerify: true, //nolint:gosec // VerifyConnection accepts only the pinned certificate
 		VerifyConnection: func(s tls.ConnectionState) error {
 			if want == nil || !bytes.Equal(s.PeerCertificates[0].Raw, want.Bytes) {
 				return errOtherCertificate

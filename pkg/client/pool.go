@@ -115,7 +115,7 @@ func (t *Transport) succeed(s *slot) (*slot, error) {
 	if s.successor != nil && t.hold(s.successor) {
 		return s.successor, nil
 	}
-	return nil, nil //nolint:nilnil // no successor with a place: take any
+	return nil, nil //nolint:nilnil // nil means that no successor has capacity, so the caller takes any slot
 }
 
 // put undoes hold: it removes one user from s.

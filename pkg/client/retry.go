@@ -110,7 +110,7 @@ func spread(most time.Duration) time.Duration {
 	if most <= 0 {
 		return 0
 	}
-	return rand.N(most + 1) //nolint:gosec // spreads load, guards nothing
+	return rand.N(most + 1) //nolint:gosec // the jitter only spreads load and need not be unpredictable
 }
 
 func retryAfterOf(err error) time.Duration {

@@ -16,7 +16,7 @@ type slot struct {
 	t      *Transport
 	target string
 	// life is canceled, by cut, to abort the requests through the slot and the wait for its lease.
-	life context.Context //nolint:containedctx // the life of the slot, which many requests share
+	life context.Context //nolint:containedctx // it lasts as long as the slot, which many requests share
 	cut  context.CancelCauseFunc
 
 	// ready is closed when acquiring has finished. Either lease, http and conns are then set, or err is.
@@ -117,7 +117,7 @@ func (s *slot) connect() {
 	s.conns = newConns(s.http)
 	s.http.DialContext = s.conns.DialContext
 	// Clear the other dial functions, so that net/http cannot bypass the DialContext that tracks connections.
-	s.http.Dial, s.http.DialTLS, s.http.DialTLSContext = nil, nil, nil //nolint:staticcheck // deprecated, but obeyed
+	s.http.Dial, s.http.DialTLS, s.http.DialTLSContext = nil, nil, nil //nolint:staticcheck // Dial and DialTLS are deprecated, but net/http still uses them
 	if certificate := s.lease.Proxy().Certificate; certificate != "" {
 		// With a proxy, net/http uses this for the first hop only, and TLSClientConfig for the target.
 		s.http.DialTLSContext = pinned(s.conns.DialContext, certificate)

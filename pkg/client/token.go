@@ -23,7 +23,7 @@ func TokenFile(path string) TokenSource {
 		if err != nil {
 			return "", err
 		}
-		defer file.Close() //nolint:errcheck // it was only read
+		defer file.Close() //nolint:errcheck // the file is only read
 		text, err := io.ReadAll(io.LimitReader(file, maxTokenBytes+1))
 		switch {
 		case err != nil:

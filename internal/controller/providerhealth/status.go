@@ -54,7 +54,7 @@ func (e *entry) status(problem string, tooLate string, now time.Time) v1alpha1.P
 	return s
 }
 
-func count(n int) int32 { return int32(min(n, math.MaxInt32)) } //nolint:gosec // bounded
+func count(n int) int32 { return int32(min(n, math.MaxInt32)) } //nolint:gosec // min prevents an overflow
 
 // shown returns at most MaxProviderTargets backends, and drops the details that exceed maxDetails. Backends that are not ready have
 // priority under both limits.

@@ -54,7 +54,7 @@ func (s *checkSuite) spares(what string, hold func() (<-chan struct{}, func()), 
 	s.Helper()
 	s.need(s.with.Hang != nil, "Hang")
 	c := s.checker()
-	s.p = c.(provider.Provider) //nolint:forcetypeassert // it is what Env.Provider has made
+	s.p = c.(provider.Provider) //nolint:forcetypeassert // checker returns the provider under test
 	req := s.request()
 	ref := s.ref(req, 1)
 	if before != nil {

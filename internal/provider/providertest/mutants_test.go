@@ -110,7 +110,7 @@ func (m *mutant) forceRemove(ctx context.Context, ref provider.Ref) error {
 	}
 	found, _, err := m.backend.read(ctx, OpDeleteRead, ref, zone)
 	if err != nil {
-		return nil //nolint:nilerr // it takes what it cannot read for gone
+		return nil //nolint:nilerr // this deliberate bug treats an unreadable instance as deleted
 	}
 	return m.wrap("delete", ref.ID, m.backend.remove(ctx, ref, zone, found.identity))
 }

@@ -19,7 +19,7 @@ type Outcome struct {
 
 // Recorder is a T that records failures and does not fail the real test. Tests use it to show that a rule catches a broken provider.
 type Recorder struct {
-	ctx  context.Context //nolint:containedctx // a T has one, as a testing.T does
+	ctx  context.Context //nolint:containedctx // Context returns it, as in testing.T
 	root *Recorder
 	name string
 

@@ -66,7 +66,7 @@ func (e *Env) defaults() {
 type suite struct {
 	T
 	env *Env
-	ctx context.Context //nolint:containedctx // that of the T beside it, with a logger; both end with the rule
+	ctx context.Context //nolint:containedctx // it is the context of T with a logger added, and ends with the subtest
 	// p is the provider under test.
 	p provider.Provider
 

@@ -9,7 +9,7 @@ import (
 )
 
 // Problem is one thing wrong with the configuration.
-type Problem struct { //nolint:errname // what is collected are problems; each is an error too
+type Problem struct { //nolint:errname // it is named as an item in a list of problems, although it implements error
 	// Line counts from 1; 0 where the problem has no line of its own.
 	Line int
 	// Entry names the provider, as in `provider "exits-eu"`, or gives its position in the list if its name is invalid. It is empty for

@@ -48,11 +48,11 @@ func (p *Provider) rest(ctx context.Context, at place) (*compute.Disk, error) {
 	disk, err := p.api.disk(ctx, at)
 	switch {
 	case absent(err):
-		return nil, nil //nolint:nilnil // that it is not there is the answer
+		return nil, nil //nolint:nilnil // nil means that the disk does not exist
 	case err != nil:
 		return nil, err
 	case len(disk.Users) > 0:
-		return nil, nil //nolint:nilnil // it is not a rest
+		return nil, nil //nolint:nilnil // a disk that a VM uses is not a leftover
 	}
 	return disk, nil
 }

@@ -31,7 +31,7 @@ func (p *Provider) lookPod(ctx context.Context, at place) (*corev1.Pod, error) {
 	pod := &corev1.Pod{}
 	err := p.api.get(ctx, pods, at, pod)
 	if absent(err, pods, at) {
-		return nil, nil //nolint:nilnil // that it is not there is the answer
+		return nil, nil //nolint:nilnil // nil means that the object does not exist
 	}
 	if err != nil {
 		return nil, err
@@ -43,7 +43,7 @@ func (p *Provider) lookSecret(ctx context.Context, at place) (*corev1.Secret, er
 	secret := &corev1.Secret{}
 	err := p.api.get(ctx, secrets, at, secret)
 	if absent(err, secrets, at) {
-		return nil, nil //nolint:nilnil // that it is not there is the answer
+		return nil, nil //nolint:nilnil // nil means that the object does not exist
 	}
 	if err != nil {
 		return nil, err

@@ -66,7 +66,7 @@ func needSquid(t *testing.T) {
 func startSquid(t *testing.T, settings squidSettings, creds *provider.Credentials) *squidProcess {
 	t.Helper()
 	needSquid(t)
-	dir, err := os.MkdirTemp("", "epx-squid-") //nolint:usetesting // another user has to get there
+	dir, err := os.MkdirTemp("", "epx-squid-") //nolint:usetesting // Squid may run as another user, who cannot access t.TempDir
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -188,7 +188,7 @@ func (l *lookup) interfaces(ctx context.Context, f *found, source libvirt.Domain
 			return nil, context.Canceled
 		}
 		defer done()
-		return api.DomainInterfaceAddresses(f.domain, uint32(source), 0) //nolint:gosec // an enumeration
+		return api.DomainInterfaceAddresses(f.domain, uint32(source), 0) //nolint:gosec // libvirt's enum values are small and not negative
 	})
 	if state.CompareAndSwap(idle, given) {
 		done() // the query was never sent

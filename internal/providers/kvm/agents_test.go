@@ -163,7 +163,7 @@ func TestAnAgentThatWasNotAsked(t *testing.T) {
 			for range 64 {
 				wg.Go(func() { _, _ = p.ListByTag(ctx) })
 			}
-			time.Sleep(time.Second) //nolint:forbidigo // in a bubble
+			time.Sleep(time.Second) //nolint:forbidigo // synctest fakes the clock, so no real time passes
 			return do()
 		})
 		seen := func() (n int) {

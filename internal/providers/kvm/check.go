@@ -132,7 +132,7 @@ func checkReason(ctx context.Context, err error) string {
 		return provider.CheckUnreachable
 	}
 	if e, ok := errors.AsType[libvirt.Error](err); ok {
-		switch libvirt.ErrorNumber(e.Code) { //nolint:exhaustive,gosec // an enumeration, of which these are told apart
+		switch libvirt.ErrorNumber(e.Code) { //nolint:exhaustive,gosec // error codes are small, and only these need their own result
 		case libvirt.ErrNoStoragePool:
 			return CheckPoolNotFound
 		case libvirt.ErrNoNetwork:

@@ -38,8 +38,8 @@ func domainXML(g guest) (string, error) {
 		Type: m.DomainType, Name: g.name, UUID: g.uuid,
 		Title:    "egress proxy",
 		Metadata: &libvirtxml.DomainMetadata{XML: string(meta)},
-		Memory:   &libvirtxml.DomainMemory{Value: uint(m.MemoryMiB), Unit: "MiB"}, //nolint:gosec // bounded by the configuration
-		VCPU:     &libvirtxml.DomainVCPU{Value: uint(m.VCPUs)},                    //nolint:gosec // bounded by the configuration
+		Memory:   &libvirtxml.DomainMemory{Value: uint(m.MemoryMiB), Unit: "MiB"}, //nolint:gosec // config validation limits the value
+		VCPU:     &libvirtxml.DomainVCPU{Value: uint(m.VCPUs)},                    //nolint:gosec // config validation limits the value
 		OS: &libvirtxml.DomainOS{
 			Type:        &libvirtxml.DomainOSType{Machine: m.Machine, Type: "hvm"},
 			BootDevices: []libvirtxml.DomainBootDevice{{Dev: "hd"}},
@@ -130,7 +130,7 @@ func nic(g guest) libvirtxml.DomainInterface {
 func overlayXML(name string, capacity int64, basePath, baseFormat string) (string, error) {
 	v := libvirtxml.StorageVolume{
 		Name:     name,
-		Capacity: &libvirtxml.StorageVolumeSize{Unit: "bytes", Value: uint64(capacity)}, //nolint:gosec // never negative
+		Capacity: &libvirtxml.StorageVolumeSize{Unit: "bytes", Value: uint64(capacity)}, //nolint:gosec // a size is never negative
 		Target:   &libvirtxml.StorageVolumeTarget{Format: &libvirtxml.StorageVolumeTargetFormat{Type: "qcow2"}},
 		BackingStore: &libvirtxml.StorageVolumeBackingStore{
 			Path: basePath, Format: &libvirtxml.StorageVolumeTargetFormat{Type: baseFormat},
@@ -142,8 +142,8 @@ func overlayXML(name string, capacity int64, basePath, baseFormat string) (strin
 func rawXML(name string, capacity, allocation int64) (string, error) {
 	v := libvirtxml.StorageVolume{
 		Name:       name,
-		Capacity:   &libvirtxml.StorageVolumeSize{Unit: "bytes", Value: uint64(capacity)},   //nolint:gosec // never negative
-		Allocation: &libvirtxml.StorageVolumeSize{Unit: "bytes", Value: uint64(allocation)}, //nolint:gosec // never negative
+		Capacity:   &libvirtxml.StorageVolumeSize{Unit: "bytes", Value: uint64(capacity)},   //nolint:gosec // a size is never negative
+		Allocation: &libvirtxml.StorageVolumeSize{Unit: "bytes", Value: uint64(allocation)}, //nolint:gosec // a size is never negative
 		Target:     &libvirtxml.StorageVolumeTarget{Format: &libvirtxml.StorageVolumeTargetFormat{Type: "raw"}},
 	}
 	return v.Marshal()

@@ -87,7 +87,7 @@ func classify(err error) (reason string, class error) {
 		return "", provider.ErrTransient
 	}
 	if e, ok := errors.AsType[libvirt.Error](err); ok {
-		if class := codes[libvirt.ErrorNumber(e.Code)]; class != nil { //nolint:gosec // an enumeration
+		if class := codes[libvirt.ErrorNumber(e.Code)]; class != nil { //nolint:gosec // libvirt's enum values are small and not negative
 			return "", class
 		}
 		return "", provider.ErrTransient

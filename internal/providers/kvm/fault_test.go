@@ -117,7 +117,7 @@ func blackHole(t *testing.T, w *world, p *kvm.Provider, host *wiretest.Server, o
 	if d := time.Since(began); d != 0 {
 		t.Errorf("the other host took %v", d)
 	}
-	time.Sleep(aliveLimit) //nolint:forbidigo // in a bubble
+	time.Sleep(aliveLimit) //nolint:forbidigo // synctest fakes the clock, so no real time passes
 	synctest.Wait()
 	if n := host.Open(); n > 1 {
 		t.Errorf("%d connections are open", n)

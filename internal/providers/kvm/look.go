@@ -67,7 +67,7 @@ func (h *host) read(ctx context.Context, lookup func(context.Context) (libvirt.D
 		f, err = h.describe(ctx, d)
 	}
 	if session.Absent(err) {
-		return nil, nil //nolint:nilnil // that it is not there is the answer
+		return nil, nil //nolint:nilnil // nil means that the domain does not exist
 	}
 	return f, err
 }

@@ -154,8 +154,8 @@ func (p *Provider) fits(ctx context.Context, h *host, at place, req provider.Cre
 	}
 	// Disks are thin-provisioned, so the administrator may overcommit the pool. The request is rejected only if the pool's free space
 	// could not hold even this one disk at its full size.
-	disk := uint64(max(machine.DiskGiB*gib, atLeast)) //nolint:gosec // bounded by the configuration
-	memory := uint64(machine.MemoryMiB)               //nolint:gosec // bounded by the configuration
+	disk := uint64(max(machine.DiskGiB*gib, atLeast)) //nolint:gosec // config validation limits the value
+	memory := uint64(machine.MemoryMiB)               //nolint:gosec // config validation limits the value
 	if free >= memory && available >= disk {
 		return nil
 	}

@@ -152,7 +152,7 @@ func upload(ctx context.Context, c caller, v libvirt.StorageVol, from io.Reader,
 	g := &gate{r: from}
 	defer g.shut()
 	_, err := unlimited(ctx, c, "StorageVolUpload", func(api session.API) (struct{}, error) {
-		return struct{}{}, api.StorageVolUpload(v, g, 0, uint64(length), 0) //nolint:gosec // never negative
+		return struct{}{}, api.StorageVolUpload(v, g, 0, uint64(length), 0) //nolint:gosec // a size is never negative
 	})
 	return err
 }

@@ -121,7 +121,7 @@ func (p *Provider) signal(r record, sig syscall.Signal) error {
 	if err != nil {
 		return err
 	}
-	defer proc.Release() //nolint:errcheck // nothing to do about it
+	defer proc.Release() //nolint:errcheck // a failure to release the handle cannot be handled
 	if again, err := p.holding(r); err != nil || again != h {
 		return err // The process has just exited, which the caller notices when it polls.
 	}
@@ -162,7 +162,7 @@ func (p *Provider) unlink(r record) error {
 	if err != nil {
 		return err
 	}
-	defer f.Close() //nolint:errcheck // only locked
+	defer f.Close() //nolint:errcheck // the file is only locked, not written
 	release, err := instancelock.TryTake(f)
 	if err != nil {
 		return fmt.Errorf("the record is still locked: %w", err)

@@ -54,7 +54,7 @@ func (h *history) use(folder *os.Root, exit netip.Addr) {
 		h.note(exit)
 		return
 	}
-	defer dir.Close() //nolint:errcheck // nothing is buffered
+	defer dir.Close() //nolint:errcheck // a directory handle has no buffered writes to lose
 	h.load(dir)
 	h.note(exit)
 	h.store(dir)

@@ -31,7 +31,7 @@ func (p *Provider) holder(name string) (hold, error) {
 	if err != nil {
 		return hold{}, err
 	}
-	defer f.Close() //nolint:errcheck // only asked
+	defer f.Close() //nolint:errcheck // nothing is written through f
 	info, err := f.Stat()
 	if err != nil {
 		return hold{}, err

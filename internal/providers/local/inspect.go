@@ -66,7 +66,7 @@ func (p *Provider) inspectFolder(ctx context.Context, details map[string]string)
 	if err != nil {
 		return nil, err
 	}
-	defer f.Close() //nolint:errcheck // only asked
+	defer f.Close() //nolint:errcheck // nothing is written through f
 	fd := int(f.Fd())
 	switch err := unix.Faccessat(fd, ".", unix.W_OK|unix.X_OK, unix.AT_EACCESS); {
 	case errors.Is(err, unix.EROFS):
@@ -86,16 +86,16 @@ func (p *Provider) inspectRoom(fd int, details map[string]string) error {
 	if err := unix.Fstatfs(fd, &st); err != nil {
 		return fmt.Errorf("the state directory's file system cannot be read: %w", err)
 	}
-	blocks := uint64(st.Bavail) //nolint:unconvert // of another type on other systems
+	blocks := uint64(st.Bavail) //nolint:unconvert // the field's type depends on the operating system
 	if os.Geteuid() == 0 {
-		blocks = uint64(st.Bfree) //nolint:unconvert // as above
+		blocks = uint64(st.Bfree) //nolint:unconvert // the field's type depends on the operating system
 	}
-	free := blocks * uint64(st.Bsize) //nolint:gosec // it is not negative
+	free := blocks * uint64(st.Bsize) //nolint:gosec // a block size is never negative
 	details["stateDirFreeMiB"] = strconv.FormatUint(free>>20, 10)
 	switch {
 	case free < leastRoom:
 		return &checkError{CheckStateDirFull, errors.New("the state directory's file system has less than 1 MiB left")}
-	case st.Files > 0 && uint64(st.Ffree) < leastFiles: //nolint:unconvert // as above
+	case st.Files > 0 && uint64(st.Ffree) < leastFiles: //nolint:unconvert // the field's type depends on the operating system
 		return &checkError{CheckStateDirFull, fmt.Errorf("the state directory's file system has fewer than %d free inodes", leastFiles)}
 	}
 	return nil

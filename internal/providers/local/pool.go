@@ -136,7 +136,7 @@ func noSlot(port int32, taken, refused int, why error) error {
 func usableFor(ctx context.Context, port int32) func(slot) error {
 	return func(s slot) error {
 		var c net.ListenConfig
-		l, err := c.Listen(ctx, "tcp", netip.AddrPortFrom(s.listen, uint16(port)).String()) //nolint:gosec // Plan has checked it
+		l, err := c.Listen(ctx, "tcp", netip.AddrPortFrom(s.listen, uint16(port)).String()) //nolint:gosec // Plan has checked that the port is 1 to 65535
 		if err != nil {
 			return err
 		}

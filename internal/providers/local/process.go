@@ -26,15 +26,15 @@ func (p *Provider) start(ctx context.Context, r record) error {
 	if err != nil {
 		return err
 	}
-	defer log.Close() //nolint:errcheck // the child writes, not we
+	defer log.Close() //nolint:errcheck // only the child process writes to the log
 	ready, child, err := os.Pipe()
 	if err != nil {
 		return err
 	}
-	defer ready.Close() //nolint:errcheck // only read
+	defer ready.Close() //nolint:errcheck // this end of the pipe is only read
 
 	// CommandContext is not used, because the process must outlive this call and the operator.
-	cmd := exec.Command(p.config.Binary, p.arguments(r)...) //nolint:gosec,noctx // the operator's own configuration; no context, as above
+	cmd := exec.Command(p.config.Binary, p.arguments(r)...) //nolint:gosec,noctx // the binary comes from the operator's configuration, and the process outlives ctx
 	cmd.Dir, cmd.Env = p.dir, []string{}                    // The proxy must not inherit the operator's environment.
 	cmd.Stdout, cmd.Stderr, cmd.ExtraFiles = log, log, []*os.File{child}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}

@@ -68,7 +68,7 @@ func (p *Provider) read(name string) (record, error) {
 	if err != nil {
 		return record{}, err
 	}
-	defer f.Close() //nolint:errcheck // only read
+	defer f.Close() //nolint:errcheck // the file is only read
 	data, err := readBounded(f, maxRecord)
 	if err != nil {
 		return record{}, err

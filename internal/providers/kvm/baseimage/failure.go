@@ -17,7 +17,7 @@ const (
 )
 
 // Progress is the error that reports that an image is still being downloaded. Its class is provider.ErrTransient.
-type Progress struct { //nolint:errname // it is what one waits for, not what went wrong
+type Progress struct { //nolint:errname // it reports a download in progress, not a failure
 	// Image is the name of the image.
 	Image string
 	// Percent is the share of the file that has been received, rounded down to a multiple of 10.
@@ -33,7 +33,7 @@ func (p *Progress) Error() string {
 func (*Progress) Unwrap() error { return provider.ErrTransient }
 
 // Failure is the error that explains why an image is missing and is not being downloaded.
-type Failure struct { //nolint:errname // as Progress beside it
+type Failure struct { //nolint:errname // it is named to match Progress
 	// Class is ErrTransient, ErrPermanent, ErrQuotaExceeded or ErrDenied of package provider.
 	Class error
 	// Message is safe to show to users. It is one line of at most 512 bytes, has no secrets, and is the same for the same failure.

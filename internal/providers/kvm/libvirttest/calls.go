@@ -16,7 +16,7 @@ import (
 type calls struct{ d *Daemon }
 
 func refuse(code libvirt.ErrorNumber, format string, args ...any) error {
-	return libvirt.Error{Code: uint32(code), Message: fmt.Sprintf(format, args...)} //nolint:gosec // an enumeration
+	return libvirt.Error{Code: uint32(code), Message: fmt.Sprintf(format, args...)} //nolint:gosec // libvirt's enum values are small and not negative
 }
 
 func address(n int) string { return fmt.Sprintf("192.168.%d.%d", 122+n/250, 2+n%250) }
@@ -31,7 +31,7 @@ func (c *calls) ConnectGetCapabilities() (string, error) {
 func (c *calls) NodeGetMemoryStats(nparams, _ int32, _ uint32) ([]libvirt.NodeGetMemoryStats, int32, error) {
 	c.d.mu.Lock()
 	defer c.d.mu.Unlock()
-	switch n := int32(len(c.d.stats)); { //nolint:gosec // a few
+	switch n := int32(len(c.d.stats)); { //nolint:gosec // the fake holds too few items to overflow
 	case c.d.noStats:
 		return nil, 0, nil
 	case nparams == 0 && n > 0:
@@ -50,7 +50,7 @@ func (c *calls) ConnectListAllDomains(int32, libvirt.ConnectListAllDomainsFlags)
 	for _, dom := range c.d.sorted() {
 		out = append(out, dom.Domain)
 	}
-	return out, uint32(len(out)), nil //nolint:gosec // a few
+	return out, uint32(len(out)), nil //nolint:gosec // the fake holds too few items to overflow
 }
 
 func (c *calls) DomainLookupByName(name string) (libvirt.Domain, error) {
@@ -96,7 +96,7 @@ func (c *calls) DomainGetState(h libvirt.Domain, _ uint32) (state, reason int32,
 }
 
 func (c *calls) DomainGetInfo(h libvirt.Domain) (state uint8, maxKiB, kib uint64, cpus uint16, cpuTime uint64, err error) {
-	err = c.domain(h, func(dom *domain) error { state, maxKiB, kib, cpus = uint8(dom.state), 512<<10, 512<<10, 1; return nil }) //nolint:gosec // small
+	err = c.domain(h, func(dom *domain) error { state, maxKiB, kib, cpus = uint8(dom.state), 512<<10, 512<<10, 1; return nil }) //nolint:gosec // a domain state fits in a byte
 	return state, maxKiB, kib, cpus, cpuTime, err
 }
 
@@ -204,7 +204,7 @@ func (c *calls) DomainAgentSetResponseTimeout(h libvirt.Domain, _ int32, _ uint3
 
 func (c *calls) DomainInterfaceAddresses(h libvirt.Domain, source, _ uint32) (all []libvirt.DomainInterface, err error) {
 	err = c.domain(h, func(dom *domain) error {
-		answer, ok := dom.answers[libvirt.DomainInterfaceAddressesSource(source)] //nolint:gosec // an enumeration
+		answer, ok := dom.answers[libvirt.DomainInterfaceAddressesSource(source)] //nolint:gosec // libvirt's enum values are small and not negative
 		if all = slices.Clone(answer); ok {
 			return nil
 		}
@@ -226,7 +226,7 @@ func (c *calls) NetworkLookupByName(name string) (libvirt.Network, error) {
 func (c *calls) NetworkGetDhcpLeases(libvirt.Network, libvirt.OptString, int32, uint32) ([]libvirt.NetworkDhcpLease, uint32, error) {
 	c.d.mu.Lock()
 	defer c.d.mu.Unlock()
-	return slices.Clone(c.d.leases), uint32(len(c.d.leases)), nil //nolint:gosec // a few
+	return slices.Clone(c.d.leases), uint32(len(c.d.leases)), nil //nolint:gosec // the fake holds too few items to overflow
 }
 
 func (c *calls) StoragePoolLookupByName(name string) (libvirt.StoragePool, error) {
@@ -239,7 +239,7 @@ func (c *calls) StoragePoolLookupByName(name string) (libvirt.StoragePool, error
 func (c *calls) StoragePoolGetInfo(libvirt.StoragePool) (state uint8, capacity, allocation, available uint64, err error) {
 	c.d.mu.Lock()
 	defer c.d.mu.Unlock()
-	return uint8(c.d.state), 2 << 40, 2<<40 - c.d.room, c.d.room, nil //nolint:gosec // an enumeration
+	return uint8(c.d.state), 2 << 40, 2<<40 - c.d.room, c.d.room, nil //nolint:gosec // libvirt's enum values are small and not negative
 }
 
 func (c *calls) StoragePoolGetXMLDesc(p libvirt.StoragePool, _ libvirt.StorageXMLFlags) (string, error) {
@@ -255,7 +255,7 @@ func (c *calls) StoragePoolListAllVolumes(p libvirt.StoragePool, _ int32, _ uint
 	for _, name := range c.d.Volumes() {
 		out = append(out, libvirt.StorageVol{Pool: p.Name, Name: name, Key: PoolFolder + "/" + name})
 	}
-	return out, uint32(len(out)), nil //nolint:gosec // a few
+	return out, uint32(len(out)), nil //nolint:gosec // the fake holds too few items to overflow
 }
 
 func (c *calls) volume(name string, f func(*volume) error) error {
@@ -318,7 +318,7 @@ func (c *calls) StorageVolUpload(h libvirt.StorageVol, from io.Reader, _, length
 	if err := c.volume(h.Name, func(*volume) error { return nil }); err != nil {
 		return err
 	}
-	content, err := io.ReadAll(io.LimitReader(from, int64(length)+1)) //nolint:gosec // from a test
+	content, err := io.ReadAll(io.LimitReader(from, int64(length)+1)) //nolint:gosec // tests upload only small volumes
 	if err != nil {
 		return err
 	}

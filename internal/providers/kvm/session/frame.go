@@ -35,7 +35,7 @@ type header struct {
 
 func parseHeader(b *[minFrame]byte) header {
 	n := func(i int) uint32 { return binary.BigEndian.Uint32(b[4*i:]) }
-	return header{n(0), n(1), n(3), n(4), int32(n(5)), n(6)} //nolint:gosec // a serial is signed
+	return header{n(0), n(1), n(3), n(4), int32(n(5)), n(6)} //nolint:gosec // go-libvirt represents the serial number as an int32
 }
 
 // framed wraps a connection and validates incoming packets before the libvirt client library sees them. It ends the connection on an

@@ -54,7 +54,7 @@ type Clock = clock.WithTicker
 // is safe for concurrent use.
 type Host struct {
 	opts Options
-	ctx  context.Context //nolint:containedctx // the life of the connections, which are no single caller's
+	ctx  context.Context //nolint:containedctx // it controls the connections, which all callers share
 	stop context.CancelCauseFunc
 	wg   sync.WaitGroup
 
@@ -83,7 +83,7 @@ func New(o Options) *Host {
 func (h *Host) Close() {
 	h.stop(errClosed)
 	h.mu.Lock()   // wait for any caller that is adding to h.wg under the lock
-	h.mu.Unlock() //nolint:staticcheck // nothing else is to be done meanwhile
+	h.mu.Unlock() //nolint:staticcheck // the critical section is empty on purpose
 	h.wg.Wait()
 }
 

@@ -50,7 +50,7 @@ func TestDoesNotDialByItself(t *testing.T) {
 		if err := version(ctx, r.Host); !errors.Is(err, why) {
 			t.Error(err)
 		}
-		time.Sleep(time.Hour) //nolint:forbidigo // in a bubble
+		time.Sleep(time.Hour) //nolint:forbidigo // synctest fakes the clock, so no real time passes
 		r.connections("unused", 0, 0)
 	})
 }
@@ -120,7 +120,7 @@ func TestACallGivenUpLeavesOthersAlone(t *testing.T) {
 		}); d != time.Second {
 			t.Errorf("giving up took %v", d)
 		}
-		time.Sleep(9 * time.Minute) //nolint:forbidigo // in a bubble
+		time.Sleep(9 * time.Minute) //nolint:forbidigo // synctest fakes the clock, so no real time passes
 		if n := r.times("ConnectGetLibVersion"); n < 9*4 {
 			t.Errorf("the host was asked %d times whether it is alive", n)
 		}
@@ -195,7 +195,7 @@ func TestKeepalive(t *testing.T) {
 	bubble(t, "", func(o *session.Options) { o.Clock = clk }, func(t *testing.T, r *rig) {
 		r.works("before")
 		synctest.Wait()
-		time.Sleep(time.Hour) //nolint:forbidigo // in a bubble
+		time.Sleep(time.Hour) //nolint:forbidigo // synctest fakes the clock, so no real time passes
 		for i := range 3 {
 			clk.Step(15*time.Second - 1)
 			synctest.Wait()
@@ -218,9 +218,9 @@ func TestKeepalive(t *testing.T) {
 		r.connections("refused", 1, 1)
 		r.server.SetFault(on("ConnectGetLibVersion", silent))
 		clk.Step(15 * time.Second)
-		time.Sleep(10*time.Second - 1) //nolint:forbidigo // in a bubble
+		time.Sleep(10*time.Second - 1) //nolint:forbidigo // synctest fakes the clock, so no real time passes
 		r.connections("not yet", 1, 1)
-		time.Sleep(time.Nanosecond) //nolint:forbidigo // in a bubble
+		time.Sleep(time.Nanosecond) //nolint:forbidigo // synctest fakes the clock, so no real time passes
 		r.connections("silent", 1, 0)
 		r.server.SetFault(nil)
 		r.works("afterwards")

@@ -22,7 +22,7 @@ type Link struct {
 	suspect chan struct{}
 	// life is cancelled when the connection or its Host is closed, and its cause says why. Calling end closes the connection. Only
 	// the first cause is kept.
-	life context.Context //nolint:containedctx // it is the connection's
+	life context.Context //nolint:containedctx // it lasts as long as the connection, not one call
 	end  context.CancelCauseFunc
 }
 

@@ -59,7 +59,7 @@ func fits(t reflect.Type, b []byte) error {
 
 // skip skips one XDR-encoded value of type t at the start of b and returns the remaining bytes.
 func skip(t reflect.Type, b []byte) (rest []byte, err error) {
-	switch t.Kind() { //nolint:exhaustive // answers hold no others
+	switch t.Kind() { //nolint:exhaustive // all other kinds in responses take four bytes, as handled below
 	case reflect.Int64, reflect.Uint64, reflect.Float64:
 		return cut(b, 8)
 	case reflect.String:
