@@ -17,6 +17,9 @@ type Credentials struct{ KeyID, Secret, Token string }
 // String hides the credentials from formatting.
 func (Credentials) String() string { return "Credentials{hidden}" }
 
+// GoString hides the credentials from %#v.
+func (c Credentials) GoString() string { return c.String() }
+
 type credentialsKey struct{}
 
 // CredentialsFrom returns the credentials of the request that API.Do runs with ctx.
