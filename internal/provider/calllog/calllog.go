@@ -76,7 +76,12 @@ func (l *logged) Create(ctx context.Context, req provider.CreateRequest, ref pro
 	if req.Credentials != nil {
 		words = []string{req.Credentials.Password}
 	}
-	ctx = Hiding(Begin(ctx, l.typ, l.name, "create", ref.ID), message.NewSecrets(words, []string{req.CloudInit}))
+	documents := []string{req.CloudInit}
+	if req.TLS != nil {
+		// The key counts as a document, because a backend may quote only some of its lines.
+		documents = append(documents, req.TLS.Key)
+	}
+	ctx = Hiding(Begin(ctx, l.typ, l.name, "create", ref.ID), message.NewSecrets(words, documents))
 	return Outcome(Logger(ctx), l.Provider.Create(ctx, req, ref))
 }
 
@@ -110,8 +115,8 @@ func Hiding(ctx context.Context, secrets *message.Secrets) context.Context {
 	return context.WithValue(ctx, secretsKey{}, &hidden{secrets, outer})
 }
 
-// Redact returns a backend's message as it may appear in an error or a log: cleaned, and without the cloud-init and password of
-// the Create that ctx belongs to. Backends quote the values that they reject.
+// Redact returns a backend's message as it may appear in an error or a log: cleaned, and without the cloud-init, password and TLS
+// key of the Create that ctx belongs to. Backends quote the values that they reject.
 func Redact(ctx context.Context, text string) string {
 	const longest = 4 << 10 // Hide is slow on long texts, and Clean keeps far less.
 	text = text[:min(len(text), longest)]
