@@ -364,3 +364,21 @@ func TestTheGateShowsNoSecrets(t *testing.T) {
 		}
 	})
 }
+
+// A Plan that names no backend can also trip the circuit breaker, so its error must be redacted too.
+func TestADeniedPlanShowsNoSecretsToOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		denied := provider.Wrap(provider.ErrDenied, "plan", "exits", "", errors.New("not allowed with password hunter2hunter2"))
+		// The struct hides the Target method, so that all calls share one circuit breaker.
+		p := instrument.WithGuard(struct{ provider.Provider }{newPlain(denied)}, "exits", clock.RealClock{})
+		ctx := instrument.WithSecrets(t.Context(), message.NewSecrets([]string{"hunter2hunter2"}, nil))
+		if _, err := p.Plan(ctx, provider.CreateRequest{}); !errors.Is(err, provider.ErrDenied) {
+			t.Fatalf("Plan = %v, want ErrDenied", err)
+		}
+		err := get(t, p, "y")
+		expectShut(t, "another call", err, provider.ErrDenied, 0, "not allowed")
+		if strings.Contains(err.Error(), "hunter2") {
+			t.Errorf("another call shows a secret: %v", err)
+		}
+	})
+}

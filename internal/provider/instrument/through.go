@@ -26,7 +26,8 @@ func (g *guarded) planFreely(ctx context.Context, req provider.CreateRequest) (s
 	defer g.mu.Unlock()
 	g.use(-1)
 	if g.targeter == nil && errors.Is(provider.Class(err), provider.ErrDenied) {
-		g.target("").failed(began, began, g.next(), g.clock.Now(), shutDenied, provider.Cause(err))
+		secrets, _ := ctx.Value(secretsKey{}).(*message.Secrets)
+		g.target("").failed(began, began, g.next(), g.clock.Now(), shutDenied, secrets.Hide(provider.Cause(err)))
 	}
 	return id, err
 }
