@@ -16,7 +16,8 @@ import (
 // maxAnswerBytes is the size limit of a response body, unless call.maxBytes overrides it.
 const maxAnswerBytes = 1 << 20
 
-var errAnswerTooLarge = fmt.Errorf("%w: it is larger than %d bytes", ErrBadAnswer, maxAnswerBytes)
+// errAnswerTooLarge means that a response body exceeded its limit. send completes the message with the limit of the call.
+var errAnswerTooLarge = fmt.Errorf("%w: it is larger", ErrBadAnswer)
 
 // call is one request to the API.
 type call struct {
@@ -106,7 +107,7 @@ func (c *Client) send(ctx context.Context, r call, token string) (*answer, error
 	case err != nil:
 		return nil, gaveUp(whole, err)
 	case len(a.body) > maxBytes:
-		return nil, errAnswerTooLarge
+		return nil, fmt.Errorf("%w than %d bytes", errAnswerTooLarge, maxBytes)
 	}
 	return a, nil
 }
