@@ -4,9 +4,11 @@ package local_test
 
 import (
 	"context"
+	"encoding/base64"
 	"encoding/json"
 	"net/http"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -59,11 +61,20 @@ func TestCredentialsShowNowhere(t *testing.T) {
 	req := w.request()
 	req.Credentials = &provider.Credentials{Username: user, Password: secret, Revision: "r1"}
 	ref, inst := w.created(p, req)
-	for range 2 {
-		_, _, err := through(address(inst), "http://127.0.0.1:1/", req.Credentials)
+	site := target(t)
+	said, hidden := map[string]string{}, []string{user, secret}
+	// The wrong credentials contain the right ones, so the search at the end of the test finds either.
+	for _, creds := range []provider.Credentials{
+		{Username: user, Password: secret + "-wrong"}, {Username: user + "-wrong", Password: secret}, *req.Credentials,
+	} {
+		status, body, err := through(address(inst), site.URL, &creds)
 		must(t, err)
+		if wrong := creds != *req.Credentials; wrong != (status == http.StatusProxyAuthRequired) {
+			t.Errorf("status %d for user %q with password %q", status, creds.Username, creds.Password)
+		}
+		said["the response to "+creds.Username+":"+creds.Password] = body
+		hidden = append(hidden, base64.StdEncoding.EncodeToString([]byte(creds.Username+":"+creds.Password)))
 	}
-	said := map[string]string{}
 	read := func(file string) {
 		data, err := os.ReadFile(file)
 		must(t, err)
@@ -105,7 +116,7 @@ func TestCredentialsShowNowhere(t *testing.T) {
 		}
 	}
 	for where, text := range said {
-		if strings.Contains(text, user) || strings.Contains(text, secret) {
+		if slices.ContainsFunc(hidden, func(s string) bool { return strings.Contains(text, s) }) {
 			t.Errorf("%s shows the credentials: %s", where, text)
 		}
 	}
