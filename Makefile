@@ -275,6 +275,10 @@ bench-crawl: controlplane ## Crawl HTTPS sites that block, with inspection and w
 bench-real: controlplane ## Crawl nginx, HAProxy and other real servers beside a retry loop, and fail on a missed bound; ROW=a,b selects rows (needs root and hack/install servers).
 	tools=$$(hack/python-env curl_cffi); $(GO) run ./hack/bench/real -python "$${tools:+$$tools/bin/}python3" -row '$(ROW)' $(REALFLAGS)
 
+.PHONY: bench-worlds
+bench-worlds: ## Crawl WORLDS (500) generated sites from SEED (0) on with the gateway and with a retry loop, in simulated time, and fail on a missed bound.
+	$(GO) test -C test/pushback -timeout 0 -run '^TestWorlds_' -seed $(or $(SEED),0) -worlds $(or $(WORLDS),500)
+
 .PHONY: bench-pace
 bench-pace: controlplane ## Measure a Site's total rate under faults, autoscaling for paced sites and the cost of 10,000 Sites, and fail on a missed bound.
 	$(GO) run ./hack/bench/crawl -mode limits

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"io"
+	"math/rand/v2"
 	"net/http"
 	"strings"
 	"sync"
@@ -21,12 +22,19 @@ type sites struct {
 	model               model
 	robots              string
 	roundTrip, pageTime time.Duration
+	// jitter is the part by which the time for a page varies.
+	jitter float64
 
-	mu      sync.Mutex
+	mu sync.Mutex
+	// busy counts by address and by cookie.
 	busy    map[string]int
 	allBusy int
 	// requests and rejected count what the model has seen. vendorPages and vendorBytes are what has passed the rotating proxy.
 	requests, rejected, vendorPages, vendorBytes int
+}
+
+func newSites(s *setup) *sites {
+	return &sites{model: s.model, robots: s.robots, roundTrip: s.roundTrip, pageTime: s.pageTime, jitter: s.jitter, busy: map[string]int{}}
 }
 
 // stream ends its context when it is cut.
@@ -66,7 +74,7 @@ func (s *sites) RoundTrip(ctx context.Context, req *message.Request, a *transpor
 	size := 0
 	switch {
 	case r == nil:
-		sleep(ctx, s.pageTime)
+		sleep(ctx, seconds(s.pageTime.Seconds()*(1+s.jitter*(2*rand.Float64()-1))))
 		size = s.leave(address, req)
 		r = status(http.StatusOK)
 	case r.drops:
@@ -110,7 +118,8 @@ func (s *sites) arrive(address string, req *message.Request) *rejection {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.requests++
-	v := &visit{address: address, url: req.Path, now: time.Now(), busy: s.busy[address], allBusy: s.allBusy}
+	cookie := cookieOf(req)
+	v := &visit{address: address, url: req.Path, now: time.Now(), cookie: cookie, busy: s.busy[address], allBusy: s.allBusy, cookieBusy: s.busy[cookie]}
 	if body, posted := req.Body.(*message.Buffer); posted {
 		v.url = string(body.Content)
 	}
@@ -120,8 +129,16 @@ func (s *sites) arrive(address string, req *message.Request) *rejection {
 		return r
 	}
 	s.busy[address]++
+	s.busy[cookie]++
 	s.allBusy++
 	return nil
+}
+
+func cookieOf(req *message.Request) string {
+	if f := req.Find("Cookie"); f != nil {
+		return f.Value
+	}
+	return ""
 }
 
 // leave returns the size of the body.
@@ -129,6 +146,7 @@ func (s *sites) leave(address string, req *message.Request) int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.busy[address]--
+	s.busy[cookieOf(req)]--
 	s.allBusy--
 	if req.Method == http.MethodHead {
 		return 0

@@ -16,8 +16,10 @@ type visit struct {
 	// address is the exit, and url has the query. For a POST it is the body, which names the page.
 	address, url string
 	now          time.Time
-	// busy counts the pages that are being served to the address, and allBusy those for everybody.
-	busy, allBusy int
+	// cookie is empty for a request without one.
+	cookie string
+	// busy counts the pages that are being served to the address, allBusy those for everybody, and cookieBusy those for the cookie.
+	busy, allBusy, cookieBusy int
 }
 
 func (v *visit) path() string {

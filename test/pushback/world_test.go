@@ -42,8 +42,11 @@ type setup struct {
 	pages, clients int
 	// roundTrip is to the site, which takes pageTime for a page. newExit is how long the pool takes to replace a member.
 	roundTrip, pageTime, newExit time.Duration
-	// members are those of the pool.
+	// jitter is the part by which pageTime varies.
+	jitter float64
+	// members are those of the pool. With listed, they are an imported list instead, which nothing replaces.
 	members, gateways int
+	listed            bool
 	// vendor adds a rotating proxy in the tier above the pool.
 	vendor bool
 	// parameters are added to the user name. With sessions, each client has its own.
@@ -69,7 +72,8 @@ type result struct {
 	delivered, requests, rejected, vendorPages, vendorBytes int
 	// purchases has when each exit was bought.
 	purchases []time.Duration
-	took      time.Duration
+	// took is the time for the whole crawl, and lastPage that until the last page was delivered.
+	took, lastPage time.Duration
 	// findings are the conclusions that the operator has at the end.
 	findings []string
 	// blockedTries counts the responses that its usage has as banned or rate limited.
@@ -181,7 +185,7 @@ func (w *world) stop() {
 
 func newWorld(t *testing.T, s setup) *world {
 	w := &world{T: t, setup: s, fleet: fleet.NewStore(), result: result{setup: s}}
-	w.sites = &sites{model: s.model, robots: s.robots, roundTrip: s.roundTrip, pageTime: s.pageTime, busy: map[string]int{}}
+	w.sites = newSites(&s)
 	api := w.startOperator()
 	for i := range s.members {
 		w.addMember(i)
@@ -199,7 +203,9 @@ func newWorld(t *testing.T, s setup) *world {
 	}
 	synctest.Wait()
 	w.began = time.Now()
-	w.background(w.replaceBanned)
+	if !s.listed {
+		w.background(w.replaceBanned)
+	}
 	return w
 }
 
@@ -255,7 +261,15 @@ func (w *world) add(p *fleet.Proxy) {
 	w.fleet.SetVerdict(p.Key, fleet.Verdict{Subject: subject, Health: fleet.Healthy})
 }
 
-func (w *world) addMember(n int) { w.add(&fleet.Proxy{UID: fmt.Sprint("member-", n), Pool: "pool"}) }
+func member(n int) string { return fmt.Sprint("member-", n) }
+
+func (w *world) addMember(n int) {
+	if w.listed {
+		w.add(&fleet.Proxy{UID: member(n), Source: "list"})
+		return
+	}
+	w.add(&fleet.Proxy{UID: member(n), Pool: "pool"})
+}
 
 // replaceBanned is a pool with afterBans: 1. A banned member stays until its successor is ready.
 func (w *world) replaceBanned(ctx context.Context) {
@@ -328,17 +342,15 @@ func (w *world) note(delivered bool, took time.Duration) {
 	w.result.slowest = max(w.result.slowest, took)
 	if delivered {
 		w.result.delivered++
+		w.result.lastPage = time.Since(w.began)
 	}
 }
 
 // fetch reports whether the client has got the page.
 func (w *world) fetch(client, page int) bool {
-	user, host, path := w.access.Username+",inspect"+w.parameters, "shop.test", fmt.Sprint("/page/", page)
+	user := w.access.Username + ",inspect" + w.parameters
 	if w.sessions {
 		user += fmt.Sprint(",session=s", client)
-	}
-	if w.manyHosts {
-		host = fmt.Sprintf("shop-%d.test", page)
 	}
 	route, rejected := w.replica[client%w.gateways].Admit(user, w.access.Password.Reveal(), true)
 	if rejected != nil {
@@ -346,23 +358,31 @@ func (w *world) fetch(client, page int) bool {
 		return false
 	}
 	defer route.Close()
-	req := &message.Request{
-		Head:        message.Head{Method: http.MethodGet, Target: "http://" + host + path, Fields: []message.Field{{Name: "Host", Value: host, Kind: message.Host}}},
-		Destination: message.Destination{Host: host, Address: host + ":80"}, Authority: host, Path: path, Client: message.NoClient{},
-	}
-	if w.cookies {
-		req.Fields = append(req.Fields, message.Field{Name: "Cookie", Value: "id=1"})
-	}
-	if w.posts {
-		req.Method = http.MethodPost
-		req.Path = queryPath
-		req.Body = &message.Buffer{Content: []byte(path)}
-		req.Length = int64(len(path))
-	}
-	resp, failed := route.RoundTrip(w.Context(), req)
+	resp, failed := route.RoundTrip(w.Context(), w.request(page))
 	if failed != nil {
 		return false
 	}
 	defer resp.Body.Close()
 	return resp.Status == http.StatusOK
+}
+
+func (s *setup) request(page int) *message.Request {
+	host, path := "shop.test", fmt.Sprint("/page/", page)
+	if s.manyHosts {
+		host = fmt.Sprintf("shop-%d.test", page)
+	}
+	req := &message.Request{
+		Head:        message.Head{Method: http.MethodGet, Target: "http://" + host + path, Fields: []message.Field{{Name: "Host", Value: host, Kind: message.Host}}},
+		Destination: message.Destination{Host: host, Address: host + ":80"}, Authority: host, Path: path, Client: message.NoClient{},
+	}
+	if s.cookies {
+		req.Fields = append(req.Fields, message.Field{Name: "Cookie", Value: "id=1"})
+	}
+	if s.posts {
+		req.Method = http.MethodPost
+		req.Path = queryPath
+		req.Body = &message.Buffer{Content: []byte(path)}
+		req.Length = int64(len(path))
+	}
+	return req
 }

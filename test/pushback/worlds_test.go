@@ -1,0 +1,122 @@
+package pushback_test
+
+import (
+	"flag"
+	"fmt"
+	"runtime"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+var (
+	firstSeed = flag.Int("seed", 0, "the seed of the first generated world")
+	worlds    = flag.Int("worlds", 0, "how many worlds to generate, as make bench-worlds does")
+	everyLine = flag.Bool("all", false, "print every generated world, and not only those that fall short")
+)
+
+// comparison has the crawls of one generated world.
+type comparison struct {
+	seed       int
+	site       *traits
+	ours, loop *result
+}
+
+func (c *comparison) lost(r *result) int { return c.site.wanted() - r.delivered }
+
+// took counts only the pages that can be had.
+func (c *comparison) took(r *result) float64 {
+	if c.lost(r) > 0 {
+		return r.took.Seconds()
+	}
+	return r.lastPage.Seconds()
+}
+
+func (c *comparison) fallsShort() bool {
+	return c.lost(c.ours) > 0 || c.took(c.ours) > 1.5*c.took(c.loop)+30
+}
+
+func (c *comparison) String() string {
+	describe := func(r *result) string {
+		return fmt.Sprintf("%d lost, %.0f s, %d rejected", c.lost(r), c.took(r), r.rejected)
+	}
+	return fmt.Sprintf("seed %d: %s; the loop: %s; %v", c.seed, describe(c.ours), describe(c.loop), c.site)
+}
+
+func crawlWithGateway(t *testing.T, s setup) (r *result) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, s)
+		defer w.stop()
+		r = w.crawl()
+	})
+	return r
+}
+
+// compare gives each crawler its own copy of the site, because a limiter has state.
+func compare(t *testing.T, seed int) *comparison {
+	c := &comparison{seed: seed, site: generate(seed)}
+	c.ours = crawlWithGateway(t, c.site.setup)
+	synctest.Test(t, func(t *testing.T) { c.loop = crawlWithLoop(t.Context(), &generate(seed).setup, c.site.wanted()) })
+	return c
+}
+
+// inEveryWorld calls run for the seeds that the flags select, side by side, and returns the results in their order.
+func inEveryWorld[T any](t *testing.T, run func(t *testing.T, seed int) T) []T {
+	if *worlds == 0 {
+		t.Skip("runs in make bench-worlds")
+	}
+	results, slots := make([]T, *worlds), make(chan struct{}, runtime.GOMAXPROCS(0))
+	var running sync.WaitGroup
+	for i := range results {
+		slots <- struct{}{}
+		running.Go(func() {
+			defer func() { <-slots }()
+			t.Run(fmt.Sprint("seed ", *firstSeed+i), func(t *testing.T) { results[i] = run(t, *firstSeed+i) })
+		})
+	}
+	running.Wait()
+	if t.Failed() {
+		t.FailNow()
+	}
+	return results
+}
+
+func median(values []float64) float64 {
+	slices.Sort(values)
+	return (values[(len(values)-1)/2] + values[len(values)/2]) / 2
+}
+
+// atMost prints a figure, and fails if it exceeds its bound.
+func atMost(t *testing.T, name string, value, bound float64) {
+	fmt.Printf("bench %s %.3g\n", name, value)
+	if value > bound {
+		t.Errorf("%s is %.3g, and its bound is %g", name, value, bound)
+	}
+}
+
+func TestWorlds_TheGatewayIsAsGoodAsARetryLoop(t *testing.T) {
+	began := time.Now()
+	all := inEveryWorld(t, compare)
+	var short, incomplete float64
+	var times, rejections []float64
+	for _, c := range all {
+		if c.fallsShort() {
+			short++
+			fmt.Println("falls short:", c)
+		} else if *everyLine {
+			fmt.Println("as good:", c)
+		}
+		if c.lost(c.ours) > 0 {
+			incomplete++
+		}
+		times = append(times, (c.took(c.ours)+1)/(c.took(c.loop)+1))
+		rejections = append(rejections, float64(c.ours.rejected+1)/float64(c.loop.rejected+1))
+	}
+	fmt.Printf("As good as the loop in %.0f of %d worlds. That took %.0f s.\n", float64(len(all))-short, len(all), time.Since(began).Seconds())
+	atMost(t, "worlds_share_worse_than_loop", short/float64(len(all)), 0.05)
+	atMost(t, "worlds_share_with_missing_page", incomplete/float64(len(all)), 0.02)
+	atMost(t, "worlds_median_time_vs_loop", median(times), 1.1)
+	atMost(t, "worlds_median_rejected_vs_loop", median(rejections), 0.4)
+}
