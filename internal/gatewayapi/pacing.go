@@ -74,10 +74,21 @@ type Line struct {
 	Pinned bool `json:"pinned,omitzero"`
 	// Exits are the IDs of proxies or the names of their exits, the preferred one first.
 	Exits []string `json:"exits"`
+	// Vendor is the ID of the rotating proxy whose exit the line has, or empty.
+	Vendor string `json:"vendor,omitempty"`
 }
 
 // Limit says that a site has limited the rate of an exit, after it had accepted so many requests of this gateway in Span.
 type Limit struct {
+	// Exit is as in Line.Exits or Line.Vendor. If it is empty, as it always is for older gateways, the limit applies to every exit.
+	Exit string `json:"exit,omitempty"`
+	// Exits counts those that the requests were spread over, if they were more than one.
+	Exits int `json:"exits,omitzero"`
+	// Rejected counts the requests that the limit has rejected, if they were more than one.
+	Rejected int `json:"rejected,omitzero"`
+	// Punished says that the site has banned the exit for meeting the limit.
+	Punished bool `json:"punished,omitzero"`
+
 	Accepted int    `json:"accepted"`
 	Span     Millis `json:"span"`
 	// Pause is how long the exit was paused, and Announced says that the site had asked for that.

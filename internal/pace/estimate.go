@@ -3,66 +3,73 @@ package pace
 import (
 	"cmp"
 	"math"
-	"slices"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
 )
 
-// The figures were tuned with the simulations in this package.
+// The figures were tuned with the simulations in this package and with make bench-worlds.
 const (
 	// After a limit, the rate is this part of what it was: usually, while searching, and if the last limit was only a few windows ago.
 	backOff, backOffSearching, backOffRepeated = 0.92, 0.87, 0.7
 	backOffAgain, steepestFall                 = 0.5, 0.2
 	repeatedWithin                             = 2
-	// searchGrowth is the growth per window after a guess, which is the first estimate or a steep fall.
-	// It is up to fastestGrowth if the site has accepted so few requests that one more is a larger step.
-	searchGrowth, fastestGrowth = 1.12, 1.5
-	// longWindow is from which window on that is worth the risk.
-	longWindow = 3 * time.Second
-	// A limit that rejects only isolated requests would have stopped that at this part of the rate.
-	noiseBelow = 0.3
-	// Otherwise the rate rises by creep per window, and ever faster, so that it has doubled after doublingWindows.
-	creep, doublingWindows = 0.002, 60
+	// A steady rate rises by creep per window, and ever faster, so that it has doubled after doublingWindows. Any other grows by searchGrowth.
+	creep, doublingWindows, searchGrowth = 0.002, 40, 1.12
 
 	minRate, maxRate     = 1.0 / 3600, 10_000
 	minWindow, maxWindow = time.Second, time.Minute
+	// longWindow is the shortest closure that shows a window, because a few short pauses add up to nearly as much. It also bounds the window
+	// of the first estimate, which is far too low if the site asks for longer pauses than it needs.
+	longWindow = 3 * time.Second
 	// quietTime is how long after the last limit a rate is forgotten, unless that is less than quietWindows.
 	quietTime, quietWindows = 10 * time.Minute, 60
+)
+
+// phase says how an estimate grows, and what a further limit does to it.
+//
+//	guessed ── a later limit ──> steady ── a limit soon after the last ──> searching ── a limit, or its ceiling ──> steady
+//	steady or searching ── lower rates do not help ──> noisy ── more rejections than chance explains ──> steady
+type phase uint8
+
+const (
+	// guessed is for the first estimate, which the other limits of the first incident refine. searching follows a steep fall.
+	guessed phase = iota
+	searching
+	steady
+	// noisy ignores the share of rejections that is chance.
+	noisy
 )
 
 // estimate is the rate that a site accepts from one exit. It falls with each incident, which is a number of limits with one cause, and rises
 // while requests wait and none is limited. It is also right for a limit on all exits together, as long as their number does not change quickly.
 type estimate struct {
-	// base is the rate after the last incident, in requests per second.
-	base float64
+	phase phase
+	// base is the rate after the last incident, in requests per second. It applied to so many exits.
+	base  float64
+	exits int
 	// window is about how long the site takes to notice too high a rate.
 	window time.Duration
-	// strained is for how long requests have waited since that incident.
+	// strained is for how long requests have waited since that incident. ceiling is where a search ends, or 0.
 	strained time.Duration
-	// searchUpTo is where the fast growth after a guess ends, or 0 without a search.
-	searchUpTo float64
+	ceiling  float64
 	// limitedAt is the time of the last limit. One after incidentEnds shows that the lowered rate is still too high.
 	limitedAt, incidentEnds time.Time
-	// first is nil once the first incident is over.
-	first *measurement
-	// step is the growth per window of the search, if that is above searchGrowth.
-	step float64
-	// isolatedAt is the highest rate that has met an isolated rejection since the last other limit. noisy says that a lower rate has
-	// not ended them, so that they are random failures.
-	isolatedAt float64
-	noisy      bool
+	// first sums up the time before the first limits, and cycles the last few times from one limit to the next, which have no burst in them.
+	first, cycles measurement
+
+	reach  reach
+	payoff payoff
 	scaling
 }
 
-// measurement sums up what a site accepted before its first limits.
+// measurement is what a site has accepted from one exit, summed up over so many limits. closed sums up their closures.
 type measurement struct {
-	accepted, limits int
-	span             time.Duration
-	gateways         []string
+	accepted, seconds, closed, limits float64
 }
 
-func newEstimate() *estimate { return &estimate{first: &measurement{}, searchUpTo: maxRate} }
+// enoughCycles is how many cycles of single exits show a rate, because one can be cut short by chance.
+const enoughCycles = 3
 
 // rate returns 0 for a nil estimate.
 func (e *estimate) rate() float64 {
@@ -70,17 +77,21 @@ func (e *estimate) rate() float64 {
 		return 0
 	}
 	windows := e.windows(e.strained)
-	progress := windows / doublingWindows
-	growth := 1 + creep*windows + progress*progress*progress
-	if e.searchUpTo > 0 {
-		growth = math.Pow(max(e.step, searchGrowth), windows)
+	growth := math.Pow(searchGrowth, windows)
+	if e.phase == steady {
+		progress := windows / doublingWindows
+		growth = 1 + creep*windows + progress*progress*progress
 	}
 	return min(max(e.base*growth, minRate), maxRate)
 }
 
 // windows converts d. A window has at least one request.
 func (e *estimate) windows(d time.Duration) float64 {
-	return d.Seconds() / max(e.window.Seconds(), 1/e.base)
+	window := max(e.window, minWindow)
+	if e.phase == guessed {
+		window = min(window, longWindow)
+	}
+	return d.Seconds() / max(window.Seconds(), 1/(e.base*float64(max(e.exits, 1))))
 }
 
 // strain notes that requests have waited for their turn during d.
@@ -88,11 +99,15 @@ func (e *estimate) strain(d time.Duration, now time.Time) {
 	if now.After(e.incidentEnds) {
 		e.strained += d
 	}
-	if e.searchUpTo > 0 && e.rate() >= e.searchUpTo {
-		e.base = e.searchUpTo
-		e.searchUpTo = 0
-		e.strained = 0
+	if e.phase == searching && e.ceiling > 0 && e.rate() >= e.ceiling {
+		e.restart(steady, max(e.ceiling, e.base))
 	}
+}
+
+func (e *estimate) restart(p phase, base float64) {
+	e.phase = p
+	e.base = max(base, minRate)
+	e.strained = 0
 }
 
 func (e *estimate) stale(now time.Time) bool {
@@ -100,93 +115,103 @@ func (e *estimate) stale(now time.Time) bool {
 	return quiet > quietTime && e.windows(quiet) > quietWindows
 }
 
-// limit takes a limit that gateway has met while so many exits were in use.
-func (e *estimate) limit(gateway string, l gatewayapi.Limit, exits int, now time.Time) {
-	if e.isNoise(l) {
-		return
-	}
-	// Without Retry-After, pauses double until one is enough, so the site needed more than half of their sum.
-	closed := l.Pause.Duration()
-	if !l.Announced {
-		closed = max(cmp.Or(l.Closed, l.Age).Duration(), closed) / 2
-	}
-	if l.Announced || e.first != nil {
-		e.window = min(max(e.window, closed, minWindow), maxWindow)
-	}
+// limit takes one that a gateway has met, while so many gateways and exits were in use.
+func (e *estimate) limit(l gatewayapi.Limit, gateways, exits int, now time.Time) {
 	e.limitedAt = now
+	e.payoff.rejected += max(l.Rejected, 1)
+	if e.reach.all {
+		e.exits = exits
+	}
+	m := measure(l, gateways)
+	e.addCycle(l, m)
+	_, tooFast := e.cycleRate(backOffAgain * e.rate())
 	switch {
+	case l.Punished: // the rate must stay below the limit for long, because each search would cost exits
+		e.window = maxWindow
+		e.incidentEnds = now.Add(Far)
+		e.restart(steady, min(cmp.Or(e.base, maxRate), backOffSearching*m.accepted/m.seconds))
 	case e.incidentEnds.IsZero():
-		e.incidentEnds = now.Add(Far + min(e.window, presence))
-	case now.Add(-l.Age.Duration()).After(e.incidentEnds):
-		e.lower(l)
-		e.incidentEnds = now.Add(Far + e.window)
+		e.incidentEnds = now.Add(Far + presence)
+	case l.Isolated && e.phase < steady && e.ceiling == 0: // chance must not end the search for the limit
+	case e.phase == noisy && !e.payoff.exceedsChance():
+	case tooFast, now.Add(-l.Age.Duration()).After(e.incidentEnds):
+		e.lower(l, now)
+		e.incidentEnds = now.Add(Far + max(e.window, minWindow))
 		e.compare(exits, e.base*float64(exits))
 	}
-	if m := e.first; m != nil {
-		m.accepted += l.Accepted
-		m.limits++
-		m.span += l.Span.Duration() + closed
-		if !slices.Contains(m.gateways, gateway) {
-			m.gateways = append(m.gateways, gateway)
-		}
-		// Each gateway has seen only its own part of an exit's requests.
-		e.base = max(backOffSearching*float64(m.accepted*len(m.gateways))/m.span.Seconds(), minRate)
-		if e.window >= longWindow {
-			e.step = min(1+float64(m.limits)/float64(m.accepted*len(m.gateways)), fastestGrowth)
-		}
+	if e.phase == guessed && !l.Isolated {
+		e.guess(m)
 	}
 }
 
-// isNoise reports whether l is a random failure that has the sign of the site's limit.
-func (e *estimate) isNoise(l gatewayapi.Limit) bool {
-	switch rate := e.rate(); {
-	case !l.Isolated:
-		e.isolatedAt = 0
-		return false
-	case e.noisy:
-	case rate < noiseBelow*e.isolatedAt:
-		e.noisy = true
-		e.base = e.isolatedAt
-		e.strained = 0
-		e.searchUpTo = maxRate
-	case !e.incidentEnds.IsZero():
-		e.isolatedAt = max(e.isolatedAt, rate)
+// measure returns what the site has accepted before l. Each gateway has seen only its own part of the requests.
+func measure(l gatewayapi.Limit, gateways int) measurement {
+	closed := l.Pause.Duration()
+	if !l.Announced { // the site has reopened between the last rejection and the first success
+		closed = (closed + cmp.Or(l.Closed, l.Age).Duration()) / 2
 	}
-	return e.noisy
+	accepted := float64(l.Accepted*gateways) / float64(max(l.Exits, 1))
+	return measurement{accepted: accepted, seconds: (l.Span.Duration() + closed).Seconds(), closed: closed.Seconds(), limits: 1}
+}
+
+// guess refines the first estimate. Its window is the mean closure, because single exits can be unlucky for long.
+func (e *estimate) guess(m measurement) {
+	f := &e.first
+	*f = measurement{f.accepted + m.accepted, f.seconds + m.seconds, f.closed + m.closed, f.limits + 1}
+	e.base = max(backOffSearching*f.accepted/f.seconds, minRate)
+	e.window = min(time.Duration(f.closed/f.limits*float64(time.Second)), maxWindow)
+	if e.window < longWindow {
+		e.window = minWindow
+	}
+}
+
+// addCycle keeps the sum of the last few cycles. One of all exits together is enough by itself.
+func (e *estimate) addCycle(l gatewayapi.Limit, m measurement) {
+	switch c := &e.cycles; {
+	case l.Cycle <= 0 || l.Isolated:
+	case l.Exits > 0:
+		*c = measurement{accepted: m.accepted, seconds: l.Cycle.Duration().Seconds(), limits: enoughCycles}
+	default:
+		kept := min((enoughCycles-1)/max(c.limits, 1), 1)
+		*c = measurement{accepted: kept*c.accepted + m.accepted, seconds: kept*c.seconds + l.Cycle.Duration().Seconds(), limits: min(c.limits+1, enoughCycles)}
+	}
+}
+
+// cycleRate returns the rate in the last cycles, and whether that is known to be below bound.
+func (e *estimate) cycleRate(bound float64) (rate float64, isBelow bool) {
+	c := e.cycles
+	return c.accepted / c.seconds, c.limits == enoughCycles && c.accepted < bound*c.seconds
 }
 
 // lower follows the first limit of an incident.
-func (e *estimate) lower(l gatewayapi.Limit) {
+func (e *estimate) lower(l gatewayapi.Limit, now time.Time) {
 	e.strained = max(e.strained-l.Age.Duration(), 0)
-	limited := e.rate()
-	searching := e.searchUpTo > 0
-	e.searchUpTo = 0
-	switch windows := e.windows(e.strained); {
-	case searching && windows >= 1:
-		e.base = min(backOffSearching, 1/max(e.step, 1)) * limited
-	case searching && e.first == nil: // the last steep fall was not enough
-		e.base = backOffAgain * limited
-		e.searchUpTo = backOffSearching * limited
-	case windows < repeatedWithin:
-		e.base = backOffRepeated * limited
-		e.searchUpTo = backOffSearching * limited
+	limited, windows := e.rate(), e.windows(e.strained)
+	next, factor := searching, backOffSearching
+	switch {
+	case e.phase != steady && windows >= repeatedWithin:
+		next = steady
+	case e.phase != steady && (windows >= 1 || l.Isolated):
+	case e.phase == searching: // the last steep fall was not enough
+		factor = backOffAgain
+	case windows < repeatedWithin && !l.Isolated:
+		factor = backOffRepeated
 	default:
-		e.base = backOff * limited
+		next, factor = steady, backOff
 	}
-	// What the site has accepted between two rejections shows a rate that is far too high, as it is after a large burst.
-	if l.Cycle > 0 && !l.Isolated && l.Pause.Duration() < longWindow {
-		if accepted := float64(l.Accepted) / l.Cycle.Duration().Seconds(); accepted < backOffAgain*e.base {
-			e.base = max(accepted, steepestFall*limited)
-			e.searchUpTo = backOffSearching * limited
-		}
+	base := factor * limited
+	if accepted, tooFast := e.cycleRate(backOffRepeated * base); tooFast { // as after a large burst
+		next, base = searching, max(accepted, steepestFall*limited)
+		e.cycles = measurement{}
 	}
-	e.base = max(e.base, minRate)
-	e.strained = 0
-	e.first = nil
-	e.step = 0
-	if e.noisy { // they also come in clusters, so slow growth would never make up for the falls
-		e.searchUpTo = maxRate
+	// Until the rate has once grown into the limit, the rejections may be left over from before the site was paced.
+	if e.phase == steady || e.ceiling > 0 || windows >= repeatedWithin {
+		e.ceiling = backOffSearching * limited
 	}
+	if now.After(e.incidentEnds) && e.payoff.isChance(limited, now) { // otherwise the last rate has had no time to help
+		next, base = noisy, limited
+	}
+	e.restart(next, base)
 }
 
 // scaling finds out whether more exits raise the rate of all together.

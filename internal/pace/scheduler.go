@@ -2,7 +2,8 @@
 //
 // Requests wait in their gateways. Each gateway regularly says how many wait and which exits they could use, and gets the turns of the next
 // moments (timeline.go). No turn is set aside for a gateway that has not asked, so one that dies costs the others nothing. Principals share
-// the turns evenly because the one that has had the fewest may book further ahead than the others (fairness.go). estimate.go learns.
+// the turns evenly because the one that has had the fewest may book further ahead than the others (fairness.go).
+// estimate.go learns a rate, reach.go says which exits it applies to, and payoff.go undoes it if it has not helped.
 //
 // The operator has the Scheduler of the fleet. While it is away, each gateway runs one of its own with its share of the rates.
 package pace
@@ -79,7 +80,7 @@ func (s *Scheduler) TakeOver(d *gatewayapi.SiteDemand, h Handover, now time.Time
 		t.inherited = h.LastTurn
 		t.last = h.LastTurn
 		if h.Learned > 0 {
-			t.estimate = &estimate{base: h.Learned * h.Share, window: time.Second, limitedAt: now, incidentEnds: now}
+			t.estimate = &estimate{phase: steady, reach: reach{all: true}, base: h.Learned * h.Share, window: time.Second, limitedAt: now, incidentEnds: now}
 		}
 	}
 }

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/retry"
 	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/pace"
@@ -97,13 +96,8 @@ type replica struct {
 	clients []*crawler
 	// learning says that the gateway has met a limit, and limits are those that the operator has not been told of.
 	learning bool
-	limits   []limitAt
+	limits   []blocks.Limit
 	askAt    time.Duration
-}
-
-type limitAt struct {
-	gatewayapi.Limit
-	at time.Duration
 }
 
 // crawler is one client. It waits for a turn unless it has one or is busy.
@@ -112,8 +106,8 @@ type crawler struct {
 	// busy is until when it waits for a response or a pause. Its turn is at sendAt through exit, which is -1 if it has none.
 	busy, sendAt time.Duration
 	exit         int
+	rejections   []*blocks.Rejection
 	request      retry.State
-	limit        *blocks.Met
 }
 
 var epoch = time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
@@ -153,11 +147,10 @@ func (w *world) run(d time.Duration) tally {
 	return w.tally
 }
 
-func exitOf(n int) blocks.Exit { return blocks.Exit{ID: strconv.Itoa(n)} }
+func exitOf(n int) blocks.Exit { return blocks.Exit{ID: strconv.Itoa(n), GroupSize: 8} }
 
 func (w *world) open(g *replica, exit int) bool {
-	standing, _ := g.known.Standing(exitOf(exit), w.time())
-	return standing == blocks.Open
+	return g.known.Standing(exitOf(exit), w.time()).Access == blocks.Open
 }
 
 func (w *world) ask(g *replica) {
@@ -194,8 +187,7 @@ func (w *world) ask(g *replica) {
 		return
 	}
 	for _, l := range g.limits {
-		l.Age = gatewayapi.MillisOf(w.now - l.at)
-		d.Limits = append(d.Limits, l.Limit)
+		d.Limits = append(d.Limits, l.Message(w.time()))
 	}
 	g.limits = nil
 	w.last = w.scheduler.Grant(pace.Caller{Gateway: g.name}, &d, w.time())
@@ -216,29 +208,59 @@ func (w *world) send(g *replica, c *crawler) {
 	}
 	c.busy = w.now + 2*tick
 	w.arrivals = append(w.arrivals, w.now)
+	if g.known.Standing(exitOf(exit), w.time()).Test {
+		w.observe(g, blocks.Sending{Exit: exitOf(exit)})
+	}
+	request := blocks.Request{Exit: exitOf(exit), Origin: blocks.Origin{ControlPath: "/"}, Sent: w.time(), Earlier: c.rejections}
 	accepted, retryAfter := w.serve(exit)
 	if accepted {
 		w.accepted++
 		w.by[c.principal]++
 		w.by[g.name]++
-		g.known.Normal(exitOf(exit), blocks.Response{Sent: w.time()}, w.time())
-		if c.limit != nil {
-			l := g.known.Recovered(*c.limit, "", w.time())
-			g.limits = append(g.limits, limitAt{l.Message(w.time()), l.At.Sub(epoch)})
-			g.learning = true
-		}
+		w.observe(g, &blocks.Served{Request: request})
 		*c = crawler{principal: c.principal, busy: c.busy, exit: -1}
 		return
 	}
 	w.limited++
-	l, _ := g.known.Limit(exitOf(exit), site.Summary{Sign: site.Sign{Outcome: site.Limited}, RetryAfter: retryAfter}, w.time())
-	if l.Accepted > 0 {
-		c.limit = &blocks.Met{Exit: exitOf(exit), Sign: site.Sign{Outcome: site.Limited}, Limit: l}
-	}
+	r := &blocks.Rejection{Request: request, Sign: limited(retryAfter), RetryAfter: retryAfter, Guesses: site.DefaultMaxTries - 1}
+	w.observe(g, r)
+	c.rejections = append(c.rejections, r)
 	c.request.Request = retry.Request{Mode: retry.InspectedInTunnel, Repeat: retry.Always, Deadline: w.time().Add(time.Hour)}
 	var next retry.Action
-	c.request, next = retry.Decide(c.request, retry.Outcome{Kind: retry.Limited, Limit: exits.Limit{Pause: l.Pause}, MaxTries: site.DefaultMaxTries, Now: w.time()})
+	c.request, next = retry.Decide(c.request, retry.Outcome{Kind: retry.Judged, Judgement: r.Judgement, MaxTries: site.DefaultMaxTries, Now: w.time()})
 	c.busy = max(c.busy, next.NotBefore.Sub(epoch))
+}
+
+func limited(retryAfter time.Duration) site.Sign {
+	return site.Sign{Outcome: site.Limited, NamesEnd: retryAfter > 0}
+}
+
+func (w *world) observe(g *replica, event blocks.Event) {
+	for _, effect := range g.known.Observe(event, w.time()) {
+		switch e := effect.(type) {
+		case blocks.LearnRate:
+			g.limits = append(g.limits, e.Limit)
+			g.learning = true
+		case blocks.SendControls:
+			w.sendControls(g, e.Inquiry)
+		}
+	}
+}
+
+// sendControls sends the urgent ones without delay, and leaves the tests of a paused exit to the clients.
+func (w *world) sendControls(g *replica, q *blocks.Inquiry) {
+	for g.known.NextStep(q, w.time()).Kind == blocks.Urgent {
+		exit, _ := strconv.Atoi(q.Exit.ID)
+		result := blocks.ControlResult{Inquiry: q, Exit: q.Exit, Sent: w.time()}
+		result.Grade = site.Served
+		w.arrivals = append(w.arrivals, w.now)
+		if accepted, retryAfter := w.serve(exit); !accepted {
+			w.limited++
+			result.Summary = site.Summary{Sign: limited(retryAfter), RetryAfter: retryAfter}
+		}
+		w.observe(g, result)
+	}
+	w.observe(g, blocks.TestSkipped{Inquiry: q})
 }
 
 func (w *world) serve(exit int) (accepted bool, retryAfter time.Duration) {

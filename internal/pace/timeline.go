@@ -45,16 +45,23 @@ func (t *timeline) stated() spacing {
 	return spacing{total: scale(t.limit.Total), perExit: scale(t.limit.PerExit)}
 }
 
-// spacingFor adds the learned rate for an inspected request. Its turns are also spread over the exits, which would otherwise all send at the
-// same moment, and exceed a limit that is not per address.
+// spacingFor adds a learned rate for all exits to an inspected request's. Its turns are also spread over the exits, which would otherwise all
+// send at the same moment, and exceed a limit that is not per address.
 func (t *timeline) spacingFor(inspected bool) spacing {
 	s := t.stated()
-	if inspected && t.estimate != nil {
-		learned := time.Duration(float64(time.Second) / t.estimate.rate())
-		s.perExit = max(s.perExit, learned)
-		s.total = max(s.total, learned/time.Duration(max(t.present, 1)))
+	if inspected && t.estimate != nil && t.estimate.reach.all {
+		s.perExit = max(s.perExit, t.learnedGap())
+		s.total = max(s.total, t.learnedGap()/time.Duration(max(t.present, 1)))
 	}
 	return s
+}
+
+// learnedGap returns the time between two requests at the learned rate, or 0.
+func (t *timeline) learnedGap() time.Duration {
+	if t.estimate == nil {
+		return 0
+	}
+	return time.Duration(float64(time.Second) / t.estimate.rate())
 }
 
 // bid is a line with what it has been granted so far.
@@ -63,7 +70,9 @@ type bid struct {
 	granted *gatewayapi.LineTurns
 	exits   []*exit
 	spacing spacing
-	claim   *claim
+	// gaps has the least time between two turns of each exit.
+	gaps  []time.Duration
+	claim *claim
 }
 
 func (t *timeline) grant(gateway string, d *gatewayapi.SiteDemand, now time.Time) gatewayapi.SiteTurns {
@@ -77,12 +86,9 @@ func (t *timeline) grant(gateway string, d *gatewayapi.SiteDemand, now time.Time
 		t.expire(now)
 	}
 	bids := t.bids(gateway, d, out.Lines, now)
-	t.learn(gateway, d.Limits, now)
+	t.learn(d.Limits, now)
 	for i := range bids {
-		bids[i].spacing = t.spacingFor(bids[i].Inspected)
-		if bids[i].Pinned {
-			bids[i].spacing.perExit = t.stated().perExit
-		}
+		t.space(&bids[i])
 	}
 	for t.grantOne(bids, now) {
 	}
@@ -119,6 +125,19 @@ func (t *timeline) takeBack(r *gatewayapi.Return, now time.Time) {
 	}
 }
 
+// space sets the spacing of b.
+func (t *timeline) space(b *bid) {
+	b.spacing = t.spacingFor(b.Inspected)
+	stated, learned := t.stated().perExit, t.learnedGap()
+	for _, id := range b.Exits {
+		gap := stated
+		if e := t.estimate; e != nil && b.Inspected && !b.Pinned && e.reach.covers(id, b.Vendor) {
+			gap = max(gap, learned)
+		}
+		b.gaps = append(b.gaps, gap)
+	}
+}
+
 func (b *bid) delayed() bool {
 	turns := b.granted.Turns
 	return b.granted.Next > 0 || len(turns) > 0 && turns[len(turns)-1].After > 0
@@ -150,31 +169,37 @@ func (t *timeline) offer(id string, now time.Time) *exit {
 	return x
 }
 
-func (t *timeline) learn(gateway string, limits []gatewayapi.Limit, now time.Time) {
+func (t *timeline) learn(limits []gatewayapi.Limit, now time.Time) {
 	for _, l := range limits {
-		if l.Accepted <= 0 || l.Span < 0 || l.Pause <= 0 || l.Isolated && t.estimate == nil {
+		if l.Accepted <= 0 || l.Span < 0 || l.Pause <= 0 || l.Closed < 0 || l.Isolated && t.estimate == nil {
 			continue
 		}
 		if t.estimate == nil {
-			t.estimate = newEstimate()
+			t.estimate = &estimate{}
 		}
-		t.estimate.limit(gateway, l, t.present, now)
+		if !l.Isolated {
+			t.estimate.reach.add(l.Exit)
+		}
+		if t.estimate.reach.covers(l.Exit, "") {
+			t.estimate.limit(l, max(t.claims.sharers(now), 1), t.present, now)
+		}
 	}
 }
 
-// earliest returns the first time at which b could have a turn, and the exit for it.
+// earliest returns the first time at which b could have a turn, and the exit for it. Of several, that is the one with the oldest turn.
 func (t *timeline) earliest(b *bid, now time.Time) (at time.Time, index int) {
+	free := now
+	if b.spacing.total > 0 { // otherwise the turns of different exits have no order
+		free = policy.Later(now, t.last.Add(b.spacing.total))
+	}
 	for i, x := range b.exits {
-		if x.last.Before(b.exits[index].last) {
-			index = i
+		ready := free
+		if b.gaps[i] > 0 {
+			ready = policy.Later(free, x.last.Add(b.gaps[i]))
 		}
-	}
-	at = policy.Later(now, t.last.Add(b.spacing.total))
-	if b.spacing.total == 0 { // the turns of different exits have no order then
-		at = now
-	}
-	if b.spacing.perExit > 0 {
-		at = policy.Later(at, b.exits[index].last.Add(b.spacing.perExit))
+		if i == 0 || ready.Before(at) || ready.Equal(at) && x.last.Before(b.exits[index].last) {
+			at, index = ready, i
+		}
 	}
 	return at, index
 }
@@ -207,6 +232,9 @@ func (t *timeline) grantOne(bids []bid, now time.Time) bool {
 	best.exits[bestExit].last = bestAt
 	best.granted.Turns = append(best.granted.Turns, gatewayapi.Turn{Exit: bestExit, After: gatewayapi.MillisOf(bestAt.Sub(now))})
 	best.claim.serve()
+	if e := t.estimate; e != nil && best.Inspected && e.reach.covers(best.Exits[bestExit], best.Vendor) {
+		e.payoff.turns++
+	}
 	return true
 }
 
@@ -237,7 +265,7 @@ func (t *timeline) expire(now time.Time) {
 	if t.estimate != nil && t.estimate.stale(now) {
 		t.estimate = nil
 	}
-	perExit := t.spacingFor(true).perExit
+	perExit := max(t.stated().perExit, t.learnedGap())
 	t.present = 0
 	t.counted = now
 	maps.DeleteFunc(t.exits, func(_ string, x *exit) bool {

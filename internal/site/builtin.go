@@ -58,12 +58,17 @@ func builtIn(path string, response *message.Head, body func() []byte) (Classific
 	switch {
 	case status == http.StatusForbidden && response.Find("Crawler-Error") != nil: // Cloudflare's pay per crawl
 		return named(Unwelcome, "crawler-error")
-	case mayLimit && response.Find("Retry-After") != nil:
-		return ofStatus(Limited, status, " with Retry-After")
 	case status == http.StatusForbidden && quotaUsedUp(response):
-		return ofStatus(Limited, status, " with no requests remaining")
+		c, sign := ofStatus(Limited, status)
+		c.Rule += " with no requests remaining"
+		sign.Temporary = true
+		return c, sign
+	case mayLimit && response.Find("Retry-After") != nil:
+		// Varnish and Fastly put the field on every error of their own, so the sign stays that of the status.
+		_, sign := ofStatus(byStatus[status], status)
+		return Classification{Result: RateLimited, Rule: "status " + sign.Name + " with Retry-After"}, sign
 	case byStatus[status] != Normal:
-		return ofStatus(byStatus[status], status, "")
+		return ofStatus(byStatus[status], status)
 	case status/100 == 3:
 		if page := blockPageOf(path, response); page != "" {
 			return Classification{Result: Banned, Rule: "redirect to " + page}, Sign{Outcome: Refused, Name: "redirect to " + page}
@@ -78,11 +83,11 @@ func named(outcome Outcome, name string) (Classification, Sign) {
 	return Classification{Result: Banned, Rule: name}, Sign{Outcome: outcome, Name: name, Final: true}
 }
 
-func ofStatus(outcome Outcome, status int, detail string) (Classification, Sign) {
+func ofStatus(outcome Outcome, status int) (Classification, Sign) {
 	sign := Sign{Outcome: outcome, Name: strconv.Itoa(status)}
 	switch outcome {
 	case Limited:
-		return Classification{Result: RateLimited, Rule: "status " + sign.Name + detail}, sign
+		return Classification{Result: RateLimited, Rule: "status " + sign.Name}, sign
 	case Refused:
 		return Classification{Result: Banned, Rule: "status " + sign.Name}, sign
 	default:

@@ -58,7 +58,7 @@ func (s Site) classify(path string, response *message.Head, body func() []byte) 
 			}
 		}
 		name := ruleNames[min(i, MaxRules-1)]
-		return Classification{Result: rule.Result, Rule: name}, Sign{Outcome: outcomeOf[rule.Result], Name: name, Final: rule.Result == Banned}
+		return Classification{Result: rule.Result, Rule: name}, Sign{Outcome: outcomeOf[rule.Result], Name: name, Final: rule.Result == Banned, Temporary: rule.Result == RateLimited}
 	}
 	if fetched {
 		return builtIn(path, response, func() []byte { return raw })

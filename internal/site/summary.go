@@ -14,7 +14,7 @@ const largePage = 16 << 10
 type Summary struct {
 	Classification
 	Sign
-	// Grade, Static and Large are set if the outcome is Normal, and RetryAfter if it is Limited and the site has said for how long.
+	// Grade, Static and Large are set if the outcome is Normal, and RetryAfter with NamesEnd.
 	Grade         Grade
 	Static, Large bool
 	RetryAfter    time.Duration
@@ -29,6 +29,10 @@ type Sign struct {
 	Name string
 	// Final says that waiting does not end such a refusal.
 	Final bool
+	// Temporary says that a Site's rule or a used-up quota shows a limit, which is never a ban.
+	Temporary bool
+	// NamesEnd says that the response has stated for how long to wait.
+	NamesEnd bool
 }
 
 // Outcome is what a try suggests. Only further behaviour can tell whether the URL or the exit is the cause, and whether that lasts.
@@ -97,8 +101,11 @@ func (s Site) Summarize(path string, response *message.Response, now time.Time) 
 		summary.Grade = gradeOf(response.Status)
 		summary.Static = Static(path, &response.Head)
 		summary.Large = response.Length < 0 || response.Length > largePage
-	case Limited:
-		summary.RetryAfter, _ = RetryAfter(&response.Head, now)
+	case Limited, Refused, Failed:
+		if !summary.Final {
+			summary.RetryAfter, _ = RetryAfter(&response.Head, now)
+			summary.NamesEnd = summary.RetryAfter > 0
+		}
 	default:
 	}
 	return summary

@@ -83,6 +83,10 @@ func TestASiteThatMisbehavesCostsBoundedTriesAndNoExit(t *testing.T) {
 			}, refused)
 			return bounds{lost: s.pages, rejected: 12 * s.pages, bought: 12} // one trial in ten minutes, which can happen to work
 		},
-		"Retry-After is too short": with(func(*setup) model { return outage(time.Hour, status(429).with("Retry-After", "1")) }),
+		"Retry-After is too short": func(s *setup) bounds {
+			b := with(func(*setup) model { return outage(time.Hour, status(429).with("Retry-After", "1")) })(s)
+			b.bought = 3 // one trial in ten minutes
+			return b
+		},
 	}.run(t, unchanged)
 }

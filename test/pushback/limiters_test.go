@@ -13,6 +13,8 @@ type limiter struct {
 	name string
 	// rate is how many pages a second it accepts for one key.
 	rate float64
+	// period is about the longest time for which it rejects a key that waits.
+	period time.Duration
 	// take returns 0 to accept a request, or else the time until it would accept one. busy counts the key's pages that are being served.
 	take func(key string, busy int, now time.Time) time.Duration
 }
@@ -60,7 +62,7 @@ func tokenBucket(rate, burst float64) limiter {
 		levels[key] = level{excess, now}
 		return 0
 	}
-	return limiter{fmt.Sprintf("bucket of %.2g/s with a burst of %g", rate, burst), rate, take}
+	return limiter{fmt.Sprintf("bucket of %.2g/s with a burst of %g", rate, burst), rate, seconds(1 / rate), take}
 }
 
 // fixedWindow begins with a key's first request. With a penalty, one request too many blocks the key for that many seconds.
@@ -85,7 +87,7 @@ func fixedWindow(rate, length, penalty float64) limiter {
 		}
 		return 0
 	}
-	return limiter{fmt.Sprintf("window of %d in %g s with a penalty of %g s", most, length, penalty), rate, take}
+	return limiter{fmt.Sprintf("window of %d in %g s with a penalty of %g s", most, length, penalty), rate, seconds(max(length, penalty)), take}
 }
 
 // slidingWindow counts rejected requests too, as HAProxy does.
@@ -100,7 +102,7 @@ func slidingWindow(rate, length float64) limiter {
 		}
 		return 0
 	}
-	return limiter{fmt.Sprintf("sliding window of %d in %g s", most, length), rate, take}
+	return limiter{fmt.Sprintf("sliding window of %d in %g s", most, length), rate, seconds(length), take}
 }
 
 func concurrency(most int, pageTime time.Duration) limiter {
@@ -110,5 +112,5 @@ func concurrency(most int, pageTime time.Duration) limiter {
 		}
 		return 0
 	}
-	return limiter{fmt.Sprintf("%d at a time", most), float64(most) / pageTime.Seconds(), take}
+	return limiter{fmt.Sprintf("%d at a time", most), float64(most) / pageTime.Seconds(), pageTime, take}
 }

@@ -119,7 +119,7 @@ func (s *sites) arrive(address string, req *message.Request) *rejection {
 	defer s.mu.Unlock()
 	s.requests++
 	cookie := cookieOf(req)
-	v := &visit{address: address, url: req.Path, now: time.Now(), cookie: cookie, busy: s.busy[address], allBusy: s.allBusy, cookieBusy: s.busy[cookie]}
+	v := &visit{address: address, host: req.Authority, url: req.Path, now: time.Now(), cookie: cookie, busy: s.busy[address], allBusy: s.allBusy, cookieBusy: s.busy[cookie]}
 	if body, posted := req.Body.(*message.Buffer); posted {
 		v.url = string(body.Content)
 	}

@@ -14,8 +14,8 @@ import (
 // visit is a request as a server sees it.
 type visit struct {
 	// address is the exit, and url has the query. For a POST it is the body, which names the page.
-	address, url string
-	now          time.Time
+	address, host, url string
+	now                time.Time
 	// cookie is empty for a request without one.
 	cookie string
 	// busy counts the pages that are being served to the address, allBusy those for everybody, and cookieBusy those for the cookie.

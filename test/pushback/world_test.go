@@ -53,6 +53,8 @@ type setup struct {
 	parameters string
 	sessions   bool
 	cookies    bool
+	// cookieEvery and otherHostEvery, unless they are 0, give each page whose number they divide a cookie, or a second host.
+	cookieEvery, otherHostEvery int
 	// afterwards is the time between the crawl and the look at the findings.
 	afterwards time.Duration
 	// manyHosts puts each page on a host of its own.
@@ -371,11 +373,14 @@ func (s *setup) request(page int) *message.Request {
 	if s.manyHosts {
 		host = fmt.Sprintf("shop-%d.test", page)
 	}
+	if s.otherHostEvery > 0 && page%s.otherHostEvery == 0 {
+		host = "other.test"
+	}
 	req := &message.Request{
 		Head:        message.Head{Method: http.MethodGet, Target: "http://" + host + path, Fields: []message.Field{{Name: "Host", Value: host, Kind: message.Host}}},
 		Destination: message.Destination{Host: host, Address: host + ":80"}, Authority: host, Path: path, Client: message.NoClient{},
 	}
-	if s.cookies {
+	if s.cookies || s.cookieEvery > 0 && page%s.cookieEvery == 0 {
 		req.Fields = append(req.Fields, message.Field{Name: "Cookie", Value: "id=1"})
 	}
 	if s.posts {

@@ -62,12 +62,12 @@ func compare(t *testing.T, seed int) *comparison {
 	return c
 }
 
-// inEveryWorld calls run for the seeds that the flags select, side by side, and returns the results in their order.
-func inEveryWorld[T any](t *testing.T, run func(t *testing.T, seed int) T) []T {
-	if *worlds == 0 {
+// inEveryWorld calls run for so many seeds, side by side, and returns the results in their order.
+func inEveryWorld[T any](t *testing.T, count int, run func(t *testing.T, seed int) T) []T {
+	if count == 0 {
 		t.Skip("runs in make bench-worlds")
 	}
-	results, slots := make([]T, *worlds), make(chan struct{}, runtime.GOMAXPROCS(0))
+	results, slots := make([]T, count), make(chan struct{}, runtime.GOMAXPROCS(0))
 	var running sync.WaitGroup
 	for i := range results {
 		slots <- struct{}{}
@@ -98,7 +98,7 @@ func atMost(t *testing.T, name string, value, bound float64) {
 
 func TestWorlds_TheGatewayIsAsGoodAsARetryLoop(t *testing.T) {
 	began := time.Now()
-	all := inEveryWorld(t, compare)
+	all := inEveryWorld(t, *worlds, compare)
 	var short, incomplete float64
 	var times, rejections []float64
 	for _, c := range all {

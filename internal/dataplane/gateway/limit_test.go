@@ -22,8 +22,9 @@ func TestBlocks_ARateLimitPausesTheExitAndBansNothing(t *testing.T) {
 	for range 4 {
 		w.want("the exit", g.crawler("").get("/").exit(), "b")
 	}
+	g.crawler("").get("https://other.test/")
 	refused := g.crawler(",name=a,wait=59").get("/")
-	w.want("a request that cannot wait", refused.String()+" "+refused.Header.Get("Retry-After"), "503 rate_limited 60")
+	w.want("a request of a broad crawl that cannot wait", refused.String()+" "+refused.Header.Get("Retry-After"), "503 rate_limited 60")
 	clock.Step(time.Minute)
 	w.want("after the pause", g.crawler(",name=a").get("/").String(), "200 1")
 	w.want("in cooldown", w.cooling(), "")

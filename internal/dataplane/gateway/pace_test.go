@@ -151,7 +151,7 @@ func TestPace_OnlyALimitThatARequestGetsPastMakesASiteCostCalls(t *testing.T) {
 	}))
 	c := g.crawler("")
 	c.crawl(200, numbered)
-	w.want("a URL that is always limited", g.crawler(",wait=0").get("/always").String(), "429 2 rate_limited")
+	w.want("a URL that is always limited", g.crawler(",wait=0").get("/always").String(), "429 3 rate_limited")
 	c.crawl(20, numbered)
 	w.want("questions", fmt.Sprint(questions.Load()), "0")
 
@@ -159,10 +159,10 @@ func TestPace_OnlyALimitThatARequestGetsPastMakesASiteCostCalls(t *testing.T) {
 	w.want("a limited request", c.get("/").String(), "200 2")
 	w.want("a tunnel", g.connect("shop.test", "").Status, "200 Connection established")
 	w.want("questions for a tunnel", fmt.Sprint(questions.Load()), "0")
-	w.want("the next request", c.get("/").String(), "200 1")
-	if questions.Load() == 0 {
-		t.Error("the site is not paced after a limit")
-	}
+	eventually.True(t, "the site is paced once the exit works again", func() bool {
+		w.want("the next request", c.get("/").String(), "200 1")
+		return questions.Load() > 0
+	})
 }
 
 func TestPace_AGatewayGoesOnPacingWithoutTheOperator(t *testing.T) {

@@ -3,6 +3,8 @@ package blocks
 import (
 	"strings"
 	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
 
 const (
@@ -24,6 +26,15 @@ type Audience struct {
 	exit string
 }
 
+// Origin is what a control request takes from the request that causes it.
+type Origin struct {
+	Site Key
+	Audience
+	// ControlPath is that of the Site, if it has one. NoControls says that the Site allows only one try.
+	ControlPath string
+	NoControls  bool
+}
+
 // Control is a URL for a control request.
 type Control struct {
 	Path   string
@@ -34,8 +45,8 @@ type Control struct {
 	Works bool
 }
 
-// FrontPageControl is the control of a site without a known page.
-var FrontPageControl = Control{Path: "/", Source: FrontPage, Large: true}
+// frontPage is the control of a site without a known page.
+var frontPage = Control{Path: "/", Source: FrontPage, Large: true}
 
 // Source says how a Control is known.
 type Source uint8
@@ -137,19 +148,41 @@ func usableAsControl(a Audience, path string) bool {
 	return strings.HasPrefix(path, "/") && !IsRobots(path) && len(path)+len(a.Host) <= maxControlBytes
 }
 
-// Learn offers the URL of a GET without cookies and authorization that has got a normal 2xx response through e.
-func (s *Site) Learn(a Audience, e Exit, offer Control, now time.Time) {
+// offer takes a page that was served. It may want a control request that shows whether a page could be a control later.
+func (b *controlBook) offer(e *Served, now time.Time) (_ question, _ Control, wanted bool) {
+	a, page := e.Origin.Audience, Control{Path: e.Path, Source: Fetched, Static: e.Static, Large: e.Large}
+	switch {
+	case e.Grade != site.Served || e.Origin.NoControls:
+	case e.Use == NeverAgain:
+		return isFrontPageUsable, frontPage, e.Body != 0 && !e.BestEffort && e.Origin.ControlPath == "" && b.wantsFrontPage(a, now)
+	case e.Use == AsSent:
+		b.learn(a, e.Exit, page, now)
+	default:
+		return isPageUsable, page, !e.BestEffort && b.wantsTest(a, page, now)
+	}
+	return 0, Control{}, false
+}
+
+// frontPageWorks notes that the site has served it with a random parameter.
+func (b *controlBook) frontPageWorks(a Audience, now time.Time) {
+	c := b.open(a, now)
+	c.frontPage = now
+	c.posts = 0
+}
+
+// learn takes the URL of a GET without cookies and authorization that has got a normal 2xx response through e.
+func (b *controlBook) learn(a Audience, e Exit, offer Control, now time.Time) {
 	if !usableAsControl(a, offer.Path) {
 		return
 	}
-	if best := s.controls.offer(a, offer, now); hasQuery(best.Path) && !e.Disposable {
+	if best := b.keepBest(a, offer, now); hasQuery(best.Path) && !e.Disposable {
 		a.exit = e.ID
-		s.controls.offer(a, offer, now)
+		b.keepBest(a, offer, now)
 	}
 }
 
-// offer returns the best control for a.
-func (b *controlBook) offer(a Audience, offer Control, now time.Time) *controlState {
+// keepBest returns the best control for a.
+func (b *controlBook) keepBest(a Audience, offer Control, now time.Time) *controlState {
 	c := b.open(a, now)
 	if !c.needs(offer, now) && offer.flaws() > c.flaws() {
 		return c
@@ -167,13 +200,13 @@ func (b *controlBook) offer(a Audience, offer Control, now time.Time) *controlSt
 	return c
 }
 
-// WantsTest is Learn for a GET that had cookies or authorization. It reports whether the URL should be fetched once without them, and
-// passed to Learn if that works. It asks for that ever more rarely while no URL passes.
-func (s *Site) WantsTest(a Audience, offer Control, now time.Time) bool {
+// wantsTest reports whether the URL of a GET with cookies or authorization should be fetched once without them. It asks for that ever
+// more rarely while no URL passes.
+func (b *controlBook) wantsTest(a Audience, offer Control, now time.Time) bool {
 	if !usableAsControl(a, offer.Path) {
 		return false
 	}
-	c := s.controls.open(a, now)
+	c := b.open(a, now)
 	if !c.needs(offer, now) {
 		return false
 	}
@@ -181,10 +214,10 @@ func (s *Site) WantsTest(a Audience, offer Control, now time.Time) bool {
 	return c.offers&(c.offers-1) == 0
 }
 
-// WantsFrontPage follows a request with a body that has worked. It reports whether the front page should be fetched, and passed to
-// FrontPageWorks if it does. Once the site has banned every exit, it is too late to learn that.
-func (s *Site) WantsFrontPage(a Audience, now time.Time) bool {
-	c := s.controls.open(a, now)
+// wantsFrontPage follows a request with a body that has worked, and reports whether the front page should be fetched. Once the site has
+// banned every exit, it is too late to learn whether that page works.
+func (b *controlBook) wantsFrontPage(a Audience, now time.Time) bool {
+	c := b.open(a, now)
 	if now.Sub(c.learned) < controlRefresh || now.Sub(c.frontPage) < controlRefresh {
 		return false
 	}
@@ -192,17 +225,17 @@ func (s *Site) WantsFrontPage(a Audience, now time.Time) bool {
 	return c.posts >= postsBeforeTest && c.posts&(c.posts-1) == 0
 }
 
-// FrontPageWorks notes that the site has served it with a random parameter.
-func (s *Site) FrontPageWorks(a Audience, now time.Time) {
-	c := s.controls.open(a, now)
-	c.frontPage = now
-	c.posts = 0
-}
-
-// Control returns the control for a and e. A URL with a query may be signed for the address that has fetched it, so no other exit gets it
-// unless that costs nothing to replace.
-func (s *Site) Control(a Audience, e Exit, now time.Time) Control {
-	own := s.controls.byPrincipal[a.Principal]
+// find returns the control for a request through e. A URL with a query may be signed for the address that has fetched it, so no other exit
+// gets it unless that costs nothing to replace.
+func (b *controlBook) find(origin Origin, e Exit, now time.Time) Control {
+	switch {
+	case origin.NoControls:
+		return Control{}
+	case origin.ControlPath != "":
+		return Control{Path: origin.ControlPath, Source: Stated}
+	}
+	a := origin.Audience
+	own := b.byPrincipal[a.Principal]
 	common := own[a]
 	c := common
 	if c != nil && hasQuery(c.Path) && !e.Disposable {
@@ -210,7 +243,7 @@ func (s *Site) Control(a Audience, e Exit, now time.Time) Control {
 		c = own[a]
 	}
 	if c == nil || now.Sub(c.learned) > controlLifetime {
-		front := FrontPageControl
+		front := frontPage
 		front.Works = common != nil && now.Sub(common.frontPage) <= controlLifetime
 		return front
 	}
@@ -222,9 +255,20 @@ func (s *Site) Control(a Audience, e Exit, now time.Time) Control {
 	return control
 }
 
-// Verify notes that a control for a has worked with a random parameter.
-func (s *Site) Verify(a Audience) {
-	if c := s.controls.byPrincipal[a.Principal][a]; c != nil {
+// verify notes that a control for a has worked with a random parameter.
+func (b *controlBook) verify(a Audience) {
+	if c := b.byPrincipal[a.Principal][a]; c != nil {
 		c.verified = true
+	}
+}
+
+// sweep forgets the controls that have not been offered for long.
+func (b *controlBook) sweep(now time.Time) {
+	for _, own := range b.byPrincipal {
+		for a, c := range own {
+			if now.Sub(c.seen) > controlLifetime {
+				b.remove(a)
+			}
+		}
 	}
 }

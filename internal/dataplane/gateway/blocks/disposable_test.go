@@ -19,8 +19,8 @@ func newSite(now time.Time) *blocks.Site {
 
 // drop refuses e and forgets it, as a gateway does.
 func drop(s *blocks.Site, e blocks.Exit, now time.Time) {
-	s.Refuse(e, now)
-	s.Forget(e.ID)
+	refuse(s, e, now)
+	s.Observe(blocks.Disposal{ID: e.ID}, now)
 }
 
 func TestSite_BlocksAVendorAfterTenRefusedExitsInARow(t *testing.T) {
@@ -29,16 +29,16 @@ func TestSite_BlocksAVendorAfterTenRefusedExitsInARow(t *testing.T) {
 	for n := range 9 {
 		drop(s, disposable(n), now)
 	}
-	s.Normal(disposable(9), blocks.Response{Sent: now}, now)
+	serve(s, disposable(9), now)
 	for n := 10; n < 20; n++ {
-		if standing, _ := s.Standing(disposable(n), now); standing != blocks.Open {
+		if standing := s.Standing(disposable(n), now).Access; standing != blocks.Open {
 			t.Fatalf("after %d refusals in a row, a new exit has the standing %d", n-10, standing)
 		}
 		drop(s, disposable(n), now)
 	}
 	// A new ID is no new member, which would get a try at once.
-	if standing, until := s.Standing(disposable(20), now); standing != blocks.Blocked || !until.Equal(now.Add(time.Minute)) {
-		t.Errorf("after ten refusals, a new exit has the standing %d for %v", standing, until.Sub(now))
+	if got := s.Standing(disposable(20), now); got.Access != blocks.GroupBlocked || !got.Until.Equal(now.Add(time.Minute)) {
+		t.Errorf("after ten refusals, a new exit has the standing %d for %v", got.Access, got.Until.Sub(now))
 	}
 }
 
@@ -48,11 +48,11 @@ func TestSite_BansOfExitsThatHaveWorkedNeverBlockAVendorAndLeaveNothing(t *testi
 	before := heapInUse()
 	for n := range 100_000 {
 		e := disposable(n)
-		s.Normal(e, blocks.Response{Sent: now}, now)
-		if bans := s.Refuse(e, now).Bans; len(bans) != 1 || s.IsBlocked(e.Group) {
-			t.Fatalf("refusal %d banned %v; blocked: %t", n, bans, s.IsBlocked(e.Group))
+		serve(s, e, now)
+		if effects := refuse(s, e, now); !has[blocks.Drop](effects) || s.Group(e.Group).Blocked {
+			t.Fatalf("refusal %d has the effects %v; blocked: %t", n, effects, s.Group(e.Group).Blocked)
 		}
-		s.Forget(e.ID)
+		s.Observe(blocks.Disposal{ID: e.ID}, now)
 	}
 	if grown := heapInUse() - before; grown > 1<<20 {
 		t.Errorf("100,000 forgotten exits take %d KiB", grown>>10)
@@ -60,43 +60,44 @@ func TestSite_BansOfExitsThatHaveWorkedNeverBlockAVendorAndLeaveNothing(t *testi
 	runtime.KeepAlive(s)
 }
 
-func TestForget_ClearsOnlyThatExit(t *testing.T) {
+func TestDisposal_ClearsOnlyThatExit(t *testing.T) {
 	now := time.Now()
 	s := newSite(now)
-	s.Refuse(disposable(0), now)
-	s.Refuse(disposable(1), now)
-	s.Forget(disposable(0).ID)
-	for n, want := range []blocks.Standing{blocks.Open, blocks.Excluded} {
-		if got, _ := s.Standing(disposable(n), now); got != want {
+	refuse(s, disposable(0), now)
+	refuse(s, disposable(1), now)
+	s.Observe(blocks.Disposal{ID: disposable(0).ID}, now)
+	for n, want := range []blocks.Access{blocks.Open, blocks.Excluded} {
+		if got := s.Standing(disposable(n), now).Access; got != want {
 			t.Errorf("exit %d has the standing %d, want %d", n, got, want)
 		}
 	}
 }
 
-func TestProhibit_BlocksOneGroupForAnHourOrUntilItIsForgiven(t *testing.T) {
+func TestProhibition_BlocksOneGroupForAnHourOrUntilItIsUnbanned(t *testing.T) {
 	now := time.Now()
 	s := newSite(now)
-	want := func(when string, e blocks.Exit, after time.Duration, standing blocks.Standing) {
+	want := func(when string, e blocks.Exit, after time.Duration, standing blocks.Access) {
 		t.Helper()
-		if got, _ := s.Standing(e, now.Add(after)); got != standing {
+		if got := s.Standing(e, now.Add(after)).Access; got != standing {
 			t.Errorf("%s: group %s has the standing %d, want %d", when, e.Group, got, standing)
 		}
 	}
-	s.Prohibit("vendor", now)
+	s.Observe(blocks.Prohibition{Group: "vendor"}, now)
 	want("at once", blocks.Exit{ID: "a", Group: "own", GroupSize: 1}, 0, blocks.Open)
-	want("before the hour is over", disposable(0), time.Hour-time.Second, blocks.Blocked)
+	want("before the hour is over", disposable(0), time.Hour-time.Second, blocks.GroupBlocked)
 	want("after an hour", disposable(0), time.Hour, blocks.Open)
 
 	// The trial meets the prohibition again, and ends in the order that a gateway uses.
 	trial := now.Add(time.Hour)
-	if !s.Begin(disposable(0), func() bool { return false }, trial) {
+	if !s.Standing(disposable(0), trial).Trial {
 		t.Fatal("the request after an hour is no trial")
 	}
-	s.End(disposable(0), trial)
-	s.Forget(disposable(0).ID)
-	s.Prohibit("vendor", trial)
-	want("after a failed trial", disposable(1), 2*time.Hour-time.Second, blocks.Blocked)
+	s.Observe(blocks.Sending{Exit: disposable(0)}, trial)
+	s.Observe(blocks.TrialOver{Exit: disposable(0)}, trial)
+	s.Observe(blocks.Disposal{ID: disposable(0).ID}, now)
+	s.Observe(blocks.Prohibition{Group: "vendor"}, trial)
+	want("after a failed trial", disposable(1), 2*time.Hour-time.Second, blocks.GroupBlocked)
 
-	s.Forgive(map[string]bool{"endpoint": true}, map[string]bool{"vendor": true})
-	want("once it is forgiven", disposable(1), time.Hour, blocks.Open)
+	s.Observe(blocks.Unban{Exits: map[string]bool{"endpoint": true}, Groups: map[string]bool{"vendor": true}}, trial)
+	want("once it is unbanned", disposable(1), time.Hour, blocks.Open)
 }

@@ -1,18 +1,33 @@
 // Package blocks draws conclusions from how a site treats inspected requests. It does no I/O and is given the time, so that it can be
-// simulated. Nothing in it is safe for concurrent use. The responses that count as blocks are listed in package site (builtin.go).
+// simulated. Nothing in it is safe for concurrent use. The responses that count as rejections are listed in package site (builtin.go).
 //
-// A status is only a hint: the same 403 can be a ban, a rate limit or a forbidden URL. A ban can make a pool buy an address, so a Diagnosis
-// (diagnosis.go) asks two questions about a try that was not normal.
+// A Site (site.go) takes events (events.go) and returns effects (effects.go). A Table (table.go) holds a bounded number of Sites.
+// An observation (observation.go) applies one event: it feeds the pure state machines, and stores their next states.
 //
-// Is it the URL or the exit? A control request (control.go) goes through the same exit, for a URL that is known to work. If that is normal,
-// the URL or chance is to blame, and the exit stays in use.
+// A status is only a hint: the same 403 or 429 can be a ban, a rate limit, chance or a URL that never works. A short pause costs little, so
+// an exit is paused on suspicion. Giving a URL back, learning a rate and buying an exit need evidence. Every sign gets the same three
+// questions, and signs differ only in the table of signs.go.
 //
-// Is it brief or lasting? Otherwise the exit is paused (pause.go) and tested after growing times (hold.go). A normal test shows a limit, from which a
-// rate is learned (limit.go). A refusal that outlasts the tests is a ban, and so is a site that only this exit cannot reach (ban.go).
+//  1. Is it the URL? An Inquiry (inquiry.go) sends a control request (control.go) through the same exit, unless a cheaper
+//     approach (approach.go) will do. If that is normal, the URL, the request's credentials (login.go) or chance is to blame.
+//  2. Is it lasting? Otherwise the exit is paused, and tested after growing times (exit.go). If it works again, the rejection was a limit,
+//     from which a rate is learned (rates.go).
+//  3. Is it the address? A lasting rejection bans the exit if others are served meanwhile. purchase.go alone decides that.
 //
-// An exit that has never worked for the site is set aside instead. It is banned once its group gets a normal response, which shows that
-// another address helps. If too many are set aside first, the group is blocked, and only trials go through it (group.go).
+// Each exit is in one phase for each site. A normal response leads back to working from all of them.
 //
-// A Site (site.go) is that evidence for one site in one namespace, and a Table (table.go) holds a bounded number of them. findings.go puts
-// it into words for the operator.
+//	untried ─┬─ first rejection ──> suspected ── second rejection ──┐
+//	working ─┤                                                      v
+//	         ├─ refusal ──────────────────────────────────────> confirming ── control shows nothing ──> suspected
+//	         │                                                      │
+//	         │                                             control is rejected
+//	         │                          ┌───────────────────────────┼───────────────────────┐
+//	         │                          v                           v                       v
+//	         └─ known limit ───────> paused <── group is served ── setAside              banned
+//	                                  │   ^                     (never worked)              ^
+//	                                  ├───┘ test is rejected                                │
+//	                                  └──── lasting, and the address is the cause ──────────┘
+//
+// Each group of exits has a circuit breaker (group.go). What has been learned about the site as a whole is in facts.go and history.go, and
+// findings.go puts it into words for the operator.
 package blocks

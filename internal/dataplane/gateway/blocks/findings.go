@@ -26,22 +26,18 @@ type note struct {
 	first, last time.Time
 }
 
-func (s *Site) note(c gatewayapi.Conclusion, sign site.Sign, now time.Time) {
-	if s.notes == nil {
-		s.notes = notes{}
+func (all *notes) add(c gatewayapi.Conclusion, sign site.Sign, now time.Time) {
+	if *all == nil {
+		*all = notes{}
 	}
-	n := s.notes[c]
+	n := (*all)[c]
 	if n == nil || c == gatewayapi.Recovered {
 		n = &note{first: now}
-		s.notes[c] = n
+		(*all)[c] = n
 	}
 	n.sign = sign
 	n.last = now
-	s.table.troubled[s] = struct{}{}
 }
-
-// Unwelcome records that the site refuses the client itself.
-func (s *Site) Unwelcome(sign site.Sign, now time.Time) { s.note(gatewayapi.RejectsClient, sign, now) }
 
 func conclusionOfBan(sign site.Sign) gatewayapi.Conclusion {
 	if sign.Outcome == site.Unreachable {
@@ -61,46 +57,72 @@ func (all notes) repeats(c gatewayapi.Conclusion) bool {
 	default:
 	}
 	return slices.ContainsFunc(stronger, func(other gatewayapi.Conclusion) bool {
-		return all[other] != nil && (all[other].sign == all[c].sign || all[other].sign.Outcome == site.Unreachable && all[c].sign.Outcome == site.Unreachable)
+		return all[other] != nil && (all[other].sign.Name == all[c].sign.Name || all[other].sign.Outcome == site.Unreachable && all[c].sign.Outcome == site.Unreachable)
 	})
 }
 
-// paused reports whether x is out of use, or about to be tested.
-func (x *exitState) paused(now time.Time) bool {
-	return x.diagnosis != nil || now.Before(policy.Later(x.pause.until, x.pause.probed).Add(shareGrace))
+// outOfUse reports whether x, which is paused in s, takes no requests or is about to be tested.
+func outOfUse(s *Site, x *exit, now time.Time) bool {
+	_, g := s.records(x.Exit)
+	return x.inquiry != nil || now.Before(policy.Later(x.until, x.tested).Add(shareGrace)) || g.phase == open && now.Before(g.until.Add(shareGrace))
 }
 
-// findings returns what the site does now, and what it has done recently. It forgets older notes.
-func (s *Site) findings(now time.Time) (all []gatewayapi.Finding) {
-	maps.DeleteFunc(s.notes, func(_ gatewayapi.Conclusion, n *note) bool { return now.Sub(n.last) > noteMemory })
-	add := func(c gatewayapi.Conclusion, sign site.Sign, since time.Time, exits int) {
-		all = append(all, gatewayapi.Finding{
-			Namespace: s.key.Namespace, Host: s.host, Principal: s.principal, Conclusion: c, Sign: sign.Name, For: gatewayapi.MillisOf(now.Sub(since)), Exits: exits,
-		})
-	}
-	var first *streak
-	exits := 0
-	for _, x := range s.held {
-		if k := &x.streak; x.paused(now) && (x.pause.confirmed || x.pause.level > 2 || x.pause.until.Sub(k.last) > outageTime) && now.Sub(k.since) >= pauses[1] {
-			exits++
-			if first == nil || k.since.Before(first.since) {
-				first = k
-			}
+// longPause reports whether the pause of x is more than a moment.
+func (x *exit) longPause() bool {
+	return x.streak.pauses > 1 || x.until.Sub(x.streak.last) > outageTime
+}
+
+// pausedExits sums up those that have been paused for more than a moment.
+type pausedExits struct {
+	count int
+	// first is the oldest streak, or nil, and end the first one that the site has stated.
+	first *streak
+	end   time.Time
+}
+
+func sumUp(s *Site, now time.Time) (p pausedExits) {
+	for _, x := range s.paused {
+		k := &x.streak
+		if !outOfUse(s, x, now) || !x.longPause() || now.Sub(k.since) < pauses[1] {
+			continue
+		}
+		p.count++
+		if p.first == nil || k.since.Before(p.first.since) {
+			p.first = k
+		}
+		if k.namesEnd() && k.end.After(now) && (p.end.IsZero() || k.end.Before(p.end)) {
+			p.end = k.end
 		}
 	}
-	switch t := &s.history.trouble; {
-	case first == nil && !s.DownSince().IsZero() && now.Sub(t.since) >= pauses[1] && now.Sub(s.seen) < noteMemory:
-		add(gatewayapi.Down, t.held, t.since, 0) // nothing has shown that it is back
-	case first == nil:
-	case first.sign.Outcome == site.Refused:
-		add(gatewayapi.Testing, first.sign, first.since, exits)
-	case s.notes[gatewayapi.Limits] != nil && s.notes[gatewayapi.Limits].sign == first.sign:
-	case first.sign.Outcome == site.Limited && first.sign.Name != "503":
-		add(gatewayapi.Limits, first.sign, first.since, exits)
-	case !t.since.IsZero() && now.Sub(t.since) >= pauses[1]:
-		add(gatewayapi.Down, first.sign, t.since, exits)
+	return p
+}
+
+// findingsOf returns what s does now, and what it has done recently.
+func findingsOf(s *Site, now time.Time) (all []gatewayapi.Finding) {
+	p := sumUp(s, now)
+	add := func(c gatewayapi.Conclusion, sign site.Sign, since time.Time, exits int) {
+		f := gatewayapi.Finding{
+			Namespace: s.key.Namespace, Host: s.host, Principal: s.principal, Conclusion: c, Sign: sign.Name, For: gatewayapi.MillisOf(now.Sub(since)), Exits: exits,
+		}
+		if c == gatewayapi.Limits {
+			loginEnd, onLogin := s.logins.statedEnd(sign)
+			f.Login = onLogin
+			f.EndsIn = gatewayapi.MillisOf(policy.Later(policy.Later(p.end, loginEnd), now).Sub(now))
+		}
+		all = append(all, f)
+	}
+	limit, down := s.notes[gatewayapi.Limits], s.Overview().DownSince
+	switch {
+	case p.first != nil && limit != nil && limit.sign == p.first.sign:
+	case !down.IsZero() && now.Sub(down) >= pauses[1] && now.Sub(s.seen) < noteMemory: // nothing has shown that it is back
+		add(gatewayapi.Down, s.history.trouble.paused, down, p.count)
+	case p.first == nil:
+	case p.first.sign.Outcome == site.Limited, p.first.sign.Outcome == site.Refused && p.first.namesEnd():
+		add(gatewayapi.Limits, p.first.sign, p.first.since, p.count)
+	case p.first.sign.Outcome == site.Refused:
+		add(gatewayapi.Testing, p.first.sign, p.first.since, p.count)
 	default:
-		add(gatewayapi.Failing, first.sign, first.since, exits)
+		add(gatewayapi.Failing, p.first.sign, p.first.since, p.count)
 	}
 	live := len(all)
 	for c, n := range s.notes {
@@ -115,19 +137,20 @@ func (s *Site) findings(now time.Time) (all []gatewayapi.Finding) {
 func (t *Table) Report(r *gatewayapi.Report, shared bool, now time.Time) {
 	var findings, paused fair.Counts
 	for s := range t.troubled {
-		found, busy := s.findings(now), false
+		maps.DeleteFunc(s.notes, func(_ gatewayapi.Conclusion, n *note) bool { return now.Sub(n.last) > noteMemory })
+		found, busy := findingsOf(s, now), false
 		for _, f := range found {
 			if findings.HasRoom(s.principal, gatewayapi.MaxFindings, shared) {
 				findings.Add(s.principal, 1)
 				r.Findings = append(r.Findings, f)
 			}
 		}
-		for id, x := range s.held {
-			busy = busy || x.paused(now)
-			// A short pause would be over before another gateway has learned of it.
-			long := x.pause.confirmed && x.pause.level > 1 || x.pause.until.Sub(x.streak.last) > outageTime
-			// A test that cannot connect does no harm, and each gateway needs its own to tell a firewall from an outage.
-			if long && !cannotConnect(x.streak.sign) && x.paused(now) && !x.pause.shared.After(now) && paused.HasRoom(s.principal, gatewayapi.MaxPauses, shared) {
+		for id, x := range s.paused {
+			busy = busy || outOfUse(s, x, now)
+			// A short pause would be over before another gateway has learned of it. A test that cannot connect does no harm, and each gateway
+			// needs its own to tell a firewall from an outage.
+			worthSharing := x.longPause() && !cannotConnect(x.streak.sign) && outOfUse(s, x, now) && !x.shared.After(now)
+			if worthSharing && paused.HasRoom(s.principal, gatewayapi.MaxPauses, shared) {
 				paused.Add(s.principal, 1)
 				r.Pauses = append(r.Pauses, gatewayapi.Pause{Namespace: s.key.Namespace, Site: s.key.Site, Exit: id})
 			}

@@ -2,10 +2,9 @@ package blocks
 
 import (
 	"cmp"
-	"math/bits"
+	"slices"
 	"time"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
@@ -13,148 +12,86 @@ import (
 const (
 	// outageTime is from how long on a time without a normal response, in which exits were paused, is taken for an outage.
 	outageTime = 3 * time.Second
-	// memory is how long it is remembered that a site bans, or that it has had an outage.
-	memory = time.Hour
-	// limitMemory is how long a sign stands for a limit after its last use, and chanceMemory how long it stands for chance.
-	limitMemory, chanceMemory = 10 * time.Minute, time.Minute
-	maxSigns                  = 8
+	// outageMemory is how long an outage is remembered.
+	outageMemory = time.Hour
+	// justBefore is how old a normal response may be, beyond the site's usual delay, to show that the site works now.
+	justBefore = 5 * time.Second
 )
 
 // history is how a site has responded through all exits together.
 type history struct {
-	// reached is when the last request was sent that has got a normal response. It is zero if the site has never given one.
-	reached time.Time
-	// first is when the first such request was sent.
-	first time.Time
-	// cameBack is when an exit last reached the site again after several tries that could not.
-	cameBack time.Time
-	// steady is like reached, for an exit that had been reaching the site for lastingAfter.
-	steady time.Time
-	// limited is when the site was last shown to limit requests.
-	limited time.Time
-	// toldToWait is when a response last said that it is a rate limit.
-	toldToWait time.Time
+	// first and last are when the first and the last request were sent that have got a normal response. lastExit has served that one.
+	first, last time.Time
+	lastExit    string
 	// slowest is about the longest time that recent normal responses have taken.
-	slowest  time.Duration
-	accepted tally
-	// rejected has a bit for each recent try that has a meaning for the rate. It is set if the site has rejected a URL that works.
-	rejected uint32
-	trouble  trouble
-	// outage is the last one, and outages counts those that have followed each other within memory.
+	slowest time.Duration
+	trouble trouble
+	// outage is the last one, and outages counts those that have followed each other within outageMemory.
 	outage  period
 	outages int
+	// rejections has a mark for the first of each recent request, and falseRejections for each whose URL has turned out to work.
+	rejections, falseRejections marks
+	// toldToWait is when a response last said that it is a rate limit.
+	toldToWait time.Time
+	// nextEndTest is when a request may next test whether a stated end was true.
+	nextEndTest time.Time
 }
 
-// trouble is about the tries that have not been normal since the last normal one.
+// trouble is about the rejections since the last normal response, without those of exits that were paused already.
 type trouble struct {
 	// since is zero if there is none.
 	since time.Time
 	urls  urlSet
-	// held is the sign of the last exit that was paused meanwhile, or zero.
-	held site.Sign
+	// paused is the sign of the last exit that was paused meanwhile, or zero.
+	paused site.Sign
 }
 
 type period struct{ began, ended time.Time }
 
-func (s *Site) noteNormal(r Response, now time.Time) {
-	h := &s.history
-	h.first = cmp.Or(h.first, r.Sent)
-	h.reached = policy.Later(h.reached, r.Sent)
-	h.slowest = max(h.slowest-h.slowest/16, now.Sub(r.Sent))
-	h.accepted.add(now)
-	h.rejected <<= 1
+// served notes a normal response. If that ends an outage, it returns the sign of the outage.
+func (h *history) served(exit string, sent, now time.Time) (outage site.Sign) {
+	h.first = cmp.Or(h.first, sent)
+	h.last = policy.Later(h.last, sent)
+	h.lastExit = exit
+	h.rejections <<= 1
+	h.falseRejections <<= 1
+	h.slowest = max(h.slowest-h.slowest/16, now.Sub(sent))
 	t := h.trouble
-	if t.since.IsZero() || r.Sent.Before(t.since) {
-		return
+	if t.since.IsZero() || sent.Before(t.since) {
+		return site.Sign{}
 	}
 	h.trouble = trouble{}
-	if t.held == (site.Sign{}) {
-		return
+	if t.paused == (site.Sign{}) || sent.Sub(t.since) < outageTime {
+		return site.Sign{}
 	}
-	s.hastenTests(now)
-	if now.Sub(t.since) < outageTime {
-		return
-	}
-	if now.Sub(h.outage.ended) > memory {
+	if now.Sub(h.outage.ended) > outageMemory {
 		h.outages = 0
 	}
 	h.outages++
-	h.outage = period{t.since, now}
-	s.note(gatewayapi.Recovered, t.held, now)
+	h.outage = period{t.since, sent}
+	return t.paused
 }
 
-func (h *history) recentlyRejected() int { return bits.OnesCount32(h.rejected & (1<<recent - 1)) }
-
-func (h *history) comesAndGoes(now time.Time) bool { return now.Sub(h.cameBack) < limitMemory }
-
-// reachedSince reports whether the site has been up since then, for some exit. One response does not show that if it comes and goes.
-func (h *history) reachedSince(then, now time.Time) bool {
-	if h.comesAndGoes(now) {
-		return h.steady.After(then)
-	}
-	return h.reached.After(then)
+// servedBetween reports whether the site served an exit after since, and was still doing so when a request was sent.
+func (h *history) servedBetween(since, sent time.Time) bool {
+	troubled := !h.trouble.since.IsZero() && !h.trouble.since.After(sent)
+	return h.last.After(since) && !troubled && sent.Sub(h.last) < justBefore+h.slowest
 }
 
-// duringOutage reports whether something that began at that time belongs to the last outage.
-func (h *history) duringOutage(at time.Time) bool {
+// inOutage reports whether something that began at that time belongs to the last outage.
+func (h *history) inOutage(at time.Time) bool {
 	return h.outages > 0 && at.After(h.outage.began.Add(-time.Second)) && at.Before(h.outage.ended)
 }
 
-// teachesNothing is duringOutage for the first one. If the site stops all exits again, that is more likely a limit.
-func (h *history) teachesNothing(at time.Time) bool { return h.outages == 1 && h.duringOutage(at) }
+// urlSet has the hashes of a few different requests.
+type urlSet []uint64
 
-// Reached reports whether the site has ever given a normal response. s can be nil.
-func (s *Site) Reached() bool { return s != nil && !s.history.reached.IsZero() }
-
-// Slowest returns about the longest time that recent normal responses have taken. s can be nil.
-func (s *Site) Slowest() time.Duration {
-	if s == nil {
-		return 0
+// add keeps the first few, and reports whether the request was new.
+func (set *urlSet) add(r *Request) (isNew bool) {
+	hash := r.hash()
+	isNew = !slices.Contains(*set, hash)
+	if isNew && len(*set) < urlsWithoutControl {
+		*set = append(*set, hash)
 	}
-	return s.history.slowest
-}
-
-// DownSince returns since when every try has failed or found the site unreachable, or zero. s can be nil.
-func (s *Site) DownSince() time.Time {
-	if s == nil {
-		return time.Time{}
-	}
-	if t := &s.history.trouble; t.held.Outcome == site.Failed || t.held.Outcome == site.Unreachable {
-		return t.since
-	}
-	return time.Time{}
-}
-
-// signMemory has what the signs of a site have turned out to mean, by their names.
-type signMemory map[string]*meaning
-
-type meaning struct {
-	// Each is when the sign last stood for a ban, for a limit that ends within moments, and for a rejection that a later try got past.
-	ban, limit, chance time.Time
-	// forbids is when a URL last got it through an exit that had been quiet.
-	forbids time.Time
-	// firstPause is the level of the pause that the last limit with this sign needed.
-	firstPause int
-}
-
-func (m signMemory) of(sign site.Sign) meaning {
-	if known := m[sign.Name]; known != nil {
-		return *known
-	}
-	return meaning{}
-}
-
-func (m *signMemory) open(sign site.Sign) *meaning {
-	if (*m)[sign.Name] == nil {
-		if len(*m) == 0 || len(*m) == maxSigns {
-			*m = signMemory{}
-		}
-		(*m)[sign.Name] = &meaning{}
-	}
-	return (*m)[sign.Name]
-}
-
-// LimitsWith reports whether the site is known to show a brief limit by that sign. s can be nil.
-func (s *Site) LimitsWith(sign site.Sign, now time.Time) bool {
-	return s != nil && now.Sub(s.signs.of(sign).limit) < limitMemory
+	return isNew
 }

@@ -25,7 +25,7 @@ type Table struct {
 	sites   map[Key]*Site
 	owners  map[string]*owner
 	size    int
-	blocked map[*groupState]blockedGroup
+	blocked map[*group]blockedGroup
 	// troubled has the sites that have findings or paused exits.
 	troubled map[*Site]struct{}
 	// trials has when each pool last replaced an exit to tell a firewall from an outage. The key has its group in place of a site.
@@ -58,7 +58,7 @@ type entry struct {
 // NewTable returns an empty table.
 func NewTable() *Table {
 	return &Table{
-		sites: map[Key]*Site{}, owners: map[string]*owner{}, blocked: map[*groupState]blockedGroup{}, troubled: map[*Site]struct{}{}, trials: map[Key]time.Time{},
+		sites: map[Key]*Site{}, owners: map[string]*owner{}, blocked: map[*group]blockedGroup{}, troubled: map[*Site]struct{}{}, trials: map[Key]time.Time{},
 	}
 }
 
@@ -94,7 +94,7 @@ func (t *Table) add(key Key, principal string) *Site {
 		t.owners[principal] = o
 	}
 	key.Site = strings.Clone(key.Site)
-	s := &Site{entry: entry{table: t, key: key, owner: o}, exits: map[string]*exitState{}, groups: map[string]*groupState{}}
+	s := &Site{entry: entry{table: t, key: key, owner: o}, exits: map[string]*exit{}, groups: map[string]*group{}}
 	s.element = o.sites.PushFront(s)
 	t.sites[key] = s
 	return s
@@ -102,7 +102,7 @@ func (t *Table) add(key Key, principal string) *Site {
 
 // estimate includes the first entries, which follow every Open of a new site.
 func (s *Site) estimate() int {
-	return unit*(13+2*len(s.exits)+len(s.groups)+len(s.notes)) + s.controls.size
+	return unit*(15+3*len(s.exits)+len(s.groups)+len(s.notes)+len(s.facts)+s.logins.count) + s.controls.size
 }
 
 func (t *Table) resize(s *Site, size int) {
@@ -130,16 +130,10 @@ func (t *Table) Sweep(now time.Time, gone map[string]bool) {
 			t.remove(s)
 			continue
 		}
-		maps.DeleteFunc(s.exits, func(id string, x *exitState) bool { return (gone[id] || x.seen.Before(old)) && x.role == noRole })
-		maps.DeleteFunc(s.held, func(id string, _ *exitState) bool { return s.exits[id] == nil })
-		maps.DeleteFunc(s.groups, func(_ string, g *groupState) bool { return g.seen.Before(old) && !g.blocked() })
-		for _, own := range s.controls.byPrincipal {
-			for a, c := range own {
-				if now.Sub(c.seen) > controlLifetime {
-					s.controls.remove(a)
-				}
-			}
-		}
+		maps.DeleteFunc(s.exits, func(id string, x *exit) bool { return (gone[id] || x.seen.Before(old)) && x.role == noRole })
+		maps.DeleteFunc(s.paused, func(id string, _ *exit) bool { return s.exits[id] == nil })
+		maps.DeleteFunc(s.groups, func(_ string, g *group) bool { return g.seen.Before(old) && g.phase != blocked })
+		s.controls.sweep(now)
 		t.resize(s, s.estimate())
 	}
 }
@@ -166,18 +160,9 @@ func (t *Table) Blocked() iter.Seq[BlockedGroup] {
 	return func(yield func(BlockedGroup) bool) {
 		for g, b := range t.blocked {
 			s := b.site
-			if !yield(BlockedGroup{Namespace: s.key.Namespace, Group: b.name, Host: s.host, Principal: s.principal, NextTrial: g.nextTrial}) {
+			if !yield(BlockedGroup{Namespace: s.key.Namespace, Group: b.name, Host: s.host, Principal: s.principal, NextTrial: g.until}) {
 				return
 			}
 		}
 	}
-}
-
-// IsBlocked reports whether the group is blocked for the site.
-func (s *Site) IsBlocked(group string) bool {
-	if s == nil {
-		return false
-	}
-	g := s.groups[group]
-	return g != nil && g.blocked()
 }

@@ -3,10 +3,12 @@ package blocks_test
 import (
 	"fmt"
 	"runtime"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
 
 func heapInUse() int64 {
@@ -16,10 +18,37 @@ func heapInUse() int64 {
 	return int64(stats.HeapAlloc)
 }
 
+func request(e blocks.Exit, now time.Time) blocks.Request {
+	audience := blocks.Audience{Principal: "team", Group: e.Group, Address: "shop.test:443", Host: "shop.test"}
+	return blocks.Request{Exit: e, Origin: blocks.Origin{Audience: audience, ControlPath: "/control"}, Sent: now, Path: "/page", Use: blocks.AsSent}
+}
+
+func serve(s *blocks.Site, e blocks.Exit, now time.Time) {
+	s.Observe(&blocks.Served{Request: request(e, now), Grade: site.Served}, now)
+}
+
+// refuse challenges a request through e and its control requests, and returns the effects.
+func refuse(s *blocks.Site, e blocks.Exit, now time.Time) []blocks.Effect {
+	challenge := site.Sign{Outcome: site.Refused, Name: "challenge", Final: true}
+	effects := s.Observe(&blocks.Rejection{Request: request(e, now), Sign: challenge}, now)
+	for _, effect := range effects {
+		send, ok := effect.(blocks.SendControls)
+		for ok && s.NextStep(send.Inquiry, now).Kind == blocks.Urgent {
+			effects = append(effects, s.Observe(blocks.ControlResult{Inquiry: send.Inquiry, Exit: e, Summary: site.Summary{Sign: challenge}, Sent: now}, now)...)
+		}
+	}
+	return effects
+}
+
+func has[E blocks.Effect](effects []blocks.Effect) bool {
+	return slices.ContainsFunc(effects, func(effect blocks.Effect) bool {
+		_, ok := effect.(E)
+		return ok
+	})
+}
+
 func visitOnce(table *blocks.Table, host, principal string, now time.Time) {
-	s := table.Open(blocks.Key{Site: host}, host, principal, now)
-	s.Normal(blocks.Exit{ID: "a", Group: "own"}, blocks.Response{Sent: now}, now)
-	s.Learn(blocks.Audience{Principal: principal, Group: "own", Address: host + ":443", Host: host}, blocks.Exit{}, blocks.Control{Path: "/page"}, now)
+	serve(table.Open(blocks.Key{Site: host}, host, principal, now), blocks.Exit{ID: "a", Group: "own"}, now)
 }
 
 func TestTable_ABroadCrawlStaysBoundedAndLeavesTheSitesOfOthers(t *testing.T) {
@@ -41,7 +70,7 @@ func TestTable_ABroadCrawlStaysBoundedAndLeavesTheSitesOfOthers(t *testing.T) {
 
 func TestTable_ForgetsABlockedGroupOnlyAfterItsLongestInterval(t *testing.T) {
 	table, now := blocks.NewTable(), time.Now()
-	table.Open(blocks.Key{Site: "shop.test"}, "shop.test", "team", now).Refuse(blocks.Exit{ID: "a", Group: "own", GroupSize: 1}, now)
+	refuse(table.Open(blocks.Key{Site: "shop.test"}, "shop.test", "team", now), blocks.Exit{ID: "a", Group: "own", GroupSize: 1}, now)
 	for _, c := range []struct {
 		after   time.Duration
 		blocked int
@@ -58,12 +87,12 @@ func TestSite_BlocksALargeGroupAfterThreeExitsOrTenIfItHasWorked(t *testing.T) {
 		now := time.Now()
 		s := blocks.NewTable().Open(blocks.Key{}, "", "", now)
 		if worked {
-			s.Normal(blocks.Exit{ID: "first", Group: "own"}, blocks.Response{Sent: now}, now)
+			serve(s, blocks.Exit{ID: "first", Group: "own"}, now)
 		}
 		refused := 0
-		for ; !s.IsBlocked("own") && refused < 100; refused++ {
-			if bans := s.Refuse(blocks.Exit{ID: fmt.Sprint(refused), Group: "own", GroupSize: 100}, now).Bans; len(bans) > 0 {
-				t.Errorf("an exit that never worked was banned: %v", bans)
+		for ; !s.Group("own").Blocked && refused < 100; refused++ {
+			if has[blocks.Ban](refuse(s, blocks.Exit{ID: fmt.Sprint(refused), Group: "own", GroupSize: 100}, now)) {
+				t.Errorf("exit %d was banned although it has never worked", refused)
 			}
 		}
 		if refused != want {

@@ -60,20 +60,20 @@ func (s *Sender) Stop(cut func()) {
 	s.running.Wait()
 }
 
-// Start carries out check, which can be nil, in the background. from is the request that has caused it, and is not used afterwards.
-func (s *Sender) Start(check *exits.Check, from *message.Request) {
-	if check == nil {
+// Start carries out checks in the background. from is the request that has caused them, and is not used afterwards.
+func (s *Sender) Start(checks []*exits.Check, from *message.Request) {
+	if len(checks) == 0 {
 		return
 	}
 	template := &message.Request{Head: from.Clone(), Style: from.Style, Destination: from.Destination, Authority: from.Authority}
 	template.Fields = slices.DeleteFunc(template.Fields, isSecret)
-	s.running.Go(func() {
-		for c := check.Next(s.life); c != nil; c = check.Next(s.life) {
-			for _, further := range check.Report(s.send(c, template)) {
-				s.Start(further, template)
+	for _, check := range checks {
+		s.running.Go(func() {
+			for c := check.Next(s.life); c != nil; c = check.Next(s.life) {
+				s.Start(check.Report(s.send(c, template)), template)
 			}
-		}
-	})
+		})
+	}
 }
 
 // send returns what c shows, and false if that is nothing.

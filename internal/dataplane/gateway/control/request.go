@@ -2,23 +2,37 @@ package control
 
 import (
 	"crypto/rand"
+	"hash/maphash"
 	"net/http"
 	"slices"
 	"strings"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
 	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 )
 
 // PageUse says whether req may be sent again as a control request once it has worked.
-func PageUse(req *message.Request) exits.PageUse {
+func PageUse(req *message.Request) blocks.PageUse {
 	switch {
 	case req.Method != http.MethodGet:
-		return exits.NeverAgain
+		return blocks.NeverAgain
 	case slices.ContainsFunc(req.Fields, isSecret):
-		return exits.WithoutSecrets
+		return blocks.WithoutSecrets
 	}
-	return exits.AsSent
+	return blocks.AsSent
+}
+
+var loginSeed = maphash.MakeSeed()
+
+// Login returns a hash of the cookies and authorization of req, or 0 if it has none.
+func Login(req *message.Request) (hash uint64) {
+	for _, f := range req.Fields {
+		if isSecret(f) {
+			hash = (31*hash + maphash.String(loginSeed, f.Value)) | 1
+		}
+	}
+	return hash
 }
 
 func isSecret(f message.Field) bool { return f.Is("Cookie") || f.Is("Authorization") }

@@ -67,24 +67,24 @@ func (c *chooser) follow() (_ choice, decided bool) {
 		return choice{}, false
 	}
 	closed := e.proxy.closedBudget(r.client.Principal, c.now)
-	standing, until := r.standing(e, c.now)
-	down := r.m.evidence.about(e.proxy.spec.Namespace, r.query.Host).DownSince()
-	mayWait := a.until.IsZero() || until.Before(a.until)
+	standing := r.standing(e, c.now)
+	pause := r.pauseOf(e.proxy, standing)
+	mayWait := a.until.IsZero() || standing.Until.Before(a.until)
 	switch {
 	case closed != nil && closed.Status(c.now).State == budget.Unfunded:
 		return c.unpaid(closed), true
 	case closed != nil:
-	case standing == blocks.Open && !e.proxy.capped:
+	case standing.Access == blocks.Open && !e.proxy.capped:
 		r.following.exit = e
 		return useTry(r.begin(e.proxy, nil, c.now)), true
 	case r.query.Page.BestEffort, !mayWait:
-	case standing == blocks.Open:
+	case standing.Access == blocks.Open:
 		r.following.exit = e
 		return choice{action: ask}, true
-	case standing == blocks.Suspected:
+	case standing.Access == blocks.AwaitsControl:
 		return c.awaitCheck(), true
-	case standing == blocks.Paused && until.Sub(c.now) <= c.forPause(down):
-		return c.awaitPause(until, down), true
+	case standing.Access == blocks.AwaitsTest && !standing.Unusable && standing.Until.Sub(c.now) <= c.forPause(pause):
+		return c.awaitPause(pause), true
 	}
 	r.lose(a)
 	return choice{}, false

@@ -41,6 +41,9 @@ func (c *chooser) prepareCall(login *gatewayapi.Principal, avoid []string) *leas
 	if r.floor > 0 {
 		bars = append(bars, policy.Bar{Tiers: policy.Below(r.floor)})
 	}
+	if r.dearer != 0 {
+		bars = append(bars, policy.Bar{Tiers: r.dearer})
+	}
 	for _, namespace := range r.query.Barred {
 		bars = append(bars, policy.Bar{Namespace: namespace, Tiers: policy.AllTiers})
 	}

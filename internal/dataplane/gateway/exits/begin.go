@@ -16,10 +16,10 @@ func (r *request) begin(p *proxy, l *lease, now time.Time) *Try {
 	if r.inspected() {
 		t.purpose = forInspection
 		known := m.evidence.known.Get(t.siteKey())
-		conclusive := !r.query.Page.BestEffort
-		t.trial = conclusive && r.beginTrial(t, known, now)
-		t.slowest = known.Slowest()
-		t.probe = conclusive && !r.lastResort && known.NeedsProbe(e.id(), t.spec.Group)
+		standing := known.Standing(m.evidence.describe(e), now)
+		t.isTest = (standing.Test || standing.Trial) && !r.query.Page.BestEffort && !r.lastResort
+		t.loginLimited = r.query.Page.Login != 0 && known != nil && known.Logins().Limited(r.client.Principal, r.query.Page.Login) && !r.lastResort
+		t.slowest = known.Overview().Slowest
 		r.moveAffinity(e)
 	}
 	if t.vendor != nil && r.inspected() {
@@ -33,17 +33,22 @@ func (r *request) begin(p *proxy, l *lease, now time.Time) *Try {
 	return t
 }
 
-// beginTrial reports whether t tests a blocked group.
-func (r *request) beginTrial(t *Try, known *blocks.Site, now time.Time) bool {
-	if !known.IsBlocked(t.spec.Group) {
+// beginTest counts t as the test of a paused exit or a blocked group. If another request has been quicker, it ends t and reports false.
+func (t *Try) beginTest() bool {
+	m := t.m
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	now, e := m.o.Clock.Now(), m.evidence.describe(t.exit)
+	standing := m.evidence.known.Get(t.siteKey()).Standing(e, now)
+	if standing.Access != blocks.Open {
+		m.end(t, now)
 		return false
 	}
-	e := r.m.evidence.describe(t.exit)
-	if standing, _ := known.Standing(e, now); standing != blocks.Open || r.lastResort {
-		return false
+	t.trial = standing.Trial
+	if standing.Test || standing.Trial {
+		m.observe(t, blocks.Sending{Exit: e, MayBuy: t.trial && e.Replaceable && !t.request.takeSurvey(policy.AllTiers, now).groupLeft}, now)
 	}
-	mayBuy := func() bool { return t.spec.inPool() && !r.takeSurvey(policy.AllTiers, now).groupLeft }
-	return known.Begin(e, mayBuy, now)
+	return true
 }
 
 // exitOf returns the exit of a new try through p, under l if that is not nil.
@@ -79,8 +84,9 @@ func (r *request) reusable(key reuseKey, now time.Time) *vendorExit {
 	known := ev.about(key.proxy.spec.Namespace, r.query.Host)
 	for _, idle := range slices.Backward(r.m.vendor.idle.byKey[key]) {
 		e := exit{idle.proxy, idle}
-		standing, _ := known.Standing(ev.describe(e), now)
-		if idle.expires.After(now) && e.current() && standing != blocks.Paused && !slices.Contains(r.passed.vendorExits, idle) {
+		standing := known.Standing(ev.describe(e), now)
+		suits := standing.Access != blocks.AwaitsTest && (len(r.rejections) == 0 || !standing.Unreliable)
+		if idle.expires.After(now) && e.current() && suits && !slices.Contains(r.passed.vendorExits, idle) {
 			return idle
 		}
 	}

@@ -6,8 +6,8 @@ import "github.com/egress-proxies/egress-proxies-operator/internal/policy"
 func (c *chooser) withoutWaiting(s *survey) choice {
 	switch {
 	case s.open:
-	case !s.resume.IsZero():
-		return c.awaitPause(s.resume, s.down)
+	case !s.pause.until.IsZero():
+		return c.awaitPause(s.pause)
 	case len(s.avoid) > 0: // the site refuses these exits for other requests, and a tunnel would try them all the same
 		c.r.lastResort = true
 		return again

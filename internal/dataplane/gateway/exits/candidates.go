@@ -17,7 +17,9 @@ type request struct {
 	// client is that of the query, without its session while the request scouts.
 	client *Client
 	// floor is the lowest tier that further tries may use.
-	floor      policy.Tier
+	floor policy.Tier
+	// dearer has the tiers that a control request must not use.
+	dearer     policy.Tiers
 	lastResort bool
 	// hindered says that the request has met an exit that is held back for the site.
 	hindered bool
@@ -28,14 +30,14 @@ type request struct {
 	waited   time.Time
 
 	following following
-	// body is a random number that stands for the request's body, once it has been rejected.
+	// body is a random number that stands for the request's body.
 	body uint64
 
 	failed failedTries
 	passed passedExits
-	limits rateLimits
-	// met has the first tries that were not normal. They show something about the site only once the request has succeeded.
-	met []blocks.Met
+	// rejections show something about the site once the request has succeeded.
+	rejections []*blocks.Rejection
+	loginTurn  blocks.Turn
 	// leaving is the last failed try of the session, and scouted the one through which another proxy has reached the site since.
 	leaving, scouted *Try
 }
@@ -60,7 +62,7 @@ func (r *request) inspected() bool { return r.query.Page.Address != "" && !r.nee
 func (r *request) strict() bool { return r.client.Session != "" && r.client.Strict }
 
 // tiers returns those that r has not left behind.
-func (r *request) tiers() policy.Tiers { return policy.AllTiers &^ policy.Below(r.floor) }
+func (r *request) tiers() policy.Tiers { return policy.AllTiers &^ policy.Below(r.floor) &^ r.dearer }
 
 func (r *request) hasTried(p *proxy) bool {
 	return r.hasFailed(p) || len(r.passed.proxies) > 0 && r.inspected() && slices.Contains(r.passed.proxies, p.spec.Name)
@@ -77,7 +79,7 @@ func (r *request) hasPassed(e exit) bool {
 
 // mayUseTier reports whether r has not left the tier behind, and its Site in that namespace allows it.
 func (r *request) mayUseTier(namespace string, tier policy.Tier) bool {
-	return tier >= r.floor && r.siteAllows(namespace, tier)
+	return r.tiers().Has(tier) && r.siteAllows(namespace, tier)
 }
 
 // siteAllows reports whether the Site of that namespace lets r use the tier.
@@ -92,29 +94,38 @@ func (r *request) affords(p *proxy, now time.Time) bool {
 }
 
 // standing says whether the evidence lets r go through e.
-func (r *request) standing(e exit, now time.Time) (blocks.Standing, time.Time) {
+func (r *request) standing(e exit, now time.Time) blocks.Standing {
 	if !r.inspected() || r.lastResort {
-		return blocks.Open, now
+		return blocks.Standing{}
 	}
 	known := r.m.evidence.about(e.proxy.spec.Namespace, r.query.Host)
 	if known == nil {
-		return blocks.Open, now
+		return blocks.Standing{}
 	}
-	standing, until := known.Standing(r.m.evidence.describe(e), now)
-	bestEffort := r.query.Page.BestEffort
-	hasNoOther := r.strict() || bestEffort && r.client.Session != ""
-	if hasNoOther && refused(standing) || bestEffort && standing == blocks.Suspected {
-		return blocks.Open, now
+	standing, bestEffort, inSession := known.Standing(r.m.evidence.describe(e), now), r.query.Page.BestEffort, r.client.Session != ""
+	hasNoOther := r.strict() || bestEffort && inSession
+	switch {
+	case hasNoOther && refused(standing), bestEffort && standing.Access == blocks.AwaitsControl:
+		return blocks.Standing{}
+	case inSession && !hasNoOther && standing.Unusable && standing.Access == blocks.AwaitsTest: // the session has nothing to lose by moving
+		standing.Access = blocks.Excluded
+	case r.query.Peer == nobody && (standing.Test || standing.Trial || standing.Unusable): // a control must show that the site works
+		standing.Access = blocks.Excluded
 	}
-	r.hindered = r.hindered || standing != blocks.Open
-	return standing, until
+	r.hindered = r.hindered || standing.Access != blocks.Open
+	return standing
 }
 
-func refused(s blocks.Standing) bool { return s == blocks.Excluded || s == blocks.Blocked }
+func refused(s blocks.Standing) bool {
+	return s.Access == blocks.Excluded || s.Access == blocks.GroupBlocked
+}
 
-func (r *request) isOpen(e exit, now time.Time) bool {
-	standing, _ := r.standing(e, now)
-	return standing == blocks.Open
+func (r *request) isOpen(e exit, now time.Time) bool { return r.standing(e, now).Access == blocks.Open }
+
+// isSecondChoice reports whether r should use p only if no other proxy of its tier suits it. A request that has been rejected is not the
+// test of an unreliable exit.
+func (r *request) isSecondChoice(p *proxy, now time.Time) bool {
+	return len(r.rejections) > 0 && r.standing(exit{proxy: p}, now).Unreliable
 }
 
 // mayTake reports whether r could use e without a lease.
@@ -173,7 +184,7 @@ func (r *request) hasDearer(tier policy.Tier, now time.Time) bool {
 		if r.hasTried(p) || !r.affords(p, now) || v.cooldowns.of(p, r.query.Host, now).Active() {
 			continue
 		}
-		if standing, _ := ev.about(p.spec.Namespace, r.query.Host).Standing(ev.describe(exit{proxy: p}), now); !refused(standing) {
+		if !refused(ev.about(p.spec.Namespace, r.query.Host).Standing(ev.describe(exit{proxy: p}), now)) {
 			return true
 		}
 	}

@@ -1,12 +1,12 @@
 package exits
 
 import (
-	"cmp"
 	"context"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
+	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
 
@@ -17,65 +17,98 @@ type absentPeer struct{}
 
 func (absentPeer) Left() bool { return false }
 
-// Check asks for control requests to the server of the request that has caused it. Its receiver must call Next and Report in turn, until
-// Next returns nil.
+// Check carries the control requests of a blocks.Inquiry to the server of the request that has caused it. Its receiver must call Next and
+// Report in turn, until Next returns nil.
 type Check struct {
-	m *Manager
+	m       *Manager
+	inquiry *blocks.Inquiry
 	// origin is the try whose exit is checked.
-	origin   *Try
-	audience blocks.Audience
-	control  blocks.Control
-	// asSent says that the control is the request that has caused the check.
-	asSent bool
-	// fresh asks for a new connection.
-	fresh bool
-
-	step blocks.Step
+	origin *Try
 	// try carries the next control request. It is nil during a pause, so that the check holds no lease and delays no drain.
 	try *Try
-	// diagnosis is nil for a check that asks a single question.
-	diagnosis *blocks.Diagnosis
-	// weigh takes a finding under the mutex.
-	weigh func(f blocks.Finding, now time.Time) blocks.Outcome
+	// forSilence says that silent tries wait for the first result.
+	forSilence bool
+}
+
+// addOwnCheck appends the check for from.inquiry, if there is one. A control request that is sent at once is under l, unless that is nil.
+func (m *Manager) addOwnCheck(checks []*Check, from *Try, l *lease, now time.Time) []*Check {
+	q := from.inquiry
+	if q == nil {
+		return checks
+	}
+	from.inquiry = nil
+	// A check can last for minutes, and must not keep the request in memory.
+	origin := &Try{m: m, client: from.client, host: from.host, exit: from.exit, spec: from.spec, site: from.site, lease: l, purpose: forCheck, slowest: from.slowest}
+	c := &Check{m: m, inquiry: q, origin: origin}
+	if c.stepLocked(now).Kind == blocks.Urgent {
+		c.try = origin
+		if m.view.stopped || from.link.wasCut() && !from.WasSilenced() || origin.overBudget(now) {
+			origin.link.cut()
+		}
+		m.register(origin, now)
+	}
+	return append(checks, c)
+}
+
+// checkOfOther returns the check for q, which t has caused although it is about another exit. It returns nil if that exit is gone.
+func (m *Manager) checkOfOther(t *Try, q *blocks.Inquiry, now time.Time) *Check {
+	p := m.view.picker.proxies[q.Exit.Name]
+	if p == nil || p.spec.ID != q.Exit.ID {
+		m.observe(t, blocks.TestSkipped{Inquiry: q}, now)
+		return nil
+	}
+	return m.addOwnCheck(nil, &Try{client: t.client, host: t.host, exit: exit{proxy: p}, spec: p.spec, site: t.site, inquiry: q}, nil, now)[0]
 }
 
 // ControlRequest is one request of a Check.
 type ControlRequest struct {
-	Try  *Try
-	Path string
-	// Random asks for a random parameter, with which caches pass the request on.
-	Random bool
-	// AsSent says that this is the request that has caused the check, which has no secrets, with all of its fields.
-	AsSent bool
-	// Fresh asks for a new connection. Costly says that traffic is paid for, that the page may be large, and that its head
-	// would be enough.
-	Fresh, Costly bool
+	Try *Try
+	// Path, Random, AsSent and Fresh are as in blocks.Step.
+	Path                  string
+	Random, AsSent, Fresh bool
+	// Costly says that traffic is paid for, that the page may be large, and that its head would be enough.
+	Costly bool
 	// Slowest is about the longest time that the site's recent responses have taken.
 	Slowest time.Duration
 }
 
 // Next blocks until the next control request may be sent, and returns nil if there is none. It returns soon after ctx ends.
 func (c *Check) Next(ctx context.Context) *ControlRequest {
-	for c.step.Kind != blocks.Stop {
-		switch {
-		case c.try == nil:
-			c.try = c.beginTest(ctx)
-		case c.step.Kind == blocks.SendControl && timing.Wait(ctx, c.m.o.Clock, nil, c.step.At):
-			continue
-		case !c.awaitTurn(ctx):
-			c.Report(site.Summary{}, false)
+	for step := c.step(); step.Kind != blocks.Stop; step = c.step() {
+		if timing.Wait(ctx, c.m.o.Clock, nil, step.At) {
 			continue
 		}
-		if t := c.try; t != nil {
+		if c.try == nil {
+			c.try = c.beginTest(ctx, step)
+		}
+		switch t := c.try; {
+		case t == nil:
+		case !c.awaitTurn(ctx):
+			c.Report(site.Summary{}, false)
+		default:
 			t.sent = c.m.o.Clock.Now()
 			metered := t.spec.PerGB > 0 || t.vendor != nil || t.proxy.coverage.Load() != nil
 			return &ControlRequest{
-				Try: t, Path: cmp.Or(c.step.Path, c.control.Path), Random: !c.step.AsFetched, AsSent: c.asSent, Fresh: c.fresh, Slowest: c.origin.slowest,
-				Costly: metered && c.control.Large && !c.origin.rejection.Sign.Final && c.step.Path == "",
+				Try: t, Path: step.Path, Random: step.Random, AsSent: step.AsSent, Fresh: step.Fresh, Slowest: c.origin.slowest,
+				Costly: metered && c.inquiry.Control.Large && !step.Full,
 			}
 		}
 	}
 	return nil
+}
+
+func (c *Check) step() blocks.Step {
+	c.m.mu.Lock()
+	defer c.m.mu.Unlock()
+	return c.stepLocked(c.m.o.Clock.Now())
+}
+
+func (c *Check) stepLocked(now time.Time) blocks.Step {
+	step := c.m.evidence.known.Get(c.origin.siteKey()).NextStep(c.inquiry, now)
+	if c.origin.proxy.removed && step.Kind == blocks.Test {
+		step.At = now
+	}
+	return step
 }
 
 // Report takes what the control request has shown. conclusive is false if it has failed before it could show anything about the site. It
@@ -85,106 +118,83 @@ func (c *Check) Report(s site.Summary, conclusive bool) []*Check {
 	t.meter()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	now, finding := m.o.Clock.Now(), blocks.Finding{Summary: s}
+	now, result := m.o.Clock.Now(), blocks.ControlResult{Inquiry: c.inquiry, Exit: m.evidence.describe(t.exit), Summary: s}
 	if conclusive {
-		finding.Sent = t.sent
+		result.Sent = t.sent
 	}
-	var outcome blocks.Outcome
-	if t.exit == c.origin.exit {
-		outcome = c.weigh(finding, now)
-		c.step = outcome.Next
-	} else if finding.Normal() { // another exit reaches the site
-		outcome = m.evidence.open(t, now).Normal(m.evidence.describe(t.exit), blocks.Response{Static: s.Static, Sent: t.sent}, now)
+	if c.forSilence {
+		c.forSilence = false
+		m.evidence.endSilence(t, !conclusive || s.Outcome == site.Unreachable)
 	}
-	further := m.conclude(t, c.audience, &outcome, now)
-	if c.step.Kind != blocks.SendControl {
+	further := m.observe(t, result, now)
+	if c.stepLocked(now).Kind != blocks.Urgent {
 		m.end(t, now)
 		c.try = nil
 	}
 	return further
 }
 
-// beginTest waits until the next test is due, and returns its try. It returns nil if the step has changed instead.
-func (c *Check) beginTest(ctx context.Context) *Try {
-	client := *c.origin.client
+// beginTest returns the try for a test that is due, or nil if the step has changed instead.
+func (c *Check) beginTest(ctx context.Context, step blocks.Step) *Try {
+	client, now := *c.origin.client, c.m.o.Clock.Now()
 	client.Session = ""
-	if c.step.Elsewhere {
-		c.step.Elsewhere = false
-		return c.acquire(ctx, &client, c.m.o.Clock.Now())
+	if step.Elsewhere && c.isWanted(ctx, step) {
+		if t := c.acquire(ctx, &client, now); t != nil {
+			return t
+		}
 	}
-	for due := c.due(); timing.Wait(ctx, c.m.o.Clock, nil, due); due = c.due() {
-	}
-	if !c.stillWanted(ctx) {
+	if !c.claim(ctx) {
 		return nil
 	}
 	client.Pin = c.origin.spec.Name
-	t := c.acquire(ctx, &client, c.m.o.Clock.Now().Add(MaxWait))
-	if t != nil && t.exit != c.origin.exit { // the proxy has been replaced
+	t := c.acquire(ctx, &client, now.Add(MaxWait))
+	if t != nil && t.exit == c.origin.exit {
+		return t
+	}
+	if t != nil { // the proxy has been replaced
 		t.End()
-		t = nil
 	}
-	if t == nil {
-		c.abandon()
-	}
-	return t
-}
-
-func (c *Check) acquire(ctx context.Context, client *Client, deadline time.Time) *Try {
-	s := &Search{}
-	s.Begin(c.m, Query{Client: client, Host: c.origin.host, Peer: nobody, Page: Page{Address: c.audience.Address, Deadline: deadline}})
-	t, _ := s.Acquire(ctx, Need{Responded: true})
-	return t
-}
-
-// due returns when the next test is, or zero if there is none.
-func (c *Check) due() time.Time {
-	m, o := c.m, c.origin
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if o.proxy.removed {
-		return time.Time{}
-	}
-	if c.step.Kind == blocks.TestAfterBan {
-		return c.step.At
-	}
-	at, _ := m.evidence.known.Get(o.siteKey()).Due(m.evidence.describe(o.exit), c.diagnosis)
-	return at
-}
-
-// stillWanted reports whether the test that is due should be sent. Otherwise it changes the step.
-func (c *Check) stillWanted(ctx context.Context) bool {
-	m, o := c.m, c.origin
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	now, known, e := m.o.Clock.Now(), m.evidence.known.Get(o.siteKey()), m.evidence.describe(o.exit)
-	_, running := known.Due(e, c.diagnosis)
-	wanted := m.waiting.byHost[o.host] > 0
-	switch kind := c.step.Kind; {
-	case ctx.Err() != nil, o.proxy.removed:
-	case kind != blocks.TestAfterBan:
-		if running && (wanted || kind == blocks.Test) {
-			return true
-		}
-	case !m.view.cooldowns.of(o.proxy, o.host, now).Active(), o.site.Spec != nil && o.site.Spec.Cooldown() > 0: // a Site's own is kept
-	case wanted:
-		return true
-	default:
-		c.step = c.diagnosis.Postpone(now)
-		return false
-	}
-	c.abandonLocked()
-	return false
-}
-
-func (c *Check) abandon() {
 	c.m.mu.Lock()
 	defer c.m.mu.Unlock()
-	c.abandonLocked()
+	c.m.observe(c.origin, blocks.TestSkipped{Inquiry: c.inquiry}, c.m.o.Clock.Now())
+	return nil
 }
 
-func (c *Check) abandonLocked() {
-	ev := c.m.evidence
-	ev.known.Get(c.origin.siteKey()).Abandon(ev.describe(c.origin.exit), c.diagnosis)
-	ev.view.announce()
-	c.step = blocks.Step{}
+// acquire returns the try of a test, through the pinned proxy or else through a working one of the same tier or a lower one.
+func (c *Check) acquire(ctx context.Context, client *Client, deadline time.Time) *Try {
+	s := &Search{}
+	s.Begin(c.m, Query{Client: client, Host: c.origin.host, Peer: nobody, Page: Page{Address: c.inquiry.Origin.Address, Deadline: deadline}})
+	s.r.dearer = policy.Above(c.origin.spec.Tier)
+	t, _ := s.Acquire(ctx, Need{Responded: true})
+	if t != nil {
+		t.hasTurn = true
+	}
+	return t
+}
+
+func (c *Check) isWanted(ctx context.Context, step blocks.Step) bool {
+	c.m.mu.Lock()
+	defer c.m.mu.Unlock()
+	return ctx.Err() == nil && (!step.IfWanted || c.m.waiting.byHost[c.origin.host] > 0)
+}
+
+// claim reports whether the test is still due and should be sent, and then counts it. If it is not wanted, it is skipped.
+func (c *Check) claim(ctx context.Context) bool {
+	m, o := c.m, c.origin
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	now := m.o.Clock.Now()
+	step := c.stepLocked(now)
+	hasOwnCooldown := o.site.Spec != nil && o.site.Spec.Cooldown() > 0
+	switch {
+	case ctx.Err() != nil, o.proxy.removed, step.AfterBan && (hasOwnCooldown || !m.view.cooldowns.of(o.proxy, o.host, now).Active()):
+		m.observe(o, blocks.TestSkipped{Inquiry: c.inquiry}, now)
+	case step.Kind != blocks.Test || step.At.After(now): // another exit of the group has been quicker
+	case step.IfWanted && m.waiting.byHost[o.host] == 0:
+		m.observe(o, blocks.TestSkipped{Inquiry: c.inquiry, Later: true}, now)
+	default:
+		m.observe(o, blocks.Sending{Exit: m.evidence.describe(o.exit)}, now)
+		return true
+	}
+	return false
 }

@@ -167,7 +167,7 @@ func (c *chooser) pick(matching *class) choice {
 	}
 	if ev := r.m.evidence; ev.known.CountBlocked() > 0 {
 		unblocked := func(p *proxy) bool {
-			return suits(p) && !ev.about(p.spec.Namespace, r.query.Host).IsBlocked(p.spec.Group)
+			return suits(p) && !ev.about(p.spec.Namespace, r.query.Host).Group(p.spec.Group).Blocked
 		}
 		if found := c.lowestTier(matching, unblocked); found.action != ask {
 			return found
@@ -215,16 +215,16 @@ func (c *chooser) resume(mayAsk bool) choice {
 
 // useLease starts a try under l, unless its exit is held back for an inspected request.
 func (c *chooser) useLease(l *lease) choice {
-	switch standing, until := c.r.standing(l.exit, c.now); {
-	case standing == blocks.Open:
+	switch standing := c.r.standing(l.exit, c.now); {
+	case standing.Access == blocks.Open:
 		return useTry(c.r.begin(l.proxy, l, c.now))
 	case c.r.client.Session == "" || refused(standing):
 		c.r.m.leases.dropIfUnused(l)
 		return choice{action: ask}
-	case standing == blocks.Suspected:
+	case standing.Access == blocks.AwaitsControl:
 		return c.awaitCheck()
 	default:
-		return c.awaitPause(until, c.r.m.evidence.about(l.proxy.spec.Namespace, c.r.query.Host).DownSince())
+		return c.awaitPause(c.r.pauseOf(l.proxy, standing))
 	}
 }
 
@@ -246,11 +246,11 @@ func (c *chooser) heldBack(s *survey) choice {
 		return again
 	case noTrialInTime:
 		return rejectWith(because(NothingFree))
-	case s.resume.IsZero():
-	case !s.cooling && s.trial.IsZero(), !s.down.IsZero() && !s.replacing, c.left <= 0:
-		return c.awaitPause(s.resume, s.down)
+	case s.pause.until.IsZero():
+	case !s.cooling && s.trial.IsZero(), !s.pause.down.IsZero() && !s.replacing, c.left <= 0:
+		return c.awaitPause(s.pause)
 	default:
-		return waitFor(c.v.changed, 0, rateLimited(s.resume.Sub(c.now)))
+		return waitFor(c.v.changed, 0, rateLimited(s.pause.until.Sub(c.now)))
 	}
 	return waitFor(c.v.changed, 0, because(NothingFree))
 }
@@ -262,23 +262,38 @@ func (c *chooser) awaitCheck() choice {
 	return waiting
 }
 
-// forPause returns how long the request may wait for a pause. A site that has been down since then holds its clients only once.
-func (c *chooser) forPause(down time.Time) time.Duration {
+// pause is that of an exit.
+type pause struct {
+	// until is its end, and stated says that the site has named that.
+	until  time.Time
+	stated bool
+	// site is a site.Site.Key, and down is blocks.Overview.DownSince.
+	site string
+	down time.Time
+}
+
+func (r *request) pauseOf(p *proxy, s blocks.Standing) pause {
+	key := blocks.Key{Namespace: p.spec.Namespace, Site: r.m.view.siteOf(p.spec.Namespace, r.query.Host).Key}
+	return pause{until: s.Until, stated: s.Stated, site: key.Site, down: r.m.evidence.known.Get(key).Overview().DownSince}
+}
+
+// forPause returns how long the request may wait for p. A site that is down, and has not said for how long, holds its clients only once.
+func (c *chooser) forPause(p pause) time.Duration {
 	deadline := c.r.query.Page.Deadline
-	if !down.IsZero() {
-		deadline = timing.Earliest(deadline, down.Add(c.r.client.Wait))
+	if !p.down.IsZero() && !p.stated {
+		deadline = timing.Earliest(deadline, p.down.Add(c.r.client.Wait))
 	}
 	return deadline.Sub(c.now)
 }
 
 // awaitPause waits for a pause that ends in time, even if the request would not wait for a new exit.
-func (c *chooser) awaitPause(resume, down time.Time) choice {
-	pause, patience := resume.Sub(c.now), c.forPause(down)
-	refusal := rateLimited(pause)
-	if !down.IsZero() {
+func (c *chooser) awaitPause(p pause) choice {
+	left, patience := p.until.Sub(c.now), c.forPause(p)
+	refusal := rateLimited(left)
+	if !p.down.IsZero() && !p.stated {
 		refusal.Reason = SiteDown
 	}
-	if pause > patience || c.r.query.Page.BestEffort {
+	if c.r.query.Page.BestEffort || left > patience && (!p.stated || !c.r.waitsOut(p.site, p.until, c.now)) {
 		return rejectWith(refusal)
 	}
 	return waitFor(c.v.changed, patience-c.left, refusal)

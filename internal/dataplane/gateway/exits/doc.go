@@ -1,8 +1,8 @@
 // Package exits decides which exit a request leaves through, and keeps what the requests show about the exits. It knows no HTTP.
 //
 // A Manager (manager.go) follows the operator's view (update.go, view.go) and reports to it (report.go). For one request, a Search
-// (search.go) hands out a Try (try.go) at a time, and takes it back with its outcome (responses.go, failures.go). Where an outcome is
-// unclear, it asks for a control request with a Check (check.go).
+// (search.go) hands out a Try (try.go) at a time, and takes it back with its outcome (responses.go, failures.go). Package blocks
+// draws the conclusions, and effects.go carries them out. One of them is a Check (check.go), which asks for control requests.
 //
 // choose.go has the order in which an exit is looked for:
 //

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pacing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
@@ -16,11 +15,9 @@ import (
 // confirmationTime is how long an exit stays out of use after the operator has taken its ban, until the cooldown is in the view.
 const confirmationTime = time.Second
 
-// evidence is what inspected responses have shown about the exits. Package blocks draws the conclusions, and evidence carries them out.
+// evidence is what inspected responses have shown about the exits. Package blocks draws the conclusions.
 type evidence struct {
 	view      *view
-	vendor    *vendorExits
-	pacing    *pacing.Queue
 	reportDue timing.Signal
 
 	known *blocks.Table
@@ -31,9 +28,7 @@ type evidence struct {
 	// shared are the pauses that other gateways keep.
 	shared []gatewayapi.Pause
 	// silent has the tries that wait for a control request because they have got no response so far.
-	silent map[verdictKey][]*Try
-	// verdicts are those that a control request is under way for.
-	verdicts map[verdictKey]*pendingVerdict
+	silent map[silenceKey][]*Try
 }
 
 type pendingBan struct {
@@ -42,18 +37,15 @@ type pendingBan struct {
 	until time.Time
 }
 
-func newEvidence(o Options, known *blocks.Table, v *view, vendor *vendorExits) *evidence {
-	return &evidence{
-		view: v, vendor: vendor, pacing: o.Pacing, reportDue: o.ReportDue, known: known,
-		silent: map[verdictKey][]*Try{}, verdicts: map[verdictKey]*pendingVerdict{},
-	}
+func newEvidence(o Options, known *blocks.Table, v *view) *evidence {
+	return &evidence{view: v, reportDue: o.ReportDue, known: known, silent: map[silenceKey][]*Try{}}
 }
 
 // describe describes e to package blocks. A rotating proxy without a vendor's exit stands for a new one.
 func (ev *evidence) describe(e exit) blocks.Exit {
 	s := e.proxy.spec
 	if s.Rotating != nil || e.vendor != nil {
-		return blocks.Exit{ID: e.id(), Name: s.Name, Group: s.Group, Disposable: true}
+		return blocks.Exit{ID: e.id(), Name: s.Name, Vendor: s.ID, Group: s.Group, Disposable: true}
 	}
 	return blocks.Exit{ID: s.ID, Name: s.Name, Group: s.Group, GroupSize: ev.view.picker.groupSizes[s.groupKey()], Joined: e.proxy.joined, Replaceable: s.inPool()}
 }
@@ -68,41 +60,26 @@ func (ev *evidence) open(t *Try, now time.Time) *blocks.Site {
 	return ev.known.Open(t.siteKey(), t.host, t.client.Principal, now)
 }
 
-// ban bans exits for the site of t. It takes effect in this gateway at once, also while the operator is away.
-func (ev *evidence) ban(t *Try, exits []blocks.Exit, trial bool, now time.Time) {
-	for _, e := range exits {
-		if e.Disposable { // it was given up when it was refused
-			continue
-		}
-		cooldown := ev.view.cooldown
-		if t.site.Spec != nil {
-			cooldown = cmp.Or(t.site.Spec.Cooldown(), cooldown)
-		}
-		until := now.Add(cooldown)
-		ev.open(t, now).Exclude(e.ID, until, now)
-		if len(ev.bans) < gatewayapi.MaxBans {
-			ban := gatewayapi.Ban{Name: e.Name, ID: e.ID, Principal: t.client.Principal, Host: t.host, Trial: trial}
-			ev.bans = append(ev.bans, pendingBan{Ban: ban, site: t.siteKey(), until: until})
-		}
-		ev.reportDue.Send()
+// ban bans an exit for the site of t. It takes effect in this gateway at once, also while the operator is away.
+func (ev *evidence) ban(t *Try, b blocks.Ban, now time.Time) {
+	cooldown := ev.view.cooldown
+	if t.site.Spec != nil {
+		cooldown = cmp.Or(t.site.Spec.Cooldown(), cooldown)
 	}
+	until := now.Add(cooldown)
+	ev.open(t, now).Observe(blocks.Exclusion{ID: b.Exit.ID, Until: until}, now)
+	if len(ev.bans) < gatewayapi.MaxBans {
+		ban := gatewayapi.Ban{Name: b.Exit.Name, ID: b.Exit.ID, Principal: t.client.Principal, Host: t.host, Trial: b.Trial}
+		ev.bans = append(ev.bans, pendingBan{Ban: ban, site: t.siteKey(), until: until})
+	}
+	ev.reportDue.Send()
 }
 
-// carryOut acts on what has followed from a try t, apart from the exits to retest.
-func (ev *evidence) carryOut(t *Try, o *blocks.Outcome, now time.Time) {
-	if o.Verdict == blocks.Refused || o.Drop {
-		ev.vendor.giveUp(t.vendor)
-	}
-	ev.ban(t, o.Bans, o.Trial, now)
-	if o.Limit != nil {
-		ev.pacing.Learn(t.siteKey(), *o.Limit)
-	}
-	if o.Lift && len(ev.lifted) < gatewayapi.MaxBans {
+// lift ends the ban of the exit of t.
+func (ev *evidence) lift(t *Try) {
+	if len(ev.lifted) < gatewayapi.MaxBans {
 		ev.lifted = append(ev.lifted, gatewayapi.Ban{Name: t.spec.Name, ID: t.spec.ID, Principal: t.client.Principal, Host: t.host})
 		ev.reportDue.Send()
-	}
-	if o.Opened || o.Verdict != blocks.Undecided || len(o.Bans) > 0 {
-		ev.view.announce()
 	}
 }
 
@@ -113,12 +90,12 @@ const sharedValidity = 2 * time.Second
 func (ev *evidence) share(pauses []gatewayapi.Pause, now time.Time) {
 	for _, p := range ev.shared {
 		if known := ev.known.Get(blocks.Key{Namespace: p.Namespace, Site: p.Site}); known != nil {
-			known.ShareUntil(p.Exit, now, now)
+			known.Observe(blocks.SharedPause{ID: p.Exit, Until: now}, now)
 		}
 	}
 	for _, p := range pauses {
 		if known := ev.known.Get(blocks.Key{Namespace: p.Namespace, Site: p.Site}); known != nil { // otherwise this gateway has no requests for the site
-			known.ShareUntil(p.Exit, now.Add(sharedValidity), now)
+			known.Observe(blocks.SharedPause{ID: p.Exit, Until: now.Add(sharedValidity)}, now)
 		}
 	}
 	if len(pauses) < len(ev.shared) {
@@ -140,7 +117,7 @@ func (ev *evidence) pendingBans(now time.Time) (bans []gatewayapi.Ban) {
 func (ev *evidence) confirmBans(n int, now time.Time) {
 	for _, b := range ev.bans[:n] {
 		if known := ev.known.Get(b.site); known != nil {
-			known.Shorten(b.ID, now.Add(confirmationTime))
+			known.Observe(blocks.Exclusion{ID: b.ID, Until: timing.Earliest(b.until, now.Add(confirmationTime))}, now)
 		}
 	}
 	ev.bans = slices.Delete(ev.bans, 0, n)
@@ -160,15 +137,12 @@ func (ev *evidence) blockedGroups(now time.Time) (groups []gatewayapi.BlockedGro
 	return groups
 }
 
-// forgiven are the exits and groups of one namespace that were unbanned for one target.
-type forgiven struct{ exits, groups map[string]bool }
-
 // unban forgets what is held against the proxies of unbans and against their groups.
-func (ev *evidence) unban(unbans []gatewayapi.Unban) {
+func (ev *evidence) unban(unbans []gatewayapi.Unban, now time.Time) {
 	if len(unbans) == 0 {
 		return
 	}
-	byTarget := map[blocks.Key]forgiven{}
+	byTarget := map[blocks.Key]blocks.Unban{}
 	for _, u := range unbans {
 		p := ev.view.picker.proxies[u.Name]
 		if p == nil {
@@ -177,18 +151,17 @@ func (ev *evidence) unban(unbans []gatewayapi.Unban) {
 		// The second key finds the other hosts of the target's Site.
 		for _, name := range [...]string{u.Target, ev.view.siteOf(p.spec.Namespace, u.Target).Key} {
 			key := blocks.Key{Namespace: p.spec.Namespace, Site: name}
-			if byTarget[key].exits == nil {
-				byTarget[key] = forgiven{exits: map[string]bool{}, groups: map[string]bool{}}
+			if byTarget[key].Exits == nil {
+				byTarget[key] = blocks.Unban{Exits: map[string]bool{}, Groups: map[string]bool{}}
 			}
-			byTarget[key].exits[p.spec.ID] = true
-			byTarget[key].groups[p.spec.Group] = true
+			byTarget[key].Exits[p.spec.ID] = true
+			byTarget[key].Groups[p.spec.Group] = true
 		}
 	}
 	for key, known := range ev.known.All() {
 		for name := range (policy.Target{Host: known.Host()}).Names() {
-			f := byTarget[blocks.Key{Namespace: key.Namespace, Site: name}]
-			known.Forgive(f.exits, f.groups)
+			known.Observe(byTarget[blocks.Key{Namespace: key.Namespace, Site: name}], now)
 		}
-		known.Forgive(byTarget[key].exits, byTarget[key].groups)
+		known.Observe(byTarget[key], now)
 	}
 }

@@ -1,6 +1,11 @@
 package exits
 
-import "time"
+import (
+	"slices"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
+)
 
 // Blame says who has caused a try to fail.
 type Blame uint8
@@ -34,6 +39,16 @@ type failedTries struct {
 	suspects []*Try
 }
 
+// forgetEarlyFailures lets r use the proxies again that could not reach its site before that had ever worked, once it has.
+func (r *request) forgetEarlyFailures() {
+	for _, t := range r.failed.suspects {
+		if t.early && r.m.evidence.known.Get(t.siteKey()).Overview().Reached {
+			t.early = false
+			r.failed.proxies = slices.DeleteFunc(r.failed.proxies, func(name string) bool { return name == t.spec.Name })
+		}
+	}
+}
+
 // Fail is End for a try that has got no usable response.
 func (t *Try) Fail(blame Blame) {
 	t.meter()
@@ -55,6 +70,7 @@ func (r *request) noteFailure(t *Try, blame Blame, now time.Time) {
 		return
 	case BlameSite:
 	case BlameUnclear:
+		t.early = r.inspected() && !m.evidence.known.Get(t.siteKey()).Overview().Reached
 		r.failed.suspects = append(r.failed.suspects, t)
 	case BlameSuspected:
 		r.failed.suspects = append(r.failed.suspects, t)
@@ -69,8 +85,7 @@ func (r *request) noteFailure(t *Try, blame Blame, now time.Time) {
 		m.vendor.giveUp(t.vendor)
 	case BlameProhibition:
 		if t.client.Pin == "" {
-			m.evidence.open(t, now).Prohibit(t.spec.Group, now)
-			m.view.announce()
+			m.observe(t, blocks.Prohibition{Group: t.spec.Group}, now)
 		}
 	}
 	switch {

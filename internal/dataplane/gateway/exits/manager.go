@@ -60,6 +60,7 @@ type Manager struct {
 	vendor   *vendorExits
 	leases   *leases
 	evidence *evidence
+	crawls   crawls
 	surveys  surveyCache
 	demand   tierDemand
 	health   healthReport
@@ -72,10 +73,11 @@ type Manager struct {
 // New returns a Manager that has no exit until it gets a snapshot.
 func New(o Options) *Manager {
 	m := &Manager{o: o, started: o.Clock.Now(), view: newView(o), tries: newOpenTries(), demand: newTierDemand(), health: newHealthReport(), waiting: newWaitingRequests()}
+	m.crawls = crawls{}
 	known := blocks.NewTable()
 	m.vendor = newVendorExits(o, known)
 	m.leases = newLeases(o, m.tries, m.vendor, m.expire)
-	m.evidence = newEvidence(o, known, m.view, m.vendor)
+	m.evidence = newEvidence(o, known, m.view)
 	return m
 }
 

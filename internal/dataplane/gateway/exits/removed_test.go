@@ -42,14 +42,14 @@ func TestSweep_ForgetsAProxyThatHasBeenGoneSinceThePreviousOne(t *testing.T) {
 			m.Apply(&start, true)
 			now, exit := time.Now(), blocks.Exit{ID: "a", Group: "pool", GroupSize: 10}
 			known := m.evidence.known.Open(blocks.Key{Site: "shop.test"}, "shop.test", "team", now)
-			known.Refuse(exit, now)
+			known.Observe(&blocks.Rejection{Request: blocks.Request{Exit: exit, Sent: now}, Sign: site.Sign{Outcome: site.Limited}, Guesses: 1}, now)
 
 			m.Apply(&c.first, c.snapshot)
 			m.Sweep()
 			m.Apply(&c.second, false)
 			m.Sweep()
-			if standing, _ := known.Standing(exit, now); (standing == blocks.Open) != c.forgotten {
-				t.Errorf("the refused exit has the standing %v, and should be forgotten: %t", standing, c.forgotten)
+			if standing := known.Standing(exit, now); (standing.Access == blocks.Open) != c.forgotten {
+				t.Errorf("the paused exit has the standing %v, and should be forgotten: %t", standing, c.forgotten)
 			}
 		})
 	}

@@ -1,6 +1,7 @@
 package exits
 
 import (
+	"maps"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
@@ -106,4 +107,5 @@ func (m *Manager) Sweep() {
 	now := m.o.Clock.Now()
 	m.evidence.known.Sweep(now, m.view.picker.removed.sweep())
 	m.vendor.sweep(now)
+	maps.DeleteFunc(m.crawls, func(_ string, c *crawl) bool { return now.Sub(c.last) > broadCrawlTime })
 }

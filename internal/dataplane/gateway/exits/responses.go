@@ -11,23 +11,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
 
-// maxMet bounds the tries of one request that teach something once it has succeeded.
-const maxMet = 8
-
-// sequel is the control request that may follow a try, once it is over.
-type sequel uint8
-
-const (
-	noSequel sequel = iota
-	// testPage fetches the page without the client's secrets. If that works, it can be a control.
-	testPage
-	// testFrontPage finds out whether that could be a control for requests with a body, which cannot be one themselves.
-	testFrontPage
-	// verifyLimit finds out whether a rate limit is only for one URL.
-	verifyLimit
-	// suspectExit finds out whether the exit is the cause of a rejection.
-	suspectExit
-)
+// maxRejections bounds the rejections that one request remembers.
+const maxRejections = 32
 
 // passedExits is what the verdicts of a request have left.
 type passedExits struct {
@@ -40,14 +25,24 @@ type passedExits struct {
 	unproven []*Try
 }
 
-// rateLimits are those that a request has met.
-type rateLimits struct {
-	// last counts only once the request has succeeded, because some URLs always get 429.
-	last *blocks.Met
-	// onlyURL says that a control request got through when the request was limited.
-	onlyURL bool
-	// paused has the exits that the limits have paused.
-	paused []exit
+// described describes t to package blocks.
+func (t *Try) described() blocks.Request {
+	r, page := t.request, &t.request.query.Page
+	if page.HasBody && r.body == 0 {
+		r.body = rand.Uint64() | 1 //nolint:gosec // it only tells requests apart
+	}
+	origin := blocks.Origin{
+		Site:       t.siteKey(),
+		Audience:   blocks.Audience{Principal: t.client.Principal, Group: t.spec.Group, Address: page.Address, ServerName: page.ServerName, Host: page.Authority},
+		NoControls: t.site.MaxTries() == 1,
+	}
+	if t.site.Spec != nil {
+		origin.ControlPath = t.site.Spec.ControlPath
+	}
+	return blocks.Request{
+		Exit: t.m.evidence.describe(t.exit), Origin: origin, Sent: t.sent, Path: page.Path, Use: page.Use, Body: r.body, Login: page.Login,
+		BestEffort: page.BestEffort, Earlier: r.rejections,
+	}
 }
 
 // Normal records a normal response to an inspected request. It returns the control requests that can now show whether the site refuses
@@ -59,83 +54,34 @@ func (t *Try) Normal(s site.Summary) []*Check {
 	m, r := t.m, t.request
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	now, page, e := m.o.Clock.Now(), &r.query.Page, m.evidence.describe(t.exit)
-	known := m.evidence.open(t, now)
-	outcome := known.Normal(e, blocks.Response{Static: s.Static, Sent: t.sent}, now)
-	fetched := blocks.Control{Path: page.Path, Source: blocks.Fetched, Static: s.Static, Large: s.Large}
-	switch {
-	case s.Grade != site.Served || t.site.MaxTries() == 1:
-	case page.Use == NeverAgain:
-		hasControl := t.site.Spec != nil && t.site.Spec.ControlPath != ""
-		if page.HasBody && !page.BestEffort && !hasControl && known.WantsFrontPage(t.audience(), now) {
-			t.sequel = testFrontPage
-		}
-	case page.Use == AsSent:
-		known.Learn(t.audience(), e, fetched, now)
-	case !page.BestEffort && known.WantsTest(t.audience(), fetched, now):
-		t.sequel = testPage
+	now, page := m.o.Clock.Now(), &r.query.Page
+	checks := m.observe(t, &blocks.Served{Request: t.described(), Grade: s.Grade, Static: s.Static, Large: s.Large}, now)
+	if !page.staysInTier() {
+		m.crawls.served(t.client.Principal, t.site.Key, now)
 	}
-	checks := m.conclude(t, t.audience(), &outcome, now)
 	for _, earlier := range r.passed.unproven {
 		// Some sites keep their robots.txt from data centres and still serve them pages.
 		if s.Grade < site.Redirected || earlier.spec.Tier != t.spec.Tier && blocks.IsRobots(page.Path) {
 			continue
 		}
-		if c := m.reopen(earlier, fetched, now); c != nil {
-			checks = append(checks, c)
-		}
-	}
-	if r.limits.last != nil && !r.limits.onlyURL {
-		r.met = append(r.met, *r.limits.last)
-	}
-	for _, met := range r.met {
-		m.evidence.recovered(t, met, now)
+		fetched := blocks.Control{Path: page.Path, Source: blocks.Fetched, Static: s.Static, Large: s.Large}
+		checks = append(checks, m.suspectAgain(earlier, fetched, now)...)
 	}
 	return checks
 }
 
-func (ev *evidence) recovered(t *Try, met blocks.Met, now time.Time) {
-	if l := ev.open(t, now).Recovered(met, t.spec.Group, now); l != nil {
-		ev.pacing.Learn(t.siteKey(), *l)
+// suspectAgain follows the success of the request of the earlier try t, which has fetched a page through another exit.
+func (m *Manager) suspectAgain(t *Try, fetched blocks.Control, now time.Time) []*Check {
+	p := t.proxy
+	if p.removed || !p.spec.Available || m.view.cooldownFor(t.client, t.exit, t.host, now).Active() {
+		return nil
 	}
+	if p.spec.Capped || t.request.query.Page.Use != blocks.AsSent { // the lease of a capped one has been given back
+		fetched = blocks.Control{}
+	}
+	checks := m.observe(t, blocks.ServedElsewhere{Rejection: t.rejection, Control: fetched}, now)
+	return m.addOwnCheck(checks, t, nil, now)
 }
-
-// Limit is what a rate limit has done to the exit.
-type Limit struct {
-	// Pause is for how long the exit is paused, and Began says that it was not paused already.
-	Pause time.Duration
-	Began bool
-	// OnlyURL says that the limit is known to be for the URL alone, so that no exit is paused.
-	OnlyURL bool
-}
-
-// Limited records a response that says that it is a rate limit. final says that the request will not be sent again, so that its success
-// cannot be waited for.
-func (t *Try) Limited(s site.Summary, final bool) Limit {
-	m, limits := t.m, &t.request.limits
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	t.request.failed = failedTries{}
-	if limits.onlyURL {
-		return Limit{OnlyURL: true}
-	}
-	now, e := m.o.Clock.Now(), m.evidence.describe(t.exit)
-	l, began := m.evidence.open(t, now).Limit(e, s, now)
-	switch met := (blocks.Met{Exit: e, Sign: s.Sign, Limit: l}); {
-	case l.Accepted == 0:
-	case final:
-		m.evidence.recovered(t, met, now)
-	default:
-		limits.last = &met
-	}
-	if began && !slices.Contains(limits.paused, t.exit) {
-		limits.paused = append(limits.paused, t.exit)
-	}
-	return Limit{Pause: l.Pause, Began: began}
-}
-
-// VerifyLimit has End test the rate limit with a control request, if there is one.
-func (t *Try) VerifyLimit() { t.sequel = verifyLimit }
 
 // LimitsWith reports whether the site is known to show its rate limit by that sign.
 func (t *Try) LimitsWith(sign site.Sign) bool {
@@ -150,71 +96,99 @@ func (t *Try) Unwelcome(sign site.Sign) {
 	m := t.m
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	now := m.o.Clock.Now()
-	m.evidence.open(t, now).Unwelcome(sign, now)
+	m.observe(t, blocks.Unwelcome{Sign: sign}, m.o.Clock.Now())
 }
 
-// Suspicion is a try that was refused, has failed or has found the site unreachable. The fields are as in blocks.Rejection.
+// Suspicion is a try that was rejected or has found the site unreachable. The fields are as in blocks.Rejection.
 type Suspicion struct {
-	Sign                 site.Sign
-	MayGuess, MayPresume bool
+	Sign       site.Sign
+	RetryAfter time.Duration
+	Guesses    int
+	Last       bool
 }
 
 // Suspect has End find out what s means.
 func (t *Try) Suspect(s Suspicion) {
-	r, page := t.request, &t.request.query.Page
-	r.failed = failedTries{}
-	if page.HasBody && r.body == 0 {
-		r.body = rand.Uint64() | 1 //nolint:gosec // it only tells requests apart
-	}
-	t.sequel = suspectExit
-	t.rejection = blocks.Rejection{Sign: s.Sign, URL: page.Path, Body: r.body, Repeatable: page.Use == AsSent, MayGuess: s.MayGuess, MayPresume: s.MayPresume}
+	t.request.failed = failedTries{}
+	t.rejection = &blocks.Rejection{Sign: s.Sign, RetryAfter: s.RetryAfter, Guesses: s.Guesses, Last: s.Last}
 }
 
-// AwaitVerdict follows End for a suspected try, and blocks until it is clear what that means. It returns blocks.Undecided if the deadline
-// passes, ctx ends or the client leaves first. Further tries avoid an exit that is not the cause, because it has not helped.
-func (t *Try) AwaitVerdict(ctx context.Context, deadline time.Time) blocks.Verdict {
-	r, pending := t.request, t.verdict
-	for !pending.decided() && timing.Wait(ctx, t.m.o.Clock, pending.done, deadline) && !r.query.Peer.Left() {
+// judge takes the rejection of t, which has not ended yet.
+func (m *Manager) judge(t *Try, now time.Time) (checks []*Check) {
+	r, rejection := t.request, t.rejection
+	rejection.Request = t.described()
+	forbiddenBelow := r.need.Extra.Has(t.spec.Tier) && rejection.Sign.Outcome == site.Refused
+	switch {
+	case m.view.cooldowns.of(t.proxy, t.host, now).Banned, t.vendor != nil && t.vendor.state != usable: // the request was sent before the ban
+		rejection.Verdict = blocks.ExitRefused
+	case forbiddenBelow && !m.evidence.known.Get(t.siteKey()).Group(t.spec.Group).HasWorked: // the response is no evidence against this group
+		m.vendor.giveUp(t.vendor)
+		rejection.Judgement = blocks.Judgement{Verdict: blocks.Unknown, Unproven: true}
+	default:
+		checks = m.observe(t, rejection, now)
 	}
-	if !pending.decided() {
-		return blocks.Undecided
+	if len(r.rejections) < maxRejections {
+		r.rejections = append(r.rejections, rejection)
 	}
-	if pending.verdict == blocks.Unknown && r.query.Page.HasBody && r.excuse() {
-		return blocks.Held
+	return checks
+}
+
+// GiveBack says that the request of t ends with a rejection.
+func (t *Try) GiveBack() {
+	if len(t.request.rejections) == 0 {
+		return
 	}
-	switch v := pending.verdict; {
-	case v == blocks.Refused, v == blocks.Held, v == blocks.Presumed:
+	t.m.mu.Lock()
+	defer t.m.mu.Unlock()
+	t.m.observe(t, blocks.GivenBack{Rejections: t.request.rejections}, t.m.o.Clock.Now())
+}
+
+// AwaitVerdict follows End for a suspected try, and blocks until it is clear what that means. The verdict is blocks.Undecided if the deadline
+// passes, ctx ends or the client leaves first.
+func (t *Try) AwaitVerdict(ctx context.Context, deadline time.Time) blocks.Judgement {
+	for {
+		judgement, changed := t.takeJudgement()
+		if judgement.Verdict != blocks.Undecided || !timing.Wait(ctx, t.m.o.Clock, changed, deadline) || t.request.query.Peer.Left() {
+			return judgement
+		}
+	}
+}
+
+// takeJudgement has further tries avoid an exit that is not the cause, because it has not helped. If there is no verdict yet, the channel
+// is closed when there may be one.
+func (t *Try) takeJudgement() (blocks.Judgement, <-chan struct{}) {
+	r, m := t.request, t.m
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	j, hasBody := t.rejection.Judgement, r.query.Page.HasBody
+	switch v := j.Verdict; {
+	case v == blocks.Undecided, v == blocks.ExitRefused:
+	case v == blocks.Paused, v == blocks.Presumed: // the request waits from now on, and the exits that it has passed may be the only ones that work
+		r.passed.proxies = nil
+	case v == blocks.Unknown && hasBody && r.passedExitAtFault(m.o.Clock.Now()):
+		// Without a control, a request can use up its tries before the other requests have shown that the exit is the cause.
+		r.passed = passedExits{}
+		return blocks.Judgement{Verdict: blocks.Paused}, nil
+	case r.client.Session != "" && v == blocks.Unknown:
 	case t.vendor != nil:
 		r.passed.vendorExits = append(r.passed.vendorExits, t.vendor)
-	case v == blocks.Occasional, v == blocks.Unknown && r.query.Page.HasBody: // the exit may be the last, and other requests will soon judge it
+	case v == blocks.Guessed, v == blocks.Occasional, v == blocks.Unknown && hasBody: // the exit may be the last, and other requests will soon judge it
 		r.passed.failing = append(r.passed.failing, t.proxy)
 	default:
 		r.passed.proxies = append(r.passed.proxies, t.spec.Name)
 	}
-	if pending.unproven {
+	if j.OnLogin {
+		r.floor = 0
+	}
+	if j.Unproven {
 		r.passed.unproven = append(r.passed.unproven, t)
 	}
-	if (!pending.unproven || r.query.Page.HasBody) && len(r.met) < maxMet {
-		t.met.Verdict = pending.verdict
-		r.met = append(r.met, *t.met)
-	}
-	return pending.verdict
+	return j, m.view.changed
 }
 
-// excuse reports whether an exit that has refused r for an unknown reason has since turned out to be the cause, and then forgets those
-// refusals. Without a control, a request can use up its tries before the other requests have shown that.
-func (r *request) excuse() bool {
-	r.m.mu.Lock()
-	defer r.m.mu.Unlock()
-	now := r.m.o.Clock.Now()
-	atFault := func(t *Try) bool {
-		standing, _ := r.standing(t.exit, now)
-		return t.proxy.removed || standing > blocks.Suspected || r.m.view.cooldownFor(t.client, t.exit, t.host, now).Active()
-	}
-	if !slices.ContainsFunc(r.passed.unproven, atFault) {
-		return false
-	}
-	r.passed = passedExits{}
-	return true
+// passedExitAtFault reports whether an exit that has refused r for an unknown reason has since turned out to be the cause.
+func (r *request) passedExitAtFault(now time.Time) bool {
+	return slices.ContainsFunc(r.passed.unproven, func(t *Try) bool {
+		return t.proxy.removed || r.standing(t.exit, now).Access > blocks.AwaitsControl || r.m.view.cooldownFor(t.client, t.exit, t.host, now).Active()
+	})
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
@@ -39,7 +40,9 @@ type Page struct {
 	// Address, ServerName and Authority say which server it is for.
 	Address, ServerName, Authority string
 	Path                           string
-	Use                            PageUse
+	Use                            blocks.PageUse
+	// Login is as in blocks.Request.
+	Login uint64
 	// HasBody says that the URL does not tell the request from others.
 	HasBody bool
 	// BestEffort says that a page of another site waits for the request. It is not held for a pause, a learned rate or a new exit, and it
@@ -52,18 +55,6 @@ type Page struct {
 }
 
 func (p *Page) staysInTier() bool { return p.BestEffort || p.Decoration }
-
-// PageUse says whether a page that has worked may be fetched again as a control.
-type PageUse uint8
-
-// The uses.
-const (
-	// NeverAgain is for any request but a GET.
-	NeverAgain PageUse = iota
-	// WithoutSecrets is for one that says who the client is. The page may be tested without that.
-	WithoutSecrets
-	AsSent
-)
 
 // Need says what the next try of a request needs.
 type Need struct {
@@ -102,7 +93,10 @@ func (s *Search) Acquire(ctx context.Context, need Need) (*Try, *Refusal) {
 	s.r.aim(need)
 	for {
 		t, refusal := s.choose(ctx)
-		if refusal == nil {
+		if t != nil && t.loginLimited {
+			t, refusal = s.awaitLogin(ctx, t)
+		}
+		if t != nil {
 			t, refusal = s.pace(ctx, t)
 		}
 		if refusal != nil && s.r.need.Wait == NoWait && s.reconsider() {
@@ -111,7 +105,7 @@ func (s *Search) Acquire(ctx context.Context, need Need) (*Try, *Refusal) {
 		if refusal != nil {
 			return nil, refusal
 		}
-		if t != nil && (!t.probe || t.mayProbe()) {
+		if t != nil && (!t.isTest || t.beginTest()) {
 			t.sent = s.r.m.o.Clock.Now()
 			return t, nil
 		}
@@ -125,28 +119,13 @@ func (s *Search) reconsider() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	now := m.o.Clock.Now()
-	atFault := func(t *Try) bool {
-		return t.proxy.removed || !r.isOpen(t.exit, now) || m.view.cooldownFor(t.client, t.exit, t.host, now).Active()
-	}
-	if r.floor > 0 || r.lastResort || !slices.ContainsFunc(r.passed.unproven, atFault) {
+	suspected := slices.ContainsFunc(r.passed.unproven, func(t *Try) bool { return !r.isOpen(t.exit, now) })
+	if r.floor > 0 || r.lastResort || !suspected && !r.passedExitAtFault(now) {
 		return false
 	}
 	r.need.Wait = WaitForAny
 	r.passed.proxies = nil
 	return true
-}
-
-// mayProbe ends t if another request is testing its exit.
-func (t *Try) mayProbe() bool {
-	m := t.m
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	now := m.o.Clock.Now()
-	first := m.evidence.open(t, now).Probe(m.evidence.describe(t.exit), now)
-	if !first {
-		m.end(t, now)
-	}
-	return first
 }
 
 // choose begins a try without regard to pacing.
@@ -220,6 +199,7 @@ func (s *Search) hasUntried() bool {
 func (s *Search) decide(deadline time.Time, asked bool) choice {
 	s.r.m.mu.Lock()
 	defer s.r.m.mu.Unlock()
+	s.r.forgetEarlyFailures()
 	c := s.r.chooser(deadline)
 	next := c.decide(asked)
 	if next.action == wait || next.action == ask && next.call.request.Wait > 0 {
@@ -236,13 +216,11 @@ func (s *Search) explainShortage() *Refusal {
 
 // Rank says where a try stands among the tiers, and what is known about its site.
 type Rank struct {
-	// HasDearer says that a higher tier has an exit for the request. Unpromising is blocks.Site.Unpromising for the group of the try.
+	// HasDearer says that a higher tier has an exit for the request. Unpromising is as in blocks.GroupStanding.
 	HasDearer, Unpromising bool
 	// Watched says that the site has worked, so that control requests can tell why it is unreachable. ResetLimits says that it is known
 	// to limit requests by closing their connections.
 	Watched, ResetLimits bool
-	// Crowded is blocks.Site.Crowded for the rejection of the try.
-	Crowded bool
 }
 
 // Rank returns that of t.
@@ -252,10 +230,9 @@ func (s *Search) Rank(t *Try) Rank {
 	defer m.mu.Unlock()
 	now, known := m.o.Clock.Now(), m.evidence.known.Get(t.siteKey())
 	return Rank{
-		HasDearer: s.r.hasDearer(t.spec.Tier, now), Unpromising: known.Unpromising(t.spec.Group),
+		HasDearer: s.r.hasDearer(t.spec.Tier, now), Unpromising: known.Group(t.spec.Group).Unpromising,
 		// The single exits of a vendor often fail, and a session finds a better one sooner by scouting.
-		Watched: known.Reached() && (t.vendor == nil || t.client.Session == ""), ResetLimits: known.LimitsWith(site.Reset, now),
-		Crowded: known.Crowded(t.rejection.Sign, now),
+		Watched: known.Overview().Reached && (t.vendor == nil || t.client.Session == ""), ResetLimits: known.LimitsWith(site.Reset, now),
 	}
 }
 

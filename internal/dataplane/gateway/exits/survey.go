@@ -26,10 +26,10 @@ type survey struct {
 	avoid []string
 	// suspected and cooling say that some exit is, and groupLeft that some is not in a blocked group.
 	suspected, cooling, groupLeft bool
-	// resume is the first end of a pause, and trial the first trial of a blocked group. Each is zero if there is none.
-	resume, trial time.Time
-	// down is blocks.Site.DownSince, and replacing says that a member of a pool is in cooldown, so that a new one may be on its way.
-	down      time.Time
+	// pause is the one that ends first, and trial the first trial of a blocked group. Each is zero if there is none.
+	pause pause
+	trial time.Time
+	// replacing says that a member of a pool is in cooldown, so that a new one may be on its way.
 	replacing bool
 	// unpaid is a Budget that keeps the request from some exit, or nil. Such exits count for nothing else.
 	unpaid *accounting.BudgetAccount
@@ -51,7 +51,7 @@ type surveyKey struct {
 
 // surveyKey returns false if the survey of r is its own.
 func (r *request) surveyKey(tiers policy.Tiers) (surveyKey, bool) {
-	common := len(r.failed.proxies) == 0 && len(r.passed.proxies) == 0 && len(r.query.Barred) == 0 && !r.lastResort && !r.strict()
+	common := len(r.failed.proxies) == 0 && len(r.passed.proxies) == 0 && len(r.query.Barred) == 0 && !r.lastResort && !r.strict() && r.query.Peer != nobody
 	return surveyKey{
 		login: r.client.Password, selector: r.client.Selector, host: r.query.Host, session: r.client.Session != "", bestEffort: r.query.Page.BestEffort, tiers: tiers,
 	}, common
@@ -107,23 +107,23 @@ func (r *request) takeSurvey(tiers policy.Tiers, now time.Time) *survey {
 			continue
 		}
 		known := r.m.evidence.about(p.spec.Namespace, host)
-		s.groupLeft = s.groupLeft || !known.IsBlocked(p.spec.Group)
-		standing, until := r.standing(exit{proxy: p}, now)
-		if standing == blocks.Blocked {
-			s.trial = timing.Earliest(s.trial, until)
+		s.groupLeft = s.groupLeft || !known.Group(p.spec.Group).Blocked
+		standing := r.standing(exit{proxy: p}, now)
+		if standing.Access == blocks.GroupBlocked {
+			s.trial = timing.Earliest(s.trial, standing.Until)
 		}
 		switch {
 		case r.hasTried(p):
 		case v.cooldowns.of(p, host, now).Active():
 			s.cooling = true
 			s.replacing = s.replacing || p.spec.inPool()
-		case standing == blocks.Open, r.client.Session != "" && !refused(standing): // a session waits for its exit rather than move
+		case standing.Access == blocks.Open, r.client.Session != "" && !refused(standing): // a session waits for its exit rather than move
 			s.open = true
 		default:
-			s.suspected = s.suspected || standing == blocks.Suspected
-			if standing == blocks.Paused {
-				s.resume = timing.Earliest(s.resume, until)
-				s.down = known.DownSince()
+			s.suspected = s.suspected || standing.Access == blocks.AwaitsControl
+			worthWaiting := standing.Access == blocks.AwaitsTest && (!standing.Unusable || len(r.passed.proxies) == 0)
+			if worthWaiting && (s.pause.until.IsZero() || standing.Until.Before(s.pause.until)) {
+				s.pause = r.pauseOf(p, standing)
 			}
 			if len(s.avoid) < maxAvoided {
 				s.avoid = append(s.avoid, p.spec.Name)

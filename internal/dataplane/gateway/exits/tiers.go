@@ -34,14 +34,20 @@ func (c *chooser) lowestTier(matching *class, suits func(*proxy) bool) choice {
 	return choice{action: ask}
 }
 
-// pickIn prefers a proxy through which the request has not failed yet.
+// pickIn prefers a reliable proxy through which the request has not failed yet, and then any reliable one.
 func (c *chooser) pickIn(proxies *tierList, suits func(*proxy) bool) *proxy {
-	if failing := c.r.passed.failing; len(failing) > 0 {
-		if p := proxies.pick(c.r.query.Host, c.now, func(p *proxy) bool { return !slices.Contains(failing, p) && suits(p) }); p != nil {
-			return p
-		}
+	r, host := c.r, c.r.query.Host
+	if len(r.rejections) == 0 {
+		return proxies.pick(host, c.now, suits)
 	}
-	return proxies.pick(c.r.query.Host, c.now, suits)
+	reliable := func(p *proxy) bool { return suits(p) && !r.isSecondChoice(p, c.now) }
+	if p := proxies.pick(host, c.now, func(p *proxy) bool { return !slices.Contains(r.passed.failing, p) && reliable(p) }); p != nil {
+		return p
+	}
+	if p := proxies.pick(host, c.now, reliable); p != nil {
+		return p
+	}
+	return proxies.pick(host, c.now, suits)
 }
 
 // knownHeldBack reports whether a request like this one has just found every exit of that tier held back, which saves a search.
@@ -62,8 +68,8 @@ func (c *chooser) stay(tier policy.Tier, proxies *tierList) (_ choice, worthIt b
 		case s.open:
 		case s.suspected:
 			return c.awaitCheck(), true
-		case !s.resume.IsZero() && (s.resume.Sub(c.now) < c.forPause(s.down) || c.r.query.Page.staysInTier()):
-			return c.awaitPause(s.resume, s.down), true
+		case !s.pause.until.IsZero() && (s.pause.until.Sub(c.now) < c.forPause(s.pause) || c.r.query.Page.staysInTier()):
+			return c.awaitPause(s.pause), true
 		default:
 			return choice{}, false
 		}

@@ -36,24 +36,28 @@ type Try struct {
 	link     link
 	activity activity
 
-	// sent is when the request was about to be, and slowest is blocks.Site.Slowest at that time.
+	// sent is when the request was about to be, and slowest is blocks.Overview.Slowest at that time.
 	sent    time.Time
 	slowest time.Duration
-	// probe says that the exit has been paused, so that only one request at a time may test it.
-	probe bool
+	// isTest says that the exit or its group is held back, so that only one request at a time may test it.
+	isTest bool
+	// loginLimited says that the site limits the request's credentials.
+	loginLimited bool
+	// hasTurn says that a check has got its turn at a paced site together with the try.
+	hasTurn bool
 	// position is that in openTries.
 	position int
 	// trial says that the try goes through a group that is blocked for the site.
 	trial bool
 	// demand counts the try for lower tiers, unless it is nil.
 	demand *demand
+	// early says that the try has failed before its site had ever worked.
+	early bool
 	// blamed says that the try is in the usage as a failure of the proxy.
 	blamed bool
-	// sequel is what End does about the response, and verdict what it has turned out to mean.
-	sequel    sequel
-	rejection blocks.Rejection
-	met       *blocks.Met
-	verdict   *pendingVerdict
+	// rejection is nil unless the try is suspected. inquiry, unless it is nil, begins when the try ends.
+	rejection *blocks.Rejection
+	inquiry   *blocks.Inquiry
 }
 
 // purpose is what a try is for.
@@ -154,20 +158,23 @@ func (t *Try) Moved(up, down int) {
 	}
 }
 
-// End gives the exit back, after the response has been closed. It returns the control request that the response calls for, or nil. That
-// begins only now, so that it does not exceed the proxy's cap.
-func (t *Try) End() *Check {
+// End gives the exit back, after the response has been closed. It returns the control requests that the response calls for. They
+// begin only now, so that they do not exceed the proxy's cap.
+func (t *Try) End() (checks []*Check) {
 	t.meter()
 	m := t.m
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	now := m.o.Clock.Now()
-	check := m.followUp(t, now)
+	if t.rejection != nil {
+		checks = m.judge(t, now)
+	}
+	checks = m.addOwnCheck(checks, t, t.lease, now)
 	if t.activity.mute() && !t.link.wasCut() {
 		m.health.strike(t, now)
 	}
 	m.end(t, now)
-	return check
+	return checks
 }
 
 // register counts t as under way.
@@ -194,8 +201,7 @@ func (m *Manager) end(t *Try, now time.Time) {
 		t.demand.open--
 	}
 	if t.trial {
-		m.evidence.open(t, now).End(m.evidence.describe(t.exit), now)
-		m.view.announce()
+		m.observe(t, blocks.TrialOver{Exit: m.evidence.describe(t.exit)}, now)
 	}
 	m.vendor.release(t.vendor, now)
 }

@@ -56,7 +56,7 @@ func (s *Search) redeem(ctx context.Context, k *ticket) (*Try, *Refusal) {
 	return granted, nil
 }
 
-// newTicket lets a try under a lease or through a rotating proxy, a trial, a pinned request and one with an Affinity keep their exit. With
+// newTicket lets a try under a lease or through a rotating proxy, a pinned request and one with an Affinity keep their exit. With
 // keep, any try does.
 func (s *Search) newTicket(t *Try, keep bool) *ticket {
 	r, m := &s.r, s.r.m
@@ -71,7 +71,7 @@ func (s *Search) newTicket(t *Try, keep bool) *ticket {
 	if r.inspected() {
 		k.Deadline = r.query.Page.Deadline
 	}
-	if keep || t.lease != nil || t.vendor != nil || t.trial || r.client.Pin != "" || r.following.exit == t.exit {
+	if keep || t.lease != nil || t.vendor != nil || r.client.Pin != "" || r.following.exit == t.exit {
 		k.keepExit()
 		return k
 	}
@@ -84,6 +84,9 @@ func (s *Search) newTicket(t *Try, keep bool) *ticket {
 	}
 	if len(r.query.Barred) > 0 {
 		k.Line.Without += ";" + strings.Join(r.query.Barred, " ")
+	}
+	if len(r.rejections) > 0 {
+		k.Line.Priority = pacing.Retry
 	}
 	if r.inspected() && r.lastResort {
 		k.Line.Priority = pacing.LastResort
@@ -104,6 +107,9 @@ func ticketFor(t *Try, arrived, deadline time.Time) *ticket {
 func (k *ticket) keepExit() {
 	k.keepsExit = true
 	k.Line.Exit = k.t.exit.id()
+	if k.t.vendor != nil {
+		k.Line.Vendor = k.t.spec.ID
+	}
 }
 
 // suits reports whether the turn may be one of p.
@@ -111,12 +117,10 @@ func (k *ticket) suits(p *proxy, now time.Time) bool {
 	switch t, r := k.t, k.t.request; {
 	case !k.keepsExit:
 		return p.spec.Namespace == t.spec.Namespace && p.spec.Rotating == nil && r.mayTake(exit{proxy: p}, now)
-	case t.trial:
-		return true
 	case t.link.wasCut():
 		return false
 	case t.purpose == forCheck:
-		return !t.m.evidence.known.Get(t.siteKey()).IsShared(t.exit.id(), now)
+		return true
 	case t.lease == nil:
 		return r.mayTake(t.exit, now)
 	default:
@@ -144,7 +148,7 @@ func (m *Manager) offer(k *ticket, most int) (offered []pacing.Exit, more bool) 
 	for p := range m.view.classOf(t.client).members(policy.Only(k.Line.Tier)) {
 		switch {
 		case !k.suits(p, now):
-		case p.reputation.avoided(t.host, now):
+		case p.reputation.avoided(t.host, now), t.request.isSecondChoice(p, now):
 			avoided = append(avoided, p)
 		default:
 			preferred = append(preferred, p)
@@ -188,6 +192,10 @@ func (s *Search) takeTurn(k *ticket, turn pacing.Turn) *Try {
 
 // awaitTurn waits for a turn of the exit of c if its site is paced. It reports false if there is none.
 func (c *Check) awaitTurn(ctx context.Context) bool {
+	if c.try.hasTurn {
+		c.try.hasTurn = false
+		return true
+	}
 	granted := !c.try.paced() || c.m.o.Pacing.Await(ctx, &c.newTicket().Request, nobody.Left).Result == pacing.Granted
 	return granted && c.awaitDelay(ctx)
 }

@@ -43,7 +43,7 @@ func (m *Manager) Apply(u *gatewayapi.Update, snapshot bool) {
 	for _, e := range u.Spent {
 		m.vendor.apply(e)
 	}
-	m.evidence.unban(u.Unbans)
+	m.evidence.unban(u.Unbans, now)
 	cooling := slices.ContainsFunc(u.Cooldowns, func(c gatewayapi.Cooldown) bool { return c.Left > 0 })
 	if changes.inUse || cooling || u.Settings != nil || len(u.Spent) > 0 {
 		unsettled := m.tries.review(v, now, now.Sub(m.started))

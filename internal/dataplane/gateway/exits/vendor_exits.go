@@ -116,7 +116,9 @@ func (all *vendorExits) forget(e *vendorExit) {
 	delete(all.byName, e.Name)
 	e.proxy.ids.Release(e.Number)
 	for _, key := range e.sites {
-		all.known.Get(key).Forget(e.Name)
+		if known := all.known.Get(key); known != nil {
+			known.Observe(blocks.Disposal{ID: e.Name}, time.Time{})
+		}
 	}
 	all.transport.DropExit(e.Name)
 }

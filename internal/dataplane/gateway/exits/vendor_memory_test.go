@@ -4,12 +4,12 @@ import (
 	"crypto/sha256"
 	"runtime"
 	"testing"
-	"time"
 
 	"k8s.io/utils/clock"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/accounting"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pacing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
@@ -35,10 +35,11 @@ func TestVendor_MemoryIsFlatOverAMillionBannedIDs(t *testing.T) {
 		},
 		Cooldowns: []gatewayapi.Cooldown{{Owner: "banned", Target: "shop.test", Banned: true, Left: 3_600_000}},
 	}, true)
+	challenge := site.Summary{Sign: site.Sign{Outcome: site.Refused, Name: "challenge", Final: true}}
 	use := func(ids int) (heap int64) {
 		for n := range ids {
 			var search Search
-			search.Begin(m, Query{Client: client, Host: "shop.test", Page: Page{Address: "shop.test:443"}})
+			search.Begin(m, Query{Client: client, Host: "shop.test", Page: Page{Address: "shop.test:443", Path: "/", Use: blocks.AsSent}})
 			try, refusal := search.Acquire(t.Context(), Need{})
 			if refusal != nil || try.ExitName() == "" {
 				t.Fatalf("request %d got %+v and %+v, want an exit of the vendor", n, try, refusal)
@@ -46,12 +47,16 @@ func TestVendor_MemoryIsFlatOverAMillionBannedIDs(t *testing.T) {
 			if n%3 != 1 {
 				try.Normal(site.Summary{Grade: site.Served})
 			}
-			if now := time.Now(); n%3 == 2 {
+			if n%3 == 2 {
 				m.Apply(&gatewayapi.Update{Epoch: "e", Spent: []gatewayapi.SpentExit{{Name: try.ExitName(), Banned: true}}}, false)
 			} else {
-				m.evidence.carryOut(try, new(m.evidence.open(try, now).Refuse(m.evidence.describe(try.exit), now)), now)
+				try.Suspect(Suspicion{Sign: challenge.Sign})
 			}
-			try.End()
+			for _, check := range try.End() {
+				for check.Next(t.Context()) != nil {
+					check.Report(challenge, true)
+				}
+			}
 		}
 		runtime.GC()
 		var stats runtime.MemStats

@@ -122,7 +122,7 @@ func (s *pacedSite) demand(lines []*line, stated site.RateLimit, now time.Time) 
 	for _, ln := range lines {
 		out := gatewayapi.Line{
 			Principal: ln.principal, Waiting: ln.tickets.Len(), Waited: gatewayapi.MillisOf(now.Sub(ln.first().Arrived)),
-			Inspected: ln.key.Inspected, Pinned: ln.key.Pinned,
+			Inspected: ln.key.Inspected, Pinned: ln.key.Pinned, Vendor: ln.key.Vendor,
 		}
 		for _, exit := range ln.offered {
 			out.Exits = append(out.Exits, exit.ID)

@@ -67,7 +67,9 @@ type Exit struct {
 type Line struct {
 	Login gatewayapi.Digest
 	// Exit is the ID of the only exit of the line. If it is empty, the line has the proxies of Selector in Tier, without those in Without.
-	Exit              string
+	Exit string
+	// Vendor is as in gatewayapi.Line.
+	Vendor            string
 	Selector, Without string
 	Tier              policy.Tier
 	// Inspected and Pinned are as in gatewayapi.Line.
@@ -80,8 +82,9 @@ type Priority uint8
 
 // The priorities.
 const (
-	// Regular is for most requests, and LastResort for one that may use an exit which is held back.
+	// Regular is for most requests, Retry for one that has been rejected, and LastResort for one that may use an exit which is held back.
 	Regular Priority = iota
+	Retry
 	LastResort
 	// Control comes first, because its exit is out of use meanwhile.
 	Control

@@ -97,7 +97,8 @@ func (e *entry) matches(q *gatewayapi.RecentQuery) bool {
 }
 
 var verdictNames = map[blocks.Verdict]string{
-	blocks.Refused: "refused", blocks.Held: "paused", blocks.Presumed: "paused", blocks.Forbidden: "forbidden", blocks.Occasional: "occasional", blocks.Unknown: "unknown",
+	blocks.ExitRefused: "refused", blocks.Paused: "paused", blocks.Presumed: "paused", blocks.Forbidden: "forbidden",
+	blocks.Guessed: "occasional", blocks.Occasional: "occasional", blocks.Unknown: "unknown",
 }
 
 func (e *entry) describe(principal string, now time.Time) gatewayapi.RecentRequest {

@@ -25,24 +25,19 @@ const (
 	// triesPerTier is after how many tries that have failed, or were blocked without refusing an exit, a request moves up a tier. Some
 	// sites drop the packets of whole networks.
 	triesPerTier = 2
-	// limitsBeforeBackoff is from which of its rate limits on a request waits twice as long each time, whatever the site asks for.
-	limitsBeforeBackoff = 4
-	// firstBackoff is the first of those pauses. shortPause is the first before a try that may just have more luck, and doubles too.
-	firstBackoff, shortPause = 2 * time.Second, 250 * time.Millisecond
-	// maxPresumed is how often a request is taken to have met a limit without a control request.
-	maxPresumed = 3
-	// maxCrowded bounds the tries that are free because the site rejects many requests by chance just then.
-	maxCrowded = 3
-	// maxFree bounds the tries that do not count against maxTries, because their exit was the cause.
-	maxFree = 24
-	// longPause is a pause that is worth a control request.
-	longPause = 10 * time.Second
+	// shortPause is the first before a try that may just have more luck. Each further one is twice as long.
+	shortPause = 250 * time.Millisecond
+	// maxFree bounds the tries that do not count against maxTries, because their exit or their login was the cause.
+	// The first quickFree of them follow each other at once, or quickEnds if the site has stated an end.
+	maxFree, quickFree, quickEnds = 32, 8, 4
 )
 
 // Decide says what follows o for a request in the state s. All rules for retries are in this file, and diagnose says what a
 // failure means.
 func Decide(s State, o Outcome) (State, Action) {
 	var a Action
+	s.blocked.refund(o.Rank.Watched)
+	spent := s.blocked.spent
 	switch o.Kind {
 	case NoExit:
 		a = s.afterRefusal(&o)
@@ -50,12 +45,13 @@ func Decide(s State, o Outcome) (State, Action) {
 		a = s.afterFailure(&o)
 	case Opened, Normal:
 		a = s.afterSuccess()
-	case Limited:
-		a = s.afterLimit(&o)
 	case Rejected:
 		a = s.afterRejection(&o)
 	case Judged:
 		a = s.afterVerdict(&o)
+	}
+	if !o.Rank.Watched && o.Verdict != blocks.Forbidden && o.Verdict != blocks.Unknown {
+		s.blocked.early += s.blocked.spent - spent
 	}
 	return s, a
 }
@@ -148,10 +144,14 @@ func (s *State) afterFailure(o *Outcome) Action {
 	case noRemedy:
 		a = s.giveUp(o, t.cause)
 	case sameExit:
+		if pause := shortPause << min(max(s.blocked.spent-2, 0), 4); t.cause == failure.SiteReset && s.blocked.spent > 1 && !o.Rank.Watched {
+			a.NotBefore = timing.Earliest(o.Now.Add(2*pause), s.Deadline)
+		}
 	case otherExit:
 		a.MoveUp = s.failures.exits >= triesPerTier && o.Rank.HasDearer
-		if t.unreachable && !a.MoveUp && s.failures.exits > 1 && o.Now.Add(s.failures.retry).Before(s.Deadline) {
-			a.NotBefore = o.Now.Add(s.failures.retry)
+		pause := shortPause << min(max(s.blocked.spent-1, 0), 4)
+		if t.unreachable && !a.MoveUp && s.blocked.spent > 1 && o.Now.Add(pause).Before(s.Deadline) {
+			a.NotBefore = o.Now.Add(pause)
 		}
 	case scoutFirst:
 		s.failures.scoutFor = t.cause
@@ -250,61 +250,32 @@ func (f *failures) add(t *failedTry, help remedy, wait exits.Wait) {
 	f.last = t.cause
 }
 
-// backoff returns the pause that a request owes for its limits, because a site may repeat the same short Retry-After for ever.
-func (b *blockedTries) backoff() time.Duration {
-	if b.limited < limitsBeforeBackoff {
-		return 0
-	}
-	return firstBackoff << min(b.limited-limitsBeforeBackoff, 8)
-}
-
-// afterLimit makes the request itself wait for the pause after every second limit, because the limit may not be per address.
-func (s *State) afterLimit(o *Outcome) Action {
-	b, pause := &s.blocked, o.Limit.Pause
-	if o.Limit.OnlyURL {
-		pause = max(blocks.Pause(o.RetryAfter, b.limited/2), time.Second)
-	}
-	// The first limit of a page is always believed. Without a test of later ones, a URL that always gets 429 could keep every exit paused.
-	doubtful := o.Limit.Began && o.MaxTries > 1 && (b.limited > 1 || (b.limited == 1 || s.Decoration) && pause >= longPause)
-	b.limited++
-	if !s.inSession() && b.limited%2 == 1 {
-		pause = 0
-	}
-	pause = max(pause, b.backoff())
-	a := Action{Step: Retry, VerifyLimit: doubtful}
-	switch late := pause > 0 && o.Now.Add(pause).After(s.Deadline); {
-	case !s.mayRepeat(o.Informed, o.MaxTries), late && !o.Rank.HasDearer:
-		a.Step = Relay
-		return a
-	case late:
-		a.MoveUp = true
-		b.wait = exits.NoWait
-	default:
-		a.NotBefore = o.Now.Add(pause)
-		b.wait = exits.WaitForAny
-	}
-	s.noteResponse()
-	return a
-}
-
 func (s *State) afterRejection(o *Outcome) Action {
 	a := Action{Step: AwaitVerdict}
-	if !s.mayRepeat(o.Informed, o.MaxTries) || s.Binding == StrictSession && o.Sign.Outcome == site.Refused {
+	if !s.mayRepeat(o.Informed, o.MaxTries) || s.Binding == StrictSession && o.Sign.Outcome == site.Refused && !o.Sign.NamesEnd {
 		a.Step = Relay
 	} else {
 		s.noteResponse()
 	}
-	if s.phase != lastResort && !s.BestEffort {
+	if s.phase != lastResort && (!s.BestEffort || o.Sign.Outcome == site.Limited || o.Sign.NamesEnd) {
 		a.Suspect = s.suspicion(o, a.Step == AwaitVerdict)
 	}
 	return a
 }
 
-// suspicion spares a control request on every second failure, but never on the last try of a request that is awaited.
+// suspicion spares control requests, but not on the last try of a request that is awaited. An image has too little time for further tries.
 func (s *State) suspicion(o *Outcome, awaited bool) *exits.Suspicion {
 	b := &s.blocked
 	b.sign = o.Sign
-	return &exits.Suspicion{Sign: o.Sign, MayGuess: !awaited || b.occasional%2 == 0 && b.spent+1 < o.MaxTries, MayPresume: awaited && b.presumed < maxPresumed}
+	b.retryAfter = o.RetryAfter
+	guesses := o.MaxTries - b.spent - 1
+	switch {
+	case s.Decoration && o.Now.Add(o.RetryAfter).After(s.Deadline):
+		guesses = 0
+	case !awaited:
+		guesses = 1
+	}
+	return &exits.Suspicion{Sign: o.Sign, RetryAfter: o.RetryAfter, Guesses: guesses, Last: !awaited}
 }
 
 // noteResponse follows a response that is withheld. It has shown that the site can be reached, so the earlier failures count no more.
@@ -314,54 +285,64 @@ func (s *State) noteResponse() {
 }
 
 func (s *State) afterVerdict(o *Outcome) Action {
-	switch o.Verdict {
-	case blocks.Undecided:
+	switch v := o.Verdict; {
+	case v == blocks.Undecided, v == blocks.ExitRefused && s.Binding == StrictSession && s.blocked.sign.Outcome == site.Refused:
 		return s.abandon(o)
-	case blocks.Refused, blocks.Held, blocks.Presumed:
+	case v == blocks.ExitRefused, v == blocks.Paused, v == blocks.Presumed, v == blocks.Guessed:
 		return s.afterExitsFault(o)
-	case blocks.Occasional:
+	case v == blocks.Occasional:
 		return s.afterChance(o)
-	default:
-		return s.afterForbidden(o)
 	}
+	return s.afterForbidden(o)
 }
 
 func (s *State) abandon(o *Outcome) Action {
 	return s.giveUp(o, cmp.Or(s.failures.last, failure.NothingFree))
 }
 
-// afterExitsFault makes the try free for as long as the request may wait, because it says nothing about the URL.
+// afterExitsFault makes the try free for as long as the request may wait, because it says nothing about the URL so far.
 func (s *State) afterExitsFault(o *Outcome) Action {
 	b := &s.blocked
 	b.free++
+	if o.OnLogin {
+		b.forbidden = 0
+	}
 	b.wait = exits.WaitForAny
-	if o.Verdict == blocks.Presumed {
-		b.presumed++
-	}
-	if o.Verdict != blocks.Refused {
-		b.limited++
-	}
-	a := Action{Step: Retry}
-	if pause := b.backoff(); o.Verdict != blocks.Refused && pause > 0 {
-		a.NotBefore = timing.Earliest(o.Now.Add(min(pause, longPause)), s.Deadline)
-	}
 	if free := o.Now.Before(s.Deadline) && b.free <= maxFree; !free && !b.spend(o.MaxTries) {
 		return s.abandon(o)
 	}
-	return a
+	var pause time.Duration
+	switch {
+	case o.Verdict == blocks.ExitRefused:
+	case b.sign.NamesEnd && b.free >= quickEnds: // a site may state the same near end for ever
+		pause = shortPause << min(3+b.free-quickEnds, 5)
+	case b.free > quickFree: // the limit is probably not per address, and a long list must not use up the tries
+		pause = shortPause << min((b.free-quickFree)/3, 5)
+	case o.Strikes > 0 && o.Verdict != blocks.Paused: // the next exit alone has not helped
+		pause = shortPause << min(o.Strikes-1, 4)
+	}
+	return Action{Step: Retry, NotBefore: timing.Earliest(o.Now.Add(pause), s.Deadline)}
 }
 
 // afterChance tries again after a short pause. Only a refusal may be better in a higher tier.
 func (s *State) afterChance(o *Outcome) Action {
 	b := &s.blocked
-	resume := o.Now.Add(shortPause << min(b.occasional, 4))
-	b.occasional++
-	b.wait = exits.WaitForAny
-	free := o.Rank.Crowded && b.occasional-b.spent <= maxCrowded
-	if !free && !b.spend(o.MaxTries) || resume.After(s.Deadline) {
-		return s.abandon(o)
+	pause := shortPause << min(b.byChance+o.Strikes, 3)
+	if b.sign.Outcome == site.Limited { // the limit may be on a part of the site
+		pause = max(pause, b.retryAfter)
 	}
-	return Action{Step: Retry, NotBefore: resume, MoveUp: b.sign.Outcome == site.Refused && o.Rank.HasDearer && b.spent+1 == o.MaxTries}
+	b.byChance++
+	b.spent++
+	b.wait = exits.WaitForAny
+	left := o.MaxTries - b.spent - o.Strikes + o.Excused
+	switch resume := o.Now.Add(pause); {
+	case left <= 0 && o.Untried && b.spent < maxFree && o.Now.Before(s.Deadline):
+		return Action{Step: Retry}
+	case left <= 0, resume.After(s.Deadline):
+		return s.abandon(o)
+	default:
+		return Action{Step: Retry, NotBefore: resume, MoveUp: b.sign.Outcome == site.Refused && !b.sign.NamesEnd && o.Rank.HasDearer && left == 1 && o.Excused == 0}
+	}
 }
 
 // afterForbidden follows a refusal for which the URL may be to blame.
@@ -374,15 +355,23 @@ func (s *State) afterForbidden(o *Outcome) Action {
 	if o.Verdict == blocks.Forbidden {
 		b.forbidden++
 	}
+	mayBeLimit, excused := o.Verdict == blocks.Unknown && b.sign.NamesEnd, 0
+	if mayBeLimit && !o.Rank.HasDearer {
+		excused = o.Excused
+	}
 	b.inTier++
 	b.wait = exits.NoWait
 	switch {
-	case !b.spend(o.MaxTries) || s.inSession() || extra:
+	case !b.spend(o.MaxTries+excused) || extra:
+	case s.inSession() && o.Verdict == blocks.Unknown: // another exit may soon find a page that shows whether this one is refused
+		b.wait = exits.WaitForAny
+		return Action{Step: Retry, NotBefore: timing.Earliest(o.Now.Add(shortPause<<min(b.spent-1, 4)), s.Deadline)}
+	case s.inSession():
 	case s.Binding == Login && o.Verdict == blocks.Forbidden: // another exit could only get the login form
-	case o.Rank.HasDearer && (o.Rank.Unpromising || b.inTier >= triesPerTier || b.spent+1 == o.MaxTries):
+	case o.Rank.HasDearer && (!mayBeLimit && (o.Rank.Unpromising || b.inTier >= triesPerTier) || b.spent+1 == o.MaxTries):
 		b.inTier = 0
 		return Action{Step: Retry, MoveUp: true}
-	case o.Verdict == blocks.Unknown && b.forbidden < maxForbidden && !o.Rank.HasDearer: // it may be a limit that the controls have met too
+	case o.Verdict == blocks.Unknown && b.forbidden < maxForbidden && (!o.Rank.HasDearer || mayBeLimit): // it may be a limit that the controls have met too
 		return Action{Step: Retry, NotBefore: timing.Earliest(o.Now.Add(shortPause<<min(b.spent-1, 4)), s.Deadline)}
 	case b.forbidden < maxForbidden:
 		return Action{Step: Retry}

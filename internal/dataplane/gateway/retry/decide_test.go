@@ -47,11 +47,15 @@ func vendor(m proxyspec.Meaning) event {
 	return fault(transport.Explained, transport.Connected).with(func(e *event) { e.Fault.Vendor = &proxyspec.VendorError{Meaning: m} })
 }
 
-func judged(v blocks.Verdict) event { return event{Outcome: Outcome{Kind: Judged, Verdict: v}} }
-
-func limited(pause time.Duration) event {
-	return event{Outcome: Outcome{Kind: Limited, Limit: exits.Limit{Pause: pause, Began: true}}}
+func judged(v blocks.Verdict) event {
+	return event{Outcome: Outcome{Kind: Judged, Judgement: blocks.Judgement{Verdict: v}}}
 }
+
+func limited(end time.Duration) event {
+	return event{Outcome: Outcome{Kind: Rejected, Sign: site.Sign{Outcome: site.Limited, NamesEnd: end > 0}, RetryAfter: end}}
+}
+
+func (e event) strikes(n int) event { return e.with(func(e *event) { e.Strikes = n }) }
 
 var (
 	stepNames  = map[Step]string{Fail: "fail", Relay: "relay", Replay: "replay", Retry: "retry", LastResort: "last resort", AwaitVerdict: "verdict"}
@@ -73,7 +77,7 @@ func play(r Request, maxTries int, events []event) string {
 		e.Now = policy.Later(e.Now, start)
 		var a Action
 		s, a = Decide(s, e.Outcome)
-		if (e.Kind == Rejected || e.Kind == Limited) && a.Step != Relay {
+		if e.Kind == Rejected && a.Step != Relay {
 			s.withheld(!e.tooLarge)
 		}
 		words := stepNames[a.Step]
@@ -87,7 +91,6 @@ func play(r Request, maxTries int, events []event) string {
 		}
 		add(a.NotBefore.After(e.Now), "in ", a.NotBefore.Sub(e.Now))
 		add(a.MoveUp, "higher")
-		add(a.VerifyLimit, "verifying")
 		add(a.Step == Retry && s.Need().Scout, "scouting")
 		add(a.Step == Retry && s.Need().Wait == exits.NoWait, "if free")
 		add(a.Cause != nil, "(", blameNames[a.Blame], ")")
@@ -114,9 +117,12 @@ func TestDecide(t *testing.T) {
 		cut                     = reset.with(func(e *event) { e.Cut = true })
 		brokenOff               = reset.with(func(e *event) { e.Kind = BrokenOff })
 		noID                    = vendor(proxyspec.NoExit)
-		refused, forbidden      = judged(blocks.Refused), judged(blocks.Forbidden)
-		held, chance            = judged(blocks.Held), judged(blocks.Occasional)
-		crowded                 = chance.with(func(e *event) { e.Rank.Crowded = true })
+		refused, forbidden      = judged(blocks.ExitRefused), judged(blocks.Forbidden)
+		held, chance            = judged(blocks.Paused), judged(blocks.Occasional)
+		crowded                 = chance.with(func(e *event) { e.Excused = 3 })
+		guessed                 = judged(blocks.Guessed)
+		untried                 = chance.with(func(e *event) { e.Untried = true })
+		reached                 = func(e event) event { return e.with(func(e *event) { e.Rank.Watched = true }) }
 		serverError             = blocked.with(func(e *event) { e.Sign.Outcome = site.Failed })
 		deadHost                = unreachable.with(func(e *event) { e.Sign = site.NoConnection })
 		downSite                = deadHost.with(func(e *event) { e.Rank.Watched = true })
@@ -155,39 +161,43 @@ func TestDecide(t *testing.T) {
 		"a garbled response":             {get, 4, []event{fault(transport.Garbled, transport.Sent)}, "fail http_protocol_error (site)"},
 		"a body that the client garbles": {post, 4, []event{fault(transport.BadRequestBody, transport.Sent)}, "fail http_request_error (nobody)"},
 
-		"a page waits for a living proxy":    {page, 4, []event{dead}, "retry (proxy)"},
-		"resets spend maxTries":              {page, 2, []event{reset, reset}, "retry (unclear), fail connection_terminated (unclear)"},
-		"a session tries its exit again":     {bound(page, Session), 4, []event{reset}, "retry (nobody)"},
-		"a certificate that is not valid":    {page, 4, []event{fault(transport.Untrusted, transport.Connected)}, "fail tls_certificate_error (site)"},
-		"a slow page gets a last resort":     {page, 4, []event{silence, noExit, silence}, "retry if free (unclear), last resort, retry if free (unclear)"},
-		"a page that always breaks off":      {page, 2, []event{brokenOff, brokenOff, normal}, "retry (unclear), last resort (unclear), relay"},
-		"refused exits cost no tries":        {page, 2, []event{blocked, refused, blocked, refused, blocked, refused}, "verdict, retry, verdict, retry, verdict, retry"},
-		"but they do after the wait":         {page, 2, []event{blocked, refused.after(time.Hour), blocked, refused.after(time.Hour)}, "verdict, retry, verdict, replay"},
-		"a forbidden URL gets two tries":     {page, 4, []event{blocked, forbidden, blocked, forbidden}, "verdict, retry if free, verdict, replay"},
-		"and one in a session":               {bound(page, Session), 4, []event{blocked, forbidden}, "verdict, replay"},
-		"and one in a higher tier":           {page, 9, []event{blocked, forbidden.dearer(), blocked, forbidden.dearer(), blocked, unknown.with(func(e *event) { e.Tier = 1 })}, "verdict, retry if free, verdict, retry higher if free, verdict, replay"},
-		"no verdict in time":                 {page, 4, []event{blocked, judged(blocks.Undecided)}, "verdict, replay"},
-		"a block that was too large":         {page, 4, []event{blocked.large(), unknown, noExit, blocked}, "verdict, retry in 250ms if free, last resort, relay"},
-		"a block outranks later failures":    {page, 4, []event{blocked, refused, dead, noExit}, "verdict, retry, retry (proxy), replay"},
-		"a response resets the failures":     {page, 4, []event{dead, dead, blocked, refused, dead, dead}, "retry (proxy), retry (proxy), verdict, retry, retry (proxy), retry (proxy)"},
-		"blocks and resets share maxTries":   {page, 3, []event{blocked, unknown, reset, blocked, unknown}, "verdict, retry in 250ms if free, retry if free (unclear), verdict, replay"},
-		"server errors get growing pauses":   {page, 3, []event{serverError, chance, serverError, chance, serverError, chance}, "verdict, retry in 250ms, verdict, retry in 500ms, verdict, replay"},
-		"and do not move up":                 {page, 2, []event{serverError, chance.dearer()}, "verdict, retry in 250ms"},
-		"a crowded site gives three more":    {page, 2, slices.Repeat([]event{serverError, crowded}, 5), "verdict, retry in 250ms, verdict, retry in 500ms, verdict, retry in 1s, verdict, retry in 2s, verdict, replay"},
-		"a paused exit costs no try":         {page, 2, slices.Repeat([]event{serverError, held}, 4), "verdict, retry, verdict, retry, verdict, retry, verdict, retry in 2s"},
-		"a failed POST":                      {order, 4, []event{serverError}, "relay"},
-		"a dead host":                        {page, 3, []event{deadHost, noExit, deadHost, deadHost}, "retry if free (unclear), retry in 250ms if free, retry in 500ms if free (unclear), fail destination_unavailable (unclear)"},
-		"a site that has worked is checked":  {page, 4, []event{downSite, held, noExit}, "verdict (nobody), retry, fail destination_unavailable"},
-		"and a POST that was not sent waits": {order, 4, []event{downSite, held}, "verdict (nobody), retry"},
-		"a blocked POST":                     {order, 4, []event{blocked}, "relay"},
-		"a blocked strict session":           {bound(page, StrictSession), 4, []event{blocked}, "relay"},
-		"a block after an interim response":  {page, 4, []event{blocked.with(func(e *event) { e.Informed = true })}, "relay"},
-		"maxTries 1":                         {page, 1, []event{short}, "relay"},
-		"a limited POST":                     {order, 4, []event{short}, "relay"},
-		"the pauses grow":                    {page, 4, []event{short, short, short, short, short, short}, "retry, retry in 1s, retry verifying, retry in 2s verifying, retry in 4s verifying, retry in 8s verifying"},
-		"a session waits each time":          {bound(page, Session), 4, []event{short}, "retry in 1s"},
-		"a pause beyond the wait":            {page, 4, []event{limited(time.Hour), limited(time.Hour)}, "retry, relay verifying"},
-		"or a higher tier":                   {page, 4, []event{limited(time.Hour), limited(time.Hour).dearer()}, "retry, retry higher verifying if free"},
+		"a page waits for a living proxy":           {page, 4, []event{dead}, "retry (proxy)"},
+		"resets spend maxTries":                     {page, 2, []event{reset, reset}, "retry (unclear), fail connection_terminated (unclear)"},
+		"a session tries its exit again":            {bound(page, Session), 4, []event{reset}, "retry (nobody)"},
+		"a certificate that is not valid":           {page, 4, []event{fault(transport.Untrusted, transport.Connected)}, "fail tls_certificate_error (site)"},
+		"a slow page gets a last resort":            {page, 4, []event{silence, noExit, silence}, "retry if free (unclear), last resort, retry if free (unclear)"},
+		"a page that always breaks off":             {page, 2, []event{brokenOff, brokenOff, normal}, "retry (unclear), last resort (unclear), relay"},
+		"refused exits cost no tries":               {page, 2, []event{blocked, refused, blocked, refused, blocked, refused}, "verdict, retry, verdict, retry, verdict, retry"},
+		"but they do after the wait":                {page, 2, []event{blocked, refused.after(time.Hour), blocked, refused.after(time.Hour)}, "verdict, retry, verdict, replay"},
+		"a forbidden URL gets two tries":            {page, 4, []event{blocked, forbidden, blocked, forbidden}, "verdict, retry if free, verdict, replay"},
+		"and one in a session":                      {bound(page, Session), 4, []event{blocked, forbidden}, "verdict, replay"},
+		"and one in a higher tier":                  {page, 9, []event{blocked, forbidden.dearer(), blocked, forbidden.dearer(), blocked, unknown.with(func(e *event) { e.Tier = 1 })}, "verdict, retry if free, verdict, retry higher if free, verdict, replay"},
+		"no verdict in time":                        {page, 4, []event{blocked, judged(blocks.Undecided)}, "verdict, replay"},
+		"a block that was too large":                {page, 4, []event{blocked.large(), unknown, noExit, blocked}, "verdict, retry in 250ms if free, last resort, relay"},
+		"a block outranks later failures":           {page, 4, []event{blocked, refused, dead, noExit}, "verdict, retry, retry (proxy), replay"},
+		"a response resets the failures":            {page, 4, []event{dead, dead, blocked, refused, dead, dead}, "retry (proxy), retry (proxy), verdict, retry, retry (proxy), retry (proxy)"},
+		"blocks and resets share maxTries":          {page, 3, []event{blocked, unknown, reset, blocked, unknown}, "verdict, retry in 250ms if free, retry if free (unclear), verdict, replay"},
+		"server errors get growing pauses":          {page, 3, []event{serverError, chance, serverError, chance, serverError, chance}, "verdict, retry in 250ms, verdict, retry in 500ms, verdict, replay"},
+		"and do not move up":                        {page, 2, []event{serverError, chance.dearer()}, "verdict, retry in 250ms"},
+		"a crowded site gives three more":           {page, 2, slices.Repeat([]event{serverError, crowded}, 5), "verdict, retry in 250ms, verdict, retry in 500ms, verdict, retry in 1s, verdict, retry in 2s, verdict, replay"},
+		"a paused exit costs no try":                {page, 2, slices.Repeat([]event{serverError, held}, 4), "verdict, retry, verdict, retry, verdict, retry, verdict, retry"},
+		"a failed POST":                             {order, 4, []event{serverError}, "relay"},
+		"a dead host":                               {page, 3, []event{deadHost, noExit, deadHost, deadHost}, "retry if free (unclear), retry in 250ms if free, retry in 500ms if free (unclear), fail destination_unavailable (unclear)"},
+		"a site that has worked is checked":         {page, 4, []event{downSite, held, noExit}, "verdict (nobody), retry, fail destination_unavailable"},
+		"and a POST that was not sent waits":        {order, 4, []event{downSite, held}, "verdict (nobody), retry"},
+		"a blocked POST":                            {order, 4, []event{blocked}, "relay"},
+		"a blocked strict session":                  {bound(page, StrictSession), 4, []event{blocked}, "relay"},
+		"a block after an interim response":         {page, 4, []event{blocked.with(func(e *event) { e.Informed = true })}, "relay"},
+		"maxTries 1":                                {page, 1, []event{short}, "relay"},
+		"a limited POST":                            {order, 4, []event{short}, "relay"},
+		"the pauses grow although the end does not": {page, 4, slices.Repeat([]event{short, held}, 5), "verdict, retry, verdict, retry, verdict, retry, verdict, retry in 2s, verdict, retry in 4s"},
+		"a long list does not use up the tries":     {page, 4, slices.Repeat([]event{limited(0), held}, 9), strings.Repeat("verdict, retry, ", 8) + "verdict, retry in 250ms"},
+		"a URL that is always limited":              {page, 4, []event{short, guessed, short, guessed.strikes(1), short, chance.strikes(3)}, "verdict, retry, verdict, retry in 250ms, verdict, replay"},
+		"waits for its own end":                     {page, 4, []event{limited(5 * time.Second), chance}, "verdict, retry in 5s"},
+		"unless that is beyond the wait":            {page, 4, []event{limited(time.Hour), chance.dearer()}, "verdict, replay"},
+		"a strict session waits for a limit":        {bound(page, StrictSession), 4, []event{short, held}, "verdict, retry"},
+		"untried exits get a try beyond maxTries":   {page, 2, []event{serverError, untried, serverError, untried, serverError, chance}, "verdict, retry in 250ms, verdict, retry, verdict, replay"},
+		"early failures are forgiven":               {page, 2, []event{reset, reached(serverError), reached(chance)}, "retry (unclear), verdict, retry in 250ms"},
 	} {
 		if got := play(c.request, c.maxTries, c.events); got != c.want {
 			t.Errorf("%s:\n got %s\nwant %s", name, got, c.want)

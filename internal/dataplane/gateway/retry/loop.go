@@ -44,9 +44,6 @@ func (s *Stage) RoundTrip(ctx context.Context, req *pipeline.Request) (*message.
 	for {
 		var next Action
 		r.state, next = Decide(r.state, outcome)
-		if next.VerifyLimit {
-			r.current.VerifyLimit()
-		}
 		if next.Suspect != nil {
 			r.current.Suspect(*next.Suspect)
 		}
@@ -54,6 +51,9 @@ func (s *Stage) RoundTrip(ctx context.Context, req *pipeline.Request) (*message.
 			return r.relay(), nil
 		}
 		r.endTry(outcome, next)
+		if r.current != nil && (next.Step == Replay || next.Step == LastResort || next.Step == Fail) {
+			r.current.GiveBack()
+		}
 		switch next.Step {
 		case Replay:
 			r.releaseBody()
@@ -80,7 +80,7 @@ func (r *run) endTry(outcome Outcome, next Action) {
 		} else {
 			t.Fail(next.Blame)
 		}
-	case Limited, Rejected:
+	case Rejected:
 		r.withhold()
 		r.o.Controls.Start(t.End(), r.req.Request)
 	case Opened: // by a scout
@@ -98,10 +98,10 @@ func (r *run) endTry(outcome Outcome, next Action) {
 func (r *run) awaitVerdict(ctx context.Context) Outcome {
 	r.req.Client.Suspend()
 	deadline := policy.Later(r.state.Deadline, r.o.Clock.Now().Add(r.o.DialTimeout))
-	verdict := r.current.AwaitVerdict(ctx, deadline)
-	r.req.Record.SetVerdict(verdict)
+	judgement := r.current.AwaitVerdict(ctx, deadline)
+	r.req.Record.SetVerdict(judgement.Verdict)
 	outcome := r.outcome(ctx, Judged)
-	outcome.Verdict = verdict
+	outcome.Judgement = judgement
 	return outcome
 }
 

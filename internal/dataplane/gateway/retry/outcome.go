@@ -30,12 +30,11 @@ type Outcome struct {
 	Aborted *message.Failure
 	// Sign is set for Rejected, and for a failure of an inspected request that the site may have caused.
 	Sign site.Sign
-	// Informed is set for Limited and Rejected as in message.Response, and Limit and RetryAfter for Limited.
+	// Informed, which is as in message.Response, and RetryAfter are set for Rejected.
 	Informed   bool
-	Limit      exits.Limit
 	RetryAfter time.Duration
-	// Verdict is set for Judged. It is blocks.Undecided if there was none in time.
-	Verdict blocks.Verdict
+	// Judgement is set for Judged. Its verdict is blocks.Undecided if there was none in time.
+	blocks.Judgement
 }
 
 // Kind is the kind of an Outcome.
@@ -51,8 +50,7 @@ const (
 	// Opened is a tunnel, and Normal any response that no further try could improve.
 	Opened
 	Normal
-	Limited
-	// Rejected is a refusal or a server error. Judged follows once it is clear what that means, or why the site was unreachable.
+	// Rejected is a limit, a refusal or a server error. Judged follows once it is clear what that means, or why the site was unreachable.
 	Rejected
 	Judged
 )
@@ -69,8 +67,6 @@ type Action struct {
 	SameExits bool
 	// Suspect, unless it is nil, asks what the try means for its exit.
 	Suspect *exits.Suspicion
-	// VerifyLimit asks for a control request that shows whether a rate limit is only for the URL.
-	VerifyLimit bool
 	// Cause and Blame explain a try that has failed.
 	Cause *message.Failure
 	Blame exits.Blame

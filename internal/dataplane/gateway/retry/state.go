@@ -112,12 +112,15 @@ func (f *failures) counted() int { return f.exits + f.unserved }
 
 // blockedTries is about the tries that have reached the site.
 type blockedTries struct {
-	// spent counts those that count against the Site's maxTries, and the others the responses, the verdicts and the rate limits.
-	spent, responses, forbidden, limited int
-	// occasional and presumed count those verdicts, and free the tries that were not spent.
-	occasional, presumed, free int
-	// sign is that of the last rejection.
-	sign site.Sign
+	// spent counts those that count against the Site's maxTries, free those that do not, and responses all that have got one.
+	spent, free, responses int
+	// early counts those among spent from before the site had ever worked.
+	early int
+	// forbidden counts that verdict, and byChance the others that have not blamed the exit.
+	forbidden, byChance int
+	// sign and retryAfter are those of the last rejection.
+	sign       site.Sign
+	retryAfter time.Duration
 	// inTier counts the verdicts that have refused no exit since the request last moved up. forbiddenIn is the tier of the first Forbidden.
 	inTier      int
 	forbiddenIn policy.Tier
@@ -131,6 +134,14 @@ func (b *blockedTries) extra() policy.Tiers {
 		return 0
 	}
 	return policy.Above(b.forbiddenIn)
+}
+
+// refund follows each try. Those from before the site had ever worked say nothing about the URL once it has.
+func (b *blockedTries) refund(siteHasWorked bool) {
+	if siteHasWorked {
+		b.spent -= b.early
+		b.early = 0
+	}
 }
 
 // spend counts a try, and reports whether another may follow.

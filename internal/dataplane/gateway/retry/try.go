@@ -51,6 +51,9 @@ func newRun(o *Options, req *pipeline.Request) *run {
 			Address: req.Address, ServerName: req.ServerName, Path: req.Path, Use: control.PageUse(req.Request), HasBody: req.Length != 0,
 			BestEffort: r.state.BestEffort, Decoration: r.state.Decoration, Deadline: r.state.Deadline,
 		}
+		if !r.state.BestEffort && !r.state.Decoration { // one image must not stop the pages of its login
+			query.Page.Login = control.Login(req.Request)
+		}
 		if host := req.Find("Host"); host != nil {
 			query.Page.Authority = host.Value
 		}
@@ -175,23 +178,16 @@ func (r *run) inspect(ctx context.Context, attempt *transport.Attempt) Outcome {
 		if resp.Status == http.StatusHTTPVersionNotSupported && summary.Unmirrored {
 			t.Unwelcome(site.OnlyHTTP2)
 		}
-		for _, check := range t.Normal(summary) {
-			r.o.Controls.Start(check, r.req.Request)
-		}
+		r.o.Controls.Start(t.Normal(summary), r.req.Request)
 		return Outcome{Kind: Normal}
 	case site.Unwelcome:
 		t.Unwelcome(summary.Sign)
 		return Outcome{Kind: Normal}
-	case site.Limited:
-		outcome := r.outcome(ctx, Limited)
-		outcome.Informed = resp.Informed
-		outcome.RetryAfter = summary.RetryAfter
-		outcome.Limit = t.Limited(summary, !mayRepeat)
-		return outcome
 	default:
 		outcome := r.outcome(ctx, Rejected)
 		outcome.Informed = resp.Informed
 		outcome.Sign = summary.Sign
+		outcome.RetryAfter = summary.RetryAfter
 		return outcome
 	}
 }
@@ -254,10 +250,10 @@ func (r *run) record(e gatewayapi.Ending) {
 
 // ending describes a response with that status for the log of requests.
 func ending(s *site.Summary, status int) gatewayapi.Ending {
-	switch s.Outcome {
-	case site.Failed:
+	switch {
+	case s.Outcome == site.Failed && s.Result == site.OK:
 		return gatewayapi.Ending{Result: gatewayapi.Failed, Status: status}
-	case site.Unreachable:
+	case s.Outcome == site.Unreachable:
 		return gatewayapi.Ending{Result: gatewayapi.Failed, Status: status, Error: failure.SiteUnreachable.Code}
 	default:
 		return gatewayapi.Ending{Result: gatewayapi.Outcome(s.Result), Status: status, Rule: s.Rule}

@@ -1,0 +1,249 @@
+package blocks
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
+)
+
+// controlled takes the result of a control request.
+func (o *observation) controlled(c *ControlResult) {
+	s, q, x := o.site, c.Inquiry, o.exit(c.Exit)
+	if c.Normal() && q.step.Random && q.Control.Source == Fetched {
+		s.controls.verify(q.Origin.Audience)
+	}
+	if c.Normal() && q.Control.Source == FrontPage {
+		s.controls.frontPageWorks(q.Origin.Audience, o.now)
+	}
+	switch {
+	case c.Exit.ID != q.Exit.ID:
+		q.step.Elsewhere = false
+		if c.Normal() {
+			o.accept(x, exitEvent{kind: requestServed, sent: c.Sent, now: o.now}, q.Origin, c.Static)
+		}
+	case q.question == isPageUsable, q.question == isFrontPageUsable:
+		q.step = Step{}
+		if q.question == isPageUsable && c.Normal() && c.Grade == site.Served {
+			s.controls.learn(q.Origin.Audience, q.Exit, Control{Path: q.Control.Path, Static: c.Static, Large: c.Large}, o.now)
+		}
+	case q.question == whySilent:
+		o.silenceChecked(x, q, c)
+	case x.inquiry != q: // the exit was unbanned, or the site forgotten
+		o.finish(x, q, Judgement{Verdict: Unknown})
+	case x.phase == banned && (!c.Normal() || c.Static && !s.guardsStatic && x.streak.sign.Outcome == site.Refused):
+		o.scheduleTests(x, q, false)
+	default:
+		o.answered(x, q, c)
+	}
+}
+
+func (o *observation) silenceChecked(x *exit, q *Inquiry, c *ControlResult) {
+	h := &o.site.history
+	q.step.Kind = Stop
+	if c.Sent.IsZero() || c.Outcome != site.Unreachable || h.first.IsZero() || x.phase >= confirming {
+		return
+	}
+	h.trouble.since = cmp.Or(h.trouble.since, o.now)
+	q.trusted = true
+	x.inquiry = q
+	o.confirm(x, q, exitEvent{sign: site.Timeout, sent: q.silentSince})
+}
+
+// controlsNeeded returns how many rejected controls show that x is the cause.
+func (o *observation) controlsNeeded(x *exit, q *Inquiry, c *ControlResult) int {
+	sign := x.streak.sign
+	knownLimit := o.knows(meansLimit, sign)
+	switch {
+	case x.role != noRole, x.phase != confirming, c.Sign == site.Timeout, c.Outcome == site.Limited && c.NamesEnd:
+		return 1
+	case (sign.Final || o.knows(addressIsKey, sign)) && x.incident.rejections-q.rejected < rejectionsToBan-1:
+		return 2 // a ban follows at once, so a random 403 must not be enough
+	case !knownLimit && len(q.waiting) > 0 && q.waiting[0].Login != 0 && x.served:
+		return 2 // the limit may be on the login, and this control just unlucky
+	}
+	return 1
+}
+
+// answered acts on what a control shows about the rejections of x.
+func (o *observation) answered(x *exit, q *Inquiry, c *ControlResult) {
+	s := o.site
+	if x.incident == nil {
+		x.incident = &incident{exit: x, began: x.streak.since}
+	}
+	a := q.weigh(c, q.sign(x), o.controlsNeeded(x, q, c))
+	if a == exitRejected || a == askAgain || a == askAsFetched {
+		q.rejected++
+		x.incident.add(c.Sign, c.RetryAfter, o.now)
+		x.incident.prove(c.Sign, c.Sent)
+		if x.phase == confirming {
+			x.until = time.Time{}
+		}
+		if x.served && len(x.incident.proven) == 1 {
+			o.learn(meansChance, c.Sign)
+			s.history.falseRejections.mark(1)
+		}
+		s.guardsStatic = s.guardsStatic || q.Control.Static && c.Outcome == site.Refused
+	}
+	switch a {
+	case exitWorks:
+		o.exitWorks(x, q, c)
+	case exitRejected:
+		q.trusted = true
+		o.confirm(x, q, exitEvent{sign: c.Sign, retryAfter: c.RetryAfter, sent: c.Sent})
+	case askAsFetched:
+		q.step.Random = false
+		q.step.Kind = Urgent
+	case askAgain:
+	case mayBeCached:
+		o.behindCache(x, q, c)
+	case frontPageWorks:
+		x.incident.urls = nil
+		o.unexplained(x, q, Judgement{Verdict: Forbidden, Unproven: true})
+	case frontPageRefused:
+		o.group(x.Group).frontPageRefused = true
+		x.incident.rejections++
+		o.withoutControl(x, q)
+	case noAnswer:
+		o.withoutControl(x, q)
+	}
+}
+
+// exitWorks follows a control that shows that x works.
+func (o *observation) exitWorks(x *exit, q *Inquiry, c *ControlResult) {
+	sign := q.sign(x)
+	byChance := q.rejected > 0 || o.knows(meansChance, sign) || o.knows(meansLimit, sign)
+	if sign.Outcome != site.Refused || byChance {
+		o.blameWaiting(x, q, c, Occasional)
+	} else {
+		o.blameWaiting(x, q, c, Forbidden)
+	}
+}
+
+// blameWaiting clears x, and ends the pauses that only the waiting requests have caused at other exits.
+func (o *observation) blameWaiting(x *exit, q *Inquiry, c *ControlResult, v Verdict) {
+	waiting := q.waiting
+	q.waiting = nil
+	q.step = Step{}
+	o.accept(x, exitEvent{kind: cleared, sent: c.Sent, now: o.now}, q.Origin, c.Static)
+	o.endTrial(x)
+	for _, r := range waiting {
+		j := Judgement{Verdict: v}
+		if r.Sign != waiting[0].Sign {
+			j.Verdict = Occasional
+		}
+		o.blame(r, j)
+		for _, earlier := range r.Earlier {
+			if i := earlier.incident; earlier.doubtful() && earlier.RetryAfter >= longEnd && i != nil && i.exit.incident == i && i.exit.phase == paused {
+				i.exit.incident = nil
+				o.move(i.exit, exitEvent{kind: cleared, sent: o.now, now: o.now}, ask)
+			}
+		}
+	}
+}
+
+// behindCache decides whether a cache hides a ban.
+func (o *observation) behindCache(x *exit, q *Inquiry, c *ControlResult) {
+	s, sign := o.site, x.streak.sign
+	urls := max(len(x.incident.urls), len(s.history.trouble.urls))
+	switch {
+	case hasQuery(q.Control.Path):
+		o.unexplained(x, q, Judgement{Verdict: Unknown, Unproven: true})
+	case urls < urlsBehindCache && !x.streak.confirmed && !o.knows(addressIsKey, sign): // other requests can settle it while this one pauses
+		o.unexplained(x, q, Judgement{Verdict: Occasional, Unproven: true})
+	default:
+		q.step.Random = true
+		q.trusted = true
+		o.confirm(x, q, exitEvent{sign: sign, sent: c.Sent})
+	}
+}
+
+// withoutControl judges a rejection that no control can explain. Only other requests can then show whether the exit is the cause.
+func (o *observation) withoutControl(x *exit, q *Inquiry) {
+	s, sign := o.site, x.streak.sign
+	if len(q.waiting) == 0 {
+		o.unexplained(x, q, Judgement{})
+		return
+	}
+	r := q.waiting[0]
+	urls, needed := s.doubted.others(x.incident.urls), urlsWithoutControl
+	if q.posted {
+		needed = rejectionsToBan
+		if o.knows(meansBadURL, sign) {
+			needed *= 2
+		}
+	}
+	doubted := s.doubted.has(r)
+	switch {
+	case sign.Outcome != site.Refused:
+		o.unexplained(x, q, Judgement{Verdict: Occasional})
+	case urls >= needed && !doubted, x.role != noRole:
+		q.Control = Control{}
+		o.confirm(x, q, exitEvent{sign: sign, retryAfter: r.RetryAfter, sent: r.Sent})
+	case q.posted && (s.LimitsWith(sign, o.now) || doubted && o.knows(meansChance, sign) && o.frequency(sign) != rarely):
+		o.unexplained(x, q, Judgement{Verdict: Occasional})
+	case !doubted || urls > 0:
+		o.unexplained(x, q, Judgement{Verdict: Unknown, Unproven: !doubted})
+	default:
+		o.unexplained(x, q, Judgement{Verdict: Forbidden})
+	}
+}
+
+// confirm follows the evidence e that x is the cause.
+func (o *observation) confirm(x *exit, q *Inquiry, e exitEvent) {
+	s := o.site
+	e.kind = confirmed
+	e.now = o.now
+	if e.sign.Outcome == site.Limited && e.sign.NamesEnd {
+		o.learn(meansLimit, e.sign)
+	}
+	if e.retryAfter >= longEnd {
+		s.history.nextEndTest = o.now.Add(longestPause)
+	}
+	if e.sign.Outcome == site.Unreachable && x.phase == confirming {
+		o.emit(Probe{x.Exit})
+	}
+	last := len(q.waiting) == 0 || q.waiting[0].Last
+	for _, r := range q.waiting {
+		s.logins.release(r)
+		for _, earlier := range r.Earlier {
+			if earlier.Sign == r.Sign && earlier.doubtful() { // the same cause is likelier than the URL
+				earlier.Verdict = Paused
+			}
+		}
+	}
+	o.move(x, e, ask)
+	o.finish(x, q, Judgement{Verdict: x.verdict()})
+	o.scheduleTests(x, q, last && q.rejected > 0 && !o.knows(meansLimit, e.sign))
+}
+
+// unexplained ends q without an answer.
+func (o *observation) unexplained(x *exit, q *Inquiry, j Judgement) {
+	e := exitEvent{kind: unexplained, sent: o.now, now: o.now}
+	for _, r := range q.waiting {
+		if r.Login != 0 && r.Sign.Outcome == site.Limited {
+			o.site.logins.rejected(r, o.loginFacts(r.Sign), o.now)
+		} else {
+			e.retryAfter = r.RetryAfter
+		}
+	}
+	if o.move(x, e, ask) == beginPause && j.Verdict != Forbidden {
+		j = Judgement{Verdict: Paused}
+	}
+	x.inquiry = nil
+	o.finish(x, q, j)
+}
+
+// finish gives the waiting rejections their judgement.
+func (o *observation) finish(x *exit, q *Inquiry, j Judgement) {
+	q.step.Kind = Stop
+	for _, r := range q.waiting {
+		if j.Verdict == Forbidden {
+			o.blame(r, j)
+		} else {
+			o.decide(r, j)
+		}
+	}
+	q.waiting = nil
+	o.endTrial(x)
+}

@@ -1,0 +1,172 @@
+package blocks
+
+import (
+	"hash/maphash"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
+)
+
+// Event is one of the types in this file. Served and Rejection are passed as pointers.
+type Event any
+
+// Sending says that a request or a control is about to go through an exit whose Standing has Test or Trial.
+type Sending struct {
+	Exit Exit
+	// MayBuy says that a ban could bring a new address, and that the request has no other group left. It matters only for a trial.
+	MayBuy bool
+}
+
+// TrialOver follows each try whose Standing had Trial.
+type TrialOver struct{ Exit Exit }
+
+// Request describes a client's try.
+type Request struct {
+	Exit   Exit
+	Origin Origin
+	Sent   time.Time
+	Path   string
+	Use    PageUse
+	// Body is 0 for a request without one. Otherwise it differs between requests, and is equal for the tries of one.
+	Body uint64
+	// Login is a hash of the cookies and authorization, or 0 if there are none.
+	Login uint64
+	// BestEffort says that the request must cause neither a control request nor a ban.
+	BestEffort bool
+	// Earlier has the last rejections of the same request.
+	Earlier []*Rejection
+}
+
+var urlSeed = maphash.MakeSeed()
+
+func (r *Request) hash() uint64 { return maphash.String(urlSeed, r.Path) + r.Body }
+
+// PageUse says whether a page that has worked may be fetched again as a control.
+type PageUse uint8
+
+// The uses.
+const (
+	// NeverAgain is for any request but a GET.
+	NeverAgain PageUse = iota
+	// WithoutSecrets is for one that says who the client is. The page may be tested without that.
+	WithoutSecrets
+	AsSent
+)
+
+// Served is a try with a normal response. The other fields are as in site.Summary.
+type Served struct {
+	Request
+	Grade         site.Grade
+	Static, Large bool
+}
+
+// Rejection is a try that was limited or refused, has failed or has found the site unreachable.
+type Rejection struct {
+	Request
+	Sign       site.Sign
+	RetryAfter time.Duration
+	// Guesses is how many of the request's rejections may go without a control request. Last says that the request will not be sent again.
+	Guesses int
+	Last    bool
+	// Judgement is set by Observe, either at once or when a control request has ended. The effect Wake follows.
+	Judgement
+
+	// incident is nil if the rejection has not counted against the exit.
+	incident *incident
+	// blamed says that the exit works, so that the URL, the credentials or chance was the cause.
+	blamed    bool
+	frequency frequency
+}
+
+// Judgement is what a Rejection has turned out to mean.
+type Judgement struct {
+	Verdict Verdict
+	// Unproven says that the exit may still be the cause. ServedElsewhere must follow if the request succeeds.
+	Unproven bool
+	// Strikes counts the earlier tries with the verdict Presumed or Guessed for which the exit has not turned out to be the cause.
+	Strikes int
+	// Excused counts the tries, this one included, that prove little because the site was rejecting many URLs that work.
+	Excused int
+	// OnLogin says that the request's credentials are limited, so that no other tier helps.
+	OnLogin bool
+	// Untried says that the site has never worked, and that this was its first rejection of the exit. It may accept only some addresses.
+	Untried bool
+}
+
+// Verdict says what has caused a Rejection.
+type Verdict uint8
+
+// The verdicts.
+const (
+	// Undecided means that a control request is under way.
+	Undecided Verdict = iota
+	// ExitRefused means that the exit is banned or set aside, and Paused that the exit or the request's login is paused.
+	ExitRefused
+	Paused
+	// Presumed and Guessed come without a control request. With Presumed the exit is paused, and with Guessed it stays in use.
+	Presumed
+	Guessed
+	// Forbidden means that the site refuses the URL.
+	Forbidden
+	// Occasional means that the URL or chance is to blame, so that a later try may succeed.
+	Occasional
+	// Unknown means that no control could tell.
+	Unknown
+)
+
+// ServedElsewhere says that the request of an unproven Rejection has succeeded through another exit. That request is the control now,
+// unless Control is zero.
+type ServedElsewhere struct {
+	Rejection *Rejection
+	Control   Control
+}
+
+// GivenBack says that the client has got a rejection, after those tries.
+type GivenBack struct{ Rejections []*Rejection }
+
+// Silence says that a request has got no response for long. A firewall that drops packets looks like a slow page.
+type Silence struct{ Request }
+
+// ControlResult is the result of a control request of an Inquiry. Exit is not that of the Inquiry after Step.Elsewhere.
+type ControlResult struct {
+	Inquiry *Inquiry
+	Exit    Exit
+	site.Summary
+	// Sent is zero if the request has not got as far as the site, or the proxy has failed.
+	Sent time.Time
+}
+
+// Normal reports whether the site has accepted the control request.
+func (c *ControlResult) Normal() bool {
+	return !c.Sent.IsZero() && c.Outcome == site.Normal && c.Grade != site.Erred
+}
+
+// TestSkipped says that a test which was due has not been sent. Unless Later is set, the Inquiry ends.
+type TestSkipped struct {
+	Inquiry *Inquiry
+	Later   bool
+}
+
+// Prohibition says that the vendor of a group does not allow the site.
+type Prohibition struct{ Group string }
+
+// Unwelcome says that the site refuses the client itself.
+type Unwelcome struct{ Sign site.Sign }
+
+// Exclusion says until when a banned exit stays out of use. The gateway keeps it out until the operator's cooldown has arrived.
+type Exclusion struct {
+	ID    string
+	Until time.Time
+}
+
+// SharedPause says until when another gateway has an exit paused, and tests it.
+type SharedPause struct {
+	ID    string
+	Until time.Time
+}
+
+// Unban clears the exits with those IDs and the groups with those names.
+type Unban struct{ Exits, Groups map[string]bool }
+
+// Disposal says that an exit will never be used again.
+type Disposal struct{ ID string }

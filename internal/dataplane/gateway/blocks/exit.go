@@ -1,0 +1,282 @@
+package blocks
+
+import (
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
+)
+
+// pauses follow each other while an exit is rejected. Some servers extend a block of ten seconds with each request, so one is longer.
+var pauses = [...]time.Duration{250 * time.Millisecond, time.Second, 4 * time.Second, quietPause}
+
+const (
+	quietPause = 11 * time.Second
+	// longestPause bounds the pauses that the gateway chooses, and longestEnd those that a site asks for.
+	longestPause, longestEnd = 5 * time.Minute, 24 * time.Hour
+	// asideTime is how long an exit that was set aside is left alone while its group is not blocked.
+	asideTime = time.Minute
+	// falseEnds is how often a stated end may pass without the exit working before it counts as none.
+	falseEnds = 2
+)
+
+// phase is where an exit stands with one site. The package's comment draws the transitions.
+type phase uint8
+
+const (
+	untried phase = iota
+	// working means that the last try was served, and suspected that it was rejected. Both take requests.
+	working
+	suspected
+	// confirming lasts while a control request is under way.
+	confirming
+	// paused takes one test at a time, after exitState.until.
+	paused
+	// setAside is for a refused exit that has never worked. Whether another address would help is not known until its group is served.
+	setAside
+	banned
+)
+
+// exitState is the state machine of one exit at one site.
+type exitState struct {
+	phase phase
+	// until is when paused, setAside and banned let the next request through.
+	until  time.Time
+	streak streak
+}
+
+// streak is about the rejections of an exit since its last normal response.
+type streak struct {
+	// since is when the first rejection with this kind of sign arrived, and last when the last one did, with sign.
+	since, last time.Time
+	sign        site.Sign
+	pauses      int
+	// end is the last one that the site has stated, and endsPassed counts the ends after which the exit was still rejected.
+	end        time.Time
+	endsPassed int
+	// confirmed says that the exit was shown to be the cause, and lasting that waiting has not helped.
+	confirmed, lasting bool
+}
+
+// namesEnd reports whether the site has stated an end that is still believed.
+func (k *streak) namesEnd() bool { return k.sign.NamesEnd && k.endsPassed < falseEnds }
+
+// exitEvent is what happens to an exit. sign and retryAfter are set for a rejection.
+type exitEvent struct {
+	kind       exitEventKind
+	sign       site.Sign
+	retryAfter time.Duration
+	sent, now  time.Time
+}
+
+type exitEventKind uint8
+
+const (
+	// requestServed and requestRejected are about a client's request.
+	requestServed exitEventKind = iota
+	requestRejected
+	// cleared, confirmed and unexplained are the results of an Inquiry: the exit works, it is the cause, or neither could be shown.
+	cleared
+	confirmed
+	unexplained
+	// groupServed means that another exit of the group has been served.
+	groupServed
+	// urlWorksElsewhere means that another exit has fetched the rejected URL, which can be the control now.
+	urlWorksElsewhere
+)
+
+// exitFacts is what a transition needs to know about the exit, its group and its site.
+type exitFacts struct {
+	// approach is how much evidence the rejected request asks for.
+	approach approach
+	// hasWorked is about the exit, and groupHasWorked about any of its group. groupServed says that one was served during the streak.
+	hasWorked, groupHasWorked, groupServed bool
+	// disposable is as in Exit. role is that of a try through a blocked group.
+	disposable bool
+	role       role
+	// lastingAfter is as in traits, but longer if the site is known to limit.
+	lastingAfter time.Duration
+	// othersServed says that another exit was served right before this one was rejected.
+	othersServed bool
+	// endsByItself, addressIsKey and addressIsNotKey are the site's facts about the sign.
+	endsByItself, addressIsKey, addressIsNotKey bool
+	// mayTry says that the exit's pool may have a trial now.
+	mayTry bool
+}
+
+// exitEffect is what must be done after a transition.
+type exitEffect uint8
+
+const (
+	noEffect exitEffect = iota
+	sendControl
+	// beginPause follows each new pause.
+	beginPause
+	banExit
+	banAsTrial
+	liftBan
+)
+
+// next returns the state after e. It is pure.
+func (x exitState) next(e exitEvent, f exitFacts) (exitState, exitEffect) {
+	switch e.kind {
+	case requestServed:
+		return x.afterServed(e), noEffect
+	case requestRejected:
+		return x.afterRejected(e, f)
+	case cleared:
+		if x.phase == banned {
+			return exitState{phase: working}, liftBan
+		}
+		return exitState{phase: working}, noEffect
+	case confirmed:
+		return x.afterConfirmed(e, f)
+	case unexplained:
+		return x.afterUnexplained(e, f)
+	case groupServed:
+		return x.afterGroupServed(e, f)
+	case urlWorksElsewhere:
+		if x.phase == suspected {
+			return exitState{phase: confirming, streak: x.streak}, sendControl
+		}
+	}
+	return x, noEffect
+}
+
+// afterServed ignores the response to a request that was sent before the rejection or during the pause.
+func (x exitState) afterServed(e exitEvent) exitState {
+	switch x.phase {
+	case confirming:
+		return x
+	case suspected:
+		if e.sent.Before(x.streak.since) {
+			return x
+		}
+	case paused, banned:
+		if e.sent.Before(x.until) {
+			return x
+		}
+	case untried, working, setAside: // a limit on connections can reject a request before the first one has succeeded
+	}
+	return exitState{phase: working}
+}
+
+func (x exitState) afterRejected(e exitEvent, f exitFacts) (exitState, exitEffect) {
+	switch x.phase {
+	case confirming:
+		return x, noEffect
+	case paused, setAside, banned:
+		if e.sent.Before(x.until) {
+			return x, noEffect
+		}
+		if x.phase != paused {
+			x = exitState{}
+		}
+	case untried, working, suspected:
+	}
+	wasTest := x.phase == paused
+	x.streak.add(e, f)
+	switch {
+	case wasTest && x.streak.lasting && !x.streak.namesEnd() && f.approach != neverAsk, f.approach == ask:
+		x.phase = confirming
+		return x, sendControl
+	case f.approach == guess:
+		x.phase = suspected
+		return x, noEffect
+	}
+	return x.pause(e, f), beginPause
+}
+
+func (x exitState) afterConfirmed(e exitEvent, f exitFacts) (exitState, exitEffect) {
+	if x.phase == banned {
+		return x, noEffect
+	}
+	x.streak.add(e, f)
+	x.streak.confirmed = true
+	t := traitsOf(e.sign)
+	refusal := e.sign.Outcome == site.Refused && !x.streak.namesEnd()
+	unusable := refusal && !f.hasWorked && !f.groupServed || t.mostlyBans && !x.streak.namesEnd() && !f.groupHasWorked
+	switch effect := purchase(x.streak, f, e.now); {
+	case effect != noEffect:
+		x.phase = banned
+		return x, effect
+	case f.disposable && f.hasWorked && (refusal || x.streak.lasting):
+		x.phase = banned
+		return x, banExit
+	case unusable, f.disposable && (refusal || x.streak.lasting), f.role != noRole && t.mostlyBans:
+		x.phase = setAside
+		x.until = e.now.Add(asideTime)
+		return x, noEffect
+	}
+	return x.pause(e, f), beginPause
+}
+
+// afterUnexplained still pauses an exit that was told to slow down.
+func (x exitState) afterUnexplained(e exitEvent, f exitFacts) (exitState, exitEffect) {
+	switch {
+	case x.phase != confirming:
+		return x, noEffect
+	case x.streak.confirmed, x.streak.sign.Outcome == site.Limited:
+		return x.pause(e, f), beginPause
+	}
+	x.phase = suspected
+	return x, noEffect
+}
+
+func (x exitState) afterGroupServed(e exitEvent, f exitFacts) (exitState, exitEffect) {
+	if x.phase != setAside {
+		return x, noEffect
+	}
+	if effect := purchase(x.streak, f, e.now); effect != noEffect {
+		x.phase = banned
+		return x, effect
+	}
+	return x.pause(e, f), beginPause
+}
+
+// add counts a rejection.
+func (k *streak) add(e exitEvent, f exitFacts) {
+	if k.since.IsZero() || k.sign.Outcome != e.sign.Outcome { // a limit can end in a ban, which must last by itself
+		*k = streak{since: e.sent, last: e.sent, pauses: k.pauses}
+	}
+	if !k.end.IsZero() && !e.sent.Before(k.end) {
+		k.endsPassed++
+		k.end = time.Time{}
+	}
+	// A test that cannot connect does not extend a block, so it need not follow a quiet time.
+	rested := e.sent.Sub(k.last) >= quietPause || cannotConnect(e.sign)
+	k.lasting = k.lasting || f.lastingAfter > 0 && e.now.Sub(k.since) >= f.lastingAfter && rested
+	k.last = e.now
+	k.sign = e.sign
+}
+
+// restart lets the streak count towards a ban only from now on.
+func (k *streak) restart(now time.Time) {
+	k.since = now
+	k.endsPassed = 0
+	k.lasting = false
+}
+
+// pause begins the next pause, which lasts at least until the end that the site has stated.
+func (x exitState) pause(e exitEvent, f exitFacts) exitState {
+	k := &x.streak
+	if k.pauses == 0 && !f.hasWorked && f.groupHasWorked { // such an exit rarely recovers within a moment
+		k.pauses++
+	}
+	d := pauses[min(k.pauses, len(pauses)-1)]
+	// While no exit works, the group's circuit breaker keeps the tests rare, and they must notice the end of an outage soon.
+	if k.pauses >= len(pauses) && (f.othersServed || k.sign.Outcome == site.Limited) {
+		d = min(max(d, e.now.Sub(k.since)/3), longestPause)
+	}
+	x.phase = paused
+	x.until = e.now.Add(d)
+	if e.retryAfter > 0 {
+		k.end = e.now.Add(min(e.retryAfter, longestEnd))
+		x.until = policy.Later(x.until, k.end)
+		if k.namesEnd() {
+			x.until = k.end
+		}
+	}
+	k.pauses++
+	return x
+}

@@ -1,0 +1,148 @@
+package blocks
+
+import (
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
+)
+
+const (
+	// rejectionsToBan is how many rejections in a row, a control among them, a ban without waiting needs.
+	rejectionsToBan = 3
+	// urlsWithoutControl is how many different refused URLs in a row show that the exit is the cause. urlsBehindCache is that number if the
+	// control is refused too, but only when it cannot come from a cache.
+	urlsWithoutControl, urlsBehindCache = 10, 3
+)
+
+// Inquiry is a series of control requests through one exit.
+type Inquiry struct {
+	Exit    Exit
+	Origin  Origin
+	Control Control
+
+	question question
+	step     Step
+	// rejected counts the control requests that the site has rejected.
+	rejected int
+	// trusted says that the control, in the form in which it is sent, has shown the exit to be the cause. Its success then clears the exit.
+	trusted bool
+	// waiting has the rejections that wait for the answer. The first has caused the inquiry.
+	waiting []*Rejection
+	// posted says that a request with a body was rejected through an exit that has worked, and that no page of the site is known.
+	posted bool
+	// silentSince is when the request was sent that has got no response.
+	silentSince time.Time
+	// retests counts the tests since the exit was banned.
+	retests int
+}
+
+// question is what an Inquiry is for.
+type question uint8
+
+const (
+	// whyRejected asks whether the exit is the cause of a rejection. Its later tests ask whether it still is.
+	whyRejected question = iota
+	// whyServedElsewhere is the same, with a control that another exit has just fetched.
+	whyServedElsewhere
+	// whySilent asks on a new connection whether the exit reaches the site at all.
+	whySilent
+	// isPageUsable and isFrontPageUsable ask whether a page could be a control later.
+	isPageUsable
+	isFrontPageUsable
+)
+
+// Step is a control request that an Inquiry needs. Its result must be passed to Site.Observe.
+type Step struct {
+	Kind StepKind
+	// At is the earliest time for it.
+	At   time.Time
+	Path string
+	// Random asks for a random parameter, with which caches pass the request on. AsSent asks for all fields of the client's request, and Fresh
+	// for a new connection. Full says that the head of the response may not be enough.
+	Random, AsSent, Fresh, Full bool
+	// Elsewhere asks to send the control through another exit of the same tier first, if one works.
+	Elsewhere bool
+	// IfWanted says that the test is worth sending only while requests wait. AfterBan says that it may lift a ban.
+	IfWanted, AfterBan bool
+}
+
+// StepKind is the kind of a Step.
+type StepKind uint8
+
+// The kinds.
+const (
+	Stop StepKind = iota
+	// Urgent is a control that requests may be waiting for. It follows the client's try under the same lease.
+	Urgent
+	// Test is one after a pause or a ban.
+	Test
+)
+
+func newInquiry(ask question, e Exit, origin Origin, control Control) *Inquiry {
+	random := control.Source != Stated && ask != whyServedElsewhere && ask != isPageUsable
+	step := Step{Kind: Urgent, Path: control.Path, Random: random, AsSent: ask == whyServedElsewhere, Fresh: ask == whySilent}
+	return &Inquiry{Exit: e, Origin: origin, Control: control, question: ask, step: step}
+}
+
+// sign returns that of the rejection which q asks about. x is the record of its exit.
+func (q *Inquiry) sign(x *exit) site.Sign {
+	if len(q.waiting) > 0 {
+		return q.waiting[0].Sign
+	}
+	return x.streak.sign
+}
+
+// answer is what a control request shows about a rejection.
+type answer uint8
+
+const (
+	// exitWorks blames the URL, the credentials or chance. exitRejected blames the exit.
+	exitWorks answer = iota
+	exitRejected
+	// noAnswer means that the control shows nothing, so that only other requests can.
+	noAnswer
+	// frontPageWorks does not clear the exit, because sites also ban from single sections. frontPageRefused does not blame it, because some
+	// sites refuse that page to everybody.
+	frontPageWorks
+	frontPageRefused
+	// mayBeCached means that the control was refused with a random parameter, and normal without. Either a cache hides a ban, or the site
+	// rejects the parameter, as it does for a signed URL. A limit may also have ended in between.
+	mayBeCached
+	// askAsFetched repeats the control without the parameter, and askAgain as it was.
+	askAsFetched
+	askAgain
+)
+
+// weigh says what c shows about a rejection with that sign. needed is how many rejected controls blame the exit. It changes nothing.
+func (q *Inquiry) weigh(c *ControlResult, sign site.Sign, needed int) answer {
+	refusal, first := sign.Outcome == site.Refused, q.rejected == 0
+	switch {
+	case c.Normal() && q.trusted:
+		return exitWorks
+	case c.Normal() && first && refusal && (c.Static || q.posted): // many sites serve static files to banned addresses, and limit only their API
+		return noAnswer
+	case c.Normal() && first && sign.Outcome == site.Limited && (c.Static || q.Control.Source == FrontPage): // limits often leave those out
+		return noAnswer
+	case c.Normal() && q.question == whyServedElsewhere: // the other exit has just put the page into any cache
+		return noAnswer
+	case c.Normal() && refusal && q.Control.Source == Fetched && !q.step.Random:
+		return mayBeCached
+	case c.Normal() && first && refusal && q.Control.Source == FrontPage:
+		return frontPageWorks
+	case c.Normal():
+		return exitWorks
+	case c.Sent.IsZero(), c.Outcome == site.Normal, c.Outcome == site.Unwelcome:
+		return noAnswer
+	case refusal && c.Outcome != site.Refused && c.Outcome != site.Limited && !q.trusted:
+		return noAnswer
+	case q.trusted:
+		return exitRejected
+	case c.Outcome == site.Refused && q.Control.Source == FrontPage && !q.Control.Works:
+		return frontPageRefused
+	case c.Outcome != site.Unreachable && q.Control.Source == Fetched && q.step.Random && (c.Outcome == site.Refused || needed > 1):
+		return askAsFetched // until a control has worked with a random parameter, the site may reject only that
+	case q.rejected+1 < needed:
+		return askAgain
+	}
+	return exitRejected
+}

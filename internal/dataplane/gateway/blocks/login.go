@@ -1,0 +1,270 @@
+package blocks
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
+)
+
+const (
+	// maxLogins bounds the logins of one principal at one site.
+	maxLogins = 64
+	// urlsToPause is how many different URLs in a row must be rejected through exits that work to pause their login.
+	urlsToPause = 4
+	// A login's rate grows by loginGrowth in each second without a pause, and is forgotten after loginMemory.
+	loginGrowth, loginMemory = 1.04, 5 * time.Minute
+	// forbiddenAfter is when a pause that has not helped is taken for a run of forbidden URLs, unless the site says that it is a limit.
+	forbiddenAfter = 75 * time.Second
+)
+
+// loginPhase is where the requests with one set of cookies and authorization stand.
+//
+//	free or paced ── many URLs rejected, or an end stated ──> stopped ── a test is served ──> paced ── time passes ──> free
+//	                                                          stopped ── no test is served ──> distrusted ── time passes ──> free
+type loginPhase uint8
+
+const (
+	free loginPhase = iota
+	// stopped lets one test through at a time, after login.next.
+	stopped
+	// paced spaces the requests by what the site has accepted between the last two pauses.
+	paced
+	// distrusted is for a site that forbids runs of URLs. They stop nothing.
+	distrusted
+)
+
+type login struct {
+	phase loginPhase
+	// since is when the phase began, and next when the next request may go. end is the one that the site has stated, or zero.
+	since, next, end time.Time
+	// sign is that of the limit. explained says that a control request has shown the limit not to be on the exit.
+	sign      site.Sign
+	explained bool
+	// rate is that at the start of paced.
+	rate     float64
+	accepted run
+	recent   marks
+	// inARow has when the URLs were first rejected that were sent after served, the last request with a normal response.
+	inARow []time.Time
+	served time.Time
+}
+
+// loginFacts are those of the site about the sign of a rejection. slowest is as in Overview.
+type loginFacts struct {
+	meansBadURL bool
+	slowest     time.Duration
+}
+
+// Logins has the limits that a site puts on credentials. Control requests carry none, so only the clients' requests can test those.
+type Logins struct {
+	byPrincipal map[string]map[uint64]*login
+	count       int
+}
+
+func (all *Logins) find(r *Request) *login { return all.byPrincipal[r.Origin.Principal][r.Login] }
+
+// open adds the login if it is new.
+func (all *Logins) open(r *Request) *login {
+	if l := all.find(r); l != nil {
+		return l
+	}
+	if all.byPrincipal == nil {
+		all.byPrincipal = map[string]map[uint64]*login{}
+	}
+	own := all.byPrincipal[r.Origin.Principal]
+	if own == nil {
+		own = map[uint64]*login{}
+		all.byPrincipal[r.Origin.Principal] = own
+	}
+	if len(own) == maxLogins {
+		delete(own, oldest(own))
+		all.count--
+	}
+	own[r.Login] = &login{}
+	all.count++
+	return own[r.Login]
+}
+
+// oldest returns the login whose phase began first, which is one that has never been limited if there is any.
+func oldest(logins map[uint64]*login) (key uint64) {
+	for other, l := range logins {
+		if key == 0 || l.since.Before(logins[key].since) {
+			key = other
+		}
+	}
+	return key
+}
+
+// Turn is when a request with a limited login may go.
+type Turn struct {
+	// At is zero if it may go now. With Booked it may go then, and otherwise it must ask again.
+	At     time.Time
+	Booked bool
+	// End is the one that the site has stated, or zero.
+	End time.Time
+}
+
+// Limited reports whether the requests of that login must be passed to Admit.
+func (all *Logins) Limited(principal string, id uint64) bool {
+	l := all.byPrincipal[principal][id]
+	return l != nil && (l.phase == stopped || l.phase == paced)
+}
+
+// Admit returns the turn of r, and counts it. earlier is the last turn that r has got.
+func (all *Logins) Admit(r *Request, earlier Turn, deadline, now time.Time) Turn {
+	l := all.find(r)
+	switch {
+	case l == nil:
+	case l.phase == stopped:
+		next := l.next
+		if len(r.Earlier) > 0 { // a URL that has not been rejected is the better test
+			next = next.Add(pauses[0])
+		}
+		if next.After(now) {
+			return Turn{At: next, End: l.end}
+		}
+		l.next = now.Add(testTime)
+	case l.phase == paced && earlier.Booked && earlier.At.After(l.since):
+	case l.phase == paced:
+		at := policy.Later(l.next, now)
+		if at.After(now) && at.After(deadline) {
+			return Turn{At: at}
+		}
+		l.next = at.Add(time.Duration(float64(time.Second) / l.rateAt(at)))
+		if at.After(now) {
+			return Turn{At: at, Booked: true}
+		}
+	}
+	return Turn{}
+}
+
+func (l *login) rateAt(at time.Time) float64 {
+	return l.rate * math.Pow(loginGrowth, min(at.Sub(l.since), loginMemory).Seconds())
+}
+
+// served counts a normal response, and reports whether that ends a pause.
+func (all *Logins) served(r *Request, now time.Time) (resumed bool) {
+	if r.Login == 0 {
+		return false
+	}
+	l := all.open(r)
+	switch {
+	case l.phase == stopped && !r.Sent.Before(l.since):
+		resumed = true
+		l.resume(r.Sent, now)
+	case l.phase == paced && now.Sub(l.since) > loginMemory, l.phase == distrusted && now.Sub(l.since) > meansBadURL.lifetime():
+		*l = login{}
+	}
+	l.accepted.add(r.Sent, time.Time{})
+	l.recent <<= 1
+	l.served = policy.Later(l.served, r.Sent)
+	l.inARow = slices.DeleteFunc(l.inARow, func(sent time.Time) bool { return !sent.After(l.served) })
+	return resumed
+}
+
+// resume ends a pause after the test that was sent at that time.
+func (l *login) resume(sent, now time.Time) {
+	l.rate = float64(max(l.accepted.count, 1)) / max(sent.Sub(l.accepted.since), pauses[0]).Seconds()
+	l.phase = paced
+	l.since = now
+	l.next = now
+	l.end = time.Time{}
+	l.accepted = run{since: sent}
+	l.recent = 0
+}
+
+// toldEnd stops the login of r until the end that r states. A URL that always gets such a response does that only once.
+func (all *Logins) toldEnd(r *Rejection, now time.Time) {
+	if r.Sign.Outcome != site.Limited || r.RetryAfter == 0 {
+		return
+	}
+	if l := all.open(&r.Request); l.phase == stopped || r.isFirst() {
+		l.stop(r, now)
+	}
+}
+
+func (l *login) stop(r *Rejection, now time.Time) {
+	if l.phase != stopped {
+		l.phase = stopped
+		l.since = now
+		l.next = now.Add(pauses[0])
+		l.sign = r.Sign
+	}
+	if r.Sent.After(l.since) { // a test has failed
+		l.next = now.Add(min(max(now.Sub(l.since)/2, pauses[0]), quietPause))
+	}
+	if r.RetryAfter > 0 {
+		l.end = now.Add(min(r.RetryAfter, longestEnd))
+		l.next = policy.Later(l.next, now.Add(min(r.RetryAfter, longestPause)))
+	}
+}
+
+// release follows a control request that was rejected like r, so that the limit is not on the login.
+func (all *Logins) release(r *Rejection) {
+	if l := all.find(&r.Request); l != nil && l.phase != distrusted && l.sign == r.Sign && (!l.explained || r.Sign.NamesEnd) {
+		*l = login{accepted: l.accepted}
+	}
+}
+
+// isFirst reports whether no exit that works has rejected the request before.
+func (r *Rejection) isFirst() bool {
+	return !slices.ContainsFunc(r.Earlier, func(earlier *Rejection) bool { return earlier.blamed })
+}
+
+// rejected counts a rejection through an exit that works, and reports whether the login is stopped because of its sign.
+func (all *Logins) rejected(r *Rejection, f loginFacts, now time.Time) (isStopped bool) {
+	l := all.open(&r.Request)
+	if r.isFirst() || !f.meansBadURL {
+		l.recent.mark(1)
+	}
+	if r.isFirst() && r.Sent.After(l.served) && len(l.inARow) < maxLogins {
+		l.inARow = append(l.inARow, r.Sent)
+	}
+	known, needed := l.phase == paced && l.sign == r.Sign, urlsToPause
+	if known { // the rejections come without a control request then, and so before the responses to the requests that are under way
+		needed = urlsToPause/2 + int(l.rateAt(now)*f.slowest.Seconds()/3)
+	}
+	many := len(l.inARow) >= needed || l.recent.count(recentTries) >= frequentAtSite
+	switch {
+	case l.phase == stopped && now.Sub(l.since) > forbiddenAfter && r.Sign.Outcome != site.Limited && !r.Sign.NamesEnd:
+		*l = login{phase: distrusted, since: now}
+	case l.phase == stopped && l.sign != r.Sign:
+	case l.phase == stopped && r.Sent.After(l.since) && !r.Sign.NamesEnd && len(l.inARow) < urlsToPause:
+		l.resume(r.Sent, now) // every client may hold a URL that never works
+	case l.phase == stopped, l.phase != distrusted && many && l.accepted.count > 0 && !r.Sent.Before(l.since):
+		l.stop(r, now)
+		l.explained = true
+		return true
+	case known && r.Sent.Before(l.since): // the pause that it belongs to is over
+		return true
+	}
+	return false
+}
+
+// limitedBy reports whether the login of r is known to be limited with the sign of r.
+func (all *Logins) limitedBy(r *Rejection) bool {
+	l := all.find(&r.Request)
+	return l != nil && l.explained && l.sign == r.Sign
+}
+
+// explains reports whether r can be put down to its login without a control request. While the login is stopped, every fourth try gets one.
+func (all *Logins) explains(r *Rejection) bool {
+	doubts, _ := r.doubts()
+	return all.limitedBy(r) && (doubts < r.Guesses || all.find(&r.Request).phase == stopped && len(r.Earlier)%4 != 3)
+}
+
+// statedEnd returns the last end of a stopped login, and whether there is such a login.
+func (all *Logins) statedEnd(sign site.Sign) (end time.Time, limited bool) {
+	for _, own := range all.byPrincipal {
+		for _, l := range own {
+			if l.explained && l.sign == sign {
+				end = policy.Later(end, l.end)
+				limited = true
+			}
+		}
+	}
+	return end, limited
+}

@@ -1,0 +1,181 @@
+package blocks
+
+import (
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
+)
+
+// testTime is how long other requests wait for the one that tests an exit, beyond the site's usual delay.
+const testTime = time.Second
+
+// observation applies one event to a Site: it gathers the facts for the state machines, stores their next states and collects the effects.
+type observation struct {
+	site    *Site
+	now     time.Time
+	effects []Effect
+}
+
+func (o *observation) emit(e Effect) { o.effects = append(o.effects, e) }
+
+func (o *observation) knows(f fact, sign site.Sign) bool { return o.site.facts.hold(f, sign, o.now) }
+
+func (o *observation) learn(f fact, sign site.Sign) { o.site.facts.learn(f, sign, o.now) }
+
+func (o *observation) take(event Event) {
+	s := o.site
+	switch e := event.(type) {
+	case Sending:
+		o.sending(e)
+	case TrialOver:
+		o.endTrial(o.exit(e.Exit))
+	case *Served:
+		o.served(e)
+	case *Rejection:
+		o.rejected(e)
+	case ServedElsewhere:
+		o.servedElsewhere(e)
+	case GivenBack:
+		o.givenBack(e.Rejections)
+	case Silence:
+		q := newInquiry(whySilent, e.Exit, e.Origin, s.controls.find(e.Origin, e.Exit, o.now))
+		q.silentSince = e.Sent
+		o.emit(SendControls{q})
+	case ControlResult:
+		o.controlled(&e)
+	case TestSkipped:
+		o.skipTest(e)
+	case Prohibition:
+		o.moveGroup(Exit{Group: e.Group}, prohibited)
+		o.emit(Wake{})
+	case Unwelcome:
+		o.note(gatewayapi.RejectsClient, e.Sign)
+	case Exclusion:
+		if x := s.exits[e.ID]; x != nil && x.phase == banned {
+			x.until = e.Until
+		}
+	case SharedPause:
+		o.share(e)
+	case Unban:
+		o.unban(e)
+	case Disposal:
+		delete(s.exits, e.ID)
+		delete(s.paused, e.ID)
+	}
+}
+
+// exit returns the record of e, and adds it if it is new.
+func (o *observation) exit(e Exit) *exit {
+	x := o.site.exits[e.ID]
+	if x == nil {
+		x = &exit{}
+		o.site.exits[e.ID] = x
+	}
+	x.Exit = e
+	x.seen = o.now
+	return x
+}
+
+func (o *observation) group(name string) *group {
+	g := o.site.groups[name]
+	if g == nil {
+		g = &group{}
+		o.site.groups[name] = g
+	}
+	g.seen = o.now
+	return g
+}
+
+// moveGroup passes an event to the circuit breaker of the group of e.
+func (o *observation) moveGroup(e Exit, event groupEvent) {
+	g := o.group(e.Group)
+	before := g.phase
+	g.breaker = g.next(event, g.asideLimit(e), o.now)
+	switch {
+	case g.phase == before:
+	case g.phase == blocked:
+		o.site.table.blocked[g] = blockedGroup{o.site, e.Group}
+	case g.phase == closed:
+		delete(o.site.table.blocked, g)
+		o.emit(Wake{})
+	}
+}
+
+func (o *observation) sending(e Sending) {
+	x, g, h := o.exit(e.Exit), o.group(e.Exit.Group), &o.site.history
+	if g.phase == blocked && x.inquiry == nil {
+		x.role = g.roleFor(e.Exit, x, o.now)
+		x.until = time.Time{}
+		if x.role == timedTrial {
+			o.moveGroup(e.Exit, trialBegun)
+		}
+		if x.role == timedTrial && e.MayBuy {
+			x.role = buyingTrial
+		}
+		return
+	}
+	if x.phase == paused && x.until.After(o.now) { // the request tests a stated end
+		x.until = o.now
+		h.nextEndTest = o.now.Add(longestPause)
+	}
+	if x.phase == paused && (x.streak.pauses > 1 || x.streak.confirmed || x.streak.sign.NamesEnd) {
+		x.tested = o.now.Add(testTime + h.slowest)
+	}
+	if g.phase == open && (x.served || x.Disposable || !g.hasWorked()) { // an exit that has never worked shows little about the others
+		o.moveGroup(e.Exit, testSent)
+	}
+}
+
+// endTrial follows a try through a blocked group, unless a control request continues it.
+func (o *observation) endTrial(x *exit) {
+	if x.phase == confirming {
+		return
+	}
+	if x.role >= timedTrial && o.group(x.Group).onTrial {
+		o.moveGroup(x.Exit, trialEnded)
+	}
+	x.role = noRole
+	o.emit(Wake{})
+}
+
+func (o *observation) share(e SharedPause) {
+	x := o.site.exits[e.ID]
+	if x == nil {
+		x = o.exit(Exit{ID: e.ID})
+	}
+	x.shared = e.Until
+	if e.Until.After(o.now) && x.phase == paused { // only the other gateway knows when the pause ends, and whether the exit has worked meanwhile
+		x.inquiry = nil
+		x.until = o.now
+		x.streak.restart(o.now)
+		x.streak.last = o.now
+	}
+}
+
+func (o *observation) unban(e Unban) {
+	s := o.site
+	if len(e.Exits) == 0 {
+		return
+	}
+	s.facts = nil
+	s.logins = Logins{}
+	for id, x := range s.exits {
+		if e.Exits[id] && x.phase != confirming {
+			*x = exit{Exit: x.Exit, seen: x.seen, served: x.served, servedPage: x.servedPage}
+			delete(s.paused, id)
+		}
+	}
+	for name, g := range s.groups {
+		if e.Groups[name] {
+			o.moveGroup(Exit{Group: name}, memberServed)
+			*g = group{seen: g.seen, served: g.served}
+		}
+	}
+}
+
+// note remembers something for the operator.
+func (o *observation) note(c gatewayapi.Conclusion, sign site.Sign) {
+	o.site.notes.add(c, sign, o.now)
+	o.site.table.troubled[o.site] = struct{}{}
+}

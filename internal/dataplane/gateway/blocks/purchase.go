@@ -1,0 +1,46 @@
+package blocks
+
+import (
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
+)
+
+// purchase decides whether an exit is banned that has been shown to be the cause of the rejections in k. A pool replaces a banned member, so
+// this is the only place where the gateway decides to buy an exit. It returns banExit, banAsTrial or noEffect.
+func purchase(k streak, f exitFacts, now time.Time) exitEffect {
+	t := traitsOf(k.sign)
+	switch {
+	case f.disposable, t.lastingAfter == 0:
+		// A vendor's ID costs nothing to replace, and some signs never mean a ban.
+		return noEffect
+	case f.role != noRole:
+		// The site refuses the whole group. Only its timed trial buys an exit, so that the next trial has a new address.
+		if f.role == buyingTrial && k.sign.Outcome == site.Refused {
+			return banAsTrial
+		}
+		return noEffect
+	}
+
+	// A challenge or a Site's rule needs no waiting. Nor does a sign with which the site has just banned another exit, unless that has also ended by itself.
+	certain := k.sign.Final || t.mostlyBans && f.addressIsKey && !f.endsByItself
+	if !certain && (!k.lasting || k.namesEnd()) {
+		return noEffect
+	}
+
+	// An exit that has never worked may come from a network that the site refuses. Only its own group can show that another address helps.
+	addressHelps := f.groupServed && (certain || f.othersServed)
+	if f.hasWorked {
+		addressHelps = certain || f.othersServed || f.addressIsKey && !f.endsByItself
+	}
+	switch {
+	case f.addressIsNotKey && f.endsByItself && !k.sign.Final:
+		return noEffect
+	case addressHelps:
+		return banExit
+	case k.lasting && f.mayTry && !f.addressIsNotKey && now.Sub(k.since) >= t.trialAfter:
+		// All exits were rejected together. One new exit tells a ban from an outage, or from a limit on something other than the address.
+		return banAsTrial
+	}
+	return noEffect
+}

@@ -1,0 +1,154 @@
+package blocks
+
+import (
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
+)
+
+const (
+	// idleGap is a time without requests that says nothing about the site's limit, so the counts start again after it.
+	idleGap = 10 * time.Second
+	// A limit is assumed if so many of the recent tries were rejected although their URLs work. If one response in twenty fails at random,
+	// that happens about once in a million for a site, and once in a thousand for an exit.
+	frequentAtSite, frequentAtExit, recentTries = 8, 6, 20
+	// rejectionsToLimit is how many rejections of one exit in a row show a limit by themselves.
+	rejectionsToLimit = 3
+	// several is how many rejections, or limited IDs of a vendor, are more than chance.
+	several = 3
+)
+
+// Limit is what a site has been shown to accept.
+type Limit struct {
+	gatewayapi.Limit
+	At time.Time
+}
+
+// Message returns l as the operator gets it.
+func (l Limit) Message(now time.Time) gatewayapi.Limit {
+	l.Age = gatewayapi.MillisOf(now.Sub(l.At))
+	return l.Limit
+}
+
+// learnFrom learns a rate from i, if that is complete and shows one.
+func (o *observation) learnFrom(i *incident) {
+	s, x, sign := o.site, i.exit, i.sign
+	if i.used || len(i.proven) == i.marked || i.reopened.IsZero() {
+		return
+	}
+	isNew, marks := i.marked == 0, min(len(i.proven), 2)-min(i.marked, 2)
+	i.marked = len(i.proven)
+	o.learn(meansChance, sign)
+	switch {
+	case i.began.Before(s.history.first): // the site had accepted nothing that could have exceeded a limit
+		return
+	case s.history.inOutage(i.began) && s.history.outages == 1 && sign.Outcome != site.Limited: // if all exits are stopped again, that is more likely a limit
+		return
+	case i.reopened.Sub(policy.Later(i.last, i.end)) > 3*idleGap: // nothing has tested the exit in time
+		return
+	case cannotConnect(sign) && i.accepted.count <= 2*rejectionsToLimit: // no firewall is that strict, so the site flaps
+		return
+	}
+	x.meter.recent.mark(marks)
+	// If the other exits have gone on meanwhile, the incident says nothing about them.
+	current := !i.began.Before(s.rates.run.since) && s.rates.served-i.servedBefore < recentTries+2*len(s.exits)
+	repeated := s.rates.sign == sign
+	if current {
+		s.rates.recent.mark(marks)
+		s.rates.sign = sign
+	}
+	known, atExit := o.knows(meansLimit, sign), x.meter.recent.count(recentTries)
+	saysLimit := sign.Outcome == site.Limited
+	limitsExit := saysLimit && sign.NamesEnd || i.inARow() >= rejectionsToLimit || atExit >= frequentAtExit || known && atExit >= several
+	stoppedAll := s.history.inOutage(i.began) && len(s.exits) > 1 || i.together && saysLimit
+	limitsSite := stoppedAll || repeated && s.rates.recent.count(recentTries) >= frequentAtSite
+	l := Limit{At: i.began}
+	switch {
+	case current && limitsSite:
+		if s.rates.run.afterLimit {
+			l.At = o.now
+		}
+		l.Limit = o.limitOfSite(i)
+	case limitsExit && !i.unserved:
+		l.Limit = o.limitOfExit(i)
+	case isNew && known: // one rejection can lower a rate that is already known
+		l.Limit = i.limit(i.accepted)
+		l.Isolated = s.rates.recent.count(recentTries) < several || !x.meter.limited() && !o.knows(limitsMostExits, sign)
+		l.Cycle = 0
+		l.Exit = o.reachOf(x, sign)
+	default:
+		return
+	}
+	i.used = !l.Isolated
+	o.learn(meansLimit, sign)
+	o.note(gatewayapi.Limits, sign)
+	o.emit(LearnRate{l})
+}
+
+// limitOfExit measures what the exit of i has accepted, and begins its next run.
+func (o *observation) limitOfExit(i *incident) gatewayapi.Limit {
+	s, x := o.site, i.exit
+	l := i.limit(i.accepted)
+	x.meter.run = run{count: max(x.meter.run.count-i.accepted.count, 0), since: i.reopened, afterLimit: true}
+	x.meter.recent = 0
+	isNew := o.now.Sub(x.meter.limitedAt) > meansLimit.lifetime()
+	x.meter.limitedAt = o.now
+	if isNew && x.Disposable {
+		o.group(x.Group).limitedIDs++
+	} else if isNew && !o.knows(limitsMostExits, i.sign) {
+		if inUse, limited := s.exitsSince(o.now.Add(-time.Minute)); 2*limited > inUse {
+			o.learn(limitsMostExits, i.sign)
+		}
+	}
+	l.Exit = o.reachOf(x, i.sign)
+	return l
+}
+
+// limitOfSite measures what all exits together have accepted, and begins their next run.
+func (o *observation) limitOfSite(i *incident) gatewayapi.Limit {
+	s := o.site
+	l := i.limit(s.rates.run)
+	if s.rates.run.afterLimit {
+		l.Cycle = gatewayapi.MillisOf(s.history.last.Sub(s.rates.run.since))
+	}
+	closed := pauses[0]
+	l.Span = gatewayapi.MillisOf(s.history.last.Sub(s.rates.run.since))
+	if outage := s.history.outage; s.history.inOutage(i.began) {
+		closed = outage.ended.Sub(outage.began)
+		l.Span = gatewayapi.MillisOf(max(outage.began.Sub(s.rates.run.since), 0))
+	}
+	if l.Announced = l.Announced && closed >= outageTime; !l.Announced { // each test follows the last after up to half of the time so far
+		l.Pause = gatewayapi.MillisOf(closed * 2 / 3)
+		l.Closed = gatewayapi.MillisOf(closed)
+	}
+	l.Exits, _ = s.exitsSince(s.rates.run.since)
+	s.rates = rates{run: run{since: s.history.last, afterLimit: true}, served: s.rates.served, activeSince: s.rates.activeSince}
+	o.learn(limitsMostExits, i.sign)
+	return l
+}
+
+// reachOf returns gatewayapi.Limit.Exit for a limit that x has met.
+func (o *observation) reachOf(x *exit, sign site.Sign) string {
+	switch {
+	case o.knows(limitsMostExits, sign):
+		return ""
+	case x.Disposable && o.group(x.Group).limitedIDs >= several:
+		return x.Vendor
+	}
+	return x.ID
+}
+
+// exitsSince counts the exits that have worked and were in use since then, and those among them that have met a limit.
+func (s *Site) exitsSince(then time.Time) (inUse, limited int) {
+	for _, x := range s.exits {
+		if x.served && !x.seen.Before(then) {
+			inUse++
+			if x.meter.limited() {
+				limited++
+			}
+		}
+	}
+	return inUse, limited
+}

@@ -1,0 +1,127 @@
+package blocks
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
+)
+
+// rejected takes the rejection of a client's request.
+func (o *observation) rejected(r *Rejection) {
+	s, x, g := o.site, o.exit(r.Exit), o.group(r.Exit.Group)
+	if r.Sign.Outcome == site.Limited {
+		s.history.toldToWait = o.now
+	}
+	if x.phase != paused && !r.isSuspect() {
+		s.history.rejections.mark(1)
+	}
+	how := o.approachFor(r, x, g)
+	if r.Login != 0 && !o.knows(meansLimit, r.Sign) {
+		s.logins.toldEnd(r, o.now)
+		if x.phase <= working && x.served && s.logins.explains(r) {
+			o.blame(r, Judgement{Verdict: Guessed})
+			return
+		}
+	}
+	before := x.exitState
+	e := exitEvent{kind: requestRejected, sign: r.Sign, retryAfter: r.RetryAfter, sent: r.Sent, now: o.now}
+	if g.phase == blocked && x.role == noRole && !x.served && x.phase != confirming && r.Sign.Outcome == site.Refused { // it was sent before the block
+		e.kind = confirmed
+	}
+	effect := o.move(x, e, how)
+	o.count(r, x, g, before)
+	switch {
+	case effect == sendControl:
+		o.inquire(x, r)
+	case x.phase == confirming:
+		x.inquiry.waiting = append(x.inquiry.waiting, r)
+	case x.phase == suspected && s.history.first.IsZero():
+		o.decide(r, Judgement{Verdict: Occasional, Untried: before.phase == untried && r.Sign.Outcome == site.Failed && traitsOf(r.Sign).lastingAfter > 0})
+	case x.phase == suspected:
+		o.note(gatewayapi.Errs, r.Sign)
+		o.decide(r, Judgement{Verdict: Guessed})
+	case effect == beginPause && before.phase != paused && g.phase != open:
+		o.decide(r, Judgement{Verdict: Presumed})
+	default:
+		o.decide(r, Judgement{Verdict: x.verdict()})
+	}
+	if effect == beginPause && !r.BestEffort {
+		o.scheduleTests(x, newInquiry(whyRejected, r.Exit, r.Origin, s.controls.find(r.Origin, r.Exit, o.now)), r.Last)
+	}
+}
+
+// verdict is that for a rejection of which x is the cause.
+func (x *exit) verdict() Verdict {
+	if x.phase == paused {
+		return Paused
+	}
+	return ExitRefused
+}
+
+// count adds r to the evidence against its exit, whose state was before.
+func (o *observation) count(r *Rejection, x *exit, g *group, before exitState) {
+	s := o.site
+	if x.phase == banned {
+		return
+	}
+	if x.incident == nil {
+		x.incident = &incident{exit: x, began: r.Sent, unserved: !x.served, servedBefore: s.rates.served}
+	}
+	if before.phase < confirming {
+		s.history.trouble.since = cmp.Or(s.history.trouble.since, o.now)
+	}
+	r.incident = x.incident
+	x.incident.add(r.Sign, r.RetryAfter, o.now)
+	if r.Last && r.Sign.Outcome == site.Limited { // its success cannot be waited for
+		x.incident.prove(r.Sign, r.Sent)
+	}
+	x.meter.rejected(r.Sign, o.knows(meansLimit, r.Sign), o.now)
+	if r.Sign.Outcome == site.Refused && !s.doubted.has(r) {
+		g.refusals++
+		x.incident.posted = x.incident.posted || r.Body != 0
+		x.incident.urls.add(&r.Request)
+		s.history.trouble.urls.add(&r.Request)
+	}
+}
+
+// inquire begins to find out whether x is the cause of r.
+func (o *observation) inquire(x *exit, r *Rejection) {
+	control := o.site.controls.find(r.Origin, r.Exit, o.now)
+	q := newInquiry(whyRejected, r.Exit, r.Origin, control)
+	q.waiting = []*Rejection{r}
+	q.posted = r.Body != 0 && control.Source == FrontPage && x.hasWorked(o.site.guardsStatic)
+	q.step.Full = r.Sign.Final
+	// A rejection comes sooner than a page. If the control takes much longer, it probably works, and other requests need not wait for it.
+	x.until = time.Time{}
+	if o.knows(meansBadURL, r.Sign) && !r.Sign.Final {
+		x.until = o.now.Add(2*o.now.Sub(r.Sent) + time.Millisecond)
+	}
+	x.inquiry = q
+	if control.Source == None || control.Source == FrontPage && (x.role != noRole || o.group(x.Group).frontPageRefused && !x.served) {
+		q.Control = Control{}
+		o.withoutControl(x, q)
+		return
+	}
+	o.emit(SendControls{q})
+}
+
+// servedElsewhere suspects an exit again, unless the question has been settled since.
+func (o *observation) servedElsewhere(e ServedElsewhere) {
+	r := e.Rejection
+	x := o.exit(r.Exit)
+	if x.phase != suspected || x.incident == nil {
+		return
+	}
+	q := newInquiry(whyServedElsewhere, r.Exit, r.Origin, e.Control)
+	hasWorked := x.hasWorked(o.site.guardsStatic)
+	switch {
+	case x.incident.rejections >= rejectionsToBan && (e.Control.Source == None || !hasWorked): // a control could add nothing
+		o.confirm(x, q, exitEvent{sign: x.streak.sign, sent: o.now})
+	case e.Control.Source != None:
+		o.move(x, exitEvent{kind: urlWorksElsewhere}, ask)
+		x.inquiry = q
+		o.emit(SendControls{q})
+	}
+}

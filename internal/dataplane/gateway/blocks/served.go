@@ -1,0 +1,139 @@
+package blocks
+
+import (
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
+)
+
+// served takes the normal response to a client's request.
+func (o *observation) served(e *Served) {
+	s, x := o.site, o.exit(e.Exit)
+	o.accept(x, exitEvent{kind: requestServed, sent: e.Sent, now: o.now}, e.Origin, e.Static)
+	if n := s.notes[gatewayapi.RejectsClient]; n != nil && n.sign == site.OnlyHTTP2 { // the client has followed the advice
+		delete(s.notes, gatewayapi.RejectsClient)
+	}
+	if s.logins.served(&e.Request, o.now) {
+		o.emit(Wake{})
+	}
+	if ask, control, wanted := s.controls.offer(e, o.now); wanted {
+		o.emit(SendControls{newInquiry(ask, e.Exit, e.Origin, control)})
+	}
+	for _, r := range e.Earlier {
+		o.urlWorks(r, e)
+	}
+}
+
+// urlWorks follows the success e of the request that has met r.
+func (o *observation) urlWorks(r *Rejection, e *Served) {
+	s := o.site
+	if r.Origin.Site != e.Origin.Site || r.Exit.Group != e.Exit.Group { // a site can forbid a URL to a whole network
+		return
+	}
+	if x := s.exits[r.Exit.ID]; r.blamed || x != nil && x.phase == working {
+		o.learn(meansChance, r.Sign)
+		s.history.falseRejections.mark(1)
+	}
+	mayBeLogin := r.blamed || r.Verdict == Guessed || r.Sign.NamesEnd && r.Sign.Outcome == site.Limited
+	onLogin := r.Login != 0 && mayBeLogin && !o.knows(meansLimit, r.Sign)
+	if r.incident != nil && !onLogin && (!r.Unproven || !r.incident.unserved) {
+		r.incident.prove(r.Sign, r.Sent)
+		o.learnFrom(r.incident)
+	}
+}
+
+// accept takes a normal response through x, whether to a client or to a control request.
+func (o *observation) accept(x *exit, e exitEvent, origin Origin, static bool) {
+	s, g := o.site, o.group(x.Group)
+	if x.phase == banned && e.kind == requestServed && e.sent.Before(x.until) {
+		return
+	}
+	wasOpen := g.phase == open
+	wasNew := !x.served && !x.streak.confirmed
+	wasRejected := x.phase > working && !e.sent.Before(x.streak.last)
+	if i := x.incident; i != nil && e.sent.Before(i.last) { // the request was under way when the exit was rejected
+		i.unserved = false
+	}
+	x.served = true
+	x.servedPage = x.servedPage || !static
+	if s.history.trouble.since.IsZero() && e.sent.Sub(s.history.last) > idleGap {
+		s.rates.activeSince = e.sent
+	}
+	outage := s.history.served(x.ID, e.sent, o.now)
+	if outage != (site.Sign{}) {
+		o.note(gatewayapi.Recovered, outage)
+	}
+	if x.phase != working {
+		o.move(x, e, ask)
+	}
+	s.rates.count(&x.meter, e.sent)
+	if g.breaker != (breaker{}) {
+		o.moveGroup(x.Exit, memberServed)
+	}
+	g.refusals = 0
+	g.frontPageRefused = false
+	if static && !s.guardsStatic {
+		return
+	}
+	if e.sent.After(g.served) {
+		g.served = e.sent
+	}
+	switch together := wasOpen || outage != (site.Sign{}); {
+	case together && wasRejected && !wasNew:
+		o.cameBack(x.Group)
+	case together && wasNew:
+		o.retestLasting(x.Group, origin)
+	}
+	o.retestSetAside(g, origin)
+}
+
+// cameBack follows the success of an old exit after all were rejected together. Whatever stopped them has ended, so that time does not
+// count towards a ban of the others, and they are tested soon.
+func (o *observation) cameBack(group string) {
+	for _, x := range o.site.paused {
+		k := &x.streak
+		if x.Group != group || x.phase != paused || !x.served && k.confirmed && k.since.Before(o.site.history.outage.began) {
+			continue
+		}
+		if g := o.group(group); g.tried && k.lasting {
+			g.tried = false
+			o.learn(addressIsNotKey, k.sign)
+		}
+		if x.served || k.lasting {
+			k.restart(o.now)
+		}
+		if x.served && (k.sign.Outcome == site.Failed || cannotConnect(k.sign)) && k.end.IsZero() && x.until.After(o.now) {
+			x.until = o.now
+		}
+	}
+}
+
+// retestLasting follows the success of a new exit after all were rejected together. If the old ones are still rejected right now, the
+// address is the key.
+func (o *observation) retestLasting(group string, origin Origin) {
+	for _, x := range o.site.paused {
+		if x.Group != group || x.phase != paused || !x.streak.lasting || x.streak.namesEnd() || x.shared.After(o.now) {
+			continue
+		}
+		x.until = o.now
+		x.tested = time.Time{}
+		q := newInquiry(whyRejected, x.Exit, origin, o.site.controls.find(origin, x.Exit, o.now))
+		if x.inquiry != nil && x.inquiry.trusted {
+			*q = *x.inquiry
+		}
+		o.scheduleTests(x, q, true)
+		q.step.IfWanted = false
+	}
+}
+
+// retestSetAside follows a normal response in g, which shows that another address helps.
+func (o *observation) retestSetAside(g *group, origin Origin) {
+	for id := range g.setAside {
+		if x := o.site.exits[id]; x != nil && x.phase == setAside {
+			o.move(x, exitEvent{kind: groupServed, sent: o.now, now: o.now}, ask)
+			o.scheduleTests(x, newInquiry(whyRejected, x.Exit, origin, o.site.controls.find(origin, x.Exit, o.now)), false)
+		}
+	}
+	g.setAside = nil
+}

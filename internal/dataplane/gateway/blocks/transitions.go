@@ -1,0 +1,223 @@
+package blocks
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
+)
+
+const (
+	// unwantedAfter is from when on a paused exit is tested in the background only while requests wait.
+	unwantedAfter = 25 * time.Second
+	// slowestRetest bounds the time between two tests of a banned exit, which begins at banAfter and doubles.
+	slowestRetest = 2 * time.Minute
+)
+
+// factsAbout gathers what a transition of x needs to know for e.
+func (o *observation) factsAbout(x *exit, e exitEvent) exitFacts {
+	s, g := o.site, o.group(x.Group)
+	k := x.streak
+	if e.sign != (site.Sign{}) && (k.since.IsZero() || k.sign.Outcome != e.sign.Outcome) {
+		k.since = o.now
+	}
+	if e.sign != (site.Sign{}) {
+		k.sign = e.sign
+	}
+	poolMayTry := !traitsOf(k.sign).rareTrials || o.now.Sub(s.table.trials[Key{s.key.Namespace, x.Group}]) >= gatewayapi.TrialInterval
+	return exitFacts{
+		hasWorked: x.hasWorked(s.guardsStatic), groupHasWorked: g.hasWorked(), groupServed: e.kind == groupServed || g.served.After(k.since),
+		disposable: x.Disposable, role: x.role, lastingAfter: s.lastingAfter(&k, o.now), othersServed: s.history.servedBetween(k.since, e.sent),
+		endsByItself: s.facts.haveEnded(k.sign, o.now), addressIsKey: o.knows(addressIsKey, k.sign),
+		addressIsNotKey: o.knows(addressIsNotKey, k.sign),
+		mayTry:          x.Replaceable && poolMayTry && g.phase != blocked && !g.nextPurchase.After(o.now),
+	}
+}
+
+// move passes e to the state machine of x, and records what follows for the exit's group and site. Control requests are left to the caller.
+func (o *observation) move(x *exit, e exitEvent, how approach) exitEffect {
+	before, f := x.exitState, exitFacts{}
+	if e.kind != requestServed && e.kind != cleared {
+		f = o.factsAbout(x, e)
+		f.approach = how
+	}
+	next, effect := x.next(e, f)
+	x.exitState = next
+	if next == before {
+		return effect
+	}
+	x.tested = time.Time{}
+	if next.phase != confirming { // other gateways must leave the exit alone during its test too
+		delete(o.site.paused, x.ID)
+	}
+	switch next.phase {
+	case working:
+		o.reopen(x, before, e.sent)
+	case paused:
+		o.keepPaused(x, f, effect)
+	case setAside:
+		o.setAside(x)
+	case banned:
+		o.ban(x, f, effect == banAsTrial)
+	case untried, suspected, confirming:
+	}
+	if effect == liftBan {
+		o.site.facts.forget(addressIsKey, before.streak.sign) // waiting has helped after all
+		o.emit(Lift{x.Exit})
+	}
+	return effect
+}
+
+// reopen follows the end of a streak.
+func (o *observation) reopen(x *exit, before exitState, sent time.Time) {
+	x.inquiry = nil
+	if before.phase == untried {
+		return
+	}
+	if g := o.group(x.Group); g.tried && before.streak.lasting {
+		g.tried = false
+		o.learn(addressIsNotKey, before.streak.sign)
+	}
+	if before.streak.confirmed && before.streak.pauses > 1 && before.phase != banned && x.meter.life.count > 0 {
+		o.learn(endsByItself, before.streak.sign)
+	}
+	if before.streak.end.After(sent) { // the end was false, so the next exit may test its own
+		o.site.history.nextEndTest = time.Time{}
+	}
+	if i := x.incident; i != nil {
+		x.incident = nil
+		o.site.doubted.add(i)
+		i.reopened = sent
+		i.together = o.group(x.Group).phase == open
+		i.accepted = x.meter.run
+		o.learnFrom(i)
+	}
+	o.emit(Wake{})
+}
+
+func (o *observation) keepPaused(x *exit, f exitFacts, effect exitEffect) {
+	s, k := o.site, &x.streak
+	if s.paused == nil {
+		s.paused = map[string]*exit{}
+	}
+	s.paused[x.ID] = x
+	s.table.troubled[s] = struct{}{}
+	if effect != beginPause {
+		return
+	}
+	if t := &s.history.trouble; !t.since.IsZero() || !s.lastExitWorks() {
+		t.since = cmp.Or(t.since, o.now)
+		t.paused = k.sign
+	}
+	// An exit that has never worked, unlike its group, says nothing about the others.
+	unusable := !x.served && f.groupHasWorked
+	if x.Disposable || !unusable && x.GroupSize > smallGroup {
+		o.moveGroup(x.Exit, memberPaused)
+	}
+	if x.Disposable && k.confirmed && k.sign.Outcome == site.Unreachable {
+		o.emit(Drop{x.Exit})
+	}
+}
+
+func (o *observation) setAside(x *exit) {
+	g := o.group(x.Group)
+	if x.role >= timedTrial {
+		o.moveGroup(x.Exit, trialFailed)
+	}
+	if _, again := g.setAside[x.ID]; !again {
+		o.moveGroup(x.Exit, memberSetAside)
+	}
+	if x.Joined.After(g.boughtAt) && !traitsOf(x.streak.sign).rareTrials {
+		o.moveGroup(x.Exit, newcomerRefused)
+	}
+	if g.setAside == nil {
+		g.setAside = map[string]struct{}{}
+	}
+	if x.Disposable {
+		o.emit(Drop{x.Exit})
+	} else {
+		g.setAside[x.ID] = struct{}{}
+	}
+}
+
+func (o *observation) ban(x *exit, f exitFacts, trial bool) {
+	s, g, sign := o.site, o.group(x.Group), x.streak.sign
+	rare := traitsOf(sign).rareTrials
+	switch {
+	case x.role >= timedTrial:
+		o.moveGroup(x.Exit, trialFailed)
+	case trial:
+		g.tried = true
+		o.moveGroup(x.Exit, trialBought)
+		if rare {
+			s.table.trials[Key{s.key.Namespace, x.Group}] = o.now
+		}
+	case f.hasWorked && !x.Disposable:
+		g.tried = false
+		o.learn(addressIsKey, sign)
+		s.facts.forget(addressIsNotKey, sign)
+	}
+	if !trial {
+		o.note(conclusionOfBan(sign), sign)
+	}
+	if limit, punished := x.meter.punishment(x.streak, o.now); punished {
+		o.emit(LearnRate{limit})
+	}
+	x.served = false
+	x.servedPage = false
+	x.incident = nil
+	x.meter = exitMeter{}
+	if x.Disposable {
+		x.until = o.now.Add(asideTime)
+		o.emit(Drop{x.Exit})
+	} else {
+		o.emit(Ban{Exit: x.Exit, Trial: trial && rare})
+	}
+}
+
+// scheduleTests decides who tests x, which has just been paused or banned. Usually that is the next request, because a page costs the site
+// no more than a control. q is the inquiry that could do it instead, and last says that the rejected request could not be repeated.
+func (o *observation) scheduleTests(x *exit, q *Inquiry, last bool) {
+	s, k := o.site, &x.streak
+	usable := q.trusted || q.Control.Source > FrontPage
+	lastingAfter := s.lastingAfter(k, o.now)
+	decisive := lastingAfter > 0 && x.until.Sub(k.since) >= lastingAfter && !k.namesEnd()
+	// A cache can serve a page to a banned address, and a request that times out would wait too long for its next try.
+	misleading := k.sign.Outcome == site.Refused && !o.knows(meansLimit, k.sign) || k.sign == site.Timeout
+	running := x.inquiry == q
+	x.inquiry = nil
+	q.step.Kind = Stop
+	needsControl := x.phase == banned || x.phase == paused && (decisive || misleading || last) && k.end.Sub(o.now) <= longestPause
+	if !usable || !needsControl || x.Disposable {
+		return
+	}
+	x.inquiry = q
+	q.question = whyRejected
+	q.step.Kind = Test
+	q.step.Elsewhere = decisive && x.phase == paused
+	q.step.IfWanted = o.now.Sub(k.since) >= unwantedAfter
+	if x.phase == banned {
+		q.step.AfterBan = true
+		q.step.IfWanted = true
+		q.step.At = o.now.Add(min(banAfter<<min(q.retests, 8), slowestRetest))
+		q.retests++
+	}
+	if !running {
+		o.emit(SendControls{q})
+	}
+}
+
+func (o *observation) skipTest(e TestSkipped) {
+	q := e.Inquiry
+	x := o.site.exits[q.Exit.ID]
+	switch {
+	case e.Later && q.step.AfterBan:
+		q.step.At = o.now.Add(banAfter)
+		return
+	case x != nil && x.inquiry == q: // the next request is the test
+		x.inquiry = nil
+		o.emit(Wake{})
+	}
+	q.step.Kind = Stop
+}

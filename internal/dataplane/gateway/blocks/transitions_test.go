@@ -1,0 +1,282 @@
+package blocks
+
+import (
+	"testing"
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
+)
+
+var (
+	epoch = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+
+	forbidden   = site.Sign{Outcome: site.Refused, Name: "403"}
+	challenge   = site.Sign{Outcome: site.Refused, Name: "cf-mitigated", Final: true}
+	tooMany     = site.Sign{Outcome: site.Limited, Name: "429"}
+	tooManyTill = site.Sign{Outcome: site.Limited, Name: "429", NamesEnd: true}
+	unavailable = site.Sign{Outcome: site.Failed, Name: "503"}
+	badGateway  = site.Sign{Outcome: site.Failed, Name: "502"}
+)
+
+// at returns the time that many seconds after the first rejection.
+func at(seconds float64) time.Time { return epoch.Add(time.Duration(seconds * float64(time.Second))) }
+
+func TestAnExitMovesBetweenItsPhases(t *testing.T) {
+	in := func(p phase, sign site.Sign) exitState {
+		return exitState{phase: p, until: at(1), streak: streak{since: epoch, last: epoch, sign: sign, pauses: 1}}
+	}
+	event := func(kind exitEventKind, sign site.Sign, seconds float64) exitEvent {
+		return exitEvent{kind: kind, sign: sign, sent: at(seconds), now: at(seconds)}
+	}
+	worked := func(how approach) exitFacts {
+		return exitFacts{approach: how, hasWorked: true, groupHasWorked: true, othersServed: true, lastingAfter: banAfter}
+	}
+	var none site.Sign
+	for _, c := range []struct {
+		name   string
+		from   exitState
+		event  exitEvent
+		facts  exitFacts
+		phase  phase
+		effect exitEffect
+	}{
+		{"an untried exit is served", exitState{}, event(requestServed, none, 0), exitFacts{}, working, noEffect},
+		{"a rejection may be chance", exitState{phase: working}, event(requestRejected, badGateway, 0), worked(guess), suspected, noEffect},
+		{"a refusal gets a control", exitState{phase: working}, event(requestRejected, forbidden, 0), worked(ask), confirming, sendControl},
+		{"a known limit pauses at once", exitState{phase: working}, event(requestRejected, tooMany, 0), worked(presume), paused, beginPause},
+		{"a suspected exit is served", in(suspected, badGateway), event(requestServed, none, 1), exitFacts{}, working, noEffect},
+		{"an older success clears no suspicion", in(suspected, badGateway), event(requestServed, none, -1), exitFacts{}, suspected, noEffect},
+		{"a second rejection gets a control", in(suspected, badGateway), event(requestRejected, badGateway, 1), worked(ask), confirming, sendControl},
+		{"the URL works elsewhere", in(suspected, forbidden), event(urlWorksElsewhere, none, 1), worked(ask), confirming, sendControl},
+		{"the URL works elsewhere too late", exitState{phase: working}, event(urlWorksElsewhere, none, 1), worked(ask), working, noEffect},
+		{"only the control clears", in(confirming, forbidden), event(requestServed, none, 2), exitFacts{}, confirming, noEffect},
+		{"one control is enough for several rejections", in(confirming, forbidden), event(requestRejected, forbidden, 2), worked(ask), confirming, noEffect},
+		{"the control works", in(confirming, forbidden), event(cleared, none, 1), exitFacts{}, working, noEffect},
+		{"the control shows nothing", in(confirming, forbidden), event(unexplained, none, 1), worked(ask), suspected, noEffect},
+		{"the control shows nothing about a 429", in(confirming, tooMany), event(unexplained, none, 1), worked(ask), paused, beginPause},
+		{"a late control that shows nothing", exitState{phase: working}, event(unexplained, none, 1), worked(ask), working, noEffect},
+		{"the control is rejected", in(confirming, forbidden), event(confirmed, forbidden, 1), worked(ask), paused, beginPause},
+		{"the control is challenged", in(confirming, challenge), event(confirmed, challenge, 1), worked(ask), banned, banExit},
+		{"the exit has never worked", in(confirming, forbidden), event(confirmed, forbidden, 1), exitFacts{}, setAside, noEffect},
+		{"a vendor's ID that has worked", in(confirming, forbidden), event(confirmed, forbidden, 1), exitFacts{disposable: true, hasWorked: true}, banned, banExit},
+		{"a vendor's ID that has not", in(confirming, forbidden), event(confirmed, forbidden, 1), exitFacts{disposable: true, groupHasWorked: true}, setAside, noEffect},
+		{"a failed trial", in(confirming, forbidden), event(confirmed, forbidden, 1), exitFacts{role: timedTrial, hasWorked: true, groupHasWorked: true}, setAside, noEffect},
+		{"a success during the pause", in(paused, tooMany), event(requestServed, none, 0.5), exitFacts{}, paused, noEffect},
+		{"a rejection during the pause", in(paused, tooMany), event(requestRejected, tooMany, 0.5), worked(presume), paused, noEffect},
+		{"the test is served", in(paused, tooMany), event(requestServed, none, 1), exitFacts{}, working, noEffect},
+		{"the test is rejected", in(paused, forbidden), event(requestRejected, forbidden, 1), worked(presume), paused, beginPause},
+		{"a lasting rejection gets a control", in(paused, forbidden), event(requestRejected, forbidden, 16), worked(presume), confirming, sendControl},
+		{"a best-effort request sends none", in(paused, forbidden), event(requestRejected, forbidden, 16), worked(neverAsk), paused, beginPause},
+		{"a lasting rejection is confirmed", in(confirming, forbidden), event(confirmed, forbidden, 16), worked(ask), banned, banExit},
+		{"an exit that was set aside is served", in(setAside, forbidden), event(requestServed, none, 0.5), exitFacts{}, working, noEffect},
+		{"its group is served", in(setAside, forbidden), event(groupServed, none, 2), exitFacts{groupServed: true}, paused, beginPause},
+		{"its group is served after a challenge", in(setAside, challenge), event(groupServed, none, 2), exitFacts{groupServed: true}, banned, banExit},
+		{"the group of a working exit is served", exitState{phase: working}, event(groupServed, none, 2), exitFacts{}, working, noEffect},
+		{"a banned exit is banned once", in(banned, challenge), event(confirmed, challenge, 2), worked(ask), banned, noEffect},
+		{"a banned exit passes its test", in(banned, forbidden), event(cleared, none, 0.5), exitFacts{}, working, liftBan},
+		{"a refusal after the cooldown starts anew", in(banned, forbidden), event(requestRejected, forbidden, 600), worked(presume), paused, beginPause},
+	} {
+		if got, effect := c.from.next(c.event, c.facts); got.phase != c.phase || effect != c.effect {
+			t.Errorf("%s: phase %d with effect %d, want %d with %d", c.name, got.phase, effect, c.phase, c.effect)
+		}
+	}
+}
+
+func TestPausesGrowAndFollowAStatedEndUntilItHasProvedFalse(t *testing.T) {
+	pausesAfter := func(sign site.Sign, retryAfter time.Duration) (all [4]time.Duration, last streak) {
+		x, now := exitState{phase: working}, epoch
+		for i := range all {
+			x, _ = x.next(exitEvent{kind: requestRejected, sign: sign, retryAfter: retryAfter, sent: now, now: now}, exitFacts{approach: presume, hasWorked: true})
+			all[i] = x.until.Sub(now)
+			now = x.until
+		}
+		return all, x.streak
+	}
+	if got, _ := pausesAfter(tooMany, 0); got != pauses {
+		t.Errorf("without an end, the pauses are %v", got)
+	}
+	got, k := pausesAfter(tooManyTill, 2*time.Second)
+	if want := [4]time.Duration{2 * time.Second, 2 * time.Second, 4 * time.Second, quietPause}; got != want || k.namesEnd() {
+		t.Errorf("with a false end, the pauses are %v, want %v; still believed: %t", got, want, k.namesEnd())
+	}
+	if got, _ := pausesAfter(tooManyTill, 1000*time.Hour); got[0] != longestEnd {
+		t.Errorf("a far end pauses for %v", got[0])
+	}
+}
+
+func TestAnExitIsBoughtOnlyIfAnotherAddressWouldHelp(t *testing.T) {
+	brief := func(sign site.Sign) streak { return streak{since: epoch, sign: sign} }
+	lasting := func(sign site.Sign) streak { return streak{since: epoch, sign: sign, lasting: true} }
+	alone := exitFacts{hasWorked: true, othersServed: true}
+	together := exitFacts{hasWorked: true, mayTry: true}
+	for _, c := range []struct {
+		name    string
+		streak  streak
+		facts   exitFacts
+		seconds float64
+		want    exitEffect
+	}{
+		{"a brief 403", brief(forbidden), alone, 5, noEffect},
+		{"a lasting 403 while others work", lasting(forbidden), alone, 16, banExit},
+		{"a lasting 429 while others work", lasting(tooMany), alone, 91, banExit},
+		{"a lasting 503 while others work", lasting(unavailable), alone, 91, banExit},
+		{"a lasting 502", lasting(badGateway), alone, 600, noEffect},
+		{"a limit that names its end", lasting(tooManyTill), alone, 600, noEffect},
+		{"ends that have proved false", streak{since: epoch, sign: tooManyTill, lasting: true, endsPassed: falseEnds}, alone, 600, banExit},
+		{"a Site's rule for a limit", lasting(site.Sign{Outcome: site.Limited, Temporary: true}), alone, 600, noEffect},
+		{"a challenge", brief(challenge), together, 0, banExit},
+		{"a 403 that has just banned another exit", brief(forbidden), exitFacts{hasWorked: true, addressIsKey: true}, 0, banExit},
+		{"a 403 that has also ended by itself", brief(forbidden), exitFacts{hasWorked: true, addressIsKey: true, endsByItself: true}, 0, noEffect},
+		{"a brief 429 that has just banned another exit", brief(tooMany), exitFacts{hasWorked: true, addressIsKey: true}, 5, noEffect},
+		{"all exits together", lasting(forbidden), together, 16, banAsTrial},
+		{"all exits together, soon after a trial", lasting(forbidden), exitFacts{hasWorked: true}, 16, noEffect},
+		{"all exits together, where a trial has not helped", lasting(tooMany), exitFacts{hasWorked: true, mayTry: true, addressIsNotKey: true}, 91, noEffect},
+		{"a site that may be restarting", lasting(site.NoConnection), together, 16, noEffect},
+		{"a site that stays unreachable", lasting(site.NoConnection), together, 31, banAsTrial},
+		{"an exit that has never worked, like its group", lasting(forbidden), exitFacts{othersServed: true}, 16, noEffect},
+		{"an exit that has never worked, unlike its group", lasting(forbidden), exitFacts{othersServed: true, groupServed: true}, 16, banExit},
+		{"a vendor's ID", lasting(forbidden), exitFacts{hasWorked: true, othersServed: true, disposable: true}, 16, noEffect},
+		{"a newcomer in a blocked group", brief(challenge), exitFacts{role: newcomer}, 0, noEffect},
+		{"the failed trial of a blocked group", brief(forbidden), exitFacts{role: buyingTrial}, 0, banAsTrial},
+	} {
+		if got := purchase(c.streak, c.facts, at(c.seconds)); got != c.want {
+			t.Errorf("%s: effect %d, want %d", c.name, got, c.want)
+		}
+	}
+}
+
+func TestAGroupsCircuitBreakerMovesBetweenItsPhases(t *testing.T) {
+	const asideLimit = 3
+	onTrial := breaker{phase: blocked, interval: time.Minute, onTrial: true}
+	for _, c := range []struct {
+		name  string
+		from  breaker
+		event groupEvent
+		want  breaker
+	}{
+		{"one pause", breaker{}, memberPaused, breaker{paused: 1}},
+		{"several pauses", breaker{paused: 3}, memberPaused, breaker{phase: open, paused: 4, since: epoch, until: at(0.25)}},
+		{"tests become rarer", breaker{phase: open, since: at(-8)}, testSent, breaker{phase: open, since: at(-8), until: at(4)}},
+		{"tests go on", breaker{phase: open, since: at(-800)}, testSent, breaker{phase: open, since: at(-800), until: at(11)}},
+		{"a test is served", breaker{phase: open, paused: 9}, memberServed, breaker{}},
+		{"one exit is set aside", breaker{}, memberSetAside, breaker{aside: 1}},
+		{"several are", breaker{aside: 2}, memberSetAside, breaker{phase: blocked, aside: 3, since: epoch, until: at(60), interval: time.Minute}},
+		{"a trial begins", breaker{phase: blocked, interval: time.Minute}, trialBegun, onTrial},
+		{"it fails", onTrial, trialFailed, breaker{phase: blocked, interval: 2 * time.Minute, until: at(120)}},
+		{"it shows nothing", onTrial, trialEnded, breaker{phase: blocked, interval: time.Minute, until: at(5)}},
+		{"it is served", onTrial, memberServed, breaker{}},
+		{"the interval is bounded", breaker{phase: blocked, interval: time.Hour}, trialFailed, breaker{phase: blocked, interval: time.Hour, until: at(3600)}},
+		{"an exit is bought as a trial", breaker{}, trialBought, breaker{boughtAt: epoch, nextPurchase: at(600)}},
+		{"its successor is refused", breaker{boughtAt: at(-90)}, newcomerRefused, breaker{interval: time.Minute, nextPurchase: at(60)}},
+		{"any other new exit is refused", breaker{}, newcomerRefused, breaker{}},
+		{"the vendor forbids the site", breaker{}, prohibited, breaker{phase: blocked, since: epoch, until: at(3600), interval: time.Hour}},
+	} {
+		if got := c.from.next(c.event, asideLimit, epoch); got != c.want {
+			t.Errorf("%s: got %+v, want %+v", c.name, got, c.want)
+		}
+	}
+}
+
+func TestWhatAControlRequestShows(t *testing.T) {
+	inquiry := func(source Source, change func(*Inquiry)) *Inquiry {
+		q := newInquiry(whyRejected, Exit{}, Origin{}, Control{Path: "/page", Source: source})
+		if change != nil {
+			change(q)
+		}
+		return q
+	}
+	result := func(sign site.Sign, static bool) *ControlResult {
+		c := &ControlResult{Sent: epoch}
+		c.Sign = sign
+		c.Grade = site.Served
+		c.Static = static
+		return c
+	}
+	page, image, refused := result(site.Sign{}, false), result(site.Sign{}, true), result(forbidden, false)
+	asFetched := func(q *Inquiry) { q.step.Random = false }
+	for _, c := range []struct {
+		name    string
+		inquiry *Inquiry
+		sign    site.Sign
+		control *ControlResult
+		needed  int
+		want    answer
+	}{
+		{"a page is served", inquiry(Verified, nil), forbidden, page, 1, exitWorks},
+		{"an image is served", inquiry(Verified, nil), forbidden, image, 1, noAnswer},
+		{"an image that was refused before is served", inquiry(Verified, func(q *Inquiry) { q.trusted = true }), forbidden, image, 1, exitWorks},
+		{"the front page is served", inquiry(FrontPage, nil), forbidden, page, 1, frontPageWorks},
+		{"the front page is not limited", inquiry(FrontPage, nil), tooMany, page, 1, noAnswer},
+		{"a page that another exit has just fetched", inquiry(Fetched, func(q *Inquiry) { q.question = whyServedElsewhere }), forbidden, page, 1, noAnswer},
+		{"a page is served only without the parameter", inquiry(Fetched, asFetched), forbidden, page, 1, mayBeCached},
+		{"the proxy fails", inquiry(Verified, nil), forbidden, &ControlResult{}, 1, noAnswer},
+		{"the control of a refusal fails", inquiry(Verified, nil), forbidden, result(badGateway, false), 1, noAnswer},
+		{"the front page is refused", inquiry(FrontPage, nil), forbidden, refused, 1, frontPageRefused},
+		{"the parameter may be refused", inquiry(Fetched, nil), forbidden, refused, 1, askAsFetched},
+		{"one of two controls is refused", inquiry(Verified, nil), forbidden, refused, 2, askAgain},
+		{"a page is refused", inquiry(Verified, nil), forbidden, refused, 1, exitRejected},
+		{"a page fails too", inquiry(Stated, nil), unavailable, result(unavailable, false), 1, exitRejected},
+	} {
+		if got := c.inquiry.weigh(c.control, c.sign, c.needed); got != c.want {
+			t.Errorf("%s: answer %d, want %d", c.name, got, c.want)
+		}
+	}
+}
+
+func TestALoginMovesBetweenItsPhases(t *testing.T) {
+	type step func(*Logins)
+	request := func(seconds float64) Request { return Request{Login: 1, Sent: at(seconds)} }
+	served := func(seconds float64) step {
+		return func(all *Logins) {
+			r := request(seconds)
+			all.served(&r, r.Sent)
+		}
+	}
+	refused := func(urls int, seconds float64) step {
+		return func(all *Logins) {
+			for range urls {
+				all.rejected(&Rejection{Request: request(seconds), Sign: forbidden}, loginFacts{}, at(seconds))
+			}
+		}
+	}
+	limit := &Rejection{Request: request(1), Sign: tooManyTill, RetryAfter: time.Minute}
+	toldEnd := func(all *Logins) { all.toldEnd(limit, limit.Sent) }
+	for _, c := range []struct {
+		name  string
+		steps []step
+		want  loginPhase
+	}{
+		{"a few URLs are refused", []step{served(0), refused(urlsToPause-1, 1)}, free},
+		{"many are", []step{served(0), refused(urlsToPause, 1)}, stopped},
+		{"the login has never worked", []step{refused(20, 1)}, free},
+		{"an end is stated", []step{toldEnd}, stopped},
+		{"the control is limited too", []step{toldEnd, func(all *Logins) { all.release(limit) }}, free},
+		{"an earlier request is served", []step{toldEnd, served(0.5)}, stopped},
+		{"a test is served", []step{toldEnd, served(61)}, paced},
+		{"fewer URLs stop a paced login", []step{served(0), refused(urlsToPause, 1), served(100), refused(2, 101)}, stopped},
+		{"the rate is forgotten", []step{toldEnd, served(61), served(400)}, free},
+		{"no test is served", []step{served(0), refused(urlsToPause, 1), refused(1, 80)}, distrusted},
+		{"refusals stop no distrusted login", []step{served(0), refused(urlsToPause, 1), refused(1, 80), served(81), refused(20, 82)}, distrusted},
+		{"the distrust ends", []step{served(0), refused(urlsToPause, 1), refused(1, 80), served(700)}, free},
+	} {
+		var all Logins
+		for _, do := range c.steps {
+			do(&all)
+		}
+		if got := all.find(&limit.Request).phase; got != c.want {
+			t.Errorf("%s: phase %d, want %d", c.name, got, c.want)
+		}
+	}
+}
+
+func TestTheLoginsOfOnePrincipalAreBoundedAndLeaveThoseOfOthers(t *testing.T) {
+	var all Logins
+	modest := &Rejection{Request: Request{Login: 1, Origin: Origin{Audience: Audience{Principal: "modest"}}}, Sign: tooManyTill, RetryAfter: time.Minute}
+	all.toldEnd(modest, epoch)
+	for n := range uint64(10_000) {
+		all.served(&Request{Login: n + 1}, epoch)
+	}
+	if all.count != maxLogins+1 || !all.Limited("modest", 1) {
+		t.Errorf("%d logins are kept; the other principal's is limited: %t", all.count, all.Limited("modest", 1))
+	}
+}

@@ -1,0 +1,68 @@
+package pace
+
+import "time"
+
+const (
+	// An incident undercuts the last one if it comes at less than this part of its rate. A limit does that only a few times in a row, until
+	// the rate is below it. Chance does it at every second incident or more, however low the rate is.
+	undercut = 0.95
+	// Each incident that undercuts adds 1 to a score, and any other takes off half as much. At chanceScore, the rejections are chance,
+	// unless they are more than mostChance of all requests.
+	chanceScore, mostChance = 5.0, 0.35
+	// The accepted rate must also still be falling, to uselessFall of what it was. Under a limit, it stays the same until the rejections stop.
+	uselessFall = 0.75
+	// sampleTurns is over about how many turns the share of rejections is compared with chance.
+	sampleTurns = 60
+)
+
+// payoff finds out whether a lower rate ends the rejections.
+type payoff struct {
+	// turns and rejected count from when the score was 0, or the recent ones once the rejections are chance.
+	turns, rejected int
+	// last is the rate of the last incident, and chance the share of rejections that no rate avoids.
+	score, last, chance float64
+	// recent has the counts at the last incidents, the newest last.
+	recent [5]checkpoint
+}
+
+type checkpoint struct {
+	accepted, rejected int
+	at                 time.Time
+}
+
+func (c checkpoint) rateUntil(later checkpoint) float64 {
+	return float64(later.accepted-c.accepted) / later.at.Sub(c.at).Seconds()
+}
+
+func (p *payoff) share() float64 { return float64(p.rejected) / float64(max(p.turns, p.rejected, 1)) }
+
+// isChance takes an incident at that rate, and reports whether lower rates have turned out not to help.
+func (p *payoff) isChance(rate float64, now time.Time) bool {
+	p.score -= 0.5
+	if rate < undercut*p.last {
+		p.score = min(p.score+1.5, chanceScore)
+	}
+	p.last = rate
+	p.recent = [5]checkpoint(append(p.recent[1:], checkpoint{p.turns - p.rejected, p.rejected, now}))
+	oldest, middle, newest := p.recent[0], p.recent[2], p.recent[4]
+	acceptsLess := middle.rateUntil(newest) < uselessFall*oldest.rateUntil(middle)
+	acceptsMost := newest.accepted-middle.accepted > newest.rejected-middle.rejected
+	switch {
+	case p.score <= 0:
+		*p = payoff{last: rate}
+	case p.score >= chanceScore && p.share() <= mostChance && acceptsLess && acceptsMost:
+		*p = payoff{score: chanceScore / 2, chance: p.share()}
+		return true
+	}
+	return false
+}
+
+// exceedsChance reports whether the recent share of rejections is clearly above chance.
+func (p *payoff) exceedsChance() bool {
+	exceeds := p.turns >= sampleTurns/2 && p.share() > 1.25*p.chance+0.1
+	if exceeds || p.turns > sampleTurns {
+		p.turns = 0
+		p.rejected = 0
+	}
+	return exceeds
+}

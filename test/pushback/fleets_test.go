@@ -1,0 +1,107 @@
+package pushback_test
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"testing"
+	"time"
+)
+
+// fleetWorld is a generated site behind a pool whose new exits take 90 seconds, with what its crawl may cost.
+type fleetWorld struct {
+	setup
+	about string
+	// lost counts the pages that cannot be had, and bought bounds the purchases. free says that no page may go through the vendor.
+	lost, bought int
+	free         bool
+}
+
+// generateFleet adds sessions, a second gateway and a vendor in the next tier independently.
+func generateFleet(seed int) *fleetWorld {
+	random := rand.New(rand.NewPCG(uint64(seed), 3))
+	g := generate(seed)
+	f := &fleetWorld{setup: g.setup}
+	f.listed = false
+	f.newExit = 90 * time.Second
+	f.parameters = ",wait=300"
+	f.sessions = random.IntN(4) == 0
+	f.gateways = pick(random, 1, 1, 2)
+	f.vendor = random.IntN(2) == 0
+	switch random.IntN(5) {
+	case 0:
+		f.withBans(random)
+	case 1:
+		f.withOutage(random)
+	default:
+		f.withLimit(g)
+	}
+	return f
+}
+
+func (f *fleetWorld) withLimit(g *traits) {
+	f.about = g.String()
+	f.lost = len(g.bad)
+	f.bought = len(g.dead)
+	// A refusal or a closed connection can outlast 15 seconds under a limit that counts over more than 5.
+	mayLast := g.key != byNothing && g.limiter.period > 5*time.Second && (g.status == 0 || g.status == 403 && g.announces != saysTruth)
+	switch {
+	case !mayLast:
+	case g.key == byAddress || g.key == bySomeAddresses:
+		f.bought += f.members
+	default:
+		f.bought += 2 * f.gateways // trials
+	}
+	// Before the site has ever worked, two closed connections move a request up.
+	f.free = len(g.dead) == 0 && !mayLast && (g.status != 0 || g.key == byNothing) && (g.noiseStatus != 0 || g.noise == 0)
+}
+
+func (f *fleetWorld) withBans(random *rand.Rand) {
+	bans := []struct {
+		name string
+		with *rejection
+	}{{"403", status(403)}, {"429", status(429)}, {"503", status(503)}, {"Varnish", varnish}, {"a firewall", refused}, {"a challenge", challenge}}
+	ban, n := pick(random, bans...), 40+random.IntN(40)
+	f.members = pick(random, 4, 8)
+	f.pages = 2 * n * f.members
+	f.model = quota(n, ban.with)
+	f.bought = f.pages/(n-5) + 1
+	f.about = fmt.Sprintf("%d exits, %d clients; a ban after %d pages by %s", f.members, f.clients, n, ban.name)
+}
+
+func (f *fleetWorld) withOutage(random *rand.Rand) {
+	code, lasts := pick(random, 429, 500, 502, 503), seconds(uniform(random, 5, 60))
+	f.pages = 300
+	f.model = outage(lasts, status(code))
+	f.free = true
+	f.about = fmt.Sprintf("%d exits, %d clients; %d for %.0f s", f.members, f.clients, code, lasts.Seconds())
+}
+
+func TestWorlds_PoolsAndVendorsCostOnlyWhatHelps(t *testing.T) {
+	type crawl struct {
+		*fleetWorld
+		result *result
+	}
+	all := inEveryWorld(t, *worlds/2, func(t *testing.T, seed int) crawl {
+		f := generateFleet(seed)
+		return crawl{f, crawlWithGateway(t, f.setup)}
+	})
+	var incomplete, boughtInVain, paidInVain float64
+	for i, c := range all {
+		before := incomplete + boughtInVain + paidInVain
+		if c.result.delivered < c.pages-c.lost {
+			incomplete++
+		}
+		if len(c.result.purchases) > c.bought {
+			boughtInVain++
+		}
+		if c.free && c.result.vendorPages > 0 {
+			paidInVain++
+		}
+		if incomplete+boughtInVain+paidInVain > before {
+			fmt.Printf("falls short: seed %d: %v; may lose %d and buy %d; sessions: %t, gateways: %d; %s\n", *firstSeed+i, c.result, c.lost, c.bought, c.sessions, c.gateways, c.about)
+		}
+	}
+	atMost(t, "fleets_share_with_missing_page", incomplete/float64(len(all)), 0.02)
+	atMost(t, "fleets_with_needless_purchase", boughtInVain, 0)
+	atMost(t, "fleets_with_needless_vendor_page", paidInVain, 0)
+}
