@@ -43,7 +43,7 @@ func (s *TargetStatus) Warn(text string) {
 	}
 }
 
-// Values of TargetStatus.Reason. Only CheckReachable is used when Ready is true.
+// Values of TargetStatus.Reason. A ready target always has the reason CheckReachable, and the others say why it is not ready.
 const (
 	CheckReachable    = "Reachable"
 	CheckTimeout      = "Timeout"

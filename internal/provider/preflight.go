@@ -84,7 +84,7 @@ func (f *Findings) Skip(s Subject, format string, args ...any) {
 	f.add(s, ResultUnchecked, format, args...)
 }
 
-// Error adds a check that failed with the error of a request.
+// Error records a failed check of s, with the cause of err as its message.
 func (f *Findings) Error(s Subject, err error) { f.Fail(s, "%s", Cause(err)) }
 
 // Optional records the error of a request that needs a permission which the provider does not otherwise use. If access was denied, the

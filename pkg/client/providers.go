@@ -17,7 +17,7 @@ const providerCheckTime = 40 * time.Second
 // or zone, are reported as unchecked if the options give no placement.
 type ProviderCheckOptions struct {
 	Region, Zone, MachineType, Image string
-	// Port is 3128 if it is 0.
+	// Port is the proxy's port. 0 selects the default, 3128.
 	Port int32
 	// ProxyUID, if set, replaces the usual checks with a single check that the cloud lists no instance of the Proxy with this UID.
 	ProxyUID string

@@ -10,9 +10,11 @@ import (
 // Result is a crawler's assessment of how a site responded to a leased proxy.
 type Result string
 
-// The values of Result. ResultRateLimited and ResultBanned start a cooldown: the proxy and its exit address are not leased for the
-// target, for 10 minutes by default. On a rotating proxy, the server instead stops using the ID that selects that exit at the vendor.
-// ResultOK changes nothing. ResultNone means that nothing is reported, and only a Classify function may return it.
+// The values of Result.
+//
+// ResultOK changes nothing. After ResultRateLimited or ResultBanned, the server does not hand out the proxy or its address for that
+// site for a while, 10 minutes by default. If the proxy is a vendor's gateway with many addresses, it only gives up the one that was used.
+// ResultNone reports nothing, and only a Classify function may return it.
 const (
 	ResultNone        Result = ""
 	ResultOK          Result = "ok"

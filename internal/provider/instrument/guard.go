@@ -134,7 +134,7 @@ func (g *guarded) call(ctx context.Context, op string, ref provider.Ref, do func
 	return g.through(ctx, op, ref.ID, g.targetOf(ref), do)
 }
 
-// guardedUpdater is a guarded provider that changes credentials in place.
+// guardedUpdater is the wrapper that WithGuard returns for a provider that can change the credentials of a running proxy.
 type guardedUpdater struct {
 	*guarded
 	updater provider.CredentialUpdater

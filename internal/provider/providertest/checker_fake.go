@@ -13,7 +13,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/message"
 )
 
-// OpCheck is the request with which a Checked provider checks a zone. The OnCall hook receives a Ref with an ID in that zone.
+// OpCheck is the operation name that the fake passes to its OnCall hook for each zone that it checks. The ID in the hook's Ref names the zone.
 const OpCheck = "check"
 
 // Checked is a Stateful provider that also implements provider.Checker. It reports one status for each zone.

@@ -141,8 +141,8 @@ func (p *Provider) know(ctx context.Context) error {
 	default:
 		ports, same := p.portsOf(found)
 		if r.read.IsZero() {
-			// This is the first read in this process. A previous process may have opened these ports for VMs that lists do not show
-			// yet, so keep them open for a while.
+			// This process reads the firewall rule for the first time. An earlier process may have opened these ports for VMs that are too
+			// new to be listed by the API, so keep them open for a while.
 			for _, port := range ports {
 				r.soon[strconv.Itoa(int(port))] = opening{port, now}
 			}

@@ -25,7 +25,7 @@ const (
 	namespaces = "namespaces"
 )
 
-// verb is the Kubernetes API verb of a request. The class of an error depends on the verb.
+// verb is the Kubernetes API verb of a request. The same error status can mean different things for different verbs.
 type verb string
 
 const (
