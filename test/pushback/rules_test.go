@@ -97,11 +97,11 @@ func TestASiteIsNotCalledDownWhileAnExitWorks(t *testing.T) {
 }
 
 func TestARateThatDoesNotHelpIsUndone(t *testing.T) {
-	with := func(share float64, r *rejection, slower time.Duration) func(*setup) bounds {
+	with := func(share float64, r *rejection, slower int) func(*setup) bounds {
 		return func(s *setup) bounds {
 			s.pages = 2000
 			s.model = byChance(s.random, share, r)
-			return bounds{rejected: int(1.6 * share * 2000), took: slower*s.fullSpeed() + 30*time.Second}
+			return bounds{rejected: int(1.6 * share * 2000), took: time.Duration(slower)*s.fullSpeed() + 30*time.Second}
 		}
 	}
 	cases{

@@ -86,12 +86,9 @@ func (h *history) inOutage(at time.Time) bool {
 // urlSet has the hashes of a few different requests.
 type urlSet []uint64
 
-// add keeps the first few, and reports whether the request was new.
-func (set *urlSet) add(r *Request) (isNew bool) {
-	hash := r.hash()
-	isNew = !slices.Contains(*set, hash)
-	if isNew && len(*set) < urlsWithoutControl {
+// add keeps the first few.
+func (set *urlSet) add(r *Request) {
+	if hash := r.hash(); len(*set) < urlsWithoutControl && !slices.Contains(*set, hash) {
 		*set = append(*set, hash)
 	}
-	return isNew
 }

@@ -65,11 +65,11 @@ const excusedSometimes, excusedOften = 3, 16
 func (o *observation) frequency(sign site.Sign) frequency {
 	h, someWorked := &o.site.history, o.knows(meansChance, sign) || o.knows(meansLimit, sign)
 	// A limit that has just begun shows before any rejected URL has had the time to succeed.
-	urls := h.rejections.count(recentTries)
+	urls := h.rejections.count()
 	if o.knows(meansBadURL, sign) {
 		urls /= 2
 	}
-	switch n := h.falseRejections.count(recentTries); {
+	switch n := h.falseRejections.count(); {
 	case someWorked && max(urls, n) >= frequentAtExit:
 		return often
 	case urls >= several, someWorked && (n >= 2 || !o.knows(meansBadURL, sign)):

@@ -227,7 +227,7 @@ func (all *Logins) rejected(r *Rejection, f loginFacts, now time.Time) (isStoppe
 	if known { // the rejections come without a control request then, and so before the responses to the requests that are under way
 		needed = urlsToPause/2 + int(l.rateAt(now)*f.slowest.Seconds()/3)
 	}
-	many := len(l.inARow) >= needed || l.recent.count(recentTries) >= frequentAtSite
+	many := len(l.inARow) >= needed || l.recent.count() >= frequentAtSite
 	switch {
 	case l.phase == stopped && now.Sub(l.since) > forbiddenAfter && r.Sign.Outcome != site.Limited && !r.Sign.NamesEnd:
 		*l = login{phase: distrusted, since: now}

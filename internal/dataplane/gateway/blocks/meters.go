@@ -13,7 +13,7 @@ type marks uint32
 
 func (m *marks) mark(n int) { *m = *m<<n | (1<<n - 1) }
 
-func (m marks) count(last int) int { return bits.OnesCount32(uint32(m) & (1<<last - 1)) }
+func (m marks) count() int { return bits.OnesCount32(uint32(m) & (1<<recentTries - 1)) }
 
 // run counts the normal responses since a limit, or since the requests began.
 type run struct {

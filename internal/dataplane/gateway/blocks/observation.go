@@ -92,11 +92,11 @@ func (o *observation) moveGroup(e Exit, event groupEvent) {
 	g := o.group(e.Group)
 	before := g.phase
 	g.breaker = g.next(event, g.asideLimit(e), o.now)
-	switch {
-	case g.phase == before:
-	case g.phase == blocked:
+	switch g.phase {
+	case before, open:
+	case blocked:
 		o.site.table.blocked[g] = blockedGroup{o.site, e.Group}
-	case g.phase == closed:
+	case closed:
 		delete(o.site.table.blocked, g)
 		o.emit(Wake{})
 	}

@@ -59,11 +59,11 @@ func (o *observation) learnFrom(i *incident) {
 		s.rates.recent.mark(marks)
 		s.rates.sign = sign
 	}
-	known, atExit := o.knows(meansLimit, sign), x.meter.recent.count(recentTries)
+	known, atExit := o.knows(meansLimit, sign), x.meter.recent.count()
 	saysLimit := sign.Outcome == site.Limited
 	limitsExit := saysLimit && sign.NamesEnd || i.inARow() >= rejectionsToLimit || atExit >= frequentAtExit || known && atExit >= several
 	stoppedAll := s.history.inOutage(i.began) && len(s.exits) > 1 || i.together && saysLimit
-	limitsSite := stoppedAll || repeated && s.rates.recent.count(recentTries) >= frequentAtSite
+	limitsSite := stoppedAll || repeated && s.rates.recent.count() >= frequentAtSite
 	l := Limit{At: i.began}
 	switch {
 	case current && limitsSite:
@@ -75,7 +75,7 @@ func (o *observation) learnFrom(i *incident) {
 		l.Limit = o.limitOfExit(i)
 	case isNew && known: // one rejection can lower a rate that is already known
 		l.Limit = i.limit(i.accepted)
-		l.Isolated = s.rates.recent.count(recentTries) < several || !x.meter.limited() && !o.knows(limitsMostExits, sign)
+		l.Isolated = s.rates.recent.count() < several || !x.meter.limited() && !o.knows(limitsMostExits, sign)
 		l.Cycle = 0
 		l.Exit = o.reachOf(x, sign)
 	default:

@@ -79,7 +79,8 @@ func (s *Search) admitLogin(t *Try) (<-chan struct{}, *Refusal) {
 		return nil, nil
 	}
 	m.end(t, now)
-	if turn.At.After(deadline) && !(now.Before(deadline) && r.waitsOut(t.site.Key, turn.End, now)) {
+	waitsOut := now.Before(deadline) && r.waitsOut(t.site.Key, turn.End, now)
+	if turn.At.After(deadline) && !waitsOut {
 		return nil, rateLimited(policy.Later(turn.At, turn.End).Sub(now))
 	}
 	m.waiting.add(r, gatewayapi.ForPause, now)
