@@ -88,6 +88,8 @@ type Limit struct {
 	Rejected int `json:"rejected,omitzero"`
 	// Punished says that the site has banned the exit for meeting the limit.
 	Punished bool `json:"punished,omitzero"`
+	// Revoked says that the earlier limits have turned out to be outages. No other field matters then, and older operators ignore it.
+	Revoked bool `json:"revoked,omitzero"`
 
 	Accepted int    `json:"accepted"`
 	Span     Millis `json:"span"`

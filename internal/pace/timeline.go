@@ -171,6 +171,9 @@ func (t *timeline) offer(id string, now time.Time) *exit {
 
 func (t *timeline) learn(limits []gatewayapi.Limit, now time.Time) {
 	for _, l := range limits {
+		if l.Revoked {
+			t.estimate = nil
+		}
 		if l.Accepted <= 0 || l.Span < 0 || l.Pause <= 0 || l.Closed < 0 || l.Isolated && t.estimate == nil {
 			continue
 		}

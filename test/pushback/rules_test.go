@@ -1,6 +1,7 @@
 package pushback_test
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -109,6 +110,27 @@ func TestARateThatDoesNotHelpIsUndone(t *testing.T) {
 		"one 429 with an end in 20": with(0.05, status(429).with("Retry-After", "1"), 2),
 		"one 502 in four":           with(0.25, status(502), 4),
 	}.run(t, listOfTwenty)
+}
+
+func TestOutagesThatComeAtAnyRateLeaveNoRate(t *testing.T) {
+	flaps := func(up, down time.Duration, r *rejection) func(*setup) bounds {
+		return func(s *setup) bounds {
+			var began time.Time
+			s.pageTime = 200 * time.Millisecond
+			s.pages = 2000
+			s.model = when(func(v *visit) bool {
+				began = cmp.Or(began, v.now)
+				return v.now.Sub(began)%(up+down) > up
+			}, r)
+			whileUp := seconds(s.fullSpeed().Seconds() * (up + down).Seconds() / up.Seconds())
+			return bounds{rejected: s.pages / 2, took: whileUp*3/2 + 30*time.Second}
+		}
+	}
+	cases{
+		"503 half of the time":   flaps(5*time.Second, 5*time.Second, status(503)),
+		"502 now and then":       flaps(17*time.Second, 3*time.Second, status(502)),
+		"a restart every minute": flaps(50*time.Second, 10*time.Second, refused),
+	}.run(t, unchanged)
 }
 
 func TestAURLThatIsAlwaysLimitedIsGivenBack(t *testing.T) {

@@ -20,6 +20,8 @@ const (
 	meansChance
 	// meansBadURL says that a URL kept getting the sign through exits that work.
 	meansBadURL
+	// meansOutage says that all exits have got the sign again and again, whatever their rate.
+	meansOutage
 	// addressIsKey says that an exit which had worked was banned with the sign.
 	addressIsKey
 	// addressIsNotKey says that the old exits came back by themselves after a trial, and that the new one did no better.

@@ -29,6 +29,8 @@ type history struct {
 	// outage is the last one, and outages counts those that have followed each other within outageMemory.
 	outage  period
 	outages int
+	// uptime is the time since that outage, lastUptime the one before it, and bestUptime the one between those outages with the most responses.
+	uptime, lastUptime, bestUptime uptime
 	// rejections has a mark for the first of each recent request, and falseRejections for each whose URL has turned out to work.
 	rejections, falseRejections marks
 	// toldToWait is when a response last said that it is a rate limit.
@@ -48,11 +50,20 @@ type trouble struct {
 
 type period struct{ began, ended time.Time }
 
+// uptime has the normal responses between two outages.
+type uptime struct {
+	served int
+	lasted time.Duration
+}
+
+func (u uptime) rate() float64 { return float64(u.served) / u.lasted.Seconds() }
+
 // served notes a normal response. If that ends an outage, it returns the sign of the outage.
 func (h *history) served(exit string, sent, now time.Time) (outage site.Sign) {
 	h.first = cmp.Or(h.first, sent)
 	h.last = policy.Later(h.last, sent)
 	h.lastExit = exit
+	h.uptime.served++
 	h.rejections <<= 1
 	h.falseRejections <<= 1
 	h.slowest = max(h.slowest-h.slowest/16, now.Sub(sent))
@@ -66,10 +77,24 @@ func (h *history) served(exit string, sent, now time.Time) (outage site.Sign) {
 	}
 	if now.Sub(h.outage.ended) > outageMemory {
 		h.outages = 0
+		h.uptime = uptime{} // the first may include a burst
+		h.bestUptime = uptime{}
+	}
+	h.lastUptime = uptime{h.uptime.served, t.since.Sub(h.outage.ended)}
+	h.uptime = uptime{}
+	if h.lastUptime.served > h.bestUptime.served {
+		h.bestUptime = h.lastUptime
 	}
 	h.outages++
 	h.outage = period{t.since, sent}
 	return t.paused
+}
+
+// cameAtLowerRate reports whether the last outage came after clearly fewer and slower requests than an earlier one. A limit would not.
+func (h *history) cameAtLowerRate() bool {
+	const clearly = 0.7
+	last, best := h.lastUptime, h.bestUptime
+	return float64(last.served) < clearly*float64(best.served) && last.rate() < clearly*best.rate()
 }
 
 // servedBetween reports whether the site served an exit after since, and was still doing so when a request was sent.

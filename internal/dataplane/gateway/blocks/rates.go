@@ -46,6 +46,8 @@ func (o *observation) learnFrom(i *incident) {
 		return
 	case s.history.inOutage(i.began) && s.history.outages == 1 && sign.Outcome != site.Limited: // if all exits are stopped again, that is more likely a limit
 		return
+	case s.history.inOutage(i.began) && o.knows(meansOutage, sign):
+		return
 	case i.reopened.Sub(policy.Later(i.last, i.end)) > 3*idleGap: // nothing has tested the exit in time
 		return
 	case cannotConnect(sign) && i.accepted.count <= 2*rejectionsToLimit: // no firewall is that strict, so the site flaps

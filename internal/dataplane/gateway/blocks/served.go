@@ -62,7 +62,7 @@ func (o *observation) accept(x *exit, e exitEvent, origin Origin, static bool) {
 	}
 	outage := s.history.served(x.ID, e.sent, o.now)
 	if outage != (site.Sign{}) {
-		o.note(gatewayapi.Recovered, outage)
+		o.recovered(outage)
 	}
 	if x.phase != working {
 		o.move(x, e, ask)
@@ -83,9 +83,24 @@ func (o *observation) accept(x *exit, e exitEvent, origin Origin, static bool) {
 	case together && wasRejected && !wasNew:
 		o.cameBack(x.Group)
 	case together && wasNew:
-		o.retestLasting(x.Group, origin)
+		o.retestLasting(x, origin)
 	}
 	o.retestSetAside(g, origin)
+}
+
+// recovered follows an outage with that sign. If a lower rate has not put it off, the rate that earlier ones have taught is revoked.
+func (o *observation) recovered(sign site.Sign) {
+	s := o.site
+	o.note(gatewayapi.Recovered, sign)
+	if sign.Outcome == site.Limited || sign.Outcome == site.Refused || !s.history.cameAtLowerRate() {
+		return
+	}
+	o.learn(meansOutage, sign)
+	if o.knows(meansLimit, sign) {
+		s.facts.forget(meansLimit, sign)
+		delete(s.notes, gatewayapi.Limits)
+		o.emit(LearnRate{Limit{gatewayapi.Limit{Revoked: true}, o.now}})
+	}
 }
 
 // cameBack follows the success of an old exit after all were rejected together. Whatever stopped them has ended, so that time does not
@@ -110,12 +125,13 @@ func (o *observation) cameBack(group string) {
 }
 
 // retestLasting follows the success of a new exit after all were rejected together. If the old ones are still rejected right now, the
-// address is the key.
-func (o *observation) retestLasting(group string, origin Origin) {
+// address is the key. The new one waits for their tests, because they would show nothing once it has used up a quota.
+func (o *observation) retestLasting(fresh *exit, origin Origin) {
 	for _, x := range o.site.paused {
-		if x.Group != group || x.phase != paused || !x.streak.lasting || x.streak.namesEnd() || x.shared.After(o.now) {
+		if x.Group != fresh.Group || x.phase != paused || !x.streak.lasting || x.streak.namesEnd() || x.shared.After(o.now) {
 			continue
 		}
+		fresh.tested = o.now.Add(testTime)
 		x.until = o.now
 		x.tested = time.Time{}
 		q := newInquiry(whyRejected, x.Exit, origin, o.site.controls.find(origin, x.Exit, o.now))

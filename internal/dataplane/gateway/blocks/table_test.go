@@ -27,14 +27,17 @@ func serve(s *blocks.Site, e blocks.Exit, now time.Time) {
 	s.Observe(&blocks.Served{Request: request(e, now), Grade: site.Served}, now)
 }
 
-// refuse challenges a request through e and its control requests, and returns the effects.
 func refuse(s *blocks.Site, e blocks.Exit, now time.Time) []blocks.Effect {
-	challenge := site.Sign{Outcome: site.Refused, Name: "challenge", Final: true}
-	effects := s.Observe(&blocks.Rejection{Request: request(e, now), Sign: challenge}, now)
+	return reject(s, e, site.Sign{Outcome: site.Refused, Name: "challenge", Final: true}, now)
+}
+
+// reject gives a request through e and its control requests that sign, and returns the effects.
+func reject(s *blocks.Site, e blocks.Exit, sign site.Sign, now time.Time) []blocks.Effect {
+	effects := s.Observe(&blocks.Rejection{Request: request(e, now), Sign: sign}, now)
 	for _, effect := range effects {
 		send, ok := effect.(blocks.SendControls)
 		for ok && s.NextStep(send.Inquiry, now).Kind == blocks.Urgent {
-			effects = append(effects, s.Observe(blocks.ControlResult{Inquiry: send.Inquiry, Exit: e, Summary: site.Summary{Sign: challenge}, Sent: now}, now)...)
+			effects = append(effects, s.Observe(blocks.ControlResult{Inquiry: send.Inquiry, Exit: e, Summary: site.Summary{Sign: sign}, Sent: now}, now)...)
 		}
 	}
 	return effects
@@ -98,5 +101,22 @@ func TestSite_BlocksALargeGroupAfterThreeExitsOrTenIfItHasWorked(t *testing.T) {
 		if refused != want {
 			t.Errorf("worked before: %t: blocked after %d exits, want %d", worked, refused, want)
 		}
+	}
+}
+
+// A new exit that is soon banned too must not end the evidence that it gives about the old ones.
+func TestSite_HoldsANewExitUntilThoseThatWereRejectedTogetherAreTested(t *testing.T) {
+	now := time.Now()
+	s := newSite(now)
+	old, fresh := blocks.Exit{ID: "old", Group: "own", GroupSize: 2}, blocks.Exit{ID: "new", Group: "own", GroupSize: 2}
+	serve(s, old, now)
+	for range 10 {
+		now = now.Add(20 * time.Second)
+		reject(s, old, site.Sign{Outcome: site.Limited, Name: "429"}, now)
+	}
+	now = now.Add(time.Second)
+	serve(s, fresh, now)
+	if soon, later := s.Standing(fresh, now).Access, s.Standing(fresh, now.Add(2*time.Second)).Access; soon != blocks.AwaitsTest || later != blocks.Open {
+		t.Errorf("the new exit has the standing %d, and %d two seconds later", soon, later)
 	}
 }
