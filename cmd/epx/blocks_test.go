@@ -88,12 +88,17 @@ func statusShowsALearnedRate(u *user) {
 	via, _ := url.Parse(u.epx("url", "--inspect", "--pool", "de"))
 	crawler := &http.Client{Transport: &http.Transport{Proxy: http.ProxyURL(via)}}
 	defer crawler.CloseIdleConnections()
-	for page := range 31 {
+	page := 0
+	fetch := func() {
+		page++
 		resp, err := crawler.Get(fmt.Sprint(site.URL, "/", page))
 		if err != nil || resp.StatusCode != http.StatusOK {
 			u.t.Fatalf("page %d: %v, %v", page, resp, err)
 		}
 		resp.Body.Close()
+	}
+	for range 31 {
+		fetch()
 	}
 
 	learned := func() (rate string) {
@@ -106,7 +111,10 @@ func statusShowsALearnedRate(u *user) {
 		}
 		return rate
 	}
-	eventually.True(u.t, "the status showing a learned rate", func() bool { return learned() != "" })
+	eventually.True(u.t, "the status showing a learned rate", func() bool {
+		fetch() // a rate is learned once the limited exit has worked again
+		return learned() != ""
+	})
 	var sample client.Activity
 	eventually.Succeeds(u.t, "epx top showing the rate limit", func() error {
 		u.decode(&sample, "top", "--site", host)

@@ -137,7 +137,9 @@ func (e *estimate) limit(l gatewayapi.Limit, gateways, exits int, now time.Time)
 	case tooFast, now.Add(-l.Age.Duration()).After(e.incidentEnds):
 		e.lower(l, now)
 		e.incidentEnds = now.Add(Far + max(e.window, minWindow))
-		e.compare(exits, e.base*float64(exits))
+		if e.phase != noisy { // that rate is no measurement
+			e.compare(exits, e.base*float64(exits))
+		}
 	}
 	if e.phase == guessed && !l.Isolated {
 		e.guess(m)
@@ -209,7 +211,7 @@ func (e *estimate) lower(l gatewayapi.Limit, now time.Time) {
 		e.ceiling = backOffSearching * limited
 	}
 	if now.After(e.incidentEnds) && e.payoff.isChance(limited, now) { // otherwise the last rate has had no time to help
-		next, base = noisy, limited
+		next, base = noisy, e.payoff.top
 	}
 	e.restart(next, base)
 }

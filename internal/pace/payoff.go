@@ -9,8 +9,11 @@ const (
 	// Each incident that undercuts adds 1 to a score, and any other takes off half as much. At chanceScore, the rejections are chance,
 	// unless they are more than mostChance of all requests.
 	chanceScore, mostChance = 5.0, 0.35
-	// The accepted rate must also still be falling, to uselessFall of what it was. Under a limit, it stays the same until the rejections stop.
-	uselessFall = 0.75
+	// The accepted rate must also still be falling, to uselessFall of what it was, and further if many requests are rejected.
+	// Under a limit, it stays the same until the rejections stop.
+	uselessFall = 0.9
+	// A rate has helped if the site has accepted so many turns for each rejection.
+	turnsThatHelp = 100
 	// sampleTurns is over about how many turns the share of rejections is compared with chance.
 	sampleTurns = 60
 )
@@ -19,8 +22,8 @@ const (
 type payoff struct {
 	// turns and rejected count from when the score was 0, or the recent ones once the rejections are chance.
 	turns, rejected int
-	// last is the rate of the last incident, and chance the share of rejections that no rate avoids.
-	score, last, chance float64
+	// last is the rate of the last incident, and top the highest since the score was 0. chance is the share of rejections that no rate avoids.
+	score, last, top, chance float64
 	// recent has the counts at the last incidents, the newest last.
 	recent [5]checkpoint
 }
@@ -43,15 +46,17 @@ func (p *payoff) isChance(rate float64, now time.Time) bool {
 		p.score = min(p.score+1.5, chanceScore)
 	}
 	p.last = rate
+	p.top = max(p.top, rate)
 	p.recent = [5]checkpoint(append(p.recent[1:], checkpoint{p.turns - p.rejected, p.rejected, now}))
 	oldest, middle, newest := p.recent[0], p.recent[2], p.recent[4]
-	acceptsLess := middle.rateUntil(newest) < uselessFall*oldest.rateUntil(middle)
+	hasHelped := newest.accepted-middle.accepted > turnsThatHelp*(newest.rejected-middle.rejected)
+	acceptsLess := middle.rateUntil(newest) < (uselessFall-p.share()/2)*oldest.rateUntil(middle)
 	acceptsMost := newest.accepted-middle.accepted > newest.rejected-middle.rejected
 	switch {
-	case p.score <= 0:
-		*p = payoff{last: rate}
+	case p.score <= 0, hasHelped:
+		*p = payoff{last: rate, top: rate}
 	case p.score >= chanceScore && p.share() <= mostChance && acceptsLess && acceptsMost:
-		*p = payoff{score: chanceScore / 2, chance: p.share()}
+		*p = payoff{score: chanceScore / 2, top: p.top, chance: p.share()}
 		return true
 	}
 	return false

@@ -44,7 +44,7 @@ func (o *observation) approachFor(r *Rejection, x *exit, g *group) approach {
 		return presume
 	case x.phase == paused:
 		return o.approachForTest(r, x, g)
-	case doubts >= r.Guesses, longEnds > 0 && r.RetryAfter >= longEnd:
+	case doubts >= r.Guesses, longEnds > 0 && r.RetryAfter >= longEnd, r.Sign.NamesEnd && !knownLimit && r.isDueForControl():
 		return ask
 	case mayBeLogin && x.served && o.frequency(r.Sign) != rarely: // only a control tells the login from the exit
 		return ask
@@ -60,11 +60,10 @@ func (o *observation) approachFor(r *Rejection, x *exit, g *group) approach {
 
 // approachForTest is approachFor if r has tested a paused exit. If every client holds a URL that never works, only a control can clear the exit.
 func (o *observation) approachForTest(r *Rejection, x *exit, g *group) approach {
-	const triesPerControl = 8
 	doubts, _ := r.doubts()
 	noURLHasWorked := x.incident != nil && len(x.incident.proven) == 0 && !o.knows(meansLimit, r.Sign) && g.phase != open
 	switch {
-	case r.Sign.Outcome != x.streak.sign.Outcome, (len(r.Earlier)+1)%triesPerControl == 0, r.isSuspect() && doubts > 1:
+	case r.Sign.Outcome != x.streak.sign.Outcome, r.isDueForControl(), r.isSuspect() && doubts > 1:
 		return ask
 	case r.Sign.NamesEnd:
 		return presume
@@ -72,6 +71,16 @@ func (o *observation) approachForTest(r *Rejection, x *exit, g *group) approach 
 		return ask
 	}
 	return presume
+}
+
+// isDueForControl reports whether the request has had so many tries that its URL should be checked. A stated end pauses each exit that the
+// request tries, so that is done sooner, and always once a control has blamed the request.
+func (r *Rejection) isDueForControl() bool {
+	tries := len(r.Earlier) + 1
+	if r.Sign.NamesEnd {
+		return !r.isFirst() || tries%4 == 0
+	}
+	return tries%8 == 0
 }
 
 // doubts counts the earlier rejections of the request that have got no control request, and that the exit has not turned out to have

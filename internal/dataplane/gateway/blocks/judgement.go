@@ -15,7 +15,7 @@ func (o *observation) blame(r *Rejection, j Judgement) {
 		j = Judgement{Verdict: Paused, OnLogin: true}
 	}
 	mayBeLimit := !o.knows(meansBadURL, r.Sign) && (r.Sign.NamesEnd || o.frequency(r.Sign) != rarely)
-	if j.Verdict == Forbidden && mayBeLimit && (!j.Unproven || r.Login != 0) {
+	if j.Verdict == Forbidden && mayBeLimit && (!j.Unproven && r.Body == 0 || r.Login != 0) {
 		j.Verdict = Occasional
 	}
 	switch {

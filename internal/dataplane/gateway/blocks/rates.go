@@ -63,7 +63,11 @@ func (o *observation) learnFrom(i *incident) {
 	}
 	known, atExit := o.knows(meansLimit, sign), x.meter.recent.count()
 	saysLimit := sign.Outcome == site.Limited
-	limitsExit := saysLimit && sign.NamesEnd || i.inARow() >= rejectionsToLimit || atExit >= frequentAtExit || known && atExit >= several
+	inARow, frequent := rejectionsToLimit, frequentAtExit
+	if t := traitsOf(sign); t.oftenChance && t.lastingAfter == 0 { // errors such as 502 come in clusters
+		inARow, frequent = rejectionsToLimit+2, frequentAtSite
+	}
+	limitsExit := saysLimit && sign.NamesEnd || i.inARow() >= inARow || atExit >= frequent || known && atExit >= several
 	stoppedAll := s.history.inOutage(i.began) && len(s.exits) > 1 || i.together && saysLimit
 	limitsSite := stoppedAll || repeated && s.rates.recent.count() >= frequentAtSite
 	l := Limit{At: i.began}

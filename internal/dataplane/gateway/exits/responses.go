@@ -180,7 +180,7 @@ func (t *Try) takeJudgement() (blocks.Judgement, <-chan struct{}) {
 	if j.OnLogin {
 		r.floor = 0
 	}
-	if j.Unproven {
+	if j.Unproven || j.Verdict == blocks.Unknown && hasBody {
 		r.passed.unproven = append(r.passed.unproven, t)
 	}
 	return j, m.view.changed
