@@ -74,7 +74,7 @@ func TestAnExitMovesBetweenItsPhases(t *testing.T) {
 		{"the group of a working exit is served", exitState{phase: working}, event(groupServed, none, 2), exitFacts{}, working, noEffect},
 		{"a banned exit is banned once", in(banned, challenge), event(confirmed, challenge, 2), worked(ask), banned, noEffect},
 		{"a banned exit passes its test", in(banned, forbidden), event(cleared, none, 0.5), exitFacts{}, working, liftBan},
-		{"a refusal after the cooldown starts anew", in(banned, forbidden), event(requestRejected, forbidden, 600), worked(presume), paused, beginPause},
+		{"a refusal after the cooldown begins a new streak", in(banned, forbidden), event(requestRejected, forbidden, 600), worked(presume), paused, beginPause},
 	} {
 		if got, effect := c.from.next(c.event, c.facts); got.phase != c.phase || effect != c.effect {
 			t.Errorf("%s: phase %d with effect %d, want %d with %d", c.name, got.phase, effect, c.phase, c.effect)
