@@ -43,7 +43,7 @@ type Try struct {
 	isTest bool
 	// loginLimited says that the site limits the request's credentials.
 	loginLimited bool
-	// hasTurn says that a check has got its turn at a paced site together with the try.
+	// hasTurn says that the try has already waited for pacing, so that its control request does not wait again.
 	hasTurn bool
 	// position is that in openTries.
 	position int
