@@ -13,7 +13,9 @@ const (
 	// NotSent means that no byte of the request was sent.
 	NotSent Progress = iota
 	Sent
-	// Answered means that the site has responded, or may have.
+	// Informed means that the site has sent only interim responses.
+	Informed
+	// Answered means that the site may have sent its final response.
 	Answered
 )
 

@@ -14,7 +14,7 @@ const peekTime = time.Second
 type Response struct {
 	Head
 	Body Body
-	// Informed says that the client has got an interim response before this one.
+	// Informed says that the site has sent an interim response before this one.
 	Informed bool
 	// Tunnel is the connection to the site after a CONNECT or a 101, and otherwise nil. Closing the body closes it. Meter, unless it is
 	// nil, must be told of the bytes that cross it.

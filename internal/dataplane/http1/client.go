@@ -185,10 +185,10 @@ func (c *call) receive() *message.RoundTripError {
 			return &message.RoundTripError{Err: err, Progress: progress}
 		}
 		if !h.Interim() {
-			c.accept(progress == message.Answered)
+			c.accept(progress == message.Informed)
 			return nil
 		}
-		progress = message.Answered
+		progress = message.Informed
 		if req.Inform == nil {
 			continue
 		}

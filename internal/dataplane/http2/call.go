@@ -192,10 +192,10 @@ func (x *Call) awaitResponse(received uint64) *message.RoundTripError {
 		req.Client.Touch()
 		x.hop.Meter.Moved(1)
 		if !head.Interim() {
-			x.response = message.Response{Head: head, Body: x, Informed: progress == message.Answered}
+			x.response = message.Response{Head: head, Body: x, Informed: progress == message.Informed}
 			return nil
 		}
-		progress = message.Answered
+		progress = message.Informed
 		if req.Inform == nil {
 			continue
 		}

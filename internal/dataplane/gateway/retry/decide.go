@@ -252,7 +252,7 @@ func (f *failures) add(t *failedTry, help remedy, wait exits.Wait) {
 
 func (s *State) afterRejection(o *Outcome) Action {
 	a := Action{Step: AwaitVerdict}
-	if !s.mayRepeat(o.Informed, o.MaxTries) || s.Binding == StrictSession && o.Sign.Outcome == site.Refused && !o.Sign.NamesEnd {
+	if !s.mayRepeat(o.MaxTries) || s.Binding == StrictSession && o.Sign.Outcome == site.Refused && !o.Sign.NamesEnd {
 		a.Step = Relay
 	} else {
 		s.noteResponse()

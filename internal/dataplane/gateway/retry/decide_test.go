@@ -187,7 +187,6 @@ func TestDecide(t *testing.T) {
 		"and a POST that was not sent waits":        {order, 4, []event{downSite, held}, "verdict (nobody), retry"},
 		"a blocked POST":                            {order, 4, []event{blocked}, "relay"},
 		"a blocked strict session":                  {bound(page, StrictSession), 4, []event{blocked}, "relay"},
-		"a block after an interim response":         {page, 4, []event{blocked.with(func(e *event) { e.Informed = true })}, "relay"},
 		"maxTries 1":                                {page, 1, []event{short}, "relay"},
 		"a limited POST":                            {order, 4, []event{short}, "relay"},
 		"the pauses grow although the end does not": {page, 4, slices.Repeat([]event{short, held}, 5), "verdict, retry, verdict, retry, verdict, retry, verdict, retry in 2s, verdict, retry in 4s"},

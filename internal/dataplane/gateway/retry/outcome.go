@@ -30,8 +30,7 @@ type Outcome struct {
 	Aborted *message.Failure
 	// Sign is set for Rejected, and for a failure of an inspected request that the site may have caused.
 	Sign site.Sign
-	// Informed, which is as in message.Response, and RetryAfter are set for Rejected.
-	Informed   bool
+	// RetryAfter is set for Rejected.
 	RetryAfter time.Duration
 	// Judgement is set for Judged. Its verdict is blocks.Undecided if there was none in time.
 	blocks.Judgement

@@ -191,12 +191,12 @@ func (s *State) attempt(now time.Time) *transport.Attempt {
 
 // checksSilence reports whether silence is looked into, which is only worth it if the request could be sent again.
 func (s *State) checksSilence(maxTries int) bool {
-	return s.inspected() && s.mayRepeat(false, maxTries) && !s.slow
+	return s.inspected() && s.mayRepeat(maxTries) && !s.slow
 }
 
-// mayRepeat reports whether a response may be kept from the client. informed says that the client has got an interim one.
-func (s *State) mayRepeat(informed bool, maxTries int) bool {
-	return s.Repeat == Always && !informed && !s.BestEffort && s.phase != lastResort && maxTries > 1
+// mayRepeat reports whether a response may be kept from the client.
+func (s *State) mayRepeat(maxTries int) bool {
+	return s.Repeat == Always && !s.BestEffort && s.phase != lastResort && maxTries > 1
 }
 
 // withheld notes that a response was kept from the client, and whether all of it is in memory.

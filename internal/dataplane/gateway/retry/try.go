@@ -160,7 +160,7 @@ func (r *run) inspect(ctx context.Context, attempt *transport.Attempt) Outcome {
 	r.req.Responses++
 	r.req.Classification = summary.Classification
 	resp.Fields = slices.DeleteFunc(resp.Fields, isOwnField)
-	mayRepeat := r.state.mayRepeat(resp.Informed, t.Site().MaxTries())
+	mayRepeat := r.state.mayRepeat(t.Site().MaxTries())
 	if summary.Outcome == site.Normal && mayRepeat {
 		if err := awaitEnd(resp); err != nil {
 			resp.Body.Close()
@@ -185,7 +185,6 @@ func (r *run) inspect(ctx context.Context, attempt *transport.Attempt) Outcome {
 		return Outcome{Kind: Normal}
 	default:
 		outcome := r.outcome(ctx, Rejected)
-		outcome.Informed = resp.Informed
 		outcome.Sign = summary.Sign
 		outcome.RetryAfter = summary.RetryAfter
 		return outcome

@@ -71,7 +71,7 @@ const (
 	Connected
 	// Sent means that at least one byte of the request was sent.
 	Sent
-	// Answered means that the client has got an interim response, or that the site may have responded.
+	// Answered means that the site may have sent its final response.
 	Answered
 )
 

@@ -228,6 +228,9 @@ func (t *Transport) send(ctx context.Context, req *message.Request, a *Attempt, 
 			return wire.Established(conn.exclusive), nil
 		}
 		resp, failed := t.sendOn(ctx, conn, req, a, viaTunnel)
+		if failed == nil && resp.Informed || failed != nil && failed.Progress == message.Informed {
+			req.Inform = nil // some clients accept only a few interim responses, so they get those of one try
+		}
 		switch {
 		case failed == nil:
 			a.progress = Sent
@@ -249,7 +252,7 @@ func (t *Transport) send(ctx context.Context, req *message.Request, a *Attempt, 
 	}
 }
 
-var progressOf = [...]Progress{message.NotSent: Connected, message.Sent: Sent, message.Answered: Answered}
+var progressOf = [...]Progress{message.NotSent: Connected, message.Sent: Sent, message.Informed: Sent, message.Answered: Answered}
 
 // sendOn speaks the HTTP version of conn.
 func (t *Transport) sendOn(ctx context.Context, conn connection, req *message.Request, a *Attempt, viaTunnel bool) (*message.Response, *message.RoundTripError) {
