@@ -164,6 +164,30 @@ func TestAffinity_OtherRequestsRotate(t *testing.T) {
 	}
 }
 
+func TestAffinity_ACookieThatEachResponseRenewsKeepsItsExitUnlessItIsALoadBalancers(t *testing.T) {
+	for names, exits := range map[string]int{
+		"AWSALB AWSALBCORS AWSALBAPP-0 __cf_bm BIGipServerpool ARRAffinitySameSite": 2,
+		"_shop_session":             1,
+		"AWSALB _shop_session":      1,
+		"AWSELBAuthSessionCookie-0": 1,
+	} {
+		t.Run(names, func(t *testing.T) {
+			w := newWeb(t, func(rw http.ResponseWriter, v visit) {
+				for name := range strings.FieldsSeq(names) {
+					http.SetCookie(rw, &http.Cookie{Name: name, Value: fmt.Sprint(v.exit, v.earlier), Path: "/"})
+				}
+			})
+			w.addExits("a", "b")
+			c := w.startInspector().withCookies("")
+			c.do(http.MethodPost, "/search", strings.NewReader("q=shoes"))
+			for n := range 6 {
+				c.get(numbered(n))
+			}
+			w.want("exits", fmt.Sprint(w.exitsOf("shop.test")), fmt.Sprint(exits))
+		})
+	}
+}
+
 func TestAffinity_ACookieMeansNothingForAnotherPrincipal(t *testing.T) {
 	w := newWeb(t, loginSite)
 	w.addExits("a", "b")

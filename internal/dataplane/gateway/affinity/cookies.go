@@ -44,11 +44,12 @@ func (s *Stage) findLogin(req *pipeline.Request) (found login) {
 	return found
 }
 
-// addCookies binds those that resp sets to a. Unless only is nil, it binds none with another name.
+// addCookies binds the cookies that resp sets to a, except those of load balancers and CDNs. Unless only is nil, it binds none with
+// another name.
 func (s *Stage) addCookies(req *pipeline.Request, resp *message.Head, a *exits.Affinity, only []string, now time.Time) {
 	domain := registeredDomain(req.SiteHost)
 	for name, value := range cookies(resp, "Set-Cookie") {
-		if value != "" && (only == nil || slices.Contains(only, name)) {
+		if value != "" && !isInfrastructureCookie(name) && (only == nil || slices.Contains(only, name)) {
 			s.cookies.put(req.From.Principal, s.cookies.key(req.From, domain, name, value), a, now)
 		}
 	}
