@@ -19,7 +19,7 @@ const pageBytes, headBytes = 100_000, 300
 
 // sites is the transport.Sender of all gateways. Every host has the same model.
 type sites struct {
-	model               model
+	model, robotsModel  model
 	robots              string
 	roundTrip, pageTime time.Duration
 	// jitter is the part by which the time for a page varies.
@@ -34,7 +34,7 @@ type sites struct {
 }
 
 func newSites(s *setup) *sites {
-	return &sites{model: s.model, robots: s.robots, roundTrip: s.roundTrip, pageTime: s.pageTime, jitter: s.jitter, busy: map[string]int{}}
+	return &sites{model: s.model, robotsModel: s.robotsModel, robots: s.robots, roundTrip: s.roundTrip, pageTime: s.pageTime, jitter: s.jitter, busy: map[string]int{}}
 }
 
 // stream ends its context when it is cut.
@@ -65,12 +65,12 @@ func (s *sites) RoundTrip(ctx context.Context, req *message.Request, a *transpor
 	if !a.User.Attach(conn) || !sleep(ctx, s.roundTrip/2) {
 		return nil, &transport.Fault{}
 	}
-	if req.Path == "/robots.txt" {
-		return &message.Response{Head: message.Head{Status: http.StatusOK, Length: int64(len(s.robots))}, Body: &message.Buffer{Content: []byte(s.robots)}}, nil
-	}
 	address, _, _ := strings.Cut(a.Proxy.Host, ".")
 	address += a.Exit
 	r := s.arrive(address, req)
+	if r == nil && req.Path == "/robots.txt" {
+		return &message.Response{Head: message.Head{Status: http.StatusOK, Length: int64(len(s.robots))}, Body: &message.Buffer{Content: []byte(s.robots)}}, nil
+	}
 	size := 0
 	switch {
 	case r == nil:
@@ -117,12 +117,18 @@ func silence(ctx context.Context, a *transport.Attempt) *transport.Fault {
 func (s *sites) arrive(address string, req *message.Request) *rejection {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.requests++
 	cookie := cookieOf(req)
 	v := &visit{address: address, host: req.Authority, url: req.Path, now: time.Now(), cookie: cookie, busy: s.busy[address], allBusy: s.allBusy, cookieBusy: s.busy[cookie]}
 	if body, posted := req.Body.(*message.Buffer); posted {
 		v.url = string(body.Content)
 	}
+	if req.Path == "/robots.txt" {
+		if s.robotsModel == nil {
+			return nil
+		}
+		return s.robotsModel(v)
+	}
+	s.requests++
 	r := s.model(v)
 	if r != nil {
 		s.rejected++

@@ -61,8 +61,10 @@ type setup struct {
 	manyHosts bool
 	// posts asks for each page with a POST to one URL, and repeatable lists that in a Site.
 	posts, repeatable bool
-	// robots, unless it is empty, is a robots.txt that a Site obeys. The model does not see the requests for it.
-	robots string
+	// robots, unless it is empty, is a robots.txt that a Site obeys. The model does not see the requests for it, but robotsModel can
+	// reject them.
+	robots      string
+	robotsModel model
 }
 
 // between returns a whole number from low to high.
@@ -82,6 +84,8 @@ type result struct {
 	blockedTries int
 	// slowest is the longest time for one page.
 	slowest time.Duration
+	// failures counts the gateway's own responses by their codes.
+	failures map[string]int
 }
 
 func (r *result) String() string {
@@ -186,7 +190,7 @@ func (w *world) stop() {
 }
 
 func newWorld(t *testing.T, s setup) *world {
-	w := &world{T: t, setup: s, fleet: fleet.NewStore(), result: result{setup: s}}
+	w := &world{T: t, setup: s, fleet: fleet.NewStore(), result: result{setup: s, failures: map[string]int{}}}
 	w.sites = newSites(&s)
 	api := w.startOperator()
 	for i := range s.members {
@@ -348,6 +352,12 @@ func (w *world) note(delivered bool, took time.Duration) {
 	}
 }
 
+func (w *world) noteFailure(f *message.Failure) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.result.failures[fmt.Sprint(f.Status, " ", f.Code)]++
+}
+
 // fetch reports whether the client has got the page.
 func (w *world) fetch(client, page int) bool {
 	user := w.access.Username + ",inspect" + w.parameters
@@ -362,6 +372,7 @@ func (w *world) fetch(client, page int) bool {
 	defer route.Close()
 	resp, failed := route.RoundTrip(w.Context(), w.request(page))
 	if failed != nil {
+		w.noteFailure(failed)
 		return false
 	}
 	defer resp.Body.Close()

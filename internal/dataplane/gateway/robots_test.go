@@ -58,7 +58,7 @@ func TestRobots_AreFetchedOnceForEachHostAndObeyed(t *testing.T) {
 }
 
 func TestRobots_WhatEachResponseForTheFileMeans(t *testing.T) {
-	const obeyed, missing, unavailable = "200 403", "200 200", "403 403"
+	const obeyed, missing, unavailable = "200 403", "200 200", "503 503"
 	redirect := func(times int) func(http.ResponseWriter, visit) {
 		return func(w http.ResponseWriter, v visit) {
 			if n := len(v.URL.Path) - len("/robots.txt"); n < times {
@@ -98,7 +98,7 @@ func TestRobots_WhatEachResponseForTheFileMeans(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w := newPoliteWeb(t, c.robots, echoExit)
 			w.addExits("a", "b")
-			client := w.startInspector().crawler("")
+			client := w.startInspector().crawler(map[string]string{unavailable: ",wait=0"}[c.want])
 			w.want("an open and a private page", fmt.Sprint(client.get("/page").StatusCode, client.get("/private").StatusCode), c.want)
 		})
 	}
@@ -127,10 +127,45 @@ func TestRobots_ABannedExitsResponseIsNoMissingFile(t *testing.T) {
 	w := newPoliteWeb(t, unlessBanned(serve(privateRule+"Allow: /page")), unlessBanned(echoExit))
 	w.addExit("banned")
 	w.addExit("new", func(p *fleet.Proxy) { p.Tier = 1; p.Pool = "dear" })
-	w.want("with only the banned exit", w.startInspector().crawler(",name=banned").get("/page").String(), disallowed)
+	w.want("with only the banned exit", w.startInspector().crawler(",name=banned").get("/page").Status, "403 Forbidden")
 	c := w.startInspector().crawler("")
 	w.want("a private page", c.get("/private").String(), disallowed)
 	w.want("an open one", c.get("/page").body, "new")
+}
+
+func TestRobots_TheFileIsFetchedWithTheFieldsThatDescribeTheClientAndNoOthers(t *testing.T) {
+	demandLanguage := func(respond func(http.ResponseWriter, visit)) func(http.ResponseWriter, visit) {
+		return func(w http.ResponseWriter, v visit) {
+			if v.Header.Get("Accept-Language") == "" {
+				w.WriteHeader(http.StatusForbidden)
+			} else {
+				respond(w, v)
+			}
+		}
+	}
+	w := newPoliteWeb(t, demandLanguage(serve(privateRule)), demandLanguage(echoExit))
+	w.addExit("a")
+	c := w.startInspector().crawler("")
+	c.header = http.Header{
+		"Accept-Language": {"de"}, "User-Agent": {"mybot/1"}, "Sec-Ch-Ua-Mobile": {"?0"}, "Accept": {"application/json"}, "Accept-Encoding": {"br, gzip"},
+		"Cookie": {"id=1"}, "Authorization": {"Bearer 1"}, "X-Api-Key": {"1"}, "Range": {"bytes=0-1"},
+	}
+	w.want("a private and an open page", fmt.Sprint(c.get("/private"), ", ", c.get("/page")), disallowed+", 200 1")
+	w.want("the fields for the file", fmt.Sprint(w.seen()[0].Header),
+		"map[Accept:[*/*] Accept-Encoding:[gzip] Accept-Language:[de] Sec-Ch-Ua-Mobile:[?0] User-Agent:[mybot/1]]")
+}
+
+func TestRobots_AFailureForOneClientDoesNotHoldForAnother(t *testing.T) {
+	w := newPoliteWeb(t, func(rw http.ResponseWriter, v visit) {
+		if v.exit == "broken" {
+			rw.WriteHeader(http.StatusInternalServerError)
+		}
+	}, echoExit)
+	w.setSite(site.Spec{Robots: "mybot", MaxTries: 1})
+	w.addExits("broken", "a")
+	g, _ := w.startStoppedInspector()
+	w.want("through the broken exit", g.crawler(",name=broken,wait=0").get("/page").String(), "503 robots_unavailable")
+	w.want("through the other", g.crawler(",name=a").get("/page").String(), "200 1")
 }
 
 func TestRobots_OldRulesStayWhileTheSiteFails(t *testing.T) {

@@ -52,13 +52,13 @@ var HostNotAllowed = of(http.StatusForbidden, gatewayapi.CodeHostNotAllowed, "th
 
 // The responses to a request that a Site does not allow.
 var (
-	RefusedBySite     = of(http.StatusForbidden, gatewayapi.CodeRefusedBySite, "the Site of this host refuses this kind of request")
-	RobotsDisallowed  = of(http.StatusForbidden, gatewayapi.CodeRobotsDisallowed, "the host's robots.txt disallows this URL")
-	RobotsUnavailable = &message.Failure{
-		Status: http.StatusForbidden, Code: gatewayapi.CodeRobotsDisallowed, RetryAfter: 30,
-		Text: "the host's robots.txt could not be read because the site fails, is unreachable or blocks the request, which disallows every URL for now",
-	}
+	RefusedBySite    = of(http.StatusForbidden, gatewayapi.CodeRefusedBySite, "the Site of this host refuses this kind of request")
+	RobotsDisallowed = of(http.StatusForbidden, gatewayapi.CodeRobotsDisallowed, "the host's robots.txt disallows this URL")
 )
+
+// RobotsUnavailable is the response to a request whose host's rules are not known. It is no refusal, so that crawlers try again.
+var RobotsUnavailable = retryAfter(30*time.Second, "robots_unavailable",
+	"the host's robots.txt could not be read because the site fails, is unreachable or blocks the request; the request was not sent")
 
 // IsSites reports whether f says that the site cannot be reached, or does not respond properly.
 func IsSites(f *message.Failure) bool {

@@ -1,6 +1,7 @@
 package robots
 
 import (
+	"cmp"
 	"container/list"
 	"sync"
 	"time"
@@ -10,12 +11,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
 
-const (
-	// maxCached bounds the bytes of all files, each of which counts at least entrySize.
-	maxCached, entrySize = 32 << 20, 600
-	// fileLifetime is well within the day that RFC 9309 allows. A file that could not be fetched is tried again after failureLifetime.
-	fileLifetime, failureLifetime = time.Hour, 30 * time.Second
-)
+// maxCached bounds the bytes of all files, each of which counts at least entrySize.
+const maxCached, entrySize = 32 << 20, 600
 
 // hostKey is what a Crawl-delay applies to.
 type hostKey struct{ namespace, host string }
@@ -27,21 +24,25 @@ type key struct {
 	// address, authority and secure say which server has it.
 	address, authority string
 	secure             bool
+	reader
 }
 
-// file is what is known about a robots.txt. It does not change.
-type file struct {
-	rules
-	// unavailable says that the site has never delivered it, nor said that there is none. That disallows everything.
-	unavailable bool
-	expires     time.Time
+// reader is equal for the clients that have the same exits. All readers share known rules, but each has its own fetches and failures, so
+// that its exits and header fields affect no other.
+type reader struct{ principal, selector string }
+
+// shared returns the key under which known rules are kept.
+func (k key) shared() key {
+	k.reader = reader{}
+	return k
 }
 
 type entry struct {
 	key
 	*file
-	principal string
-	size      int
+	// owner is the principal that has caused the entry.
+	owner string
+	size  int
 }
 
 // holding has the entries that one principal has caused, the least recently used first.
@@ -68,29 +69,33 @@ func NewCache(sites *site.Holder) *Cache {
 	return &Cache{sites: sites, entries: map[key]*list.Element{}, byPrincipal: map[string]*holding{}, delaying: map[hostKey]*file{}}
 }
 
-// get returns nil if the file is not known. It may have expired.
+// get returns the known file, or else what the reader of k has found, or else nil. The file may have expired.
 func (c *Cache) get(k key) *file {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	element := c.entries[k]
+	element := cmp.Or(c.entries[k.shared()], c.entries[k])
 	if element == nil {
 		return nil
 	}
 	e := entryOf(element)
-	c.byPrincipal[e.principal].entries.MoveToBack(element)
+	c.byPrincipal[e.owner].entries.MoveToBack(element)
 	if e.delay > 0 && k.isOwn() {
 		c.delaying[k.hostKey] = e.file
 	}
 	return e.file
 }
 
-func (c *Cache) put(principal string, k key, f *file) {
+func (c *Cache) put(k key, f *file) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if old := c.entries[k]; old != nil {
-		c.remove(old)
+	principal := k.principal
+	c.remove(c.entries[k])
+	if f.state == known {
+		k = k.shared()
+		c.remove(c.entries[k])
 	}
-	e := &entry{key: k, file: f, principal: principal, size: entrySize + len(k.host) + len(k.address) + len(k.authority) + f.size()}
+	k = k.clone()
+	e := &entry{key: k, file: f, owner: principal, size: entrySize + len(k.host) + len(k.address) + len(k.authority) + len(k.selector) + f.size()}
 	for c.size > 0 && c.size+e.size > maxCached {
 		largest := fair.Largest(c.byPrincipal, func(h *holding) int { return h.size }, principal)
 		c.remove(c.byPrincipal[largest].entries.Front())
@@ -106,15 +111,19 @@ func (c *Cache) put(principal string, k key, f *file) {
 	}
 }
 
+// remove does nothing if element is nil.
 func (c *Cache) remove(element *list.Element) {
+	if element == nil {
+		return
+	}
 	e := entryOf(element)
-	own := c.byPrincipal[e.principal]
+	own := c.byPrincipal[e.owner]
 	own.entries.Remove(element)
 	own.size -= e.size
 	c.size -= e.size
 	delete(c.entries, e.key)
 	if own.size == 0 {
-		delete(c.byPrincipal, e.principal)
+		delete(c.byPrincipal, e.owner)
 	}
 	if c.delaying[e.hostKey] == e.file {
 		delete(c.delaying, e.hostKey)

@@ -28,10 +28,11 @@ const (
 )
 
 // fetch sends inspected requests for the file, so that blocked ones are retried. It returns a failure only if the site is not the cause.
-func (s *Stage) fetch(ctx context.Context, from *pipeline.Request, k key) (*file, *message.Failure) {
+// through, unless it is nil, names the exit to try first.
+func (s *Stage) fetch(ctx context.Context, from *pipeline.Request, k key, through *exits.Affinity) (*file, *message.Failure) {
 	limited, cancel := context.WithCancel(ctx)
 	defer cancel()
-	defer s.o.Clock.AfterFunc(from.From.Wait+fetchTime, cancel).Stop()
+	defer s.o.Clock.AfterFunc(s.waitLeft(from)+fetchTime, cancel).Stop()
 	location := &url.URL{Scheme: "http", Host: k.authority, Path: filePath}
 	to := message.Destination{Host: from.Host, Address: k.address}
 	if k.secure && s.speaksTLS(limited, from, k) {
@@ -41,8 +42,9 @@ func (s *Stage) fetch(ctx context.Context, from *pipeline.Request, k key) (*file
 	}
 	for redirects := range maxRedirects + 1 {
 		req := s.requestFor(from, k, location, to)
-		if refused := from.Filters.Check(req); refused != nil {
-			return nil, afterRedirects(refused, redirects, to.Host)
+		req.Affinity = through
+		if rejected := from.Filters.Check(req); rejected != nil {
+			return nil, afterRedirects(rejected, redirects, to.Host)
 		}
 		resp, failed := s.next.RoundTrip(limited, req)
 		switch {
@@ -50,8 +52,10 @@ func (s *Stage) fetch(ctx context.Context, from *pipeline.Request, k key) (*file
 			return nil, failure.NothingFree
 		case failed != nil && !failure.IsSites(failed):
 			return nil, failed
+		case failed != nil && redirects == 0 && req.Responses == 0:
+			return &file{state: unreachable}, nil
 		case failed != nil:
-			return &file{unavailable: true}, nil
+			return &file{state: failing}, nil
 		}
 		f, next := s.read(req, resp, k.agent, cancel)
 		if ctx.Err() != nil {
@@ -67,6 +71,11 @@ func (s *Stage) fetch(ctx context.Context, from *pipeline.Request, k key) (*file
 		to = destinationOf(location)
 	}
 	return &file{}, nil
+}
+
+// waitLeft returns how much longer the client of req may wait.
+func (s *Stage) waitLeft(req *pipeline.Request) time.Duration {
+	return max(req.From.Wait-s.o.Clock.Since(req.Record.Arrived), 0)
 }
 
 // speaksTLS tries a handshake if from is a tunnel whose port does not tell. That is not inspected, so its failure counts against no site.
@@ -86,12 +95,12 @@ func (s *Stage) speaksTLS(ctx context.Context, from *pipeline.Request, k key) bo
 }
 
 // afterRedirects says that the client is refused for another host than it has asked for.
-func afterRedirects(refused *message.Failure, redirects int, host string) *message.Failure {
+func afterRedirects(rejected *message.Failure, redirects int, host string) *message.Failure {
 	if redirects == 0 {
-		return refused
+		return rejected
 	}
-	explained := *refused
-	explained.Text = fmt.Sprintf("the host's robots.txt redirects to %.253q, for which %s", host, refused.Text)
+	explained := *rejected
+	explained.Text = fmt.Sprintf("the host's robots.txt redirects to %.253q, for which %s", host, rejected.Text)
 	return &explained
 }
 
@@ -109,26 +118,19 @@ func destinationOf(u *url.URL) message.Destination {
 	return to
 }
 
-// requestFor returns a request through the exits of one namespace. Of the client's fields it has only User-Agent, because a redirect can
-// lead to another host.
+// requestFor returns a request through the exits of one namespace.
 func (s *Stage) requestFor(from *pipeline.Request, k key, location *url.URL, to message.Destination) *pipeline.Request {
-	agent := k.agent
-	if own := from.Find("User-Agent"); own != nil {
-		agent = own.Value
-	}
 	if to.Inside == message.TLSTunnel {
 		to.Mirror = from.Mirror
 	}
 	client := exits.Client{
 		Principal: from.From.Principal, Password: from.From.Password, Filter: from.From.Filter, Selector: from.From.Selector + ",only " + k.namespace,
-		Mirror: from.From.Mirror, Wait: from.From.Wait,
+		Mirror: from.From.Mirror, Wait: s.waitLeft(from),
 	}
 	client.Filter.Namespaces = []string{k.namespace}
 	req := &pipeline.Request{
 		Request: &message.Request{
-			Head: message.Head{Method: http.MethodGet, Fields: []message.Field{
-				{Name: "Host", Value: location.Host, Kind: message.Host}, {Name: "User-Agent", Value: agent}, {Name: "Accept", Value: "*/*"},
-			}},
+			Head:  message.Head{Method: http.MethodGet, Fields: fieldsFor(&from.Head, location.Host, k.agent)},
 			Style: from.Style, Destination: to, Authority: location.Host, Path: strings.ReplaceAll(location.RequestURI(), " ", "%20"), Client: message.NoClient{},
 		},
 		From: &client, SiteHost: message.CanonicalHost(cmp.Or(to.ServerName, to.Host)), Inspected: true, Undelayed: true, Filters: from.Filters,
@@ -141,12 +143,16 @@ func (s *Stage) requestFor(from *pipeline.Request, k key, location *url.URL, to 
 // read closes resp, and returns the file or else where it has moved. abort ends the request.
 func (s *Stage) read(req *pipeline.Request, resp *message.Response, agent string, abort func()) (_ *file, location string) {
 	defer resp.Body.Close()
-	// A refusal may be a ban of the exit, unless a control request has got through.
-	forbidden := req.Record.Forbidden() && resp.Status/100 == 4
-	blocked := req.Classification.Result != site.OK && !forbidden
-	switch moved := resp.Find("Location"); {
-	case blocked, resp.Status >= http.StatusInternalServerError:
-		return &file{unavailable: true}, ""
+	result, moved := req.Classification.Result, resp.Find("Location")
+	switch {
+	case resp.Status == http.StatusTooManyRequests && result != site.Banned:
+		return &file{state: failing}, ""
+	case resp.Status/100 == 4 && req.Record.Forbidden(): // a control request has got through, so the exit is not banned
+		return &file{}, ""
+	case result == site.Banned, result != site.OK && resp.Status == http.StatusForbidden:
+		return &file{state: refused}, ""
+	case result != site.OK, resp.Status >= http.StatusInternalServerError:
+		return &file{state: failing}, ""
 	case resp.Status/100 == 3 && moved != nil:
 		return nil, moved.Value
 	case resp.Status/100 != 2:
@@ -155,7 +161,7 @@ func (s *Stage) read(req *pipeline.Request, resp *message.Response, agent string
 	defer s.o.Clock.AfterFunc(readTime, abort).Stop()
 	var body limitedBuffer
 	if err := resp.Body.Stream(&body); err != nil && !errors.Is(err, errFull) {
-		return &file{unavailable: true}, ""
+		return &file{state: failing}, ""
 	}
 	return &file{rules: parse(textOf(body.Content), agent)}, ""
 }

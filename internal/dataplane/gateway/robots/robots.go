@@ -1,6 +1,6 @@
 // Package robots makes requests obey the robots.txt of their host (RFC 9309), where a Site asks for that. The Stage fetches each file
-// through the rest of the pipeline (fetch.go), keeps its rules (rules.go) in a Cache (cache.go), and refuses what they disallow. Package
-// exits applies the Crawl-delay.
+// through the rest of the pipeline (fetch.go), keeps its state (file.go) and its rules (rules.go) in a Cache (cache.go), and refuses what
+// they disallow. If a site refuses the file, a trial (trial.go) finds out why. Package exits applies the Crawl-delay.
 package robots
 
 import (
@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"k8s.io/utils/clock"
 
@@ -35,26 +36,19 @@ type Stage struct {
 	next pipeline.Stage
 
 	mu sync.Mutex
-	// fetching has a channel for each file that is being fetched, which is closed afterwards.
-	fetching map[fetcher]chan struct{}
-}
-
-// fetcher is equal for the requests that wait for one fetch. Those of another principal or selector do not, because they have other exits.
-type fetcher struct {
-	key
-	principal, selector string
+	// busy has a channel for each file for which a fetch or a trial is under way. It is closed afterwards.
+	busy map[key]chan struct{}
 }
 
 // New returns the stage.
 func New(o Options, next pipeline.Stage) *Stage {
-	return &Stage{o: o, next: next, fetching: map[fetcher]chan struct{}{}}
+	return &Stage{o: o, next: next, busy: map[key]chan struct{}{}}
 }
 
 // RoundTrip implements pipeline.Stage.
 func (s *Stage) RoundTrip(ctx context.Context, req *pipeline.Request) (*message.Response, *message.Failure) {
 	index := s.o.Cache.sites.Index()
-	obeying := index.RobotsNamespaces(req.SiteHost)
-	if len(obeying) == 0 {
+	if len(index.RobotsNamespaces(req.SiteHost)) == 0 {
 		return s.next.RoundTrip(ctx, req)
 	}
 	purpose := req.Find("Sec-Fetch-Dest")
@@ -62,98 +56,143 @@ func (s *Stage) RoundTrip(ctx context.Context, req *pipeline.Request) (*message.
 	if req.Undelayed {
 		return s.next.RoundTrip(ctx, req)
 	}
+	barred, barredBy := req.Barred, req.BarredBy
+	for {
+		found := s.barNamespaces(ctx, req, index)
+		switch {
+		case found.response == nil:
+			return s.next.RoundTrip(ctx, req)
+		case len(found.refused) > 0:
+			other := s.begin(found.refused[0])
+			if other == nil && s.confirmTrial(found.refused[0]) {
+				return s.trial(ctx, req, found.refused)
+			}
+			if other != nil && !s.wait(ctx, req, other, req.From.Wait+fetchTime) {
+				return nil, failure.RobotsUnavailable
+			}
+		case !found.failing:
+			return nil, found.response
+		case !s.wait(ctx, req, nil, min(req.From.Wait, longestRetry)):
+			return nil, failure.RobotsUnavailable
+		}
+		req.Barred = barred
+		req.BarredBy = barredBy
+	}
+}
+
+// barring is the result of barNamespaces.
+type barring struct {
+	// response is nil if the request has exits left.
+	response *message.Failure
+	// refused has the files in that state, and failing says whether any file is in that state.
+	refused []key
+	failing bool
+}
+
+// barNamespaces takes from req the exits of each namespace whose file disallows it or is not known. Only the Crawl-delay applies to a request
+// that is not inspected.
+func (s *Stage) barNamespaces(ctx context.Context, req *pipeline.Request, index *site.Index) (found barring) {
 	available := s.o.NamespacesOf(req.From)
-	for _, namespace := range obeying {
+	for _, namespace := range index.RobotsNamespaces(req.SiteHost) {
 		if slices.Contains(req.Barred, namespace) {
 			continue
 		}
 		why := failure.NothingFree // without an exit, the file cannot be read
 		if slices.Contains(available, namespace) {
-			why = s.check(ctx, req, keyOf(index, namespace, req.Request))
+			k := keyOf(index, namespace, req.Request)
+			k.reader = reader{principal: req.From.Principal, selector: req.From.Selector}
+			f, failed := s.fileFor(ctx, req, k)
+			switch {
+			case !req.Inspected:
+				continue
+			case failed != nil:
+				why = failed
+			case f.state != known:
+				why = failure.RobotsUnavailable
+				found.add(k, f.state)
+			case f.allows(req.Path):
+				continue
+			default:
+				why = failure.RobotsDisallowed
+			}
 		}
-		if why == nil {
-			continue
-		}
-		if refused := req.Bar([]string{namespace}, available, why); refused != nil {
-			return nil, refused
+		if found.response = req.Bar([]string{namespace}, available, why); found.response != nil {
+			break
 		}
 	}
-	return s.next.RoundTrip(ctx, req)
+	return found
 }
 
-// check returns why the exits of one namespace must not send req, or nil. Only the Crawl-delay applies to a request that is not inspected.
-func (s *Stage) check(ctx context.Context, req *pipeline.Request, k key) *message.Failure {
-	f, failed := s.fileFor(ctx, req, k)
-	switch {
-	case !req.Inspected:
-		return nil
-	case failed != nil:
-		return failed
-	case f.unavailable:
-		return failure.RobotsUnavailable
-	case !f.allows(req.Path):
-		return failure.RobotsDisallowed
+func (b *barring) add(k key, s state) {
+	if s == refused {
+		b.refused = append(b.refused, k)
 	}
-	return nil
+	b.failing = b.failing || s == failing
+}
+
+// wait blocks until woken is closed, or for a moment. It reports false if req has been waiting for the limit, or its client has left.
+func (s *Stage) wait(ctx context.Context, req *pipeline.Request, woken <-chan struct{}, limit time.Duration) bool {
+	req.Client.Suspend()
+	return timing.Wait(ctx, s.o.Clock, woken, req.Record.Arrived.Add(limit)) && !req.Client.Left()
 }
 
 // fileFor returns the file, or the failure that has kept the client from asking the site for it. While one request fetches a file again,
-// the others use the old one.
+// the others use the old rules.
 func (s *Stage) fileFor(ctx context.Context, req *pipeline.Request, k key) (*file, *message.Failure) {
-	who := fetcher{key: k, principal: req.From.Principal, selector: req.From.Selector}
-	deadline := req.Record.Arrived.Add(req.From.Wait + fetchTime)
 	for {
-		known := s.o.Cache.get(k)
-		if known != nil && known.expires.After(s.o.Clock.Now()) {
-			return known, nil
+		old := s.o.Cache.get(k)
+		if old.isFresh(s.o.Clock.Now()) {
+			return old, nil
 		}
-		other := s.beginFetch(who)
+		other := s.begin(k)
 		switch {
 		case other == nil:
-			return s.refresh(ctx, req, who)
-		case known != nil && !known.unavailable:
-			return known, nil
-		case !timing.Wait(ctx, s.o.Clock, other, deadline), req.Client.Left():
+			return s.refresh(ctx, req, k)
+		case old != nil && (old.state == known || old.state == unreachable || !req.Inspected):
+			return old, nil
+		case !s.wait(ctx, req, other, req.From.Wait+fetchTime):
 			return nil, failure.NothingFree
 		}
 	}
 }
 
-// beginFetch returns nil if the caller must fetch the file, and otherwise the channel of the request that does.
-func (s *Stage) beginFetch(who fetcher) <-chan struct{} {
+// begin returns nil if the caller may start a fetch or a trial, after which it must call end. Otherwise it returns the channel of the
+// request that has started one.
+func (s *Stage) begin(k key) <-chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	other := s.fetching[who]
+	other := s.busy[k]
 	if other == nil {
-		s.fetching[who] = make(chan struct{})
+		s.busy[k] = make(chan struct{})
 	}
 	return other
 }
 
-func (s *Stage) endFetch(who fetcher) {
+func (s *Stage) end(k key) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	close(s.fetching[who])
-	delete(s.fetching, who)
+	close(s.busy[k])
+	delete(s.busy, k)
 }
 
-// refresh fetches the file. If the site fails, the last rules that it has delivered stay.
-func (s *Stage) refresh(ctx context.Context, req *pipeline.Request, who fetcher) (*file, *message.Failure) {
-	defer s.endFetch(who)
-	known := s.o.Cache.get(who.key)
-	if known != nil && known.expires.After(s.o.Clock.Now()) { // another request has just finished
-		return known, nil
+// refresh fetches the file, and calls end.
+func (s *Stage) refresh(ctx context.Context, req *pipeline.Request, k key) (*file, *message.Failure) {
+	defer s.end(k)
+	old := s.o.Cache.get(k)
+	if old.isFresh(s.o.Clock.Now()) { // another request has just finished
+		return old, nil
 	}
-	f, failed := s.fetch(ctx, req, who.key)
+	var through *exits.Affinity
+	if old != nil {
+		through = old.working
+	}
+	fetched, failed := s.fetch(ctx, req, k, through)
 	if failed != nil {
 		return nil, failed
 	}
-	f.expires = s.o.Clock.Now().Add(fileLifetime)
-	if f.unavailable {
-		*f = *cmp.Or(known, f)
-		f.expires = s.o.Clock.Now().Add(failureLifetime)
-	}
-	s.o.Cache.put(req.From.Principal, who.key.clone(), f)
+	// Another reader may have got the rules meanwhile.
+	f := after(s.o.Cache.get(k), fetched, s.o.Clock.Now())
+	s.o.Cache.put(k, f)
 	return f, nil
 }
 
@@ -180,6 +219,7 @@ func (k key) clone() key {
 	k.host = strings.Clone(k.host)
 	k.address = strings.Clone(k.address)
 	k.authority = strings.Clone(k.authority)
+	k.selector = strings.Clone(k.selector)
 	return k
 }
 

@@ -114,10 +114,12 @@ func FuzzRules(f *testing.F) {
 
 func TestCache_IsBoundedAndKeepsTheFilesOfAQuietPrincipal(t *testing.T) {
 	c := NewCache(nil)
-	keyFor := func(host string) key { return key{hostKey: hostKey{"ns", host}, authority: host} }
-	c.put("quiet", keyFor("quiet.test"), &file{rules: rules{delay: time.Second}})
+	keyFor := func(principal, host string) key {
+		return key{hostKey: hostKey{"ns", host}, authority: host, reader: reader{principal: principal}}
+	}
+	c.put(keyFor("quiet", "quiet.test"), &file{rules: rules{delay: time.Second}})
 	for n := range 100_000 {
-		c.put("busy", keyFor(fmt.Sprint("host", n)), &file{rules: rules{delay: time.Second}})
+		c.put(keyFor("busy", fmt.Sprint("host", n)), &file{rules: rules{delay: time.Second}})
 	}
 	if c.size > maxCached || len(c.entries) > maxCached/entrySize || len(c.delaying) != len(c.entries) || c.CrawlDelay("ns", "quiet.test") != time.Second {
 		t.Errorf("%d bytes, %d files and %d delays; the quiet one is %v", c.size, len(c.entries), len(c.delaying), c.CrawlDelay("ns", "quiet.test"))

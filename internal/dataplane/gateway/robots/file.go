@@ -1,0 +1,73 @@
+package robots
+
+import (
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
+)
+
+const (
+	// fileLifetime is well within the day that RFC 9309 allows. Rules last only refusalLifetime if the site has refused the file, because
+	// that may have been a ban.
+	fileLifetime, refusalLifetime = time.Hour, 5 * time.Minute
+	// A file that could not be read is fetched again after firstRetry, and then at doubling intervals up to longestRetry.
+	firstRetry, longestRetry = 2 * time.Second, 30 * time.Second
+)
+
+// state says how much is known about a robots.txt. A file that is known stays known.
+//
+//	unreachable ── response ──> failing <──> refused ── page is served ──> pageServed ── refused again ──> known
+//
+// From every state, a fetch that gets the file, or learns that there is none, leads to known.
+type state uint8
+
+const (
+	// known means that the rules apply. A missing file has none.
+	known state = iota
+	// unreachable means that the host has never responded. Requests fail at once.
+	unreachable
+	// failing means that the host has responded, but with an error. Requests wait for further fetches.
+	failing
+	// refused means that the file is forbidden to everyone or that the exits are banned, and that no control request could tell which.
+	// Only a client's page can, so requests are sent one at a time as trials.
+	refused
+	// pageServed means that a trial has got through. The next request fetches the file through the same exit.
+	pageServed
+)
+
+// file is what is known about a robots.txt. It does not change.
+type file struct {
+	rules
+	state   state
+	expires time.Time
+	// retry is the last interval between fetches while the file is unreachable or failing.
+	retry time.Duration
+	// working names the exit that has served a page. It is nil unless the state is pageServed.
+	working *exits.Affinity
+}
+
+// after returns the file that follows old when a fetch has returned fetched. old is nil after the first fetch.
+func after(old, fetched *file, now time.Time) *file {
+	if old == nil {
+		old = &file{state: unreachable}
+	}
+	switch {
+	case fetched.state == known:
+		return &file{rules: fetched.rules, expires: now.Add(fileLifetime)}
+	case fetched.state == refused && (old.state == known || old.state == pageServed):
+		return &file{rules: old.rules, expires: now.Add(refusalLifetime)}
+	case fetched.state == refused:
+		return &file{state: refused, expires: now.Add(longestRetry)}
+	case old.state == known:
+		return &file{rules: old.rules, expires: now.Add(longestRetry)}
+	}
+	next := &file{state: failing, retry: min(max(2*old.retry, firstRetry), longestRetry)}
+	next.expires = now.Add(next.retry)
+	if old.state == unreachable {
+		next.state = fetched.state
+	}
+	return next
+}
+
+// isFresh reports whether f, which can be nil, needs no fetch.
+func (f *file) isFresh(now time.Time) bool { return f != nil && f.expires.After(now) }
