@@ -17,6 +17,8 @@ import (
 func ChromiumArgs(proxy string, published []*x509.Certificate) string {
 	// By default, Chromium connects directly to loopback and link-local addresses.
 	args := "--proxy-server=" + proxy + " --proxy-bypass-list=<-loopback>"
+	// WebRTC would send UDP directly, and so show a page the host's address. The headless shell reads only the second flag.
+	args += " --webrtc-ip-handling-policy=disable_non_proxied_udp --force-webrtc-ip-handling-policy=disable_non_proxied_udp"
 	var hashes []string
 	for _, c := range published {
 		// The parent of a CA is left out, because it can appear in the chains of other sites, whose errors would then be ignored.
