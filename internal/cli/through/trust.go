@@ -15,6 +15,11 @@ import (
 // maxTrustBytes is many times the size of a system's roots.
 const maxTrustBytes = 8 << 20
 
+// phpSettings make PHP trust the bundle, because its curl extension reads no variable. That prefers openssl.cafile to curl.cainfo.
+const phpSettings = `curl.cainfo = "${EGRESS_CA_FILE}"
+openssl.cafile = "${EGRESS_CA_FILE}"
+`
+
 // bundleVariables name a file of trusted certificates for OpenSSL, httpx, aiohttp and Go; curl; requests; git; and Node.
 func bundleVariables() []string {
 	return []string{"SSL_CERT_FILE", "CURL_CA_BUNDLE", "REQUESTS_CA_BUNDLE", "GIT_SSL_CAINFO", "NODE_EXTRA_CA_CERTS"}
@@ -48,11 +53,19 @@ func (t Trust) Variables() (variables map[string]string, notices []string, err e
 	if err != nil {
 		return nil, nil, err
 	}
-	variables = map[string]string{"SYSTEM_WGETRC": wgetrc}
+	if _, err := t.write(".ini", []byte(phpSettings)); err != nil {
+		return nil, nil, err
+	}
+	variables = map[string]string{"EGRESS_CA_FILE": bundle, "SYSTEM_WGETRC": wgetrc, "PHP_INI_SCAN_DIR": t.phpDirectories()}
 	for _, name := range bundleVariables() {
 		variables[name] = bundle
 	}
 	return variables, notices, nil
+}
+
+// phpDirectories adds Dir to the directories whose .ini files PHP reads. An empty entry stands for PHP's own directory.
+func (t Trust) phpDirectories() string {
+	return t.Getenv("PHP_INI_SCAN_DIR") + string(filepath.ListSeparator) + t.Dir
 }
 
 // trusted returns the public roots and the certificates of the inherited variables. Most of the variables replace a client's roots,

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -27,6 +28,7 @@ func TestTrust_KeepsWhatTheCommandTrustedBefore(t *testing.T) {
 		"REQUESTS_CA_BUNDLE": file("company", public+company+block("PRIVATE KEY", "secret")),
 		"GIT_SSL_CAINFO":     filepath.Join(dir, "missing"),
 		"SYSTEM_WGETRC":      file("wgetrc", "tries = 7"),
+		"PHP_INI_SCAN_DIR":   "own",
 	}
 	trust := Trust{
 		CA: []byte(ca), Roots: []string{filepath.Join(dir, "missing"), file("roots", public)}, Dir: filepath.Join(dir, "cache", "trust"),
@@ -44,8 +46,11 @@ func TestTrust_KeepsWhatTheCommandTrustedBefore(t *testing.T) {
 	if got, _ := os.ReadFile(variables["SYSTEM_WGETRC"]); string(got) != "tries = 7\nca_certificate = "+variables["SSL_CERT_FILE"]+"\n" {
 		t.Errorf("SYSTEM_WGETRC names:\n%s", got)
 	}
+	if got := filepath.SplitList(variables["PHP_INI_SCAN_DIR"]); !slices.Equal(got, []string{"own", trust.Dir}) {
+		t.Errorf("PHP_INI_SCAN_DIR has %q", got)
+	}
 	again, _, _ := trust.Variables()
-	if files, _ := os.ReadDir(trust.Dir); !maps.Equal(again, variables) || len(files) != 2 {
+	if files, _ := os.ReadDir(trust.Dir); !maps.Equal(again, variables) || len(files) != 3 {
 		t.Errorf("a second run has %v and leaves %v", again, files)
 	}
 
