@@ -92,24 +92,38 @@ func TestABanThatHidesTheRobotsFileLetsOnlyOneRequestPastTheRules(t *testing.T) 
 }
 
 func TestABriefFailureOfTheRobotsFileLosesNoPage(t *testing.T) {
-	simulate(t, func(s *setup) check {
-		s.robots = everyTenthDisallowed
-		var first time.Time
-		s.robotsModel = func(v *visit) *rejection {
-			first = cmp.Or(first, v.now)
-			if v.now.Sub(first) < 4*time.Second {
-				return status(503)
-			}
-			return nil
-		}
-		s.model = always(nil)
-		return func(r *result) error {
-			if r.delivered != 180 || r.failures["403 robots_disallowed"] != 20 || r.slowest > 20*time.Second {
-				return fmt.Errorf("the failures are %v, and the slowest page took %v", r.failures, r.slowest)
-			}
-			return nil
-		}
-	})
+	for name, c := range map[string]struct {
+		outage    time.Duration
+		wholeSite bool
+	}{
+		"the file fails during one fetch": {4 * time.Second, false},
+		"the whole site fails for longer": {15 * time.Second, true},
+		"the file fails for longer":       {15 * time.Second, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(s *setup) check {
+				s.robots = everyTenthDisallowed
+				var first time.Time
+				s.robotsModel = func(v *visit) *rejection {
+					first = cmp.Or(first, v.now)
+					if v.now.Sub(first) < c.outage {
+						return status(503)
+					}
+					return nil
+				}
+				s.model = always(nil)
+				if c.wholeSite {
+					s.model = s.robotsModel
+				}
+				return func(r *result) error {
+					if r.delivered != 180 || r.failures["403 robots_disallowed"] != 20 || r.slowest > 3*c.outage {
+						return fmt.Errorf("the failures are %v, and the slowest page took %v", r.failures, r.slowest)
+					}
+					return nil
+				}
+			})
+		})
+	}
 }
 
 func TestALastingFailureOfTheRobotsFileGetsAResponseThatCrawlersRetry(t *testing.T) {
