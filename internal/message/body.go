@@ -13,6 +13,12 @@ type Body interface {
 	Close()
 }
 
+// Rewinder is a Body that keeps its beginning while it is streamed.
+type Rewinder interface {
+	// Rewind follows Close, once Stream has returned. It reports whether the next Stream will write all of the body.
+	Rewind() bool
+}
+
 // Prefix is the beginning of a body.
 type Prefix struct {
 	// Content is valid until the body is streamed or closed.

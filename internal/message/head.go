@@ -18,7 +18,7 @@ type Head struct {
 	Status int
 	Reason string
 	Fields []Field
-	// Length is the number of bytes in the body, Chunked or UntilClose.
+	// Length is the number of bytes in the body, Chunked or UntilClose. An HTTP/2 site may send another number than it has announced.
 	Length int64
 }
 

@@ -20,12 +20,23 @@ type Request struct {
 	Style Style
 	// Authority is the value for Host, and Path the request target for the site itself.
 	Authority, Path string
-	// Body is nil if there is none. Only a *Buffer can be sent twice.
+	// Body is nil if there is none. Only a *Buffer or a Rewinder can be sent twice.
 	Body   Body
 	Client Client
 	// Inform, unless it is nil, passes an interim response on to the client.
 	Inform func(*Head) error
+	// Window is nil unless the client has flow control for the response.
+	Window Window
 }
+
+// Window is how much of a response's body a client accepts.
+type Window interface {
+	// Watch tells w of the window now and after each change, in place of any earlier watcher. It does not block.
+	Watch(w WindowWatcher)
+}
+
+// WindowWatcher is told how many bytes a client accepts, counted from the beginning of the body. It must not block.
+type WindowWatcher interface{ Granted(total int64) }
 
 // Destination is where a client wants to go.
 type Destination struct {
@@ -93,6 +104,14 @@ func (r *Request) Repeatable() bool {
 func (r *Request) IsWhole() bool {
 	_, buffered := r.Body.(*Buffer)
 	return r.Body == nil || buffered
+}
+
+// Rewind reports whether r can be sent again, after a site has refused it and its body was closed.
+func (r *Request) Rewind() bool {
+	if body, is := r.Body.(Rewinder); is {
+		return body.Rewind()
+	}
+	return r.IsWhole()
 }
 
 // BindsConnection reports whether r uses an authentication scheme whose outcome belongs to the connection. Reusing that for another

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 )
 
 // Backend decides whom a Server serves and how destinations are reached. It is safe for concurrent use.
@@ -45,4 +46,6 @@ type Inspection interface {
 	Mirror(hello []byte) *message.Mirror
 	// Stream is Request for HTTP/2, where a tunnel has several at once. It must not block.
 	Stream() (Route, *message.Failure)
+	// UploadMemory returns the account for what the streams of the tunnel hold of their requests' bodies.
+	UploadMemory() fair.Account
 }

@@ -67,8 +67,7 @@ func TestForward_HTTP10ClientGetsNoInterimResponseAndNoChunks(t *testing.T) {
 
 func TestForward_UnparsableResponseIsAProtocolError(t *testing.T) {
 	for _, response := range []string{
-		"SSH-2.0-x\r\n", "HTTP/1.1 20 OK\r\n\r\n", "HTTP/1.1 2000 OK\r\n\r\n", "HTTP/1.1 200 OK\r\nX: a\x00b\r\n\r\n",
-		"HTTP/1.1 200 OK\r\nContent-Length: 5, 6\r\n\r\nhello!",
+		"SSH-2.0-x\r\n", "HTTP/1.1 20 OK\r\n\r\n", "HTTP/1.1 2000 OK\r\n\r\n", "HTTP/1.1 200 OK\r\nContent-Length: 5, 6\r\n\r\nhello!",
 	} {
 		client, origin := exchangeWith(t, Config{}, "GET", "\r\n")
 		origin.send(response)

@@ -40,6 +40,8 @@ type inspected struct {
 	to message.Destination
 	// tunnel is the route that admitted the client. It stays open until the connection ends.
 	tunnel Route
+	// handshake is how long the client's TLS handshake has taken, which is at least one round trip.
+	handshake time.Duration
 }
 
 func tunnelTo(d message.Destination) *message.Request {
@@ -145,6 +147,7 @@ func (c *conn) sniff() (http1.Start, error) {
 func (c *conn) endTLS(to *message.Destination) error {
 	c.setDeadline(handshakeTimeouts * c.server.cfg.HeaderTimeout)
 	in := c.inspected
+	began := c.server.cfg.Clock.Now()
 	secure, err := wire.Accept(c.Conn, func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		name := in.to.Host
 		if hello.ServerName != "" {
@@ -176,6 +179,7 @@ func (c *conn) endTLS(to *message.Destination) error {
 	})
 	if err == nil {
 		c.Conn = secure
+		in.handshake = c.server.cfg.Clock.Since(began)
 	}
 	return err
 }

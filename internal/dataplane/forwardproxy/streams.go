@@ -20,6 +20,7 @@ var clientLeft = &message.Failure{Status: http.StatusServiceUnavailable, Code: "
 func (c *conn) serveStreams() next {
 	server := http2.NewServer(c.Conn, http2.ServerOptions{
 		Mirror: c.inspected.to.Mirror, MaxHeaderBytes: c.server.cfg.MaxHeaderBytes, Handle: c.serveStream, Busy: c.setBusy,
+		RoundTrip: c.inspected.handshake, Memory: c.inspected.UploadMemory(),
 	})
 	c.streams.Store(server)
 	c.setBusy(false)
@@ -84,7 +85,8 @@ func (s *stream) admit(in Inspection) (Route, *message.Failure) {
 func (s *stream) forward(route Route, to message.Destination) {
 	x := s.exchange
 	s.request = message.Request{
-		Head: x.Head, Style: x.Style, Destination: to, Authority: to.Address, Path: x.Head.Target, Body: s.requestBody(), Client: s, Inform: x.Inform,
+		Head: x.Head, Style: x.Style, Destination: to, Authority: to.Address, Path: x.Head.Target, Body: s.requestBody(),
+		Client: s, Inform: x.Inform, Window: x,
 	}
 	s.Suspend()
 	resp, f := route.RoundTrip(x.Context, &s.request)
@@ -98,8 +100,7 @@ func (s *stream) forward(route Route, to message.Destination) {
 	_ = resp.Body.Stream(x.Respond(&resp.Head, (*streamDown)(s))) // after an error the stream is reset, so the client sees that it is incomplete
 }
 
-// requestBody returns nil if the request has none. A small one is kept in memory, as for HTTP/1.1, so that a request which a site has not
-// processed can be sent again.
+// requestBody returns nil if the request has none. A small one is kept in memory, as for HTTP/1.1, so that it can be sent again.
 func (s *stream) requestBody() message.Body {
 	const patience = time.Second
 	h := &s.exchange.Head

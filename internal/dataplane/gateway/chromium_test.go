@@ -13,12 +13,10 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
 // withoutCredentials returns the address of a proxy that adds them, because Chromium takes none from its command line. It serves only
-// tunnels to hosts below .test.
+// tunnels to rawHost and to hosts below .test.
 func (g inspector) withoutCredentials(parameters string) string {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	g.must(err)
@@ -27,7 +25,7 @@ func (g inspector) withoutCredentials(parameters string) string {
 		defer browser.Close()
 		in := bufio.NewReader(browser)
 		req, err := http.ReadRequest(in)
-		if err != nil || req.Method != http.MethodConnect || !strings.HasSuffix(req.URL.Hostname(), ".test") {
+		if err != nil || req.Method != http.MethodConnect || !strings.HasSuffix(req.URL.Hostname(), ".test") && req.URL.Hostname() != rawHost {
 			return
 		}
 		gateway, err := net.Dial("tcp", g.address)
@@ -68,10 +66,7 @@ func (g inspector) load(proxy, address string) string {
 
 // The gateway's clock stands still, so a page whose image is held never loads.
 func TestChromium_LoadsPagesWhoseImagesAnotherSiteRejects(t *testing.T) {
-	tier.Full(t, "it starts a browser for each page")
-	if _, err := exec.LookPath("chromium"); err != nil {
-		t.Skip("chromium is not installed; run hack/install docs")
-	}
+	needChromium(t)
 	for name, respond := range map[string]func(http.ResponseWriter, visit){
 		"429":       rejectImages(1, http.StatusTooManyRequests),
 		"503":       rejectImages(1, http.StatusServiceUnavailable, "Retry-After", "120"),

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -32,17 +33,21 @@ func TestDifferential(t *testing.T) { //nolint:tparallel // the rig calls t.Para
 		t.Fatal("DIFFERENTIAL_SEEDS: ", err)
 	}
 	for seed := range seeds {
-		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) { compareWithTunnel(t, newMix(seed)) })
+		t.Run(fmt.Sprint("HTTP/1.1, seed ", seed), func(t *testing.T) { compareOverHTTP1(t, seed) })
+		t.Run(fmt.Sprint("HTTP/2, seed ", seed), func(t *testing.T) { compareOverHTTP2(t, seed) })
+		t.Run(fmt.Sprint("translated, seed ", seed), func(t *testing.T) { compareTranslated(t, seed) })
 	}
 }
 
-func compareWithTunnel(t *testing.T, mix []*oddExchange) {
-	site := &mixSite{mix: mix}
+func compareOverHTTP1(t *testing.T, seed uint64) {
+	site := &mixSite{options: []string{"--http1.1"}, mix: newMix(seed, 80, oddMethods, oddRequests, oddHeads, oddFramings)}
 	g := newRawWeb(t, site.respond).startInspector()
-	tunneled := site.fetch(g, "")
-	inspected := site.fetch(g, ",inspect")
+	site.compare(t, site.fetch(g, ""), site.fetch(g, ",inspect"))
+}
+
+func (s *mixSite) compare(t *testing.T, tunneled, inspected []observed) {
 	compared := 0
-	for i, x := range mix {
+	for i, x := range s.mix {
 		want, got := tunneled[i], inspected[i]
 		if want.exitCode != "0" { // versions of curl differ in what they accept, and inspection may deliver more
 			t.Logf("curl fails with %s through a tunnel for %q", want.exitCode, x.traits)
@@ -55,8 +60,8 @@ func compareWithTunnel(t *testing.T, mix []*oddExchange) {
 		wantSameLines(t, fmt.Sprintf("%q at the client", x.traits), got.response, want.response)
 		wantSameLines(t, fmt.Sprintf("%q at the site", x.traits), got.requests, want.requests)
 	}
-	if compared < len(mix)*2/3 {
-		t.Errorf("only %d of %d exchanges work through a tunnel", compared, len(mix))
+	if compared < len(s.mix)*2/3 {
+		t.Errorf("only %d of %d exchanges work through a tunnel", compared, len(s.mix))
 	}
 }
 
@@ -228,10 +233,10 @@ var oddFramings = []trait{
 	{"304 with chunks", withoutBody("304 Not Modified", chunkedField)},
 }
 
-// newMix combines the traits at random, so that each of them occurs several times.
-func newMix(seed uint64) []*oddExchange {
+// newMix combines one trait of each kind at random, and uses all traits in turn.
+func newMix(seed uint64, exchanges int, kinds ...[]trait) []*oddExchange {
 	random := rand.New(rand.NewPCG(seed, 0))
-	mix := make([]*oddExchange, 80)
+	mix := make([]*oddExchange, exchanges)
 	for i := range mix {
 		size := []int{0, 1, 700, 70_000, 200_000}[random.IntN(5)]
 		mix[i] = &oddExchange{
@@ -239,7 +244,7 @@ func newMix(seed uint64) []*oddExchange {
 			content: strings.Repeat("HTTP/1.1 200 OK\r\n\r\n0\r\n\r\n", size)[:size], segment: size/50 + 1<<random.IntN(18),
 		}
 	}
-	for _, traits := range [][]trait{oddMethods, oddRequests, oddHeads, oddFramings} {
+	for _, traits := range kinds {
 		for n, i := range random.Perm(len(mix)) {
 			chosen := traits[n%len(traits)]
 			mix[i].traits = append(mix[i].traits, chosen.name)
@@ -251,7 +256,10 @@ func newMix(seed uint64) []*oddExchange {
 
 // mixSite serves a mix, and notes the requests that it gets for each exchange.
 type mixSite struct {
-	mix      []*oddExchange
+	mix []*oddExchange
+	// options are those of curl.
+	options []string
+
 	mu       sync.Mutex
 	requests map[int][]string
 }
@@ -259,25 +267,30 @@ type mixSite struct {
 // connectionField matches what describes one connection, which the gateway has two of.
 var connectionField = regexp.MustCompile(`(?i)^(Connection|Upgrade):`)
 
-func (s *mixSite) note(i int, r rawRequest) {
-	body, err := io.ReadAll(r.Body)
-	lines := slices.DeleteFunc(strings.Split(r.head, "\r\n"), connectionField.MatchString)
+func (s *mixSite) note(i int, head []string, body []byte, err error) {
+	lines := slices.DeleteFunc(head, connectionField.MatchString)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.requests[i] = append(append(s.requests[i], lines...), fmt.Sprintf("%d bytes, %x, %v", len(body), sha256.Sum256(body), err))
 }
 
+// isControl reports whether a request is the gateway's, which looks for a page that can serve as a control.
+func (x *oddExchange) isControl(header http.Header, target string) bool {
+	withoutCookies := header.Get("Cookie") == "" && strings.Contains(strings.Join(x.requestFields, ""), "Cookie")
+	return withoutCookies || strings.HasPrefix(target, "/?_=")
+}
+
 func (s *mixSite) respond(r rawRequest) bool {
 	i, _ := strconv.Atoi(r.Header.Get("X-Case"))
 	x := s.mix[i]
-	withoutCookies := r.Header.Get("Cookie") == "" && strings.Contains(strings.Join(x.requestFields, ""), "Cookie")
-	if withoutCookies || strings.HasPrefix(r.head, "GET /?_=") { // the gateway looks for a page that can serve as a control
+	if x.isControl(r.Header, strings.Fields(r.head)[1]) {
 		return r.reply("")
 	}
 	if r.Header.Get("Expect") != "" {
 		io.WriteString(r.conn, "HTTP/1.1 100 Continue\r\n\r\n")
 	}
-	s.note(i, r)
+	body, err := io.ReadAll(r.Body)
+	s.note(i, strings.Split(r.head, "\r\n"), body, err)
 	fields := x.fields
 	if x.end != staysOpen { // or the next request would race with the close
 		fields = append(slices.Clone(fields), "Connection: close")
@@ -310,8 +323,9 @@ func (s *mixSite) fetch(g inspector, parameters string) []observed {
 	args := []string{"--disable"}
 	for i, x := range s.mix {
 		g.must(os.WriteFile(file("fields", i), []byte(strings.Join(x.requestFields, "\n")), 0o600))
-		args = append(args, "--silent", "--insecure", "--http1.1", "--max-time", "60", "--expect100-timeout", "60", "--suppress-connect-headers",
-			"--noproxy", "", "--proxy", "http://"+g.address, "--proxy-user", g.credentials(parameters), "--write-out", "%{exitcode} ",
+		args = append(args, s.options...)
+		args = append(args, "--silent", "--insecure", "--max-time", "60", "--expect100-timeout", "60", "--suppress-connect-headers",
+			"--noproxy", "", "--proxy", "http://"+g.address, "--proxy-user", g.credentials(parameters), "--write-out", fmt.Sprintf("%03d:%%{exitcode} ", i),
 			"--dump-header", file("head", i), "--output", file("body", i), "--header", "@"+file("fields", i), "--request-target", x.target, "--request", x.method)
 		if x.method == "HEAD" {
 			args = append(args, "--head")
@@ -327,6 +341,7 @@ func (s *mixSite) fetch(g inspector, parameters string) []observed {
 	if len(codes) != len(s.mix) {
 		g.Fatalf("curl: %v, after %q", err, out)
 	}
+	slices.Sort(codes)
 	all := make([]observed, len(s.mix))
 	for i, x := range s.mix {
 		head, _ := os.ReadFile(file("head", i))
@@ -335,7 +350,7 @@ func (s *mixSite) fetch(g inspector, parameters string) []observed {
 			body = nil
 		}
 		all[i] = observed{
-			exitCode: codes[i], inspected: bytes.Contains(head, []byte("X-Egress-Tries: 1\r\n")), requests: requests[i],
+			exitCode: codes[i][len("000:"):], inspected: bytes.Contains(bytes.ToLower(head), []byte("x-egress-tries: 1\r\n")), requests: requests[i],
 			response: append(x.meaningOf(string(head)), fmt.Sprintf("%d bytes, %x", len(body), sha256.Sum256(body))),
 		}
 	}
@@ -352,7 +367,7 @@ func (s *mixSite) takeRequests() map[int][]string {
 
 var (
 	fold       = regexp.MustCompile(`\r?\n[ \t]+`)
-	statusText = regexp.MustCompile(`^HTTP/1\.\d (\d{3}) ?(.*)`)
+	statusText = regexp.MustCompile(`^HTTP/[\d.]+ (\d{3}) ?(.*)`)
 	fieldText  = regexp.MustCompile(`^([\w-]+) *:(.*)`)
 	ownField   = regexp.MustCompile(`(?i)^(Connection|Transfer-Encoding|X-Egress-Proxy|X-Egress-Tries)$`)
 )
@@ -366,7 +381,7 @@ func (x *oddExchange) meaningOf(dump string) (lines []string) {
 			lines = append(lines, status[1]+" "+strings.TrimSpace(status[2]))
 		}
 		f := fieldText.FindStringSubmatch(line)
-		if f != nil && !ownField.MatchString(f[1]) && (!x.falseLength || f[1] != "Content-Length") {
+		if f != nil && !ownField.MatchString(f[1]) && (!x.falseLength || !strings.EqualFold(f[1], "Content-Length")) {
 			lines = append(lines, f[1]+": "+strings.TrimSpace(f[2]))
 		}
 	}

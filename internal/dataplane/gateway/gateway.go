@@ -36,6 +36,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/issuer"
 	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
 
@@ -44,6 +45,8 @@ const (
 	meterInterval = 100 * time.Millisecond
 	// maxRecentQueries bounds the operator's queries that wait for their response. It gets none for a further one.
 	maxRecentQueries = 64
+	// maxUploadMemory bounds the larger windows of HTTP/2 uploads, together with what is kept in case a site refuses their streams.
+	maxUploadMemory = 128 << 20
 )
 
 // Options configure a Gateway. All but TLS, SiteRoots, Destinations, Place, Clock, Log and Network are required.
@@ -87,6 +90,7 @@ type Gateway struct {
 	issuer   *issuer.Issuer
 
 	admission *admission
+	uploads   *fair.Quota
 	// filters is the first stage of the pipeline.
 	filters   *filter.Stage
 	exits     *exits.Manager
@@ -127,10 +131,11 @@ func New(o Options) *Gateway {
 		Transport: sender, Usage: g.usage, Allows: robotsFiles.Allows, Timeout: o.DialTimeout, Clock: o.Clock, Log: o.Log,
 	})
 	g.admission = newAdmission(o, g.exits)
+	g.uploads = &fair.Quota{Limit: maxUploadMemory, Shared: g.Shared}
 	g.reporter = &reporter{operator: g.operator, exits: g.exits, pacing: g.pacing, usage: g.usage, budgets: g.budgets, due: reportDue, clock: o.Clock}
 
 	tries := retry.New(retry.Options{
-		Exits: g.exits, Transport: sender, Controls: g.controls, Usage: g.usage, Bodies: &requestbody.Store{Shared: g.Shared, Timeout: o.DialTimeout},
+		Exits: g.exits, Transport: sender, Controls: g.controls, Usage: g.usage, Bodies: requestbody.NewStore(g.Shared, o.DialTimeout),
 		DialTimeout: o.DialTimeout, Clock: o.Clock,
 	})
 	polite := robots.New(robots.Options{Cache: robotsFiles, NamespacesOf: g.exits.NamespacesOf, Clock: o.Clock}, affinity.New(o.Clock, tries))

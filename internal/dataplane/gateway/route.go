@@ -17,6 +17,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/hostlist"
 	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 )
 
 // codeClientLeft ends the record of a request whose client gave up while it waited.
@@ -196,6 +197,9 @@ func (r *route) Stream() (forwardproxy.Route, *message.Failure) {
 	}
 	return &route{g: r.g, client: r.client, inside: true, counted: true}, nil
 }
+
+// UploadMemory implements forwardproxy.Inspection.
+func (r *route) UploadMemory() fair.Account { return r.g.uploads.Of(r.client.Principal) }
 
 // Mirrors implements forwardproxy.Inspection. A Site counts as for Exempt, and only the exits of its namespace show the handshake.
 func (r *route) Mirrors(host string) bool {

@@ -58,6 +58,19 @@ func (w *tlsWeb) runSite(file, content, program string, arguments ...string) {
 	w.addExit("a")
 }
 
+// runNginx runs nginx in front of backend, with a setting for its http block and an option for its listener.
+func (w *tlsWeb) runNginx(setting, option, backend string) {
+	w.runSite("nginx.conf", `daemon off; master_process off; pid nginx.pid; error_log stderr crit; events {}
+		http {
+			access_log off; client_body_buffer_size 1m; `+setting+`;
+			client_body_temp_path tmp; proxy_temp_path tmp; fastcgi_temp_path tmp; uwsgi_temp_path tmp; scgi_temp_path tmp;
+			server {
+				listen ADDRESS ssl `+option+`; ssl_certificate site.pem; ssl_certificate_key site.pem;
+				location / { proxy_pass `+backend+`; proxy_set_header X-Protocol $server_protocol; }
+			}
+		}`, "nginx", "-p", ".", "-e", "stderr", "-c", "nginx.conf")
+}
+
 // postAtOnce has 16 workers send 96 POSTs of that size, and checks that the site has got each of them once over HTTP/2.
 func (w *tlsWeb) postAtOnce(c *crawler, size int) {
 	content := strings.Repeat("x", size)
@@ -67,7 +80,7 @@ func (w *tlsWeb) postAtOnce(c *crawler, size int) {
 		workers.Go(func() {
 			for n := range 6 {
 				path := fmt.Sprint("/post/", size, "/", worker, "/", n)
-				got := c.do(http.MethodPost, path, strings.NewReader(content))
+				got := c.do(http.MethodPost, path, io.MultiReader(strings.NewReader(content))) // the client cannot send this again
 				w.want(path, fmt.Sprint(got, " ", got.body), fmt.Sprint("200 1 2.0 ", size, " 1"))
 			}
 		})
@@ -81,7 +94,7 @@ func TestStreams_NginxGetsEachPostOnce(t *testing.T) {
 		size    int
 	}{
 		"GOAWAY after five requests":   {"keepalive_requests 5", 1000},
-		"GOAWAY between large uploads": {"keepalive_requests 90", 100_000},
+		"GOAWAY between large uploads": {"keepalive_requests 20", 100_000},
 		"two streams at once":          {"http2_max_concurrent_streams 2", 1000},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -93,15 +106,7 @@ func TestStreams_NginxGetsEachPostOnce(t *testing.T) {
 			}))
 			t.Cleanup(backend.Close)
 			w := newTLSWeb(t, emptyPage)
-			w.runSite("nginx.conf", `daemon off; master_process off; pid nginx.pid; error_log stderr crit; events {}
-				http {
-					access_log off; client_body_buffer_size 1m; `+c.setting+`;
-					client_body_temp_path tmp; proxy_temp_path tmp; fastcgi_temp_path tmp; uwsgi_temp_path tmp; scgi_temp_path tmp;
-					server {
-						listen ADDRESS ssl http2; ssl_certificate site.pem; ssl_certificate_key site.pem;
-						location / { proxy_pass `+backend.URL+`; proxy_set_header X-Protocol $server_protocol; }
-					}
-				}`, "nginx", "-p", ".", "-e", "stderr", "-c", "nginx.conf")
+			w.runNginx(c.setting, "http2", backend.URL)
 			g := w.startInspector()
 			w.postAtOnce(g.crawler(",mirror"), c.size)
 			w.wantNoBan(97)
@@ -174,7 +179,8 @@ func (f frames) get(id uint32, path string) string {
 }
 
 // next returns the status and the body of the next response, or else what has ended its stream.
-func (f frames) next() (response string) {
+func (f frames) next() string {
+	var response strings.Builder
 	for {
 		frame, err := f.ReadFrame()
 		switch frame := frame.(type) {
@@ -185,14 +191,15 @@ func (f frames) next() (response string) {
 		case *framing.GoAwayFrame:
 			return "GOAWAY " + frame.ErrCode.String()
 		case *framing.MetaHeadersFrame:
-			response = frame.PseudoValue("status") + " "
+			response.Reset()
+			response.WriteString(frame.PseudoValue("status") + " ")
 		case *framing.DataFrame:
-			response += string(frame.Data())
+			response.Write(frame.Data())
 		default:
 			continue
 		}
 		if frame.Header().Flags.Has(framing.FlagDataEndStream) {
-			return response
+			return response.String()
 		}
 	}
 }
@@ -238,7 +245,7 @@ func newFrameWeb(t *testing.T, respond func(site frames, request *framing.MetaHe
 	return w
 }
 
-func TestStreams_ARefusedOneIsSentAgainByTheGatewayOrItsClient(t *testing.T) {
+func TestStreams_ARefusedOneIsSentAgain(t *testing.T) {
 	var refusals atomic.Int32
 	w := newFrameWeb(t, func(site frames, request *framing.MetaHeadersFrame, _ string) {
 		if refusals.Add(-1) >= 0 {
@@ -253,10 +260,30 @@ func TestStreams_ARefusedOneIsSentAgainByTheGatewayOrItsClient(t *testing.T) {
 	refusals.Store(1)
 	c := g.openFrames(",mirror")
 	c.ask(1, http.MethodPost, "/")
-	w.want("a POST that the gateway does not keep", c.next(), "REFUSED_STREAM")
+	w.want("a POST whose body has not arrived", c.next(), "200 ")
 	w.wantNoBan(2)
 	refusals.Store(1000)
 	w.want("a site that refuses all", g.crawler(",mirror").do(http.MethodPost, "/", nil).String(), "502 connection_terminated")
+}
+
+func TestStreams_TheRefusalOfAnUploadThatIsTooLargeToKeepReachesTheClient(t *testing.T) {
+	for _, code := range []framing.ErrCode{framing.ErrCodeRefusedStream, framing.ErrCodeHTTP11Required} {
+		t.Run(code.String(), func(t *testing.T) {
+			w := newFrameWeb(t, func(site frames, request *framing.MetaHeadersFrame, _ string) {
+				site.WriteWindowUpdate(0, 8<<20)
+				site.WriteWindowUpdate(request.StreamID, 8<<20)
+				for frame, err := site.ReadFrame(); err == nil; frame, err = site.ReadFrame() {
+					if data, is := frame.(*framing.DataFrame); is && data.StreamEnded() {
+						site.WriteRSTStream(request.StreamID, code)
+					}
+				}
+			})
+			req, _ := http.NewRequest(http.MethodPost, "https://shop.test/", io.MultiReader(bytes.NewReader(make([]byte, 3<<20))))
+			if _, err := w.startInspector().crawler(",mirror").Do(req); err == nil || !strings.Contains(err.Error(), code.String()) {
+				t.Errorf("the client has got %v", err)
+			}
+		})
+	}
 }
 
 func TestStreams_APostThatTheSiteMayHaveProcessedIsNotSentAgain(t *testing.T) {
@@ -280,7 +307,7 @@ func TestStreams_ASiteMayRequireHTTP11(t *testing.T) {
 			c := w.startInspector().openFrames(",mirror")
 			w.want("a page", c.get(1, "/"), "200 HTTP/1.1")
 			c.ask(3, http.MethodPost, "/")
-			w.want("a POST that the gateway does not keep", c.next(), "HTTP_1_1_REQUIRED")
+			w.want("a POST whose body has not arrived", c.next(), "200 HTTP/1.1")
 		})
 	}
 }

@@ -216,7 +216,7 @@ func TestStreams_ABlockedOneIsRetriedWhileItsNeighbourGoesOn(t *testing.T) {
 	w.awaitCooling("a")
 	close(release)
 	w.want("its neighbour", (<-neighbour).body, "a")
-	w.want("connections to the site", fmt.Sprint(w.connections.Load()), "2")
+	w.want("connections to the site, of which one is for the control", fmt.Sprint(w.connections.Load()), "3")
 }
 
 func TestStreams_ShareAConnectionOnlyWithinAPrincipalSessionAndHandshake(t *testing.T) {

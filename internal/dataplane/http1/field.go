@@ -44,8 +44,8 @@ func (h *Head) parseFields(text string, t tolerance) error {
 		}
 		line, rest, folded := unfold(line, text)
 		text = rest
-		if t == dropInvalid && strings.IndexByte(line, '\r') >= 0 {
-			line = withoutReturns(line)
+		if t == dropInvalid && !safe(line) {
+			line = madeSafe(line)
 			h.Close = true
 		}
 		name, value, found := strings.Cut(line, ":")
@@ -74,9 +74,10 @@ func (h *Head) parseFields(text string, t tolerance) error {
 	}
 }
 
-// withoutReturns replaces bare carriage returns, at which some clients would end the line (RFC 9112, section 2.2).
-func withoutReturns(line string) string {
-	return strings.ReplaceAll(strings.TrimRight(line, "\r"), "\r", " ")
+// madeSafe replaces bare carriage returns and NUL bytes, at which some clients would end the line (RFC 9110, section 5.5).
+func madeSafe(line string) string {
+	line = strings.ReplaceAll(strings.TrimRight(line, "\r"), "\r", " ")
+	return strings.ReplaceAll(line, "\x00", " ")
 }
 
 // unfold joins line with the continuation lines at the start of text.

@@ -178,11 +178,11 @@ func (h *Head) parseStatusLine(line string) bool {
 	code := rest[:len(rest)-len(reason)]
 	status, err := strconv.Atoi(code)
 	h.Status = status
-	h.Reason = withoutReturns(strings.TrimPrefix(reason, " "))
+	h.Reason = madeSafe(strings.TrimPrefix(reason, " "))
 	if version == "HTTP/2" || version == "HTTP/2.0" { // some reverse proxies repeat the version of their own upstream
 		version = "HTTP/1.1"
 	}
-	return err == nil && len(code) == 3 && status >= 100 && safe(h.Reason) && h.parseVersion(strings.ToUpper(version))
+	return err == nil && len(code) == 3 && status >= 100 && h.parseVersion(strings.ToUpper(version))
 }
 
 func (h *Head) parseVersion(version string) bool {

@@ -183,7 +183,7 @@ func (r *Reader) line() (string, error) {
 		if i := bytes.IndexByte(data[:min(len(data), maxLine)], '\n'); i >= 0 {
 			line, crlf := strings.CutSuffix(string(data[:i]), "\r")
 			r.Conn.Discard(i + 1)
-			if r.Strict && !crlf || !safe(line) {
+			if r.Strict && (!crlf || !safe(line)) {
 				return "", ErrFraming
 			}
 			return line, nil

@@ -1,6 +1,7 @@
 package http2
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"sync"
@@ -30,11 +31,13 @@ func (c *chunk) recycle() {
 type inbox struct {
 	// begun says that the head has arrived, ended that all of the body has, and abandoned that nobody reads it.
 	begun, ended, abandoned bool
-	// missing is what is left of the announced length, or negative if there is none.
-	missing     int64
-	first, last *chunk
-	size        int
-	trailer     []message.Field
+	// interrupted says that it is not read for now.
+	interrupted bool
+	// missing is what is left of the announced length, or negative if that is not checked. received counts all content.
+	missing, received int64
+	first, last       *chunk
+	size              int
+	trailer           []message.Field
 }
 
 // add reports false if content exceeds the announced length. None of it is kept then, so it cannot become another request.
@@ -45,6 +48,12 @@ func (in *inbox) add(content []byte) bool {
 			return false
 		}
 	}
+	in.received += int64(len(content))
+	in.store(content)
+	return true
+}
+
+func (in *inbox) store(content []byte) {
 	for len(content) > 0 && !in.abandoned {
 		if in.last == nil || len(in.last.content) == cap(in.last.content) {
 			in.grow()
@@ -54,7 +63,6 @@ func (in *inbox) add(content []byte) bool {
 		in.size += n
 		content = content[n:]
 	}
-	return true
 }
 
 func (in *inbox) grow() {
@@ -81,12 +89,17 @@ func (in *inbox) pop() *chunk {
 	return c
 }
 
-// discardLocked drops the body, and all that still arrives of it.
-func (s *Stream) discardLocked() {
-	s.in.abandoned = true
-	for c := s.in.pop(); c != nil; c = s.in.pop() {
+// abandon drops the content, and all that is stored later.
+func (in *inbox) abandon() {
+	in.abandoned = true
+	for c := in.pop(); c != nil; c = in.pop() {
 		c.recycle()
 	}
+}
+
+// discardLocked drops the body, and all that still arrives of it.
+func (s *Stream) discardLocked() {
+	s.in.abandon()
 	s.releaseLocked(0)
 	s.changed.Broadcast()
 }
@@ -106,7 +119,7 @@ func (s *Stream) receive(patience time.Duration) arrival {
 	s.conn.mu.Lock()
 	defer s.conn.mu.Unlock()
 	var timeout *alarm
-	for s.in.size == 0 && !s.in.ended && !s.in.abandoned && s.err == nil {
+	for s.in.size == 0 && !s.in.ended && !s.in.abandoned && !s.in.interrupted && s.err == nil {
 		if patience == 0 || timeout != nil && timeout.rung {
 			return arrival{}
 		}
@@ -116,15 +129,14 @@ func (s *Stream) receive(patience time.Duration) arrival {
 		}
 		s.changed.Wait()
 	}
-	a := arrival{chunk: s.in.pop()}
-	switch {
-	case s.in.abandoned && s.err == nil:
-		a.err = errAbandoned
-	case s.in.abandoned, a.chunk == nil && !s.in.ended:
-		a.err = s.err
-	default:
-		a.complete = s.in.ended && s.in.size == 0
+	if s.in.abandoned || s.in.interrupted {
+		return arrival{err: cmp.Or(s.err, errAbandoned)}
 	}
+	a := arrival{chunk: s.in.pop()}
+	if a.chunk == nil && !s.in.ended {
+		return arrival{err: s.err}
+	}
+	a.complete = s.in.ended && s.in.size == 0
 	if a.chunk != nil {
 		s.releaseLocked(int64(len(a.chunk.content)))
 		s.conn.consumed.Broadcast()

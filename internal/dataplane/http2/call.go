@@ -69,6 +69,9 @@ func (x *Call) RoundTrip(ctx context.Context, req *message.Request, hop Hop) (*m
 		return nil, &message.RoundTripError{Err: err, Progress: message.NotSent}
 	}
 	x.unwatch = context.AfterFunc(ctx, func() { x.reset(context.Canceled) })
+	if req.Window != nil {
+		req.Window.Watch(x)
+	}
 	if req.Length != 0 {
 		x.uploaded = make(chan error, 1)
 		go x.upload()
@@ -81,7 +84,7 @@ func (x *Call) RoundTrip(ctx context.Context, req *message.Request, hop Hop) (*m
 	if x.endUpload() != nil {
 		failed.Err = message.ErrRequestBody
 	}
-	if errors.Is(failed.Err, ErrRefused) && req.IsWhole() {
+	if errors.Is(failed.Err, ErrRefused) && req.Rewind() {
 		failed.Progress = message.NotSent
 	}
 	x.Close()
@@ -111,7 +114,6 @@ func (x *Call) begin(ctx context.Context) (received uint64, _ error) {
 	}
 	c.out.writeBlock(headers)
 	if c.streamWindow < defaultFrameSize { // such a client opens the window of each stream by itself
-		s.window.size = defaultWindow
 		s.releaseLocked(0)
 	}
 	s.wrote(headers.EndStream)

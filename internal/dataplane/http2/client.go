@@ -7,20 +7,21 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
 	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 )
 
 // ClientOptions configure a Client. All are required.
 type ClientOptions struct {
 	// Mirror is that of an HTTP/2 client.
 	Mirror *message.Mirror
-	// Backlog counts what the streams hold for Principal.
-	Backlog   *Backlog
-	Principal string
+	// Memory counts the content that has arrived faster than it is read.
+	Memory fair.Account
 	// Unclaimed is called when data has arrived for a request that has ended, and after the connection was closed. It must not block.
 	Unclaimed func()
 }
 
-// Client is a connection to a site.
+// Client is a connection to a site. A response that is not read stalls the others, so the requests that it has at one time should be
+// those of one client.
 type Client struct {
 	Conn
 	unclaimed func()
@@ -36,9 +37,7 @@ type Client struct {
 // the socket.
 func NewClient(socket *wire.Conn, o ClientOptions) *Client {
 	c := &Client{unclaimed: o.Unclaimed, next: o.Mirror.FirstStream, refused: ErrRefused}
-	c.init(socket, c, maxResponseHeaderBytes)
-	c.backlog = o.Backlog
-	c.principal = o.Principal
+	c.init(socket, c, maxResponseHeaderBytes, o.Memory)
 	c.replay(o.Mirror.Opening) // the first request has it written, as clients do not wait either
 	go c.run()
 	return c
@@ -109,6 +108,8 @@ func (c *Client) observe(f framing.Frame) error {
 	return nil
 }
 
+func (c *Client) takeReset(*Stream) error { return c.spend(1) }
+
 func (c *Client) takeStray(f *framing.DataFrame) error {
 	c.unclaimed()
 	if !c.dropData(f) {
@@ -135,16 +136,15 @@ func (c *Client) takeHeaders(s *Stream, b *headerBlock) error {
 		s.interim = append(s.interim, head)
 		return nil
 	}
-	bodiless := s.headOnly || head.Status == http.StatusNoContent || head.Status == http.StatusNotModified
-	if !valid || head.Interim() || b.last && head.Length > 0 && !bodiless {
+	if !valid || head.Interim() {
 		return c.reject(s.id, framing.ErrCodeProtocol)
 	}
-	if b.last || bodiless {
+	if b.last || s.headOnly || head.Status == http.StatusNoContent || head.Status == http.StatusNotModified {
 		head.Length = 0
 	}
 	c.overhead.credit(contentCredit)
 	s.head = head
-	s.in = inbox{begun: true, missing: head.Length}
+	s.in = inbox{begun: true, missing: -1} // the client speaks HTTP/2 too, and decides what a wrong length means
 	if b.last {
 		s.end(nil)
 	}

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/net/http2/hpack"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 )
 
 // Protocol is the name of HTTP/2 in ALPN.
@@ -25,9 +26,8 @@ var (
 	// ErrNeedsHTTP1 is an ErrRefused of a site that wants the request over HTTP/1.1.
 	ErrNeedsHTTP1 = fmt.Errorf("%w, and requires HTTP/1.1", ErrRefused)
 
-	errReset   = errors.New("the stream was reset")
-	errPanic   = errors.New("the reader of the connection has panicked")
-	errStalled = errors.New("the stream was reset because its client does not read")
+	errReset = errors.New("the stream was reset")
+	errPanic = errors.New("the reader of the connection has panicked")
 )
 
 // violation ends a connection with a GOAWAY.
@@ -51,11 +51,15 @@ type role interface {
 	takeHeaders(s *Stream, block *headerBlock) error
 	// observe sees each frame before the connection acts on it.
 	observe(framing.Frame) error
+	// takeContent follows each DATA frame that has added to the body of s. It may wait for Conn.consumed.
+	takeContent(s *Stream)
+	// takeReset follows the peer's reset of s, which was open.
+	takeReset(s *Stream) error
 	// takeStray takes DATA for a stream that is closed.
 	takeStray(*framing.DataFrame) error
 }
 
-// Conn is a connection to a client or a site. It is safe for concurrent use.
+// Conn is a connection to a client or a site. It is safe for concurrent use. The mutex of a Server is taken before that of a Client.
 type Conn struct {
 	socket *wire.Conn
 	role   role
@@ -72,10 +76,12 @@ type Conn struct {
 	streams map[uint32]*Stream
 	out     output
 	peer    peerSettings
-	// sendWindow is how much the peer accepts, and window how much we do. streamWindow is the first window of each stream.
+	// sendWindow is how much the peer accepts, and window how much we do. streamWindow is the first window of each stream, and
+	// leastWindow what that of the connection grows to.
 	sendWindow   int64
 	window       receiveWindow
 	streamWindow int64
+	leastWindow  int64
 	overhead     overhead
 	// lastAccepted is the last stream that a client has opened, and recentResets has the last that we have reset.
 	lastAccepted uint32
@@ -87,9 +93,8 @@ type Conn struct {
 	received uint64
 	// consumed wakes the reader while it waits for the consumer of a stream.
 	consumed sync.Cond
-	// backlog is nil if the windows alone bound what streams hold. principal is who it is counted for.
-	backlog   *Backlog
-	principal string
+	// memory counts what the streams hold beyond freeBacklog, and what is kept of uploads.
+	memory fair.Account
 }
 
 // peerSettings are those that concern what we send.
@@ -99,14 +104,16 @@ type peerSettings struct {
 	window, frameSize, streamsAtOnce int64
 }
 
-func (c *Conn) init(socket *wire.Conn, r role, maxHeaderBytes int) {
+func (c *Conn) init(socket *wire.Conn, r role, maxHeaderBytes int, memory fair.Account) {
 	c.socket = socket
 	c.role = r
+	c.memory = memory
 	c.streams = map[uint32]*Stream{}
 	c.peer = peerSettings{window: defaultWindow, frameSize: defaultFrameSize, streamsAtOnce: 100}
 	c.sendWindow = defaultWindow
 	c.window = receiveWindow{size: defaultWindow, left: defaultWindow}
 	c.streamWindow = defaultWindow
+	c.leastWindow = minConnectionWindow
 	c.overhead.refilled = time.Now()
 	c.consumed.L = &c.mu
 	c.frames = framing.NewFramer(nil, socketReader{socket})
@@ -146,29 +153,4 @@ func (c *Conn) drainLocked() {
 	if len(c.streams) == 0 && (!c.patient || !c.out.writing) {
 		c.endLocked(net.ErrClosed)
 	}
-}
-
-// receiveWindow is what the peer may still send on a connection or a stream.
-type receiveWindow struct {
-	// left is what the peer knows of, and size what it is raised to. held counts the bytes that have not been consumed.
-	size, left, held int64
-}
-
-// take reports whether the window allows n more bytes.
-func (w *receiveWindow) take(n int64) bool {
-	w.left -= n
-	w.held += n
-	return w.left >= 0
-}
-
-// release frees n bytes, and returns the increment to send. That is 0 until half of the window is free. The window then grows to least.
-func (w *receiveWindow) release(n, least int64) uint32 {
-	w.held -= n
-	if w.size-w.left-w.held < w.size/2 {
-		return 0
-	}
-	w.size = max(w.size, least)
-	increment := w.size - w.left - w.held
-	w.left += increment
-	return uint32(increment) //nolint:gosec // a window has 31 bits
 }

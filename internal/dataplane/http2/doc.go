@@ -3,7 +3,8 @@
 //
 // Both sides are one type, Conn. Its reader (read.go) passes frames to streams, and never waits for the socket to take data. The reader and
 // the streams append their frames to a buffer, which a second goroutine writes to the socket (write.go). A stream is read as a
-// message.Body (body.go) and written as a message.Sink (sink.go). One mutex guards a connection and its streams.
+// message.Body (body.go) and written as a message.Sink (sink.go), within its windows (window.go). One mutex guards a connection and its
+// streams.
 //
 // A peer cannot make a connection cost unbounded memory or time: limits.go has the bounds.
 package http2

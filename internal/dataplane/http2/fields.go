@@ -120,7 +120,9 @@ func takeLength(h *message.Head, f *message.Field) bool {
 		f.Kind = message.HopByHop
 		return err == nil && int64(n) == h.Length
 	}
-	h.Length = int64(n)
+	if err == nil {
+		h.Length = int64(n)
+	}
 	return err == nil
 }
 
@@ -184,7 +186,7 @@ func isTarget(method, target string) bool {
 	return !strings.ContainsFunc(target, func(r rune) bool { return r <= ' ' || r == 0x7f })
 }
 
-// responseOf drops invalid fields, as the reader of HTTP/1.1 does. Its Length is the announced one, also if no body follows.
+// responseOf drops invalid fields and lengths, as the reader of HTTP/1.1 does. Its Length is the announced one, also if no body follows.
 func responseOf(b *headerBlock) (h message.Head, valid bool) {
 	pseudo, regular := b.split()
 	if len(pseudo) != 1 || pseudo[0].Name != ":status" || len(pseudo[0].Value) != 3 || b.tooLarge {
@@ -194,11 +196,7 @@ func responseOf(b *headerBlock) (h message.Head, valid bool) {
 	h = message.Head{Length: message.Chunked, Fields: make([]message.Field, 0, len(regular)+ownFields)}
 	h.Status, _ = strconv.Atoi(pseudo[0].Value)
 	for _, raw := range regular {
-		f, valid := fieldOf(raw)
-		if valid && f.Kind == message.Framing && !takeLength(&h, &f) {
-			return h, false
-		}
-		if valid && f.Kind != message.TE {
+		if f, valid := fieldOf(raw); valid && (f.Kind != message.Framing || takeLength(&h, &f)) {
 			h.Fields = append(h.Fields, f)
 		}
 	}

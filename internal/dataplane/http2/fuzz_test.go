@@ -175,7 +175,7 @@ func FuzzFramesOfAClient(f *testing.F) {
 	})
 }
 
-// FuzzFramesOfASite is FuzzFramesOfAClient for the other side.
+// FuzzFramesOfASite looks for panics, and for goroutines that never end.
 func FuzzFramesOfASite(f *testing.F) {
 	addFrames(f, ":status", "200")
 	addFrames(f, ":status", "103")
@@ -196,9 +196,6 @@ func FuzzFramesOfASite(f *testing.F) {
 				err := r.Body.Stream(&body)
 				r.Body.Close()
 				want(t, "the reader has panicked", errors.Is(err, http2.ErrPanic), false)
-				if err == nil && r.Length >= 0 {
-					want(t, "the size of the body", int64(len(body.Content)), r.Length)
-				}
 			}
 		})
 	})

@@ -1,19 +1,15 @@
 package http2
 
-import (
-	"sync"
-	"time"
-
-	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
-)
+import "time"
 
 const (
 	// defaultWindow, defaultFrameSize and defaultTableSize apply until SETTINGS change them. maxWindow is the protocol's limit.
 	defaultWindow, defaultFrameSize, defaultTableSize, maxWindow = 65535, 16 << 10, 4096, 1<<31 - 1
 	// maxSize bounds a frame and a table of fields, whatever a mirrored client has allowed.
 	maxSize = 1 << 20
-	// maxStreams bounds the open streams of a connection.
-	maxStreams = 128
+	// maxStreams bounds the open streams of a connection. It is above the limits of common servers, because Java fails the requests
+	// beyond it. browserStreams is how many a browser opens at most.
+	maxStreams, browserStreams = 1000, 256
 	// maxFirstStream bounds the ID of the first request to a site, so that a client cannot leave a connection without IDs.
 	maxFirstStream = 1023
 	// maxPushes is how many resources a site may push with one response before they count as overhead.
@@ -28,12 +24,15 @@ const (
 	// closeTime is how long the peer may take to read the last frames.
 	closeTime = time.Second
 
-	// freeBacklog is how much a stream may hold that its consumer has not read. It holds more, up to maxBacklog, only so that its neighbours
-	// can go on. At that limit it is reset, unless it is read within stallTime. The windows of browsers and most libraries stay below it.
+	// freeBacklog is how much a stream may hold that its consumer has not read. It holds more, up to maxBacklog, only if its connection's
+	// account has room for that.
 	freeBacklog, maxBacklog = 128 << 10, 16 << 20
-	stallTime               = 5 * time.Second
-	// maxTotalBacklog bounds what all streams hold beyond freeBacklog.
-	maxTotalBacklog = 128 << 20
+	// minConnectionWindow is what the window of a connection to a site grows to. It bounds no memory.
+	minConnectionWindow = 8 << 20
+	// uploadPerMillisecond is the speed for which the window of an upload is sized, about 1 Gbit/s.
+	uploadPerMillisecond = 128 << 10
+	// maxKept bounds what is kept of an upload. A site that refuses a stream gets no more than its first window, which is 1 MiB for Go.
+	maxKept = 2 << 20
 )
 
 // overhead is a budget for frames that carry no content, which floods consist of. Time and content refill it.
@@ -42,14 +41,18 @@ type overhead struct {
 	refilled time.Time
 	// updates counts the WINDOW_UPDATE frames that are free, because they follow content. They can come long after it.
 	updates int
+	// resets counts the RST_STREAM frames that are free, because they follow a response. A browser that leaves a page resets all its parts.
+	resets int
 }
 
 const (
 	maxOverhead, overheadPerSecond = 4000, 100
-	// resetCost is higher than that of other frames, because the stream has started a request. A browser that leaves a page resets all.
+	// resetCost is higher than that of other frames, because the stream has started a request.
 	resetCost = 10
 	// contentCredit allows for the other frames that follow a frame with content.
 	contentCredit = 4
+	// usefulWait is after how long a client that resets a stream has merely given up waiting.
+	usefulWait = 100 * time.Millisecond
 	// bytesPerUnit is how much of a large frame costs as much as a small one, and how much content may be followed by one WINDOW_UPDATE.
 	bytesPerUnit = 256
 )
@@ -67,28 +70,3 @@ func (o *overhead) spend(cost int) bool {
 }
 
 func (o *overhead) credit(n int) { o.spent = max(o.spent-n, 0) }
-
-// Backlog shares the memory for responses that their clients have not read yet. It is safe for concurrent use.
-type Backlog struct {
-	// Shared reports whether there are several principals, of which each gets its share.
-	Shared func() bool
-
-	mu    sync.Mutex
-	bytes fair.Counts
-}
-
-func (b *Backlog) take(principal string, n int) bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	fits := b.bytes.HasRoom(principal, maxTotalBacklog-n+1, b.Shared())
-	if fits {
-		b.bytes.Add(principal, n)
-	}
-	return fits
-}
-
-func (b *Backlog) give(principal string, n int) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.bytes.Add(principal, -n)
-}

@@ -77,6 +77,21 @@ func TestAFloodOfStreamsEndsItsConnection(t *testing.T) {
 		want(t, "the end", p.ending(1), "GOAWAY:ENHANCE_YOUR_CALM")
 		want(t, "the requests that have started", started.Load(), 256)
 	})
+	simulate(t, "that are reset at once, after one response", func(t *testing.T) {
+		p, _ := newClient(t, func(x *http2.Exchange) {
+			if x.Head.Method == "GET" {
+				respondWith(1)(x)
+			} else {
+				neverRespond(x)
+			}
+		})
+		p.headers(1, true, get...)
+		synctest.Wait()
+		for id := uint32(3); id < 2000 && p.headers(id, false, post...) == nil; id += 2 {
+			p.WriteRSTStream(id, framing.ErrCodeCancel)
+		}
+		want(t, "the end", p.ending(2), "GOAWAY:ENHANCE_YOUR_CALM closed")
+	})
 	simulate(t, "that are pushed", func(t *testing.T) {
 		s := newSite(t, 1<<20)
 		s.ask()
@@ -188,6 +203,32 @@ func TestOrdinaryClientsMeetNoLimit(t *testing.T) {
 		}
 		want(t, "the end", p.ending(2), "")
 	})
+	for name, stay := range map[string]func(p *peer, id uint32){
+		"as soon as it has the next one":            func(p *peer, id uint32) { p.headers(id, true, request("GET", "/page", "a")...) },
+		"whose images on another host never arrive": func(*peer, uint32) { <-time.After(200 * time.Millisecond) },
+	} {
+		simulate(t, "a browser that leaves each page "+name, func(t *testing.T) {
+			p, _ := newClient(t, func(x *http2.Exchange) {
+				if x.Head.Target == "/page" {
+					respondWith(1)(x)
+				} else {
+					neverRespond(x)
+				}
+			})
+			for first := uint32(1); first < 10_000; first += 200 {
+				for id := first; id < first+160; id += 2 {
+					p.headers(id, true, get...)
+					p.WritePriority(id, framing.PriorityParam{})
+				}
+				stay(p, first+160)
+				synctest.Wait()
+				for id := first; id < first+160; id += 2 {
+					p.WriteRSTStream(id, framing.ErrCodeCancel)
+				}
+			}
+			want(t, "the end", p.ending(2), "")
+		})
+	}
 	simulate(t, "uploads that go on after their responses", func(t *testing.T) {
 		p, _ := newClient(t, respondWith(1))
 		for id := uint32(1); id < 400; id += 2 {
@@ -294,12 +335,16 @@ func TestAStreamThatIsNotRead(t *testing.T) {
 		want(t, "at most 256 KiB were taken", sent.Load() <= 256<<10, true)
 		want(t, "the body", response.read(), fmt.Sprint(4<<20))
 	})
-	simulate(t, "is reset above the limit, and its neighbour goes on", func(t *testing.T) {
+	simulate(t, "holds the site back above the limit, and is kept", func(t *testing.T) {
 		s := newSite(t, 1<<30)
-		response, neighbour := s.downloadBesideNeighbour(20 << 20)
+		call := s.client.Reserve()
+		response, sent := s.download(20<<20, true)
+		synctest.Wait()
+		neighbour := s.send(t.Context(), call)
+		<-time.After(time.Hour)
+		want(t, "at most 17 MiB were taken", sent.Load() <= 17<<20, true)
+		want(t, "the body", response.read(), fmt.Sprint(20<<20))
 		want(t, "the neighbour", (<-neighbour).read(), "0")
-		want(t, "the site is told", s.ending(2), "1:CANCEL")
-		want(t, "the body", response.read(), "the stream was reset because its client does not read")
 	})
 	simulate(t, "is kept if the window is that of a usual client", func(t *testing.T) {
 		response, neighbour := newSite(t, 16<<20).downloadBesideNeighbour(16 << 20)

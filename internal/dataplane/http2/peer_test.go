@@ -22,6 +22,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http2"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
 	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 )
 
 // The tests of this package run in simulated time, and fail if a goroutine of a connection outlives them.
@@ -48,10 +49,12 @@ type peer struct {
 	// endings has the RST_STREAM and GOAWAY frames that have arrived, and "closed" at the end. content counts the bytes of DATA.
 	endings []string
 	content int
+	// increments sums the WINDOW_UPDATE frames of each stream.
+	increments map[uint32]int
 }
 
 func newPeer(t *testing.T, conn net.Conn, preface int) *peer {
-	p := &peer{Framer: framing.NewFramer(conn, conn), conn: conn}
+	p := &peer{Framer: framing.NewFramer(conn, conn), conn: conn, increments: map[uint32]int{}}
 	p.AllowIllegalWrites = true
 	t.Cleanup(func() { conn.Close() })
 	go func() {
@@ -80,6 +83,8 @@ func (p *peer) note(f framing.Frame, err error) bool {
 		p.endings = append(p.endings, fmt.Sprint("GOAWAY:", f.ErrCode))
 	case *framing.DataFrame:
 		p.content += len(f.Data())
+	case *framing.WindowUpdateFrame:
+		p.increments[f.StreamID] += int(f.Increment)
 	}
 	return err == nil
 }
@@ -92,6 +97,14 @@ func (p *peer) ending(n int) string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return strings.Join(p.endings[max(len(p.endings)-n, 0):], " ")
+}
+
+// granted waits until nothing moves any more, and returns how much the window of a stream has been raised.
+func (p *peer) granted(id uint32) int {
+	synctest.Wait()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.increments[id]
 }
 
 func encode(fields ...string) []byte {
@@ -115,8 +128,19 @@ var get, post = request("GET", "/", "a"), request("POST", "/", "a")
 
 // newClient returns a client of a Server.
 func newClient(t *testing.T, handle func(*http2.Exchange)) (*peer, *http2.Server) {
+	return newClientWith(t, http2.ServerOptions{Handle: handle, Memory: newMemory()})
+}
+
+func newMemory() fair.Account {
+	return (&fair.Quota{Limit: 128 << 20, Shared: func() bool { return false }}).Of("")
+}
+
+func newClientWith(t *testing.T, o http2.ServerOptions) (*peer, *http2.Server) {
+	o.Mirror = &message.Mirror{}
+	o.MaxHeaderBytes = 64 << 10
+	o.Busy = func(bool) {}
 	ours, theirs := net.Pipe()
-	server := http2.NewServer(wire.New(ours), http2.ServerOptions{Mirror: &message.Mirror{}, MaxHeaderBytes: 64 << 10, Handle: handle, Busy: func(bool) {}})
+	server := http2.NewServer(wire.New(ours), o)
 	go func() {
 		defer ours.Close()
 		server.Serve()
@@ -167,7 +191,7 @@ func newSite(t *testing.T, window uint32) *site {
 	ours, theirs := net.Pipe()
 	socket := &breakable{Conn: ours}
 	s := &site{t: t, socket: socket, peer: newPeer(t, theirs, len(framing.ClientPreface)), client: http2.NewClient(wire.New(socket), http2.ClientOptions{
-		Mirror: &message.Mirror{Opening: opening.Bytes(), FirstStream: 1}, Backlog: &http2.Backlog{Shared: func() bool { return false }}, Unclaimed: func() {},
+		Mirror: &message.Mirror{Opening: opening.Bytes(), FirstStream: 1}, Memory: newMemory(), Unclaimed: func() {},
 	})}
 	s.WriteSettings()
 	synctest.Wait()

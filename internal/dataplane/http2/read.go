@@ -191,7 +191,7 @@ func (c *Conn) takeData(f *framing.DataFrame) error {
 		return violation{framing.ErrCodeFlowControl, "DATA exceeds the window"}
 	}
 	// The window of the connection is given back at once, so that no stream can use it up for the others.
-	if increment := c.window.release(size, maxSize); increment > 0 {
+	if increment := c.window.release(size, c.leastWindow); increment > 0 {
 		_ = c.out.frames.WriteWindowUpdate(0, increment)
 	}
 	s := c.streams[f.StreamID]
@@ -211,7 +211,7 @@ func (c *Conn) takeData(f *framing.DataFrame) error {
 	c.overhead.credit(contentCredit)
 	s.releaseLocked(size - int64(len(content)))
 	s.changed.Broadcast()
-	c.limitBacklog(s)
+	c.role.takeContent(s)
 	return nil
 }
 
@@ -228,10 +228,7 @@ func (c *Conn) takeReset(f *framing.RSTStreamFrame) error {
 	} else {
 		s.failLocked(errReset)
 	}
-	if s.headSent {
-		return c.spend(1)
-	}
-	return c.spend(resetCost)
+	return c.role.takeReset(s)
 }
 
 // refusal returns the error of a request that the site has not processed.
@@ -277,9 +274,7 @@ func (c *Conn) takeSetting(setting framing.Setting) error {
 		c.peer.frameSize = value
 	case framing.SettingInitialWindowSize:
 		for _, s := range c.streams {
-			s.sendWindow += value - c.peer.window
-			s.changed.Broadcast()
-			if s.sendWindow > maxWindow {
+			if !s.changeSendWindow(value - c.peer.window) {
 				return violation{framing.ErrCodeFlowControl, "a window is too large"}
 			}
 		}
@@ -305,12 +300,8 @@ func (c *Conn) takeWindowUpdate(f *framing.WindowUpdateFrame) error {
 		}
 	case c.role.isIdle(f.StreamID):
 		return protocolError("WINDOW_UPDATE on a stream that is not open")
-	case s != nil:
-		s.sendWindow += int64(f.Increment)
-		s.changed.Broadcast()
-		if s.sendWindow > maxWindow {
-			return c.reject(s.id, framing.ErrCodeFlowControl)
-		}
+	case s != nil && !s.changeSendWindow(int64(f.Increment)):
+		return c.reject(s.id, framing.ErrCodeFlowControl)
 	}
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
 	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 )
 
 // ServerOptions configure a Server. All are required.
@@ -19,6 +20,10 @@ type ServerOptions struct {
 	// Mirror is completed with the client's opening before the first request.
 	Mirror         *message.Mirror
 	MaxHeaderBytes int
+	// RoundTrip is how far away the client is.
+	RoundTrip time.Duration
+	// Memory counts the larger windows of uploads, and what is kept of their content.
+	Memory fair.Account
 	// Handle serves one request, in a goroutine of its own.
 	Handle func(*Exchange)
 	// Busy is told when the first of several requests begins, and when the last has ended. It must not block.
@@ -30,15 +35,16 @@ type Server struct {
 	Conn
 	o        ServerOptions
 	recorder recorder
-	// handlers counts the requests that are being served, including those that the client has reset.
-	handlers int
-	running  sync.WaitGroup
+	// handlers counts the requests that are being served, including those that the client has reset. hasty counts those among them
+	// whose Stream.hasty is set.
+	handlers, hasty int
+	running         sync.WaitGroup
 }
 
 // NewServer returns the server for a socket on which HTTP/2 has been negotiated. It offers no extended CONNECT, so WebSockets use HTTP/1.1.
 func NewServer(socket *wire.Conn, o ServerOptions) *Server {
 	s := &Server{o: o}
-	s.init(socket, s, o.MaxHeaderBytes)
+	s.init(socket, s, o.MaxHeaderBytes, o.Memory)
 	window := framing.Setting{ID: framing.SettingInitialWindowSize, Val: freeBacklog}
 	s.adopt(window)
 	_ = s.out.frames.WriteSettings(
@@ -97,6 +103,24 @@ func (s *Server) takeStray(f *framing.DataFrame) error {
 	return s.spend(1 + int(f.Length)/bytesPerUnit)
 }
 
+// takeReset charges for a reset unless an ordinary client has a reason for it. That has got the head of the response, has waited for it,
+// or is leaving a page.
+func (s *Server) takeReset(stream *Stream) error {
+	switch {
+	case stream.headSent:
+		return s.spend(1)
+	case time.Since(stream.opened) >= usefulWait:
+	case s.overhead.resets > 0:
+		s.overhead.resets--
+	default:
+		stream.hasty = true
+		s.hasty++
+		return s.spend(resetCost)
+	}
+	s.overhead.credit(resetCost) // for the priorities and windows that the client has sent for the stream
+	return nil
+}
+
 func (s *Server) takeHeaders(_ *Stream, b *headerBlock) error {
 	switch {
 	case b.id <= s.lastAccepted && slices.Contains(s.recentResets, b.id):
@@ -112,7 +136,7 @@ func (s *Server) takeHeaders(_ *Stream, b *headerBlock) error {
 		m.ID += string(binary.BigEndian.AppendUint32(slices.Clone(m.Opening), m.FirstStream))
 	}
 	s.lastAccepted = b.id
-	if s.draining || len(s.streams) >= maxStreams || s.handlers >= 2*maxStreams {
+	if s.draining || len(s.streams) >= maxStreams || s.handlers >= 2*maxStreams || s.hasty >= browserStreams {
 		return s.reject(b.id, framing.ErrCodeRefusedStream)
 	}
 	x := &Exchange{TooLarge: b.tooLarge}
@@ -130,6 +154,8 @@ func (s *Server) takeHeaders(_ *Stream, b *headerBlock) error {
 func (s *Server) start(x *Exchange, b *headerBlock) {
 	stream := &x.stream
 	s.open(stream, b.id)
+	stream.opened = time.Now()
+	x.upload.stream = stream
 	x.Context, stream.cancel = context.WithCancel(context.Background())
 	stream.in = inbox{begun: true, ended: b.last, missing: x.Head.Length}
 	s.handlers++
@@ -144,6 +170,7 @@ func (s *Server) handle(x *Exchange) {
 	growStack()
 	defer s.running.Done()
 	defer s.finish(&x.stream)
+	defer x.upload.forget()
 	s.o.Handle(x)
 }
 
@@ -153,8 +180,7 @@ func (s *Stream) abandonUpload() {
 		return
 	}
 	s.discardLocked()
-	_ = s.conn.out.frames.WriteWindowUpdate(s.id, uint32(maxWindow-s.window.left)) //nolint:gosec // it has 31 bits
-	s.window.left = maxWindow
+	s.grantLocked(maxWindow - s.window.left)
 }
 
 // lingerLocked takes the rest of an upload whose response is complete, for lingerTime. Some clients drop that response after a reset.
@@ -178,6 +204,9 @@ func (s *Server) finish(stream *Stream) {
 		s.lingerLocked(stream)
 	}
 	stream.cancel()
+	if stream.hasty {
+		s.hasty--
+	}
 	s.handlers--
 	if s.handlers == 0 {
 		s.o.Busy(false)
@@ -194,21 +223,14 @@ type Exchange struct {
 	Context context.Context //nolint:containedctx // it lasts as long as the request
 
 	stream Stream
+	upload upload
 	sink   sink
 }
 
 // Body returns that of the request, whose content meter counts. It must be called at most once.
 func (x *Exchange) Body(meter wire.Meter) message.Body {
-	return &requestBody{body{stream: &x.stream, meter: meter}}
-}
-
-type requestBody struct{ body }
-
-// Close implements message.Body. The response can still be sent.
-func (b *requestBody) Close() {
-	b.stream.conn.mu.Lock()
-	defer b.stream.conn.mu.Unlock()
-	b.stream.discardLocked()
+	x.upload.meter = meter
+	return &x.upload
 }
 
 // Inform sends an interim response.

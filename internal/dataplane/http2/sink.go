@@ -83,6 +83,7 @@ func (w *sink) send(content []byte) error {
 			return err
 		}
 		s.sendWindow -= int64(n)
+		s.sentBytes += int64(n)
 		c.sendWindow -= int64(n)
 		c.overhead.updates += n / bytesPerUnit
 		last := endsWithContent && n == len(content)
@@ -96,7 +97,11 @@ func (w *sink) send(content []byte) error {
 	if _, err := s.awaitRoom(0); err != nil {
 		return err
 	}
-	c.out.encodeFields(w.trailer)
+	if w.responds {
+		c.out.encodeResponseFields(w.trailer)
+	} else {
+		c.out.encodeFields(w.trailer)
+	}
 	c.out.writeBlock(framing.HeadersFrameParam{StreamID: s.id, EndStream: true})
 	s.wrote(true)
 	return nil
@@ -137,8 +142,9 @@ func (s *Stream) writeResponse(h *message.Head, last bool) error {
 		fields = slices.DeleteFunc(slices.Clone(fields), func(f message.Field) bool { return f.Kind == message.Framing })
 	}
 	out.encode(":status", strconv.Itoa(h.Status))
-	out.encodeFields(fields)
+	out.encodeResponseFields(fields)
 	out.writeBlock(framing.HeadersFrameParam{StreamID: s.id, EndStream: last})
+	s.conn.overhead.resets = browserStreams
 	s.wrote(last)
 	return nil
 }

@@ -2,7 +2,6 @@ package http2
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"time"
 
@@ -32,10 +31,15 @@ type Stream struct {
 	window   receiveWindow
 	// linger is nil unless the stream waits only for the rest of a request that has its response.
 	linger *time.Timer
-	// charged is what the stream has taken from the Backlog.
+	// charged is what the stream has taken from Conn.memory.
 	charged int
+	// opened is when a client has opened the stream. hasty says that the client has reset it without waiting for a response.
+	opened time.Time
+	hasty  bool
 
-	sendWindow int64
+	// sentBytes counts the content that we have sent. watcher, unless it is nil, is told when sendWindow allows more.
+	sendWindow, sentBytes int64
+	watcher               message.WindowWatcher
 	// blocked says that the stream is in output.blocked, headSent that we have begun our half, and sent that we have ended it.
 	blocked, headSent, sent bool
 }
@@ -45,7 +49,7 @@ func (c *Conn) open(s *Stream, id uint32) {
 	s.id = id
 	s.changed.L = &c.mu
 	s.sendWindow = c.peer.window
-	s.window = receiveWindow{size: c.streamWindow, left: c.streamWindow}
+	s.window = receiveWindow{size: freeBacklog, left: c.streamWindow}
 	c.streams[id] = s
 }
 
@@ -113,23 +117,7 @@ func (c *Conn) writeReset(id uint32, code framing.ErrCode, window int64) {
 	c.discardable += window
 	c.discardableBlocks += 2
 	c.recentResets = append(c.recentResets, id)
-	c.recentResets = slices.Delete(c.recentResets, 0, max(len(c.recentResets)-2*maxStreams, 0))
-}
-
-// releaseLocked lets the peer send n more bytes. The small windows of some mirrored clients grow, as they would in those.
-func (s *Stream) releaseLocked(n int64) {
-	c, least := s.conn, int64(0)
-	if c.backlog != nil {
-		least = maxSize
-	}
-	if increment := s.window.release(n, least); increment > 0 && s.isOpen() && !s.in.ended {
-		_ = c.out.frames.WriteWindowUpdate(s.id, increment)
-		c.flushLocked()
-	}
-	if excess := s.charged - max(s.in.size-freeBacklog, 0); excess > 0 {
-		s.charged -= excess
-		c.backlog.give(c.principal, excess)
-	}
+	c.recentResets = c.recentResets[max(len(c.recentResets)-2*maxStreams, 0):]
 }
 
 // alarm wakes a goroutine that waits for a condition. The mutex of that guards it.
@@ -147,49 +135,4 @@ func newAlarm(after time.Duration, cond *sync.Cond) *alarm {
 		cond.Broadcast()
 	})
 	return a
-}
-
-// limitBacklog blocks the reader while s holds too much. The windows that mirrored clients grant are too large to bound memory, so the
-// socket must hold the site back. That would also stall the other streams, so s may hold more while one of them waits for data.
-func (c *Conn) limitBacklog(s *Stream) {
-	var stall *alarm
-	for c.backlog != nil && s.isOpen() && s.in.size > freeBacklog+s.charged {
-		excess := s.in.size - freeBacklog - s.charged
-		switch {
-		case !c.hasHungryStream():
-		case s.in.size <= maxBacklog && c.backlog.take(c.principal, excess):
-			s.charged += excess
-			continue
-		case stall == nil:
-			stall = newAlarm(stallTime, &c.consumed)
-			defer stall.timer.Stop() //nolint:gocritic // it is set once
-		case stall.rung:
-			s.resetLocked(framing.ErrCodeCancel, errStalled)
-			s.discardLocked()
-			continue
-		}
-		if c.out.size() > 0 {
-			c.flushLocked()
-		}
-		c.consumed.Wait()
-	}
-}
-
-func (c *Conn) hasHungryStream() bool {
-	for _, s := range c.streams {
-		if !s.in.ended && s.in.size <= freeBacklog/2 {
-			return true
-		}
-	}
-	return false
-}
-
-// isCongested reports whether a stream holds the site back.
-func (c *Conn) isCongested() bool {
-	for _, s := range c.streams {
-		if s.in.size > freeBacklog {
-			return true
-		}
-	}
-	return false
 }

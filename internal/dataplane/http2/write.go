@@ -3,10 +3,12 @@ package http2
 import (
 	"bytes"
 	"encoding/binary"
+	"net/textproto"
 	"runtime"
 	"strings"
 	"sync"
 
+	"golang.org/x/net/http/httpguts"
 	framing "golang.org/x/net/http2"
 	"golang.org/x/net/http2/hpack"
 
@@ -85,13 +87,41 @@ func (o *output) encode(name, value string) {
 	_ = o.encoder.WriteField(hpack.HeaderField{Name: name, Value: value}) // a bytes.Buffer does not fail
 }
 
-// encodeFields encodes those that HTTP/2 carries as they are.
+// isCarried reports whether HTTP/2 carries f in both directions.
+func isCarried(f *message.Field) bool {
+	return f.Kind == message.EndToEnd || f.Kind == message.Framing && f.Is("Content-Length")
+}
+
+// encodeFields encodes the fields of a request as they are.
 func (o *output) encodeFields(fields []message.Field) {
 	for i := range fields {
-		if f := &fields[i]; f.Kind == message.EndToEnd || f.Kind == message.TE || f.Kind == message.Framing && f.Is("Content-Length") {
+		if f := &fields[i]; isCarried(f) || f.Kind == message.TE {
 			o.encode(lowerCase(f.Name), f.Value)
 		}
 	}
+}
+
+// encodeResponseFields encodes the fields of a response. Clients accept control characters in those only over HTTP/1.1.
+func (o *output) encodeResponseFields(fields []message.Field) {
+	for i := range fields {
+		if f := &fields[i]; isCarried(f) {
+			o.encode(lowerCase(f.Name), withoutControls(f.Value))
+		}
+	}
+}
+
+// withoutControls replaces control characters by spaces. It keeps all other bytes, also those that are not UTF-8.
+func withoutControls(value string) string {
+	if httpguts.ValidHeaderFieldValue(value) {
+		return value
+	}
+	clean := []byte(value)
+	for i, c := range clean {
+		if c < ' ' || c == 0x7f {
+			clean[i] = ' '
+		}
+	}
+	return textproto.TrimString(string(clean))
 }
 
 // commonNames saves an allocation for most fields of an HTTP/1.1 response.

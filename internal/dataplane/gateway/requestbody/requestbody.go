@@ -4,7 +4,6 @@ package requestbody
 import (
 	"net/http"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/message"
@@ -19,13 +18,14 @@ const (
 
 // Store is safe for concurrent use.
 type Store struct {
-	// Shared reports whether there are several principals, of which each gets its share of MaxTotal.
-	Shared func() bool
-	// Timeout bounds the wait for one body.
-	Timeout time.Duration
+	memory  fair.Quota
+	timeout time.Duration
+}
 
-	mu    sync.Mutex
-	bytes fair.Counts
+// NewStore returns a Store that waits for one body until timeout. shared reports whether there are several principals, of which each gets
+// its share of MaxTotal.
+func NewStore(shared func() bool, timeout time.Duration) *Store {
+	return &Store{memory: fair.Quota{Limit: MaxTotal, Shared: shared}, timeout: timeout}
 }
 
 // Buffer replaces the body of req by a message.Buffer, unless it is too large, too slow or finds no room. It returns the bytes that must be
@@ -39,7 +39,7 @@ func (s *Store) Buffer(principal string, req *message.Request) (held int, _ erro
 	if size < 0 {
 		size = MaxSize
 	}
-	if size > MaxSize || !s.reserve(principal, size) {
+	if size > MaxSize || !s.memory.Of(principal).Take(size) {
 		return 0, nil
 	}
 	if dropExpectation(req) && req.Inform != nil {
@@ -47,7 +47,7 @@ func (s *Store) Buffer(principal string, req *message.Request) (held int, _ erro
 			return size, err
 		}
 	}
-	prefix := req.Body.Peek(MaxSize+1, s.Timeout)
+	prefix := req.Body.Peek(MaxSize+1, s.timeout)
 	if !prefix.Complete || len(prefix.Content) > MaxSize {
 		return size, prefix.Err
 	}
@@ -69,22 +69,5 @@ func dropExpectation(req *message.Request) bool {
 	return len(req.Fields) < before
 }
 
-func (s *Store) reserve(principal string, size int) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	fits := s.bytes.HasRoom(principal, MaxTotal-size+1, s.Shared())
-	if fits {
-		s.bytes.Add(principal, size)
-	}
-	return fits
-}
-
 // Release gives back bytes that Buffer has returned.
-func (s *Store) Release(principal string, held int) {
-	if held == 0 {
-		return
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.bytes.Add(principal, -held)
-}
+func (s *Store) Release(principal string, held int) { s.memory.Of(principal).Release(held) }

@@ -27,7 +27,7 @@ func fill(t *testing.T, s *Store, principal string) (total int) {
 }
 
 func TestStore_HasATotalOfWhichOnePrincipalCannotTakeAll(t *testing.T) {
-	s := &Store{Shared: func() bool { return true }}
+	s := NewStore(func() bool { return true }, 0)
 	first, second := fill(t, s, "first"), fill(t, s, "second")
 	if first < MaxTotal/2 || second < MaxTotal/8 || first+second > MaxTotal {
 		t.Errorf("the principals hold %d and %d of %d bytes", first, second, MaxTotal)

@@ -1,18 +1,35 @@
 package transport
 
 import (
+	"context"
 	"slices"
 	"sync"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http2"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 )
+
+// sharedKey is equal for requests that may use one connection at the same time. Those of two clients may not, because a client that reads
+// slowly would delay the other.
+type sharedKey struct {
+	idleKey
+	client *message.Mirror
+}
+
+// clientOf returns what stands for the connection of the client that has sent req, or nil if the gateway sends req on its own.
+func clientOf(req *message.Request) *message.Mirror {
+	if _, own := req.Client.(message.NoClient); own {
+		return nil
+	}
+	return req.Mirror
+}
 
 // sharedConn is an HTTP/2 connection to a site. It is among the idle connections while it has no request.
 type sharedConn struct {
 	*http2.Client
-	key idleKey
-	// users counts its requests, and served all that it has had. The mutex of sharedConnections guards both.
+	// key is that of its requests. users counts them, and served all that it has had. The mutex of sharedConnections guards all three.
+	key           sharedKey
 	users, served int
 }
 
@@ -35,62 +52,81 @@ type sharedConnections struct {
 
 	// mu is taken before the mutex of idle.
 	mu    sync.Mutex
-	byKey map[idleKey][]*sharedConn
-	// opening has a channel for each key for which a request opens a connection. That is closed when it has done so.
-	opening map[idleKey]chan struct{}
+	byKey map[sharedKey][]*sharedConn
+	// opening has the keys for which a request opens a connection.
+	opening map[sharedKey]*pendingConn
+}
+
+// pendingConn is a connection that is being opened. multiplexed is set before done is closed.
+type pendingConn struct {
+	done        chan struct{}
+	multiplexed bool
+}
+
+// wait blocks until the connection is open or has failed, or until ctx ends. It reports whether the site has chosen HTTP/2.
+func (p *pendingConn) wait(ctx context.Context) bool {
+	select {
+	case <-p.done:
+		return p.multiplexed
+	case <-ctx.Done():
+		return false
+	}
 }
 
 func newSharedConnections(idle *idleConnections) *sharedConnections {
-	return &sharedConnections{idle: idle, byKey: map[idleKey][]*sharedConn{}, opening: map[idleKey]chan struct{}{}}
+	return &sharedConnections{idle: idle, byKey: map[sharedKey][]*sharedConn{}, opening: map[sharedKey]*pendingConn{}}
 }
 
 // lookup is the result of take. If it has no connection, another request is opening one unless awaited is nil. The caller opens one
 // otherwise, and must then call opened.
 type lookup struct {
 	connection
-	awaited <-chan struct{}
+	awaited *pendingConn
 }
 
-func (all *sharedConnections) take(key *idleKey) lookup {
+func (all *sharedConnections) take(key *sharedKey) lookup {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	for _, c := range all.byKey[*key] {
 		if call := c.Reserve(); call != nil {
-			return lookup{connection: all.useLocked(c, call)}
+			return lookup{connection: all.useLocked(key, c, call)}
 		}
 	}
-	switch idle := all.idle.get(key).(type) {
+	switch idle := all.idle.get(&key.idleKey).(type) {
 	case *wire.Conn:
 		return lookup{connection: connection{exclusive: idle}}
 	case *sharedConn:
 		if call := idle.Reserve(); call != nil {
-			return lookup{connection: all.useLocked(idle, call)}
+			return lookup{connection: all.useLocked(key, idle, call)}
 		}
 		idle.Cut()
 	}
 	awaited := all.opening[*key]
 	if awaited == nil {
-		all.opening[*key] = make(chan struct{})
+		all.opening[*key] = &pendingConn{done: make(chan struct{})}
 	}
 	return lookup{awaited: awaited}
 }
 
-func (all *sharedConnections) opened(key *idleKey) {
+func (all *sharedConnections) opened(key *sharedKey, multiplexed bool) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
-	close(all.opening[*key])
+	pending := all.opening[*key]
+	pending.multiplexed = multiplexed
+	close(pending.done)
 	delete(all.opening, *key)
 }
 
 // add offers a new connection to other requests.
-func (all *sharedConnections) add(c *sharedConn, call *http2.Call) connection {
+func (all *sharedConnections) add(key *sharedKey, c *sharedConn, call *http2.Call) connection {
 	all.mu.Lock()
 	defer all.mu.Unlock()
-	return all.useLocked(c, call)
+	return all.useLocked(key, c, call)
 }
 
-func (all *sharedConnections) useLocked(c *sharedConn, call *http2.Call) connection {
+func (all *sharedConnections) useLocked(key *sharedKey, c *sharedConn, call *http2.Call) connection {
 	if c.users == 0 {
+		c.key = *key
 		all.byKey[c.key] = append(all.byKey[c.key], c)
 	}
 	c.users++
@@ -112,7 +148,7 @@ func (all *sharedConnections) release(c *sharedConn, keep bool) {
 		delete(all.byKey, c.key)
 	}
 	if keep && c.Usable() {
-		all.idle.put(&c.key, c, c.served == 1)
+		all.idle.put(&c.key.idleKey, c, c.served == 1)
 	} else {
 		c.Drain()
 	}

@@ -14,6 +14,9 @@ import (
 // or that exceed a limit which was not known yet. Neither can happen the last time, when the request has a connection to itself.
 const maxRefusedStreams = 4
 
+// maxBacklog bounds what all HTTP/2 responses hold for slow clients, so that the other streams of those can go on.
+const maxBacklog = 128 << 20
+
 // afterLastRefusal returns what the refusals of a request mean. A site that objects to the client's frames would do so through any exit.
 func afterLastRefusal(err error) error {
 	if errors.Is(err, http2.ErrProtocol) {
@@ -27,39 +30,37 @@ func (a *Attempt) mayMultiplex() bool { return a.mirror != nil && a.mirror.First
 
 // acquireShared is acquire for a request that may share a connection. Requests that arrive together wait for the first one's handshake,
 // because a vendor charges for each, and the site would see more connections than the client opens.
-func (t *Transport) acquireShared(ctx context.Context, req *message.Request, a *Attempt) (connection, error) {
-	found := t.shared.take(&a.key)
+func (t *Transport) acquireShared(ctx context.Context, req *message.Request, a *Attempt) (conn connection, _ error) {
+	key := &sharedKey{a.key, clientOf(req)}
+	found := t.shared.take(key)
 	if found.awaited != nil {
-		timer := socketClock.NewTimer(a.ConnectTimeout / 3)
-		defer timer.Stop()
-		select {
-		case <-found.awaited:
-		case <-timer.C():
-		case <-ctx.Done():
+		waiting, cancel := context.WithTimeout(ctx, a.ConnectTimeout/3)
+		defer cancel()
+		for worthwhile := true; worthwhile && found.awaited != nil; found = t.shared.take(key) {
+			worthwhile = found.awaited.wait(waiting)
 		}
-		found = t.shared.take(&a.key)
 	}
 	if found.connection != (connection{}) {
 		a.reused = true
 		return found.connection, a.use(found.connection)
 	}
 	if found.awaited == nil {
-		defer t.shared.opened(&a.key)
+		defer func() { t.shared.opened(key, conn.shared != nil) }()
 	}
 	return t.acquireNew(ctx, req, a, true)
 }
 
 // multiplex starts HTTP/2 on a new connection. All its requests count for the same exit, principal and host, so it does not matter which of
 // them takes its traffic.
-func (t *Transport) multiplex(socket *wire.Conn, a *Attempt) (connection, error) {
+func (t *Transport) multiplex(socket *wire.Conn, req *message.Request, a *Attempt) (connection, error) {
 	charge := a.User.Account()
-	c := &sharedConn{key: a.key, Client: http2.NewClient(socket, http2.ClientOptions{
-		Mirror: a.mirror, Backlog: t.backlog, Principal: a.Owner.Principal, Unclaimed: func() { charge(socket.TakeTraffic()) },
+	c := &sharedConn{Client: http2.NewClient(socket, http2.ClientOptions{
+		Mirror: a.mirror, Memory: t.backlog.Of(a.Owner.Principal), Unclaimed: func() { charge(socket.TakeTraffic()) },
 	})}
 	call := c.Reserve()
 	found := connection{shared: c, call: call}
 	if !a.unshared {
-		found = t.shared.add(c, call)
+		found = t.shared.add(&sharedKey{a.key, clientOf(req)}, c, call)
 	}
 	return found, a.use(found)
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
 	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 	"github.com/egress-proxies/egress-proxies-operator/internal/proxyspec"
 )
 
@@ -55,7 +56,8 @@ type Transport struct {
 	idle      *idleConnections
 	spares    *spares
 	shared    *sharedConnections
-	backlog   *http2.Backlog
+	backlog   *fair.Quota
+	browsers  *browserLimits
 	room      *room
 	verifier  *sitecert.Verifier
 	fallbacks *fallbacks
@@ -68,7 +70,8 @@ func New(o Options) *Transport {
 	t.fallbacks = newFallbacks(o.Clock)
 	t.dialer.Policy = func(a netip.Addr) error { return (*t.external.Load())(a) }
 	t.shared = newSharedConnections(t.idle)
-	t.backlog = &http2.Backlog{Shared: o.Shared}
+	t.backlog = &fair.Quota{Limit: maxBacklog, Shared: o.Shared}
+	t.browsers = &browserLimits{byKey: map[browserKey]*browserLimit{}}
 	t.spares = newSpares(o, &t.dialer)
 	t.room = newRoom(t.idle, t.spares)
 	t.AllowExternal(nil)
@@ -159,6 +162,8 @@ type Attempt struct {
 	// opened is when the attempt last began to open a connection.
 	opened   time.Time
 	progress Progress
+	// slot is nil unless the attempt counts against the connections of a browser.
+	slot *slot
 }
 
 // RoundTrip sends req, or opens its tunnel. It blocks until the head of the response has arrived, and returns soon after ctx ends or the
@@ -177,9 +182,13 @@ func (t *Transport) RoundTrip(ctx context.Context, req *message.Request, a *Atte
 		resp, fault := t.send(ctx, req, a, viaTunnel)
 		if fault == nil {
 			t.room.noteResponse(req, a, resp, refusals)
+			if a.slot != nil {
+				resp.Body = limitedBody{resp.Body, a}
+			}
 			return resp, nil
 		}
 		if !t.room.makeFor(ctx, req, a, fault, refusals) {
+			a.releaseSlot()
 			return nil, fault
 		}
 		a.progress = Dialing
@@ -189,6 +198,9 @@ func (t *Transport) RoundTrip(ctx context.Context, req *message.Request, a *Atte
 // acquire returns the connection for req, which the user of a has been given.
 func (t *Transport) acquire(ctx context.Context, req *message.Request, a *Attempt, viaTunnel bool) (connection, error) {
 	a.reused = false
+	if err := t.browsers.admit(ctx, req, a); err != nil {
+		return connection{}, err
+	}
 	switch {
 	case !a.Reuse || req.IsTunnel():
 	case a.mayMultiplex() && !a.unshared:
@@ -208,7 +220,7 @@ func (t *Transport) acquireNew(ctx context.Context, req *message.Request, a *Att
 	conn, err := t.connect(ctx, req, a, viaTunnel)
 	opening.end(err == nil)
 	if err == nil && !req.IsTunnel() && a.mayMultiplex() && conn.Protocol() == http2.Protocol {
-		return t.multiplex(conn, a)
+		return t.multiplex(conn, req, a)
 	}
 	return connection{exclusive: conn}, err
 }
@@ -257,6 +269,7 @@ var progressOf = [...]Progress{message.NotSent: Connected, message.Sent: Sent, m
 // sendOn speaks the HTTP version of conn.
 func (t *Transport) sendOn(ctx context.Context, conn connection, req *message.Request, a *Attempt, viaTunnel bool) (*message.Response, *message.RoundTripError) {
 	if conn.shared != nil {
+		a.releaseSlot()
 		return t.sendStream(ctx, req, a, conn)
 	}
 	if req.Style != (message.Style{}) {

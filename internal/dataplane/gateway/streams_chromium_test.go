@@ -1,0 +1,107 @@
+package gateway_test
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os/exec"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
+)
+
+func needChromium(t *testing.T) {
+	tier.Full(t, "it starts a browser")
+	if _, err := exec.LookPath("chromium"); err != nil {
+		t.Skip("chromium is not installed; run hack/install docs")
+	}
+}
+
+// titleOf returns the title of a page once Chromium has loaded it.
+func (g inspector) titleOf(parameters, address string) string {
+	_, title, _ := strings.Cut(g.load(g.withoutCredentials(parameters), address), "<title>")
+	title, _, _ = strings.Cut(title, "</title>")
+	return title
+}
+
+func imageTags(n int, prefix string) (tags string) {
+	for i := range n {
+		tags += fmt.Sprintf(`<img src="%s/%d">`, prefix, i)
+	}
+	return tags
+}
+
+func TestChromium_KeepsToSixConnectionsAtNginxWithOnlyHTTP11(t *testing.T) {
+	needChromium(t)
+	await := together(t, 6)
+	backend := httptest.NewServer(http.HandlerFunc(func(rw http.ResponseWriter, req *http.Request) {
+		if !strings.HasPrefix(req.URL.Path, "/image/") {
+			io.WriteString(rw, `<!doctype html><body onload="document.title = [...document.images].filter(i => i.naturalWidth).length">`+imageTags(60, "/image"))
+			return
+		}
+		await()
+		rw.Header().Set("Content-Type", "image/svg+xml")
+		io.WriteString(rw, `<svg xmlns="http://www.w3.org/2000/svg" width="1" height="1"/>`)
+	}))
+	t.Cleanup(backend.Close)
+	w := newTLSWeb(t, emptyPage)
+	w.runNginx("limit_conn_zone $binary_remote_addr zone=clients:1m; limit_conn clients 10", "", backend.URL)
+	images := w.startInspector().titleOf(",mirror,session=browser", "https://shop.test/")
+	w.want("the images, and the connections", fmt.Sprint(images, " ", w.connections.Load()), "60 6")
+}
+
+func TestChromium_LeavesPagesBeforeTheirImagesArrive(t *testing.T) {
+	needChromium(t)
+	const pages, images = 12, 80
+	var await [pages]func()
+	for n := range await {
+		await[n] = together(t, images+1)
+	}
+	w := newWeb(t, func(rw http.ResponseWriter, v visit) {
+		n, _ := strconv.Atoi(v.URL.Query().Get("page"))
+		switch {
+		case n == pages:
+			io.WriteString(rw, "<title>the last page</title>")
+		case v.URL.Path == "/":
+			fmt.Fprintf(rw, `<!doctype html><body>%s<script>fetch("/asked?page=%d").then(() => location = "/?page=%d")</script>`,
+				imageTags(images, fmt.Sprint("/image?page=", n, "&n=")), n, n+1)
+		case v.URL.Path == "/asked":
+			await[n]()
+		case v.URL.Path == "/image":
+			await[n]()
+			<-v.Context().Done()
+		}
+	})
+	w.addExit("a")
+	w.want("the title", w.startInspector().titleOf(",mirror,session=browser", "https://shop.test/"), "the last page")
+}
+
+// fetchEach is a page that fetches the paths /0 to /n-1, and puts their contents into its title.
+func fetchEach(n int) string {
+	return fmt.Sprintf(`<!doctype html><script>
+		document.title = [...Array(%d).keys()].map(i => {
+			const request = new XMLHttpRequest();
+			request.open("GET", "/" + i, false);
+			try { request.send(); } catch { return "failed"; }
+			return request.status == 200 ? request.responseText : request.status;
+		}).join(" ");
+	</script>`, n)
+}
+
+func TestChromium_GetsOddResponsesAsThroughATunnel(t *testing.T) {
+	needChromium(t)
+	compare := func(w *web, address string, n int) {
+		g := w.startInspector()
+		w.Log("through a tunnel:", g.titleOf("", address))
+		w.want("with mirror", g.titleOf(",mirror", address), strings.TrimSpace(strings.Repeat("page ", n)))
+	}
+	t.Run("wrong lengths in HTTP/2", func(t *testing.T) {
+		compare(newOddLengthsWeb(t, fetchEach(len(oddLengths))).web, "https://shop.test/", len(oddLengths))
+	})
+	t.Run("control characters in HTTP/1.1", func(t *testing.T) {
+		compare(newOddLinesWeb(t, fetchEach(len(oddLines))), "https://"+rawHost+"/", len(oddLines))
+	})
+}

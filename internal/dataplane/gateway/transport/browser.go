@@ -1,0 +1,116 @@
+package transport
+
+import (
+	"context"
+	"sync"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+)
+
+// maxBrowserConnections is how many HTTP/1.1 connections Chromium and Firefox open to one site.
+const maxBrowserConnections = 6
+
+// browserLimits keep a browser within its own limit on connections. It speaks HTTP/2 with the gateway, and so asks for all parts of a
+// page at once, even if the site has only HTTP/1.1. Other clients would open a connection for each request themselves.
+type browserLimits struct {
+	mu    sync.Mutex
+	byKey map[browserKey]*browserLimit
+}
+
+// browserKey stands for one connection of a browser, and one exit.
+type browserKey struct {
+	client *message.Mirror
+	exit   exitKey
+}
+
+type browserLimit struct {
+	// taken has an element for each slot that is in use. users also counts the requests that wait for a slot.
+	taken chan struct{}
+	users int
+}
+
+// slot lets a request have an HTTP/1.1 connection.
+type slot struct {
+	limits *browserLimits
+	key    browserKey
+	limit  *browserLimit
+}
+
+// admit gives a its slot if req needs one, and blocks until then or until ctx ends. A page itself never waits, because libraries that
+// imitate a browser send any number of those at once.
+func (l *browserLimits) admit(ctx context.Context, req *message.Request, a *Attempt) error {
+	if a.slot != nil || req.Style == (message.Style{}) || clientOf(req) == nil {
+		return nil
+	}
+	purpose := req.Find("Sec-Fetch-Dest")
+	if purpose == nil {
+		return nil
+	}
+	s := l.join(browserKey{req.Mirror, exitKey{a.ProxyID, a.Exit}})
+	if purpose.Value == "document" && s.tryTake() || purpose.Value != "document" && s.take(ctx) {
+		a.slot = s
+		return nil
+	}
+	s.leave()
+	return ctx.Err()
+}
+
+func (l *browserLimits) join(key browserKey) *slot {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	limit := l.byKey[key]
+	if limit == nil {
+		limit = &browserLimit{taken: make(chan struct{}, maxBrowserConnections)}
+		l.byKey[key] = limit
+	}
+	limit.users++
+	return &slot{limits: l, key: key, limit: limit}
+}
+
+func (s *slot) leave() {
+	s.limits.mu.Lock()
+	defer s.limits.mu.Unlock()
+	s.limit.users--
+	if s.limit.users == 0 {
+		delete(s.limits.byKey, s.key)
+	}
+}
+
+func (s *slot) take(ctx context.Context) bool {
+	select {
+	case s.limit.taken <- struct{}{}:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+func (s *slot) tryTake() bool {
+	select {
+	case s.limit.taken <- struct{}{}:
+		return true
+	default:
+		return false
+	}
+}
+
+// releaseSlot gives back the slot of a, if that has one.
+func (a *Attempt) releaseSlot() {
+	if a.slot != nil {
+		<-a.slot.limit.taken
+		a.slot.leave()
+		a.slot = nil
+	}
+}
+
+// limitedBody is the body of a response whose attempt has a slot.
+type limitedBody struct {
+	message.Body
+	attempt *Attempt
+}
+
+// Close implements message.Body. The connection is idle by the time that the next request gets the slot.
+func (b limitedBody) Close() {
+	b.Body.Close()
+	b.attempt.releaseSlot()
+}

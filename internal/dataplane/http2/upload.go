@@ -1,0 +1,73 @@
+package http2
+
+import (
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+)
+
+// upload is the body of a client's request. It implements message.Rewinder.
+type upload struct {
+	body
+	// kept has what was streamed to a site, which may still refuse the request. It is abandoned if it lacks any of that.
+	kept inbox
+}
+
+// Stream implements message.Body.
+func (u *upload) Stream(to message.Sink) error {
+	for c := u.kept.first; c != nil; c = c.next {
+		write(to, c.content)
+		if err := to.Flush(); err != nil {
+			return err
+		}
+	}
+	if _, mayRefuse := to.(*sink); !mayRefuse {
+		u.forget()
+		return u.body.Stream(to)
+	}
+	return u.body.Stream(keeper{to, u})
+}
+
+// Close implements message.Body. The response can still be sent.
+func (u *upload) Close() { u.setInterrupted(true) }
+
+// Rewind implements message.Rewinder.
+func (u *upload) Rewind() bool {
+	u.setInterrupted(u.kept.abandoned)
+	return !u.kept.abandoned
+}
+
+func (u *upload) setInterrupted(interrupted bool) {
+	s := u.stream
+	s.conn.mu.Lock()
+	defer s.conn.mu.Unlock()
+	s.in.interrupted = interrupted
+	s.changed.Broadcast()
+}
+
+func (u *upload) keep(content []byte) {
+	if u.kept.abandoned {
+		return
+	}
+	if u.kept.size+len(content) > maxKept || !u.stream.conn.memory.Take(len(content)) {
+		u.forget()
+		return
+	}
+	u.kept.store(content)
+}
+
+// forget gives up what was kept.
+func (u *upload) forget() {
+	u.stream.conn.memory.Release(u.kept.size)
+	u.kept.abandon()
+}
+
+// keeper is a sink that also keeps the content.
+type keeper struct {
+	message.Sink
+	upload *upload
+}
+
+// Append implements message.Sink.
+func (k keeper) Append(content []byte) {
+	k.upload.keep(content)
+	k.Sink.Append(content)
+}

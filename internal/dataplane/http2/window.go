@@ -1,0 +1,146 @@
+package http2
+
+import (
+	"time"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+)
+
+// receiveWindow is what the peer may still send on a connection or a stream.
+type receiveWindow struct {
+	// left is what the peer knows of, and size what it is raised to. held counts the bytes that have not been consumed.
+	size, left, held int64
+}
+
+// take reports whether the window allows n more bytes.
+func (w *receiveWindow) take(n int64) bool {
+	w.left -= n
+	w.held += n
+	return w.left >= 0
+}
+
+// release frees n bytes, and returns the increment to send. That is 0 until half of the window is free. The window then grows to least.
+func (w *receiveWindow) release(n, least int64) uint32 {
+	w.held -= n
+	if w.size-w.left-w.held < w.size/2 {
+		return 0
+	}
+	w.size = max(w.size, least)
+	increment := w.size - w.left - w.held
+	w.left += increment
+	return uint32(increment) //nolint:gosec // a window has 31 bits
+}
+
+// releaseLocked follows the consumption of n bytes. It lets the peer send more, and gives back the memory that s needs no longer.
+func (s *Stream) releaseLocked(n int64) {
+	c, receiving := s.conn, s.isOpen() && !s.in.ended
+	if increment := s.window.release(n, 0); increment > 0 && receiving {
+		_ = c.out.frames.WriteWindowUpdate(s.id, increment)
+		c.flushLocked()
+	}
+	needed := s.in.size
+	if receiving && !s.in.abandoned {
+		needed = max(needed, int(s.window.size))
+	}
+	excess := max(s.charged-max(needed-freeBacklog, 0), 0)
+	s.charged -= excess
+	c.memory.Release(excess)
+}
+
+// grantLocked lets the peer send n more bytes at once.
+func (s *Stream) grantLocked(n int64) {
+	s.window.left += n
+	_ = s.conn.out.frames.WriteWindowUpdate(s.id, uint32(n)) //nolint:gosec // a window has 31 bits
+	s.conn.flushLocked()
+}
+
+// Watch implements message.Window.
+func (x *Exchange) Watch(w message.WindowWatcher) {
+	x.stream.conn.mu.Lock()
+	defer x.stream.conn.mu.Unlock()
+	x.stream.watcher = w
+	x.stream.changeSendWindow(0)
+}
+
+// changeSendWindow reports false if the window has become too large. The mutex is held.
+func (s *Stream) changeSendWindow(by int64) bool {
+	s.sendWindow += by
+	s.changed.Broadcast()
+	if s.sendWindow > maxWindow {
+		return false
+	}
+	if s.watcher != nil {
+		s.watcher.Granted(s.sentBytes + s.sendWindow)
+	}
+	return true
+}
+
+// Granted implements message.WindowWatcher. The site gets the window that the client has granted, as through a tunnel. A download is then
+// as fast as its client allows, and one that the client pauses stops at the site.
+func (x *Call) Granted(total int64) {
+	c, s := x.client, &x.own
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	increment := total - s.in.received - s.window.left
+	if increment < defaultFrameSize || !s.isOpen() || s.in.ended {
+		return
+	}
+	s.grantLocked(increment)
+	c.leastWindow = max(c.leastWindow, s.window.left)
+}
+
+// takeContent widens the window of a large upload once, so that it covers the round trip to a distant client. The memory for all of the
+// window is reserved, so the reader never has to wait for a stream's consumer.
+func (s *Server) takeContent(stream *Stream) {
+	in := &stream.in
+	if in.received < freeBacklog/4 || in.ended || in.abandoned || stream.charged > 0 {
+		return
+	}
+	size := min(int64(s.o.RoundTrip/time.Millisecond)*uploadPerMillisecond, maxBacklog)
+	if in.missing >= 0 {
+		size = min(size, in.missing+int64(in.size))
+	}
+	if size <= stream.window.size {
+		return
+	}
+	stream.charged = s.memory.TakeUpTo(int(size - stream.window.size))
+	if stream.charged > 0 {
+		stream.window.size += int64(stream.charged)
+		stream.grantLocked(int64(stream.charged))
+	}
+}
+
+// takeContent blocks the reader while s holds too much. The windows that clients grant are too large to bound memory, so the socket must
+// hold the site back. That also stalls the client's other streams, so s may hold more while one of them waits for data.
+func (c *Client) takeContent(s *Stream) {
+	for s.isOpen() && s.in.size > freeBacklog+s.charged {
+		excess := s.in.size - freeBacklog - s.charged
+		if s.in.size <= maxBacklog && c.hasHungryStream() && c.memory.Take(excess) {
+			s.charged += excess
+			return
+		}
+		if c.out.size() > 0 {
+			c.flushLocked()
+		}
+		c.consumed.Wait()
+	}
+}
+
+func (c *Client) hasHungryStream() bool {
+	for _, s := range c.streams {
+		if !s.in.ended && s.in.size <= freeBacklog/2 {
+			return true
+		}
+	}
+	return false
+}
+
+// isCongested reports whether a stream holds the site back.
+func (c *Client) isCongested() bool {
+	for _, s := range c.streams {
+		if s.in.size > freeBacklog {
+			return true
+		}
+	}
+	return false
+}

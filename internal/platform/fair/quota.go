@@ -1,0 +1,61 @@
+package fair
+
+import "sync"
+
+// Quota divides an amount, such as bytes of memory, among principals. It is safe for concurrent use.
+type Quota struct {
+	Limit int
+	// Shared reports whether there are several principals.
+	Shared func() bool
+
+	mu    sync.Mutex
+	taken Counts
+}
+
+// Account is a principal's access to a Quota. Its methods do not block.
+type Account struct {
+	quota     *Quota
+	principal string
+}
+
+// Of returns the account of principal.
+func (q *Quota) Of(principal string) Account { return Account{q, principal} }
+
+// Take takes n, and reports false if there is no room for all of it.
+func (a Account) Take(n int) bool {
+	a.quota.mu.Lock()
+	defer a.quota.mu.Unlock()
+	return a.takeLocked(n)
+}
+
+// TakeUpTo is Take for a user that can do with less than n, and returns what it has taken. That is at most a quarter of what is free, so
+// that later users get something too.
+func (a Account) TakeUpTo(n int) int {
+	q := a.quota
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	n = min(n, (q.Limit-q.taken.total)/4)
+	if !a.takeLocked(n) {
+		return 0
+	}
+	return n
+}
+
+func (a Account) takeLocked(n int) bool {
+	q := a.quota
+	fits := q.taken.HasRoom(a.principal, q.Limit-n+1, q.Shared())
+	if fits {
+		q.taken.Add(a.principal, n)
+	}
+	return fits
+}
+
+// Release gives back n.
+func (a Account) Release(n int) {
+	if n == 0 {
+		return
+	}
+	a.quota.mu.Lock()
+	defer a.quota.mu.Unlock()
+	a.quota.taken.Add(a.principal, -n)
+}
