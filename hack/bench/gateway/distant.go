@@ -5,7 +5,6 @@ import (
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
-	"net"
 	"net/netip"
 	"os"
 	"time"
@@ -34,13 +33,8 @@ func distantFigures() []harness.Figure {
 // distant measures how long a client waits for the response to CONNECT if the gateway's only proxy speaks TLS and is far away.
 func (s step) distant(ctx context.Context) error {
 	const workers, each = 4, 10
-	network, store, err := s.startDistantProxy(ctx)
+	s, network, err := s.withDistantProxy(ctx, roundTrip)
 	if err != nil {
-		return err
-	}
-	own := *s.world // with an API for that proxy
-	s.world = &own
-	if err := s.startAPI(ctx, store); err != nil {
 		return err
 	}
 	p, err := s.startGateway(ctx)
@@ -91,27 +85,25 @@ func (s step) startTLSProxy(ctx context.Context) (address string, certificate []
 	return address, certificate, err
 }
 
-// startDistantProxy returns the relay in front of a new proxy, and a fleet of that proxy.
-func (s step) startDistantProxy(ctx context.Context) (*relay, *fleet.Store, error) {
+// withDistantProxy returns s with an API whose only proxy is new, and the relay in front of that.
+func (s step) withDistantProxy(ctx context.Context, roundTrip time.Duration) (step, *relay, error) {
 	address, certificate, err := s.startTLSProxy(ctx)
 	if err != nil {
-		return nil, nil, err
+		return s, nil, err
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	network, err := s.startRelay(ctx, address, roundTrip)
 	if err != nil {
-		return nil, nil, err
+		return s, nil, err
 	}
-	s.sandbox.OnClose(l.Close)
-	network := &relay{Listener: l, target: address, roundTrip: roundTrip}
-	go network.serve(ctx)
-
 	store, key := fleet.NewStore(), types.NamespacedName{Namespace: "bench", Name: "distant"}
 	store.Apply(&fleet.Proxy{
 		Key: key, UID: key.Name, Mode: v1alpha1.ModeManaged, Provisioned: true,
-		Endpoint: fleet.Endpoint{Scheme: "https", Host: "127.0.0.1", Port: int32(netip.MustParseAddrPort(l.Addr().String()).Port()), Certificate: string(certificate)},
+		Endpoint: fleet.Endpoint{Scheme: "https", Host: "127.0.0.1", Port: int32(netip.MustParseAddrPort(network.Addr().String()).Port()), Certificate: string(certificate)},
 	})
 	store.SetVerdict(key, fleet.Verdict{Subject: store.Get(key).Subject(), Health: fleet.Healthy})
-	return network, store, nil
+	own := *s.world
+	s.world = &own
+	return s, network, s.startAPI(ctx, store)
 }
 
 // timeTunnel fetches a page through a new tunnel, and returns how long it took to open that.

@@ -11,22 +11,25 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/hack/bench/harness"
 )
 
-// inspectedWorkloads return how many connections or requests they have completed. They get one open connection for each client. bound
-// applies to the gateway's CPU time divided by that of the cheaper peer.
-var inspectedWorkloads = []struct {
-	name  string
-	bound float64
-	run   func(context.Context, client, []*harness.Conn) (int, error)
-}{
-	{"inspected_2kib", 0.5, keepAliveGets(200, page)},
-	{"inspected_100kib", 0.5, keepAliveGets(80, 100<<10)},
-	{"inspected_connect", 1, func(ctx context.Context, c client, _ []*harness.Conn) (int, error) {
-		const each = 30
-		return clients * each, harness.Each(ctx, clients*each, clients, func(int) error { return c.fetchInTunnel(ctx, page) })
-	}},
+func inspectedRows() []row {
+	return []row{
+		inspectedRow("inspected_2kib", 0.5, keepAliveGets(200, page)),
+		inspectedRow("inspected_100kib", 0.5, keepAliveGets(80, 100<<10)),
+		inspectedRow("inspected_connect", 1, func(ctx context.Context, c client, _ []*harness.Conn) (int, error) {
+			const each = 30
+			return clients * each, harness.Each(ctx, clients*each, clients, func(int) error { return c.fetchInTunnel(ctx, page) })
+		}),
+		{"inspected_idle", steps{step.inspectedIdle}, []harness.Figure{
+			harness.AtMost("gateway_idle_inspected_kib", 64, "resident memory per idle inspected connection"),
+			harness.Unbounded("squid_idle_inspected_kib", "the same for Squid"),
+		}},
+	}
 }
 
-func keepAliveGets(each, size int) func(context.Context, client, []*harness.Conn) (int, error) {
+// inspectedWorkload returns how many connections or requests it has completed. It gets one open connection for each client.
+type inspectedWorkload func(context.Context, client, []*harness.Conn) (int, error)
+
+func keepAliveGets(each, size int) inspectedWorkload {
 	return func(ctx context.Context, c client, conns []*harness.Conn) (int, error) {
 		return len(conns) * each, harness.Each(ctx, len(conns), len(conns), func(i int) error {
 			for range each {
@@ -39,17 +42,14 @@ func keepAliveGets(each, size int) func(context.Context, client, []*harness.Conn
 	}
 }
 
-func inspectedFigures() (all []harness.Figure) {
-	for _, load := range inspectedWorkloads {
-		for _, name := range []string{"gateway", "squid", "mitmproxy"} {
-			all = append(all, harness.Unbounded(name+"_"+load.name+"_cpu_micros", "CPU time per connection or request"))
-		}
-		all = append(all, harness.AtMost("gateway_"+load.name+"_ratio", load.bound, "the gateway's CPU time ÷ the cheaper peer's"))
+// inspectedRow applies bound to the gateway's CPU time divided by that of the cheaper peer.
+func inspectedRow(name string, bound float64, load inspectedWorkload) row {
+	r := row{name: name, steps: steps{func(s step, ctx context.Context) error { return s.inspectedCPU(ctx, name, load) }}}
+	for _, program := range []string{"gateway", "squid", "mitmproxy"} {
+		r.figures = append(r.figures, harness.Unbounded(program+"_"+name+"_cpu_micros", "CPU time per connection or request"))
 	}
-	return append(all,
-		harness.AtMost("gateway_idle_inspected_kib", 64, "resident memory per idle inspected connection"),
-		harness.Unbounded("squid_idle_inspected_kib", "the same for Squid"),
-	)
+	r.figures = append(r.figures, harness.AtMost("gateway_"+name+"_ratio", bound, "the gateway's CPU time ÷ the cheaper peer's"))
+	return r
 }
 
 // handshake starts TLS in a tunnel, and fails unless the proxy has ended it.
@@ -70,32 +70,27 @@ func (c client) handshake(ctx context.Context, conn *harness.Conn) error {
 	})
 }
 
-func (s step) inspectedCPU(ctx context.Context) error {
-	programs, err := s.startInspectors(ctx)
+func (s step) inspectedCPU(ctx context.Context, row string, load inspectedWorkload) error {
+	programs, err := s.startInspectors(ctx, row)
 	if err != nil {
 		return err
 	}
-	for _, load := range inspectedWorkloads {
-		conns := map[*program][]*harness.Conn{}
-		for _, p := range programs {
-			if conns[p], err = s.hold(ctx, p, clients); err != nil {
-				return err
-			}
-		}
-		all, err := s.compare(load.name, programs, func(p *program) (int, error) { return load.run(ctx, p.client, conns[p]) })
-		if err != nil {
+	conns := map[*program][]*harness.Conn{}
+	for _, p := range programs {
+		if conns[p], err = s.hold(ctx, p, clients); err != nil {
 			return err
 		}
-		for _, micros := range all {
-			s.f.Add("gateway_"+load.name+"_ratio", micros["gateway"]/min(micros["squid"], micros["mitmproxy"]))
-		}
 	}
-	return nil
+	all, err := s.compare(row, programs, func(p *program) (int, error) { return load(ctx, p.client, conns[p]) })
+	for _, micros := range all {
+		s.f.Add("gateway_"+row+"_ratio", micros["gateway"]/min(micros["squid"], micros["mitmproxy"]))
+	}
+	return err
 }
 
 // inspectedIdle leaves out mitmproxy, which would need a higher limit on open files.
 func (s step) inspectedIdle(ctx context.Context) error {
-	programs, err := s.startInspectors(ctx)
+	programs, err := s.startInspectors(ctx, "inspected_idle")
 	if err != nil {
 		return err
 	}

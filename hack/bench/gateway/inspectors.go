@@ -23,16 +23,11 @@ const inspectionCAFile, siteCAFile = "mitmproxy-ca.pem", "site-ca.pem"
 
 // startInspectors returns the gateway, Squid and mitmproxy, each with a client whose TLS it ends. All sign with the same P-256 CA, and
 // verify the site.
-func (s step) startInspectors(ctx context.Context) ([]*program, error) {
-	var programs []*program
-	for _, start := range []func(context.Context) (*program, error){s.startInspectingGateway, s.startBumpingSquid, s.startMitmproxy} {
-		p, err := start(ctx)
-		if err != nil {
-			return nil, err
-		}
-		programs = append(programs, p)
-	}
-	return programs, nil
+func (s step) startInspectors(ctx context.Context, row string) ([]*program, error) {
+	gateway, err := s.startProfiledGateway(ctx, "gateway", row)
+	squid, squidErr := s.startBumpingSquid(ctx)
+	mitmproxy, mitmproxyErr := s.startMitmproxyWith(ctx, "--no-http2")
+	return []*program{gateway, squid, mitmproxy}, errors.Join(err, squidErr, mitmproxyErr)
 }
 
 func (s step) launchInspector(ctx context.Context, name, path string, args func(address string) ([]string, error)) (*program, error) {
@@ -47,10 +42,6 @@ func (s step) launchInspector(ctx context.Context, name, path string, args func(
 	}
 	p.Name = name
 	return p, nil
-}
-
-func (s step) startInspectingGateway(ctx context.Context) (*program, error) {
-	return s.startInspectingGatewayAs(ctx, "gateway", s.File("egress-gateway"))
 }
 
 func (s step) startInspectingGatewayAs(ctx context.Context, name, path string, firstArgs ...string) (*program, error) {
@@ -72,10 +63,6 @@ func (s step) startBumpingSquid(ctx context.Context) (*program, error) {
 			"tls_outgoing_options cafile=" + s.sandbox.File(siteCAFile) + "\n"
 		return s.configure("squid", config, squidPeer, squidArgs()...)
 	})
-}
-
-func (s step) startMitmproxy(ctx context.Context) (*program, error) {
-	return s.startMitmproxyWith(ctx, "--no-http2")
 }
 
 // startMitmproxyWith uses one of the upstream proxies, because mitmproxy takes only one.

@@ -24,7 +24,7 @@ var (
 	onlyInspected = flag.Bool("inspected", false, "measure only inspected traffic")
 	onlyDistant   = flag.Bool("distant", false, "measure only the tunnels through a distant proxy")
 	onlyMirrored  = flag.Bool("mirrored", false, "measure only HTTP/2 and mirrored connections")
-	onlyRow       = flag.String("row", "", "measure only the row of -mirrored with this `name`")
+	onlyRow       = flag.String("row", "", "measure only the row of -inspected or -mirrored with this `name`")
 )
 
 func main() {
@@ -79,11 +79,11 @@ type row struct {
 func selectedRows() ([]row, error) {
 	plain := row{"plain", steps{step.cpu, step.latency, step.idle, step.sessions, step.pick}, figures()}
 	distant := row{"distant", steps{step.distant}, distantFigures()}
-	inspected := row{"inspected", steps{step.inspectedCPU, step.inspectedIdle}, inspectedFigures()}
+	inspecting := append(inspectedRows(), mirroredRows()...)
 	switch {
 	case *onlyRow != "":
 		var names []string
-		for _, r := range mirroredRows() {
+		for _, r := range inspecting {
 			if r.name == *onlyRow {
 				return []row{r}, nil
 			}
@@ -93,11 +93,11 @@ func selectedRows() ([]row, error) {
 	case *onlyDistant:
 		return []row{distant}, nil
 	case *onlyInspected:
-		return []row{inspected}, nil
+		return inspectedRows(), nil
 	case *onlyMirrored:
 		return mirroredRows(), nil
 	}
-	return append([]row{plain, distant, inspected}, mirroredRows()...), nil
+	return append([]row{plain, distant}, inspecting...), nil
 }
 
 func figures() (all []harness.Figure) {

@@ -12,12 +12,15 @@ import (
 
 func mirroredRows() []row {
 	return []row{
-		cpuRow("http2_2kib", sequentialGets(200, page)),
-		cpuRow("http2_100kib", sequentialGets(80, 100<<10)),
+		cpuRow("http2_2kib", sequentialGets(clients, 200, page)),
+		cpuRow("http2_100kib", sequentialGets(clients, 80, 100<<10)),
+		cpuRow("http2_streams", concurrentGets),
 		cpuRow("mirrored_connect", newClientConnections),
 		cpuRow("mirrored_handshake", newSiteConnections),
 		{"http2_idle", steps{step.idleHTTP2}, []harness.Figure{harness.AtMost("gateway_idle_http2_kib", 64, "resident memory per idle HTTP/2 connection")}},
 		{"http2_download", steps{step.slowDownload}, []harness.Figure{harness.AtMost("gateway_http2_download_peak_mib", 64, "peak memory with 200 MB for a slow client")}},
+		transferRow("distant_download", "time for 50 MiB through a proxy that is 150 ms away", step.distantDownload),
+		transferRow("distant_upload", "time for 10 MiB from a client that is 150 ms away", step.distantUpload),
 	}
 }
 
@@ -55,7 +58,7 @@ func cpuRow(name string, prepare workload) row {
 }
 
 // sequentialGets gives each client one connection with one request at a time, which is all that HTTP/1.1 can do.
-func sequentialGets(each, size int) workload {
+func sequentialGets(clients, each, size int) workload {
 	return func(ctx context.Context, s step, v visitor) (func() (int, error), error) {
 		conns, err := s.holdVisits(ctx, v, clients)
 		return func() (int, error) {
@@ -67,6 +70,24 @@ func sequentialGets(each, size int) workload {
 			})
 		}, err
 	}
+}
+
+// concurrentGets has 100 requests at a time. They are streams of one connection, or have one HTTP/1.1 connection each.
+func concurrentGets(ctx context.Context, s step, v visitor) (func() (int, error), error) {
+	const streams, each = 100, 20
+	if v.protocol != "h2" {
+		return sequentialGets(streams, each, page)(ctx, s, v)
+	}
+	conns, err := s.holdVisits(ctx, v, 1)
+	return func() (int, error) {
+		for range each {
+			size, err := conns[0].http2.Get(streams, conns[0].site, fmt.Sprintf("/%d?%s", page, http2Option), io.Discard)
+			if err != nil || size != streams*page {
+				return 0, errors.Join(fmt.Errorf("got %d bytes, want %d", size, streams*page), err)
+			}
+		}
+		return streams * each, nil
+	}, err
 }
 
 // newClientConnections lets the gateway reuse its connections to the site.

@@ -11,7 +11,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/egressgateway"
 )
 
-var profiles = flag.String("profile", "", "write a CPU profile of each gateway in the rows of -mirrored into this `directory`, which distorts the figures")
+var profiles = flag.String("profile", "", "write a CPU profile of each gateway in the rows of -inspected and -mirrored into this `directory`, which distorts the figures")
 
 // profiledRole is the first argument with which this program runs as a gateway, because egress-gateway cannot profile itself.
 const profiledRole = "profiled-gateway"

@@ -19,6 +19,18 @@ type relay struct {
 	open      atomic.Int64
 }
 
+// startRelay returns a relay that runs until the step ends.
+func (s step) startRelay(ctx context.Context, target string, roundTrip time.Duration) (*relay, error) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		return nil, err
+	}
+	s.sandbox.OnClose(l.Close)
+	r := &relay{Listener: l, target: target, roundTrip: roundTrip}
+	go r.serve(ctx)
+	return r, nil
+}
+
 // serve blocks until the listener is closed.
 func (r *relay) serve(ctx context.Context) {
 	for c, err := r.Accept(); err == nil; c, err = r.Accept() {
@@ -44,10 +56,10 @@ func (r *relay) carry(dst io.WriteCloser, src io.Reader, start time.Time) {
 		data    []byte
 		arrival time.Time
 	}
-	inFlight := make(chan packet, 64)
+	inFlight := make(chan packet, 4096) // so many that only the windows of HTTP/2 limit a transfer
 	go func() {
 		defer close(inFlight)
-		buffer := make([]byte, 16<<10)
+		buffer := make([]byte, 64<<10)
 		for {
 			n, err := src.Read(buffer)
 			inFlight <- packet{bytes.Clone(buffer[:n]), time.Now().Add(max(time.Until(start), 0) + r.roundTrip/2)}

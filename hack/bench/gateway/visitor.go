@@ -23,6 +23,8 @@ type visitor struct {
 	protocol, authorization string
 	mirrored                bool
 	roots                   *x509.CertPool
+	// lateWindow is as in harness.Conn.StartHTTP2.
+	lateWindow uint32
 }
 
 func (s step) visitMirrored(ctx context.Context, row string) (visitor, error) {
@@ -67,7 +69,7 @@ func (v visitor) open(ctx context.Context) (*visit, error) {
 		err = conn.StartTLS(ctx, v.config())
 	}
 	if err == nil && v.protocol == "h2" {
-		c.http2, err = conn.StartHTTP2()
+		c.http2, err = conn.StartHTTP2(v.lateWindow)
 	}
 	if err != nil {
 		return nil, errors.Join(err, conn.Close())
@@ -111,7 +113,7 @@ func (c *visit) get(size int, option string, w io.Writer) error {
 
 func (c *visit) copyPage(path string, w io.Writer) (int, error) {
 	if c.http2 != nil {
-		return c.http2.Get(c.site, path+http2Option, w)
+		return c.http2.Get(1, c.site, path+http2Option, w)
 	}
 	resp, err := c.Send(fmt.Appendf(nil, "GET %s HTTP/1.1\r\nHost: %s\r\n\r\n", path, c.site), http.StatusOK)
 	if err != nil {
