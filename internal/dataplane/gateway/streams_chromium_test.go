@@ -34,6 +34,11 @@ func imageTags(n int, prefix string) (tags string) {
 	return tags
 }
 
+func serveImage(w http.ResponseWriter) {
+	w.Header().Set("Content-Type", "image/svg+xml")
+	io.WriteString(w, `<svg xmlns="http://www.w3.org/2000/svg" width="1" height="1"/>`)
+}
+
 func TestChromium_KeepsToSixConnectionsAtNginxWithOnlyHTTP11(t *testing.T) {
 	needChromium(t)
 	await := together(t, 6)
@@ -43,8 +48,7 @@ func TestChromium_KeepsToSixConnectionsAtNginxWithOnlyHTTP11(t *testing.T) {
 			return
 		}
 		await()
-		rw.Header().Set("Content-Type", "image/svg+xml")
-		io.WriteString(rw, `<svg xmlns="http://www.w3.org/2000/svg" width="1" height="1"/>`)
+		serveImage(rw)
 	}))
 	t.Cleanup(backend.Close)
 	w := newTLSWeb(t, emptyPage)
@@ -60,13 +64,22 @@ func TestChromium_LeavesPagesBeforeTheirImagesArrive(t *testing.T) {
 	for n := range await {
 		await[n] = together(t, images+1)
 	}
+	done := make(chan struct{})
 	w := newWeb(t, func(rw http.ResponseWriter, v visit) {
 		n, _ := strconv.Atoi(v.URL.Query().Get("page"))
 		switch {
+		case v.URL.Path == "/": // its image shows whether the connection has ended meanwhile
+			io.WriteString(rw, `<!doctype html><img src="/held" onload="document.title = 'loaded'"><iframe src="/frame"></iframe>`)
+		case v.URL.Path == "/held":
+			select {
+			case <-done:
+				serveImage(rw)
+			case <-v.Context().Done():
+			}
 		case n == pages:
-			io.WriteString(rw, "<title>the last page</title>")
-		case v.URL.Path == "/":
-			fmt.Fprintf(rw, `<!doctype html><body>%s<script>fetch("/asked?page=%d").then(() => location = "/?page=%d")</script>`,
+			close(done)
+		case v.URL.Path == "/frame":
+			fmt.Fprintf(rw, `<!doctype html><body>%s<script>fetch("/asked?page=%d").then(() => location = "/frame?page=%d")</script>`,
 				imageTags(images, fmt.Sprint("/image?page=", n, "&n=")), n, n+1)
 		case v.URL.Path == "/asked":
 			await[n]()
@@ -76,7 +89,8 @@ func TestChromium_LeavesPagesBeforeTheirImagesArrive(t *testing.T) {
 		}
 	})
 	w.addExit("a")
-	w.want("the title", w.startInspector().titleOf(",mirror,session=browser", "https://shop.test/"), "the last page")
+	title := w.startInspector().titleOf(",mirror,session=browser", "https://shop.test/")
+	w.want("the image that outlasts the pages, and its requests", fmt.Sprint(title, " ", w.count("/held")), "loaded 1")
 }
 
 // fetchEach is a page that fetches the paths /0 to /n-1, and puts their contents into its title.
