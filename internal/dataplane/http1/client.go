@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
@@ -219,6 +220,8 @@ func (c *call) rejection() error {
 }
 
 func (c *call) accept(informed bool) {
+	const ownFields = 4 // the gateway adds some, and the room for them is kept with the call
+	c.head.Fields = slices.Grow(c.head.Fields, ownFields)
 	c.Reader = Reader{Conn: c.hop.Conn, Length: c.head.Length, Meter: c.hop.Meter}
 	c.response = message.Response{Head: c.head.Head, Body: c, Informed: informed}
 	if c.head.Status == http.StatusSwitchingProtocols {

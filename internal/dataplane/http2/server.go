@@ -167,7 +167,7 @@ func (s *Server) start(x *Exchange, b *headerBlock) {
 }
 
 func (s *Server) handle(x *Exchange) {
-	growStack()
+	growStack(false)
 	defer s.running.Done()
 	defer s.finish(&x.stream)
 	defer x.upload.forget()

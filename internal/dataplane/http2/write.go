@@ -169,7 +169,7 @@ func (c *Conn) flushLocked() {
 
 // write runs while there are pending frames.
 func (c *Conn) write() {
-	growStack()
+	growStack(false)
 	runtime.Gosched() // other streams that are ready add their frames to the same system call
 	var err error
 	for batch := c.nextBatch(nil); batch != nil; batch = c.nextBatch(err) {

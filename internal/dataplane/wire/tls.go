@@ -64,6 +64,8 @@ type transport struct {
 	peeking, declined bool
 	peeked            int
 	renegotiation     renegotiation
+	// drained says that TLS has nothing to decrypt until more arrives.
+	drained bool
 
 	// mu guards batch, because a read can make TLS write too. batch is nil outside a write of the connection inside.
 	mu    sync.Mutex
@@ -203,6 +205,9 @@ func (c *Conn) fillFromRecords() error {
 
 // decrypt moves the content of the records that have arrived into the buffer. It blocks only for a renegotiation.
 func (c *Conn) decrypt() (n int, err error) {
+	if c.transport.drained && c.transport.below.buf == nil {
+		return 0, errNoData
+	}
 	space := c.space()
 	for err == nil && n < len(space) {
 		var more int
@@ -212,6 +217,7 @@ func (c *Conn) decrypt() (n int, err error) {
 	if n > 0 {
 		c.transport.renegotiation.count = 0
 	}
+	c.transport.drained = errors.Is(err, errNoData)
 	c.filled(n)
 	return n, err
 }
