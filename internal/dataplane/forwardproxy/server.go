@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http2"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
 )
 
@@ -17,6 +18,8 @@ type Server struct {
 	cfg Config
 	// pool is that of the direct backend, or nil.
 	pool *wire.Pool[string]
+	// workers are those of the HTTP/2 connections.
+	workers http2.Workers
 
 	// killed ends when Shutdown stops waiting.
 	killed context.Context //nolint:containedctx // the life of the server, which no call brings along
@@ -135,6 +138,7 @@ func (s *Server) Shutdown(ctx context.Context) (err error) {
 	}
 	s.mu.Unlock()
 	<-done
+	s.workers.Stop()
 	if s.pool != nil {
 		s.pool.Close()
 	}

@@ -20,7 +20,7 @@ var clientLeft = &message.Failure{Status: http.StatusServiceUnavailable, Code: "
 func (c *conn) serveStreams() next {
 	server := http2.NewServer(c.Conn, http2.ServerOptions{
 		Mirror: c.inspected.to.Mirror, MaxHeaderBytes: c.server.cfg.MaxHeaderBytes, Handle: c.serveStream, Busy: c.setBusy,
-		RoundTrip: c.inspected.handshake, Memory: c.inspected.UploadMemory(),
+		RoundTrip: c.inspected.handshake, Memory: c.inspected.UploadMemory(), Workers: &c.server.workers,
 	})
 	c.streams.Store(server)
 	c.setBusy(false)

@@ -15,7 +15,8 @@ type ClientOptions struct {
 	// Mirror is that of an HTTP/2 client.
 	Mirror *message.Mirror
 	// Memory counts the content that has arrived faster than it is read.
-	Memory fair.Account
+	Memory  fair.Account
+	Workers *Workers
 	// Unclaimed is called when data has arrived for a request that has ended, and after the connection was closed. It must not block.
 	Unclaimed func()
 }
@@ -37,7 +38,7 @@ type Client struct {
 // the socket.
 func NewClient(socket *wire.Conn, o ClientOptions) *Client {
 	c := &Client{unclaimed: o.Unclaimed, next: o.Mirror.FirstStream, refused: ErrRefused}
-	c.init(socket, c, maxResponseHeaderBytes, o.Memory)
+	c.init(socket, c, maxResponseHeaderBytes, o.Memory, o.Workers)
 	c.replay(o.Mirror.Opening) // the first request has it written, as clients do not wait either
 	go c.run()
 	return c

@@ -61,8 +61,9 @@ type role interface {
 
 // Conn is a connection to a client or a site. It is safe for concurrent use. The mutex of a Server is taken before that of a Client.
 type Conn struct {
-	socket *wire.Conn
-	role   role
+	socket  *wire.Conn
+	role    role
+	workers *Workers
 	// frames and fields belong to the reader.
 	frames *framing.Framer
 	fields fieldDecoder
@@ -104,9 +105,10 @@ type peerSettings struct {
 	window, frameSize, streamsAtOnce int64
 }
 
-func (c *Conn) init(socket *wire.Conn, r role, maxHeaderBytes int, memory fair.Account) {
+func (c *Conn) init(socket *wire.Conn, r role, maxHeaderBytes int, memory fair.Account, workers *Workers) {
 	c.socket = socket
 	c.role = r
+	c.workers = workers
 	c.memory = memory
 	c.streams = map[uint32]*Stream{}
 	c.peer = peerSettings{window: defaultWindow, frameSize: defaultFrameSize, streamsAtOnce: 100}

@@ -135,10 +135,17 @@ func newMemory() fair.Account {
 	return (&fair.Quota{Limit: 128 << 20, Shared: func() bool { return false }}).Of("")
 }
 
+func newWorkers(t *testing.T) *http2.Workers {
+	workers := &http2.Workers{}
+	t.Cleanup(workers.Stop)
+	return workers
+}
+
 func newClientWith(t *testing.T, o http2.ServerOptions) (*peer, *http2.Server) {
 	o.Mirror = &message.Mirror{}
 	o.MaxHeaderBytes = 64 << 10
 	o.Busy = func(bool) {}
+	o.Workers = newWorkers(t)
 	ours, theirs := net.Pipe()
 	server := http2.NewServer(wire.New(ours), o)
 	go func() {
@@ -191,7 +198,7 @@ func newSite(t *testing.T, window uint32) *site {
 	ours, theirs := net.Pipe()
 	socket := &breakable{Conn: ours}
 	s := &site{t: t, socket: socket, peer: newPeer(t, theirs, len(framing.ClientPreface)), client: http2.NewClient(wire.New(socket), http2.ClientOptions{
-		Mirror: &message.Mirror{Opening: opening.Bytes(), FirstStream: 1}, Memory: newMemory(), Unclaimed: func() {},
+		Mirror: &message.Mirror{Opening: opening.Bytes(), FirstStream: 1}, Memory: newMemory(), Workers: newWorkers(t), Unclaimed: func() {},
 	})}
 	s.WriteSettings()
 	synctest.Wait()

@@ -23,7 +23,8 @@ type ServerOptions struct {
 	// RoundTrip is how far away the client is.
 	RoundTrip time.Duration
 	// Memory counts the larger windows of uploads, and what is kept of their content.
-	Memory fair.Account
+	Memory  fair.Account
+	Workers *Workers
 	// Handle serves one request, in a goroutine of its own.
 	Handle func(*Exchange)
 	// Busy is told when the first of several requests begins, and when the last has ended. It must not block.
@@ -44,7 +45,7 @@ type Server struct {
 // NewServer returns the server for a socket on which HTTP/2 has been negotiated. It offers no extended CONNECT, so WebSockets use HTTP/1.1.
 func NewServer(socket *wire.Conn, o ServerOptions) *Server {
 	s := &Server{o: o}
-	s.init(socket, s, o.MaxHeaderBytes, o.Memory)
+	s.init(socket, s, o.MaxHeaderBytes, o.Memory, o.Workers)
 	window := framing.Setting{ID: framing.SettingInitialWindowSize, Val: freeBacklog}
 	s.adopt(window)
 	_ = s.out.frames.WriteSettings(
@@ -163,11 +164,10 @@ func (s *Server) start(x *Exchange, b *headerBlock) {
 		s.o.Busy(true)
 	}
 	s.running.Add(1)
-	go s.handle(x)
+	s.workers.start(func() { s.handle(x) })
 }
 
 func (s *Server) handle(x *Exchange) {
-	growStack(false)
 	defer s.running.Done()
 	defer s.finish(&x.stream)
 	defer x.upload.forget()

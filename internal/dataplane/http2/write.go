@@ -163,13 +163,12 @@ func (o *output) writeBlock(headers framing.HeadersFrameParam) {
 func (c *Conn) flushLocked() {
 	if !c.out.writing {
 		c.out.writing = true
-		go c.write()
+		c.workers.start(c.write)
 	}
 }
 
 // write runs while there are pending frames.
 func (c *Conn) write() {
-	growStack(false)
 	runtime.Gosched() // other streams that are ready add their frames to the same system call
 	var err error
 	for batch := c.nextBatch(nil); batch != nil; batch = c.nextBatch(err) {

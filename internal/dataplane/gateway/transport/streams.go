@@ -55,7 +55,8 @@ func (t *Transport) acquireShared(ctx context.Context, req *message.Request, a *
 func (t *Transport) multiplex(socket *wire.Conn, req *message.Request, a *Attempt) (connection, error) {
 	charge := a.User.Account()
 	c := &sharedConn{Client: http2.NewClient(socket, http2.ClientOptions{
-		Mirror: a.mirror, Memory: t.backlog.Of(a.Owner.Principal), Unclaimed: func() { charge(socket.TakeTraffic()) },
+		Mirror: a.mirror, Memory: t.backlog.Of(a.Owner.Principal), Workers: &t.workers,
+		Unclaimed: func() { charge(socket.TakeTraffic()) },
 	})}
 	call := c.Reserve()
 	found := connection{shared: c, call: call}

@@ -58,6 +58,7 @@ type Transport struct {
 	shared    *sharedConnections
 	backlog   *fair.Quota
 	browsers  *browserLimits
+	workers   http2.Workers
 	room      *room
 	verifier  *sitecert.Verifier
 	fallbacks *fallbacks
@@ -92,6 +93,7 @@ func (t *Transport) Close() {
 	t.spares.stop()
 	t.spares.connecting.Wait()
 	t.idle.close()
+	t.workers.Stop()
 }
 
 // Route is the way from the gateway to a site.

@@ -1,0 +1,72 @@
+package http2
+
+import "sync"
+
+// maxIdleWorkers bounds the goroutines that wait for work.
+const maxIdleWorkers = 128
+
+// Workers run the handlers and writers of many connections on goroutines that are reused. Starting those for each request and growing
+// their stacks takes a tenth of its CPU time. The zero value is ready, and it is safe for concurrent use.
+type Workers struct {
+	mu sync.Mutex
+	// idle has a channel for each goroutine that waits, the most recent last.
+	idle    []chan func()
+	stopped bool
+}
+
+// Stop ends the goroutines that wait, and the others once their work is done. It does not block.
+func (w *Workers) Stop() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.stopped = true
+	for _, jobs := range w.idle {
+		close(jobs)
+	}
+	w.idle = nil
+}
+
+// start runs job in the background.
+func (w *Workers) start(job func()) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	last := len(w.idle) - 1
+	if last < 0 {
+		go w.work(job)
+		return
+	}
+	w.idle[last] <- job
+	w.idle = w.idle[:last]
+}
+
+func (w *Workers) work(job func()) {
+	jobs := make(chan func(), 1)
+	for ; job != nil; job = <-jobs {
+		growStack(false) // the garbage collector shrinks the stack of a goroutine that waits
+		job()
+		w.park(jobs)
+	}
+}
+
+// park offers jobs to start, or closes it if no more goroutines should wait.
+func (w *Workers) park(jobs chan func()) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.stopped || len(w.idle) == maxIdleWorkers {
+		close(jobs)
+		return
+	}
+	w.idle = append(w.idle, jobs)
+}
+
+// growStack gives a goroutine the stack that it will need in one step. Callers pass false, so that the frame is reserved but not cleared.
+//
+//go:noinline
+func growStack(touch bool) {
+	if touch {
+		var frame [10 << 10]byte
+		keep(frame[:])
+	}
+}
+
+//go:noinline
+func keep([]byte) {}
