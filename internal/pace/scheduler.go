@@ -92,13 +92,12 @@ func (s *Scheduler) openLocked(d *gatewayapi.SiteDemand, shared bool, now time.T
 		return t
 	}
 	owner := d.Lines[0].Principal
-	if !s.owners.HasRoom(owner, maxSites, shared) {
+	if !s.owners.Take(owner, maxSites, shared) {
 		return nil
 	}
 	if s.sites == nil {
 		s.sites = map[Key]*timeline{}
 	}
-	s.owners.Add(owner, 1)
 	s.sites[key] = &timeline{owner: owner, share: 1, exits: map[string]*exit{}}
 	return s.sites[key]
 }

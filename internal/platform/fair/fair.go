@@ -46,6 +46,15 @@ func (c *Counts) HasRoom(principal string, limit int, shared bool) bool {
 	return Share{Limit: limit, Used: c.total, Held: c.held[principal], Shared: shared}.HasRoom()
 }
 
+// Take adds one to the count of principal if it has room, and reports whether it had.
+func (c *Counts) Take(principal string, limit int, shared bool) bool {
+	hasRoom := c.HasRoom(principal, limit, shared)
+	if hasRoom {
+		c.Add(principal, 1)
+	}
+	return hasRoom
+}
+
 // Largest returns the principal whose holdings have the largest size. In a tie, it returns asking if that is among them, so that nobody
 // loses an entry to a principal that holds as much. It returns asking if there are no holdings.
 func Largest[T any](holdings map[string]T, size func(T) int, asking string) string {

@@ -7,8 +7,7 @@ import (
 
 // fill lets principal take all that it may, and returns how much it then holds.
 func fill(c *Counts, principal string, limit int, shared bool) int {
-	for c.HasRoom(principal, limit, shared) {
-		c.Add(principal, 1)
+	for c.Take(principal, limit, shared) {
 	}
 	return c.held[principal]
 }

@@ -24,14 +24,14 @@ const (
 )
 
 // approachFor chooses the cheapest approach that r allows. Control requests use up a tight limit, and many are rejected themselves.
-func (o *observation) approachFor(r *Rejection, x *exit, g *group) approach {
-	t, h := traitsOf(r.Sign), &o.site.history
-	limited, knownLimit := r.Sign.Outcome == site.Limited, o.knows(meansLimit, r.Sign)
+func (j judge) approachFor(r *Rejection, x *exit, g *group) approach {
+	t, h := traitsOf(r.Sign), &j.site.history
+	limited, knownLimit := r.Sign.Outcome == site.Limited, j.knows(meansLimit, r.Sign)
 	mayBeDeadHost := h.first.IsZero() && (r.Sign.Outcome == site.Unreachable || r.Sign.Outcome == site.Failed && !r.Sign.NamesEnd)
-	bansAtOnce := r.Sign.Final || t.mostlyBans && !knownLimit && o.knows(addressIsKey, r.Sign)
+	bansAtOnce := r.Sign.Final || t.mostlyBans && !knownLimit && j.knows(addressIsKey, r.Sign)
 	dropsAtOnce := x.Disposable && r.Sign.Outcome == site.Refused && !knownLimit
 	mayBeLogin := r.Login != 0 && !knownLimit
-	endWasTested := limited && r.RetryAfter >= longEnd && h.nextEndTest.After(o.now)
+	endWasTested := limited && r.RetryAfter >= longEnd && h.nextEndTest.After(j.now)
 	doubts, longEnds := r.doubts()
 	switch {
 	case r.BestEffort, r.Origin.NoControls && r.Sign.NamesEnd:
@@ -43,10 +43,10 @@ func (o *observation) approachFor(r *Rejection, x *exit, g *group) approach {
 	case endWasTested && !mayBeLogin:
 		return presume
 	case x.phase == paused:
-		return o.approachForTest(r, x, g)
+		return j.approachForTest(r, x, g)
 	case doubts >= r.Guesses, longEnds > 0 && r.RetryAfter >= longEnd, r.Sign.NamesEnd && !knownLimit && r.isDueForControl():
 		return ask
-	case mayBeLogin && x.served && o.frequency(r.Sign) != rarely: // only a control tells the login from the exit
+	case mayBeLogin && x.served && j.frequency(r.Sign) != rarely: // only a control tells the login from the exit
 		return ask
 	case r.isSuspect() && !r.Sign.NamesEnd && x.served && (knownLimit || limited || t.oftenChance):
 		return guess
@@ -59,18 +59,33 @@ func (o *observation) approachFor(r *Rejection, x *exit, g *group) approach {
 }
 
 // approachForTest is approachFor if r has tested a paused exit. If every client holds a URL that never works, only a control can clear the exit.
-func (o *observation) approachForTest(r *Rejection, x *exit, g *group) approach {
+func (j judge) approachForTest(r *Rejection, x *exit, g *group) approach {
 	doubts, _ := r.doubts()
-	noURLHasWorked := x.incident != nil && len(x.incident.proven) == 0 && !o.knows(meansLimit, r.Sign) && g.phase != open
+	noURLHasWorked := x.incident != nil && len(x.incident.proven) == 0 && !j.knows(meansLimit, r.Sign) && g.phase != open
 	switch {
 	case r.Sign.Outcome != x.streak.sign.Outcome, r.isDueForControl(), r.isSuspect() && doubts > 1:
 		return ask
 	case r.Sign.NamesEnd:
 		return presume
-	case r.isSuspect(), x.served && (noURLHasWorked || o.knows(meansBadURL, r.Sign)):
+	case r.isSuspect(), x.served && (noURLHasWorked || j.knows(meansBadURL, r.Sign)):
 		return ask
 	}
 	return presume
+}
+
+// controlsNeeded returns how many rejected controls show that x is the cause.
+func (j judge) controlsNeeded(x *exit, q *Inquiry, c *ControlResult) int {
+	sign := x.streak.sign
+	knownLimit := j.knows(meansLimit, sign)
+	switch {
+	case x.role != noRole, x.phase != confirming, c.Sign == site.Timeout, c.Outcome == site.Limited && c.NamesEnd:
+		return 1
+	case (sign.Final || j.knows(addressIsKey, sign)) && x.incident.rejections-q.rejected < rejectionsToBan-1:
+		return 2 // a ban follows at once, so a random 403 must not be enough
+	case !knownLimit && len(q.waiting) > 0 && q.waiting[0].Login != 0 && x.served:
+		return 2 // the limit may be on the login, and this control just unlucky
+	}
+	return 1
 }
 
 // isDueForControl reports whether the request has had so many tries that its URL should be checked. A stated end pauses each exit that the

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
 
@@ -11,8 +12,8 @@ const (
 	// A control is replaced by any newer URL after controlRefresh, and not used after controlLifetime, because signed URLs expire.
 	controlRefresh, controlLifetime = 5 * time.Minute, 10 * time.Minute
 	maxControlBytes                 = 2 << 10
-	// maxControls bounds the controls of one principal for one site.
-	maxControls = 1024
+	// maxBookBytes bounds the controls of one principal for one site.
+	maxBookBytes = 1 << 20
 	// postsBeforeTest spares the sites that get only a login or a form a request for their front page.
 	postsBeforeTest = 4
 )
@@ -94,52 +95,22 @@ func (c *controlState) needs(offer Control, now time.Time) bool {
 	return now.Sub(c.learned) > controlRefresh || offer.flaws() < c.flaws()
 }
 
-// controlBook has the controls of one site, by principal. size estimates the bytes of their texts.
+// controlBook has the controls of one site. Their sizes estimate their bytes.
 type controlBook struct {
-	byPrincipal map[string]map[Audience]*controlState
-	size        int
+	byAudience fair.LRU[Audience, *controlState]
 }
 
 func (b *controlBook) open(a Audience, now time.Time) *controlState {
-	c := b.byPrincipal[a.Principal][a]
+	c := b.byAudience.Get(a)
 	if c == nil {
-		c = b.add(a)
+		c = &controlState{}
+		a.Host = strings.Clone(a.Host) // it is a part of the request's head
 	}
 	c.seen = now
+	b.byAudience.Put(a.Principal, a, c, 2*unit+len(a.Address)+len(a.ServerName)+len(a.Host)+len(c.Path))
+	b.byAudience.Trim(a.Principal, maxBookBytes)
 	return c
 }
-
-func (b *controlBook) add(a Audience) *controlState {
-	if b.byPrincipal == nil {
-		b.byPrincipal = map[string]map[Audience]*controlState{}
-	}
-	own := b.byPrincipal[a.Principal]
-	if own == nil {
-		own = map[Audience]*controlState{}
-		b.byPrincipal[a.Principal] = own
-	}
-	for other := range own {
-		if len(own) < maxControls {
-			break
-		}
-		b.remove(other)
-	}
-	a.Host = strings.Clone(a.Host) // it is a part of the request's head
-	own[a] = &controlState{}
-	b.size += a.size()
-	return own[a]
-}
-
-func (b *controlBook) remove(a Audience) {
-	own := b.byPrincipal[a.Principal]
-	b.size -= a.size() + len(own[a].Path)
-	delete(own, a)
-	if len(own) == 0 {
-		delete(b.byPrincipal, a.Principal)
-	}
-}
-
-func (a Audience) size() int { return 2*unit + len(a.Address) + len(a.ServerName) + len(a.Host) }
 
 // IsRobots reports whether path is that of robots.txt, which sites treat unlike their pages.
 func IsRobots(path string) bool { return strings.HasPrefix(path, "/robots.txt") }
@@ -190,14 +161,13 @@ func (b *controlBook) keepBest(a Audience, offer Control, now time.Time) *contro
 	if c.needs(offer, now) {
 		c.offers = 0
 	}
-	b.size += len(offer.Path) - len(c.Path)
 	if offer.Path != c.Path {
 		c.Path = strings.Clone(offer.Path)
 	}
 	c.Static = offer.Static
 	c.Large = offer.Large
 	c.learned = now
-	return c
+	return b.open(a, now) // the size has changed
 }
 
 // wantsTest reports whether the URL of a GET with cookies or authorization should be fetched once without them. It asks for that ever
@@ -235,12 +205,11 @@ func (b *controlBook) find(origin Origin, e Exit, now time.Time) Control {
 		return Control{Path: origin.ControlPath, Source: Stated}
 	}
 	a := origin.Audience
-	own := b.byPrincipal[a.Principal]
-	common := own[a]
+	common := b.byAudience.Get(a)
 	c := common
 	if c != nil && hasQuery(c.Path) && !e.Disposable {
 		a.exit = e.ID
-		c = own[a]
+		c = b.byAudience.Get(a)
 	}
 	if c == nil || now.Sub(c.learned) > controlLifetime {
 		front := frontPage
@@ -257,18 +226,16 @@ func (b *controlBook) find(origin Origin, e Exit, now time.Time) Control {
 
 // verify notes that a control for a has worked with a random parameter.
 func (b *controlBook) verify(a Audience) {
-	if c := b.byPrincipal[a.Principal][a]; c != nil {
+	if c := b.byAudience.Get(a); c != nil {
 		c.verified = true
 	}
 }
 
 // sweep forgets the controls that have not been offered for long.
 func (b *controlBook) sweep(now time.Time) {
-	for _, own := range b.byPrincipal {
-		for a, c := range own {
-			if now.Sub(c.seen) > controlLifetime {
-				b.remove(a)
-			}
+	for a, c := range b.byAudience.All() {
+		if now.Sub(c.seen) > controlLifetime {
+			b.byAudience.Delete(a)
 		}
 	}
 }

@@ -50,28 +50,13 @@ func (o *observation) silenceChecked(x *exit, q *Inquiry, c *ControlResult) {
 	o.confirm(x, q, exitEvent{sign: site.Timeout, sent: q.silentSince})
 }
 
-// controlsNeeded returns how many rejected controls show that x is the cause.
-func (o *observation) controlsNeeded(x *exit, q *Inquiry, c *ControlResult) int {
-	sign := x.streak.sign
-	knownLimit := o.knows(meansLimit, sign)
-	switch {
-	case x.role != noRole, x.phase != confirming, c.Sign == site.Timeout, c.Outcome == site.Limited && c.NamesEnd:
-		return 1
-	case (sign.Final || o.knows(addressIsKey, sign)) && x.incident.rejections-q.rejected < rejectionsToBan-1:
-		return 2 // a ban follows at once, so a random 403 must not be enough
-	case !knownLimit && len(q.waiting) > 0 && q.waiting[0].Login != 0 && x.served:
-		return 2 // the limit may be on the login, and this control just unlucky
-	}
-	return 1
-}
-
 // answered acts on what a control shows about the rejections of x.
 func (o *observation) answered(x *exit, q *Inquiry, c *ControlResult) {
 	s := o.site
 	if x.incident == nil {
 		x.incident = &incident{exit: x, began: x.streak.since}
 	}
-	a := q.weigh(c, q.sign(x), o.controlsNeeded(x, q, c))
+	a := q.weigh(c, q.sign(x), o.judge.controlsNeeded(x, q, c))
 	if a == exitRejected || a == askAgain || a == askAsFetched {
 		q.rejected++
 		x.incident.add(c.Sign, c.RetryAfter, o.now)
@@ -109,30 +94,21 @@ func (o *observation) answered(x *exit, q *Inquiry, c *ControlResult) {
 	}
 }
 
-// exitWorks follows a control that shows that x works.
+// exitWorks follows a control that shows that x works. It also ends the pauses that only the waiting requests have caused at other exits.
 func (o *observation) exitWorks(x *exit, q *Inquiry, c *ControlResult) {
 	sign := q.sign(x)
-	byChance := q.rejected > 0 || o.knows(meansChance, sign) || o.knows(meansLimit, sign)
-	if sign.Outcome != site.Refused || byChance {
-		o.blameWaiting(x, q, c, Occasional)
-	} else {
-		o.blameWaiting(x, q, c, Forbidden)
-	}
-}
-
-// blameWaiting clears x, and ends the pauses that only the waiting requests have caused at other exits.
-func (o *observation) blameWaiting(x *exit, q *Inquiry, c *ControlResult, v Verdict) {
+	byChance := sign.Outcome != site.Refused || q.rejected > 0 || o.knows(meansChance, sign) || o.knows(meansLimit, sign)
 	waiting := q.waiting
 	q.waiting = nil
 	q.step = Step{}
 	o.accept(x, exitEvent{kind: cleared, sent: c.Sent, now: o.now}, q.Origin, c.Static)
 	o.endTrial(x)
 	for _, r := range waiting {
-		j := Judgement{Verdict: v}
-		if r.Sign != waiting[0].Sign {
+		j := Judgement{Verdict: Forbidden}
+		if byChance || r.Sign != sign {
 			j.Verdict = Occasional
 		}
-		o.blame(r, j)
+		o.decide(r, o.judge.blame(r, j))
 		for _, earlier := range r.Earlier {
 			if i := earlier.incident; earlier.doubtful() && earlier.RetryAfter >= longEnd && i != nil && i.exit.incident == i && i.exit.phase == paused {
 				i.exit.incident = nil
@@ -180,7 +156,7 @@ func (o *observation) withoutControl(x *exit, q *Inquiry) {
 	case urls >= needed && !doubted, x.role != noRole:
 		q.Control = Control{}
 		o.confirm(x, q, exitEvent{sign: sign, retryAfter: r.RetryAfter, sent: r.Sent})
-	case q.posted && (s.LimitsWith(sign, o.now) || doubted && o.knows(meansChance, sign) && o.frequency(sign) != rarely):
+	case q.posted && (s.LimitsWith(sign, o.now) || doubted && o.knows(meansChance, sign) && o.judge.frequency(sign) != rarely):
 		o.unexplained(x, q, Judgement{Verdict: Occasional})
 	case !doubted || urls > 0:
 		o.unexplained(x, q, Judgement{Verdict: Unknown, Unproven: !doubted})
@@ -222,7 +198,7 @@ func (o *observation) unexplained(x *exit, q *Inquiry, j Judgement) {
 	e := exitEvent{kind: unexplained, sent: o.now, now: o.now}
 	for _, r := range q.waiting {
 		if r.Login != 0 && r.Sign.Outcome == site.Limited {
-			o.site.logins.rejected(r, o.loginFacts(r.Sign), o.now)
+			o.site.logins.rejected(r, o.moment)
 		} else {
 			e.retryAfter = r.RetryAfter
 		}
@@ -239,7 +215,7 @@ func (o *observation) finish(x *exit, q *Inquiry, j Judgement) {
 	q.step.Kind = Stop
 	for _, r := range q.waiting {
 		if j.Verdict == Forbidden {
-			o.blame(r, j)
+			o.decide(r, o.judge.blame(r, j))
 		} else {
 			o.decide(r, j)
 		}

@@ -2,7 +2,8 @@
 // simulated. Nothing in it is safe for concurrent use. The responses that count as rejections are listed in package site (builtin.go).
 //
 // A Site (site.go) takes events (events.go) and returns effects (effects.go). A Table (table.go) holds a bounded number of Sites.
-// An observation (observation.go) applies one event: it feeds the pure state machines, and stores their next states.
+// An observation (observation.go) applies one event: it feeds the pure state machines, and stores their next states. It asks a judge
+// (approach.go, judgement.go) about the client's request, and a rateLearner (rates.go) about limits.
 //
 // A status is only a hint: the same 403 or 429 can be a ban, a rate limit, chance or a URL that never works. A short pause costs little, so
 // an exit is paused on suspicion. Giving a URL back, learning a rate and buying an exit need evidence. Every sign gets the same three

@@ -133,15 +133,21 @@ func findingsOf(s *Site, now time.Time) (all []gatewayapi.Finding) {
 	return all
 }
 
-// Report adds the findings and the pauses to r. shared says that there are several principals, of which each gets its share of the room.
+// Report adds the blocked groups, the findings and the pauses to r. shared says that there are several principals, of which each gets its share of the room.
 func (t *Table) Report(r *gatewayapi.Report, shared bool, now time.Time) {
-	var findings, paused fair.Counts
+	var groups, findings, paused fair.Counts
+	for g, b := range t.blocked {
+		if s := b.site; groups.Take(s.principal, gatewayapi.MaxBlockedGroups, shared) {
+			r.Blocked = append(r.Blocked, gatewayapi.BlockedGroup{
+				Namespace: s.key.Namespace, Group: b.name, Host: s.host, Principal: s.principal, NextTrial: gatewayapi.MillisOf(max(g.until.Sub(now), 0)),
+			})
+		}
+	}
 	for s := range t.troubled {
 		maps.DeleteFunc(s.notes, func(_ gatewayapi.Conclusion, n *note) bool { return now.Sub(n.last) > noteMemory })
 		found, busy := findingsOf(s, now), false
 		for _, f := range found {
-			if findings.HasRoom(s.principal, gatewayapi.MaxFindings, shared) {
-				findings.Add(s.principal, 1)
+			if findings.Take(s.principal, gatewayapi.MaxFindings, shared) {
 				r.Findings = append(r.Findings, f)
 			}
 		}
@@ -150,8 +156,7 @@ func (t *Table) Report(r *gatewayapi.Report, shared bool, now time.Time) {
 			// A short pause would be over before another gateway has learned of it. A test that cannot connect does no harm, and each gateway
 			// needs its own to tell a firewall from an outage.
 			worthSharing := x.longPause() && !cannotConnect(x.streak.sign) && outOfUse(s, x, now) && !x.shared.After(now)
-			if worthSharing && paused.HasRoom(s.principal, gatewayapi.MaxPauses, shared) {
-				paused.Add(s.principal, 1)
+			if worthSharing && paused.Take(s.principal, gatewayapi.MaxPauses, shared) {
 				r.Pauses = append(r.Pauses, gatewayapi.Pause{Namespace: s.key.Namespace, Site: s.key.Site, Exit: id})
 			}
 		}

@@ -5,32 +5,34 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
 
-// blame decides about a rejection of which the exit is not the cause. If many URLs with the same credentials get one, their login is paused.
-func (o *observation) blame(r *Rejection, j Judgement) {
-	s := o.site
+// judge says what a client's request has to do with its rejection. It changes the phase of no exit.
+type judge struct{ moment }
+
+// blame completes the judgement of a rejection of which the exit is not the cause. Many such URLs pause their login.
+func (j judge) blame(r *Rejection, found Judgement) Judgement {
 	r.blamed = true
 	canLimitLogin := r.Sign.Temporary || traitsOf(r.Sign).lastingAfter > 0 // no server limits a login with 500 or 502
-	if r.Login != 0 && canLimitLogin && s.logins.rejected(r, o.loginFacts(r.Sign), o.now) {
-		o.note(gatewayapi.Limits, r.Sign)
-		j = Judgement{Verdict: Paused, OnLogin: true}
+	if r.Login != 0 && canLimitLogin && j.site.logins.rejected(r, j.moment) {
+		j.note(gatewayapi.Limits, r.Sign)
+		found = Judgement{Verdict: Paused, OnLogin: true}
 	}
-	mayBeLimit := !o.knows(meansBadURL, r.Sign) && (r.Sign.NamesEnd || o.frequency(r.Sign) != rarely)
-	if j.Verdict == Forbidden && mayBeLimit && (!j.Unproven && r.Body == 0 || r.Login != 0) {
-		j.Verdict = Occasional
+	mayBeLimit := !j.knows(meansBadURL, r.Sign) && (r.Sign.NamesEnd || j.frequency(r.Sign) != rarely)
+	if found.Verdict == Forbidden && mayBeLimit && (!found.Unproven && r.Body == 0 || r.Login != 0) {
+		found.Verdict = Occasional
 	}
 	switch {
-	case j.Verdict == Forbidden:
-		o.note(gatewayapi.Forbids, r.Sign)
-	case j.Verdict == Occasional && r.Sign.Outcome != site.Refused:
-		o.note(gatewayapi.Errs, r.Sign)
+	case found.Verdict == Forbidden:
+		j.note(gatewayapi.Forbids, r.Sign)
+	case found.Verdict == Occasional && r.Sign.Outcome != site.Refused:
+		j.note(gatewayapi.Errs, r.Sign)
 	}
-	o.decide(r, j)
+	return found
 }
 
-// decide gives r its judgement, and adds what the earlier tries of the request are worth.
-func (o *observation) decide(r *Rejection, j Judgement) {
-	r.frequency = o.frequency(r.Sign)
-	if o.site.logins.limitedBy(r) && o.knows(meansChance, r.Sign) {
+// withEarlierTries adds to the judgement of r what the earlier tries of the request are worth.
+func (j judge) withEarlierTries(r *Rejection, found Judgement) Judgement {
+	r.frequency = j.frequency(r.Sign)
+	if j.site.logins.limitedBy(r) && j.knows(meansChance, r.Sign) {
 		r.frequency = max(r.frequency, sometimes)
 	}
 	var tries [often + 1]int
@@ -38,15 +40,14 @@ func (o *observation) decide(r *Rejection, j Judgement) {
 	for _, earlier := range r.Earlier {
 		isStrike := earlier.doubtful() && !earlier.Sign.NamesEnd
 		if isStrike {
-			j.Strikes++
+			found.Strikes++
 		}
 		if isStrike || earlier.Verdict >= Forbidden {
 			tries[max(earlier.frequency, r.frequency)]++
 		}
 	}
-	j.Excused = min(tries[sometimes], excusedSometimes) + min(tries[often], excusedOften)
-	r.Judgement = j
-	o.emit(Wake{})
+	found.Excused = min(tries[sometimes], excusedSometimes) + min(tries[often], excusedOften)
+	return found
 }
 
 // frequency is how often a site rejects URLs that work. The more often, the less a few rejections prove.
@@ -62,33 +63,29 @@ const (
 const excusedSometimes, excusedOften = 3, 16
 
 // frequency says how often the site has just rejected URLs with that sign although they work.
-func (o *observation) frequency(sign site.Sign) frequency {
-	h, someWorked := &o.site.history, o.knows(meansChance, sign) || o.knows(meansLimit, sign)
+func (j judge) frequency(sign site.Sign) frequency {
+	h, someWorked := &j.site.history, j.knows(meansChance, sign) || j.knows(meansLimit, sign)
 	// A limit that has just begun shows before any rejected URL has had the time to succeed.
 	urls := h.rejections.count()
-	if o.knows(meansBadURL, sign) {
+	if j.knows(meansBadURL, sign) {
 		urls /= 2
 	}
 	switch n := h.falseRejections.count(); {
 	case someWorked && max(urls, n) >= frequentAtExit:
 		return often
-	case urls >= several, someWorked && (n >= 2 || !o.knows(meansBadURL, sign)):
+	case urls >= several, someWorked && (n >= 2 || !j.knows(meansBadURL, sign)):
 		return sometimes
 	}
 	return rarely
 }
 
-func (o *observation) loginFacts(sign site.Sign) loginFacts {
-	return loginFacts{meansBadURL: o.knows(meansBadURL, sign), slowest: o.site.history.slowest}
-}
-
 // givenBack follows a request that has failed for good. If its URL was to blame, a limiter has counted its tries like any others.
-func (o *observation) givenBack(rejections []*Rejection) {
-	s, last := o.site, rejections[len(rejections)-1]
+func (j judge) givenBack(rejections []*Rejection) {
+	s, last := j.site, rejections[len(rejections)-1]
 	if last.Verdict < Forbidden {
 		return
 	}
-	o.learn(meansBadURL, last.Sign)
+	j.learn(meansBadURL, last.Sign)
 	for _, r := range rejections {
 		if x := s.exits[r.Exit.ID]; x != nil && r.Sign == last.Sign && (r.blamed || r.doubtful()) {
 			s.rates.countRejected(&x.meter, r.Sent)

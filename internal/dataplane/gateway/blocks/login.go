@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
@@ -52,50 +53,27 @@ type login struct {
 	served time.Time
 }
 
-// loginFacts are those of the site about the sign of a rejection. slowest is as in Overview.
-type loginFacts struct {
-	meansBadURL bool
-	slowest     time.Duration
-}
-
 // Logins has the limits that a site puts on credentials. Control requests carry none, so only the clients' requests can test those.
-type Logins struct {
-	byPrincipal map[string]map[uint64]*login
-	count       int
+type Logins struct{ byKey fair.LRU[loginKey, *login] }
+
+type loginKey struct {
+	principal string
+	id        uint64
 }
 
-func (all *Logins) find(r *Request) *login { return all.byPrincipal[r.Origin.Principal][r.Login] }
+func (all *Logins) find(r *Request) *login {
+	return all.byKey.Get(loginKey{r.Origin.Principal, r.Login})
+}
 
 // open adds the login if it is new.
 func (all *Logins) open(r *Request) *login {
-	if l := all.find(r); l != nil {
-		return l
+	l := all.find(r)
+	if l == nil {
+		l = &login{}
 	}
-	if all.byPrincipal == nil {
-		all.byPrincipal = map[string]map[uint64]*login{}
-	}
-	own := all.byPrincipal[r.Origin.Principal]
-	if own == nil {
-		own = map[uint64]*login{}
-		all.byPrincipal[r.Origin.Principal] = own
-	}
-	if len(own) == maxLogins {
-		delete(own, oldest(own))
-		all.count--
-	}
-	own[r.Login] = &login{}
-	all.count++
-	return own[r.Login]
-}
-
-// oldest returns the login whose phase began first, which is one that has never been limited if there is any.
-func oldest(logins map[uint64]*login) (key uint64) {
-	for other, l := range logins {
-		if key == 0 || l.since.Before(logins[key].since) {
-			key = other
-		}
-	}
-	return key
+	all.byKey.Put(r.Origin.Principal, loginKey{r.Origin.Principal, r.Login}, l, 1)
+	all.byKey.Trim(r.Origin.Principal, maxLogins)
+	return l
 }
 
 // Turn is when a request with a limited login may go.
@@ -109,15 +87,13 @@ type Turn struct {
 
 // Limited reports whether the requests of that login must be passed to Admit.
 func (all *Logins) Limited(principal string, id uint64) bool {
-	l := all.byPrincipal[principal][id]
+	l := all.byKey.Get(loginKey{principal, id})
 	return l != nil && (l.phase == stopped || l.phase == paced)
 }
 
 // Admit returns the turn of r, and counts it. earlier is the last turn that r has got.
 func (all *Logins) Admit(r *Request, earlier Turn, deadline, now time.Time) Turn {
-	l := all.find(r)
-	switch {
-	case l == nil:
+	switch l := all.open(r); {
 	case l.phase == stopped:
 		next := l.next
 		if len(r.Earlier) > 0 { // a URL that has not been rejected is the better test
@@ -215,9 +191,9 @@ func (r *Rejection) isFirst() bool {
 }
 
 // rejected counts a rejection through an exit that works, and reports whether the login is stopped because of its sign.
-func (all *Logins) rejected(r *Rejection, f loginFacts, now time.Time) (isStopped bool) {
-	l := all.open(&r.Request)
-	if r.isFirst() || !f.meansBadURL {
+func (all *Logins) rejected(r *Rejection, m moment) (isStopped bool) {
+	l, now := all.open(&r.Request), m.now
+	if r.isFirst() || !m.knows(meansBadURL, r.Sign) {
 		l.recent.mark(1)
 	}
 	if r.isFirst() && r.Sent.After(l.served) && len(l.inARow) < maxLogins {
@@ -225,7 +201,7 @@ func (all *Logins) rejected(r *Rejection, f loginFacts, now time.Time) (isStoppe
 	}
 	known, needed := l.phase == paced && l.sign == r.Sign, urlsToPause
 	if known { // the rejections come without a control request then, and so before the responses to the requests that are under way
-		needed = urlsToPause/2 + int(l.rateAt(now)*f.slowest.Seconds()/3)
+		needed = urlsToPause/2 + int(l.rateAt(now)*m.site.history.slowest.Seconds()/3)
 	}
 	many := len(l.inARow) >= needed || l.recent.count() >= frequentAtSite
 	switch {
@@ -258,12 +234,10 @@ func (all *Logins) explains(r *Rejection) bool {
 
 // statedEnd returns the last end of a stopped login, and whether there is such a login.
 func (all *Logins) statedEnd(sign site.Sign) (end time.Time, limited bool) {
-	for _, own := range all.byPrincipal {
-		for _, l := range own {
-			if l.explained && l.sign == sign {
-				end = policy.Later(end, l.end)
-				limited = true
-			}
+	for _, l := range all.byKey.All() {
+		if l.explained && l.sign == sign {
+			end = policy.Later(end, l.end)
+			limited = true
 		}
 	}
 	return end, limited

@@ -39,7 +39,6 @@ type exitMeter struct {
 	latest, limitedAt time.Time
 	// warnedAt is when the exit last got a response that rejected it.
 	warnedAt time.Time
-	warning  site.Sign
 	// warnedOfLimit says that the sign of that response was known as a limit.
 	warnedOfLimit bool
 }
@@ -49,7 +48,6 @@ func (m *exitMeter) limited() bool { return !m.limitedAt.IsZero() }
 func (m *exitMeter) rejected(sign site.Sign, meansLimit bool, now time.Time) {
 	if sign.Outcome != site.Unreachable {
 		m.warnedAt = now
-		m.warning = sign
 		m.warnedOfLimit = meansLimit
 	}
 }

@@ -10,18 +10,47 @@ import (
 // testTime is how long other requests wait for the one that tests an exit, beyond the site's usual delay.
 const testTime = time.Second
 
-// observation applies one event to a Site: it gathers the facts for the state machines, stores their next states and collects the effects.
+// moment is a Site at the time of one event.
+type moment struct {
+	site *Site
+	now  time.Time
+}
+
+func (m moment) knows(f fact, sign site.Sign) bool { return m.site.facts.hold(f, sign, m.now) }
+
+func (m moment) learn(f fact, sign site.Sign) { m.site.facts.learn(f, sign, m.now) }
+
+// note remembers something for the operator.
+func (m moment) note(c gatewayapi.Conclusion, sign site.Sign) {
+	m.site.notes.add(c, sign, m.now)
+	m.site.table.troubled[m.site] = struct{}{}
+}
+
+// observation applies one event to a Site: it feeds the state machines, stores their next states and collects the effects.
 type observation struct {
-	site    *Site
-	now     time.Time
+	moment
+	judge   judge
+	learner rateLearner
 	effects []Effect
+}
+
+func observe(m moment) observation {
+	return observation{moment: m, judge: judge{m}, learner: rateLearner{m}}
 }
 
 func (o *observation) emit(e Effect) { o.effects = append(o.effects, e) }
 
-func (o *observation) knows(f fact, sign site.Sign) bool { return o.site.facts.hold(f, sign, o.now) }
+// decide ends the wait for the judgement of r.
+func (o *observation) decide(r *Rejection, j Judgement) {
+	r.Judgement = o.judge.withEarlierTries(r, j)
+	o.emit(Wake{})
+}
 
-func (o *observation) learn(f fact, sign site.Sign) { o.site.facts.learn(f, sign, o.now) }
+func (o *observation) learnFrom(i *incident) {
+	if limit, found := o.learner.limitIn(i); found {
+		o.emit(LearnRate{limit})
+	}
+}
 
 func (o *observation) take(event Event) {
 	s := o.site
@@ -37,7 +66,7 @@ func (o *observation) take(event Event) {
 	case ServedElsewhere:
 		o.servedElsewhere(e)
 	case GivenBack:
-		o.givenBack(e.Rejections)
+		o.judge.givenBack(e.Rejections)
 	case Silence:
 		q := newInquiry(whySilent, e.Exit, e.Origin, s.controls.find(e.Origin, e.Exit, o.now))
 		q.silentSince = e.Sent
@@ -172,10 +201,4 @@ func (o *observation) unban(e Unban) {
 			*g = group{seen: g.seen, served: g.served}
 		}
 	}
-}
-
-// note remembers something for the operator.
-func (o *observation) note(c gatewayapi.Conclusion, sign site.Sign) {
-	o.site.notes.add(c, sign, o.now)
-	o.site.table.troubled[o.site] = struct{}{}
 }

@@ -32,26 +32,35 @@ func (l Limit) Message(now time.Time) gatewayapi.Limit {
 	return l.Limit
 }
 
-// learnFrom learns a rate from i, if that is complete and shows one.
-func (o *observation) learnFrom(i *incident) {
-	s, x, sign := o.site, i.exit, i.sign
+// rateLearner finds out from incidents what a site accepts, through one exit or through all.
+type rateLearner struct{ moment }
+
+// isEvidence reports whether i can show anything about a limit.
+func (r rateLearner) isEvidence(i *incident) bool {
+	h := &r.site.history
+	switch {
+	case i.began.Before(h.first): // the site had accepted nothing that could have exceeded a limit
+	case h.inOutage(i.began) && h.outages == 1 && i.sign.Outcome != site.Limited: // if all exits are stopped again, that is more likely a limit
+	case h.inOutage(i.began) && r.knows(meansOutage, i.sign):
+	case i.reopened.Sub(policy.Later(i.last, i.end)) > 3*idleGap: // nothing has tested the exit in time
+	case cannotConnect(i.sign) && i.accepted.count <= 2*rejectionsToLimit: // no firewall is that strict, so the site flaps
+	default:
+		return true
+	}
+	return false
+}
+
+// limitIn returns the limit that i shows, if that is complete and shows one.
+func (r rateLearner) limitIn(i *incident) (_ Limit, found bool) {
+	s, x, sign := r.site, i.exit, i.sign
 	if i.used || len(i.proven) == i.marked || i.reopened.IsZero() {
-		return
+		return Limit{}, false
 	}
 	isNew, marks := i.marked == 0, min(len(i.proven), 2)-min(i.marked, 2)
 	i.marked = len(i.proven)
-	o.learn(meansChance, sign)
-	switch {
-	case i.began.Before(s.history.first): // the site had accepted nothing that could have exceeded a limit
-		return
-	case s.history.inOutage(i.began) && s.history.outages == 1 && sign.Outcome != site.Limited: // if all exits are stopped again, that is more likely a limit
-		return
-	case s.history.inOutage(i.began) && o.knows(meansOutage, sign):
-		return
-	case i.reopened.Sub(policy.Later(i.last, i.end)) > 3*idleGap: // nothing has tested the exit in time
-		return
-	case cannotConnect(sign) && i.accepted.count <= 2*rejectionsToLimit: // no firewall is that strict, so the site flaps
-		return
+	r.learn(meansChance, sign)
+	if !r.isEvidence(i) {
+		return Limit{}, false
 	}
 	x.meter.recent.mark(marks)
 	// If the other exits have gone on meanwhile, the incident says nothing about them.
@@ -61,7 +70,7 @@ func (o *observation) learnFrom(i *incident) {
 		s.rates.recent.mark(marks)
 		s.rates.sign = sign
 	}
-	known, atExit := o.knows(meansLimit, sign), x.meter.recent.count()
+	known, atExit := r.knows(meansLimit, sign), x.meter.recent.count()
 	saysLimit := sign.Outcome == site.Limited
 	inARow, frequent := rejectionsToLimit, frequentAtExit
 	if t := traitsOf(sign); t.oftenChance && t.lastingAfter == 0 { // errors such as 502 come in clusters
@@ -74,47 +83,47 @@ func (o *observation) learnFrom(i *incident) {
 	switch {
 	case current && limitsSite:
 		if s.rates.run.afterLimit {
-			l.At = o.now
+			l.At = r.now
 		}
-		l.Limit = o.limitOfSite(i)
+		l.Limit = r.limitOfSite(i)
 	case limitsExit && !i.unserved:
-		l.Limit = o.limitOfExit(i)
+		l.Limit = r.limitOfExit(i)
 	case isNew && known: // one rejection can lower a rate that is already known
 		l.Limit = i.limit(i.accepted)
-		l.Isolated = s.rates.recent.count() < several || !x.meter.limited() && !o.knows(limitsMostExits, sign)
+		l.Isolated = s.rates.recent.count() < several || !x.meter.limited() && !r.knows(limitsMostExits, sign)
 		l.Cycle = 0
-		l.Exit = o.reachOf(x, sign)
+		l.Exit = r.reachOf(x, sign)
 	default:
-		return
+		return Limit{}, false
 	}
 	i.used = !l.Isolated
-	o.learn(meansLimit, sign)
-	o.note(gatewayapi.Limits, sign)
-	o.emit(LearnRate{l})
+	r.learn(meansLimit, sign)
+	r.note(gatewayapi.Limits, sign)
+	return l, true
 }
 
 // limitOfExit measures what the exit of i has accepted, and begins its next run.
-func (o *observation) limitOfExit(i *incident) gatewayapi.Limit {
-	s, x := o.site, i.exit
+func (r rateLearner) limitOfExit(i *incident) gatewayapi.Limit {
+	s, x := r.site, i.exit
 	l := i.limit(i.accepted)
 	x.meter.run = run{count: max(x.meter.run.count-i.accepted.count, 0), since: i.reopened, afterLimit: true}
 	x.meter.recent = 0
-	isNew := o.now.Sub(x.meter.limitedAt) > meansLimit.lifetime()
-	x.meter.limitedAt = o.now
-	if isNew && x.Disposable {
-		o.group(x.Group).limitedIDs++
-	} else if isNew && !o.knows(limitsMostExits, i.sign) {
-		if inUse, limited := s.exitsSince(o.now.Add(-time.Minute)); 2*limited > inUse {
-			o.learn(limitsMostExits, i.sign)
+	isNew := r.now.Sub(x.meter.limitedAt) > meansLimit.lifetime()
+	x.meter.limitedAt = r.now
+	if g := s.groups[x.Group]; isNew && x.Disposable && g != nil {
+		g.limitedIDs++
+	} else if isNew && !x.Disposable && !r.knows(limitsMostExits, i.sign) {
+		if inUse, limited := s.exitsSince(r.now.Add(-time.Minute)); 2*limited > inUse {
+			r.learn(limitsMostExits, i.sign)
 		}
 	}
-	l.Exit = o.reachOf(x, i.sign)
+	l.Exit = r.reachOf(x, i.sign)
 	return l
 }
 
 // limitOfSite measures what all exits together have accepted, and begins their next run.
-func (o *observation) limitOfSite(i *incident) gatewayapi.Limit {
-	s := o.site
+func (r rateLearner) limitOfSite(i *incident) gatewayapi.Limit {
+	s := r.site
 	l := i.limit(s.rates.run)
 	if s.rates.run.afterLimit {
 		l.Cycle = gatewayapi.MillisOf(s.history.last.Sub(s.rates.run.since))
@@ -131,16 +140,16 @@ func (o *observation) limitOfSite(i *incident) gatewayapi.Limit {
 	}
 	l.Exits, _ = s.exitsSince(s.rates.run.since)
 	s.rates = rates{run: run{since: s.history.last, afterLimit: true}, served: s.rates.served, activeSince: s.rates.activeSince}
-	o.learn(limitsMostExits, i.sign)
+	r.learn(limitsMostExits, i.sign)
 	return l
 }
 
 // reachOf returns gatewayapi.Limit.Exit for a limit that x has met.
-func (o *observation) reachOf(x *exit, sign site.Sign) string {
-	switch {
-	case o.knows(limitsMostExits, sign):
+func (r rateLearner) reachOf(x *exit, sign site.Sign) string {
+	switch _, g := r.site.records(x.Exit); {
+	case r.knows(limitsMostExits, sign):
 		return ""
-	case x.Disposable && o.group(x.Group).limitedIDs >= several:
+	case x.Disposable && g.limitedIDs >= several:
 		return x.Vendor
 	}
 	return x.ID

@@ -17,11 +17,11 @@ func (o *observation) rejected(r *Rejection) {
 	if x.phase != paused && !r.isSuspect() {
 		s.history.rejections.mark(1)
 	}
-	how := o.approachFor(r, x, g)
+	how := o.judge.approachFor(r, x, g)
 	if r.Login != 0 && !o.knows(meansLimit, r.Sign) {
 		s.logins.toldEnd(r, o.now)
 		if x.phase <= working && x.served && s.logins.explains(r) {
-			o.blame(r, Judgement{Verdict: Guessed})
+			o.decide(r, o.judge.blame(r, Judgement{Verdict: Guessed}))
 			return
 		}
 	}

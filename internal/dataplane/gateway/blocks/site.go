@@ -23,7 +23,12 @@ type Exit struct {
 // Site is what is known about the exits of one namespace for one site. Only Observe and Logins change it. A nil *Site knows nothing,
 // and supports the other methods.
 type Site struct {
-	entry
+	table *Table
+	key   Key
+	// seen, host and principal are those of the last request.
+	seen            time.Time
+	host, principal string
+
 	exits  map[string]*exit
 	groups map[string]*group
 	// paused has the exits in that phase, by ID.
@@ -62,7 +67,7 @@ func (x *exit) hasWorked(guardsStatic bool) bool { return x.servedPage || x.serv
 
 // Observe takes an event, and returns what must be done because of it.
 func (s *Site) Observe(event Event, now time.Time) []Effect {
-	o := observation{site: s, now: now}
+	o := observe(moment{s, now})
 	o.take(event)
 	return o.effects
 }

@@ -78,7 +78,7 @@ func TestTable_ForgetsABlockedGroupOnlyAfterItsLongestInterval(t *testing.T) {
 		after   time.Duration
 		blocked int
 	}{{time.Hour, 1}, {3 * time.Hour, 0}} {
-		table.Sweep(now.Add(c.after), nil)
+		table.Sweep(now.Add(c.after), func(blocks.Exit) bool { return false })
 		if got := table.CountBlocked(); got != c.blocked {
 			t.Errorf("after %v, %d groups are blocked", c.after, got)
 		}

@@ -16,22 +16,21 @@ const (
 )
 
 // factsAbout gathers what a transition of x needs to know for e.
-func (o *observation) factsAbout(x *exit, e exitEvent) exitFacts {
-	s, g := o.site, o.group(x.Group)
-	k := x.streak
+func (m moment) factsAbout(x *exit, g *group, e exitEvent) exitFacts {
+	s, k := m.site, x.streak
 	if e.sign != (site.Sign{}) && (k.since.IsZero() || k.sign.Outcome != e.sign.Outcome) {
-		k.since = o.now
+		k.since = m.now
 	}
 	if e.sign != (site.Sign{}) {
 		k.sign = e.sign
 	}
-	poolMayTry := !traitsOf(k.sign).rareTrials || o.now.Sub(s.table.trials[Key{s.key.Namespace, x.Group}]) >= gatewayapi.TrialInterval
+	poolMayTry := !traitsOf(k.sign).rareTrials || m.now.Sub(s.table.trials[Key{s.key.Namespace, x.Group}]) >= gatewayapi.TrialInterval
 	return exitFacts{
 		hasWorked: x.hasWorked(s.guardsStatic), groupHasWorked: g.hasWorked(), groupServed: e.kind == groupServed || g.served.After(k.since),
-		disposable: x.Disposable, role: x.role, lastingAfter: s.lastingAfter(&k, o.now), othersServed: s.history.servedBetween(k.since, e.sent),
-		endsByItself: s.facts.haveEnded(k.sign, o.now), addressIsKey: o.knows(addressIsKey, k.sign),
-		addressIsNotKey: o.knows(addressIsNotKey, k.sign),
-		mayTry:          x.Replaceable && poolMayTry && g.phase != blocked && !g.nextPurchase.After(o.now),
+		disposable: x.Disposable, role: x.role, lastingAfter: s.lastingAfter(&k, m.now), othersServed: s.history.servedBetween(k.since, e.sent),
+		endsByItself: s.facts.haveEnded(k.sign, m.now), addressIsKey: m.knows(addressIsKey, k.sign),
+		addressIsNotKey: m.knows(addressIsNotKey, k.sign),
+		mayTry:          x.Replaceable && poolMayTry && g.phase != blocked && !g.nextPurchase.After(m.now),
 	}
 }
 
@@ -39,7 +38,7 @@ func (o *observation) factsAbout(x *exit, e exitEvent) exitFacts {
 func (o *observation) move(x *exit, e exitEvent, how approach) exitEffect {
 	before, f := x.exitState, exitFacts{}
 	if e.kind != requestServed && e.kind != cleared {
-		f = o.factsAbout(x, e)
+		f = o.factsAbout(x, o.group(x.Group), e)
 		f.approach = how
 	}
 	next, effect := x.next(e, f)

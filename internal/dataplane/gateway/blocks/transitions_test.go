@@ -235,7 +235,7 @@ func TestALoginMovesBetweenItsPhases(t *testing.T) {
 	refused := func(urls int, seconds float64) step {
 		return func(all *Logins) {
 			for range urls {
-				all.rejected(&Rejection{Request: request(seconds), Sign: forbidden}, loginFacts{}, at(seconds))
+				all.rejected(&Rejection{Request: request(seconds), Sign: forbidden}, moment{&Site{}, at(seconds)})
 			}
 		}
 	}
@@ -276,7 +276,7 @@ func TestTheLoginsOfOnePrincipalAreBoundedAndLeaveThoseOfOthers(t *testing.T) {
 	for n := range uint64(10_000) {
 		all.served(&Request{Login: n + 1}, epoch)
 	}
-	if all.count != maxLogins+1 || !all.Limited("modest", 1) {
-		t.Errorf("%d logins are kept; the other principal's is limited: %t", all.count, all.Limited("modest", 1))
+	if all.byKey.Size() != maxLogins+1 || !all.Limited("modest", 1) {
+		t.Errorf("%d logins are kept; the other principal's is limited: %t", all.byKey.Size(), all.Limited("modest", 1))
 	}
 }

@@ -44,8 +44,8 @@ type following struct {
 
 // find returns the exit with that name. It is zero if that is gone, or if the vendor no longer keeps it.
 func (m *Manager) find(name exitName, now time.Time) exit {
-	p, id := m.view.picker.proxies[name.proxy], m.vendor.byName[name.vendor]
-	if p == nil || p.spec.ID != name.proxyID || name.vendor != "" && (id == nil || !id.expires.After(now)) {
+	p, id := m.view.picker.instance(name.proxy, name.proxyID), m.vendor.byName[name.vendor]
+	if p == nil || name.vendor != "" && (id == nil || !id.expires.After(now)) {
 		return exit{}
 	}
 	if e := (exit{p, id}); e.current() {

@@ -52,8 +52,8 @@ func (m *Manager) addOwnCheck(checks []*Check, from *Try, l *lease, now time.Tim
 
 // checkOfOther returns the check for q, which t has caused although it is about another exit. It returns nil if that exit is gone.
 func (m *Manager) checkOfOther(t *Try, q *blocks.Inquiry, now time.Time) *Check {
-	p := m.view.picker.proxies[q.Exit.Name]
-	if p == nil || p.spec.ID != q.Exit.ID {
+	p := m.view.picker.instance(q.Exit.Name, q.Exit.ID)
+	if p == nil {
 		m.observe(t, blocks.TestSkipped{Inquiry: q}, now)
 		return nil
 	}
@@ -63,9 +63,7 @@ func (m *Manager) checkOfOther(t *Try, q *blocks.Inquiry, now time.Time) *Check 
 // ControlRequest is one request of a Check.
 type ControlRequest struct {
 	Try *Try
-	// Path, Random, AsSent and Fresh are as in blocks.Step.
-	Path                  string
-	Random, AsSent, Fresh bool
+	blocks.Step
 	// Costly says that traffic is paid for, that the page may be large, and that its head would be enough.
 	Costly bool
 	// Slowest is about the longest time that the site's recent responses have taken.
@@ -88,10 +86,7 @@ func (c *Check) Next(ctx context.Context) *ControlRequest {
 		default:
 			t.sent = c.m.o.Clock.Now()
 			metered := t.spec.PerGB > 0 || t.vendor != nil || t.proxy.coverage.Load() != nil
-			return &ControlRequest{
-				Try: t, Path: step.Path, Random: step.Random, AsSent: step.AsSent, Fresh: step.Fresh, Slowest: c.origin.slowest,
-				Costly: metered && c.inquiry.Control.Large && !step.Full,
-			}
+			return &ControlRequest{Try: t, Step: step, Slowest: c.origin.slowest, Costly: metered && c.inquiry.Control.Large && !step.Full}
 		}
 	}
 	return nil

@@ -8,7 +8,6 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/timing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
-	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 )
 
@@ -121,20 +120,6 @@ func (ev *evidence) confirmBans(n int, now time.Time) {
 		}
 	}
 	ev.bans = slices.Delete(ev.bans, 0, n)
-}
-
-// blockedGroups returns the blocked groups for a report. With several principals, each gets its share of the room.
-func (ev *evidence) blockedGroups(now time.Time) (groups []gatewayapi.BlockedGroup) {
-	var counts fair.Counts
-	for b := range ev.known.Blocked() {
-		if counts.HasRoom(b.Principal, gatewayapi.MaxBlockedGroups, ev.view.shared) {
-			counts.Add(b.Principal, 1)
-			groups = append(groups, gatewayapi.BlockedGroup{
-				Namespace: b.Namespace, Group: b.Group, Host: b.Host, Principal: b.Principal, NextTrial: gatewayapi.MillisOf(max(b.NextTrial.Sub(now), 0)),
-			})
-		}
-	}
-	return groups
 }
 
 // unban forgets what is held against the proxies of unbans and against their groups.

@@ -1,10 +1,10 @@
 package exits
 
 import (
-	"container/list"
 	"slices"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/fair"
 )
 
 // maxIdleExits bounds the idle exits of one principal.
@@ -19,41 +19,31 @@ type reuseKey struct {
 
 // idleExits are those of rotating proxies that no request uses. Reusing one saves a TLS handshake, which the vendor charges for.
 type idleExits struct {
-	// Both have the most recently used exit last.
-	byKey       map[reuseKey][]*vendorExit
-	byPrincipal map[string]*list.List
+	// byKey has the most recently used exit last.
+	byKey map[reuseKey][]*vendorExit
+	all   fair.LRU[*vendorExit, bool]
 }
 
-func newIdleExits() idleExits {
-	return idleExits{byKey: map[reuseKey][]*vendorExit{}, byPrincipal: map[string]*list.List{}}
-}
+func (s *idleExits) has(e *vendorExit) bool { return s.all.Get(e) }
 
 // put adds e. If its principal has too many then, put returns the oldest, which must be removed.
 func (s *idleExits) put(e *vendorExit) (oldest *vendorExit) {
-	own := s.byPrincipal[e.principal]
-	if own == nil {
-		own = list.New()
-		s.byPrincipal[e.principal] = own
-	}
-	e.idle = own.PushBack(e)
+	s.all.Put(e.principal, e, true, 1)
 	s.byKey[e.reuse] = append(s.byKey[e.reuse], e)
-	if own.Len() > maxIdleExits {
-		oldest, _ = own.Front().Value.(*vendorExit)
+	if s.all.Held(e.principal) > maxIdleExits {
+		return s.all.Oldest(e.principal)
 	}
-	return oldest
+	return nil
 }
 
 // remove takes e out, if it is idle.
 func (s *idleExits) remove(e *vendorExit) {
-	if e.idle == nil {
+	if !s.has(e) {
 		return
 	}
-	s.byPrincipal[e.principal].Remove(e.idle)
-	e.idle = nil
-	rest := slices.DeleteFunc(s.byKey[e.reuse], func(other *vendorExit) bool { return other == e })
-	if len(rest) == 0 {
+	s.all.Delete(e)
+	s.byKey[e.reuse] = slices.DeleteFunc(s.byKey[e.reuse], func(other *vendorExit) bool { return other == e })
+	if len(s.byKey[e.reuse]) == 0 {
 		delete(s.byKey, e.reuse)
-	} else {
-		s.byKey[e.reuse] = rest
 	}
 }

@@ -90,9 +90,9 @@ func newLeases(o Options, tries *openTries, vendor *vendorExits, expire func(*le
 
 // accept records the lease that was granted to c for call. It returns nil if the lease is retired, or v does not have its proxy.
 func (all *leases) accept(v *view, c *Client, call *leaseCall, resp *gatewayapi.LeaseResponse, now time.Time) *lease {
-	p, l := v.picker.proxies[resp.Name], all.byID[resp.ID]
+	p, l := v.picker.instance(resp.Name, resp.Proxy), all.byID[resp.ID]
 	_, retired := all.retired[resp.ID]
-	if retired || resp.Epoch != v.epoch || p == nil || p.spec.ID != resp.Proxy {
+	if retired || resp.Epoch != v.epoch || p == nil {
 		if l == nil && (retired || c.Session == "") {
 			all.release(resp.ID)
 		}

@@ -19,7 +19,6 @@ type picker struct {
 	// available counts the available proxies, and groupSizes those of each group.
 	available  int
 	groupSizes map[groupKey]int
-	removed    removedProxies
 }
 
 type classKey struct {
@@ -31,12 +30,19 @@ func newPicker() picker {
 	return picker{proxies: map[string]*proxy{}, classes: map[classKey]*class{}, groupSizes: map[groupKey]int{}}
 }
 
+// instance returns the proxy with that name, or nil if it is gone or has been replaced.
+func (k *picker) instance(name, id string) *proxy {
+	if p := k.proxies[name]; p != nil && p.spec.ID == id {
+		return p
+	}
+	return nil
+}
+
 // put adds a proxy or replaces its state.
 func (k *picker) put(s *spec, coverage *accounting.Coverage) *proxy {
-	p := k.proxies[s.Name]
-	if p == nil || p.spec.ID != s.ID {
+	p := k.instance(s.Name, s.ID)
+	if p == nil {
 		k.remove(s.Name)
-		k.removed.returned(s.ID)
 		p = &proxy{}
 		k.proxies[s.Name] = p
 	} else {
@@ -63,7 +69,6 @@ func (k *picker) remove(name string) {
 		k.withdraw(p)
 		p.removed = true
 		delete(k.proxies, name)
-		k.removed.add(p.spec.ID)
 	}
 }
 

@@ -1,9 +1,11 @@
 package exits
 
 import (
+	"cmp"
 	"maps"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/blocks"
 	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
 )
 
@@ -60,7 +62,6 @@ func (m *Manager) fill(r *gatewayapi.Report, kind ReportKind) (open []*Try, ok b
 	if !r.Uncounted {
 		m.acks.countDue = false
 		open = m.tries.snapshot()
-		r.Blocked = m.evidence.blockedGroups(now)
 		m.evidence.known.Report(r, m.view.shared, now)
 		r.Waiting = m.waiting.report(m.view.shared, now)
 		r.MovedUp = m.demand.report(m.view, m.o.Budgets, now)
@@ -105,7 +106,7 @@ func (m *Manager) Sweep() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	now := m.o.Clock.Now()
-	m.evidence.known.Sweep(now, m.view.picker.removed.sweep())
+	m.evidence.known.Sweep(now, func(e blocks.Exit) bool { return m.view.picker.instance(e.Name, cmp.Or(e.Vendor, e.ID)) == nil })
 	m.vendor.sweep(now)
 	maps.DeleteFunc(m.crawls, func(_ string, c *crawl) bool { return now.Sub(c.last) > broadCrawlTime })
 }

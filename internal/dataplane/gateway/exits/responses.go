@@ -99,18 +99,10 @@ func (t *Try) Unwelcome(sign site.Sign) {
 	m.observe(t, blocks.Unwelcome{Sign: sign}, m.o.Clock.Now())
 }
 
-// Suspicion is a try that was rejected or has found the site unreachable. The fields are as in blocks.Rejection.
-type Suspicion struct {
-	Sign       site.Sign
-	RetryAfter time.Duration
-	Guesses    int
-	Last       bool
-}
-
-// Suspect has End find out what s means.
-func (t *Try) Suspect(s Suspicion) {
+// Suspect has End complete r, and find out what it means.
+func (t *Try) Suspect(r *blocks.Rejection) {
 	t.request.failed = failedTries{}
-	t.rejection = &blocks.Rejection{Sign: s.Sign, RetryAfter: s.RetryAfter, Guesses: s.Guesses, Last: s.Last}
+	t.rejection = r
 }
 
 // judge takes the rejection of t, which has not ended yet.

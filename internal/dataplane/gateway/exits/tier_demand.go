@@ -34,12 +34,11 @@ func (all *tierDemand) begin(t *Try, shared bool) *demand {
 	key := demandKey{login: t.client.Password, selector: t.client.Selector, host: t.host, tier: t.spec.Tier}
 	d := all.byKey[key]
 	if d == nil {
-		if !all.entries.HasRoom(t.client.Principal, gatewayapi.MaxMovedUp, shared) {
+		if !all.entries.Take(t.client.Principal, gatewayapi.MaxMovedUp, shared) {
 			return nil
 		}
 		d = &demand{client: t.client}
 		all.byKey[key] = d
-		all.entries.Add(t.client.Principal, 1)
 	}
 	d.open++
 	return d

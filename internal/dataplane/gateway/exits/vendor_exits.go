@@ -1,7 +1,6 @@
 package exits
 
 import (
-	"container/list"
 	"slices"
 	"time"
 
@@ -27,9 +26,8 @@ type vendorExit struct {
 	// users counts the tries and leases that have the exit.
 	users int
 	state vendorExitState
-	// reuse is zero if no other request may have the exit. idle is nil while it is in use.
+	// reuse is zero if no other request may have the exit.
 	reuse reuseKey
-	idle  *list.Element
 	// sites have evidence about the exit.
 	sites []blocks.Key
 	// spec is base with the finished credentials.
@@ -65,7 +63,7 @@ type vendorExits struct {
 }
 
 func newVendorExits(o Options, known *blocks.Table) *vendorExits {
-	return &vendorExits{known: known, transport: o.Transport, reportDue: o.ReportDue, byName: map[string]*vendorExit{}, idle: newIdleExits()}
+	return &vendorExits{known: known, transport: o.Transport, reportDue: o.ReportDue, byName: map[string]*vendorExit{}, idle: idleExits{byKey: map[reuseKey][]*vendorExit{}}}
 }
 
 func (all *vendorExits) add(e *vendorExit) *vendorExit {
@@ -125,8 +123,8 @@ func (all *vendorExits) forget(e *vendorExit) {
 
 // sweep forgets the idle exits that are too old.
 func (all *vendorExits) sweep(now time.Time) {
-	for _, e := range all.byName {
-		if e.idle != nil && !e.expires.After(now) {
+	for e := range all.idle.all.All() {
+		if !e.expires.After(now) {
 			all.forget(e)
 		}
 	}
@@ -146,7 +144,7 @@ func (all *vendorExits) giveUp(e *vendorExit) {
 
 func (all *vendorExits) retire(e *vendorExit, state vendorExitState) {
 	e.state = max(e.state, state)
-	if e.idle != nil {
+	if all.idle.has(e) {
 		all.forget(e)
 	}
 }

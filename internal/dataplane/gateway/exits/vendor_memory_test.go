@@ -50,7 +50,7 @@ func TestVendor_MemoryIsFlatOverAMillionBannedIDs(t *testing.T) {
 			if n%3 == 2 {
 				m.Apply(&gatewayapi.Update{Epoch: "e", Spent: []gatewayapi.SpentExit{{Name: try.ExitName(), Banned: true}}}, false)
 			} else {
-				try.Suspect(Suspicion{Sign: challenge.Sign})
+				try.Suspect(&blocks.Rejection{Sign: challenge.Sign})
 			}
 			for _, check := range try.End() {
 				for check.Next(t.Context()) != nil {

@@ -46,11 +46,10 @@ func (w *waitingRequests) report(shared bool, now time.Time) (rows []gatewayapi.
 	for r := range w.all {
 		key := gatewayapi.Waiting{Principal: r.query.Client.Principal, Host: r.query.Host, Cause: r.waitsFor}
 		i, known := index[key]
-		if !known && !counts.HasRoom(key.Principal, gatewayapi.MaxWaiting, shared) {
+		if !known && !counts.Take(key.Principal, gatewayapi.MaxWaiting, shared) {
 			continue
 		}
 		if !known {
-			counts.Add(key.Principal, 1)
 			i = len(rows)
 			index[key] = i
 			rows = append(rows, key)

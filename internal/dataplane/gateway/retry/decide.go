@@ -264,7 +264,7 @@ func (s *State) afterRejection(o *Outcome) Action {
 }
 
 // suspicion spares control requests, but not on the last try of a request that is awaited. An image has too little time for further tries.
-func (s *State) suspicion(o *Outcome, awaited bool) *exits.Suspicion {
+func (s *State) suspicion(o *Outcome, awaited bool) *blocks.Rejection {
 	b := &s.blocked
 	b.sign = o.Sign
 	b.retryAfter = o.RetryAfter
@@ -275,7 +275,7 @@ func (s *State) suspicion(o *Outcome, awaited bool) *exits.Suspicion {
 	case !awaited:
 		guesses = 1
 	}
-	return &exits.Suspicion{Sign: o.Sign, RetryAfter: o.RetryAfter, Guesses: guesses, Last: !awaited}
+	return &blocks.Rejection{Sign: o.Sign, RetryAfter: o.RetryAfter, Guesses: guesses, Last: !awaited}
 }
 
 // noteResponse follows a response that is withheld. It has shown that the site can be reached, so the earlier failures count no more.

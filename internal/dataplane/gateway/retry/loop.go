@@ -45,7 +45,7 @@ func (s *Stage) RoundTrip(ctx context.Context, req *pipeline.Request) (*message.
 		var next Action
 		r.state, next = Decide(r.state, outcome)
 		if next.Suspect != nil {
-			r.current.Suspect(*next.Suspect)
+			r.current.Suspect(next.Suspect)
 		}
 		if next.Step == Relay {
 			return r.relay(), nil

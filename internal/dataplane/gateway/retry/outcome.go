@@ -65,7 +65,7 @@ type Action struct {
 	// SameExits lets the exits that have failed be tried again.
 	SameExits bool
 	// Suspect, unless it is nil, asks what the try means for its exit.
-	Suspect *exits.Suspicion
+	Suspect *blocks.Rejection
 	// Cause and Blame explain a try that has failed.
 	Cause *message.Failure
 	Blame exits.Blame

@@ -15,22 +15,22 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 )
 
-func TestSweep_ForgetsAProxyThatHasBeenGoneSinceThePreviousOne(t *testing.T) {
+func TestSweep_ForgetsAProxyThatIsGoneAndWasNotUsedSinceThePreviousOne(t *testing.T) {
 	listed := func(id string) gatewayapi.Update {
 		return gatewayapi.Update{Proxies: []gatewayapi.Proxy{{Name: "ns/a", ID: id, Available: true}}}
 	}
 	removed := gatewayapi.Update{Removed: []string{"ns/a"}}
 	for name, c := range map[string]struct {
 		// first and second come before those sweeps.
-		first, second gatewayapi.Update
-		snapshot      bool
-		forgotten     bool
+		first, second       gatewayapi.Update
+		snapshot, usedAgain bool
+		forgotten           bool
 	}{
 		"removed":                {first: removed, forgotten: true},
 		"replaced":               {first: listed("other"), forgotten: true},
 		"missing in a snapshot":  {snapshot: true, forgotten: true},
 		"still there":            {},
-		"removed only just now":  {second: removed},
+		"used just before":       {first: removed, usedAgain: true},
 		"removed and back again": {first: removed, second: listed("a")},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -40,13 +40,16 @@ func TestSweep_ForgetsAProxyThatHasBeenGoneSinceThePreviousOne(t *testing.T) {
 			start := listed("a")
 			start.Settings = &gatewayapi.Settings{Logins: []gatewayapi.Login{{Digest: sha256.Sum256(nil)}}}
 			m.Apply(&start, true)
-			now, exit := time.Now(), blocks.Exit{ID: "a", Group: "pool", GroupSize: 10}
+			now, exit := time.Now().Add(-time.Second), blocks.Exit{ID: "a", Name: "ns/a", Group: "pool", GroupSize: 10}
 			known := m.evidence.known.Open(blocks.Key{Site: "shop.test"}, "shop.test", "team", now)
 			known.Observe(&blocks.Rejection{Request: blocks.Request{Exit: exit, Sent: now}, Sign: site.Sign{Outcome: site.Limited}, Guesses: 1}, now)
 
 			m.Apply(&c.first, c.snapshot)
 			m.Sweep()
 			m.Apply(&c.second, false)
+			if c.usedAgain {
+				known.Observe(blocks.TrialOver{Exit: exit}, time.Now())
+			}
 			m.Sweep()
 			if standing := known.Standing(exit, now); (standing.Access == blocks.Open) != c.forgotten {
 				t.Errorf("the paused exit has the standing %v, and should be forgotten: %t", standing, c.forgotten)

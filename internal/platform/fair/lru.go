@@ -1,0 +1,136 @@
+package fair
+
+import (
+	"container/list"
+	"iter"
+)
+
+// LRU is a map whose entries have a size and belong to the principal that has added them. It keeps each principal's entries in the order
+// of their last use, and leaves it to its caller to delete some. The zero value is empty. It is not safe for concurrent use.
+type LRU[K comparable, V any] struct {
+	entries  map[K]*entry[K, V]
+	holdings map[string]*holding
+	size     int
+}
+
+type entry[K comparable, V any] struct {
+	key     K
+	value   V
+	size    int
+	holding *holding
+	element *list.Element
+}
+
+// holding has the entries of one principal, the least recently used first.
+type holding struct {
+	principal string
+	entries   list.List
+	size      int
+}
+
+// Get returns the value of key, or the zero value. That does not count as a use.
+func (c *LRU[K, V]) Get(key K) (value V) {
+	if e := c.entries[key]; e != nil {
+		return e.value
+	}
+	return value
+}
+
+// Put adds or replaces an entry, and counts a use of it. An entry that exists keeps its principal.
+func (c *LRU[K, V]) Put(principal string, key K, value V, size int) {
+	e := c.entries[key]
+	if e == nil {
+		e = c.add(principal, key)
+	}
+	e.value = value
+	e.holding.entries.MoveToBack(e.element)
+	c.resize(e, size)
+}
+
+func (c *LRU[K, V]) add(principal string, key K) *entry[K, V] {
+	if c.entries == nil {
+		c.entries = map[K]*entry[K, V]{}
+		c.holdings = map[string]*holding{}
+	}
+	if c.holdings[principal] == nil {
+		c.holdings[principal] = &holding{principal: principal}
+	}
+	e := &entry[K, V]{key: key, holding: c.holdings[principal]}
+	e.element = e.holding.entries.PushBack(e)
+	c.entries[key] = e
+	return e
+}
+
+func (c *LRU[K, V]) resize(e *entry[K, V], size int) {
+	c.size += size - e.size
+	e.holding.size += size - e.size
+	e.size = size
+}
+
+// Use makes the entry of key, if there is one, the most recently used of its principal.
+func (c *LRU[K, V]) Use(key K) {
+	if e := c.entries[key]; e != nil {
+		e.holding.entries.MoveToBack(e.element)
+	}
+}
+
+// Resize changes the size of the entry of key, if there is one. That does not count as a use.
+func (c *LRU[K, V]) Resize(key K, size int) {
+	if e := c.entries[key]; e != nil {
+		c.resize(e, size)
+	}
+}
+
+// Delete removes the entry of key, if there is one.
+func (c *LRU[K, V]) Delete(key K) {
+	e := c.entries[key]
+	if e == nil {
+		return
+	}
+	c.resize(e, 0)
+	delete(c.entries, key)
+	e.holding.entries.Remove(e.element)
+	if e.holding.entries.Len() == 0 {
+		delete(c.holdings, e.holding.principal)
+	}
+}
+
+// Size returns the sum of all sizes.
+func (c *LRU[K, V]) Size() int { return c.size }
+
+// Held returns the sum of the sizes of the entries of principal.
+func (c *LRU[K, V]) Held(principal string) int {
+	if h := c.holdings[principal]; h != nil {
+		return h.size
+	}
+	return 0
+}
+
+// Oldest returns the key of the least recently used entry of principal, which must have one.
+func (c *LRU[K, V]) Oldest(principal string) K {
+	e, _ := c.holdings[principal].entries.Front().Value.(*entry[K, V])
+	return e.key
+}
+
+// Largest is the function of that name for the principals of c.
+func (c *LRU[K, V]) Largest(asking string) string {
+	return Largest(c.holdings, func(h *holding) int { return h.size }, asking)
+}
+
+// Trim deletes the least recently used entries of principal until it holds at most limit.
+func (c *LRU[K, V]) Trim(principal string, limit int) {
+	for c.Held(principal) > limit {
+		c.Delete(c.Oldest(principal))
+	}
+}
+
+// All yields the entries in no order. They may be resized or deleted meanwhile.
+func (c *LRU[K, V]) All() iter.Seq2[K, V] {
+	return func(yield func(K, V) bool) {
+		for key, e := range c.entries {
+			if !yield(key, e.value) {
+				return
+			}
+		}
+	}
+}
