@@ -88,6 +88,8 @@ type Limit struct {
 	Rejected int `json:"rejected,omitzero"`
 	// Punished says that the site has banned the exit for meeting the limit.
 	Punished bool `json:"punished,omitzero"`
+	// Unpaced says that the gateway was not yet keeping to a learned rate, so that the limit says nothing against that.
+	Unpaced bool `json:"unpaced,omitzero"`
 	// Revoked says that the earlier limits have turned out to be outages. No other field matters then, and older operators ignore it.
 	Revoked bool `json:"revoked,omitzero"`
 

@@ -132,6 +132,7 @@ func (e *estimate) limit(l gatewayapi.Limit, gateways, exits int, now time.Time)
 		e.restart(steady, min(cmp.Or(e.base, maxRate), backOffSearching*m.accepted/m.seconds))
 	case e.incidentEnds.IsZero():
 		e.incidentEnds = now.Add(Far + presence)
+	case l.Unpaced:
 	case l.Isolated && e.phase < steady && e.ceiling == 0: // chance must not end the search for the limit
 	case e.phase == noisy && !e.payoff.exceedsChance():
 	case tooFast, now.Add(-l.Age.Duration()).After(e.incidentEnds):

@@ -14,16 +14,18 @@ const (
 	uselessFall = 0.9
 	// A rate has helped if the site has accepted so many turns for each rejection.
 	turnsThatHelp = 100
-	// sampleTurns is over about how many turns the share of rejections is compared with chance.
-	sampleTurns = 60
+	// certainty sets how rarely chance alone is taken for a limit again. That is about once in e to the power of twice as many turns.
+	certainty = 8
 )
 
 // payoff finds out whether a lower rate ends the rejections.
 type payoff struct {
-	// turns and rejected count from when the score was 0, or the recent ones once the rejections are chance.
+	// turns and rejected count from when the score was 0, or from the last limit once the rejections are chance.
 	turns, rejected int
 	// last is the rate of the last incident, and top the highest since the score was 0. chance is the share of rejections that no rate avoids.
 	score, last, top, chance float64
+	// excess sums up the rejections beyond chance.
+	excess float64
 	// recent has the counts at the last incidents, the newest last.
 	recent [5]checkpoint
 }
@@ -62,12 +64,12 @@ func (p *payoff) isChance(rate float64, now time.Time) bool {
 	return false
 }
 
-// exceedsChance reports whether the recent share of rejections is clearly above chance.
+// exceedsChance reports whether the rejections have become clearly more than chance. It is a CUSUM test, because the share in a short
+// sample is often far too high.
 func (p *payoff) exceedsChance() bool {
-	exceeds := p.turns >= sampleTurns/2 && p.share() > 1.25*p.chance+0.1
-	if exceeds || p.turns > sampleTurns {
-		p.turns = 0
-		p.rejected = 0
-	}
-	return exceeds
+	margin, variance := p.chance/4+0.1, p.chance*(1-p.chance)
+	p.excess = max(p.excess-(p.chance+margin)*float64(p.turns), 0) + float64(p.rejected)
+	p.turns = 0
+	p.rejected = 0
+	return p.excess > certainty*variance/margin
 }

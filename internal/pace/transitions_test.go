@@ -12,7 +12,8 @@ var start = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
 func TestAnEstimateMovesBetweenItsPhases(t *testing.T) {
 	limit := gatewayapi.Limit{Accepted: 10, Span: gatewayapi.MillisOf(time.Second), Pause: gatewayapi.MillisOf(time.Second), Announced: true}
-	isolated, punished := limit, limit
+	isolated, punished, unpaced := limit, limit, limit
+	unpaced.Unpaced = true
 	isolated.Isolated = true
 	punished.Punished = true
 	in := func(p phase, strained time.Duration, history payoff) estimate {
@@ -32,9 +33,10 @@ func TestAnEstimateMovesBetweenItsPhases(t *testing.T) {
 		{"a search is limited at once", in(searching, 0, payoff{}), limit, searching, true},
 		{"a steady rate has grown into the limit", in(steady, 10*time.Second, payoff{}), limit, steady, true},
 		{"a steady rate is limited at once", in(steady, 0, payoff{}), limit, searching, true},
+		{"a gateway that was not yet paced meets the limit", in(steady, 0, payoff{}), unpaced, steady, false},
 		{"the site bans for a limit", in(searching, 0, payoff{}), punished, steady, true},
-		{"as many rejections as chance explains", in(noisy, 0, payoff{turns: 50, rejected: 9, chance: 0.2}), limit, noisy, false},
-		{"more than that", in(noisy, 5*time.Second, payoff{turns: 50, rejected: 25, chance: 0.2}), limit, steady, true},
+		{"as many rejections as chance explains", in(noisy, 0, payoff{turns: 5, excess: 8, chance: 0.2}), limit, noisy, false},
+		{"more than that", in(noisy, 5*time.Second, payoff{turns: 1, excess: 8, chance: 0.2}), limit, steady, true},
 	} {
 		e := c.from
 		e.limit(c.limit, 1, 1, start)

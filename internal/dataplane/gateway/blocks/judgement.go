@@ -46,7 +46,11 @@ func (j judge) withEarlierTries(r *Rejection, found Judgement) Judgement {
 			tries[max(earlier.frequency, r.frequency)]++
 		}
 	}
-	found.Excused = min(tries[sometimes], excusedSometimes) + min(tries[often], excusedOften)
+	most := excusedSometimes
+	if r.Sign.Outcome == site.Failed { // repeating an error provokes no ban
+		most *= 2
+	}
+	found.Excused = min(tries[sometimes], most) + min(tries[often], excusedOften)
 	return found
 }
 

@@ -59,7 +59,7 @@ func (m *exitMeter) punishment(k streak, now time.Time) (_ Limit, punished bool)
 	l := gatewayapi.Limit{
 		Accepted: m.life.count, Span: gatewayapi.MillisOf(m.latest.Sub(m.life.since)), Pause: gatewayapi.MillisOf(quietPause), Announced: true, Punished: true,
 	}
-	return Limit{l, now}, k.sign.Outcome == site.Unreachable && warned && m.life.count > 0
+	return Limit{Limit: l, At: now}, k.sign.Outcome == site.Unreachable && warned && m.life.count > 0
 }
 
 // rates measures what a site accepts through all exits together.

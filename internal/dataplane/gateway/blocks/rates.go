@@ -23,7 +23,8 @@ const (
 // Limit is what a site has been shown to accept.
 type Limit struct {
 	gatewayapi.Limit
-	At time.Time
+	// At is when the limit counts as met, and Began when its first rejected request was sent.
+	At, Began time.Time
 }
 
 // Message returns l as the operator gets it.
@@ -79,7 +80,7 @@ func (r rateLearner) limitIn(i *incident) (_ Limit, found bool) {
 	limitsExit := saysLimit && sign.NamesEnd || i.inARow() >= inARow || atExit >= frequent || known && atExit >= several
 	stoppedAll := s.history.inOutage(i.began) && len(s.exits) > 1 || i.together && saysLimit
 	limitsSite := stoppedAll || repeated && s.rates.recent.count() >= frequentAtSite
-	l := Limit{At: i.began}
+	l := Limit{At: i.began, Began: i.began}
 	switch {
 	case current && limitsSite:
 		if s.rates.run.afterLimit {

@@ -99,7 +99,7 @@ func (o *observation) recovered(sign site.Sign) {
 	if o.knows(meansLimit, sign) {
 		s.facts.forget(meansLimit, sign)
 		delete(s.notes, gatewayapi.Limits)
-		o.emit(LearnRate{Limit{gatewayapi.Limit{Revoked: true}, o.now}})
+		o.emit(LearnRate{Limit{Limit: gatewayapi.Limit{Revoked: true}, At: o.now}})
 	}
 }
 

@@ -86,7 +86,9 @@ func (o *observation) reopen(x *exit, before exitState, sent time.Time) {
 	}
 	if i := x.incident; i != nil {
 		x.incident = nil
-		o.site.doubted.add(i)
+		if sent.After(i.last) { // a request that was under way may have arrived before the refusals began
+			o.site.doubted.add(i)
+		}
 		i.reopened = sent
 		i.together = o.group(x.Group).phase == open
 		i.accepted = x.meter.run

@@ -38,7 +38,9 @@ type pacedSite struct {
 	askAt time.Time
 	// learning says that the site has limited a request, and that the operator has not forgotten its rate since.
 	learning bool
-	limits   []blocks.Limit
+	// learningSince is when a limit of this gateway has last begun that.
+	learningSince time.Time
+	limits        []blocks.Limit
 	// known and sharers are from the operator's last response, at answered.
 	known    pace.Handover
 	sharers  int

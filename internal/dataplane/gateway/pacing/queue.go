@@ -197,7 +197,11 @@ func (q *Queue) takeLearnedLocked() {
 	for len(q.learned) > 0 {
 		l := <-q.learned
 		s := q.sites.open(l.site, q.o.Clock.Now())
+		if !s.learning {
+			s.learningSince = q.o.Clock.Now()
+		}
 		s.learning = true
+		l.Unpaced = !l.Began.After(s.learningSince)
 		if len(s.limits) < maxLimits {
 			s.limits = append(s.limits, l.Limit)
 		}
