@@ -116,6 +116,8 @@ type failedTry struct {
 	spent, late bool
 	// unreachable says that an inspected request without a session cannot reach its site, and nothing is known about that.
 	unreachable bool
+	// outlasts says that an inspected request has met a broken entry of a list, and goes on while it may wait. Its vendor may have renewed all.
+	outlasts bool
 }
 
 func (s *State) afterFailure(o *Outcome) Action {
@@ -153,6 +155,9 @@ func (s *State) afterFailure(o *Outcome) Action {
 		if t.unreachable && !a.MoveUp && s.blocked.spent > 1 && o.Now.Add(pause).Before(s.Deadline) {
 			a.NotBefore = o.Now.Add(pause)
 		}
+		if t.outlasts && s.failures.exits >= maxFailedExits {
+			a.NotBefore = timing.Earliest(o.Now.Add(shortPause<<min(s.failures.exits-maxFailedExits, 3)), s.Deadline)
+		}
 	case scoutFirst:
 		s.failures.scoutFor = t.cause
 	}
@@ -175,6 +180,7 @@ func (s *State) describe(o *Outcome) failedTry {
 	closedWhileIdle := f.Reused && f.Cause != transport.TimedOut
 	unexplained := o.Kind == Failed && (o.Sign == site.NoConnection || o.Sign == site.Reset) && t.blame == exits.BlameUnclear
 	t.unreachable = unexplained && !s.inSession() && !s.BestEffort
+	t.outlasts = o.Listed && s.inspected() && t.blame == exits.BlameProxy && !s.BestEffort && s.Binding < StrictSession && !t.late && o.Now.Before(s.Deadline)
 	t.spent = s.inspected() && (t.sent || t.unreachable) && !o.Cut && !closedWhileIdle && !s.blocked.spend(o.MaxTries)
 	return t
 }
@@ -212,6 +218,8 @@ func (s *State) remedy(t *failedTry) remedy {
 		if !t.spent && !s.inSession() {
 			return otherExit
 		}
+	case t.outlasts:
+		return otherExit
 	case f.exits+1 >= maxFailedExits, t.late, s.Binding == StrictSession:
 	case s.BestEffort && s.inSession() && t.blame != exits.BlameProxy: // the exit may still work for the page itself
 	case !s.inSession(), t.blame.Certain():
@@ -226,7 +234,7 @@ func (s *State) remedy(t *failedTry) remedy {
 func (f *failures) add(t *failedTry, help remedy, wait exits.Wait) {
 	f.wait = wait
 	f.retry = 0
-	if t.unreachable && help == otherExit {
+	if (t.unreachable || t.outlasts) && help == otherExit {
 		f.retry = shortPause << min(f.exits, 4)
 	}
 	if t.blame == exits.BlameNobody {

@@ -116,6 +116,7 @@ func TestDecide(t *testing.T) {
 		stale                   = reset.with(func(e *event) { e.Fault.Reused = true })
 		cut                     = reset.with(func(e *event) { e.Cut = true })
 		brokenOff               = reset.with(func(e *event) { e.Kind = BrokenOff })
+		listed                  = dead.with(func(e *event) { e.Listed = true })
 		noID                    = vendor(proxyspec.NoExit)
 		refused, forbidden      = judged(blocks.ExitRefused), judged(blocks.Forbidden)
 		held, chance            = judged(blocks.Paused), judged(blocks.Occasional)
@@ -175,6 +176,7 @@ func TestDecide(t *testing.T) {
 		"no verdict in time":                        {page, 4, []event{blocked, judged(blocks.Undecided)}, "verdict, replay"},
 		"a block that was too large":                {page, 4, []event{blocked.large(), unknown, noExit, blocked}, "verdict, retry in 250ms if free, last resort, relay"},
 		"a block outranks later failures":           {page, 4, []event{blocked, refused, dead, noExit}, "verdict, retry, retry (proxy), replay"},
+		"a page outlasts a dead list":               {page, 4, []event{listed, listed, listed, listed, noExit, listed.after(26 * time.Second)}, "retry (proxy), retry (proxy), retry in 250ms (proxy), retry in 500ms (proxy), retry in 2s, fail upstream_failed (proxy)"},
 		"a response resets the failures":            {page, 4, []event{dead, dead, blocked, refused, dead, dead}, "retry (proxy), retry (proxy), verdict, retry, retry (proxy), retry (proxy)"},
 		"blocks and resets share maxTries":          {page, 3, []event{blocked, unknown, reset, blocked, unknown}, "verdict, retry in 250ms if free, retry if free (unclear), verdict, replay"},
 		"server errors get growing pauses":          {page, 3, []event{serverError, chance, serverError, chance, serverError, chance}, "verdict, retry in 250ms, verdict, retry in 500ms, verdict, replay"},

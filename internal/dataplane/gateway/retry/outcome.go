@@ -21,6 +21,8 @@ type Outcome struct {
 	MaxTries int
 	Tier     policy.Tier
 	Rank     exits.Rank
+	// Listed says that the proxy is an entry of a list.
+	Listed bool
 
 	// Refusal is set for NoExit.
 	Refusal *message.Failure

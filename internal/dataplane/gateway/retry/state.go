@@ -97,8 +97,8 @@ type failures struct {
 	// last is what the client gets for them, and wait says whether the next try waits for an exit despite that.
 	last *message.Failure
 	wait exits.Wait
-	// retry is set if the last was a site that has never worked being unreachable, and the request has tries left. It is the pause before
-	// the same exits get it again.
+	// retry is set if the last was a broken entry of a list, or a site that has never worked being unreachable, and the request may go on. It is the
+	// pause before the same exits get it again.
 	retry time.Duration
 	// stale says that an idle connection has turned out to be closed, so that the next try opens a new one.
 	stale bool

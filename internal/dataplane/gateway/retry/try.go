@@ -5,6 +5,7 @@ import (
 	"context"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/control"
@@ -235,6 +236,7 @@ func (r *run) outcome(ctx context.Context, kind Kind) Outcome {
 	t := r.current
 	return Outcome{
 		Kind: kind, Now: r.o.Clock.Now(), ClientLeft: r.clientLeft(ctx), MaxTries: t.Site().MaxTries(), Tier: t.Proxy().Tier, Rank: r.search.Rank(t),
+		Listed: strings.HasPrefix(t.Proxy().Group, gatewayapi.SourceGroup),
 	}
 }
 
