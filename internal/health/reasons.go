@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 	"syscall"
 	"unicode/utf8"
@@ -18,6 +19,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/errno"
 	"github.com/egress-proxies/egress-proxies-operator/internal/proxyspec"
 )
 
@@ -79,7 +81,7 @@ func dialFailure(parent context.Context, e fleet.Endpoint, err error) *failure {
 		return f
 	case errors.As(err, &handshake):
 		return proxyTLSFailure(handshake.Err)
-	case errors.Is(err, syscall.EMFILE), errors.Is(err, syscall.ENFILE), errors.Is(err, syscall.ENOBUFS), errors.Is(err, syscall.ENOMEM):
+	case slices.Contains([]syscall.Errno{syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM}, errno.Of(err)):
 		f.message, f.inconclusive = "the operator has run out of sockets", true
 		return f
 	case isTimeout(err):
@@ -96,18 +98,19 @@ func dialFailure(parent context.Context, e fleet.Endpoint, err error) *failure {
 }
 
 func networkMessage(err error) string {
-	switch {
-	case errors.Is(err, syscall.ECONNREFUSED):
+	switch errno.Of(err) { //nolint:exhaustive // other codes have no message
+	case syscall.ECONNREFUSED:
 		return "connection refused"
-	case errors.Is(err, syscall.ENETUNREACH), errors.Is(err, syscall.EADDRNOTAVAIL), errors.Is(err, syscall.EAFNOSUPPORT):
+	case syscall.ENETUNREACH, syscall.EADDRNOTAVAIL, syscall.EAFNOSUPPORT:
 		return "network unreachable"
-	case errors.Is(err, syscall.EHOSTUNREACH), errors.Is(err, syscall.EHOSTDOWN):
+	case syscall.EHOSTUNREACH, syscall.EHOSTDOWN:
 		return "host unreachable"
-	case errors.Is(err, syscall.EPERM), errors.Is(err, syscall.EACCES):
+	case syscall.EPERM, syscall.EACCES:
 		return "not permitted on this host"
-	case errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE):
+	case syscall.ECONNRESET, syscall.EPIPE:
 		return "connection reset"
-	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
+	}
+	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return "connection closed"
 	}
 	return ""

@@ -9,6 +9,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/errno"
 )
 
 // messageNoTLS replaces advice about spec.endpoint, which a Managed proxy does not have.
@@ -28,7 +29,7 @@ func symptomOf(f *failure) fleet.Symptom {
 		return fleet.SymptomNoTLS
 	case handshake: // The port has answered, so no firewall is in the way.
 		return fleet.SymptomOther
-	case errors.Is(f.dialErr, syscall.ECONNREFUSED):
+	case errno.Of(f.dialErr) == syscall.ECONNREFUSED:
 		return fleet.SymptomRefused
 	case isTimeout(f.dialErr):
 		return fleet.SymptomNoAnswer

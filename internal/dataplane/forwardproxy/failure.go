@@ -10,6 +10,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/http1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
 	"github.com/egress-proxies/egress-proxies-operator/internal/message"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/errno"
 )
 
 // Unauthenticated asks the client for credentials.
@@ -50,7 +51,7 @@ func Classify(err error) *message.Failure {
 		return failure(http.StatusBadGateway, "dns_error", "destination cannot be resolved")
 	case wire.IsTimeout(err):
 		return failure(http.StatusGatewayTimeout, "connection_timeout", "timed out reaching the destination")
-	case errors.Is(err, syscall.ECONNREFUSED):
+	case errno.Of(err) == syscall.ECONNREFUSED:
 		return failure(http.StatusBadGateway, "connection_refused", "destination refused the connection")
 	default:
 		return failure(http.StatusBadGateway, "destination_unavailable", "destination cannot be reached")

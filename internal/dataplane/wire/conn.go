@@ -23,7 +23,7 @@ var buffers = sync.Pool{New: func() any { return new([BufferSize]byte) }}
 // Conn is a buffered connection. One goroutine may read while another writes. Any goroutine may close it or set deadlines.
 type Conn struct {
 	net.Conn
-	// raw is nil unless the connection is plain TCP.
+	// raw is nil unless the connection is plain TCP, on a system with rawIO.
 	raw syscall.RawConn
 	// transport is nil unless Accept or Secure made the connection.
 	transport *transport
@@ -45,7 +45,7 @@ func New(c net.Conn) *Conn {
 		return w
 	}
 	w := &Conn{Conn: c}
-	if tcp, ok := c.(*net.TCPConn); ok {
+	if tcp, ok := c.(*net.TCPConn); ok && rawIO {
 		w.raw, _ = tcp.SyscallConn() // it fails only for a nil connection
 		w.onReadable, w.onWritable = w.tryRead, w.tryWrite
 	}
