@@ -9,7 +9,6 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/types"
 	toolscache "k8s.io/client-go/tools/cache"
-	"k8s.io/utils/lru"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -37,14 +36,13 @@ type Feed struct {
 
 	synced chan struct{}
 	// mu makes reading the caches and applying what was read one step, see refresh.
-	mu sync.Mutex
-	// alike are the attributes of snapshots, of which a fleet has few sets: each is kept once.
-	alike *lru.Cache
+	mu        sync.Mutex
+	converter *Converter
 }
 
 // NewFeed returns a feed that is not started yet. See the fields of Feed for the arguments.
 func NewFeed(store *Store, proxies, secrets cache.Cache, authIndex string) *Feed {
-	return &Feed{Store: store, Proxies: proxies, Secrets: secrets, AuthIndex: authIndex, synced: make(chan struct{}), alike: lru.New(maxAlike)}
+	return &Feed{Store: store, Proxies: proxies, Secrets: secrets, AuthIndex: authIndex, synced: make(chan struct{}), converter: NewConverter()}
 }
 
 // Synced is closed once the store holds every Proxy that existed at the start.
@@ -114,12 +112,7 @@ func (f *Feed) refresh(ctx context.Context, key types.NamespacedName) {
 	err := f.Proxies.Get(ctx, key, p, client.UnsafeDisableDeepCopy)
 	switch {
 	case err == nil:
-		next := FromObject(p, f.credentials(ctx, p))
-		if f.AllowTenantTrust {
-			next.trustSiteCA(p.Spec.Endpoint)
-		}
-		share(f.alike, &next.Attributes)
-		f.Store.Apply(next)
+		f.Store.Apply(f.converter.Snapshot(p, f.credentials(ctx, p), f.AllowTenantTrust))
 	case apierrors.IsNotFound(err):
 		if old := f.Store.Get(key); old != nil {
 			f.Store.Remove(key, old.UID)

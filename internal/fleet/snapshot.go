@@ -168,7 +168,9 @@ type Proxy struct {
 	// others.
 	Missing string
 	Phase   v1alpha1.Phase
-	Probe   v1alpha1.Probe
+	// HasNoStatus says that the Proxy is not in a cluster, so that no reconciler sets Phase. See CurrentPhase.
+	HasNoStatus bool
+	Probe       v1alpha1.Probe
 	// Credentials are what the proxy asks of clients; nil when the spec names none or they cannot be read.
 	Credentials *provider.Credentials
 	// Next are the credentials that the spec names by now, while the proxy is still offered with those from before; nil
@@ -211,6 +213,19 @@ func (p *Proxy) LeaseKey() LeaseKey {
 		return LeaseKey{UID: p.UID, Endpoint: p.Endpoint}
 	}
 	return LeaseKey{UID: p.UID, Attempt: p.Attempt}
+}
+
+// CurrentPhase returns Phase, or the phase that a reconciler would give an External proxy with this verdict.
+func (p *Proxy) CurrentPhase() v1alpha1.Phase {
+	switch {
+	case !p.HasNoStatus:
+		return p.Phase
+	case p.Verdict.Health == Healthy:
+		return v1alpha1.PhaseReady
+	case p.Verdict.Health == Unhealthy:
+		return v1alpha1.PhaseUnhealthy
+	}
+	return v1alpha1.PhaseProvisioning
 }
 
 // Probeable reports whether there is something to probe. A draining or cordoned proxy is; one being deleted is not. Nor is

@@ -13,21 +13,17 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
 
-	"github.com/egress-proxies/egress-proxies-operator/internal/budget"
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/gc"
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/observe"
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/pool"
 	"github.com/egress-proxies/egress-proxies-operator/internal/controller/proxy"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
+	"github.com/egress-proxies/egress-proxies-operator/internal/engine"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/health"
-	"github.com/egress-proxies/egress-proxies-operator/internal/keeper"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
-	"github.com/egress-proxies/egress-proxies-operator/internal/pace"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider/instrument"
-	"github.com/egress-proxies/egress-proxies-operator/internal/site"
-	"github.com/egress-proxies/egress-proxies-operator/internal/usage"
 )
 
 // Providers are the configured providers.
@@ -75,30 +71,15 @@ type Environment struct {
 
 // Core is the part of the operator that manages the fleet: everything except servers, the election and configuration reloads.
 type Core struct {
+	*engine.Engine
 	Reconciler *proxy.Reconciler
 	Observer   *observe.Observer
 	Collector  *gc.Collector
-	Engine     *health.Engine
-	Ledger     *lease.Ledger
 	Requeuer   *proxy.Requeuer
 	Triggers   *proxy.Triggers
-	Usage      *usage.Store
-	Archive    *usage.Archive
-	Activity   *usage.Activity
 	// Pools asks for the reconcile of a ProxyPool.
 	Pools pool.Waker
-	// Sites holds the current Sites.
-	Sites site.Holder
-	// SiteSupport knows which fields of Sites the connected gateways ignore.
-	SiteSupport site.Support
-	// Pace gives out the turns for paced sites.
-	Pace pace.Scheduler
-	// Budgets has the Budgets and what they have spent.
-	Budgets budget.Book
-	// Keeper saves the accounts of Budgets and the usage.
-	Keeper *keeper.Keeper
 
-	store   *fleet.Store
 	workers int
 }
 
@@ -113,47 +94,32 @@ func NewCore(o *Options, env Environment) (c *Core, err error) {
 			return nil, err
 		}
 	}
-	c = &Core{Triggers: proxy.NewTriggers(), Usage: usage.New(env.Clock), store: env.Store, workers: o.workers}
-	if !env.WatchesBudgets {
-		c.Budgets.SetBudgets(nil)
-	}
+	c = &Core{Triggers: proxy.NewTriggers(), workers: o.workers}
 	c.Requeuer = proxy.NewRequeuer(proxy.RequeuerOptions{Store: env.Store, Clock: env.Clock, Wake: c.Triggers.Wake, Random: env.Random})
 	newStores, err := o.leaseStore.build()
 	if err != nil {
 		return nil, err
 	}
 	stores := newStores(env.Owner.Installation)
-	c.Activity = usage.NewActivity(env.Clock)
-	c.Archive = usage.NewArchive(env.Clock, env.Log.WithName("usage"))
-	c.Keeper = keeper.New(keeper.Options{
-		Store: stores.usage, Leading: env.Leading, Clock: env.Clock, Log: env.Log.WithName("usage"),
-		Parts: []keeper.Part{{Content: &c.Budgets, Every: 2 * time.Second}, {Content: c.Archive, Every: 10 * time.Second}},
-	})
-	mayGrant := env.Leading
-	if o.leaseStore.url != memoryStore {
-		// The store is loaded after the fleet, and the engine starts after the fleet too.
-		mayGrant = func() bool { return (env.Leading == nil || env.Leading()) && c.Engine.Synced() }
-	}
-	bans := &banCounter{usage: c.Usage, archive: c.Archive, activity: c.Activity, fleet: env.Store, wakePool: c.Pools.Wake, log: env.Log.WithName("lease")}
-	c.Ledger, err = lease.New(lease.Options{
-		Store: stores.leases, StoreSecret: env.Owner.Cluster, Log: env.Log.WithName("lease"), MaxLive: o.maxLeases, MaxCooldowns: o.maxCooldowns,
-		Fleet: env.Store, Clock: env.Clock, CooldownWindow: o.cooldownWindow, MaxLifetime: o.maxLeaseLife, MayGrant: mayGrant,
-		MaxCooldown: o.maxCooldown, StartupHold: o.startupHold, GatewayGrace: o.gatewayGrace(), OnCooldown: bans.observe, OnDemand: c.Pools.Wake,
-		Sites: c.Sites.Index,
-		// Each waiting request holds a connection, and the other requests need some too.
-		MaxWaiting: max(1, o.maxConnections/2),
+	c.Engine, err = engine.New(engine.Options{
+		Fleet: env.Store, Clock: env.Clock, Log: env.Log, Leading: env.Leading, UsageStore: stores.usage,
+		Lease: lease.Options{
+			Store: stores.leases, StoreSecret: env.Owner.Cluster, MaxLive: o.maxLeases, MaxCooldowns: o.maxCooldowns,
+			CooldownWindow: o.cooldownWindow, MaxLifetime: o.maxLeaseLife, MaxCooldown: o.maxCooldown, StartupHold: o.startupHold,
+			GatewayGrace: o.gatewayGrace(), OnDemand: c.Pools.Wake,
+			// Each waiting request holds a connection, and the other requests need some too.
+			MaxWaiting: max(1, o.maxConnections/2),
+		},
+		Health: health.Options{
+			Prober: env.Prober, Rand: env.ProbeRand, Workers: o.healthWorkers, Tick: o.healthTick, MinReportInterval: o.minReportInterval,
+			Metrics: env.Metrics, OnTransition: c.Triggers.Wake, OnLatency: c.Triggers.WakeLast, JudgeURL: o.judgeURL, Fetch: env.Fetch,
+		},
 	})
 	if err != nil {
 		return nil, err
 	}
-	c.Engine, err = health.New(health.Options{
-		Store: env.Store, Prober: env.Prober, Clock: env.Clock, Rand: env.ProbeRand,
-		Workers: o.healthWorkers, Tick: o.healthTick, MinReportInterval: o.minReportInterval, Metrics: env.Metrics,
-		Logger: env.Log.WithName("health"), OnTransition: c.Triggers.Wake, OnLatency: c.Triggers.WakeLast,
-		JudgeURL: o.judgeURL, Fetch: env.Fetch, Meter: probeMeter{c, env.Clock},
-	})
-	if err != nil {
-		return nil, err
+	if !env.WatchesBudgets {
+		c.Budgets.SetBudgets(nil)
 	}
 	c.Observer = observe.New(observe.Options{
 		Providers: env.Providers, Store: env.Store, Clock: env.Clock, Interval: o.driftPoll, CallTimeout: o.callTimeout,
@@ -170,7 +136,7 @@ func NewCore(o *Options, env Environment) (c *Core, err error) {
 	}
 	c.Reconciler = &proxy.Reconciler{
 		Client: env.Client, Live: env.Live, CloudInit: env.CloudInit, Auth: env.Auth,
-		Providers: env.Providers, Health: c.Engine, Observations: c.Observer, Fleet: env.Store, Leases: c.Ledger, MaxReplacing: share,
+		Providers: env.Providers, Health: c.Health, Observations: c.Observer, Fleet: env.Store, Leases: c.Ledger, MaxReplacing: share,
 		Events: env.Events, Metrics: env.Metrics, Clock: env.Clock, CallTimeout: o.callTimeout, Random: env.Random,
 		AllowTenantTrust: o.inspection.allowTenantTrust,
 		Intervals: proxy.Intervals{
@@ -209,17 +175,17 @@ func (c *Core) AddTo(ctx context.Context, mgr manager.Manager, cloudInit, auth c
 	if err := proxy.AddIndices(ctx, mgr.GetFieldIndexer()); err != nil {
 		return nil, err
 	}
-	feed := fleet.NewFeed(c.store, mgr.GetCache(), auth, proxy.IndexAuthSecret)
+	feed := fleet.NewFeed(c.Fleet, mgr.GetCache(), auth, proxy.IndexAuthSecret)
 	feed.AllowTenantTrust = c.Reconciler.AllowTenantTrust
 	synced = feed.Synced()
 	first := &headStart{loaded: c.Ledger.Loaded(), over: make(chan struct{})}
-	if err := c.Reconciler.SetupWithManager(mgr, proxy.Wakers{CloudInit: cloudInit, Auth: auth, Triggers: c.Triggers, Fleet: c.store, Synced: first.over}, c.workers); err != nil {
+	if err := c.Reconciler.SetupWithManager(mgr, proxy.Wakers{CloudInit: cloudInit, Auth: auth, Triggers: c.Triggers, Fleet: c.Fleet, Synced: first.over}, c.workers); err != nil {
 		return nil, err
 	}
-	// The engine adopts the stored verdicts of the Proxies that it finds at its start, so the fleet must be read first.
+	// The health engine adopts the stored verdicts of the Proxies that it finds at its start, so the fleet must be read first.
 	return synced, add(mgr, early{cloudInit}, early{auth}, feed, c.Ledger, c.Keeper, c.Collector,
-		&after{synced, c.Engine}, &after{synced, first}, &after{first.over, c.Observer}, &after{synced, c.Requeuer},
-		&after{synced, &usage.Meter{Archive: c.Archive, Fleet: c.store}})
+		&after{synced, c.Health}, &after{synced, first}, &after{first.over, c.Observer}, &after{synced, c.Requeuer},
+		&after{synced, c.Meter})
 }
 
 // Decorate wraps a provider in the metrics, tracing and circuit breaker that every configured provider gets.

@@ -253,26 +253,13 @@ func (a *app) serveAPI(m *metrics.Metrics) error {
 	if err != nil {
 		return err
 	}
-	api, err := server.New(server.Options{
+	api, err := a.core.API(server.Options{
 		Inspection: inspection,
-		Gateway: server.GatewayOptions{
-			Token: o.gatewayToken, URL: o.gatewayURL, ExternalAllow: external,
-			Probe: a.core.Engine.ProbeSoon, Working: a.core.Engine.Working, SiteSupport: &a.core.SiteSupport,
-		},
-		Usage:     a.core.Usage,
-		Archive:   a.core.Archive,
-		Activity:  a.core.Activity,
-		Sites:     &a.core.Sites,
-		Budgets:   &a.core.Budgets,
-		Pace:      &a.core.Pace,
-		OnPace:    a.paced.Notify,
-		Providers: &preflight.Runner{Lookup: a.providers.Lookup},
-		Token:     o.discoveryToken, Tokens: principals.tokens(), RequireAuth: o.requireAuth, Fleet: a.store, Ledger: a.core.Ledger,
-		// Until the engine has synced, every proxy would seem absent or unhealthy, and clients take that response as final.
-		Leading: func() bool {
-			return a.leading() && a.core.Engine.Synced() && a.core.Ledger.Ready() && a.budgetsKnown() && a.sitesKnown()
-		},
-		Metrics: m, Log: a.mgr.GetLogger().WithName("discovery"), Clock: a.clock,
+		Gateway:    server.GatewayOptions{Token: o.gatewayToken, URL: o.gatewayURL, ExternalAllow: external},
+		OnPace:     a.paced.Notify,
+		Providers:  &preflight.Runner{Lookup: a.providers.Lookup},
+		Token:      o.discoveryToken, Tokens: principals.tokens(), RequireAuth: o.requireAuth,
+		Metrics: m, Log: a.mgr.GetLogger().WithName("discovery"),
 		TTL: o.defaultLeaseTTL, MaxTTL: o.maxLeaseTTL, Prefer: lease.Prefer(o.leasePrefer),
 		Limits: listener.Limits{MaxConnections: o.maxConnections},
 	})
@@ -288,7 +275,7 @@ func (a *app) serveAPI(m *metrics.Metrics) error {
 		}
 	}
 	discovery := api.Listener(o.discoveryAddress, https)
-	return errors.Join(a.gauges(a.core.Engine, discovery, principals), a.mgr.Add(discovery))
+	return errors.Join(a.gauges(a.core.Health, discovery, principals), a.mgr.Add(discovery))
 }
 
 // principals are those of the token file, if there is one.
@@ -335,9 +322,3 @@ func (a *app) leading() bool {
 		return false
 	}
 }
-
-// sitesKnown does not block. Until it is true, a gateway would send requests without their Site's limits, and a lease could exceed maxTier.
-func (a *app) sitesKnown() bool { return a.core.Sites.Index() != nil }
-
-// budgetsKnown does not block. Until it is true, a lease could escape a Budget.
-func (a *app) budgetsKnown() bool { return a.core.Budgets.Budgets() != nil }

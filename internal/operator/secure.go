@@ -103,11 +103,11 @@ func (a *app) serveProbes(ctx context.Context, synced <-chan struct{}) error {
 			http.Error(w, "Proxies and their credentials have not been read yet", http.StatusServiceUnavailable)
 			return
 		}
-		if !a.sitesKnown() {
+		if a.core.Sites.Index() == nil {
 			http.Error(w, "Sites have not been read yet", http.StatusServiceUnavailable)
 			return
 		}
-		if !a.budgetsKnown() {
+		if a.core.Budgets.Budgets() == nil {
 			http.Error(w, "Budgets have not been read yet", http.StatusServiceUnavailable)
 			return
 		}

@@ -73,6 +73,8 @@ var sample = map[string][2]string{
 	"GET /v1/providers/{name}/check":        {"GET /v1/providers/cloud/check", ""},
 	"GET /v1/activity":                      {"GET /v1/activity", ""},
 	"GET /v1/holders":                       {"GET /v1/holders", ""},
+	"GET /v1/sites":                         {"GET /v1/sites", ""},
+	"GET /v1/budgets":                       {"GET /v1/budgets", ""},
 	"GET /v1/requests":                      {"GET /v1/requests", ""},
 	"GET /v1/usage":                         {"GET /v1/usage", ""},
 	"other methods":                         {"PATCH /v1/leases", ""},
@@ -234,6 +236,8 @@ func (col *collector) crowdedLists() {
 	col.get(f, call("GET /v1/activity?limit=1", ""))
 	col.get(f, call("GET /v1/activity", ""))
 	col.get(f, call("GET /v1/holders", ""))
+	col.get(f, call("GET /v1/sites", ""))
+	col.get(f, call("GET /v1/budgets", ""))
 	col.get(f, call("GET /v1/leases", ""))
 	col.get(f, call("GET /v1/cooldowns", ""))
 	col.get(f, call("GET /v1/usage", ""))

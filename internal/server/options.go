@@ -90,6 +90,8 @@ type Options struct {
 	Sites *site.Holder
 	// Budgets may be nil.
 	Budgets *budget.Book
+	// Objects may be nil, in which case no Sites and Budgets are listed.
+	Objects Objects
 	// Providers may be nil.
 	Providers ProviderChecker
 	// Fleet and Ledger are required.

@@ -58,6 +58,8 @@ func (s *publicAPI) table() map[string]methods {
 		"/v1/activity":                   {http.MethodGet: bodyless(s.traffic.listActivity)},
 		"/v1/holders":                    {http.MethodGet: bodyless(s.leases.listHolders)},
 		"/v1/requests":                   {http.MethodGet: bodyless(s.traffic.listRequests)},
+		"/v1/sites":                      {http.MethodGet: bodyless(s.listSites)},
+		"/v1/budgets":                    {http.MethodGet: bodyless(s.listBudgets)},
 		"/v1/usage":                      {http.MethodGet: bodyless(s.traffic.listUsage)},
 		"/v1/cooldowns":                  {http.MethodGet: bodyless(s.cooldowns.listCooldowns), http.MethodPost: s.cooldowns.reportProxy, http.MethodDelete: bodyless(s.cooldowns.clearCooldowns)},
 		"/v1/targets/{target}/cooldowns": {http.MethodDelete: bodyless(s.cooldowns.clearTarget)},

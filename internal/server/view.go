@@ -43,6 +43,7 @@ type proxyView struct {
 	// Only the routes under /v1/proxies set these.
 	Unavailable     string `json:"unavailable,omitzero"`
 	Exhausted       string `json:"exhausted,omitzero"`
+	Failure         string `json:"failure,omitzero"`
 	OpenConnections int    `json:"openConnections,omitzero"`
 	Group           string `json:"group,omitzero"`
 }
@@ -75,6 +76,9 @@ func listedProxy(p *fleet.Proxy, live, open int) proxyView {
 	v := viewProxy(p, live)
 	v.Unavailable, v.OpenConnections = string(p.Withheld()), open
 	v.Exhausted = p.Exhausted()
+	if p.Verdict.Health == fleet.Unhealthy {
+		v.Failure = p.Verdict.Message
+	}
 	if group := p.Group(); group.Kind != fleet.GroupProxy {
 		v.Group = group.ID()
 	}
@@ -87,7 +91,7 @@ func listedProxy(p *fleet.Proxy, live, open int) proxyView {
 func viewProxy(p *fleet.Proxy, live int) proxyView {
 	v := proxyView{
 		Namespace: p.Key.Namespace, Name: p.Key.Name,
-		Provider: p.Provider, Mode: string(p.Mode), Attributes: p.Attributes, Phase: string(p.Phase),
+		Provider: p.Provider, Mode: string(p.Mode), Attributes: p.Attributes, Phase: string(p.CurrentPhase()),
 		Healthy: healthy(p), ExitAddress: p.Exit(),
 		ActiveLeases: live, MaxConcurrentLeases: p.Cap, Cordoned: p.Cordoned, Tier: p.Tier, Price: priceView(p.Price),
 	}

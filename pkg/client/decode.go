@@ -172,6 +172,7 @@ type wireProxy struct {
 	Unavailable         string            `json:"unavailable"`
 	OpenConnections     int               `json:"openConnections"`
 	Rotating            *Rotating         `json:"rotating"`
+	Failure             string            `json:"failure"`
 	Exhausted           string            `json:"exhausted"`
 	Group               string            `json:"group"`
 	Tier                int               `json:"tier"`
@@ -205,7 +206,7 @@ func (w *wireProxy) proxy(at string) (Proxy, error) {
 		Namespace: w.Namespace, Name: w.Name, URL: w.URL, IP: w.IP, Port: w.Port, Provider: w.Provider, Mode: w.Mode,
 		Attributes: w.Attributes, Phase: w.Phase, Healthy: w.Healthy, ExitAddress: w.ExitAddress,
 		ActiveLeases: w.ActiveLeases, MaxConcurrentLeases: w.MaxConcurrentLeases, Cordoned: w.Cordoned,
-		Unavailable: w.Unavailable, OpenConnections: w.OpenConnections, Rotating: w.Rotating, Exhausted: w.Exhausted,
+		Unavailable: w.Unavailable, OpenConnections: w.OpenConnections, Rotating: w.Rotating, Exhausted: w.Exhausted, Failure: w.Failure,
 		Group: w.Group, Tier: w.Tier, Price: w.Price, Certificate: w.Certificate,
 	}
 	if w.URL == "" && w.Scheme == "socks5" && w.IP != "" { // lists omit SOCKS5 URLs, which older clients would reject

@@ -48,6 +48,8 @@ type Proxy struct {
 	// Exhausted is the health probe's message while the account at the proxy vendor has run out of credit or quota. Otherwise it is
 	// empty.
 	Exhausted string
+	// Failure is the health probe's message while the proxy is Unhealthy. Otherwise it is empty.
+	Failure string
 	// Group is the pool or source that the proxy belongs to, as pool/NAME or source/NAME. It is empty for a standalone proxy and in the
 	// Proxy of a lease.
 	Group string

@@ -63,7 +63,7 @@ func (c *Controller) Start(ctx context.Context) error {
 // unavailable keeps the known Budgets if only the permission is lost, because they still exist and should still limit the spending.
 func (c *Controller) unavailable(err error) {
 	if c.Book.Budgets() == nil || !apierrors.IsForbidden(err) {
-		c.publish(nil)
+		Publish(c.Book, nil)
 	}
 }
 
@@ -96,9 +96,9 @@ func (c *Controller) keepBook(ctx context.Context, objects client.Reader, change
 		}
 		var specs []*budget.Spec
 		for i := range all {
-			specs = append(specs, specOf(&all[i]))
+			specs = append(specs, SpecOf(&all[i]))
 		}
-		c.publish(specs)
+		Publish(c.Book, specs)
 		select {
 		case <-changed:
 		case <-ctx.Done():
@@ -107,13 +107,13 @@ func (c *Controller) keepBook(ctx context.Context, objects client.Reader, change
 	}
 }
 
-// publish skips a list that the Book has already. Every new one is sent to every gateway, so a change of status must not cause one.
-func (c *Controller) publish(specs []*budget.Spec) {
+// Publish gives the Book those Budgets. It skips a list that the Book has already. Every new one is sent to every gateway, so a change of status must not cause one.
+func Publish(book *budget.Book, specs []*budget.Spec) {
 	slices.SortFunc(specs, func(a, b *budget.Spec) int {
 		return cmp.Or(cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Name, b.Name))
 	})
-	if known := c.Book.Budgets(); known == nil || !reflect.DeepEqual(known.All, specs) {
-		c.Book.SetBudgets(specs)
+	if known := book.Budgets(); known == nil || !reflect.DeepEqual(known.All, specs) {
+		book.SetBudgets(specs)
 	}
 }
 

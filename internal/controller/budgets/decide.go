@@ -15,8 +15,8 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/money"
 )
 
-// specOf relies on admission, which has checked the limit. One that did not parse would be 0, and so allow nothing.
-func specOf(b *v1alpha1.Budget) *budget.Spec {
+// SpecOf returns the form in which b is applied. It relies on admission, which has checked the limit. One that did not parse would be 0, and so allow nothing.
+func SpecOf(b *v1alpha1.Budget) *budget.Spec {
 	spec := &budget.Spec{ID: string(b.UID), Namespace: b.Namespace, Name: b.Name, Principals: b.Spec.Principals, Period: budget.Period(b.Spec.Period)}
 	spec.Selector = make(map[string]string, len(b.Spec.Selector))
 	for key, value := range b.Spec.Selector {

@@ -54,7 +54,7 @@ func TestDecide_WritesChangedConditionsAtOnceAndWarnsOncePerLevel(t *testing.T) 
 			b.Generation++
 		}
 		now = now.Add(step.wait)
-		spec := specOf(b)
+		spec := SpecOf(b)
 		book.SetBudgets([]*budget.Spec{spec})
 		book.ChargeProbe("ns", nil, money.Unit, step.gigabytes*1e9, now)
 		account, _ := book.Status(spec, now)
@@ -76,7 +76,7 @@ func TestDecide_WritesChangedConditionsAtOnceAndWarnsOncePerLevel(t *testing.T) 
 
 func TestDecide_KeepsTheAmountsWhileTheStoreCannotBeLoaded(t *testing.T) {
 	b := daily(v1alpha1.BudgetSpec{MaxBytes: "1Ki"})
-	f := facts{spec: specOf(b), account: &budget.Status{Spent: budget.Spend{Bytes: 1024}}, storage: keeper.Stored, now: noon}
+	f := facts{spec: SpecOf(b), account: &budget.Status{Spent: budget.Spend{Bytes: 1024}}, storage: keeper.Stored, now: noon}
 	b.Status = decide(b, f).status
 	f.account = nil
 	if p := decide(b, f); p != nil {
@@ -92,7 +92,7 @@ func TestDecide_KeepsTheAmountsWhileTheStoreCannotBeLoaded(t *testing.T) {
 
 func TestDecide_SaysWhenTheRestIsReserved(t *testing.T) {
 	b := daily(v1alpha1.BudgetSpec{MaxBytes: "1000"})
-	f := facts{spec: specOf(b), account: &budget.Status{Spent: budget.Spend{Bytes: 500}, Remaining: 500, Reserved: true}, storage: keeper.Stored, now: noon}
+	f := facts{spec: SpecOf(b), account: &budget.Status{Spent: budget.Spend{Bytes: 500}, Remaining: 500, Reserved: true}, storage: keeper.Stored, now: noon}
 	c := meta.FindStatusCondition(decide(b, f).status.Conditions, v1alpha1.BudgetConditionExhausted)
 	if c.Status != "True" || c.Reason != v1alpha1.BudgetReasonReserved {
 		t.Errorf("%+v", c)
@@ -126,7 +126,7 @@ func TestEffective_NamesWhatEscapesTheBudget(t *testing.T) {
 		{"group", "foreign", "", "False NoProxies"},
 		{"country", "de", "", "False NoProxies"},
 	} {
-		spec := specOf(daily(v1alpha1.BudgetSpec{Selector: map[string]v1alpha1.AttributeValue{c.key: v1alpha1.AttributeValue(c.value)}, MaxBytes: c.maxBytes}))
+		spec := SpecOf(daily(v1alpha1.BudgetSpec{Selector: map[string]v1alpha1.AttributeValue{c.key: v1alpha1.AttributeValue(c.value)}, MaxBytes: c.maxBytes}))
 		got := effective(facts{spec: spec, coverage: coverageOf(spec, proxies)})
 		if !strings.HasPrefix(fmt.Sprint(got.Status, " ", got.Reason, " ", got.Message), c.want) {
 			t.Errorf("%s=%s: got %+v, want %s", c.key, c.value, got, c.want)

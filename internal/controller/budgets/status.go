@@ -98,7 +98,7 @@ func (c *Controller) coverages(all []v1alpha1.Budget, known map[revision]coverag
 	for i := range all {
 		covered, found := known[revisionOf(&all[i])]
 		if !found {
-			covered = coverageOf(specOf(&all[i]), c.Fleet)
+			covered = coverageOf(SpecOf(&all[i]), c.Fleet)
 		}
 		next[revisionOf(&all[i])] = covered
 	}
@@ -111,7 +111,7 @@ func (c *Controller) writeStatuses(ctx context.Context, all []v1alpha1.Budget, c
 	writes.SetLimit(writers)
 	for i := range all {
 		b := &all[i]
-		f := facts{spec: specOf(b), coverage: covered[revisionOf(b)], storage: c.Keeper.State(), amountsDue: amountsDue, now: c.Clock.Now()}
+		f := facts{spec: SpecOf(b), coverage: covered[revisionOf(b)], storage: c.Keeper.State(), amountsDue: amountsDue, now: c.Clock.Now()}
 		if account, loaded := c.Book.Status(f.spec, f.now); loaded {
 			f.account = &account
 		}

@@ -1,0 +1,33 @@
+package sites
+
+import (
+	"time"
+
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/site/siteobject"
+	"github.com/egress-proxies/egress-proxies-operator/internal/usage"
+)
+
+// TrustedSpec returns the spec of a Site whose author may skip verification, and a message for each part that still has no effect.
+func TrustedSpec(s *v1alpha1.Site) (spec *site.Spec, messages []string) {
+	spec = siteobject.Spec(s)
+	var omissions []omission
+	spec.UnverifiedHosts, omissions = unverifiedHosts(s, true)
+	for _, o := range omissions {
+		messages = append(messages, o.message)
+	}
+	return spec, messages
+}
+
+// Describe returns the Sites of those specs, which index must contain, with the status that they have now.
+func Describe(specs []*site.Spec, index *site.Index, paced map[types.NamespacedName]usage.Pacing, support *site.Support, now time.Time) []v1alpha1.Site {
+	all := make([]v1alpha1.Site, len(specs))
+	for i, spec := range specs {
+		all[i] = siteobject.Object(spec)
+		all[i].Status = statusOf(&record{spec: spec}, index, paced, support.Ignored(spec), now)
+	}
+	return all
+}

@@ -1,0 +1,146 @@
+// Package engine wires the components that serve crawlers: the fleet, its health checks, the ledger, usage, Budgets, Sites, pacing and
+// the HTTP API.
+//
+// An Engine gets its objects from one of two sources. In the operator, informers feed it, and controllers write its state back to the
+// cluster. In epx run and epx serve, a Loader (loader.go) gives it the objects of files and lists.
+package engine
+
+import (
+	"time"
+
+	"github.com/go-logr/logr"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/utils/clock"
+
+	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/budget"
+	"github.com/egress-proxies/egress-proxies-operator/internal/controller/budgets"
+	"github.com/egress-proxies/egress-proxies-operator/internal/controller/sites"
+	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+	"github.com/egress-proxies/egress-proxies-operator/internal/health"
+	"github.com/egress-proxies/egress-proxies-operator/internal/keeper"
+	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
+	"github.com/egress-proxies/egress-proxies-operator/internal/lease/store"
+	"github.com/egress-proxies/egress-proxies-operator/internal/pace"
+	"github.com/egress-proxies/egress-proxies-operator/internal/server"
+	"github.com/egress-proxies/egress-proxies-operator/internal/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/usage"
+)
+
+// Options configure an Engine. Fleet, Clock and Health.Prober are required.
+type Options struct {
+	Fleet *fleet.Store
+	Clock clock.WithTicker
+	Log   logr.Logger
+	// Leading reports whether this process may act now. Nil means always.
+	Leading func() bool
+	// Lease and Health have the settings of those components. New sets the fields that refer to other components.
+	Lease  lease.Options
+	Health health.Options
+	// UsageStore keeps the usage and the accounts of Budgets. It is nil if they stay in memory.
+	UsageStore store.Store
+}
+
+// Engine has the components. Its owner must start Ledger, Keeper, Health and Meter, the last two only once Fleet is complete.
+type Engine struct {
+	Fleet    *fleet.Store
+	Health   *health.Engine
+	Ledger   *lease.Ledger
+	Usage    *usage.Store
+	Archive  *usage.Archive
+	Activity *usage.Activity
+	// Meter charges the prices per hour.
+	Meter *usage.Meter
+	// Sites holds the current Sites, and SiteSupport knows which of their fields the connected gateways ignore.
+	Sites       site.Holder
+	SiteSupport site.Support
+	// Pace gives out the turns for paced sites.
+	Pace pace.Scheduler
+	// Budgets has the Budgets and what they have spent. Keeper saves that and the usage.
+	Budgets budget.Book
+	Keeper  *keeper.Keeper
+
+	clock   clock.WithTicker
+	leading func() bool
+}
+
+// New builds the components and connects them. It starts nothing and makes no request.
+func New(o Options) (e *Engine, err error) {
+	if o.Leading == nil {
+		o.Leading = func() bool { return true }
+	}
+	e = &Engine{
+		Fleet: o.Fleet, Usage: usage.New(o.Clock), Activity: usage.NewActivity(o.Clock), Archive: usage.NewArchive(o.Clock, o.Log.WithName("usage")),
+		clock: o.Clock, leading: o.Leading,
+	}
+	e.SiteSupport.Changed = func() {}
+	e.Meter = &usage.Meter{Archive: e.Archive, Fleet: o.Fleet}
+	e.Keeper = keeper.New(keeper.Options{
+		Store: o.UsageStore, Leading: o.Leading, Clock: o.Clock, Log: o.Log.WithName("usage"),
+		Parts: []keeper.Part{{Content: &e.Budgets, Every: 2 * time.Second}, {Content: e.Archive, Every: 10 * time.Second}},
+	})
+	if e.Ledger, err = lease.New(e.completeLease(o.Lease, o.Log.WithName("lease"))); err != nil {
+		return nil, err
+	}
+	o.Health.Store = o.Fleet
+	o.Health.Clock = o.Clock
+	o.Health.Logger = o.Log.WithName("health")
+	o.Health.Meter = probeMeter{e}
+	if e.Health, err = health.New(o.Health); err != nil {
+		return nil, err
+	}
+	return e, nil
+}
+
+func (e *Engine) completeLease(o lease.Options, log logr.Logger) lease.Options {
+	bans := &banCounter{usage: e.Usage, archive: e.Archive, activity: e.Activity, fleet: e.Fleet, wakePool: o.OnDemand, log: log}
+	if bans.wakePool == nil {
+		bans.wakePool = func(types.NamespacedName) {}
+	}
+	o.Fleet = e.Fleet
+	o.Clock = e.clock
+	o.Log = log
+	o.Sites = e.Sites.Index
+	o.OnCooldown = bans.observe
+	o.MayGrant = e.leading
+	if o.Store != nil { // it must be loaded after the fleet, and the health checks start after the fleet too
+		o.MayGrant = func() bool { return e.leading() && e.Health.Synced() }
+	}
+	return o
+}
+
+// Ready reports whether the API may serve. Earlier, every proxy would seem absent or unhealthy, which clients take as final, and a request
+// could escape a Site or a Budget. It does not block.
+func (e *Engine) Ready() bool {
+	return e.leading() && e.Health.Synced() && e.Ledger.Ready() && e.Budgets.Budgets() != nil && e.Sites.Index() != nil
+}
+
+// API returns the HTTP API with the settings of o. It sets the fields that refer to components.
+func (e *Engine) API(o server.Options) (*server.API, error) {
+	o.Fleet = e.Fleet
+	o.Ledger = e.Ledger
+	o.Usage = e.Usage
+	o.Archive = e.Archive
+	o.Activity = e.Activity
+	o.Sites = &e.Sites
+	o.Budgets = &e.Budgets
+	o.Objects = e
+	o.Pace = &e.Pace
+	o.Leading = e.Ready
+	o.Clock = e.clock
+	o.Gateway.Probe = e.Health.ProbeSoon
+	o.Gateway.Working = e.Health.Working
+	o.Gateway.SiteSupport = &e.SiteSupport
+	return server.New(o)
+}
+
+// DescribeSites implements server.Objects.
+func (e *Engine) DescribeSites(specs []*site.Spec) []v1alpha1.Site {
+	now, index := e.clock.Now(), e.Sites.Index()
+	return sites.Describe(specs, index, usage.PacingBySite(e.Pace.Statuses(now), index), &e.SiteSupport, now)
+}
+
+// DescribeBudget implements server.Objects.
+func (e *Engine) DescribeBudget(spec *budget.Spec) v1alpha1.Budget {
+	return budgets.Describe(spec, &e.Budgets, e.Fleet, e.Keeper.State(), e.clock.Now())
+}

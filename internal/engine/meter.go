@@ -1,0 +1,15 @@
+package engine
+
+import "github.com/egress-proxies/egress-proxies-operator/internal/fleet"
+
+// probeMeter is the health.Meter of an Engine.
+type probeMeter struct{ e *Engine }
+
+func (m probeMeter) Charge(p *fleet.Proxy, bytes int64) {
+	m.e.Budgets.ChargeProbe(p.Key.Namespace, p.Attributes, p.Price.PerGB, bytes, m.e.clock.Now())
+	m.e.Archive.AddProbe(p, bytes)
+}
+
+func (m probeMeter) Spent(p *fleet.Proxy) (budget string, spent bool) {
+	return m.e.Budgets.StopsProbes(p.Key.Namespace, p.Attributes, m.e.clock.Now())
+}
