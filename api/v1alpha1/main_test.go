@@ -3,6 +3,7 @@ package v1alpha1_test
 import (
 	"encoding/json"
 	"errors"
+	"reflect"
 	"slices"
 	"strings"
 	"sync"
@@ -15,9 +16,11 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/util/validation/field"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/admission"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/controlplane"
 )
 
@@ -135,7 +138,40 @@ func create(t *testing.T, ns string, obj object, opts ...client.CreateOption) (*
 	t.Helper()
 	u := unstructuredFrom(t, obj)
 	u.SetNamespace(ns)
-	return u, kube(t).Create(t.Context(), u, opts...)
+	sent := u.DeepCopy()
+	err := kube(t).Create(t.Context(), u, opts...)
+	wantSameFromAFile(t, sent, u, err)
+	return u, err
+}
+
+var files struct {
+	sync.Mutex
+	admission.Validator
+}
+
+// wantSameFromAFile checks that epx gives the object that was sent the verdict of the API server, which has stored it or returned err.
+// An accepted object must get the same defaults, and a rejected one an error about the same fields.
+func wantSameFromAFile(t *testing.T, sent, stored *unstructured.Unstructured, err error) {
+	t.Helper()
+	if sent.GetName() == "" {
+		sent.SetName("generated")
+	}
+	files.Lock()
+	defer files.Unlock()
+	errs := files.Admit(t.Context(), sent)
+	if !apierrors.IsBadRequest(err) { // the server drops unknown fields unless it is asked to be strict
+		errs = slices.DeleteFunc(errs, admission.IsUnknown)
+	}
+	switch {
+	case (err == nil) != (len(errs) == 0):
+		t.Errorf("the API server says %v, and a file gets %v", err, errs)
+	case err == nil && !reflect.DeepEqual(sent.Object["spec"], stored.Object["spec"]):
+		t.Errorf("the API server has stored %v, and a file gets %v", stored.Object["spec"], sent.Object["spec"])
+	case apierrors.IsInvalid(err):
+		if first := causesOf(t, err)[0].Field; !slices.ContainsFunc(errs, func(e *field.Error) bool { return e.Field == first }) {
+			t.Errorf("the API server says %v, and a file gets %v", err, errs)
+		}
+	}
 }
 
 // mustCreate stores obj in ns.

@@ -163,7 +163,13 @@ func replaceSchema(ctx context.Context, t *testing.T, crd *apiextensionsv1.Custo
 func awaitAnswer(t *testing.T, ns string, obj object, want func(error) bool) {
 	t.Helper()
 	var last error
-	if !eventually.Holds(func() bool { _, last = create(t, ns, obj, client.DryRunAll); return want(last) }) {
+	answered := func() bool { // not with create, which expects the rules that epx has
+		u := unstructuredFrom(t, obj)
+		u.SetNamespace(ns)
+		last = kube(t).Create(t.Context(), u, client.DryRunAll)
+		return want(last)
+	}
+	if !eventually.Holds(answered) {
 		t.Fatalf("the definition did not take effect; last response: %v", last)
 	}
 }

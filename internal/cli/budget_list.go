@@ -149,9 +149,9 @@ func (a *app) budgetWarnings(b *v1alpha1.Budget) (warnings []string) {
 }
 
 // budgetProblems leaves out what the user may not read.
-func (a *app) budgetProblems(ctx context.Context) (problems []string) {
+func (a *app) budgetProblems(ctx context.Context, c *api) (problems []string) {
 	var all v1alpha1.BudgetList
-	_ = a.listVisible(ctx, &all) // objectProblems reports an API server that fails.
+	_ = a.listOf(ctx, c, &all) // objectProblems reports an API server that fails.
 	for i := range all.Items {
 		problems = append(problems, a.budgetWarnings(&all.Items[i])...)
 	}

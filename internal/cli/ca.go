@@ -96,11 +96,15 @@ func (a *app) setTrustVariables(g *gateway, source caSource) error {
 	}
 	const failure = "--inspect: storing the CA bundle: %w; set %s to a writable directory"
 	setting := cmp.Or(map[string]string{"darwin": "HOME", "windows": "LocalAppData"}[runtime.GOOS], "XDG_CACHE_HOME or HOME")
-	cache, err := os.UserCacheDir()
-	if err != nil {
-		return fmt.Errorf(failure, err, setting)
+	dir := a.trustDir
+	if dir == "" {
+		cache, err := os.UserCacheDir()
+		if err != nil {
+			return fmt.Errorf(failure, err, setting)
+		}
+		dir = filepath.Join(cache, "epx", "trust")
 	}
-	trust := through.Trust{CA: ca, Roots: through.SystemRoots(), Getenv: os.Getenv, Dir: filepath.Join(cache, "epx", "trust")}
+	trust := through.Trust{CA: ca, Roots: through.SystemRoots(), Getenv: os.Getenv, Dir: dir}
 	variables, notices, err := trust.Variables()
 	if err != nil {
 		return fmt.Errorf(failure, err, setting)

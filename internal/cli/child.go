@@ -12,6 +12,14 @@ import (
 	"github.com/spf13/cobra"
 )
 
+// findCommand returns the error that runWith would return for a command that does not exist.
+func findCommand(name string) error {
+	if _, err := exec.LookPath(name); err != nil {
+		return &exitError{127, err}
+	}
+	return nil
+}
+
 // runWith runs a command. It replaces this process, unless that has to stay for a local port or the system cannot replace one.
 func runWith(cmd *cobra.Command, args []string, stay bool) error {
 	path, err := exec.LookPath(args[0])

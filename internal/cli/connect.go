@@ -17,6 +17,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/spf13/cobra"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/validation"
@@ -45,6 +46,9 @@ type app struct {
 	args []string
 	// pinned is the data directory of a command that works only with epx up.
 	pinned standalone.Dir
+	// own is the API inside this process, or nil. trustDir then gets the files of its CA.
+	own      *api
+	trustDir string
 	// home caches the namespace in which a name needs no prefix.
 	home string
 	// plugin says that kubectl runs this program, so the user means kubectl's cluster.
@@ -59,9 +63,9 @@ type app struct {
 	closers []func()
 }
 
-func (a *app) checkFlags(csv bool) error {
+func (a *app) checkFlags(cmd *cobra.Command) error {
 	formats := []string{"json", "yaml"}
-	if csv {
+	if cmd.Annotations[printsCSV] != "" {
 		formats = append(formats, printsCSV)
 	}
 	if a.output != "" && !slices.Contains(formats, a.output) {
@@ -71,9 +75,9 @@ func (a *app) checkFlags(csv bool) error {
 		return usagef("--namespace must be 1 to 63 lowercase letters, digits and hyphens")
 	}
 	a.dataDir = cmp.Or(a.dataDir, os.Getenv("EPX_DATA_DIR"))
-	if a.clientOnly && a.dataDir != "" {
+	if _, err := a.dir(); a.clientOnly && a.dataDir != "" && err != nil && cmd.Name() != serveCommandName {
 		// A command that was meant for epx up must not change a cluster instead.
-		return usagef("--data-dir and EPX_DATA_DIR apply only to epx up.\n%w", errClientOnly)
+		return usagef("--data-dir and EPX_DATA_DIR apply only to epx up and epx serve.\n%w", errClientOnly)
 	}
 	a.apiURL = strings.TrimRight(cmp.Or(a.apiURL, os.Getenv("EGRESS_API")), "/")
 	return nil
@@ -85,10 +89,16 @@ func (a *app) close() {
 	}
 }
 
+// dir is dataDirectory, unless that could only be for an epx up which does not run on this system.
 func (a *app) dir() (standalone.Dir, error) {
-	if a.clientOnly {
+	dir, err := a.dataDirectory()
+	if a.clientOnly && (err != nil || dir.Command() != standalone.ServeCommand) {
 		return "", errClientOnly
 	}
+	return dir, err
+}
+
+func (a *app) dataDirectory() (standalone.Dir, error) {
 	if a.dataDir == "" {
 		return standalone.DefaultDir()
 	}
@@ -96,7 +106,7 @@ func (a *app) dir() (standalone.Dir, error) {
 	return standalone.Dir(path), err
 }
 
-// local returns the running epx up that commands are meant for, or nil if they are meant for a cluster.
+// local returns the running epx up or epx serve that commands are meant for, or nil if they are meant for a cluster.
 func (a *app) local() (standalone.Dir, *standalone.Running, error) {
 	if a.pinned != "" {
 		up, err := a.pinned.Running()
@@ -118,7 +128,7 @@ func (a *app) local() (standalone.Dir, *standalone.Running, error) {
 		return "", nil, nil
 	}
 	// A command that was meant for a stopped epx up must not change a cluster instead.
-	return "", nil, unreachablef("%w; start it with epx up, or choose a cluster with --context", err)
+	return "", nil, unreachablef("%w; start it with %s, or choose a cluster with --context", err, dir.Command())
 }
 
 // kubeConfig returns the way to the Kubernetes API, and the namespace for changes.
@@ -126,6 +136,9 @@ func (a *app) kubeConfig() (*rest.Config, string, error) {
 	dir, up, err := a.local()
 	if err != nil {
 		return nil, "", err
+	}
+	if up != nil && up.Serves() {
+		return nil, "", servedError(up)
 	}
 	rules := clientcmd.NewDefaultClientConfigLoadingRules()
 	if rules.ExplicitPath = a.kubeconfig; up != nil {
@@ -148,12 +161,12 @@ func (a *app) kubeConfig() (*rest.Config, string, error) {
 func (a *app) noKubeconfig() error {
 	switch {
 	case a.apiURL != "":
-		return unreachablef("this command needs the Kubernetes API, and there is no kubeconfig; set KUBECONFIG to use a cluster, " +
-			"or run the command where epx up runs. For the all-in-one image, use docker exec -i epx epx")
+		return noKubernetesError{unreachablef("this command needs the Kubernetes API, and there is no kubeconfig; set KUBECONFIG to use a cluster, " +
+			"or run the command where epx up runs. For the all-in-one image, use docker exec -i epx epx")}
 	case a.clientOnly:
 		return unreachablef("found no installation; set EGRESS_API and DISCOVERY_TOKEN, or set KUBECONFIG to use a cluster.\n%w", errClientOnly)
 	}
-	return unreachablef("found neither a running epx up nor a kubeconfig; run epx up, or set KUBECONFIG to use a cluster")
+	return unreachablef("found neither a running epx up nor a kubeconfig; run epx serve or epx up, or set KUBECONFIG to use a cluster")
 }
 
 // kube connects to the Kubernetes API, and returns the namespace for changes.
@@ -190,6 +203,9 @@ type api struct {
 
 // api connects to the operator's API. It fails at once if nothing listens there, where the client would retry for ten seconds.
 func (a *app) api(ctx context.Context) (*api, error) {
+	if a.own != nil {
+		return a.own, nil
+	}
 	o := client.Options{BaseURL: a.apiURL, Token: strings.TrimSpace(os.Getenv("DISCOVERY_TOKEN"))}
 	dir, up, err := a.local()
 	if err != nil && a.apiURL == "" {
@@ -198,7 +214,7 @@ func (a *app) api(ctx context.Context) (*api, error) {
 	found := &api{where: a.apiURL, hasKube: a.kubeconfig+a.context != ""}
 	switch {
 	case up != nil && (a.apiURL == "" || a.apiURL == up.API):
-		found = &api{where: fmt.Sprintf("%s (epx up in %s)", up.API, dir), hasKube: true, tamperProof: true, demoSite: up.Site}
+		found = &api{where: fmt.Sprintf("%s (%s in %s)", up.API, dir.Command(), dir), hasKube: !up.Serves(), tamperProof: true, demoSite: up.Site}
 		if o.BaseURL = up.API; o.Token == "" || a.pinned != "" {
 			o.Token = up.Token
 		}

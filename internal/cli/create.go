@@ -164,14 +164,19 @@ func (a *app) isDemoExit(cmd *cobra.Command, provider string) bool {
 
 // demoDefaults makes the demo's site the default probe URL, because the demo's exits reach nothing else. The site's port is the
 // default for proxies too: unlike 3128, it is known to be free on their addresses.
-func (a *app) demoDefaults(cmd *cobra.Command) (err error) {
+func (a *app) demoDefaults(cmd *cobra.Command) error {
 	_, up, _ := a.local() // The command reports it if it needs a connection.
 	if up == nil || up.Site == "" {
 		return nil
 	}
 	port := up.Site[strings.LastIndex(up.Site, ":")+1:]
 	// The site's front page shows the caller's address, so --observe-exit works with it.
-	for name, value := range map[string]string{"probe-url": up.Site + "/", "probe-interval": "5s", "port": port} {
+	return setDefaults(cmd, map[string]string{"probe-url": up.Site + "/", "probe-interval": "5s", "port": port})
+}
+
+// setDefaults sets those of the flags that cmd has and the user has not given.
+func setDefaults(cmd *cobra.Command, values map[string]string) (err error) {
+	for name, value := range values {
 		if f := cmd.Flags(); f.Lookup(name) != nil && !f.Changed(name) {
 			err = errors.Join(err, f.Set(name, value))
 		}

@@ -42,6 +42,11 @@ func (a *app) deleteCommand() *cobra.Command {
 						return err
 					}
 				}
+				if kind == "source" {
+					if err := a.forgetImports(all, names); err != nil {
+						return err
+					}
+				}
 				return a.delete(cmd, c, kind, names, all, w)
 			},
 		}
@@ -88,6 +93,17 @@ func findSource(ctx context.Context, c kube.Client, namespace, name string) (doo
 		return d, notFoundf("no proxy in the namespace %s has the source %s", namespace, name)
 	}
 	return d, nil
+}
+
+// forgetImports keeps epx up from importing the sources again.
+func (a *app) forgetImports(sources []doomed, names []string) error {
+	imports, _ := a.savedImports()
+	for i := 0; imports != nil && i < len(names); i++ {
+		if _, err := imports.DeleteImport(sources[i].objects[0].GetNamespace(), names[i]); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (a *app) delete(cmd *cobra.Command, c kube.Client, kind string, names []string, all []doomed, w waiting) error {

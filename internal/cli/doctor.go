@@ -153,7 +153,7 @@ func (d *doctor) logOf(program string) string {
 	if err := d.checkSpace(); err != nil {
 		return "; " + err.Error()
 	}
-	if _, up, _ := d.local(); up != nil {
+	if _, up, _ := d.local(); up != nil && !up.Serves() {
 		return fmt.Sprintf("; epx up restarts it, and %s logs %s says why it stopped", d.self(), program)
 	}
 	return "; check that " + program + " is running"
@@ -178,6 +178,9 @@ func (d *doctor) checkToken(ctx context.Context) (_ string, err error) {
 }
 
 func (d *doctor) checkProviders(ctx context.Context) (string, error) {
+	if problems := d.inputProblems(); len(problems) > 0 {
+		return "", warningError{errors.New(strings.Join(problems, "; "))}
+	}
 	if !d.client.hasKube {
 		return "not checked without access to Kubernetes", nil
 	}

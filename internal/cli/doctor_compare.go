@@ -161,11 +161,8 @@ func (d *doctor) fleetFor(ctx context.Context, host string) (f compare.Fleet, er
 
 // readSites returns nil if there may be Sites that the user cannot read.
 func (d *doctor) readSites(ctx context.Context) *site.Index {
-	if !d.client.hasKube {
-		return nil
-	}
 	var list v1alpha1.SiteList
-	if err := d.listVisible(ctx, &list); err != nil && !meta.IsNoMatchError(err) {
+	if err := d.listOf(ctx, d.client, &list); err != nil && !meta.IsNoMatchError(err) {
 		return nil
 	}
 	var specs []*site.Spec

@@ -82,6 +82,10 @@ func (d *doctor) diagnose(ctx context.Context, p client.Proxy) string {
 		return name + " is cordoned"
 	case object == nil && p.Exhausted != "":
 		return name + ": " + p.Exhausted
+	case object == nil && p.Failure != "":
+		return fmt.Sprintf("%s is Unhealthy: %s", name, p.Failure)
+	case object == nil && !d.client.hasKube:
+		return name + " has not passed a health check yet"
 	case object == nil:
 		return fmt.Sprintf("%s is %s, and kubectl describe proxy says why", name, cmp.Or(p.Phase, "Pending"))
 	}

@@ -105,6 +105,9 @@ func (d *doctor) providerOptions(cmd *cobra.Command) (o cloudcheck.Options, err 
 	if d.client, err = d.api(ctx); err != nil {
 		return o, err
 	}
+	if _, up, _ := d.local(); up != nil && up.Serves() {
+		return o, servedError(up)
+	}
 	if !d.client.hasKube {
 		return o, usagef("--provider also needs the cluster in which the operator at %s runs; pass --context or --kubeconfig", d.client.where)
 	}

@@ -23,9 +23,9 @@ func (a *app) downCommand() *cobra.Command {
 	var timeout time.Duration
 	cmd := &cobra.Command{
 		Use:   "down",
-		Short: "Stop epx up",
-		Long: `Stop epx up. The proxies' processes and VMs keep running, and the next epx up
-uses them again.
+		Short: "Stop epx serve or epx up",
+		Long: `Stop epx serve or epx up. The processes and VMs of pools keep running, and the
+next epx up uses them again.
 
 With --destroy, delete every instance first, without waiting for leases, and
 then the data directory. Instances without a Proxy, and those of runs with other
@@ -42,7 +42,7 @@ every provider confirms that no instance is left, the data stays and the command
 				return a.destroy(cmd.Context(), cmd.OutOrStdout(), dir, timeout)
 			}
 			var stays strings.Builder
-			if _, err := dir.Running(); err == nil {
+			if up, err := dir.Running(); err == nil && !up.Serves() {
 				a.sayWhatStays(cmd.Context(), &stays)
 			}
 			if err = dir.Stop(cmd.Context()); errors.Is(err, standalone.ErrNotRunning) {
@@ -103,6 +103,9 @@ func (a *app) sayWhatStays(ctx context.Context, w io.Writer) {
 }
 
 func (a *app) destroy(ctx context.Context, w io.Writer, dir standalone.Dir, timeout time.Duration) error {
+	if dir.Command() == standalone.ServeCommand {
+		return destroyServed(ctx, w, dir)
+	}
 	_, err := dir.Running()
 	switch {
 	case errors.Is(err, standalone.ErrNotRunning) && !dir.Used():
@@ -132,6 +135,21 @@ func (a *app) destroy(ctx context.Context, w io.Writer, dir standalone.Dir, time
 			fmt.Fprintf(w, "Kept at the cloud of the provider %s: any firewall and SSH key that were created for it. They cost nothing.\n", printable(name, ""))
 		}
 	}
+	if len(kept) > 0 {
+		fmt.Fprintf(w, "Kept in %s: %s.\n", dir, printable(strings.Join(kept, ", "), ""))
+	}
+	return nil
+}
+
+func destroyServed(ctx context.Context, w io.Writer, dir standalone.Dir) error {
+	if err := dir.Stop(ctx); err != nil && !errors.Is(err, standalone.ErrNotRunning) {
+		return err
+	}
+	kept, err := dir.Destroy(ctx, 0)
+	if err != nil {
+		return err
+	}
+	fmt.Fprintln(w, "Deleted all data.")
 	if len(kept) > 0 {
 		fmt.Fprintf(w, "Kept in %s: %s.\n", dir, printable(strings.Join(kept, ", "), ""))
 	}

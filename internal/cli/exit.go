@@ -58,14 +58,15 @@ func explain(ctx context.Context, err error) (code int, message string) {
 		ExitCode() int
 	}
 	var network *net.OpError
+	var stopped *standalone.NotRunningError
 	code, hint := exitFailed, ""
 	switch {
 	case errors.As(err, &coded) && coded.ExitCode() > 0:
 		code = coded.ExitCode()
 	case ctx.Err() != nil && errors.Is(err, context.Canceled):
 		return exitInterrupted, "interrupted"
-	case errors.Is(err, standalone.ErrNotRunning):
-		code, hint = exitUnreachable, "; start it with epx up"
+	case errors.As(err, &stopped):
+		code, hint = exitUnreachable, "; start it with "+stopped.Command
 	case errors.Is(err, standalone.ErrStarting):
 		code, hint = exitUnreachable, "; try again in a few seconds"
 	case errors.Is(err, client.ErrUnauthorized):

@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -259,7 +260,9 @@ func (a *app) getCooldowns(cmd *cobra.Command, target string) error {
 // listVisible lists in all namespaces unless --namespace is set, or in the context's if the user may not.
 func (a *app) listVisible(ctx context.Context, into kube.ObjectList, options ...kube.ListOption) error {
 	c, home, err := a.kube(ctx)
-	if err != nil {
+	if errors.As(err, &noKubernetesError{}) {
+		return a.listFromAPI(ctx, into, err)
+	} else if err != nil {
 		return err
 	}
 	if err = c.List(ctx, into, append(options, kube.InNamespace(a.namespace))...); apierrors.IsForbidden(err) && a.namespace == "" {

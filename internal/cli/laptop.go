@@ -5,8 +5,9 @@ import (
 	"strings"
 )
 
-// errClientOnly is the error of everything that needs a data directory, on a system other than Linux.
-var errClientOnly = usagef(`epx up runs only on Linux. On this system, start the all-in-one image instead:
+// errClientOnly is the error of everything that needs the data directory of epx up, on a system other than Linux.
+var errClientOnly = usagef(`epx up runs only on Linux. A list of proxies needs only epx run --proxies or, on macOS, epx serve.
+For pools, start the all-in-one image:
   docker run -d --name epx -v epx:/data -p 127.0.0.1:3180:3180 -p 127.0.0.1:8090:8090 -p 127.0.0.1:8091:8091 egress-proxies:local
 Run commands inside it, and stop it, with:
   docker exec -i epx epx status

@@ -78,7 +78,7 @@ func (a *app) complete(list kube.ObjectList) cobra.CompletionFunc {
 		defer cancel()
 		a.notes = io.Discard
 		var names []string
-		if a.checkFlags(false) == nil {
+		if a.checkFlags(cmd) == nil {
 			if c, namespace, err := a.kube(ctx); err == nil {
 				names, _ = namesIn(ctx, c, list, namespace)
 			}

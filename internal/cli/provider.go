@@ -23,7 +23,13 @@ var errClusterProviders = usagef(`this command changes the providers file of epx
 In a cluster, store the credentials in a Secret, and add the provider to the chart value providers.entries or to your
 kustomize overlay's providers.yaml. docs/providers/ has the steps for each cloud. For epx up, pass --data-dir and no cluster.`)
 
-func (a *app) providersHost() (createprovider.Host, error) { return pinDir(a, errClusterProviders) }
+func (a *app) providersHost() (createprovider.Host, error) {
+	dir, err := pinDir(a, errClusterProviders)
+	if err == nil && dir.Command() == standalone.ServeCommand {
+		return nil, usagef("%s belongs to epx serve, which has no providers; they need epx up, with another --data-dir", dir)
+	}
+	return dir, err
+}
 
 // pinDir pins epx to its data directory, which need not exist yet, unless the command line means a cluster. It then returns inCluster.
 func pinDir(a *app, inCluster error) (standalone.Dir, error) {

@@ -62,8 +62,10 @@ func (a *app) command() *cobra.Command {
 		Long: `epx runs and manages egress proxies for web crawlers.
 
 It finds the operator through --api or EGRESS_API with DISCOVERY_TOKEN, else
-through a running "epx up", else through the kubeconfig by port-forward.`,
-		Example: `  epx up --detach
+through a running "epx serve" or "epx up", else through the kubeconfig by
+port-forward. "epx run --proxies" needs none of them.`,
+		Example: `  epx run --proxies vendor.txt --inspect -- scrapy crawl shop
+  epx up --detach
   epx import vendor.txt --source acme
   curl -x "$(epx url)" https://example.com/`,
 		Version:       version.Line("epx"),
@@ -79,12 +81,12 @@ through a running "epx up", else through the kubeconfig by port-forward.`,
 			}
 			a.started = true
 			// An unset shell variable must not silently widen what a command applies to.
-			for _, name := range []string{"session", "pool", "target", "data-dir", "context", "as"} {
+			for _, name := range []string{"session", "pool", "target", "data-dir", "context", "as", importer.ProxiesFlag} {
 				if f := cmd.Flags().Lookup(name); f != nil && f.Changed && f.Value.String() == "" {
 					return usagef("--%s is empty", name)
 				}
 			}
-			return a.checkFlags(cmd.Annotations[printsCSV] != "")
+			return a.checkFlags(cmd)
 		},
 	}
 	root.SetVersionTemplate("{{.Version}}\n")
@@ -92,7 +94,7 @@ through a running "epx up", else through the kubeconfig by port-forward.`,
 		root.Annotations = map[string]string{cobra.CommandDisplayNameAnnotation: "kubectl epx"}
 	}
 	f := root.PersistentFlags()
-	f.StringVar(&a.dataDir, "data-dir", "", "data `DIRECTORY` of epx up (default $EPX_DATA_DIR or ~/.local/share/epx)")
+	f.StringVar(&a.dataDir, "data-dir", "", "data `DIRECTORY` of epx serve or epx up (default $EPX_DATA_DIR or ~/.local/share/epx)")
 	f.StringVar(&a.apiURL, "api", "", "`URL` of the operator's API (default $EGRESS_API)")
 	f.StringVar(&a.kubeconfig, "kubeconfig", "", "use the cluster of this kubeconfig `FILE`, even if epx up is running")
 	f.StringVar(&a.context, "context", "", "use the cluster of this kubeconfig `CONTEXT`, even if epx up is running")
@@ -109,7 +111,7 @@ through a running "epx up", else through the kubeconfig by port-forward.`,
 			root.AddCommand(c)
 		}
 	}
-	group("Run without a cluster", a.upCommand(), a.downCommand(), a.envCommand())
+	group("Run without a cluster", a.serveCommand(), a.upCommand(), a.downCommand(), a.envCommand())
 	group("Manage pools and proxies", a.createCommand(), editCommand(a), a.scaleCommand(), a.rotateCommand(), a.deleteCommand(), a.applyCommand(), a.importCommand())
 	group("Crawl", a.urlCommand(), a.runCommand(), a.forwardCommand(), a.caCommand(), a.banCommand(), a.unbanCommand())
 	group("Inspect", a.statusCommand(), a.topCommand(), a.getCommand(), a.usageCommand(), a.requestsCommand(), a.logsCommand(), a.doctorCommand(), a.consoleCommand())
@@ -138,7 +140,23 @@ func needsChild(cmd *cobra.Command, _ []string) error {
 }
 
 func (a *app) importCommand() *cobra.Command {
-	cmd := importer.Command(importer.Env{Kube: a.kube, Output: func() string { return a.output }})
+	cmd := importer.Command(importer.Env{Kube: a.kube, SavedImports: a.savedImports, Output: func() string { return a.output }})
 	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error { return a.demoDefaults(cmd) }
 	return cmd
+}
+
+// savedImports implements importer.Env.SavedImports.
+func (a *app) savedImports() (importer.SavedImports, error) {
+	switch dir, up, err := a.local(); {
+	case err != nil:
+		return nil, err
+	case up == nil:
+		return nil, usagef("--refresh needs epx up on this host; for a cluster, run epx import --prune from a CronJob")
+	case up.Serves():
+		return nil, usagef("epx serve has one list; give --refresh to epx serve instead")
+	case !up.RepeatsImports:
+		return nil, unreachablef("--refresh needs a newer epx up; restart it")
+	default:
+		return dir, nil
+	}
 }

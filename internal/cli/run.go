@@ -18,7 +18,25 @@ type launch struct {
 	app     *app
 	gateway *gateway
 	route   *route
+	source  caSource
 	forward bool
+	// stays says that this process must outlive the command.
+	stays bool
+}
+
+const unusedGateway = "epx: the command ended without using the gateway; if it made requests, they went out directly"
+
+// start finds the gateway, and runs the command.
+func (l launch) start(cmd *cobra.Command, args []string) (err error) {
+	if l.gateway, err = l.app.gateway(cmd.Context(), l.route); err != nil {
+		return err
+	}
+	if l.route.inspected() {
+		if err := l.app.setTrustVariables(l.gateway, l.source); err != nil {
+			return err
+		}
+	}
+	return l.run(cmd, args)
 }
 
 // run runs the command, behind a local port if it needs one.
@@ -30,7 +48,7 @@ func (l launch) run(cmd *cobra.Command, args []string) error {
 		if err := l.setVariables(nil); err != nil {
 			return err
 		}
-		return runWith(cmd, args, false)
+		return runWith(cmd, args, l.stays)
 	}
 	// The command may need the proxy while it handles a signal.
 	ctx, stop := context.WithCancel(context.WithoutCancel(cmd.Context()))
@@ -45,7 +63,7 @@ func (l launch) run(cmd *cobra.Command, args []string) error {
 	err = runWith(cmd, args, true)
 	// An exitError with a cause means that the command has not started.
 	if exit := (*exitError)(nil); !port.Used() && (!errors.As(err, &exit) || exit.err == nil) {
-		fmt.Fprintln(l.app.notes, "epx: the command ended without using the gateway; if it made requests, they went out directly")
+		fmt.Fprintln(l.app.notes, unusedGateway)
 	}
 	return err
 }

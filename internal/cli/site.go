@@ -273,6 +273,10 @@ func (a *app) siteRow(s v1alpha1.Site) []any {
 	for _, shadowed := range s.Status.Shadowed {
 		shadowedBy[shadowed.Host] = shadowed.By
 	}
+	age := ""
+	if !s.CreationTimestamp.IsZero() { // the HTTP API does not have it
+		age = duration.HumanDuration(time.Since(s.CreationTimestamp.Time))
+	}
 	learned, waiting := "", ""
 	if p := s.Status.Pacing; p != nil {
 		learned = string(p.LearnedPerExit)
@@ -280,8 +284,7 @@ func (a *app) siteRow(s v1alpha1.Site) []any {
 	}
 	return []any{
 		a.displayName(s.Namespace, s.Name), strings.Join(hosts, ","), len(s.Spec.Rules), cooldown,
-		string(s.Spec.RateLimit.Total), string(s.Spec.RateLimit.PerExit), learned, waiting, state, pairs(shadowedBy),
-		duration.HumanDuration(time.Since(s.CreationTimestamp.Time)),
+		string(s.Spec.RateLimit.Total), string(s.Spec.RateLimit.PerExit), learned, waiting, state, pairs(shadowedBy), age,
 	}
 }
 

@@ -71,7 +71,7 @@ list, or if a request has waited ten seconds for anything but pacing. It also
 needs attention if a fifth of its inspected requests in the last five to ten
 minutes, and at least ten, ended blocked. Exhausted vendor accounts are listed
 too, and so are budgets that are at least 80% spent or cannot count all of their
-traffic.
+traffic, files that could not be reloaded, and lists that were not refreshed.
 
 It also lists the rates and queues of paced sites, and what the gateway has
 concluded about sites that limit, ban or fail.`,
@@ -96,6 +96,7 @@ func (a *app) status(ctx context.Context) (*status, error) {
 		return nil, err
 	}
 	s := &status{API: c.where, ExhaustedAccounts: []exhaustedAccount{}, Problems: append([]string{}, storage.problems...)}
+	s.Problems = append(s.Problems, a.inputProblems()...)
 	unhealthy, withoutSecret := 0, 0
 	used := map[string]int{}
 	for p, err := range c.Proxies(ctx, client.ListOptions{Namespace: a.namespace, PageSize: 1000}) {
@@ -165,9 +166,17 @@ func (a *app) status(ctx context.Context) (*status, error) {
 		var problems []string
 		s.pools, problems = a.objectProblems(ctx, used, "")
 		s.Problems = append(s.Problems, problems...)
-		s.Problems = append(s.Problems, a.budgetProblems(ctx)...)
 	}
+	s.Problems = append(s.Problems, a.budgetProblems(ctx, c)...)
 	return s, nil
+}
+
+// inputProblems returns what is wrong with the files and the lists of epx serve or epx up.
+func (a *app) inputProblems() []string {
+	if dir, up, _ := a.local(); up != nil {
+		return dir.Problems()
+	}
+	return nil
 }
 
 // checkLocalGateway returns an error if the gateway of epx up is down. That of a cluster need not be reachable from this host.

@@ -112,8 +112,9 @@ func (a *app) topProblems(ctx context.Context, c *api) ([]string, error) {
 		var pools v1alpha1.ProxyPoolList
 		_ = a.listVisible(ctx, &pools) // The user need not be allowed to read them.
 		problems = append(problems, poolProblems(pools.Items, a.displayName)...)
-		problems = append(problems, a.budgetProblems(ctx)...)
 	}
+	problems = append(problems, a.budgetProblems(ctx, c)...)
+	problems = append(problems, a.inputProblems()...)
 	return append(problems, a.blockingProblems(blocking{BlockedGroups: groups})...), nil
 }
 

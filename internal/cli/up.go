@@ -39,6 +39,9 @@ to this run, including the ports of --listen and --api-listen.`,
   epx up --listen 0.0.0.0:3180 --operator-arg=--cooldown-window=30m`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if a.clientOnly {
+				return errClientOnly
+			}
 			dir, err := a.dir()
 			if err != nil {
 				return err
@@ -52,21 +55,21 @@ to this run, including the ports of --listen and --api-listen.`,
 			case container:
 				return a.containerInit(dir)
 			case detached:
-				return a.up(cmd, dir, o, func(*standalone.Running) error { return logTo(filepath.Join(dir.Logs(), "epx.log")) })
+				return a.up(cmd, dir, o, func(*standalone.Running) error {
+					return errors.Join(os.Chdir("/"), logToFile(dir)) // It must not keep a file system from being unmounted.
+				})
 			case detach:
 				return a.upDetached(cmd, dir)
 			}
 			return a.up(cmd, dir, o, func(up *standalone.Running) error {
-				return a.announce(cmd, dir, up, "Press Ctrl-C to stop. In another terminal, run:")
+				return a.announce(cmd, dir, up, inForeground)
 			})
 		},
 	}
 	f := cmd.Flags()
 	f.BoolVarP(&detach, "detach", "d", false, "run in the background, and return when everything is ready")
 	f.BoolVar(&o.Demo, "demo", false, "give a new data directory loopback exits, mock vendors and a site to crawl")
-	f.Var(&listen, "listen", "address of the gateway; port 0 picks one (default 127.0.0.1:3180, or the next free port at the first start)")
-	f.Var(&apiListen, "api-listen", "address of the API; port 0 picks one (default 127.0.0.1:8090, or the next free port at the first start)")
-	f.Var(&consoleListen, "console-listen", "address of the console; port 0 picks one (default 127.0.0.1:0)")
+	registerAddresses(cmd, &listen, &apiListen, &consoleListen)
 	f.StringArrayVar(&o.OperatorArgs, "operator-arg", nil, "pass `ARGUMENT` to the operator; can be repeated")
 	f.StringArrayVar(&o.GatewayArgs, "gateway-arg", nil, "pass `ARGUMENT` to the gateway; can be repeated")
 	for name, value := range map[string]*bool{detachedFlag: &detached, containerFlag: &container, containedFlag: &contained} {
@@ -76,13 +79,20 @@ to this run, including the ports of --listen and --api-listen.`,
 	return cmd
 }
 
+func registerAddresses(cmd *cobra.Command, listen, apiListen, consoleListen *address) {
+	f := cmd.Flags()
+	f.Var(listen, "listen", "address of the gateway; port 0 picks one (default 127.0.0.1:3180, or the next free port at the first start)")
+	f.Var(apiListen, "api-listen", "address of the API; port 0 picks one (default 127.0.0.1:8090, or the next free port at the first start)")
+	f.Var(consoleListen, "console-listen", "address of the console; port 0 picks one (default 127.0.0.1:0)")
+}
+
 func (a *app) up(cmd *cobra.Command, dir standalone.Dir, o standalone.Options, ready func(*standalone.Running) error) error {
 	// A closed terminal stops it in order, and a closed pipe does not stop it.
 	ctx, stop := signal.NotifyContext(cmd.Context(), syscall.SIGHUP)
 	defer stop()
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 	a.useOnly(dir)
-	o.Notes, o.Ready = a.notes, ready
+	o.Notes, o.Ready = printableWriter{a.notes}, ready
 	o.Stopping = func() {
 		fmt.Fprintln(a.notes, "Stopping.")
 		a.sayWhatStays(context.WithoutCancel(ctx), a.notes)
@@ -99,9 +109,9 @@ func (a *app) useOnly(dir standalone.Dir) {
 	a.pinned, a.apiURL, a.kubeconfig, a.context = dir, "", "", ""
 }
 
-// logTo replaces standard error, whose end tells the waiting parent that the start has succeeded.
-func logTo(path string) error {
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
+// logToFile replaces standard error, whose end tells the waiting parent that the start has succeeded.
+func logToFile(dir standalone.Dir) error {
+	f, err := os.OpenFile(filepath.Join(dir.Logs(), "epx.log"), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 	if err != nil {
 		return err
 	}
@@ -110,13 +120,24 @@ func logTo(path string) error {
 
 func (a *app) upDetached(cmd *cobra.Command, dir standalone.Dir) error {
 	a.useOnly(dir)
-	up, err := dir.Running()
-	if err == nil {
-		fmt.Fprintf(a.notes, "epx up is already running in %s. To change its flags, run %s down first.\n", dir, a.self())
-	} else if up, err = a.startDetached(cmd.Context(), dir, a.args); err != nil {
+	up, err := a.runningOrDetached(cmd, dir, standalone.UpCommand)
+	if err != nil {
 		return err
 	}
-	return a.announce(cmd, dir, up, "Stop it with "+a.self()+" down. Next, run:")
+	return a.announce(cmd, dir, up, a.afterDetach())
+}
+
+const inForeground = "Press Ctrl-C to stop. In another terminal, run:"
+
+func (a *app) afterDetach() string { return "Stop it with " + a.self() + " down. Next, run:" }
+
+// runningOrDetached starts command in the background, unless it is running in dir.
+func (a *app) runningOrDetached(cmd *cobra.Command, dir standalone.Dir, command string) (*standalone.Running, error) {
+	if up, err := dir.Running(); err == nil && dir.Command() == command {
+		fmt.Fprintf(a.notes, "%s is already running in %s. To change its flags, run %s down first.\n", command, dir, a.self())
+		return up, nil
+	}
+	return a.startDetached(cmd.Context(), dir, a.args)
 }
 
 // startDetached runs this program with args in a session of its own, and relays its progress until it is ready or has failed.
@@ -126,7 +147,7 @@ func (a *app) startDetached(ctx context.Context, dir standalone.Dir, args []stri
 		return nil, err
 	}
 	child := exec.Command(self, append(args, "--"+detachedFlag, "--data-dir="+string(dir))...) //nolint:gosec,noctx // this program, which outlives the call
-	child.Dir, child.SysProcAttr = "/", ownSession()
+	child.SysProcAttr = ownSession()
 	progress, err := child.StderrPipe()
 	if err != nil {
 		return nil, err
@@ -140,7 +161,7 @@ func (a *app) startDetached(ctx context.Context, dir standalone.Dir, args []stri
 		return up, nil
 	}
 	if err := child.Wait(); child.ProcessState.ExitCode() <= 0 {
-		return nil, errors.Join(errors.New("epx up stopped before it was ready"), err, ctx.Err())
+		return nil, errors.Join(fmt.Errorf("%s stopped before it was ready", dir.Command()), err, ctx.Err())
 	}
 	return nil, &exitError{code: child.ProcessState.ExitCode()} // It has printed the reason.
 }
@@ -174,8 +195,8 @@ func (a *app) announce(cmd *cobra.Command, dir standalone.Dir, up *standalone.Ru
 func (a *app) envCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "env",
-		Short: "Print the variables that lead other programs to epx up",
-		Long: `Print KUBECONFIG, EGRESS_API, DISCOVERY_TOKEN and EGRESS_GATEWAY as export lines.
+		Short: "Print the variables that lead other programs to epx serve or epx up",
+		Long: `Print EGRESS_API, DISCOVERY_TOKEN, EGRESS_GATEWAY and, for epx up, KUBECONFIG.
 EGRESS_GATEWAY is a proxy URL with credentials. A demo adds ORIGIN, its site,
 HTTPS_ORIGIN, the same site with HTTPS, HTTPS_ORIGIN_CA, its certificate, and
 ROTATING_VENDOR, the endpoint of a mock vendor.`,
@@ -196,7 +217,10 @@ ROTATING_VENDOR, the endpoint of a mock vendor.`,
 				return err
 			}
 			w := cmd.OutOrStdout()
-			vars := map[string]string{"KUBECONFIG": dir.Kubeconfig(), "EGRESS_API": up.API, "DISCOVERY_TOKEN": up.Token, "EGRESS_GATEWAY": gateway.url.String()}
+			vars := map[string]string{"EGRESS_API": up.API, "DISCOVERY_TOKEN": up.Token, "EGRESS_GATEWAY": gateway.url.String()}
+			if !up.Serves() {
+				vars["KUBECONFIG"] = dir.Kubeconfig()
+			}
 			if up.Site != "" {
 				vars["ORIGIN"] = up.Site
 				vars["HTTPS_ORIGIN"] = up.HTTPSSite

@@ -49,6 +49,7 @@ func (a *app) runCommand() *cobra.Command {
 	var r route
 	var source caSource
 	var forward bool
+	var inputs inputFlags
 	cmd := &cobra.Command{
 		Use:   "run [flags] -- COMMAND [ARGUMENT...]",
 		Short: "Run a command with the proxy variables set",
@@ -56,6 +57,12 @@ func (a *app) runCommand() *cobra.Command {
 https_proxy and all_proxy in lower and upper case. It also sets
 NODE_USE_ENV_PROXY=1, and adds the API's host to NO_PROXY so that no token passes
 through an exit. A * in NO_PROXY is ignored. The exit code is the command's.
+
+With --proxies or -f, epx runs the gateway itself until the command ends, and
+then prints a summary. It keeps nothing. The command starts when half of the
+lowest tier works, or any proxy after three seconds. If none works after 20, epx
+exits with 3. The command gets EGRESS_API and DISCOVERY_TOKEN, and no variable
+that begins with EGRESS_LIST_.
 
 With --as, it removes DISCOVERY_TOKEN, GATEWAY_TOKEN, KUBECONFIG and EPX_DATA_DIR.
 That is no sandbox: the command can still read your files and connect directly.
@@ -68,31 +75,34 @@ five named before, and those of epx ca. On Windows, Mozilla's roots take the
 place of the system's. Clients that leave verification to macOS or Windows, such
 as Go programs and the curl and git of Windows, ignore these variables.
 
+EGRESS_CA_FILE names the same bundle for other clients, and PHP_INI_SCAN_DIR
+makes PHP use it.
+
 With --forward, the variables name a loopback port that adds the credentials,
 and that every user of this host can use until the command ends. Pass
 EGRESS_CHROMIUM_ARGS to Chromium; Java reads JAVA_TOOL_OPTIONS by itself. Both
 set the proxy and, with inspection, the CA. epx then also says if the command
 ends without using the gateway.`,
-		Example: `  epx run --attr country=de -- scrapy crawl shop
+		Example: `  epx run --proxies list.txt --inspect -- scrapy crawl shop
+  epx run --attr country=de -- scrapy crawl shop
   epx run --inspect -- curl https://shop.example/
   epx run --forward --mirror --session cart -- node browser.mjs`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			g, err := a.gateway(cmd.Context(), &r)
-			if err != nil {
+			l := launch{app: a, route: &r, source: source, forward: forward}
+			if inputs.given(cmd) {
+				return a.runEmbedded(cmd, args, l, &inputs)
+			}
+			if err := inputs.checkUnused(cmd); err != nil {
 				return err
 			}
-			if r.inspected() {
-				if err := a.setTrustVariables(g, source); err != nil {
-					return err
-				}
-			}
-			return launch{app: a, gateway: g, route: &r, forward: forward}.run(cmd, args)
+			return l.start(cmd, args)
 		},
 	}
 	cmd.Flags().SetInterspersed(false)
 	r.register(a, cmd)
 	source.register(cmd)
+	inputs.register(cmd, false)
 	cmd.Flags().BoolVar(&forward, "forward", false, "run the command behind a local port that needs no password, for browsers and Java")
 	return cmd
 }

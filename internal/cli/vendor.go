@@ -75,14 +75,11 @@ the same --budget does not undo a lower limit. To change one setting, use epx ed
 			if o.budget != nil {
 				warn(a.notes, smallVolumeWarnings(o.budget)...)
 			}
-			if v.dryRun && o.budget != nil {
-				return a.printManifests(cmd.OutOrStdout(), o.budget, manifestOf(o.proxy))
-			}
 			if v.dryRun {
-				if a.output == "" {
-					a.output = "yaml"
-				}
-				return a.print(cmd.OutOrStdout(), manifestOf(o.proxy), nil)
+				return a.printVendor(cmd, &v, &o)
+			}
+			if v.showSecrets {
+				return usagef("--show-secrets needs --dry-run")
 			}
 			if o.credentials, err = v.credentials(cmd, &o.proxy.Spec); err != nil {
 				return err
@@ -92,6 +89,31 @@ the same --budget does not undo a lower limit. To change one setting, use epx ed
 	}
 	v.register(cmd)
 	return cmd
+}
+
+// printVendor prints the objects of a dry run.
+func (a *app) printVendor(cmd *cobra.Command, v *vendorFlags, o *vendorOptions) error {
+	var items []any
+	if v.showSecrets && !v.noAuth {
+		data, err := v.credentials(cmd, &o.proxy.Spec)
+		if err != nil {
+			return err
+		}
+		if data == nil {
+			return errNoVendorCredentials
+		}
+		items = append(items, vendorSecretManifest(o.proxy, data))
+	}
+	if o.budget != nil {
+		items = append(items, o.budget)
+	}
+	if len(items) > 0 {
+		return a.printManifests(cmd.OutOrStdout(), append(items, manifestOf(o.proxy))...)
+	}
+	if a.output == "" {
+		a.output = "yaml"
+	}
+	return a.print(cmd.OutOrStdout(), manifestOf(o.proxy), nil)
 }
 
 // manifestOf leaves out the status.

@@ -41,6 +41,7 @@ type vendorFlags struct {
 	maxAge, probeInterval             time.Duration
 	idLength, maxLeases               int32
 	alphanumeric, noAuth, dryRun      bool
+	showSecrets                       bool
 }
 
 func (v *vendorFlags) register(cmd *cobra.Command) {
@@ -68,7 +69,8 @@ func (v *vendorFlags) register(cmd *cobra.Command) {
 	f.StringVar(&v.probeURL, "probe-url", "", "`URL` that health checks fetch through the vendor (default "+v1alpha1.DefaultProbeURL+")")
 	f.DurationVar(&v.probeInterval, "probe-interval", 0, "time between health checks (default 5m)")
 	f.StringVar(&v.checkURL, "check-url", "", "`URL` that returns the caller's address, to check that one ID keeps its exit and two IDs differ")
-	f.BoolVar(&v.dryRun, "dry-run", false, "print the Proxy and the Budget, without the Secret, instead of creating them; epx apply --dry-run checks them")
+	f.BoolVar(&v.dryRun, "dry-run", false, "print the Proxy and the Budget instead of creating them; epx apply --dry-run checks them")
+	f.BoolVar(&v.showSecrets, "show-secrets", false, "with --dry-run, also print the Secret, so that the output is a whole file for -f")
 	_ = cmd.MarkFlagRequired("endpoint")
 	cmd.MarkFlagsMutuallyExclusive("credentials-file", "no-auth")
 	cmd.MarkFlagsMutuallyExclusive("check-url", "no-wait")

@@ -64,16 +64,34 @@ func checkAccountLogin(login string, spec *v1alpha1.ProxySpec) error {
 	return nil
 }
 
+var errNoVendorCredentials = usagef("put user:pass into %s or --credentials-file, or pass --no-auth if the vendor needs none", envVendorCredentials)
+
+// newVendorSecret returns the Secret of p without data.
+func newVendorSecret(p *v1alpha1.Proxy) *corev1.Secret {
+	labels := map[string]string{v1alpha1.LabelProxyAuth: v1alpha1.LabelValueTrue, v1alpha1.LabelVendor: p.Name}
+	return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: p.Namespace, Name: vendorSecretName(p.Name), Labels: labels}, Type: corev1.SecretTypeBasicAuth}
+}
+
+// vendorSecretManifest has the data as text, which a user can edit.
+func vendorSecretManifest(p *v1alpha1.Proxy, data map[string][]byte) *corev1.Secret {
+	secret := newVendorSecret(p)
+	secret.SetGroupVersionKind(corev1.SchemeGroupVersion.WithKind("Secret"))
+	secret.StringData = map[string]string{}
+	for key, value := range data {
+		secret.StringData[key] = string(value)
+	}
+	return secret
+}
+
 // writeVendorSecret creates or updates the Secret of p. before is nil for a new one. Without data, it requires an earlier one.
 func writeVendorSecret(ctx context.Context, c kube.Client, p *v1alpha1.Proxy, data map[string][]byte) (before, after *corev1.Secret, err error) {
 	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: p.Namespace, Name: vendorSecretName(p.Name)}}
 	err = c.Get(ctx, kube.ObjectKeyFromObject(secret), secret)
 	switch {
 	case apierrors.IsNotFound(err) && data == nil:
-		return nil, nil, usagef("put user:pass into %s or --credentials-file, or pass --no-auth if the vendor needs none", envVendorCredentials)
+		return nil, nil, errNoVendorCredentials
 	case apierrors.IsNotFound(err):
-		secret.Labels = map[string]string{v1alpha1.LabelProxyAuth: v1alpha1.LabelValueTrue, v1alpha1.LabelVendor: p.Name}
-		secret.Type = corev1.SecretTypeBasicAuth
+		secret = newVendorSecret(p)
 		secret.Data = data
 		return nil, secret, c.Create(ctx, secret)
 	case err != nil:

@@ -24,8 +24,8 @@ type Sites struct {
 	All []*site.Spec `json:"all"`
 }
 
-// PoolGroup begins the Proxy.Group of a pool's members.
-const PoolGroup = "pool/"
+// PoolGroup begins the Proxy.Group of a pool's members, and SourceGroup that of the entries of a list.
+const PoolGroup, SourceGroup = "pool/", "source/"
 
 // Ban says that a site has refused an exit. It has the effect of a client's banned report.
 type Ban struct {

@@ -3,6 +3,7 @@ package console
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/budget"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/apiobjects"
 	"github.com/egress-proxies/egress-proxies-operator/internal/money"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
@@ -29,11 +31,7 @@ type budgetRow struct {
 
 // listBudgets returns the most spent first, and none if the cluster has no such kind.
 func (c *Console) listBudgets(ctx context.Context) ([]budgetRow, error) {
-	budgets, err := listPermitted(ctx, c, func(in kube.InNamespace) ([]v1alpha1.Budget, error) {
-		var list v1alpha1.BudgetList
-		err := c.o.Kube.List(ctx, &list, in)
-		return list.Items, err
-	})
+	budgets, err := c.readBudgets(ctx)
 	if meta.IsNoMatchError(err) {
 		return nil, nil
 	}
@@ -43,6 +41,21 @@ func (c *Console) listBudgets(ctx context.Context) ([]budgetRow, error) {
 	}
 	slices.SortStableFunc(rows, func(a, b budgetRow) int { return cmp.Compare(b.Percent, a.Percent) })
 	return rows, err
+}
+
+func (c *Console) readBudgets(ctx context.Context) ([]v1alpha1.Budget, error) {
+	if c.o.Kube == nil {
+		budgets, err := apiobjects.Budgets(ctx, c.o.API, c.o.Namespace)
+		if errors.Is(err, client.ErrNotFound) { // the operator is too old
+			err = errors.New("this console has no access to Kubernetes, and the operator is too old to list them")
+		}
+		return budgets, err
+	}
+	return listPermitted(ctx, c, func(in kube.InNamespace) ([]v1alpha1.Budget, error) {
+		var list v1alpha1.BudgetList
+		err := c.o.Kube.List(ctx, &list, in)
+		return list.Items, err
+	})
 }
 
 // newBudgetRow ignores parse errors: admission has checked the limit, and a status without a cost means 0.

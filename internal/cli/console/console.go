@@ -26,7 +26,7 @@ var files embed.FS
 type Options struct {
 	// API is required.
 	API *client.Client
-	// Kube must know core/v1 and v1alpha1. Without it the console has no pools, Budgets, providers, conditions or Events, and cannot change them.
+	// Kube must know core/v1 and v1alpha1. Without it the console has no pools, providers, conditions or Events, and can change no object.
 	Kube kube.Client
 	// Namespace, if set, hides the proxies and pools of all others.
 	Namespace string

@@ -272,8 +272,8 @@ func TestWithoutKubeconfig_ShowsWhatTheAPIHas(t *testing.T) {
 	x.populate("text")
 	x.open(func(o *Options) { o.Kube = nil })
 	x.shows("/", "1 of 2 desired", "Proxy b has failed Unavailable: not provisioned")
-	x.shows("/costs", "Cannot read Budgets: this console has no access to Kubernetes", "Total unknown 11 requests")
-	x.shows("/pools", "Cannot read pools: this console has no access to Kubernetes")
+	x.shows("/costs", "Total unknown 11 requests")
+	x.shows("/pools", "are left out, because this console has no access to Kubernetes", "Live")
 	if page := x.shows("/proxies/crawl/a", "192.0.2.1", "Clear"); strings.Contains(page, "/cordon") {
 		t.Error("the page offers to cordon")
 	}

@@ -3,6 +3,7 @@ package console
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"html/template"
 	"maps"
@@ -50,7 +51,9 @@ type view struct {
 	// Notices name the feeds that failed. Loading says that one has no value yet.
 	Notices []string
 	Loading bool
-	Data    any
+	// LacksCluster says that the page leaves out something that only Kubernetes has.
+	LacksCluster bool
+	Data         any
 }
 
 func (c *Console) page(name, section string, data func(*view) any) http.HandlerFunc {
@@ -90,8 +93,13 @@ func readAPI[T any](v *view, f *feed[T]) reading[T] {
 
 func fromAPI[T any](v *view, f *feed[T]) T { return readAPI(v, f).value }
 
-func fromCluster[T any](v *view, f *feed[T]) T {
+// fromCluster reads a feed of what only Kubernetes has. Without that, the page leaves it out.
+func fromCluster[T any](v *view, f *feed[T]) (value T) {
 	got := peek(v, f)
+	if errors.Is(got.err, errNoCluster) {
+		v.LacksCluster = true
+		return value
+	}
 	v.note(f.what, got.at, got.err)
 	return got.value
 }

@@ -2,6 +2,8 @@
 //
 // A run reads the whole list, compares it with the cluster, has the API server validate the changes, and only then writes: Secrets
 // first and deletions last. It keeps no state outside those objects, so running it again completes an interrupted run.
+//
+// A List (list.go) repeats that for epx up, or keeps the objects in memory for epx run and epx serve.
 package importer
 
 import (
@@ -21,6 +23,9 @@ type Env struct {
 	// Kube connects to Kubernetes (no client-side rate limit, scheme with core/v1 and v1alpha1) and returns the namespace to work
 	// in. A dry run with -o json or yaml must not call it.
 	Kube func(context.Context) (client.Client, string, error)
+	// SavedImports returns those of the epx up that the command is meant for. Otherwise it returns nil, and why --refresh does not work.
+	// The field can be nil.
+	SavedImports func() (SavedImports, error)
 	// Output returns "", "json" or "yaml" (the root's global -o flag).
 	Output func() string
 }
@@ -41,6 +46,10 @@ kept. Proxies that have left the list stay until you pass --prune. The tier and
 the prices stay until you give others, and new entries get those of the source's
 newest Proxy. A price of 0 ends the charge.
 
+With --refresh, epx up repeats the import with all of its flags and variables,
+which it keeps in the data directory. A refresh deletes a Proxy that has left the
+list when it fails or has been missing three times.
+
 These environment variables keep secrets off the command line:
 
   ` + envURL + `            the URL of the list, if there is no argument
@@ -54,7 +63,10 @@ These environment variables keep secrets off the command line:
 
   # Refresh from the vendor and delete the Proxies that have left the list
   export ` + envURL + `='https://vendor.example/list?token=...'
-  epx import --source acme --prune`,
+  epx import --source acme --prune
+
+  # Let epx up keep the list current
+  epx import --source acme --refresh 1h`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) > 1 {
 				return invalidf("give one list, not %d; put a URL in quotes", len(args))
@@ -71,20 +83,19 @@ These environment variables keep secrets off the command line:
 func run(cmd *cobra.Command, env Env, o *options, args []string) error {
 	ctx, out := cmd.Context(), printer{cmd.OutOrStdout(), env.Output()}
 	parseOnly := o.dryRun && out.format != ""
-	if err := o.complete(cmd, parseOnly); err != nil {
-		return err
+	var imports SavedImports
+	whyNot := invalidf("--refresh needs epx up")
+	if env.SavedImports != nil {
+		imports, whyNot = env.SavedImports()
+	}
+	if o.refresh > 0 && imports == nil && !parseOnly {
+		return whyNot
 	}
 	stderr := cmd.ErrOrStderr()
-	o.list.Notify = func(text string) { notify(stderr, text) }
-	entries, err := o.read(ctx, args, cmd.InOrStdin(), stderr)
+	entries, err := o.readFirst(cmd, args, parseOnly)
 	if err != nil {
 		return err
 	}
-	if err := o.addAttributes(entries); err != nil {
-		return err
-	}
-	notify(stderr, countryNotice(entries))
-	notify(stderr, rotatingNotice(entries))
 	if parseOnly {
 		notify(stderr, sizeNotice(len(entries)))
 		return out.entries(entries, o.showSecrets)
@@ -93,7 +104,10 @@ func run(cmd *cobra.Command, env Env, o *options, args []string) error {
 	if err != nil {
 		return err
 	}
-	return o.importEntries(ctx, &cluster{kube, namespace, stderr}, entries, out)
+	if err := o.importEntries(ctx, &cluster{kube, namespace, stderr}, entries, out); err != nil || imports == nil || o.dryRun {
+		return err
+	}
+	return o.saveOrForget(imports, namespace, stderr)
 }
 
 func (o *options) importEntries(ctx context.Context, c *cluster, entries []proxylist.Entry, out printer) error {

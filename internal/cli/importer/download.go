@@ -11,8 +11,8 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"os"
 	"regexp"
+	"strconv"
 	"strings"
 	"time"
 
@@ -52,12 +52,12 @@ type page struct {
 	next string
 }
 
-func (o *options) download(ctx context.Context, address string, stderr io.Writer) ([]proxylist.Entry, error) {
-	origin, err := url.Parse(address)
+func (o *options) download(ctx context.Context, stderr io.Writer) ([]proxylist.Entry, error) {
+	origin, err := url.Parse(o.url)
 	if err != nil || !isHTTP(origin) {
 		return nil, invalidf("the list's URL is not a valid https:// or http:// URL; special characters in its user name and password must be percent-encoded")
 	}
-	d := downloader{origin, strings.TrimSpace(os.Getenv(envAuthorization)), o.prune && !o.force}
+	d := downloader{origin, o.authorization, o.prune && !o.force}
 	if strings.ContainsFunc(d.authorization, func(r rune) bool { return r < ' ' }) {
 		return nil, invalidf("%s must be one line", envAuthorization)
 	}
@@ -117,11 +117,7 @@ func (d *downloader) get(ctx context.Context, address *url.URL) (page, error) {
 	}
 	defer func() { _ = resp.Body.Close() }()
 	if code := resp.StatusCode; code != http.StatusOK {
-		hint := ""
-		if code == http.StatusUnauthorized || code == http.StatusForbidden {
-			hint = "; check the token in the URL or in " + envAuthorization
-		}
-		return page{}, fmt.Errorf("the server responded with %d %s%s", code, http.StatusText(code), hint)
+		return page{}, &statusError{code, retryAfter(resp.Header.Get("Retry-After"))}
 	}
 	body, err := readBounded(resp.Body, resp.ContentLength)
 	if err != nil {
@@ -137,6 +133,29 @@ func (d *downloader) get(ctx context.Context, address *url.URL) (page, error) {
 		p.next = m[1]
 	}
 	return p, nil
+}
+
+// statusError is a response other than 200.
+type statusError struct {
+	code       int
+	retryAfter time.Duration
+}
+
+func (e *statusError) Error() string {
+	text := fmt.Sprintf("the server responded with %d %s", e.code, http.StatusText(e.code))
+	if e.code == http.StatusUnauthorized || e.code == http.StatusForbidden {
+		text += "; check the token in the URL or in " + envAuthorization
+	}
+	return text
+}
+
+// retryAfter returns 0 for a missing or invalid field.
+func retryAfter(field string) time.Duration {
+	if at, err := http.ParseTime(field); err == nil {
+		return time.Until(at)
+	}
+	seconds, _ := strconv.ParseUint(field, 10, 32)
+	return time.Duration(seconds) * time.Second //nolint:gosec // it has at most 32 bits
 }
 
 func (d *downloader) authorize(req *http.Request) {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
@@ -26,6 +27,8 @@ const (
 	// These are the limits of the Proxy's schema.
 	maxAttributes = 32
 	maxLeases     = 1_000_000
+
+	minRefresh, maxRefresh = time.Second, 30 * 24 * time.Hour
 )
 
 type options struct {
@@ -33,7 +36,13 @@ type options struct {
 	prune, force, dryRun, showSecrets bool
 	attrs                             []string
 	credentialsFile                   string
-	list                              proxylist.Options
+	// refresh is 0 unless the import is repeated.
+	refresh time.Duration
+	// The list is at url, to which authorization is sent, or else in file.
+	file, url, authorization string
+	// spares, unless it is nil, reports whether a Proxy that is not in the list stays despite prune.
+	spares func(name string) bool
+	list   proxylist.Options
 	// settings apply to every Proxy.
 	settings settings
 }
@@ -46,6 +55,13 @@ func (o *options) register(cmd *cobra.Command) {
 	f.BoolVar(&o.dryRun, "dry-run", false, "show the changes without making them; with -o json or yaml, print the parsed entries without a cluster")
 	f.BoolVar(&o.showSecrets, "show-secrets", false, "include passwords in the output of --dry-run -o json or yaml")
 	f.StringArrayVar(&o.attrs, "attr", nil, "attribute `KEY=VALUE` for every Proxy; overrides the list; can be repeated")
+	f.DurationVar(&o.refresh, "refresh", 0, "make epx up repeat this import at this interval, and sooner if none of its proxies works")
+	o.registerReading(f)
+	completeReadingFlags(cmd)
+}
+
+// registerReading adds the flags that every command with a list has.
+func (o *options) registerReading(f *pflag.FlagSet) {
 	f.StringVar((*string)(&o.list.Format), "format", string(proxylist.Auto), "`FORMAT` of the list: "+strings.Join(proxylist.Formats(), ", "))
 	f.StringSliceVar(&o.list.Columns, "columns", nil, "`NAMES` of the fields of each line, in place of a header, such as host,port,user,pass,country; - skips a field")
 	f.StringVar(&o.list.Scheme, "scheme", "", "`SCHEME` of entries that name none or several: http (default), https or socks5")
@@ -55,6 +71,9 @@ func (o *options) register(cmd *cobra.Command) {
 	f.StringVar(&o.settings.ProbeURL, "probe-url", "", "`URL` that health checks fetch through each Proxy (default "+v1alpha1.DefaultProbeURL+")")
 	f.DurationVar(&o.settings.ProbeInterval, "probe-interval", 0, "time between health checks, from 1s to 24h (default 30s)")
 	f.BoolVar(&o.settings.ObserveExit, "observe-exit", false, "learn each exit address from --probe-url, which must return the caller's address")
+}
+
+func completeReadingFlags(cmd *cobra.Command) {
 	for name, values := range map[string][]string{"format": proxylist.Formats(), "scheme": proxylist.Schemes()} {
 		// This fails only for a flag that does not exist.
 		_ = cmd.RegisterFlagCompletionFunc(name, cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp))
@@ -78,6 +97,8 @@ func (o *options) complete(cmd *cobra.Command, parseOnly bool) error {
 		return invalidf("--force needs --prune")
 	case o.showSecrets && !parseOnly:
 		return invalidf("--show-secrets needs --dry-run and -o json or -o yaml")
+	case cmd.Flags().Changed("refresh") && (o.refresh < minRefresh || o.refresh > maxRefresh):
+		return invalidf("--refresh must be from 1s to 720h")
 	case s.MaxLeases < 0 || s.MaxLeases > maxLeases:
 		return invalidf("--max-concurrent-leases must be from 1 to %d, or 0 for no limit", maxLeases)
 	case cmd.Flags().Changed("probe-interval") && (s.ProbeInterval < time.Second || s.ProbeInterval > 24*time.Hour):

@@ -104,6 +104,15 @@ func (p *plan) sentence() string {
 	return text
 }
 
+func (p *plan) refreshSentence() string {
+	text := fmt.Sprintf("Refreshed the source %s. Proxies: %d added, %d updated, %d unchanged, %d dropped.",
+		p.source, len(p.createProxies), len(p.updateProxies), p.unchanged, len(p.deleteProxies))
+	if p.unlisted > 0 {
+		text += fmt.Sprintf(" Not in the list: %d, which stay until they fail or have been missing three times.", p.unlisted)
+	}
+	return text
+}
+
 const progressInterval = 2 * time.Second
 
 // progress prints a line now and then, so short work stays silent and a log stays readable. It is safe for concurrent use.

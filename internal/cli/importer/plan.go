@@ -34,7 +34,7 @@ type plan struct {
 	deleteProxies []*v1alpha1.Proxy
 	deleteSecrets []*corev1.Secret
 
-	// unlisted counts the Proxies that are not in the list and stay because there is no --prune.
+	// unlisted counts the Proxies that are not in the list and stay.
 	unchanged, unlisted int
 }
 
@@ -69,8 +69,15 @@ func newPlan(o *options, namespace string, current state, entries []proxylist.En
 		p.unlisted = len(leftover)
 		return p
 	}
-	p.deleteProxies = leftover
 	used := current.usedByOthers.Clone()
+	for _, proxy := range leftover {
+		if o.spares != nil && o.spares(proxy.Name) {
+			p.unlisted++
+			used.Insert(targetOf(proxy).secret)
+		} else {
+			p.deleteProxies = append(p.deleteProxies, proxy)
+		}
+	}
 	for _, w := range list {
 		used.Insert(w.secret)
 	}

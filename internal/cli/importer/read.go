@@ -16,19 +16,32 @@ import (
 // mayBeSecret matches an argument that could be a mistyped URL or a proxy, and so must not be repeated in an error.
 var mayBeSecret = regexp.MustCompile(`[:?@=]|^[^./][^/]*\.[^/]+/`)
 
-// read returns the entries of the list that args or the environment name.
-func (o *options) read(ctx context.Context, args []string, stdin io.Reader, stderr io.Writer) ([]proxylist.Entry, error) {
-	if len(args) == 0 {
-		address := strings.TrimSpace(os.Getenv(envURL))
-		if address == "" {
-			return nil, invalidf("give a file, a URL or - for standard input, or set %s", envURL)
-		}
-		return o.download(ctx, address, stderr)
+// locate notes where the list is that args or the environment name.
+func (o *options) locate(args []string) error {
+	switch {
+	case len(args) == 0:
+		o.url = strings.TrimSpace(os.Getenv(envURL))
+	case strings.Contains(args[0], "://"):
+		o.url = strings.TrimSpace(args[0])
+	default:
+		o.file = args[0]
 	}
-	name := args[0]
-	if strings.Contains(name, "://") {
-		return o.download(ctx, strings.TrimSpace(name), stderr)
+	if len(args) == 0 && o.url == "" {
+		return invalidf("give a file, a URL or - for standard input, or set %s", envURL)
 	}
+	o.authorization = strings.TrimSpace(os.Getenv(envAuthorization))
+	return nil
+}
+
+// isRepeatable reports whether the list can be read again, unlike a pipe.
+func (o *options) isRepeatable() bool { return o.url != "" || o.file != "-" && isRegular(o.file) }
+
+// read returns the entries of the list.
+func (o *options) read(ctx context.Context, stdin io.Reader, stderr io.Writer) ([]proxylist.Entry, error) {
+	if o.url != "" {
+		return o.download(ctx, stderr)
+	}
+	name := o.file
 	load := func() ([]byte, error) { return readFile(name) }
 	label := name
 	if name == "-" {

@@ -10,6 +10,7 @@ import (
 	"io"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/go-json-experiment/json/jsontext"
@@ -64,24 +65,29 @@ func Parse(data []byte) (objects []Object, err error) {
 	}
 	data = bytes.ReplaceAll(bytes.ReplaceAll(data, []byte("\r\n"), []byte("\n")), []byte("\r"), []byte("\n"))
 	documents := utilyaml.NewYAMLReader(bufio.NewReader(bytes.NewReader(data)))
-	for n := 1; ; n++ {
+	for n, offset := 1, 0; ; n++ {
 		document, err := documents.Read()
 		if errors.Is(err, io.EOF) {
 			break
 		}
+		// The reader leaves out the separators, and ends each line.
+		offset += max(bytes.Index(data[offset:], bytes.TrimSuffix(document, []byte("\n"))), 0)
+		linesBefore := bytes.Count(data[:offset], []byte("\n"))
+		offset = min(offset+len(document), len(data))
 		if err == nil {
 			document, err = toJSON(document)
 		}
 		if err != nil {
 			where := ""
 			if m := yamlLine.FindStringSubmatch(err.Error()); m != nil {
-				where = " near its line " + m[1]
+				line, _ := strconv.Atoi(m[1])
+				where = fmt.Sprintf(" near line %d", linesBefore+line)
 			}
 			return nil, fmt.Errorf("document %d is not valid YAML or repeats a key%s", n, where)
 		}
 		found, err := objectsOf(document)
 		if err != nil {
-			return nil, fmt.Errorf("document %d: %w", n, err)
+			return nil, fmt.Errorf("document %d: %w (it begins at line %d)", n, err, linesBefore+1)
 		}
 		objects = append(objects, found...)
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -24,23 +25,24 @@ func (r *Running) ConsoleLink() string { return console.Link(r.Console, r.consol
 // consoleKey signs the console's links. It is not the API's token, because crawlers have that and the console can change Kubernetes objects.
 func (s state) consoleKey() []byte { return []byte(s.KubeToken) }
 
-// startConsole serves the console at ConsoleListen or on a free loopback port until ctx ends.
-func (s *supervisor) startConsole(ctx context.Context) error {
+// kubeClient connects to the API server of epx up.
+func (s *supervisor) kubeClient() (kube.Client, error) {
 	config, err := clientcmd.BuildConfigFromFlags("", s.dir.Kubeconfig())
 	if err != nil {
-		return err
+		return nil, err
 	}
 	config.QPS = -1
-	o, scheme := console.Options{Key: s.state.consoleKey()}, runtime.NewScheme()
+	config.Timeout = time.Minute
+	scheme := runtime.NewScheme()
 	if err := errors.Join(corev1.AddToScheme(scheme), v1alpha1.AddToScheme(scheme)); err != nil {
-		return err
+		return nil, err
 	}
-	if o.Kube, err = kube.New(config, kube.Options{Scheme: scheme}); err != nil {
-		return err
-	}
-	if o.API, err = client.New(client.Options{BaseURL: s.running.API, Token: s.running.Token}); err != nil {
-		return err
-	}
+	return kube.New(config, kube.Options{Scheme: scheme})
+}
+
+// startConsole serves the console at ConsoleListen or on a free loopback port until ctx ends. objects is nil without Kubernetes.
+func (s *supervisor) startConsole(ctx context.Context, objects kube.Client, api *client.Client) error {
+	o := console.Options{Key: s.state.consoleKey(), Kube: objects, API: api}
 	c, err := console.New(o)
 	if err != nil {
 		return err

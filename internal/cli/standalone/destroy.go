@@ -23,6 +23,9 @@ func (d Dir) Destroy(ctx context.Context, timeout time.Duration) (kept []string,
 		return nil, err
 	}
 	defer unlock()
+	if d.Command() == ServeCommand { // it creates no instances
+		return d.wipe()
+	}
 	if err := d.deleteLeftovers(ctx, timeout); err != nil {
 		return nil, err
 	}

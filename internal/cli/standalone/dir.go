@@ -30,12 +30,20 @@ const (
 	credentialsDir = "credentials"
 	logsDir        = "logs"
 	proxiesDir     = "proxies"
+	importsDir     = "imports"
+	problemsFile   = "problems.json"
 
 	installationsFile = "installations.jsonl"
 )
 
-// stateVersion is the version of the data directory's format.
-const stateVersion = 1
+// The commands that own a data directory.
+const (
+	UpCommand    = "epx up"
+	ServeCommand = "epx serve"
+)
+
+// stateVersion is the version of the data directory's format. That of epx serve has its own, so that an older epx up refuses it too.
+const stateVersion, serveVersion = 1, 2
 
 // DefaultDir returns epx below $XDG_DATA_HOME or ~/.local/share.
 func DefaultDir() (Dir, error) {
@@ -76,6 +84,18 @@ func (d Dir) Used() bool {
 	return err == nil && d.hasObjects()
 }
 
+// Command returns the one that d belongs to. That is UpCommand if d is new or cannot be read.
+func (d Dir) Command() string {
+	s, _ := d.load()
+	return s.command()
+}
+
+// IsDemo reports whether d was first started with --demo.
+func (d Dir) IsDemo() bool {
+	s, _ := d.load()
+	return s.Demo
+}
+
 // hasObjects reports whether etcd has ever run in d.
 func (d Dir) hasObjects() bool {
 	_, err := os.Stat(d.path(etcdDir))
@@ -88,7 +108,8 @@ type state struct {
 	Demo           bool   `json:"demo,omitempty"`
 	DiscoveryToken string `json:"discoveryToken,omitempty"`
 	GatewayToken   string `json:"gatewayToken,omitempty"`
-	KubeToken      string `json:"kubeToken,omitempty"`
+	// KubeToken is the one secret that crawlers never get. epx serve has no Kubernetes API, and uses it only as a key.
+	KubeToken string `json:"kubeToken,omitempty"`
 	// The ports are kept so that URLs stay valid. Zero means that none has been chosen yet.
 	GatewayPort int `json:"gatewayPort,omitempty"`
 	APIPort     int `json:"apiPort,omitempty"`
@@ -97,8 +118,19 @@ type state struct {
 	ProvidersDigest string `json:"providersDigest,omitempty"`
 }
 
-func newState(demo bool) state {
-	return state{Version: stateVersion, Demo: demo, DiscoveryToken: rand.Text(), GatewayToken: rand.Text(), KubeToken: rand.Text()}
+func newState(command string, demo bool) state {
+	s := state{Version: stateVersion, Demo: demo, DiscoveryToken: rand.Text(), GatewayToken: rand.Text(), KubeToken: rand.Text()}
+	if command == ServeCommand {
+		s.Version = serveVersion
+	}
+	return s
+}
+
+func (s state) command() string {
+	if s.Version == serveVersion {
+		return ServeCommand
+	}
+	return UpCommand
 }
 
 // load returns the zero state if there is none.
@@ -111,8 +143,8 @@ func (d Dir) load() (s state, err error) {
 		return s, err
 	case json.Unmarshal(data, &s) != nil || s.Version == 0: // The parser's message could quote a token.
 		return s, fmt.Errorf("%s is damaged; restore it from a backup, or delete it to get new tokens and ports", d.path(stateFile))
-	case s.Version != stateVersion:
-		return s, fmt.Errorf("%s has format version %d, and this epx reads only version %d; use a newer epx", d, s.Version, stateVersion)
+	case s.Version != stateVersion && s.Version != serveVersion:
+		return s, fmt.Errorf("%s has format version %d, and this epx reads only versions up to %d; use a newer epx", d, s.Version, serveVersion)
 	}
 	return s, nil
 }
@@ -144,7 +176,7 @@ func (d Dir) wipe() (kept []string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	own := []string{etcdDir, leasesFile, usageFile, socketDir, keysDir, logsDir, proxiesDir, kubeconfigFile, runningFile, installationsFile}
+	own := []string{etcdDir, leasesFile, usageFile, socketDir, keysDir, logsDir, proxiesDir, kubeconfigFile, runningFile, installationsFile, importsDir, problemsFile}
 	if data, err := os.ReadFile(d.Providers()); err == nil && digest(data) == s.ProvidersDigest {
 		own = append(own, providersFile)
 	}

@@ -19,10 +19,23 @@ import (
 
 // Errors about the supervisor of a data directory.
 var (
-	ErrRunning    = errors.New("epx up is already running")
-	ErrNotRunning = errors.New("epx up is not running")
-	ErrStarting   = errors.New("epx up is still starting or is stopping")
+	ErrRunning    = errors.New("is already running")
+	ErrNotRunning = errors.New("is not running")
+	ErrStarting   = errors.New("is still starting or is stopping")
 )
+
+// NotRunningError is ErrNotRunning with the command that would start the data directory.
+type NotRunningError struct {
+	Dir     Dir
+	Command string
+}
+
+func (e *NotRunningError) Error() string {
+	return fmt.Sprintf("%s %v in %s", e.Command, ErrNotRunning, e.Dir)
+}
+func (e *NotRunningError) Unwrap() error { return ErrNotRunning }
+
+func (d Dir) starting() error { return fmt.Errorf("%s %w", d.Command(), ErrStarting) }
 
 // Running describes a supervisor that has become ready.
 type Running struct {
@@ -39,11 +52,19 @@ type Running struct {
 	RotatingVendor string `json:"rotatingVendor,omitempty"`
 	// ReadsTokens says that the operator uses the principals of Dir.Tokens. That of an older epx up does not.
 	ReadsTokens bool `json:"readsTokens,omitempty"`
+	// RepeatsImports says that saved imports are repeated. An older epx up ignores them.
+	RepeatsImports bool `json:"repeatsImports,omitempty"`
+	// Command is ServeCommand, or empty for epx up. Files are the absolute paths of the files of epx serve.
+	Command string   `json:"command,omitempty"`
+	Files   []string `json:"files,omitempty"`
 	// Token opens the API.
 	Token string `json:"-"`
 
 	consoleKey []byte
 }
+
+// Serves reports whether this is epx serve, which has no Kubernetes API.
+func (r *Running) Serves() bool { return r.Command == ServeCommand }
 
 // lock makes this process the supervisor of d until unlock is called or the process ends.
 func (d Dir) lock() (unlock func(), err error) {
@@ -53,7 +74,7 @@ func (d Dir) lock() (unlock func(), err error) {
 	}
 	unlock = func() { _ = f.Close() }
 	if _, err = instancelock.TryTake(f); errors.Is(err, instancelock.ErrHeld) {
-		err = fmt.Errorf("%w in %s", ErrRunning, d)
+		err = fmt.Errorf("%s %w in %s", d.Command(), ErrRunning, d)
 	}
 	if err == nil {
 		// Fixed widths overwrite the previous text in one write. The first line fills the 16 bytes that supervisor reads.
@@ -68,7 +89,7 @@ func (d Dir) lock() (unlock func(), err error) {
 
 // supervisor returns the ID of the process that holds the lock. Errors: ErrNotRunning.
 func (d Dir) supervisor() (pid int, err error) {
-	notRunning := fmt.Errorf("%w in %s", ErrNotRunning, d)
+	notRunning := &NotRunningError{d, d.Command()}
 	f, err := os.OpenFile(d.path(lockFile), os.O_RDWR, 0)
 	if errors.Is(err, fs.ErrNotExist) {
 		return 0, notRunning
@@ -84,7 +105,7 @@ func (d Dir) supervisor() (pid int, err error) {
 	var text [16]byte
 	n, _ := f.Read(text[:])
 	if pid, err = strconv.Atoi(strings.TrimSpace(string(text[:n]))); err != nil || pid <= 0 {
-		return 0, ErrStarting
+		return 0, d.starting()
 	}
 	return pid, nil
 }
@@ -98,7 +119,7 @@ func (d Dir) Running() (*Running, error) {
 	var r Running
 	data, err := os.ReadFile(d.path(runningFile))
 	if err != nil || json.Unmarshal(data, &r) != nil || r.PID != pid {
-		return nil, ErrStarting
+		return nil, d.starting()
 	}
 	s, err := d.load()
 	r.Token, r.consoleKey = s.DiscoveryToken, s.consoleKey()
@@ -116,7 +137,7 @@ func (d Dir) signal(sig syscall.Signal) error {
 	}
 	// Through a shared volume, the ID would name an unrelated process.
 	if words := strings.Fields(string(data)); len(words) > 1 && words[1] != pidNamespace() {
-		return fmt.Errorf("the epx up of %s runs in another container or outside of this one; run this command there", d)
+		return fmt.Errorf("the %s of %s runs in another container or outside of this one; run this command there", d.Command(), d)
 	}
 	return kill(pid, sig)
 }

@@ -38,7 +38,10 @@ type Options struct {
 
 type supervisor struct {
 	Options
-	dir      Dir
+	dir Dir
+	// command is the one that this process runs.
+	command  string
+	problems *problems
 	state    state
 	running  Running
 	operator *child
@@ -50,12 +53,8 @@ func Up(ctx context.Context, dir Dir, o Options) error {
 	skipDrains := make(chan os.Signal, 1)
 	signal.Notify(skipDrains, skipDrainsSignal)
 	defer signal.Stop(skipDrains)
-	s := &supervisor{Options: o, dir: dir}
-	defer func() {
-		for _, stop := range slices.Backward(s.stops) {
-			stop()
-		}
-	}()
+	s := &supervisor{Options: o, dir: dir, command: UpCommand}
+	defer s.stop()
 	if err := dir.create(); err != nil {
 		return dir.withOwnerAdvice(err)
 	}
@@ -86,6 +85,14 @@ func Up(ctx context.Context, dir Dir, o Options) error {
 // onStop adds a step to the shutdown, which runs them in reverse order.
 func (s *supervisor) onStop(stop func()) { s.stops = append(s.stops, stop) }
 
+func (s *supervisor) stop() {
+	for _, stop := range slices.Backward(s.stops) {
+		stop()
+	}
+}
+
+func (s *supervisor) notify(sentence string) { fmt.Fprintln(s.Notes, sentence) }
+
 // open locks the data directory and loads its state, or makes a new one.
 func (s *supervisor) open() error {
 	unlock, err := s.dir.lock()
@@ -99,11 +106,14 @@ func (s *supervisor) open() error {
 		return err
 	}
 	switch {
+	case s.state.DiscoveryToken != "" && s.state.command() != s.command, s.command == ServeCommand && s.dir.hasObjects():
+		return fmt.Errorf("%s belongs to %s; give %s another directory with --data-dir or EPX_DATA_DIR", s.dir, s.state.command(), s.command)
 	case s.state.DiscoveryToken == "":
-		s.state = newState(s.Demo)
+		s.state = newState(s.command, s.Demo)
 	case s.Demo && !s.state.Demo:
 		return fmt.Errorf("%s is in use and is not a demo; pass another --data-dir with --demo, or give the container another volume", s.dir)
 	}
+	s.problems = newProblems(s.dir, s.notify)
 	for _, name := range []string{socketDir, keysDir, logsDir} {
 		if err := os.MkdirAll(s.dir.path(name), 0o700); err != nil {
 			return err
@@ -131,7 +141,7 @@ func (s *supervisor) start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	defer c.Close(context.WithoutCancel(ctx)) //nolint:errcheck // it holds no lease
+	s.onStop(func() { _ = c.Close(context.WithoutCancel(ctx)) })
 	if err := s.startOperator(ctx, s.operatorProgram(paths["operator"], api)); err != nil {
 		return err
 	}
@@ -139,9 +149,19 @@ func (s *supervisor) start(ctx context.Context) error {
 	if err := s.run(ctx, s.gatewayProgram(paths["egress-gateway"], gateway, c)); err != nil {
 		return err
 	}
-	if err := s.startConsole(ctx); err != nil {
+	objects, err := s.kubeClient()
+	if err != nil {
 		return err
 	}
+	if err := s.startConsole(ctx, objects, c); err != nil {
+		return err
+	}
+	s.repeatImports(ctx, objects, c)
+	return s.announce()
+}
+
+// announce lets other commands find this process, and tells the user.
+func (s *supervisor) announce() error {
 	if err := writeJSON(s.dir.path(runningFile), s.running); err != nil {
 		return err
 	}
@@ -161,18 +181,8 @@ func (s *supervisor) configure(ctx context.Context) (gateway, api netip.AddrPort
 		return gateway, api, err
 	}
 	s.running = Running{PID: os.Getpid(), API: urlOf(api), Gateway: urlOf(gateway), Token: s.state.DiscoveryToken}
-	if s.state.Demo {
-		site, err := demosite.Start(ctx, s.state.SitePort)
-		if err != nil {
-			return gateway, api, fmt.Errorf("starting the demo's site: %w", err)
-		}
-		s.onStop(site.Close)
-		s.state.SitePort, s.running.Site = site.Port, "http://"+loopback(site.Port)
-		s.running.HTTPSSite = site.HTTPS.URL
-		s.running.RotatingVendor = site.Rotating.Address.String()
-		if err := writeFile(s.dir.DemoCertificate(), site.HTTPS.Certificate); err != nil {
-			return gateway, api, err
-		}
+	if err := s.startDemo(ctx); err != nil {
+		return gateway, api, err
 	}
 	if err := s.dir.ensureTokens(ctx); err != nil {
 		return gateway, api, err
@@ -182,6 +192,23 @@ func (s *supervisor) configure(ctx context.Context) (gateway, api netip.AddrPort
 		return gateway, api, err
 	}
 	return gateway, api, writeJSON(s.dir.path(stateFile), s.state)
+}
+
+// startDemo starts the demo's site if the data directory is a demo.
+func (s *supervisor) startDemo(ctx context.Context) error {
+	if !s.state.Demo {
+		return nil
+	}
+	site, err := demosite.Start(ctx, s.state.SitePort)
+	if err != nil {
+		return fmt.Errorf("starting the demo's site: %w", err)
+	}
+	s.onStop(site.Close)
+	s.state.SitePort = site.Port
+	s.running.Site = "http://" + loopback(site.Port)
+	s.running.HTTPSSite = site.HTTPS.URL
+	s.running.RotatingVendor = site.Rotating.Address.String()
+	return writeFile(s.dir.DemoCertificate(), site.HTTPS.Certificate)
 }
 
 func (s *supervisor) startControlPlane(ctx context.Context, paths map[string]string) error {

@@ -70,8 +70,10 @@ func tuneRuntime() {
 }
 
 type process struct {
-	o        *options
-	log      logr.Logger
+	o   *options
+	log logr.Logger
+	// listener, unless it is nil, is open at the address of --listen already.
+	listener net.Listener
 	gateway  *gateway.Gateway
 	server   *forwardproxy.Server
 	stopping atomic.Bool
@@ -96,7 +98,7 @@ func (p *process) run(stop <-chan os.Signal) (err error) {
 	}
 	status := m.server(func() bool { return !p.stopping.Load() && p.gateway.Ready() })
 	ctx, cancel := context.WithCancel(context.Background())
-	err = errors.Join(p.serve(ctx, "listen", p.o.listen, p.server.Serve), p.serveTLS(ctx), p.serve(ctx, "metrics-listen", p.o.metricsListen, status.Serve))
+	err = errors.Join(p.serveClients(ctx), p.serveTLS(ctx), p.serve(ctx, "metrics-listen", p.o.metricsListen, status.Serve))
 	if err == nil {
 		p.running.Go(func() { p.gateway.Run(ctx) })
 		select {
@@ -110,6 +112,14 @@ func (p *process) run(stop <-chan os.Signal) (err error) {
 	_ = status.Close()
 	p.running.Wait()
 	return err
+}
+
+func (p *process) serveClients(ctx context.Context) error {
+	if p.listener == nil {
+		return p.serve(ctx, "listen", p.o.listen, p.server.Serve)
+	}
+	p.running.Go(func() { p.failed <- p.server.Serve(p.listener) })
+	return nil
 }
 
 // serve listens on address, unless that is empty, and serves it in the background.

@@ -1,0 +1,107 @@
+package importer
+
+import (
+	"os"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/proxylist"
+)
+
+const (
+	// ProxiesFlag names the list of epx run and epx serve. Its value fromEnvironment stands for the URL in envURL.
+	ProxiesFlag     = "proxies"
+	fromEnvironment = "env"
+	// ownSource is the source of that list.
+	ownSource = "list"
+)
+
+// Flags are those of the list of epx run and epx serve.
+type Flags struct {
+	o        options
+	location string
+	// reading has the flags that describe the list.
+	reading *pflag.FlagSet
+}
+
+// Register adds the flags to cmd. --refresh is only for a command that stays up.
+func (f *Flags) Register(cmd *cobra.Command, withRefresh bool) {
+	cmd.Flags().StringVar(&f.location, ProxiesFlag, "", "`LIST` of proxies, in a format of epx import: a file, a URL, or env for the URL in "+envURL)
+	f.reading = pflag.NewFlagSet("list", pflag.ContinueOnError)
+	f.o.registerReading(f.reading)
+	if withRefresh {
+		f.reading.DurationVar(&f.o.refresh, "refresh", 0, "download the list again at this interval, and sooner if none of its proxies works (default: never)")
+	}
+	cmd.Flags().AddFlagSet(f.reading)
+	completeReadingFlags(cmd)
+}
+
+// Stray returns the name of a flag that describes a list although there is none, or "".
+func (f *Flags) Stray() (name string) {
+	f.reading.VisitAll(func(flag *pflag.Flag) {
+		if flag.Changed && f.location == "" {
+			name = flag.Name
+		}
+	})
+	return name
+}
+
+// Open reads the list, and keeps its objects in memory. Its errors are like those of Command.
+func (f *Flags) Open(cmd *cobra.Command, namespace string) (*List, error) {
+	o, args := &f.o, []string{f.location}
+	o.source = ownSource
+	if f.location == fromEnvironment {
+		args = nil
+		if strings.TrimSpace(os.Getenv(envURL)) == "" {
+			return nil, invalidf("--%s %s needs the list's URL in %s", ProxiesFlag, fromEnvironment, envURL)
+		}
+	}
+	entries, err := o.readFirst(cmd, args, false)
+	if err != nil {
+		return nil, err
+	}
+	l := &List{o: o, namespace: namespace, destination: newMemory(), schedule: schedule{every: o.refresh, watchesFiles: o.isRepeatable(), last: time.Now()}}
+	_, err = l.apply(cmd.Context(), entries, nil)
+	return l, err
+}
+
+// readFirst checks the flags, and returns the entries of the list that args name. Later reads repeat no notices.
+func (o *options) readFirst(cmd *cobra.Command, args []string, parseOnly bool) ([]proxylist.Entry, error) {
+	if err := o.complete(cmd, parseOnly); err != nil {
+		return nil, err
+	}
+	if err := o.locate(args); err != nil {
+		return nil, err
+	}
+	if o.refresh > 0 && !o.isRepeatable() {
+		return nil, invalidf("--refresh needs a URL or an existing file, because the list is read again")
+	}
+	stderr := cmd.ErrOrStderr()
+	o.list.Notify = func(text string) { notify(stderr, text) }
+	entries, err := o.read(cmd.Context(), cmd.InOrStdin(), stderr)
+	o.list.Notify = func(string) {}
+	if err != nil {
+		return nil, err
+	}
+	if err := o.addAttributes(entries); err != nil {
+		return nil, err
+	}
+	notify(stderr, countryNotice(entries))
+	notify(stderr, rotatingNotice(entries))
+	return entries, nil
+}
+
+// HideVariables removes the variables of a list from the environment, so that a command does not inherit its secrets.
+func HideVariables() error {
+	for _, variable := range os.Environ() {
+		if name, _, _ := strings.Cut(variable, "="); strings.HasPrefix(strings.ToUpper(name), "EGRESS_LIST_") {
+			if err := os.Unsetenv(name); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}

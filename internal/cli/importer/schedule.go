@@ -1,0 +1,67 @@
+package importer
+
+import (
+	"errors"
+	"time"
+)
+
+const (
+	// firstRetry is the least time between two downloads unless --refresh is shorter. It doubles while they fail or do not help.
+	firstRetry = 15 * time.Second
+	// missingInterval is how soon a file is read again that lacks some of its earlier entries, so that they are dropped.
+	missingInterval = 5 * time.Second
+	// longestRetryAfter bounds what a vendor may ask for.
+	longestRetryAfter = 24 * time.Hour
+)
+
+// schedule says when a list is refreshed.
+type schedule struct {
+	// every is --refresh, or 0. watchesFiles says that saving a file of the list causes a refresh, and fileSaved that one is owed.
+	every                   time.Duration
+	watchesFiles, fileSaved bool
+	// last is when the last refresh ended. The vendor has asked for none before notBefore.
+	last, notBefore time.Time
+	// failed says that the last refresh has, and lacksEntries that it has read a file from which some proxies were missing.
+	failed, lacksEntries bool
+	// retries counts the refreshes since the list was last seen to be current and to work.
+	retries int
+	// checked is when noneWorks was last asked.
+	checked time.Time
+}
+
+// isDue reports whether the list should be refreshed now. That is early after a failure, and when none of its proxies works, because the
+// vendor may have replaced them or their password.
+func (s *schedule) isDue(now time.Time, noneWorks func() bool) bool {
+	switch waited := now.Sub(s.last); {
+	case now.Before(s.notBefore):
+		return false
+	case s.fileSaved, s.lacksEntries && waited >= missingInterval, s.every > 0 && waited >= s.every:
+		return true
+	case s.every == 0:
+		return false
+	case s.failed:
+		return waited >= s.retryDelay()
+	case waited < firstRetry || now.Sub(s.checked) < time.Second:
+		return false
+	}
+	s.checked = now
+	if !noneWorks() {
+		s.retries = 0
+		return false
+	}
+	return now.Sub(s.last) >= s.retryDelay()
+}
+
+func (s *schedule) retryDelay() time.Duration { return firstRetry << min(max(s.retries-1, 0), 16) }
+
+// refreshed takes the result of a refresh.
+func (s *schedule) refreshed(now time.Time, err error, lacksEntries bool) {
+	s.last = now
+	s.fileSaved = false
+	s.failed = err != nil
+	s.lacksEntries = lacksEntries && err == nil
+	s.retries++
+	if status, ok := errors.AsType[*statusError](err); ok {
+		s.notBefore = now.Add(min(status.retryAfter, longestRetryAfter))
+	}
+}
