@@ -23,6 +23,7 @@ var pages = []struct {
 	needs []string
 	also  []string
 }{
+	{"docs/getting-started/list.md", []string{"curl"}, nil},
 	{"docs/getting-started/quickstart.md", []string{"curl"}, nil},
 	{
 		"docs/getting-started/kubernetes.md",
