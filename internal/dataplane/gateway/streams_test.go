@@ -19,6 +19,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
 )
 
 func echoProtocol(w http.ResponseWriter, v visit) { io.WriteString(w, v.Proto) }
@@ -40,8 +41,10 @@ func TestStreams_OnlyMirrorSpeaksHTTP2(t *testing.T) {
 	w.want("a Site", g.crawler(",name=a").protocols("/"), "HTTP/2.0 HTTP/2.0")
 	w.want("the Site of another namespace", g.crawler(",name=foreign").protocols("/"), "HTTP/1.1 HTTP/1.1")
 	both := g.crawler("")
-	answers := []string{both.protocols("/"), both.protocols("/")}
-	w.want("exits of both namespaces", fmt.Sprint(min(answers[0], answers[1]), ", ", max(answers[0], answers[1])), "HTTP/2.0 HTTP/1.1, HTTP/2.0 HTTP/2.0")
+	// The exits need not take turns, because a request can still count as load when its client has the response.
+	for _, want := range []string{"HTTP/2.0 HTTP/1.1", "HTTP/2.0 HTTP/2.0"} {
+		eventually.True(t, "an exit of each namespace serves the client: "+want, func() bool { return both.protocols("/") == want })
+	}
 }
 
 // Crawlee first asks which version the server prefers, and then offers only that one.
