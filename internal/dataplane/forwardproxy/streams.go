@@ -63,6 +63,7 @@ func (c *conn) serveStream(x *http2.Exchange) {
 	defer s.idle.stop()
 	route, f := s.admit(c.inspected)
 	if f != nil {
+		defer time.AfterFunc(answerTime, x.Reset).Stop() // the stream counts against no limit, so it must not wait for its client
 		s.refuse(f)
 		s.rec.log(s.cfg, nil)
 		return

@@ -15,9 +15,11 @@ import (
 	clocktesting "k8s.io/utils/clock/testing"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/forwardproxy"
+	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/wire"
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
 	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/eventually"
+	"github.com/egress-proxies/egress-proxies-operator/internal/testutil/tier"
 )
 
 func TestStreams_AClientThatCancelsOrLeavesBlamesNoExit(t *testing.T) {
@@ -70,6 +72,14 @@ func TestStreams_AFloodAffectsNoOtherConnection(t *testing.T) {
 	}
 	close(release)
 	w.want("a request on the same connection to the site", neighbour.next(), "200 a")
+}
+
+func TestStreams_OneBeyondTheLimitOfItsPrincipalIsResetIfItsClientDoesNotRead(t *testing.T) {
+	tier.Standard(t)
+	w := newWeb(t, echoExit)
+	w.addExit("a")
+	c := w.startInspector(func(o *gateway.Options) { o.MaxPerPrincipal = 1 }).openFrames(",mirror", framing.Setting{ID: framing.SettingInitialWindowSize})
+	w.want("the end of the stream", c.get(1, "/"), "INTERNAL_ERROR")
 }
 
 func TestStreams_ABudgetCountsEveryByteAlsoOfCancelledDownloads(t *testing.T) {
