@@ -76,7 +76,7 @@ func billOf(report client.UsageReport, by client.UsageBy, unpriced []string) (*b
 		b.Total.add(r)
 	}
 	b.derive(&b.Total)
-	if by == client.UsageByDay { // the report is sorted by date
+	if isByTime(by) { // the report is sorted by key
 		return b, nil
 	}
 	slices.SortFunc(b.Rows, func(x, y billRow) int {
@@ -85,13 +85,13 @@ func billOf(report client.UsageReport, by client.UsageBy, unpriced []string) (*b
 	return b, nil
 }
 
-// keep drops the rows beyond limit, unless that is 0. Of days, it drops the earliest.
+// keep drops the rows beyond limit, unless that is 0. Of days and hours, it drops the earliest.
 func (b *bill) keep(limit int) {
 	if limit == 0 || len(b.Rows) <= limit {
 		return
 	}
 	b.Omitted = len(b.Rows) - limit
-	if b.By == client.UsageByDay {
+	if isByTime(b.By) {
 		b.Rows = b.Rows[b.Omitted:]
 	} else {
 		b.Rows = b.Rows[:limit]
@@ -104,7 +104,9 @@ func (b *bill) beginsAfter(until time.Time) bool { return !until.IsZero() && !b.
 // noteGaps says what the bill leaves out of the requested range.
 func (b *bill) noteGaps(notes io.Writer, since, until time.Time) {
 	firstDay := b.Since.UTC().Format(time.DateOnly)
-	if b.beginsAfter(until) {
+	if b.By == client.UsageByHour && b.Since.After(since) {
+		fmt.Fprintln(notes, "Warning: the operator keeps hours for only two days; use --by day for earlier ones.")
+	} else if b.beginsAfter(until) {
 		fmt.Fprintf(notes, "Warning: nothing of that range is kept, because the operator keeps no usage from before %s.\n", firstDay)
 	} else if b.Since.After(since) {
 		fmt.Fprintf(notes, "Warning: the range begins on %s, because the operator keeps no earlier usage.\n", firstDay)
@@ -169,10 +171,20 @@ func (b *bill) writeTable(w, notes io.Writer) {
 	}
 	rows := append(slices.Clip(b.Rows), b.Total)
 	header, row = withColumns(rows, header, row, "REFUSED", func(r billRow) ([]any, bool) { return []any{r.Refused}, r.Refused > 0 })
+	header, row = withColumns(rows, header, row, "BLOCKED-TRIES LATENCY", billRow.tryCells)
 	table(w, header, rows, row)
 	if slices.ContainsFunc(b.Rows, func(r billRow) bool { return r.BlockedShare == nil && r.Requests > r.Failures }) {
 		fmt.Fprintln(notes, "Pages and blocks are known only for inspected requests. A tunnel without inspection counts as one request.")
 	}
+}
+
+// tryCells returns the share of blocked tries and the mean latency, if the row has inspected requests.
+func (r billRow) tryCells() (_ []any, set bool) {
+	if r.Tries == 0 {
+		return []any{"", ""}, false
+	}
+	latency := time.Duration(r.LatencyMillis/max(1, r.Pages+r.Blocked)) * time.Millisecond
+	return []any{fmt.Sprintf("%.1f%%", 100*float64(r.BlockedTries)/float64(r.Tries)), latency}, true
 }
 
 // roundedCost has four decimals, and never shows a cost as free.

@@ -76,11 +76,11 @@ func TestUsage_PrintsTheLargestCostFirst(t *testing.T) {
 	})
 	archive.Add("a", "=tunnel\x1b[2J\n;=1", "ns/source/acme", usage.Figures{Totals: usage.Totals{Connections: 1, BytesDown: 12}, HourlyCost: money.Unit / 2})
 	for format, want := range map[string]string{
-		"": `SITE              REQUESTS   PAGES   BLOCKED   BYTES     COST      COST/1000
-hard.example      400        300     25.0%     300.0MB   2.0000    6.6667
-=tunnel [2J ;=1   1          -       -         12B       0.5000    -
-easy.example      500        500     0.0%      1.0MB     <0.0001   <0.0001
-(total)           901        800     11.1%     301.0MB   2.5000    3.1250
+		"": `SITE              REQUESTS   PAGES   BLOCKED   BYTES     COST      COST/1000   BLOCKED-TRIES   LATENCY
+hard.example      400        300     25.0%     300.0MB   2.0000    6.6667      33.3%           22ms
+=tunnel [2J ;=1   1          -       -         12B       0.5000    -           -               -
+easy.example      500        500     0.0%      1.0MB     <0.0001   <0.0001     0.0%            0s
+(total)           901        800     11.1%     301.0MB   2.5000    3.1250      15.8%           10ms
 `,
 		"-o csv": `site,requests,pages,blocked,blockedShare,tries,blockedTries,failures,bytes,latencyMillis,trafficCost,hourlyCost,cost,costPer1000Pages,refused
 hard.example,400,300,100,0.2500,450,150,0,300000000,9000,2,0,2,6.666666666,0
@@ -176,6 +176,21 @@ func TestUsage_ByDayIsInTheOrderOfTime(t *testing.T) {
 	wantUsage(t, "--since 2020-01-01 --by day --limit 2", rest, "1 more row")
 }
 
+func TestUsage_ByHourShowsTheBlocksThatRetriesHaveHiddenAtOneSite(t *testing.T) {
+	clock := clocktesting.NewFakeClock(time.Date(2020, 1, 2, 23, 0, 0, 0, time.UTC))
+	archive := serveUsageAt(t, clock)
+	retried := usage.Figures{Totals: usage.Totals{Connections: 3, Results: usage.Results{OK: 3, Tries: 4, BlockedTries: 1}}, LatencyMillis: 4500}
+	// The first entry ends up in a day, which has no hours.
+	for _, step := range []time.Duration{49 * time.Hour, time.Hour, 0} {
+		archive.Add("a", "shop.example", "ns/source/acme", retried)
+		archive.Add("a", "news.example", "ns/source/acme", costing(1))
+		clock.Step(step)
+	}
+	const cells = " 3 3 0.0% 0B 0.0000 0.0000 25.0% 1.5s "
+	wantUsage(t, "--since 2020-01-01 --by hour --site https://Shop.example/",
+		"2020-01-05T00:00:00Z"+cells+"2020-01-05T01:00:00Z"+cells+"(total) 6 6 0.0% 0B 0.0000 0.0000 25.0% 1.5s", "hours for only two days")
+}
+
 func TestUsage_TrafficWithoutAPriceHasAnUnknownCost(t *testing.T) {
 	archive := serveUsage(t)
 	archive.Add("a", "mixed.example", "ns/source/acme", costing(2))
@@ -194,12 +209,13 @@ func TestUsage_TrafficWithoutAPriceHasAnUnknownCost(t *testing.T) {
 func TestUsage_BadFlagsAreNamed(t *testing.T) {
 	serveUsage(t)
 	for args, want := range map[string]string{
+		"usage --by group --site a.b": "--site cannot be combined",
 		"usage --since week":          "--since must be an age",
 		"usage --since -1h":           "--since must be an age",
 		"usage --since 9999-01-01":    "--since is in the future",
 		"usage --until 7d":            "--until must be later than --since, which is 24h",
 		"usage --since 7d --until 1w": "--until must be an age",
-		"usage --by proxy":            "--by must be site, group, principal or day",
+		"usage --by proxy":            "--by must be site, group, principal, day or hour",
 		"usage --limit -1":            "--limit must be 0 or more",
 		"usage -n crawl":              "not kept by namespace",
 		"usage -o xml":                "--output must be json, yaml or csv",

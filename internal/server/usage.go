@@ -25,6 +25,7 @@ type usageQuery struct {
 	// ranged says that the query is for the usage that lasts. since and until are zero for no bound.
 	ranged       bool
 	since, until time.Time
+	site         string
 	// from is the first key of the page.
 	from  string
 	limit int
@@ -68,14 +69,14 @@ func (s *trafficRoutes) listUsage(x *exchange, r *http.Request) {
 }
 
 func parseUsage(raw string) (q usageQuery, failure *apiError) {
-	params, failure := parameters(raw, "", "by", "proxy", "target", "window", "since", "until", "limit", "continue")
+	params, failure := parameters(raw, "", "by", "proxy", "target", "window", "since", "until", "site", "limit", "continue")
 	if failure != nil {
 		return q, failure
 	}
 	_, since := params["since"]
 	_, until := params["until"]
-	by := usage.By(params["by"])
-	q.ranged = since || until || by == usage.BySite || by == usage.ByGroup || by == usage.ByDay
+	_, site := params["site"]
+	q.ranged = since || until || site || slices.Contains([]usage.By{usage.BySite, usage.ByGroup, usage.ByDay, usage.ByHour}, usage.By(params["by"]))
 	if q.ranged {
 		failure = q.parseRange(params)
 	} else {
@@ -97,7 +98,7 @@ func (q *usageQuery) parseWindow(params map[string]string) *apiError {
 	q.by, q.window = usage.ByProxy, time.Hour
 	if by, given := params["by"]; given {
 		if q.by = usage.By(by); !slices.Contains([]usage.By{usage.ByProxy, usage.ByPrincipal, usage.ByTarget, byTime}, q.by) {
-			return invalid("by must be proxy, principal, target, time, site, group or day")
+			return invalid("by must be proxy, principal, target, time, site, group, day or hour")
 		}
 	}
 	if proxy, given := params["proxy"]; given {
@@ -127,14 +128,23 @@ func (q *usageQuery) parseWindow(params map[string]string) *apiError {
 func (q *usageQuery) parseRange(params map[string]string) (failure *apiError) {
 	for _, name := range []string{"window", "proxy", "target"} {
 		if _, given := params[name]; given {
-			return invalid("%s cannot be combined with since, until, by=site, by=group or by=day", name)
+			return invalid("%s cannot be combined with since, until, site, by=site, by=group, by=day or by=hour", name)
 		}
 	}
 	q.by = usage.BySite
 	if by, given := params["by"]; given {
-		if q.by = usage.By(by); !slices.Contains([]usage.By{usage.BySite, usage.ByGroup, usage.ByPrincipal, usage.ByDay}, q.by) {
-			return invalid("with since or until, by must be site, group, principal or day")
+		if q.by = usage.By(by); !slices.Contains([]usage.By{usage.BySite, usage.ByGroup, usage.ByPrincipal, usage.ByDay, usage.ByHour}, q.by) {
+			return invalid("with since or until, by must be site, group, principal, day or hour")
 		}
+	}
+	if host, given := params["site"]; given {
+		if q.by == usage.ByGroup {
+			return invalid("site cannot be combined with by=group")
+		}
+		if failure := target("site", host); failure != nil {
+			return failure
+		}
+		q.site = host
 	}
 	if q.since, failure = timeParameter(params, "since"); failure != nil {
 		return failure

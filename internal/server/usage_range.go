@@ -30,7 +30,7 @@ type costView struct {
 
 // listUsageRange responds with a page of the usage that lasts.
 func (s *trafficRoutes) listUsageRange(x *exchange, r *http.Request, q usageQuery) {
-	query := usage.Query{By: q.by, Principal: x.principal.observed(), Since: q.since, Until: q.until}
+	query := usage.Query{By: q.by, Principal: x.principal.observed(), Site: q.site, Since: q.since, Until: q.until}
 	report := s.reports.take(x.principal.Name, query)
 	if report == nil || q.from == "" {
 		var failure *apiError

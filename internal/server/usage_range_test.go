@@ -44,7 +44,7 @@ func TestUsageRange_ReturnsWhatGatewaysReport(t *testing.T) {
 		"until=":                              "until must be a time",
 		"by=site&window=1h":                   "window cannot be combined",
 		"by=group&proxy=ns/a":                 "proxy cannot be combined",
-		"by=proxy&since=2030-01-01T00:00:00Z": "by must be site, group, principal or day",
+		"by=proxy&since=2030-01-01T00:00:00Z": "by must be site, group, principal, day or hour",
 		"since=2030-01-01T00:00:00Z&until=2030-01-01T00:00:00Z": "until must be later",
 	} {
 		if a := f.want(t, http.StatusBadRequest, http.MethodGet, "/v1/usage?"+query, ""); !strings.Contains(a.text, want) {

@@ -36,6 +36,8 @@ const (
 	ByGroup By = "group"
 	// ByDay has UTC dates such as 2030-01-31 as its keys.
 	ByDay By = "day"
+	// ByHour has times in RFC 3339 as its keys. It leaves out the days whose hours are no longer kept.
+	ByHour By = "hour"
 )
 
 // Archive keeps 35 days of usage and its cost, by principal and site and by principal and group. It is a keeper.Content, and is safe

@@ -14,10 +14,10 @@ var ErrNotLoaded = errors.New("the stored usage has not been loaded")
 
 // Query asks an Archive for a Report.
 type Query struct {
-	// By is BySite, ByGroup, ByPrincipal or ByDay.
+	// By is BySite, ByGroup, ByPrincipal, ByDay or ByHour.
 	By By
-	// Principal is empty for all.
-	Principal string
+	// Principal and Site are empty for all. Site must be empty with ByGroup, because no series has both.
+	Principal, Site string
 	// Since and Until are zero for no bound.
 	Since, Until time.Time
 }
@@ -79,11 +79,17 @@ func (q *Query) selectLines(lines []line, start time.Time) []line {
 	if q.Principal != "" {
 		lines = slices.DeleteFunc(lines, func(l line) bool { return l.principal != q.Principal })
 	}
-	if q.By == ByDay {
-		date := start.UTC().Format(time.DateOnly)
+	if q.Site != "" {
+		lines = slices.DeleteFunc(lines, func(l line) bool { return l.key != q.Site })
+	}
+	if q.By == ByDay || q.By == ByHour {
+		key := start.UTC().Format(time.DateOnly)
+		if q.By == ByHour {
+			key = start.UTC().Format(time.RFC3339)
+		}
 		for i := range lines {
 			lines[i].principal = "" // so that many principals cannot fill the sheet
-			lines[i].key = date
+			lines[i].key = key
 		}
 	}
 	return lines
@@ -97,9 +103,12 @@ func (a *Archive) selected(q Query) (selection, error) {
 	}
 	now := later(a.clock.Now(), a.current.start)
 	a.updateLocked(now)
-	by := q.By
-	if by != BySite {
-		by = ByGroup // both have every principal's total, and there are usually fewer groups
+	by := ByGroup // both have every principal's total, and there are usually fewer groups
+	if q.By == BySite || q.Site != "" {
+		by = BySite
+	}
+	if q.By == ByHour {
+		q.Since = later(q.Since, a.firstHourLocked())
 	}
 	s := selection{blocks: map[period][]byte{}, currentStart: a.current.start}
 	s.since, s.until = a.widenLocked(q.Since, cmp.Or(q.Until, a.current.end()))

@@ -14,6 +14,8 @@ const (
 	UsageByGroup UsageBy = "group"
 	// UsageByDay has UTC dates such as 2030-01-31 as its keys.
 	UsageByDay UsageBy = "day"
+	// UsageByHour has times in RFC 3339 as its keys. The operator keeps hours for two days.
+	UsageByHour UsageBy = "hour"
 )
 
 // UsageReport is the usage of a time range, and what it has cost.
@@ -25,7 +27,7 @@ type UsageReport struct {
 	Usage []UsageCost `json:"usage"`
 }
 
-// UsageCost is the usage of one site, group of proxies, principal or day. The Key of a group is namespace/kind/name, where kind is
+// UsageCost is the usage of one site, group of proxies, principal, day or hour. The Key of a group is namespace/kind/name, where kind is
 // pool, source or proxy. The keys "(idle)" and "(probes)" hold costs that no request caused. If there are too many entries, the
 // smallest are combined under "(other)".
 type UsageCost struct {
@@ -42,9 +44,17 @@ type UsageCost struct {
 // and their retries (10 s each). The error is *APIError (ErrInvalidRequest also if the operator is too old), ErrBadAnswer or the
 // context's error.
 func (c *Client) UsageReport(ctx context.Context, by UsageBy, since, until time.Time) (UsageReport, error) {
+	return c.SiteUsageReport(ctx, "", by, since, until)
+}
+
+// SiteUsageReport is UsageReport for one key of UsageBySite, or for all if site is empty. One site has no report by group.
+func (c *Client) SiteUsageReport(ctx context.Context, site string, by UsageBy, since, until time.Time) (UsageReport, error) {
 	query := url.Values{"by": {string(by)}, "since": {since.UTC().Format(time.RFC3339Nano)}, "limit": {strconv.Itoa(maxPageSize)}}
 	if !until.IsZero() {
 		query.Set("until", until.UTC().Format(time.RFC3339Nano))
+	}
+	if site != "" {
+		query.Set("site", site)
 	}
 	report := UsageReport{Usage: []UsageCost{}}
 	for {
