@@ -113,7 +113,7 @@ COUNT := $(GO) run ./hack/testcount
 
 # The packages in which goroutines share state. make test runs them under the race detector.
 CONCURRENT := $(addprefix $(MODULE)/,pkg/% test/client $(addprefix internal/,budget controller/gc controller/observe controller/providerhealth dataplane/% \
-  cli/console cli/embedded cli/importer engine fleet health keeper lease% operator% pace platform/% provider/instrument provider/registry providers/kvm/% server% telemetry/% usage))
+  cli/attention cli/console cli/embedded cli/importer engine fleet health keeper lease% operator% pace platform/% provider/instrument provider/registry providers/kvm/% server% telemetry/% usage))
 TESTED = $(shell $(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' $(PKG))
 # These packages mostly wait. Started last, they would leave the cores idle at the end of a run.
 LONGEST := $(addprefix $(MODULE)/,test/operator test/crash test/upgrade internal/controller/proxy internal/providers/kubernetes internal/server)

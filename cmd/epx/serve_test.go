@@ -70,13 +70,18 @@ func TestServe_ReloadsSavedFilesAndKeepsTheLastValidOnes(t *testing.T) {
 	}
 }
 
-func consoleShows(u *user, path, text string) {
+func consoleShows(u *user, path string, texts ...string) {
+	linkShows(u.t, u.epx("console"), path, texts...)
+}
+
+// linkShows opens a console with its link, and waits until a page is current and has the texts.
+func linkShows(t *testing.T, link, path string, texts ...string) {
 	jar, _ := cookiejar.New(nil)
-	browser, link := &http.Client{Jar: jar}, u.epx("console")
+	browser := &http.Client{Jar: jar}
 	fetch := func(url string) string {
 		res, err := browser.Get(url)
 		if err != nil {
-			u.t.Fatal(err)
+			t.Fatal(err)
 		}
 		defer res.Body.Close()
 		page, _ := io.ReadAll(res.Body)
@@ -84,8 +89,8 @@ func consoleShows(u *user, path, text string) {
 	}
 	fetch(link)
 	origin := link[:len("http://")+strings.Index(link[len("http://"):], "/")]
-	eventually.Succeeds(u.t, "the console showing "+text, func() error {
-		if page := fetch(origin + path); !strings.Contains(page, text) || strings.Contains(page, "Out of date") {
+	eventually.Succeeds(t, fmt.Sprint("the console showing ", texts), func() error {
+		if page := fetch(origin + path); hasAll(page, texts) != nil || strings.Contains(page, "Out of date") {
 			return fmt.Errorf("the page is %s", page)
 		}
 		return nil

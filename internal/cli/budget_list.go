@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/big"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/budget"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/attention"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/pricing"
 	"github.com/egress-proxies/egress-proxies-operator/internal/money"
 )
@@ -39,8 +41,7 @@ func (a *app) getBudgets(cmd *cobra.Command, names []string) error {
 	for i := range budgets {
 		printableBudget(&budgets[i])
 	}
-	err = list(a, cmd.OutOrStdout(), budgets, "There are no budgets. Add one with epx create budget.",
-		"NAME SPENT LIMIT SHARE REFILLS STATE SELECTOR PRINCIPALS", a.budgetRow)
+	err = list(a, cmd.OutOrStdout(), budgets, "There are no budgets. Add one with epx create budget.", budgetHeader, a.budgetRow)
 	if a.output == "" {
 		for i := range budgets {
 			warn(a.notes, a.budgetWarnings(&budgets[i])...)
@@ -48,6 +49,8 @@ func (a *app) getBudgets(cmd *cobra.Command, names []string) error {
 	}
 	return err
 }
+
+const budgetHeader = "NAME SPENT LIMIT SHARE REFILLS STATE SELECTOR PRINCIPALS"
 
 func (a *app) budgetRow(b v1alpha1.Budget) []any {
 	spent, share, refills := "", "", ""
@@ -135,25 +138,44 @@ func budgetFaults(b *v1alpha1.Budget) (faults []*metav1.Condition) {
 }
 
 // budgetWarnings says what needs attention about b.
-func (a *app) budgetWarnings(b *v1alpha1.Budget) (warnings []string) {
-	add := func(c *metav1.Condition) {
-		warnings = append(warnings, fmt.Sprintf("budget %s: %s", a.displayName(b.Namespace, b.Name), c.Message))
+func (a *app) budgetWarnings(b *v1alpha1.Budget) []string { return textsOf(a.budgetProblems(*b)) }
+
+func (a *app) budgetProblems(budgets ...v1alpha1.Budget) (problems []attention.Item) {
+	for i := range budgets {
+		b := &budgets[i]
+		conditions := budgetFaults(b)
+		if c := currentCondition(b, v1alpha1.BudgetConditionExhausted); c != nil && c.Reason != v1alpha1.BudgetReasonAvailable {
+			conditions = slices.Insert(conditions, 0, c)
+		}
+		name := "budget " + a.displayName(b.Namespace, b.Name)
+		for _, c := range conditions {
+			problems = append(problems, attention.Item{Subject: name + " " + c.Type, Reason: c.Reason, Text: name + ": " + c.Message})
+		}
 	}
-	if c := currentCondition(b, v1alpha1.BudgetConditionExhausted); c != nil && c.Reason != v1alpha1.BudgetReasonAvailable {
-		add(c)
-	}
-	for _, c := range budgetFaults(b) {
-		add(c)
-	}
-	return warnings
+	return problems
 }
 
-// budgetProblems leaves out what the user may not read.
-func (a *app) budgetProblems(ctx context.Context, c *api) (problems []string) {
+// visibleBudgets leaves out what the user may not read. The result is not nil, so that it is [] in JSON.
+func (a *app) visibleBudgets(ctx context.Context, c *api) []v1alpha1.Budget {
 	var all v1alpha1.BudgetList
 	_ = a.listOf(ctx, c, &all) // objectProblems reports an API server that fails.
 	for i := range all.Items {
-		problems = append(problems, a.budgetWarnings(&all.Items[i])...)
+		printableBudget(&all.Items[i])
 	}
-	return problems
+	return append([]v1alpha1.Budget{}, all.Items...)
+}
+
+// budgetShares says in one line how much the first few budgets have spent. It is empty without any.
+func (a *app) budgetShares(budgets []v1alpha1.Budget) string {
+	var shares []string
+	for i := range budgets[:min(len(budgets), mostNamed)] {
+		b := &budgets[i]
+		_, share := spending(b)
+		limit := pricing.LimitOf(&b.Spec)
+		shares = append(shares, fmt.Sprintf("%s %s of %s", a.displayName(b.Namespace, b.Name), share, &limit))
+	}
+	if len(shares) == 0 {
+		return ""
+	}
+	return "Budgets: " + strings.Join(shares, ", ")
 }

@@ -27,6 +27,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/cluster"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/publictls"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/standalone"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
@@ -199,6 +200,10 @@ type api struct {
 	hasKube bool
 	// tamperProof says that nobody on the network can alter the API's responses.
 	tamperProof bool
+	// tls verifies the API and its gateway. It is nil for the usual verification.
+	tls *tls.Config
+	// localGateway is the URL of the gateway on this host, if the API names one for other machines.
+	localGateway string
 }
 
 // api connects to the operator's API. It fails at once if nothing listens there, where the client would retry for ten seconds.
@@ -215,11 +220,18 @@ func (a *app) api(ctx context.Context) (*api, error) {
 	switch {
 	case up != nil && (a.apiURL == "" || a.apiURL == up.API):
 		found = &api{where: fmt.Sprintf("%s (%s in %s)", up.API, dir.Command(), dir), hasKube: !up.Serves(), tamperProof: true, demoSite: up.Site}
+		if up.Public != nil {
+			found.localGateway = up.Gateway
+		}
 		if o.BaseURL = up.API; o.Token == "" || a.pinned != "" {
 			o.Token = up.Token
 		}
 	case a.apiURL == "":
 		if found, err = a.forward(ctx, &o); err != nil {
+			return nil, err
+		}
+	default:
+		if err := found.usePin(&o); err != nil {
 			return nil, err
 		}
 	}
@@ -230,13 +242,45 @@ func (a *app) api(ctx context.Context) (*api, error) {
 		found.endpoints = []string{o.BaseURL}
 		u, _ := url.Parse(o.BaseURL) // New has checked it.
 		found.tamperProof = found.tamperProof || tamperProof(u)
-		conn, err := dialURL(ctx, u)
-		if err != nil {
-			return nil, unreachablef("the API at %s is not reachable: %w", found.where, err)
+		if err := found.checkReachable(ctx, u); err != nil {
+			return nil, err
 		}
-		_ = conn.Close()
 	}
 	return found, nil
+}
+
+// usePin makes c and o trust exactly the key that the environment names, if it names one.
+func (c *api) usePin(o *client.Options) (err error) {
+	pin := strings.TrimSpace(os.Getenv(envPin))
+	if pin == "" {
+		return nil
+	}
+	if c.tls, err = publictls.ClientConfig(pin); err != nil {
+		return usagef("%s %w", envPin, err)
+	}
+	o.HTTPClient = &http.Client{Transport: &http.Transport{TLSClientConfig: c.tls, TLSHandshakeTimeout: dialTimeout}}
+	return nil
+}
+
+func (c *api) checkReachable(ctx context.Context, u *url.URL) error {
+	conn, err := c.dial(ctx, u)
+	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
+	switch {
+	case untrusted, errors.Is(err, publictls.ErrOtherKey):
+		return unreachablef("the API at %s is not trusted: %w; for epx up or epx serve, set %s as epx env --as NAME prints it there", c.where, err, envPin)
+	case err != nil:
+		return unreachablef("the API at %s is not reachable: %w", c.where, err)
+	}
+	_ = conn.Close()
+	return nil
+}
+
+// dial connects to the API or its gateway, with TLS if the URL says so.
+func (c *api) dial(ctx context.Context, u *url.URL) (net.Conn, error) {
+	if u.Scheme != "https" {
+		return dialURL(ctx, u)
+	}
+	return (&tls.Dialer{NetDialer: &net.Dialer{Timeout: dialTimeout}, Config: c.tls}).DialContext(ctx, "tcp", addressOf(u))
 }
 
 // forward completes o with a port-forward to the cluster's operator, and with that operator's token unless o has one.

@@ -113,7 +113,7 @@ func (a *app) destroy(ctx context.Context, w io.Writer, dir standalone.Dir, time
 		return nil
 	case errors.Is(err, standalone.ErrNotRunning):
 		fmt.Fprintln(a.notes, "Starting epx up to delete its instances.")
-		_, err = a.startDetached(ctx, dir, []string{"up", "--listen=127.0.0.1:0", "--api-listen=127.0.0.1:0"})
+		_, err = a.startDetached(ctx, dir, []string{"up", "--listen=127.0.0.1:0", "--api-listen=127.0.0.1:0", "--" + unsavedFlag})
 	}
 	if err != nil {
 		return err

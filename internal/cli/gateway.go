@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"maps"
@@ -123,8 +122,8 @@ func canonicalTarget(target string) (string, error) {
 type gateway struct {
 	api    *api
 	access client.Access
-	// url has the credentials.
-	url *url.URL
+	// url is for clients on this machine, and public is the one that the API names. Both have the credentials.
+	url, public *url.URL
 }
 
 func (a *app) gateway(ctx context.Context, r *route) (*gateway, error) {
@@ -156,7 +155,14 @@ func gatewayOf(ctx context.Context, c *api, parameters []string) (*gateway, erro
 	if err != nil {
 		return nil, unreachablef("the operator does not know the gateway's address; start it with --gateway-url")
 	}
-	return &gateway{api: c, access: access, url: u}, nil
+	g := &gateway{api: c, access: access, url: u, public: u}
+	if c.localGateway != "" {
+		if g.url, err = url.Parse(c.localGateway); err != nil {
+			return nil, err
+		}
+		g.url.User = u.User
+	}
+	return g, nil
 }
 
 // inCluster reports whether the gateway's name resolves only inside the cluster, and this program is outside of it.
@@ -177,10 +183,5 @@ func (a *app) dialer(ctx context.Context, g *gateway) (through.DialFunc, error) 
 		return tunnel.Dial, nil
 	}
 	remote := *g.url // epx run goes on to replace g.url with that of its local port.
-	if remote.Scheme == "https" {
-		return func(ctx context.Context) (net.Conn, error) {
-			return (&tls.Dialer{NetDialer: &net.Dialer{Timeout: dialTimeout}}).DialContext(ctx, "tcp", addressOf(&remote))
-		}, nil
-	}
-	return func(ctx context.Context) (net.Conn, error) { return dialURL(ctx, &remote) }, nil
+	return func(ctx context.Context) (net.Conn, error) { return g.api.dial(ctx, &remote) }, nil
 }

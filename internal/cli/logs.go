@@ -22,7 +22,7 @@ const gatewayBinary = "egress-gateway"
 // The programs that have a log. Those of a cluster are the default for both.
 var (
 	clusterPrograms    = []string{"operator", "gateway"}
-	standalonePrograms = []string{"operator", "gateway", "epx", "etcd", "kube-apiserver"}
+	standalonePrograms = []string{"operator", "gateway", standalone.EventsLog, "epx", "etcd", "kube-apiserver"}
 )
 
 func (a *app) logsCommand() *cobra.Command {
@@ -32,8 +32,9 @@ func (a *app) logsCommand() *cobra.Command {
 		Short: "Print the logs of the operator and the gateways",
 		Long: `Print the end of the log of PROGRAM, which is operator or gateway, or of both.
 
-With epx up, this also works while it is stopped. PROGRAM can then also be etcd,
-kube-apiserver, or epx, which logs the restarts of the others after --detach.
+With epx up or epx serve, this also works while it is stopped, and adds events:
+what has needed attention, and what was concluded about sites. PROGRAM can also
+be etcd, kube-apiserver, or epx, which logs the others' restarts after --detach.
 
 In a cluster, each line begins with the name of its Pod. You need permission to
 list Pods and get pods/log in --operator-namespace.`,
@@ -111,6 +112,9 @@ func fileLogs(ctx context.Context, dir standalone.Dir, args []string, o logs.Opt
 	programs, err := choosePrograms(args, standalonePrograms, "with epx up")
 	if err != nil {
 		return err
+	}
+	if len(args) == 0 {
+		programs = append(slices.Clone(programs), standalone.EventsLog)
 	}
 	var files []logs.File
 	found := false

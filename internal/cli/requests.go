@@ -65,7 +65,7 @@ requests. With --follow, -o json prints one object per line.`,
 				read: func(ctx context.Context) (troubledSites, error) {
 					return readTroubledSites(ctx, c.Client, "", a.shorten)
 				},
-				problems: func(ctx context.Context) ([]string, error) { return a.topProblems(ctx, c) },
+				problems: func(ctx context.Context) (topNotes, error) { return a.topProblems(ctx, c) },
 			}
 			page, err := c.Requests(cmd.Context(), q)
 			switch {

@@ -17,7 +17,7 @@ type siteNotes struct {
 	// site is the value of --site.
 	site     string
 	read     func(context.Context) (troubledSites, error)
-	problems func(context.Context) ([]string, error)
+	problems func(context.Context) (topNotes, error)
 }
 
 // write describes the sites of the requests, and those whose crawl has stalled. The notes are optional, so it ignores errors.
@@ -34,8 +34,8 @@ func (n siteNotes) write(ctx context.Context, requests []client.RecentRequest) {
 	if len(sites.problems()) == 0 {
 		return
 	}
-	problems, _ := n.problems(ctx)
-	for _, problem := range problems {
+	notes, _ := n.problems(ctx)
+	for _, problem := range notes.Problems {
 		fmt.Fprintln(n.w, "!", printable(problem, ""))
 	}
 }

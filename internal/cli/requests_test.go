@@ -85,7 +85,7 @@ func TestRequestsAndLogs_NameTheInvalidInput(t *testing.T) {
 		"requests --result=blocked":        "--result must be ok, banned, rate_limited, relayed or failed",
 		"requests --session=a/b":           "--session must",
 		"requests --limit=1001":            "--limit must",
-		"logs ../keys/x":                   "operator, gateway, epx, etcd or kube-apiserver",
+		"logs ../keys/x":                   "operator, gateway, events, epx, etcd or kube-apiserver",
 		"logs etcd --kubeconfig=not-there": "in a cluster, PROGRAM must be operator or gateway",
 		"logs --tail=-2":                   "--tail must",
 		"logs -o json":                     "--output does not apply",

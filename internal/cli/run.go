@@ -44,7 +44,8 @@ func (l launch) run(cmd *cobra.Command, args []string) error {
 	if notice := through.NodeNotice(cmd.Context(), args[0]); notice != "" {
 		fmt.Fprintln(l.app.notes, "epx:", notice)
 	}
-	if !l.forward && !l.gateway.inCluster() {
+	// Many clients cannot use TLS to a proxy, or would not trust its certificate.
+	if !l.forward && !l.gateway.inCluster() && l.gateway.url.Scheme != "https" {
 		if err := l.setVariables(nil); err != nil {
 			return err
 		}

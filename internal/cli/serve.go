@@ -23,9 +23,8 @@ const serveCommandName = "serve"
 
 func (a *app) serveCommand() *cobra.Command {
 	var o standalone.Options
-	var listen, apiListen, consoleListen address
+	var host hostFlags
 	var inputs inputFlags
-	var detach, detached bool
 	cmd := &cobra.Command{
 		Use:   serveCommandName + " [--proxies LIST] [-f FILE]",
 		Short: "Run the gateway for a list of proxies, in one process",
@@ -51,19 +50,19 @@ and the default ports. It cannot be that of epx up.`,
 			if err != nil {
 				return err
 			}
+			if err := host.complete(cmd, dir, &o); err != nil {
+				return err
+			}
 			if !inputs.given(cmd) && !o.Demo && !dir.IsDemo() {
 				return usagef("give a list with --proxies or a file with -f, or try --demo")
 			}
-			o.Listen = listen.AddrPort
-			o.APIListen = apiListen.AddrPort
-			o.ConsoleListen = consoleListen.AddrPort
 			announce := func(up *standalone.Running, next string) error {
 				return a.print(cmd.OutOrStdout(), up, func() { a.announceServe(cmd.OutOrStdout(), dir, up, next) })
 			}
 			switch {
-			case detached:
+			case host.detached:
 				o.Ready = func(*standalone.Running) error { return logToFile(dir) }
-			case detach:
+			case host.detach:
 				up, err := a.runningOrDetached(cmd, dir, standalone.ServeCommand)
 				if err != nil {
 					return err
@@ -72,25 +71,22 @@ and the default ports. It cannot be that of epx up.`,
 			default:
 				o.Ready = func(up *standalone.Running) error { return announce(up, inForeground) }
 			}
-			return a.serve(cmd, dir, o, &inputs)
+			return a.serve(cmd, dir, o, &host, &inputs)
 		},
 	}
 	inputs.register(cmd, true)
 	f := cmd.Flags()
 	f.BoolVar(&o.Demo, "demo", false, "give a new data directory a site to crawl, mock vendors and a list of loopback proxies")
-	f.BoolVarP(&detach, "detach", "d", false, "run in the background, and return when everything is ready")
-	f.BoolVar(&detached, detachedFlag, false, "")
-	_ = f.MarkHidden(detachedFlag)
-	registerAddresses(cmd, &listen, &apiListen, &consoleListen)
+	host.register(cmd)
 	return cmd
 }
 
-func (a *app) serve(cmd *cobra.Command, dir standalone.Dir, o standalone.Options, inputs *inputFlags) error {
+func (a *app) serve(cmd *cobra.Command, dir standalone.Dir, o standalone.Options, host *hostFlags, inputs *inputFlags) error {
 	// A closed terminal stops it in order, and a closed pipe does not stop it.
 	ctx, stop := signal.NotifyContext(cmd.Context(), syscall.SIGHUP)
 	defer stop()
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
-	o.Notes = printableWriter{a.notes}
+	host.attend(ctx, a, dir, &o)
 	o.Stopping = func() { fmt.Fprintln(a.notes, "Stopping.") }
 	err := standalone.Serve(ctx, dir, o, func(running *standalone.Running) (embedded.Inputs, error) {
 		if running.Site != "" {
@@ -125,6 +121,7 @@ func (a *app) announceServe(w io.Writer, dir standalone.Dir, up *standalone.Runn
 	self := a.self()
 	fmt.Fprintf(w, "epx is ready.\n  Gateway   %s (%s url adds the credentials)\n  API       %s\n  Data      %s\n", up.Gateway, self, up.API, dir)
 	fmt.Fprintf(w, "  Console   %s (%s console prints a link)\n", up.Console, self)
+	a.announceOpened(w, up)
 	const examples = "\n%s\n  %s run --inspect -- curl %s/\n  %[2]s status\n"
 	if up.Site == "" {
 		fmt.Fprintf(w, examples, next, self, "https://example.com")

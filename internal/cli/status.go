@@ -16,6 +16,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/attention"
 	"github.com/egress-proxies/egress-proxies-operator/internal/fleet"
 	"github.com/egress-proxies/egress-proxies-operator/internal/provider"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
@@ -43,11 +44,17 @@ type status struct {
 	PacedSites []client.PacedTarget `json:"pacedSites"`
 	// ExhaustedAccounts are the rotating proxies whose vendor has no traffic left for them.
 	ExhaustedAccounts []exhaustedAccount `json:"exhaustedAccounts"`
-	Problems          []string           `json:"problems"`
+	// Budgets are those that the user may see.
+	Budgets []v1alpha1.Budget `json:"budgets"`
+	// Problems has the texts of items.
+	Problems []string `json:"problems"`
 
+	items []attention.Item
 	pools []v1alpha1.ProxyPool
 	sites troubledSites
 }
+
+func (s *status) add(items []attention.Item) { s.items = append(s.items, items...) }
 
 type exhaustedAccount struct {
 	Namespace string `json:"namespace"`
@@ -61,7 +68,8 @@ func available(p client.Proxy) bool {
 }
 
 func (a *app) statusCommand() *cobra.Command {
-	return &cobra.Command{
+	var check bool
+	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show capacity, traffic and what needs attention",
 		Long: `Show capacity, traffic and what needs attention.
@@ -73,7 +81,7 @@ minutes, and at least ten, ended blocked. Exhausted vendor accounts are listed
 too, and so are budgets that are at least 80% spent or cannot count all of their
 traffic, files that could not be reloaded, and lists that were not refreshed.
 
-It also lists the rates and queues of paced sites, and what the gateway has
+It also lists budgets, the rates and queues of paced sites, and what the gateway has
 concluded about sites that limit, ban or fail.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -81,9 +89,15 @@ concluded about sites that limit, ban or fail.`,
 			if err != nil {
 				return a.withSpace(err)
 			}
-			return a.print(cmd.OutOrStdout(), s, func() { a.printStatus(cmd.OutOrStdout(), s) })
+			err = a.print(cmd.OutOrStdout(), s, func() { a.printStatus(cmd.OutOrStdout(), s) })
+			if err == nil && check && len(s.Problems) > 0 {
+				return &exitError{code: exitFailed}
+			}
+			return err
 		},
 	}
+	cmd.Flags().BoolVar(&check, "check", false, "exit with 1 if anything needs attention")
+	return cmd
 }
 
 func (a *app) status(ctx context.Context) (*status, error) {
@@ -95,8 +109,9 @@ func (a *app) status(ctx context.Context) (*status, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &status{API: c.where, ExhaustedAccounts: []exhaustedAccount{}, Problems: append([]string{}, storage.problems...)}
-	s.Problems = append(s.Problems, a.inputProblems()...)
+	s := &status{API: c.where, ExhaustedAccounts: []exhaustedAccount{}}
+	s.add(itemsOf(storage.problems))
+	s.add(itemsOf(a.inputProblems()))
 	unhealthy, withoutSecret := 0, 0
 	used := map[string]int{}
 	for p, err := range c.Proxies(ctx, client.ListOptions{Namespace: a.namespace, PageSize: 1000}) {
@@ -109,7 +124,8 @@ func (a *app) status(ctx context.Context) (*status, error) {
 			s.Available++
 		} else if p.Exhausted != "" {
 			s.ExhaustedAccounts = append(s.ExhaustedAccounts, exhaustedAccount{p.Namespace, p.Name, p.Exhausted})
-			s.Problems = append(s.Problems, fmt.Sprintf("proxy %s: %s", a.displayName(p.Namespace, p.Name), p.Exhausted))
+			name := "proxy " + a.displayName(p.Namespace, p.Name)
+			s.add(about(name, name+": "+p.Exhausted))
 		} else if p.Phase == string(v1alpha1.PhaseUnhealthy) || p.Phase == string(v1alpha1.PhaseFailed) {
 			unhealthy++
 		} else if p.Unavailable == string(fleet.WithheldCredentials) {
@@ -117,13 +133,13 @@ func (a *app) status(ctx context.Context) (*status, error) {
 		}
 	}
 	if unhealthy > 0 {
-		s.Problems = append(s.Problems, counted(unhealthy, "proxy is", "proxies are")+" Unhealthy or Failed; epx doctor names the cause")
+		s.add(about("unhealthy proxies", counted(unhealthy, "proxy is", "proxies are")+" Unhealthy or Failed; epx doctor names the cause"))
 	}
 	if withoutSecret > 0 {
-		s.Problems = append(s.Problems, counted(withoutSecret, "proxy has", "proxies have")+" a missing or invalid Secret; epx doctor names it")
+		s.add(about("missing Secrets", counted(withoutSecret, "proxy has", "proxies have")+" a missing or invalid Secret; epx doctor names it"))
 	}
 	if err := a.checkLocalGateway(ctx); err != nil {
-		s.Problems = append(s.Problems, err.Error())
+		s.add(about("gateway", err.Error()))
 	}
 	cooldowns, err := a.cooldowns(ctx, c, "")
 	if err != nil {
@@ -149,25 +165,25 @@ func (a *app) status(ctx context.Context) (*status, error) {
 	if s.blocking, err = a.blocking(ctx, c, recent); err != nil {
 		return nil, err
 	}
-	s.Problems = append(s.Problems, a.blockingProblems(s.blocking)...)
+	s.add(a.blockingProblems(s.blocking))
 	if s.SiteStatus, err = readSiteStatus(ctx, c.Client, a.namespace); err != nil {
 		return nil, err
 	}
 	if s.sites, err = readTroubledSites(ctx, c.Client, a.namespace, a.shorten); err != nil {
 		return nil, err
 	}
-	stalled := s.sites.problems()
-	s.Problems = append(s.Problems, stalled...)
-	s.sites = s.sites[len(stalled):]
+	s.add(s.sites.problems())
 	if s.PacedSites, err = a.pacedSites(ctx, c, recent); err != nil {
 		return nil, err
 	}
 	if c.hasKube {
 		var problems []string
 		s.pools, problems = a.objectProblems(ctx, used, "")
-		s.Problems = append(s.Problems, problems...)
+		s.add(itemsOf(problems))
 	}
-	s.Problems = append(s.Problems, a.budgetProblems(ctx, c)...)
+	s.Budgets = a.visibleBudgets(ctx, c)
+	s.add(a.budgetProblems(s.Budgets...))
+	s.Problems = textsOf(s.items)
 	return s, nil
 }
 
@@ -268,8 +284,12 @@ func (a *app) printStatus(w io.Writer, s *status) {
 	} else if s.Proxies == 0 {
 		fmt.Fprintln(w, "\nAdd proxies with epx create pool, epx create vendor or epx import.")
 	}
+	if len(s.Budgets) > 0 {
+		fmt.Fprintln(w)
+		table(w, "BUDGET"+budgetHeader[len("NAME"):], s.Budgets, a.budgetRow)
+	}
 	a.printPacedSites(w, s.PacedSites)
-	s.sites.write(w)
+	s.sites[len(s.sites.problems()):].write(w)
 	if len(s.Problems) > 0 {
 		fmt.Fprintln(w, "\nNeeds attention:")
 	}

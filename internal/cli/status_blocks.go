@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/attention"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
 
@@ -54,18 +55,19 @@ func (a *app) blocking(ctx context.Context, c *api, recent []client.Usage) (bloc
 }
 
 // blockingProblems describes the first few sites and groups of b.
-func (a *app) blockingProblems(b blocking) (problems []string) {
+func (a *app) blockingProblems(b blocking) (problems []attention.Item) {
 	sites, groups := b.BlockedSites[:min(len(b.BlockedSites), mostNamed)], b.BlockedGroups[:min(len(b.BlockedGroups), mostNamed)]
 	for _, s := range sites {
-		problems = append(problems, fmt.Sprintf("%s has blocked %d of %d recent requests", s.Target, s.Blocked, s.Requests))
+		problems = append(problems, about("blocked "+s.Target, fmt.Sprintf("%s has blocked %d of %d recent requests", s.Target, s.Blocked, s.Requests))...)
 	}
 	for _, g := range groups {
 		kind, name, _ := strings.Cut(g.Group, "/")
-		problems = append(problems, fmt.Sprintf("%s blocks the %s %s; the next trial is at %s, or now after epx unban --target %[1]s",
-			g.Target, kind, a.displayName(g.Namespace, name), g.NextTrialAt.Local().Format(time.TimeOnly)))
+		subject := fmt.Sprintf("%s blocks the %s %s", g.Target, kind, a.displayName(g.Namespace, name))
+		text := fmt.Sprintf("%s; the next trial is at %s, or now after epx unban --target %s", subject, g.NextTrialAt.Local().Format(time.TimeOnly), g.Target)
+		problems = append(problems, about(subject, text)...)
 	}
 	if more := len(b.BlockedSites) + len(b.BlockedGroups) - len(problems); more > 0 {
-		problems = append(problems, counted(more, "more block is", "more blocks are")+" listed by epx status -o json")
+		problems = append(problems, about("more blocks", counted(more, "more block is", "more blocks are")+" listed by epx status -o json")...)
 	}
 	return problems
 }

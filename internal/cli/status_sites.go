@@ -7,6 +7,7 @@ import (
 	"io"
 	"slices"
 
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/attention"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/diagnosis"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
@@ -40,10 +41,10 @@ func readTroubledSites(ctx context.Context, c *client.Client, namespace string, 
 }
 
 // problems names the first few stalled crawls.
-func (sites troubledSites) problems() (problems []string) {
+func (sites troubledSites) problems() (problems []attention.Item) {
 	for _, site := range sites[:min(len(sites), mostNamed)] {
 		if site.Stalled {
-			problems = append(problems, site.Sentence())
+			problems = append(problems, about("stalled "+site.Host, site.Sentence())...)
 		}
 	}
 	return problems

@@ -16,7 +16,7 @@ func apiAs(ctx context.Context, a *app, name string) (*api, error) {
 	if name == "" {
 		return a.api(ctx)
 	}
-	stored, err := openPrincipals(a)
+	token, err := tokenOf(a, name)
 	if err != nil {
 		return nil, err
 	}
@@ -24,16 +24,25 @@ func apiAs(ctx context.Context, a *app, name string) (*api, error) {
 	if err != nil {
 		return nil, err
 	}
+	c.Client, err = client.New(client.Options{BaseURL: c.endpoints[0], Token: token})
+	return c, err
+}
+
+// tokenOf returns the token of a principal of the data directory.
+func tokenOf(a *app, name string) (string, error) {
+	stored, err := openPrincipals(a)
+	if err != nil {
+		return "", err
+	}
 	entries, err := stored.Tokens()
 	if err != nil {
-		return nil, err
+		return "", err
 	}
 	i := slices.IndexFunc(entries, hasName(name))
 	if i < 0 {
-		return nil, noSuchToken(name)
+		return "", noSuchToken(name)
 	}
-	c.Client, err = client.New(client.Options{BaseURL: c.endpoints[0], Token: entries[i].Token})
-	return c, err
+	return entries[i].Token, nil
 }
 
 // unsetAdministratorVariables prepares the environment of a command that runs as another principal.

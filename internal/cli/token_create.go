@@ -31,8 +31,8 @@ func createTokenCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "token NAME",
 		Short: "Create a principal of epx up, and limit what it may reach",
-		Long: `Create a principal of epx up, and print its API token. The token is not shown
-again, and epx run, url and forward need only --as NAME. Repeating the command
+		Long: `Create a principal of epx up, and print its API token. epx run, url, forward
+and env need only --as NAME. Repeating the command
 replaces the limits within two seconds, and keeps the token.
 
 A principal with --allow-host or --deny-host can use only the gateway, and reaches
@@ -130,7 +130,7 @@ func createToken(a *app, cmd *cobra.Command, entry tokenlist.Entry) error {
 	if err := a.print(w, entry, func() { fmt.Fprintln(w, entry.Token) }); err != nil {
 		return err
 	}
-	fmt.Fprintf(a.notes, "Created the token %s, which is not shown again. Use it with --as %[1]s or as DISCOVERY_TOKEN.\n", entry.Name)
+	fmt.Fprintf(a.notes, "Created the token %s. Use it with --as %[1]s, or on another machine as epx env --as %[1]s prints.\n", entry.Name)
 	return stored.await(cmd.Context(), entry.Token, true)
 }
 

@@ -25,7 +25,14 @@ var topViews = []string{string(client.ActivityBySite), string(client.ActivityByE
 // topSample is the form of epx top -o json.
 type topSample struct {
 	client.Activity
+	topNotes
+}
+
+// topNotes are the lines above the table.
+type topNotes struct {
 	Problems []string `json:"problems"`
+	// budgets can be empty.
+	budgets string
 }
 
 func (a *app) topCommand() *cobra.Command {
@@ -47,7 +54,7 @@ some columns.
 
 The lines below a site say what it does, what that means for the crawl, and with
 which statuses it has rejected tries. Blocked groups, pools that cannot replace
-their members, and budgets that are at least 80% spent are named above the table.
+their members, and budgets are named above the table.
 
 The keys s, e and p switch the view, the arrow keys scroll, Enter shows the exits
 of the selected site, Esc goes back, and q quits. While the operator is away, the
@@ -88,24 +95,24 @@ func (a *app) top(ctx context.Context, in io.Reader, out io.Writer, q client.Act
 	}
 	a.shorten("") // It fills a cache, which the goroutines of the live view then only read.
 	if a.output == "" && isScreen(in, out) {
-		source := topSource{activity: c.Activity, problems: func(ctx context.Context) ([]string, error) { return a.topProblems(ctx, c) }}
+		source := topSource{activity: c.Activity, problems: func(ctx context.Context) (topNotes, error) { return a.topProblems(ctx, c) }}
 		err := watchTop(ctx, source, newTopState(q, s.Activity, a.shorten))
 		if !errors.Is(err, errNoScreen) {
 			return err
 		}
 		fmt.Fprintf(a.notes, "Warning: %s.\n", printable(err.Error(), ""))
 	}
-	if s.Problems, err = a.topProblems(ctx, c); err != nil {
+	if s.topNotes, err = a.topProblems(ctx, c); err != nil {
 		return err
 	}
-	return a.print(out, s, func() { printTop(out, topTable{q, &s.Activity, a.shorten}, s.Problems) })
+	return a.print(out, s, func() { printTop(out, topTable{q, &s.Activity, a.shorten}, s.topNotes) })
 }
 
 // topProblems describes the pools, the budgets and the blocked groups that need attention.
-func (a *app) topProblems(ctx context.Context, c *api) ([]string, error) {
+func (a *app) topProblems(ctx context.Context, c *api) (topNotes, error) {
 	groups, err := c.BlockedGroups(ctx)
 	if err != nil {
-		return nil, err
+		return topNotes{}, err
 	}
 	problems := []string{}
 	if c.hasKube {
@@ -113,14 +120,19 @@ func (a *app) topProblems(ctx context.Context, c *api) ([]string, error) {
 		_ = a.listVisible(ctx, &pools) // The user need not be allowed to read them.
 		problems = append(problems, poolProblems(pools.Items, a.displayName)...)
 	}
-	problems = append(problems, a.budgetProblems(ctx, c)...)
+	budgets := a.visibleBudgets(ctx, c)
+	problems = append(problems, textsOf(a.budgetProblems(budgets...))...)
 	problems = append(problems, a.inputProblems()...)
-	return append(problems, a.blockingProblems(blocking{BlockedGroups: groups})...), nil
+	problems = append(problems, textsOf(a.blockingProblems(blocking{BlockedGroups: groups}))...)
+	return topNotes{Problems: problems, budgets: a.budgetShares(budgets)}, nil
 }
 
-func printTop(w io.Writer, t topTable, problems []string) {
+func printTop(w io.Writer, t topTable, notes topNotes) {
 	fmt.Fprintln(w, printable(t.summary(), ""))
-	for _, problem := range problems {
+	if notes.budgets != "" {
+		fmt.Fprintln(w, printable(notes.budgets, ""))
+	}
+	for _, problem := range notes.Problems {
 		fmt.Fprintln(w, "!", printable(problem, ""))
 	}
 	if len(t.activity.Rows) == 0 {

@@ -22,7 +22,7 @@ var errNoScreen = errors.New("cannot show a live view in this terminal")
 // topSource is where the live view gets its data. The client retries each call for ten seconds, and backs off meanwhile.
 type topSource struct {
 	activity func(context.Context, client.ActivityQuery) (client.Activity, error)
-	problems func(context.Context) ([]string, error)
+	problems func(context.Context) (topNotes, error)
 }
 
 // topFetch is one request. It returns the change that its result makes, which only the drawing goroutine may apply.
@@ -48,10 +48,11 @@ func (source topSource) fetchActivity(q client.ActivityQuery) topFetch {
 }
 
 func (source topSource) fetchProblems(ctx context.Context) func(*topState) {
-	problems, err := source.problems(ctx)
+	notes, err := source.problems(ctx)
 	return func(s *topState) {
 		if err == nil {
-			s.problems = problems
+			s.problems = notes.Problems
+			s.budgets = notes.budgets
 		}
 	}
 }

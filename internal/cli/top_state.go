@@ -27,6 +27,7 @@ type topState struct {
 	// failure is that of the last request, or nil.
 	failure  error
 	problems []string
+	budgets  string
 
 	// selected is the key of the selected row. Until a key moves it, it is empty, and the first row is selected.
 	selected string
@@ -122,6 +123,7 @@ func (s *topState) screen(width, height int, now time.Time) []topLine {
 		summary = t.summary()
 	}
 	lines := styledLines(wrapText(summary, "", width), topHeading)
+	lines = append(lines, styledLines(wrapText(s.budgets, "", width), topPlain)...)
 	lines = append(lines, styledLines(s.alarms(width, height/3, now), topAlarm)...)
 	footer := styledLines(wrapText(t.legend(), "", width), topPlain)
 	footer = append(footer, topLine{s.keys(), topHeading})

@@ -5,12 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"os"
 	"os/exec"
 	"os/signal"
 	"path/filepath"
-	"slices"
 	"syscall"
 
 	"github.com/spf13/cobra"
@@ -20,23 +18,20 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/standalone"
 )
 
-// detachedFlag marks the process that epx up --detach starts.
-const detachedFlag = "detached"
-
 func (a *app) upCommand() *cobra.Command {
 	var o standalone.Options
-	var listen, apiListen, consoleListen address
-	var detach, detached, container, contained bool
+	var host hostFlags
+	var container, contained bool
 	cmd := &cobra.Command{
 		Use:   "up",
 		Short: "Run everything on this host, without a cluster",
 		Long: `Run etcd, kube-apiserver, the operator and the gateway on this host, and restart
 any of them that dies. Pools, proxies, sessions and cooldowns are kept in the
 data directory, and so are the default ports. Flags other than --demo apply only
-to this run, including the ports of --listen and --api-listen.`,
+to this run, unless you add --save.`,
 		Example: `  epx up --detach
   epx up --demo --data-dir /tmp/epx-demo
-  epx up --listen 0.0.0.0:3180 --operator-arg=--cooldown-window=30m`,
+  epx up --public-host crawl.example --operator-arg=--cooldown-window=30m --save`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if a.clientOnly {
@@ -46,53 +41,48 @@ to this run, including the ports of --listen and --api-listen.`,
 			if err != nil {
 				return err
 			}
-			o.Listen, o.APIListen, o.ConsoleListen = listen.AddrPort, apiListen.AddrPort, consoleListen.AddrPort
+			if err := host.complete(cmd, dir, &o); err != nil {
+				return err
+			}
 			switch {
 			case contained:
-				return a.upContained(cmd, dir, o)
-			case container && detach:
+				return a.upContained(cmd, dir, o, &host)
+			case container && host.detach:
 				return usagef("--detach would end the container; pass it to docker run, before the image's name")
 			case container:
 				return a.containerInit(dir)
-			case detached:
-				return a.up(cmd, dir, o, func(*standalone.Running) error {
+			case host.detached:
+				return a.up(cmd, dir, o, &host, func(*standalone.Running) error {
 					return errors.Join(os.Chdir("/"), logToFile(dir)) // It must not keep a file system from being unmounted.
 				})
-			case detach:
+			case host.detach:
 				return a.upDetached(cmd, dir)
 			}
-			return a.up(cmd, dir, o, func(up *standalone.Running) error {
+			return a.up(cmd, dir, o, &host, func(up *standalone.Running) error {
 				return a.announce(cmd, dir, up, inForeground)
 			})
 		},
 	}
 	f := cmd.Flags()
-	f.BoolVarP(&detach, "detach", "d", false, "run in the background, and return when everything is ready")
 	f.BoolVar(&o.Demo, "demo", false, "give a new data directory loopback exits, mock vendors and a site to crawl")
-	registerAddresses(cmd, &listen, &apiListen, &consoleListen)
+	host.register(cmd)
 	f.StringArrayVar(&o.OperatorArgs, "operator-arg", nil, "pass `ARGUMENT` to the operator; can be repeated")
 	f.StringArrayVar(&o.GatewayArgs, "gateway-arg", nil, "pass `ARGUMENT` to the gateway; can be repeated")
-	for name, value := range map[string]*bool{detachedFlag: &detached, containerFlag: &container, containedFlag: &contained} {
+	for name, value := range map[string]*bool{containerFlag: &container, containedFlag: &contained} {
 		f.BoolVar(value, name, false, "")
 		_ = f.MarkHidden(name)
 	}
 	return cmd
 }
 
-func registerAddresses(cmd *cobra.Command, listen, apiListen, consoleListen *address) {
-	f := cmd.Flags()
-	f.Var(listen, "listen", "address of the gateway; port 0 picks one (default 127.0.0.1:3180, or the next free port at the first start)")
-	f.Var(apiListen, "api-listen", "address of the API; port 0 picks one (default 127.0.0.1:8090, or the next free port at the first start)")
-	f.Var(consoleListen, "console-listen", "address of the console; port 0 picks one (default 127.0.0.1:0)")
-}
-
-func (a *app) up(cmd *cobra.Command, dir standalone.Dir, o standalone.Options, ready func(*standalone.Running) error) error {
+func (a *app) up(cmd *cobra.Command, dir standalone.Dir, o standalone.Options, host *hostFlags, ready func(*standalone.Running) error) error {
 	// A closed terminal stops it in order, and a closed pipe does not stop it.
 	ctx, stop := signal.NotifyContext(cmd.Context(), syscall.SIGHUP)
 	defer stop()
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 	a.useOnly(dir)
-	o.Notes, o.Ready = printableWriter{a.notes}, ready
+	o.Ready = ready
+	host.attend(ctx, a, dir, &o)
 	o.Stopping = func() {
 		fmt.Fprintln(a.notes, "Stopping.")
 		a.sayWhatStays(context.WithoutCancel(ctx), a.notes)
@@ -180,8 +170,9 @@ func (a *app) announce(cmd *cobra.Command, dir standalone.Dir, up *standalone.Ru
 	return a.print(w, up, func() {
 		fmt.Fprintf(w, "\nepx is ready.\n  Gateway   %s (%s url adds the credentials)\n  API       %s\n  Data      %s\n", up.Gateway, self, up.API, dir)
 		fmt.Fprintf(w, "  Console   %s (works once; %s console prints another)\n", up.ConsoleLink(), self)
+		a.announceOpened(w, up)
 		if up.Site == "" {
-			fmt.Fprintf(w, "\n%s\n  %s create pool first --provider local\n  curl -x \"$(%[2]s url)\" https://example.com/\n", next, self)
+			fmt.Fprintf(w, "\n%s\n  %s create pool first --provider local\n  %[2]s run -- curl https://example.com/\n", next, self)
 			fmt.Fprintf(w, "\nTo use a list of proxies instead of this host, run:\n  %s import FILE --source NAME\n", self)
 			return
 		}
@@ -190,48 +181,4 @@ func (a *app) announce(cmd *cobra.Command, dir standalone.Dir, up *standalone.Ru
 		fmt.Fprintf(w, "\nTo add the mock of a rotating vendor, run:\n  %s=%s:%s %s create vendor acme --preset %s --endpoint %s\n",
 			envVendorCredentials, demovendor.Username, demovendor.Password, self, demovendor.Preset, up.RotatingVendor)
 	})
-}
-
-func (a *app) envCommand() *cobra.Command {
-	return &cobra.Command{
-		Use:   "env",
-		Short: "Print the variables that lead other programs to epx serve or epx up",
-		Long: `Print EGRESS_API, DISCOVERY_TOKEN, EGRESS_GATEWAY and, for epx up, KUBECONFIG.
-EGRESS_GATEWAY is a proxy URL with credentials. A demo adds ORIGIN, its site,
-HTTPS_ORIGIN, the same site with HTTPS, HTTPS_ORIGIN_CA, its certificate, and
-ROTATING_VENDOR, the endpoint of a mock vendor.`,
-		Example: `  eval "$(epx env)"`,
-		Args:    cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			dir, err := a.dir()
-			if err != nil {
-				return err
-			}
-			up, err := dir.Running()
-			if err != nil {
-				return err
-			}
-			a.useOnly(dir)
-			gateway, err := a.gateway(cmd.Context(), &route{})
-			if err != nil {
-				return err
-			}
-			w := cmd.OutOrStdout()
-			vars := map[string]string{"EGRESS_API": up.API, "DISCOVERY_TOKEN": up.Token, "EGRESS_GATEWAY": gateway.url.String()}
-			if !up.Serves() {
-				vars["KUBECONFIG"] = dir.Kubeconfig()
-			}
-			if up.Site != "" {
-				vars["ORIGIN"] = up.Site
-				vars["HTTPS_ORIGIN"] = up.HTTPSSite
-				vars["HTTPS_ORIGIN_CA"] = dir.DemoCertificate()
-				vars["ROTATING_VENDOR"] = up.RotatingVendor
-			}
-			return a.print(w, vars, func() {
-				for _, name := range slices.Sorted(maps.Keys(vars)) {
-					fmt.Fprintf(w, "export %s=%s\n", name, shellQuote(vars[name]))
-				}
-			})
-		},
-	}
 }

@@ -27,7 +27,7 @@ func (a *app) containerInit(dir standalone.Dir) error {
 }
 
 // upContained listens on fixed ports of all addresses, because published ports do not reach loopback. Each of them needs credentials.
-func (a *app) upContained(cmd *cobra.Command, dir standalone.Dir, o standalone.Options) error {
+func (a *app) upContained(cmd *cobra.Command, dir standalone.Dir, o standalone.Options, host *hostFlags) error {
 	if err := dir.CheckOwner(); err != nil {
 		return err
 	}
@@ -36,9 +36,9 @@ func (a *app) upContained(cmd *cobra.Command, dir standalone.Dir, o standalone.O
 	o.ConsoleListen = cmp.Or(o.ConsoleListen, netip.MustParseAddrPort("0.0.0.0:8091"))
 	a.name = "epx"
 	a.contained = true
-	return a.up(cmd, dir, o, func(up *standalone.Running) error {
+	return a.up(cmd, dir, o, host, func(up *standalone.Running) error {
 		w := cmd.OutOrStdout()
-		if err := a.print(w, up, func() { announceContainer(w, up) }); err != nil {
+		if err := a.print(w, up, func() { a.announceContainer(w, up) }); err != nil {
 			return err
 		}
 		// Reading the files keeps a slow log driver from blocking the programs.
@@ -52,12 +52,14 @@ func (a *app) upContained(cmd *cobra.Command, dir standalone.Dir, o standalone.O
 }
 
 // announceContainer prints no password and no link to the console, because a container's output is often collected.
-func announceContainer(w io.Writer, up *standalone.Running) {
+func (a *app) announceContainer(w io.Writer, up *standalone.Running) {
 	const epx = "docker exec CONTAINER epx"
 	fmt.Fprintf(w, "\nepx is ready. These URLs work on the host if each port is published under its own number.\n")
 	fmt.Fprintf(w, "  Gateway   %s (%s url adds the credentials)\n", up.Gateway, epx)
 	fmt.Fprintf(w, "  API       %s (%s env prints its token)\n", up.API, epx)
-	fmt.Fprintf(w, "  Console   %s (%s console prints a link)\n\n", up.Console, epx)
+	fmt.Fprintf(w, "  Console   %s (%s console prints a link)\n", up.Console, epx)
+	a.announceOpened(w, up)
+	fmt.Fprintln(w)
 	if up.Site == "" {
 		fmt.Fprintf(w, "Next, run:\n  docker exec -i CONTAINER epx import - --source acme <list.txt\n  curl -x \"$(%s url)\" https://example.com/\n\n", epx)
 		return

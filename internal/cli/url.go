@@ -30,6 +30,10 @@ func (a *app) urlCommand() *cobra.Command {
 			if g.inCluster() {
 				fmt.Fprintln(a.notes, "This URL works only inside the cluster. From here, use epx run or epx forward.")
 			}
+			if g.api.localGateway != "" && !socks {
+				g.url = g.public
+				fmt.Fprintln(a.notes, "This URL needs a client that can use TLS to a proxy, and that trusts its certificate. epx run and epx forward need neither.")
+			}
 			if socks && g.url.Scheme == "https" {
 				return usagef("--socks5 does not work with a gateway that uses TLS")
 			} else if socks {

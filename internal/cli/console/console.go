@@ -32,6 +32,8 @@ type Options struct {
 	Namespace string
 	// HomeNamespace is where to look for pools and Budgets, besides the namespaces of proxies, if the user may not list them cluster-wide.
 	HomeNamespace string
+	// EventLogs are the files with the conclusions about sites, the oldest first. Only epx up and epx serve have them.
+	EventLogs []string
 	// Key verifies the links that Link makes. It is required and secret.
 	Key []byte
 	// ReadOnly removes all actions, including the one that shows the gateway's password.

@@ -28,6 +28,7 @@ func resultFilters() []string { return []string{"", "banned", "rate_limited", "f
 
 // siteFeeds are what only the page of one site needs.
 type siteFeeds struct {
+	pastFeeds
 	exits *feed[client.Activity]
 	// history is by window.Name, and requests by result.
 	history  map[string]*feed[[]client.UsageStep]
@@ -36,6 +37,7 @@ type siteFeeds struct {
 
 func (c *Console) newSiteFeeds(host string) *siteFeeds {
 	f := &siteFeeds{history: map[string]*feed[[]client.UsageStep]{}, requests: map[string]*feed[client.RecentRequests]{}}
+	f.pastFeeds = c.newPastFeeds(host)
 	f.exits = &feed[client.Activity]{what: "current traffic", fetch: func(ctx context.Context) (client.Activity, error) {
 		now, err := c.o.API.Activity(ctx, client.ActivityQuery{By: client.ActivityByExit, Site: host, Limit: busiestExits})
 		now.Rows = slices.DeleteFunc(now.Rows, func(r client.ActivityRow) bool { return c.hides(r.Key) })
@@ -180,6 +182,7 @@ func sitePage(v *view) any {
 		"Timeline": newTimeline(readAPI(v, f.history[v.Window.Name]), v.Window.length, v.Window.siteStep),
 		"Groups":   pageOf(v, "groups", siteGroups(fromAPI(v, v.c.feeds.groups), site, cooldowns, now.Total.Groups), 8),
 		"Budgets":  peek(v, v.c.feeds.budgets).value, "Cooldowns": pageOf(v, "cooldowns", cooldowns, 10),
+		"Hours": pageOf(v, "hours", fromAPI(v, f.hours), pastRows), "Events": pageOf(v, "events", fromAPI(v, f.events), pastRows),
 		"Recent": fromAPI(v, f.requests[result]), "Result": result, "Results": resultFilters(),
 	}
 }

@@ -35,6 +35,22 @@ func (d describer) conclusions() (clauses []string) {
 	return clauses
 }
 
+// conclusionNames leaves out a test that is still under way.
+func (d describer) conclusionNames() (names []string) {
+	for _, f := range d.row.Findings {
+		if f.Conclusion != string(gatewayapi.Testing) {
+			names = append(names, f.Conclusion)
+		}
+	}
+	for _, g := range d.row.BlockedGroups {
+		names = append(names, "blocks "+g.Namespace+"/"+g.Group)
+	}
+	for _, g := range d.row.BannedGroups {
+		names = append(names, "has banned "+g)
+	}
+	return names
+}
+
 // outdated reports whether f says that the site is down, although another gateway or namespace has since seen the site come back.
 func (d describer) outdated(f client.SiteFinding) bool {
 	return f.Conclusion == string(gatewayapi.Down) && slices.ContainsFunc(d.row.Findings, func(other client.SiteFinding) bool {

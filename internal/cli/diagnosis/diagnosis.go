@@ -16,6 +16,8 @@ type Site struct {
 	// Behaviour says what the site does, without a subject, such as "limits the rate (503)". Effects says what that means for the crawl,
 	// and Evidence what the site has responded with. Each can be empty.
 	Behaviour, Effects, Evidence string
+	// Conclusions name what is known of the site, and do not change with its figures.
+	Conclusions []string
 	// Stalled says that the crawl stands still, or that its requests have waited for long.
 	Stalled bool
 }
@@ -27,11 +29,12 @@ func Describe(row *client.ActivityRow, shorten func(string) string) Site {
 		d.seen = *row.Inspected
 	}
 	return Site{
-		Host:      row.Key,
-		Behaviour: join(append(d.conclusions(), d.deadHost(), d.blockedGroups(), d.bannedGroups(), d.banRate())...),
-		Effects:   join(d.bans(), d.blockedRequests(), d.refusals(), d.cooldowns(), d.pace(), d.oneExit(), d.tier(), d.unserved(), d.waits(), d.handshake()),
-		Evidence:  Evidence(row),
-		Stalled:   d.standsStill() || d.longestWait() >= longWait,
+		Host:        row.Key,
+		Behaviour:   join(append(d.conclusions(), d.deadHost(), d.blockedGroups(), d.bannedGroups(), d.banRate())...),
+		Effects:     join(d.bans(), d.blockedRequests(), d.refusals(), d.cooldowns(), d.pace(), d.oneExit(), d.tier(), d.unserved(), d.waits(), d.handshake()),
+		Evidence:    Evidence(row),
+		Conclusions: d.conclusionNames(),
+		Stalled:     d.standsStill() || d.longestWait() >= longWait,
 	}
 }
 

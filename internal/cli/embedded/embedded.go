@@ -4,6 +4,7 @@ package embedded
 
 import (
 	"context"
+	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -28,6 +29,7 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease"
 	"github.com/egress-proxies/egress-proxies-operator/internal/lease/store"
 	"github.com/egress-proxies/egress-proxies-operator/internal/platform/authority"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/certfile"
 	"github.com/egress-proxies/egress-proxies-operator/internal/server"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
@@ -58,6 +60,10 @@ type Options struct {
 	Inputs
 	// Listen and APIListen are the addresses of the gateway and the API. Port 0 picks a free port.
 	Listen, APIListen netip.AddrPort
+	// Public is nil unless other machines are served.
+	Public *Public
+	// EngineMetrics and GatewayMetrics are the addresses of those metrics, or empty.
+	EngineMetrics, GatewayMetrics string
 	// Token is the administrator's, and Tokens has the other principals.
 	Token, GatewayToken string
 	Tokens              server.Tokens
@@ -72,16 +78,25 @@ type Options struct {
 	Notify func(string)
 }
 
+// Public describes the second listeners of the gateway and the API, which have TLS.
+type Public struct {
+	Listen, APIListen netip.AddrPort
+	CertFile, KeyFile string
+	// GatewayURL is what the API tells its clients.
+	GatewayURL string
+}
+
 // Instance is a running engine with its gateway.
 type Instance struct {
 	// API and Gateway are URLs without credentials. Client is the administrator's.
 	API, Gateway string
 	Client       *client.Client
 
-	o      Options
-	engine *engine.Engine
-	loader *engine.Loader
-	probes *probeLog
+	o        Options
+	engine   *engine.Engine
+	loader   *engine.Loader
+	probes   *probeLog
+	recorder recorder
 	// stops end the parts, in the order of their starts. stopGateway is among them.
 	stops       []func()
 	stopGateway func()
@@ -116,15 +131,22 @@ func (in *Instance) start(ctx context.Context) (err error) {
 	if err := in.startAPI(ctx); err != nil {
 		return err
 	}
+	if err := in.serveMetrics(ctx); err != nil {
+		return err
+	}
 	return in.startGateway(ctx, clients)
 }
 
 func (in *Instance) startEngine(ctx context.Context) (err error) {
 	o := &in.o
 	in.probes = newProbeLog(health.NewProber(health.ProberOptions{DialPolicy: upstream.RefuseInternal(loopback)}))
+	proxies := fleet.NewStore()
+	if in.recorder, err = in.newRecorder(proxies); err != nil {
+		return err
+	}
 	in.engine, err = engine.New(engine.Options{
-		Fleet: fleet.NewStore(), Clock: clock.RealClock{}, Log: o.Log, UsageStore: o.UsageStore,
-		Lease: lease.Options{Store: o.LeaseStore, StoreSecret: o.StoreSecret}, Health: health.Options{Prober: in.probes},
+		Fleet: proxies, Clock: clock.RealClock{}, Log: o.Log, UsageStore: o.UsageStore,
+		Lease: lease.Options{Store: o.LeaseStore, StoreSecret: o.StoreSecret}, Health: health.Options{Prober: in.probes, Metrics: in.recorder},
 	})
 	if err != nil {
 		return err
@@ -163,9 +185,13 @@ func (in *Instance) load(objects *Objects) {
 
 func (in *Instance) startAPI(ctx context.Context) error {
 	o := &in.o
+	gatewayURL := in.Gateway
+	if o.Public != nil {
+		gatewayURL = o.Public.GatewayURL
+	}
 	api, err := in.engine.API(server.Options{
-		Token: o.Token, Tokens: o.Tokens, RequireAuth: true, Log: o.Log.WithName("discovery"),
-		Gateway:    server.GatewayOptions{Token: o.GatewayToken, URL: in.Gateway, ExternalAllow: loopback},
+		Token: o.Token, Tokens: o.Tokens, RequireAuth: true, Metrics: in.recorder, Log: o.Log.WithName("discovery"),
+		Gateway:    server.GatewayOptions{Token: o.GatewayToken, URL: gatewayURL, ExternalAllow: loopback},
 		Inspection: server.InspectionOptions{Authority: o.Authority},
 	})
 	if err != nil {
@@ -182,6 +208,24 @@ func (in *Instance) startAPI(ctx context.Context) error {
 		return err
 	}
 	in.stops = append(in.stops, func() { _ = in.Client.Close(context.WithoutCancel(ctx)) })
+	return in.startPublicAPI(ctx, api)
+}
+
+func (in *Instance) startPublicAPI(ctx context.Context, api *server.API) error {
+	p := in.o.Public
+	if p == nil {
+		return nil
+	}
+	pair, err := certfile.Load(p.CertFile, p.KeyFile, clock.RealClock{}, in.o.Log.WithName("certificates"))
+	if err != nil {
+		return fmt.Errorf("--tls-cert-file: %w", err)
+	}
+	listener := api.Listener(p.APIListen.String(), &tls.Config{GetCertificate: pair.GetCertificate, MinVersion: tls.VersionTLS12})
+	in.run(ctx, pair.Start)
+	in.run(ctx, listener.Start)
+	if _, err := listener.Addr(ctx); err != nil {
+		return fmt.Errorf("--api-tls-listen: %w", err)
+	}
 	return nil
 }
 
@@ -193,7 +237,14 @@ func (in *Instance) startGateway(ctx context.Context, clients net.Listener) (err
 			return fmt.Errorf("--site-ca-file: %w", err)
 		}
 	}
-	gateway := egressgateway.Embedded{Listener: clients, API: in.API, Token: o.GatewayToken, Destinations: o.Destinations, SiteRoots: roots, Log: o.GatewayLog}
+	gateway := egressgateway.Embedded{
+		Listener: clients, API: in.API, Token: o.GatewayToken, Destinations: o.Destinations, SiteRoots: roots, MetricsListen: o.GatewayMetrics, Log: o.GatewayLog,
+	}
+	if p := o.Public; p != nil {
+		gateway.TLSListen = p.Listen.String()
+		gateway.CertFile = p.CertFile
+		gateway.KeyFile = p.KeyFile
+	}
 	in.stopGateway = in.run(ctx, gateway.Run)
 	access, err := in.Client.Access(ctx)
 	if err != nil {

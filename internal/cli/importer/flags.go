@@ -19,6 +19,11 @@ const (
 	ownSource = "list"
 )
 
+// IsPath reports whether a value of ProxiesFlag names a file.
+func IsPath(location string) bool {
+	return location != "" && location != "-" && location != fromEnvironment && !strings.Contains(location, "://")
+}
+
 // Flags are those of the list of epx run and epx serve.
 type Flags struct {
 	o        options

@@ -33,17 +33,23 @@ func (s *supervisor) reservePort() (int, error) {
 // listenAddress decides where a child listens: at the flag's address, else on the port of earlier starts, else on the first free
 // port from first, which it stores in kept.
 func (s *supervisor) listenAddress(ctx context.Context, flag string, given netip.AddrPort, kept *int, first int) (netip.AddrPort, error) {
+	return s.listenAddressOn(ctx, netip.MustParseAddr("127.0.0.1"), flag, given, kept, first)
+}
+
+// listenAddressOn is listenAddress with another default host than loopback.
+func (s *supervisor) listenAddressOn(ctx context.Context, host netip.Addr, flag string, given netip.AddrPort, kept *int, first int) (netip.AddrPort, error) {
+	at := func(port int) string { return net.JoinHostPort(host.String(), strconv.Itoa(port)) }
 	if given.IsValid() && given.Port() == 0 {
 		port, err := s.reservePort()
 		return netip.AddrPortFrom(given.Addr(), uint16(port)), err //nolint:gosec // a port fits
 	}
 	if !given.IsValid() {
 		for port := first; *kept == 0 && port < first+portsTried; port++ {
-			if checkFree(ctx, loopback(port)) == nil {
+			if checkFree(ctx, at(port)) == nil {
 				*kept = port
 			}
 		}
-		if given, _ = netip.ParseAddrPort(loopback(*kept)); given.Port() == 0 {
+		if given, _ = netip.ParseAddrPort(at(*kept)); given.Port() == 0 {
 			return given, fmt.Errorf("no port from %d to %d is free; pass %s", first, first+portsTried-1, flag)
 		}
 	}
@@ -59,6 +65,12 @@ func checkFree(ctx context.Context, address string) error {
 		return err
 	}
 	return l.Close()
+}
+
+// boundAt returns the address that was asked for, with the port that l has got.
+func boundAt(wanted netip.AddrPort, l net.Listener) netip.AddrPort {
+	bound, _ := netip.ParseAddrPort(l.Addr().String())
+	return netip.AddrPortFrom(wanted.Addr(), bound.Port())
 }
 
 // urlOf returns the URL at which this host reaches a listener.

@@ -42,7 +42,7 @@ func (s *supervisor) kubeClient() (kube.Client, error) {
 
 // startConsole serves the console at ConsoleListen or on a free loopback port until ctx ends. objects is nil without Kubernetes.
 func (s *supervisor) startConsole(ctx context.Context, objects kube.Client, api *client.Client) error {
-	o := console.Options{Key: s.state.consoleKey(), Kube: objects, API: api}
+	o := console.Options{Key: s.state.consoleKey(), Kube: objects, API: api, EventLogs: s.dir.EventLogs()}
 	c, err := console.New(o)
 	if err != nil {
 		return err
@@ -52,8 +52,8 @@ func (s *supervisor) startConsole(ctx context.Context, objects kube.Client, api 
 	if err != nil {
 		return fmt.Errorf("starting the console: %w; choose another address with --console-listen", err)
 	}
-	bound, _ := netip.ParseAddrPort(l.Addr().String())
-	s.running.Console, s.running.consoleKey = urlOf(netip.AddrPortFrom(listen.Addr(), bound.Port())), o.Key
+	s.running.Console = urlOf(boundAt(listen, l))
+	s.running.consoleKey = o.Key
 	go func() {
 		if err := c.Serve(ctx, l); err != nil {
 			fmt.Fprintln(s.Notes, "The console has stopped:", err)

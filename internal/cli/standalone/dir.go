@@ -32,6 +32,7 @@ const (
 	proxiesDir     = "proxies"
 	importsDir     = "imports"
 	problemsFile   = "problems.json"
+	flagsFile      = "flags.json"
 
 	installationsFile = "installations.jsonl"
 )
@@ -114,6 +115,9 @@ type state struct {
 	GatewayPort int `json:"gatewayPort,omitempty"`
 	APIPort     int `json:"apiPort,omitempty"`
 	SitePort    int `json:"sitePort,omitempty"`
+	// These are the ports for other machines.
+	PublicGatewayPort int `json:"publicGatewayPort,omitempty"`
+	PublicAPIPort     int `json:"publicAPIPort,omitempty"`
 	// ProvidersDigest is that of the generated providers file. It tells whether the user has edited the file.
 	ProvidersDigest string `json:"providersDigest,omitempty"`
 }
@@ -176,7 +180,7 @@ func (d Dir) wipe() (kept []string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	own := []string{etcdDir, leasesFile, usageFile, socketDir, keysDir, logsDir, proxiesDir, kubeconfigFile, runningFile, installationsFile, importsDir, problemsFile}
+	own := []string{etcdDir, leasesFile, usageFile, socketDir, keysDir, logsDir, proxiesDir, kubeconfigFile, runningFile, installationsFile, importsDir, problemsFile, flagsFile}
 	if data, err := os.ReadFile(d.Providers()); err == nil && digest(data) == s.ProvidersDigest {
 		own = append(own, providersFile)
 	}

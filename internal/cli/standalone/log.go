@@ -1,6 +1,7 @@
 package standalone
 
 import (
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -27,6 +28,18 @@ type logFile struct {
 func openLog(dir, name string) (*logFile, error) {
 	l := &logFile{path: filepath.Join(dir, name+".log")}
 	return l, l.open()
+}
+
+// EventsLog is the name of the log of what has needed attention, and of the conclusions about sites.
+const EventsLog = "events"
+
+// OpenEvents opens that log for the rest of the process. Several goroutines may write to it.
+func (d Dir) OpenEvents() (io.Writer, error) { return openLog(d.Logs(), EventsLog) }
+
+// EventLogs returns the paths of that log, the older one first.
+func (d Dir) EventLogs() []string {
+	current := d.path(logsDir, EventsLog+".log")
+	return []string{current + ".1", current}
 }
 
 func (l *logFile) open() (err error) {

@@ -44,6 +44,9 @@ type Running struct {
 	API     string `json:"api"`
 	Gateway string `json:"gateway"`
 	Console string `json:"console"`
+	// Metrics is their URL, and empty if they are not served. Public is nil unless other machines are.
+	Metrics string  `json:"metrics,omitempty"`
+	Public  *Public `json:"public,omitempty"`
 	// Site is the URL of the demo's site, and empty without a demo.
 	Site string `json:"site,omitempty"`
 	// HTTPSSite is the URL of the same site with HTTPS.

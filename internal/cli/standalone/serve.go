@@ -69,8 +69,13 @@ func (s *supervisor) startEmbedded(ctx context.Context, read ReadInputs) (instan
 		return nil, err
 	}
 	s.running = Running{PID: os.Getpid(), Command: ServeCommand, Token: s.state.DiscoveryToken, ReadsTokens: true}
-	if err := s.startDemo(ctx); err != nil {
+	if err := s.configureOptional(ctx); err != nil {
 		return nil, err
+	}
+	o.EngineMetrics = s.metrics.operator
+	o.GatewayMetrics = s.metrics.gateway
+	if p := s.Public; p.Host != "" {
+		o.Public = &embedded.Public{Listen: p.Listen, APIListen: p.APIListen, CertFile: p.CertFile, KeyFile: p.KeyFile, GatewayURL: s.running.GatewayURL()}
 	}
 	// The state is written afterwards, so that a start with an invalid file does not claim the directory.
 	if o.Inputs, err = read(&s.running); err != nil {

@@ -1,6 +1,7 @@
 package standalone
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"os/signal"
 	"runtime"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/demosite"
@@ -26,6 +28,9 @@ type Options struct {
 	Listen, APIListen netip.AddrPort
 	// ConsoleListen is the address of the console. The default is a free loopback port.
 	ConsoleListen netip.AddrPort
+	// MetricsListen is the address of the metrics. The default is not to serve them.
+	MetricsListen netip.AddrPort
+	Public        PublicOptions
 	// OperatorArgs and GatewayArgs follow the supervisor's own arguments, and so override them.
 	OperatorArgs, GatewayArgs []string
 	// Notes gets progress and restarts.
@@ -44,6 +49,7 @@ type supervisor struct {
 	problems *problems
 	state    state
 	running  Running
+	metrics  metricsSources
 	operator *child
 	stops    []func()
 }
@@ -126,6 +132,9 @@ func (s *supervisor) open() error {
 }
 
 func (s *supervisor) start(ctx context.Context) error {
+	if slices.ContainsFunc(s.OperatorArgs, func(arg string) bool { return strings.Contains(arg, "-discovery-tls-cert-file") }) {
+		return errors.New("--operator-arg: the gateway and epx call the operator's own port without TLS; to serve other machines, use --public-host with --tls-cert-file")
+	}
 	paths, err := findPrograms(ctx, s.Notes)
 	if err != nil {
 		return err
@@ -181,7 +190,7 @@ func (s *supervisor) configure(ctx context.Context) (gateway, api netip.AddrPort
 		return gateway, api, err
 	}
 	s.running = Running{PID: os.Getpid(), API: urlOf(api), Gateway: urlOf(gateway), Token: s.state.DiscoveryToken}
-	if err := s.startDemo(ctx); err != nil {
+	if err := s.configureOptional(ctx); err != nil {
 		return gateway, api, err
 	}
 	if err := s.dir.ensureTokens(ctx); err != nil {
@@ -192,6 +201,16 @@ func (s *supervisor) configure(ctx context.Context) (gateway, api netip.AddrPort
 		return gateway, api, err
 	}
 	return gateway, api, writeJSON(s.dir.path(stateFile), s.state)
+}
+
+// configureOptional prepares the parts that both commands have only on request.
+func (s *supervisor) configureOptional(ctx context.Context) error {
+	for _, step := range []func(context.Context) error{s.configurePublic, s.serveMetrics, s.startDemo} {
+		if err := step(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // startDemo starts the demo's site if the data directory is a demo.
@@ -260,9 +279,9 @@ func (s *supervisor) restartOperator(ctx context.Context, arg string) error {
 func (s *supervisor) operatorProgram(path string, listen netip.AddrPort) program {
 	args := []string{
 		"--providers-config=" + s.dir.Providers(), "--lease-store=file://" + s.dir.path(leasesFile),
-		"--discovery-bind-address=" + listen.String(), "--gateway-url=" + s.running.Gateway, "--require-auth", "--token-file=" + s.dir.tokens(),
+		"--discovery-bind-address=" + listen.String(), "--gateway-url=" + s.running.GatewayURL(), "--require-auth", "--token-file=" + s.dir.tokens(),
 		"--inspect-ca-cert-file=" + s.dir.caCertificate(), "--inspect-ca-key-file=" + s.dir.caKey(), "--inspect-allow-tenant-trust",
-		"--metrics-bind-address=0", "--health-probe-bind-address=0", "--log-format=console",
+		"--metrics-bind-address=" + cmp.Or(s.metrics.operator, "0"), "--health-probe-bind-address=0", "--log-format=console",
 		// The installation's ID must not depend on a service account's file, which exists if epx up runs in a Pod.
 		"--leader-election-namespace=default",
 		// The only tenant is this host's user, whose External proxies may well be tunnels on loopback.
@@ -270,6 +289,12 @@ func (s *supervisor) operatorProgram(path string, listen netip.AddrPort) program
 	}
 	if s.state.Demo {
 		args = append(args, "--drift-poll=1s", "--drain-timeout=5s")
+	}
+	if s.metrics.operator != "" {
+		args = append(args, "--metrics-secure=false")
+	}
+	if s.running.Public != nil {
+		args = append(args, "--gateway-api-bind-address="+s.Public.APIListen.String(), "--gateway-api-cert-dir="+s.dir.publicFiles())
 	}
 	return program{
 		name: "operator", path: path, dir: string(s.dir), args: append(args, s.OperatorArgs...), grace: 30 * time.Second,
@@ -285,7 +310,10 @@ func (s *supervisor) operatorProgram(path string, listen netip.AddrPort) program
 }
 
 func (s *supervisor) gatewayProgram(path string, listen netip.AddrPort, api *client.Client) program {
-	args := []string{"--api=" + s.running.API, "--listen=" + listen.String(), "--drain-timeout=2s"}
+	args := []string{"--api=" + s.running.API, "--listen=" + listen.String(), "--drain-timeout=2s", "--metrics-listen=" + s.metrics.gateway}
+	if s.running.Public != nil {
+		args = append(args, "--tls-listen="+s.Public.Listen.String(), "--tls-cert-file="+s.dir.publicCertificate(), "--tls-key-file="+s.dir.publicKey())
+	}
 	if s.state.Demo {
 		args = append(args, "--allow-destinations=127.0.0.0/8", "--site-ca-file="+s.dir.DemoCertificate())
 	}

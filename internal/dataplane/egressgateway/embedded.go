@@ -24,7 +24,9 @@ type Embedded struct {
 	// Destinations and SiteRoots are as --allow-destinations and --site-ca-file. Both can be nil.
 	Destinations []netip.Prefix
 	SiteRoots    *x509.CertPool
-	Log          logr.Logger
+	// These are as the flags of the same names, and can be empty.
+	TLSListen, CertFile, KeyFile, MetricsListen string
+	Log                                         logr.Logger
 }
 
 // Run serves until ctx ends, and returns after the gateway has sent its last report.
@@ -32,6 +34,10 @@ func (e Embedded) Run(ctx context.Context) error {
 	o := &options{}
 	o.flags() // it sets the defaults
 	o.listen = e.Listener.Addr().String()
+	o.tlsListen = e.TLSListen
+	o.certFile = e.CertFile
+	o.keyFile = e.KeyFile
+	o.metricsListen = e.MetricsListen
 	o.drain = embeddedDrain
 	o.gateway.API = e.API
 	o.gateway.Token = e.Token

@@ -1,0 +1,120 @@
+package attention
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/wait"
+)
+
+const (
+	// queueLength bounds the messages that wait for a receiver.
+	queueLength = 100
+	postTimeout = 15 * time.Second
+)
+
+// plainText defuses the markup with which chat services mention people and hide links.
+var plainText = strings.NewReplacer("<", "‹", ">", "›", "@", "(at)", "](", "] (")
+
+// Webhook posts messages in their order, as {"text": "..."}. Some chat services reject any other field. No error shows its URL.
+type Webhook struct {
+	url    string
+	client *http.Client
+	queue  chan string
+	// retries spreads the tries of one message over about five minutes.
+	retries wait.Backoff
+}
+
+// NewWebhook returns a Webhook that posts nothing until Run is called. Its error continues a sentence about the URL.
+func NewWebhook(target string) (*Webhook, error) {
+	if u, err := url.Parse(target); err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
+		return nil, errors.New("must be a URL that begins with https:// or http://")
+	}
+	// A redirect would turn the POST into a GET, and lose the message without an error.
+	stay := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	return &Webhook{
+		url: target, client: &http.Client{Timeout: postTimeout, CheckRedirect: stay}, queue: make(chan string, queueLength),
+		retries: wait.Backoff{Duration: time.Second, Factor: 4, Steps: 6},
+	}, nil
+}
+
+// Post queues a message, and never blocks.
+func (w *Webhook) Post(text string) error {
+	select {
+	case w.queue <- text:
+		return nil
+	default:
+		return fmt.Errorf("%d earlier ones are waiting", queueLength)
+	}
+}
+
+// Run posts until ctx ends. It calls failed for each message that it gives up.
+func (w *Webhook) Run(ctx context.Context, failed func(error)) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case text := <-w.queue:
+			if err := w.deliver(ctx, text); err != nil && ctx.Err() == nil {
+				failed(err)
+			}
+		}
+	}
+}
+
+// rejectedError is the status of a response that is no success.
+type rejectedError int
+
+func (e rejectedError) Error() string { return fmt.Sprint("the receiver responded with ", int(e)) }
+
+func (w *Webhook) deliver(ctx context.Context, text string) (last error) {
+	_ = wait.ExponentialBackoffWithContext(ctx, w.retries, func(ctx context.Context) (bool, error) {
+		last = w.send(ctx, text)
+		status, rejected := errors.AsType[rejectedError](last)
+		return last == nil || rejected && status < http.StatusInternalServerError && status != http.StatusTooManyRequests, nil
+	})
+	return last
+}
+
+func (w *Webhook) send(ctx context.Context, text string) error {
+	body, err := json.Marshal(map[string]string{"text": plainText.Replace(text)})
+	if err != nil {
+		return err
+	}
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, w.url, bytes.NewReader(body))
+	if err != nil {
+		return errors.New("the URL is invalid")
+	}
+	req.Header.Set("Content-Type", "application/json")
+	res, err := w.client.Do(req)
+	if err != nil {
+		return withoutURL(err)
+	}
+	_ = res.Body.Close()
+	if res.StatusCode/100 != 2 {
+		return rejectedError(res.StatusCode)
+	}
+	return nil
+}
+
+// withoutURL also leaves out the host, which some services make the secret, and the receiver's own text.
+func withoutURL(err error) error {
+	if _, unresolved := errors.AsType[*net.DNSError](err); unresolved {
+		return errors.New("the receiver's name cannot be resolved")
+	}
+	if timeout, ok := errors.AsType[net.Error](err); ok && timeout.Timeout() {
+		return errors.New("the receiver did not respond in time")
+	}
+	if failure, ok := errors.AsType[*net.OpError](err); ok {
+		return failure.Err
+	}
+	return errors.New("the receiver closed the connection, has an untrusted certificate, or does not speak HTTP")
+}
