@@ -173,6 +173,7 @@ func TestRunWithAList_GetsEveryPageFromNginxWithNothingButEpx(t *testing.T) {
 	if r.code != 0 || strings.Count(r.stdout, "200\n") != 80 || !strings.Contains(r.stderr, "epx: 80 pages, 0 blocked, 0 failed; ") {
 		t.Errorf("%+v", r)
 	}
+	r.reads(t, 0, "epx: 127.0.0.2 ", "(503)")
 	seen, _ := os.ReadFile(log)
 	if strings.Count(string(seen), "127.0.76.") != strings.Count(string(seen), "\n") || !strings.Contains(string(seen), " 503\n") {
 		t.Errorf("nginx has seen another address than those of the proxies, or has limited nothing:\n%s", seen)
@@ -202,6 +203,9 @@ func TestRunWithAList_HidesItsSecretsAndSumsUp(t *testing.T) {
 	}
 	u.expect(0, "127.0.77.1", append(run, "--forward", "--", "sh", "-c", `case $http_proxy in *@*) exit 1; esac; curl -s "$0"`, site)...)
 	u.expect(0, "ended without using the gateway", append(run, "--", "true")...)
+	u.expect(0, "destination_prohibited, such as one for 127.0.0.2; a local", "run", "--proxies=env", "--probe-url="+site, "--", "curl", "-s", site)
+	u.expect(2, "--proxies can be given only once", append(run, "--proxies=other.txt", "--", "true")...)
+	u.expect(2, "belongs after --proxies", "run", "-f", u.write("list.txt", vendor.list()), "--", "true")
 	u.expect(127, "not found", append(run, "--", "no-such-crawler")...)
 	u.expect(2, "--as does not apply", append(run, "--as=team", "--", "true")...)
 	u.expect(2, "no proxy has the attributes", append(run, "--attr=country=de", "--", "true")...)

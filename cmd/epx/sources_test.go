@@ -197,7 +197,7 @@ func crawlOutlastsTheVendorsChanges(in *installation) {
 	} {
 		in.vendor.change(func() { in.vendor.fault = fault })
 		in.awaitText(true, what, "status")
-		in.expect(0, "the list of the source list has not been refreshed since", "status")
+		in.expect(0, "the list has not been refreshed since", "status")
 		goesOn(what)
 	}
 	in.vendor.change(func() { in.vendor.fault = nil })

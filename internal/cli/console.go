@@ -19,8 +19,9 @@ func (a *app) consoleCommand() *cobra.Command {
 		Short: "Open the web console",
 		Long: `Print a link that opens the web console once, within an hour.
 
-epx up serves a console itself. For a cluster, or with --listen, --read-only or
---namespace, this command serves one with your permissions until you stop it.`,
+epx up and epx serve have a console. For another host or a cluster, or with
+--listen, --read-only or --namespace, this command serves one with your
+permissions until you stop it.`,
 		Example: `  epx console
   epx console --context production --read-only`,
 		Args: cobra.NoArgs,

@@ -172,15 +172,17 @@ func (d *doctor) readSites(ctx context.Context) *site.Index {
 	return site.NewIndex(specs)
 }
 
-// siteRoots returns the system's roots, which SSL_CERT_FILE can replace, and the certificate of the demo's site.
+// siteRoots returns the system's roots, which SSL_CERT_FILE can replace, and those that the local installation adds.
 func (d *doctor) siteRoots() *x509.CertPool {
 	roots, err := x509.SystemCertPool()
 	if err != nil {
 		roots = x509.NewCertPool()
 	}
-	if dir, _, _ := d.local(); d.client.demoSite != "" {
-		certificate, _ := os.ReadFile(dir.DemoCertificate()) // Without it, the requests fail and say why.
-		roots.AppendCertsFromPEM(certificate)
+	if dir, up, _ := d.local(); up != nil {
+		for _, path := range []string{dir.DemoCertificate(), dir.SiteCA()} {
+			certificates, _ := os.ReadFile(path) //nolint:gosec // Without these files of the data directory, the requests fail and say why.
+			roots.AppendCertsFromPEM(certificates)
+		}
 	}
 	return roots
 }

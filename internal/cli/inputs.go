@@ -1,11 +1,13 @@
 package cli
 
 import (
+	"bytes"
 	"cmp"
 	"crypto/x509"
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -71,7 +73,7 @@ func (in *inputFlags) read(cmd *cobra.Command, namespace string) (read embedded.
 		read.Files = append(read.Files, embedded.File{Path: path, Data: data})
 	}
 	if read.Objects, err = embedded.Decode(cmd.Context(), read.Files, read.Namespace); err != nil {
-		return read, usagef("%w", err)
+		return read, usagef("%w", withListHint(err, read.Files))
 	}
 	for _, s := range read.Objects.Sites {
 		warn(cmd.ErrOrStderr(), siteWarnings(s)...)
@@ -94,4 +96,12 @@ func (in *inputFlags) readSiteCA(cmd *cobra.Command) ([]byte, error) {
 		err = fmt.Errorf("%s contains no PEM certificate", in.siteCAFile)
 	}
 	return data, err
+}
+
+// withListHint adds to the error about files that one of them may be meant for --proxies.
+func withListHint(err error, files []embedded.File) error {
+	if slices.ContainsFunc(files, func(f embedded.File) bool { return len(f.Data) > 0 && !bytes.Contains(f.Data, []byte("kind")) }) {
+		return fmt.Errorf("%w\nA list of proxies belongs after --proxies, and not after -f.", err) //nolint:revive,staticcheck // a sentence for the user
+	}
+	return err
 }

@@ -30,8 +30,8 @@ func createTokenCommand(a *app) *cobra.Command {
 	var o tokenFlags
 	cmd := &cobra.Command{
 		Use:   "token NAME",
-		Short: "Create a principal of epx up, and limit what it may reach",
-		Long: `Create a principal of epx up, and print its API token. epx run, url, forward
+		Short: "Create a principal of epx up or epx serve, and limit what it may reach",
+		Long: `Create a principal of this host, and print its API token. epx run, url, forward
 and env need only --as NAME. Repeating the command
 replaces the limits within two seconds, and keeps the token.
 

@@ -64,8 +64,8 @@ through an exit. A * in NO_PROXY is ignored. The exit code is the command's.
 
 With --proxies or -f, epx runs the gateway itself until the command ends, and
 then prints a summary. It keeps nothing. The command starts when half of the
-lowest tier works, or any proxy after three seconds. If none works after 20, epx
-exits with 3. The command gets EGRESS_API and DISCOVERY_TOKEN, and no variable
+cheapest proxies work. After three seconds, one is enough, and with none after 20,
+epx exits with 3. The command gets EGRESS_API and DISCOVERY_TOKEN, and no variable
 that begins with EGRESS_LIST_.
 
 With --as, it removes DISCOVERY_TOKEN, GATEWAY_TOKEN, KUBECONFIG and EPX_DATA_DIR.

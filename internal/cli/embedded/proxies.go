@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -128,7 +129,10 @@ func (l *probeLog) commonest(proxies []*fleet.Proxy) *NoneWorksError {
 		counts[result.Reason]++
 		if counts[result.Reason] > found.Failing {
 			found.Failing = counts[result.Reason]
-			found.Message = p.Endpoint.Address() + ": " + result.Message
+			found.Message = result.Message
+			if address := p.Endpoint.Address(); !strings.Contains(result.Message, address) {
+				found.Message = address + ": " + result.Message
+			}
 		}
 	}
 	return found

@@ -26,15 +26,16 @@ func IsPath(location string) bool {
 
 // Flags are those of the list of epx run and epx serve.
 type Flags struct {
-	o        options
-	location string
+	o options
+	// locations has several only by mistake. The last would otherwise replace the others without a word.
+	locations []string
 	// reading has the flags that describe the list.
 	reading *pflag.FlagSet
 }
 
 // Register adds the flags to cmd. --refresh is only for a command that stays up.
 func (f *Flags) Register(cmd *cobra.Command, withRefresh bool) {
-	cmd.Flags().StringVar(&f.location, ProxiesFlag, "", "`LIST` of proxies, in a format of epx import: a file, a URL, or env for the URL in "+envURL)
+	cmd.Flags().StringArrayVar(&f.locations, ProxiesFlag, nil, "`LIST` of proxies, in a format of epx import: a file, a URL, or env for the URL in "+envURL)
 	f.reading = pflag.NewFlagSet("list", pflag.ContinueOnError)
 	f.o.registerReading(f.reading)
 	if withRefresh {
@@ -47,7 +48,7 @@ func (f *Flags) Register(cmd *cobra.Command, withRefresh bool) {
 // Stray returns the name of a flag that describes a list although there is none, or "".
 func (f *Flags) Stray() (name string) {
 	f.reading.VisitAll(func(flag *pflag.Flag) {
-		if flag.Changed && f.location == "" {
+		if flag.Changed && len(f.locations) == 0 {
 			name = flag.Name
 		}
 	})
@@ -56,9 +57,12 @@ func (f *Flags) Stray() (name string) {
 
 // Open reads the list, and keeps its objects in memory. Its errors are like those of Command.
 func (f *Flags) Open(cmd *cobra.Command, namespace string) (*List, error) {
-	o, args := &f.o, []string{f.location}
+	if len(f.locations) > 1 {
+		return nil, invalidf("--%s can be given only once; join the lists, or declare further proxies in a file for -f", ProxiesFlag)
+	}
+	o, args := &f.o, f.locations
 	o.source = ownSource
-	if f.location == fromEnvironment {
+	if args[0] == fromEnvironment {
 		args = nil
 		if strings.TrimSpace(os.Getenv(envURL)) == "" {
 			return nil, invalidf("--%s %s needs the list's URL in %s", ProxiesFlag, fromEnvironment, envURL)

@@ -124,8 +124,8 @@ func (l *List) Follow(ctx context.Context, api *client.Client, notify, report fu
 		case ctx.Err() != nil:
 			return
 		case err != nil:
-			report(fmt.Sprintf("the list of the source %s has not been refreshed since %s, so its earlier proxies stay in use: %v",
-				l.o.source, succeeded.Format(time.DateTime), err))
+			report(fmt.Sprintf("%s has not been refreshed since %s, so its earlier proxies stay in use: %v",
+				l.name(), succeeded.Format(time.DateTime), err))
 			continue
 		case len(p.edits()) > 0:
 			notify(p.refreshSentence())
@@ -133,6 +133,13 @@ func (l *List) Follow(ctx context.Context, api *client.Client, notify, report fu
 		succeeded = time.Now()
 		report("")
 	}
+}
+
+func (l *List) name() string {
+	if l.o.source == ownSource {
+		return "the list"
+	}
+	return "the list " + l.o.source
 }
 
 // watch sends saved whenever the file at path has a new content, and once at the start.

@@ -71,6 +71,9 @@ func (d Dir) Providers() string { return d.path(providersFile) }
 // DemoCertificate returns the path of the certificate of the demo's HTTPS site.
 func (d Dir) DemoCertificate() string { return d.path(keysDir, "demo-site.crt") }
 
+// SiteCA returns the path of the certificates with which epx serve verifies sites, besides the system's.
+func (d Dir) SiteCA() string { return d.path(keysDir, "site-ca.crt") }
+
 // Logs returns the directory with one log for each program.
 func (d Dir) Logs() string { return d.path(logsDir) }
 

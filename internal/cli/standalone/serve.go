@@ -89,6 +89,9 @@ func (s *supervisor) startEmbedded(ctx context.Context, read ReadInputs) (instan
 	if err := writeJSON(s.dir.path(stateFile), s.state); err != nil {
 		return nil, err
 	}
+	if err := writeFile(s.dir.SiteCA(), o.SiteCA); err != nil {
+		return nil, err
+	}
 	if err := s.openKeys(ctx, &o); err != nil {
 		return nil, err
 	}
