@@ -75,7 +75,13 @@ func (b *budgetFlags) budget(name string) (*v1alpha1.Budget, error) {
 	if len(validation.IsDNS1123Subdomain(name)) > 0 {
 		return nil, usagef("NAME must be lowercase letters, digits, hyphens and dots, and begin and end with a letter or digit")
 	}
-	if slices.Contains(b.principals, "") {
+	var principals []string
+	for _, list := range b.principals {
+		for name := range strings.SplitSeq(list, ",") {
+			principals = append(principals, strings.TrimSpace(name))
+		}
+	}
+	if slices.Contains(principals, "") {
 		return nil, usagef("--principal is empty")
 	}
 	selector, err := b.selector()
@@ -83,7 +89,7 @@ func (b *budgetFlags) budget(name string) (*v1alpha1.Budget, error) {
 		return nil, err
 	}
 	object := newBudget(name, selector, b.limit)
-	object.Spec.Principals = slices.Compact(slices.Sorted(slices.Values(b.principals)))
+	object.Spec.Principals = slices.Compact(slices.Sorted(slices.Values(principals)))
 	return object, nil
 }
 

@@ -73,8 +73,10 @@ The rates hold across all gateways. An uninspected tunnel counts as one request.
 	f.DurationVar(&s.cooldown, "cooldown", 0, "how long a banned exit is not used for the site (default: the operator's --cooldown-window)")
 	f.Int32Var(&s.maxTries, "max-tries", site.DefaultMaxTries, "maximum `NUMBER` of tries for a request; 1 turns retries and control requests off")
 	f.StringVar(&s.spec.ControlPath, "control-path", "", "`PATH` of a page that shows whether an exit is banned (default: one that was fetched recently)")
-	f.Func("repeat-posts", "path `PREFIX` of POSTs that only read and may be sent again, such as /graphql; can be repeated", func(prefix string) error {
-		s.spec.RepeatablePosts = append(s.spec.RepeatablePosts, v1alpha1.PathPrefix(prefix))
+	f.Func("repeat-posts", "path `PREFIX` of POSTs that only read and may be sent again, such as /graphql; can be repeated", func(list string) error {
+		for _, prefix := range splitPaths(list) {
+			s.spec.RepeatablePosts = append(s.spec.RepeatablePosts, v1alpha1.PathPrefix(prefix))
+		}
 		return nil
 	})
 	f.Func("refuse", "`KINDS` of request that get 403 instead of an exit: image, font, media, style, script, or all", func(kinds string) error {

@@ -17,3 +17,18 @@ func TestCreateSite_AcceptsTheStatusesThatASiteDoes(t *testing.T) {
 		}
 	}
 }
+
+func TestCreate_ListFlagsTakeCommas(t *testing.T) {
+	for line, want := range map[string]string{
+		"site shop.example --repeat-posts /a,/b --repeat-posts /c": `"repeatablePosts":["/a","/b","/c"]`,
+		"site shop.example --repeat-posts /map/52.5,13.4":          `"repeatablePosts":["/map/52.5,13.4"]`,
+		"site shop.example --forbidden-path /a*,/b":                `"pathPrefix":"/a"},"result":"ok"},{"match":{"status":[403],"pathPrefix":"/b"}`,
+		"site shop.example --banned-text sorry,/b":                 `"bodyContains":"sorry,/b"`,
+		"budget team --limit 5/day --principal b,a":                `"principals":["a","b"]`,
+	} {
+		code, stdout, stderr := offline(t, "", strings.Fields("create "+line+" --dry-run -o json")...)
+		if got := strings.Join(strings.Fields(stdout), ""); code != 0 || !strings.Contains(got, want) {
+			t.Errorf("%s: exit code %d and %s%s, want %s", line, code, got, stderr, want)
+		}
+	}
+}
