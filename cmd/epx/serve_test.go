@@ -202,6 +202,8 @@ func TestRunWithAList_HidesItsSecretsAndSumsUp(t *testing.T) {
 		}
 	}
 	u.expect(0, "127.0.77.1", append(run, "--forward", "--", "sh", "-c", `case $http_proxy in *@*) exit 1; esac; curl -s "$0"`, site)...)
+	byName := u.write("local.txt", strings.ReplaceAll(newListVendor(t, "127.0.0.1").list(), "127.0.0.1", "localhost"))
+	u.expect(0, "127.0.0.1", "run", "--proxies", byName, "--probe-url="+site, allowLoopback, "--", "curl", "-fsS", site)
 	u.expect(0, "ended without using the gateway", append(run, "--", "true")...)
 	u.expect(0, "destination_prohibited, such as one for 127.0.0.2; a local", "run", "--proxies=env", "--probe-url="+site, "--", "curl", "-s", site)
 	u.expect(2, "--proxies can be given only once", append(run, "--proxies=other.txt", "--", "true")...)

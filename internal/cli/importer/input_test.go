@@ -76,6 +76,23 @@ func TestImport_SaysWhatASelectorOrALoginWouldMiss(t *testing.T) {
 	}
 }
 
+func TestImport_SaysThatItDropsChangeIPLinks(t *testing.T) {
+	const link = "https://a.example/ip?key=zzz"
+	for list, notices := range map[string]int{
+		"a.example:1:u:p[" + link + "]\na.example:2:u:p [" + link + "]":       1,
+		`["a.example:1[` + link + `]"]`:                                       1,
+		"host,port,user,pass,Change IP URL\na.example,1,u,p," + link:          1,
+		`[{"host": "a.example", "port": 1, "rotation_link": "` + link + `"}]`: 1,
+		"host,port,user,pass,docs\na.example,1,u,p," + link:                   0,
+		"changeip.example:1\n[2001:db8::1]:1":                                 0,
+	} {
+		r := offline(t, "json", list, "-", "--dry-run")
+		if r.err != nil || strings.Count(r.stderr, "change-IP links") != notices || strings.Contains(r.stdout+r.stderr, "zzz") {
+			t.Errorf("%q: got %+v, want %d notices", list, r, notices)
+		}
+	}
+}
+
 func TestImport_PointsToCreateVendorForOneEndpointWithManyExits(t *testing.T) {
 	for _, c := range []struct {
 		line   string

@@ -91,6 +91,8 @@ func parseHost(s string, undotted bool) (string, bool) {
 	return name, len(name) <= maxHostBytes && (labels > 1 || undotted)
 }
 
+func isLocalhost(host string) bool { return strings.EqualFold(host, "localhost") }
+
 func parseIP(s string) (string, bool) {
 	addr, err := netip.ParseAddr(s)
 	return addr.Unmap().String(), err == nil && addr.Zone() == ""

@@ -152,6 +152,11 @@ func (j *jsonPage) visit(v value, depth int) (why, err error) {
 		if why == errNoAddress || why != nil && !r.hasPort() {
 			return why, j.envelope(v, depth)
 		}
+		if j.parser.count == 0 { // The other entries have the same fields.
+			for name := range v.children() {
+				j.parser.hasLinks = j.parser.hasLinks || namesChangeIPLink(name)
+			}
+		}
 		if why == nil && r.losesLogin(e, j.parser.options) {
 			why = fmt.Errorf("%w; rename it to username or password, or pass --format json to ignore it", errUnreadLogin)
 		}

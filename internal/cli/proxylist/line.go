@@ -15,7 +15,7 @@ const maxLineBytes = 8192
 var (
 	errShape = errors.New("not a proxy: expected a shape such as host:port, host:port:user:pass or scheme://user:pass@host:port, " +
 		"or a header with host and port columns; the port must be 1 to 65535, an IPv6 address needs brackets, further fields need --columns, " +
-		"and a host name without a dot needs --format")
+		"and a host name without a dot needs scheme:// or --format")
 	errSeveral = errors.New("there seem to be several proxies on this line; put each on its own line, or pass --format if this is one password")
 
 	errTrailer = errors.New("the line seems to end with a comment or a comma; remove it, or pass --format if it belongs to the password")
@@ -94,7 +94,9 @@ func parseHeading(line string) (Format, bool) {
 // readings collects the ways in which one line can be read.
 type readings struct {
 	format Format
-	count  int
+	// undotted reports whether a host name without a dot is plausible in that shape.
+	undotted func(host string, shape Format) bool
+	count    int
 	// entry and shape are the first reading, and rival is the shape of another.
 	entry        Entry
 	shape, rival Format
@@ -103,8 +105,8 @@ type readings struct {
 }
 
 // readingsOf takes a line without its scheme.
-func readingsOf(line string, format Format) readings {
-	r := readings{format: format}
+func readingsOf(line string, format Format, undotted func(host string, shape Format) bool) readings {
+	r := readings{format: format, undotted: undotted}
 	r.tryHostFirst(line)
 	r.tryHostLast(line)
 	r.cells = r.count == 0
@@ -118,7 +120,7 @@ func (r *readings) try(shape Format, host, port, username, password string) {
 	if !ok || !r.format.allows(shape) {
 		return
 	}
-	if host, ok = parseHost(host, r.format != Auto); !ok {
+	if host, ok = parseHost(host, r.undotted(host, shape)); !ok {
 		return
 	}
 	// These come from text before a URL, as in "1. user:pass@host:port" or "HTTP_PROXY=http://user:pass@host:port".
@@ -141,10 +143,17 @@ func parseLine(line string, format Format) (Entry, error) {
 	if err != nil {
 		return Entry{}, err
 	}
-	r, wasBase64 := readingsOf(line, format), false
+	byFormat := func(string, Format) bool { return format != Auto }
+	r, wasBase64 := readingsOf(line, format, byFormat), false
 	if r.count == 0 && scheme != "" {
 		line, wasBase64 = unwrapShareLink(line)
-		r = readingsOf(line, format)
+		r = readingsOf(line, format, byFormat)
+	}
+	// This comes last, so that a user name never becomes a rival of a host with a dot.
+	if r.count == 0 && format == Auto {
+		r = readingsOf(line, format, func(host string, shape Format) bool {
+			return isLocalhost(host) || scheme != "" && (shape == HostPort || shape == UserAtHost)
+		})
 	}
 	if err := r.check(line); err != nil {
 		return Entry{}, err

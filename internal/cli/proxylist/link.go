@@ -13,7 +13,18 @@ var (
 
 	// changeIPLink matches the link with which a mobile proxy is told to change its address, which vendors append in brackets.
 	changeIPLink = regexp.MustCompile(`\pZ*\[https?://[^\[\]]+\]$`)
+	// changeIPName matches the folded name of a column or a JSON field with such a link.
+	changeIPName = regexp.MustCompile(`changeip|ipchange|^(proxy)?(ip)?(change|reset|rotate|rotation)(ip)?(url|link)$`)
 )
+
+const changeIPNotice = "The change-IP links of the list were dropped, because epx never calls them. Have the vendor change the addresses on a timer."
+
+// hasChangeIPLink reports whether a line of text has a link in brackets.
+func hasChangeIPLink(text string) bool {
+	return strings.Contains(text, "[http:") || strings.Contains(text, "[https:")
+}
+
+func namesChangeIPLink(name string) bool { return changeIPName.MatchString(fold(name)) }
 
 // cutChangeIPLink removes that link from the end of a line.
 func cutChangeIPLink(line string) string {

@@ -30,7 +30,7 @@ var (
 type Format string
 
 // The formats. Those that name the shape of a line also apply to a line in a table cell or JSON string, and they accept a scheme://
-// prefix and a plain host:port. Every format but Auto accepts host names without a dot.
+// prefix and a plain host:port. Auto accepts a host name without a dot only if it is localhost or in a URL.
 const (
 	Auto       Format = "auto"
 	HostPort   Format = "host:port"
@@ -74,6 +74,8 @@ type Parser struct {
 	announced int
 	// legacy says that the current page was in an unknown 8-bit encoding.
 	legacy bool
+	// hasLinks says that the list has change-IP links.
+	hasLinks bool
 }
 
 // NewParser returns a parser without entries.
@@ -109,6 +111,7 @@ func (p *Parser) Page(data []byte) (next string, err error) {
 	if p.entries == nil {
 		p.entries = make([]Entry, 0, min(strings.Count(text, "\n")+1, MaxEntries))
 	}
+	p.hasLinks = p.hasLinks || hasChangeIPLink(text)
 	format := p.options.Format
 	if format == JSON || format != CSV && looksLikeJSON(text) {
 		if len(p.options.Columns) > 0 {
@@ -138,6 +141,9 @@ func (p *Parser) Entries() ([]Entry, error) {
 	}
 	if p.count < p.announced {
 		return nil, fmt.Errorf("the list is partial: it announces more entries than the %d that it has; ask the vendor for a larger page or a plain list", p.count)
+	}
+	if p.hasLinks && p.options.Notify != nil {
+		p.options.Notify(changeIPNotice)
 	}
 	p.entries = distinct(p.entries)
 	return slices.Clip(p.entries), nil

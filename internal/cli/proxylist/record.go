@@ -127,7 +127,8 @@ func (r *record) address(format Format) (Entry, error) {
 	if err != nil {
 		return Entry{}, err
 	}
-	if host, ok := parseHost(strings.TrimSuffix(bare, "/"), format != Auto); ok {
+	name := strings.TrimSuffix(bare, "/")
+	if host, ok := parseHost(name, format != Auto || scheme != "" || isLocalhost(name)); ok {
 		return Entry{Scheme: scheme, Host: host}, nil
 	}
 	if !strings.Contains(bare, ":") {

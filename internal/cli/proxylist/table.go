@@ -122,6 +122,7 @@ func (p *Parser) readTable(t table) error {
 	if len(unread) > 0 && t.has(fieldUsername) && !t.has(fieldPassword) && !t.has(fieldSOCKSPassword) {
 		return atLine(t.line-1, errors.New("the header has a user name but no column named password; name the columns with --columns"))
 	}
+	p.hasLinks = p.hasLinks || slices.ContainsFunc(t.header, namesChangeIPLink)
 	before := len(p.entries)
 	for text, line := t.body, t.line; text != ""; {
 		if first, rest, _ := strings.Cut(text, "\n"); isSkipped(trim(first)) {
