@@ -4,11 +4,15 @@ package main
 
 import (
 	"fmt"
+	"maps"
 	"path/filepath"
+	"slices"
 	"strings"
 
+	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/clientcmd"
 	kube "sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -52,4 +56,36 @@ func applySaysWhatItCannotCheck(u *user) {
 		}
 		return nil
 	})
+}
+
+func applyRemovesSecretKeys(u *user) {
+	n := u.newTenant("keys")
+	secret := func(fields string) string {
+		return "{apiVersion: v1, kind: Secret, metadata: {name: login}, " + fields + "}"
+	}
+	c, err := kube.New(u.kubeConfig(), kube.Options{})
+	if err != nil {
+		u.t.Fatal(err)
+	}
+	stored := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: n.namespace, Name: "login"}}
+	wantKeys := func(want ...string) {
+		u.t.Helper()
+		var now corev1.Secret
+		err := c.Get(u.t.Context(), kube.ObjectKeyFromObject(stored), &now)
+		if got := slices.Sorted(maps.Keys(now.Data)); err != nil || !slices.Equal(got, want) {
+			u.t.Errorf("the keys are %q (%v), want %q", got, err, want)
+		}
+	}
+	n.do(secret("stringData: {kept: a, moved: a, removed: a, taken: a}"), "apply -f -").reads(u.t, 0)
+	byHelm := kube.RawPatch(types.MergePatchType, []byte(`{"stringData": {"added": "b", "taken": "b"}}`))
+	if err := c.Patch(u.t.Context(), stored, byHelm, kube.FieldOwner("helm")); err != nil {
+		u.t.Fatal(err)
+	}
+	shorter := secret("stringData: {kept: a}, data: {moved: YQ==}")
+	n.do(shorter, "apply --dry-run -f -").reads(u.t, 0, "data.removed: (hidden) -> (unset)")
+	wantKeys("added", "kept", "moved", "removed", "taken")
+	n.do(shorter, "apply -f -").reads(u.t, 0)
+	wantKeys("added", "kept", "moved", "taken")
+	n.do(secret("type: Opaque"), "apply -f -").reads(u.t, 0)
+	wantKeys("added", "taken")
 }

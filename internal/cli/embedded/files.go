@@ -90,6 +90,9 @@ func parse(files []File, namespace string) ([]located, error) {
 			return nil, file.Err
 		}
 		objects, err := manifest.Parse(file.Data)
+		if wrong, ok := errors.AsType[*manifest.FieldError](err); ok {
+			return nil, located{wrong.Object, file}.invalid(wrong.Path, wrong.Problem)
+		}
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", file.Path, err)
 		}

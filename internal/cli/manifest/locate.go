@@ -28,7 +28,7 @@ func findObject(n *yaml.Node, o Object) *yaml.Node {
 	if n.Kind == yaml.MappingNode && valueOf(n, "items") == nil {
 		metadata := valueOf(n, "metadata")
 		namespace := textOf(metadata, "namespace")
-		if textOf(n, "kind") == o.GetKind() && textOf(metadata, "name") == o.GetName() && (namespace == "" || namespace == o.GetNamespace()) {
+		if textOf(n, "kind") == o.GetKind() && textOf(metadata, "name") == o.GetName() && (namespace == "" || o.GetNamespace() == "" || namespace == o.GetNamespace()) {
 			return n
 		}
 		return nil

@@ -110,14 +110,13 @@ func TestParse_TakesValuesAsFlagsDo(t *testing.T) {
 		{"Budget", "{maxCost: 12.5, period: day}", "{maxCost: '12.5', period: Day}"},
 		{"Budget", "{maxCost: 20}", "{maxCost: '20'}"},
 		{"Budget", "{maxCost: '4.50', maxBytes: null}", "{maxCost: '4.50', maxBytes: null}"},
-		{"Budget", "{maxCost: 123456789.123456789, period: week}", "{maxCost: 123456789.123456789, period: week}"},
+		{"Budget", "{period: week}", "{period: week}"},
 		{"Budget", "{maxBytes: 1.5 gb}", "{maxBytes: 1.5G}"},
 		{"Budget", "{maxBytes: 5000000000}", "{maxBytes: '5000000000'}"},
 		{"Site", "{rateLimit: {total: 9 / s, perExit: 7/2 Minutes}}", "{rateLimit: {total: 9/s, perExit: 7/2m}}"},
 		{"Site", "{rateLimit: {total: 9/M, perExit: 30 / m}}", "{rateLimit: {total: 9/M, perExit: 30/m}}"},
 		{"Proxy", "{price: {perGB: 4, perHour: 0.000000006}}", "{price: {perGB: '4', perHour: '0.000000006'}}"},
 		{"ProxyPool", "{template: {spec: {price: {perHour: 0.006}}}}", "{template: {spec: {price: {perHour: '0.006'}}}}"},
-		{"ProxyPool", "{template: 1}", "{template: 1}"},
 	} {
 		objects, err := Parse(fmt.Appendf(nil, "{apiVersion: crawl.example.com/v1alpha1, kind: %s, metadata: {name: a}, spec: %s}", c.kind, c.spec))
 		if err != nil {

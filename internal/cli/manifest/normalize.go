@@ -20,7 +20,7 @@ func NormalizeRate(text string) string {
 	return strings.ToLower(typedRate.ReplaceAllString(text, "$1/$2$3$4$5$6"))
 }
 
-// normalize lets a file spell amounts, sizes, periods and rates as flags can. It leaves other values for the API server to reject.
+// normalize lets a file spell amounts, sizes, periods and rates as flags can. It leaves other values for the validation to reject.
 func normalize(o Object) {
 	spec := child(o.Object, "spec")
 	switch o.GetKind() {

@@ -22,6 +22,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
+	"github.com/egress-proxies/egress-proxies-operator/internal/cli/admission"
 )
 
 // MaxBytes bounds the size of a file.
@@ -56,6 +57,22 @@ func Ordered(objects []Object) (ordered []Object) {
 	return ordered
 }
 
+// FieldError is the error of Parse for a value of the wrong type.
+type FieldError struct {
+	Object Object
+	// Line is 0 if it is unknown.
+	Line          int
+	Path, Problem string
+}
+
+func (e *FieldError) Error() string {
+	text := fmt.Sprintf("%s: %s: %s", e.Object, e.Path, e.Problem)
+	if e.Line == 0 {
+		return text
+	}
+	return fmt.Sprintf("line %d: %s", e.Line, text)
+}
+
 var yamlLine = regexp.MustCompile(`line (\d+)`)
 
 // Parse returns the objects of all documents, Lists and arrays. Its errors quote no value, because the file may hold Secrets.
@@ -88,6 +105,11 @@ func Parse(data []byte) (objects []Object, err error) {
 		found, err := objectsOf(document)
 		if err != nil {
 			return nil, fmt.Errorf("document %d: %w (it begins at line %d)", n, err, linesBefore+1)
+		}
+		for _, o := range found {
+			if path, problem := checkValues(o); problem != "" {
+				return nil, &FieldError{Object: o, Line: Line(data, o, path), Path: path, Problem: problem}
+			}
 		}
 		objects = append(objects, found...)
 	}
@@ -169,13 +191,17 @@ func checkObject(o *unstructured.Unstructured) error {
 		return fmt.Errorf("apiVersion of a %s must be %s", o.GetKind(), version)
 	case o.GetName() == "":
 		return errors.New("metadata.name is required and must be a string")
-	case o.GetKind() != "Secret":
-		return nil
-	}
-	// The API server would quote a value of the wrong type.
-	data, err := o.MarshalJSON()
-	if err != nil || json.Unmarshal(data, &corev1.Secret{}) != nil {
-		return fmt.Errorf("Secret %s: the values of stringData must be strings, so quote numbers, and those of data must be base64", o.GetName())
 	}
 	return nil
+}
+
+// checkValues finds a value of the wrong type. The API server would quote that value, in the syntax of Go.
+func checkValues(o Object) (path, problem string) {
+	if path, problem = admission.WrongType(o.Unstructured); problem != "" || o.GetKind() != "Secret" {
+		return path, problem
+	}
+	if data, err := o.MarshalJSON(); err != nil || json.Unmarshal(data, &corev1.Secret{}) != nil {
+		return "data", "the values must be base64, so put plain text into stringData"
+	}
+	return "", ""
 }

@@ -23,6 +23,8 @@ type Write struct {
 	Kept []Kept
 	// A patch leads from base to wanted. Without base, File is applied on the server.
 	base, wanted *unstructured.Unstructured
+	// dropped are the keys of a Secret that the apply would not remove.
+	dropped []string
 }
 
 // Check plans the write that makes an object what file says. It blocks for up to three requests, and changes nothing.
@@ -40,6 +42,8 @@ func Check(ctx context.Context, c client.Client, file Object) (Write, error) {
 	case hasSpec:
 		w.base = live
 		w.wanted, w.Kept = merge(live, file.Unstructured)
+	default:
+		w.dropped = droppedKeys(live, file.Unstructured)
 	}
 	err = w.check(ctx, c, live)
 	return w, err
@@ -79,14 +83,11 @@ func read(ctx context.Context, c client.Client, o Object) (*unstructured.Unstruc
 
 // check sets w.Edit. live is nil for a new object.
 func (w *Write) check(ctx context.Context, c client.Client, live *unstructured.Unstructured) error {
-	// An apply names an unknown or mistyped field, where the error of a patch would quote all of it.
+	// An apply names an unknown field, where the error of a patch would quote all of it.
 	result, err := w.apply(ctx, client.NewDryRunClient(c))
 	// The API server reports such a field as an internal error.
 	if err != nil && strings.Contains(err.Error(), "failed to create typed patch object") {
 		_, field, _ := strings.Cut(err.Error(), "): ")
-		if name, _, ok := strings.Cut(field, "expected string, got"); ok {
-			field = name + "must be a string, so quote values such as no, true or 12"
-		}
 		return apierrors.NewBadRequest(field)
 	}
 	if w.base != nil {
@@ -116,8 +117,15 @@ func (w *Write) Do(ctx context.Context, c client.Client) (err error) {
 }
 
 func (w *Write) apply(ctx context.Context, c client.Client) (*unstructured.Unstructured, error) {
+	if err := w.removeDropped(ctx, c); err != nil {
+		return nil, err
+	}
 	result := w.File.DeepCopy()
-	return result, c.Apply(ctx, client.ApplyConfigurationFromUnstructured(result), client.FieldOwner(managerEPX), client.ForceOwnership)
+	err := c.Apply(ctx, client.ApplyConfigurationFromUnstructured(result), client.FieldOwner(managerEPX), client.ForceOwnership)
+	for _, key := range w.dropped { // A dry run has not removed them.
+		delete(child(result.Object, "data"), key)
+	}
+	return result, err
 }
 
 // patch sends only the changed fields, so it does not conflict with the operator's writes to the status.
