@@ -46,6 +46,8 @@ func TestCommands(t *testing.T) {
 		"ApplyChecksEverythingFirst":       applyChecksFirst,
 		"ApplyReplacesTheSpec":             applyReplacesTheSpec,
 		"ApplyTakesTheOutputOfGet":         applyTakesTheOutputOfGet,
+		"ApplyRemovesTheKeysOfASecret":     applyRemovesSecretKeys,
+		"AVendorTakesOnlyANewPassword":     vendorTakesOnlyANewPassword,
 		"EditChangesAnObject":              editChangesAnObject,
 		"ARepeatedVendorNamesItsChanges":   repeatedVendorNamesItsChanges,
 		"ApplySaysWhatItCannotCheck":       applySaysWhatItCannotCheck,

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"encoding/json"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -88,4 +89,28 @@ func presetsAreAdmitted(u *user) {
 	if r := u.run(strings.Join(manifests, "\n---\n"), "apply", "--dry-run", "-f", "-"); r.code != 0 || len(presets) == 0 {
 		u.t.Errorf("applying %d presets: %+v", len(presets), r)
 	}
+}
+
+func vendorTakesOnlyANewPassword(u *user) {
+	_, _, create := u.withVendor("renewed")
+	n := u.newTenant("password")
+	const renew = "create vendor renewed --credentials-file -"
+	// The stored template has this prefix, so it must be cut again.
+	const login = "customer-" + demovendor.Username + ":" + demovendor.Password
+	n.do(login, renew).reads(u.t, 2, "--endpoint is required")
+	// Other subtests expect de to be the only country.
+	n.do("other:zzz", strings.Join(create, " ")+" --preset oxylabs --choice country=de --price-per-gb 4 --credentials-file - --no-wait").reads(u.t, 0)
+	spec := func() string {
+		var p struct{ Spec json.RawMessage }
+		_ = json.Unmarshal([]byte(u.kubeGet("/apis/crawl.example.com/v1alpha1/namespaces/password/proxies/renewed")), &p)
+		return string(p.Spec)
+	}
+	before := spec()
+	n.do("", "create vendor renewed").reads(u.t, 2, "--credentials-file")
+	n.do(login, renew+" --price-per-gb 5").reads(u.t, 2, "--price-per-gb needs --endpoint")
+	n.do(login, renew).reads(u.t, 0, "data.password: (hidden) -> (hidden)", "Waiting for its health check")
+	if after := spec(); after != before || before == "" {
+		u.t.Errorf("the spec has changed from %s to %s", before, after)
+	}
+	n.do("", "delete vendor renewed").reads(u.t, 0)
 }

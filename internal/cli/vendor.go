@@ -36,7 +36,7 @@ type vendorOptions struct {
 func (a *app) createVendorCommand() *cobra.Command {
 	var v vendorFlags
 	cmd := &cobra.Command{
-		Use:   "vendor NAME --endpoint HOST:PORT",
+		Use:   "vendor NAME [--endpoint HOST:PORT]",
 		Short: "Add a vendor's endpoint with many exits",
 		Long: `Add a residential or mobile vendor's endpoint as a rotating Proxy with the
 attribute source=NAME, and wait for its first health check. The account's
@@ -50,7 +50,8 @@ status, which can be followed by a part of the reason phrase or by HEADER: TEXT.
 Running the command again replaces the vendor's settings with the new flags, and
 prints what changes. The credentials and the budget stay unless you give new ones,
 and so do other fields that you have set on the Proxy, such as a cordon. Repeating
-the same --budget does not undo a lower limit. To change one setting, use epx edit.`,
+the same --budget does not undo a lower limit. To change one setting, use epx edit.
+Without --endpoint, the command replaces only the credentials.`,
 		Example: `  epx create vendor acme --preset oxylabs --endpoint gate.vendor.example:7777 --credentials-file acme.txt \
     --price-per-gb 4 --budget 20/day
   epx create vendor other --endpoint socks5://gate.other.example:1080 --credentials-file other.txt \
@@ -59,6 +60,9 @@ the same --budget does not undo a lower limit. To change one setting, use epx ed
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			if !cmd.Flags().Changed("endpoint") {
+				return a.renewVendor(cmd, args[0], &v)
+			}
 			if err := a.demoDefaults(cmd); err != nil {
 				return err
 			}
@@ -132,13 +136,19 @@ func (a *app) createVendor(cmd *cobra.Command, o *vendorOptions) error {
 	if err != nil {
 		return err
 	}
-	existed := before != nil
 	p, secret, err := writeVendor(ctx, c, a.notes, o, before)
 	if err != nil {
 		return err
 	}
 	a.noteAboutVendor(ctx, c, p)
 	warn(a.notes, vendorWarnings(o, before, p, budgetsCovering(ctx, c, p))...)
+	return a.finishVendor(cmd, c, o, before, p, secret)
+}
+
+// finishVendor waits for the stored vendor p, checks it and prints the result. before is nil for a new vendor.
+func (a *app) finishVendor(cmd *cobra.Command, c kube.Client, o *vendorOptions, before, p *v1alpha1.Proxy, secret *corev1.Secret) error {
+	ctx := cmd.Context()
+	existed := before != nil
 	result := "Created the vendor " + p.Name + "."
 	if existed {
 		result = "Updated the vendor " + p.Name + "."
@@ -166,7 +176,7 @@ func (a *app) createVendor(cmd *cobra.Command, o *vendorOptions) error {
 			return fmt.Errorf("the vendor %s exists, but failed the check with %s: %w", p.Name, shown(o.check), err)
 		}
 	}
-	p.TypeMeta = o.proxy.TypeMeta
+	p.SetGroupVersionKind(v1alpha1.GroupVersion().WithKind("Proxy"))
 	p.ManagedFields = nil
 	return a.print(cmd.OutOrStdout(), p, func() { fmt.Fprintln(cmd.OutOrStdout(), result) })
 }

@@ -71,7 +71,6 @@ func (v *vendorFlags) register(cmd *cobra.Command) {
 	f.StringVar(&v.checkURL, "check-url", "", "`URL` that returns the caller's address, to check that one ID keeps its exit and two IDs differ")
 	f.BoolVar(&v.dryRun, "dry-run", false, "print the Proxy and the Budget instead of creating them; epx apply --dry-run checks them")
 	f.BoolVar(&v.showSecrets, "show-secrets", false, "with --dry-run, also print the Secret, so that the output is a whole file for -f")
-	_ = cmd.MarkFlagRequired("endpoint")
 	cmd.MarkFlagsMutuallyExclusive("credentials-file", "no-auth")
 	cmd.MarkFlagsMutuallyExclusive("check-url", "no-wait")
 	_ = cmd.RegisterFlagCompletionFunc("preset", completePresets)

@@ -76,7 +76,7 @@ func TestCreateVendor_BadInputNamesTheFlagAndNoSecret(t *testing.T) {
 		args        []string
 		stdin, want string
 	}{
-		{args: []string{"create", "vendor", "acme", "--preset", "oxylabs"}, want: `"endpoint" not set`},
+		{args: []string{"create", "vendor", "acme", "--preset", "oxylabs"}, want: "--preset needs --endpoint"},
 		{args: []string{"create", "vendor", "Acme", "--endpoint", "127.0.0.1:7777"}, want: "NAME must be"},
 		{args: createAcme("--endpoint", "http://u:zzz@127.0.0.1:7777"), want: "--endpoint: it must be HOST:PORT"},
 		{args: createAcme("--endpoint", "127.0.0.1"), want: "--endpoint: it must be HOST:PORT"},
