@@ -100,7 +100,7 @@ func (a *app) awaitPool(cmd *cobra.Command, c kube.Client, pool *v1alpha1.ProxyP
 			if err == nil && pool.DeletionTimestamp != nil {
 				err = notFoundf("the pool %s is being deleted", pool.Name)
 			}
-			return explainPaused(ctx, c, poolProgress(pool), pool.Namespace, kube.MatchingLabels{v1alpha1.LabelPool: pool.Name}), err
+			return explainProxies(ctx, c, poolProgress(pool), pool.Namespace, kube.MatchingLabels{v1alpha1.LabelPool: pool.Name}), err
 		})
 		if err != nil {
 			return a.withBillingNotice(cmd.Context(), c, pool, err)

@@ -102,8 +102,16 @@ func (a *app) mayHaveCloudInitV1(cmd *cobra.Command) bool {
 // providerType returns "" if the type cannot be read: a dry run needs no cluster, a user may lack the permission, and a new
 // provider has no ProviderHealth until its first check ends.
 func (a *app) providerType(ctx context.Context, name string) string {
+	c, _, err := a.kube(ctx)
+	if err != nil {
+		return ""
+	}
+	return typeOfProvider(ctx, c, name)
+}
+
+func typeOfProvider(ctx context.Context, c kube.Client, name string) string {
 	var health v1alpha1.ProviderHealth
-	if c, _, err := a.kube(ctx); err != nil || c.Get(ctx, kube.ObjectKey{Name: name}, &health) != nil {
+	if c.Get(ctx, kube.ObjectKey{Name: name}, &health) != nil {
 		return ""
 	}
 	return health.Status.Type

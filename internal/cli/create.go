@@ -140,11 +140,12 @@ func (a *app) createPool(cmd *cobra.Command, name string, p *poolFlags) error {
 
 // completeTemplate adds and checks what depends on the type of the provider.
 func (a *app) completeTemplate(cmd *cobra.Command, p *poolFlags, spec *v1alpha1.ProxyTemplateSpec) error {
-	if a.isDemoExit(cmd, spec.Provider) {
+	if a.runsOnThisHost(cmd, spec.Provider) {
 		if err := a.demoDefaults(cmd); err != nil {
 			return err
 		}
 		spec.Port, spec.HealthCheck = p.probing(cmd)
+		a.avoidTakenPort(cmd.Context(), spec)
 	}
 	if err := a.completeVM(cmd, p, spec); err != nil {
 		return err
@@ -152,10 +153,10 @@ func (a *app) completeTemplate(cmd *cobra.Command, p *poolFlags, spec *v1alpha1.
 	return a.checkEncryption(cmd, spec)
 }
 
-// isDemoExit reports whether a provider is of the type local in a demo. The instances of other types cannot reach the demo's site.
-func (a *app) isDemoExit(cmd *cobra.Command, provider string) bool {
+// runsOnThisHost reports whether a provider of epx up is of the type local. The instances of other types cannot reach a demo's site.
+func (a *app) runsOnThisHost(cmd *cobra.Command, provider string) bool {
 	dir, up, _ := a.local()
-	if up == nil || up.Site == "" {
+	if up == nil {
 		return false
 	}
 	// A provider has no ProviderHealth until its first check ends.

@@ -90,11 +90,11 @@ func (a *app) rotateProxy(cmd *cobra.Command, name string, w waiting) error {
 			return progress{done: true}, nil
 		case proxy.PoolRef() != nil:
 			wait := progress{done: now.DeletionTimestamp != nil, text: awaitedMember(ctx, c, &proxy)}
-			return explainPaused(ctx, c, wait, namespace, kube.MatchingLabels{v1alpha1.LabelPool: proxy.PoolRef().Name}), err
+			return explainProxies(ctx, c, wait, namespace, kube.MatchingLabels{v1alpha1.LabelPool: proxy.PoolRef().Name}), err
 		}
 		replaced := now.Status.Instance != nil && (proxy.Status.Instance == nil || now.Status.Instance.Attempt > proxy.Status.Instance.Attempt)
 		wait := progress{done: replaced && now.Status.Phase == v1alpha1.PhaseReady, text: whyNotReady(&now)}
-		return explainPaused(ctx, c, wait, namespace, kube.MatchingFields{"metadata.name": name}), err
+		return explainProxies(ctx, c, wait, namespace, kube.MatchingFields{"metadata.name": name}), err
 	})
 	if err != nil {
 		return a.withBillingNotice(cmd.Context(), c, billedAs(&proxy), err)
