@@ -75,6 +75,21 @@ func Restore(data []byte, kube client.Client, last time.Time) (*List, error) {
 	return &List{o: o, namespace: s.Namespace, destination: &cluster{kube, s.Namespace, io.Discard}, schedule: schedule{every: every, last: last}}, nil
 }
 
+// MoveSaved returns a saved import with the paths that move returns. It returns nil if no path changes, or if it cannot read data.
+func MoveSaved(data []byte, move func(path string) string) []byte {
+	var s saved
+	if json.Unmarshal(data, &s) != nil || s.Version != savedVersion || move(s.File) == s.File && move(s.CredentialsFile) == s.CredentialsFile {
+		return nil
+	}
+	s.File = move(s.File)
+	s.CredentialsFile = move(s.CredentialsFile)
+	moved, err := json.MarshalIndent(s, "", "  ") //nolint:gosec // the file is as private as the Secrets
+	if err != nil {
+		return nil
+	}
+	return moved
+}
+
 // saveOrForget makes epx up repeat the import that has just succeeded, or stop repeating an earlier one, which would undo it.
 func (o *options) saveOrForget(imports SavedImports, namespace string, stderr io.Writer) error {
 	if o.refresh == 0 {

@@ -55,9 +55,10 @@ func (d Dir) deleteLeftovers(ctx context.Context, timeout time.Duration) error {
 		"If you know that nothing is left, remove the provider from the providers file, or the installation's line from %s", reason, d.path(installationsFile))
 }
 
-// operatorEnvironment passes the environment on, because providers find their credentials there.
+// operatorEnvironment passes the environment on, because providers find their credentials there. The operator runs in d, and its
+// KUBECONFIG is relative, because that variable would split a path at a colon.
 func (d Dir) operatorEnvironment() []string {
-	return append(os.Environ(), "KUBECONFIG="+d.Kubeconfig(), installations.Variable+"="+d.path(installationsFile))
+	return append(os.Environ(), "KUBECONFIG="+kubeconfigFile, installations.Variable+"="+d.path(installationsFile))
 }
 
 // loggedInstallation matches the operator's starting line in both log formats.

@@ -123,6 +123,8 @@ type state struct {
 	PublicAPIPort     int `json:"publicAPIPort,omitempty"`
 	// ProvidersDigest is that of the generated providers file. It tells whether the user has edited the file.
 	ProvidersDigest string `json:"providersDigest,omitempty"`
+	// Path is where the absolute paths in the files of epx up expect the directory. Earlier releases have not recorded it.
+	Path Dir `json:"path,omitempty"`
 }
 
 func newState(command string, demo bool) state {

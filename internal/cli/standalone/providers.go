@@ -24,13 +24,16 @@ func digest(data []byte) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// writeProviders writes a providers file unless there is one, whose exit it then updates. It first lets a running epx create provider finish.
+// writeProviders writes a providers file unless there is one, whose paths and exit it then updates. It first lets a running epx create provider finish.
 func (s *supervisor) writeProviders(ctx context.Context) error {
 	unlock, err := s.dir.LockProviders(ctx, s.Notes)
 	if err != nil {
 		return err
 	}
 	defer unlock()
+	if err := s.followMove(ctx); err != nil {
+		return err
+	}
 	if _, err := os.Lstat(s.dir.Providers()); err == nil {
 		s.updateExit(ctx)
 		return s.adoptProviders(ctx)
@@ -108,26 +111,28 @@ func hostAddresses(ctx context.Context) (all []netip.Addr, preferred netip.Addr)
 	return all, preferred
 }
 
+func isPublic(a netip.Addr) bool {
+	return !a.IsPrivate() && !netip.MustParsePrefix("100.64.0.0/10").Contains(a)
+}
+
 // poolOf returns the local provider's pool for a host's addresses, and a note for the user. Each public IPv4 address is an exit.
 // Private ones normally share one public address through NAT, and an IPv6 exit cannot reach sites that have only IPv4, so those
 // are used only if the host has nothing better. The others are written as comments.
 func poolOf(all []netip.Addr, preferred netip.Addr) (pool, note string) {
-	public := func(a netip.Addr) bool { return !a.IsPrivate() && !netip.MustParsePrefix("100.64.0.0/10").Contains(a) }
 	slices.SortFunc(all, netip.Addr.Compare)
 	all = slices.Compact(all)
 	all = all[:min(len(all), maxExits)]
 	var exits []netip.Addr
 	for _, usable := range []func(netip.Addr) bool{
-		func(a netip.Addr) bool { return a.Is4() && public(a) },
+		func(a netip.Addr) bool { return a.Is4() && isPublic(a) },
 		func(a netip.Addr) bool { return a == preferred },
-		public,
+		isPublic,
 	} {
 		if len(exits) == 0 {
 			exits = slices.DeleteFunc(slices.Clone(all), func(a netip.Addr) bool { return !usable(a) })
 		}
 	}
-	pool = "    # Each item is one exit. Enable a private address only if it has a public address of its own, and an IPv6\n" +
-		"    # address only if your sites have IPv6.\n    pool:\n"
+	pool = poolHeading
 	if len(exits) == 0 {
 		pool += "    - {listen: 127.80.0.1} # This exit reaches only this host.\n"
 	}
@@ -137,7 +142,7 @@ func poolOf(all []netip.Addr, preferred netip.Addr) (pool, note string) {
 		item := fmt.Sprintf("- {listen: %s, exit: %q}", listen, a.String())
 		if !slices.Contains(exits, a) {
 			item = "# " + item
-		} else if !public(a) {
+		} else if !isPublic(a) {
 			item += updatedComment
 		}
 		pool += "    " + item + "\n"

@@ -58,12 +58,28 @@ func Record(path string, i Installation) error {
 	if err != nil || slices.Contains(all, i) {
 		return err
 	}
+	return write(path, append(all, i))
+}
+
+// Move replaces the path of each providers file with what move returns for it.
+func Move(path string, move func(providers string) string) error {
+	all, err := Read(path)
+	if err != nil || len(all) == 0 {
+		return err
+	}
+	for i := range all {
+		all[i].Providers = move(all[i].Providers)
+	}
+	return write(path, all)
+}
+
+func write(path string, all []Installation) error {
 	temporary := path + ".partial"
 	f, err := os.OpenFile(temporary, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err
 	}
-	for _, each := range append(all, i) {
+	for _, each := range all {
 		err = errors.Join(err, json.NewEncoder(f).Encode(each))
 	}
 	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
