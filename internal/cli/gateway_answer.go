@@ -13,15 +13,16 @@ import (
 
 // gatewayAdvice is what to do about the gateway's own responses.
 var gatewayAdvice = map[string]string{
-	"destination_prohibited":  "the gateway rejects local and private addresses that its --allow-destinations does not list (for epx up, use --gateway-arg=--allow-destinations=CIDR)",
-	"no_match":                "every matching proxy is at its lease limit or in cooldown",
-	"upstream_refused":        "the proxy rejected its credentials or this destination, or is over its quota",
-	"upstream_failed":         "the gateway cannot connect to the proxy, although the operator could",
-	"destination_unavailable": "the proxy cannot connect to the site",
-	"account_exhausted":       "the vendor's account has no traffic left; epx status shows the vendor's reason",
-	"budget_exhausted":        "a budget keeps the request from every matching proxy; see epx get budgets",
-	"no_exit":                 "the vendor has no exit for this selector, or cannot connect to the site",
-	"site_prohibited":         "the vendor does not allow this site",
+	"destination_prohibited":    "the gateway rejects local and private addresses that its --allow-destinations does not list (for epx up, use --gateway-arg=--allow-destinations=CIDR)",
+	"no_match":                  "every matching proxy is at its lease limit or in cooldown",
+	"upstream_refused":          "the proxy rejected its credentials or this destination, or is over its quota",
+	"upstream_failed":           "the gateway cannot connect to the proxy, although the operator could",
+	"destination_unavailable":   "the proxy cannot connect to the site",
+	"destination_ip_unroutable": "the exit has no route to the site; an IPv6 exit cannot reach a site that has only IPv4",
+	"account_exhausted":         "the vendor's account has no traffic left; epx status shows the vendor's reason",
+	"budget_exhausted":          "a budget keeps the request from every matching proxy; see epx get budgets",
+	"no_exit":                   "the vendor has no exit for this selector, or cannot connect to the site",
+	"site_prohibited":           "the vendor does not allow this site",
 }
 
 // gatewayAnswer is what the gateway says about one request, in the response to CONNECT or in the final one.

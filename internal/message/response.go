@@ -58,6 +58,10 @@ type Failure struct {
 var (
 	ProtocolError = &Failure{Status: http.StatusBadGateway, Code: "http_protocol_error", Text: "destination sent a response that a proxy cannot relay"}
 	BadBody       = &Failure{Status: http.StatusBadRequest, Code: "http_request_error", Text: "request body cannot be read"}
+	Unroutable    = &Failure{
+		Status: http.StatusBadGateway, Code: "destination_ip_unroutable",
+		Text: "the exit has no route to the destination; an IPv6 exit cannot reach a site that has only IPv4, or the reverse",
+	}
 	// Unprocessed and NeedsHTTP1 are for an HTTP/2 request that only its client can send again. That gets the site's refusal of the stream.
 	Unprocessed = &Failure{Status: http.StatusBadGateway, Code: "connection_terminated", Text: "the site has refused the stream"}
 	NeedsHTTP1  = &Failure{Status: http.StatusBadGateway, Code: "connection_terminated", Text: "the site requires HTTP/1.1"}

@@ -2,12 +2,15 @@ package forwardproxy
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
 	"syscall"
 	"time"
 )
+
+var errOtherFamily = errors.New("the destination has no address in the family of the exit")
 
 // NewDialer returns a [DialFunc] that connects within timeout (0 = no bound of
 // its own), leaves from exit when that is valid, and asks policy about every
@@ -45,6 +48,27 @@ func NewDialer(policy DestinationPolicy, exit netip.Addr, timeout time.Duration)
 				network = "tcp4"
 			}
 		}
-		return d.DialContext(ctx, network, address)
+		c, err := d.DialContext(ctx, network, address)
+		if err != nil && exit.IsValid() && hasOnlyOtherFamily(ctx, address, exit, err) {
+			return nil, fmt.Errorf("%w: %w", errOtherFamily, err)
+		}
+		return c, err
 	}
+}
+
+// hasOnlyOtherFamily reports whether dialing from exit has failed with err because all addresses of the destination are in the other family.
+// Resolvers report that like a name that does not exist, so it takes another lookup.
+func hasOnlyOtherFamily(ctx context.Context, address string, exit netip.Addr, err error) bool {
+	_, unsuitable := errors.AsType[*net.AddrError](err)
+	dns, isDNS := errors.AsType[*net.DNSError](err)
+	if !unsuitable && (!isDNS || !dns.IsNotFound) {
+		return false
+	}
+	other := "ip4"
+	if exit.Is4() {
+		other = "ip6"
+	}
+	host, _, _ := net.SplitHostPort(address)
+	_, err = net.DefaultResolver.LookupNetIP(ctx, other, host)
+	return err == nil
 }

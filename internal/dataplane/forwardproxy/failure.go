@@ -45,6 +45,8 @@ func Classify(err error) *message.Failure {
 		return message.BadBody
 	case http1.IsGarbled(err):
 		return message.ProtocolError
+	case errors.Is(err, errOtherFamily), errno.Of(err) == syscall.ENETUNREACH:
+		return message.Unroutable
 	case errors.As(err, &dns) && wire.IsTimeout(err):
 		return failure(http.StatusGatewayTimeout, "dns_timeout", "timed out resolving the destination")
 	case errors.As(err, &dns):

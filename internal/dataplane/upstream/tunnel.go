@@ -33,6 +33,8 @@ type RefusedError struct {
 	Reply string
 	// Busy says that the proxy itself cannot serve now, whatever the destination.
 	Busy bool
+	// Unroutable says that the proxy has no route to the destination, which another proxy may have.
+	Unroutable bool
 }
 
 func (e *RefusedError) Error() string {
@@ -83,12 +85,18 @@ func refusal(c *wire.Conn, p *proxyspec.Proxy, h *message.Head) error {
 	if h.Status == http.StatusProxyAuthRequired {
 		return ErrAuth
 	}
-	return &RefusedError{Status: h.Status, Busy: h.Status == http.StatusPaymentRequired || h.Status == http.StatusTooManyRequests || SaysFull(h)}
+	busy := h.Status == http.StatusPaymentRequired || h.Status == http.StatusTooManyRequests || SaysFull(h)
+	return &RefusedError{Status: h.Status, Busy: busy, Unroutable: SaysUnroutable(h)}
 }
 
 // SaysFull reports whether a proxy has marked an error response as its own, because it has too many connections (RFC 9209).
-func SaysFull(response *message.Head) bool {
+func SaysFull(response *message.Head) bool { return says(response, "connection_limit_reached") }
+
+// SaysUnroutable is like SaysFull, for a proxy that has no route to the destination.
+func SaysUnroutable(response *message.Head) bool { return says(response, message.Unroutable.Code) }
+
+func says(response *message.Head, code string) bool {
 	return slices.ContainsFunc(response.Fields, func(f message.Field) bool {
-		return f.Is("Proxy-Status") && strings.Contains(f.Value, "connection_limit_reached")
+		return f.Is("Proxy-Status") && strings.Contains(f.Value, code)
 	})
 }

@@ -35,6 +35,8 @@ type request struct {
 
 	failed failedTries
 	passed passedExits
+	// misrouted is the last proxy whose address family may have kept it from the site, or nil.
+	misrouted *spec
 	// rejections show something about the site once the request has succeeded.
 	rejections []*blocks.Rejection
 	loginTurn  blocks.Turn

@@ -44,6 +44,16 @@ func (c *class) count(p *proxy, n int) {
 	}
 }
 
+// countIf returns how many proxies of c are of a kind that matches.
+func (c *class) countIf(matches func(kind) bool) (total int) {
+	for k, n := range c.census {
+		if matches(k) {
+			total += n
+		}
+	}
+	return total
+}
+
 // tierList has the proxies of one class and tier, in circular lists that each have an empty slot as their head.
 type tierList struct {
 	// buckets have the uncapped proxies by level. None below lowest has an entry.

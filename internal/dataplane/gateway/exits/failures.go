@@ -20,6 +20,8 @@ const (
 	BlameUnclear
 	// BlameSuspected is the same, but the proxy is also avoided and probed at once. A slow site and a frozen proxy look alike.
 	BlameSuspected
+	// BlameRoute is for a proxy that has no route to the site. It is avoided for that host, and stays as good as before for others.
+	BlameRoute
 	BlameProxy
 	// BlameID is for an ID that its vendor cannot serve, and BlameAllIDs for one after which the request gives up on the vendor.
 	BlameID
@@ -65,6 +67,9 @@ func (r *request) noteFailure(t *Try, blame Blame, now time.Time) {
 	if t.client.Session != "" {
 		r.leaving = t
 	}
+	if blame == BlameRoute || blame == BlameUnclear && t.spec.ipv6 { // many sites have no IPv6 address
+		r.misrouted = t.spec
+	}
 	switch blame {
 	case BlameNobody:
 		return
@@ -75,6 +80,8 @@ func (r *request) noteFailure(t *Try, blame Blame, now time.Time) {
 	case BlameSuspected:
 		r.failed.suspects = append(r.failed.suspects, t)
 		m.health.avoid(t.proxy, now)
+	case BlameRoute:
+		t.proxy.reputation.avoidFor(t.host, now)
 	case BlameProxy:
 		m.health.avoid(t.proxy, now)
 		t.blame()
@@ -89,7 +96,7 @@ func (r *request) noteFailure(t *Try, blame Blame, now time.Time) {
 		}
 	}
 	switch {
-	case t.vendor == nil || blame.Certain():
+	case t.vendor == nil, blame.Certain(), blame == BlameRoute:
 		r.failed.proxies = append(r.failed.proxies, t.spec.Name)
 	case t.client.Session == "" && blame != BlameSite:
 		// Single exits of a vendor often fail, so the proxy stays a candidate. A session keeps its exit until another has reached the site.

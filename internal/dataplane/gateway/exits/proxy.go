@@ -43,10 +43,13 @@ type spec struct {
 	authorization string
 	// usageGroup is its gatewayapi.Usage.Group.
 	usageGroup string
+	// ipv6 says that the exit address is known, and is an IPv6 address.
+	ipv6 bool
 }
 
 func newSpec(p gatewayapi.Proxy) *spec {
-	return &spec{Proxy: p, authorization: p.Upstream.Authorization(), usageGroup: p.Namespace + "/" + p.Group}
+	ipv6 := len(p.Exits) > 0 && strings.Contains(p.Exits[0], ":")
+	return &spec{Proxy: p, authorization: p.Upstream.Authorization(), usageGroup: p.Namespace + "/" + p.Group, ipv6: ipv6}
 }
 
 func (s *spec) inPool() bool { return strings.HasPrefix(s.Group, gatewayapi.PoolGroup) }
@@ -59,17 +62,17 @@ func (s *spec) groupKey() groupKey { return groupKey{s.Namespace, s.Group} }
 // kind is equal for proxies between which no question about a whole class distinguishes. Such a question therefore takes time in
 // proportion to the kinds, and not to the fleet.
 type kind struct {
-	namespace                           string
-	tier                                policy.Tier
-	coverage                            *accounting.Coverage
-	keepsSessions, available, exhausted bool
+	namespace                                 string
+	tier                                      policy.Tier
+	coverage                                  *accounting.Coverage
+	keepsSessions, available, exhausted, ipv6 bool
 }
 
 func (p *proxy) kind() kind {
 	s := p.spec
 	return kind{
 		namespace: s.Namespace, tier: p.tier, coverage: p.coverage.Load(),
-		keepsSessions: s.Rotating.KeepsSessions(), available: s.Available, exhausted: s.Exhausted != "",
+		keepsSessions: s.Rotating.KeepsSessions(), available: s.Available, exhausted: s.Exhausted != "", ipv6: s.ipv6,
 	}
 }
 

@@ -22,7 +22,7 @@ const (
 type reputation struct {
 	everywhere timing.Backoff
 	byHost     map[string]*timing.Backoff
-	// strikes counts the hosts that were added to byHost since the last response through the proxy.
+	// strikes counts the hosts that strike has added to byHost since the last response through the proxy.
 	strikes int
 }
 
@@ -36,6 +36,14 @@ func (rep *reputation) avoided(host string, now time.Time) bool {
 
 // strike avoids the proxy for host, and reports whether it seems to fail for every host.
 func (rep *reputation) strike(host string, now time.Time) (everywhere bool) {
+	if rep.byHost[host] == nil {
+		rep.strikes++
+	}
+	rep.avoidFor(host, now)
+	return rep.strikes >= maxStrikes
+}
+
+func (rep *reputation) avoidFor(host string, now time.Time) {
 	b := rep.byHost[host]
 	if b == nil {
 		if len(rep.byHost) == 0 || len(rep.byHost) >= maxAvoidedHosts {
@@ -43,10 +51,8 @@ func (rep *reputation) strike(host string, now time.Time) (everywhere bool) {
 		}
 		b = &timing.Backoff{}
 		rep.byHost[strings.Clone(host)] = b
-		rep.strikes++
 	}
 	b.Fail(now)
-	return rep.strikes >= maxStrikes
 }
 
 // credit notes a response from host.

@@ -236,6 +236,27 @@ func (s *Search) Rank(t *Try) Rank {
 	}
 }
 
+// HasPeer reports whether the tier of t has another available proxy that matches the request.
+func (s *Search) HasPeer(t *Try) bool {
+	return s.countPeers(t, func(kind) bool { return true }) > 1
+}
+
+// MayLackRoute reports whether t is the request's first try through IPv6, and its tier has an exit that is not known to use IPv6.
+func (s *Search) MayLackRoute(t *Try) bool {
+	return t.spec.ipv6 && s.r.misrouted == nil && s.countPeers(t, func(k kind) bool { return !k.ipv6 }) > 0
+}
+
+func (s *Search) countPeers(t *Try, matches func(kind) bool) int {
+	m := s.r.m
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	matching := m.view.classOf(s.r.client)
+	if matching == nil {
+		return 0
+	}
+	return matching.countIf(func(k kind) bool { return k.available && k.tier == t.spec.Tier && matches(k) })
+}
+
 // MoveUp keeps further tries above the tier of t.
 func (s *Search) MoveUp(t *Try) { s.r.floor = t.spec.Tier + 1 }
 

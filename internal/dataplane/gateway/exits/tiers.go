@@ -15,7 +15,9 @@ func (c *chooser) lowestTier(matching *class, suits func(*proxy) bool) choice {
 	for tier, proxies := range matching.byTier(r.tiers()) {
 		var p *proxy
 		if !c.knownHeldBack(tier) {
-			p = c.pickIn(proxies, suits)
+			if p = c.otherFamily(matching, tier, suits); p == nil {
+				p = c.pickIn(proxies, suits)
+			}
 		}
 		if p != nil && !p.reputation.avoided(r.query.Host, c.now) {
 			return useTry(r.begin(p, nil, c.now))
@@ -32,6 +34,17 @@ func (c *chooser) lowestTier(matching *class, suits func(*proxy) bool) choice {
 		return useTry(r.begin(avoided, nil, c.now))
 	}
 	return choice{action: ask}
+}
+
+// otherFamily returns a proxy of that tier in the other address family, if the family may be why a try has failed. Otherwise it returns nil.
+func (c *chooser) otherFamily(matching *class, tier policy.Tier, suits func(*proxy) bool) *proxy {
+	failed, host := c.r.misrouted, c.r.query.Host
+	if failed == nil || matching.countIf(func(k kind) bool { return k.tier == tier && k.ipv6 != failed.ipv6 }) == 0 {
+		return nil
+	}
+	return c.pickIn(&matching.lists[tier], func(p *proxy) bool {
+		return p.spec.ipv6 != failed.ipv6 && suits(p) && !p.reputation.avoided(host, c.now)
+	})
 }
 
 // pickIn prefers a reliable proxy through which the request has not failed yet, and then any reliable one.

@@ -62,7 +62,7 @@ var RobotsUnavailable = retryAfter(30*time.Second, "robots_unavailable",
 
 // IsSites reports whether f says that the site cannot be reached, or does not respond properly.
 func IsSites(f *message.Failure) bool {
-	return slices.Contains([]*message.Failure{SiteUnreachable, SiteSilent, SiteReset, SiteTimeout, message.ProtocolError}, f)
+	return slices.Contains([]*message.Failure{SiteUnreachable, SiteSilent, SiteReset, SiteTimeout, message.ProtocolError, message.Unroutable}, f)
 }
 
 // The responses to a request whose last try has failed.

@@ -136,7 +136,7 @@ func (s *State) afterFailure(o *Outcome) Action {
 	wait := exits.NoWait
 	// The request waits for another exit only if nothing suggests that the site is down.
 	broke := t.cause == failure.SiteReset || t.cause == failure.SiteHandshake
-	if s.inspected() && !s.BestEffort && (broke || t.blame == exits.BlameProxy || t.blame == exits.BlameNobody) {
+	if !s.BestEffort && (t.blame == exits.BlameRoute || s.inspected() && (broke || t.blame == exits.BlameProxy || t.blame == exits.BlameNobody)) {
 		wait = exits.WaitIfUntried
 	}
 	help := s.remedy(&t)
@@ -171,6 +171,9 @@ func (s *State) assess(o *Outcome) failedTry {
 	t := failedTry{Outcome: o, sent: f.Progress >= transport.Sent, late: s.failures.deadline.Sub(o.Now) < s.DialTimeout/3}
 	t.repeatable = f.Progress != transport.Answered && (s.Repeat == Always || s.Repeat == IfUnanswered && !s.inspected())
 	t.cause, t.blame = diagnose(&t, s.inspected())
+	if t.blame == exits.BlameRoute && t.repeatable { // any other request may have been sent, because a site can imitate the proxy's response
+		t.sent = false
+	}
 	return t
 }
 
@@ -210,6 +213,8 @@ func (s *State) remedy(t *failedTry) remedy {
 		}
 	case t.blame == exits.BlameID && f.unserved+1 < maxUnserved && !t.late:
 		return sameExit
+	case t.blame == exits.BlameRoute && f.unroutable < maxFree && !t.late && !s.inSession():
+		return sameExit
 	case t.cause == failure.SiteReset && s.inSession() && !t.spent:
 		// A new connection through the same exit shows whether the proxy has died, and then moves the session.
 		t.blame = exits.BlameNobody
@@ -224,7 +229,7 @@ func (s *State) remedy(t *failedTry) remedy {
 	case s.BestEffort && s.inSession() && t.blame != exits.BlameProxy: // the exit may still work for the page itself
 	case !s.inSession(), t.blame.Certain():
 		return otherExit
-	case s.Mode == Tunnel || s.Mode == InspectedInTunnel:
+	case s.Mode == Tunnel, s.Mode == InspectedInTunnel, t.blame == exits.BlameRoute:
 		return scoutFirst
 	}
 	return noRemedy
@@ -254,8 +259,12 @@ func (f *failures) add(t *failedTry, help remedy, wait exits.Wait) {
 		}
 		t.blame = exits.BlameAllIDs
 	}
-	f.exits++
 	f.last = t.cause
+	if t.blame == exits.BlameRoute && f.unroutable < maxFree {
+		f.unroutable++
+	} else {
+		f.exits++
+	}
 }
 
 func (s *State) afterRejection(o *Outcome) Action {

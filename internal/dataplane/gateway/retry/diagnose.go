@@ -49,6 +49,8 @@ func diagnose(t *failedTry, inspected bool) (*message.Failure, exits.Blame) {
 		return failure.UpstreamRefused, exits.BlameProxy
 	case transport.TunnelRefused:
 		return ofRefusedTunnel(f.Status), exits.BlameUnclear
+	case transport.Unroutable:
+		return message.Unroutable, exits.BlameRoute
 	case transport.TimedOut:
 		return diagnoseTimeout(t, inspected)
 	case transport.Garbled:

@@ -1,6 +1,7 @@
 package retry
 
 import (
+	"net/http"
 	"time"
 
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/exits"
@@ -94,6 +95,8 @@ type failures struct {
 	// exits counts those that have failed the request, unserved the IDs that a vendor had no exit for, and cuts the tries that the gateway
 	// itself has ended.
 	exits, unserved, cuts int
+	// unroutable counts the exits that have no route to the site. They do not count among exits.
+	unroutable int
 	// last is what the client gets for them, and wait says whether the next try waits for an exit despite that.
 	last *message.Failure
 	wait exits.Wait
@@ -108,7 +111,7 @@ type failures struct {
 	scoutFor *message.Failure
 }
 
-func (f *failures) counted() int { return f.exits + f.unserved }
+func (f *failures) counted() int { return f.exits + f.unserved + f.unroutable }
 
 // blockedTries is about the tries that have reached the site.
 type blockedTries struct {
@@ -192,6 +195,12 @@ func (s *State) attempt(now time.Time) *transport.Attempt {
 // checksSilence reports whether silence is looked into, which is only worth it if the request could be sent again.
 func (s *State) checksSilence(maxTries int) bool {
 	return s.inspected() && s.mayRepeat(maxTries) && !s.slow
+}
+
+// mayAskPeer reports whether a plain request tries a second exit after a proxy's error page with that status. The cause may be the exit's
+// own, such as its resolver. The client gets the next error page as it is.
+func (s *State) mayAskPeer(status int) bool {
+	return s.Binding == Unbound && s.Repeat == Always && s.failures.exits == 0 && status != http.StatusGatewayTimeout
 }
 
 // mayRepeat reports whether a response may be kept from the client.

@@ -139,11 +139,21 @@ func (r *run) try(ctx context.Context) Outcome {
 	if attempt.IsSurelySites(req, &r.response.Head) {
 		t.ReachedSite()
 	}
+	if attempt.IsProxysError(req, &r.response.Head) && r.state.mayAskPeer(r.response.Status) && r.peerMayHelp(t) {
+		refused := &transport.Fault{Cause: transport.TunnelRefused, Progress: transport.Sent, Status: r.response.Status}
+		r.response.Body.Close()
+		return r.failed(ctx, Failed, refused)
+	}
 	if r.req.Inspected {
 		return r.inspect(ctx, attempt)
 	}
 	r.record(gatewayapi.Ending{Result: gatewayapi.Relayed, Status: r.response.Status})
 	return Outcome{Kind: Normal}
+}
+
+// peerMayHelp leaves most error pages of an inspected request to the evidence about its site.
+func (r *run) peerMayHelp(t *exits.Try) bool {
+	return r.search.MayLackRoute(t) || !r.req.Inspected && r.search.HasPeer(t)
 }
 
 func (r *run) explain(refusal *exits.Refusal) *message.Failure {
@@ -212,6 +222,9 @@ func awaitEnd(resp *message.Response) error {
 func (r *run) failed(ctx context.Context, kind Kind, fault *transport.Fault) Outcome {
 	outcome := r.outcome(ctx, kind)
 	outcome.Fault = *fault
+	if fault.Sign() == site.NoConnection && r.state.Binding == Unbound && r.search.MayLackRoute(r.current) { // most proxies give no reason
+		outcome.Fault.Cause = transport.Unroutable
+	}
 	outcome.Cut = r.current.WasCut()
 	outcome.Aborted = r.req.Client.Aborted()
 	if r.current.WasSilenced() {

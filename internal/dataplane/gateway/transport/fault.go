@@ -48,6 +48,8 @@ const (
 	// TunnelRefused is for a proxy that cannot or will not reach the site, and Explained for one whose vendor's rules say why.
 	TunnelRefused
 	Explained
+	// Unroutable is for a proxy that has no route to the site, such as an IPv6 exit for a site that has only IPv4.
+	Unroutable
 	// Untrusted and the two causes after it are about TLS with the site.
 	Untrusted
 	HandshakeFailed
@@ -117,6 +119,8 @@ func (a *Attempt) fault(err error) *Fault {
 		f.Cause = HandshakeFailed
 	case errors.Is(err, upstream.ErrAuth), errors.Is(err, http1.ErrProxyRejected), isRefused && refused.Busy:
 		f.Cause = Rejected
+	case isRefused && refused.Unroutable:
+		f.Cause = Unroutable
 	case isRefused:
 		f.Cause = TunnelRefused
 		f.Status = refused.Status

@@ -308,6 +308,9 @@ func (x *exchange) explain(conn *wire.Conn, response *message.Head) error {
 	if err == nil && upstream.SaysFull(response) {
 		return &upstream.RefusedError{Status: response.Status, Busy: true}
 	}
+	if err == nil && upstream.SaysUnroutable(response) {
+		return &upstream.RefusedError{Status: response.Status, Unroutable: true}
+	}
 	return err
 }
 
