@@ -1,6 +1,9 @@
 package budget
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 const (
 	// silence is how long a gateway may go without a report before its reserve is withheld from the others.
@@ -13,6 +16,8 @@ const (
 	// AbsentMemory is how long a gateway must keep its total for a Budget that has left the published set. If the Budget returned and the
 	// gateway counted from zero, the operator would still subtract the old total.
 	AbsentMemory = 2 * gatewayMemory
+	// maxLeft bounds the tallies that are kept of days, and of months, that the clock has left.
+	maxLeft = 8
 )
 
 // account is what the operator knows of one Budget. It is stored as JSON.
@@ -21,6 +26,9 @@ type account struct {
 	Day      tally            `json:"day"`
 	Month    tally            `json:"month"`
 	Gateways map[string]share `json:"gateways,omitempty"`
+	// LeftDays and LeftMonths have the periods that the clock has left last. A clock that was wrong can return to them.
+	LeftDays   []tally `json:"leftDays,omitempty"`
+	LeftMonths []tally `json:"leftMonths,omitempty"`
 }
 
 // tally is what has been spent in the period that began at Start.
@@ -41,15 +49,30 @@ type share struct {
 	unanswered bool
 }
 
-// current returns the tally of period p, and begins a new one if that has ended. A clock that is set back refills nothing.
+// current returns the tally of the period p that includes now. A period to which the clock returns keeps what was spent in it, so none is
+// funded twice. A clock that is set back, or that jumps forward to such a period, refills nothing.
 func (a *account) current(p Period, now time.Time) *tally {
-	t := &a.Day
+	t, left := &a.Day, &a.LeftDays
 	if p == Month {
-		t = &a.Month
+		t, left = &a.Month, &a.LeftMonths
 	}
-	if start, _ := p.Around(now); start.After(t.Start) {
-		*t = tally{Start: start}
+	start, _ := p.Around(now)
+	if start.Equal(t.Start) {
+		return t
 	}
+	next := tally{Start: start}
+	i := slices.IndexFunc(*left, func(l tally) bool { return l.Start.Equal(start) })
+	if i >= 0 {
+		next = (*left)[i]
+		*left = slices.Delete(*left, i, i+1)
+	}
+	if _, end := p.Around(t.Start); start.Before(t.Start) || i >= 0 && start.After(end) {
+		next.Spent = next.Spent.plus(t.Spent.beyond(next.Spent))
+	}
+	if !t.Start.IsZero() {
+		*left = append((*left)[max(len(*left)+1-maxLeft, 0):], *t)
+	}
+	*t = next
 	return t
 }
 
@@ -67,7 +90,8 @@ func (a *account) plausible() bool {
 			return false
 		}
 	}
-	return a.Day.Spent.Bytes >= 0 && a.Month.Spent.Bytes >= 0
+	all := slices.Concat([]tally{a.Day, a.Month}, a.LeftDays, a.LeftMonths)
+	return !slices.ContainsFunc(all, func(t tally) bool { return t.Spent.Bytes < 0 })
 }
 
 func (a *account) remaining(spec *Spec, now time.Time) int64 {
@@ -78,6 +102,9 @@ func (a *account) remaining(spec *Spec, now time.Time) int64 {
 func (a *account) settle(spec *Spec, gateway string, s Spending, now time.Time) Allowance {
 	for id, sh := range a.Gateways {
 		switch quiet := now.Sub(sh.Seen); {
+		case quiet < -silence: // the clock has been set back
+			sh.Seen = now
+			a.Gateways[id] = sh
 		case quiet > gatewayMemory:
 			delete(a.Gateways, id)
 		case quiet > silence && id != gateway && sh.Place != "" && sh.Place == s.Place:
