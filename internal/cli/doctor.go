@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"maps"
@@ -17,6 +18,7 @@ import (
 
 	"github.com/egress-proxies/egress-proxies-operator/api/v1alpha1"
 	"github.com/egress-proxies/egress-proxies-operator/internal/cli/through"
+	"github.com/egress-proxies/egress-proxies-operator/internal/platform/authority"
 	"github.com/egress-proxies/egress-proxies-operator/internal/policy"
 	"github.com/egress-proxies/egress-proxies-operator/pkg/client"
 )
@@ -312,7 +314,21 @@ func (d *doctor) checkCooldowns(ctx context.Context) (string, error) {
 }
 
 func (d *doctor) checkGateway(ctx context.Context) (string, error) {
-	return d.reachGateway(ctx, "wait=0")
+	message, err := d.reachGateway(ctx, "wait=0")
+	if err != nil {
+		return "", err
+	}
+	return message, checkCADates(d.gateway.access.CACertificate, time.Now())
+}
+
+// checkCADates warns if clients on this host would reject every inspected response.
+func checkCADates(published string, now time.Time) error {
+	all, _ := authority.ParseCertificates([]byte(published))
+	if len(all) == 0 || slices.ContainsFunc(all, func(c *x509.Certificate) bool { return !now.Before(c.NotBefore) && now.Before(c.NotAfter) }) {
+		return nil
+	}
+	return warningError{fmt.Errorf("inspection fails, because its CA is valid only from %s to %s; check this host's clock, and then restart epx up or epx serve, or renew a CA of your own",
+		all[0].NotBefore.Format(time.RFC3339), all[0].NotAfter.Format(time.RFC3339))}
 }
 
 // reachGateway sets d.gateway, whose user name has the selector and more, and d.dial.

@@ -12,9 +12,13 @@ import (
 func (d Dir) caCertificate() string { return d.path(keysDir, "inspect-ca.crt") }
 func (d Dir) caKey() string         { return d.path(keysDir, "inspect-ca.key") }
 
-// ensureCA generates the CA for inspection unless d has one. Crawlers trust it, so it is never replaced.
+// ensureCA generates the CA for inspection unless d has one. Crawlers trust it, so its key and its name never change.
 func (d Dir) ensureCA() error {
-	if _, err := os.Stat(d.caCertificate()); !errors.Is(err, fs.ErrNotExist) {
+	existing, err := os.ReadFile(d.caCertificate())
+	if err == nil {
+		return d.redateCA(existing)
+	}
+	if !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	certificate, key, err := authority.Generate(time.Now())
@@ -26,4 +30,18 @@ func (d Dir) ensureCA() error {
 		return err
 	}
 	return writeFile(d.caCertificate(), certificate)
+}
+
+// redateCA repairs a CA that was generated while the clock was wrong.
+func (d Dir) redateCA(certificate []byte) error {
+	key, _ := os.ReadFile(d.caKey())
+	ca, err := authority.Parse(certificate, key)
+	if err != nil {
+		return nil //nolint:nilerr // the program that loads the CA reports this, with the names of the files
+	}
+	redated, err := ca.Redate(time.Now())
+	if redated == nil {
+		return err
+	}
+	return writeFile(d.caCertificate(), redated)
 }

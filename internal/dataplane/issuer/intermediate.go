@@ -66,10 +66,17 @@ func (i *Issuer) request(ctx context.Context, authority string) (*intermediate, 
 	if left <= 0 {
 		return nil, fmt.Errorf("the intermediate expired at %s; compare the clocks of gateway and operator", certificate.NotAfter.Format(time.RFC3339))
 	}
+	if now.Before(certificate.NotBefore) {
+		return nil, fmt.Errorf("the intermediate is valid only from %s; compare the clocks of gateway and operator", certificate.NotBefore.Format(time.RFC3339))
+	}
 	return &intermediate{
 		authority: authority, certificate: certificate, chain: chain, key: key, leafKey: leafKey,
 		renewAt: now.Add(min(renewAfter, left/2)), leaves: lru.New(i.cacheSize),
 	}, nil
+}
+
+func (m *intermediate) validAt(now time.Time) bool {
+	return !now.Before(m.certificate.NotBefore) && now.Before(m.certificate.NotAfter)
 }
 
 // leaf returns the certificate for a name. Callers that miss the cache together each sign one, and wait for nobody.

@@ -49,6 +49,8 @@ type Issuer struct {
 	o         Options
 	leafKey   func() (*ecdsa.PrivateKey, error)
 	cacheSize int
+	// wake has Run look at the clock before its timer ends.
+	wake chan struct{}
 
 	mu    sync.Mutex
 	state state
@@ -69,7 +71,7 @@ func New(o Options) *Issuer {
 	if o.Clock == nil {
 		o.Clock = clock.RealClock{}
 	}
-	return &Issuer{o: o, leafKey: sync.OnceValues(newKey), cacheSize: cachedLeaves, state: state{replaced: make(chan struct{})}}
+	return &Issuer{o: o, leafKey: sync.OnceValues(newKey), cacheSize: cachedLeaves, wake: make(chan struct{}, 1), state: state{replaced: make(chan struct{})}}
 }
 
 func newKey() (*ecdsa.PrivateKey, error) { return ecdsa.GenerateKey(elliptic.P256(), rand.Reader) }
@@ -106,7 +108,7 @@ func (s state) check(now time.Time) error {
 	switch {
 	case s.authority == "":
 		return ErrNoAuthority
-	case s.current == nil || !now.Before(s.current.certificate.NotAfter):
+	case s.current == nil || !s.current.validAt(now):
 		return ErrNoIntermediate
 	}
 	return nil
@@ -120,6 +122,12 @@ func (i *Issuer) Await(ctx context.Context) error {
 		err := s.check(i.o.Clock.Now())
 		if !errors.Is(err, ErrNoIntermediate) || s.failed {
 			return err
+		}
+		if s.current != nil { // the clock has jumped, which timers do not notice
+			select {
+			case i.wake <- struct{}{}:
+			default:
+			}
 		}
 		select {
 		case <-s.replaced:
@@ -155,7 +163,7 @@ func (i *Issuer) Run(ctx context.Context) {
 	}
 }
 
-// pause returns after d, or when ctx ends or the authority is no longer the given one.
+// pause returns after d, or when ctx ends, Await wakes it or the authority is no longer the given one.
 func (i *Issuer) pause(ctx context.Context, authority string, d time.Duration) {
 	s := i.load()
 	if s.authority != authority {
@@ -166,12 +174,13 @@ func (i *Issuer) pause(ctx context.Context, authority string, d time.Duration) {
 	select {
 	case <-ctx.Done():
 	case <-timer.C():
+	case <-i.wake:
 	case <-s.replaced:
 	}
 }
 
 func (s state) due(now time.Time) bool {
-	return s.authority != "" && (s.current == nil || s.current.authority != s.authority || !now.Before(s.current.renewAt))
+	return s.authority != "" && (s.check(now) != nil || s.current.authority != s.authority || !now.Before(s.current.renewAt))
 }
 
 // renew makes one signing call for the authority of s, and reports whether it has succeeded.

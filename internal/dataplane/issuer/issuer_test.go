@@ -151,8 +151,8 @@ func TestRun_RenewsDaily(t *testing.T) {
 		ca := r.use(t, newAuthority())
 		for range 10 {
 			leaf := r.verify(t, ca, "shop.example")
-			if left, total := time.Until(leaf.NotAfter), leaf.NotAfter.Sub(leaf.NotBefore); left < 23*time.Hour || total > 49*time.Hour {
-				t.Errorf("the leaf has %s of %s left", left, total)
+			if left := time.Until(leaf.NotAfter); left < 23*time.Hour || left > 48*time.Hour {
+				t.Errorf("the leaf has %s left", left)
 			}
 			pass(7 * time.Hour)
 		}

@@ -14,6 +14,7 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 )
 
@@ -21,9 +22,24 @@ const (
 	// IntermediateLifetime is how long an intermediate lasts, unless the CA expires first.
 	IntermediateLifetime = 48 * time.Hour
 	caLifetime           = 10 * 365 * 24 * time.Hour
-	// backdating allows for clients whose clocks are behind.
-	backdating = time.Hour
+	// backdating allows for clocks that differ from the operator's by as much as a wrong time zone can cause.
+	backdating = 26 * time.Hour
+	// earlyUse is how long before its beginning a CA signs.
+	earlyUse = time.Hour
+	// namePrefix begins the name of each generated CA.
+	namePrefix = "egress-proxies inspection CA "
 )
+
+// knownPast is a time that no correct clock shows any more.
+var knownPast = time.Date(2026, time.January, 1, 0, 0, 0, 0, time.UTC)
+
+// validity returns that of a generated CA. Clients keep the CA, so it must stay valid when a wrong clock is corrected.
+func validity(now time.Time) (notBefore, notAfter time.Time) {
+	if now.Before(knownPast) {
+		return now.Add(-backdating), knownPast.Add(caLifetime)
+	}
+	return knownPast.Add(-backdating), now.Add(caLifetime)
+}
 
 // ErrPublicKey is the error of Sign for a key that it does not certify.
 var ErrPublicKey = errors.New("must be an ECDSA P-256 key in PKIX DER form")
@@ -44,14 +60,13 @@ func Generate(now time.Time) (certPEM, keyPEM []byte, err error) {
 	}
 	template := &x509.Certificate{
 		// Clients look up issuers by name, so two CAs in one bundle must not share it.
-		Subject:               pkix.Name{CommonName: "egress-proxies inspection CA " + rand.Text()[:12]},
-		NotBefore:             now.Add(-backdating),
-		NotAfter:              now.Add(caLifetime),
+		Subject:               pkix.Name{CommonName: namePrefix + rand.Text()[:12]},
 		KeyUsage:              x509.KeyUsageCertSign,
 		BasicConstraintsValid: true,
 		IsCA:                  true,
 		MaxPathLen:            1,
 	}
+	template.NotBefore, template.NotAfter = validity(now)
 	certDER, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	if err != nil {
 		return nil, nil, err
@@ -111,6 +126,26 @@ func (a *Authority) PEM() []byte { return bytes.Clone(a.published) }
 // NotAfter is when the certificate that signs expires.
 func (a *Authority) NotAfter() time.Time { return a.signer.NotAfter }
 
+// Redate returns a certificate with the same name and key that is valid now, if the CA is a generated one that is not. Otherwise it
+// returns nil. Clients that have the old certificate accept the same chains whenever that is valid.
+func (a *Authority) Redate(now time.Time) (certPEM []byte, err error) {
+	valid := !now.Before(a.signer.NotBefore) && now.Before(a.signer.NotAfter)
+	if valid || !strings.HasPrefix(a.signer.Subject.CommonName, namePrefix) || !bytes.Equal(a.published, encode(a.signer.Raw)) {
+		return nil, nil
+	}
+	template := *a.signer
+	template.SerialNumber = nil
+	template.NotBefore, template.NotAfter = validity(now)
+	if a.signer.NotAfter.After(template.NotAfter) { // it may be the present clock that is wrong
+		template.NotAfter = a.signer.NotAfter
+	}
+	der, err := x509.CreateCertificate(rand.Reader, &template, &template, a.key.Public(), a.key)
+	if err != nil {
+		return nil, err
+	}
+	return encode(der), nil
+}
+
 // Sign certifies a key as an intermediate that can sign only server certificates. It returns the intermediate and then the CA, in DER
 // form. It fails with ErrPublicKey for a bad key, and with another error if the CA is not valid now.
 func (a *Authority) Sign(publicKeyDER []byte, now time.Time) (chain [][]byte, err error) {
@@ -120,7 +155,7 @@ func (a *Authority) Sign(publicKeyDER []byte, now time.Time) (chain [][]byte, er
 		return nil, ErrPublicKey
 	}
 	// A CA from a tool that does not backdate must work at once, also if that tool's clock is ahead.
-	if now.Add(backdating).Before(a.signer.NotBefore) || !now.Before(a.signer.NotAfter) {
+	if now.Add(earlyUse).Before(a.signer.NotBefore) || !now.Before(a.signer.NotAfter) {
 		return nil, fmt.Errorf("the CA is valid only from %s to %s", a.signer.NotBefore.Format(time.RFC3339), a.signer.NotAfter.Format(time.RFC3339))
 	}
 	template := &x509.Certificate{

@@ -71,7 +71,7 @@ func TestSign_LimitsTheIntermediate(t *testing.T) {
 	if !last.NotAfter.Equal(ca.NotAfter) {
 		t.Errorf("the intermediate expires at %s, and the CA at %s", last.NotAfter, ca.NotAfter)
 	}
-	for _, when := range []time.Time{ca.NotAfter, now.AddDate(0, 0, -1)} {
+	for _, when := range []time.Time{ca.NotAfter, ca.NotBefore.AddDate(0, 0, -1)} {
 		if _, err := a.Sign(publicKey(elliptic.P256()), when); err == nil || !strings.Contains(err.Error(), "valid only from") {
 			t.Errorf("signing at %s: %v", when, err)
 		}
