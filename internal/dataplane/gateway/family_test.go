@@ -99,3 +99,16 @@ func TestFamily_TheCauseIsNamedIfNoExitHasARoute(t *testing.T) {
 	w.want("a plain request", g.uninspected("").get("http://shop.test/").Status, want)
 	w.want("an inspected request", g.crawler("").get("/").Status, want)
 }
+
+func TestRetry_APlainRequestLeavesAProxyWhoseResolverIsBroken(t *testing.T) {
+	w := newWeb(t, func(http.ResponseWriter, visit) {})
+	_, address, _ := w.serve(forwardproxy.Config{Dial: func(context.Context, string, string) (net.Conn, error) {
+		return nil, &net.DNSError{Err: "server misbehaving"}
+	}})
+	w.addExit("broken", func(p *fleet.Proxy) { p.Endpoint.Port = int32(netip.MustParseAddrPort(address).Port()) })
+	w.addExit("working")
+	c := w.startInspector().uninspected("")
+	for range 4 {
+		w.want("status", c.get("http://shop.test/").Status, "200 OK")
+	}
+}

@@ -95,6 +95,12 @@ func SaysFull(response *message.Head) bool { return says(response, "connection_l
 // SaysUnroutable is like SaysFull, for a proxy that has no route to the destination.
 func SaysUnroutable(response *message.Head) bool { return says(response, message.Unroutable.Code) }
 
+// SaysUnresolved is like SaysFull, for a proxy that has not found the destination's address.
+func SaysUnresolved(response *message.Head) bool {
+	squid := response.Find("X-Squid-Error")
+	return says(response, "dns_error") || squid != nil && strings.HasPrefix(squid.Value, "ERR_DNS_FAIL")
+}
+
 func says(response *message.Head, code string) bool {
 	return slices.ContainsFunc(response.Fields, func(f message.Field) bool {
 		return f.Is("Proxy-Status") && strings.Contains(f.Value, code)

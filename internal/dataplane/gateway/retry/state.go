@@ -197,8 +197,8 @@ func (s *State) checksSilence(maxTries int) bool {
 	return s.inspected() && s.mayRepeat(maxTries) && !s.slow
 }
 
-// mayAskPeer reports whether a plain request tries a second exit after a proxy's error page with that status. The cause may be the exit's
-// own, such as its resolver. The client gets the next error page as it is.
+// mayAskPeer reports whether a plain request may try a second exit after a proxy's error page with that status. The client gets the
+// next error page as it is.
 func (s *State) mayAskPeer(status int) bool {
 	return s.Binding == Unbound && s.Repeat == Always && s.failures.exits == 0 && status != http.StatusGatewayTimeout
 }
