@@ -58,10 +58,10 @@ func TestFreeExits(t *testing.T) {
 	}
 	run(newShell(t, dir, env), "bash "+filepath.Join(root, "test/docs/walk/testdata/free-exits.sh"))
 	serveEchoSites(t)
-	host, home := on("host"), on("home")
+	host, server, home := on("host"), on("server"), on("home")
 	const sshd = `/usr/sbin/sshd -D -h "$PWD/.ssh/id_ed25519" -o StrictModes=no -o PidFile=none -o AuthorizedKeysFile="$PWD/.ssh/id_ed25519.pub" -o "Subsystem sftp internal-sftp"`
 	const listening = `; until ss -Hltn | grep -q ':22 '; do :; done`
-	run(on("server"), "{ "+sshd+" -f /dev/null & }"+listening)
+	run(server, "{ "+sshd+" -f /dev/null & }"+listening)
 	run(on("vendor"), "egress-proxy --listen 11.9.0.4:7777 --auth-file acme.txt &")
 
 	want(host, steps[0].command, "(11.9.0.2|2a00:9::2) 11.9.0.4")
@@ -72,6 +72,8 @@ func TestFreeExits(t *testing.T) {
 		want(host, crawl+tunnel+`"http://only4.example/[1-60]" | grep -c '^11.9.0.2$' | grep -x 60`, "")
 	}
 	want(host, steps[2].command, "11.9.0.3")
+	run(host, "kill $!")
+	run(server, "while ss -Hltn | grep -q ':8002 '; do :; done")
 	run(host, steps[3].command)
 	run(host, "{ "+sshd+" -f sshd_config & }"+listening)
 	run(home, steps[4].command)
