@@ -46,7 +46,7 @@ func (g inspector) uninspected(parameters string) *crawler {
 	return c
 }
 
-func TestFamily_IPv6ExitsLoseNoRequestAndSendNoneToTheVendor(t *testing.T) { //nolint:tparallel // the rig calls t.Parallel
+func TestFamily_IPv6ExitsLoseNoRequestAndSendNoneToTheVendor(t *testing.T) {
 	for _, explains := range []bool{true, false} {
 		for _, kind := range []struct{ scheme, parameters string }{{"http", ""}, {"https", ""}, {"http", ",inspect"}, {"https", ",inspect"}} {
 			t.Run(fmt.Sprint(explains, " ", kind), func(t *testing.T) {
@@ -73,7 +73,7 @@ func TestFamily_IPv6ExitsLoseNoRequestAndSendNoneToTheVendor(t *testing.T) { //n
 	}
 }
 
-func TestFamily_ASessionMovesToAnExitThatHasARoute(t *testing.T) { //nolint:tparallel // the rig calls t.Parallel
+func TestFamily_ASessionMovesToAnExitThatHasARoute(t *testing.T) {
 	for _, scheme := range []string{"http", "https"} {
 		t.Run(scheme, func(t *testing.T) {
 			w := newWeb(t, func(http.ResponseWriter, visit) {})

@@ -13,7 +13,6 @@ import (
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/failure"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/pipeline"
 	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/gateway/transport"
-	"github.com/egress-proxies/egress-proxies-operator/internal/dataplane/upstream"
 	"github.com/egress-proxies/egress-proxies-operator/internal/gatewayapi"
 	"github.com/egress-proxies/egress-proxies-operator/internal/message"
 	"github.com/egress-proxies/egress-proxies-operator/internal/site"
@@ -155,7 +154,7 @@ func (r *run) try(ctx context.Context) Outcome {
 // peerMayHelp reports whether the proxy's error page may have a cause that is the exit's own: its address family or its resolver.
 // For an inspected request, the evidence about the site shows the second.
 func (r *run) peerMayHelp(t *exits.Try) bool {
-	return r.search.MayLackRoute(t) || !r.req.Inspected && upstream.SaysUnresolved(&r.response.Head) && r.search.HasPeer(t)
+	return r.search.MayLackRoute(t) || !r.req.Inspected && transport.IsFailedLookup(&r.response.Head) && r.search.HasPeer(t)
 }
 
 func (r *run) explain(refusal *exits.Refusal) *message.Failure {

@@ -323,6 +323,9 @@ func (r *Route) IsProxysError(req *message.Request, response *message.Head) bool
 	return status != nil && strings.Contains(status.Value, "error=") || response.Find("X-Squid-Error") != nil
 }
 
+// IsFailedLookup reports whether a proxy's own error page says that it has not found the site's address.
+func IsFailedLookup(response *message.Head) bool { return upstream.SaysUnresolved(response) }
+
 // IsSurelySites reports whether the response to req cannot be the proxy's own. Outside a tunnel, an error status can be.
 func (r *Route) IsSurelySites(req *message.Request, response *message.Head) bool {
 	return req.Inside != message.NoTunnel || r.Proxy.Scheme == proxyspec.SOCKS5 || response.Status < http.StatusBadRequest
