@@ -33,7 +33,7 @@ func TestFreeExits(t *testing.T) {
 		t.Fatalf("%d steps: %v", len(steps), err)
 	}
 	dir := t.TempDir()
-	env := append(environment(filepath.Join(root, "bin")), "HOME="+dir, "XDG_CACHE_HOME="+dir, "IP_URL=http://ip.example/", "PAGE=http://shop.example/")
+	env := append(environment(filepath.Join(root, "bin")), "HOME="+dir, "XDG_CACHE_HOME="+dir, "ip_url=http://ip.example/", "page=http://shop.example/")
 	// run returns the output, and the addresses that the sites have put into it.
 	run := func(sh *shell, command string) (output, addresses string) {
 		t.Helper()
@@ -66,8 +66,8 @@ func TestFreeExits(t *testing.T) {
 
 	want(host, steps[0].command, "(11.9.0.2|2a00:9::2) 11.9.0.4")
 	want(host, steps[1].command, `11.9.0.2|2a00:9::2|2001:db8:1::\d`)
-	const crawl = `epx run --proxies exits.txt -f vendor.yaml --probe-url "$IP_URL" -- curl -fsS `
-	want(host, crawl+`"$IP_URL?[1-20]" | sort -u`, `.*2001:db8:1::\d.*`)
+	const crawl = `epx run --proxies exits.txt -f vendor.yaml --probe-url "$ip_url" -- curl -fsS `
+	want(host, crawl+`"$ip_url?[1-20]" | sort -u`, `.*2001:db8:1::\d.*`)
 	for _, tunnel := range []string{"", "--proxytunnel -H 'Connection: close' "} {
 		want(host, crawl+tunnel+`"http://only4.example/[1-60]" | grep -c '^11.9.0.2$' | grep -x 60`, "")
 	}
