@@ -30,7 +30,7 @@ exec '%s' --disable-gpu --host-resolver-rules='MAP * ~NOTFOUND, EXCLUDE 127.0.0.
 `
 
 // onlyLocalSites keeps whatever else Chromium asks for from leaving this machine.
-const onlyLocalSites = `epx create site others --host '*' --refuse all && epx create site demo --host "$HTTPS_ORIGIN" &&
+const onlyLocalSites = `{ echo ---; epx create site others --host '*' --refuse all --dry-run; } >>chromium.yaml &&
   until epx run -- curl -si --noproxy '' "$ORIGIN" | grep refused_by_site_rule; do :; done`
 
 // browserWalk is one shell with the guide's demo.
@@ -72,7 +72,6 @@ func TestBrowserGuide(t *testing.T) {
 	w.run(t, step{command: clients.use})
 	w.run(t, w.take(t, "Start the demo")...)
 	w.run(t, step{command: onlyLocalSites})
-	w.run(t, w.take(t, "Stop Chromium's own downloads")...)
 	playwright, saveBytes := w.take(t, "Playwright"), w.take(t, "Save bytes")
 	save, crawl := playwright[0], playwright[1]
 	w.run(t, save)
@@ -99,9 +98,6 @@ func TestBrowserGuide(t *testing.T) {
 		}
 	})
 	t.Run("RefusedFilesDoNotReachTheVendor", func(t *testing.T) {
-		w.run(t, step{command: "epx delete site demo"})
-		// A reader has no Site for other hosts, and gets no warning.
-		saveBytes[0].want = slices.Insert(saveBytes[0].want, 0, "Warning: the site others no longer governs …")
 		w.run(t, saveBytes...)
 		// Browser.newPage makes a context for the page, and closes it with the page.
 		w.run(t, step{command: `sed -i -e '/^const page = /d' -e 's/^for .*/& const page = await browser.newPage();/' -e 's/pages++;/& await page.close();/' with-playwright.mjs`})
@@ -116,7 +112,7 @@ func TestBrowserGuide(t *testing.T) {
 		}
 	})
 	t.Run("AnotherBadCertificateIsRejected", func(t *testing.T) {
-		w.run(t, step{command: `epx delete site demo && epx create site demo --host "$HTTPS_ORIGIN" --passthrough`}, step{command: untilPassedThrough},
+		w.run(t, step{command: `epx create site demo --host "$HTTPS_ORIGIN" --passthrough --dry-run >site.yaml`}, step{command: untilPassedThrough},
 			step{command: "! " + crawl.command, want: []string{"…", "…net::ERR_CERT_AUTHORITY_INVALID…", "…"}})
 	})
 	w.run(t, w.take(t, "Clean up")...)
@@ -151,9 +147,11 @@ func (w browserWalk) meteredSite(t *testing.T) (*sharingSite, *demovendor.Vendor
 	t.Cleanup(vendor.Close)
 	w.run(t,
 		step{command: "export HTTPS_ORIGIN=" + server.URL},
-		step{command: `epx delete site demo && epx create site demo --host "$HTTPS_ORIGIN"`},
-		step{command: fmt.Sprintf("echo %s:%s | epx create vendor metered --preset %s --endpoint %s --credentials-file - --ca-file '%s'",
+		step{command: `epx create site demo --host "$HTTPS_ORIGIN" --dry-run >site.yaml`},
+		step{command: fmt.Sprintf("echo %s:%s | epx create vendor metered --preset %s --endpoint %s --credentials-file - --ca-file '%s' "+
+			`--probe-url "$ORIGIN/" --dry-run --show-secrets >vendor.yaml`,
 			demovendor.Username, demovendor.Password, demovendor.Preset, vendor.Address, ca)},
+		step{command: "epx down && epx serve --detach -f chromium.yaml -f site.yaml -f vendor.yaml"},
 		step{command: `until epx run --inspect --attr source=metered -- curl -sf --noproxy '' "$HTTPS_ORIGIN/shop/0"; do :; done`},
 	)
 	site.take()

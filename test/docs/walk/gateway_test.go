@@ -33,14 +33,17 @@ func TestGatewayGuide_RealClients(t *testing.T) {
 				t.Fatal(err)
 			}
 			commands := len(steps)
-			at := slices.IndexFunc(steps, func(st step) bool { return st.command == ". bin/demo.env" })
+			at := slices.IndexFunc(steps, func(st step) bool { return st.command == `eval "$(epx env)"` })
 			if at < 0 {
-				t.Fatalf("%s does not read bin/demo.env", gatewayGuide)
+				t.Fatalf("%s does not run epx env", gatewayGuide)
 			}
-			steps = slices.Insert(steps, at+1, step{command: clients.use}, step{command: site.setUp})
+			steps = slices.Insert(steps, at+1, step{command: site.setUp})
+			steps = slices.Insert(steps, 0, step{command: clients.use})
+			t.Cleanup(func() { destroyLeftovers(t, root, clients.dir) })
 			// No client has asked the gateway for anything but the sites.
 			const targets = `api "$EGRESS_API/v1/usage?by=target" | jq -c '[.usage[].key | sub("^localhost$"; "127.0.0.1")] | unique'`
-			steps = append(steps, step{command: targets, want: []string{`["127.0.0.1"]`}})
+			cleanUp := len(steps) - 1
+			steps = slices.Insert(steps, cleanUp, step{command: targets, want: []string{`["127.0.0.1"]`}})
 			follow(t, root, env, gatewayGuide, steps)
 			fmt.Printf("proved: %d commands of %s, followed word for word with an %s site\n", commands, gatewayGuide, site.name)
 		})

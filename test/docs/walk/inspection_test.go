@@ -20,11 +20,11 @@ func TestInspectionGuide_EveryClientGetsEveryPage(t *testing.T) {
 	require(t, "curl", "jq", "scrapy", "node", "npm", python, modules+"requests/__init__.py", modules+"httpx/__init__.py", modules+"aiohttp/__init__.py")
 	clients := installClients(t)
 	sections := sectionsOf(t, filepath.Join(root, inspectionGuide))
-	// An exit serves 30 pages of the shop or 50 of the catalog. The pool has at most seven members, and every earlier one was banned.
-	const shop, catalog = 1000/30 - 7, 500/50 - 7
+	// An exit serves 30 pages of the shop or 50 of the catalog. All get blocked, except perhaps the three of the list and one ID for each concurrent request.
+	const shop, catalog = 1000/30 - 11, 500/50 - 4
 	for _, example := range []struct {
-		heading   string
-		leastBans int
+		heading     string
+		leastBlocks int
 	}{
 		{"curl", shop}, {"requests", shop}, {"httpx", shop}, {"aiohttp", shop}, {"curl_cffi", shop},
 		{"Scrapy", shop}, {"Node", shop}, {"Go", shop},
@@ -42,7 +42,7 @@ func TestInspectionGuide_EveryClientGetsEveryPage(t *testing.T) {
 			if example.heading == "curl_cffi" {
 				steps = slices.Insert(steps, 0, useCurlCffi(t, root))
 			}
-			check := step{command: fmt.Sprintf(usageOfTheCrawl, example.leastBans), want: []string{`[["127.0.81.200","enough bans"]]`}}
+			check := step{command: fmt.Sprintf(usageOfTheCrawl, example.leastBlocks), want: []string{`["127.0.81.200"]`}}
 			t.Cleanup(func() { destroyLeftovers(t, root, clients.dir) })
 			follow(t, root, env, inspectionGuide, slices.Concat([]step{{command: clients.use}}, sections["Start the demo"], steps, []step{check}, sections["Clean up"]))
 			fmt.Printf("proved: %q of %s, followed word for word\n", example.heading, inspectionGuide)
@@ -72,9 +72,10 @@ func useCurlCffi(t *testing.T, root string) step {
 	return step{command: fmt.Sprintf("export PATH='%s':$PATH", dir)}
 }
 
-// usageOfTheCrawl lists every target for which a client has asked the gateway, and whether it has had a number of bans.
-const usageOfTheCrawl = `curl -sS -H "Authorization: Bearer $DISCOVERY_TOKEN" "$EGRESS_API/v1/usage?by=target" |
-  jq -c '[.usage[] | [.key, if .bans >= %d then "enough bans" else .bans end]]'`
+// usageOfTheCrawl waits until the gateway has reported a number of blocked tries, and lists every site for which a client has asked it.
+const usageOfTheCrawl = `until sites=$(curl -sS -H "Authorization: Bearer $DISCOVERY_TOKEN" "$EGRESS_API/v1/usage?by=site" |
+  jq -ce '[.usage[] | select(.connections > 0)] | select(length > 0 and (map(.results.blockedTries) | add) >= %d) | map(.key)'); do sleep 1; done
+echo "$sites"`
 
 // sectionsOf returns the steps of a page by the heading above them.
 func sectionsOf(t *testing.T, path string) map[string][]step {

@@ -79,12 +79,12 @@ func withDebianPython(t *testing.T, env []string) []string {
 	return append(env, "PIP_NO_INDEX=1", "PIP_NO_BUILD_ISOLATION=0") // pip inverts the second: 0 turns isolation off
 }
 
-// destroyLeftovers stops an epx up --detach that a page left in a temporary directory, because a step failed.
+// destroyLeftovers stops a detached epx that a page left in a temporary directory, because a step failed.
 func destroyLeftovers(t *testing.T, root, temporary string) {
 	left, _ := filepath.Glob(filepath.Join(temporary, "*", "epx.json"))
 	for _, state := range left {
 		out, err := exec.Command(filepath.Join(root, "bin/epx"), "down", "--destroy", "--data-dir", filepath.Dir(state)).CombinedOutput()
-		t.Errorf("the page left epx up running; destroying it: %v\n%s", err, out)
+		t.Errorf("the page left epx running; destroying it: %v\n%s", err, out)
 	}
 }
 
