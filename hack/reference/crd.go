@@ -67,8 +67,7 @@ func object(root string, o subject) (string, error) {
 		b.WriteString("\n## spec\n" + fieldsHeader)
 		specRows(&b, "spec", spec)
 	}
-	fmt.Fprintf(&b, "\n## status\n\n`kubectl explain %s.status` also has nested fields and the operator's own records.\n%s", names.Plural, fieldsHeader)
-	statusRows(&b, parts["status"])
+	writeStatus(&b, names.Plural, parts["status"])
 	return b.String(), nil
 }
 
@@ -103,16 +102,18 @@ var ownRecords = []string{
 	"recreations", "replaced", "revision", "rotation", "selector",
 }
 
-// statusRows writes a row for each field of the status itself, but not for those below.
-func statusRows(b *strings.Builder, s apiextensionsv1.JSONSchemaProps) {
+// writeStatus describes the conditions, and names the other fields of the status itself.
+func writeStatus(b *strings.Builder, plural string, s apiextensionsv1.JSONSchemaProps) {
+	var names []string
 	for _, name := range slices.Sorted(maps.Keys(s.Properties)) {
-		if slices.Contains(ownRecords, name) {
-			continue
+		if name != "conditions" && !slices.Contains(ownRecords, name) {
+			names = append(names, name)
 		}
-		p := s.Properties[name]
-		meaning := withoutName(name, sentence(p.Description))
-		fmt.Fprintf(b, "| `status.%s` | %s | %s |\n", name, typeOf(p), cell(meaning))
 	}
+	conditions := strings.NewReplacer("conditions are", "The conditions are", "conditions has", "The status has the condition").
+		Replace(sentence(s.Properties["conditions"].Description))
+	fmt.Fprintf(b, "\n## status\n\n%s\n\nThe CRD and `kubectl explain %s.status` describe the other fields: %s.\n",
+		conditions, plural, enumerate(names))
 }
 
 // elementOf returns the schema of the elements of a list or map, and how a path names them. Any other schema is its own element.

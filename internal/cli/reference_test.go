@@ -35,8 +35,13 @@ func TestReference(t *testing.T) {
 	writeFlags(&b, flagRows(root.PersistentFlags()))
 	b.WriteString("\n## Shared flags\n\nEach command below names those that it takes.\n")
 	writeFlags(&b, shared)
+	heading := ""
 	for _, group := range groupByText(commands) {
-		writeCommands(&b, group, shared)
+		if title := sectionOf(group[0]); title != heading {
+			heading = title
+			fmt.Fprintf(&b, "\n## %s\n", heading)
+		}
+		writeCommands(&b, heading, group, shared)
 	}
 	if *update {
 		if err := os.WriteFile(path, []byte(b.String()), 0o644); err != nil {
@@ -75,22 +80,23 @@ func groupByText(commands []*cobra.Command) [][]*cobra.Command {
 	return groups
 }
 
-func writeCommands(b *strings.Builder, group []*cobra.Command, shared []flagRow) {
-	c := group[0]
-	title := c.CommandPath()
-	if len(group) > 1 {
-		title = c.Parent().CommandPath()
+// sectionOf returns the heading of a command. The subcommands of a verb share one, except those of create, which are long.
+func sectionOf(c *cobra.Command) string {
+	if verb := c.Parent(); verb.HasParent() && verb.Name() != "create" {
+		return verb.CommandPath()
 	}
-	fmt.Fprintf(b, "\n## %s\n", title)
+	return c.CommandPath()
+}
+
+// writeCommands leaves the examples to --help and the guides.
+func writeCommands(b *strings.Builder, title string, group []*cobra.Command, shared []flagRow) {
+	c := group[0]
 	for _, each := range group {
 		if use := strings.Replace(each.UseLine(), " [flags]", "", 1); use != title {
 			fmt.Fprintf(b, "\n`%s`\n", use)
 		}
 	}
 	fmt.Fprintf(b, "\n%s\n", cmp.Or(c.Long, c.Short+"."))
-	if c.Example != "" {
-		fmt.Fprintf(b, "\n```sh\n%s\n```\n", strings.TrimPrefix(strings.ReplaceAll("\n"+c.Example, "\n  ", "\n"), "\n"))
-	}
 	var own []flagRow
 	var names []string
 	for _, row := range flagRows(c.LocalNonPersistentFlags()) {
@@ -109,16 +115,22 @@ func writeCommands(b *strings.Builder, group []*cobra.Command, shared []flagRow)
 // flagRow is a flag as the page shows it.
 type flagRow struct{ name, value, meaning string }
 
-// sharedFlags returns the flags that three or more commands have with the same meaning.
+// sharedFlags returns the flags that several commands have with the same meaning. Of two meanings of a name, it takes the more common.
 func sharedFlags(commands []*cobra.Command) []flagRow {
 	var shared []flagRow
 	uses := map[flagRow]int{}
 	for _, c := range commands {
 		for _, row := range flagRows(c.LocalNonPersistentFlags()) {
 			uses[row]++
-			nameTaken := slices.ContainsFunc(shared, func(other flagRow) bool { return other.name == row.name })
-			if uses[row] == 3 && !nameTaken {
+			if uses[row] < 2 {
+				continue
+			}
+			i := slices.IndexFunc(shared, func(other flagRow) bool { return other.name == row.name })
+			switch {
+			case i < 0:
 				shared = append(shared, row)
+			case uses[row] > uses[shared[i]]:
+				shared[i] = row
 			}
 		}
 	}
