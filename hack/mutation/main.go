@@ -108,13 +108,20 @@ func tryAll(ctx context.Context, work <-chan []mutant, record func(mutant, time.
 
 // complete holds the rules on the page against the mutants.
 func complete() error {
-	page, err := os.ReadFile("docs/reference/guarantees.md")
-	if err != nil {
-		return err
-	}
 	rules := map[string]bool{}
-	for _, m := range regexp.MustCompile(`(?m)^- \*\*(R\d+)\.\*\*`).FindAllStringSubmatch(string(page), -1) {
-		rules[m[1]] = false
+	numbered := regexp.MustCompile(`(?m)^(?:- \*\*|//   - )(R\d+)\.`)
+	// The page links to the package comments that have the rules for maintainers.
+	for _, path := range []string{
+		"docs/reference/guarantees.md", "internal/controller/proxy/doc.go", "internal/controller/pool/doc.go",
+		"internal/health/doc.go", "internal/provider/doc.go", "internal/lease/doc.go",
+	} {
+		text, err := os.ReadFile(path)
+		if err != nil {
+			return err
+		}
+		for _, m := range numbered.FindAllStringSubmatch(string(text), -1) {
+			rules[m[1]] = false
+		}
 	}
 	var errs []error
 	for _, m := range mutants() {

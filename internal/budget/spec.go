@@ -8,6 +8,8 @@
 //     and the Book withholds it from the others while the gateway is silent.
 //
 // Totals only grow, so a report that is lost or repeated changes nothing. The package does no I/O and is given the time.
+//
+// With n gateways, each reserve is what remains divided by n+1.
 package budget
 
 import (

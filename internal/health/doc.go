@@ -8,4 +8,19 @@
 //
 // The judge decides alone and without I/O. A verdict speaks of one fleet.Subject; whatever a probe finds about an older
 // subject, an older probe target or a Proxy that is gone is dropped.
+//
+// A probe result can arrive after an address has been reassigned, so the subject has the UID, attempt, endpoint and credential revision. A
+// timeout occupies a worker for seconds, so slow proxies have their own pool of probe workers.
+//
+// # Guarantees
+//
+// These rules belong to docs/reference/guarantees.md, and make test-mutation breaks each in turn.
+//
+//   - R21. A verdict for a different instance, address or set of credentials never makes a proxy available.
+//   - R28. While most proxies with the same probe URL fail and --judge-url fails too, none becomes Unhealthy. They stay available and report
+//     SharedCauseSuspected. Without that flag, a proxy that accepts connections stays available while real traffic succeeds.
+//   - R30. Rotating credentials does not make a working proxy unavailable. Leases carry the old credentials until the new ones pass a probe, and
+//     never carry credentials that the verdict does not cover. External proxies have a time limit for this, and a restart ends the overlap.
+//   - R31. When a backend reports that an instance is gone or has moved, its address is withdrawn immediately. No leases, probes or credentials
+//     go to that address, and another proxy can take it over without delay.
 package health

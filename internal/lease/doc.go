@@ -37,4 +37,24 @@
 // The leader decides in memory. With a store, it also notes each change in a journal (journal.go), which one goroutine writes in batches
 // outside the lock (writer.go), and acknowledges a grant, renewal or report only after that. The next leader loads the store (restore.go).
 // Without one, a restart forgets everything, and Ledger.Epoch tells clients so.
+//
+// A request for a lease takes this path:
+//
+//  1. Package server checks the request and narrows it to what the principal may see.
+//  2. Ledger.Acquire picks the best free proxy and records the lease under one lock, without calling the API server or a backend.
+//  3. If nothing is free, the request is queued and wakes a pool.
+//  4. With a store, the response waits outside the lock until its change is written.
+//
+// With several principals, no lease is revoked to make room. At a limit on cooldowns, the principal with the most loses the cooldown that ends
+// first, and no cooldown is widened to all targets. At a limit on queued requests, or on ended leases and sessions, the principal with the most
+// entries loses one. Package usage does the same with its series.
+//
+// # Guarantees
+//
+// These rules belong to docs/reference/guarantees.md, and make test-mutation breaks each in turn. They apply with a store other than memory.
+//
+//   - R46. While the store is available, a grant, renewal or report is acknowledged only after the store has it. A crash can lose a release,
+//     unless a later grant has been acknowledged.
+//   - R47. While the store is unavailable, capped proxies are neither leased nor renewed. Until a new leader has loaded it, no drain ends early.
+//   - R48. Once a new leader has loaded the store, an earlier leader can neither write to it nor grant a lease.
 package lease

@@ -80,6 +80,19 @@ type period struct{ from, to time.Time }
 
 func (p period) contains(at time.Time) bool { return !at.Before(p.from) && at.Before(p.to) }
 
+// TestSoak, which is make soak, crawls three sites for 30 minutes through two gateways, two operator replicas, Valkey and an autoscaling local
+// pool. Each site bans an exit every 100 pages, and a page gets 12 tries. A proxy, a gateway, Valkey and the leader are killed in turn. The test
+// fails if a page is lost, a cap is exceeded, an instance is leaked, a request uses an exit more than a second after its ban while there is a
+// leader, or a process's heap, goroutines or descriptors grow between two pauses of the crawl.
+//
+// Another 46 clients crawl HTTPS sites with inspection, through the encrypted pool and three rotating vendors. They report nothing, and repeat a
+// request only if their own gateway was killed. Some use mirror or send POSTs, and some crawl a site that limits with 503 or firewalls. The test
+// also fails in these cases:
+//
+//   - One of them misses a page, a site sees the gateway's handshake under mirror, or a POST that is not repeatable arrives twice.
+//   - A site that is paced at two requests a second sees more than 22 in ten seconds.
+//   - A vendor carries more than 1% of the pages that the pool could serve.
+//   - A Budget is exceeded by more than two seconds of traffic, or does not stay spent.
 func TestSoak(t *testing.T) {
 	if *soakFor == "" {
 		t.Skip("make soak runs it")

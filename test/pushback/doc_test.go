@@ -2,4 +2,9 @@
 // or fail. Only the sockets and the pool controller are replaced.
 //
 // Thresholds, round trips and the time for a new exit are drawn from a seed. PUSHBACK_SEEDS=N runs each case with N of them.
+//
+// make bench-worlds generates a site from each seed. Its independent traits are the kind of limiter, what it counts by, its status, what it
+// announces, exits and URLs that never work, and chance. The real gateway and the retry loop of hack/bench/real crawl it in simulated time, and
+// each site that falls short is printed. Half as many further sites add pools, a vendor, sessions, two gateways, bans and outages. SEED=424
+// WORLDS=1 repeats one site, although its runs can differ. The rules were tuned on seeds below 1,000.
 package pushback_test

@@ -4,6 +4,12 @@
 // This process is the sites, the vendors and the crawlers. Everything else is one epx up. The crawls run side by side, each with a site and
 // exits of its own. That is sound because the bounds are counts and shares. The modes limits and sites measure what else pacing
 // promises.
+//
+// In the row tiers, the peers are models of an algorithm, not the products: the scores in proxy_configuration.py of crawlee-python 8ea5bde7, and
+// a waterfall that retries each blocked request through the vendor. They send the same requests one at a time, and try each at most twice.
+//
+// The mode limits reports the worse of two inspected crawls: the principals share both gateways, or each has its own. Separate runs measure
+// autoscaling, and compare 30 idle seconds with and without 10,000 Sites.
 package main
 
 import (

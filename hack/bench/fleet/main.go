@@ -1,10 +1,17 @@
 // Command fleet measures the shipped operator and gateways with a large fleet, against a real API server and Valkey. Half of the
-// Proxies are VMs of pools on an emulated Compute Engine, and half are imported. docs/operations/capacity.md describes the load.
+// Proxies are VMs of pools on an emulated Compute Engine, and half are imported.
 //
 //	go run ./hack/bench/fleet [-n 2000] [-settle 30s] [-idle 1m] [-v] [-profile FILE]
 //
 // It prints `bench <name> <value>` for each figure, and exits with 1 if a figure exceeds its bound or the fleet does not work. Only
 // figures that do not depend on the speed of the machine have a bound.
+//
+// FLEET sets the size for make bench-fleet. The workload grows with it, and for FLEET=10000 it is:
+//
+//   - 5,000 emulated Compute Engine VMs in 20 pools and projects, one of which never responds, and 5,000 imported proxies with 1,000 Secrets.
+//   - One HTTPS probe per proxy every 30 s, and a metrics scrape every 15 s.
+//   - 20,000 lasting leases and 10,000 cooldowns in Redis 7.0, plus 200 short leases and 10 bans per second.
+//   - Two gateways with 100 new tunnels per second and 1,000 open ones.
 package main
 
 import (

@@ -2,6 +2,13 @@
 // same egress-proxy processes. It prints each figure as `bench <name> <value>` and exits with 1 if a bound is missed. It needs Linux.
 //
 // This process generates the load and is the site and the operator's API. The programs under test get no tuning from outside.
+//
+// Squid uses cache_peer round robin without a cache or a log, and HAProxy runs in TCP mode. Inspection is compared with Squid's ssl_bump and
+// mitmproxy. All three sign with one P-256 CA, verify the site, speak HTTP/1.1, and have the site's certificate cached. The clients use TLS 1.3
+// with X25519 and resume no session.
+//
+// Mirror is measured over HTTP/2. Each of 16 clients has one connection and one request at a time. The handshakes offer X25519MLKEM768, as
+// browsers do. The times of distant transfers include opening the connection, and the client grants 10 MiB after its request, as curl 8 does.
 package main
 
 import (

@@ -6,6 +6,29 @@
 // Everything runs in namespaces whose network has only loopback. The rows of rows.yaml run side by side through one epx up, once with
 // inspection and once through plain tunnels. A plain retry loop crawls each row too, without a gateway. Each crawl has its own servers,
 // host name and exits. The rows with Chromium and curl_cffi follow, and use mirror.
+//
+// A row is one YAML document in hack/bench/real/rows.yaml, and rows.go beside it describes the fields. By default, a row needs all of 200 pages
+// within 150 seconds, with no exit bought and at most 80 rejected requests. It also fails if the server never pushes back.
+//
+//   - With listed: 20, the exits are 20 imported proxies instead of a pool of four.
+//   - With keepUp: true, the crawl may take at most 1.5 times the retry loop's time plus 30 seconds. If the loop does not finish, only
+//     bounds.seconds applies, which is 300 in these rows.
+//   - With bans: true, the pool may replace only exits that the server has rejected.
+//   - With varnish or express, Varnish or express-rate-limit runs behind the web server. The benchmark installs the packages in
+//     hack/bench/real/express with npm ci.
+//
+// A plain retry loop crawls its own copy of each row's server at the same time, except in the rows that have a real client or no server. It has
+// as many exits and concurrent requests as the gateway's crawl, but connects directly from the exits' addresses and replaces none of them. It
+// takes the exits in turn. A rejected exit sleeps for Retry-After or for 1, 2, 4 … 60 seconds, and the URL goes to the end of the queue.
+//
+// The loop has finished when it has every page that can be had. It stops after 300 seconds, or once all other crawls have ended and it has had
+// no page for ten seconds. A slow loop can therefore show as unfinished when ROW selects only short rows.
+//
+// REALFLAGS='-logs dist/real' keeps a directory of logs for each crawl. The name of the loop's directory ends with -loop.
+//
+// In the rows that use mirror, HAProxy learns the client's ciphers, extensions and curves from one page through a plain tunnel. It then accepts
+// only those, only over HTTP/2, and bans each address after 30 requests. The client must get all 300 pages with mirror, and none in 45 seconds
+// with inspect.
 package main
 
 import (

@@ -16,4 +16,18 @@
 //   - A plan from the cache changes no member. If it would, the members are listed at the API server and decide runs again.
 //   - The status is written first, with a resourceVersion check. That confirms the spec and records the spent budget.
 //   - A new member's name follows from the highest ordinal seen so far, so a repeated creation collides with the first.
+//
+// # Guarantees
+//
+// These rules belong to docs/reference/guarantees.md, and make test-mutation breaks each in turn.
+//
+//   - R42. A pool never creates a member beyond its desired size plus maxSurge, even with a stale cache or after a crash. Members that are being
+//     deleted do not count, but a placement that has too many of them gets no new ones. Unless the pool states maxSurge, a member that has
+//     reached afterBans does not count either while requests wait for a site that has banned it.
+//   - R43. A pool never deletes a Ready member if it would then be more than maxUnavailable members short. Until a member with a changed
+//     template is Ready, the pool ignores maxUnavailable and stays at full size, unless maxSurge is 0 or a quota leaves no room for an extra
+//     member.
+//   - R44. Age, bans, cooldowns and failed health checks together start at most maxPerHour replacements in any hour, across restarts.
+//   - R45. A deleted pool's members are drained and deleted unless the deletion orphans them. A pool never touches a Proxy that it does not
+//     control.
 package pool

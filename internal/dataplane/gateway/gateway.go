@@ -6,6 +6,25 @@
 //
 // A gateway stores nothing. It follows the operator's updates, and regularly reports back (report.go). This package only wires the
 // parts together. Each of them is a package below this one, and guards its own state.
+//
+// An inspected request passes the parts in this order:
+//
+//  1. forwardproxy ends the client's TLS, and reads the request or stream into a message.Request. Under mirror, that carries the client's
+//     handshake.
+//  2. gateway adds who the client is, and passes it to the first pipeline.Stage.
+//  3. filter and robots reject what the client may not fetch, and affinity ties a redirect or a login to its exit.
+//  4. retry begins its loop, and asks exits for a try.
+//  5. exits picks one from its view or asks the operator, and waits in pacing if the site is paced.
+//  6. transport sends the request over an idle, shared or new connection, and returns a response or a fault.
+//  7. site classifies the response, and exits adds it to the evidence in blocks.
+//  8. retry.Decide says whether the client gets the response, or another try follows.
+//  9. After a blocked response, control sends the control requests that exits asks for, and the loop waits for the verdict.
+//  10. Once the client has the body, the try ends, and accounting and requestlog record the request.
+//
+// A tunnel takes the same path as a request with the method CONNECT, without steps 7 and 9.
+//
+// Twice a second, a report extends the gateway's leases and carries its usage to the operator. Rows of usage are numbered, so that a repeated
+// report counts once. After a change of leader or an outage of an hour, one report can count twice.
 package gateway
 
 import (

@@ -1,5 +1,11 @@
 // Package mirrortls makes a TLS handshake with a copy of a client's ClientHello. It is the only package that imports utls, a fork of
 // crypto/tls that lags behind it, so it also checks what a site sends before utls acts on it, and turns panics into errors.
+//
+// It limits the risks of that fork:
+//
+//   - Keys and random values are new for each connection, and no session is resumed. A panic in utls ends only that connection.
+//   - The gateway checks a site's TLS records before utls does. It allows 64 in a row without data (CVE-2026-56862), no unencrypted message
+//     after the ServerHello of TLS 1.3 (CVE-2025-61730), and compressed certificates of up to 256 KiB.
 package mirrortls
 
 import (

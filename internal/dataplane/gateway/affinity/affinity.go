@@ -1,5 +1,8 @@
 // Package affinity keeps the inspected requests that belong together on one exit, as one connection through a tunnel would: a redirect
 // with the request that follows it, and a login with the requests that carry its cookies. All other requests rotate.
+//
+// Repeatable POSTs, subresources and the known cookies of load balancers and CDNs, such as AWSALB, start no login. A replica remembers the last
+// 65,536 URLs and cookies, and forgets them at a restart.
 package affinity
 
 import (

@@ -31,4 +31,38 @@
 //
 // Each group of exits has a circuit breaker (group.go). What has been learned about the site as a whole is in facts.go and history.go, and
 // findings.go puts it into words for the operator.
+//
+// # Rules and thresholds
+//
+// Is it the URL? If in doubt, the gateway sends a control request through the same exit, without cookies and authorization. It fetches the
+// Site's controlPath, or else a recent page of the same principal or /, with a random parameter _ to bypass caches. Where traffic has a price,
+// it tries HEAD first.
+//
+//   - If the control works, the request gets maxTries tries, or two if the URL is forbidden, and more while the site rejects many working URLs.
+//     Cached responses and static files do not count, because banned addresses often get those.
+//   - If several URLs with the same cookies or authorization are rejected, only those requests are paused and paced.
+//   - If the control is rejected, the exit is to blame. If no control request is possible, that takes ten different rejected URLs. Such tries
+//     do not count against maxTries.
+//
+// Is it lasting? The exit is paused until the end that the site states, for at most a day, or else tested after 0.25, 1, 4 and 11 seconds, and
+// at least every five minutes. If it works again, the gateway learns a rate. A stated end bans nothing until it has twice proved false, and one
+// request tests it every five minutes.
+//
+// Is it the address? A lasting rejection bans the exit if others are served meanwhile. After a recent limit, it must last at least a minute.
+//
+//   - If all exits are rejected together, a pool replaces one as a trial, at most once in ten minutes.
+//   - For an hour after a ban, the same refusal or firewall bans without waiting. So does a Site's rule, and any refusal of a rotating vendor.
+//   - While requests wait, a banned exit is tested every 15 to 120 seconds. Its cooldown ends if it works, unless the Site sets cooldown.
+//
+// If a crawl sends only POSTs, the gateway fetches / every five minutes to have a page for control requests. If / does not work, three different
+// POSTs that are refused in a row pause the exit.
+//
+// If a site refuses a whole group, replacing its exits would only cost money:
+//
+//   - A refused exit that has never worked is set aside for a minute, and banned only once another exit of its group works.
+//   - A group is blocked when all its exits, or three in a row, are set aside. That takes ten if it has worked before or is a rotating vendor.
+//   - One request tries a blocked group after a minute, and at doubling intervals up to an hour. If no other group is left, a failed trial bans
+//     its exit, so that the next has a new address.
+//   - If every group is blocked, a request waits for the next trial. If that comes after its wait, the request is sent once without retries.
+//   - Uninspected tunnels and leases skip a blocked group only if another is usable.
 package blocks

@@ -15,4 +15,21 @@
 //
 // One mutex guards all of this, because a choice reads the view, the leases and the evidence together. Only methods of Manager, Search,
 // Try and Check take it. The other types are its parts, and expect it to be held.
+//
+// A request moves to the next tier in these cases:
+//
+//   - No exit of its tier is usable, or a pause or a rate per exit would delay it beyond its wait.
+//   - Two of its connections have failed, or two of its tries were blocked although the exits work. A forbidden URL gets one try in the next
+//     tier.
+//   - The site has refused it, and only one of its maxTries is left.
+//
+// A proxy is to blame if it cannot be reached, breaks off the handshake, rejects its credentials or is over its quota. For other errors it is to
+// blame only if another proxy reaches the site, so a site that is down counts against no proxy.
+//
+// If a proxy is to blame, the session moves. The replica then avoids that proxy for up to 32 seconds, for that host or for all, unless no other
+// is left.
+//
+// Up to 32 exits that report destination_ip_unroutable, as egress-proxy does, do not count among a request's three proxies and move no request
+// to a higher tier while its own has others. After such an exit, or an IPv6 exit that fails, the gateway prefers the other address family if it
+// knows the exit addresses. A plain request without a session gets one more exit of its tier if a proxy says that it cannot resolve the name.
 package exits

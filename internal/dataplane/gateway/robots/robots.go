@@ -1,6 +1,17 @@
 // Package robots makes requests obey the robots.txt of their host (RFC 9309), where a Site asks for that. The Stage fetches each file
 // through the rest of the pipeline (fetch.go), keeps its state (file.go) and its rules (rules.go) in a Cache (cache.go), and refuses what
 // they disallow. If a site refuses the file, a trial (trial.go) finds out why. Package exits applies the Crawl-delay.
+//
+// It follows these rules:
+//
+//   - Each replica fetches a host's robots.txt once an hour through an exit, with the fields that describe the client, such as User-Agent and
+//     Accept-Language. It follows five redirects and reads 512 KiB.
+//   - If the file gets a 4xx other than 429, every URL is allowed. If the refusal may be a ban, requests are sent one at a time until a page is
+//     served, and the file is then fetched again.
+//   - After a 5xx, a 429, a block or no response, the last rules stay. If there are none, a request waits up to 30 seconds for the file, and
+//     then gets 503 robots_unavailable.
+//   - Crawl-delay is a total rate for that host across all replicas. It is obeyed up to a year.
+//   - A URL is disallowed if matching it against the wildcards would search more than 8 MiB.
 package robots
 
 import (

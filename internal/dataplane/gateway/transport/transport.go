@@ -2,6 +2,12 @@
 // keeps idle and spare ones. It knows neither why a request is sent nor how its proxy was chosen.
 //
 // The site chooses the HTTP version of a connection, and sendOn speaks it. Its callers see only messages, a Stream and a Fault.
+//
+// A gateway replica keeps up to 256 idle connections to a proxy. It also opens up to eight in advance, unless the proxy is capped, rotating,
+// priced per GB or covered by a Budget.
+//
+// A missing intermediate certificate is fetched through the same exit, if the client may reach its address. Those bytes count for the site. An
+// inspected site may renegotiate.
 package transport
 
 import (
