@@ -8,4 +8,8 @@
 // Never edit or remove a recorded line or sample to make a test pass. At a release, add the new names with
 //
 //	go test ./test/compat -run TestNames -record
+//
+// When you make a release, record its names. If a stored format changed, add samples to a new directory of test/compat/testdata/stored. As root,
+// go test ./test/compat ./test/upgrade -run WriteSample -samples /ABSOLUTE/PATH writes those of the lease and usage stores, the objects and epx.
+// The release's own code must write the names and samples, so do this before any later change.
 package compat

@@ -13,4 +13,8 @@
 // of the provider kvm to two libvirt daemons in memory. Besides, such a call also arrives in the midst
 // of what the successor does, between two of its calls; and a process is not killed but paused between two of its calls, and
 // wakes up when another one has long acted. Of these two a sample is run, which CRASH_SEED chooses.
+//
+// make e2e-kvm runs a sample of the crash matrix on real hypervisors. The whole matrix takes over an hour, as root:
+//
+//	CRASH_REAL=whole go run ./hack/hypervisor -hosts 2 -- go test -tags e2e -timeout 0 -v -run OnARealLibvirt ./test/crash
 package crash

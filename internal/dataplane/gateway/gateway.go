@@ -25,6 +25,26 @@
 //
 // Twice a second, a report extends the gateway's leases and carries its usage to the operator. Rows of usage are numbered, so that a repeated
 // report counts once. After a change of leader or an outage of an hour, one report can count twice.
+//
+// Each kind of extension has one place:
+//
+//   - A kind of block: builtIn in site/builtin.go; and retry/decide.go if it is retried differently.
+//   - A field of a Site: site.Spec, siteobject.Spec, and newerFields in site/fields.go, so that the status names an older gateway.
+//   - A filter: the list in filter.New.
+//   - An HTTP version: towards sites, transport.RoundTrip. Towards clients, a front end that calls a forwardproxy.Route.
+//
+// # Guarantees
+//
+// These rules belong to docs/reference/guarantees.md, and make test-mutation breaks each in turn.
+//
+//   - R38. A capped proxy (one with a lease limit) is used only under a lease. When that lease ends, its connections are closed before the slot
+//     is reused.
+//   - R39. A ban closes the uninspected connections from that exit to the site, and no new connection or inspected request uses the exit for it.
+//   - R40. A drain waits until every gateway knows of it and has no connection through the proxy, or until --drain-timeout.
+//   - R41. A connection needs a current password and uses only proxies that its principal may see.
+//   - R52. A request uses no tier above its maxTier, and a forbidden robots.txt sends no page to a higher tier.
+//   - R53. A spent Budget closes the connections that it covers, and holds while the operator is away, within the limits in
+//     docs/reference/gateway.md.
 package gateway
 
 import (

@@ -8,4 +8,10 @@
 //   - Stateful is a correct provider for a Backend. All state is in the Backend, so building a second Stateful on the same Backend
 //     simulates a restart of the operator.
 //   - Fake is a provider whose results a test scripts call by call. Calls that are not scripted behave correctly.
+//
+// A Harness must supply a constructor, valid and invalid requests, a clock, and Leftovers, which lists resources without using the provider.
+// Optional hooks inject faults such as lost responses, late calls and throttling.
+//
+// A rule is skipped if its hook is missing. Pass providertest.Skipping(t, rules...) as t, and say in a comment why each rule is skipped, so that
+// a mistake cannot silently disable one.
 package providertest
