@@ -136,9 +136,10 @@ func (e *estimate) limit(l gatewayapi.Limit, gateways, exits int, now time.Time)
 	case l.Isolated && e.phase < steady && e.ceiling == 0: // chance must not end the search for the limit
 	case e.phase == noisy && !e.payoff.exceedsChance():
 	case tooFast, now.Add(-l.Age.Duration()).After(e.incidentEnds):
+		before := e.phase
 		e.lower(l, now)
 		e.incidentEnds = now.Add(Far + max(e.window, minWindow))
-		if e.phase != noisy { // that rate is no measurement
+		if before != noisy && e.phase != noisy { // a rate that ignores rejections is no measurement
 			e.compare(exits, e.base*float64(exits))
 		}
 	}

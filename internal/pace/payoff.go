@@ -15,7 +15,8 @@ const (
 	// A rate has helped if the site has accepted so many turns for each rejection.
 	turnsThatHelp = 100
 	// certainty sets how rarely chance alone is taken for a limit again. That is about once in e to the power of twice as many turns.
-	certainty = 8
+	// Rare rejections come in bursts more often than their variance suggests, so fewer than leastExcess never count.
+	certainty, leastExcess = 8, 6
 )
 
 // payoff finds out whether a lower rate ends the rejections.
@@ -71,5 +72,5 @@ func (p *payoff) exceedsChance() bool {
 	p.excess = max(p.excess-(p.chance+margin)*float64(p.turns), 0) + float64(p.rejected)
 	p.turns = 0
 	p.rejected = 0
-	return p.excess > certainty*variance/margin
+	return p.excess > max(certainty*variance/margin, leastExcess)
 }

@@ -112,6 +112,25 @@ func TestARateThatDoesNotHelpIsUndone(t *testing.T) {
 	}.run(t, listOfTwenty)
 }
 
+func TestThePausesOfARequestGrowAlthoughRetryAfterDoesNot(t *testing.T) {
+	with := func(exits int, parameters string) func(*setup) bounds {
+		return func(s *setup) bounds {
+			s.listed = true
+			s.members = exits
+			s.clients = 1
+			s.pages = 2
+			s.parameters = ",wait=40" + parameters
+			visits := 0
+			s.model = when(func(*visit) bool {
+				visits++
+				return visits > 1
+			}, status(429).with("Retry-After", "1"))
+			return bounds{lost: 1, rejected: 4 * 4} // obeying only the site would give 40 for each exit
+		}
+	}
+	cases{"rotating": with(4, ""), "through one exit": with(1, ""), "in a session": with(4, ",session=s")}.run(t, unchanged)
+}
+
 func TestOutagesThatComeAtAnyRateLeaveNoRate(t *testing.T) {
 	flaps := func(up, down time.Duration, r *rejection) func(*setup) bounds {
 		return func(s *setup) bounds {

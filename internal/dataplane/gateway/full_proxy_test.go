@@ -198,6 +198,7 @@ func TestFullProxy_ARefusalThatLastsReachesTheClient(t *testing.T) {
 	vendor := w.addLimitedProxy("http", 2, refuseWith(http.StatusTooManyRequests))
 	g := w.startInspector()
 	g.crawler("").get("/")
+	eventually.True(t, "the page's connection being idle", func() bool { return g.Stats().Results.OK == 1 })
 	for range 2 {
 		w.want("a tunnel", g.connect("shop.test", "").Status, "200 Connection established")
 	}

@@ -3,7 +3,6 @@ package gateway_test
 import (
 	"fmt"
 	"net/http"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -44,33 +43,5 @@ func TestBlocks_AURLThatIsAlwaysLimitedLeavesNoExitPaused(t *testing.T) {
 	for _, name := range []string{"a", "b"} {
 		c := g.crawler(",name=" + name)
 		eventually.True(t, "other pages get through "+name, func() bool { return c.get("/").StatusCode == http.StatusOK })
-	}
-}
-
-func TestBlocks_ThePausesOfARequestGrowAlthoughRetryAfterDoesNot(t *testing.T) {
-	for name, parameters := range map[string]string{"rotating": "", "through one exit": ",name=a", "in a session": ",session=s"} {
-		t.Run(name, func(t *testing.T) {
-			var limiting atomic.Bool
-			w := newWeb(t, func(w http.ResponseWriter, _ visit) {
-				if limiting.Load() {
-					w.Header().Set("Retry-After", "1")
-					w.WriteHeader(http.StatusTooManyRequests)
-				}
-			})
-			w.addExits("a", "b", "c", "d")
-			g, clock := w.startStoppedInspector()
-			c, page := g.crawler(",wait=40"+parameters), make(chan got, 1)
-			c.get("/control")
-			limiting.Store(true)
-			go func() { page <- c.get("/") }()
-			for len(page) == 0 {
-				eventually.Within(5 * time.Millisecond).Holds(func() bool { return len(page) > 0 })
-				clock.Step(time.Second / 4)
-			}
-			w.want("the status", fmt.Sprint((<-page).StatusCode), "429")
-			if requests := len(w.seen()) - 1; requests > 15 {
-				t.Errorf("the site got %d requests, with the control requests", requests)
-			}
-		})
 	}
 }
